@@ -22,6 +22,7 @@ var methods = map[string][3]string{
 	"readReceipt":              {"Receipt", "receipt", "receipt"},
 	"headStream":               {"Head", "head", "head"},
 	"deleteStream":             {"Delete", "delete", "delete"},
+	"deleteStreams":            {"DeleteStreams", "deleteStreams", "delete_streams"},
 	"query":                    {"Query", "query", "query"},
 	"readCounts":               {"Count", "count", "count"},
 	"listNames":                {"Names", "names", "names"},

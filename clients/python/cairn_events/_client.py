@@ -150,6 +150,7 @@ class Cairn:
     define_process = _blocking(Client.define_process)
     process_cancellations = _blocking(Client.process_cancellations)
     process_status = _blocking(Client.process_status)
+    delete_streams = _blocking(Client.delete_streams)
     plan_deletion = _blocking(Client.plan_deletion)
     plan_expiry = _blocking(Client.plan_expiry)
     expiry = _blocking(Client.expiry)

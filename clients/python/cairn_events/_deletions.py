@@ -9,7 +9,7 @@ from ._event import new_id
 from ._json import encode
 from ._requests import CHANGE_LIMIT, Request, path, with_query
 from ._warn import warn
-from .types import Deletion, DeletionPlan, Expiry, ExpiryRule
+from .types import Deletion, DeletionPlan, Expiry, ExpiryRule, PrefixDeletion
 
 
 def _delete_request(stream: str, before: int | None, version: int | None, dry_run: bool) -> Request:
@@ -45,6 +45,14 @@ class Deletions(Appends):
     async def plan_deletion(self, stream: str, *, before: int | None = None, version: int | None = None) -> DeletionPlan:
         """Report what delete or truncate would remove. Nothing is changed."""
         result: DeletionPlan = await self._caller.fetch(_delete_request(stream, before, version, dry_run=True))
+        return result
+
+    async def delete_streams(self, prefix: str, *, dry_run: bool = False) -> PrefixDeletion:
+        """Permanently delete every stream whose name begins with prefix, which must not be empty. The node works in batches, so
+        repeat the call after an error. dry_run only reports what would be deleted."""
+        request = write_request("DELETE", with_query("/v1/streams", {"prefix": prefix}), dry_run=dry_run, slow=True)
+        request.header["Idempotency-Key"] = new_id()
+        result: PrefixDeletion = await self._caller.fetch(request)
         return result
 
     async def plan_expiry(self, category: str, after: str) -> ExpiryRule:

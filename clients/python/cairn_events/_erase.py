@@ -16,8 +16,8 @@ _MAX_STREAMS = 100  # that nodes accept in one erasure request
 _MAX_WHOLE = 1000  # streams that nodes list in a response
 
 
-def _erasure_request(tag: list[str], stream: list[str], positions: list[int], *, dry_run: bool, **more: object) -> Request:
-    body: dict[str, Any] = {"positions": positions, **more}
+def _erasure_request(tag: list[str], stream: list[str], positions: list[int], *, prefix: str | None, dry_run: bool, **more: object) -> Request:
+    body: dict[str, Any] = {"positions": positions, "stream_prefix": prefix, **more}
     for name, values in (("tag", tag), ("stream", stream)):
         if len(values) == 1:  # older nodes know only the singular
             body[name] = values[0]
@@ -44,9 +44,9 @@ class Erases(Endpoints):
     async def erase(
         self, *, reason: str, tag: str | Iterable[str] = (), stream: str | Iterable[str] = (), positions: Iterable[int] = (),
         projection: str | None = None, row: str | None = None, whole_streams: bool = False, end_processes: bool = False,
-        by: str | None = None, key: str = "", wait: bool = False,
+        prefix: str | None = None, by: str | None = None, key: str = "", wait: bool = False,
     ) -> Erasure:
-        """Permanently erase the data and metadata of the events selected by tag, stream, position, or a row of a projection.
+        """Permanently erase the data and metadata of the events selected by tag, stream, stream prefix, position, or a row of a projection.
         whole_streams extends the selection to all events of their streams. end_processes also ends the processes that the events
         started, without compensation, and erases their streams.
 
@@ -55,7 +55,7 @@ class Erases(Endpoints):
         from the files of all nodes and the archive, which requires every node to be up. It then raises ErasureIncomplete if selected
         events, timers or processes remain, or if a retention lock keeps the data."""
         selection: dict[str, Any] = {"tag": texts(tag), "stream": texts(stream), "positions": list(positions), "projection": projection,
-                                     "row": row, "whole_streams": whole_streams, "end_processes": end_processes}
+                                     "row": row, "prefix": prefix, "whole_streams": whole_streams, "end_processes": end_processes}
         request = _erasure_request(**selection, dry_run=False, reason=reason, by=by)
         request.header["Idempotency-Key"] = key or new_id()
         erasure: Erasure = await self._send_erasure(request)
@@ -103,10 +103,10 @@ class Erases(Endpoints):
 
     async def plan_erasure(
         self, *, tag: str | Iterable[str] = (), stream: str | Iterable[str] = (), positions: Iterable[int] = (),
-        projection: str | None = None, row: str | None = None, whole_streams: bool = False, end_processes: bool = False,
+        projection: str | None = None, row: str | None = None, whole_streams: bool = False, end_processes: bool = False, prefix: str | None = None,
     ) -> ErasurePlan:
         """Report what erase would erase, and the affected projections, groups and processes. Nothing is changed."""
-        request = _erasure_request(texts(tag), texts(stream), list(positions), dry_run=True,
+        request = _erasure_request(texts(tag), texts(stream), list(positions), prefix=prefix, dry_run=True,
                                    projection=projection, row=row, whole_streams=whole_streams, end_processes=end_processes)
         result: ErasurePlan = await self._send_erasure(request)
         return result

@@ -42,10 +42,10 @@ class FollowsRows(Rows):
 
     async def follow_rows(
         self, projection: str, *, after: str | None = None, checkpoint: str | os.PathLike[str] | Checkpoint | AsyncCheckpoint | None = None,
-        batch_size: int = ROWS_PER_PAGE, interrupted: Callable[[Exception], object] | None = None,
+        batch_size: int = ROWS_PER_PAGE, interrupted: Callable[[Exception], object] | None = None, prefix: str = "",
     ) -> AsyncGenerator[RowBatch, None]:
         """Subscribe to a projection: yield all rows first, then the rows that change. After an erasure, a new definition or a
-        restore, start over with a batch that has reset set.
+        restore, start over with a batch that has reset set. prefix selects only the rows whose keys begin with it.
 
         To resume, either store the checkpoint of a batch together with the rows and pass it as after, or pass a file name or a
         store as checkpoint, which is saved when the loop asks for the next batch.
@@ -58,7 +58,7 @@ class FollowsRows(Rows):
         if store is not None:
             io.check_callable("checkpoint.save", store.save)
             after = await io.result("checkpoint.load", store.load()) or after
-        feed = _RowFeed(self, self._caller, projection, batch_size, after)
+        feed = _RowFeed(self, self._caller, projection, prefix, batch_size, after)
         try:
             async with aclosing(feed.batches(Outage(io, f"the subscription to projection {projection}", interrupted))) as batches:
                 async for batch in batches:
@@ -79,6 +79,7 @@ class _RowFeed:
     client: Rows
     caller: Caller
     projection: str
+    prefix: str
     batch_size: int
     after: str | None
     """None if the application needs a full copy."""
@@ -112,7 +113,7 @@ class _RowFeed:
             self.target = None  # an interrupted full copy starts over
         parameters = {"after": self.after, "limit": self.batch_size, "at_position": self.target, "wait": "" if self.target else f"{_LONG_POLL}s"}
         # The request names no log, because the node accepts a checkpoint of any log and responds with "compare".
-        url = with_query(path("projections", self.projection, "changes"), parameters)
+        url = with_query(path("projections", self.projection, "changes"), parameters | {"prefix": self.prefix})
         changes: RowChanges = await self.caller.fetch(Request(url, limit=_LONG_POLL + self.caller.options.attempt_timeout))
         return changes
 
@@ -129,7 +130,8 @@ class _RowFeed:
         self.after, self.target = None, changes["checkpoint"]
         cursor: str | None = None
         while self.after is None:
-            page = await self.client.rows_page(self.projection, after=cursor, at_position=self.target, limit=min(self.batch_size, ROWS_PER_PAGE))
+            page = await self.client.rows_page(self.projection, prefix=self.prefix, after=cursor, at_position=self.target,
+                                               limit=min(self.batch_size, ROWS_PER_PAGE))
             if page["generation"] != changes["generation"]:
                 return  # redefined during the copy, so the next request starts over
             reset, cursor = cursor is None, page.get("next")

@@ -124,7 +124,8 @@ class Reads:
         and all of its tags: {"types": ["SeatBooked"], "tags": ["course:7"]}.
 
         {"items": […], "streams": […]} only looks in these streams, and {"items": […], "category": "user"} in those of a
-        category. Then a token needs the right to read only them. raw returns events as they are stored, as read does."""
+        category. "stream_prefix" selects streams by the beginning of their names.
+        Then a token needs the right to read only them. raw returns events as they are stored, as read does."""
         (position, log), (at, at_log) = place(after), max(place(at_position), place(min_position))
         request = Request("/v1/query", "POST", encode({"query": query_of(items)}).encode(), log=log or at_log,
                           position=max(position, at))

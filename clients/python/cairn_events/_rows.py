@@ -75,7 +75,7 @@ class Rows(Endpoints):
     async def rows_page(
         self, projection: str, *, prefix: str = "", after: str | None = None, where: str = "", limit: int | None = None,
         params: Mapping[str, object] | None = None, index: str = "", match: Mapping[str, object] | None = None,
-        range: Mapping[str, Mapping[str, object]] | None = None, descending: bool = False,
+        range: Mapping[str, Mapping[str, object]] | None = None, descending: bool = False, count: bool = False,
         at_position: int | str | None = None, at_time: datetime | str | None = None, min_position: int | str | None = None, local: bool = False,
     ) -> RowPage:
         """Return one page of rows. Pass its "next" as after to get the following page; the last page has no "next".
@@ -84,10 +84,13 @@ class Rows(Endpoints):
         in which the field is null or missing. range maps the next field to a dict with "gt", "gte", "lt", "lte" or "prefix".
 
         where is a CEL filter that can read user input from params. It searches for up to a second, so a short page need not be the last.
-        "failed" describes the rows for which it failed."""
+        "failed" describes the rows for which it failed.
+
+        count adds "count", the number of selected rows on all pages. If "count_capped" is set, there may be more, because the node
+        stops counting at 10,000 rows or after one second."""
         selection = _selection(index, descending, params=params, match=match, range=range)
         request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,
-                                 prefix=prefix, after=after, where=where, limit=limit, **selection)
+                                 prefix=prefix, after=after, where=where, limit=limit, count=count, **selection)
         result: RowPage = await self._caller.fetch(request)
         if not result["rows"]:
             _warn_of_failures(projection, result)

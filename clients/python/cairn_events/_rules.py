@@ -113,11 +113,19 @@ def _check_json(text: str) -> None:
     json.loads(text, object_pairs_hook=unique)
 
 
+def _check_prefix(prefix: str, category: str | None, streams: Sequence[str]) -> None:
+    _name("query stream_prefix", prefix, _MAX_STREAM)
+    fits_category = category is None or f"{category}-".startswith(prefix) or prefix.startswith(f"{category}-")
+    fits_streams = not streams or any(name.startswith(prefix) and category in (None, name.partition("-")[0]) for name in streams)
+    if prefix[0] == "$" or not fits_category or not fits_streams:
+        raise ValueError(f"query stream_prefix: {prefix!r} cannot match: it must agree with category and streams, and not begin with '$'")
+
+
 def check_selection(streams: Sequence[str], query: Any) -> None:
     """Raise ValueError if a node would reject the streams or the query of a decision. query consists of JSON values."""
     for stream in streams:
         _name("streams", stream, _MAX_STREAM)
-    _check_members(query, ["items", "category", "streams"])
+    _check_members(query, ["items", "category", "stream_prefix", "streams"])
     if None in query.values():
         raise ValueError(f"query: omit the keys whose value is None from {query!r}")
     items, within = _list(query, "items"), _list(query, "streams")
@@ -130,6 +138,8 @@ def check_selection(streams: Sequence[str], query: Any) -> None:
         excludes_streams = within and all(stream.partition("-")[0] != category for stream in within)
         if "-" in category or category[0] == "$" or excludes_streams:
             raise ValueError(f"query category: {category!r} cannot match: use the part of the stream names before the first '-'")
+    if "stream_prefix" in query:
+        _check_prefix(query["stream_prefix"], query.get("category"), within)
     terms = len(items) + len(within)
     for item in items:
         _check_members(item, ["types", "tags"])

@@ -203,6 +203,7 @@ def _selects(streams: list[str], query: Query, event: Event) -> bool:
     if not any(query.values()):
         return allows(streams, event.stream)
     in_scope = allows(query.get("streams"), event.stream) and query.get("category") in (None, event.stream.partition("-")[0])
+    in_scope = in_scope and event.stream.startswith(query.get("stream_prefix", ""))
     items = query.get("items") or [QueryItem()]
     matches = any(allows(item.get("types"), event.type) and set(item.get("tags", ())) <= set(event.tags) for item in items)
     return event.stream in streams or in_scope and matches

@@ -162,6 +162,9 @@ class Member(_Member, total=False):
     Omitted if less than one second."""
     error: str
     """Why the responding node cannot reach this member. Omitted if it can, or if the reason is unknown."""
+    repair: str
+    """What is damaged and what to do next, if the node runs but waits for a repair of its data. Such a node
+    is not `alive`. Omitted otherwise."""
     archive_error: str
     """Why the node cannot upload to the archive. Omitted if uploads work or no archive is configured."""
     certificate_expires: str
@@ -324,14 +327,17 @@ class QueryItem(TypedDict, total=False):
 
 
 class Query(TypedDict, total=False):
-    """Selects events that match any of `items`, restricted to `category` and `streams` if those are set. An
-    empty query matches every event. System events (`$` streams) never match. The token needs read permission
-    for `category` or for each of `streams`, and otherwise for `*`. In append conditions, `category` and
-    `streams` require cluster version 5."""
+    """Selects events that match any of `items`, restricted to `category`, `stream_prefix` and `streams` if
+    those are set. None of them is a pattern. An empty query matches every event. System events (`$` streams)
+    never match. The token needs read permission for `category`, for `stream_prefix` or for each of `streams`,
+    and otherwise for `*`. In append conditions, `category` and `streams` require cluster version 5, and
+    `stream_prefix` version 10."""
     items: list[QueryItem]
     category: str
     """The part of a stream name before the first `-`."""
     streams: list[str]
+    stream_prefix: str
+    """The beginning of the stream names, such as `acme.` for a tenant."""
 
 
 class _ConditionQuery(TypedDict):
@@ -661,6 +667,8 @@ class Erasure(_Erasure, total=False):
     """Additional streams selected in the request."""
     tags: list[str]
     """Additional tags selected in the request."""
+    stream_prefix: str
+    """Stream prefix selected in the request, if any."""
     gone: bool
     """The payloads have been removed from the files of every node and from the archive. Not determined when
     listing erasures."""
@@ -740,6 +748,8 @@ class ErasurePlan(_ErasurePlan, total=False):
     removed: list[RemovedRow]
     """Rows of projections with guards that would cease to exist, so that guards may reject later events for
     them. Lists up to 20 of the rows that could be checked in that time."""
+    more_removed: bool
+    """`removed` may be incomplete, because it reached its limit or the search timed out."""
     row_positions: list[int]
     """Positions of the events of `row`, unless there are more than 100,000. An erased row no longer leads to
     its events, so add these to `positions` to make the request repeatable."""
@@ -1005,7 +1015,8 @@ class Identity(_Identity, total=False):
     allows only that event type, and requires cluster version 5."""
     projections: list[str]
     """Projections whose rows the token may read, or `*` for all. A token that may read all streams (`*`) may
-    also read all projections."""
+    also read all projections. `tasks:acme.*` allows only the rows whose keys begin with `acme.`, and requires
+    cluster version 10."""
     condition: bool
     """The token may use queries as append conditions. Unless it may read all streams (`*`), it learns only
     that a condition failed, not which event matched."""
@@ -1090,6 +1101,29 @@ class ParkedEvent(_ParkedEvent, total=False):
     or if the event in `$group-<name>` that stores the reason was erased."""
     erasure: str
     """ID of the erasure that removed the event's payload, and any reason given before it."""
+
+
+class _PrefixDeletion(TypedDict):
+    prefix: str
+    streams: int
+    """Number of streams that this request deleted, or would delete."""
+    events: int
+    """Number of their events."""
+
+
+class PrefixDeletion(_PrefixDeletion, total=False):
+    """The result of deleting the streams with a prefix, or of a dry run. Only a dry run reports more than the
+    numbers of streams and events."""
+    bytes: int
+    """Total size of the events' data and metadata."""
+    keeping: list[str]
+    """Projections whose rows keep the effects of the deleted events."""
+    ending: list[str]
+    """Projections in which the streams' rows would be deleted."""
+    groups: list[str]
+    """Consumer groups that have yet to process some of the events, which would not be delivered."""
+    processes: NeedingProcesses
+    """Workflows that depend on the events. Omitted if there are none."""
 
 
 class ProcessAnswer(TypedDict):
@@ -1402,7 +1436,12 @@ class _RowPage(TypedDict):
 class RowPage(_RowPage, total=False):
     next: str
     """The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent
-    listing. Omitted on the last page."""
+    listing. With `index` or `where`, it can be an encrypted cursor instead of a key. Omitted on the last
+    page."""
+    count: int
+    """With `count=true`, the number of selected rows on all pages, regardless of `after` and `limit`."""
+    count_capped: bool
+    """There may be more rows than `count`, because counting stopped at 10,000 rows or at its time limit."""
     deleted: RowPageDeleted
     """Streams that were deleted after the requested point in time, whose rows are therefore missing from the
     list. Reported on the first page only."""

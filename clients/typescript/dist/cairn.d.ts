@@ -16,8 +16,8 @@ import { type ProcessStatus } from "./processstatus.js";
 import { type DefineProjectionOptions, type RegisterSchemaOptions, type TryOptions } from "./projections.js";
 import { type RequestOptions } from "./rawcall.js";
 import { Found, FoundInStream, type FoundRows } from "./reading.js";
-import { type DeleteOptions, type EraseOptions, type PlanErasureOptions, type TruncateOptions } from "./removals.js";
-import { type RowOf, type RowsOptions, type RowsPage, type StateOptions } from "./rows.js";
+import { type DeleteOptions, type DeleteStreamsOptions, type EraseOptions, type PlanErasureOptions, type TruncateOptions } from "./removals.js";
+import { type RowOf, type RowsOptions, type RowsPage, type RowsPageOptions, type StateOptions } from "./rows.js";
 import type { Delivery } from "./settling.js";
 import type { Transport } from "./transport.js";
 import { type Handler, type WorkOptions } from "./work.js";
@@ -42,6 +42,16 @@ export interface Options {
     schemas?: Readonly<Record<string, number>>;
     /** Disables discovery, so that the client uses only `nodes`, in the given order. */
     fixed?: boolean;
+    /**
+     * Serves reads of events and rows, and `load`, from the nearest ready node without a quorum round. They reflect everything
+     * that this client has written or read before, but may lack recent writes of other clients; see `sessionToken`.
+     */
+    sessionReads?: boolean;
+    /**
+     * Makes `decide` store its streams, query or row in the metadata of its events, as `decided_on`. The web UI,
+     * `cairn why --event` and MCP then show exactly what the decision read.
+     */
+    recordDecisions?: boolean;
     /** How long a node may stay silent before the client tries another, in milliseconds. Default: 3,000. */
     attemptTimeout?: number;
     /**
@@ -169,7 +179,7 @@ export declare abstract class Client {
         after?: Place;
     }): Found<Recorded<E>>;
     /**
-     * Reads the events that match any item. `{ items, streams }` and `{ items, category }` restrict the search, so that
+     * Reads the events that match any item. `streams`, `category` and `stream_prefix` restrict the search, so that
      * the token needs read permission only for those streams.
      */
     query<E extends AnyEvent = AnyEvent>(items: readonly api.QueryItem[] | api.Query, options?: ReadOptions & {
@@ -193,7 +203,7 @@ export declare abstract class Client {
      * second, the others stop waiting for it.
      */
     decide<E extends AnyEvent, S>(decider: AnyDecider<E, S>): Promise<Decision<S>>;
-    /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable. */
+    /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read. */
     load<E extends AnyEvent, S>(aggregate: Aggregate<E, S>, options: LoadOptions): Promise<{
         state: S;
         position: number;
@@ -258,7 +268,7 @@ export declare abstract class Client {
      */
     rows<S = unknown>(projection: string, options?: RowsOptions): FoundRows<RowOf<S>>;
     /** Returns one page of rows, for cursor-based pagination. */
-    rowsPage<S = unknown>(projection: string, options?: RowsOptions): Promise<RowsPage<S>>;
+    rowsPage<S = unknown>(projection: string, options?: RowsPageOptions): Promise<RowsPage<S>>;
     /** Iterates over the events of a row, oldest first, each with the state after it. */
     rowHistory(projection: string, key: string, options?: Pick<StateOptions, "minPosition" | "local" | "signal"> & {
         after?: Place;
@@ -304,6 +314,8 @@ export declare abstract class Client {
     types(options?: CallOptions): Promise<api.Types["types"]>;
     /** Permanently deletes a stream. Use `truncate` to delete only its oldest events. */
     delete(stream: string, options?: DeleteOptions): Promise<api.Deletion>;
+    /** Permanently deletes every stream whose name begins with `prefix`. It works in batches, so repeat it after an error. */
+    deleteStreams(prefix: string, options?: DeleteStreamsOptions): Promise<api.PrefixDeletion>;
     /** Permanently deletes the events of a stream whose versions are below `before`. */
     truncate(stream: string, options: TruncateOptions): Promise<api.Deletion>;
     /** Reports what `delete` or `truncate` would remove. It changes nothing. */
@@ -353,6 +365,20 @@ export declare abstract class Client {
     dropParked(group: string, positions: readonly number[] | "all", options?: CallOptions): Promise<number>;
     /** Returns the position of the latest event, as `position@log`. Pass it as `after` to subscribe to new events only. */
     position(): Promise<string>;
+    /** Whether the client was created with the option `sessionReads`. */
+    get sessionReads(): boolean;
+    /**
+     * Returns a short text that covers everything that this client has written or read. Pass it to `resumeSession` in another
+     * process, for example through a cookie. It grants no access.
+     */
+    sessionToken(): string;
+    /**
+     * Makes all later session reads of this client reflect what a `sessionToken` covers. An empty token has no effect.
+     *
+     * The token may come from an untrusted source, because a forged one does not affect other calls. It throws `InvalidRequest`,
+     * or `LogChanged` if a restore has lost its position or it is from another cluster. Discard the token then, and continue.
+     */
+    resumeSession(token: string | null | undefined, options?: CallOptions): Promise<void>;
     /** Returns the status of the cluster, as one node sees it. */
     cluster(): Promise<api.Cluster>;
     /**

@@ -22,7 +22,7 @@ import { processStatus } from "./processstatus.js";
 import { isActive, isLive, tryProjection, } from "./projections.js";
 import { rawCall } from "./rawcall.js";
 import { Found, FoundInStream, pageSize, withQuery } from "./reading.js";
-import { deleteCall, deleteStream, erasureBody, explainEndProcesses, planErasure, truncate, } from "./removals.js";
+import { deleteCall, deleteStream, deleteStreams, erasureBody, explainEndProcesses, planErasure, truncate, } from "./removals.js";
 import { reschedule } from "./reschedule.js";
 import { listRows, readRow, rowHistory, rowsPage, streamState, } from "./rows.js";
 import { sendToTimer } from "./timers.js";
@@ -36,9 +36,20 @@ export class Client {
     #platform;
     constructor(platform, given = {}) {
         if (typeof given !== "string")
-            checkOptions("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "attemptTimeout", "retryFor"]);
+            checkOptions("Cairn", given ?? {}, [
+                "nodes",
+                "token",
+                "ca",
+                "schemas",
+                "fixed",
+                "sessionReads",
+                "recordDecisions",
+                "attemptTimeout",
+                "retryFor",
+            ]);
         const options = { ...platform.defaults(), ...(typeof given === "string" ? { nodes: given } : given) };
         const { token = "", schemas = {}, fixed = false, attemptTimeout = 3_000, retryFor = 30_000 } = options;
+        const { sessionReads = false, recordDecisions = false } = options;
         const nodes = [options.nodes ?? []].flat().map((node) => {
             const base = address(node);
             if (base === undefined)
@@ -47,7 +58,7 @@ export class Client {
         });
         if (nodes.length === 0)
             throw new TypeError("nodes: at least one address is needed");
-        this.#cluster = new Cluster({ nodes, token, schemas, fixed, attemptTimeout, retryFor }, platform.transport(options.ca));
+        this.#cluster = new Cluster({ nodes, token, schemas, fixed, sessionReads, recordDecisions, attemptTimeout, retryFor }, platform.transport(options.ca));
         this.#platform = platform;
         this.#appends = new Appends(this.#cluster);
     }
@@ -184,7 +195,7 @@ export class Client {
         return new FoundInStream(this.#events(`${streamPath(what)}/events`, more, { from: more.from }));
     }
     /**
-     * Reads the events that match any item. `{ items, streams }` and `{ items, category }` restrict the search, so that
+     * Reads the events that match any item. `streams`, `category` and `stream_prefix` restrict the search, so that
      * the token needs read permission only for those streams.
      */
     query(items, options = {}) {
@@ -225,7 +236,7 @@ export class Client {
     decide(decider) {
         return decide(this.#cluster, this.#appends, decider);
     }
-    /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable. */
+    /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read. */
     load(aggregate, options) {
         return load(this.#cluster, aggregate, options);
     }
@@ -422,6 +433,10 @@ export class Client {
     delete(stream, options = {}) {
         return deleteStream(this.#cluster, stream, options);
     }
+    /** Permanently deletes every stream whose name begins with `prefix`. It works in batches, so repeat it after an error. */
+    deleteStreams(prefix, options = {}) {
+        return deleteStreams(this.#cluster, prefix, options);
+    }
     /** Permanently deletes the events of a stream whose versions are below `before`. */
     truncate(stream, options) {
         return truncate(this.#cluster, stream, options);
@@ -533,6 +548,28 @@ export class Client {
     async position() {
         const { position, log } = await this.#cluster.request({ path: "/v1/types" }); // this route requires no permission
         return `${position}@${log}`;
+    }
+    /** Whether the client was created with the option `sessionReads`. */
+    get sessionReads() {
+        return this.#cluster.settings.sessionReads;
+    }
+    /**
+     * Returns a short text that covers everything that this client has written or read. Pass it to `resumeSession` in another
+     * process, for example through a cookie. It grants no access.
+     */
+    sessionToken() {
+        return this.#cluster.session.token();
+    }
+    /**
+     * Makes all later session reads of this client reflect what a `sessionToken` covers. An empty token has no effect.
+     *
+     * The token may come from an untrusted source, because a forged one does not affect other calls. It throws `InvalidRequest`,
+     * or `LogChanged` if a restore has lost its position or it is from another cluster. Discard the token then, and continue.
+     */
+    async resumeSession(token, options) {
+        const signal = signalOf("resumeSession", options);
+        if (token)
+            await this.#cluster.session.resume(token, signal);
     }
     /** Returns the status of the cluster, as one node sees it. */
     cluster() {

@@ -23,6 +23,8 @@ export interface Call {
     readonly limit?: number | undefined;
     /** Set if the request reads a stream from its start or from a later version. Such reads may share a connection. */
     readonly shares?: "start" | "tail" | undefined;
+    /** The read keeps its consistency even if the client has session reads. */
+    readonly outsideSession?: boolean;
     /** A 404 response is returned instead of thrown, because the caller needs its headers. */
     readonly mayBeMissing?: boolean;
     /** Reports whether a rejection proves that no earlier attempt can still commit. Default: the opposite of `mayHoldLater`. */
@@ -36,6 +38,8 @@ export interface Answer {
     readonly log: string;
     /** The position at which the node served the request, or 0 if it reported none. */
     readonly position: number;
+    /** The position up to which the response may reflect erasures and deletions, or 0 if that is `position`. */
+    readonly applied: number;
     readonly leader: string | undefined;
     readonly refusal: Refusal | undefined;
     /** The parsed body, which replaces `text` on a shared connection. */
@@ -51,6 +55,8 @@ export interface Answer {
 export interface Settings {
     readonly nodes: readonly string[];
     readonly fixed: boolean;
+    readonly sessionReads: boolean;
+    readonly recordDecisions: boolean;
     readonly token: string | (() => string | Promise<string>);
     readonly schemas: Readonly<Record<string, number>>;
     readonly attemptTimeout: number;

@@ -2,6 +2,7 @@ import type * as api from "./api.js";
 import type { Answer, Call, Settings } from "./call.js";
 import { History } from "./history.js";
 import { Nodes } from "./nodes.js";
+import { Session } from "./session.js";
 import { SharedReads } from "./sharedreads.js";
 import type { Request, Response, Transport } from "./transport.js";
 import type { Turns } from "./turns.js";
@@ -11,6 +12,7 @@ export declare class Cluster {
     readonly settings: Settings;
     readonly nodes: Nodes;
     readonly history: History;
+    readonly session: Session;
     readonly transport: Transport;
     readonly turns: Turns;
     readonly reads: SharedReads;
@@ -37,6 +39,6 @@ export declare class Cluster {
     open(node: string, request: Request): Promise<Response>;
     /** Returns the request headers. An empty `log` omits Cairn-Log. */
     headers(log: string, call: Partial<Call>): Promise<Record<string, string>>;
-    /** Refreshes the membership and probes failed nodes in the background. */
+    /** Refreshes the membership, probes failed nodes and measures distances in the background. */
     tend(): void;
 }

@@ -6,14 +6,20 @@ import { checkedHeader, checkNames } from "./names.js";
 import { Nodes } from "./nodes.js";
 import { BadResponse, OtherLog, Refusal, refusalOf } from "./refusal.js";
 import { messageOf, Retries } from "./retries.js";
+import { isPlaced, isSessionRead, Session } from "./session.js";
 import { SharedReads } from "./sharedreads.js";
 /** The slowest acceptable upload, in bytes per millisecond. It extends the timeout of large requests. */
 const uploadRate = 256;
+/** The number of requests that measure the distance of a node. The fastest counts, because one may have to connect. */
+const samples = 3;
+/** How long a node may take to report its status, in milliseconds. */
+const statusLimit = 2_000;
 /** Routes requests to nodes, and holds the state that all calls of a client share. */
 export class Cluster {
     settings;
     nodes;
     history = new History((node) => this.#state(node));
+    session = new Session(this.history, (call) => this.#send(call));
     transport;
     turns = new Map();
     reads = new SharedReads(this);
@@ -32,12 +38,32 @@ export class Cluster {
         this.settings = settings;
         this.transport = transport;
         this.nodes = new Nodes(settings.nodes, settings.fixed);
+        if (settings.fixed && settings.sessionReads) {
+            for (const node of settings.nodes)
+                this.nodes.noteReady(node, 0); // keep the order while the first measurements arrive
+        }
         const pins = Object.entries(settings.schemas).map(([type, number]) => `${encodeURIComponent(type)}:${number}`);
         this.#pins = pins.join() || "none";
     }
     /** Sends a request, with retries and failover. `first` is a failed attempt that the caller has already made. */
     async request(call, first) {
         checkNames(call.path);
+        if (this.settings.sessionReads && isSessionRead(call))
+            return this.session.read(call);
+        try {
+            const answer = await this.#send(call, first);
+            if (call.write && !answer.position)
+                this.session.noteUnplaced();
+            return answer;
+        }
+        catch (error) {
+            if (call.write && !isPlaced(error))
+                this.session.noteUnplaced();
+            throw error;
+        }
+    }
+    /** Makes the attempts of `request`, without changing the consistency of the call. */
+    async #send(call, first) {
         this.tend();
         const log = this.history.logFor(call.place ?? { position: 0, log: "" }, call.write ?? false);
         const retries = new Retries(this, call);
@@ -62,6 +88,7 @@ export class Cluster {
         const answer = (call.shares && (await this.reads.read(node, call, log))) || (await this.#exchange(node, call, log));
         const { refusal } = answer;
         await this.meet(node, answer.log || refusal?.problem.log, log, refusal === undefined && call.write);
+        this.history.raiseFloor({ log: answer.log, position: answer.applied });
         if (refusal && !(call.mayBeMissing && refusal.problem.code === "not-found"))
             throw refusal;
         this.nodes.answered(node, answer.leader);
@@ -101,6 +128,7 @@ export class Cluster {
                 text,
                 log: response.header("cairn-log") ?? "",
                 position: Number(response.header("cairn-position") ?? 0),
+                applied: Number(response.header("cairn-applied") ?? 0),
                 rewritten: rewritten === undefined ? undefined : Number(rewritten),
                 systemVersions: response.header("cairn-system-versions"),
                 leader: response.header("cairn-leader"),
@@ -145,14 +173,32 @@ export class Cluster {
             headers[name] = checkedHeader(name, value);
         return headers;
     }
-    /** Refreshes the membership and probes failed nodes in the background. */
+    /** Refreshes the membership, probes failed nodes and measures distances in the background. */
     tend() {
         for (const node of this.nodes.due()) {
             this.#state(node).catch(() => this.nodes.failed(node));
         }
+        if (!this.settings.sessionReads)
+            return;
+        for (const node of this.nodes.toMeasure()) {
+            this.#measure(node).catch(() => this.nodes.noteUnready(node));
+        }
+    }
+    /** Records the round-trip time of a node, or throws if the node is not ready. */
+    async #measure(node) {
+        const limit = Math.min(this.settings.attemptTimeout, statusLimit);
+        let fastest = limit;
+        for (let sample = 0; sample < samples; sample++) {
+            const begun = performance.now();
+            const { refusal } = await this.#exchange(node, { path: "/readyz", limit }, "", true);
+            if (refusal)
+                throw refusal;
+            fastest = Math.min(fastest, performance.now() - begun);
+        }
+        this.nodes.noteReady(node, fastest);
     }
     async #state(node) {
-        const limit = Math.min(this.settings.attemptTimeout, 2_000);
+        const limit = Math.min(this.settings.attemptTimeout, statusLimit);
         const answer = await this.#exchange(node, { path: "/v1/cluster", limit }, "", true);
         if (answer.refusal)
             throw answer.refusal;

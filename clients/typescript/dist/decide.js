@@ -14,6 +14,7 @@ import { QueuePlace } from "./turns.js";
 export async function load(cluster, aggregate, options) {
     checkOptions("load", options, ["streams", "query", "failOnErased", "signal"]);
     const source = new Folded(cluster, { ...options, aggregate }, false);
+    source.model.inSession = true;
     await source.refresh(true);
     return { state: source.held.state, position: source.model.place.position };
 }

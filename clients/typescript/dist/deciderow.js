@@ -74,7 +74,8 @@ export class RowSource {
     }
     #get(...parts) {
         const path = apiPath("projections", this.#row.projection, ...parts);
-        return this.#cluster.request(readCall(this.#cluster, path, { signal: this.model.signal }, {}));
+        const call = readCall(this.#cluster, path, { signal: this.model.signal }, {});
+        return this.#cluster.request({ ...call, outsideSession: true });
     }
 }
 /** Reports whether a projection applies a stream's events to a row whose key is the stream's name. */

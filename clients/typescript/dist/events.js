@@ -44,6 +44,8 @@ export function queryOf(given) {
     const query = "length" in given ? { items: [...given] } : given;
     if (query.category === "" || query.streams?.includes(""))
         throw invalid(`the query names a category or stream "": is a variable empty?`);
+    if (query.stream_prefix === "")
+        throw invalid(`the query has the stream_prefix "": is a variable empty?`);
     return query;
 }
 /** Removes the fields that nodes add to an event, so that it can be appended again. */

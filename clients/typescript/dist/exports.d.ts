@@ -1,5 +1,5 @@
 export { type Aggregate, type AggregateOptions, aggregate } from "./aggregate.js";
-export type { Appended, Cluster, Condition, Defined, Definition, DelayedEvent, Deletion, DeletionPlan, Erasure, ErasurePlan, ErasureRequest, ExpiryRule, Group, GroupDefinition, ParkedEvent, ProcessAnswer, Projection, Query, QueryItem, Registered, Registration, Row, RowState, SchemaTrial, StreamState, Timer, TimerSet, } from "./api.js";
+export type { Appended, Cluster, Condition, Defined, Definition, DelayedEvent, Deletion, DeletionPlan, Erasure, ErasurePlan, ErasureRequest, ExpiryRule, Group, GroupDefinition, ParkedEvent, PrefixDeletion, ProcessAnswer, Projection, Query, QueryItem, Registered, Registration, Row, RowState, SchemaTrial, StreamState, Timer, TimerSet, } from "./api.js";
 export type { StateFactory } from "./begin.js";
 export type { AppendOptions, Options, TimerOptions } from "./cairn.js";
 export type { CheckpointStore } from "./checkpoint.js";
@@ -23,7 +23,7 @@ export { ProcessTest } from "./processtest.js";
 export type { DefineOptions, DefineProjectionOptions, RegisterSchemaOptions, TryOptions } from "./projections.js";
 export type { RequestOptions } from "./rawcall.js";
 export type { DeletedRows, FailedRows, Found, FoundInStream, FoundRows } from "./reading.js";
-export type { DeleteOptions, EraseOptions, PlanErasureOptions, TruncateOptions } from "./removals.js";
-export type { RowOf, RowsOptions, RowsPage, StateOptions } from "./rows.js";
+export type { DeleteOptions, DeleteStreamsOptions, EraseOptions, PlanErasureOptions, TruncateOptions, } from "./removals.js";
+export type { RowOf, RowsOptions, RowsPage, RowsPageOptions, StateOptions } from "./rows.js";
 export { type Delivery, Park, RetryIn } from "./settling.js";
 export type { Handler, WorkOptions } from "./work.js";

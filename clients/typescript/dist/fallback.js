@@ -11,6 +11,7 @@ export async function systemConditions(cluster, sources, place, signal) {
     const probe = ({ path, body }, options) => cluster.request({
         ...readCall(cluster, path, { limit: 1, raw: true, signal, ...options }, {}, body),
         mayBeMissing: true,
+        outsideSession: true,
     });
     const local = { local: true, minPosition: `${place.position}@${place.log}` };
     const first = await probe(sources[0], local).catch((error) => {

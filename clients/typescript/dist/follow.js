@@ -39,6 +39,7 @@ export async function* follow(cluster, options, store) {
             const { events, position } = await subscription.next();
             await progress?.save(subscription.reached); // a checkpoint needs the log ID, which may be unknown before the first response
             for (const event of events) {
+                cluster.history.raiseFloor({ position: event.position, log: subscription.reached.log }); // the loop body may read
                 yield event;
                 subscription.reach(event.position); // the consumer has asked for the next event, so this one is processed
                 await progress?.reach(subscription.reached);

@@ -3,6 +3,8 @@ import type { Cluster } from "./cluster.js";
 import { type RowOf } from "./rows.js";
 /** Options of `followRows`. */
 export interface FollowRowsOptions {
+    /** Selects only the rows whose keys begin with this. A checkpoint is valid only for the same prefix. */
+    prefix?: string | undefined;
     /** Resumes after the `checkpoint` of an earlier batch, for applications that store it together with the rows. */
     after?: string | undefined;
     /** A file name, a localStorage key or a store. The checkpoint is saved when the loop asks for the next batch. */

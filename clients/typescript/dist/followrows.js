@@ -12,7 +12,7 @@ const longPoll = 10_000;
 const retryPause = 250;
 /** Yields the batches that keep a copy of a projection up to date, and retries through outages. */
 export async function* followRows(cluster, projection, options, store) {
-    checkOptions("followRows", options, ["after", "checkpoint", "batchSize", "interrupted", "signal"]);
+    checkOptions("followRows", options, ["prefix", "after", "checkpoint", "batchSize", "interrupted", "signal"]);
     if (typeof options.checkpoint === "string" && /^\d+@/.test(options.checkpoint))
         throw new TypeError('followRows: "checkpoint" names a store; pass the checkpoint of a batch as "after"');
     const outage = new Outage(`the subscription to projection ${projection}`, options.interrupted);
@@ -63,12 +63,12 @@ class RowFeed {
     }
     /** Requests changes once, and yields the resulting batches. */
     async *poll() {
-        const { batchSize: limit, signal } = this.#options;
+        const { batchSize: limit, prefix, signal } = this.#options;
         if (this.#after === undefined)
             this.#target = undefined; // an interrupted full copy starts over
         const target = this.#target;
         const parameters = { after: this.#after, limit, ...(target ? { at_position: target } : { wait: `${longPoll}ms` }) };
-        const path = withQuery(apiPath("projections", this.#projection, "changes"), parameters);
+        const path = withQuery(apiPath("projections", this.#projection, "changes"), { ...parameters, prefix });
         // Skip the client's own check of the position (`place`), which would reject a checkpoint from before a restore. The node accepts any
         // checkpoint, and sets `compare` if the client must fetch all rows again.
         const { text } = await this.#cluster.request({
@@ -87,12 +87,13 @@ class RowFeed {
             yield { reset: false, rows: rows, ended, checkpoint: more ? undefined : checkpoint };
     }
     async *#fullCopy({ checkpoint, generation }) {
-        const { batchSize: limit, signal } = this.#options;
+        const { batchSize: limit, prefix, signal } = this.#options;
         this.#after = undefined;
         this.#target = checkpoint;
         await this.#store?.save(`0@${part(checkpoint).log}`); // position 0 makes a restart begin with a full copy
         let reset = true;
-        for await (const page of rowPages(this.#cluster, this.#projection, { atPosition: checkpoint, limit, signal })) {
+        const selection = { atPosition: checkpoint, prefix, limit, signal };
+        for await (const page of rowPages(this.#cluster, this.#projection, selection)) {
             if (page.generation !== generation)
                 return; // redefined during the copy, so the next poll starts over
             yield {

@@ -28,8 +28,8 @@ export declare class History {
         ancestors: Ancestors;
     }>);
     see(log: string | undefined, position: number): void;
-    /** Records the position at which a request was rejected, for example because a stream did not exist. */
-    seeRejection({ log, position }: Parted): void;
+    /** Records a position that a response reflects without returning it, such as the one at which a stream did not exist. */
+    raiseFloor({ log, position }: Parted): void;
     /** The lowest position that a node must have applied for a read to reflect everything that this client has seen. */
     get floor(): number;
     /**

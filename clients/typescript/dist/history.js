@@ -25,8 +25,8 @@ export class History {
     #seen = new Map();
     /** Caches, by log ID, the earlier logs from which that log was restored or recovered. */
     #ancestors = new Map();
-    /** The highest position of the newest log at which a request was rejected. */
-    #rejected = 0;
+    /** The highest position of the newest log that was passed to `raiseFloor`. */
+    #implied = 0;
     #ask;
     constructor(ask) {
         this.#ask = ask;
@@ -35,14 +35,14 @@ export class History {
         if (log && position > (this.#seen.get(log) ?? 0))
             this.#seen.set(log, position);
     }
-    /** Records the position at which a request was rejected, for example because a stream did not exist. */
-    seeRejection({ log, position }) {
+    /** Records a position that a response reflects without returning it, such as the one at which a stream did not exist. */
+    raiseFloor({ log, position }) {
         if (log === this.newest)
-            this.#rejected = Math.max(this.#rejected, position);
+            this.#implied = Math.max(this.#implied, position);
     }
     /** The lowest position that a node must have applied for a read to reflect everything that this client has seen. */
     get floor() {
-        return Math.max(this.#seen.get(this.newest) ?? 0, this.#rejected);
+        return Math.max(this.#seen.get(this.newest) ?? 0, this.#implied);
     }
     /**
      * Returns the Cairn-Log header for a request whose highest position is `position` of `log`. A write always names the
@@ -70,7 +70,7 @@ export class History {
             if (this.newest !== known)
                 continue; // a concurrent call has switched logs
             this.newest = log;
-            this.#rejected = 0;
+            this.#implied = 0;
         }
     }
     /** Throws {@link LogChanged} unless the node's `log` contains `place`, which may be from an earlier log. */

@@ -10,6 +10,7 @@ import { isForeign, saved, ThreadStream, tagOf, written } from "./langgraphthrea
 import { hearInner, know, load, remember, seenBy, writerOf, writesFor, } from "./langgraphtuple.js";
 import { settledAround, turnOf } from "./langgraphturn.js";
 import { saidIn } from "./said.js";
+import { requireLinearizable } from "./session.js";
 export { CairnStore } from "./langgraphstore.js";
 /** The number of idle threads that are cached. */
 const mostThreads = 1_000;
@@ -42,6 +43,7 @@ export class CairnSaver extends BaseCheckpointSaver {
         super(serde);
         if (category === "" || category.includes("-"))
             throw new TypeError(`invalid category ${JSON.stringify(category)}`);
+        requireLinearizable(cairn);
         this.#cairn = cairn;
         this.#category = category;
     }

@@ -5,6 +5,7 @@ import { SinceRead } from "./erasures.js";
 import { CairnError, Forbidden, NotFound } from "./errors.js";
 import { Cairn } from "./index.js";
 import { matches } from "./langgraphfilter.js";
+import { requireLinearizable } from "./session.js";
 const stored = "ItemStored";
 /** An item has a tag for each prefix of its namespace, up to this number of labels. */
 const mostLabels = 8;
@@ -23,6 +24,7 @@ export class CairnStore extends BaseStore {
         super();
         if (category === "" || category.includes("-"))
             throw new TypeError(`invalid category ${JSON.stringify(category)}`);
+        requireLinearizable(cairn);
         this.#cairn = cairn;
         this.#category = category;
         this.#threads = threads;

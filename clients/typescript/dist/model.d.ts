@@ -18,6 +18,8 @@ export declare class Model {
     place: Parted;
     /** If true, a node serves reads without confirming with a quorum that it is up to date, so they may be stale. */
     local: boolean;
+    /** True if no decision depends on the state, so that session reads may serve it. */
+    inSession: boolean;
     /** True if the state may be outdated, because it started from the cache or from a local read. */
     provisional: boolean;
     /** A token from the last read, with which nodes check that the selected events are unchanged. It requires cluster version 9. */

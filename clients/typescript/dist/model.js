@@ -13,6 +13,8 @@ export class Model {
     place = { position: 0, log: "" };
     /** If true, a node serves reads without confirming with a quorum that it is up to date, so they may be stale. */
     local = false;
+    /** True if no decision depends on the state, so that session reads may serve it. */
+    inSession = false;
     /** True if the state may be outdated, because it started from the cache or from a local read. */
     provisional = false;
     /** A token from the last read, with which nodes check that the selected events are unchanged. It requires cluster version 9. */
@@ -118,7 +120,7 @@ export class Model {
             const options = { signal, local, minPosition, atPosition, limit: 1_000 };
             const call = readCall(cluster, path, options, { ...start, basis, schema: schemasOf(cluster) }, body);
             let version = 0;
-            for await (const page of eventPages(cluster, call)) {
+            for await (const page of eventPages(cluster, { ...call, outsideSession: !this.inSession })) {
                 await accept(page.answer, page);
                 version = page.version ?? 0;
                 for (const event of page.events)

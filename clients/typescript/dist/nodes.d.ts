@@ -20,6 +20,11 @@ export declare class Nodes {
     learn(cluster: api.Cluster): void;
     /** Returns the nodes to query for the cluster status now, to probe them or to refresh the membership. */
     due(): string[];
+    /** Returns all nodes once per interval. The caller calls `noteReady` or `noteUnready` for each. */
+    toMeasure(): string[];
+    /** Ranks a node by its round-trip time or, if the nodes are fixed, by the configured order. */
+    noteReady(node: string, roundTrip: number): void;
+    noteUnready(node: string): void;
 }
 /**
  * Normalizes an address to http://host:port or unix:/path, without a trailing slash. Returns undefined if it is

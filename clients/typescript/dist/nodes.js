@@ -3,6 +3,8 @@ const longestCooldown = 10_000;
 /** The interval between membership refreshes in milliseconds, and the shorter one after a failure or a leader change. */
 const learnEvery = 5_000;
 const learnAgain = 1_000;
+/** The interval at which a client with session reads checks the readiness and distance of each node, in milliseconds. */
+const measureEvery = 5_000;
 /** Tracks the addresses and the health of the nodes, and the leader. */
 export class Nodes {
     /** The active cluster version, or 0 until it is known. */
@@ -16,6 +18,9 @@ export class Nodes {
     #failing = new Map();
     #learned = 0;
     #changed = false;
+    /** With session reads, the round-trip times of the ready nodes, in order of preference. */
+    #ready = new Map();
+    #measured = 0;
     /** With `fixed`, only the seeds are used, in the given order. */
     constructor(seeds, fixed) {
         this.#seeds = seeds;
@@ -23,9 +28,10 @@ export class Nodes {
     }
     /** Returns all known nodes in order of preference. */
     all(leaderFirst = false) {
+        const ready = this.#ready.keys();
         if (this.#fixed)
-            return [...this.#seeds];
-        const list = [leaderFirst ? this.#leader : "", this.#current, ...this.#members, ...this.#seeds];
+            return [...new Set([...ready, ...this.#seeds])];
+        const list = [leaderFirst ? this.#leader : "", ...ready, this.#current, ...this.#members, ...this.#seeds];
         return [...new Set(list)].filter((node) => node !== "");
     }
     /**
@@ -49,6 +55,7 @@ export class Nodes {
     /** Starts or extends the cooldown of a node. */
     failed(node) {
         this.#changed = true;
+        this.noteUnready(node);
         if (this.#leader === node)
             this.#leader = "";
         if (this.#current === node)
@@ -61,7 +68,10 @@ export class Nodes {
         this.clusterVersion = cluster.cluster_version;
         const http = (member) => address(member.http);
         const usable = (node) => node !== undefined && this.#mayAsk(node);
-        this.#members = cluster.members.map(http).filter(usable);
+        const members = cluster.members.map(http).filter(usable);
+        if (members.join() !== this.#members.join())
+            this.#measured = 0; // a new member may be nearer
+        this.#members = members;
         this.#leader =
             cluster.members
                 .filter((member) => member.role === "leader")
@@ -86,6 +96,28 @@ export class Nodes {
                 ask.push(healthy);
         }
         return ask;
+    }
+    /** Returns all nodes once per interval. The caller calls `noteReady` or `noteUnready` for each. */
+    toMeasure() {
+        if (Date.now() - this.#measured < measureEvery)
+            return [];
+        this.#measured = Date.now();
+        const all = this.all();
+        return all.length > 1 ? all : [];
+    }
+    /** Ranks a node by its round-trip time or, if the nodes are fixed, by the configured order. */
+    noteReady(node, roundTrip) {
+        const [preferred] = this.#ready.keys();
+        const rank = ([one, time]) => {
+            if (this.#fixed)
+                return this.#seeds.indexOf(one);
+            return one === preferred ? time * 0.75 : time; // jitter must not move reads between equally distant nodes
+        };
+        this.#ready.set(node, roundTrip);
+        this.#ready = new Map([...this.#ready].sort((a, b) => rank(a) - rank(b)));
+    }
+    noteUnready(node) {
+        this.#ready.delete(node);
     }
     /**
      * Reports whether a discovered address is safe to use. If all seeds use TLS, plain HTTP would expose the token. A

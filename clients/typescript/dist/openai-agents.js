@@ -10,6 +10,7 @@ import { currentAgent, saidBy } from "./openaisaid.js";
 import { overtaken } from "./overtaken.js";
 import { appendParts, fits, joined, part } from "./parts.js";
 import { durationOf, saidIn } from "./said.js";
+import { requireLinearizable } from "./session.js";
 /** The byte budget of one append, below the nodes' limit of 2 MiB. Items that exceed it are first stored in chunks. */
 const mostBytes = 2_000_000;
 /** The estimated bytes of an event, excluding its conversation item, stream name and transcript. */
@@ -65,6 +66,7 @@ export class CairnSession {
             throw new TypeError('the id of a session can\'t be "": is a variable empty?');
         const given = typeof options === "string" ? { category: options } : options;
         this.#id = id;
+        requireLinearizable(cairn);
         this.#cairn = cairn;
         this.#sinceRead = new SinceRead(cairn);
         this.#stream = `${given.category ?? "openai"}-${id}`;

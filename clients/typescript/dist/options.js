@@ -19,6 +19,7 @@ const aliases = new Map([
 const normalized = (name) => name.toLowerCase().replace(/_|s$/g, "");
 /** Methods that remove or replace data, definitions or progress, and their previews. */
 const destructive = new Set([
+    "deleteStreams",
     "delete",
     "truncate",
     "planDeletion",
@@ -37,6 +38,8 @@ const destructive = new Set([
 const harmless = new Set([
     "schemas",
     "fixed",
+    "sessionReads",
+    "recordDecisions",
     "attemptTimeout",
     "retryFor",
     "timeout",

@@ -16,6 +16,7 @@ export function rawCall(cluster, method, path, body, options) {
         path,
         headers,
         write,
+        outsideSession: true,
         once: method === "POST" && !headers["idempotency-key"],
         limit: options.timeout ?? limit,
         signal: options.signal,

@@ -9,6 +9,11 @@ export interface DeleteOptions extends CallOptions {
     /** The expected version of the stream. If it differs, the call throws `ConditionFailed`. */
     version?: number | undefined;
 }
+/** Options of `deleteStreams`. */
+export interface DeleteStreamsOptions extends CallOptions {
+    /** Only reports what would be deleted. */
+    dryRun?: boolean | undefined;
+}
 /** Options of `truncate`. */
 export interface TruncateOptions extends DeleteOptions {
     /** The first version to keep. */
@@ -31,6 +36,8 @@ export interface EraseOptions extends PlanErasureOptions {
 }
 /** Implements `Client.delete`. */
 export declare function deleteStream(cluster: Cluster, stream: string, options: DeleteOptions): Promise<api.Deletion>;
+/** Implements `Client.deleteStreams`. */
+export declare function deleteStreams(cluster: Cluster, prefix: string, options: DeleteStreamsOptions): Promise<api.PrefixDeletion>;
 /** Implements `Client.truncate`. */
 export declare function truncate(cluster: Cluster, stream: string, options: TruncateOptions): Promise<api.Deletion>;
 /** Implements `Client.planErasure`. */

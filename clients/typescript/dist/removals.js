@@ -13,6 +13,13 @@ export async function deleteStream(cluster, stream, options) {
         warnOnce("delete: before is undefined, so the whole stream is deleted; use truncate to delete only old events");
     return send(cluster, call);
 }
+/** Implements `Client.deleteStreams`. */
+export async function deleteStreams(cluster, prefix, options) {
+    checkOptions("deleteStreams", options, ["dryRun", "signal"]);
+    const path = withQuery("/v1/streams", { prefix, dry_run: options.dryRun || undefined });
+    const call = slowWriteCall("DELETE", path, undefined, options.signal);
+    return send(cluster, { ...call, headers: { "idempotency-key": newId() }, write: !options.dryRun });
+}
 /** Implements `Client.truncate`. */
 export async function truncate(cluster, stream, options) {
     checkOptions("truncate", options ?? {}, ["before", "version", "signal"]);

@@ -82,7 +82,7 @@ export class Retries {
         if (error instanceof Refusal) {
             const { status } = error.problem.document;
             this.#refusal = error.problem;
-            this.#cluster.history.seeRejection(error.problem);
+            this.#cluster.history.raiseFloor(error.problem);
             if (isLimit(error))
                 this.#start = Date.now(); // rate limiting does not count towards retryFor
             this.#unknown ||= write && status >= 500 && status !== 503 && error.problem.code !== "disk-full";

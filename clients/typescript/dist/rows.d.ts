@@ -22,7 +22,7 @@ export interface RowsOptions extends StateOptions {
     where?: string | undefined;
     /** Values that `where` can read as `params`. Use them for user input. */
     params?: Record<string, unknown> | undefined;
-    /** Sorts by this index of the projection. It excludes `prefix`, `atPosition` and `atTime`. */
+    /** Sorts by this index of the projection. It excludes `atPosition` and `atTime`. */
     index?: string | undefined;
     /** Values for leading fields of `index`. `null` selects only the rows in which the field is null or missing. */
     match?: Record<string, IndexValue | null> | undefined;
@@ -42,6 +42,11 @@ type IndexRange = {
 export type RowOf<S> = Omit<api.Row, "state"> & {
     state: S;
 };
+/** Options of `rowsPage`. */
+export interface RowsPageOptions extends RowsOptions {
+    /** Also counts the selected rows of all pages. */
+    count?: boolean | undefined;
+}
 /** One page of rows. */
 export interface RowsPage<S> {
     rows: RowOf<S>[];
@@ -52,6 +57,10 @@ export interface RowsPage<S> {
     generation: number;
     failed: FailedRows | undefined;
     deleted: DeletedRows | undefined;
+    /** With the option `count`, the number of selected rows on all pages. */
+    count?: number;
+    /** There may be more rows than `count`, because the node stops counting at 10,000 rows or after one second. */
+    countCapped?: boolean;
 }
 /** Implements `Client.row`. */
 export declare function readRow<S>(cluster: Cluster, projection: string, key: string, options: StateOptions & {
@@ -62,7 +71,7 @@ export declare function readRow<S>(cluster: Cluster, projection: string, key: st
 /** Implements `Client.rows`. */
 export declare function listRows<S>(cluster: Cluster, projection: string, options: RowsOptions): FoundRows<RowOf<S>>;
 /** Implements `Client.rowsPage`. */
-export declare function rowsPage<S>(cluster: Cluster, projection: string, options: RowsOptions): Promise<RowsPage<S>>;
+export declare function rowsPage<S>(cluster: Cluster, projection: string, options: RowsPageOptions): Promise<RowsPage<S>>;
 /** Implements `Client.rowHistory`. */
 export declare function rowHistory(cluster: Cluster, projection: string, key: string, options: Pick<StateOptions, "minPosition" | "local" | "signal"> & {
     after?: Place;

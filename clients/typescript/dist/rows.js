@@ -54,11 +54,12 @@ export function listRows(cluster, projection, options) {
 }
 /** Implements `Client.rowsPage`. */
 export async function rowsPage(cluster, projection, options) {
-    checkOptions("rowsPage", options, rowsOptionNames);
-    const { rows, next, as_of, generation, failed, deleted } = await send(cluster, rowsCall(cluster, projection, options));
+    checkOptions("rowsPage", options, [...rowsOptionNames, "count"]);
+    const { rows, next, as_of, generation, failed, deleted, count, count_capped } = await send(cluster, rowsCall(cluster, projection, options));
     if (failed && rows.length === 0)
         console.warn(`cairn: ${describeFailures(projection, failed)}`);
-    return { rows: rows, next, asOf: as_of, generation, failed, deleted };
+    const counted = count === undefined ? {} : { count, countCapped: count_capped ?? false };
+    return { rows: rows, next, asOf: as_of, generation, failed, deleted, ...counted };
 }
 /** Implements `Client.rowHistory`. */
 export function rowHistory(cluster, projection, key, options) {
@@ -131,7 +132,7 @@ function checkMatch(match) {
             throw invalid(`match.${field} is undefined or invalid: pass a string, number, boolean, Date or null`);
     }
 }
-function rowsCall(cluster, projection, { prefix, after, where, params, index, match, range, descending, limit, ...options }) {
+function rowsCall(cluster, projection, { prefix, after, where, params, index, match, range, descending, limit, count, ...options }) {
     if (match !== undefined)
         checkMatch(match);
     return stateCall(cluster, apiPath("projections", projection, "rows"), options, {
@@ -140,6 +141,7 @@ function rowsCall(cluster, projection, { prefix, after, where, params, index, ma
         where,
         limit,
         index,
+        count: count || undefined,
         params: params && stringify(params),
         match: match && stringify(match),
         range: range && stringify(range),

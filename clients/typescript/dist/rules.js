@@ -36,8 +36,8 @@ function checkStreams(field, names) {
 /** Throws if nodes reject the streams or the query of a decision. */
 export function checkSelection(streams, query) {
     checkStreams("streams", streams);
-    checkStrictly("query", query, ["items", "category", "streams"]);
-    const { items = [], streams: within = [], category } = query;
+    checkStrictly("query", query, ["items", "category", "stream_prefix", "streams"]);
+    const { items = [], streams: within = [], category, stream_prefix: prefix } = query;
     checkStreams("query streams", within);
     if (category !== undefined) {
         checkNames("query category", [category], 512);
@@ -45,7 +45,14 @@ export function checkSelection(streams, query) {
         const overlaps = within.length === 0 || within.some((name) => name.split("-")[0] === category);
         ensure(overlaps, "query streams", "must include a stream of the category");
     }
-    ensure(![...within, category].some((name) => name?.startsWith("$")), "query", "cannot select system streams");
+    if (prefix !== undefined) {
+        checkNames("query stream_prefix", [prefix], 512);
+        const agrees = category === undefined || `${category}-`.startsWith(prefix) || prefix.startsWith(`${category}-`);
+        ensure(agrees, "query stream_prefix", "must agree with the category");
+        const fits = (name) => name.startsWith(prefix) && (!category || name.split("-")[0] === category);
+        ensure(within.length === 0 || within.some(fits), "query streams", "must include a stream with the prefix");
+    }
+    ensure(![...within, category, prefix].some((name) => name?.startsWith("$")), "query", "cannot select system streams");
     let terms = items.length + within.length;
     for (const item of items) {
         checkStrictly("query item", item, ["types", "tags"]);

@@ -148,8 +148,10 @@ function selects({ streams = [], query = [] }, event) {
     const allows = (names, name) => !names?.length || names.includes(name);
     if ("length" in query && query.length === 0)
         return allows(streams, event.stream);
-    const { items = [], category, streams: within } = queryOf(query);
-    const inScope = allows(within, event.stream) && (category === undefined || category === event.stream.split("-")[0]);
+    const { items = [], category, stream_prefix: prefix = "", streams: within } = queryOf(query);
+    const inScope = event.stream.startsWith(prefix) &&
+        allows(within, event.stream) &&
+        (category === undefined || category === event.stream.split("-")[0]);
     const matches = items.length === 0 ||
         items.some(({ types, tags = [] }) => allows(types, event.type) && tags.every((tag) => event.tags?.includes(tag)));
     return streams.includes(event.stream) || (inScope && matches);

@@ -47,7 +47,7 @@ export class SharedReads {
             this.#avoid(lines);
             throw new BadResponse(`${node} did not respond to a read in time`, { cause });
         }
-        const { status, position = 0, body } = line;
+        const { status, position = 0, applied = 0, body } = line;
         if (status === 303 && shares === "start")
             this.#redirected += aloneAfterRedirect;
         const problem = status === 200 ? undefined : problemOf(body, { node, log: line.log ?? "", position });
@@ -56,7 +56,7 @@ export class SharedReads {
         if (problem?.code === "timeout")
             lines.retire(); // a new connection may reach a healthy node
         const refusal = problem && new Refusal(problem);
-        return { node, text: "", body, log: line.log ?? "", position, leader: undefined, refusal };
+        return { node, text: "", body, log: line.log ?? "", position, applied, leader: undefined, refusal };
     }
     /** Returns the open connection. If there is none and there are enough reads, it opens one in the background. */
     #connection(node, log) {

@@ -339,6 +339,8 @@ export type Erasure = {
   streams?: string[];
   /** Additional tags selected in the request. */
   tags?: string[];
+  /** Stream prefix selected in the request, if any. */
+  stream_prefix?: string;
   /**
    * The payloads have been removed from the files of every node and from the archive. Not determined when
    * listing erasures.
@@ -398,6 +400,8 @@ export type ErasurePlan = {
    * them. Lists up to 20 of the rows that could be checked in that time.
    */
   removed?: RemovedRow[];
+  /** `removed` may be incomplete, because it reached its limit or the search timed out. */
+  more_removed?: boolean;
   /**
    * Positions of the events of `row`, unless there are more than 100,000. An erased row no longer leads to
    * its events, so add these to `positions` to make the request repeatable.
@@ -458,8 +462,8 @@ export type ErasurePlan = {
 
 /**
  * A request to erase event payloads. It selects the union of the events at `positions`, the events in
- * `stream` and `streams`, the events in any stream that have `tag` or one of `tags`, and the events of a
- * projection `row`. At least one selector is required.
+ * `stream`, `streams` and the streams with `stream_prefix`, the events in any stream that have `tag` or one
+ * of `tags`, and the events of a projection `row`. At least one selector is required.
  */
 export type ErasureRequest = {
   /**
@@ -504,6 +508,11 @@ export type ErasureRequest = {
   reason?: string;
   /** Identifies the requester. */
   by?: string;
+  /**
+   * Selects all events currently in the streams whose names have this prefix, such as a tenant's. Requires
+   * cluster version 10.
+   */
+  stream_prefix?: string;
 };
 
 /** A stored event, as returned by reads. */
@@ -774,7 +783,8 @@ export type Identity = {
   append?: string[];
   /**
    * Projections whose rows the token may read, or `*` for all. A token that may read all streams (`*`) may
-   * also read all projections.
+   * also read all projections. `tasks:acme.*` allows only the rows whose keys begin with `acme.`, and
+   * requires cluster version 10.
    */
   projections?: string[];
   /**
@@ -898,6 +908,11 @@ export type Member = {
   clock_off?: number;
   /** Why the responding node cannot reach this member. Omitted if it can, or if the reason is unknown. */
   error?: string;
+  /**
+   * What is damaged and what to do next, if the node runs but waits for a repair of its data. Such a node is
+   * not `alive`. Omitted otherwise.
+   */
+  repair?: string;
   /** Why the node cannot upload to the archive. Omitted if uploads work or no archive is configured. */
   archive_error?: string;
   /**
@@ -1027,6 +1042,28 @@ export type ParkedEvent = {
   reason?: string;
   /** ID of the erasure that removed the event's payload, and any reason given before it. */
   erasure?: string;
+};
+
+/**
+ * The result of deleting the streams with a prefix, or of a dry run. Only a dry run reports more than the
+ * numbers of streams and events.
+ */
+export type PrefixDeletion = {
+  prefix: string;
+  /** Number of streams that this request deleted, or would delete. */
+  streams: number;
+  /** Number of their events. */
+  events: number;
+  /** Total size of the events' data and metadata. */
+  bytes?: number;
+  /** Projections whose rows keep the effects of the deleted events. */
+  keeping?: string[];
+  /** Projections in which the streams' rows would be deleted. */
+  ending?: string[];
+  /** Consumer groups that have yet to process some of the events, which would not be delivered. */
+  groups?: string[];
+  /** Workflows that depend on the events. Omitted if there are none. */
+  processes?: NeedingProcesses;
 };
 
 /**
@@ -1401,16 +1438,19 @@ export type Projections = {
 };
 
 /**
- * Selects events that match any of `items`, restricted to `category` and `streams` if those are set. An
- * empty query matches every event. System events (`$` streams) never match. The token needs read permission
- * for `category` or for each of `streams`, and otherwise for `*`. In append conditions, `category` and
- * `streams` require cluster version 5.
+ * Selects events that match any of `items`, restricted to `category`, `stream_prefix` and `streams` if those
+ * are set. None of them is a pattern. An empty query matches every event. System events (`$` streams) never
+ * match. The token needs read permission for `category`, for `stream_prefix` or for each of `streams`, and
+ * otherwise for `*`. In append conditions, `category` and `streams` require cluster version 5, and
+ * `stream_prefix` version 10.
  */
 export type Query = {
   items?: QueryItem[];
   /** The part of a stream name before the first `-`. */
   category?: string;
   streams?: StreamName[];
+  /** The beginning of the stream names, such as `acme.` for a tenant. */
+  stream_prefix?: string;
 };
 
 /**
@@ -1542,11 +1582,16 @@ export type RowPage = {
   rows: Row[];
   /**
    * The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent
-   * listing. Omitted on the last page.
+   * listing. With `index` or `where`, it can be an encrypted cursor instead of a key. Omitted on the last
+   * page.
    */
   next?: string;
   as_of: AsOf;
   generation: Generation;
+  /** With `count=true`, the number of selected rows on all pages, regardless of `after` and `limit`. */
+  count?: number;
+  /** There may be more rows than `count`, because counting stopped at 10,000 rows or at its time limit. */
+  count_capped?: boolean;
   /**
    * Streams that were deleted after the requested point in time, whose rows are therefore missing from the
    * list. Reported on the first page only.

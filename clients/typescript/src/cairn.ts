@@ -75,8 +75,10 @@ import { type RequestOptions, rawCall } from "./rawcall.js";
 import { Found, FoundInStream, type FoundRows, type Note, pageSize, withQuery } from "./reading.js";
 import {
   type DeleteOptions,
+  type DeleteStreamsOptions,
   deleteCall,
   deleteStream,
+  deleteStreams,
   type EraseOptions,
   erasureBody,
   explainEndProcesses,
@@ -91,6 +93,7 @@ import {
   type RowOf,
   type RowsOptions,
   type RowsPage,
+  type RowsPageOptions,
   readRow,
   rowHistory,
   rowsPage,
@@ -452,7 +455,7 @@ export abstract class Client {
   }
 
   /**
-   * Reads the events that match any item. `{ items, streams }` and `{ items, category }` restrict the search, so that
+   * Reads the events that match any item. `streams`, `category` and `stream_prefix` restrict the search, so that
    * the token needs read permission only for those streams.
    */
   query<E extends AnyEvent = AnyEvent>(
@@ -652,7 +655,7 @@ export abstract class Client {
   }
 
   /** Returns one page of rows, for cursor-based pagination. */
-  rowsPage<S = unknown>(projection: string, options: RowsOptions = {}): Promise<RowsPage<S>> {
+  rowsPage<S = unknown>(projection: string, options: RowsPageOptions = {}): Promise<RowsPage<S>> {
     return rowsPage(this.#cluster, projection, options);
   }
 
@@ -798,6 +801,11 @@ export abstract class Client {
   /** Permanently deletes a stream. Use `truncate` to delete only its oldest events. */
   delete(stream: string, options: DeleteOptions = {}): Promise<api.Deletion> {
     return deleteStream(this.#cluster, stream, options);
+  }
+
+  /** Permanently deletes every stream whose name begins with `prefix`. It works in batches, so repeat it after an error. */
+  deleteStreams(prefix: string, options: DeleteStreamsOptions = {}): Promise<api.PrefixDeletion> {
+    return deleteStreams(this.#cluster, prefix, options);
   }
 
   /** Permanently deletes the events of a stream whose versions are below `before`. */

@@ -132,6 +132,7 @@ export function queryOf(given: readonly api.QueryItem[] | api.Query): api.Query 
   const query = "length" in given ? { items: [...given] } : given;
   if (query.category === "" || query.streams?.includes(""))
     throw invalid(`the query names a category or stream "": is a variable empty?`);
+  if (query.stream_prefix === "") throw invalid(`the query has the stream_prefix "": is a variable empty?`);
   return query;
 }
 

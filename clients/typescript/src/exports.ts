@@ -17,6 +17,7 @@ export type {
   Group,
   GroupDefinition,
   ParkedEvent,
+  PrefixDeletion,
   ProcessAnswer,
   Projection,
   Query,
@@ -53,7 +54,13 @@ export { ProcessTest } from "./processtest.js";
 export type { DefineOptions, DefineProjectionOptions, RegisterSchemaOptions, TryOptions } from "./projections.js";
 export type { RequestOptions } from "./rawcall.js";
 export type { DeletedRows, FailedRows, Found, FoundInStream, FoundRows } from "./reading.js";
-export type { DeleteOptions, EraseOptions, PlanErasureOptions, TruncateOptions } from "./removals.js";
-export type { RowOf, RowsOptions, RowsPage, StateOptions } from "./rows.js";
+export type {
+  DeleteOptions,
+  DeleteStreamsOptions,
+  EraseOptions,
+  PlanErasureOptions,
+  TruncateOptions,
+} from "./removals.js";
+export type { RowOf, RowsOptions, RowsPage, RowsPageOptions, StateOptions } from "./rows.js";
 export { type Delivery, Park, RetryIn } from "./settling.js";
 export type { Handler, WorkOptions } from "./work.js";

@@ -13,6 +13,8 @@ import { type RowOf, rowPages } from "./rows.js";
 
 /** Options of `followRows`. */
 export interface FollowRowsOptions {
+  /** Selects only the rows whose keys begin with this. A checkpoint is valid only for the same prefix. */
+  prefix?: string | undefined;
   /** Resumes after the `checkpoint` of an earlier batch, for applications that store it together with the rows. */
   after?: string | undefined;
   /** A file name, a localStorage key or a store. The checkpoint is saved when the loop asks for the next batch. */
@@ -47,7 +49,7 @@ export async function* followRows<S>(
   options: FollowRowsOptions,
   store: CheckpointStore | undefined,
 ): AsyncGenerator<RowBatch<S>, never, void> {
-  checkOptions("followRows", options, ["after", "checkpoint", "batchSize", "interrupted", "signal"]);
+  checkOptions("followRows", options, ["prefix", "after", "checkpoint", "batchSize", "interrupted", "signal"]);
   if (typeof options.checkpoint === "string" && /^\d+@/.test(options.checkpoint))
     throw new TypeError('followRows: "checkpoint" names a store; pass the checkpoint of a batch as "after"');
   const outage = new Outage(`the subscription to projection ${projection}`, options.interrupted);
@@ -104,11 +106,11 @@ class RowFeed<S> {
 
   /** Requests changes once, and yields the resulting batches. */
   async *poll(): AsyncGenerator<RowBatch<S>, void, void> {
-    const { batchSize: limit, signal } = this.#options;
+    const { batchSize: limit, prefix, signal } = this.#options;
     if (this.#after === undefined) this.#target = undefined; // an interrupted full copy starts over
     const target = this.#target;
     const parameters = { after: this.#after, limit, ...(target ? { at_position: target } : { wait: `${longPoll}ms` }) };
-    const path = withQuery(apiPath("projections", this.#projection, "changes"), parameters);
+    const path = withQuery(apiPath("projections", this.#projection, "changes"), { ...parameters, prefix });
     // Skip the client's own check of the position (`place`), which would reject a checkpoint from before a restore. The node accepts any
     // checkpoint, and sets `compare` if the client must fetch all rows again.
     const { text } = await this.#cluster.request({
@@ -127,12 +129,13 @@ class RowFeed<S> {
   }
 
   async *#fullCopy({ checkpoint, generation }: api.RowChanges): AsyncGenerator<RowBatch<S>, void, void> {
-    const { batchSize: limit, signal } = this.#options;
+    const { batchSize: limit, prefix, signal } = this.#options;
     this.#after = undefined;
     this.#target = checkpoint;
     await this.#store?.save(`0@${part(checkpoint).log}`); // position 0 makes a restart begin with a full copy
     let reset = true;
-    for await (const page of rowPages(this.#cluster, this.#projection, { atPosition: checkpoint, limit, signal })) {
+    const selection = { atPosition: checkpoint, prefix, limit, signal };
+    for await (const page of rowPages(this.#cluster, this.#projection, selection)) {
       if (page.generation !== generation) return; // redefined during the copy, so the next poll starts over
       yield {
         reset,

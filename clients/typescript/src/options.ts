@@ -22,6 +22,7 @@ const normalized = (name: string) => name.toLowerCase().replace(/_|s$/g, "");
 
 /** Methods that remove or replace data, definitions or progress, and their previews. */
 const destructive = new Set([
+  "deleteStreams",
   "delete",
   "truncate",
   "planDeletion",

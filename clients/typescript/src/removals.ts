@@ -19,6 +19,12 @@ export interface DeleteOptions extends CallOptions {
   version?: number | undefined;
 }
 
+/** Options of `deleteStreams`. */
+export interface DeleteStreamsOptions extends CallOptions {
+  /** Only reports what would be deleted. */
+  dryRun?: boolean | undefined;
+}
+
 /** Options of `truncate`. */
 export interface TruncateOptions extends DeleteOptions {
   /** The first version to keep. */
@@ -48,6 +54,18 @@ export async function deleteStream(cluster: Cluster, stream: string, options: De
   if ("before" in options && options.before === undefined)
     warnOnce("delete: before is undefined, so the whole stream is deleted; use truncate to delete only old events");
   return send(cluster, call);
+}
+
+/** Implements `Client.deleteStreams`. */
+export async function deleteStreams(
+  cluster: Cluster,
+  prefix: string,
+  options: DeleteStreamsOptions,
+): Promise<api.PrefixDeletion> {
+  checkOptions("deleteStreams", options, ["dryRun", "signal"]);
+  const path = withQuery("/v1/streams", { prefix, dry_run: options.dryRun || undefined });
+  const call = slowWriteCall("DELETE", path, undefined, options.signal);
+  return send(cluster, { ...call, headers: { "idempotency-key": newId() }, write: !options.dryRun });
 }
 
 /** Implements `Client.truncate`. */

@@ -32,7 +32,7 @@ export interface RowsOptions extends StateOptions {
   where?: string | undefined;
   /** Values that `where` can read as `params`. Use them for user input. */
   params?: Record<string, unknown> | undefined;
-  /** Sorts by this index of the projection. It excludes `prefix`, `atPosition` and `atTime`. */
+  /** Sorts by this index of the projection. It excludes `atPosition` and `atTime`. */
   index?: string | undefined;
   /** Values for leading fields of `index`. `null` selects only the rows in which the field is null or missing. */
   match?: Record<string, IndexValue | null> | undefined;
@@ -49,6 +49,12 @@ type IndexRange = { [Bound in "gt" | "gte" | "lt" | "lte"]?: IndexValue | undefi
 /** A row whose state has the type `S`. */
 export type RowOf<S> = Omit<api.Row, "state"> & { state: S };
 
+/** Options of `rowsPage`. */
+export interface RowsPageOptions extends RowsOptions {
+  /** Also counts the selected rows of all pages. */
+  count?: boolean | undefined;
+}
+
 /** One page of rows. */
 export interface RowsPage<S> {
   rows: RowOf<S>[];
@@ -59,6 +65,10 @@ export interface RowsPage<S> {
   generation: number;
   failed: FailedRows | undefined;
   deleted: DeletedRows | undefined;
+  /** With the option `count`, the number of selected rows on all pages. */
+  count?: number;
+  /** There may be more rows than `count`, because the node stops counting at 10,000 rows or after one second. */
+  countCapped?: boolean;
 }
 
 const stateOptionNames = ["atVersion", "atPosition", "atTime", "minPosition", "local", "signal"] as const;
@@ -118,14 +128,19 @@ export function listRows<S>(cluster: Cluster, projection: string, options: RowsO
 }
 
 /** Implements `Client.rowsPage`. */
-export async function rowsPage<S>(cluster: Cluster, projection: string, options: RowsOptions): Promise<RowsPage<S>> {
-  checkOptions("rowsPage", options, rowsOptionNames);
-  const { rows, next, as_of, generation, failed, deleted } = await send<api.RowPage>(
+export async function rowsPage<S>(
+  cluster: Cluster,
+  projection: string,
+  options: RowsPageOptions,
+): Promise<RowsPage<S>> {
+  checkOptions("rowsPage", options, [...rowsOptionNames, "count"]);
+  const { rows, next, as_of, generation, failed, deleted, count, count_capped } = await send<api.RowPage>(
     cluster,
     rowsCall(cluster, projection, options),
   );
   if (failed && rows.length === 0) console.warn(`cairn: ${describeFailures(projection, failed)}`);
-  return { rows: rows as RowOf<S>[], next, asOf: as_of, generation, failed, deleted };
+  const counted = count === undefined ? {} : { count, countCapped: count_capped ?? false };
+  return { rows: rows as RowOf<S>[], next, asOf: as_of, generation, failed, deleted, ...counted };
 }
 
 /** Implements `Client.rowHistory`. */
@@ -226,7 +241,7 @@ function checkMatch(match: object): void {
 function rowsCall(
   cluster: Cluster,
   projection: string,
-  { prefix, after, where, params, index, match, range, descending, limit, ...options }: RowsOptions,
+  { prefix, after, where, params, index, match, range, descending, limit, count, ...options }: RowsPageOptions,
 ): Call {
   if (match !== undefined) checkMatch(match);
   return stateCall(cluster, apiPath("projections", projection, "rows"), options, {
@@ -235,6 +250,7 @@ function rowsCall(
     where,
     limit,
     index,
+    count: count || undefined,
     params: params && stringify(params),
     match: match && stringify(match),
     range: range && stringify(range),
