@@ -58,7 +58,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
 	}
 	hideInHelp(root, slices.Concat(
 		below(a, stream, events.NewStreams, projections.NewWhy, projections.NewDiff, events.NewDelete, events.NewExpire),
-		below(a, log, events.NewFind, events.NewTrace, importer.NewImport, events.NewExport, events.NewErase, storage.NewVerify, storage.NewReceipt),
+		below(a, log, events.NewFind, events.NewTrace, importer.NewImport, events.NewExport, events.NewErase, events.NewOffboard, storage.NewVerify, storage.NewReceipt),
 		below(a, projection, projections.NewMirror),
 		below(a, groups, work.NewWork),
 		below(a, clusterTopic, projections.NewApply, access.NewContext, access.NewLogin, access.NewLogout, access.NewCert, work.NewResume, cluster.NewTop, cluster.NewBench),

@@ -96,7 +96,7 @@ A trailing '*' in a stream pattern matches any suffix. 'order-*' also matches th
 more types.
 
 A query requires read permission for every stream that it could match, so restrict it to
-streams or a category, as in {"category":"order","items":[…]}. Unrestricted queries need
+streams, a category or a prefix, as in {"stream_prefix":"acme.","items":[…]}. Others need
 --read '*', or --condition if used as an append condition. --work also allows queries for the
 event types that its consumer group selects. Append permission on a stream also reveals its
 version and the reason why a guard rejects an event.
@@ -106,6 +106,7 @@ permissions to all users who sign in through that provider with these claims.`,
 		Example: `  cairn token create billing --append 'invoice-*' --read 'order-*' --expires 90d
   cairn token create shop --append 'order-*:OrderPlaced' --append 'order-*:OrderChanged'
   cairn token create dashboard --projection totals
+  cairn token create acme --read 'acme.*' --append 'acme.*' --projection 'tasks:acme.*'
   cairn token create cleaner --delete 'thread-*'
   cairn token create billing-team --read 'invoice-*' --provider company --claim groups=billing
   export CAIRN_TOKEN=$(cairn token create alice --admin --secret-file /etc/cairn/secret)`,
@@ -130,7 +131,7 @@ permissions to all users who sign in through that provider with these claims.`,
 	flags := cmd.Flags()
 	flags.StringArrayVar(&t.Read, "read", nil, "allow reading these streams, such as 'order-*'; repeatable")
 	flags.StringArrayVar(&t.Append, "append", nil, "allow appending to these streams, such as 'order-*' or, for one event type, 'order-*:OrderPlaced'; repeatable")
-	flags.StringArrayVar(&t.Projections, "projection", nil, "allow reading all rows of this projection; repeatable")
+	flags.StringArrayVar(&t.Projections, "projection", nil, "allow reading all rows of this projection or, with 'tasks:acme.*', those with a key prefix; repeatable")
 	flags.StringArrayVar(&t.Work, "work", nil, "allow receiving and acknowledging this consumer group's events; appending results also needs --append; repeatable")
 	flags.StringArrayVar(&t.Delete, "delete", nil, "allow deleting these streams, such as 'thread-*'; repeatable")
 	flags.StringArrayVar(&t.Define, "define", nil, "allow defining projections, groups, processes and schemas with these names, such as 'billing-*'; repeatable")

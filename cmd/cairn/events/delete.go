@@ -17,6 +17,7 @@ import (
 type deleteFlags struct {
 	removalFlags
 	stream string
+	prefix string
 	before uint64
 	by     string
 }
@@ -24,7 +25,7 @@ type deleteFlags struct {
 func NewDelete(a *cli.App) *cobra.Command {
 	var f deleteFlags
 	cmd := &cobra.Command{
-		Use:   "delete STREAM",
+		Use:   "delete [STREAM]",
 		Short: "Permanently delete a stream or its earliest events",
 		Long: `Delete a stream or, with --before, its earliest events. From then on no node returns them.
 Only a restore can recover them, and only while a backup still contains their data.
@@ -35,6 +36,9 @@ events, even after a rebuild.
 
 To remove personal data but keep the events, use 'cairn erase'.
 
+--prefix deletes all streams whose names begin with it, in batches. Repeat the command if it
+is interrupted. To remove a tenant completely, use 'cairn offboard'.
+
 Event IDs remain in use, so a late retry of an append writes nothing. Projections that are
 defined or changed later never see the events. A client that resumes reading from a deleted
 version gets the error 410 deleted, and should reread the stream from the start.
@@ -44,21 +48,35 @@ reads event.data as a whole, all of it is retained while that projection exists.
 'cairn expire' lists such projections.`,
 		Example: `  cairn delete session-7 --dry-run
   cairn delete session-7 --yes --by Nora
-  cairn delete thread-3 --before 41`,
-		Args: cli.ExactArgs(1, "the name of a stream"),
+  cairn delete thread-3 --before 41
+  cairn delete --prefix acme.session- --dry-run`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if f.prefix == "" {
+				return cli.ExactArgs(1, "the name of a stream")(cmd, args)
+			}
+			if len(args) > 0 || cmd.Flags().Changed("before") {
+				return cli.Usagef(cmd, "--prefix cannot be combined with a stream or --before")
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("before") && f.before == 0 {
 				return cli.Usagef(cmd, "--before needs a version, 1 or more")
+			}
+			if f.prefix != "" {
+				return deletePrefix(cmd.Context(), a, &f)
 			}
 			f.stream = args[0]
 			return runDelete(cmd.Context(), a, &f)
 		},
 	}
 	flags := cmd.Flags()
+	flags.StringVar(&f.prefix, "prefix", "", "delete all streams whose names have this prefix")
 	flags.Uint64Var(&f.before, "before", 0, "delete only the versions before this one")
 	flags.StringVar(&f.by, "by", "", "requester, stored permanently in the log; the web UI shows it next to the token name")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be deleted")
 	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
+	cli.RequireValues(flags, "prefix")
 	return cmd
 }
 
@@ -96,11 +114,45 @@ func printDeletion(w io.Writer, p *client.DeletionPlan) bool {
 		return false
 	}
 	fmt.Fprintf(w, "%s of stream %s, with %s of data\n", words.Counted(p.Events, "event"), words.Printable(p.Stream), words.Bytes(p.Bytes))
+	printDeletionEffects(w, p)
+	return true
+}
+
+func printDeletionEffects(w io.Writer, p *client.DeletionPlan) {
 	cli.PrintList(w, "projections that lose the stream's row", p.Ending)
 	cli.PrintList(w, "projections that keep their totals", p.Keeping)
 	cli.PrintList(w, "consumer groups that have not handled all of these events", p.Groups,
 		"  these events will not be delivered; to avoid that, let the groups finish first: see 'cairn group show'")
 	printNeeding(w, p.Processes)
+}
+
+func deletePrefix(ctx context.Context, a *cli.App, f *deleteFlags) error {
+	done, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently delete these streams?", func(ctx context.Context, c *client.Client) (client.PrefixDeletion, error) {
+		return c.DeleteStreams(ctx, f.prefix, client.DeleteStreamsOptions{DryRun: true})
+	}, printPrefixDeletion)
+	if !agreed {
+		return err
+	}
+	if done.Streams > 0 { // an empty plan was not confirmed
+		err = toRemove(ctx, a, func(ctx context.Context, c *client.Client) (err error) {
+			done, err = c.DeleteStreams(ctx, f.prefix, client.DeleteStreamsOptions{By: f.by})
+			return err
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return a.PrintDone(done, "deleted %s with %s\n", words.Counted(done.Streams, "stream"), words.Counted(done.Events, "event"))
+}
+
+// printPrefixDeletion is like printDeletion, for --prefix.
+func printPrefixDeletion(w io.Writer, p *client.PrefixDeletion) bool {
+	if p.Streams == 0 {
+		fmt.Fprintf(w, "there is nothing to delete: no stream begins with %q\n", p.Prefix)
+		return false
+	}
+	fmt.Fprintf(w, "%s of %s with the prefix %q, with %s of data\n", words.Counted(p.Events, "event"), words.Counted(p.Streams, "stream"), p.Prefix, words.Bytes(p.Bytes))
+	printDeletionEffects(w, &client.DeletionPlan{Keeping: p.Keeping, Ending: p.Ending, Groups: p.Groups, Processes: p.Processes})
 	return true
 }
 

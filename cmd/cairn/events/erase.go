@@ -37,8 +37,8 @@ func NewErase(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "erase [POSITION…]",
 		Short: "Permanently erase event payloads (GDPR erasure)",
-		Long: `Erase the data and metadata of events, selected by position, stream or tag. Selectors are
-combined as a union: --stream does not narrow --tag. If a person is identified only inside
+		Long: `Erase the data and metadata of events, selected by position, stream, prefix or tag. Selectors
+are combined as a union: --stream does not narrow --tag. If a person is identified only inside
 event data, use --row with a projection that is keyed by that value. It selects only the
 events with that value, so add --whole-streams to erase the rest of their streams. This
 skips shared streams, which contain events of another row or another tag of the same kind.
@@ -76,6 +76,7 @@ instead of state.total. The 'cairn sql' cache is purged at its next query.`,
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.Streams, "stream", nil, "erase the events of this stream; repeatable")
+	flags.StringVar(&f.StreamPrefix, "prefix", "", "erase the events of all streams whose names have this prefix")
 	flags.StringArrayVar(&f.Tags, "tag", nil, "erase the events with this tag; repeatable")
 	flags.StringVar(&f.Projection, "projection", "", "with --row: erase the events of a row of this projection")
 	flags.StringVar(&f.Row, "row", "", "row key, such as an email address that appears only in event data")
@@ -89,7 +90,7 @@ instead of state.total. The 'cairn sql' cache is purged at its next query.`,
 	flags.BoolVar(&f.list, "list", false, "list all erasures")
 	flags.StringVar(&f.status, "status", "", "show the progress of the erasure with this id")
 	flags.StringVar(&f.certificate, "certificate", "", "write the statement for the erasure with this id")
-	cli.RequireValues(flags, "stream", "tag", "projection", "row", "status", "certificate")
+	cli.RequireValues(flags, "stream", "prefix", "tag", "projection", "row", "status", "certificate")
 	cli.MarkSettings(flags, "by")
 	return cmd
 }
@@ -109,13 +110,13 @@ func erase(a *cli.App, cmd *cobra.Command, f *eraseFlags, args []string) error {
 		return cli.Usagef(cmd, "--projection and --row must be used together")
 	}
 	chosen := 0
-	for _, is := range []bool{len(args)+len(f.Streams)+len(f.Tags) > 0 || f.Row != "", f.status != "", f.certificate != "", f.list} {
+	for _, is := range []bool{len(args)+len(f.Streams)+len(f.Tags) > 0 || f.StreamPrefix+f.Row != "", f.status != "", f.certificate != "", f.list} {
 		if is {
 			chosen++
 		}
 	}
 	if chosen != 1 {
-		return cli.Usagef(cmd, "select events with positions, --stream, --tag or --row, or use one of --status, --certificate and --list")
+		return cli.Usagef(cmd, "select events with positions, --stream, --prefix, --tag or --row, or use one of --status, --certificate and --list")
 	}
 	if inspects := f.list || f.status != "" || f.certificate != ""; inspects && (f.wait || f.EndProcesses) {
 		return cli.Usagef(cmd, "--wait and --end-processes need a selection of events; repeat the original command with them; %s", erasedRowAdvice)
@@ -152,6 +153,9 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 		for _, stream := range f.Streams {
 			all = append(all, "all events of stream "+words.Printable(stream))
 		}
+		if f.StreamPrefix != "" {
+			all = append(all, "all events of the streams that begin with "+words.Printable(f.StreamPrefix))
+		}
 		for _, tag := range f.Tags {
 			all = append(all, "all events with tag "+words.Printable(tag)+" in any stream")
 		}
@@ -177,11 +181,7 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 	if err := f.saveRow(&plan); err != nil {
 		fmt.Fprintf(a.Stderr, "cairn: this command cannot be repeated if it is interrupted: %v\n", err)
 	}
-	if f.By == "" {
-		if u, err := user.Current(); err == nil {
-			f.By = u.Username
-		}
-	}
+	f.By = requester(f.By)
 	var e client.Erasure
 	err = toRemove(ctx, a, func(ctx context.Context, c *client.Client) (err error) {
 		e, err = c.Erase(ctx, f.ErasureRequest)
@@ -194,6 +194,14 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 		return awaitErasure(ctx, a, f, e)
 	}
 	return a.PrintDone(e, "%sto see when they are gone from all files: cairn erase --status %s\n", erasedText(&e, f.WholeStreams), words.Printable(e.ID))
+}
+
+// requester returns the value of --by, which defaults to the user's name.
+func requester(by string) string {
+	if u, err := user.Current(); by == "" && err == nil {
+		return u.Username
+	}
+	return by
 }
 
 // explainErasure rewords the error for a position from another log, because the default advice applies only to reads.
@@ -240,6 +248,9 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 		p.Stops, cli.StoppedRowText)
 	cli.PrintEach(w, "these guarded rows will disappear, so guards may reject later events for them; append any closing event before you erase:",
 		p.Removed, func(r api.RemovedRow) string { return words.Printable(r.Key) + " of " + words.Printable(r.Projection) })
+	if p.MoreRemoved {
+		fmt.Fprintln(w, "  and more: this list was cut short")
+	}
 	printNeeding(w, p.Processes)
 	printIdentifying(w, p.Identifying)
 	return true
@@ -420,6 +431,9 @@ func selectionText(e *client.Erasure) string {
 		if stream != "" {
 			by = append(by, "stream "+words.Printable(stream))
 		}
+	}
+	if e.StreamPrefix != "" {
+		by = append(by, "stream prefix "+words.Printable(e.StreamPrefix))
 	}
 	if len(by) == 0 {
 		return ""

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -22,6 +23,7 @@ import (
 	"cairn/event/appendjson"
 	"cairn/feature/backup"
 	"cairn/feature/offline"
+	"cairn/internal/pattern"
 )
 
 func NewExport(a *cli.App) *cobra.Command {
@@ -66,9 +68,14 @@ the events of those appends; review them before you import them.`,
 			if err != nil {
 				return err
 			}
+			if len(x.tags) > 0 {
+				x.filter.Query.Items = []event.QueryItem{{Tags: x.tags}}
+			}
 			switch x.filter.Stream = stream; {
 			case stream != "" && x.filter.StreamPrefix != "":
 				return cli.Usagef(cmd, "specify a stream or --prefix, not both")
+			case stream != "" && len(x.tags) > 0:
+				return cli.Usagef(cmd, "specify a stream or --tag, not both")
 			case x.undecided && (data == "" || x.full):
 				return cli.Usagef(cmd, "--undecided needs --data, and cannot be combined with --full")
 			case data == "":
@@ -82,6 +89,8 @@ the events of those appends; review them before you import them.`,
 		},
 	}
 	cmd.Flags().StringVar(&x.filter.StreamPrefix, "prefix", "", "only streams whose names have this prefix")
+	cmd.Flags().StringArrayVar(&x.tags, "tag", nil, "only events with all these tags; repeatable")
+	cli.RequireValues(cmd.Flags(), "tag")
 	cmd.Flags().Var(&x.after, "after", "start after this position: 812, or 812@LOG with the id of its log")
 	cmd.Flags().BoolVar(&x.follows, "follow", false, "continue with new events as they are appended")
 	cmd.Flags().BoolVar(&x.newIDs, "new-ids", false, "replace the event IDs, to import into a log that has deleted these events")
@@ -177,7 +186,7 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	found := x.filter.Stream == ""
+	found := false
 	x.head = log.Position + log.Remnants
 	err = x.write(func(yield func(event.Event, error) bool) {
 		for e, err := range log.Events(x.filter) {
@@ -196,8 +205,12 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 	if err := x.reportLoss(log); err != nil {
 		return err
 	}
-	if !found {
+	switch {
+	case found:
+	case x.filter.Stream != "":
 		return fmt.Errorf("there is no stream %q in %s", x.filter.Stream, dir)
+	case pattern.Resembles(x.filter.StreamPrefix) || slices.ContainsFunc(x.tags, pattern.TagResembles):
+		return errors.New("no event matches, because --prefix and --tag do not take patterns: leave out the '*'")
 	}
 	return nil
 }
@@ -244,6 +257,7 @@ type exporter struct {
 
 	// The remaining fields hold the arguments and flags.
 	filter                event.Filter
+	tags                  []string
 	after                 cli.Position
 	definitions           string
 	follows, newIDs, full bool

@@ -115,6 +115,7 @@ func tableFlags(cmd *cobra.Command, f *TableOptions) {
 	flags.StringVar(&f.Type, "type", "", "type of all events, for tables and with --map")
 	flags.StringArrayVar(&f.Maps, "map", nil, "build stream, type, id, time, tag, meta, data or data.NAME from fields, such as 'stream=order-{Order No}'; repeatable")
 	flags.StringVar(&f.Store, "from", "", "event store that the records come from: message-db, marten, emmett or kurrentdb")
+	flags.BoolVar(&f.TenantPrefix, "tenant-prefix", false, "with --from: name streams TENANT.STREAM, which permissions can select, instead of STREAM@TENANT")
 	flags.StringVar(&f.Format, "format", "", "format of the table: csv, or postgres or mysql for text with backslash escapes")
 	flags.StringSliceVar(&f.Columns, "columns", nil, "with --format postgres or mysql: comma-separated column names; repeatable")
 	flags.StringArrayVar(&f.Numbers, "number", nil, "column of the table that contains numbers, not strings; repeatable")

@@ -51,7 +51,7 @@ func checkKurrent(r record) error {
 	return nil
 }
 
-func finishKurrent(p *parsed, _ string) (err error) {
+func finishKurrent(p *parsed, _ tenant) (err error) {
 	e := &p.event
 	text, value, _ := p.record.field("data") // the record has been validated
 	encoded, raw, _ := p.record.field("dataBase64")

@@ -23,6 +23,7 @@ type mapping struct {
 	data                     template // source of the whole payload; if empty, members or else all fields are used
 	meta                     template // source of the metadata
 	store                    *store   // nil without --from
+	tenantPrefix             bool     // value of --tenant-prefix
 	members                  []dataMember
 	values                   *sheet.Values
 }

@@ -29,14 +29,14 @@ func checkMarten(r record) error {
 	return nil
 }
 
-func finishMarten(p *parsed, tenantSuffix string) error {
+func finishMarten(p *parsed, owner tenant) error {
 	e := &p.event
 	tags, err := martenTags(textOf(p.record, "tags"))
 	if err != nil {
 		return err
 	}
 	for _, tag := range tags {
-		tag += tenantSuffix // Marten's tag queries see only one tenant
+		tag = owner.tag(tag) // Marten's tag queries see only one tenant
 		if !slices.Contains(e.Tags, tag) {
 			e.Tags = append(e.Tags, tag)
 		}

@@ -30,7 +30,7 @@ type store struct {
 	// check returns a skipped error for a record that is not an application event. All functions are optional.
 	check func(r record) error
 	// finish adds what only this store has.
-	finish func(p *parsed, tenantSuffix string) error
+	finish func(p *parsed, owner tenant) error
 	// survey sees all records before hides returns why the store no longer shows an event, or "".
 	survey func(s *survey, p *parsed)
 	hides  func(s *survey, p *parsed) skipped
@@ -105,12 +105,12 @@ func (s *store) complete(p *parsed, r record, m *mapping) (err error) {
 	if p.version, err = strconv.Atoi(textOf(r, s.version)); err != nil || p.version < 0 {
 		return fmt.Errorf("it has no integer in %q, which is needed to verify the order", s.version)
 	}
-	suffix := ""
-	if tenant := textOf(r, s.tenant); tenant != "" && !slices.Contains(s.noTenant, tenant) {
-		suffix = "@" + tenant
+	owner, err := s.tenantOf(r, m.tenantPrefix)
+	if err != nil {
+		return err
 	}
-	if !slices.Contains(m.stream, piece{s.tenant, true}) {
-		e.Stream += suffix
+	if m.tenantPrefix || !slices.Contains(m.stream, piece{s.tenant, true}) {
+		e.Stream = owner.stream(e.Stream)
 	}
 	if text := bytes.TrimPrefix(e.Meta, byteOrderMark); len(text) == 0 || isObject(text) {
 		e.Meta = text
@@ -140,7 +140,7 @@ func (s *store) complete(p *parsed, r record, m *mapping) (err error) {
 	p.sourceTime = event.FormatTime(p.time)
 	addMeta(e, originalTime, p.sourceTime)
 	if s.finish != nil {
-		err = s.finish(p, suffix)
+		err = s.finish(p, owner)
 	}
 	if len(e.Data) == 0 && e.ContentType == "" { // as the log stores it, so that a catch-up finds no difference
 		e.Data = []byte("null")

@@ -26,7 +26,9 @@ type TableOptions struct {
 	Type  string   // type of all events; empty if a column supplies it
 	Maps  []string // values of --map
 	Store string   // value of --from; "" = none
-	Sheet string   // sheet name; empty selects it automatically
+
+	TenantPrefix bool   // name streams TENANT.STREAM instead of STREAM@TENANT
+	Sheet        string // sheet name; empty selects it automatically
 
 	DecimalMark, ZoneName, SeparatorName string // unparsed flag values; empty if unset
 
@@ -45,6 +47,8 @@ func (f *TableOptions) parse() (err error) {
 	f.Values.Points = len(f.Maps) == 0
 	hasColumnNames := f.Header == 1 && f.Columns == nil || f.Header == 0 && f.Columns != nil
 	switch {
+	case f.TenantPrefix && f.Store == "":
+		return usagef("--tenant-prefix requires --from; for other files, use --map 'stream={Tenant}.order-{Order No}'")
 	case from == nil && f.Store != "":
 		return usagef("--from must be message-db, marten, emmett or kurrentdb")
 	case !f.IsDump() && f.Format != "" && f.Format != "csv":
@@ -79,6 +83,7 @@ func (f *TableOptions) parse() (err error) {
 			return usagef("--map: %s", err)
 		}
 		f.mapping.values, f.mapping.store = f.Values, from
+		f.mapping.tenantPrefix = f.TenantPrefix
 		f.Strict, f.Wanted = true, f.mapping.fields()
 	}
 	return nil

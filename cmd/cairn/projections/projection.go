@@ -37,6 +37,7 @@ Expressions support CEL's operators, has() and cel.bind(), and these functions:
   times      timestamp duration getFullYear getMonth getDate getDayOfMonth getDayOfWeek
              getDayOfYear getHours getMinutes getSeconds getMilliseconds
   optionals  hasValue value orValue or optMap optFlatMap optional.of optional.none
+  listings   nocase (only in the --where of rows)
 
 math.round rounds half away from zero. matches takes a literal RE2 pattern. format is
 used as '%s owes %.2f'.format([state.name, state.balance]). first, last, state.?name and

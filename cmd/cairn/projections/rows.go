@@ -19,7 +19,7 @@ import (
 type rowsFlags struct {
 	prefix, after, where string
 	index                string
-	descending           bool
+	descending, count    bool
 	limit                int
 	moment               asOfFlags
 }
@@ -36,12 +36,16 @@ With --index, read the current rows in the order of one of the projection's inde
 gives values for its leading fields, and --range limits the next field with gt, gte, lt, lte
 or prefix. A row whose indexed fields change meanwhile may be missed or repeated.
 
+--count prints only the number of selected rows. It stops at 10,000 rows or after a second,
+and then adds a '+'. In --where, nocase(text) ignores case, also beyond ASCII.
+
 Dates are in your local time zone. Historical rows are computed with the current definition,
 and omit streams that have since been deleted. Removed rows are not listed, but 'cairn why'
 still shows their history.`,
 		Example: `  cairn projection rows account
   cairn projection rows account --prefix account-4 --limit 10
   cairn projection rows account --where 'state.balance < 0'
+  cairn projection rows account --where 'nocase(state.owner).contains("ørn")' --count
   cairn projection rows account --index by_balance --range '{"balance":{"gte":100}}' --desc
   cairn projection rows account --at 2025-12-31 --output json`,
 		Args: oneProjection,
@@ -56,6 +60,7 @@ still shows their history.`,
 	flags.String("match", "", "JSON object with values for leading fields of --index")
 	flags.String("range", "", "JSON object with gt, gte, lt, lte or prefix for the next field of --index")
 	flags.BoolVar(&f.descending, "desc", false, "read --index in descending order")
+	flags.BoolVar(&f.count, "count", false, "print the number of selected rows instead of the rows")
 	cli.LimitFlag(cmd, &f.limit)
 	f.moment.register(cmd, false)
 	a.FullFlag(cmd)
@@ -86,15 +91,11 @@ func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) e
 		return err
 	}
 	defer c.Close()
-	t := newRowsTable(a)
-	rows, next := c.Rows(cmd.Context(), name, o), ""
-	if o.Index != "" && o.Limit > 0 {
-		rows = rowsWithCursor(cmd.Context(), c, name, o, &next)
+	show := printRows
+	if f.count {
+		show = printCount
 	}
-	err = cli.AddAll(t, rows, func(row client.Row) { addRow(t, &row) })
-	if err == nil && next != "" {
-		fmt.Fprintf(a.Stderr, "cairn: continue with --after=%s\n", words.Printable(next))
-	}
+	err = show(cmd.Context(), a, c, name, o)
 	if failed.Rows > 0 {
 		fmt.Fprintf(a.Stderr, "cairn: --where fails for %s, such as %s: %s\n", words.Counted(failed.Rows, "row"), words.Printable(failed.Key), words.Printable(failed.Reason))
 	}
@@ -102,6 +103,36 @@ func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) e
 		fmt.Fprintf(a.Stderr, "cairn: %s\n", words.Printable(mirror.MissingRows(gone)))
 	}
 	return cli.ExplainProjection(name, err)
+}
+
+func printRows(ctx context.Context, a *cli.App, c *client.Client, name string, o client.RowsOptions) error {
+	t := newRowsTable(a)
+	rows, next := c.Rows(ctx, name, o), ""
+	if o.Index != "" && o.Limit > 0 {
+		rows = rowsWithCursor(ctx, c, name, o, &next)
+	}
+	err := cli.AddAll(t, rows, func(row client.Row) { addRow(t, &row) })
+	if err == nil && next != "" {
+		fmt.Fprintf(a.Stderr, "cairn: continue with --after=%s\n", words.Printable(next))
+	}
+	return err
+}
+
+func printCount(ctx context.Context, a *cli.App, c *client.Client, name string, o client.RowsOptions) error {
+	o.Count = true
+	o.Limit = 1
+	page, err := c.RowsPage(ctx, name, o)
+	if err != nil {
+		return err
+	}
+	more := ""
+	if page.CountCapped {
+		more = "+"
+	}
+	return a.Print(struct {
+		Count  int  `json:"count"`
+		Capped bool `json:"count_capped"`
+	}{page.Count, page.CountCapped}, "%d%s\n", page.Count, more)
 }
 
 // objectFlag decodes the JSON object in a flag, if the flag is set. Values stay encoded, so numbers keep their digits.
