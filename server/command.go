@@ -1,13 +1,10 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
-	"runtime"
-	"runtime/debug"
 	"strings"
 )
 
@@ -41,41 +38,9 @@ func run(ctx context.Context, version string, args []string, stdout io.Writer, o
 		return check(ctx, &cmd.config)
 	}
 	cmd.config.Version = buildVersion(version)
-	tuneRuntime(os.Getenv, memoryLimit+3*cmd.config.SavepointBytes+cmd.config.sizeCaches(os.Getenv, 1)) // two savepoints may be in memory
+	tuneRuntime(&cmd.config)
 	cmd.config.output, cmd.config.DroppedLogLines = output, output.dropped.Load
 	return serve(ctx, &cmd.config)
-}
-
-// memoryLimit is the garbage collector's soft limit in bytes, excluding the stream cache. Savepoints and large responses
-// need memory in bursts; without a limit the heap grows to twice the highest burst.
-const memoryLimit = 472 << 20
-
-// Pebble charges two memtables of 16 MiB to the index's cache, so a smaller one would hold no blocks.
-const minIndexCache, maxIndexCache = 48 << 20, 16 << 30
-
-// sizeCaches derives the sizes of the caches from the memory limit, and returns that of the stream cache. nodes is the
-// number of nodes that share this process's memory limit.
-func (c *Config) sizeCaches(getenv func(string) string, nodes int) int64 {
-	size := int64(128 << 20)
-	if limit := getenv("GOMEMLIMIT"); limit != "" && limit != "off" {
-		share := debug.SetMemoryLimit(-1) / 5 / int64(nodes)
-		size = min(share, maxStreamCache)
-		c.CacheBytes = min(max(share, minIndexCache), maxIndexCache)
-	}
-	c.StreamCache = cmp.Or(c.StreamCache, size)
-	return max(c.StreamCache, 0)
-}
-
-// tuneRuntime sets the memory limit and doubles GOMAXPROCS, unless the environment sets them. With one thread per core,
-// an append must wait for the Go scheduler to preempt a savepoint or a compaction. With two, the kernel schedules the
-// newly woken thread first.
-func tuneRuntime(getenv func(string) string, memory int64) {
-	if getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(memory)
-	}
-	if getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(2 * runtime.GOMAXPROCS(0))
-	}
 }
 
 // usageError is an error in the flags, the environment or the config file.

@@ -38,6 +38,8 @@ type Config struct {
 
 	Drain time.Duration // how long to keep serving clients after SIGTERM
 
+	Maintenance bool // answer only liveness probes, and leave the data directory to offline commands
+
 	LogLevel  slog.Level // lowest level that is logged; default info
 	LogFormat string     // text or json
 	output    *logOutput // nil for the nodes of Dev, which log to files

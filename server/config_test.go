@@ -70,7 +70,7 @@ func TestConfig_EverySettingFromEverySource(t *testing.T) {
 		"savepoint-bytes": "8193", "snapshot-bytes": "8194", "trailing-bytes": "8195", "file-rate": "8196", "scrub-rate": "8197", "stream-cache": "8198", "log-level": "error", "log-format": "json",
 		"upgrade-after": "0s", "keep-deleted": "2h", "replace-after": "90s", "leaderless-after": "2s", "leaderless-tokens": "5m", "slow-after": "3s", "drain": "7s", "hosts": "events.example,other", "disk-reserve": "128MiB", "auth": "false",
 		"tls-cert": "/c", "tls-key": "/k", "allow-origin": "https://app.example", "advertise": "cairn-1",
-		"standby": "true", "zone": "eu-west-1a", "leader-zone": "eu-west-1b",
+		"standby": "true", "maintenance": "true", "zone": "eu-west-1a", "leader-zone": "eu-west-1b",
 	}
 	together := []string{"secret-file", "node-cert", "node-key", "node-ca", "advertise"} // each requires the preceding ones
 	for _, s := range settings {

@@ -35,7 +35,6 @@ func Dev(ctx context.Context, version, dir string, stderr io.Writer, up func(url
 }
 
 func dev(ctx context.Context, version string, all []launch.Node, stderr io.Writer, up func(urls []string)) error {
-	var memory int64
 	var configs []*Config
 	for _, n := range all {
 		c, err := devConfig(n, all)
@@ -44,9 +43,8 @@ func dev(ctx context.Context, version string, all []launch.Node, stderr io.Write
 		}
 		c.Version = buildVersion(version)
 		configs = append(configs, c)
-		memory += memoryLimit + c.sizeCaches(os.Getenv, len(all))
 	}
-	tuneRuntime(os.Getenv, memory)
+	tuneRuntime(configs...)
 	var nodes []*node.Node
 	stop := func() error {
 		var stopping errgroup.Group

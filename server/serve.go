@@ -29,6 +29,9 @@ func serve(ctx context.Context, c *Config) error {
 	for _, text := range misspelt(os.Environ()) {
 		logger.Warn("unknown environment variable", "hint", text)
 	}
+	if c.Maintenance {
+		return idle(ctx, c, logger)
+	}
 	// The watchdog stays armed when the process re-executes itself for a repair.
 	started := pingWatchdog(logger, func() string { return "STATUS=starting: reading or repairing its data" })
 	n, err := start(ctx, c, logger, fatal(c.output, c))
