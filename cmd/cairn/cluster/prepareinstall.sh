@@ -34,14 +34,36 @@ certificate() {
   install -m 640 -g cairn "$folder/node.key" "$folder/node.crt" /etc/cairn
 }
 
+# Archived files are private to their owner, so the user cairn needs the same ID on all machines. The package would pick any
+# free ID, so this creates the user first: with the ID of the archive's owner, or with one that Debian does not assign.
+create_user() {
+  [ -d "$archive" ] && ! id -u cairn >/dev/null 2>&1 || return 0
+  owner=$(stat -L -c %u "$archive")
+  if getent passwd "$owner" >/dev/null; then owner=65070; fi
+  systemd-sysusers --inline "u cairn $owner \"Cairn node\" /var/lib/cairn"
+}
+
+# The first machine leaves a private file in the archive. The others must be able to read it, and the directories of all logs.
+check_owner() {
+  probe=$archive/.cairn-owner
+  for file in "$probe" "$archive"/????????-????-*; do
+    [ ! -e "$file" ] || runuser -u cairn -- test -r "$file" ||
+      fail "$file belongs to user ID $(stat -c %u "$file"), but the user cairn has the ID $(id -u cairn) here. It needs the same ID on all machines:" \
+        "change it with 'usermod --uid ID cairn' and 'chown -R cairn /var/lib/cairn*', and run this again"
+  done
+  runuser -u cairn -- test -w "$archive" ||
+    fail "the user cairn (ID $(id -u cairn) here) can't write to $archive: make it the owner, with the same ID on all machines, and run this again"
+  runuser -u cairn -- touch "$probe"
+  runuser -u cairn -- chmod 600 "$probe" || true # some network file systems have no modes
+}
+
 # The service may write only to paths that its unit allows. The directory is not created, because its disk may be unmounted.
 allow_archive() {
   [ -d "$archive" ] || fail "the archive $archive is not there: mount it, and run this again"
   [ "$(stat -L -c %d "$archive")" != "$(stat -c %d /)" ] ||
     echo "$id: warning: the archive $archive is on this machine's own disk, and would be lost with it. Is it not mounted?" >&2
   [ -z "$(find "$archive/" -maxdepth 0 -empty -user root)" ] || chown cairn:cairn "$archive" || true
-  runuser -u cairn -- test -w "$archive" ||
-    fail "the user cairn (number $(id -u cairn) here) can't write to $archive: allow that, and run this again"
+  check_owner
   mkdir -p /etc/systemd/system/cairn-node.service.d
   printf '[Unit]\nAfter=remote-fs.target\n[Service]\nReadWritePaths=-%s\n' "$archive" >/etc/systemd/system/cairn-node.service.d/archive.conf
   systemctl daemon-reload
@@ -67,6 +89,7 @@ if [ -e /etc/cairn/secret ] && [ "$(cat "$folder/secret")" != "$(cat /etc/cairn/
   fail "$folder/secret differs from /etc/cairn/secret; nothing was changed. Copy the newer one over the other, and run this again"
 fi
 
+create_user
 [ $# = 0 ] || apt-get install -y "$(realpath "$1")"
 command -v cairn-node >/dev/null || fail "Cairn is not installed here: name its package after install.sh"
 
