@@ -106,3 +106,19 @@ func TestClusterReport(t *testing.T) {
 		t.Errorf("a second report has overwritten the first: exit %d", code)
 	}
 }
+
+// Through a port-forward, the advertised address is unreachable.
+func TestClusterReport_ForwardedPortToStdout(t *testing.T) {
+	nodes := &reportedCluster{members: []membership.Member{
+		{ID: memnode.Server, HTTP: "http://" + testnode.FreeAddress(t), Role: membership.RoleLeader, Alive: true},
+	}}
+	s := memserver.New(t, func(o *httpapi.Options) { nodes.Node, o.Cluster = o.Cluster.(*memnode.Node), nodes })
+	code, out, errs := runAt(t, s.URL, "", "cluster", "report", "-", "--seconds", "0")
+	r, err := zip.NewReader(strings.NewReader(out), int64(len(out)))
+	if code != 0 || err != nil {
+		t.Fatalf("got exit code %d and %v, want a zip file: %s", code, err, errs)
+	}
+	if _, err := r.Open("node-1/stacks.txt"); err != nil {
+		t.Errorf("got %v, want the files of the node that responded: %s", err, errs)
+	}
+}

@@ -56,6 +56,22 @@ func TestInstalledNode(t *testing.T) {
 					t.Errorf("%s: used the secret: %t, want %t; %v", line, got, want, err)
 				}
 			}
+
+			// A container has the settings in its environment, listens on all addresses, and may lack a ca.crt.
+			for name, value := range cli.ReadSettings([]byte(settings)) {
+				t.Setenv(name, value)
+			}
+			t.Setenv("CAIRN_HTTP", strings.Replace(s.Listener.Addr().String(), "127.0.0.1", "0.0.0.0", 1))
+			for _, removed := range []string{"node.env", "ca.crt"} {
+				if err := os.Remove(removed); err != nil {
+					t.Fatal(err)
+				}
+				operator.Store(false)
+				err := execute(t.Context(), &cli.App{SettingsFile: "node.env"}, []string{"cluster", "status"}, strings.NewReader(""), t.Output(), t.Output())
+				if err != nil || !operator.Load() {
+					t.Errorf("without %s: used the secret: %t, want true; %v", removed, operator.Load(), err)
+				}
+			}
 		})
 	}
 }

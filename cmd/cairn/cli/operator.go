@@ -10,8 +10,8 @@ import (
 	"cairn/fsm/access"
 )
 
-// AcceptSecret lets cmd authenticate with the cluster secret, which nodes can verify without a leader. It ignores
-// CAIRN_SECRET_FILE, which a node's container sets even if the cluster requires no tokens.
+// AcceptSecret lets cmd authenticate with the cluster secret, which nodes can verify without a leader. It uses
+// the local node's secret only over HTTPS, because a node has one even if the cluster requires no tokens.
 func (a *App) AcceptSecret(cmd *cobra.Command) {
 	file := cmd.Flags().String("secret-file", "", "file with the cluster's secret, to use instead of a token")
 	RequireValues(cmd.Flags(), "secret-file")

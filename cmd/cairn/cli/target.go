@@ -25,7 +25,7 @@ type Target struct {
 	login    *login                 // the session behind Source, if the context uses 'cairn login'
 	pin      bool                   // the context restricts the client to its listed nodes
 
-	// useInstalledNode sets the remaining fields.
+	// useLocalNode sets the remaining fields.
 	secretFile string            // the cluster secret on this machine
 	transport  http.RoundTripper // nil means the client's own
 	redirects  map[string]string // addresses to dial in place of others; transport applies them
@@ -153,7 +153,7 @@ func (a *App) choose() (*Target, error) {
 	}
 	if len(t.Nodes) == 0 {
 		a.warnOfVariables(os.Environ())
-		if err := a.useInstalledNode(t); err != nil {
+		if err := a.useLocalNode(t); err != nil {
 			return nil, fmt.Errorf("find this machine's node: %w; name a node with --context, --node or CAIRN_NODE", err)
 		}
 	}

@@ -63,6 +63,8 @@ it while the problem is occurring. It never overwrites a file. It requires an ad
 Nodes that do not respond within five seconds after the CPU profile are listed as missing.
 
 ` + reportPrivacy + `
+With '-' as FILE, the zip file is written to stdout, for example to get it out of a container.
+Through a port-forward, the report covers the nodes that respond at the addresses of --node.
 Behind a proxy, specify the nodes' direct addresses with --node and --pin.`,
 		Example: `  cairn cluster report
   cairn cluster report slow-appends.zip --seconds 30`,
@@ -74,6 +76,9 @@ Behind a proxy, specify the nodes' direct addresses with --node and --pin.`,
 				return cli.Usagef(cmd, "--seconds: %d is not between 0 and 3600", seconds)
 			}
 			file := cmp.Or(strings.Join(args, ""), time.Now().Format("cairn-report-20060102-150405.zip"))
+			if file == "-" && cli.IsTerminal(a.Stdout) {
+				return cli.Usagef(cmd, "a zip file cannot be written to a terminal: redirect stdout, and run 'kubectl exec' or 'docker exec' without -t")
+			}
 			return clusterReport(cmd.Context(), a, file, seconds)
 		},
 	}
@@ -100,16 +105,37 @@ func clusterReport(ctx context.Context, a *cli.App, file string, seconds int) er
 		return err
 	}
 	defer c.Close()
-	out, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
+	if file == "-" {
+		_, text, err := collectReport(ctx, a, c, status, seconds, a.Stdout)
+		if err == nil {
+			fmt.Fprintf(a.Stderr, "wrote the report\n%s", words.PrintableLines(text))
+		}
 		return err
 	}
+	out, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return fmt.Errorf("%w; name another file, or '-' for stdout", err)
+	}
+	done, text, err := collectReport(ctx, a, c, status, seconds, out)
+	if err = errors.Join(err, out.Close()); err != nil {
+		return errors.Join(err, os.Remove(file))
+	}
+	done.File = file
+	return a.PrintDone(done, "wrote %s\n%s", words.Printable(file), words.PrintableLines(text))
+}
+
+// collectReport writes the zip file to out, and returns its contents as a list and as text.
+func collectReport(ctx context.Context, a *cli.App, c *client.Client, status client.Cluster, seconds int, out io.Writer) (done reported, text string, err error) {
 	parts, nodes := reportParts(seconds), reportNodes(a, &status)
-	parallel.Map(nodes, func(n *nodeReport) bool {
+	collect := func(n *nodeReport) bool {
 		n.collect(ctx, c, status.Log, parts, time.Duration(seconds)*time.Second+reportPatience)
 		return true
-	})
-	done := reported{File: file, Missing: []string{}}
+	}
+	parallel.Map(nodes, collect)
+	if !a.Pin {
+		parallel.Map(readdress(ctx, c, status.Log, nodes, a.Resolved.Nodes), collect)
+	}
+	done.Missing = []string{}
 	files := map[string][]byte{}
 	for _, n := range nodes {
 		for name, body := range n.files {
@@ -122,15 +148,33 @@ func clusterReport(ctx context.Context, a *cli.App, file string, seconds int) er
 			done.Missing = append(done.Missing, m.ID+": it responds at none of the given addresses")
 		}
 	}
-	text := describeReport(parts, nodes, done.Missing)
+	text = describeReport(parts, nodes, done.Missing)
 	files["README.txt"] = fmt.Appendf(nil, "A report of a Cairn cluster, from %s.\n\n%s", time.Now().UTC().Format(time.RFC3339), text)
 	if files["status.json"], err = reportStatus(status); err == nil {
 		done.Files, err = writeReport(out, files)
 	}
-	if err = errors.Join(err, ctx.Err(), out.Close()); err != nil {
-		return errors.Join(err, os.Remove(file))
+	return done, text, errors.Join(err, ctx.Err())
+}
+
+// readdress finds the nodes that were unreachable at their advertised addresses, but respond at one of the given ones,
+// such as a forwarded port. It points them there and returns them.
+func readdress(ctx context.Context, c *client.Client, log string, nodes []*nodeReport, given []string) (found []*nodeReport) {
+	if !slices.ContainsFunc(nodes, func(n *nodeReport) bool { return len(n.files) == 0 }) {
+		return nil
 	}
-	return a.PrintDone(done, "wrote %s\n%s", words.Printable(file), words.PrintableLines(text))
+	probes := parallel.Map(given, func(address string) *nodeReport {
+		probe := &nodeReport{address: address}
+		probe.collect(ctx, c, log, reportParts(0)[:1], reportPatience)
+		return probe
+	})
+	for _, n := range nodes {
+		i := slices.IndexFunc(probes, func(p *nodeReport) bool { return len(p.files) > 0 && nodeid.Of(p.name) == nodeid.Of(n.name) })
+		if len(n.files) == 0 && i >= 0 {
+			*n = nodeReport{name: n.name, address: given[i]}
+			found = append(found, n)
+		}
+	}
+	return found
 }
 
 // reportNodes returns the nodes to ask. With --pin their names are not known yet.

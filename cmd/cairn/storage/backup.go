@@ -35,12 +35,17 @@ has diverged from the cluster's, which happens if a disk was rolled back.
 An interrupted backup leaves the previous one intact, and the next backup resumes it.
 'cairn restore' creates a node from a backup.
 
+With '-' as the directory, the command writes a full backup to stdout as a tar file, for example
+to get it out of a container. It first stores the backup in TMPDIR, which must have twice the
+log's size free. Unpack the file, or pass it to 'cairn restore -'.
+
 --data backs up a stopped node, even from a damaged or read-only disk. It includes the events
 in the node's Raft log. If the other nodes could still discard some of them, it requires a new
 directory. If damage has destroyed events, the backup ends before the first gap and the exit
 code is 4. 'cairn export --data' also saves the events after a gap.`,
 		Example: `  cairn backup /backup/orders
   cairn backup /backup/orders --node 10.0.0.2:7070
+  cairn backup - > orders.tar
   cairn backup /backup/orders --data /var/lib/cairn/node-1`,
 		Args: cli.ExactArgs(1, "a directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -49,6 +54,14 @@ code is 4. 'cairn export --data' also saves the events after a gap.`,
 			}
 			if archive.IsRemote(args[0]) {
 				return cli.Usagef(cmd, "backup writes into a local directory: mount %s and specify the mount point", words.Printable(args[0]))
+			}
+			if args[0] == "-" && cli.IsTerminal(a.Stdout) {
+				return cli.Usagef(cmd, "a tar file cannot be written to a terminal: redirect stdout, and run 'kubectl exec' or 'docker exec' without -t")
+			}
+			if data == "" {
+				if err := a.BecomeOperator(cmd, "", ""); err != nil {
+					return err
+				}
 			}
 			return runBackup(cmd.Context(), a, args[0], data)
 		},
@@ -70,10 +83,12 @@ type BackupResult struct {
 }
 
 func runBackup(ctx context.Context, a *cli.App, dir, data string) error {
-	if err := archive.CheckMounted(dir); err != nil {
-		return err
+	if dir != "-" {
+		if err := archive.CheckMounted(dir); err != nil {
+			return err
+		}
+		defer keepOwner(a, dir) // even a failed backup leaves files that the next one must be able to write
 	}
-	defer keepOwner(a, dir) // even a failed backup leaves files that the next one must be able to write
 	if data == "" {
 		nodes, err := fileNodes(ctx, a)
 		if err != nil {
@@ -111,7 +126,7 @@ func backupStopped(ctx context.Context, a *cli.App, dir string, log *offline.Sal
 // checkUncommitted refuses to add events that the cluster may still discard to an existing backup, because later backups could
 // not continue it.
 func checkUncommitted(dir string, log *offline.Salvaged) error {
-	if log.Position == log.Applied || log.Alone {
+	if log.Position == log.Applied || log.Alone || dir == "-" {
 		return nil
 	}
 	existing, err := backup.Read(eventlog.Disk, dir)
@@ -144,6 +159,28 @@ func keepOwner(a *cli.App, dir string) {
 }
 
 func backupFrom(ctx context.Context, a *cli.App, dir string, nodes []backup.Node, retryFor time.Duration) error {
+	var done BackupResult
+	var err error
+	if dir == "-" {
+		done, err = backupToStdout(ctx, a, nodes, retryFor)
+	} else {
+		done, err = backupToDir(ctx, a, dir, nodes, retryFor)
+	}
+	if err != nil {
+		return err
+	}
+	if err := noteBackup(ctx, nodes); err != nil {
+		fmt.Fprintf(a.Stderr, "the backup is complete, but no node could record that, so alerts may report it as stale: %v\n", err)
+	}
+	if dir == "-" {
+		fmt.Fprintf(a.Stderr, "wrote log %s up to position %s; restore it with 'cairn restore -'\n", words.Printable(done.Log), words.Thousands(done.Position))
+		return nil
+	}
+	return a.PrintDone(done, "%s holds log %s up to position %s: %s new, %s copied in %.1f s\nrestore it with 'cairn restore %s --data DIRECTORY'\n",
+		words.Printable(dir), words.Printable(done.Log), words.Thousands(done.Position), words.Counted(done.New, "event"), words.Bytes(done.CopiedBytes), done.Seconds, words.Printable(words.ShellQuote(dir)))
+}
+
+func backupToDir(ctx context.Context, a *cli.App, dir string, nodes []backup.Node, retryFor time.Duration) (BackupResult, error) {
 	begun := time.Now()
 	var copied snapshot.Progress
 	bar := cli.NewProgress(a.Stderr)
@@ -167,22 +204,17 @@ func backupFrom(ctx context.Context, a *cli.App, dir string, nodes []backup.Node
 	})
 	stop()
 	if err != nil {
-		return err
+		return BackupResult{}, err
 	}
 	if retryFor > 0 { // the source is a running cluster, not a stopped node
 		if err := storeHead(ctx, a, dir, s.Position); err != nil {
-			return fmt.Errorf("the backup is complete, but has no signed tree head: %w", err)
+			return BackupResult{}, fmt.Errorf("the backup is complete, but has no signed tree head: %w", err)
 		}
 	}
-	done := BackupResult{
+	return BackupResult{
 		Dir: dir, Log: s.Log, Position: s.Position, New: s.Position - s.EventsBefore, Segments: len(s.Segments),
 		Copied: s.Copied, CopiedBytes: s.CopiedBytes, Seconds: math.Round(time.Since(begun).Seconds()*1000) / 1000,
-	}
-	if err := noteBackup(ctx, nodes); err != nil {
-		fmt.Fprintf(a.Stderr, "the backup is complete, but no node could record that, so alerts may report it as stale: %v\n", err)
-	}
-	return a.PrintDone(done, "%s holds log %s up to position %s: %s new, %s copied in %.1f s\nrestore it with 'cairn restore %s --data DIRECTORY'\n",
-		words.Printable(dir), words.Printable(s.Log), words.Thousands(s.Position), words.Counted(done.New, "event"), words.Bytes(s.CopiedBytes), done.Seconds, words.Printable(words.ShellQuote(dir)))
+	}, nil
 }
 
 // noteBackup reports a completed backup to one of the nodes, for monitoring. It ignores the 404 from older nodes that

@@ -64,7 +64,7 @@ not run.`,
 			return check(a, cmd, dir)
 		},
 	}
-	dataFlag(cmd, &dir)
+	dataFlag(a, cmd, &dir)
 	logFlag(cmd, &log)
 	return cmd
 }

@@ -27,7 +27,7 @@ in place. The disk must have space for both.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return rebuild(a, cmd, dir) },
 	}
-	dataFlag(cmd, &dir)
+	dataFlag(a, cmd, &dir)
 	return cmd
 }
 

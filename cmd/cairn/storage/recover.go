@@ -71,7 +71,7 @@ destroyed the list of members, no node can be probed, and the command requires -
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRecover(a, cmd, &f) },
 	}
-	dataFlag(cmd, &f.dir)
+	dataFlag(a, cmd, &f.dir)
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
 	cmd.Flags().BoolVar(&f.acceptLoss, "accept-loss", false, "recover a damaged node although the new log may lack some of its events")
 	cmd.Flags().StringVar(&f.secretFile, "secret-file", "", "file with the cluster's secret (env CAIRN_SECRET_FILE)")
@@ -135,6 +135,8 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	start := "as before"
 	if f.service {
 		start = "with 'sudo systemctl start cairn-node'"
+	} else if inMaintenance() {
+		start = endMaintenance
 	}
 	if r.NonVoter {
 		start = strings.TrimPrefix(start+", but without -standby if it had that", "as before, but ")

@@ -29,7 +29,7 @@ fails to start.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return repair(a, cmd, dir, from) },
 	}
-	dataFlag(cmd, &dir)
+	dataFlag(a, cmd, &dir)
 	cmd.Flags().StringSliceVar(&from, "from", nil, "address of a node to copy from; repeatable")
 	cli.RequireValues(cmd.Flags(), "from")
 	return cmd

@@ -58,7 +58,9 @@ takes several times as long. A long restore prints a time estimate first. If it 
 interrupted, run the same command again: files that were copied unchanged are reused.
 
 For the systemd service's data directory, the node name, archive and credentials are read from
-/etc/cairn/node.env, so BACKUP can be omitted.
+/etc/cairn/node.env, so BACKUP can be omitted. In a node's container, they are read from the
+environment. With '-' as BACKUP, the output of 'cairn backup -' is read from stdin, and is
+temporarily unpacked in TMPDIR.
 
 Streams that were deleted after the target are restored if the backup still contains their
 data. Otherwise they stay deleted, and all other projection rows keep their historical values.
@@ -88,7 +90,7 @@ the secret that the new nodes are started with.`,
 		Args: cli.RangeArgs(0, 1, "a directory with a backup"),
 		RunE: func(cmd *cobra.Command, args []string) error { return restoreTo(a, cmd, args, &f) },
 	}
-	dataFlag(cmd, &f.Data)
+	dataFlag(a, cmd, &f.Data)
 	cmd.Flags().Var(&f.until, "at-position", "restore events up to this position")
 	cmd.Flags().StringVar(&f.at, "at", "", "restore events up to the end of this day, such as 2026-01-31, or up to 2026-01-31T09:30:00Z")
 	cmd.Flags().BoolVar(&f.KeepTokens, "keep-tokens", false, "keep the tokens of the old log valid")
@@ -128,6 +130,9 @@ func restoreTo(a *cli.App, cmd *cobra.Command, args []string, f *restoreFlags) e
 			return err
 		}
 	}
+	if f.From == "-" && f.erasures == "-" {
+		return cli.Usagef(cmd, "stdin cannot supply both the backup and --erasures: pass one of them as a file")
+	}
 	if f.erasures != "" {
 		if f.Erasures, err = readErasures(a, f.erasures); err != nil {
 			return err
@@ -135,7 +140,19 @@ func restoreTo(a *cli.App, cmd *cobra.Command, args []string, f *restoreFlags) e
 	} else if f.ErasuresLog != "" {
 		return cli.Usagef(cmd, "--erasures-log requires --erasures")
 	}
-	return restore(cmd.Context(), a, f.RestoreOptions, f.log, service)
+	if f.From != "-" {
+		return restore(cmd.Context(), a, f.RestoreOptions, f.log, service)
+	}
+	if cli.IsTerminal(a.Stdin) {
+		return cli.Usagef(cmd, "a tar file cannot be read from a terminal: redirect stdin, and run 'kubectl exec' or 'docker exec' without -t")
+	}
+	return withTempDir(func(dir string) error {
+		if err := backup.ReadTar(a.Stdin, dir); err != nil {
+			return fmt.Errorf("read the backup from stdin: %w; pass the whole output of 'cairn backup -', and run 'kubectl exec' or 'docker exec' with -i", err)
+		}
+		f.From = dir
+		return restore(cmd.Context(), a, f.RestoreOptions, f.log, service)
+	})
 }
 
 func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log string, service bool) error {
@@ -179,14 +196,16 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 		defer fmt.Fprintf(a.Stderr, "cairn: warning: the backup is not known to reach what you asked for. It is complete up to position %s and %s. "+
 			"If the old nodes have later events, 'cairn export --data DIRECTORY --after %d' reads them\n", words.Thousands(r.Position), r.CompleteUntil, r.Position)
 	}
-	start, join := "cairn-node -data "+words.Printable(words.ShellQuote(o.Data)), ", with -join"
+	start, join := "with 'cairn-node -data "+words.Printable(words.ShellQuote(o.Data))+"'", ", with -join"
 	if service { // its settings already include -join
-		start, join = "sudo systemctl start cairn-node", ""
+		start, join = "with 'sudo systemctl start cairn-node'", ""
+	} else if inMaintenance() {
+		start, join = endMaintenance, ""
 	}
 	err = a.PrintDone(r, "%s is node %s of the new log %s, with all events up to position %s (%s)\n%s"+
-		"start it with '%s', then others, with empty directories%s\n%s"+
+		"start it %s, then others, with empty directories%s\n%s"+
 		"consumer groups and timers are paused until 'cairn resume'\n",
-		words.Printable(o.Data), words.Printable(r.NodeID), words.Printable(r.Log), words.Thousands(r.Position), r.LastTime, restoreNotes(r, &o), start, join, archiveNote(service, place, r.Log, &o))
+		words.Printable(o.Data), words.Printable(r.NodeID), words.Printable(r.Log), words.Thousands(r.Position), r.LastTime, restoreNotes(r, &o), start, join, archiveNote(service || inMaintenance(), place, r.Log, &o))
 	if err == nil && r.EndsEarly && !wantsAll {
 		return cli.ErrIncomplete
 	}

@@ -51,6 +51,12 @@ func setMissing(settings map[string]string) error {
 	return nil
 }
 
+// inMaintenance reports whether this command shares its container with a node that runs with -maintenance.
+func inMaintenance() bool { return os.Getenv("CAIRN_MAINTENANCE") == "true" }
+
+// endMaintenance completes the advice "start it" for such a node.
+const endMaintenance = "by removing CAIRN_MAINTENANCE"
+
 // sudo returns "sudo " if this command runs under sudo, because suggested follow-up commands then need it too.
 func sudo() string {
 	if os.Getenv("SUDO_USER") == "" {
@@ -60,7 +66,13 @@ func sudo() string {
 }
 
 // dataFlag registers the flag for the data directory of an offline command.
-func dataFlag(cmd *cobra.Command, dir *string) {
-	cmd.Flags().StringVar(dir, "data", "./data", "the node's data directory")
+func dataFlag(a *cli.App, cmd *cobra.Command, dir *string) {
+	cmd.Flags().StringVar(dir, "data", "", "the node's data directory (env CAIRN_DATA; default ./data or,\nif that is missing, the directory of a configured service)")
 	cli.RequireValues(cmd.Flags(), "data")
+	cmd.PreRunE = func(*cobra.Command, []string) (err error) {
+		if *dir == "" {
+			*dir, err = a.LocalData()
+		}
+		return err
+	}
 }
