@@ -35,7 +35,7 @@ ssh() (
   id() { echo 0; }
   apt-get() { :; }
   chown() { :; }
-  runuser() { "${@:4}"; }
+  runuser() { [ "${OTHER_USER-} $5" != "yes -r" ] && "${@:4}"; }
   install() { if [ "$3" = -g ]; then command install "$1" "$2" "${@:5}"; else command install "$@"; fi; }
   systemctl() {
     case $1 in
@@ -80,6 +80,10 @@ echo 'another secret, long enough to be valid' >machines/db1/home/db1/secret
 if ssh -t db1 sudo sh db1/install.sh 2>refused; then exit 1; fi
 grep 'secret differs from' refused
 cmp prod/secret machines/db1/etc/cairn/secret
+
+scp -r prod/db2 stranger:
+if OTHER_USER=yes ssh -t stranger sudo sh db2/install.sh 2>refused; then exit 1; fi
+grep 'cairn-owner belongs to user ID' refused
 
 scp -r prod/db2 db1:
 if ssh -t db1 sudo sh db2/install.sh 2>refused; then exit 1; fi

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,6 +20,7 @@ import (
 	"cairn/cmd/cairn/mirror"
 	"cairn/cmd/cairn/words"
 	eventlog "cairn/log"
+	"cairn/snapshot/datadir"
 )
 
 const (
@@ -188,6 +190,8 @@ func Explain(err error) string {
 		return explainUnavailable(unavailable, outage)
 	case hasProblem:
 		return explainProblem(err, p)
+	case errors.Is(err, datadir.ErrInUse) && os.Getenv("CAIRN_DATA") != "":
+		return err.Error() + "; in a node's container, restart it with CAIRN_MAINTENANCE=true (docs/kubernetes.md#maintenance-mode)"
 	case errors.Is(err, eventlog.ErrFormat):
 		return err.Error() + "; use that version"
 	case errors.Is(err, syscall.ENOSPC) && !Is[*mirror.LastingError](err): // for example, stdout is redirected to a full disk

@@ -263,7 +263,8 @@ func (a *App) warnOfVariables(environment []string) {
 	known.AddCommand(&cobra.Command{Use: "CAIRN_NODE", Run: func(*cobra.Command, []string) {}})
 	for _, variable := range environment {
 		name, _, _ := strings.Cut(variable, "=")
-		if strings.HasPrefix(name, "CAIRN") && name != "CAIRN_NODE" && len(known.SuggestionsFor(name)) > 0 {
+		exists := name == "CAIRN_NODE" || name == "CAIRN_ZONE"
+		if strings.HasPrefix(name, "CAIRN") && !exists && len(known.SuggestionsFor(name)) > 0 {
 			fmt.Fprintf(a.Stderr, "cairn: there is no variable %s; did you mean CAIRN_NODE?\n", name)
 		}
 	}
