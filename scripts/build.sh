@@ -10,6 +10,8 @@ if ! command -v go >/dev/null; then
 fi
 # These are the Makefile's settings, so builds and tests share Go's cache. GOGC applies to the compiler.
 export CGO_ENABLED=0 GOFLAGS="-trimpath ${GOFLAGS:-}" GOGC=400
+GOTOOLCHAIN=$(scripts/toolchain.sh)
+export GOTOOLCHAIN
 ldflags=${GO_LDFLAGS:-"-s -X main.version=$(scripts/version.sh)"}
 
 # progress PROGRAM PACKAGES filters the output of `go build -v`. It counts the lines that name one of the packages, and
