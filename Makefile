@@ -5,6 +5,8 @@
 export CGO_ENABLED := 0
 # Releases and images use the same flags, so all builds share one cache.
 export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
+# A Go that is too old downloads a patched toolchain. Any other builds offline.
+export GOTOOLCHAIN := $(shell scripts/toolchain.sh)
 
 VERSION   := $(shell scripts/version.sh)
 LDFLAGS   := -s -X main.version=$(VERSION)
@@ -25,7 +27,7 @@ PEERSFLAGS ?=
 BEFORE    ?=
 MINUTES   ?= 60
 ROUNDS    ?=
-# The previous release, from which 'make torture' upgrades: a commit, or the path of its cairn-node.
+# The previous release, from which 'make torture' and 'make kubernetes' upgrade: a commit or, for the former, the path of its cairn-node.
 RELEASE   ?= d1d68e26
 
 # staticcheck must support the Go version in go.mod.
@@ -43,7 +45,7 @@ RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/
 	./jepsen-lite/disk ./jepsen-lite/workload
 
 .DEFAULT_GOAL := help
-.PHONY: help build install dist image run test soak modules race generate lint fuzz bench bench-peers bench-scale jepsen releases sim torture check clean
+.PHONY: help build install dist image run test soak modules race generate lint fuzz bench bench-peers bench-scale jepsen releases sim torture kubernetes check clean
 
 help: ## show this list
 	@echo 'make TARGET'
@@ -62,7 +64,7 @@ install: build ## install binaries, man pages and completions under PREFIX (defa
 	bin/cairn completion fish >'$(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/cairn.fish'
 
 dist: ## build archives, Debian packages and checksums in dist/ (TARGETS=linux/amd64 for one platform)
-	cd deploy/packaging && go run . -version '$(VERSION)' -time "$$(git log -1 --format=%ct 2>/dev/null || date +%s)" $(if $(TARGETS),-targets '$(TARGETS)')
+	GOTOOLCHAIN=$$(scripts/toolchain.sh release) && cd deploy/packaging && go run . -version '$(VERSION)' -time "$$(git log -1 --format=%ct 2>/dev/null || date +%s)" $(if $(TARGETS),-targets '$(TARGETS)')
 
 image: ## build the container image cairn, with docker
 	docker build -t cairn --build-arg 'VERSION=$(VERSION)' .
@@ -172,6 +174,9 @@ sim: ## simulate failures of SEEDS clusters in virtual time, starting at seed SE
 
 torture: build ## run all fault tests with fresh seeds for MINUTES (default 60), and print how to repeat each failure
 	@scripts/torture.sh '$(MINUTES)' '$(RELEASE)' $(ROUNDS)
+
+kubernetes: build ## run the commands of docs/kubernetes.md on a local Kubernetes cluster, as root; required before a release
+	@RELEASE='$(RELEASE)' scripts/kubernetes.sh
 
 check: export TEST_PART := all
 check: lint test race ## run the linters, the tests and the race detector

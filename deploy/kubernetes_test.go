@@ -25,17 +25,24 @@ import (
 
 // manifests holds the decoded Kubernetes resources, by kind.
 type manifests struct {
-	services []core.Service
-	budget   policy.PodDisruptionBudget
-	set      apps.StatefulSet
+	services   []core.Service
+	budget     policy.PodDisruptionBudget
+	set        apps.StatefulSet
+	secrets    []core.Secret
+	monitoring []string // the kinds of the Prometheus Operator's resources
 }
 
-func read(t *testing.T) (m manifests) {
+func read(t *testing.T) manifests {
 	t.Helper()
 	file, err := os.ReadFile("kubernetes.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return decode(t, file)
+}
+
+func decode(t *testing.T, file []byte) (m manifests) {
+	t.Helper()
 	for _, document := range bytes.Split(file, []byte("\n---\n")) {
 		var kind meta.TypeMeta
 		if err := yaml.Unmarshal(document, &kind); err != nil {
@@ -50,6 +57,12 @@ func read(t *testing.T) (m manifests) {
 			into = &m.budget
 		case "apps/v1 StatefulSet":
 			into = &m.set
+		case "v1 Secret":
+			m.secrets = append(m.secrets, core.Secret{})
+			into = &m.secrets[len(m.secrets)-1]
+		case "monitoring.coreos.com/v1 PodMonitor", "monitoring.coreos.com/v1 PrometheusRule":
+			m.monitoring = append(m.monitoring, kind.Kind)
+			continue
 		default:
 			t.Fatalf("there is a %+v, which nobody checks", kind)
 		}
@@ -60,9 +73,10 @@ func read(t *testing.T) (m manifests) {
 	return m
 }
 
-// Every selector matches the pods, and every referenced port and volume is defined.
-func TestKubernetes_PartsFindEachOther(t *testing.T) {
-	m := read(t)
+func TestKubernetes_PartsFindEachOther(t *testing.T) { checkParts(t, read(t)) }
+
+// checkParts checks that every selector matches the pods, and that every referenced port and volume is defined.
+func checkParts(t *testing.T, m manifests) {
 	pod := m.set.Spec.Template
 	node := pod.Spec.Containers[0]
 	selects := func(what string, s *meta.LabelSelector) {
@@ -74,6 +88,7 @@ func TestKubernetes_PartsFindEachOther(t *testing.T) {
 	selects("the set", m.set.Spec.Selector)
 	selects("the budget", m.budget.Spec.Selector)
 	selects("the spread", pod.Spec.TopologySpreadConstraints[0].LabelSelector)
+	selects("the anti-affinity", pod.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].LabelSelector)
 	port := func(what, name string, protocol core.Protocol) {
 		if !slices.ContainsFunc(node.Ports, func(p core.ContainerPort) bool {
 			return p.Name == name && (p.Protocol == protocol || p.Protocol == "" && protocol == core.ProtocolTCP)

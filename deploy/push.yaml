@@ -2,6 +2,8 @@
 # docs/import.md. Create the signing secret and the group first:
 #   kubectl create secret generic cairn-push-shop --from-literal=secret="whsec_$(head -c 32 /dev/urandom | base64)"
 #   kubectl exec cairn-0 -- /cairn group put shop --category order
+# With the chart's TLS and tokens, create the group with your own token, and use https://cairn:7070. Then also set CAIRN_TOKEN
+# to a token with '--work shop', mount the key ca.crt of the Secret cairn-tls, and set CAIRN_CA to that file.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: cairn-push-shop, labels: {app: cairn-push-shop}}

@@ -22,7 +22,7 @@ import (
 var elsewhere = []struct{ command, by string }{
 	{"docker ", "scripts/containers.sh"},
 	{"make ", "scripts/smoke.sh and the other steps of CI"},
-	{"kubectl ", "nothing: deploy/ checks the manifests alone"},
+	{"kubectl ", "nothing, because it needs Kubernetes"},
 	{"sudo ", "scripts/systemd.sh"},
 	{"scripts/cluster.sh ", "scripts/smoke.sh"},
 	{"scripts/break-", "scripts/smoke.sh for the first of them"},
@@ -189,6 +189,9 @@ func readPage(t *testing.T, name, text string) *page {
 func runsElsewhere(t *testing.T, name, text, block string) string {
 	if name == "deploy.md" { // its commands need several machines
 		return "TestDeploy, and in part scripts/systemd.sh"
+	}
+	if name == "kubernetes.md" {
+		return "scripts/kubernetes.sh"
 	}
 	if name == "web-app.md" { // its commands need the running example
 		return "scripts/booking.sh"

@@ -38,6 +38,8 @@ contents:
   - {src: "${WORK}/clients/typescript/README.md", dst: /usr/share/doc/cairn/clients/typescript/README.md, file_info: {mode: 0644}}
   - {src: "${WORK}/deploy/README.md", dst: /usr/share/doc/cairn/deploy/README.md, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/kubernetes.yaml", dst: /usr/share/doc/cairn/deploy/kubernetes.yaml, file_info: {mode: 0644}}
+  - {src: "${SOURCE}/deploy/kubernetes-values.yaml", dst: /usr/share/doc/cairn/deploy/kubernetes-values.yaml, file_info: {mode: 0644}}
+  - {src: "${SOURCE}/deploy/chart/", dst: /usr/share/doc/cairn/deploy/chart, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/push.yaml", dst: /usr/share/doc/cairn/deploy/push.yaml, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/haproxy.cfg", dst: /usr/share/doc/cairn/deploy/haproxy.cfg, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/nginx.conf", dst: /usr/share/doc/cairn/deploy/nginx.conf, file_info: {mode: 0644}}

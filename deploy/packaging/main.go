@@ -1,8 +1,8 @@
 // Command packaging builds the release artifacts: archives of static binaries, Debian packages and their checksums.
 // `make dist` runs it.
 //
-// Builds are reproducible with the Go version in go.mod: all timestamps are the commit's, and no file contains a build
-// path or user name.
+// Builds are reproducible with the Go version that `make dist` selects: all timestamps are the commit's, and no file
+// contains a build path or user name.
 package main
 
 import (
@@ -133,7 +133,7 @@ func (r *release) target(system, processor string) error {
 		".": filepath.Join(r.work, dir), "README.md": filepath.Join(r.source, "deploy", "packaging", "archive.md"),
 		"docs": filepath.Join(r.work, "docs"), "LICENSE": filepath.Join(r.source, "LICENSE"),
 	}
-	for _, name := range packed {
+	for _, name := range append([]string{chart}, packed...) {
 		content[name] = filepath.Join(r.work, name)
 	}
 	if system != "windows" {

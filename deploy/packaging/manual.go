@@ -11,11 +11,14 @@ import (
 
 // packed lists the files outside docs/ that are shipped too, so that the manual can link to them.
 var packed = []string{"deploy/README.md", "deploy/monitoring/alerts.yaml", "deploy/monitoring/dashboard.json", "deploy/kubernetes.yaml", "deploy/push.yaml",
-	"deploy/haproxy.cfg", "deploy/nginx.conf", "CHANGELOG.md", "SECURITY.md", "clients/python/README.md", "clients/typescript/README.md"}
+	"deploy/kubernetes-values.yaml", "deploy/haproxy.cfg", "deploy/nginx.conf", "CHANGELOG.md", "SECURITY.md", "clients/python/README.md", "clients/typescript/README.md"}
+
+// chart is the directory of the Helm chart, which is shipped unchanged.
+const chart = "deploy/chart"
 
 var relativeLink = regexp.MustCompile(`\[([^\]]+)\]\(([\w./-]+)(?:#[^)]*)?\)`)
 
-// manual copies docs/ and the packed files to the work directory. Links to files that only the repository has become plain text.
+// manual copies docs/, the chart and the packed files to the work directory. Links to files that only the repository has become plain text.
 func (r *release) manual() error {
 	names, err := fs.Glob(os.DirFS(r.source), "docs/*")
 	if err != nil {
@@ -31,7 +34,7 @@ func (r *release) manual() error {
 			parts := relativeLink.FindSubmatch(link)
 			target := path.Join(path.Dir(name), string(parts[2]))
 			// Code such as Decode[T](e) looks like a link, but names no file.
-			if _, err := os.Stat(filepath.Join(r.source, target)); err != nil || slices.Contains(names, target) {
+			if _, err := os.Stat(filepath.Join(r.source, target)); err != nil || slices.Contains(names, target) || path.Dir(target) == chart {
 				return link
 			}
 			return parts[1]
@@ -44,5 +47,5 @@ func (r *release) manual() error {
 			return err
 		}
 	}
-	return nil
+	return os.CopyFS(filepath.Join(r.work, chart), os.DirFS(filepath.Join(r.source, chart)))
 }

@@ -44,7 +44,7 @@ func TestRelease(t *testing.T) {
 		t.Errorf("two builds differ, or lack a file:\n%s\n%s", sums[0], sums[1])
 	}
 	archive := output(t, "tar", "-tzf", filepath.Join(r.out, "cairn-v1.2.3-linux-"+runtime.GOARCH+".tar.gz"))
-	for _, want := range []string{"/cairn\n", "/cairn-node\n", "/LICENSE\n", "/man/cairn-serve.1\n", "/completions/cairn.bash\n", "/systemd/cairn-node.service\n", "/docs/deploy.md\n", "/CHANGELOG.md\n"} {
+	for _, want := range []string{"/cairn\n", "/cairn-node\n", "/LICENSE\n", "/man/cairn-serve.1\n", "/completions/cairn.bash\n", "/systemd/cairn-node.service\n", "/docs/deploy.md\n", "/CHANGELOG.md\n", "/deploy/chart/templates/_helpers.tpl\n"} {
 		if !strings.Contains(archive, want) {
 			t.Errorf("the archive lacks %s", want)
 		}
@@ -58,6 +58,7 @@ func TestRelease(t *testing.T) {
 		t.Errorf("its version is %s", out)
 	}
 	checkSettings(t, filepath.Join(r.out, "cairn_1.2.3_"+runtime.GOARCH+".deb"), root)
+	output(t, "diff", "-r", filepath.Join(r.source, chart), filepath.Join(root, "usr/share/doc/cairn", chart))
 	checkNeedrestart(t, filepath.Join(root, "etc/needrestart/conf.d/cairn.conf"))
 	for _, dir := range []string{".", "docs", "deploy", "clients/python", "clients/typescript"} {
 		checkLinks(t, filepath.Join(root, "usr/share/doc/cairn", dir))

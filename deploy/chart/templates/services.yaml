@@ -1,0 +1,23 @@
+{{- $name := include "cairn.name" . -}}
+# The Service for clients, which routes to any ready node.
+apiVersion: v1
+kind: Service
+metadata: {name: {{ $name }}, labels: {app: {{ $name }}}}
+spec:
+  selector: {app: {{ $name }}}
+  ports:
+    - {name: http, port: 7070, targetPort: http{{ if .Values.tls.enabled }}, appProtocol: https{{ end }}}
+---
+# DNS names for the nodes, including unready ones, because nodes become ready only after they find each other.
+apiVersion: v1
+kind: Service
+metadata: {name: {{ $name }}-nodes, labels: {app: {{ $name }}}}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app: {{ $name }}}
+  ports:
+    - {name: http, port: 7070, targetPort: http{{ if .Values.tls.enabled }}, appProtocol: https{{ end }}}
+    - {name: raft, port: 7071, targetPort: raft}
+    - {name: gossip, port: 7072, targetPort: gossip}
+    - {name: gossip-udp, port: 7072, targetPort: gossip-udp, protocol: UDP}

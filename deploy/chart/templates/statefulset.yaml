@@ -1,0 +1,137 @@
+{{- $name := include "cairn.name" . }}
+{{- $scheme := include "cairn.scheme" . | upper }}
+{{- if and .Values.auth.enabled (not .Values.tls.enabled) }}
+{{- fail "tokens require TLS: set tls.enabled=true, or also set auth.enabled=false" }}
+{{- end }}
+{{- $resources := deepCopy (.Values.resources | default dict) }}
+{{- if .Values.singleMachine }}
+{{- $resources = set $resources "requests" (dict "cpu" "50m" "memory" "128Mi") }}
+{{- end -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: {{ $name }}, labels: {app: {{ $name }}}}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-nodes
+  podManagementPolicy: Parallel # an ordered start would deadlock, because one node alone never becomes ready
+  selector: {matchLabels: {app: {{ $name }}}}
+  template:
+    metadata:
+      labels: {{- merge (dict "app" $name) .Values.podLabels | toYaml | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      enableServiceLinks: false # service link variables would clash with the CAIRN_ settings
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 90 # after SIGTERM the node drains for 5 s (CAIRN_DRAIN), transfers leadership and saves its state
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- range $key, $value := pick .Values "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
+      {{- if $value }}
+      {{ $key }}: {{ toJson $value }}
+      {{- end }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      {{- if not .Values.singleMachine }}
+      affinity: # one node per machine; delete this key on a test cluster with one machine
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: {matchLabels: {app: {{ $name }}}}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: {{ .Values.zoneSpread }}
+          labelSelector: {matchLabels: {app: {{ $name }}}}
+      {{- end }}
+      containers:
+        - name: cairn
+          image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: CAIRN_ID, value: $(POD)}
+            - {name: CAIRN_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
+            - {name: CAIRN_ADVERTISE, value: $(POD).{{ $name }}-nodes.$(NAMESPACE).svc}
+            - {name: CAIRN_ADVERTISE_RAFT, value: "$(POD).{{ $name }}-nodes:7071"} # stored without the namespace, so that a copy finds only other copies
+            - {name: CAIRN_ADVERTISE_GOSSIP, value: "[$(POD_IP)]:7072"} # the name of a new pod may not resolve yet, even in the pod itself; brackets also work for IPv4
+            - {name: CAIRN_EXPECT, value: "3"}
+            - {name: CAIRN_JOIN, value: "{{ $name }}-0.{{ $name }}-nodes:7072,{{ $name }}-1.{{ $name }}-nodes:7072,{{ $name }}-2.{{ $name }}-nodes:7072"}
+            - {name: CAIRN_SECRET_FILE, value: /run/secrets/cairn/secret}
+            - {name: CAIRN_DATA, value: /data/node}
+            {{- if .Values.tls.enabled }}
+            - {name: CAIRN_TLS_CERT, value: /run/secrets/tls/tls.crt}
+            - {name: CAIRN_TLS_KEY, value: /run/secrets/tls/tls.key}
+            {{- end }}
+            {{- if .Values.auth.enabled }}
+            - {name: CAIRN_AUTH, value: "true"}
+            {{- end }}
+            {{- with .Values.archive.url }}
+            - {name: CAIRN_ARCHIVE, value: {{ quote . }}}
+            {{- end }}
+            {{- with .Values.leaderZone }}
+            - {name: CAIRN_LEADER_ZONE, value: {{ quote . }}}
+            {{- end }}
+            {{- range $variable, $value := .Values.env }}
+            - {name: {{ quote $variable }}, value: {{ quote $value }}}
+            {{- end }}
+          {{- with .Values.archive.existingSecret }}
+          envFrom:
+            - secretRef: {name: {{ quote . }}}
+          {{- end }}
+          ports:
+            - {name: http, containerPort: 7070}
+            - {name: raft, containerPort: 7071}
+            - {name: gossip, containerPort: 7072}
+            - {name: gossip-udp, containerPort: 7072, protocol: UDP}
+          startupProbe: # a node responds only after it has read its log, which can be slow after a crash
+            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            failureThreshold: 1800
+          livenessProbe: # also succeeds during a repair. Never use /readyz: a restart does not repair a slow disk or a broken link
+            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 1 # three failures remove an impaired node from the Service
+            timeoutSeconds: 5
+          resources: {{- toYaml $resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: secret, mountPath: /run/secrets/cairn, readOnly: true}
+            {{- if .Values.tls.enabled }}
+            - {name: tls, mountPath: /run/secrets/tls, readOnly: true}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+      volumes:
+        - name: secret
+          secret: {secretName: {{ .Values.clusterSecret.existingSecret | default $name | quote }}, defaultMode: 0440}
+        {{- if .Values.tls.enabled }}
+        - name: tls
+          secret: {secretName: {{ include "cairn.tlsSecret" . | quote }}, defaultMode: 0440}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}

@@ -1,0 +1,113 @@
+package deploy
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	core "k8s.io/api/core/v1"
+)
+
+// template renders the chart as the release "orders" in the namespace "shop".
+func template(t *testing.T, flags ...string) (manifest []byte, messages string, err error) {
+	t.Helper()
+	if _, err := exec.LookPath("helm"); err != nil {
+		t.Skip("SKIPPED: no helm; scripts/chart.sh installs it and runs this test")
+	}
+	args := append([]string{"template", "orders", "chart", "--namespace", "shop", "--kube-version", "1.34.0"}, flags...)
+	var stderr strings.Builder
+	helm := exec.CommandContext(t.Context(), "helm", args...)
+	helm.Stderr = &stderr
+	manifest, err = helm.Output()
+	return manifest, stderr.String(), err
+}
+
+func render(t *testing.T, flags ...string) manifests {
+	t.Helper()
+	manifest, messages, err := template(t, flags...)
+	if err != nil {
+		t.Fatalf("helm template: %v: %s", err, messages)
+	}
+	return decode(t, manifest)
+}
+
+func TestChart_SecureByDefault(t *testing.T) {
+	m := render(t)
+	checkParts(t, m)
+	node := m.set.Spec.Template.Spec.Containers[0]
+	for name, want := range map[string]string{"CAIRN_AUTH": "true", "CAIRN_ADVERTISE_RAFT": "$(POD).orders-cairn-nodes:7071"} {
+		if got := value(node, name); got != want {
+			t.Errorf("%s = %q, want %q", name, got, want)
+		}
+	}
+	for _, probe := range []*core.Probe{node.StartupProbe, node.LivenessProbe, node.ReadinessProbe} {
+		if got := probe.HTTPGet.Scheme; got != core.URISchemeHTTPS {
+			t.Errorf("scheme of the probe of %s = %q, want HTTPS", probe.HTTPGet.Path, got)
+		}
+	}
+	i := slices.IndexFunc(m.secrets, func(s core.Secret) bool { return s.Name == "orders-cairn-tls" })
+	if i < 0 {
+		t.Fatal("the Secret orders-cairn-tls is missing")
+	}
+	files := m.secrets[i].Data
+	pair, err := tls.X509KeyPair(files["tls.crt"], files["tls.key"])
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(files["ca.crt"])
+	advertised := strings.NewReplacer("$(POD)", "orders-cairn-4", "$(NAMESPACE)", "shop").Replace(value(node, "CAIRN_ADVERTISE"))
+	for _, name := range []string{advertised, "orders-cairn", "orders-cairn.shop.svc.cluster.local", "127.0.0.1"} {
+		if _, err := pair.Leaf.Verify(x509.VerifyOptions{DNSName: name, Roots: roots}); err != nil {
+			t.Errorf("got %v, want a certificate for %s", err, name)
+		}
+	}
+}
+
+// Each string in testdata/values.yaml that starts with "my-" reaches the resources.
+func TestChart_Values(t *testing.T) {
+	flags := []string{"--values", "testdata/values.yaml", "--set-file", "prometheus.rules=monitoring/alerts.yaml"}
+	manifest, messages, err := template(t, flags...)
+	if err != nil {
+		t.Fatalf("helm template: %v: %s", err, messages)
+	}
+	m := decode(t, manifest)
+	checkParts(t, m)
+	if len(m.secrets) != 0 || len(m.monitoring) != 2 {
+		t.Errorf("got %d Secrets and %v, want no Secret, a PodMonitor and a PrometheusRule", len(m.secrets), m.monitoring)
+	}
+	values, err := os.ReadFile("testdata/values.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range append(regexp.MustCompile(`my-\w+`).FindAllString(string(values), -1), "77Gi", "9Gi", "replicas: 5", "DoNotSchedule", "CairnNoLeader") {
+		if !strings.Contains(string(manifest), want) {
+			t.Errorf("the resources lack %s", want)
+		}
+	}
+}
+
+func TestChart_SingleMachine(t *testing.T) {
+	if got := render(t, "--set", "singleMachine=true").set.Spec.Template.Spec.Affinity; got != nil {
+		t.Errorf("affinity = %v, want none", got)
+	}
+}
+
+func TestChart_BadValues(t *testing.T) {
+	for setting, want := range map[string]string{
+		"replicas=2":              "replicas",
+		"archive.ulr=s3://a":      "ulr",
+		"archive.url=gs://a":      "url",
+		"tls.enabled=false":       "auth.enabled=false",
+		"prometheus.enabled=true": "prometheus.tokenSecret",
+	} {
+		if _, messages, err := template(t, "--set", setting); err == nil || !strings.Contains(messages, want) {
+			t.Errorf("--set %s: got %v and %q, want an error that names %s", setting, err, messages, want)
+		}
+	}
+}

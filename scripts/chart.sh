@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# Lints and renders the Helm chart, and checks that deploy/kubernetes.yaml is generated from it. With the argument "write",
+# it regenerates that file instead. helm is taken from the PATH, or else installed into bin/ from conda-forge.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+PATH=$PATH:$PWD/bin/helm/bin
+if ! command -v helm >/dev/null; then
+  command -v micromamba >/dev/null || { echo "chart: install helm, or micromamba, with which this script installs it" >&2 && exit 1; }
+  micromamba create --quiet --yes --prefix "$PWD/bin/helm" --override-channels --channel conda-forge kubernetes-helm=4.2.0
+fi
+
+manifest() {
+  echo "# Three nodes without TLS or tokens, so every pod can read, erase and administer. See docs/kubernetes.md."
+  echo "# Generated from deploy/chart and deploy/kubernetes-values.yaml by 'scripts/chart.sh write'."
+  # Versions of Helm differ in their blank lines.
+  helm template cairn deploy/chart --kube-version 1.34.0 --values deploy/kubernetes-values.yaml | sed '1d; /^# Source: /d; /^$/d'
+}
+
+generated=$(manifest)
+if [ "${1-}" = write ]; then
+  echo "$generated" >deploy/kubernetes.yaml
+  exit
+fi
+diff -u deploy/kubernetes.yaml - <<<"$generated" || { echo "chart: deploy/kubernetes.yaml is outdated: run 'scripts/chart.sh write'" >&2 && exit 1; }
+helm lint --strict --quiet --kube-version 1.34.0 deploy/chart
+cd deploy
+go test -vet=off -count=1 -run '^TestChart'
