@@ -17,7 +17,7 @@ import (
 )
 
 // Connect returns a client and the cluster status from the first node that responds. It retries for up to --timeout,
-// but fails immediately if no node accepts a connection.
+// but fails immediately if every connection is refused or cannot be attempted.
 func (a *App) Connect(ctx context.Context) (*client.Client, client.Cluster, error) {
 	t, err := a.Target()
 	if err != nil {
@@ -51,7 +51,7 @@ func (a *App) Connect(ctx context.Context) (*client.Client, client.Cluster, erro
 		if !again || !errors.Is(err, context.DeadlineExceeded) { // keep the earlier error, which is more informative than a timeout
 			nobody.err = err
 		}
-		if !listens(err) || sleep.For(ctx, 250*time.Millisecond) != nil {
+		if !mayRespond(err) || sleep.For(ctx, 250*time.Millisecond) != nil {
 			if errors.Is(ctx.Err(), context.Canceled) {
 				nobody.err = ctx.Err()
 			}
@@ -65,13 +65,16 @@ func (a *App) Connect(ctx context.Context) (*client.Client, client.Cluster, erro
 	}
 }
 
-// listens reports whether any node accepted a connection, given an error of Discover. Such a node may
-// respond later.
-func listens(err error) bool {
+// mayRespond reports whether a retry could succeed after an error of Discover: a node accepted the connection, or the
+// dial timed out. A load balancer, such as a Kubernetes Service, sends some connections to a dead machine for a while.
+func mayRespond(err error) bool {
 	var all interface{ Unwrap() []error }
 	return errors.As(err, &all) && slices.ContainsFunc(all.Unwrap(), func(err error) bool {
 		var dial *net.OpError
-		return !client.IsUntrusted(err) && (!errors.As(err, &dial) || dial.Op != "dial")
+		if errors.As(err, &dial) && dial.Op == "dial" {
+			return dial.Timeout()
+		}
+		return !client.IsUntrusted(err)
 	})
 }
 
