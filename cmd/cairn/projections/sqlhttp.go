@@ -32,7 +32,7 @@ type uiAnswer struct {
 
 // ServeSQL runs the query in the request body, as `cairn sql` does. Queries run here rather than on the nodes, because
 // their cost is unbounded and erasures would have to cover the tables. A query is cancelled when the browser
-// disconnects. The at_time parameter corresponds to --at.
+// disconnects. The parameters at_time and at_position correspond to --at and --at-position.
 func ServeSQL(a *cli.App, w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, uiQuery)
 	var document any
@@ -74,7 +74,15 @@ func querySQL(a *cli.App, r *http.Request) (*uiAnswer, error) {
 			return nil, &sqlcache.QueryError{Reason: "read at_time: " + err.Error()}
 		}
 	}
-	return &found, ask(r.Context(), a, &q, cli.Position{}, found.read)
+	var position cli.Position
+	if at := r.URL.Query().Get("at_position"); at != "" {
+		position, err = cli.ParsePosition(at)
+		if err != nil {
+			return nil, &sqlcache.QueryError{Reason: "read at_position: " + err.Error()}
+		}
+		q.AtPosition = position.Position
+	}
+	return &found, ask(r.Context(), a, &q, position, found.read)
 }
 
 func (found *uiAnswer) read(answer *sqlcache.Answer) error {

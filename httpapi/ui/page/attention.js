@@ -54,7 +54,7 @@ function waiting({ kind, group, events, first, last_worker: last, ofProcesses },
         h(
           "p",
           { class: "note" },
-          ofProcesses ? "Start the application that runs its processes." : ["Start one: ", h("code", null, command)],
+          ofProcesses ? "Start the application that runs its workflows." : ["Start one: ", h("code", null, command)],
         ),
     ],
     isPaused
@@ -83,7 +83,7 @@ function parked(entry, mayAct, retry, changed) {
         { href: to(["work", group], { cause }), class: "type" },
         h("bdi", null, group),
         ofProcesses
-          ? `: ${events === 1 ? "a process needs" : "processes need"} intervention`
+          ? `: ${events === 1 ? "a workflow needs" : "workflows need"} intervention`
           : `: ${count(events, "event")}`,
       ),
       [" ", badge("parked", "warn")],
@@ -110,7 +110,7 @@ function parked(entry, mayAct, retry, changed) {
       }),
       // A process cannot continue without its event, so the user must cancel or terminate it instead.
       ofProcesses
-        ? h("a", { href: links.group(group), class: "button" }, "Open the processes")
+        ? h("a", { href: links.group(group), class: "button" }, "Open the workflows")
         : act("Drop", () => decideAll(entry, "drop").then(changed), {
             about,
             effect: `No worker of ${group} will handle them. They stay in the log.`,

@@ -26,8 +26,8 @@ export async function contents(who, filter, signal) {
     isNew && (await firstSteps(who, signal)),
     h("h2", null, isFiltered ? "Filter summary" : "Overview"),
     isPart && h("p", { class: "note" }, `Only the newest ${number(counted)} events are counted.`),
-    table("Streams", categories, narrowed("category")),
-    table("Types", types, narrowed("type")),
+    table("Events by category", categories, narrowed("category")),
+    table("Events by type", types, narrowed("type")),
     h("p", { class: "note" }, "Select an event to see its data, its causes and the rows that it changed."),
   ];
 }
@@ -64,7 +64,7 @@ function allowed(who) {
   const { projections = [], work = [], append = [] } = who;
   const all = [
     ...readable(who).map((one) => ({ ...one, kind: "" })),
-    ...projections
+    ...[...new Set(projections.map((permission) => permission.replace(/:.*/s, "")))]
       .filter(isNamed)
       .map((name) =>
         name === "*"

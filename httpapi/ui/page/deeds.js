@@ -22,7 +22,7 @@ export const kinds = [
   "Erasures",
   "Retries",
   "Drops",
-  "Processes",
+  "Workflows",
   "Definitions",
   "Rejected appends",
   "Operations",
@@ -116,7 +116,7 @@ function command({ data, meta, stream, position, time, by }) {
     ` of ${group} ${commands[to]}`,
     reason && [": ", h("bdi", null, reason)],
   ];
-  return [{ key: `${position}`, time, kind: "Processes", who: by ? `token ${by}` : "", what, outcome: final(done) }];
+  return [{ key: `${position}`, time, kind: "Workflows", who: by ? `token ${by}` : "", what, outcome: final(done) }];
 }
 
 /** @param {{ expired?: string, streams: { stream: string, through: number, whole?: boolean, positions: string }[] }} data @param {About | null} about */
@@ -138,8 +138,11 @@ function deletion({ expired, streams }, about) {
   };
 }
 
-/** @param {{ erasure: string, reason: string, positions: number[], stream?: string, streams?: string[], tag?: string, tags?: string[] }} data @param {About | null} about */
-function erasure({ erasure: id, reason, positions, stream, streams = [], tag, tags = [] }, about) {
+/** @param {{ erasure: string, reason: string, positions: number[], stream?: string, streams?: string[], tag?: string, tags?: string[], stream_prefix?: string }} data @param {About | null} about */
+function erasure(
+  { erasure: id, reason, positions, stream, streams = [], tag, tags = [], stream_prefix: prefix },
+  about,
+) {
   const some = positions.filter((position) => !about || about.positions.has(position));
   if (some.length === 0) return null;
   const [names, marks] = about ? [[], []] : [stream ? [stream, ...streams] : streams, tag ? [tag, ...tags] : tags];
@@ -150,6 +153,7 @@ function erasure({ erasure: id, reason, positions, stream, streams = [], tag, ta
       h("a", { href: links.event(some[0] ?? 0) }, count(some.length, "event")),
       names.length > 0 && [" of ", streamLinks(names)],
       marks.length > 0 && ` with tag ${list(marks)}`,
+      prefix && ` of streams that begin with ${prefix}`,
       " erased: ",
       long(reason, 200),
     ],

@@ -4,10 +4,11 @@ import { links, to } from "./address.js";
 import { ask, Problem, path, send } from "./api.js";
 import { today } from "./asof.js";
 import { chain } from "./chain.js";
+import { corrections, decidedOn, decisionOf, linkAsOf } from "./decision.js";
 import { changeTable, differences } from "./difference.js";
 import { copies, h } from "./dom.js";
 import { handled } from "./handled.js";
-import { later } from "./later.js";
+import { afterwards, later } from "./later.js";
 import { mayAdminister, mayReadAll } from "./rights.js";
 import { saidIn, transcript, withMeta } from "./said.js";
 import { indented, pretty, saves, verbatim } from "./value.js";
@@ -29,6 +30,8 @@ export async function eventAt(position, who, signal) {
   event = await withMeta(event, signal);
   const system = event.stream.startsWith("$");
   const said = saidIn(event);
+  const decision = system ? null : decisionOf(position, signal);
+  const ifKnown = Promise.resolve(decision).catch(() => null); // its own section shows the error
   return [
     h("h2", { tabindex: "-1" }, h("bdi", null, event.type)),
     h(
@@ -43,11 +46,13 @@ export async function eventAt(position, who, signal) {
       `Position ${number(position)}. ${exactly(event.time)}`,
       event.by && [", by ", h("bdi", { class: "mono" }, event.by)],
     ),
+    afterwards(ifKnown.then((found) => corrections(event, found, signal))),
     event.upcast_error && h("p", { class: "problem" }, `Upcasting to the latest schema failed: ${event.upcast_error}`),
     said.length > 0 && [h("h3", null, "Conversation"), transcript(said)],
     h("h3", null, "Data"),
     data(event, who, signal),
-    !system && later(changes(event, who, signal)),
+    decision && later(decision.then((found) => decidedOn(event, found, signal))),
+    !system && later(changes(event, ifKnown, who, signal)),
     !system && later(handled(position, who, signal)),
     h("h3", null, "Causes and effects", today()),
     later(chain(event, who, signal)),
@@ -100,10 +105,11 @@ async function erasure(position, who, signal) {
 /**
  * Lists the projection rows that the event changed.
  * @param {Event} event
+ * @param {Promise<import("./decision.js").Decision | null>} decision
  * @param {import("./main.js").Identity} who
  * @param {AbortSignal} signal
  */
-async function changes({ position, erased }, who, signal) {
+async function changes({ position, erased }, decision, who, signal) {
   const found = await ask(path`/v1/events/${position}/changes`, { query: { consistency: "local" }, signal });
   /** @param {{ projection: string, key: string, before?: any, after?: any, failed?: string }} change */
   const row = ({ projection, key, before, after, failed }) => [
@@ -113,11 +119,17 @@ async function changes({ position, erased }, who, signal) {
       h("a", { href: links.row(projection, key), class: "mono" }, h("bdi", null, key)),
       " in ",
       h("a", { href: links.projection(projection) }, projection),
+      before !== undefined &&
+        afterwards(
+          decision.then(
+            (known) => known && [" · ", linkAsOf(["row", projection, key], known.summary.as_of, "Row before")],
+          ),
+        ),
     ),
     failed
       ? h("p", { class: "problem" }, `It stopped this row: ${failed}`)
       : after === undefined
-        ? h("p", null, "It ended this row.")
+        ? h("p", null, "It deleted this row.")
         : changeTable(differences(before, after)),
   ];
   const all = mayReadAll(who) || who.projections?.includes("*");

@@ -1,5 +1,6 @@
 // The list of events. Arrow keys step through it.
 
+import { labelCollapsed } from "./bookkeeping.js";
 import { h, mark } from "./dom.js";
 import { onSight } from "./later.js";
 import { saidIn, saysNothing, spoken, withMeta } from "./said.js";
@@ -22,8 +23,10 @@ export class Rows {
    * @param {(position: number) => string} address returns an event's URL
    * @param {(position: number) => void} step called when keyboard navigation reaches an event
    * @param {(event: Event) => import("./dom.js").Child[]} [say] renders the summary after the event type
+   * @param {(event: Event) => boolean} [isCollapsed] selects the events that are hidden until the user expands them
    */
-  constructor(address, step, say = summary) {
+  constructor(address, step, say = summary, isCollapsed = () => false) {
+    this.isCollapsed = isCollapsed;
     this.address = address;
     this.say = say;
     this.step = step;
@@ -59,14 +62,21 @@ export class Rows {
   /** Draws a line above the events up to a position. @param {number} position @param {string} text */
   since(position, text) {
     this.#seen = { position, text };
+    this.#divide();
+  }
+
+  /** Updates the lines between the events. */
+  #divide() {
     this.#drawSeen();
+    labelCollapsed(this.element);
   }
 
   #drawSeen() {
     if (!this.#seen) return;
     const { position, text } = this.#seen;
     const first = [...this.element.querySelectorAll("a")].find((link) => Number(link.dataset["position"]) <= position);
-    const line = first?.closest("li");
+    const own = first?.closest("li");
+    const line = own?.previousElementSibling?.matches(".collapsed") ? own.previousElementSibling : own;
     if (line?.previousElementSibling && !line.previousElementSibling.matches(".seen")) {
       this.element.querySelector(".seen")?.remove();
       line.before(h("li", { class: "seen" }, `${text} ↑`));
@@ -76,25 +86,28 @@ export class Rows {
   /** Replaces the listed events. @param {Event[]} events newest first */
   replace(events) {
     this.element.replaceChildren(...events.map((event) => this.#row(event)));
-    this.#drawSeen();
+    this.#divide();
   }
 
   /** Prepends events. @param {Event[]} events newest first */
   add(events) {
     this.element.prepend(...events.map((event) => this.#row(event)));
     while (this.element.childElementCount > most) this.element.lastElementChild?.remove();
+    labelCollapsed(this.element);
   }
 
   /** Appends older events. @param {Event[]} events */
   addOlder(events) {
     this.element.append(...events.map((event) => this.#row(event)));
-    this.#drawSeen();
+    this.#divide();
   }
 
   /** @param {number} position */
   choose(position) {
     this.#chosen = position;
     mark(this.element, position);
+    this.element.querySelector("[hidden]:has([aria-current])")?.removeAttribute("hidden");
+    labelCollapsed(this.element);
   }
 
   /** @param {Event} event */
@@ -102,7 +115,7 @@ export class Rows {
     const { position } = event;
     return h(
       "li",
-      null,
+      this.isCollapsed(event) ? { class: "bookkeeping", hidden: position !== this.#chosen } : null,
       h(
         "a",
         {
@@ -121,7 +134,7 @@ export class Rows {
 
   /** @param {KeyboardEvent} event */
   #keys(event) {
-    const links = [...this.element.querySelectorAll("a")];
+    const links = [...this.element.querySelectorAll("a")].filter((link) => !link.parentElement?.hidden);
     const i = links.indexOf(/** @type {HTMLAnchorElement} */ (document.activeElement));
     const steps = { ArrowDown: 1, ArrowUp: -1, PageDown: 10, PageUp: -10, Home: -links.length, End: links.length };
     const step = steps[/** @type {"Home"} */ (event.key)];

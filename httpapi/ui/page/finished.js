@@ -35,11 +35,11 @@ export function finishedProcesses(name, signal) {
   const [from, to] = [dayInput(), dayInput()];
   const rows = h("tbody");
   const foot = h("div", { class: "note more" });
-  const titles = ["Process", "Outcome", "Reason", "Time"].map((title) => h("th", { scope: "col" }, title));
+  const titles = ["Workflow", "Outcome", "Reason", "Time"].map((title) => h("th", { scope: "col" }, title));
   const list = h(
     "details",
     null,
-    h("summary", null, "Finished processes and ignored starts"),
+    h("summary", null, "Finished workflows and ignored starts"),
     h("p", { class: "buttons" }, outcome, h("label", null, "From ", from), h("label", null, "Through ", to)),
     h("table", { class: "lines timers" }, h("thead", null, h("tr", null, titles)), rows),
     foot,
@@ -58,7 +58,7 @@ export function finishedProcesses(name, signal) {
       rows.append(...finished.map(row));
       if (next && finished.length === 0) await load(cursorOf(next));
       else if (next) show(foot, h("button", { type: "button", click: () => load(cursorOf(next)) }, "Show older"));
-      else show(foot, rows.childElementCount === 0 && "No finished process matches.");
+      else show(foot, rows.childElementCount === 0 && "No finished workflow matches.");
     } catch (error) {
       show(foot, complaint(error));
     }

@@ -24,7 +24,7 @@ const upTo = (n) => (n >= most ? `${number(most)}+` : number(n));
 /** Returns the status badges shown after a group's name. @param {Group} group */
 const marksOf = (group) =>
   [
-    runsProcesses(group) && badge("processes"),
+    runsProcesses(group) && badge("workflows"),
     group.paused
       ? badge("paused", "warn")
       : group.held

@@ -2,9 +2,10 @@
 
 import { Problem } from "./api.js";
 import { Bars } from "./bars.js";
+import { isBookkeeping } from "./bookkeeping.js";
 import { clusterTime } from "./clock.js";
 import { copies, h, painted, show } from "./dom.js";
-import { Rows } from "./eventlist.js";
+import { Rows, summary } from "./eventlist.js";
 import { Feed } from "./feed.js";
 import { fewEvents, firstEvent } from "./firststeps.js";
 import { afterwards, complaint } from "./later.js";
@@ -17,6 +18,8 @@ import { at, number } from "./words.js";
 
 /** @typedef {import("./feed.js").Event} Event */
 
+const mostCollapsed = 1000; // maximum number of events loaded without scrolling
+
 /**
  * @param {import("./filter.js").Filter} filter
  * @param {AbortSignal} signal
@@ -27,7 +30,7 @@ export function liveList(filter, signal, to) {
   const isPast = filter["to_time"] !== undefined;
   const isFiltered = Object.keys(filter).length > 0;
   const feed = new Feed(filter, signal);
-  const rows = new Rows(to.address, to.step);
+  const rows = new Rows(to.address, to.step, summary, (event) => isBookkeeping(event, filter));
   const bars = new Bars(filter, signal, to.until);
   const status = h("span", { role: "status" });
   const matches = isFiltered ? matchCount(filter, signal) : null;
@@ -166,6 +169,14 @@ function scrolling(rows, feed, signal) {
     const { events, more } = await feed.older().catch(() => ({ events: [], more: true }));
     rows.addOlder(events);
     isMore = more;
+    if (events.length > 0) fill();
+  }
+
+  /** Loads older events while collapsed ones leave the list too short to scroll. */
+  function fill() {
+    const { scrollHeight, clientHeight, childElementCount } = rows.element;
+    const isShort = scrollHeight <= clientHeight && rows.element.querySelector(".collapsed");
+    if (isShort && childElementCount < mostCollapsed) scrolled();
   }
 
   return async (events) => {
@@ -176,6 +187,7 @@ function scrolling(rows, feed, signal) {
     await painted(); // paint the visible rows first
     rows.addOlder(events.slice(seen));
     isMore = true;
+    fill();
   };
 }
 

@@ -48,6 +48,9 @@ export function log(frame) {
   function leave(event) {
     if (event.key !== "Tab") return;
     for (const link of list.rows.element.querySelectorAll("a")) link.tabIndex = link === event.target ? 0 : -1;
+    // Shift+Tab still reaches the buttons that expand workflow events.
+    for (const button of list.rows.element.querySelectorAll(".collapsed button"))
+      button.setAttribute("tabindex", event.shiftKey ? "0" : "-1");
   }
 
   /** Makes Space pause or resume the list, unless a control has the focus. @param {KeyboardEvent} event */

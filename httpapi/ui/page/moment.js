@@ -96,7 +96,7 @@ export class Moment {
       isFirst ? { state: undefined } : ask(this.state, { query: at(step.position - 1), signal }).catch(emptyIfMissing),
     ]);
     return [
-      step.ended && h("p", { class: "careful" }, "This event ended the row."),
+      step.ended && h("p", { class: "careful" }, "This event deleted the row."),
       "isMissing" in after
         ? h("p", { class: "note" }, "There was no row at this moment.")
         : stateTable(before.state, after, step, toPlot),

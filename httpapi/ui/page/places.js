@@ -69,7 +69,7 @@ export class Places {
           const projection = known.projections[i] ?? "";
           const isProcess = known.groups.includes(projection); // a process's projection has the same name as its group
           return {
-            kind: isProcess ? `Process ${projection}` : `Row of ${projection}`,
+            kind: isProcess ? `Workflow ${projection}` : `Row of ${projection}`,
             name: key,
             address: isProcess ? links.stream(key) : links.row(projection, key),
             all: to(

@@ -1,7 +1,7 @@
 // The page of one process (durable workflow): its status, operator commands and timeline.
 import { changed, links } from "./address.js";
 import { ask, noneIfRefused, Problem, path } from "./api.js";
-import { AsOf, timeIn } from "./asof.js";
+import { AsOf, eventsAsOf, isPosition, timeIn } from "./asof.js";
 import { clusterTime } from "./clock.js";
 import { h, heading, mark, show } from "./dom.js";
 import { eventAt } from "./event.js";
@@ -10,14 +10,14 @@ import { every } from "./live.js";
 import { categoryOf } from "./named.js";
 import { idleness, summaryOf } from "./processcard.js";
 import { processButtons } from "./processdo.js";
-import { processOf, runsProcesses } from "./processes.js";
+import { processOf, runsProcesses, withoutCommand } from "./processes.js";
 import { readable } from "./related.js";
 import { renew } from "./renew.js";
 import { mayDefine, mayReadAll } from "./rights.js";
 import { Sharing } from "./sharing.js";
 import { scale, spanList } from "./spanlist.js";
 import { spansOf } from "./spans.js";
-import { isAfter, number, through } from "./words.js";
+import { isAfter, number } from "./words.js";
 
 /** @typedef {import("./feed.js").Event} Event @typedef {import("./dom.js").Child} Child */
 
@@ -36,7 +36,7 @@ export function processView({ root, place, signal, who }, stream, tabs) {
   const unseen =
     !mayReadAll(who) &&
     h("p", { class: "note" }, "Failed attempts, and events that your token may not read, are missing here.");
-  const about = ["Process of ", h("a", { href: links.group(name) }, h("bdi", null, name))];
+  const about = ["Workflow of ", h("a", { href: links.group(name) }, h("bdi", null, name))];
   const head = heading(about, h("bdi", { class: "mono" }, stream), asOf.menu.element);
   show(
     root,
@@ -63,7 +63,8 @@ export function processView({ root, place, signal, who }, stream, tabs) {
       const spans = spansOf(name, events, heard, known.attempts);
       const open = spans.findLast(({ kind, to }) => to === "" && kind !== "Wait");
       if (open && process?.needs !== undefined) Object.assign(open, { outcome: "parked", tone: "warn" });
-      const now = then ? Date.parse(then) : clusterTime();
+      const time = isPosition(then) ? events.at(-1)?.time : then;
+      const now = time ? Date.parse(time) : clusterTime();
       const cut = isPart && h("p", { class: "note" }, `Only the last ${number(most)} events are shown.`);
       const address = (/** @type {number} */ position) => changed(place, { event: position });
       const idle = process && idleness(group);
@@ -117,7 +118,7 @@ export function processView({ root, place, signal, who }, stream, tabs) {
  * @param {AbortSignal} signal
  */
 async function eventsOf(stream, key, who, then, signal) {
-  const query = { order: "desc", limit: most, preview: 2000, to_time: through(then), consistency: "local" };
+  const query = { order: "desc", limit: most, preview: 2000, ...eventsAsOf(then), consistency: "local" };
   /** @type {{ events: Event[], next?: string }} */
   const own = await ask(path`/v1/streams/${stream}/events`, { query, signal });
   const id = stream.slice(categoryOf(stream).length + 1);
@@ -147,7 +148,7 @@ async function attemptsOf(name, group, events, heard, then, signal) {
         category: "$group",
         causation_id: id,
         after: position,
-        to_time: through(then),
+        ...eventsAsOf(then),
         order: "desc",
         limit: 100,
       };
@@ -161,5 +162,9 @@ async function attemptsOf(name, group, events, heard, then, signal) {
     .flat()
     .filter(({ time }) => !isAfter(events[0]?.time ?? "", time))
     .sort((a, b) => a.position - b.position)
-    .map(({ time, position, data }) => ({ time, position, reason: data?.reason ?? "No reason recorded." }));
+    .map(({ time, position, data }) => ({
+      time,
+      position,
+      reason: withoutCommand(data?.reason ?? "No reason recorded."),
+    }));
 }

@@ -12,8 +12,8 @@ import { at, count, lasting, shortened } from "./words.js";
  */
 export function idleness({ name, paused, held, unattended }) {
   if (paused || held)
-    return `The group ${name} is ${paused ? "paused" : "held"}. Its processes continue when it is resumed.`;
-  return Boolean(unattended) && `The group ${name} has no worker. Its processes continue when one is started.`;
+    return `The group ${name} is ${paused ? "paused" : "held"}. Its workflows continue when it is resumed.`;
+  return Boolean(unattended) && `The group ${name} has no worker. Its workflows continue when one is started.`;
 }
 
 /**
@@ -24,8 +24,8 @@ export function idleness({ name, paused, held, unattended }) {
  * @returns {ReturnType<typeof standing>}
  */
 function stateOf(process, { kind, name, to, outcome, tone, remark, attempts }) {
-  if (kind === "End") return { word: outcome, tone, text: `It ended at ${at(to)}${remark ? `: ${remark}` : "."}` };
-  const now = process && standing(process, "The process ");
+  if (kind === "End") return { word: outcome, tone, text: `It finished at ${at(to)}${remark ? `: ${remark}` : "."}` };
+  const now = process && standing(process, "The workflow ");
   const failed = to === "" && kind !== "Wait" && attempts.at(-1);
   if (failed && now?.word === "unfinished")
     return { ...now, tone: "warn", text: `${now.text} The last failure was: ${shortened(failed.reason, 200)}` };

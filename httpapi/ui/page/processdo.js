@@ -36,7 +36,7 @@ export function processButtons(process, current, changed, isAlone) {
   const telling = (to, more) => async () => {
     const now = await current();
     if (!now || write(now.state) !== write(state) || now.open.length < open.length) {
-      throw new Error("The process has changed. Review its state and try again.");
+      throw new Error("The workflow has changed. Review its state and try again.");
     }
     const body = write({ process: tag, ...more?.() });
     const { done } = await ask(path`/v1/processes/${group}/${to}`, { method: "POST", body });
@@ -64,14 +64,14 @@ export function processButtons(process, current, changed, isAlone) {
       act("Run anyway", notDone, {
         about,
         sure: `Run ${step}`,
-        effect: `A worker runs ${step} at this point of the process.`,
+        effect: `A worker runs ${step} at this point of the workflow.`,
       }),
     (needsOutcome || unresolved === "compensation") && [
       result,
       act("Step ran", done, {
         about,
         sure: `Continue without running ${step}`,
-        effect: `The process continues as if ${step} had returned this result.`,
+        effect: `The workflow continues as if ${step} had returned this result.`,
       }),
     ],
     !needsOutcome &&
@@ -85,7 +85,7 @@ export function processButtons(process, current, changed, isAlone) {
     act("Terminate", end, {
       about,
       sure: "Terminate without compensation",
-      effect: "The process stops permanently. Its completed steps are not compensated.",
+      effect: "The workflow stops permanently. Its completed steps are not compensated.",
     }),
   ];
   return h("div", { class: isAlone ? "explained" : "buttons" }, buttons);
@@ -93,7 +93,7 @@ export function processButtons(process, current, changed, isAlone) {
 
 /** Describes the effect of Wake. @param {NonNullable<import("./processes.js").State["waiting"]>} waiting */
 function waking({ for: types = [], until }) {
-  if (!until) return { effect: "The process rechecks its wait condition, and keeps waiting if it is not met." };
+  if (!until) return { effect: "The workflow rechecks its wait condition, and keeps waiting if it is not met." };
   const effect =
     types.length > 0
       ? `It stops waiting for ${types.join(" or ")}, and continues as if the wait had timed out. This may make it fail.`
@@ -104,6 +104,6 @@ function waking({ for: types = [], until }) {
 /** Describes the effect of Cancel. @param {Process} process */
 function cancelling({ needs }) {
   const effect =
-    "The process starts no new steps. Workers run the compensations of its completed steps, and then it fails.";
+    "The workflow starts no new steps. Workers run the compensations of its completed steps, and then it fails.";
   return needs === undefined ? effect : `${effect} Compensation starts only after you retry it.`;
 }

@@ -40,7 +40,11 @@ function unresolvedOf({ doubt, repeatable, ran, undoes }) {
 }
 
 /** Matches the CLI instructions that end a node's reason. The page has buttons instead. */
-const instructions = /\. (Correct the program|Find out|Do it by hand), and type cairn process retry .*$/s;
+const instructions = /\. (Correct the program|Find out|Do it by hand), and type cairn (process|workflow) retry .*$/s;
+const retryCommand = /, and type cairn (process|workflow) retry .*$/s;
+
+/** Removes the CLI instructions from the reason of a failed attempt. @param {string} reason */
+export const withoutCommand = (reason) => reason.replace(instructions, "").replace(retryCommand, "");
 
 const beyond = 50; // maximum number of parked processes added from beyond the first page
 
@@ -106,7 +110,8 @@ export async function processesOf({ name, key = "", unattended, paused, held, pa
       const [waits, fails] = [parked.filter((one) => one.key === tag), delayed.filter((one) => one.key === tag)];
       const why = (/** @type {{ reason?: string }} */ { reason }) =>
         shortened(
-          (state.doing ? reason?.replace(instructions, "") : reason) ?? "the worker gave no reason",
+          (state.doing ? reason?.replace(instructions, "") : reason?.replace(retryCommand, ", and retry.")) ??
+            "the worker gave no reason",
           only ? 2000 : 200,
         );
       const open = [...waits, ...fails].map(({ position }) => position);
@@ -205,7 +210,7 @@ export const processHead = (mayAct) =>
     h(
       "tr",
       null,
-      ["Process", "State", "Now", "Since", ...(mayAct ? ["Actions"] : [])].map((name) =>
+      ["Workflow", "State", "Now", "Since", ...(mayAct ? ["Actions"] : [])].map((name) =>
         h("th", { scope: "col" }, name),
       ),
     ),

@@ -2,6 +2,7 @@
 
 import { links } from "./address.js";
 import { ask, isLeft, Problem, path } from "./api.js";
+import { stateAsOf } from "./asof.js";
 import { badge, warnings } from "./badge.js";
 import { clusterTime } from "./clock.js";
 import { h, show } from "./dom.js";
@@ -12,13 +13,14 @@ import { every } from "./live.js";
 import { loadMenu, most } from "./loadmenu.js";
 import { learnCategories } from "./named.js";
 import { isProcess } from "./processes.js";
+import { rowPrefix } from "./rights.js";
 import { sheetOf } from "./sheet.js";
 import { Table } from "./table.js";
 import { at, count, number } from "./words.js";
 
 /**
  * @typedef {{ key: string, state: any, events: number, position: number, failed?: { position: number, reason: string } }} Row
- * @typedef {{ rows: Row[], isPart: boolean, untested: number, why: string, deleted: number, asOf: number }} Found untested: rows for which
+ * @typedef {{ rows: Row[], isPart: boolean, untested: number, why: string, deleted: number, asOf: number, total?: string }} Found untested: rows for which
  *   the expression failed; deleted: streams whose rows are missing in the past
  */
 
@@ -28,12 +30,16 @@ const columns = 100; // a limit is needed because field names may come from even
 /** @param {import("./main.js").Frame} frame @param {string} name @param {string} then the time as of which they are shown; "" = now */
 export function rowList({ place, signal, who }, name, then) {
   const renewed = latest(signal);
+  const prefix = rowPrefix(who, name);
   const part = loadMenu(place, signal, look);
   const status = h("div", { role: "status" });
   const readAt = h("span");
   const again = h("button", { type: "button", class: "quiet", hidden: true, click: look }, "Refresh");
   const remark = h("span", { class: "note read" }, part.summary, readAt, again);
-  const table = new Table(name, signal, { past: then, tool: part.element, remark });
+  const table = new Table(name, signal, { past: then, tool: part.element, remark, searched });
+  /** Whether the rows have not fit in the browser, so that the node must search them. */
+  let isLarge = false;
+  let typing = 0;
   /** The displayed result, or null while it is reloading. @type {Found | null} */
   let shown = null;
   let ends = signal;
@@ -42,6 +48,30 @@ export function rowList({ place, signal, who }, name, then) {
   look();
   every(3000, signal, follow);
   return { elements: [status, table.element], offerIndexes: part.offerIndexes };
+
+  function searched() {
+    clearTimeout(typing);
+    if (isLarge) typing = window.setTimeout(look, 250);
+  }
+
+  /**
+   * Reads the rows and, if the node filters them, the total without filters.
+   * @param {AbortSignal} own @param {(rows: number) => void} [tell] @returns {Promise<Found>}
+   */
+  async function load(own, tell) {
+    const filters = part.query();
+    const search = isLarge ? table.search : "";
+    const all = { prefix, ...stateAsOf(then) };
+    const which = { ...all, ...filters, prefix: filters.prefix || prefix, ...searching(search, filters.where) };
+    const isFiltered = search || filters.prefix || filters.where || filters.match || filters.range;
+    const [found, total] = await Promise.all([
+      read(name, which, own, tell),
+      isFiltered ? totalOf(name, all, own) : null,
+    ]);
+    const isComparable = total && total.count >= found.rows.length && which.prefix.startsWith(prefix);
+    if (!isComparable) return found;
+    return { ...found, total: total.count_capped ? `${number(total.count)}+ rows` : count(total.count, "row") };
+  }
 
   /** Reloads the rows. It hides the old ones first, so that they never appear under a new filter expression. */
   async function look() {
@@ -53,11 +83,12 @@ export function rowList({ place, signal, who }, name, then) {
     table.element.classList.add("void");
     tell(0);
     try {
-      const [found] = await Promise.all([
-        read(name, { ...part.query(), at_time: then }, own, tell),
-        learnCategories(who, own),
-      ]);
+      const [found] = await Promise.all([load(own, tell), learnCategories(who, own)]);
       draw(found);
+      if (found.isPart && !isLarge) {
+        isLarge = true;
+        if (table.search) searched();
+      }
     } catch (error) {
       if (!isLeft(error)) show(status, complaint(error));
       isUnavailable = error instanceof Problem && error.status === 503;
@@ -69,12 +100,12 @@ export function rowList({ place, signal, who }, name, then) {
     const [before, own] = [shown, ends];
     if (isUnavailable) return look();
     if (!before || then) return;
-    const query = { limit: 1, consistency: "local" };
+    const query = { prefix, limit: 1, consistency: "local" };
     const { as_of: asOf } = await ask(path`/v1/projections/${name}/rows`, { query, signal: own });
     if (asOf === before.asOf) return stamp();
     again.hidden = before.rows.length <= few && !table.isRead;
     if (!again.hidden) return;
-    const found = await read(name, part.query(), own);
+    const found = await load(own);
     if (JSON.stringify({ ...found, asOf: 0 }) !== JSON.stringify({ ...before, asOf: 0 })) return draw(found);
     shown = found;
     stamp();
@@ -89,10 +120,38 @@ export function rowList({ place, signal, who }, name, then) {
   function draw(found) {
     const sheet = rowSheet(found.rows, name);
     shown = found;
-    show(status, warnings([...gaps(found), sheet.columns.length > columns && tooWide]));
-    table.show(sheet);
+    show(
+      status,
+      warnings([...gaps(found), isLarge && table.search !== "" && onNode, sheet.columns.length > columns && tooWide]),
+    );
+    table.show(sheet, found.total);
     table.element.classList.remove("void");
     stamp();
+  }
+}
+
+const onNode = "The node searches this large table, but only its keys and top-level text fields.";
+
+/** Returns the parameters that add a text search to a condition. @param {string} text @param {string} where @returns {Record<string, string>} */
+function searching(text, where) {
+  if (text === "") return {};
+  const has = (/** @type {string} */ value) => `nocase(${value}).contains(nocase(params.text))`;
+  const search = `${has("key")} || state.exists(field, type(state[field]) == string && ${has("state[field]")})`;
+  return { where: where ? `(${where}\n) && (${search})` : search, params: JSON.stringify({ text }) };
+}
+
+/**
+ * Counts rows. Returns null if the node is too old for that.
+ * @param {string} name @param {Record<string, string>} which @param {AbortSignal} signal
+ * @returns {Promise<{ count: number, count_capped?: boolean } | null>}
+ */
+async function totalOf(name, which, signal) {
+  const query = { ...which, count: "true", limit: 1, consistency: "local" };
+  try {
+    return await ask(path`/v1/projections/${name}/rows`, { query, signal });
+  } catch (error) {
+    if (error instanceof Problem && error.status === 400) return null;
+    throw error;
   }
 }
 
@@ -101,7 +160,7 @@ const tooWide = `The table shows only the first ${columns} fields. Select a row 
 /** Returns warnings about rows that are missing from the table. @param {Found} found */
 const gaps = ({ rows, isPart, untested, why, deleted }) => [
   isPart &&
-    `Only ${number(rows.length)} rows are loaded. The search, counts, sums and CSV exclude the rest. Set a filter under Load.`,
+    `Only ${number(rows.length)} rows are loaded. Counts, sums and CSV exclude the rest. Search, or set a filter under Load.`,
   untested > 0 && `${count(untested, "row")} could not be evaluated: ${why}`,
   deleted > 0 &&
     `${count(deleted, "stream was", "streams were")} deleted since. The corresponding past rows are missing here.`,

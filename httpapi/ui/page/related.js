@@ -1,5 +1,6 @@
 // Finds data related to a stream: rows keyed by its name, and events that share its tags.
 import { ask, noneIfRefused, path } from "./api.js";
+import { stateAsOf } from "./asof.js";
 import { categoryOf } from "./named.js";
 import { mayListProjections, mayReadAll, parts } from "./rights.js";
 
@@ -50,7 +51,7 @@ export async function projectionsOf(who, signal) {
  * @returns {Promise<(import("./projectionrows.js").Row & { projection: string })[]>}
  */
 export async function rowsNamed(stream, projections, time, signal) {
-  const request = { query: { prefix: stream, limit: 1, at_time: time, consistency: "local" }, signal };
+  const request = { query: { prefix: stream, limit: 1, ...stateAsOf(time), consistency: "local" }, signal };
   const found = await Promise.all(
     projections.map(async (projection) => {
       const row = (await ask(path`/v1/projections/${projection}/rows`, request).catch(noneIfRefused))?.rows[0];

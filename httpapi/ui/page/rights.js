@@ -34,7 +34,20 @@ export const mayListGroups = (who) => maySeeAllGroups(who) || mayDefineSome(who)
 
 /** @param {Identity} who */
 export const mayListProjections = (who) =>
-  mayReadAll(who) || who.projections?.includes("*") === true || mayDefineSome(who);
+  mayReadAll(who) || (who.projections ?? []).some((one) => one === "*" || one.includes(":")) || mayDefineSome(who);
+
+/**
+ * Returns the key prefix to which a permission such as tasks:acme.* limits a token, or "". Of several, it returns the shortest.
+ * @param {Identity} who @param {string} projection
+ */
+export function rowPrefix(who, projection) {
+  if (mayReadAll(who)) return "";
+  const prefixes = (who.projections ?? []).flatMap((permission) => {
+    const [name, ...keys] = permission.split(":");
+    return name === projection || name === "*" ? [keys.join(":").replace(/\*$/, "")] : [];
+  });
+  return prefixes.sort((a, b) => a.length - b.length)[0] ?? "";
+}
 
 /** Whether a token may see the parked events of a group. @param {Identity} who @param {string} group */
 export const mayWorkFor = (who, group) =>

@@ -2,6 +2,7 @@
 
 import { links, to } from "./address.js";
 import { ask, isLeft, path } from "./api.js";
+import { eventsAsOf, stateAsOf } from "./asof.js";
 import { h, show } from "./dom.js";
 import { afterwards, complaint, latest } from "./later.js";
 import { categoryOf } from "./named.js";
@@ -9,7 +10,7 @@ import { isProcess, recorded, statusLine } from "./processes.js";
 import { projectionsOf, readable, rowsNamed, subjectsOf } from "./related.js";
 import { mayReadAll } from "./rights.js";
 import { gist } from "./value.js";
-import { number, through } from "./words.js";
+import { number } from "./words.js";
 
 const tagsShown = 4;
 const streamsShown = 4; // per category
@@ -62,13 +63,14 @@ export class Sharing {
   async #line(tag, time, signal) {
     const { who } = this;
     const { events, more } = await readable(
-      { tag, to_time: through(time), order: "desc", limit: looked, preview: 1 },
+      { tag, ...eventsAsOf(time), order: "desc", limit: looked, preview: 1 },
       who,
       signal,
     );
     const named = events.filter(({ stream, type }) => type !== `${stream}.Woken`); // all processes of a definition share the wake-up stream
     const others = [...new Set(named.map((event) => event.stream))].filter((name) => name !== this.stream);
-    const address = (/** @type {string | null} */ category) => to(["log"], { tag, category, to_time: through(time) });
+    const address = (/** @type {string | null} */ category) =>
+      to(["log"], { tag, category, to_time: eventsAsOf(time)["to_time"] });
     const hasEnded = (/** @type {string} */ name) =>
       events.find(({ stream }) => stream === name)?.type === `${categoryOf(name)}.Ended`;
     const of = (/** @type {string} */ category) => others.filter((name) => categoryOf(name) === category);
@@ -104,11 +106,11 @@ export class Sharing {
    */
   #stream(name, hasEnded, time, signal) {
     const state = async () => {
-      if (hasEnded) return "has ended";
+      if (hasEnded) return "has finished";
       const [row] = await rowsNamed(name, this.#projections, time, signal);
       if (row && isProcess(row.state))
         return time ? recorded(row.state) : statusLine(row.projection, name, row.state, signal);
-      const query = { at_time: time, consistency: "local" };
+      const query = { ...stateAsOf(time), consistency: "local" };
       return gist((row ?? (await ask(path`/v1/streams/${name}/state`, { query, signal }))).state);
     };
     return h(

@@ -156,7 +156,7 @@ class Spans {
 /** @param {Event} event @returns {Partial<Span>} */
 function ending({ data, data_preview: begin, meta, erased }) {
   const failure = data?.failure ?? begin; // only a failure makes the data long
-  if (erased) return { outcome: "ended" };
+  if (erased) return { outcome: "finished" };
   if (meta?.told) return { outcome: "terminated", tone: "warn", remark: failure };
   return failure === undefined
     ? { outcome: "completed", tone: "good" }

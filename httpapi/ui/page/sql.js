@@ -2,7 +2,7 @@
 // unbounded and erasures would have to reach its copies of the data.
 import { note, to } from "./address.js";
 import { ask, isLeft } from "./api.js";
-import { AsOf, timeIn } from "./asof.js";
+import { AsOf, stateAsOf, timeIn } from "./asof.js";
 import { warnings } from "./badge.js";
 import { copies, h, heading, show } from "./dom.js";
 import { complaint, later, latest } from "./later.js";
@@ -81,7 +81,7 @@ export function sql({ root, place, signal, who, title }) {
     show(status, h("p", { class: "note" }, "Running … The first query takes longer, because the tables are copied."));
     stop.hidden = false;
     try {
-      const request = { method: "POST", query: { at_time: then }, body: asked, media: "text/plain", within: patience };
+      const request = { method: "POST", query: stateAsOf(then), body: asked, media: "text/plain", within: patience };
       /** @type {{ columns: string[], rows: any[][], more: boolean, warnings: string[] }} */
       const found = await ask("/sql", { ...request, signal: ends });
       const cut = `Only ${number(found.rows.length)} rows are shown. ‘cairn sql -o csv’ writes all of them.`;

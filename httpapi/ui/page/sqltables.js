@@ -3,7 +3,7 @@ import { ask, noneIfRefused, path } from "./api.js";
 import { h } from "./dom.js";
 import { membersOf } from "./projectionrows.js";
 import { projectionsOf } from "./related.js";
-import { mayReadAll } from "./rights.js";
+import { mayReadAll, rowPrefix } from "./rights.js";
 
 const looked = 200; // rows sampled to discover a projection's columns
 
@@ -24,7 +24,7 @@ export const tableOf = (projection) => quoted(projection.replace(/[-.]/g, "_"));
 export async function tableList(who, insert, signal) {
   const tables = await Promise.all(
     (await projectionsOf(who, signal)).map(async (name) => {
-      const request = { query: { limit: looked, consistency: "local" }, signal };
+      const request = { query: { prefix: rowPrefix(who, name), limit: looked, consistency: "local" }, signal };
       const found = await ask(path`/v1/projections/${name}/rows`, request).catch(noneIfRefused);
       return { name: tableOf(name), columns: ["key", ...membersOf(found?.rows ?? []).slice(0, 100)].map(quoted) };
     }),

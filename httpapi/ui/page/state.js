@@ -5,8 +5,10 @@ import { ask, each, isLeft, path } from "./api.js";
 import { badge } from "./badge.js";
 import { h, show } from "./dom.js";
 import { complaint, later, latest } from "./later.js";
+import { categoryOf } from "./named.js";
 import { failedText } from "./parked.js";
-import { mayDefineSome, mayListProjections, mayReadAll, readable } from "./rights.js";
+import { runsProcesses } from "./processes.js";
+import { mayDefineSome, mayListGroups, mayListProjections, mayReadAll, readable } from "./rights.js";
 import { number } from "./words.js";
 
 /** @type {import("./main.js").View} */
@@ -24,11 +26,17 @@ export function state({ root, place, signal, who, title }) {
     input: search,
   });
   field.value = prefix;
-  const side = h(
-    "aside",
-    { "aria-label": "Projections" },
-    h("h2", null, "Projections"),
-    later(projections(who, signal)),
+  const workflows = workflowNames(who, signal);
+  const side = h("aside", { "aria-label": "Streams" }, h("h2", null, "Streams"));
+  show(
+    root,
+    h(
+      "section",
+      { class: "now", "aria-label": "Projections" },
+      h("h1", null, "Projections"),
+      later(projections(who, workflows, signal)),
+    ),
+    side,
   );
   if (mayReadAll(who)) {
     const table = h(
@@ -37,17 +45,13 @@ export function state({ root, place, signal, who, title }) {
       h("thead", null, h("tr", null, h("th", { scope: "col" }, "Stream"), h("th", { scope: "col" }, "Version"))),
       streams,
     );
-    show(root, h("section", { class: "now" }, h("h1", null, "Streams"), field, table, more), side);
+    side.append(field, table, more);
     more.addEventListener("click", () => list(String(more.dataset["after"])));
     list("");
   } else {
     const names = readable(who).map(({ name, address }) => h("li", null, h("a", { href: address }, name)));
     const none = names.length === 0 && h("p", { class: "note" }, "Your token may not read any.");
-    show(
-      root,
-      h("section", { class: "now" }, h("h1", null, "Streams"), none, h("ul", { class: "names" }, names)),
-      side,
-    );
+    side.append(none || h("ul", { class: "names" }, names));
   }
 
   function search() {
@@ -64,12 +68,17 @@ export function state({ root, place, signal, who, title }) {
       const found = await ask("/v1/streams", { query, signal: renewed() });
       /** @type {Stream[]} */
       const all = found.streams;
-      const rows = all.filter(({ stream }) => prefix.startsWith("$") || !stream.startsWith("$")).map(streamRow);
-      if (rows.length === 0 && found.next !== undefined) return await list(all.at(-1)?.stream ?? "");
+      const collapsed = (await workflows).filter((name) => !prefix.startsWith(name));
+      const visible = all.filter(({ stream }) => prefix.startsWith("$") || !stream.startsWith("$"));
+      const rows = streamRows(visible, collapsed);
+      const last = all.at(-1)?.stream ?? "";
+      const skipped = collapsed.find((name) => last.startsWith(`${name}-`));
+      const next = skipped ? `${skipped}-\u{10ffff}` : last;
       if (after) streams.append(...rows);
-      else show(streams, rows.length > 0 ? rows : h("tr", null, h("td", null, "None.")));
+      else show(streams, rows.length > 0 || found.next ? rows : h("tr", null, h("td", null, "None.")));
+      if (found.next !== undefined && (skipped || rows.length === 0)) return await list(next);
       more.hidden = found.next === undefined;
-      more.dataset["after"] = all.at(-1)?.stream ?? "";
+      more.dataset["after"] = next;
     } catch (error) {
       if (!isLeft(error)) show(streams, h("tr", null, h("td", null, complaint(error))));
     }
@@ -81,6 +90,26 @@ export function state({ root, place, signal, who, title }) {
 }
 
 /** @typedef {{ stream: string, version: number }} Stream */
+
+/** @param {import("./main.js").Identity} who @param {AbortSignal} signal @returns {Promise<string[]>} */
+async function workflowNames(who, signal) {
+  const request = { query: { limit: 1000, consistency: "local" }, signal };
+  const found = mayListGroups(who) ? await ask("/v1/groups", request).catch(() => null) : null; // without them, nothing is collapsed
+  /** @type {import("./groups.js").Group[]} */
+  const groups = found?.groups ?? [];
+  return groups.filter(runsProcesses).map(({ name }) => name);
+}
+
+/** Renders streams, with one line for all those of a workflow definition. @param {Stream[]} all @param {string[]} workflows */
+function streamRows(all, workflows) {
+  return all.flatMap((one, i) => {
+    const name = categoryOf(one.stream);
+    if (!workflows.includes(name)) return [streamRow(one)];
+    if (one.stream === name || all[i - 1]?.stream.startsWith(`${name}-`)) return [];
+    const link = h("a", { href: to(["state"], { prefix: name }) }, `Streams of workflow ${name}`);
+    return [h("tr", null, h("td", { colspan: 2, class: "note" }, link))];
+  });
+}
 
 /** @param {Stream} stream */
 function streamRow({ stream, version }) {
@@ -94,8 +123,8 @@ function streamRow({ stream, version }) {
 
 /** @typedef {{ name: string, state: string, guarding: boolean, progress?: number, rows?: import("./parked.js").Failed, warnings?: string[] }} Projection */
 
-/** @param {import("./main.js").Identity} who @param {AbortSignal} signal */
-async function projections(who, signal) {
+/** @param {import("./main.js").Identity} who @param {Promise<string[]>} workflows @param {AbortSignal} signal */
+async function projections(who, workflows, signal) {
   const query = { consistency: "local" };
   const names = (who.projections ?? []).filter((name) => name !== "*");
   const mayList = mayListProjections(who);
@@ -106,9 +135,11 @@ async function projections(who, signal) {
   const found = mayList
     ? (await ask("/v1/projections", { query, signal })).projections
     : await each(names, (name) => path`/v1/projections/${name}`, { query, signal });
+  const internal = await workflows;
+  const ofWorkflows = found.filter(({ name }) => internal.includes(name));
   return [
     found.length === 0 && h("p", { class: "note" }, none),
-    h("ul", { class: "projections" }, found.map(item)),
+    h("ul", { class: "projections" }, found.filter((one) => !ofWorkflows.includes(one)).map(item)),
     h(
       "p",
       { class: "buttons" },
@@ -116,7 +147,7 @@ async function projections(who, signal) {
         h(
           "a",
           { class: "button", href: to(["projection"]) },
-          mayDefineSome(who) ? "Define a new one" : "Try a new one",
+          mayDefineSome(who) ? "Define a new one" : "Dry-run a new one",
         ),
       who.sql && h("a", { class: "button", href: to(["sql"]) }, "Open in SQL"),
     ),
@@ -130,6 +161,10 @@ async function projections(who, signal) {
         h("code", null, "cairn ui"),
         ".",
       ),
+    ofWorkflows.length > 0 && [
+      h("h2", null, "Lists of workflows"),
+      h("ul", { class: "projections" }, ofWorkflows.map(item)),
+    ],
   ];
 }
 

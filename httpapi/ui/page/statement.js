@@ -95,7 +95,10 @@ function statement(table, { steps, earlier, deleted }, place, pointer, choose) {
         { scope: "row" },
         h(
           "a",
-          { href: changed(place, { at: step.position, with: null, time: null }), "data-position": step.position },
+          {
+            href: changed(place, { at: step.position, with: null, time: null, position: null }),
+            "data-position": step.position,
+          },
           h("bdi", null, step.type),
         ),
         isMixed && [" ", h("bdi", { class: "mono" }, step.stream)],
@@ -104,7 +107,7 @@ function statement(table, { steps, earlier, deleted }, place, pointer, choose) {
       hasBy && h("td", { class: "by" }, h("bdi", null, who(step))),
       pointer && [
         h("td", { class: `change ${difference.startsWith("+") ? "up" : ""}` }, difference),
-        h("td", { class: "value" }, step.ended ? h("i", null, "ended") : amount(values[i], digits)),
+        h("td", { class: "value" }, step.ended ? h("i", null, "deleted") : amount(values[i], digits)),
       ],
       h(
         "td",
@@ -112,7 +115,7 @@ function statement(table, { steps, earlier, deleted }, place, pointer, choose) {
         h(
           "a",
           {
-            href: changed(place, { at: step.position, with: "now", time: null }),
+            href: changed(place, { at: step.position, with: "now", time: null, position: null }),
             title: "Compare with now",
             "aria-label": "Compare with now",
           },
@@ -121,7 +124,7 @@ function statement(table, { steps, earlier, deleted }, place, pointer, choose) {
       ),
     );
   });
-  const before = changed(place, { at: (steps[0]?.position ?? 1) - 1, with: null, time: null });
+  const before = changed(place, { at: (steps[0]?.position ?? 1) - 1, with: null, time: null, position: null });
   const rest = earlier
     ? [
         "There are more. ",

@@ -30,7 +30,7 @@ export async function rowsChanged(position, isShown, signal) {
       failed
         ? [" ", badge("stopped", "bad")]
         : after === undefined
-          ? h("span", { class: "note" }, " ended")
+          ? h("span", { class: "note" }, " deleted")
           : isProcess(after)
             ? [" ", afterwards(statusLine(projection, key, after, signal))]
             : values

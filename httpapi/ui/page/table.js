@@ -1,6 +1,7 @@
 // An interactive table with search, filters, sorting, sums and CSV export. Its settings (a Question) are stored in the
 // URL.
 import { here, note } from "./address.js";
+import { isPosition } from "./asof.js";
 import { warnings } from "./badge.js";
 import { clusterTime } from "./clock.js";
 import { chip, chooser } from "./conditions.js";
@@ -71,21 +72,26 @@ export class Table {
   /** @type {Sheet} */
   #sheet = { columns: [], lines: [] };
   #shown = first;
+  #total = "";
 
   /**
    * @param {string} name of the table, and of its file
    * @param {AbortSignal} signal aborts when the table is removed
-   * @param {{ past?: string, tool?: Element, remark?: Element }} [more] past: the as-of time; tool: an extra toolbar control; remark: shown next to the row count
+   * @param {{ past?: string, tool?: Element, remark?: Element, searched?: () => void }} [more] past: the as-of moment;
+   *   searched: called when the search text changes; tool: an extra toolbar control; remark: shown next to the row count
    */
-  constructor(name, signal, { past = "", tool, remark } = {}) {
-    this.past = past;
+  constructor(name, signal, { past = "", tool, remark, searched } = {}) {
+    this.past = isPosition(past) ? "" : past; // a position has no time, so ages refer to now
     const search = h("input", {
       type: "search",
       "aria-label": "Search the rows",
       placeholder: "Search the rows",
       autocomplete: "off",
       spellcheck: "false",
-      input: () => this.#ask({ search: search.value }),
+      input: () => {
+        this.#ask({ search: search.value });
+        searched?.();
+      },
     });
     search.value = this.#question.search;
     this.chooser = chooser(
@@ -100,7 +106,8 @@ export class Table {
     this.notes = h("div");
     this.place = h("div", { class: "scrolls", role: "group", "aria-label": `Table of ${name}`, tabindex: 0 });
     this.more = h("button", { type: "button", class: "further", click: () => this.#showMore() });
-    const file = `${name}${past && `-as-of-${past.slice(0, 19).replaceAll(":", "")}Z`}.csv`;
+    const moment = isPosition(past) ? past : `${past.slice(0, 19).replaceAll(":", "")}Z`;
+    const file = `${name}${past && `-as-of-${moment}`}.csv`;
     const save = saves(() => csv(this.#answer()), file, "CSV");
     this.element = h(
       "div",
@@ -121,8 +128,9 @@ export class Table {
     addEventListener("afterprint", () => this.#draw(), { signal });
   }
 
-  /** Replaces the rows and keeps the table settings. @param {Sheet} sheet */
-  show(sheet) {
+  /** Replaces the rows and keeps the table settings. @param {Sheet} sheet @param {string} [total] such as "151 rows", if the sheet is only a part */
+  show(sheet, total = "") {
+    this.#total = total;
     const isOther = JSON.stringify(sheet.columns) !== JSON.stringify(this.#sheet.columns);
     this.#sheet = sheet;
     if (isOther) this.#offerColumns();
@@ -134,6 +142,10 @@ export class Table {
     const selection = getSelection();
     const isSelected = selection !== null && !selection.isCollapsed && this.place.contains(selection.anchorNode);
     return isSelected || this.place.querySelector("tbody:focus-within") !== null;
+  }
+
+  get search() {
+    return this.#question.search.trim();
   }
 
   get #now() {
@@ -202,8 +214,8 @@ export class Table {
   #draw(isPrinted = false) {
     const { search, conditions, sort, isDown, hidden, by } = this.#question;
     const found = this.#answer();
-    const all = count(this.#sheet.lines.length, "row");
-    const counted = conditions.length > 0 || search ? `${number(found.chosen)} of ${all}` : all;
+    const all = this.#total || count(this.#sheet.lines.length, "row");
+    const counted = conditions.length > 0 || search || this.#total ? `${number(found.chosen)} of ${all}` : all;
     if (this.status.textContent !== counted) this.status.textContent = counted;
     show(
       this.chips,

@@ -2,7 +2,7 @@
 
 import { changed, go } from "./address.js";
 import { ask, Problem } from "./api.js";
-import { AsOf, timeIn } from "./asof.js";
+import { AsOf, isPosition, stateAsOf, timeIn } from "./asof.js";
 import { h, heading, show } from "./dom.js";
 import { complaint } from "./later.js";
 import { every } from "./live.js";
@@ -83,7 +83,9 @@ export function timeline({ root, place, signal, who }, what) {
   /** Whether a step is at or before the point selected by the URL. @param {Step} step */
   function hasHappened(step) {
     if (at() > 0) return step.position <= at();
-    return timeIn(place) === "" || !isAfter(step.time, timeIn(place));
+    const then = timeIn(place);
+    if (isPosition(then)) return step.position <= Number(then);
+    return then === "" || !isAfter(step.time, then);
   }
 
   /** Whether the selected point precedes the loaded steps, and earlier steps exist. */
@@ -137,7 +139,7 @@ export function timeline({ root, place, signal, who }, what) {
 
   /** @param {Step} step */
   function slide(step) {
-    go(changed(place, { at: isLast(step) ? null : step.position, time: null }), { passing: true });
+    go(changed(place, { at: isLast(step) ? null : step.position, time: null, position: null }), { passing: true });
   }
 
   return (/** @type {import("./address.js").Place} */ next) => {
@@ -159,7 +161,7 @@ export function timeline({ root, place, signal, who }, what) {
 /** The position of the last event of a state up to a time; 0 = there was no state. @param {string} state @param {string} time @param {AbortSignal} signal @returns {Promise<number>} */
 async function positionAt(state, time, signal) {
   try {
-    return (await ask(state, { query: { at_time: time, consistency: "local" }, signal })).position;
+    return (await ask(state, { query: { ...stateAsOf(time), consistency: "local" }, signal })).position;
   } catch (error) {
     if (error instanceof Problem && error.code === "not-found") return 0;
     throw error;

@@ -56,7 +56,7 @@ export function timerRow(timer, changed) {
       null,
       sleeper
         ? act(`Wake ${sleeper} now`, cancel, {
-            effect: "The process stops waiting, and continues as if its deadline had passed. This may make it fail.",
+            effect: "The workflow stops waiting, and continues as if its deadline had passed. This may make it fail.",
             sure: `Wake ${sleeper} before its deadline`,
             done: `The timer is cancelled, and ${sleeper} no longer waits for it.`,
           })

@@ -65,7 +65,7 @@ export function work({ root, place, signal, who, title }) {
   const inProgress = h(
     "div",
     { hidden: true },
-    h("h2", null, "Processes"),
+    h("h2", null, "Workflows"),
     h("table", { class: "lines timers" }, processHead(mayAct), processes),
     moreProcesses,
     only && mayWorkFor(who, only) && finishedProcesses(only, signal),

@@ -90,7 +90,7 @@ test("the list says when more fit, and leads to them", async () => {
   const page = await ui.open();
   await page.getByRole("combobox", { name: "Find anything" }).fill("account-9");
   await page.getByRole("option", { name: "Row of account There are more" }).click();
-  await page.getByText("7 rows").waitFor();
+  await page.getByText(/^7 of \d+ rows$/).waitFor();
 });
 
 test("cairn find leaves out the store's own streams, unless it is asked for them", async () => {

@@ -37,6 +37,7 @@ test("the explanation and the buttons of a parked step agree", async () => {
     const page = await ui.open(`#/stream/claim-${n}`);
     await page.getByText(text).first().waitFor();
     await page.getByRole("button", { name: "Terminate" }).waitFor();
+    assert.equal(await page.getByText("and type cairn").count(), 0, "instructions for the CLI");
     for (const name of ["Step did not run", "Run anyway", "Step ran", "Retry"]) {
       const shown = await page.getByRole("button", { name: `${name} claim-${n}` }).count();
       assert.equal(shown, Number(buttons.includes(name)), `${name}, after ${text}`);

@@ -250,7 +250,7 @@ test("the Load menu selects and sorts rows with an index, also after a reload", 
   await page.getByLabel("Range of the next field").fill('{"kg": {"gte": 9}}');
   for (const reloads of [false, true]) {
     if (reloads) await page.reload();
-    await page.getByText("3 rows", { exact: true }).waitFor();
+    await page.getByText("3 of 4 rows", { exact: true }).waitFor();
     const keys = await page.getByRole("link", { name: /^crate-/ }).allTextContents();
     assert.deepEqual(keys, ["crate-100", "crate-10", "crate-9"]);
   }

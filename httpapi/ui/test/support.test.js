@@ -180,7 +180,7 @@ test("processes are woken, retried and ended", async () => {
   const page = await ui.open("#/work/fulfil");
   const press = (/** @type {string} */ name) => page.getByRole("button", { name }).click();
   await page.getByRole("row", { name: "fulfil.Woken fulfil for trip:1" }).waitFor();
-  await page.getByRole("link", { name: "Open the processes" }).waitFor();
+  await page.getByRole("link", { name: "Open the workflows" }).waitFor();
   assert.equal(await page.getByRole("button", { name: "Drop" }).count(), 0, "a process can't go on without its event");
   await press("Wake fulfil-1");
   await page.getByText("It stops waiting for Paid, and continues as if the wait had timed out.").waitFor();
@@ -229,7 +229,7 @@ test("processes are woken, retried and ended", async () => {
   assert.equal((await ui.ask("/v1/groups/fulfil")).parked, 0);
   assert.doesNotMatch(await ui.cairn("process", "list", "fulfil"), /trip:4/);
 
-  const actions = await ui.open("#/actions?kind=Processes");
+  const actions = await ui.open("#/actions?kind=Workflows");
   for (const name of [
     /trip:1 of fulfil woken goes on/,
     /trip:4 of fulfil cancelled: the customer has called/,

@@ -182,3 +182,22 @@ test("the cluster's page shows what tokens do, and to a narrow token only its ow
   await all.getByRole("rowheader", { name: "slowed" }).waitFor();
   await all.getByRole("rowheader", { name: "stock" }).waitFor();
 });
+
+test("a tenant's token lists its rows, and sees only its part of a decision", async () => {
+  await ui.ask("/v1/projections/tasks", { match: { types: ["Added"] } }, "PUT");
+  for (const tenant of ["acme", "other"]) await ui.append(`${tenant}.task-1`, "Added", { title: `plan of ${tenant}` });
+  const meta = { decided_on: { streams: ["acme.task-1", "other.task-1"] } };
+  const position = await ui.append("acme.task-1", "Claimed", {}, { meta });
+  const { page } = await lookAs(
+    "acme",
+    ["--read", "acme.*", "--projection", "tasks:acme.*"],
+    `#/log?event=${position}`,
+  );
+  const decision = page.getByRole("group", { name: "Decided on" });
+  await decision.getByText("Missing permission: read other.task-1").waitFor();
+  assert.deepEqual((await decision.innerText()).match(/plan of \w+/g), ["plan of acme"]);
+  await page.getByRole("link", { name: "State", exact: true }).click();
+  await page.getByRole("region", { name: "Projections" }).getByRole("link", { name: "tasks" }).click();
+  await page.getByText("1 row", { exact: true }).waitFor();
+  await page.getByRole("cell", { name: "plan of acme" }).waitFor();
+});

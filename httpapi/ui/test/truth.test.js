@@ -116,7 +116,7 @@ test("a row made from several streams says which, and one that has ended keeps i
   const page = await ui.open("#/row/stock/a");
   await page.getByText("Now: Packed of parcel-2").waitFor();
   await ui.append("parcel-3", "Sold", { sku: "a" });
-  await page.getByText("This event ended the row.").waitFor();
+  await page.getByText("This event deleted the row.").waitFor();
   await page
     .getByRole("row", { name: /parcel-1/ })
     .getByRole("link", { name: "Packed" })

@@ -24,7 +24,10 @@ await ui.append("trip-1", "trip.Begun", { after: position }, { tags });
 await ui.append("trip-1", "trip.Failed", { step: long.slice(0, 100), failure: long }, { tags });
 await ui.append("trip-1", "trip.Waiting", { id: "a", for: ["Paid"] }, { tags });
 
+const decided = await ui.append("trip-2", "Chosen", {}, { meta: { decided_on: { streams: [long, "trip-1"] } } });
+
 const views = [
+  `#/log?event=${decided}`,
   "#/stream/trip-1",
   "#/append",
   `#/projection/account?time=${new Date().toISOString()}`,

@@ -274,7 +274,7 @@ test("a process says what it waits for, and a conversation what was said", async
   await page
     .getByRole("row", { name: /^fulfil-71 parked needs intervention: the outcome of Booked is unknown/ })
     .waitFor();
-  await page.getByRole("link", { name: "fulfil: a process needs intervention" }).waitFor();
+  await page.getByRole("link", { name: "fulfil: a workflow needs intervention" }).waitFor();
   await page.getByText(/^Stuck at 1 event of order-71\. Parked .+ \(.+\)\.$/).waitFor();
   const more = page.getByRole("link", { name: "There are more" });
   assert.equal(await more.count(), 0);
@@ -286,7 +286,7 @@ test("a process says what it waits for, and a conversation what was said", async
   await park("fulfil", "no address");
   await page.getByRole("row", { name: /^fulfil-99 parked/ }).waitFor(); // although it is not among the first
   await page.getByRole("link", { name: "fulfil-71" }).click();
-  await page.getByText("The process needs intervention: the outcome of Booked is unknown").waitFor();
+  await page.getByText("The workflow needs intervention: the outcome of Booked is unknown").waitFor();
   await page.getByRole("navigation", { name: "State shown" }).getByRole("link", { name: "fulfil" }).click();
   await page.getByRole("row", { name: /^waiting.for .*PaymentReceived/ }).waitFor();
   const said = [
@@ -312,12 +312,12 @@ test("finished processes are filtered by outcome and date", async () => {
   await ui.append("ship-2", "ship.Ended", { failure: "<b>no van</b>" }, { causation_id: "start" });
   await ui.append("ship", "ship.Ignored", { start: 2 }, { tags: ["parcel:1"] });
   const page = await ui.open("#/work/ship");
-  await page.getByText("Finished processes and ignored starts").click();
+  await page.getByText("Finished workflows and ignored starts").click();
   await page.getByRole("row", { name: /^ship-1 completed/ }).waitFor();
   await page.getByRole("row", { name: /^ship-1 ignored Event 2/ }).waitFor();
   await page.getByLabel("Outcome").selectOption("failed");
   await page.getByRole("row", { name: "ship-2 failed <b>no van</b>" }).waitFor();
   assert.equal(await page.getByRole("row", { name: /^ship-1/ }).count(), 0);
   await page.getByLabel("Through").fill("2001-01-01");
-  await page.getByText("No finished process matches.").waitFor();
+  await page.getByText("No finished workflow matches.").waitFor();
 });
