@@ -221,7 +221,10 @@ func (d *deciding[S]) mayTryAgain() bool {
 
 // append commits the writes of a decision, on the condition that the state has not changed since the last read.
 func (d *deciding[S]) append(ctx context.Context, writes Writes) error {
-	events := writes.Events
+	events, err := d.Record(d.c, writes.Events)
+	if err != nil {
+		return err
+	}
 	a := appendCall{
 		Append:   event.Append{Conditions: d.model.conditions()},
 		log:      d.model.log,

@@ -214,6 +214,9 @@ const (
 	// ClusterVersionSecretCursors guarantees that all nodes know the secret cursor key, and accept cursors without an index.
 	ClusterVersionSecretCursors = 10
 
+	// ClusterVersionRecordedRetries is the first cluster version in which a retry may differ in MetaDecidedOn.
+	ClusterVersionRecordedRetries = 10
+
 	// ClusterVersionPlainRenames is the first cluster version in which a rename that keeps the data also covers events that no
 	// schema describes: those with binary data, and those that predate the first schema and violate it.
 	ClusterVersionPlainRenames = 10

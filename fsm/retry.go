@@ -171,7 +171,8 @@ func (s ids) repeats(stored, sent *event.Event, version uint32) bool {
 	case stored.Erased && version < event.ClusterVersionKeys: // older cluster versions compare only the ID
 		return true
 	}
-	return s.sameContent(stored, sent) && (version >= event.ClusterVersionRepeats || sameBytes(stored, sent))
+	sameContent := s.sameContent(withoutRecord(stored, version), withoutRecord(sent, version))
+	return sameContent && (version >= event.ClusterVersionRepeats || sameBytes(stored, sent))
 }
 
 // sameBytes compares tags, content type and payload byte for byte, as deduplication does before

@@ -134,6 +134,7 @@ func largeTargets(placed, last uint64, erasure, stateFile string) map[string][]s
 		"/v1/events":                                {"/v1/events", "/v1/events?type=Paid&accept=application/x-ndjson", "/v1/events?type=Paid&text=absent", "/v1/events?projection=total&row=all"},
 		"/v1/events/{position}":                     {"/v1/events/" + at},
 		"/v1/events/{position}/changes":             {"/v1/events/" + at + "/changes"},
+		"/v1/events/{position}/decision":            {"/v1/events/" + at + "/decision"},
 		"/v1/events/{position}/groups":              {"/v1/events/" + at + "/groups"},
 		"/v1/events/{position}/record":              {"/v1/events/" + at + "/record"},
 		"/v1/names":                                 {"/v1/names?kind=tag", "/v1/names?kind=category&order=events"},

@@ -137,6 +137,7 @@ func TestOpenAPI_ResponsesMatchSchemas(t *testing.T) {
 	check("GET", "/v1/events", "/v1/events?limit=3&order=desc", "")
 	check("GET", "/v1/events", "/v1/events?after=1@other", "")
 	check("GET", "/v1/events/{position}", "/v1/events/2", "")
+	check("GET", "/v1/events/{position}/decision", "/v1/events/3/decision", "")
 	check("GET", "/v1/events/{position}/changes", "/v1/events/2/changes", "")
 	check("GET", "/v1/events/{position}/groups", "/v1/events/2/groups", "")
 	check("GET", "/v1/attention", "/v1/attention", "")

@@ -66,7 +66,7 @@ var verdicts = map[int]string{
 		PUT /v1/cluster/size, DELETE /v1/cluster/members/{id}, POST /v1/cluster/resume, GET /v1/segments, GET /v1/segments/{name},
 		HEAD /v1/segments/{name}, POST /v1/snapshots, POST /v1/backups, GET /v1/snapshots/{id}/state/{name},
 		HEAD /v1/snapshots/{id}/state/{name}, GET /v1/events/{position}/record, GET /v1/receipts/{position}, GET /v1/timers,
-		GET /v1/timers/{id}, DELETE /v1/timers/{id}, GET /v1/events/{position}/changes, GET /v1/events/{position}/groups,
+		GET /v1/timers/{id}, DELETE /v1/timers/{id}, GET /v1/events/{position}/changes, GET /v1/events/{position}/groups, GET /v1/events/{position}/decision,
 		GET /v1/streams/{stream}/state, POST /v1/streams/{stream}/events, POST /v1/append, GET /v1/streams/{stream}/events,
 		GET /v1/events, GET /v1/events/{position}, GET /v1/streams/{stream}/events/{version}, GET /v1/streams/{stream}/ids/{id},
 		HEAD /v1/streams/{stream}, POST /v1/query, GET /v1/counts, GET /v1/names, GET /v1/streams, GET /v1/tokens, POST /v1/tokens,

@@ -35,6 +35,7 @@ allowed() {
     feature/rows | feature/work | feature/subscription) echo "$core" cluster feature/task ;;
     feature/removal) echo "$core" cluster feature/task feature/process feature/rows feature/work ;; # a plan says what becomes of each
     feature/process/nodelog | feature/process/waker) echo "$core" feature/{task,rows,work,removal,process,process/nodelog} ;;
+    feature/decision) echo "$core" feature/rows ;;
     feature/attention) echo "$core" feature/rows feature/work ;;
     feature/integrity) echo "$core" cluster feature/task proof client ;; # client: the files of other nodes
     feature/archive/archiver) echo "$core" cluster feature/task feature/archive snapshot/datadir ;;
@@ -48,14 +49,14 @@ allowed() {
     httpapi/listener) echo httpapi/request ;; # it answers a request without TLS itself
     httpapi/memserver) echo httpapi httpapi/memnode feature/process/waker feature/task ;;
     httpapi/reads) echo "$core" cluster feature httpapi/request httpapi/apischema httpapi/listener ;;
-    httpapi/request | httpapi/admin | httpapi/removals | httpapi/groups | httpapi/projections | httpapi/proofs | httpapi/tokens) # one resource knows no other
+    httpapi/request | httpapi/admin | httpapi/decisions | httpapi/removals | httpapi/groups | httpapi/projections | httpapi/proofs | httpapi/tokens) # one resource knows no other
       echo "$core" proof cluster feature httpapi/request httpapi/apischema ;;
     httpapi/timers) echo "$core" feature httpapi/request httpapi/apischema httpapi/groups ;; # timers are in force when groups are
     httpapi/appends) echo "$core" feature httpapi/request httpapi/apischema httpapi/groups httpapi/timers httpapi/proofs ;; # an append may settle events, wait, or ask for receipts
     httpapi/processes) echo "$core" feature httpapi/request httpapi/appends httpapi/groups httpapi/projections httpapi/timers ;; # a process is made of all these
     httpapi/releases) echo "$core" feature httpapi/request httpapi/groups httpapi/processes httpapi/projections ;; # it simulates their requests
     httpapi) echo "$core" clients proof cluster feature httpapi/request httpapi/apischema httpapi/ui httpapi/apipage httpapi/admin httpapi/listener \
-      httpapi/appends httpapi/groups httpapi/projections httpapi/proofs httpapi/reads httpapi/processes httpapi/releases httpapi/removals httpapi/timers httpapi/tokens ;;
+      httpapi/appends httpapi/decisions httpapi/groups httpapi/projections httpapi/proofs httpapi/reads httpapi/processes httpapi/releases httpapi/removals httpapi/timers httpapi/tokens ;;
     server/node) echo "$core" snapshot/datadir cluster feature httpapi proof client ;;
     server) echo event internal log snapshot snapshot/datadir cluster server/node ;;
     cmd) echo "$core" bench jepsen-lite snapshot/datadir client client/process proof cluster feature server ;;

@@ -45,6 +45,10 @@ func Decide[S any](p *Process, typ string, d client.Decider[S]) (appended bool, 
 		if len(writes.Timers) > 0 || len(writes.CancelTimers) > 0 {
 			return nil, client.Park("a step cannot set or cancel timers, because they would outlive a cancelled workflow: use a wait with a timeout")
 		}
+		writes.Events, err = d.Record(p.w.client, writes.Events)
+		if err != nil {
+			return nil, client.Park(err.Error())
+		}
 		for _, e := range writes.Events {
 			e.Stream = cmp.Or(e.Stream, d.Row.Key)
 			s.Also = append(s.Also, e)

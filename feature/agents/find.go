@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -143,6 +144,9 @@ func (b *toolset) answerEvent(ctx context.Context, position uint64, skip int) (*
 	}
 	if rest := out.quoteText(head(&e), text, skip, maxAnswer); rest > 0 {
 		out.printf("%d bytes are left: call find_events with position=%d and skip=%d.", rest, position, len(text)-rest)
+	}
+	if bytes.Contains(e.Meta, []byte(event.MetaDecidedOn)) {
+		out.printf("read_state with before_event=%d shows what its author had read.", position)
 	}
 	return out, nil
 }

@@ -18,15 +18,29 @@ type stateArguments struct {
 	AsOf       string `json:"as_of"`
 	Why        bool   `json:"why"`
 	Skip       int    `json:"skip"`
+
+	BeforeEvent logPosition `json:"before_event"`
+	Prefix      string      `json:"prefix"`
+	Where       string      `json:"where"`
+	Cursor      string      `json:"cursor"`
 }
 
 func (b *toolset) readState(ctx context.Context, a stateArguments) (*answer, error) {
-	if (a.Stream == "") == (a.Projection == "" || a.Key == "") {
-		return nil, argumentErrorf("specify a stream, or a projection and a key")
+	isList := a.Stream == "" && a.Projection != "" && a.Key == ""
+	switch {
+	case !isList && a.Prefix+a.Where != "":
+		return nil, argumentErrorf("prefix and where require a projection without a key")
+	case a.BeforeEvent.given:
+		return b.readBefore(ctx, a)
+	case !isList && (a.Stream == "") == (a.Projection == "" || a.Key == ""):
+		return nil, argumentErrorf("specify a stream, or a projection and a key, or only a projection to list its rows")
 	}
 	o, err := b.moment(ctx, a.AsOf)
 	if err != nil {
 		return nil, err
+	}
+	if isList {
+		return b.listRows(ctx, &a, o)
 	}
 	o.Origins = a.Why
 	if a.Stream != "" {

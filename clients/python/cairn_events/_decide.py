@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import json
 import math
 import random
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
+from decimal import Decimal
 from typing import Any, Generic, TypeVar, overload
 
 from ._aggregate import Aggregate
 from ._appends import MAX_PAUSE, Appends, answers
 from ._event import Delivery, Event, new_id
+from ._json import encode
 from ._model import Model
 from ._objects import watch
 from ._reads import query_of, texts
@@ -55,6 +58,14 @@ def decided_writes(returned: Write | Iterable[Write] | None) -> Writes:
     writes = writes_of(returned)
     writes.check()
     return writes
+
+
+def _recorded(event: Event, source: Source) -> Event:
+    """Return a copy of an event with the selection of its decision."""
+    meta: Any = event.meta or {}
+    if not isinstance(meta, dict):  # such as a dataclass, which an append converts
+        meta = json.loads(encode(meta), parse_float=Decimal)
+    return replace(event, meta={**meta, "decided_on": source.selection()})
 
 
 class Decides(Appends):
@@ -210,6 +221,8 @@ class Decides(Appends):
             return refusal
         writes: Writes
         source.state, writes = outcome.value
+        if self._caller.options.record_decisions:
+            return replace(writes, events=[_recorded(event, source) for event in writes.events])
         return writes
 
     async def _spread_out(self, conflicts: int, took: float) -> None:

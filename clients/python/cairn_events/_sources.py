@@ -54,6 +54,11 @@ class Source(ABC):
     def conditions(self) -> list[Condition]:
         return self.model.conditions()
 
+    def selection(self) -> dict[str, object]:
+        """Return the value of meta["decided_on"]. It has no position, so every attempt of a decision records the same."""
+        parts: dict[str, object] = {"streams": list(dict.fromkeys(self.model.streams)), "query": self.model.query}
+        return {name: part for name, part in parts.items() if part}
+
     def shared(self) -> object:
         """Return what must be protected while decide runs, if anything."""
         return None
@@ -181,6 +186,9 @@ class RowSource(Source):
             raise RowStopped(self._name, self._key, failed["position"], failed["reason"])
         self.state, self._exists = row["state"] if row else live["definition"]["init"], bool(row)
         return True
+
+    def selection(self) -> dict[str, object]:
+        return {"row": {"projection": self._name, "key": self._key}}
 
     def conditions(self) -> list[Condition]:
         if self.model.basis:

@@ -74,7 +74,10 @@ export async function outcomeOf<E extends AnyEvent, S>(
   try {
     const [state, decided] = await runCommand<E, S, TimerChange>((given) => decider.decide(given), source.held);
     source.held.state = state;
-    return writesOf(decided);
+    const writes = writesOf(decided);
+    if (!source.record) return writes;
+    const events = writes.events.map((event) => ({ ...event, meta: { ...event.meta, decided_on: source.record } }));
+    return { ...writes, events };
   } catch (refusal) {
     return { ...writesOf([]), refusal };
   } finally {

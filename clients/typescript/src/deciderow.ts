@@ -13,6 +13,7 @@ export class RowSource<S> implements StateSource<S> {
   readonly held: { state: S } = { state: undefined as S };
   modified = false;
   readonly model: Model;
+  readonly record: object | undefined;
   readonly #cluster: Cluster;
   readonly #row: RowKey;
   #exists = false;
@@ -20,6 +21,7 @@ export class RowSource<S> implements StateSource<S> {
   constructor(cluster: Cluster, row: RowKey, signal: AbortSignal | undefined) {
     if (!row.projection || !row.key) throw new TypeError("decide: row needs a projection and a key");
     this.model = new Model(cluster, [row.key], undefined, signal);
+    this.record = cluster.settings.recordDecisions ? { row: { projection: row.projection, key: row.key } } : undefined;
     this.#cluster = cluster;
     this.#row = row;
   }

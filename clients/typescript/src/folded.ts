@@ -12,6 +12,8 @@ export interface StateSource<S> {
   /** True if the `decide` callback has modified the state, which must then be rebuilt from the events before a retry. */
   modified: boolean;
   readonly model: Model;
+  /** The value of `meta.decided_on`, if the client records decisions. It has no position, so every attempt records the same. */
+  readonly record: object | undefined;
   /** Brings the state up to date, and reports whether it changed. `needed` means that the caller uses it even if it did not. */
   refresh(needed: boolean): Promise<boolean>;
   conditions(): api.Condition[];
@@ -22,6 +24,7 @@ export class Folded<E extends AnyEvent, S> implements StateSource<S> {
   readonly held: Fold<E, S>;
   modified = false;
   readonly model: Model;
+  readonly record: object | undefined;
   readonly #key: string;
 
   constructor(cluster: Cluster, given: AnyModel<E, S> & LoadOptions, local: boolean) {
@@ -31,6 +34,11 @@ export class Folded<E extends AnyEvent, S> implements StateSource<S> {
     this.held = new Fold(given);
     this.#key = this.held.aggregate ? JSON.stringify([cluster.id, streams, chosen, failOnErased]) : "";
     this.model = new Model(cluster, streams, chosen, signal);
+    const selection = {
+      ...(streams.length > 0 && { streams: [...new Set(streams)] }),
+      ...(chosen && { query: chosen }),
+    };
+    this.record = cluster.settings.recordDecisions ? selection : undefined;
     this.#start();
     this.model.local = local && cluster.hasBasis && this.held.restartable;
   }

@@ -1,0 +1,66 @@
+package client
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/event"
+	"cairn/event/appendjson"
+)
+
+// Record returns a copy of events with d's selection in their metadata, if c has Config.RecordDecisions. Otherwise, or
+// if c is nil, it returns events. [Decide] does this itself; use Record together with [LoadWithConditions].
+func (d Decider[S]) Record(c *Client, events []event.Event) ([]event.Event, error) {
+	if c == nil || !c.cfg.RecordDecisions {
+		return events, nil
+	}
+	record, err := d.selection()
+	if err != nil {
+		return nil, fmt.Errorf("record the decision: %w", err)
+	}
+	events = slices.Clone(events)
+	for i := range events {
+		events[i].Meta, err = withRecord(events[i].Meta, record)
+		if err != nil {
+			return nil, fmt.Errorf("record the decision: the Meta of event %d must be a JSON object: %w", i, err)
+		}
+	}
+	return events, nil
+}
+
+// selection returns the value of event.MetaDecidedOn.
+func (d Decider[S]) selection() (jsontext.Value, error) {
+	fields := map[string]any{}
+	if d.Row != (RowKey{}) {
+		fields["row"] = map[string]string{"projection": d.Row.Projection, "key": d.Row.Key}
+	} else if len(d.Streams) > 0 {
+		fields["streams"] = d.Streams
+	}
+	if !d.Query.IsZero() {
+		var w appendjson.Encoder
+		w.Query(d.Query)
+		if w.Err != nil {
+			return nil, w.Err
+		}
+		fields["query"] = jsontext.Value(w.B)
+	}
+	return json.Marshal(fields, json.Deterministic(true))
+}
+
+// withRecord adds a record to metadata. It replaces one that was copied from another event.
+func withRecord(meta []byte, record jsontext.Value) ([]byte, error) {
+	var fields map[string]jsontext.Value
+	if len(meta) > 0 {
+		if err := json.Unmarshal(meta, &fields); err != nil {
+			return nil, err
+		}
+	}
+	if fields == nil {
+		fields = map[string]jsontext.Value{}
+	}
+	fields[event.MetaDecidedOn] = record
+	return json.Marshal(fields, json.Deterministic(true))
+}

@@ -1,0 +1,35 @@
+"""Recorded decisions, against a real node."""
+
+import unittest
+from typing import Any
+
+from cairn_events import Cairn, Event
+from cairn_events.testing import start_node
+
+from tests.proxy import CASES, need_cairn
+
+
+class Recorded(unittest.TestCase):
+    def test_decisions(self) -> None:
+        need_cairn()
+        page = (CASES.parents[1] / "docs/agents.md").read_text()
+        example = page[page.index("def claim("):].partition("```")[0]
+        with start_node() as url, Cairn(url, token="", record_decisions=True) as cairn, Cairn(url, token="") as plain:
+            for tenant in ("acme", "other"):
+                cairn.append(f"{tenant}.budget", Event("BudgetFunded", {"amount": 40}))
+            names: dict[str, Any] = {"cairn": cairn, "Event": Event}
+            for _ in range(2):
+                exec(example, names)  # noqa: S102 - the manual's code
+            self.assertEqual("TaskDeclined", names["made"].events[0].type)
+            why = cairn.request("GET", f"/v1/events/{names['made'].position}/decision")
+            self.assertEqual(["acme.task-7", "acme.budget"], [event["stream"] for event in why["events"]])
+
+            noted = Event("Noted", {"n": 1}, id="once", meta={"model": "m"})
+            for client in (cairn, cairn, plain):
+                client.decide("note-1", begin=int, fold=lambda n, _: n + 1, decide=lambda _: noted)
+            self.assertEqual({"model": "m"}, noted.meta)
+            cairn.define_projection("note", {"match": {"category": "note"}})
+            for client in (cairn, plain):
+                client.decide(row=("note", "note-1"), decide=lambda _: Event("Noted", {"n": 2}))
+            want = [{"model": "m", "decided_on": {"streams": ["note-1"]}}, {"decided_on": {"row": {"projection": "note", "key": "note-1"}}}, None]
+            self.assertEqual(want, [event.meta for event in cairn.read("note-1")])

@@ -1,0 +1,122 @@
+package decision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/feature/rows"
+	"cairn/fsm"
+)
+
+const maxCompensations = 100
+
+// Summary describes the whole selection. If one was recorded, it reads all selected events, as the decision did.
+func (d *Decision) Summary(ctx context.Context, reader *rows.Reader) (*api.DecisionSummary, error) {
+	s := &api.DecisionSummary{AsOf: d.asOf, Stream: d.event.Stream, DecidedOn: d.record.text, Missing: d.missing}
+	d.view.WithDeleted()
+	var err error
+	if d.record.row != (rowKey{}) {
+		err = d.addRow(ctx, reader, s)
+	} else if d.record.text != nil {
+		t := d.newTally(ctx, s)
+		err = errors.Join(d.merge(ctx, 0, t.add), t.flush())
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.Notes = append(d.notes(s), s.Notes...)
+	s.CompensatedBy, err = d.compensations(ctx)
+	return s, err
+}
+
+// addRow adds the selected row to s, and counts its events.
+func (d *Decision) addRow(ctx context.Context, reader *rows.Reader, s *api.DecisionSummary) error {
+	name, key := d.record.row.Projection, d.record.row.Key
+	if !d.caller.MayReadRows(name, key) && !rows.MayRead(d.catalog, d.caller, name) {
+		s.Missing = []string{"projection " + name}
+		return nil
+	}
+	s.Redefined = d.catalog.RedefinedAfter(name, d.asOf)
+	live, _ := d.catalog.Find(name)
+	if live == nil || !live.ByStream() {
+		s.Notes = []string{"The row is not available, because no projection of that name is keyed by stream."}
+		return nil
+	}
+	t := d.newTally(ctx, s)
+	err := d.view.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: key}, Before: d.asOf + 1, Backward: true}, func(e *event.Event) (bool, error) {
+		if !live.Matches(e) {
+			return true, nil
+		}
+		return t.add(e)
+	})
+	if err := errors.Join(err, t.flush()); err != nil {
+		return err
+	}
+	row, err := reader.Row(ctx, name, key, rows.Moment{Position: d.asOf}, d.view.Position())
+	isAbsent := errors.Is(err, rows.ErrNoRow)
+	switch {
+	case s.Deleted > 0 && (isAbsent || errors.Is(err, rows.ErrDeletedPast)):
+		s.Notes = []string{"The row is not available, because its stream was deleted."}
+	case isAbsent, errors.Is(err, rows.ErrDeletedPast): // if so, the deleted events all followed the decision
+		s.Row = &api.DecisionRow{Projection: name, Key: key, State: live.Definition().Init}
+	case err != nil:
+		return err
+	case row.Row.Failed != nil:
+		s.Notes = []string{fmt.Sprintf("The row is not available, because it now stops at position %d.", row.Row.Failed.Position)}
+	default:
+		s.Row = &api.DecisionRow{Projection: name, Key: key, State: row.Row.State, Exists: true}
+	}
+	return nil
+}
+
+// notes explains how the result differs from what the author read.
+func (d *Decision) notes(s *api.DecisionSummary) (notes []string) {
+	switch {
+	case d.event.Erased:
+		notes = append(notes, "The event was erased, and with it any record of what its author read.")
+	case s.DecidedOn == nil:
+		notes = append(notes, "The author did not record what it read.")
+	}
+	for _, change := range []struct {
+		events uint64
+		what   string
+	}{
+		{s.Erased, "Erased since"},
+		{s.Deleted, "Deleted since"},
+		{s.Upcast, "Possibly converted by a newer schema"},
+	} {
+		if change.events == 1 {
+			notes = append(notes, change.what+": 1 event.")
+		} else if change.events > 1 {
+			notes = append(notes, fmt.Sprintf("%s: %d events.", change.what, change.events))
+		}
+	}
+	if s.Row != nil && s.Erased+s.Upcast > 0 {
+		notes = append(notes, "The row was recomputed, so the author may have seen other values.")
+	}
+	if s.Redefined {
+		notes = append(notes, "The projection was redefined or deleted since, so the author may have seen other values.")
+	}
+	if len(s.Missing) > 0 {
+		notes = append(notes, "Your token may not read all that the author read. Missing permission: "+strings.Join(s.Missing, ", "))
+	}
+	return notes
+}
+
+// compensations returns the positions of the events that compensate the decided event.
+func (d *Decision) compensations(ctx context.Context) (positions []uint64, err error) {
+	e := &d.event
+	if e.ID == "" {
+		return nil, nil
+	}
+	later := fsm.Selection{Filter: event.Filter{Stream: e.Stream, Compensates: e.ID}, After: e.Position}
+	err = d.view.Each(ctx, later, func(e *event.Event) (bool, error) {
+		positions = append(positions, e.Position)
+		return len(positions) < maxCompensations, nil
+	})
+	return positions, err
+}

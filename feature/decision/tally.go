@@ -1,0 +1,93 @@
+package decision
+
+import (
+	"context"
+	"slices"
+
+	"cairn/client/api"
+	"cairn/event"
+)
+
+// maxUndated is the number of deleted events that a tally holds in memory.
+const maxUndated = 1 << 15
+
+// tally counts the events that a decision read, by what has happened to them since.
+type tally struct {
+	*Decision
+	ctx     context.Context
+	counts  *api.DecisionSummary
+	upcast  []string // the types with a newer schema
+	undated []uint64 // deleted events, which the author read only if their deletion followed the decision
+}
+
+func (d *Decision) newTally(ctx context.Context, counts *api.DecisionSummary) *tally {
+	return &tally{Decision: d, ctx: ctx, counts: counts, upcast: d.catalog.TypesChangedAfter(d.asOf)}
+}
+
+// add counts a selected event. The counts are complete only after flush.
+func (t *tally) add(e *event.Event) (more bool, err error) {
+	isDeleted := t.view.Deletions.Deleted(e.Position)
+	isOfRow := t.record.row != rowKey{}
+	if !isDeleted || isOfRow { // a row keeps the effects of truncated events, so their changes affect it too
+		erasure, isErased := t.view.Erasures.FirstErasure(e.Position)
+		if erasure > t.asOf {
+			t.counts.Erased++
+		} else if !isErased && slices.Contains(t.upcast, e.Type) {
+			t.counts.Upcast++
+		}
+	}
+	if !isDeleted {
+		t.counts.Count++
+		return true, nil
+	}
+	t.undated = append(t.undated, e.Position)
+	if len(t.undated) < maxUndated {
+		return true, nil
+	}
+	return true, t.flush()
+}
+
+// flush counts the undated events that were deleted after the decision.
+func (t *tally) flush() error {
+	if len(t.undated) == 0 {
+		return nil
+	}
+	slices.Sort(t.undated)
+	err := t.eachLaterDeletion(func(deleted []uint64) {
+		for _, position := range deleted {
+			if _, found := slices.BinarySearch(t.undated, position); found {
+				t.counts.Count++
+				t.counts.Deleted++
+			}
+		}
+	})
+	t.undated = t.undated[:0]
+	return err
+}
+
+// eachLaterDeletion calls visit with the events of each deletion that follows the decision. It reads them from the
+// log, because the state machine remembers only recent ones.
+func (t *tally) eachLaterDeletion(visit func(deleted []uint64)) error {
+	deletions := t.view.Deletions
+	for position, ok := deletions.Next(t.asOf + 1); ok; position, ok = deletions.Next(position + 1) {
+		if err := t.ctx.Err(); err != nil {
+			return err
+		}
+		e, err := t.view.Stored(position)
+		if err != nil {
+			return err
+		}
+		deletion, err := event.DecodeDeletion(&e)
+		if err != nil {
+			return err
+		}
+		for _, stream := range deletion.Streams {
+			deleted, err := stream.Events()
+			if err != nil {
+				return err
+			}
+			visit(deleted)
+		}
+	}
+	return nil
+}
