@@ -31,9 +31,9 @@ func TestProcess(t *testing.T) {
 			t.Errorf("%q: exit %d, %s", args, code, errs)
 		}
 	}
-	fails("there are no processes fulfil: start a worker or run 'cairn process define'", "list", "fulfil")
+	fails("there are no workflows fulfil: start a worker or run 'cairn workflow define'", "list", "fulfil")
 	fails("Begins is missing", "define", "fulfil", "--key", "order")
-	ok("cairn process list fulfil", "define", "fulfil", "--key", "order", "--begins", "OrderPlaced", "--hears", "Paid")
+	ok("cairn workflow list fulfil", "define", "fulfil", "--key", "order", "--begins", "OrderPlaced", "--hears", "Paid")
 
 	c, err := client.New(client.Config{Nodes: []string{n.url}, Fixed: true})
 	if err != nil {

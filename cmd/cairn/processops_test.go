@@ -237,7 +237,7 @@ func TestResume_Processes(t *testing.T) {
 	n := newProcessNode(t)
 	n.says("process define fulfil --key order --begins OrderPlaced")
 	n.Enforce()
-	n.expect(n.says("resume --dry-run"), "no process waits for 'cairn resume'")
+	n.expect(n.says("resume --dry-run"), "no workflow waits for 'cairn resume'")
 	for order, until := range map[string]string{"7": "", "8": "2001-01-01T00:00:00Z", "9": "2200-01-01T00:00:00Z"} {
 		n.append(event.Event{Stream: "fulfil-" + order, Type: "fulfil.Begun", ID: "b"}, event.Event{Stream: "fulfil-" + order, Type: "Charged", ID: "c"})
 		if until != "" {

@@ -104,6 +104,7 @@ func flags(t *testing.T) []string {
 			walk("cairn", name)
 		}
 	}
+	walk("cairn", "process") // an alias, which completion omits
 	walk("node")
 	return all
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -27,10 +28,13 @@ func (a *App) ReadDocuments(file string) ([][]byte, error) {
 	return documents, nil
 }
 
-// SplitDocuments splits b into JSON documents. Input that begins with '{' is parsed as a sequence of JSON values, and
-// anything else as YAML.
+// jsonStart matches the start of a JSON object, but not that of a YAML flow mapping with an unquoted key.
+var jsonStart = regexp.MustCompile(`^\s*\{\s*("|\}|/|$)`)
+
+// SplitDocuments splits b, a sequence of JSON objects or of YAML documents, into JSON documents. Input that begins like
+// JSON must be JSON, because YAML would accept a typing error such as {"paused": flase} as a string.
 func SplitDocuments(b []byte) ([][]byte, error) {
-	if first := bytes.TrimLeft(b, " \t\r\n"); len(first) > 0 && first[0] == '{' {
+	if jsonStart.Match(b) {
 		return splitJSON(b)
 	}
 	return yamljson.Split(b, math.MaxInt)

@@ -21,19 +21,47 @@ import (
 
 func NewWhy(a *cli.App) *cobra.Command {
 	var s subject
+	var at cli.Position
+	var raw bool
 	cmd := &cobra.Command{
-		Use:   "why STREAM|ROW",
-		Short: "Show which events led to a state",
+		Use:   "why [STREAM|ROW]",
+		Short: "Show which events led to a state or to a decision",
 		Long: `Show the events that led to a state, oldest first, each with its changes. The state is
 that of a stream (the merged data of its events) or, with --projection, of a row.
-Fields are identified by JSON pointers (RFC 6901).`,
+Fields are identified by JSON pointers (RFC 6901).
+
+With --event, show the state just before that event's append: its stream, and the rows
+that it changed. If the author's client records decisions, also list the row or the
+events that it read, newest first, and report those that were removed since. Otherwise
+list the earlier events of the stream. JSON output has a summary, then one line per event.`,
 		Example: `  cairn why account-42
   cairn why account-42 --projection account
+  cairn why --event 812
   cairn why account-42 --output json | jq 'select(.changes[].path == "/owner")'`,
-		PreRunE: s.parseArgs,
-		RunE:    a.Connected(func(ctx context.Context, c *client.Client, _ []string) error { return why(ctx, a, c, &s) }),
+		PreRunE: func(cmd *cobra.Command, args []string) error {
+			hasEvent := cmd.Flags().Changed("event")
+			switch {
+			case !hasEvent && raw:
+				return cli.Usagef(cmd, "--raw requires --event")
+			case !hasEvent:
+				return s.parseArgs(cmd, args)
+			case len(args) > 0 || s.projection != "":
+				return cli.Usagef(cmd, "--event cannot be combined with a stream or a row")
+			case at.Position == 0:
+				return cli.Usagef(cmd, "--event must be 1 or more")
+			}
+			return nil
+		},
+		RunE: a.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
+			if at.Position > 0 {
+				return whyEvent(ctx, a, c, at, raw)
+			}
+			return why(ctx, a, c, &s)
+		}),
 	}
 	subjectFlag(cmd, &s)
+	cmd.Flags().Var(&at, "event", "show what the event at this position was decided on")
+	cmd.Flags().BoolVar(&raw, "raw", false, "with --event: list events as stored, without upcasting")
 	a.FullFlag(cmd)
 	return cmd
 }
@@ -211,7 +239,7 @@ func writeStep(w *cli.EventWriter, s step) {
 	case s.erased:
 		changed = cli.Styled("<erased>", cli.Dim)
 	case s.ended:
-		changed = cli.Styled("the row ended", cli.Plain)
+		changed = cli.Styled("the row was deleted", cli.Plain)
 	case len(s.changes) == 0:
 		changed = cli.Styled("nothing", cli.Dim)
 	}

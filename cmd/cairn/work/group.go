@@ -227,8 +227,8 @@ func newGroupSeek(a *cli.App) *cobra.Command {
 that point are redelivered, and the list of parked events is cleared. The command waits
 until the group has no events in flight.
 
-Running processes continue: the nodes wake those whose events the group skipped. A skipped
-event that would have started a process does not start one.`,
+Running workflows continue: the nodes wake those whose events the group skipped. A skipped
+event that would have started a workflow does not start one.`,
 		Example: `  cairn group seek mailer --after 812
   cairn group seek mailer --from-time 2026-01-31T09:30:00Z
   cairn group seek mailer --from-start`,

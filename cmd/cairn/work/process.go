@@ -21,13 +21,14 @@ import (
 
 func NewProcess(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "process",
-		Short: "Manage durable workflows (processes)",
-		Long: `List durable workflows (processes), and wake, cancel, end or retry them. A process is an
+		Use:     "workflow",
+		Aliases: []string{"process"},
+		Short:   "Manage durable workflows",
+		Long: `List durable workflows, and wake, cancel, terminate or retry them. A workflow is an
 application function that resumes after a crash, like a saga or process manager. Write one
 with package process of the Go client, or 'process' in the TypeScript and Python clients.`,
-		Example: `  cairn process list fulfil
-  cairn process retry fulfil order:71`,
+		Example: `  cairn workflow list fulfil
+  cairn workflow retry fulfil order:71`,
 	}
 	return cli.AsParent(cmd, newProcessList(a), newProcessWake(a), newProcessCancel(a), newProcessEnd(a), newProcessRetry(a), newProcessDefine(a), newProcessTest())
 }
@@ -36,17 +37,17 @@ func newProcessDefine(a *cli.App) *cobra.Command {
 	var d process.Definition
 	cmd := &cobra.Command{
 		Use:   "define NAME",
-		Short: "Define a process's consumer group and projection, or add event types",
-		Long: `Define the consumer group that drives a process's instances and the projection that lists
+		Short: "Define a workflow's consumer group and projection, or add event types",
+		Long: `Define the consumer group that drives a workflow's instances and the projection that lists
 them. If the group exists, add any missing event types. Workers do this automatically if
 their token permits it.`,
-		Example: `  cairn process define fulfil --key order --begins OrderPlaced --hears PaymentReceived`,
-		Args:    cli.ExactArgs(1, "the name of a process definition"),
+		Example: `  cairn workflow define fulfil --key order --begins OrderPlaced --hears PaymentReceived`,
+		Args:    cli.ExactArgs(1, "the name of a workflow definition"),
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&d.Key, "key", "", "tag prefix that identifies an instance: order for order:71")
-	flags.StringVar(&d.Begins, "begins", "", "event type that starts a process")
-	flags.StringArrayVar(&d.Hears, "hears", nil, "event type that a process can wait for; repeatable")
+	flags.StringVar(&d.Begins, "begins", "", "event type that starts a workflow")
+	flags.StringArrayVar(&d.Hears, "hears", nil, "event type that a workflow can wait for; repeatable")
 	cli.RequireValues(flags, "key", "begins", "hears")
 	cmd.RunE = a.Request(func(ctx context.Context, c *client.Client, args []string) error {
 		d.Name = args[0]
@@ -54,7 +55,7 @@ their token permits it.`,
 		if err := d.Define(ctx, c); err != nil {
 			return err
 		}
-		return a.PrintDone(map[string]string{"defined": d.Name}, "%s is defined; 'cairn process list %[1]s' lists its processes\n", words.Printable(d.Name))
+		return a.PrintDone(map[string]string{"defined": d.Name}, "%s is defined; 'cairn workflow list %[1]s' lists its workflows\n", words.Printable(d.Name))
 	})
 	return cmd
 }
@@ -117,13 +118,13 @@ type stepOf struct {
 func processesOf(ctx context.Context, c *client.Client, name string) (*processes, error) {
 	g, err := c.Group(ctx, name)
 	if client.IsNotFound(err) {
-		return nil, fmt.Errorf("there are no processes %s: start a worker or run 'cairn process define' to define them", words.Printable(name))
+		return nil, fmt.Errorf("there are no workflows %s: start a worker or run 'cairn workflow define' to define them", words.Printable(name))
 	}
 	if err != nil {
 		return nil, err
 	}
 	if !isOfProcesses(&g) {
-		return nil, fmt.Errorf("group %s is not a process group", name)
+		return nil, fmt.Errorf("group %s is not a workflow group", name)
 	}
 	if _, err := c.Projection(ctx, name); client.IsNotFound(err) {
 		return nil, errNoList(name)
@@ -132,7 +133,7 @@ func processesOf(ctx context.Context, c *client.Client, name string) (*processes
 }
 
 func errNoList(name string) error {
-	return fmt.Errorf("there is no projection %s, which lists these processes: 'cairn process define' defines it", name)
+	return fmt.Errorf("there is no projection %s, which lists these workflows: 'cairn workflow define' defines it", name)
 }
 
 // isOfProcesses reports whether a consumer group drives workflows.
@@ -189,7 +190,7 @@ func (p *processes) form(tag string, row *client.Row) (*processForm, error) {
 	}
 	f.processState = &processState{}
 	if err := json.Unmarshal(row.State, f.processState); err != nil || f.Since.IsZero() && row.Failed == nil {
-		return nil, fmt.Errorf("projection %s is not the list of these processes: delete it, and run 'cairn process define'", p.name)
+		return nil, fmt.Errorf("projection %s is not the list of these workflows: delete it, and run 'cairn workflow define'", p.name)
 	}
 	return f, nil
 }
@@ -197,7 +198,7 @@ func (p *processes) form(tag string, row *client.Row) (*processForm, error) {
 // find returns the instance with the given tag if it has not ended or its first event is parked.
 func (p *processes) find(ctx context.Context, tag string) (*processForm, error) {
 	if !strings.HasPrefix(tag, p.key) {
-		return nil, fmt.Errorf("processes of %s have tags such as %s71, not %s", p.name, p.key, words.Printable(tag))
+		return nil, fmt.Errorf("workflows of %s have tags such as %s71, not %s", p.name, p.key, words.Printable(tag))
 	}
 	row, err := p.Row(ctx, p.name, p.stream(tag), client.StateOptions{})
 	switch {
@@ -212,7 +213,7 @@ func (p *processes) find(ctx context.Context, tag string) (*processForm, error) 
 		f, _ := p.form(tag, nil)
 		return f, err
 	}
-	return nil, fmt.Errorf("%s has no active process; 'cairn read %s' shows its history", words.Printable(tag), words.ShellQuote(p.stream(tag)))
+	return nil, fmt.Errorf("%s has no active workflow; 'cairn read %s' shows its history", words.Printable(tag), words.ShellQuote(p.stream(tag)))
 }
 
 // lastOfStream returns the last event of a stream, or nil.

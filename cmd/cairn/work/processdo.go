@@ -15,7 +15,7 @@ import (
 
 // onProcess sets Args and RunE so that cmd sends command to one workflow instance. The flags of cmd fill in command.
 func onProcess(a *cli.App, cmd *cobra.Command, command *api.ProcessCommand) *cobra.Command {
-	cmd.Args = cli.ExactArgs(2, "a process name and an instance tag, such as fulfil order:71; 'cairn process list' lists them")
+	cmd.Args = cli.ExactArgs(2, "a workflow name and an instance tag, such as fulfil order:71; 'cairn workflow list' lists them")
 	cmd.RunE = a.Request(func(ctx context.Context, c *client.Client, args []string) error {
 		command.Process = args[1]
 		answer, err := c.TellProcess(ctx, args[0], cmd.Name(), *command)
@@ -40,48 +40,48 @@ func onProcess(a *cli.App, cmd *cobra.Command, command *api.ProcessCommand) *cob
 
 func newProcessWake(a *cli.App) *cobra.Command {
 	return onProcess(a, &cobra.Command{
-		Use:   "wake NAME PROCESS",
-		Short: "Wake a waiting process as if its deadline had passed",
-		Long: `Wake a waiting process. If the wait has a deadline, it times out now. If the process waits
+		Use:   "wake NAME WORKFLOW",
+		Short: "Wake a waiting workflow as if its deadline had passed",
+		Long: `Wake a waiting workflow. If the wait has a deadline, it times out now. If the workflow waits
 for an event without a deadline, its function is replayed up to that wait, which lets a new
 version of the application take a different path.`,
-		Example: `  cairn process wake fulfil order:71`,
+		Example: `  cairn workflow wake fulfil order:71`,
 	}, &api.ProcessCommand{})
 }
 
 func newProcessCancel(a *cli.App) *cobra.Command {
 	var command api.ProcessCommand
 	cmd := onProcess(a, &cobra.Command{
-		Use:   "cancel NAME PROCESS",
-		Short: "Cancel a process and compensate its completed steps",
-		Long: `Fail a process with the given reason, so that its steps are compensated (undone). No new
+		Use:   "cancel NAME WORKFLOW",
+		Short: "Cancel a workflow and compensate its completed steps",
+		Long: `Fail a workflow with the given reason, so that its steps are compensated (undone). No new
 step starts. A step in progress finishes and is also compensated, but if it was the last
-step, the process completes normally. Workers older than release 0.4 ignore cancellations.
+step, the workflow completes normally. Workers older than release 0.4 ignore cancellations.
 
-A parked process stays parked, and compensation does not start until 'cairn process retry'.
-'cairn process end' terminates it immediately, without compensation.`,
-		Example: `  cairn process cancel fulfil order:71 --reason 'the customer has called'`,
+A parked workflow stays parked, and compensation does not start until 'cairn workflow retry'.
+'cairn workflow end' terminates it immediately, without compensation.`,
+		Example: `  cairn workflow cancel fulfil order:71 --reason 'the customer has called'`,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if command.Reason == "" {
-				return cli.Usagef(cmd, "--reason is required; it becomes the process's failure message")
+				return cli.Usagef(cmd, "--reason is required; it becomes the workflow's failure message")
 			}
 			return nil
 		},
 	}, &command)
-	cmd.Flags().StringVar(&command.Reason, "reason", "", "reason, used as the process's failure message")
+	cmd.Flags().StringVar(&command.Reason, "reason", "", "reason, used as the workflow's failure message")
 	return cmd
 }
 
 func newProcessEnd(a *cli.App) *cobra.Command {
 	var command api.ProcessCommand
 	cmd := onProcess(a, &cobra.Command{
-		Use:   "end NAME PROCESS",
-		Short: "Terminate a process without compensation",
-		Long: `Permanently terminate a process in any state. Its completed steps are not compensated. A step
+		Use:   "end NAME WORKFLOW",
+		Short: "Terminate a workflow without compensation",
+		Long: `Permanently terminate a workflow in any state. Its completed steps are not compensated. A step
 in progress runs to completion, but its result is not stored.`,
-		Example: `  cairn process end fulfil order:71 --reason 'the customer has called'`,
+		Example: `  cairn workflow end fulfil order:71 --reason 'the customer has called'`,
 	}, &command)
-	cmd.Flags().StringVar(&command.Reason, "reason", "", "reason, recorded in the process's stream")
+	cmd.Flags().StringVar(&command.Reason, "reason", "", "reason, recorded in the workflow's stream")
 	return cmd
 }
 
@@ -89,9 +89,9 @@ func newProcessRetry(a *cli.App) *cobra.Command {
 	var command api.ProcessCommand
 	result := ""
 	cmd := onProcess(a, &cobra.Command{
-		Use:   "retry NAME PROCESS",
-		Short: "Resume a process that is parked or waiting for a retry",
-		Long: `Immediately resume a process that is parked or waiting for a retry. If the outcome of a
+		Use:   "retry NAME WORKFLOW",
+		Short: "Resume a workflow that is parked or waiting for a retry",
+		Long: `Immediately resume a workflow that is parked or waiting for a retry. If the outcome of a
 non-repeatable step is unknown, first find out whether it ran. If it did, pass its result with
 --result; the events that the step would append to other streams are then omitted. If it did
 not, pass --not-done to run it again.
@@ -99,9 +99,9 @@ not, pass --not-done to run it again.
 A repeatable step needs neither flag, for example if its event was rejected and you have
 since fixed the application. If a deployment added a step that was flagged as a likely
 mistake, --not-done runs the step and --result skips it.`,
-		Example: `  cairn process retry fulfil order:71
-  cairn process retry book flight:7 --result '"14A"'
-  cairn process retry book flight:7 --not-done`,
+		Example: `  cairn workflow retry fulfil order:71
+  cairn workflow retry book flight:7 --result '"14A"'
+  cairn workflow retry book flight:7 --not-done`,
 		PreRunE: func(*cobra.Command, []string) error {
 			switch command.Result = []byte(result); {
 			case result == "":

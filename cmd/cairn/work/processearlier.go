@@ -63,7 +63,7 @@ func (p *processes) wake(ctx context.Context, f *processForm) (string, error) {
 	done := "runs up to its wait again"
 	switch {
 	case f.Parked != nil:
-		return "", fmt.Errorf("%s requires manual intervention and cannot be woken: %s; see 'cairn process retry --help'", words.Printable(f.Process), words.Printable(f.Parked.Reason))
+		return "", fmt.Errorf("%s requires manual intervention and cannot be woken: %s; see 'cairn workflow retry --help'", words.Printable(f.Process), words.Printable(f.Parked.Reason))
 	case f.processState == nil || f.Waiting == nil:
 		return "", fmt.Errorf("%s is not waiting: %s", words.Printable(f.Process), f.now().Value)
 	case f.Waiting.Until != nil:
@@ -87,7 +87,7 @@ func (p *processes) cancel(ctx context.Context, f *processForm, reason string) (
 		woken.Tags = tagsOfProcess(last) // an erasure by any of the instance's tags must also erase the reason
 	}
 	_, err = p.Append(ctx, p.name, []event.Event{woken})
-	retry := fmt.Sprintf("cairn process retry %s %s", p.name, words.Printable(words.ShellQuote(f.Process)))
+	retry := fmt.Sprintf("cairn workflow retry %s %s", p.name, words.Printable(words.ShellQuote(f.Process)))
 	switch {
 	case f.Parked != nil:
 		return fmt.Sprintf("is cancelled, but nothing is undone yet, because it needs a person: %s\nit fails at its next wait after: %s",

@@ -23,10 +23,10 @@ type finishedFlags struct {
 
 func (f *finishedFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVar(&f.finished, "finished", false, "list finished processes and ignored start events, newest first")
+	flags.BoolVar(&f.finished, "finished", false, "list finished workflows and ignored start events, newest first")
 	flags.StringVar(&f.outcome, "outcome", "", "only this outcome: completed, failed, cancelled, terminated, erased or ignored")
-	flags.StringVar(&f.since, "since", "", "only processes that finished since this day, such as 2026-01-31, or time")
-	flags.StringVar(&f.until, "until", "", "only processes that finished up to the end of this day, or before this time")
+	flags.StringVar(&f.since, "since", "", "only workflows that finished since this day, such as 2026-01-31, or time")
+	flags.StringVar(&f.until, "until", "", "only workflows that finished up to the end of this day, or before this time")
 	cli.RequireValues(flags, "outcome", "since", "until")
 }
 
@@ -41,7 +41,7 @@ func (f *finishedFlags) list(ctx context.Context, a *cli.App, cmd *cobra.Command
 	if err != nil {
 		return err
 	}
-	t := a.NewTable("PROCESS", "TIME", "OUTCOME", "REASON")
+	t := a.NewTable("WORKFLOW", "TIME", "OUTCOME", "REASON")
 	return cli.AddAll(t, c.FinishedProcesses(ctx, name, o), func(p api.FinishedProcess) {
 		reason := words.OneLine(cmp.Or(p.Reason, "-"))
 		if p.Start > 0 {

@@ -27,28 +27,28 @@ func newProcessList(a *cli.App) *cobra.Command {
 	var finished finishedFlags
 	cmd := &cobra.Command{
 		Use:   "list [NAME]",
-		Short: "List active processes and what they are waiting for",
-		Long: `List the processes that have not ended, with the time of their last state change, their latest
-steps and what they are waiting for. Parked processes come first, with the reason. A cancelled
-process is marked as such until it ends. 'cairn read' shows the full history of a process, even
-after it has ended: for the fulfil process of order:71, run 'cairn read fulfil-71'.
+		Short: "List active workflows and what they are waiting for",
+		Long: `List the workflows that have not finished, with the time of their last state change, their latest
+steps and what they are waiting for. Parked workflows come first, with the reason. A cancelled
+workflow is marked as such until it finishes. 'cairn read' shows the full history of a workflow, even
+after it has finished: for the fulfil workflow of order:71, run 'cairn read fulfil-71'.
 
-Without a name, list the processes that require manual intervention, across all definitions.
-With --finished, --outcome, --since or --until, list finished processes instead.`,
-		Example: `  cairn process list
-  cairn process list fulfil
-  cairn process list fulfil --parked
-  cairn process list fulfil --outcome failed --since 2026-01-31
-  cairn process list fulfil --output json | jq -r 'select(.waiting.until < "2026-02") | .process'`,
-		Args: cli.RangeArgs(0, 1, "at most one process name"),
+Without a name, list the workflows that require manual intervention, across all definitions.
+With --finished, --outcome, --since or --until, list finished workflows instead.`,
+		Example: `  cairn workflow list
+  cairn workflow list fulfil
+  cairn workflow list fulfil --parked
+  cairn workflow list fulfil --outcome failed --since 2026-01-31
+  cairn workflow list fulfil --output json | jq -r 'select(.waiting.until < "2026-02") | .process'`,
+		Args: cli.RangeArgs(0, 1, "at most one workflow name"),
 	}
-	cmd.Flags().BoolVar(&onlyParked, "parked", false, "only processes that require manual intervention")
+	cmd.Flags().BoolVar(&onlyParked, "parked", false, "only workflows that require manual intervention")
 	finished.register(cmd)
 	a.FullFlag(cmd)
 	cmd.RunE = a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 		if finished != (finishedFlags{}) {
 			if onlyParked || len(args) == 0 {
-				return cli.Usagef(cmd, "to list finished processes, give a process name and omit --parked")
+				return cli.Usagef(cmd, "to list finished workflows, give a workflow name and omit --parked")
 			}
 			return finished.list(ctx, a, cmd, c, args[0])
 		}
@@ -313,7 +313,7 @@ func (l *processLister) isErased(ctx context.Context, id string) (bool, error) {
 const shownSteps = 3
 
 func namedProcessTitles() []string {
-	return []string{"NAME", "PROCESS", "SINCE", "STEPS", "LAST STEPS", "NOW"}
+	return []string{"NAME", "WORKFLOW", "SINCE", "STEPS", "LAST STEPS", "NOW"}
 }
 
 // addNamedProcess adds a table row for an instance, starting with the name of its definition.
@@ -350,7 +350,7 @@ func (f *processForm) doing() cli.Cell {
 	s := f.processState
 	switch {
 	case f.NoGroup:
-		return cli.Styled("needs intervention: no group delivers its events. Start a worker, or run 'cairn process define'", cli.Red)
+		return cli.Styled("needs intervention: no group delivers its events. Start a worker, or run 'cairn workflow define'", cli.Red)
 	case f.Parked != nil:
 		return cli.Styled("needs intervention: "+words.OneLine(parkedReason(f.Parked)), cli.Red)
 	case f.Delayed != nil:
@@ -369,7 +369,7 @@ func (f *processForm) doing() cli.Cell {
 	}
 	switch {
 	case f.LostTimer:
-		return cli.Styled("needs intervention: it "+text+", and its timer was erased. 'cairn process wake' ends the wait", cli.Red)
+		return cli.Styled("needs intervention: it "+text+", and its timer was erased. 'cairn workflow wake' ends the wait", cli.Red)
 	case f.Overdue:
 		return cli.Styled(text+", which is past", cli.Yellow)
 	}

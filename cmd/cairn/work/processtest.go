@@ -14,7 +14,7 @@ func newProcessTest() *cobra.Command {
 		Long: `Run a node's workflow logic with an in-memory log and a clock that the test controls. The
 Python and TypeScript clients start this command automatically. It writes one response line
 for each request line on stdin; feature/process/DESIGN.md describes the protocol.`,
-		Example: `  cairn process test < requests.ndjson`,
+		Example: `  cairn workflow test < requests.ndjson`,
 		Args:    cli.ExactArgs(0, "no arguments"),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return memory.Serve(cmd.InOrStdin(), cmd.OutOrStdout()) },
 	}

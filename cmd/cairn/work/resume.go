@@ -22,19 +22,19 @@ func NewResume(a *cli.App) *cobra.Command {
 a copy restored only to test a backup could cause side effects, such as emailing customers.
 This command resumes them for the whole cluster.
 
-Work done after the backup was taken may be repeated. The command first lists the processes
+Work done after the backup was taken may be repeated. The command first lists the workflows
 that will resume immediately, with their latest steps. --dry-run only lists them.`,
 		Example: `  cairn resume --dry-run
   cairn resume`,
 		Args: cli.NoArgs,
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which processes would resume")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which workflows would resume")
 	a.AcceptSecret(cmd)
 	resume := a.Request(func(ctx context.Context, c *client.Client, _ []string) error {
 		listing, cancel := context.WithTimeout(ctx, a.Timeout/2) // a slow listing must leave time for the resume request
 		defer cancel()
 		if _, err := listRepeating(listing, c, a.Stderr, cli.NewTable(a.Stderr, namedProcessTitles()...)); err != nil {
-			fmt.Fprintf(a.Stderr, "cairn: not all processes that may repeat steps could be listed: %s\n", words.OneLine(err.Error()))
+			fmt.Fprintf(a.Stderr, "cairn: not all workflows that may repeat steps could be listed: %s\n", words.OneLine(err.Error()))
 		}
 		if err := c.ResumeWork(ctx); err != nil {
 			return err
@@ -56,7 +56,7 @@ that will resume immediately, with their latest steps. --dry-run only lists them
 		}
 		held, err := listRepeating(cmd.Context(), c, notes, a.NewTable(namedProcessTitles()...))
 		if err == nil && !held {
-			fmt.Fprintln(notes, "no process waits for 'cairn resume'")
+			fmt.Fprintln(notes, "no workflow waits for 'cairn resume'")
 		}
 		return err
 	}
@@ -84,12 +84,12 @@ func listRepeating(ctx context.Context, c *client.Client, notes io.Writer, t *cl
 	}
 	err = cmp.Or(err, t.Flush())
 	if held {
-		fmt.Fprintf(notes, "processes that resume immediately, because they are running or overdue: %s; others that have not ended: %s\n", words.Thousands(going), words.Thousands(others))
-		fmt.Fprint(notes, `the log has no record of what processes did after its end, so each repeats everything after its last recorded step:
+		fmt.Fprintf(notes, "workflows that resume immediately, because they are running or overdue: %s; others that have not ended: %s\n", words.Thousands(going), words.Thousands(others))
+		fmt.Fprint(notes, `the log has no record of what workflows did after its end, so each repeats everything after its last recorded step:
   steps keep their idempotency keys, so receivers that check keys can deduplicate them
   steps that must not run twice (DoOnce) also run again, without confirmation
-  processes that are waiting, or have no step yet, do the same when their events arrive
-to prevent this for a process, run 'cairn process end' before 'cairn resume'
+  workflows that are waiting, or have no step yet, do the same when their events arrive
+to prevent this for a workflow, run 'cairn workflow end' before 'cairn resume'
 `)
 	}
 	return held, err

@@ -39,7 +39,7 @@ finished timer is rejected with already-settled.`,
 		Use:   "cancel ID",
 		Short: "Cancel a timer",
 		Long: `Cancel a timer, so that its events are never appended. Cancelling the timer of a waiting
-process instead wakes the process immediately, as if its deadline had passed.`,
+workflow instead wakes the workflow immediately, as if its deadline had passed.`,
 		Example: `  cairn timer cancel 01a297f5-2334-7a84-8758-34465e88828f`,
 		Args:    one,
 		RunE:    onTimer(a, (*client.Client).CancelTimer),
@@ -50,10 +50,10 @@ func newTimerList(a *cli.App) *cobra.Command {
 	var refused, unexpected bool
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List pending or refused timers",
-		Long: `List pending timers, earliest first, or refused timers, latest refusal first.
+		Short: "List pending or rejected timers",
+		Long: `List pending timers, earliest first, or rejected timers, latest rejection first.
 
-A timer is refused if its append is rejected when it is due. That is expected if one of its
+The cluster can reject the append of a timer when it is due. That is expected if one of its
 conditions has failed, and unexpected otherwise, for example if a guard rejects its events.`,
 		Example: `  cairn timer list
   cairn timer list --unexpected`,
@@ -65,7 +65,7 @@ conditions has failed, and unexpected otherwise, for example if a guard rejects 
 			return listPending(ctx, a, c)
 		}),
 	}
-	cmd.Flags().BoolVar(&refused, "refused", false, "list refused timers, with the reason")
+	cmd.Flags().BoolVar(&refused, "refused", false, "list rejected timers, with the reason")
 	cmd.Flags().BoolVar(&unexpected, "unexpected", false, "like --refused, but omit timers whose conditions failed")
 	return cmd
 }
