@@ -1,33 +1,31 @@
-// Command taskboard is a board of tasks for any number of agents. Each task is completed once. If an agent
-// crashes, another one gets its task.
+// Command taskboard is a multi-tenant board of tasks for agents that share a budget. README.md explains it.
 package main
 
 import (
 	"context"
-	_ "embed"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"cairn/client"
-	"cairn/event"
-	"cairn/examples/internal/define"
 )
-
-//go:embed task.yaml
-var taskYAML []byte
 
 const usage = `Usage: taskboard [FLAGS] COMMAND
 
-  add ID TITLE  put a task on the board
-  list          all tasks
-  work NAME     work on tasks until Ctrl-C
+  setup              define the projection and the tenant's consumer group
+  fund AMOUNT        add to the budget
+  add ID COST TITLE  put a task on the board
+  list [TEXT]        show the first tasks whose titles contain TEXT
+  work AGENT         work on tasks until Ctrl-C
+  refund AGENT       compensate all claims of an agent
+  serve              serve the live page
 
 Flags:`
 
@@ -43,7 +41,9 @@ func main() {
 
 func run(ctx context.Context, args []string, stdout io.Writer) error {
 	flags := flag.NewFlagSet("taskboard", flag.ContinueOnError)
-	node := flags.String("node", "http://127.0.0.1:7070", "address of a node")
+	node := flags.String("node", "http://127.0.0.1:7010", "address of a node")
+	tenant := flags.String("tenant", "acme", "ID of the tenant")
+	listen := flags.String("listen", "127.0.0.1:8080", "address of the live page")
 	pace := flags.Duration("pace", time.Second, "how long an agent works on a task")
 	flags.Usage = func() {
 		fmt.Fprintln(flags.Output(), usage)
@@ -52,57 +52,65 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	c, err := client.New(client.Config{Nodes: []string{*node}})
+	if !strings.Contains(*node, "://") {
+		*node = "http://" + *node
+	}
+	c, err := client.New(client.Config{Nodes: []string{*node}, Token: os.Getenv("CAIRN_TOKEN"), RecordDecisions: true})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := define.Apply(ctx, c, taskYAML); err != nil {
+	b, err := newBoard(c, *tenant)
+	if err != nil {
 		return err
 	}
 	switch name, n := flags.Arg(0), flags.NArg(); {
-	case name == "add" && n == 3:
-		title, err := json.Marshal(map[string]string{"title": flags.Arg(2)})
+	case name == "setup" && n == 1:
+		return b.setUp(ctx)
+	case name == "fund" && n == 2:
+		amount, err := parseAmount(flags.Arg(1))
 		if err != nil {
 			return err
 		}
-		_, err = c.Append(ctx, "task-"+flags.Arg(1), []event.Event{{Type: "TaskAdded", Data: title}})
-		return err
-	case name == "list" && n == 1:
-		for row, err := range c.Rows(ctx, "task", client.RowsOptions{}) {
-			if err != nil {
-				return err
-			}
-			fmt.Fprintf(stdout, "%s %s\n", row.Key, row.State)
+		return b.fund(ctx, amount)
+	case name == "add" && n == 4:
+		cost, err := parseAmount(flags.Arg(2))
+		if err != nil {
+			return err
 		}
-		return nil
+		return b.add(ctx, flags.Arg(1), cost, flags.Arg(3))
+	case name == "list" && n <= 2:
+		return list(ctx, b, flags.Arg(1), stdout)
 	case name == "work" && n == 2:
-		return work(ctx, c, flags.Arg(1), *pace, stdout)
+		return b.work(ctx, flags.Arg(1), *pace, stdout)
+	case name == "refund" && n == 2:
+		return b.refund(ctx, flags.Arg(1))
+	case name == "serve" && n == 1:
+		return serve(ctx, c, *node, *listen, stdout)
 	}
 	return errors.New("no such command; -help lists them")
 }
 
-// agents is the consumer group that leases each task to one agent. It redelivers the task if the lease is not renewed
-// for 5 s.
-var agents = client.GroupDefinition{Match: []byte(`{"types":["TaskAdded"]}`), Start: "beginning", Lease: "5s"}
+func parseAmount(text string) (int, error) {
+	amount, err := strconv.Atoi(text)
+	if err != nil || amount < 1 || amount > 1e9 {
+		return 0, fmt.Errorf("amount %q: use a whole number from 1 to 1,000,000,000", text)
+	}
+	return amount, nil
+}
 
-// work completes tasks until ctx is cancelled.
-func work(ctx context.Context, c *client.Client, name string, pace time.Duration, stdout io.Writer) error {
-	by, err := json.Marshal(map[string]string{"by": name})
+func list(ctx context.Context, b board, text string, stdout io.Writer) error {
+	found, err := b.search(ctx, text, "")
 	if err != nil {
 		return err
 	}
-	if _, err := c.DefineGroup(ctx, "agents", agents); err != nil {
-		return err
+	for _, row := range found.Rows {
+		fmt.Fprintf(stdout, "%s %s\n", row.Key, row.State)
 	}
-	return c.Work(ctx, "agents", func(ctx context.Context, d *client.Delivery) error {
-		fmt.Fprintf(stdout, "%s: %s %s, attempt %d\n", name, d.Key, d.Event.Data, d.Attempt)
-		select {
-		case <-time.After(pace): // simulate work
-		case <-ctx.Done(): // the lease was lost, or the agent is stopping
-			return context.Cause(ctx)
-		}
-		_, err := c.Append(ctx, d.Event.Stream, []event.Event{{Type: "TaskCompleted", Data: by}}, client.Settles(d))
-		return err
-	}, client.WorkOptions{Worker: name})
+	total := strconv.Itoa(found.Count)
+	if found.CountCapped {
+		total += "+"
+	}
+	_, err = fmt.Fprintf(stdout, "%d of %s\n", len(found.Rows), total)
+	return err
 }

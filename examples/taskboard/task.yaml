@@ -1,11 +1,10 @@
-# The tasks and their results. The consumer group in main.go assigns tasks to agents.
+# The tasks of all tenants. A row's key is its stream, such as acme.task-7, so it begins with the tenant's prefix.
 name: task
-match: {category: task}
-init: {state: open}
+match: {types: [TaskAdded, TaskClaimed, TaskDeclined, TaskCompleted, CostRefunded]}
+init: {status: open}
 when:
-  TaskAdded: "{'title': event.data.title}"
-  TaskCompleted: "{'state': 'done', 'by': event.data.by}"
-guards:
-  TaskAdded:
-  - rule: event.version == 1
-    message: the task exists
+  TaskAdded: "{'title': event.data.title, 'cost': event.data.cost}"
+  TaskClaimed: "{'status': 'claimed', 'by': event.data.by, 'decision': event.position}"
+  TaskDeclined: "{'status': 'declined', 'by': event.data.by, 'decision': event.position}"
+  TaskCompleted: "{'status': 'done', 'by': event.data.by}"
+  CostRefunded: "{'cost': 0}"

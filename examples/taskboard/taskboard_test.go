@@ -1,22 +1,32 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"cairn/client"
+	"cairn/event"
+	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/testnode"
 )
 
-// Several agents take tasks from one board, and one has crashed in the middle of a task. Each task is completed once.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// Several agents share a budget, and one has crashed after its claim. Each affordable task is charged and completed once.
 func TestTaskboard(t *testing.T) {
-	const tasks = 20
 	node := testnode.Start(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -25,51 +35,65 @@ func TestTaskboard(t *testing.T) {
 		err := run(ctx, append([]string{"-node", node, "-pace", "10ms"}, args...), &out)
 		return out.String(), err
 	}
-	for i := range tasks {
-		if _, err := do("add", fmt.Sprint(i), "do it"); err != nil {
-			t.Fatal(err)
+	for _, tenant := range []string{"acme", "acme2"} {
+		must(do("-tenant", tenant, "setup"))
+		must(do("-tenant", tenant, "fund", "100"))
+		for i := range 20 {
+			must(do("-tenant", tenant, "add", fmt.Sprint(i), "8", fmt.Sprint("Übersetze ", i)))
 		}
 	}
-	if _, err := do("add", "7", "do it again"); !client.IsGuardFailed(err) {
-		t.Errorf("got %v", err)
+	for _, wrong := range []string{"add 7 1 again", "rest", "fund -1", "-tenant a.b list"} {
+		if _, err := do(strings.Fields(wrong)...); err == nil {
+			t.Errorf("%s: got no error, want one", wrong)
+		}
 	}
-	if _, err := do("rest"); err == nil {
-		t.Error("an unknown command was taken")
-	}
-	c, err := client.New(client.Config{Nodes: []string{node}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := must(client.New(client.Config{Nodes: []string{node}}))
 	defer c.Close()
-	if _, err := c.DefineGroup(ctx, "agents", agents); err != nil {
-		t.Fatal(err)
-	}
-	if lost, err := c.Lease(ctx, "agents", client.LeaseOptions{Worker: "zed"}); err != nil || len(lost) != 1 {
-		t.Fatalf("got %v, %v", lost, err)
-	}
+	b := must(newBoard(c, "acme"))
+	lost := must(c.Lease(ctx, b.group, client.LeaseOptions{Worker: "zed"}))
+	must(b.claim(ctx, lost[0].Event.Stream, "zed"))
 	var working sync.WaitGroup
 	defer working.Wait()
 	defer stop()
 	for i := range 5 {
 		working.Go(func() {
 			if _, err := do("work", fmt.Sprint("agent-", i)); !errors.Is(err, context.Canceled) {
-				t.Errorf("agent %d: %v", i, err)
+				t.Errorf("agent %d: got %v, want a cancellation", i, err)
 			}
 		})
 	}
-	for {
-		list, err := do("list")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.Count(list, `"state":"done"`) == tasks {
-			break
-		}
-		time.Sleep(20 * time.Millisecond)
+	ofType := func(typ string) []event.Event {
+		return must(c.Query(ctx, event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}, client.ReadOptions{})).Events
 	}
-	for i := range tasks {
-		if version, err := c.Head(ctx, fmt.Sprint("task-", i)); version != 2 || err != nil {
-			t.Errorf("task %d has %d events (%v)", i, version, err)
+	eventually.True(t, "all tasks are handled", func() bool { return must(c.Group(ctx, b.group)).First == 0 })
+	must(do("refund", "zed"))
+	must(do("refund", "zed"))
+	for typ, want := range map[string]int{"TaskClaimed": 12, "TaskCompleted": 12, "TaskDeclined": 8, "CostRefunded": 1} {
+		if got := len(ofType(typ)); got != want {
+			t.Fatalf("got %d %s events, want %d", got, typ, want)
 		}
 	}
+	why := must(c.EventDecision(ctx, ofType("TaskDeclined")[0].Position, client.DecisionOptions{}))
+	if got := len(why.Events); got != 14 {
+		t.Errorf("a task was declined on %d events, want 14: the task, the funding and 12 claims", got)
+	}
+	if got := must(do("list", "übersetze")); !strings.HasSuffix(got, "15 of 20\n") {
+		t.Errorf("got %s, want 15 of 20", got)
+	}
+	checkLivePage(t, b, node)
+}
+
+func checkLivePage(t *testing.T, b board, node string) {
+	server := httptest.NewServer(routes(b.c, node))
+	defer server.Close()
+	response := must(http.Get(server.URL + "/tasks?tenant=acme&search=REVIEW"))
+	defer response.Body.Close()
+	lines := bufio.NewReader(response.Body)
+	if got, want := must(lines.ReadString('\n')), "data: {\"total\":0}\n"; got != want {
+		t.Fatalf("got %q, want %q", got, want)
+	}
+	if err := b.add(t.Context(), "new", 1, "Review it"); err != nil {
+		t.Fatal(err)
+	}
+	eventually.True(t, "the page shows the new task", func() bool { return strings.Contains(must(lines.ReadString('\n')), `"total":1`) })
 }
