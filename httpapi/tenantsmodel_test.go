@@ -113,6 +113,7 @@ func (d dice) tenantRequests() map[string][2]string {
 		"GET /v1/streams/{stream}/state":            {"origins=true" + past},
 		"GET /v1/events/{position}":                 {},
 		"GET /v1/events/{position}/changes":         {},
+		"GET /v1/events/{position}/decision":        {},
 		"GET /v1/events/{position}/groups":          {},
 
 		"GET /v1/projections/{name}/rows":               {"limit=2&count=true&prefix=" + d.tenantPrefix() + order + where},
