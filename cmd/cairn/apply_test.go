@@ -213,8 +213,8 @@ func TestApply_UnmanagedProcess(t *testing.T) {
 	}
 	apply("processes/till.yaml", "name: till\nkey: order\nbegins: Placed", 0)
 	before := len(n.events())
-	apply("groups/till.yaml", "name: till\nmatch: {types: [Asked]}", 1, "a process in the cluster", `"match"`)
-	apply("projections/till.yaml", tillOfBoth, 1, "a process in the cluster", "its own projection")
+	apply("groups/till.yaml", "name: till\nmatch: {types: [Asked]}", 1, "a workflow in the cluster", `"match"`)
+	apply("projections/till.yaml", tillOfBoth, 1, "a workflow in the cluster", "its own projection")
 	if got := len(n.events()); got != before {
 		t.Errorf("got %d events after the rejections, want %d", got, before)
 	}

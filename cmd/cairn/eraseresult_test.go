@@ -38,11 +38,11 @@ func TestErase_WaitForProcesses(t *testing.T) {
 	stop := n.work(n.fulfil())
 	n.place(1)
 	stop()
-	n.expect(n.says("erase --tag customer:1 --end-processes --dry-run"), "1 unfinished process will be ended without compensation")
+	n.expect(n.says("erase --tag customer:1 --end-processes --dry-run"), "1 unfinished workflow will be ended without compensation")
 	n.eraseFails(t, "--tag customer:1 --yes --wait", "are unfinished (1)")
 	n.eraseFails(t, "--tag customer:1 --end-processes", "--yes")
 	out := n.says("erase --tag customer:1 --end-processes --reason r --yes --wait")
-	for _, want := range []string{"ended 1 process", "verified", "backups"} {
+	for _, want := range []string{"ended 1 workflow", "verified", "backups"} {
 		n.expect(out, want)
 	}
 }
@@ -84,8 +84,8 @@ func TestErase_WaitByRow(t *testing.T) {
 	stop()
 	n.ok(t, `{"name":"mail","match":{"types":["OrderPlaced"]},"key":"'ann'"}`, "projection", "apply", "-f", "-")
 	const row = "--projection mail --row ann --yes --wait"
-	n.eraseFails(t, row, "nothing was erased: these events started 1 unfinished process")
-	n.expect(n.says("erase --reason r --end-processes "+row), "ended 1 process")
+	n.eraseFails(t, row, "nothing was erased: these events started 1 unfinished workflow")
+	n.expect(n.says("erase --reason r --end-processes "+row), "ended 1 workflow")
 	n.eraseFails(t, row, "pass the positions")
 	n.eraseFails(t, row, "erasures with this reason")
 }

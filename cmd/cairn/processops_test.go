@@ -275,7 +275,7 @@ func TestRemovals_Processes(t *testing.T) {
 	n.expect(n.says("delete fulfil-1 --dry-run"), "fulfil order:1 loses events")
 
 	n.expect(n.says("delete order-1 --dry-run"), "fulfil order:1 loses events")
-	n.expect(n.says("delete order-1 --yes"), "1 process that needs this has not ended")
+	n.expect(n.says("delete order-1 --yes"), "1 workflow that needs this has not ended")
 	n.soon("process list", "order:1", "needs intervention", "was deleted")
 
 	n.expect(n.says("erase --tag order:2 --dry-run"), "fulfil order:2 loses events, and the timer of its wait")

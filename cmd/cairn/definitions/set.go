@@ -241,13 +241,13 @@ func (s *Set) addProcess(d Document) error {
 func (s *Set) CheckProcessNames(isProcess func(name string) bool) error {
 	for _, p := range s.Projections {
 		if isProcess(p.Name) {
-			return fmt.Errorf("%s: the process of this name has its own projection; rename one of them", p.Source)
+			return fmt.Errorf("%s: the workflow of this name has its own projection; rename one of them", p.Source)
 		}
 	}
 	for _, g := range s.Groups {
 		for _, field := range []string{"match", "key", "start"} {
 			if isProcess(g.Name) && slices.Contains(g.Fields, field) {
-				return fmt.Errorf("%s: the process of this name determines the group's %q; omit it, or rename the group", g.Source, field)
+				return fmt.Errorf("%s: the workflow of this name determines the group's %q; omit it, or rename the group", g.Source, field)
 			}
 		}
 	}

@@ -161,8 +161,8 @@ func printNeeding(w io.Writer, all *client.NeedingProcesses) {
 	if all == nil {
 		return
 	}
-	fmt.Fprintf(w, "%s not ended, and may be unable to continue afterwards; to avoid that, let them finish first, or see 'cairn process cancel' and 'cairn process end'\n",
-		words.Plural(all.Count, "process that needs this has", "processes that need this have"))
+	fmt.Fprintf(w, "%s not ended, and may be unable to continue afterwards; to avoid that, let them finish first, or see 'cairn workflow cancel' and 'cairn workflow end'\n",
+		words.Plural(all.Count, "workflow that needs this has", "workflows that need this have"))
 	for _, p := range all.First {
 		var loses []string
 		if p.Events {
@@ -176,5 +176,5 @@ func printNeeding(w io.Writer, all *client.NeedingProcesses) {
 	if more := all.Count - len(all.First); more > 0 && len(all.First) > 0 {
 		fmt.Fprintf(w, "  and %s more\n", words.Thousands(more))
 	}
-	fmt.Fprintln(w, "  deleting a process's whole stream ends it without compensation; 'cairn process list' shows other processes that cannot continue")
+	fmt.Fprintln(w, "  deleting a workflow's whole stream ends it without compensation; 'cairn workflow list' shows other workflows that cannot continue")
 }

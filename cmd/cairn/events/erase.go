@@ -52,11 +52,11 @@ warns about names that may identify a person.
 An erasure cannot be undone. The --reason text is stored permanently, so do not include
 personal data in it. Events appended later are not erased: run the command again for them.
 
---end-processes first ends the processes that the selected events started, and also erases
-their steps and timers. It runs no compensation, so cancel processes that need it first.
+--end-processes first terminates the workflows that the selected events started, and also erases
+their steps and timers. It runs no compensation, so cancel workflows that need it first.
 
 --wait waits until the data is gone from all files, and exits with 1 if selected events,
-timers or processes remain. It waits for nodes that are down, unless you set --timeout.
+timers or workflows remain. It waits for nodes that are down, unless you set --timeout.
 
 --status shows the progress of each node. --certificate writes a statement of erasure for
 your records. It also lists what the erasure does not cover, such as old backups and exports.
@@ -81,7 +81,7 @@ instead of state.total. The 'cairn sql' cache is purged at its next query.`,
 	flags.StringVar(&f.Projection, "projection", "", "with --row: erase the events of a row of this projection")
 	flags.StringVar(&f.Row, "row", "", "row key, such as an email address that appears only in event data")
 	flags.BoolVar(&f.WholeStreams, "whole-streams", false, "also erase the other events of these events' streams, unless a stream is shared")
-	flags.BoolVar(&f.EndProcesses, "end-processes", false, "end the processes that these events started, without compensation, and erase their steps")
+	flags.BoolVar(&f.EndProcesses, "end-processes", false, "terminate the workflows that these events started, without compensation, and erase their steps")
 	flags.BoolVar(&f.wait, "wait", false, "wait until the data is gone from all files, and verify that nothing selected remains")
 	flags.StringVar(&f.Reason, "reason", "", "reason, stored permanently in the log; do not include personal data")
 	flags.StringVar(&f.By, "by", "", "requester, stored permanently in the log (default: your user name)")

@@ -23,7 +23,7 @@ func printStarted(w io.Writer, all *client.StartedProcesses, end bool) bool {
 	if all == nil || all.Count == 0 {
 		return false
 	}
-	processes := words.Plural(all.Count, "unfinished process", "unfinished processes")
+	processes := words.Plural(all.Count, "unfinished workflow", "unfinished workflows")
 	if !end {
 		fmt.Fprintf(w, "these events started %s, which --end-processes would end\n", processes)
 		return false
@@ -35,7 +35,7 @@ func printStarted(w io.Writer, all *client.StartedProcesses, end bool) bool {
 	if more := all.Count - len(all.First); more > 0 {
 		fmt.Fprintf(w, "  and %s more\n", words.Thousands(more))
 	}
-	fmt.Fprintln(w, "  compensation needs the data: to run it, use 'cairn process cancel' and let the processes finish before you erase")
+	fmt.Fprintln(w, "  compensation needs the data: to run it, use 'cairn workflow cancel' and let the workflows finish before you erase")
 	return true
 }
 
@@ -43,7 +43,7 @@ func printStarted(w io.Writer, all *client.StartedProcesses, end bool) bool {
 func erasedText(e *client.Erasure, whole bool) string {
 	var b strings.Builder
 	if e.Ended != nil {
-		fmt.Fprintf(&b, "ended %s\n", words.Plural(e.Ended.Count, "process", "processes"))
+		fmt.Fprintf(&b, "ended %s\n", words.Plural(e.Ended.Count, "workflow", "workflows"))
 	}
 	fmt.Fprintf(&b, "erased the data of %s: no node returns them any more\n", words.Counted(e.Events, "event"))
 	b.WriteString(leftText(&client.ErasurePlan{
@@ -61,7 +61,7 @@ func erasedText(e *client.Erasure, whole bool) string {
 		if more := all.Count - len(names); more > 0 {
 			names = append(names, "and "+words.Thousands(more)+" more")
 		}
-		fmt.Fprintf(&b, "these processes continue, and are parked if they need the erased data: %s\n", strings.Join(names, ", "))
+		fmt.Fprintf(&b, "these workflows continue, and are parked if they need the erased data: %s\n", strings.Join(names, ", "))
 	}
 	return b.String()
 }
@@ -75,8 +75,8 @@ func checkVerifiable(f *eraseFlags, p *client.ErasurePlan) error {
 		return errors.New("nothing was erased: nodes up to release 0.5 cannot verify an erasure; upgrade all nodes, or omit --wait and use --status")
 	}
 	if f.Row != "" && !f.EndProcesses && p.Started.Count > 0 {
-		return fmt.Errorf("nothing was erased: these events started %s; add --end-processes, or let the processes finish first",
-			words.Plural(p.Started.Count, "unfinished process", "unfinished processes"))
+		return fmt.Errorf("nothing was erased: these events started %s; add --end-processes, or let the workflows finish first",
+			words.Plural(p.Started.Count, "unfinished workflow", "unfinished workflows"))
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func verifyWithin(ctx context.Context, c *client.Client, limit time.Duration, r 
 
 // verifiedText states what --wait has verified.
 func verifiedText(e *client.Erasure) string {
-	const result = "the data is gone from the files listed above, and no selected event, timer or process remains\n"
+	const result = "the data is gone from the files listed above, and no selected event, timer or workflow remains\n"
 	if len(e.Mixed)+len(e.Related)+len(e.Tagged) > 0 || e.MoreLeft || e.Processes != nil {
 		return "verified for the selection only: " + result + "  personal data may remain outside the selection: check what is listed above\n"
 	}

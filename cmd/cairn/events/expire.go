@@ -28,7 +28,7 @@ func NewExpire(a *cli.App) *cobra.Command {
 time after its last event. The category of session-7 is session. --never removes the rule.
 
 A stream does not expire until consumer groups have processed its events, timers that append
-to it have fired, and processes that depend on it have finished. After a restore, expiry is
+to it have fired, and workflows that depend on it have finished. After a restore, expiry is
 paused until 'cairn resume'.
 
 Expiry guards against clock jumps. For example, if all nodes were down for a week, they run

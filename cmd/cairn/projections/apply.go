@@ -34,20 +34,20 @@ func NewApply(a *cli.App) *cobra.Command {
 	var f releaseFlags
 	cmd := &cobra.Command{
 		Use:   "apply -f DIR",
-		Short: "Release a folder of schemas, projections, groups and processes",
+		Short: "Release a folder of schemas, projections, groups and workflows",
 		Long: `Compare a folder of YAML or JSON definitions with the cluster, print a plan, and apply it
 after confirmation. Hidden files and *.test.yaml are ignored.
 
   schemas/TYPE/NUMBER.yaml  as for 'cairn schema put'
   projections/*.yaml        as for 'cairn projection apply'
   groups/*.yaml             as for 'cairn group put'; omitted settings keep their values
-  processes/*.yaml          name, key, begins and hears, as for 'cairn process define'
+  processes/*.yaml          name, key, begins and hears, as for 'cairn workflow define'
 
 All schemas and projections take effect at one position, so write the projections for the
-latest schema versions only. Until then, the old definitions decide everything. Processes and
+latest schema versions only. Until then, the old definitions decide everything. Workflows and
 groups follow. The command waits until all are active, indefinitely unless you set --timeout.
 
-A node simulates the release, and nothing is written if it refuses a step. If the build finds
+A node simulates the release, and nothing is written if it rejects a step. If the build finds
 a fault later, the nodes abandon the release, which then has changed nothing. After Ctrl-C the
 build continues: run the command again to resume, or discard the release with --abandon.
 

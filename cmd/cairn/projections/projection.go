@@ -122,7 +122,7 @@ func failedCell(n uint64) cli.Cell {
 func newProjectionStatus(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status NAME",
-		Short: "Show a projection's progress, failed rows and definition",
+		Short: "Show a projection's progress, stopped rows and definition",
 		Long: `Show a projection as seen by the node that responds: the position at which it went live or
 began guarding appends, the last position applied, the rows that stopped and why, its
 definition, and any new generation (build) that will replace it.`,

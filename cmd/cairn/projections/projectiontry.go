@@ -23,7 +23,7 @@ func newProjectionTry(a *cli.App) *cobra.Command {
 		Use:   "try -f FILE",
 		Short: "Preview the rows that a definition would produce",
 		Long: `Apply existing events to a definition without storing anything. Show the resulting rows, the
-events that fail, and the events that its guards would reject. The trial starts at the oldest
+events that fail, and the events that its guards would reject. The dry run starts at the oldest
 event and runs for at most the time given by --for.
 
 The exit code is 1 if 'cairn projection apply' would reject the definition.`,
@@ -36,7 +36,7 @@ The exit code is 1 if 'cairn projection apply' would reject the definition.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&f.file, "file", "f", "", "file with one definition, '-' is stdin")
 	flags.Var(&f.after, "after", "start after this position; rows then omit earlier events")
-	cli.DurationVar(flags, &f.For, "for", 500*time.Millisecond, "time limit for the trial, up to 10s")
+	cli.DurationVar(flags, &f.For, "for", 500*time.Millisecond, "time limit for the dry run, up to 10s")
 	flags.StringVar(&f.Prefix, "prefix", "", "only rows whose keys have this prefix")
 	flags.IntVarP(&f.Limit, "limit", "n", 20, "maximum number of rows, up to 1000")
 	a.FullFlag(cmd)

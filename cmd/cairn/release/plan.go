@@ -156,7 +156,7 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 		return nil, fmt.Errorf("list the cluster's definitions: %w", err)
 	}
 	if err := set.CheckProcessNames(func(name string) bool { return contains(existing, "process", name) }); err != nil {
-		return nil, fmt.Errorf("nothing was changed, because a file conflicts with a process in the cluster: %w", err)
+		return nil, fmt.Errorf("nothing was changed, because a file conflicts with a workflow in the cluster: %w", err)
 	}
 	plan := &Plan{target: target{c, version, consent}}
 	plan.hasProjections = slices.ContainsFunc(existing, func(s *Step) bool { return s.Kind == "projection" })

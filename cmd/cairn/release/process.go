@@ -39,7 +39,7 @@ func planProcess(d definitions.Process) planFunc {
 		case err != nil:
 			return err
 		case !process.IsList(d.Name, list.Definition):
-			return refusal{errors.New("an unrelated projection has this name; delete it, or rename the process")}
+			return refusal{errors.New("an unrelated projection has this name; delete it, or rename the workflow")}
 		case s.isSettled():
 			return p.awaitProjection(s, &list)
 		}
@@ -53,13 +53,13 @@ func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Proc
 		return err
 	}
 	if warnings := definitions.ProcessKeyWarnings(d.Definition.Key); old == nil && len(warnings) > 0 {
-		return refusal{fmt.Errorf("%s; if the key is intended, create the process with 'cairn process define'", warnings[0])}
+		return refusal{fmt.Errorf("%s; if the key is intended, create the workflow with 'cairn workflow define'", warnings[0])}
 	}
 	var match projection.Match
 	if old != nil {
 		match = projection.Match{Types: old.Match.Types, Within: old.Match.Within}
 		if len(match.Types) == 0 || !reflect.DeepEqual(match, old.Match) {
-			return refusal{fmt.Errorf("the group of this name must select events by type alone, but matches %s; rename the process", old.MatchForm())}
+			return refusal{fmt.Errorf("the group of this name must select events by type alone, but matches %s; rename the workflow", old.MatchForm())}
 		}
 	}
 	if old != nil && p.version < event.ClusterVersionStartTypes && len(d.Definition.Hears) > 0 {
