@@ -1,33 +1,28 @@
 // Package health detects lasting partial faults, which Raft's heartbeats do not reveal: a node that is much slower than
 // its peers, a link that works in only one direction, or a link that drops large packets or new connections.
 //
-// Each node measures its disk, its state machine and its links, and exchanges the results with its peers (monitor.go).
-// Pure functions of that evidence decide which nodes should serve and lead (this file and latency.go), and describe the
-// faults (problems.go). Measurements exclude queueing, and nodes are compared with each other, so overload is not a fault.
+// A diagnosis takes four steps, of which the last three are pure functions:
+//
+//  1. Each node measures its disk, its state machine and its links, and exchanges the raw results with its peers (monitor.go).
+//  2. One comparison, with a table of thresholds, finds the latencies that stand out (compare.go).
+//  3. Each server has one state, which follows from its previous state and that comparison (condition.go).
+//  4. The states and the links determine which nodes should serve and lead (this file), and the problems to report (problems.go).
+//
+// Measurements exclude queueing, and nodes are compared with each other, so overload is not a fault. The scripts in testdata
+// show the behaviour tick by tick.
 //
 // Package cluster acts on a diagnosis only by rejecting requests, dropping Raft messages and transferring leadership. A wrong
 // diagnosis can therefore cost availability, but never safety. All exported methods are safe for concurrent use.
 package health
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"cairn/internal/nodeid"
 )
-
-// A disk is slow if its syncs take at least slowSync, and slowFactor times as long as those of another voter. A request
-// can wait for three syncs in a row, so a faster disk still serves it within a second.
-const (
-	slowSync   = 250 * time.Millisecond
-	slowFactor = 4
-)
-
-// stallSyncs is how many syncs a healthy follower may wait for between two entries: those of the Raft messages that carry
-// an entry and its commit index, and those of a snapshot, which can block writes to the same files.
-const stallSyncs = 4
 
 // link is the result of one node's recent probes of another. The zero value means that they are inconclusive.
 type link string
@@ -49,13 +44,18 @@ type report struct {
 	Run      string `json:"run"`      // changes when the process restarts
 	Sequence uint64 `json:"sequence"` // orders the reports of one run
 
-	Term       uint64 `json:"term"`
-	Leader     string `json:"leader"`
-	Applied    uint64 `json:"applied"`
-	Stalled    bool   `json:"stalled"`     // the node applies nothing although another is ahead
-	Full       bool   `json:"full"`        // the node has no disk space for entries
-	DiskError  bool   `json:"disk_error"`  // the node's last faultTicks disk probes failed
-	SlowLeader bool   `json:"slow_leader"` // the node was slow while it led, and still remembers it (holdTicks)
+	Term      uint64 `json:"term"`
+	Leader    string `json:"leader"`
+	Applied   uint64 `json:"applied"`
+	Stalled   bool   `json:"stalled"`    // the node applies nothing although another is ahead
+	Full      bool   `json:"full"`       // the node has no disk space for entries
+	DiskError bool   `json:"disk_error"` // the node's last faultTicks disk probes failed
+	Idle      bool   `json:"idle"`       // the node has applied nothing for faultTicks
+
+	// The node's conclusions about itself. Release 0.7 omits the first two, and raises its low estimates instead.
+	SlowDisk   bool `json:"slow_disk"`
+	Lags       bool `json:"lags"`
+	SlowLeader bool `json:"slow_leader"` // the node was slow while it led, and still remembers it (holdTicks)
 
 	latencies
 	Links  map[string]link          `json:"links"`  // by the ID of the called server
@@ -73,12 +73,12 @@ type latencies struct {
 
 // Evidence is what one node knows about the cluster at one moment. It is immutable.
 type Evidence struct {
-	self    string
-	servers []string // sorted
-	voters  []string
-	silent  int               // number of voters that neither respond to this node nor refuse its connections
-	reports map[string]report // recent reports, including this node's; nodes of release 0.5 send none
-	lagging map[string]lag    // by server ID
+	self       string
+	servers    []string // sorted
+	voters     []string
+	silent     int                  // number of voters that neither respond to this node nor refuse its connections
+	reports    map[string]report    // recent reports, including this node's; nodes of release 0.5 send none
+	conditions map[string]condition // by server ID
 }
 
 // Leader returns the latest leader that any node reports and that has not itself reported stepping down, or "".
@@ -100,28 +100,8 @@ func (e *Evidence) anyAhead(index uint64) bool {
 	return slices.ContainsFunc(e.voters, func(id string) bool { return e.reports[id].Applied > index })
 }
 
-// slow reports whether a server is much slower than its peers.
-func (e *Evidence) slow(id string) bool { return e.slowDisk(id) || e.lagging[id].detail != "" }
-
-// slowDisk reports whether a server's disk is slow. It compares that disk's low estimate with the others' high estimates,
-// so that no disk stands out when all slow down or recover at about the same time.
-func (e *Evidence) slowDisk(id string) bool {
-	own := e.reports[id].SyncLow
-	return own >= slowSync && slices.ContainsFunc(e.voters, func(other string) bool {
-		high := e.reports[other].SyncHigh
-		return high > 0 && own >= slowFactor*high
-	})
-}
-
-// fastest returns the lowest latency that the given servers report, or 0 if it is unknown.
-func (e *Evidence) fastest(servers []string, latency func(report) time.Duration) (fastest time.Duration) {
-	for _, id := range servers {
-		if d := latency(e.reports[id]); d > 0 {
-			fastest = min(cmp.Or(fastest, d), d)
-		}
-	}
-	return fastest
-}
+func (e *Evidence) slow(id string) bool        { return e.conditions[id].state == slow }
+func (e *Evidence) onProbation(id string) bool { return e.conditions[id].state == probation }
 
 // mayConnect reports whether neither server has found the link between them broken.
 func (e *Evidence) mayConnect(a, b string) bool {
@@ -192,12 +172,17 @@ func (e *Evidence) successor() string {
 	if own.Leader != e.self || !e.slow(e.self) || e.hasCandidate(e.connects) {
 		return ""
 	}
-	ignoringLag := Evidence{voters: e.voters, reports: e.reports}
+	entry := own.EntryHigh // by which a known lag lasts
+	if own.Idle || !own.Lags {
+		entry = own.EntryLow
+	}
+	ignoringLag := Evidence{voters: e.voters, reports: e.reports, conditions: maps.Clone(e.conditions)}
+	maps.DeleteFunc(ignoringLag.conditions, func(_ string, c condition) bool { return c.disk == "" })
 	for _, id := range e.writable() {
 		r := e.reports[id]
-		faster := r.EntryHigh > 0 && own.EntryLow >= bareMargin+lagFactor*r.EntryHigh
-		suspect := r.SlowLeader || r.Stalled || e.slow(id)
-		if faster && !suspect && ignoringLag.canLead(id, e.writable(), e.connects) {
+		faster := slowBareEntry.slower(entry, r.EntryHigh)
+		doubtful := r.SlowLeader || r.Stalled || e.slow(id)
+		if faster && !doubtful && ignoringLag.canLead(id, e.writable(), e.connects) {
 			return id
 		}
 	}
@@ -207,9 +192,9 @@ func (e *Evidence) successor() string {
 // impairment returns why clients should use another node than this one, or "" if they need not.
 func (e *Evidence) impairment() string {
 	switch leader := e.Leader(); {
-	case e.slowDisk(e.self) && e.hasCandidate(e.connects):
+	case e.conditions[e.self].disk != "" && e.hasCandidate(e.connects):
 		return "has a slow or hung disk"
-	case e.lagging[e.self].detail != "" && e.hasCandidate(e.mayConnect): // such a node may lack fresh reports
+	case e.conditions[e.self].lag != "" && e.hasCandidate(e.mayConnect): // such a node may lack fresh reports
 		return "is much slower than its peers"
 	case e.staysConnected(e.self, leader) && !e.hasQuorum(e.voters):
 		return "" // no node is better off, as in a DNS outage, so established connections are better than none

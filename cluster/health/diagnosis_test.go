@@ -44,9 +44,11 @@ func evidence(self, voters, faults string) *Evidence {
 			e.reports[id] = r
 		}
 	}
-	e.lagging = map[string]lag{}
+	e.conditions = map[string]condition{}
 	for _, id := range ids {
-		e.lagging[id] = lag{detail: e.lags(id)}
+		for tick := range 2 { // the second observation confirms a lag
+			e.conditions[id] = next(e.conditions[id], e.observe(id, e), moment{tick, time.Unix(int64(tick), 0), time.Second})
+		}
 	}
 	return e
 }
@@ -83,7 +85,7 @@ func TestEvidence_Successor(t *testing.T) {
 	busy := e.reports["a"]
 	busy.Delays = map[string]time.Duration{"a": 150 * time.Millisecond}
 	e.reports["a"] = busy
-	if got := e.lags("a"); got != "" {
+	if got := e.lagSymptom("a", busy.EntryLow); got != "" {
 		t.Errorf("an overloaded leader lags: %s", got)
 	}
 }

@@ -22,11 +22,6 @@ const (
 	holdTicks   = 60 // how long a node remembers that it was a slow leader; counted from the end of its probation
 	retryTicks  = 15 // how long a slow leader waits between attempts to transfer leadership, which pause appends
 	routeTicks  = 30 // how often a link's distance is measured anew, because its route may have changed
-
-	// If the fit voters elect no leader within electionTicks, they have a fault that the probes miss. Any voter may then
-	// lead for fallbackTicks, doubled with each repetition.
-	electionTicks = 8
-	fallbackTicks = 60
 )
 
 // State is a node's own view of Raft.
@@ -71,23 +66,16 @@ type Monitor struct {
 	current atomic.Pointer[Diagnosis]
 	probes  sync.WaitGroup
 
-	mu         sync.Mutex // guards the following fields, and those of each peer
-	peers      map[string]*peer
-	pinged     []raft.Server // the voters that respond, including this node
-	queueing   roundTrips    // this node's pings of itself
-	latencies  latencies     // as of the last tick
-	ticks      int
-	failed     int    // consecutive disk probes that failed
-	applied    uint64 // this node's applied index at the last tick
-	idle       int    // consecutive ticks in which this node applied nothing
-	stalled    int    // consecutive ticks in which this node was behind another and applied nothing
-	grace      int    // how many of those ticks any voter might spend waiting for its disk
-	cutOff     bool   // this node lost its leader and its links to a quorum, and replication has not resumed
-	leaderless int    // consecutive ticks with unfit voters and no leader
-	fallback   int    // remaining ticks in which any voter may lead
-	fallbacks  int    // number of fallbacks since the last tick with a fit leader
-	slowLeader int    // remaining ticks in which this node reports that it was a slow leader
-	retryAt    int    // the first tick in which a diagnosis may name a successor again
+	mu        sync.Mutex // guards the following fields, and those of each peer
+	peers     map[string]*peer
+	pinged    []raft.Server // the voters that respond, including this node
+	queueing  roundTrips    // this node's pings of itself
+	latencies latencies     // as of the last tick
+	ticks     int
+	failed    int // consecutive disk probes that failed
+	progress  progress
+	fallback  fallback
+	retryAt   int // the first tick in which a diagnosis may name a successor again
 }
 
 // NewMonitor returns a Monitor, which finds no faults until Run is called.
@@ -134,8 +122,8 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer ticker.Stop()
 	for tick := true; ; {
 		state, before := m.cfg.State(), m.Diagnosis()
-		suspect := before.slow(before.self) || before.reports[before.self].DiskError
-		if tick && (len(state.Servers) > 1 || suspect) { // a single node has no peer to compare with, but may recover
+		faulty := before.slow(before.self) || before.reports[before.self].DiskError
+		if tick && (len(state.Servers) > 1 || faulty) { // a single node has no peer to compare with, but may recover
 			m.advance(state, before)
 			notify(syncs)
 		}
@@ -164,43 +152,17 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	defer m.mu.Unlock()
 	for _, p := range m.peers {
 		p.advance()
-		if r := &p.trips; m.ticks%routeTicks == 0 {
-			r.best, r.next = max(r.best, min(r.next, maxRoute)), 0
+		if m.ticks%routeTicks == 0 {
+			p.trips.remeasure()
 		}
 	}
 	m.ticks++
 	syncLow, syncHigh := m.syncs.tick()
-	if last.slowDisk(last.self) { // one fast sync does not show that a slow disk has recovered
-		syncLow = syncHigh
-	}
 	writeLow, writeHigh := m.Writes.tick()
 	applyLow, applyHigh := m.Applies.tick()
 	m.latencies = latencies{syncLow, syncHigh, writeLow + applyLow, writeHigh + applyHigh}
-	if m.idle = streak(m.idle, state.Applied == m.applied); m.idle < faultTicks && last.lagging[last.self].detail != "" {
-		m.latencies.EntryLow = m.latencies.EntryHigh // neither one quick entry nor a pause, as after an election, shows recovery
-	}
-	leader := last.Leader()
-	behind := last.anyAhead(state.Applied)
-	waiting := m.cutOff && state.Applied == m.applied && (behind || !last.connects(last.self, leader))
-	m.cutOff = waiting || state.Leader == "" && !last.canLead(last.self, last.voters, last.connects)
-	if m.stalled = streak(m.stalled, leader != "" && behind && state.Applied == m.applied); m.stalled == 0 {
-		m.grace = 0
-	} else if m.stalled <= faultTicks+m.grace { // a stall that was reported stays reported
-		spent := min(m.grace, m.stalled) // the rest is withdrawn if the disks recover
-		m.grace = max(spent, int(stallSyncs*last.fastest(last.voters, func(r report) time.Duration { return r.SyncHigh })/m.cfg.Interval))
-	}
-	m.applied = state.Applied
-	m.leaderless = streak(m.leaderless, leader == "" && len(last.Unfit) > 0)
-	m.fallback = max(0, m.fallback-1)
-	if m.leaderless >= electionTicks {
-		m.fallback = fallbackTicks << m.fallbacks
-		m.fallbacks++
-	} else if leader != "" && !slices.Contains(last.unfit(), leader) {
-		m.fallbacks = 0
-	}
-	if recovered := m.slowLeader <= holdTicks-faultTicks; recovered || !last.onProbation(last.self) {
-		m.slowLeader = max(0, m.slowLeader-1)
-	}
+	m.progress = m.progress.next(state, &last.Evidence, m.cfg.Interval)
+	m.fallback = m.fallback.next(last)
 }
 
 // streak counts the consecutive ticks in which a condition holds.
@@ -211,19 +173,56 @@ func streak(ticks int, holds bool) int {
 	return 0
 }
 
-// diagnose updates the set of peers, and builds this node's report and a diagnosis.
+// diagnose builds this node's report and a diagnosis.
 func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	e := Evidence{self: m.cfg.Server, reports: map[string]report{}}
-	if last.slow(e.self) && last.reports[e.self].Leader == e.self {
-		m.slowLeader = holdTicks
+	e, late := m.collectLocked(state, last)
+	e.conclude(&last.Evidence, &late, moment{m.ticks, time.Now(), m.cfg.Interval})
+	d := &Diagnosis{Evidence: e, Impairment: e.impairment()}
+	d.Stalled = e.reports[e.self].Stalled || m.progress.reconnectingAt(state.Applied, &e)
+	if m.fallback.remaining == 0 {
+		d.Unfit = e.unfit()
 	}
+	if to := e.successor(); to != "" && m.ticks >= m.retryAt {
+		d.Successor = to
+		m.retryAt = m.ticks + retryTicks
+	}
+	return d
+}
+
+// conclude advances the condition of every server, and adds this node's own to its report.
+func (e *Evidence) conclude(last, late *Evidence, now moment) {
+	e.conditions = map[string]condition{}
+	for _, id := range append(without(e.servers, e.self), e.self) { // a joining node is not listed yet
+		o := e.observe(id, late)
+		o.led = id == e.self && last.reports[id].Leader == id
+		e.conditions[id] = next(last.conditions[id], o, now)
+	}
+	own, c := e.reports[e.self], e.conditions[e.self]
+	own.SlowDisk = c.disk != ""
+	own.Lags = c.lag != ""
+	own.SlowLeader = c.slowLeader > 0
+	e.reports[e.self] = own
+}
+
+// collectLocked updates the set of peers, and returns the evidence without conditions. late has the latest report of each
+// reachable peer, even if it is not fresh.
+func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence) {
+	e = Evidence{self: m.cfg.Server, reports: map[string]report{}}
+	before := last.reports[e.self]
 	own := report{
-		Server: e.self, Run: m.run, Sequence: last.reports[e.self].Sequence + 1, Links: map[string]link{},
-		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Stalled: m.stalled >= faultTicks+m.grace && state.Applied == m.applied,
-		Full: state.Full, SlowLeader: m.slowLeader > 0, DiskError: m.failed >= faultTicks,
-		latencies: m.latencies, Delays: map[string]time.Duration{e.self: m.queueing.delays.mean()}, Trips: map[string]time.Duration{},
+		Server: e.self, Run: m.run, Sequence: before.Sequence + 1,
+		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Full: state.Full,
+		Stalled:   m.progress.stalledAt(state.Applied),
+		Idle:      m.progress.idle >= faultTicks,
+		DiskError: m.failed >= faultTicks,
+		SlowDisk:  before.SlowDisk,
+		Lags:      before.Lags,
+		latencies: m.latencies,
+		Links:     map[string]link{},
+		Delays:    map[string]time.Duration{e.self: m.queueing.delays.mean()},
+		Trips:     map[string]time.Duration{},
 	}
 	peers, latest := map[string]*peer{}, map[string]report{e.self: own}
 	m.pinged = nil
@@ -255,19 +254,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 		}
 	}
 	slices.Sort(e.servers)
-	m.peers, e.reports[e.self] = peers, own
-	// Use the latest reports even if they are not fresh, because those from and to a lagging node arrive late.
-	e.lagging = m.confirmLagsLocked(&Evidence{voters: e.voters, reports: latest}, last.lagging)
-	d := &Diagnosis{Evidence: e, Impairment: e.impairment(), Stalled: own.Stalled}
-	// After a partition, heartbeats and probes can resume seconds before entries, which wait for a TCP retransmission.
-	if m.cutOff && state.Applied == m.applied && e.anyAhead(state.Applied) {
-		d.Stalled = true
-	}
-	if m.fallback == 0 {
-		d.Unfit = e.unfit()
-	}
-	if to := e.successor(); to != "" && m.ticks >= m.retryAt {
-		d.Successor, m.retryAt = to, m.ticks+retryTicks
-	}
-	return d
+	m.peers = peers
+	e.reports[e.self] = own
+	return e, Evidence{voters: e.voters, reports: latest}
 }

@@ -161,7 +161,7 @@ func (m *Monitor) probeDisk(requests <-chan struct{}) {
 		begun, stop := time.Now(), m.syncs.Start(1)
 		ok := m.cfg.Sync()
 		stop()
-		if !ok && time.Since(begun) < slowSync {
+		if !ok && time.Since(begun) < slowSync.floor {
 			m.syncs.Record(0) // a quick failure does not show that the disk is fast
 		}
 		m.mu.Lock()

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"cairn/internal/nodeid"
 )
@@ -32,14 +31,14 @@ func (e *Evidence) Problems() []Problem {
 	}
 	leader := e.Leader()
 	for _, id := range e.servers {
-		if r := e.reports[id]; e.slowDisk(id) {
-			add("slow-disk", id, fmt.Sprintf("has a slow or hung disk: a sync takes %s or more", r.SyncLow.Round(10*time.Millisecond)))
+		if r := e.reports[id]; e.conditions[id].disk != "" {
+			add("slow-disk", id, e.conditions[id].disk)
 		} else if r.DiskError && !r.Full {
 			add("disk-error", id, "cannot write a file: check its disk and its limit on open files; its log output has the error")
 		} else if r.Stalled && e.mayConnect(id, leader) && slices.Contains(e.voters, id) {
 			add("stalled", id, "is behind other nodes and applies no entries: unless it is downloading a snapshot, read its log output")
 		} else if e.slow(id) {
-			add("slow-node", id, e.lagging[id].detail)
+			add("slow-node", id, e.conditions[id].lag)
 		}
 	}
 	switch {

@@ -58,7 +58,7 @@ func TestLags_FlappingAmidNoise(t *testing.T) {
 			r.Trips = r.Delays // the nodes are next to each other
 			e.reports[id] = r
 		}
-		if got, want := e.lags("a") != "", outages > 2; got != want {
+		if got, want := e.lagSymptom("a", 0) != "", outages > 2; got != want {
 			t.Errorf("after %d outages, the node lags: got %t, want %t", outages, got, want)
 		}
 	}
