@@ -20,6 +20,7 @@ func (n *Node) Close(ctx context.Context) error {
 }
 
 func (n *Node) shutDown(ctx context.Context) error {
+	n.stopping.Store(true)
 	// During the transfer this node still accepts appends: it forwards them as soon as it knows the
 	// next leader.
 	hand, cancel := context.WithTimeout(ctx, transferTimeout)

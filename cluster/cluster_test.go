@@ -33,8 +33,9 @@ type addressBook struct {
 	mu    sync.Mutex
 	addrs map[raft.ServerID]raft.ServerAddress
 
-	lacked atomic.Uint64 // returned by Slowest
-	full   atomic.Pointer[wire.DiskFullError]
+	preferred atomic.Value  // returned by Preferred
+	lacked    atomic.Uint64 // returned by Slowest
+	full      atomic.Pointer[wire.DiskFullError]
 }
 
 func (b *addressBook) get(id raft.ServerID) (raft.ServerAddress, bool) {
@@ -66,8 +67,13 @@ func (m *fixedMembers) Start(context.Context) error {
 	return nil
 }
 func (m *fixedMembers) ByGossip(string) (string, string) { return "", "" }
-func (m *fixedMembers) Ping(string) bool                 { return true }
-func (m *fixedMembers) Answers(raft.ServerID) bool       { return false }
+func (m *fixedMembers) Preferred() []string {
+	ids, _ := m.list.preferred.Load().([]string)
+	return ids
+}
+func (m *fixedMembers) LeaderChosen(context.Context) {}
+func (m *fixedMembers) Ping(string) bool             { return true }
+func (m *fixedMembers) Answers(raft.ServerID) bool   { return false }
 
 func (m *fixedMembers) Address(id raft.ServerID) (raft.ServerAddress, bool) { return m.list.get(id) }
 func (m *fixedMembers) ClockOffset() time.Duration                          { return 0 }

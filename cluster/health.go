@@ -39,10 +39,11 @@ func (n *Node) newMonitor() *health.Monitor {
 	})
 }
 
-// stored records a write to the Raft log.
+// stored records a write to the Raft log. With many entries in flight, one node may write at once what another writes piece by
+// piece, so health compares the time per full entry. The number of entries is no measure, because small ones share a sync.
 func (n *Node) stored(entries int, bytes int64, took time.Duration) {
 	n.stats.stored(entries, bytes, took)
-	n.health.Writes.Record(took)
+	n.health.Writes.Record(took / time.Duration(max(1, bytes/entryBytes)))
 }
 
 // probeDisk syncs one byte next to the Raft log. The file is never read, so an error is not fatal.
@@ -106,12 +107,4 @@ func (n *Node) admit(ctx context.Context) error {
 		return fmt.Errorf("%w: this node %s; use another node", wire.ErrTimeout, why)
 	}
 	return nil
-}
-
-// withHealth adds the diagnosis to a status that is based only on which members respond.
-func withHealth(s Status, d *health.Diagnosis) Status {
-	if s.Problems = d.Problems(); len(s.Problems) > 0 {
-		s.Survives = min(s.Survives, d.Survives())
-	}
-	return s
 }

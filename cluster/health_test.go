@@ -207,3 +207,25 @@ func TestHealth_SilentLeaderIsReplacedPromptly(t *testing.T) {
 		}
 	})
 }
+
+// A leader that shuts down hands over within the leader zone, unless the voter there does not respond.
+func TestTransfer_PrefersLeaderZone(t *testing.T) {
+	for _, cut := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newMemCluster(t, 5, nil)
+			defer c.closeAll()
+			old := c.leader()
+			preferred := (old + 4) % 5
+			c.book.preferred.Store([]string{nodeID(preferred)})
+			c.propose(preferred, "replicated")
+			c.hub.setCut(nodeID(preferred), cut)
+			n := c.nodes[old]
+			if err := n.giveUpLeadership(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if got, _ := n.Leader(); (got == nodeID(preferred)) == cut {
+				t.Errorf("%s leads; want %s: %t", got, nodeID(preferred), !cut)
+			}
+		})
+	}
+}

@@ -22,6 +22,8 @@ var (
 		"Number of events by which the member lags behind the leader. Reported only by the leader.", []string{"member", "role"}, nil)
 	survivable = prometheus.NewDesc("cairn_survivable_failures",
 		"Number of voters that can fail without the cluster losing its quorum. Reported only by the leader.", nil, nil)
+	survivesZone = prometheus.NewDesc("cairn_survives_zone_loss",
+		"1 if the cluster would keep its quorum after losing any one zone, otherwise 0. Reported only by the leader, if nodes have zones.", nil, nil)
 	wantedVoters = prometheus.NewDesc("cairn_wanted_voters",
 		"Target number of voters. Reported only by the leader.", nil, nil)
 	clusterProblems = prometheus.NewDesc("cairn_cluster_problems",
@@ -33,18 +35,19 @@ func (c memberCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- memberAlive
 	out <- memberLag
 	out <- survivable
+	out <- survivesZone
 	out <- wantedVoters
 	out <- clusterProblems
 }
 
 // Collect implements prometheus.Collector.
 func (c memberCollector) Collect(out chan<- prometheus.Metric) {
-	st := withHealth(c.members.Watched(), c.health.Diagnosis())
+	st := c.members.Watched()
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	problems := map[string]float64{}
-	for _, p := range st.Problems {
+	for _, p := range c.health.Diagnosis().Problems() {
 		problems[p.Kind]++
 	}
 	for _, kind := range health.Kinds {
@@ -55,6 +58,13 @@ func (c memberCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	gauge(survivable, float64(st.Survives))
 	gauge(wantedVoters, float64(st.Size))
+	if st.Zones != nil {
+		survives := 0.0
+		if st.Zones.SurvivesLoss {
+			survives = 1
+		}
+		gauge(survivesZone, survives)
+	}
 	seen := map[string]bool{}
 	for _, m := range st.Members {
 		node := nodeid.Of(m.ID)

@@ -55,14 +55,14 @@ func TestMemberCollector(t *testing.T) {
 	if got := gathered(t, collector); !maps.Equal(got, noProblems) {
 		t.Errorf("a node that does not lead says %v", got)
 	}
-	members.seen = membership.Status{Survives: 1, Size: 3, Members: []membership.Member{
+	members.seen = membership.Status{Survives: 1, Size: 3, Zones: &membership.Zones{SurvivesLoss: true}, Members: []membership.Member{
 		{ID: "a", Role: membership.RoleLeader, Alive: true},
 		{ID: "b~2", Role: membership.RoleNonVoter, Alive: true, Lag: 7},
 		{ID: "b", Role: membership.RoleVoter, Lag: 30},
 		{ID: "c", Role: membership.RoleVoter, Lag: 9},
 	}}
 	want := map[string]float64{
-		"cairn_survivable_failures": 1, "cairn_wanted_voters": 3,
+		"cairn_survivable_failures": 1, "cairn_wanted_voters": 3, "cairn_survives_zone_loss": 1,
 		"cairn_member_alive a voter": 1, "cairn_member_lag_events a voter": 0,
 		"cairn_member_alive b non-voter": 1, "cairn_member_lag_events b non-voter": 7,
 		"cairn_member_alive c voter": 0, "cairn_member_lag_events c voter": 9,

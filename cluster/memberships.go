@@ -83,6 +83,10 @@ type memberships interface {
 	// Lead reconciles the Raft configuration with the gossip members. The leader calls it after its barrier, and
 	// cancels ctx when it loses leadership.
 	Lead(ctx context.Context)
+	// Preferred returns the healthy voters in the leader zone. It does not block.
+	Preferred() []string
+	// LeaderChosen announces that an operator has chosen the current leader. It blocks briefly.
+	LeaderChosen(ctx context.Context)
 	// Status describes the cluster as this node sees it.
 	Status(ctx context.Context) membership.Status
 	// Watched describes the members as the leader knows them, without calling them. On any other

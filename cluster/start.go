@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/semaphore"
 
+	"cairn/cluster/health"
 	"cairn/cluster/membership"
 	"cairn/cluster/raftlogger"
 	"cairn/cluster/storage"
@@ -172,6 +173,8 @@ func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
 		Server:          n.server,
 		ProposeAsLeader: n.proposeAsLeader,
 		Handover:        n.giveUpLeadership,
+		Health:          func() *health.Evidence { return &n.health.Diagnosis().Evidence },
+		Stopping:        n.stopping.Load,
 		Elect:           n.elect,
 		Entry:           n.entry,
 		Diverged:        func() { n.fatal.expel(storage.ErrDiverged) },

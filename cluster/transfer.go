@@ -29,26 +29,34 @@ const (
 )
 
 // Transfer transfers leadership to the given voter, or to any other voter if to is empty. It may be called on any node.
-// It returns nil once this node knows that the requested voter leads.
+// It returns nil once this node knows that the requested voter leads. This is an operator's choice, which overrides the leader zone.
 func (n *Node) Transfer(ctx context.Context, to string) error {
-	return n.gate.run(func() (err error) {
-		l := n.leadership.load()
-		if l.forward == nil {
-			err = n.transferFrom(ctx, to)
-		} else {
-			_, err = n.peers.Call(ctx, l.forward.addr(), callTransfer, []byte(to))
-			err = wire.Decoded(err)
+	return n.gate.run(func() error {
+		err := n.requestTransfer(ctx, to)
+		if err == nil {
+			n.members.LeaderChosen(ctx)
 		}
-		for _, refusal := range []error{ErrNoLeader, ErrTimeout, ErrUnknownMember, ErrLastVoter, ErrNoQuorum, ErrNotPossible} {
-			if errors.Is(err, refusal) {
-				return err
-			}
-		}
-		if isNamed(string(l.leader), to) {
+		return err
+	})
+}
+
+func (n *Node) requestTransfer(ctx context.Context, to string) (err error) {
+	l := n.leadership.load()
+	if l.forward == nil {
+		err = n.transferFrom(ctx, to)
+	} else {
+		_, err = n.peers.Call(ctx, l.forward.addr(), callTransfer, []byte(to))
+		err = wire.Decoded(err)
+	}
+	for _, refusal := range []error{ErrNoLeader, ErrTimeout, ErrUnknownMember, ErrLastVoter, ErrNoQuorum, ErrNotPossible} {
+		if errors.Is(err, refusal) {
 			return err
 		}
-		return n.transferOutcome(ctx, string(l.leader), to, err)
-	})
+	}
+	if isNamed(string(l.leader), to) {
+		return err
+	}
+	return n.transferOutcome(ctx, string(l.leader), to, err)
 }
 
 // transferOutcome determines the result of a transfer from who leads afterwards. The old leader's result, reported, is
@@ -129,7 +137,7 @@ func (n *Node) transferFrom(ctx context.Context, to string, excluded ...string) 
 
 // transferTarget selects the voter to transfer leadership to. The voter must respond to an RPC, because Raft would
 // otherwise wait for a dead one. If to is empty, it selects the voter that currently has the longest log, whereas Raft
-// would choose by possibly stale replication state.
+// would choose by possibly stale replication state. Healthy voters in the leader zone come first.
 func (n *Node) transferTarget(ctx context.Context, to string, excluded []string) (raft.Server, error) {
 	var others []raft.Server
 	for _, s := range membership.Servers(n.raft) {
@@ -143,7 +151,7 @@ func (n *Node) transferTarget(ctx context.Context, to string, excluded []string)
 	fit := slices.DeleteFunc(slices.Clone(others), func(s raft.Server) bool { return n.health.Unfit(string(s.ID)) })
 	switch {
 	case len(fit) > 0:
-		return n.longestLog(ctx, fit)
+		return n.bestResponder(ctx, fit)
 	case len(others) > 0:
 		return raft.Server{}, wire.NotPossible("%s cannot lead: it is down or slow, its latest entries were slow, or it lacks working links to a quorum", nodeid.Of(string(others[0].ID)))
 	case to != "":
@@ -153,11 +161,15 @@ func (n *Node) transferTarget(ctx context.Context, to string, excluded []string)
 	}
 }
 
-func (n *Node) longestLog(ctx context.Context, servers []raft.Server) (best raft.Server, err error) {
+func (n *Node) bestResponder(ctx context.Context, servers []raft.Server) (best raft.Server, err error) {
 	ctx, cancel := context.WithTimeout(ctx, pickTimeout)
 	defer cancel()
 	longest := uint64(0)
+	preferred := n.members.Preferred()
 	for i, a := range parallel.Map(servers, func(s raft.Server) voterState { return n.askVoter(ctx, s) }) {
+		if a.last > 0 && slices.Contains(preferred, string(servers[i].ID)) {
+			return servers[i], nil // it has nearly caught up, and Raft sends it the rest
+		}
 		if a.last > longest {
 			best, longest = servers[i], a.last
 		}

@@ -76,6 +76,7 @@ type Evidence struct {
 	self       string
 	servers    []string // sorted
 	voters     []string
+	repairing  []string             // servers that respond only that they wait for a repair
 	silent     int                  // number of voters that neither respond to this node nor refuse its connections
 	reports    map[string]report    // recent reports, including this node's; nodes of release 0.5 send none
 	conditions map[string]condition // by server ID
@@ -206,23 +207,18 @@ func (e *Evidence) impairment() string {
 	return ""
 }
 
-// Survives returns how many voters can fail, in the worst case, before no healthy and connected quorum remains.
-func (e *Evidence) Survives() int {
-	alive := slices.DeleteFunc(e.writable(), func(id string) bool { return e.reports[id].Stalled })
-	return max(0, e.failuresToStop(alive, 0)-1)
-}
-
-// failuresToStop returns the least number of failures among alive[from:] that leaves no quorum, or the number of voters
-// if no such failures exist.
-func (e *Evidence) failuresToStop(alive []string, from int) int {
-	if !e.hasQuorum(alive) {
-		return 0
+// Sound reports whether fresh evidence shows no sign of a fault in a server, and working links to all the voters that this node
+// reaches. It is stricter than not being unfit, so that an optional change never selects a server that health would reject.
+func (e *Evidence) Sound(id string) bool {
+	r, fresh := e.reports[id]
+	faulty := r.Stalled || r.Full || r.DiskError
+	if !fresh || faulty || r.SlowLeader || e.conditions[id].state != healthy {
+		return false
 	}
-	least := len(e.voters)
-	for i := from; i < len(alive); i++ {
-		least = min(least, 1+e.failuresToStop(without(alive, alive[i]), i))
-	}
-	return least
+	return !slices.ContainsFunc(without(e.voters, id), func(other string) bool {
+		reached := other == e.self || e.connects(e.self, other)
+		return reached && !e.connects(id, other)
+	})
 }
 
 func without(ids []string, id string) []string {

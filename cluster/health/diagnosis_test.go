@@ -138,8 +138,19 @@ func TestEvidence(t *testing.T) {
 		{"slow leader and an older follower", "a", "abc", "a! c?", verdict{"a", true, 0, "slow-disk:a"}},
 	} {
 		e := evidence(c.self, c.voters, c.faults)
-		if got := (verdict{strings.Join(e.unfit(), ""), e.impairment() != "", e.Survives(), summary(e.Problems())}); got != c.want {
+		if got := (verdict{strings.Join(e.unfit(), ""), e.impairment() != "", e.Quorum(e.voters).Survives(e.voters), summary(e.Problems())}); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestEvidence_Sound(t *testing.T) {
+	for faults, want := range map[string]bool{
+		"": true, "c!": true, "c? a>c b>c": true,
+		"b!": false, "b*": false, "b<": false, "b=": false, "b?": false, "b>c": false, "a#b": false, "c+b": false,
+	} {
+		if got := evidence("a", "abc", faults).Sound("b"); got != want {
+			t.Errorf("faults %q: b is sound: got %t, want %t", faults, got, want)
 		}
 	}
 }

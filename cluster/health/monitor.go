@@ -249,6 +249,9 @@ func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence)
 		if s.Suffrage == raft.Voter && p.silent && p.link() == linkDown {
 			e.silent++
 		}
+		if p.repairing {
+			e.repairing = append(e.repairing, id)
+		}
 		if p.report.Server != "" && p.sinceReport <= freshTicks {
 			e.reports[id] = p.report
 		}

@@ -19,10 +19,11 @@ const paddingBytes = 10_000
 
 // peer holds the observations of another server.
 type peer struct {
-	report report
-	trips  roundTrips
-	proven bool // a large probe has succeeded
-	silent bool // the last failed probe timed out, so the peer may be running behind a partition
+	report    report
+	trips     roundTrips
+	proven    bool // a large probe has succeeded
+	silent    bool // the last failed probe timed out, so the peer may be running behind a partition
+	repairing bool // the peer responded to the last probe that it waits for a repair
 
 	// Ticks since the last report, and since the last successful probe of any size, large probe and gossip ping.
 	sinceReport, sinceAny, sinceLarge, sincePing int
@@ -124,12 +125,16 @@ func (m *Monitor) probe(ctx context.Context, s raft.Server, padding int) bool {
 	var r report
 	reported := err == nil && json.Unmarshal(body, &r) == nil && r.Server == string(s.ID)
 	if !reported && !older {
-		m.observe(string(s.ID), func(p *peer) { p.silent = time.Since(begun) >= m.cfg.Interval })
+		m.observe(string(s.ID), func(p *peer) {
+			p.silent = time.Since(begun) >= m.cfg.Interval
+			p.repairing = wire.Repairing(err) != ""
+		})
 		return false
 	}
 	m.observe(string(s.ID), func(p *peer) {
 		p.receive(r)
 		p.sinceAny = 0
+		p.repairing = false
 		if padding > 0 {
 			p.proven, p.sinceLarge = true, 0
 		}

@@ -53,7 +53,9 @@ func (e *Evidence) Problems() []Problem {
 // linkProblems describes the links that are in the given state. It repeatedly selects the server with the most affected
 // peers, so that a fault at one node is reported once, with that node as the suspect.
 func (e *Evidence) linkProblems(state link, kind, format string) (found []Problem) {
-	for left := e.servers; ; {
+	// The network to a server that waits for a repair works, and the member's status has the cause.
+	left := slices.DeleteFunc(slices.Clone(e.servers), func(id string) bool { return slices.Contains(e.repairing, id) })
+	for {
 		var worst affected
 		for _, id := range left {
 			if a := e.affectedLinks(id, left, state); len(a.peers) > len(worst.peers) {

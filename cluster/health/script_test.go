@@ -28,7 +28,7 @@ var rewrite = flag.Bool("rewrite", false, "replace the results in testdata with 
 //	leader b         b leads in a new term; "-" means that no node does
 //	sync ab 1s,1ms   the disk probes of a and b take these times in turn; "entry" does the same for entries,
 //	                 "trip" for the pings between two nodes, and "queue" for a node's pings of itself
-//	set F...         begin faults, which "clear" ends: idle, dead:a, stuck:a (applies nothing), full:a, error:a (disk),
+//	set F...         begin faults, which "clear" ends: idle, dead:a, damaged:a, stuck:a (applies nothing), full:a, error:a (disk),
 //	                 and on the link from a to b, down:ab, large:ab, new:ab and gossip:ab
 //
 // A result names the tick, the nodes whose diagnosis has changed, and that diagnosis.
@@ -152,6 +152,9 @@ func (c *lockstep) start(ids []string) {
 			Reach: func(_ context.Context, to raft.Server) bool { return !c.faults["new:"+id+string(to.ID)] },
 			Call: func(ctx context.Context, s raft.Server, body []byte) ([]byte, error) {
 				to := string(s.ID)
+				if c.faults["damaged:"+to] {
+					return nil, &wire.PeerError{Code: wire.CodeRepairing, Message: "a file is damaged"}
+				}
 				tooLarge := c.faults["large:"+id+to] && len(body) > paddingBytes
 				if c.faults["dead:"+to] || c.faults["down:"+id+to] || tooLarge {
 					return nil, wire.ErrTimeout
@@ -167,7 +170,7 @@ func (c *lockstep) start(ids []string) {
 
 func (c *lockstep) each(do func(id string, m *Monitor)) {
 	for _, s := range c.servers {
-		if id := string(s.ID); !c.faults["dead:"+id] {
+		if id := string(s.ID); !c.faults["dead:"+id] && !c.faults["damaged:"+id] {
 			do(id, c.monitors[id])
 		}
 	}
@@ -237,7 +240,7 @@ func (c *lockstep) measure(id string, m *Monitor) {
 }
 
 func describe(d *Diagnosis, successor string) string {
-	text := fmt.Sprintf("survives=%d", d.Survives())
+	text := fmt.Sprintf("survives=%d", d.Quorum(d.voters).Survives(d.voters))
 	add := func(applies bool, part string) {
 		if applies {
 			text += " " + part

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/health"
 	"cairn/cluster/wire"
 	"cairn/event"
 	"cairn/internal/space"
@@ -103,6 +104,10 @@ type Deps struct {
 	// Handover transfers leadership to a voter that is not excluded, and waits for the new leader. It does nothing if
 	// this node is not the leader.
 	Handover func(ctx context.Context, excluded ...string) error
+	// Health returns the latest evidence of the health probes, without blocking.
+	Health func() *health.Evidence
+	// Stopping reports whether the node has begun to shut down.
+	Stopping func() bool
 	// Elect calls an election now, instead of after the heartbeat timeout.
 	Elect func()
 	// Entry returns the term and checksum of the Raft entry at index, and whether it is a command. ok is false if the
@@ -133,6 +138,7 @@ type tuning struct {
 	secretTick    time.Duration // interval between reloads of the cluster secret
 	secretOverlap time.Duration // how long the old secret stays valid after all nodes use the new one, so that RPCs can finish
 	patience      time.Duration // how long a node may be unreachable before a warning is logged; longer than a restart
+	settle        time.Duration // how long a voter in the leader zone must be healthy to receive leadership; longer than a diagnosis takes
 
 	probeInterval  time.Duration // this and the next four fields are memberlist settings
 	probeTimeout   time.Duration
@@ -159,6 +165,7 @@ func defaultTuning() tuning {
 		leave:         time.Second,
 		secretTick:    time.Second,
 		secretOverlap: 15 * time.Second,
+		settle:        10 * time.Second,
 		patience:      3 * time.Second,
 
 		probeInterval:  time.Second,

@@ -12,6 +12,7 @@
 //   - A run is one process start of a server, identified by a random run ID.
 //   - The log ID identifies an event log and thus a cluster. A restore or recovery creates a new one.
 //   - A standby is a non-voter that is never promoted (standby.go).
+//   - A zone is a set of nodes that can fail together (zones.go). One may be preferred for the leader (leaderzone.go).
 //
 // # Sources of information
 //

@@ -11,10 +11,13 @@ import (
 const caughtUp = 64
 
 // Lead runs the leader's maintenance loop until ctx is done. It reconciles the Raft configuration with the members,
-// checks the clock and the disk, and raises the cluster version.
+// checks the clock, the disk and the leader zone, and raises the cluster version.
 func (m *Membership) Lead(ctx context.Context) {
 	m.leading.Store(true)
 	defer m.leading.Store(false)
+	term := m.deps.Raft().CurrentTerm()
+	elected := m.clock.mono()
+	defer func() { m.preference.lost(term, m.clock.mono().Sub(elected)) }()
 	if m.changer.forget(ctx) != nil {
 		return
 	}
@@ -36,6 +39,7 @@ func (m *Membership) Lead(ctx context.Context) {
 		if err := m.raiseVersion(ctx, seen); err != nil && ctx.Err() == nil {
 			m.log.Warn("cluster version not raised", "error", err)
 		}
+		m.checkLeaderZone(ctx, seen, term)
 		wait := m.tune.leaderTick
 		if busy {
 			wait = m.tune.busyTick
@@ -71,16 +75,17 @@ func (m *Membership) handOver(ctx context.Context, not ...string) {
 	}
 }
 
-// countNear counts, for each non-voter, the consecutive polls in which it had nearly caught up. It compares against the
-// leader's indexes from before the RPC, because slow nodes may have delayed the poll. Two indexes must be close: Raft's
-// applied index shows that entries were queued for the state machine, and the command index that they were actually
-// applied.
+// lagging reports whether the responder was far behind. It compares against the leader's committed indexes from before the
+// RPC, so neither a slow poll nor the entries in flight count. Two indexes must be close: Raft's applied index shows that
+// entries were queued for the state machine, and the command index that they were actually applied.
+func (a *answer) lagging() bool { return a.Applied+caughtUp < a.asked || a.Command+caughtUp < a.known }
+
+// countNear counts, for each non-voter, the consecutive polls in which it had nearly caught up.
 func (m *Membership) countNear(seen poll, near map[string]int) {
 	for _, s := range seen.servers {
 		id := string(s.ID)
 		a, ok := seen.answers[id]
-		lagging := a.Applied+caughtUp < a.asked || a.Command+caughtUp < a.known
-		if s.Suffrage == raft.Voter || !ok || lagging {
+		if s.Suffrage == raft.Voter || !ok || a.lagging() {
 			delete(near, id)
 			continue
 		}
@@ -116,7 +121,7 @@ func (m *Membership) reconcile(ctx context.Context, seen poll, near map[string]i
 // clusterState gathers the inputs for planning the next configuration change.
 func (m *Membership) clusterState(list []raft.Server, seen poll, near map[string]int) *clusterState {
 	o := &clusterState{
-		self: m.cfg.NodeID, list: list, size: m.deps.Log.Size(),
+		self: m.cfg.NodeID, list: list, size: m.deps.Log.Size(), leaderZone: m.cfg.LeaderZone,
 		gone: m.tune.gone, patience: m.cfg.ReplaceAfter, nodes: map[string]serverState{},
 	}
 	for _, s := range list {
@@ -124,7 +129,7 @@ func (m *Membership) clusterState(list []raft.Server, seen poll, near map[string
 		a, answers := seen.answers[id]
 		o.nodes[id] = serverState{
 			answers: answers, noHandshake: a.Unmet, near: near[id] >= 2, silent: m.silence(id), removed: m.deps.Log.Removed(id),
-			standby: a.Standby || m.isStandby(id),
+			standby: a.Standby || m.isStandby(id), zone: m.zoneOf(id), sound: m.sound(id, seen),
 		}
 	}
 	for _, i := range m.roster.alive() {

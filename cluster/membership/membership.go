@@ -55,6 +55,7 @@ type Membership struct {
 	handshakes handshakes
 	upgrade    upgrade
 	allowance  allowance
+	preference preference
 
 	diskFull atomic.Pointer[wire.DiskFullError] // error with which appends are rejected; nil if there is enough space
 	disks    atomic.Pointer[polledDisks]        // disk space at the last status poll; nil before the first
@@ -129,6 +130,7 @@ func New(cfg *Config, deps Deps) (*Membership, error) {
 	handle(m, "pledge", m.servePromise)
 	handle(m, "withdraw", m.serveWithdraw)
 	handle(m, "meet", m.serveHandshake)
+	handle(m, "chosen", m.serveChosen)
 	handleRequest(m, "remove", m.removeHere)
 	handleRequest(m, "resize", m.resizeHere)
 	handleRequest(m, "upgrade", m.upgradeHere)

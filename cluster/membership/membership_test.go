@@ -25,6 +25,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/health"
 	"cairn/cluster/wire"
 	"cairn/event"
 	"cairn/internal/space"
@@ -408,6 +409,7 @@ func startMember(t *testing.T, board *switchboard, o memberOptions) *member {
 	}
 	m, err := New(withoutDisk(cfg), Deps{
 		Raft: func() *Raft { return n.rf }, Log: n.state, Peers: wire.NewClient(board), Server: server,
+		Health: func() *health.Evidence { return new(health.Evidence) }, Stopping: func() bool { return false },
 		ProposeAsLeader: n.propose, Handover: n.handover, Elect: n.elect, Entry: n.entry, Diverged: func() { n.fatals <- errOutvoted }, Expel: func(err error) { n.expelled.Do(func() { n.fatals <- err }) },
 	})
 	if err != nil {

@@ -38,23 +38,26 @@ type serverState struct {
 	removed     bool          // the event log records the server's permanent removal
 	welcome     bool          // the server is not in the configuration and may be added
 	standby     bool          // the server must never be promoted (standby.go)
+	zone        string        // "" if unknown
+	sound       bool          // the server shows no sign of any fault
 }
 
 // clusterState is the input for planning the next Raft configuration change.
 type clusterState struct {
-	self     string
-	list     []raft.Server // the committed configuration
-	size     int           // target number of voters; 0 if the log does not record one
-	gone     time.Duration // time until an unreachable server counts as dead if it already has a replacement
-	patience time.Duration // time until any unreachable server counts as dead
-	nodes    map[string]serverState
+	self       string
+	list       []raft.Server // the committed configuration
+	size       int           // target number of voters; 0 if the log does not record one
+	gone       time.Duration // time until an unreachable server counts as dead if it already has a replacement
+	patience   time.Duration // time until any unreachable server counts as dead
+	leaderZone string
+	nodes      map[string]serverState
 }
 
 // next returns the highest-priority configuration change that is needed, if any. It skips changes that have failed and
 // those that would leave no live quorum.
 func (o *clusterState) next(failed map[change]bool) (change, bool) {
 	for _, wanted := range []func() []change{
-		o.removals, o.moves, o.votingStandbys, o.promotions, o.demotions, o.deadVoters, o.deadNonVoters, o.additions,
+		o.removals, o.moves, o.votingStandbys, o.promotions, o.demotions, o.deadVoters, o.deadNonVoters, o.additions, o.spreads,
 	} {
 		for _, c := range wanted() {
 			if !failed[c] && o.safe(c) {
@@ -94,7 +97,7 @@ func (o *clusterState) promotions() []change {
 }
 
 // promotable returns promotions for the non-voters that are ready to vote. A node whose former server ID is still in
-// the configuration comes first, so that it regains its own vote.
+// the configuration comes first, so that it regains its own vote. The others are ordered by zone.
 func (o *clusterState) promotable() []change {
 	var returned, others []change
 	for _, s := range o.list {
@@ -109,6 +112,7 @@ func (o *clusterState) promotable() []change {
 			others = append(others, c)
 		}
 	}
+	slices.SortStableFunc(others, o.betterPlaced)
 	return append(returned, others...)
 }
 
@@ -121,17 +125,21 @@ func (n serverState) mayVote() bool {
 func sameNode(a, b string) bool { return a != b && nodeid.Of(a) == nodeid.Of(b) }
 
 // demotions returns the possible demotions if there are more voters than the target: unresponsive servers first, then
-// the newest, and never the leader.
+// those in the most crowded zone, then the newest, and never the leader.
 func (o *clusterState) demotions() (list []change) {
 	if o.voters() <= o.wantedVoters() {
 		return nil
 	}
 	for _, answers := range []bool{false, true} {
-		for _, s := range slices.Backward(o.list) {
+		var group []change
+		for _, s := range o.list {
 			if id := string(s.ID); s.Suffrage == raft.Voter && id != o.self && o.nodes[id].answers == answers {
-				list = append(list, change{kind: changeDemote, id: id})
+				group = append(group, change{kind: changeDemote, id: id})
 			}
 		}
+		slices.SortStableFunc(group, o.betterPlaced)
+		slices.Reverse(group)
+		list = append(list, group...)
 	}
 	return list
 }

@@ -45,14 +45,17 @@ func (m *Membership) size(list []raft.Server) int {
 }
 
 // noteSize records the target number of voters in the log if the cluster predates that record and has more than
-// usualSize voters. It holds m.changer, so that it cannot overwrite a concurrent Resize.
+// usualSize voters, or if it may exchange voters between zones (clusterState.spreads). It holds m.changer,
+// so that it cannot overwrite a concurrent Resize.
 func (m *Membership) noteSize(ctx context.Context) error {
 	if m.deps.Log.Size() != 0 || !m.changer.TryAcquire(1) { // if the changer is busy, the leader loop retries later
 		return nil
 	}
 	defer m.changer.Release(1)
 	list := Servers(m.deps.Raft())
-	if m.deps.Log.ClusterVersion() < event.ClusterVersionSize || m.deps.Log.Size() != 0 || m.size(list) == usualSize {
+	maySpread := m.cfg.Zone != "" && len(list) > usualSize
+	needed := m.size(list) != usualSize || maySpread
+	if m.deps.Log.ClusterVersion() < event.ClusterVersionSize || m.deps.Log.Size() != 0 || !needed {
 		return nil
 	}
 	return m.proposeSize(ctx, m.size(list))

@@ -31,7 +31,9 @@ type Status struct {
 
 	Reason string `json:"reason,omitzero"` // explains a lasting outage: no cluster yet, no quorum, or appends blocked after a restore
 
-	Problems []health.Problem `json:"problems,omitempty"` // faults found by health probes; package cluster sets it
+	Problems []health.Problem `json:"problems,omitempty"` // faults found by health probes
+
+	Zones *Zones `json:"zones,omitempty"` // nil if no member has a zone setting
 
 	DiskFull bool `json:"disk_full,omitzero"` // appends are refused because too few voters have free disk space
 
@@ -63,6 +65,9 @@ type Member struct {
 	Applied uint64 `json:"applied"`          // last applied event position
 	Lag     uint64 `json:"lag"`              // number of events by which the member trails the leader
 	Version string `json:"version"`
+
+	Zone       string `json:"zone,omitzero"`
+	LeaderZone string `json:"leader_zone,omitzero"`
 
 	Room space.Room `json:"room,omitzero"` // free disk space; zero = unknown
 
@@ -133,6 +138,12 @@ type peerStatus struct {
 	Voter   bool `json:"voter"`   // the requester is a voter in the responder's configuration
 	Unmet   bool `json:"unmet"`   // the responder has no handshake with the requester, so it rejects its votes and entries
 
+	Zone       string `json:"zone,omitzero"`
+	LeaderZone string `json:"leader_zone,omitzero"`
+	ZoneNotice string `json:"zone_notice,omitzero"` // why the responder leads although it is outside the leader zone
+	Declines   bool   `json:"declines,omitzero"`    // the responder has lost leadership too often to be preferred
+	Stopping   bool   `json:"stopping,omitzero"`    // the responder has begun to shut down
+
 	Upgrade upgradeReport `json:"upgrade"`
 
 	Room      space.Room `json:"room,omitzero"`       // the responder's free disk space
@@ -174,7 +185,12 @@ func (m *Membership) ownStatus(asker string) (peerStatus, error) {
 		Upgrade:   m.upgrade.report(),
 		Room:      m.cfg.Room(),
 		NoEntries: !m.AcceptsEntries(),
+
+		Zone:       m.cfg.Zone,
+		LeaderZone: m.cfg.LeaderZone,
+		Stopping:   m.deps.Stopping(),
 	}
+	s.Declines, s.ZoneNotice = m.preference.report()
 	s.Command, s.Position = m.deps.Log.Applied()
 	if m.cfg.Archive != nil {
 		s.Archive = m.cfg.Archive()
@@ -328,9 +344,6 @@ func (m *Membership) Status(ctx context.Context) Status {
 	if noMajority(all, missing) {
 		st.Reason = m.lostMajority(all, missing)
 	}
-	if m.Superseded() != nil {
-		st.Survives = 0
-	}
 	st.DiskFull = m.diskFull.Load() != nil
 	st.TimeAhead = notable(m.TimeAhead())
 	st.Secret = m.secretStatus()
@@ -365,8 +378,21 @@ func (s *Status) describe(m *Membership, list []raft.Server, lately time.Duratio
 		s.Members = append(s.Members, m.member(server, s.Leader, first, lately))
 	}
 	s.arrange()
-	if n := len(voters(list)); n > 0 {
-		s.Size, s.Survives = m.size(list), max(0, s.able()-n/2-1)
+	evidence := m.deps.Health()
+	s.Problems = evidence.Problems()
+	if len(voters(list)) == 0 {
+		return
+	}
+	able := s.able()
+	if m.Superseded() != nil {
+		able = nil
+	}
+	quorum := evidence.Quorum(voters(list))
+	s.Size = m.size(list)
+	s.Survives = quorum.Survives(able)
+	s.Zones = s.zones(quorum, able)
+	if s.Zones != nil {
+		s.Zones.LeaderZone, s.Zones.Notice = m.leaderZoneStatus(s)
 	}
 }
 
@@ -390,14 +416,14 @@ func (s *Status) arrange() {
 	}
 }
 
-// able returns how many voters can accept appends: they are alive and have free disk space.
-func (s *Status) able() (n int) {
+// able returns the voters that can accept appends: they are alive and have free disk space.
+func (s *Status) able() (ids []string) {
 	for _, m := range s.Members {
 		if m.Alive && !m.Room.Low && m.Role != RoleNonVoter {
-			n++
+			ids = append(ids, m.ID)
 		}
 	}
-	return n
+	return ids
 }
 
 // notable returns the clock offset d, or 0 if it is less than a second and thus not worth reporting.
@@ -431,6 +457,9 @@ func (m *Membership) member(s raft.Server, leader string, first uint64, lately t
 		Applied: last.Position,
 		Lag:     first - min(first, last.Position),
 		Version: cmp.Or(last.Version, known.Version),
+
+		Zone:       m.zoneOf(id),
+		LeaderZone: last.LeaderZone,
 
 		Room:     last.Room,
 		ClockOff: notable(m.clock.off(id)),

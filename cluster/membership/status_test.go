@@ -50,7 +50,7 @@ func TestStatus_Cluster(t *testing.T) {
 	})
 	eventually.True(t, "the leader sees all three without asking them", func() bool {
 		seen := leader.Watched()
-		return len(seen.Members) == 3 && seen.able() == 3 && seen.Survives == 1 && seen.Size == 3
+		return len(seen.Members) == 3 && len(seen.able()) == 3 && seen.Survives == 1 && seen.Size == 3
 	})
 	if seen := follower.Watched(); len(seen.Members) != 0 {
 		t.Errorf("a follower says of the members %+v", seen)
@@ -61,7 +61,7 @@ func TestStatus_Cluster(t *testing.T) {
 	_, now := leader.state.Applied()
 	eventually.True(t, "the leader sees that one is gone", func() bool {
 		seen := leader.Watched()
-		return len(seen.Members) == 3 && seen.able() == 2 && seen.Survives == 0
+		return len(seen.Members) == 3 && len(seen.able()) == 2 && seen.Survives == 0
 	})
 	st = leader.Status(t.Context())
 	if st.Size != 3 || st.Survives != 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
 )
@@ -56,7 +57,8 @@ failures than the odd number below it.`,
 	}, &cobra.Command{
 		Use:   "transfer [NODE]",
 		Short: "Transfer leadership to another member",
-		Long:  "Transfer Raft leadership to NODE or, if NODE is omitted, to the most suitable member.",
+		Long: `Transfer Raft leadership to NODE or, if NODE is omitted, to the most suitable member. This
+overrides the nodes' -leader-zone until the next election, and at most for an hour.`,
 		Example: `  cairn cluster transfer
   cairn cluster transfer node-2`,
 		Args: func(cmd *cobra.Command, args []string) error { // an empty argument, as from an unset shell variable, counts as omitted
@@ -252,11 +254,36 @@ func problemText(s *client.Cluster) string {
 func silentText(s *client.Cluster) string {
 	text := ""
 	for _, m := range s.Members {
-		if m.Error != "" {
+		if m.Repair != "" {
+			text += fmt.Sprintf("%s: %s\n", words.Printable(cli.MemberName(s, m)), words.Printable(m.Repair))
+		} else if m.Error != "" {
 			text += fmt.Sprintf("%s does not respond: %s\n", words.Printable(cli.MemberName(s, m)), words.Printable(m.Error))
 		}
 	}
 	return text
+}
+
+// zoneText describes whether the cluster survives the loss of a zone, and the leader zone. It returns "" if z is nil.
+func zoneText(z *api.Zones) string {
+	if z == nil {
+		return ""
+	}
+	text := "zones: the cluster may not survive the loss of a zone"
+	if z.SurvivesLoss {
+		text = "zones: the cluster survives the loss of any one zone"
+	} else if len(z.Critical) > 0 {
+		text = "zones: the loss of " + strings.Join(z.Critical, " or ") + " stops the cluster"
+	}
+	if len(z.Unassigned) > 0 {
+		text += "; without -zone: " + strings.Join(z.Unassigned, ", ")
+	}
+	if z.Notice != "" {
+		return words.Printable(text) + "\n" + words.Printable(z.Notice) + "\n"
+	}
+	if z.LeaderZone != "" {
+		text += "; the leader zone is " + z.LeaderZone
+	}
+	return words.Printable(text) + "\n"
 }
 
 // standbyText lists standbys that are unreachable or are still voters. It returns "" if there are none.
@@ -307,8 +334,12 @@ func clusterStatus(ctx context.Context, a *cli.App) error {
 		return a.PrintJSON(s)
 	}
 	fmt.Fprintf(a.Stdout, "log %s, term %d, leader %s\n%s\n%s%s%s%s%s%s%s%s%s\n", words.Printable(cmp.Or(s.Log, "none")), s.Term, words.Printable(cmp.Or(s.Leader, "none")), healthText(&s),
-		problemText(&s)+originText(&s)+silentText(&s), standbyText(&s), certificateText(&s), cli.PausedNotice(&s), upgradeText(&s), secretText(&s), clockText(&s), diskText(&s), archiveText(&s))
-	t := cli.NewTable(a.Stdout, "NODE", "ROLE", "ALIVE", "APPLIED", "LAG", "VERSION", "HTTP")
+		zoneText(s.Zones)+problemText(&s)+originText(&s)+silentText(&s), standbyText(&s), certificateText(&s), cli.PausedNotice(&s), upgradeText(&s), secretText(&s), clockText(&s), diskText(&s), archiveText(&s))
+	columns := []string{"NODE", "ROLE", "ALIVE", "APPLIED", "LAG", "VERSION", "HTTP"}
+	if s.Zones != nil {
+		columns = append(columns, "ZONE")
+	}
+	t := cli.NewTable(a.Stdout, columns...)
 	for _, m := range s.Members {
 		alive, role := cli.Styled("yes", cli.Green), cli.Styled(m.Role, cli.Plain)
 		if !m.Alive {
@@ -320,7 +351,8 @@ func clusterStatus(ctx context.Context, a *cli.App) error {
 		if m.Standby && m.Role == "non-voter" {
 			role.Value = "non-voter (standby)"
 		}
-		t.Row(cli.Styled(cli.MemberName(&s, m), cli.Cyan), role, alive, m.Applied, m.Lag, m.Version, cmp.Or(m.HTTP, m.StandbyHTTP))
+		cells := []any{cli.Styled(cli.MemberName(&s, m), cli.Cyan), role, alive, m.Applied, m.Lag, m.Version, cmp.Or(m.HTTP, m.StandbyHTTP), m.Zone}
+		t.Row(cells[:len(columns)]...)
 	}
 	return t.Flush()
 }
@@ -330,12 +362,16 @@ func healthText(s *client.Cluster) string {
 	voters := 0
 	alive := 0
 	able := 0 // voters that are alive and have free disk space
-	var dead []string
+	var dead, damaged []string
 	for _, m := range s.Members {
 		if m.Role == "non-voter" {
 			continue
 		}
 		voters++
+		if m.Repair != "" {
+			damaged = append(damaged, words.Printable(cli.MemberName(s, m)))
+			continue
+		}
 		if !m.Alive {
 			dead = append(dead, words.Printable(cli.MemberName(s, m)))
 			continue
@@ -356,24 +392,24 @@ func healthText(s *client.Cluster) string {
 		text += fmt.Sprintf(", %d with free disk space", able)
 	}
 	text += ": "
-	survives := able - voters/2 - 1
-	if len(s.Problems) > 0 { // the node also accounts for slow disks and broken links
-		survives = min(survives, s.Survives)
-	}
+	tooFew := able <= voters/2
 	switch {
-	case s.Reason != "" && (survives < 0 || s.Leader != ""): // a reason despite a leader means that a restored node is waiting for the others
+	case s.Reason != "" && (tooFew || s.Leader != ""): // a reason despite a leader means that a restored node is waiting for the others
 		return text + words.Printable(s.Reason)
-	case survives < 0:
+	case tooFew:
 		text += "too few to write"
 	case s.Leader == "" && s.Term > 0:
 		text += "this node has no leader"
-	case survives == 0:
+	case s.Survives == 0:
 		text += "one more failure stops the cluster"
 	default:
-		text += fmt.Sprintf("the cluster survives %s", words.Counted(survives, "failure"))
+		text += fmt.Sprintf("the cluster survives %s", words.Counted(s.Survives, "failure"))
 	}
 	if len(dead) > 0 {
 		text += "; dead: " + strings.Join(dead, ", ")
+	}
+	if len(damaged) > 0 {
+		text += "; damaged: " + strings.Join(damaged, ", ")
 	}
 	if voters < s.Size {
 		text += fmt.Sprintf("; it should have %d voters", s.Size)

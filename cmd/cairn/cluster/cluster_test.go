@@ -32,21 +32,21 @@ func TestCertificateText(t *testing.T) {
 // The health line reports the cluster's fault tolerance and its dead members.
 func TestCluster_Health(t *testing.T) {
 	for _, c := range []struct {
-		roles string // per member: V is a voter, L is low on space, S is a spare; lower case is dead
-		size  int
-		want  string
+		roles          string // per member: V is a voter, L is low on space, S is a spare; lower case is dead
+		size, survives int
+		want           string
 	}{
-		{"", 0, "no cluster yet"},
-		{"VVV", 3, "3 of 3 voters alive: the cluster survives 1 failure"},
-		{"VVVVVs", 5, "5 of 5 voters alive: the cluster survives 2 failures"},
-		{"VvVS", 3, "2 of 3 voters alive: one more failure stops the cluster; dead: n1"},
-		{"VVS", 0, "2 of 2 voters alive: one more failure stops the cluster"},
-		{"VVV", 5, "3 of 3 voters alive: the cluster survives 1 failure; it should have 5 voters"},
-		{"Vvv", 3, "1 of 3 voters alive: too few to write; dead: n1, n2"},
-		{"VVL", 3, "3 of 3 voters alive, 2 with free disk space: one more failure stops the cluster"},
-		{"VLv", 3, "2 of 3 voters alive, 1 with free disk space: too few to write; dead: n2"},
+		{"", 0, 0, "no cluster yet"},
+		{"VVV", 3, 1, "3 of 3 voters alive: the cluster survives 1 failure"},
+		{"VVVVVs", 5, 2, "5 of 5 voters alive: the cluster survives 2 failures"},
+		{"VvVS", 3, 0, "2 of 3 voters alive: one more failure stops the cluster; dead: n1"},
+		{"VVS", 0, 0, "2 of 2 voters alive: one more failure stops the cluster"},
+		{"VVV", 5, 1, "3 of 3 voters alive: the cluster survives 1 failure; it should have 5 voters"},
+		{"Vvv", 3, 0, "1 of 3 voters alive: too few to write; dead: n1, n2"},
+		{"VVL", 3, 0, "3 of 3 voters alive, 2 with free disk space: one more failure stops the cluster"},
+		{"VLv", 3, 0, "2 of 3 voters alive, 1 with free disk space: too few to write; dead: n2"},
 	} {
-		s := client.Cluster{Size: c.size}
+		s := client.Cluster{Size: c.size, Survives: c.survives}
 		for i, r := range c.roles {
 			role := "voter"
 			if strings.ContainsRune("Ss", r) {
@@ -149,5 +149,26 @@ the timers task of n2 has been failing since 2026-01-02 03:04:05: see the node's
 	s.Leader = ""
 	if got := healthText(&s); got != "3 of 3 voters alive: this node has no leader" {
 		t.Errorf("without a leader: %s", got)
+	}
+}
+
+func TestCluster_Damaged(t *testing.T) {
+	s := client.Cluster{Members: []client.Member{{Alive: true}, {Alive: true}, {ID: "n3", Error: "a file is damaged", Repair: "a file is damaged"}}}
+	want := "2 of 3 voters alive: one more failure stops the cluster; damaged: n3\nn3: a file is damaged\n"
+	if got := healthText(&s) + "\n" + silentText(&s); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestCluster_Zones(t *testing.T) {
+	for want, z := range map[string]*api.Zones{
+		"": nil,
+		"zones: the cluster survives the loss of any one zone; the leader zone is a\n": {SurvivesLoss: true, LeaderZone: "a"},
+		"zones: the loss of a or b stops the cluster\nwhy\n":                           {Critical: []string{"a", "b"}, LeaderZone: "c", Notice: "why"},
+		"zones: the cluster may not survive the loss of a zone; without -zone: n3\n":   {Unassigned: []string{"n3"}},
+	} {
+		if got := zoneText(z); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

@@ -92,6 +92,7 @@ async function tokenWarnings(signal) {
 function nodeItem(member) {
   const { id, role, alive, applied, lag = 0, version, disk, clock_off, error, archive_error } = member;
   const http = member.standby_http ?? member.http;
+  const fault = member.repair ? "damaged" : "unreachable";
   const called = member.standby && role === "non-voter" ? "standby" : role;
   /** @type {[string, import("./dom.js").Child, (boolean | undefined)?][]} */
   const facts = [
@@ -102,6 +103,7 @@ function nodeItem(member) {
       disk && disk.state !== "ok",
     ],
     ["Error", error, true],
+    ["Zone", member.zone],
     ["Version", version],
     ["Clock", clock_off && `${lasting(clock_off * 1000)} ${clock_off > 0 ? "ahead" : "behind"}`, true],
     ["Archive", archive_error && `can't be written: ${archive_error}`, true],
@@ -114,7 +116,7 @@ function nodeItem(member) {
     h(
       "p",
       { class: "role" },
-      alive ? badge(called, role === "leader" ? "good" : "plain") : badge(`${called}, unreachable`, "bad"),
+      alive ? badge(called, role === "leader" ? "good" : "plain") : badge(`${called}, ${fault}`, "bad"),
     ),
     h(
       "dl",

@@ -4,11 +4,12 @@ import { count, list } from "./words.js";
 
 /**
  * @typedef {{ id: string, server: string, role: string, alive: boolean, http: string, applied: number, lag?: number, version?: string,
- *   standby?: boolean, standby_http?: string,
+ *   standby?: boolean, standby_http?: string, zone?: string, repair?: string,
  *   error?: string, archive_error?: string, clock_off?: number, disk?: { free: number, reserve: number, state: string, cause?: string } }} Member
  * @typedef {{ reason?: string, leader: string, size: number, survives: number, disk_full?: boolean, held?: boolean, members: Member[],
  *   failing_tasks?: { node: string, task: string, error?: string }[],
  *   archive?: { restorable?: string }, backup?: string, log: string, cluster_version: number, time_ahead?: number,
+ *   zones?: { survives_loss: boolean, critical?: string[], unassigned?: string[], leader_zone?: string, notice?: string },
  *   problems?: { detail: string }[],
  *   upgrade?: { version: number, at?: string, held?: boolean, waits_for?: string[] } }} Cluster
  */
@@ -19,10 +20,11 @@ import { count, list } from "./words.js";
  */
 export function risk(cluster) {
   const voters = cluster.members.filter((m) => m.role !== "non-voter");
-  const away = voters.filter((m) => !m.alive).map((m) => m.id);
+  const away = voters.filter((m) => !m.alive && !m.repair).map((m) => m.id);
   const full = voters.filter((m) => m.alive && m.disk?.state === "full").map((m) => m.id);
   const missing = [
     away.length > 0 && `${list(away)} ${away.length === 1 ? "is" : "are"} not responding.`,
+    ...cluster.members.filter((m) => m.repair).map((m) => `${m.id} is damaged: ${m.repair}.`),
     full.length > 0 && `The disk of ${list(full)} is full.`,
     ...(cluster.problems ?? []).map((p) => `Problem: ${p.detail}.`),
   ].filter((text) => text !== false);
@@ -47,11 +49,12 @@ export function risk(cluster) {
     ];
     return { level: "careful", short: "1 node, the next failure stops appends", next };
   }
-  const nodes = `${voters.length - away.length} of ${count(voters.length, "node")}`;
+  const nodes = `${voters.filter((m) => m.alive).length} of ${count(voters.length, "node")}`;
   if (cluster.survives === 0) {
     const next = [
       ...missing,
       "If another voter fails, nothing can be appended until one is back. Acknowledged events are kept.",
+      ...zoneRisks(cluster),
     ];
     return { level: "bad", short: `${nodes}, the next failure stops appends`, next };
   }
@@ -61,7 +64,10 @@ export function risk(cluster) {
       ? "If a second one fails before the first is back, nothing can be appended until then."
       : `Appends stop only when more than ${cluster.survives} are down at the same time.`;
   const next = [...missing, `Any one node may fail: nothing is lost, and appends continue. ${leads}`, after];
+  if (cluster.zones?.survives_loss) next.push("The cluster also survives the loss of any one zone.");
+  if (cluster.zones?.leader_zone) next.push(`The leader zone is ${cluster.zones.leader_zone}.`);
   const odd = [
+    ...zoneRisks(cluster),
     cluster.size > voters.length &&
       `The cluster should have ${count(cluster.size, "voter")}, and has ${voters.length}.`,
     ...cluster.members.map((m) => m.standby && !m.alive && `The standby ${m.id} is not responding.`),
@@ -76,4 +82,13 @@ export function risk(cluster) {
     short: `${nodes}, survives ${count(cluster.survives, "failure")}`,
     next: [.../** @type {string[]} */ (odd), ...next],
   };
+}
+
+/** Describes what is wrong with the placement of the voters and the leader. @param {Cluster} cluster */
+function zoneRisks({ zones }) {
+  const risks = [];
+  if (zones?.critical) risks.push(`The loss of zone ${zones.critical.join(" or ")} stops appends.`);
+  if (zones?.unassigned) risks.push(`The zone of ${list(zones.unassigned)} is unknown.`);
+  if (zones?.notice) risks.push(`Note: ${zones.notice}.`);
+  return risks;
 }
