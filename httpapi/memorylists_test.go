@@ -2,7 +2,11 @@ package httpapi_test
 
 import (
 	"fmt"
+	"maps"
+	"net/http/httptest"
+	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,6 +36,14 @@ func TestMemory_NestedLists(t *testing.T) {
 	w.Post("/v1/append", timers("events", events)).Check(t, 413, "events of the whole request")
 
 	budget, all := w.RequestNode().Budget.Sem, w.RequestNode().MaxHeldBytes
+	admin := w.Token(t, "admin", event.Rights{Admin: true})
+	w.Require()
+	names := listOf(`""`, request.MaxDefinition/3-10)
+	definition := `{"init":` + names + `}`
+	blockList := "init:\n" + strings.Repeat("-\n", request.MaxDefinition/2-10)
+	aliases := "init: {a: &a " + listOf("1", 250) + ", b: " + listOf("*a", 80) + "}"
+	nested := listOf(strings.Repeat("[", 30)+strings.Repeat("]", 30), 1000)
+	untested := routesWithLists(t)
 	for _, c := range []struct{ route, media, body string }{
 		{"POST /v1/append", "json", timers("events", events)},
 		{"POST /v1/append", "json", timers("conditions", conditions)},
@@ -43,7 +55,19 @@ func TestMemory_NestedLists(t *testing.T) {
 		{"POST /v1/query", "json", `{"query":{"items":` + listOf("{}", many) + `}}`},
 		{"POST /v1/groups/mailer/settle", "json", `{"results":` + listOf("{}", many) + `}`},
 		{"POST /v1/groups/mailer/parked/retry", "json", `{"positions":` + listOf("1", many) + `}`},
-		{"PUT /v1/groups/other", "json", `{"match":{"types":` + listOf(`""`, request.MaxDefinition/3-10) + `}}`},
+		{"PUT /v1/groups/other", "json", `{"match":{"types":` + names + `}}`},
+		{"POST /v1/groups/mailer/parked/drop", "json", `{"positions":` + listOf("1", many) + `}`},
+		{"PUT /v1/projections/p", "json", definition},
+		{"PUT /v1/projections/p", "json", `{"init":` + nested + `}`},
+		{"PUT /v1/projections/p", "yaml", definition},
+		{"PUT /v1/projections/p", "yaml", blockList},
+		{"PUT /v1/projections/p", "yaml", aliases},
+		{"POST /v1/projections/try", "json", definition},
+		{"POST /v1/tokens", "json", `{"read":` + names + `}`},
+		{"POST /v1/providers", "json", `{"audiences":` + names + `}`},
+		{"PUT /v1/processes/fulfil", "json", `{"hears":` + names + `}`},
+		{"POST /v1/processes/fulfil/retry", "json", `{"result":` + listOf("{}", many) + `}`},
+		{"POST /v1/releases", "json", `{"steps":[{"definition":{"init":` + listOf("{}", many) + `}}]}`},
 		{"POST /v1/processes/fulfil/report", "json", `{"did":{"also":` + listOf("{}", many) + `}}`},
 		{"POST /v1/releases/try", "json", `{"steps":` + listOf("{}", many) + `}`},
 		{"PUT /v1/types/T/schemas/1", "json", `{"schema":{"allOf":` + listOf("{}", many) + `}}`},
@@ -55,9 +79,10 @@ func TestMemory_NestedLists(t *testing.T) {
 		}
 		budget.Release(free)
 		method, path, _ := strings.Cut(c.route, " ")
+		untested = slices.DeleteFunc(untested, func(route *regexp.Regexp) bool { return route.MatchString(c.route) })
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		got := w.Do(method, path, c.body, "Content-Type: application/"+c.media)
+		got := w.Do(method, path, c.body, "Content-Type: application/"+c.media, admin)
 		runtime.ReadMemStats(&after)
 		budget.Release(all - free)
 		if !strings.Contains(got.Body, "overloaded") {
@@ -65,6 +90,60 @@ func TestMemory_NestedLists(t *testing.T) {
 		}
 		if used := after.TotalAlloc - before.TotalAlloc; used > allocated && !raceEnabled {
 			t.Errorf("%s %.40s: allocated %d MiB, want at most %d", c.route, c.body, used>>20, allocated>>20)
+		}
+	}
+	if len(untested) > 0 {
+		t.Errorf("got no case for %v, want one for every route whose body has a list", untested)
+	}
+}
+
+// routesWithLists returns a pattern for the method and path of each route whose body can contain a list.
+func routesWithLists(t *testing.T) (routes []*regexp.Regexp) {
+	d := apitest.OpenDocument(t)
+	variable := regexp.MustCompile(`\{\w+\}`)
+	for _, r := range apitest.Routes {
+		if hasList(d, d.At(map[string]any(d), "paths", r.Path, strings.ToLower(r.Method), "requestBody")) {
+			routes = append(routes, regexp.MustCompile("^"+r.Method+" "+variable.ReplaceAllString(r.Path, "[^/]+")+"$"))
+		}
+	}
+	return routes
+}
+
+// hasList reports whether a part of the OpenAPI document describes an array.
+func hasList(d apitest.Document, part any) bool {
+	inside := func(v any) bool { return hasList(d, v) }
+	switch v := d.At(part).(type) {
+	case map[string]any:
+		return v["type"] == "array" || slices.ContainsFunc(slices.Collect(maps.Values(v)), inside)
+	case []any:
+		return slices.ContainsFunc(v, inside)
+	}
+	return false
+}
+
+// POST /v1/reads decodes one short line at a time, so it needs no budget to reject a list of any size.
+func TestMemory_ReadLines(t *testing.T) {
+	const allocated = 4 << 20
+	ts := apitest.Serve(t, apitest.Filled(1))
+	node := ts.RequestNode()
+	if err := node.Budget.Sem.Acquire(t.Context(), node.MaxHeldBytes); err != nil {
+		t.Fatal(err)
+	}
+	defer node.Budget.Sem.Release(node.MaxHeldBytes)
+	for elements, want := range map[int]string{1_000: "invalid-request", 3_000_000: "too-large"} {
+		line := `{"request":1,"target":` + listOf("{}", elements) + "}\n"
+		r := httptest.NewRequest("POST", ts.URL+"/v1/reads", strings.NewReader(line))
+		r.Header.Set("Content-Type", "application/x-ndjson")
+		got := httptest.NewRecorder()
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		ts.ServeHTTP(got, r)
+		runtime.ReadMemStats(&after)
+		if !strings.Contains(got.Body.String(), want) {
+			t.Errorf("%d elements: got %d %s, want %s", elements, got.Code, got.Body, want)
+		}
+		if used := after.TotalAlloc - before.TotalAlloc; used > allocated && !raceEnabled {
+			t.Errorf("%d elements: allocated %d MiB, want at most %d", elements, used>>20, allocated>>20)
 		}
 	}
 }

@@ -22,20 +22,37 @@ func readDefinition(x *request.Exchange) (*request.Buffer, error) {
 	if err != nil {
 		return nil, err
 	}
+	if media == request.MediaJSON[0] {
+		return x.Body.ReadJSON(request.MaxDefinition)
+	}
 	body, err := x.Body.ReadAll(request.MaxDefinition)
-	if err != nil || media == request.MediaJSON[0] {
-		return body, err
+	if err != nil {
+		return nil, err
+	}
+	if err := convertYAML(x, body); err != nil {
+		body.Release()
+		return nil, err
+	}
+	return body, nil
+}
+
+// yamlGrowth is the approximate memory that parsing takes per byte of a YAML text with tiny values.
+const yamlGrowth = 128
+
+// convertYAML replaces the YAML in body with JSON, and counts both decoded forms against the memory budget.
+func convertYAML(x *request.Exchange, body *request.Buffer) error {
+	if err := x.Hold(min(yamlGrowth*len(body.B), int(x.Node.MaxHeldBytes/4))); err != nil {
+		return err
 	}
 	documents, err := yamljson.Split(body.B, 6*request.MaxDefinition) // limits alias expansion; without aliases, the JSON cannot grow beyond this size
-	if err == nil && len(documents) == 1 {
-		body.B = append(body.B[:0], documents[0]...)
-		return body, nil
-	}
-	body.Release()
 	if err != nil {
-		return nil, &schema.Error{Message: strings.TrimPrefix(err.Error(), "yaml: ")}
+		return &schema.Error{Message: strings.TrimPrefix(err.Error(), "yaml: ")}
 	}
-	return nil, &schema.Error{Message: "must be one definition"}
+	if len(documents) != 1 {
+		return &schema.Error{Message: "must be one definition"}
+	}
+	body.B = append(body.B[:0], documents[0]...)
+	return x.Body.HoldDecoded(body.B)
 }
 
 // wantsYAML reports whether a client asks for a definition as YAML.

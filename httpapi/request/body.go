@@ -167,14 +167,23 @@ func (b *Body) ReadJSON(limit int) (*Buffer, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The estimate is too high for values that are not decoded, such as event data. It is capped so that a valid request
-	// always fits on an idle node.
-	decoded := len(body.B) + valueBytes*bytes.Count(body.B, []byte(","))
-	if err := b.x.Hold(min(decoded, int(b.x.Node.MaxHeldBytes/4))); err != nil {
+	if err := b.HoldDecoded(body.B); err != nil {
 		body.Release()
 		return nil, err
 	}
 	return body, nil
+}
+
+// HoldDecoded counts the decoded form of a JSON text against the memory budget until the request ends.
+//
+// The estimate is too high for values that are not decoded, such as event data. It is capped so that a valid request
+// always fits on an idle node.
+func (b *Body) HoldDecoded(text []byte) error {
+	values := 0
+	for _, mark := range []byte(",[{") { // each nested value follows one of these
+		values += bytes.Count(text, []byte{mark})
+	}
+	return b.x.Hold(min(len(text)+valueBytes*values, int(b.x.Node.MaxHeldBytes/4)))
 }
 
 // ReadObject reads a JSON object body, limited to most bytes, and calls member for each field. The body may be empty.
