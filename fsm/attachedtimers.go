@@ -22,6 +22,9 @@ func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64,
 	if err != nil {
 		return event.Outcome{}, err
 	}
+	if missed, err := d.missedReplacement(timers.Append.Events); err != nil || missed != nil {
+		return event.Outcome{Code: event.IDReused, Reused: missed}, err
+	}
 	timers.Append.Events, err = d.withoutFinished(timers.Append.Events)
 	if err != nil {
 		return event.Outcome{}, err
@@ -49,6 +52,46 @@ func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64,
 		return set, err
 	}
 	return o, d.commit(c, pairs)
+}
+
+// missedReplacement returns, as Outcome.Reused, a timer that has replaced one that events cancel, or nil. The proposing node
+// follows replacements, so it did not know this one. It must propose again, because it checks the caller's permissions.
+func (d *decider) missedReplacement(events []event.Event) ([]event.IDAt, error) {
+	for _, e := range events {
+		if !endsTimer(e) {
+			continue
+		}
+		cancelled, err := bodyOf[event.TimerEnded](&e)
+		if err != nil {
+			return nil, err
+		}
+		position, err := d.replacementOf(cancelled.Position)
+		if err != nil {
+			return nil, err
+		}
+		if position > 0 {
+			set, err := d.stored(position)
+			return []event.IDAt{{ID: set.ID, Stream: set.Stream, Position: position}}, err
+		}
+	}
+	return nil, nil
+}
+
+// replacementOf returns the position of the timer that has replaced the given one, or 0.
+func (d *decider) replacementOf(timer uint64) (uint64, error) {
+	_, endedBy, err := group.TimerState(d.core.image.index, timer)
+	if err != nil || endedBy == 0 {
+		return 0, err
+	}
+	e, err := d.stored(endedBy)
+	if err != nil || e.Stream != event.StreamTimers {
+		return 0, err
+	}
+	end, err := bodyOf[group.TimerEnd](&e)
+	if err != nil {
+		return 0, err
+	}
+	return end.Replacement(&e), nil
 }
 
 // withoutFinished removes the cancellations of timers that are no longer pending. They must not fail the append, whose

@@ -29,6 +29,9 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 		}
 	}
 	check.index.Close()
+	if err == nil && !check.repeated {
+		err = d.checkDuplicateCopies(check.body)
+	}
 	switch {
 	case err != nil:
 		return unaccepted(err, now)

@@ -180,7 +180,7 @@ func (d *decider) settleRepeated(c *event.Command, again *event.Outcome, now int
 		if statuses[0] != event.SettleOK {
 			continue
 		}
-		e, err := d.settlingEvent(s)
+		e, err := d.settlingEvent(s, &c.Append, again.First)
 		if err != nil {
 			return err
 		}
@@ -194,11 +194,16 @@ func (d *decider) settleRepeated(c *event.Command, again *event.Outcome, now int
 }
 
 // settlingEvent returns a system event that records the acknowledgement s. A duplicate append needs one because it
-// writes no event that could carry s.
-func (d *decider) settlingEvent(s event.Settlement) (e event.Event, err error) {
+// writes no event that could carry s. The events of a are stored from position first on. For a timer, it records that in d.work.
+func (d *decider) settlingEvent(s event.Settlement, a *event.Append, first uint64) (e event.Event, err error) {
 	if s.Group == event.StreamTimers {
 		e.Stream, e.Type = event.StreamTimers, event.TypeTimerEnded
-		e.Data, err = json.Marshal(event.TimerEnded{Position: s.Position, Result: event.TimerFired})
+		end := group.TimerEnd{
+			TimerEnded: event.TimerEnded{Position: s.Position, Result: event.TimerFired},
+			Originals:  d.originals(a.Events, first),
+		}
+		d.work.NoteDuplicate(&end)
+		e.Data, err = json.Marshal(end)
 		return e, err
 	}
 	e.Stream, e.Type = event.StreamGroupPrefix+s.Group, event.TypeSettled

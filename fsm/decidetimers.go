@@ -93,10 +93,11 @@ func timerWork(work *group.Rules, e *event.Event) ([]event.SettleStatus, error) 
 		work.SetTimer(e.Position, body.Due)
 		return nil, nil
 	case event.TypeTimerEnded:
-		var body event.TimerEnded
+		var body group.TimerEnd
 		if err := json.Unmarshal(e.Data, &body); err != nil {
 			return nil, fmt.Errorf("%s: %w", e.Type, err)
 		}
+		work.NoteDuplicate(&body)
 		status, err := work.EndTimer(body.Position, e.Position, false, e.Time)
 		return []event.SettleStatus{status}, err
 	}

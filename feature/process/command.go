@@ -184,7 +184,7 @@ func (c *command) store(ctx context.Context, log Log) (position uint64, err erro
 	case c.state != api.ProcessRunning && c.state != api.ProcessUndoing:
 		a.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: c.version}}
 	}
-	o, err := log.Append(ctx, &a)
+	o, err := log.Append(ctx, &a, TimerChanges{})
 	return o.First, err
 }
 

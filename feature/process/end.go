@@ -3,7 +3,6 @@ package process
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"maps"
 	"slices"
 
@@ -92,10 +91,6 @@ func (t *turn) restart(r *api.ProcessRestart) error {
 
 // finish stores the events that end or restart the workflow, and cancels the timer of any pending wait.
 func (t *turn) finish(events ...event.Event) error {
-	pending := t.pending
-	_, err := t.mustStore(true, events...)
-	if errors.Is(err, settled) && pending != nil {
-		t.cancelTimer(pending)
-	}
+	_, err := t.mustStore(extras{settles: true, timers: cancelTimer(t.pending)}, events...)
 	return err
 }

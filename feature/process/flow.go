@@ -57,14 +57,27 @@ type Queue interface {
 
 // Writer writes to the log on behalf of the worker.
 type Writer interface {
-	// Append returns once the events are committed and visible to reads. After a *Refusal or ErrLeaseLost, nothing was
-	// written, and reads see everything that was committed.
-	Append(ctx context.Context, a *event.Append) (event.Outcome, error)
-	// SetTimer schedules e to be appended at the given time. If a timer with this key exists, SetTimer keeps it and
-	// returns its time.
-	SetTimer(ctx context.Context, key string, at time.Time, e event.Event) (time.Time, error)
+	// Append returns once the events and the new timer are committed and visible to reads. After a *Refusal, ErrLeaseLost or
+	// ErrTimerExists, nothing was written, and reads see everything that was committed.
+	Append(ctx context.Context, a *event.Append, timers TimerChanges) (event.Outcome, error)
+	// PrepareTimer returns when t will fire, and the timer to pass to Append, which is nil if it is already set. An existing
+	// timer with the same key keeps its time.
+	PrepareTimer(ctx context.Context, t Timer) (at time.Time, unset *Timer, err error)
 	// CancelTimer cancels a timer on a best-effort basis. It is harmless if the timer still fires.
 	CancelTimer(ctx context.Context, key string)
+}
+
+// Timer ends a wait by appending the event Woken.
+type Timer struct {
+	Key   string
+	At    time.Time
+	Woken event.Event
+}
+
+// TimerChanges accompany an append, so that they need no commit of their own.
+type TimerChanges struct {
+	Set    *Timer // the result of PrepareTimer, or nil
+	Cancel string // a key as for CancelTimer, or ""
 }
 
 // Backlog is a consumer group's delivery state for one workflow.
@@ -107,6 +120,9 @@ func (r *Refusal) Error() string { return r.Reason }
 
 // ErrLeaseLost indicates that an append tried to acknowledge a delivery whose lease the worker no longer holds.
 var ErrLeaseLost = errors.New("the worker no longer has the event")
+
+// ErrTimerExists indicates that another worker has set a timer since it was prepared.
+var ErrTimerExists = errors.New("the timer of the wait already exists")
 
 // Group describes the consumer group of one workflow definition.
 type Group struct {

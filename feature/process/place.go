@@ -160,7 +160,7 @@ func (t *turn) reach(c *api.ProcessChange) (api.ProcessReply, error) {
 		return reply, nil
 	}
 	reply.Changes[c.Name] = c.N
-	_, err := t.mustStore(false, t.event(TypeReached, "", c, notes{}))
+	_, err := t.mustStore(extras{}, t.event(TypeReached, "", c, notes{}))
 	return reply, err
 }
 

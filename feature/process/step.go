@@ -42,7 +42,7 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		return none, t.leaveToPerson(s, notes{Reason: reason, Repeatable: true, Doubt: true})
 	}
 	if s.Once {
-		_, err = t.mustStore(false, t.startedEvent(s, notes{}))
+		_, err = t.mustStore(extras{}, t.startedEvent(s, notes{}))
 	}
 	return none, err
 }
@@ -109,7 +109,7 @@ func (t *turn) leaveToPerson(s *api.ProcessStep, n notes) error {
 	reason := n.Reason
 	n.Reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
 	if before := t.started[t.stepID(s)]; before == nil || before.Reason != n.Reason {
-		if _, err := t.store(false, nil, t.startedEvent(s, n)); err != nil && refusalOf(err) == nil {
+		if _, err := t.store(extras{}, t.startedEvent(s, n)); err != nil && refusalOf(err) == nil {
 			return err
 		}
 	}
@@ -127,7 +127,7 @@ func (t *turn) did(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	}
 	switch {
 	case s.Error != nil && s.Again:
-		_, err := t.mustStore(false, t.event(TypeNotDone, "", startedData{ID: t.stepID(s)}, notes{}))
+		_, err := t.mustStore(extras{}, t.event(TypeNotDone, "", startedData{ID: t.stepID(s)}, notes{}))
 		return none, err
 	case s.Error != nil:
 		return none, t.unsure(s, *s.Error)
@@ -162,7 +162,7 @@ func (t *turn) storeStep(a event.Append, o api.ProcessOutcome) (api.ProcessReply
 		a.Events = append(a.Events, t.Woken(t.tag, ""))
 	}
 	ahead, late := t.isAhead() && !t.isBehind(), t.lateness()
-	e, err := t.store(anew, a.Conditions, a.Events...)
+	e, err := t.store(extras{settles: anew, conditions: a.Conditions}, a.Events...)
 	if err == nil && anew {
 		err = settled
 	}

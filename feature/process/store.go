@@ -34,10 +34,16 @@ func (t *turn) link(e *event.Event, cause string) {
 	e.CausationID = cmp.Or(e.CausationID, cause)
 }
 
-// store appends events, provided that the workflow's stream is unchanged and that conditions hold. It returns the first
-// event with its position and time. If settles is true, it atomically acknowledges the delivery. Refusal.Event in a
-// returned error is an index into events.
-func (t *turn) store(settles bool, conditions []event.Condition, events ...event.Event) (event.Event, error) {
+// extras are the parts of a workflow's append other than its events.
+type extras struct {
+	settles    bool // the append acknowledges the delivery
+	conditions []event.Condition
+	timers     TimerChanges
+}
+
+// store appends events, provided that the workflow's stream is unchanged. It returns the first event with its position and
+// time. Refusal.Event in a returned error is an index into events.
+func (t *turn) store(with extras, events ...event.Event) (event.Event, error) {
 	at := event.Condition{Kind: event.StreamAtVersion, Stream: t.stream, Version: t.version}
 	first := 0
 	if t.version == 0 {
@@ -48,11 +54,11 @@ func (t *turn) store(settles bool, conditions []event.Condition, events ...event
 		t.link(&events[i], t.delivered.ID)
 	}
 	e := events[first]
-	a := event.Append{Events: slices.Clone(events), Conditions: append([]event.Condition{at}, conditions...)}
-	if settles {
+	a := event.Append{Events: slices.Clone(events), Conditions: append([]event.Condition{at}, with.conditions...)}
+	if with.settles {
 		a.Settles = []event.Settlement{{Group: t.Name, Position: t.report.Position, Fence: t.report.Fence}}
 	}
-	o, err := t.log.Append(t.ctx, &a)
+	o, err := t.log.Append(t.ctx, &a, with.timers)
 	refusal := refusalOf(err)
 	if err == nil {
 		for i := range events {
@@ -63,7 +69,7 @@ func (t *turn) store(settles bool, conditions []event.Condition, events ...event
 		e.Position, e.Time = o.First+uint64(first), o.Time
 		return e, nil
 	}
-	if errors.Is(err, ErrLeaseLost) {
+	if errors.Is(err, ErrLeaseLost) || errors.Is(err, ErrTimerExists) {
 		return e, errOvertaken
 	}
 	if refusal == nil {
@@ -79,12 +85,12 @@ func (t *turn) store(settles bool, conditions []event.Condition, events ...event
 
 // mustStore is like store, but parks the delivery if the append is rejected. If the append also acknowledged the delivery, it returns the
 // sentinel error settled, which makes the worker exit the workflow function.
-func (t *turn) mustStore(settles bool, events ...event.Event) (event.Event, error) {
-	e, err := t.store(settles, nil, events...)
+func (t *turn) mustStore(with extras, events ...event.Event) (event.Event, error) {
+	e, err := t.store(with, events...)
 	switch {
 	case refusalOf(err) != nil:
 		return e, park("an event of the process can't be stored: %v", err)
-	case err == nil && settles:
+	case err == nil && with.settles:
 		return e, settled
 	}
 	return e, err

@@ -217,25 +217,27 @@ func (t *turn) note(c *current, data waitedData) (none api.ProcessReply, err err
 	if c.slept != nil && c.slept.Late > 0 {
 		n.From = t.place
 	}
+	var with extras
 	if c.passes {
 		id = t.freeID("passes/") // a separate ID keeps older workers from mistaking this for their next sleep
+	} else {
+		with.timers = cancelTimer(c.slept)
 	}
-	e, err := t.mustStore(false, t.event(TypeWaited, id, data, n))
+	e, err := t.mustStore(with, t.event(TypeWaited, id, data, n))
 	if err != nil {
 		return none, err
-	}
-	if c.slept != nil && !c.passes {
-		t.cancelTimer(c.slept)
 	}
 	f := t.form(&outcome{Event: e, notes: n, waitedData: data})
 	f.Event = heard
 	return api.ProcessReply{Outcome: &f, Ahead: n.Late == 0 && t.isAhead() && t.staysAhead()}, nil
 }
 
-func (t *turn) cancelTimer(w *waiting) {
-	if w.wait.Until != nil {
-		t.log.CancelTimer(t.ctx, w.wait.ID)
+// cancelTimer returns the change that cancels the timer of w, if it has one. w may be nil.
+func cancelTimer(w *waiting) TimerChanges {
+	if w == nil || w.wait.Until == nil {
+		return TimerChanges{}
 	}
+	return TimerChanges{Cancel: w.wait.ID}
 }
 
 // sleep suspends the workflow by appending a Waiting event. A suspended workflow's stream must end with that event, so
@@ -250,6 +252,7 @@ func (t *turn) sleep(c *current) error {
 	if c.passes {
 		n.Name = c.slept.Name
 	}
+	with := extras{settles: true}
 	switch {
 	case !c.given:
 	case c.slept != nil && c.slept.wait.Until != nil:
@@ -260,23 +263,24 @@ func (t *turn) sleep(c *current) error {
 	default:
 		woken := t.Woken(t.tag, c.id)
 		t.link(&woken, t.begun.ID) // a retry must set an identical timer, whichever event woke the workflow
-		at, err := t.log.SetTimer(t.ctx, c.id, c.until, woken)
+		at, unset, err := t.log.PrepareTimer(t.ctx, Timer{Key: c.id, At: c.until, Woken: woken})
 		if refusalOf(err) != nil {
 			err = park("the timer of a wait can't be set: %v", err)
 		}
 		if err != nil {
 			return err
 		}
+		with.timers.Set = unset
 		data.Until = &at
 		if c.isDate && at.After(c.until) && !c.until.After(t.clock) {
-			data.Until = &c.until // keep the original deadline; SetTimer moves past times to the present
+			data.Until = &c.until // keep the original deadline; PrepareTimer moves past times to the present
 		}
 	}
 	e := t.event(TypeWaiting, "", data, n)
 	if c.Row != nil {
 		e.Tags = append(e.Tags, RowTag)
 	}
-	_, err := t.mustStore(true, e)
+	_, err := t.mustStore(with, e)
 	return err
 }
 

@@ -69,12 +69,12 @@ func (w *world) Row(ctx context.Context, row *api.ProcessRow, from, through uint
 }
 
 // Append calls the meanwhile hook before it appends.
-func (w *world) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {
+func (w *world) Append(ctx context.Context, a *event.Append, timers process.TimerChanges) (event.Outcome, error) {
 	if f := w.meanwhile; f != nil {
 		w.meanwhile = nil
 		f()
 	}
-	return w.Cluster.Append(ctx, a)
+	return w.Cluster.Append(ctx, a, timers)
 }
 
 // seek moves the consumer group to the end of the log, and then resumes the workflow as a node would.

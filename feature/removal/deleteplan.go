@@ -9,6 +9,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/fold"
+	"cairn/fsm/group"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
 )
@@ -93,7 +94,7 @@ func (p *DeletePlan) add(ctx context.Context, v *fsm.View, c *projection.Catalog
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		copies, fitting, err := p.findCopies(v, positions, part.room())
+		copies, fitting, err := p.findCopies(v, t.Stream, positions, part.room())
 		if err != nil {
 			return err
 		}
@@ -128,12 +129,26 @@ func positionsOf(v *fsm.View, stream string, from, count uint64) ([]uint64, erro
 
 // findCopies returns the positions of the timer-append events that hold copies of events[:fitting], in ascending order.
 // It stops once these events and their copies fill room.
-func (p *DeletePlan) findCopies(v *fsm.View, events []uint64, room int) (copies []uint64, fitting int, err error) {
+func (p *DeletePlan) findCopies(v *fsm.View, stream string, events []uint64, room int) (copies []uint64, fitting int, err error) {
 	if p.copies == nil {
 		return nil, len(events), nil
 	}
+	duplicates, err := group.DuplicateCopies(v.State(), stream, events[0], events[len(events)-1])
+	if err != nil {
+		return nil, 0, err
+	}
+	add := func(at uint64) {
+		if !v.Hidden(at) && !p.copies[at] {
+			p.copies[at] = true
+			copies = append(copies, at)
+		}
+	}
 	var next uint64 // the position after the append that was examined last
 	for ; fitting < len(events) && fitting+len(copies) < room; fitting++ {
+		for len(duplicates) > 0 && duplicates[0].Of <= events[fitting] {
+			add(duplicates[0].Position)
+			duplicates = duplicates[1:]
+		}
 		if events[fitting] < next {
 			continue
 		}
@@ -146,9 +161,8 @@ func (p *DeletePlan) findCopies(v *fsm.View, events []uint64, room int) (copies 
 		}
 		next = first.Position + uint64(first.AppendSize)
 		for _, s := range first.Settles {
-			if at := s.Position + 1; s.Group == event.StreamTimers && !v.Hidden(at) && !p.copies[at] {
-				p.copies[at] = true
-				copies = append(copies, at)
+			if s.Group == event.StreamTimers {
+				add(s.Position + 1)
 			}
 		}
 	}

@@ -138,17 +138,17 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 		err := t.noteDeletion(v, &end)
 		return t, err
 	}
-	var ended event.TimerEnded
+	var ended group.TimerEnd
 	if err := json.Unmarshal(end.Data, &ended); err != nil {
 		return t, fmt.Errorf("end of a timer at position %d: %w", by, err)
 	}
 	t.Result, t.Unexpected = ended.Result, ended.Unexpected
 	switch {
 	case t.Result == event.TimerFired:
-		err := t.noteDeletedOriginal(v)
+		err := t.noteDeletedOriginal(v, ended.Originals)
 		return t, err
-	case t.Result == event.TimerCancelled && !ended.Attached && end.AppendPlace > 0:
-		replacement, err := v.Stored(by - uint64(end.AppendPlace))
+	case ended.Replacement(&end) > 0:
+		replacement, err := v.Stored(ended.Replacement(&end))
 		t.ReplacedBy = replacement.ID
 		return t, err
 	case end.AppendPlace+1 >= end.AppendSize:
@@ -171,8 +171,16 @@ func (t *Timer) IsWiped() bool {
 	return t.Deleted && t.Append != nil && slices.ContainsFunc(t.Append.Events, func(e event.Event) bool { return e.Erased })
 }
 
-// noteDeletedOriginal sets t.Deleted for a timer that has fired as the duplicate of another append.
-func (t *Timer) noteDeletedOriginal(v *fsm.View) error {
+// noteDeletedOriginal sets t.Deleted for a timer that has fired as the duplicate of another append. If the timer's end does not
+// list the originals, their IDs lead to them.
+func (t *Timer) noteDeletedOriginal(v *fsm.View, originals []group.Original) error {
+	if len(originals) > 0 {
+		first, err := v.Stored(originals[0].Position)
+		if err != nil {
+			return err
+		}
+		return t.noteDeletion(v, &first)
+	}
 	if t.Append == nil {
 		return nil
 	}

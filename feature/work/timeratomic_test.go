@@ -12,6 +12,7 @@ import (
 	"cairn/event"
 	"cairn/feature/work"
 	. "cairn/fsm/fsmtest"
+	"cairn/fsm/group"
 )
 
 // timerModel predicts the outcomes of appends with timers, and of replacements.
@@ -143,5 +144,33 @@ func TestTimers_AtomicModel(t *testing.T) {
 				t.Errorf("the rebuilt state differs: %q", found)
 			}
 		})
+	}
+}
+
+// Apply and a rebuild record the same copies for a timer that fired as a duplicate.
+func TestTimers_DuplicateIsRebuilt(t *testing.T) {
+	fs := vfs.NewMem()
+	node := OpenMachine(t, fs, nil)
+	ledger := NewLedger(t)
+	Outcomes(t, node, ledger.Logs)
+	a := One("hold-1", "Expired")
+	a.Events[0].ID, a.Events[0].IDChosen = "own", true
+	set, err := work.TimerCommand(&a, "k/0", event.TimerSet{Due: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	timer := Decided(t, node, ledger.Add(set)).First
+	original := Decided(t, node, ledger.Add(Appended(a))).First
+	a.Settles = []event.Settlement{{Group: event.StreamTimers, Position: timer}}
+	Decided(t, node, ledger.Add(Appended(a)))
+	got, err := group.DuplicateCopies(node.State(), "hold-1", original, original)
+	if want := []group.Copy{{Position: timer + 1, Of: original}}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("copies = %v, %v, want %v", got, err, want)
+	}
+	if err := node.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if found := CompareStateWith(t, fs, MainGeneration+"/state", MainGeneration+"/log"); len(found) > 0 {
+		t.Errorf("got the differences %q in the rebuilt state, want none", found)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"cairn/event/cloudevent"
 	"cairn/fsm/access"
 	"cairn/httpapi/request"
+	"cairn/httpapi/timers"
 	"cairn/internal/idempotency"
 )
 
@@ -164,27 +165,22 @@ func eventPrefix(n, i int) string {
 // guards are all enforced. key is an optional idempotency key, and conflictStatus is the HTTP status for a failed
 // condition. If the append is rejected, the outcome gives the reason and the error is the problem to send to the
 // client.
-func (s *Service) Append(ctx context.Context, x *request.Exchange, a *event.Append, key string, conflictStatus int) (event.Outcome, error) {
-	return s.Write(ctx, x, &appendjson.Write{Append: *a}, key, conflictStatus)
-}
-
-// Write is like Append, and also sets and cancels timers.
-func (s *Service) Write(ctx context.Context, x *request.Exchange, w *appendjson.Write, key string, conflictStatus int) (event.Outcome, error) {
-	a := &w.Append
+func (s *Service) Append(ctx context.Context, x *request.Exchange, a *event.Append, changes timers.Attachment, key string, conflictStatus int) (event.Outcome, error) {
 	if err := prepare(x, a, key); err != nil {
 		return event.Outcome{}, err
 	}
 	x.Meter.Charge(len(a.Events) - 1) // charge the rate limit without rejecting, because the request may already have written events
-	return s.appendPrepared(ctx, x, w, conflictStatus)
+	return s.appendPrepared(ctx, x, a, changes, conflictStatus)
 }
 
 // appendPrepared proposes an append that has already been validated, authorized and charged to the rate limit, together
 // with its timers.
-func (s *Service) appendPrepared(ctx context.Context, x *request.Exchange, w *appendjson.Write, conflictStatus int) (event.Outcome, error) {
-	if err := s.attachTimers(ctx, x, w); err != nil {
+func (s *Service) appendPrepared(ctx context.Context, x *request.Exchange, a *event.Append, changes timers.Attachment, conflictStatus int) (event.Outcome, error) {
+	if err := s.prepareTimers(ctx, x, changes.Set); err != nil {
 		return event.Outcome{}, err
 	}
-	o, p := s.propose(ctx, x, &w.Append, conflictStatus)
+	x.Meter.Charge(len(changes.Cancel))
+	o, p := s.propose(ctx, x, a, changes, conflictStatus)
 	if p != nil {
 		x.SetPosition(max(s.Applied(), o.AsOf()))
 		return o, p
@@ -203,7 +199,7 @@ func (s *Service) appendOne(x *request.Exchange, w *appendjson.Write, key string
 	} else if err := x.Meter.AdmitEvents(len(a.Events)); err != nil {
 		return err
 	}
-	o, err := s.appendPrepared(x.Request.Context(), x, w, conflictStatus)
+	o, err := s.appendPrepared(x.Request.Context(), x, a, attachmentOf(w), conflictStatus)
 	if err != nil {
 		return err
 	}
@@ -275,24 +271,52 @@ func keyIDs(a *event.Append, key string) {
 
 // propose submits an append to Raft and waits for its outcome. The problem is nil if the append was accepted or is a
 // duplicate.
-func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.Append, conflictStatus int) (event.Outcome, *request.Problem) {
+func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.Append, changes timers.Attachment, conflictStatus int) (event.Outcome, *request.Problem) {
 	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
 	defer cancel()
 	defer x.Timer.NoteDecided(time.Now(), 1)
-	err := checkImmediate(x, ctx, a.Conditions)
-	if err == nil {
-		err = checkReadBack(ctx, x, a)
+	for {
+		applied := s.Applied()
+		if err := s.complete(ctx, x, a, changes); err != nil {
+			return event.Outcome{}, s.reject(ctx, a, err)
+		}
+		o, err := s.submit(ctx, x, a)
+		obstacle := timers.Obstacle(&o)
+		if err != nil || obstacle <= applied {
+			return o, s.recordOutcome(ctx, x, a, &o, err, conflictStatus)
+		}
+		// Nothing was written, because the changes overlooked a timer that this node had not applied.
+		if err := s.Reads.WaitPosition(ctx, obstacle); err != nil {
+			return event.Outcome{}, s.reject(ctx, a, err)
+		}
 	}
-	if err == nil && len(a.Settles) > 0 {
-		err = s.groups.SetSettledKeys(ctx, a, x.Log)
+}
+
+// complete makes the checks and the additions to a that depend on this node's state.
+func (s *Service) complete(ctx context.Context, x *request.Exchange, a *event.Append, changes timers.Attachment) error {
+	if err := s.timers.Attach(ctx, x, a, changes); err != nil {
+		return err
 	}
-	if err != nil {
-		a.Events, _ = a.SplitTimers()
-		p := s.ProblemOf(err)
-		s.Metrics.Appends.WithLabelValues(string(p.Code)).Inc()
-		s.refused(ctx, a, &event.Outcome{}, p)
-		return event.Outcome{}, p
+	if err := checkImmediate(x, ctx, a.Conditions); err != nil {
+		return err
 	}
+	if err := checkReadBack(ctx, x, a); err != nil || len(a.Settles) == 0 {
+		return err
+	}
+	return s.groups.SetSettledKeys(ctx, a, x.Log)
+}
+
+// reject records that this node has rejected a, and returns the problem for the client.
+func (s *Service) reject(ctx context.Context, a *event.Append, err error) *request.Problem {
+	a.Events, _ = a.SplitTimers()
+	p := s.ProblemOf(err)
+	s.Metrics.Appends.WithLabelValues(string(p.Code)).Inc()
+	s.refused(ctx, a, &event.Outcome{}, p)
+	return p
+}
+
+// submit returns the cluster's outcome for a completed append, and detaches its timers again.
+func (s *Service) submit(ctx context.Context, x *request.Exchange, a *event.Append) (event.Outcome, error) {
 	o, err := s.Cluster.Propose(ctx, a)
 	if err == nil && (o.Code == event.IDReused || o.Code == event.ConditionFailed) {
 		var again bool
@@ -301,7 +325,7 @@ func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.App
 		}
 	}
 	a.Events, _ = a.SplitTimers()
-	return o, s.recordOutcome(ctx, x, a, &o, err, conflictStatus)
+	return o, err
 }
 
 // recordOutcome updates the metrics and the list of rejections for a proposed append. It returns the problem for the
@@ -316,7 +340,7 @@ func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *eve
 		p = s.groups.SettleProblem(ctx, a, o)
 	case o.Code == event.CallerUnknown:
 		p = cmp.Or(request.CallerChanged(access.Of(ctx)), request.OutcomeProblem(o, len(a.Events), conflictStatus))
-	case o.Code == event.IDReused && len(o.Reused) == 1 && o.Reused[0].Stream == event.StreamTimers:
+	case timers.Obstacle(o) > 0:
 		p = request.Problemf(api.CodeIDReused, "timer %s already exists, so nothing was written: use another key for the new timer, or none", o.Reused[0].ID)
 	case !o.OK():
 		mayRead := o.Conflict != nil && access.Of(ctx).MissingQuery(&a.Conditions[o.Conflict.Condition].Query) == ""

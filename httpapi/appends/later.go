@@ -112,29 +112,34 @@ func (s *Service) prepareTimer(ctx context.Context, x *request.Exchange, t *time
 	return checkConditions(x, ctx, t.Append.Conditions)
 }
 
-// attachTimers validates and authorizes the timers of w, and attaches them to its prepared append.
-func (s *Service) attachTimers(ctx context.Context, x *request.Exchange, w *appendjson.Write) error {
-	if !w.HasTimers() {
+// attachmentOf returns the changes that w makes to timers.
+func attachmentOf(w *appendjson.Write) timers.Attachment {
+	changes := timers.Attachment{Cancel: w.CancelTimers}
+	for _, sent := range w.Timers {
+		changes.Set = append(changes.Set, timers.Scheduled{Append: sent.Append, When: &timers.Moment{At: sent.At, In: sent.In}, Key: sent.Key})
+	}
+	return changes
+}
+
+// prepareTimers validates and authorizes the timers that an append sets, and charges them to the rate limit.
+func (s *Service) prepareTimers(ctx context.Context, x *request.Exchange, all []timers.Scheduled) (err error) {
+	if len(all) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
 	defer cancel()
-	var all []timers.Scheduled
-	for i, sent := range w.Timers {
-		t := timers.Scheduled{Append: sent.Append, When: &timers.Moment{At: sent.At, In: sent.In}}
-		var err error
-		t.Key, err = s.timerKey(sent.Key, all)
+	for i := range all {
+		t := &all[i]
+		t.Key, err = s.timerKey(t.Key, all[:i])
 		if err == nil {
-			err = s.prepareTimer(ctx, x, &t)
+			err = s.prepareTimer(ctx, x, t)
 		}
 		if err != nil {
 			return s.timers.ProblemAt(i, err)
 		}
 		x.Meter.Charge(len(t.Append.Events))
-		all = append(all, t)
 	}
-	x.Meter.Charge(len(w.CancelTimers))
-	return s.timers.Attach(ctx, x, &w.Append, all, w.CancelTimers)
+	return nil
 }
 
 // timerKey validates the optional key of a timer that follows others in one append.

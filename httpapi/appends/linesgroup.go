@@ -9,6 +9,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/httpapi/request"
+	"cairn/httpapi/timers"
 )
 
 // lineGroup is a batch of NDJSON lines that are proposed together: a first line, and later lines that depend only on
@@ -115,7 +116,7 @@ func (l *lineAppends) propose(lines []*pending) {
 		l.proposeAll(lines)
 		return
 	}
-	o, fault := l.s.propose(l.ctx, l.lines.x, &lines[0].append, http.StatusConflict)
+	o, fault := l.s.propose(l.ctx, l.lines.x, &lines[0].append, timers.Attachment{}, http.StatusConflict)
 	lines[0].setOutcome(&o, fault, l.s.Applied())
 }
 

@@ -77,7 +77,8 @@ func (l *nodeLog) recordIgnored(ctx context.Context, all *process.Group, positio
 		return err
 	}
 	l.workflows.Logger.Warn("workflow start ignored because its tag was already used", "group", all.Name, "position", position)
-	if _, err = l.Append(ctx, &event.Append{Events: []event.Event{*record}}); errors.As(err, new(*process.Refusal)) {
+	_, err = l.Append(ctx, &event.Append{Events: []event.Event{*record}}, process.TimerChanges{})
+	if errors.As(err, new(*process.Refusal)) {
 		return nil
 	}
 	return err

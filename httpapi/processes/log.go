@@ -12,11 +12,9 @@ import (
 	"cairn/feature/process"
 	"cairn/feature/process/nodelog"
 	"cairn/feature/rows"
-	"cairn/feature/work"
 	"cairn/fsm/group"
 	"cairn/httpapi/request"
 	"cairn/httpapi/timers"
-	"cairn/internal/idempotency"
 )
 
 // nodeLog implements [process.Log] for one request. It reads and appends with the caller's permissions and schema
@@ -69,14 +67,23 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 	return state, err
 }
 
-func (l *nodeLog) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {
-	o, err := l.appends.Append(ctx, l.x, a, event.NewID(), http.StatusConflict)
+func (l *nodeLog) Append(ctx context.Context, a *event.Append, changes process.TimerChanges) (event.Outcome, error) {
+	attached, err := l.attachment(changes)
+	if err != nil {
+		return event.Outcome{}, err
+	}
+	o, err := l.appends.Append(ctx, l.x, a, attached, event.NewID(), http.StatusConflict)
+	if err == nil && changes.Cancel != "" && !l.attachesTimers() {
+		l.CancelTimer(ctx, changes.Cancel)
+	}
 	if err == nil {
 		return o, l.Reads.WaitPosition(ctx, o.Last)
 	}
 	switch refusal := l.refusal(err); {
 	case o.Code == event.NotOpen:
 		err = process.ErrLeaseLost
+	case timers.Obstacle(&o) > 0:
+		err = process.ErrTimerExists
 	case refusal == nil:
 		return o, err
 	case o.Code == event.GuardFailed:
@@ -108,35 +115,6 @@ func (l *nodeLog) refusal(err error) *process.Refusal {
 		return nil
 	}
 	return &process.Refusal{Reason: p.Error(), Cause: p}
-}
-
-func (l *nodeLog) SetTimer(ctx context.Context, key string, at time.Time, e event.Event) (time.Time, error) {
-	known, err := work.TimerByID(l.Reads, idempotency.ID(key, 0))
-	switch {
-	case err == nil && (known.Result == "" || known.First > 0):
-		return time.Unix(0, known.Due).UTC(), nil
-	case err == nil: // the existing timer ended without appending, so create another under a new key
-		return l.SetTimer(ctx, key+"+", at, e)
-	case !request.IsNotFound(err):
-		return at, err
-	}
-	set, err := l.appends.SetTimer(ctx, l.x, &event.Append{Events: []event.Event{e}}, &timers.Moment{At: at}, key)
-	if refusal := l.refusal(err); refusal != nil {
-		return at, refusal
-	}
-	return set.At, err
-}
-
-func (l *nodeLog) CancelTimer(ctx context.Context, key string) {
-	t, err := work.TimerByID(l.Reads, idempotency.ID(key, 0))
-	woken := func(e event.Event) bool { return e.Stream == l.Group.Name && e.ID == key }
-	isPending := err == nil && t.Result == "" && t.Append != nil
-	if isPending && slices.ContainsFunc(t.Append.Events, woken) { // a worker may cancel only the timer that wakes this workflow
-		err = l.timers.Cancel(ctx, t.Position)
-	}
-	if err != nil && !request.IsNotFound(err) {
-		l.Logger.Info("could not cancel a workflow's timer", "group", l.Group.Name, "error", err)
-	}
 }
 
 func (l *nodeLog) Release(ctx context.Context, positions []uint64, drop bool) error {

@@ -117,18 +117,45 @@ func (s *Service) command(caller *access.Caller, t *Scheduled, body event.TimerS
 	return c, err
 }
 
-// Attach adds timers and the cancellation of others to a, so that they take effect if and only if the cluster accepts a.
-// All appends must already be validated and authorized.
-func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Append, timers []Scheduled, cancels []string) error {
+// Attachment lists the changes to timers that commit together with an append.
+type Attachment struct {
+	Set    []Scheduled
+	Cancel []string // IDs of the caller's timers
+	// Timeout is the position of the timer of a workflow's wait, which is cancelled without checking permissions, or 0.
+	Timeout uint64
+}
+
+// Obstacle returns the position of the timer because of which the cluster rejected an append, or 0. That timer has the ID
+// of one that the append sets, or has replaced one that it cancels.
+func Obstacle(o *event.Outcome) uint64 {
+	if o.Code == event.IDReused && len(o.Reused) == 1 && o.Reused[0].Stream == event.StreamTimers {
+		return o.Reused[0].Position
+	}
+	return 0
+}
+
+// Attach adds changes to a, so that they take effect if and only if the cluster accepts a. All appends must already be
+// validated and authorized.
+//
+// It normally relies on this node's state, without a read barrier. If the outcome has an Obstacle that the node had not
+// applied, the caller must wait for it, and then attach and propose again.
+func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Append, changes Attachment) error {
+	timers := changes.Set
 	member, needs := "timers", uint32(event.ClusterVersionAtomicTimers)
-	if len(cancels) > 0 {
+	switch {
+	case len(changes.Cancel) > 0 || changes.Timeout > 0:
 		member, needs = "cancel_timers", event.ClusterVersionTimeouts
+	case len(timers) == 0:
+		return nil
 	}
 	if err := s.checkVersion(ctx, member, needs); err != nil {
 		return err
 	}
-	// This node may not have applied the timer to cancel yet, or another team's timer with the same key.
-	if len(cancels) > 0 || slices.ContainsFunc(timers, func(t Scheduled) bool { return t.Key != "" }) {
+	isUnknown := func(id string) bool {
+		t, err := s.ownTimer(x, id)
+		return err != nil || t.Append == nil // an erased timer may be another team's
+	}
+	if slices.ContainsFunc(changes.Cancel, isUnknown) || slices.ContainsFunc(timers, s.choosesSchema) {
 		if err := s.AwaitCurrent(ctx); err != nil {
 			return err
 		}
@@ -152,7 +179,7 @@ func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Appe
 			}
 			events = append(events, c.Append.Events...)
 		}
-		ends, err := s.cancellations(ctx, x, cancels)
+		ends, err := s.cancellations(ctx, x, changes)
 		if err != nil || len(events)+len(ends) == 0 {
 			return err
 		}
@@ -160,10 +187,38 @@ func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Appe
 	})
 }
 
-// cancellations returns the events that cancel the caller's timers with the given IDs, or their replacements. It skips
-// the timers that cannot fire anyway.
-func (s *Service) cancellations(ctx context.Context, x *request.Exchange, ids []string) (events []event.Event, err error) {
-	seen := map[uint64]bool{}
+// choosesSchema reports whether this node chooses the schema version of an event of t. It must be current to do so, because
+// the timer keeps that version, and the state machine does not check the choice as it does for an immediate append.
+func (s *Service) choosesSchema(t Scheduled) bool {
+	types := s.Reads.Catalog().Types()
+	return slices.ContainsFunc(t.Append.Events, func(e event.Event) bool {
+		return e.Schema == 0 && types.Newest(types.Identity(e.Type).Original()) > 0
+	})
+}
+
+// cancellations returns the events that cancel the timers in changes.
+func (s *Service) cancellations(ctx context.Context, x *request.Exchange, changes Attachment) (events []event.Event, err error) {
+	positions, err := s.pending(ctx, x, changes.Cancel)
+	if err != nil {
+		return nil, err
+	}
+	if changes.Timeout > 0 {
+		positions = append(positions, changes.Timeout)
+	}
+	for _, position := range positions {
+		end := work.Ending{TimerEnded: event.TimerEnded{Position: position, Result: event.TimerCancelled, Attached: true}}
+		c, err := end.Command()
+		if err != nil {
+			return nil, err
+		}
+		events = append(events, c.Append.Events...)
+	}
+	return events, nil
+}
+
+// pending returns the positions of the caller's timers with the given IDs, or of their replacements. It skips the timers that
+// cannot fire anyway.
+func (s *Service) pending(ctx context.Context, x *request.Exchange, ids []string) (positions []uint64, err error) {
 	for i, id := range ids {
 		t, err := s.ownTimer(x, id)
 		if err == nil {
@@ -174,7 +229,7 @@ func (s *Service) cancellations(ctx context.Context, x *request.Exchange, ids []
 			continue
 		case err != nil:
 			return nil, err
-		case t.Result != "", t.Append == nil, seen[t.Position]:
+		case t.Result != "", t.Append == nil, slices.Contains(positions, t.Position):
 			continue
 		case work.WakesWorkflow(t.Append):
 			return nil, request.Problemf(api.CodeInvalidRequest, "cancel_timers[%d]: is the timeout of a workflow's wait: use 'cairn process wake' to end the wait", i)
@@ -182,15 +237,9 @@ func (s *Service) cancellations(ctx context.Context, x *request.Exchange, ids []
 		if err := mayChange(x, &t); err != nil {
 			return nil, err
 		}
-		seen[t.Position] = true
-		end := work.Ending{TimerEnded: event.TimerEnded{Position: t.Position, Result: event.TimerCancelled, Attached: true}}
-		c, err := end.Command()
-		if err != nil {
-			return nil, err
-		}
-		events = append(events, c.Append.Events...)
+		positions = append(positions, t.Position)
 	}
-	return events, nil
+	return positions, nil
 }
 
 // ProblemAt converts err to a problem that names the i-th timer of an append.

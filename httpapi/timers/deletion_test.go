@@ -45,8 +45,43 @@ func TestTimer_DoesNotRecreateDeletedEvent(t *testing.T) {
 	h.expect(api.TimerRefused)
 }
 
+func TestTimer_DeletionRemovesCopyInDuplicate(t *testing.T) {
+	const events = `"events":[{"stream":"other","type":"T","id":"a"},{"stream":"hold-1","type":"Expired","id":"b","data":{"amount":5}}]`
+	for name, fireAndDelete := range map[string]func(*holds){
+		"before the deletion": func(h *holds) {
+			h.fire("k/0")
+			h.Do("DELETE", "/v1/streams/hold-1?before=2", "").Check(h.t, 200)
+			h.Get("/v1/timers/k/0").Check(h.t, 200, "fired", "amount")
+			h.delete()
+		},
+		"after the deletion was planned": func(h *holds) {
+			fireOnce := func() {
+				h.Store.Set(func() { h.Store.Defining = nil })
+				h.fire("k/0")
+			}
+			h.Store.Set(func() { h.Store.Defining = fireOnce })
+			h.delete()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := serveHolds(t)
+			h.add("Held")
+			h.Post("/v1/append", `{"in":"1m",`+events+`}`, "Idempotency-Key: k").Check(t, 202)
+			h.Post("/v1/append", `{`+events+`}`).Check(t, 201)
+			fireAndDelete(h)
+			h.Get("/v1/streams/$timers/events/2").Check(t, 200, `"erased":true`)
+			h.Do("DELETE", "/v1/streams/other", "").Check(t, 200)
+			team := h.Token(t, "team", event.Rights{Append: []string{"*"}, Read: []string{"*"}})
+			h.Require()
+			if got := h.Get("/v1/timers/k/0", team); !strings.Contains(got.Body, "fired") || strings.Contains(got.Body, "amount") {
+				t.Errorf("got %d %s, want the fired timer without its events", got.Status, got.Body)
+			}
+		})
+	}
+}
+
 func TestTimer_DeletionHidesDuplicate(t *testing.T) {
-	h := serveHolds(t)
+	h := serveHoldsAt(t, event.ClusterVersionTimeouts-1)
 	h.schedule("k", "")
 	h.Post("/v1/append", `{`+expired+`}`, "Idempotency-Key: k").Check(t, 201)
 	h.fire("k/0")

@@ -58,6 +58,11 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) 
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return api.TimerSet{}, err
 	}
+	if s.choosesSchema(*r) {
+		if err := s.AwaitCurrent(ctx); err != nil {
+			return api.TimerSet{}, err
+		}
+	}
 	var c event.Command
 	err := s.Confirmed(ctx, func() (err error) {
 		c, err = s.command(caller, r, event.TimerSet{}, false)

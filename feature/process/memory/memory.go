@@ -75,7 +75,7 @@ func (c *Cluster) Add(events ...event.Event) error {
 		if e.Data == nil {
 			e.Data = []byte("null")
 		}
-		if _, err := c.Append(context.Background(), &event.Append{Events: []event.Event{e}}); err != nil {
+		if _, err := c.Append(context.Background(), &event.Append{Events: []event.Event{e}}, process.TimerChanges{}); err != nil {
 			return err
 		}
 	}
@@ -189,7 +189,7 @@ func (c *Cluster) Row(_ context.Context, row *api.ProcessRow, from, through uint
 }
 
 // Append implements [process.Writer], together with the following methods.
-func (c *Cluster) Append(_ context.Context, a *event.Append) (event.Outcome, error) {
+func (c *Cluster) Append(ctx context.Context, a *event.Append, timers process.TimerChanges) (event.Outcome, error) {
 	if err := a.Check(); err != nil {
 		code := api.CodeInvalidEvent
 		if errors.As(err, new(*event.TooLargeError)) {
@@ -226,18 +226,25 @@ func (c *Cluster) Append(_ context.Context, a *event.Append) (event.Outcome, err
 			c.add(&work{Delivery: Delivery{Position: e.Position, Key: key, Attempt: 1}, at: c.Clock})
 		}
 	}
+	if t := timers.Set; t != nil {
+		c.set[t.Key] = &timer{t.At, t.Woken}
+		place := sort.Search(len(c.timers), func(i int) bool { return c.timers[i].at.After(t.At) })
+		c.timers = slices.Insert(c.timers, place, c.set[t.Key])
+	}
+	if timers.Cancel != "" {
+		c.CancelTimer(ctx, timers.Cancel)
+	}
 	return o, nil
 }
 
-func (c *Cluster) SetTimer(_ context.Context, key string, at time.Time, e event.Event) (time.Time, error) {
-	if c.set[key] == nil {
-		if at.Before(c.Clock) {
-			at = c.Clock
-		}
-		c.set[key] = &timer{at, e}
-		c.timers = slices.Insert(c.timers, sort.Search(len(c.timers), func(i int) bool { return c.timers[i].at.After(at) }), c.set[key])
+func (c *Cluster) PrepareTimer(_ context.Context, t process.Timer) (time.Time, *process.Timer, error) {
+	if known := c.set[t.Key]; known != nil {
+		return known.at, nil, nil
 	}
-	return c.set[key].at, nil
+	if t.At.Before(c.Clock) {
+		t.At = c.Clock
+	}
+	return t.At, &t, nil
 }
 
 func (c *Cluster) CancelTimer(_ context.Context, key string) {
