@@ -330,6 +330,9 @@ func refusal(resp *http.Response, node string, content []byte) error {
 	if to := resp.Header.Get("Location"); p.Code == "" && to != "" {
 		return fmt.Errorf("the server at %s is not a Cairn node and redirects to %s: use the address of a node", node, to)
 	}
+	if p.Code == "" && resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
+		return fmt.Errorf("the proxy at %s got no response from a node; check that the nodes are running and that it can reach them: %w", node, p)
+	}
 	if p.Code == "" {
 		return fmt.Errorf("the server at %s is not a Cairn node: %w", node, p)
 	}

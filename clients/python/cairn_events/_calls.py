@@ -236,6 +236,9 @@ class Caller:
         if response.status == 400 and b"HTTPS server" in response.body:
             return Untrusted(f"{response.node.text} speaks HTTPS; write https:// in its address")
         # Something else than a node responded, which may have passed the request on before it failed.
+        if response.status in (502, 503, 504):
+            return BrokenResponse(f"the proxy at {response.node.text} got no response from a node (status {response.status}); "
+                                  "check that the nodes are running and that it can reach them")
         return BrokenResponse(f"the server at {response.node.text} is not a Cairn node: status {response.status}: {problem}")
 
     async def check_log(self, response: Response, named: str, problem: Problem | None = None) -> None:
