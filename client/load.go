@@ -24,10 +24,12 @@ func Load[S any](ctx context.Context, c *Client, d Decider[S]) (state S, positio
 }
 
 // LoadWithConditions is like [Load], but returns append conditions that fail once the state is outdated. Use it if something other
-// than [Decide] appends the events, as a workflow step does. Its read is always linearizable.
+// than [Decide] appends the events, as a workflow step does. Like the first read of Decide, it may return a stale
+// state (see Decider.Linearizable), which only a successful append with the conditions confirms.
 func LoadWithConditions[S any](ctx context.Context, c *Client, d Decider[S]) (state S, conditions []event.Condition, err error) {
 	r, err := newDeciding(c, d)
 	if err == nil {
+		r.model.local = !d.Linearizable && d.Row == RowKey{} && c.hasBasis.Load()
 		err = r.read(c.withoutSession(ctx))
 	}
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 
 // Decide is a step that handles a command as [client.Decide] does. The events that d returns are appended atomically with the step's
 // result, and only if the state that d read is unchanged. After a conflict, Decide reads and decides again. It reports whether it appended
-// any events, and returns the same on replay.
+// any events, and returns the same on replay. Unless d is Linearizable, its callbacks may first see a stale state, which includes
+// everything that the workflow has written or received.
 //
 // The result is stored as an event of type typ whatever the decision is, so typ must differ from the types of the decided events.
 //
@@ -34,29 +35,45 @@ func Decide[S any](p *Process, typ string, d client.Decider[S]) (appended bool, 
 			return nil, err
 		}
 		tries++
-		state, conditions, err := load(ctx, p.w, d)
-		if err != nil {
-			return nil, err
+		mayBeLocal := !d.Linearizable && d.Row == client.RowKey{} && d.Tries != 1
+		if mayBeLocal {
+			appends, err := evaluate(ctx, p.w, d, s)
+			if err == nil {
+				d.Linearizable = true // for the attempts after a conflict
+				return appends, nil
+			}
+			// No commit would confirm the state that caused the error, so a linearizable read must.
 		}
-		writes, err := d.Writes(&state)
-		if err != nil || len(writes.Events) == 0 { // the read was linearizable, so this outcome needs no conditions
-			return false, err
-		}
-		if len(writes.Timers) > 0 || len(writes.CancelTimers) > 0 {
-			return nil, client.Park("a step cannot set or cancel timers, because they would outlive a cancelled workflow: use a wait with a timeout")
-		}
-		writes.Events, err = d.Record(p.w.client, writes.Events)
-		if err != nil {
-			return nil, client.Park(err.Error())
-		}
-		for _, e := range writes.Events {
-			e.Stream = cmp.Or(e.Stream, d.Row.Key)
-			s.Also = append(s.Also, e)
-		}
-		s.conditions = conditions
-		return true, nil
+		d.Linearizable = true
+		return evaluate(ctx, p.w, d, s)
 	}
 	return decode[bool](p, p.step(api.ProcessStep{Type: typ, Decides: true}, decide))
+}
+
+// evaluate reads and decides once. If that succeeds, it adds the events and their conditions to s, and reports whether there are any events.
+func evaluate[S any](ctx context.Context, w *worker, d client.Decider[S], s *Step) (bool, error) {
+	state, conditions, err := load(ctx, w, d)
+	if err != nil {
+		return false, err
+	}
+	writes, err := d.Writes(&state)
+	isConfirmed := len(writes.Events) == 0 && d.Linearizable // such an outcome needs no conditions
+	if err != nil || isConfirmed {
+		return false, err
+	}
+	if len(writes.Timers) > 0 || len(writes.CancelTimers) > 0 {
+		return false, client.Park("a step cannot set or cancel timers, because they would outlive a cancelled workflow: use a wait with a timeout")
+	}
+	writes.Events, err = d.Record(w.client, writes.Events)
+	if err != nil {
+		return false, client.Park(err.Error())
+	}
+	for _, e := range writes.Events {
+		e.Stream = cmp.Or(e.Stream, d.Row.Key)
+		s.Also = append(s.Also, e)
+	}
+	s.conditions = conditions
+	return len(writes.Events) > 0, nil
 }
 
 const defaultTries = 30

@@ -26,6 +26,7 @@ type Test struct {
 
 	cluster  *memory.Cluster
 	worker   *worker
+	handling bool             // a workflow function is running
 	asked    map[crashID]bool // the steps for which Crash was called
 	restarts map[string]int   // number of restarts, by instance tag
 	errs     map[uint64]error // error of the last attempt, by position of the delivered event
@@ -63,7 +64,7 @@ func (t *Test) Deploy(d Definition) error {
 }
 
 // Append appends events and runs the instances that they start or wake, until all are waiting or finished. Events
-// without a stream are assigned one.
+// without a stream are assigned one. A step may call Append to simulate a concurrent writer.
 //
 // The error lists the instances that are parked or are waiting to retry a failed step.
 func (t *Test) Append(events ...event.Event) error {
@@ -76,6 +77,9 @@ func (t *Test) Append(events ...event.Event) error {
 // Advance moves the simulated clock forward by d, running due timers and retries in order. It reports errors like
 // [Test.Append].
 func (t *Test) Advance(d time.Duration) error {
+	if t.handling && d == 0 { // a step has made the call, so the outer call continues once the step's instance is suspended
+		return nil
+	}
 	for end := t.Now().Add(d); ; {
 		next, err := t.cluster.Next(end)
 		if err != nil {
@@ -122,6 +126,8 @@ func (t *Test) Retry() error {
 func (t *Test) Events(stream string) []event.Event { return t.cluster.Events(stream) }
 
 func (t *Test) handle(d *memory.Delivery) {
+	t.handling = true
+	defer func() { t.handling = false }()
 	delivery := &client.Delivery{
 		Event:   t.cluster.Log[d.Position-1],
 		Group:   t.worker.def.Name,

@@ -89,6 +89,7 @@ type step struct {
 	Timer       *struct{ ID string }
 	CancelTimer *struct{ ID string } `json:"cancel_timer"`
 	Process     *processes
+	ProcessTest *processTest    `json:"process_test"`
 	TellProcess *processCommand `json:"tell_process"`
 	ReactionID  *struct {
 		Stream, ID, Name string
@@ -359,6 +360,8 @@ func (p *program) call(ctx context.Context, s *step) (any, error) {
 		return p.work(ctx, s.Work, s.Meanwhile)
 	case s.Process != nil:
 		return p.processes(ctx, s.Process, s.Meanwhile)
+	case s.ProcessTest != nil:
+		return s.ProcessTest.run()
 	case s.ReactionID != nil:
 		a := s.ReactionID
 		return client.ReactionID(&event.Event{Stream: a.Stream, ID: a.ID}, a.Name, a.N), nil

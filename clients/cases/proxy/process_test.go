@@ -66,6 +66,7 @@ type function struct {
 	mu    sync.Mutex
 	steps []done
 	came  map[string]bool // points that the workflow has already reached
+	race  func() error    // if set, runs inside the first decision
 }
 
 // processes runs a workflow worker until the steps in the case's "meanwhile" list have finished.
@@ -84,6 +85,35 @@ func (p *program) processes(ctx context.Context, a *processes, meanwhile []step)
 	stop(err)
 	beside.Wait()
 	return f.steps, err
+}
+
+// processTest has the arguments of process_test.
+type processTest struct {
+	processes
+	Events []json.RawMessage
+	Racing json.RawMessage
+}
+
+// run runs the workflow in the test kit.
+func (a *processTest) run() (any, error) {
+	f := &function{processes: &a.processes, steps: []done{}, came: map[string]bool{}}
+	kit, err := process.NewTest(process.Definition{Name: a.Name, Key: a.Key, Begins: a.Begins, Hears: a.Hears, Run: f.run})
+	if err != nil {
+		return nil, err
+	}
+	events, err := newEvents(&arguments{Events: a.Events})
+	if err != nil {
+		return nil, err
+	}
+	if a.Racing != nil {
+		racing, err := event.DecodeEvent(a.Racing)
+		if err != nil {
+			return nil, err
+		}
+		f.race = func() error { return kit.Append(racing) }
+	}
+	failed := kit.Append(events...) != nil
+	return object{"failed": failed, "steps": f.steps, "hold": forms(kit.Events("hold-1"))}, nil
 }
 
 // first reports whether this is the first call with these arguments.
@@ -115,7 +145,7 @@ func (f *function) run(p *process.Process) error {
 		case a.Row != nil:
 			last = waitRow(p, a)
 		case a.Decide != "":
-			last, err = decideInStep(p, a)
+			last, err = f.decide(p, a)
 		case a.Registers != "":
 			_, err = process.Do(p, a.Do, func(context.Context, *process.Step) (any, error) {
 				process.OnFailure(p, a.Registers, f.step(a.Registers, a, last))
@@ -149,21 +179,27 @@ func (f *function) run(p *process.Process) error {
 	return nil
 }
 
-func decideInStep(p *process.Process, a *act) (json.RawMessage, error) {
+func (f *function) decide(p *process.Process, a *act) (json.RawMessage, error) {
 	appended, err := process.Decide(p, a.Decide, client.Decider[bool]{
 		Streams: []string{a.Stream},
 		Fold: func(found *bool, e *event.Event) error {
 			*found = *found || e.Type == a.Unless
 			return nil
 		},
-		DecideWithTimers: func(found *bool) (w client.Writes, _ error) {
+		DecideWithTimers: func(found *bool) (w client.Writes, err error) {
+			if f.race != nil && f.first("race") {
+				err = f.race()
+			}
+			if *found && a.Fails != "" {
+				return w, process.Failure(a.Fails)
+			}
 			if !*found {
 				w.Events = []event.Event{{Type: a.Event}}
 			}
 			if a.Timer {
 				w.Timers = []client.NewTimer{{In: time.Hour, Events: w.Events}}
 			}
-			return w, nil
+			return w, err
 		},
 	})
 	return fmt.Append(nil, appended), err

@@ -177,6 +177,52 @@ func writeTableCases() (cases []object) {
 	add("a timer is cancelled on a node that rejects its ID in the query", do(setOld,
 		inject(refusal("invalid-request", 400).with(object{"on": "read"})), object{"cancel_timer": object{"id": "old/0"}}, noTimers))
 	add("the test kit compares and validates timers", testKitSteps(inDefaultStream))
+	return slices.Concat(cases, workflowKitCases(), staleStepCases())
+}
+
+// staleStepCases lets the first, local read of a deciding step miss a change.
+func staleStepCases() (cases []object) {
+	add := func(name string, before, missed, entry, want object) {
+		start := perform(appendOf(object{"stream": "order-1", "type": "Ordered", "tags": []string{"order:2"}}))
+		ended := func(count int) object {
+			// This request bypasses the client, so that the fault hits the step's read.
+			list := perform(call("GET", "/v1/events?type=desk.Ended", nil))
+			return list.sees(object{"events": slices.Repeat([]object{{}}, count)}).with(object{"soon": true})
+		}
+		// The first workflow shows the client that the nodes support local reads.
+		meanwhile := []object{ended(1), before, inject(racing("read", "lag", missed)), start, ended(2)}
+		steps := ordered(pay, running(workflowEnded, entry).with(object{"meanwhile": meanwhile}), want)
+		cases = append(cases, object{"name": "writes: a step " + name + " because of a stale read", "steps": steps})
+	}
+	deletion := call("DELETE", "/v1/streams/hold-1", nil)
+	add("does not append", perform(deletion), appendOf(paid), decidingStep, holdHas("Paid"))
+	add("is not empty", pay, deletion, decidingStep, holdHas("Held"))
+	add("does not fail", pay, deletion, decidingStep.with(object{"fails": "paid"}), holdHas("Held"))
+	return cases
+}
+
+// workflowKitCases runs a step against each capability in the workflow test kit, which replays the function after every step.
+func workflowKitCases() (cases []object) {
+	order := object{"stream": "order-1", "type": "Ordered", "tags": []string{"order:1"}}
+	add := func(name string, more, want object, entries ...object) {
+		test := object{"name": "desk", "key": "order", "begins": "Ordered", "run": entries, "events": []object{order}}.with(more)
+		step := object{"process_test": test}.sees(object{"failed": false}.with(want))
+		cases = append(cases, object{"name": "writes: a step in the test kit " + name, "steps": []object{step}})
+	}
+	placing := func(e object) object { return object{"do": "Placed", "also": []object{e}} }
+	stores := func(e object) object { return object{"hold": []object{e}} }
+	rejected := object{"failed": true, "hold": []object{}}
+	typed := held.with(object{"data": typedData})
+	own := held.with(object{"id": "own"})
+
+	add("appends what it decides", nil, stores(held), decidingStep)
+	add("decides on earlier events", object{"events": []object{paid, order}}, stores(paid), decidingStep)
+	add("stores nothing if its condition fails", object{"racing": paid}, stores(paid), decidingStep)
+	add("reports its position", nil, stores(object{"position": 4}).with(object{"steps": []object{{}, {"position": 4}}}), placing(held), object{"do": "Read"})
+	add("preserves its data", nil, stores(typed), placing(typed))
+	add("keeps the application's event ID", nil, stores(own), placing(own))
+	add("cannot reuse an ID", object{"events": []object{paid.with(object{"id": "own"}), order}}, rejected.with(stores(paid)), placing(own))
+	add("cannot change timers", nil, rejected, decidingStep.with(object{"timer": true}))
 	return cases
 }
 

@@ -273,8 +273,8 @@ class Processes(Works, Decides):
         # Most events only have a process wait on. One whose step takes minutes must not hold up others.
         await self._work(name, handle, parallel, worker, stop, erased=True, most=1)
 
-    async def _evaluate(self, d: Decider) -> tuple[Writes, list[Condition]]:
-        source = self._source(d.streams, d.query, d.begin, d.fold, d.aggregate, d.row, fail_on_erased=d.fail_on_erased, local=False)
+    async def _evaluate(self, d: Decider, local: bool) -> tuple[Writes, list[Condition]]:
+        source = self._source(d.streams, d.query, d.begin, d.fold, d.aggregate, d.row, fail_on_erased=d.fail_on_erased, local=local)
         await source.refresh(True)
         decided = await self._decided(source, d.decide)
         if isinstance(decided, Exception):

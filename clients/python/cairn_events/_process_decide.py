@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import random
 from collections.abc import Awaitable, Callable
@@ -37,8 +38,8 @@ class Decider:
     decide: Callable[[Any], Any]
 
 
-Evaluate: TypeAlias = Callable[[Decider], Awaitable[tuple[Writes, list[Condition]]]]
-"""Reads linearizably and decides once. It also returns conditions that fail once the state is outdated."""
+Evaluate: TypeAlias = Callable[[Decider, bool], Awaitable[tuple[Writes, list[Condition]]]]
+"""Reads, locally if the flag is set, and decides once. It also returns conditions that fail if the state is outdated."""
 
 
 class Deciding:
@@ -57,16 +58,23 @@ class Deciding:
         if self._tries > 1:  # competing workflows spread out
             await self._io.sleep(random.uniform(0, _LONGEST_PAUSE))
         self._tries += 1
-        writes, conditions = await self._evaluate(self._decider)
+        unconfirmed = None
+        if self._tries == 1 and not self._decider.row:
+            # The step's commit confirms a local read, but nothing would confirm the state that caused an error.
+            with contextlib.suppress(Exception):
+                unconfirmed = await self._evaluate(self._decider, True)
+        writes, conditions = unconfirmed or await self._evaluate(self._decider, False)
         if writes.timers or writes.cancel_timers:
             raise Park("a step cannot set or cancel timers, because they would outlive a cancelled workflow: use a wait with a timeout")
         first = self._decider.row[1] if self._decider.row else next(iter(self._decider.streams), "")
         also.extend(replace(event, stream=event.stream or first) for event in writes.events)
-        self.conditions = conditions if writes.events else []
+        self.conditions = conditions if writes.events or unconfirmed else []
         return bool(writes.events)
 
 
-async def evaluate_in_test(ask: Callable[[dict[str, Any]], dict[str, Any]], io: IO, decider: Decider) -> tuple[Writes, list[Condition]]:
+async def evaluate_in_test(
+    ask: Callable[[dict[str, Any]], dict[str, Any]], io: IO, decider: Decider, _local: bool,
+) -> tuple[Writes, list[Condition]]:
     """Evaluate a decider against `cairn process test`, to which ask sends a request."""
     fold = decider.aggregate.fold if decider.aggregate else decider.fold
     if decider.row:

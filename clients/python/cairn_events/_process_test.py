@@ -55,6 +55,8 @@ class _Test:
         """Why events are parked."""
         self._failed: Counter[int] = Counter()
         """How many attempts have failed, by the position of the event."""
+        self._handling = False
+        """Whether a workflow function is running."""
         self.deploy(function, begins=begins, hears=hears)
 
     def deploy(self, function: Function, *, begins: str | None = None, hears: str | Iterable[str] | None = None) -> None:
@@ -96,6 +98,8 @@ class _Test:
         await self._retry()
 
     async def _retry(self) -> None:
+        if self._handling:  # a step has made the call, so the outer call continues once the step's workflow is suspended
+            return
         self._unpark()
         await self._hand_out("0s")
         if self._errors:
@@ -132,6 +136,7 @@ class _Test:
             return reply | {"log": ""}
 
         process = Run(self._worker, delivery, send, lambda: False)
+        self._handling = True
         try:
             await process.handle()
         except _Crash:
@@ -140,6 +145,8 @@ class _Test:
             self._errors.append(error)
             self._failed[delivery.position] += 1
             return {"how": "park", "reason": reason_of(error)}
+        finally:
+            self._handling = False
         return {"how": "done"}
 
 

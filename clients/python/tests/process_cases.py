@@ -2,6 +2,7 @@
 
 import inspect
 import threading
+from collections.abc import Callable
 from datetime import timedelta
 from typing import Any
 
@@ -26,6 +27,8 @@ class Function:
     def __init__(self, case: dict[str, Any]) -> None:
         self.case = case
         self.steps: list[dict[str, Any]] = []
+        self.race: Callable[[], object] | None = None
+        """Runs inside the first decision."""
         self._came: set[tuple[Any, ...]] = set()
         self._turn = threading.Lock()
 
@@ -66,7 +69,7 @@ class Function:
         if "decide" in act:
             writes = [Event(act["event"]), *([NewTimer("1h", Event(act["event"]))] if act.get("timer") else [])]
             return await awaited(p.decide(act["decide"], act["stream"], begin=False, fold=lambda found, event: found or event.type == act["unless"],
-                                          decide=lambda found: [] if found else writes))
+                                          decide=lambda found: self._decided(act, [] if found else writes)))
         if "registers" in act:
             return await awaited(p.do(act["do"], lambda _: p.on_failure(act["registers"], str)))
         if "do" in act:
@@ -89,6 +92,17 @@ class Function:
         elif p.begun.type != self.case["name"] + ".Begun":
             await awaited(p.restart(act["restart"]))
         return last
+
+    def _decided(self, act: dict[str, Any], writes: list[Any]) -> Any:
+        if not writes and "fails" in act:
+            raise Failure(act["fails"])
+        racing = self.race() if self.race and self._is_first("race") else None
+
+        async def after_race() -> list[Any]:
+            await awaited(racing)
+            return writes
+
+        return after_race() if inspect.isawaitable(racing) else writes
 
     def _step(self, type: str, act: dict[str, Any], last: Any) -> Any:
         def do(step: Step) -> Any:

@@ -16,12 +16,26 @@ from typing import Any
 from unittest import mock
 from urllib.error import HTTPError
 
-from cairn_events import Aggregate, AsyncCairn, Cairn, CairnError, CancelTimer, Delivery, Event, NewTimer, Park, RetryIn, reaction_id
+from cairn_events import (
+    Aggregate,
+    AsyncCairn,
+    AsyncProcessTest,
+    Cairn,
+    CairnError,
+    CancelTimer,
+    Delivery,
+    Event,
+    NewTimer,
+    Park,
+    ProcessTest,
+    RetryIn,
+    reaction_id,
+)
 from cairn_events._blocking import run
 from cairn_events._json import encode
 from cairn_events.testing import given
-from tests.process_cases import Function, seconds
-from tests.proxy import CASES, Proxy, decode
+from tests.process_cases import Function, awaited, seconds
+from tests.proxy import CASES, Proxy, decode, need_cairn
 
 
 def differs(see: Any, got: Any, at: str = "") -> str:
@@ -128,6 +142,25 @@ def reaction(stream: str, id: str, name: str, n: int = 0) -> str:
 
 def processes(a: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in a.items() if name in ("key", "begins", "hears")}
+
+
+async def process_test(a: dict[str, Any], *, blocking: bool) -> dict[str, Any]:
+    """Run a workflow in the test kit."""
+    need_cairn()
+    function = Function(a)
+    kit: ProcessTest | AsyncProcessTest
+    if blocking:
+        kit = ProcessTest(a["name"], lambda p: run(function.run(p)), **processes(a))
+    else:
+        kit = AsyncProcessTest(a["name"], function.run, **processes(a))
+    if "racing" in a:
+        function.race = lambda: kit.append(Event(**a["racing"]))
+    failed = False
+    try:
+        await awaited(kit.append(*(Event(**form) for form in a["events"])))
+    except Park:
+        failed = True
+    return {"failed": failed, "steps": function.steps, "hold": kit.read("hold-1")}
 
 
 def ends_soon() -> AbstractContextManager[object]:
@@ -240,6 +273,8 @@ class Blocking(Runner):
             return reaction(**a)
         if name == "given":
             return passes(**a)
+        if name == "process_test":
+            return run(process_test(a, blocking=True))
         if name in ("read", "query", "rows", "refused_timers"):
             return list(getattr(self.client, name)(**reading(a)))
         if name == "follow":
@@ -363,6 +398,8 @@ class Awaiting(Runner):
             return reaction(**a)
         if name == "given":
             return passes(**a)
+        if name == "process_test":
+            return await process_test(a, blocking=False)
         if name in ("read", "query", "rows", "refused_timers"):
             return [item async for item in getattr(self.client, name)(**reading(a))]
         if name == "follow":

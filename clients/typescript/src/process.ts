@@ -27,6 +27,11 @@ export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEven
   begins: B["type"];
   /** The event types that a process can wait for. Keep a type here even after removing the last wait for it. */
   hears?: readonly H["type"][];
+  /**
+   * States that every `Date` deadline is absolute, so that no deployment moves it. Use it in new workflows, and write relative
+   * deadlines as durations. It is off by default, because existing workflows compute relative deadlines from `now`.
+   */
+  absoluteDates?: boolean;
 }
 
 /** The methods of the client that processes use. */
@@ -77,7 +82,7 @@ export async function work<B extends AnyEvent, H extends AnyEvent>(
     const how = await new Run(worker, delivery, report, evaluateIn(cluster)).run();
     if (how === "settled") noteSettled(delivery);
   };
-  const { key: _key, begins: _begins, hears: _hears, ...workOptions } = options;
+  const { key: _key, begins: _begins, hears: _hears, absoluteDates: _absoluteDates, ...workOptions } = options;
   return cairn.work<B | H>(name, handle, { ...workOptions, erased: true });
 }
 
@@ -86,14 +91,16 @@ export function workerOf<B extends AnyEvent, H extends AnyEvent>(
   run: (p: Process<B, H>) => unknown,
   options: ProcessOptions<B, H>,
 ): Worker {
-  return { name, definition: definitionOf(name, options), run: run as Worker["run"], id: newId(), ways: new Ways() };
+  const definition = definitionOf(name, options);
+  const { absoluteDates = false } = options;
+  return { name, definition, absoluteDates, run: run as Worker["run"], id: newId(), ways: new Ways() };
 }
 
 function definitionOf<B extends AnyEvent, H extends AnyEvent>(
   name: string,
   options: ProcessOptions<B, H>,
 ): api.ProcessDefinition {
-  checkOptions("process", options, ["key", "begins", "hears", ...workerOptionNames]);
+  checkOptions("process", options, ["key", "begins", "hears", "absoluteDates", ...workerOptionNames]);
   const { key, begins, hears = [] } = options;
   for (const [what, text] of Object.entries({ name, key, begins }))
     if (!text) throw new TypeError(`process ${name}: ${what} is missing`);

@@ -10,16 +10,17 @@ import { type TimerChange, type Writes, writesOf } from "./newtimer.js";
 import type { Step } from "./processapi.js";
 import { Park, RetryIn } from "./settling.js";
 
-/** Reads linearizably and decides once. It also returns conditions that fail once the state is outdated. */
+/** Reads and decides once. It also returns conditions that fail if the state is outdated, as a `local` one may already be. */
 export type Evaluate = <E extends AnyEvent, S>(
   decider: AnyDecider<E, S>,
+  local: boolean,
 ) => Promise<Writes & { conditions: api.Condition[] }>;
 
 /** Evaluates deciders against a cluster. */
 export function evaluateIn(cluster: Cluster): Evaluate {
-  return async (decider) => {
+  return async (decider, local) => {
     const source = sourceOf(cluster, decider);
-    source.model.local = false;
+    source.model.local &&= local;
     await source.refresh(true);
     const outcome = await outcomeOf(decider, source);
     if ("refusal" in outcome) throw outcome.refusal;
@@ -68,15 +69,18 @@ export function deciding<E extends AnyEvent, S>(decider: AnyDecider<E, S>, evalu
       throw new RetryIn("1s", `the selected events changed during each of ${tries} tries`);
     if (tries > 1) await pause(Math.random() * longestPause, step.signal); // competing workflows spread out
     tries++;
-    const decided = await evaluate(decider);
+    // The step's commit confirms a local read, but nothing would confirm the state that caused an error.
+    const mayBeLocal = tries === 1 && !decider.linearizable && !("row" in decider) && decider.tries !== 1;
+    const unconfirmed = mayBeLocal ? await evaluate(decider, true).catch(() => undefined) : undefined;
+    const decided = unconfirmed ?? (await evaluate(decider, false));
     if (decided.timers.length > 0 || decided.cancelTimers.length > 0)
       throw new Park(
         "a step cannot set or cancel timers, because they would outlive a cancelled workflow: use a wait with a timeout",
       );
-    if (decided.events.length === 0) return false;
+    if (decided.events.length === 0 && !unconfirmed) return false;
     const first = "row" in decider ? decider.row.key : decider.streams?.[0];
     for (const event of decided.events) step.also.push({ ...event, stream: event.stream ?? first ?? "" });
     conditions.push(...decided.conditions);
-    return true;
+    return decided.events.length > 0;
   };
 }

@@ -15,6 +15,7 @@ import { parseTime, timeFormats } from "./times.js";
 export interface Worker {
   readonly name: string;
   readonly definition: api.ProcessDefinition;
+  readonly absoluteDates: boolean;
   readonly run: (p: Process) => unknown;
   /** A random ID, by which nodes track what this worker has seen. */
   readonly id: string;
@@ -366,7 +367,8 @@ export class Run implements Process {
     this.#name = "";
     const next = this.#past[this.#next];
     const known = next && this.#ahead.has(next.at ?? 0) && fits(next, waits);
-    const relative = time instanceof Date && this.#nowAt > 0 && { now_at: this.#nowAt };
+    const mayBeRelative = time instanceof Date && !this.#worker.absoluteDates;
+    const relative = mayBeRelative && this.#nowAt > 0 && { now_at: this.#nowAt };
     const outcome = this.#take(known ? next : (await this.#report({ waits, ...relative })).outcome);
     const isExplicit = outcome.timed_out || "event" in outcome || "row" in outcome;
     if (!isExplicit && (this.#reply.cluster_version ?? 0) >= stepsVersion)

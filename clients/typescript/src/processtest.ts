@@ -70,8 +70,8 @@ export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     run: (p: Process<B2, H2>) => Promise<unknown>,
     options?: ProcessOptions<B2, H2>,
   ): Promise<void> {
-    const { name, definition } = this.#worker;
-    const worker = workerOf(name, run, options ?? (definition as ProcessOptions<B2, H2>));
+    const { name, definition, absoluteDates } = this.#worker;
+    const worker = workerOf(name, run, options ?? ({ ...definition, absoluteDates } as ProcessOptions<B2, H2>));
     await this.#ask({ define: { name, ...worker.definition } });
     this.#worker = worker;
   }

@@ -13,6 +13,7 @@ import {
   Park,
   type Process,
   type Step as ProcessStep,
+  ProcessTest,
   type Recorded,
   RetryIn,
   reactionId,
@@ -209,6 +210,8 @@ class Program {
         return this.#work(given, step.meanwhile ?? []);
       case "process":
         return this.#process(given, step.meanwhile ?? []);
+      case "process_test":
+        return processTest(given);
       default:
         throw new Error(`the runner does not know ${call}`);
     }
@@ -317,8 +320,20 @@ class Program {
   }
 }
 
+/** Runs a workflow in the test kit. */
+async function processTest({ name, key, begins, hears, events, racing, ...given }: Arguments): Promise<object> {
+  const [run, steps] = functionOf({ ...given, race: racing && (() => kit.append(racing)) });
+  const kit: ProcessTest = new ProcessTest(name, run, { key, begins, hears });
+  const failed = await kit.append(...events).then(
+    () => false,
+    () => true,
+  );
+  kit.close();
+  return { failed, steps, hold: kit.events("hold-1") };
+}
+
 /** Returns the workflow function of a conformance case, and an array that records the steps that it runs. */
-function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, object[]] {
+function functionOf({ crash, run, race }: Arguments): [(p: Process) => Promise<void>, object[]] {
   const steps: object[] = [];
   const came = new Set<string>();
   const first = (...what: unknown[]) => came.size < came.add(what.join(" ")).size;
@@ -359,7 +374,11 @@ function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, 
           streams: [act.stream],
           begin: false,
           fold: (found: boolean, { type }) => found || type === act.unless,
-          decide: (found) => (found ? [] : [event, ...(act.timer ? [{ timer: { when: "1h", events: event } }] : [])]),
+          decide: async (found) => {
+            if (race && first("race")) await race();
+            if (found && act.fails) throw new Failure(act.fails);
+            return found ? [] : [event, ...(act.timer ? [{ timer: { when: "1h", events: event } }] : [])];
+          },
         });
       } else if (act.undo) p.onFailure(act.undo, does(act.undo, act, last));
       else if (act.wait) {

@@ -46,8 +46,13 @@ test("a restart does not lose the entries of a Set", async (t) => {
 
 test("an inserted step moves only a relative deadline", async (t) => {
   const day = 86_400_000;
-  for (const absolute of [true, false]) {
-    const kit = new ProcessTest("expire", (p: Process) => p.wait("Paid"), hold);
+  for (const [form, absoluteDates, days] of [
+    ["text", false, 10],
+    ["date", false, 14],
+    ["date", true, 10],
+    ["duration", true, 14],
+  ] as const) {
+    const kit = new ProcessTest("expire", (p: Process) => p.wait("Paid"), { ...hold, absoluteDates });
     t.after(() => kit.close());
     await kit.append(placed);
     const start = (await kit.now()).getTime();
@@ -55,12 +60,12 @@ test("an inserted step moves only a relative deadline", async (t) => {
     await kit.deploy(async (p: Process) => {
       await p.do("Inserted", () => null);
       const deadline = new Date(p.now().getTime() + 10 * day);
-      await p.sleep(absolute ? deadline.toISOString() : deadline);
+      await p.sleep({ text: deadline.toISOString(), date: deadline, duration: "10d" }[form]);
       await p.do("Reminded", async () => ((await kit.now()).getTime() - start) / day);
       await p.wait("Paid");
     });
     await kit.append({ type: "Viewed", tags: ["hold:7"] });
     await kit.advance("20d");
-    assert.equal(kit.events("expire-7").find(({ type }) => type === "Reminded")?.data, absolute ? 10 : 14);
+    assert.equal(kit.events("expire-7").find(({ type }) => type === "Reminded")?.data, days);
   }
 });
