@@ -26,7 +26,8 @@ const patience = 2 * time.Minute
 // directory with its certificate. A proxy without TLS has no certificate.
 type proxy struct {
 	name, program, config string
-	shares                bool // the Go client can multiplex appends on one request through this proxy
+	prefix                string // the path under which the proxy serves the node
+	shares                bool   // the Go client can multiplex appends on one request through this proxy
 }
 
 func nginx(name, listen, settings string) proxy {
@@ -34,6 +35,12 @@ func nginx(name, listen, settings string) proxy {
 		settings += "ssl_certificate TLS/cairn.crt; ssl_certificate_key TLS/cairn.key;"
 	}
 	return proxy{name: "nginx " + name, program: "nginx", config: fmt.Sprintf("server { listen FRONT %s; %s location / { proxy_pass http://NODE; } }", listen, settings)}
+}
+
+// prefixed is an nginx configuration that serves the node under a path, as README.md shows.
+func prefixed() proxy {
+	return proxy{name: "nginx with a path prefix", program: "nginx", prefix: "/cairn", config: `server { listen FRONT; location /cairn/ {
+		proxy_set_header X-Forwarded-Prefix /cairn; if ($request_uri ~ ^/cairn(/.*)) { proxy_pass http://NODE$1; } } }`}
 }
 
 // haproxy is an HAProxy configuration with the timeouts of Debian's package.
@@ -63,6 +70,7 @@ func proxies(t *testing.T) []proxy {
 		nginx("by default", "", ""),
 		nginx("with HTTP2", "ssl http2", ""),
 		nginx("without buffers", "ssl http2", "proxy_http_version 1.1; proxy_buffering off; proxy_request_buffering off;"),
+		prefixed(),
 		shipped(t, "nginx", "nginx.conf", false), // nginx forwards with HTTP/1.1 and buffers
 		haproxy("by default", "", ""),
 		haproxy("with HTTP2", h2, ""),
@@ -115,9 +123,9 @@ func (l *lab) url(t *testing.T, p proxy) string {
 	address, err := l.ports.Address()
 	check(t, err)
 	if strings.Contains(p.config, "TLS/") {
-		return "https://" + address
+		return "https://" + address + p.prefix
 	}
-	return "http://" + address
+	return "http://" + address + p.prefix
 }
 
 // startNode starts a single-node cluster and returns its address.
@@ -134,7 +142,7 @@ func (l *lab) startNode(t *testing.T, args ...string) (string, *launch.Process) 
 // startProxy starts a proxy as one process, and waits until the node can be reached through it.
 func (l *lab) startProxy(t *testing.T, p proxy, url, node string) {
 	dir := t.TempDir()
-	_, front, _ := strings.Cut(url, "://")
+	_, front, _ := strings.Cut(strings.TrimSuffix(url, p.prefix), "://")
 	config, file := strings.NewReplacer("FRONT", front, "NODE", node, "TLS/", l.dir+"/").Replace(p.config), filepath.Join(dir, "config")
 	cmd := exec.Command("haproxy", "-db", "-n", "1000", "-f", file)
 	if p.program == "nginx" {

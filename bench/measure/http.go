@@ -27,6 +27,7 @@ const responseTimeout = time.Minute
 type Server struct {
 	Network, Address string      // as for net.Dial
 	Host             string      // value of the Host header
+	Prefix           string      // precedes each path, for a proxy
 	Token            string      // optional
 	Log              string      // if set, a server with another log ID rejects requests
 	TLS              *tls.Config // nil = without TLS
@@ -41,7 +42,8 @@ func (s *Server) Request(dst []byte, method, path string, body []byte) []byte {
 }
 
 func (s *Server) request(dst []byte, method, path, media string, body []byte) []byte {
-	dst = append(append(append(append(dst[:0], method...), ' '), path...), " HTTP/1.1\r\nHost: "...)
+	dst = append(append(dst[:0], method...), ' ')
+	dst = append(append(append(dst, s.Prefix...), path...), " HTTP/1.1\r\nHost: "...)
 	dst = append(append(dst, s.Host...), "\r\nAccept: "...)
 	dst = append(append(dst, media...), "\r\n"...)
 	if s.Token != "" {

@@ -86,6 +86,7 @@ func benchServer(node string, t *cli.Target) (*measure.Server, error) {
 		return nil, fmt.Errorf("it serves at %s without TLS, but --node asks for TLS", node)
 	}
 	s := measure.At(u.Host)
+	s.Prefix = strings.TrimRight(u.EscapedPath(), "/")
 	s.Token = t.Token
 	if u.Port() == "" {
 		s.Address = net.JoinHostPort(u.Hostname(), u.Scheme)
