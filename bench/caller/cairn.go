@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"os"
+	"reflect"
 
 	"cairn/client"
 	"cairn/event"
@@ -13,6 +14,10 @@ type cairn struct{ client *client.Client }
 
 func connectCairn(o *order, nodes []string, fixed bool) (_ *client.Client, err error) {
 	cfg := client.Config{Nodes: nodes, Fixed: fixed}
+	// The clients of earlier releases lack this option, and read linearizably.
+	if option := reflect.ValueOf(&cfg).Elem().FieldByName("SessionReads"); option.IsValid() {
+		option.SetBool(o.Session)
+	}
 	if o.CA != "" {
 		if cfg.CA, err = os.ReadFile(o.CA); err != nil {
 			return nil, err

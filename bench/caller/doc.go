@@ -1,5 +1,5 @@
-// Command bench-caller is the application that bench/peers measures. It loads streams, handles commands, appends and
-// subscribes, using Cairn's Go client or pgx.
+// Command bench-caller is the application that bench/peers measures. It loads streams, handles commands, appends,
+// subscribes and runs workers, using Cairn's Go client or pgx.
 //
 // It is a separate binary so that it can also be built with the client of an earlier release, so it may use only
 // released APIs. The python and typescript directories implement the load and command jobs in those languages.

@@ -26,7 +26,7 @@ type order struct {
 	Fixed    bool     `json:"fixed"`    // the client uses only these nodes
 	CA       string   `json:"ca"`       // file with the servers' certificate; "" = without TLS
 
-	Work    string `json:"work"` // load, scan, decide, dcb, append or follow
+	Work    string `json:"work"` // load, scan, decide, dcb, append, follow, group or workflow
 	Callers int    `json:"callers"`
 	Rate    int    `json:"rate"`    // calls start at random times, so many per second; 0 = each caller waits for its last call
 	Session bool   `json:"session"` // loads are session reads, if the client has them
@@ -71,8 +71,11 @@ func run(ctx context.Context, stdin io.Reader, stdout io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	prepare := prepareCalls
-	if o.Work == "follow" {
+	switch o.Work {
+	case "follow":
 		prepare = prepareFollowers
+	case "group", "workflow":
+		prepare = prepareHops
 	}
 	w, err := prepare(ctx, &o)
 	if err != nil {

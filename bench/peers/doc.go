@@ -48,6 +48,9 @@
 // zone, or the distant primary of Postgres. Postgres never asks a standby before a read, so its loads are not
 // linearizable during a failover.
 //
+// Only Cairn has the hops. "group-hop" measures from the call of Append until a consumer group's handler starts.
+// "workflow-hop" measures until a workflow, which was waiting for that event with a timeout, starts its next step.
+//
 // # Fresh stores, compared with etcd and NATS
 //
 // This is the job "fresh". With BEFORE it uses the earlier nodes with the current client.

@@ -15,6 +15,7 @@ type job struct {
 	random      bool // calls arrive at random times, at -rate; callers is then the size of a connection pool
 	session     bool // a load must see its caller's writes, but need not be linearizable
 	zones       bool // the job is one of zoneJobs
+	hop         bool // a call ends when a worker starts on its event
 	apart       bool // each caller has its own client
 	zipf        bool // a few streams get most calls
 	cold        bool // each turn starts with restarted servers whose files are not in the page cache
@@ -55,6 +56,10 @@ var allJobs = []job{
 	{name: "append1", title: "append without a condition, 1 caller", work: "append", callers: 1, newStreams: streams},
 	{name: "append64", title: "append without a condition, 64 callers", work: "append", callers: 64, zones: true, newStreams: streams},
 	{name: "append200", title: "append without a condition, 200 callers", work: "append", callers: 200, newStreams: streams},
+	hop(job{name: "group-hop", title: "append to handler", work: "group"}),
+	hop(job{name: "group-hop-other", title: "append to handler in a follower's zone", work: "group", elsewhere: true}),
+	hop(job{name: "workflow-hop", title: "awaited event to next step", work: "workflow"}),
+	hop(job{name: "workflow-hop-other", title: "awaited event to next step in a follower's zone", work: "workflow", elsewhere: true}),
 }
 
 // arriving returns j with calls that arrive independently of each other, as the requests of a web application do.
@@ -66,8 +71,18 @@ func arriving(j job) job {
 	return j
 }
 
+// hop returns a job that measures how soon a worker reacts to an append. A hop takes several requests and commits, so it
+// runs at a tenth of the rate, at which the processors do not limit it.
+func hop(j job) job {
+	j = arriving(j)
+	j.title += " at a tenth of the rate"
+	j.hop = true
+	j.newStreams = 1 // its number names the turn's consumer group
+	return j
+}
+
 // onlyCairn reports whether the job uses a feature that the other stores lack.
-func (j *job) onlyCairn() bool { return j.work == "follow" }
+func (j *job) onlyCairn() bool { return j.work == "follow" || j.hop }
 
 // Names for sets of jobs.
 const (

@@ -64,6 +64,9 @@ func (s *settings) newOrder(c *agedCluster, j *job) *order {
 	if j.random {
 		o.Rate = s.rate
 	}
+	if j.hop {
+		o.Rate = max(s.rate/10, 1)
+	}
 	if j.newStreams > 0 {
 		o.First, o.Streams = c.nextCart, j.newStreams
 		c.nextCart += j.newStreams
