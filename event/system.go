@@ -211,6 +211,9 @@ const (
 	// ClusterVersionTenants adds stream prefixes to conditions and erasures, and key prefixes to permissions for rows.
 	ClusterVersionTenants = 10
 
+	// ClusterVersionSnapshotDeletions adds the checkpoint of deletions to the state files of a snapshot.
+	ClusterVersionSnapshotDeletions = 10
+
 	// ClusterVersionSecretCursors guarantees that all nodes know the secret cursor key, and accept cursors without an index.
 	ClusterVersionSecretCursors = 10
 

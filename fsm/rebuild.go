@@ -145,7 +145,8 @@ func openStateFold(o *FoldOptions) (*stateFold, error) {
 			o.StateDir, saved.Index, saved.Position, o.Index, o.Position)
 	case f.state.logID != "":
 		if err = errors.Join(supports(f.state.version), checkIdentity(o.LogDir, log, &f.state)); err == nil {
-			err = f.state.load(x, log, removed.Checkpoint{})
+			deletions, _ := readDeletions(o.FS, o.deletionsPath(), &f.state)
+			err = f.state.load(x, log, deletions)
 		}
 	}
 	if err != nil {
@@ -203,7 +204,10 @@ func (f *stateFold) finish() error {
 	if err := f.save(); err != nil {
 		return err
 	}
-	return f.awaitSave()
+	if err := f.awaitSave(); err != nil {
+		return err
+	}
+	return f.saveDeletions()
 }
 
 // save begins a savepoint. It is written while the next frames are read.

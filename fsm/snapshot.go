@@ -81,6 +81,9 @@ func (c *core) checkpoint(f *frozen) (snapshot.Manifest, error) {
 	if err := f.image.checkpoint(dir); err != nil {
 		return snapshot.Manifest{}, err
 	}
+	if err := carryDeletions(fs, f.image.dir, dir, f.version); err != nil {
+		return snapshot.Manifest{}, err
+	}
 	man := snapshot.Manifest{
 		LogID: f.logID, Version: f.version, Image: fs.PathBase(f.image.dir),
 		Index: sp.Index, Position: sp.Position, State: name,

@@ -48,6 +48,9 @@ func (m *Machine) FoldToSnapshot(ctx context.Context, man *snapshot.Manifest, lo
 	if err := img.checkpoint(stateDir); err != nil {
 		return false, err
 	}
+	if err := carryDeletions(img.fs, img.dir, stateDir, m.ClusterVersion()); err != nil {
+		return false, err
+	}
 	folded, err := Fold(ctx, FoldOptions{
 		FS: m.opts.FS, LogDir: logDir, StateDir: stateDir, Index: man.Index, Position: man.Position, Agreed: true,
 		SavepointBytes: catchupSavepointBytes, CacheBytes: catchupCacheBytes, Logger: m.logger,

@@ -1,14 +1,23 @@
 package fsm
 
 import (
+	"errors"
 	"io"
+	"os"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/event"
 	"cairn/fsm/removed"
 	"cairn/internal/positions"
+	"cairn/snapshot"
 )
 
 // deletionsFile holds a removed.Checkpoint in the directory of an image. It is written after a savepoint, so it is never
 // ahead of the state. It is only a cache: without it, a node replays all deletions.
+//
+// A state that was installed, restored or rebuilt brings the file along in its own directory. The image uses that one until it
+// has written its own.
 const deletionsFile = "DELETIONS"
 
 // replayShare limits the deletions that a restart replays to about one in replayShare of the log's events. A checkpoint
@@ -28,18 +37,58 @@ func (s *state) dueDeletions() func() []byte {
 	return c.Encoder(s.logID)
 }
 
+// deletionsPath returns the path of an image's newest checkpoint of deletions, which may not exist.
+func deletionsPath(fs vfs.FS, image string) string {
+	own := fs.PathJoin(image, deletionsFile)
+	if _, err := fs.Stat(own); err == nil {
+		return own
+	}
+	return fs.PathJoin(image, "state", deletionsFile)
+}
+
+// carryDeletions adds an image's checkpoint of deletions, if it has one, to a copy of its state.
+func carryDeletions(fs vfs.FS, image, stateDir string, version uint32) error {
+	if version < event.ClusterVersionSnapshotDeletions {
+		return nil
+	}
+	err := snapshot.LinkOrCopy(fs, deletionsPath(fs, image), fs.PathJoin(stateDir, deletionsFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
 // readDeletions returns the image's checkpoint of deletions, or the zero value if it has none that s can use.
 func (img *image) readDeletions(s *state) removed.Checkpoint {
-	f, err := img.fs.Open(img.fs.PathJoin(img.dir, deletionsFile))
+	c, exists := readDeletions(img.fs, deletionsPath(img.fs, img.dir), s)
+	if exists && c.Deletions == nil {
+		img.logger.Info("replaying all deletions, because their checkpoint is unusable", "dir", img.dir)
+	}
+	return c
+}
+
+// readDeletions returns the checkpoint at path, or the zero value if s cannot use it.
+func readDeletions(fs vfs.FS, path string, s *state) (c removed.Checkpoint, exists bool) {
+	f, err := fs.Open(path)
 	if err != nil {
-		return removed.Checkpoint{}
+		return removed.Checkpoint{}, false
 	}
 	defer f.Close()
 	b, _ := io.ReadAll(f) // an incomplete read fails the checksum
-	c := removed.DecodeCheckpoint(b, s.logID)
+	c = removed.DecodeCheckpoint(b, s.logID)
 	if c.Deletions == nil || max(c.Newest(), c.LastRelease()) > s.position {
-		img.logger.Info("replaying all deletions, because their checkpoint is unusable", "dir", img.dir)
-		return removed.Checkpoint{}
+		return removed.Checkpoint{}, true
 	}
-	return c
+	return c, true
+}
+
+func (o *FoldOptions) deletionsPath() string { return o.FS.PathJoin(o.StateDir, deletionsFile) }
+
+// saveDeletions adds a checkpoint of deletions to a state that Fold has made durable, if one is due.
+func (f *stateFold) saveDeletions() error {
+	encode := f.state.dueDeletions()
+	if encode == nil || f.state.version < event.ClusterVersionSnapshotDeletions {
+		return nil
+	}
+	return snapshot.ReplaceFile(f.options.FS, f.options.deletionsPath(), encode())
 }

@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -8,10 +9,13 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
 
 	"cairn/event"
 	"cairn/feature/removal"
+	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/fsm/removed"
 	"cairn/internal/testutil/sample"
 	"cairn/snapshot"
 )
@@ -66,6 +70,55 @@ func TestDeletions_RestartFromCheckpoint(t *testing.T) {
 		if err := m.Close(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// From cluster version 10, an installed, rebuilt or recovered state has a checkpoint of its deletions.
+func TestDeletions_CheckpointTravels(t *testing.T) {
+	for version, want := range map[uint32]bool{event.ClusterVersionSnapshotDeletions - 1: false, event.ClusterVersionSnapshotDeletions: true} {
+		fs, l := vfs.NewMem(), NewLedgerAt(t, version)
+		m := OpenMachine(t, fs, nil)
+		Outcomes(t, m, l.Logs)
+		Decided(t, m, l.Add(Appended(One("s-1", "Said"))))
+		Deleted(t, l, m, removal.DeleteTarget{Stream: "s-1"})
+		expect := func(about string, fs vfs.FS, dir string, want bool) {
+			t.Helper()
+			path := fs.PathJoin(dir, "DELETIONS")
+			_, err := fs.Stat(path)
+			got := err == nil && removed.DecodeCheckpoint(readCheckpoint(t, fs, path), m.LogID()).Deletions != nil
+			if got != want {
+				t.Errorf("version %d: %s has a usable checkpoint: %t, want %t", version, about, got, want)
+			}
+		}
+		store, otherFS := OpenStore(t, fs, m), vfs.NewMem()
+		Take(t, m, store)
+		other := OpenMachine(t, otherFS, nil)
+		Restore(t, store, OpenStore(t, otherFS, other), other)
+		expect("the installed state", otherFS, other.Images.StateDir(), want)
+		if got, want := deletionState(other), deletionState(m); got != want {
+			t.Errorf("version %d: installed\n%swant\n%s", version, got, want)
+		}
+		Decided(t, other, l.Add(Appended(One("s-2", "Said"))))
+		if err := other.Close(); err != nil {
+			t.Fatal(err)
+		}
+		expect("the image, which writes one after a replay,", otherFS, other.Images.Dir(), !want)
+
+		index, position := m.Applied()
+		if _, err := FoldInto(fs, "rebuilt", index, position); err != nil {
+			t.Fatal(err)
+		}
+		expect("the rebuilt state", fs, "rebuilt", want)
+
+		parting := event.LogRestored{LogID: event.NewID(), From: m.LogID(), Position: position, Recovered: true}
+		if err := errors.Join(m.Recover(&raft.Log{Index: index + 1, Term: 2}, 0, parting), m.Close()); err != nil {
+			t.Fatal(err)
+		}
+		manifest, err := fsm.Describe(fs, m.Images)
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect("the recovered snapshot", fs, fs.PathJoin(m.Images.Dir(), manifest.State), want)
 	}
 }
 

@@ -180,6 +180,9 @@ func (a *assessment) noteRemoval(e *event.Event, index uint64) error {
 // readDeletionCache adds the node's checkpoint of deletions, which may be the only trace of a deletion in a gap.
 func (a *assessment) readDeletionCache() {
 	f, err := a.fs.Open(a.fs.PathJoin(a.found.Image, "DELETIONS"))
+	if err != nil { // a snapshot may have brought one
+		f, err = a.fs.Open(a.fs.PathJoin(a.found.StateDir, "DELETIONS"))
+	}
 	if err != nil {
 		return
 	}
