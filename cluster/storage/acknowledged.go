@@ -16,6 +16,23 @@ import (
 // AcknowledgedFile is the name of the watermark of Raft's stores, next to the stable store. See DESIGN.md.
 const AcknowledgedFile = "ACKNOWLEDGED"
 
+// MarkFiles returns the paths of the watermark at path and of its copy.
+func MarkFiles(path string) []string { return []string{path, path + ".copy"} }
+
+// ReadMark reads the watermark at path or, if that is missing or corrupt, its copy. Release 0.7 does not update the copy, so
+// an intact original takes precedence.
+func ReadMark(disk vfs.FS, path string) (mark Progress, err error) {
+	err = watermark.Read(disk, path, &mark)
+	if isLost(err) && watermark.Read(disk, MarkFiles(path)[1], &mark) == nil {
+		return mark, nil
+	}
+	return mark, err
+}
+
+func isLost(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, watermark.ErrCorrupt)
+}
+
 // markSyncDelay bounds how far a power failure can set the watermark back. Appends do not wait for that sync.
 const markSyncDelay = time.Second
 
@@ -34,7 +51,7 @@ type Progress struct {
 }
 
 // CheckProgress returns a *StartError if the stable store, or a log that ends with last, lacks anything that the watermark
-// at path records. If the node is the only member, its votes do not matter and it needs no watermark.
+// at path records. If the node is the only member, its votes do not matter.
 func CheckProgress(disk vfs.FS, path string, stable *Stable, last EntryID, alone bool) (Progress, error) {
 	term, summed, err := stable.readTerm()
 	if err != nil && !isMiss(err) {
@@ -44,24 +61,23 @@ func CheckProgress(disk vfs.FS, path string, stable *Stable, last EntryID, alone
 	if err != nil && !isMiss(err) && !alone {
 		return Progress{}, err
 	}
-	var had Progress
-	err = watermark.Read(disk, path, &had)
-	switch unknown := errors.Is(err, fs.ErrNotExist) || errors.Is(err, watermark.ErrCorrupt); {
-	case unknown && (alone || !summed): // only a node that has a watermark writes a term with a checksum
+	had, err := ReadMark(disk, path)
+	switch unknown := isLost(err); {
+	case unknown && !summed: // only a node that has a watermark writes a term with a checksum
 		err = nil
 	case unknown:
-		err = &StartError{fmt.Sprintf("this node cannot tell whether it has lost data that it had acknowledged: %v", err), remedyRejoin}
+		err = mustRejoin(fileMark, fmt.Sprintf("this node cannot tell whether it has lost data that it had acknowledged: %v", err))
 	case last.Before(had.Last):
-		err = lostData("Raft's log ends with entry %d of term %d, but %s records entry %d of term %d", last.Index, last.Term, path, had.Last.Index, had.Last.Term)
+		err = lostData(fileWAL, "Raft's log ends with entry %d of term %d, but %s records entry %d of term %d", last.Index, last.Term, path, had.Last.Index, had.Last.Term)
 	case !alone && (term < had.Term || voteTerm < had.VoteTerm):
-		err = lostData("Raft's stable store has term %d and a vote of term %d, but %s records %d and %d", term, voteTerm, path, had.Term, had.VoteTerm)
+		err = lostData(fileStable, "Raft's stable store has term %d and a vote of term %d, but %s records %d and %d", term, voteTerm, path, had.Term, had.VoteTerm)
 	}
 	return Progress{last, term, voteTerm}, err
 }
 
 // acknowledged keeps the watermark current. It is nil until Stores.Prepare has checked the stores, and for stores in memory.
 type acknowledged struct {
-	file  *watermark.File
+	files []*watermark.File
 	fatal failer
 	syncs sync.WaitGroup // counts scheduled and running syncs
 
@@ -69,6 +85,28 @@ type acknowledged struct {
 	now   Progress    // guarded by mu
 	timer *time.Timer // guarded by mu; nil unless a sync is scheduled
 }
+
+// create durably replaces the watermark at path and its copy.
+func (a *acknowledged) create(disk vfs.FS, path string) error {
+	a.files = nil
+	for _, path := range MarkFiles(path) {
+		f, err := watermark.Create(disk, path, a.now)
+		if err != nil {
+			return errors.Join(err, a.each((*watermark.File).Close))
+		}
+		a.files = append(a.files, f)
+	}
+	return nil
+}
+
+func (a *acknowledged) each(do func(*watermark.File) error) (err error) {
+	for _, f := range a.files {
+		err = errors.Join(err, do(f))
+	}
+	return err
+}
+
+func (a *acknowledged) setLocked(f *watermark.File) error { return f.Set(&a.now) }
 
 // raise records a durable write, before the node acknowledges it. A full disk only leaves the watermark outdated.
 func (a *acknowledged) raise(change func(*Progress)) error {
@@ -82,7 +120,7 @@ func (a *acknowledged) raise(change func(*Progress)) error {
 		a.timer = time.AfterFunc(markSyncDelay, a.sync)
 	}
 	change(&a.now)
-	if err := a.file.Set(&a.now); !space.IsFull(err) {
+	if err := a.each(a.setLocked); !space.IsFull(err) {
 		return err
 	}
 	return nil
@@ -93,7 +131,7 @@ func (a *acknowledged) sync() {
 	a.mu.Lock()
 	a.timer = nil
 	a.mu.Unlock()
-	if err := a.file.SyncData(); err != nil && !space.IsFull(err) {
+	if err := a.each((*watermark.File).SyncData); err != nil && !space.IsFull(err) {
 		_ = a.fatal.Fail(fmt.Errorf("sync the watermark of Raft's log: %w", err))
 	}
 }
@@ -106,10 +144,10 @@ func (a *acknowledged) lower(last EntryID) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.now.Last = last
-	if err := a.file.Set(&a.now); err != nil {
+	if err := a.each(a.setLocked); err != nil {
 		return err
 	}
-	return a.file.SyncData()
+	return a.each((*watermark.File).SyncData)
 }
 
 // close syncs and closes the watermark, after the last write.
@@ -124,5 +162,5 @@ func (a *acknowledged) close() error {
 		a.sync()
 	}
 	a.syncs.Wait()
-	return a.file.Close()
+	return a.each((*watermark.File).Close)
 }

@@ -122,7 +122,7 @@ func TestAcknowledged_EarlierRelease(t *testing.T) {
 		if succeed(t, err); vote {
 			castVote(t, s.stable, 3)
 		}
-		succeed(t, s.Close(), os.Remove(filepath.Join(dir, AcknowledgedFile)))
+		succeed(t, s.Close(), os.Remove(filepath.Join(dir, AcknowledgedFile)), os.Remove(filepath.Join(dir, AcknowledgedFile+".copy")))
 	}
 	if _, err = startIn(dir); !asksToRejoin(err) {
 		t.Errorf("without its watermark the node starts with %v", err)
@@ -255,5 +255,36 @@ func TestAcknowledged_LostVote(t *testing.T) {
 
 	if _, err := startIn(dir); !asksToRejoin(err) {
 		t.Errorf("start without the last vote = %v, want the advice to rejoin", err)
+	}
+}
+
+// A corrupt watermark must not hide that the only member's log was rolled back.
+func TestAcknowledged_SingleNode(t *testing.T) {
+	for _, tt := range []struct {
+		corruptMarks       int
+		rolledBack, starts bool
+	}{{1, false, true}, {1, true, false}, {2, true, false}} {
+		dir := t.TempDir()
+		s, err := startIn(dir)
+		succeed(t, err)
+		castVote(t, s.stable, 1)
+		alone := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}}}
+		first := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(alone)}
+		SealEntry(first)
+		succeed(t, s.Log.StoreLog(first), s.Log.StoreLog(sealedEntry(2, 5)))
+		if tt.rolledBack {
+			succeed(t, s.Log.under.DeleteRange(2, 2))
+		}
+		succeed(t, s.Close())
+		for _, path := range MarkFiles(filepath.Join(dir, AcknowledgedFile))[:tt.corruptMarks] {
+			succeed(t, os.WriteFile(path, []byte("corrupt"), 0o600))
+		}
+		s, err = startIn(dir)
+		if tt.starts {
+			succeed(t, err)
+			succeed(t, s.Close())
+		} else if !asksToRejoin(err) {
+			t.Errorf("%+v: the start returned %v, want a refusal", tt, err)
+		}
 	}
 }

@@ -39,7 +39,7 @@ func (o *Options) correctDatabases() (corrected int, err error) {
 			o.Logger.Warn("repaired corrupt data at startup", "part", file, "cause", "a flipped bit")
 			corrected++
 		case damage == boltmeta.Invalid && file == o.StableDB:
-			return 0, &StartError{file + " is corrupt, so this node may have lost its last vote", remedyRejoin}
+			return 0, mustRejoin(fileStable, file+" is corrupt, so this node may have lost its last vote")
 		}
 	}
 	return corrected, nil

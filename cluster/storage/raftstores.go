@@ -38,7 +38,7 @@ var unsent = []byte{0}
 func (l raftLogs) GetLog(index uint64, entry *raft.Log) error {
 	err := l.Cache.GetLog(index, entry)
 	if isCorrupt(err) { // Raft would retry forever or panic, whereas the next start drops the entry or rejoins
-		return l.stable.Fatal.Fail(&StartError{err.Error(), remedyRejoin})
+		return l.stable.Fatal.Fail(mustRejoin(fileWAL, err.Error()))
 	}
 	if err != raft.ErrLogNotFound { //nolint:errorlint // Raft compares it in the same way
 		return err

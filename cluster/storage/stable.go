@@ -178,7 +178,7 @@ func (s *Stable) load(key []byte) (value []byte, summed bool, err error) {
 	}
 	wellFormed := len(value) == 8 || len(value) > 8 && bytes.Equal(key, keyVote)
 	if !wellFormed || summed && !bytes.Equal(appendSum(value), stored) {
-		return nil, false, lostData("the value %q in Raft's stable store is corrupt", key)
+		return nil, false, lostData(fileStable, "the value %q in Raft's stable store is corrupt", key)
 	}
 	return value, summed, nil
 }

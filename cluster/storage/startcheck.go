@@ -22,13 +22,13 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"cairn/internal/space"
-	"cairn/internal/watermark"
 )
 
 // StartError means that a node must not start with the data on its disk.
 type StartError struct {
 	Reason string // the problem found on disk
 	Remedy string // what the operator should do
+	File   string // if Rejoin is true, the damaged file within the data directory
 }
 
 func (e *StartError) Error() string { return e.Reason + ": " + e.Remedy }
@@ -38,7 +38,7 @@ func (e *StartError) Rejoin() bool { return e.Remedy == remedyRejoin }
 
 const (
 	remedyRejoin = "if the other nodes have a leader, move the contents of its data directory into a new subdirectory .old-N (such as .old-1) " +
-		"and start it with -join: it then downloads everything from the other nodes. Otherwise run 'cairn recover': see docs/recovery.md#no-healthy-majority"
+		"and start it with -join: it then downloads what it lacks from the other nodes. Otherwise run 'cairn recover': see docs/recovery.md#no-healthy-majority"
 	// FileBytes is the size of one Raft log file. Besides the retained entries, the log uses up to two files: the
 	// partly compacted oldest and the preallocated newest. With the defaults of cluster.Config, the total is 224 MiB.
 	FileBytes = 32 << 20
@@ -138,20 +138,24 @@ func Open(o Options) (*Stores, error) {
 
 // openFiles opens the on-disk stores and assigns them to o.Log and o.Stable.
 func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, err error) {
+	reading := fileStable
 	// bbolt has no checksums for its data pages. Corruption makes it panic or read beyond its memory map.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = &StartError{fmt.Sprintf("%s or %s is corrupt: %v", o.StableDB, o.WAL, cause), remedyRejoin}
+			err = mustRejoin(reading, fmt.Sprintf("%s or %s is corrupt: %v", o.StableDB, o.WAL, cause))
 		} else if invalidContents(err) {
-			err = &StartError{err.Error(), remedyRejoin}
+			err = mustRejoin(reading, err.Error())
 		}
 	}()
-	for _, file := range o.databases() {
-		if err := CheckPages(file); err != nil {
-			return nil, err
-		}
+	if err := CheckPages(o.StableDB); err != nil {
+		return nil, err
 	}
+	reading = fileWAL
+	if err := CheckPages(filepath.Join(o.WAL, metadb.FileName)); err != nil {
+		return nil, err
+	}
+	reading = fileStable
 	stable, err := raftboltdb.New(raftboltdb.Options{
 		Path: o.StableDB, BoltOptions: &bbolt.Options{Timeout: lockTimeout},
 	})
@@ -164,9 +168,10 @@ func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, 
 	for _, key := range [][]byte{keyTerm, keyVote} {
 		_, _ = stable.Get(key) // provokes any panic here; Prepare checks the values
 	}
+	reading = fileWAL
 	wal, err := OpenWAL(o.WAL, patientFS{tail, r}, patientMeta{&metadb.BoltMetaDB{}, r}, FileBytes, o.Logger)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.Join(lostData("a file of Raft's log is missing: %v", err), stable.Close())
+		return nil, errors.Join(lostData(fileWAL, "a file of Raft's log is missing: %v", err), stable.Close())
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open Raft's log %s: %w ('cairn check' lists any damage)", o.WAL, err), stable.Close())
@@ -204,13 +209,13 @@ func (o *Options) checkParts() error {
 	files, err := os.ReadDir(o.WAL)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) && hasStable {
-			return &StartError{o.WAL + " is missing", remedyRejoin}
+			return mustRejoin(fileWAL, o.WAL+" is missing")
 		}
 		return fmt.Errorf("look for Raft's log: %w", err)
 	}
 	files = slices.DeleteFunc(files, func(e fs.DirEntry) bool { return isHidden(e.Name()) })
 	if len(files) > 0 && !hasStable {
-		return &StartError{o.StableDB + " is missing, so this node no longer knows its votes", remedyRejoin}
+		return mustRejoin(fileStable, o.StableDB+" is missing, so this node no longer knows its votes")
 	}
 	return nil
 }
@@ -293,7 +298,7 @@ func (s *Stores) openMark(f *found) error {
 		return err
 	}
 	mark := &acknowledged{fatal: o.Fatal, now: now}
-	err = space.Try(o.AwaitSpace, func() (err error) { mark.file, err = watermark.Create(o.FS, path, now); return err })
+	err = space.Try(o.AwaitSpace, func() error { return mark.create(o.FS, path) })
 	if err == nil {
 		s.Log.mark = mark
 		s.stable.mark = mark
@@ -351,8 +356,21 @@ func inspect(s *Stores, sm StateMachine, snaps raft.SnapshotStore) (*found, erro
 	return f, nil
 }
 
-func lostData(format string, args ...any) error {
-	return &StartError{"this node has lost data that it had acknowledged: " + fmt.Sprintf(format, args...), remedyRejoin}
+// Values of StartError.File.
+const (
+	fileStable    = "raft/stable.db"
+	fileWAL       = "raft/wal"
+	fileMark      = "raft/" + AcknowledgedFile
+	fileSnapshots = "raft/snapshots"
+)
+
+// mustRejoin returns the error for damage that only a rejoin or a recovery repairs.
+func mustRejoin(file, reason string) error {
+	return &StartError{Reason: reason, Remedy: remedyRejoin, File: file}
+}
+
+func lostData(file, format string, args ...any) error {
+	return mustRejoin(file, "this node has lost data that it had acknowledged: "+fmt.Sprintf(format, args...))
 }
 
 // check fails on inconsistencies that imply data loss. It relies on the write order: a term is stored before its
@@ -361,13 +379,13 @@ func (f *found) check() error {
 	end, applied := max(f.last, f.snapshot.Index), max(f.durable, f.tail)
 	switch {
 	case f.term == 0 && max(end, applied) > 0:
-		return lostData("Raft's stable store has no term, but there is data up to index %d", max(end, applied))
+		return lostData(fileStable, "Raft's stable store has no term, but there is data up to index %d", max(end, applied))
 	case f.term < f.snapshot.Term:
-		return lostData("Raft's stable store is at term %d, a snapshot is of term %d", f.term, f.snapshot.Term)
+		return lostData(fileStable, "Raft's stable store is at term %d, a snapshot is of term %d", f.term, f.snapshot.Term)
 	case applied > end:
-		return lostData("Raft's log and snapshots end at index %d, the event log has index %d", end, applied)
+		return lostData(fileWAL, "Raft's log and snapshots end at index %d, the event log has index %d", end, applied)
 	case f.first > f.snapshot.Index+1:
-		return lostData("Raft's log begins at index %d, the newest snapshot ends at %d", f.first, f.snapshot.Index)
+		return lostData(fileWAL, "Raft's log begins at index %d, the newest snapshot ends at %d", f.first, f.snapshot.Index)
 	}
 	return nil
 }
@@ -380,7 +398,7 @@ func (f *found) scan(s *Stores) error {
 		err := s.Log.GetLog(i, &l)
 		switch {
 		case err == nil && l.Term > f.term:
-			return lostData("Raft's stable store is at term %d, its log at %d", f.term, l.Term)
+			return lostData(fileStable, "Raft's stable store is at term %d, its log at %d", f.term, l.Term)
 		case err == nil:
 			f.note(&l)
 			s.Log.Sizes.add(i, logSize(&l))
@@ -388,7 +406,7 @@ func (f *found) scan(s *Stores) error {
 				s.Log.Sizes.Fresh.Store(0) // covered by the snapshot
 			}
 		case i > f.snapshot.Index:
-			return &StartError{fmt.Sprintf("Raft's log %s is damaged: %v", s.options.WAL, err), remedyRejoin}
+			return mustRejoin(fileWAL, fmt.Sprintf("Raft's log %s is damaged: %v", s.options.WAL, err))
 		default:
 			s.options.Logger.Warn("dropping damaged entries that a snapshot covers", "first", f.first, "last", i, "error", err)
 			if err := s.Cache.DeleteRange(f.first, i); err != nil {
@@ -446,10 +464,8 @@ func (f *found) install(sm StateMachine, snaps Snapshots) error {
 		return fmt.Errorf("install snapshot %s: %w", f.snapshot.ID, err)
 	}
 	if f.durable, _ = sm.Durable(); f.durable < command {
-		return &StartError{
-			fmt.Sprintf("the state is still at index %d after installing snapshot %s of index %d", f.durable, f.snapshot.ID, command),
-			remedyRejoin,
-		}
+		return mustRejoin(fileSnapshots,
+			fmt.Sprintf("the state is still at index %d after installing snapshot %s of index %d", f.durable, f.snapshot.ID, command))
 	}
 	return nil
 }

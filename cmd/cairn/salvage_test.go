@@ -110,6 +110,20 @@ func TestSalvage_CorruptWatermark(t *testing.T) {
 	wantExit(t, 0, "", "check", "--data", data)
 }
 
+// Without a watermark, nothing shows whether Raft's log was rolled back.
+func TestSalvage_BothWatermarksCorrupt(t *testing.T) {
+	t.Parallel()
+	data, _ := nodeData(t)
+	for _, name := range []string{"ACKNOWLEDGED", "ACKNOWLEDGED.copy"} {
+		if err := os.WriteFile(filepath.Join(data, "raft", name), []byte("corrupt"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantExit(t, 4, "may be missing", "export", "--data", data)
+	wantExit(t, 4, "", "recover", "--data", data, "--yes", "--accept-loss")
+	wantExit(t, 0, "", "check", "--data", data)
+}
+
 func TestSalvage_StaleLogID(t *testing.T) {
 	t.Parallel()
 	data, _ := nodeData(t)

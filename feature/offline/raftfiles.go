@@ -12,7 +12,6 @@ import (
 
 	"cairn/cluster/storage"
 	"cairn/internal/boltmeta"
-	"cairn/internal/watermark"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
@@ -33,7 +32,6 @@ type RaftRemains struct {
 	Term         uint64          // a lower bound of the current term
 	Acknowledged storage.EntryID // the node has stored at least this entry
 	EndUnknown   bool            // damage may hide that the node had later entries
-	MarkDamaged  bool            // Acknowledged is unknown, because its file is corrupt
 	LogDamaged   bool            // Raft cannot read Entries
 	VoteDamaged  bool            // the stable store is corrupt or outdated
 }
@@ -54,13 +52,11 @@ func (f raftFiles) Read() (r RaftRemains, err error) {
 		r.Term, err = f.term()
 		r.VoteDamaged = err != nil
 	}
-	var mark storage.Progress
-	err = watermark.Read(f.fs, f.dir.Path("raft", storage.AcknowledgedFile), &mark)
-	unmarked := errors.Is(err, os.ErrNotExist)
-	r.MarkDamaged = err != nil && !unmarked
+	mark, err := storage.ReadMark(f.fs, f.dir.Path("raft", storage.AcknowledgedFile))
 	r.Term, r.Acknowledged = max(r.Term, mark.Term), mark.Last
-	mayBeCut := torn && (r.LogDamaged || r.MarkDamaged)
-	r.EndUnknown = mayBeCut || unmarked && r.VoteDamaged
+	neverMarked := errors.Is(err, os.ErrNotExist) && !r.VoteDamaged // term fails if the node should have a watermark
+	markLost := err != nil && !neverMarked
+	r.EndUnknown = markLost || torn && r.LogDamaged
 	return r, nil
 }
 

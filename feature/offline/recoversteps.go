@@ -73,7 +73,7 @@ func (r *Recovery) readMembers() {
 			r.Others = append(r.Others, m)
 		}
 	}
-	// An empty address book proves nothing, because it lists only the peers that were alive since the last start.
+	// An empty address book proves nothing, because release 0.7 lists only the peers that were alive since its start.
 	r.PeersUnknown = !configured && len(r.Others) == 0
 }
 
@@ -129,8 +129,11 @@ func (r *Recovery) checkAlone(context.Context) error {
 }
 
 // dropWatermark deletes the record of the Raft entries and the vote that the node acknowledged.
-func (r *Recovery) dropWatermark() error {
-	return snapshot.RemoveDurably(r.o.FS, r.dir.Path("raft", storage.AcknowledgedFile))
+func (r *Recovery) dropWatermark() (err error) {
+	for _, path := range storage.MarkFiles(r.dir.Path("raft", storage.AcknowledgedFile)) {
+		err = errors.Join(err, snapshot.RemoveDurably(r.o.FS, path))
+	}
+	return err
 }
 
 // openMachine opens a state machine on the staged copy.

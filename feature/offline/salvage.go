@@ -76,9 +76,6 @@ func newSalvage(ctx context.Context, in *inspected, files RaftFiles, progress fu
 	if end.Before(s.raft.Acknowledged) || covered+uint64(len(s.entriesAfter(covered, 0))) < end.Index {
 		s.raft.LogDamaged = true
 	}
-	if s.raft.MarkDamaged && !s.alone() {
-		s.raft.EndUnknown = true
-	}
 	return s, nil
 }
 
