@@ -42,6 +42,12 @@ func (a *Archiver) Last(ctx context.Context) (uint64, error) {
 	return has.last, err
 }
 
+// LastOf is like Last for the directory named after a log. It works before the node has applied any event.
+func (a *Archiver) LastOf(ctx context.Context, log string) (uint64, error) {
+	has, err := list(ctx, a.Store, log)
+	return has.last, err
+}
+
 // firstMissing returns the name of a file that is missing from the store, or "".
 func (a *Archiver) firstMissing(ctx context.Context) (string, error) {
 	if _, err := a.readMark(ctx); errors.Is(err, fs.ErrNotExist) {

@@ -48,6 +48,8 @@ type Archive struct {
 	CutOff  time.Time `json:"cut_off,omitzero"`
 	// Claim is the serial number of the node's latest claim on the archive.
 	Claim int64 `json:"claim,omitzero"`
+	// AheadOf is the ID of the node's log if the archive has events of that log which the node lacks.
+	AheadOf string `json:"ahead_of,omitzero"`
 }
 
 // Archive returns the value last stored by SetArchive. Its Place is "" if there is none. 'cairn recover' searches that

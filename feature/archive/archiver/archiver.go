@@ -73,6 +73,12 @@ type Archiver struct {
 	stopped  atomic.Bool               // the node has left the cluster
 	hangs    bool                      // an upload timed out during shutdown; used only by the shutdown methods
 
+	// These fields determine the result of MayAppend.
+	glanceEnds atomic.Pointer[time.Time] // until when appends wait for glance; nil before it begins
+	reach      atomic.Uint64             // the last archived position at startup; 0 if unknown
+	ahead      atomic.Bool               // the archive has events that the log lacks
+	matched    atomic.Bool               // the archive has matched the log since startup
+
 	// The loop goroutine owns the remaining fields.
 	own       membership.Archive // the status that this node reports to its peers
 	through   uint64             // last archived position, while this node is the active uploader
@@ -153,7 +159,9 @@ func New(o Options) (*Archiver, error) {
 			a.archive.CutOff = time.Now()
 		}
 	}
-	return a, noteArchive(o.Dir, o.Place)
+	err = noteArchive(o.Dir, o.Place)
+	a.ahead.Store(o.Dir.Archive().AheadOf != "")
+	return a, err
 }
 
 // noteArchive records the archive location in the data directory, for 'cairn recover'.
@@ -163,6 +171,9 @@ func noteArchive(dir *datadir.Dir, place string) (err error) {
 		note.Settings = archive.Settings()
 	} else if note.Place, err = filepath.Abs(place); err != nil {
 		return fmt.Errorf("the archive %s: %w", place, err)
+	}
+	if last := dir.Archive(); last.Place == note.Place && last.AheadOf == dir.LogID() {
+		note.AheadOf = last.AheadOf
 	}
 	return dir.SetArchive(note)
 }
@@ -243,6 +254,7 @@ func (a *Archiver) Failing() float64 {
 
 // step runs one iteration of the loop, performing whatever work is due.
 func (a *Archiver) step(ctx context.Context) {
+	a.glance(ctx)
 	if a.machine.LogID() == "" {
 		a.lookForLogs(ctx)
 		return
@@ -449,6 +461,7 @@ func (a *Archiver) storeHead(ctx context.Context) error {
 // reached records that the store is reachable. It clears the reported failure unless uploads of inherited segments are
 // still failing.
 func (a *Archiver) reached() {
+	a.noteComparison(nil)
 	if a.own.Failure != "" && a.storingOld.failures < archiveTries {
 		a.own.Failure = ""
 		a.logger.Info("the archive can be reached again", "place", a.archive.Place())
@@ -464,6 +477,7 @@ func (a *Archiver) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
+	a.noteComparison(err)
 	a.storing.failed()
 	// Recheck everything, because the archive's disk may be replaced.
 	a.uploaded = time.Time{}

@@ -1,6 +1,7 @@
 package archiver_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"cairn/client/api"
+	"cairn/event"
 	"cairn/feature/archive"
 	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
@@ -162,8 +164,8 @@ func TestArchive_InactiveNodeReportsError(t *testing.T) {
 	})
 }
 
-// After a disk rollback, new events reuse archived positions. The archive has the only copy of the original events, so the nodes
-// must not overwrite it. The status reports the conflict.
+// After a disk rollback, the archive has the only copy of the lost events. The node accepts no appends until the operator has chosen
+// a history, and never overwrites the archive.
 func TestArchive_RolledBack(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -184,19 +186,44 @@ func TestArchive_RolledBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Start()
-	other := nodetest.Start(t, "n2", nodetest.Archiving(dir), w.Gossip)
-	for range 2 { // first with fewer events than the archive, then with more
-		eventually.True(t, "both nodes to refuse the archive", func() bool {
-			var s api.Cluster
-			return w.Ask(t, "GET", "/v1/cluster", "", &s) == 200 && len(s.Members) == 2 &&
-				strings.Contains(s.Members[0].ArchiveError, "another history") && strings.Contains(s.Members[1].ArchiveError, "another history")
-		})
-		w.Append(200)
+	rejects := func(when string) {
+		t.Helper()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		result := make(chan error, 1)
+		go func() { // competes with the comparison, like a client that has waited for the node
+			_, err := w.Cluster().Propose(ctx, &event.Append{Events: []event.Event{{Stream: "a", Type: "T", ID: event.NewID(), Data: []byte("1")}}})
+			result <- err
+		}()
+		w.AwaitStatus("has events that it lacks", nodetest.ReasonOf)
+		eventually.Succeeds(t, w.Cluster().Ready)
+		cancel()
+		if err := <-result; err == nil {
+			t.Fatalf("an append %s succeeded, want an error", when)
+		}
+		w.Stop()
 	}
-	w.Expect("the archive can be reached again", 0)
-	other.Expect("the archive can be reached again", 0)
-	other.Stop()
+	rejects("after the rollback")
+
+	if err := errors.Join(os.Rename(dir, dir+".away"), os.WriteFile(dir, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	w.Start()
+	rejects("during an outage of the archive")
+	if err := errors.Join(os.Remove(dir), os.Rename(dir+".away", dir)); err != nil {
+		t.Fatal(err)
+	}
+
+	w.Options.Archive = t.TempDir()
+	w.Start()
+	w.Append(200)
 	w.Stop()
+
+	w.Options.Archive = dir
+	w.Start()
+	w.AwaitStatus("another history", func(s api.Cluster) string { return s.Members[0].ArchiveError })
+	rejects("to a longer, different log")
+	w.Expect("the archive can be reached again", 0)
 	if _, made := nodetest.Restore(t, "r1", dir); made.Position != last {
 		t.Errorf("the archive ends at %d, want %d", made.Position, last)
 	}

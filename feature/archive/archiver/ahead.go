@@ -1,0 +1,91 @@
+package archiver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"cairn/feature/archive"
+)
+
+// A cluster whose disks were reverted to older copies has lost events that its archive still has. If it accepted appends, it would
+// reuse their positions, and neither history would be complete. So it accepts none until the operator has chosen one.
+//
+// The full comparison needs a node that is up to date, and clients may append before it ends. A node therefore first reads how far
+// the archive reaches. A leader has every committed event, so it waits for the comparison only if the archive has more.
+
+// archiveGlance is how long appends wait at startup for an archive that does not respond.
+const archiveGlance = 5 * time.Second
+
+// MayAppend returns an error if the archive has events that the log lacks, or may have some. It implements
+// membership.Config.MayAppend.
+func (a *Archiver) MayAppend(leads bool) error {
+	if a.matched.Load() {
+		return nil
+	}
+	if a.ahead.Load() {
+		return fmt.Errorf("this log accepts no appends, because the archive %s has events that it lacks. To keep them, stop the nodes, "+
+			"move their data aside and run 'cairn restore'. To continue without them, start the nodes with a different -archive "+
+			"(docs/recovery.md#the-archive-is-ahead)", a.place)
+	}
+	_, position := a.machine.Applied()
+	until := a.glanceEnds.Load()
+	glancing := until == nil || time.Now().Before(*until)
+	if leads && (glancing || position < a.reach.Load()) {
+		return fmt.Errorf("appends wait until the log has been compared with the archive %s", a.place)
+	}
+	return nil
+}
+
+// glance reads how far the archive reaches, once per start.
+func (a *Archiver) glance(ctx context.Context) {
+	if a.glanceEnds.Load() != nil {
+		return
+	}
+	a.glanceEnds.Store(new(time.Now().Add(archiveGlance)))
+	defer a.glanceEnds.Store(new(time.Time))
+	log := cmp.Or(a.machine.LogID(), a.dir.LogID())
+	if log == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, archiveGlance)
+	defer cancel()
+	// An outage of the archive must not stop the cluster. The first upload or probe reports the error.
+	if last, err := a.archive.LastOf(ctx, log); err == nil {
+		a.reach.Store(last)
+	}
+}
+
+// noteComparison records what the result of an upload or a probe shows about the archive's history. Once that has matched, a
+// conflict is caused by a clone, and this node continues in another directory of the archive.
+func (a *Archiver) noteComparison(err error) {
+	switch {
+	case a.matched.Load():
+	case err == nil:
+		a.matched.Store(true)
+		a.setAhead(false)
+	case errors.Is(err, archive.ErrNotAdopted): // the events match, but the original may still add some
+		a.reach.Store(0)
+		a.setAhead(false)
+	case errors.Is(err, archive.ErrHistory):
+		a.setAhead(true)
+	}
+}
+
+// setAhead also stores the finding, so that it survives a restart during an outage of the archive.
+func (a *Archiver) setAhead(ahead bool) {
+	if a.ahead.Load() == ahead {
+		return
+	}
+	note := a.dir.Archive()
+	note.AheadOf = ""
+	if ahead {
+		note.AheadOf = a.machine.LogID()
+	}
+	if err := a.dir.SetArchive(note); err != nil {
+		a.logger.Warn("cannot record whether the archive is ahead", "error", err, "hint", "check the disk of the data directory")
+	}
+	a.ahead.Store(ahead)
+}
