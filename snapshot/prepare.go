@@ -159,6 +159,10 @@ func (p *preparation) linkSegments(ctx context.Context) (missing []part, err err
 	fs := p.store.fs
 	files, parts := make(map[string]bool), map[string]bool{logName: true}
 	own := p.store.ownSegments()
+	var earlier []string
+	if p.store.o.Earlier != nil {
+		earlier = p.store.o.Earlier()
+	}
 	for _, f := range p.manifest.files(fs, p.path(logName), "")[:p.manifest.logFiles()] {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -175,11 +179,42 @@ func (p *preparation) linkSegments(ctx context.Context) (missing []part, err err
 			}
 		case p.store.verify(f) == nil: // an earlier Prepare already fetched this file
 		default:
-			missing = append(missing, f)
-			parts[name+partSuffix] = true
+			reused, err := p.reuse(f, earlier)
+			if err != nil {
+				return nil, err
+			}
+			if !reused {
+				missing = append(missing, f)
+				parts[name+partSuffix] = true
+			}
 		}
 	}
 	return missing, errors.Join(keepOnly(fs, p.path(logName), files), keepOnly(fs, p.dir, parts))
+}
+
+// reuse takes a segment from the first of dirs in which it is intact and has the manifest's hash. It links a sealed segment, and
+// copies the active one, which will be appended to.
+func (p *preparation) reuse(f part, dirs []string) (bool, error) {
+	fs := p.store.fs
+	for _, dir := range dirs {
+		err := fs.RemoveAll(f.path)
+		if err != nil {
+			return false, fmt.Errorf("remove %s: %w", f.path, err)
+		}
+		from := fs.PathJoin(dir, fs.PathBase(f.path))
+		if f.kind == segmentPart {
+			err = LinkOrCopy(fs, from, f.path)
+		} else {
+			err = CopyPrefix(fs, from, f.path, f.size)
+		}
+		if isSyncError(err) {
+			return false, err
+		}
+		if err == nil && p.store.verify(f) == nil {
+			return true, syncFile(fs, f.path) // the segment may have been newer than its savepoint
+		}
+	}
+	return false, nil
 }
 
 // keepOnly removes everything from dir that is not in keep.
@@ -238,7 +273,16 @@ func (p *preparation) fetch(ctx context.Context, f part) error {
 		},
 		Verify: func() error { return p.store.verify(f) },
 	}
-	return d.Run(ctx, p.progress)
+	err := d.Run(ctx, p.progress)
+	unavailable := err != nil && ctx.Err() == nil && !isSyncError(err)
+	if !unavailable || f.kind != segmentPart || p.store.o.Merge == nil {
+		return err
+	}
+	if unmerged := p.store.o.Merge(ctx, f.path); unmerged != nil {
+		return errors.Join(err, unmerged)
+	}
+	p.progress.Fetched.Add(f.size)
+	return errors.Join(p.store.verify(f), p.store.fs.RemoveAll(d.Part))
 }
 
 // verify compares a complete file with its hash.

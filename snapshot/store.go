@@ -28,6 +28,11 @@ type StoreOptions struct {
 	Accept func(m *Manifest) error
 	// Sealed, if not nil, returns this node's sealed and durable segments, which need not be downloaded.
 	Sealed func() []Segment
+	// Earlier, if not nil, returns directories with the segments that this node had before it rejoined. Those that match a
+	// snapshot's manifest are not downloaded.
+	Earlier func() []string
+	// Merge, if not nil, assembles and syncs the sealed segment at path, after no node has sent an intact copy.
+	Merge func(ctx context.Context, path string) error
 	// Suspect, if not nil, verifies a local segment that is missing or has the wrong size, and arranges its repair.
 	Suspect func(name string) error
 	// Fold computes the state as of m in the new directory stateDir, by replaying the events in logDir onto a copy of

@@ -71,42 +71,77 @@ func (s *Scrubber) repair(name string) error {
 	return nil
 }
 
-// fetch replaces a sealed segment with a copy from the other nodes in turn, or else from the archive.
-func (s *Scrubber) fetch(name string) error {
+// fetch replaces a sealed segment with a copy from another node or the archive, or else with the intact parts of all nodes' copies.
+func (s *Scrubber) fetch(name string) (errs error) {
 	segment, err := s.find(name)
 	if err != nil {
 		return fmt.Errorf("%w: if other nodes are running, restart this node to fetch it now", err)
 	}
-	err = task.ErrNoPeers
-	if urls := slices.Sorted(maps.Values(s.peers())); len(urls) > 0 {
-		err = s.download(segment, func(ctx context.Context, offset int64, attempt int) (io.ReadCloser, error) {
-			files, err := client.NewFiles(urls[attempt%len(urls)], s.http)
-			if err != nil {
-				return nil, err
-			}
-			return snapshot.OpenSegment(ctx, files, segment, offset, attempt, func(int) {})
-		})
+	sources := []func(snapshot.Segment) error{s.fromPeers}
+	if s.archived != nil {
+		sources = append(sources, s.fromArchive)
 	}
-	if err == nil || s.archived == nil {
+	if s.merge != nil {
+		sources = append(sources, s.fromParts)
+	}
+	for _, source := range sources {
+		err := source(segment)
+		if err == nil {
+			return nil
+		}
+		errs = errors.Join(errs, err)
+	}
+	return errs
+}
+
+func (s *Scrubber) fromPeers(segment snapshot.Segment) error {
+	urls := slices.Sorted(maps.Values(s.peers()))
+	if len(urls) == 0 {
+		return task.ErrNoPeers
+	}
+	return s.download(segment, func(ctx context.Context, offset int64, attempt int) (io.ReadCloser, error) {
+		files, err := client.NewFiles(urls[attempt%len(urls)], s.http)
+		if err != nil {
+			return nil, err
+		}
+		return snapshot.OpenSegment(ctx, files, segment, offset, attempt, func(int) {})
+	})
+}
+
+func (s *Scrubber) fromArchive(segment snapshot.Segment) error {
+	b, err := s.archived(s.ctx, segment.Name)
+	if err != nil {
 		return err
-	}
-	b, missing := s.archived(s.ctx, name)
-	if missing != nil {
-		return errors.Join(err, missing)
 	}
 	return s.download(segment, func(context.Context, int64, int) (io.ReadCloser, error) {
 		return snapshot.Packed{ReadCloser: io.NopCloser(bytes.NewReader(b))}, nil // a whole file, compressed or not
 	})
 }
 
+func (s *Scrubber) fromParts(segment snapshot.Segment) error {
+	return s.inScratch(segment.Name, func(path string) error {
+		if err := s.merge(s.ctx, path); err != nil {
+			return err
+		}
+		return s.machine.Storage().ReplaceSegment(segment.Name, path)
+	})
+}
+
 func (s *Scrubber) download(segment snapshot.Segment, open func(context.Context, int64, int) (io.ReadCloser, error)) error {
+	return s.inScratch(segment.Name, func(path string) error {
+		d := snapshot.Download{
+			FS: s.fs, Path: path, Part: path + ".part", Size: segment.Size, Open: open,
+			Verify: func() error { return s.machine.Storage().ReplaceSegment(segment.Name, path) },
+		}
+		return d.Run(s.ctx, new(snapshot.Progress))
+	})
+}
+
+// inScratch calls use with a path in an empty directory, which it then removes.
+func (s *Scrubber) inScratch(name string, use func(path string) error) error {
 	if err := errors.Join(s.fs.RemoveAll(s.dir), snapshot.MakeDir(s.fs, s.dir, 0o700)); err != nil {
 		return err
 	}
-	path := s.fs.PathJoin(s.dir, segment.Name)
-	d := snapshot.Download{
-		FS: s.fs, Path: path, Part: path + ".part", Size: segment.Size, Open: open,
-		Verify: func() error { return s.machine.Storage().ReplaceSegment(segment.Name, path) },
-	}
-	return errors.Join(d.Run(s.ctx, new(snapshot.Progress)), snapshot.RemoveDurably(s.fs, s.dir))
+	err := use(s.fs.PathJoin(s.dir, name))
+	return errors.Join(err, snapshot.RemoveDurably(s.fs, s.dir))
 }

@@ -40,6 +40,7 @@ type Scrubber struct {
 	dir      string
 	peers    func() map[string]string
 	archived func(ctx context.Context, name string) ([]byte, error)
+	merge    func(ctx context.Context, path string) error
 	changed  func(end uint64)
 	busy     func() bool
 	logger   *slog.Logger
@@ -76,6 +77,7 @@ type ScrubberOptions struct {
 	Pause   time.Duration // delay between passes over the log; 0 means a minute
 
 	Archived func(ctx context.Context, name string) ([]byte, error) // returns a sealed segment from the archive; may be nil
+	Merge    func(ctx context.Context, path string) error           // assembles a sealed segment from damaged copies; may be nil
 	State    func(context.Context, vfs.FS) error                    // verifies the state through a rate-limited FS; may be nil
 }
 
@@ -83,7 +85,7 @@ type ScrubberOptions struct {
 func StartScrubber(o ScrubberOptions) *Scrubber {
 	s := &Scrubber{
 		machine: o.Machine, fs: o.FS, dir: o.Dir, peers: o.Peers, changed: o.Changed, busy: o.Busy, logger: o.Logger,
-		every: cmp.Or(o.Pause, scrubPause), errs: map[string]error{}, archived: o.Archived, broken: map[string]*damage{},
+		every: cmp.Or(o.Pause, scrubPause), errs: map[string]error{}, archived: o.Archived, merge: o.Merge, broken: map[string]*damage{},
 	}
 	bytesPerSecond := cmp.Or(o.Rate, scrubRate)
 	s.limit = rate.NewLimiter(rate.Limit(bytesPerSecond), scrubPiece)

@@ -220,13 +220,7 @@ func (p *repair) fetch(ctx context.Context, s api.SegmentFile, position uint64) 
 		}
 		path = cut
 	}
-	if err := eventlog.CarryTorn(p.FS, p.dir, p.dir); err != nil { // the peer's file may contain erased data
-		return err
-	}
-	if err := p.FS.Rename(path, p.FS.PathJoin(p.dir, s.Name)); err != nil {
-		return fmt.Errorf("put %s in place: %w", s.Name, err)
-	}
-	return snapshot.SyncDir(p.FS, p.dir)
+	return replaceSegment(p.FS, p.dir, s.Name, path)
 }
 
 func (p *repair) verify(path string, s api.SegmentFile) error {

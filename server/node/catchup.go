@@ -39,14 +39,15 @@ type catchUp struct {
 	running sync.WaitGroup
 
 	mu            sync.Mutex
-	job           *fetchJob     // the current or last download; mu guards this and the following fields
-	offered       time.Time     // when the last offer came
-	left          bool          // an earlier download may have left files behind
-	failed        int           // how many fetches in a row have failed
-	failing       time.Time     // when the current streak of failed downloads began
-	patience      time.Duration // minimum time of failures before falling back to streaming: maxWait, except in tests
-	unknownLeader string        // a leader whose URL is not known yet
-	asked         time.Time     // when unknownLeader made its first offer
+	job           *fetchJob            // the current or last download; mu guards this and the following fields
+	offered       time.Time            // when the last offer came
+	left          bool                 // an earlier download may have left files behind
+	failed        int                  // how many fetches in a row have failed
+	failing       time.Time            // when the current streak of failed downloads began
+	patience      time.Duration        // minimum time of failures before falling back to streaming: maxWait, except in tests
+	unknownLeader string               // a leader whose URL is not known yet
+	asked         time.Time            // when unknownLeader made its first offer
+	full          *snapshot.SpaceError // why the last download did not begin, or nil
 	closed        bool
 }
 
@@ -123,13 +124,14 @@ func (c *catchUp) Offered(o cluster.Offer) cluster.Preparation {
 		return cluster.Preparation{Known: same, Fetched: j.progress.Fetched.Load(), Total: j.progress.Total.Load()}
 	}
 	c.job = nil
+	c.full, _ = errors.AsType[*snapshot.SpaceError](j.err)
 	switch {
 	case !same:
 		c.beginLocked(o)
 		return cluster.Preparation{Known: true}
 	case j.err != nil:
 		// A full disk does not count towards the fallback, because a streamed snapshot would not fit either.
-		if full := (*snapshot.SpaceError)(nil); !errors.As(j.err, &full) {
+		if c.full == nil {
 			if c.failed == 0 {
 				c.failing = time.Now()
 			}
@@ -158,6 +160,17 @@ func (c *catchUp) beginLocked(o cluster.Offer) {
 			c.logger.Info("snapshot fetched", "leader", o.Leader, "snapshot", o.Snapshot, "bytes", j.progress.Total.Load(), "took", time.Since(begun))
 		}
 	})
+}
+
+// lackOfSpace returns an error while the snapshot that the leader offers does not fit on the disk.
+func (c *catchUp) lackOfSpace() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	downloading := c.job != nil && c.job.progress.Total.Load() > 0
+	if c.full == nil || downloading || time.Since(c.offered) > offerEnd {
+		return nil
+	}
+	return fmt.Errorf("this node cannot catch up: %w", c.full)
 }
 
 // bytes returns the downloaded and total bytes of the current snapshot download.

@@ -25,14 +25,13 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// outcome is how a node must react to a damaged file. To rejoin is to discard all data and download it from the peers.
+// outcome is how a node must react to a damaged file. To rejoin is to move the data aside and join as a new server.
 type outcome int
 
 const (
-	survives      outcome = iota + 1 // even a single node starts with all its data
-	survivesAlone                    // a single node starts with all its data, but a node with peers may rejoin
-	fetched                          // a single node corrects one flipped bit, and a node with peers downloads the file
-	needsPeers                       // a single node may refuse to start, and one with peers may rejoin
+	survives   outcome = iota + 1 // even a single node starts with all its data
+	fetched                       // a single node corrects one flipped bit, and a node with peers downloads the file
+	needsPeers                    // a single node may refuse to start, and one with peers may rejoin
 )
 
 // outcomes maps each kind of file (its path, with N for each number) to its outcome. It must agree with the table in
@@ -45,7 +44,7 @@ var outcomes = map[string]outcome{
 	"raft/snapshots/N/state/MANIFEST-N": survives, "raft/snapshots/N/state/OPTIONS-N": survives,
 	"ballast/N": survives, "runs.json": survives, "met.json": survives, "signer.json": survives, "upgrade.json": survives,
 	"raft/addresses.json": survives, "raft/probe": survives, "archive.json": survives, "raft/keys.json": survives,
-	"raft/ACKNOWLEDGED": survivesAlone,
+	"raft/ACKNOWLEDGED": survives, "raft/ACKNOWLEDGED.copy": survives,
 
 	"node.json": survives, "logs/main/CURRENT": survives, "logs/main/gen-N/SAVEPOINT": survives,
 	"raft/snapshots/N/MANIFEST": survives, "raft/snapshots/N/META": survives,
@@ -111,7 +110,7 @@ func damageFile(t *testing.T, nodes int, kind string, how damage.Kind) {
 		return
 	}
 	rejoined, err := v.revive()
-	if err != nil && !mayRefuse || rejoined && want != needsPeers && want != survivesAlone {
+	if err != nil && !mayRefuse || rejoined && want != needsPeers {
 		t.Fatalf("rejoined: %t, error: %v", rejoined, err)
 	}
 	if err == nil {

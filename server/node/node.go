@@ -121,13 +121,9 @@ type Node struct {
 	peerClient    *task.PeerClient       // sends HTTP requests to other nodes
 	background    []interface{ Close() } // background tasks, in startup order
 
-	addresses  map[string]string // the peers in offline.AddressFile; used only by tidy
-	noting     sync.Mutex        // serializes writes of damagedFile
-	damaged    string            // the part that this start has tried to repair, if any
-	unrepaired error             // why that repair failed
-	repairing  bool              // serveDuringRepair has taken the listener
-	endRepair  func()            // frees the listener for the HTTP server
-	repairs    int               // number of successful repairs during this start
+	addresses map[string]string // the peers in offline.AddressFile; used only by tidy
+	repair    repair
+	repairs   int // number of successful repairs during this start
 }
 
 // Start starts a node. It does not wait for other nodes. ctx limits only the start. If there is an
@@ -148,33 +144,50 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n.tasks = task.NewRunner(o.Logger)
 	n.tasks.Intercept = o.InterceptTask
 	onFatal := o.OnFatal
-	o.OnFatal = func(err error) { onFatal(n.noteDamage(err)) }
-	n.endRepair = func() {}
+	o.OnFatal = func(err error) { onFatal(n.repair.noteDamage(err)) }
+	n.repair.node = n
 
-	steps := []func(context.Context) error{n.repairMetadata, n.repairNoted, n.openData, n.openMachine, n.startCluster, n.startHTTP}
-	for _, step := range steps {
-		if err := step(ctx); err != nil {
-			err = n.failedStart(ctx, err)
-			n.endRepair()
-			// Log cleanup errors only at debug level, because they result from the startup error.
-			if also := n.Stop(); also != nil {
-				o.Logger.Debug("cleanup after a failed start", "error", also)
-			}
-			return nil, err
+	if err := n.start(ctx); err != nil {
+		n.repair.report.releaseClientPort()
+		// Log cleanup errors only at debug level, because they result from the startup error.
+		if also := n.Stop(); also != nil {
+			o.Logger.Debug("cleanup after a failed start", "error", also)
 		}
+		return nil, err
 	}
 	return n, nil
+}
+
+func (n *Node) start(ctx context.Context) error {
+	if err := n.repairMetadata(); err != nil {
+		return n.repair.afterFailure(ctx, err)
+	}
+	if err := n.repair.beforeOpen(ctx); err != nil {
+		return err
+	}
+	for _, step := range []func(context.Context) error{n.openData, n.openMachine, n.startCluster, n.startHTTP} {
+		if err := step(ctx); err != nil {
+			return n.repair.afterFailure(ctx, err)
+		}
+	}
+	return nil
 }
 
 // openData locks the data directory before anything in it is read.
 func (n *Node) openData(context.Context) (err error) {
 	o := n.options
 	n.dir, err = datadir.Open(o.FS, o.Dir, datadir.Options{ID: o.ID, Version: fsm.SupportedVersion, Build: o.Stores.Build})
-	if err == nil {
-		n.disk.Watch()
-		n.dir.RepairNotes(n.repaired)
+	if err != nil {
+		return err
 	}
-	return err
+	if n.dir.LogID() == "" { // the node may be rejoining; it needs its reserve, and about as much again for Raft's log
+		if err := n.dir.MakeRoom(o.DiskReserve + space.DefaultReserve); err != nil {
+			o.Logger.Warn("cannot free space in the data that was moved aside", "error", err, "hint", "if the node does not catch up, free some space")
+		}
+	}
+	n.disk.Watch()
+	n.dir.RepairNotes(n.repaired)
+	return nil
 }
 
 func (n *Node) openMachine(context.Context) error {
@@ -193,6 +206,8 @@ func (n *Node) openMachine(context.Context) error {
 		Accept:        n.acceptManifest,
 		Suspect:       func(name string) error { return n.machine.Storage().VerifySegment(o.FS, name) },
 		Sealed:        func() []snapshot.Segment { return n.machine.Storage().DurableSegments() },
+		Earlier:       n.earlierLogs,
+		Merge:         n.mergeSealed,
 		Fold:          n.foldAhead,
 		OnError:       o.OnFatal,
 		Logger:        o.Logger,
@@ -279,6 +294,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 			return err
 		}
 		c.Archive = n.archiver.Tell
+		c.MayAppend = n.archiver.MayAppend
 		c.MayBootstrap = n.archiver.MayBootstrap
 	}
 
@@ -307,6 +323,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		Logger:   o.Logger,
 		Rate:     o.ScrubRate,
 		State:    n.scrubState,
+		Merge:    n.mergeSealed,
 		Archived: n.archiver.ReadSegment,
 	})
 	n.scrubber.CountRepairs(n.repairs + n.cluster.CorrectedFiles())
@@ -389,7 +406,9 @@ func (n *Node) dialPeer(ctx context.Context, network, addr string) (net.Conn, er
 // the cluster, is available.
 func (n *Node) answerPeer(w http.ResponseWriter, r *http.Request) {
 	if s := n.answers.Load(); s != nil {
-		s.ServeNode(w, r)
+		if !n.serveCopy(w, r) {
+			s.ServeNode(w, r)
+		}
 		return
 	}
 	http.Error(w, "the node is starting, or serves no HTTP", http.StatusServiceUnavailable)
@@ -407,7 +426,7 @@ func (n *Node) tidy(context.Context) error {
 		return task.ErrDone
 	}
 	if n.cluster.Ready() != nil {
-		return nil
+		return n.catchUp.lackOfSpace() // the cluster status shows the error
 	}
 	n.catchUp.forget()
 	err := errors.Join(n.requireAuth(), n.noteAddresses())
@@ -443,7 +462,7 @@ func (n *Node) startHTTP(context.Context) error {
 		return err
 	}
 	n.server = server
-	n.endRepair()
+	n.repair.report.releaseClientPort()
 	n.background = append(n.background, waker.Start(n.tasks, server.Workflows, n.cluster, n.options.API.Auth))
 	n.answers.Store(server)
 	n.serving.Go(func() {

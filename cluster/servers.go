@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"github.com/hashicorp/raft"
+
+	"cairn/cluster/membership"
+	"cairn/cluster/wire"
+)
+
+// OtherServers returns the other members with their last known addresses. Unlike Peers, it includes those that do not gossip,
+// such as a damaged node that waits for a repair.
+func (n *Node) OtherServers() (others []raft.Server) {
+	for _, s := range membership.Servers(n.raft) {
+		if string(s.ID) != n.cfg.NodeID {
+			s.Address = raft.ServerAddress(n.peerAddress(s.ID, s.Address))
+			others = append(others, s)
+		}
+	}
+	return others
+}
+
+// DialServer opens an HTTP/1.1 connection to a server at a Raft address.
+func (n *Node) DialServer(ctx context.Context, addr, server string) (net.Conn, error) {
+	d, ok := n.network.(wire.Dialer)
+	if !ok {
+		return nil, errors.New("the network has no connections")
+	}
+	return d.Dial(ctx, addr, server)
+}

@@ -1,0 +1,152 @@
+package node_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"cairn/client/api"
+	"cairn/internal/testutil/eventually"
+	eventlog "cairn/log"
+	"cairn/server/node"
+	"cairn/server/node/nodetest"
+	"cairn/snapshot/datadir"
+)
+
+// everyNode returns all nodes of the victim's cluster, once they have the same durable, compressed segments.
+func (v *victim) everyNode() (all []*victim) {
+	for _, w := range append(slices.Clone(v.peers), v.Node) {
+		one := &victim{Node: w, peers: v.peers}
+		one.Await(v.Node)
+		one.Compact()
+		one.AwaitPacked()
+		one.awaitAddresses()
+		all = append(all, one)
+	}
+	return all
+}
+
+func TestRepair_WaitingNodeReports(t *testing.T) {
+	t.Parallel()
+	v := newVictim(t, 3, nodetest.OnFiles)
+	v.Stop()
+	v.peers[1].Stop()
+	noError(t, os.Truncate(filepath.Join(v.Options.Dir, "raft", "stable.db"), 0))
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	noError(t, err)
+	o := v.Options
+	o.Listener = l
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	starting.Go(func() {
+		if _, err := node.Start(ctx, o); !errors.Is(err, node.ErrNoQuorum) {
+			t.Errorf("the start returned %v, want %v", err, node.ErrNoQuorum)
+		}
+	})
+	explains := func(what, text string) error {
+		for _, want := range []string{"raft/stable.db", "a quorum to rejoin", "cairn recover"} {
+			if !strings.Contains(text, want) {
+				return fmt.Errorf("%s = %q, want %q in it", what, text, want)
+			}
+		}
+		return nil
+	}
+	for _, path := range []string{"/metrics", "/v1/cluster"} {
+		response, err := http.Get("http://" + l.Addr().String() + path)
+		noError(t, err)
+		body, err := io.ReadAll(response.Body)
+		noError(t, errors.Join(err, response.Body.Close(), explains(path, string(body))))
+	}
+	eventually.Succeeds(t, func() error {
+		var s api.Cluster
+		v.peers[0].Ask(t, "GET", "/v1/cluster", "", &s)
+		var problems string
+		for _, p := range s.Problems {
+			problems += p.Detail
+		}
+		if !strings.Contains(problems, "to n2") || strings.Contains(problems, "victim fail") {
+			return fmt.Errorf("problems = %q, want only the link to the stopped node", problems)
+		}
+		return errors.Join(explains("the reason", s.Reason), explains("the member's repair", s.Members[2].Repair))
+	})
+}
+
+// No node has an intact copy of the first segment, which has an erased payload and which startup needs.
+func TestRepair_DifferentBlocksOnEveryNode(t *testing.T) {
+	t.Parallel()
+	v := newVictim(t, 3, nodetest.OnFiles)
+	all, name := v.everyNode(), eventlog.SegmentName(1)
+	for i, w := range all {
+		w.Stop()
+		plain := w.Read(name)
+		clear(plain[1024*i:][:1024])
+		clear(plain[len(plain)-30*(i+1):][:30])
+		noError(t, os.WriteFile(w.Path(name), plain, 0o600))
+	}
+	var starting sync.WaitGroup
+	errs := make([]error, len(all))
+	for i, w := range all {
+		starting.Go(func() {
+			errs[i] = w.TryStart()
+			if errors.As(errs[i], new(*node.RestartError)) {
+				errs[i] = w.TryStart()
+			}
+		})
+	}
+	starting.Wait()
+	noError(t, errors.Join(errs...))
+	for _, w := range all {
+		w.expectRepair(1)
+		eventually.True(t, "all events", func() bool { return w.read() == v.answer })
+		w.awaitIntact()
+		w.awaitWiped()
+	}
+}
+
+// The rejoining node has the only good copy of one segment, and the only good copy of a block of another.
+func TestRejoin_KeepsSegments(t *testing.T) {
+	t.Parallel()
+	v := newVictim(t, 3, nodetest.OnFiles)
+	all := v.everyNode()
+	segments := v.Machine().Storage().DurableSegments()
+	onlyCopy, nowhereIntact := segments[1].Name, segments[2].Name
+	v.Stop()
+	before := map[string]os.FileInfo{}
+	for _, s := range segments[:2] {
+		var err error
+		before[s.Name], err = os.Stat(v.Path(s.Name))
+		noError(t, err)
+	}
+	invert(t, v.Path(nowhereIntact), -50, 0xff)
+	for _, w := range v.peers {
+		invert(t, w.Path(onlyCopy), 100, 0xff)
+		invert(t, w.Path(nowhereIntact), 100, 0xff)
+	}
+	aside := v.Options.Dir + datadir.DivergedSuffix
+	noError(t, os.Rename(v.Options.Dir, aside))
+	v.Start()
+	v.Await(v.peers[0])
+	for name, old := range before {
+		if now, err := os.Stat(v.Path(name)); err != nil || !os.SameFile(old, now) {
+			t.Errorf("%s is another file after the rejoin (%v), want the node's own", name, err)
+		}
+	}
+	noError(t, os.RemoveAll(aside))
+	for _, w := range all {
+		_ = w.Machine().Storage().VerifySegment(eventlog.Disk, onlyCopy) // finds the damage, as the scrubber would
+		w.awaitIntact()
+		eventually.True(t, "all events", func() bool { return w.read() == v.answer })
+		w.awaitWiped()
+	}
+}
