@@ -68,13 +68,14 @@ func (c *cluster) stop(signal os.Signal, nodes ...launch.Node) {
 	launch.Stop(signal, timeout, all...)
 }
 
+var errExited = errors.New("all nodes have exited")
+
 // retry calls try for each running node until it succeeds, all nodes have exited, or the time is over.
 func (c *cluster) retry(ctx context.Context, limit time.Duration, try func(context.Context, launch.Node) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	exited := errors.New("all nodes have exited")
 	for {
-		err := exited
+		err := errExited
 		for _, n := range c.nodes {
 			if p := c.running[n.ID]; p == nil || !p.Running() {
 				continue
@@ -83,7 +84,7 @@ func (c *cluster) retry(ctx context.Context, limit time.Duration, try func(conte
 				return nil
 			}
 		}
-		if errors.Is(err, exited) || sleep.For(ctx, 50*time.Millisecond) != nil {
+		if errors.Is(err, errExited) || sleep.For(ctx, 50*time.Millisecond) != nil {
 			return err
 		}
 	}
@@ -118,10 +119,12 @@ func call(ctx context.Context, n launch.Node, path, body string) (string, error)
 	return string(b), err
 }
 
+const allEvents = "/v1/events?limit=1000&system=false"
+
 // serve waits until the cluster returns all its events and accepts an append.
 func (c *cluster) serve(ctx context.Context, limit time.Duration) (events string, err error) {
 	err = c.retry(ctx, limit, func(ctx context.Context, n launch.Node) (err error) {
-		if events, err = call(ctx, n, "/v1/events?limit=1000&system=false", ""); err != nil {
+		if events, err = call(ctx, n, allEvents, ""); err != nil {
 			return err
 		}
 		_, err = call(ctx, n, "/v1/append", `{"events":[{"stream":"probe","type":"Probed","data":{}}]}`)

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"cairn/jepsen-lite/damage"
 	eventlog "cairn/log"
@@ -175,10 +176,12 @@ func (d *disk) losePower(rng *rand.Rand) (err error) {
 
 // Patterns of files. Damage first draws a pattern, because most files are segments.
 var (
-	smallFiles = []string{"node.json", "logs/main/CURRENT", "logs/main/*/SAVEPOINT", "raft/snapshots/*/META", "raft/snapshots/*/MANIFEST"}
-	allFiles   = append([]string{
+	smallFiles = []string{
+		"node.json", "raft/ACKNOWLEDGED", "logs/main/CURRENT", "logs/main/*/SAVEPOINT", "raft/snapshots/*/META", "raft/snapshots/*/MANIFEST",
+	}
+	allFiles = append([]string{
 		"logs/main/*/log/*.seg", "logs/main/*/log/*.seg", "logs/main/*/log/*", "logs/main/*/*", "logs/main/*/state/*",
-		"raft/wal/*.wal", "raft/wal/*.wal", "raft/wal/*", "raft/stable.db", "raft/ACKNOWLEDGED", "raft/*", "*.json",
+		"raft/wal/*.wal", "raft/wal/*.wal", "raft/wal/*", "raft/stable.db", "raft/ACKNOWLEDGED*", "raft/*", "*.json",
 		"raft/snapshots/*/*", "raft/snapshots/*/state/*",
 	}, smallFiles...)
 )
@@ -191,7 +194,7 @@ func (d *disk) damage(patterns []string, rng *rand.Rand) (string, error) {
 		return "", nil
 	}
 	path, how := paths[rng.IntN(len(paths))], damage.Draw(rng)
-	if how == damage.Rollback && filepath.Base(path) == "ACKNOWLEDGED" {
+	if how == damage.Rollback && strings.HasPrefix(filepath.Base(path), "ACKNOWLEDGED") {
 		how = damage.Delete // only peers can detect that the watermark was rolled back together with Raft's log
 	}
 	name, _ := filepath.Rel(filepath.Dir(d.dir), path) // both are absolute

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -68,7 +69,7 @@ func record(ctx context.Context, c *cluster, seed uint64) (*history, error) {
 	case 1: // Raft's log no longer has the first events
 		steps[2] = w.removeAndWait
 	}
-	for _, step := range append(steps, w.rememberFiles, w.leaveOneBehind, w.appendSome) {
+	for _, step := range append(steps, w.awaitAddresses, w.rememberFiles, w.leaveOneBehind, w.appendSome) {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -183,6 +184,19 @@ func (w workload) snapshot(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// awaitAddresses waits until each node has recorded its peers, which it does within a second of becoming ready.
+func (w workload) awaitAddresses(ctx context.Context) error {
+	return w.retry(ctx, timeout, func(context.Context, launch.Node) error {
+		for _, n := range w.nodes {
+			b, err := os.ReadFile(filepath.Join(n.Data, "raft", "addresses.json"))
+			if strings.Count(string(b), "~") < len(w.nodes)-1 {
+				return errors.Join(fmt.Errorf("%s has not recorded its peers", n.ID), err)
+			}
+		}
+		return nil
+	})
 }
 
 // rememberFiles keeps the contents to which a file can be rolled back.

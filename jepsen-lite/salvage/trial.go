@@ -21,10 +21,10 @@ import (
 type trial struct {
 	*cluster
 	*history
-	faults    []string
-	onlySmall bool             // only files were damaged that lose no information
-	survived  map[string]marks // by node ID: what is intact after the damage
-	complete  marks            // the events of the nodes whose backup was complete
+	faults   []string
+	mustHeal bool             // the cluster has lost no information, and must not need an operator
+	survived map[string]marks // by node ID: what is intact after the damage
+	complete marks            // the events of the nodes whose backup was complete
 }
 
 func (t *trial) run(ctx context.Context, seed uint64) (outcome string, err error) {
@@ -41,15 +41,23 @@ func (t *trial) run(ctx context.Context, seed uint64) (outcome string, err error
 		return "", err
 	}
 	patience := t.patience
-	if t.onlySmall {
+	if t.mustHeal {
 		patience = timeout
 	}
 	served, err := t.serve(ctx, patience)
+	var invalid error
+	if err == nil && t.mustHeal {
+		invalid = t.checkEveryNode(ctx)
+	} else if err != nil && !t.mustHeal {
+		invalid = t.checkWaiting(ctx)
+	}
 	t.stop(os.Kill, t.nodes...)
 	switch {
+	case invalid != nil:
+		return "", invalid
 	case err == nil:
 		return "healed", t.checkHealed(served)
-	case t.onlySmall:
+	case t.mustHeal:
 		return "", fmt.Errorf("the nodes need an operator, although no information was lost: %w", err)
 	}
 	if outcome, served, err = t.recover(ctx); err != nil {
@@ -62,9 +70,31 @@ func (t *trial) run(ctx context.Context, seed uint64) (outcome string, err error
 func (t *trial) inflict(rng *rand.Rand) error {
 	err := t.reset()
 	t.survived, t.complete = map[string]marks{}, marks{}
-	t.onlySmall = rng.IntN(6) == 0
+	for _, d := range t.disks {
+		err = errors.Join(err, d.restore())
+	}
+	aimed := false
+	if err == nil && rng.IntN(4) == 0 {
+		aimed, err = t.aim(rng)
+	}
+	if err == nil && !aimed {
+		err = t.damageAtRandom(rng)
+	}
+	for id, d := range t.disks {
+		survived := surviving(d.entries)
+		for _, e := range t.events[:t.beforeRemovals] {
+			delete(survived, e.mark) // an entry has no positions, so it may be withheld in case a later removal refers to it
+		}
+		maps.Copy(survived, surviving(d.records))
+		t.survived[id] = survived
+	}
+	return err
+}
+
+func (t *trial) damageAtRandom(rng *rand.Rand) (err error) {
+	t.mustHeal = rng.IntN(6) == 0
 	patterns := allFiles
-	if t.onlySmall {
+	if t.mustHeal {
 		patterns = smallFiles
 	}
 	powerFails := t.killed && rng.IntN(3) > 0
@@ -74,7 +104,6 @@ func (t *trial) inflict(rng *rand.Rand) error {
 	spared := rng.IntN(2 * len(t.nodes))
 	for i, n := range t.nodes {
 		d := t.disks[n.ID]
-		err = errors.Join(err, d.restore())
 		if powerFails {
 			err = errors.Join(err, d.losePower(rng))
 		}
@@ -89,12 +118,6 @@ func (t *trial) inflict(rng *rand.Rand) error {
 				t.faults = append(t.faults, fault)
 			}
 		}
-		survived := surviving(d.entries)
-		for _, e := range t.events[:t.beforeRemovals] {
-			delete(survived, e.mark) // an entry has no positions, so it may be withheld in case a later removal refers to it
-		}
-		maps.Copy(survived, surviving(d.records))
-		t.survived[n.ID] = survived
 	}
 	return err
 }
