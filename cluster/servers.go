@@ -11,12 +11,12 @@ import (
 	"cairn/cluster/wire"
 )
 
-// OtherServers returns the other members with their last known addresses. Unlike Peers, it includes those that do not gossip,
+// OtherServers returns the other members that this node may dial. Unlike Peers, it includes those that do not gossip,
 // such as a damaged node that waits for a repair.
 func (n *Node) OtherServers() (others []raft.Server) {
 	for _, s := range membership.Servers(n.raft) {
-		if string(s.ID) != n.cfg.NodeID {
-			s.Address = raft.ServerAddress(n.peerAddress(s.ID, s.Address))
+		s.Address = raft.ServerAddress(n.peerAddress(s.ID, s.Address))
+		if string(s.ID) != n.cfg.NodeID && s.Address != wire.NoAddress {
 			others = append(others, s)
 		}
 	}

@@ -50,7 +50,7 @@ type repair struct {
 	file     string    // the damaged file
 	cause    error     // the error that revealed the damage
 	unasked  error     // why the other nodes have not confirmed a quorum
-	sawPeers bool      // findPeers has found a node at least once
+	sawPeers bool      // the cluster is known to have other nodes
 	deadline time.Time // when timedOut becomes true; zero before the first wait
 
 	// These fields do not change once the node opens its data, so that any goroutine can call noteDamage.

@@ -85,6 +85,7 @@ func (n *Node) dialerWithKeys(log, keyFile string) (wire.Dialer, *wire.Keys, err
 type identity struct {
 	offline.AddressBook
 	server string
+	member bool // the address book lists other nodes, even if this node may not dial them
 }
 
 // survivingIdentity takes the IDs from the most reliable files that are intact. It fails only if another process uses the directory.
@@ -109,7 +110,11 @@ func (n *Node) survivingIdentity() (identity, error) {
 	beside, _ := d.Former()
 	book.Log = cmp.Or(d.LogID(), lastSegmentLog(o.FS, d), book.Log, beside)
 	book.Node = cmp.Or(nodeid.Of(d.Server()), book.Node)
-	return identity{book, d.Server()}, nil
+	id := identity{AddressBook: book, server: d.Server(), member: len(book.Peers) > 0}
+	maps.DeleteFunc(id.Peers, func(server, address string) bool { // a copy must not reach its original's cluster
+		return !o.Cluster.MayDial(d.Met(d.Server()), d.Met(server), address)
+	})
+	return id, nil
 }
 
 // lastSegmentLog returns the log ID in the last segment's header, or "" if that is unreadable. Earlier segments may belong
@@ -162,7 +167,7 @@ func (r *repair) findPeers(ctx context.Context, keyFile string) ([]peer, error) 
 			servers = append(servers, s)
 		}
 	}
-	r.sawPeers = r.sawPeers || len(servers) > 0
+	r.sawPeers = r.sawPeers || book.member || len(servers) > 0
 	expectsPeers := book.Peers == nil && len(o.Cluster.Join) > 0 && o.Cluster.Expect != 1 // a single node may name itself in -join
 	r.alone = !r.sawPeers && !expectsPeers
 	switch {
