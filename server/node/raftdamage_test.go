@@ -83,6 +83,7 @@ func TestOffline_DamagedRaftFiles(t *testing.T) {
 			}
 			nodetest.WantWhole(t, dir)
 			v := &victim{Node: nodetest.Start(t, "victim", func(o *node.Options) { nodetest.OnFiles(o); o.Dir = dir })}
+			v.Await(v.Node)
 			if got := v.read(); got != source.answer {
 				t.Errorf("the recovered node serves\n%s\nnot\n%s", got, source.answer)
 			}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cairn/internal/jsonsum"
+	"cairn/internal/nodeid"
 )
 
 // Other packages store small JSON files, called notes, in the data directory. This package treats them as opaque,
@@ -76,6 +77,7 @@ func (d *Dir) SetArchive(a Archive) error {
 // readNotes loads the notes, runs.json and met.json.
 func (d *Dir) readNotes() (err error) {
 	d.notes = map[string][]byte{}
+	d.met.Store(&map[string]nodeid.Meeting{}) // Inspect returns the directory even if this fails
 	for _, name := range []string{upgradeFile, archiveFile, signerFile} {
 		if d.notes[name], err = d.readOptional(name, maxNote); err != nil {
 			return err
