@@ -79,7 +79,7 @@ func fatal(stderr io.Writer, c *Config) func(error) {
 	}
 }
 
-// refetch moves a node's data aside for inspection and restarts the process, which then downloads everything
+// refetch moves a node's data aside for inspection and restarts the process, which then downloads what it lacks
 // from its peers. It fails if earlier data exists under all of the suffixes, because the cause has then not been
 // investigated. It passes on the node ID, which may be stored only in the old data.
 func refetch(data, node string, expect int, suffixes ...string) error {

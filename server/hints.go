@@ -98,7 +98,6 @@ var hints = map[string]string{
 	"events were changed on the disk, and their checksums with them": "run 'cairn verify', and find out who modified the files",
 	"segment is damaged":                                         "the node corrects the segment or fetches a copy; if this happens again, replace the disk",
 	"repaired corrupt data at startup":                           "if this happens again, replace the disk",
-	"corrupt data: waiting for a quorum to rejoin":               "start the other nodes. If they are damaged too, keep all data and run 'cairn recover': see docs/recovery.md#no-healthy-majority",
 	"replacing a corrupt snapshot":                               "if this happens again, replace the disk",
 	"moving corrupt data aside at startup":                       "the node reuses its intact segments and downloads the rest; delete the old data only when it is a voter again: docs/recovery.md#damaged-data",
 	"background task keeps failing":                              "fix the cause that the error names; the node keeps retrying",

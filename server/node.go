@@ -57,9 +57,6 @@ func start(ctx context.Context, c *Config, logger *slog.Logger, fatal func(error
 		return nil, &cluster.StartError{Reason: err.Error(), Remedy: refetch(c.Dir, rejoin.Node, c.Cluster.Expect, datadir.RejoinSuffixes()...).Error()}
 	}
 	if errors.As(err, new(*node.RestartError)) && ctx.Err() == nil {
-		if errors.Is(err, node.ErrNoQuorum) {
-			logger.Warn("corrupt data: waiting for a quorum to rejoin", "cause", err)
-		}
 		c.output.flush()
 		return nil, errors.Join(err, restart(nil))
 	}
