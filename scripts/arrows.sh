@@ -62,7 +62,7 @@ allowed() {
     cmd) echo "$core" bench jepsen-lite snapshot/datadir client client/process proof cluster feature server ;;
     jepsen-lite/sim) echo "$core" client cluster feature server/node jepsen-lite ;;
     jepsen-lite) echo event internal log client client/api client/process proof fsm/access fsm/projection cluster feature/archive feature/backup feature/offline ;; # the checkers fold the log themselves
-    bench) echo client event internal fsm/access ;; # how nodes are started, and how the first token is made
+    bench) echo client client/process event internal fsm/access ;; # how nodes are started, and how the first token is made
     clients) ;;
     clients/cases) echo event httpapi feature/process/waker feature/task ;; # it serves a node in memory
     examples) echo event client client/process internal ;; # internal: addresses for the node that their tests start
