@@ -114,7 +114,7 @@ func drawDamage(path string, paths []string, rng *rand.Rand) damage.Kind {
 	dir, name := filepath.Split(path)
 	isStore := func(other string) bool { return other == dir+"stable.db" || strings.HasPrefix(other, dir+"wal/") }
 	for {
-		if how := damage.Draw(rng); how != damage.Rollback || name != storage.AcknowledgedFile || !slices.ContainsFunc(paths, isStore) {
+		if how := damage.Draw(rng); how != damage.Rollback || !strings.HasPrefix(name, storage.AcknowledgedFile) || !slices.ContainsFunc(paths, isStore) {
 			return how
 		}
 	}
