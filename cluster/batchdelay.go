@@ -42,7 +42,7 @@ func (q *queue) delayNext(applied int) bool {
 	all := applied + q.count
 	want := all - all/8 // some clients are always late
 	switch {
-	case q.pacer.gap > 0 || q.pacer.inFlight > 1:
+	case q.pacer.timing.gap() > 0 || q.pacer.inFlight > 1:
 		return false
 	case q.want > 0 || all < 2 || q.count >= want || q.closed:
 		return false

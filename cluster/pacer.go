@@ -14,15 +14,29 @@ import (
 // maxOverlap limits the operations of one kind that are in flight.
 const maxOverlap = 32
 
-// overlapGap returns how long an operation holds back the next one, or 0 if it does so until it has finished. latency is
-// the typical duration of such an operation, and roundTrip the part of it that is spent on the network. sync is the time
-// of a disk write, if the operation includes one.
+// stalledAfter is the number of typical latencies without a completion after which no further operation overlaps. An
+// append that waits in the queue can be retried on the next leader, while one in flight would have an unknown outcome.
+const stalledAfter = 3
+
+// timing holds the measurements for one kind of operation.
+type timing struct {
+	latency   time.Duration // the typical duration
+	roundTrip time.Duration // the part of it that does not depend on the load, mainly the network's
+	sync      time.Duration // the duration of a disk write, if each operation needs its own
+}
+
+// timingOf returns the timing of RPCs, for which the fastest one stands for the round trip.
+func timingOf(calls *wire.Latency) timing {
+	return timing{latency: calls.Median(), roundTrip: calls.Least()}
+}
+
+// gap returns how long an operation holds back the next one, or 0 if it does so until it has finished.
 //
-// The rest of the latency is work on two nodes, which can each handle another operation. It includes queueing, so the
-// gap and the batches grow with the load.
-func overlapGap(latency, roundTrip, sync time.Duration) time.Duration {
-	gap := max(sync, (latency-roundTrip)/2, latency/maxOverlap)
-	if roundTrip < max(wire.LeastDistance, gap/2) {
+// The latency beyond the round trip is work on two nodes, which can each handle another operation. It includes queueing,
+// so the gap and the batches grow with the load.
+func (t timing) gap() time.Duration {
+	gap := max(t.sync, (t.latency-t.roundTrip)/2, t.latency/maxOverlap)
+	if t.roundTrip < max(wire.LeastDistance, gap/2) {
 		return 0
 	}
 	return gap
@@ -33,10 +47,11 @@ type pacer struct {
 	slots int    // operations that may always be in flight
 	wake  func() // called without the mutex when acquire is worth another try
 
-	gap      time.Duration // the current overlapGap, which applies to further ones
-	inFlight int
-	started  time.Time // when the newest operation got its slot
-	timer    *time.Timer
+	timing     timing    // paces the operations beyond slots
+	progressed time.Time // when an operation last completed, or the first of those in flight started
+	inFlight   int
+	started    time.Time // when the newest operation got its slot
+	timer      *time.Timer
 }
 
 // acquire takes a slot if one is free. Otherwise the owner tries again after wake or release.
@@ -56,17 +71,28 @@ func (p *pacer) acquire(mayOverlap bool) bool {
 	}
 	p.inFlight++
 	p.started = time.Now()
+	if p.inFlight == 1 {
+		p.progressed = p.started
+	}
 	return true
+}
+
+// completed records the end of an operation, and the measurements that include it.
+func (p *pacer) completed(t timing) {
+	p.timing = t
+	p.progressed = time.Now()
 }
 
 func (p *pacer) release() { p.inFlight-- }
 
 // untilNext returns when another operation may start. ok is false if an earlier one must finish first.
 func (p *pacer) untilNext() (wait time.Duration, ok bool) {
-	if p.gap == 0 || p.inFlight >= maxOverlap {
+	gap := p.timing.gap()
+	stalled := time.Since(p.progressed) > stalledAfter*p.timing.latency
+	if gap == 0 || stalled || p.inFlight >= maxOverlap {
 		return 0, false
 	}
-	return p.gap - time.Since(p.started), true
+	return gap - time.Since(p.started), true
 }
 
 func (p *pacer) wakeAfter(wait time.Duration) {

@@ -17,7 +17,7 @@ import (
 
 const testRoundTrip = 20 * time.Millisecond
 
-func TestOverlapGap(t *testing.T) {
+func TestTiming_Gap(t *testing.T) {
 	const us = time.Microsecond
 	for name, tt := range map[string]struct{ latency, roundTrip, sync, want time.Duration }{
 		"nothing measured":   {0, 0, 0, 0},
@@ -28,7 +28,7 @@ func TestOverlapGap(t *testing.T) {
 		"the disk dominates": {12_000 * us, 2000 * us, 9000 * us, 0},
 		"continents":         {160_000 * us, 159_000 * us, 300 * us, 5000 * us},
 	} {
-		if got := overlapGap(tt.latency, tt.roundTrip, tt.sync); got != tt.want {
+		if got := (timing{tt.latency, tt.roundTrip, tt.sync}).gap(); got != tt.want {
 			t.Errorf("%s: got %s, want %s", name, got, tt.want)
 		}
 	}
@@ -56,7 +56,7 @@ func newDistantProposer(t *testing.T, r applier) *proposer {
 	p := newProposer(newQueue(1, nil), r, func() int64 { return 42 }, newMetrics())
 	p.roundTrip = func() time.Duration { return testRoundTrip }
 	p.latency.Record(testRoundTrip)
-	p.queue.completed(nil, overlapGap(testRoundTrip, testRoundTrip, 0))
+	p.queue.completed(nil, timing{latency: testRoundTrip, roundTrip: testRoundTrip})
 	t.Cleanup(func() {
 		if err := p.close(context.Background()); err != nil {
 			t.Error(err)
@@ -99,19 +99,27 @@ func TestProposer_OverlapsEntries(t *testing.T) {
 
 // While Raft makes no progress, the entries in flight stay bounded, and a leadership transfer waits for all of them.
 func TestProposer_BoundsOverlap(t *testing.T) {
-	for size, want := range map[int]int{10: maxOverlap, entryBytes: overlapBytes / entryBytes} {
+	for _, tt := range []struct {
+		size  int
+		every time.Duration
+		want  int
+	}{
+		{10, time.Millisecond, maxOverlap},
+		{entryBytes, time.Millisecond, overlapBytes / entryBytes},
+		{10, testRoundTrip, stalledAfter + 1},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newFakeRaft()
 			p := newDistantProposer(t, r)
-			command := make([]byte, size)
+			command := make([]byte, tt.size)
 			for range 2 * maxOverlap {
 				go p.queue.proposeAll(t.Context(), command)
-				<-time.After(time.Millisecond)
+				<-time.After(tt.every)
 			}
 			p.queue.shut()
 			got := len(r.arrived)
-			if got != want {
-				t.Errorf("got %d entries of %d bytes in flight, want %d", got, size, want)
+			if got != tt.want {
+				t.Errorf("got %d entries of %d bytes in flight, want %d", got, tt.size, tt.want)
 			}
 			for k := range got {
 				synctest.Wait()

@@ -139,7 +139,7 @@ func (p *proposer) awaitEntries() {
 		if err == nil {
 			p.latency.Record(took)
 		}
-		p.queue.completed(f.batch, overlapGap(p.latency.Median(), p.roundTrip(), p.stats.syncs.Median()))
+		p.queue.completed(f.batch, timing{latency: p.latency.Median(), roundTrip: p.roundTrip(), sync: p.stats.syncs.Median()})
 		if p.queue.delayNext(len(f.batch)) {
 			p.delay.Reset(longestDelay(took, len(f.batch)))
 		} else if p.queue.renew() {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"cairn/cluster/wire"
 	"cairn/event"
@@ -133,11 +132,11 @@ func (q *queue) acquireLocked() bool {
 	return q.count > 0 && !q.fenced && q.pacer.acquire(q.sentBytes < overlapBytes)
 }
 
-// completed records that a batch is no longer in flight, and sets the overlapGap. The caller still holds its slot.
-func (q *queue) completed(batch []*proposal, gap time.Duration) {
+// completed records that a batch is no longer in flight. The caller still holds its slot.
+func (q *queue) completed(batch []*proposal, t timing) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.pacer.gap = gap
+	q.pacer.completed(t)
 	for _, p := range batch {
 		q.sentBytes -= len(p.command)
 		q.fenced = q.fenced && !p.group.fence
@@ -241,7 +240,8 @@ func (q *queue) refuseWaiting(err error) {
 func (q *queue) nextBatch() []*proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.fenced { // since the caller took its slot
+	overBudget := q.sentBytes >= overlapBytes && q.pacer.inFlight > q.pacer.slots
+	if q.fenced || overBudget { // other batches were built since the caller took its slot
 		q.pacer.release()
 		return nil
 	}

@@ -15,6 +15,8 @@ type readRounds struct {
 	ending  context.Context // context of the rounds that several readers share
 	start   func(func())    // runs such a round on a goroutine that the node owns
 	latency wire.Latency
+	// mayOverlap reports whether the other node handles rounds concurrently. If it is nil, that is always so.
+	mayOverlap func() bool
 
 	mu    sync.Mutex
 	next  *readRound // guarded by mu; the round that is collecting readers and has not started
@@ -81,7 +83,9 @@ func (r *readRounds) runRound(ctx context.Context) (uint64, error) {
 func (r *readRounds) release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.pacer.gap = overlapGap(r.latency.Median(), r.latency.Least(), 0)
+	if r.mayOverlap == nil || r.mayOverlap() {
+		r.pacer.completed(timingOf(&r.latency))
+	}
 	r.pacer.release()
 	r.startNextLocked()
 }

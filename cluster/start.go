@@ -218,6 +218,7 @@ func (n *Node) makeMembers(deps membership.Deps) (memberships, error) {
 func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 	n.localReads = newReadRounds(n.ending, n.running.Go, n.readLocal)
 	n.remoteReads = newReadRounds(n.ending, n.running.Go, n.readRemote)
+	n.remoteReads.mayOverlap = func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionConcurrentReads }
 	logs, stable, shown := n.stores.ForRaft(snaps, n.replayed, func() uint64 { index, _ := n.sm.Applied(); return index })
 	votes := wire.NewVoteTransport(n.network.Transport(), n.members, n.noteVote)
 	votes.Unfit = n.health.Unfit

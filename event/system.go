@@ -198,6 +198,8 @@ const (
 	// ClusterVersionReleases activates all schemas and projections of a release at one position, and gives the rules of
 	// a projection only the schema versions that they were written for.
 	ClusterVersionReleases = 10
+	// ClusterVersionConcurrentReads means that leaders handle a connection's read index requests concurrently.
+	ClusterVersionConcurrentReads = 10
 
 	// ClusterVersionSteps lets workflow steps have append conditions, keeps a step's idempotency key when its type is renamed, and marks the
 	// timeout of a wait explicitly.

@@ -35,7 +35,9 @@ func (c *Commits) Add(e *raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.newest.Swap(&entryID{e.Index, e.Term})
-	frequent := e.AppendedAt.Sub(c.at) < noticeDelay
+	// An entry that overlapped its predecessor is no sign that a commit will be followed by an entry.
+	pause := e.AppendedAt.Sub(c.at)
+	frequent := 0 <= pause && pause < noticeDelay
 	c.at = time.Now()
 	switch {
 	case len(c.pipelines) == 0:

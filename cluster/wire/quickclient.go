@@ -59,7 +59,6 @@ func (q *quickClient) call(ctx context.Context, addr, name string, body []byte) 
 		if line == nil {
 			return nil, errNotQuick
 		}
-		reused := line.isOpen()
 		select {
 		case <-line.opened:
 		case <-ctx.Done():
@@ -79,7 +78,7 @@ func (q *quickClient) call(ctx context.Context, addr, name string, body []byte) 
 			if _, answered := errors.AsType[*PeerError](response.err); response.err == nil || answered {
 				return response.body, response.err
 			}
-			if retried || !reused { // otherwise the peer has probably just closed an idle connection
+			if retried { // the first time, either side may just have closed the connection as idle or outdated
 				return nil, fmt.Errorf("call %s of %s: %w", name, addr, response.err)
 			}
 		}
