@@ -19,12 +19,12 @@ type readyNode struct {
 	roundTrip time.Duration
 }
 
-// measureIfDue measures all nodes in the background.
+// measureIfDue measures the nodes in the background.
 func (c *Client) measureIfDue() {
 	if !c.cfg.SessionReads || !c.nodes.measureDue() {
 		return
 	}
-	all := c.nodes.all()
+	all := c.nodes.toMeasure()
 	if len(all) == 1 {
 		return
 	}
@@ -56,6 +56,17 @@ func (n *nodes) measureDue() bool {
 	}
 	n.measured = time.Now()
 	return true
+}
+
+// toMeasure returns the members and the configured nodes, and removes all others from the ranking. The address of a
+// former member may belong to another service by now.
+func (n *nodes) toMeasure() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	current := slices.Concat(n.members, n.seeds)
+	slices.Sort(current)
+	n.ready = slices.DeleteFunc(n.ready, func(r readyNode) bool { return !slices.Contains(current, r.address) })
+	return slices.Compact(current)
 }
 
 // noteReady ranks a node by its round-trip time or, if the nodes are fixed, by the configured order.

@@ -1,6 +1,9 @@
 package client
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestNodes_Nearest(t *testing.T) {
 	n := &nodes{seeds: []string{"a", "b", "c"}, leader: "c"}
@@ -25,5 +28,18 @@ func TestNodes_Nearest(t *testing.T) {
 		if got := n.pick(true, nil); got != "c" {
 			t.Errorf("after %s, writes go to %s, want c", step.name, got)
 		}
+	}
+}
+
+func TestNodes_FormerMemberIsNotMeasured(t *testing.T) {
+	n := &nodes{seeds: []string{"a"}}
+	n.learn([]string{"a", "b"}, "a")
+	n.noteReady(readyNode{"b", 1}, false)
+	n.learn([]string{"a", "c"}, "a")
+	if got, want := n.toMeasure(), []string{"a", "c"}; !slices.Equal(got, want) {
+		t.Errorf("got %v to measure, want %v", got, want)
+	}
+	if got := n.pick(false, nil); got != "a" {
+		t.Errorf("got node %s for a read, want a", got)
 	}
 }

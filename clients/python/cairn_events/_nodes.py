@@ -136,12 +136,14 @@ class Nodes:
         self._changed = True
 
     def to_measure(self) -> list[Address]:
-        """Return all nodes to one caller per interval, which calls note_ready or note_unready for each."""
+        """Return the current nodes to one caller per interval, which calls note_ready or note_unready for each."""
         with self.lock:
             if time.monotonic() - self._measured < _MEASURE_EVERY:
                 return []
             self._measured = time.monotonic()
-            known = list(self._known(False))
+            # The address of a former member may belong to another service by now.
+            known = list(dict.fromkeys([*self._members, *self._seeds]))
+            self._ready = {node: took for node, took in self._ready.items() if node in known}
         return known if len(known) > 1 else []
 
     def note_ready(self, node: Address, round_trip: float) -> None:
