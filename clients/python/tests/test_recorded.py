@@ -9,6 +9,10 @@ from cairn_events.testing import start_node
 from tests.proxy import CASES, need_cairn
 
 
+def count_on(row: dict[str, int]) -> Event:
+    return Event("Noted", {"n": row["n"] + 1})
+
+
 class Recorded(unittest.TestCase):
     def test_decisions(self) -> None:
         need_cairn()
@@ -30,6 +34,6 @@ class Recorded(unittest.TestCase):
             self.assertEqual({"model": "m"}, noted.meta)
             cairn.define_projection("note", {"match": {"category": "note"}})
             for client in (cairn, plain):
-                client.decide(row=("note", "note-1"), decide=lambda _: Event("Noted", {"n": 2}))
+                client.decide(row=("note", "note-1"), decide=count_on)
             want = [{"model": "m", "decided_on": {"streams": ["note-1"]}}, {"decided_on": {"row": {"projection": "note", "key": "note-1"}}}, None]
             self.assertEqual(want, [event.meta for event in cairn.read("note-1")])
