@@ -162,7 +162,7 @@ func (s *Service) listProjections(x *request.Exchange) error {
 		if !rows.MayRead(catalog, x.Caller, name) && len(x.Caller.RowPrefixes(name)) == 0 {
 			continue
 		}
-		status, err := s.statusOf(catalog, name, shownFailures(x, catalog, name, trial.ShownFailures))
+		status, err := s.statusFor(x, catalog, name, trial.ShownFailures)
 		if err != nil {
 			return err
 		}
@@ -185,8 +185,7 @@ func (s *Service) projection(x *request.Exchange, name string) error {
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
-	catalog := s.Reads.Catalog()
-	status, err := s.statusOf(catalog, name, shownFailures(x, catalog, name, failures))
+	status, err := s.statusFor(x, s.Reads.Catalog(), name, failures)
 	if err != nil {
 		return s.projectionError(err, name)
 	}
@@ -196,13 +195,15 @@ func (s *Service) projection(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &status)
 }
 
-// shownFailures returns how many failed rows a status may list. It is 0, which also omits their number, unless the
-// caller may read all rows.
-func shownFailures(x *request.Exchange, c *projection.Catalog, name string, wanted int) int {
-	if !rows.MayRead(c, x.Caller, name) {
-		return 0
+// statusFor is like statusOf, but omits the failed rows and their number unless the caller may read all rows.
+func (s *Service) statusFor(x *request.Exchange, c *projection.Catalog, name string, failures int) (ProjectionStatus, error) {
+	if failures == 0 || rows.MayRead(c, x.Caller, name) {
+		return s.statusOf(c, name, failures)
 	}
-	return wanted
+	status, err := s.statusOf(c, name, 0)
+	const hidden = "Stopped rows are not counted, because the token may read only some rows. A row listing shows which of those have stopped."
+	status.Warnings = append([]string{hidden}, status.Warnings...)
+	return status, err
 }
 
 // ProjectionStatus is the server-side encoding of api.Projection. It describes the live build (generation) of a
