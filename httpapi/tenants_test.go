@@ -45,6 +45,8 @@ func TestNames_Patterns(t *testing.T) {
 		t.Log(r)
 		ts.Do(r[0], r[1], r[2], apitest.IsJSON).CheckProblem(t, 400, "invalid-request", "is not a pattern")
 	}
+	ts.Get("/v1/projections/counts/rows?prefix=ann*").Check(t, 200)
+	ts.Do("POST", "/v1/query", `{"query":{"streams":["user-ann*"]}}`, apitest.IsJSON).Check(t, 200)
 	ts.Get("/v1/events?tag=user:ann*").Check(t, 200)
 	ts.Get("/v1/streams/a.*/events").Check(t, 404)
 	ts.Do("POST", "/v1/streams/a.*/events", `{"type":"T*","tags":["t:*"]}`, apitest.IsJSON, "If-None-Match: *").Check(t, 201)
@@ -182,5 +184,21 @@ func TestTenants_GoClient(t *testing.T) {
 		if batch.Checkpoint.Position > 0 {
 			break
 		}
+	}
+}
+
+func TestTenants_LiveSubscription(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	tail := ts.Follow(ts.HTTP1, "/v1/events?stream_prefix=a.task-", apitest.AsEventStream)
+	tail.History()
+	for _, stream := range []string{"b.task-1", "a.note-1", "a.task-1.x"} {
+		ts.Do("POST", "/v1/append", apitest.One(stream), apitest.IsJSON).Check(t, 201)
+	}
+	got := ""
+	for i := 0; i < 3 && !strings.Contains(got, `"stream"`); i++ { // heartbeats may come first
+		got = tail.Message()
+	}
+	if !strings.Contains(got, `"a.task-1.x"`) {
+		t.Errorf("got %s, want the event of a.task-1.x", got)
 	}
 }

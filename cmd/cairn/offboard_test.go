@@ -48,6 +48,7 @@ func TestOffboard(t *testing.T) {
 	n.expect(n.says("delete --prefix acme.old- --yes"), "deleted 1 stream with 1 event")
 	for command, want := range map[string]int{
 		"offboard acme --dry-run": 2, "offboard acme.* --dry-run": 2, "offboard acme. --yes": 2, "delete a --prefix a": 2, "delete --prefix= --yes": 2,
+		"offboard acme_ --dry-run": 2, "offboard acme.sale- --dry-run": 2,
 		"offboard typo. --dry-run": 1, "offboard acme. --reason unconfirmed": 1, "delete --prefix acme.": 1,
 	} {
 		if got, _, errs := n.run(t, "", strings.Fields(command)...); got != want {
@@ -77,7 +78,8 @@ func TestImport_TenantPrefix(t *testing.T) {
 	for tenant, wanted := range map[string][]string{
 		"acme":      {`"acme.s-1"`, `"student:acme.17"`},
 		"*DEFAULT*": {`"_default.s-1"`, `"student:_default.17"`},
-		"acme.eu":   {"no prefix of its own"},
+		"acme.eu":   {"of its own"},
+		"org-1":     {"of its own"},
 	} {
 		row := martenRow("a", 1, `,"tags":["student:17"],"tenant_id":"`+tenant+`"`)
 		_, out, errs := n.run(t, row, "import", "--print", "--from", "marten", "--tenant-prefix")

@@ -59,7 +59,7 @@ func (rd *Reader) Rows(ctx context.Context, name string, q Query, least uint64) 
 
 // checkPrefix rejects a key prefix that resembles a pattern, unless a row literally has it.
 func (r *generationReader) checkPrefix(prefix string) error {
-	if !pattern.Resembles(prefix) {
+	if !pattern.HasStarPart(prefix) {
 		return nil
 	}
 	found, _, err := r.stored.List(prefix, "", 1)

@@ -309,6 +309,9 @@ func (h *Hub) notifyLocked(e *event.Event) {
 	}
 	h.wakeMatchingLocked(wakeKey{byStream, e.Stream}, e)
 	h.wakeMatchingLocked(wakeKey{byCategory, event.Category(e.Stream)}, e)
+	if tenant := tenantOf(e.Stream); tenant != "" {
+		h.wakeMatchingLocked(wakeKey{byTenant, tenant}, e)
+	}
 	h.wakeMatchingLocked(wakeKey{byType, e.Type}, e)
 	for _, tag := range e.Tags {
 		h.wakeMatchingLocked(wakeKey{byTag, tag}, e)

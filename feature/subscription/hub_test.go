@@ -141,6 +141,8 @@ func TestHub_KeysFindWhatFiltersMatch(t *testing.T) {
 	}{
 		{event.Filter{}, nil},
 		{event.Filter{StreamPrefix: "a"}, nil},
+		{event.Filter{StreamPrefix: "a.b-"}, []wakeKey{{byTenant, "a."}}},
+		{event.Filter{Query: event.Query{StreamPrefix: "a.", Items: []event.QueryItem{{Types: []string{"T"}}}}}, []wakeKey{{byTenant, "a."}}},
 		{event.Filter{Stream: "a", Category: "b"}, []wakeKey{{byStream, "a"}}},
 		{event.Filter{Category: "b"}, []wakeKey{{byCategory, "b"}}},
 		{items(event.QueryItem{Types: []string{"T", "U"}}), []wakeKey{{byType, "T"}, {byType, "U"}}},

@@ -1,6 +1,11 @@
 package subscription
 
-import "cairn/event"
+import (
+	"cmp"
+	"strings"
+
+	"cairn/event"
+)
 
 // Subscription is the hub's record of a caught-up subscriber. The hub modifies it under the hub's write lock, and its
 // own subscriber under the read lock, so the two never overlap.
@@ -29,6 +34,7 @@ type keyKind uint8
 const (
 	byStream keyKind = iota
 	byCategory
+	byTenant // see tenantOf
 	byType
 	byTag
 	byAttribute // first of the kinds for event.Attributes: attribute i has the kind byAttribute+i
@@ -55,10 +61,13 @@ func keysOf(f *event.Filter) []wakeKey {
 	case f.Query.Category != "":
 		return []wakeKey{{byCategory, f.Query.Category}}
 	}
+	tenant := cmp.Or(tenantOf(f.StreamPrefix), tenantOf(f.Query.StreamPrefix))
 	for _, item := range f.Query.Items {
 		switch {
 		case len(item.Tags) > 0:
 			keys = append(keys, wakeKey{byTag, item.Tags[0]})
+		case tenant != "": // more selective than a type, which all tenants share
+			return []wakeKey{{byTenant, tenant}}
 		case len(item.Types) > 0:
 			for _, t := range item.Types {
 				keys = append(keys, wakeKey{byType, t})
@@ -70,8 +79,14 @@ func keysOf(f *event.Filter) []wakeKey {
 	if len(keys) == 0 && f.Category != "" {
 		keys = append(keys, wakeKey{byCategory, f.Category})
 	}
+	if len(keys) == 0 && tenant != "" {
+		keys = append(keys, wakeKey{byTenant, tenant})
+	}
 	return keys
 }
+
+// tenantOf returns a stream name or prefix up to and including its first '.', or "" if it has none.
+func tenantOf(name string) string { return name[:strings.IndexByte(name, '.')+1] }
 
 // Position returns the position up to which s has processed all matching events.
 func (h *Hub) Position(s *Subscription) uint64 {

@@ -71,7 +71,7 @@ func checkLiteral(x *request.Exchange, a *event.Append) error {
 	for i := range a.Conditions {
 		on := &a.Conditions[i]
 		selection := on.Query
-		if pattern.Resembles(on.Stream) {
+		if pattern.HasStarPart(on.Stream) {
 			selection = event.Query{Streams: []string{on.Stream}}
 		}
 		if err := x.CheckLiteral(selection, a.Events); err != nil {

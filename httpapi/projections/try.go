@@ -71,7 +71,7 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 
 func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, prefix string, limit int) error {
 	rows, more := a.Rows(prefix, limit, request.PageBytes)
-	if len(rows) == 0 && pattern.Resembles(prefix) {
+	if len(rows) == 0 && pattern.HasStarPart(prefix) {
 		return request.NotPattern("the prefix", prefix, "leave out the '*'")
 	}
 	return x.AnswerJSON(http.StatusOK, struct {

@@ -59,7 +59,7 @@ type selection struct {
 // checkLiteral rejects patterns. A plain read of one stream is exempt, because it reports a missing stream as not
 // found, which a client needs before it creates one.
 func (from *selection) checkLiteral(x *request.Exchange, subscribes bool) error {
-	if !subscribes && pattern.Resembles(from.stream) {
+	if !subscribes && pattern.HasStarPart(from.stream) {
 		return nil
 	}
 	f := from.filter

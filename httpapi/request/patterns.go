@@ -31,7 +31,7 @@ func (x *Exchange) CheckFilter(f *event.Filter) error {
 	q := f.Query
 	q.Category = cmp.Or(q.Category, f.Category)
 	q.StreamPrefix = cmp.Or(q.StreamPrefix, f.StreamPrefix)
-	if f.Stream != "" && (!q.IsZero() || pattern.Resembles(f.Stream)) { // a plain read of a stream allocates nothing
+	if f.Stream != "" && (!q.IsZero() || pattern.HasStarPart(f.Stream)) { // a plain read of a stream allocates nothing
 		q.Streams = []string{f.Stream}
 	}
 	return x.CheckLiteral(q, nil)
@@ -84,7 +84,7 @@ func (x *Exchange) suspects(q event.Query) (all []suspect) {
 		add("the category", q.Category, "name one category in full", event.Query{Category: q.Category})
 	}
 	for _, stream := range q.Streams {
-		if pattern.Resembles(stream) {
+		if pattern.HasStarPart(stream) {
 			add("the stream", stream, usePrefix, event.Query{Streams: []string{stream}})
 		}
 	}
@@ -95,7 +95,7 @@ func (x *Exchange) suspects(q event.Query) (all []suspect) {
 			}
 		}
 		for _, tag := range item.Tags {
-			if pattern.TagResembles(tag) {
+			if pattern.HasStarPart(tag) {
 				add("the tag", tag, "name a tag in full", event.Query{Items: []event.QueryItem{{Tags: []string{tag}}}})
 			}
 		}

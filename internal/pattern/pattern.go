@@ -34,17 +34,17 @@ const separators = "-._:/@"
 
 // Resembles reports whether a name was probably meant as a pattern: it has a '*' at either end, or between separators.
 func Resembles(name string) bool {
+	return strings.HasPrefix(name, "*") || strings.HasSuffix(name, "*") || HasStarPart(name)
+}
+
+// HasStarPart is like Resembles, but requires that a whole part of the name is a '*', as in 'acme.*'. Use it for stream
+// names, tags and row keys, which often contain user input such as 'user-bob*'.
+func HasStarPart(name string) bool {
 	if !strings.Contains(name, "*") {
 		return false
 	}
 	parts := strings.FieldsFunc(name, func(r rune) bool { return strings.ContainsRune(separators, r) })
-	return strings.HasPrefix(name, "*") || strings.HasSuffix(name, "*") || slices.Contains(parts, "*")
-}
-
-// TagResembles is like Resembles, but requires that the tag's last part is only a '*'. Tags often contain user input,
-// such as a user name that a query expects to be unused.
-func TagResembles(tag string) bool {
-	return strings.HasSuffix(tag, "*") && tag[strings.LastIndexAny(tag, separators)+1:] == "*"
+	return slices.Contains(parts, "*")
 }
 
 // includes reports whether outer covers every name that inner does.

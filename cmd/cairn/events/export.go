@@ -209,7 +209,7 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 	case found:
 	case x.filter.Stream != "":
 		return fmt.Errorf("there is no stream %q in %s", x.filter.Stream, dir)
-	case pattern.Resembles(x.filter.StreamPrefix) || slices.ContainsFunc(x.tags, pattern.TagResembles):
+	case pattern.Resembles(x.filter.StreamPrefix) || slices.ContainsFunc(x.tags, pattern.HasStarPart):
 		return errors.New("no event matches, because --prefix and --tag do not take patterns: leave out the '*'")
 	}
 	return nil

@@ -7,8 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -62,9 +60,8 @@ tenant's streams in the meantime. It requires the admin permission.`,
   cairn offboard acme. --reason 'contract 2026-17 ended'`,
 		Args: cli.ExactArgs(1, "the prefix of the tenant's streams"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			last, _ := utf8.DecodeLastRuneInString(args[0])
-			if !unicode.IsPunct(last) || last == '*' {
-				return cli.Usagef(cmd, "the prefix must end with its separator, such as 'acme.', because 'acme' would include the tenant acme2")
+			if strings.TrimRight(args[0], ".:/") == args[0] {
+				return cli.Usagef(cmd, "the prefix must end with '.', ':' or '/', because 'acme' would include the tenant acme2; for other prefixes, use 'cairn erase --prefix' and 'cairn delete --prefix'")
 			}
 			if o.erasure.Reason == "" && !o.dryRun {
 				return cli.Usagef(cmd, "--reason is required; it is stored permanently in the log")

@@ -25,8 +25,9 @@ func (s *store) tenantOf(r record, asPrefix bool) (tenant, error) {
 		return tenant{}, nil
 	case !asPrefix:
 		return tenant{suffix: "@" + id}, nil
-	case strings.ContainsAny(id, ".*") || id == defaultTenant:
-		return tenant{}, fmt.Errorf("the tenant %q would have no prefix of its own, because it contains '.' or '*' or is reserved: change %s in the query", id, s.tenant)
+	case strings.ContainsAny(id, ".*-") || id == defaultTenant:
+		return tenant{}, fmt.Errorf("the tenant %q would have no prefix or categories of its own, because it contains '.', '-' or '*' or is reserved: "+
+			"change it in the query, for example with replace(%s, '-', '')", id, s.tenant)
 	}
 	return tenant{prefix: cmp.Or(id, defaultTenant) + "."}, nil
 }
