@@ -49,7 +49,8 @@
 //  8. The clock that stamps entries stays within one second of the median of the voters' clocks. If the log's time is
 //     already further ahead, it advances at half speed instead of going back (clock.go).
 //  9. A node dials a stored address only if it has met that server from its own present addresses, or if -join still
-//     means the same nodes, so a copied cluster stays apart from its original (place.go).
+//     means the same nodes, so a copied cluster stays apart from its original (place.go). Only the search for rivals
+//     after a recovery is exempt, because it must work after a move. It exchanges nothing but log IDs (rivals.go).
 //
 // # Concurrency
 //

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -34,7 +35,7 @@ func (m *Membership) joinLoop(ctx context.Context) {
 			}
 			clear(reached)
 		}
-		targets := m.joinTargets(reached)
+		targets := m.joinTargets(ctx, reached)
 		errs := parallel.Map(targets, func(target string) error { return m.join(ctx, target) })
 		tried()
 		failed := false
@@ -77,7 +78,7 @@ func (m *Membership) logJoinFailure(target string, err error, silent time.Durati
 		// warning.
 		m.log.Warn("not allowed to join: the node there has another cluster secret", "address", errors.New(target),
 			"hint", "give all nodes of a cluster the same -secret-file; during a rotation, 'cairn cluster status' shows which nodes it waits for")
-	case silent >= m.tune.patience && slices.Contains(m.cfg.Join, target) && !slices.Contains(m.missing(nil), target):
+	case silent >= m.tune.patience && slices.Contains(m.cfg.Join, target) && !slices.Contains(slices.Collect(maps.Values(m.missing(nil))), target):
 		m.log.Warn("a -join address is unreachable", "address", target, "error", err,
 			"hint", "start the node there, or remove the address from -join")
 	default:
@@ -86,7 +87,7 @@ func (m *Membership) logJoinFailure(target string, err error, silent time.Durati
 }
 
 // joinTargets returns the gossip addresses to try now.
-func (m *Membership) joinTargets(reached map[string]bool) []string {
+func (m *Membership) joinTargets(ctx context.Context, reached map[string]bool) []string {
 	alive := m.roster.alive()
 	alone := !slices.ContainsFunc(alive, func(i instance) bool { return i.ID != m.cfg.NodeID })
 	missing := m.missing(alive)
@@ -94,7 +95,7 @@ func (m *Membership) joinTargets(reached map[string]bool) []string {
 		clear(reached)
 	}
 	var targets []string
-	for _, seed := range slices.Concat(m.cfg.Join, missing) {
+	for _, seed := range slices.Concat(m.cfg.Join, m.confirmed(ctx, missing)) {
 		if !reached[seed] && !slices.Contains(targets, seed) {
 			targets = append(targets, seed)
 		}
@@ -103,8 +104,8 @@ func (m *Membership) joinTargets(reached map[string]bool) []string {
 }
 
 // missing returns the last known gossip addresses of Raft's servers that are not alive in gossip.
-func (m *Membership) missing(alive []instance) []string {
-	var list []string
+func (m *Membership) missing(alive []instance) map[raft.ServerID]string {
+	list := map[raft.ServerID]string{}
 	for _, s := range Servers(m.deps.Raft()) {
 		if s.ID == raft.ServerID(m.cfg.NodeID) ||
 			slices.ContainsFunc(alive, func(i instance) bool { return raft.ServerID(i.ID) == s.ID }) {
@@ -112,10 +113,25 @@ func (m *Membership) missing(alive []instance) []string {
 		}
 		i, _ := m.roster.get(string(s.ID))
 		if known := cmp.Or(m.lastAnswer(string(s.ID)).Gossip, i.gossip); known != "" {
-			list = append(list, known)
+			list[s.ID] = known
 		}
 	}
 	return list
+}
+
+// confirmed asks the nodes at the Raft addresses of missing servers for their gossip addresses. The last known one must not be
+// joined, because its IP address may now belong to a copy of this cluster.
+func (m *Membership) confirmed(ctx context.Context, missing map[raft.ServerID]string) []string {
+	ctx, cancel := context.WithTimeout(ctx, m.tune.call)
+	defer cancel()
+	return slices.Concat(parallel.Map(slices.Sorted(maps.Keys(missing)), func(id raft.ServerID) []string {
+		addr, _ := m.Address(id)
+		s, err := m.askStatus(ctx, string(addr))
+		if err != nil || s.Gossip == "" {
+			return nil // the status polls report an unreachable server
+		}
+		return []string{s.Gossip}
+	})...)
 }
 
 // join exchanges gossip state with the nodes at target. A host name may resolve to many nodes, which may have formed

@@ -129,7 +129,7 @@ func (m *Membership) clusterState(list []raft.Server, seen poll, near map[string
 		a, answers := seen.answers[id]
 		o.nodes[id] = serverState{
 			answers: answers, noHandshake: a.Unmet, near: near[id] >= 2, silent: m.silence(id), removed: m.deps.Log.Removed(id),
-			standby: a.Standby || m.isStandby(id), zone: m.zoneOf(id), sound: m.sound(id, seen),
+			standby: a.Standby || m.isStandby(id), zone: m.zoneOf(id), leaderZone: a.LeaderZone, sound: m.sound(id, seen),
 		}
 	}
 	for _, i := range m.roster.alive() {

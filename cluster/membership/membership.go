@@ -169,7 +169,7 @@ func (m *Membership) Start(ctx context.Context) error {
 		return err
 	}
 	m.cancel = cancel
-	m.loops.Go(func() { m.compareJoin(lifetime, previous) })
+	m.loops.Go(func() { m.placeLoop(lifetime, previous) })
 	for _, loop := range []func(context.Context){m.duplicatesLoop, m.joinLoop, m.bootstrapLoop, m.pollLoop, m.selfLoop, m.handshakeLoop, m.secretLoop, m.rivalsLoop} {
 		m.loops.Go(func() { loop(lifetime) })
 	}

@@ -39,6 +39,7 @@ type serverState struct {
 	welcome     bool          // the server is not in the configuration and may be added
 	standby     bool          // the server must never be promoted (standby.go)
 	zone        string        // "" if unknown
+	leaderZone  string        // the server's own preference
 	sound       bool          // the server shows no sign of any fault
 }
 

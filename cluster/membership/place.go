@@ -29,7 +29,7 @@ import (
 // cluster that moves one node at a time needs that, because all the addresses in its -join are dead.
 //
 // Memory holds each peer's address and the place from which it was met. The record under this node's own server ID holds the
-// place and the -join addresses of its last run.
+// place and the -join addresses with which it last took part in the cluster.
 
 // place identifies where this node runs. It includes the gossip address, because a relative host name can be the same for a
 // copy and its original.
@@ -60,17 +60,17 @@ func (c *Config) MayDial(own, peer nodeid.Meeting, address string) bool {
 	return own.From == "" || peer.From == c.place() && peer.Raft == address
 }
 
-// notePlace records this run's place, and returns the record of the previous run. Releases before 0.8 kept none, so the
-// addresses in the Raft configuration are adopted once, provided that it lists this node at its present address.
+// notePlace returns this node's record of itself, and creates it if there is none. Releases before 0.8 kept none, so the
+// addresses in the Raft configuration are then adopted, provided that it lists this node at its present address.
 func (m *Membership) notePlace() (previous nodeid.Meeting, err error) {
 	here := m.cfg.place()
 	previous = m.cfg.Memory.Met(m.cfg.NodeID)
-	if previous.From == here {
+	if previous.From != "" {
 		return previous, nil
 	}
 	list := Servers(m.deps.Raft())
 	listed, _ := FindServer(list, m.cfg.NodeID)
-	adopts := previous.From == "" && !m.cfg.Fresh && string(listed.Address) == m.raftAddress()
+	adopts := !m.cfg.Fresh && string(listed.Address) == m.raftAddress()
 	m.handshakes.mu.Lock()
 	for _, s := range list {
 		if met := m.metLocked(string(s.ID)); adopts && met.From == "" {
@@ -83,12 +83,22 @@ func (m *Membership) notePlace() (previous nodeid.Meeting, err error) {
 	if err := m.saveRuns(); err != nil {
 		return previous, fmt.Errorf("store this node's addresses: %w", err)
 	}
-	return previous, nil
+	return m.cfg.Memory.Met(m.cfg.NodeID), nil
 }
 
-// compareJoin records what -join resolves to, and trusts the previous run's peers if -join still means the same nodes. That
-// trust is not stored, because a clone often boots once with its original's settings before it gets its own.
-func (m *Membership) compareJoin(ctx context.Context, previous nodeid.Meeting) {
+// placeLoop repeats compareJoin until this run's place and -join are recorded.
+func (m *Membership) placeLoop(ctx context.Context, previous nodeid.Meeting) {
+	for !m.compareJoin(ctx, previous) {
+		if !Pause(ctx, m.tune.joinMax, nil) {
+			return
+		}
+	}
+}
+
+// compareJoin trusts the former place's peers for this run if -join still means the same nodes. A clone that boots with its
+// original's settings is rejected while the original runs, and keeps no trust. If the original is down, the clone takes its
+// role like any moved node. The former record is replaced only when a peer has been met from here, so a move can be retried.
+func (m *Membership) compareJoin(ctx context.Context, previous nodeid.Meeting) (recorded bool) {
 	now := parallel.Map(m.cfg.Join, func(target string) string { return m.resolved(ctx, target) })
 	before := strings.Fields(previous.Join)
 	dropped := slices.ContainsFunc(before, func(entry string) bool { return !slices.Contains(now, entry) })
@@ -98,11 +108,16 @@ func (m *Membership) compareJoin(ctx context.Context, previous nodeid.Meeting) {
 		m.pollSignal.notify()
 	}
 	if slices.Contains(now, "") {
-		return // an incomplete list would match too easily
+		return false // an incomplete list would match too easily
+	}
+	metFromHere := func(s raft.Server) bool { return m.cfg.Memory.Met(string(s.ID)).From == m.cfg.place() }
+	if previous.From != m.cfg.place() && !slices.ContainsFunc(Servers(m.deps.Raft()), metFromHere) {
+		return false
 	}
 	m.handshakes.mu.Lock()
 	defer m.handshakes.mu.Unlock()
 	m.handshakes.unsaved[m.cfg.NodeID] = nodeid.Meeting{From: m.cfg.place(), Join: strings.Join(now, " ")}
+	return true
 }
 
 // resolved returns a -join address together with its IP addresses, because a name can mean other machines in another network

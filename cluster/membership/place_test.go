@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -23,8 +24,8 @@ func TestPlace_StoredAddresses(t *testing.T) {
 		"copy in another namespace": {home, {"rx", "gx", theirs, false}, {"rx", "gx", theirs, false}, {"ry", "gy", theirs, false}},
 		"copy with a relative name": {home, {"ra", "gx", theirs, false}},
 		"copy without -join":        {{"ra", "ga", "", true}, {"rx", "gx", "", false}},
-		"move with the same -join":  {home, {"rx", "gx", ours, true}},
-		"clone that is set up late": {home, {"rx", "gx", ours, true}, {"rx", "gx", theirs, false}},
+		"move with the same -join":  {home, {"rx", "gx", ours, true}, {"rx", "gx", ours, true}},
+		"clone that met no peer":    {home, {"rx", "gx", ours, true}, {"rx", "gx", theirs, false}},
 		"move that is undone":       {home, {"rx", "gx", theirs, false}, home},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -73,5 +74,19 @@ func TestByGossip(t *testing.T) {
 		if _, got := m.ByGossip(addr); got != want {
 			t.Errorf("alternative to %s = %q, want %q", addr, got, want)
 		}
+	}
+}
+
+// The last gossip address of a missing server may have passed to a copy, so only an address that it reports now is joined.
+func TestJoin_ConfirmsRememberedAddress(t *testing.T) {
+	board := newSwitchboard()
+	a := startMember(t, board, memberOptions{id: "a", expect: 3})
+	b := startMember(t, board, memberOptions{id: "b", expect: 3})
+	missing := map[raft.ServerID]string{"b": "reused", "c": "reused"}
+	for _, id := range []string{"b", "c"} {
+		a.roster.seen(id, "reused", profile{ID: id, Raft: "raft-" + id}.encode())
+	}
+	if got := a.confirmed(t.Context(), missing); !slices.Equal(got, b.seeds()) {
+		t.Errorf("addresses to join = %v, want %v", got, b.seeds())
 	}
 }

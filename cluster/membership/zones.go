@@ -101,13 +101,21 @@ func (o *clusterState) spreads() []change {
 		return nil
 	}
 	most := 0
+	// The leader zone also gets a voter, unless another leader would undo that, or only the leader could give up its vote.
+	agreed := o.size > 1
 	for _, id := range voters(o.list) {
 		if n := o.nodes[id]; n.zone == "" || !n.sound {
 			return nil
 		}
 		most = max(most, o.crowd(id))
+		agreed = agreed && o.nodes[id].leaderZone == o.leaderZone
 	}
-	return slices.DeleteFunc(o.promotable(), func(c change) bool { return !o.nodes[c.id].sound || o.crowd(c.id) >= most-1 })
+	return slices.DeleteFunc(o.promotable(), func(c change) bool {
+		n := o.nodes[c.id]
+		preferred := agreed && n.zone == o.leaderZone && n.leaderZone == o.leaderZone
+		gains := o.crowd(c.id) < most-1 || preferred && o.crowd(c.id) == 0
+		return !n.sound || !gains
+	})
 }
 
 // sound reports whether a server has responded to a poll, and shows no sign of any fault.

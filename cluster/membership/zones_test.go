@@ -41,7 +41,7 @@ func zoned(list, zones string) *clusterState {
 	o := &clusterState{self: "a", list: listOf(list), size: 3, gone: time.Second, patience: time.Minute, nodes: map[string]serverState{}}
 	for i, s := range o.list {
 		o.nodes[string(s.ID)] = serverState{
-			addr: string(s.Address), answers: true, near: true, welcome: true, sound: true, zone: strings.Trim(zones[i:i+1], "-"),
+			addr: string(s.Address), answers: true, near: true, welcome: true, sound: true, leaderZone: "p", zone: strings.Trim(zones[i:i+1], "-"),
 		}
 	}
 	return o
@@ -58,6 +58,7 @@ func TestPlan_Zones(t *testing.T) {
 		{"with an unhealthy node", "ABCd", "xxyz", "d", ""},
 		{"beside an unhealthy voter", "ABCd", "xxyz", "c", ""},
 		{"during an upgrade", "ABCd", "xx-z", "", ""},
+		{"the leader zone returns", "ABCd", "xyzp", "", "promote d, demote c"},
 		{"no gain", "ABCd", "xxyy", "", ""},
 	} {
 		o := zoned(c.list, c.zones)
@@ -83,6 +84,11 @@ func TestPlan_ZonesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		zones := rapid.StringMatching("[wxyz]{3,9}").Draw(t, "zones")
 		o := zoned("ABCdefghi"[:len(zones)], zones)
+		for _, s := range o.list {
+			n := o.nodes[string(s.ID)]
+			n.leaderZone = rapid.SampledFrom([]string{"x", "x", "x", "y", ""}).Draw(t, "leader zone")
+			o.nodes[string(s.ID)] = n
+		}
 		healthy := maps.Clone(o.nodes)
 		step := func() bool {
 			live := slices.DeleteFunc(voters(o.list), func(id string) bool { return !o.nodes[id].answers })
@@ -90,7 +96,7 @@ func TestPlan_ZonesModel(t *testing.T) {
 				return false
 			}
 			o.self = rapid.SampledFrom(live).Draw(t, "leader")
-			o.leaderZone = rapid.StringMatching("[xy]?").Draw(t, "its leader zone")
+			o.leaderZone = o.nodes[o.self].leaderZone
 			c, ok := o.next(nil)
 			if ok && c.kind == changeDemote && o.voters() <= o.size {
 				t.Fatalf("%v leaves fewer than %d of %v", c, o.size, o.list)
