@@ -78,7 +78,7 @@ func (m *Membership) handOver(ctx context.Context, not ...string) {
 // lagging reports whether the responder was far behind. It compares against the leader's committed indexes from before the
 // RPC, so neither a slow poll nor the entries in flight count. Two indexes must be close: Raft's applied index shows that
 // entries were queued for the state machine, and the command index that they were actually applied.
-func (a *answer) lagging() bool { return a.Applied+caughtUp < a.asked || a.Command+caughtUp < a.known }
+func (a answer) lagging() bool { return a.Applied+caughtUp < a.asked || a.Command+caughtUp < a.known }
 
 // countNear counts, for each non-voter, the consecutive polls in which it had nearly caught up.
 func (m *Membership) countNear(seen poll, near map[string]int) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -229,6 +228,8 @@ type answer struct {
 	had   uint64        // this node's last position before the call
 }
 
+func (a answer) sent() time.Time { return a.at.Add(-a.trip) }
+
 // freshness is how long Status reports a node as alive after its last response.
 const freshness = time.Second
 
@@ -271,7 +272,11 @@ func (m *Membership) askAll(ctx context.Context, addrs map[string]string, within
 	calls.Wait()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.Copy(m.seen, answers)
+	for id, a := range answers {
+		if !a.sent().Before(m.seen[id].sent()) { // a slow poll must not replace the result of a later one
+			m.seen[id] = a
+		}
+	}
 	return answers
 }
 

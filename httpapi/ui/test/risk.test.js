@@ -62,13 +62,15 @@ test("a standby has no vote, and is missed when it is away", () => {
 
 test("zones and damaged nodes", () => {
   const damaged = cluster("..x");
-  Object.assign(damaged.members[2], { repair: "it waits" });
-  for (const [status, level, text] of [
+  Object.assign(damaged.members[2] ?? {}, { repair: "it waits" });
+  /** @type {[ReturnType<typeof cluster>, string, RegExp][]} */
+  const cases = [
     [cluster("...", 1, { zones: { survives_loss: true } }), "fine", /survives the loss of any one zone/],
     [cluster("...", 1, { zones: { critical: ["a"] } }), "careful", /The loss of zone a stops appends/],
     [cluster("...", 1, { zones: { unassigned: ["n3"], notice: "why" } }), "careful", /n3 is unknown. Note: why/],
     [damaged, "bad", /^n3 is damaged: it waits/],
-  ]) {
+  ];
+  for (const [status, level, text] of cases) {
     assert.equal(risk(status).level, level);
     assert.match(risk(status).next.join(" "), text);
   }
