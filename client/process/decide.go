@@ -40,6 +40,7 @@ func Decide[S any](p *Process, typ string, d client.Decider[S]) (appended bool, 
 			appends, err := evaluate(ctx, p.w, d, s)
 			if err == nil {
 				d.Linearizable = true // for the attempts after a conflict
+				p.unconfirmed = true
 				return appends, nil
 			}
 			// No commit would confirm the state that caused the error, so a linearizable read must.

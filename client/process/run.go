@@ -41,8 +41,11 @@ type run struct {
 	counts  map[string]uint32 // number of steps reached so far, by event type
 	asked   map[string]uint32 // number of calls to FromNowOn, by name
 	undo    []undoStep
-	undoing bool             // the workflow has failed and is running its compensations
-	unsure  *api.ProcessStep // the step that has been called but has not returned, if any
+	undoing bool // the workflow has failed and is running its compensations
+	// unconfirmed is set while a decision on a local read is reported. A node rejects invalid events before it evaluates their
+	// conditions, so the step then decides again instead of parking.
+	unconfirmed bool
+	unsure      *api.ProcessStep // the step that has been called but has not returned, if any
 
 	sequence []string // steps and waits reached in this and earlier replays on this worker; nil once the instance ends
 	came     int      // number of entries in sequence that this replay has reached
@@ -273,6 +276,9 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 			all.Last, p.ahead = reply.Last, reply.Ahead
 			p.clusterVersion = reply.ClusterVersion
 			p.position = max(p.position, reply.Position, reply.Last, r.Fence)
+			if p.unconfirmed && reply.Leave != nil && reply.Leave.How == api.LeavePark {
+				return api.ProcessReply{Conflict: true}
+			}
 			p.follow(reply.Leave)
 			return reply
 		case client.IsUnknown(err) || client.IsUnavailable(err) || client.IsDiskFull(err):

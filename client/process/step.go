@@ -124,6 +124,7 @@ func (p *Process) attempt(form api.ProcessStep, key string, do func(context.Cont
 	p.unsure = &form
 	p.inStep.Store(&form.Type)
 	defer p.inStep.Store(nil)
+	defer func() { p.unconfirmed = false }()
 	made, err := do(p.ctx, s)
 	p.unsure = nil
 	did := form

@@ -155,7 +155,7 @@ func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Appe
 		t, err := s.ownTimer(x, id)
 		return err != nil || t.Append == nil // an erased timer may be another team's
 	}
-	if slices.ContainsFunc(changes.Cancel, isUnknown) || slices.ContainsFunc(timers, s.choosesSchema) {
+	if slices.ContainsFunc(changes.Cancel, isUnknown) || slices.ContainsFunc(timers, s.needsBarrier) {
 		if err := s.AwaitCurrent(ctx); err != nil {
 			return err
 		}
@@ -185,6 +185,12 @@ func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Appe
 		}
 		return a.AttachTimers(append(events, ends...))
 	})
+}
+
+// needsBarrier reports whether a lagging node could wrongly accept t. Only checkIDs detects that an event's ID is taken.
+func (s *Service) needsBarrier(t Scheduled) bool {
+	hasOwnID := slices.ContainsFunc(work.WithoutDerivedIDs(t.Append.Events, t.Key), func(e event.Event) bool { return e.IDChosen })
+	return hasOwnID && !work.WakesWorkflow(&t.Append) || s.choosesSchema(t)
 }
 
 // choosesSchema reports whether this node chooses the schema version of an event of t. It must be current to do so, because

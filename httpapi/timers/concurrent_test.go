@@ -55,6 +55,7 @@ func TestAttach_ReadBarrierOnlyIfNeeded(t *testing.T) {
 	h.Post("/v1/append", hold(untouched)).Check(t, 201, "k/0")
 	h.Post("/v1/append", `{"cancel_timers":["k/0"],`+held+`}`).Check(t, 201, "k/0")
 	h.Post("/v1/append", `{"cancel_timers":["unknown/0"],`+held+`}`).Check(t, 500)
+	h.Post("/v1/append", `{`+held+`,"timers":[{"in":"1m","events":[{"stream":"a","type":"T","id":"own"}]}]}`).Check(t, 500)
 
 	const typed = `{"in":"1m","events":[{"stream":"hold-1","type":"Typed"}]}`
 	for body, status := range map[string]int{typed: 202, `{` + held + `,"timers":[` + typed + `]}`: 201} {

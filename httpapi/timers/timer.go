@@ -58,7 +58,7 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) 
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return api.TimerSet{}, err
 	}
-	if s.choosesSchema(*r) {
+	if s.needsBarrier(*r) {
 		if err := s.AwaitCurrent(ctx); err != nil {
 			return api.TimerSet{}, err
 		}

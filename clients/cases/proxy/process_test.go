@@ -196,7 +196,7 @@ func (f *function) decide(p *process.Process, a *act) (json.RawMessage, error) {
 			if !*found {
 				w.Events = []event.Event{{Type: a.Event}}
 			}
-			if a.Timer {
+			if a.Timer && !*found {
 				w.Timers = []client.NewTimer{{In: time.Hour, Events: w.Events}}
 			}
 			return w, err

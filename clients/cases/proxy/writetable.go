@@ -196,6 +196,8 @@ func staleStepCases() (cases []object) {
 	}
 	deletion := call("DELETE", "/v1/streams/hold-1", nil)
 	add("does not append", perform(deletion), appendOf(paid), decidingStep, holdHas("Paid"))
+	add("is not parked for its event", perform(deletion), appendOf(paid), decidingStep.with(object{"event": "Checked"}), holdHas("Paid"))
+	add("is not parked for its timer", perform(deletion), appendOf(paid), decidingStep.with(object{"timer": true}), holdHas("Paid"))
 	add("is not empty", pay, deletion, decidingStep, holdHas("Held"))
 	add("does not fail", pay, deletion, decidingStep.with(object{"fails": "paid"}), holdHas("Held"))
 	return cases

@@ -50,6 +50,8 @@ class Deciding:
         self._tries = 0
         self.conditions: list[Condition] = []
         """The conditions of the latest attempt."""
+        self.unconfirmed = False
+        """Whether the latest attempt decided on a local read."""
 
     async def attempt(self, also: list[Event]) -> bool:
         """Add the decided events to also, and return whether there are any. Every call but the first follows a conflict."""
@@ -63,8 +65,11 @@ class Deciding:
             # The step's commit confirms a local read, but nothing would confirm the state that caused an error.
             with contextlib.suppress(Exception):
                 unconfirmed = await self._evaluate(self._decider, True)
+        self.unconfirmed = unconfirmed is not None
         writes, conditions = unconfirmed or await self._evaluate(self._decider, False)
         if writes.timers or writes.cancel_timers:
+            if self.unconfirmed:
+                return await self.attempt(also)
             raise Park("a step cannot set or cancel timers, because they would outlive a cancelled workflow: use a wait with a timeout")
         first = self._decider.row[1] if self._decider.row else next(iter(self._decider.streams), "")
         also.extend(replace(event, stream=event.stream or first) for event in writes.events)

@@ -258,13 +258,16 @@ class Run:
             self._leave(failed)
         finally:
             self._in_step = ""
+        unconfirmed = deciding is not None and deciding.unconfirmed
         try:
             also = [form_of(event, event.stream, self._worker.schemas) for event in step.also]
             did = which | {"data": payload(data), "also": also}
             if deciding:
                 did["conditions"] = deciding.conditions
-            return await self._report({"did": did})
+            return await self._report({"did": did}, unconfirmed=unconfirmed)
         except (*_WRONG, AttributeError) as refused:  # the last one: also has something else than events
+            if unconfirmed:
+                return {"conflict": True}
             return await self._tell({"did": which | {"unstorable": reason_of(refused, False)}})
 
     async def wait(self, types: Sequence[str], limit: str, when: object) -> Event | None:
@@ -392,7 +395,7 @@ class Run:
         except _WRONG as refused:
             self._leave(Park(f"an event of the process can't be stored: {refused}"))
 
-    async def _report(self, what: Document) -> Document:
+    async def _report(self, what: Document, *, unconfirmed: bool = False) -> Document:
         """Return the reply to a report, unless it says to leave."""
         self._check()
         worker, delivery = self._worker, self._delivery
@@ -402,6 +405,8 @@ class Run:
             report |= {"last": self._reply["last"], "left": [*self._pending], "at": self._at, "now": self.now}
         self._reply = await self._send(report | what)
         if leave := self._reply.get("leave"):
+            if unconfirmed and leave["how"] == "park":  # invalid events are rejected before the conditions can show a stale read
+                return {"conflict": True}
             reason = leave.get("reason", "")
             errors = {"done": None, "settled": None, "retry": RetryIn(seconds(leave.get("in", "")), reason), "undo": Failure(reason)}
             self._leave(errors.get(leave["how"], Park(reason)))

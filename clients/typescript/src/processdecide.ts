@@ -54,15 +54,22 @@ export function evaluateInTest(select: (what: object) => Promise<Selected>): Eva
   };
 }
 
+/** The callback of any step. That of a deciding step also adds the conditions of its events. */
+export interface Attempt {
+  (step: Step, conditions: api.Condition[]): unknown;
+  /** True if the last call decided on a local read. */
+  unconfirmed?: boolean;
+}
+
 const longestPause = 50;
 
 /**
  * Returns the callback of a deciding step, which adds the decided events to the step and their conditions to `conditions`. Every call
  * but the first follows a conflict.
  */
-export function deciding<E extends AnyEvent, S>(decider: AnyDecider<E, S>, evaluate: Evaluate) {
+export function deciding<E extends AnyEvent, S>(decider: AnyDecider<E, S>, evaluate: Evaluate): Attempt {
   let tries = 0;
-  return async (step: Step, conditions: api.Condition[]): Promise<boolean> => {
+  const attempt: Attempt = async (step, conditions): Promise<boolean> => {
     if (decider.settles?.length)
       throw new Park("a step cannot settle deliveries, because the node acknowledges those of the workflow");
     if (tries >= Math.max(decider.tries ?? 30, 1))
@@ -72,6 +79,7 @@ export function deciding<E extends AnyEvent, S>(decider: AnyDecider<E, S>, evalu
     // The step's commit confirms a local read, but nothing would confirm the state that caused an error.
     const mayBeLocal = tries === 1 && !decider.linearizable && !("row" in decider) && decider.tries !== 1;
     const unconfirmed = mayBeLocal ? await evaluate(decider, true).catch(() => undefined) : undefined;
+    attempt.unconfirmed = unconfirmed !== undefined;
     const decided = unconfirmed ?? (await evaluate(decider, false));
     if (decided.timers.length > 0 || decided.cancelTimers.length > 0)
       throw new Park(
@@ -83,4 +91,5 @@ export function deciding<E extends AnyEvent, S>(decider: AnyDecider<E, S>, evalu
     conditions.push(...decided.conditions);
     return decided.events.length > 0;
   };
+  return attempt;
 }

@@ -5,7 +5,7 @@ import type { AnyEvent, Recorded } from "./events.js";
 import { reactionId } from "./ids.js";
 import { stringify, stringifyEvents } from "./json.js";
 import type { Process, Step } from "./processapi.js";
-import { deciding, type Evaluate } from "./processdecide.js";
+import { type Attempt, deciding, type Evaluate } from "./processdecide.js";
 import { Failure, restored, stored } from "./processfailure.js";
 import type { Ways } from "./processways.js";
 import { type Delivery, Park, RetryIn, reasonOf, textOf } from "./settling.js";
@@ -24,8 +24,6 @@ export interface Worker {
 
 type Send = (report: api.ProcessReport) => Promise<api.ProcessReply>;
 type Effect = (step: Step) => unknown;
-/** The callback of any step. That of a deciding step also adds the conditions of its events. */
-type Attempt = (step: Step, conditions: api.Condition[]) => unknown;
 
 /** From this cluster version on, steps can have conditions, and all nodes mark the timeout of a wait. */
 const stepsVersion = 10;
@@ -302,8 +300,13 @@ export class Run implements Process {
     // Ask the node before the side effect if the step is at-most-once, is not yet permitted, or may have a reserved type.
     if (once || !this.#reply.ahead || type.startsWith(`${name}.`)) await this.#report({ starts: which });
     for (;;) {
-      const reply = await this.#attempt(which, key, effect);
-      if (!reply.conflict) return reply;
+      try {
+        const reply = await this.#attempt(which, key, effect);
+        if (!reply.conflict) return reply;
+      } catch (error) {
+        // Invalid events are rejected before their conditions are evaluated, so a stale state may be the cause.
+        if (!(error instanceof Park && effect.unconfirmed)) throw error;
+      }
     }
   }
 
