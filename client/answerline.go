@@ -22,6 +22,7 @@ func decodeAnswer(node string, line []byte) (lineAnswer, error) {
 	if a, ok := decodeUsual(line); ok {
 		return a, nil
 	}
+
 	var form struct {
 		Request  *uint64 `json:"request"`
 		Leader   string  `json:"leader"`
@@ -43,6 +44,7 @@ func decodeAnswer(node string, line []byte) (lineAnswer, error) {
 	if err != nil {
 		return a, fmt.Errorf("%s: decode response line: %w", node, err)
 	}
+
 	a.leader = form.Leader
 	if form.Request != nil {
 		a.request, a.named = *form.Request, true
@@ -55,7 +57,8 @@ func decodeAnswer(node string, line []byte) (lineAnswer, error) {
 func decodeUsual(line []byte) (a lineAnswer, ok bool) {
 	p := parser{rest: line}
 	p.literal(`{`)
-	if a.named = p.optional(`"request":`); a.named {
+	a.named = p.optional(`"request":`)
+	if a.named {
 		a.request = p.number()
 		p.literal(`,`)
 	}
@@ -72,6 +75,7 @@ func decodeUsual(line []byte) (a lineAnswer, ok bool) {
 	p.literal(`},"time":"`)
 	at := p.until('"')
 	p.literal(`,"duplicate":false}`)
+
 	if p.failed || len(p.rest) > 0 || bytes.IndexByte(stream, '\\') >= 0 {
 		return a, false
 	}
@@ -79,7 +83,8 @@ func decodeUsual(line []byte) (a lineAnswer, ok bool) {
 	if err != nil {
 		return a, false
 	}
-	a.result.Time, a.result.Versions = t, map[string]uint64{string(stream): version}
+	a.result.Time = t
+	a.result.Versions = map[string]uint64{string(stream): version}
 	return a, true
 }
 
@@ -109,7 +114,8 @@ func (p *parser) number() (n uint64) {
 	for ; i < len(p.rest) && i < 19 && '0' <= p.rest[i] && p.rest[i] <= '9'; i++ {
 		n = 10*n + uint64(p.rest[i]-'0')
 	}
-	p.failed = p.failed || i == 0 || i > 1 && p.rest[0] == '0'
+	hasLeadingZero := i > 1 && p.rest[0] == '0'
+	p.failed = p.failed || i == 0 || hasLeadingZero
 	p.rest = p.rest[i:]
 	return n
 }

@@ -82,28 +82,33 @@ func (d *deciding[S]) readRow(ctx context.Context) error {
 	} else {
 		d.model.log = a.header.Get(headerLog)
 	}
+
 	if row.Stale {
 		return errStale
 	}
 	exists := row.Generation != 0
 	source, err := d.c.rowSource(ctx, name, d.model.log, row.Generation)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case exists && source.generation != row.Generation, !exists && (source.since == 0 || source.since > row.AsOf):
+	}
+	switch {
+	case exists && source.generation != row.Generation,
+		!exists && (source.since == 0 || source.since > row.AsOf):
 		return errStale // the projection was redefined between the two requests
 	case !source.covers(key):
 		return fmt.Errorf("decide: projection %q must be keyed by event.stream and match stream %q", name, key)
 	case row.Failed != nil:
 		return &RowStoppedError{d.Row, *row.Failed}
 	}
+
 	if !exists {
 		row.State = []byte(source.Init)
 	}
 	d.model.position = row.AsOf
 	d.model.basis = row.Basis
 	d.model.fallback.rowExists = exists
-	d.made.State, d.changed = *new(S), true
+	d.made.State = *new(S)
+	d.changed = true
 	if err := json.Unmarshal(row.State, &d.made.State); err != nil {
 		return fmt.Errorf("decode row %q of projection %q: %w", key, name, err)
 	}

@@ -43,15 +43,17 @@ func explainEndProcesses(err error) error {
 
 // erasure builds the call for an erasure request, bound to the log that the request's positions refer to.
 func erasure(target string, r *ErasureRequest) *call {
-	asked := *r // prefer the singular fields, because older nodes do not support Streams and Tags
-	if asked.Stream == "" && len(asked.Streams) == 1 {
-		asked.Stream, asked.Streams = asked.Streams[0], nil
+	body := *r // prefer the singular fields, because older nodes do not support Streams and Tags
+	if body.Stream == "" && len(body.Streams) == 1 {
+		body.Stream, body.Streams = body.Streams[0], nil
 	}
-	if asked.Tag == "" && len(asked.Tags) == 1 {
-		asked.Tag, asked.Tags = asked.Tags[0], nil
+	if body.Tag == "" && len(body.Tags) == 1 {
+		body.Tag, body.Tags = body.Tags[0], nil
 	}
-	call := change(http.MethodPost, target, &asked)
-	call.log, call.limit = r.Log, removalLimit
+
+	call := change(http.MethodPost, target, &body)
+	call.log = r.Log
+	call.limit = removalLimit
 	call.header = map[string]string{headerIdempotencyKey: cmp.Or(r.Key, event.NewID())} // a retry could not find a selected row again, because the first attempt removes it
 	for _, position := range r.Positions {
 		call.position = max(call.position, position)

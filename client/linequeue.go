@@ -92,6 +92,7 @@ func (q *lineQueue) push(l *queuedLine, wait bool) bool {
 	if q.ended || q.stopped {
 		return false
 	}
+
 	q.alone++
 	if len(q.lines) > 0 {
 		q.alone = 0
@@ -147,7 +148,8 @@ func (q *lineQueue) state() queueState {
 	defer q.mu.Unlock()
 	s := queueState{lines: len(q.lines), sent: q.sentLocked(), ended: q.ended, first: q.first, heard: q.heard, begun: q.begun}
 	if len(q.lines) > 0 {
-		s.size, s.added = len(q.lines[0].b), q.lines[0].since
+		s.size = len(q.lines[0].b)
+		s.added = q.lines[0].since
 	}
 	return s
 }
@@ -217,19 +219,22 @@ func (q *lineQueue) removeLocked(i int) *queuedLine {
 	if l == nil {
 		return nil
 	}
-	q.lines[i], q.bytes = nil, q.bytes-len(l.b)
-	gone := 0
-	for gone < len(q.lines) && q.lines[gone] == nil {
-		gone++
+	q.lines[i] = nil
+	q.bytes -= len(l.b)
+
+	removed := 0
+	for removed < len(q.lines) && q.lines[removed] == nil {
+		removed++
 	}
-	if gone == len(q.lines) {
+	if removed == len(q.lines) {
 		q.lines = q.lines[:0] // reuse the backing array
 	} else {
-		q.lines = q.lines[gone:]
+		q.lines = q.lines[removed:]
 	}
-	q.first += uint64(gone)
-	q.next = max(q.next-gone, 0)
-	q.touched = max(q.touched-gone, 0)
+
+	q.first += uint64(removed)
+	q.next = max(q.next-removed, 0)
+	q.touched = max(q.touched-removed, 0)
 	q.room.Signal()
 	if q.current != nil && q.current.inOrder {
 		q.more.Broadcast()
@@ -307,21 +312,26 @@ func (b *lineBody) takeLocked() bool {
 	if q.next == len(q.lines) {
 		return false
 	}
-	if l := q.lines[q.next]; l != nil && l.err == nil {
-		isTooLong := b.short > 0 && b.size > 0 && b.size+len(l.b) > b.short
-		if isTooLong || b.inOrder && !l.mayFollow(q.lines[:q.next]) {
-			return false
-		}
-		q.out.WriteByte('{')
-		if b.named { // the number comes first, so that the server finds it even if the rest of the line is wrong
-			q.out.WriteString(`"request":`)
-			q.out.Write(append(strconv.AppendUint(q.out.AvailableBuffer(), q.first+uint64(q.next), 10), ','))
-		}
-		q.out.Write(l.b[1:])
-		b.size += len(l.b)
-		l.resent = q.next < q.touched
-		q.touched = max(q.touched, q.next+1)
+	l := q.lines[q.next]
+	if l == nil || l.err != nil { // the line has already been removed or has failed
+		q.next++
+		return true
 	}
+	isTooLong := b.short > 0 && b.size > 0 && b.size+len(l.b) > b.short
+	if isTooLong || b.inOrder && !l.mayFollow(q.lines[:q.next]) {
+		return false
+	}
+
+	q.out.WriteByte('{')
+	if b.named { // the number comes first, so that the server finds it even if the rest of the line is wrong
+		q.out.WriteString(`"request":`)
+		q.out.Write(append(strconv.AppendUint(q.out.AvailableBuffer(), q.first+uint64(q.next), 10), ','))
+	}
+	q.out.Write(l.b[1:])
+
+	b.size += len(l.b)
+	l.resent = q.next < q.touched
+	q.touched = max(q.touched, q.next+1)
 	q.next++
 	return true
 }

@@ -51,13 +51,16 @@ func (r *messageReader) next() (*message, error) {
 			}
 			continue
 		}
+
 		name, value, _ := bytes.Cut(line, []byte(":"))
 		value = bytes.TrimPrefix(value, []byte(" "))
 		switch string(name) {
 		case "id":
-			begun, r.m.id = true, string(value)
+			begun = true
+			r.m.id = string(value)
 		case "event":
-			begun, r.m.event = true, string(value)
+			begun = true
+			r.m.event = string(value)
 		case "data":
 			if hasData {
 				r.m.data = append(r.m.data, '\n')

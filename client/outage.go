@@ -35,13 +35,15 @@ func (o *outage) failed(err error) {
 	}
 	now := time.Now()
 	if o.since.IsZero() {
-		o.since, o.nextWarning = now, now.Add(firstOutageWarning)
+		o.since = now
+		o.nextWarning = now.Add(firstOutageWarning)
 		if IsUnavailable(err) || IsUnknown(err) { // the request has already been retried for Config.RetryFor
 			o.nextWarning = now
 		}
 	}
 	if !now.Before(o.nextWarning) {
-		o.warned, o.nextWarning = true, now.Add(outageWarningInterval)
+		o.warned = true
+		o.nextWarning = now.Add(outageWarningInterval)
 		o.logger.Warn("cairn subscription interrupted, retrying", "source", o.source, "since", o.since, "error", err)
 	}
 }
@@ -51,7 +53,8 @@ func (o *outage) recovered() {
 	if o.warned {
 		o.logger.Warn("cairn subscription resumed", "source", o.source)
 	}
-	o.since, o.warned = time.Time{}, false
+	o.since = time.Time{}
+	o.warned = false
 }
 
 // Logger returns the logger for the client's warnings: Config.Logger, or the default logger if that is nil.

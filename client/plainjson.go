@@ -28,7 +28,8 @@ func afterValue(b []byte, depth int) []byte {
 		if b[1] == ']' {
 			return b[2:]
 		}
-		for b = afterValue(b[1:], depth+1); len(b) > 0 && b[0] == ','; {
+		b = afterValue(b[1:], depth+1)
+		for len(b) > 0 && b[0] == ',' {
 			b = afterValue(b[1:], depth+1)
 		}
 		return after(b, "]")
@@ -58,7 +59,8 @@ func afterObject(b []byte, depth int) []byte {
 		if slices.Contains(sums[:n], sums[n]) {
 			return nil
 		}
-		if b = afterValue(after(rest, ":"), depth+1); len(b) == 0 || b[0] != ',' {
+		b = afterValue(after(rest, ":"), depth+1)
+		if len(b) == 0 || b[0] != ',' {
 			return after(b, "}")
 		}
 	}
@@ -84,7 +86,8 @@ func afterString(b []byte) (rest []byte, escapes bool) {
 		}
 		r, size := utf8.DecodeRune(b)
 		if r == '\\' && len(b) > 1 && strings.IndexByte(`"\/bfnrt`, b[1]) >= 0 {
-			size, escapes = 2, true
+			size = 2
+			escapes = true
 		} else if r < ' ' || r == '\\' || r == utf8.RuneError {
 			break
 		}
@@ -94,7 +97,8 @@ func afterString(b []byte) (rest []byte, escapes bool) {
 }
 
 func afterNumber(b []byte) []byte {
-	if b = bytes.TrimPrefix(b, []byte("-")); len(b) > 0 && b[0] == '0' {
+	b = bytes.TrimPrefix(b, []byte("-"))
+	if len(b) > 0 && b[0] == '0' {
 		b = b[1:]
 	} else {
 		b = afterDigits(b)

@@ -83,9 +83,11 @@ func (c *Client) request(ctx context.Context, method, node, target string, body 
 	if isSocket {
 		req.Host = "localhost"
 	}
-	if method == http.MethodPost && (strings.HasPrefix(target, "/v1/append") || strings.HasSuffix(target, "/events")) {
+	isAppendTarget := strings.HasPrefix(target, "/v1/append") || strings.HasSuffix(target, "/events")
+	if method == http.MethodPost && isAppendTarget {
 		req.Header.Set(headerSchemas, c.pins)
 	}
+
 	token := c.cfg.Token
 	if c.cfg.TokenSource != nil {
 		if token, err = c.cfg.TokenSource(); err != nil {

@@ -38,14 +38,20 @@ func (c *Client) RescheduleTimer(ctx context.Context, id string, at time.Time, a
 func (c *Client) rescheduleInSteps(ctx context.Context, id string, at time.Time, a event.Append) (TimerSet, error) {
 	newID := a.Key + "/0"
 	old, err := c.Timer(ctx, id)
-	if err == nil && timerState(&old) != api.TimerWaiting {
-		if _, err = c.Timer(ctx, newID); IsNotFound(err) {
-			err = alreadySettled("timer %s was %s: set a new timer instead", id, timerState(&old))
-		}
-	}
 	if err != nil {
 		return TimerSet{}, err
 	}
+	if timerState(&old) != api.TimerWaiting {
+		// A repeated call may continue, because its replacement already exists.
+		_, err := c.Timer(ctx, newID)
+		if IsNotFound(err) {
+			return TimerSet{}, alreadySettled("timer %s was %s: set a new timer instead", id, timerState(&old))
+		}
+		if err != nil {
+			return TimerSet{}, err
+		}
+	}
+
 	set, err := c.AppendAt(ctx, at, a)
 	// If another call set the replacement, it may have been interrupted, so the old timer is still cancelled below.
 	superseded := IsIDReused(err) || IsAlreadySettled(err)

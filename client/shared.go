@@ -62,13 +62,17 @@ func (h *sharing) open(c *Client, node string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	old := h.conn.Load()
-	if h.closed || time.Now().Before(h.unshared[node]) || old != nil && old.node == node && !old.isOver() {
+	if h.closed || time.Now().Before(h.unshared[node]) {
+		return
+	}
+	if old != nil && old.node == node && !old.isOver() {
 		return
 	}
 	if !c.allowsLongRequests() || c.needsShortRequests(node) {
 		h.unshared[node] = time.Now().Add(sharedAgain)
 		return
 	}
+
 	if old != nil {
 		old.retire()
 	}
@@ -83,7 +87,7 @@ func (c *Client) allowsLongRequests() bool { return c.cfg.Transport == nil || c.
 
 // newLine returns a line from the pool. Once the line has completed, the caller may return it with reuse.
 func (h *sharing) newLine() *queuedLine {
-	if l, again := h.lines.Get().(*queuedLine); again {
+	if l, ok := h.lines.Get().(*queuedLine); ok {
 		return l
 	}
 	return &queuedLine{done: make(chan struct{}, 1)}
@@ -97,10 +101,10 @@ func (h *sharing) reuse(l *queuedLine) {
 }
 
 // avoid prevents new shared connections to node for the given duration.
-func (h *sharing) avoid(node string, long time.Duration) {
+func (h *sharing) avoid(node string, duration time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.unshared[node] = time.Now().Add(long)
+	h.unshared[node] = time.Now().Add(duration)
 }
 
 // close closes the shared connection once its pending appends have completed. If none is pending, it waits for the

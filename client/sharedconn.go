@@ -112,17 +112,18 @@ func (s *sharedConn) run() {
 	http1 := s.prefersHTTP1()
 	body, err := s.connect(http1)
 	if err != nil {
-		again := s.c.cfg.MaxBackoff
+		retryAfter := s.c.cfg.MaxBackoff
 		if errors.Is(err, errUnsupported) {
-			again = sharedAgain
+			retryAfter = sharedAgain
 			if s.sharing.forReads {
 				s.c.reading.http2.Store(http1)
 			}
 		}
-		s.sharing.avoid(s.node, again)
+		s.sharing.avoid(s.node, retryAfter)
 		return
 	}
 	defer body.Close()
+
 	s.watch(func() { s.retire() })
 	s.open.Store(true)
 	if !s.sharing.forReads {
@@ -170,6 +171,7 @@ func (s *sharedConn) connect(http1 bool) (io.ReadCloser, error) {
 	if err := s.checkSupport(); err != nil {
 		return nil, err
 	}
+
 	target, log := "/v1/append?on_error=continue", s.c.history.newest()
 	if s.sharing.forReads {
 		target, log = "/v1/reads", "" // each read line carries its own log ID
@@ -182,6 +184,7 @@ func (s *sharedConn) connect(http1 bool) (io.ReadCloser, error) {
 		req.Header.Set("Accept", frames.MediaType+", "+typeLines)
 	}
 	req.Close = true // close the connection when the request ends, even if CloseIdleConnections has already run
+
 	transport := s.c.streaming
 	if http1 {
 		transport = s.c.plain
@@ -194,11 +197,13 @@ func (s *sharedConn) connect(http1 bool) (io.ReadCloser, error) {
 	if resp.StatusCode != http.StatusOK || resp.ProtoMajor < 2 && !http1 {
 		return nil, errors.Join(errUnsupported, resp.Body.Close())
 	}
-	is := resp.Header.Get(headerLog)
-	if err := s.c.checkLog(s.wire, s.node, log, resp.Header, nil); err != nil || log != "" && is != log {
-		return nil, errors.Join(fmt.Errorf("%s has log %s, not %s", s.node, is, log), err, resp.Body.Close())
+
+	nodeLog := resp.Header.Get(headerLog)
+	if err := s.c.checkLog(s.wire, s.node, log, resp.Header, nil); err != nil || log != "" && nodeLog != log {
+		return nil, errors.Join(fmt.Errorf("%s has log %s, not %s", s.node, nodeLog, log), err, resp.Body.Close())
 	}
-	s.log, s.name = is, resp.Header.Get(headerNode)
+	s.log = nodeLog
+	s.name = resp.Header.Get(headerNode)
 	s.readFrom(resp.Body)
 	if s.sharing.forReads && !s.answersProbe() {
 		return nil, errors.Join(errUnsupported, resp.Body.Close())
@@ -228,11 +233,11 @@ func (s *sharedConn) answersProbe() bool {
 
 // receive dispatches append responses to their callers until the connection closes.
 func (s *sharedConn) receive() error {
-	var last error
+	var closeReason error
 	for {
 		a, err := s.next(s.node)
-		if errors.Is(err, io.EOF) && last != nil {
-			return last
+		if errors.Is(err, io.EOF) && closeReason != nil {
+			return closeReason
 		}
 		if err != nil {
 			return err
@@ -244,7 +249,7 @@ func (s *sharedConn) receive() error {
 			err = a.refused
 		}
 		if !a.named { // an unnumbered line explains why the node is closing the connection
-			last = cmp.Or(err, last)
+			closeReason = cmp.Or(err, closeReason)
 		} else if l := s.queue.answer(a.request); l != nil {
 			l.finish(a.result, err)
 		}
@@ -258,8 +263,8 @@ func (s *sharedConn) failAll(err error) {
 	if s.queue.state().lines > 0 && !errors.Is(err, errNotShared) {
 		s.c.nodes.failed(s.node)
 	}
-	for now := s.queue.state(); now.lines > 0; now = s.queue.state() {
-		if l, touched := s.queue.drop(now.first); touched {
+	for state := s.queue.state(); state.lines > 0; state = s.queue.state() {
+		if l, touched := s.queue.drop(state.first); touched {
 			l.finish(Result{}, &sharedError{err})
 		} else if l != nil {
 			l.finish(Result{}, &notSentError{&sharedError{err}})

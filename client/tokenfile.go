@@ -19,14 +19,15 @@ const rewriteTime = 5 * time.Second
 func TokenFile(path string) func() (string, error) {
 	var mu sync.Mutex
 	var token string
-	var read time.Time     // time of the last successful read; zero if the last read failed
+	var readAt time.Time   // time of the last successful read; zero if the last read failed
 	var deadline time.Time // when to stop waiting for the file; zero if no wait has started since the last successful read
 	return func() (string, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		if token != "" && time.Since(read) < time.Second {
+		if token != "" && time.Since(readAt) < time.Second {
 			return token, nil
 		}
+
 		found, err := readToken(path)
 		if err != nil && hasExpired(token) && deadline.IsZero() {
 			deadline = time.Now().Add(rewriteTime)
@@ -35,11 +36,11 @@ func TokenFile(path string) func() (string, error) {
 			time.Sleep(100 * time.Millisecond)
 			found, err = readToken(path)
 		}
-		read = time.Time{}
+		readAt = time.Time{}
 		switch {
 		case err == nil:
 			token = found
-			read = time.Now()
+			readAt = time.Now()
 			deadline = time.Time{}
 		case token == "" || hasExpired(token):
 			return "", err
@@ -53,12 +54,13 @@ func readToken(path string) (string, error) {
 	found := strings.TrimSpace(string(b))
 	switch {
 	case err != nil:
+		return found, err
 	case found == "":
-		err = fmt.Errorf("%s is empty", path)
+		return "", fmt.Errorf("%s is empty", path)
 	case strings.ContainsFunc(found, func(r rune) bool { return r <= ' ' || r >= 0x7f }):
-		err = fmt.Errorf("%s contains characters that are invalid in a token, such as spaces", path)
+		return found, fmt.Errorf("%s contains characters that are invalid in a token, such as spaces", path)
 	}
-	return found, err
+	return found, nil
 }
 
 // hasExpired reports whether token is a JWT whose exp claim has passed. It does not verify the signature.
@@ -69,5 +71,11 @@ func hasExpired(token string) bool {
 	}
 	var claims struct{ Exp float64 }
 	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
-	return err == nil && json.Unmarshal(payload, &claims) == nil && claims.Exp > 0 && float64(time.Now().Unix()) >= claims.Exp
+	if err != nil {
+		return false
+	}
+	if err := json.Unmarshal(payload, &claims); err != nil {
+		return false
+	}
+	return claims.Exp > 0 && float64(time.Now().Unix()) >= claims.Exp
 }

@@ -63,18 +63,19 @@ func proxyOf(r *http.Request) (*url.URL, error) {
 // nameProxy adds the HTTP proxy that a request used, if any, to its error, because the proxy may be the cause.
 // Rejections from a node are returned unchanged.
 func (c *Client) nameProxy(node string, err error) error {
-	t, known := c.plain.(*http.Transport)
-	if err == nil || !known || t.Proxy == nil || codeOf(err) != "" || strings.HasPrefix(node, schemeSocket) {
+	t, isStandard := c.plain.(*http.Transport)
+	if err == nil || !isStandard || t.Proxy == nil || codeOf(err) != "" || strings.HasPrefix(node, schemeSocket) {
 		return err
 	}
-	u, invalid := url.Parse(node)
-	if invalid != nil {
+	u, parseErr := url.Parse(node)
+	if parseErr != nil {
 		return err
 	}
-	proxy, invalid := t.Proxy(&http.Request{URL: u})
-	if invalid != nil || proxy == nil {
+	proxy, proxyErr := t.Proxy(&http.Request{URL: u})
+	if proxyErr != nil || proxy == nil {
 		return err
 	}
+
 	origin := ""
 	if c.cfg.Transport == nil {
 		origin = fmt.Sprintf(" (named by %s_PROXY; NO_PROXY has the exceptions)", strings.ToUpper(u.Scheme))

@@ -15,21 +15,21 @@ import (
 // explainTrust rewrites a certificate error or an HTTP/HTTPS mismatch as a message that explains how to fix it. It
 // returns other errors unchanged.
 func explainTrust(node string, err error) error {
-	var name x509.HostnameError
-	var invalid x509.CertificateInvalidError
+	var hostErr x509.HostnameError
+	var certErr x509.CertificateInvalidError
 	text := ""
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		text = "has a certificate from an authority that is not trusted here; name that authority with --ca FILE, CAIRN_CA or Config.CA"
-	case errors.As(err, &name) && name.Certificate != nil && len(certificateNames(name.Certificate)) > 0:
+	case errors.As(err, &hostErr) && hostErr.Certificate != nil && len(certificateNames(hostErr.Certificate)) > 0:
 		text = fmt.Sprintf("has a certificate for %s, not for %s; use one of its names, or give the node a certificate for this one",
-			strings.Join(certificateNames(name.Certificate), ", "), name.Host)
-	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && time.Now().Before(invalid.Cert.NotBefore):
+			strings.Join(certificateNames(hostErr.Certificate), ", "), hostErr.Host)
+	case errors.As(err, &certErr) && certErr.Reason == x509.Expired && time.Now().Before(certErr.Cert.NotBefore):
 		text = fmt.Sprintf("has a certificate that is not valid before %s; is the clock of this machine right?",
-			invalid.Cert.NotBefore.Format(time.RFC3339))
-	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+			certErr.Cert.NotBefore.Format(time.RFC3339))
+	case errors.As(err, &certErr) && certErr.Reason == x509.Expired:
 		text = fmt.Sprintf("has a certificate that expired at %s; renew it, and the running node loads the new one",
-			invalid.Cert.NotAfter.Format(time.RFC3339))
+			certErr.Cert.NotAfter.Format(time.RFC3339))
 	case hasNoTLS(err):
 		text = "does not speak HTTPS; write http:// in its address"
 	default:

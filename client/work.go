@@ -74,11 +74,13 @@ func (c *Client) Work(ctx context.Context, group string, handle func(ctx context
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	o.Parallel, o.Grace = max(o.Parallel, 1), cmp.Or(o.Grace, defaultGrace)
+	o.Parallel = max(o.Parallel, 1)
+	o.Grace = cmp.Or(o.Grace, defaultGrace)
 	if o.Worker == "" {
 		host, _ := os.Hostname() // on failure, the process ID alone identifies the worker
 		o.Worker = fmt.Sprintf("%s/%d", host, os.Getpid())
 	}
+
 	w := &work{c: c, group: group, handle: handle, o: o, key: event.NewID(), busy: map[runKey]*run{}, unsettled: map[*run]bool{},
 		leased: make(chan leased), handled: make(chan handled), settled: make(chan settled)}
 	w.outage = c.newOutage("group "+group, o.Interrupted)
@@ -142,10 +144,12 @@ type (
 
 func (w *work) run(ctx context.Context) error {
 	done := ctx.Done()
-	check, checking := time.NewTimer(time.Hour), false
+	check := time.NewTimer(time.Hour)
+	checking := false
 	w.endSoon = time.AfterFunc(time.Hour, func() {})
 	defer check.Stop()
 	defer func() { w.endSoon.Stop() }()
+
 	for {
 		w.begin()
 		w.ask()
@@ -160,6 +164,7 @@ func (w *work) run(ctx context.Context) error {
 				w.endSoon = time.AfterFunc(w.c.cfg.AttemptTimeout, w.endCalls)
 			}
 		}
+
 		if !checking && len(w.unsettled) > 0 {
 			checking = true
 			check.Reset(w.checkEvery())
@@ -208,33 +213,42 @@ func (w *work) ask() {
 	if w.asking || w.err != nil {
 		return
 	}
-	ahead, free := w.ahead(), w.o.Parallel-len(w.busy)
-	most := w.o.Parallel + ahead
-	wanted := most - w.open
+	ahead := w.ahead()
+	free := w.o.Parallel - len(w.busy)
+	capacity := w.o.Parallel + ahead
+	wanted := capacity - w.open
 	idle := len(w.ready) == 0 && free > 0
 	if idle {
 		wanted = max(wanted, free)
 	}
-	if !idle && 2*wanted < most || wanted <= 0 {
+	if !idle && 2*wanted < capacity || wanted <= 0 {
 		return
 	}
+
 	w.asking = true
 	o := LeaseOptions{Worker: w.o.Worker, Max: wanted, Run: 1 + ahead/w.o.Parallel, Wait: leaseWait, Key: w.key}
-	go func() {
-		begun := time.Now()
-		all, err := w.c.Lease(w.asks, w.group, o)
-		if err != nil && w.asks.Err() != nil && !isFatal(err) {
-			// The node may have leased events just as the request was canceled. Fetch them with the same idempotency
-			// key, so that they can be released.
-			o.Max, o.Wait = 1, 0
-			all, err = w.c.Lease(w.calls, w.group, o)
-		} else if err != nil && !isFatal(err) {
-			_ = sleep(w.asks, w.c.cfg.MaxBackoff)
-		} else if err == nil && len(all) == 0 && time.Since(begun) < w.c.cfg.MaxBackoff { // a node that is shutting down does not long-poll, so avoid a busy loop
-			_ = sleep(w.asks, w.c.cfg.MaxBackoff)
-		}
-		w.leased <- leased{all, err}
-	}()
+	go func() { w.leased <- w.requestLease(o) }()
+}
+
+// requestLease leases events, and backs off if the next request should not follow immediately. It runs outside the event
+// loop.
+func (w *work) requestLease(o LeaseOptions) leased {
+	begun := time.Now()
+	deliveries, err := w.c.Lease(w.asks, w.group, o)
+	isRetryable := err != nil && !isFatal(err)
+	switch {
+	case isRetryable && w.asks.Err() != nil:
+		// The node may have leased events just as the request was canceled. Fetch them with the same idempotency
+		// key, so that they can be released.
+		o.Max, o.Wait = 1, 0
+		deliveries, err = w.c.Lease(w.calls, w.group, o)
+	case isRetryable:
+		_ = sleep(w.asks, w.c.cfg.MaxBackoff)
+	case err == nil && len(deliveries) == 0 && time.Since(begun) < w.c.cfg.MaxBackoff:
+		// A node that is shutting down does not long-poll, so avoid a busy loop.
+		_ = sleep(w.asks, w.c.cfg.MaxBackoff)
+	}
+	return leased{deliveries, err}
 }
 
 // ahead returns the number of events to prefetch, based on how long handlers take.
@@ -256,12 +270,14 @@ func (w *work) add(l leased) {
 		w.failed(l.err)
 		return
 	}
+
 	if w.interrupted && w.o.Reconnected != nil {
 		w.o.Reconnected()
 	}
 	w.interrupted = false
 	w.outage.recovered()
 	w.key = event.NewID()
+
 	runs := map[runKey]*run{}
 	for _, d := range l.deliveries {
 		r := runs[keyOf(d)]

@@ -68,9 +68,11 @@ func (w *work) begin() {
 			w.drop(r)
 			continue
 		}
+
 		w.busy[r.key()] = r
 		ctx, cancel := context.WithCancelCause(w.handlers)
-		r.begun, r.cancel = now, cancel
+		r.begun = now
+		r.cancel = cancel
 		d := r.events[0]
 		w.c.underWay.begin(ctx, d, w.o.InheritTags)
 		go caught.Run(func() error {
@@ -95,11 +97,13 @@ func (w *work) finish(h handled) {
 	r := h.run
 	d := r.events[0]
 	delete(w.busy, r.key())
+
 	took := max(time.Since(r.begun), 1)
 	if w.average == 0 {
 		w.average = took
 	}
 	w.average += (took - w.average) / 8
+
 	answered, refused := w.c.underWay.end(d)
 	if h.err != nil {
 		w.notHandled(d, h.err)
@@ -109,6 +113,7 @@ func (w *work) finish(h handled) {
 	if refused != nil && errors.Is(h.err, refused) && !errors.As(h.err, new(*verdict)) {
 		h.err = Park(h.err.Error()) // a redelivery would be rejected in the same way
 	}
+
 	switch {
 	case answered:
 		w.next(r)
@@ -137,7 +142,8 @@ func (w *work) next(r *run) {
 	if !w.unsettled[r] {
 		return
 	}
-	r.events, r.settling = r.events[1:], false
+	r.events = r.events[1:]
+	r.settling = false
 	w.open--
 	switch {
 	case len(r.events) == 0 || r.lost != nil:
@@ -212,6 +218,7 @@ func (w *work) send() {
 	}
 	s := settled{results: slices.Clone(w.results[:min(n, maxResults)])}
 	w.results = slices.Delete(w.results, 0, len(s.results))
+
 	form := api.SettleRequest{Worker: w.o.Worker, Results: make([]api.WorkResult, len(s.results))}
 	now := time.Now()
 	for i := range s.results {
@@ -221,6 +228,7 @@ func (w *work) send() {
 		}
 		form.Results[i] = resultOf(r.event, r.outcome)
 	}
+
 	w.sending = true
 	go func() {
 		s.each, s.err = w.c.settle(w.calls, w.group, log, form)
@@ -293,10 +301,10 @@ func (w *work) noteOne(r result, refusal error) {
 // noteRestored handles results that were rejected because the cluster's log was replaced. Leases in the prefix that
 // both logs share are still valid, so their results are resent.
 func (w *work) noteRestored(all []result, p *Problem) {
-	var again []result
+	var resend []result
 	for _, r := range all {
 		if r.event.Fence <= p.CommonPosition {
-			again = append(again, r)
+			resend = append(resend, r)
 			continue
 		}
 		w.lose(r.run, p)
@@ -304,17 +312,18 @@ func (w *work) noteRestored(all []result, p *Problem) {
 			w.notHandled(r.event, p)
 		}
 	}
-	w.results = append(again, w.results...)
+	w.results = append(resend, w.results...)
 }
 
 // lose handles the loss of a run's lease, canceling its handler if one is running.
-func (w *work) lose(r *run, why error) {
+func (w *work) lose(r *run, cause error) {
 	if !w.unsettled[r] {
 		return
 	}
-	r.lost, r.extending = why, false
+	r.lost = cause
+	r.extending = false
 	if w.busy[r.key()] == r {
-		r.cancel(why) // finish drops the run when the handler returns
+		r.cancel(cause) // finish drops the run when the handler returns
 		return
 	}
 	if at := slices.Index(w.ready, r); at >= 0 {
