@@ -95,7 +95,8 @@ func (s Scenario[S]) ThenError(want error) {
 	isErased := func(err error) bool { return errors.As(err, new(*client.ErasedError)) }
 	for i, prefix := range runs {
 		writes, err := s.run(i > 0)
-		if matches := errors.Is(err, want) || isErased(err) && isErased(want); !matches {
+		matches := errors.Is(err, want) || isErased(err) && isErased(want)
+		if !matches {
 			s.t.Errorf("%sgot %d events and error %v, want error %v", prefix, len(writes.Events), err, want)
 			return
 		}
@@ -109,13 +110,16 @@ func (s Scenario[S]) run(cached bool) (client.Writes, error) {
 	if err := d.Query.Check(); err != nil {
 		return client.Writes{}, err
 	}
+
 	var state S
 	if d.Begin != nil {
 		state = d.Begin()
 	}
-	versions, ids := map[string]uint64{}, map[streamID]event.Event{}
+	versions := map[string]uint64{}
+	ids := map[streamID]event.Event{}
 	for i, e := range s.history {
-		e.Stream, e.Data = s.streamOf(&e), storedData(&e)
+		e.Stream = s.streamOf(&e)
+		e.Data = storedData(&e)
 		if err := validate([]event.Event{e}); err != nil && !event.IsSystem(e.Stream) {
 			return client.Writes{}, fmt.Errorf("a node would reject given event %d: %v", i, err)
 		}
@@ -124,7 +128,8 @@ func (s Scenario[S]) run(cached bool) (client.Writes, error) {
 		}
 		e.ID = cmp.Or(e.ID, fmt.Sprint("event-", i+1))
 		versions[e.Stream]++
-		e.Position, e.Version = uint64(i+1), versions[e.Stream]
+		e.Position = uint64(i + 1)
+		e.Version = versions[e.Stream]
 		e.Time = cmp.Or(e.Time, time.Date(2030, 1, 1, 0, 0, i, 0, time.UTC).UnixNano())
 		ids[streamID{e.Stream, e.ID}] = e
 		if !s.selects(&e) {
@@ -137,6 +142,7 @@ func (s Scenario[S]) run(cached bool) (client.Writes, error) {
 			return client.Writes{}, fmt.Errorf("fold given event %d: %v", i, err)
 		}
 	}
+
 	writes, err := d.Writes(&state)
 	if err != nil || len(writes.Events) == 0 {
 		return client.Writes{}, err
@@ -167,7 +173,8 @@ type streamID struct{ stream, id string }
 // check validates new events as a node that has the given events does.
 func (s Scenario[S]) check(events []event.Event, given map[streamID]event.Event) error {
 	events = s.addressed(events)
-	isRepeated, reused := true, ""
+	isRepeated := true
+	reused := ""
 	for i := range events {
 		e := &events[i]
 		e.Data = storedData(e)
@@ -182,10 +189,14 @@ func (s Scenario[S]) check(events []event.Event, given map[streamID]event.Event)
 			given[streamID{e.Stream, e.ID}] = *e
 		}
 	}
-	if err := validate(events); err != nil || reused == "" || isRepeated {
+
+	if err := validate(events); err != nil {
 		return err
 	}
-	return fmt.Errorf("the id %q is already in use", reused)
+	if reused != "" && !isRepeated {
+		return fmt.Errorf("the id %q is already in use", reused)
+	}
+	return nil
 }
 
 // validate passes events through the client's encoder, and the node's decoder and checks.
