@@ -83,13 +83,18 @@ func (p *Process) wait(w *api.ProcessWait, origin uint64) *api.ProcessOutcome {
 	p.mu.Lock()
 	w.Name, p.name = p.name, ""
 	p.mu.Unlock()
+
 	forEventOrLimit := w.Row == nil && (len(w.For) > 0 || w.Limit != "")
 	if p.next < len(p.past) && forEventOrLimit {
-		if o := &p.past[p.next]; p.left[o.At] && o.Step == "" && o.Limit == w.Limit && o.Name == w.Name && slices.Equal(o.For, w.For) {
+		o := &p.past[p.next]
+		isSameWait := o.Step == "" && o.Limit == w.Limit && o.Name == w.Name && slices.Equal(o.For, w.For)
+		if p.left[o.At] && isSameWait {
 			return p.checked(p.got(o))
 		}
 	}
-	return p.checked(p.got(p.tell(api.ProcessReport{Waits: w, NowAt: origin}).Outcome))
+
+	reply := p.tell(api.ProcessReport{Waits: w, NowAt: origin})
+	return p.checked(p.got(reply.Outcome))
 }
 
 // checked returns the outcome of a wait, or aborts the workflow function if the outcome does not state how the wait ended.
