@@ -29,7 +29,8 @@ func commonJS(module string) string {
 				line = "Object.assign(exports, require(" + m[2] + "));"
 			}
 		} else if m := exportLine.FindStringSubmatch(line); m != nil {
-			line, exported = strings.TrimPrefix(line, "export "), append(exported, m[1])
+			line = strings.TrimPrefix(line, "export ")
+			exported = append(exported, m[1])
 		} else if line == "export {};" {
 			line = ""
 		}
