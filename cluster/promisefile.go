@@ -31,7 +31,8 @@ func (f PromiseFile) Load() ([]byte, error) {
 		return nil, err
 	}
 	b, err := io.ReadAll(r)
-	if b = jsonsum.Check(b); b == nil && err == nil {
+	b = jsonsum.Check(b)
+	if b == nil && err == nil {
 		err = fmt.Errorf("%s %w", f.Path, errChecksum)
 	}
 	return b, errors.Join(err, r.Close())
@@ -58,9 +59,14 @@ func (n *Node) discardCorruptPromise() error {
 	if !malformed && !errors.Is(err, errChecksum) {
 		return nil // the membership reports other errors
 	}
-	if last, err := n.log.LastIndex(); err != nil || last > 0 && n.cfg.Memory.LogID() == "" {
+	last, err := n.log.LastIndex()
+	if err != nil {
 		return err
 	}
+	if last > 0 && n.cfg.Memory.LogID() == "" {
+		return nil
+	}
+
 	n.stores.Corrected++
 	n.logger.Warn("repaired corrupt data at startup", "part", "raft/pledge.json", "cause", "the contents are corrupt and were discarded")
 	return n.cfg.Promise.Save(nil)
