@@ -35,6 +35,7 @@ func (m *Membership) nextRise(seen poll) rise {
 	if from == 0 || from >= newestClusterVersion {
 		return rise{}
 	}
+
 	own := m.upgrade.report()
 	next := rise{to: from + 1, held: own.Held >= from}
 	lasts := own.lasts(next.to)
@@ -52,6 +53,7 @@ func (m *Membership) nextRise(seen poll) rise {
 		}
 		lasts = min(lasts, a.Upgrade.lasts(next.to))
 	}
+
 	for _, a := range seen.answers {
 		next.held = next.held || a.Upgrade.Held >= from
 	}

@@ -31,24 +31,26 @@ func (m *Membership) resolveDuplicates(ctx context.Context) {
 				m.handshakeWithCopy(ctx, i.Raft)
 			}
 		}
-		answers := m.answering(ctx, rivals)
+		responders := m.answering(ctx, rivals)
 		current, _ := m.roster.get(id)
-		if ctx.Err() != nil || len(answers) == 0 {
+		if ctx.Err() != nil || len(responders) == 0 {
 			continue
 		}
+
 		listed, _ := FindServer(Servers(m.deps.Raft()), id)
-		winner := answers[0]
-		for _, i := range answers {
+		winner := responders[0]
+		for _, i := range responders {
 			if i.name == current.name {
 				winner = i
 			}
 		}
-		for _, i := range answers {
+		for _, i := range responders {
 			if raft.ServerAddress(i.Raft) == listed.Address {
 				winner = i
 			}
 		}
-		for _, i := range answers {
+
+		for _, i := range responders {
 			if i.Run != winner.Run { // an equal run ID means one process whose address changed, not a duplicate
 				m.roster.once(i.name, func() {
 					m.log.Error("node refused: its id belongs to another live node",

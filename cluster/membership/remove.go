@@ -78,6 +78,7 @@ func (m *Membership) find(ctx context.Context, name string) (string, error) {
 		}
 		return "", err
 	}
+
 	maps.DeleteFunc(addrs, func(id, _ string) bool { return nodeid.Of(id) != name })
 	answers := m.askAll(ctx, addrs, m.tune.call)
 	maps.DeleteFunc(addrs, func(id, _ string) bool { _, ok := answers[id]; return ok })
@@ -152,8 +153,8 @@ func (m *Membership) mayRemove(ctx context.Context, list []raft.Server, id strin
 	if !slices.Contains(voters(list), id) {
 		return nil
 	}
-	remain := slices.DeleteFunc(voters(list), func(voter string) bool { return voter == id })
-	if len(remain) == 0 {
+	remaining := slices.DeleteFunc(voters(list), func(voter string) bool { return voter == id })
+	if len(remaining) == 0 {
 		return wire.ErrLastVoter
 	}
 	// Retry while slow voters, or voters without a handshake, could still complete the quorum. The latter do not count
@@ -164,7 +165,7 @@ func (m *Membership) mayRemove(ctx context.Context, list []raft.Server, id strin
 		var silent, noHandshake []string
 		busy := 0
 		answers := m.askAll(ctx, m.addresses(list), m.tune.call)
-		for _, voter := range remain {
+		for _, voter := range remaining {
 			if a, ok := answers[voter]; !ok {
 				silent = append(silent, nodeid.Of(voter))
 				if !m.lastAnswer(voter).gone {
@@ -174,13 +175,14 @@ func (m *Membership) mayRemove(ctx context.Context, list []raft.Server, id strin
 				noHandshake = append(noHandshake, nodeid.Of(voter))
 			}
 		}
-		alive := len(remain) - len(silent) - len(noHandshake)
-		if alive > len(remain)/2 {
+
+		alive := len(remaining) - len(silent) - len(noHandshake)
+		if alive > len(remaining)/2 {
 			return nil
 		}
-		if alive+len(noHandshake)+busy <= len(remain)/2 || !Pause(ctx, 50*time.Millisecond, nil) {
+		if alive+len(noHandshake)+busy <= len(remaining)/2 || !Pause(ctx, 50*time.Millisecond, nil) {
 			return fmt.Errorf("%w: without %s %d of %d; start %s, or remove first those that are gone permanently",
-				wire.ErrNoQuorum, nodeid.Of(id), alive, len(remain), strings.Join(append(silent, noHandshake...), ", "))
+				wire.ErrNoQuorum, nodeid.Of(id), alive, len(remaining), strings.Join(append(silent, noHandshake...), ", "))
 		}
 	}
 }
@@ -229,13 +231,14 @@ func (o *clusterState) deadNonVoters() []change { return o.dead(raft.Nonvoter) }
 // dead returns changes that remove the dead servers with the given suffrage. The timeout is shorter for a server that
 // already has a replacement. A standby is removed only once it has a replacement, so that the status and alerts keep
 // reporting it as down, and erasures keep reporting that it still holds the data.
-func (o *clusterState) dead(what raft.ServerSuffrage) (list []change) {
+func (o *clusterState) dead(suffrage raft.ServerSuffrage) (list []change) {
 	for _, s := range o.list {
-		n, id := o.nodes[string(s.ID)], string(s.ID)
-		if s.Suffrage != what || id == o.self || n.answers {
+		n := o.nodes[string(s.ID)]
+		id := string(s.ID)
+		if s.Suffrage != suffrage || id == o.self || n.answers {
 			continue
 		}
-		expired := n.silent >= o.patience && !(n.standby && what == raft.Nonvoter)
+		expired := n.silent >= o.patience && !(n.standby && suffrage == raft.Nonvoter)
 		gone := n.silent >= o.gone && n.addr == ""
 		if expired || gone && o.replaced(s) {
 			list = append(list, change{kind: changeDrop, id: id})

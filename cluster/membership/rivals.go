@@ -36,8 +36,8 @@ func (m *Membership) noteSuccession(seen poll) {
 		}
 	}
 	for _, s := range seen.servers {
-		why := m.lastAnswer(string(s.ID)).why
-		if past, ok := errors.AsType[*wire.PastError](why); ok && m.isFar(s) {
+		callErr := m.lastAnswer(string(s.ID)).why
+		if past, ok := errors.AsType[*wire.PastError](callErr); ok && m.isFar(s) {
 			m.succeeded.Store(&succession{string(s.ID), past.Log})
 		}
 	}
@@ -104,14 +104,21 @@ const rivalTicks = 10
 func (m *Membership) rivalsLoop(ctx context.Context) {
 	joined := false                 // stays true if the operator raises the intended size
 	until := map[string]time.Time{} // by node ID
-	for ancestors, warned := m.deps.Log.Ancestors(), false; m.cfg.Rivals != nil && len(ancestors) > 0; {
+	ancestors := m.deps.Log.Ancestors()
+	if m.cfg.Rivals == nil || len(ancestors) == 0 {
+		return
+	}
+
+	warned := false
+	for {
 		round, cancel := context.WithTimeout(ctx, m.tune.call)
 		found, err := m.cfg.Rivals(round, ancestors[len(ancestors)-1].Log, m.servesAt)
 		cancel()
 		if err != nil && !warned {
 			m.log.Warn("cannot contact the former peers", "error", err, "hint", "make sure that none of them was recovered too")
 		}
-		warned, joined = err != nil, joined || !m.lacksMajority()
+		warned = err != nil
+		joined = joined || !m.lacksMajority()
 		now := m.clock.mono()
 		for _, r := range found {
 			if r.outranks(m.deps.Log.LogID()) {
@@ -139,7 +146,8 @@ func (m *Membership) servesAt(address raft.ServerAddress) bool {
 func (m *Membership) noteRivals(seen poll) {
 	var ids []string
 	for _, s := range seen.servers {
-		if a := m.lastAnswer(string(s.ID)); a.ID != m.cfg.NodeID && m.clock.mono().Sub(a.at) < rivalTicks*m.tune.leaderTick {
+		a := m.lastAnswer(string(s.ID))
+		if a.ID != m.cfg.NodeID && m.clock.mono().Sub(a.at) < rivalTicks*m.tune.leaderTick {
 			ids = append(ids, a.Rivals...)
 		}
 	}
