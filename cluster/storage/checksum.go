@@ -41,7 +41,10 @@ func checksum(l *raft.Log, past []byte) uint32 {
 	binary.LittleEndian.PutUint64(head[:], l.Index)
 	binary.LittleEndian.PutUint64(head[8:], l.Term)
 	head[16] = byte(l.Type)
-	return crc32.Update(crc32.Update(crc32.Update(0, castagnoli, head[:]), castagnoli, l.Data), castagnoli, past)
+
+	sum := crc32.Update(0, castagnoli, head[:])
+	sum = crc32.Update(sum, castagnoli, l.Data)
+	return crc32.Update(sum, castagnoli, past)
 }
 
 // SealEntry sets an entry's checksum without chaining it to the previous entry.

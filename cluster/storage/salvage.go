@@ -35,6 +35,7 @@ func SalvageEntries(disk vfs.FS, dir string) (entries []*raft.Log, torn bool, er
 		if err != nil {
 			return nil, false, fmt.Errorf("read Raft's log: %w", err)
 		}
+
 		torn = false
 		for off := 0; off+frameHeader <= len(b); off += frameHeader {
 			if binary.LittleEndian.Uint32(b[off:]) != uint32(segment.FrameEntry) {
@@ -47,7 +48,8 @@ func SalvageEntries(disk vfs.FS, dir string) (entries []*raft.Log, torn bool, er
 				continue
 			}
 			if l.Index >= file.base && (len(entries) == 0 || mayFollow(entries[len(entries)-1], l)) {
-				entries, torn = append(entries, l), false
+				entries = append(entries, l)
+				torn = false
 			}
 			off += len(l.Data) / frameHeader * frameHeader // unlike size, this length is verified
 		}
