@@ -128,6 +128,7 @@ func dialHello(conn io.ReadWriter, kind connKind, id identity) error {
 	if _, err := conn.Write(hello); err != nil {
 		return fmt.Errorf("send hello: %w", err)
 	}
+
 	head := make([]byte, replyHead)
 	if _, err := io.ReadFull(conn, head); err != nil {
 		return fmt.Errorf("read the answer to hello: %w", err)
@@ -145,6 +146,7 @@ func dialHello(conn io.ReadWriter, kind connKind, id identity) error {
 	if head[replyHead-1] != statusOK {
 		return fmt.Errorf("%w: %s", errRefused, message)
 	}
+
 	tail := make([]byte, nonceSize+sha256.Size)
 	if _, err := io.ReadFull(conn, tail); err != nil {
 		return fmt.Errorf("read the answer to hello: %w", err)
@@ -156,6 +158,7 @@ func dialHello(conn io.ReadWriter, kind connKind, id identity) error {
 	if len(id.secret) == 0 {
 		return nil
 	}
+
 	if _, err := conn.Write(proof(id.secret, proofDialer, hello, nonce)); err != nil {
 		return fmt.Errorf("send proof: %w", err)
 	}
@@ -178,7 +181,8 @@ func dialHello(conn io.ReadWriter, kind connKind, id identity) error {
 // connection.
 func acceptHello(conn io.ReadWriter, id identity) (connKind, error) {
 	var all bytes.Buffer // the whole hello message, which the HMAC proof covers
-	in, head := io.TeeReader(conn, &all), make([]byte, helloHead)
+	in := io.TeeReader(conn, &all)
+	head := make([]byte, helloHead)
 	if _, err := io.ReadFull(in, head); err != nil {
 		return 0, fmt.Errorf("read hello: %w", err)
 	}
@@ -194,26 +198,30 @@ func acceptHello(conn io.ReadWriter, id identity) (connKind, error) {
 	if err := checkMagic(head); err != nil {
 		return 0, refuse(conn, err.Error()) // reject only after reading the whole hello: closing with unread bytes would discard the response
 	}
-	kind, secret := connKind(head[helloHead-2]), head[helloHead-1] == flagSecret
+
+	kind := connKind(head[helloHead-2])
+	dialerHasSecret := head[helloHead-1] == flagSecret
+	isOtherLog := logID != "" && id.logID != "" && logID != id.logID
 	switch {
 	case kind != connRaft && kind != connPeer:
 		return 0, refuse(conn, fmt.Sprintf("connections of kind %d are unknown", kind))
-	case logID != "" && id.logID != "" && logID != id.logID && id.past != nil && id.past(logID):
+	case isOtherLog && id.past != nil && id.past(logID):
 		if id.joined != nil && id.joined() {
 			return 0, refuseWith(conn, statusJoined, id.logID+continues)
 		}
 		return 0, refuse(conn, id.logID+continues)
-	case logID != "" && id.logID != "" && logID != id.logID:
+	case isOtherLog:
 		return 0, refuse(conn, fmt.Sprintf("it belongs to log %s, you belong to log %s", id.logID, logID))
 	case node != "" && node != id.node:
 		return 0, refuse(conn, fmt.Sprintf("it is node %s, you expect %s", id.node, node))
-	case secret && len(id.secret) == 0:
+	case dialerHasSecret && len(id.secret) == 0:
 		return 0, refuse(conn, "it has no cluster secret")
-	case !secret && len(id.secret) > 0:
+	case !dialerHasSecret && len(id.secret) > 0:
 		return 0, refuse(conn, "it requires a cluster secret")
-	case secret && id.encrypted:
+	case dialerHasSecret && id.encrypted:
 		return 0, refuse(conn, "it accepts only encrypted connections: your Cairn release is too old for this cluster")
 	}
+
 	bind := func() error { return nil }
 	if id.logID == "" && logID != "" && id.bind != nil {
 		bind = func() error { return id.bind(logID) }
@@ -229,6 +237,7 @@ func acceptProof(conn io.ReadWriter, secret, hello []byte, bind func() error) er
 			return refuse(conn, err.Error())
 		}
 	}
+
 	reply := appendReply(nil, statusOK, "")
 	reply = appendNonce(reply)
 	nonce := reply[len(reply)-nonceSize:]
@@ -239,19 +248,22 @@ func acceptProof(conn io.ReadWriter, secret, hello []byte, bind func() error) er
 	if len(secret) == 0 {
 		return nil
 	}
+
 	theirs := make([]byte, sha256.Size)
 	if _, err := io.ReadFull(conn, theirs); err != nil {
 		return fmt.Errorf("read proof: %w", err)
 	}
-	status, err := byte(statusOK), error(nil)
+
+	// After a rejection, its cause matters more than a failure to send the status.
 	if !hmac.Equal(theirs, proof(secret, proofDialer, hello, nonce)) {
-		status, err = statusRefused, errors.New("the other node has another cluster secret")
-	} else if err = bind(); err != nil {
-		status = statusTaken
+		_, _ = conn.Write([]byte{statusRefused})
+		return errors.New("the other node has another cluster secret")
 	}
-	if _, werr := conn.Write([]byte{status}); err == nil {
-		err = werr
+	if err := bind(); err != nil {
+		_, _ = conn.Write([]byte{statusTaken})
+		return err
 	}
+	_, err := conn.Write([]byte{statusOK})
 	return err
 }
 
