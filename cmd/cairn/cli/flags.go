@@ -42,8 +42,9 @@ func RejectRepeatedFlags(cmd *cobra.Command) {
 	for _, flags := range []*pflag.FlagSet{cmd.PersistentFlags(), cmd.Flags()} {
 		flags.VisitAll(func(f *pflag.Flag) {
 			_, setting := f.Annotations[SettingAnnotation]
-			_, known := f.Value.(*single)
-			if !setting && !known && !strings.HasSuffix(f.Usage, repeatable) && !slices.Contains(amounts, f.Value.Type()) {
+			_, isWrapped := f.Value.(*single)
+			isExempt := setting || strings.HasSuffix(f.Usage, repeatable) || slices.Contains(amounts, f.Value.Type())
+			if !isWrapped && !isExempt {
 				f.Value = &single{Value: f.Value}
 			}
 		})
@@ -68,7 +69,8 @@ func (s *single) Set(text string) error {
 	if s.given && text != s.text {
 		return fmt.Errorf("it takes one value, and has %q already", s.text)
 	}
-	s.text, s.given = text, true
+	s.text = text
+	s.given = true
 	return s.Value.Set(text)
 }
 

@@ -23,7 +23,8 @@ type SavedLogin struct {
 
 // SetSession stores a session's tokens and renewal time in the context.
 func (c *SavedContext) SetSession(p api.SignInProvider, s api.Session) {
-	c.Token, c.TokenFile = s.Token, ""
+	c.Token = s.Token
+	c.TokenFile = ""
 	c.Login = &SavedLogin{Provider: p, Refresh: s.Refresh, Renew: wallClock().Add(time.Duration(s.RenewAfter) * time.Second)}
 }
 
@@ -54,7 +55,8 @@ func (l *login) token() (string, error) {
 	if !isDue(&l.saved) || time.Now().Before(l.paused) {
 		return l.saved.Token, nil
 	}
-	var asked error
+
+	var renewErr error
 	var spent bool // the refresh token in the file may have been consumed
 	err := ChangeContexts(func(known *Contexts) error {
 		saved := known.Contexts[l.context] // reread the context, because another command may have renewed the token
@@ -68,22 +70,25 @@ func (l *login) token() (string, error) {
 			// The renewal must not be cancelled, because it may invalidate the old refresh token.
 			spent = true
 			var s api.Session
-			if s, asked = signin.Flow(saved.Login.Provider).Renew(context.Background(), saved.Login.Refresh); asked == nil {
+			s, renewErr = signin.Flow(saved.Login.Provider).Renew(context.Background(), saved.Login.Refresh)
+			if renewErr == nil {
 				saved.SetSession(saved.Login.Provider, s)
-			} else if isRefused(asked) {
+			} else if isRefused(renewErr) {
 				saved.Login.Refresh = "" // it may have been consumed, and providers treat reuse as theft
 			}
 		}
-		known.Contexts[l.context], l.saved = saved, saved
+		known.Contexts[l.context] = saved
+		l.saved = saved
 		return nil
 	})
-	switch asked = cmp.Or(err, asked); {
+	renewErr = cmp.Or(err, renewErr)
+	switch {
 	case errors.Is(err, errSignedOut), err != nil && spent:
 		return "", fmt.Errorf("renew your sign-in: %w; sign in again with 'cairn login --context %s'", err, l.context)
-	case isRefused(asked):
-		fmt.Fprintf(l.warnings, "cairn: can't renew your sign-in: %s; when it expires, sign in again with 'cairn login --context %s'\n", words.Printable(asked.Error()), l.context)
-	case asked != nil:
-		fmt.Fprintf(l.warnings, "cairn: can't renew your sign-in now: %s\n", words.Printable(asked.Error()))
+	case isRefused(renewErr):
+		fmt.Fprintf(l.warnings, "cairn: can't renew your sign-in: %s; when it expires, sign in again with 'cairn login --context %s'\n", words.Printable(renewErr.Error()), l.context)
+	case renewErr != nil:
+		fmt.Fprintf(l.warnings, "cairn: can't renew your sign-in now: %s\n", words.Printable(renewErr.Error()))
 		l.paused = wallClock().Add(renewPause)
 	}
 	return l.saved.Token, nil
