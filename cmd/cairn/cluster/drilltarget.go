@@ -27,13 +27,15 @@ func drillOptions(ctx context.Context, a *cli.App, f drillFlags) (o drill.Option
 	o.Say = func(at time.Duration, sentence string) {
 		fmt.Fprintf(a.Stderr, "%6s  %s\n", drill.Clock(at.Seconds()), words.Printable(sentence))
 	}
-	if o.Addresses = drillAddresses(ctx, a, o.Client, status); len(o.Addresses) == 0 {
+	o.Addresses = drillAddresses(ctx, a, o.Client, status)
+	if len(o.Addresses) == 0 {
 		c.Close()
 		return o, nil, errors.New("the drill needs a reachable http:// or https:// address")
 	}
 	if !t.Explicit { // the other default addresses may belong to another cluster
 		o.Client.Nodes = o.Addresses
 	}
+
 	token, err := drillToken(ctx, c, f.length)
 	if err != nil || token.Secret == "" {
 		c.Close()
@@ -55,12 +57,17 @@ func drillAddresses(ctx context.Context, a *cli.App, config client.Config, statu
 		if address == "" || strings.HasPrefix(address, "unix:") {
 			return
 		}
-		if address = strings.TrimRight(address, "/"); !strings.Contains(address, "://") {
+		address = strings.TrimRight(address, "/")
+		if !strings.Contains(address, "://") {
 			address = "http://" + address
 		}
 		// As in the client library, a token configured for https:// addresses is never sent without TLS.
-		plain := strings.HasPrefix(address, "http://") && !slices.ContainsFunc(config.Nodes, func(n string) bool { return !strings.HasPrefix(n, "https://") })
-		if !slices.Contains(all, address) && (named || !plain && responds(ctx, config, address, status.Log)) {
+		allowsPlain := slices.ContainsFunc(config.Nodes, func(n string) bool { return !strings.HasPrefix(n, "https://") })
+		isDowngrade := strings.HasPrefix(address, "http://") && !allowsPlain
+		if slices.Contains(all, address) {
+			return
+		}
+		if named || !isDowngrade && responds(ctx, config, address, status.Log) {
 			all = append(all, address)
 		}
 	}
@@ -79,7 +86,8 @@ func drillAddresses(ctx context.Context, a *cli.App, config client.Config, statu
 
 // responds reports whether a node with the given log ID responds at address.
 func responds(ctx context.Context, config client.Config, address, log string) bool {
-	config.Nodes, config.Fixed = []string{address}, true
+	config.Nodes = []string{address}
+	config.Fixed = true
 	c, err := client.New(config)
 	if err != nil {
 		return false
@@ -100,8 +108,8 @@ func drillToken(ctx context.Context, c *client.Client, length time.Duration) (cl
 	if !who.Admin {
 		allows := func(patterns []string) bool {
 			return slices.ContainsFunc(patterns, func(p string) bool {
-				prefix, open := strings.CutSuffix(p, "*")
-				return open && strings.HasPrefix(drill.Category+"-", prefix)
+				prefix, isPrefix := strings.CutSuffix(p, "*")
+				return isPrefix && strings.HasPrefix(drill.Category+"-", prefix)
 			})
 		}
 		if !allows(who.Append) || !allows(who.Read) || !allows(who.Delete) {

@@ -46,11 +46,11 @@ removes the archive or the proxy. Machines that are already prepared keep their 
   cairn cluster prepare far2 far3 --change --archive s3://far/cairn --proxy none
   cairn cluster prepare --renew`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			asked, err := newPlan(args, &f)
+			requested, err := newPlan(args, &f)
 			if err != nil {
 				return cli.Usagef(cmd, "%v", err)
 			}
-			return prepare(a, cmd, asked, &f)
+			return prepare(a, cmd, requested, &f)
 		},
 	}
 	flags := cmd.Flags()
@@ -75,40 +75,44 @@ type prepared struct {
 	Next    []string `json:"next"` // commands for the user to run next
 }
 
-func prepare(a *cli.App, cmd *cobra.Command, asked *plan, f *prepareFlags) error {
+func prepare(a *cli.App, cmd *cobra.Command, requested *plan, f *prepareFlags) error {
 	dir := clusterFolder(f.name)
 	p, err := dir.readPlan()
 	if err != nil {
 		return err
 	}
-	founding, formerProxy := p == nil, ""
+	founding := p == nil
+	formerProxy := ""
 	switch {
-	case founding && (len(asked.Machines) == 0 || f.renew || f.change):
+	case founding && (len(requested.Machines) == 0 || f.renew || f.change):
 		return cli.Usagef(cmd, "there is no prepared cluster in %s: go to the directory that has it, or name the machines of a new one, such as db1 db2 db3", dir)
 	case founding && f.standby:
 		return cli.Usagef(cmd, "a standby joins a cluster: prepare the voters first, and then the standby with a second command")
 	case founding:
-		p, err = asked, asked.found()
+		p = requested
+		err = requested.found()
 	default:
 		formerProxy = p.proxyURL()
-		err = p.extend(asked, f.change)
+		err = p.extend(requested, f.change)
 	}
 	if err != nil {
 		return cli.Usagef(cmd, "%v", err)
 	}
+
 	known, err := cli.ReadContexts()
 	if err != nil {
 		return err
 	}
-	saved, there := known.Contexts[f.name]
+	saved, hasContext := known.Contexts[f.name]
 	ours := dir.hasAuthority(saved.CA) || !founding && p.isAt(saved.Nodes) // matching by address covers users who supply their own CA
-	if there && !ours && !slices.Contains(saved.Nodes, formerProxy) {
+	if hasContext && !ours && !slices.Contains(saved.Nodes, formerProxy) {
 		return cli.Usagef(cmd, "the context %s belongs to a cluster that is not in the folder %s here: go to the directory that has its folder, or choose another --name", f.name, dir)
 	}
+
 	if err := dir.writeShared(p, founding); err != nil {
 		return err
 	}
-	machines := asked.Machines
+	machines := requested.Machines
 	if len(machines) == 0 {
 		machines = p.Machines
 	}
@@ -118,14 +122,16 @@ func prepare(a *cli.App, cmd *cobra.Command, asked *plan, f *prepareFlags) error
 			return err
 		}
 	}
-	newProxy := f.change && asked.Proxy != ""
+
+	newProxy := f.change && requested.Proxy != ""
 	if p.Proxy != "" {
-		renew := f.renew && len(asked.Machines) == 0 || newProxy && !dir.certifiesProxy(p)
+		renew := f.renew && len(requested.Machines) == 0 || newProxy && !dir.certifiesProxy(p)
 		if err := dir.writeProxy(p, renew, done); err != nil {
 			return err
 		}
 	}
-	if err := cli.ChangeContexts(func(known *cli.Contexts) error { return dir.updateContext(known, p, asked.Machines, newProxy) }); err != nil {
+
+	if err := cli.ChangeContexts(func(known *cli.Contexts) error { return dir.updateContext(known, p, requested.Machines, newProxy) }); err != nil {
 		return err
 	}
 	text := done.describe(dir, p, machines, saved.Token != "")
@@ -144,13 +150,14 @@ machines that were prepared earlier keep their old settings: edit node.env in th
 // updateContext creates the cluster's context if it does not exist. Unless the cluster is behind a proxy, it also adds
 // the given machines to an existing context. If newProxy is set, it replaces the context's addresses.
 func (dir clusterFolder) updateContext(known *cli.Contexts, p *plan, machines []machine, newProxy bool) error {
-	saved, there := known.Contexts[string(dir)]
-	if !there {
+	saved, hasContext := known.Contexts[string(dir)]
+	if !hasContext {
 		ca, err := os.ReadFile(dir.path("ca.crt"))
 		if err != nil {
 			return err
 		}
-		saved.CA, machines = string(ca), p.Machines
+		saved.CA = string(ca)
+		machines = p.Machines
 	}
 	if newProxy {
 		saved.Nodes = nil
@@ -163,8 +170,9 @@ func (dir clusterFolder) updateContext(known *cli.Contexts, p *plan, machines []
 				saved.Nodes = append(saved.Nodes, m.url())
 			}
 		}
-	} else if !there || newProxy {
-		saved.Nodes, saved.Pin = []string{p.proxyURL()}, true
+	} else if !hasContext || newProxy {
+		saved.Nodes = []string{p.proxyURL()}
+		saved.Pin = true
 	}
 	known.Contexts[string(dir)] = saved
 	return nil

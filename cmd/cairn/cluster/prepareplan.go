@@ -77,6 +77,7 @@ func newPlan(args []string, f *prepareFlags) (p *plan, err error) {
 			return nil, err
 		}
 	}
+
 	bucket, s3 := strings.CutPrefix(p.Archive, "s3://")
 	switch {
 	case p.Archive == "", p.Archive == noSetting && f.change:
@@ -85,6 +86,7 @@ func newPlan(args []string, f *prepareFlags) (p *plan, err error) {
 	case !plainWord.MatchString(p.Archive):
 		return nil, fmt.Errorf("--archive: %q may have only letters, digits and /._,:=@+-", p.Archive)
 	}
+
 	switch {
 	case f.change && f.archive+f.proxy == "" && len(f.env) == 0:
 		return nil, errors.New("--change needs --archive, --proxy or --env")
@@ -97,6 +99,7 @@ func newPlan(args []string, f *prepareFlags) (p *plan, err error) {
 			return nil, fmt.Errorf("--proxy: %w", err)
 		}
 	}
+
 	for _, setting := range f.env {
 		if err := p.addSetting(setting); err != nil {
 			return nil, fmt.Errorf("--env: %w", err)
@@ -107,11 +110,11 @@ func newPlan(args []string, f *prepareFlags) (p *plan, err error) {
 
 // parseMachine reads NAME or NAME=ADDRESS.
 func parseMachine(arg string) (m machine, err error) {
-	name, address, both := strings.Cut(arg, "=")
+	name, address, hasAddress := strings.Cut(arg, "=")
 	if m.Name, err = oneHost(name); err != nil {
 		return m, err
 	}
-	if both {
+	if hasAddress {
 		if m.Address, err = oneHost(address); err != nil {
 			return m, err
 		}
@@ -199,7 +202,8 @@ func (p *plan) add(m machine) error {
 
 // found initializes p as the plan of a new cluster in which every machine is a voter.
 func (p *plan) found() error {
-	if p.Expect = len(p.Machines); p.Expect > cluster.MaxExpect {
+	p.Expect = len(p.Machines)
+	if p.Expect > cluster.MaxExpect {
 		return fmt.Errorf("at most %d machines form a cluster; add the others with a second command", cluster.MaxExpect)
 	}
 	return nil
@@ -213,10 +217,12 @@ func (p *plan) adopt(asked *plan, change bool) (err error) {
 		}
 		return cmp.Or(given, saved)
 	}
-	if p.Archive = choose("--archive", p.Archive, asked.Archive); p.Archive == noSetting {
+	p.Archive = choose("--archive", p.Archive, asked.Archive)
+	if p.Archive == noSetting {
 		p.Archive = ""
 	}
-	if p.Proxy = choose("--proxy", p.Proxy, asked.Proxy); p.Proxy == noSetting {
+	p.Proxy = choose("--proxy", p.Proxy, asked.Proxy)
+	if p.Proxy == noSetting {
 		p.Proxy = ""
 	}
 	if p.Env == nil {
@@ -234,7 +240,8 @@ func (p *plan) extend(asked *plan, change bool) error {
 		return err
 	}
 	for _, m := range asked.Machines {
-		switch known := p.find(m.Name); {
+		known := p.find(m.Name)
+		switch {
 		case known.Name == "":
 			if err := p.add(m); err != nil {
 				return err
