@@ -32,7 +32,7 @@ func parkRefused(ctx context.Context, a *cli.App, c *client.Client, d *client.De
 	if d == nil || !isPermanent(err) {
 		return err
 	}
-	if failed := c.Settle(ctx, d, client.Park(cli.LastLine(err))); failed == nil {
+	if settleErr := c.Settle(ctx, d, client.Park(cli.LastLine(err))); settleErr == nil {
 		fmt.Fprintf(a.Stderr, "cairn: the event at position %d is parked, because this result can never be appended\n", d.Event.Position)
 	}
 	return err

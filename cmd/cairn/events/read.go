@@ -96,6 +96,7 @@ func read(a *cli.App, cmd *cobra.Command, args []string, f *readFlags) error {
 	case stream == "" && f.desc && f.from.Position > 0:
 		return cli.Usagef(cmd, "--from and --desc cannot be combined when reading all streams")
 	}
+
 	c, cluster, err := a.Connect(cmd.Context())
 	if err != nil {
 		return err
@@ -109,6 +110,7 @@ func read(a *cli.App, cmd *cobra.Command, args []string, f *readFlags) error {
 			return err
 		}
 	}
+
 	w := a.NewEventWriter(stream != "", "DATA")
 	err = cli.AddAll(w.Table, f.events(cmd.Context(), c, stream, filter), w.Write)
 	if f.id != "" {
@@ -159,14 +161,14 @@ func eventAt(events iter.Seq2[event.Event, error], at cli.Position) iter.Seq2[ev
 // does not exist, unless it is the stream's next version, for which a caller may be polling.
 func fromVersion(ctx context.Context, c *client.Client, filter event.Filter, o client.ReadOptions) iter.Seq2[event.Event, error] {
 	return func(yield func(event.Event, error) bool) {
-		n := 0
+		yielded := 0
 		for e, err := range c.AllEvents(ctx, filter, o) {
-			n++
+			yielded++
 			if !yield(e, err) {
 				return
 			}
 		}
-		if n > 0 || o.From < 2 {
+		if yielded > 0 || o.From < 2 {
 			return
 		}
 		if version, err := c.Head(ctx, filter.Stream); err == nil && o.From > version+1 {
