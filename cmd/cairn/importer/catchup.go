@@ -96,9 +96,11 @@ func (u *catchUp) indexEvents(stream string) error {
 // load indexes the log. It reads the deletions last, so that they include all events that the scan has missed.
 func (u *catchUp) load() error {
 	err := u.indexEvents("")
-	if u.byStream = cli.IsForbidden(err); err != nil && !u.byStream {
+	u.byStream = cli.IsForbidden(err)
+	if err != nil && !u.byStream {
 		return err
 	}
+
 	err = eachDeletion(u.ctx, u.c, func(d event.DeletedStream) {
 		u.hasEvents = true
 		u.index.set(keyOf("deleted", d.Stream), 1)
@@ -106,7 +108,8 @@ func (u *catchUp) load() error {
 			u.index.set(keyOf("purged", d.Stream), 1)
 		}
 	})
-	if u.seesDeletions = !cli.IsForbidden(err); !u.seesDeletions || client.IsNotFound(err) {
+	u.seesDeletions = !cli.IsForbidden(err)
+	if !u.seesDeletions || client.IsNotFound(err) {
 		return nil
 	}
 	return err
@@ -124,6 +127,7 @@ func (u *catchUp) state(stream, id string) (int, error) {
 			u.streams = append(u.streams, stream)
 		}
 	}
+
 	key := keyOf("event", stream, id)
 	state := u.index.get(key)
 	if state != stateUnknown || u.byStream && u.index.get(keyOf("forbidden", stream)) > 0 {
@@ -132,7 +136,8 @@ func (u *catchUp) state(stream, id string) (int, error) {
 	if len(id) > event.MaxID || u.seesDeletions && u.index.get(keyOf("deleted", stream)) == 0 {
 		return stateMissing, nil
 	}
-	switch _, err := u.c.EventByID(u.ctx, stream, id, client.ReadOptions{Raw: true}); {
+	_, err := u.c.EventByID(u.ctx, stream, id, client.ReadOptions{Raw: true})
+	switch {
 	case wasDeleted(err):
 		state = stateDeleted
 	case err == nil || client.IsNotFound(err): // the cluster deduplicates an event that is newer than the index
@@ -156,28 +161,33 @@ func (u *catchUp) find(p *parsed) (state int, changed *event.Event, err error) {
 	e := &p.event
 	mayRepeatID := p.followsGap && u.flags.survey != nil
 	if mayRepeatID {
-		if state, err = u.state(e.Stream, p.versionedID()); err != nil {
+		state, err = u.state(e.Stream, p.versionedID())
+		if err != nil {
 			return 0, nil, err
-		} else if state > stateMissing {
-			e.ID, mayRepeatID = p.versionedID(), false
+		}
+		if state > stateMissing {
+			e.ID = p.versionedID()
+			mayRepeatID = false
 		}
 	}
-	if state, err = u.state(e.Stream, e.ID); err != nil || state <= stateDeleted || state == fingerprint(e) {
+	state, err = u.state(e.Stream, e.ID)
+	if err != nil || state <= stateDeleted || state == fingerprint(e) {
 		return state, nil, err
 	}
-	there, err := u.c.EventByID(u.ctx, e.Stream, e.ID, client.ReadOptions{Raw: true})
+
+	stored, err := u.c.EventByID(u.ctx, e.Stream, e.ID, client.ReadOptions{Raw: true})
 	switch {
 	case wasDeleted(err):
 		return stateDeleted, nil, nil
-	case err != nil || there.Erased:
+	case err != nil || stored.Erased:
 		return stateErased, nil, err
-	case mayRepeatID && sourceTime(&there) != "" && sourceTime(&there) != p.sourceTime:
+	case mayRepeatID && sourceTime(&stored) != "" && sourceTime(&stored) != p.sourceTime:
 		e.ID = p.versionedID()
 		return stateMissing, nil, nil
-	case !e.Erased && isStoredAs(&there, e):
+	case !e.Erased && isStoredAs(&stored, e):
 		return state, nil, nil
 	}
-	return state, &there, nil
+	return state, &stored, nil
 }
 
 // preview records the highest version of each stream that the log has.
@@ -196,10 +206,12 @@ func (u *catchUp) preview(p *parsed) error {
 func (u *catchUp) recognize(p *parsed) {
 	e := &p.event
 	state, changed, err := u.find(p)
-	if err = cmp.Or(err, u.index.err); err != nil {
+	err = cmp.Or(err, u.index.err)
+	if err != nil {
 		*p = ended(0, fmt.Errorf("compare line %d with the log: %w", p.line, err))
 		return
 	}
+
 	p.found = client.Result{Duplicate: state > stateMissing, Erased: state == stateErased, Deleted: state == stateDeleted}
 	if p.found.Duplicate && u.index.add(keyOf("matched", e.Stream, e.ID), 1) == 0 && state > stateDeleted {
 		u.unmatched--
@@ -218,6 +230,7 @@ func (u *catchUp) recognize(p *parsed) {
 	case p.version < u.index.get(keyOf("head", e.Stream)):
 		p.err = skipped("warning: skipped %s that the source has replaced or restored, because the log has later events of the stream: %s." + force)
 	}
+
 	if p.err != nil { // the log still needs the events that p replaces
 		u.index.set(keyOf("kept", e.Stream), 1)
 	} else if !p.found.Duplicate && u.hasEvents {

@@ -79,16 +79,19 @@ func (s *comparison) add(p *parsed) {
 		s.known++
 		return
 	}
+
 	key := eventKey{p.event.Stream, p.event.ID}
 	twin := s.byKey[key]
 	switch {
 	case twin == nil:
 		r := &comparedEvent{line: p.line, event: p.event, rowID: p.rowID}
 		if s.byKey == nil {
-			s.byKey, s.prefix = make(map[eventKey]*comparedEvent), key.stream
+			s.byKey = make(map[eventKey]*comparedEvent)
+			s.prefix = key.stream
 		}
 		s.prefix = commonPrefix(s.prefix, key.stream)
-		s.byKey[key], s.rows = r, append(s.rows, r)
+		s.byKey[key] = r
+		s.rows = append(s.rows, r)
 		s.bytes += len(p.event.Data) + len(p.event.Meta)
 	case event.SameContent(&twin.event, &p.event):
 		s.known++
@@ -116,16 +119,19 @@ func (s *comparison) full() bool { return len(s.rows) >= maxCompared || s.bytes 
 
 // finish compares the current batch with the log, updates the counters, and clears the batch.
 func (s *comparison) finish(ctx context.Context, c *client.Client) error {
-	all, err := s.scan(ctx, c)
-	if err == nil && !all {
-		err = s.lookUp(ctx, c)
-	}
+	isComplete, err := s.scan(ctx, c)
 	if err != nil {
 		return err
 	}
+	if !isComplete {
+		if err := s.lookUp(ctx, c); err != nil {
+			return err
+		}
+	}
+
 	for _, r := range s.rows {
-		again := s.anew && r.erased
-		if again {
+		reimport := s.anew && r.erased
+		if reimport {
 			r.attempt++
 		}
 		if r.attempt > 1 {
@@ -135,7 +141,7 @@ func (s *comparison) finish(ctx context.Context, c *client.Client) error {
 			s.ids[eventKey{r.event.Stream, r.event.ID}] = nextID(r.event.ID, r.attempt)
 		}
 		switch {
-		case r.attempt == 0 || again:
+		case r.attempt == 0 || reimport:
 			s.news++
 			s.unseen.add(&r.event)
 		case r.refused != nil:
@@ -150,19 +156,19 @@ func (s *comparison) finish(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// conflict returns the error for e, whose ID is already used by the different stored event there.
-func conflict(there, e *event.Event, rowID bool) error {
+// conflict returns the error for e, whose ID is already used by a different stored event.
+func conflict(stored, e *event.Event, rowID bool) error {
 	retagged := *e
-	retagged.Tags = there.Tags
+	retagged.Tags = stored.Tags
 	switch {
-	case there.Erased && !e.Erased:
-		return fmt.Errorf("conflict: the event with this id in stream %q, at position %d, was erased, and had another type or other tags: --erased-anew appends this one", e.Stream, there.Position)
-	case event.SameContent(there, &retagged):
-		return fmt.Errorf("conflict: stream %q has this event with other tags (%s), at position %d: import the same rows with the same tags", e.Stream, strings.Join(there.Tags, ", "), there.Position)
+	case stored.Erased && !e.Erased:
+		return fmt.Errorf("conflict: the event with this id in stream %q, at position %d, was erased, and had another type or other tags: --erased-anew appends this one", e.Stream, stored.Position)
+	case event.SameContent(stored, &retagged):
+		return fmt.Errorf("conflict: stream %q has this event with other tags (%s), at position %d: import the same rows with the same tags", e.Stream, strings.Join(stored.Tags, ", "), stored.Position)
 	case rowID:
 		return fmt.Errorf("stream %q has another event of this row, with id %s: it was imported before, with other flags or by an older cairn", e.Stream, e.ID)
 	}
-	return fmt.Errorf("conflict: stream %q has another event with this id, at position %d", e.Stream, there.Position)
+	return fmt.Errorf("conflict: stream %q has another event with this id, at position %d", e.Stream, stored.Position)
 }
 
 // noteExisting records that the log contains e under a variant of r's ID.
@@ -189,16 +195,7 @@ func (s *comparison) scan(ctx context.Context, c *client.Client) (all bool, err 
 	page, err := c.Events(ctx, event.Filter{StreamPrefix: s.prefix}, client.ReadOptions{Raw: true})
 	for ; err == nil; page, err = c.NextPage(ctx, page) {
 		for i := range page.Events {
-			e := &page.Events[i]
-			if r := s.byKey[eventKey{e.Stream, e.ID}]; r != nil {
-				r.noteExisting(e, 1)
-			}
-			if at := strings.LastIndexByte(e.ID, '~'); at > 0 { // a ~ suffix marks a reimported event
-				attempt, _ := strconv.Atoi(e.ID[at+1:])
-				if r := s.byKey[eventKey{e.Stream, e.ID[:at]}]; r != nil && nextID(e.ID[:at], attempt) == e.ID {
-					r.noteExisting(e, attempt)
-				}
-			}
+			s.match(&page.Events[i])
 		}
 		left -= len(page.Events)
 		if page.Next == "" || left < 0 {
@@ -209,6 +206,19 @@ func (s *comparison) scan(ctx context.Context, c *client.Client) (all bool, err 
 		err = nil
 	}
 	return false, err
+}
+
+// match records a stored event in the rows that have its ID, or an ID of which it is a variant.
+func (s *comparison) match(e *event.Event) {
+	if r := s.byKey[eventKey{e.Stream, e.ID}]; r != nil {
+		r.noteExisting(e, 1)
+	}
+	if at := strings.LastIndexByte(e.ID, '~'); at > 0 { // a ~ suffix marks a reimported event
+		attempt, _ := strconv.Atoi(e.ID[at+1:])
+		if r := s.byKey[eventKey{e.Stream, e.ID[:at]}]; r != nil && nextID(e.ID[:at], attempt) == e.ID {
+			r.noteExisting(e, attempt)
+		}
+	}
 }
 
 // lookUp fetches each event by its ID.

@@ -38,6 +38,7 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 	if (im.flags.hasRowIDs() || im.flags.store() != nil) && im.flags.Data == "" {
 		t.connect(ctx)
 	}
+
 	file, err := im.open(ctx, t.c, in, regular)
 	if err != nil {
 		return err
@@ -50,6 +51,7 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 	if t.failed > 0 && !file.flags.ContinueOnError {
 		return linesFailed(t.failed)
 	}
+
 	if file.flags.Data == "" {
 		t.ask(ctx)
 	}
@@ -116,7 +118,8 @@ func (t *dryRun) ask(ctx context.Context) {
 }
 
 func (t *dryRun) summary() {
-	s, say := &t.comparison, t.file.flags.printf
+	s := &t.comparison
+	say := t.file.flags.printf
 	if t.conflicts > maxNamed {
 		say("%s more would be refused in the same way", words.Counted(t.conflicts-maxNamed, "line"))
 	}

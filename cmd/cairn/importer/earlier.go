@@ -75,7 +75,8 @@ func (s *earlierImports) read(ctx context.Context, c *client.Client, im *importe
 	if isNew, err := im.hasNewStreams(ctx, c); err != nil || isNew {
 		return err
 	}
-	s.streams, s.fields = make(map[string]bool), make(map[string]bool)
+	s.streams = make(map[string]bool)
+	s.fields = make(map[string]bool)
 	err := im.preview(ctx, regular, func(p *parsed) error {
 		if p.err == nil {
 			s.addRow(&p.event)
@@ -85,7 +86,8 @@ func (s *earlierImports) read(ctx context.Context, c *client.Client, im *importe
 	if err != nil || s.rows == 0 {
 		return err
 	}
-	if err = s.readLog(ctx, c); cli.IsForbidden(err) {
+	err = s.readLog(ctx, c)
+	if cli.IsForbidden(err) {
 		s.flags.printf("the token may not read the streams, so rows of earlier imports are recognized only if their formatting is unchanged")
 		err = nil
 	}
@@ -115,7 +117,7 @@ func (s *earlierImports) addRow(e *event.Event) {
 func (s *earlierImports) readLog(ctx context.Context, c *client.Client) error {
 	isListed := len(s.streams) < maxListedStreams
 	left := ScanLimit(s.rows)
-	done := uint64(0)
+	scannedTo := uint64(0)
 	isWhole := true
 	for e, err := range c.AllEvents(ctx, event.Filter{StreamPrefix: s.prefix}, client.ReadOptions{Raw: true}) {
 		left--
@@ -127,17 +129,18 @@ func (s *earlierImports) readLog(ctx context.Context, c *client.Client) error {
 			return err
 		}
 		s.addEvent(&e)
-		done = e.Position
+		scannedTo = e.Position
 	}
 	if isWhole {
 		return nil
 	}
+
 	for _, stream := range slices.Sorted(maps.Keys(s.streams)) {
 		for e, err := range c.AllOfStream(ctx, stream, client.ReadOptions{Raw: true}) {
 			if err != nil && !client.IsNotFound(err) {
 				return err
 			}
-			if err == nil && e.Position > done {
+			if err == nil && e.Position > scannedTo {
 				s.addEvent(&e)
 			}
 		}
@@ -157,6 +160,7 @@ func (s *earlierImports) addEvent(e *event.Event) {
 	if s.counts.get(sortKey(e)) == 0 {
 		return
 	}
+
 	s.spare++
 	if e.Erased {
 		s.counts.add(erasedKey(e), 1)
@@ -169,7 +173,8 @@ func (s *earlierImports) addEvent(e *event.Event) {
 	if key, ok := c.figuresKey(); ok {
 		s.counts.add(key, 1)
 	}
-	if len(shape) > 0 && len(s.shapes) < maxShapes && !slices.ContainsFunc(s.shapes, func(other []string) bool { return slices.Equal(other, shape) }) {
+	isSameShape := func(other []string) bool { return slices.Equal(other, shape) }
+	if len(shape) > 0 && len(s.shapes) < maxShapes && !slices.ContainsFunc(s.shapes, isSameShape) {
 		s.shapes = append(s.shapes, shape)
 	}
 }
@@ -183,15 +188,18 @@ func (s *earlierImports) recognize(p *parsed) error {
 	}
 	c := contentOf(e)
 	take := func(key countKey) bool { return s.counts.add(key, -1) > 0 }
-	isSame, isAlike := take(c.sameKey()), take(c.alikeKey(c.names()))
+	isSame := take(c.sameKey())
+	isAlike := take(c.alikeKey(c.names()))
 	isAlike = isSame || isAlike || slices.ContainsFunc(s.shapes, func(shape []string) bool { return take(c.alikeKey(shape)) })
 	figures, hasFigures := c.figuresKey()
 	isReworded := hasFigures && take(figures)
+
 	var list *lineList
 	switch {
 	case s.flags.Alike == "append":
 	case isSame && len(p.unmapped) == 0, isAlike && s.flags.Alike == "skip":
-		p.repeats, list = true, &s.notes.skipped
+		p.repeats = true
+		list = &s.notes.skipped
 	case isSame: // the log can't show whether the unmapped fields were the same
 		list = &s.notes.partial
 	case isAlike:
@@ -216,7 +224,8 @@ func (im *importer) hasNewStreams(ctx context.Context, c *client.Client) (bool, 
 		if _, refused := errors.AsType[*client.Problem](err); err != nil && !refused {
 			return false, err
 		}
-		im.askedForStreams, im.newStreams = true, err == nil && len(page.Events) == 0 && page.Next == ""
+		im.askedForStreams = true
+		im.newStreams = err == nil && len(page.Events) == 0 && page.Next == ""
 	}
 	return im.newStreams, nil
 }
@@ -232,7 +241,8 @@ func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed)
 	if err := im.findFormerStream(ctx, c, p); err != nil {
 		return err
 	}
-	there, err := c.EventByID(ctx, p.former.Stream, p.former.ID, client.ReadOptions{Raw: true})
+
+	stored, err := c.EventByID(ctx, p.former.Stream, p.former.ID, client.ReadOptions{Raw: true})
 	problem, ok := errors.AsType[*client.Problem](err)
 	isInvalid := ok && problem.Code == client.CodeInvalidRequest
 	if client.IsNotFound(err) || cli.IsForbidden(err) || isInvalid {
@@ -241,12 +251,13 @@ func (im *importer) findFormer(ctx context.Context, c *client.Client, p *parsed)
 	if err != nil {
 		return err
 	}
+
 	hasSameID := p.former.Stream == p.event.Stream && p.former.ID == p.event.ID
-	if there.Erased && (hasSameID || im.flags.ErasedAnew) {
+	if stored.Erased && (hasSameID || im.flags.ErasedAnew) {
 		return nil
 	}
-	isAsNow := hasSameID && event.SameContent(&there, &p.event) // the differently parsed cell is not used in the event
-	if !isAsNow && event.SameContent(&there, p.former) {
+	isAsNow := hasSameID && event.SameContent(&stored, &p.event) // the differently parsed cell is not used in the event
+	if !isAsNow && event.SameContent(&stored, p.former) {
 		p.repeats = true
 		im.alike.add(&im.alike.former, p)
 	}
@@ -259,15 +270,18 @@ func (im *importer) findFormerStream(ctx context.Context, c *client.Client, p *p
 		return nil
 	}
 	version, err := c.Head(ctx, p.former.Stream)
-	if _, refused := errors.AsType[*client.Problem](err); refused || err == nil && version == 0 {
+	if _, refused := errors.AsType[*client.Problem](err); refused {
 		return nil
 	}
-	if err == nil {
+	if err != nil {
+		return err
+	}
+	if version > 0 {
 		im.alike.warnedOfStream = true
 		im.flags.printf("warning: line %d belongs to the stream %s, but earlier releases have put such rows into %s, because they read the cell in another way. "+
 			"To keep using that stream, give the column the format General, or add --keep-apostrophes", p.line, words.Printable(p.event.Stream), words.Printable(p.former.Stream))
 	}
-	return err
+	return nil
 }
 
 // alikeNotes collects the lines that matched earlier imports by content rather than by ID, for the final summary.

@@ -61,12 +61,14 @@ func openEvents(text *bufio.Reader, table *TableOptions) eventFile {
 		t, err := sheet.OpenDump(text, table.Options)
 		return table.rows(t, 1, err)
 	}
+
 	lines := &lineReader{r: text}
 	first, err := lines.next()
 	if name := separatorLine.FindSubmatch(lines.raw); err == nil && name != nil {
 		if separator, err := sheet.ParseSeparator(string(name[1])); err == nil && table.Separator == 0 {
 			own := *table // the separator applies only to this file
-			own.Separator, table = separator, &own
+			own.Separator = separator
+			table = &own
 		}
 		first, err = lines.next()
 	}
@@ -77,7 +79,10 @@ func openEvents(text *bufio.Reader, table *TableOptions) eventFile {
 		err = errors.New("it is a web page or XML, despite its extension: open it in Excel or LibreOffice, and save the sheet with File > Save as, as .xlsx or CSV UTF-8")
 		return func() parsed { return ended(first.number, err) }
 	}
-	head, top := bytes.Clone(lines.raw), first // a table needs them again, because its header may begin with #
+
+	// A table needs the skipped lines again, because its header may begin with #.
+	head := bytes.Clone(lines.raw)
+	top := first
 	if first, head, err = skipRemarks(lines, first, head); err != nil {
 		return func() parsed { return ended(lines.number+1, err) }
 	}
@@ -86,26 +91,33 @@ func openEvents(text *bufio.Reader, table *TableOptions) eventFile {
 		first = top
 		isJSON = first.text[0] == '{' || first.text[0] == '[' && !bracketedName.Match(first.text)
 	}
+
 	var cause error // why the first line is not JSON
 	if !isJSON {
-		there := len(head) + text.Buffered()
+		buffered := len(head) + text.Buffered()
 		all := bufio.NewReaderSize(io.MultiReader(bytes.NewReader(head), text), 64<<10)
-		begin, _ := all.Peek(min(there, all.Size())) // OpenCSV inspects only buffered bytes
+		begin, _ := all.Peek(min(buffered, all.Size())) // OpenCSV inspects only buffered bytes
 		cause = otherFormat(begin, first.number)
 		if table.Type != "" || table.mapping != nil || table.isHeader(first.text) {
 			return openTable(all, first.number, table, cause)
 		}
-		text, lines = all, &lineReader{r: all, number: first.number - 1}
+		text = all
+		lines = &lineReader{r: all, number: first.number - 1}
 		_, _ = lines.next() // skip the line that is already in first
 	}
+
 	if err := table.checkJSON(isJSON, first.text); err != nil {
 		return func() parsed { return ended(first.number, cmp.Or(cause, err)) }
 	}
+	documents := func(firstLine []byte, onlyFirstArray bool) eventFile {
+		input := io.MultiReader(bytes.NewReader(append(firstLine, '\n')), &withoutRemarks{r: text})
+		return openDocuments(input, first.number, onlyFirstArray, table.mapping)
+	}
 	if page := savedPage.FindIndex(first.text); page != nil {
-		return openDocuments(io.MultiReader(bytes.NewReader(append(first.text[page[1]-1:], '\n')), &withoutRemarks{r: text}), first.number, true, table.mapping)
+		return documents(first.text[page[1]-1:], true) // start at the bracket that opens the page's events
 	}
 	if first.text[0] == '[' || isUnfinished(first.text) {
-		return openDocuments(io.MultiReader(bytes.NewReader(append(first.text, '\n')), &withoutRemarks{r: text}), first.number, false, table.mapping)
+		return documents(first.text, false)
 	}
 	return openLines(lines, first, cause, table.mapping)
 }
@@ -151,16 +163,19 @@ func parseLine(number int, text []byte, m *mapping) parsed {
 	switch {
 	case p.err != nil:
 	case m == nil:
-		if text, p.err = p.cutHistory(text); p.err == nil {
+		text, p.err = p.cutHistory(text)
+		if p.err == nil {
 			p.event, p.origin, p.err = parseEvent(text)
 		}
-		p.time, p.event.Time = cmp.Or(p.time, p.event.Time), 0
+		p.time = cmp.Or(p.time, p.event.Time)
+		p.event.Time = 0
 	case !isObject(text):
 		p.err = whyNoObject(text)
 	default:
 		parts, _ := jsonparts.Of(text) // it is a valid object
 		r := jsonRecord{text, parts}
-		p.row, p.unmapped = r.digest(), m.unmapped(r)
+		p.row = r.digest()
+		p.unmapped = m.unmapped(r)
 		p.err = m.fill(&p, r)
 		if m.store == nil && (p.err != nil || string(p.event.Data) == "{}") {
 			p.err = cmp.Or(m.checkWrapped(r), p.err)
@@ -253,7 +268,8 @@ func (c *lineCounter) broken(first int, err error) parsed {
 		return ended(line, err)
 	}
 	err = textfile.SyntaxFault(syntax)
-	if at := first + c.passed(syntax.ByteOffset); at > line && !errors.Is(syntax, io.ErrUnexpectedEOF) {
+	at := first + c.passed(syntax.ByteOffset)
+	if at > line && !errors.Is(syntax, io.ErrUnexpectedEOF) {
 		err = fmt.Errorf("%w, in line %d", err, at)
 	}
 	return ended(line, err)

@@ -48,11 +48,14 @@ const (
 // find returns the stored event with e's stream and ID. It returns nil if there is none, or if the cluster will
 // deduplicate e itself.
 func (s *existingEvents) find(ctx context.Context, e *event.Event, at cli.Position) (*event.Event, error) {
-	there, err := s.at(ctx, at)
-	isSame := there != nil && there.Stream == e.Stream && there.ID == e.ID
-	if err != nil || isSame {
-		return there, err
+	stored, err := s.at(ctx, at)
+	if err != nil {
+		return nil, err
 	}
+	if stored != nil && stored.Stream == e.Stream && stored.ID == e.ID {
+		return stored, nil
+	}
+
 	if may, err := s.mayHaveAssigned(ctx, e); err != nil || !may {
 		return nil, err
 	}
@@ -90,7 +93,8 @@ func (s *existingEvents) mayHaveAssigned(ctx context.Context, e *event.Event) (b
 	if time.Unix(id.Time().UnixTime()).Before(s.created.Add(-maxClockDifference)) {
 		return false, nil
 	}
-	there, known := s.streams[e.Stream]
+
+	existed, known := s.streams[e.Stream]
 	if !known {
 		version, err := s.c.Head(ctx, e.Stream)
 		if err != nil {
@@ -99,10 +103,10 @@ func (s *existingEvents) mayHaveAssigned(ctx context.Context, e *event.Event) (b
 		if len(s.streams) >= maxKnownStreams || s.streams == nil {
 			s.streams = make(map[string]bool)
 		}
-		there = version > 0
-		s.streams[e.Stream] = there
+		existed = version > 0
+		s.streams[e.Stream] = existed
 	}
-	return there, nil
+	return existed, nil
 }
 
 // readCreation determines when the log was created and whether it deduplicates all server-generated IDs. If an older
@@ -125,11 +129,13 @@ func (s *existingEvents) readCreation(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var created event.LogCreated
 	if err := json.Unmarshal(first.Data, &created); err != nil {
 		return fmt.Errorf("creation of the log: %w", err)
 	}
-	s.created, s.recognizesAll = time.Unix(0, first.Time), created.ClusterVersion >= event.ClusterVersionPlaceIDs
+	s.created = time.Unix(0, first.Time)
+	s.recognizesAll = created.ClusterVersion >= event.ClusterVersionPlaceIDs
 	return nil
 }
 
@@ -168,8 +174,10 @@ func (s *existingEvents) read(ctx context.Context, position uint64) error {
 		err = nil
 	}
 	if cli.IsForbidden(err) { // fall back to the cluster's deduplication and to byID
-		s.restricted, err = true, nil
+		s.restricted = true
+		err = nil
 	}
-	s.page, s.used = page.Events, 0
+	s.page = page.Events
+	s.used = 0
 	return err
 }

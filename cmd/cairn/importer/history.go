@@ -78,7 +78,8 @@ func addMeta(e *event.Event, name, text string) {
 // file, which has no position, is returned unchanged.
 func withoutOriginalTime(e event.Event) *event.Event {
 	all, _ := jsonparts.Of(e.Meta) // the metadata are empty or a valid object
-	if last := len(all) - 1; e.Position > 0 && last >= 0 && all[last].Name == originalTime {
+	last := len(all) - 1
+	if e.Position > 0 && last >= 0 && all[last].Name == originalTime {
 		var meta object
 		for _, f := range all[:last] {
 			meta.add(f.Name, f.Value)
@@ -113,6 +114,7 @@ func (i *importFile) fitNewLog(p *parsed) error {
 		addMeta(e, originalTime, event.FormatTime(p.time))
 		p.time = i.lastTime
 	}
+
 	i.lastTime = p.time
 	if p.isDangling {
 		i.flags.detach(p)
@@ -123,17 +125,24 @@ func (i *importFile) fitNewLog(p *parsed) error {
 	// No server parses these events, so do as a server would: validate and compact mapped JSON, and store missing data
 	// as null.
 	line, err := client.EncodeEvent(nil, e)
-	if err == nil {
-		*e, err = event.DecodeNew(line)
+	if err != nil {
+		return err
 	}
+	*e, err = event.DecodeNew(line)
 	return err
 }
 
 // checkVersion finds, in a full export, the compensations of events that the file lacks. Only streams whose first events
 // are missing can have any.
 func (i *importFile) checkVersion(p *parsed) error {
-	e, seen := &p.event, &i.ids.counts
-	if p.record == nil && p.version > 0 && p.version > seen.add(keyOf(e.Stream), 1)+1 {
+	e := &p.event
+	seen := &i.ids.counts
+	if p.record != nil || p.version <= 0 {
+		return seen.err
+	}
+
+	countInFile := seen.add(keyOf(e.Stream), 1) + 1
+	if p.version > countInFile {
 		p.isDangling = e.Compensates != "" && seen.get(keyOf(e.Stream, e.Compensates)) == 0
 		seen.set(keyOf(e.Stream, e.ID), 1)
 	}

@@ -66,6 +66,7 @@ func importFiles(ctx context.Context, a *cli.App, names []string, o *Options) er
 		}
 		return im.one(ctx, a.Stdin, nil, true)
 	}
+
 	file, err := os.Open(names[0])
 	if err != nil {
 		return err
@@ -73,7 +74,8 @@ func importFiles(ctx context.Context, a *cli.App, names []string, o *Options) er
 	defer file.Close()
 	var regular *os.File
 	if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-		im.size, regular = info.Size(), file
+		im.size = info.Size()
+		regular = file
 	}
 	return im.one(ctx, file, regular, false)
 }
@@ -97,6 +99,7 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 	case regular == nil && (f.ErasedAnew || f.Alike != ""):
 		return usagef("--erased-anew and --alike need a regular file, because it is read twice")
 	}
+
 	c, cluster, err := im.app.Connect(ctx)
 	if err != nil {
 		return err
@@ -109,6 +112,7 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 			return err
 		}
 	}
+
 	file, err := im.open(ctx, c, in, regular)
 	if err != nil {
 		return err
@@ -129,6 +133,7 @@ func (im *importer) several(ctx context.Context, names []string) error {
 	case hasFlagsForOneFile:
 		return usagef("each file needs flags of its own: convert each with --print first, and import the results with --data")
 	}
+
 	var files []pastFile
 	for _, name := range names {
 		file, err := os.Open(name)

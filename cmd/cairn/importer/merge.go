@@ -32,24 +32,27 @@ func mergePast(files []iter.Seq2[backup.Past, error]) iter.Seq2[backup.Past, err
 			defer stop()
 			h := &head{next: next}
 			var more bool
-			if h.past, h.err, more = next(); more {
+			h.past, h.err, more = next()
+			if more {
 				heads = append(heads, h)
 			}
 		}
+
 		for len(heads) > 0 {
-			first := 0
+			earliest := 0
 			for i, h := range heads {
-				if h.err == nil && h.past.Time < heads[first].past.Time {
-					first = i
+				if h.err == nil && h.past.Time < heads[earliest].past.Time {
+					earliest = i
 				}
 			}
-			h := heads[first]
+			h := heads[earliest]
 			if !yield(h.past, h.err) || h.err != nil {
 				return
 			}
 			var more bool
-			if h.past, h.err, more = h.next(); !more {
-				heads = append(heads[:first], heads[first+1:]...)
+			h.past, h.err, more = h.next()
+			if !more {
+				heads = append(heads[:earliest], heads[earliest+1:]...)
 			}
 		}
 	}

@@ -36,6 +36,7 @@ func (f *Options) check(stdin bool) error {
 	case f.From < 1:
 		return usagef("--from-line must be 1 or more")
 	}
+
 	if f.Table.Values == nil {
 		f.Table.Values = new(sheet.Values)
 	}
@@ -48,7 +49,9 @@ func (f *Options) check(stdin bool) error {
 			f.printf("%s", text)
 		}
 	}
-	f.Table.Values.Note, f.Table.Tell = f.Table.Note, f.DryRun
+	f.Table.Values.Note = f.Table.Note
+	f.Table.Tell = f.DryRun
+
 	m := f.Table.mapping
 	if stdin && f.hasRowIDs() && f.goesToCluster() {
 		return usagef("--map: add id=…, because piped lines cannot be deduplicated without an id")

@@ -13,18 +13,19 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 	line := im.pending[0]
 	im.mu.Unlock()
 	if client.IsIDReused(out.Err) { // the event may have been appended together with others
-		there, err := im.existing.byID(ctx, &line.event)
+		stored, err := im.existing.byID(ctx, &line.event)
 		if err != nil && !cli.IsForbidden(err) { // without permission to read the stream, report the original rejection
 			return err
 		}
 		switch {
-		case err != nil || there == nil:
-		case isStoredAs(there, &line.event):
-			out = client.LineOutcome{Result: client.Result{Duplicate: true, Erased: there.Erased}}
+		case err != nil || stored == nil:
+		case isStoredAs(stored, &line.event):
+			out = client.LineOutcome{Result: client.Result{Duplicate: true, Erased: stored.Erased}}
 		default:
-			out.Err = conflict(there, &line.event, line.rowID)
+			out.Err = conflict(stored, &line.event, line.rowID)
 		}
 	}
+
 	im.mu.Lock()
 	im.last, im.origin = line.number, line.origin
 	im.pending = im.pending[1:]
@@ -35,11 +36,13 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 	default:
 		im.appended++
 		if line.newID {
-			im.newIDs, im.lastNewID = im.newIDs+1, line.number
+			im.newIDs++
+			im.lastNewID = line.number
 		}
 	}
 	im.countExistingLocked()
 	im.mu.Unlock()
+
 	if out.Err != nil {
 		im.report(line.number, out.Err)
 		if !im.flags.ContinueOnError {
@@ -57,7 +60,10 @@ func (im *importer) countExistingLocked() {
 		im.pending = im.pending[1:]
 		im.duplicateLocked(&line, line.found)
 	}
-	im.bar.Report(cli.ProgressState{Progress: offline.Progress{Done: uint64(im.last), Unit: "lines"}, Fraction: cli.FractionOf(uint64(im.read.Load()), uint64(im.size))})
+	im.bar.Report(cli.ProgressState{
+		Progress: offline.Progress{Done: uint64(im.last), Unit: "lines"},
+		Fraction: cli.FractionOf(uint64(im.read.Load()), uint64(im.size)),
+	})
 }
 
 // duplicateLocked counts a line whose event was appended before.
@@ -83,6 +89,7 @@ func (im *importer) reject(p *parsed) bool {
 func (im *importer) report(line int, err error) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	im.failed, im.lastFailed = im.failed+1, line
+	im.failed++
+	im.lastFailed = line
 	im.bar.Printf("line %d: %s", line, explain(err))
 }

@@ -83,13 +83,14 @@ func (im *importer) open(ctx context.Context, c *client.Client, in io.Reader, re
 		}
 	}
 	file, err := openImport(&countedReader{Reader: in, n: &im.read}, regular, im.flags)
-	if err != nil && earlier != nil {
-		return nil, errors.Join(err, earlier.counts.close())
+	if err != nil {
+		if earlier != nil {
+			err = errors.Join(err, earlier.counts.close())
+		}
+		return nil, err
 	}
-	if err == nil {
-		file.earlier = earlier
-	}
-	return file, err
+	file.earlier = earlier
+	return file, nil
 }
 
 func (im *importer) openCatchUp(ctx context.Context, c *client.Client, in io.Reader, regular *os.File) (*importFile, error) {
@@ -119,11 +120,16 @@ func (im *importer) preview(ctx context.Context, regular *os.File, visit func(p 
 	if err != nil {
 		return err
 	}
-	for end := false; !end && err == nil; {
+
+	for {
 		p := file.read()
-		end, err = p.fatal, cmp.Or(ctx.Err(), visit(&p))
+		err = cmp.Or(ctx.Err(), visit(&p))
 		im.bar.Stage(offline.Progress{Stage: "comparing", Done: uint64(p.line), Unit: "lines"})
+		if err != nil || p.fatal {
+			break
+		}
 	}
+
 	_, seekErr := regular.Seek(0, io.SeekStart)
 	return errors.Join(err, seekErr, file.close())
 }
@@ -161,10 +167,12 @@ func (i *importFile) read() parsed {
 		case p.version > 0 && i.flags.Data == "" && backup.IsSchema(&p.event):
 			continue // a running cluster gets its schemas from 'cairn apply'
 		}
+
 		if i.flags.Data != "" && p.err == nil && p.origin.Position > 0 { // from 'cairn export --full' or 'cairn read --all'
 			switch {
 			case backup.IsSchema(&p.event):
-				p.event.IDChosen, p.err = false, i.fitNewLog(&p)
+				p.err = i.fitNewLog(&p)
+				p.event.IDChosen = false
 				return p
 			case event.IsSystem(p.event.Stream):
 				continue // the new log writes its own system events
@@ -172,6 +180,7 @@ func (i *importFile) read() parsed {
 				p.event.Schema = event.BeforeSchemas
 			}
 		}
+
 		if p.err == nil {
 			p.err = i.complete(&p)
 		}
@@ -184,6 +193,7 @@ func (i *importFile) read() parsed {
 				continue
 			}
 		}
+
 		for _, note := range p.notes {
 			i.notes.add(note, p.line)
 		}
@@ -210,7 +220,8 @@ func (i *importFile) noteChanges() {
 func (i *importFile) events(failed func(p *parsed) bool) iter.Seq[*parsed] {
 	return func(yield func(*parsed) bool) {
 		for more := true; more; {
-			if p := i.read(); p.err == nil {
+			p := i.read()
+			if p.err == nil {
 				more = yield(&p)
 			} else {
 				more = p.err != io.EOF && failed(&p) && !p.fatal
@@ -231,27 +242,34 @@ func (i *importFile) complete(p *parsed) (err error) {
 			i.flags.Table.Note("a running cluster gives the events new times; --data keeps the exported ones")
 		}
 	}
+
 	if e.Erased { // an event marked as erased has no payload, even if the file contains one
 		e.Data, e.Meta = nil, nil
 	}
-	if e.Stream = cmp.Or(e.Stream, i.flags.Stream); e.Stream == "" {
+	e.Stream = cmp.Or(e.Stream, i.flags.Stream)
+	if e.Stream == "" {
 		return errors.New(`it has no stream; add "stream" to it, or give --stream`)
 	}
+
 	switch {
 	case e.ID != "" || e.IDChosen:
 	case i.flags.Table.mapping != nil:
 		if e.ID, err = i.ids.id(p.row); err != nil {
 			return err
 		}
-		e.IDChosen, p.rowID = true, true
+		e.IDChosen = true
+		p.rowID = true
 	default:
-		e.ID, p.newID = event.NewID(), true
+		e.ID = event.NewID()
+		p.newID = true
 	}
 	if former := p.former; former != nil {
-		former.Stream, former.ID = cmp.Or(former.Stream, i.flags.Stream), cmp.Or(former.ID, e.ID)
+		former.Stream = cmp.Or(former.Stream, i.flags.Stream)
+		former.ID = cmp.Or(former.ID, e.ID)
 	}
 	e.ID = cmp.Or(i.anew[eventKey{e.Stream, e.ID}], e.ID)
-	if err = i.checkVersion(p); err == nil && i.flags.Data != "" {
+	err = i.checkVersion(p)
+	if err == nil && i.flags.Data != "" {
 		err = i.fitNewLog(p)
 	}
 	return cmp.Or(err, (&event.Append{Events: []event.Event{*e}}).Check())

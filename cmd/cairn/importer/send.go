@@ -34,16 +34,20 @@ func (im *importer) run(ctx context.Context, c *client.Client, file *importFile)
 			}
 		}()
 	}
+
 	o := client.PipelineOptions{Window: im.flags.Window, InOrder: im.flags.Window == 0, KeepErased: true, Interrupted: im.interrupted()}
 	o.OneByOne = o.InOrder && !im.flags.ContinueOnError && im.existing.cluster.ClusterVersion >= event.ClusterVersionDependent
 	more, err := im.send(ctx, c, input, o)
-	o.OneByOne = false
-	if more && err == nil {
-		_, err = im.send(ctx, c, input, o)
-	}
 	if err != nil {
 		return err
 	}
+	if more {
+		o.OneByOne = false
+		if _, err := im.send(ctx, c, input, o); err != nil {
+			return err
+		}
+	}
+
 	switch err := im.broken.err; {
 	case err == nil:
 		return ctx.Err()
@@ -129,16 +133,30 @@ func (im *importer) lookUp(ctx context.Context, p *parsed) (*event.Event, error)
 		p.rowID = false // alikeNotes reports this case
 		return &p.event, nil
 	}
-	there, err := im.existing.find(ctx, &p.event, p.origin)
-	isStoredIntact := there != nil && there.Compensates != ""
+	stored, err := im.existing.find(ctx, &p.event, p.origin)
+	isStoredIntact := stored != nil && stored.Compensates != ""
 	if err != nil || !p.isDangling || isStoredIntact {
-		return there, err
+		return stored, err
 	}
 	target, err := im.existing.byID(ctx, &event.Event{Stream: p.event.Stream, ID: p.event.Compensates})
 	if target == nil { // no earlier import has appended it either
 		im.flags.detach(p)
 	}
-	return there, err
+	return stored, err
+}
+
+// compareWithLog sets p.found if lookUp finds the same event, and p.err if it finds a different one or fails.
+func (im *importer) compareWithLog(ctx context.Context, p *parsed) {
+	stored, err := im.lookUp(ctx, p)
+	switch {
+	case err != nil:
+		*p = parsed{err: err, fatal: true}
+	case stored == nil: // the event is new, or the cluster deduplicates it
+	case isStoredAs(stored, &p.event):
+		p.found = client.Result{Duplicate: true, Erased: stored.Erased}
+	default:
+		p.err = conflict(stored, &p.event, false)
+	}
 }
 
 // appends yields the events to send until enough is closed. With --continue-on-error it reports
@@ -146,10 +164,10 @@ func (im *importer) lookUp(ctx context.Context, p *parsed) (*event.Event, error)
 // it have their responses.
 func (im *importer) appends(ctx context.Context, input <-chan parsed, enough <-chan struct{}) iter.Seq[event.Append] {
 	im.mu.Lock()
-	left := slices.Clone(im.pending)
+	pending := slices.Clone(im.pending)
 	im.mu.Unlock()
 	return func(yield func(event.Append) bool) {
-		for _, line := range left {
+		for _, line := range pending {
 			if !line.found.Duplicate && !yield(event.Append{Events: []event.Event{line.event}}) {
 				return
 			}
@@ -166,13 +184,7 @@ func (im *importer) appends(ctx context.Context, input <-chan parsed, enough <-c
 				return
 			}
 			if p.err == nil && !p.newID && !p.found.Duplicate {
-				if there, err := im.lookUp(ctx, &p); err != nil {
-					p = parsed{err: err, fatal: true}
-				} else if there != nil && !isStoredAs(there, &p.event) {
-					p.err = conflict(there, &p.event, false)
-				} else if there != nil {
-					p.found = client.Result{Duplicate: true, Erased: there.Erased}
-				}
+				im.compareWithLog(ctx, &p)
 			}
 			if p.err != nil && im.flags.ContinueOnError && !p.fatal {
 				im.report(p.line, p.err)
@@ -182,6 +194,7 @@ func (im *importer) appends(ctx context.Context, input <-chan parsed, enough <-c
 				im.broken = p // read only after this goroutine has ended
 				return
 			}
+
 			im.mu.Lock()
 			im.pending = append(im.pending, importLine{p.line, p.event, p.found, p.rowID, p.newID, p.origin})
 			im.countExistingLocked()
