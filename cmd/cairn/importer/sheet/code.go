@@ -33,17 +33,20 @@ var (
 )
 
 func parseCodeFormat(code string) (f codeFormat) {
-	parts, begin := append(formatPart.FindAllString(code, -1), ";"), 0
+	parts := append(formatPart.FindAllString(code, -1), ";")
+	begin := 0
 	for i, part := range parts {
 		if part == ";" {
-			f, begin = append(f, parseSection(parts[begin:i])), i+1
+			f = append(f, parseSection(parts[begin:i]))
+			begin = i + 1
 		}
 	}
 	return f
 }
 
 func parseSection(parts []string) (s section) {
-	isAmount, pointAt := false, -1
+	isAmount := false
+	pointAt := -1
 	for _, part := range parts {
 		switch part[0] {
 		case '[': // a condition, colour, locale or currency
@@ -57,16 +60,19 @@ func parseSection(parts []string) (s section) {
 		case '\\':
 			s.end += part[1:]
 		case '0', '#':
-			s.places, s.end = append(s.places, place{s.end, part == "0"}), ""
+			s.places = append(s.places, place{s.end, part == "0"})
+			s.end = ""
 		case '.':
 			isAmount = isAmount || pointAt >= 0
-			pointAt, s.end = len(s.places), s.end+part
+			pointAt = len(s.places)
+			s.end += part
 		case ',', '%', '?', '@', 'E', 'e':
 			isAmount = true
 		default:
 			s.end += part
 		}
 	}
+
 	if pointAt >= 0 {
 		s.point = len(s.places) - pointAt
 	}
@@ -86,7 +92,9 @@ func isCode(places []place) bool {
 		return true
 	}
 	for i, p := range places[1:] {
-		isGroup := (len(places)-1-i)%3 == 0 && places[len(places)-1].zero && strings.Trim(inASCII(p.before), " '.") == "" // a thousands separator, as in # ##0
+		// A thousands separator, as in # ##0, does not make an identifier.
+		atThousands := (len(places)-1-i)%3 == 0
+		isGroup := atThousands && places[len(places)-1].zero && strings.Trim(inASCII(p.before), " '.") == ""
 		if places[i].zero || p.before != "" && !isGroup {
 			return true
 		}

@@ -42,7 +42,8 @@ func parseDate(s, order string, given bool) (d Date, ok bool) {
 	s, _ = textOfFormula(s)
 	if areDigits(s) {
 		mayBeInGivenOrder := given && (len(s) == 6 || len(s) == 8) // a date without separators, such as 010224
-		if d, ok = parseTimestamp(s); ok || !mayBeInGivenOrder {
+		d, ok = parseTimestamp(s)
+		if ok || !mayBeInGivenOrder {
 			return d, ok
 		}
 		s = s[:2] + "/" + s[2:4] + "/" + s[4:]
@@ -51,6 +52,7 @@ func parseDate(s, order string, given bool) (d Date, ok bool) {
 	if part == nil {
 		return d, false
 	}
+
 	year := part[4]
 	month := part[3]
 	day := part[1]
@@ -66,11 +68,12 @@ func parseDate(s, order string, given bool) (d Date, ok bool) {
 	case order == "mdy" && (given || part[2] != "."):
 		month, day = part[1], part[3]
 	}
-	y, yok := yearOf(year)
-	m, mok := monthOf(month)
+
+	y, yearOK := yearOf(year)
+	m, monthOK := monthOf(month)
 	n, err := strconv.Atoi(day)
 	d.Time = time.Date(y, m, n, 0, 0, 0, 0, time.UTC)
-	hasAllParts := yok && mok && err == nil
+	hasAllParts := yearOK && monthOK && err == nil
 	isInCalendar := d.Time.Day() == n && d.Time.Month() == m
 	if !hasAllParts || !isInCalendar {
 		return d, false
@@ -145,6 +148,7 @@ func (d *Date) addClock(s string) bool {
 	if hour > 23 || minute > 59 || second > 59 {
 		return false
 	}
+
 	zone := time.UTC
 	if zoned := part[6]; zoned != "" {
 		d.Zoned = true
@@ -161,7 +165,8 @@ func (d *Date) addClock(s string) bool {
 		}
 	}
 	year, month, day := d.Time.Date()
-	d.Time, d.Clock = time.Date(year, month, day, hour, minute, second, nano, zone), true
+	d.Time = time.Date(year, month, day, hour, minute, second, nano, zone)
+	d.Clock = true
 	return true
 }
 
@@ -182,10 +187,10 @@ func duration(days float64) string {
 	if days < 0 {
 		return "-" + duration(-days)
 	}
-	all := int64(math.Round(days * 86_400_000))
-	text := fmt.Sprintf("%02d:%02d:%02d", all/3_600_000, all/60_000%60, all/1000%60)
-	if all%1000 > 0 {
-		text += strings.TrimRight(fmt.Sprintf(".%03d", all%1000), "0")
+	millis := int64(math.Round(days * 86_400_000))
+	text := fmt.Sprintf("%02d:%02d:%02d", millis/3_600_000, millis/60_000%60, millis/1000%60)
+	if millis%1000 > 0 {
+		text += strings.TrimRight(fmt.Sprintf(".%03d", millis%1000), "0")
 	}
 	return text
 }

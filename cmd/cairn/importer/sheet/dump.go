@@ -67,14 +67,18 @@ func (d *dumpRows) next() sourceRow {
 	if err != nil {
 		return row
 	}
+
 	for rest := text + d.separator; rest != "" && err == nil; {
 		var cell string
 		var isNull bool
-		if rest, isNull = strings.CutPrefix(rest, `\N`+d.separator); !isNull {
+		rest, isNull = strings.CutPrefix(rest, `\N`+d.separator)
+		if !isNull {
 			cell, rest, err = d.cutCell(rest)
 		}
-		row.cells, row.quoted = append(row.cells, cell), append(row.quoted, !isNull)
+		row.cells = append(row.cells, cell)
+		row.quoted = append(row.quoted, !isNull)
 	}
+
 	switch {
 	case err != nil:
 		row.err = &rowError{err}
@@ -101,7 +105,8 @@ func (d *dumpRows) text() (string, error) {
 		if d.o.Format == "postgres" { // Postgres escapes carriage returns, so this one belongs to the line ending
 			text = strings.TrimSuffix(text, "\r")
 		}
-		if backslashes := len(text) - len(strings.TrimRight(text, `\`)); backslashes%2 == 0 {
+		backslashes := len(text) - len(strings.TrimRight(text, `\`))
+		if backslashes%2 == 0 {
 			return row.String() + text, nil
 		}
 		row.Write(line)
@@ -123,8 +128,10 @@ func (d *dumpRows) cutCell(text string) (cell, rest string, err error) {
 				continue
 			}
 			var known bool
-			if c, known = dumpEscapes[d.o.Format][text[0]]; !known {
-				if c = text[0]; c != d.separator[0] {
+			c, known = dumpEscapes[d.o.Format][text[0]]
+			if !known {
+				c = text[0]
+				if c != d.separator[0] {
 					return "", "", fmt.Errorf("it has a backslash before %q, which is not an escape of --format %s", c, d.o.Format)
 				}
 			}

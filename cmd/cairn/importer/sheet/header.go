@@ -72,8 +72,9 @@ func findHeader(rows []sourceRow, o *Options) (int, error) {
 		return last, nil
 	}
 	if name := o.missing(rows[last].cells); name != "" {
-		like := rows[max(0, slices.IndexFunc(rows, func(r sourceRow) bool { return countFilled(r.cells) > 1 }))]
-		return 0, fmt.Errorf("there is no column %q: line %d has %s", name, like.line, strings.Join(like.cells, ", "))
+		firstWide := slices.IndexFunc(rows, func(r sourceRow) bool { return countFilled(r.cells) > 1 })
+		likelyHeader := rows[max(0, firstWide)]
+		return 0, fmt.Errorf("there is no column %q: line %d has %s", name, likelyHeader.line, strings.Join(likelyHeader.cells, ", "))
 	}
 	if last == 0 || o.names() {
 		return last, nil
@@ -124,7 +125,8 @@ func (t *Table) checkHeader(first []string) error {
 		case k == text:
 			word = name
 		case k == date:
-			day, doubtful = cmp.Or(day, name), cmp.Or(doubtful, name)
+			day = cmp.Or(day, name)
+			doubtful = cmp.Or(doubtful, name)
 		default:
 			doubtful = cmp.Or(doubtful, name)
 			if _, n := readNumber(name); cents.MatchString(n.digits) {
@@ -132,6 +134,7 @@ func (t *Table) checkHeader(first []string) error {
 			}
 		}
 	}
+
 	hasAllKinds := day != "" && amount != "" && word != ""
 	if hasAllKinds && !differs {
 		return fmt.Errorf("it looks like a row and not like a header, because it has %s and %s: "+advice, day, amount, t.Line)

@@ -42,29 +42,35 @@ func parseNumeral(cell string) (n numeral, ok bool) {
 	s := inASCII(cell)
 	if before, rest, found := strings.Cut(s, "("); found { // accountants write -5 as (5), and -$5 as ($5) or $(5)
 		inner, after, closed := strings.Cut(rest, ")")
-		if outside := strings.TrimSpace(before + after); !closed || outside != "" && !isCurrency(outside) {
+		outside := strings.TrimSpace(before + after)
+		if !closed || outside != "" && !isCurrency(outside) {
 			return n, false
 		}
-		s, n.negative = before+strings.TrimSpace(inner)+after, true
+		s = before + strings.TrimSpace(inner) + after
+		n.negative = true
 	}
-	sign := func() {
+
+	cutSign := func() {
 		for _, mark := range []string{"-", "+"} {
 			if rest, found := strings.CutPrefix(s, mark); found && !n.negative {
-				s, n.negative = strings.TrimSpace(rest), mark == "-"
+				s = strings.TrimSpace(rest)
+				n.negative = mark == "-"
 				return
 			}
 		}
 	}
-	sign()
+	cutSign()
 	begin := strings.IndexFunc(s, func(r rune) bool { return r >= '0' && r <= '9' || r == '-' || r == '.' || r == ',' })
 	if begin < 0 {
 		return n, false
 	}
-	n.unit, s = strings.TrimSpace(s[:begin]), s[begin:]
-	sign()
+	n.unit = strings.TrimSpace(s[:begin])
+	s = s[begin:]
+	cutSign()
 	for _, none := range []string{",-", ".-"} { // 20,- has no cents
 		s = strings.TrimSuffix(s, none)
 	}
+
 	end := strings.LastIndexFunc(s, func(r rune) bool { return r >= '0' && r <= '9' || r == '-' }) + 1
 	if unit := strings.TrimSpace(s[end:]); unit != "" {
 		if n.unit != "" {
@@ -74,8 +80,10 @@ func parseNumeral(cell string) (n numeral, ok bool) {
 	}
 	s = s[:end]
 	if rest, found := strings.CutSuffix(s, "-"); found && !n.negative { // SAP writes -5 as 5-
-		s, n.negative = strings.TrimSpace(rest), true
+		s = strings.TrimSpace(rest)
+		n.negative = true
 	}
+
 	if at := strings.IndexAny(s, "eE"); at > 0 {
 		s, n.exponent = s[:at], s[at:]
 		if !areDigits(strings.TrimLeft(n.exponent[1:], "+-")) || len(n.exponent) > 6 {
@@ -133,14 +141,14 @@ func ungroup(s string, mark byte) string {
 		size = 3
 	}
 	for i, group := range groups {
-		right := len(group) == size
+		isValid := len(group) == size
 		switch i {
 		case 0:
-			right = len(group) > 0 && len(group) <= size && group[0] != '0'
+			isValid = len(group) > 0 && len(group) <= size && group[0] != '0'
 		case last:
-			right = len(group) == 3
+			isValid = len(group) == 3
 		}
-		if !right || !areDigits(group) {
+		if !isValid || !areDigits(group) {
 			return ""
 		}
 	}

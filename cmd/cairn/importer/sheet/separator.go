@@ -40,15 +40,17 @@ func separatorOf(r *bufio.Reader, o *Options) rune {
 			continue
 		}
 		seen = len(text)
-		var best, next fit
+
+		var best, runnerUp fit
 		for _, separator := range separators {
-			if f := fitOf(text, separator, o); best.separator == 0 || f.compare(&best) > 0 {
-				best, next = f, best
-			} else if f.compare(&next) > 0 {
-				next = f
+			f := fitOf(text, separator, o)
+			if best.separator == 0 || f.compare(&best) > 0 {
+				best, runnerUp = f, best
+			} else if f.compare(&runnerUp) > 0 {
+				runnerUp = f
 			}
 		}
-		isSure := best.named > next.named || best.lines > 1 && best.agree > next.agree
+		isSure := best.named > runnerUp.named || best.lines > 1 && best.agree > runnerUp.agree
 		if isSure || err != nil || bytes.Count(text, []byte{'\n'}) >= maxTitleLines {
 			return best.separator
 		}
@@ -60,7 +62,7 @@ func fitOf(text []byte, separator rune, o *Options) fit {
 	f := fit{separator: separator}
 	rows := csvRows{r: bufio.NewReader(bytes.NewReader(text)), separator: separator, plainQuotes: o.PlainQuotes}
 	var all [][]string
-	with := map[int]int{} // number of lines for each cell count
+	linesByCells := map[int]int{} // number of lines for each cell count
 	for {
 		r := rows.next()
 		if r.final() {
@@ -74,12 +76,13 @@ func fitOf(text []byte, separator rune, o *Options) fit {
 		}
 		all = append(all, r.cells)
 		if n := len(r.cells); n > 1 {
-			with[n]++
-			if with[n] > f.lines || with[n] == f.lines && n > f.cells {
-				f.lines, f.cells = with[n], n
+			linesByCells[n]++
+			if linesByCells[n] > f.lines || linesByCells[n] == f.lines && n > f.cells {
+				f.lines, f.cells = linesByCells[n], n
 			}
 		}
 	}
+
 	for _, cells := range all {
 		if len(cells) != f.cells {
 			f.agree = max(0, f.agree-1)
