@@ -56,17 +56,17 @@ type rowError struct{ error }
 
 // final reports whether no row follows.
 func (r *sourceRow) final() bool {
-	_, ofRow := errors.AsType[*rowError](r.err)
-	return r.err != nil && !ofRow
+	_, isRowError := errors.AsType[*rowError](r.err)
+	return r.err != nil && !isRowError
 }
 
 // widthError returns the error for a row with more or fewer cells than the header.
 func widthError(cells, header, columns int) error {
-	has := fmt.Sprintf("%d cells", cells)
+	count := fmt.Sprintf("%d cells", cells)
 	if cells == 1 {
-		has = "1 cell"
+		count = "1 cell"
 	}
-	return &rowError{fmt.Errorf("it has %s, but the header in line %d has %d", has, header, columns)}
+	return &rowError{fmt.Errorf("it has %s, but the header in line %d has %d", count, header, columns)}
 }
 
 // unreadable is the placeholder for a cell that cannot be read. Its row has an error.
@@ -119,7 +119,8 @@ const maxAhead = 10_000
 
 func newTable(columns []string, line int, read source, o Options) (*Table, error) {
 	t := &Table{Columns: columns, RawColumns: columns, Line: line, o: o, read: read, kinds: make([]kind, len(columns))}
-	t.words, t.empties = wordsOf(columns), make([]empties, len(columns))
+	t.words = wordsOf(columns)
+	t.empties = make([]empties, len(columns))
 	seen := make(map[string]bool)
 	for _, name := range columns {
 		if name != "" && seen[name] {
@@ -127,11 +128,13 @@ func newTable(columns []string, line int, read source, o Options) (*Table, error
 		}
 		seen[name] = true
 	}
+
 	for _, name := range slices.Concat(o.Wanted, o.FillDown) {
 		if Find(columns, name) < 0 {
 			return nil, t.missing(name)
 		}
 	}
+
 	for k, names := range map[kind][]string{number: o.Numbers, date: o.Dates} {
 		for _, name := range names {
 			i := Find(columns, name)
@@ -141,6 +144,7 @@ func newTable(columns []string, line int, read source, o Options) (*Table, error
 			t.kinds[i] = k
 		}
 	}
+
 	o.Values.Begin()
 	t.sums.columns = make([]columnSum, len(columns))
 	t.above = make([]above, len(columns))
@@ -154,22 +158,23 @@ func (t *Table) missing(name string) error {
 // Find returns the index of the named column, or -1. Without an exact match, it accepts a unique case-insensitive one.
 func Find(columns []string, name string) int {
 	name = oneLine(unguard(name))
-	like := -1
+	inexact := -1
 	for i, s := range columns {
-		switch s = oneLine(unguard(s)); {
+		s = oneLine(unguard(s))
+		switch {
 		case s == name:
 			return i
 		case !strings.EqualFold(s, name):
-		case like >= 0:
-			like = len(columns)
+		case inexact >= 0:
+			inexact = len(columns) // several columns match
 		default:
-			like = i
+			inexact = i
 		}
 	}
-	if like == len(columns) {
+	if inexact == len(columns) {
 		return -1
 	}
-	return like
+	return inexact
 }
 
 // oneLine collapses each run of whitespace, including line breaks, to one space.
@@ -201,7 +206,9 @@ func (t *Table) Next() (Row, error) {
 				return Row{Line: t.Line}, err
 			}
 		}
-		switch repeated, err := t.repeatsHeader(r.cells); {
+
+		repeated, err := t.repeatsHeader(r.cells)
+		switch {
 		case err != nil:
 			return Row{Line: r.line}, err
 		case repeated:
@@ -211,22 +218,26 @@ func (t *Table) Next() (Row, error) {
 			t.o.LeftOut(r.line, "it ends a code fence")
 			continue
 		}
-		var doubt error // set if the line may be a total or a note instead of data
+
+		var notDataErr error // set if the line may be a total or a note instead of data
 		if t.o.Last == 0 {
-			left, err := t.sums.classify(r.cells, t.o.Strict)
-			if left != "" {
-				t.o.LeftOut(r.line, left)
+			skipReason, err := t.sums.classify(r.cells, t.o.Strict)
+			if skipReason != "" {
+				t.o.LeftOut(r.line, skipReason)
 				continue
 			}
 			if err != nil {
-				doubt = fmt.Errorf("%w: if the table ends before this line, add --to-line %d, else --to-line with the last line of the table", err, r.line-1)
+				notDataErr = fmt.Errorf("%w: if the table ends before this line, add --to-line %d, else --to-line with the last line of the table", err, r.line-1)
 			}
 		}
-		err := cmp.Or(doubt, r.err)
+
+		err = cmp.Or(notDataErr, r.err)
 		if err == nil {
 			t.sums.add(r.cells)
 		}
-		if err = cmp.Or(err, t.fillDown(&r, doubt == nil)); err != nil {
+		// Call fillDown for a faulty row too, because later rows may inherit its values.
+		fillErr := t.fillDown(&r, notDataErr == nil)
+		if err := cmp.Or(err, fillErr); err != nil {
 			return Row{Line: r.line, Err: err}, nil
 		}
 		return t.row(r), nil
@@ -280,17 +291,20 @@ func (t *Table) readAhead() {
 		trimmed(r.cells)
 	}
 	for i, cell := range r.cells {
-		if slices.Contains(t.o.Empty, cell) || !t.o.KeepApostrophes && slices.Contains(t.o.Empty, unguard(cell)) {
+		meansEmpty := slices.Contains(t.o.Empty, cell) || !t.o.KeepApostrophes && slices.Contains(t.o.Empty, unguard(cell))
+		if meansEmpty {
 			r.oldRaw = append(r.oldRaw, make([]string, max(0, i+1-len(r.oldRaw)))...)
-			r.cells[i], r.oldRaw[i] = "", cmp.Or(r.oldRaw[i], cell)
+			r.cells[i] = ""
+			r.oldRaw[i] = cmp.Or(r.oldRaw[i], cell)
 		}
 	}
+
 	t.ahead = append(t.ahead, r)
 	t.each(r.cells, func(cell string, k kind) bool {
-		as, convention := t.o.Values.readings(cell, k)
-		convention.learn(as, cell, r.line)
+		candidates, convention := t.o.Values.readings(cell, k)
+		convention.learn(candidates, cell, r.line)
 		if t.o.Tell && convention.by == cell && convention.line == r.line {
-			t.o.Note(fmt.Sprintf("%s are written as in line %d, where %s is %s", k, r.line, cell, as[convention.way]))
+			t.o.Note(fmt.Sprintf("%s are written as in line %d, where %s is %s", k, r.line, cell, candidates[convention.way]))
 		}
 		return true
 	})
@@ -299,8 +313,8 @@ func (t *Table) readAhead() {
 // isAmbiguous reports whether a row has a value with two possible readings that the rows so far do not resolve.
 func (t *Table) isAmbiguous(cells []string) (ambiguous bool) {
 	t.each(cells, func(cell string, k kind) bool {
-		as, convention := t.o.Values.readings(cell, k)
-		ambiguous = !convention.known && as.isAmbiguous()
+		candidates, convention := t.o.Values.readings(cell, k)
+		ambiguous = !convention.known && candidates.isAmbiguous()
 		return !ambiguous
 	})
 	return ambiguous
@@ -328,11 +342,11 @@ func (t *Table) row(r sourceRow) Row {
 		if t.typed {
 			raw = strings.Replace(cell, numericPoint, ".", 1)
 		}
-		was := ""
+		oldRaw := ""
 		if i < len(r.oldRaw) {
-			was = strings.Replace(r.oldRaw[i], numericPoint, ".", 1)
+			oldRaw = strings.Replace(r.oldRaw[i], numericPoint, ".", 1)
 		}
-		row.Cells[i] = Cell{Raw: raw, OldRaw: was, Text: raw}
+		row.Cells[i] = Cell{Raw: raw, OldRaw: oldRaw, Text: raw}
 		if t.kinds[i] == text && !t.lost && !t.o.IsDump() && lostDigits.MatchString(raw) {
 			t.lost = true
 			t.o.Note(fmt.Sprintf("line %d: %s is %s, which a spreadsheet saves for a number or date that does not fit in its column. Widen the column, or format it as a number or text, and save the file again",
@@ -341,19 +355,10 @@ func (t *Table) row(r sourceRow) Row {
 		var err error
 		switch {
 		case cell == "":
-			row.Cells[i].EmptyText = was == "" && t.isEmptyText(&r, i)
+			row.Cells[i].EmptyText = oldRaw == "" && t.isEmptyText(&r, i)
 		case t.kinds[i] == number:
-			if t.typed && r.codes[i] != "" && areDigits(cell) { // the leading zeros come from the cell format, not from the value
-				cell = cmp.Or(strings.TrimLeft(cell, "0"), "0")
-			}
 			row.Cells[i].Number = true
-			row.Cells[i].Text, err = t.o.Values.Number(t.Columns[i], cell, r.line)
-			p, _ := readNumber(cell)
-			isGuessed := !t.o.Values.numbers.known && p.isAmbiguous()
-			if err == nil && isGuessed && !t.asked {
-				t.asked = true
-				t.o.Note(fmt.Sprintf("line %d: %s is read as %s, and no other cell shows whether it is %s: use --decimal to choose", r.line, cell, p[0], p[1]))
-			}
+			row.Cells[i].Text, err = t.numberText(&r, i)
 		case t.kinds[i] == date:
 			var d Date
 			d, err = t.o.Values.Date(t.Columns[i], raw, r.line)
@@ -363,8 +368,10 @@ func (t *Table) row(r sourceRow) Row {
 				row.Cells[i].Former = d.String()
 			}
 		default:
-			if shown := t.shown(&r, i, raw); shown != raw {
-				row.Cells[i].Text, row.Cells[i].Former = shown, raw
+			shown := t.shown(&r, i, raw)
+			if shown != raw {
+				row.Cells[i].Text = shown
+				row.Cells[i].Former = raw
 			}
 		}
 		if err != nil && row.Err == nil {
@@ -374,18 +381,40 @@ func (t *Table) row(r sourceRow) Row {
 	return row
 }
 
+// numberText returns a cell as a JSON number. It adds a note the first time that it guesses the decimal mark.
+func (t *Table) numberText(r *sourceRow, column int) (string, error) {
+	cell := r.cells[column]
+	if t.typed && r.codes[column] != "" && areDigits(cell) { // the leading zeros come from the cell format, not from the value
+		cell = cmp.Or(strings.TrimLeft(cell, "0"), "0")
+	}
+	value, err := t.o.Values.Number(t.Columns[column], cell, r.line)
+	if err != nil {
+		return value, err
+	}
+
+	candidates, _ := readNumber(cell)
+	isGuessed := !t.o.Values.numbers.known && candidates.isAmbiguous()
+	if isGuessed && !t.asked {
+		t.asked = true
+		t.o.Note(fmt.Sprintf("line %d: %s is read as %s, and no other cell shows whether it is %s: use --decimal to choose", r.line, cell, candidates[0], candidates[1]))
+	}
+	return value, nil
+}
+
 // isEmptyText reports whether an empty cell is an empty string rather than a missing value. Databases write an empty
 // string as "" and NULL as nothing. Other tools quote every cell, so only a column that has both styles gets a note.
 func (t *Table) isEmptyText(r *sourceRow, column int) bool {
 	if t.kinds[column] != text {
 		return false
 	}
-	quoted, had := column < len(r.quoted) && r.quoted[column], &t.empties[column]
+	quoted := column < len(r.quoted) && r.quoted[column]
+	seen := &t.empties[column]
 	if t.o.QuotedEmpty {
 		return quoted
 	}
-	had.bare, had.quoted = had.bare || !quoted, had.quoted || quoted
-	if had.bare && had.quoted && !t.mixed {
+	seen.bare = seen.bare || !quoted
+	seen.quoted = seen.quoted || quoted
+	if seen.bare && seen.quoted && !t.mixed {
 		t.mixed = true
 		t.o.Note(fmt.Sprintf(`line %d: %s has empty cells with and without quotation marks, and both are left out. If "" is an empty text, add --quoted-empty`, r.line, t.Columns[column]))
 	}
@@ -415,25 +444,27 @@ func (t *Table) shown(r *sourceRow, column int, raw string) string {
 // tableOf finds the header and returns the table. If isText is set (CSV), each row must have a cell for every column.
 // Workbooks omit trailing empty cells.
 func tableOf(read source, o Options, isText bool) (*Table, error) {
-	rows, found, err := readTop(read, &o)
+	rows, headerIndex, err := readTop(read, &o)
 	if err != nil {
 		return nil, err
 	}
-	header := rows[found].cells
-	top := rows[found].line
-	ahead := rows[found+1:]
-	if rows[found].err != nil {
-		return nil, rows[found].err
+	header := rows[headerIndex].cells
+	headerLine := rows[headerIndex].line
+	ahead := rows[headerIndex+1:]
+	if rows[headerIndex].err != nil {
+		return nil, rows[headerIndex].err
 	}
+
 	isTitle := func(r sourceRow) bool { return countFilled(r.cells) > 0 }
-	if o.Header == 0 && !o.names() && slices.ContainsFunc(rows[:found], isTitle) {
-		o.Note(fmt.Sprintf("line %d is treated as the header, and the lines above it as a title: --header selects another line", top))
+	if o.Header == 0 && !o.names() && slices.ContainsFunc(rows[:headerIndex], isTitle) {
+		o.Note(fmt.Sprintf("line %d is treated as the header, and the lines above it as a title: --header selects another line", headerLine))
 	}
-	fewest := len(cut(header, 0))
+	minCells := len(cut(header, 0))
 	if !isText {
-		header, fewest = header[:fewest], 0
+		header = header[:minCells]
+		minCells = 0
 	}
-	return newTable(header, top, func() (r sourceRow) {
+	return newTable(header, headerLine, func() (r sourceRow) {
 		for {
 			if len(ahead) > 0 {
 				r, ahead = ahead[0], ahead[1:]
@@ -445,10 +476,11 @@ func tableOf(read source, o Options, isText bool) (*Table, error) {
 			}
 		}
 		r.cells = cut(r.cells, len(header)) // some programs end each row with a separator
-		switch n := len(r.cells); {
+		n := len(r.cells)
+		switch {
 		case r.err != nil && n == 0:
-		case n > len(header) || n < fewest:
-			r.err = cmp.Or(r.err, widthError(n, top, len(header)))
+		case n > len(header) || n < minCells:
+			r.err = cmp.Or(r.err, widthError(n, headerLine, len(header)))
 		default:
 			r.cells = append(r.cells, make([]string, len(header)-n)...)
 		}

@@ -43,11 +43,16 @@ func (s *sums) add(cells []string) {
 		amounts, ok := micros(cell)
 		for way := range marks {
 			sum := c.sum[way] + amounts[way]
-			c.ended[way] = c.ended[way] || !ok[way] || sum > math.MaxInt64/2 || sum < math.MinInt64/2
+			mayOverflow := sum > math.MaxInt64/2 || sum < math.MinInt64/2
+			if !ok[way] || mayOverflow {
+				c.ended[way] = true
+			}
 			c.sum[way] = sum
 		}
 	}
-	if n := countFilled(cells); s.rows == 0 || n < s.fewest {
+
+	n := countFilled(cells)
+	if s.rows == 0 || n < s.fewest {
 		s.fewest = n
 	}
 	s.rows++
@@ -62,7 +67,8 @@ func micros(cell string) (amounts [2]int64, ok [2]bool) {
 			continue
 		}
 		n, err := strconv.ParseInt(whole+(fraction + "000000")[:6], 10, 64)
-		amounts[way], ok[way] = n, err == nil
+		amounts[way] = n
+		ok[way] = err == nil
 	}
 	return amounts, ok
 }
@@ -73,15 +79,15 @@ func (s *sums) classify(cells []string, strict bool) (left string, err error) {
 	if s.rows == 0 {
 		return "", nil
 	}
-	named, texts := s.named(cells)
-	unnamed := !named && s.rows > 1 && len(cells) == len(s.columns) && cells[0] == "" && s.columns[0].filled
-	mayBeTotal := !texts && (named || unnamed)
+	hasLabel, hasOtherText := s.named(cells)
+	lacksFirstCell := !hasLabel && s.rows > 1 && len(cells) == len(s.columns) && cells[0] == "" && s.columns[0].filled
+	mayBeTotal := !hasOtherText && (hasLabel || lacksFirstCell)
 	switch {
-	case !texts && named && s.numbered(cells):
+	case !hasOtherText && hasLabel && s.numbered(cells):
 		return "", errors.New("it may be a row or a total")
-	case mayBeTotal && s.adds(cells, named):
+	case mayBeTotal && s.adds(cells, hasLabel):
 		return "it is the total of the rows above", nil
-	case !texts && named:
+	case !hasOtherText && hasLabel:
 		return "", errors.New("it looks like a total, but is not the sum of the rows above")
 	case strict && s.fewest > 1 && looksLikeNote(cells):
 		return "", errors.New("it has only one cell, unlike all rows above")
@@ -96,7 +102,7 @@ func looksLikeNote(cells []string) bool { return cells[0] != "" && countFilled(c
 // 18 of a customer named Total.
 func (s *sums) numbered(cells []string) bool {
 	first := &s.columns[0]
-	if p, _ := readNumber(cells[0]); p == (readings{}) || !first.filled || len(cells) != len(s.columns) {
+	if !IsNumber(cells[0]) || !first.filled || len(cells) != len(s.columns) {
 		return false
 	}
 	amounts, ok := micros(cells[0])
@@ -106,7 +112,8 @@ func (s *sums) numbered(cells []string) bool {
 // named reports whether cells contain a label for a total, and whether they contain other text. A subtotal may repeat
 // values from its group's rows.
 func (s *sums) named(cells []string) (named, texts bool) {
-	ofGroup, repeated := false, false
+	hasGroupLabel := false
+	repeated := false
 	for i, cell := range cells {
 		if cell == "" || cell == unreadable {
 			continue
@@ -119,7 +126,7 @@ func (s *sums) named(cells []string) (named, texts bool) {
 		switch {
 		case p != (readings{}):
 		case isTotalOf(last, cell):
-			ofGroup = true
+			hasGroupLabel = true
 		case isTotal(cell):
 			named = true
 		case cell == last:
@@ -128,7 +135,7 @@ func (s *sums) named(cells []string) (named, texts bool) {
 			return false, true
 		}
 	}
-	return named || ofGroup, repeated && !ofGroup
+	return named || hasGroupLabel, repeated && !hasGroupLabel
 }
 
 // adds reports whether some cell equals the sum of its column or, if groups is set, of the rows since an earlier
@@ -139,17 +146,18 @@ func (s *sums) adds(cells []string, groups bool) bool {
 			continue
 		}
 		amounts, ok := micros(cell)
-		for at := range s.columns {
-			mayBeItsColumn := at == i || len(cells) < len(s.columns)
+		for column := range s.columns {
+			mayBeItsColumn := column == i || len(cells) < len(s.columns)
 			if !mayBeItsColumn {
 				continue
 			}
-			c := &s.columns[at]
+			c := &s.columns[column]
 			for way := range marks {
 				if !ok[way] || c.ended[way] || amounts[way] == 0 {
 					continue
 				}
-				if from := c.begin(way, amounts[way]); from == 0 || from > 0 && groups {
+				from := c.begin(way, amounts[way])
+				if from == 0 || from > 0 && groups {
 					s.endGroup(from)
 					return true
 				}

@@ -56,7 +56,8 @@ func (p readings) isAmbiguous() bool { return p[0] != "" && p[1] != "" && p[0] !
 
 // learn fixes the format if it is still unknown and the cell is valid under only one.
 func (c *convention) learn(p readings, cell string, line int) {
-	if !c.known && (p[0] == "") != (p[1] == "") {
+	hasOneReading := (p[0] == "") != (p[1] == "")
+	if !c.known && hasOneReading {
 		*c = convention{known: true, by: cell, line: line}
 		if p[0] == "" {
 			c.way = 1
@@ -144,21 +145,21 @@ func Plain(cell string) (plain string, isDate bool) {
 	if !strings.ContainsAny(cell, "0123456789") {
 		return cell, false
 	}
-	if p, n := readNumber(cell); p != (readings{}) {
-		if p.isAmbiguous() {
+	if candidates, n := readNumber(cell); candidates != (readings{}) {
+		if candidates.isAmbiguous() {
 			return cell, false
 		}
-		plain = cmp.Or(p[0], p[1])
+		plain = cmp.Or(candidates[0], candidates[1])
 		if strings.Contains(plain, ".") && n.exponent == "" {
 			plain = strings.TrimSuffix(strings.TrimRight(plain, "0"), ".")
 		}
 		return plain + n.unit, false
 	}
-	p := readDate(cell, "")
-	if p.isAmbiguous() {
+	candidates := readDate(cell, "")
+	if candidates.isAmbiguous() {
 		return cell, true
 	}
-	return cmp.Or(p[0], p[1], cell), p != readings{}
+	return cmp.Or(candidates[0], candidates[1], cell), candidates != readings{}
 }
 
 // readings returns the possible interpretations of a cell, and the convention that selects one.
@@ -166,47 +167,51 @@ func (v *Values) readings(cell string, k kind) (readings, *convention) {
 	if k == date {
 		return readDate(cell, v.Order), &v.dates
 	}
-	as, _ := readNumber(cell)
-	return as, &v.numbers
+	candidates, _ := readNumber(cell)
+	return candidates, &v.numbers
 }
 
 // Number returns a cell of a column as a JSON number.
 func (v *Values) Number(column, cell string, line int) (string, error) {
-	p, n := readNumber(cell)
-	v.numbers.learn(p, cell, line)
-	if n.unit != "" && p != (readings{}) {
-		if had, found := v.units[column]; !found {
+	candidates, n := readNumber(cell)
+	v.numbers.learn(candidates, cell, line)
+	if n.unit != "" && candidates != (readings{}) {
+		first, found := v.units[column]
+		if !found {
 			v.units[column] = unit{n.unit, line}
-		} else if had.name != n.unit {
-			return "", fmt.Errorf("%q is not in %s, like line %d", cell, had.name, had.line)
+		} else if first.name != n.unit {
+			return "", fmt.Errorf("%q is not in %s, like line %d", cell, first.name, first.line)
 		}
 	}
 	assumesPoint := v.Points && !v.semicolons && !v.numbers.known
-	if assumesPoint && p[0] == cell && cell != "" {
-		return p[0], nil
+	if assumesPoint && candidates[0] == cell && cell != "" {
+		return candidates[0], nil
 	}
-	return v.numbers.choose(p, cell, "number such as 1234.50", "--decimal , or --decimal .")
+	return v.numbers.choose(candidates, cell, "number such as 1234.50", "--decimal , or --decimal .")
 }
 
 // Date parses a date in a column, using v.Zone if it has no offset. It must be called in line order.
 func (v *Values) Date(column, cell string, line int) (Date, error) {
-	p := readDate(cell, v.Order)
-	v.dates.learn(p, cell, line)
-	if p == (readings{}) {
+	candidates := readDate(cell, v.Order)
+	v.dates.learn(candidates, cell, line)
+	if candidates == (readings{}) {
 		for _, order := range []string{"dmy", "mdy", "ymd"} {
-			if _, ok := parseDate(cell, order, true); ok && v.Order != "" {
-				return Date{}, fmt.Errorf("%q is not a date according to --date-order %s", cell, v.Order)
-			} else if ok {
-				return Date{}, fmt.Errorf("%q is a date only if you name its order: add --date-order with dmy, mdy or ymd", cell)
+			if _, ok := parseDate(cell, order, true); !ok {
+				continue
 			}
+			if v.Order != "" {
+				return Date{}, fmt.Errorf("%q is not a date according to --date-order %s", cell, v.Order)
+			}
+			return Date{}, fmt.Errorf("%q is a date only if you name its order: add --date-order with dmy, mdy or ymd", cell)
 		}
 	}
-	if p == (readings{}) && shortYear.MatchString(cell) {
+	if candidates == (readings{}) && shortYear.MatchString(cell) {
 		return Date{}, fmt.Errorf("%q is not a date such as 2024-12-31: the years 30 to 68 need four digits, because programs put them into different centuries", cell)
 	}
-	if _, err := v.dates.choose(p, cell, "date such as 2024-12-31", "--date-order dmy or --date-order mdy"); err != nil {
+	if _, err := v.dates.choose(candidates, cell, "date such as 2024-12-31", "--date-order dmy or --date-order mdy"); err != nil {
 		return Date{}, err
 	}
+
 	d, _ := parseDate(cell, cmp.Or(v.Order, orders[v.dates.way]), v.Order != "")
 	if v.Order == "" && !v.yearNoted {
 		if other, ok := parseDate(cell, "ymd", true); ok && other.String() != d.String() {

@@ -139,10 +139,13 @@ func (b *workbook) read(name string) (found []sheetPart, err error) {
 			OnLoad string `xml:"fullCalcOnLoad,attr"`
 		} `xml:"calcPr"`
 	}
-	links, err := b.links(b.main)
-	if err = errors.Join(err, b.decode(b.main, &book)); err != nil {
+
+	links, linksErr := b.links(b.main)
+	bookErr := b.decode(b.main, &book)
+	if err := errors.Join(linksErr, bookErr); err != nil {
 		return nil, err
 	}
+
 	b.epoch = time.Date(1899, 12, 30, 0, 0, 0, 0, time.UTC)
 	if isTrue(book.Properties.Date1904) {
 		b.epoch = time.Date(1904, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -152,20 +155,24 @@ func (b *workbook) read(name string) (found []sheetPart, err error) {
 	for _, l := range links {
 		parts[l.ID] = l.Target
 	}
+
 	for _, s := range book.Sheets {
-		shown := s.State == "" || s.State == "visible"
+		isVisible := s.State == "" || s.State == "visible"
 		isNamed := name != "" && strings.EqualFold(s.Name, name)
-		if isNamed || name == "" && shown {
+		if isNamed || name == "" && isVisible {
 			found = append(found, sheetPart{s.Name, parts[s.ID]})
 		}
 	}
 	if len(found) == 0 {
 		return nil, fmt.Errorf("the spreadsheet has no sheet %q", name)
 	}
+
 	const styles, texts = "xl/styles.xml", "xl/sharedStrings.xml" // default locations, used if there is no relationship
-	at := cmp.Or(links.first("styles"), styles)
-	b.stylesIgnored = at != styles
-	return found, errors.Join(b.readStyles(at), b.readTexts(cmp.Or(links.first("sharedStrings"), texts)))
+	stylesPart := cmp.Or(links.first("styles"), styles)
+	b.stylesIgnored = stylesPart != styles
+	stylesErr := b.readStyles(stylesPart)
+	textsErr := b.readTexts(cmp.Or(links.first("sharedStrings"), texts))
+	return found, errors.Join(stylesErr, textsErr)
 }
 
 func isTrue(s string) bool { return s == "1" || s == "true" }
@@ -197,26 +204,37 @@ func (b *workbook) readStyles(part string) error {
 		codes[f.ID] = f.Code
 	}
 	for _, s := range sheet.Styles {
-		code, own := codes[s.Format]
-		shown := notShown.ReplaceAllString(code, "")
-		f := format{date: strings.ContainsAny(strings.ToLower(shown), "ymdhs") && !strings.EqualFold(shown, "general")}
-		if zeros.MatchString(shown) {
-			f.digits = len(shown)
-		}
-		f.percent = strings.Contains(shown, "%") || !own && (s.Format == 9 || s.Format == 10)
-		f.hours = elapsed.MatchString(code) || !own && s.Format == 46
-		f.clock = !f.hours && timeAlone.MatchString(shown)
-		if !own { // built-in formats; 27 to 36 and 50 to 58 are East Asian dates
-			n := s.Format
-			f.date = n >= 14 && n <= 22 || n >= 27 && n <= 36 || n >= 45 && n <= 47 || n >= 50 && n <= 58
-			f.clock = n >= 18 && n <= 21 || n == 32 || n == 33 || n == 45 || n == 47
-		}
-		if !f.date && !f.hours {
-			f.code = parseCodeFormat(code)
-		}
-		b.styles = append(b.styles, f)
+		b.styles = append(b.styles, numberFormat(s.Format, codes))
 	}
 	return nil
+}
+
+// numberFormat returns the format with the given ID. customCodes holds the formats that the workbook defines.
+func numberFormat(id int, customCodes map[int]string) format {
+	code, isCustom := customCodes[id]
+	shown := notShown.ReplaceAllString(code, "")
+
+	var f format
+	if isCustom {
+		f.percent = strings.Contains(shown, "%")
+		f.hours = elapsed.MatchString(code)
+		f.date = strings.ContainsAny(strings.ToLower(shown), "ymdhs") && !strings.EqualFold(shown, "general")
+		f.clock = !f.hours && timeAlone.MatchString(shown)
+	} else { // the standard assigns the IDs of built-in formats
+		isEastAsianDate := id >= 27 && id <= 36 || id >= 50 && id <= 58
+		f.percent = id == 9 || id == 10
+		f.hours = id == 46
+		f.date = id >= 14 && id <= 22 || id >= 45 && id <= 47 || isEastAsianDate
+		f.clock = id >= 18 && id <= 21 || id == 32 || id == 33 || id == 45 || id == 47
+	}
+
+	if zeros.MatchString(shown) {
+		f.digits = len(shown)
+	}
+	if !f.date && !f.hours {
+		f.code = parseCodeFormat(code)
+	}
+	return f
 }
 
 // richText is a string that may consist of separately formatted runs.
@@ -235,6 +253,7 @@ func (b *workbook) readTexts(part string) error {
 	if err != nil {
 		return err
 	}
+
 	dec := xml.NewDecoder(io.LimitReader(f, maxPartSize))
 	for {
 		token, err := dec.Token()

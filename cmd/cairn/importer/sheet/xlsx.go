@@ -27,6 +27,7 @@ func OpenXLSX(r io.ReaderAt, size int64, name string, o Options) (*Table, io.Clo
 	if err != nil {
 		return nil, nil, err
 	}
+
 	sheets, err := b.read(name)
 	if err != nil {
 		return nil, nil, err
@@ -35,6 +36,7 @@ func OpenXLSX(r io.ReaderAt, size int64, name string, o Options) (*Table, io.Clo
 	if len(sheets) == 1 {
 		return b.table(sheets[0], o)
 	}
+
 	var table *Table
 	var part io.Closer
 	var names []string
@@ -121,7 +123,8 @@ func (b *workbook) rows(f io.Reader, layout *layout) source {
 					layout.percent = c.Place
 				}
 			}
-			if r := b.row(row.Cells, line, layout); countFilled(r.cells) > 0 || r.err != nil {
+			r := b.row(row.Cells, line, layout)
+			if countFilled(r.cells) > 0 || r.err != nil {
 				if isTrue(attribute(begin, "hidden")) {
 					layout.hidden++
 				}
@@ -144,28 +147,31 @@ func (b *workbook) row(list []xlsxCell, line int, layout *layout) sourceRow {
 	r := sourceRow{line: line}
 	for i := range list {
 		c := &list[i]
-		text, was, err := b.text(c)
+		text, oldText, err := b.text(c)
 		if err != nil {
-			text, was = unreadable, unreadable
+			text, oldText = unreadable, unreadable
 			r.err = cmp.Or(r.err, error(&rowError{fmt.Errorf("cell %s %w", c.Place, err)}))
 		}
-		at := columnOf(c.Place, len(r.cells))
-		if at < len(r.cells) || at >= 1<<14 {
+		column := columnOf(c.Place, len(r.cells))
+		if column < len(r.cells) || column >= 1<<14 {
 			return sourceRow{line: line, err: fmt.Errorf("cell %s is at the wrong place", c.Place)}
 		}
-		r.cells = append(append(r.cells, make([]string, at-len(r.cells))...), strings.TrimSpace(text))
+		r.cells = append(r.cells, make([]string, column-len(r.cells))...) // workbooks omit empty cells
+		r.cells = append(r.cells, strings.TrimSpace(text))
 		if c.Type == "" || c.Type == "n" {
-			r.setCode(at, b.code(text, c.Style))
+			r.setCode(column, b.code(text, c.Style))
 		}
-		if clock, hidesDays := b.clock(c, text); clock != "" {
-			r.setCode(at, clock)
+		clock, hidesDays := b.clock(c, text)
+		if clock != "" {
+			r.setCode(column, clock)
 			if hidesDays && layout.days == 0 {
 				layout.days = line
 			}
 		}
-		if was = strings.TrimSpace(was); was != r.cells[at] {
-			r.oldRaw = append(r.oldRaw, make([]string, at+1-len(r.oldRaw))...)
-			r.oldRaw[at] = was
+		oldText = strings.TrimSpace(oldText)
+		if oldText != r.cells[column] {
+			r.oldRaw = append(r.oldRaw, make([]string, column+1-len(r.oldRaw))...)
+			r.oldRaw[column] = oldText
 		}
 	}
 	return r
@@ -203,6 +209,7 @@ func (b *workbook) text(c *xlsxCell) (text, was string, err error) {
 	if c.Value != nil {
 		value = *c.Value
 	}
+
 	hasNoResult := c.Value == nil || value == "" && c.Type != "str" // the result of a formula may be an empty text
 	switch {
 	case c.Formula != nil && b.old:
@@ -212,6 +219,7 @@ func (b *workbook) text(c *xlsxCell) (text, was string, err error) {
 	case value == "":
 		return "", "", nil
 	}
+
 	switch c.Type {
 	case "s":
 		n, err := strconv.Atoi(strings.TrimSpace(value))
@@ -257,7 +265,8 @@ func (b *workbook) clock(c *xlsxCell, text string) (clock string, hidesDays bool
 		return "", false
 	}
 	clock = cmp.Or(clock, "00:00:00")
-	switch days, _ := strconv.ParseFloat(strings.TrimSpace(*c.Value), 64); c.Type {
+	days, _ := strconv.ParseFloat(strings.TrimSpace(*c.Value), 64)
+	switch c.Type {
 	case "d":
 		return clock, day > "1899-12-31" && day != b.epoch.Format(time.DateOnly)
 	case "", "n":
@@ -275,7 +284,7 @@ func shownBool(b bool) string { return strings.ToUpper(strconv.FormatBool(b)) }
 const maxDigits = 15
 
 // number returns a number as its style shows it.
-func (b *workbook) number(value string, style int) (text, was string, err error) {
+func (b *workbook) number(value string, style int) (text, oldText string, err error) {
 	n, err := strconv.ParseFloat(value, 64)
 	if err != nil {
 		return "", "", fmt.Errorf("has %q, which is not a number", value)
@@ -298,6 +307,7 @@ func (b *workbook) number(value string, style int) (text, was string, err error)
 	case rounded >= 1e15 && rounded == math.Trunc(rounded): // digits may be lost, so use scientific notation
 		return strings.Replace(strconv.FormatFloat(rounded, 'E', -1, 64), ".", numericPoint, 1), typed, nil
 	}
+
 	isUpToLeapDay := n > 0 && n < leapDay+1
 	switch {
 	case b.stylesIgnored:

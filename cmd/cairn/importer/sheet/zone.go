@@ -16,7 +16,8 @@ type series struct {
 
 func (s *series) add(at time.Time) {
 	if !s.last.IsZero() {
-		s.step, s.trend = at.Sub(s.last), s.trend+at.Compare(s.last)
+		s.step = at.Sub(s.last)
+		s.trend += at.Compare(s.last)
 	}
 	s.last = at
 }
@@ -47,7 +48,8 @@ func momentsOf(wall time.Time, zone *time.Location) (moments []time.Time, ok boo
 	for _, near := range []time.Time{wall.AddDate(0, 0, -1), wall.AddDate(0, 0, 1)} {
 		_, offset := near.In(zone).Zone()
 		at := wall.Add(-time.Duration(offset) * time.Second).In(zone)
-		if _, has := at.Zone(); has != offset {
+		_, actualOffset := at.Zone()
+		if actualOffset != offset {
 			skipped = append(skipped, at)
 		} else if !slices.ContainsFunc(moments, at.Equal) {
 			moments = append(moments, at)
@@ -69,26 +71,28 @@ func (v *Values) inZone(column string, d Date, line int) Date {
 	}
 	s := v.series[column]
 	wall := d.String()
-	doubt := ""
+	noteFormat := ""
 	moments, exists := momentsOf(d.Time, v.Zone)
 	year, month, day := d.Time.Date()
 	hour, minute, second := d.Time.Clock()
 	d.former = time.Date(year, month, day, hour, minute, second, d.Time.Nanosecond(), v.Zone)
-	d.Time, d.Zoned = moments[0], true
+	d.Time = moments[0]
+	d.Zoned = true
 	switch {
 	case !d.Clock: // a date without a time uses the earliest instant of the day
 	case !exists:
-		doubt = "the clocks of %s skip %s, so check --zone. It is read as %s"
+		noteFormat = "the clocks of %s skip %s, so check --zone. It is read as %s"
 	case len(moments) > 1:
 		d.Time = s.choose(moments[0], moments[1])
-		doubt = "the clocks of %s show %s twice. By the order of the lines it is read as %s"
+		noteFormat = "the clocks of %s show %s twice. By the order of the lines it is read as %s"
 	}
+
 	s.add(d.Time)
 	v.series[column] = s
-	if doubt != "" {
+	if noteFormat != "" {
 		v.zoneNotes++
 		if v.zoneNotes <= maxZoneNotes {
-			v.note(line, fmt.Sprintf(doubt, v.Zone, wall, d))
+			v.note(line, fmt.Sprintf(noteFormat, v.Zone, wall, d))
 		} else if v.zoneNotes == maxZoneNotes+1 {
 			v.note(line, "more times fall in a daylight saving change, and are read in the same way")
 		}
