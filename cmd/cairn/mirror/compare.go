@@ -18,64 +18,72 @@ import (
 // lost.
 func (m *Mirror) compare(ctx context.Context, t *table, changes *client.RowChanges, tries *tries) (lost []string, err error) {
 	begun := time.Now()
-	var n, stopped int
+	var total, stopped int
 	t.ended = nil
 	defer t.dropStage(ctx) // must run before ctx is cancelled, which would close the transaction's connection
-	keep := uint64(0)
+	keepThrough := uint64(0)
 	if m.isExact() {
 		err = t.restart(ctx, client.Checkpoint{}, "DELETE FROM "+quote(t.name))
 	} else {
-		keep, err = m.keepStoppedThrough(ctx, t, changes)
+		keepThrough, err = m.keepStoppedThrough(ctx, t, changes)
 	}
 	if err != nil || m.OnlyChanges {
 		return nil, err
 	}
-	late := rewriteError{compared: true, misfits: make(map[string]*MisfitError)}
+
+	rewrite := rewriteError{compared: true, misfits: make(map[string]*MisfitError)}
 	err = m.each(ctx, changes.Checkpoint, func(rows []row) error {
-		n += len(rows)
+		total += len(rows)
 		for i := range rows {
 			if rows[i].stopped {
 				stopped++
 			}
-			rows[i].keep = rows[i].stopped && keep > 0 && rows[i].position <= keep
+			rows[i].keep = rows[i].stopped && keepThrough > 0 && rows[i].position <= keepThrough
 		}
+
 		fitted, needed, err := t.fit(rows)
 		if err != nil {
 			return err
 		}
-		late.statements = append(late.statements, needed.all()...)
-		maps.Copy(late.misfits, needed.misfits)
+		rewrite.statements = append(rewrite.statements, needed.all()...)
+		maps.Copy(rewrite.misfits, needed.misfits)
 		switch {
-		case len(late.statements) > 0 && !t.staged: // nothing is staged yet, so restarting is cheap
-			return &late
-		case len(late.statements) > 0: // collect the changes that later rows need, then restart once
+		case len(rewrite.statements) > 0 && !t.staged: // nothing is staged yet, so restarting is cheap
+			return &rewrite
+		case len(rewrite.statements) > 0: // collect the changes that later rows need, then restart once
 			return nil
 		case !t.staged:
 			if err := t.openStage(ctx); err != nil {
 				return err
 			}
 		}
-		err = t.writeStage(ctx, rows, fitted)
-		tries.begun = tries.begun || err == nil
-		return err
+		if err := t.writeStage(ctx, rows, fitted); err != nil {
+			return err
+		}
+
+		tries.begun = true
+		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	if len(late.statements) > 0 {
-		return nil, &late
+	if len(rewrite.statements) > 0 {
+		return nil, &rewrite
 	}
 	if changes.Compare == "definition" && !m.isExact() {
 		if lost, err = t.losses(ctx); err != nil {
 			return nil, err
 		}
 	}
+
 	err = t.applyStage(ctx, changes.Checkpoint)
 	if _, ok := errors.AsType[*refusedError](err); ok {
-		return nil, cmp.Or(m.each(ctx, changes.Checkpoint, func(rows []row) error {
+		// Try the rows again in batches, to find those that the database refuses.
+		rowErr := m.each(ctx, changes.Checkpoint, func(rows []row) error {
 			refusal, err := t.try(ctx, rows, false)
 			return cmp.Or(ofRows(refusal, rows), err)
-		}), err)
+		})
+		return nil, cmp.Or(rowErr, err)
 	}
 	if err != nil {
 		return nil, err
@@ -83,18 +91,20 @@ func (m *Mirror) compare(ctx context.Context, t *table, changes *client.RowChang
 	if m.isExact() {
 		return nil, nil
 	}
-	has := fmt.Sprintf("all %d rows", n)
+
+	summary := fmt.Sprintf("all %d rows", total)
 	if stopped > 0 {
-		has = fmt.Sprintf("%d rows, %d of them stopped,", n, stopped)
+		summary = fmt.Sprintf("%d rows, %d of them stopped,", total, stopped)
 	}
-	m.Logf("table %s has %s as of position %d, after %s (%s)", t.name, has, changes.Checkpoint.Position, time.Since(begun).Round(time.Millisecond), reasons[changes.Compare])
+	m.Logf("table %s has %s as of position %d, after %s (%s)", t.name, summary, changes.Checkpoint.Position, time.Since(begun).Round(time.Millisecond), reasons[changes.Compare])
 	return lost, nil
 }
 
 // keepStoppedThrough returns the position of the table's current values. A row that a new definition or schema stops before that
 // position keeps them. The result is 0 if the table may contain data that has since been erased.
 func (m *Mirror) keepStoppedThrough(ctx context.Context, t *table, changes *client.RowChanges) (uint64, error) {
-	at, reason := t.at, changes.Compare
+	at := t.at
+	reason := changes.Compare
 	if at == (client.Checkpoint{}) && t.before != at {
 		at = t.before
 		since, err := m.Client.RowChanges(ctx, m.Projection, client.RowChangesOptions{After: at, Limit: 1})
@@ -106,17 +116,21 @@ func (m *Mirror) keepStoppedThrough(ctx context.Context, t *table, changes *clie
 	if reason == "erasure" || reason == "history" || reason == "beginning" {
 		return 0, nil
 	}
+
 	cluster, err := m.Client.Cluster(ctx)
-	if err != nil || cluster.ClusterVersion < event.ClusterVersionRedelivered { // older clusters may report an erasure as "definition"
+	if err != nil {
 		return 0, err
+	}
+	if cluster.ClusterVersion < event.ClusterVersionRedelivered { // older clusters may report an erasure as "definition"
+		return 0, nil
 	}
 	return at.Position, nil
 }
 
 // each calls visit with batches of all rows at a checkpoint.
-func (m *Mirror) each(ctx context.Context, as client.Checkpoint, visit func(rows []row) error) error {
-	var gone client.DeletedRows
-	o := client.RowsOptions{StateOptions: client.StateOptions{AtPosition: as.Position, Log: as.Log}, Deleted: &gone}
+func (m *Mirror) each(ctx context.Context, checkpoint client.Checkpoint, visit func(rows []row) error) error {
+	var deleted client.DeletedRows
+	o := client.RowsOptions{StateOptions: client.StateOptions{AtPosition: checkpoint.Position, Log: checkpoint.Log}, Deleted: &deleted}
 	for batch, err := range batches(m.Client.Rows(ctx, m.Projection, o), compareBatch) {
 		if client.IsLogChanged(err) { // the cluster was restored during the read
 			return &rewriteError{}
@@ -125,15 +139,15 @@ func (m *Mirror) each(ctx context.Context, as client.Checkpoint, visit func(rows
 			return err
 		}
 		rows, err := rowsOf(batch)
-		if err == nil {
-			err = visit(rows)
-		}
 		if err != nil {
 			return err
 		}
+		if err := visit(rows); err != nil {
+			return err
+		}
 	}
-	if m.isExact() && gone.Streams > 0 {
-		m.Logf("table %s: %s", TableName(m.Projection), MissingRows(gone))
+	if m.isExact() && deleted.Streams > 0 {
+		m.Logf("table %s: %s", TableName(m.Projection), MissingRows(deleted))
 	}
 	return nil
 }
@@ -160,7 +174,8 @@ func batches(rows iter.Seq2[client.Row, error], size int) iter.Seq2[[]client.Row
 		err  error
 	}
 	return func(yield func([]client.Row, error) bool) {
-		reads, stopped := make(chan read), make(chan struct{})
+		reads := make(chan read)
+		stopped := make(chan struct{})
 		var reading sync.WaitGroup
 		defer reading.Wait()
 		defer close(stopped)
@@ -187,7 +202,8 @@ func batches(rows iter.Seq2[client.Row, error], size int) iter.Seq2[[]client.Row
 					if !send(read{rows: batch}) {
 						return
 					}
-					batch, bytes = nil, 0
+					batch = nil
+					bytes = 0
 				}
 			}
 			send(read{rows: batch})

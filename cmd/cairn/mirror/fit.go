@@ -50,8 +50,9 @@ func usesOf(rows []row) map[string]*use {
 				u = &use{}
 				uses[name] = u
 			}
-			if k := u.kind.with(kindOf(v)); k != u.kind {
-				u.kind = k
+			wider := u.kind.with(kindOf(v))
+			if wider != u.kind {
+				u.kind = wider
 				u.row = rows[i].key
 				u.value = v
 			}
@@ -77,14 +78,16 @@ func (n *needs) all() []string { return slices.Concat(n.columns, n.rewrite) }
 // columns that a mirror created. It updates t.columns as if those changes had been applied.
 func (t *table) fit(rows []row) ([]row, needs, error) {
 	rows = t.inOneCase(rows)
-	uses, n := usesOf(rows), needs{misfits: make(map[string]*MisfitError)}
-	own := make(map[string]bool)
+	uses := usesOf(rows)
+	needed := needs{misfits: make(map[string]*MisfitError)}
+	hasColumn := make(map[string]bool)
 	for i := range t.columns[1:] {
 		c := &t.columns[i+1]
-		own[c.name] = c.name != moreColumn
-		if !own[c.name] {
+		hasColumn[c.name] = c.name != moreColumn
+		if !hasColumn[c.name] {
 			continue
 		}
+
 		u := uses[c.name]
 		if u == nil {
 			continue
@@ -94,55 +97,62 @@ func (t *table) fit(rows []row) ([]row, needs, error) {
 			continue
 		}
 		if !c.made {
-			return nil, n, misfitOf(u.row, c, u.value)
+			return nil, needed, misfitOf(u.row, c, u.value)
 		}
+
 		wider := c.kind.with(u.kind)
 		widen := t.db.dialect.widen(t.name, c, wider)
-		n.misfits[widen] = &MisfitError{u.row, c.name, words.Clip(u.value, maxShownValue), "which needs another type than " + c.typ}
-		n.rewrite = append(n.rewrite, widen)
-		c.kind, c.typ = wider, t.db.dialect.typeOf(wider)
+		needed.misfits[widen] = &MisfitError{u.row, c.name, words.Clip(u.value, maxShownValue), "which needs another type than " + c.typ}
+		needed.rewrite = append(needed.rewrite, widen)
+		c.kind = wider
+		c.typ = t.db.dialect.typeOf(wider)
 	}
-	rest := false // some fields have no column
+
+	needsMoreColumn := false // some fields have no column
 	for _, name := range slices.SortedFunc(maps.Keys(uses), byName) {
 		u := uses[name]
-		if own[name] || u.kind == null {
+		if hasColumn[name] || u.kind == null {
 			continue
 		}
 		if !t.isFree(name) {
-			rest = true
+			needsMoreColumn = true
 			continue
 		}
-		if err := t.add(name, u, &n); err != nil {
-			return nil, n, err
+		if err := t.add(name, u, &needed); err != nil {
+			return nil, needed, err
 		}
-		own[name] = true
+		hasColumn[name] = true
 	}
-	if !rest {
-		return rows, n, nil
+	if !needsMoreColumn {
+		return rows, needed, nil
 	}
 	if !slices.ContainsFunc(t.columns, isMore) {
-		if err := t.add(moreColumn, &use{kind: document, value: jsontext.Value("an object")}, &n); err != nil {
-			return nil, n, err
+		if err := t.add(moreColumn, &use{kind: document, value: jsontext.Value("an object")}, &needed); err != nil {
+			return nil, needed, err
 		}
 	}
-	gathered, err := gather(rows, own)
-	return gathered, n, err
+	gathered, err := gather(rows, hasColumn)
+	return gathered, needed, err
 }
 
 // inOneCase unifies field names that differ only in case, because SQL column names are case-insensitive. It uses the existing
 // column's name, or else the first in byName order. If a row has several spellings, the others stay unchanged.
 func (t *table) inOneCase(rows []row) []row {
-	names, differ := make(map[string]string), false
+	names := make(map[string]string)
+	differ := false
 	for i := range rows {
 		for name := range rows[i].members {
 			lower := strings.ToLower(name)
 			other, found := names[lower]
-			differ = differ || found && other != name
+			if found && other != name {
+				differ = true
+			}
 			if !found || byName(name, other) < 0 {
 				names[lower] = name
 			}
 		}
 	}
+
 	for _, c := range t.columns[1:] {
 		if name, found := names[strings.ToLower(c.name)]; found && !isMore(c) {
 			differ = differ || name != c.name
@@ -152,13 +162,14 @@ func (t *table) inOneCase(rows []row) []row {
 	if !differ {
 		return rows
 	}
+
 	rows = slices.Clone(rows)
 	for i := range rows {
 		members := maps.Clone(rows[i].members)
 		for _, name := range slices.SortedFunc(maps.Keys(members), byName) {
-			to := names[strings.ToLower(name)]
-			if _, taken := members[to]; !taken {
-				members[to] = members[name]
+			spelling := names[strings.ToLower(name)]
+			if _, taken := members[spelling]; !taken {
+				members[spelling] = members[name]
 				delete(members, name)
 			}
 		}
@@ -206,18 +217,18 @@ func isMore(c column) bool { return c.name == moreColumn }
 
 // isFree reports whether a field can get its own column.
 func (t *table) isFree(name string) bool {
-	own := len(t.columns) - 1
+	fieldColumns := len(t.columns) - 1
 	if slices.ContainsFunc(t.columns, isMore) {
-		own--
+		fieldColumns--
 	}
 	isInvalidName := name == "" || len(name) > maxName || strings.Contains(name, "\x00")
-	if own >= maxColumns || isInvalidName || name == keepColumn {
+	if fieldColumns >= maxColumns || isInvalidName || name == keepColumn {
 		return false
 	}
 	// SQLite column names are case-insensitive.
-	c, there := t.others[strings.ToLower(name)]
-	isTaken := there && c.name != name
-	isReserved := !there && slices.Contains(t.db.dialect.reserved(), strings.ToLower(name))
+	c, exists := t.others[strings.ToLower(name)]
+	isTaken := exists && c.name != name
+	isReserved := !exists && slices.Contains(t.db.dialect.reserved(), strings.ToLower(name))
 	if isTaken || isReserved {
 		return false
 	}
@@ -226,8 +237,8 @@ func (t *table) isFree(name string) bool {
 
 // add creates a column or adopts a user-created one. Adopting requires a rewrite, because existing rows may have values in it.
 func (t *table) add(name string, u *use, n *needs) error {
-	c, there := t.others[strings.ToLower(name)]
-	if there {
+	c, exists := t.others[strings.ToLower(name)]
+	if exists {
 		if c.kind.with(u.kind) != c.kind {
 			return misfitOf(u.row, &c, u.value)
 		}
@@ -251,12 +262,13 @@ func (t *table) registerColumn(name string, made int) string {
 }
 
 // gather returns a copy of rows in which the fields without their own column are combined in moreColumn.
-func gather(rows []row, own map[string]bool) ([]row, error) {
+func gather(rows []row, hasColumn map[string]bool) ([]row, error) {
 	gathered := slices.Clone(rows)
 	for i := range gathered {
-		members, rest := make(map[string]jsontext.Value), make(map[string]jsontext.Value)
+		members := make(map[string]jsontext.Value)
+		rest := make(map[string]jsontext.Value)
 		for name, v := range rows[i].members {
-			if own[name] {
+			if hasColumn[name] {
 				members[name] = v
 			} else {
 				rest[name] = v

@@ -23,23 +23,24 @@ func (e *LastingError) Unwrap() error { return e.err }
 // Explain wraps a persistent database error in a *LastingError, and returns other errors unchanged. path is the SQLite
 // file, or empty for Postgres.
 func Explain(err error, path string) error {
-	if _, explained := errors.AsType[*LastingError](err); explained || err == nil {
+	_, explained := errors.AsType[*LastingError](err)
+	if explained || err == nil {
 		return err
 	}
-	postgres, sqlite := codesOf(err)
+	postgresCode, sqliteCode := codesOf(err)
 	_, isFile := errors.AsType[*fs.PathError](err) // distinguishes file errors from failures to reach the cluster
 	help := ""
 	switch {
-	case postgres == "53100":
+	case postgresCode == "53100": // disk_full
 		help = "free some space where Postgres runs"
 	case isFull(err):
 		help = fmt.Sprintf("free some space for %s, or for temporary files, which SQLITE_TMPDIR can move", path)
 	case isFile && errors.Is(err, fs.ErrNotExist):
 		help = "create the directory " + filepath.Dir(path)
 	case isFile && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)),
-		slices.Contains([]int{lib.SQLITE_READONLY, lib.SQLITE_CANTOPEN, lib.SQLITE_PERM, lib.SQLITE_IOERR}, sqlite&0xff):
+		slices.Contains([]int{lib.SQLITE_READONLY, lib.SQLITE_CANTOPEN, lib.SQLITE_PERM, lib.SQLITE_IOERR}, sqliteCode&0xff):
 		help = fmt.Sprintf("see whether you can write to %s and its directory", path)
-	case postgres == "25006":
+	case postgresCode == "25006": // read_only_sql_transaction
 		help = "name a database that is not read-only"
 	case isRefusal(err):
 		help = "check whether the table, its triggers or your permissions have changed"
@@ -51,6 +52,6 @@ func Explain(err error, path string) error {
 
 // isFull reports whether there is no space left. Trying again would only repeat the work.
 func isFull(err error) bool {
-	postgres, sqlite := codesOf(err)
-	return postgres == "53100" || sqlite&0xff == lib.SQLITE_FULL || errors.Is(err, syscall.ENOSPC)
+	postgresCode, sqliteCode := codesOf(err)
+	return postgresCode == "53100" || sqliteCode&0xff == lib.SQLITE_FULL || errors.Is(err, syscall.ENOSPC)
 }

@@ -90,15 +90,16 @@ func (m *Mirror) Run(ctx context.Context, once bool) error {
 }
 
 func (m *Mirror) run(ctx context.Context, once bool) error {
-	for t := (tries{pause: minPause}); ; {
+	t := tries{pause: minPause}
+	for {
 		err := m.follow(ctx, once, &t)
-		var again *rewriteError
+		var rewrite *rewriteError
 		switch {
 		case errors.As(err, new(*MisfitError)):
 			return fmt.Errorf("table %s: %w", TableName(m.Projection), err)
 		case err == nil || ctx.Err() != nil || isFinal(err):
 			return err
-		case errors.As(err, &again):
+		case errors.As(err, &rewrite):
 			continue
 		case errors.Is(err, client.ErrOvertaken):
 			t.failed++
@@ -109,8 +110,8 @@ func (m *Mirror) run(ctx context.Context, once bool) error {
 			locked := isLocked(err)
 			t.failed++
 			err = Explain(err, m.Database.path)
-			_, lasts := errors.AsType[*LastingError](err)
-			hasLimitedTries := !t.begun || m.isExact() || once && lasts
+			_, isLasting := errors.AsType[*LastingError](err)
+			hasLimitedTries := !t.begun || m.isExact() || once && isLasting
 			isOutOfTries := hasLimitedTries && !locked && t.failed >= startTries
 			if once && isFull(err) || isOutOfTries {
 				return err
@@ -140,9 +141,12 @@ func (t *tries) succeeded() { *t = tries{begun: true, pause: minPause} }
 
 // isFinal reports whether err is permanent, so that a retry would not help.
 func isFinal(err error) bool {
-	var p *client.Problem
-	return errors.As(err, new(*TableError)) ||
-		errors.As(err, &p) && slices.Contains([]string{client.CodeNotFound, client.CodeForbidden, client.CodeUnauthenticated, client.CodeInvalidRequest, client.CodeLogChanged}, p.Code)
+	if errors.As(err, new(*TableError)) {
+		return true
+	}
+	finalCodes := []string{client.CodeNotFound, client.CodeForbidden, client.CodeUnauthenticated, client.CodeInvalidRequest, client.CodeLogChanged}
+	problem, ok := errors.AsType[*client.Problem](err)
+	return ok && slices.Contains(finalCodes, problem.Code)
 }
 
 // follow opens the table and applies changes until an error occurs or, with once, the table has caught up.
@@ -152,6 +156,7 @@ func (m *Mirror) follow(ctx context.Context, once bool, tries *tries) error {
 			return err
 		}
 	}
+
 	t, err := openTable(ctx, m.Database, m.Projection, m.Logf)
 	if err != nil {
 		return err
@@ -167,27 +172,37 @@ func (m *Mirror) follow(ctx context.Context, once bool, tries *tries) error {
 	if refused, ok := errors.AsType[*refusedError](err); ok {
 		return t.explain(ctx, refused)
 	}
-	if again, ok := errors.AsType[*rewriteError](err); ok && len(again.statements) > 0 {
-		to := client.Checkpoint{}
-		if again.compared { // keep the checkpoint, so that the retried comparison has the same reason
-			to = t.at
-		}
-		failed := t.restart(ctx, to, again.statements...)
-		if by, ok := errors.AsType[*statementError](failed); ok && isRefusal(failed) && again.misfits[by.statement] != nil {
-			misfit := again.misfits[by.statement]
-			misfit.Reason += fmt.Sprintf(", but: %v; drop what depends on the column, start the mirror, and then recreate it", failed)
-			return misfit
-		}
-		if failed != nil {
-			return fmt.Errorf("table %s: %w", t.name, failed)
-		}
-		for _, statement := range again.statements {
-			if misfit := again.misfits[statement]; misfit != nil {
-				m.Logf("table %s: column %q gets another type, because row %q has %s in it", t.name, misfit.Column, misfit.Row, misfit.Value)
-			}
+	if rewrite, ok := errors.AsType[*rewriteError](err); ok && len(rewrite.statements) > 0 {
+		if err := m.alterTable(ctx, t, rewrite); err != nil {
+			return err
 		}
 	}
 	return err
+}
+
+// alterTable runs the statements of a rewrite, and logs the columns whose type changes.
+func (m *Mirror) alterTable(ctx context.Context, t *table, rewrite *rewriteError) error {
+	var checkpoint client.Checkpoint
+	if rewrite.compared { // keep the checkpoint, so that the retried comparison has the same reason
+		checkpoint = t.at
+	}
+	if err := t.restart(ctx, checkpoint, rewrite.statements...); err != nil {
+		failed, ok := errors.AsType[*statementError](err)
+		if ok && isRefusal(err) && rewrite.misfits[failed.statement] != nil {
+			misfit := rewrite.misfits[failed.statement]
+			misfit.Reason += fmt.Sprintf(", but: %v; drop what depends on the column, start the mirror, and then recreate it", err)
+			return misfit
+		}
+		return fmt.Errorf("table %s: %w", t.name, err)
+	}
+
+	for _, statement := range rewrite.statements {
+		misfit := rewrite.misfits[statement]
+		if misfit != nil {
+			m.Logf("table %s: column %q gets another type, because row %q has %s in it", t.name, misfit.Column, misfit.Row, misfit.Value)
+		}
+	}
+	return nil
 }
 
 // write runs the update loop of follow on an open table.
@@ -201,6 +216,7 @@ func (m *Mirror) write(ctx context.Context, t *table, once bool, tries *tries) e
 	if !once {
 		f.wait = changesWait
 	}
+
 	for {
 		changes, err := f.next(ctx)
 		if err != nil {
@@ -213,7 +229,9 @@ func (m *Mirror) write(ctx context.Context, t *table, once bool, tries *tries) e
 		} else {
 			err = t.apply(ctx, f, changes)
 		}
-		if err == nil && (isCompared || t.hasStopped || m.statusPending || m.status.State != StateComplete && m.status.State != StateIncomplete) {
+		isSettled := m.status.State == StateComplete || m.status.State == StateIncomplete
+		needsStatus := isCompared || t.hasStopped || m.statusPending || !isSettled
+		if err == nil && needsStatus {
 			err = m.updateStatus(ctx, t.at, lost)
 		}
 		if err == nil && m.isExact() && (isCompared || m.Removed) {
@@ -289,22 +307,28 @@ func (f *feed) next(ctx context.Context) (client.RowChanges, error) {
 
 // apply writes changes, and all further pages up to the same position, in one transaction.
 func (t *table) apply(ctx context.Context, f *feed, changes client.RowChanges) error {
-	t.ended, t.hasStopped = nil, false
+	t.ended = nil
+	t.hasStopped = false
 	return t.move(ctx, func(tx *sql.Tx) (client.Checkpoint, error) {
 		for {
 			t.ended = append(t.ended, changes.Ended...)
 			t.hasStopped = t.hasStopped || slices.ContainsFunc(changes.Rows, func(r client.Row) bool { return r.Failed != nil })
 			rows, err := rowsOf(changes.Rows)
-			if err == nil {
-				err = t.remove(ctx, tx, changes.Ended)
-			}
-			if err == nil {
-				err = t.write(ctx, tx, rows)
-			}
-			if err != nil || !changes.More {
+			if err != nil {
 				return changes.Checkpoint, err
 			}
-			if changes, err = f.next(ctx); changes.Compare != "" || client.IsLogChanged(err) { // a full comparison became necessary between pages
+			if err := t.remove(ctx, tx, changes.Ended); err != nil {
+				return changes.Checkpoint, err
+			}
+			if err := t.write(ctx, tx, rows); err != nil {
+				return changes.Checkpoint, err
+			}
+			if !changes.More {
+				return changes.Checkpoint, nil
+			}
+
+			changes, err = f.next(ctx)
+			if changes.Compare != "" || client.IsLogChanged(err) { // a full comparison became necessary between pages
 				return client.Checkpoint{}, &rewriteError{}
 			}
 			if err != nil {
