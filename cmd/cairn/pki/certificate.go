@@ -52,7 +52,8 @@ func MakeCA(dir string, now time.Time) (*Issued, error) {
 // MakeNodeCertificate makes a certificate signed by the CA of a directory. The files are named
 // after the first name.
 func MakeNodeCertificate(dir string, names []string, now time.Time, renew bool) (*Issued, error) {
-	return MakeCertificateAt(filepath.Join(dir, strings.NewReplacer("*", "_", ":", "-").Replace(names[0])), dir, names, now, renew)
+	fileName := strings.NewReplacer("*", "_", ":", "-").Replace(names[0])
+	return MakeCertificateAt(filepath.Join(dir, fileName), dir, names, now, renew)
 }
 
 // MakeCertificateAt makes base.crt and base.key, signed by the CA of a directory.
@@ -67,11 +68,13 @@ func MakeCertificateAt(base, dir string, names []string, now time.Time, renew bo
 	case !ca.Leaf.IsCA || now.After(ca.Leaf.NotAfter):
 		return nil, fmt.Errorf("%s can't sign: it is not a CA certificate, or has expired", caCrt)
 	}
+
 	for _, name := range localNames {
 		if !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
+
 	template := &x509.Certificate{
 		NotBefore: now.Add(-clockSlack), NotAfter: now.Add(nodeLife),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
@@ -83,6 +86,7 @@ func MakeCertificateAt(base, dir string, names []string, now time.Time, renew bo
 	if len(names[0]) <= 64 { // CommonName is limited to 64 characters and is only informational
 		template.Subject.CommonName = names[0]
 	}
+
 	for _, name := range names {
 		if ip := net.ParseIP(name); ip != nil {
 			template.IPAddresses = append(template.IPAddresses, ip)
@@ -108,26 +112,30 @@ func sign(template *x509.Certificate, by *tls.Certificate, crtFile, keyFile stri
 			return fmt.Errorf("%s exists already; %s", file, hint)
 		}
 	}
+
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
 	}
-	parent, signer := template, any(key)
+	parent := template
+	signer := any(key)
 	if by != nil {
-		parent, signer = by.Leaf, by.PrivateKey
+		parent = by.Leaf
+		signer = by.PrivateKey
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
+
+	certificateDER, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
 	if err != nil {
 		return err
 	}
-	secret, err := x509.MarshalPKCS8PrivateKey(key)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return err
 	}
-	if err := textfile.ReplacePrivate(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})); err != nil {
+	if err := textfile.ReplacePrivate(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})); err != nil {
 		return err
 	}
-	if err := textfile.ReplacePrivate(crtFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})); err != nil {
+	if err := textfile.ReplacePrivate(crtFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificateDER})); err != nil {
 		return err
 	}
 	return os.Chmod(crtFile, 0o644) // the certificate is public, and other users' clients must be able to read it
@@ -143,15 +151,17 @@ func HostNames(args []string) ([]string, error) {
 		if ip := net.ParseIP(strings.Trim(arg, "[]")); ip != nil {
 			name = ip.String()
 		} else {
-			wild, rest := "", arg
+			wildcard := ""
+			host := arg
 			if after, ok := strings.CutPrefix(arg, "*."); ok {
-				wild, rest = "*.", after
+				wildcard = "*."
+				host = after
 			}
-			ascii, err := profile.ToASCII(strings.TrimSuffix(rest, "."))
+			ascii, err := profile.ToASCII(strings.TrimSuffix(host, "."))
 			if err != nil || ascii == "" || strings.ContainsAny(ascii, "/:*,@ ") {
 				return nil, fmt.Errorf("%q is not a name such as node-1.example or an address such as 10.0.0.1, without scheme and port", arg)
 			}
-			name = wild + ascii
+			name = wildcard + ascii
 		}
 		if !slices.Contains(names, name) {
 			names = append(names, name)
