@@ -22,20 +22,21 @@ import (
 // the findings and, on a terminal, asks for confirmation. It ignores a failed trial, because older nodes can register
 // schemas but not try them, and the registration reports any real error.
 func previewSchema(ctx context.Context, a *cli.App, c *client.Client, typ string, number uint32, body []byte, yes, stopRows bool) (*client.SchemaTrial, error) {
-	t, err := c.TrySchema(ctx, typ, number, body)
+	trial, err := c.TrySchema(ctx, typ, number, body)
 	if err != nil {
 		return nil, nil
 	}
-	if a.Text() && (t.Found() || t.Unnamed != nil) {
-		printSchemaTrial(a.Stderr, &t)
+	if a.Text() && (trial.Found() || trial.Unnamed != nil) {
+		printSchemaTrial(a.Stderr, &trial)
 	}
-	if !t.Found() {
+	if !trial.Found() {
 		return nil, nil
 	}
-	if yes || !cli.IsTerminal(a.Stdin) || !a.Text() || t.Refusal != "" && !stopRows {
-		return &t, nil
+	willBeRefused := trial.Refusal != "" && !stopRows
+	if yes || !cli.IsTerminal(a.Stdin) || !a.Text() || willBeRefused {
+		return &trial, nil
 	}
-	return &t, a.Confirm(a.Resolved.Label(), "permanently register this schema?")
+	return &trial, a.Confirm(a.Resolved.Label(), "permanently register this schema?")
 }
 
 // printSchemaTrial prints what a schema would change.
@@ -55,6 +56,7 @@ func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
 	if t.Unnamed != nil {
 		printUnnamed(w, t)
 	}
+
 	cli.PrintEach(w, "these callers read events of the type in the last day, as far as the node knows:", t.Readers, func(p api.SchemaReader) string {
 		form := "without a schema version"
 		if p.Schema > 0 {
@@ -66,16 +68,16 @@ func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
 		return fmt.Sprintf("%s, %s, last at %s", cmp.Or(p.By, "callers without a token"), form, p.Last.Format(time.RFC3339))
 	})
 	cli.PrintEach(w, "these callers appended the newest events; if they sent them again without a schema number, this would happen:", t.Writers, func(p api.SchemaWriter) string {
-		fate := "no change"
+		outcome := "no change"
 		if p.Refused+p.Changed > 0 {
-			fate = fmt.Sprintf("%s refused, %s with another meaning: %s", words.Thousands(p.Refused), words.Thousands(p.Changed), p.Reason)
+			outcome = fmt.Sprintf("%s refused, %s with another meaning: %s", words.Thousands(p.Refused), words.Thousands(p.Changed), p.Reason)
 		}
 		form := "without a schema"
 		if p.Schema > 0 {
 			form = fmt.Sprintf("schema %d", p.Schema)
 		}
 		return fmt.Sprintf("%s, %s: %s, the newest at position %s: %s",
-			cmp.Or(p.By, "callers without a token"), form, words.Counted(p.Events, "event"), words.Thousands(p.Last), fate)
+			cmp.Or(p.By, "callers without a token"), form, words.Counted(p.Events, "event"), words.Thousands(p.Last), outcome)
 	})
 }
 
@@ -87,7 +89,8 @@ func printUnnamed(w io.Writer, t *client.SchemaTrial) {
 	case u.Reason != "":
 		after = "their reads fail: " + u.Reason
 	case u.Type != t.Type:
-		before, after = t.Type+" "+before, u.Type+" "+after
+		before = t.Type + " " + before
+		after = u.Type + " " + after
 	case before == "{}":
 		before = "the same data without these fields"
 	}
@@ -100,19 +103,19 @@ func printUnnamed(w io.Writer, t *client.SchemaTrial) {
 
 // differing formats two JSON values, omitting the top-level fields that are equal in both.
 func differing(before, after jsontext.Value) (string, string) {
-	var old, now map[string]jsontext.Value
-	if json.Unmarshal(before, &old) == nil && json.Unmarshal(after, &now) == nil {
-		if maps.EqualFunc(old, now, slices.Equal) { // only the event type differs, so show all fields
+	var oldFields, newFields map[string]jsontext.Value
+	if json.Unmarshal(before, &oldFields) == nil && json.Unmarshal(after, &newFields) == nil {
+		if maps.EqualFunc(oldFields, newFields, slices.Equal) { // only the event type differs, so show all fields
 			return words.Clip(before, maxShownData), words.Clip(after, maxShownData)
 		}
-		for name, v := range old {
-			if other, ok := now[name]; ok && slices.Equal(other, v) {
-				delete(old, name)
-				delete(now, name)
+		for name, v := range oldFields {
+			if other, ok := newFields[name]; ok && slices.Equal(other, v) {
+				delete(oldFields, name)
+				delete(newFields, name)
 			}
 		}
-		a, errA := json.Marshal(old, json.Deterministic(true))
-		b, errB := json.Marshal(now, json.Deterministic(true))
+		a, errA := json.Marshal(oldFields, json.Deterministic(true))
+		b, errB := json.Marshal(newFields, json.Deterministic(true))
 		if errA == nil && errB == nil {
 			before, after = a, b
 		}
