@@ -48,17 +48,21 @@ func (r *Result) String() string {
 }
 
 func (r *Result) failf(format string, args ...any) {
-	r.Passed, r.Failures = false, append(r.Failures, fmt.Sprintf(format, args...))
+	r.Passed = false
+	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
 }
 
 // Run runs the case. An error means that it could not run, for example because a definition is invalid.
 func (c *Case) Run(ctx context.Context) (*Result, error) {
 	r := &Result{File: c.file, Name: c.name, Passed: true}
 	m, err := openMachine()
-	if err == nil {
-		err = errors.Join(c.run(ctx, m, r), m.Close())
+	if err != nil {
+		return nil, fmt.Errorf("%s: %s: %w", c.file, c.name, err)
 	}
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+
+	runErr := c.run(ctx, m, r)
+	closeErr := m.Close()
+	if err := cmp.Or(errors.Join(runErr, closeErr), ctx.Err()); err != nil {
 		return nil, fmt.Errorf("%s: %s: %w", c.file, c.name, err)
 	}
 	return r, nil
@@ -79,7 +83,8 @@ func (c *Case) run(ctx context.Context, m *machine, r *Result) error {
 		}
 	}
 	if len(c.when) > 0 {
-		switch reason, err := m.append(ctx, c.when); {
+		reason, err := m.append(ctx, c.when)
+		switch {
 		case err != nil:
 			return err
 		case c.refused == "" && reason != "":
@@ -90,31 +95,36 @@ func (c *Case) run(ctx context.Context, m *machine, r *Result) error {
 			r.failf("the append was refused with %q, want %q", reason, c.refused)
 		}
 	}
-	if err := c.checkStopped(ctx, m, r); err != nil || c.rows == nil {
+	if err := c.checkStopped(ctx, m, r); err != nil {
 		return err
+	}
+	if c.rows == nil {
+		return nil
 	}
 	return c.checkRows(ctx, m, r)
 }
 
 func (c *Case) checkStopped(ctx context.Context, m *machine, r *Result) error {
-	missing := maps.Clone(c.stopped)
+	notStopped := maps.Clone(c.stopped)
 	for _, p := range c.set.Projections {
 		failures, err := m.failures(ctx, p.Name)
 		if err != nil {
 			return err
 		}
 		for _, f := range failures {
-			delete(missing, f.Key)
+			delete(notStopped, f.Key)
 			reason := expr.Way(f.Reason)
-			if want, expected := c.stopped[f.Key]; !expected {
+			want, expected := c.stopped[f.Key]
+			if !expected {
 				r.failf("row %q of %s stopped: %s", f.Key, p.Name, reason)
 			} else if !strings.Contains(reason, want) {
 				r.failf("row %q of %s stopped with %q, want %q", f.Key, p.Name, reason, want)
 			}
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(missing)) {
-		r.failf("row %q did not stop, want it stopped with %q", key, missing[key])
+
+	for _, key := range slices.Sorted(maps.Keys(notStopped)) {
+		r.failf("row %q did not stop, want it stopped with %q", key, notStopped[key])
 	}
 	return nil
 }
@@ -124,9 +134,9 @@ func (c *Case) checkRows(ctx context.Context, m *machine, r *Result) error {
 	if err != nil {
 		return err
 	}
-	either := maps.Clone(got)
-	maps.Copy(either, c.rows)
-	for _, key := range slices.Sorted(maps.Keys(either)) {
+	allRows := maps.Clone(got)
+	maps.Copy(allRows, c.rows)
+	for _, key := range slices.Sorted(maps.Keys(allRows)) {
 		changes, err := jsondiff.Of(got[key], c.rows[key])
 		if err != nil {
 			return err

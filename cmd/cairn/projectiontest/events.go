@@ -28,17 +28,20 @@ func (c *Case) setEvents(t *caseForm) error {
 		if err != nil {
 			return fmt.Errorf("given[%d]: %w", i, err)
 		}
-		c.given, clock = append(c.given, e), e.Time
+		c.given = append(c.given, e)
+		clock = e.Time
 	}
+
 	for i, form := range t.When {
 		e, err := form.decode(clock)
-		if err == nil && i > 0 && e.Time != clock {
-			err = errors.New("time: the events of one append share a time; set it on the first one")
-		}
 		if err != nil {
 			return fmt.Errorf("when[%d]: %w", i, err)
 		}
-		c.when, clock = append(c.when, e), e.Time
+		if i > 0 && e.Time != clock {
+			return fmt.Errorf("when[%d]: time: the events of one append share a time; set it on the first one", i)
+		}
+		c.when = append(c.when, e)
+		clock = e.Time
 	}
 	return nil
 }
