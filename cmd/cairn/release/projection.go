@@ -1,7 +1,6 @@
 package release
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,16 +26,21 @@ func planProjection(d definitions.Projection) planFunc {
 			}
 			return p.c.WaitLive(ctx, d.Name, defined.Generation, nil)
 		}
-		now, err := p.c.Projection(ctx, d.Name)
+
+		current, err := p.c.Projection(ctx, d.Name)
 		if client.IsNotFound(err) {
-			s.Action, s.Provisional = Create, p.converts
+			s.Action = Create
+			s.Provisional = p.converts
 			return p.tryProjection(ctx, s, &d)
 		}
 		if err != nil {
 			return err
 		}
-		now = *cmp.Or(now.Next, &now)
-		old, err := projection.ParseDefinition(d.Name, now.Definition)
+		if current.Next != nil { // compare with the newest generation, even if it is not live yet
+			current = *current.Next
+		}
+
+		old, err := projection.ParseDefinition(d.Name, current.Definition)
 		if err != nil {
 			return fmt.Errorf("this release of cairn can't read the cluster's definition: %w", err)
 		}
@@ -44,31 +48,35 @@ func planProjection(d definitions.Projection) planFunc {
 			return err
 		}
 		changesRules := slices.ContainsFunc(s.Changes, func(c jsondiff.Change) bool { return !strings.HasPrefix(c.Path, "/indexes") })
-		switch engine := projection.EngineAt(p.version); {
-		case now.Engine == 0 || now.Engine >= engine || s.keepsEngine:
+		engine := projection.EngineAt(p.version)
+		switch {
+		case current.Engine == 0 || current.Engine >= engine || s.keepsEngine:
 		case len(s.Changes) > 0 && !changesRules:
 			s.keepsEngine = true
-			s.notef("keeps expression engine %d, because only its indexes change; the next release upgrades it, which can change rows", now.Engine)
+			s.notef("keeps expression engine %d, because only its indexes change; the next release upgrades it, which can change rows", current.Engine)
 		default:
-			s.Changes = append(s.Changes, jsondiff.Change{Path: "/engine", Old: fmt.Append(nil, now.Engine), New: fmt.Append(nil, engine)})
+			s.Changes = append(s.Changes, jsondiff.Change{Path: "/engine", Old: fmt.Append(nil, current.Engine), New: fmt.Append(nil, engine)})
 		}
 		if len(s.Changes) == 0 {
-			return p.awaitProjection(s, &now)
+			return p.awaitProjection(s, &current)
 		}
-		s.Action, s.Provisional = Change, p.converts
+
+		s.Action = Change
+		s.Provisional = p.converts
 		s.notef("all rows are rebuilt")
 		return p.tryProjection(ctx, s, &d)
 	}
 }
 
 // awaitProjection makes s wait for a generation that is still being built.
-func (p *planner) awaitProjection(s *Step, now *client.Projection) error {
-	if b := now.Blocked; b != nil {
-		return refusal{fmt.Errorf("it can't go live, because the event at position %d has no key: %s; give the event a key, or null", b.Position, b.Reason)}
+func (p *planner) awaitProjection(s *Step, current *client.Projection) error {
+	blocked := current.Blocked
+	if blocked != nil {
+		return refusal{fmt.Errorf("it can't go live, because the event at position %d has no key: %s; give the event a key, or null", blocked.Position, blocked.Reason)}
 	}
-	if now.State != client.StateLive {
+	if current.State != client.StateLive {
 		s.Action = Wait
-		s.run = func(ctx context.Context) error { return p.c.WaitLive(ctx, now.Name, now.Generation, nil) }
+		s.run = func(ctx context.Context) error { return p.c.WaitLive(ctx, current.Name, current.Generation, nil) }
 	}
 	return nil
 }
@@ -78,20 +86,20 @@ func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Pro
 	if s.Provisional && p.simulates {
 		return nil
 	}
-	_, t, err := p.c.TryProjection(ctx, d.JSON, client.TryOptions{Limit: 1})
+	_, trial, err := p.c.TryProjection(ctx, d.JSON, client.TryOptions{Limit: 1})
 	if err != nil {
 		return err
 	}
-	s.noteNew(t.Warnings)
-	if p.version < event.ClusterVersionIndexes && s.Action == Change && t.Deleted > 0 {
-		t.DropsDeleted = true // the node may be too old to tell
+	s.noteNew(trial.Warnings)
+	if p.version < event.ClusterVersionIndexes && s.Action == Change && trial.Deleted > 0 {
+		trial.DropsDeleted = true // the node may be too old to tell
 	}
-	if !t.Complete {
-		s.notef("the trial ended at position %d; 'cairn projection try --for' covers more events", t.Through)
+	if !trial.Complete {
+		s.notef("the trial ended at position %d; 'cairn projection try --for' covers more events", trial.Through)
 	}
-	s.recordTrial(&t.Trial, t.Refusals)
-	if t.Refusal != "" {
-		return s.judge(t.Refusal + " (see 'cairn projection apply --help')")
+	s.recordTrial(&trial.Trial, trial.Refusals)
+	if trial.Refusal != "" {
+		return s.judge(trial.Refusal + " (see 'cairn projection apply --help')")
 	}
 	return nil
 }

@@ -65,39 +65,49 @@ func planSchema(d definitions.Schema) planFunc {
 			}
 			p.coming = p.registered
 		}
-		r, body := d.Registration, d.JSON
-		if old := p.registered.Registration(r.Type, r.Number); old != nil {
+		r := d.Registration
+		body := d.JSON
+		old := p.registered.Registration(r.Type, r.Number)
+		if old != nil {
 			if err := s.compare(old.Canonical(), r.Canonical()); err != nil {
 				return err
 			}
 			if len(s.Changes) == 0 { // the cluster accepts only the formatting that it has stored
-				r, body = *old, old.Canonical()
+				r = *old
+				body = old.Canonical()
 			}
 		}
-		r.Engine, r.Version = projection.EngineAt(p.version), projection.SchemaVersionAt(p.version)
+
+		r.Engine = projection.EngineAt(p.version)
+		r.Version = projection.SchemaVersionAt(p.version)
 		s.request = api.ReleaseStep{Kind: s.Kind, Name: r.Type, Number: r.Number, Definition: body}
 		s.run = func(ctx context.Context) error {
 			_, err := p.c.RegisterSchemaWith(ctx, r.Type, r.Number, body, client.SchemaOptions{StopRows: p.StopRows})
 			return err
 		}
 		r.Continues = r.Renamed != "" && p.coming.IsNew(r.Renamed) // the simulation reports it if events use the name
-		next, invalid := p.coming.With(&r)
-		if errors.Is(invalid, schema.ErrUnchanged) {
+		next, schemaErr := p.coming.With(&r)
+		if errors.Is(schemaErr, schema.ErrUnchanged) {
 			types, err := p.c.Types(ctx)
-			if slices.ContainsFunc(types, func(t client.TypeSchemas) bool { return t.Type == r.Type && t.Pending == r.Number }) {
-				s.Action, p.converts = Wait, true
+			isPending := func(t client.TypeSchemas) bool { return t.Type == r.Type && t.Pending == r.Number }
+			if slices.ContainsFunc(types, isPending) {
+				s.Action = Wait
+				p.converts = true
 			}
 			return err
 		}
-		if invalid == nil {
-			invalid = cmp.Or(r.CheckFormats(), p.coming.CheckTotal(&r))
+		if schemaErr != nil {
+			return refusal{schemaErr}
 		}
-		if invalid != nil {
-			return refusal{invalid}
+		if err := cmp.Or(r.CheckFormats(), p.coming.CheckTotal(&r)); err != nil {
+			return refusal{err}
 		}
-		s.Action, s.converts = Create, r.Converts()
+
+		s.Action = Create
+		s.converts = r.Converts()
 		s.Provisional = p.converts || p.simulates && p.hasReleases() // in a release, its effect depends on the projections
-		p.coming, p.converts = next, p.converts || r.Converts()
+		p.coming = next
+		p.converts = p.converts || r.Converts()
 		s.Renamed = r.Renamed
 		for _, warning := range r.Warnings() {
 			s.notef("warning: %s", warning)

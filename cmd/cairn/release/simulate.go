@@ -21,7 +21,8 @@ func (p *Plan) simulate(ctx context.Context) error {
 	for i, s := range steps {
 		if i < len(result.Steps) {
 			s.record(&result.Steps[i])
-			if isLaterSchema := s.Kind == "schema" && i > 0; p.atomic && isLaterSchema && s.Action == Refused {
+			isLaterSchema := s.Kind == "schema" && i > 0
+			if p.atomic && isLaterSchema && s.Action == Refused {
 				s.Reason = "this or an earlier schema of the release has a fault: " + s.Reason
 			}
 		} else if p.Err() == nil {
@@ -43,7 +44,8 @@ func (s *Step) record(t *api.StepTrial) {
 	s.Provisional = false
 	switch {
 	case t.Refusal != "":
-		s.Action, s.Reason = Refused, t.Refusal
+		s.Action = Refused
+		s.Reason = t.Refusal
 	case t.Merges:
 		s.notef("warning: %s is already in use, so filters, projections and groups must list both names to receive all events", s.Renamed)
 	case s.Renamed != "":
