@@ -37,6 +37,7 @@ func (a *aliaser) resolve(ctx context.Context, plan *Plan) error {
 			matching[l.typeScan] = l.text
 		}
 	}
+
 	for _, l := range slices.Backward(literals) {
 		if l.text == l.shown {
 			continue
@@ -107,7 +108,8 @@ func (a *aliaser) comparedWithProbe(p *program) *instruction {
 	for _, in := range p.all {
 		for _, c := range p.comparisonsOf(in) {
 			for _, sides := range [][2][]*instruction{{c.left, c.right}, {c.right, c.left}} {
-				if read := a.typeRead(p, sides[0]); read != nil && c.isEquality && slices.ContainsFunc(sides[1], isProbe) {
+				read := a.typeRead(p, sides[0])
+				if read != nil && c.isEquality && slices.ContainsFunc(sides[1], isProbe) {
 					return read
 				}
 			}
@@ -119,7 +121,8 @@ func (a *aliaser) comparedWithProbe(p *program) *instruction {
 // typeRead returns the first of sources that reads the type column, or nil.
 func (a *aliaser) typeRead(p *program, sources []*instruction) *instruction {
 	for _, in := range sources {
-		if c := p.column(in); c != nil && c.table == a.of && c.name == a.of.TypeColumn {
+		c := p.column(in)
+		if c != nil && c.table == a.of && c.name == a.of.TypeColumn {
 			return in
 		}
 	}
@@ -140,7 +143,8 @@ func (a *aliaser) checkPatterns(ctx context.Context, plan *Plan) error {
 				continue
 			}
 			for _, alias := range slices.Sorted(maps.Keys(a.of.Aliases)) {
-				shown, misses := a.of.Aliases[alias], false
+				shown := a.of.Aliases[alias]
+				misses := false
 				query := fmt.Sprintf("SELECT %[1]s(?1, ?2) AND NOT %[1]s(?1, ?3)", test)
 				if err := a.empty.QueryRowContext(ctx, query, constant.p4, alias, shown).Scan(&misses); err != nil {
 					return err
@@ -160,14 +164,16 @@ func (a *aliaser) looseTest(p *program, in *instruction) (function string, value
 	changesCase := func(in *instruction) bool {
 		return (in.function() == "lower" || in.function() == "upper") && a.typeRead(p, p.sources(p.inputs(in)...)) != nil
 	}
-	if name := in.function(); name == "like" || name == "glob" {
+	name := in.function()
+	if name == "like" || name == "glob" {
 		subject := p.sources(operand{in, in.p2 + 1})
 		if a.typeRead(p, subject) != nil || slices.ContainsFunc(subject, changesCase) {
 			return name, p.sources(operand{in, in.p2})
 		}
 	}
 	for _, c := range p.comparisonsOf(in) {
-		if both := slices.Concat(c.left, c.right); c.isEquality && slices.ContainsFunc(both, changesCase) {
+		both := slices.Concat(c.left, c.right)
+		if c.isEquality && slices.ContainsFunc(both, changesCase) {
 			values = append(values, both...)
 		}
 	}

@@ -24,16 +24,16 @@ func (c *checker) check(ctx context.Context, in *instruction) error {
 	if arithmetic[in.op] || calculating[in.function()] {
 		return c.checkCalculation(ctx, in)
 	}
-	var failed error
+	var errs error
 	for _, compared := range c.comparisonsOf(in) {
 		if compared.isEquality {
 			c.checkNames(compared.left, compared.right)
 		}
 		if !compared.isConverted {
-			failed = errors.Join(failed, c.checkComparison(ctx, compared.left, compared.right))
+			errs = errors.Join(errs, c.checkComparison(ctx, compared.left, compared.right))
 		}
 	}
-	return failed
+	return errs
 }
 
 // leadingNumber returns the number with which a text begins, or 0.
@@ -61,24 +61,26 @@ func (c *checker) checkComparison(ctx context.Context, left, right []*instructio
 		return err
 	}
 	for _, sides := range [][2][]*instruction{{left, right}, {right, left}} {
-		texts, numbers := c.values(sides[0]), c.values(sides[1])
+		texts := c.values(sides[0])
+		numbers := c.values(sides[1])
 		if !texts.may(text) || !numbers.may(number) { // a mismatch is ruled out without reading any table
 			continue
 		}
-		aText, err := c.example(ctx, texts, text)
+		textExample, err := c.example(ctx, texts, text)
 		if err != nil {
 			return err
 		}
-		if aText == "" {
+		if textExample == "" {
 			continue
 		}
-		aNumber, err := c.example(ctx, numbers, number)
-		if aNumber != "" {
-			c.warn("the query compares strings (%s) with numbers (%s), so its result may be wrong: '7' is neither equal to 7 nor less than 10. Convert one side, as in cast(x as real)",
-				aText, aNumber)
-		}
-		if aNumber != "" || err != nil {
+		numberExample, err := c.example(ctx, numbers, number)
+		if err != nil {
 			return err
+		}
+		if numberExample != "" {
+			c.warn("the query compares strings (%s) with numbers (%s), so its result may be wrong: '7' is neither equal to 7 nor less than 10. Convert one side, as in cast(x as real)",
+				textExample, numberExample)
+			return nil
 		}
 	}
 	return nil
@@ -86,10 +88,13 @@ func (c *checker) checkComparison(ctx context.Context, left, right []*instructio
 
 func (c *checker) checkDigits(ctx context.Context, vs values) error {
 	found, err := c.example(ctx, vs, huge)
+	if err != nil {
+		return err
+	}
 	if found != "" {
 		c.warn("the query compares numbers that are rounded to about 16 digits (%s), so different ones may count as equal. Send such numbers as strings", found)
 	}
-	return err
+	return nil
 }
 
 // checkCalculation warns if a non-numeric string is coerced to a number, or if % drops a fraction.

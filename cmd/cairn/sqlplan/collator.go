@@ -31,10 +31,11 @@ var tokens = regexp.MustCompile(`(?s)(?:'[^']*')+|(?:"[^"]*")+|` + "(?:`[^`]*`)+
 // an inserted clause could override.
 func collatePlaces(query string) (places []int) {
 	for _, match := range tokens.FindAllStringIndex(query, -1) {
-		switch token := query[match[0]:match[1]]; {
+		token := query[match[0]:match[1]]
+		switch {
 		case strings.EqualFold(token, "collate"):
 			return nil
-		case token[0] == '-' || token[0] == '/':
+		case token[0] == '-' || token[0] == '/': // a comment
 		case token[0] != '\'' || timeLike.MatchString(token[1:]):
 			places = append(places, match[1])
 		}
@@ -49,12 +50,15 @@ func (c *collator) collate(ctx context.Context, plan *Plan) error {
 	if err != nil {
 		return err
 	}
+
 	best, err := c.survey(ctx, p)
 	if err != nil {
 		return err
 	}
-	places, inserted := collatePlaces(plan.Query), 0
-	for _, place := range places[:min(len(places), maxCompiled/len(p.all))] {
+	places := collatePlaces(plan.Query)
+	inserted := 0
+	attempts := min(len(places), maxCompiled/len(p.all))
+	for _, place := range places[:attempts] {
 		if best.asStrings == 0 {
 			break
 		}
@@ -68,13 +72,15 @@ func (c *collator) collate(ctx context.Context, plan *Plan) error {
 			return err
 		}
 		// A clause can split a sort that GROUP BY and ORDER BY shared, which leaves one half for a later clause.
-		if found.asStrings < best.asStrings || found.asStrings == best.asStrings && found.asInstants > best.asInstants {
+		fixesHalf := found.asStrings == best.asStrings && found.asInstants > best.asInstants
+		if found.asStrings < best.asStrings || fixesHalf {
 			plan.Query = query
 			p = tried
 			best = found
 			inserted += len(clause)
 		}
 	}
+
 	for _, warning := range best.warnings {
 		plan.warn(warning)
 	}
@@ -123,6 +129,7 @@ func (s *survey) add(in *instruction, collation string, left, right times) {
 		s.warnings = append(s.warnings, fmt.Sprintf("the query compares times (%s) with %s, which is not a valid time, so its result may be wrong. "+
 			"Write times like '2026-03-05 08:00:00+01:00'", both.name, both.unreadable))
 	}
+
 	switch {
 	case isDayBound, len(both.formats) == 1 && !both.isUnknown:
 	case collation == instant:

@@ -16,18 +16,19 @@ const conversionBits = 0x47
 
 // comparisonsOf returns the comparisons that an instruction makes.
 func (p *program) comparisonsOf(in *instruction) (all []comparison) {
-	at := func(register int) []*instruction { return p.sources(operand{in, register}) }
-	switch name := in.function(); {
+	sourcesOf := func(register int) []*instruction { return p.sources(operand{in, register}) }
+	name := in.function()
+	switch {
 	case in.op == "Eq", in.op == "Ne", comparisons[in.op] && in.p5&conversionBits != 0:
-		c := comparison{left: at(in.p3), right: at(in.p1), collation: in.collation(0), isEquality: in.op == "Eq" || in.op == "Ne"}
+		c := comparison{left: sourcesOf(in.p3), right: sourcesOf(in.p1), collation: in.collation(0), isEquality: in.op == "Eq" || in.op == "Ne"}
 		// A typed column converts the other operand to its affinity. That is correct, except when numbers are ordered
 		// as text.
-		to := in.p5 & conversionBits
-		c.isConverted = to > toText || to == toText && c.isEquality
+		affinity := in.p5 & conversionBits
+		c.isConverted = affinity > toText || affinity == toText && c.isEquality
 		all = append(all, c)
 	case in.op == "Found" || in.op == "NotFound": // these opcodes implement IN, among other things
 		for i := range leadingNumber(in.p4) {
-			c := comparison{left: at(in.p3 + i), right: p.stored(in.p1, i), isEquality: true, isConverted: p.isConverted(in.p1, i)}
+			c := comparison{left: sourcesOf(in.p3 + i), right: p.stored(in.p1, i), isEquality: true, isConverted: p.isConverted(in.p1, i)}
 			opens := p.with("OpenEphemeral", in.p1)
 			for _, duplicate := range p.with("OpenDup", in.p1) {
 				opens = append(opens, p.with("OpenEphemeral", duplicate.p2)...)
@@ -45,12 +46,12 @@ func (p *program) comparisonsOf(in *instruction) (all []comparison) {
 	case in.op == "Compare": // UNION and the like
 		for i := range in.p3 {
 			column := p.all[in.at-1].permuted(i)
-			all = append(all, comparison{left: at(in.p1 + column), right: at(in.p2 + column), collation: in.collation(i)})
+			all = append(all, comparison{left: sourcesOf(in.p1 + column), right: sourcesOf(in.p2 + column), collation: in.collation(i)})
 		}
 	case (name == "min" || name == "max" || name == "nullif") && p.all[in.at-1].op == "CollSeq":
 		arguments := p.sources(p.inputs(in)...)
 		if in.op == "AggStep" {
-			arguments = at(in.p2)
+			arguments = sourcesOf(in.p2)
 		}
 		all = append(all, comparison{left: arguments, right: arguments, collation: p.all[in.at-1].collation(0)})
 	}
@@ -60,7 +61,8 @@ func (p *program) comparisonsOf(in *instruction) (all []comparison) {
 // collation returns the name of the collation for the i-th key. EXPLAIN shows a single one with its encoding, as in
 // "BINARY-8", and a list with its length and sort flags, as in "k(2,B,-N.instant)".
 func (in *instruction) collation(i int) string {
-	if keys := strings.Split(strings.TrimSuffix(in.p4, ")"), ","); i+1 < len(keys) {
+	keys := strings.Split(strings.TrimSuffix(in.p4, ")"), ",")
+	if i+1 < len(keys) {
 		return strings.TrimPrefix(strings.TrimPrefix(keys[i+1], "-"), "N.")
 	}
 	return strings.TrimSuffix(in.p4, "-8")
@@ -68,7 +70,8 @@ func (in *instruction) collation(i int) string {
 
 // permuted returns the column that a Compare after this instruction uses as its i-th key.
 func (in *instruction) permuted(i int) int {
-	if columns := strings.Split(strings.TrimPrefix(in.p4, "["), ","); in.op == "Permutation" && i < len(columns) {
+	columns := strings.Split(strings.TrimPrefix(in.p4, "["), ",")
+	if in.op == "Permutation" && i < len(columns) {
 		return leadingNumber(columns[i])
 	}
 	return i

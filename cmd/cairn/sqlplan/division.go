@@ -64,30 +64,34 @@ func (d *divisions) compile(ctx context.Context, db *sql.DB, tables map[int]*tab
 
 // decide rewrites the divisions that must keep their fraction, and warns about those that truncate.
 func (d *divisions) decide(p *program) (plan Plan, err error) {
-	keeps, drops := make(map[int]bool), make(map[int]bool) // by mark; SQLite may compile a division several times
+	keeps, truncates := make(map[int]bool), make(map[int]bool) // by mark; SQLite may compile a division several times
 	for _, in := range p.all {
 		if in.op != "Divide" {
 			continue
 		}
 		mark := p.markOf(in)
 		next := p.all[in.at+1]
-		isMeant := next.op == "Cast" && next.p1 == in.p3 && next.p2 == toInteger
+		isCastToInteger := next.op == "Cast" && next.p1 == in.p3 && next.p2 == toInteger
 		if p.hasFraction(in, make(map[*instruction]bool)) {
 			keeps[mark] = true
 		} else {
-			drops[mark] = drops[mark] || !isMeant
+			truncates[mark] = truncates[mark] || !isCastToInteger
 		}
 	}
+
 	isShared := len(d.marks) > 1 && d.marks[1] == 1
-	if _, hasWhole := drops[1]; isShared && keeps[1] && hasWhole {
+	_, hasWhole := truncates[1]
+	if isShared && keeps[1] && hasWhole {
 		return Plan{}, errUnnamed
 	}
+
 	for i, mark := range d.marks {
-		if drops[mark] && !keeps[mark] {
+		if truncates[mark] && !keeps[mark] {
 			plan.warn(fmt.Sprintf("the division in %q has integer operands, so it cuts off the fraction: 7/2 is 3. Write 7*1.0/2 for 3.5, or cast(7/2 as integer) if you mean it",
 				d.around(d.places[i])))
 		}
 	}
+
 	plan.Query = d.with(func(mark int) string {
 		if keeps[mark] {
 			return keepsFraction
@@ -100,9 +104,11 @@ func (d *divisions) decide(p *program) (plan Plan, err error) {
 // around returns the words of the query before and after a '/'.
 func (d *divisions) around(place int) string {
 	const space = " \t\r\n"
-	before, after := strings.TrimRight(d.query[:place], space), strings.TrimLeft(d.query[place+1:], space)
+	before := strings.TrimRight(d.query[:place], space)
+	after := strings.TrimLeft(d.query[place+1:], space)
 	end := len(d.query)
-	if i := strings.IndexAny(after, space+","); i >= 0 {
+	i := strings.IndexAny(after, space+",")
+	if i >= 0 {
 		end -= len(after) - i
 	}
 	return d.query[strings.LastIndexAny(before, space+",")+1 : end]
@@ -130,7 +136,8 @@ func (p *program) hasFraction(in *instruction, seen map[*instruction]bool) bool 
 		return false
 	}
 	seen[in] = true
-	if c := p.column(in); c != nil {
+	c := p.column(in)
+	if c != nil {
 		return c.table.IsField(c.name)
 	}
 	switch {

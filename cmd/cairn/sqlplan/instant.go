@@ -73,7 +73,8 @@ func parseTime(s string) (t time.Time, f format, ok bool) {
 	}
 	if r.skip("T") || r.skip(" ") || r.skip("t") {
 		t = t.Add(r.clock())
-		f.separator, f.zone = s[len(time.DateOnly)], r.rest
+		f.separator = s[len(time.DateOnly)]
+		f.zone = r.rest
 		t = t.Add(-r.offset())
 	}
 	year = t.Year() // the offset may have moved it out of the range that sorts as a string
@@ -97,7 +98,8 @@ func (r *timeReader) atDigit() bool { return r.rest != "" && '0' <= r.rest[0] &&
 func (r *timeReader) number(prefix string, width, limit int) (n int) {
 	hasPrefix := r.skip(prefix)
 	for ; width > 0 && r.atDigit(); width-- {
-		n, r.rest = n*10+int(r.rest[0]-'0'), r.rest[1:]
+		n = n*10 + int(r.rest[0]-'0')
+		r.rest = r.rest[1:]
 	}
 	if !hasPrefix || width > 0 || n > limit {
 		r.failed = true
@@ -107,14 +109,17 @@ func (r *timeReader) number(prefix string, width, limit int) (n int) {
 
 // clock reads a time of day.
 func (r *timeReader) clock() time.Duration {
-	d := time.Duration(r.number("", 2, 23)*60+r.number(":", 2, 59)) * time.Minute
+	hours := r.number("", 2, 23)
+	minutes := r.number(":", 2, 59)
+	d := time.Duration(hours*60+minutes) * time.Minute
 	if !r.skip(":") {
 		return d
 	}
 	d += time.Duration(r.number("", 2, 59)) * time.Second
 	if r.skip(".") {
 		for unit := time.Second / 10; r.atDigit(); unit /= 10 {
-			d, r.rest = d+unit*time.Duration(r.rest[0]-'0'), r.rest[1:]
+			d += unit * time.Duration(r.rest[0]-'0')
+			r.rest = r.rest[1:]
 		}
 	}
 	return d
@@ -123,12 +128,14 @@ func (r *timeReader) clock() time.Duration {
 // offset reads an optional zone: Z, UTC, ±HH, ±HHMM or ±HH:MM.
 func (r *timeReader) offset() time.Duration {
 	r.skip(" ")
-	sign, unit := "+", time.Minute
+	sign := "+"
+	unit := time.Minute
 	switch {
 	case r.rest == "", r.skip("Z"), r.skip("z"), r.skip("UTC"):
 		return 0
 	case r.rest[0] == '-':
-		sign, unit = "-", -time.Minute
+		sign = "-"
+		unit = -time.Minute
 	}
 	minutes := r.number(sign, 2, 23) * 60
 	if r.skip(":") || r.atDigit() {

@@ -85,8 +85,10 @@ func compile(ctx context.Context, db *sql.DB, query string, parameters int, tabl
 		}
 		in.p4 = p4.String
 		in.first, in.last = in.results()
-		p.all, p.byP1[in.p1] = append(p.all, &in), append(p.byP1[in.p1], &in)
+		p.all = append(p.all, &in)
+		p.byP1[in.p1] = append(p.byP1[in.p1], &in)
 	}
+
 	p.before = make([][]edge, len(p.all))
 	for _, in := range p.all {
 		p.link(in)
@@ -116,18 +118,19 @@ func (p *program) link(in *instruction) {
 	if jumps[in.op] {
 		add(in.p2, plainly)
 	}
-	goesOn := !ends[in.op]
+
+	fallsThrough := !ends[in.op]
 	switch {
 	case in.op == "Jump":
 		add(in.p1, plainly)
 		add(in.p2, plainly)
 		add(in.p3, plainly)
 	case in.op == "InitCoroutine":
-		goesOn = in.p2 == 0
+		fallsThrough = in.p2 == 0
 	case in.op == "Gosub":
 		add(in.p2, byCall)
 	case in.op == "Return":
-		goesOn = in.p3 == 1
+		fallsThrough = in.p3 == 1
 		for _, call := range p.with("Gosub", in.p1) {
 			add(call.at+1, byReturn)
 		}
@@ -142,7 +145,7 @@ func (p *program) link(in *instruction) {
 			}
 		}
 	}
-	if goesOn {
+	if fallsThrough {
 		add(in.at+1, plainly)
 	}
 }
@@ -185,12 +188,15 @@ func (p *program) writers(o operand) (found []*instruction) {
 		at       int
 		isCalled bool // the walk has gone into a subroutine
 	}
+
 	seen := make(map[step]bool)
 	for todo := []step{{at: o.of.at}}; len(todo) > 0; todo = todo[1:] {
 		from := todo[0]
 		for _, e := range p.before[from.at] {
-			in, to := e.from, step{e.from.at, from.isCalled || e.how == byReturn}
-			if seen[to] || from.isCalled && e.how == byCall {
+			in := e.from
+			to := step{at: in.at, isCalled: from.isCalled || e.how == byReturn}
+			leavesSubroutine := from.isCalled && e.how == byCall
+			if seen[to] || leavesSubroutine {
 				continue
 			}
 			seen[to] = true
@@ -251,7 +257,8 @@ func (p *program) arguments(call *instruction) int {
 		for written > last && !p.all[written].writes(call.p2+n) {
 			written--
 		}
-		if isConstant := uint32(call.p1)>>n&1 == 1; written == last && !isConstant {
+		isConstant := uint32(call.p1)>>n&1 == 1
+		if written == last && !isConstant {
 			return n
 		}
 		last = written
@@ -264,7 +271,8 @@ func (p *program) column(in *instruction) *column {
 		return nil
 	}
 	for _, open := range p.with("OpenRead", in.p1) {
-		if t := p.tables[open.p2]; t != nil && in.p2 < len(t.columns) {
+		t := p.tables[open.p2]
+		if t != nil && in.p2 < len(t.columns) {
 			return &t.columns[in.p2]
 		}
 	}

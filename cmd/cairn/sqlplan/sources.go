@@ -41,7 +41,8 @@ func (s *search) register(o operand, fields []int) {
 	for _, in := range s.writers(o) {
 		switch {
 		case in.op == "Copy" || in.op == "SCopy" || in.op == "IntCopy" || in.op == "Move":
-			s.register(operand{in, in.p1 + o.register - in.p2}, fields)
+			offset := o.register - in.p2 // the instruction may copy a range of registers
+			s.register(operand{in, in.p1 + offset}, fields)
 		case in.op == "RowData" || in.op == "SorterData":
 			s.cursor(in.p1, fields)
 		case in.op == "Column" && len(s.with("OpenRead", in.p1)) == 0:
@@ -72,7 +73,8 @@ func (s *search) cursor(cursor int, fields []int) {
 	for _, in := range s.all {
 		switch {
 		case in.op == "OpenDup" && (in.p1 == cursor || in.p2 == cursor): // two cursors for one table
-			s.cursor(in.p1+in.p2-cursor, fields)
+			otherCursor := in.p1 + in.p2 - cursor
+			s.cursor(otherCursor, fields)
 		case in.p1 == cursor && inserts[in.op]:
 			s.register(operand{in, in.p2}, fields)
 		case in.op == "Column" && in.p1 == cursor:

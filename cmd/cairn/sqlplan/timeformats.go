@@ -25,9 +25,11 @@ var (
 
 // add records a value. name describes where it comes from.
 func (t *times) add(name, s string) {
-	switch _, f, ok := parseTime(s); {
+	_, f, ok := parseTime(s)
+	switch {
 	case ok:
-		t.formats[f], t.name = true, name
+		t.formats[f] = true
+		t.name = name
 	case timePrefix.MatchString(s):
 		t.isUnknown = true
 	case t.unreadable == "" && timeLike.MatchString(s):
@@ -37,7 +39,8 @@ func (t *times) add(name, s string) {
 
 func (t *times) merge(other times) {
 	maps.Copy(t.formats, other.formats)
-	t.name, t.unreadable = max(t.name, other.name), max(t.unreadable, other.unreadable)
+	t.name = max(t.name, other.name)
+	t.unreadable = max(t.unreadable, other.unreadable)
 	t.isUnknown = t.isUnknown || other.isUnknown
 }
 
@@ -57,8 +60,10 @@ func (t *times) all(test func(format) bool) bool {
 func (c *collator) timesOf(ctx context.Context, p *program, sources []*instruction) (times, error) {
 	t := times{formats: make(map[format]bool)}
 	for _, in := range sources {
-		v, name := p.value(in), in.function()
-		switch column := p.column(in); {
+		v := p.value(in)
+		name := in.function()
+		column := p.column(in)
+		switch {
 		case column != nil && column.name == column.table.TimeColumn:
 			t.add(v.name, "2006-01-02T15:04:05.000000000Z")
 		case v.query != "":

@@ -50,7 +50,8 @@ func (p *program) values(sources []*instruction) (all values) {
 }
 
 func (p *program) value(in *instruction) value {
-	texts, numbers := []kind{text}, []kind{number}
+	texts := []kind{text}
+	numbers := []kind{number}
 	if c, name, expression := p.path(in); c != nil {
 		v := value{name: c.table.Name + "." + name}
 		if in.op == "Column" && strings.EqualFold(c.typ, "INTEGER") {
@@ -61,6 +62,7 @@ func (p *program) value(in *instruction) value {
 		v.isText = in.op == "Column" && strings.EqualFold(c.typ, "TEXT")
 		return v
 	}
+
 	switch name := in.function(); {
 	case in.op == "String8":
 		if _, err := strconv.ParseFloat(strings.TrimSpace(in.p4), 64); err != nil {
@@ -96,24 +98,29 @@ func (p *program) path(in *instruction) (c *column, name, expression string) {
 		return c, c.name, quote(c.name)
 	}
 	inputs := p.inputs(in)
-	if !extracting[in.function()] && in.function() != "->" || len(inputs) != 2 {
+	isExtraction := extracting[in.function()] || in.function() == "->"
+	if !isExtraction || len(inputs) != 2 {
 		return nil, "", ""
 	}
-	of, at := p.sources(inputs[0]), p.sources(inputs[1])
-	if len(of) != 1 || len(at) != 1 || of[0].at >= in.at { // a recursive query can define a value in terms of itself
+
+	documents := p.sources(inputs[0])
+	paths := p.sources(inputs[1])
+	if len(documents) != 1 || len(paths) != 1 || documents[0].at >= in.at { // a recursive query can define a value in terms of itself
 		return nil, "", ""
 	}
-	step := literal(at[0].p4)
-	if at[0].op == "Integer" {
-		step = strconv.Itoa(at[0].p1)
-	} else if at[0].op != "String8" {
+
+	step := literal(paths[0].p4)
+	if paths[0].op == "Integer" {
+		step = strconv.Itoa(paths[0].p1)
+	} else if paths[0].op != "String8" {
 		return nil, "", ""
 	}
+
 	operator := "->>"
 	if in.function() == "->" {
 		operator = "->"
 	}
-	c, name, expression = p.path(of[0])
+	c, name, expression = p.path(documents[0])
 	return c, name + operator + step, fmt.Sprintf("CASE WHEN json_valid(%[1]s) THEN (%[1]s) %s %s END", expression, operator, step)
 }
 
@@ -142,12 +149,18 @@ func (c *checker) example(ctx context.Context, vs values, k kind) (string, error
 // search returns the first stored value of kind k. Most columns contain only strings or only ordinary numbers, so it tests
 // broader kinds first. Their cached results limit such a column to one full scan.
 func (c *checker) search(ctx context.Context, v value, k kind) (found sql.NullString, err error) {
-	kinds := map[kind][]kind{number: {number}, text: {unusual, text}, word: {unusual, word}, huge: {number, unusual, huge}}[k]
+	kinds := map[kind][]kind{
+		number: {number},
+		text:   {unusual, text},
+		word:   {unusual, word},
+		huge:   {number, unusual, huge},
+	}[k]
 	if v.isText { // a TEXT column would compare the bounds of unusual as strings
 		kinds = []kind{k}
 	}
 	for _, k := range kinds {
-		if found, err = c.find(ctx, v, k); err != nil || !found.Valid {
+		found, err = c.find(ctx, v, k)
+		if err != nil || !found.Valid {
 			break
 		}
 	}
