@@ -45,24 +45,27 @@ func verifyCluster(ctx context.Context, a *cli.App, v *verdict, f *verifyFlags) 
 	if err != nil {
 		return err
 	}
+
 	newest, err := proof.Unsigned(signed)
 	if err != nil {
 		return err
 	}
 	all, err := askNodes(ctx, a, &cluster, newest.Size)
-	for _, w := range all {
-		defer w.Close()
+	for _, node := range all {
+		defer node.Close()
 	}
 	if err != nil {
 		return err
 	}
+
 	members := cluster.Members
 	if a.Pin {
 		members = nil
-		for _, w := range all {
-			members = append(members, w.Member)
+		for _, node := range all {
+			members = append(members, node.Member)
 		}
 	}
+
 	agreed := largestGroup(all)
 	if len(all) == 0 {
 		return errors.New("no node responds any more")
@@ -74,30 +77,36 @@ func verifyCluster(ctx context.Context, a *cli.App, v *verdict, f *verifyFlags) 
 		}
 		return fmt.Errorf("no node returns a head with its signature: %s%s", cli.Explain(all[0].err), hint)
 	}
+
 	v.setHead(agreed[0].head)
 	v.Head = string(agreed[0].signed)
 	v.setAncestors(cluster.Ancestors)
 	if err := v.compareNodes(ctx, members, all, agreed); err != nil {
 		return err
 	}
+
 	for _, m := range cluster.Members {
-		if !slices.ContainsFunc(all, func(w *nodeHead) bool { return w.err == nil && w.Server == m.Server }) {
+		if !slices.ContainsFunc(all, func(node *nodeHead) bool { return node.err == nil && node.Server == m.Server }) {
 			v.Skipped = append(v.Skipped, cli.MemberName(&cluster, m))
 		}
 	}
+
 	keys := v.trust(agreed)
 	if err := v.checkEarlierHeads(ctx, agreed[0]); err != nil {
 		return err
 	}
 	if f.full {
-		err = verifyHeaders(ctx, a, v, agreed[0])
+		if err := verifyHeaders(ctx, a, v, agreed[0]); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = v.sample(ctx, agreed, f.events)
-	}
-	// Events lost by a restore are reported once: later runs compare with the new log.
-	if err != nil || len(v.Findings) > v.lostByRestore {
+	if err := v.sample(ctx, agreed, f.events); err != nil {
 		return err
+	}
+
+	// Events lost by a restore are reported once: later runs compare with the new log.
+	if len(v.Findings) > v.lostByRestore {
+		return nil
 	}
 	return v.known.store(v.Log, knownLog{Keys: keys, Head: v.Head, Seen: time.Now().UTC().Format(time.RFC3339)})
 }
@@ -112,6 +121,7 @@ func askNodes(ctx context.Context, a *cli.App, cluster *client.Cluster, size uin
 			members = append(members, client.Member{ID: node, HTTP: node, Alive: true})
 		}
 	}
+
 	var all []*nodeHead
 	for _, m := range members {
 		address := cmp.Or(m.HTTP, m.StandbyHTTP)
@@ -127,6 +137,7 @@ func askNodes(ctx context.Context, a *cli.App, cluster *client.Cluster, size uin
 	if len(all) == 0 {
 		return nil, errors.New("the cluster lists no live node")
 	}
+
 	for i, err := range parallel.Map(all, func(w *nodeHead) error { return w.ask(ctx, cluster, size) }) {
 		all[i].err = err
 	}
@@ -146,6 +157,7 @@ func (w *nodeHead) ask(ctx context.Context, cluster *client.Cluster, size uint64
 	if w.signed, err = w.TreeHead(ctx, size); err != nil {
 		return err
 	}
+
 	known, err := w.Keys(ctx)
 	if err != nil {
 		return err
@@ -156,55 +168,61 @@ func (w *nodeHead) ask(ctx context.Context, cluster *client.Cluster, size uint64
 	if err != nil {
 		return err
 	}
+
 	w.head = opened.Head
 	if w.Server == "" {
 		signer := own[slices.IndexFunc(own, func(k client.NodeKey) bool { return k.Key == opened.Signers[0] })]
-		w.ID, w.Server = signer.Node, signer.Server
+		w.ID = signer.Node
+		w.Server = signer.Server
 	}
 	return nil
 }
 
 // largestGroup returns the largest group of nodes with the same head.
-func largestGroup(all []*nodeHead) (most []*nodeHead) {
-	same := map[proof.Head][]*nodeHead{}
-	for _, w := range all {
-		if w.err != nil {
+func largestGroup(all []*nodeHead) (largest []*nodeHead) {
+	byHead := map[proof.Head][]*nodeHead{}
+	for _, node := range all {
+		if node.err != nil {
 			continue
 		}
-		same[w.head] = append(same[w.head], w)
-		if len(same[w.head]) > len(most) {
-			most = same[w.head]
+		byHead[node.head] = append(byHead[node.head], node)
+		if len(byHead[node.head]) > len(largest) {
+			largest = byHead[node.head]
 		}
 	}
-	return most
+	return largest
 }
 
 // compareNodes records for every node whether it has the head of the largest group.
 func (v *verdict) compareNodes(ctx context.Context, members []client.Member, all, agreed []*nodeHead) error {
-	right, answered := agreed[0], 0
-	for _, w := range all {
-		if w.err == nil {
+	reference := agreed[0]
+	answered := 0
+	for _, node := range all {
+		if node.err == nil {
 			answered++
 		}
 	}
+
 	others := "most"
 	if 2*len(agreed) <= answered {
-		others = "node " + right.ID
+		others = "node " + reference.ID
 	}
 	for _, m := range members {
 		n := nodeVerdict{Node: m.ID}
-		i := slices.IndexFunc(all, func(w *nodeHead) bool { return w.Server == m.Server && w.HTTP == m.HTTP })
+		i := slices.IndexFunc(all, func(node *nodeHead) bool { return node.Server == m.Server && node.HTTP == m.HTTP })
 		switch {
 		case i < 0:
 			n.Problem = "is not reachable"
 		case all[i].err != nil:
-			badSignature, problem := (*note.InvalidSignatureError)(nil), (*client.Problem)(nil)
+			var problem *client.Problem
 			why := cli.Explain(all[i].err)
 			if errors.As(all[i].err, &problem) {
 				why = cli.ProblemDetail(problem)
 			}
 			n.Problem = "returns no signed head: " + words.OneLine(why)
-			if errors.As(all[i].err, &badSignature) || problem != nil && problem.Code == client.CodeCorrupt {
+			hasBadSignature := errors.As(all[i].err, new(*note.InvalidSignatureError))
+			isCorrupt := problem != nil && problem.Code == client.CodeCorrupt
+			if hasBadSignature || isCorrupt {
 				v.found("node %s %s", m.ID, n.Problem)
 			} else {
 				v.unproved("node %s %s", m.ID, n.Problem)
@@ -212,8 +230,8 @@ func (v *verdict) compareNodes(ctx context.Context, members []client.Member, all
 		default:
 			n.Root = base64.StdEncoding.EncodeToString(all[i].head.Root[:])
 		}
-		if n.Root != "" && all[i].head != right.head {
-			first, err := firstDifference(ctx, all[i], right)
+		if n.Root != "" && all[i].head != reference.head {
+			first, err := firstDifference(ctx, all[i], reference)
 			if err != nil {
 				return err
 			}
@@ -228,12 +246,13 @@ func (v *verdict) compareNodes(ctx context.Context, members []client.Member, all
 
 // firstDifference returns the first position at which two nodes' logs differ, by binary search over their tree heads.
 func firstDifference(ctx context.Context, one, other *nodeHead) (uint64, error) {
-	same, differ := uint64(0), one.head.Size
+	same := uint64(0)
+	differ := one.head.Size
 	for differ-same > 1 {
 		size := same + (differ-same)/2
 		var heads [2]proof.Head
-		for i, w := range []*nodeHead{one, other} {
-			signed, err := w.TreeHead(ctx, size)
+		for i, node := range []*nodeHead{one, other} {
+			signed, err := node.TreeHead(ctx, size)
 			if err != nil {
 				return 0, err
 			}
@@ -253,13 +272,13 @@ func firstDifference(ctx context.Context, one, other *nodeHead) (uint64, error) 
 // trust returns the keys to save. The first run trusts the keys that the nodes return (trust on first use). Later runs
 // accept a new key only if a known key has signed the same head.
 func (v *verdict) trust(agreed []*nodeHead) []client.NodeKey {
-	before := v.keys(v.Log)
-	keys := slices.Clone(before)
-	for _, w := range agreed {
-		i := slices.IndexFunc(v.Nodes, func(n nodeVerdict) bool { return n.Node == w.ID })
-		for _, k := range w.keys {
-			isNewKey := len(before) > 0 && !slices.Contains(before, k)
-			if isNewKey && k.Server == w.Server && strings.HasPrefix(k.Key, proof.Origin(v.Log)+"+") {
+	knownKeys := v.keys(v.Log)
+	keys := slices.Clone(knownKeys)
+	for _, node := range agreed {
+		i := slices.IndexFunc(v.Nodes, func(n nodeVerdict) bool { return n.Node == node.ID })
+		for _, k := range node.keys {
+			isNewKey := len(knownKeys) > 0 && !slices.Contains(knownKeys, k)
+			if isNewKey && k.Server == node.Server && strings.HasPrefix(k.Key, proof.Origin(v.Log)+"+") {
 				v.Nodes[i].NewKey = true
 			}
 			if !slices.Contains(keys, k) {
@@ -267,43 +286,44 @@ func (v *verdict) trust(agreed []*nodeHead) []client.NodeKey {
 			}
 		}
 	}
-	if len(before) == 0 {
+	if len(knownKeys) == 0 {
 		return keys
 	}
-	for _, w := range agreed {
-		if _, err := proof.Open(w.signed, verifiers(before)); err == nil {
+
+	for _, node := range agreed {
+		if _, err := proof.Open(node.signed, verifiers(knownKeys)); err == nil {
 			return keys
 		}
 	}
 	v.found("no known key has signed the head. If all nodes were replaced, give a file with the output of GET /v1/keys with --keys")
-	return before
+	return knownKeys
 }
 
 // checkEarlierHeads verifies that the log is a continuation of the earlier heads.
-func (v *verdict) checkEarlierHeads(ctx context.Context, w *nodeHead) error {
+func (v *verdict) checkEarlierHeads(ctx context.Context, node *nodeHead) error {
 	for _, before := range v.earlier() {
 		if before.Size > v.Size {
 			v.addContinuation(before, fmt.Errorf("there are %s, but an earlier signed head covered %s", words.Counted(v.Size, "event"), words.Thousands(before.Size)))
 			continue
 		}
-		between, err := w.Consistency(ctx, before.Size, w.head.Size)
+		consistency, err := node.Consistency(ctx, before.Size, node.head.Size)
 		if err != nil {
 			return err
 		}
 		from := before.Head
 		from.Log = v.Log // an ancestor log has the same tree over the shared events
-		v.addContinuation(before, proof.CheckConsistency(from, w.head, between.Hashes))
+		v.addContinuation(before, proof.CheckConsistency(from, node.head, consistency.Hashes))
 	}
 	return nil
 }
 
 // verifyHeaders computes the tree from the headers of all events.
-func verifyHeaders(ctx context.Context, a *cli.App, v *verdict, w *nodeHead) error {
+func verifyHeaders(ctx context.Context, a *cli.App, v *verdict, node *nodeHead) error {
 	bar := cli.NewProgress(a.Stderr)
 	defer bar.Clear()
-	tree := proof.NewTree(w.head.Log)
-	for tree.Size() < w.head.Size {
-		headers, err := w.Entries(ctx, tree.Size()/256, int(min(256, w.head.Size-tree.Size())))
+	tree := proof.NewTree(node.head.Log)
+	for tree.Size() < node.head.Size {
+		headers, err := node.Entries(ctx, tree.Size()/256, int(min(256, node.head.Size-tree.Size())))
 		if err != nil {
 			return err
 		}
@@ -312,13 +332,14 @@ func verifyHeaders(ctx context.Context, a *cli.App, v *verdict, w *nodeHead) err
 				return err
 			}
 		}
-		bar.Events("reading events", tree.Size(), w.head.Size)
+		bar.Events("reading events", tree.Size(), node.head.Size)
 	}
+
 	got, err := tree.Head()
 	if err != nil {
 		return err
 	}
-	if got != w.head {
+	if got != node.head {
 		v.found("the events don't match the signed head")
 		return nil
 	}
@@ -333,26 +354,28 @@ func (v *verdict) sample(ctx context.Context, nodes []*nodeHead, n int) error {
 	for uint64(len(chosen)) < min(uint64(n), head.Size) {
 		chosen[1+rand.Uint64N(head.Size)] = true
 	}
+
 	var mu sync.Mutex // guards v and gone
 	var gone []uint64
-	g, asking := errgroup.WithContext(ctx)
+	g, groupCtx := errgroup.WithContext(ctx)
 	g.SetLimit(8)
 	i := 0
 	for position := range chosen {
-		w := nodes[i%len(nodes)]
+		node := nodes[i%len(nodes)]
 		i++
 		g.Go(func() error {
-			record, err := w.Record(asking, position)
+			record, err := node.Record(groupCtx, position)
 			if err != nil {
 				return err
 			}
-			in, err := w.Inclusion(asking, position, head.Size)
+			inclusion, err := node.Inclusion(groupCtx, position, head.Size)
 			if err != nil {
 				return err
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			switch err := checkEvent(position, &record, in, head); {
+			err = checkEvent(position, &record, inclusion, head)
+			switch {
 			case err != nil:
 				v.found("%v", err)
 			case len(record.Payload) == 0:
@@ -363,9 +386,13 @@ func (v *verdict) sample(ctx context.Context, nodes []*nodeHead, n int) error {
 			return nil
 		})
 	}
-	if err := g.Wait(); err != nil || len(gone) == 0 {
+	if err := g.Wait(); err != nil {
 		return err
 	}
+	if len(gone) == 0 {
+		return nil
+	}
+
 	var recorded missingData
 	for _, stream := range [...]string{event.StreamErasures, event.StreamDeletions, event.StreamExtracts} {
 		for e, err := range nodes[0].AllOfStream(ctx, stream, client.ReadOptions{}) {
