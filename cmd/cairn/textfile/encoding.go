@@ -25,7 +25,9 @@ func Decode(r io.Reader, name string) (*bufio.Reader, error) {
 	}
 	text := bufio.NewReaderSize(r, 64<<10)
 	mark, _ := text.Peek(3)
-	if bytes.HasPrefix(mark, []byte("\ufeff")) || bytes.HasPrefix(mark, []byte("\xff\xfe")) || bytes.HasPrefix(mark, []byte("\xfe\xff")) || checkFormat(text) != nil {
+	hasUTF8Mark := bytes.HasPrefix(mark, []byte("\ufeff"))
+	hasUTF16Mark := bytes.HasPrefix(mark, []byte("\xff\xfe")) || bytes.HasPrefix(mark, []byte("\xfe\xff"))
+	if hasUTF8Mark || hasUTF16Mark || checkFormat(text) != nil {
 		return ToUTF8(text), nil
 	}
 	return ToUTF8(transform.NewReader(text, encoding.NewDecoder())), nil
@@ -45,26 +47,31 @@ func CheckEncoding(text []byte) error {
 	if utf8.Valid(text) {
 		return nil
 	}
-	at := 0
-	for at < len(text) {
-		r, size := utf8.DecodeRune(text[at:])
+	firstInvalid := 0
+	for firstInvalid < len(text) {
+		r, size := utf8.DecodeRune(text[firstInvalid:])
 		if r == utf8.RuneError && size <= 1 {
 			break
 		}
-		at += size
+		firstInvalid += size
 	}
-	isEnd := func(r rune) bool { return r < utf8.RuneSelf && !unicode.IsLetter(r) }
-	begin := bytes.LastIndexFunc(text[:at], isEnd) + 1
+
+	endsWord := func(r rune) bool { return r < utf8.RuneSelf && !unicode.IsLetter(r) }
+	begin := bytes.LastIndexFunc(text[:firstInvalid], endsWord) + 1
 	end := len(text)
-	if n := bytes.IndexFunc(text[at:], isEnd); n >= 0 {
-		end = at + n
+	n := bytes.IndexFunc(text[firstInvalid:], endsWord)
+	if n >= 0 {
+		end = firstInvalid + n
 	}
-	word := text[begin:min(end, at+20)]
+
+	word := text[begin:min(end, firstInvalid+20)]
+
+	isImplausible := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.Is(unicode.Sc, r) }
 	var readings []string
 	for _, p := range codePages {
-		read, err := p.page.NewDecoder().String(string(word))
-		if err == nil && strings.IndexFunc(read, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.Is(unicode.Sc, r) }) < 0 {
-			readings = append(readings, fmt.Sprintf("--encoding %s reads %q", p.name, read))
+		decoded, err := p.page.NewDecoder().String(string(word))
+		if err == nil && !strings.ContainsFunc(decoded, isImplausible) {
+			readings = append(readings, fmt.Sprintf("--encoding %s reads %q", p.name, decoded))
 		}
 	}
 	if readings == nil {

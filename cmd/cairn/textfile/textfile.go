@@ -34,7 +34,10 @@ func ToUTF8(r io.Reader) *bufio.Reader {
 		order = unicode.BigEndian
 	default:
 		begin, _ := text.Peek(text.Buffered())
-		if at := bytes.IndexByte(begin, '\r'); at >= 0 && at < len(begin)-1 && !bytes.Contains(begin, []byte("\n")) {
+		firstCR := bytes.IndexByte(begin, '\r')
+		// A CR at the end of the buffer may be the first half of a CRLF.
+		endsLinesWithCR := firstCR >= 0 && firstCR < len(begin)-1 && !bytes.Contains(begin, []byte("\n"))
+		if endsLinesWithCR {
 			return bufio.NewReaderSize(transform.NewReader(text, runes.Map(lineEnd)), 64<<10)
 		}
 		return text
