@@ -21,10 +21,11 @@ func (l *processLister) withoutGroup(ctx context.Context, name string) iter.Seq2
 		}
 		for _, name := range names {
 			for row, err := range l.client.Rows(ctx, name, client.RowsOptions{}) {
-				var f *processForm
-				if err == nil {
-					f, err = orphan(ctx, l.client, name, &row)
+				if err != nil {
+					yield(nil, err)
+					return
 				}
+				f, err := orphan(ctx, l.client, name, &row)
 				if !yield(f, err) || err != nil {
 					return
 				}
@@ -43,7 +44,8 @@ func listsWithoutGroup(ctx context.Context, c *client.Client, only string) (name
 		if only != "" && p.Name != only || !process.IsList(p.Name, p.Definition) {
 			continue
 		}
-		switch g, err := c.Group(ctx, p.Name); {
+		g, err := c.Group(ctx, p.Name)
+		switch {
 		case client.IsNotFound(err), err == nil && !isOfProcesses(&g):
 			names = append(names, p.Name)
 		case unlessForbidden(err) != nil:
@@ -56,19 +58,22 @@ func listsWithoutGroup(ctx context.Context, c *client.Client, only string) (name
 // orphan builds the output for an instance that has no consumer group. The tag prefix was stored in the group, so
 // orphan infers it from the instance's last event.
 func orphan(ctx context.Context, c *client.Client, name string, row *client.Row) (*processForm, error) {
-	p, id := &processes{name: name}, strings.TrimPrefix(row.Key, name+"-")
+	p := &processes{name: name}
+	id := strings.TrimPrefix(row.Key, name+"-")
 	last, err := lastOfStream(ctx, c, row.Key)
 	if unlessForbidden(err) != nil {
 		return nil, err
 	}
 	if last != nil {
-		if at := slices.IndexFunc(last.Tags, func(tag string) bool { return strings.HasSuffix(tag, ":"+id) }); at >= 0 {
+		at := slices.IndexFunc(last.Tags, func(tag string) bool { return strings.HasSuffix(tag, ":"+id) })
+		if at >= 0 {
 			p.key = strings.TrimSuffix(last.Tags[at], id)
 		}
 	}
 	f, err := p.form(p.key+id, row)
-	if err == nil {
-		f.NoGroup = true
+	if err != nil {
+		return f, err
 	}
-	return f, err
+	f.NoGroup = true
+	return f, nil
 }
