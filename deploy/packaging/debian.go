@@ -20,10 +20,13 @@ func (r *release) debian(processor, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	config, err := nfpm.Parse(strings.NewReader(os.Expand(string(text), func(name string) string { return variables[name] })))
+
+	expanded := os.Expand(string(text), func(name string) string { return variables[name] })
+	config, err := nfpm.Parse(strings.NewReader(expanded))
 	if err != nil {
 		return err
 	}
+
 	info, err := config.Get("deb")
 	if err != nil {
 		return err
@@ -32,6 +35,7 @@ func (r *release) debian(processor, dir string) (err error) {
 	for _, c := range info.Contents {
 		c.FileInfo.MTime = r.time
 	}
+
 	info = nfpm.WithDefaults(info)
 	f, err := os.Create(filepath.Join(r.out, deb.Default.ConventionalFileName(info)))
 	if err != nil {
@@ -46,13 +50,15 @@ func (r *release) debian(processor, dir string) (err error) {
 // the commit time orders those builds, and also builds that share a number, such as 1.2.0+0a1b2c3.
 func debianVersion(version string, committed time.Time) string {
 	v := strings.TrimPrefix(version, "v")
-	if v == "" || v[0] < '0' || v[0] > '9' || !strings.Contains(v, ".") {
+	lacksReleaseNumber := v == "" || v[0] < '0' || v[0] > '9' || !strings.Contains(v, ".")
+	if lacksReleaseNumber {
 		v = "0.0~" + committed.Format("20060102150405") + "+" + v
 	} else if number, commit, found := strings.Cut(v, "+"); found {
 		v = number + "+" + committed.Format("20060102150405") + "+" + commit
 	}
 	number, rest, _ := strings.Cut(v, "-")
-	if rest != "" && !strings.HasPrefix(rest, "dirty") && (rest[0] < '0' || rest[0] > '9') {
+	isPrerelease := rest != "" && !strings.HasPrefix(rest, "dirty") && (rest[0] < '0' || rest[0] > '9')
+	if isPrerelease {
 		v = number + "~" + rest
 	}
 	return strings.ReplaceAll(v, "-", "+")
