@@ -40,21 +40,26 @@ func (d *Decoder) Texts(to *[]string, most int) error {
 		*to = append(*to, s)
 		return nil
 	})
-	if err == nil && n > most {
+	if err != nil {
+		return err
+	}
+	if n > most {
 		return &TooLargeError{Size: n, Limit: most}
 	}
-	return err
+	return nil
 }
 
 // CountTexts skips the next value and returns how many strings in it are elements of arrays. It
 // allocates no memory for them.
 func (d *Decoder) CountTexts() (n int, err error) {
-	for depth := d.dec.StackDepth(); ; {
+	depth := d.dec.StackDepth()
+	for {
 		token, err := d.dec.ReadToken()
 		if err != nil {
 			return 0, err
 		}
-		if in, _ := d.dec.StackIndex(d.dec.StackDepth()); token.Kind() == '"' && in == '[' {
+		container, _ := d.dec.StackIndex(d.dec.StackDepth())
+		if token.Kind() == '"' && container == '[' {
 			n++
 		}
 		if d.dec.StackDepth() == depth {
@@ -100,7 +105,8 @@ func (d *Decoder) uint(to *uint64, bits int) error {
 	if err != nil {
 		return err
 	}
-	if *to, err = strconv.ParseUint(Digits(tok.String()), 10, bits); err != nil {
+	*to, err = strconv.ParseUint(Digits(tok.String()), 10, bits)
+	if err != nil {
 		return errors.New("must be a whole number, 0 or more")
 	}
 	return nil
@@ -136,12 +142,13 @@ func (d *Decoder) Place(to *uint64, log *string) error {
 	if err := d.Text(&s); err != nil {
 		return err
 	}
-	number, of, _ := strings.Cut(s, "@")
+	number, logID, _ := strings.Cut(s, "@")
 	n, err := strconv.ParseUint(number, 10, 64)
-	if err != nil || of == "" || len(of) > MaxID || strconv.FormatUint(n, 10) != number {
+	if err != nil || logID == "" || len(logID) > MaxID || strconv.FormatUint(n, 10) != number {
 		return errors.New(`must be a whole number, 0 or more, optionally with the id of its log, such as "123@<log id>"`)
 	}
-	*to, *log = n, of
+	*to = n
+	*log = logID
 	return nil
 }
 

@@ -22,7 +22,8 @@ type Names struct {
 
 // Check returns the first error from Faults, or nil.
 func (n Names) Check() error {
-	if faults := n.Faults(); len(faults) > 0 {
+	faults := n.Faults()
+	if len(faults) > 0 {
 		return faults[0]
 	}
 	return nil
@@ -49,6 +50,7 @@ func (n Names) Faults() (faults []error) {
 	if len(faults) > 0 {
 		n.Category, n.StreamPrefix = "", "" // avoid follow-on errors for the other names
 	}
+
 	add(n.checkPrefix())
 	for i, name := range n.Streams {
 		add(n.checkStream(fmt.Sprintf("streams[%d]", i), name))
@@ -56,6 +58,7 @@ func (n Names) Faults() (faults []error) {
 	for i, typ := range n.Types {
 		add(checkText(fmt.Sprintf("types[%d]", i), typ, MaxType))
 	}
+
 	for i, tag := range n.Tags {
 		add(checkText(fmt.Sprintf("tags[%d]", i), tag, MaxTag))
 	}
@@ -68,8 +71,8 @@ func dashed(name string) string { return strings.TrimSuffix(strings.TrimSuffix(n
 
 // checkPrefix returns an error if no stream in n.Category can start with n.StreamPrefix.
 func (n Names) checkPrefix() error {
-	of := n.Category + "-"
-	if n.Category == "" || strings.HasPrefix(of, n.StreamPrefix) || strings.HasPrefix(n.StreamPrefix, of) {
+	categoryPrefix := n.Category + "-"
+	if n.Category == "" || strings.HasPrefix(categoryPrefix, n.StreamPrefix) || strings.HasPrefix(n.StreamPrefix, categoryPrefix) {
 		return nil
 	}
 	return never("stream_prefix", n.StreamPrefix, "no stream of the category %q begins with it", n.Category)
@@ -94,8 +97,9 @@ func checkAllTags(field string, tags []string) error {
 	if len(tags) <= MaxTags {
 		return nil
 	}
-	if n := len(slices.Compact(slices.Sorted(slices.Values(tags)))); n > MaxTags {
-		return &InvalidError{field, fmt.Sprintf("can never match: an event must have all %d tags, and has at most %d", n, MaxTags)}
+	distinct := len(slices.Compact(slices.Sorted(slices.Values(tags))))
+	if distinct > MaxTags {
+		return &InvalidError{field, fmt.Sprintf("can never match: an event must have all %d tags, and has at most %d", distinct, MaxTags)}
 	}
 	return nil
 }
@@ -124,7 +128,11 @@ func CheckTag(name string) error { return checkText("tag", name, MaxTag) }
 func CheckName(name string) error {
 	valid := name != "" && len(name) <= maxName
 	for i, c := range []byte(name) {
-		valid = valid && ('a' <= c && c <= 'z' || '0' <= c && c <= '9' || i > 0 && strings.IndexByte("_-.", c) >= 0)
+		isAlphanumeric := 'a' <= c && c <= 'z' || '0' <= c && c <= '9'
+		isInnerPunctuation := i > 0 && (c == '_' || c == '-' || c == '.')
+		if !isAlphanumeric && !isInnerPunctuation {
+			valid = false
+		}
 	}
 	if !valid {
 		return &InvalidError{"name", fmt.Sprintf("%q must begin with a letter or digit, followed by up to %d of a-z, 0-9, '_', '-' and '.'", name, maxName-1)}

@@ -19,8 +19,11 @@ func SameContent(a, b *Event) bool {
 }
 
 func samePayload(a, b *Event) bool {
-	return (bytes.Equal(a.Data, b.Data) || isJSON(a.ContentType) && sameJSON(a.Data, b.Data)) &&
-		(bytes.Equal(a.Meta, b.Meta) || sameJSON(orEmpty(a.Meta), orEmpty(b.Meta)))
+	sameData := bytes.Equal(a.Data, b.Data) || isJSON(a.ContentType) && sameJSON(a.Data, b.Data)
+	if !sameData {
+		return false
+	}
+	return bytes.Equal(a.Meta, b.Meta) || sameJSON(orEmpty(a.Meta), orEmpty(b.Meta))
 }
 
 // sameHeader compares the content fields that survive an erasure.
@@ -36,7 +39,13 @@ func sameHeader(a, b *Event) bool {
 }
 
 func sameTags(a, b []string) bool {
-	return slices.Equal(a, b) || len(a) == len(b) && slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+	if slices.Equal(a, b) {
+		return true
+	}
+	if len(a) != len(b) {
+		return false
+	}
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
 // sameMedia compares media types, ignoring case and spaces. The multipart boundary is case-sensitive, but it also

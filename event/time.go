@@ -15,7 +15,9 @@ func RFC3339(s string) (t time.Time, ok bool) {
 	if len(s) < 20 || s[13] != ':' || s[19] == ',' {
 		return t, false
 	}
-	if zone := s[len(s)-6:]; (zone[0] == '+' || zone[0] == '-') && (zone[1:3] > "23" || zone[4:] > "59") {
+	zone := s[len(s)-6:]
+	hasOffset := zone[0] == '+' || zone[0] == '-'
+	if hasOffset && (zone[1:3] > "23" || zone[4:] > "59") {
 		return t, false
 	}
 	s = strings.ToUpper(s)
@@ -24,9 +26,14 @@ func RFC3339(s string) (t time.Time, ok bool) {
 		s = s[:17] + "59" + s[19:]
 	}
 	t, err := time.Parse(time.RFC3339Nano, s)
-	if err != nil || !leap {
-		return t, err == nil
+	if err != nil {
+		return t, false
 	}
+	if !leap {
+		return t, true
+	}
+
+	// A leap second is valid only as the last second of a UTC day.
 	t = t.Truncate(time.Second).Add(time.Second)
 	hour, minute, _ := t.UTC().Clock()
 	return t, hour == 0 && minute == 0

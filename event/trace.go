@@ -14,7 +14,12 @@ const MaxTraceState = 512
 // CheckTrace reports whether s is a valid W3C Trace Context traceparent: 00-<32 hex digits>-<16 hex digits>-<2 hex
 // digits>.
 func CheckTrace(s string) bool {
-	if len(s) != 55 || s[:3] != "00-" || s[35] != '-' || s[52] != '-' || s[3:35] == zeros[:32] || s[36:52] == zeros[:16] {
+	if len(s) != 55 || s[:3] != "00-" || s[35] != '-' || s[52] != '-' {
+		return false
+	}
+	traceID := s[3:35]
+	spanID := s[36:52]
+	if traceID == zeros[:32] || spanID == zeros[:16] { // the standard forbids IDs that are all zeros
 		return false
 	}
 	for i := 3; i < len(s); i++ {
