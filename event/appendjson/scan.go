@@ -23,7 +23,8 @@ func EachElement(field string, b []byte, each func(raw []byte) error) error {
 		return &event.InvalidError{Field: field, Reason: "must be an array"}
 	}
 	return eachPart(b, at+1, ']', "array", func(at int) (end int, err error) {
-		if end = valueEnd(b, at); end < 0 {
+		end = valueEnd(b, at)
+		if end < 0 {
 			return end, errCutShort
 		}
 		return end, each(b[at:end])
@@ -37,18 +38,21 @@ func EachMember(b []byte, each func(name string, raw []byte) error) error {
 		return &event.InvalidError{Field: "body", Reason: "must be a JSON object"}
 	}
 	return eachPart(b, at+1, '}', "object", func(at int) (end int, err error) {
-		if end = valueEnd(b, at); end < 0 {
+		end = valueEnd(b, at)
+		if end < 0 {
 			return end, errCutShort
 		}
 		name, err := jsontext.AppendUnquote(nil, b[at:end])
 		if err != nil {
 			return end, errNotJSON(at, "the name of a member")
 		}
-		if at = skipSpace(b, end); at == len(b) || b[at] != ':' {
+		at = skipSpace(b, end)
+		if at == len(b) || b[at] != ':' {
 			return end, errNotJSON(at, "a colon")
 		}
 		at = skipSpace(b, at+1)
-		if end = valueEnd(b, at); end < 0 {
+		end = valueEnd(b, at)
+		if end < 0 {
 			return end, errCutShort
 		}
 		return end, each(string(name), b[at:end])
@@ -58,7 +62,8 @@ func EachMember(b []byte, each func(name string, raw []byte) error) error {
 // eachPart iterates over the elements of an array or the fields of an object, from offset at to the closing bracket.
 // The callback receives an item's start offset and returns its end offset.
 func eachPart(b []byte, at int, bracket byte, what string, each func(at int) (end int, err error)) error {
-	if at = skipSpace(b, at); at < len(b) && b[at] == bracket {
+	at = skipSpace(b, at)
+	if at < len(b) && b[at] == bracket {
 		return endOf(b, at+1)
 	}
 	for {
@@ -104,9 +109,10 @@ func skipSpace(b []byte, at int) int {
 func valueEnd(b []byte, at int) int {
 	depth := 0
 	for i := at; i < len(b); {
-		switch c := b[i]; c {
+		switch b[i] {
 		case '"':
-			if i = textEnd(b, i); i < 0 {
+			i = textEnd(b, i)
+			if i < 0 {
 				return -1
 			}
 		case '{', '[':
@@ -153,7 +159,7 @@ func textEnd(b []byte, at int) int {
 			escapes++
 		}
 		i = end + 1
-		if escapes%2 == 0 {
+		if escapes%2 == 0 { // the backslashes escape each other, not the quotation mark
 			return i
 		}
 	}
