@@ -146,8 +146,8 @@ func (as *attributes) put(a attribute) error {
 }
 
 func checkAttributeName(name string) error {
-	odd := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }
-	if name == "" || strings.ContainsFunc(name, odd) || name == noData {
+	isInvalid := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }
+	if name == "" || strings.ContainsFunc(name, isInvalid) || name == noData {
 		return fmt.Errorf("is not a valid attribute name: use only a-z and 0-9, and not %q", noData)
 	}
 	return nil
@@ -155,7 +155,9 @@ func checkAttributeName(name string) error {
 
 // isNoText reports whether r is forbidden in CloudEvents strings.
 func isNoText(r rune) bool {
-	return r < 0x20 || 0x7f <= r && r < 0xa0 || 0xfdd0 <= r && r <= 0xfdef || r&0xfffe == 0xfffe
+	isControl := r < 0x20 || 0x7f <= r && r < 0xa0
+	isNoncharacter := 0xfdd0 <= r && r <= 0xfdef || r&0xfffe == 0xfffe
+	return isControl || isNoncharacter
 }
 
 // check returns an error for the first attribute that breaks a rule.
@@ -175,7 +177,8 @@ func (as attributes) check() error {
 			return &event.TooLargeError{Field: a.name, Size: len(a.text), Limit: rule.limit}
 		}
 		if rule.fault != nil {
-			if fault := rule.fault(a.text); fault != "" {
+			fault := rule.fault(a.text)
+			if fault != "" {
 				return &event.InvalidError{Field: a.name, Reason: fault}
 			}
 		}
@@ -198,7 +201,9 @@ func (as attributes) text(name string) string {
 // source, and id.
 func ID(source, id string) string {
 	b := binary.LittleEndian.AppendUint32(nil, uint32(len(source)))
-	sum := sha256.Sum256(append(append(b, source...), id...))
+	b = append(b, source...)
+	b = append(b, id...)
+	sum := sha256.Sum256(b)
 	return base64.RawURLEncoding.EncodeToString(sum[:])
 }
 

@@ -46,15 +46,16 @@ type content struct {
 // Decode decodes a CloudEvent in structured mode.
 func Decode(raw []byte) (event.Event, error) {
 	var c cloudEvent
-	both := false
+	hasBothDataFields := false
 	err := event.DecodeObject(raw, func(name string, d *event.Decoder) error {
 		switch name {
 		case "data", "data_base64":
 			if name != "data" && d.Null() {
 				return nil
 			}
-			both = c.data.there
-			c.data.there, c.data.binary = true, name != "data"
+			hasBothDataFields = c.data.there
+			c.data.there = true
+			c.data.binary = name != "data"
 			if c.data.binary {
 				return d.Base64(&c.data.value)
 			}
@@ -66,11 +67,11 @@ func Decode(raw []byte) (event.Event, error) {
 		}
 		return c.attributes.add(name, value)
 	})
-	if err == nil && both {
-		err = &event.InvalidError{Field: "data_base64", Reason: `can't be combined with "data": send only one of them`}
-	}
 	if err != nil {
 		return event.Event{}, err
+	}
+	if hasBothDataFields {
+		return event.Event{}, &event.InvalidError{Field: "data_base64", Reason: `can't be combined with "data": send only one of them`}
 	}
 	return c.event()
 }
@@ -88,13 +89,17 @@ func DecodeBinary(h http.Header, body []byte) (event.Event, error) {
 			return event.Event{}, &event.InvalidError{Field: name[:min(len(name), 64)], Reason: err.Error()}
 		}
 	}
-	if media := h["Content-Type"]; len(media) > 1 {
+
+	media := h["Content-Type"]
+	if len(media) > 1 {
 		return event.Event{}, &event.InvalidError{Field: "datacontenttype", Reason: "Content-Type must appear only once"}
-	} else if len(media) == 1 {
+	}
+	if len(media) == 1 {
 		if err := c.attributes.addText("datacontenttype", media[0]); err != nil {
 			return event.Event{}, &event.InvalidError{Field: "datacontenttype", Reason: err.Error()}
 		}
 	}
+
 	slices.SortFunc(c.attributes, byName) // so that the same request always gets the same error
 	c.data = content{there: len(body) > 0, binary: true, value: slices.Clone(body)}
 	return c.event()
@@ -126,12 +131,14 @@ func headerText(s string) string {
 	if !strings.Contains(s, "%") {
 		return s
 	}
+
 	b := make([]byte, 0, len(s))
 	for i := 0; i < len(s); i++ {
 		c := s[i]
 		if c == '%' && i+2 < len(s) {
 			if n, err := strconv.ParseUint(s[i+1:i+3], 16, 8); err == nil {
-				c, i = byte(n), i+2
+				c = byte(n)
+				i += 2
 			}
 		}
 		b = append(b, c)
@@ -143,34 +150,40 @@ func byName(a, b attribute) int { return cmp.Compare(a.name, b.name) }
 
 // event checks c and converts it to an event.
 func (c *cloudEvent) event() (event.Event, error) {
-	as := c.attributes
-	if v := as.text("specversion"); v != "" && v != specVersion { // other versions have other rules
+	attrs := c.attributes
+	version := attrs.text("specversion")
+	if version != "" && version != specVersion { // other versions have other rules
 		return event.Event{}, &event.InvalidError{Field: "specversion", Reason: `must be "1.0"`}
 	}
-	if err := as.check(); err != nil {
+	if err := attrs.check(); err != nil {
 		return event.Event{}, err
 	}
+
 	for _, name := range [...]string{"specversion", "id", "source", "type"} {
-		if as.text(name) == "" {
+		if attrs.text(name) == "" {
 			return event.Event{}, &event.InvalidError{Field: name, Reason: "is missing"}
 		}
 	}
+
 	e := event.Event{
-		Type: as.text("type"), ID: ID(as.text("source"), as.text("id")), IDChosen: true,
-		CorrelationID: as.text("correlationid"), CausationID: as.text("causationid"),
+		Type: attrs.text("type"), ID: ID(attrs.text("source"), attrs.text("id")), IDChosen: true,
+		CorrelationID: attrs.text("correlationid"), CausationID: attrs.text("causationid"),
 	}
-	if parent := as.text("traceparent"); event.CheckTrace(parent) {
+	parent := attrs.text("traceparent")
+	if event.CheckTrace(parent) {
 		e.Trace = parent
-		if state := as.text("tracestate"); len(state) <= event.MaxTraceState {
+		state := attrs.text("tracestate")
+		if len(state) <= event.MaxTraceState {
 			e.Trace = event.JoinTrace(parent, state)
 		}
 	}
+
 	var err error
-	if e.ContentType, e.Data, err = c.data.resolve(as.text("datacontenttype")); err != nil {
+	if e.ContentType, e.Data, err = c.data.resolve(attrs.text("datacontenttype")); err != nil {
 		return event.Event{}, err
 	}
-	e.Erased = as.isTrue(erased)
-	e.Meta = as.appendMeta(nil, c.data.there)
+	e.Erased = attrs.isTrue(erased)
+	e.Meta = attrs.appendMeta(nil, c.data.there)
 	if len(e.Meta) > event.MaxMeta {
 		return event.Event{}, &event.TooLargeError{Field: "attributes", Size: len(e.Meta), Limit: event.MaxMeta}
 	}
@@ -184,11 +197,13 @@ func (as attributes) isTrue(name string) bool {
 
 // resolve returns the data of an event and its media type, which is "" for JSON.
 func (d *content) resolve(media string) (contentType string, data []byte, err error) {
-	switch isJSON := isJSONMedia(media); {
+	isJSON := isJSONMedia(media)
+	switch {
 	case !d.there:
 		return "", []byte("null"), nil
 	case d.binary && isJSON:
-		switch fault := faultOfJSON(d.value); {
+		fault := faultOfJSON(d.value)
+		switch {
 		case fault == "":
 			v := jsontext.Value(d.value)
 			err := v.Compact(jsontext.PreserveRawStrings(true))
@@ -226,8 +241,11 @@ func (as attributes) appendMeta(dst []byte, hasData bool) []byte {
 	kept := slices.SortedFunc(slices.Values(as), byName)
 	dst = append(dst, `{"`+metaMember+`":{`...)
 	for i := range kept {
-		if a := &kept[i]; !slices.Contains(elsewhere, a.name) {
-			dst = append(append(appendText(dst, a.name), ':'), a.raw...)
+		a := &kept[i]
+		if !slices.Contains(elsewhere, a.name) {
+			dst = appendText(dst, a.name)
+			dst = append(dst, ':')
+			dst = append(dst, a.raw...)
 			dst = append(dst, ',')
 		}
 	}

@@ -26,34 +26,42 @@ func originalOf(e *event.Event) (o original, ok bool) {
 	if !bytes.Contains(e.Meta, []byte(`"`+metaMember+`"`)) {
 		return o, false
 	}
-	var kept []byte
+	var attributesJSON []byte
 	err := event.DecodeObject(e.Meta, func(name string, d *event.Decoder) error {
 		if name == metaMember {
-			return d.Value(&kept)
+			return d.Value(&attributesJSON)
 		}
 		return d.Skip()
 	})
 	if err != nil {
 		return o, false
 	}
+
 	o.hasData = true
-	err = event.DecodeObject(kept, func(name string, d *event.Decoder) error {
+	err = event.DecodeObject(attributesJSON, func(name string, d *event.Decoder) error {
 		if name == noData {
 			return d.Bool(&o.hasData)
 		}
 		raw, err := d.Raw()
-		if err == nil && slices.Contains(elsewhere, name) {
-			err = errNoCloudEvent
-		}
 		if err != nil {
 			return err
 		}
+		if slices.Contains(elsewhere, name) {
+			return errNoCloudEvent
+		}
 		return o.attributes.add(name, raw)
 	})
-	as := o.attributes
-	source, id := as.text("source"), as.text("id")
-	return o, err == nil && as.check() == nil && source != "" && id != "" && ID(source, id) == e.ID &&
-		(e.ContentType != "" || !o.hasData || isJSONMedia(as.text("datacontenttype")))
+	if err != nil || o.attributes.check() != nil {
+		return o, false
+	}
+
+	source := o.attributes.text("source")
+	id := o.attributes.text("id")
+	if source == "" || id == "" || ID(source, id) != e.ID {
+		return o, false
+	}
+	hasJSONData := o.hasData && e.ContentType == ""
+	return o, !hasJSONData || isJSONMedia(o.attributes.text("datacontenttype"))
 }
 
 // These extension attributes carry Event.UpcastError and Event.Erased.
@@ -74,7 +82,8 @@ func Append(dst []byte, e *event.Event, converted bool) []byte {
 			if converted && a.name == "dataschema" { // dataschema describes the unconverted data
 				continue
 			}
-			dst = append(append(append(append(dst, ',', '"'), a.name...), '"', ':'), a.raw...)
+			dst = appendMemberName(dst, a.name)
+			dst = append(dst, a.raw...)
 		}
 		if (o.hasData || converted) && o.attributes.text("datacontenttype") == "" { // some readers do not assume JSON
 			dst = appendTextMember(dst, "datacontenttype", cmp.Or(e.ContentType, mediaJSON))
@@ -86,12 +95,15 @@ func Append(dst []byte, e *event.Event, converted bool) []byte {
 		dst = appendTextMember(dst, "time", event.FormatTime(e.Time))
 		dst = appendTextMember(dst, "datacontenttype", cmp.Or(e.ContentType, mediaJSON))
 	}
+
 	dst = appendTextMember(dst, "correlationid", e.CorrelationID)
 	dst = appendTextMember(dst, "causationid", e.CausationID)
 	if o.attributes.text("traceparent") == "" {
 		parent, state := e.TraceContext()
-		dst = appendTextMember(appendTextMember(dst, "traceparent", parent), "tracestate", state)
+		dst = appendTextMember(dst, "traceparent", parent)
+		dst = appendTextMember(dst, "tracestate", state)
 	}
+
 	dst = appendTextMember(dst, "cairnposition", strconv.FormatUint(e.Position, 10)) // a string, because CloudEvents integers have only 32 bits
 	dst = appendTextMember(dst, "cairnversion", strconv.FormatUint(e.Version, 10))
 	dst = appendTextMember(dst, "cairnby", e.By)
@@ -114,8 +126,15 @@ func appendTextMember(dst []byte, name, value string) []byte {
 	if value == "" {
 		return dst
 	}
-	dst = append(append(append(dst, ',', '"'), name...), '"', ':')
+	dst = appendMemberName(dst, name)
 	return appendText(dst, value)
+}
+
+// appendMemberName appends a comma, the quoted name and a colon. The name must need no escaping.
+func appendMemberName(dst []byte, name string) []byte {
+	dst = append(dst, ',', '"')
+	dst = append(dst, name...)
+	return append(dst, '"', ':')
 }
 
 // Source returns the CloudEvents source attribute for events in stream that were not appended as CloudEvents.

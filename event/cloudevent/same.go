@@ -19,17 +19,18 @@ func SpellAs(stored, sent *event.Event) bool {
 		sent.ContentType = stored.ContentType
 		return true
 	}
-	was, ok := originalOf(stored)
-	is, too := originalOf(sent)
-	if !ok || !too || !maps.Equal(was.texts(stored), is.texts(sent)) {
+	storedOriginal, storedOK := originalOf(stored)
+	sentOriginal, sentOK := originalOf(sent)
+	if !storedOK || !sentOK || !maps.Equal(storedOriginal.texts(stored), sentOriginal.texts(sent)) {
 		return false
 	}
-	same := bytes.Equal(was.content(stored), is.content(sent))
-	if same {
-		sent.ContentType, sent.Data = stored.ContentType, stored.Data
+	sameData := bytes.Equal(storedOriginal.content(stored), sentOriginal.content(sent))
+	if sameData {
+		sent.ContentType = stored.ContentType
+		sent.Data = stored.Data
 	}
 	sent.Meta = stored.Meta
-	return same || was.hasData && is.hasData
+	return sameData || storedOriginal.hasData && sentOriginal.hasData
 }
 
 // texts returns the attributes as normalized strings, which can be compared across content modes.
@@ -74,7 +75,8 @@ func (o *original) content(e *event.Event) []byte {
 	if !o.hasData {
 		return nil
 	}
-	if v := jsontext.Value(bytes.Clone(e.Data)); v.Compact(jsontext.PreserveRawStrings(true)) == nil {
+	v := jsontext.Value(bytes.Clone(e.Data))
+	if v.Compact(jsontext.PreserveRawStrings(true)) == nil {
 		return v
 	}
 	return e.Data
