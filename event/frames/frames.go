@@ -55,7 +55,8 @@ func appendFields(dst []byte, e *event.Event) []byte {
 	for _, n := range [...]uint64{e.Position, e.Version, uint64(e.Time), uint64(e.Schema), erased} {
 		dst = binary.AppendUvarint(dst, n)
 	}
-	dst = appendBytes(appendBytes(dst, e.Data), e.Meta)
+	dst = appendBytes(dst, e.Data)
+	dst = appendBytes(dst, e.Meta)
 	for _, text := range texts(e) {
 		dst = appendBytes(dst, *text)
 	}
@@ -88,7 +89,8 @@ func frameSize(b []byte) int64 {
 // Measure returns the number and total size of the complete frames at the start of page.
 func Measure(page []byte) (count, size int) {
 	for n := frameSize(page); n > 0 && n <= int64(len(page)-size); n = frameSize(page[size:]) {
-		count, size = count+1, size+int(n)
+		count++
+		size += int(n)
 	}
 	return count, size
 }
@@ -105,14 +107,17 @@ func ReadPage(dst []byte, r *bufio.Reader) ([]byte, error) {
 			break
 		}
 		for left > 0 {
-			b, err := r.Peek(int(min(left, int64(max(r.Buffered(), 1)))))
+			available := max(r.Buffered(), 1) // with an empty buffer, wait for the next byte
+			b, err := r.Peek(int(min(left, int64(available))))
 			if err != nil {
 				return dst, errors.Join(io.ErrUnexpectedEOF, err)
 			}
-			dst, left = append(dst, b...), left-int64(len(b))
+			dst = append(dst, b...)
+			left -= int64(len(b))
 			_, _ = r.Discard(len(b)) // these bytes are buffered
 		}
 	}
+
 	for {
 		b, err := r.ReadSlice('\n')
 		dst = append(dst, b...)
@@ -130,7 +135,8 @@ func Decode(events []event.Event, page []byte) (_ []event.Event, rest []byte, er
 	for i := range count {
 		n := frameSize(page)
 		events = append(events, event.Event{})
-		if e := &events[len(events)-1]; page[0] == kindJSON {
+		e := &events[len(events)-1]
+		if page[0] == kindJSON {
 			*e, err = event.DecodeEvent(page[headerSize:n])
 		} else {
 			err = decodeFields(page[headerSize:n], e)
@@ -148,17 +154,23 @@ func decodeFields(b []byte, e *event.Event) error {
 	e.Position = r.number()
 	e.Version = r.number()
 	e.Time = int64(r.number())
-	schema, erased := r.number(), r.number()
-	e.Schema, e.Erased = uint32(schema), erased == 1
+	schema := r.number()
+	erased := r.number()
+	e.Schema = uint32(schema)
+	e.Erased = erased == 1
 	e.Data = bytes.Clone(r.bytes())
-	if meta := r.bytes(); len(meta) > 0 {
+	meta := r.bytes()
+	if len(meta) > 0 {
 		e.Meta = bytes.Clone(meta)
 	}
-	start, all := r.at, string(b[r.at:]) // one allocation backs all strings
+
+	start := r.at
+	all := string(b[r.at:]) // one allocation backs all strings
 	text := func() string {
 		n := len(r.bytes())
 		return all[r.at-start-n : r.at-start]
 	}
+
 	for _, field := range texts(e) {
 		*field = text()
 	}
@@ -184,14 +196,19 @@ func (r *reader) number() uint64 {
 		return uint64(r.b[r.at-1])
 	}
 	v, n := binary.Uvarint(r.b[r.at:])
-	r.at, r.failed = r.at+max(n, 0), r.failed || n <= 0
+	if n <= 0 {
+		r.failed = true
+		return 0
+	}
+	r.at += n
 	return v
 }
 
 func (r *reader) bytes() []byte {
 	n := r.number()
 	if n > uint64(len(r.b)-r.at) {
-		n, r.failed = 0, true
+		n = 0
+		r.failed = true
 	}
 	r.at += int(n)
 	return r.b[r.at-int(n) : r.at]
