@@ -20,17 +20,20 @@ type schema struct {
 // withoutEmpty removes optional arguments and list elements that are "", because many models fill in every argument.
 // It copies whatever the schema does not describe, such as the contents of event data, byte for byte.
 func (s *schema) withoutEmpty(v jsontext.Value) (jsontext.Value, error) {
-	isObject, isList := v.Kind() == '{' && s.Properties != nil, v.Kind() == '[' && s.Items != nil
+	isObject := v.Kind() == '{' && s.Properties != nil
+	isList := v.Kind() == '[' && s.Items != nil
 	if !isObject && !isList {
 		return v, nil
 	}
+
 	parts, err := jsonparts.Of(v)
 	if err != nil {
 		return nil, err
 	}
 	var kept [][]byte
 	for _, p := range parts {
-		inner, prefix := s.Items, []byte(nil)
+		inner := s.Items
+		var prefix []byte
 		if isObject {
 			if prefix, err = jsontext.AppendQuote(nil, p.Name); err != nil {
 				return nil, err
@@ -48,6 +51,7 @@ func (s *schema) withoutEmpty(v jsontext.Value) (jsontext.Value, error) {
 		}
 		kept = append(kept, append(prefix, p.Value...))
 	}
+
 	joined := bytes.Join(kept, []byte(","))
 	if isList {
 		return fmt.Appendf(nil, "[%s]", joined), nil
