@@ -40,41 +40,47 @@ func (a *Archiver) Audit(ctx context.Context, deadline time.Time) error {
 	m, err := a.readMark(ctx)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // Complete reports the missing BACKUP file
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
-	has, err := a.list(ctx)
+
+	listed, err := a.list(ctx)
 	if err != nil {
 		return err
 	}
 	maps.DeleteFunc(a.looks, func(name string, l look) bool {
-		_, there := has.files[inLog(l.file)]
-		return !there && strings.HasPrefix(name, a.dir()+"/")
+		_, exists := listed.files[inLog(l.file)]
+		return !exists && strings.HasPrefix(name, a.dir()+"/")
 	})
-	var failed error
-	whole, begun := true, false
-	for _, p := range slices.SortedFunc(maps.Keys(a.stored), func(x, y part) int { return cmp.Compare(y.last, x.last) }) {
-		f, there := has.files[p.name()]
-		if !there || f.Cold || a.stored[p] == 0 {
+	var firstErr error
+	allIntact := true
+	hasReadOne := false
+	newestFirst := func(x, y part) int { return cmp.Compare(y.last, x.last) }
+	for _, p := range slices.SortedFunc(maps.Keys(a.stored), newestFirst) {
+		f, exists := listed.files[p.name()]
+		if !exists || f.Cold || a.stored[p] == 0 {
 			continue
 		}
+
 		urgent := a.changed(f) || len(m.Erased) > 0 && !a.packedAlike(f, p)
-		timeIsUp := begun && time.Now().After(deadline) // each round reads at least one file
+		timeIsUp := hasReadOne && time.Now().After(deadline) // each round reads at least one file
 		if !urgent && !a.looks[f.Name].read && timeIsUp {
 			a.noteLook(look{file: f})
 			continue
 		}
-		begun = begun || !a.looks[f.Name].read
-		switch err := a.lookAt(ctx, f, p); {
+		hasReadOne = hasReadOne || !a.looks[f.Name].read
+		err := a.lookAt(ctx, f, p)
+		switch {
 		case errors.Is(err, ErrNotRead), ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrReplaced): // a concurrent upload may delete or replace the file
-			failed = cmp.Or(failed, fmt.Errorf("read %s: %w", a.Store.String(f.Name), err))
+			firstErr = cmp.Or(firstErr, fmt.Errorf("read %s: %w", a.Store.String(f.Name), err))
 		}
-		whole = whole && !a.lacking(f)
+		allIntact = allIntact && !a.lacking(f)
 	}
-	if failed != nil || !whole || len(m.Erased) == 0 {
-		return failed
+	if firstErr != nil || !allIntact || len(m.Erased) == 0 {
+		return firstErr
 	}
 	if m, err = a.ownMark(ctx); err != nil {
 		return err
@@ -92,8 +98,8 @@ func (a *Archiver) changed(f File) bool {
 // packedAlike reports whether the local segment is compressed and has the same size as f. Both then have the same
 // payloads, because removing a payload always shrinks a compressed file.
 func (a *Archiver) packedAlike(f File, p part) bool {
-	own, err := a.Log.Excerpt(p.first, p.last, p.finished)
-	return err == nil && own.Packed() && own.Size() == f.Size
+	local, err := a.Log.Excerpt(p.first, p.last, p.finished)
+	return err == nil && local.Packed() && local.Size() == f.Size
 }
 
 func (a *Archiver) noteLook(l look) {
@@ -111,34 +117,37 @@ func (a *Archiver) lookAt(ctx context.Context, f File, p part) error {
 	if a.wasRead(f) {
 		return nil
 	}
-	whole := false
+	intact := false
 	err := a.aside(func() (err error) {
-		whole, err = a.hasAll(ctx, f, p)
+		intact, err = a.hasAll(ctx, f, p)
 		return err
 	})
-	if err == nil {
-		a.noteLook(look{f, true, !whole})
+	if err != nil {
+		return err
 	}
-	return err
+	a.noteLook(look{file: f, read: true, lacking: !intact})
+	return nil
 }
 
 // hasAll reports whether f is intact and has every payload that the local log has for the same events. It needs no
 // lock.
 func (a *Archiver) hasAll(ctx context.Context, f File, p part) (bool, error) {
-	own, err := a.Log.Excerpt(p.first, p.last, p.finished)
+	local, err := a.Log.Excerpt(p.first, p.last, p.finished)
 	if err != nil {
 		return false, err
 	}
-	if f.MD5 != "" && f.Size == own.Size() { // a matching checksum avoids the download
-		if sum, err := md5Of(ctx, own); err == nil && sum == f.MD5 {
+	if f.MD5 != "" && f.Size == local.Size() { // a matching checksum avoids the download
+		if sum, err := md5Of(ctx, local); err == nil && sum == f.MD5 {
 			return true, nil
 		}
 	}
+
 	last, err := a.Log.Header(p.last)
 	if err != nil {
 		return false, err
 	}
-	ends, synced := false, false
+	endsAtLast := false
+	synced := false
 	errLacking := errors.New("the file is corrupt or lacks a payload")
 	files, path := onlyFile(ctx, a.Store, f)
 	err = eventlog.Dump(files, path, func(piece eventlog.Piece) error {
@@ -149,7 +158,7 @@ func (a *Archiver) hasAll(ctx context.Context, f File, p part) (bool, error) {
 		case r == nil:
 			return nil
 		}
-		ends = bytes.Equal(r.Header, last)
+		endsAtLast = bytes.Equal(r.Header, last)
 		if !r.Event.Erased || r.Event.ErasedCopy {
 			return nil
 		}
@@ -167,5 +176,5 @@ func (a *Archiver) hasAll(ctx context.Context, f File, p part) (bool, error) {
 	if errors.Is(err, errLacking) || errors.As(err, new(*eventlog.CorruptError)) {
 		return false, nil
 	}
-	return ends, err
+	return endsAtLast, err
 }

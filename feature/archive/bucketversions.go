@@ -34,7 +34,7 @@ func (b *Bucket) Purge(ctx context.Context, dir string, wanted func(name string)
 	if err != nil {
 		return err
 	}
-	var until time.Time
+	var latestLock time.Time
 	var errs error
 	kept := map[string]bool{}
 	for _, markers := range []bool{false, true} {
@@ -43,29 +43,31 @@ func (b *Bucket) Purge(ctx context.Context, dir string, wanted func(name string)
 			if v.marker != markers || hidesKeptVersion || !wanted(strings.TrimPrefix(v.key, b.prefix)) {
 				continue
 			}
-			locked, err := b.removeVersion(ctx, v)
+			lockedUntil, err := b.removeVersion(ctx, v)
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			if locked.After(until) {
-				until = locked
+			if lockedUntil.After(latestLock) {
+				latestLock = lockedUntil
 			}
 			errs = errors.Join(errs, err)
-			kept[v.key] = kept[v.key] || err != nil || !locked.IsZero()
+			if err != nil || !lockedUntil.IsZero() {
+				kept[v.key] = true
+			}
 		}
 	}
-	if errs == nil && !until.IsZero() {
-		return &LockedError{until}
+	if errs == nil && !latestLock.IsZero() {
+		return &LockedError{latestLock}
 	}
 	return errs
 }
 
 // versions lists the noncurrent versions and delete markers in a directory.
 func (b *Bucket) versions(ctx context.Context, dir string) (all []version, err error) {
-	ctx, moved, stop := withIdleTimeout(ctx)
+	ctx, noteProgress, stop := withIdleTimeout(ctx)
 	defer stop()
 	for o := range b.client.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix + dir, Recursive: true, WithVersions: true}) {
-		moved()
+		noteProgress()
 		switch {
 		case o.Err == nil && (o.IsDeleteMarker || !o.IsLatest):
 			all = append(all, version{key: o.Key, id: o.VersionID, marker: o.IsDeleteMarker})
@@ -73,7 +75,7 @@ func (b *Bucket) versions(ctx context.Context, dir string) (all []version, err e
 		case notImplemented(o.Err):
 			return nil, nil // the server does not support versioning
 		case strings.HasPrefix(o.Err.Error(), "unrecognized option"): // the MinIO client cannot parse Google's listing, and has no typed error for that
-			return b.generations(ctx, dir, moved)
+			return b.generations(ctx, dir, noteProgress)
 		default:
 			return nil, b.explain(ctx, o.Err, rightListVersions)
 		}
@@ -85,7 +87,7 @@ func (b *Bucket) versions(ctx context.Context, dir string) (all []version, err e
 }
 
 // generations implements versions for Google Cloud Storage, which uses its own listing format.
-func (b *Bucket) generations(ctx context.Context, dir string, moved func()) (all []version, err error) {
+func (b *Bucket) generations(ctx context.Context, dir string, noteProgress func()) (all []version, err error) {
 	query := url.Values{"versions": {""}, "prefix": {b.prefix + dir}}
 	for {
 		var page struct {
@@ -97,13 +99,14 @@ func (b *Bucket) generations(ctx context.Context, dir string, moved func()) (all
 		if err := b.ask(ctx, http.MethodGet, "", query, &page); err != nil {
 			return nil, b.explain(ctx, err, rightListVersions)
 		}
-		moved()
-		unknown := fmt.Errorf("the store lists the versions of %s in an unknown format", b.String(dir))
+		noteProgress()
+		errUnknownFormat := fmt.Errorf("the store lists the versions of %s in an unknown format", b.String(dir))
 		for _, v := range slices.Concat(page.Version, page.Contents) {
-			switch older := v.IsLatest == "false" || v.IsLatest == "" && v.DeletedTime != ""; {
-			case older && v.Generation == "": // a DELETE without a generation would delete the current version
-				return nil, unknown
-			case older:
+			isNoncurrent := v.IsLatest == "false" || v.IsLatest == "" && v.DeletedTime != ""
+			switch {
+			case isNoncurrent && v.Generation == "": // a DELETE without a generation would delete the current version
+				return nil, errUnknownFormat
+			case isNoncurrent:
 				all = append(all, version{key: v.Key, id: v.Generation, google: true})
 			}
 		}
@@ -111,7 +114,7 @@ func (b *Bucket) generations(ctx context.Context, dir string, moved func()) (all
 			return all, nil
 		}
 		if page.NextMarker == query.Get("marker") && page.NextGenerationMarker == query.Get("generation-marker") {
-			return nil, unknown
+			return nil, errUnknownFormat
 		}
 		query.Set("marker", page.NextMarker)
 		query.Del("generation-marker")
@@ -145,14 +148,15 @@ func (b *Bucket) removeVersion(ctx context.Context, v version) (locked time.Time
 // ask sends a request that the MinIO client has no method for, and decodes the XML response into answer unless it is
 // nil. It returns an error status as a minio.ErrorResponse.
 func (b *Bucket) ask(ctx context.Context, method, key string, query url.Values, answer any) error {
-	to, err := b.client.Presign(ctx, method, b.bucket, key, idleTime, query)
+	signedURL, err := b.client.Presign(ctx, method, b.bucket, key, idleTime, query)
 	if err != nil {
 		return err
 	}
-	r, err := http.NewRequestWithContext(ctx, method, to.String(), nil)
+	r, err := http.NewRequestWithContext(ctx, method, signedURL.String(), nil)
 	if err != nil {
 		return err
 	}
+
 	resp, err := b.http.Do(r)
 	if err != nil {
 		return cmp.Or(errors.Unwrap(err), err) // omit the URL, which contains the signature
