@@ -5,8 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"cairn/event"
 	"cairn/feature/archive"
 	"cairn/fsm/index"
@@ -37,9 +35,11 @@ func (a *Archiver) storeOld(ctx context.Context) {
 	if a.backlog.Done || stateFirst || !due {
 		return
 	}
+
 	var backlog archive.Backlog
 	var err error
-	uploaded, failures := a.uploaded, a.storing.failures
+	uploadedBefore := a.uploaded
+	failuresBefore := a.storing.failures
 	a.beside(ctx, func() { backlog, err = a.archive.StoreOld(ctx, a.deadline()) })
 	if errors.Is(err, archive.ErrNotRead) {
 		a.through = 0 // force an upload, which reloads the listing
@@ -57,14 +57,16 @@ func (a *Archiver) storeOld(ctx context.Context) {
 		}
 		a.retract()
 	}
-	a.backlog, a.unfinished = backlog, !backlog.Done
-	a.backlog.Done = backlog.Done && a.uploaded.Equal(uploaded) // a concurrent upload may mean that segments were compressed and need replacing
+
+	a.backlog = backlog
+	a.unfinished = !backlog.Done
+	a.backlog.Done = backlog.Done && a.uploaded.Equal(uploadedBefore) // a concurrent upload may mean that segments were compressed and need replacing
 	if err != nil {
 		a.storingOld.failed()
 		if a.storingOld.failures >= archiveTries {
 			a.report(err)
 		}
-	} else if a.storing.failures > failures { // a concurrent upload of new events failed, so do not clear that failure
+	} else if a.storing.failures > failuresBefore { // a concurrent upload of new events failed, so do not clear that failure
 		a.storingOld = retries{}
 	} else if a.storing.failures > 0 || a.storingOld.failures > 0 {
 		a.storingOld = retries{}
@@ -117,7 +119,9 @@ func (a *Archiver) sendState(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	s, done := a.sending, false
+
+	s := a.sending
+	done := false
 	a.beside(ctx, func() { done, err = a.archive.StoreState(ctx, &s.State, s.snapshot.OpenState, a.deadline()) })
 	if done {
 		a.dropState()
@@ -142,13 +146,13 @@ func (a *Archiver) stateDue(ctx context.Context) (due bool, err error) {
 		}
 		a.storedKnown = true
 	}
-	has := a.stored
-	if has == nil {
+	stored := a.stored
+	if stored == nil {
 		return true, nil
 	}
-	farBehind := newest.Position > has.Position+has.Position/stateGrowth
-	old := newest.Position > has.Position && time.Since(has.Time) > archiveSweeps*a.every
-	return farBehind || old, nil
+	farBehind := newest.Position > stored.Position+stored.Position/stateGrowth
+	isStale := newest.Position > stored.Position && time.Since(stored.Time) > archiveSweeps*a.every
+	return farBehind || isStale, nil
 }
 
 // beginState pins the newest snapshot for upload, unless it may contain rows derived from payloads that are being
@@ -159,6 +163,7 @@ func (a *Archiver) beginState() error {
 	if pin == nil {
 		return nil
 	}
+
 	m := pin.Manifest
 	applied, reach := a.machine.Applied()
 	a.sending = &stateUpload{archive.State{Log: m.LogID, Index: m.Index, Position: m.Position, Reach: reach, Wiped: wiped}, pin}
@@ -167,17 +172,18 @@ func (a *Archiver) beginState() error {
 		a.dropState()
 		return nil
 	}
+
 	header, err := a.machine.Header(reach)
 	if err != nil {
 		return err
 	}
 	a.sending.Leaf = archive.LeafText(header)
 	for _, f := range m.StateFiles {
-		var file vfs.File
-		rows := false
-		if file, err = pin.OpenState(f.Name); err == nil {
-			rows, err = index.MayHaveRows(f.Name, file)
+		file, err := pin.OpenState(f.Name)
+		if err != nil {
+			return err
 		}
+		rows, err := index.MayHaveRows(f.Name, file)
 		if err != nil {
 			return err
 		}

@@ -37,6 +37,7 @@ func (d *copyDetector) check(c archive.Claim) error {
 		}
 		return nil
 	}
+
 	host, _ := os.Hostname() // the serial number alone still detects older copies
 	// Release 0.6 drops the serial number, and the file that holds it can be rolled back. Then watch whether the claim changes.
 	fromHere := d.firstRead.IsZero() && c.Instance != "" && c.Instance == d.dir.Instance()
@@ -49,10 +50,11 @@ func (d *copyDetector) check(c archive.Claim) error {
 	if d.firstRead.IsZero() {
 		d.firstRead = time.Now()
 	}
+
 	// Either the claim's owner has crashed, or it is running elsewhere and will soon renew the claim.
-	mayRun := d.last.Running || d.last.Claim == 0
+	ownerMayBeRunning := d.last.Running || d.last.Claim == 0
 	elsewhere := c.Host != host || c.Instance != d.dir.Instance()
-	if mayRun && elsewhere && time.Since(d.firstRead) < 2*d.period {
+	if ownerMayBeRunning && elsewhere && time.Since(d.firstRead) < 2*d.period {
 		return fmt.Errorf("this node continues by itself after %s, unless its previous run on %s is still active", 2*d.period, c.Host)
 	}
 	return nil
@@ -61,19 +63,21 @@ func (d *copyDetector) check(c archive.Claim) error {
 // observe records whether the other members have been rejected as copies. It returns false while a server without a claim
 // should still wait for the leader's status.
 func (d *copyDetector) observe(members []membership.Member) (decided bool) {
-	var rejected, accepted, unknown bool
+	var rejected, accepted, awaitsLeader bool
 	for _, m := range members {
 		if m.ID == d.dir.Server() {
 			continue
 		}
-		unknown = unknown || m.Role == membership.RoleLeader && m.Applied == 0
+		if m.Role == membership.RoleLeader && m.Applied == 0 {
+			awaitsLeader = true
+		}
 		if m.Archive != nil {
 			rejected = rejected || strings.Contains(m.Archive.Failure, archive.ErrNotAdopted.Error())
 			accepted = accepted || m.Archive.Reached
 		}
 	}
 	d.amongCopies.Store(rejected && !accepted)
-	return !unknown || d.last.Claim > 0 || time.Since(d.started) > 2*d.period
+	return !awaitsLeader || d.last.Claim > 0 || time.Since(d.started) > 2*d.period
 }
 
 // renewClaim renews this node's claim on the archive, if that is due. A failure must not stop uploads.

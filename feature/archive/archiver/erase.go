@@ -34,11 +34,12 @@ func (c *cleaned) covers(position uint64) bool {
 // fsm.Storage.Wiped, it does not depend on the archive, where Object Lock can delay an erasure for months. State
 // uploads and deletions must continue during that time.
 func (a *Archiver) wiped() uint64 {
-	noted := a.machine.Storage().Wiped()
-	if own := a.wanted.Load(); own != nil && own.image == a.snapshots.Image() {
-		return max(noted, own.through)
+	recorded := a.machine.Storage().Wiped()
+	request := a.wanted.Load()
+	if request != nil && request.image == a.snapshots.Image() {
+		return max(recorded, request.through)
 	}
-	return noted
+	return recorded
 }
 
 // lacksPayload reports whether the payload of an event was removed from this node. It is archive.Archiver.Removed.
@@ -59,7 +60,8 @@ func (a *Archiver) Erased(through uint64, image string) error {
 		return nil
 	}
 	a.wanted.CompareAndSwap(nil, &cleaned{through: through, image: image})
-	if reason := a.eraseError.Load(); reason != nil {
+	reason := a.eraseError.Load()
+	if reason != nil {
 		return errors.Join(errArchived, *reason)
 	}
 	return errArchived
@@ -88,39 +90,45 @@ func (b *earlierLogs) left() error {
 // other cluster maintains. It also checks whether the archives of copies contain the payloads. It covers the erasures up to
 // position released.
 func (a *Archiver) eraseEarlier(ctx context.Context, released uint64) {
-	known := a.earlier.Load()
-	searched := known != nil && known.through >= released
-	retry := searched && known.left() != nil && a.erasingEarlier.due()
+	previous := a.earlier.Load()
+	searched := previous != nil && previous.through >= released
+	retry := searched && previous.left() != nil && a.erasingEarlier.due()
 	if searched && !retry {
 		return
 	}
+
 	next := earlierLogs{through: released}
 	if released == 0 {
 		a.earlier.Store(&next)
 		return
 	}
+
 	_, restoredAt, err := a.restored()
 	if err == nil {
 		r := archive.Removal{Events: (*positions.Set)(nil).With(a.machine.Erasures().Through(released)), Through: released}
 		a.beside(ctx, func() { next.found, err = a.archive.EraseEarlier(ctx, r, restoredAt) })
 	}
+
 	next.err = err
 	if ctx.Err() != nil {
 		return
 	}
-	switch left := next.left(); {
-	case left == nil:
+	remainingErr := next.left()
+	switch {
+	case remainingErr == nil:
 		a.erasingEarlier = retries{}
 		if len(next.found) > 0 {
 			a.logger.Info("erased payloads are gone from the archives of earlier logs", "through", released)
 		}
-	case errors.Is(left, archive.ErrInUse): // another cluster uses that log, and may never erase there
+	case errors.Is(remainingErr, archive.ErrInUse): // another cluster uses that log, and may never erase there
 		a.erasingEarlier.next = time.Now().Add(archiveChecks * a.every)
 	default:
 		a.erasingEarlier.failed()
 	}
-	if left := next.left(); left != nil && (known == nil || known.left() == nil) {
-		a.logger.Warn("cannot remove erased payloads from the archives of earlier logs; retrying", "error", left)
+
+	isNewFailure := remainingErr != nil && (previous == nil || previous.left() == nil)
+	if isNewFailure {
+		a.logger.Warn("cannot remove erased payloads from the archives of earlier logs; retrying", "error", remainingErr)
 	}
 	a.earlier.Store(&next)
 }
@@ -135,7 +143,8 @@ func (a *Archiver) restored() (position uint64, at time.Time, err error) {
 	}
 	defer events.Close()
 	for events.Next() {
-		if e := events.Event(); e.Type == event.TypeLogRestored {
+		e := events.Event()
+		if e.Type == event.TypeLogRestored {
 			return e.Position, time.Unix(0, e.Time), nil
 		}
 	}
@@ -145,31 +154,36 @@ func (a *Archiver) restored() (position uint64, at time.Time, err error) {
 // Erasure reports the archive's progress on the erasures up to position. noted indicates that the node has durably
 // recorded them as complete.
 func (a *Archiver) Erasure(position uint64, noted bool) *api.ErasureArchive {
-	is := &api.ErasureArchive{Place: a.archive.Place(), Gone: noted || a.wanted.Load().covers(position)}
-	if reason := a.eraseError.Load(); !is.Gone && reason != nil {
-		is.Reason, is.KeptUntil = (*reason).Error(), archive.KeptUntil(*reason)
+	status := &api.ErasureArchive{Place: a.archive.Place(), Gone: noted || a.wanted.Load().covers(position)}
+	reason := a.eraseError.Load()
+	if !status.Gone && reason != nil {
+		status.Reason = (*reason).Error()
+		status.KeptUntil = archive.KeptUntil(*reason)
 	}
+
 	known := a.earlier.Load()
 	if known == nil || known.through < position || known.err != nil {
-		is.Gone = false
-		if is.Reason == "" {
-			is.Reason = "the archives of other logs are not searched yet"
+		status.Gone = false
+		if status.Reason == "" {
+			status.Reason = "the archives of other logs are not searched yet"
 			if known != nil && known.err != nil {
-				is.Reason = known.err.Error()
+				status.Reason = known.err.Error()
 			}
 		}
-		return is
+		return status
 	}
+
 	var earlier []api.ErasureEarlier
 	for _, other := range known.found {
 		e := api.ErasureEarlier{Place: other.Place, Gone: other.Err == nil, Common: other.Common, Last: max(other.Last, other.Common)}
 		if other.Err != nil {
-			e.Reason, e.KeptUntil = other.Err.Error(), archive.KeptUntil(other.Err)
+			e.Reason = other.Err.Error()
+			e.KeptUntil = archive.KeptUntil(other.Err)
 		}
 		earlier = append(earlier, e)
 	}
 	if earlier != nil {
-		is.Earlier = &earlier
+		status.Earlier = &earlier
 	}
-	return is
+	return status
 }

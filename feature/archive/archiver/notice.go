@@ -14,20 +14,22 @@ import (
 
 // notice returns warnings for the operator about archive problems that do not prevent uploads.
 func (a *Archiver) notice() string {
-	all := []string{a.archive.Notice(), a.sharing.notice}
-	if reason := a.eraseError.Load(); reason != nil {
-		all = append(all, "an erasure is not complete in the archive: "+(*reason).Error())
+	notices := []string{a.archive.Notice(), a.sharing.notice}
+	reason := a.eraseError.Load()
+	if reason != nil {
+		notices = append(notices, "an erasure is not complete in the archive: "+(*reason).Error())
 	}
 	if a.own.Active {
-		all = append(all, a.heartbeats.doubt)
+		notices = append(notices, a.heartbeats.doubt)
 	}
 	if a.own.Active && a.unreadable != nil {
-		all = append(all, "a restore may fail: "+a.unreadable.Error())
+		notices = append(notices, "a restore may fail: "+a.unreadable.Error())
 	}
-	if n := a.archive.Cold(); a.own.Active && n > 0 {
-		all = append(all, fmt.Sprintf("%d files of the archive are in cold storage: retrieve them before a restore", n))
+	coldFiles := a.archive.Cold()
+	if a.own.Active && coldFiles > 0 {
+		notices = append(notices, fmt.Sprintf("%d files of the archive are in cold storage: retrieve them before a restore", coldFiles))
 	}
-	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
+	return strings.Join(slices.DeleteFunc(notices, func(text string) bool { return text == "" }), "; ")
 }
 
 // sharing tracks whether this node can see the files that the active uploader has stored.
@@ -47,14 +49,17 @@ func (a *Archiver) checkShared(ctx context.Context, keeper *membership.Member) {
 	if keeper == nil || !a.own.Reached || time.Now().Before(s.next) {
 		return
 	}
-	if foundAll := keeper.Archive.Position <= s.found && s.missed == 0; foundAll {
+	foundAll := keeper.Archive.Position <= s.found && s.missed == 0
+	if foundAll {
 		return
 	}
 	if strings.HasPrefix(keeper.Archive.Notice, archive.OtherCluster) { // the uploader has moved to a directory that this node does not know
 		*s = sharing{}
 		return
 	}
-	s.next, s.err = time.Now().Add(archiveHeads*a.every), nil
+
+	s.next = time.Now().Add(archiveHeads * a.every)
+	s.err = nil
 	last, err := a.archive.Last(ctx)
 	switch {
 	case err != nil:

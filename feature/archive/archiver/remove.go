@@ -18,13 +18,13 @@ const archiveSweeps = 8640
 // the system stream of erasures or of deletions, whose events between after and through identify the payloads. If done
 // is false and failure is nil, the work was interrupted and the next step retries it.
 func (a *Archiver) remove(ctx context.Context, stream string, after, through uint64, tries *retries) (events uint64, done bool, failure error) {
-	gone, err := a.machine.Storage().Removals(ctx, stream, after, through)
-	if err == nil && gone.Len() > 0 {
+	removed, err := a.machine.Storage().Removals(ctx, stream, after, through)
+	if err == nil && removed.Len() > 0 {
 		if a.sending != nil && a.sending.Wiped < through {
 			a.dropState()
 		}
 		a.storedKnown = false
-		r := archive.Removal{Events: gone, Through: through, Erased: stream == event.StreamErasures}
+		r := archive.Removal{Events: removed, Through: through, Erased: stream == event.StreamErasures}
 		a.beside(ctx, func() { err = a.archive.Remove(ctx, r) })
 	}
 	switch {
@@ -35,7 +35,7 @@ func (a *Archiver) remove(ctx context.Context, stream string, after, through uin
 		return 0, false, err
 	}
 	*tries = retries{}
-	return gone.Len(), true, nil
+	return removed.Len(), true, nil
 }
 
 // recordWait delays the removal of erased payloads until the archive has the erasure's own event, without which a restore
@@ -74,57 +74,69 @@ func (a *Archiver) erase(ctx context.Context) {
 // removeErased removes erased payloads from the archive as soon as the eraser requests it. It runs on every node, not
 // just the active uploader, because any node may have an interrupted upload. A request beyond position allowed waits.
 func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
-	own := a.wanted.Load()
-	if own == nil || own.done.Load() {
+	request := a.wanted.Load()
+	if request == nil || request.done.Load() {
 		return
 	}
-	wanted := own.through
+	wanted := request.through
 	// wanted may be the position of a later release of deletions, which must not cause the removal of a state that
 	// another node uploaded after the erasure.
 	released, _ := a.machine.Erasures().Released()
 	through := min(wanted, released)
 	if a.lockedFor > 0 && a.lockedFor != through { // a new erasure does not wait for the Object Lock that blocks an earlier one
-		a.lockedFor, a.erasing = 0, retries{}
+		a.lockedFor = 0
+		a.erasing = retries{}
 	}
 	if through > allowed || !a.erasing.due() {
 		return
 	}
+
 	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Storage().Wiped(), through, &a.erasing)
-	if until := archive.KeptUntil(err); !until.IsZero() { // back off for longer, because each attempt reads all affected files again
-		a.lockedFor, a.erasing.next = through, time.Now().Add(min(time.Until(until), archiveChecks*a.every))
+	until := archive.KeptUntil(err)
+	if !until.IsZero() { // back off for longer, because each attempt reads all affected files again
+		a.lockedFor = through
+		a.erasing.next = time.Now().Add(min(time.Until(until), archiveChecks*a.every))
 	}
-	if err != nil && a.eraseError.Swap(&err) == nil {
-		a.logger.Warn("cannot remove erased payloads from the archive; retrying", "error", err)
+	if err != nil {
+		previousErr := a.eraseError.Swap(&err)
+		if previousErr == nil {
+			a.logger.Warn("cannot remove erased payloads from the archive; retrying", "error", err)
+		}
 	}
 	if !done {
 		return
 	}
+
 	a.eraseError.Store(nil)
-	own.done.Store(true)
+	request.done.Store(true)
 	a.logger.Info("erased payloads are gone from the archive", "through", wanted)
 }
 
 // removeDeleted removes the payloads of deleted events from the archive, by default at most once a day. Only the active
 // uploader calls it.
 func (a *Archiver) removeDeleted(ctx context.Context) {
-	noted, wiped := a.machine.Storage().Wiped(), a.wiped()
-	if noted < a.removedAt { // another node's snapshot reintroduced payloads, which this node may have uploaded
+	recorded := a.machine.Storage().Wiped()
+	wiped := a.wiped()
+	if recorded < a.removedAt { // another node's snapshot reintroduced payloads, which this node may have uploaded
 		a.removed = 0
 		a.removedAt = 0
 		a.nextSweep = time.Time{}
 	}
+
 	through, _ := a.machine.Storage().Removable()
 	pending := through > a.removed && wiped >= through // the payloads are gone from the node, but may still be in the archive
 	due := !time.Now().Before(a.nextSweep) && a.removing.due()
 	if !pending || !due {
 		return
 	}
+
 	events, done, err := a.remove(ctx, event.StreamDeletions, a.removed, through, &a.removing)
 	if err != nil && a.removing.failures == 1 {
 		a.logger.Warn("cannot remove deleted data from the archive; retrying", "error", err)
 	}
 	if done {
-		a.removed, a.removedAt = through, noted
+		a.removed = through
+		a.removedAt = recorded
 	}
 	if events > 0 { // zero means that there were only new erasures, so the next sweep is not postponed
 		a.nextSweep = time.Now().Add(archiveSweeps * a.every)

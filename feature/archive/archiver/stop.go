@@ -76,22 +76,29 @@ func (a *Archiver) Finish() *UnarchivedError {
 	if position == 0 {
 		return nil
 	}
+
 	a.stopped.Store(true)
 	stored := a.archived.Load()
 	type outcome struct {
 		seen bool
 		err  error
 	}
-	ended, result := make(chan outcome, 1), outcome{err: errors.New("it does not respond")}
-	a.hangs = a.hangs || !endsWithin(archiveLast+time.Second, func() {
+
+	ended := make(chan outcome, 1)
+	result := outcome{err: errors.New("it does not respond")}
+	upload := func() {
 		ctx, cancel := context.WithTimeout(context.Background(), archiveLast)
 		defer cancel()
 		seen, err := a.storeLast(ctx, position)
 		ended <- outcome{seen, err}
-	})
+	}
+	if !a.hangs {
+		a.hangs = !endsWithin(archiveLast+time.Second, upload)
+	}
 	if !a.hangs {
 		result = <-ended
 	}
+
 	switch {
 	case result.err == nil:
 		return nil
@@ -115,7 +122,8 @@ func (a *Archiver) NoteStop(dir *datadir.Dir) error {
 	if undecided || !note.Running {
 		return nil
 	}
-	note.Running, note.CutOff = false, a.archive.LastCutOff()
+	note.Running = false
+	note.CutOff = a.archive.LastCutOff()
 	return dir.SetArchive(note)
 }
 
@@ -123,11 +131,15 @@ func (a *Archiver) NoteStop(dir *datadir.Dir) error {
 func (a *Archiver) storeLast(ctx context.Context, position uint64) (seen bool, err error) {
 	if !a.ready.Load() { // the node may have missed an erasure, so it must not upload
 		last, err := a.archive.Last(ctx)
-		if err == nil && last < position {
-			err = errors.New("the node has not been ready since its start")
+		if err != nil {
+			return false, err
 		}
-		return false, err
+		if last < position {
+			return false, errors.New("the node has not been ready since its start")
+		}
+		return false, nil
 	}
+
 	a.archive.Forget()
 	for range archiveLastTries {
 		_, err = a.archive.UploadLast(ctx)
