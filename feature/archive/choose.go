@@ -34,6 +34,7 @@ func mayHaveRelatives(ctx context.Context, store Store, l *Summary) (bool, error
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
+
 	return slices.ContainsFunc(all, func(a archived) bool {
 		unknown := a.Ancestors == nil // older releases did not record ancestors
 		return a.dir != l.Name && (unknown || l.History.Common(event.History{Log: a.Log, Ancestors: a.Ancestors}) > 0)
@@ -47,7 +48,10 @@ func (s *Survey) earlier(l *Summary) []*Summary {
 
 // before reports whether l started before the related log other.
 func (l *Summary) before(other *Summary) bool {
-	return other.continues(l) || l.Log != other.Log && !l.continues(other) && l.Began.Before(other.Began)
+	if other.continues(l) {
+		return true
+	}
+	return l.Log != other.Log && !l.continues(other) && l.Began.Before(other.Began)
 }
 
 // follows reports whether l is related to other and started after other's last event or heartbeat.
@@ -142,21 +146,25 @@ func (s *Survey) Choose(ctx context.Context, w Wish) (*Summary, error) {
 	case s.Named != nil:
 		return nil, fmt.Errorf("%s is the directory of one log, and has no log %s", s.Named.Place, w.Name)
 	case w.Name != "":
-		if i := slices.IndexFunc(s.Logs, func(l *Summary) bool { return l.Name == w.Name }); i >= 0 {
+		i := slices.IndexFunc(s.Logs, func(l *Summary) bool { return l.Name == w.Name })
+		if i >= 0 {
 			return s.Logs[i], nil
 		}
 		return nil, &SeveralError{s.Place, "it has no log with the name " + w.Name, s.Logs}
 	}
+
 	logs := s.distinct()
-	if named := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool { return l.Log != w.Log }); w.Log != "" && len(named) > 0 {
+	named := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool { return l.Log != w.Log })
+	if w.Log != "" && len(named) > 0 {
 		return s.only(named, "a cloned machine has stored different events under the same log id")
 	}
-	having := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool { return l.Stored < w.Position })
+
+	withPosition := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool { return l.Stored < w.Position })
 	switch {
 	case !w.Time.IsZero():
 		return s.chooseAt(ctx, logs, w.Time)
-	case w.Position > 0 && len(having) > 0:
-		return s.chooseThrough(having, w.Position)
+	case w.Position > 0 && len(withPosition) > 0:
+		return s.chooseThrough(withPosition, w.Position)
 	}
 	return s.only(s.live(logs, time.Time{}), "it has several logs, and none of them has clearly replaced the others")
 }
@@ -175,7 +183,8 @@ func (s *Survey) chooseThrough(logs []*Summary, position uint64) (*Summary, erro
 	if slices.ContainsFunc(logs[1:], func(l *Summary) bool { return s.Common(logs[0], l) < position }) {
 		return nil, &SeveralError{s.Place, fmt.Sprintf("its logs have different events at position %d", position), logs}
 	}
-	if live := s.live(logs, time.Time{}); len(live) == 1 {
+	live := s.live(logs, time.Time{})
+	if len(live) == 1 {
 		return live[0], nil
 	}
 	return s.only(first(logs), fmt.Sprintf("several logs have position %d, and diverge after it", position))
@@ -195,6 +204,7 @@ func (s *Survey) chooseAt(ctx context.Context, logs []*Summary, at time.Time) (*
 	if len(live) > 1 || len(live) == 1 && !at.After(live[0].Time) {
 		return s.only(live, "several logs may have been live at that time")
 	}
+
 	// heirs are logs that started after the target time and whose parent's archive is missing or lacks some of the
 	// inherited events.
 	heirs := first(slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool {
@@ -203,16 +213,19 @@ func (s *Survey) chooseAt(ctx context.Context, logs []*Summary, at time.Time) (*
 	if len(heirs) != 1 {
 		return s.only(append(live, heirs...), "several logs have events of that time")
 	}
+
 	heir := heirs[0]
 	if len(heir.Ancestors) == 0 { // heir is a new log, created after the target time
 		return append(live, heir)[0], nil
 	}
+
 	parent := heir.Ancestors[len(heir.Ancestors)-1].Log
 	if len(live) == 1 && live[0].Log == parent && s.Common(live[0], heir) >= live[0].Stored {
 		return heir, nil
 	}
 	if len(live) == 0 {
-		if inherited, err := s.timeOf(ctx, heir, heir.inherited); err != nil || !at.After(inherited) {
+		inheritedUntil, err := s.timeOf(ctx, heir, heir.inherited)
+		if err != nil || !at.After(inheritedUntil) {
 			return heir, err
 		}
 	}
@@ -305,11 +318,15 @@ func (a *Archiver) Doubt(ctx context.Context) (string, error) {
 // cheaper than Doubt.
 func (a *Archiver) Neighbours(ctx context.Context) (string, error) {
 	files, err := a.Store.List(ctx, "")
+	if err != nil {
+		return "", err
+	}
+
 	var text strings.Builder
 	for _, f := range files {
 		dir, isDir := strings.CutSuffix(f.Name, "/")
 		isOfLog := uuid.Validate(dir) == nil || f.Name == marker
-		if dir == a.dir() || err != nil || !isOfLog {
+		if dir == a.dir() || !isOfLog {
 			continue
 		}
 		var beat heartbeat
@@ -317,6 +334,9 @@ func (a *Archiver) Neighbours(ctx context.Context) (string, error) {
 			beat, err = readHeartbeat(ctx, a.Store, dir)
 		}
 		fmt.Fprintln(&text, f.Name, f.Size, beat.Time)
+		if err != nil {
+			return text.String(), err
+		}
 	}
-	return text.String(), err
+	return text.String(), nil
 }

@@ -49,20 +49,31 @@ func (a *Archiver) checkClaim(ctx context.Context) error {
 	if a.CheckCopy == nil || a.matched == a.Log.LogID() {
 		return nil
 	}
+
 	// Adopt writes the two files in the opposite order, so a concurrent call is noticed now or at the next attempt.
 	adoption, err := readOptional(ctx, a.Store, a.dir()+"/"+adoptedFile)
+	if err != nil {
+		return err
+	}
 	adoptedSince := a.rejectedIn == a.dir() && len(adoption) > 0 && !bytes.Equal(adoption, a.oldAdoption)
-	if err != nil || adoptedSince {
+	if adoptedSince {
+		return nil
+	}
+
+	b, err := readOptional(ctx, a.Store, a.dir()+"/"+claimPrefix+a.Server)
+	if err != nil {
 		return err
 	}
 	var c Claim
-	b, err := readOptional(ctx, a.Store, a.dir()+"/"+claimPrefix+a.Server)
-	if voided := len(b) > 0 && json.Unmarshal(b, &c) != nil; err != nil || voided {
-		return err
+	voided := len(b) > 0 && json.Unmarshal(b, &c) != nil // Adopt overwrites a claim with text that is not JSON
+	if voided {
+		return nil
 	}
+
 	if err := a.CheckCopy(c); err != nil {
 		if a.rejectedIn != a.dir() {
-			a.rejectedIn, a.oldAdoption = a.dir(), adoption
+			a.rejectedIn = a.dir()
+			a.oldAdoption = adoption
 		}
 		return fmt.Errorf("%w: %w", err, a.notAdopted())
 	}

@@ -71,16 +71,19 @@ func AnyLogs(ctx context.Context, place string) ([]Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	if files, err := store.List(ctx, ""); err != nil || len(files) == 0 {
+	files, err := store.List(ctx, "")
+	if err != nil || len(files) == 0 {
 		return nil, err
 	}
-	if logs, err := Logs(ctx, place); !errors.Is(err, ErrNone) {
+	logs, err := Logs(ctx, place)
+	if !errors.Is(err, ErrNone) {
 		return logs, err
 	}
-	top, there, err := topLevel(ctx, store)
-	if !there {
+	top, found, err := topLevel(ctx, store)
+	if !found {
 		return nil, err
 	}
+
 	l, err := summarize(ctx, store, top, false)
 	return []Summary{*l}, err
 }
@@ -102,13 +105,17 @@ func archives(ctx context.Context, store Store) (found []archived, err error) {
 			continue
 		}
 		m, err := findMark(ctx, store, dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
 			return nil, err
 		}
-		if err == nil && m.Format > LastFormat {
+
+		if m.Format > LastFormat {
 			return nil, fmt.Errorf("%s was stored by a later release of Cairn: use that one, or name the directory of another log", store.String(dir))
 		}
-		if err == nil && m.Format == Format {
+		if m.Format == Format {
 			found = append(found, archived{dir, m})
 		}
 	}
@@ -120,7 +127,7 @@ const maxManifest = 64 << 20
 
 // topLevel returns the log stored in the root of the store, if there is one. Its ID is empty if its BACKUP file is
 // corrupt.
-func topLevel(ctx context.Context, store Store) (top archived, there bool, err error) {
+func topLevel(ctx context.Context, store Store) (top archived, found bool, err error) {
 	b, err := store.Get(ctx, marker, 0, maxManifest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return top, false, nil
@@ -132,11 +139,15 @@ func topLevel(ctx context.Context, store Store) (top archived, there bool, err e
 }
 
 // summarize builds the Summary of a log. It searches for the log's start time only if the log has ancestors, or if
-// beside indicates that the store has other logs.
-func summarize(ctx context.Context, store Store, a archived, beside bool) (*Summary, error) {
+// hasNeighbours indicates that the store has other logs.
+func summarize(ctx context.Context, store Store, a archived, hasNeighbours bool) (*Summary, error) {
 	l := &Summary{
-		History: event.History{Log: a.Log, Ancestors: a.Ancestors}, Name: a.dir, Place: store.String(a.dir), ByHand: a.Format != Format,
-		WipedBy: slices.Sorted(maps.Keys(a.Erased)), archived: a,
+		History:  event.History{Log: a.Log, Ancestors: a.Ancestors},
+		Name:     a.dir,
+		Place:    store.String(a.dir),
+		ByHand:   a.Format != Format,
+		WipedBy:  slices.Sorted(maps.Keys(a.Erased)),
+		archived: a,
 	}
 	if a.dir == "" {
 		l.Name = TopName
@@ -144,14 +155,16 @@ func summarize(ctx context.Context, store Store, a archived, beside bool) (*Summ
 	for _, ancestor := range l.Ancestors {
 		l.inherited = max(l.inherited, ancestor.Position)
 	}
+
 	err := l.findEnd(ctx, store)
 	for try := 1; errors.Is(err, fs.ErrNotExist) && try < readTries; try++ { // a node merged files after they were listed
 		err = l.findEnd(ctx, store)
 	}
-	needsBeginning := beside || len(l.Ancestors) > 0
+	needsBeginning := hasNeighbours || len(l.Ancestors) > 0
 	if err == nil && needsBeginning && l.Began.IsZero() {
 		err = l.findBeginning(ctx, store)
 	}
+
 	l.Alive = l.Time
 	if l.beat.Time.After(l.Time) {
 		l.Alive = l.beat.Time
@@ -162,33 +175,39 @@ func summarize(ctx context.Context, store Store, a archived, beside bool) (*Summ
 // findEnd determines the log's last position and time from its files, heartbeat and tree head.
 func (l *Summary) findEnd(ctx context.Context, store Store) error {
 	if l.ByHand {
-		l.Position, l.Stored = l.archived.Position, l.archived.Position
+		l.Position = l.archived.Position
+		l.Stored = l.archived.Position
 		return nil
 	}
-	has, claims, err := listClaimed(ctx, store, l.archived.dir, l.archived.mark)
+	listed, claims, err := listClaimed(ctx, store, l.archived.dir, l.archived.mark)
 	if err != nil {
 		return err
 	}
+
 	l.beat = claims.beat
 	l.Began = claims.beat.Began
-	l.Stored = max(has.last, claims.position(l.Log))
-	l.inherited, l.Complete = max(l.inherited, claims.beat.Inherited), claims.beat.Complete
-	if len(has.damaged) > 0 {
-		l.Stored = max(l.Stored, has.damaged[len(has.damaged)-1].first)
+	l.Stored = max(listed.last, claims.position(l.Log))
+	l.inherited = max(l.inherited, claims.beat.Inherited)
+	l.Complete = claims.beat.Complete
+	if len(listed.damaged) > 0 {
+		l.Stored = max(l.Stored, listed.damaged[len(listed.damaged)-1].first)
 	}
-	for _, p := range slices.Backward(chain(has.recent, has.sealed)) {
-		f := has.files[p.name()]
+
+	for _, p := range slices.Backward(chain(listed.recent, listed.sealed)) {
+		f := listed.files[p.name()]
 		end, err := eventlog.CheckExcerpt(store.String(f.Name), newReader(ctx, store, f), f.Size, false)
 		if err == nil {
-			l.Position, l.Time = end.Last, time.Unix(0, end.Time)
+			l.Position = end.Last
+			l.Time = time.Unix(0, end.Time)
 			return nil
 		}
-		if damage := (*eventlog.CorruptError)(nil); !errors.As(err, &damage) {
+		if !errors.As(err, new(*eventlog.CorruptError)) {
 			return err
 		}
 	}
-	if has.sealed > 0 {
-		l.Position, l.Time = has.sealed, time.Unix(0, has.sealedTime)
+	if listed.sealed > 0 {
+		l.Position = listed.sealed
+		l.Time = time.Unix(0, listed.sealedTime)
 	}
 	return nil
 }
@@ -203,8 +222,10 @@ func (l *Summary) findBeginning(ctx context.Context, store Store) error {
 	if err != nil {
 		return err
 	}
-	noted, began := l.Ancestors != nil, false
-	var own []event.Event // events of the $log stream
+
+	ancestorsRecorded := l.Ancestors != nil
+	began := false
+	var logEvents []event.Event // events of the $log stream
 	err = d.Each(l.inherited+1, func(e *event.Event) error {
 		if l.ByHand && e.Position <= l.Position {
 			l.Time = time.Unix(0, e.Time)
@@ -212,7 +233,7 @@ func (l *Summary) findBeginning(ctx context.Context, store Store) error {
 		if e.Stream != event.StreamLog {
 			return nil
 		}
-		own = append(own, event.Event{Type: e.Type, Position: e.Position, Data: bytes.Clone(e.Data)})
+		logEvents = append(logEvents, event.Event{Type: e.Type, Position: e.Position, Data: bytes.Clone(e.Data)})
 		var body event.LogRestored // LogCreated has the id in the same field
 		if json.Unmarshal(e.Data, &body) == nil && body.LogID == l.Log {
 			l.Began = time.Unix(0, e.Time)
@@ -224,12 +245,14 @@ func (l *Summary) findBeginning(ctx context.Context, store Store) error {
 		}
 		return nil
 	})
-	if errors.Is(err, errFound) {
-		err = nil
+
+	if err != nil && !errors.Is(err, errFound) {
+		return err
 	}
-	if err == nil && !noted && began {
-		l.Ancestors, err = event.Ancestors(own)
+	if ancestorsRecorded || !began {
+		return nil
 	}
+	l.Ancestors, err = event.Ancestors(logEvents)
 	return err
 }
 
@@ -239,7 +262,8 @@ func (l *Summary) open(ctx context.Context, store Store) (*Dir, error) {
 	}
 	files, err := store.List(ctx, finishedDir)
 	d := newDir(ctx, store, "")
-	d.Log, d.Last = l.Log, l.Position
+	d.Log = l.Log
+	d.Last = l.Position
 	for _, f := range files {
 		if p, ok := parseName(f.Name); ok {
 			d.addFinished(p, f)

@@ -50,6 +50,7 @@ func (a *Archiver) splitOld(segments []snapshot.Segment) (old, own []snapshot.Se
 	if inherited > 0 && a.Inherited != nil {
 		inherited, err = a.Inherited()
 	}
+
 	n := slices.IndexFunc(segments, func(s snapshot.Segment) bool { return s.Last > inherited })
 	if n < 0 {
 		n = len(segments)
@@ -63,9 +64,10 @@ func (a *Archiver) oldSegments() (old []snapshot.Segment, err error) {
 		return nil, ErrNotRead
 	}
 	segments, _, err := a.Log.Sealed()
-	if err == nil {
-		old, _, err = a.splitOld(segments)
+	if err != nil {
+		return nil, err
 	}
+	old, _, err = a.splitOld(segments)
 	return old, err
 }
 
@@ -95,17 +97,28 @@ func (a *Archiver) restorable(old []snapshot.Segment) bool {
 func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, error) {
 	defer a.lockSlow()()
 	old, err := a.oldSegments()
-	if err != nil || len(old) == 0 {
-		return Backlog{err == nil, err == nil}, err
-	}
-	read := 0
-	switch err := a.borrow(ctx, old, func() bool { read++; return read == 1 || time.Now().Before(deadline) }); {
-	case errors.Is(err, errUnread):
-		return Backlog{}, nil
-	case err != nil:
+	if err != nil {
 		return Backlog{}, err
 	}
-	lent, sent := a.lent(old), false
+	if len(old) == 0 {
+		return Backlog{Restorable: true, Done: true}, nil
+	}
+
+	filesRead := 0
+	mayRead := func() bool {
+		filesRead++
+		return filesRead == 1 || time.Now().Before(deadline)
+	}
+	err = a.borrow(ctx, old, mayRead)
+	if errors.Is(err, errUnread) {
+		return Backlog{}, nil
+	}
+	if err != nil {
+		return Backlog{}, err
+	}
+
+	lent := a.lent(old)
+	sent := false
 	for _, s := range slices.Concat(old[lent:], old[:lent]) {
 		if sent && time.Now().After(deadline) {
 			return Backlog{Restorable: a.restorable(old)}, nil
@@ -116,11 +129,13 @@ func (a *Archiver) StoreOld(ctx context.Context, deadline time.Time) (Backlog, e
 		}
 		sent = sent || a.stored[finishedPart(s)] != before
 	}
+
 	if !a.repaid { // delete loanFile even if another node wrote it
-		a.loan, a.repaid = nil, true
+		a.loan = nil
+		a.repaid = true
 		a.discard(ctx, loanFile)
 	}
-	return Backlog{true, true}, nil
+	return Backlog{Restorable: true, Done: true}, nil
 }
 
 func finishedPart(s snapshot.Segment) part { return part{s.Base, s.Last, true} }
@@ -134,49 +149,55 @@ func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment, mayRead f
 	if a.loan != nil || !slices.ContainsFunc(old, a.lacks) {
 		return nil
 	}
+
 	var best loan
 	for _, ancestor := range slices.Backward(a.Log.Ancestors()) {
-		has, err := list(ctx, a.Store, ancestor.Log)
+		listed, err := list(ctx, a.Store, ancestor.Log)
 		if errors.Is(err, ErrCold) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
+
 		canLend := func(i int) bool {
-			p := has.finished[i]
-			return old[i].Last <= ancestor.Position && p == finishedPart(old[i]) && !has.files[p.name()].Cold
+			p := listed.finished[i]
+			return old[i].Last <= ancestor.Position && p == finishedPart(old[i]) && !listed.files[p.name()].Cold
 		}
 		n := 0
-		for n < min(len(old), len(has.finished)) && canLend(n) {
+		for n < min(len(old), len(listed.finished)) && canLend(n) {
 			n++
 		}
 		if n == 0 || old[n-1].Last <= best.Through {
 			continue
 		}
-		same, rewritten, err := a.sameEnd(ctx, has.files[has.finished[n-1].name()], old[n-1])
+
+		same, rewritten, err := a.sameEnd(ctx, listed.files[listed.finished[n-1].name()], old[n-1])
 		if err != nil && !errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, ErrCold) {
 			return err
 		}
 		if err != nil || !same {
 			continue
 		}
-		if n, err = a.unwiped(ctx, ancestor, has, n, mayRead); err != nil {
+		n, err = a.unwiped(ctx, ancestor, listed, n, mayRead)
+		if err != nil {
 			return err
 		}
 		if n > 0 && old[n-1].Last > best.Through {
 			best = loan{ancestor.Log, old[n-1].Last, rewritten}
 		}
 	}
+
 	a.repaid = false
 	b, err := json.Marshal(best)
-	if err == nil {
-		err = a.send(ctx, loanFile, bytes.NewReader(b), false)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		a.loan = &best
+	if err := a.send(ctx, loanFile, bytes.NewReader(b), false); err != nil {
+		return err
 	}
-	return err
+	a.loan = &best
+	return nil
 }
 
 // errUnread means that borrow must read more files to determine which segments can be borrowed.
@@ -185,24 +206,31 @@ var errUnread = errors.New("files of the earlier log are not read yet")
 // unwiped returns how many leading segments of an ancestor, at most n, still have every payload that this log has. The
 // ancestor may have deleted or erased payloads after the logs diverged, and another descendant may have erased some in
 // its archive.
-func (a *Archiver) unwiped(ctx context.Context, ancestor event.Ancestor, has listing, n int, mayRead func() bool) (int, error) {
+func (a *Archiver) unwiped(ctx context.Context, ancestor event.Ancestor, listed listing, n int, mayRead func() bool) (int, error) {
 	m, err := readMark(ctx, a.Store, ancestor.Log)
 	delete(m.Erased, a.Log.LogID())
-	if err == nil && len(m.Erased) == 0 && has.last <= ancestor.Position {
+	if err == nil && len(m.Erased) == 0 && listed.last <= ancestor.Position {
 		return n, nil
 	}
-	for i, p := range has.finished[:n] {
-		f := has.files[p.name()]
+
+	for i, p := range listed.finished[:n] {
+		f := listed.files[p.name()]
 		if a.packedAlike(f, p) {
 			continue
 		}
 		if !a.wasRead(f) && !mayRead() {
 			return 0, errUnread
 		}
-		if err := a.lookAt(ctx, f, p); errors.Is(err, ErrCold) || err == nil && a.lacking(f) {
+
+		err := a.lookAt(ctx, f, p)
+		if errors.Is(err, ErrCold) {
 			return i, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return 0, err
+		}
+		if a.lacking(f) {
+			return i, nil
 		}
 	}
 	return n, nil
@@ -213,15 +241,21 @@ func (a *Archiver) unwiped(ctx context.Context, ancestor event.Ancestor, has lis
 func (a *Archiver) sameEnd(ctx context.Context, f File, s snapshot.Segment) (same, rewritten bool, err error) {
 	files, path := onlyFile(ctx, a.Store, f)
 	info, err := eventlog.SealedInfo(files, path)
-	if err != nil || hex.EncodeToString(info.Hash[:]) == s.Hash {
-		return err == nil, false, err
+	if err != nil {
+		return false, false, err
 	}
+	if hex.EncodeToString(info.Hash[:]) == s.Hash {
+		return true, false, nil
+	}
+
 	own, err := a.Log.Header(s.Last)
 	if err != nil {
 		return false, false, err
 	}
 	err = eventlog.Dump(files, path, func(p eventlog.Piece) error {
-		same = same || p.Record != nil && bytes.Equal(p.Record.Header, own)
+		if p.Record != nil && bytes.Equal(p.Record.Header, own) {
+			same = true
+		}
 		return nil
 	})
 	return same, true, err
@@ -239,6 +273,7 @@ func listBorrowed(ctx context.Context, store Store, dir string, m mark) (listing
 			l = loan{} // ignore an invalid file; callers that need the segments report them as missing
 		}
 	}
+
 	if l.Through == 0 {
 		return list(ctx, store, dir)
 	}
@@ -246,12 +281,17 @@ func listBorrowed(ctx context.Context, store Store, dir string, m mark) (listing
 	if err != nil {
 		return listing{}, err
 	}
-	has, err := list(ctx, store, dir, slices.DeleteFunc(lent, func(f File) bool {
+	lent = slices.DeleteFunc(lent, func(f File) bool {
 		p, ok := parseName(inLog(f))
 		return !ok || p.first > l.Through
-	})...)
-	for _, f := range has.files {
-		has.rewritten = has.rewritten || l.Rewritten && !strings.HasPrefix(f.Name, dir+"/")
+	})
+
+	listed, err := list(ctx, store, dir, lent...)
+	for _, f := range listed.files {
+		isBorrowed := !strings.HasPrefix(f.Name, dir+"/")
+		if l.Rewritten && isBorrowed {
+			listed.rewritten = true
+		}
 	}
-	return has, err
+	return listed, err
 }

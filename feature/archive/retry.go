@@ -28,9 +28,13 @@ func retry[T any](ctx context.Context, request func() (T, error)) (T, error) {
 	begun := time.Now()
 	for try := 1; ; try++ {
 		result, err := request()
+		if err == nil {
+			return result, nil
+		}
+
 		answered := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrReplaced) || errors.Is(err, ErrCold)
 		givesUp := errors.Is(err, errNotMounted) || try == downloadTries || time.Since(begun) > retryFor
-		if err == nil || answered || givesUp {
+		if answered || givesUp {
 			return result, err
 		}
 		if sleep.For(ctx, firstPause<<(try-1)) != nil {

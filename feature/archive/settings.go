@@ -30,6 +30,7 @@ func readSettings() (endpoint string, o *minio.Options, err error) {
 	if err != nil {
 		return "", nil, err
 	}
+
 	u, err := url.Parse(address)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	if !isHTTP || u.Host == "" {
@@ -39,14 +40,17 @@ func readSettings() (endpoint string, o *minio.Options, err error) {
 	if strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
 		return "", nil, fmt.Errorf("the endpoint %s has more than a host and a port, which is not supported: give %s://%s, and the bucket in s3://BUCKET/PREFIX", u.Redacted(), u.Scheme, u.Host)
 	}
+
 	sources := []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}}
 	if fromMachine() {
 		sources = append(sources, &credentials.IAM{})
 	}
 	transport, err := newTransport(u.Scheme == "https")
 	return u.Host, &minio.Options{
-		Creds: credentials.NewChainCredentials(sources), Secure: u.Scheme == "https", Transport: transport,
-		Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile.Key("region").String()),
+		Creds:     credentials.NewChainCredentials(sources),
+		Secure:    u.Scheme == "https",
+		Transport: transport,
+		Region:    cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile.Key("region").String()),
 	}, err
 }
 
@@ -70,18 +74,20 @@ func readEndpoint(file *ini.File, profile *ini.Section) (string, error) {
 	if cmp.Or(os.Getenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), profile.Key("ignore_configured_endpoint_urls").String()) == "true" {
 		return amazon, nil
 	}
-	if address := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")); address != "" {
+	address := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
+	if address != "" {
 		return address, nil
 	}
-	own := nested(profile.Key("s3"), "endpoint_url")
+
+	s3Endpoint := nested(profile.Key("s3"), "endpoint_url")
 	if name := profile.Key("services").String(); name != "" {
 		section, err := file.GetSection("services " + name)
 		if err != nil {
 			return "", fmt.Errorf("the profile in AWS's configuration file has services = %s, but there is no section [services %[1]s]", name)
 		}
-		own = cmp.Or(nested(section.Key("s3"), "endpoint_url"), own)
+		s3Endpoint = cmp.Or(nested(section.Key("s3"), "endpoint_url"), s3Endpoint)
 	}
-	return cmp.Or(own, profile.Key("endpoint_url").String(), amazon), nil
+	return cmp.Or(s3Endpoint, profile.Key("endpoint_url").String(), amazon), nil
 }
 
 // nested returns the indented setting name under key k of an AWS configuration file.
@@ -105,9 +111,11 @@ func fromMachine() bool {
 // readProfile returns AWS's configuration file and the chosen profile in it, both empty if there is none.
 func readProfile() (*ini.File, *ini.Section, error) {
 	path := os.Getenv("AWS_CONFIG_FILE")
-	if home, err := os.UserHomeDir(); path == "" && err == nil {
+	home, err := os.UserHomeDir()
+	if path == "" && err == nil {
 		path = filepath.Join(home, ".aws", "config")
 	}
+
 	file, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true}, path)
 	if errors.Is(err, fs.ErrNotExist) || path == "" {
 		file, err = ini.Empty(), nil
@@ -115,6 +123,7 @@ func readProfile() (*ini.File, *ini.Section, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("read %s: %w", path, err)
 	}
+
 	name := os.Getenv("AWS_PROFILE")
 	if name == "" || name == "default" {
 		return file, file.Section("default"), nil
@@ -125,7 +134,8 @@ func readProfile() (*ini.File, *ini.Section, error) {
 // credentialsFile returns the file with the credentials of AWS's tools, "" if there is none.
 func credentialsFile() string {
 	path := os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
-	if home, err := os.UserHomeDir(); path == "" && err == nil {
+	home, err := os.UserHomeDir()
+	if path == "" && err == nil {
 		path = filepath.Join(home, ".aws", "credentials")
 	}
 	if _, err := os.Stat(path); err != nil {

@@ -37,16 +37,20 @@ func SurveyPlace(ctx context.Context, place string) (*Survey, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, none := SurveyStore(ctx, Retrying(store), "")
-	above, last, ok := cutLast(place)
-	if !ok || !errors.Is(none, ErrNone) {
-		return s, none
+	s, placeErr := SurveyStore(ctx, Retrying(store), "")
+	parent, last, ok := cutLast(place)
+	if !ok || !errors.Is(placeErr, ErrNone) {
+		return s, placeErr
 	}
-	if store, err = NewStore(above); err != nil {
+
+	// place has no logs below it, so it may be the directory of one log.
+	store, err = NewStore(parent)
+	if err != nil {
 		return nil, err
 	}
-	if s, err = SurveyStore(ctx, Retrying(store), last); errors.Is(err, ErrNone) || errors.Is(err, errNotMounted) { // only the parent failed the mount check, so report ErrNone for place
-		err = none
+	s, err = SurveyStore(ctx, Retrying(store), last)
+	if errors.Is(err, ErrNone) || errors.Is(err, errNotMounted) { // only the parent failed the mount check, so report ErrNone for place
+		err = placeErr
 	}
 	return s, err
 }
@@ -59,6 +63,7 @@ func SurveyStore(ctx context.Context, store Store, named string) (*Survey, error
 	if err != nil {
 		return nil, err
 	}
+
 	for _, one := range found {
 		log, err := summarize(ctx, store, one, len(found) > 1)
 		if err != nil {
@@ -75,10 +80,12 @@ func SurveyStore(ctx context.Context, store Store, named string) (*Survey, error
 		}
 		s.Logs = append(s.Logs, log)
 	}
+
 	slices.SortStableFunc(s.Logs, func(a, b *Summary) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Position, a.Position)) })
-	if err := s.findPartings(ctx); err != nil && named == "" {
-		return nil, err
-	} else if err != nil {
+	if err := s.findPartings(ctx); err != nil {
+		if named == "" {
+			return nil, err
+		}
 		s.Unseen = errors.Join(s.Unseen, err)
 	}
 	return s, nil
@@ -86,11 +93,11 @@ func SurveyStore(ctx context.Context, store Store, named string) (*Survey, error
 
 // find returns the directories with logs. At least one of them is an archive.
 func (s *Survey) find(ctx context.Context, named string) ([]archived, error) {
-	none := fmt.Errorf("%s: %w", s.Place, ErrNone)
+	errNoArchive := fmt.Errorf("%s: %w", s.Place, ErrNone)
 	if named != "" {
 		m, err := findMark(ctx, s.store, named)
 		if errors.Is(err, fs.ErrNotExist) || err == nil && m.Format != Format {
-			err = none
+			err = errNoArchive
 		}
 		if err != nil {
 			return nil, err
@@ -101,15 +108,16 @@ func (s *Survey) find(ctx context.Context, named string) ([]archived, error) {
 		}
 		return append(slices.DeleteFunc(others, func(a archived) bool { return a.dir == named }), archived{named, m}), nil
 	}
+
 	found, err := archives(ctx, s.store)
 	if len(found) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) {
-		err = none
+		err = errNoArchive
 	}
 	if err != nil || IsBucket(s.store.String("")) {
 		return found, err
 	}
-	top, there, err := topLevel(ctx, s.store)
-	if there {
+	top, hasTop, err := topLevel(ctx, s.store)
+	if hasTop {
 		found = append(found, top)
 	}
 	return found, err
@@ -145,7 +153,8 @@ func (s *Survey) findPartings(ctx context.Context) error {
 			if !related(a, b) {
 				continue
 			}
-			byID, last := a.History.Common(b.History), min(a.Position, b.Position)
+			byID := a.History.Common(b.History)
+			last := min(a.Position, b.Position)
 			// One ID can denote two histories. A recovered log may also share more events with its ancestor than its
 			// ancestry records.
 			sharedID := a.Log == b.Log || s.hasTwin(a) || s.hasTwin(b)
@@ -154,9 +163,11 @@ func (s *Survey) findPartings(ctx context.Context) error {
 			if !unsure && !recovered {
 				continue
 			}
+
 			position, err := s.compare(ctx, a, b, last)
 			if err == nil || unsure {
-				s.common[[2]*Summary{a, b}], s.common[[2]*Summary{b, a}] = position, position
+				s.common[[2]*Summary{a, b}] = position
+				s.common[[2]*Summary{b, a}] = position
 			}
 			if err != nil && !IsDamage(err) {
 				errs = errors.Join(errs, fmt.Errorf("compare %s with %s: %w", a.Place, b.Place, err))
