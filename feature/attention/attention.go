@@ -68,28 +68,34 @@ func (s *Scanner) Scan(ctx context.Context) (Findings, error) {
 	wanted := s.Decisions.Load() // read before locking: the response need not reflect changes made while waiting for the lock
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	begun, seen := time.Now(), s.Decisions.Load()
+	begun := time.Now()
+	seen := s.Decisions.Load()
 	if begun.Before(s.until) && s.seen >= wanted && s.log == s.Reads.LogID() {
 		return s.found, nil
 	}
+
 	found := Findings{Attention: api.Attention{Entries: []api.AttentionEntry{}, Held: s.Reads.Groups().StoppedByRestore()}}
-	found.Catalogs[0], found.Groups[0] = s.Reads.Catalog(), s.Reads.Groups()
+	found.Catalogs[0] = s.Reads.Catalog()
+	found.Groups[0] = s.Reads.Groups()
 	log := s.Reads.LogID()
 	err := s.addGroups(ctx, &found.Attention)
 	if err == nil {
 		err = s.addStoppedRows(&found.Attention)
 	}
-	found.Catalogs[1], found.Groups[1] = s.Reads.Catalog(), s.Reads.Groups()
+	found.Catalogs[1] = s.Reads.Catalog()
+	found.Groups[1] = s.Reads.Groups()
 	slices.SortStableFunc(found.Entries, func(a, b api.AttentionEntry) int {
 		return cmp.Compare(slices.Index(worst, a.Kind), slices.Index(worst, b.Kind))
 	})
-	if err == nil {
-		s.until = time.Now().Add(max(attentionAge, attentionShare*time.Since(begun)))
-		s.seen = seen
-		s.log = log
-		s.found = found
+	if err != nil {
+		return found, err
 	}
-	return found, err
+
+	s.until = time.Now().Add(max(attentionAge, attentionShare*time.Since(begun)))
+	s.seen = seen
+	s.log = log
+	s.found = found
+	return found, nil
 }
 
 // addGroups adds an entry for each paused or unattended consumer group with pending events, and one for each cause of
@@ -104,17 +110,20 @@ func (s *Scanner) addGroups(ctx context.Context, a *api.Attention) error {
 		if err != nil {
 			return err
 		}
+
 		for i := range groups {
 			g, err := s.Groups.Describe(ctx, &groups[i])
 			if err != nil {
 				return err
 			}
 			after = g.Name
-			if kind := waitingFor(&g); kind != "" {
+			kind := waitingFor(&g)
+			if kind != "" {
 				a.Entries = append(a.Entries, api.AttentionEntry{
 					Kind: kind, Group: g.Name, Events: g.Waiting, First: g.Oldest, LastWorker: g.LastWorker,
 				})
 			}
+
 			if g.Parked == 0 {
 				continue
 			}
@@ -152,6 +161,7 @@ func (s *Scanner) addStoppedRows(a *api.Attention) error {
 		if total == 0 {
 			continue
 		}
+
 		e := api.AttentionEntry{
 			Kind:       api.AttentionStopped,
 			Projection: name,
