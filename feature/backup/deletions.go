@@ -56,12 +56,7 @@ func readDeletions(own []event.Event, last uint64) (*deletions, error) {
 		if e.Position > last && d.then == nil {
 			d.then = definitions.Catalog()
 		}
-		err := definitions.Add(e)
-		if err == nil && event.IsDeletion(e) {
-			d.all[e.Position], err = event.DecodeDeletion(e)
-		} else if err == nil && e.Type == event.TypeDeletionsReleased {
-			err = d.release(e, definitions.Catalog())
-		}
+		err := d.add(e, definitions)
 		if err != nil && e.Position <= last {
 			return nil, err
 		}
@@ -69,18 +64,43 @@ func readDeletions(own []event.Event, last uint64) (*deletions, error) {
 			break // past the restore point, an error means that earlier events were skipped as corrupt
 		}
 	}
+
 	if d.then == nil {
 		d.then = definitions.Catalog()
 	}
+
+	if err := d.findEnded(); err != nil {
+		return nil, err
+	}
+	return d, d.findCopies()
+}
+
+// add applies the system event e to definitions, and records it if it is a deletion or a release.
+func (d *deletions) add(e *event.Event, definitions *fsm.Definitions) (err error) {
+	if err := definitions.Add(e); err != nil {
+		return err
+	}
+	switch {
+	case event.IsDeletion(e):
+		d.all[e.Position], err = event.DecodeDeletion(e)
+	case e.Type == event.TypeDeletionsReleased:
+		err = d.release(e, definitions.Catalog())
+	}
+	return err
+}
+
+// findEnded sets d.ended from the released deletions after the restore point.
+func (d *deletions) findEnded() error {
 	for _, at := range d.later() {
 		for i := range d.all[at].Streams {
 			s := &d.all[at].Streams[i]
 			_, events, err := d.restored(s)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			last, there := d.ended[s.Stream]
-			if d.released[at] == 0 || len(events) == 0 && !there {
+
+			last, alreadyEnded := d.ended[s.Stream]
+			if d.released[at] == 0 || len(events) == 0 && !alreadyEnded {
 				continue
 			}
 			if len(events) > 0 {
@@ -90,7 +110,7 @@ func readDeletions(own []event.Event, last uint64) (*deletions, error) {
 			d.ended[s.Stream] = last
 		}
 	}
-	return d, d.findCopies()
+	return nil
 }
 
 // findCopies sets d.copies from the deletions that were released, or that the new log must repeat.
@@ -157,29 +177,33 @@ func (d *deletions) restored(s *event.DeletedStream) (version uint64, events []u
 // isGone reports whether e must be restored without its payload, because a deletion has wiped it or it is otherwise missing. If a
 // projection cannot be rebuilt without that payload, isGone returns an *UncoveredError or, with WithoutLost, records e as lost.
 func (c *copying) isGone(e *event.Event) (gone bool, err error) {
-	d, uncovered := c.removed, ""
+	d := c.removed
 	if at, isCopy := d.copies[e.Position]; isCopy {
 		if at > d.last { // the new log may lack the deleted events, so it erases the copy instead
 			c.lost = append(c.lost, e.Position)
 		}
 		return true, nil
 	}
+
 	i := slices.IndexFunc(d.releases, func(r release) bool { return r.events.Has(e.Position) })
+	unexplained := i < 0
+	uncovered := "" // a projection that needs the payload
 	switch {
-	case i < 0 && !e.Erased:
+	case unexplained && !e.Erased:
 		return false, nil
-	case i < 0: // the payload is missing, but no erasure or deletion explains it
+	case unexplained: // the payload is missing, but no erasure or deletion explains it
 		uncovered = fold.Uncovered(d.then, projection.NewCatalog(), e, false)
 	case d.releases[i].at > d.last:
 		uncovered = fold.Uncovered(d.then, d.releases[i].then, e, d.ended[e.Stream].whole)
 	}
-	if i < 0 && c.wipedBy != "" && !c.WithoutLost {
+
+	if unexplained && c.wipedBy != "" && !c.WithoutLost {
 		return false, &UncoveredError{Stream: e.Stream, WipedBy: c.wipedBy}
 	}
 	if uncovered != "" && !c.WithoutLost {
-		return false, &UncoveredError{Projection: uncovered, Stream: e.Stream, Unexplained: i < 0}
+		return false, &UncoveredError{Projection: uncovered, Stream: e.Stream, Unexplained: unexplained}
 	}
-	if uncovered != "" || i < 0 {
+	if uncovered != "" || unexplained {
 		c.lost = append(c.lost, e.Position)
 		c.lostData++
 	}
@@ -213,15 +237,18 @@ func (e *UncoveredError) Error() string {
 
 // appendDeletions repeats in the new log the deletions after the restore point that cannot be undone, because their data may be wiped.
 func (c *copying) appendDeletions(history event.History) error {
-	d, free := c.removed, []uint64(nil)
-	for at, by := range d.released {
-		if at <= d.last && by > d.last {
-			free = append(free, at)
+	d := c.removed
+	var toRelease []uint64 // positions of the deletions that the new log must release
+	for at, releasedAt := range d.released {
+		if at <= d.last && releasedAt > d.last {
+			toRelease = append(toRelease, at)
 		}
 	}
+
 	for _, at := range d.later() {
 		body := *d.all[at]
-		body.History, body.Streams = history, nil
+		body.History = history
+		body.Streams = nil
 		for i := range d.all[at].Streams {
 			s := &d.all[at].Streams[i]
 			version, events, err := d.restored(s)
@@ -230,7 +257,8 @@ func (c *copying) appendDeletions(history event.History) error {
 			}
 			// last is the stream's latest deletion that cannot be undone. A stream can lose only a prefix of its events, so the events
 			// before those of last cannot reappear either. Repeat the earlier deletions too, even if their payloads still exist.
-			if last := d.ended[s.Stream]; len(events) > 0 && at <= last.at {
+			last := d.ended[s.Stream]
+			if len(events) > 0 && at <= last.at {
 				body.Streams = append(body.Streams, event.DeletedStream{
 					Stream: s.Stream, Through: version, Whole: at == last.at && last.whole, Positions: event.DeletedPositions(events),
 				})
@@ -239,6 +267,7 @@ func (c *copying) appendDeletions(history event.History) error {
 		if len(body.Streams) == 0 {
 			continue
 		}
+
 		needs := uint32(event.ClusterVersionDeletions)
 		if slices.ContainsFunc(body.Streams, func(s event.DeletedStream) bool { return !s.Whole }) {
 			needs = event.ClusterVersionRestoredDeletions // older releases mishandle a truncation that leaves a stream empty
@@ -253,13 +282,14 @@ func (c *copying) appendDeletions(history event.History) error {
 		}
 		c.deleted += len(body.Streams)
 		if d.released[at] > 0 {
-			free = append(free, e.Position)
+			toRelease = append(toRelease, e.Position)
 		}
 	}
-	slices.Sort(free)
-	for some := range slices.Chunk(free, event.MaxErased) {
+
+	slices.Sort(toRelease)
+	for batch := range slices.Chunk(toRelease, event.MaxErased) {
 		c.deletions++
-		if _, err := c.appendEvent(event.StreamDeletions, event.TypeDeletionsReleased, c.deletions, event.DeletionsReleased{Deletions: some}); err != nil {
+		if _, err := c.appendEvent(event.StreamDeletions, event.TypeDeletionsReleased, c.deletions, event.DeletionsReleased{Deletions: batch}); err != nil {
 			return err
 		}
 		c.lacksExtracts = true

@@ -27,35 +27,43 @@ func (r *restore) readKin(ctx context.Context) error {
 			r.wipedBy = log
 		}
 	}
+
 	logs := kin.Later
 	if r.KeepTokens {
 		logs = slices.Concat(logs, kin.Ancestors)
 	}
+
 	later := map[*archive.Summary]revocations{}
 	for i, l := range logs {
 		common := r.survey.Common(r.chosen, l)
 		if common >= l.Stored {
 			continue
 		}
-		read, revoked := uint64(0), newRevocations()
+
+		isLater := i < len(kin.Later)
+		read := uint64(0)
+		revoked := newRevocations()
 		d, err := r.survey.Open(ctx, l)
 		if err == nil {
 			err = d.Each(common+1, func(e *event.Event) error {
-				err := revoked.note(e, common)
 				read++
-				if err == nil && event.IsErasure(e) && i < len(kin.Later) {
+				if err := revoked.note(e, common); err != nil {
+					return err
+				}
+				if event.IsErasure(e) && isLater {
 					return r.noteErased(ownCopy(e), common)
 				}
-				return err
+				return nil
 			})
 		}
 		if err != nil {
 			return fmt.Errorf("look for erasures and revoked tokens in %s: %w", l.Place, err)
 		}
+
 		r.addRevocations(revoked, common)
 		// Take user bans only from later logs. The log being restored has already inherited the bans of its ancestors. It may since
 		// have lifted or erased one, and taking the ancestor's ban again would undo that.
-		if i < len(kin.Later) {
+		if isLater {
 			later[l] = revoked
 		}
 		if common+read < l.Stored {
@@ -72,7 +80,8 @@ func (r *restore) noteErased(e event.Event, common uint64) error {
 	if err != nil {
 		return err
 	}
-	if body.Positions = slices.DeleteFunc(body.Positions, func(p uint64) bool { return p > common }); len(body.Positions) == 0 {
+	body.Positions = slices.DeleteFunc(body.Positions, func(p uint64) bool { return p > common })
+	if len(body.Positions) == 0 {
 		return nil
 	}
 	e.Data, err = json.Marshal(body)

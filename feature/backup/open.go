@@ -36,11 +36,13 @@ func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err erro
 		if _, err := os.Stat(place); err != nil && archive.IsRemote(place) { // accept an existing URL-like directory, because older releases created those
 			return fmt.Errorf("%s is neither a directory nor s3://BUCKET/PREFIX: mount or copy it, and name that directory", place)
 		}
-		if place, err = filepath.Abs(place); err != nil {
+		place, err = filepath.Abs(place)
+		if err != nil {
 			return err
 		}
 	}
-	o.FromFS, o.From = eventlog.Disk, place
+	o.FromFS = eventlog.Disk
+	o.From = place
 	wantsTop := name == "" || name == archive.TopName
 	s, err := archive.SurveyPlace(ctx, place)
 	if err != nil && !wantsTop { // the named log may be restorable even if other logs are unreadable
@@ -57,17 +59,20 @@ func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err erro
 
 // choose implements Find, given the list s of the logs in the location. FromFS must hold the manual backup, if there is one.
 func (o *RestoreOptions) choose(ctx context.Context, s *archive.Survey, name string) (err error) {
-	if o.chosen, err = s.Choose(ctx, archive.Wish{Name: name, Time: o.Time, Position: o.Position, Log: o.PositionLog}); err != nil {
+	o.chosen, err = s.Choose(ctx, archive.Wish{Name: name, Time: o.Time, Position: o.Position, Log: o.PositionLog})
+	if err != nil {
 		return err
 	}
-	o.survey, o.From = s, o.chosen.Place
+	o.survey = s
+	o.From = o.chosen.Place
 	if o.chosen.ByHand {
 		return nil
 	}
 	files, err := s.Open(ctx, o.chosen)
-	if err == nil {
-		o.FromFS, o.From, err = describe(ctx, files)
+	if err != nil {
+		return err
 	}
+	o.FromFS, o.From, err = describe(ctx, files)
 	return err
 }
 
@@ -82,6 +87,7 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 	if m.Position == 0 && len(files.Finished) == 0 {
 		return nil, "", fmt.Errorf("the archive %s has no events yet: %w", dir, ErrNone)
 	}
+
 	m.Segments = make([]Segment, len(files.Finished))
 	times := make([]int64, len(files.Finished))
 	g, _ := errgroup.WithContext(ctx)
@@ -95,7 +101,7 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 			}
 			path := files.SegmentPath(base)
 			info, err := eventlog.SealedInfo(files, path)
-			if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
+			if errors.As(err, new(*eventlog.CorruptError)) {
 				err = nil // the corruption is reported when the segment is read
 			} else if err == nil {
 				s.Last = info.Last
@@ -103,7 +109,7 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 				s.Size = info.Size
 				times[i] = info.LastTime
 			}
-			if st, serr := files.Stat(path); serr == nil && s.Size == 0 {
+			if st, statErr := files.Stat(path); statErr == nil && s.Size == 0 {
 				s.Size = max(st.Size(), 1) // a zero size would invalidate the manifest, although only this file is corrupt
 			}
 			return err
@@ -112,21 +118,24 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 	if err := g.Wait(); err != nil {
 		return nil, "", err
 	}
+
 	for _, base := range m.makeContiguous() {
 		files.Stray = append(files.Stray, files.SegmentPath(base))
 	}
-	last := int64(0)
+	lastTime := int64(0)
 	if n := len(times); n > 0 {
-		last = times[n-1]
+		lastTime = times[n-1]
 	}
 	if files.Last > files.Sealed {
 		s := Segment{Name: eventlog.SegmentName(files.Sealed + 1), Base: files.Sealed + 1, Last: files.Last, Size: 1}
 		if end, err := eventlog.PrefixTo(files, files.PathJoin(dir, logName, s.Name), s.Last); err == nil {
-			s.Size, last = end.Size, end.Time
+			s.Size = end.Size
+			lastTime = end.Time
 		}
 		m.Segments = append(m.Segments, s)
 	}
-	m.Taken = event.FormatTime(time.Unix(0, last).UnixNano())
+
+	m.Taken = event.FormatTime(time.Unix(0, lastTime).UnixNano())
 	b, err := json.Marshal(m)
 	if err != nil {
 		return nil, "", err

@@ -18,25 +18,31 @@ import (
 
 // findCut finds the last event to restore. Unlike findEnd it reads only a few footers and one segment.
 func (r *restore) findCut() error {
-	if r.last = r.manifest.Position; r.Position >= r.last && r.until == math.MaxInt64 {
+	r.last = r.manifest.Position
+	if r.Position >= r.last && r.until == math.MaxInt64 {
 		return nil
 	}
-	var failed error
+	var footerErr error
 	segments := r.manifest.Segments
-	s := segments[sort.Search(len(segments)-1, func(i int) bool {
+	cut := sort.Search(len(segments)-1, func(i int) bool {
 		if segments[i].Last > r.Position || r.until == math.MaxInt64 {
 			return segments[i].Last > r.Position
 		}
 		info, err := eventlog.SealedInfo(r.FromFS, r.path(segments[i]))
-		failed = errors.Join(failed, err)
+		footerErr = errors.Join(footerErr, err)
 		return info.LastTime > r.until
-	})]
-	if failed != nil {
-		return failed
+	})
+	if footerErr != nil {
+		return footerErr
 	}
+
+	s := segments[cut]
 	r.last = s.Base - 1
-	if _, err := r.endIn(s); err != nil || r.last > 0 {
+	if _, err := r.endIn(s); err != nil {
 		return err
+	}
+	if r.last > 0 {
+		return nil
 	}
 	return errCopyEvents // the slower event-by-event restore then reports that there is nothing to restore
 }
@@ -51,16 +57,16 @@ func (r *restore) checkLater(ctx context.Context) error {
 		if _, err := verify(r.FromFS, r.path(s), s); err != nil {
 			return err
 		}
-		var own []event.Event
+		var changes []event.Event
 		err := eachChange(r.FromFS, r.path(s), s, func(e *event.Event) error {
 			if e.Position > r.last {
-				own = append(own, ownCopy(e))
+				changes = append(changes, ownCopy(e))
 			}
 			return nil
 		})
 		mu.Lock()
 		defer mu.Unlock()
-		later = append(later, own...)
+		later = append(later, changes...)
 		done += s.Last - max(s.Base-1, r.last)
 		r.Progress("verify", done, r.manifest.Position-r.last)
 		return err
@@ -68,13 +74,15 @@ func (r *restore) checkLater(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	sort.Slice(later, func(i, j int) bool { return later[i].Position < later[j].Position })
 	for i := range later {
 		if err := r.revoked.note(&later[i], r.last); err != nil {
 			return err
 		}
 	}
-	if changes, err := changesEarlier(append(later, r.erasedLater...), r.last); changes || err != nil {
+	changes, err := changesEarlier(append(later, r.erasedLater...), r.last)
+	if changes || err != nil {
 		return errCopyEvents
 	}
 	return nil
@@ -85,7 +93,8 @@ func (r *restore) checkLater(ctx context.Context) error {
 func changesEarlier(later []event.Event, last uint64) (bool, error) {
 	harmless := map[uint64]bool{} // deletions that affect only events after the restore point
 	for i := range later {
-		switch e := &later[i]; {
+		e := &later[i]
+		switch {
 		case e.Type == event.TypeLogRestored:
 			return true, nil
 		case event.IsErasure(e):
@@ -127,7 +136,8 @@ func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error)
 		if p.Record == nil {
 			return p.Damage
 		}
-		switch e := &p.Record.Event; {
+		e := &p.Record.Event
+		switch {
 		case last.Last <= r.last:
 		case e.Erased:
 			shorter.AddErased(p.Record)
@@ -147,6 +157,7 @@ func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error)
 	case s.Last == r.last:
 		return last, nil
 	}
+
 	through := r.last
 	if last.Last > r.last {
 		through = last.First - 1
@@ -155,10 +166,15 @@ func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error)
 	if err != nil {
 		return last, err
 	}
-	if err = log.Cut(); err == nil && through < r.last {
-		if err = log.Append(&shorter); err == nil {
-			err = log.Sync(r.last)
-		}
+	err = log.Cut()
+	if err != nil || through >= r.last {
+		return last, errors.Join(err, log.Close())
 	}
+
+	// The cut removed the whole last frame, so append the part of it that is restored.
+	if err := log.Append(&shorter); err != nil {
+		return last, errors.Join(err, log.Close())
+	}
+	err = log.Sync(r.last)
 	return last, errors.Join(err, log.Close())
 }

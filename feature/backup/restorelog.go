@@ -21,12 +21,13 @@ func (r *restore) copyLog(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	if err = to.Cut(); err == nil {
-		err = r.copyEvents(ctx, to)
+	if err := to.Cut(); err != nil {
+		return errors.Join(err, to.Close())
 	}
-	if err == nil {
-		err = to.Sync(r.position)
+	if err := r.copyEvents(ctx, to); err != nil {
+		return errors.Join(err, to.Close())
 	}
+	err = to.Sync(r.position)
 	return errors.Join(err, to.Close())
 }
 
@@ -49,21 +50,27 @@ func (r *restore) copyEvents(ctx context.Context, to *eventlog.Log) error {
 		if s.Base > r.last {
 			break
 		}
-		var failed error
+		var copyErr error
 		_, err := r.read(s, func(frame *eventlog.Frame, record *eventlog.DumpedRecord) bool {
-			if failed = ctx.Err(); failed == nil {
-				failed = c.event(frame, record)
+			copyErr = ctx.Err()
+			if copyErr != nil {
+				return false
 			}
-			return failed == nil && r.position < r.last
+			copyErr = c.event(frame, record)
+			return copyErr == nil && r.position < r.last
 		})
-		// Keep the backup's segment boundaries, so that the new log's archive can refer to the old log's files instead of uploading copies.
-		if err = errors.Join(failed, err); err == nil && s.Last < r.last {
-			err = to.Succeed(eventlog.LogID(uuid.MustParse(r.id)))
-		}
-		if err != nil {
+		if err := errors.Join(copyErr, err); err != nil {
 			return err
 		}
+
+		// Keep the backup's segment boundaries, so that the new log's archive can refer to the old log's files instead of uploading copies.
+		if s.Last < r.last {
+			if err := to.Succeed(eventlog.LogID(uuid.MustParse(r.id))); err != nil {
+				return err
+			}
+		}
 	}
+
 	if err := c.finish(ctx); err != nil {
 		return err
 	}
@@ -100,12 +107,14 @@ func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) er
 			return err
 		}
 	}
+
 	if e.Position == frame.First {
 		c.frame.Reset(c.frames+1, firstTerm, frame.First, frame.Time)
 	}
 	switch e.Stream {
 	case event.StreamAccess:
-		c.tokens, c.access = c.tokens || e.Type == event.TypeTokenCreated, e.Version
+		c.tokens = c.tokens || e.Type == event.TypeTokenCreated
+		c.access = e.Version
 		if e.Type == event.TypeTokenRevoked && !e.Erased {
 			number, err := revokedToken(e)
 			if err != nil {
@@ -120,6 +129,7 @@ func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) er
 			return err
 		}
 	}
+
 	erased := c.erased.Erased(e.Position)
 	if e.Stream == event.StreamExtracts {
 		if !erased && !e.Erased {
@@ -132,15 +142,19 @@ func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) er
 				c.lost = append(c.lost, e.Position)
 			}
 		}
-		c.extracts, c.lacksExtracts = e.Version, c.lacksExtracts || erased
+		c.extracts = e.Version
+		c.lacksExtracts = c.lacksExtracts || erased
 	}
+
 	gone := false
 	if !erased && !e.ErasedCopy {
 		var err error
-		if gone, err = c.isGone(e); err != nil {
+		gone, err = c.isGone(e)
+		if err != nil {
 			return err
 		}
 	}
+
 	if e.Erased || erased || gone {
 		c.frame.AddErased(record)
 	} else if c.frame.Add(e, record.Salt) != eventlog.Leaf(record.Header) {
@@ -173,24 +187,30 @@ func (c *copying) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	// Find the last position that the new log certainly shares with the backup's. That can precede the restore point, because 'cairn
 	// recover' keeps possibly uncommitted events, which still carry the previous log ID. If the record of earlier log IDs is corrupt, only
 	// the first event is known to be shared.
 	common := min(c.last, c.history.Common(event.History{Log: id}))
 	if common == 0 {
-		common, c.historyLost = 1, true
+		common = 1
+		c.historyLost = true
 	}
-	c.logVersion, c.clusterVersion = log[n-1].Version+1, clusterVersion
+
+	c.logVersion = log[n-1].Version + 1
+	c.clusterVersion = clusterVersion
 	restored := event.LogRestored{LogID: c.id, From: c.manifest.Log, Position: common, KeepsTokens: c.KeepTokens}
 	e, err := c.appendEvent(event.StreamLog, event.TypeLogRestored, c.logVersion, restored)
 	if err != nil {
 		return err
 	}
+
 	ancestors, err := event.Ancestors(append(log, *e))
 	if err != nil {
 		return err
 	}
 	history := event.History{Log: c.id, Ancestors: ancestors}
+
 	if err := c.appendRevocations(); err != nil {
 		return err
 	}

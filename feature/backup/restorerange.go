@@ -27,22 +27,25 @@ func (r *restore) findEnd(ctx context.Context) error {
 			return err
 		}
 		path := r.path(s)
-		has, err := verify(r.FromFS, path, s)
+		verified, err := verify(r.FromFS, path, s)
 		if err != nil && !archive.IsDamage(err) && !errors.Is(err, eventlog.ErrFormat) {
 			return unreadable(err)
 		}
 		if err != nil {
 			r.noteDamage(path, r.explain(s, err))
 		}
+
 		ended = ended || s.Base > r.Position
 		switch {
 		case ended:
-		case err == nil && s.Last <= r.Position && has.Time <= r.until:
-			r.last, r.lastTime = s.Last, has.Time
-		case err != nil && has.Hash != [32]byte{}: // intact, but not the segment that was backed up
+		case err == nil && s.Last <= r.Position && verified.Time <= r.until:
+			r.last = s.Last
+			r.lastTime = verified.Time
+		case err != nil && verified.Hash != [32]byte{}: // intact, but not the segment that was backed up
 			return r.damageBefore(err)
 		default:
-			if ended, err = r.endIn(s); err != nil {
+			ended, err = r.endIn(s)
+			if err != nil {
 				return r.damageBefore(r.explain(s, err))
 			}
 		}
@@ -62,9 +65,11 @@ func (r *restore) openEnd() (until int64, open bool) {
 	// an earlier restore. It was written by a new cluster, so the old cluster may have acknowledged further events that it never
 	// archived.
 	replaced := slices.ContainsFunc(r.log, func(e event.Event) bool { return e.Position == r.last+1 && e.Type == event.TypeLogRestored })
-	if r.wanted == r.last || r.last < r.manifest.Position && !replaced {
+	continuesPast := r.last < r.manifest.Position && !replaced
+	if r.wanted == r.last || continuesPast {
 		return 0, false
 	}
+
 	until = r.lastTime
 	if r.survey != nil {
 		for _, l := range r.survey.Logs {
@@ -133,10 +138,12 @@ func (r *restore) damageBefore(err error) error {
 	}
 	// This log inherited its first segments from an earlier log, and may not have uploaded them yet. Suggest the earlier log's archive,
 	// unless the corrupt file belongs to it.
-	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 && !inBorrowed(from, err) {
+	from, archived := r.FromFS.(*archive.Dir)
+	if archived && len(from.Ancestors) > 0 && !inBorrowed(from, err) {
 		earlier := from.Ancestors[len(from.Ancestors)-1]
 		err = fmt.Errorf("%w; up to position %d the events are also in log %s: if that has an archive, you can restore its directory instead", err, earlier.Position, earlier.Log)
 	}
+
 	damaged := &DamagedError{Cause: err, Position: r.last}
 	if r.survey != nil && len(r.survey.Logs) > 1 {
 		damaged.Name = r.chosen.Name
@@ -160,7 +167,8 @@ func (r *restore) endIn(s Segment) (ended bool, err error) {
 			attached = event.IsAttachedTimer(e)
 		}
 		if e.AppendPlace+1 >= e.AppendSize && !attached {
-			r.last, r.lastTime = e.Position, e.Time
+			r.last = e.Position
+			r.lastTime = e.Time
 		}
 		return e.Position < r.Position
 	})
@@ -172,7 +180,8 @@ var errEnough = errors.New("enough was read")
 // read calls visit for each event of s up to the restore point, in order, until visit returns false. Every visited
 // event is intact. Corruption before the restore point is returned as an error.
 func (r *restore) read(s Segment, visit func(*eventlog.Frame, *eventlog.DumpedRecord) bool) (ended bool, err error) {
-	path, next := r.path(s), s.Base
+	path := r.path(s)
+	next := s.Base
 	var frame eventlog.Frame
 	err = eventlog.Dump(r.FromFS, path, func(p eventlog.Piece) error {
 		var damage error
@@ -190,7 +199,8 @@ func (r *restore) read(s Segment, visit func(*eventlog.Frame, *eventlog.DumpedRe
 			}
 			next++
 			ended = e.Position > r.Position || e.Time > r.until
-			if damage = p.Record.Payload; damage == nil && !ended {
+			damage = p.Record.Payload
+			if damage == nil && !ended {
 				ended = !visit(&frame, p.Record)
 			}
 		case p.Damage != nil:
@@ -207,12 +217,13 @@ func (r *restore) read(s Segment, visit func(*eventlog.Frame, *eventlog.DumpedRe
 		}
 		return nil
 	})
-	var in *damageFound
+
+	var found *damageFound
 	switch {
 	case ended && errors.Is(err, errEnough):
 		return true, nil
-	case errors.As(err, &in):
-		return false, in.damage
+	case errors.As(err, &found):
+		return false, found.damage
 	case err == nil && next <= s.Last:
 		return false, &eventlog.CorruptError{File: path, Reason: fmt.Sprintf("it ends before position %d", next)}
 	}

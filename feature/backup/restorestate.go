@@ -21,6 +21,7 @@ func (r *restore) findState() error {
 	if !archived {
 		return nil
 	}
+
 	s, err := from.State()
 	switch {
 	case err != nil && !stateUnusable(err):
@@ -77,8 +78,10 @@ func (r *restore) makeState(ctx context.Context, images *snapshot.Images, index 
 		if err == nil || ctx.Err() != nil || errors.As(err, new(*InterruptedError)) {
 			return later, folded, err
 		}
+
 		r.noteState(err)
-		r.state, r.stateUnused = nil, fmt.Sprintf("%v: %v", archive.ErrState, err)
+		r.state = nil
+		r.stateUnused = fmt.Sprintf("%v: %v", archive.ErrState, err)
 		if err := r.empty(images.StateDir()); err != nil {
 			return 0, fsm.Folded{}, err
 		}
@@ -103,8 +106,10 @@ func (r *restore) fetchState(ctx context.Context, images *snapshot.Images) error
 	if !same {
 		return fmt.Errorf("it was made from another event at position %d", s.Reach)
 	}
+
 	var mu sync.Mutex
-	done, total := int64(0), s.Size()
+	done := int64(0)
+	total := s.Size()
 	err = each(ctx, s.Files, func(f archive.StateFile) error {
 		err := r.fetchStateFile(f, r.FS.PathJoin(images.StateDir(), f.Name))
 		mu.Lock()
@@ -116,20 +121,22 @@ func (r *restore) fetchState(ctx context.Context, images *snapshot.Images) error
 	if err != nil && !stateUnusable(err) {
 		return r.stateInterrupted(err)
 	}
-	if err == nil {
-		err = snapshot.SyncDir(r.FS, images.StateDir())
-	}
 	if err != nil {
 		return err
 	}
-	has, err := fsm.OpenState(r.FS, images.StateDir())
+	if err := snapshot.SyncDir(r.FS, images.StateDir()); err != nil {
+		return err
+	}
+
+	state, err := fsm.OpenState(r.FS, images.StateDir())
 	if err != nil {
 		return err
 	}
-	if index, position := has.Savepoint(); index != s.Index || position != s.Position || position > s.Reach {
+	index, position := state.Savepoint()
+	if index != s.Index || position != s.Position || position > s.Reach {
 		err = fmt.Errorf("its files are as of position %d, not %d", position, s.Position)
 	}
-	return errors.Join(err, has.Close())
+	return errors.Join(err, state.Close())
 }
 
 // keptName returns a table's name in the download directory. The hash alone is not unique, because two tables of a
@@ -146,12 +153,15 @@ func (r *restore) fetchStateFile(f archive.StateFile, to string) error {
 			return snapshot.LinkOrCopy(r.FS, path, to)
 		}
 	}
-	err := r.fetch(r.FromFS.(*archive.Dir).ReadState(r.state, f), path)
-	if err == nil {
-		err = f.Verify(r.FS, path)
-	}
-	if err != nil || path == to {
+
+	if err := r.fetch(r.FromFS.(*archive.Dir).ReadState(r.state, f), path); err != nil {
 		return err
+	}
+	if err := f.Verify(r.FS, path); err != nil {
+		return err
+	}
+	if path == to {
+		return nil
 	}
 	return snapshot.LinkOrCopy(r.FS, path, to)
 }

@@ -86,8 +86,10 @@ func Run(ctx context.Context, o Options) (*Summary, error) {
 		return nil, errors.New("no node to copy from is given")
 	}
 	o.FS = eventlog.Unpacked(o.FS)
-	o.Progress, o.parallel = cmp.Or(o.Progress, new(snapshot.Progress)), cmp.Or(o.parallel, defaultParallel)
+	o.Progress = cmp.Or(o.Progress, new(snapshot.Progress))
+	o.parallel = cmp.Or(o.parallel, defaultParallel)
 	r := &run{Options: o}
+
 	if err := checkOwn(o.FS, o.Dir); err != nil {
 		return nil, err
 	}
@@ -97,6 +99,7 @@ func Run(ctx context.Context, o Options) (*Summary, error) {
 	if vfs.Root(o.FS) == vfs.Default { // older releases left the directory world-readable; best effort, because some file systems have no permissions
 		_ = os.Chmod(o.FS.PathJoin(o.Dir, logName), 0o700)
 	}
+
 	l, err := lock(o.FS, o.Dir)
 	if err != nil {
 		return nil, err
@@ -113,10 +116,12 @@ func checkOwn(fs vfs.FS, dir string) error {
 	}
 	names, _ := fs.List(fs.PathJoin(dir, incomingName)) // incoming/ usually does not exist
 	for _, name := range names {
-		if fromMacOS := strings.HasPrefix(name, "._") || name == ".DS_Store"; uuid.Validate(name) != nil && !fromMacOS {
+		fromMacOS := strings.HasPrefix(name, "._") || name == ".DS_Store"
+		if uuid.Validate(name) != nil && !fromMacOS {
 			return fmt.Errorf("%s has files that do not belong to a backup, such as %s: use another directory", dir, fs.PathJoin(incomingName, name))
 		}
 	}
+
 	if _, err := fs.Stat(fs.PathJoin(dir, manifestName)); err == nil { // an existing backup may share its directory with an archive; a restore considers both
 		return nil
 	}
@@ -135,20 +140,24 @@ func isImage(fs vfs.FS, dir string) bool {
 		return false
 	}
 	dir, err := datadir.Canonical(fs, dir)
-	if err == nil {
-		_, err = fs.Stat(fs.PathJoin(fs.PathDir(dir), "CURRENT")) // CURRENT points to a node's active log and state directory
+	if err != nil {
+		return false
 	}
+	_, err = fs.Stat(fs.PathJoin(fs.PathDir(dir), "CURRENT")) // CURRENT points to a node's active log and state directory
 	return err == nil
 }
 
 func (r *run) run(ctx context.Context) (*Summary, error) {
 	var err error
-	if r.before, _, err = load(r.FS, r.Dir); errors.Is(err, ErrNone) {
-		r.before, err = &Manifest{}, nil
+	r.before, _, err = load(r.FS, r.Dir)
+	if errors.Is(err, ErrNone) {
+		r.before = &Manifest{}
+		err = nil
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	files, err := r.list(ctx)
 	if err != nil {
 		return nil, err
@@ -166,6 +175,7 @@ func (r *run) run(ctx context.Context) (*Summary, error) {
 	if err := r.checkFollows(s.Segments); err != nil {
 		return nil, err
 	}
+
 	r.endHash = files.EndHash
 	// The previous run may have left erased or deleted payloads if it was interrupted or made by an older release.
 	_, err = r.FS.Stat(r.FS.PathJoin(r.Dir, incomingName))
@@ -175,6 +185,7 @@ func (r *run) run(ctx context.Context) (*Summary, error) {
 	if err := snapshot.MakeDir(r.FS, r.incoming, 0o700); err != nil {
 		return nil, err
 	}
+
 	if err := r.checkSpace(s.Segments, files.Stored); err != nil {
 		return nil, err
 	}
@@ -184,6 +195,7 @@ func (r *run) run(ctx context.Context) (*Summary, error) {
 	if err := snapshot.SyncDir(r.FS, r.FS.PathJoin(r.Dir, logName)); err != nil {
 		return nil, err
 	}
+
 	from := uint64(1)
 	if tidied {
 		from = s.Position + 1
@@ -194,12 +206,15 @@ func (r *run) run(ctx context.Context) (*Summary, error) {
 			from = min(from, s.Segments[i].Base)
 		}
 	}
-	s.CopiedBytes, s.Kept = r.copiedBytes.Load(), len(s.Segments)-s.Copied
+	s.CopiedBytes = r.copiedBytes.Load()
+	s.Kept = len(s.Segments) - s.Copied
+
 	t := tidying{packs: r.before.Format == packedFormat}
 	if err := t.survey(ctx, r, &s.Manifest, from); err != nil {
 		return nil, err
 	}
-	if s.Format, err = r.format(&s.Manifest, t.packs); err != nil {
+	s.Format, err = r.format(&s.Manifest, t.packs)
+	if err != nil {
 		return nil, err
 	}
 	if err := s.write(r.FS, r.Dir); err != nil {
@@ -208,6 +223,7 @@ func (r *run) run(ctx context.Context) (*Summary, error) {
 	if err := t.apply(ctx, r, &s.Manifest); err != nil {
 		return nil, err
 	}
+
 	// The backup is complete. If this fails, the next run removes the rest.
 	_ = r.FS.RemoveAll(r.FS.PathJoin(r.Dir, incomingName))
 	return s, nil
@@ -231,13 +247,18 @@ func (r *run) format(m *Manifest, packs bool) (int, error) {
 // can't be a continuation of the previous backup.
 func (r *run) list(ctx context.Context) (api.LogFiles, error) {
 	files, err := r.ask(ctx)
-	for begun := time.Now(); err != nil && !r.isFinal(err) && time.Since(begun) < r.Patience; files, err = r.ask(ctx) {
+	begun := time.Now()
+	for err != nil && !r.isFinal(err) && time.Since(begun) < r.Patience {
 		if sleep.For(ctx, listPause) != nil {
 			return files, err
 		}
+		files, err = r.ask(ctx)
 	}
+	if err != nil {
+		return files, err
+	}
+
 	switch {
-	case err != nil:
 	case files.Position == 0:
 		err = errors.New("the log is empty: there is nothing to back up")
 	case r.before.Log != "" && r.before.Log != files.Log:
@@ -294,10 +315,12 @@ func (r *run) path(segment string) string { return r.FS.PathJoin(r.Dir, logName,
 // checkSpace checks that there is space for the new data, because the backup may share a disk with a node. stored is
 // api.LogFiles.Stored, the log's compressed size; compressed segments are copied unchanged.
 func (r *run) checkSpace(segments []Segment, stored int64) error {
-	needed, whole := int64(0), int64(0)
+	needed := int64(0)
+	whole := int64(0)
 	for _, s := range segments {
 		whole += s.Size
-		if st, err := r.FS.Stat(r.path(s.Name)); err != nil || st.Size() != s.Size { // with the same size it is probably intact
+		st, err := r.FS.Stat(r.path(s.Name))
+		if err != nil || st.Size() != s.Size { // with the same size it is probably intact
 			needed += snapshot.ToCome(r.FS, r.FS.PathJoin(r.incoming, s.Name+partSuffix), s.Size)
 		}
 	}
@@ -313,6 +336,7 @@ func (r *run) fetchAll(ctx context.Context, segments []Segment) error {
 	if err := r.fetch(ctx, segments[end], &r.copied[end]); err != nil {
 		return err
 	}
+
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(r.parallel)
 	for i, s := range segments {
@@ -328,23 +352,26 @@ func (r *run) fetch(ctx context.Context, s Segment, copied *bool) error {
 	if err := ctx.Err(); err != nil { // another segment has failed
 		return err
 	}
-	known := s.Hash != "" || r.endHash != "" // the hash of the segment is known
-	if known && r.verify(r.path(s.Name), s) == nil {
+	hashKnown := s.Hash != "" || r.endHash != ""
+	if hashKnown && r.verify(r.path(s.Name), s) == nil {
 		r.Progress.Fetched.Add(s.Size)
 		return nil
 	}
+
 	*copied = true
 	path := r.FS.PathJoin(r.incoming, s.Name)
 	d := snapshot.Download{
 		FS: r.FS, Path: path, Part: path + partSuffix, Size: s.Size,
 		Open: func(ctx context.Context, offset int64, attempt int) (io.ReadCloser, error) {
-			node, received := r.Nodes[attempt%len(r.Nodes)], func(n int) { r.copiedBytes.Add(int64(n)) }
+			node := r.Nodes[attempt%len(r.Nodes)]
+			received := func(n int) { r.copiedBytes.Add(int64(n)) }
 			return snapshot.OpenSegment(ctx, node, s, offset, attempt/len(r.Nodes), received)
 		},
 		Verify:   func() error { return r.verify(path, s) },
 		Patience: r.Patience,
 	}
-	if !known {
+
+	if !hashKnown {
 		if err := r.FS.RemoveAll(d.Part); err != nil {
 			return fmt.Errorf("restart the copy of %s: %w", s.Name, err)
 		}
@@ -365,12 +392,12 @@ func (r *run) fetch(ctx context.Context, s Segment, copied *bool) error {
 
 // verify checks that the file at path is intact and matches segment s.
 func (r *run) verify(path string, s Segment) error {
-	has, err := verify(r.FS, path, s)
+	verified, err := verify(r.FS, path, s)
 	if err != nil {
 		return err
 	}
 	endHashApplies := s.Hash == "" && r.endHash != ""
-	if endHashApplies && hex.EncodeToString(has.Hash[:]) != r.endHash {
+	if endHashApplies && hex.EncodeToString(verified.Hash[:]) != r.endHash {
 		return &eventlog.CorruptError{File: path, Reason: "it is intact, but differs from the node's segment"}
 	}
 	return nil
@@ -384,18 +411,20 @@ func (r *run) checkContinues(path, name string) error {
 		return nil
 	}
 	old := r.before.Segments[i]
-	has, err := eventlog.PrefixTo(r.FS, r.path(name), old.Last)
-	if err != nil && has.Last >= old.Base {
-		has, err = eventlog.PrefixTo(r.FS, r.path(name), has.Last)
+	oldPrefix, err := eventlog.PrefixTo(r.FS, r.path(name), old.Last)
+	if err != nil && oldPrefix.Last >= old.Base {
+		oldPrefix, err = eventlog.PrefixTo(r.FS, r.path(name), oldPrefix.Last)
 	}
 	if err != nil { // the old segment has no intact prefix to compare
 		return nil
 	}
-	is, err := eventlog.PrefixTo(r.FS, path, has.Last)
-	if damage := (*eventlog.CorruptError)(nil); err != nil && !errors.As(err, &damage) {
+
+	newPrefix, err := eventlog.PrefixTo(r.FS, path, oldPrefix.Last)
+	if err != nil && !errors.As(err, new(*eventlog.CorruptError)) {
 		return err
 	}
-	if is.Hash != has.Hash { // also true if the old length is not at a frame boundary of the new copy, which leaves is.Hash empty
+	// The hashes also differ if the old length is not at a frame boundary of the new copy, which leaves newPrefix.Hash empty.
+	if newPrefix.Hash != oldPrefix.Hash {
 		return r.diverged(old)
 	}
 	return nil
@@ -406,11 +435,11 @@ func (r *run) seed(part string, s Segment) error {
 	if _, err := r.FS.Stat(part); err == nil {
 		return nil // an interrupted run may have copied more
 	}
-	has, _ := eventlog.PrefixTo(r.FS, r.path(s.Name), s.Last)
-	if has.Last < s.Base || has.Size >= s.Size {
+	intact, _ := eventlog.PrefixTo(r.FS, r.path(s.Name), s.Last)
+	if intact.Last < s.Base || intact.Size >= s.Size {
 		return nil
 	}
-	return snapshot.CopyPrefix(r.FS, r.path(s.Name), part, has.Size)
+	return snapshot.CopyPrefix(r.FS, r.path(s.Name), part, intact.Size)
 }
 
 // verify verifies a whole segment of a backup, and returns its last position, time, size and hash.
@@ -426,6 +455,7 @@ func verify(fs vfs.FS, path string, s Segment) (eventlog.Prefix, error) {
 		}
 		return p, err
 	}
+
 	info, err := eventlog.VerifySegment(fs, path)
 	if err == nil && hex.EncodeToString(info.Hash[:]) != s.Hash {
 		err = &eventlog.CorruptError{File: path, Reason: "it does not have the hash in the list"}

@@ -19,7 +19,8 @@ import (
 // load is like Read, but rebuilds a corrupt manifest from the segments. In that case, damage describes the manifest's
 // corruption.
 func load(fs vfs.FS, dir string) (m *Manifest, damage *eventlog.CorruptError, err error) {
-	if m, err = Read(fs, dir); err == nil {
+	m, err = Read(fs, dir)
+	if err == nil {
 		err = m.checkLog(fs, dir)
 	}
 	if !errors.As(err, &damage) {
@@ -32,7 +33,11 @@ func load(fs vfs.FS, dir string) (m *Manifest, damage *eventlog.CorruptError, er
 // checkLog compares the log id with that of the last segment, if that can be read.
 func (m *Manifest) checkLog(fs vfs.FS, dir string) error {
 	id, err := eventlog.LogOf(fs, fs.PathJoin(dir, logName, m.Segments[len(m.Segments)-1].Name))
-	if log := uuid.UUID(id).String(); err == nil && log != m.Log && !mayEndInherited(fs, log) {
+	if err != nil {
+		return nil
+	}
+	log := uuid.UUID(id).String()
+	if log != m.Log && !mayEndInherited(fs, log) {
 		return &eventlog.CorruptError{File: fs.PathJoin(dir, manifestName), Reason: fmt.Sprintf("it names log %s, but its segments belong to log %s", m.Log, log)}
 	}
 	return nil
@@ -43,10 +48,13 @@ func (m *Manifest) checkLog(fs vfs.FS, dir string) error {
 // not yet uploaded, its archive ends with an inherited one.
 func mayEndInherited(fs vfs.FS, log string) bool {
 	d, archived := fs.(*archive.Dir)
-	if archived && d.Ancestors == nil { // older releases did not record ancestors
+	if !archived {
+		return false
+	}
+	if d.Ancestors == nil { // older releases did not record ancestors
 		return d.Damage != nil
 	}
-	return archived && slices.ContainsFunc(d.Ancestors, func(a event.Ancestor) bool { return a.Log == log })
+	return slices.ContainsFunc(d.Ancestors, func(a event.Ancestor) bool { return a.Log == log })
 }
 
 // survey rebuilds a manifest from a backup's segments, up to and including the first unsealed or corrupt one.
@@ -65,19 +73,23 @@ func survey(fs vfs.FS, dir string) (*Manifest, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if id, err := eventlog.LogOf(fs, path); err == nil {
 			m.Log = uuid.UUID(id).String()
 		}
 		s.Size = file.Size()
 		info, damage := eventlog.VerifySegment(fs, path)
-		s.Last, s.Hash = info.Last, hex.EncodeToString(info.Hash[:])
+		s.Last = info.Last
+		s.Hash = hex.EncodeToString(info.Hash[:])
 		if damage != nil {
 			whole, _ := eventlog.PrefixTo(fs, path, math.MaxUint64)
-			s.Last, s.Hash = max(whole.Last, m.Position), ""
+			s.Last = max(whole.Last, m.Position)
+			s.Hash = ""
 			if whole.Size < s.Size {
 				s.Last++
 			}
 		}
+
 		m.Position = s.Last
 		m.Segments = append(m.Segments, s)
 		if damage != nil {
