@@ -91,6 +91,7 @@ func Check(ctx context.Context, o CheckOptions) (c Checked, err error) {
 	if err != nil {
 		return c, err
 	}
+
 	o.FS = in.fs
 	d := in.dir
 	defer func() { err = errors.Join(err, d.Close()) }()
@@ -105,12 +106,15 @@ func Check(ctx context.Context, o CheckOptions) (c Checked, err error) {
 	for _, fault := range in.faults {
 		k.fault(fault)
 	}
-	if k.found, err = snapshot.Inspect(o.FS, d.Log(), d.Snapshots()); err != nil {
+
+	k.found, err = snapshot.Inspect(o.FS, d.Log(), d.Snapshots())
+	if err != nil {
 		if !k.corrupt(err, doRejoin) {
 			return c, err
 		}
 		k.skip("snapshot: its description may be damaged")
-		if k.found, err = snapshot.InspectDamaged(o.FS, d.Log(), d.Snapshots()); err != nil {
+		k.found, err = snapshot.InspectDamaged(o.FS, d.Log(), d.Snapshots())
+		if err != nil {
 			return c, err
 		}
 	}
@@ -176,15 +180,17 @@ func (k *check) corrupt(err error, do string) bool {
 func (k *check) image() error {
 	fs := k.o.FS
 	index, position, err := snapshot.ReadSavepoint(fs, k.found.Image)
-	noted := err == nil
-	switch manifest := k.found.Manifest; {
+	hasSavepoint := err == nil
+	manifest := k.found.Manifest
+	switch {
 	case errors.Is(err, os.ErrNotExist) && (manifest == nil || manifest.Index == 0): // there never was a savepoint
 	case err != nil && !k.corrupt(err, doRejoin):
 		return err
-	case noted && manifest != nil && index < manifest.Index:
+	case hasSavepoint && manifest != nil && index < manifest.Index:
 		k.add(fs.PathJoin(k.found.Image, "SAVEPOINT"), 0, fmt.Sprintf("it has index %d, but the newest snapshot has index %d", index, manifest.Index), doRejoin)
 	}
 	k.Index, k.Position = index, position
+
 	state, err := k.openState()
 	if err != nil {
 		return err
@@ -196,6 +202,7 @@ func (k *check) image() error {
 			k.Index, k.Position = index, position
 		}
 	}
+
 	err = k.log()
 	if err == nil && state != nil {
 		err = k.state(state)
@@ -203,12 +210,15 @@ func (k *check) image() error {
 	if state != nil {
 		err = errors.Join(err, state.Close())
 	}
-	if err == nil && k.found.Manifest != nil {
-		err = k.snapshot()
-	}
 	if err != nil {
 		return err
 	}
+	if k.found.Manifest != nil {
+		if err := k.snapshot(); err != nil {
+			return err
+		}
+	}
+
 	panicked := withoutPanic(func() error {
 		err = k.raftLog()
 		return nil
@@ -252,12 +262,13 @@ func (k *check) log() error {
 		}
 		total += uint64(st.Size())
 	}
-	var unknown error
+
+	var otherErr error
 	whole, err := eventlog.Check(eventlog.CheckOptions{
 		FS: fs, Dir: k.found.LogDir, Through: k.Position,
 		Found: func(err error) {
 			if !k.corrupt(err, doRepair) {
-				unknown = err
+				otherErr = err
 			}
 		},
 		Read: func(n int64) error {
@@ -270,9 +281,11 @@ func (k *check) log() error {
 	for _, s := range whole {
 		k.whole[s.Name] = s
 	}
-	if err = errors.Join(err, unknown); err != nil || k.damaged() {
+	err = errors.Join(err, otherErr)
+	if err != nil || k.damaged() {
 		return err
 	}
+
 	log, err := eventlog.Open(eventlog.Options{FS: fs, Dir: k.found.LogDir, Through: k.Position})
 	if err != nil {
 		return err
@@ -283,13 +296,15 @@ func (k *check) log() error {
 
 // state compares the state with the log, which must be intact.
 func (k *check) state(state *fsm.StateCheck) error {
-	if has := k.dir.LogID(); has != "" && state.LogID() != "" && state.LogID() != has {
-		k.add(k.found.StateDir, 0, fmt.Sprintf("it belongs to log %s, but node.json names log %s", state.LogID(), has), doRejoin)
+	nodeLog := k.dir.LogID()
+	if nodeLog != "" && state.LogID() != "" && state.LogID() != nodeLog {
+		k.add(k.found.StateDir, 0, fmt.Sprintf("it belongs to log %s, but node.json names log %s", state.LogID(), nodeLog), doRejoin)
 	}
 	if k.damaged() {
 		k.skip("state: not compared with the log, because of earlier findings")
 		return nil
 	}
+
 	progress := func(stage string, done, total uint64) {
 		p := Progress{Stage: stage, Done: done, Total: total, Unit: "events"}
 		if total == 0 { // the state has no count of its records
@@ -298,15 +313,17 @@ func (k *check) state(state *fsm.StateCheck) error {
 		k.o.Progress(p)
 	}
 	differences, err := state.Compare(k.ctx, k.found.LogDir, progress)
-	if canceled := k.ctx.Err(); canceled != nil {
-		return canceled
+	if err := k.ctx.Err(); err != nil {
+		return err
 	}
 	if err != nil { // the log was just found intact, so the state's files are damaged
 		differences = append(differences, err.Error())
 	}
+
 	if len(differences) == 0 {
 		scratch := k.o.FS.PathJoin(os.TempDir(), "cairn-check-"+event.NewID())
-		if differences, err = state.CompareRows(k.ctx, k.found.LogDir, scratch, progress); err != nil {
+		differences, err = state.CompareRows(k.ctx, k.found.LogDir, scratch, progress)
+		if err != nil {
 			return fmt.Errorf("rebuild the projections in %s (set TMPDIR to use another directory): %w", scratch, err)
 		}
 	}
@@ -319,7 +336,8 @@ func (k *check) state(state *fsm.StateCheck) error {
 // snapshot checks the files of the newest snapshot. It ignores the hash of the unsealed segment, which an erasure
 // changes. That segment has already been verified by its own checksums and compared with the state.
 func (k *check) snapshot() error {
-	fs, m := k.o.FS, k.found.Manifest
+	fs := k.o.FS
+	m := k.found.Manifest
 	damaged := k.damaged()
 	for _, want := range m.Segments {
 		got, ok := k.whole[want.Name]
@@ -331,12 +349,14 @@ func (k *check) snapshot() error {
 			k.add(path, 0, "it is not the segment that the snapshot lists", doRepair)
 		}
 	}
+
 	for i, f := range m.StateFiles {
 		k.o.Progress(Progress{Stage: "reading the snapshot", Done: uint64(i), Total: uint64(len(m.StateFiles)), Unit: "files"})
 		if err := k.ctx.Err(); err != nil {
 			return err
 		}
-		if err := snapshot.VerifyFile(fs, fs.PathJoin(k.found.Snapshot, "state", f.Name), f, true); err != nil && !k.corrupt(err, doNext) {
+		err := snapshot.VerifyFile(fs, fs.PathJoin(k.found.Snapshot, "state", f.Name), f, true)
+		if err != nil && !k.corrupt(err, doNext) {
 			return err
 		}
 	}

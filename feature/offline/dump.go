@@ -63,8 +63,10 @@ func Dump(fs vfs.FS, path string, from uint64, visit func(*Part) error) (damaged
 		part := Part{Offset: p.Offset, Size: p.Size}
 		switch {
 		case p.Header != nil:
-			part.Kind, part.LogID = PartSegment, uuid.UUID(p.Header.LogID).String()
-			part.SegmentSize, part.Base = p.Header.SegmentSize, p.Header.Base
+			part.Kind = PartSegment
+			part.LogID = uuid.UUID(p.Header.LogID).String()
+			part.SegmentSize = p.Header.SegmentSize
+			part.Base = p.Header.Base
 		case p.Frame != nil:
 			if p.Frame.Last < from {
 				return nil
@@ -96,7 +98,8 @@ func Dump(fs vfs.FS, path string, from uint64, visit func(*Part) error) (damaged
 			part.Hash = hex.EncodeToString(p.Footer.Hash[:])
 		default:
 			damaged = true
-			part.Kind, part.Damage = PartDamage, reason(p.Damage)
+			part.Kind = PartDamage
+			part.Damage = reason(p.Damage)
 		}
 		return visit(&part)
 	})
@@ -111,10 +114,12 @@ func (p *Part) record(r *eventlog.DumpedRecord) {
 	if len(e.Meta) > 0 && !json.Valid(e.Meta) {
 		e.Meta = nil
 	}
+
 	p.Kind = PartRecord
 	p.Event = &r.Event
 	p.JSON = event.AppendJSON(nil, &e)
-	p.Digest, p.Salt = hex.EncodeToString(r.Digest[:]), hex.EncodeToString(r.Salt[:])
+	p.Digest = hex.EncodeToString(r.Digest[:])
+	p.Salt = hex.EncodeToString(r.Salt[:])
 	if r.Payload != nil {
 		p.Damage = reason(r.Payload)
 	}

@@ -42,6 +42,7 @@ func Salvage(ctx context.Context, fs vfs.FS, dir string, progress func(Progress)
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := newSalvage(ctx, in, raftFiles{in.fs, in.dir}, progress)
 	if err != nil {
 		return nil, errors.Join(err, in.dir.Close())
@@ -54,17 +55,20 @@ func Salvage(ctx context.Context, fs vfs.FS, dir string, progress func(Progress)
 }
 
 func (l *Salvaged) open(ctx context.Context) (err error) {
-	s, valid := l.salvage, l.Valid
+	s := l.salvage
+	valid := l.Valid
 	next := s.after(s.intact.Last)
 	l.Extent = s.extent(next.end)
 	replays := slices.ContainsFunc(next.entries, isCommand)
 	pristine := l.Position > 0 && s.intact.Pristine == l.Position
 	inPlace := pristine && !replays
+
 	if inPlace {
 		l.Loss, err = s.assess(ctx, s.fs, valid.segments, l.Extent)
 	}
 	if !inPlace || eventlog.Lost(err) {
-		if err = l.buildScratch(ctx, replays); err != nil {
+		err = l.buildScratch(ctx, replays)
+		if err != nil {
 			err = fmt.Errorf("assemble the log in %s (set TMPDIR to use another directory): %w", os.TempDir(), err)
 		}
 	}
@@ -75,7 +79,9 @@ func (l *Salvaged) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if valid.log, err = eventlog.Open(eventlog.Options{FS: valid.fs, Dir: valid.segments, Through: l.Position}); err != nil {
+
+	valid.log, err = eventlog.Open(eventlog.Options{FS: valid.fs, Dir: valid.segments, Through: l.Position})
+	if err != nil {
 		return err
 	}
 	if id, _, ok := valid.log.Identity(); ok {
@@ -93,7 +99,8 @@ func (l *Salvaged) skipReplay(ctx context.Context, next continuation, cause erro
 	l.ReplayErr = cause
 	l.Extent = s.extent(next.start)
 	l.Valid.segments = s.found.LogDir
-	if l.Loss, err = s.assess(ctx, s.fs, l.Valid.segments, l.Extent); err != nil {
+	l.Loss, err = s.assess(ctx, s.fs, l.Valid.segments, l.Extent)
+	if err != nil {
 		return errors.Join(cause, err)
 	}
 	return l.removeScratch() // it may have filled the disk
@@ -109,6 +116,7 @@ func (l *Salvaged) buildScratch(ctx context.Context, replays bool) error {
 	}
 	l.scratch = scratch
 	s.progress(Progress{Stage: "assembling the log", Scratch: scratch})
+
 	if err := snapshot.CreateImages(fs, l.scratch); err != nil {
 		return err
 	}
@@ -117,6 +125,7 @@ func (l *Salvaged) buildScratch(ctx context.Context, replays bool) error {
 		return err
 	}
 	l.Valid.segments = images.LogDir()
+
 	if replays {
 		l.Extent, err = s.build(ctx, fs, images)
 		return err
