@@ -28,14 +28,18 @@ func (g *Group) NoteOfLoss(tag, id string) event.Event { return g.Woken(tag, los
 
 // cancellationOf decodes e as a cancellation. It returns nil for other events.
 func (g *Group) cancellationOf(e *event.Event) *cancellation {
-	var woken wokenData
-	if e.Type == g.Own(TypeWoken) && e.Erased && strings.HasPrefix(e.ID, cancelPrefix) {
-		return &cancellation{e.Position, "it was cancelled, and the reason was erased or deleted"}
-	}
-	isObject := len(e.Data) > 0 && e.Data[0] == '{'
-	if e.Type != g.Own(TypeWoken) || !isObject {
+	if e.Type != g.Own(TypeWoken) {
 		return nil
 	}
+	if e.Erased && strings.HasPrefix(e.ID, cancelPrefix) {
+		return &cancellation{e.Position, "it was cancelled, and the reason was erased or deleted"}
+	}
+
+	isObject := len(e.Data) > 0 && e.Data[0] == '{'
+	if !isObject {
+		return nil
+	}
+	var woken wokenData
 	if json.Unmarshal(e.Data, &woken) != nil || woken.Cancel == nil {
 		return nil
 	}
@@ -49,8 +53,11 @@ func (g *Group) IsCancellation(e *event.Event) bool { return g.cancellationOf(e)
 // state in the consumer group. The caller may omit b.Why and b.Lost for a parked event.
 func Cancellation(ctx context.Context, log Reader, g *Group, tag string, b Backlog) (*api.ProcessCancellation, error) {
 	s := &standing{Group: g, Backlog: b, tag: tag}
-	if err := s.read(ctx, log); err != nil || s.state == "" || s.ended || s.cancelled == nil {
+	if err := s.read(ctx, log); err != nil {
 		return nil, err
+	}
+	if s.state == "" || s.ended || s.cancelled == nil {
+		return nil, nil
 	}
 	s.cancelled.State = s.state
 	return s.cancelled, nil
@@ -68,9 +75,11 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 		return nil
 	}
 	id := t.stepID(s)
-	if before := t.started[id]; before != nil && !before.Doubt {
+	before := t.started[id]
+	if before != nil && !before.Doubt {
 		return nil // the step ran but its result was not stored, so it must run again to give its compensation that result
 	}
+
 	// A worker may have started the step before the cancellation and then crashed, so the step may need compensation. An at-most-once
 	// step would have left a Started event, and a deciding step has no effect until it is stored. Other steps store nothing before they
 	// run, so the only evidence is an expired lease.

@@ -25,7 +25,8 @@ func (g *Group) Endings(outcome string) event.Query {
 // Finished converts an event found with Endings to an entry in the list of finished workflows. It returns nil if e does not belong to g.
 func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.FinishedProcess, error) {
 	f := &api.FinishedProcess{Position: e.Position, Time: timeOf(e)}
-	if tags := g.Tags(e); e.Type == g.Own(TypeIgnored) && e.Stream == g.Name && len(tags) == 1 {
+	tags := g.Tags(e)
+	if e.Type == g.Own(TypeIgnored) && e.Stream == g.Name && len(tags) == 1 {
 		var data ignoredData
 		_ = json.Unmarshal(e.Data, &data) // fails if the data was erased, which leaves the start event's position 0
 		f.Process = strings.Clone(tags[0])
@@ -34,15 +35,18 @@ func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.Fi
 		f.Start = data.Start
 		return f, nil
 	}
+
 	tag, own := g.Owner(e.Stream)
 	if !own || e.Type != g.Own(TypeEnded) {
 		return nil, nil
 	}
-	f.Process, f.Stream = tag, g.Stream(tag)
+	f.Process = tag
+	f.Stream = g.Stream(tag)
 	var data endedData
 	if json.Unmarshal(e.Data, &data) == nil && data.Failure != nil {
 		f.Reason = *data.Failure
 	}
+
 	switch {
 	case e.CausationID == "": // an operator ended the workflow, because a worker's events always have a causation ID
 		f.Outcome = api.ProcessTerminated
@@ -52,9 +56,11 @@ func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.Fi
 		f.Outcome = api.ProcessCompleted
 	default:
 		f.Outcome = api.ProcessFailed
-		if cancelled, err := n.wasCancelled(ctx, g, tag, f.Position); err != nil {
+		cancelled, err := n.wasCancelled(ctx, g, tag, f.Position)
+		if err != nil {
 			return nil, err
-		} else if cancelled {
+		}
+		if cancelled {
 			f.Outcome = api.ProcessCancelled
 		}
 	}
@@ -79,6 +85,7 @@ func (n *Needs) wasCancelled(ctx context.Context, g *Group, tag string, end uint
 	if err != nil {
 		return false, err
 	}
+
 	wakes := event.Query{Items: []event.QueryItem{{Types: []string{g.Own(TypeWoken)}, Tags: []string{tag}}}}
 	err = n.backward(ctx, event.Filter{Query: wakes}, func(e *event.Event) bool {
 		received := e.Position < end && (e.Position > begun.After || g.cancelsAhead(e))
@@ -98,11 +105,18 @@ func (n *Needs) Ignored(ctx context.Context, g *Group, start *event.Event) (*eve
 	if err != nil || len(origins) == 0 || start.Position <= slices.Min(origins) {
 		return nil, err
 	}
-	if consumed, err := n.consumed(ctx, g, tag, start.Position); err != nil || consumed {
+	consumed, err := n.consumed(ctx, g, tag, start.Position)
+	if err != nil || consumed {
 		return nil, err
 	}
 	return &event.Event{
-		Stream: g.Name, Type: g.Own(TypeIgnored), ID: api.DerivedID(start.Stream, start.ID, g.Own(TypeIgnored), 0), IDChosen: true,
-		Tags: []string{tag}, CausationID: start.ID, CorrelationID: cmp.Or(start.CorrelationID, start.ID), Data: encode(ignoredData{start.Position}),
+		Stream:        g.Name,
+		Type:          g.Own(TypeIgnored),
+		ID:            api.DerivedID(start.Stream, start.ID, g.Own(TypeIgnored), 0),
+		IDChosen:      true,
+		Tags:          []string{tag},
+		CausationID:   start.ID,
+		CorrelationID: cmp.Or(start.CorrelationID, start.ID),
+		Data:          encode(ignoredData{start.Position}),
 	}, nil
 }

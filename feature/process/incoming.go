@@ -30,10 +30,12 @@ func (h *history) hear(ctx context.Context, log Reader) error {
 		if e.Position < h.after && h.last == 0 && !afterStart && h.cancelsAhead(e) {
 			h.cancelled = h.cancellationOf(e)
 		}
-		h.through, afterStart = e.Position, afterStart || h.isAmong(e.Type, h.begun.Type)
+		h.through = e.Position
+		afterStart = afterStart || h.isAmong(e.Type, h.begun.Type)
 		if len(h.Tags(e)) != 1 || e.Position <= h.after && !hasPosition(h.early, e.Position) {
 			return true, nil
 		}
+
 		in := incoming{position: e.Position, time: e.Time, typ: h.Identity(strings.Clone(e.Type))}
 		if e.Type == h.Own(TypeWoken) {
 			in.wakes = strings.Clone(e.ID)
@@ -41,6 +43,7 @@ func (h *history) hear(ctx context.Context, log Reader) error {
 		if strings.HasPrefix(e.ID, lostPrefix) {
 			h.lost = e.Position
 		}
+
 		size := incomingSize + len(e.Type) + len(in.wakes)
 		h.heard = append(h.heard, in)
 		h.size += size
@@ -64,10 +67,15 @@ func (h *history) load(ctx context.Context, log Reader, in *incoming) error {
 		return nil
 	}
 	e, deleted, err := log.Event(ctx, in.position)
-	if err != nil || e == nil || deleted && in.wakes == "" {
+	if err != nil {
 		return err
 	}
-	in.whole, h.size = e, h.size+e.JSONSize()
+	if e == nil || (deleted && in.wakes == "") {
+		return nil
+	}
+
+	in.whole = e
+	h.size += e.JSONSize()
 	return log.Hold(e.JSONSize())
 }
 
@@ -82,7 +90,8 @@ func (h *history) heardAt(position uint64) *incoming {
 
 // returned returns the event that the wait o consumed, or nil if there is none or it is no longer available.
 func (h *history) returned(o *outcome) *event.Event {
-	if in := h.heardAt(o.Heard); in != nil {
+	in := h.heardAt(o.Heard)
+	if in != nil {
 		return in.whole
 	}
 	return nil

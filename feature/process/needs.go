@@ -12,7 +12,8 @@ import (
 // GroupOf returns the Group for a consumer group definition, or nil if that consumer group does not drive workflows.
 func GroupOf(name, key string, types []string) *Group {
 	key, isTag := strings.CutPrefix(key, "tag:")
-	if g := (&Group{Name: name, Key: key, Types: types}); isTag && slices.Contains(types, g.Own(TypeWoken)) {
+	g := &Group{Name: name, Key: key, Types: types}
+	if isTag && slices.Contains(types, g.Own(TypeWoken)) {
 		return g
 	}
 	return nil
@@ -92,14 +93,22 @@ func (n *Needs) run(ctx context.Context, g *Group, tag string) (r *run, err erro
 		}
 		return false
 	})
-	if err == nil && r != nil {
-		err = n.backward(ctx, event.Filter{Stream: stream}, func(e *event.Event) bool {
-			if s := (&sleeper{rowWoken: rowWokenID(e), cause: strings.Clone(e.CausationID)}); e.Type == g.Own(TypeWaiting) && json.Unmarshal(e.Data, &s.waitingData) == nil {
-				r.sleeps = s
-			}
-			return false
-		})
+	if err != nil {
+		return nil, err
 	}
+	if r == nil {
+		n.runs[stream] = nil
+		return nil, nil
+	}
+
+	// The workflow is suspended if its last event is a Waiting event.
+	err = n.backward(ctx, event.Filter{Stream: stream}, func(e *event.Event) bool {
+		s := &sleeper{rowWoken: rowWokenID(e), cause: strings.Clone(e.CausationID)}
+		if e.Type == g.Own(TypeWaiting) && json.Unmarshal(e.Data, &s.waitingData) == nil {
+			r.sleeps = s
+		}
+		return false
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -117,14 +126,17 @@ func (n *Needs) Lives(ctx context.Context, g *Group, tag string) (bool, error) {
 // consumed by their waits.
 func (n *Needs) Data(ctx context.Context, g *Group, e *event.Event) ([]string, error) {
 	if tag, own := g.Owner(e.Stream); own {
-		if tags, err := n.choose(ctx, g, []string{tag}, func(r *run) bool { return e.Position >= r.begun }); len(tags) > 0 || err != nil {
+		tags, err := n.choose(ctx, g, []string{tag}, func(r *run) bool { return e.Position >= r.begun })
+		if len(tags) > 0 || err != nil {
 			return tags, err
 		}
 	}
-	if heard := g.isAmong(e.Type, g.Types...) && g.HearsIn(e.Stream); !heard {
+	heard := g.isAmong(e.Type, g.Types...) && g.HearsIn(e.Stream)
+	if !heard {
 		return nil, nil
 	}
-	if onlyWakes := e.Type == g.Own(TypeWoken) && g.cancellationOf(e) == nil; onlyWakes {
+	onlyWakes := e.Type == g.Own(TypeWoken) && g.cancellationOf(e) == nil
+	if onlyWakes {
 		return nil, nil
 	}
 	return n.choose(ctx, g, g.Tags(e), func(r *run) bool { return r.hears(e.Position) })
@@ -179,13 +191,17 @@ func (n *Needs) choose(ctx context.Context, g *Group, tags []string, needs func(
 // longer matches a type it waits for.
 func (n *Needs) Waking(ctx context.Context, g *Group, tag string, begun uint64) (wakes bool, err error) {
 	r, err := n.run(ctx, g, tag)
-	if r == nil || r.begun != begun {
+	if err != nil {
 		return false, err
+	}
+	if r == nil || r.begun != begun {
+		return false, nil
 	}
 	s := r.sleeps
 	if s == nil || g.lacks(s.For) != "" {
 		return true, nil
 	}
+
 	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
 		if !g.HearsIn(e.Stream) {
 			return true
@@ -204,7 +220,8 @@ func (g *Group) heardBy(tag string) event.Filter {
 
 // lacks returns the first of types that the group does not deliver, or "".
 func (g *Group) lacks(types []string) string {
-	if at := slices.IndexFunc(types, func(typ string) bool { return !g.isAmong(typ, g.Types...) }); at >= 0 {
+	at := slices.IndexFunc(types, func(typ string) bool { return !g.isAmong(typ, g.Types...) })
+	if at >= 0 {
 		return types[at]
 	}
 	return ""

@@ -17,7 +17,8 @@ func (n *Needs) Origins(ctx context.Context, g *Group, tag string) (positions []
 		positions = append(positions, e.Position)
 		var b begunData
 		if e.Erased && e.Version == 1 {
-			begun, cause = e.Position, strings.Clone(e.CausationID)
+			begun = e.Position
+			cause = strings.Clone(e.CausationID)
 		} else if !e.Erased && json.Unmarshal(e.Data, &b) == nil && b.State == nil { // b.After is the start event's position, unless b records a restart
 			positions = append(positions, b.After)
 		}
@@ -26,6 +27,7 @@ func (n *Needs) Origins(ctx context.Context, g *Group, tag string) (positions []
 	if err != nil || cause == "" {
 		return positions, err
 	}
+
 	start, err := n.oldestHeard(ctx, g, tag, func(e *event.Event) bool { return e.Position < begun && e.ID == cause })
 	if start > 0 {
 		positions = append(positions, start)

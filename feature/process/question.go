@@ -38,7 +38,8 @@ func limitOf(n *notes) limit {
 // of a second, so a round difference such as exactly one hour is almost never a coincidence.
 func offsetOf(date, now time.Time) time.Duration {
 	for _, precision := range [...]time.Duration{time.Nanosecond, time.Microsecond, time.Millisecond} { // clock precisions of Go, Python and JavaScript
-		if l := (limit{in: date.Sub(now.Truncate(precision))}); l.isRound() {
+		l := limit{in: date.Sub(now.Truncate(precision))}
+		if l.isRound() {
 			return l.in
 		}
 		if date.Equal(date.Truncate(time.Minute)) {
@@ -102,7 +103,10 @@ func (q *question) notes() notes {
 func (q *question) isOther(n *notes) bool { return q.Name != "" && n.Name != "" && q.Name != n.Name }
 
 // is reports whether q and the stored wait n have the same name or timeout. If both await the same thing, they are then the same wait.
-func (q *question) is(n *notes) bool { return q.Name != "" && q.Name == n.Name || q.same(limitOf(n)) }
+func (q *question) is(n *notes) bool {
+	sameName := q.Name != "" && q.Name == n.Name
+	return sameName || q.same(limitOf(n))
+}
 
 // resembles reports whether q and the stored wait n await the same row, a common event type, or only time, and have no conflicting names.
 func (q *question) resembles(n *notes) bool {

@@ -21,6 +21,7 @@ func (t *turn) succeed(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	if err != nil {
 		return none, err
 	}
+
 	data := a.Events[0].Data
 	reply, err := t.storeStep(a, api.ProcessOutcome{Step: s.Type, N: s.N, Data: data})
 	hasNoResult := isNothing(data)
@@ -28,7 +29,8 @@ func (t *turn) succeed(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		hasNoResult = string(data) == "null"
 	}
 	onlyAppends := s.Decides || hasNoResult && !s.Once // the events are the whole effect of the step
-	switch refusal := refusalOf(err); {
+	refusal := refusalOf(err)
+	switch {
 	case refusal == nil:
 		return reply, err
 	case refusal.Stale:
@@ -49,6 +51,7 @@ func (t *turn) appendOf(s *api.ProcessStep) (a event.Append, err error) {
 	if len(s.Conditions) > 0 && (!s.Decides || s.Once) {
 		return a, &event.InvalidError{Field: "conditions", Reason: "require decides and exclude once, because a conflict runs the step again"}
 	}
+
 	data := []byte("null")
 	if len(s.Data) > 0 {
 		if err := cmp.Or(event.CheckDepth(s.Data), s.Data.Compact()); err != nil {
@@ -56,12 +59,15 @@ func (t *turn) appendOf(s *api.ProcessStep) (a event.Append, err error) {
 		}
 		data = s.Data
 	}
+
 	d := appendjson.Decoder{Hold: t.log.Hold}
 	also, err := decodeList(t.log, "also", s.Also, d.Events)
 	if err != nil {
 		return a, err
 	}
-	id, n := t.stepID(s), t.lateness()
+
+	id := t.stepID(s)
+	n := t.lateness()
 	n.Undoes = s.Undoes
 	for i := range also {
 		if s.Decides && t.isAmong(also[i].Type, s.Type) {
@@ -88,7 +94,8 @@ func decodeList[T any](log Reader, field string, elements []jsontext.Value, deco
 		if err := log.Hold(len(raw)); err != nil {
 			return nil, err
 		}
-		array = append(append(array, raw...), ',')
+		array = append(array, raw...)
+		array = append(array, ',')
 	}
 	array[len(array)-1] = ']'
 	return decode(field, array)
@@ -99,10 +106,10 @@ func (t *turn) unstorable(s *api.ProcessStep, why string) error {
 	if s.Decides { // the step had no effect, so nothing needs to be recorded
 		return park("the decision of %s can't be stored, and had no effect: %s. Correct the program, and type %s", s.Type, why, t.retryCommand(t.tag))
 	}
-	then := "to have the step done again with the same key"
+	remedy := "to have the step done again with the same key"
 	if s.Once {
-		then = "with a --result that can be stored: the step isn't done again"
+		remedy = "with a --result that can be stored: the step isn't done again"
 	}
-	reason := fmt.Sprintf("%s was done, and its result can't be stored: %s. Correct the program, and type %s %s", s.Type, why, t.retryCommand(t.tag), then)
+	reason := fmt.Sprintf("%s was done, and its result can't be stored: %s. Correct the program, and type %s %s", s.Type, why, t.retryCommand(t.tag), remedy)
 	return t.leaveToPerson(s, notes{Reason: reason, Repeatable: !s.Once, Ran: true})
 }

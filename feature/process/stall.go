@@ -14,10 +14,12 @@ func (n *Needs) Stalls(ctx context.Context, g *Group, e *event.Event, fence uint
 	if len(tags) != 1 {
 		return false, nil
 	}
+
 	var last uint64
 	var byNode, byEarlier bool // whether a node or a pre-0.4 worker stored the last event; both false if unknown
 	err := n.backward(ctx, event.Filter{Stream: g.Stream(tags[0])}, func(e *event.Event) bool {
-		last, byNode = e.Position, len(e.Meta) > 0
+		last = e.Position
+		byNode = len(e.Meta) > 0
 		byEarlier, _ = g.byEarlierWorker(e)
 		return false
 	})
@@ -27,14 +29,19 @@ func (n *Needs) Stalls(ctx context.Context, g *Group, e *event.Event, fence uint
 	if last == 0 {
 		return g.isAmong(e.Type, g.StartType) && !e.Erased, nil
 	}
+
 	r, err := n.run(ctx, g, tags[0])
+	if err != nil {
+		return false, err
+	}
 	switch {
 	case r == nil:
-		return false, err
+		return false, nil
 	case r.sleeps == nil:
 		return true, nil
 	case e.Type == g.Own(TypeWoken) && !byNode: // a worker from before release 0.4 stores nothing unless its wait ends
-		return e.ID == r.sleeps.ID && r.sleeps.Until != nil || g.IsCancellation(e) && !byEarlier, nil
+		timedOut := e.ID == r.sleeps.ID && r.sleeps.Until != nil
+		return timedOut || (g.IsCancellation(e) && !byEarlier), nil
 	case e.Type == g.Own(TypeWoken):
 		return e.ID == r.sleeps.ID || e.ID == r.sleeps.rowWoken || e.Position > last || g.IsCancellation(e), nil
 	case !g.isAmong(e.Type, r.sleeps.For...) || e.Position <= r.After:

@@ -70,27 +70,32 @@ func (s *standing) hear(e *event.Event) (more bool, err error) {
 	if s.next == 0 && pending && tags[0] == s.tag {
 		s.next = e.Position
 	}
+
 	canStart := len(tags) == 1 && e.Type != s.Own(TypeWoken)
 	awaitsStart := s.version == 0 && !s.hasStart
 	if awaitsStart && canStart && (pending || hasPosition(s.Parked, e.Position)) {
 		if s.last == 0 {
 			s.cancelled = nil
 		}
-		if s.hasStart = s.isAmong(e.Type, s.StartType); s.hasStart || s.last == 0 {
+		s.hasStart = s.isAmong(e.Type, s.StartType)
+		if s.hasStart || s.last == 0 {
 			s.began = e.Position
 			s.last = e.Position
 			s.lastTags = slices.Clone(e.Tags)
 		}
 	}
+
 	if strings.HasPrefix(e.ID, lostPrefix) {
 		s.lost = e.Position
 	}
-	if c := s.cancellationOf(e); c != nil {
+	c := s.cancellationOf(e)
+	if c != nil {
 		s.cancelPending = pending
 		if s.cancelled == nil && e.Position > s.began && len(tags) == 1 {
 			s.cancelled = &api.ProcessCancellation{Process: s.tag, Reason: c.reason, Time: timeOf(e)}
 		}
 	}
+
 	if s.sleeps != nil {
 		s.timeIsUp = s.timeIsUp || e.ID == s.sleeps.ID
 		if s.awaited == nil && pending && s.isAmong(e.Type, s.sleeps.For...) {
@@ -114,15 +119,19 @@ func (s *standing) take(e *event.Event) error {
 	s.lastTags = e.Tags
 	s.hasOwn = s.hasOwn || strings.HasPrefix(e.Type, s.Own(""))
 	s.noteTold(e)
+
 	n := notesOf(e)
-	s.undoing, s.sleeps = s.undoing || n.Undoes, nil
+	s.undoing = s.undoing || n.Undoes
+	s.sleeps = nil
 	if earlier, known := s.byEarlierWorker(e); known {
 		s.earlier = earlier
 	}
+
 	var step startedData
 	switch e.Type {
 	case s.Own(TypeWaiting):
-		if s.sleeps = new(waitingData); json.Unmarshal(e.Data, s.sleeps) != nil {
+		s.sleeps = new(waitingData)
+		if json.Unmarshal(e.Data, s.sleeps) != nil {
 			s.sleeps = new(waitingData)
 		}
 	case s.Own(TypeStarted), s.Own(TypeNotDone):
@@ -130,6 +139,7 @@ func (s *standing) take(e *event.Event) error {
 			step = startedData{}
 		}
 	}
+
 	s.open = slices.DeleteFunc(s.open, func(o openStep) bool { return o.id == e.ID || o.id == step.ID })
 	if e.Type == s.Own(TypeStarted) && step.ID != "" {
 		s.open = append(s.open, openStep{step.ID, step.Step, n})
@@ -185,7 +195,8 @@ func (s *standing) noteTold(e *event.Event) {
 	if s.told != nil || s.id == "" || !slices.Contains(e.Tags, ToldTag) {
 		return
 	}
-	if t := notesOf(e).Told; t != nil && t.ID == s.id && t.To == s.to {
+	t := notesOf(e).Told
+	if t != nil && t.ID == s.id && t.To == s.to {
 		s.told = t
 	}
 }

@@ -19,6 +19,7 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 	if o == nil {
 		return nil, nil
 	}
+
 	f := t.form(o)
 	e := t.returned(o)
 	switch {
@@ -51,6 +52,7 @@ func (t *turn) pastFirst(q *question) *outcome {
 	if q.Name != "" && o.Name == q.Name {
 		return o
 	}
+
 	jumps := func(added *outcome) bool {
 		isBetween := added.From < o.Position && o.Position < added.Position
 		return added.From > 0 && isBetween && !t.isLeft(added)
@@ -76,6 +78,7 @@ func (t *turn) pastWait(q *question) *outcome {
 	p := t.asleep()
 	sleepsHere := p != nil && q.resembles(&p.notes)
 	ahead := t.ahead()
+
 	for i, o := range ahead {
 		if !fits(o) {
 			continue
@@ -89,6 +92,7 @@ func (t *turn) pastWait(q *question) *outcome {
 		}
 		return o
 	}
+
 	for _, o := range t.left { // a deploy may have reordered the waits
 		if !fits(o) || slices.Contains(ahead, o) {
 			continue
@@ -107,9 +111,11 @@ func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 	isSleep := func(o *outcome) bool { return o.step == "" && o.Heard == 0 && q.resembles(&o.notes) }
 	found := func(o *outcome) *api.ProcessOutcome { return new(t.form(o)) }
 	isSame := func(n *notes) bool { return q.resembles(n) && q.is(n) }
-	if p := t.asleep(); p != nil && p.Late == t.place && isSame(&p.notes) {
+	p := t.asleep()
+	if p != nil && p.Late == t.place && isSame(&p.notes) {
 		return nil
 	}
+
 	for _, o := range t.left {
 		if !isSleep(o) {
 			continue
@@ -120,23 +126,25 @@ func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 			return found(o)
 		}
 	}
-	beside := true // no other outcome lies between the replay position and o
+
+	adjacent := true // no other outcome lies between the replay position and o
 	for _, o := range t.ahead() {
 		if o.Late > 0 || o.From > 0 {
 			continue
 		}
 		if !isSleep(o) {
-			beside = false
+			adjacent = false
 			continue
 		}
 		stored := limitOf(&o.notes)
-		switch over := t.sleepBegins().Add(q.in); {
+		sleepEnds := t.sleepBegins().Add(q.in)
+		switch {
 		case q.is(&o.notes):
 			return found(o)
-		case !beside && (q.isRound() || stored.isRound()):
-		case stored.isShorter(q.limit) && over.After(t.clock):
-		case q.isShorter(stored) && !over.After(timeOf(&o.Event)):
-			return &api.ProcessOutcome{Time: over, TimedOut: true}
+		case !adjacent && (q.isRound() || stored.isRound()):
+		case stored.isShorter(q.limit) && sleepEnds.After(t.clock):
+		case q.isShorter(stored) && !sleepEnds.After(timeOf(&o.Event)):
+			return &api.ProcessOutcome{Time: sleepEnds, TimedOut: true}
 		default:
 			return found(o)
 		}
