@@ -14,18 +14,24 @@ import (
 
 // EachCancelled visits the workflows that may have a pending cancellation and whose tags sort after the given one, in
 // tag order. It scans the consumer group's backlog once per batch of workflows, and holds no view while visit runs.
-func (l *Log) EachCancelled(ctx context.Context, all *process.Group, after string, batch int, visit func(tag string, b process.Backlog) error) error {
+func (l *Log) EachCancelled(ctx context.Context, workflow *process.Group, after string, batch int, visit func(tag string, b process.Backlog) error) error {
 	for {
-		tags, err := l.mayBeCancelled(ctx, all, after, batch)
+		tags, err := l.mayBeCancelled(ctx, workflow, after, batch)
 		if err != nil {
 			return err
 		}
 		backlogs, err := l.backlogs(ctx, tags...)
-		for i := 0; i < len(tags) && err == nil; i++ {
-			err = visit(tags[i], backlogs[i])
-		}
-		if err != nil || len(tags) < batch {
+		if err != nil {
 			return err
+		}
+
+		for i, tag := range tags {
+			if err := visit(tag, backlogs[i]); err != nil {
+				return err
+			}
+		}
+		if len(tags) < batch {
+			return nil
 		}
 		after = tags[batch-1]
 	}
@@ -33,31 +39,38 @@ func (l *Log) EachCancelled(ctx context.Context, all *process.Group, after strin
 
 // mayBeCancelled returns the first limit tags after the given one that have both a cancellation and pending work in the
 // consumer group. A cancelled workflow never sleeps, so it is enough to scan the group's backlog instead of the whole log.
-func (l *Log) mayBeCancelled(ctx context.Context, all *process.Group, after string, limit int) (found []string, err error) {
+func (l *Log) mayBeCancelled(ctx context.Context, workflow *process.Group, after string, limit int) (found []string, err error) {
 	v := l.all.Reads.View(0)
 	defer v.Close()
 	cursor, err := group.Cursor(v.State(), l.Group) // read the cursor before the per-key rows, so that a concurrent delivery is not missed
 	if err != nil {
 		return nil, err
 	}
+
 	place := func(tag string) (at int, wanted bool) {
 		at, known := slices.BinarySearch(found, tag)
 		return at, tag > after && at < limit && !known
 	}
 	search := func(from uint64, tags ...string) error {
-		woken := event.Query{Items: []event.QueryItem{{Types: []string{all.Own(process.TypeWoken)}, Tags: tags}}}
+		woken := event.Query{Items: []event.QueryItem{{Types: []string{workflow.Own(process.TypeWoken)}, Tags: tags}}}
 		return v.Each(ctx, fsm.Selection{Filter: event.Filter{Query: woken}, After: from}, func(e *event.Event) (bool, error) {
-			if tags := all.Tags(e); len(tags) == 1 {
-				if at, wanted := place(tags[0]); wanted && all.IsCancellation(e) {
-					found = slices.Insert(found[:min(len(found), limit-1)], at, strings.Clone(tags[0]))
-				}
+			tags := workflow.Tags(e)
+			if len(tags) != 1 {
+				return true, nil
+			}
+			at, wanted := place(tags[0])
+			if wanted && workflow.IsCancellation(e) {
+				found = found[:min(len(found), limit-1)] // a full list drops its last tag
+				found = slices.Insert(found, at, strings.Clone(tags[0]))
 			}
 			return true, nil
 		})
 	}
+
 	searched := map[string]bool{} // recent tags, because one workflow can have many parked events
 	searchBusy := func(id group.ID, _ *group.Row) (bool, error) {
-		if _, wanted := place(id.Key); !wanted || searched[id.Key] || ctx.Err() != nil {
+		_, wanted := place(id.Key)
+		if !wanted || searched[id.Key] || ctx.Err() != nil {
 			return true, ctx.Err()
 		}
 		if len(searched) == limit {
@@ -72,7 +85,8 @@ func (l *Log) mayBeCancelled(ctx context.Context, all *process.Group, after stri
 	if err := group.EachParked(v.State(), l.Group, 0, func(p group.Parked) (bool, error) { return searchBusy(p.ID, nil) }); err != nil {
 		return nil, err
 	}
-	earlier, err := removal.NeedsOfProcesses(v).EarlierWorkers(ctx, all)
+
+	earlier, err := removal.NeedsOfProcesses(v).EarlierWorkers(ctx, workflow)
 	if err != nil {
 		return nil, err
 	}

@@ -40,12 +40,12 @@ func (l *Log) kept(e *event.Event) (event.Event, error) {
 	if err != nil {
 		return event.Event{}, err
 	}
-	own := *sent
-	own.Data = bytes.Clone(own.Data)
-	own.Meta = bytes.Clone(own.Meta)
-	own.Tags = slices.Clone(own.Tags)
-	own.Settles = slices.Clone(own.Settles)
-	return own, nil
+	clone := *sent
+	clone.Data = bytes.Clone(clone.Data)
+	clone.Meta = bytes.Clone(clone.Meta)
+	clone.Tags = slices.Clone(clone.Tags)
+	clone.Settles = slices.Clone(clone.Settles)
+	return clone, nil
 }
 
 // query returns a query for the events that have the group's types and all of tags.
@@ -54,8 +54,8 @@ func (l *Log) query(tags ...string) event.Query {
 }
 
 func (l *Log) hearsIn(stream string) bool {
-	all := process.Group{Within: l.Group.Match.Within}
-	return all.HearsIn(stream)
+	workflow := process.Group{Within: l.Group.Match.Within}
+	return workflow.HearsIn(stream)
 }
 
 func (l *Log) Event(_ context.Context, position uint64) (*event.Event, bool, error) {
@@ -72,9 +72,14 @@ func (l *Log) Event(_ context.Context, position uint64) (*event.Event, bool, err
 	if errors.Is(err, eventlog.ErrNotFound) {
 		return nil, false, nil
 	}
-	if q := l.query(); err != nil || !q.Matches(&e) || !l.hearsIn(e.Stream) {
+	if err != nil {
 		return nil, false, err
 	}
+	q := l.query()
+	if !q.Matches(&e) || !l.hearsIn(e.Stream) {
+		return nil, false, nil
+	}
+
 	e, err = l.kept(&e)
 	return &e, deleted, err
 }
@@ -93,22 +98,23 @@ func (l *Log) At(position uint64) (event.Event, error) {
 func (l *Log) Stream(ctx context.Context, name string, after uint64, visit func(*event.Event) error) error {
 	v := l.all.Reads.View(0)
 	defer v.Close()
-	all := process.Group{Name: l.Group.Name}
+	workflow := process.Group{Name: l.Group.Name}
 	stream := event.Filter{Stream: name}
 	first := uint64(0)
 	err := v.Each(ctx, fsm.Selection{Filter: stream, After: after, Backward: true}, func(e *event.Event) (bool, error) {
 		first = e.Position
-		return !all.BeginsOrEnds(e), nil
+		return !workflow.BeginsOrEnds(e), nil
 	})
 	if err != nil || first == 0 {
 		return err
 	}
+
 	return v.Each(ctx, fsm.Selection{Filter: stream, After: first - 1}, func(e *event.Event) (bool, error) {
-		own, err := l.kept(e)
+		clone, err := l.kept(e)
 		if err != nil {
 			return false, err
 		}
-		return true, visit(&own)
+		return true, visit(&clone)
 	})
 }
 
@@ -129,6 +135,7 @@ func (l *Log) Heard(ctx context.Context, tag string, after uint64, visit func(*e
 			gone.Erased = true
 			e = &gone
 		}
+
 		e, err := l.schemas.Converted(e)
 		if err != nil {
 			return false, err
@@ -148,23 +155,28 @@ func (l *Log) IsOpen(e *event.Event) (bool, error) {
 func (l *Log) backlogs(ctx context.Context, tags ...string) ([]process.Backlog, error) {
 	v := l.all.Reads.View(0)
 	defer v.Close()
-	records, all := v.State(), make([]process.Backlog, len(tags))
+	records := v.State()
+	all := make([]process.Backlog, len(tags))
 	// A concurrent lease adds events to the per-key records and moves the group's cursor past them. Read the cursor first. In the
 	// opposite order, an event could be absent from the records and yet behind the cursor, so it would appear to be acknowledged.
 	cursor, err := group.Cursor(records, l.Group)
 	if err != nil {
 		return all, err
 	}
+
 	holds := l.Group.OnFailure == group.OnFailureHold // only then does a key's delivery record list its parked event
 	for i, tag := range tags {
 		b := &all[i]
-		b.Done, b.Forgot = cursor, l.Group.Unsure
-		switch row, err := group.RowOf(records, l.Group, group.ID{Key: tag}); {
+		b.Done = cursor
+		b.Forgot = l.Group.Unsure
+		row, err := group.RowOf(records, l.Group, group.ID{Key: tag})
+		switch {
 		case err != nil:
 			return all, err
 		case row == nil:
 		case row.Parked && holds:
-			b.Done, b.Parked = row.Open[0], row.Open[:1]
+			b.Done = row.Open[0]
+			b.Parked = row.Open[:1]
 		case row.Parked:
 			b.Done = row.Open[0]
 		case len(row.Open) > 0:
@@ -178,6 +190,7 @@ func (l *Log) backlogs(ctx context.Context, tags ...string) ([]process.Backlog, 
 			b.Lost = row.Lost > 0
 		}
 	}
+
 	if holds || len(tags) == 0 {
 		return all, nil
 	}
@@ -195,6 +208,7 @@ func (l *Log) Backlog(ctx context.Context, tag string) (process.Backlog, error) 
 	if err != nil || len(b.Parked) == 0 {
 		return b, err
 	}
+
 	first, _, err := dispatch.Parked(ctx, l.all.Reads, l.Group, "", b.Parked[0]-1, 1)
 	if len(first) == 0 || first[0].Position != b.Parked[0] {
 		return b, err
@@ -209,7 +223,11 @@ func (l *Log) hasExpired(p *group.Parked) (bool, error) {
 	v := l.all.Reads.View(0)
 	defer v.Close()
 	by, err := v.Event(p.By)
-	return err == nil && slices.ContainsFunc(ResultsOf(&by, event.ResultExpired), func(r event.Result) bool { return r.Position == p.Position }), err
+	if err != nil {
+		return false, err
+	}
+	expired := ResultsOf(&by, event.ResultExpired)
+	return slices.ContainsFunc(expired, func(r event.Result) bool { return r.Position == p.Position }), nil
 }
 
 // ResultsOf returns the results of the given kind in e, if e is a consumer group's settlement event.

@@ -22,12 +22,13 @@ func (s *Workflows) Fulfilling(ctx context.Context, row *api.ProcessRow, from, t
 	if err != nil {
 		return nil, 0, &process.Refusal{Reason: err.Error()}
 	}
-	var fault error // error from evaluating the condition on the most recent state
+
+	var conditionErr error // error from evaluating the condition on the most recent state
 	err = s.eachState(ctx, row, from, through, func(position uint64, state []byte) bool {
 		holds := false
-		fault = nil
+		conditionErr = nil
 		if state != nil {
-			holds, fault = condition.Holds(row.Key, state)
+			holds, conditionErr = condition.Holds(row.Key, state)
 		}
 		if holds {
 			found = bytes.Clone(state)
@@ -36,11 +37,12 @@ func (s *Workflows) Fulfilling(ctx context.Context, row *api.ProcessRow, from, t
 		}
 		return !holds
 	})
+
 	switch {
 	case errors.Is(err, rows.ErrNoProjection):
 		return nil, 0, &process.Refusal{Reason: "there is no such projection"}
-	case err == nil && fault != nil:
-		return nil, checked, &process.Refusal{Reason: fmt.Sprintf("the condition %s can't be evaluated: %v", row.Where, fault)}
+	case err == nil && conditionErr != nil:
+		return nil, checked, &process.Refusal{Reason: fmt.Sprintf("the condition %s can't be evaluated: %v", row.Where, conditionErr)}
 	}
 	return found, checked, err
 }
@@ -72,7 +74,8 @@ func (c *CheckedRows) Skip(log string, wait RowSince, through uint64) uint64 {
 func (c *CheckedRows) Reset(log string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.log, c.through = log, map[RowSince]uint64{}
+	c.log = log
+	c.through = map[RowSince]uint64{}
 }
 
 // Forget discards the scan progress of a wait that has finished.
@@ -106,9 +109,11 @@ func (s *Workflows) eachState(ctx context.Context, row *api.ProcessRow, from, th
 		}
 		return visit(position, found.Row.State), nil
 	}
-	if more, err := visitAt(from); !more || from == 0 {
+	more, err := visitAt(from)
+	if !more || from == 0 {
 		return err
 	}
+
 	through = cmp.Or(through, applied)
 	for more := true; more; {
 		page, err := s.Rows.History(ctx, row.Projection, row.Key, from, pageStates, pageBytes, applied)
@@ -119,11 +124,15 @@ func (s *Workflows) eachState(ctx context.Context, row *api.ProcessRow, from, th
 		for _, e := range page.Entries {
 			if e.Position > through {
 				more = false
-			} else if from = e.Position; !visit(from, e.State) {
+				continue
+			}
+			from = e.Position
+			if !visit(from, e.State) {
 				return nil
 			}
 		}
 	}
+
 	if from < through && s.Reads.Deletions().Newest() > from { // the history omits deleted events, but they may still count in the row
 		_, err = visitAt(through)
 	}
