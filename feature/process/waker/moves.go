@@ -35,23 +35,27 @@ func (s *sweep) isDone() bool { return s.through >= s.changed }
 // find starts a scan for each consumer group that has changed. It reports whether any group was moved or recreated.
 func (w *moveWatch) find() (moved bool) {
 	old := uint64(0) // group changes up to this position long predate this node's first scan and are ignored
-	if log := w.Reads.LogID(); log != w.log {
+	log := w.Reads.LogID()
+	if log != w.log {
 		_, applied := w.Reads.Applied()
 		w.log = log
 		w.sweeps = nil
 		old = applied - min(applied, dropsBack)
 	}
+
 	sweeps := map[string]*sweep{}
 	for _, g := range w.Reads.Groups().All() {
 		if w.Of(g) == nil {
 			continue
 		}
-		s, changed := w.sweeps[g.Name], max(g.Begin, g.Matched)
+		s := w.sweeps[g.Name]
+		changed := max(g.Begin, g.Matched)
 		switch {
 		case s == nil && changed <= old:
 			s = &sweep{changed: changed, through: changed}
 		case s == nil || g.Begin > s.changed:
-			s, moved = &sweep{changed: changed, moved: g.Begin}, true
+			s = &sweep{changed: changed, moved: g.Begin}
+			moved = true
 		case changed > s.changed && s.isDone():
 			s = &sweep{changed: changed}
 		case changed > s.changed:
@@ -67,8 +71,9 @@ func (w *moveWatch) find() (moved bool) {
 func (w *moveWatch) look(ctx context.Context) (faults error) {
 	for name, s := range w.sweeps {
 		g := w.Reads.Groups().Find(name)
-		if all := w.Of(g); all != nil && !s.isDone() {
-			faults = cmp.Or(w.advance(ctx, g, all, s), faults)
+		workflow := w.Of(g)
+		if workflow != nil && !s.isDone() {
+			faults = cmp.Or(w.advance(ctx, g, workflow, s), faults)
 		}
 	}
 	return faults
@@ -81,13 +86,13 @@ type passed struct {
 }
 
 // advance examines the next batch of workflow instances in s and wakes those that need it.
-func (w *moveWatch) advance(ctx context.Context, g *group.Group, all *process.Group, s *sweep) error {
-	found, through, err := w.next(ctx, g, all, s)
+func (w *moveWatch) advance(ctx context.Context, g *group.Group, workflow *process.Group, s *sweep) error {
+	found, through, err := w.next(ctx, g, workflow, s)
 	if err != nil {
 		return err
 	}
 	for _, p := range found {
-		if err := w.wakeAsOperator(ctx, all.Woken(p.tag, fmt.Sprintf("moved/%d/%d", s.changed, p.begun))); err != nil {
+		if err := w.wakeAsOperator(ctx, workflow.Woken(p.tag, fmt.Sprintf("moved/%d/%d", s.changed, p.begun))); err != nil {
 			return err
 		}
 		s.through = p.begun
@@ -97,17 +102,19 @@ func (w *moveWatch) advance(ctx context.Context, g *group.Group, all *process.Gr
 }
 
 // next returns the next workflow instances to wake and the last position scanned.
-func (w *moveWatch) next(ctx context.Context, g *group.Group, all *process.Group, s *sweep) (found []passed, through uint64, err error) {
+func (w *moveWatch) next(ctx context.Context, g *group.Group, workflow *process.Group, s *sweep) (found []passed, through uint64, err error) {
 	v := w.Reads.View(0)
 	defer v.Close()
 	if v.Position() < s.changed {
 		return nil, s.through, nil
 	}
-	needs, left := removal.NeedsOfProcesses(v), sweptAtOnce
+
+	needs := removal.NeedsOfProcesses(v)
+	left := sweptAtOnce
 	through = s.changed
-	err = v.Each(ctx, fsm.Selection{Filter: all.Beginnings(), After: s.through, Before: s.changed}, func(e *event.Event) (bool, error) {
-		tag, own := all.Owner(e.Stream)
-		wakes, err := needs.Waking(ctx, all, tag, e.Position)
+	err = v.Each(ctx, fsm.Selection{Filter: workflow.Beginnings(), After: s.through, Before: s.changed}, func(e *event.Event) (bool, error) {
+		tag, own := workflow.Owner(e.Stream)
+		wakes, err := needs.Waking(ctx, workflow, tag, e.Position)
 		if err == nil && wakes && e.Position > s.moved { // the instance started after the last seek, so any pending delivery will still wake it
 			var row *group.Row
 			row, err = group.RowOf(v.State(), g, group.ID{Key: tag})
