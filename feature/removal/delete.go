@@ -46,17 +46,21 @@ func (s *Remover) planDeletion(ctx context.Context, r *Deletion) (plan DeletePla
 	if version := s.Reads.ClusterVersion(); version < event.ClusterVersionDeletions {
 		return plan, 0, &fsm.RefusedError{Reason: fsm.TooOldToDelete(version)}
 	}
-	if plan, err = PlanDeletion(ctx, s.Reads, r.Target); err != nil {
+
+	plan, err = PlanDeletion(ctx, s.Reads, r.Target)
+	if err != nil {
 		if invalid, ok := errors.AsType[*event.InvalidError](err); ok {
 			err = task.Reject(api.CodeInvalidRequest, "%v", invalid)
 		}
 		return plan, 0, err
 	}
+
 	// Read the version after planning. A concurrent append then fails the version check, instead of being deleted
 	// without the client's consent.
 	v := s.Reads.View(0)
 	defer v.Close()
-	if version, err = v.Version(r.Target.Stream); err != nil {
+	version, err = v.Version(r.Target.Stream)
+	if err != nil {
 		return plan, 0, err
 	}
 	if version > 0 && len(r.Versions) > 0 && !slices.Contains(r.Versions, version) {
@@ -65,7 +69,8 @@ func (s *Remover) planDeletion(ctx context.Context, r *Deletion) (plan DeletePla
 			return plan, 0, err
 		}
 		if r.begun || earlier { // a partly committed deletion must finish, so limit it to the expected version and keep newer events
-			r.Target.Before, r.Versions = cmp.Or(r.Target.Before, r.below(version)+1), nil
+			r.Target.Before = cmp.Or(r.Target.Before, r.below(version)+1)
+			r.Versions = nil
 			return s.planDeletion(ctx, r)
 		}
 		return plan, 0, &VersionError{event.Conflict{
@@ -75,12 +80,16 @@ func (s *Remover) planDeletion(ctx context.Context, r *Deletion) (plan DeletePla
 			Actual:   version,
 		}}
 	}
+
 	if version == 0 {
-		had, err := v.WithDeleted().Version(r.Target.Stream)
-		if err == nil && had == 0 {
-			err = task.Reject(api.CodeNotFound, "stream %q does not exist", r.Target.Stream)
+		deletedVersion, err := v.WithDeleted().Version(r.Target.Stream)
+		if err != nil {
+			return plan, 0, err
 		}
-		return plan, 0, err
+		if deletedVersion == 0 {
+			return plan, 0, task.Reject(api.CodeNotFound, "stream %q does not exist", r.Target.Stream)
+		}
+		return plan, 0, nil
 	}
 	return plan, version, nil
 }
@@ -88,12 +97,13 @@ func (s *Remover) planDeletion(ctx context.Context, r *Deletion) (plan DeletePla
 // PreviewDeletion performs a dry run of a deletion.
 func (s *Remover) PreviewDeletion(ctx context.Context, r *Deletion) (api.DeletionPlan, error) {
 	p, version, err := s.planDeletion(ctx, r)
-	if err == nil {
-		err = DescribeDeletion(ctx, s.Reads, &p)
-	}
 	if err != nil {
 		return api.DeletionPlan{}, err
 	}
+	if err := DescribeDeletion(ctx, s.Reads, &p); err != nil {
+		return api.DeletionPlan{}, err
+	}
+
 	positions, err := p.Positions()
 	if err != nil {
 		return api.DeletionPlan{}, err
@@ -120,21 +130,27 @@ func (s *Remover) Delete(ctx context.Context, r *Deletion) (api.Deletion, error)
 		plan, _, err := s.planDeletion(ctx, r)
 		// Check for a duplicate after planning. If an earlier attempt commits later than this check, Apply rejects the
 		// stale plan.
-		if repeated, lost := s.isDeletion(r.ID); repeated || lost != nil {
-			plan, err = DeletePlan{}, lost
+		repeated, lookupErr := s.isDeletion(r.ID)
+		if repeated || lookupErr != nil {
+			plan = DeletePlan{}
+			err = lookupErr
 		}
 		if err != nil {
 			return done, err
 		}
+
 		var needing []NeedingProcess
 		if plan.Events > 0 {
-			if needing, err = NeedingDeleted(ctx, s.Reads, r.Target); err != nil {
+			needing, err = NeedingDeleted(ctx, s.Reads, r.Target)
+			if err != nil {
 				return done, err
 			}
 		}
+
 		before := done.Events
 		err = s.commitDeletion(ctx, &plan, r, &done)
-		if done.Events > before || err != nil && !errors.As(err, new(*fsm.RefusedError)) { // wake workflows now, because a retry may find nothing left to delete
+		mayHaveCommitted := err != nil && !errors.As(err, new(*fsm.RefusedError))
+		if done.Events > before || mayHaveCommitted { // wake workflows now, because a retry may find nothing left to delete
 			s.wake(ctx, needing)
 		}
 		if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && refused.Transient && tries < deletionTries {
@@ -144,6 +160,7 @@ func (s *Remover) Delete(ctx context.Context, r *Deletion) (api.Deletion, error)
 		if err != nil {
 			return done, err
 		}
+
 		v := s.Reads.View(0)
 		defer v.Close()
 		done.First, err = v.First(r.Target.Stream)
@@ -181,14 +198,17 @@ func (s *Remover) commitDeletion(ctx context.Context, plan *DeletePlan, r *Delet
 	if err != nil {
 		return err
 	}
+
 	for i, c := range commands {
 		e := &c.Append.Events[0]
 		switch {
 		case r.ID == "":
 		case i == len(commands)-1:
-			e.ID, e.IDChosen = r.ID, true
+			e.ID = r.ID
+			e.IDChosen = true
 		case i == 0 && !begun:
-			e.ID, e.IDChosen = r.firstID(), true
+			e.ID = r.firstID()
+			e.IDChosen = true
 		}
 		if _, err := s.Commit(ctx, c); err != nil {
 			return err

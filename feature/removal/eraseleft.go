@@ -35,21 +35,25 @@ func (planner *Planner) FindLeft(ctx context.Context, p *ErasePlan) (Left, error
 	defer v.Close()
 	s := leftSearch{planner: planner, v: v, plan: p}
 	left := Left{More: len(p.hits) == planNames || len(p.related) == planNames || len(p.tags) == planNames}
-	for _, search := range []struct {
+	searches := []struct {
 		find func(context.Context) ([]string, error)
 		to   *[]string
-	}{{s.mixed, &left.Mixed}, {s.related, &left.Related}, {s.tagged, &left.Tagged}} {
+	}{{s.mixed, &left.Mixed}, {s.related, &left.Related}, {s.tagged, &left.Tagged}}
+	for _, search := range searches {
 		timed, cancel := context.WithTimeout(ctx, eraseTime)
 		names, err := search.find(timed)
-		late := timed.Err() != nil
+		timedOut := timed.Err() != nil
 		cancel()
-		if err != nil && !late {
+		if err != nil && !timedOut {
 			return left, err
 		}
-		*search.to, left.More = names, left.More || late || len(names) == leftNames
+		*search.to = names
+		left.More = left.More || timedOut || len(names) == leftNames
 	}
+
 	for _, stream := range slices.Concat(left.Mixed, left.Related) {
-		if shared, err := s.hasOthersTimers(ctx, stream); shared || err != nil { // if in doubt, do not suggest the stream
+		shared, err := s.hasOthersTimers(ctx, stream)
+		if shared || err != nil { // if in doubt, do not suggest the stream
 			left.Shared = append(left.Shared, stream)
 		}
 	}
@@ -68,10 +72,12 @@ func (s *leftSearch) hasOthersTimers(ctx context.Context, stream string) (found 
 	}
 	ctx, cancel := context.WithTimeout(ctx, eraseTime)
 	defer cancel()
+
 	anyStays := false
 	err = s.planner.eachTimer(ctx, s.v, &EraseTarget{Streams: []string{stream}}, func(timer *event.Event, a *event.Append) {
 		if !s.plan.isSelected(timer.Position) {
-			anyStays, found = true, found || slices.ContainsFunc(a.Events, isOthers)
+			anyStays = true
+			found = found || slices.ContainsFunc(a.Events, isOthers)
 		}
 	})
 	if err == nil && anyStays && !found {
@@ -111,14 +117,18 @@ func (s *leftSearch) anyStays(ctx context.Context, f event.Filter) (stays bool, 
 
 // mixed finds the streams that the plan erases only partially.
 func (s *leftSearch) mixed(ctx context.Context) (names []string, err error) {
-	var others []string // streams in which all events are erased
+	var fullyErased []string // streams in which all events are erased
 	for _, stream := range slices.Sorted(maps.Keys(s.plan.hits)) {
 		if event.IsSystem(stream) { // the timer stream is always shared with unrelated data
 			continue
 		}
 		head, err := s.v.Head(stream)
+		if err != nil {
+			return names, err
+		}
+
 		stays := false
-		if err == nil && head.Version != s.plan.hits[stream] {
+		if head.Version != s.plan.hits[stream] {
 			stays, err = s.anyStays(ctx, event.Filter{Stream: stream})
 		}
 		if err != nil || len(names) == leftNames {
@@ -127,13 +137,14 @@ func (s *leftSearch) mixed(ctx context.Context) (names []string, err error) {
 		if stays {
 			names = append(names, stream)
 		} else if !s.planner.wakesWorkflows(stream) { // timers that only wake workflows carry no personal data
-			others = append(others, stream)
+			fullyErased = append(fullyErased, stream)
 		}
 	}
-	err = s.planner.eachTimer(ctx, s.v, &EraseTarget{Streams: others}, func(timer *event.Event, a *event.Append) {
+
+	err = s.planner.eachTimer(ctx, s.v, &EraseTarget{Streams: fullyErased}, func(timer *event.Event, a *event.Append) {
 		for i := range a.Events {
 			stream := a.Events[i].Stream
-			if !s.plan.isSelected(timer.Position) && len(names) < leftNames && slices.Contains(others, stream) {
+			if !s.plan.isSelected(timer.Position) && len(names) < leftNames && slices.Contains(fullyErased, stream) {
 				names = addName(names, stream)
 			}
 		}

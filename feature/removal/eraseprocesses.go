@@ -31,13 +31,15 @@ func (p *ErasePlan) Continuing(needing []NeedingProcess) []NeedingProcess {
 	needing = slices.Clone(needing)
 	listed := len(needing)
 	for _, stream := range slices.Sorted(maps.Keys(p.uncertain)) {
-		if n := p.uncertain[stream]; !slices.Contains(needing[:listed], n) {
+		n := p.uncertain[stream]
+		if !slices.Contains(needing[:listed], n) {
 			needing = append(needing, n)
 		}
 	}
 	if !p.target.Processes {
 		return needing
 	}
+
 	ends := map[[2]string]bool{}
 	for _, s := range p.Started {
 		ends[[2]string{s.Group.Name, s.Tag}] = true
@@ -64,7 +66,8 @@ func (planner *Planner) EndProcesses(ctx context.Context, p *ErasePlan, end EndP
 				continue
 			}
 			visited[stream] = true
-			if s.Ended, err = end(ctx, s.Group.Name, s.Tag); err != nil {
+			s.Ended, err = end(ctx, s.Group.Name, s.Tag)
+			if err != nil {
 				return nil, err
 			}
 			if s.Ended {
@@ -74,7 +77,8 @@ func (planner *Planner) EndProcesses(ctx context.Context, p *ErasePlan, end EndP
 		if len(visited) == before {
 			return ended, nil
 		}
-		if *p, err = planner.PlanErasure(ctx, p.asked); err != nil {
+		*p, err = planner.PlanErasure(ctx, p.asked)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -103,6 +107,7 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 	needs := NeedsOfProcesses(v)
 	p.uncertain = map[string]NeedingProcess{}
 	started := map[string]bool{}
+
 	for again := true; again; { // a step's event may start another workflow
 		again = false
 		concerned := p.concerned
@@ -119,7 +124,8 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 			if !selected {
 				continue
 			}
-			s.Ended, started[stream] = ended, true
+			s.Ended = ended
+			started[stream] = true
 			p.Started = append(p.Started, s)
 			if p.target.Processes {
 				again = true
@@ -133,6 +139,7 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 			}
 		}
 	}
+
 	if !p.target.Processes || len(p.Started) == 0 {
 		return nil
 	}
@@ -150,6 +157,7 @@ func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *proces
 		lives, err := needs.Lives(ctx, g, tag)
 		return slices.ContainsFunc(positions, p.isSelected), !lives, err
 	}
+
 	consumers := planner.m.Groups().Find(g.Name)
 	if consumers == nil {
 		return false, false, nil
@@ -162,13 +170,15 @@ func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *proces
 	if err != nil || used {
 		return false, false, err
 	}
-	var failed error
+
+	var pendingErr error
 	starts, known, err := needs.PendingStarts(ctx, g, tag, func(e *event.Event) bool {
 		pending, err := isPending(v, consumers, e)
-		failed = cmp.Or(failed, err)
+		pendingErr = cmp.Or(pendingErr, err)
 		return pending
 	})
-	if err = cmp.Or(err, failed); err != nil {
+	err = cmp.Or(err, pendingErr)
+	if err != nil {
 		return false, false, err
 	}
 	if len(starts) > 0 {
@@ -178,6 +188,7 @@ func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *proces
 		}
 		return selected && known, false, nil
 	}
+
 	// The group's state may be newer than v, so a worker may just have started the workflow and acknowledged its event.
 	now := planner.m.View(0)
 	defer now.Close()
@@ -191,8 +202,12 @@ func isPending(v *fsm.View, g *group.Group, e *event.Event) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if row, err := group.RowOf(v.State(), g, g.IDOf(e)); err != nil || row == nil && e.Position > cursor {
-		return err == nil, err
+	row, err := group.RowOf(v.State(), g, g.IDOf(e))
+	if err != nil {
+		return false, err
+	}
+	if row == nil && e.Position > cursor {
+		return true, nil
 	}
 	return group.IsOpen(v.State(), g, g.IDOf(e), e.Position)
 }

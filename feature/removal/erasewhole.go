@@ -20,20 +20,25 @@ func (p *planning) addWholeStreams(ctx context.Context, v *fsm.View, planner *Pl
 	for _, stream := range p.target.Streams {
 		delete(p.partial, stream)
 	}
-	p.target.Streams, p.target.whole = slices.Clone(p.target.Streams), nil
+
+	p.target.Streams = slices.Clone(p.target.Streams)
+	p.target.whole = nil
 	for _, stream := range slices.Sorted(maps.Keys(p.partial)) {
-		switch shared, err := p.isShared(ctx, v, planner, stream); {
-		case err != nil:
+		shared, err := p.isShared(ctx, v, planner, stream)
+		if err != nil {
 			return err
-		case shared:
+		}
+		if shared {
 			continue
 		}
-		of := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: p.target.Before}
+
+		selection := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: p.target.Before}
 		if slices.Contains(earlier, stream) {
-			of.After = p.target.After
+			selection.After = p.target.After
 		}
+
 		before := len(p.Positions)
-		if err := p.addAll(ctx, v, of); err != nil {
+		if err := p.addAll(ctx, v, selection); err != nil {
 			return err
 		}
 		if len(p.Positions) > before {
@@ -62,6 +67,7 @@ func (p *ErasePlan) isShared(ctx context.Context, v *fsm.View, planner *Planner,
 	if shared || err != nil {
 		return shared, err
 	}
+
 	target := EraseTarget{Streams: []string{stream}, Before: p.target.Before}
 	err = planner.eachTimer(ctx, v, &target, func(_ *event.Event, a *event.Append) {
 		shared = shared || slices.ContainsFunc(a.Events, isOthers)

@@ -50,12 +50,13 @@ func (s *ExpirySearch) Next(ctx context.Context, now int64) (ExpiryStep, error) 
 	v := s.Machine.View(0)
 	defer v.Close()
 	s.due = slices.DeleteFunc(s.due, v.Deleted)
-	rest := len(s.due) > 0
-	if !rest {
+	hasBacklog := len(s.due) > 0
+	if !hasBacklog {
 		if err := s.readDue(ctx, v, now); err != nil {
 			return ExpiryStep{}, err
 		}
 	}
+
 	chosen := s.due[:min(len(s.due), event.MaxDeletedStreams)]
 	step, left, waits, err := s.classify(ctx, v, chosen)
 	if err != nil {
@@ -63,7 +64,7 @@ func (s *ExpirySearch) Next(ctx context.Context, now int64) (ExpiryStep, error) 
 	}
 	s.due = append(left, s.due[len(chosen):]...)
 	s.waits = append(s.waits, waits...)
-	step.More = rest || s.more || len(s.due) > 0
+	step.More = hasBacklog || s.more || len(s.due) > 0
 	return step, nil
 }
 
@@ -90,11 +91,14 @@ func (s *ExpirySearch) Passed() uint64 {
 // s.due.
 func (s *ExpirySearch) readDue(ctx context.Context, v *fsm.View, now int64) error {
 	before, err := firstSince(v, now-int64(s.Rule.After)+1)
-	s.read, s.more = max(s.read, s.Rule.Passed), false
+	s.read = max(s.read, s.Rule.Passed)
+	s.more = false
 	if err != nil || before <= s.read+1 {
 		return err
 	}
-	events, last := 0, map[string]uint64{} // last caches each stream's last position, to save index lookups
+
+	events := 0
+	last := map[string]uint64{} // caches each stream's last position, to save index lookups
 	old := fsm.Selection{Filter: event.Filter{Category: s.Rule.Category}, After: s.read, Before: before}
 	err = v.Each(ctx, old, func(e *event.Event) (bool, error) {
 		if last[e.Stream] == 0 {
@@ -107,14 +111,18 @@ func (s *ExpirySearch) readDue(ctx context.Context, v *fsm.View, now int64) erro
 		if last[e.Stream] == e.Position {
 			s.due = append(s.due, e.Position)
 		}
-		s.read, events = e.Position, events+1
+		s.read = e.Position
+		events++
 		s.more = events == expiryReads || len(s.due) == event.MaxDeletedStreams
 		return !s.more, nil
 	})
-	if err == nil && !s.more {
+	if err != nil {
+		return err
+	}
+	if !s.more {
 		s.read = before - 1
 	}
-	return err
+	return nil
 }
 
 // firstSince returns the position of the first event that is not older than a time.
@@ -136,6 +144,7 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 	if err := s.timed.update(ctx, s.Machine, v, s.Rule.Category); err != nil {
 		return step, nil, nil, err
 	}
+
 	var targets []DeleteTarget
 	var positions []uint64 // last event position of each target
 	for _, end := range ends {
@@ -159,15 +168,18 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 			positions = append(positions, end)
 		}
 	}
+
 	open, err := s.unsettled(ctx, targets)
 	if err != nil {
 		return step, nil, nil, err
 	}
+
 	needed := newNeededEvents(v, s.Machine)
 	for i, t := range targets {
 		group := open[t.Stream]
 		if group == "" {
-			if group, err = needed.groupNeeding(ctx, t.Stream); err != nil {
+			group, err = needed.groupNeeding(ctx, t.Stream)
+			if err != nil {
 				return step, nil, nil, err
 			}
 		}
@@ -195,6 +207,7 @@ func (s *ExpirySearch) unsettled(ctx context.Context, targets []DeleteTarget) (m
 	if err != nil {
 		return nil, err
 	}
+
 	open := map[uint64]string{}
 	err = dispatch.EachOpen(ctx, s.Machine, all, func(position uint64, group string) bool {
 		open[position] = group
@@ -203,6 +216,7 @@ func (s *ExpirySearch) unsettled(ctx context.Context, targets []DeleteTarget) (m
 	if err != nil || len(open) == 0 {
 		return nil, err
 	}
+
 	streams := map[string]string{}
 	for i := range plan.parts {
 		for j := range plan.parts[i].Streams {
@@ -212,7 +226,8 @@ func (s *ExpirySearch) unsettled(ctx context.Context, targets []DeleteTarget) (m
 				return nil, err
 			}
 			for _, position := range positions {
-				if group := open[position]; group != "" {
+				group := open[position]
+				if group != "" {
 					streams[d.Stream] = group
 					break
 				}
@@ -233,20 +248,24 @@ func (t *timedStreams) update(ctx context.Context, m fsm.Reader, v *fsm.View, ca
 	if !m.Groups().Timers() || t.streams != nil && t.through >= v.Position() {
 		return nil
 	}
+
 	add := func(e *event.Event) (bool, error) {
 		if e.Type != event.TypeTimerAppend || e.Erased {
 			return true, nil
 		}
 		c, err := appendOfTimer(e)
 		for i := range c.Append.Events {
-			if stream := c.Append.Events[i].Stream; event.Category(stream) == category {
+			stream := c.Append.Events[i].Stream
+			if event.Category(stream) == category {
 				t.streams[stream] = true
 			}
 		}
 		return true, cmp.Or(err, ctx.Err())
 	}
+
 	if t.streams == nil {
-		t.streams, t.through = map[string]bool{}, v.Position()
+		t.streams = map[string]bool{}
+		t.through = v.Position()
 		now := m.View(0)
 		defer now.Close()
 		err := group.EachTimer(now.State(), 0, 0, func(position uint64, _ int64) (bool, error) {
@@ -264,11 +283,13 @@ func (t *timedStreams) update(ctx context.Context, m fsm.Reader, v *fsm.View, ca
 		}
 		return err
 	}
+
 	err := v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamTimers}, After: t.through}, add)
-	if err == nil {
-		t.through = v.Position()
+	if err != nil {
+		return err
 	}
-	return err
+	t.through = v.Position()
+	return nil
 }
 
 // ExpiryPassedCommand returns the command that checkpoints an expiry search.

@@ -57,6 +57,7 @@ func (x *extraction) addDeletion(ctx context.Context, body *event.StreamsDeleted
 		if len(counting) == 0 {
 			continue
 		}
+
 		all = append(all, counting...)
 		positions, err := d.Events()
 		if err != nil {
@@ -75,11 +76,13 @@ func (x *extraction) addDeletion(ctx context.Context, body *event.StreamsDeleted
 			return err
 		}
 	}
+
 	if 2*(x.bytes-before) > payloads { // keep the payloads, because replacing them with the copied fields would save less than half
 		x.hold(all)
 	}
 	if len(x.held) > 0 {
-		x.found, x.bytes = x.found[:from], before
+		x.found = x.found[:from]
+		x.bytes = before
 	}
 	return nil
 }
@@ -100,9 +103,11 @@ func (x *extraction) counting(d *event.DeletedStream) (all []*projection.Generat
 			continue
 		}
 		if g.ByStream() {
-			if ended, err := x.view.StreamEnded(d.Stream, d.Through); err != nil {
+			ended, err := x.view.StreamEnded(d.Stream, d.Through)
+			if err != nil {
 				return nil, err
-			} else if ended {
+			}
+			if ended {
 				continue
 			}
 		}
@@ -113,28 +118,29 @@ func (x *extraction) counting(d *event.DeletedStream) (all []*projection.Generat
 
 // add copies from the deleted event e the fields that the given projections read, so that its payload can be wiped. If one copy cannot
 // serve them all, for example because they read different schema versions, it lists them in x.held, and the payload stays on disk.
-func (x *extraction) add(e *event.Event, some []*projection.Generation) {
+func (x *extraction) add(e *event.Event, generations []*projection.Generation) {
 	var counting []*projection.Generation
 	var folded *event.Event
 	same := true
 	ofRow := false
-	var of []byte
-	for _, g := range some {
+	var generationIDs []byte
+	for _, g := range generations {
 		if !g.Matches(e) || g.Unseen.Has(e.Position) {
 			continue
 		}
-		brought, err := x.catalog.Upcast(g, e)
-		if err == nil && brought.Type == e.Type && fold.ChangesNoRow(g, e.Type) {
+		upcast, err := x.catalog.Upcast(g, e)
+		if err == nil && upcast.Type == e.Type && fold.ChangesNoRow(g, e.Type) {
 			continue
 		}
 		if folded == nil {
-			folded = brought
+			folded = upcast
 		}
-		same = same && err == nil && sameForm(brought, folded)
+		same = same && err == nil && sameForm(upcast, folded)
 		counting = append(counting, g)
 		ofRow = ofRow || g.ByStream()
-		of = binary.AppendUvarint(of, g.ID)
+		generationIDs = binary.AppendUvarint(generationIDs, g.ID)
 	}
+
 	complete := x.catalog.Complete() // if false, a projection awaiting its rebuild may still depend on an erased event
 	if len(counting) == 0 || e.Erased && complete {
 		return
@@ -143,7 +149,8 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 		x.hold(counting)
 		return
 	}
-	key := folded.Type + "\x00" + string(of)
+
+	key := folded.Type + "\x00" + string(generationIDs)
 	reads := x.reads[key]
 	if reads == nil {
 		reads = projection.ReadsOf(folded.Type, counting)
@@ -154,6 +161,7 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 		x.hold(counting)
 		return
 	}
+
 	found := event.Extract{Position: e.Position, Data: data, Meta: meta, Size: len(e.Data), OfRow: ofRow}
 	found.Schema, ok = x.catalog.ExtractVersion(folded)
 	if !ok {
@@ -177,6 +185,7 @@ func withoutErased(ctx context.Context, m fsm.Reader, through, by uint64, id str
 	if v.Deletions == nil {
 		return nil, nil
 	}
+
 	released, _ := v.Erasures.Released()
 	var first uint64 // position of the first erased event whose fields were copied; all copies come later in the log
 	for _, position := range v.Erasures.Between(released, through) {
@@ -192,14 +201,16 @@ func withoutErased(ctx context.Context, m fsm.Reader, through, by uint64, id str
 	if first == 0 {
 		return nil, nil
 	}
-	var again []event.Extract
+
+	var retained []event.Extract
 	var erased []uint64
 	batches := v.Index().Stream(event.StreamExtracts, 0, false)
 	defer batches.Close()
 	batches.Seek(first)
 	for position, ok := batches.Next(); ok && len(erased) < rewrittenTogether; position, ok = batches.Next() {
 		all, err := batchWithErased(v, position, by)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
+		err = cmp.Or(err, ctx.Err())
+		if err != nil {
 			return nil, err
 		}
 		if len(all) > 0 {
@@ -211,14 +222,16 @@ func withoutErased(ctx context.Context, m fsm.Reader, through, by uint64, id str
 				return nil, err
 			}
 			if current && !v.Erasures.Erased(x.Position) {
-				again = append(again, x)
+				retained = append(retained, x)
 			}
 		}
 	}
 	if err := batches.Err(); err != nil || len(erased) == 0 {
 		return nil, err
 	}
-	if commands, err = extractCommands(again); err != nil {
+
+	commands, err = extractCommands(retained)
+	if err != nil {
 		return nil, err
 	}
 	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{

@@ -84,13 +84,16 @@ func (s sweep) after(err error, corrupt bool) sweep {
 	s.waiting = nil
 	switch {
 	case s.phase == phaseSegments && corrupt: // skip the corrupt segment for now, so that it does not delay wiping the other files
-		s.phase, s.corrupt = phaseRows, err
+		s.phase = phaseRows
+		s.corrupt = err
 	case err != nil:
 		s.waiting = err
 	case s.phase == phaseRepair: // repeat the later phases, because the newest snapshot may still link to the unrepaired segment
-		s.phase, s.corrupt = phaseRows, nil
+		s.phase = phaseRows
+		s.corrupt = nil
 	case s.phase == phaseOldFiles && s.corrupt == nil:
-		s.phase, s.clean = phaseArchive, s.through
+		s.phase = phaseArchive
+		s.clean = s.through
 	case s.phase == phaseArchive:
 		s.phase = phaseComplete
 	default:

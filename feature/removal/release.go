@@ -27,18 +27,23 @@ func ReleaseErased(ctx context.Context, m fsm.Reader, last removed.ErasedPart) (
 	if err != nil || ofExtracts > last.Position {
 		return nil, err
 	}
+
 	through := last.Position
 	commands, err := withoutErased(ctx, m, through, math.MaxUint64, last.ID)
 	if err == nil && len(commands) > 0 && ofExtracts > 0 { // finish the earlier erasures first, because new ones may keep arriving
 		var left []event.Command
-		if left, err = withoutErased(ctx, m, ofExtracts, ofExtracts, last.ID); len(left) == 0 {
-			through, commands = ofExtracts, nil
+		left, err = withoutErased(ctx, m, ofExtracts, ofExtracts, last.ID)
+		if len(left) == 0 {
+			through = ofExtracts
+			commands = nil
 		}
 	}
 	if err != nil || len(commands) > 0 {
 		return commands, err
 	}
-	if now, err := lastExtractErasure(m); err != nil || now > through { // a proposal that timed out was applied during the search
+
+	now, err := lastExtractErasure(m)
+	if err != nil || now > through { // a proposal that timed out was applied during the search
 		return nil, err
 	}
 	c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: through})
@@ -52,6 +57,7 @@ func lastExtractErasure(m fsm.Reader) (position uint64, err error) {
 	if v.Deletions == nil {
 		return 0, nil
 	}
+
 	released, _ := v.Erasures.Released()
 	for part := range v.Erasures.Parts(released) {
 		erased := v.Erasures.Between(part.Position-1, part.Position)
@@ -91,8 +97,8 @@ func (u *Unreleased) Release() (event.Command, error) {
 
 // extractCommands returns the commands that append the fields copied from deleted events to '$extracts'.
 func extractCommands(found []event.Extract) (all []event.Command, err error) {
-	for some := range event.SplitExtracts(found) {
-		c, err := event.SystemCommand(event.StreamExtracts, event.TypeEventsExtracted, event.EventsExtracted{Extracts: some})
+	for batch := range event.SplitExtracts(found) {
+		c, err := event.SystemCommand(event.StreamExtracts, event.TypeEventsExtracted, event.EventsExtracted{Extracts: batch})
 		if err != nil {
 			return nil, err
 		}
@@ -112,7 +118,9 @@ func FindUnreleased(ctx context.Context, m fsm.Reader, after, through uint64, pa
 	defer v.Close()
 	catalog := m.Catalog()
 	x := extraction{view: v, catalog: catalog, generations: catalog.Generations(), reads: map[string]*projection.Reads{}}
-	found.Held, found.Through = map[string]int{}, v.Position()
+	found.Held = map[string]int{}
+	found.Through = v.Position()
+
 	for at, ok := v.Deletions.Next(after + 1); ok && at <= through; at, ok = v.Deletions.Next(at + 1) {
 		if v.Deletions.Released(at) {
 			continue
@@ -124,12 +132,13 @@ func FindUnreleased(ctx context.Context, m fsm.Reader, after, through uint64, pa
 			break
 		}
 		body, err := removed.ReadDeletion(v.Log(), at)
-		if err == nil {
-			err = x.addDeletion(ctx, body)
-		}
 		if err != nil {
 			return found, err
 		}
+		if err := x.addDeletion(ctx, body); err != nil {
+			return found, err
+		}
+
 		for name := range x.held {
 			found.Held[name]++
 		}
@@ -137,6 +146,7 @@ func FindUnreleased(ctx context.Context, m fsm.Reader, after, through uint64, pa
 			found.Free = append(found.Free, at)
 		}
 	}
+
 	slices.SortFunc(x.found, func(a, b event.Extract) int { return cmp.Compare(a.Position, b.Position) })
 	found.extracts = x.found
 	return found, nil

@@ -27,7 +27,9 @@ type candidate struct {
 // next chooses whether the leader keeps waiting for the snapshots that c needs, or switches to newest. It switches only if c is done or
 // newest continues the same erasure, because a slow follower would never catch up with a target that keeps moving.
 func (c candidate) next(newest candidate, released uint64) candidate {
-	if c.last.Position <= released || newest.last.ID == c.last.ID && newest.last.Position > c.last.Position {
+	isDone := c.last.Position <= released
+	continuesSame := newest.last.ID == c.last.ID && newest.last.Position > c.last.Position
+	if isDone || continuesSame {
 		return newest
 	}
 	return c
@@ -41,6 +43,7 @@ func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
 			r.batcher.note(part, time.Now())
 		}
 	}
+
 	last, needs := r.machine.Storage().Unneeded()
 	if needs == 0 {
 		return nil
@@ -48,6 +51,7 @@ func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
 	if held() {
 		return errHeld
 	}
+
 	r.awaited = r.awaited.next(candidate{last, needs}, released)
 	if err := r.awaitSnapshots(ctx, r.awaited.needs); err != nil {
 		return err

@@ -64,7 +64,9 @@ func (r *Eraser) release(ctx context.Context, through uint64) error {
 		held := sync.OnceValue(func() bool { return r.holdsRelease(ctx) }) // evaluate once, or the wipe that releaseErased starts would always delay releaseDeleted
 		return errors.Join(r.releaseErased(ctx, held), r.releaseDeleted(ctx, through, held))
 	}
-	r.releaser, r.awaited = releaser{next: r.releaser.next}, candidate{}
+
+	r.releaser = releaser{next: r.releaser.next}
+	r.awaited = candidate{}
 	_, needed := r.machine.Storage().Unneeded() // leaders of older releases wait for this snapshot without requesting it
 	return errors.Join(r.saveFor(ctx, needed), r.saveFor(ctx, r.saves.wanted.Load()))
 }
@@ -76,6 +78,7 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func()
 	if r.machine.Deletions() == nil {
 		return nil
 	}
+
 	local := max(r.machine.Storage().Wiped(), r.cleaned())
 	s.removed = max(s.removed, local)
 	if local < through { // wait for local removal only; the archive may take longer
@@ -84,15 +87,20 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func()
 		}
 		return nil
 	}
+
 	if !s.removes.IsZero() {
 		s.rest(time.Since(s.removes))
 		s.removes = time.Time{}
 	}
 	if s.free == nil || s.looked > 0 {
-		if err := r.findFree(ctx); err != nil || s.free == nil || s.looked > 0 {
+		if err := r.findFree(ctx); err != nil {
 			return err
 		}
+		if s.free == nil || s.looked > 0 { // nothing can be wiped, or the search has not ended
+			return nil
+		}
 	}
+
 	if held() {
 		return errHeld
 	}
@@ -130,22 +138,26 @@ func (r *Eraser) ripe(ctx context.Context) (uint64, error) {
 	if r.keepDeleted == 0 {
 		return math.MaxUint64, nil
 	}
-	s, now := &r.releaser, r.cluster.LogTime()
+	s := &r.releaser
+	now := r.cluster.LogTime()
 	if _, more := r.machine.Deletions().Next(s.ripe + 1); !more || now < s.ripens {
 		return s.ripe, nil
 	}
+
 	_, ripe := r.machine.Applied()
 	v := r.machine.View(0)
 	defer v.Close()
 	young := event.Filter{Stream: event.StreamDeletions, FromTime: max(0, now-int64(r.keepDeleted))}
 	err := v.Each(ctx, fsm.Selection{Filter: young, After: s.ripe}, func(e *event.Event) (more bool, _ error) {
-		ripe, s.ripens = min(ripe, e.Position-1), e.Time+int64(r.keepDeleted)
+		ripe = min(ripe, e.Position-1)
+		s.ripens = e.Time + int64(r.keepDeleted)
 		return false, nil
 	})
-	if err == nil {
-		s.ripe = ripe
+	if err != nil {
+		return s.ripe, err
 	}
-	return s.ripe, err
+	s.ripe = ripe
+	return ripe, nil
 }
 
 // findFree searches for deletions whose payloads can be wiped, and copies the fields that projections read from them to the log. A long
@@ -155,32 +167,29 @@ func (r *Eraser) findFree(ctx context.Context) error {
 	deletions := r.machine.Deletions()
 	catalog := r.machine.Catalog()
 	ripe, err := r.ripe(ctx)
-	unchanged := deletions == s.deletions && catalog == s.catalog && ripe == s.through
-	nothingNew := s.looked == 0 && unchanged
-	if err != nil || nothingNew || time.Now().Before(s.next) {
+	if err != nil {
 		return err
 	}
+	unchanged := deletions == s.deletions && catalog == s.catalog && ripe == s.through
+	nothingNew := s.looked == 0 && unchanged
+	if nothingNew || time.Now().Before(s.next) {
+		return nil
+	}
+
 	if s.looked == 0 {
 		s.deletions = deletions
 		s.catalog = catalog
 		s.through = ripe
 		s.searched = 0
 	}
+
 	begun := time.Now()
 	found, err := FindUnreleased(ctx, r.machine, s.looked, min(s.deletions.Newest(), s.through), searchTime)
 	s.searched += time.Since(begun) // the proposals below don't count as work, because they may only wait for a leader
-	var commands []event.Command
 	if err == nil {
-		commands, err = found.Commands()
+		err = r.prepareRelease(ctx, &found)
 	}
-	if err == nil {
-		err = r.propose(ctx, commands...)
-	}
-	if err == nil && len(found.Free) > 0 {
-		var release event.Command
-		release, err = found.Release()
-		s.free = append(s.free, release)
-	}
+
 	s.looked = found.Next
 	if err != nil {
 		s.again()
@@ -190,5 +199,23 @@ func (r *Eraser) findFree(ctx context.Context) error {
 	}
 	// Require snapshots from this position on, because an older one may contain a projection that needs the payloads.
 	_, s.needed = r.machine.Applied()
+	return err
+}
+
+// prepareRelease stores the extracts of found in the log, and queues the command that permits wiping its payloads.
+func (r *Eraser) prepareRelease(ctx context.Context, found *Unreleased) error {
+	commands, err := found.Commands()
+	if err != nil {
+		return err
+	}
+	if err := r.propose(ctx, commands...); err != nil {
+		return err
+	}
+	if len(found.Free) == 0 {
+		return nil
+	}
+
+	release, err := found.Release()
+	r.releaser.free = append(r.releaser.free, release)
 	return err
 }

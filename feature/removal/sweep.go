@@ -14,14 +14,19 @@ func (r *Eraser) remove(ctx context.Context, t target) error {
 	if s.phase == phaseArchive && s.files == t.files && s.through < t.through {
 		s = r.attempt(ctx, s) // the previous wipe may just have finished in the archive, so record that before starting the next
 	}
-	if s = s.toward(t); s.phase == phaseSavepoint {
+	s = s.toward(t)
+	if s.phase == phaseSavepoint {
 		r.archive.ErasedAgain()
 	}
-	for s = r.attempt(ctx, s); s.waiting == nil && s.phase != phaseComplete; s = r.attempt(ctx, s) {
+
+	s = r.attempt(ctx, s)
+	for s.waiting == nil && s.phase != phaseComplete {
 		if s.phase == phaseArchive {
 			r.logger.Info("erased payloads are gone from this node", "through", s.through)
 		}
+		s = r.attempt(ctx, s)
 	}
+
 	if s.phase == phaseRepair {
 		return s.waiting
 	}
@@ -31,7 +36,8 @@ func (r *Eraser) remove(ctx context.Context, t target) error {
 // attempt runs the current phase of the wipe s once, and stores the resulting state for progress reports.
 func (r *Eraser) attempt(ctx context.Context, s sweep) sweep {
 	err := r.work(ctx, s)
-	s = s.after(err, errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, eventlog.ErrInterrupted))
+	corrupt := errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, eventlog.ErrInterrupted)
+	s = s.after(err, corrupt)
 	r.sweep.Store(&s)
 	return s
 }
@@ -43,7 +49,8 @@ func (r *Eraser) work(ctx context.Context, s sweep) error {
 	}
 	switch s.phase {
 	case phaseSavepoint:
-		if _, durable := r.machine.Durable(); durable < s.since {
+		_, durable := r.machine.Durable()
+		if durable < s.since {
 			return errors.Join(task.Waiting("no savepoint includes the release of the erasure yet"), r.save(ctx))
 		}
 	case phaseSegments, phaseRepair:
@@ -55,7 +62,8 @@ func (r *Eraser) work(ctx context.Context, s sweep) error {
 	case phaseSnapshot:
 		return r.save(ctx)
 	case phaseOldFiles:
-		if left, err := r.store.Leftovers(); err != nil || len(left) > 0 {
+		left, err := r.store.Leftovers()
+		if err != nil || len(left) > 0 {
 			return errors.Join(task.Waiting("older files are still in use: %v", left), err)
 		}
 		return r.store.SyncRemovals()
@@ -83,19 +91,24 @@ var errEndedRows = task.Waiting("rows of deleted streams have not been removed y
 
 func (r *Eraser) purgeRows(ctx context.Context, s sweep) error {
 	storage := r.machine.Storage()
-	if dropped, err := storage.Dropped(s.through); err != nil || !dropped {
+	dropped, err := storage.Dropped(s.through)
+	if err != nil || !dropped {
 		return errors.Join(task.Waiting("rows of old generations are not dropped yet"), err, r.pass(ctx))
 	}
-	dropped, err := storage.DropEnded(ctx, s.through)
+
+	dropped, err = storage.DropEnded(ctx, s.through)
+	if err != nil {
+		return err
+	}
+
 	// Take a snapshot if rows were dropped, because the previous checkpoint still contains them. Also take one before a long wait: the wipe
 	// has changed the last segment, so peers that fetched the previous snapshot would fail its hash check.
-	if err == nil && (dropped || !errors.Is(s.waiting, errEndedRows)) {
-		err = r.save(ctx)
+	if dropped || !errors.Is(s.waiting, errEndedRows) {
+		if err := r.save(ctx); err != nil {
+			return err
+		}
 	}
-	switch {
-	case err != nil:
-		return err
-	case !dropped:
+	if !dropped {
 		return errEndedRows
 	}
 	return storage.PurgeRows(ctx, s.through, s.files.replaced)
@@ -104,7 +117,8 @@ func (r *Eraser) purgeRows(ctx context.Context, s sweep) error {
 func (r *Eraser) purgeRaftLog(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
 	defer cancel()
-	switch done, needed, err := r.cluster.Forget(ctx, index); {
+	done, needed, err := r.cluster.Forget(ctx, index)
+	switch {
 	case needed:
 		return task.Waiting("a follower still needs entries of the Raft log")
 	case err != nil || !done:
