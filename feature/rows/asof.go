@@ -1,7 +1,6 @@
 package rows
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,10 +59,11 @@ func resolve(v *fsm.View, at Moment, stream string) (asOf, error) {
 func (r *generationReader) rowAt(
 	ctx context.Context, key string, now projection.Row, at uint64,
 ) (row projection.Row, replayed uint64, err error) {
-	through, kept := at, at
+	through := at
+	checkpointLimit := at
 	first, stale := r.stale.firstErased(key)
 	if stale {
-		kept = min(at, first-1)
+		checkpointLimit = min(at, first-1)
 		if now.Failed == nil && !r.gen.Ends() { // if events can remove rows, the erased one may have done so, and later events may now apply
 			through = min(at, now.Last)
 		}
@@ -73,10 +73,16 @@ func (r *generationReader) rowAt(
 		}
 		return now, 0, nil
 	}
-	if deleted, err := r.deletedSince(key, at); err != nil || deleted {
-		return row, 0, cmp.Or(err, ErrDeletedPast)
+
+	deleted, err := r.deletedSince(key, at)
+	if err != nil {
+		return row, 0, err
 	}
-	row, from, err := r.nearest(key, kept)
+	if deleted {
+		return row, 0, ErrDeletedPast
+	}
+
+	row, from, err := r.nearest(key, checkpointLimit)
 	if err != nil {
 		return row, 0, err
 	}
@@ -86,12 +92,16 @@ func (r *generationReader) rowAt(
 			return row, 0, err
 		}
 		if deleted > 0 {
-			row, from = projection.Row{Last: deleted}, deleted
+			row = projection.Row{Last: deleted}
+			from = deleted
 		}
-		if again := r.stale.computed(key, through); again.Last > from {
-			row, from = again, again.Last
+		cached := r.stale.computed(key, through)
+		if cached.Last > from {
+			row = cached
+			from = cached.Last
 		}
 	}
+
 	err = r.replay(ctx, key, &row, from, through, func(*event.Event) bool {
 		replayed++
 		return true
@@ -129,6 +139,7 @@ func (r *generationReader) replay(
 	if through <= after {
 		return nil
 	}
+
 	visited := 0
 	fold := func(e *event.Event) (bool, error) {
 		visited++
@@ -141,6 +152,7 @@ func (r *generationReader) replay(
 		}
 		return !changed || each(e), nil
 	}
+
 	if !r.gen.ByStream() {
 		return r.eachOfRow(ctx, key, after, through, fold)
 	}
@@ -162,14 +174,16 @@ func (r *generationReader) replay(
 func (r *generationReader) asFolded(e *event.Event) (*event.Event, error) {
 	if !r.view.Erasures.Erased(e.Position) {
 		var err error
-		if e, err = fold.WithExtract(r.view.State(), r.view.Deletions, r.gen, e); err != nil {
+		e, err = fold.WithExtract(r.view.State(), r.view.Deletions, r.gen, e)
+		if err != nil {
 			return nil, err
 		}
 	}
 	if e.Erased && r.view.Deletions.Gone(e.Position) && fold.ChangesNoRow(r.gen, e.Type) {
 		return nil, nil
 	}
-	if merges, err := hasPayload(r.view, e); err != nil || !merges {
+	merges, err := hasPayload(r.view, e)
+	if err != nil || !merges {
 		return nil, err
 	}
 	return e, nil
@@ -184,8 +198,9 @@ func (r *generationReader) fold(key string, row *projection.Row, e *event.Event)
 	if _, without := slices.BinarySearch(r.without, e.Position); without {
 		return false, nil
 	}
+
 	c := fold.ChangeOf(key, *row)
-	brought, err := r.catalog.Upcast(r.gen, e)
+	upcast, err := r.catalog.Upcast(r.gen, e)
 	if err != nil {
 		if row.Failed == nil && slices.Contains(r.catalog.Stranded(r.gen, e), key) {
 			c.Stop(e, err)
@@ -193,10 +208,12 @@ func (r *generationReader) fold(key string, row *projection.Row, e *event.Event)
 		}
 		return false, nil
 	}
-	in := projection.NewInput(brought)
+
+	in := projection.NewInput(upcast)
 	for more := true; more; more = in.NextPart() {
 		if r.gen.Parted() {
-			if of, ok, err := r.gen.Key(in); err != nil || !ok || of != key {
+			partKey, ok, err := r.gen.Key(in)
+			if err != nil || !ok || partKey != key {
 				continue
 			}
 		}
@@ -220,12 +237,14 @@ func (r *generationReader) eachOfRow(
 	if more, err := r.eachRecorded(key, after, recorded, visit); err != nil || !more {
 		return err
 	}
-	switch still, err := r.recordedThrough(key, through); {
+	still, err := r.recordedThrough(key, through)
+	switch {
 	case err == nil && still < recorded: // an erasure recomputed the row during this read, and it now fails at an earlier event
 		return errHidden
 	case err != nil || recorded == through:
 		return err
 	}
+
 	// A failed row's events are not indexed from the failing event onwards. Without the erased events the row may no
 	// longer fail, so scan the log for the rest.
 	rest := fsm.Selection{Filter: r.gen.Filter(), After: max(after, recorded), Before: through + 1}
@@ -233,8 +252,12 @@ func (r *generationReader) eachOfRow(
 		if !r.gen.Matches(e) {
 			return true, nil
 		}
-		if folded, err := r.asFolded(e); err != nil || folded == nil || !slices.Contains(r.catalog.KeysOf(r.gen, folded), key) {
+		folded, err := r.asFolded(e)
+		if err != nil {
 			return true, err
+		}
+		if folded == nil || !slices.Contains(r.catalog.KeysOf(r.gen, folded), key) {
+			return true, nil
 		}
 		return visit(e)
 	})

@@ -20,10 +20,13 @@ func DropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next 
 	}
 	without := *live
 	without.Unseen = next.Unseen
-	if n, err := v.CountUnseen(&without); err != nil || n == 0 {
+	n, err := v.CountUnseen(&without)
+	if err != nil || n == 0 {
 		return false, err
 	}
-	streams, ended := live.Filter(), map[string]bool{}
+
+	streams := live.Filter()
+	ended := map[string]bool{}
 	streams.Query = event.Query{}
 	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamDeletions}, Backward: true}, func(e *event.Event) (bool, error) {
 		if !event.IsDeletion(e) {
@@ -42,6 +45,7 @@ func DropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next 
 			if ended[d.Stream] || !streams.Matches(&event.Event{Stream: d.Stream}) {
 				continue
 			}
+
 			for _, position := range positions {
 				old, err := v.Stored(position)
 				hasRule := !fold.ChangesNoRow(live, old.Type) || !fold.ChangesNoRow(live, c.Coming().Current(old.Type))

@@ -29,6 +29,7 @@ func (r *generationReader) withEnded(ctx context.Context, rows []State, span *ke
 	if err != nil || len(keys) == 0 {
 		return rows, err
 	}
+
 	rows = slices.DeleteFunc(rows, func(s State) bool { return !span.has(s.Key) })
 	byKey := func(s State, key string) int { return strings.Compare(s.Key, key) }
 	keys = slices.DeleteFunc(keys, func(key string) bool {
@@ -44,9 +45,10 @@ func (r *generationReader) withEnded(ctx context.Context, rows []State, span *ke
 // endedSince returns, sorted, the first keys in span whose rows existed at the time being read and were removed later. It includes rows
 // with erased events, because an erased event may have caused the removal. It omits rows of deleted streams, which are unreadable.
 func (r *generationReader) endedSince(ctx context.Context, span *keySpan, limit int) (keys []string, err error) {
-	first := func() {
+	sortAndTrim := func() {
 		slices.Sort(keys)
-		if keys = slices.Compact(keys); len(keys) > limit {
+		keys = slices.Compact(keys)
+		if len(keys) > limit {
 			keys = keys[:limit]
 			span.to = keys[limit-1] + "\x00"
 		}
@@ -55,18 +57,22 @@ func (r *generationReader) endedSince(ctx context.Context, span *keySpan, limit 
 		if !span.has(key) {
 			return
 		}
-		if keys = append(keys, key); len(keys) >= 2*limit+positionsPage {
-			first()
+		keys = append(keys, key)
+		if len(keys) >= 2*limit+positionsPage {
+			sortAndTrim()
 		}
 	}
+
 	for key := range r.stale.keys() {
 		add(key)
 	}
 	at := r.moment.position
-	for ended := r.stored.EndedAfter(at); ; {
+	ended := r.stored.EndedAfter(at)
+	for {
 		endRead := r.beginRead()
 		page, folded, err := ended.Next(positionsPage)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
+		err = cmp.Or(err, ctx.Err())
+		if err != nil {
 			return nil, err
 		}
 		endRead(folded)
@@ -76,7 +82,7 @@ func (r *generationReader) endedSince(ctx context.Context, span *keySpan, limit 
 			}
 		}
 		if len(page) < positionsPage {
-			first()
+			sortAndTrim()
 			return keys, nil
 		}
 	}

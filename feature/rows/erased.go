@@ -52,6 +52,7 @@ func (cache *staleRowCache) forGeneration(
 	if !c.HasErased(g) {
 		return nil, nil
 	}
+
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	known := cache.rows[g.ID]
@@ -62,8 +63,10 @@ func (cache *staleRowCache) forGeneration(
 	if known.through >= last {
 		return known, nil
 	}
+
 	next := &staleRows{through: last, first: maps.Clone(known.first), refolded: make(map[readRow]projection.Row)}
-	next.affected, next.entries = known.affected, known.entries
+	next.affected = known.affected
+	next.entries = known.entries
 	for _, position := range erasures.Between(max(known.through, g.ID), last) {
 		e, err := v.Log().ReadStored(position)
 		if err != nil {
@@ -76,6 +79,7 @@ func (cache *staleRowCache) forGeneration(
 		if err != nil {
 			return nil, err
 		}
+
 		var keys []string
 		switch {
 		case !folded.Erased:
@@ -90,6 +94,7 @@ func (cache *staleRowCache) forGeneration(
 			}
 		}
 	}
+
 	if cache.rows == nil {
 		cache.rows = make(map[uint64]*staleRows)
 	}
@@ -120,7 +125,8 @@ func (s *staleRows) computed(key string, through uint64) (row projection.Row) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, past := range []bool{false, true} {
-		if kept := s.refolded[readRow{key, past}]; kept.Last <= through && kept.Last > row.Last {
+		kept := s.refolded[readRow{key, past}]
+		if kept.Last <= through && kept.Last > row.Last {
 			row = kept
 		}
 	}
@@ -128,17 +134,17 @@ func (s *staleRows) computed(key string, through uint64) (row projection.Row) {
 }
 
 // keep caches a recomputed row if it was expensive to compute or is incomplete.
-func (s *staleRows) keep(of readRow, row projection.Row, events uint64, complete bool) {
+func (s *staleRows) keep(cacheKey readRow, row projection.Row, events uint64, complete bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	known, there := s.refolded[of]
-	cheap := complete && events < keepAfterEvents && !there
-	notNewer := !of.past && row.Last <= known.Last
+	known, cached := s.refolded[cacheKey]
+	cheap := complete && events < keepAfterEvents && !cached
+	notNewer := !cacheKey.past && row.Last <= known.Last
 	if cheap || notNewer || row.Failed != nil {
 		return
 	}
-	if !there && len(s.refolded) >= maxRefolded {
+	if !cached && len(s.refolded) >= maxRefolded {
 		clear(s.refolded)
 	}
-	s.refolded[of] = row
+	s.refolded[cacheKey] = row
 }

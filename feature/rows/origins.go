@@ -38,9 +38,10 @@ const (
 func (rd *Reader) RowOrigins(ctx context.Context, name, key string, at Moment, least uint64) (row State, found Origins, err error) {
 	row, err = readRows(ctx, rd, name, key, at, least, func(r *generationReader) (State, error) {
 		row, err := r.row(ctx, key)
-		if err == nil {
-			found, err = r.origins(ctx, &row)
+		if err != nil {
+			return row, err
 		}
+		found, err = r.origins(ctx, &row)
 		return row, err
 	})
 	return row, found, err
@@ -52,21 +53,23 @@ func (r *generationReader) origins(ctx context.Context, row *State) (Origins, er
 	if err != nil {
 		return Origins{}, err
 	}
-	then, _, err := r.rowAt(ctx, row.Key, row.Row, from)
+	replayed, _, err := r.rowAt(ctx, row.Key, row.Row, from)
 	if err != nil {
 		return Origins{}, err
 	}
-	s := originSearch{open: valuesOf(row.Row.State), all: !fold.Exists(&then)}
-	before := valuesOf(then.State)
+
+	s := originSearch{open: valuesOf(row.Row.State), all: !fold.Exists(&replayed)}
+	before := valuesOf(replayed.State)
 	types := r.m.Catalog().Types()
 	names := r.m.Access()
 	if s.all {
 		before = valuesOf(row.Init)
 	}
+
 	setBy := map[string]int{}
 	var entries []HistoryEntry
-	err = r.replay(ctx, row.Key, &then, max(from, then.Last), row.Row.Last, func(e *event.Event) bool {
-		after := valuesOf(then.State)
+	err = r.replay(ctx, row.Key, &replayed, max(from, replayed.Last), row.Row.Last, func(e *event.Event) bool {
+		after := valuesOf(replayed.State)
 		for pointer, value := range after {
 			if old, ok := before[pointer]; !ok || old != value {
 				setBy[pointer] = len(entries)
@@ -76,6 +79,7 @@ func (r *generationReader) origins(ctx context.Context, row *State) (Origins, er
 		entries = append(entries, entryOf(e, types.Current(e.Type), names.Name(e.ByNumber)))
 		return true
 	})
+
 	set := make([][]string, len(entries))
 	for pointer, i := range setBy {
 		set[i] = append(set[i], pointer)
@@ -119,7 +123,8 @@ type originSearch struct {
 // visit attributes the fields in set to e, unless a later event has overwritten them.
 func (s *originSearch) visit(e HistoryEntry, set []string) {
 	s.LookedAt++
-	if found := s.take(set); len(found) > 0 {
+	found := s.take(set)
+	if len(found) > 0 {
 		slices.Sort(found)
 		s.Events = append(s.Events, Origin{HistoryEntry: e, Set: found})
 	}
@@ -127,7 +132,10 @@ func (s *originSearch) visit(e HistoryEntry, set []string) {
 
 // hide handles a deleted event. It is not reported, and the values that it set are not attributed to an earlier event.
 func (s *originSearch) hide(set []string) {
-	s.hidden = len(s.take(set)) > 0 || s.hidden
+	attributed := s.take(set)
+	if len(attributed) > 0 {
+		s.hidden = true
+	}
 }
 
 // take marks the fields in set as attributed to an event, and returns those that were not attributed before.
@@ -158,9 +166,10 @@ func (rd *Reader) StreamOrigins(
 			v := rd.m.View(0)
 			defer v.Close()
 			state, err := stateOfStream(ctx, v, as, stream, at)
-			if err == nil {
-				found, err = originsOfStream(ctx, v, as, stream, &state, rd.m.Catalog().Types())
+			if err != nil {
+				return state, err
 			}
+			found, err = originsOfStream(ctx, v, as, stream, &state, rd.m.Catalog().Types())
 			return state, err
 		})
 	})
@@ -177,6 +186,7 @@ func originsOfStream(
 	if err != nil {
 		return Origins{}, err
 	}
+
 	selection := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: state.AsOf + 1, Backward: true}
 	err = v.Each(ctx, selection, func(stored *event.Event) (bool, error) {
 		s.all = stored.Version == begin
@@ -187,6 +197,7 @@ func originsOfStream(
 		if as != nil {
 			_ = as.Upcast(&e, 0) // StreamState.merge has already handled any error
 		}
+
 		var set []string
 		if e.ContentType == "" {
 			for pointer, value := range valuesOf(e.Data) {
@@ -205,18 +216,21 @@ func originsOfStream(
 // valuesOf flattens a JSON object into its leaf values, keyed by JSON pointer. Arrays and empty objects are leaves. It
 // stops once the pointers total originNames bytes.
 func valuesOf(object []byte) map[string]string {
-	values, size := map[string]string{}, 0
+	values := map[string]string{}
+	size := 0
 	d := jsontext.NewDecoder(bytes.NewBuffer(object))
 	var walk func() bool
 	walk = func() bool {
 		if d.PeekKind() != '{' {
 			value, err := d.ReadValue()
-			if pointer := string(d.StackPointer()); err == nil && pointer != "" {
+			pointer := string(d.StackPointer())
+			if err == nil && pointer != "" {
 				size += len(pointer)
 				values[pointer] = string(value)
 			}
 			return err == nil && size < originNames
 		}
+
 		if _, err := d.ReadToken(); err != nil {
 			return false
 		}
@@ -227,7 +241,8 @@ func valuesOf(object []byte) map[string]string {
 			}
 		}
 		_, err := d.ReadToken()
-		if pointer := string(d.StackPointer()); empty && err == nil && pointer != "" {
+		pointer := string(d.StackPointer())
+		if empty && err == nil && pointer != "" {
 			size += len(pointer)
 			values[pointer] = "{}"
 		}

@@ -36,25 +36,30 @@ func (c *staleEntries) invalidate(ctx context.Context, r *generationReader) erro
 		err := r.view.Each(ctx, since, func(e *event.Event) (bool, error) {
 			c.at = e.Position - 1
 			folded, err := r.asFolded(e)
-			if folded != nil {
-				for _, key := range r.catalog.KeysOf(r.gen, folded) {
-					if _, stale := r.stale.firstErased(key); stale {
-						c.pending[key] = true
-					}
-				}
-			} else if errors.Is(err, ErrDeletedPast) {
-				err = nil
+			if errors.Is(err, ErrDeletedPast) {
+				return true, nil
 			}
-			return true, err
+			if err != nil || folded == nil {
+				return true, err
+			}
+
+			for _, key := range r.catalog.KeysOf(r.gen, folded) {
+				if _, stale := r.stale.firstErased(key); stale {
+					c.pending[key] = true
+				}
+			}
+			return true, nil
 		})
 		if err != nil {
 			return err
 		}
 	}
+
 	for _, key := range r.stale.affected[c.erased:] {
 		c.pending[key] = true
 	}
-	c.erased, c.at = len(r.stale.affected), r.moment.position
+	c.erased = len(r.stale.affected)
+	c.at = r.moment.position
 	return nil
 }
 
@@ -63,6 +68,7 @@ func (c *staleEntries) update(ctx context.Context, r *generationReader) error {
 	if err := c.invalidate(ctx, r); err != nil || len(c.pending) == 0 {
 		return err
 	}
+
 	c.sorted = slices.DeleteFunc(slices.Clone(c.sorted), func(e fold.Entry) bool { return c.pending[e.Key] })
 	defer func() { slices.SortFunc(c.sorted, compareEntries) }()
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(c.pending)), readTogether) {
