@@ -38,7 +38,8 @@ func (f *folded) told(verb string) string {
 
 // refuse records that a guard would reject e. Only the most recent rejections are kept.
 func (t *trial) refuse(e *event.Event, f *folded) {
-	if n := len(t.Refused); n > 0 && t.Refused[n-1].Position == e.Position {
+	n := len(t.Refused)
+	if n > 0 && t.Refused[n-1].Position == e.Position {
 		return // already recorded for another part of this event
 	}
 	if len(t.Refused) >= 2*trialStops {
@@ -62,13 +63,16 @@ func (t *trial) compare(e *event.Event, now, then folded) {
 	if then.violation != nil && now.violation == nil {
 		t.refuse(e, &then)
 	}
+
 	sameRow := bytes.Equal(now.state, then.state) && (now.key == then.key || now.state == nil)
 	if t.Changed != nil || sameRow {
 		return
 	}
-	if row := t.rows[then.key]; row != nil && row.shown.Failed != nil {
+	row := t.rows[then.key]
+	if row != nil && row.shown.Failed != nil {
 		return // the row failed earlier, so its state is not comparable
 	}
+
 	reason := fmt.Sprintf("%s now; %s", now.told("is"), then.told("would be"))
 	if now.key == then.key && now.state != nil && then.state != nil {
 		reason = fmt.Sprintf("%s now, and would be %s", now.told("is"), clipData(then.state))
@@ -94,6 +98,7 @@ func Schema(ctx context.Context, m fsm.Reader, registration *event.Event, r *sch
 	if err != nil {
 		return SchemaFaults{}, nil // Apply will reject the registration, or has already applied it
 	}
+
 	tried, err := tryForms(ctx, m, c, next, false)
 	if err != nil {
 		return SchemaFaults{}, err
@@ -125,23 +130,27 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 	if pending == nil {
 		return nil, nil // no projection is affected
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*trialTime) // for all projections together
 	defer cancel()
 	tried := map[string]Result{}
 	names := c.Names()
-	turn := func(name string) int {
+	rank := func(name string) int {
 		if c.Newest(name).Guarding() {
 			return 0
 		}
 		return 1
 	}
-	slices.SortStableFunc(names, func(a, b string) int { return turn(a) - turn(b) })
+	slices.SortStableFunc(names, func(a, b string) int { return rank(a) - rank(b) })
+
 	for _, name := range names {
 		g := c.Newest(name)
 		then := successor(m, next, name)
-		if !all && !g.Guarding() || !pending.Converts(then) {
+		wanted := all || g.Guarding()
+		if !wanted || !pending.Converts(then) {
 			continue
 		}
+
 		now := newTrial(c, g)
 		result, err := tryForm(ctx, m, newTrial(next, then), now)
 		if err != nil {
@@ -169,7 +178,8 @@ func tryForm(ctx context.Context, m fsm.Reader, then, now *trial) (Result, error
 // both start from the currently stored rows, as if the latest events were appended again.
 func (t *trial) beside(now *trial) {
 	t.now = now
-	t.stored, now.stored = now.gen, now.gen
+	t.stored = now.gen
+	now.stored = now.gen
 	if t.gen.Guarding() && now.gen.Guarding() {
 		t.redefined = !t.gen.Definition().SameRows(now.gen.Definition())
 		t.probed = map[string]int{}
@@ -178,7 +188,8 @@ func (t *trial) beside(now *trial) {
 
 // hasFailed reports whether this dry run has encountered the failure f too.
 func (t *trial) hasFailed(f api.FailedRow) bool {
-	if row := t.rows[f.Key]; row != nil && !row.unknown {
+	row := t.rows[f.Key]
+	if row != nil && !row.unknown {
 		return row.shown.Failed != nil
 	}
 	return slices.ContainsFunc(t.Stops, func(own api.FailedRow) bool {

@@ -34,6 +34,7 @@ func (t *trial) probeGuards(e *event.Event) {
 	if !guarded || e.ContentType != "" || json.Unmarshal(e.Data, &data) != nil {
 		return
 	}
+
 	t.probed[e.Type]++
 	tried := 0
 	for variation := range variations(data, t.now.boundaries(e)) {
@@ -42,10 +43,13 @@ func (t *trial) probeGuards(e *event.Event) {
 		if err != nil || tried > probedVariations {
 			return
 		}
+
 		varied := *e
 		varied.Data = encoded
-		now, then := t.now.judge(&varied), t.judge(&varied)
-		if now.err != nil || then.err != nil || (now.violation == nil) == (then.violation == nil) {
+		now := t.now.judge(&varied)
+		then := t.judge(&varied)
+		sameVerdict := (now.violation == nil) == (then.violation == nil)
+		if now.err != nil || then.err != nil || sameVerdict {
 			continue
 		}
 		if e.Schema == 0 || t.catalog.Coming().Validate(e.Type, e.Schema, encoded) == nil {
@@ -91,7 +95,8 @@ func (t *trial) judge(e *event.Event) (result folded) {
 	if err != nil || !ok {
 		return folded{err: err}
 	}
-	if row := t.rows[key]; row != nil {
+	row := t.rows[key]
+	if row != nil {
 		result.state = row.state
 		result.unsure = row.unknown || row.shown.Failed != nil
 	}
@@ -106,6 +111,7 @@ func (t *trial) boundaries(e *event.Event) []any {
 	if state == nil {
 		state = t.gen.Definition().Init
 	}
+
 	var fields map[string]any
 	if json.Unmarshal(state, &fields) == nil {
 		for _, name := range slices.Sorted(maps.Keys(fields)) {
@@ -114,6 +120,7 @@ func (t *trial) boundaries(e *event.Event) []any {
 			}
 		}
 	}
+
 	for _, value := range slices.Clone(values) {
 		if number, ok := value.(float64); ok {
 			values = append(values, number-1, number+1)

@@ -28,7 +28,8 @@ func findHazards(ctx context.Context, m fsm.Reader, c, next *projection.Catalog,
 	}
 	v := m.View(0)
 	defer v.Close()
-	for _, search := range []func(context.Context) ([]Hazard, error){
+
+	searches := []func(context.Context) ([]Hazard, error){
 		func(ctx context.Context) ([]Hazard, error) { return unconvertedInRows(ctx, m, v, c, next) },
 		func(ctx context.Context) ([]Hazard, error) { return hazardOf(rejectedBinary(ctx, v, c, next)) },
 		func(ctx context.Context) ([]Hazard, error) {
@@ -41,7 +42,8 @@ func findHazards(ctx context.Context, m fsm.Reader, c, next *projection.Catalog,
 			why, _, err := rows.UnconvertibleEvent(ctx, v, next, 0)
 			return hazardOf(why, err)
 		},
-	} {
+	}
+	for _, search := range searches {
 		limited, cancel := context.WithTimeout(ctx, trialTime)
 		found, err := search(limited)
 		cancel()
@@ -50,8 +52,10 @@ func findHazards(ctx context.Context, m fsm.Reader, c, next *projection.Catalog,
 		}
 		all = append(all, found...)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(tried)) {
-		switch t := tried[name]; {
+		t := tried[name]
+		switch {
 		case t.Verdict != "":
 			all = append(all, Hazard{Projection: name, Reason: fmt.Sprintf("the guards of projection %s would decide differently: %s. "+
 				"Write the projection for the new version, and release both together with 'cairn apply'", name, t.Verdict)})
@@ -90,7 +94,8 @@ func unconvertedInRows(ctx context.Context, m fsm.Reader, v *fsm.View, c, next *
 
 // rejectedBinary describes a type whose newest events include binary payloads that the new schemas would reject.
 func rejectedBinary(ctx context.Context, v *fsm.View, c, next *projection.Catalog) (why string, err error) {
-	before, after := c.Types(), next.Coming()
+	before := c.Types()
+	after := next.Coming()
 	for _, typ := range after.Types() {
 		if after.Newest(typ) == before.Newest(typ) {
 			continue
@@ -100,7 +105,8 @@ func rejectedBinary(ctx context.Context, v *fsm.View, c, next *projection.Catalo
 		err := v.Each(ctx, fsm.Selection{Filter: filter, Backward: true}, func(e *event.Event) (bool, error) {
 			visited++
 			if e.ContentType != "" && before.CheckBinary(e) == nil {
-				if rejection := after.CheckBinary(e); rejection != nil {
+				rejection := after.CheckBinary(e)
+				if rejection != nil {
 					why = fmt.Sprintf("appends such as the one at position %d would be rejected: %v", e.Position, rejection)
 				}
 			}
