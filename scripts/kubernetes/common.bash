@@ -1,6 +1,8 @@
 # Shared by scripts/kubernetes.sh and the scripts that it runs inside its namespaces.
 # shellcheck disable=SC2034 # those scripts use the variables
 
+umask 022 # commands under a drill inherit cairn's private mask, with which containers cannot read their images
+
 control=10.77.0.100 # the address of the control plane, DNS and S3; worker N has 10.77.0.N
 controllers=(cpu cpuacct cpuset memory devices freezer blkio pids systemd)
 namespaces=(--net --mount --pid --ipc --uts --cgroup --fork --kill-child)
