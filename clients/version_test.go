@@ -27,7 +27,7 @@ func TestVersion(t *testing.T) {
 		"../docs/start.md":             inWheel,
 		"../deploy/chart/Chart.yaml":   `(?m)^(?:version|appVersion): (.*)$`,
 		"../deploy/kubernetes.yaml":    `image: cairn:(.*)`,
-		"../docs/kubernetes.md":        `/cairn:([0-9.]+)`,
+		"../docs/kubernetes.md":        `example/cairn:([0-9.]+)`,
 		"../README.md":                 `This is version ([0-9.]+[0-9])`,
 		"../CHANGELOG.md":              `(?s)\A.*?\n## ([0-9.]+)`,
 	} {
