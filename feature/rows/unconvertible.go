@@ -21,6 +21,7 @@ func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog,
 	if len(types) == 0 {
 		return "", v.Position(), nil
 	}
+
 	through = after
 	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types}}}}
 	err = v.Each(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
@@ -44,7 +45,8 @@ func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog,
 // because of the schemas that after adds to before, or returns "".
 func MisreadEvent(ctx context.Context, v *fsm.View, before, after *schema.Registry) (why string, err error) {
 	for _, typ := range after.Types() {
-		if name := before.Current(typ); after.Newest(name) == before.Newest(name) || !after.NeedsUpcast(typ, 0) {
+		name := before.Current(typ)
+		if after.Newest(name) == before.Newest(name) || !after.NeedsUpcast(typ, 0) {
 			continue
 		}
 		filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}}
@@ -123,15 +125,19 @@ func UnconvertibleFor(ctx context.Context, v *fsm.View, c, next *projection.Cata
 		if err != nil || folded.Erased {
 			return true, err
 		}
-		_, failure := next.Upcast(then, folded)
-		if _, missed := failure.(*projection.UnconvertedError); failure == nil || !missed && !deleted {
+
+		_, newErr := next.Upcast(then, folded)
+		_, missed := newErr.(*projection.UnconvertedError)
+		if newErr == nil || !missed && !deleted {
 			return true, nil
 		}
-		if _, failsNow := c.Upcast(now, folded); failsNow != nil || len(next.Stranded(then, folded)) == 0 {
+		_, currentErr := c.Upcast(now, folded)
+		if currentErr != nil || len(next.Stranded(then, folded)) == 0 {
 			return true, nil
 		}
 		if deleted && then.ByStream() {
-			if ended, err := v.StreamEnded(e.Stream, e.Version); ended || err != nil {
+			ended, err := v.StreamEnded(e.Stream, e.Version)
+			if ended || err != nil {
 				return true, err // the row was removed with its stream
 			}
 		}
