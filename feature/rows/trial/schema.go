@@ -56,6 +56,7 @@ func preview(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, add
 			shared = &all[i]
 		}
 	}
+
 	tried, err := tryForms(ctx, m, c, next, true)
 	if err != nil {
 		return nil, err
@@ -64,6 +65,7 @@ func preview(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, add
 	if err != nil {
 		return nil, err
 	}
+
 	refused := shared.addProjections(next, tried)
 	for i, r := range added {
 		if r.Number < next.Coming().Newest(r.Type) {
@@ -107,7 +109,9 @@ func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, t
 	defer cancel()
 	v := m.View(0)
 	defer v.Close()
-	names, writers := m.Access(), map[api.SchemaWriter]*api.SchemaWriter{}
+
+	names := m.Access()
+	writers := map[api.SchemaWriter]*api.SchemaWriter{}
 	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}}
 	err := v.Each(ctx, fsm.Selection{Filter: filter, Backward: true}, func(e *event.Event) (bool, error) {
 		if e.Erased || e.ContentType != "" {
@@ -129,8 +133,9 @@ func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, t
 		return t.Tried < trialNewest, nil
 	})
 	if ctx.Err() != nil {
-		err = nil
+		err = nil // the time is limited, so a partial result is expected
 	}
+
 	for _, w := range writers {
 		t.Writers = append(t.Writers, *w)
 	}
@@ -146,15 +151,17 @@ func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) 
 	if t.Unnamed != nil && (len(t.Unnamed.Before) <= long || len(e.Data) > long) {
 		return
 	}
+
 	before, err := asUnnamed(now, e)
 	if err != nil {
 		return // these clients already fail on this event
 	}
-	new := *e // the same event, as a client using the new schema would append it
-	if next.Upcast(&new, 0) != nil {
+	upcasted := *e // the same event, as a client using the new schema would append it
+	if next.Upcast(&upcasted, 0) != nil {
 		return
 	}
-	for _, stored := range []*event.Event{e, &new} {
+
+	for _, stored := range []*event.Event{e, &upcasted} {
 		after, err := asUnnamed(next, stored)
 		read := api.UnnamedRead{
 			Stream:   e.Stream,
@@ -164,7 +171,8 @@ func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) 
 			After:    slices.Clone(after.Data),
 		}
 		if err != nil {
-			read.After, read.Reason = nil, err.Error()
+			read.After = nil
+			read.Reason = err.Error()
 			if stored != e {
 				read.Reason = "if it were appended with the new schema: " + read.Reason
 			}
@@ -179,16 +187,16 @@ func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) 
 // asUnnamed returns e as read by a client that specifies no schema version. An error means that the client's read would
 // fail at e.
 func asUnnamed(types *schema.Registry, e *event.Event) (event.Event, error) {
-	as := *e
+	converted := *e
 	if unaware := types.Unaware(); unaware != nil {
 		var beyond *schema.BeyondError
-		if err := unaware.Upcast(&as, 0); errors.As(err, &beyond) {
-			return as, err
+		if err := unaware.Upcast(&converted, 0); errors.As(err, &beyond) {
+			return converted, err
 		}
-		return as, nil
+		return converted, nil
 	}
-	_ = types.Upcast(&as, 0) // after an error the event is read as it is stored
-	return as, nil
+	_ = types.Upcast(&converted, 0) // after an error the event is read as it is stored
+	return converted, nil
 }
 
 // again records what would happen if e were appended again without a schema version. refused is the reason why a guard
@@ -197,19 +205,20 @@ func again(w *api.SchemaWriter, now, next *schema.Registry, e *event.Event, refu
 	if _, err := sent(now, e); err != nil {
 		return // the active schemas would also reject it
 	}
-	as, err := sent(next, e)
+	resent, err := sent(next, e)
 	if err != nil {
 		w.Refused++
 		w.Reason = cmp.Or(w.Reason, err.Error())
 		return
 	}
+
 	stored := *e
-	if next.Upcast(&stored, 0) != nil || next.Upcast(&as, 0) != nil {
+	if next.Upcast(&stored, 0) != nil || next.Upcast(&resent, 0) != nil {
 		return
 	}
-	if as.Type != stored.Type || !event.SameContent(&as, &stored) {
+	if resent.Type != stored.Type || !event.SameContent(&resent, &stored) {
 		w.Changed++
-		w.Reason = cmp.Or(w.Reason, fmt.Sprintf("%s would be read as %s, but the stored event as %s", clipData(e.Data), clipData(as.Data), clipData(stored.Data)))
+		w.Reason = cmp.Or(w.Reason, fmt.Sprintf("%s would be read as %s, but the stored event as %s", clipData(e.Data), clipData(resent.Data), clipData(stored.Data)))
 	} else if refused != "" {
 		w.Refused++
 		w.Reason = cmp.Or(w.Reason, refused)
@@ -218,16 +227,16 @@ func again(w *api.SchemaWriter, now, next *schema.Registry, e *event.Event, refu
 
 // sent returns e as it would be stored if the client specified no schema version.
 func sent(types *schema.Registry, e *event.Event) (event.Event, error) {
-	as := *e
-	as.Schema = 0
+	resent := *e
+	resent.Schema = 0
 	if types.Newest(e.Type) == 0 {
-		return as, nil
+		return resent, nil
 	}
-	number, err := types.Choose(&as)
+	number, err := types.Choose(&resent)
 	if number != event.BeforeSchemas {
-		as.Schema = number
+		resent.Schema = number
 	}
-	return as, err
+	return resent, err
 }
 
 func clipData(data []byte) string {
@@ -257,11 +266,13 @@ func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registr
 			if ex.Schema != nil {
 				older = *ex.Schema
 			}
-			before, after := exampleOf(g, r.Type, older, ex.Old), newExample(next, then, r, ex)
+			before := exampleOf(g, r.Type, older, ex.Old)
+			after := newExample(next, then, r, ex)
 			if before == nil || after == nil {
 				continue
 			}
-			if isExpected := expects(g, before.Type) || expects(g, after.Type); guards && !isExpected {
+			isExpected := expects(g, before.Type) || expects(g, after.Type)
+			if guards && !isExpected {
 				continue
 			}
 			refusedBefore, err := foldsAlone(c, g, before)
@@ -309,7 +320,8 @@ func exampleOf(g *projection.Generation, typ string, number uint32, data []byte)
 // expects reports whether g is certain to receive events of a type, because it names the type or matches all streams.
 // Otherwise the type may never occur in its streams.
 func expects(g *projection.Generation, typ string) bool {
-	d, typ := g.Definition(), g.Listed(typ)
+	d := g.Definition()
+	typ = g.Listed(typ)
 	_, when := d.When[typ]
 	_, guards := d.Guards[typ]
 	_, parts := d.Parts[typ]
@@ -320,12 +332,13 @@ func expects(g *projection.Generation, typ string) bool {
 
 // foldsAlone applies e to a new row. It returns a guard violation in refused, not as an error.
 func foldsAlone(c *projection.Catalog, g *projection.Generation, e *event.Event) (refused *projection.Violation, err error) {
-	brought, err := c.Upcast(g, e)
+	upcasted, err := c.Upcast(g, e)
 	if err != nil {
 		return nil, err
 	}
-	in := projection.NewInput(brought)
-	folds, judged := g.Concerns(brought.Type)
+
+	in := projection.NewInput(upcasted)
+	folds, judged := g.Concerns(upcasted.Type)
 	for more := true; more && refused == nil; more = in.NextPart() {
 		_, ok, err := g.Key(in)
 		if err != nil && (folds || judged) {
@@ -334,9 +347,11 @@ func foldsAlone(c *projection.Catalog, g *projection.Generation, e *event.Event)
 		if err != nil || !ok {
 			continue
 		}
-		if _, _, refused, err = g.Step(nil, in, true); err == nil {
-			_, _, _, err = g.Step(nil, in, false)
+		_, _, refused, err = g.Step(nil, in, true)
+		if err != nil {
+			return refused, err
 		}
+		_, _, _, err = g.Step(nil, in, false)
 		if err != nil {
 			return refused, err
 		}
@@ -355,7 +370,12 @@ func tryExamples(m fsm.Reader, c *projection.Catalog, g *projection.Generation) 
 			if e == nil || !expects(g, e.Type) {
 				continue
 			}
-			if _, err := foldsAlone(c, g, e); err != nil && (!g.ReadsState(e.Type) || strings.Contains(err.Error(), ": event.")) {
+			_, err := foldsAlone(c, g, e)
+			if err == nil {
+				continue
+			}
+			failsInAnyState := !g.ReadsState(e.Type) || strings.Contains(err.Error(), ": event.")
+			if failsInAnyState {
 				failed = append(failed, api.FailedRow{Key: e.Type, Reason: fmt.Sprintf("examples[%d].new of schema %d: %v", i, r.Number, err)})
 				break
 			}

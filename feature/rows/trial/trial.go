@@ -81,7 +81,8 @@ func (r *trialRow) show(state []byte, e *event.Event) {
 		return
 	}
 	if r.at != e.Position {
-		r.before, r.at = r.shown, e.Position
+		r.before = r.shown
+		r.at = e.Position
 	}
 	if state == nil {
 		r.shown = projection.Row{} // the event removed the row
@@ -90,7 +91,8 @@ func (r *trialRow) show(state []byte, e *event.Event) {
 	if r.shown.Events == 0 || r.shown.Last != e.Position {
 		r.shown.Events++
 	}
-	r.shown.State, r.shown.Last = state, e.Position
+	r.shown.State = state
+	r.shown.Last = e.Position
 }
 
 // stop marks the row as failed at e, and rolls back any parts of e that were already applied.
@@ -109,7 +111,8 @@ func newTrial(c *projection.Catalog, g *projection.Generation) *trial {
 }
 
 func (t *trial) forget() {
-	t.rows, t.bytes = map[string]*trialRow{}, 0
+	t.rows = map[string]*trialRow{}
+	t.bytes = 0
 	if t.now != nil {
 		t.now.forget()
 	}
@@ -126,9 +129,12 @@ func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 	if err != nil || reached >= v.Position() {
 		return t.Result, err
 	}
-	newest, from := 0, v.Position()
+
+	newest := 0
+	from := v.Position()
 	err = v.Each(context.Background(), fsm.Selection{Filter: t.gen.Filter(), After: reached, Backward: true}, func(e *event.Event) (bool, error) {
-		newest, from = newest+1, e.Position
+		newest++
+		from = e.Position
 		return newest < trialNewest, nil
 	})
 	if err != nil {
@@ -149,6 +155,7 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 		return after, err
 	}
 	defer events.Close()
+
 	t.view = v
 	if t.now != nil {
 		t.now.view = v
@@ -159,7 +166,8 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 			return e.Position - 1, nil
 		}
 		if t.gen.Matches(e) && !e.Erased {
-			t.take(e, past && !(t.gen.ByStream() && e.Version == 1))
+			startsRow := t.gen.ByStream() && e.Version == 1
+			t.take(e, past && !startsRow)
 		}
 	}
 	return v.Position(), events.Err()
@@ -195,7 +203,7 @@ func partAt(parts []folded, i int) folded {
 // step applies e, which the definition may split into several parts, each for one row. now holds the results under the active schema. A
 // guard error is ignored if the same part failed there too, because the new schema did not cause it.
 func (t *trial) step(e *event.Event, unknown bool, now []folded) (parts []folded) {
-	brought, err := t.catalog.Upcast(t.gen, e)
+	upcasted, err := t.catalog.Upcast(t.gen, e)
 	if err != nil {
 		for _, key := range t.catalog.Stranded(t.gen, e) {
 			t.fail(key, e, err)
@@ -205,9 +213,10 @@ func (t *trial) step(e *event.Event, unknown bool, now []folded) (parts []folded
 		}
 		return []folded{{err: err}}
 	}
-	in := projection.NewInput(brought)
+	in := projection.NewInput(upcasted)
 	for more := true; more; more = in.NextPart() {
-		parts = append(parts, t.part(e, in, unknown, partAt(now, len(parts)).err != nil))
+		failedBefore := partAt(now, len(parts)).err != nil
+		parts = append(parts, t.part(e, in, unknown, failedBefore))
 	}
 	return parts
 }
@@ -215,26 +224,18 @@ func (t *trial) step(e *event.Event, unknown bool, now []folded) (parts []folded
 // part applies e to one of the rows that it affects. If excused is true, errors from evaluating guards are not reported.
 func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool) folded {
 	key, ok, err := t.gen.Key(in)
-	if folds, judged := t.gen.Concerns(in.Type()); err != nil && (folds || judged) {
+	folds, judged := t.gen.Concerns(in.Type())
+	if err != nil && (folds || judged) {
 		t.fail("", e, err)
 	}
 	if err != nil || !ok {
 		return folded{err: err}
 	}
-	row := t.rows[key]
-	if row == nil {
-		row = &trialRow{unknown: unknown}
-		if unknown && t.stored != nil {
-			earlier, err := fold.NewReader(t.view.State(), t.stored).Row(key)
-			t.unread = cmp.Or(t.unread, err)
-			row.state = earlier.State
-			t.bytes += len(row.state)
-		}
-		t.rows[key] = row
-	}
-	_, _, violation, unjudged := t.gen.Step(row.state, in, true)
+
+	row := t.rowFor(key, unknown)
+	_, _, violation, guardErr := t.gen.Step(row.state, in, true)
 	next, changed, _, err := t.gen.Step(row.state, in, false)
-	result := folded{key: key, violation: violation, err: cmp.Or(err, unjudged), unsure: row.unknown && t.gen.ReadsState(in.Type())}
+	result := folded{key: key, violation: violation, err: cmp.Or(err, guardErr), unsure: row.unknown && t.gen.ReadsState(in.Type())}
 	result.state = next
 	if !changed {
 		result.state = nil
@@ -242,8 +243,8 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 		result.state = []byte("ended")
 	}
 	if err == nil {
-		if unjudged != nil && !excused {
-			err = unjudged
+		if guardErr != nil && !excused {
+			err = guardErr
 		}
 		t.bytes += len(next) - len(row.state)
 		row.state = next
@@ -253,6 +254,7 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 	} else if !result.unsure {
 		row.stop(e, err)
 	}
+
 	switch {
 	case err != nil && result.unsure: // the error may be due to the unknown earlier state
 	case err != nil:
@@ -261,6 +263,23 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 		t.count(e)
 	}
 	return result
+}
+
+// rowFor returns the row with a key, and adds it on first use. If unknown is true, its earlier events were skipped.
+func (t *trial) rowFor(key string, unknown bool) *trialRow {
+	if row := t.rows[key]; row != nil {
+		return row
+	}
+
+	row := &trialRow{unknown: unknown}
+	if unknown && t.stored != nil {
+		earlier, err := fold.NewReader(t.view.State(), t.stored).Row(key)
+		t.unread = cmp.Or(t.unread, err)
+		row.state = earlier.State
+		t.bytes += len(row.state)
+	}
+	t.rows[key] = row
+	return row
 }
 
 // count adds an event to Result.Tried, only once even if it affects several rows.
@@ -305,6 +324,7 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 	if err != nil || c.Defines(d) {
 		return Result{}, err
 	}
+
 	g, err := defined(m, c, d)
 	if err != nil {
 		return Result{}, err
@@ -314,16 +334,19 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 	if err != nil {
 		return t, err
 	}
+
 	t.Guarding = g.Guarding()
 	t.Examples = tryExamples(m, c, g)
 	t.Warnings = append(c.Warnings(g), run.indexWarnings()...)
 	v := m.View(0)
 	defer v.Close()
+
 	g.Unseen = m.Catalog().Unseen(d) // includes the deletions during the dry run
 	t.Unseen, err = v.CountUnseen(g)
 	if err != nil {
 		return t, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*trialTime)
 	defer cancel()
 	t.Drops, err = rows.DropsDeleted(ctx, v, c, g)
@@ -383,7 +406,8 @@ func checkOldNames(m fsm.Reader, c *projection.Catalog, p *projection.Projection
 	for old, now := range c.OldNames(p.Definition()) {
 		filter := p.Filter()
 		filter.Query.Items = []event.QueryItem{{Types: []string{old}, Tags: p.Definition().Match.Tags}}
-		visited, position := 0, uint64(0)
+		visited := 0
+		position := uint64(0)
 		err := v.Each(context.Background(), fsm.Selection{Filter: filter}, func(e *event.Event) (bool, error) {
 			if e.Schema == 0 && p.Matches(e) {
 				position = e.Position
