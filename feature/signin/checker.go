@@ -87,13 +87,16 @@ func (c *Checker) caller(ctx context.Context, text string, current uint64) (*acc
 	if err != nil {
 		return nil, err
 	}
-	now, known := c.Now(), c.Log.Access()
+
+	now := c.Now()
+	registry := c.Log.Access()
 	end, err := v.checkTimes(now)
 	if err != nil {
 		return nil, err
 	}
+
 	var roles []uint64
-	for _, role := range known.Roles(v.provider.Name, now) {
+	for _, role := range registry.Roles(v.provider.Name, now) {
 		if v.claims.pick(&role.Role) {
 			roles = append(roles, role.Number)
 			if role.Expired(end) {
@@ -101,12 +104,14 @@ func (c *Checker) caller(ctx context.Context, text string, current uint64) (*acc
 			}
 		}
 	}
-	grant := known.Grant(known.User(v.subject), roles)
+
+	grant := registry.Grant(registry.User(v.subject), roles)
 	if grant == nil && current == 0 {
 		return nil, errBehind
 	}
 	if grant == nil {
-		if grant, err = c.grant(ctx, v, roles, current); err != nil {
+		grant, err = c.grant(ctx, v, roles, current)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -119,15 +124,16 @@ func (c *Checker) caller(ctx context.Context, text string, current uint64) (*acc
 func (c *Checker) grant(ctx context.Context, v *verified, roles []uint64, current uint64) (*access.Caller, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
 	defer cancel()
-	known := c.Log.Access()
-	name, user := userName(&v.provider.Provider, v.claims, v.subject), known.User(v.subject)
+	registry := c.Log.Access()
+	name := userName(&v.provider.Provider, v.claims, v.subject)
+	user := registry.User(v.subject)
 	switch {
-	case user != 0 && !known.IsValid(user):
-		return nil, refuse("the user %q was revoked", known.Name(user))
+	case user != 0 && !registry.IsValid(user):
+		return nil, refuse("the user %q was revoked", registry.Name(user))
 	case len(roles) == 0:
-		return nil, refuse("%q has signed in, but the claims match no role: %s", name, v.claims.explainNoRole(known.Roles(v.provider.Name, c.Now())))
+		return nil, refuse("%q has signed in, but the claims match no role: %s", name, v.claims.explainNoRole(registry.Roles(v.provider.Name, c.Now())))
 	case user == 0:
-		added := event.UserAdded{Name: FreeName(name, v.subject, known), Subject: v.subject, Checked: current}
+		added := event.UserAdded{Name: FreeName(name, v.subject, registry), Subject: v.subject, Checked: current}
 		if err := c.Log.Append(ctx, event.TypeUserAdded, added); err != nil {
 			return nil, err
 		}
@@ -150,6 +156,7 @@ func (c *Checker) verify(ctx context.Context, text string, isCurrent bool) (*ver
 	if v != nil && c.kept(ctx, c.Log.Access().Provider(v.provider.Name)) == v.provider {
 		return v, nil
 	}
+
 	t, err := parse(text)
 	if err != nil {
 		return nil, err
@@ -163,28 +170,38 @@ func (c *Checker) verify(ctx context.Context, text string, isCurrent bool) (*ver
 	if err != nil && !isCurrent {
 		return nil, errBehind
 	}
+
 	// Without a key ID in the JWT, an unknown key is indistinguishable from a bad signature.
 	keyIsUnknown := errors.Is(err, errKey) || errors.Is(err, errSignature) && t.header.KeyID == ""
-	switch mayAsk := p != nil && p.Keys == ""; {
+	mayAsk := p != nil && p.Keys == ""
+	switch {
 	case mayAsk && keyIsUnknown:
 		p, err = c.verifyWithNewKeys(ctx, t, p)
 	case mayAsk && errors.Is(err, errSignature): // some providers reuse the key ID when they rotate keys
-		if newer, again := c.verifyWithNewKeys(ctx, t, p); again == nil {
-			p, err = newer, nil
+		refreshed, retryErr := c.verifyWithNewKeys(ctx, t, p)
+		if retryErr == nil {
+			p = refreshed
+			err = nil
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
 	v = &verified{t, p, subjectOf(p.Issuer, t.claim("sub"))}
+	c.cacheVerified(text, v)
+	return v, nil
+}
+
+// cacheVerified adds a JWT to the cache, and empties the cache first if it is full.
+func (c *Checker) cacheVerified(text string, v *verified) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.bytes += len(text)
 	if c.bytes > maxVerified {
-		c.verified, c.bytes = map[string]*verified{}, len(text)
+		c.verified = map[string]*verified{}
+		c.bytes = len(text)
 	}
 	c.verified[text] = v
-	return v, nil
 }
 
 // providerOf returns the provider that matches the JWT's issuer, or nil.

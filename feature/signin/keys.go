@@ -42,12 +42,15 @@ func (c *Checker) read(p *access.Provider, forKey bool) *reading {
 			return last
 		}
 	}
+
 	r := &reading{begun: now, overdue: age >= 2*readEvery, forKey: forKey, done: make(chan struct{})}
 	c.readings[p.Name] = r
-	if r.err = c.Ending.Err(); r.err != nil {
+	r.err = c.Ending.Err()
+	if r.err != nil {
 		close(r.done)
 		return r
 	}
+
 	c.Go(func() {
 		defer close(r.done)
 		ctx, cancel := context.WithTimeout(c.Ending, 3*askTimeout)
@@ -91,7 +94,8 @@ func (c *Checker) kept(ctx context.Context, p *access.Provider) *access.Provider
 	if p == nil || p.Keys != "" {
 		return p
 	}
-	if r := c.read(p, false); r.overdue && !r.ended() {
+	r := c.read(p, false)
+	if r.overdue && !r.ended() {
 		r.wait(ctx, patience/2-c.Now().Sub(r.begun).Abs())
 	}
 	return c.again(p)
@@ -99,15 +103,16 @@ func (c *Checker) kept(ctx context.Context, p *access.Provider) *access.Provider
 
 // again returns the current version of p, or nil if it was removed or its issuer changed.
 func (c *Checker) again(p *access.Provider) *access.Provider {
-	if now := c.Log.Access().Provider(p.Name); now != nil && now.Issuer == p.Issuer {
-		return now
+	current := c.Log.Access().Provider(p.Name)
+	if current != nil && current.Issuer == p.Issuer {
+		return current
 	}
 	return nil
 }
 
 // verifyWithNewKeys refreshes the provider's keys and verifies the JWT again.
 func (c *Checker) verifyWithNewKeys(ctx context.Context, t *jwt, p *access.Provider) (*access.Provider, error) {
-	came := c.Now()
+	arrivedAt := c.Now()
 	r := c.read(p, true)
 	if !r.wait(ctx, patience) {
 		return nil, fmt.Errorf("its key is unknown, and the provider %q has not answered yet", p.Name)
@@ -115,11 +120,12 @@ func (c *Checker) verifyWithNewKeys(ctx context.Context, t *jwt, p *access.Provi
 	if r.err != nil { // hide the cause from unauthenticated clients; it may contain internal addresses
 		return nil, fmt.Errorf("its key is unknown, and the provider %q can't be read; the node's log says why", p.Name)
 	}
-	if p = c.again(p); p == nil {
+	p = c.again(p)
+	if p == nil {
 		return nil, errors.New("its provider was changed meanwhile")
 	}
 	err := t.verify(ctx, p)
-	mayBeNewer := r.begun.Before(came) && r.begun.Before(t.time("iat").Add(time.Second))
+	mayBeNewer := r.begun.Before(arrivedAt) && r.begun.Before(t.time("iat").Add(time.Second))
 	if errors.Is(err, errKey) && mayBeNewer {
 		return nil, fmt.Errorf("its key is unknown, and the provider %q is asked again within %s", p.Name, readPause)
 	}
