@@ -79,7 +79,8 @@ type waiter struct {
 // dispatcher directly.
 func StartLeaseQueue(tasks *task.Runner, machine *fsm.Machine, c Cluster, dispatcher *Dispatcher, id string) *LeaseQueue {
 	q := &LeaseQueue{machine: machine, cluster: c, dispatcher: dispatcher, id: id}
-	q.groups, q.wakeup = map[string]*groupQueue{}, make(chan struct{}, 1)
+	q.groups = map[string]*groupQueue{}
+	q.wakeup = make(chan struct{}, 1)
 	q.Loop = tasks.Start(task.Task{Name: "leases", Step: q.step, Wait: q.wait})
 	return q
 }
@@ -97,6 +98,7 @@ func (q *LeaseQueue) Lease(ctx context.Context, name string, r dispatch.Request,
 		g = &groupQueue{}
 		q.groups[name] = g
 	}
+
 	g.waiting = append(g.waiting, w)
 	g.unasked = true
 	g.retryAt = time.Time{}
@@ -104,6 +106,7 @@ func (q *LeaseQueue) Lease(ctx context.Context, name string, r dispatch.Request,
 	q.wake()
 	timeout := time.NewTimer(wait)
 	defer timeout.Stop()
+
 	for {
 		select {
 		case l := <-w.lease:
@@ -168,16 +171,20 @@ func (q *LeaseQueue) removeEmptyLocked(name string, g *groupQueue) {
 func (q *LeaseQueue) step(ctx context.Context) error {
 	q.steps.Add(1)
 	begun := time.Now()
-	q.changed, q.next = q.machine.Changed(), begun.Add(never)
+	q.changed = q.machine.Changed()
+	q.next = begun.Add(never)
 	asked, unasked, askErr := q.names(begun)
 	for _, name := range unasked {
 		q.ask(ctx, name)
 	}
+
 	switch {
 	case len(asked) == 0:
-		q.changed, q.searchErr = nil, nil
+		q.changed = nil
+		q.searchErr = nil
 	case begun.Before(q.pausedUntil):
-		q.changed, q.next = nil, q.pausedUntil
+		q.changed = nil
+		q.next = q.pausedUntil
 	default:
 		q.next, q.searchErr = q.search(ctx, asked, begun)
 		q.pausedUntil = time.Now().Add(searchShare * time.Since(begun))
@@ -220,7 +227,8 @@ func (q *LeaseQueue) names(now time.Time) (asked, unasked []string, err error) {
 func (q *LeaseQueue) search(ctx context.Context, names []string, now time.Time) (next time.Time, failure error) {
 	next = now.Add(never)
 	_, position := q.machine.Applied()
-	registry, logTime := q.machine.Groups(), q.cluster.LogTime() // log time may be ahead of the wall clock
+	registry := q.machine.Groups()
+	logTime := q.cluster.LogTime() // log time may be ahead of the wall clock
 	var groups []*group.Group
 	for _, name := range names {
 		if g := registry.Find(name); g != nil {
@@ -229,24 +237,26 @@ func (q *LeaseQueue) search(ctx context.Context, names []string, now time.Time) 
 			q.dismiss(name)
 		}
 	}
+
 	failure = dispatch.SkipIdle(ctx, q.machine, groups, q.searched, position)
 	q.searched = position
 	if registry.StoppedByRestore() {
 		return next, failure
 	}
+
 	for _, g := range groups {
 		at := q.retryAt(g.Name)
 		if !now.Before(at) {
-			may := false
+			hasWork := false
 			due := logTime + int64(min(never, g.PauseLeft(logTime)))
 			var err error
 			if !g.Paused(logTime) {
-				may, due, err = dispatch.HasWork(ctx, q.machine, g, position, logTime)
+				hasWork, due, err = dispatch.HasWork(ctx, q.machine, g, position, logTime)
 			}
 			if err != nil {
 				failure = fmt.Errorf("search for work of group %s: %w", g.Name, err)
 			}
-			if may {
+			if hasWork {
 				q.ask(ctx, g.Name)
 				continue
 			}
@@ -292,11 +302,13 @@ func (q *LeaseQueue) ask(ctx context.Context, name string) {
 	if g == nil || len(g.waiting) == 0 {
 		return
 	}
+
 	unasked := g.unasked
 	n := min(len(g.waiting), maxAsked)
 	asked := slices.Clone(g.waiting[:n])
 	g.waiting = slices.Delete(g.waiting, 0, n)
-	g.asking, g.unasked = true, unasked && len(g.waiting) > 0
+	g.asking = true
+	g.unasked = unasked && len(g.waiting) > 0
 	q.asks.Go(func() {
 		call := dispatchCall{Group: name}
 		for _, w := range asked {
@@ -316,18 +328,20 @@ func (q *LeaseQueue) serve(name string, g *groupQueue, asked []*waiter, leases [
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	var back []*waiter
+	var requeued []*waiter
 	served := false
 	for i, w := range asked {
-		w.err, w.asked = err, w.asked || err == nil
+		w.err = err
+		w.asked = w.asked || err == nil
 		served = served || leases[i] != nil
 		timedOut := w.asked && !now.Before(w.until)
 		if leases[i] != nil || w.left || timedOut {
 			w.lease <- leases[i]
 			continue
 		}
-		back = append(back, w)
+		requeued = append(requeued, w)
 	}
+
 	switch {
 	case served:
 		g.misses = 0
@@ -336,7 +350,8 @@ func (q *LeaseQueue) serve(name string, g *groupQueue, asked []*waiter, leases [
 		g.retryAt = now.Add(time.Millisecond << g.misses)
 		g.unasked = g.unasked || err != nil
 	}
-	g.waiting = append(back, g.waiting...)
+
+	g.waiting = append(requeued, g.waiting...)
 	g.asking = false
 	g.err = err
 	q.removeEmptyLocked(name, g)
@@ -355,6 +370,7 @@ func (q *LeaseQueue) askLeader(ctx context.Context, call dispatchCall) ([]*dispa
 		answer, err := q.dispatcher.dispatch(ctx, call)
 		return answer.Leases, err
 	}
+
 	body, err := json.Marshal(call)
 	if err != nil {
 		return nil, err
@@ -363,6 +379,7 @@ func (q *LeaseQueue) askLeader(ctx context.Context, call dispatchCall) ([]*dispa
 	if err != nil {
 		return nil, err
 	}
+
 	var answer dispatchAnswer
 	if err := json.Unmarshal(reply, &answer); err != nil {
 		return nil, err
@@ -370,7 +387,9 @@ func (q *LeaseQueue) askLeader(ctx context.Context, call dispatchCall) ([]*dispa
 	if len(answer.Leases) != len(call.Requests) {
 		return nil, errors.New("the leader's response does not match the number of lease requests")
 	}
-	if g := q.machine.Groups().Find(call.Group); g != nil && g.Begin == answer.Begin && g.Matched == answer.Match {
+
+	g := q.machine.Groups().Find(call.Group)
+	if g != nil && g.Begin == answer.Begin && g.Matched == answer.Match {
 		q.machine.NoteIdle(func(i *fsm.Idle) { i.Through = max(i.Through, answer.Seen) }, g)
 	}
 	return answer.Leases, nil

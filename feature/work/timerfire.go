@@ -16,7 +16,8 @@ func (t *DueTimer) prepare(v *fsm.View, version uint32) error {
 	}
 	t.bases = fsm.BasisAdvanced
 	for i := range t.Append.Conditions {
-		if c := &t.Append.Conditions[i]; c.Kind == event.UnchangedSince {
+		c := &t.Append.Conditions[i]
+		if c.Kind == event.UnchangedSince {
 			state, err := v.Rebase(c)
 			if err != nil {
 				return err
@@ -31,24 +32,27 @@ func (t *DueTimer) prepare(v *fsm.View, version uint32) error {
 // does not need them to fire only once. They stay if the application has appended the same events ahead of the timer,
 // which then writes nothing, even if those events have been deleted.
 func (t *DueTimer) avoidTakenIDs(v *fsm.View, version uint32) error {
-	set, err := v.Stored(t.Position)
-	if err != nil || !set.IDChosen {
+	timerEvent, err := v.Stored(t.Position)
+	if err != nil || !timerEvent.IDChosen {
 		return err
 	}
-	key := set.ID[:max(0, strings.LastIndexByte(set.ID, '/'))]
+
+	key := timerEvent.ID[:max(0, strings.LastIndexByte(timerEvent.ID, '/'))]
 	anonymous := WithoutDerivedIDs(t.Append.Events, key)
 	t.derivedIDs = !slices.EqualFunc(anonymous, t.Append.Events, func(a, b event.Event) bool { return a.ID == b.ID })
 	if !t.derivedIDs {
 		return nil
 	}
+
 	// With the timer's settlement and conditions, a duplicate of deleted events would look like an unrelated append.
 	earlier, err := v.Repeated(&event.Append{Events: t.Append.Events}, version)
 	if err != nil || earlier == nil {
 		return err
 	}
-	setAt := set.Position
-	if event.IsAttachedTimer(&set) {
-		setAt += uint64(set.AppendSize - set.AppendPlace) // the first event of the append that set the timer
+
+	setAt := timerEvent.Position
+	if event.IsAttachedTimer(&timerEvent) {
+		setAt += uint64(timerEvent.AppendSize - timerEvent.AppendPlace) // the first event of the append that set the timer
 	}
 	if earlier.Code != event.Duplicate || earlier.First <= setAt {
 		t.Append.Events = anonymous
@@ -61,7 +65,8 @@ func (t *DueTimer) avoidTakenIDs(v *fsm.View, version uint32) error {
 func WithoutDerivedIDs(events []event.Event, key string) []event.Event {
 	events = slices.Clone(events)
 	for i := range events {
-		if e := &events[i]; e.ID == idempotency.ID(key, i) {
+		e := &events[i]
+		if e.ID == idempotency.ID(key, i) {
 			e.ID, e.IDChosen = "", false
 		}
 	}
@@ -89,6 +94,7 @@ func (t *DueTimer) After(o *event.Outcome) (end *Ending, again bool) {
 	if isUnexamined {
 		return nil, true
 	}
+
 	reason, again := FinalRefusal(o)
 	if reason == "" {
 		return nil, again

@@ -38,7 +38,8 @@ func RefusedTimers(ctx context.Context, m fsm.Reader, page RefusalPage) (all []T
 		if err := json.Unmarshal(e.Data, &ended); err != nil {
 			return false, fmt.Errorf("end of a timer at position %d: %w", e.Position, err)
 		}
-		if ended.Result != event.TimerRefused || page.OnlyUnexpected && !ended.Unexpected {
+		isSelected := ended.Result == event.TimerRefused && (ended.Unexpected || !page.OnlyUnexpected)
+		if !isSelected {
 			return true, nil
 		}
 		set, err := v.Stored(ended.Position)
