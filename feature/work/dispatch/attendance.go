@@ -30,9 +30,10 @@ const (
 func AttendanceOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) (a Attendance, err error) {
 	v := m.View(0)
 	defer v.Close()
-	known, err := attended(ctx, m, v, g)
-	a.Worker, a.At = known.Worker, known.At
-	workedLately := now-known.Last < int64(missingAfter)
+	activity, err := attended(ctx, m, v, g)
+	a.Worker = activity.Worker
+	a.At = activity.At
+	workedLately := now-activity.Last < int64(missingAfter)
 	handsOutNothing := g.Paused(now) || m.Groups().StoppedByRestore()
 	if err != nil || workedLately || handsOutNothing {
 		return a, err
@@ -49,20 +50,22 @@ func attended(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group) (f
 	if before.Through >= v.Position() {
 		return before, nil
 	}
-	now := before
+
+	latest := before
 	read := 0
 	isNamed := false
-	now.Through = v.Position()
+	latest.Through = v.Position()
 	s := fsm.Selection{Filter: event.Filter{Stream: event.StreamGroupPrefix + g.Name}, After: before.Through, Backward: true}
 	err := v.Each(ctx, s, func(e *event.Event) (bool, error) {
-		now.Last = max(now.Last, e.Time)
+		latest.Last = max(latest.Last, e.Time)
 		if e.Type == event.TypeLeased || e.Type == event.TypeSettled {
 			var body struct{ Worker string }
 			if err := json.Unmarshal(e.Data, &body); err != nil {
 				return false, err
 			}
-			if isNamed = body.Worker != ""; isNamed {
-				now.Worker, now.At = body.Worker, e.Time
+			isNamed = body.Worker != ""
+			if isNamed {
+				latest.Worker, latest.At = body.Worker, e.Time
 			}
 		}
 		read++
@@ -71,38 +74,41 @@ func attended(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group) (f
 	if err != nil {
 		return before, err
 	}
+
 	m.NoteIdle(func(i *fsm.Idle) {
-		if i.Attended.Through < now.Through {
-			i.Attended = now
+		if i.Attended.Through < latest.Through {
+			i.Attended = latest
 		}
 	}, g)
-	return now, nil
+	return latest, nil
 }
 
 // readySince returns the time since which an event has been deliverable, or 0 if none is.
 func readySince(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group, now int64) (since int64, err error) {
-	def, rows := withAllNames(m, g), v.State()
+	def := withAllNames(m, g)
+	rows := v.State()
 	err = group.EachDue(rows, g, group.Span{Since: m.Idle(g).Since, Until: now + 1}, func(d group.Due) (bool, error) {
 		row, err := group.RowOf(rows, g, d.ID)
 		if err != nil || row == nil || row.Parked {
 			return true, err
 		}
-		isThere := len(row.Open) > 0 && !v.Deleted(row.Open[0])
+		deliverable := len(row.Open) > 0 && !v.Deleted(row.Open[0])
 		if len(row.Open) == 0 {
 			first, err := firstOpen(ctx, v, def, d.ID, row.Done)
 			if err != nil {
 				return false, err
 			}
-			isThere = first.Position > 0
+			deliverable = first.Position > 0
 		}
-		if isThere {
+		if deliverable {
 			since = max(d.At, 1)
 		}
-		return !isThere, nil
+		return !deliverable, nil
 	})
 	if err != nil || since > 0 {
 		return since, err
 	}
+
 	cursor, err := group.Cursor(rows, g)
 	if err != nil {
 		return 0, err

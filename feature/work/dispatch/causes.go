@@ -34,28 +34,31 @@ func Causes(ctx context.Context, m fsm.Reader, g *group.Group) ([]api.AttentionE
 	v := m.View(0)
 	defer v.Close()
 	var all []*api.AttentionEntry
-	known := map[string]*api.AttentionEntry{} // cache by exact reason, which many events share
-	named := map[string]*api.AttentionEntry{}
+	byReason := map[string]*api.AttentionEntry{} // cache by exact reason, which many events share
+	byCause := map[string]*api.AttentionEntry{}
 	seen := 0
 	err := eachParked(ctx, v, g, 0, func(p group.Parked, reason string) (bool, error) {
-		c, at := known[reason], utc(p.At)
+		c := byReason[reason]
+		at := utc(p.At)
 		if c == nil {
 			name := CauseOf(reason)
-			if named[name] == nil && len(all) >= listedCauses {
+			if byCause[name] == nil && len(all) >= listedCauses {
 				name = otherCauses
 			}
-			if c = named[name]; c == nil {
+			c = byCause[name]
+			if c == nil {
 				c = &api.AttentionEntry{Kind: api.AttentionParked, Group: g.Name, Cause: name, First: at}
-				named[name] = c
+				byCause[name] = c
 				all = append(all, c)
 			}
-			if len(known) < maxReasons {
-				known[reason] = c
+			if len(byReason) < maxReasons {
+				byReason[reason] = c
 			}
 		}
 		c.Events++
 		if !at.Before(c.Last) {
-			c.Reason, c.Last = reason, at
+			c.Reason = reason
+			c.Last = at
 		}
 		if at.Before(c.First) {
 			c.First = at
@@ -73,9 +76,10 @@ func Causes(ctx context.Context, m fsm.Reader, g *group.Group) ([]api.AttentionE
 		seen++
 		return seen < maxCauses, nil
 	})
-	if c := named[otherCauses]; c != nil {
+	if c := byCause[otherCauses]; c != nil {
 		c.Reason = "various other reasons, most recently: " + c.Reason
 	}
+
 	slices.SortStableFunc(all, func(a, b *api.AttentionEntry) int { return cmp.Compare(b.Events, a.Events) })
 	causes := make([]api.AttentionEntry, len(all))
 	for i, c := range all {

@@ -41,7 +41,10 @@ func (s *search) gone(position uint64) (bool, error) {
 		return false, nil
 	}
 	e, err := s.view.Stored(position)
-	return err == nil && !s.def.Match.Matches(&e), err
+	if err != nil {
+		return false, err
+	}
+	return !s.def.Match.Matches(&e), nil
 }
 
 // drop makes the next proposal skip an ordering key's deleted event at position, or all its deleted events if position is the cursor.
@@ -52,12 +55,14 @@ func (s *search) drop(id group.ID, row *group.Row, position uint64) {
 // dropWaiting makes the next proposal clear the parked or delayed events that can no longer be delivered. It scans once after each deletion
 // or change to the group.
 func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
-	deletions, idle := s.view.Deletions, m.Idle(s.group)
+	deletions := s.view.Deletions
+	idle := m.Idle(s.group)
 	nothingIsGone := deletions == nil && s.group.Matched == 0
 	checkedBefore := idle.Checked && idle.Deletions == deletions
 	if nothingIsGone || checkedBefore {
 		return nil
 	}
+
 	held := false // an undeliverable event is still leased, and may be delayed or parked later
 	err := group.EachDue(s.view.State(), s.group, group.Span{Since: now + 1, Until: math.MaxInt64}, func(d group.Due) (bool, error) {
 		row, err := group.RowOf(s.view.State(), s.group, d.ID)
@@ -76,6 +81,7 @@ func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 	if err != nil {
 		return err
 	}
+
 	err = group.EachParked(s.view.State(), s.group, 0, func(p group.Parked) (bool, error) {
 		if s.view.Deleted(p.Position) {
 			s.expired = append(s.expired, event.Result{Key: p.ID.Key, Position: p.Position, Result: event.ResultDrop})

@@ -28,7 +28,9 @@ func HandlingOf(ctx context.Context, m fsm.Reader, position uint64, now int64, b
 	if err != nil || event.IsSystem(e.Stream) {
 		return nil, false, err
 	}
-	due, groups := fsm.PageEnd(ctx), m.Groups()
+
+	due := fsm.PageEnd(ctx)
+	groups := m.Groups()
 	eras := sync.OnceValues(func() (map[string][]era, error) { return erasOf(ctx, v, groups, position) })
 	for _, g := range groups.All() {
 		def := withAllNames(m, g)
@@ -84,16 +86,21 @@ func (s *handlingSearch) find() (*api.Handling, error) {
 		}
 		return h, err
 	}
+
 	byName, err := s.eras()
-	eras := byName[s.group.Name]
-	if err != nil || len(eras) == 0 {
+	if err != nil {
 		return nil, err
 	}
-	now := api.Handling{Group: s.group.Name, State: api.HandlingWaiting}
+	eras := byName[s.group.Name]
+	if len(eras) == 0 {
+		return nil, nil
+	}
+
+	current := api.Handling{Group: s.group.Name, State: api.HandlingWaiting}
 	if s.event.Position <= s.group.After {
 		return s.settled(eras)
 	}
-	open, err := s.open(&now)
+	open, err := s.open(&current)
 	if err != nil {
 		return nil, err
 	}
@@ -101,26 +108,32 @@ func (s *handlingSearch) find() (*api.Handling, error) {
 		return s.settled(eras)
 	}
 	if len(eras) > 1 {
-		now.Before, err = s.settled(eras[1:])
+		current.Before, err = s.settled(eras[1:])
 	}
-	return &now, err
+	return &current, err
 }
 
 // open reports whether the event is still unacknowledged, and if so fills in h.
 func (s *handlingSearch) open(h *api.Handling) (bool, error) {
-	rows, position := s.view.State(), s.event.Position
+	rows := s.view.State()
+	position := s.event.Position
 	cursor, err := group.Cursor(rows, s.group)
-	if err != nil || position > cursor {
-		return err == nil, err
+	if err != nil {
+		return false, err
 	}
+	if position > cursor {
+		return true, nil // the group has not reached the event yet
+	}
+
 	parked, err := s.parked(h)
 	if err != nil || parked {
 		return parked, err
 	}
-	is, err := group.IsOpen(rows, s.group, s.id, position)
-	if err != nil || !is {
+	isOpen, err := group.IsOpen(rows, s.group, s.id, position)
+	if err != nil || !isOpen {
 		return false, err
 	}
+
 	for _, id := range []group.ID{s.id, {Alone: position}} {
 		row, err := group.RowOf(rows, s.group, id)
 		if err != nil {
@@ -129,7 +142,8 @@ func (s *handlingSearch) open(h *api.Handling) (bool, error) {
 		switch {
 		case row == nil:
 		case row.At > s.now && slices.Contains(row.Open, position):
-			h.State, h.Attempts = api.HandlingUnderWay, row.Attempts
+			h.State = api.HandlingUnderWay
+			h.Attempts = row.Attempts
 			return true, s.leased(h, row.Fence)
 		case row.Pauses(s.now) && position > row.Done:
 			first, err := firstOpen(s.ctx, s.view, s.def, id, row.Done)
@@ -147,9 +161,10 @@ func (s *handlingSearch) open(h *api.Handling) (bool, error) {
 }
 
 // parked reports whether the event is parked, and if so fills in h.
-func (s *handlingSearch) parked(h *api.Handling) (is bool, err error) {
+func (s *handlingSearch) parked(h *api.Handling) (isParked bool, err error) {
 	err = group.EachParked(s.view.State(), s.group, s.event.Position-1, func(p group.Parked) (bool, error) {
-		if is = p.Position == s.event.Position; !is || p.By > s.view.Position() {
+		isParked = p.Position == s.event.Position
+		if !isParked || p.By > s.view.Position() {
 			return false, nil
 		}
 		h.State = api.HandlingParked
@@ -159,7 +174,7 @@ func (s *handlingSearch) parked(h *api.Handling) (is bool, err error) {
 		h.Reason = reasons[p.Position]
 		return false, err
 	})
-	return is, err
+	return isParked, err
 }
 
 // leased sets h.Worker and h.Time from the lease with the given fencing token.
@@ -170,7 +185,8 @@ func (s *handlingSearch) leased(h *api.Handling, fence uint64) error {
 	}
 	var body event.Leased
 	err = json.Unmarshal(e.Data, &body)
-	h.Worker, h.Time = body.Worker, utc(e.Time)
+	h.Worker = body.Worker
+	h.Time = utc(e.Time)
 	return err
 }
 
@@ -192,7 +208,8 @@ func erasOf(ctx context.Context, v *fsm.View, groups *group.Registry, position u
 		if err := json.Unmarshal(e.Data, &body); err != nil || groups.Find(body.Name) == nil {
 			return true, err
 		}
-		switch all := byName[body.Name]; {
+		all := byName[body.Name]
+		switch {
 		case e.Type == event.TypeGroupDeleted:
 			byName[body.Name] = append(all, era{begin: e.Position, after: math.MaxUint64}) // marks the group as deleted until it is redefined
 		case e.Type == event.TypeGroupMoved, len(all) == 0, all[len(all)-1].after == math.MaxUint64:
@@ -204,6 +221,7 @@ func erasOf(ctx context.Context, v *fsm.View, groups *group.Registry, position u
 		}
 		return true, nil
 	})
+
 	for name, all := range byName {
 		byName[name] = slices.DeleteFunc(all, func(e era) bool { return e.after >= position })
 		slices.Reverse(byName[name])
@@ -213,7 +231,8 @@ func erasOf(ctx context.Context, v *fsm.View, groups *group.Registry, position u
 
 // settled returns the result of the event's most recent handling, or nil. After a seek, the group may have handled it several times.
 func (s *handlingSearch) settled(eras []era) (*api.Handling, error) {
-	if found, err := s.answered(); found != nil || err != nil {
+	found, err := s.answered()
+	if found != nil || err != nil {
 		return found, err
 	}
 	end := s.view.Position()
@@ -255,7 +274,9 @@ func (s *handlingSearch) settledIn(e era, end uint64) (found *api.Handling, err 
 	if err != nil || from == 0 {
 		return nil, err
 	}
-	position, read := s.event.Position, 0
+
+	position := s.event.Position
+	read := 0
 	f := event.Filter{Stream: event.StreamGroupPrefix + s.group.Name}
 	err = s.view.Each(s.ctx, fsm.Selection{Filter: f, After: from - 1, Before: end + 1}, func(e *event.Event) (bool, error) {
 		read++
@@ -275,16 +296,21 @@ func (s *handlingSearch) settledIn(e era, end uint64) (found *api.Handling, err 
 			}
 		case event.TypeSettled:
 			var body event.Settled
-			if err := json.Unmarshal(e.Data, &body); err != nil || found == nil {
-				return err == nil, err
+			if err := json.Unmarshal(e.Data, &body); err != nil {
+				return false, err
+			}
+			if found == nil {
+				return true, nil // no lease of the event has been seen yet
 			}
 			for _, r := range body.Results {
-				if r.Position != position || r.Result != event.ResultDone && r.Result != event.ResultDrop {
+				isFinal := r.Result == event.ResultDone || r.Result == event.ResultDrop
+				if r.Position != position || !isFinal {
 					continue
 				}
 				found.Time = utc(e.Time)
 				if r.Result == event.ResultDrop {
-					found.State, found.Worker = api.HandlingDropped, ""
+					found.State = api.HandlingDropped
+					found.Worker = ""
 				}
 				return false, nil
 			}
@@ -301,6 +327,7 @@ func (s *handlingSearch) firstLease(e era, end uint64) (first uint64, err error)
 	if begin >= end {
 		return 0, nil
 	}
+
 	n := sort.Search(int(end-begin), func(i int) bool {
 		passed := false
 		f := event.Filter{Stream: event.StreamGroupPrefix + s.group.Name}
@@ -310,7 +337,7 @@ func (s *handlingSearch) firstLease(e era, end uint64) (first uint64, err error)
 			Before:   begin + uint64(i) + 2,
 			Backward: true,
 		}
-		fault := s.view.Each(s.ctx, selection, func(e *event.Event) (bool, error) {
+		scanErr := s.view.Each(s.ctx, selection, func(e *event.Event) (bool, error) {
 			if e.Type != event.TypeLeased {
 				return true, nil
 			}
@@ -319,7 +346,7 @@ func (s *handlingSearch) firstLease(e era, end uint64) (first uint64, err error)
 			passed = body.To >= s.event.Position
 			return false, err
 		})
-		err = cmp.Or(err, fault)
+		err = cmp.Or(err, scanErr)
 		return passed
 	})
 	if err != nil || n == int(end-begin) {

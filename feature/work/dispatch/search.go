@@ -66,12 +66,14 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 		assigned: map[group.ID]*assignment{},
 		leases:   make([]event.Leased, len(requests)),
 	}
+
 	from, err := group.Cursor(v.State(), g)
 	if err != nil || from > v.Position() {
 		return Found{}, err
 	}
 	s.from, s.to = from, from
-	idle, logTime := m.Idle(g), m.Time()
+	idle := m.Idle(g)
+	logTime := m.Time()
 	first, err := s.findDue(now, group.Span{Since: idle.Since, Until: until})
 	if err != nil {
 		return Found{}, err
@@ -85,11 +87,13 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 		c, err := event.SystemCommand(event.StreamGroupPrefix+g.Name, event.TypeSettled, event.Settled{Begin: g.Begin, Results: s.expired})
 		return Found{Command: &c}, err
 	}
+
 	seen := max(from, idle.Through)
 	s.end = min(seen+searchWindow, v.Position())
 	if err := s.findNew(seen); err != nil {
 		return Found{}, err
 	}
+
 	m.NoteIdle(func(i *fsm.Idle) {
 		// Let the next search skip the due times that had no work. This is safe up to logTime, because no future retry can be due earlier.
 		i.Since = max(i.Since, min(cmp.Or(first, until), logTime))
@@ -162,8 +166,8 @@ func (s *search) count(n int) {
 // findDue assigns events at or before the cursor whose keys have become due, for example for a retry. It returns the
 // earliest due time that it saw.
 func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
-	x := s.view.State()
-	err = group.EachDue(x, s.group, in, func(d group.Due) (bool, error) {
+	rows := s.view.State()
+	err = group.EachDue(rows, s.group, in, func(d group.Due) (bool, error) {
 		if first == 0 {
 			first = d.At
 		}
@@ -174,7 +178,7 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 		if s.full() || len(s.expired) == maxBusy || len(s.keys) == maxKeys {
 			return false, s.ctx.Err()
 		}
-		row, err := group.RowOf(x, s.group, d.ID)
+		row, err := group.RowOf(rows, s.group, d.ID)
 		if err != nil {
 			return true, err
 		}
@@ -182,7 +186,8 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 		if !isStillDue {
 			return true, nil
 		}
-		if dropped, err := s.dropGone(d.ID, row); err != nil || dropped {
+		dropped, err := s.dropGone(d.ID, row)
+		if err != nil || dropped {
 			return true, err
 		}
 		after := row.Done
@@ -198,7 +203,8 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 			}
 			after = row.Open[0] - 1
 		}
-		if waits, err := s.mustWait(row, now); err != nil || waits {
+		waits, err := s.mustWait(row, now)
+		if err != nil || waits {
 			return true, err
 		}
 		k := event.KeyLeased{Key: d.ID.Key, Alone: d.ID.Alone != 0, Attempt: row.Attempts + 1}
@@ -221,12 +227,15 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 // mustWait reports whether a key must wait because its event is suspected of crashing workers and another such event is
 // leased.
 func (s *search) mustWait(row *group.Row, now int64) (bool, error) {
-	if row.TimesLost() < isolateAfter || s.isolated {
-		return s.isolated && row.TimesLost() >= isolateAfter, nil
+	if row.TimesLost() < isolateAfter {
+		return false, nil
 	}
-	x := s.view.State()
-	err := group.EachDue(x, s.group, group.Span{Since: now + 1, Until: math.MaxInt64}, func(d group.Due) (bool, error) {
-		other, err := group.RowOf(x, s.group, d.ID)
+	if s.isolated {
+		return true, nil
+	}
+	rows := s.view.State()
+	err := group.EachDue(rows, s.group, group.Span{Since: now + 1, Until: math.MaxInt64}, func(d group.Due) (bool, error) {
+		other, err := group.RowOf(rows, s.group, d.ID)
 		isLeased := other != nil && len(other.Open) > 0 && other.At > now
 		s.isolated = err == nil && isLeased && other.Lost >= isolateAfter
 		return !s.isolated, err

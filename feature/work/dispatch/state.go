@@ -57,12 +57,14 @@ func StateOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) (Stat
 	defer v.Close()
 	c := &groupCount{ctx: ctx, view: v, def: withAllNames(m, g), now: now}
 	var err error
-	if c.Cursor, err = group.Cursor(v.State(), g); err != nil {
+	c.Cursor, err = group.Cursor(v.State(), g)
+	if err != nil {
 		return c.State, err
 	}
 	if err = group.EachRow(v.State(), g, c.row); err != nil {
 		return c.State, err
 	}
+
 	err = group.EachParked(v.State(), g, 0, func(p group.Parked) (bool, error) {
 		if v.Deleted(p.Position) {
 			return true, nil
@@ -73,16 +75,20 @@ func StateOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) (Stat
 		}
 		return c.Parked < MaxCounted, nil
 	})
-	if err == nil {
-		err = c.fresh(m, g, searched)
+	if err != nil {
+		return c.State, err
 	}
-	if err == nil && c.oldest > 0 {
-		var e event.Event
-		e, err = v.Stored(c.oldest)
-		c.Oldest = e.Time
-		if c.First == 0 || c.oldest < c.First {
-			c.First = c.oldest
-		}
+	if err := c.fresh(m, g, searched); err != nil {
+		return c.State, err
+	}
+	if c.oldest == 0 {
+		return c.State, nil
+	}
+
+	oldest, err := v.Stored(c.oldest)
+	c.Oldest = oldest.Time
+	if c.First == 0 || c.oldest < c.First {
+		c.First = c.oldest
 	}
 	return c.State, err
 }
@@ -121,6 +127,7 @@ func (c *groupCount) row(id group.ID, row *group.Row) (more bool, err error) {
 			c.note(row.Open[0])
 		}
 	}
+
 	switch {
 	case id.Alone != 0 && len(row.Open) == 0:
 		c.Waiting++
@@ -190,7 +197,8 @@ func (c *groupCount) each(s fsm.Selection, key string, visit func(position uint6
 			defer positions.Close()
 		}
 		for exact {
-			if p, ok := positions.Next(); !ok || p >= s.Before || !visit(p) {
+			p, ok := positions.Next()
+			if !ok || p >= s.Before || !visit(p) {
 				return positions.Err()
 			}
 		}
