@@ -28,26 +28,31 @@ func (d *decider) decideCatalog(c *event.Command, now int64) (event.Outcome, err
 	if err != nil {
 		return unaccepted(err, now)
 	}
-	went := next.WentLive(events[len(events)-1].Position)
+
+	wentLive := next.WentLive(events[len(events)-1].Position)
 	built, ok := builtTo(e)
 	if ok && e.Position-min(built, e.Position) > maxTakeOver {
 		return refused(fmt.Sprintf(
 			"the generation is built up to position %d, which is more than %d positions behind %d", built, maxTakeOver, e.Position,
 		)), nil
 	}
+
 	reason, err := d.checkKeeps(e, built)
 	if reason != "" || err != nil {
 		return refused(reason), err
 	}
 	for i := range events {
-		if reason, err := d.checkContinues(&events[i]); reason != "" || err != nil {
+		reason, err := d.checkContinues(&events[i])
+		if reason != "" || err != nil {
 			return notNow(reason), err
 		}
 	}
-	if reason, err = d.checkDeletedSince(e, next); reason != "" || err != nil {
+
+	reason, err = d.checkDeletedSince(e, next)
+	if reason != "" || err != nil {
 		return notNow(reason), err
 	}
-	pairs, reason, err := d.takeOverAll(next, went)
+	pairs, reason, err := d.takeOverAll(next, wentLive)
 	if reason != "" || err != nil {
 		return refused(reason), err
 	}
@@ -88,13 +93,15 @@ func (d *decider) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 	if d.state.version < event.ClusterVersionKeeps {
 		return fmt.Sprintf("projection %s has no generation for the schema", body.Keeps[0]), nil
 	}
+
 	types := make(map[*projection.Generation][]string)
 	for _, g := range d.state.catalog.Generations() {
 		if slices.Contains(body.Keeps, g.Name) {
 			types[g] = d.state.catalog.AffectedTypes(g)
 		}
 	}
-	look := func(e *event.Event) bool {
+
+	isAffected := func(e *event.Event) bool {
 		for g, types := range types {
 			if slices.Contains(types, e.Type) && g.Matches(e) {
 				return true
@@ -102,20 +109,22 @@ func (d *decider) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 		}
 		return false
 	}
-	const came = "an event was appended since that the upcast of the schema changes"
+
+	const appendedSince = "an event was appended since that the upcast of the schema changes"
 	events := d.core.image.log.Scan(built + 1)
 	defer events.Close()
 	for at := built; at < d.state.position && events.Next(); at++ {
-		if look(events.Event()) {
-			return came, nil
+		if isAffected(events.Event()) {
+			return appendedSince, nil
 		}
 	}
 	if err := events.Err(); err != nil {
 		return "", err
 	}
+
 	for i := range d.frame.events {
-		if look(&d.frame.events[i]) {
-			return came, nil
+		if isAffected(&d.frame.events[i]) {
+			return appendedSince, nil
 		}
 	}
 	return "", nil
@@ -153,6 +162,7 @@ func (d *decider) checkDeletedSince(e *event.Event, next *projection.Catalog) (r
 	if err := json.Unmarshal(e.Data, &body); err != nil || body.DeletionsBefore == 0 {
 		return "", err
 	}
+
 	live, defined := next.Find(body.Name)
 	if live == nil || defined.UnseenThrough < body.DeletionsBefore {
 		return "", nil
@@ -162,13 +172,15 @@ func (d *decider) checkDeletedSince(e *event.Event, next *projection.Catalog) (r
 	if !d.state.Deletions.Remembers(checked) {
 		return concurrent, nil
 	}
+
 	lists := d.state.Deletions.After(checked)
 	x := d.core.image.index.View(math.MaxUint64)
 	defer x.Close()
 	x.Hide(nil)
 	filter := live.Filter()
 	filter.Query.Category = filter.Category
-	if found, err := x.Intersects(filter.Query, index.Events{Lists: lists}); !found || err != nil {
+	found, err := x.Intersects(filter.Query, index.Events{Lists: lists})
+	if !found || err != nil {
 		return "", err
 	}
 	return concurrent, nil

@@ -43,7 +43,8 @@ func (d *decider) ids() ids {
 // find returns the position of the event with an id in a stream. It returns 0 if there is none, or
 // if a server created the id under an older cluster version.
 func (s ids) find(id, stream string) (uint64, error) {
-	if position, ok, err := s.index.Lookup(id, stream); err != nil || ok {
+	position, ok, err := s.index.Lookup(id, stream)
+	if err != nil || ok {
 		return position, err
 	}
 	e, ok, err := s.atPosition(id)
@@ -63,7 +64,10 @@ func (s ids) atPosition(id string) (e event.Event, ok bool, err error) {
 	if errors.Is(err, eventlog.ErrNotFound) { // the position is after the last event
 		return event.Event{}, false, nil
 	}
-	return e, err == nil && e.ID == id, err
+	if err != nil {
+		return e, false, err
+	}
+	return e, e.ID == id, nil
 }
 
 // maxSearched is the length of the longest stream that EventByID scans in full for a legacy ID.
@@ -82,6 +86,7 @@ func (v *View) EventByID(stream, id string) (event.Event, error) {
 	if position > 0 {
 		return v.Event(position)
 	}
+
 	u, err := uuid.Parse(id)
 	if err != nil || u.Version() != 7 {
 		return event.Event{}, eventlog.ErrNotFound
@@ -90,13 +95,15 @@ func (v *View) EventByID(stream, id string) (event.Event, error) {
 	if err != nil || head.Version == 0 {
 		return event.Event{}, cmp.Or(err, eventlog.ErrNotFound)
 	}
-	seconds, rest := u.Time().UnixTime()
-	made := seconds*int64(time.Second) + rest
-	from, err := v.versionSince(stream, head.Version, made-int64(idSlack))
+
+	seconds, nanoseconds := u.Time().UnixTime()
+	createdAt := seconds*int64(time.Second) + nanoseconds
+	from, err := v.versionSince(stream, head.Version, createdAt-int64(idSlack))
 	if err != nil {
 		return event.Event{}, err
 	}
-	position, err = v.findID(stream, id, from, made+int64(idSlack))
+
+	position, err = v.findID(stream, id, from, createdAt+int64(idSlack))
 	if err == nil && position == 0 && head.Version <= maxSearched {
 		position, err = v.findID(stream, id, 1, math.MaxInt64)
 	}
@@ -133,7 +140,8 @@ func (v *View) findID(stream, id string, from uint64, until int64) (uint64, erro
 	}
 	defer events.Close()
 	for events.Next() {
-		switch e := events.Event(); {
+		e := events.Event()
+		switch {
 		case e.ID == id:
 			return e.Position, nil
 		case e.Time > until:
