@@ -32,7 +32,8 @@ func (c *Caller) MissingToAppend(streams []string) string {
 // MissingToChange returns a permission that the caller lacks to change a projection over the given streams, or "".
 // Guards can reject appends, so they also require the append permission.
 func (c *Caller) MissingToChange(streams []string, hasGuards bool) string {
-	if right := c.MissingToRead(streams); right != "" || !hasGuards {
+	right := c.MissingToRead(streams)
+	if right != "" || !hasGuards {
 		return right
 	}
 	return c.MissingToAppend(streams)
@@ -45,7 +46,8 @@ func (c *Caller) MissingToKeep(streams []string) string {
 }
 
 func (c *Caller) missing(verb string, streams, allowed []string) string {
-	if beyond := pattern.Beyond(streams, allowed); beyond != "" && !c.Rights.Admin {
+	beyond := pattern.Beyond(streams, allowed)
+	if beyond != "" && !c.Rights.Admin {
 		return verb + " " + beyond
 	}
 	return ""

@@ -68,8 +68,10 @@ func (r *Registry) RevokedUser(name string) (subject []byte) {
 	defer r.mu.RUnlock()
 	newest := uint64(0)
 	for key, number := range r.users {
-		if r.names[number] == name && r.tokens[number] == nil && number > newest {
-			subject, newest = []byte(key), number
+		isRevoked := r.tokens[number] == nil
+		if r.names[number] == name && isRevoked && number > newest {
+			subject = []byte(key)
+			newest = number
 		}
 	}
 	return subject
@@ -79,11 +81,13 @@ func (r *Registry) RevokedUser(name string) (subject []byte) {
 func (r *Registry) Grant(user uint64, roles []uint64) *Caller {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	if t := r.tokens[user]; t != nil {
-		for _, c := range t.grants {
-			if slices.Equal(c.Roles, roles) && r.tokens[c.Number] != nil {
-				return c
-			}
+	t := r.tokens[user]
+	if t == nil {
+		return nil
+	}
+	for _, c := range t.grants {
+		if slices.Equal(c.Roles, roles) && r.tokens[c.Number] != nil {
+			return c
 		}
 	}
 	return nil
@@ -98,12 +102,16 @@ func (r *Registry) decideSignIn(body any, now time.Time) error {
 				return event.Refuse("the provider %q has this issuer already", p.Name)
 			}
 		}
-		if p, roles := r.Provider(body.Name), r.roleNames(body.Name, now); p != nil && p.Issuer != body.Issuer && roles != "" {
+		p := r.Provider(body.Name)
+		roles := r.roleNames(body.Name, now)
+		changesIssuer := p != nil && p.Issuer != body.Issuer
+		if changesIssuer && roles != "" {
 			return event.Refuse("the provider %q has the issuer %s. With a different issuer, all users count as new users, and revoked users can sign in again. "+
 				"If you want that, revoke its roles first, and create them again afterwards: %s", p.Name, p.Issuer, roles)
 		}
 	case *event.ProviderRead:
-		switch p := r.Provider(body.Name); {
+		p := r.Provider(body.Name)
+		switch {
 		case p == nil:
 			return &event.Unchanged{Position: 1}
 		case p.Position != body.Replaces:
@@ -117,7 +125,8 @@ func (r *Registry) decideSignIn(body any, now time.Time) error {
 			return event.Refuse("the provider %q still has roles; revoke them first: %s", body.Name, roles)
 		}
 	case *event.UserAdded:
-		if number := r.User(body.Subject); r.IsValid(number) { // another node has already added the user
+		number := r.User(body.Subject)
+		if r.IsValid(number) { // another node has already added the user
 			return &event.Unchanged{Position: number}
 		}
 		// Apply cannot check deterministically whether the user was revoked, because some nodes may already have
@@ -152,7 +161,10 @@ func (r *Registry) roleNames(provider string, now time.Time) string {
 // mayGrant reports whether a user and its roles are valid. Only the goroutine that changes the Registry calls it.
 func (r *Registry) mayGrant(g *event.RolesGranted) bool {
 	user := r.tokens[g.User]
-	return user != nil && user.IsUser && !slices.ContainsFunc(g.Roles, func(number uint64) bool {
+	if user == nil || !user.IsUser {
+		return false
+	}
+	return !slices.ContainsFunc(g.Roles, func(number uint64) bool {
 		return r.tokens[number] == nil || !r.tokens[number].IsRole()
 	})
 }
@@ -169,7 +181,8 @@ func (r *Registry) updateSignInLocked(e *event.Event, body any) {
 	case *event.ProviderRemoved:
 		delete(r.providers, body.Name)
 	case *event.UserAdded:
-		r.names[e.Position], r.users[string(body.Subject)] = body.Name, e.Position
+		r.names[e.Position] = body.Name
+		r.users[string(body.Subject)] = e.Position
 		if body.Banned {
 			return
 		}
@@ -184,7 +197,8 @@ func (r *Registry) updateSignInLocked(e *event.Event, body any) {
 		for _, number := range body.Roles {
 			addRights(&t.Rights, &r.tokens[number].Rights)
 		}
-		r.tokens[e.Position], user.grants = t, append(user.grants, &t.Caller)
+		r.tokens[e.Position] = t
+		user.grants = append(user.grants, &t.Caller)
 	}
 }
 
