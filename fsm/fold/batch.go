@@ -155,7 +155,8 @@ func (b *Batch) full(n int, rows *Append) bool {
 	if n == BatchEvents {
 		return true
 	}
-	if check := n%batchCheck == 0 || b.Generation.Parted() && rows.bytes >= batchBytes; !check {
+	checkIsDue := n%batchCheck == 0 || b.Generation.Parted() && rows.bytes >= batchBytes
+	if !checkIsDue {
 		return false
 	}
 	return rows.Changes.Size >= batchBytes || b.OthersWait != nil && b.OthersWait()
@@ -176,14 +177,17 @@ func (b *Batch) FoldUpTo(log *eventlog.Log, through uint64, reached func(positio
 	if err != nil || from >= through {
 		return err
 	}
+
 	events := log.ScanStored(from + 1)
 	defer func() { events.Close() }()
 	for from < through {
 		reached(from)
-		if from, err = b.Fold(events, from, min(through, from+BatchWindow)); err != nil {
+		from, err = b.Fold(events, from, min(through, from+BatchWindow))
+		if err != nil {
 			return err
 		}
-		if e := events.Event(); e != nil && e.Position > from { // deletions filled the batch before e was applied, so rewind the scan
+		e := events.Event()
+		if e != nil && e.Position > from { // deletions filled the batch before e was applied, so rewind the scan
 			events.Close()
 			events = log.ScanStored(from + 1)
 		}

@@ -45,6 +45,7 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 		c.Stop(e, err)
 		return nil, nil
 	}
+
 	c.folds, _ = g.Concerns(in.Type()) // all parts of an event have the same type
 	if !changed {
 		return nil, nil
@@ -57,6 +58,7 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 	if g.Ends() && !Exists(&c.Row) {
 		c.Row.Begun = e.Position
 	}
+
 	c.Row.State = next
 	if c.Row.Events == 0 || c.Row.Last != e.Position { // another part of the event may have counted it
 		c.Row.Events++
@@ -68,19 +70,22 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 
 // Stop reverts the row to its state before e and marks it as failed, so that it ignores later events.
 func (c *Change) Stop(e *event.Event, cause error) {
-	c.Row, c.Changed = c.before, false
+	c.Row = c.before
+	c.Changed = false
 	c.Row.Failed = &projection.Failure{Position: e.Position, Reason: cause.Error()}
 }
 
 // records returns the records that the event changes.
 func (c *Change) records(g *projection.Generation, e *event.Event) []index.Pair {
-	keys, row := KeysOf(g), &c.Row
+	keys := KeysOf(g)
+	row := &c.Row
 	// An event that has no effect now may have one after an earlier event is erased. Keep it in the row's history if it
 	// could delete the row.
 	inHistory := c.Changed || c.folds && g.Ends()
 	if !inHistory && row.Failed == nil {
 		return nil
 	}
+
 	// The event deleted the row if Begun has changed: it is 0 for a deleted row, and greater for a recreated one.
 	ended := Exists(&c.before) && row.Begun != c.before.Begun
 	pairs := make([]index.Pair, 0, 4)
@@ -94,9 +99,11 @@ func (c *Change) records(g *projection.Generation, e *event.Event) []index.Pair 
 		}
 		return append(pairs, index.Pair{Key: keys.Row(c.key), Value: row.Encode(nil)}, keys.failed(c.key, e.Position, row.Failed.Reason))
 	}
+
 	worthKeeping := row.Events-row.Kept >= KeepEvents && row.Since >= keepFactor*uint64(len(row.State))
 	if c.Changed && (!Exists(row) || worthKeeping) {
-		row.Kept, row.Since = row.Events, 0
+		row.Kept = row.Events
+		row.Since = 0
 		pairs = append(pairs, index.Pair{Key: keys.Kept(c.key, e.Position), Value: row.Encode(nil)})
 	}
 	if inHistory && !g.ByStream() {
@@ -105,6 +112,7 @@ func (c *Change) records(g *projection.Generation, e *event.Event) []index.Pair 
 	if ended {
 		pairs = append(pairs, keys.ended(c.key, e.Position, c.before.Begun))
 	}
+
 	switch {
 	case !c.Changed || !Exists(row) && !Exists(&c.before):
 		return pairs

@@ -29,6 +29,7 @@ func CompareGeneration(
 	if err != nil {
 		return nil, err
 	}
+
 	// Compare only the records that reads depend on. Reads use row creation (birth) records only if every row has one.
 	counts := func(kind byte) bool {
 		if kind == birthPrefix {
@@ -36,76 +37,86 @@ func CompareGeneration(
 		}
 		return kind != cursorPrefix && kind != unkeyedPrefix && kind != refoldedPrefix
 	}
-	var failed error
-	err = CompareRecords(ctx, stored, rebuilt, KeysOf(g), counts, func(has, should *index.Pair) bool {
-		var what string
-		if one := cmp.Or(has, should); one.Key[8] == entryPrefix {
-			what, failed = entryDifference(KeysOf(g), stored, rebuilt, one)
+
+	var readErr error
+	err = CompareRecords(ctx, stored, rebuilt, KeysOf(g), counts, func(actual, expected *index.Pair) bool {
+		var description string
+		record := cmp.Or(actual, expected)
+		if record.Key[8] == entryPrefix {
+			description, readErr = entryDifference(KeysOf(g), stored, rebuilt, record)
 		} else {
-			what = difference(has, should, through)
+			description = difference(actual, expected, through)
 		}
 		// A row deleted after position through is no longer stored, and neither is its failure record.
-		rowMissing := has == nil && (should.Key[8] == rowPrefix || should.Key[8] == failurePrefix)
+		rowMissing := actual == nil && (expected.Key[8] == rowPrefix || expected.Key[8] == failurePrefix)
 		rowsMayEnd := g.Ends() || g.ByStream()
-		if what != "" && rowMissing && rowsMayEnd {
-			key := string(should.Key[9:])
-			if should.Key[8] == failurePrefix {
-				key, _ = recordOf(should)
+		if description != "" && rowMissing && rowsMayEnd {
+			key := string(expected.Key[9:])
+			if expected.Key[8] == failurePrefix {
+				key, _ = recordOf(expected)
 			}
 			var later bool
-			if later, failed = endedAfter(stored, KeysOf(g), key, through); later {
-				what = ""
+			later, readErr = endedAfter(stored, KeysOf(g), key, through)
+			if later {
+				description = ""
 			}
 		}
 		// When release 0.6 built rows without a deleted stream's payloads, it stored a row creation (birth) record even if
 		// the row had never existed. Such a record does not affect reads.
-		extraBirth := should == nil && has.Key[8] == birthPrefix
-		if what != "" && extraBirth && g.ByStream() {
+		extraBirth := expected == nil && actual.Key[8] == birthPrefix
+		if description != "" && extraBirth && g.ByStream() {
 			var ended bool
-			if ended, failed = endedAfter(stored, KeysOf(g), string(has.Value), 0); ended {
-				what = ""
+			ended, readErr = endedAfter(stored, KeysOf(g), string(actual.Value), 0)
+			if ended {
+				description = ""
 			}
 		}
-		if what != "" {
-			different = append(different, fmt.Sprintf("projection %s: %s", g.Name, what))
+		if description != "" {
+			different = append(different, fmt.Sprintf("projection %s: %s", g.Name, description))
 		}
-		return len(different) < MaxRowDifferences && failed == nil
+		return len(different) < MaxRowDifferences && readErr == nil
 	})
-	return different, cmp.Or(err, failed)
+	return different, cmp.Or(err, readErr)
 }
 
 // endedAfter reports whether a row that no longer exists was deleted after position.
 func endedAfter(stored *index.Index, keys Keys, key string, position uint64) (bool, error) {
 	pairs, _, _, err := stored.Rows(keys.OfRow(KeptPrefix, key), nil, 1, nil)
-	return err == nil && len(pairs) > 0 && math.MaxUint64-positionAtEnd(pairs[0].Key) > position, err
+	if err != nil || len(pairs) == 0 {
+		return false, err
+	}
+	endedAt := math.MaxUint64 - positionAtEnd(pairs[0].Key) // snapshot keys invert the position, so the newest comes first
+	return endedAt > position, nil
 }
 
 // CompareRecords calls differ for each record that differs between a stored and a rebuilt index, until differ returns
-// false. has is the stored record and should is the rebuilt one; either is nil if its index lacks the record. Only
+// false. actual is the stored record and expected is the rebuilt one; either is nil if its index lacks the record. Only
 // record kinds for which counts returns true are compared.
 func CompareRecords(
 	ctx context.Context, stored, rebuilt *index.Index, keys Keys,
-	counts func(kind byte) bool, differ func(has, should *index.Pair) (more bool),
+	counts func(kind byte) bool, differ func(actual, expected *index.Pair) (more bool),
 ) error {
-	got, want := recordWalk{index: stored, keys: keys, counts: counts}, recordWalk{index: rebuilt, keys: keys, counts: counts}
+	got := recordWalk{index: stored, keys: keys, counts: counts}
+	want := recordWalk{index: rebuilt, keys: keys, counts: counts}
 	for ctx.Err() == nil {
-		has, should := got.at(), want.at()
-		if has == nil && should == nil {
+		actual := got.at()
+		expected := want.at()
+		if actual == nil && expected == nil {
 			break
 		}
-		order := compareKeys(has, should)
+		order := compareKeys(actual, expected)
 		if order <= 0 {
 			got.taken++
 		} else {
-			has = nil
+			actual = nil
 		}
 		if order >= 0 {
 			want.taken++
 		} else {
-			should = nil
+			expected = nil
 		}
-		same := has != nil && should != nil && bytes.Equal(has.Value, should.Value)
-		if !same && !differ(has, should) {
+		same := actual != nil && expected != nil && bytes.Equal(actual.Value, expected.Value)
+		if !same && !differ(actual, expected) {
 			break
 		}
 	}
@@ -139,7 +150,8 @@ func (w *recordWalk) at() *index.Pair {
 			from = append(bytes.Clone(w.pairs[len(w.pairs)-1].Key), 0)
 		}
 		w.pairs, _, _, w.err = w.index.Rows(w.keys.All(), from, comparePairs, nil)
-		w.taken, w.last = 0, len(w.pairs) < comparePairs
+		w.taken = 0
+		w.last = len(w.pairs) < comparePairs
 	}
 }
 
@@ -156,17 +168,18 @@ func compareKeys(a, b *index.Pair) int {
 
 // difference describes how a stored record differs from the expected one. Either may be nil. It
 // returns "" if the record depends on events after position through.
-func difference(has, should *index.Pair, through uint64) string {
-	one := cmp.Or(has, should)
-	if kind, rest := one.Key[8], one.Key[9:]; kind == rowPrefix {
-		got, position := shownRow(has)
-		want, _ := shownRow(should)
+func difference(actual, expected *index.Pair, through uint64) string {
+	record := cmp.Or(actual, expected)
+	kind, rest := record.Key[8], record.Key[9:]
+	if kind == rowPrefix {
+		got, position := shownRow(actual)
+		want, _ := shownRow(expected)
 		if position > through {
 			return ""
 		}
 		return fmt.Sprintf("row %q: the state has %s, but folding the log gives %s", rest, got, want)
 	}
-	key, position := recordOf(one)
+	key, position := recordOf(record)
 	if position > through {
 		return ""
 	}
@@ -200,6 +213,7 @@ func recordOf(p *index.Pair) (key string, position uint64) {
 	if len(rest) < 8 {
 		return "", 0
 	}
+
 	switch kind {
 	case failurePrefix:
 		key, _, _ = decodeFailed(p.Value)
@@ -209,11 +223,13 @@ func recordOf(p *index.Pair) (key string, position uint64) {
 	case endedPrefix:
 		return string(rest[8:]), positionAfterKind(p.Key)
 	}
+
 	position = positionAtEnd(rest)
 	if kind == KeptPrefix {
 		position = math.MaxUint64 - position
 	}
-	if _, w := binary.Uvarint(rest); w > 0 && w <= len(rest)-8 {
+	_, w := binary.Uvarint(rest)
+	if w > 0 && w <= len(rest)-8 {
 		key = string(rest[w : len(rest)-8])
 	}
 	return key, position

@@ -66,7 +66,8 @@ func EndedStreams(g *projection.Generation, body *event.StreamsDeleted) (names [
 	filter := g.Filter()
 	filter.Query = event.Query{}
 	for i := range body.Streams {
-		if d := &body.Streams[i]; d.Whole && filter.Matches(&event.Event{Stream: d.Stream}) {
+		d := &body.Streams[i]
+		if d.Whole && filter.Matches(&event.Event{Stream: d.Stream}) {
 			names = append(names, d.Stream)
 		}
 	}
@@ -75,7 +76,8 @@ func EndedStreams(g *projection.Generation, body *event.StreamsDeleted) (names [
 
 // endedByDeletion returns the records of a row whose stream was deleted.
 func endedByDeletion(g *projection.Generation, key string, row *projection.Row, at uint64) []index.Pair {
-	keys, end := KeysOf(g), projection.Row{Last: at}
+	keys := KeysOf(g)
+	end := projection.Row{Last: at}
 	// Record the deletion even if the row does not exist, for two reasons. A node that rebuilds the projection may lack
 	// the payloads, and therefore the row. And a row that was deleted earlier may reappear once one of its events is
 	// erased.
@@ -125,7 +127,8 @@ func DropKept(x *index.Index, deletions *removed.Deletions, g *projection.Genera
 	for i := range body.Streams {
 		prefix := keys.OfRow(KeptPrefix, body.Streams[i].Stream)
 		var from []byte
-		for ended := false; ; {
+		ended := false
+		for {
 			pairs, _, _, err := x.Rows(prefix, from, together, nil) // the newest comes first
 			if err != nil {
 				return err

@@ -43,8 +43,11 @@ func ExtractPairs(all []event.Extract) []index.Pair {
 			value[0] |= extractVersioned
 			value = binary.LittleEndian.AppendUint32(value, x.Schema)
 		}
-		value = binary.AppendUvarint(binary.AppendUvarint(value, uint64(x.Size)), uint64(len(x.Data)))
-		pairs[i] = index.Pair{Key: extractKey(x.Position), Value: append(append(value, x.Data...), x.Meta...)}
+		value = binary.AppendUvarint(value, uint64(x.Size))
+		value = binary.AppendUvarint(value, uint64(len(x.Data)))
+		value = append(value, x.Data...)
+		value = append(value, x.Meta...)
+		pairs[i] = index.Pair{Key: extractKey(x.Position), Value: value}
 	}
 	return pairs
 }
@@ -82,51 +85,60 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 	if rows == nil || e.ErasedCopy {
 		return e, nil
 	}
-	if gone := e.Erased || deletions.Gone(e.Position); !gone {
+	gone := e.Erased || deletions.Gone(e.Position)
+	if !gone {
 		return e, nil
 	}
+
 	value, _, err := rows.Row(extractKey(e.Position))
 	if err != nil {
 		return nil, err
 	}
-	left := *e
-	left.Erased = true
-	left.Data = nil
-	left.Meta = nil
+	reduced := *e
+	reduced.Erased = true
+	reduced.Data = nil
+	reduced.Meta = nil
 	if value == nil || g.ByStream() && value[0]&extractOfRow == 0 {
-		return &left, nil
+		return &reduced, nil
 	}
-	rest, whole := value[1:], true
+
+	rest := value[1:]
+	wellFormed := true
 	if value[0]&extractRenamed != 0 {
 		var name []byte
-		name, rest, whole = cutPart(rest)
-		left.Type = string(name)
+		name, rest, wellFormed = cutPart(rest)
+		reduced.Type = string(name)
 	}
+
 	var version uint32
 	if value[0]&extractVersioned != 0 {
-		whole = whole && len(rest) >= 4
-		if whole {
-			version, rest = binary.LittleEndian.Uint32(rest), rest[4:]
+		wellFormed = wellFormed && len(rest) >= 4
+		if wellFormed {
+			version = binary.LittleEndian.Uint32(rest)
+			rest = rest[4:]
 		}
 	}
+
 	size, n := binary.Uvarint(rest)
 	data, meta, ok := cutPart(rest[max(n, 0):])
-	if !whole || n <= 0 || !ok {
+	if !wellFormed || n <= 0 || !ok {
 		return nil, &index.CorruptError{Key: extractKey(e.Position), Reason: "malformed extract"}
 	}
+
 	// An extract from before a rename lacks the fields that rules for the new name read. A later one has the new name,
 	// or repeats the stored name if no upcast converts the event.
-	repeatsName := value[0]&extractRenamed != 0 && left.Type == e.Type
-	if g.IsFormerName(left.Type) && !repeatsName && !g.WasOther(left.Type) {
-		left.Type = e.Type
-		return &left, nil
+	repeatsName := value[0]&extractRenamed != 0 && reduced.Type == e.Type
+	if g.IsFormerName(reduced.Type) && !repeatsName && !g.WasOther(reduced.Type) {
+		reduced.Type = e.Type
+		return &reduced, nil
 	}
-	left.Erased = false
-	left.DataSize = uint32(size)
-	left.Data = data
-	left.Meta = meta
-	left.Schema = projection.ExtractSchema(version)
-	return &left, nil
+
+	reduced.Erased = false
+	reduced.DataSize = uint32(size)
+	reduced.Data = data
+	reduced.Meta = meta
+	reduced.Schema = projection.ExtractSchema(version)
+	return &reduced, nil
 }
 
 // cutPart splits a uvarint-length-prefixed byte string off the front of b.

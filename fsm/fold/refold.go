@@ -43,19 +43,24 @@ func Refolded(rows Source, g *projection.Generation) (uint64, error) {
 // RefoldAll returns all changes of a Refold at once.
 func (h *History) RefoldAll() (all []index.Pair, err error) {
 	r, err := h.NewRefold(h.Generation.ID)
-	for done := false; !done && err == nil; {
-		var pairs []index.Pair
-		pairs, done, err = r.Step(h)
-		all = append(all, pairs...)
+	if err != nil {
+		return nil, err
 	}
-	return all, err
+	for {
+		pairs, done, err := r.Step(h)
+		all = append(all, pairs...)
+		if err != nil || done {
+			return all, err
+		}
+	}
 }
 
 // Step folds up to about BatchEvents events. If that completes a row, it returns the row's changes, which the caller
 // must store atomically before it folds newer events. The changes of the last step record the completion.
 func (r *Refold) Step(h *History) (pairs []index.Pair, done bool, err error) {
 	keys := KeysOf(h.Generation)
-	if done = len(r.rows) == 0; done {
+	done = len(r.rows) == 0
+	if done {
 		pairs, err = withoutUnkeyed(h.Generation, r.unkeyed, h.Records)
 		pairs = append(pairs, index.Pair{Key: keys.Prefix(refoldedPrefix), Value: encodeCursor(h.Generation.ID)})
 	} else {
@@ -78,8 +83,11 @@ func (r *Refold) foldPage(h *History, key string) error {
 	if err != nil {
 		return err
 	}
-	keys, rows := KeysOf(h.Generation), NewAppend(h.Catalog, h.Records)
-	rows.only, rows.batched = key, true
+
+	keys := KeysOf(h.Generation)
+	rows := NewAppend(h.Catalog, h.Records)
+	rows.only = key
+	rows.batched = true
 	row := index.Pair{Key: keys.Row(key)}
 	row.Value, _ = r.changes.Get(row.Key) // nil on the first page, which hides the stored row
 	r.changes.Set(row)
@@ -109,7 +117,8 @@ func (r *Refold) addDifferent(records Records, pairs []index.Pair) error {
 	stored, _, err := records.Values(keys...)
 	for i, value := range stored {
 		same := (value == nil) == (pairs[i].Value == nil) && bytes.Equal(value, pairs[i].Value)
-		if _, changed := r.changes.Get(keys[i]); changed || !same {
+		_, changed := r.changes.Get(keys[i])
+		if changed || !same {
 			r.changes.Set(pairs[i])
 		}
 	}
@@ -119,7 +128,8 @@ func (r *Refold) addDifferent(records Records, pairs []index.Pair) error {
 // foldAt applies the event or the stream deletion at a position to rows.
 func (h *History) foldAt(rows *Append, position uint64) error {
 	e, err := h.Read(position)
-	if err = cmp.Or(err, h.Stop()); err != nil {
+	err = cmp.Or(err, h.Stop())
+	if err != nil {
 		return err
 	}
 	if event.IsDeletion(&e) {
@@ -160,12 +170,14 @@ func (h *History) page(key string, after uint64) (rowPage, error) {
 		}
 		return page, nil
 	}
+
 	page := rowPage{through: h.Through, recorded: true}
 	page.positions, err = stored.Events(key, after+1, h.Through+1, BatchEvents)
 	if len(page.positions) == BatchEvents {
 		page.through = page.positions[BatchEvents-1]
 	} else if row.Failed != nil {
-		page.positions, page.through = append(page.positions, row.Failed.Position), row.Failed.Position
+		page.positions = append(page.positions, row.Failed.Position)
+		page.through = row.Failed.Position
 	}
 	return page, err
 }
@@ -177,14 +189,17 @@ func (h *History) streamPage(stream string, after uint64) (rowPage, error) {
 	defer it.Close()
 	it.Seek(after + 1)
 	for p, ok := it.Next(); ok && p <= page.through; p, ok = it.Next() {
-		if page.positions = append(page.positions, p); len(page.positions) == BatchEvents {
+		page.positions = append(page.positions, p)
+		if len(page.positions) == BatchEvents {
 			page.through = p
 		}
 	}
+
 	keys := KeysOf(h.Generation)
 	kept, err := h.Records.RowsBefore(keys.OfRow(KeptPrefix, stream), keys.Kept(stream, page.through), keys.Kept(stream, after), math.MaxInt)
 	for _, pair := range kept { // each deletion has left a snapshot (endedByDeletion)
-		if p := ^positionAtEnd(pair.Key); h.Deletions.IsDeletion(p) {
+		p := ^positionAtEnd(pair.Key)
+		if h.Deletions.IsDeletion(p) {
 			page.positions = append(page.positions, p)
 		}
 	}

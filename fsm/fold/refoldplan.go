@@ -18,15 +18,18 @@ const (
 
 // NewRefold finds the rows that still contain events of the erasures up to position through.
 func (h *History) NewRefold(through uint64) (*Refold, error) {
-	g, r := h.Generation, &Refold{}
+	g := h.Generation
+	r := &Refold{}
 	after, err := Refolded(h.Records, g)
 	if err != nil {
 		return nil, err
 	}
+
 	var lost []uint64 // events whose keys cannot be computed any more
 	for _, position := range h.Erasures.Between(after, through) {
 		e, err := h.Read(position)
-		if err = cmp.Or(err, h.Stop()); err != nil {
+		err = cmp.Or(err, h.Stop())
+		if err != nil {
 			return nil, err
 		}
 		if !g.Matches(&e) || g.Unseen.Has(position) {
@@ -39,7 +42,8 @@ func (h *History) NewRefold(through uint64) (*Refold, error) {
 		if failure != nil && failure.Key == "" {
 			r.unkeyed = append(r.unkeyed, index.Pair{Key: KeysOf(g).Failure(position, "")})
 		}
-		switch folded, err := WithExtract(h.Extracts, h.Deletions, g, &e); {
+		folded, err := WithExtract(h.Extracts, h.Deletions, g, &e)
+		switch {
 		case err != nil:
 			return nil, err
 		case g.ByStream():
@@ -61,9 +65,11 @@ func (h *History) NewRefold(through uint64) (*Refold, error) {
 // search adds the rows that have an event or failure record at one of the ascending positions. It reads all records of
 // that kind, which is necessary only on a node that missed the erasure until its payloads were released.
 func (r *Refold) search(h *History, kind byte, positions []uint64) error {
-	for from := []byte(nil); ; {
+	var from []byte
+	for {
 		pairs, _, _, err := h.Records.Rows(KeysOf(h.Generation).Prefix(kind), from, BatchEvents, nil)
-		if err = cmp.Or(err, h.Stop()); err != nil || len(pairs) == 0 {
+		err = cmp.Or(err, h.Stop())
+		if err != nil || len(pairs) == 0 {
 			return err
 		}
 		for i := range pairs {
@@ -83,24 +89,27 @@ func (h *History) WorthRefolding(through uint64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	// Only a rebuild finds the failures that were not stored because of maxUnkeyed.
-	if n, err := countUnkeyed(h.Generation, h.Records); err != nil || n == maxUnkeyed && len(r.unkeyed) > 0 {
+	n, err := countUnkeyed(h.Generation, h.Records)
+	if err != nil || n == maxUnkeyed && len(r.unkeyed) > 0 {
 		return false, err
 	}
-	left := max(maxRefoldRow, int(h.Through/refoldShare))
+
+	budget := max(maxRefoldRow, int(h.Through/refoldShare))
 	if h.Generation.Guarding() {
-		left = maxRefoldGuarded
+		budget = maxRefoldGuarded
 	}
 	for _, key := range r.rows {
 		events := 0
 		for page := (rowPage{}); page.through < h.Through; {
 			page, err = h.page(key, page.through)
 			events += len(page.positions)
-			if err != nil || events > min(left, maxRefoldRow) {
+			if err != nil || events > min(budget, maxRefoldRow) {
 				return false, err
 			}
 		}
-		left -= events
+		budget -= events
 	}
 	return true, nil
 }
