@@ -109,9 +109,11 @@ func (w *GroupModel) decide(c event.Command) {
 	w.T.Helper()
 	_, before := w.M.Applied()
 	o := w.Apply(c)
-	if _, after := w.M.Applied(); after == before {
+	_, after := w.M.Applied()
+	if after == before {
 		return
 	}
+
 	first := &c.Append.Events[0]
 	switch {
 	case len(c.Append.Settles) > 0:
@@ -162,12 +164,15 @@ func (w *GroupModel) lease(l *event.Leased, fence uint64) {
 	if err != nil {
 		w.T.Fatalf("deliveries: %v", err)
 	}
+
 	for position, begun := range handed {
 		if w.begun[position] && !begun {
 			w.T.Fatalf("%d is handed out as new, but a handler may have begun it", position)
 		}
-		w.before[position], w.begun[position] = w.begun[position], true
+		w.before[position] = w.begun[position]
+		w.begun[position] = true
 	}
+
 	lost := w.rng.IntN(10) == 0 // simulate losing the response to the worker
 	for _, k := range l.Keys {
 		if !k.Alone {
@@ -240,7 +245,8 @@ func (w *GroupModel) Step(ending bool) {
 		if w.rng.IntN(6) == 0 {
 			stream = "other"
 		}
-		if o := w.Apply(Appended(One(stream, "T"))); stream != "other" {
+		o := w.Apply(Appended(One(stream, "T")))
+		if stream != "other" {
 			w.KeyOf[o.First] = stream
 		}
 	}
@@ -250,6 +256,13 @@ func (w *GroupModel) Step(ending bool) {
 	if len(w.Work) > 0 && w.rng.IntN(2) == 0 {
 		w.answer(ending)
 	}
+	w.actAsOperator()
+	w.decideInFlight(ending)
+}
+
+// actAsOperator occasionally proposes to retry or drop an event.
+func (w *GroupModel) actAsOperator() {
+	w.T.Helper()
 	if w.rng.IntN(6) == 0 {
 		for p := range w.parked {
 			result := event.Result{Position: p, Result: []string{event.ResultRedo, event.ResultDrop}[w.rng.IntN(2)]}
@@ -264,6 +277,11 @@ func (w *GroupModel) Step(ending bool) {
 			break
 		}
 	}
+}
+
+// decideInFlight applies some of the commands in flight, occasionally out of order. Unless ending is true, it loses some.
+func (w *GroupModel) decideInFlight(ending bool) {
+	w.T.Helper()
 	for len(w.Flying) > 0 && w.rng.IntN(3) > 0 {
 		i := 0
 		if w.rng.IntN(6) == 0 {
@@ -296,7 +314,8 @@ func (w *GroupModel) search() {
 	for range 1 + w.rng.IntN(3) {
 		most = append(most, 1+w.rng.IntN(3))
 	}
-	c, _, err := FindWork(w.M, w.Group(), most, w.most, int64(w.Now)+int64(w.rng.IntN(3)-1)*int64(time.Second))
+	skew := int64(w.rng.IntN(3)-1) * int64(time.Second)
+	c, _, err := FindWork(w.M, w.Group(), most, w.most, int64(w.Now)+skew)
 	if err != nil {
 		w.T.Fatalf("find work: %v", err)
 	}
@@ -312,6 +331,7 @@ func (w *GroupModel) answer(ending bool) {
 	if ending || w.rng.IntN(8) > 0 { // a well-behaved worker reports a key's events in order
 		i = slices.IndexFunc(w.Work, func(d delivery) bool { return d.key == w.Work[i].key && d.fence == w.Work[i].fence })
 	}
+
 	d := w.Work[i]
 	if ending || w.rng.IntN(3) > 0 { // otherwise keep the delivery, to simulate a duplicate or late result
 		w.Work = slices.Delete(w.Work, i, i+1)
@@ -328,6 +348,7 @@ func (w *GroupModel) answer(ending bool) {
 		w.Flying = append(w.Flying, Appended(a))
 		return
 	}
+
 	r := event.Result{Key: d.key, Position: d.pos, Fence: d.fence, Result: kind}
 	if kind == event.ResultRetry && w.rng.IntN(2) == 0 {
 		in := int64(w.rng.IntN(9)) * int64(time.Second)
