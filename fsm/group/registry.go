@@ -111,22 +111,7 @@ func (r *Registry) With(e *event.Event) (*Registry, error) {
 		})
 	case event.TypeGroupMoved:
 		return with(r, e, func(b *event.GroupMoved, position uint64) (*Registry, error) {
-			return r.change(b.Name, func(g *Group) error {
-				switch {
-				case b.After >= position:
-					return event.Refuse("there is no event at position %d", b.After)
-				case !g.Paused(e.Time) || g.pausedBy != b.Paused: // workers may hold leases, and a move would deliver those events to other workers too
-					return event.Refuse("another client has paused, resumed or moved group %s, or the move took too long: check the group before you move it again", b.Name)
-				}
-				g.Begin = position
-				g.After = b.After
-				g.Unsure = position
-				g.Earlier = nil
-				if g.pausedUntil != untilResumed {
-					g.pausedUntil = 0
-				}
-				return nil
-			})
+			return r.change(b.Name, func(g *Group) error { return g.move(b, position, e.Time) })
 		})
 	case event.TypeGroupDeleted:
 		return with(r, e, func(b *event.GroupDeleted, _ uint64) (*Registry, error) {
@@ -142,6 +127,25 @@ func (r *Registry) With(e *event.Event) (*Registry, error) {
 	return nil, fmt.Errorf("unknown event %s of stream %s: start a newer cairn-node: %w", e.Type, e.Stream, event.ErrMalformed)
 }
 
+// move applies an event that moves a paused group to another position.
+func (g *Group) move(b *event.GroupMoved, position uint64, now int64) error {
+	switch {
+	case b.After >= position:
+		return event.Refuse("there is no event at position %d", b.After)
+	case !g.Paused(now) || g.pausedBy != b.Paused: // workers may hold leases, and a move would deliver those events to other workers too
+		return event.Refuse("another client has paused, resumed or moved group %s, or the move took too long: check the group before you move it again", b.Name)
+	}
+
+	g.Begin = position
+	g.After = b.After
+	g.Unsure = position
+	g.Earlier = nil
+	if g.pausedUntil != untilResumed {
+		g.pausedUntil = 0
+	}
+	return nil
+}
+
 // pause applies an event that pauses or resumes a group.
 func (g *Group) pause(b *event.GroupPaused, position uint64, now int64) error {
 	until := int64(0)
@@ -154,7 +158,8 @@ func (g *Group) pause(b *event.GroupPaused, position uint64, now int64) error {
 	if until == g.pausedUntil || until == 0 && !g.Paused(now) {
 		return &event.Unchanged{Position: g.pausedBy}
 	}
-	g.pausedUntil, g.pausedBy = until, position
+	g.pausedUntil = until
+	g.pausedBy = position
 	return nil
 }
 
@@ -169,7 +174,8 @@ func with[B any](r *Registry, e *event.Event, take func(*B, uint64) (*Registry, 
 func (r *Registry) clone() *Registry {
 	next := &Registry{groups: maps.Clone(r.groups), begun: maps.Clone(r.begun), stoppedByRestore: r.stoppedByRestore, timers: r.timers}
 	if next.groups == nil {
-		next.groups, next.begun = map[string]*Group{}, map[uint64]*Group{}
+		next.groups = map[string]*Group{}
+		next.begun = map[uint64]*Group{}
 	}
 	return next
 }
@@ -182,7 +188,8 @@ func (r *Registry) restored(position uint64) *Registry {
 	for name, old := range r.groups {
 		g := *old
 		g.Unsure = position
-		next.groups[name], next.begun[g.Begin] = &g, &g
+		next.groups[name] = &g
+		next.begun[g.Begin] = &g
 	}
 	return next
 }
@@ -199,7 +206,8 @@ func (r *Registry) change(name string, change func(*Group) error) (*Registry, er
 	}
 	next := r.clone()
 	delete(next.begun, old.Begin)
-	next.groups[name], next.begun[g.Begin] = &g, &g
+	next.groups[name] = &g
+	next.begun[g.Begin] = &g
 	return next, nil
 }
 
@@ -217,7 +225,8 @@ func (r *Registry) define(b *event.GroupDefined, position uint64) (*Registry, er
 			case b.Replaces != nil && *b.Replaces != g.Defined:
 				return event.Refuse("another client has defined group %s at position %d", b.Name, g.Defined)
 			case b.NewMatch && g.Key == d.Key && !bytes.Equal(g.MatchForm(), d.MatchForm()):
-				g.Matched, g.Earlier = position, pattern.Either(g.Earlier, g.Match.Reach())
+				g.Matched = position
+				g.Earlier = pattern.Either(g.Earlier, g.Match.Reach())
 				if len(g.Earlier) > maxEarlier {
 					g.Earlier = []string{"*"}
 				}
@@ -236,16 +245,20 @@ func (r *Registry) define(b *event.GroupDefined, position uint64) (*Registry, er
 	if len(r.groups) >= maxGroups {
 		return nil, event.Refuse("there are %d groups already, which is the limit: delete one first", maxGroups)
 	}
+
 	g := &Group{Definition: d, Name: b.Name, Begin: position, After: position, Defined: position, StartType: b.Begins}
 	if b.After != nil {
-		if g.After = *b.After; g.After >= position {
+		g.After = *b.After
+		if g.After >= position {
 			return nil, event.Refuse("there is no event at position %d", g.After)
 		}
 	}
 	if b.Again {
 		g.Unsure = position
 	}
+
 	next := r.clone()
-	next.groups[g.Name], next.begun[g.Begin] = g, g
+	next.groups[g.Name] = g
+	next.begun[g.Begin] = g
 	return next, nil
 }

@@ -52,14 +52,15 @@ func (r *Rules) row(g *Group, id ID) (*Row, error) {
 // put replaces the row old with now and updates the key's due record. A nil old creates the row, and a nil now deletes
 // it.
 func (r *Rules) put(g *Group, id ID, old, now *Row) {
-	was, is := old != nil && !old.Parked, now != nil && !now.Parked
-	if was && is && old.At == now.At {
-		was, is = false, false
+	removesDue := old != nil && !old.Parked
+	addsDue := now != nil && !now.Parked
+	if removesDue && addsDue && old.At == now.At { // the due record stays the same
+		removesDue, addsDue = false, false
 	}
-	if was {
+	if removesDue {
 		r.Changes.Set(index.Pair{Key: dueKey(g.Begin, old.At, id)})
 	}
-	if is {
+	if addsDue {
 		r.Changes.Set(index.Pair{Key: dueKey(g.Begin, now.At, id), Value: []byte{}})
 	}
 	row := index.Pair{Key: rowKey(g.Begin, id)}
@@ -94,19 +95,23 @@ func (r *Rules) Lease(g *Group, l *event.Leased, fence uint64, now int64) (bool,
 	if err != nil {
 		return false, err
 	}
+
 	isSameGroup := l.Begin == g.Begin && l.Match == g.Matched
 	isStopped := g.Paused(now) || r.Groups.StoppedByRestore()
 	isAtCursor := l.From == from && l.To >= l.From
 	if !isSameGroup || isStopped || !isAtCursor {
 		return false, nil
 	}
+
 	old := make([]*Row, len(l.Keys))
 	for i := range l.Keys {
 		k := &l.Keys[i]
-		if old[i], err = r.row(g, IDOfLeased(k)); err != nil || !mayLease(old[i], k, from, now) {
+		old[i], err = r.row(g, IDOfLeased(k))
+		if err != nil || !mayLease(old[i], k, from, now) {
 			return false, err
 		}
 	}
+
 	for i := range l.Keys {
 		k := &l.Keys[i]
 		next := Row{Open: k.Positions, More: k.More, At: now + int64(g.lease), Fence: fence, Attempts: k.Attempt}
@@ -116,6 +121,7 @@ func (r *Rules) Lease(g *Group, l *event.Leased, fence uint64, now int64) (bool,
 		}
 		r.put(g, IDOfLeased(k), old[i], &next)
 	}
+
 	for _, key := range l.Passed {
 		id := ID{Key: key}
 		row, err := r.row(g, id)
@@ -267,12 +273,14 @@ func (r *Rules) Settle(g *Group, s *event.Result, by uint64, now int64) (event.S
 func (r *Rules) dropDeleted(g *Group, id ID, row *Row, s *event.Result, now int64) (event.SettleStatus, error) {
 	value, err := r.value(prefix(g.Begin, cursorPrefix))
 	all, err := cursor(g, value, err) // a result at the cursor's position refers to all events of the key
+	if err != nil {
+		return 0, err
+	}
 	if id.Alone != 0 {
 		all = id.Alone
 	}
+
 	switch {
-	case err != nil:
-		return 0, err
 	case row.Parked || row.Fence != s.Fence || now < row.At: // the event has since been leased, delayed or parked
 		return event.LeaseLost, nil
 	case len(row.Open) > 0 && row.Open[0] == s.Position:
@@ -291,7 +299,8 @@ func (r *Rules) done(g *Group, id ID, row *Row, now int64) {
 	next.Attempts = 1 // the next event in Open is already leased, on its first attempt
 	next.Lost = 0
 	next.Parked = false
-	if next.Open = row.Open[1:]; len(next.Open) == 0 {
+	next.Open = row.Open[1:]
+	if len(next.Open) == 0 {
 		if !row.More {
 			r.put(g, id, row, nil)
 			return
@@ -311,7 +320,8 @@ func (r *Rules) giveBack(g *Group, id ID, row *Row, place int, in *int64, now in
 	next.More = true
 	next.Open = row.Open[:place]
 	if place == 0 {
-		next.Done, next.Fence = row.Open[0]-1, 0
+		next.Done = row.Open[0] - 1
+		next.Fence = 0
 		if in != nil {
 			next.Attempts--
 			next.At = now + *in
@@ -331,7 +341,8 @@ const (
 // Pause returns the backoff after the given number of failures. Callers exclude expired leases from that number,
 // because the worker may have crashed on another event.
 func Pause(attempts uint32) time.Duration {
-	return min(minPause<<min(max(attempts, 1)-1, 20), maxPause)
+	doublings := min(max(attempts, 1)-1, 20) // the limit prevents an overflow
+	return min(minPause<<doublings, maxPause)
 }
 
 // park dead-letters a row's oldest unacknowledged event. Depending on Definition.OnFailure, it blocks the key or moves
@@ -378,18 +389,20 @@ func (r *Rules) decideParked(g *Group, s *event.Result, now int64) (event.Settle
 	if value == nil {
 		return r.endPause(g, s, now)
 	}
+
 	p, err := decodeParked(key, value)
 	if err != nil {
 		return 0, err
 	}
 	r.Changes.Set(index.Pair{Key: key})
-	again := Row{Done: s.Position - 1, More: true, At: now, Begun: s.Position}
+	redelivery := Row{Done: s.Position - 1, More: true, At: now, Begun: s.Position}
 	if !p.Blocks {
 		if s.Result == event.ResultRedo { // the key has moved past the event, so redeliver it independently
-			r.put(g, ID{Alone: s.Position}, nil, &again)
+			r.put(g, ID{Alone: s.Position}, nil, &redelivery)
 		}
 		return event.SettleOK, nil
 	}
+
 	row, err := r.row(g, p.ID)
 	switch {
 	case err != nil:
@@ -397,8 +410,8 @@ func (r *Rules) decideParked(g *Group, s *event.Result, now int64) (event.Settle
 	case row == nil || !row.Parked:
 		return 0, &index.CorruptError{Key: key, Reason: "the key of a parked event is not held"}
 	case s.Result == event.ResultRedo:
-		again.Begun = max(again.Begun, row.Begun)
-		r.put(g, p.ID, row, &again)
+		redelivery.Begun = max(redelivery.Begun, row.Begun)
+		r.put(g, p.ID, row, &redelivery)
 	default:
 		r.done(g, p.ID, row, now)
 	}
