@@ -36,12 +36,14 @@ func (v *View) list(k kind, text string, low uint64, err *error) *list {
 	if low >= v.committed.base || k == kindStream && (l.frozen.opensStream() || l.active.opensStream()) {
 		return l
 	}
-	var e error
-	if l.head, e = v.committed.head(l.term, nil); e != nil {
-		l.fail(e)
+	var headErr error
+	l.head, headErr = v.committed.head(l.term, nil)
+	if headErr != nil {
+		l.fail(headErr)
 		return l
 	}
-	l.tail = l.head.tail[:sort.Search(len(l.head.tail), func(i int) bool { return l.head.tail[i] > v.at })]
+	visible := sort.Search(len(l.head.tail), func(i int) bool { return l.head.tail[i] > v.at })
+	l.tail = l.head.tail[:visible]
 	return l
 }
 
@@ -138,6 +140,7 @@ func (l *list) anyAt(ordinal uint64) (uint64, bool) {
 	if ordinal < l.head.count {
 		return l.head.tail[ordinal-inBlocks], true
 	}
+
 	ordinal -= l.head.count
 	if ordinal < uint64(l.frozen.n) {
 		return l.frozen.at(int(ordinal)), true
@@ -241,6 +244,7 @@ func (r *blockReader) at(l *list, ordinal uint64) (uint64, bool) {
 		}
 		return r.pick(l, ordinal)
 	}
+
 	// Invariant: the target block starts at a position in [low, high), and lowOrd ≤ ordinal < highOrd.
 	low, lowOrd := l.head.first, uint64(0)
 	high, highOrd := last.first, last.ordinal
@@ -271,7 +275,8 @@ func (r *blockReader) at(l *list, ordinal uint64) (uint64, bool) {
 }
 
 func (r *blockReader) pick(l *list, ordinal uint64) (uint64, bool) {
-	if i := ordinal - r.cur.ordinal; ordinal >= r.cur.ordinal && i < uint64(len(r.postings)) {
+	i := ordinal - r.cur.ordinal
+	if ordinal >= r.cur.ordinal && i < uint64(len(r.postings)) {
 		return r.postings[i], true
 	}
 	r.corrupt(l, "the last block's ordinals do not match the head record")

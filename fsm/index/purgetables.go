@@ -31,18 +31,22 @@ func (p *tablePurge) run(ctx context.Context, only [][]byte) error {
 		return err
 	}
 	if only != nil && !p.dropped {
-		if clean, err := p.compactKeys(ctx, only); clean || err != nil {
+		clean, err := p.compactKeys(ctx, only)
+		if clean || err != nil {
 			return err
 		}
 	}
+
 	// Tombstones at both ends make the compaction rewrite all tables between them. It must be repeated if an automatic
 	// compaction has taken one of them first.
-	for db := dbOf(p.store); ctx.Err() == nil; {
+	db := dbOf(p.store)
+	for ctx.Err() == nil {
 		err := errors.Join(db.Delete(p.from, pebble.NoSync), db.Delete(p.to, pebble.NoSync), db.Compact(ctx, p.from, p.to, false))
 		if err != nil {
 			return err
 		}
-		if _, dirty, err := p.inspect(p.from, p.to); !dirty || err != nil {
+		_, dirty, err := p.inspect(p.from, p.to)
+		if !dirty || err != nil {
 			return err
 		}
 	}
@@ -55,15 +59,18 @@ func (p *tablePurge) begin(ctx context.Context) error {
 	if err := db.Flush(); err != nil {
 		return err
 	}
+
 	// The running compaction still keeps rows for snapshots that have been closed since it began.
 	before := db.Metrics().Compact
 	err := await(ctx, func() (bool, error) {
 		now := db.Metrics().Compact
-		return now.NumInProgress == 0 || now.Count-now.DeleteOnlyCount > before.Count-before.DeleteOnlyCount, nil
+		oneFinished := now.Count-now.DeleteOnlyCount > before.Count-before.DeleteOnlyCount
+		return now.NumInProgress == 0 || oneFinished, nil
 	})
 	if err != nil {
 		return err
 	}
+
 	levels, err := db.SSTables(pebble.WithKeyRangeFilter(p.from, p.to), pebble.WithProperties())
 	p.dirty = make(map[uint64]bool)
 	for _, t := range slices.Concat(levels...) {
@@ -82,10 +89,12 @@ func (p *tablePurge) compactKeys(ctx context.Context, keys [][]byte) (clean bool
 	if err != nil {
 		return false, err
 	}
+
 	written := func() uint64 { return db.Metrics().Total().TableBytesCompacted }
 	limit := written() + size + purgeSlack
 	for _, key := range slices.SortedFunc(slices.Values(keys), bytes.Compare) {
-		first, end := rowKey(nil, key), append(rowKey(nil, key), 0)
+		first := rowKey(nil, key)
+		end := append(rowKey(nil, key), 0)
 		above, dirty, err := p.inspect(first, end)
 		if above {
 			if err := db.Compact(ctx, first, end, false); err != nil || written() > limit {

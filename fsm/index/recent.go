@@ -31,7 +31,8 @@ const (
 // add must be called for every event.
 func (r *recentIDs) add(e *event.Event) {
 	if r.slots == nil && r.size > 0 && e.IDChosen && !event.IsSystem(e.Stream) {
-		r.seeds, r.slots = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, make([]recentStream, r.size)
+		r.seeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+		r.slots = make([]recentStream, r.size)
 	}
 	if r.slots == nil || e.Version != 1 && !e.IDChosen {
 		return
@@ -52,11 +53,13 @@ func (r *recentIDs) lacks(stream, id string) bool {
 	if r.slots == nil {
 		return false
 	}
-	if s, name := r.slot(stream); s.name == name {
-		for _, bit := range r.bits(id) {
-			if s.bits[bit/64]>>(bit%64)&1 == 0 {
-				return true
-			}
+	s, name := r.slot(stream)
+	if s.name != name {
+		return false // the stream has no filter
+	}
+	for _, bit := range r.bits(id) {
+		if s.bits[bit/64]>>(bit%64)&1 == 0 {
+			return true
 		}
 	}
 	return false

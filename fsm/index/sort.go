@@ -39,7 +39,8 @@ func (t *termTable) sort(terms, scratch []sortable, from int) {
 		for n < len(terms) && terms[n].part == terms[0].part {
 			n++
 		}
-		if ended := terms[0].part&0xff == 0; n <= fewTerms || ended { // ended is also true in the rare case that the term has a zero byte there
+		ended := terms[0].part&0xff == 0
+		if n <= fewTerms || ended { // ended is also true in the rare case that the term has a zero byte there
 			slices.SortFunc(terms[:n], func(a, b sortable) int {
 				return bytes.Compare(t.term(t.at(a.number)), t.term(t.at(b.number)))
 			})
@@ -60,21 +61,25 @@ func sortParts(terms, scratch []sortable) {
 		slices.SortFunc(terms, func(a, b sortable) int { return cmp.Compare(a.part, b.part) })
 		return
 	}
+
 	var counts [8][256]uint32
 	for i := range terms {
 		for part, b := terms[i].part, 0; b < len(counts); part, b = part>>8, b+1 {
 			counts[b][byte(part)]++
 		}
 	}
+
 	from, to := terms, scratch[:len(terms)]
 	for b := range counts {
-		places, shift := &counts[b], 8*b
+		places := &counts[b]
+		shift := 8 * b
 		if places[byte(terms[0].part>>shift)] == uint32(len(terms)) {
 			continue
 		}
 		next := uint32(0)
 		for value, n := range places {
-			places[value], next = next, next+n
+			places[value] = next
+			next += n
 		}
 		for _, term := range from {
 			place := &places[byte(term.part>>shift)]
