@@ -18,7 +18,8 @@ import (
 
 // aliases returns the filter of d extended to all names of its types, and the listed name for each omitted one.
 func (d *Definition) aliases(types *schema.Registry) (match Match, listed map[string]string) {
-	match, listed = d.Match, map[string]string{}
+	match = d.Match
+	listed = map[string]string{}
 	inMatch := func(name string) bool { return slices.Contains(d.Match.Types, name) }
 	for _, names := range types.Aliases() {
 		if slices.ContainsFunc(names, inMatch) {
@@ -50,7 +51,8 @@ func (d *Definition) aliases(types *schema.Registry) (match Match, listed map[st
 func (d *Definition) withAliases(types *schema.Registry) *Definition {
 	full := *d
 	match, listed := d.aliases(types)
-	full.Match, full.Guards = match, aliased(d.Guards, listed)
+	full.Match = match
+	full.Guards = aliased(d.Guards, listed)
 	full.When = aliased(d.When, listed)
 	full.Ends = aliased(d.Ends, listed)
 	full.Parts = aliased(d.Parts, listed)
@@ -75,15 +77,18 @@ func aliased[V any](byType map[string]V, listed map[string]string) map[string]V 
 func (c *Catalog) WithAliases(p *Projection) *Projection {
 	match, listed := p.def.aliases(c.coming)
 	next := *p
-	next.match, next.listed = match, listed
+	next.match = match
+	next.listed = listed
 	if p.written == nil {
 		next.written = c.coming
 		if same := c.names[p.def.Name].withSameRows(p.def); same != nil {
 			next.written = same.written
 		}
 	}
+
 	next.shown = next.shownNames(c.coming)
-	next.former, next.wasOther = map[string]bool{}, map[string]bool{}
+	next.former = map[string]bool{}
+	next.wasOther = map[string]bool{}
 	for alias, name := range listed {
 		names := c.coming.Names(name)
 		for i := slices.Index(names, name); i > slices.Index(names, alias); i-- {
@@ -129,7 +134,8 @@ func (p *Projection) WasOther(typ string) bool { return p.wasOther[typ] }
 // Warnings returns those of the definition of g, and one for each place where it lacks a name of a renamed type. That is
 // possible only for renames from earlier cluster versions.
 func (c *Catalog) Warnings(g *Generation) []string {
-	d, types := g.def, c.coming
+	d := g.def
+	types := c.coming
 	if g.Live > 0 {
 		types = c.types
 	}

@@ -155,29 +155,37 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 	if err != nil {
 		return nil, event.Refuse("projection %s: %v", body.Name, err)
 	}
+
 	g.Projection = c.WithAliases(g.Projection)
 	n, known := c.names[body.Name]
-	g.ID, g.deletedEvents = position, n.unseen(g.Definition(), c.deleted)
-	newest, same := n.newest(), c.Defines(g.Definition())
+	g.ID = position
+	g.deletedEvents = n.unseen(g.Definition(), c.deleted)
+	newest := n.newest()
+	sameDefinition := c.Defines(g.Definition())
 	g.Defined = cmp.Or(body.Resumes, position)
-	if same && newest.Engine == g.Engine {
+	if sameDefinition && newest.Engine == g.Engine {
 		g.Defined = newest.Defined
 	}
-	if i := slices.IndexFunc(c.resumable, func(old *Generation) bool { return old.Defined == body.Resumes }); i >= 0 {
+
+	i := slices.IndexFunc(c.resumable, func(old *Generation) bool { return old.Defined == body.Resumes })
+	if i >= 0 {
 		g.deletedEvents = c.resumable[i].deletedEvents
 	}
 	if body.DropsDeleted {
 		g.deletedEvents = c.deleted
-	} else if same && body.BlockedBy == 0 && (newest.Withdrawn == nil || body.Replaces > 0) {
+	} else if sameDefinition && body.BlockedBy == 0 && (newest.Withdrawn == nil || body.Replaces > 0) {
 		// A newer cluster version justifies a rebuild only if the projection's event types have schemas.
-		if newest.Engine >= g.Engine && (newest.Version >= g.Version || len(g.Schemas) == 0) && !c.outdated(newest) {
+		rulesAreCurrent := newest.Engine >= g.Engine && (newest.Version >= g.Version || len(g.Schemas) == 0)
+		if rulesAreCurrent && !c.outdated(newest) {
 			return nil, &event.Unchanged{Position: newest.ID}
 		}
 	}
-	if !same && c.release().Defines(body.Name) {
+	if !sameDefinition && c.release().Defines(body.Name) {
 		return nil, event.RefuseForNow("projection %s belongs to %s, which is not active yet", body.Name, c.pending)
 	}
-	if isClients := !same && body.Release == 0 && body.Replaces == 0; isClients && c.dependsOnRelease(g) {
+
+	isFromClient := !sameDefinition && body.Release == 0 && body.Replaces == 0
+	if isFromClient && c.dependsOnRelease(g) {
 		return nil, event.RefuseForNow("projection %s reads data that %s converts, which is not active yet", body.Name, c.pending)
 	}
 	if body.Replaces > 0 {
@@ -185,7 +193,7 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 			return nil, event.RefuseForNow("projection %s was changed at the same time", body.Name)
 		}
 		g.Withdrawn = newest.Withdrawn
-		if body.BlockedBy > 0 && !(same && newest.Engine == g.Engine) {
+		if body.BlockedBy > 0 && !(sameDefinition && newest.Engine == g.Engine) {
 			g.Withdrawn = &Withdrawn{newest.ID, body.BlockedBy}
 		}
 	}
@@ -198,13 +206,15 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 	if body.Refolds > 0 {
 		// With guards, Apply does the work, so the proposing node must have estimated all of it.
 		unestimated := g.Guarding() && body.Refolds != n.erased
-		if !same || !c.MayRefold(newest) || newest.Engine != g.Engine || unestimated {
+		if !sameDefinition || !c.MayRefold(newest) || newest.Engine != g.Engine || unestimated {
 			return nil, event.RefuseForNow("projection %s was changed at the same time", body.Name)
 		}
-		g.Refolds, g.origin = n.erased, newest.Origin()
+		g.Refolds = n.erased
+		g.origin = newest.Origin()
 	}
+
 	next := c.with(body.Name, named{live: n.live, next: g})
-	if !same || body.Release > 0 {
+	if !sameDefinition || body.Release > 0 {
 		next.edited = position
 	}
 	if body.Release > 0 {

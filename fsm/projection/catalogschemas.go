@@ -45,14 +45,17 @@ func (c *Catalog) register(body *event.SchemaRegistered, position uint64) (*Cata
 	if c.pending != nil {
 		return nil, event.RefuseForNow("%s is not active yet", c.pending)
 	}
+
 	r := next.newest
 	if name := c.losesRules(r, next.coming); name != "" {
 		return nil, event.Refuse("projection %s has rules for type %s, but its events would be read as type %s, which has none: "+
 			"add rules for %s to the projection first, or release both together with 'cairn apply'", name, r.Type, r.Renamed, r.Renamed)
 	}
+
 	next.pending = &Pending{ID: position, Schemas: []*schema.Registration{r}}
 	if !r.Converts() || !slices.ContainsFunc(c.Names(), next.isAffected) {
-		next.types, next.pending = next.coming, nil
+		next.types = next.coming
+		next.pending = nil
 	}
 	return next, nil
 }
@@ -66,6 +69,7 @@ func (c *Catalog) withSchema(body *event.SchemaRegistered, position uint64) (*Ca
 	if err != nil {
 		return nil, event.Refuse("schema %d of type %s: %v", body.Number, body.Type, err)
 	}
+
 	coming, err := c.coming.Restore(r)
 	switch {
 	case errors.Is(err, schema.ErrUnchanged):
@@ -78,6 +82,7 @@ func (c *Catalog) withSchema(body *event.SchemaRegistered, position uint64) (*Ca
 	if r.Continues && !c.coming.IsNew(r.Renamed) {
 		return nil, event.Refuse("type %s is not a new name", r.Renamed)
 	}
+
 	next := *c
 	next.coming = coming
 	next.schemas++
@@ -122,7 +127,8 @@ func (c *Catalog) Pending() (p *Pending, lacking []string, with []*Generation) {
 		return nil, nil, nil
 	}
 	for _, name := range c.Names() {
-		if next := c.names[name].next; next != nil && c.waits(next) {
+		next := c.names[name].next
+		if next != nil && c.waits(next) {
 			with = append(with, next)
 		} else if c.isAffected(name) {
 			lacking = append(lacking, name)
@@ -159,8 +165,10 @@ func (c *Catalog) activate(keeps, later []string, position uint64) (*Catalog, er
 			return nil, event.Refuse("projection %s has no generation for %s", name, p)
 		}
 	}
+
 	next := *c
-	next.types, next.pending = c.coming, nil
+	next.types = c.coming
+	next.pending = nil
 	result := &next
 	for _, g := range with {
 		if c.names[g.Name].live == nil && slices.Contains(later, g.Name) {
@@ -170,6 +178,7 @@ func (c *Catalog) activate(keeps, later []string, position uint64) (*Catalog, er
 		live.Live = position
 		result = result.with(g.Name, named{live: &live})
 	}
+
 	for _, name := range lacking {
 		result = result.with(name, c.keepingRows(c.names[name]))
 	}
@@ -182,7 +191,8 @@ func (c *Catalog) Awaits(name string) *schema.Registration {
 	if c.pending == nil {
 		return nil
 	}
-	if r := c.coming.Renaming(name); r != nil && c.types.Renaming(name) == nil {
+	r := c.coming.Renaming(name)
+	if r != nil && c.types.Renaming(name) == nil {
 		return r
 	}
 	return nil

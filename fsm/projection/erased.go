@@ -61,7 +61,11 @@ func (c *Catalog) HasOrigin(id uint64) bool {
 // no erasure is waiting, or if a rebuild of the live generation would be blocked too.
 func (c *Catalog) InsteadOf(blocked *Generation, all []*Generation) *Generation {
 	live := c.names[blocked.Name].live
-	if live == nil || live.Engine == blocked.Engine && live.Version == blocked.Version && c.Defines(live.Definition()) {
+	if live == nil {
+		return nil
+	}
+	sameRules := live.Engine == blocked.Engine && live.Version == blocked.Version
+	if sameRules && c.Defines(live.Definition()) {
 		return nil
 	}
 	waits := slices.ContainsFunc(all, func(g *Generation) bool {
@@ -92,13 +96,15 @@ func (c *Catalog) Has(id uint64) bool {
 
 // KeysOf returns the distinct keys of the rows that an event affects in g, in order of first occurrence.
 func (c *Catalog) KeysOf(g *Generation, e *event.Event) (keys []string) {
-	brought, err := c.Upcast(g, e)
+	upcasted, err := c.Upcast(g, e)
 	if err != nil {
 		return slices.DeleteFunc(c.Stranded(g, e), func(key string) bool { return key == "" })
 	}
-	in, seen := NewInput(brought), map[string]bool{}
+	in := NewInput(upcasted)
+	seen := map[string]bool{}
 	for more := true; more; more = in.NextPart() {
-		if key, ok, err := g.Key(in); ok && err == nil && !seen[key] {
+		key, ok, err := g.Key(in)
+		if ok && err == nil && !seen[key] {
 			seen[key] = true
 			keys = append(keys, key)
 		}

@@ -35,12 +35,14 @@ func (r *Reads) Extract(e *event.Event) (data, meta []byte, ok bool) {
 		return nil, nil, false
 	}
 	if e.ContentType == "" && len(r.data) > 0 {
-		if data, ok = membersOf(e.Data, r.data); !ok {
+		data, ok = membersOf(e.Data, r.data)
+		if !ok {
 			return nil, nil, false
 		}
 	}
 	if len(e.Meta) > 0 && len(r.meta) > 0 {
-		if meta, ok = membersOf(e.Meta, r.meta); !ok {
+		meta, ok = membersOf(e.Meta, r.meta)
+		if !ok {
 			return nil, nil, false
 		}
 	}
@@ -61,24 +63,31 @@ func membersOf(b []byte, names map[string]bool) (part []byte, ok bool) {
 	if v.Kind() != expr.Map {
 		return []byte(emptied[v.Kind()]), true
 	}
+
 	d := jsontext.NewDecoder(bytes.NewReader(b))
 	_, err = d.ReadToken()
-	for part = []byte{'{'}; err == nil && d.PeekKind() == '"'; {
+	part = []byte{'{'}
+	for err == nil && d.PeekKind() == '"' {
 		var token jsontext.Token
-		if token, err = d.ReadToken(); err != nil {
+		token, err = d.ReadToken()
+		if err != nil {
 			break
 		}
 		name := token.String()
 		var value jsontext.Value
-		if value, err = d.ReadValue(); err != nil || !names[name] {
+		value, err = d.ReadValue()
+		if err != nil || !names[name] {
 			continue
 		}
 		if len(part) > 1 {
 			part = append(part, ',')
 		}
-		if part, err = jsontext.AppendQuote(part, name); err == nil {
-			part = append(append(part, ':'), value...)
+		part, err = jsontext.AppendQuote(part, name)
+		if err != nil {
+			break
 		}
+		part = append(part, ':')
+		part = append(part, value...)
 	}
 	return append(part, '}'), err == nil
 }

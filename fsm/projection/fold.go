@@ -58,11 +58,13 @@ func (in *Input) run(p *program, values ...expr.Value) (expr.Value, error) {
 	}
 	most := in.budget.most()
 	if p.ofPart {
-		values, most = append(values, in.part), min(most, in.share)
+		values = append(values, in.part)
+		most = min(most, in.share)
 	}
+
 	v, took, err := p.EvalWithin(most, values...)
-	if out := in.budget.spend(took); out != nil {
-		return expr.Value{}, out
+	if budgetErr := in.budget.spend(took); budgetErr != nil {
+		return expr.Value{}, budgetErr
 	}
 	if err != nil && p.ofPart && took > in.share {
 		err = fmt.Errorf("the evaluation takes more than %d steps, the share of one of %d parts", in.share, in.all.Len())
@@ -113,6 +115,7 @@ func (p *Projection) Key(in *Input) (key string, ok bool, err error) {
 	if p.byStream {
 		return in.event.Stream, true, nil
 	}
+
 	v, err := in.run(p.key, in.value)
 	if err != nil {
 		return "", false, err
@@ -150,10 +153,12 @@ func (p *Projection) Step(state []byte, in *Input, guards bool) (next []byte, ch
 	if err := in.budget.spend(2 * textSteps(state)); err != nil { // for reading the state and writing the next one
 		return nil, false, nil, err
 	}
+
 	in.nameFor(p)
 	before := p.init
 	if state != nil {
-		if before, err = expr.Parse(state); err != nil {
+		before, err = expr.Parse(state)
+		if err != nil {
 			return nil, false, nil, fmt.Errorf("the row: %w", err)
 		}
 	}
@@ -162,9 +167,11 @@ func (p *Projection) Step(state []byte, in *Input, guards bool) (next []byte, ch
 			return nil, false, v, err
 		}
 	}
+
 	next, after := state, before
 	if r.when != nil {
-		if next, after, err = in.change(r.when, before); err != nil {
+		next, after, err = in.change(r.when, before)
+		if err != nil {
 			return nil, false, nil, err
 		}
 	}
@@ -192,10 +199,13 @@ func (in *Input) change(when *program, before expr.Value) (next []byte, after ex
 // holds evaluates a rule that must be true or false.
 func (in *Input) holds(rule *program, state expr.Value) (bool, error) {
 	v, err := in.run(rule, in.value, state)
-	if err == nil && v.Kind() != expr.Bool {
-		err = fmt.Errorf("%s: it is a %s, but must be true or false", rule.path, v.Kind())
+	if err != nil {
+		return false, err
 	}
-	return err == nil && v.Truth(), err
+	if v.Kind() != expr.Bool {
+		return false, fmt.Errorf("%s: it is a %s, but must be true or false", rule.path, v.Kind())
+	}
+	return v.Truth(), nil
 }
 
 func violated(guards []guard, in *Input, state expr.Value) (*Violation, error) {
@@ -223,8 +233,8 @@ func patched(state, patch expr.Value, b *Budget) ([]byte, expr.Value, error) {
 		var visited int
 		var err error
 		state, visited, err = expr.Merge(state, patch)
-		if out := b.spend(visited); out != nil {
-			return nil, state, out
+		if budgetErr := b.spend(visited); budgetErr != nil {
+			return nil, state, budgetErr
 		}
 		if err != nil {
 			return nil, state, err
@@ -232,6 +242,7 @@ func patched(state, patch expr.Value, b *Budget) ([]byte, expr.Value, error) {
 	default:
 		return nil, state, fmt.Errorf("it is a %s, but must be a map (a merge patch) or null", patch.Kind())
 	}
+
 	next, err := state.AppendJSON(make([]byte, 0, 256), MaxState)
 	if err != nil {
 		return nil, state, fmt.Errorf("the row: %w", err)

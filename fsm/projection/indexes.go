@@ -52,7 +52,8 @@ func (d *Definition) decodeIndexes(dec *event.Decoder) error {
 	return object(dec, func(name string, dec *event.Decoder) error {
 		var fields []string
 		err := texts(dec, &fields)
-		all[name], d.Indexes = fields, all
+		all[name] = fields
+		d.Indexes = all
 		return err
 	})
 }
@@ -66,7 +67,8 @@ func (d *Definition) SameRows(other *Definition) bool {
 
 // reindexes returns the generation from whose definition d differs in its indexes and nothing else, or nil.
 func (c *Catalog) reindexes(d *Definition) *Generation {
-	if g := c.names[d.Name].withSameRows(d); g != nil && !maps.EqualFunc(g.def.Indexes, d.Indexes, slices.Equal) {
+	g := c.names[d.Name].withSameRows(d)
+	if g != nil && !maps.EqualFunc(g.def.Indexes, d.Indexes, slices.Equal) {
 		return g
 	}
 	return nil
@@ -77,7 +79,8 @@ func compileIndexes(sources map[string][]string) (all []*Index, err error) {
 		return nil, wrong("indexes", "has %d indexes, the limit is %d", len(sources), MaxIndexes)
 	}
 	for number, name := range slices.Sorted(maps.Keys(sources)) {
-		x, path := &Index{Name: name, number: byte(number)}, "indexes."+name
+		x := &Index{Name: name, number: byte(number)}
+		path := "indexes." + name
 		if err := event.CheckName(name); err != nil {
 			return nil, DefinitionError(path, err)
 		}
@@ -204,7 +207,8 @@ func (f indexField) appendKey(dst []byte, v expr.Value) []byte {
 
 // text returns a string in the form in which the field compares it.
 func (f indexField) text(v expr.Value) string {
-	text, characters := v.Text(), 0
+	text := v.Text()
+	characters := 0
 	if f.collation != asNoCase {
 		return text
 	}

@@ -40,11 +40,18 @@ func (m *Match) member(name string, dec *event.Decoder) error {
 
 // normalize validates m and sorts its lists, so that equal filters have the same encoding.
 func (m *Match) normalize() error {
-	for _, list := range []struct {
+	lists := []struct {
 		name  string
 		texts *[]string
 		most  int
-	}{{"streams", &m.Streams, event.MaxStream}, {"types", &m.Types, event.MaxType}, {"tags", &m.Tags, event.MaxTag}, {"within", &m.Within, event.MaxStream}} {
+	}{
+		{"streams", &m.Streams, event.MaxStream},
+		{"types", &m.Types, event.MaxType},
+		{"tags", &m.Tags, event.MaxTag},
+		{"within", &m.Within, event.MaxStream},
+	}
+
+	for _, list := range lists {
 		path := "match." + list.name
 		if *list.texts != nil && len(*list.texts) == 0 {
 			return wrong(path, "is empty: leave it out to match all")
@@ -60,11 +67,13 @@ func (m *Match) normalize() error {
 		slices.Sort(*list.texts)
 		*list.texts = slices.Compact(*list.texts)
 	}
+
 	for i, s := range m.Streams {
 		if event.IsSystem(s) {
 			return wrong(fmt.Sprintf("match.streams[%d]", i), "%q is a system stream, whose events can't be projected", s)
 		}
 	}
+
 	for i, p := range m.Within {
 		if event.IsSystem(p) || strings.Contains(strings.TrimSuffix(p, "*"), "*") {
 			return wrong(fmt.Sprintf("match.within[%d]", i), "must be a stream name, or a stream prefix followed by '*'. It can't begin with '$'")
@@ -125,8 +134,13 @@ func (m *Match) NamesStreams() bool {
 
 // Matches reports whether m selects an event.
 func (m *Match) Matches(e *event.Event) bool {
-	if event.IsSystem(e.Stream) || !m.mayMatchType(e.Type) ||
-		m.Category != "" && m.Category != event.Category(e.Stream) || !strings.HasPrefix(e.Stream, m.StreamPrefix) {
+	if event.IsSystem(e.Stream) || !m.mayMatchType(e.Type) {
+		return false
+	}
+	if m.Category != "" && m.Category != event.Category(e.Stream) {
+		return false
+	}
+	if !strings.HasPrefix(e.Stream, m.StreamPrefix) {
 		return false
 	}
 	if len(m.Streams) > 0 {
@@ -137,6 +151,7 @@ func (m *Match) Matches(e *event.Event) bool {
 	if m.Within != nil && !pattern.AnyCovers(m.Within, e.Stream) {
 		return false
 	}
+
 	for _, tag := range m.Tags {
 		if !slices.Contains(e.Tags, tag) {
 			return false

@@ -65,7 +65,8 @@ func (d *Definition) strays(types *schema.Registry) string {
 		}
 		const both = " for type %s, but its events are now read as type %s, which has none: write the rules for the new name, and release them together with the rename"
 		for _, rules := range d.byType() {
-			if _, has := rules[old]; has && rules[now] == "" {
+			_, hasOldRule := rules[old]
+			if hasOldRule && rules[now] == "" {
 				return fmt.Sprintf("has a rule"+both, old, now)
 			}
 		}

@@ -53,6 +53,7 @@ func (r *Row) Encode(dst []byte) []byte {
 	if r.Begun != 0 {
 		flags |= rowBegun
 	}
+
 	header := append(make([]byte, 0, 64), rowForm, flags) // on the stack, so that a row needs only one allocation
 	for _, n := range [...]uint64{r.Events, r.Last, r.Kept, r.Since} {
 		header = binary.AppendUvarint(header, n)
@@ -65,7 +66,9 @@ func (r *Row) Encode(dst []byte) []byte {
 		header = binary.AppendUvarint(header, uint64(len(r.Failed.Reason)))
 		header = append(header, r.Failed.Reason...)
 	}
-	return append(append(slices.Grow(dst, len(header)+len(r.State)), header...), r.State...)
+	dst = slices.Grow(dst, len(header)+len(r.State))
+	dst = append(dst, header...)
+	return append(dst, r.State...)
 }
 
 // DecodeRow reads the stored form of a row. Its State shares b's memory. The error is ErrRow.
@@ -73,7 +76,8 @@ func DecodeRow(b []byte) (Row, error) {
 	if len(b) < 2 || b[0] != rowForm || b[1]&^(rowFailed|rowState|rowBegun) != 0 {
 		return Row{}, ErrRow
 	}
-	flags, b := b[1], b[2:]
+	flags := b[1]
+	b = b[2:]
 	var r Row
 	for _, n := range [...]*uint64{&r.Events, &r.Last, &r.Kept, &r.Since} {
 		if !takeUvarint(&b, n) {
@@ -89,7 +93,8 @@ func DecodeRow(b []byte) (Row, error) {
 		if !takeUvarint(&b, &r.Failed.Position) || !takeUvarint(&b, &size) || size > uint64(len(b)) {
 			return Row{}, ErrRow
 		}
-		r.Failed.Reason, b = string(b[:size]), b[size:]
+		r.Failed.Reason = string(b[:size])
+		b = b[size:]
 	}
 	if flags&rowState != 0 {
 		r.State = b[:len(b):len(b)]
@@ -106,6 +111,7 @@ func takeUvarint(b *[]byte, to *uint64) bool {
 	if size <= 0 || size > 1 && (*b)[size-1] == 0 {
 		return false
 	}
-	*to, *b = n, (*b)[size:]
+	*to = n
+	*b = (*b)[size:]
 	return true
 }
