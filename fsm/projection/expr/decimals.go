@@ -37,7 +37,9 @@ func (decimals) long(v Value, d *apd.Decimal) error {
 	if len(v.text) > maxNumber {
 		return fmt.Errorf("the number %s has more than %d digits", clip(v.text), maxNumber)
 	}
-	text, exponent := v.text, 0
+
+	text := v.text
+	exponent := 0
 	if e := strings.IndexAny(text, "eE"); e >= 0 {
 		exponent, _ = strconv.Atoi(text[e+1:]) // if it is out of range, Atoi returns the nearest int
 		text = text[:e]
@@ -49,6 +51,7 @@ func (decimals) long(v Value, d *apd.Decimal) error {
 		d.SetInt64(0)
 		return nil
 	}
+
 	exponent = max(min(exponent, 2*maxExponent), -2*maxExponent)
 	d.Exponent += int32(exponent)
 	lost, err := context.Round(d, d)
@@ -81,6 +84,7 @@ func valueOf(d *apd.Decimal, lost apd.Condition) (Value, error) {
 	if leading(d) > maxExponent {
 		return Value{}, errNotFinite
 	}
+
 	d.Reduce(d)
 	if d.Coeff.IsInt64() && d.Coeff.Int64() < smallLimit {
 		units := d.Coeff.Int64()
@@ -117,6 +121,7 @@ func appendDigits(dst []byte, negative bool, digits []byte, exp int) []byte {
 			dst = append(dst, '0')
 		}
 	}
+
 	switch {
 	case point > precision || point < -5:
 		dst = append(dst, digits[0])
@@ -128,7 +133,9 @@ func appendDigits(dst []byte, negative bool, digits []byte, exp int) []byte {
 		dst = append(dst, digits...)
 		zeros(exp)
 	case point > 0:
-		dst = append(append(append(dst, digits[:point]...), '.'), digits[point:]...)
+		dst = append(dst, digits[:point]...)
+		dst = append(dst, '.')
+		dst = append(dst, digits[point:]...)
 	default:
 		dst = append(dst, "0."...)
 		zeros(-point)
@@ -151,9 +158,9 @@ func (d decimals) calculate(f *frame, sign byte, a, b Value) (Value, error) {
 	if err := d.read(f, a, b); err != nil {
 		return Value{}, err
 	}
-	x, first := a.small()
-	y, second := b.small()
-	if first && second {
+	x, xIsSmall := a.small()
+	y, yIsSmall := b.small()
+	if xIsSmall && yIsSmall {
 		if (sign == '/' || sign == '%') && y.units == 0 {
 			return Value{}, errDivision
 		}
@@ -174,16 +181,18 @@ func calculateSmall(sign byte, x, y smallDecimal) (z smallDecimal, ok bool) {
 	case '/':
 		return x.over(y)
 	case '%':
-		m, whole := x.integer()
-		n, both := y.integer()
-		if !whole || !both {
+		m, xIsInteger := x.integer()
+		n, yIsInteger := y.integer()
+		if !xIsInteger || !yIsInteger {
 			return smallDecimal{}, false
 		}
 		return smallDecimal{m % n, 0}, true
 	case '-':
 		y.units = -y.units
 	}
-	if x, y, ok = aligned(x, y); !ok {
+
+	x, y, ok = aligned(x, y)
+	if !ok {
 		return smallDecimal{}, false
 	}
 	return x.plus(y)
@@ -197,6 +206,7 @@ func (d decimals) calculateLong(sign byte, a, b Value) (Value, error) {
 	if err := d.long(b, &y); err != nil {
 		return Value{}, err
 	}
+
 	var lost apd.Condition
 	var err error
 	switch sign {
@@ -256,9 +266,9 @@ func (d decimals) compare(f *frame, a, b Value) (int, error) {
 	if err := d.read(f, a, b); err != nil {
 		return 0, err
 	}
-	x, first := a.small()
-	y, second := b.small()
-	if first && second {
+	x, xIsSmall := a.small()
+	y, yIsSmall := b.small()
+	if xIsSmall && yIsSmall {
 		if x, y, ok := aligned(x, y); ok {
 			return cmp.Compare(x.units, y.units), nil
 		}
@@ -266,6 +276,7 @@ func (d decimals) compare(f *frame, a, b Value) (int, error) {
 	if err := f.spend(longSteps); err != nil {
 		return 0, err
 	}
+
 	var p, q apd.Decimal
 	if err := d.long(a, &p); err != nil {
 		return 0, err
@@ -308,6 +319,7 @@ func changeLong(how change, x *apd.Decimal) (err error) {
 	if x.Exponent >= 0 {
 		return nil
 	}
+
 	switch how {
 	case rounded:
 		halfUp := context

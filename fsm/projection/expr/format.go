@@ -46,14 +46,16 @@ func eachClause(s string, text func(string) error, visit func(clause) error) err
 		if err := text(plain); err != nil || !found {
 			return err
 		}
-		c, source := clause{places: -1}, rest
+		c := clause{places: -1}
+		source := rest
 		if strings.HasPrefix(rest, ".") {
 			end := 1
 			for end < len(rest) && '0' <= rest[end] && rest[end] <= '9' {
 				end++
 			}
 			var err error
-			if c.places, err = strconv.Atoi(rest[1:end]); err != nil || c.places > maxPlaces {
+			c.places, err = strconv.Atoi(rest[1:end])
+			if err != nil || c.places > maxPlaces {
 				return fmt.Errorf("%%%s needs 0 to %d digits behind its point", clip(rest[:end]), maxPlaces)
 			}
 			rest = rest[end:]
@@ -61,7 +63,8 @@ func eachClause(s string, text func(string) error, visit func(clause) error) err
 		if rest == "" {
 			return errors.New("the format ends within a clause; %% is a percent sign")
 		}
-		c.verb, s = rest[0], rest[1:]
+		c.verb = rest[0]
+		s = rest[1:]
 		_, size := utf8.DecodeRuneInString(rest)
 		source = source[:len(source)-len(rest)+size]
 		switch {
@@ -89,6 +92,7 @@ func (c *compiler) checkFormat(target ast.Expr, args []ast.Expr) error {
 	if err != nil || text.kind != String {
 		return nil // compiling the call itself reports this error
 	}
+
 	clauses := 0
 	err = eachClause(text.text, func(string) error { return nil }, func(clause) error {
 		clauses++
@@ -97,7 +101,9 @@ func (c *compiler) checkFormat(target ast.Expr, args []ast.Expr) error {
 	if err != nil || len(args) != 1 || args[0].Kind() != ast.ListKind {
 		return err
 	}
-	if list := args[0].AsList(); len(list.OptionalIndices()) == 0 && list.Size() != clauses {
+
+	list := args[0].AsList()
+	if len(list.OptionalIndices()) == 0 && list.Size() != clauses {
 		return fmt.Errorf("the format has %d clauses, but the list has %d elements", clauses, list.Size())
 	}
 	return nil
@@ -133,6 +139,7 @@ func (w *formatter) clause(c clause, v Value) error {
 	case v.kind != Number:
 		return fmt.Errorf("%%%c does not take a %s", c.verb, v.kind)
 	}
+
 	n, err := w.program.integer(w.frame, v)
 	if err != nil {
 		return err
@@ -161,6 +168,7 @@ func (w *formatter) value(v Value) error {
 	case Optional:
 		return errors.New("%s does not take an optional")
 	}
+
 	marks := "[]"
 	if v.kind == Map {
 		marks = "{}"
@@ -168,6 +176,7 @@ func (w *formatter) value(v Value) error {
 	if err := w.append(marks[:1]); err != nil {
 		return err
 	}
+
 	for i, element := range v.node.values {
 		before := ""
 		if i > 0 {
@@ -195,6 +204,7 @@ func (w *formatter) number(c clause, v Value) error {
 	if err := w.spend(longSteps + len(v.text)>>4); err != nil {
 		return err
 	}
+
 	var d apd.Decimal
 	if err := (decimals{}).long(v, &d); err != nil {
 		return err
@@ -203,22 +213,21 @@ func (w *formatter) number(c clause, v Value) error {
 	if places < 0 {
 		places = 6
 	}
+
 	exact := context
 	exact.Precision = 2*maxExponent + maxPlaces // enough digits to represent any number without rounding
-	var err error
-	switch form := byte('f'); c.verb {
+	switch c.verb {
 	case 'd':
 		d.Reduce(&d)
-		return w.append(d.Text(form))
+		return w.append(d.Text('f'))
 	case 'f':
-		_, err = exact.Quantize(&d, &d, int32(-places))
+		if _, err := exact.Quantize(&d, &d, int32(-places)); err != nil {
+			return err
+		}
 		if d.IsZero() {
-			d.Negative = false
+			d.Negative = false // a negative number that rounds to zero has no sign
 		}
-		if err == nil {
-			err = w.append(d.Text(form))
-		}
-		return err
+		return w.append(d.Text('f'))
 	}
 	return w.scientific(&d, places)
 }
@@ -230,6 +239,7 @@ func (w *formatter) scientific(d *apd.Decimal, places int) error {
 	if _, err := short.Round(d, d); err != nil {
 		return err
 	}
+
 	exponent := 0
 	if !d.IsZero() {
 		exponent = int(leading(d))

@@ -13,7 +13,9 @@ func (c *compiler) constantCall(call *calling) (compiled, error) {
 		if part.literal {
 			continue
 		}
-		if i < last && call.parts[last].literal && call.fn.literal != nil && last == len(call.fn.in)-1 {
+		endsWithLiteral := i < last && call.parts[last].literal
+		checksLast := call.fn.literal != nil && last == len(call.fn.in)-1
+		if endsWithLiteral && checksLast {
 			v, err := call.parts[last].run(nil)
 			if err == nil {
 				err = call.fn.literal(v)
@@ -24,6 +26,7 @@ func (c *compiler) constantCall(call *calling) (compiled, error) {
 		}
 		return out, nil
 	}
+
 	f := &frame{program: &Program{engine: c.engine, arithmetic: c.arithmetic}, work: maxConstantWork - c.constantWork}
 	v, err := call.run(f)
 	c.constantWork = maxConstantWork - max(f.work, 0)

@@ -12,18 +12,18 @@ func (c *compiler) has(args []ast.Expr, at sourcePos) (compiled, error) {
 		return compiled{}, at.fail("has() takes a member, such as has(state.balance)")
 	}
 	sel := args[0].AsSelect()
-	of, err := c.operand(sel.Operand(), sel.FieldName(), at)
+	receiver, err := c.operand(sel.Operand(), sel.FieldName(), at)
 	if err != nil {
 		return compiled{}, err
 	}
 	name := sel.FieldName()
 	c.nodes += len(name) >> 4
 	return compiled{kinds: setOf(Bool), run: func(f *frame) (Value, error) {
-		v, err := of.run(f)
+		v, err := receiver.run(f)
 		if err != nil {
 			return Value{}, err
 		}
-		found, err := f.optionalMember(v, name, of.path, at)
+		found, err := f.optionalMember(v, name, receiver.path, at)
 		return BoolOf(err == nil && len(found.node.values) == 1), err
 	}}, nil
 }
@@ -37,6 +37,7 @@ func (c *compiler) bind(args []ast.Expr, at sourcePos) (compiled, error) {
 	if err != nil {
 		return compiled{}, err
 	}
+
 	slot := c.declare(args[0].AsIdent())
 	defer c.forget(1)
 	body, err := c.expr(args[2])
@@ -61,21 +62,23 @@ func (c *compiler) optMap(name string, target ast.Expr, args []ast.Expr, at sour
 	if len(args) != 2 || args[0].Kind() != ast.IdentKind {
 		return compiled{}, at.fail("%s() takes a name and an expression", name)
 	}
-	of, err := c.expr(target)
+
+	receiver, err := c.expr(target)
 	if err != nil {
 		return compiled{}, err
 	}
 	slot := c.declare(args[0].AsIdent())
 	defer c.forget(1)
+
 	body, err := c.expr(args[1])
 	if err != nil {
 		return compiled{}, err
 	}
-	if !of.kinds.has(Optional) || !wrap && !body.kinds.has(Optional) {
+	if !receiver.kinds.has(Optional) || !wrap && !body.kinds.has(Optional) {
 		return compiled{}, at.fail("%s() needs an optional, such as state.?balance", name)
 	}
 	return compiled{kinds: setOf(Optional), run: func(f *frame) (Value, error) {
-		v, err := of.run(f)
+		v, err := receiver.run(f)
 		if err != nil || v.kind == Optional && v.Len() == 0 {
 			return v, err
 		}
@@ -83,7 +86,8 @@ func (c *compiler) optMap(name string, target ast.Expr, args []ast.Expr, at sour
 			return Value{}, at.fail("it takes an optional, not a %s", v.kind)
 		}
 		f.slots[slot] = v.node.values[0]
-		if v, err = body.run(f); err != nil {
+		v, err = body.run(f)
+		if err != nil {
 			return Value{}, err
 		}
 		if wrap {
@@ -102,20 +106,22 @@ func (c *compiler) orValue(name string, target ast.Expr, args []ast.Expr, at sou
 	if len(args) != 1 {
 		return compiled{}, at.fail("%s() takes one argument, not %d", name, len(args))
 	}
+
 	parts, err := c.exprs([]ast.Expr{target, args[0]})
 	if err != nil {
 		return compiled{}, err
 	}
-	of, other := parts[0], parts[1]
-	if !of.kinds.has(Optional) || !unwrap && !other.kinds.has(Optional) {
+	receiver, other := parts[0], parts[1]
+	if !receiver.kinds.has(Optional) || !unwrap && !other.kinds.has(Optional) {
 		return compiled{}, at.fail("%s() needs an optional, such as state.?balance", name)
 	}
+
 	out := compiled{kinds: anything}
 	if !unwrap {
 		out.kinds = setOf(Optional)
 	}
 	out.run = func(f *frame) (Value, error) {
-		v, err := of.run(f)
+		v, err := receiver.run(f)
 		switch {
 		case err != nil:
 			return Value{}, err
@@ -180,13 +186,15 @@ func (c *compiler) comprehension(name string, target ast.Expr, args []ast.Expr, 
 	form := c.over[name]
 	variables := 0
 	for _, n := range form.variables {
-		if rest := len(args) - n; rest >= form.least && rest <= form.most {
+		rest := len(args) - n
+		if rest >= form.least && rest <= form.most {
 			variables = n
 		}
 	}
 	if variables == 0 {
 		return compiled{}, at.fail("%s() does not take %d arguments", name, len(args))
 	}
+
 	over, err := c.expr(target)
 	if err != nil {
 		return compiled{}, err
@@ -194,6 +202,7 @@ func (c *compiler) comprehension(name string, target ast.Expr, args []ast.Expr, 
 	if over.kinds&setOf(List, Map) == nothing {
 		return compiled{}, at.fail("%s() goes over a list or map, not a %s", name, over.kinds)
 	}
+
 	c.loops++
 	if c.loops > MaxNesting {
 		return compiled{}, at.fail("comprehensions such as map() and filter() can be nested at most %d levels deep", MaxNesting)
@@ -203,17 +212,20 @@ func (c *compiler) comprehension(name string, target ast.Expr, args []ast.Expr, 
 		if arg.Kind() != ast.IdentKind {
 			return compiled{}, c.pos(arg.ID()).fail("this must be the name of a variable")
 		}
-		if n := arg.AsIdent(); len(l.slots) == 1 && n == args[0].AsIdent() {
+		n := arg.AsIdent()
+		if len(l.slots) == 1 && n == args[0].AsIdent() {
 			return compiled{}, c.pos(arg.ID()).fail("the variable %s is declared twice", n)
 		}
 		l.slots = append(l.slots, c.declare(arg.AsIdent()))
 	}
+
 	parts, err := c.exprs(args[variables:])
 	c.forget(variables)
 	c.loops--
 	if err != nil {
 		return compiled{}, err
 	}
+
 	l.nodes += c.nodes
 	l.body = parts[len(parts)-1]
 	if len(parts) == 2 {
@@ -223,10 +235,13 @@ func (c *compiler) comprehension(name string, target ast.Expr, args []ast.Expr, 
 }
 
 func (l *loop) compiled() (compiled, error) {
-	tests := slices.Contains([]string{"all", "exists", "exists_one", "existsOne", "filter"}, l.name)
-	if tests && !l.body.kinds.has(Bool) || l.filter != nil && !l.filter.kinds.has(Bool) {
+	bodyIsCondition := slices.Contains([]string{"all", "exists", "exists_one", "existsOne", "filter"}, l.name)
+	invalidBody := bodyIsCondition && !l.body.kinds.has(Bool)
+	invalidFilter := l.filter != nil && !l.filter.kinds.has(Bool)
+	if invalidBody || invalidFilter {
 		return compiled{}, l.at.fail("%s() needs a condition that is a bool", l.name)
 	}
+
 	switch l.name {
 	case "all":
 		return compiled{run: l.quantify(false), kinds: setOf(Bool)}, nil
@@ -236,7 +251,8 @@ func (l *loop) compiled() (compiled, error) {
 		return compiled{run: l.count, kinds: setOf(Bool)}, nil
 	case "filter":
 		condition := l.body
-		l.filter, l.body = &condition, variableOf(variable{slot: l.slots[0]})
+		l.filter = &condition
+		l.body = variableOf(variable{slot: l.slots[0]})
 	case "sortBy":
 		return compiled{run: l.sortBy, kinds: setOf(List)}, nil
 	case "transformMap":
@@ -255,6 +271,7 @@ func (l *loop) each(f *frame, do func(i int, n *node) (stop bool, err error)) er
 	if v.kind != List && v.kind != Map {
 		return l.at.fail("%s() goes over a list or map, not a %s", l.name, v.kind)
 	}
+
 	for i, value := range v.node.values {
 		if err := f.spend(1 + l.nodes); err != nil {
 			return l.at.wrap(err)
@@ -271,7 +288,8 @@ func (l *loop) each(f *frame, do func(i int, n *node) (stop bool, err error)) er
 		default:
 			f.slots[l.slots[0]] = value
 		}
-		if stop, err := do(i, v.node); stop || err != nil {
+		stop, err := do(i, v.node)
+		if stop || err != nil {
 			return err
 		}
 	}
@@ -292,20 +310,20 @@ func (l *loop) holds(f *frame, condition *compiled) (bool, error) {
 func (l *loop) quantify(decisive bool) eval {
 	return func(f *frame) (Value, error) {
 		decided := false
-		var first error
+		var firstErr error
 		err := l.each(f, func(int, *node) (bool, error) {
 			truth, err := l.holds(f, &l.body)
 			if err == nil {
 				decided = truth == decisive
 				return decided, nil
 			}
-			if first == nil {
-				first = err
+			if firstErr == nil {
+				firstErr = err
 			}
 			return false, f.outlive(err)
 		})
 		if err == nil && !decided {
-			err = first
+			err = firstErr
 		}
 		return BoolOf(decided == decisive), err
 	}
@@ -354,7 +372,8 @@ func (l *loop) transform(f *frame) (Value, error) {
 
 func (l *loop) transformed(f *frame) (v Value, passes bool, err error) {
 	if l.filter != nil {
-		if passes, err = l.holds(f, l.filter); err != nil || !passes {
+		passes, err = l.holds(f, l.filter)
+		if err != nil || !passes {
 			return Value{}, false, err
 		}
 	}

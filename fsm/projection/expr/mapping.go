@@ -13,23 +13,26 @@ import (
 // in byte order of their names.
 func (c *compiler) mapping(m ast.MapExpr, at sourcePos) (compiled, error) {
 	entries := m.Entries()
-	keys, values := make([]compiled, len(entries)), make([]compiled, len(entries))
-	maybe := make([]bool, len(entries))
+	keys := make([]compiled, len(entries))
+	values := make([]compiled, len(entries))
+	isOptional := make([]bool, len(entries))
 	names := make([]string, 0, len(entries)) // the keys that are literals
 	for i, e := range entries {
 		entry := e.AsMapEntry()
-		maybe[i] = entry.IsOptional()
+		isOptional[i] = entry.IsOptional()
 		var err error
-		if keys[i], err = c.expr(entry.Key()); err != nil {
+		keys[i], err = c.expr(entry.Key())
+		if err != nil {
 			return compiled{}, err
 		}
 		if !keys[i].kinds.has(String) {
 			return compiled{}, c.pos(entry.Key().ID()).fail("a map's key must be a string, not a %s; string(…) makes one", keys[i].kinds)
 		}
-		if values[i], err = c.expr(entry.Value()); err != nil {
+		values[i], err = c.expr(entry.Value())
+		if err != nil {
 			return compiled{}, err
 		}
-		if entry.Key().Kind() == ast.LiteralKind && !maybe[i] {
+		if entry.Key().Kind() == ast.LiteralKind && !isOptional[i] {
 			v, _ := c.literal(entry.Key())
 			if slices.Contains(names, v.text) {
 				return compiled{}, c.pos(entry.Key().ID()).fail("the key %q is there twice", clip(v.text))
@@ -40,7 +43,7 @@ func (c *compiler) mapping(m ast.MapExpr, at sourcePos) (compiled, error) {
 	if len(names) == len(entries) {
 		return compiled{run: fixedMap(names, values, at), kinds: setOf(Map)}, nil
 	}
-	return compiled{run: computedMap(keys, values, maybe, at), kinds: setOf(Map)}, nil
+	return compiled{run: computedMap(keys, values, isOptional, at), kinds: setOf(Map)}, nil
 }
 
 // fixedMap makes maps whose names are all literals. The results share the list of names.
@@ -66,7 +69,7 @@ func fixedMap(source []string, values []compiled, at sourcePos) eval {
 	}
 }
 
-func computedMap(keys, values []compiled, maybe []bool, at sourcePos) eval {
+func computedMap(keys, values []compiled, isOptional []bool, at sourcePos) eval {
 	return func(f *frame) (Value, error) {
 		if err := f.spend(1 + len(values)); err != nil {
 			return Value{}, at.wrap(err)
@@ -84,7 +87,7 @@ func computedMap(keys, values []compiled, maybe []bool, at sourcePos) eval {
 			if err != nil {
 				return Value{}, err
 			}
-			if maybe[i] {
+			if isOptional[i] {
 				if v.kind != Optional {
 					return Value{}, at.fail("a member with '?' must be an optional, not a %s", v.kind)
 				}
@@ -93,7 +96,8 @@ func computedMap(keys, values []compiled, maybe []bool, at sourcePos) eval {
 				}
 				v = v.node.values[0]
 			}
-			if err := f.spend(textSteps(len(key.text)) * bits.Len(uint(len(keys)))); err != nil { // charge for sorting the keys
+			sortSteps := textSteps(len(key.text)) * bits.Len(uint(len(keys)))
+			if err := f.spend(sortSteps); err != nil {
 				return Value{}, at.wrap(err)
 			}
 			out.add(key.text, v)
@@ -117,49 +121,52 @@ func (c *compiler) index(operand, key ast.Expr, at sourcePos, optional bool) (co
 			return c.member(operand, v.text, at, optional)
 		}
 	}
-	of, err := c.expr(operand)
+
+	container, err := c.expr(operand)
 	if err != nil {
 		return compiled{}, err
 	}
-	by, err := c.expr(key)
+	subscript, err := c.expr(key)
 	if err != nil {
 		return compiled{}, err
 	}
-	if of.kinds&setOf(List, Map, Optional) == nothing {
-		return compiled{}, at.fail("a %s has no elements", of.kinds)
+	if container.kinds&setOf(List, Map, Optional) == nothing {
+		return compiled{}, at.fail("a %s has no elements", container.kinds)
 	}
-	if by.kinds&setOf(Number, String) == nothing {
-		return compiled{}, at.fail("an index must be a number or a string, not a %s", by.kinds)
+	if subscript.kinds&setOf(Number, String) == nothing {
+		return compiled{}, at.fail("an index must be a number or a string, not a %s", subscript.kinds)
 	}
+
 	out := compiled{kinds: anything}
 	if optional {
 		out.kinds = setOf(Optional)
 	}
 	out.run = func(f *frame) (Value, error) {
-		v, err := of.run(f)
+		v, err := container.run(f)
 		if err != nil {
 			return Value{}, err
 		}
-		k, err := by.run(f)
+		k, err := subscript.run(f)
 		if err != nil {
 			return Value{}, err
 		}
-		maybe := optional || v.kind == Optional
-		if maybe {
-			var there bool
-			if v, there = f.present(v); !there {
+		isOptional := optional || v.kind == Optional
+		if isOptional {
+			var present bool
+			v, present = f.present(v)
+			if !present {
 				return none, nil
 			}
 		}
-		found, missing, err := f.element(v, k, of.path)
+		found, whyAbsent, err := f.element(v, k, container.path)
 		switch {
 		case err != nil:
 			return Value{}, at.wrap(err)
-		case maybe && missing != "":
+		case isOptional && whyAbsent != "":
 			return none, nil
-		case missing != "":
-			return Value{}, at.fail("%s", missing)
-		case maybe:
+		case whyAbsent != "":
+			return Value{}, at.fail("%s", whyAbsent)
+		case isOptional:
 			return someOf(found), nil
 		}
 		return found, nil
@@ -167,8 +174,8 @@ func (c *compiler) index(operand, key ast.Expr, at sourcePos, optional bool) (co
 	return out, nil
 }
 
-// element returns v[key]. If there is no such element, missing holds the error message.
-func (f *frame) element(v, key Value, path string) (found Value, missing string, err error) {
+// element returns v[key]. If there is no such element, whyAbsent holds the error message.
+func (f *frame) element(v, key Value, path string) (found Value, whyAbsent string, err error) {
 	switch {
 	case v.kind == Map && key.kind == String:
 		if err := f.spend(textSteps(len(key.text))); err != nil {

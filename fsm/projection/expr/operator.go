@@ -47,6 +47,7 @@ func (c *compiler) conditional(args []ast.Expr, at sourcePos) (compiled, error) 
 	if err != nil {
 		return compiled{}, err
 	}
+
 	cond := parts[0]
 	yes := parts[1]
 	no := parts[2]
@@ -75,6 +76,7 @@ func (c *compiler) logical(args []ast.Expr, at sourcePos, decisive bool) (compil
 	if err != nil {
 		return compiled{}, err
 	}
+
 	sign := "&&"
 	if decisive {
 		sign = "||"
@@ -85,7 +87,7 @@ func (c *compiler) logical(args []ast.Expr, at sourcePos, decisive bool) (compil
 		}
 	}
 	return compiled{kinds: setOf(Bool), run: func(f *frame) (Value, error) {
-		var first error
+		var firstErr error
 		for _, part := range parts {
 			v, err := part.run(f)
 			if err == nil && v.kind != Bool {
@@ -98,12 +100,12 @@ func (c *compiler) logical(args []ast.Expr, at sourcePos, decisive bool) (compil
 				if err := f.outlive(err); err != nil {
 					return Value{}, err
 				}
-				if first == nil {
-					first = err
+				if firstErr == nil {
+					firstErr = err
 				}
 			}
 		}
-		return BoolOf(!decisive), first
+		return BoolOf(!decisive), firstErr
 	}}, nil
 }
 
@@ -112,6 +114,7 @@ func (c *compiler) unary(arg ast.Expr, negate bool, at sourcePos) (compiled, err
 	if err != nil {
 		return compiled{}, err
 	}
+
 	sign, want := "!", Bool
 	if negate {
 		sign, want = "-", Number
@@ -143,10 +146,12 @@ func (c *compiler) equality(args []ast.Expr, equal bool, at sourcePos) (compiled
 	if err != nil {
 		return compiled{}, err
 	}
+
 	left, right := parts[0], parts[1]
 	if c.engine >= Decimals {
 		for _, k := range []Kind{Timestamp, Duration} {
-			if both := setOf(k, String); left.kinds|right.kinds == both && left.kinds != both && right.kinds != both {
+			both := setOf(k, String)
+			if left.kinds|right.kinds == both && left.kinds != both && right.kinds != both {
 				return compiled{}, at.fail("a %s never equals a string: convert the string with %s('…')", k, k)
 			}
 		}
@@ -171,12 +176,13 @@ func (c *compiler) membership(args []ast.Expr, at sourcePos) (compiled, error) {
 	if err != nil {
 		return compiled{}, err
 	}
-	what, in := parts[0], parts[1]
+
+	needle, in := parts[0], parts[1]
 	if in.kinds&setOf(List, Map) == nothing {
 		return compiled{}, at.fail("'in' looks into a list or map, not a %s", in.kinds)
 	}
 	return compiled{kinds: setOf(Bool), run: func(f *frame) (Value, error) {
-		a, err := what.run(f)
+		a, err := needle.run(f)
 		if err != nil {
 			return Value{}, err
 		}
@@ -192,7 +198,8 @@ func (c *compiler) membership(args []ast.Expr, at sourcePos) (compiled, error) {
 			return BoolOf(a.kind == String && b.node.find(a.text) >= 0), nil
 		case List:
 			for _, element := range b.node.values {
-				if same, err := f.equal(a, element); err != nil || same {
+				same, err := f.equal(a, element)
+				if err != nil || same {
 					return BoolOf(same), at.wrap(err)
 				}
 			}
@@ -226,11 +233,13 @@ func (c *compiler) binary(args []ast.Expr, op *binaryOp, at sourcePos) (compiled
 	if err != nil {
 		return compiled{}, err
 	}
+
 	left, right := parts[0], parts[1]
 	result := nothing
 	for a := Null; a <= Optional; a++ {
 		for b := Null; b <= Optional; b++ {
-			if k, ok := op.result(a, b); ok && left.kinds.has(a) && right.kinds.has(b) {
+			k, ok := op.result(a, b)
+			if ok && left.kinds.has(a) && right.kinds.has(b) {
 				result |= setOf(k)
 			}
 		}

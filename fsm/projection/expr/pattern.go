@@ -43,11 +43,12 @@ func CompileTranslated(source, re2 string, most, classes int) (*Pattern, error) 
 	}
 	tree, err := syntax.Parse(re2, syntax.Perl&^syntax.UnicodeGroups)
 	if err != nil {
-		if _, known := syntax.Parse(re2, syntax.Perl); known == nil {
+		if _, unicodeErr := syntax.Parse(re2, syntax.Perl); unicodeErr == nil {
 			return nil, errors.New(`a pattern has no \p classes: what they hold depends on the version of Unicode`)
 		}
 		return nil, err
 	}
+
 	repeats, err := repeatsOf(tree)
 	if err != nil {
 		return nil, err
@@ -57,6 +58,7 @@ func CompileTranslated(source, re2 string, most, classes int) (*Pattern, error) 
 	if weight > MaxPatterns {
 		return nil, fmt.Errorf("the pattern is too complex: %d bytes times %d copies that its repeats make, the most is %d", size, repeats, MaxPatterns)
 	}
+
 	re, err := regexp.Compile(re2)
 	if err != nil {
 		return nil, err
@@ -123,7 +125,7 @@ func foldsBeyondASCII(re *syntax.Regexp) bool {
 // plainClass reports whether a class, given by its ranges, contains either all characters beyond
 // ASCII or none. longS and kelvin don't count.
 func plainClass(ranges []rune) bool {
-	has := func(r rune) bool {
+	inClass := func(r rune) bool {
 		for i := 0; i < len(ranges); i += 2 {
 			if ranges[i] <= r && r <= ranges[i+1] {
 				return true
@@ -131,14 +133,15 @@ func plainClass(ranges []rune) bool {
 		}
 		return false
 	}
-	all := has(utf8.RuneSelf)
+
+	includesNonASCII := inClass(utf8.RuneSelf)
 	for i := 0; i < len(ranges); i += 2 {
 		// Membership changes only where a range begins, and after its end.
 		for _, r := range []rune{ranges[i], ranges[i+1] + 1} {
-			if r >= utf8.RuneSelf && r <= utf8.MaxRune && has(r) != all && r != longS && r != kelvin {
+			if r >= utf8.RuneSelf && r <= utf8.MaxRune && inClass(r) != includesNonASCII && r != longS && r != kelvin {
 				return false
 			}
-			if r > utf8.RuneSelf && has(r-1) != all && r-1 != longS && r-1 != kelvin {
+			if r > utf8.RuneSelf && inClass(r-1) != includesNonASCII && r-1 != longS && r-1 != kelvin {
 				return false
 			}
 		}

@@ -25,7 +25,8 @@ func sum(f *frame, a []Value) (Value, error) {
 			return Value{}, err
 		}
 		var err error
-		if total, err = f.program.calculate(f, '+', total, v); err != nil {
+		total, err = f.program.calculate(f, '+', total, v)
+		if err != nil {
 			return Value{}, err
 		}
 	}
@@ -50,7 +51,8 @@ func (f *frame) sortedBy(values, keys []Value) (Value, error) {
 		steps := textSteps(len(key.text)) * bits.Len(uint(len(keys)))
 		if key.kind == Number {
 			var err error
-			if key, err = f.program.change(f, same, key); err != nil {
+			key, err = f.program.change(f, same, key)
+			if err != nil {
 				return Value{}, err
 			}
 			steps = textSteps(len(key.text)) * bits.Len(uint(len(keys)))
@@ -60,11 +62,13 @@ func (f *frame) sortedBy(values, keys []Value) (Value, error) {
 		}
 		all = append(all, element{key, values[i]})
 	}
+
 	unmetered := &frame{program: f.program, work: math.MaxInt}
 	slices.SortStableFunc(all, func(x, y element) int {
 		n, _ := unmetered.compare(x.key, y.key) // kinds that can't be compared were refused above
 		return n
 	})
+
 	out := make([]Value, len(all))
 	for i, e := range all {
 		out[i] = e.value
@@ -99,7 +103,7 @@ func extreme(direction int) func(*frame, []Value) (Value, error) {
 		if err := f.spend(len(args)); err != nil {
 			return Value{}, err
 		}
-		var best, most Value
+		var best, bestNumber Value
 		for i, v := range args {
 			if v.kind != Number {
 				return Value{}, kindError("it", v)
@@ -108,10 +112,12 @@ func extreme(direction int) func(*frame, []Value) (Value, error) {
 			if err != nil {
 				return Value{}, err
 			}
-			if order, err := f.program.compare(f, n, most); err != nil {
+			order, err := f.program.compare(f, n, bestNumber)
+			if err != nil {
 				return Value{}, err
-			} else if i == 0 || order == direction {
-				best, most = v, n
+			}
+			if i == 0 || order == direction {
+				best, bestNumber = v, n
 			}
 		}
 		return best, nil
@@ -127,7 +133,8 @@ func distinct(f *frame, a []Value) (Value, error) {
 			if err != nil {
 				return Value{}, err
 			}
-			if known = same; known {
+			if same {
+				known = true
 				break
 			}
 		}

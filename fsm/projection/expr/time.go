@@ -33,7 +33,8 @@ func timeValue(kind Kind, seconds, ns int64) Value {
 	seconds += ns / 1e9
 	ns %= 1e9
 	if ns < 0 {
-		seconds, ns = seconds-1, ns+1e9
+		seconds--
+		ns += 1e9
 	}
 	return Value{kind: kind, bits: uint64(seconds), part: int32(ns)}
 }
@@ -45,7 +46,8 @@ func shifted(kind Kind, v, other Value, by int64) Value {
 
 // parts returns seconds and nanoseconds with the same sign.
 func (v Value) parts() (seconds, ns int64) {
-	if seconds, ns = int64(v.bits), int64(v.part); seconds < 0 && ns > 0 {
+	seconds, ns = int64(v.bits), int64(v.part)
+	if seconds < 0 && ns > 0 {
 		return seconds + 1, ns - 1e9
 	}
 	return seconds, ns
@@ -53,22 +55,24 @@ func (v Value) parts() (seconds, ns int64) {
 
 // inRange returns an error if a timestamp or duration is out of the engine's range.
 func (f *frame) inRange(v Value) (Value, error) {
-	in, first := &timeRanges[f.program.engine], f.program.engine == Doubles
+	bounds := &timeRanges[f.program.engine]
+	isFirstEngine := f.program.engine == Doubles
 	seconds, ns := v.parts()
 	var ok bool
 	switch {
 	case v.kind == Duration:
-		ok = -in.duration <= seconds && seconds <= in.duration
-		if all := seconds*1e9 + ns; first && ok && seconds != 0 {
-			ok = all < 0 == (seconds < 0) // otherwise the nanoseconds overflowed an int64
+		ok = -bounds.duration <= seconds && seconds <= bounds.duration
+		totalNanos := seconds*1e9 + ns
+		if isFirstEngine && ok && seconds != 0 {
+			ok = totalNanos < 0 == (seconds < 0) // otherwise the nanoseconds overflowed an int64
 		}
-	case first:
-		ok = in.first <= seconds && seconds <= in.last
+	case isFirstEngine:
+		ok = bounds.first <= seconds && seconds <= bounds.last
 	default:
-		ok = in.first <= int64(v.bits) && int64(v.bits) <= in.last
+		ok = bounds.first <= int64(v.bits) && int64(v.bits) <= bounds.last
 	}
 	if !ok {
-		return Value{}, in.err
+		return Value{}, bounds.err
 	}
 	return v, nil
 }
@@ -118,7 +122,8 @@ func toDuration(f *frame, a []Value) (Value, error) {
 	}
 	if f.program.engine >= Decimals && s != "" { // the duration may exceed the range of time.Duration
 		n, err := strconv.ParseInt(s[:len(s)-1], 10, 48)
-		if unit := map[byte]int64{'h': 3600, 'm': 60, 's': 1}[s[len(s)-1]]; err == nil && unit > 0 {
+		unit := map[byte]int64{'h': 3600, 'm': 60, 's': 1}[s[len(s)-1]]
+		if err == nil && unit > 0 {
 			return f.inRange(timeValue(Duration, n*unit, 0))
 		}
 	}
@@ -140,6 +145,7 @@ func addTimeFunctions(methods map[string]*function, text, number kinds) {
 		"getSeconds":      time.Time.Second,
 		"getMilliseconds": func(t time.Time) int { return t.Nanosecond() / 1e6 },
 	}
+
 	units := map[string]int64{"getHours": 3600e9, "getMinutes": 60e9, "getSeconds": 1e9, "getMilliseconds": 1e6}
 	for name, part := range parts {
 		in := setOf(Timestamp)
