@@ -50,9 +50,9 @@ func (g *Registry) CheckBinary(e *event.Event) error {
 	}
 	renamed := *e
 	renamed.Type = g.Current(e.Type)
-	_, asStored := g.Choose(e)
-	_, asRenamed := g.Choose(&renamed)
-	if cmp.Or(asStored, asRenamed) == nil {
+	_, storedErr := g.Choose(e)
+	_, renamedErr := g.Choose(&renamed)
+	if cmp.Or(storedErr, renamedErr) == nil {
 		return nil
 	}
 	return fmt.Errorf("appends of type %s with content type %s would be rejected, because schemas describe JSON: "+

@@ -19,7 +19,8 @@ func (g *Registry) down(e *event.Event, typ string, number uint32) bool {
 			if older == "" {
 				return false
 			}
-			e.Type, e.Schema = older, g.Newest(older)
+			e.Type = older
+			e.Schema = g.Newest(older)
 		case e.Type == typ && !g.stepDown(e, number), e.Type != typ && !g.stepDown(e, 0):
 			return false
 		}
@@ -45,13 +46,15 @@ func (g *Registry) stepDown(e *event.Event, least uint32) bool {
 		if err != nil || older > 0 && c.steps[older-1].plain(data) != nil {
 			return false
 		}
-		e.Data, e.Schema = data, older
+		e.Data = data
+		e.Schema = older
 		return true
 	}
 	if e.Schema == 1 && s.upcasts[0] == nil {
 		e.Schema = 0
 		return true
 	}
+
 	for older := e.Schema; older > least; {
 		older--
 		if older > 0 && c.steps[older-1].plain(e.Data) != nil {
@@ -68,18 +71,18 @@ func (g *Registry) stepDown(e *event.Event, least uint32) bool {
 // givesAgain reports whether e's data can be served unchanged as version older, because upcasting it from that version
 // reproduces it. The upcast may drop fields, which an older client would ignore.
 func (g *Registry) givesAgain(e *event.Event, older uint32) bool {
-	again := *e
-	again.Schema = older
-	_, err := g.upcastThrough(&again, math.MaxInt, func(typ string, _ uint32) uint32 {
+	upcasted := *e
+	upcasted.Schema = older
+	_, err := g.upcastThrough(&upcasted, math.MaxInt, func(typ string, _ uint32) uint32 {
 		if typ != e.Type {
 			return 0
 		}
 		return e.Schema
 	})
-	if err != nil || again.Type == e.Type && again.Schema != e.Schema {
+	if err != nil || upcasted.Type == e.Type && upcasted.Schema != e.Schema {
 		return false
 	}
-	part, _, err := decode(again.Data)
+	part, _, err := decode(upcasted.Data)
 	if err != nil {
 		return false
 	}
@@ -92,12 +95,16 @@ func contains(whole, part any) bool {
 	switch part := part.(type) {
 	case map[string]any:
 		whole, ok := whole.(map[string]any)
+		if !ok {
+			return false
+		}
 		for name, member := range part {
-			if there, has := whole[name]; !ok || !has || !contains(there, member) {
+			counterpart, found := whole[name]
+			if !found || !contains(counterpart, member) {
 				return false
 			}
 		}
-		return ok
+		return true
 	case []any:
 		whole, ok := whole.([]any)
 		if !ok || len(whole) != len(part) {
