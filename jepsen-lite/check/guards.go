@@ -32,6 +32,7 @@ func checkGuards(v *evidence, _ Options, verdict *Verdict) {
 			verdict.problem("%s", fault)
 		}
 	}
+
 	for _, op := range v.appends {
 		if op.Outcome != history.Refused || op.Code != codeGuardFailed && op.Code != codeFoldFailed {
 			continue
@@ -44,6 +45,7 @@ func checkGuards(v *evidence, _ Options, verdict *Verdict) {
 			verdict.problem("%s was refused (%s), though its events had been acknowledged to %s", opName(op), op.Code, opName(ack))
 		}
 	}
+
 	verdict.Detail = fmt.Sprintf("%s of the bank; %s; %s refused by a guard, %s that can't be folded", count(moves, "event"),
 		count(guarding, "guarding generation"), count(int(verdict.Counts[codeGuardFailed]), "append"), comma(int(verdict.Counts[codeFoldFailed])))
 }
@@ -111,12 +113,14 @@ func (t *trial) explains() bool {
 		end := t.to
 		s := rowState{}
 		if i >= 0 {
-			begin, s = states[i].position, states[i]
+			begin = states[i].position
+			s = states[i]
 		}
 		if i+1 < len(states) {
 			end = min(end, states[i+1].position-1)
 		}
-		if begin = max(begin, t.from); begin > end {
+		begin = max(begin, t.from)
+		if begin > end {
 			continue
 		}
 		for _, number := range t.numbers() {
@@ -153,11 +157,11 @@ func (t *trial) explainedBy(s rowState, begin uint64, number uint32) bool {
 		if !t.g.Matches(&e) {
 			continue
 		}
-		next, changed, refused, ours := t.step(s, &e)
+		next, changed, refused, sameRow := t.step(s, &e)
 		if place == r.Event {
 			return refused != nil && t.fits(*refused, s)
 		}
-		if !ours {
+		if !sameRow {
 			continue
 		}
 		if refused != nil {
@@ -174,12 +178,12 @@ func (t *trial) explainedBy(s rowState, begin uint64, number uint32) bool {
 type refusedFor struct{ rule string }
 
 // step folds an event of the append into the row, if it belongs to that row.
-func (t *trial) step(s rowState, e *event.Event) (next []byte, changed bool, refused *refusedFor, ours bool) {
-	brought, err := t.evidence.defined().last().Upcast(t.g.Generation, e)
+func (t *trial) step(s rowState, e *event.Event) (next []byte, changed bool, refused *refusedFor, sameRow bool) {
+	upcast, err := t.evidence.defined().last().Upcast(t.g.Generation, e)
 	if err != nil {
 		return nil, false, &refusedFor{}, true
 	}
-	in := projection.NewInput(brought)
+	in := projection.NewInput(upcast)
 	key, ok, err := t.g.Key(in)
 	if err != nil {
 		return nil, false, &refusedFor{}, true
@@ -187,7 +191,8 @@ func (t *trial) step(s rowState, e *event.Event) (next []byte, changed bool, ref
 	if !ok || key != t.op.Refusal.Key {
 		return nil, false, nil, false
 	}
-	if _, guarded := t.g.Concerns(brought.Type); s.failed > 0 || guarded && t.g.lost {
+	_, guarded := t.g.Concerns(upcast.Type)
+	if s.failed > 0 || guarded && t.g.lost {
 		return nil, false, &refusedFor{}, true
 	}
 	next, changed, violation, err := t.g.Step(s.state, in, true)

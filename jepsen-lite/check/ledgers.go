@@ -38,7 +38,8 @@ type commit struct {
 
 func (v *evidence) commits(d *history.Decision) (found []commit) {
 	for i := range d.Tries {
-		if try := &d.Tries[i]; len(try.Events) > 0 {
+		try := &d.Tries[i]
+		if len(try.Events) > 0 {
 			for _, place := range v.placesOf(try.Events[0].Note()) {
 				found = append(found, commit{try, place})
 			}
@@ -76,7 +77,8 @@ func happened(by, position uint64) bool { return by > 0 && by <= position }
 func (s selection) at(position uint64) (state []string) {
 	types := s.v.defined().at(position).Types()
 	for _, place := range s.places {
-		switch e := &s.v.log[place]; {
+		e := &s.v.log[place]
+		switch {
 		case uint64(place) >= position || happened(s.v.deleted[place], position):
 		case !happened(s.v.erased[place], position):
 			upcasts := max(0, int(types.Newest(e.Type))-int(e.Schema))
@@ -118,7 +120,8 @@ const (
 
 // changes returns the positions in (from, to] at which the state changes, each with the kind of change.
 func (s selection) changes(from, to uint64) map[uint64]string {
-	v, found := s.v, map[uint64]string{}
+	v := s.v
+	found := map[uint64]string{}
 	add := func(position uint64, kind string) {
 		if from < position && position <= to {
 			found[position] = kind
@@ -131,7 +134,9 @@ func (s selection) changes(from, to uint64) map[uint64]string {
 			add(uint64(appended), byAppend)
 		}
 		add(v.erased[place], byErasure)
-		switch stream, by := v.log[place].Stream, v.deleted[place]; {
+		stream := v.log[place].Stream
+		by := v.deleted[place]
+		switch {
 		case event.Category(stream) == history.ExpiringCategory:
 			add(by, byExpiry)
 		case slices.ContainsFunc(v.ends[stream], func(e end) bool { return uint64(e.place)+1 == by }):
@@ -140,8 +145,12 @@ func (s selection) changes(from, to uint64) map[uint64]string {
 			add(by, byTruncation)
 		}
 	}
-	for _, place := range v.byStream[event.StreamTypes][v.versionAt(event.StreamTypes, from):v.versionAt(event.StreamTypes, max(from, to))] {
-		if before := uint64(place); !slices.Equal(s.at(before), s.at(before+1)) {
+
+	firstSchema := v.versionAt(event.StreamTypes, from)
+	endSchema := v.versionAt(event.StreamTypes, max(from, to))
+	for _, place := range v.byStream[event.StreamTypes][firstSchema:endSchema] {
+		before := uint64(place)
+		if !slices.Equal(s.at(before), s.at(before+1)) {
 			add(before+1, byUpcast)
 		}
 	}
@@ -151,7 +160,8 @@ func (s selection) changes(from, to uint64) map[uint64]string {
 // appendEnd returns the last position of the append that wrote the event at a place. No state exists within an append.
 func (v *evidence) appendEnd(place int) int {
 	name, _, _ := strings.Cut(v.log[place].Note(), ".")
-	for place++; place < len(v.log) && strings.HasPrefix(v.log[place].Note(), name+"."); {
+	place++
+	for place < len(v.log) && strings.HasPrefix(v.log[place].Note(), name+".") {
 		place++
 	}
 	return place

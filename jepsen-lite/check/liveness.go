@@ -22,7 +22,8 @@ const (
 )
 
 func checkLiveness(v *evidence, _ Options, verdict *Verdict) {
-	probes, rates := 0, ""
+	probes := 0
+	rates := ""
 	for i := range v.h.Episodes {
 		e := &episode{Episode: &v.h.Episodes[i], evidence: v, verdict: verdict, reported: map[string]bool{}}
 		e.checkService()
@@ -84,11 +85,13 @@ func (e *episode) checkService() {
 			}
 		}
 	}
+
 	for _, failed := range lapsed {
 		if !failed {
 			return
 		}
 	}
+
 	if len(lapsed) == 0 {
 		e.verdict.undecided("%s: no node was probed after the grace period", e.Fault)
 		return
@@ -118,10 +121,11 @@ func (e *episode) checkProgress() {
 	}
 	end := e.Probes[len(e.Probes)-1].At
 	middle := (e.Start + end) / 2
-	if !slices.ContainsFunc(e.evidence.h.Ops, func(op history.Op) bool {
+	progressed := slices.ContainsFunc(e.evidence.h.Ops, func(op history.Op) bool {
 		acknowledged := op.Append != nil && op.Outcome == history.OK
 		return acknowledged && middle <= op.End && op.Start <= end
-	}) {
+	})
+	if !progressed {
 		e.verdict.problem("%s: no append was acknowledged in the second half", e.Fault)
 	}
 }
@@ -160,7 +164,8 @@ func (e *episode) exited(s history.Status) bool {
 }
 
 func (e *episode) checkLeaders() {
-	term, elections := uint64(0), 0
+	term := uint64(0)
+	elections := 0
 	for _, s := range e.Statuses {
 		if s.Leader == "" || s.Term <= term {
 			continue
@@ -168,7 +173,9 @@ func (e *episode) checkLeaders() {
 		if term > 0 {
 			elections++
 			// An election at the end of the grace period only shows in the next status.
-			if e.due(max(e.Start, s.At-serveTime)) || elections > maxElections && !e.Unsteady {
+			afterGrace := e.due(max(e.Start, s.At-serveTime))
+			tooMany := elections > maxElections && !e.Unsteady
+			if afterGrace || tooMany {
 				e.problem(s.Leader, s.At, "leadership is not stable: won election %d of the episode, in term %d", elections, s.Term)
 			}
 		}

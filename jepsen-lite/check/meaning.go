@@ -27,10 +27,12 @@ func checkMeaning(v *evidence, o Options, verdict *Verdict) {
 	}
 	done := 0
 	for i := range v.h.Ops {
-		if op := &v.h.Ops[i]; op.Outcome == history.OK && op.Process == nil && op.Start <= v.h.Length {
+		op := &v.h.Ops[i]
+		if op.Outcome == history.OK && op.Process == nil && op.Start <= v.h.Length {
 			done++
 		}
 	}
+
 	rate := 0.0
 	if v.h.Length > 0 {
 		rate = float64(done) / v.given(0, v.h.Length).Seconds()
@@ -51,6 +53,7 @@ func checkMeaning(v *evidence, o Options, verdict *Verdict) {
 			verdict.undecided("no node had any %s", counter)
 		}
 	}
+
 	verdict.Detail = fmt.Sprintf("%s acknowledged, %.1f/s; %s", count(done, "operation"), rate, count(len(v.h.Faults), "fault"))
 }
 
@@ -101,6 +104,7 @@ func checkUsed(v *evidence, verdict *Verdict) {
 			refused[op.Workload]++
 		}
 	}
+
 	for _, w := range v.h.Workloads {
 		if used[w] < leastUse {
 			verdict.undecided("workload %s: only %d operations succeeded", w, used[w])
@@ -134,7 +138,8 @@ func (v *evidence) leastDone(version uint32, kind func(*history.Op) bool) int {
 	}
 	tried := 0
 	for i := range v.h.Ops {
-		if op := &v.h.Ops[i]; kind(op) && v.least(op) >= since {
+		op := &v.h.Ops[i]
+		if kind(op) && v.least(op) >= since {
 			tried++
 		}
 	}
@@ -145,16 +150,19 @@ func (v *evidence) leastDone(version uint32, kind func(*history.Op) bool) int {
 func (v *evidence) upgraded(to uint32) (since uint64, old bool) {
 	since = uint64(len(v.log)) + 1
 	for i := range v.log {
-		var said struct {
+		var body struct {
 			Born   uint32 `json:"cluster_version"`
 			Raised uint32 `json:"version"`
 		}
-		if e := &v.log[i]; e.Stream != event.StreamLog || json.Unmarshal(e.Data, &said) != nil {
+		e := &v.log[i]
+		if e.Stream != event.StreamLog || json.Unmarshal(e.Data, &body) != nil {
 			continue
 		}
-		if version := max(said.Born, said.Raised); version >= to {
+		version := max(body.Born, body.Raised)
+		if version >= to {
 			return uint64(i) + 1, old
-		} else if version > 0 {
+		}
+		if version > 0 {
 			old = true
 		}
 	}
@@ -169,7 +177,8 @@ func checkSearched(v *evidence, verdict *Verdict) {
 	}
 	for i := range v.h.Nodes {
 		for _, kind := range []string{"answers", "files", "tables"} {
-			if n := &v.h.Nodes[i]; n.Traces.Kept[kind] == 0 {
+			n := &v.h.Nodes[i]
+			if n.Traces.Kept[kind] == 0 {
 				verdict.undecided("the search of the %s of %s found nothing, not even data that is not erased", kind, n.Name)
 			}
 		}

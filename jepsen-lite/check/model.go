@@ -46,7 +46,8 @@ const deletedBit = 1 << 63
 
 // apply reports whether s is legal in the given state, and returns the next state.
 func (s *step) apply(state uint64) (bool, uint64) {
-	version, shown := state&^deletedBit, state
+	version := state &^ deletedBit
+	shown := state
 	if state != version {
 		shown = 0
 	}
@@ -56,7 +57,8 @@ func (s *step) apply(state uint64) (bool, uint64) {
 	case adds:
 		return !s.lost && version == s.first-1, s.last
 	case joins:
-		if s.lost || version < s.first-1 || version >= s.first && version < s.last {
+		insideAppend := version >= s.first && version < s.last
+		if s.lost || version < s.first-1 || insideAppend {
 			return false, state
 		}
 		if version >= s.last {
@@ -130,11 +132,14 @@ func (v *evidence) partitions() []partition {
 	for _, g := range v.groups {
 		v.appendSteps(g, add)
 	}
+
 	for _, op := range v.reads {
-		if r := op.Read; !r.Local && r.Stream != "" {
+		r := op.Read
+		if !r.Local && r.Stream != "" {
 			add(r.Stream, &step{op: op, kind: stands, at: r.Version}, int64(op.Start), int64(op.End))
 		}
 	}
+
 	v.deletionSteps(add)
 	var parts []partition
 	for _, stream := range slices.Sorted(maps.Keys(steps)) {
@@ -152,7 +157,8 @@ func (v *evidence) appendSteps(g *group, add func(stream string, s *step, call, 
 		case history.OK:
 			written := v.written(op.Append)
 			for stream, s := range written {
-				s.op, s.kind = op, adds
+				s.op = op
+				s.kind = adds
 				if op.Append.Duplicate {
 					s.kind = joins
 				}
@@ -174,7 +180,8 @@ func (v *evidence) appendSteps(g *group, add func(stream string, s *step, call, 
 			}
 		case history.Refused:
 			// If there are several conditions, it is not known which one failed.
-			if c := op.Append.Conditions; op.Code == conditionFailed && len(c) == 1 && c[0].Tag == "" {
+			c := op.Append.Conditions
+			if op.Code == conditionFailed && len(c) == 1 && c[0].Tag == "" {
 				s := &step{op: op, kind: refused, at: c[0].Version}
 				if w := v.written(op.Append)[c[0].Stream]; w != nil && !w.lost {
 					s.first, s.last = w.first, w.last
@@ -183,6 +190,7 @@ func (v *evidence) appendSteps(g *group, add func(stream string, s *step, call, 
 			}
 		}
 	}
+
 	if g.open == nil || g.author != nil || g.first < 0 {
 		return // no attempt has an unknown outcome, or it is known that nothing was written
 	}
@@ -194,7 +202,8 @@ func (v *evidence) appendSteps(g *group, add func(stream string, s *step, call, 
 		end = int64(v.seen[g.first+len(v.events(g))-1])
 	}
 	for stream, s := range v.written(op.Append) {
-		s.op, s.kind = op, joins
+		s.op = op
+		s.kind = joins
 		add(stream, s, int64(op.Start), end)
 	}
 }
@@ -237,9 +246,11 @@ func cut(stream string, ops []porcupine.Operation) []partition {
 	for i := range ops {
 		if i-begin >= partitionSize && ops[i].Call > end {
 			parts = append(parts, partition{stream, version, ops[begin:i]})
-			begin, version = i, next
+			begin = i
+			version = next
 		}
-		switch s := ops[i].Input.(*step); {
+		s := ops[i].Input.(*step)
+		switch {
 		case s.lost:
 		case s.kind == adds, s.kind == joins:
 			if s.last > next&^deletedBit {

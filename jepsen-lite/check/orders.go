@@ -69,7 +69,9 @@ func findOrders(log []history.Event, verdict *Verdict) map[string]*order {
 			var body event.Settled
 			verdict.decode(e, &body)
 			for _, r := range body.Results {
-				if o := all[r.Key]; (r.Result == event.ResultPark || r.Result == event.ResultExpired) && (o == nil || !o.isStopped()) {
+				o := all[r.Key]
+				stuck := r.Result == event.ResultPark || r.Result == event.ResultExpired
+				if stuck && (o == nil || !o.isStopped()) {
 					verdict.problem("the process of %s needs intervention after the event at position %d; the reason is near position %d", r.Key, r.Position, e.Position)
 				}
 			}
@@ -100,7 +102,8 @@ type wait struct {
 }
 
 func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Verdict) {
-	story, added := "", map[string]int{}
+	sequence := ""
+	added := map[string]int{}
 	var waits []wait
 	var waiting *history.Event
 	for _, e := range o.events {
@@ -114,21 +117,24 @@ func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Ver
 		case what == "Waiting" && waiting == nil:
 			waiting = e
 		case what == "Waited":
-			waits, waiting = append(waits, wait{waiting, e}), nil
+			waits = append(waits, wait{waiting, e})
+			waiting = nil
 		}
 		if what == "Waiting" && bytes.Contains(e.Data, []byte(`"for":[]`)) {
 			what = "Sleeping"
 		}
-		story += what + " "
+		sequence += what + " "
 	}
-	ended, checked := strings.HasSuffix(story, "Ended "), added["Checked"]
+
+	ended := strings.HasSuffix(sequence, "Ended ")
+	checked := added["Checked"]
 	whole := wholeOrder
 	if o.isStopped() {
 		whole = stoppedOrder
 	}
 	hasRepeatedStep := checked > 1 || added["Thanked"] > 1
-	if (ended || mustEnd) && !whole.MatchString(story) || hasRepeatedStep {
-		verdict.problem("the process of %s, placed at position %d, has an invalid step sequence (checked %d times, thanked %d times): %s", tag, o.placed.Position, checked, added["Thanked"], story)
+	if (ended || mustEnd) && !whole.MatchString(sequence) || hasRepeatedStep {
+		verdict.problem("the process of %s, placed at position %d, has an invalid step sequence (checked %d times, thanked %d times): %s", tag, o.placed.Position, checked, added["Thanked"], sequence)
 		return
 	}
 	o.checkKeys(tag, verdict)
@@ -136,17 +142,18 @@ func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Ver
 		return
 	}
 	if o.isStopped() {
-		o.checkUndone(tag, story, verdict)
+		o.checkUndone(tag, sequence, verdict)
 		return
 	}
 	verdict.Counts["ended"]++
-	if strings.Contains(story, "Shipped") {
+	if strings.Contains(sequence, "Shipped") {
 		verdict.Counts["shipped"]++
 	}
-	o.checkWait(tag, story, waits[0], verdict)
+	o.checkWait(tag, sequence, waits[0], verdict)
 	for _, sleep := range waits[1:] {
 		sleep.checkTime(tag, sleep.waited, verdict)
 	}
+
 	// Clock faults make the log's time stall or jump, so durations cannot be checked.
 	if !slices.ContainsFunc(h.Faults, func(f history.Fault) bool { return f.Nemesis == "clock" }) {
 		o.checkDurations(tag, verdict)
@@ -160,17 +167,20 @@ func (o *order) checkDurations(tag string, verdict *Verdict) {
 		return slices.IndexFunc(o.heard, func(e *history.Event) bool { return e.Type == typ && e.Position < step.Position })
 	}
 	lasts := func(from, step *history.Event, least time.Duration) {
-		if took := time.Duration(step.Time - from.Time); took < least/2 {
+		took := time.Duration(step.Time - from.Time)
+		if took < least/2 {
 			verdict.problem("%s of %s, at position %d, came %v after %s, and the process had to wait for %v", step.Type, tag, step.Position, took, from.Type, least)
 		}
 	}
 	for _, shipped := range o.steps("Shipped") {
-		if paid := before(shipped, "Paid"); paid >= 0 {
+		paid := before(shipped, "Paid")
+		if paid >= 0 {
 			lasts(o.heard[paid], shipped, orderPause)
 		} else {
 			verdict.problem("%s was shipped at position %d, before it was paid", tag, shipped.Position)
 		}
 	}
+
 	for _, refunded := range o.steps("Refunded") {
 		if before(refunded, "Cancelled") < 0 {
 			lasts(o.placed, refunded, orderWait)
@@ -199,29 +209,29 @@ func (o *order) checkKeys(tag string, verdict *Verdict) {
 }
 
 // checkWait checks what the wait for the payment has returned.
-func (o *order) checkWait(tag, story string, w wait, verdict *Verdict) {
+func (o *order) checkWait(tag, sequence string, w wait, verdict *Verdict) {
 	waited := w.waited
-	var is struct{ Heard uint64 }
-	if !verdict.decode(waited, &is) {
+	var result struct{ Heard uint64 }
+	if !verdict.decode(waited, &result) {
 		return
 	}
 	// The first matching event in the log wins. The old workflow version does not subscribe to cancellations.
 	first := slices.IndexFunc(o.heard, func(e *history.Event) bool {
-		return e.Position == is.Heard || e.Type == "Paid" || e.ID == waited.ID
+		return e.Position == result.Heard || e.Type == "Paid" || e.ID == waited.ID
 	})
 	if first < 0 {
-		verdict.problem("%s received position %d, which is not one of its events", tag, is.Heard)
+		verdict.problem("%s received position %d, which is not one of its events", tag, result.Heard)
 		return
 	}
-	decides := o.heard[first]
-	isUp := decides.ID == waited.ID
+	winner := o.heard[first]
+	timedOut := winner.ID == waited.ID
 	switch {
-	case isUp != (is.Heard == 0) || !isUp && decides.Position != is.Heard:
-		verdict.problem("%s received position %d, but the event at position %d came first", tag, is.Heard, decides.Position)
-	case strings.Contains(story, "Shipped") != (decides.Type == "Paid"):
-		verdict.problem("%s received %s, but ran these steps: %s", tag, decides.Type, story)
-	case isUp:
-		w.checkTime(tag, decides, verdict)
+	case timedOut != (result.Heard == 0) || !timedOut && winner.Position != result.Heard:
+		verdict.problem("%s received position %d, but the event at position %d came first", tag, result.Heard, winner.Position)
+	case strings.Contains(sequence, "Shipped") != (winner.Type == "Paid"):
+		verdict.problem("%s received %s, but ran these steps: %s", tag, winner.Type, sequence)
+	case timedOut:
+		w.checkTime(tag, winner, verdict)
 	}
 }
 

@@ -33,11 +33,14 @@ func (o *order) takeTold(e *history.Event) {
 }
 
 // checkUndone checks the compensation of a stopped order. A workflow that has restarted has nothing to compensate.
-func (o *order) checkUndone(tag, story string, verdict *Verdict) {
+func (o *order) checkUndone(tag, sequence string, verdict *Verdict) {
 	verdict.Counts["stopped"]++
-	owes := strings.Contains(story, "Charged") && !strings.Contains(story, "Shipped Begun")
-	if refunded := strings.Contains(story, "Refunded"); refunded && !owes || !refunded && owes && o.ended == nil {
-		verdict.problem("%s was stopped, but its refunds do not match its charges: %s", tag, story)
+	owes := strings.Contains(sequence, "Charged") && !strings.Contains(sequence, "Shipped Begun")
+	refunded := strings.Contains(sequence, "Refunded")
+	extraRefund := refunded && !owes
+	missingRefund := !refunded && owes && o.ended == nil
+	if extraRefund || missingRefund {
+		verdict.problem("%s was stopped, but its refunds do not match its charges: %s", tag, sequence)
 	}
 }
 
@@ -45,26 +48,29 @@ func (o *order) checkUndone(tag, story string, verdict *Verdict) {
 func checkCommands(h *history.History, all map[string]*order, verdict *Verdict) {
 	steps := map[string][]*history.Op{}
 	for i := range h.Ops {
-		if op := &h.Ops[i]; op.Process != nil && op.Process.Step != "" {
+		op := &h.Ops[i]
+		if op.Process != nil && op.Process.Step != "" {
 			steps[op.Process.Tag] = append(steps[op.Process.Tag], op)
 		}
 	}
+
 	for i := range h.Ops {
 		op := &h.Ops[i]
-		told := op.Process
-		if told == nil || told.Command == "" || op.Outcome != history.OK {
+		request := op.Process
+		if request == nil || request.Command == "" || op.Outcome != history.OK {
 			continue
 		}
-		o := all[told.Tag]
-		switch cancels := told.Command == api.CommandCancel; {
-		case strings.Contains(told.Answer, "has failed already"): // so nothing was appended
+		o := all[request.Tag]
+		cancels := request.Command == api.CommandCancel
+		switch {
+		case strings.Contains(request.Answer, "has failed already"): // so nothing was appended
 		case o == nil || cancels && o.cancelled == nil || !cancels && o.ended == nil:
-			verdict.problem("operation %d got the response that %s %s, but the log has no such command", op.ID, told.Tag, told.Answer)
-		case strings.Contains(told.Answer, "upgrade is not complete"): // older nodes let the workflow continue
+			verdict.problem("operation %d got the response that %s %s, but the log has no such command", op.ID, request.Tag, request.Answer)
+		case strings.Contains(request.Answer, "upgrade is not complete"): // older nodes let the workflow continue
 		default:
-			checkObeyed(op, steps[told.Tag], verdict)
+			checkObeyed(op, steps[request.Tag], verdict)
 			if cancels {
-				o.checkStored(told.Tag, verdict)
+				o.checkStored(request.Tag, verdict)
 			}
 		}
 	}
@@ -76,7 +82,8 @@ func checkObeyed(command *history.Op, steps []*history.Op, verdict *Verdict) {
 	late := map[int]bool{} // runs that have started such a step
 	for _, op := range steps {
 		s := op.Process
-		if op.Start <= command.End || s.Step == "Refunded" && command.Process.Command == api.CommandCancel {
+		compensates := s.Step == "Refunded" && command.Process.Command == api.CommandCancel
+		if op.Start <= command.End || compensates {
 			continue
 		}
 		if s.Worker > command.End || late[s.Run] {

@@ -29,6 +29,7 @@ func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
 	for _, find := range v.h.Finds {
 		verdict.problem("%s", find)
 	}
+
 	for i := range v.h.Exits {
 		e := &v.h.Exits[i]
 		verdict.Counts[e.How]++
@@ -41,11 +42,14 @@ func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
 			verdict.problem("%s exited on its own at %.3fs, without a fault that explains it: %s", e.Node, e.At.Seconds(), e.LastLine)
 		}
 	}
+
 	for i := range v.h.Nodes {
-		if n := &v.h.Nodes[i]; n.Panics > 0 {
+		n := &v.h.Nodes[i]
+		if n.Panics > 0 {
 			verdict.problem("%s: %s of request handlers", n.Name, count(n.Panics, "panic"))
 		}
 	}
+
 	verdict.Detail = fmt.Sprintf("%d processes were killed, %d stopped when asked, %d exited on their own",
 		verdict.Counts[history.Killed], verdict.Counts[history.Stopped], verdict.Counts[history.Itself])
 }

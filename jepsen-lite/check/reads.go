@@ -39,13 +39,15 @@ func checkReads(v *evidence, _ Options, verdict *Verdict) {
 			verdict.problem("%s read as of position %d, but the final log ends at %d", opName(op), r.Position, len(v.log))
 			continue
 		}
-		if most := v.most(op.End); r.Position > most {
+		most := v.most(op.End)
+		if r.Position > most {
 			verdict.problem("%s read as of position %d, but %s at position %d was sent later", opName(op), r.Position, eventName(&v.log[most]), most+1)
 		}
 		if fault := v.misread(r, v.most(op.End)); fault != "" {
 			verdict.problem("%s, as of position %d: %s", opName(op), r.Position, fault)
 		}
 	}
+
 	verdict.Detail = fmt.Sprintf("%s and %s with %s", count(linear, "linearizable read"), count(local, "local read"), count(events, "event"))
 }
 
@@ -53,7 +55,10 @@ func checkReads(v *evidence, _ Options, verdict *Verdict) {
 // With real clocks, a leader steps down before it is replaced, so a skipped round rarely causes a stale read.
 func majorityPauses(h *history.History) []history.Fault {
 	return slices.DeleteFunc(slices.Clone(h.Faults), func(f history.Fault) bool {
-		return 2*len(f.Nodes) <= len(h.Nodes) || f.Paused[1] == 0 || slices.ContainsFunc(h.Faults, func(other history.Fault) bool {
+		if 2*len(f.Nodes) <= len(h.Nodes) || f.Paused[1] == 0 {
+			return true
+		}
+		return slices.ContainsFunc(h.Faults, func(other history.Fault) bool {
 			return other.Nemesis != f.Nemesis && other.Start < f.End && f.Start < other.End
 		})
 	})
@@ -68,7 +73,8 @@ func (v *evidence) misread(r *history.Read, most uint64) string {
 	if r.Stream != "" {
 		places = v.byStream[r.Stream]
 		end = v.versionAt(r.Stream, r.Position)
-		if now := v.shownAt(r.Stream, r.Position, r.Position); r.Version != now && r.Version != v.shownAt(r.Stream, r.Position, most) {
+		now := v.shownAt(r.Stream, r.Position, r.Position)
+		if r.Version != now && r.Version != v.shownAt(r.Stream, r.Position, most) {
 			return fmt.Sprintf("stream %q is at version %d, not %d", r.Stream, now, r.Version)
 		}
 	}
@@ -78,10 +84,12 @@ func (v *evidence) misread(r *history.Read, most uint64) string {
 		if places != nil {
 			place = places[n]
 		}
-		if by := v.deleted[place]; by == 0 || by > r.Position && (by > most || has(r.Events, &v.log[place])) {
+		by := v.deleted[place]
+		if by == 0 || by > r.Position && (by > most || has(r.Events, &v.log[place])) {
 			want = append(want, place)
 		}
 	}
+
 	if len(r.Events) != len(want) {
 		return fmt.Sprintf("%s instead of %d", count(len(r.Events), "event"), len(want))
 	}

@@ -23,10 +23,12 @@ func (v *evidence) given(from, to time.Duration) time.Duration {
 	if to == never {
 		return never
 	}
-	given, begin := to-from, time.Duration(0)
+	given := to - from
+	begin := time.Duration(0)
 	for _, b := range v.h.Busy {
-		if both := min(to, b.At) - max(from, begin); both > 0 {
-			given -= both - b.Given(both)
+		overlap := min(to, b.At) - max(from, begin)
+		if overlap > 0 {
+			given -= overlap - b.Given(overlap)
 		}
 		begin = b.At
 	}
@@ -48,6 +50,7 @@ func checkRecovery(v *evidence, _ Options, verdict *Verdict) {
 			succeeded = append(succeeded, op.End)
 		}
 	}
+
 	slices.Sort(succeeded)
 	faults := slices.Clone(v.h.Faults)
 	slices.SortStableFunc(faults, func(a, b history.Fault) int { return cmp.Compare(a.End, b.End) })
@@ -65,7 +68,8 @@ func checkRecovery(v *evidence, _ Options, verdict *Verdict) {
 			continue
 		}
 		window := never
-		if n := sort.Search(len(succeeded), func(i int) bool { return succeeded[i] > f.End }); n < len(succeeded) {
+		n := sort.Search(len(succeeded), func(i int) bool { return succeeded[i] > f.End })
+		if n < len(succeeded) {
 			window = succeeded[n] - f.End
 		}
 		// The workloads have stopped before partial faults. Unless a writer is active, only the liveness checker sees the recovery.
@@ -82,6 +86,7 @@ func checkRecovery(v *evidence, _ Options, verdict *Verdict) {
 		}
 		took = append(took, window)
 	}
+
 	slices.Sort(took)
 	verdict.Counts["recovered"] = int64(len(took))
 	verdict.Counts["skipped_overlapping"] = int64(overlapped)
@@ -106,7 +111,8 @@ func (v *evidence) failovers() string {
 		}
 		first := never
 		for j := range v.h.Ops {
-			if op := &v.h.Ops[j]; op.Append != nil && op.Outcome == history.OK && op.Start >= f.Start {
+			op := &v.h.Ops[j]
+			if op.Append != nil && op.Outcome == history.OK && op.Start >= f.Start {
 				first = min(first, op.End-f.Start)
 			}
 		}
@@ -114,6 +120,7 @@ func (v *evidence) failovers() string {
 			took = append(took, first)
 		}
 	}
+
 	if len(took) == 0 {
 		return ""
 	}
@@ -125,7 +132,8 @@ func (v *evidence) failovers() string {
 // around reports whether another fault was active when faults[i] was healed, and when the next one
 // began.
 func around(faults []history.Fault, i int) (overlaps bool, next time.Duration) {
-	f, next := &faults[i], never
+	f := &faults[i]
+	next = never
 	for j := range faults {
 		other := &faults[j]
 		switch {

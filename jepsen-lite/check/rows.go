@@ -21,6 +21,7 @@ func checkRows(v *evidence, _ Options, verdict *Verdict) {
 	for _, fault := range d.faults {
 		verdict.problem("%s", fault)
 	}
+
 	var reads, past, histories int
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
@@ -37,7 +38,8 @@ func checkRows(v *evidence, _ Options, verdict *Verdict) {
 				verdict.problem("%s of projection %s: %s", opName(op), op.State.Projection, fault)
 			}
 		case op.State != nil && op.Code == codeBuilding:
-			if from, to := v.span(op); !d.was(op.State.Projection, from, to, notLive) {
+			from, to := v.span(op)
+			if !d.was(op.State.Projection, from, to, notLive) {
 				verdict.problem("%s got the response that projection %s is being built, but it was live from position %d to %d", opName(op), op.State.Projection, from, to)
 			}
 		case op.Define != nil && op.Define.Projection != "" && op.Outcome == history.OK:
@@ -46,9 +48,10 @@ func checkRows(v *evidence, _ Options, verdict *Verdict) {
 			}
 		}
 	}
-	tables, held := v.checkTables(verdict)
+
+	tables, rowCount := v.checkTables(verdict)
 	verdict.Detail = fmt.Sprintf("%s, %s of the past, %s of histories; %s with %s; %s active during the run",
-		count(reads, "read"), comma(past), comma(histories), count(tables, "table"), count(held, "row"), count(len(d.generations), "generation"))
+		count(reads, "read"), comma(past), comma(histories), count(tables, "table"), count(rowCount, "row"), count(len(d.generations), "generation"))
 }
 
 func defineName(d *history.Define) string {
@@ -62,29 +65,29 @@ func defineName(d *history.Define) string {
 const codeBuilding = "projection-building"
 
 // checkTables compares each node's final rows with a replay of the log.
-func (v *evidence) checkTables(verdict *Verdict) (tables, held int) {
+func (v *evidence) checkTables(verdict *Verdict) (tables, rowCount int) {
 	d := v.defined()
 	for i := range v.h.Nodes {
 		n := &v.h.Nodes[i]
-		there := map[string]bool{}
+		hasCurrentRows := map[string]bool{}
 		for j := range n.Tables {
 			t := &n.Tables[j]
 			tables++
-			held += len(t.Rows)
+			rowCount += len(t.Rows)
 			if !t.Past {
-				there[t.Projection] = true
+				hasCurrentRows[t.Projection] = true
 			}
 			if fault := v.mismatch(t); fault != "" {
 				verdict.problem("projection %s on %s: %s", t.Projection, n.Name, fault)
 			}
 		}
 		for _, g := range d.generations {
-			if g.until == math.MaxUint64 && !there[g.Name] && len(n.Events) > 0 {
+			if g.until == math.MaxUint64 && !hasCurrentRows[g.Name] && len(n.Events) > 0 {
 				verdict.problem("the rows of projection %s on %s could not be read", g.Name, n.Name)
 			}
 		}
 	}
-	return tables, held
+	return tables, rowCount
 }
 
 // mismatch returns how a table differs from a replay of the log, or "".
@@ -134,7 +137,8 @@ func rowName(r history.Row) string {
 // misdefined returns how the final log differs from an acknowledged definition, or "".
 func (v *evidence) misdefined(op *history.Op) string {
 	if op.Define.Deleted {
-		if from, to := v.span(op); !v.defined().was(op.Define.Projection, from, to, missing) {
+		from, to := v.span(op)
+		if !v.defined().was(op.Define.Projection, from, to, missing) {
 			return fmt.Sprintf("it existed from position %d to %d", from, to)
 		}
 		return ""

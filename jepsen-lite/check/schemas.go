@@ -19,7 +19,7 @@ const codeSchemaViolation = "schema-violation"
 
 func checkSchemas(v *evidence, _ Options, verdict *Verdict) {
 	stamped := v.checkStamps(verdict)
-	brought := 0
+	readWithSchema := 0
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		switch {
@@ -33,29 +33,31 @@ func checkSchemas(v *evidence, _ Options, verdict *Verdict) {
 				verdict.problem("%s was refused (%s), but %s", opName(op), op.Code, fault)
 			}
 		case op.Read != nil && op.Append == nil && op.Outcome == history.OK && !op.Read.Raw:
-			forms := v.formsWithin(v.span(op))
+			registries := v.formsWithin(v.span(op))
 			for j := range op.Read.Events {
 				e := &op.Read.Events[j]
 				if e.Schema > 0 {
-					brought++
+					readWithSchema++
 				}
-				if fault := v.misbrought(e, forms); fault != "" {
+				if fault := v.misbrought(e, registries); fault != "" {
 					verdict.problem("%s got %s %s", opName(op), eventName(e), fault)
 					break
 				}
 			}
 		}
 	}
+
 	for i := range v.h.Deliveries {
 		d := &v.h.Deliveries[i]
 		if d.Event.Schema > 0 {
-			brought++
+			readWithSchema++
 		}
 		if fault := v.misbrought(&d.Event, v.formsWithin(d.Event.Position, v.most(d.At))); fault != "" {
 			verdict.problem("follower %d got %s from %s at %.3fs %s", d.Follower, eventName(&d.Event), d.Node, d.At.Seconds(), fault)
 		}
 	}
-	verdict.Detail = fmt.Sprintf("%s with a schema; %s of such types were read; %s refused", count(stamped, "event"), comma(brought), comma(int(verdict.Counts["refused"])))
+
+	verdict.Detail = fmt.Sprintf("%s with a schema; %s of such types were read; %s refused", count(stamped, "event"), comma(readWithSchema), comma(int(verdict.Counts["refused"])))
 }
 
 // checkStamps checks the schemas of the events in the final log.
@@ -65,7 +67,8 @@ func (v *evidence) checkStamps(verdict *Verdict) (stamped int) {
 		e := &v.log[i]
 		newest := v.defined().at(uint64(i)).Types().Newest(e.Type)
 		asked := uint32(0)
-		if sent := v.attempts[keyOf(e)]; len(sent) > 0 {
+		sent := v.attempts[keyOf(e)]
+		if len(sent) > 0 {
 			asked = sent[len(sent)-1].Schema
 		}
 		if e.Schema > 0 {
@@ -90,24 +93,24 @@ func (v *evidence) checkStamps(verdict *Verdict) (stamped int) {
 // formsWithin returns the schema registries that were active at any position in [from, to].
 func (v *evidence) formsWithin(from, to uint64) []*schema.Registry {
 	d := v.defined()
-	forms := []*schema.Registry{d.at(from).Types()}
+	registries := []*schema.Registry{d.at(from).Types()}
 	for _, c := range d.catalogs[d.upTo(from):d.upTo(max(from, to))] {
-		if c.Types() != forms[len(forms)-1] {
-			forms = append(forms, c.Types())
+		if c.Types() != registries[len(registries)-1] {
+			registries = append(registries, c.Types())
 		}
 	}
-	return forms
+	return registries
 }
 
 // misbrought returns "" if got equals the stored event upcast by one of the registries, and otherwise describes the
 // difference.
-func (v *evidence) misbrought(got *history.Event, forms []*schema.Registry) string {
+func (v *evidence) misbrought(got *history.Event, registries []*schema.Registry) string {
 	place, ok := v.at[keyOf(got)]
 	if !ok {
 		return "" // other checkers report it
 	}
 	var newest event.Event
-	for _, types := range forms {
+	for _, types := range registries {
 		newest = stored(&v.log[place])
 		_ = types.Upcast(&newest, 0) // an event that cannot be upcast is returned as it is
 		if newest.Type == got.Type && newest.Schema == got.Schema && (got.Erased || string(newest.Data) == string(got.Data)) {
@@ -128,7 +131,8 @@ func (v *evidence) wronglyRefused(op *history.Op) string {
 	d := v.defined()
 	least := v.least(op)
 	most := v.most(op.End)
-	first, last := d.at(least).Types().Newest(e.Type), d.at(max(least, most)).Types().Newest(e.Type)
+	first := d.at(least).Types().Newest(e.Type)
+	last := d.at(max(least, most)).Types().Newest(e.Type)
 	if e.Schema > 0 && r.Schema != e.Schema {
 		return fmt.Sprintf("for schema %d instead of %d, which it specifies", r.Schema, e.Schema)
 	}
@@ -139,7 +143,8 @@ func (v *evidence) wronglyRefused(op *history.Op) string {
 		return "" // the requested schema may not have been active yet
 	}
 	var violation *schema.Violation
-	switch err := d.last().Types().Validate(e.Type, r.Schema, e.Data); {
+	err := d.last().Types().Validate(e.Type, r.Schema, e.Data)
+	switch {
 	case errors.As(err, &violation):
 		return ""
 	case err != nil:

@@ -83,26 +83,27 @@ func (v *evidence) misrows(g *generation, s *history.StateRead, from, to uint64)
 // moment returns the position that the rows in a response must reflect, given that the log had reached from. An empty
 // response carries no position, so the row must then be missing as of from and all earlier positions.
 func (v *evidence) moment(s *history.StateRead, from uint64) (position uint64, fault string) {
-	silent := len(s.Rows) == 0
+	noRows := len(s.Rows) == 0
 	switch {
 	case s.AtPosition > 0:
 		return s.AtPosition, ""
 	case s.AtVersion > 0:
 		places := v.byStream[s.Key]
 		if s.AtVersion > uint64(len(places)) {
-			if silent {
+			if noRows {
 				return 0, ""
 			}
 			return 0, fmt.Sprintf("stream %q never reached version %d", s.Key, s.AtVersion)
 		}
-		if position = uint64(places[s.AtVersion-1]) + 1; silent && position > from {
+		position = uint64(places[s.AtVersion-1]) + 1
+		if noRows && position > from {
 			return 0, "" // the version may not have existed yet
 		}
 		return position, ""
 	case s.AtTime > 0:
 		end := uint64(sort.Search(len(v.log), func(i int) bool { return v.log[i].Time > s.AtTime }))
 		switch {
-		case silent:
+		case noRows:
 			return min(end, from), ""
 		case s.Key != "" && !s.Final && end < from:
 			return 0, fmt.Sprintf("the response is not marked final for a time that ended with position %d, though position %d was in an earlier response", end, from)
@@ -112,6 +113,7 @@ func (v *evidence) moment(s *history.StateRead, from uint64) (position uint64, f
 	case s.AsOf == 0:
 		return from, ""
 	}
+
 	if s.AsOf < from {
 		return 0, fmt.Sprintf("it is as of position %d, though position %d was requested or in an earlier response", s.AsOf, from)
 	}
@@ -140,6 +142,7 @@ func (g *generation) mishistory(s *history.StateRead, from, to uint64) string {
 			want = append(want, state)
 		}
 	}
+
 	for i, got := range s.Rows {
 		switch {
 		case i == len(want):
@@ -150,7 +153,9 @@ func (g *generation) mishistory(s *history.StateRead, from, to uint64) string {
 			return fmt.Sprintf("the history of row %q has position %d, though the visible log ended at position %d", s.Key, got.Position, to)
 		}
 	}
-	if n := len(s.Rows); n < len(want) && n < s.Limit && want[n].position <= from {
+
+	n := len(s.Rows)
+	if n < len(want) && n < s.Limit && want[n].position <= from {
 		return fmt.Sprintf("the history of row %q ends before position %d, though it must be complete up to position %d", s.Key, want[n].position, from)
 	}
 	return ""

@@ -22,7 +22,8 @@ func checkTotals(v *evidence, _ Options, verdict *Verdict) {
 	author := v.transfers()
 	done := map[*group]bool{}
 	balance := map[string]int64{}
-	total, appends := int64(0), 0
+	total := int64(0)
+	appends := 0
 	for i := 0; i < len(v.log); {
 		g := author[keyOf(&v.log[i])]
 		if g == nil {
@@ -48,11 +49,13 @@ func checkTotals(v *evidence, _ Options, verdict *Verdict) {
 			total = want // so that later differences are reported too
 		}
 		for j := begin; v.h.NoOverdraft && j < i; j++ {
-			if stream := v.log[j].Stream; balance[stream] < 0 {
+			stream := v.log[j].Stream
+			if balance[stream] < 0 {
 				verdict.problem("stream %q is at %d after position %d", stream, balance[stream], i)
 			}
 		}
 	}
+
 	verdict.Detail = fmt.Sprintf("%s among %s, which hold %s", count(appends, "transfer"), count(len(balance), "account"), comma(int(total)))
 }
 
@@ -60,7 +63,8 @@ func checkTotals(v *evidence, _ Options, verdict *Verdict) {
 func (v *evidence) transfers() map[eventKey]*group {
 	author := map[eventKey]*group{}
 	for _, g := range v.groups {
-		if w := g.tries[0].Workload; w == transferWorkload || w == bankWorkload {
+		w := g.tries[0].Workload
+		if w == transferWorkload || w == bankWorkload {
 			for _, e := range v.events(g) {
 				author[keyOf(&e)] = g
 			}

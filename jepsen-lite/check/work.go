@@ -63,16 +63,19 @@ func checkWork(v *evidence, _ Options, verdict *Verdict) {
 			j.settles(v, e, s)
 		}
 	}
+
 	for name, s := range j.streams {
 		if len(s.open) > 0 && v.h.WorkDone {
 			verdict.problem("event %d of stream %q was never settled, although the workers drained the group", s.open[0], name)
 		}
 	}
+
 	for position, due := range j.timers {
 		if v.h.WorkDone && due < last-int64(10*time.Second) {
 			verdict.problem("the timer at position %d was due %v before the end, and is still pending", position, time.Duration(last-due))
 		}
 	}
+
 	j.refusals(v)
 	verdict.Detail = fmt.Sprintf("%s delivered, %d settled, %s fired", count(j.handed, "event"), j.settled, count(j.fired, "timer"))
 }
@@ -114,7 +117,8 @@ func (j *jobs) group(e *history.Event) {
 func (j *jobs) hand(e *history.Event, k *event.KeyLeased) {
 	s := j.of(k.Key)
 	j.handed += len(k.Positions)
-	switch n := len(k.Positions); {
+	n := len(k.Positions)
+	switch {
 	case n > len(s.open) || !slices.Equal(s.open[:n], k.Positions):
 		j.verdict.problem("position %d delivers %v of stream %q, where %v are open", e.Position, k.Positions, k.Key, s.open[:min(len(s.open), 5)])
 	case len(s.has) > 0 && e.Time < s.until:
@@ -157,9 +161,9 @@ func (j *jobs) done(s *job, position uint64) {
 // settles checks an append that acknowledges a delivery or fires a timer.
 func (j *jobs) settles(v *evidence, e *history.Event, at event.Settlement) {
 	if at.Group == event.StreamTimers {
-		due, waits := j.timers[at.Position]
+		due, pending := j.timers[at.Position]
 		switch {
-		case !waits:
+		case !pending:
 			j.verdict.problem("the timer at position %d fires at position %d, but was no longer pending", at.Position, e.Position)
 		case e.Time < due:
 			j.verdict.problem("the timer at position %d fires %v early", at.Position, time.Duration(due-e.Time))
