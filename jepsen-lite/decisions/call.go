@@ -68,12 +68,14 @@ func (d *Workload) newCall(caller *workload.Actor, number int, b *book) *call {
 	for i := range 3 {
 		c.streams = append(c.streams, fmt.Sprintf("%s-%s-%d", category, c.ledger, i))
 	}
+
 	if !c.long && (c.inRead != nil || oneIn(4)) {
 		c.pageSize = 2 + rng.IntN(4)
 	}
 	args := history.Call{Cached: oneIn(2), Linearizable: oneIn(3), FailOnErased: oneIn(8), Load: !c.mustAppend() && oneIn(4)}
 	args.Load = args.Load || c.inRead != nil && oneIn(2) // a conflicting append would hide a torn read
-	switch n := rng.IntN(9); {
+	n := rng.IntN(9)
+	switch {
 	case n < 2 && c.inRead == nil && !c.long:
 		args = history.Call{Streams: c.streams[:1], Row: b.projection()}
 	case n < 4:
@@ -83,10 +85,13 @@ func (d *Workload) newCall(caller *workload.Actor, number int, b *book) *call {
 	case n == 6:
 		args.Tag = c.ledger
 	case n == 7:
-		args.Tag, args.Types = c.ledger, []string{b.entryType()}
+		args.Tag = c.ledger
+		args.Types = []string{b.entryType()}
 	default:
-		args.Streams, args.Tag = c.streams[:1], c.ledger
+		args.Streams = c.streams[:1]
+		args.Tag = c.ledger
 	}
+
 	// A handler retries for as long as it has its lease, so a gate or an outage that outlasts the call could block it forever.
 	args.Settles = !args.Load && !c.gated && oneIn(5)
 	c.record.Call = args
@@ -95,7 +100,8 @@ func (d *Workload) newCall(caller *workload.Actor, number int, b *book) *call {
 
 // perform runs the call and its scenario, and records the result.
 func (c *call) perform(ctx context.Context) {
-	d, recorder := c.of, c.of.run.Options().Recorder
+	d := c.of
+	recorder := c.of.run.Options().Recorder
 	ctx, cancel := context.WithTimeoutCause(ctx, callTime, fmt.Errorf("the call did not return within %s", callTime))
 	defer cancel()
 	if c.warm {
@@ -107,16 +113,16 @@ func (c *call) perform(ctx context.Context) {
 	d.reading.Store(key, c)
 	d.writing.Store(c.number, c)
 	op := history.Op{Start: recorder.Now()}
-	var beside sync.WaitGroup
+	var background sync.WaitGroup
 	waiting, started := context.WithCancel(ctx)
 	if c.record.Settles {
-		beside.Go(func() {
+		background.Go(func() {
 			for pause := 10 * time.Millisecond; sleep.For(waiting, pause) == nil; pause = time.Second {
 				c.act(ctx, (*call).sendCommand)
 			}
 		})
 	}
-	beside.Go(func() { c.act(ctx, c.during) })
+	background.Go(func() { c.act(ctx, c.during) })
 	returned := c.app().Call(ctx, c.record.Call, func(state []string) apps.Choice {
 		started()
 		return c.decide(ctx, state)
@@ -125,14 +131,15 @@ func (c *call) perform(ctx context.Context) {
 	started()
 	d.reading.CompareAndDelete(key, c)
 	d.writing.Delete(c.number)
-	beside.Wait()
+	background.Wait()
 	c.act(ctx, c.after)
 	c.deliver(ctx)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	record := c.record // a copy, because the proxy may still be handling an abandoned request
-	record.Return, record.Tries = returned, slices.Clone(record.Tries)
+	record.Return = returned
+	record.Tries = slices.Clone(record.Tries)
 	c.save(op, &record)
 }
 
@@ -143,8 +150,10 @@ func (c *call) warmCache(ctx context.Context) {
 	if !c.record.Cached {
 		return
 	}
-	load, recorder := history.Decision{Language: c.record.Language, Call: c.record.Call}, c.of.run.Options().Recorder
-	load.Load, load.Settles = true, false
+	load := history.Decision{Language: c.record.Language, Call: c.record.Call}
+	recorder := c.of.run.Options().Recorder
+	load.Load = true
+	load.Settles = false
 	op := history.Op{Start: recorder.Now()}
 	load.Return = c.app().Call(ctx, load.Call, nil)
 	op.End = recorder.Now()
@@ -195,7 +204,8 @@ func (c *call) decide(ctx context.Context, state []string) (choice apps.Choice) 
 	defer c.acting.Unlock()
 	var events []event.Event
 	name := fmt.Sprintf("call%dtry%d", c.number, number)
-	if n := c.rng.IntN(6); n < 4 || c.mustAppend() {
+	n := c.rng.IntN(6)
+	if n < 4 || c.mustAppend() {
 		events = c.entries(name, 1+n%2)
 	} else {
 		choice.Reject = n == 4
@@ -213,6 +223,7 @@ func (c *call) decide(ctx context.Context, state []string) (choice apps.Choice) 
 		try.Events = append(try.Events, workload.Seen(&e))
 		choice.Events = append(choice.Events, apps.Event{Stream: e.Stream, Type: e.Type, ID: e.ID, Tags: e.Tags, Data: e.Data})
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.record.Tries = append(c.record.Tries, try)
@@ -221,7 +232,8 @@ func (c *call) decide(ctx context.Context, state []string) (choice apps.Choice) 
 
 // entries returns the events of the append with this name. Every selection of the ledger includes those with an even index.
 func (c *call) entries(name string, n int) []event.Event {
-	events, rng := make([]event.Event, n), c.rng
+	events := make([]event.Event, n)
+	rng := c.rng
 	for i := range events {
 		note := fmt.Sprintf("%s.%d", name, i)
 		e := event.Event{
@@ -229,7 +241,8 @@ func (c *call) entries(name string, n int) []event.Event {
 			Data: fmt.Appendf(nil, `{"note":%q}`, note),
 		}
 		if i%2 == 1 {
-			e.Stream, e.Tags = c.streams[rng.IntN(len(c.streams))], e.Tags[:1+min(1, rng.IntN(4))]
+			e.Stream = c.streams[rng.IntN(len(c.streams))]
+			e.Tags = e.Tags[:1+min(1, rng.IntN(4))]
 			if rng.IntN(3) == 0 {
 				e.Type = c.book.plainType()
 			}

@@ -33,7 +33,8 @@ func (d *Workload) filter(language string) proxy.Filter {
 		if strings.Contains(text, history.HoldExpired) || strings.Contains(text, "cancel_timers") {
 			return d.filterTimeout(ctx, r)
 		}
-		if found := tryPattern.FindStringSubmatch(text); found != nil {
+		found := tryPattern.FindStringSubmatch(text)
+		if found != nil {
 			number, _ := strconv.Atoi(found[1]) // the pattern matches only digits
 			try, _ := strconv.Atoi(found[2])
 			if c, ok := d.writing.Load(number); ok {
@@ -75,7 +76,8 @@ func (c *call) filterRead(ctx context.Context, r *proxy.Request, text string) (*
 	const fullPage = "limit=1000"
 	if c.pageSize > 0 {
 		limit := "limit=" + strconv.Itoa(c.pageSize)
-		r.Target, r.Body = strings.Replace(r.Target, fullPage, limit, 1), bytes.Replace(r.Body, []byte(fullPage), []byte(limit), 1)
+		r.Target = strings.Replace(r.Target, fullPage, limit, 1)
+		r.Body = bytes.Replace(r.Body, []byte(fullPage), []byte(limit), 1)
 	}
 	response, err := r.Send(ctx)
 	if err == nil && strings.Contains(text, fullPage) {
@@ -112,11 +114,13 @@ func (c *call) filterAppend(ctx context.Context, r *proxy.Request, try int) (*pr
 	case n > 2 && c.outage:
 		return r.Unavailable(), nil
 	}
+
 	response, err := r.Send(ctx)
 	if c.early {
 		c.deliver(ctx)
 	}
-	if code := codeOf(response, err); code != "" && ctx.Err() == nil {
+	code := codeOf(response, err)
+	if code != "" && ctx.Err() == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.record.Tries[try].Responses = append(c.record.Tries[try].Responses, code)
@@ -127,7 +131,8 @@ func (c *call) filterAppend(ctx context.Context, r *proxy.Request, try int) (*pr
 // deliver sends the delayed append, if there is one.
 func (c *call) deliver(ctx context.Context) {
 	c.mu.Lock()
-	held, retried := c.held, c.appends > 1
+	held := c.held
+	retried := c.appends > 1
 	c.held = nil
 	c.mu.Unlock()
 	if held == nil {
