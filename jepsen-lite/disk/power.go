@@ -106,6 +106,7 @@ func (v *volume) loseNamesLocked(rng *rand.Rand, keep float64) (undone int64) {
 			}
 		}
 	}
+
 	lost := func(o *op) bool {
 		return slices.ContainsFunc(o.changes, func(c change) bool { return cut[c.dir] != 0 && cut[c.dir] <= o.seq })
 	}
@@ -119,11 +120,13 @@ func (v *volume) loseNamesLocked(rng *rand.Rand, keep float64) (undone int64) {
 			}
 			for _, c := range o.changes {
 				if cut[c.dir] == 0 || cut[c.dir] > o.seq {
-					cut[c.dir], again = o.seq, true
+					cut[c.dir] = o.seq
+					again = true
 				}
 			}
 		}
 	}
+
 	slices.SortFunc(all, func(a, b *op) int { return cmp.Compare(b.seq, a.seq) })
 	for _, o := range all {
 		if !o.done && lost(o) {
@@ -131,8 +134,10 @@ func (v *volume) loseNamesLocked(rng *rand.Rand, keep float64) (undone int64) {
 			undone++
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(v.nodes)) {
-		if n := v.nodes[id]; n != nil {
+		n := v.nodes[id]
+		if n != nil {
 			v.commitLocked(n, v.seq)
 		}
 	}
@@ -180,8 +185,8 @@ func (f *file) crash(rng *rand.Rand, keep float64) (lost int64, hit bool, err er
 		return 0, false, err
 	}
 	size, low := f.size, f.low
-	uncut := f.low < f.synced && rng.Float64() >= keep
-	if uncut {
+	truncationLost := f.low < f.synced && rng.Float64() >= keep
+	if truncationLost {
 		size, low = f.synced, f.synced
 	} else if f.size > f.low {
 		size = grown(rng, keep, f.low, f.size)
@@ -189,31 +194,33 @@ func (f *file) crash(rng *rand.Rand, keep float64) (lost int64, hit bool, err er
 	for _, i := range slices.Sorted(maps.Keys(f.pages)) {
 		p := f.pages[i]
 		gone := p.doomed | p.dirty&chance(rng, keep)
-		if uncut {
+		if truncationLost {
 			for s := range int64(sectors) {
 				if i*pageSize+(s+1)*sectorSize > f.low {
 					gone |= 1 << s
 				}
 			}
 		}
-		now, err := f.readPageLocked(i)
+		content, err := f.readPageLocked(i)
 		if err != nil {
 			return lost, true, err
 		}
-		old, past := p.before(i, low), uint8(0)
+		old := p.before(i, low)
+		past := uint8(0)
 		for s := range int64(sectors) {
 			if gone&(1<<s) != 0 {
-				copy(now[s*sectorSize:(s+1)*sectorSize], old[s*sectorSize:])
+				copy(content[s*sectorSize:(s+1)*sectorSize], old[s*sectorSize:])
 			}
 			if i*pageSize+s*sectorSize >= size {
 				past |= 1 << s
 			}
 		}
 		lost += f.lostBytes(i, (p.dirty|p.doomed)&(gone|past))
-		if _, err := f.f.WriteAt(now, i*pageSize); err != nil {
+		if _, err := f.f.WriteAt(content, i*pageSize); err != nil {
 			return lost, true, err
 		}
 	}
+
 	if err := f.f.Truncate(size); err != nil {
 		return lost, true, err
 	}
