@@ -68,7 +68,8 @@ func (f *feel) sawLeader(node string, term uint64) {
 
 // watch reports the start of each stall and periodic latency summaries until ctx is done.
 func (f *feel) watch(ctx context.Context) {
-	next, told := summaryPause, 0
+	next := summaryPause
+	summarized := 0
 	for sleep.For(ctx, steadyPause) == nil {
 		f.mu.Lock()
 		at := f.now()
@@ -77,13 +78,15 @@ func (f *feel) watch(ctx context.Context) {
 			f.say(at, "appends are stalled")
 		}
 		if at >= next {
-			if recent := f.delays[told:]; len(recent) > 0 {
+			recent := f.delays[summarized:]
+			if len(recent) > 0 {
 				usual, longest := spread(recent)
 				f.say(at, fmt.Sprintf("append latency: median %s, maximum %s", Duration(usual), Duration(longest)))
 			} else {
 				f.say(at, "appends have been stalled for "+Duration((at-f.last).Seconds()))
 			}
-			next, told = at+summaryPause, len(f.delays)
+			next = at + summaryPause
+			summarized = len(f.delays)
 		}
 		f.mu.Unlock()
 	}
@@ -93,11 +96,14 @@ func (f *feel) watch(ctx context.Context) {
 func (f *feel) describe(r *Result, length time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	r.Seconds, r.delays = length.Seconds(), f.delays
-	r.Standstills, r.Leaders = append([]Span{}, f.standstills...), append([]Leader{}, f.leaders...)
+	r.Seconds = length.Seconds()
+	r.delays = f.delays
+	r.Standstills = append([]Span{}, f.standstills...)
+	r.Leaders = append([]Leader{}, f.leaders...)
 	if f.waits > 0 && length-f.waits >= standstill {
 		open := Span{f.waits.Seconds(), (length - f.waits).Seconds()}
-		r.delays, r.Standstills = append(r.delays, open), append(r.Standstills, open)
+		r.delays = append(r.delays, open)
+		r.Standstills = append(r.Standstills, open)
 		r.Notes = append(r.Notes, "Appends were still stalled at the end.")
 	}
 	r.UsualDelay, r.LongestDelay = spread(r.delays)
