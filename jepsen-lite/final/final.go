@@ -44,7 +44,8 @@ func table(ctx context.Context, c *client.Client, projection string, position, p
 		if err != nil {
 			return t, err
 		}
-		t.Rows, t.Generation = append(t.Rows, workload.Row(&row)), row.Generation
+		t.Rows = append(t.Rows, workload.Row(&row))
+		t.Generation = row.Generation
 		if past == 0 {
 			t.AtPosition = row.AsOf
 		}

@@ -32,7 +32,8 @@ func ReadReleased(log []history.Event, through uint64) (r Released, err error) {
 				return r, err
 			}
 			for j := range body.Streams {
-				if stream := body.Streams[j].Stream; event.Category(stream) == workload.PassingCategory || history.IsLedger(stream) {
+				stream := body.Streams[j].Stream
+				if event.Category(stream) == workload.PassingCategory || history.IsLedger(stream) {
 					deleted[e.Position] = append(deleted[e.Position], stream)
 					r.Pending++
 				}
@@ -63,8 +64,10 @@ func Releases(ctx context.Context, c *client.Client) (r Released, held bool, err
 		return r, false, err
 	}
 	log, _, err := workload.ReadEvents(ctx, c, event.Filter{Stream: event.StreamDeletions}, client.ReadOptions{})
-	if err == nil {
-		r, err = ReadReleased(log.Events, math.MaxUint64)
+	held = len(rules.Space) > 0
+	if err != nil {
+		return r, held, err
 	}
-	return r, len(rules.Space) > 0, err
+	r, err = ReadReleased(log.Events, math.MaxUint64)
+	return r, held, err
 }

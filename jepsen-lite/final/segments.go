@@ -37,7 +37,8 @@ func ReadSegments(n *history.Node, fs vfs.FS, data string) (last string, err err
 		if err != nil {
 			return "", err
 		}
-		n.Segments, paths = append(n.Segments, segment), append(paths, last)
+		n.Segments = append(n.Segments, segment)
+		paths = append(paths, last)
 	}
 	return last, addDeleted(n, fs, paths)
 }
@@ -61,7 +62,8 @@ func MatchesArchived(archive vfs.FS, path string, own []byte, events []history.E
 			return nil
 		}
 		i, found := slices.BinarySearchFunc(events, p.Record.Event.Position, func(e history.Event, at uint64) int { return cmp.Compare(e.Position, at) })
-		if record := own[p.Offset:][:p.Size]; found && events[i].Deleted && bytes.Contains(record, p.Record.Header) {
+		record := own[p.Offset:][:p.Size]
+		if found && events[i].Deleted && bytes.Contains(record, p.Record.Header) {
 			copy(archived[p.Offset:], record)
 		}
 		return nil
@@ -89,13 +91,15 @@ func ReadFile(fs vfs.FS, path ...string) ([]byte, error) {
 // addDeleted adds to n.Events the deleted events that the node did not return. It reads them from the segment files,
 // which the node must have closed. It omits their payloads, which may already be purged.
 func addDeleted(n *history.Node, fs vfs.FS, segments []string) error {
-	missing, next := map[uint64]bool{}, uint64(1)
+	missing := map[uint64]bool{}
+	next := uint64(1)
 	for i := range n.Events {
 		for ; next < n.Events[i].Position; next++ {
 			missing[next] = true
 		}
 		next++
 	}
+
 	for _, path := range segments {
 		if len(missing) == 0 {
 			break
@@ -123,6 +127,7 @@ func addDeleted(n *history.Node, fs vfs.FS, segments []string) error {
 			return fmt.Errorf("read the deleted events of %s: %w", n.Name, err)
 		}
 	}
+
 	slices.SortFunc(n.Events, func(a, b history.Event) int { return cmp.Compare(a.Position, b.Position) })
 	if len(missing) > 0 {
 		return errors.New(n.Name + " omitted events that are also missing from its segment files")
