@@ -21,17 +21,20 @@ func (l *Lab) Firewall(f partial.Fault) { l.net.firewall.Store(&f) }
 
 // blocks reports whether the firewall drops a frame. It assumes an IP header without options.
 func (e *ethernet) blocks(from, to int, frame []byte) bool {
-	f, betweenNodes := e.firewall.Load(), from != Client && to != Client
+	f := e.firewall.Load()
+	betweenNodes := from != Client && to != Client
 	if f == nil || !betweenNodes || len(frame) < frameHeader+4 {
 		return false
 	}
-	source, destination := binary.BigEndian.Uint16(frame[frameHeader:]), binary.BigEndian.Uint16(frame[frameHeader+2:])
+	source := binary.BigEndian.Uint16(frame[frameHeader:])
+	destination := binary.BigEndian.Uint16(frame[frameHeader+2:])
 	// The ephemeral port of a caller is higher than any port on which a node listens.
 	p := partial.Packet{From: from, To: to, Port: int(min(source, destination)), Size: min(len(frame)-frameIP, mtu)}
 	switch {
 	case frame[frameProtocol] != unix.IPPROTO_TCP:
 	case source > destination:
-		p.Caller, p.Opens = from, len(frame) > frameFlags && frame[frameFlags]&flagSYN != 0
+		p.Caller = from
+		p.Opens = len(frame) > frameFlags && frame[frameFlags]&flagSYN != 0
 	default:
 		p.Caller = to
 	}
