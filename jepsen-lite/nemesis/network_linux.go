@@ -15,32 +15,42 @@ func (w *World) partition(ctx context.Context) (*fault, error) {
 	all := numbers(nodes)
 	half := all[:len(all)/2]
 	// In the following, "one" is the leader, if it is known.
-	one, who := nodes[0], ""
+	one := nodes[0]
+	role := ""
 	if l := w.leader(ctx); l != nil {
-		one, who = l, ", the leader,"
+		one = l
+		role = ", the leader,"
 	}
-	self, others := []int{one.Number()}, w.others(one.Number())
+	self := []int{one.Number()}
+	others := w.others(one.Number())
 	var links []lab.Link
 	var what string
 	isolated := false
 	switch w.rng.IntN(6) {
 	case 0:
-		links, what = lab.Between(half, all[len(half):]), fmt.Sprintf("halves: nodes %v cut off from the rest", half)
+		links = lab.Between(half, all[len(half):])
+		what = fmt.Sprintf("halves: nodes %v cut off from the rest", half)
 	case 1:
-		links, what = lab.OneWay(self, others), fmt.Sprintf("one-way: what %s%s sends to the other nodes is lost", one.Name(), who)
+		links = lab.OneWay(self, others)
+		what = fmt.Sprintf("one-way: what %s%s sends to the other nodes is lost", one.Name(), role)
 	case 2:
-		links, what = lab.OneWay(others, self), fmt.Sprintf("one-way: what the other nodes send to %s%s is lost", one.Name(), who)
+		links = lab.OneWay(others, self)
+		what = fmt.Sprintf("one-way: what the other nodes send to %s%s is lost", one.Name(), role)
 	case 3:
-		links, what = lab.Between(self, others), fmt.Sprintf("%s%s cut off from the other nodes, not from clients", one.Name(), who)
-		isolated = who != ""
+		links = lab.Between(self, others)
+		what = fmt.Sprintf("%s%s cut off from the other nodes, not from clients", one.Name(), role)
+		isolated = role != ""
 	case 4:
-		links, what = lab.Between(self, []int{lab.Client}), fmt.Sprintf("%s%s cut off from clients, not from the other nodes", one.Name(), who)
+		links = lab.Between(self, []int{lab.Client})
+		what = fmt.Sprintf("%s%s cut off from clients, not from the other nodes", one.Name(), role)
 	default:
-		if links = lab.Ring(all); len(links) == 0 {
+		links = lab.Ring(all)
+		if len(links) == 0 {
 			links = lab.Between(self, others)
 		}
 		what = "ring: every node sees a majority, no two the same"
 	}
+
 	before := w.Lab.Traffic(links...)
 	w.Lab.Cut(links...)
 	return &fault{
@@ -57,10 +67,12 @@ func (w *World) partition(ctx context.Context) (*fault, error) {
 func (w *World) slow(ctx context.Context) (*fault, error) {
 	nodes := numbers(w.Lab.Nodes())
 	machines := append([]int{lab.Client}, nodes...)
-	links, where := lab.OneWay(machines, machines), "all links"
+	links := lab.OneWay(machines, machines)
+	where := "all links"
 	if w.rng.IntN(2) == 0 {
 		one := nodes[w.rng.IntN(len(nodes))]
-		links, where = lab.Between([]int{one}, append(w.others(one), lab.Client)), fmt.Sprintf("the links of n%d", one)
+		links = lab.Between([]int{one}, append(w.others(one), lab.Client))
+		where = fmt.Sprintf("the links of n%d", one)
 	}
 	var q lab.Quality
 	var what string

@@ -18,7 +18,8 @@ func (w *World) kill(ctx context.Context) (*fault, error) {
 	if len(nodes) == 0 {
 		return nil, nil
 	}
-	alive, leads := alive(nodes), w.includesLeader(ctx, nodes)
+	alive := alive(nodes)
+	leads := w.includesLeader(ctx, nodes)
 	if err := w.Lab.Kill(numbers(nodes)...); err != nil {
 		return nil, err
 	}
@@ -35,17 +36,20 @@ func (w *World) pause(ctx context.Context) (*fault, error) {
 	if len(nodes) == 0 {
 		return nil, nil
 	}
-	alive, leads := alive(nodes), w.includesLeader(ctx, nodes)
-	certain := true
+	alive := alive(nodes)
+	leads := w.includesLeader(ctx, nodes)
+	allPaused := true
 	for _, n := range nodes {
 		if err := n.Pause(); err != nil {
-			certain = false
+			allPaused = false
 			w.Logger.Info("node is not fully paused yet", "node", n.Name(), "reason", err) // one of its threads waits for the disk
 		}
 	}
-	f, since := &fault{what: fmt.Sprintf("pause of %s (%s)", names(nodes), who), nodes: nodes, leader: leads}, w.Recorder.Now()
+
+	f := &fault{what: fmt.Sprintf("pause of %s (%s)", names(nodes), who), nodes: nodes, leader: leads}
+	since := w.Recorder.Now()
 	f.heal = func(context.Context) (map[string]int64, error) {
-		if certain {
+		if allPaused {
 			f.paused[0], f.paused[1] = since, w.Recorder.Now()
 		}
 		for _, n := range nodes {
@@ -79,14 +83,15 @@ func (w *World) upgrade(ctx context.Context) (*fault, error) {
 	}
 	f.lasts = 15 * time.Second // clients must use the old nodes for a while, even if this is the first fault
 	roll := f.heal
-	f.heal = func(ctx context.Context) (bit map[string]int64, err error) {
+	f.heal = func(ctx context.Context) (effects map[string]int64, err error) {
 		for _, binary = range []string{w.Present, w.Old, w.Present} {
-			if bit, err = roll(ctx); err != nil {
+			effects, err = roll(ctx)
+			if err != nil {
 				return nil, err
 			}
 			_ = sleep.For(ctx, 3*time.Second) // each binary must write files that the next one reads
 		}
-		return bit, w.raiseVersion(ctx)
+		return effects, w.raiseVersion(ctx)
 	}
 	return f, nil
 }
@@ -145,7 +150,8 @@ func (w *World) absence(ctx context.Context) (*fault, error) {
 		return nil, nil
 	}
 	n := nodes[0]
-	if l := w.leader(ctx); l != nil && l.Number() == n.Number() && len(nodes) > 1 {
+	l := w.leader(ctx)
+	if l != nil && l.Number() == n.Number() && len(nodes) > 1 {
 		n = nodes[1]
 	}
 	leads := w.includesLeader(ctx, []*lab.Node{n})
@@ -215,7 +221,8 @@ func (w *World) awaitSnapshots(ctx context.Context, but *lab.Node) {
 				continue
 			}
 			now := counted["snapshots"]
-			if begun, known := first[n.Number()]; !known || now < begun { // a restart resets the counter
+			baseline, known := first[n.Number()]
+			if !known || now < baseline { // a restart resets the counter
 				first[n.Number()] = now
 			}
 			enough = enough && now >= first[n.Number()]+2
