@@ -85,6 +85,7 @@ func (d *Definitions) Release(random *rand.Rand, o Options) Release {
 		}
 		summary = append(summary, r.change(change, kind))
 	}
+
 	if !r.forgotten {
 		r.editProjections()
 	}
@@ -114,6 +115,7 @@ func (r *draft) change(change Change, kind Kind) string {
 	case kind == Scanned, r.next.Form(kind).Scale >= maxScale:
 		change = Rename
 	}
+
 	if !r.next.HasSchema(kind) {
 		r.next.addFirstSchema(kind, kind != Scanned && r.random.IntN(3) == 0)
 		if kind == Scanned && r.random.IntN(3) == 0 {
@@ -172,25 +174,25 @@ func (r *draft) passedForms(kind Kind) []Form {
 // can use a new name only after the rename.
 func (r *draft) steps() []Step {
 	var steps []Step
-	now := r.before
+	current := r.before
 	putSchemas := func() {
 		for _, kind := range Kinds {
 			for _, v := range r.added(kind) {
-				now = now.clone()
-				now.schemas[kind] = append(slices.Clip(now.schemas[kind]), v)
-				steps = append(steps, Step{[]string{"schema", "put", v.Type, fmt.Sprint(v.Number), "-f", v.file()}, now})
+				current = current.clone()
+				current.schemas[kind] = append(slices.Clip(current.schemas[kind]), v)
+				steps = append(steps, Step{[]string{"schema", "put", v.Type, fmt.Sprint(v.Number), "-f", v.file()}, current})
 			}
 		}
 	}
 	applyProjections := func() {
 		for _, name := range Projections {
-			if now.projection(name).String() == r.next.projection(name).String() {
+			if current.projection(name).String() == r.next.projection(name).String() {
 				continue
 			}
-			now = now.clone()
-			now.sources[name] = r.next.sources[name]
-			now.indexes = r.next.indexes // the accounts come first
-			steps = append(steps, Step{[]string{"projection", "apply", "-f", projectionFile(name)}, now})
+			current = current.clone()
+			current.sources[name] = r.next.sources[name]
+			current.indexes = r.next.indexes // the accounts come first
+			steps = append(steps, Step{[]string{"projection", "apply", "-f", projectionFile(name)}, current})
 		}
 	}
 	if maps.EqualFunc(r.before.Code().Forms, r.next.Code().Forms, Form.sameData) {
