@@ -24,22 +24,27 @@ const amnesia = "amnesia"
 // amnesia lets the leader commit with a bare majority, and kills one of those followers when it has acknowledged an entry
 // but not applied it. The end of its Raft log is damaged, and it restarts with only the nodes that lack the entry.
 func (n *nemesis) amnesia(ctx context.Context) (string, []*host, map[string]int64) {
-	whole, leader := n.whole(ctx), n.w.leader()
+	whole := n.whole(ctx)
+	leader := n.w.leader()
 	if !whole || leader == nil {
 		return "", nil, nil
 	}
 	followers := slices.DeleteFunc(n.pick(len(n.w.hosts)), func(h *host) bool { return h == leader.host })
-	victim, lagging := followers[0], followers[len(followers)/2:]
+	victim := followers[0]
+	lagging := followers[len(followers)/2:]
 	r := victim.current()
 	server := r.node.Server()
 	defer n.w.net.set(map[way]quality{})
 	n.w.net.set(n.cutOff(lagging))
-	for before, _ := leader.node.Machine().Applied(); n.wait(ctx, 20*time.Microsecond, 200*time.Microsecond); {
+	before, _ := leader.node.Machine().Applied()
+	for n.wait(ctx, 20*time.Microsecond, 200*time.Microsecond) {
 		committed, _ := leader.node.Machine().Applied()
-		if applied, _ := r.node.Machine().Applied(); committed > max(applied, before+2) {
+		applied, _ := r.node.Machine().Applied()
+		if committed > max(applied, before+2) {
 			break
 		}
 	}
+
 	victim.kill(100, n.w.fork())
 	n.w.net.set(n.cutOff(append(lagging, victim)))
 	how := []damage.Kind{damage.Bits, damage.Sectors, damage.Truncate}[n.rng.IntN(3)]
@@ -67,7 +72,8 @@ func (n *nemesis) damageLog(fs vfs.FS, how damage.Kind) error {
 	if err != nil {
 		return err
 	}
-	path := fs.PathJoin(dir, slices.Max(slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".wal") })))
+	walFiles := slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".wal") })
+	path := fs.PathJoin(dir, slices.Max(walFiles))
 	b, err := final.ReadFile(fs, path)
 	if err != nil {
 		return err

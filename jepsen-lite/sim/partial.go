@@ -34,14 +34,16 @@ func (w *world) lasting(o Options, work *workload.Run) {
 			w.fail("%v", err)
 		}
 	}
-	f, idle := partial.New(o.Fault, nodes, rng), time.Duration(0)
+	f := partial.New(o.Fault, nodes, rng)
+	idle := time.Duration(0)
 	if o.idle() && f.Drag.Apply == 0 { // only entries reveal a slow Apply
 		idle = history.Degraded.Grace()
 	}
 	e := f.Episode(len(nodes), 0)
 	if f.Drag.Node > 0 {
 		var err error
-		if e.Normal, err = probe.Pace(context.Background(), work); err != nil {
+		e.Normal, err = probe.Pace(context.Background(), work)
+		if err != nil {
 			w.fail("%v", err)
 		}
 	}
@@ -60,7 +62,8 @@ const retransmission = 200 * time.Millisecond
 
 // dragLocked returns how long a slow node delays a message. A throttled node is modelled by the messages that wait for it.
 func (n *network) dragLocked(w way) (delay time.Duration) {
-	d, at := n.firewall.Drag, time.Since(n.began)
+	d := n.firewall.Drag
+	at := time.Since(n.began)
 	if !d.Affects(numberAt(w.from), numberAt(w.to)) {
 		return 0
 	}
@@ -72,12 +75,15 @@ func (n *network) dragLocked(w way) (delay time.Duration) {
 
 // awaitApply blocks for as long as a write to the event log takes. A hung write ends when the fault is healed.
 func (h *host) awaitApply() {
-	for n, began := h.world.net, time.Now(); ; time.Sleep(100 * time.Millisecond) {
+	n := h.world.net
+	began := time.Now()
+	for {
 		n.mu.Lock()
 		d := n.firewall.Drag
 		n.mu.Unlock()
 		if d.Node != h.number || time.Since(began) >= d.Apply {
 			return
 		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }
