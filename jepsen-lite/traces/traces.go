@@ -25,29 +25,33 @@ import (
 // Files calls look with the content of each file, and again with the records of each table.
 func Files(dir string, look func(path string, b []byte)) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && !d.Type().IsRegular() {
-			return nil
-		}
-		var b []byte
-		if err == nil {
-			b, err = os.ReadFile(path)
-		}
-		if err == nil {
-			look(path, b)
-			switch {
-			case strings.HasSuffix(path, ".sst"):
-				b, err = records(b)
-				look(path, b)
-			case strings.Contains(path, ".seg") && len(b) > 64 && b[12] != 0:
-				b, err = frames(b)
-				look(path, b)
-			}
+		if err == nil && d.Type().IsRegular() {
+			err = scanFile(path, look)
 		}
 		if err != nil {
 			return fmt.Errorf("look through %s: %w", path, err)
 		}
 		return nil
 	})
+}
+
+// scanFile calls look with the content of a file, and again with its decompressed content if it has any.
+func scanFile(path string, look func(path string, b []byte)) error {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	look(path, b)
+
+	switch {
+	case strings.HasSuffix(path, ".sst"):
+		b, err = records(b)
+		look(path, b)
+	case strings.Contains(path, ".seg") && len(b) > 64 && b[12] != 0:
+		b, err = frames(b)
+		look(path, b)
+	}
+	return err
 }
 
 // frames returns the decompressed blocks of a packed segment. log/packed.go describes the format.
@@ -68,6 +72,7 @@ func frames(packed []byte) (all []byte, err error) {
 		}
 		parts = append(parts, packed[from:number(entry)])
 	}
+
 	options := []zstd.DOption{zstd.WithDecoderConcurrency(1)}
 	var dictionary []byte
 	if codec != withoutDictionary && len(parts) > 0 {
@@ -93,6 +98,7 @@ func frames(packed []byte) (all []byte, err error) {
 		}
 		all = append(all, block...)
 	}
+
 	if len(all) != size {
 		return nil, fmt.Errorf("the blocks have %d bytes instead of %d", len(all), size)
 	}
