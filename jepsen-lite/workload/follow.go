@@ -77,7 +77,8 @@ func (f *follower) finish(ctx context.Context, position uint64) history.Follower
 	defer f.stop()
 	defer context.AfterFunc(ctx, f.stop)()
 	<-f.ended
-	f.who.Through, f.who.Done = f.through, f.through >= position
+	f.who.Through = f.through
+	f.who.Done = f.through >= position
 	return f.who
 }
 
@@ -137,20 +138,20 @@ func (f *follower) connect(ctx context.Context) error {
 			request.Header.Set("Last-Event-ID", f.lastID)
 		}
 	}
-	answer, err := f.http.Do(request)
+	response, err := f.http.Do(request)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		problem, _ := io.ReadAll(io.LimitReader(answer.Body, 4096)) // the body is only additional detail
-		byProxy := f.of.opts.Scope != nil && (answer.StatusCode > http.StatusInternalServerError || answer.StatusCode == http.StatusTooManyRequests)
-		if answer.StatusCode == http.StatusServiceUnavailable || byProxy || bytes.Contains(problem, []byte(`"corrupt"`)) {
-			return fmt.Errorf("status %d: %s", answer.StatusCode, problem)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		problem, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // the body is only additional detail
+		byProxy := f.of.opts.Scope != nil && (response.StatusCode > http.StatusInternalServerError || response.StatusCode == http.StatusTooManyRequests)
+		if response.StatusCode == http.StatusServiceUnavailable || byProxy || bytes.Contains(problem, []byte(`"corrupt"`)) {
+			return fmt.Errorf("status %d: %s", response.StatusCode, problem)
 		}
-		return f.invalid("status %d: %s", answer.StatusCode, problem)
+		return f.invalid("status %d: %s", response.StatusCode, problem)
 	}
-	lines := bufio.NewScanner(answer.Body)
+	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(nil, maxMessage)
 	lines.Split(wholeLines)
 	if sse {
@@ -211,7 +212,8 @@ func (f *follower) messages(node string, lines *bufio.Scanner) error {
 					return err
 				}
 			}
-			f.lastID, f.through = id, max(f.through, position)
+			f.lastID = id
+			f.through = max(f.through, position)
 			name, data = "", ""
 		}
 	}
@@ -220,20 +222,20 @@ func (f *follower) messages(node string, lines *bufio.Scanner) error {
 
 // line handles one NDJSON line, which is an event or a progress marker.
 func (f *follower) line(node string, text []byte) error {
-	var sign struct {
+	var message struct {
 		Position  uint64                     `json:"position"`
 		CaughtUp  *struct{ Position uint64 } `json:"caught_up"`
 		Heartbeat *struct{ Position uint64 } `json:"heartbeat"`
 	}
-	if err := json.Unmarshal(text, &sign); err != nil {
+	if err := json.Unmarshal(text, &message); err != nil {
 		return f.invalid("%v: %.80s", err, text)
 	}
-	position := sign.Position
+	position := message.Position
 	switch {
-	case sign.CaughtUp != nil:
-		position = sign.CaughtUp.Position
-	case sign.Heartbeat != nil:
-		position = sign.Heartbeat.Position
+	case message.CaughtUp != nil:
+		position = message.CaughtUp.Position
+	case message.Heartbeat != nil:
+		position = message.Heartbeat.Position
 	case position == 0:
 		return f.invalid("a line that is neither an event nor a position: %.80s", text)
 	default:
@@ -241,6 +243,7 @@ func (f *follower) line(node string, text []byte) error {
 			return err
 		}
 	}
+
 	f.through = max(f.through, position)
 	return nil
 }

@@ -18,11 +18,12 @@ func (a *Actor) stopOrder(ctx context.Context, node int) {
 	if a.order == 0 {
 		return
 	}
-	told := &history.Process{Tag: fmt.Sprintf("order:%d", a.order), Command: []string{api.CommandCancel, api.CommandCancel, api.CommandEnd}[a.rng.IntN(3)]}
+	command := []string{api.CommandCancel, api.CommandCancel, api.CommandEnd}[a.rng.IntN(3)]
+	record := &history.Process{Tag: fmt.Sprintf("order:%d", a.order), Command: command}
 	op := a.begin(node)
-	answer, err := a.of.clients[node].TellProcess(ctx, orderGroup, told.Command, api.ProcessCommand{Process: told.Tag, Reason: "the customer has called"})
-	op.Process = told
-	told.Answer = answer.Done
+	answer, err := a.of.clients[node].TellProcess(ctx, orderGroup, record.Command, api.ProcessCommand{Process: record.Tag, Reason: "the customer has called"})
+	op.Process = record
+	record.Answer = answer.Done
 	a.order = 0
 	a.end(op, err)
 }
@@ -53,19 +54,22 @@ func helpOrders(ctx context.Context, c *client.Client) (helped int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		ended, unsure, err := readOrder(ctx, c, parked.Key, parked.Reason)
-		to, command := api.CommandRetry, api.ProcessCommand{Process: parked.Key}
-		switch {
-		case err != nil:
+		ended, unresolvedKey, err := readOrder(ctx, c, parked.Key, parked.Reason)
+		if err != nil {
 			return 0, err
+		}
+
+		action := api.CommandRetry
+		command := api.ProcessCommand{Process: parked.Key}
+		switch {
 		case !slices.ContainsFunc(cancelled, func(c api.ProcessCancellation) bool { return c.Process == parked.Key }) && !ended:
 			continue
-		case ended || unsure == "": // no step has an unknown outcome
-			to = api.CommandEnd
+		case ended || unresolvedKey == "": // no step has an unknown outcome
+			action = api.CommandEnd
 		default: // perform the step manually, with its idempotency key
-			command.Result = []byte(strconv.Quote(unsure))
+			command.Result = []byte(strconv.Quote(unresolvedKey))
 		}
-		if _, err := c.TellProcess(ctx, orderGroup, to, command); err != nil && !client.IsConflict(err) && !client.IsNotFound(err) {
+		if _, err := c.TellProcess(ctx, orderGroup, action, command); err != nil && !client.IsConflict(err) && !client.IsNotFound(err) {
 			return 0, err
 		}
 		helped++
@@ -74,7 +78,7 @@ func helpOrders(ctx context.Context, c *client.Client) (helped int, err error) {
 }
 
 // readOrder reports whether a workflow has ended, and returns the key of the step in reason if its outcome is still unknown.
-func readOrder(ctx context.Context, c *client.Client, tag, reason string) (ended bool, unsure string, err error) {
+func readOrder(ctx context.Context, c *client.Client, tag, reason string) (ended bool, unresolvedKey string, err error) {
 	for e, err := range c.AllOfStream(ctx, orderGroup+"-"+strings.TrimPrefix(tag, "order:"), client.ReadOptions{}) {
 		if err != nil && !client.IsNotFound(err) {
 			return false, "", err
@@ -84,10 +88,10 @@ func readOrder(ctx context.Context, c *client.Client, tag, reason string) (ended
 		case e.Type == orderGroup+".Ended":
 			ended = true
 		case e.Type == orderGroup+".Started" && json.Unmarshal(e.Data, &started) == nil && strings.Contains(reason, " "+started.Step):
-			unsure = started.ID
-		case e.ID == unsure:
-			unsure = ""
+			unresolvedKey = started.ID
+		case e.ID == unresolvedKey:
+			unresolvedKey = ""
 		}
 	}
-	return ended, unsure, nil
+	return ended, unresolvedKey, nil
 }

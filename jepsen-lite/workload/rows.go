@@ -70,7 +70,8 @@ var rowProjections = projections{{"row-stream", byStream}, {"row-tag", byTag}, {
 
 // stepRows appends events for the projections, reads rows, or changes a definition.
 func (a *Actor) stepRows(ctx context.Context) {
-	switch n := a.group.next(); n % (2 * changeEvery) {
+	n := a.group.next()
+	switch n % (2 * changeEvery) {
 	case 0, changeEvery:
 		_, _ = a.define(ctx, a.AnyNode(), changingName, changing(n/changeEvery)) // the result is recorded
 		return
@@ -81,6 +82,7 @@ func (a *Actor) stepRows(ctx context.Context) {
 		a.remove(ctx, a.AnyNode(), passingName)
 		return
 	}
+
 	if a.rng.IntN(10) < 4 {
 		a.readRows(ctx)
 		return
@@ -90,7 +92,8 @@ func (a *Actor) stepRows(ctx context.Context) {
 	if outcome != history.OK {
 		return
 	}
-	a.last, a.moment = answer.Last, answer.Time.UnixNano()
+	a.last = answer.Last
+	a.moment = answer.Time.UnixNano()
 	if a.rng.IntN(3) == 0 {
 		a.readOwn(ctx, events[0].Stream, &answer)
 	}
@@ -144,19 +147,26 @@ func (a *Actor) readRows(ctx context.Context) {
 	var r history.StateRead
 	switch a.rng.IntN(6) {
 	case 0:
-		r.Projection, r.Key = "row-stream", fmt.Sprintf("%s-%s%d", rowCategory, []string{"g", "f"}[a.rng.IntN(2)], a.rng.IntN(rowStreams))
+		r.Projection = "row-stream"
+		r.Key = fmt.Sprintf("%s-%s%d", rowCategory, []string{"g", "f"}[a.rng.IntN(2)], a.rng.IntN(rowStreams))
 	case 1:
-		r.Projection, r.Key = "row-tag", fmt.Sprintf("tag:%d", a.rng.IntN(rowGroups))
+		r.Projection = "row-tag"
+		r.Key = fmt.Sprintf("tag:%d", a.rng.IntN(rowGroups))
 	case 2:
-		r.Projection, r.Key = "row-group", fmt.Sprintf("group-%d", a.rng.IntN(rowGroups))
+		r.Projection = "row-group"
+		r.Key = fmt.Sprintf("group-%d", a.rng.IntN(rowGroups))
 	case 3:
-		r.Projection, r.Key = "row-type", []string{"Put", "Cleared", "Noted"}[a.rng.IntN(3)]
+		r.Projection = "row-type"
+		r.Key = []string{"Put", "Cleared", "Noted"}[a.rng.IntN(3)]
 	case 4:
-		r.Projection, r.Key = passingName, fmt.Sprintf("%s-g%d", rowCategory, a.rng.IntN(rowStreams))
+		r.Projection = passingName
+		r.Key = fmt.Sprintf("%s-g%d", rowCategory, a.rng.IntN(rowStreams))
 	default:
-		r.Projection, r.Limit = []string{changingName, passingName, "row-stream", "row-type"}[a.rng.IntN(4)], 5
+		r.Projection = []string{changingName, passingName, "row-stream", "row-type"}[a.rng.IntN(4)]
+		r.Limit = 5
 		r.Prefix = []string{"", rowCategory + "-f"}[a.rng.IntN(2)]
 	}
+
 	r.Local = a.rng.IntN(4) == 0
 	switch {
 	case r.Key != "" && a.rng.IntN(2) == 0:
@@ -164,6 +174,7 @@ func (a *Actor) readRows(ctx context.Context) {
 	case a.last > 0:
 		a.chooseMoment(&r)
 	}
+
 	a.readState(ctx, a.AnyNode(), r)
 }
 
@@ -174,7 +185,8 @@ func (a *Actor) chooseHistory(r *history.StateRead) {
 	r.After = a.last - min(a.last, 100)
 	r.Limit = 1000
 	if a.rng.IntN(3) == 0 {
-		r.After, r.Limit = a.rng.Uint64N(a.last+1), 1+a.rng.IntN(20)
+		r.After = a.rng.Uint64N(a.last + 1)
+		r.Limit = 1 + a.rng.IntN(20)
 	}
 }
 
@@ -186,7 +198,8 @@ func (a *Actor) chooseMoment(r *history.StateRead) {
 	case 2:
 		r.AtTime = a.moment
 	case 3:
-		if version := a.known[r.Key]; version > 0 { // the key is the name of a stream
+		version := a.known[r.Key]
+		if version > 0 { // the key is the name of a stream
 			r.AtVersion = 1 + a.rng.Uint64N(version+2) // may not exist yet
 		}
 	}

@@ -31,7 +31,8 @@ func (a *Actor) stepWork(ctx context.Context) {
 		a.shares = err == nil
 	}
 	stream := fmt.Sprintf("%s-%d", jobCategory, a.rng.IntN(8))
-	switch n := a.rng.IntN(10); {
+	n := a.rng.IntN(10)
+	switch {
 	case n < 4 || !a.shares:
 		a.Append(ctx, node, event.Append{Events: []event.Event{a.Event(stream, "Asked", 0, ballast)}})
 	case n == 4:
@@ -42,10 +43,10 @@ func (a *Actor) stepWork(ctx context.Context) {
 }
 
 // setTimer schedules an append. Its outcome is recorded as unknown, and the final log decides it.
-func (a *Actor) setTimer(ctx context.Context, node int, what event.Append) {
+func (a *Actor) setTimer(ctx context.Context, node int, request event.Append) {
 	op := a.begin(node)
-	op.Append = &history.Append{Events: []history.Event{Seen(&what.Events[0])}}
-	_, err := a.of.clients[node].AppendAt(ctx, time.Now().Add(time.Duration(a.rng.IntN(5000))*time.Millisecond), what)
+	op.Append = &history.Append{Events: []history.Event{Seen(&request.Events[0])}}
+	_, err := a.of.clients[node].AppendAt(ctx, time.Now().Add(time.Duration(a.rng.IntN(5000))*time.Millisecond), request)
 	op.End = a.of.opts.Recorder.Now()
 	op.Outcome, op.Code, op.Detail = outcome(err)
 	if err == nil {
@@ -56,7 +57,7 @@ func (a *Actor) setTimer(ctx context.Context, node int, what event.Append) {
 
 // work leases events and settles them with an append, with a result, after the lease has expired, or not at all.
 func (a *Actor) work(ctx context.Context, node int) {
-	got, err := a.of.clients[node].Lease(ctx, jobGroup, client.LeaseOptions{
+	deliveries, err := a.of.clients[node].Lease(ctx, jobGroup, client.LeaseOptions{
 		Worker: fmt.Sprint(a.number),
 		Max:    1 + a.rng.IntN(4),
 		Run:    1 + a.rng.IntN(2),
@@ -64,13 +65,14 @@ func (a *Actor) work(ctx context.Context, node int) {
 	if err != nil {
 		return // the log shows whether it happened
 	}
-	for i, d := range got {
-		switch n := a.rng.IntN(20); {
+	for i, d := range deliveries {
+		n := a.rng.IntN(20)
+		switch {
 		case n == 0:
 			return // simulate a crash
 		case n == 1:
 			time.Sleep(2500 * time.Millisecond) // longer than its lease
-		case n == 2 && i == len(got)-1:
+		case n == 2 && i == len(deliveries)-1:
 			_ = a.of.clients[a.AnyNode()].Extend(ctx, d)
 		case n == 3:
 			_ = a.of.clients[a.AnyNode()].Settle(ctx, d, client.RetryIn(100*time.Millisecond, "again"))
@@ -83,9 +85,10 @@ func (a *Actor) work(ctx context.Context, node int) {
 		}
 		// All workers use the same ID for their response to an event.
 		answer := a.Event(fmt.Sprintf("answer-%d", d.Event.Position), "Answered", 0, 0)
-		answer.ID, answer.Data = fmt.Sprintf("answer-%d", d.Event.Position), []byte(`{"n":1,"amount":0,"ballast":""}`)
-		what := event.Append{Events: []event.Event{answer}, Settles: []event.Settlement{d.Settlement()}}
-		if _, outcome := a.Append(ctx, a.AnyNode(), what); outcome != history.OK {
+		answer.ID = fmt.Sprintf("answer-%d", d.Event.Position)
+		answer.Data = []byte(`{"n":1,"amount":0,"ballast":""}`)
+		request := event.Append{Events: []event.Event{answer}, Settles: []event.Settlement{d.Settlement()}}
+		if _, outcome := a.Append(ctx, a.AnyNode(), request); outcome != history.OK {
 			return // later events of the stream must wait
 		}
 	}
@@ -132,23 +135,25 @@ func FinishWork(ctx context.Context, c *client.Client, remaining func(int)) (boo
 			return false, err
 		}
 	}
+
 	for {
 		before, _, err := c.Position(ctx)
 		if err != nil {
 			return false, err
 		}
-		waits, groups := 0, 0
+		pending, groups := 0, 0
 		for g, err := range c.Groups(ctx) {
 			if err != nil {
 				return false, err
 			}
-			waits, groups = waits+g.UnderWay+g.Waiting, groups+1
+			pending += g.UnderWay + g.Waiting
+			groups++
 			if g.Name == orderGroup && g.Parked > 0 {
 				helped, err := helpOrders(ctx, c)
 				if err != nil {
 					return false, err
 				}
-				waits += helped
+				pending += helped
 			}
 			if g.Delayed > 0 { // a worker with older code has returned them
 				if _, err := c.RetryParked(ctx, g.Name); err != nil {
@@ -160,18 +165,19 @@ func FinishWork(ctx context.Context, c *client.Client, remaining func(int)) (boo
 			if err != nil {
 				return false, err
 			}
-			waits++
+			pending++
 		}
 		after, _, err := c.Position(ctx) // a timer that fires between the two lists is in neither
 		if err != nil {
 			return false, err
 		}
-		if waits == 0 && after == before || groups == 0 {
+		drained := pending == 0 && after == before
+		if drained || groups == 0 {
 			return groups > 0, nil
 		}
-		remaining(waits)
+		remaining(pending)
 		if sleep.For(ctx, 100*time.Millisecond) != nil {
-			return false, fmt.Errorf("%d events and timers still wait: %w", waits, ctx.Err())
+			return false, fmt.Errorf("%d events and timers still wait: %w", pending, ctx.Err())
 		}
 	}
 }
@@ -179,8 +185,8 @@ func FinishWork(ctx context.Context, c *client.Client, remaining func(int)) (boo
 // finishJobs settles events until ctx ends.
 func finishJobs(ctx context.Context, c *client.Client) {
 	for sleep.For(ctx, 100*time.Millisecond) == nil {
-		got, _ := c.Lease(ctx, jobGroup, client.LeaseOptions{Worker: "last", Max: 100, Run: 100, Wait: time.Second})
-		for _, d := range got {
+		deliveries, _ := c.Lease(ctx, jobGroup, client.LeaseOptions{Worker: "last", Max: 100, Run: 100, Wait: time.Second})
+		for _, d := range deliveries {
 			_ = c.Settle(ctx, d, nil) // on failure, the event is redelivered
 		}
 	}
