@@ -76,7 +76,8 @@ func (p *packedFile) readEntries(r *run, first, end int64) error {
 	r.begin = segmentHeaderSize
 	r.entries = r.table
 	if first > 0 {
-		r.begin, r.entries = int64(binary.LittleEndian.Uint32(r.table)), r.table[blockEntry:]
+		r.begin = int64(binary.LittleEndian.Uint32(r.table))
+		r.entries = r.table[blockEntry:]
 	}
 	for before, k := r.begin, first; k < end; k++ {
 		next := r.end(k)
@@ -112,7 +113,8 @@ func resize(b []byte, n int64) []byte { return slices.Grow(b[:0], int(n))[:n] }
 // is at least one but may be less than len(b).
 func (p *packedFile) readBlocks(b []byte, at int64) (int, error) {
 	b = b[:min(int64(len(b)), p.end-at)]
-	first, end := p.blockAt(at), p.blockAt(at+int64(len(b))-1)+1
+	first := p.blockAt(at)
+	end := p.blockAt(at+int64(len(b))-1) + 1
 	if p.block >= cachedSize {
 		from, to := p.span(first)
 		if at > from || int64(len(b)) < to-from {
@@ -123,8 +125,10 @@ func (p *packedFile) readBlocks(b []byte, at int64) (int, error) {
 			return copy(b, block[at-from:]), nil
 		}
 		// Only scans read whole blocks, and they read each block once, so these reads bypass the cache.
-		if from, to := p.span(end - 1); to > at+int64(len(b)) {
-			b, end = b[:from-at], end-1
+		lastFrom, lastTo := p.span(end - 1)
+		if lastTo > at+int64(len(b)) {
+			b = b[:lastFrom-at]
+			end--
 		}
 	}
 	step := p.runBlocks()
@@ -172,10 +176,15 @@ func (p *packedFile) decodeRun(b []byte, at, first, end int64) error {
 		}
 		from, to := p.span(i)
 		// Decompress in place if the bytes that may be overwritten after the block belong to the next block of this run.
-		if limit := to - at + decodeRoom; p.codec == codecLZ4 && from >= at && i+1 < end && limit <= int64(len(b)) {
+		limit := to - at + decodeRoom
+		inPlace := p.codec == codecLZ4 && from >= at && i+1 < end && limit <= int64(len(b))
+		if inPlace {
 			_, err = d.decompress(p.codec, b[from-at:from-at:limit], packed, to-from)
-		} else if r.plain, err = d.decompress(p.codec, r.plain, packed, to-from); err == nil {
-			copy(b[max(from-at, 0):], r.plain[max(at-from, 0):])
+		} else {
+			r.plain, err = d.decompress(p.codec, r.plain, packed, to-from)
+			if err == nil {
+				copy(b[max(from-at, 0):], r.plain[max(at-from, 0):])
+			}
 		}
 		if err != nil {
 			return p.lost(p.entry(i), "can't be decompressed")

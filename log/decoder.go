@@ -90,6 +90,7 @@ func (d *decoder) parse(header []byte) error {
 			return err
 		}
 	}
+
 	if d.seen&requiredFields != requiredFields {
 		return formatError("header: a field is missing")
 	}
@@ -110,7 +111,8 @@ func value(header []byte, off int, wire uint64) (n int, number uint64, s span) {
 		return 8, binary.LittleEndian.Uint64(header[off:]), span{}
 	case wireBytes:
 		if off < len(header) && header[off] < 0x80 { // fast path: a one-byte length
-			n, number = 1, uint64(header[off])
+			n = 1
+			number = uint64(header[off])
 		} else {
 			number, n = uvarint(header[off:])
 		}
@@ -156,8 +158,8 @@ func (d *decoder) set(field int, number uint64, s span) error {
 			return formatError("header: UUID has the wrong size")
 		}
 	case formOtherID:
-		_, short := uuidtext.Parse(d.header[s.from:s.to])
-		if d.seen&(1<<(field-1)) != 0 || size == 0 || short {
+		_, isUUID := uuidtext.Parse(d.header[s.from:s.to])
+		if d.seen&(1<<(field-1)) != 0 || size == 0 || isUUID {
 			return formatError("header: id is not canonically encoded")
 		}
 	case formSomeText:

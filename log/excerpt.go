@@ -45,7 +45,8 @@ func (l *Log) Excerpt(first, last uint64, whole bool) (*Excerpt, error) {
 	if whole {
 		return &Excerpt{io.NewSectionReader(segmentReader{l.handles, base}, 0, size), l, base, whole, nil}, nil
 	}
-	from, end := int64(segmentHeaderSize), int64(0)
+	from := int64(segmentHeaderSize)
+	end := int64(0)
 	var err error
 	if first > base {
 		from, err = l.frameAt(first)
@@ -53,9 +54,11 @@ func (l *Log) Excerpt(first, last uint64, whole bool) (*Excerpt, error) {
 	if err == nil {
 		_, end, err = l.ActiveAt(last)
 	}
-	if damage := (*CorruptError)(nil); errors.As(err, &damage) {
+	var damage *CorruptError
+	if errors.As(err, &damage) {
 		return nil, err
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, fmt.Errorf("positions %d to %d: %w: %w", first, last, ErrInsideFrame, err)
 	}
 	r := &behindHeader{file: segmentReader{l.handles, base}, skip: from - segmentHeaderSize}
@@ -132,7 +135,8 @@ func (t *inOrder) ReadAt(p []byte, off int64) (int, error) {
 		return n, err
 	}
 	t.next += int64(n)
-	if _, t.err = t.to.Write(p); t.err != nil {
+	_, t.err = t.to.Write(p)
+	if t.err != nil {
 		return 0, t.err
 	}
 	return n, err

@@ -77,6 +77,7 @@ func decodeTrailer(b []byte, size int64) (trailer, error) {
 	case binary.LittleEndian.Uint32(b[100:]) != crc(0, b[:100]):
 		return t, formatError("CRC of the footer does not match")
 	}
+
 	if v := binary.LittleEndian.Uint32(b[92:]); v != trailerVersion {
 		return t, fmt.Errorf("footer version %d: %w", v, ErrFormat)
 	}
@@ -92,9 +93,10 @@ func decodeTrailer(b []byte, size int64) (trailer, error) {
 		tableCRC:   binary.LittleEndian.Uint32(b[88:]),
 	}
 	table := size - trailerSize - t.footer
-	if t.first == 0 || t.last < t.first || t.firstTime > t.lastTime || !isZero(b[96:100]) ||
-		t.footer < segmentHeaderSize || table <= 0 || table%tableEntry != 0 ||
-		uint64(table/tableEntry) != t.last-t.first+1 {
+	badRange := t.first == 0 || t.last < t.first || t.firstTime > t.lastTime
+	badTable := t.footer < segmentHeaderSize || table <= 0 || table%tableEntry != 0
+	badCount := uint64(table/tableEntry) != t.last-t.first+1
+	if badRange || !isZero(b[96:100]) || badTable || badCount {
 		return t, formatError("footer is invalid")
 	}
 	return t, nil

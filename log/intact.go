@@ -50,7 +50,8 @@ func FindIntact(o IntactOptions) (*Intact, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	in, pristine := new(Intact), true
+	in := new(Intact)
+	pristine := true
 	for len(bases) > 0 && in.Last.Last < bases[len(bases)-1] {
 		if err := o.Progress(in.Last.Last); err != nil {
 			return nil, err
@@ -71,7 +72,8 @@ func FindIntact(o IntactOptions) (*Intact, error) {
 		}
 		pristine = pristine && best.linkable()
 		in.parts = append(in.parts, best)
-		in.Last, in.identity = best.last, best.identity
+		in.Last = best.last
+		in.identity = best.identity
 	}
 	return in, nil
 }
@@ -129,26 +131,31 @@ func openTrial(fs vfs.FS, path string) (*trial, error) {
 // verify finds the intact frames of a segment that follows the given header and time. They count even if it returns an error.
 func (p *intactPart) verify(before *segmentHeader, time int64) error {
 	return p.read(func(f *file) (err error) {
-		if p.identity, err = f.follows(before); err != nil {
+		p.identity, err = f.follows(before)
+		if err != nil {
 			return err
 		}
 		end, err := f.trailer()
 		if err != nil && !isCorrupt(err) {
 			return err
 		}
-		t, k := newCheckedPart(f), f.frames(f.size)
-		defer k.release()
-		k.hash, t.lastTime = t.sum, time
+		t := newCheckedPart(f)
+		reader := f.frames(f.size)
+		defer reader.release()
+		reader.hash = t.sum
+		t.lastTime = time
 		var offsets []uint32
 		var d decoder
-		for k.off < f.size && k.off != end.footer {
-			if offsets, err = k.readFrame(t.last+1, t.lastTime, offsets[:0], &d); err != nil {
+		for reader.off < f.size && reader.off != end.footer {
+			offsets, err = reader.readFrame(t.last+1, t.lastTime, offsets[:0], &d)
+			if err != nil {
 				return err
 			}
-			t.add(&k.frame, offsets)
-			p.last, p.end = k.frame.summary(), k.off
+			t.add(&reader.frame, offsets)
+			p.last = reader.frame.summary()
+			p.end = reader.off
 		}
-		if k.off == f.size {
+		if reader.off == f.size {
 			p.clean = true
 			return nil
 		}
@@ -157,7 +164,7 @@ func (p *intactPart) verify(before *segmentHeader, time int64) error {
 				return f.corrupt(segmentHeaderSize, err)
 			}
 		}
-		p.sealed, err = f.endsWith(k.off, t.footer())
+		p.sealed, err = f.endsWith(reader.off, t.footer())
 		p.clean = p.sealed
 		return err
 	})

@@ -88,28 +88,37 @@ func (p *packer) choose(c codec, block, most int64) error {
 	for size := blockFor(max(eventsInSmall*event, 2*quickBlock)); size < large; size *= 2 {
 		sizes = append(sizes, size)
 	}
+
 	if block != 0 {
-		large, sizes = block, nil
+		large = block
+		sizes = nil
 	}
 	least, err := p.try(codecLarge, large, &noDictionary, large)
-	if err == nil && least > most {
-		err = errNotWorth
-	}
-	if err != nil || c == codecLarge {
+	if err != nil {
 		return err
 	}
+	if least > most {
+		return errNotWorth
+	}
+	if c == codecLarge {
+		return nil
+	}
+
 	d, err := p.sampleDictionary(nil)
 	if err != nil {
 		return err
 	}
 	allowed := min(least+least*percentGrowing/100, most-most/100)
-	if sizes = append(sizes, large); c == codecLZ4 && sizes[0] <= quickBlock {
-		if size, err := p.try(c, sizes[0], d, large); err != nil || size <= allowed || block != 0 {
+	sizes = append(sizes, large)
+	if c == codecLZ4 && sizes[0] <= quickBlock {
+		size, err := p.try(c, sizes[0], d, large)
+		if err != nil || size <= allowed || block != 0 {
 			return err
 		}
 	}
 	for _, block := range sizes {
-		if size, err := p.try(codecSmall, block, d, large); err != nil || size <= allowed {
+		size, err := p.try(codecSmall, block, d, large)
+		if err != nil || size <= allowed {
 			return err
 		}
 	}
@@ -131,7 +140,8 @@ func (p *packer) try(c codec, block int64, d *dictionary, part int64) (size int6
 		if err := p.compress(first, end); err != nil {
 			return 0, err
 		}
-		read, packed = read+int64(len(p.plain)), packed+int64(len(p.packed))
+		read += int64(len(p.plain))
+		packed += int64(len(p.packed))
 	}
 	rest := p.size - frames + int64(len(d.content)) + p.footer() - p.table
 	return rest + int64(float64(packed)/float64(read)*float64(frames)), nil
@@ -141,12 +151,16 @@ func (p *packer) try(c codec, block int64, d *dictionary, part int64) (size int6
 // unless its dictionary contains bytes of an erased payload.
 func (p *packer) keep(old *packedFile) error {
 	earlier, err := old.loadDictionary()
-	d := earlier
-	if err == nil && old.codec >= codecSmall {
-		d, err = p.sampleDictionary(earlier.content)
-	}
 	if err != nil {
 		return err
+	}
+
+	d := earlier
+	if old.codec >= codecSmall {
+		d, err = p.sampleDictionary(earlier.content)
+		if err != nil {
+			return err
+		}
 	}
 	if bytes.Equal(d.content, earlier.content) {
 		p.old = old
@@ -155,7 +169,8 @@ func (p *packer) keep(old *packedFile) error {
 }
 
 func (p *packer) use(c codec, block int64, d *dictionary) (err error) {
-	p.codec, p.block = c, block
+	p.codec = c
+	p.block = block
 	p.packing, err = newPacking(c, block, d)
 	return err
 }

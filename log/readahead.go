@@ -65,18 +65,25 @@ func (w *window) takeAhead(off int64, n int) bool {
 		return false
 	}
 	<-a.done
-	next, kept := a.next, a.off-off
+	next := a.next
+	kept := a.off - off
 	a.next = nil
-	if begin := aheadRoom - kept; a.err == nil && off >= w.off && kept >= 0 && begin >= 0 && int64(n) <= int64(len(next))-begin {
-		copy(next[begin:], w.buf[off-w.off:])
-		a.free(a.used)
-		a.used = next
-		w.buf, w.off = next[begin:], off
-		w.walked += int64(len(next) - aheadRoom)
-		return true
+
+	begin := aheadRoom - kept
+	startsInWindow := off >= w.off && kept >= 0
+	fits := begin >= 0 && int64(n) <= int64(len(next))-begin
+	if a.err != nil || !startsInWindow || !fits {
+		a.free(next)
+		return false
 	}
-	a.free(next)
-	return false
+
+	copy(next[begin:], w.buf[off-w.off:])
+	a.free(a.used)
+	a.used = next
+	w.buf = next[begin:]
+	w.off = off
+	w.walked += int64(len(next) - aheadRoom)
+	return true
 }
 
 func (a *readAhead) free(b []byte) {
