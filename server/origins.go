@@ -13,15 +13,16 @@ func origins(to *[]string) func(string) error {
 			return err
 		}
 		for i, text := range *to {
-			u, err := url.Parse(strings.TrimSuffix(text, "/"))
-			switch {
-			case text == "*":
-			case err != nil || u.Scheme == "" || u.Host == "" || *u != (url.URL{Scheme: u.Scheme, Host: u.Host}):
-				return fmt.Errorf("%q is not an origin like https://app.example, or *", text)
-			default:
-				defaultPort := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
-				(*to)[i] = u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
+			if text == "*" {
+				continue
 			}
+			u, err := url.Parse(strings.TrimSuffix(text, "/"))
+			if err != nil || u.Scheme == "" || u.Host == "" || *u != (url.URL{Scheme: u.Scheme, Host: u.Host}) {
+				return fmt.Errorf("%q is not an origin like https://app.example, or *", text)
+			}
+
+			defaultPort := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
+			(*to)[i] = u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
 		}
 		return nil
 	}
