@@ -20,7 +20,8 @@ func (n *Node) operator() (*access.Operator, error) {
 	secret := c.Secret
 	if c.ReadSecret != nil {
 		var err error
-		if secret, err = c.ReadSecret(); err != nil {
+		secret, err = c.ReadSecret()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -62,8 +63,11 @@ func (n *Node) requireAuth() error {
 // or loopback.
 func Private(address string) bool {
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "http" {
-		return err == nil
+	if err != nil {
+		return false
+	}
+	if u.Scheme != "http" {
+		return true
 	}
 	ip, err := netip.ParseAddr(u.Hostname())
 	return u.Hostname() == "localhost" || err == nil && ip.Unmap().IsLoopback()
@@ -71,23 +75,30 @@ func Private(address string) bool {
 
 // logAccess logs the node's authentication mode if the message differs from before, and returns the message.
 func (n *Node) logAccess(before string) (message string) {
-	address, tokens := n.options.Cluster.HTTP, len(n.machine.Access().Callers())
-	level, hint := slog.LevelInfo, "start with -auth to require tokens"
-	switch asks := n.machine.AsksCallers(n.options.API.Auth); {
-	case !asks && n.options.API.Auth:
-		message, level = "open to everyone who can reach it, until all nodes support tokens", slog.LevelWarn
+	address := n.options.Cluster.HTTP
+	tokens := len(n.machine.Access().Callers())
+	level := slog.LevelInfo
+	hint := "start with -auth to require tokens"
+	requiresTokens := n.machine.AsksCallers(n.options.API.Auth)
+	switch {
+	case !requiresTokens && n.options.API.Auth:
+		message = "open to everyone who can reach it, until all nodes support tokens"
+		level = slog.LevelWarn
 		hint = "'cairn cluster status' shows the progress of the upgrade"
-	case !asks && Private(address):
+	case !requiresTokens && Private(address):
 		message = "open to every program on this machine: it may read, append and administer"
-	case !asks:
-		message, level = "open to everyone who can reach it, to read, append and administer", slog.LevelWarn
+	case !requiresTokens:
+		message = "open to everyone who can reach it, to read, append and administer"
+		level = slog.LevelWarn
 	case len(n.options.Cluster.Secret) > 0 || tokens > 0:
-		message, hint = "open to clients that have a token", "create one with 'cairn token create --secret-file FILE'"
+		message = "open to clients that have a token"
+		hint = "create one with 'cairn token create --secret-file FILE'"
 	default:
 		message = "closed to all clients: the cluster requires tokens, but none exists"
 		level = slog.LevelWarn
 		hint = "start with -secret-file, and create one with 'cairn token create'"
 	}
+
 	if message != before && n.options.Listener != nil {
 		n.options.Logger.Log(context.Background(), level, message, "http", address, "hint", hint)
 	}
