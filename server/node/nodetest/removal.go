@@ -79,8 +79,9 @@ func (w *Node) AwaitGone(id string, nodes int) {
 			nodes += 1 + len(n.Archive.EarlierLogs())
 		}
 	}
-	said, err := note.Open([]byte(e.Statement), note.VerifierList(verifier))
-	if err != nil || strings.Count(said.Text, ": no file has the payloads\n") != nodes {
+
+	statement, err := note.Open([]byte(e.Statement), note.VerifierList(verifier))
+	if err != nil || strings.Count(statement.Text, ": no file has the payloads\n") != nodes {
 		w.T.Errorf("the statement %q: %v", e.Statement, err)
 	}
 }
@@ -104,6 +105,7 @@ func (w *Node) Delete(streams ...string) {
 	for _, stream := range streams {
 		targets = append(targets, removal.DeleteTarget{Stream: stream})
 	}
+
 	eventually.True(w.T, "a deletion", func() bool {
 		ctx, cancel := context.WithTimeout(w.T.Context(), 2*time.Second)
 		defer cancel()
@@ -116,7 +118,8 @@ func (w *Node) Delete(streams ...string) {
 			return false
 		}
 		for _, c := range commands {
-			if out, err := w.Cluster().ProposeSystem(ctx, c); err != nil || !out.OK() {
+			out, err := w.Cluster().ProposeSystem(ctx, c)
+			if err != nil || !out.OK() {
 				return false
 			}
 		}
@@ -159,7 +162,8 @@ func ExpectNowhere(t *testing.T, dir, secret string) {
 		if err == nil && d.Type().IsRegular() {
 			var b []byte
 			b, err = ReadUnpacked(path)
-			if at := bytes.Index(b, []byte(secret)); at >= 0 {
+			at := bytes.Index(b, []byte(secret))
+			if at >= 0 {
 				t.Errorf("%s has %q at %d", path, secret, at)
 			}
 		}
