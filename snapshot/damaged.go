@@ -77,7 +77,8 @@ func FixSnapshots(fs vfs.FS, snapshots string) (fixes []Fix) {
 		if _, ok := folderNumber(name); !ok {
 			continue
 		}
-		meta, manifest := fs.PathJoin(snapshots, name, metaName), fs.PathJoin(snapshots, name, manifestName)
+		meta := fs.PathJoin(snapshots, name, metaName)
+		manifest := fs.PathJoin(snapshots, name, manifestName)
 		fixes = append(fixes, FixPair(fs, meta, meta+CopySuffix, func(b []byte) error {
 			_, err := decodeMeta(b)
 			return err
@@ -103,9 +104,11 @@ func FixCurrent(fs vfs.FS, dir, snapshots string) []Fix {
 	if listErr != nil || err != nil {
 		return nil
 	}
-	image, certain := imageName(1), len(images) == 1
+	image := imageName(1)
+	certain := len(images) == 1
 	if newest != nil {
-		image, certain = newest.manifest.Image, true
+		image = newest.manifest.Image
+		certain = true
 	}
 	if !certain || !slices.Contains(images, image) {
 		return nil
@@ -155,6 +158,7 @@ func InspectDamaged(fs vfs.FS, dir, snapshots string) (Found, error) {
 			newest = f
 		}
 	}
+
 	var f Found
 	if newest != nil && imageNumber(newest.manifest.Image) >= imageNumber(current) {
 		f = Found{Snapshot: newest.path, Meta: newest.meta, Manifest: newest.manifest}

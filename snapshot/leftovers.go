@@ -16,10 +16,9 @@ func (s *Store) Leftovers() ([]string, error) {
 	s.mu.Unlock()
 	current := s.images.Current()
 	unfinished := func(name string) bool { return strings.HasSuffix(name, tmpSuffix) }
-	var left []string
-	for _, in := range []struct {
-		dir string
-		was func(name string) bool // selects leftover directories; unrelated names such as lost+found are ignored
+	locations := []struct {
+		dir        string
+		isLeftover func(name string) bool // selects leftover directories; unrelated names such as lost+found are ignored
 	}{
 		{s.o.Dir, func(name string) bool {
 			_, snapshot := folderNumber(name)
@@ -30,14 +29,17 @@ func (s *Store) Leftovers() ([]string, error) {
 			return otherImage || name == incomingName || unfinished(name)
 		}},
 		{s.images.Path(current), func(name string) bool { return strings.HasPrefix(name, checkpointPrefix) }},
-	} {
-		names, err := list(s.fs, in.dir)
+	}
+
+	var left []string
+	for _, location := range locations {
+		names, err := list(s.fs, location.dir)
 		if err != nil {
 			return nil, err
 		}
 		for _, name := range names {
-			if in.was(name) {
-				left = append(left, s.fs.PathJoin(in.dir, name))
+			if location.isLeftover(name) {
+				left = append(left, s.fs.PathJoin(location.dir, name))
 			}
 		}
 	}

@@ -48,7 +48,8 @@ func (s *Store) moveLocal(f *folder, draft *Manifest) error {
 
 // setManifest sets the manifest of a snapshot that is being made.
 func (f *folder) setManifest(m *Manifest) error {
-	f.manifest, f.encoded = m, encodeManifest(m)
+	f.manifest = m
+	f.encoded = encodeManifest(m)
 	if len(f.encoded) > MaxManifest {
 		return fmt.Errorf("manifest of %d bytes is larger than %d", len(f.encoded), MaxManifest)
 	}
@@ -67,12 +68,14 @@ func (s *Store) describe(draft *Manifest, known knownState) (*Manifest, error) {
 	logDir := s.fs.PathJoin(s.images.Path(m.Image), logName)
 	if m.Active.Name != "" {
 		var err error
-		if m.Active.Hash, err = hashPrefix(s.fs, s.fs.PathJoin(logDir, m.Active.Name), m.Active.Size, false); err != nil {
+		m.Active.Hash, err = hashPrefix(s.fs, s.fs.PathJoin(logDir, m.Active.Name), m.Active.Size, false)
+		if err != nil {
 			return nil, err
 		}
 	}
 	var err error
-	if m.StateFiles, err = s.describeState(s.checkpointDir(&m), known); err != nil {
+	m.StateFiles, err = s.describeState(s.checkpointDir(&m), known)
+	if err != nil {
 		return nil, err
 	}
 	for _, p := range m.files(s.fs, logDir, "")[:len(m.Segments)] {
@@ -104,11 +107,13 @@ func (s *Store) describeState(dir string, known knownState) ([]File, error) {
 			return nil, &CorruptError{path, "it is a folder inside a checkpoint"}
 		}
 		f := File{Name: name, Size: st.Size()}
-		if f.Hash = known.hash(s.fs, st); f.Hash != "" {
+		f.Hash = known.hash(s.fs, st)
+		if f.Hash != "" {
 			files = append(files, f)
 			continue
 		}
-		if f.Hash, err = hashPrefix(s.fs, path, f.Size, true); err != nil {
+		f.Hash, err = hashPrefix(s.fs, path, f.Size, true)
+		if err != nil {
 			return nil, err
 		}
 		files = append(files, f)
@@ -146,8 +151,8 @@ func (k knownState) hash(fs vfs.FS, st vfs.FileInfo) string {
 	if !ok || f.Size != st.Size() {
 		return ""
 	}
-	have, err := fs.Stat(fs.PathJoin(k.dir, f.Name))
-	if err != nil || have.Size() != f.Size || !have.ModTime().Equal(st.ModTime()) {
+	previous, err := fs.Stat(fs.PathJoin(k.dir, f.Name))
+	if err != nil || previous.Size() != f.Size || !previous.ModTime().Equal(st.ModTime()) {
 		return ""
 	}
 	return f.Hash

@@ -30,10 +30,13 @@ func (f File) Check() error {
 // Verify checks that the first f.Size bytes of the file at path match f.Hash.
 func (f File) Verify(fs vfs.FS, path string) error {
 	hash, err := hashPrefix(fs, path, f.Size, false)
-	if err == nil && hash != f.Hash {
-		err = &CorruptError{f.Name, "it does not have the hash in the manifest"}
+	if err != nil {
+		return err
 	}
-	return err
+	if hash != f.Hash {
+		return &CorruptError{f.Name, "it does not have the hash in the manifest"}
+	}
+	return nil
 }
 
 // Segment is a sealed segment of the event log.
@@ -133,6 +136,7 @@ func (m *Manifest) checkLogFiles(last uint64) error {
 		}
 		seen[s.Name] = true
 	}
+
 	a := m.Active
 	switch {
 	case a.Name == "" && (a.Size != 0 || a.Hash != ""):
@@ -172,11 +176,11 @@ func (m *Manifest) contentSize() int64 {
 // isName reports whether s is safe as one element of a path on any system that
 // a snapshot may be sent to.
 func isName(s string) bool {
-	odd := func(r rune) bool {
+	forbidden := func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '.' && r != '-' && r != '_'
 	}
 	return s != "" && len(s) <= maxName && s != "." && !strings.Contains(s, "..") &&
-		!strings.HasSuffix(s, tmpSuffix) && !strings.ContainsFunc(s, odd)
+		!strings.HasSuffix(s, tmpSuffix) && !strings.ContainsFunc(s, forbidden)
 }
 
 // isHash reports whether s is a SHA-256 in lower-case hex.
