@@ -38,6 +38,7 @@ func (d *Dir) MovedAside() []string {
 			paths[i] = target
 		}
 	}
+
 	slices.Sort(paths)
 	found := slices.DeleteFunc(slices.Compact(slices.Clone(paths)), func(path string) bool {
 		names, err := d.fs.List(path)
@@ -49,10 +50,11 @@ func (d *Dir) MovedAside() []string {
 		d.unsynced.Store(nil)
 	} else if d.unsynced.Load() == nil { // the operator's deletion must survive a power failure
 		parents := append(paths, d.path, d.fs.PathDir(d.path), d.fs.PathDir(d.given))
-		d.unsynced.Store(new(slices.DeleteFunc(parents, func(dir string) bool {
+		unsynced := slices.DeleteFunc(parents, func(dir string) bool {
 			err := snapshot.SyncDir(d.fs, dir)
 			return err == nil || errors.Is(err, os.ErrNotExist)
-		})))
+		})
+		d.unsynced.Store(&unsynced)
 	}
 	return found
 }

@@ -51,16 +51,18 @@ func stateOf(fs vfs.FS, dir string) (state, error) {
 	if err != nil {
 		return 0, fmt.Errorf("data directory %s: %w", dir, err)
 	}
-	has, foreign := map[string]bool{}, ""
+	present := map[string]bool{}
+	foreign := ""
 	for _, name := range names {
-		has[name] = true
+		present[name] = true
 		switch name {
 		case nodeFile, "raft", "logs", lockFile:
 		case buildingName, restoringName, readyName: // Cairn eventually deletes these directories, so verify that it created them
-			if has[name], err = builtHere(fs, fs.PathJoin(dir, name)); err != nil {
+			present[name], err = builtHere(fs, fs.PathJoin(dir, name))
+			if err != nil {
 				return 0, fmt.Errorf("data directory %s: %w", dir, err)
 			}
-			if !has[name] {
+			if !present[name] {
 				foreign = name
 			}
 		default:
@@ -69,14 +71,15 @@ func stateOf(fs vfs.FS, dir string) (state, error) {
 			}
 		}
 	}
+
 	switch {
-	case has[nodeFile]:
+	case present[nodeFile]:
 		return begun, nil
-	case has[readyName]:
+	case present[readyName]:
 		return ready, nil
-	case has["raft"], has["logs"]:
+	case present["raft"], present["logs"]:
 		return begun, nil
-	case has[restoringName]:
+	case present[restoringName]:
 		return restoring, nil
 	case foreign != "":
 		return 0, &ForeignError{dir, fmt.Sprintf("it holds %s, but no %s", foreign, nodeFile)}
@@ -191,21 +194,26 @@ func sweep(fs vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	left := false
+	removed := false
 	for _, name := range names {
 		switch name {
 		case buildingName, restoringName, readyName:
 			path := fs.PathJoin(dir, name)
 			own, err := builtHere(fs, path)
-			if err == nil && own {
-				left, err = true, fs.RemoveAll(path)
-			}
 			if err != nil {
 				return err
 			}
+			if !own {
+				continue
+			}
+			if err := fs.RemoveAll(path); err != nil {
+				return err
+			}
+			removed = true
 		}
 	}
-	if !left {
+
+	if !removed {
 		return nil
 	}
 	return snapshot.SyncDir(fs, dir)

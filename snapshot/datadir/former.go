@@ -32,11 +32,14 @@ func (d *Dir) Former() (logID, file string) {
 func (d *Dir) NoteBeside() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	file, line := d.path+besideSuffix, d.node.LogID+"\n"
-	if b, err := readFile(d.fs, file, maxNode); d.node.LogID == "" || err == nil && strings.TrimSpace(string(b)) == d.node.LogID {
+	file := d.path + besideSuffix
+	line := d.node.LogID + "\n"
+	b, err := readFile(d.fs, file, maxNode)
+	upToDate := err == nil && strings.TrimSpace(string(b)) == d.node.LogID
+	if d.node.LogID == "" || upToDate {
 		return nil
 	}
-	err := snapshot.ReplaceFile(d.fs, file, []byte(line))
+	err = snapshot.ReplaceFile(d.fs, file, []byte(line))
 	if err != nil && overwrite(d.fs, file, line) == nil {
 		return nil
 	}
@@ -64,15 +67,16 @@ func overwrite(fs vfs.FS, file, line string) error {
 func (d *Dir) Present() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	there, err := readNode(d.fs, d.path, d.version)
+	onDisk, err := readNode(d.fs, d.path, d.version)
 	if errors.As(err, new(*MissingPartError)) && checkParts(d.fs, d.path) == nil { // the disk is still mounted
 		return &VanishedError{Dir: d.path, Part: d.fs.PathJoin(d.path, nodeFile)}
 	}
-	if errors.As(err, new(*MissingPartError)) || err == nil && there.NodeID != d.node.NodeID {
+	replaced := err == nil && onDisk.NodeID != d.node.NodeID
+	if errors.As(err, new(*MissingPartError)) || replaced {
 		return &VanishedError{Dir: d.path}
 	}
-	if missing, ok := errors.AsType[*MissingPartError](checkParts(d.fs, d.path)); ok {
-		return &VanishedError{Dir: d.path, Part: d.fs.PathJoin(d.path, missing.Part)}
+	if partErr, ok := errors.AsType[*MissingPartError](checkParts(d.fs, d.path)); ok {
+		return &VanishedError{Dir: d.path, Part: d.fs.PathJoin(d.path, partErr.Part)}
 	}
 	return nil // other errors do not prove that the directory is gone
 }
