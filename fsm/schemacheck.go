@@ -55,14 +55,17 @@ func (v *View) checkCompensates(a *event.Append) (*event.Outcome, error) {
 // For older cluster versions, Check also generates missing event IDs and removes fields that older nodes cannot decode,
 // such as the append's key.
 func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
-	catalog, version := m.Catalog(), m.ClusterVersion()
+	catalog := m.Catalog()
+	version := m.ClusterVersion()
 	if refusal := unsupported(a.Conditions, version); refusal != nil {
 		return refusal, nil
 	}
+
 	for _, i := range a.Unnamed { // clear the schema versions that an earlier Check selected
 		a.Events[i].Schema = 0
 	}
-	a.Unnamed, a.Schemas = nil, 0
+	a.Unnamed = nil
+	a.Schemas = 0
 	types := catalog.Types()
 	for i := range a.Events {
 		if version < event.ClusterVersionErasedCopies { // older nodes cannot store an event that arrives already erased
@@ -71,10 +74,14 @@ func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 		if version < event.ClusterVersionTraces {
 			a.Events[i].Trace = ""
 		}
-		if e := &a.Events[i]; e.Schema == 0 && version >= event.ClusterVersionForms && (types.Newest(e.Type) > 0 || types.IsAlias(e.Type)) {
-			a.Unnamed, a.Schemas = append(a.Unnamed, i), types.Count()
+		e := &a.Events[i]
+		mayChoose := e.Schema == 0 && version >= event.ClusterVersionForms
+		if mayChoose && (types.Newest(e.Type) > 0 || types.IsAlias(e.Type)) {
+			a.Unnamed = append(a.Unnamed, i)
+			a.Schemas = types.Count()
 		}
 	}
+
 	for i := range a.Events {
 		refusal, err := m.conforms(catalog, &a.Events[i], i)
 		if err != nil {
@@ -83,7 +90,8 @@ func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 		if refusal == nil {
 			continue
 		}
-		if known, err := m.knowsAny(a); err != nil || !known {
+		known, err := m.knowsAny(a)
+		if err != nil || !known {
 			return refusal, err
 		}
 		break
@@ -91,6 +99,7 @@ func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 	if version < event.ClusterVersionKeys {
 		a.Key = ""
 	}
+
 	for i := range a.Events {
 		e := &a.Events[i]
 		if e.Schema == 0 {
@@ -132,8 +141,11 @@ func (m *Machine) conforms(c *projection.Catalog, e *event.Event, place int) (*e
 		}
 		return m.fromBefore(c, e, place), err
 	}
-	if newest := types.Newest(e.Type); e.Schema > newest {
-		if p, _, _ := c.Pending(); p.Has(e.Type, e.Schema) {
+
+	newest := types.Newest(e.Type)
+	if e.Schema > newest {
+		pending, _, _ := c.Pending()
+		if pending.Has(e.Type, e.Schema) {
 			return &event.Outcome{Code: event.NotNow, Reason: fmt.Sprintf("schema %d of type %q is not active yet", e.Schema, e.Type)}, nil
 		}
 		return schemaUnknown(e, place, newest), nil
@@ -141,12 +153,12 @@ func (m *Machine) conforms(c *projection.Catalog, e *event.Event, place int) (*e
 	if e.Erased { // an erased event has no data to validate
 		return nil, nil
 	}
-	switch err := types.ValidateEvent(e, e.Schema); {
-	case errors.As(err, &v):
+
+	err := types.ValidateEvent(e, e.Schema)
+	if errors.As(err, &v) {
 		return violated(place, v.Type, v.Schema, v.Errors), nil
-	default:
-		return nil, err
 	}
+	return nil, err
 }
 
 // fromBefore validates an event whose data format predates the first schema of its type. It rejects the event if the
@@ -162,10 +174,10 @@ func (m *Machine) fromBefore(c *projection.Catalog, e *event.Event, place int) *
 		return nil
 	}
 	for _, g := range c.Guarding() {
-		for old, now := range c.OldNames(g.Definition()) {
+		for old, current := range c.OldNames(g.Definition()) {
 			if old == e.Type && g.Matches(e) {
 				return &event.Outcome{Code: event.Refused, Reason: fmt.Sprintf(
-					"event %d would have the old type name %s, but projection %s has rules only for the new name %s: add rules for both names to the projection", place, old, g.Name, now)}
+					"event %d would have the old type name %s, but projection %s has rules only for the new name %s: add rules for both names to the projection", place, old, g.Name, current)}
 			}
 		}
 	}
@@ -194,11 +206,13 @@ func violated(place int, typ string, number uint32, errors []event.ViolationErro
 // append in the same entry. Only Apply may call it.
 func (d *decider) stale(a *event.Append) bool {
 	types := d.state.catalog.Types()
-	if outdated := a.Schemas != 0 && a.Schemas != types.Count(); !outdated && !slices.ContainsFunc(a.Events, func(e event.Event) bool {
-		_, behind := d.frame.stale[e.Stream]
+	outdated := a.Schemas != 0 && a.Schemas != types.Count()
+	isStale := func(e event.Event) bool {
+		_, followsStale := d.frame.stale[e.Stream]
 		// A new name without schemas of its own has no version, so only a.Schemas shows that Check knew the rename.
-		return behind || e.Schema == 0 && (types.Newest(e.Type) > 0 || a.Schemas == 0 && types.IsAlias(e.Type))
-	}) {
+		return followsStale || e.Schema == 0 && (types.Newest(e.Type) > 0 || a.Schemas == 0 && types.IsAlias(e.Type))
+	}
+	if !outdated && !slices.ContainsFunc(a.Events, isStale) {
 		return false
 	}
 	if d.frame.stale == nil {

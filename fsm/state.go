@@ -59,8 +59,15 @@ func newState() state {
 
 func (s *state) encode() []byte {
 	b, err := json.Marshal(savedState{
-		Format: savedStateFormat, Time: s.time, LogID: s.logID, SegmentSize: s.segmentSize, Version: s.version, Size: s.size,
-		Removed: s.removed, Frontier: s.tree.frontier(), RowSum: s.rowSum,
+		Format:      savedStateFormat,
+		Time:        s.time,
+		LogID:       s.logID,
+		SegmentSize: s.segmentSize,
+		Version:     s.version,
+		Size:        s.size,
+		Removed:     s.removed,
+		Frontier:    s.tree.frontier(),
+		RowSum:      s.rowSum,
 	})
 	if err != nil {
 		panic(fmt.Sprintf("encode the state: %v", err)) // savedState contains nothing that can fail to marshal
@@ -70,10 +77,12 @@ func (s *state) encode() []byte {
 
 func decodeState(index, position uint64, b []byte) (state, error) {
 	s := newState()
-	s.index, s.position = index, position
+	s.index = index
+	s.position = position
 	if index == 0 && len(b) == 0 {
 		return s, nil // nothing was saved yet
 	}
+
 	var saved savedState
 	if err := json.Unmarshal(b, &saved); err != nil {
 		return state{}, fmt.Errorf("decode the saved state: %w", err)
@@ -81,7 +90,9 @@ func decodeState(index, position uint64, b []byte) (state, error) {
 	if saved.Format != savedStateFormat {
 		return state{}, fmt.Errorf("the saved state has format %d, but this binary only supports format %d: start a newer cairn-node", saved.Format, savedStateFormat)
 	}
-	if s.rowSum = saved.RowSum; s.rowSum == (rowSum{}) {
+
+	s.rowSum = saved.RowSum
+	if s.rowSum == (rowSum{}) {
 		s.rowSum.At = position // no checksum was stored, so it is unknown until its next periodic reset
 	}
 	s.time = saved.Time
@@ -96,15 +107,16 @@ func decodeState(index, position uint64, b []byte) (state, error) {
 // load rebuilds the parts of the state that a savepoint does not store, by replaying system events up to the state's
 // position. It skips the deletions and releases in saved, which may be the zero value.
 func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint) error {
-	var own []event.Event  // events of the '$log' stream
-	replayed := newState() // a separate state preserves s.logID: a partly replayed restored log yields its ancestor's ID
-	replayed.Deletions, s.checkpointCost = saved.Deletions, saved.ReplayCost()
+	var logEvents []event.Event // events of the '$log' stream
+	replayed := newState()      // a separate state preserves s.logID: a partly replayed restored log yields its ancestor's ID
+	replayed.Deletions = saved.Deletions
+	s.checkpointCost = saved.ReplayCost()
 	last := max(saved.Newest(), saved.LastRelease()) // is read for its stream version
 	skip := func(position uint64) bool { return position < last && saved.Includes(position) }
 	var newest uint64 // the last deletion in saved that the catalog has seen
 	err := eachOf(x, log, s.position, skip, func(e *event.Event, deletion *removed.Deletion) (err error) {
 		if e.Stream == event.StreamLog {
-			own = append(own, *e)
+			logEvents = append(logEvents, *e)
 		}
 		s.systemVersions.note(e)
 		before := newest
@@ -115,7 +127,7 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 			replayed.catalog = replayed.catalog.WithDeleted(saved.Unseen[newest], newest)
 		}
 		switch {
-		case e.Position == last:
+		case e.Position == last: // saved already includes this event
 		case deletion != nil:
 			replayed.setDeletions(replayed.Deletions.WithDecoded(deletion))
 		case removed.IsRelease(e) && saved.Deletions == nil:
@@ -125,12 +137,16 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 		}
 		return err
 	}, event.StreamLog, event.StreamAccess, event.StreamProjections, event.StreamTypes, event.StreamErasures, event.StreamDeletions, event.StreamGroups)
-	if err == nil && saved.Deletions == nil {
-		replayed.Deletions, err = replayed.Deletions.Replayed(log)
-	}
 	if err != nil {
 		return err
 	}
+	if saved.Deletions == nil {
+		replayed.Deletions, err = replayed.Deletions.Replayed(log)
+		if err != nil {
+			return err
+		}
+	}
+
 	log.Hide(replayed.Hidden)
 	replayed.access.Forget(replayed.Erasures.Positions())
 	s.catalog = replayed.catalog
@@ -138,7 +154,7 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 	s.groups = replayed.groups
 	s.Removals = replayed.Removals
 	s.expiry = replayed.expiry
-	s.ancestors, err = event.Ancestors(own)
+	s.ancestors, err = event.Ancestors(logEvents)
 	return err
 }
 
@@ -177,9 +193,10 @@ func eachOf(
 		deletion *removed.Deletion
 		err      error
 	}
-	for some := range slices.Chunk(positions, readAhead) {
-		reads := parallel.Map(some, func(p uint64) (r read) {
-			if r.event, r.err = log.Read(p); r.err == nil && event.IsDeletion(&r.event) {
+	for batch := range slices.Chunk(positions, readAhead) {
+		reads := parallel.Map(batch, func(p uint64) (r read) {
+			r.event, r.err = log.Read(p)
+			if r.err == nil && event.IsDeletion(&r.event) {
 				r.deletion, r.err = removed.DecodeDeletion(&r.event)
 			}
 			return r
@@ -189,7 +206,7 @@ func eachOf(
 				r.err = take(&r.event, r.deletion)
 			}
 			if r.err != nil {
-				return fmt.Errorf("read the event at position %d: %w", some[i], r.err)
+				return fmt.Errorf("read the event at position %d: %w", batch[i], r.err)
 			}
 		}
 	}

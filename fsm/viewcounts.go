@@ -23,25 +23,29 @@ func (v *View) Counts(ctx context.Context, f event.Filter, parts int) (counts []
 		return nil, 0, err
 	}
 	v.index.Bound(func(int) error { return ctx.Err() })
-	counts, positions := make([]Count, parts), make([]uint64, parts+1)
-	width, n := uint64(until-from), uint64(parts)
+	counts = make([]Count, parts)
+	positions := make([]uint64, parts+1)
+	width := uint64(until - from)
+	n := uint64(parts)
 	for i := range positions {
-		at := from + int64(width/n*uint64(i)+width%n*uint64(i)/n) // width*i/n could overflow
-		next, err := v.image.log.SeekTime(at)
+		boundary := from + int64(width/n*uint64(i)+width%n*uint64(i)/n) // width*i/n could overflow
+		next, err := v.image.log.SeekTime(boundary)
 		if err != nil {
 			return nil, 0, err
 		}
 		positions[i] = min(next-1, v.position)
 		if i < parts {
-			counts[i].From, counts[i].After = at, positions[i]
+			counts[i].From = boundary
+			counts[i].After = positions[i]
 		}
 	}
-	found, err := v.index.Counts(&f, positions)
+
+	cumulative, err := v.index.Counts(&f, positions)
 	if err != nil {
 		return nil, 0, err
 	}
 	for i := range counts {
-		counts[i].Events = found[i+1] - found[i]
+		counts[i].Events = cumulative[i+1] - cumulative[i]
 	}
 	return counts, until, nil
 }
@@ -51,14 +55,17 @@ func (v *View) span(f *event.Filter) (from, until int64, err error) {
 	if v.position == 0 {
 		return 0, 0, nil
 	}
-	if from = f.FromTime; from == 0 {
+	from = f.FromTime
+	if from == 0 {
 		first, err := v.Event(1)
 		if err != nil {
 			return 0, 0, err
 		}
 		from = first.Time
 	}
-	if until = f.ToTime; until == 0 {
+
+	until = f.ToTime
+	if until == 0 {
 		last, err := v.Stored(v.position)
 		if err != nil {
 			return 0, 0, err

@@ -98,6 +98,7 @@ func (k *NameKind) each(ctx context.Context, v *View, q *NamesQuery, visit func(
 		more = visit(&renamed[0])
 		renamed = renamed[1:]
 	}
+
 	err = k.eachStored(ctx, v, q, func(n *Name) bool {
 		for more && len(renamed) > 0 && renamed[0].Text < n.Text {
 			visitRenamed()
@@ -107,10 +108,14 @@ func (k *NameKind) each(ctx context.Context, v *View, q *NamesQuery, visit func(
 		}
 		return more
 	})
-	for err == nil && more && len(renamed) > 0 {
+	if err != nil {
+		return err
+	}
+
+	for more && len(renamed) > 0 {
 		visitRenamed()
 	}
-	return err
+	return nil
 }
 
 func (k *NameKind) isRenamed(v *View, name string) bool {
@@ -148,30 +153,36 @@ func (k *NameKind) renamedTypes(v *View, q *NamesQuery) (all []Name, err error) 
 // eachStored is like each, but visits the names as they are stored.
 func (k *NameKind) eachStored(ctx context.Context, v *View, q *NamesQuery, visit func(*Name) bool) error {
 	for _, among := range q.Among {
-		prefix, any := among.Under(q.Prefix)
-		if !any {
+		prefix, overlaps := among.Under(q.Prefix)
+		if !overlaps {
 			continue
 		}
 		if among.Alone {
 			n, err := k.find(v.index, prefix)
-			if err != nil || (q.After == "" || prefix > q.After) && !visit(&n) {
+			if err != nil {
 				return err
+			}
+			afterCursor := q.After == "" || prefix > q.After
+			if afterCursor && !visit(&n) {
+				return nil
 			}
 			continue
 		}
 		after := q.After
-		for size, full := q.Limit+1, true; full; size = maxRanked {
-			some, err := k.list(v.index, prefix, after, size)
+		for size := q.Limit + 1; ; size = maxRanked {
+			batch, err := k.list(v.index, prefix, after, size)
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return err
 			}
-			for i := range some {
-				after = some[i].Text
-				if !visit(&some[i]) {
+			for i := range batch {
+				after = batch[i].Text
+				if !visit(&batch[i]) {
 					return nil
 				}
 			}
-			full = len(some) == size
+			if len(batch) != size {
+				break
+			}
 		}
 	}
 	return nil
@@ -194,6 +205,7 @@ func (k *NameKind) Largest(ctx context.Context, v *View, q NamesQuery) ([]Name, 
 	if err != nil {
 		return nil, err
 	}
+
 	found := page.Names
 	if page.Next != "" {
 		q.After = page.Next
@@ -202,36 +214,46 @@ func (k *NameKind) Largest(ctx context.Context, v *View, q NamesQuery) ([]Name, 
 			return nil, err
 		}
 		found = append(found, slices.DeleteFunc(renamed, func(n Name) bool { return n.Events == 0 || !q.May(n.Text) })...)
-		known := make(map[string]bool, maxRanked+samples)
-		for i := range found {
-			known[found[i].Text] = true
-		}
-		for i := range uint64(samples) {
-			if err := ctx.Err(); err != nil {
-				return nil, err
-			}
-			e, err := v.Event(v.position - v.position*i/samples)
-			if errors.Is(err, ErrDeleted) {
-				continue
-			}
-			if err != nil {
-				return nil, err
-			}
-			for _, text := range k.of(&e) {
-				if known[text] || !q.May(text) || k.isRenamed(v, text) {
-					continue
-				}
-				known[text] = true
-				n, err := k.find(v.index, text)
-				if err != nil {
-					return nil, err
-				}
-				found = append(found, n)
-			}
+		found, err = k.appendSampled(ctx, v, &q, found)
+		if err != nil {
+			return nil, err
 		}
 	}
+
 	slices.SortFunc(found, func(a, b Name) int {
 		return cmp.Or(cmp.Compare(b.Events, a.Events), cmp.Compare(a.Text, b.Text))
 	})
 	return found[:min(limit, len(found))], nil
+}
+
+// appendSampled samples the log at even intervals, and appends the permitted names that found lacks.
+func (k *NameKind) appendSampled(ctx context.Context, v *View, q *NamesQuery, found []Name) ([]Name, error) {
+	known := make(map[string]bool, maxRanked+samples)
+	for i := range found {
+		known[found[i].Text] = true
+	}
+	for i := range uint64(samples) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		e, err := v.Event(v.position - v.position*i/samples)
+		if errors.Is(err, ErrDeleted) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, text := range k.of(&e) {
+			if known[text] || !q.May(text) || k.isRenamed(v, text) {
+				continue
+			}
+			known[text] = true
+			n, err := k.find(v.index, text)
+			if err != nil {
+				return nil, err
+			}
+			found = append(found, n)
+		}
+	}
+	return found, nil
 }
