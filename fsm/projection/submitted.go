@@ -13,8 +13,11 @@ import (
 // without the events that were deleted since.
 func (c *Catalog) Parse(name string, body []byte) (*Definition, error) {
 	d, err := ParseDefinition(name, body)
-	if err != nil || c.names[name].withSameRows(d) != nil {
+	if err != nil {
 		return d, err
+	}
+	if c.names[name].withSameRows(d) != nil {
+		return d, nil
 	}
 	for _, g := range []*Generation{c.names[name].next, c.names[name].live} {
 		if g != nil && d.reformats(g.def) {

@@ -26,22 +26,25 @@ func (p *Projection) shownNames(types *schema.Registry) map[string]string {
 	if len(readers) == 0 {
 		return shown
 	}
+
 	isMentioned := func(name string) bool {
 		return slices.ContainsFunc(readers, func(r *program) bool { return r.mentions(name) })
 	}
 	for _, names := range types.Aliases() {
-		first := slices.IndexFunc(names[1:], func(name string) bool { return types.Renaming(name).Version >= event.ClusterVersionReleases })
+		first := slices.IndexFunc(names[1:], func(name string) bool {
+			return types.Renaming(name).Version >= event.ClusterVersionReleases
+		})
 		if first < 0 || slices.ContainsFunc(names, p.def.Rules) || !p.MayMatchType(names[0]) {
 			continue
 		}
 		names = names[first:]
 		for i, name := range names {
-			as := p.nameWhenWritten(names)
+			shownName := p.nameWhenWritten(names)
 			if slices.ContainsFunc(names, isMentioned) {
-				as = nearestMentioned(types, names, i, isMentioned)
+				shownName = nearestMentioned(types, names, i, isMentioned)
 			}
-			if as != p.Listed(name) {
-				shown[name] = as
+			if shownName != p.Listed(name) {
+				shown[name] = shownName
 			}
 		}
 	}
@@ -106,15 +109,15 @@ func (p *program) mentions(name string) bool { return slices.Contains(p.Constant
 // "". It ignores the renames from before the cluster version since.
 func (p *Projection) deadName(types *schema.Registry, since uint32) string {
 	for _, old := range types.Types() {
-		now := types.Current(old)
-		if now == old || !p.MayMatchType(old) || types.Registration(old, types.Newest(old)).Version < since {
+		current := types.Current(old)
+		if current == old || !p.MayMatchType(old) || types.Registration(old, types.Newest(old)).Version < since {
 			continue
 		}
-		seen := p.nameOf(now)
-		for _, r := range p.typeReaders(p.rulesOf(now)) {
-			for _, name := range []string{old, now} {
-				if r.mentions(name) && !r.mentions(seen) {
-					return fmt.Sprintf("mentions type %s in %s, but event.type is %s for those events: use that name there", name, r.path, seen)
+		shownName := p.nameOf(current)
+		for _, r := range p.typeReaders(p.rulesOf(current)) {
+			for _, name := range []string{old, current} {
+				if r.mentions(name) && !r.mentions(shownName) {
+					return fmt.Sprintf("mentions type %s in %s, but event.type is %s for those events: use that name there", name, r.path, shownName)
 				}
 			}
 		}

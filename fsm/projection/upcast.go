@@ -65,8 +65,8 @@ func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (_ *eve
 		e, err = c.upcastExtract(g, e)
 	} else if c.coming.NeedsUpcast(e.Type, e.Schema) {
 		e = new(*e)
-		took, failure := c.coming.UpcastTo(e, g.Schemas, b.most())
-		err = cmp.Or(b.spend(took), failure)
+		took, upcastErr := c.coming.UpcastTo(e, g.Schemas, b.most())
+		err = cmp.Or(b.spend(took), upcastErr)
 	}
 	if err != nil {
 		return nil, err
@@ -87,7 +87,8 @@ func (g *Generation) pinned(typ string) uint32 { return g.Schemas[typ] }
 // checkUnconverted returns an error if the upcasts that skipped e would have changed a field that the rules of g read.
 func (c *Catalog) checkUnconverted(g *Generation, e *event.Event, b *Budget) error {
 	missed := c.coming.Conversion(e.Type, 0, true, g.pinned)
-	if folds, guarded := g.Concerns(e.Type); missed.KeepsData() || !folds && !guarded {
+	folds, guarded := g.Concerns(e.Type)
+	if missed.KeepsData() || !folds && !guarded {
 		return nil
 	}
 	if missed.Type != e.Type && g.def.Rules(e.Type) && g.def.Rules(missed.Type) {
@@ -120,15 +121,17 @@ func (c *Catalog) upcastExtract(g *Generation, e *event.Event) (*event.Event, er
 	if e.ContentType != "" || keepsData && g.rulesOf(conversion.Type) == g.rulesOf(extractedAs) {
 		return e, nil
 	}
-	had, needs := ReadsOf(extractedAs, []*Generation{g}), ReadsOf(conversion.Type, []*Generation{g})
-	retained := schema.Retained(e.Data, had.data)
+
+	extracted := ReadsOf(extractedAs, []*Generation{g})
+	needed := ReadsOf(conversion.Type, []*Generation{g})
+	retained := schema.Retained(e.Data, extracted.data)
 	data, _ := conversion.Apply(e, retained)
-	other, _ := alternative.Apply(e, retained)
-	lacksMeta := slices.ContainsFunc(slices.Collect(maps.Keys(needs.meta)), func(name string) bool { return !had.meta[name] })
-	if !needs.all && !lacksMeta && data.Agrees(other, needs.dataFields(), false) {
+	alternativeData, _ := alternative.Apply(e, retained)
+	lacksMeta := slices.ContainsFunc(slices.Collect(maps.Keys(needed.meta)), func(name string) bool { return !extracted.meta[name] })
+	if !needed.all && !lacksMeta && data.Agrees(alternativeData, needed.dataFields(), false) {
 		converted := *e
 		converted.Type = conversion.Type
-		converted.Data = data.Select(needs.dataFields(), false)
+		converted.Data = data.Select(needed.dataFields(), false)
 		return &converted, nil
 	}
 	if conversion.OnlyRenames && alternative.OnlyRenames && g.def.Rules(e.Type) {
@@ -146,15 +149,21 @@ func (c *Catalog) Stranded(g *Generation, e *event.Event) (keys []string) {
 		return []string{""}
 	}
 	typ := e.Type
-	for r := c.coming.Registration(typ, g.Schemas[typ]); r != nil && r.Renamed != ""; r = c.coming.Registration(typ, g.Schemas[typ]) {
+	for {
+		r := c.coming.Registration(typ, g.Schemas[typ])
+		if r == nil || r.Renamed == "" {
+			break
+		}
 		typ = r.Renamed
 	}
 	if !g.rulesOf(typ).folds() {
 		return nil
 	}
+
 	in := NewInput(e)
 	for more := true; more; more = in.NextPart() {
-		if key, _, _ := g.Key(in); !slices.Contains(keys, key) {
+		key, _, _ := g.Key(in)
+		if !slices.Contains(keys, key) {
 			keys = append(keys, key)
 		}
 	}
