@@ -184,7 +184,8 @@ func (t *translation) set(ranges string, inClass bool) {
 
 // codePoint translates \u0041, \u{1f600}, \ud83d\ude00, \x41, \cA and \0.
 func (t *translation) codePoint(kind byte) error {
-	digits, braced := 4, false
+	digits := 4
+	braced := false
 	switch kind {
 	case 'x':
 		digits = 2
@@ -199,10 +200,12 @@ func (t *translation) codePoint(kind byte) error {
 		t.rest = t.rest[1:]
 		return nil
 	default:
-		if braced = t.skip("{"); braced {
+		braced = t.skip("{")
+		if braced {
 			digits = strings.IndexByte(t.rest, '}')
 		}
 	}
+
 	r, err := t.hex(digits)
 	if err != nil && kind == 'x' {
 		return errOnlyRE2 // such as \x{41}
@@ -211,7 +214,8 @@ func (t *translation) codePoint(kind byte) error {
 		t.skip("}")
 	} else if utf16.IsSurrogate(r) && t.skip(`\u`) {
 		low, lowErr := t.hex(4)
-		if r = utf16.DecodeRune(r, low); lowErr != nil || r == utf8.RuneError {
+		r = utf16.DecodeRune(r, low)
+		if lowErr != nil || r == utf8.RuneError {
 			err = errors.New("one half of a surrogate pair is missing")
 		}
 	}
@@ -237,7 +241,7 @@ func (t *translation) hex(digits int) (rune, error) {
 func (t *translation) write(r rune) { fmt.Fprintf(&t.out, `\x{%x}`, r) }
 
 // property translates \p{…}: a general category, or a script.
-func (t *translation) property(not, inClass bool) error {
+func (t *translation) property(negated, inClass bool) error {
 	if !t.skip("{") {
 		return errOnlyRE2 // such as \pL
 	}
@@ -245,6 +249,7 @@ func (t *translation) property(not, inClass bool) error {
 	if !ok {
 		return errors.New(`\p{ has no end`)
 	}
+
 	t.rest = rest
 	table := tableOf(name)
 	if table == nil {
@@ -252,26 +257,28 @@ func (t *translation) property(not, inClass bool) error {
 	}
 	t.classes++
 	key := name
-	if not {
+	if negated {
 		key = "^" + name
 	}
-	if known, ok := properties.Load(key); ok {
-		t.set(known.(string), inClass)
+	if cached, ok := properties.Load(key); ok {
+		t.set(cached.(string), inClass)
 		return nil
 	}
+
 	var ranges strings.Builder
 	next := rune(0) // first code point after the previous range
 	each(table, func(from, to rune) {
-		if !not {
+		if !negated {
 			fmt.Fprintf(&ranges, `\x{%x}-\x{%x}`, from, to)
 		} else if from > next {
 			fmt.Fprintf(&ranges, `\x{%x}-\x{%x}`, next, from-1)
 		}
 		next = to + 1
 	})
-	if not && next <= unicode.MaxRune {
+	if negated && next <= unicode.MaxRune {
 		fmt.Fprintf(&ranges, `\x{%x}-\x{%x}`, next, unicode.MaxRune)
 	}
+
 	properties.Store(key, ranges.String())
 	t.set(ranges.String(), inClass)
 	return nil
@@ -283,14 +290,14 @@ var properties sync.Map
 
 // tableOf returns the characters of a class, or nil if it is unknown.
 func tableOf(name string) *unicode.RangeTable {
-	key, value, given := strings.Cut(name, "=")
-	if given && (key == "Script" || key == "sc") {
+	key, value, hasKey := strings.Cut(name, "=")
+	if hasKey && (key == "Script" || key == "sc") {
 		return unicode.Scripts[value]
 	}
-	if given && key != "General_Category" && key != "gc" {
+	if hasKey && key != "General_Category" && key != "gc" {
 		return nil
 	}
-	if given {
+	if hasKey {
 		name = value
 	}
 	if short, ok := unicode.CategoryAliases[name]; ok {
@@ -308,11 +315,11 @@ func each(table *unicode.RangeTable, do func(from, to rune)) {
 	assigned := rangetable.Assigned(unicodeVersion)
 	from, to := rune(-1), rune(-1)
 	rangetable.Visit(table, func(r rune) {
-		if r == to+1 && from >= 0 && unicode.Is(assigned, r) {
-			to = r
+		if !unicode.Is(assigned, r) {
 			return
 		}
-		if !unicode.Is(assigned, r) {
+		if from >= 0 && r == to+1 {
+			to = r
 			return
 		}
 		if from >= 0 {

@@ -45,7 +45,8 @@ func (g *Registry) Conversion(typ string, version uint32, conforms bool, goal fu
 		}
 		followsRename := version < last
 		for s := c.next(version, last); s != nil; s = c.next(version, last) {
-			if _, source := s.upcastFrom(version); strings.TrimSpace(source) != "data" {
+			_, source := s.upcastFrom(version)
+			if strings.TrimSpace(source) != "data" {
 				result.upcasts = append(result.upcasts, s.upcasts[version])
 				result.OnlyRenames = result.OnlyRenames && name == typ && s.Renamed != ""
 			}
@@ -61,7 +62,8 @@ func (g *Registry) Conversion(typ string, version uint32, conforms bool, goal fu
 		if !followsRename && !c.steps[last-1].KeepsData() {
 			break // the data was never converted for the new name, so that name's upcasts do not fit it
 		}
-		name, version = c.renamed, c.entry
+		name = c.renamed
+		version = c.entry
 	}
 	return result
 }
@@ -175,7 +177,8 @@ func (r *partialRun) upcast(p *expr.Program) Partial {
 	if p.Fields() == nil {
 		return r.eval(p)
 	}
-	values, known := map[string]expr.Value{}, map[string]bool{}
+	values := map[string]expr.Value{}
+	known := map[string]bool{}
 	for _, field := range p.Fields() {
 		result := r.eval(field.Program)
 		known[field.Name] = result.rest

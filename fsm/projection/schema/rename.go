@@ -44,8 +44,8 @@ func (r *Registration) KeepsData() bool {
 // validateRenamed checks data against the schema version that introduced name.
 func (g *Registry) validateRenamed(name string, data []byte) error {
 	r := g.Renaming(name)
-	if found := g.types[r.Type].steps[r.Number-1].validate(data); found != nil {
-		return &Violation{r.Type, r.Number, found}
+	if violations := g.types[r.Type].steps[r.Number-1].validate(data); violations != nil {
+		return &Violation{r.Type, r.Number, violations}
 	}
 	return nil
 }
@@ -92,20 +92,21 @@ func (g *Registry) DefaultName(typ string) string { return (&Reader{registry: g}
 // CheckName returns nil if r presents a type under the given name. Otherwise it tells a decision that appends this name
 // what to change.
 func (r *Reader) CheckName(name string) *Violation {
-	g, read := r.registry, r.Name(name)
-	if read == name {
+	g := r.registry
+	readName := r.Name(name)
+	if readName == name {
 		return nil
 	}
-	message := fmt.Sprintf("this client reads %s events under the name %s, so the decision would not recognize its own event: append %[2]s", name, read)
+	message := fmt.Sprintf("this client reads %s events under the name %s, so the decision would not recognize its own event: append %[2]s", name, readName)
 	if pin := g.describing(name, g.defaultVersion(name)); pin != nil {
 		message += fmt.Sprintf(", or pin %s:%d with the client's schemas option", pin.Type, pin.Number)
 	}
-	known, number := r.place(name)
-	if known == "" {
-		number = g.Newest(read)
+	placedName, number := r.place(name)
+	if placedName == "" {
+		number = g.Newest(readName)
 	}
-	reads := cmp.Or(g.describing(read, number), g.Registration(name, g.Newest(name)))
-	return &Violation{reads.Type, reads.Number, []event.ViolationError{{Message: message}}}
+	registration := cmp.Or(g.describing(readName, number), g.Registration(name, g.Newest(name)))
+	return &Violation{registration.Type, registration.Number, []event.ViolationError{{Message: message}}}
 }
 
 // describing returns the registration that describes a version of a name, or nil. For version 0, that is the rename.
@@ -132,11 +133,16 @@ func (r *Reader) Name(typ string) string {
 // another name, and the client has requested no version of it, the result uses the default version of the known name.
 // It also returns the names for which that is so.
 func (r *Reader) Knowing(known []string) (_ *Reader, adopted []string) {
-	g, next := r.registry, &Reader{r.registry, map[string]uint32{}}
+	g := r.registry
+	next := &Reader{r.registry, map[string]uint32{}}
 	maps.Copy(next.named, r.named)
-	isPinned := func(name string) bool { _, ok := next.named[name]; return ok }
+	isPinned := func(name string) bool {
+		_, ok := next.named[name]
+		return ok
+	}
 	for _, name := range known {
-		if names := g.Names(name); len(names) == 1 || slices.Contains(known, r.Name(name)) || slices.ContainsFunc(names, isPinned) {
+		names := g.Names(name)
+		if len(names) == 1 || slices.Contains(known, r.Name(name)) || slices.ContainsFunc(names, isPinned) {
 			continue
 		}
 		next.named[name] = g.defaultVersion(name)

@@ -4,7 +4,8 @@ import "cairn/event"
 
 // Unnamed returns the default schema version for clients that do not specify one, or 0 if the type has no schemas.
 func (g *Registry) Unnamed(typ string) uint32 {
-	if c := g.types[typ]; c != nil && c.unnamed != 0 {
+	c := g.types[typ]
+	if c != nil && c.unnamed != 0 {
 		return c.unnamed
 	}
 	return g.Newest(typ)
@@ -17,22 +18,24 @@ func (g *Registry) Unnamed(typ string) uint32 {
 // If no version fits and the type's first schema renamed it, the result may be event.BeforeSchemas. Otherwise Choose
 // returns the error from validating against the default version.
 func (g *Registry) Choose(e *event.Event) (uint32, error) {
-	unnamed := g.Unnamed(e.Type)
-	err := g.ValidateEvent(e, unnamed)
+	defaultVersion := g.Unnamed(e.Type)
+	err := g.ValidateEvent(e, defaultVersion)
 	if err == nil || e.Erased {
-		return unnamed, nil
+		return defaultVersion, nil
 	}
+
 	c := g.types[e.Type]
 	if c == nil || c.steps[len(c.steps)-1].Version < event.ClusterVersionForms {
 		return 0, err
 	}
 	readable := func(number uint32) bool {
-		as := *e
-		as.Schema = number
-		return g.Check(&as) == nil
+		candidate := *e
+		candidate.Schema = number
+		return g.Check(&candidate) == nil
 	}
+
 	for n := c.newest(); n > 0; n-- {
-		if n != unnamed && g.ValidateEvent(e, n) == nil && readable(n) {
+		if n != defaultVersion && g.ValidateEvent(e, n) == nil && readable(n) {
 			return n, nil
 		}
 	}

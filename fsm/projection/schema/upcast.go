@@ -62,48 +62,52 @@ func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string
 	if e.ContentType != "" || event.IsSystem(e.Stream) {
 		return 0, nil
 	}
-	now := *e
-	for c := g.types[now.Type]; c != nil && now.Schema >= c.from && now.Schema < c.newest(); c = g.types[now.Type] {
-		last := goal(now.Type, c.newest())
-		if now.Schema >= last {
+	current := *e
+	for g.NeedsUpcast(current.Type, current.Schema) {
+		c := g.types[current.Type]
+		last := goal(current.Type, c.newest())
+		if current.Schema >= last {
 			break
 		}
-		if now.Schema == 0 && c.steps[0].upcasts[0] == nil && c.steps[last-1].Version >= event.ClusterVersionForms {
-			fits, n := c.steps[0].fits(now.Data, steps-took)
+		lacksFirstUpcast := current.Schema == 0 && c.steps[0].upcasts[0] == nil
+		if lacksFirstUpcast && c.steps[last-1].Version >= event.ClusterVersionForms {
+			fits, n := c.steps[0].fits(current.Data, steps-took)
 			took += n
 			if took > steps {
-				return took, fmt.Errorf("schema %d of type %s takes too much work", 1, now.Type)
+				return took, fmt.Errorf("schema %d of type %s takes too much work", 1, current.Type)
 			}
 			if fits {
-				now.Schema = 1
+				current.Schema = 1
 				continue
 			}
 		}
-		s := c.next(now.Schema, last)
+		s := c.next(current.Schema, last)
 		if s == nil && last == c.newest() && c.onlyRenames() {
-			now.Type, now.Schema = c.renamed, c.entry
+			current.Type, current.Schema = c.renamed, c.entry
 			continue
 		}
 		if s == nil {
 			break
 		}
-		u, err := s.upcasts[now.Schema].get()
+		u, err := s.upcasts[current.Schema].get()
 		if err != nil {
 			return took, fmt.Errorf("upcast of type %s to schema %d: %w", s.Type, s.Number, err)
 		}
-		data, n, err := u.run(&now, steps-took)
+		data, n, err := u.run(&current, steps-took)
 		took += n
 		if err != nil {
 			return took, fmt.Errorf("upcast of type %s to schema %d: %s", s.Type, s.Number, clip(err.Error()))
 		}
-		now.Data, now.Schema = data, s.Number
+		current.Data = data
+		current.Schema = s.Number
 		if s.Renamed != "" {
-			now.Type, now.Schema = s.Renamed, c.entry
+			current.Type, current.Schema = s.Renamed, c.entry
 		}
 	}
-	e.Type = now.Type
-	e.Schema = now.Schema
-	e.Data = now.Data
+
+	e.Type = current.Type
+	e.Schema = current.Schema
+	e.Data = current.Data
 	return took, nil
 }
 
