@@ -44,30 +44,37 @@ func (s *Deletions) Includes(position uint64) bool {
 // Encoder returns a function that encodes c. Only the goroutine that calls With may call Encoder, which copies the mutable
 // parts. Any goroutine may call the result, once.
 func (c Checkpoint) Encoder(logID string) func() []byte {
-	latest, layers := make([]uint64, len(c.latest)), slices.Clone(c.names.layers)
+	latest := make([]uint64, len(c.latest))
+	layers := slices.Clone(c.names.layers)
 	for i := range latest {
 		latest[i] = c.latest[i].Load()
 	}
+
 	layers[len(layers)-1] = slices.Clone(layers[len(layers)-1]) // the others are full
 	scalars := []uint64{c.newest, c.lastRelease, c.recent.forgotten, uint64(c.recent.size), uint64(c.names.free), uint64(len(layers))}
 	return func() []byte {
 		lists := append([][]uint64{scalars, latest}, layers...)
 		for _, d := range [...]*recentDeletion{c.recent.current, c.recent.previous} {
 			first := len(lists)
-			for lists = append(lists, nil); d != nil; d = d.older {
+			lists = append(lists, nil) // the loop fills this list with the positions
+			for ; d != nil; d = d.older {
 				lists = append(lists, d.events)
 				lists[first] = append(lists[first], d.position)
 			}
 		}
-		keys, sets := slices.Sorted(maps.Keys(c.Unseen)), []*positions.Set{c.events, c.streamEnds, c.deletions, c.releases, c.released, c.gone}
+		keys := slices.Sorted(maps.Keys(c.Unseen))
+		sets := []*positions.Set{c.events, c.streamEnds, c.deletions, c.releases, c.released, c.gone}
 		for _, key := range keys {
 			sets = append(sets, c.Unseen[key])
 		}
 		if c.copies != nil {
 			sets = append(sets, c.copies)
 		}
+		lists = append(lists, keys)
+		lists = append(lists, positions.Pack(sets)...)
+
 		b := []byte(checkpointHeader + logID)
-		for _, list := range append(append(lists, keys), positions.Pack(sets)...) {
+		for _, list := range lists {
 			b = binary.AppendUvarint(b, uint64(len(list)))
 			for _, n := range list {
 				b = binary.AppendUvarint(b, n)
@@ -85,29 +92,38 @@ func DecodeCheckpoint(b []byte, logID string) Checkpoint {
 	if !ok || logID == "" || crc32.ChecksumIEEE(b[:end]) != binary.LittleEndian.Uint32(b[end:]) {
 		return Checkpoint{}
 	}
+
 	r := listReader(body)
 	scalars := r.list()
 	s := &Deletions{
-		newest: scalars[0], lastRelease: scalars[1], recent: recentDeletions{forgotten: scalars[2], size: int(scalars[3])},
-		names: &namesSeen{free: int(scalars[4])}, latest: new(latestByName),
+		newest:      scalars[0],
+		lastRelease: scalars[1],
+		recent:      recentDeletions{forgotten: scalars[2], size: int(scalars[3])},
+		names:       &namesSeen{free: int(scalars[4])},
+		latest:      new(latestByName),
 	}
+
 	for i, position := range r.list() {
 		s.latest[i].Store(position)
 	}
 	for range scalars[5] {
 		s.names.layers = append(s.names.layers, r.list())
 	}
+
 	for _, link := range [...]**recentDeletion{&s.recent.current, &s.recent.previous} {
 		for _, position := range r.list() {
 			*link = &recentDeletion{position: position, events: r.list()}
 			link = &(*link).older
 		}
 	}
-	keys, packed := r.list(), [][]uint64{}
+
+	keys := r.list()
+	packed := [][]uint64{}
 	for len(r) > 0 {
 		packed = append(packed, r.list())
 	}
-	c, sets := Checkpoint{s, map[uint64]*positions.Set{}}, positions.Unpack(packed)
+	c := Checkpoint{s, map[uint64]*positions.Set{}}
+	sets := positions.Unpack(packed)
 	s.events = sets[0]
 	s.streamEnds = sets[1]
 	s.deletions = sets[2]
@@ -131,7 +147,8 @@ func (r *listReader) list() []uint64 {
 	list := make([]uint64, count)
 	for i := range list {
 		n, size := binary.Uvarint((*r)[at:])
-		list[i], at = n, at+size
+		list[i] = n
+		at += size
 	}
 	*r = (*r)[at:]
 	return list
