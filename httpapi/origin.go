@@ -35,7 +35,8 @@ func (s *Server) checkOrigin(r *http.Request) error {
 func (s *Server) checkOriginOfTools(r *http.Request) error {
 	return s.checkPage(r, func(host string) bool {
 		_, err := netip.ParseAddr(bareHost(host))
-		return sameHost(host, r.Host) && (err == nil || bareHost(host) == "localhost")
+		isIP := err == nil
+		return sameHost(host, r.Host) && (isIP || bareHost(host) == "localhost")
 	})
 }
 
@@ -47,7 +48,9 @@ func (s *Server) checkPage(r *http.Request, isNode func(host string) bool) error
 			continue
 		}
 		u, err := url.Parse(origin)
-		if err != nil || u.Host == "" || !isNode(u.Host) && !slices.Contains(s.hosts, bareHost(u.Host)) {
+		hasHost := err == nil && u.Host != ""
+		trusted := hasHost && (isNode(u.Host) || slices.Contains(s.hosts, bareHost(u.Host)))
+		if !trusted {
 			return request.Problemf(api.CodeForbidden, "Origin: %q is neither this node nor an allowed origin (cairn-node -allow-origin)", origin)
 		}
 	}
