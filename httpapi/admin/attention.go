@@ -13,23 +13,29 @@ import (
 // see.
 func (s *Service) readAttention(x *request.Exchange) error {
 	p := x.Params()
-	after, limit := p.Text("after"), p.ListLimit()
+	after := p.Text("after")
+	limit := p.ListLimit()
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(x.Request.Context(), request.MaxTimeout)
 	defer cancel()
 	all, err := s.attention.Scan(ctx)
 	if err != nil {
 		return err
 	}
+
 	hidden := func(e *api.AttentionEntry) bool {
 		if e.Projection != "" {
 			return !rows.MayRead(all.Catalogs[0], x.Caller, e.Projection) || !rows.MayRead(all.Catalogs[1], x.Caller, e.Projection)
 		}
 		isOwn := request.OwnsGroup(x.Caller, all.Groups[0].Find(e.Group)) && request.OwnsGroup(x.Caller, all.Groups[1].Find(e.Group))
+		if isOwn || x.Caller.MayWork(e.Group) {
+			return false
+		}
 		// The reason for parking an event may quote event data, so only callers who may list parked events see it.
-		return !isOwn && !x.Caller.MayWork(e.Group) && (e.Kind == api.AttentionParked || !x.Caller.MayReadAll())
+		return e.Kind == api.AttentionParked || !x.Caller.MayReadAll()
 	}
 	return request.AnswerSorted(x, api.Attention{Held: all.Held}, after, limit, all.Entries, func(e api.AttentionEntry) (any, string) {
 		if hidden(&e) {
