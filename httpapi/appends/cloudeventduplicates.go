@@ -38,18 +38,19 @@ func restoreOriginals(x *request.Exchange, ctx context.Context, events []event.E
 		if err != nil {
 			return err
 		}
-		if _, _, came := cloudevent.Origin(&stored); came { // the stored event is itself a CloudEvent, with a different source
+		if _, _, ok := cloudevent.Origin(&stored); ok { // the stored event is itself a CloudEvent, with a different source
 			continue
 		}
-		read, err := cloudevent.Decode(cloudevent.Append(nil, &stored, false))
+		roundTripped, err := cloudevent.Decode(cloudevent.Append(nil, &stored, false))
 		if err != nil {
 			return err
 		}
-		read.Stream = e.Stream
-		if cloudevent.SpellAs(&read, e) && event.SameContent(&read, e) {
+		roundTripped.Stream = e.Stream
+		if cloudevent.SpellAs(&roundTripped, e) && event.SameContent(&roundTripped, e) {
 			*e = stored
 		}
-		e.ID, e.IDChosen = stored.ID, true
+		e.ID = stored.ID
+		e.IDChosen = true
 	}
 	return nil
 }
@@ -68,17 +69,25 @@ func useStoredForm(x *request.Exchange, ctx context.Context, a *event.Append, re
 	if err := x.Node.Reads.WaitPosition(ctx, refusal.AsOf()); err != nil {
 		return false, err
 	}
+
 	v := x.Node.Reads.View(0).WithDeleted()
 	defer v.Close()
 	events, _ := a.SplitTimers()
 	found, err := v.Reused(a, x.Node.Reads.ClusterVersion())
-	if err != nil || len(found) != len(events) || slices.ContainsFunc(found, func(id event.IDAt) bool { return id.Position == 0 }) {
+	if err != nil {
 		return false, err
 	}
+	if len(found) != len(events) || slices.ContainsFunc(found, func(id event.IDAt) bool { return id.Position == 0 }) {
+		return false, nil
+	}
+
 	for i := range events {
 		stored, err := v.Event(found[i].Position)
-		if err != nil || !cloudevent.SpellAs(&stored, &events[i]) {
+		if err != nil {
 			return false, err
+		}
+		if !cloudevent.SpellAs(&stored, &events[i]) {
+			return false, nil
 		}
 	}
 	return true, nil

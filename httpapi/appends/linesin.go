@@ -51,12 +51,14 @@ func newLineReader(x *request.Exchange, endless bool) *lineReader {
 func (l *lineReader) next() ([]byte, error) {
 	for {
 		rest := l.buf.B[l.start:]
-		if end := bytes.IndexByte(rest[l.scanned:], '\n'); end >= 0 {
+		end := bytes.IndexByte(rest[l.scanned:], '\n')
+		if end >= 0 {
 			line := bytes.Trim(rest[:l.scanned+end], appendjson.Space)
 			l.start += l.scanned + end + 1
 			l.scanned = 0
 			l.ended()
-			if l.long = len(line); l.long > request.MaxBody {
+			l.long = len(line)
+			if l.long > request.MaxBody {
 				return nil, errLineTooLong
 			}
 			if len(line) > 0 {
@@ -84,7 +86,8 @@ func (l *lineReader) ready() bool {
 
 // last handles the text after the final newline, once reading has failed or reached EOF.
 func (l *lineReader) last(rest []byte) ([]byte, error) {
-	l.start, l.scanned = len(l.buf.B), 0
+	l.start = len(l.buf.B)
+	l.scanned = 0
 	line := bytes.Trim(rest, appendjson.Space)
 	if l.err != io.EOF && l.stopped.Load() {
 		return nil, request.ErrStopped
@@ -92,7 +95,8 @@ func (l *lineReader) last(rest []byte) ([]byte, error) {
 	if l.err != io.EOF || len(line) == 0 {
 		return nil, l.err
 	}
-	if l.long = len(line); l.long > request.MaxBody {
+	l.long = len(line)
+	if l.long > request.MaxBody {
 		return nil, errLineTooLong
 	}
 	return line, nil
@@ -111,7 +115,8 @@ func (l *lineReader) count() int {
 func (l *lineReader) read() error {
 	if l.start > 0 {
 		n := copy(l.buf.B, l.buf.B[l.start:])
-		l.buf.B, l.start = l.buf.B[:n], 0
+		l.buf.B = l.buf.B[:n]
+		l.start = 0
 	}
 	if cap(l.buf.B) > keptBytes && len(l.buf.B) < request.FreeBytes/2 { // shrink the buffer after a long line
 		fresh := l.x.Node.Budget.NewBuffer()
@@ -125,13 +130,14 @@ func (l *lineReader) read() error {
 	if err := l.buf.Grow(1); err != nil {
 		return err
 	}
+
 	l.setDeadline()
 	if l.stopped.Load() {
 		return request.ErrStopped
 	}
-	asked := time.Now()
+	readStart := time.Now()
 	n, err := l.x.Request.Body.Read(l.buf.B[len(l.buf.B):cap(l.buf.B)])
-	l.left -= time.Since(asked)
+	l.left -= time.Since(readStart)
 	l.x.Meter.CountReceived(n)
 	l.buf.B = l.buf.B[:len(l.buf.B)+n]
 	l.full = len(l.buf.B) == cap(l.buf.B)
@@ -147,7 +153,9 @@ func (l *lineReader) read() error {
 // and the total time for the body. Server processing time is not counted.
 func (l *lineReader) setDeadline() {
 	begun := len(l.buf.B) > 0
-	if begun && l.begun || !begun && l.endless {
+	hasDeadline := begun && l.begun
+	mayIdle := !begun && l.endless
+	if hasDeadline || mayIdle {
 		return // never extend a line's deadline, or a client could trickle bytes forever
 	}
 	l.begun = begun
@@ -194,12 +202,12 @@ func (l *lineReader) skipLine() error {
 		end := bytes.IndexByte(l.buf.B, '\n')
 		if end < 0 {
 			l.long += len(l.buf.B) - 1
-		} else {
-			l.long += end - 1
-			l.start = end + 1
-			l.ended()
-			return errLineTooLong
+			continue
 		}
+		l.long += end - 1
+		l.start = end + 1
+		l.ended()
+		return errLineTooLong
 	}
 	l.start = len(l.buf.B)
 	return errLineTooLong

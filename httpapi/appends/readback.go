@@ -22,6 +22,7 @@ func checkReadBack(ctx context.Context, x *request.Exchange, a *event.Append) er
 	if len(folded) == 0 {
 		return nil
 	}
+
 	events, err := withScheduled(a)
 	if err != nil {
 		return err
@@ -36,8 +37,12 @@ func checkReadBack(ctx context.Context, x *request.Exchange, a *event.Append) er
 			return nil
 		}
 		// An earlier attempt may have committed before the rename. An append with a stored ID writes nothing.
-		if known, err := hasStoredID(x, a); err != nil || known {
+		known, err := hasStoredID(x, a)
+		if err != nil {
 			return err
+		}
+		if known {
+			return nil
 		}
 		return request.OutcomeProblem(&event.Outcome{Code: event.SchemaViolation, Violation: violation}, len(events), 0)
 	})
@@ -76,6 +81,7 @@ func withScheduled(a *event.Append) ([]event.Event, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range timers.Append.Events {
 		e := &timers.Append.Events[i]
 		if e.Type != event.TypeTimerAppend {
@@ -96,7 +102,8 @@ func misread(reader *schema.Reader, folded []event.Query, events []event.Event) 
 	for i := range events {
 		e := &events[i]
 		selects := func(q event.Query) bool { return types.Widen(q).Matches(e) }
-		if v := reader.CheckName(e.Type); v != nil && slices.ContainsFunc(folded, selects) {
+		v := reader.CheckName(e.Type)
+		if v != nil && slices.ContainsFunc(folded, selects) {
 			return &event.Violation{Event: i, Type: v.Type, Schema: v.Schema, Errors: v.Errors}
 		}
 	}
