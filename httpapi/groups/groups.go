@@ -35,8 +35,9 @@ func (s *Service) CheckInForce(ctx context.Context) error {
 // needsVersion returns an error if the cluster version is below version. what starts the message, as in "groups need".
 func (s *Service) needsVersion(ctx context.Context, what string, version uint32) error {
 	return s.Confirmed(ctx, func() error {
-		if now := s.Reads.ClusterVersion(); now < version {
-			return &fsm.RefusedError{Reason: fmt.Sprintf("%s cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'", what, version, now)}
+		current := s.Reads.ClusterVersion()
+		if current < version {
+			return &fsm.RefusedError{Reason: fmt.Sprintf("%s cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'", what, version, current)}
 		}
 		return nil
 	})
@@ -45,7 +46,8 @@ func (s *Service) needsVersion(ctx context.Context, what string, version uint32)
 // Named looks up a consumer group by name. It performs a read barrier before reporting that the group does not exist.
 func (s *Service) Named(ctx context.Context, name string) (g *group.Group, err error) {
 	err = s.Confirmed(ctx, func() error {
-		if g = s.Reads.Groups().Find(name); g == nil {
+		g = s.Reads.Groups().Find(name)
+		if g == nil {
 			return errNoGroup(name)
 		}
 		return nil
@@ -62,11 +64,11 @@ func (s *Service) defineGroup(x *request.Exchange, name string) error {
 	defer body.Release()
 	ctx := x.Within(request.AppendTimeout)
 	status := http.StatusOK
-	known, err := s.Put(ctx, x, name, body.B)
+	existed, err := s.Put(ctx, x, name, body.B)
 	if err != nil {
 		return s.ChangeError(err)
 	}
-	if !known {
+	if !existed {
 		status = http.StatusCreated
 	}
 	x.Header()["Location"] = []string{x.Prefixed("/v1/groups/" + name)}
@@ -75,12 +77,12 @@ func (s *Service) defineGroup(x *request.Exchange, name string) error {
 
 // Put creates or updates a consumer group, subject to the caller's permissions. It reports whether the group already
 // existed.
-func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, given []byte) (known bool, err error) {
+func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, given []byte) (existed bool, err error) {
 	return s.PutWorkflow(ctx, x, name, given, "")
 }
 
 // PutWorkflow is like Put. If it changes the group, it also stores startType, unless that is empty.
-func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name string, given []byte, startType string) (known bool, err error) {
+func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name string, given []byte, startType string) (existed bool, err error) {
 	def, start, err := group.Parse(name, given, nil)
 	if err != nil {
 		return false, err
@@ -93,6 +95,7 @@ func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name str
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return false, err
 	}
+
 	what, version := def.Needs()
 	if err := s.needsVersion(ctx, what, version); err != nil {
 		return false, err
@@ -122,7 +125,7 @@ func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name str
 			return true, &group.Error{Path: "match", Message: fmt.Sprintf("may leave out events that group %s matches now, with %s. An outdated application may be redefining it. If this is intended, "+
 				"use 'cairn group put', or specify which definition it 'replaces'", name, g.MatchForm())}
 		}
-		known = true
+		existed = true
 	} else if start.After != nil {
 		start.Log = cmp.Or(start.Log, x.Log)
 		if err := s.CheckPositions(ctx, request.Position{N: *start.After, Log: start.Log}); err != nil {
@@ -132,9 +135,11 @@ func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name str
 			return false, err
 		}
 	}
+
 	body := event.GroupDefined{Name: name, Definition: def.Canonical(), After: start.After}
 	if s.Reads.ClusterVersion() >= event.ClusterVersionMatches {
-		body.NewMatch, body.Replaces = known, start.Replaces
+		body.NewMatch = existed
+		body.Replaces = start.Replaces
 	}
 	if s.Reads.ClusterVersion() >= event.ClusterVersionStartTypes {
 		body.Begins = startType
@@ -142,16 +147,17 @@ func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name str
 	if x.Caller.DefinesSome() { // make the write conditional, in case an admin redefines the group concurrently
 		body.Replaces = new(definedAt(g))
 	}
-	if !known {
+	if !existed {
 		if body.Again, err = s.wasGroup(name); err != nil {
 			return false, err
 		}
 	}
+
 	_, err = s.Change(ctx, event.StreamGroups, event.TypeGroupDefined, body)
 	if errors.As(err, new(*fsm.RefusedError)) && s.AwaitCurrent(ctx) == nil {
 		err = cmp.Or(overtaken(name, s.Reads.Groups().Find(name), start.Replaces), err)
 	}
-	return known, err
+	return existed, err
 }
 
 // overtaken returns an error unless g's current definition is at position *replaces (optimistic concurrency). A nil
@@ -193,7 +199,9 @@ func narrows(types *schema.Registry, old, next *projection.Match) bool {
 	if next.Within != nil && pattern.Beyond(old.Reach(), next.Within) != "" {
 		return true
 	}
-	return next.Category != "" && next.Category != old.Category || !strings.HasPrefix(old.StreamPrefix, next.StreamPrefix) ||
+	narrowsCategory := next.Category != "" && next.Category != old.Category
+	narrowsPrefix := !strings.HasPrefix(old.StreamPrefix, next.StreamPrefix)
+	return narrowsCategory || narrowsPrefix ||
 		!within(next.Tags, old.Tags) || fewer(old.Types, types.StoredNames(next.Types)) || fewer(old.Streams, next.Streams)
 }
 
@@ -224,10 +232,12 @@ func (s *Service) deleteGroup(x *request.Exchange, name string) error {
 // listGroups handles GET /v1/groups.
 func (s *Service) listGroups(x *request.Exchange) error {
 	p := x.Params()
-	after, limit := p.Text("after"), int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows))
+	after := p.Text("after")
+	limit := int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows))
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
+
 	ctx := x.Within(request.MaxTimeout)
 	groups, more, err := dispatch.States(ctx, s.Reads, after, limit, s.LogTime(), func(g *group.Group) bool {
 		return seesAllGroups(x) || x.Caller.MayWork(g.Name) || request.OwnsGroup(x.Caller, g)
@@ -235,12 +245,16 @@ func (s *Service) listGroups(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	for i, size := 0, 0; i < len(groups)-1; i++ {
+
+	size := 0
+	for i := 0; i < len(groups)-1; i++ {
 		size += len(groups[i].Canonical())
 		if size > request.PageBytes/2 { // the response holds a decoded and an encoded copy
-			groups, more = groups[:i+1], true
+			groups = groups[:i+1]
+			more = true
 		}
 	}
+
 	page := api.Groups{Groups: make([]api.Group, len(groups)), Held: s.Reads.Groups().StoppedByRestore()}
 	for i := range groups {
 		if page.Groups[i], err = s.work.Describe(ctx, &groups[i]); err != nil {
@@ -264,19 +278,20 @@ func (s *Service) answerGroup(ctx context.Context, x *request.Exchange, status i
 	if err != nil {
 		return err
 	}
-	form, err := s.work.Describe(ctx, &dispatch.Counted{Group: g, State: state})
+
+	description, err := s.work.Describe(ctx, &dispatch.Counted{Group: g, State: state})
 	if err != nil {
 		return err
 	}
 	if state.Delayed > 0 {
-		if form.Delays, err = dispatch.Delayed(ctx, s.Reads, g, s.LogTime(), maxDelays); err != nil {
+		if description.Delays, err = dispatch.Delayed(ctx, s.Reads, g, s.LogTime(), maxDelays); err != nil {
 			return err
 		}
-		for i := range form.Delays {
+		for i := range description.Delays {
 			if !s.MayWork(x.Caller, name) {
-				form.Delays[i].Reason = "" // the reason may quote event data, so it requires the work permission
+				description.Delays[i].Reason = "" // the reason may quote event data, so it requires the work permission
 			}
 		}
 	}
-	return x.AnswerJSON(status, &form)
+	return x.AnswerJSON(status, &description)
 }

@@ -22,70 +22,86 @@ const (
 
 // settleWork handles POST /v1/groups/{name}/settle.
 func (s *Service) settleWork(x *request.Exchange, name string) error {
-	who, given := "", []givenResult(nil)
-	var fault error // error from decoding a result; kept separate because it already includes the field path
+	var worker string
+	var given []givenResult
+	var resultErr error // error from decoding a result; kept separate because it already includes the field path
 	err := x.Body.ReadObject(request.MaxBody, func(member string, d *event.Decoder) error {
 		switch member {
 		case "worker":
-			return decodeWorker(d, &who)
+			return decodeWorker(d, &worker)
 		case "results":
 			raw, err := d.Raw()
-			if err == nil {
-				given, fault = appendjson.DecodeArray(member, raw, work.MaxEvents, decodeResult)
+			if err != nil {
+				return err
 			}
-			return err
+			given, resultErr = appendjson.DecodeArray(member, raw, work.MaxEvents, decodeResult)
+			return nil
 		}
 		return event.ErrUnknownMember
 	})
-	if err == nil && fault != nil {
-		err = request.RequestError(fault)
-	}
-	if err == nil && len(given) == 0 {
-		err = request.Problemf(api.CodeInvalidRequest, "results: must have at least one result")
-	}
 	if err != nil {
 		return err
 	}
-	results, last := make([]event.Result, len(given)), uint64(0)
-	for i := range given {
-		results[i], last = given[i].result, max(last, given[i].result.Fence)
+	if resultErr != nil {
+		return request.RequestError(resultErr)
 	}
+	if len(given) == 0 {
+		return request.Problemf(api.CodeInvalidRequest, "results: must have at least one result")
+	}
+
+	results := make([]event.Result, len(given))
+	maxFence := uint64(0)
+	for i := range given {
+		results[i] = given[i].result
+		maxFence = max(maxFence, given[i].result.Fence)
+	}
+
 	ctx := x.Within(request.AppendTimeout)
 	if err := s.mayExtendBy(ctx, results); err != nil {
 		return err
 	}
-	if err := s.HasFence(ctx, last, x.Log); err != nil {
+	if err := s.HasFence(ctx, maxFence, x.Log); err != nil {
 		return err
 	}
+
 	g, err := s.Worked(ctx, x, name)
 	if err != nil {
 		return err
 	}
 	for i := range results {
-		if r := &results[i]; r.Result == event.ResultDone {
-			if stalls, err := s.stalls(ctx, g, r.Position, r.Fence); err != nil {
-				return err
-			} else if stalls {
-				r.Result, given[i].reason = event.ResultRetry, stallReason
-			}
+		r := &results[i]
+		if r.Result != event.ResultDone {
+			continue
+		}
+		stalls, err := s.stalls(ctx, g, r.Position, r.Fence)
+		if err != nil {
+			return err
+		}
+		if stalls {
+			r.Result = event.ResultRetry
+			given[i].reason = stallReason
 		}
 	}
+
 	failed, err := s.work.SetKeys(g, results, func(i int) string { return given[i].reason })
 	if err != nil {
 		return err
 	}
-	statuses, err := s.work.Settle(ctx, g, who, results, failed)
+	statuses, err := s.work.Settle(ctx, g, worker, results, failed)
 	if err != nil {
 		return s.ChangeError(err)
 	}
+
 	answer := api.Settled{Results: make([]api.SettledResult, len(results))}
 	for i := range results {
 		answer.Results[i] = api.SettledResult{Position: results[i].Position, Status: http.StatusOK}
 		if statuses[i] == event.SettleOK && results[i].Result != given[i].result.Result { // the event will be redelivered
 			statuses[i] = event.LeaseLost
 		}
-		if code := settleCode(statuses[i]); code != "" {
-			answer.Results[i].Status, answer.Results[i].Type = http.StatusConflict, api.CodePrefix+string(code)
+		code := settleCode(statuses[i])
+		if code != "" {
+			answer.Results[i].Status = http.StatusConflict
+			answer.Results[i].Type = api.CodePrefix + string(code)
 		}
 	}
 	return x.AnswerApplied(http.StatusOK, &answer)
@@ -136,6 +152,7 @@ func decodeResult(raw []byte) (givenResult, error) {
 	if len(reason) > maxReason {
 		reason = strings.ToValidUTF8(reason[:maxReason], "") + "…"
 	}
+
 	fails := r.Result == event.ResultRetry || r.Result == event.ResultPark
 	switch {
 	case !fails && r.Result != event.ResultDone && r.Result != event.ResultExtend:
@@ -187,6 +204,7 @@ func (s *Service) SetSettledKeys(ctx context.Context, a *event.Append, log strin
 	if err := s.HasFence(ctx, lastFence(a), log); err != nil {
 		return err
 	}
+
 	for i := range a.Settles {
 		if g := s.Reads.Groups().Find(a.Settles[i].Group); g != nil {
 			if err := s.checkWorkflowAck(ctx, g, a, &a.Settles[i]); err != nil {
@@ -194,6 +212,7 @@ func (s *Service) SetSettledKeys(ctx context.Context, a *event.Append, log strin
 			}
 		}
 	}
+
 	v := s.Reads.View(0).WithDeleted()
 	defer v.Close()
 	for i := range a.Settles {
@@ -225,7 +244,11 @@ func (s *Service) HasSettledKeys(x *request.Exchange, a *event.Append) bool {
 	if len(a.Settles) == 0 {
 		return true
 	}
-	return lastFence(a) <= s.Applied() && s.SetSettledKeys(x.Request.Context(), a, x.Log) == nil // on error the append is proposed on its own, which reports the error
+	if lastFence(a) > s.Applied() {
+		return false
+	}
+	// On error the append is proposed on its own, which reports the error.
+	return s.SetSettledKeys(x.Request.Context(), a, x.Log) == nil
 }
 
 // SettleProblem returns the problem for an append that tried to acknowledge a delivery which is already settled or
@@ -238,7 +261,8 @@ func (s *Service) SettleProblem(ctx context.Context, a *event.Append, o *event.O
 		}
 		settles := &a.Settles[i]
 		why := "was redelivered or released since the delivery with fence %d: nothing was written, leave the event to its new worker"
-		switch _, err := s.Named(ctx, settles.Group); {
+		_, err := s.Named(ctx, settles.Group)
+		switch {
 		case request.HasCode(err, api.CodeNotFound):
 			return request.Problemf(api.CodeNotFound, "settles[%d]: there is no group %q", i, request.Clip(settles.Group)).Text("group", settles.Group)
 		case code == api.CodeAlreadySettled:
