@@ -41,19 +41,28 @@ func (s *Service) Define(ctx context.Context, x *request.Exchange, name string, 
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return err
 	}
-	for overtaken := true; overtaken; { // retry if another application version changed the group concurrently
+
+	for { // retry if another application version changed the group concurrently
 		err := s.defineGroup(ctx, x, name, d)
-		if overtaken = request.HasCode(err, api.CodeConditionFailed); err != nil && !overtaken {
+		if err == nil {
+			break
+		}
+		if !request.HasCode(err, api.CodeConditionFailed) {
 			return s.ChangeError(err)
 		}
 	}
+
 	// The projection that lists the workflow's instances is optional, so skip it if the token may not define it.
-	if live, next := s.Reads.Catalog().Find(name); live == nil && next == nil && x.Caller.MayDefine(name) {
-		if _, err := s.projections.DefineFor(ctx, x, name, process.List(name)); err != nil && !request.HasCode(err, api.CodeForbidden) {
+	live, next := s.Reads.Catalog().Find(name)
+	if live == nil && next == nil && x.Caller.MayDefine(name) {
+		_, err := s.projections.DefineFor(ctx, x, name, process.List(name))
+		if err != nil && !request.HasCode(err, api.CodeForbidden) {
 			return s.ChangeError(err)
 		}
 	}
-	if live, next := s.Reads.Catalog().Find(name); live == nil && next != nil { // wait, so that the list of instances is readable when the response arrives
+
+	live, next = s.Reads.Catalog().Find(name)
+	if live == nil && next != nil { // wait, so that the list of instances is readable when the response arrives
 		s.projections.AwaitLive(ctx, name, next.ID)
 	}
 	return nil
@@ -65,27 +74,32 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 		return err
 	}
 	next := api.GroupDefinition{Key: "tag:" + d.Key, Replaces: new(uint64)}
-	var known, within []string
+	var oldTypes, oldPatterns []string
 	g := s.Reads.Groups().Find(name)
 	if g != nil {
 		if err := cmp.Or(groups.CheckWork(x, name), checkGroup(g, d)); err != nil {
 			return err
 		}
-		known = g.Match.Types
-		within = g.Match.Within
+		oldTypes = g.Match.Types
+		oldPatterns = g.Match.Within
 		*next.Replaces = g.Defined
-	} else if right := request.MissingForProcesses(x.Caller, name); right != "" && x.Caller.MayDefine(name) {
-		return x.Access.Lacks(right, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
-	} else if err := s.checkName(ctx, name); err != nil {
-		return err
+	} else {
+		right := request.MissingForProcesses(x.Caller, name)
+		if right != "" && x.Caller.MayDefine(name) {
+			return x.Access.Lacks(right, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
+		}
+		if err := s.checkName(ctx, name); err != nil {
+			return err
+		}
 	}
-	types := process.Types(name, d, known)
+
+	types := process.Types(name, d, oldTypes)
 	mayChange := x.Caller.MayDefine(name) && (g == nil || request.OwnsGroup(x.Caller, g))
-	wider := within
+	newPatterns := oldPatterns
 	if mayChange && x.Caller.DefinesSome() {
-		wider = readableBy(x.Caller)
+		newPatterns = readableBy(x.Caller)
 	}
-	if len(types) == len(known) && slices.Equal(wider, within) {
+	if len(types) == len(oldTypes) && slices.Equal(newPatterns, oldPatterns) {
 		return s.groups.SetStartType(ctx, g, d.Begins)
 	}
 	if !mayChange {
@@ -94,12 +108,13 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 			name, process.Quote(d.Key), process.Quote(d.Begins), flags("--hears", d.Hears))
 		return p
 	}
-	err := s.putGroup(ctx, x, name, d.Begins, next, projection.Match{Types: types, Within: wider})
-	if request.HasCode(err, api.CodeForbidden) && g != nil && !slices.Equal(wider, within) { // widening is not permitted, so keep the previous stream patterns
-		if len(types) == len(known) {
+
+	err := s.putGroup(ctx, x, name, d.Begins, next, projection.Match{Types: types, Within: newPatterns})
+	if request.HasCode(err, api.CodeForbidden) && g != nil && !slices.Equal(newPatterns, oldPatterns) { // widening is not permitted, so keep the previous stream patterns
+		if len(types) == len(oldTypes) {
 			return s.groups.SetStartType(ctx, g, d.Begins)
 		}
-		err = s.putGroup(ctx, x, name, d.Begins, next, projection.Match{Types: types, Within: within})
+		err = s.putGroup(ctx, x, name, d.Begins, next, projection.Match{Types: types, Within: oldPatterns})
 	}
 	return err
 }
@@ -109,9 +124,10 @@ func (s *Service) putGroup(ctx context.Context, x *request.Exchange, name, start
 		return err
 	}
 	body, err := json.Marshal(d)
-	if err == nil {
-		_, err = s.groups.PutWorkflow(ctx, x, name, body, startType)
+	if err != nil {
+		return err
 	}
+	_, err = s.groups.PutWorkflow(ctx, x, name, body, startType)
 	return err
 }
 
@@ -126,7 +142,8 @@ func readableBy(c *access.Caller) []string {
 // checkGroup returns an error if the existing group g cannot drive workflow d, because it has a different key or does
 // not filter by event type alone.
 func checkGroup(g *group.Group, d *api.ProcessDefinition) error {
-	switch m := &g.Match; {
+	m := &g.Match
+	switch {
 	case g.Key != "tag:"+d.Key:
 		return request.Problemf(api.CodeInvalidRequest, "group %s has the key %s, and the processes have tag:%s: give them another name", g.Name, g.Key, d.Key)
 	case len(m.Types) == 0 || m.Category != "" || m.StreamPrefix != "" || len(m.Streams) > 0 || len(m.Tags) > 0:

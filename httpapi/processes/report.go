@@ -17,6 +17,7 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if p.Err != nil {
 		return p.Err
 	}
+
 	x.PinsKnown = true // workers of every release send their pins with a report
 	var r api.ProcessReport
 	if err := readForm(x, request.MaxBody, &r); err != nil {
@@ -25,6 +26,7 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if r.Position == 0 || r.Fence <= r.Position {
 		return request.Problemf(api.CodeInvalidRequest, "fence: must be that of the delivery, and position that of its event")
 	}
+
 	isLimited := x.Meter.IsLimited()
 	if err := x.Meter.Admit(r.Did != nil); err != nil {
 		return err
@@ -33,15 +35,17 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if err := s.groups.HasFence(ctx, max(r.Fence, r.Last), x.Log); err != nil {
 		return err
 	}
+
 	g, err := s.groups.Named(ctx, name)
 	if err != nil {
 		return err
 	}
-	schemas := s.Reads.Catalog().Types().Count()
-	var all *process.Group
+	schemaCount := s.Reads.Catalog().Types().Count()
+	var workflow *process.Group
 	err = s.Confirmed(ctx, func() error {
 		g = s.Reads.Groups().Find(name)
-		if all = s.workflows.Of(g); all == nil {
+		workflow = s.workflows.Of(g)
+		if workflow == nil {
 			return request.Problemf(api.CodeInvalidRequest, "group %s runs no processes: define them with PUT /v1/processes/%[1]s", name)
 		}
 		return nil
@@ -57,6 +61,7 @@ func (s *Service) report(x *request.Exchange, name string) error {
 			return s.ChangeError(err)
 		}
 	}
+
 	log, err := s.logOf(ctx, x, g)
 	if err != nil {
 		return err
@@ -64,27 +69,35 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	adopted := log.form.Know(append([]string{r.Begins}, r.Hears...))
 	// Get the cache before reading, so that data from before an erasure cannot enter a cache created after it. The key
 	// counts the schemas, because one may have become active since the conversion was chosen.
-	cache, err := s.workflows.CacheFor(fmt.Sprintf("%d %s%q", schemas, x.Schemas, adopted))
+	cache, err := s.workflows.CacheFor(fmt.Sprintf("%d %s%q", schemaCount, x.Schemas, adopted))
 	if err != nil {
 		return err
 	}
+
 	ignored := false
-	all.IgnoredStart = func(uint64) { ignored = true }
-	reply, err := process.Report(ctx, log, all, &r, cache)
-	if err == nil && ignored {
-		err = log.recordIgnored(ctx, all, r.Position)
-	}
-	if err == nil && reply.Leave != nil && reply.Leave.How == api.LeaveDone {
-		var settled bool
-		if settled, err = s.groups.AcknowledgeForWorkflow(ctx, g, r.Position, r.Fence); settled {
-			reply.Leave = &api.ProcessLeave{How: api.LeaveSettled}
-		}
-	}
+	workflow.IgnoredStart = func(uint64) { ignored = true }
+	reply, err := process.Report(ctx, log, workflow, &r, cache)
 	if err != nil {
 		return s.ChangeError(err)
 	}
+	if ignored {
+		if err := log.recordIgnored(ctx, workflow, r.Position); err != nil {
+			return s.ChangeError(err)
+		}
+	}
+	if reply.Leave != nil && reply.Leave.How == api.LeaveDone {
+		settled, err := s.groups.AcknowledgeForWorkflow(ctx, g, r.Position, r.Fence)
+		if err != nil {
+			return s.ChangeError(err)
+		}
+		if settled {
+			reply.Leave = &api.ProcessLeave{How: api.LeaveSettled}
+		}
+	}
+
 	reply.Ahead = reply.Ahead && !isLimited // a limited worker must ask before its next step, and is rejected then
-	reply.Position, reply.ClusterVersion = max(s.Applied(), reply.Last), s.Reads.ClusterVersion()
+	reply.Position = max(s.Applied(), reply.Last)
+	reply.ClusterVersion = s.Reads.ClusterVersion()
 	if r.Opens && reply.Leave == nil {
 		reply.KeyNames = keyNames(log.form.Types)
 	}
