@@ -59,16 +59,21 @@ func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ stri
 		return nil, nil
 	}
 	r, err := schema.Parse(typ, number, body)
-	if err == nil {
-		err = s.AwaitCurrent(ctx)
-	}
-	types := s.Reads.Catalog().Coming()
-	if err != nil || types.Registration(typ, number) != nil {
+	if err != nil {
 		return nil, err
+	}
+	if err := s.AwaitCurrent(ctx); err != nil {
+		return nil, err
+	}
+
+	types := s.Reads.Catalog().Coming()
+	if types.Registration(typ, number) != nil {
+		return nil, nil
 	}
 	if r.Renamed != "" {
 		return nil, x.Access.Lacks("admin", "A new name for a type affects all projections that have rules for it, so an admin must register this schema")
 	}
+
 	o := &ownSchema{Service: s, x: x, r: r, names: []string{typ}}
 	for _, name := range types.Types() {
 		if name == typ || types.Current(name) != types.Current(typ) {
@@ -86,13 +91,15 @@ func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ stri
 // the events appended since its last call.
 func (o *ownSchema) check(ctx context.Context) error {
 	types := o.Reads.Catalog().Coming()
-	count, bytes := 1, len(o.r.Canonical())
+	count := 1
+	bytes := len(o.r.Canonical())
 	if types.Registration(o.r.Type, o.r.Number) != nil { // the draft of a release already includes the schema
 		count, bytes = 0, 0
 	}
 	for _, typ := range o.x.Access.SharingWith(o.names[0], types.Types()) {
 		for n := uint32(1); n <= types.Newest(typ); n++ {
-			count, bytes = count+1, bytes+len(types.Registration(typ, n).Canonical())
+			count++
+			bytes += len(types.Registration(typ, n).Canonical())
 		}
 	}
 	if count > schemasShare || bytes > schemaBytesShare {
@@ -117,6 +124,7 @@ func (o *ownSchema) checkEvents(ctx context.Context) error {
 		return false, o.x.Access.Lacks("admin", "A schema applies in every stream, and type %s has events in streams that the token may not both read and append to. "+
 			"Use another type, or ask an admin", o.r.Type)
 	}
+
 	err := v.Each(ctx, fsm.Selection{Filter: ofType, After: o.through}, isOwn)
 	if err == nil && o.r.Converts() { // the dry run evaluates the upcast for pending timers too
 		err = v.EachPendingTimer(func(_ string, a *event.Append) error {
@@ -147,37 +155,42 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 	if err := o.check(ctx); err != nil { // check again, because the dry run may have read newer events
 		return err
 	}
+
 	c := o.Reads.Catalog()
-	foreign := o.x.Access.Lacks("admin", "A projection with guards that is not the token's own could not fold the new schema version. Fix the schema, or ask an admin")
+	foreignErr := o.x.Access.Lacks("admin", "A projection with guards that is not the token's own could not fold the new schema version. Fix the schema, or ask an admin")
 	for name, stops := range faults.Stops {
 		if !owns(o.x, c, name) || c.Newest(name) == nil {
-			return foreign
+			return foreignErr
 		}
 		if slices.ContainsFunc(stops, func(row api.FailedRow) bool { return row.Key == "" }) {
 			return o.x.Access.Lacks("admin", "Projection %s would have an event without a key. That would block this schema and all later ones. Fix the projection or the "+
 				"upcast first", name)
 		}
 	}
+
 	for i, hazard := range faults.Hazards {
-		switch g := c.Newest(hazard.Projection); {
+		g := c.Newest(hazard.Projection)
+		switch {
 		case hazard.Projection == "" || g != nil && owns(o.x, c, g.Name):
 		case g == nil || g.Guarding():
-			return foreign
+			return foreignErr
 		default:
 			faults.Hazards[i] = trial.Hazard{Reason: "it would stop rows of other teams' projections: " + g.Name + ". Ask the owner or an admin to release both together"}
 		}
 	}
-	var own []api.FailedExample
+
+	var ownExamples []api.FailedExample
 	for _, f := range faults.Examples {
-		switch g := c.Newest(f.Projection); {
+		g := c.Newest(f.Projection)
+		switch {
 		case g == nil:
 		case owns(o.x, c, f.Projection):
-			own = append(own, f)
+			ownExamples = append(ownExamples, f)
 		case o.x.Caller.MayAppendToSome(g.Definition().Match.Reach()): // the failure matters only if the caller can append events that this projection matches
-			return foreign
+			return foreignErr
 		}
 	}
-	faults.Examples = own
+	faults.Examples = ownExamples
 	return o.checkUnblocked(c)
 }
 

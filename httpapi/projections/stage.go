@@ -28,28 +28,34 @@ func Stage(x *request.Exchange, release *api.Release) (id uint64, err error) {
 	if pending := base.Pending(); pending != nil {
 		return repeatedID(x, base.Catalog(), pending, release)
 	}
+
 	draft, err := NewDraft(x, base, release)
 	if err != nil {
 		return 0, err
 	}
-	if err := draft.Check(); err != nil || draft.IsEmpty() {
+	if err := draft.Check(); err != nil {
 		return 0, err
 	}
+	if draft.IsEmpty() {
+		return 0, nil
+	}
+
 	command, err := draft.Command()
 	if err != nil {
 		return 0, err
 	}
-	o, err := n.Commit(x.Within(request.AppendTimeout), command)
+	outcome, err := n.Commit(x.Within(request.AppendTimeout), command)
 	if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && refused.Transient {
 		return 0, request.Problemf(api.CodeReleasePending, "%v; nothing was written, so try again", refused)
 	}
 	if err != nil {
 		return 0, n.ChangeError(err)
 	}
+
 	ctx, cancel := context.WithTimeout(x.Request.Context(), LiveWait)
 	defer cancel()
-	n.WaitUntil(ctx, func() bool { return n.Reads.Catalog().Ended(o.First) != nil })
-	return o.First, nil
+	n.WaitUntil(ctx, func() bool { return n.Reads.Catalog().Ended(outcome.First) != nil })
+	return outcome.First, nil
 }
 
 // repeatedID returns the ID of the pending release if c, which includes it, has all definitions of release. Any other
@@ -58,7 +64,10 @@ func repeatedID(x *request.Exchange, c *projection.Catalog, pending *projection.
 	isMissing := func(step api.ReleaseStep) bool {
 		if step.Kind == "projection" {
 			d, err := c.Parse(step.Name, step.Definition)
-			return err != nil || !c.Defines(d) || !x.Caller.Rights.Admin && !owns(x, c, step.Name)
+			if err != nil || !c.Defines(d) {
+				return true
+			}
+			return !x.Caller.Rights.Admin && !owns(x, c, step.Name)
 		}
 		r, err := schema.Parse(step.Name, step.Number, step.Definition)
 		if err == nil {
@@ -66,6 +75,7 @@ func repeatedID(x *request.Exchange, c *projection.Catalog, pending *projection.
 		}
 		return !errors.Is(err, schema.ErrUnchanged)
 	}
+
 	isPending := func(step api.ReleaseStep) bool {
 		return step.Kind == "projection" && pending.Release.Defines(step.Name) || pending.Has(step.Name, step.Number)
 	}
@@ -86,7 +96,8 @@ func checkSize(draft *trial.Draft) error {
 	if err != nil {
 		return err
 	}
-	if size := len(command.Append.Events[0].Data); size > event.MaxAppendBytes {
+	size := len(command.Append.Events[0].Data)
+	if size > event.MaxAppendBytes {
 		return request.Problemf(api.CodeTooLarge, "the new definitions have %d bytes, and the limit is %d: split the release", size, event.MaxAppendBytes)
 	}
 	return nil
@@ -96,8 +107,11 @@ func checkSize(draft *trial.Draft) error {
 // needs a release, so that the rows and the schema change at the same position.
 func (s *Service) stageSchema(x *request.Exchange, release *api.Release) (created, pending bool, err error) {
 	id, err := Stage(x, release)
-	if id == 0 || err != nil {
+	if err != nil {
 		return false, false, err
+	}
+	if id == 0 {
+		return false, false, nil
 	}
 	ended := s.Reads.Catalog().Ended(id)
 	if ended != nil && ended.Abandoned {
