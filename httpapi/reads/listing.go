@@ -53,7 +53,8 @@ func newListing(x *request.Exchange, req listRequest, round func() bool) *listin
 
 // awaitAndList waits until the node's state is recent enough for the request, and then responds.
 func (s *Service) awaitAndList(l *listing) error {
-	x, p := l.x, l.req.params
+	x := l.x
+	p := l.req.params
 	at, err := x.AwaitOptions(p, l.req.options)
 	if err != nil {
 		return err
@@ -63,7 +64,8 @@ func (s *Service) awaitAndList(l *listing) error {
 		return x.WithValidity(s.list(l, at), &l.basis.Condition, at)
 	}
 	if p.Has("row") {
-		name, key := p.Text("projection"), p.Text("row")
+		name := p.Text("projection")
+		key := p.Text("row")
 		row, err := s.Rows.EventsOf(x.Within(l.req.options.Timeout), name, key, at)
 		if err != nil {
 			return s.RowError(err, name, key)
@@ -81,6 +83,7 @@ func (s *Service) list(l *listing, at uint64) error {
 		v := s.Reads.SystemVersions()
 		l.x.Header()["Cairn-System-Versions"] = []string{fmt.Sprintf("%d,%d,%d", v[0], v[1], v[2])}
 	}
+
 	var err error
 	if l.converter, err = s.Converter(l.x.Request.Context(), q); err != nil {
 		return err
@@ -88,11 +91,13 @@ func (s *Service) list(l *listing, at uint64) error {
 	if !event.IsSystem(l.span.stream) {
 		s.Readers.Add(l.x.Caller, l.span.filter.Query, q)
 	}
+
 	l.span.filter.Query = l.converter.Widen(l.span.filter.Query)
 	l.span.at = at
 	l.x.SetPosition(at)
 	l.x.LiftDeadline() // a large read may outlast the server's write timeout
-	if cache := s.Reads.StreamCache(); cache.Enabled() && l.isLoad() {
+	cache := s.Reads.StreamCache()
+	if cache.Enabled() && l.isLoad() {
 		l.cache = cache
 	} else if err := l.locate(s.Reads); err != nil {
 		return err
@@ -133,8 +138,9 @@ func (l *listing) abandon(err error) error {
 	if errors.Is(err, errUnconfirmed) || errors.Is(err, errNoLine) {
 		l.page.count = 0 // no events are sent, so none count as read
 	}
-	if ended := l.x.EndReason(); ended != nil && !l.sink.hasResponded() {
-		return ended
+	endErr := l.x.EndReason()
+	if endErr != nil && !l.sink.hasResponded() {
+		return endErr
 	}
 	return err
 }
@@ -150,6 +156,7 @@ func (l *listing) advance() (done bool, err error) {
 	} else {
 		done, err = l.stepInTurn()
 	}
+
 	// The sink would wait for the barrier later, but a round expires quickly, so only one step overlaps it.
 	if err := cmp.Or(l.sink.confirm(), err, l.page.fault); err != nil {
 		return false, err
@@ -173,7 +180,8 @@ func (l *listing) advance() (done bool, err error) {
 
 // step adds the events of one view of the log to the page.
 func (l *listing) step() (done bool, err error) {
-	if cache := l.cache; cache != nil {
+	cache := l.cache
+	if cache != nil {
 		l.cache = nil
 		return l.load(cache)
 	}
@@ -203,6 +211,7 @@ func (l *listing) add(e *event.Event) stepAction {
 		}
 		return goOn
 	}
+
 	converted, err := l.converter.Convert(e)
 	if err != nil {
 		p.fault = err
@@ -213,6 +222,7 @@ func (l *listing) add(e *event.Event) stepAction {
 		p.full = true
 		return stopBefore
 	}
+
 	out := l.sink.out
 	if err := out.Grow(converted.JSONSize()); err != nil {
 		// The memory budget is exhausted. If sending the buffer can free space, the next step retries the event.
@@ -221,6 +231,7 @@ func (l *listing) add(e *event.Event) stepAction {
 		}
 		return stopBefore
 	}
+
 	out.B = l.req.encoder.appendEvent(out.B, converted, p.count)
 	p.count++
 	p.dataRead += len(e.Data)

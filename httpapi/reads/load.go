@@ -17,9 +17,13 @@ func (l *listing) locate(reads fsm.Reader) error {
 	v := reads.View(sp.at)
 	defer v.Close()
 	head, err := l.begin(v)
-	if err != nil || sp.stream == "" {
+	if err != nil {
 		return err
 	}
+	if sp.stream == "" {
+		return nil
+	}
+
 	l.version = head.Version
 	if sp.backward {
 		sp.version = min(cmp.Or(sp.version, l.version), l.version)
@@ -63,8 +67,8 @@ func (l *listing) setRewritten(position uint64) {
 func (l *listing) isLoad() bool {
 	sp := &l.span
 	ofStream := sp.stream != "" && !event.IsSystem(sp.stream) && sp.at > 0
-	whole := len(sp.filter.Query.Items) == 0 && l.req.options.Preview == 0
-	return l.req.encoder.hasEnvelope() && ofStream && whole && !sp.backward
+	unfiltered := len(sp.filter.Query.Items) == 0 && l.req.options.Preview == 0
+	return l.req.encoder.hasEnvelope() && ofStream && unfiltered && !sp.backward
 }
 
 // load is the first step of a read that uses the stream cache. It takes what the cache has, continues in the log, and
@@ -79,6 +83,7 @@ func (l *listing) load(cache *streamcache.Cache) (done bool, err error) {
 		Named:   l.req.options.Schemas.String(),
 		Binary:  l.req.encoder == encodeFrames,
 	}
+
 	v := l.x.Node.Reads.View(sp.at)
 	defer v.Close()
 	read := streamcache.Read{Stream: sp.stream, Form: form, From: sp.version, At: v.Position()}
@@ -95,6 +100,7 @@ func (l *listing) load(cache *streamcache.Cache) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
 	l.version = head.Version
 	sp.version = max(sp.version, 1)
 	if l.exceedsLine(len(prefix.Encoded)) {
@@ -110,6 +116,7 @@ func (l *listing) load(cache *streamcache.Cache) (done bool, err error) {
 		read.From = prefix.Next
 		l.sink.extendChunk(len(prefix.Encoded))
 	}
+
 	events := make([]streamcache.Event, 0, min(sp.left(head.Version), maxLineEvents))
 	done, err = l.loadRest(v, head, func(e *event.Event) stepAction {
 		begin := len(out.B) + min(l.page.count, len(form.Separator()))
@@ -145,8 +152,11 @@ func (l *listing) loadRest(v *fsm.View, head index.Head, take func(*event.Event)
 		return sp.readStream(v, take)
 	}
 	e, err := v.Event(head.Last)
-	if err != nil || take(&e) == stopBefore {
+	if err != nil {
 		return false, err
+	}
+	if take(&e) == stopBefore {
+		return false, nil
 	}
 	sp.advance(&e)
 	return true, nil

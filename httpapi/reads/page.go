@@ -36,13 +36,14 @@ func (l *listing) writePages() error {
 	if !inLine(l.x) && (l.converter.Stops || l.x.NeedsLength()) {
 		l.sink.bufferAll() // a schema error can then set the status, and the length is known
 	}
+
 	begun := time.Now()
-	for left := l.req.morePages; ; left-- {
+	for pagesLeft := l.req.morePages; ; pagesLeft-- {
 		done, err := l.writePage()
 		if err != nil {
 			return err
 		}
-		if done || left == 0 || l.needsNewRequest(begun) {
+		if done || pagesLeft == 0 || l.needsNewRequest(begun) {
 			return l.sink.finish()
 		}
 		if err := l.sink.endPage(); err != nil {
@@ -71,6 +72,7 @@ func (l *listing) writePage() (done bool, err error) {
 	if done, err = l.fill(); err != nil {
 		return false, err
 	}
+
 	validity, err := l.validate()
 	if err != nil {
 		return false, err
@@ -87,16 +89,21 @@ func (l *listing) writePage() (done bool, err error) {
 	if l.req.encoder == encodeFrames {
 		out.B = append(out.B, begin...)
 	}
+
 	out.B = append(out.B, ']')
 	switch {
 	case l.span.stream != "":
-		out.B = strconv.AppendUint(append(out.B, `,"version":`...), l.version, 10)
+		out.B = append(out.B, `,"version":`...)
+		out.B = strconv.AppendUint(out.B, l.version, 10)
 	case done && !l.req.skipped():
-		out.B = strconv.AppendUint(append(out.B, `,"head":`...), l.span.at, 10)
+		out.B = append(out.B, `,"head":`...)
+		out.B = strconv.AppendUint(out.B, l.span.at, 10)
 	}
+
 	out.B = request.AppendValidity(out.B, validity)
 	if next != "" { // clients find this field without parsing the page, so it must be the last
-		out.B = request.AppendText(append(out.B, `,"next":`...), next)
+		out.B = append(out.B, `,"next":`...)
+		out.B = request.AppendText(out.B, next)
 	}
 	out.B = append(out.B, "}\n"...)
 	return done, nil
@@ -111,22 +118,22 @@ func (l *listing) next() string {
 	case l.span.backward:
 		name, value = "before", l.span.before
 	}
-	least := l.span.at
+	minPosition := l.span.at
 	if l.req.skipped() {
-		least = 0 // mark the URL so that later pages also omit the head; see skipped
+		minPosition = 0 // mark the URL so that later pages also omit the head; see skipped
 	}
 	start := parameter{name, strconv.FormatUint(value, 10)}
 	if l.basis.advanced {
-		return nextURL(l.x, l.req.params, l.span.at, least, start, parameter{"basis", l.x.Basis(l.basis.After)})
+		return nextURL(l.x, l.req.params, l.span.at, minPosition, start, parameter{"basis", l.x.Basis(l.basis.After)})
 	}
-	return nextURL(l.x, l.req.params, l.span.at, least, start)
+	return nextURL(l.x, l.req.params, l.span.at, minPosition, start)
 }
 
 // parameter is a query parameter of a URL.
 type parameter struct{ name, value string }
 
 // nextURL returns the URL of this request with at_position, min_position and the changed parameters set.
-func nextURL(x *request.Exchange, p *request.Params, at, least uint64, changed ...parameter) string {
+func nextURL(x *request.Exchange, p *request.Params, at, minPosition uint64, changed ...parameter) string {
 	q := url.Values{}
 	for k, v := range p.Values {
 		if k != "consistency" {
@@ -136,7 +143,7 @@ func nextURL(x *request.Exchange, p *request.Params, at, least uint64, changed .
 	for _, c := range changed {
 		q.Set(c.name, c.value)
 	}
-	q.Set("min_position", strconv.FormatUint(least, 10))
+	q.Set("min_position", strconv.FormatUint(minPosition, 10))
 	q.Set("at_position", strconv.FormatUint(at, 10)+"@"+x.Node.Reads.LogID())
 	return x.Prefixed(x.Request.URL.EscapedPath()) + "?" + q.Encode()
 }

@@ -1,7 +1,6 @@
 package reads
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -52,6 +51,7 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 	if err := s.checkSuperseded(q); err != nil {
 		return err
 	}
+
 	var lost <-chan struct{}
 	if !q.Local {
 		lost = s.leader.Lost()
@@ -63,6 +63,7 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 		s.leader.Subscribers.Add(1)
 		defer s.leader.Subscribers.Add(-1)
 	}
+
 	s.Metrics.Subscribers.Inc()
 	defer s.Metrics.Subscribers.Dec()
 	version := request.Position{N: max(from.from, 1) - 1, Log: x.Log, Stream: from.stream}
@@ -75,17 +76,26 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 			return err
 		}
 	}
+
 	f := &subscriber{
-		s: s, x: x, ctx: x.Request.Context(), lost: lost, options: q, named: q.Schemas.String(), from: from.from, seen: from.after,
-		frame: framer{sse: as == request.AsSSE, logID: s.Reads.LogID()},
-		query: from.filter.Query,
-		span:  span{filter: from.filter, after: from.after.N, window: defaultWindow, follows: true},
-		beat:  time.NewTicker(s.Heartbeat),
+		s:       s,
+		x:       x,
+		ctx:     x.Request.Context(),
+		lost:    lost,
+		options: q,
+		named:   q.Schemas.String(),
+		from:    from.from,
+		seen:    from.after,
+		frame:   framer{sse: as == request.AsSSE, logID: s.Reads.LogID()},
+		query:   from.filter.Query,
+		span:    span{filter: from.filter, after: from.after.N, window: defaultWindow, follows: true},
+		beat:    time.NewTicker(s.Heartbeat),
 	}
 	defer f.beat.Stop()
 	f.span.filter.Stream = from.stream
 	if from.stream != "" && from.after.N == 0 && len(from.filter.Query.Items) == 0 {
-		f.span.stream, f.span.version = from.stream, max(from.from, 1)
+		f.span.stream = from.stream
+		f.span.version = max(from.from, 1)
 	}
 	if err := f.checkNext(); err != nil {
 		return err
@@ -95,6 +105,7 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 	} else {
 		x.Stream(request.MediaLines)
 	}
+
 	x.SetPosition(from.after.N)
 	x.WriteHeader(http.StatusOK)
 	if x.Request.Method == http.MethodHead {
@@ -111,8 +122,8 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 // shutting down. After leader loss, lag or an invalid token, the response finishes normally. Any other error aborts it.
 func (f *subscriber) end(err error) error {
 	var gone *request.GoneError
-	if dismissed := f.x.EndReason(); dismissed != nil { // prefer the real cause: it also cancels x.Ending, which looks like a shutdown
-		err = dismissed
+	if endErr := f.x.EndReason(); endErr != nil { // prefer the real cause: it also cancels x.Ending, which looks like a shutdown
+		err = endErr
 	}
 	if errors.Is(err, request.ErrStopped) {
 		return nil
@@ -120,6 +131,7 @@ func (f *subscriber) end(err error) error {
 	if errors.As(err, &gone) {
 		return err
 	}
+
 	p := f.s.ProblemOf(err)
 	defer f.release()
 	f.room(1 << 10)
@@ -127,9 +139,13 @@ func (f *subscriber) end(err error) error {
 	if errors.As(err, &beyond) { // advance the client to just before the event, so that reconnecting fails with an HTTP status; see checkNext
 		f.out.B = f.heartbeat(f.out.B, beyond.Position-1)
 	}
+
 	f.out.B = f.frame.problem(f.out.B, p, f.seen.N)
-	if gone := f.push(); gone != nil || p.Code == api.CodeNoLeader || p.Code == api.CodeUnauthenticated {
-		return gone
+	if pushErr := f.push(); pushErr != nil {
+		return pushErr
+	}
+	if p.Code == api.CodeNoLeader || p.Code == api.CodeUnauthenticated {
+		return nil
 	}
 	return err
 }
@@ -151,8 +167,8 @@ func resume(x *request.Exchange, from *selection) error {
 // awaitSubscription waits for what the response header depends on: the log ID and the client's min_position. It also
 // validates the resume position. All other waiting happens after the response has started.
 func (s *Service) awaitSubscription(ctx context.Context, q request.ReadOptions, after, version request.Position) error {
-	born := request.ReadOptions{Local: true, At: request.Position{N: max(1, q.Min.N)}, Timeout: q.Timeout}
-	if _, err := s.AwaitRead(ctx, born, []request.Position{after, q.Min, version}); err != nil {
+	logCreated := request.ReadOptions{Local: true, At: request.Position{N: max(1, q.Min.N)}, Timeout: q.Timeout}
+	if _, err := s.AwaitRead(ctx, logCreated, []request.Position{after, q.Min, version}); err != nil {
 		if p, ok := errors.AsType[*request.Problem](err); ok && p.Code == api.CodeLogChanged {
 			p.Detail += ": undo the effects of the events that only the old log has, or begin again from the start"
 		}
@@ -201,16 +217,16 @@ const confirmPause = 100 * time.Millisecond
 // catchUp sends the history followed by caught_up. It performs a read barrier before sending caught_up, because this
 // node may not have applied all committed events.
 func (f *subscriber) catchUp() error {
-	read := func() uint64 { return f.span.after }
-	for confirmed := false; ; {
+	sentThrough := func() uint64 { return f.span.after }
+	confirmed := false
+	for {
 		changed := f.s.Reads.Changed()
 		target := f.s.Applied()
 		if target < f.span.after { // the client has seen more on another node
-			err := f.s.checkSeen(f.ctx, f.options.Local, f.seen)
-			if err == nil {
-				err = f.wait(changed, nil, read)
+			if err := f.s.checkSeen(f.ctx, f.options.Local, f.seen); err != nil {
+				return err
 			}
-			if err != nil {
+			if err := f.wait(changed, nil, sentThrough); err != nil {
 				return err
 			}
 			continue
@@ -219,12 +235,14 @@ func (f *subscriber) catchUp() error {
 		if err := f.read(); err != nil {
 			return err
 		}
-		f.span.stream, f.span.after = "", target // continue by log position instead of stream version
+		f.span.stream = "" // continue by log position instead of stream version
+		f.span.after = target
 		if confirmed {
 			return f.sendNotice(f.frame.caughtUp, target)
 		}
-		if confirmed = f.confirm(); !confirmed {
-			if err := f.wait(nil, time.After(confirmPause), read); err != nil {
+		confirmed = f.confirm()
+		if !confirmed {
+			if err := f.wait(nil, time.After(confirmPause), sentThrough); err != nil {
 				return err
 			}
 		}
@@ -325,33 +343,38 @@ func (f *subscriber) next(subject string) (c *chunk, done bool, err error) {
 	if f.form, err = f.s.Converter(f.ctx, f.options); err != nil {
 		return nil, false, err
 	}
-	from, hidden := f.span.cursor(), hiddenOf(f.s.Reads)
+	from := f.span.cursor()
+	hidden := hiddenOf(f.s.Reads)
 	if c := f.s.shared.find(subject, f.form.Source, hidden, from, f.span.at); c != nil {
 		f.span.after, f.span.version = c.to.after, c.to.version
 		return c, false, nil
 	}
+
 	c = &chunk{of: subject, source: f.form.Source, hidden: hidden, from: from}
-	var beyond error
+	var convertErr error
 	done, err = f.span.step(f.s.Reads, func(e *event.Event) stepAction {
 		if e.Version >= f.from {
-			var a request.SentEvent
-			if a, beyond = f.form.Convert(e); beyond != nil {
+			var converted request.SentEvent
+			converted, convertErr = f.form.Convert(e)
+			if convertErr != nil {
 				return stopBefore
 			}
-			if !f.room(a.JSONSize()) {
+			if !f.room(converted.JSONSize()) {
 				return stopBefore
 			}
-			f.out.B = f.frame.event(f.out.B, a)
+			f.out.B = f.frame.event(f.out.B, converted)
 			c.events++
 		}
 		c.last = e.Position
 		return goOn
 	})
-	if err == nil && c.events == 0 {
-		err = beyond // report a schema error only after the preceding events have been sent; the next step hits it again
-	}
 	if err != nil {
 		return nil, false, err
+	}
+
+	// Report a schema error only after the preceding events have been sent; the next step hits it again.
+	if convertErr != nil && c.events == 0 {
+		return nil, false, convertErr
 	}
 	if f.span.stream == "" {
 		c.last = f.span.after
@@ -359,6 +382,7 @@ func (f *subscriber) next(subject string) (c *chunk, done bool, err error) {
 	if f.out != nil {
 		c.b = f.out.B
 	}
+
 	c.to = f.span.cursor()
 	f.s.shared.put(*c)
 	return c, done, nil
@@ -386,30 +410,35 @@ func (f *subscriber) live() error {
 		if err := f.refreshSchemas(); err != nil {
 			return err
 		}
-		got := f.s.hub.Gather(f.sub, f.batch[:0])
-		var beyond error
-		for _, r := range got.Events {
+		gathered := f.s.hub.Gather(f.sub, f.batch[:0])
+		var convertErr error
+		for _, r := range gathered.Events {
 			var ok bool
-			if ok, beyond = f.put(r); !ok {
+			ok, convertErr = f.put(r)
+			if !ok {
 				f.s.hub.PutBack(f.sub, r.Event.Position)
-				got.State = subscription.More
+				gathered.State = subscription.More
 				break
 			}
 		}
-		clear(got.Events) // drop the references, so that a slow client does not pin events evicted from the hub's cache
-		f.batch = got.Events
-		if err := f.push(); err != nil || beyond != nil {
-			return cmp.Or(err, beyond)
+		clear(gathered.Events) // drop the references, so that a slow client does not pin events evicted from the hub's cache
+		f.batch = gathered.Events
+		if err := f.push(); err != nil {
+			return err
 		}
-		switch got.State {
+		if convertErr != nil {
+			return convertErr
+		}
+		switch gathered.State {
 		case subscription.UpToDate:
 			return nil
 		case subscription.Behind:
-			f.span.after, f.span.at = got.From-1, got.Through
+			f.span.after = gathered.From - 1
+			f.span.at = gathered.Through
 			if err := f.read(); err != nil {
 				return err
 			}
-			f.s.hub.ReadThrough(f.sub, got.Through)
+			f.s.hub.ReadThrough(f.sub, gathered.Through)
 		}
 		if err := f.stopped(); err != nil {
 			return err
@@ -421,8 +450,11 @@ func (f *subscriber) live() error {
 // client's schema version.
 func (f *subscriber) put(r *subscription.CachedEvent) (ok bool, err error) {
 	json, err := f.encode(r)
-	if err != nil || !f.room(len(json)+frameBytes) {
+	if err != nil {
 		return false, err
+	}
+	if !f.room(len(json) + frameBytes) {
+		return false, nil
 	}
 	f.out.B = f.frame.encoded(f.out.B, r.Event.Position, json)
 	f.sent++
