@@ -18,27 +18,30 @@ func (s *Service) try(x *request.Exchange) error {
 	if !release.Atomic && (release.StopRows || len(release.DropDeleted) > 0) {
 		return request.Problemf(api.CodeInvalidRequest, "atomic: must be true if stop_rows or drop_deleted is set")
 	}
-	end := time.Now().Add(maxTime)
-	done, err := s.takeTurn(x)
+
+	deadline := time.Now().Add(maxTime)
+	endTurn, err := s.takeTurn(x)
 	if err != nil {
 		return err
 	}
-	defer done()
+	defer endTurn()
 	if err := s.AwaitCurrent(x.Within(request.DefaultTimeout)); err != nil {
 		return err
 	}
+
 	sandbox, err := newSandbox(s.Node)
 	if err != nil {
 		return err
 	}
 	x.LiftDeadline()
-	trials, err := s.trySteps(x, sandbox, release, end)
+	trials, err := s.trySteps(x, sandbox, release, deadline)
 	if err != nil {
 		return err
 	}
-	for i, found := range trials {
-		if found.SchemaTrial != nil && x.Caller.Rights.Admin {
-			found.SchemaTrial.Readers = s.Readers.Of(s.Reads.Catalog().Types(), release.Steps[i].Name)
+
+	for i, trial := range trials {
+		if trial.SchemaTrial != nil && x.Caller.Rights.Admin {
+			trial.SchemaTrial.Readers = s.Readers.Of(s.Reads.Catalog().Types(), release.Steps[i].Name)
 		}
 	}
 	x.SetPosition(s.Applied())
@@ -59,12 +62,14 @@ func (s *Service) trySteps(x *request.Exchange, sandbox *sandbox, release *api.R
 			err = draft.Activate()
 		}
 		if err != nil {
-			if p := s.ProblemOf(err); p.Code == api.CodeTooLarge {
+			p := s.ProblemOf(err)
+			if p.Code == api.CodeTooLarge {
 				return nil, p
 			}
 			return s.refuseLast(trials[:draft.Failed+1], err)
 		}
 	}
+
 	for i, step := range release.Steps {
 		if release.Atomic && isAtomic(step) {
 			continue
