@@ -38,19 +38,23 @@ func (a *Access) EndWithToken() {
 		return
 	}
 	ctx, end := context.WithCancelCause(a.x.Request.Context())
-	a.x.Request, a.isWatched = a.x.Request.WithContext(ctx), true
+	a.x.Request = a.x.Request.WithContext(ctx)
+	a.isWatched = true
 	if a.x.Caller.Unverified || a.x.Caller.User != 0 {
-		ending, askAgain := context.WithCancel(a.x.Ending)
-		cut, looks := end, 0
-		a.x.Ending, end = ending, func(err error) {
-			defer askAgain()
-			mayGoOn := HasCode(err, api.CodeOverloaded) // the client can continue with a new request
-			looks++
-			if !mayGoOn || looks > graceChecks {
-				cut(err)
+		ending, askToFinish := context.WithCancel(a.x.Ending)
+		cancelRequest := end
+		checks := 0
+		a.x.Ending = ending
+		end = func(err error) {
+			defer askToFinish()
+			mayReconnect := HasCode(err, api.CodeOverloaded) // the client can continue with a new request
+			checks++
+			if !mayReconnect || checks > graceChecks {
+				cancelRequest(err)
 			}
 		}
 	}
+
 	g := &a.x.Node.watched
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -78,14 +82,15 @@ func (a *Access) ended() {
 // watch periodically revalidates the tokens of long-running requests until the server stops.
 func (n *Node) watch() {
 	for {
-		next := n.watched.came // sleep without a timer while no requests are watched
+		firstRequest := n.watched.came // sleep without a timer while no requests are watched
 		var due <-chan time.Time
 		if n.CheckCallers() {
-			next, due = nil, time.After(watchEvery)
+			firstRequest = nil
+			due = time.After(watchEvery)
 		}
 		select {
 		case <-due:
-		case <-next:
+		case <-firstRequest:
 		case <-n.Ending.Done():
 			return
 		}

@@ -25,16 +25,17 @@ func (x *Exchange) Tags(name string) (t Tags, err error) {
 		return Tags{Any: true}, nil
 	}
 	for tag := range strings.SplitSeq(text, ",") {
-		if tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/"); tag == "" {
+		tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/")
+		if tag == "" {
 			continue
 		}
-		number, begun := strings.CutPrefix(tag, `"`)
-		number, ended := strings.CutSuffix(number, `"`)
+		number, hasOpeningQuote := strings.CutPrefix(tag, `"`)
+		number, hasClosingQuote := strings.CutSuffix(number, `"`)
 		for _, coding := range [...]string{"-gzip", "-br", "-zstd", "-deflate"} {
 			number = strings.TrimSuffix(number, coding)
 		}
 		version, ok := parseNumber(number)
-		if !begun || !ended || !ok {
+		if !hasOpeningQuote || !hasClosingQuote || !ok {
 			return Tags{}, Problemf(api.CodeInvalidRequest, `%s: must be versions in quotes, such as "7", or *`, name)
 		}
 		t.Versions = append(t.Versions, version)

@@ -9,8 +9,10 @@ import (
 // reconnects after a status other than 200 and hides the status from the application. Go clients can see the status, so
 // they are excluded unless they also send Cache-Control as an EventSource does.
 func (x *Exchange) isEventSource() bool {
-	return x.Request.Method == http.MethodGet && strings.HasSuffix(x.Request.URL.Path, "/events") &&
-		x.Accepted(x.Request.URL.Query(), AsPage, AsLines, AsSSE, AsBatch) == AsSSE && !x.IsGoClient()
+	if x.Request.Method != http.MethodGet || !strings.HasSuffix(x.Request.URL.Path, "/events") {
+		return false
+	}
+	return x.Accepted(x.Request.URL.Query(), AsPage, AsLines, AsSSE, AsBatch) == AsSSE && !x.IsGoClient()
 }
 
 // IsGoClient reports whether the request has Go's default User-Agent and no Cache-Control header.
@@ -25,6 +27,8 @@ func AppendProblem(dst, document []byte, status int) []byte {
 	if status == http.StatusServiceUnavailable {
 		retry = "retry: 1000\n"
 	}
-	dst = append(append(dst, retry...), "event: problem\ndata: "...)
-	return append(append(dst, document...), '\n')
+	dst = append(dst, retry...)
+	dst = append(dst, "event: problem\ndata: "...)
+	dst = append(dst, document...)
+	return append(dst, '\n')
 }

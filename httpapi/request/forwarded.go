@@ -9,7 +9,8 @@ func (x *Exchange) Prefixed(path string) string {
 	for part := range strings.SplitSeq(strings.Join(x.Request.Header["X-Forwarded-Prefix"], ","), ",") {
 		prefix += strings.TrimRight(strings.TrimSpace(part), "/")
 	}
-	if !strings.HasPrefix(prefix, "/") || strings.HasPrefix(prefix, "//") || len(prefix) > 1024 || strings.ContainsFunc(prefix, notInPath) {
+	isAbsolutePath := strings.HasPrefix(prefix, "/") && !strings.HasPrefix(prefix, "//") // "//" would begin a host name
+	if !isAbsolutePath || len(prefix) > 1024 || strings.ContainsFunc(prefix, notInPath) {
 		return path
 	}
 	return prefix + path

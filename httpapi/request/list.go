@@ -36,9 +36,10 @@ func (x *Exchange) AnswerList(page any, limit int, each func(add AddItem) error)
 	out := x.Node.Budget.NewBuffer()
 	defer out.Release()
 	out.B = append(append(out.B, head...), '[')
-	count, last := 0, ""
+	count := 0
+	lastCursor := ""
 	err = each(func(item any, cursor string) error {
-		if limit > 0 && count >= limit && cursor != last {
+		if limit > 0 && count >= limit && cursor != lastCursor {
 			return errPageFull
 		}
 		encoded, err := Encode(item)
@@ -48,9 +49,13 @@ func (x *Exchange) AnswerList(page any, limit int, each func(add AddItem) error)
 		if count > 0 {
 			out.B = append(out.B, ',')
 		}
-		count, last = count+1, cursor
-		if err := out.Add(encoded); err != nil || len(out.B) < SendPiece || x.NeedsLength() {
+		count++
+		lastCursor = cursor
+		if err := out.Add(encoded); err != nil {
 			return err
+		}
+		if len(out.B) < SendPiece || x.NeedsLength() {
+			return nil
 		}
 		x.Header()["Content-Type"] = MediaJSON
 		x.Access.EndWithToken()
@@ -61,10 +66,11 @@ func (x *Exchange) AnswerList(page any, limit int, each func(add AddItem) error)
 	})
 	out.B = append(out.B, ']')
 	if errors.Is(err, errPageFull) {
-		out.B = AppendText(append(out.B, `,"next":`...), x.NextAfter(last))
+		out.B = AppendText(append(out.B, `,"next":`...), x.NextAfter(lastCursor))
 	} else if err != nil {
 		return err
 	}
+
 	out.B = Newline(append(out.B, tail...))
 	if x.Status == 0 {
 		return x.Answer(http.StatusOK, out.B)
@@ -75,12 +81,16 @@ func (x *Exchange) AnswerList(page any, limit int, each func(add AddItem) error)
 // AnswerSorted is AnswerList for items in memory. Their cursors must ascend, and after is that of the previous page.
 // It omits the items whose cursor is empty.
 func AnswerSorted[T any](x *Exchange, page any, after string, limit int, items []T, form func(T) (item any, cursor string)) error {
-	return x.AnswerList(page, limit, func(add AddItem) (err error) {
-		for i := 0; i < len(items) && err == nil; i++ {
-			if item, cursor := form(items[i]); cursor > after {
-				err = add(item, cursor)
+	return x.AnswerList(page, limit, func(add AddItem) error {
+		for i := range items {
+			item, cursor := form(items[i])
+			if cursor <= after {
+				continue
+			}
+			if err := add(item, cursor); err != nil {
+				return err
 			}
 		}
-		return err
+		return nil
 	})
 }

@@ -41,6 +41,7 @@ func (x *Exchange) Params() *Params {
 		p.Err = Problemf(api.CodeInvalidRequest, "query parameters: %v", err)
 		return p
 	}
+
 	p.Values = values
 	if _, log, ok := strings.Cut(values.Get("at_position"), "@"); ok {
 		p.Log = log
@@ -130,7 +131,8 @@ func (p *Params) Choice(name string, options ...string) string {
 	if !p.Has(name) {
 		return options[0]
 	}
-	if v := p.Text(name); slices.Contains(options, v) {
+	v := p.Text(name)
+	if slices.Contains(options, v) {
 		return v
 	}
 	p.Fault(name, "must be "+strings.Join(options, " or "))
@@ -146,7 +148,8 @@ func (p *Params) Moment(name string) int64 {
 		return 0
 	}
 	text := p.Text(name)
-	if zone := len(text) - len("+01:00"); zone > len("2026-01-31T09:30") && text[zone] == ' ' {
+	zone := len(text) - len("+01:00")
+	if zone > len("2026-01-31T09:30") && text[zone] == ' ' {
 		text = text[:zone] + "+" + text[zone+1:] // restore the + of the zone offset, which URL decoding turned into a space
 	}
 	t, err := event.ParseTime(text)
@@ -204,11 +207,12 @@ var formats = map[string]Format{
 // Format negotiates the response format like Exchange.Accepted, and records an error if the accept parameter names a
 // format that is not offered.
 func (p *Params) Format(x *Exchange, offered ...Format) Format {
-	as := x.Accepted(p.Values, offered...)
-	if named, known := formats[acceptText(p.Values)]; p.Has("accept") && (!known || named != as) {
+	format := x.Accepted(p.Values, offered...)
+	named, known := formats[acceptText(p.Values)]
+	if p.Has("accept") && (!known || named != format) {
 		p.Fault("accept", "must be a media type that this route can return")
 	}
-	return as
+	return format
 }
 
 // acceptText returns the parameter accept. A + that was not percent-encoded arrives as a space.
@@ -225,9 +229,10 @@ func (x *Exchange) Accepted(query url.Values, offered ...Format) Format {
 	if len(headers) == 1 && headers[0] == MediaFrames[0] && slices.Contains(offered, AsFrames) { // skip the parser for loads
 		return AsFrames
 	}
+
 	best := AsPage
-	weight := 0.0
-	others := 0.0
+	bestWeight := 0.0
+	wildcardWeight := 0.0
 	for _, header := range headers {
 		for part := range strings.SplitSeq(header, ",") {
 			name, params, err := mime.ParseMediaType(strings.TrimSpace(part))
@@ -240,14 +245,15 @@ func (x *Exchange) Accepted(query url.Values, offered ...Format) Format {
 					q = given
 				}
 			}
-			if as, ok := formats[name]; ok && slices.Contains(offered, as) && q > weight {
-				best, weight = as, q
+			if format, ok := formats[name]; ok && slices.Contains(offered, format) && q > bestWeight {
+				best = format
+				bestWeight = q
 			} else if name == "*/*" {
-				others = q
+				wildcardWeight = q
 			}
 		}
 	}
-	if others > weight {
+	if wildcardWeight > bestWeight {
 		return AsPage
 	}
 	return best

@@ -34,33 +34,36 @@ type reader struct {
 
 // Add records that a caller read with query q. Raw reads, such as backups and cairn schema check, are ignored because
 // schema changes do not affect them.
-func (r *Readers) Add(by *access.Caller, q event.Query, asked ReadOptions) {
-	if asked.Raw {
+func (r *Readers) Add(by *access.Caller, q event.Query, options ReadOptions) {
+	if options.Raw {
 		return
 	}
-	named := asked.Schemas
+	pins := options.Schemas
 	var types []string
 	for _, item := range q.Items {
-		if types = append(types, item.Types...); len(item.Types) == 0 || len(types) > maxNoted {
+		types = append(types, item.Types...)
+		if len(item.Types) == 0 || len(types) > maxNoted {
 			types = nil
 			break
 		}
 	}
-	all := len(types) == 0
+
+	readsAllTypes := len(types) == 0
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.last == nil || len(r.last) > maxReaders {
 		r.last = make(map[reader]time.Time)
 	}
+
 	now := time.Now()
-	if all {
+	if readsAllTypes {
 		r.last[reader{by: by.Name}] = now
 	}
 	for _, typ := range types {
-		r.last[reader{by.Name, typ, named[typ]}] = now
+		r.last[reader{by.Name, typ, pins[typ]}] = now
 	}
-	for typ, number := range named {
-		if all {
+	if readsAllTypes {
+		for typ, number := range pins {
 			r.last[reader{by.Name, typ, number}] = now // the identical timestamp lets Readers.Of skip this read's all-types entry
 		}
 	}
@@ -76,27 +79,30 @@ func (r *Readers) Of(types eventtype.Resolver, typ string) []api.SchemaReader {
 		by string
 		at int64
 	}
+
 	pinned := make(map[read]bool)
 	for key, last := range r.last {
 		if key.schema > 0 && types.Identity(key.typ) == id {
 			pinned[read{key.by, last.UnixNano()}] = true
 		}
 	}
+
 	latest := make(map[api.SchemaReader]time.Time)
 	for key, last := range r.last {
 		isListed := key.typ == typ
 		if key.schema == 0 { // the same read may have a more specific entry with a schema version
 			isListed = (key.typ == "" || types.Identity(key.typ) == id) && !pinned[read{key.by, last.UnixNano()}]
 		}
-		one := api.SchemaReader{By: key.by, Schema: key.schema, AllTypes: key.typ == ""}
-		if isListed && time.Since(last) < recently && last.After(latest[one]) {
-			latest[one] = last
+		entry := api.SchemaReader{By: key.by, Schema: key.schema, AllTypes: key.typ == ""}
+		if isListed && time.Since(last) < recently && last.After(latest[entry]) {
+			latest[entry] = last
 		}
 	}
+
 	var list []api.SchemaReader
-	for one, last := range latest {
-		one.Last = last.UTC()
-		list = append(list, one)
+	for entry, last := range latest {
+		entry.Last = last.UTC()
+		list = append(list, entry)
 	}
 	slices.SortFunc(list, func(a, b api.SchemaReader) int { return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.By, b.By)) })
 	return list[:min(shownReader, len(list))]

@@ -64,9 +64,9 @@ func (p *Params) Schemas() SchemaNumbers {
 
 // Add adds a pin of the form Type:version.
 func (n SchemaNumbers) Add(pin string) error {
-	at := strings.LastIndexByte(pin, ':') // a type may contain colons
-	number, err := strconv.ParseUint(pin[at+1:], 10, 32)
-	typ := pin[:max(at, 0)]
+	colon := strings.LastIndexByte(pin, ':') // a type may contain colons
+	number, err := strconv.ParseUint(pin[colon+1:], 10, 32)
+	typ := pin[:max(colon, 0)]
 	switch {
 	case typ == "" || err != nil || number == 0:
 		return errors.New("must be a type and its schema version, such as OrderPlaced:1")
@@ -93,7 +93,8 @@ func (n SchemaNumbers) Stamp(m fsm.Reader, events []event.Event) {
 	}
 	types := m.Catalog().Types()
 	for i := range events {
-		if e := &events[i]; e.Schema == 0 {
+		e := &events[i]
+		if e.Schema == 0 {
 			e.Schema = types.Pinned(e, n)
 		}
 	}
@@ -106,7 +107,8 @@ func (n *Node) SchemaReader(ctx context.Context, numbers SchemaNumbers) (reader 
 		catalog := n.Reads.Catalog()
 		reader, err = catalog.Types().Reader(numbers)
 		var missing *schema.MissingError
-		if pending, _, _ := catalog.Pending(); errors.As(err, &missing) && pending.Has(missing.Type, missing.Schema) {
+		pending, _, _ := catalog.Pending()
+		if errors.As(err, &missing) && pending.Has(missing.Type, missing.Schema) {
 			return Problemf(api.CodeOverloaded, "schema %d of type %q is not active yet: projections are being built for it", missing.Schema, missing.Type)
 		}
 		return err
@@ -153,7 +155,8 @@ func (n *Node) Converter(ctx context.Context, q ReadOptions) (Converter, error) 
 		if err != nil {
 			return Converter{}, err
 		}
-		f.Upcasts, f.Source = reader, reader.Registry()
+		f.Upcasts = reader
+		f.Source = reader.Registry()
 	}
 	_, f.Stops = f.Upcasts.(*schema.Reader)
 	return f, nil
@@ -166,7 +169,8 @@ func (f *Converter) Know(names []string) (adopted []string) {
 	if !ok {
 		reader, _ = f.Types.Reader(nil) // only a requested version can be missing
 	}
-	if reader, adopted = reader.Knowing(names); len(adopted) > 0 {
+	reader, adopted = reader.Knowing(names)
+	if len(adopted) > 0 {
 		f.Upcasts = reader
 		f.Source = reader
 		f.Stops = true
@@ -185,13 +189,16 @@ func (f *Converter) Widen(q event.Query) event.Query {
 // Convert prepares e for sending. The result aliases e and is valid until the next call. After an error, neither e nor
 // any later event may be sent to the client.
 func (f *Converter) Convert(e *event.Event) (SentEvent, error) {
-	a, err := f.upcast(e)
-	if f.preview == 0 || err != nil || max(len(a.Data), len(a.Meta)) <= f.preview {
-		return a, err
+	sent, err := f.upcast(e)
+	if err != nil {
+		return sent, err
 	}
-	f.copy = *a.Event
+	if f.preview == 0 || max(len(sent.Data), len(sent.Meta)) <= f.preview {
+		return sent, nil
+	}
+	f.copy = *sent.Event
 	f.copy.Shorten(f.preview)
-	return SentEvent{Event: &f.copy, Upcast: a.Upcast, short: true}, nil
+	return SentEvent{Event: &f.copy, Upcast: sent.Upcast, short: true}, nil
 }
 
 // Converted is like Convert, but returns only the event.
