@@ -3,14 +3,16 @@ package positions
 // Pack returns the sets as lists of numbers, for storage. The first list holds each distinct chunk once, so similar sets
 // take little more space than one. It is followed by one list per set, with the index and the offset of each chunk.
 func Pack(sets []*Set) [][]uint64 {
-	lists, offsets := make([][]uint64, 1+len(sets)), map[chunk]uint64{}
+	lists := make([][]uint64, 1+len(sets))
+	offsets := map[chunk]uint64{}
 	for i, s := range sets {
 		for p, ok := s.Next(0); ok; p, ok = s.Next((p>>chunkBits + 1) << chunkBits) {
 			c := s.chunk(p)
 			offset, known := offsets[*c]
 			if !known {
 				offset = uint64(len(lists[0]))
-				offsets[*c], lists[0] = offset, append(lists[0], c[:]...)
+				offsets[*c] = offset
+				lists[0] = append(lists[0], c[:]...)
 			}
 			lists[1+i] = append(lists[1+i], p>>chunkBits, offset)
 		}
@@ -27,12 +29,14 @@ func Unpack(lists [][]uint64) []*Set {
 		}
 		s := &Set{nodes: make([]*node, list[len(list)-2]>>nodeBits+1)}
 		for ; len(list) > 0; list = list[2:] {
-			at, c := list[0], (*chunk)(lists[0][list[1]:])
-			if s.nodes[at>>nodeBits] == nil {
-				s.nodes[at>>nodeBits] = new(node)
+			chunkIndex := list[0]
+			c := (*chunk)(lists[0][list[1]:])
+			if s.nodes[chunkIndex>>nodeBits] == nil {
+				s.nodes[chunkIndex>>nodeBits] = new(node)
 			}
-			n, count := s.nodes[at>>nodeBits], c.through(chunkSize-1)
-			n.chunks[at%nodeSize] = c
+			n := s.nodes[chunkIndex>>nodeBits]
+			count := c.through(chunkSize - 1)
+			n.chunks[chunkIndex%nodeSize] = c
 			n.count += count
 			s.count += count
 		}
