@@ -118,13 +118,14 @@ func (d *Disk) Watch() {
 	}
 	d.checking.Go(func() {
 		for {
-			rest, short := d.room.Load().untilCheck(), d.short
-			if rest == checkPause {
-				short = nil
+			pause := d.room.Load().untilCheck()
+			diskFull := d.short
+			if pause == checkPause {
+				diskFull = nil
 			}
 			select {
-			case <-time.After(rest):
-			case <-short:
+			case <-time.After(pause):
+			case <-diskFull:
 			case <-d.ending:
 				return
 			}
@@ -165,26 +166,32 @@ func (d *Disk) check() bool {
 	if err != nil {
 		return false
 	}
+
 	d.total = int64(usage.TotalBytes)
-	start := min(startBytes, d.total/startPart)
-	reserve := max(start, min(o.Reserve, d.total/smallDisk))
+	minReserve := min(startBytes, d.total/startPart)
+	reserve := max(minReserve, min(o.Reserve, d.total/smallDisk))
 	free := int64(usage.AvailBytes)
-	refused := d.refused.Load()
-	if refused != 0 && time.Since(time.Unix(0, refused)).Abs() < refusedPause {
+	refusedAt := d.refused.Load()
+	if refusedAt != 0 && time.Since(time.Unix(0, refusedAt)).Abs() < refusedPause {
 		free = 0 // leave any free space to blocked writes rather than recreating ballast
 	}
-	held, err := d.ballast.resize(max(start, reserve/ballastPart), free)
+
+	held, err := d.ballast.resize(max(minReserve, reserve/ballastPart), free)
 	if err != nil {
 		o.Logger.Debug("cannot reserve disk space", "error", err)
 	}
 	cause := ""
-	if refused != 0 && (free == 0 || IsFull(err) || IsFull(d.ballast.try()) || !d.refused.CompareAndSwap(refused, 0)) {
-		free, cause = 0, causeOfRefusal(o.Dir, int64(usage.AvailBytes), reserve)
-	} else if refused != 0 || held != d.held { // measure again, because the ballast or test write changed the free space
+	// The last operand clears the failure, unless another write has failed since it was loaded.
+	stillFull := refusedAt != 0 && (free == 0 || IsFull(err) || IsFull(d.ballast.try()) || !d.refused.CompareAndSwap(refusedAt, 0))
+	if stillFull {
+		free = 0
+		cause = causeOfRefusal(o.Dir, int64(usage.AvailBytes), reserve)
+	} else if refusedAt != 0 || held != d.held { // measure again, because the ballast or test write changed the free space
 		if usage, err := o.FS.GetDiskUsage(o.Dir); err == nil {
 			free = int64(usage.AvailBytes)
 		}
 	}
+
 	d.held = held
 	before := *d.room.Load()
 	now := before.seen(free+held, reserve)
@@ -210,20 +217,21 @@ func (d *Disk) warn(before, now Room) {
 	if now.Reserve == 0 {
 		return
 	}
-	soon := max(2*now.Reserve, min(d.total/20, 16*now.Reserve))
+	warnBelow := max(2*now.Reserve, min(d.total/20, 16*now.Reserve))
 	text := "the disk is filling up"
 	switch {
 	case now.Full:
 		text = "the disk is full: this node accepts only essential writes"
 	case now.Low:
 		text = "the disk is nearly full: the cluster rejects appends if too many nodes are low on space"
-	case now.Free >= soon:
+	case now.Free >= warnBelow:
 		if !d.warned.IsZero() {
 			d.warned = time.Time{}
 			d.options.Logger.Info("the disk has room again", "free", now.Free, "reserve", now.Reserve)
 		}
 		return
 	}
+
 	worse := now.Low && !before.Low || now.Full && !before.Full
 	if worse || time.Since(d.warned) >= warnPause {
 		d.warned = time.Now()
