@@ -29,14 +29,14 @@ func Parse[T string | []byte](s T) (u [16]byte, ok bool) {
 	if len(s) != Size || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
 		return u, false
 	}
-	var wrong byte
+	var invalidBits byte
 	for i, at := range offsets {
 		h, l := high[s[at]], low[s[at+1]]
 		// For a digit, high has no bits in the lower half, and low none in the upper half.
-		wrong |= h&0x0f | l&0xf0
+		invalidBits |= h&0x0f | l&0xf0
 		u[i] = h | l
 	}
-	if wrong != 0 {
+	if invalidBits != 0 {
 		return [16]byte{}, false
 	}
 	return u, true
@@ -47,7 +47,8 @@ func Append(dst, u []byte) []byte {
 	dst = append(dst, "00000000-0000-0000-0000-000000000000"...)
 	text := dst[len(dst)-Size:]
 	for i, c := range [16]byte(u) {
-		text[offsets[i]], text[offsets[i]+1] = digits[c>>4], digits[c&15]
+		text[offsets[i]] = digits[c>>4]
+		text[offsets[i]+1] = digits[c&15]
 	}
 	return dst
 }
