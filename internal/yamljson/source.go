@@ -45,7 +45,8 @@ func (s *Source) from(n *yaml.Node) string {
 	if n.Line < 1 || n.Line > len(s.lines) {
 		return ""
 	}
-	if i := s.lines[n.Line-1] + n.Column - 1; i < len(s.offsets) {
+	i := s.lines[n.Line-1] + n.Column - 1
+	if i < len(s.offsets) {
 		return s.text[s.offsets[i]:]
 	}
 	return ""
@@ -69,7 +70,9 @@ func (s *Source) Check(n *yaml.Node) error { return s.check(n, false) }
 
 func (s *Source) check(n *yaml.Node, isProse bool) error {
 	unknownTag := n.Style&yaml.TaggedStyle != 0 && !standardTag.MatchString(n.Tag)
-	if text := s.from(n); unknownTag || (n.Anchor != "" || strings.HasPrefix(text, "!")) && bareTag.MatchString(text) {
+	text := s.from(n)
+	mayHaveBareTag := n.Anchor != "" || strings.HasPrefix(text, "!")
+	if unknownTag || mayHaveBareTag && bareTag.MatchString(text) {
 		return fmt.Errorf("line %d: %s", n.Line, tagAdvice)
 	}
 	if n.Tag == "!!str" && n.Style&yaml.LiteralStyle == 0 && !isProse {
@@ -94,6 +97,7 @@ func (s *Source) checkComments(n *yaml.Node) error {
 	if n.Style&yaml.FoldedStyle != 0 {
 		_, text, _ = strings.Cut(text, "\n") // the header may have a comment of its own
 	}
+
 	for _, token := range celToken.FindAllStringSubmatch(n.Value, -1) {
 		comment, quote := token[1], token[2]
 		if quote != "" && n.Style == 0 && strings.Contains(n.LineComment, quote) {

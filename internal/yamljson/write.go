@@ -24,14 +24,18 @@ func Write(object []byte, order ...string) ([]byte, error) {
 	if root.Kind != yaml.MappingNode {
 		return nil, fmt.Errorf("write yaml: %s is not an object", object)
 	}
+
 	sorted := yaml.Node{Kind: yaml.MappingNode}
+	// The final "" selects the members that order does not list.
 	for _, wanted := range append(slices.Clone(order), "") {
 		for i := 0; i < len(root.Content); i += 2 {
-			if name := root.Content[i].Value; name == wanted || wanted == "" && !slices.Contains(order, name) {
+			name := root.Content[i].Value
+			if name == wanted || wanted == "" && !slices.Contains(order, name) {
 				sorted.Content = append(sorted.Content, root.Content[i], root.Content[i+1])
 			}
 		}
 	}
+
 	var b bytes.Buffer
 	enc := yaml.NewEncoder(&b)
 	enc.SetIndent(2)
@@ -48,13 +52,15 @@ func node(dec *jsontext.Decoder) (*yaml.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n := &yaml.Node{Kind: yaml.ScalarNode, Value: token.String()}
 	switch token.Kind() {
 	case '{', '[':
 		n = &yaml.Node{Kind: yaml.MappingNode}
 		end := jsontext.Kind('}')
 		if token.Kind() == '[' {
-			n.Kind, end = yaml.SequenceNode, ']'
+			n.Kind = yaml.SequenceNode
+			end = ']'
 		}
 		isFlat := true
 		for dec.PeekKind() != end {

@@ -25,12 +25,15 @@ func Split(b []byte, limit int) ([][]byte, error) {
 	var documents [][]byte
 	var all []byte // the documents, one after the other
 	b = withoutFence(b)
-	dec, source := yaml.NewDecoder(bytes.NewReader(b)), NewSource(b)
+	dec := yaml.NewDecoder(bytes.NewReader(b))
+	source := NewSource(b)
 	for {
 		var root yaml.Node
-		if err := dec.Decode(&root); errors.Is(err, io.EOF) {
+		err := dec.Decode(&root)
+		if errors.Is(err, io.EOF) {
 			return documents, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, explain(b, err)
 		}
 		if err := source.Check(&root); err != nil {
@@ -45,11 +48,12 @@ func Split(b []byte, limit int) ([][]byte, error) {
 			return nil, err
 		}
 		begin := len(all)
-		var err error
-		if all, err = w.appendNode(all, &root); err != nil {
+		all, err = w.appendNode(all, &root)
+		if err != nil {
 			return nil, err
 		}
-		if doc := slices.Clip(all[begin:]); string(doc) != "null" {
+		doc := slices.Clip(all[begin:])
+		if string(doc) != "null" {
 			documents = append(documents, doc)
 		}
 	}
@@ -77,7 +81,8 @@ func explain(b []byte, err error) error {
 	if !strings.HasPrefix(err.Error(), "yaml: line ") {
 		err = fmt.Errorf("line %d: %w", lineOf(b, err), err)
 	}
-	switch at := foreignLine.FindIndex(b); {
+	at := foreignLine.FindIndex(b)
+	switch {
 	case at != nil:
 		return fmt.Errorf("%w: remove line %d, or begin it with # if it is a comment", err, bytes.Count(b[:at[0]], []byte("\n"))+1)
 	case negatedValue.MatchString(decoded(b)):
@@ -95,8 +100,8 @@ func lineOf(b []byte, err error) int {
 	end := sort.Search(len(b), func(end int) bool {
 		dec := yaml.NewDecoder(bytes.NewReader(b[:end+len(firstLine(b[end:]))]))
 		for {
-			if found := dec.Decode(new(yaml.Node)); found != nil {
-				return found.Error() == err.Error()
+			if prefixErr := dec.Decode(new(yaml.Node)); prefixErr != nil {
+				return prefixErr.Error() == err.Error()
 			}
 		}
 	})
@@ -161,10 +166,13 @@ func (w *writer) appendNode(dst []byte, n *yaml.Node) (_ []byte, err error) {
 	default:
 		dst = append(dst, w.scalars[n]...)
 	}
-	if err == nil && len(dst) > w.limit {
-		err = fmt.Errorf("with all aliases written out, it has more than %d bytes", w.limit)
+	if err != nil {
+		return dst, err
 	}
-	return dst, err
+	if len(dst) > w.limit {
+		return dst, fmt.Errorf("with all aliases written out, it has more than %d bytes", w.limit)
+	}
+	return dst, nil
 }
 
 func appendScalar(dst []byte, n *yaml.Node) ([]byte, error) {
@@ -204,19 +212,22 @@ func appendNumber(dst []byte, n *yaml.Node) ([]byte, error) {
 		return nil, err
 	}
 	written := strings.ReplaceAll(n.Value, "_", "")
-	valid, far := jsontext.Value(written).IsValid(), farExponent.MatchString(written)
-	short, err := json.Marshal(v) // fails for .inf and .nan
-	if err != nil || leadingZero.MatchString(written) || far && !valid {
+	isJSON := jsontext.Value(written).IsValid()
+	hasFarExponent := farExponent.MatchString(written)
+	normalized, err := json.Marshal(v) // fails for .inf and .nan
+	if err != nil || leadingZero.MatchString(written) || hasFarExponent && !isJSON {
 		return nil, fmt.Errorf("can't be written as JSON: line %d: the number %s: write it in decimal, or quote it if it is a text: '%s'", n.Line, n.Value, n.Value)
 	}
-	if far {
+	if hasFarExponent {
 		return append(dst, written...), nil
 	}
+
 	exact, ok := new(big.Rat).SetString(written)
-	if read, _ := new(big.Rat).SetString(string(short)); ok && exact.Cmp(read) == 0 {
-		return append(dst, short...), nil
+	rounded, _ := new(big.Rat).SetString(string(normalized))
+	if ok && exact.Cmp(rounded) == 0 {
+		return append(dst, normalized...), nil
 	}
-	if ok && !valid { // not valid JSON, because it starts with '+' or '.', or ends with '.'
+	if ok && !isJSON { // not valid JSON, because it starts with '+' or '.', or ends with '.'
 		digits, _ := exact.FloatPrec()
 		written = exact.FloatString(digits)
 	}
@@ -234,8 +245,10 @@ func (w *writer) appendMapping(dst []byte, n *yaml.Node) ([]byte, error) {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
+		dst = appendText(dst, m.name)
+		dst = append(dst, ':')
 		var err error
-		if dst, err = w.appendNode(append(appendText(dst, m.name), ':'), m.value); err != nil {
+		if dst, err = w.appendNode(dst, m.value); err != nil {
 			return nil, err
 		}
 	}
@@ -264,6 +277,7 @@ func membersOf(n *yaml.Node) []member {
 		known[key.Value] = true
 		members = append(members, member{key.Value, value})
 	}
+
 	for len(merged) > 0 {
 		from := merged[0]
 		merged = merged[1:]
