@@ -14,11 +14,11 @@ var acknowledged = checker{
 }
 
 func checkAcknowledged(v *evidence, _ Options, verdict *Verdict) {
-	var there, refused, unknown, happened int
+	var accepted, refused, unknown, unknownButStored int
 	for _, op := range v.appends {
 		switch op.Outcome {
 		case history.OK:
-			there++
+			accepted++
 			if fault := v.misplaced(op); fault != "" {
 				verdict.problem("%s was acknowledged at positions %d to %d, but %s", opName(op), op.Append.First, op.Append.Last, fault)
 			}
@@ -31,12 +31,12 @@ func checkAcknowledged(v *evidence, _ Options, verdict *Verdict) {
 		default:
 			unknown++
 			if v.groupOf[keyOf(&op.Append.Events[0])].first >= 0 {
-				happened++
+				unknownButStored++
 			}
 		}
 	}
 	verdict.Detail = fmt.Sprintf("%s acknowledged, %s refused, %s of unknown outcome, of which %s happened",
-		count(there, "append"), comma(refused), comma(unknown), comma(happened))
+		count(accepted, "append"), comma(refused), comma(unknown), comma(unknownButStored))
 }
 
 // misplaced returns how the final log differs from the response to an append, or "".
@@ -61,6 +61,7 @@ func (v *evidence) misplaced(op *history.Op) string {
 		}
 		versions[e.Stream] = got.Version
 	}
+
 	for _, e := range a.Events {
 		if got, ok := a.Versions[e.Stream]; !ok || got != versions[e.Stream] {
 			return fmt.Sprintf("the response reported version %d of stream %q, which is at %d there", got, e.Stream, versions[e.Stream])

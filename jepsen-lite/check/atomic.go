@@ -7,16 +7,16 @@ var atomic = checker{
 }
 
 func checkAtomic(v *evidence, _ Options, verdict *Verdict) {
-	inside := make([]bool, len(v.log)) // by log index: whether the next event belongs to the same append
-	several := 0
+	midAppend := make([]bool, len(v.log)) // by log index: whether the next event belongs to the same append
+	multiEvent := 0
 	for _, g := range v.groups {
 		events := v.events(g)
 		if len(events) > 1 {
-			several++
+			multiEvent++
 		}
 		if g.whole {
 			for j := range len(events) - 1 {
-				inside[g.first+j] = true
+				midAppend[g.first+j] = true
 			}
 			continue
 		}
@@ -27,14 +27,16 @@ func checkAtomic(v *evidence, _ Options, verdict *Verdict) {
 			}
 		}
 	}
+
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		if op.Append != nil || op.State != nil && op.State.Past() {
 			continue
 		}
-		if p := reached(op); p > 0 && p <= uint64(len(v.log)) && inside[p-1] {
+		p := reached(op)
+		if p > 0 && p <= uint64(len(v.log)) && midAppend[p-1] {
 			verdict.problem("%s read as of position %d, in the middle of an append", opName(op), p)
 		}
 	}
-	verdict.Detail = count(several, "append") + " of several events among " + comma(len(v.groups))
+	verdict.Detail = count(multiEvent, "append") + " of several events among " + comma(len(v.groups))
 }

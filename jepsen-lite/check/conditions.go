@@ -17,17 +17,7 @@ var conditions = checker{
 const conditionFailed = "condition-failed"
 
 func checkConditions(v *evidence, _ Options, verdict *Verdict) {
-	tagged := map[string][]int{} // log indexes of events, by tag
-	for i := range v.log {
-		if own(v.log[i].Stream) {
-			continue
-		}
-		for _, tag := range v.log[i].Tags {
-			if places := tagged[tag]; len(places) == 0 || places[len(places)-1] != i {
-				tagged[tag] = append(places, i)
-			}
-		}
-	}
+	tagged := v.placesByTag()
 	held, failed := 0, 0
 	for _, g := range v.groups {
 		op := v.writer(g)
@@ -41,6 +31,7 @@ func checkConditions(v *evidence, _ Options, verdict *Verdict) {
 			}
 		}
 	}
+
 	for _, op := range v.appends {
 		if op.Outcome != history.Refused || op.Code != conditionFailed {
 			continue
@@ -56,6 +47,23 @@ func checkConditions(v *evidence, _ Options, verdict *Verdict) {
 	verdict.Detail = fmt.Sprintf("%s of accepted appends, %s", count(held, "condition"), count(failed, "refusal"))
 }
 
+// placesByTag returns the distinct log indexes of the events with each tag, except system events.
+func (v *evidence) placesByTag() map[string][]int {
+	tagged := map[string][]int{}
+	for i := range v.log {
+		if own(v.log[i].Stream) {
+			continue
+		}
+		for _, tag := range v.log[i].Tags {
+			places := tagged[tag]
+			if len(places) == 0 || places[len(places)-1] != i {
+				tagged[tag] = append(places, i)
+			}
+		}
+	}
+	return tagged
+}
+
 // writer returns an attempt with the conditions under which g was written. It returns nil if g is
 // not in the log, or if attempts with different conditions may have written it.
 func (v *evidence) writer(g *group) *history.Op {
@@ -65,29 +73,30 @@ func (v *evidence) writer(g *group) *history.Op {
 	if g.author != nil {
 		return g.author
 	}
-	var one *history.Op
+	var candidate *history.Op
 	for _, op := range g.tries {
 		if op.Outcome == history.Refused {
 			continue
 		}
-		if one != nil && !slices.Equal(one.Append.Conditions, op.Append.Conditions) {
+		if candidate != nil && !slices.Equal(candidate.Append.Conditions, op.Append.Conditions) {
 			return nil
 		}
-		one = op
+		candidate = op
 	}
-	return one
+	return candidate
 }
 
 // broken returns why a condition does not hold at an index of the log, or "" if it holds.
 func (v *evidence) broken(c history.Condition, place int, tagged map[string][]int) string {
 	if c.Tag == "" {
-		if got := v.shownAt(c.Stream, uint64(place), uint64(place)); got != c.Version {
+		got := v.shownAt(c.Stream, uint64(place), uint64(place))
+		if got != c.Version {
 			return fmt.Sprintf("stream %q is at version %d, not at the expected version %d", c.Stream, got, c.Version)
 		}
 		return ""
 	}
-	left := func(other int) bool { return v.deleted[other] == 0 || v.deleted[other] > uint64(place) }
-	if other, ok := firstTagged(tagged[c.Tag], c.After, left); ok && other < place {
+	notDeleted := func(other int) bool { return v.deleted[other] == 0 || v.deleted[other] > uint64(place) }
+	if other, ok := firstTagged(tagged[c.Tag], c.After, notDeleted); ok && other < place {
 		return fmt.Sprintf("an event with tag %q already exists at position %d, after %d", c.Tag, other+1, c.After)
 	}
 	return ""

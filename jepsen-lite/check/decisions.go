@@ -38,6 +38,7 @@ func checkDecisions(v *evidence, _ Options, verdict *Verdict) {
 	for _, result := range slices.Sorted(maps.Keys(results)) {
 		verdict.Detail += fmt.Sprintf(", %s %s", comma(results[result]), result)
 	}
+
 	var later []string // the report is limited, so it starts with examples of each rule
 	for _, rule := range decisionRules {
 		byLanguage := map[string]int{}
@@ -63,6 +64,7 @@ func checkDecisions(v *evidence, _ Options, verdict *Verdict) {
 			verdict.Detail += fmt.Sprintf("; %d %s (%s)", verdict.Counts[rule.violation], rule.violation, strings.Join(counts, ", "))
 		}
 	}
+
 	for _, fault := range later {
 		verdict.problem("%s", fault)
 	}
@@ -73,8 +75,9 @@ func checkDecisions(v *evidence, _ Options, verdict *Verdict) {
 }
 
 func (v *evidence) committedTwice(op *history.Op) string {
-	if all := v.commits(op.Decision); len(all) > 1 {
-		return fmt.Sprintf("at positions %d and %d", all[0].place+1, all[1].place+1)
+	commits := v.commits(op.Decision)
+	if len(commits) > 1 {
+		return fmt.Sprintf("at positions %d and %d", commits[0].place+1, commits[1].place+1)
 	}
 	return ""
 }
@@ -82,7 +85,8 @@ func (v *evidence) committedTwice(op *history.Op) string {
 func (v *evidence) committedOnOtherState(op *history.Op) string {
 	s := v.selectionOf(&op.Decision.Call)
 	for _, c := range v.commits(op.Decision) {
-		if before := uint64(c.place); !s.matches(c.State, before) {
+		before := uint64(c.place)
+		if !s.matches(c.State, before) {
 			return fmt.Sprintf("before its append at position %d, %s", before+1, stateDifference(c.State, s.at(before)))
 		}
 	}
@@ -126,25 +130,29 @@ func lastTry(d *history.Decision) *history.Try {
 
 func (v *evidence) misreported(op *history.Op) string {
 	d := op.Decision
-	all, last := v.commits(d), lastTry(d)
-	for _, c := range all {
-		if stored := v.appendEnd(c.place) - c.place; stored < len(c.Events) {
+	commits := v.commits(d)
+	last := lastTry(d)
+	for _, c := range commits {
+		stored := v.appendEnd(c.place) - c.place
+		if stored < len(c.Events) {
 			return fmt.Sprintf("only %d of its %d events are at position %d", stored, len(c.Events), c.place+1)
 		}
 		// The settlements of deleted events are not recorded.
-		if first := &v.log[c.place]; d.Settles && !first.Deleted && len(first.Settles) == 0 {
+		first := &v.log[c.place]
+		if d.Settles && !first.Deleted && len(first.Settles) == 0 {
 			return fmt.Sprintf("its append at position %d acknowledges no delivery", c.place+1)
 		}
 	}
+
 	reported := func(c commit) bool { return c.Try == last && uint64(c.place+len(c.Events)) == d.Position }
 	erased := func(note string) bool { return strings.HasPrefix(note, history.ErasedMark) }
 	switch {
 	case d.Result == history.Crashed:
 		return d.Error
-	case d.Result == history.Committed && !slices.ContainsFunc(all, reported):
+	case d.Result == history.Committed && !slices.ContainsFunc(commits, reported):
 		return fmt.Sprintf("its last decision does not end at position %d", d.Position)
-	case d.Result != history.Committed && d.Result != history.Unresolved && len(all) > 0:
-		return fmt.Sprintf("it committed at position %d, but the result is %q %s", all[0].place+1, d.Result, d.Error)
+	case d.Result != history.Committed && d.Result != history.Unresolved && len(commits) > 0:
+		return fmt.Sprintf("it committed at position %d, but the result is %q %s", commits[0].place+1, d.Result, d.Error)
 	case (d.Result == history.Committed || d.Result == history.Empty) && !slices.Equal(d.State, last.State):
 		return "it returned another state than the callback saw"
 	case d.Result == history.Empty && len(last.Events) > 0:
@@ -191,8 +199,8 @@ func (v *evidence) checkExercised(verdict *Verdict) {
 		missing := v.exercised(&history.Op{Decision: &history.Decision{}})
 		for _, op := range v.decisions {
 			if len(missing) > 0 && op.Decision.Language == language && op.Outcome == history.OK {
-				has := v.exercised(op)
-				maps.DeleteFunc(missing, func(name string, _ bool) bool { return has[name] })
+				covered := v.exercised(op)
+				maps.DeleteFunc(missing, func(name string, _ bool) bool { return covered[name] })
 			}
 		}
 		if len(missing) > 0 {
@@ -205,9 +213,10 @@ func (v *evidence) checkExercised(verdict *Verdict) {
 // affected the call's selection before the commit.
 func (v *evidence) exercised(op *history.Op) map[string]bool {
 	d := op.Decision
-	committed, events := d.Result == history.Committed, lastTry(d).Events
+	committed := d.Result == history.Committed
+	events := lastTry(d).Events
 	explicit := len(events) > 0 && events[0].ID != ""
-	has := map[string]bool{
+	covered := map[string]bool{
 		"one stream":        committed && len(d.Streams) == 1 && d.Tag+d.Row == "",
 		"several streams":   committed && len(d.Streams) > 1,
 		"query":             committed && d.Tag != "",
@@ -221,15 +230,18 @@ func (v *evidence) exercised(op *history.Op) map[string]bool {
 		"rejection":         d.Result == history.Rejected,
 		"empty decision":    d.Result == history.Empty,
 	}
+
 	for _, fault := range []string{history.DelayedRequest, history.LostResponse, history.SplitRead, history.LocalRead} {
-		has[fault] = slices.Contains(d.Faults, fault)
+		covered[fault] = slices.Contains(d.Faults, fault)
 	}
 	var changes []string
-	if all := v.commits(d); len(all) > 0 {
-		changes = slices.Collect(maps.Values(v.selectionOf(&d.Call).changes(v.least(op), uint64(all[0].place))))
+	commits := v.commits(d)
+	if len(commits) > 0 {
+		changes = slices.Collect(maps.Values(v.selectionOf(&d.Call).changes(v.least(op), uint64(commits[0].place))))
 	}
+
 	for _, kind := range []string{byAppend, byErasure, byDeletion, byTruncation, byExpiry, byUpcast} {
-		has[kind] = slices.Contains(changes, kind)
+		covered[kind] = slices.Contains(changes, kind)
 	}
-	return has
+	return covered
 }

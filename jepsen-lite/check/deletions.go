@@ -32,12 +32,20 @@ type end struct {
 }
 
 func (v *evidence) findDeleted() {
-	v.deletions = deletions{make([]uint64, len(v.log)), map[uint64]*positions.Set{}, map[string][]end{}, map[string][]*history.Op{}}
+	v.deletions = deletions{
+		deleted:   make([]uint64, len(v.log)),
+		deletedBy: map[uint64]*positions.Set{},
+		ends:      map[string][]end{},
+		requests:  map[string][]*history.Op{},
+	}
+
 	for i := range v.h.Ops {
-		if op := &v.h.Ops[i]; op.Delete != nil && op.Outcome != history.Refused {
+		op := &v.h.Ops[i]
+		if op.Delete != nil && op.Outcome != history.Refused {
 			v.requests[op.Delete.Stream] = append(v.requests[op.Delete.Stream], op)
 		}
 	}
+
 	var all *positions.Set
 	for i := range v.log {
 		e := stored(&v.log[i])
@@ -71,7 +79,8 @@ func (v *evidence) shownAt(stream string, n, known uint64) uint64 {
 	if version == 0 {
 		return 0
 	}
-	if by := v.deleted[v.byStream[stream][version-1]]; by > 0 && by <= known {
+	deletedAt := v.deleted[v.byStream[stream][version-1]]
+	if deletedAt > 0 && deletedAt <= known {
 		return 0
 	}
 	return version
@@ -80,11 +89,12 @@ func (v *evidence) shownAt(stream string, n, known uint64) uint64 {
 // deletedBefore reports whether the event at a log index was certainly deleted before t: either a response reflected
 // the deletion, or a delete request that started after the event was stored had been acknowledged.
 func (v *evidence) deletedBefore(place int, t time.Duration) bool {
-	by, e := v.deleted[place], &v.log[place]
-	if by == 0 {
+	deletedAt := v.deleted[place]
+	e := &v.log[place]
+	if deletedAt == 0 {
 		return false
 	}
-	return v.seen[by-1] < t || slices.ContainsFunc(v.requests[e.Stream], func(op *history.Op) bool {
+	return v.seen[deletedAt-1] < t || slices.ContainsFunc(v.requests[e.Stream], func(op *history.Op) bool {
 		covers := uint64(place) < v.least(op) && (op.Delete.Before == 0 || e.Version < op.Delete.Before)
 		return covers && op.Outcome == history.OK && op.End < t
 	})
@@ -94,8 +104,9 @@ func (v *evidence) deletedBefore(place int, t time.Duration) bool {
 func (v *evidence) deletionTimes() {
 	for stream, ends := range v.ends {
 		for _, end := range ends {
-			if asked := v.requests[stream]; len(asked) > 0 {
-				v.sent[end.place] = min(v.sent[end.place], asked[0].Start)
+			requests := v.requests[stream]
+			if len(requests) > 0 {
+				v.sent[end.place] = min(v.sent[end.place], requests[0].Start)
 			}
 		}
 	}
@@ -105,31 +116,33 @@ func (v *evidence) deletionTimes() {
 // last event were sent, and before any client observed it.
 func (v *evidence) deletionSteps(add func(stream string, s *step, call, end int64)) {
 	for stream, deletions := range v.ends {
-		asked, places := v.requests[stream], v.byStream[stream]
+		requests := v.requests[stream]
+		places := v.byStream[stream]
 		for _, end := range deletions {
-			if end.through == 0 || end.through > uint64(len(places)) || len(asked) == 0 {
+			if end.through == 0 || end.through > uint64(len(places)) || len(requests) == 0 {
 				continue // checkDeletions reports it
 			}
 			seen := v.seen[end.place]
-			for _, op := range asked {
+			for _, op := range requests {
 				if op.Outcome == history.OK && op.Delete.Before == 0 && v.versionAt(stream, v.least(op)) >= end.through {
 					seen = min(seen, op.End)
 				}
 			}
-			begin := max(asked[0].Start, v.sent[places[end.through-1]])
-			add(stream, &step{op: asked[0], kind: ends, last: end.through}, int64(begin), int64(seen))
+			begin := max(requests[0].Start, v.sent[places[end.through-1]])
+			add(stream, &step{op: requests[0], kind: ends, last: end.through}, int64(begin), int64(seen))
 		}
 	}
 }
 
 func checkDeleted(v *evidence, _ Options, verdict *Verdict) {
 	v.checkDeletions(verdict)
-	since := v.checkGone(verdict)
-	served := func(e *history.Event, asOf uint64, who func() string) {
+	firstDeletion := v.checkGone(verdict)
+	checkServed := func(e *history.Event, asOf uint64, who func() string) {
 		if place, ok := v.at[keyOf(e)]; ok && v.deleted[place] > 0 && v.deleted[place] <= asOf {
 			verdict.problem("%s got %s as of position %d, though it was deleted at position %d", who(), eventName(e), asOf, v.deleted[place])
 		}
 	}
+
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		r := op.Read
@@ -152,19 +165,31 @@ func checkDeleted(v *evidence, _ Options, verdict *Verdict) {
 			}
 			for j := range r.Events {
 				e := &r.Events[j]
-				served(e, r.Position, func() string { return opName(op) })
-				if by := since[v.at[keyOf(e)]]; by != nil && !r.Local && by.End < op.Start {
-					verdict.problem("%s got %s, which %s had deleted", opName(op), eventName(e), opName(by))
+				checkServed(e, r.Position, func() string { return opName(op) })
+				deleteOp := firstDeletion[v.at[keyOf(e)]]
+				if deleteOp != nil && !r.Local && deleteOp.End < op.Start {
+					verdict.problem("%s got %s, which %s had deleted", opName(op), eventName(e), opName(deleteOp))
 				}
 			}
 		}
 	}
+
 	for i := range v.h.Deliveries {
 		d := &v.h.Deliveries[i]
-		served(&d.Event, d.AsOf, func() string {
+		checkServed(&d.Event, d.AsOf, func() string {
 			return fmt.Sprintf("follower %d, connected to %s at %.3fs,", d.Follower, d.Node, d.At.Seconds())
 		})
 	}
+
+	v.checkDeletedOnNodes(verdict)
+	v.checkShrunk(verdict)
+	events := len(v.deleted) - countZero(v.deleted)
+	verdict.Detail = fmt.Sprintf("%s acknowledged, of %s; %s late retries; %s readers could not resume; the data of %s removed from all files", count(int(verdict.Counts["deletions"]), "deletion"),
+		count(events, "event"), comma(int(verdict.Counts["late"])), comma(int(verdict.Counts["told"])), count(int(verdict.Counts["gone"]), "stream"))
+}
+
+// checkDeletedOnNodes checks that, at the end, each node omits exactly the deleted events and has none of their data.
+func (v *evidence) checkDeletedOnNodes(verdict *Verdict) {
 	for i := range v.h.Nodes {
 		n := &v.h.Nodes[i]
 		for _, where := range n.Traces.Deleted {
@@ -172,7 +197,8 @@ func checkDeleted(v *evidence, _ Options, verdict *Verdict) {
 		}
 		verdict.Counts["gone"] = max(verdict.Counts["gone"], int64(n.Traces.Gone))
 		for j := range min(len(n.Events), len(v.log)) {
-			switch e := &n.Events[j]; {
+			e := &n.Events[j]
+			switch {
 			case e.Deleted && v.deleted[j] == 0:
 				verdict.problem("%s did not return %s at position %d at the end, though it was never deleted", n.Name, eventName(e), j+1)
 			case !e.Deleted && v.deleted[j] > 0:
@@ -180,10 +206,6 @@ func checkDeleted(v *evidence, _ Options, verdict *Verdict) {
 			}
 		}
 	}
-	v.checkShrunk(verdict)
-	events := len(v.deleted) - countZero(v.deleted)
-	verdict.Detail = fmt.Sprintf("%s acknowledged, of %s; %s late retries; %s readers could not resume; the data of %s removed from all files", count(int(verdict.Counts["deletions"]), "deletion"),
-		count(events, "event"), comma(int(verdict.Counts["late"])), comma(int(verdict.Counts["told"])), count(int(verdict.Counts["gone"]), "stream"))
 }
 
 // codeDeleted is the problem code for a read that cannot resume from a version because of a deletion.
@@ -210,16 +232,17 @@ func (v *evidence) checkDeletions(verdict *Verdict) {
 				continue
 			}
 			for k, p := range gone {
-				if at := int(d.Through) - len(gone) + k; places[at] != int(p)-1 {
+				at := int(d.Through) - len(gone) + k
+				if places[at] != int(p)-1 {
 					verdict.problem("the deletion at position %d has position %d for version %d of stream %q, which is at %d", i+1, p, at+1, d.Stream, places[at]+1)
 					break
 				}
 			}
-			asked := slices.ContainsFunc(v.requests[d.Stream], func(op *history.Op) bool {
+			requested := slices.ContainsFunc(v.requests[d.Stream], func(op *history.Op) bool {
 				return op.Start <= v.seen[i] && (d.Whole && op.Delete.Before == 0 || !d.Whole && op.Delete.Before == d.Through+1)
 			})
 			expired := body.Expired == history.ExpiringCategory && event.Category(d.Stream) == body.Expired
-			if !asked && !expired {
+			if !requested && !expired {
 				verdict.problem("no client requested the deletion of stream %q through version %d at position %d", d.Stream, d.Through, i+1)
 			}
 		}
@@ -229,7 +252,7 @@ func (v *evidence) checkDeletions(verdict *Verdict) {
 // checkGone checks that each acknowledged deletion covers the events acknowledged before it. It returns the earliest
 // such deletion for each log index.
 func (v *evidence) checkGone(verdict *Verdict) map[int]*history.Op {
-	since := map[int]*history.Op{}
+	firstDeletion := map[int]*history.Op{}
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		if op.Delete == nil || op.Outcome != history.OK {
@@ -245,12 +268,13 @@ func (v *evidence) checkGone(verdict *Verdict) map[int]*history.Op {
 				verdict.problem("%s was acknowledged, but %s at position %d is not deleted", opName(op), eventName(&v.log[place]), place+1)
 				break
 			}
-			if known := since[place]; known == nil || op.End < known.End {
-				since[place] = op
+			earliest := firstDeletion[place]
+			if earliest == nil || op.End < earliest.End {
+				firstDeletion[place] = op
 			}
 		}
 	}
-	return since
+	return firstDeletion
 }
 
 // broke reports whether, as of a position, a deletion prevents r from resuming at its version.
@@ -260,7 +284,8 @@ func (v *evidence) broke(r *history.Read, position uint64) bool {
 	}
 	places := v.byStream[r.Stream][:v.versionAt(r.Stream, min(position, uint64(len(v.log))))]
 	if r.After < uint64(len(places)) {
-		if by := v.deleted[places[r.After]]; by > 0 && by <= position {
+		deletedAt := v.deleted[places[r.After]]
+		if deletedAt > 0 && deletedAt <= position {
 			return true
 		}
 	}
@@ -295,13 +320,17 @@ const totalProjection = "visit-total"
 func (v *evidence) checkShrunk(verdict *Verdict) {
 	var all []*history.Op
 	for i := range v.h.Ops {
-		if s := v.h.Ops[i].State; s != nil && s.Projection == totalProjection && v.h.Ops[i].Outcome == history.OK && !s.Past() && !s.History && len(s.Rows) == 1 {
-			all = append(all, &v.h.Ops[i])
+		op := &v.h.Ops[i]
+		s := op.State
+		readsTotal := s != nil && s.Projection == totalProjection && op.Outcome == history.OK
+		if readsTotal && !s.Past() && !s.History && len(s.Rows) == 1 {
+			all = append(all, op)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *history.Op) int { return cmp.Compare(a.State.AsOf, b.State.AsOf) })
 	for i := 1; i < len(all); i++ {
-		if before, now := all[i-1], all[i]; now.State.Rows[0].Events < before.State.Rows[0].Events {
+		before, now := all[i-1], all[i]
+		if now.State.Rows[0].Events < before.State.Rows[0].Events {
 			verdict.problem("%s got a total of %d events as of position %d, fewer than the %d as of position %d, in %s", opName(now), now.State.Rows[0].Events,
 				now.State.AsOf, before.State.Rows[0].Events, before.State.AsOf, opName(before))
 		}

@@ -17,7 +17,8 @@ var erasures = checker{
 // findErased fills erased and erasures. It gives erased and deleted events in the final log the content that
 // was sent, because the other checkers compare that with what was read earlier.
 func (v *evidence) findErased() {
-	v.erased, v.erasures = make([]uint64, len(v.log)), map[string][]int{}
+	v.erased = make([]uint64, len(v.log))
+	v.erasures = map[string][]int{}
 	for i := range v.log {
 		e := stored(&v.log[i])
 		if !event.IsErasure(&e) {
@@ -34,10 +35,12 @@ func (v *evidence) findErased() {
 			}
 		}
 	}
+
 	v.log = slices.Clone(v.log)
 	for key, place := range v.at {
 		for _, sent := range v.attempts[key] {
-			if e := &v.log[place]; v.erased[place] > 0 && e.Erased || e.Deleted {
+			e := &v.log[place]
+			if v.erased[place] > 0 && e.Erased || e.Deleted {
 				e.Erased = false
 				e.Sum = sent.Sum
 				e.Amount = sent.Amount
@@ -48,14 +51,14 @@ func (v *evidence) findErased() {
 }
 
 func checkErasures(v *evidence, _ Options, verdict *Verdict) {
-	asked := map[string]*history.Op{} // erasure requests, by reason
+	requests := map[string]*history.Op{} // erasure requests, by reason
 	acknowledged := 0
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		if op.Erase == nil {
 			continue
 		}
-		asked[op.Erase.Reason] = op
+		requests[op.Erase.Reason] = op
 		if op.Outcome == history.OK {
 			acknowledged++
 			if fault := v.unerased(op); fault != "" {
@@ -63,7 +66,8 @@ func checkErasures(v *evidence, _ Options, verdict *Verdict) {
 			}
 		}
 	}
-	v.checkAsked(asked, verdict)
+
+	v.checkAsked(requests, verdict)
 	hidden := 0
 	compare := func(e *history.Event, asOf, most uint64, who func() string) {
 		if e.Erased {
@@ -73,6 +77,7 @@ func checkErasures(v *evidence, _ Options, verdict *Verdict) {
 			verdict.problem("%s got %s %s", who(), eventName(e), fault)
 		}
 	}
+
 	for _, op := range v.reads {
 		for j := range op.Read.Events {
 			compare(&op.Read.Events[j], op.Read.Position, v.most(op.End), func() string { return opName(op) })
@@ -84,6 +89,7 @@ func checkErasures(v *evidence, _ Options, verdict *Verdict) {
 			return fmt.Sprintf("follower %d, connected to %s at %.3fs,", d.Follower, d.Node, d.At.Seconds())
 		})
 	}
+
 	end := uint64(len(v.log))
 	for i := range v.h.Nodes {
 		n := &v.h.Nodes[i]
@@ -112,17 +118,18 @@ func countZero(all []uint64) (n int) {
 
 // unerased describes an event that an acknowledged erasure missed, or returns "".
 func (v *evidence) unerased(op *history.Op) string {
-	by := op.Erase.Position
-	if by == 0 || by > uint64(len(v.log)) || v.log[by-1].Stream != event.StreamErasures {
-		return fmt.Sprintf("the final log has no erasure at position %d", by)
+	erasedAt := op.Erase.Position
+	if erasedAt == 0 || erasedAt > uint64(len(v.log)) || v.log[erasedAt-1].Stream != event.StreamErasures {
+		return fmt.Sprintf("the final log has no erasure at position %d", erasedAt)
 	}
-	places, least := slices.Concat(v.byStream[op.Erase.Stream], v.byTag[op.Erase.Tag]), v.least(op)
+	places := slices.Concat(v.byStream[op.Erase.Stream], v.byTag[op.Erase.Tag])
+	least := v.least(op)
 	for _, p := range op.Erase.Positions {
 		places = append(places, int(p)-1)
 	}
 	for _, i := range places {
-		if uint64(i) < least && !happened(v.erased[i], by) && !v.nothingLeft(i, by) {
-			return fmt.Sprintf("%s at position %d is not erased as of position %d", eventName(&v.log[i]), i+1, by)
+		if uint64(i) < least && !happened(v.erased[i], erasedAt) && !v.nothingLeft(i, erasedAt) {
+			return fmt.Sprintf("%s at position %d is not erased as of position %d", eventName(&v.log[i]), i+1, erasedAt)
 		}
 	}
 	return ""
@@ -156,7 +163,7 @@ func meant(r *history.Erase, e *history.Event, position uint64) bool {
 }
 
 // checkAsked finds events that are erased without a request.
-func (v *evidence) checkAsked(asked map[string]*history.Op, verdict *Verdict) {
+func (v *evidence) checkAsked(requests map[string]*history.Op, verdict *Verdict) {
 	for i := range v.log {
 		e := stored(&v.log[i])
 		if !event.IsErasure(&e) {
@@ -167,7 +174,7 @@ func (v *evidence) checkAsked(asked map[string]*history.Op, verdict *Verdict) {
 			verdict.problem("position %d is not a valid erasure: %v", i+1, err)
 			continue
 		}
-		op := asked[body.Reason]
+		op := requests[body.Reason]
 		if op == nil || op.Start > v.seen[i] {
 			verdict.problem("no client requested the erasure at position %d (%s)", i+1, body.Reason)
 			continue
@@ -188,14 +195,14 @@ func (v *evidence) misshown(e *history.Event, asOf, most uint64) string {
 	if !ok {
 		return "" // other checkers report it
 	}
-	by := v.erased[place]
+	erasedAt := v.erased[place]
 	switch {
-	case e.Erased && (by == 0 || by > most):
+	case e.Erased && (erasedAt == 0 || erasedAt > most):
 		return "as erased, though it was not"
 	case e.Erased && (e.Sum != nothing || e.Amount != 0):
 		return "as erased, though with data"
-	case !e.Erased && by > 0 && by <= asOf:
-		return fmt.Sprintf("with its data as of position %d, though it was erased at position %d", asOf, by)
+	case !e.Erased && erasedAt > 0 && erasedAt <= asOf:
+		return fmt.Sprintf("with its data as of position %d, though it was erased at position %d", asOf, erasedAt)
 	}
 	return ""
 }

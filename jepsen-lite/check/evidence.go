@@ -68,11 +68,15 @@ func newEvidence(h *history.History) *evidence {
 		groupOf:  map[eventKey]*group{},
 		attempts: map[eventKey][]attempt{},
 	}
+
 	for i := range h.Nodes {
-		if n := &h.Nodes[i]; i == 0 || len(n.Events) > len(v.log) {
-			v.node, v.log = n, n.Events
+		n := &h.Nodes[i]
+		if i == 0 || len(n.Events) > len(v.log) {
+			v.node = n
+			v.log = n.Events
 		}
 	}
+
 	v.byTag = map[string][]int{}
 	for i := range v.log {
 		e := &v.log[i]
@@ -86,13 +90,16 @@ func newEvidence(h *history.History) *evidence {
 			}
 		}
 	}
+
 	for i := range h.Ops {
-		if op := &h.Ops[i]; appendOf(op) != nil {
+		op := &h.Ops[i]
+		if appendOf(op) != nil {
 			v.addAppend(op)
 		} else if op.Read != nil && op.Outcome == history.OK {
 			v.reads = append(v.reads, op)
 		}
 	}
+
 	v.findDecided()
 	v.findErased()
 	v.findDeleted()
@@ -124,8 +131,10 @@ func (v *evidence) addAppend(op *history.Op) {
 	}
 	key := keyOf(&op.Append.Events[0])
 	g := cmp.Or(v.groupOf[key], &group{})
-	if g.tries = append(g.tries, op); len(g.tries) == 1 {
-		v.groupOf[key], v.groups = g, append(v.groups, g)
+	g.tries = append(g.tries, op)
+	if len(g.tries) == 1 {
+		v.groupOf[key] = g
+		v.groups = append(v.groups, g)
 		v.place(g)
 	}
 	if op.Outcome == history.OK && !op.Append.Duplicate && (g.author == nil || op.Start < g.author.Start) {
@@ -143,7 +152,8 @@ func (v *evidence) place(g *group) {
 		g.first = -1
 		return
 	}
-	g.first, g.whole = first, first+len(events) <= len(v.log)
+	g.first = first
+	g.whole = first+len(events) <= len(v.log)
 	for i := 0; g.whole && i < len(events); i++ {
 		g.whole = keyOf(&v.log[first+i]) == keyOf(&events[i])
 	}
@@ -161,13 +171,16 @@ func (v *evidence) times() {
 			}
 		}
 	}
+
 	for i := range v.h.Ops {
-		if op := &v.h.Ops[i]; op.Erase != nil {
+		op := &v.h.Ops[i]
+		if op.Erase != nil {
 			for _, place := range v.erasures[op.Erase.Reason] {
 				v.sent[place] = min(v.sent[place], op.Start)
 			}
 		}
 	}
+
 	for _, op := range v.decisions {
 		for _, c := range v.commits(op.Decision) {
 			v.sent[c.place] = c.At
@@ -179,16 +192,20 @@ func (v *evidence) times() {
 			v.sent[i] = 0
 		}
 	}
+
 	var marks []mark
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
-		if p := reached(op); p > 0 && !local(op) {
+		p := reached(op)
+		if p > 0 && !local(op) {
 			marks = append(marks, mark{op.End, p, op})
 		}
-		if n := min(reached(op), uint64(len(v.log))); n > 0 {
+		n := min(reached(op), uint64(len(v.log)))
+		if n > 0 {
 			v.seen[n-1] = min(v.seen[n-1], op.End)
 		}
 	}
+
 	for i := len(v.seen) - 2; i >= 0; i-- {
 		v.seen[i] = min(v.seen[i], v.seen[i+1])
 	}
@@ -281,7 +298,8 @@ func newHighWater(marks []mark) highWater {
 	slices.SortStableFunc(marks, func(a, b mark) int { return cmp.Compare(a.at, b.at) })
 	for i := 1; i < len(marks); i++ {
 		if marks[i].position < marks[i-1].position {
-			marks[i].position, marks[i].op = marks[i-1].position, marks[i-1].op
+			marks[i].position = marks[i-1].position
+			marks[i].op = marks[i-1].op
 		}
 	}
 	return marks

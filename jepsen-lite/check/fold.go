@@ -68,17 +68,20 @@ func (v *evidence) defined() *definitions {
 		return v.made
 	}
 	d := &definitions{events: make([]event.Event, len(v.log)), catalogs: []catalogAt{{0, projection.NewCatalog()}}}
-	d.registered, v.made = map[string][]registration{}, d
+	d.registered = map[string][]registration{}
+	v.made = d
 	for i := range v.log {
 		d.events[i] = stored(&v.log[i])
 		d.events[i].Position = uint64(i) + 1
-		if e := &d.events[i]; (event.IsDefinition(e) || event.IsErasure(e)) && len(e.Data) > 0 {
+		e := &d.events[i]
+		if (event.IsDefinition(e) || event.IsErasure(e)) && len(e.Data) > 0 {
 			d.take(e)
 		}
 		if gone := v.deletedBy[uint64(i)+1]; gone != nil {
 			d.catalogs = append(d.catalogs, catalogAt{uint64(i) + 1, d.last().WithDeleted(gone, uint64(i)+1)})
 		}
 	}
+
 	for _, g := range d.generations {
 		v.fold(g)
 	}
@@ -88,15 +91,16 @@ func (v *evidence) defined() *definitions {
 // fold folds the whole log, without events that were erased or deleted before the generation was defined.
 func (v *evidence) fold(g *generation) {
 	for i := range v.made.events {
-		e, by := &v.made.events[i], v.erased[i]
+		e := &v.made.events[i]
+		erasedAt := v.erased[i]
 		if event.IsDeletion(e) && e.Position > g.ID {
 			g.end(e)
 		}
-		if g.Unseen.Has(e.Position) || !g.Matches(e) || by > 0 && by < g.ID {
+		if g.Unseen.Has(e.Position) || !g.Matches(e) || erasedAt > 0 && erasedAt < g.ID {
 			continue
 		}
-		if by > 0 {
-			g.hides = append(g.hides, by)
+		if erasedAt > 0 {
+			g.hides = append(g.hides, erasedAt)
 		}
 		g.take(v.made.last(), e)
 	}
@@ -116,6 +120,7 @@ func (v *evidence) shown(g *generation, by uint64) *generation {
 	if g.shown[by] != nil {
 		return g.shown[by]
 	}
+
 	next := &generation{Generation: g.Generation, until: g.until, rows: maps.Clone(g.rows), events: map[string][]*event.Event{}}
 	hidden := func(e *event.Event) bool { return v.erased[e.Position-1] > 0 && v.erased[e.Position-1] <= by }
 	for key, events := range g.events {
@@ -129,6 +134,7 @@ func (v *evidence) shown(g *generation, by uint64) *generation {
 			}
 		}
 	}
+
 	next.keys = slices.Sorted(maps.Keys(next.rows))
 	if g.shown == nil {
 		g.shown = map[uint64]*generation{}
@@ -158,7 +164,8 @@ func stored(e *history.Event) event.Event {
 
 // take applies a definition or erasure event to the catalog.
 func (d *definitions) take(e *event.Event) {
-	if r := (registration{position: e.Position}); e.Type == event.TypeSchemaRegistered && json.Unmarshal(e.Data, &r) == nil {
+	r := registration{position: e.Position}
+	if e.Type == event.TypeSchemaRegistered && json.Unmarshal(e.Data, &r) == nil {
 		d.registered[r.Type] = append(d.registered[r.Type], r)
 	}
 	next, err := d.last().With(e)
@@ -166,17 +173,21 @@ func (d *definitions) take(e *event.Event) {
 		d.faults = append(d.faults, fmt.Sprintf("%s at position %d can't have been accepted: %v", e.Type, e.Position, err))
 		return
 	}
+
 	d.catalogs = append(d.catalogs, catalogAt{e.Position, next})
 	for _, g := range d.generations {
-		if live, _ := next.Find(g.Name); g.until == math.MaxUint64 && (live == nil || live.ID != g.ID) {
+		live, _ := next.Find(g.Name)
+		if g.until == math.MaxUint64 && (live == nil || live.ID != g.ID) {
 			g.until = e.Position
 		}
 	}
+
 	for _, name := range next.Names() {
 		if history.IsLedger(name) {
 			continue // these have thousands of generations, and the decisions checker has its own model of their rows
 		}
-		if live, _ := next.Find(name); live != nil && live.Live == e.Position {
+		live, _ := next.Find(name)
+		if live != nil && live.Live == e.Position {
 			d.generations = append(d.generations, &generation{
 				Generation: live,
 				until:      math.MaxUint64,
@@ -232,72 +243,82 @@ func (g *generation) guards(position uint64) bool {
 }
 
 func (g *generation) take(c *projection.Catalog, e *event.Event) {
-	brought, err := c.Upcast(g.Generation, e)
+	upcast, err := c.Upcast(g.Generation, e)
 	var key string
 	ok := false
 	var in *projection.Input
 	if err == nil {
-		in = projection.NewInput(brought)
+		in = projection.NewInput(upcast)
 		key, ok, err = g.Key(in)
 	}
 	if err != nil {
-		folds, guarded := true, true
-		if brought == nil {
-			keys := c.Stranded(g.Generation, e)
-			if folds = len(keys) > 0; folds {
-				key = keys[0]
-			}
-		} else {
-			folds, guarded = g.Concerns(brought.Type)
-		}
-		if folds || guarded {
-			g.letIn(e, "can't be folded: "+err.Error())
-		}
-		g.lost = g.lost || folds && key == ""
-		g.events[key] = append(g.events[key], e)
-		if now := g.now(key); key != "" && now.failed == 0 {
-			g.stop(key, now, e)
-		}
+		g.takeFailed(c, e, upcast, key, err)
 		return
 	}
 	if !ok {
 		return
 	}
+
 	g.events[key] = append(g.events[key], e)
-	now := g.now(key)
-	if now.failed > 0 {
-		g.letIn(e, fmt.Sprintf("is for row %q, which stopped at position %d", key, now.failed))
+	row := g.now(key)
+	if row.failed > 0 {
+		g.letIn(e, fmt.Sprintf("is for row %q, which stopped at position %d", key, row.failed))
 		return
 	}
-	if _, _, violation, err := g.Step(now.state, in, g.guards(e.Position)); err == nil && violation != nil {
-		g.letIn(e, fmt.Sprintf("breaks its guard %s of row %q, which was %s", violation.Rule, key, now.state))
+
+	_, _, violation, err := g.Step(row.state, in, g.guards(e.Position))
+	if err == nil && violation != nil {
+		g.letIn(e, fmt.Sprintf("breaks its guard %s of row %q, which was %s", violation.Rule, key, row.state))
 	}
-	next, changed, _, err := g.Step(now.state, in, false)
+	next, changed, _, err := g.Step(row.state, in, false)
 	switch {
 	case err != nil:
 		g.letIn(e, "can't be folded: "+err.Error())
-		g.stop(key, now, e)
+		g.stop(key, row, e)
 	case changed && next == nil: // the event removes the row
 		g.rows[key] = append(g.rows[key], rowState{position: e.Position, last: e.Position, ended: true})
 	case changed:
-		now.state = next
-		now.events++
-		now.last = e.Position
-		now.position = e.Position
-		now.ended = false
-		g.rows[key] = append(g.rows[key], now)
+		row.state = next
+		row.events++
+		row.last = e.Position
+		row.position = e.Position
+		row.ended = false
+		g.rows[key] = append(g.rows[key], row)
+	}
+}
+
+// takeFailed records an event whose upcast or key failed with err. upcast is nil if the upcast failed.
+func (g *generation) takeFailed(c *projection.Catalog, e, upcast *event.Event, key string, err error) {
+	folds, guarded := true, true
+	if upcast == nil {
+		keys := c.Stranded(g.Generation, e)
+		folds = len(keys) > 0
+		if folds {
+			key = keys[0]
+		}
+	} else {
+		folds, guarded = g.Concerns(upcast.Type)
+	}
+	if folds || guarded {
+		g.letIn(e, "can't be folded: "+err.Error())
+	}
+	g.lost = g.lost || folds && key == ""
+	g.events[key] = append(g.events[key], e)
+	row := g.now(key)
+	if key != "" && row.failed == 0 {
+		g.stop(key, row, e)
 	}
 }
 
 // stop marks a row as stopped at an event that can't be folded.
-func (g *generation) stop(key string, now rowState, e *event.Event) {
-	now.failed = e.Position
-	now.position = e.Position
-	now.ended = false
-	if now.state == nil {
-		now.state = g.Definition().Init
+func (g *generation) stop(key string, row rowState, e *event.Event) {
+	row.failed = e.Position
+	row.position = e.Position
+	row.ended = false
+	if row.state == nil {
+		row.state = g.Definition().Init
 	}
-	g.rows[key] = append(g.rows[key], now)
+	g.rows[key] = append(g.rows[key], row)
 }
 
 // end removes the rows of the streams that e deletes entirely.
@@ -308,7 +329,8 @@ func (g *generation) end(e *event.Event) {
 	}
 	for i := range body.Streams {
 		stream := body.Streams[i].Stream
-		if states := g.rows[stream]; body.Streams[i].Whole && len(states) > 0 && !states[len(states)-1].ended {
+		states := g.rows[stream]
+		if body.Streams[i].Whole && len(states) > 0 && !states[len(states)-1].ended {
 			g.rows[stream] = append(states, rowState{position: e.Position, last: e.Position, ended: true})
 		}
 	}

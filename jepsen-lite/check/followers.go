@@ -15,18 +15,22 @@ var followers = checker{
 }
 
 func checkFollowers(v *evidence, _ Options, verdict *Verdict) {
-	given := map[int][]*history.Delivery{}
+	deliveries := map[int][]*history.Delivery{}
 	for i := range v.h.Deliveries {
 		d := &v.h.Deliveries[i]
-		given[d.Follower] = append(given[d.Follower], d)
+		deliveries[d.Follower] = append(deliveries[d.Follower], d)
 	}
+
 	acknowledged := uint64(0)
 	for i := range v.h.Ops {
-		if op := &v.h.Ops[i]; op.Append != nil && (v.h.Healed == 0 || op.End <= v.h.Healed) {
+		op := &v.h.Ops[i]
+		if op.Append != nil && (v.h.Healed == 0 || op.End <= v.h.Healed) {
 			acknowledged = max(acknowledged, reached(op))
 		}
 	}
-	connections, known := 0, map[int]bool{}
+
+	connections := 0
+	known := map[int]bool{}
 	for i := range v.h.Followers {
 		f := &v.h.Followers[i]
 		if known[f.ID] {
@@ -34,11 +38,13 @@ func checkFollowers(v *evidence, _ Options, verdict *Verdict) {
 			continue
 		}
 		known[f.ID] = true
-		v.followed(f, given[f.ID], acknowledged, verdict)
-		connections += len(slices.CompactFunc(given[f.ID], func(a, b *history.Delivery) bool { return a.Connection == b.Connection }))
+		v.followed(f, deliveries[f.ID], acknowledged, verdict)
+		connections += len(slices.CompactFunc(deliveries[f.ID], func(a, b *history.Delivery) bool { return a.Connection == b.Connection }))
 	}
+
 	for i := range v.h.Deliveries {
-		if d := &v.h.Deliveries[i]; !known[d.Follower] {
+		d := &v.h.Deliveries[i]
+		if !known[d.Follower] {
 			verdict.problem("%s was delivered to follower %d, which is not in the history", eventName(&d.Event), d.Follower)
 			break
 		}
@@ -47,7 +53,7 @@ func checkFollowers(v *evidence, _ Options, verdict *Verdict) {
 }
 
 // followed checks one follower. It stops at the first problem, because later ones may only be consequences.
-func (v *evidence) followed(f *history.Follower, given []*history.Delivery, acknowledged uint64, verdict *Verdict) {
+func (v *evidence) followed(f *history.Follower, deliveries []*history.Delivery, acknowledged uint64, verdict *Verdict) {
 	for _, fault := range f.Faults {
 		verdict.problem("follower %d received an invalid message: %s", f.ID, fault)
 	}
@@ -60,10 +66,17 @@ func (v *evidence) followed(f *history.Follower, given []*history.Delivery, ackn
 	if f.Through < acknowledged {
 		verdict.problem("follower %d (%s) only reached position %d, though %d had been acknowledged before the last fault was healed", f.ID, f.Form, f.Through, acknowledged)
 	}
+
 	place := 0 // next log index to compare
-	for n, d := range given {
-		most := v.most(d.At)
-		for place < len(v.log) && (!matches(f, place, &v.log[place]) || v.deleted[place] > 0 && v.deleted[place] <= most && keyOf(&v.log[place]) != keyOf(&d.Event)) {
+	for n, d := range deliveries {
+		maxPosition := v.most(d.At)
+		for place < len(v.log) {
+			e := &v.log[place]
+			mayBeDeleted := v.deleted[place] > 0 && v.deleted[place] <= maxPosition
+			skipped := mayBeDeleted && keyOf(e) != keyOf(&d.Event)
+			if matches(f, place, e) && !skipped {
+				break
+			}
 			place++
 		}
 		who := fmt.Sprintf("delivery %d of follower %d (%s, connection %d, %s, at %.3fs)", n+1, f.ID, f.Form, d.Connection, d.Node, d.At.Seconds())
@@ -71,7 +84,8 @@ func (v *evidence) followed(f *history.Follower, given []*history.Delivery, ackn
 			verdict.problem("%s is %s, though the final log has no more matching events", who, eventName(&d.Event))
 			return
 		}
-		if want := &v.log[place]; unlikeGiven(&d.Event, want, false) != "" {
+		want := &v.log[place]
+		if unlikeGiven(&d.Event, want, false) != "" {
 			verdict.problem("%s is %s at position %d, but should be %s at %d (different %s)", who, eventName(&d.Event), d.Event.Position, eventName(want), place+1, unlikeGiven(&d.Event, want, false))
 			return
 		}
@@ -80,6 +94,7 @@ func (v *evidence) followed(f *history.Follower, given []*history.Delivery, ackn
 		}
 		place++
 	}
+
 	for ; uint64(place) < min(f.Through, uint64(len(v.log))); place++ {
 		if matches(f, place, &v.log[place]) && v.deleted[place] == 0 {
 			verdict.problem("follower %d (%s) never received %s at position %d, though it reached position %d", f.ID, f.Form, eventName(&v.log[place]), place+1, f.Through)
