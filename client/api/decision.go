@@ -16,14 +16,18 @@ type DecisionSummary struct {
 	Erased  uint64 `json:"erased,omitzero"`  // How many of them have been erased since.
 	Deleted uint64 `json:"deleted,omitzero"` // How many of them have been deleted since.
 	Upcast  uint64 `json:"upcast,omitzero"`  // How many of the others have a type whose schema has changed since.
+	// Counting reached its time limit, so the four counts cover only the newest events.
+	CountCapped bool `json:"count_capped,omitzero"`
 	// The projection of the row has been redefined or deleted since.
 	Redefined bool `json:"redefined,omitzero"`
 	// Permissions that the caller lacks. The parts of the selection that require them are neither listed nor counted.
 	Missing []string `json:"missing,omitzero"`
-	// One sentence for each way in which the response differs from what the author read.
+	// One sentence for each way in which the response is incomplete, or differs from what the author read.
 	Notes []string `json:"notes,omitzero"`
 
 	CompensatedBy []uint64 `json:"compensated_by,omitzero"` // Positions of the first 100 events that compensate the event.
+	// The search for compensations reached its time limit. A note says at which position.
+	CompensationsCapped bool `json:"compensations_capped,omitzero"`
 }
 
 // DecisionRow is a row as of the position before a decision.

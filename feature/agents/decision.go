@@ -71,7 +71,11 @@ func (a *answer) decision(position uint64, d *client.DecisionSummary) {
 	} else {
 		a.printf("Its author decided on this selection:")
 		a.quote(cut(plain(string(d.DecidedOn)), maxListed))
-		a.printf("Selected events: %d.", d.Count)
+		if d.CountCapped {
+			a.printf("Selected events: at least %d.", d.Count)
+		} else {
+			a.printf("Selected events: %d.", d.Count)
+		}
 	}
 	for _, note := range d.Notes {
 		a.quote(cut(plain(note), maxListed))

@@ -14,7 +14,8 @@ import (
 
 const maxCompensations = 100
 
-// Summary describes the whole selection. If one was recorded, it reads all selected events, as the decision did.
+// Summary describes the selection and finds the event's compensations. Both scans have a budget, and the result says
+// if one of them stopped early.
 func (d *Decision) Summary(ctx context.Context, reader *rows.Reader) (*api.DecisionSummary, error) {
 	s := &api.DecisionSummary{AsOf: d.asOf, Stream: d.event.Stream, DecidedOn: d.record.text, Missing: d.missing}
 	d.view.WithDeleted()
@@ -29,7 +30,7 @@ func (d *Decision) Summary(ctx context.Context, reader *rows.Reader) (*api.Decis
 		return nil, err
 	}
 	s.Notes = append(d.notes(s), s.Notes...)
-	s.CompensatedBy, err = d.compensations(ctx)
+	err = d.addCompensations(ctx, s)
 	return s, err
 }
 
@@ -49,20 +50,26 @@ func (d *Decision) addRow(ctx context.Context, reader *rows.Reader, s *api.Decis
 	t := d.newTally(ctx, s)
 	err := d.view.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: key}, Before: d.asOf + 1, Backward: true}, func(e *event.Event) (bool, error) {
 		if !live.Matches(e) {
-			return true, nil
+			return t.charge(), nil
 		}
 		return t.add(e)
 	})
 	if err := errors.Join(err, t.flush()); err != nil {
 		return err
 	}
-	row, err := reader.Row(ctx, name, key, rows.Moment{Position: d.asOf}, d.view.Position())
+	replay, cancel := halfOf(ctx)
+	defer cancel()
+	row, err := reader.Row(replay, name, key, rows.Moment{Position: d.asOf}, d.view.Position())
 	isAbsent := errors.Is(err, rows.ErrNoRow)
 	switch {
 	case s.Deleted > 0 && (isAbsent || errors.Is(err, rows.ErrDeletedPast)):
 		s.Notes = []string{"The row is not available, because its stream was deleted."}
+	case s.CountCapped && (isAbsent || errors.Is(err, rows.ErrDeletedPast)):
+		s.Notes = []string{"The row is not available: either it did not exist, or its events were deleted since."}
 	case isAbsent, errors.Is(err, rows.ErrDeletedPast): // if so, the deleted events all followed the decision
 		s.Row = &api.DecisionRow{Projection: name, Key: key, State: live.Definition().Init}
+	case err != nil && replay.Err() != nil:
+		s.Notes = []string{fmt.Sprintf("The row took too long to recompute. Read it at position %d with a longer timeout.", d.asOf)}
 	case err != nil:
 		return err
 	case row.Row.Failed != nil:
@@ -80,6 +87,9 @@ func (d *Decision) notes(s *api.DecisionSummary) (notes []string) {
 		notes = append(notes, "The event was erased, and with it any record of what its author read.")
 	case s.DecidedOn == nil:
 		notes = append(notes, "The author did not record what it read.")
+	}
+	if s.CountCapped {
+		notes = append(notes, "The selection is large, so only its newest events were counted and checked for later changes.")
 	}
 	for _, change := range []struct {
 		events uint64
@@ -107,16 +117,23 @@ func (d *Decision) notes(s *api.DecisionSummary) (notes []string) {
 	return notes
 }
 
-// compensations returns the positions of the events that compensate the decided event.
-func (d *Decision) compensations(ctx context.Context) (positions []uint64, err error) {
-	e := &d.event
-	if e.ID == "" {
-		return nil, nil
+// addCompensations adds the events that compensate the decided event to s. They have no index, so it scans the stream.
+func (d *Decision) addCompensations(ctx context.Context, s *api.DecisionSummary) error {
+	if d.event.ID == "" {
+		return nil
 	}
-	later := fsm.Selection{Filter: event.Filter{Stream: e.Stream, Compensates: e.ID}, After: e.Position}
-	err = d.view.Each(ctx, later, func(e *event.Event) (bool, error) {
-		positions = append(positions, e.Position)
-		return len(positions) < maxCompensations, nil
+	b := newBudget(ctx)
+	later := fsm.Selection{Filter: event.Filter{Stream: d.event.Stream}, After: d.event.Position}
+	return d.view.Each(ctx, later, func(e *event.Event) (bool, error) {
+		if b.isSpent() {
+			s.CompensationsCapped = true
+			s.Notes = append(s.Notes, fmt.Sprintf("The stream is long, so it was searched for compensations only up to position %d.", e.Position-1))
+			return false, nil
+		}
+		b.scanned++
+		if e.Compensates == d.event.ID {
+			s.CompensatedBy = append(s.CompensatedBy, e.Position)
+		}
+		return len(s.CompensatedBy) < maxCompensations, nil
 	})
-	return positions, err
 }

@@ -15,17 +15,29 @@ const maxUndated = 1 << 15
 type tally struct {
 	*Decision
 	ctx     context.Context
+	budget  budget
 	counts  *api.DecisionSummary
 	upcast  []string // the types with a newer schema
 	undated []uint64 // deleted events, which the author read only if their deletion followed the decision
 }
 
 func (d *Decision) newTally(ctx context.Context, counts *api.DecisionSummary) *tally {
-	return &tally{Decision: d, ctx: ctx, counts: counts, upcast: d.catalog.TypesChangedAfter(d.asOf)}
+	return &tally{Decision: d, ctx: ctx, budget: newBudget(ctx), counts: counts, upcast: d.catalog.TypesChangedAfter(d.asOf)}
+}
+
+// charge charges an event to the budget. It returns false once the budget is spent.
+func (t *tally) charge() (more bool) {
+	t.counts.CountCapped = t.budget.isSpent()
+	t.budget.scanned++
+	return !t.counts.CountCapped
 }
 
 // add counts a selected event. The counts are complete only after flush.
 func (t *tally) add(e *event.Event) (more bool, err error) {
+	more = t.charge()
+	if !more {
+		return false, nil
+	}
 	isDeleted := t.view.Deletions.Deleted(e.Position)
 	isOfRow := t.record.row != rowKey{}
 	if !isDeleted || isOfRow { // a row keeps the effects of truncated events, so their changes affect it too

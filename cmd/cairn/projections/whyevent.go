@@ -134,6 +134,8 @@ func (e *explanation) text(position uint64) string {
 		line("There was no row, so the state was %s", e.Row.State)
 	case e.DecidedOn == nil:
 		line("Earlier events of its stream are listed, if there are any.")
+	case e.CountCapped:
+		line("The selection had at least %s.", words.Counted(e.Count, "event"))
 	case len(e.Missing) == 0 && !e.Redefined:
 		line("The selection had %s.", words.Counted(e.Count, "event"))
 	}

@@ -12,7 +12,7 @@ import { count, number } from "./words.js";
  * @typedef {import("./feed.js").Event} Event
  * @typedef {{ items?: { types?: string[], tags?: string[] }[], category?: string, streams?: string[], stream_prefix?: string }} Query
  * @typedef {{ streams?: string[], query?: Query, row?: { projection: string, key: string } }} Selection
- * @typedef {{ as_of: number, decided_on?: Selection, row?: { state: any, exists: boolean }, count: number, notes?: string[],
+ * @typedef {{ as_of: number, decided_on?: Selection, row?: { state: any, exists: boolean }, count: number, count_capped?: boolean, notes?: string[],
  *   compensated_by?: number[] }} Summary
  * @typedef {{ summary: Summary, events: Event[], next?: number }} Decision
  */
@@ -49,7 +49,8 @@ export async function corrections({ stream, compensates }, decision, signal) {
 /** Renders what an event was decided on. @param {Event} event @param {Decision} decision @param {AbortSignal} signal */
 export function decidedOn(event, decision, signal) {
   const { as_of: asOf, decided_on: selection, row, count: read, notes = [] } = decision.summary;
-  const total = selection && !selection.row && (read > 0 || notes.length === 0) && `: ${count(read, "event")}`;
+  const bound = decision.summary.count_capped ? "at least " : "";
+  const total = selection && !selection.row && (read > 0 || notes.length === 0) && `: ${bound}${count(read, "event")}`;
   return h(
     "div",
     { role: "group", "aria-label": "Decided on", class: "decision" },
