@@ -25,7 +25,7 @@ func (d Decider[S]) Record(c *Client, events []event.Event) ([]event.Event, erro
 	for i := range events {
 		events[i].Meta, err = withRecord(events[i].Meta, record)
 		if err != nil {
-			return nil, fmt.Errorf("record the decision: the Meta of event %d must be a JSON object: %w", i, err)
+			return nil, fmt.Errorf("record the decision: the Meta of event %d: %w", i, err)
 		}
 	}
 	return events, nil
@@ -55,12 +55,26 @@ func withRecord(meta []byte, record jsontext.Value) ([]byte, error) {
 	var fields map[string]jsontext.Value
 	if len(meta) > 0 {
 		if err := json.Unmarshal(meta, &fields); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("must be a JSON object: %w", err)
 		}
 	}
 	if fields == nil {
 		fields = map[string]jsontext.Value{}
 	}
+	if own, ok := fields[event.MetaDecidedOn]; ok && !isRecord(own) {
+		return nil, fmt.Errorf("RecordDecisions would overwrite its field %q: rename the field, or turn the option off", event.MetaDecidedOn)
+	}
 	fields[event.MetaDecidedOn] = record
 	return json.Marshal(fields, json.Deterministic(true))
+}
+
+// isRecord distinguishes a record from an application's own field of the same name, such as a date.
+func isRecord(v jsontext.Value) bool {
+	var record struct {
+		Streams []string       `json:"streams"`
+		Query   map[string]any `json:"query"`
+		Row     map[string]any `json:"row"`
+	}
+	err := json.Unmarshal(v, &record, json.RejectUnknownMembers(true))
+	return err == nil && (record.Streams != nil || record.Query != nil || record.Row != nil)
 }

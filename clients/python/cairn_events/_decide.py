@@ -60,11 +60,23 @@ def decided_writes(returned: Write | Iterable[Write] | None) -> Writes:
     return writes
 
 
+def _is_record(value: object) -> bool:
+    """Distinguish a record that was copied from another event from an application's own decided_on, such as a date."""
+    if not isinstance(value, dict) or not value:
+        return False
+    kinds: dict[str, type] = {"streams": list, "query": dict, "row": dict}
+    if not all(name in kinds and isinstance(part, kinds[name]) for name, part in value.items()):
+        return False
+    return all(isinstance(stream, str) for stream in value.get("streams", ()))
+
+
 def _recorded(event: Event, source: Source) -> Event:
     """Return a copy of an event with the selection of its decision."""
     meta: Any = event.meta or {}
     if not isinstance(meta, dict):  # such as a dataclass, which an append converts
         meta = json.loads(encode(meta), parse_float=Decimal)
+    if "decided_on" in meta and not _is_record(meta["decided_on"]):
+        raise ValueError('record_decisions would overwrite meta["decided_on"]: rename the field, or turn the option off')
     return replace(event, meta={**meta, "decided_on": source.selection()})
 
 

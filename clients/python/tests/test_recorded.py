@@ -37,3 +37,16 @@ class Recorded(unittest.TestCase):
                 client.decide(row=("note", "note-1"), decide=count_on)
             want = [{"model": "m", "decided_on": {"streams": ["note-1"]}}, {"decided_on": {"row": {"projection": "note", "key": "note-1"}}}, None]
             self.assertEqual(want, [event.meta for event in cairn.read("note-1")])
+
+    def test_replaces_only_records(self) -> None:
+        need_cairn()
+        with start_node() as url, Cairn(url, token="", record_decisions=True) as cairn:
+            def decide(value: object) -> None:
+                noted = Event("Noted", {}, meta={"decided_on": value})
+                cairn.decide("note-1", begin=int, fold=lambda n, _: n + 1, decide=lambda _: noted)
+
+            for own in ("2026-03-01", None, {"row": 7}, {"streams": [1]}, {"streams": ["b"], "by": "ann"}):
+                with self.assertRaisesRegex(ValueError, "decided_on"):
+                    decide(own)
+            decide({"streams": ["b"], "query": {}})
+            self.assertEqual([{"decided_on": {"streams": ["note-1"]}}], [event.meta for event in cairn.read("note-1")])

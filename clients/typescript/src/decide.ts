@@ -65,6 +65,16 @@ interface Outcome extends Writes {
   refusal?: unknown;
 }
 
+/** Distinguishes a record that was copied from another event from an application's own `decided_on`, such as a date. */
+function isRecord(value: unknown): boolean {
+  const isObject = (part: unknown): part is object => typeof part === "object" && part !== null && !Array.isArray(part);
+  const isPart = ([name, part]: [string, unknown]) =>
+    name === "streams"
+      ? Array.isArray(part) && part.every((stream) => typeof stream === "string")
+      : (name === "query" || name === "row") && isObject(part);
+  return isObject(value) && Object.keys(value).length > 0 && Object.entries(value).every(isPart);
+}
+
 export async function outcomeOf<E extends AnyEvent, S>(
   decider: AnyDecider<E, S>,
   source: StateSource<S>,
@@ -76,6 +86,8 @@ export async function outcomeOf<E extends AnyEvent, S>(
     source.held.state = state;
     const writes = writesOf(decided);
     if (!source.record) return writes;
+    if (writes.events.some(({ meta }) => meta?.["decided_on"] !== undefined && !isRecord(meta["decided_on"])))
+      throw new TypeError("recordDecisions would overwrite meta.decided_on: rename the field, or turn the option off");
     const events = writes.events.map((event) => ({ ...event, meta: { ...event.meta, decided_on: source.record } }));
     return { ...writes, events };
   } catch (refusal) {
