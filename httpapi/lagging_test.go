@@ -177,7 +177,7 @@ func TestBehind_Processes(t *testing.T) {
 		b.Do("PUT", "/v1/groups/fulfil", `{"match":{"types":["Placed"]},"key":"tag:order"}`, apitest.IsJSON).Check(t, 201)
 		b.Post(orderEvents, `{"type":"Placed","tags":["order:1"]}`).Check(t, 201)
 		delivery := b.lease(t, "fulfil")
-		report(b, delivery, `"opens":true`).Check(t, 400, "no processes")
+		report(b, delivery, `"opens":true`).Check(t, 400, "no workflows")
 		b.misses(func() { b.Do("PUT", "/v1/processes/fulfil", definition, apitest.IsJSON).Check(t, 204) })
 		report(b, delivery, `"opens":true`).Check(t, 200)
 	})

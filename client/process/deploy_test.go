@@ -166,7 +166,7 @@ func TestDeploy_EarlierFailure(t *testing.T) {
 	}
 	d := newDiary(t, shop)
 	d.deploy(func(*diary, *Process) error { return Failure("out of stock") })
-	clienttest.ErrorContains(t, d.test.Append(clienttest.OrderEvent("OrderCancelled")), "fails before Charged, which the process has done")
+	clienttest.ErrorContains(t, d.test.Append(clienttest.OrderEvent("OrderCancelled")), "fails before Charged, which the workflow has done")
 	d.deploy(func(d *diary, p *Process) error { // the same applies if an inserted wait times out
 		if p.WaitFor(time.Hour, "OrderPlaced") == nil {
 			return Failure("not confirmed")

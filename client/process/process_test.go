@@ -440,9 +440,9 @@ func TestProcess_Mistakes(t *testing.T) {
 		{"the same of a step that must not be repeated", func(p *Process) error {
 			_, err := DoOnce(p, "Read", note(strings.Repeat("x", event.MaxData)))
 			return err
-		}, event.Event{}, "type cairn process retry fulfil order:7 with a --result that can be stored: the step isn't done again"},
+		}, event.Event{}, "type cairn workflow retry fulfil order:7 with a --result that can be stored: the step isn't done again"},
 		{"a type that it doesn't hear", func(p *Process) error { p.Wait("PaymentRecieved"); return nil }, event.Event{}, "PaymentRecieved, which is not among the types that fulfil hears"},
-		{"a type of this package", func(p *Process) error { _, err := Do(p, "fulfil.Ended", note("")); return err }, event.Event{}, "belong to processes"},
+		{"a type of this package", func(p *Process) error { _, err := Do(p, "fulfil.Ended", note("")); return err }, event.Event{}, "belong to workflows"},
 		{"two tags", waits, two, "tags order:7 and order:8"},
 		{"no tag", waits, event.Event{Type: "OrderPlaced"}, "no tag that begins with order:"},
 		{"a step fails the test", func(p *Process) error {

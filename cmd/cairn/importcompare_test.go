@@ -28,7 +28,7 @@ func TestImport_DryRunCounts(t *testing.T) {
 		want := `cairn: line 1: the columns are No | Total, with the separator ","; --separator names another one
 cairn: line 6: conflict: stream "order-4" gets another event with this id from line 5
 cairn: line 3: conflict: stream "order-2" has another event with this id, at position 3
-cairn: 7 events up to line 8: 2 new, 2 in the log already, 1 erased (--erased-anew appends them again), 2 refused, because another event has the id; nothing was appended
+cairn: 7 events up to line 8: 2 new, 2 in the log already, 1 erased (--erased-anew appends them again), 2 rejected, because another event has the id; nothing was appended
 `
 		if code != 1 || errs != want || strings.Count(out, "\n") != 7 || len(f.events()) != before {
 			t.Errorf("%d others: exit %d, %s%s", others, code, out, errs)

@@ -155,7 +155,7 @@ func TestImport_RowsOfRelease04(t *testing.T) {
 	} {
 		f.ok(t, test.events, "import")
 		args := append([]string{writeFile(t, "a.csv", test.file), "--type", "T"}, test.args...)
-		if _, _, errs := f.imported(t, "", append(args, "--dry-run")...); !strings.Contains(errs, ": 0 new, ") || strings.Contains(errs, "refused") {
+		if _, _, errs := f.imported(t, "", append(args, "--dry-run")...); !strings.Contains(errs, ": 0 new, ") || strings.Contains(errs, "rejected") {
 			t.Errorf("%q: %s", test.file, errs)
 		}
 		if code, out, errs := f.imported(t, "", args...); code != 0 || !strings.HasPrefix(out, `{"appended":0,`) {

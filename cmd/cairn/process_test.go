@@ -91,7 +91,7 @@ func TestProcess(t *testing.T) {
 	fails("order:7 has nothing to be tried again: waits for Paid", "retry", "fulfil", "order:7")
 	add("Paid", "order:7")
 	soon("order:7  ")
-	soon("needs intervention: nobody knows whether Booked has happened: no answer. Find out, and type cairn process retry fulfil order:7 with its --result, or with --not-done")
+	soon("needs intervention: nobody knows whether Booked has happened: no answer. Find out, and type cairn workflow retry fulfil order:7 with its --result, or with --not-done")
 	fails("give its --result, or --not-done", "retry", "fulfil", "order:7")
 	fails("must be JSON", "retry", "fulfil", "order:7", "--result", "14A")
 	fails("doesn't sleep", "wake", "fulfil", "order:7")
@@ -102,7 +102,7 @@ func TestProcess(t *testing.T) {
 	soon("Booked      waits for Paid\n")
 	ok("runs up to its wait again", "wake", "fulfil", "order:7")
 	ok("order:7 has ended", "end", "fulfil", "order:7", "--reason", "Ann has called")
-	fails("order:7 has no process that has not ended", "end", "fulfil", "order:7")
+	fails("order:7 has no workflow that has not ended", "end", "fulfil", "order:7")
 	if out := n.ok(t, "", "read", "fulfil-7", "-o", "text"); !strings.Contains(out, `Booked          "15B" #order:7 #customer:1`) || !strings.Contains(out, `{"failure":"Ann has called"} #order:7 #customer:1`) {
 		t.Errorf("the stream has\n%s", out)
 	}

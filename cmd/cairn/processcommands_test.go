@@ -26,7 +26,7 @@ func TestProcessTell_BeforeAnyWorker(t *testing.T) {
 	n.add("order-8", "OrderPlaced", "order:8")
 	n.expect(n.says("process cancel fulfil order:7 --reason late"), "order:7 is cancelled before it has begun")
 	n.expect(n.ok(t, "", "process", "end", "fulfil", "order:8"), `"state":"not-begun"`, "has ended")
-	if code, _, errs := n.run(t, "", "process", "end", "fulfil", "order:9"); code != 1 || !strings.Contains(errs, "order:9 has no process") {
+	if code, _, errs := n.run(t, "", "process", "end", "fulfil", "order:9"); code != 1 || !strings.Contains(errs, "order:9 has no workflow") {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 	n.work(n.fulfil())

@@ -168,7 +168,7 @@ func TestProcessCancel(t *testing.T) {
 	n.soon("process list fulfil", "order:8", "needs intervention", "no van")
 	said := n.says("process cancel fulfil order:8 --reason late")
 	n.expect(said, "nothing is undone yet, because it needs a person", "no van")
-	n.expect(said, "cairn process retry fulfil order:8")
+	n.expect(said, "cairn workflow retry fulfil order:8")
 	n.expectNo(n.says("read fulfil-8"), "Released")
 	n.broken.Store(false)
 	n.says("process retry fulfil order:8")

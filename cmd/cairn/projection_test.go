@@ -168,7 +168,7 @@ func TestProjection_TryRejected(t *testing.T) {
 	n.append(event.Event{Stream: "order-a", Type: "OrderPlaced", ID: "a"})
 	for definition, want := range map[string]int{`{"name":"p"}`: 0, `{"name":"p","when":{"*":"{'n': event.data.no}"}}`: cli.ExitError} {
 		code, out, errs := n.run(t, definition, "projection", "try", "-f", "-")
-		if code != want || !strings.HasPrefix(out, `{"rows":`) || strings.Contains(errs, "would refuse") != (want != 0) {
+		if code != want || !strings.HasPrefix(out, `{"rows":`) || strings.Contains(errs, "would reject") != (want != 0) {
 			t.Errorf("%s: exit %d, %s%s", definition, code, out, errs)
 		}
 		if code, _, errs := n.run(t, definition, "projection", "apply", "-f", "-"); code != want {

@@ -199,7 +199,7 @@ func TestSchema_CheckAgreesWithPut(t *testing.T) {
 	if code, _, errs := f.run(t, "", "schema", "put", "Paid", "1", "-f", cents); code != 1 || !strings.Contains(errs, why) {
 		t.Errorf("put: exit %d, %s", code, errs)
 	}
-	if code, _, errs := f.run(t, "", "schema", "check", "Paid", "-f", cents); code != 1 || !strings.Contains(errs, "'cairn schema put' would refuse the schema: "+why) {
+	if code, _, errs := f.run(t, "", "schema", "check", "Paid", "-f", cents); code != 1 || !strings.Contains(errs, "'cairn schema put' would reject the schema: "+why) {
 		t.Errorf("check: exit %d, %s", code, errs)
 	}
 	unknown := files(t, `{"schema":{"format":"iban"},"assert_format":true}`)[0]

@@ -39,7 +39,7 @@ func TestSchema_CheckOfATeam(t *testing.T) {
 	}{
 		{"billing.Paid", `{"schema":{"type":"object"}}`, 0, "are checked: billing-* news"},
 		{"billing.Shared", `{"schema":{"type":"object"}}`, 1, "4 of 4 events don't match"},
-		{"billing.Shared", `{"schema":{}}`, 1, "would refuse the schema"},
+		{"billing.Shared", `{"schema":{}}`, 1, "would reject the schema"},
 	} {
 		code, stdout, stderr := n.run(t, c.schema, "schema", "check", c.typ, "-f", "-")
 		if code != c.code || !strings.Contains(stderr, c.says) || strings.Contains(stdout+stderr, "SECRET") {

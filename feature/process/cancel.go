@@ -94,7 +94,7 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 			backlog.Lost = false
 		}
 		if last < t.cancelled.position && backlog.hidesStep(last, t.lost) {
-			reason := fmt.Sprintf("the process is cancelled, and nobody knows whether %s has happened, because its worker ended. Find out, and type %s with its --result, or with --not-done",
+			reason := fmt.Sprintf("the workflow is cancelled, and nobody knows whether %s has happened, because its worker ended. Find out, and type %s with its --result, or with --not-done",
 				s.Type, t.retryCommand(t.tag))
 			return t.leaveToPerson(s, notes{Reason: reason})
 		}
@@ -103,7 +103,7 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 }
 
 // EarlierWarning is appended to the response to a cancel command if old workers might ignore the cancellation.
-const EarlierWarning = ". But a worker from before release 0.4 has run these processes, and such workers take no notice of a cancellation: upgrade them, or end the process"
+const EarlierWarning = ". But a worker from before release 0.4 has run these workflows, and such workers take no notice of a cancellation: upgrade them, or end the workflow"
 
 // byEarlierWorker reports whether e was written by a worker from before release 0.4, which applies the workflow rules itself. known is
 // false if e does not reveal that: only Waited events and Waiting events with a deadline do.

@@ -87,9 +87,9 @@ func checkCommand(g *Group, to string, c *api.ProcessCommand) error {
 	invalid := func(field, reason string) error { return &event.InvalidError{Field: field, Reason: reason} }
 	switch id, isTag := strings.CutPrefix(c.Process, g.Key+":"); {
 	case !isTag || id == "":
-		return invalid("process", fmt.Sprintf("processes of %s have tags such as %s:71, not %q", g.Name, g.Key, c.Process))
+		return invalid("process", fmt.Sprintf("workflows of %s have tags such as %s:71, not %q", g.Name, g.Key, c.Process))
 	case to == api.CommandCancel && c.Reason == "":
-		return invalid("reason", "is missing: the process fails with it")
+		return invalid("reason", "is missing: the workflow fails with it")
 	case to != api.CommandCancel && to != api.CommandEnd && c.Reason != "":
 		return invalid("reason", "only cancel and end have one")
 	case to != api.CommandRetry && (len(c.Result) > 0 || c.NotDone):
@@ -112,7 +112,7 @@ func (c *command) decide() error {
 func (c *command) unfit() error {
 	switch {
 	case c.state == "" || c.ended:
-		return c.refuse("has no process that has not ended; 'cairn read %s' shows what it did", Quote(c.Stream(c.tag)))
+		return c.refuse("has no workflow that has not ended; 'cairn read %s' shows what it did", Quote(c.Stream(c.tag)))
 	case c.to == api.CommandWake:
 		return c.refuse("doesn't sleep: %s", c.now())
 	}

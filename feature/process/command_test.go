@@ -42,7 +42,7 @@ func TestTell(t *testing.T) {
 		lost    = `{"failure":"lost"}`
 		noSleep = "doesn't sleep"
 		noRetry = "nothing to be tried again"
-		over    = "no process that has not ended"
+		over    = "no workflow that has not ended"
 	)
 	for _, test := range []struct{ state, to, says, effects, ending string }{
 		{api.ProcessNotBegun, "cancel", "it does no step", "", cancelled},

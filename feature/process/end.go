@@ -22,7 +22,7 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 	}
 	for _, o := range slices.Backward(t.ahead()) {
 		if o.step != "" && o.failure == nil && !t.isAmong(o.step, f.Undo...) {
-			return t.otherVersion(o, "the function fails before %s, which the process has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand(t.tag))
+			return t.otherVersion(o, "the function fails before %s, which the workflow has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand(t.tag))
 		}
 	}
 	return nil
@@ -43,7 +43,7 @@ func (t *turn) forgetsNothing(does string, next []string) error {
 		if e := t.returned(o); e != nil {
 			what = e.Type
 		}
-		return park("the function %s before it comes to the %s at position %d, which a wait of the process has returned. Nothing was undone: correct the program, and type %s",
+		return park("the function %s before it comes to the %s at position %d, which a wait of the workflow has returned. Nothing was undone: correct the program, and type %s",
 			does, what, o.Heard, t.retryCommand(t.tag))
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.started)) {

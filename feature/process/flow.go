@@ -263,11 +263,11 @@ func (t *turn) owner(g *Group) (string, error) {
 	case !t.hears(g, e.Type):
 		return "", t.later(e, "this worker's program doesn't hear %s: a newer version has added it to group %s. If none hears it any more, take it out of the group", e.Type, g.Name)
 	case len(tags) > 1:
-		return "", park("the event has the tags %s, and belongs to one process only: append one event for each, and drop this one", strings.Join(tags, " and "))
+		return "", park("the event has the tags %s, and belongs to one workflow only: append one event for each, and drop this one", strings.Join(tags, " and "))
 	case len(tags) == 1:
 		return tags[0], nil
 	case g.isAmong(e.Type, t.report.Begins):
-		return "", park("the event begins a process, and has no tag that begins with %s:", g.Key)
+		return "", park("the event begins a workflow, and has no tag that begins with %s:", g.Key)
 	}
 	return "", done
 }
@@ -362,7 +362,7 @@ func (t *turn) overtaken() (api.ProcessReply, error) {
 			return api.ProcessReply{}, nil
 		}
 	}
-	return api.ProcessReply{}, cmp.Or(t.checkOpen(), retry(0, "the process has gone on meanwhile"))
+	return api.ProcessReply{}, cmp.Or(t.checkOpen(), retry(0, "the workflow has gone on meanwhile"))
 }
 
 // leave is an error that instructs the worker to exit the workflow function.
@@ -374,7 +374,7 @@ var (
 	done    = &leave{api.ProcessLeave{How: api.LeaveDone}}
 	settled = &leave{api.ProcessLeave{How: api.LeaveSettled}}
 
-	errOvertaken = errors.New("the stream of the process has gone on")
+	errOvertaken = errors.New("the stream of the workflow has gone on")
 )
 
 func park(format string, args ...any) error {

@@ -105,7 +105,7 @@ func (h *history) catchUp(ctx context.Context, log Reader, delivered *event.Even
 		err = h.begin(ctx, log, &fresh[0], begins)
 	case h.last > 0:
 	case len(fresh) > 0 && fresh[0].Version == 1:
-		return park("stream %s has events, and is not that of a process: give the processes another name than %s, which is a category of other streams", h.stream, h.Name)
+		return park("stream %s has events, and is not that of a workflow: give the workflows another name than %s, which is a category of other streams", h.stream, h.Name)
 	case len(fresh) > 0:
 		return park("the beginning of stream %s was deleted: delete the rest, too, or append %s", h.stream, h.Own(TypeEnded))
 	case !h.isAmong(delivered.Type, begins):
@@ -394,14 +394,14 @@ func (h *history) form(o *outcome) api.ProcessOutcome {
 
 func decode(e *event.Event, to any) error {
 	if err := json.Unmarshal(e.Data, to); err != nil {
-		return park("event %s in stream %s has other data than processes write: %v", e.ID, e.Stream, err)
+		return park("event %s in stream %s has other data than workflows write: %v", e.ID, e.Stream, err)
 	}
 	return nil
 }
 
 // erased parks the delivery, because the workflow cannot continue without the erased data of e.
 func erased(e *event.Event) error {
-	return park("the data of event %s in stream %s were erased, and the process needs them: 'cairn process end' ends it", e.ID, e.Stream)
+	return park("the data of event %s in stream %s were erased, and the workflow needs them: 'cairn workflow end' ends it", e.ID, e.Stream)
 }
 
 func refusalOf(err error) *Refusal {

@@ -35,7 +35,7 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	}
 	goesOn := !s.Undoes && t.cancelled == nil
 	if undone := t.undoing(); undone != nil && goesOn && len(t.ahead()) == 0 {
-		return none, park("the process has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the process", undone.step, s.Type)
+		return none, park("the workflow has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the workflow", undone.step, s.Type)
 	}
 	if doubt := t.doubt(s); doubt != "" && !t.allowed[id] {
 		reason := fmt.Sprintf("%s. Correct the program, and type %s. To have the step done as it is, add --not-done", doubt, t.retryCommand(t.tag))
@@ -49,7 +49,7 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 
 func (t *turn) checkType(s *api.ProcessStep) error {
 	if strings.HasPrefix(s.Type, t.Own("")) {
-		return park("a step can't have the type %s: those that begin with %s belong to processes", s.Type, t.Own(""))
+		return park("a step can't have the type %s: those that begin with %s belong to workflows", s.Type, t.Own(""))
 	}
 	return nil
 }
@@ -60,14 +60,14 @@ func (t *turn) doubt(s *api.ProcessStep) string {
 		return ""
 	}
 	if t.cancelled != nil {
-		return fmt.Sprintf("the process is cancelled, and a new version of the program does %s before it has named all that is to be undone", s.Type)
+		return fmt.Sprintf("the workflow is cancelled, and a new version of the program does %s before it has named all that is to be undone", s.Type)
 	}
 	ahead := t.ahead()
 	var before *outcome // last step at or before the replay position
 	for _, o := range t.outcomes {
 		switch {
 		case t.isAmong(o.step, s.Type) && !o.late:
-			return fmt.Sprintf("a new version of the program does another %s before the place where the process is, so nobody knows which of them was done: give the new step a type of its own", s.Type)
+			return fmt.Sprintf("a new version of the program does another %s before the place where the workflow is, so nobody knows which of them was done: give the new step a type of its own", s.Type)
 		case t.isAmong(o.step, s.Type) && o.Late > 0 && o.Late != t.place:
 			return inLoop(s)
 		case o.step != "" && o.Position <= t.place && !o.late:
@@ -80,7 +80,7 @@ func (t *turn) doubt(s *api.ProcessStep) string {
 	if at, found := t.find(t.place); found && t.outcomes[at].step == "" && t.outcomes[at].Heard == 0 {
 		for _, o := range ahead {
 			if e := t.returned(o); e != nil && t.isAmong(e.Type, t.outcomes[at].For...) {
-				return fmt.Sprintf("a new version of the program does %s because no %s came in time, but a later wait of the process has got one: do it only 'from now on'", s.Type, e.Type)
+				return fmt.Sprintf("a new version of the program does %s because no %s came in time, but a later wait of the workflow has got one: do it only 'from now on'", s.Type, e.Type)
 			}
 		}
 	}
@@ -149,7 +149,7 @@ func (t *turn) fail(s *api.ProcessStep, why string) (api.ProcessReply, error) {
 	e := t.event(TypeFailed, id, failedData{s.Type, why}, t.lateness())
 	reply, err := t.storeStep(event.Append{Events: []event.Event{e}}, api.ProcessOutcome{Step: s.Type, N: s.N, Failure: &why})
 	if refusalOf(err) != nil {
-		err = park("an event of the process can't be stored: %v", err)
+		err = park("an event of the workflow can't be stored: %v", err)
 	}
 	return reply, err
 }
@@ -191,7 +191,7 @@ func (t *turn) staysAhead() bool {
 
 // retryCommand returns the CLI command that resumes the workflow.
 func (g *Group) retryCommand(tag string) string {
-	return "cairn process retry " + g.Name + " " + Quote(tag)
+	return "cairn workflow retry " + g.Name + " " + Quote(tag)
 }
 
 var plain = regexp.MustCompile(`^[\w.:/-]+$`)

@@ -89,7 +89,7 @@ func (t *turn) mustStore(with extras, events ...event.Event) (event.Event, error
 	e, err := t.store(with, events...)
 	switch {
 	case refusalOf(err) != nil:
-		return e, park("an event of the process can't be stored: %v", err)
+		return e, park("an event of the workflow can't be stored: %v", err)
 	case err == nil && with.settles:
 		return e, settled
 	}

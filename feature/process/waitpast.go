@@ -24,7 +24,7 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 	e := t.returned(o)
 	switch {
 	case o.wasUp() && !q.given:
-		return nil, park("the time of the wait for %q was up, and now the program waits without a limit: give the wait one again, or end the process", q.For)
+		return nil, park("the time of the wait for %q was up, and now the program waits without a limit: give the wait one again, or end the workflow", q.For)
 	case o.Heard == 0:
 		return &f, nil
 	case e == nil:

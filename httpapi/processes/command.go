@@ -47,7 +47,7 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 			answer.Done += process.EarlierWarning
 		}
 		if to == api.CommandCancel && s.Reads.ClusterVersion() < event.ClusterVersionCancellations {
-			answer.Done += ". But the cluster's upgrade is not complete, and older nodes let a process continue until its next wait"
+			answer.Done += ". But the cluster's upgrade is not complete, and older nodes let a workflow continue until its next wait"
 		}
 		return x.AnswerApplied(http.StatusOK, &answer)
 	})
@@ -65,7 +65,7 @@ func (s *Service) End(ctx context.Context, x *request.Exchange, name string, c *
 		return false, nil
 	}
 	if refusal, ok := errors.AsType[*process.Refusal](err); ok {
-		return false, request.Problemf(api.CodeConditionFailed, "process %s of %s cannot be ended: %v; remove the cause and repeat the request", c.Process, name, refusal)
+		return false, request.Problemf(api.CodeConditionFailed, "workflow %s of %s cannot be ended: %v; remove the cause and repeat the request", c.Process, name, refusal)
 	}
 	return err == nil && answer.State != api.ProcessEnded, err
 }
@@ -78,7 +78,7 @@ func (s *Service) open(ctx context.Context, x *request.Exchange, name string) (*
 	}
 	all := s.workflows.Of(g)
 	if all == nil {
-		return nil, nil, request.Problemf(api.CodeInvalidRequest, "group %s runs no processes", name)
+		return nil, nil, request.Problemf(api.CodeInvalidRequest, "group %s runs no workflows", name)
 	}
 	log, err := s.logOf(ctx, x, g)
 	return log, all, err

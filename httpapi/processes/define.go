@@ -36,7 +36,7 @@ func (s *Service) define(x *request.Exchange, name string) error {
 // Define creates or extends the consumer group of a workflow, and creates the projection that lists its instances.
 func (s *Service) Define(ctx context.Context, x *request.Exchange, name string, d *api.ProcessDefinition) error {
 	if err := process.Check(name, d); err != nil {
-		return request.Problemf(api.CodeInvalidRequest, "definition of process %s: %v", name, err)
+		return request.Problemf(api.CodeInvalidRequest, "definition of workflow %s: %v", name, err)
 	}
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 	}
 	if !mayChange {
 		p := x.Access.Missing("admin")
-		p.Detail = fmt.Sprintf("group %s doesn't deliver all events that the processes subscribe to, and this token can't change it. An admin must run:\ncairn process define %[1]s --key %s --begins %s%s",
+		p.Detail = fmt.Sprintf("group %s doesn't deliver all events that the workflows subscribe to, and this token can't change it. An admin must run:\ncairn workflow define %[1]s --key %s --begins %s%s",
 			name, process.Quote(d.Key), process.Quote(d.Begins), flags("--hears", d.Hears))
 		return p
 	}
@@ -145,9 +145,9 @@ func checkGroup(g *group.Group, d *api.ProcessDefinition) error {
 	m := &g.Match
 	switch {
 	case g.Key != "tag:"+d.Key:
-		return request.Problemf(api.CodeInvalidRequest, "group %s has the key %s, and the processes have tag:%s: give them another name", g.Name, g.Key, d.Key)
+		return request.Problemf(api.CodeInvalidRequest, "group %s has the key %s, and the workflows have tag:%s: give them another name", g.Name, g.Key, d.Key)
 	case len(m.Types) == 0 || m.Category != "" || m.StreamPrefix != "" || len(m.Streams) > 0 || len(m.Tags) > 0:
-		return request.Problemf(api.CodeInvalidRequest, "group %s must select events by their types alone, but has the match %s. If only these processes use it, an admin can run:\n"+
+		return request.Problemf(api.CodeInvalidRequest, "group %s must select events by their types alone, but has the match %s. If only these workflows use it, an admin can run:\n"+
 			"cairn group put %[1]s --key %[3]s%s --lease %s --attempts %d --on-failure %s",
 			g.Name, g.MatchForm(), process.Quote(g.Key), flags("--type", process.Types(g.Name, d, nil)), g.Lease, g.Attempts, g.OnFailure)
 	}
@@ -165,7 +165,7 @@ func (s *Service) checkName(ctx context.Context, name string) error {
 		if e.Version > 1 || strings.HasPrefix(e.Type, name+".") {
 			return false, nil
 		}
-		return false, request.Problemf(api.CodeInvalidRequest, "processes have streams such as %s-71, and other events are in such streams already: give the processes another name", name)
+		return false, request.Problemf(api.CodeInvalidRequest, "workflows have streams such as %s-71, and other events are in such streams already: give the workflows another name", name)
 	})
 }
 

@@ -46,7 +46,7 @@ func (s *Service) report(x *request.Exchange, name string) error {
 		g = s.Reads.Groups().Find(name)
 		workflow = s.workflows.Of(g)
 		if workflow == nil {
-			return request.Problemf(api.CodeInvalidRequest, "group %s runs no processes: define them with PUT /v1/processes/%[1]s", name)
+			return request.Problemf(api.CodeInvalidRequest, "group %s runs no workflows: define them with PUT /v1/processes/%[1]s", name)
 		}
 		return nil
 	})

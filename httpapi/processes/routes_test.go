@@ -45,14 +45,14 @@ func TestRoutes_BadInput(t *testing.T) {
 		{"POST ship/report", `{` + delivery + `}`, 404, "ship"},
 		{"POST fulfil/cancel", `{"process":"order:1"}`, 400, "reason: is missing"},
 		{"POST fulfil/end", `{"process":"1"}`, 400, "have tags such as order:71"},
-		{"POST fulfil/end", `{"process":"order:2"}`, 409, "order:2 has no process"},
+		{"POST fulfil/end", `{"process":"order:2"}`, 409, "order:2 has no workflow"},
 		{"POST fulfil/end", `{"process":"order:1","not_done":true}`, 400, "only retry has"},
 		{"POST fulfil/wake", `{"process":"order:1","reason":"now"}`, 400, "only cancel and end"},
 		{"POST fulfil/wake", `{"process":"order:1"}`, 409, "no worker has reached it yet"},
 		{"POST fulfil/retry", `{"process":"order:1","result":1,"not_done":true}`, 400, "done with a result, or it is not done"},
-		{"POST mailer/end", `{"process":"order:1"}`, 400, "group mailer runs no processes"},
+		{"POST mailer/end", `{"process":"order:1"}`, 400, "group mailer runs no workflows"},
 		{"POST ship/end", `{"process":"order:1"}`, 404, "ship"},
-		{"GET mailer/cancellations", "", 400, "group mailer runs no processes"},
+		{"GET mailer/cancellations", "", 400, "group mailer runs no workflows"},
 		{"GET ship/cancellations", "", 404, "ship"},
 	} {
 		method, path, _ := strings.Cut(c.request, " ")
@@ -93,7 +93,7 @@ func TestRoutes_Permissions(t *testing.T) {
 
 		s.put(fulfil, definition, worker).Check(t, 204)
 		s.put(fulfil, `{"key":"order","begins":"Placed","hears":["Shipped"]}`, worker).
-			Check(t, 403, "cairn process define fulfil --key order --begins Placed --hears Shipped")
+			Check(t, 403, "cairn workflow define fulfil --key order --begins Placed --hears Shipped")
 	})
 	const step = `"did":{"type":"Charged","n":0,"also":[{"stream":"account-1","type":"Debited"}]}`
 	r.report(step, worker).Check(t, 200, `"how":"park"`, "append account-1")

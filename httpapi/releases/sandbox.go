@@ -73,7 +73,7 @@ func (s *sandbox) perform(x *request.Exchange, step *api.ReleaseStep) (none api.
 	case "process":
 		var d api.ProcessDefinition
 		if err := cmp.Or(event.CheckName(step.Name), json.Unmarshal(step.Definition, &d, json.RejectUnknownMembers(true))); err != nil {
-			return none, request.Problemf(api.CodeInvalidRequest, "definition of the process: %v", err)
+			return none, request.Problemf(api.CodeInvalidRequest, "definition of the workflow: %v", err)
 		}
 		return none, s.processes.Define(ctx, x, step.Name, &d)
 	}

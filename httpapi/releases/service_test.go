@@ -32,7 +32,7 @@ func TestTry_Refusals(t *testing.T) {
 		{step("schema", "billing.Shared", `{"schema":{}}`), "applies in every stream"},
 		{strings.Join(many, ","), "32"},
 		{step("process", "billing", `{"key":"order","begins":"T"}`) + "," + step("group", "billing", `{"key":"tag:cart"}`), "can't be changed"},
-		{step("process", "billing", `[]`), "definition of the process"},
+		{step("process", "billing", `[]`), "definition of the workflow"},
 		{step("group", "billing", `null`), "must be an object"},
 		{step("projection", "billing X", `{"match":{"category":"billing"}}`), "name"},
 		{step("table", "billing", `{}`), "kind: must be"},

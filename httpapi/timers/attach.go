@@ -238,7 +238,7 @@ func (s *Service) pending(ctx context.Context, x *request.Exchange, ids []string
 		case t.Result != "", t.Append == nil, slices.Contains(positions, t.Position):
 			continue
 		case work.WakesWorkflow(t.Append):
-			return nil, request.Problemf(api.CodeInvalidRequest, "cancel_timers[%d]: is the timeout of a workflow's wait: use 'cairn process wake' to end the wait", i)
+			return nil, request.Problemf(api.CodeInvalidRequest, "cancel_timers[%d]: is the timeout of a workflow's wait: use 'cairn workflow wake' to end the wait", i)
 		}
 		if err := mayChange(x, &t); err != nil {
 			return nil, err

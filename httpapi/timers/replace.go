@@ -24,7 +24,7 @@ func (s *Service) Replace(ctx context.Context, x *request.Exchange, id string, n
 		return api.TimerSet{}, err
 	}
 	if old.Append != nil && work.WakesWorkflow(old.Append) {
-		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "the timeout of a workflow's wait cannot be moved: use 'cairn process wake' to end the wait")
+		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "the timeout of a workflow's wait cannot be moved: use 'cairn workflow wake' to end the wait")
 	}
 	if old.Append != nil {
 		for i, c := range next.Append.Conditions {

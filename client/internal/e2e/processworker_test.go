@@ -182,7 +182,7 @@ func TestWork_Group(t *testing.T) {
 	}
 	all := definition(sleeps.Run)
 	all.Name = "order"
-	clienttest.ErrorContains(t, all.Work(ctx, c, client.WorkOptions{}), "other events are in such streams already: give the processes another name")
+	clienttest.ErrorContains(t, all.Work(ctx, c, client.WorkOptions{}), "other events are in such streams already: give the workflows another name")
 	all.Name = "all"
 	err = all.Work(ctx, c, client.WorkOptions{})
 	if want := `cairn group put all --key tag:order --type OrderPlaced --type all.Woken --type PaymentReceived --type OrderCancelled --lease 7s --attempts 20 --on-failure hold`; err == nil || !strings.HasSuffix(err.Error(), "\n"+want) {
@@ -213,7 +213,7 @@ func TestWork_NarrowToken(t *testing.T) {
 	d.Hears = append(d.Hears, "It's lost")
 	worker := as(token.Secret)
 	err = d.Work(t.Context(), worker, client.WorkOptions{})
-	clienttest.ErrorContains(t, err, "\n"+`cairn process define fulfil --key order --begins OrderPlaced --hears PaymentReceived --hears OrderCancelled --hears 'It'\''s lost'`)
+	clienttest.ErrorContains(t, err, "\n"+`cairn workflow define fulfil --key order --begins OrderPlaced --hears PaymentReceived --hears OrderCancelled --hears 'It'\''s lost'`)
 	clienttest.NoError(t, d.Define(t.Context(), admin))
 	startProcessWorker(t, worker, d)
 	appendOrderEvent(t, admin, 1, "OrderPlaced")

@@ -298,4 +298,4 @@ class Processes(Works, Decides):
             reply: Document = self._caller.decode(response.body)
             held.settled = reply.get("leave", {}).get("how") == "settled"
             return reply | {"log": response.log}
-        raise RetryIn(0, "another worker may hold the lease of the process")
+        raise RetryIn(0, "another worker may hold the lease of the workflow")

@@ -158,7 +158,7 @@ class Run:
         """Call the function, and return how it has ended. Once it was left, it makes no difference what it returns or raises."""
         try:
             if inspect.isgenerator(await answer_of(self._worker.function(self))):
-                raise TypeError("the process function contains a yield, so it has not run")
+                raise TypeError("the workflow function contains a yield, so it has not run")
         except BaseException as raised:
             errors = _members(raised)
             if not all(isinstance(one, (Exception, Left)) for one in errors):
@@ -167,7 +167,7 @@ class Run:
                 error = errors[0] if len(errors) == 1 else raised
                 if isinstance(error, Failure):
                     return {"failure": reason_of(error, False)}
-                self._leave(error if isinstance(error, Exception) else Park("the function used the handle of a different process"))
+                self._leave(error if isinstance(error, Exception) else Park("the function used the handle of a different workflow"))
         if not isinstance(self._error, Failure):
             return {}
         del self._way[self._gone:]  # an earlier run may have come further
@@ -393,7 +393,7 @@ class Run:
         try:
             return await self._report(what)
         except _WRONG as refused:
-            self._leave(Park(f"an event of the process can't be stored: {refused}"))
+            self._leave(Park(f"an event of the workflow can't be stored: {refused}"))
 
     async def _report(self, what: Document, *, unconfirmed: bool = False) -> Document:
         """Return the reply to a report, unless it says to leave."""

@@ -161,9 +161,9 @@ class Tests(unittest.TestCase):
             ("can't be stored: .* is not JSON", lambda p: p.restart({1})),
             ("sequentially", lambda p: p.do("Asked", lambda step: p.sleep(timedelta(0)))),
             ("Read was done, and its result can't be stored: .* is not JSON", lambda p: p.do("Read", lambda step: object())),
-            ("type cairn process retry fulfil order:7 with a --result that can be stored", lambda p: p.do_once("Read", lambda step: object())),
+            ("type cairn workflow retry fulfil order:7 with a --result that can be stored", lambda p: p.do_once("Read", lambda step: object())),
             ("PaymentRecieved, which is not among the types", lambda p: p.wait("PaymentRecieved")),
-            ("belong to processes", lambda p: p.do("fulfil.Ended", lambda step: None)),
+            ("belong to workflows", lambda p: p.do("fulfil.Ended", lambda step: None)),
             ("Released was to undo a step, and failed: blocked", undo),
         ]
         for mistake, function in mistakes:
@@ -497,7 +497,7 @@ class Workers(unittest.TestCase):
                 rights = {"name": "fulfil", "work": ["fulfil"], "read": ["fulfil-*"], "append": ["fulfil-*"]}
                 options["token"] = admin.request("POST", "/v1/tokens", rights)["token"]
                 with Cairn(**options) as client:
-                    with self.assertRaisesRegex(Forbidden, "An admin must run:\ncairn process define fulfil --key order "
+                    with self.assertRaisesRegex(Forbidden, "An admin must run:\ncairn workflow define fulfil --key order "
                                                            "--begins OrderPlaced --hears PaymentReceived$"):
                         self.work(client, lambda p: None)
                     admin.define_group("fulfil", {"match": {"types": ["OrderPlaced", "PaymentReceived", "fulfil.Woken"]}, "key": "tag:order"})

@@ -108,7 +108,10 @@ test("a programming error parks the process with an explanation", async () => {
     [(p) => p.restart(nothing), /the state of the restart can't be stored: it is not JSON-serializable/],
     [(p) => p.sleep(new Date(Number.NaN)), /time zone, not Invalid Date/],
     [(p) => p.do("A", () => nothing), /A was done, and its result can't be stored: it is not JSON-serializable/],
-    [(p) => p.doOnce("A", () => nothing), /type cairn process retry fulfil order:7 with a --result that can be stored/],
+    [
+      (p) => p.doOnce("A", () => nothing),
+      /type cairn workflow retry fulfil order:7 with a --result that can be stored/,
+    ],
     [(p) => p.do("fulfil.Ended", nothing), /can't have the type fulfil.Ended/],
     [(p) => p.wait("PaymentRecieved"), /waits for PaymentRecieved, which is not among the types that fulfil hears/],
     [(p) => p.wait("PaymentReceived", "soon"), /takes a duration such as "15m", .* time zone, not soon/],

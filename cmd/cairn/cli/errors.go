@@ -260,7 +260,7 @@ func explainProblem(err error, p *client.Problem) string {
 	case client.CodeIDReused:
 		what = "conflict: " + what + "; choose another id for a new event"
 	case client.CodeGuardFailed:
-		what = fmt.Sprintf("refused by projection %s for %s: %s (not true: %s)", p.Projection, p.Key, p.Message, p.Guard)
+		what = fmt.Sprintf("rejected by projection %s for %s: %s (not true: %s)", p.Projection, p.Key, p.Message, p.Guard)
 	case client.CodeDiskFull:
 		what = "disk full: " + what
 	case client.CodeLogChanged:

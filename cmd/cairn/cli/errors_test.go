@@ -30,7 +30,7 @@ func TestReport(t *testing.T) {
 		{problem(client.CodeConditionFailed, 412), 3, "cairn: conflict: details; reread the stream before you retry"},
 		{problem(client.CodeIDReused, 409), 3, "cairn: conflict: details; choose another id for a new event"},
 		{&client.Problem{Code: client.CodeGuardFailed, Status: 409, Projection: "account", Key: "account-42", Guard: "state.balance >= 0", Message: "insufficient funds"}, 3,
-			"cairn: refused by projection account for account-42: insufficient funds (not true: state.balance >= 0)"},
+			"cairn: rejected by projection account for account-42: insufficient funds (not true: state.balance >= 0)"},
 		{fmt.Errorf("line 3: %w", problem(client.CodeInvalidEvent, 400)), 1, "cairn: line 3: details"},
 		{problem(client.CodeLogChanged, 409), 1, "cairn: details; start again with --from-start"},
 		{&client.Problem{Code: client.CodeLogChanged, Detail: "details", CommonPosition: 12}, 1,

@@ -210,7 +210,7 @@ func diskText(s *client.Cluster) string {
 		}
 	}
 	if s.DiskFull {
-		text += "appends are refused until there is free space: too few voters have any\n"
+		text += "appends are rejected until there is free space: too few voters have any\n"
 	}
 	return text
 }

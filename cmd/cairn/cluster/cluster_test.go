@@ -90,7 +90,7 @@ func TestCluster_Reasons(t *testing.T) {
 func TestCluster_Disks(t *testing.T) {
 	disk := func(state string) *client.Disk { return &client.Disk{Free: 40 << 20, Reserve: 100 << 20, State: state} }
 	s := client.Cluster{DiskFull: true, Members: []client.Member{{ID: "n1", Disk: disk("full")}, {ID: "n2", Disk: disk("ok")}, {ID: "n3"}}}
-	want := "the disk of n1 is full: 40.0 MiB free, 100.0 MiB are reserved\nappends are refused until there is free space: too few voters have any\n"
+	want := "the disk of n1 is full: 40.0 MiB free, 100.0 MiB are reserved\nappends are rejected until there is free space: too few voters have any\n"
 	if got := diskText(&s); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

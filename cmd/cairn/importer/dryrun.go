@@ -121,7 +121,7 @@ func (t *dryRun) summary() {
 	s := &t.comparison
 	say := t.file.flags.printf
 	if t.conflicts > maxNamed {
-		say("%s more would be refused in the same way", words.Counted(t.conflicts-maxNamed, "line"))
+		say("%s more would be rejected in the same way", words.Counted(t.conflicts-maxNamed, "line"))
 	}
 	t.alike.say(say)
 	if t.withoutID > 0 && t.file.flags.Data == "" {
@@ -140,7 +140,7 @@ func (t *dryRun) summary() {
 			parts = append(parts, words.Thousands(s.erased)+" erased (--erased-anew appends them again)")
 		}
 		if t.conflicts > 0 {
-			parts = append(parts, words.Thousands(t.conflicts)+" refused, because another event has the id")
+			parts = append(parts, words.Thousands(t.conflicts)+" rejected, because another event has the id")
 		}
 		say("%s: %s; nothing was appended", what, strings.Join(parts, ", "))
 		allAreNew := s.news == t.events && s.news > 0

@@ -104,7 +104,7 @@ func (t *table) misfit(row, member string, v jsontext.Value, cause error) error 
 	case i > 0 && !t.columns[i].made && isOfType(cause):
 		return misfitOf(row, &t.columns[i], v)
 	}
-	return &MisfitError{row, member, words.Clip(v, maxShownValue), fmt.Sprintf("which the database refuses: %v; change the table, or the projection", cause)}
+	return &MisfitError{row, member, words.Clip(v, maxShownValue), fmt.Sprintf("which the database rejects: %v; change the table, or the projection", cause)}
 }
 
 // refused returns the error for a rejection that cannot be attributed to one row.

@@ -75,12 +75,12 @@ func TestMirror_NamesRefusedRow(t *testing.T) {
 		s.add("order-1", `{"total":1}`)
 		s.add("order-2", `{"total":11,"name":"Ben"}`)
 		s.add("order-3", `{"total":3}`)
-		s.expectMisfit(db, `table orders: row "order-2" has 11 in "total", which the database refuses`, "change the table")
+		s.expectMisfit(db, `table orders: row "order-2" has 11 in "total", which the database rejects`, "change the table")
 		s.add("order-2", `{"total":2}`)
 		s.mustMirror(db)
 		s.add("order-4", `{"total":4}`)
 		s.add("order-5", `{"total":55,"new":"Ben"}`)
-		s.expectMisfit(db, `table orders: row "order-5" has 55 in "total", which the database refuses`, "change the table")
+		s.expectMisfit(db, `table orders: row "order-5" has 55 in "total", which the database rejects`, "change the table")
 	})
 }
 

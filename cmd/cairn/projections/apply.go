@@ -197,7 +197,7 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 	problem, _ := errors.AsType[*client.Problem](err)
 	isRefused := client.IsBadDefinition(err) || problem != nil && problem.Code == client.CodeDropsDeleted
 	if isRefused && done == 0 {
-		return fmt.Errorf("nothing was changed, because the release is refused: %s", cli.Explain(err))
+		return fmt.Errorf("nothing was changed, because the release is rejected: %s", cli.Explain(err))
 	}
 	return fmt.Errorf("applied %d of %s (%s); run the command again to resume", done, words.Counted(total, "step"), cli.Explain(err))
 }

@@ -172,7 +172,7 @@ func showProjection(a *cli.App, p *client.Projection) error {
 	if err := t.Flush(); err != nil || !lost || !p.Guarding || p.Engine == inDoubles {
 		return err
 	}
-	_, err := fmt.Fprintln(a.Stdout, "\nfor some events the row is unknown, and they could belong to any: all appends that need a guard of this projection are refused")
+	_, err := fmt.Fprintln(a.Stdout, "\nfor some events the row is unknown, and they could belong to any: all appends that need a guard of this projection are rejected")
 	return err
 }
 
@@ -193,11 +193,11 @@ func failedText(n client.RowCounts) string {
 func showBlocked(a *cli.App, p *client.Projection) {
 	p = cmp.Or(p.Next, p)
 	if b := p.Blocked; b != nil {
-		fmt.Fprintf(a.Stdout, "generation %d does not go live: the event at position %d may belong to any row, so its guards would refuse every append:\n  %s\n"+
+		fmt.Fprintf(a.Stdout, "generation %d does not go live: the event at position %d may belong to any row, so its guards would reject every append:\n  %s\n"+
 			"change the definition so that the event has a key, or null if it belongs to no row\n", p.Generation, b.Position, words.Printable(b.Reason))
 	}
 	if w := p.Withdrawn; w != nil {
-		fmt.Fprintf(a.Stdout, "the definition at position %d of $projections is not active: the event at position %d may belong to any row, so its guards would refuse every append.\n"+
+		fmt.Fprintf(a.Stdout, "the definition at position %d of $projections is not active: the event at position %d may belong to any row, so its guards would reject every append.\n"+
 			"it was withdrawn to unblock an erasure or a schema change. Change it so that the event has a key, or null, and apply it; or reapply the current definition to keep that one\n", w.Generation, w.BlockedBy)
 	}
 }

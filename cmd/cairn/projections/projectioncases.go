@@ -19,7 +19,7 @@ case runs in an empty in-memory copy of the server's state machine:
 
   definitions: [account.yaml]    # default: the enclosing folder for 'cairn apply'
   tests:
-  - name: refuses an overdraft
+  - name: rejects an overdraft
     given: [{stream: account-1, type: FundsDeposited, data: {amount: 100}}]
     when: [{stream: account-1, type: FundsWithdrawn, data: {amount: 500}}]
     then: {refused: insufficient funds, rows: {account-1: {balance: 100}}}

@@ -70,7 +70,7 @@ func projectionTry(a *cli.App, cmd *cobra.Command, f *tryFlags) error {
 	if err := printTriedRows(a, list[0].Name, rows, &tried); err != nil || tried.Refusal == "" {
 		return err
 	}
-	return fmt.Errorf("%s: 'cairn projection apply' would refuse the definition: %s", list[0].Source, tried.Refusal)
+	return fmt.Errorf("%s: 'cairn projection apply' would reject the definition: %s", list[0].Source, tried.Refusal)
 }
 
 // printTriedRows prints the rows that a definition would have.
@@ -104,7 +104,7 @@ func printAttempt(a *cli.App, name string, tried *client.Attempt) {
 	a.PrintWarnings(name, tried.Warnings)
 	printTrial(a.Stderr, name, &tried.Trial)
 	for _, e := range tried.Refusals {
-		fmt.Fprintf(a.Stderr, "%s: a guard would refuse the event at position %d of %s: %s\n", words.Printable(name), e.Position, words.Printable(e.Stream), words.Printable(e.Reason))
+		fmt.Fprintf(a.Stderr, "%s: a guard would reject the event at position %d of %s: %s\n", words.Printable(name), e.Position, words.Printable(e.Stream), words.Printable(e.Reason))
 	}
 	if !tried.Complete {
 		fmt.Fprintf(a.Stderr, "%s: tried up to position %d, not to the end of the log: see --for\n", words.Printable(name), tried.Through)

@@ -292,7 +292,7 @@ func (k *schemaCheck) conclude() error {
 		faults = append(faults, fmt.Sprintf("%s of %s don't match the newest schema", words.Thousands(k.found), words.Counted(k.count, "event")))
 	}
 	if k.refusal != "" {
-		faults = append(faults, "'cairn schema put' would refuse the schema: "+k.refusal)
+		faults = append(faults, "'cairn schema put' would reject the schema: "+k.refusal)
 	}
 	if len(faults) > 0 {
 		return errors.New(strings.Join(faults, "; "))

@@ -47,7 +47,7 @@ func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
 	cli.PrintEach(w, "these projections would fail on or reject events of the new schema; update them in the same release:", t.Examples,
 		func(p api.FailedExample) string { return p.Projection + ": " + p.Reason })
 	cli.PrintEach(w, "these rows would stop:", t.Stops, cli.StoppedRowText)
-	cli.PrintEach(w, "guards would refuse these events if they were sent again:", t.Refused, func(e api.RefusedEvent) string {
+	cli.PrintEach(w, "guards would reject these events if they were sent again:", t.Refused, func(e api.RefusedEvent) string {
 		return fmt.Sprintf("position %s, stream %s, by projection %s: %s", words.Thousands(e.Position), e.Stream, e.Projection, e.Reason)
 	})
 	cli.PrintEach(w, "these projections would compute different values; if that is unintended, update them in the same release:", t.Changed, func(p api.ChangedValues) string {
@@ -70,7 +70,7 @@ func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
 	cli.PrintEach(w, "these callers appended the newest events; if they sent them again without a schema number, this would happen:", t.Writers, func(p api.SchemaWriter) string {
 		outcome := "no change"
 		if p.Refused+p.Changed > 0 {
-			outcome = fmt.Sprintf("%s refused, %s with another meaning: %s", words.Thousands(p.Refused), words.Thousands(p.Changed), p.Reason)
+			outcome = fmt.Sprintf("%s rejected, %s with another meaning: %s", words.Thousands(p.Refused), words.Thousands(p.Changed), p.Reason)
 		}
 		form := "without a schema"
 		if p.Schema > 0 {

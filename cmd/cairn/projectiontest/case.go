@@ -78,7 +78,7 @@ func (c *Case) run(ctx context.Context, m *machine, r *Result) error {
 			return err
 		}
 		if reason != "" {
-			r.failf("given[%d] was refused: %s", i, reason)
+			r.failf("given[%d] was rejected: %s", i, reason)
 			return nil
 		}
 	}
@@ -88,11 +88,11 @@ func (c *Case) run(ctx context.Context, m *machine, r *Result) error {
 		case err != nil:
 			return err
 		case c.refused == "" && reason != "":
-			r.failf("the append was refused: %s", reason)
+			r.failf("the append was rejected: %s", reason)
 		case c.refused != "" && reason == "":
-			r.failf("the append was accepted, want it refused with %q", c.refused)
+			r.failf("the append was accepted, want it rejected with %q", c.refused)
 		case !strings.Contains(reason, c.refused):
-			r.failf("the append was refused with %q, want %q", reason, c.refused)
+			r.failf("the append was rejected with %q, want %q", reason, c.refused)
 		}
 	}
 	if err := c.checkStopped(ctx, m, r); err != nil {

@@ -151,7 +151,7 @@ func (c *Case) setExpectations(t *caseForm) error {
 			return errors.New("then.refused: must be part of the reason, such as a guard's message")
 		}
 		if len(t.When) == 0 {
-			return errors.New(`then.refused: put the events that should be refused in "when"`)
+			return errors.New(`then.refused: put the events that should be rejected in "when"`)
 		}
 	}
 	if v := t.Then.Rows; v != nil && (json.Unmarshal(v, &c.rows) != nil || c.rows == nil) {

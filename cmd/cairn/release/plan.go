@@ -94,7 +94,7 @@ func (s *Step) judge(reason string) error {
 	if !s.Provisional {
 		return refusal{errors.New(reason)}
 	}
-	s.notef("the trial ran without the earlier steps; this step is refused only if the following still holds after them: %s", reason)
+	s.notef("the trial ran without the earlier steps; this step is rejected only if the following still holds after them: %s", reason)
 	return nil
 }
 
@@ -259,7 +259,7 @@ func (p *Plan) Pending() (n int) {
 func (p *Plan) Err() error {
 	for _, s := range p.Steps {
 		if s.Action == Refused {
-			return fmt.Errorf("nothing was changed, because %s is refused (%s): %s", s, s.Source, s.Reason)
+			return fmt.Errorf("nothing was changed, because %s is rejected (%s): %s", s, s.Source, s.Reason)
 		}
 	}
 	return nil

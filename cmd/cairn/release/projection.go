@@ -123,6 +123,6 @@ func (s *Step) recordTrial(t *client.Trial, refusals []api.GuardRefusal) {
 		s.Reason = rows.DropsDeletedText(s.Name)
 	}
 	for _, e := range refusals {
-		s.notef("a guard would refuse the event at position %d of %s: %s", e.Position, e.Stream, e.Reason)
+		s.notef("a guard would reject the event at position %d of %s: %s", e.Position, e.Stream, e.Reason)
 	}
 }

@@ -59,7 +59,7 @@ func New(name string, d *api.ProcessDefinition) *Cluster {
 // Define simulates a deploy by adding the event types that d subscribes to.
 func (c *Cluster) Define(name string, d *api.ProcessDefinition) error {
 	if name != c.group.Name || d.Key != c.group.Key {
-		return fmt.Errorf("the processes of this test have the name %s and the key %s: a deploy keeps both", c.group.Name, c.group.Key)
+		return fmt.Errorf("the workflows of this test have the name %s and the key %s: a deploy keeps both", c.group.Name, c.group.Key)
 	}
 	c.group.Types = process.Types(name, d, c.group.Types)
 	return nil
