@@ -2,13 +2,14 @@ package decision
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"cairn/client/api"
 	"cairn/event"
 )
 
-// maxUndated is the number of deleted events that a tally holds in memory.
+// maxUndated is the number of deleted and wiped events that a tally holds in memory.
 const maxUndated = 1 << 15
 
 // tally counts the events that a decision read, by what has happened to them since.
@@ -19,6 +20,7 @@ type tally struct {
 	counts  *api.DecisionSummary
 	upcast  []string // the types with a newer schema
 	undated []uint64 // deleted events, which the author read only if their deletion followed the decision
+	wiped   []uint64 // erased events whose payloads this log never had, as after a restore
 }
 
 func (d *Decision) newTally(ctx context.Context, counts *api.DecisionSummary) *tally {
@@ -44,23 +46,55 @@ func (t *tally) add(e *event.Event) (more bool, err error) {
 		erasure, isErased := t.view.Erasures.FirstErasure(e.Position)
 		if erasure > t.asOf {
 			t.counts.Erased++
+		} else if isErased && erasure == 0 {
+			t.wiped = append(t.wiped, e.Position)
 		} else if !isErased && slices.Contains(t.upcast, e.Type) {
 			t.counts.Upcast++
 		}
 	}
-	if !isDeleted {
+	if isDeleted {
+		t.undated = append(t.undated, e.Position)
+	} else {
 		t.counts.Count++
-		return true, nil
 	}
-	t.undated = append(t.undated, e.Position)
-	if len(t.undated) < maxUndated {
+	if len(t.undated)+len(t.wiped) < maxUndated {
 		return true, nil
 	}
 	return true, t.flush()
 }
 
-// flush counts the undated events that were deleted after the decision.
-func (t *tally) flush() error {
+// flush counts the events that add could not date.
+func (t *tally) flush() error { return errors.Join(t.flushWiped(), t.flushDeleted()) }
+
+// flushWiped counts the wiped events that no erasure before the decision names.
+func (t *tally) flushWiped() error {
+	for part := range t.view.Erasures.Parts(0) {
+		if len(t.wiped) == 0 || part.Position > t.asOf {
+			break
+		}
+		if err := t.ctx.Err(); err != nil {
+			return err
+		}
+		e, err := t.view.Stored(part.Position)
+		if err != nil {
+			return err
+		}
+		erasure, err := event.DecodeErasure(&e)
+		if err != nil {
+			return err
+		}
+		t.wiped = slices.DeleteFunc(t.wiped, func(position uint64) bool {
+			_, found := slices.BinarySearch(erasure.Positions, position)
+			return found
+		})
+	}
+	t.counts.Erased += uint64(len(t.wiped))
+	t.wiped = t.wiped[:0]
+	return nil
+}
+
+// flushDeleted counts the undated events that were deleted after the decision.
+func (t *tally) flushDeleted() error {
 	if len(t.undated) == 0 {
 		return nil
 	}
