@@ -19,8 +19,7 @@ const AcknowledgedFile = "ACKNOWLEDGED"
 // MarkFiles returns the paths of the watermark at path and of its copy.
 func MarkFiles(path string) []string { return []string{path, path + ".copy"} }
 
-// ReadMark reads the watermark at path or, if that is missing or corrupt, its copy. Release 0.7 does not update the copy, so
-// an intact original takes precedence.
+// ReadMark reads the watermark at path or, if that is missing or corrupt, its copy.
 func ReadMark(disk vfs.FS, path string) (mark Progress, err error) {
 	err = watermark.Read(disk, path, &mark)
 	if isLost(err) && watermark.Read(disk, MarkFiles(path)[1], &mark) == nil {
@@ -77,30 +76,50 @@ func CheckProgress(disk vfs.FS, path string, stable *Stable, last EntryID, alone
 
 // acknowledged keeps the watermark current. It is nil until Stores.Prepare has checked the stores, and for stores in memory.
 type acknowledged struct {
-	files []*watermark.File
 	fatal failer
 	syncs sync.WaitGroup // counts scheduled and running syncs
 
 	mu    sync.Mutex
-	now   Progress    // guarded by mu
-	timer *time.Timer // guarded by mu; nil unless a sync is scheduled
+	files []*watermark.File // the watermark and its copy, if any; only copyMark changes it, under mu
+	now   Progress          // guarded by mu
+	timer *time.Timer       // guarded by mu; nil unless a sync is scheduled
 }
 
-// create durably replaces the watermark at path and its copy.
+// create durably replaces the watermark at path, and its copy if that exists.
 func (a *acknowledged) create(disk vfs.FS, path string) error {
 	a.files = nil
-	for _, path := range MarkFiles(path) {
+	paths := MarkFiles(path)
+	if _, err := disk.Stat(paths[1]); errors.Is(err, fs.ErrNotExist) {
+		paths = paths[:1]
+	}
+	for _, path := range paths {
 		f, err := watermark.Create(disk, path, a.now)
 		if err != nil {
-			return errors.Join(err, a.each((*watermark.File).Close))
+			return errors.Join(err, each(a.files, (*watermark.File).Close))
 		}
 		a.files = append(a.files, f)
 	}
 	return nil
 }
 
-func (a *acknowledged) each(do func(*watermark.File) error) (err error) {
-	for _, f := range a.files {
+// copyMark creates the watermark's copy as soon as no release can run that would leave it outdated. A full disk postpones that.
+func (s *Stores) copyMark() {
+	a, o := s.stable.mark, &s.options
+	if a == nil || len(a.files) > 1 || o.Copied == nil || !o.Copied() {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	f, err := watermark.Create(o.FS, MarkFiles(o.FS.PathJoin(o.Dir, AcknowledgedFile))[1], a.now)
+	if err == nil {
+		a.files = append(a.files, f)
+	} else if !space.IsFull(err) {
+		_ = a.fatal.Fail(fmt.Errorf("copy the watermark of Raft's log: %w", err))
+	}
+}
+
+func each(files []*watermark.File, do func(*watermark.File) error) (err error) {
+	for _, f := range files {
 		err = errors.Join(err, do(f))
 	}
 	return err
@@ -120,7 +139,7 @@ func (a *acknowledged) raise(change func(*Progress)) error {
 		a.timer = time.AfterFunc(markSyncDelay, a.sync)
 	}
 	change(&a.now)
-	if err := a.each(a.setLocked); !space.IsFull(err) {
+	if err := each(a.files, a.setLocked); !space.IsFull(err) {
 		return err
 	}
 	return nil
@@ -130,8 +149,9 @@ func (a *acknowledged) sync() {
 	defer a.syncs.Done()
 	a.mu.Lock()
 	a.timer = nil
+	files := a.files
 	a.mu.Unlock()
-	if err := a.each((*watermark.File).SyncData); err != nil && !space.IsFull(err) {
+	if err := each(files, (*watermark.File).SyncData); err != nil && !space.IsFull(err) {
 		_ = a.fatal.Fail(fmt.Errorf("sync the watermark of Raft's log: %w", err))
 	}
 }
@@ -144,10 +164,10 @@ func (a *acknowledged) lower(last EntryID) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.now.Last = last
-	if err := a.each(a.setLocked); err != nil {
+	if err := each(a.files, a.setLocked); err != nil {
 		return err
 	}
-	return a.each((*watermark.File).SyncData)
+	return each(a.files, (*watermark.File).SyncData)
 }
 
 // close syncs and closes the watermark, after the last write.
@@ -162,5 +182,5 @@ func (a *acknowledged) close() error {
 		a.sync()
 	}
 	a.syncs.Wait()
-	return a.each((*watermark.File).Close)
+	return each(a.files, (*watermark.File).Close)
 }

@@ -23,7 +23,18 @@ import (
 
 // startIn opens and checks the files in dir, with a state machine that has applied nothing.
 func startIn(dir string) (*Stores, error) {
+	s, err := startWithoutCopy(dir)
+	if err == nil {
+		s.options.Copied = func() bool { return true }
+		s.copyMark()
+	}
+	return s, err
+}
+
+// startWithoutCopy is like startIn at a cluster version that release 0.7 supports.
+func startWithoutCopy(dir string) (*Stores, error) {
 	o := Options{
+		Copied:   func() bool { return false },
 		StableDB: filepath.Join(dir, "stable.db"), WAL: filepath.Join(dir, "wal"), StallTimeout: time.Minute,
 		Fatal: &endings{}, Stored: uncounted, Logger: slog.New(slog.DiscardHandler), Summed: func() bool { return true },
 	}
@@ -285,6 +296,24 @@ func TestAcknowledged_SingleNode(t *testing.T) {
 			succeed(t, s.Close())
 		} else if !asksToRejoin(err) {
 			t.Errorf("%+v: the start returned %v, want a refusal", tt, err)
+		}
+	}
+}
+
+// Release 0.7 would leave a copy of the watermark outdated, and that copy would hide the loss of later entries.
+func TestAcknowledged_NoCopyBeforeUpgrade(t *testing.T) {
+	for _, upgraded := range []bool{false, true} {
+		dir := t.TempDir()
+		s, err := startWithoutCopy(dir)
+		succeed(t, err)
+		s.options.Copied = func() bool { return upgraded }
+		s.AddChecksums()
+		castVote(t, s.stable, 1)
+		path := filepath.Join(dir, AcknowledgedFile)
+		succeed(t, s.Close(), os.Remove(path))
+		mark, err := ReadMark(s.options.FS, path)
+		if (err == nil) != upgraded || upgraded && mark.Term != 1 {
+			t.Errorf("upgraded: %t: got %+v and %v, want a current copy only after the upgrade", upgraded, mark, err)
 		}
 	}
 }

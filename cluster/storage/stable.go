@@ -200,7 +200,9 @@ func (s *Stable) store(key, value []byte, raise func(*Progress)) error {
 
 // AddChecksums rewrites a term and a vote that lack a checksum as soon as the cluster version allows it, because the next
 // election may be months away. It may run concurrently with Raft, but not with itself. A failed write is fatal.
+// It likewise adds the watermark's copy.
 func (s *Stores) AddChecksums() {
+	s.copyMark()
 	stable := s.stable
 	if s.checksummed || stable.summed == nil || !stable.summed() {
 		return

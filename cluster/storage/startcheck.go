@@ -72,6 +72,7 @@ type Options struct {
 	Ending       <-chan struct{}                                    // closed when the node shuts down; may be nil
 	Chained      func() bool                                        // reports whether all nodes support chained checksums
 	Summed       func() bool                                        // reports whether the term and vote may have checksums; may be nil
+	Copied       func() bool                                        // reports whether the watermark may have a copy; may be nil
 	Tight        func() bool                                        // reports whether the disk is nearly full; may be nil
 	ReleaseSpace func() bool                                        // frees reserved space on a full disk and reports success; may be nil
 	AwaitSpace   func() bool                                        // blocks until disk space is free; returns false on shutdown
