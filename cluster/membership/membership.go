@@ -68,9 +68,10 @@ type Membership struct {
 	joinTried   chan struct{}          // closed when each address of -join was tried once
 	formerPlace atomic.Pointer[string] // the previous run's place, if its peers may be dialed (place.go)
 
-	removed  atomic.Bool  // a peer reported that this node was permanently removed
-	joinedUp atomic.Bool  // set permanently once this node need not wait for others to join after a restore
-	removals atomic.Int32 // calls of Remove in progress
+	removed  atomic.Bool                   // a peer reported that this node was permanently removed
+	joinedUp atomic.Bool                   // set permanently once this node need not wait for others to join after a restore
+	peerVeto atomic.Pointer[unjoinedError] // another member's objection to appends, as of the last poll
+	removals atomic.Int32                  // calls of Remove in progress
 
 	mu     sync.Mutex
 	seen   map[string]answer    // last status response of each server; guarded by mu

@@ -41,6 +41,7 @@ func (m *Membership) pollAll(ctx context.Context) poll {
 	m.checkRemoved(seen.answers)
 	m.noteSuccession(seen)
 	m.noteRivals(seen)
+	m.noteVetoes(seen)
 	m.warnUnreachable(seen)
 	m.warnClocks()
 	m.followUpgrade(seen)

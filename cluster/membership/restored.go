@@ -31,8 +31,22 @@ func (m *Membership) Unjoined() error {
 	return cmp.Or(m.awaitedNodes(), m.rivalry(), m.vetoed())
 }
 
-// vetoed returns the objection of Config.MayAppend, if it has one.
+// noteVetoes records whether Config.MayAppend objects on another member. The objection outlasts an outage of that member.
+func (m *Membership) noteVetoes(seen poll) {
+	for _, s := range seen.servers {
+		if last := m.lastAnswer(string(s.ID)); last.Veto != "" && last.ID != m.cfg.NodeID {
+			m.peerVeto.Store(new(unjoinedError(last.Veto)))
+			return
+		}
+	}
+	m.peerVeto.Store(nil)
+}
+
+// vetoed returns the objection of Config.MayAppend, if it has one. The leader also respects those of the other members.
 func (m *Membership) vetoed() error {
+	if veto := m.peerVeto.Load(); veto != nil && m.deps.Raft().State() == raft.Leader {
+		return *veto
+	}
 	if m.cfg.MayAppend == nil {
 		return nil
 	}

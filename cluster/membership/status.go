@@ -125,6 +125,7 @@ type peerStatus struct {
 
 	Ancestors []event.Ancestor `json:"ancestors,omitempty"` // logs from which this log was restored or recovered
 	Rivals    []string         `json:"rivals,omitempty"`    // IDs of the responder's former peers to which this log yields
+	Veto      string           `json:"veto,omitzero"`       // the objection of the responder's Config.MayAppend
 
 	Term      uint64   `json:"term"`
 	LastIndex uint64   `json:"last_index"`
@@ -191,6 +192,11 @@ func (m *Membership) ownStatus(asker string) (peerStatus, error) {
 	}
 	s.Declines, s.ZoneNotice = m.preference.report()
 	s.Command, s.Position = m.deps.Log.Applied()
+	if m.cfg.MayAppend != nil {
+		if err := m.cfg.MayAppend(false); err != nil {
+			s.Veto = err.Error()
+		}
+	}
 	if m.cfg.Archive != nil {
 		s.Archive = m.cfg.Archive()
 	}

@@ -51,6 +51,8 @@ type Archive struct {
 	Claim int64 `json:"claim,omitzero"`
 	// AheadOf is the ID of the node's log if the archive has events of that log which the node lacks.
 	AheadOf string `json:"ahead_of,omitzero"`
+	// AheadTo is the last position that the archive had then.
+	AheadTo uint64 `json:"ahead_to,omitzero"`
 }
 
 // Archive returns the value last stored by SetArchive. Its Place is "" if there is none. 'cairn recover' searches that

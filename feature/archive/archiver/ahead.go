@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/feature/archive"
+	"cairn/internal/sleep"
 )
 
 // A cluster whose disks were reverted to older copies has lost events that its archive still has. If it accepted appends, it would
@@ -19,6 +20,9 @@ import (
 // archiveGlance is how long appends wait at startup for an archive that does not respond.
 const archiveGlance = 5 * time.Second
 
+// glanceRetry is the pause after a failed listing, for example while credentials are not ready.
+const glanceRetry = 200 * time.Millisecond
+
 // MayAppend returns an error if the archive has events that the log lacks, or may have some. It implements
 // membership.Config.MayAppend.
 func (a *Archiver) MayAppend(leads bool) error {
@@ -27,7 +31,8 @@ func (a *Archiver) MayAppend(leads bool) error {
 	}
 	if a.ahead.Load() {
 		return fmt.Errorf("this log accepts no appends, because the archive %s has events that it lacks. To keep them, stop the nodes, "+
-			"move their data aside and run 'cairn restore'. To continue without them, start the nodes with a different -archive "+
+			"move their data aside and run 'cairn restore'. That drops any acknowledged events that only the nodes have, so first save those "+
+			"with 'cairn export --data'. To continue without the archive's events, start the nodes with a different -archive "+
 			"(docs/recovery.md#the-archive-is-ahead)", a.place)
 	}
 	_, position := a.machine.Applied()
@@ -53,39 +58,67 @@ func (a *Archiver) glance(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, archiveGlance)
 	defer cancel()
 	// An outage of the archive must not stop the cluster. The first upload or probe reports the error.
-	if last, err := a.archive.LastOf(ctx, log); err == nil {
-		a.reach.Store(last)
+	for {
+		last, err := a.archive.LastOf(ctx, log)
+		if err == nil {
+			a.reach.Store(last)
+			return
+		}
+		if sleep.For(ctx, glanceRetry) != nil {
+			return
+		}
 	}
+}
+
+// mayCompare reports whether the node may upload or probe. An archive that was ahead must still reach as far as it did. Otherwise
+// an empty mount point would match the log.
+func (a *Archiver) mayCompare(ctx context.Context) bool {
+	if !a.ahead.Load() {
+		return true
+	}
+	if !a.storing.due() {
+		return false
+	}
+	last, err := a.archive.LastOf(ctx, a.machine.LogID())
+	if had := a.dir.Archive().AheadTo; err == nil && last < had {
+		err = fmt.Errorf("the archive %s had events up to position %d, but now ends at %d: check that it is mounted", a.place, had, last)
+	}
+	if err != nil {
+		a.failed(ctx, err)
+	}
+	return err == nil
 }
 
 // noteComparison records what the result of an upload or a probe shows about the archive's history. Once that has matched, a
 // conflict is caused by a clone, and this node continues in another directory of the archive.
-func (a *Archiver) noteComparison(err error) {
+func (a *Archiver) noteComparison(ctx context.Context, err error) {
 	switch {
 	case a.matched.Load():
 	case err == nil:
 		a.matched.Store(true)
-		a.setAhead(false)
+		a.setAhead(ctx, false)
 	case errors.Is(err, archive.ErrNotAdopted): // the events match, but the original may still add some
 		a.reach.Store(0)
-		a.setAhead(false)
+		a.setAhead(ctx, false)
 	case errors.Is(err, archive.ErrHistory):
-		a.setAhead(true)
+		a.setAhead(ctx, true)
 	}
 }
 
 // setAhead also stores the finding, so that it survives a restart during an outage of the archive.
-func (a *Archiver) setAhead(ahead bool) {
+func (a *Archiver) setAhead(ctx context.Context, ahead bool) {
 	if a.ahead.Load() == ahead {
 		return
 	}
+	a.ahead.Store(ahead)
 	note := a.dir.Archive()
-	note.AheadOf = ""
+	note.AheadOf, note.AheadTo = "", 0
 	if ahead {
 		note.AheadOf = a.machine.LogID()
+		last, _ := a.archive.LastOf(ctx, note.AheadOf) // after an error, a lower bound still reveals an empty directory
+		note.AheadTo = max(last, a.reach.Load(), 1)
 	}
 	if err := a.dir.SetArchive(note); err != nil {
 		a.logger.Warn("cannot record whether the archive is ahead", "error", err, "hint", "check the disk of the data directory")
 	}
-	a.ahead.Store(ahead)
 }

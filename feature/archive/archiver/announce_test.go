@@ -27,7 +27,7 @@ func TestArchive_PublishesCopyOfState(t *testing.T) {
 		if a.own = (membership.Archive{}); err != nil {
 			a.failed(t.Context(), err)
 		} else {
-			a.reached()
+			a.reached(t.Context())
 		}
 		told := a.state.Load()
 		a.own.Moment = 1

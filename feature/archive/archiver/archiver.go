@@ -173,7 +173,7 @@ func noteArchive(dir *datadir.Dir, place string) (err error) {
 		return fmt.Errorf("the archive %s: %w", place, err)
 	}
 	if last := dir.Archive(); last.Place == note.Place && last.AheadOf == dir.LogID() {
-		note.AheadOf = last.AheadOf
+		note.AheadOf, note.AheadTo = last.AheadOf, last.AheadTo
 	}
 	return dir.SetArchive(note)
 }
@@ -270,6 +270,9 @@ func (a *Archiver) step(ctx context.Context) {
 		return
 	}
 	a.erase(ctx)
+	if !a.mayCompare(ctx) {
+		return
+	}
 	keeper, turn := a.takeTurn(ctx)
 	if turn {
 		if err := a.update(ctx); err != nil {
@@ -298,7 +301,7 @@ func (a *Archiver) step(ctx context.Context) {
 		if err := a.archive.Probe(ctx); err != nil {
 			a.failed(ctx, err)
 		} else {
-			a.reached()
+			a.reached(ctx)
 		}
 	}
 	a.checkShared(ctx, keeper)
@@ -382,7 +385,7 @@ func (a *Archiver) upload(ctx context.Context) (current bool, err error) {
 	a.through = through
 	a.saved = saved
 	a.backlog.Done = false
-	a.reached()
+	a.reached(ctx)
 	return true, nil
 }
 
@@ -460,8 +463,8 @@ func (a *Archiver) storeHead(ctx context.Context) error {
 
 // reached records that the store is reachable. It clears the reported failure unless uploads of inherited segments are
 // still failing.
-func (a *Archiver) reached() {
-	a.noteComparison(nil)
+func (a *Archiver) reached(ctx context.Context) {
+	a.noteComparison(ctx, nil)
 	if a.own.Failure != "" && a.storingOld.failures < archiveTries {
 		a.own.Failure = ""
 		a.logger.Info("the archive can be reached again", "place", a.archive.Place())
@@ -477,7 +480,7 @@ func (a *Archiver) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	a.noteComparison(err)
+	a.noteComparison(ctx, err)
 	a.storing.failed()
 	// Recheck everything, because the archive's disk may be replaced.
 	a.uploaded = time.Time{}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -169,48 +170,22 @@ func TestArchive_InactiveNodeReportsError(t *testing.T) {
 func TestArchive_RolledBack(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
-	w.Append(50)
-	w.AwaitArchive()
-	w.Stop()
-	old := filepath.Join(t.TempDir(), "old")
-	if err := os.CopyFS(old, os.DirFS(w.Options.Dir)); err != nil {
-		t.Fatal(err)
-	}
+	w, last := revertedNode(t, dir)
 	w.Start()
-	w.Append(100)
-	w.AwaitArchive()
-	_, last := w.Machine().Applied()
-	w.Stop()
-	if err := errors.Join(os.RemoveAll(w.Options.Dir), os.Rename(old, w.Options.Dir)); err != nil {
-		t.Fatal(err)
-	}
-	w.Start()
-	rejects := func(when string) {
-		t.Helper()
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		result := make(chan error, 1)
-		go func() { // competes with the comparison, like a client that has waited for the node
-			_, err := w.Cluster().Propose(ctx, &event.Append{Events: []event.Event{{Stream: "a", Type: "T", ID: event.NewID(), Data: []byte("1")}}})
-			result <- err
-		}()
-		w.AwaitStatus("has events that it lacks", nodetest.ReasonOf)
-		eventually.Succeeds(t, w.Cluster().Ready)
-		cancel()
-		if err := <-result; err == nil {
-			t.Fatalf("an append %s succeeded, want an error", when)
-		}
-		w.Stop()
-	}
-	rejects("after the rollback")
+	expectNoAppend(t, w, "after the rollback")
 
 	if err := errors.Join(os.Rename(dir, dir+".away"), os.WriteFile(dir, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	w.Start()
-	rejects("during an outage of the archive")
-	if err := errors.Join(os.Remove(dir), os.Rename(dir+".away", dir)); err != nil {
+	expectNoAppend(t, w, "during an outage of the archive")
+	if err := errors.Join(os.Remove(dir), os.Mkdir(dir, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	w.Start()
+	w.AwaitStatus("check that it is mounted", func(s api.Cluster) string { return s.Members[0].ArchiveError })
+	expectNoAppend(t, w, "while the archive is not mounted")
+	if err := errors.Join(os.RemoveAll(dir), os.Rename(dir+".away", dir)); err != nil {
 		t.Fatal(err)
 	}
 
@@ -222,7 +197,8 @@ func TestArchive_RolledBack(t *testing.T) {
 	w.Options.Archive = dir
 	w.Start()
 	w.AwaitStatus("another history", func(s api.Cluster) string { return s.Members[0].ArchiveError })
-	rejects("to a longer, different log")
+	w.AwaitStatus("cairn export --data", nodetest.ReasonOf)
+	expectNoAppend(t, w, "to a longer, different log")
 	w.Expect("the archive can be reached again", 0)
 	if _, made := nodetest.Restore(t, "r1", dir); made.Position != last {
 		t.Errorf("the archive ends at %d, want %d", made.Position, last)
@@ -296,4 +272,86 @@ func TestArchive_ErasureAfterRepair(t *testing.T) {
 	w.AwaitGone(e.ID, 1)
 	nodetest.ExpectNowhere(t, dir, "Ann Example")
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Ann Example")
+}
+
+// Only a follower has the archive, and the leader has been reverted.
+func TestArchive_FollowerFindsItAhead(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	leader, _ := revertedNode(t, dir)
+	leader.Options.Archive = ""
+	leader.Start()
+	follower := nodetest.Start(t, "n2", nodetest.Archiving(dir), leader.Gossip)
+	leader.AwaitStatus("has events that it lacks", nodetest.ReasonOf)
+
+	follower.Stop()
+	follower.Options.Archive = t.TempDir()
+	follower.Start()
+	leader.Append(1)
+}
+
+// revertedNode returns a stopped node that lacks the last events in its archive, and the archive's last position.
+func revertedNode(t *testing.T, archive string) (*nodetest.Node, uint64) {
+	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(archive)(o) })
+	w.Append(50)
+	w.AwaitArchive()
+	w.Stop()
+	old := filepath.Join(t.TempDir(), "old")
+	if err := os.CopyFS(old, os.DirFS(w.Options.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	w.Start()
+	w.Append(100)
+	w.AwaitArchive()
+	_, last := w.Machine().Applied()
+	w.Stop()
+	if err := errors.Join(os.RemoveAll(w.Options.Dir), os.Rename(old, w.Options.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	return w, last
+}
+
+// lateStore fails its first listings.
+type lateStore struct {
+	archive.Store
+	listings atomic.Int32
+}
+
+func (s *lateStore) List(ctx context.Context, dir string) ([]archive.File, error) {
+	if s.listings.Add(1) <= 3 {
+		return nil, errors.New("the credentials are not ready")
+	}
+	return s.Store.List(ctx, dir)
+}
+
+func TestArchive_FirstListingsFail(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	w, _ := revertedNode(t, dir)
+	store, err := archive.NewStore(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Options.ArchiveStore = &lateStore{Store: store}
+	w.Start()
+	expectNoAppend(t, w, "while the listings failed")
+}
+
+// expectNoAppend checks that a node rejects appends because its archive is ahead, and stops it.
+func expectNoAppend(t *testing.T, w *nodetest.Node, when string) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	result := make(chan error, 1)
+	go func() { // competes with the comparison, like a client that has waited for the node
+		_, err := w.Cluster().Propose(ctx, &event.Append{Events: []event.Event{{Stream: "a", Type: "T", ID: event.NewID(), Data: []byte("1")}}})
+		result <- err
+	}()
+	w.AwaitStatus("has events that it lacks", nodetest.ReasonOf)
+	eventually.Succeeds(t, w.Cluster().Ready)
+	cancel()
+	if err := <-result; err == nil {
+		t.Fatalf("an append %s succeeded, want an error", when)
+	}
+	w.Stop()
 }

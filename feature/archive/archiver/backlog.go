@@ -70,7 +70,7 @@ func (a *Archiver) storeOld(ctx context.Context) {
 		a.storingOld = retries{}
 	} else if a.storing.failures > 0 || a.storingOld.failures > 0 {
 		a.storingOld = retries{}
-		a.reached()
+		a.reached(ctx)
 	}
 	a.publish()
 }
