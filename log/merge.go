@@ -50,11 +50,13 @@ func CopyOf(fs vfs.FS, path string) Copy {
 //
 // A payload that the node has lost is wiped in the result if it is wiped in any copy. All of them may predate an erasure, so
 // the caller must wipe erased payloads again.
-func Merge(fs vfs.FS, path string, through uint64, copies []Copy) (err error) {
+//
+// The foreign copies may belong to another history, which has deleted other events, so their wiped payloads count as lost.
+func Merge(fs vfs.FS, path string, through uint64, copies []Copy, foreign ...Copy) (err error) {
 	fs = Unpacked(fs).Unwrap()
 	var stored []*trial
 	var unavailable error
-	for i, write := range copies {
+	for i, write := range slices.Concat(copies, foreign) {
 		scratch := fmt.Sprint(path, ".", i, tempSuffix)
 		defer func() { err = errors.Join(err, fs.RemoveAll(scratch)) }()
 		unavailable = errors.Join(unavailable, createWith(fs, scratch, write)) // even a part of a copy can help
@@ -67,8 +69,14 @@ func Merge(fs vfs.FS, path string, through uint64, copies []Copy) (err error) {
 	}
 	m := merger{path: path}
 	defer m.close()
-	if err := m.open(stored); err != nil {
+	if err := m.open(stored[:len(copies)]); err != nil {
 		return err
+	}
+	m.native = len(m.sources)
+	if len(foreign) > 0 {
+		if err := m.open(stored); err != nil {
+			return err
+		}
 	}
 	if err := createWith(fs, path, func(w io.Writer) error { return m.writeTo(w, through) }); err != nil {
 		return errors.Join(err, unavailable, fs.RemoveAll(path))
@@ -91,6 +99,7 @@ type merger struct {
 	path    string
 	files   []vfs.File // the uncompressed views of the copies, the node's own first
 	sources []io.ReaderAt
+	native  int // the number of leading sources to which no foreign copy contributes
 	decoder decoder
 }
 
@@ -115,6 +124,7 @@ func (m *merger) open(stored []*trial) error {
 		}
 		all = append(all, alike)
 	}
+	first := len(m.files)
 	for _, f := range all {
 		unpacked, err := unpack(f)
 		if err != nil {
@@ -123,7 +133,7 @@ func (m *merger) open(stored []*trial) error {
 		m.files = append(m.files, unpacked)
 		m.sources = append(m.sources, unpacked)
 	}
-	m.sources = append(m.sources, majority{voters: m.files[:len(stored)]})
+	m.sources = append(m.sources, majority{voters: m.files[first:][:len(stored)]})
 	return nil
 }
 
@@ -237,6 +247,9 @@ func (m *merger) record(off int64, position uint64, time int64) (head, payload [
 		b := bytesAt(s, off+int64(len(head)), size-len(head))
 		r, err := decodeRecord(slices.Concat(head, b), nil)
 		if err != nil || m.decoder.verify(r, position, time) != nil {
+			continue
+		}
+		if i >= m.native && isZero(r.salted) {
 			continue
 		}
 		if i == 0 || isZero(r.salted) {

@@ -130,3 +130,23 @@ func TestMerge_UnreadableSector(t *testing.T) {
 		t.Errorf("got %d bytes and %v, want zeros followed by the second sector", got.Len(), err)
 	}
 }
+
+// Another history has deleted events that this one still has.
+func TestMerge_IgnoresForeignWipes(t *testing.T) {
+	name, _, want := packedSegment(t, codecLarge)
+	wiped := bytes.Clone(want)
+	if _, err := WipeCopy(name, wiped, true, func(uint64, []byte) bool { return true }); err != nil {
+		t.Fatal(err)
+	}
+	fs := placeFiles(t, map[string][]byte{"own": nil, "peer": inverted(want, 0, 20), "foreign": wiped})
+	own, peer, foreign := CopyOf(fs, "log/own"), CopyOf(fs, "log/peer"), CopyOf(fs, "log/foreign")
+	if err := Merge(fs, "log/"+name, math.MaxUint64, []Copy{own}, foreign, foreign); !isCorrupt(err) {
+		t.Errorf("Merge without the payloads = %v, want corruption", err)
+	}
+	if err := Merge(fs, "log/"+name, math.MaxUint64, []Copy{own, peer}, foreign, foreign); err != nil {
+		t.Fatal(err)
+	}
+	if got := readFile(t, fs, "log/"+name); !bytes.Equal(got, want) {
+		t.Errorf("got %d other bytes, want the segment with its payloads", len(got))
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sync/errgroup"
@@ -139,18 +140,26 @@ func (p *preparation) checkSpace(ctx context.Context, missing []part) error {
 	for _, f := range p.manifest.StateFiles {
 		state += f.Size
 	}
-	err := CheckSpace(p.store.fs, p.dir, log+state)
-	if err == nil {
-		return nil
+	if CheckSpace(p.store.fs, p.dir, log+state) != nil {
+		log = p.packedSize(ctx, log)
 	}
-	if stored, unknown := p.source.Stored(ctx); unknown == nil {
-		whole := p.manifest.Active.Size
-		for _, s := range p.manifest.Segments {
-			whole += s.Size
-		}
-		err = CheckSpace(p.store.fs, p.dir, PackedSize(log, stored, whole)+state)
+	if p.store.o.MakeRoom != nil {
+		p.store.o.MakeRoom(log + state)
 	}
-	return err
+	return CheckSpace(p.store.fs, p.dir, log+state)
+}
+
+// packedSize estimates how much space the missing bytes of the log take after compression.
+func (p *preparation) packedSize(ctx context.Context, missing int64) int64 {
+	stored, err := p.source.Stored(ctx)
+	if err != nil {
+		return missing
+	}
+	whole := p.manifest.Active.Size
+	for _, s := range p.manifest.Segments {
+		whole += s.Size
+	}
+	return PackedSize(missing, stored, whole)
 }
 
 // linkSegments hard-links the segments that this node already has and returns the missing ones. It removes unneeded
@@ -203,6 +212,9 @@ func (p *preparation) reuse(f part, dirs []string) (bool, error) {
 		}
 		from := fs.PathJoin(dir, fs.PathBase(f.path))
 		if f.kind == segmentPart {
+			if !p.store.o.MayReuse(from, p.manifest.LogID) {
+				continue
+			}
 			err = LinkOrCopy(fs, from, f.path)
 		} else {
 			err = CopyPrefix(fs, from, f.path, f.size)
@@ -274,11 +286,12 @@ func (p *preparation) fetch(ctx context.Context, f part) error {
 		Verify: func() error { return p.store.verify(f) },
 	}
 	err := d.Run(ctx, p.progress)
-	unavailable := err != nil && ctx.Err() == nil && !isSyncError(err)
+	full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) // a merge needs even more space
+	unavailable := err != nil && ctx.Err() == nil && !full && !isSyncError(err)
 	if !unavailable || f.kind != segmentPart || p.store.o.Merge == nil {
 		return err
 	}
-	if unmerged := p.store.o.Merge(ctx, f.path); unmerged != nil {
+	if unmerged := p.store.o.Merge(ctx, f.path, p.manifest.LogID); unmerged != nil {
 		return errors.Join(err, unmerged)
 	}
 	p.progress.Fetched.Add(f.size)

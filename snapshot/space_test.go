@@ -1,8 +1,10 @@
 package snapshot
 
 import (
+	"context"
 	"errors"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -87,4 +89,27 @@ func TestPrepare_InsufficientSpace(t *testing.T) {
 	must(t, err)
 	must(t, n.installPrepared(sent))
 	must(t, n.check(t, "gen-000002", sent, true, sent))
+}
+
+func TestPrepare_MakesRoom(t *testing.T) {
+	mem, sent := vfs.NewMem(), bigModel(30)
+	n := newNode(t, mem, smallModel(10))
+	setFree(mem, 1)
+	n.store.o.MakeRoom = func(size int64) { setFree(mem, size) }
+	_, err := n.prepare(sent, newSender(sent))
+	must(t, err)
+}
+
+func TestPrepare_NoMergeOnFullDisk(t *testing.T) {
+	n, sent := newNode(t, vfs.NewMem(), smallModel(10)), bigModel(30)
+	n.store.o.Merge = func(_ context.Context, path, _ string) error {
+		t.Errorf("%s is merged, want no merge", path)
+		return nil
+	}
+	n.store.parallel = 1
+	src := newSender(sent)
+	src.spoil = func(string, int, []byte) ([]byte, error) { return nil, syscall.ENOSPC }
+	if _, err := n.prepare(sent, src); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("Prepare = %v, want %v", err, syscall.ENOSPC)
+	}
 }

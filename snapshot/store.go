@@ -31,8 +31,13 @@ type StoreOptions struct {
 	// Earlier, if not nil, returns directories with the segments that this node had before it rejoined. Those that match a
 	// snapshot's manifest are not downloaded.
 	Earlier func() []string
-	// Merge, if not nil, assembles and syncs the sealed segment at path, after no node has sent an intact copy.
-	Merge func(ctx context.Context, path string) error
+	// MayReuse reports whether a sealed segment in one of those directories has the payloads that a log needs. Its hash does not
+	// cover them. It must be set if Earlier is.
+	MayReuse func(path, log string) bool
+	// MakeRoom, if not nil, tries to make the given number of bytes available before a snapshot is fetched.
+	MakeRoom func(size int64)
+	// Merge, if not nil, assembles and syncs a log's sealed segment at path, after no node has sent an intact copy.
+	Merge func(ctx context.Context, path, log string) error
 	// Suspect, if not nil, verifies a local segment that is missing or has the wrong size, and arranges its repair.
 	Suspect func(name string) error
 	// Fold computes the state as of m in the new directory stateDir, by replaying the events in logDir onto a copy of

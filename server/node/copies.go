@@ -102,9 +102,9 @@ func (p peer) download(ctx context.Context, w io.Writer, path string) error {
 	return fmt.Errorf("%s%s: %s", p.url, path, response.Status)
 }
 
-// mergeSealed assembles the sealed segment at path from all copies in a running cluster. The caller must compare its hash, because
+// mergeSealed assembles a log's sealed segment at path from all copies in a running cluster. The caller must compare its hash, because
 // data that was moved aside may have another history.
-func (n *Node) mergeSealed(ctx context.Context, path string) error {
+func (n *Node) mergeSealed(ctx context.Context, path, log string) error {
 	c := n.started.Load()
 	if c == nil {
 		return task.ErrNoPeers
@@ -115,14 +115,49 @@ func (n *Node) mergeSealed(ctx context.Context, path string) error {
 	if len(peers) == 0 {
 		return task.ErrNoPeers
 	}
-	var copies []eventlog.Copy
-	for number := range 1 + earlierCopies {
-		own := func(io.Writer) error { return nil }
-		if file := n.findCopy(name, number); file != "" {
-			own = eventlog.CopyOf(fs, file)
-		}
-		copies = append(copies, own)
-		copies = append(copies, copiesOf(ctx, peers, name, number)...)
+	own := func(io.Writer) error { return nil }
+	if file := n.findCopy(name, 0); file != "" {
+		own = eventlog.CopyOf(fs, file)
 	}
-	return eventlog.Merge(fs, path, math.MaxUint64, copies)
+	copies := append([]eventlog.Copy{own}, copiesOf(ctx, peers, name, 0)...)
+	var foreign []eventlog.Copy
+	for number := 1; number <= earlierCopies; number++ {
+		switch file := n.findCopy(name, number); {
+		case file == "":
+		case n.dir.SharesHistory(file, log):
+			copies = append(copies, eventlog.CopyOf(fs, file))
+		default:
+			foreign = append(foreign, eventlog.CopyOf(fs, file))
+		}
+		foreign = append(foreign, copiesOf(ctx, peers, name, number)...)
+	}
+	return eventlog.Merge(fs, path, math.MaxUint64, copies, foreign...)
+}
+
+// mayReuse reports whether a sealed segment that was moved aside lacks no payload that a log may still need.
+func (n *Node) mayReuse(path, log string) bool {
+	if n.dir.SharesHistory(path, log) {
+		return true
+	}
+	_, wiped, err := eventlog.VerifyWiped(n.options.FS, path, 0, true)
+	return err == nil && len(wiped) == 0
+}
+
+// makeRoom frees space for a snapshot of the given size, and for the reserve that the node needs afterwards.
+func (n *Node) makeRoom(size int64) {
+	n.warnNoRoom(n.dir.MakeRoom(size + n.disk.Room().Reserve))
+}
+
+func (n *Node) warnNoRoom(err error) {
+	if err != nil {
+		n.options.Logger.Warn("cannot free space in the data that was moved aside", "error", err, "hint", "if the node does not catch up, free some space")
+	}
+}
+
+// adoptLog records the ID of the log that the state machine has. That ends a rejoin.
+func (n *Node) adoptLog(id string) error {
+	if err := n.dir.SetLogID(id); err != nil {
+		return err
+	}
+	return n.dir.EndRejoin()
 }

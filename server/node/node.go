@@ -180,10 +180,8 @@ func (n *Node) openData(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if n.dir.LogID() == "" { // the node may be rejoining; it needs its reserve, and about as much again for Raft's log
-		if err := n.dir.MakeRoom(o.DiskReserve + space.DefaultReserve); err != nil {
-			o.Logger.Warn("cannot free space in the data that was moved aside", "error", err, "hint", "if the node does not catch up, free some space")
-		}
+	if n.dir.LogID() == "" { // the node may be rejoining
+		n.warnNoRoom(n.dir.DropEarlierBallast())
 	}
 	n.disk.Watch()
 	n.dir.RepairNotes(n.repaired)
@@ -207,6 +205,8 @@ func (n *Node) openMachine(context.Context) error {
 		Suspect:       func(name string) error { return n.machine.Storage().VerifySegment(o.FS, name) },
 		Sealed:        func() []snapshot.Segment { return n.machine.Storage().DurableSegments() },
 		Earlier:       n.earlierLogs,
+		MayReuse:      n.mayReuse,
+		MakeRoom:      n.makeRoom,
 		Merge:         n.mergeSealed,
 		Fold:          n.foldAhead,
 		OnError:       o.OnFatal,
@@ -228,7 +228,7 @@ func (n *Node) openMachine(context.Context) error {
 		OnFatal:          o.OnFatal,
 		OpenFiles:        tables(openFiles()),
 		OpenSegments:     segments(openFiles()),
-		OnBirth:          n.dir.SetLogID,
+		OnBirth:          n.adoptLog,
 		RaiseVersion:     n.dir.RaiseMinVersion,
 	})
 	if err != nil {
@@ -323,7 +323,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		Logger:   o.Logger,
 		Rate:     o.ScrubRate,
 		State:    n.scrubState,
-		Merge:    n.mergeSealed,
+		Merge:    func(ctx context.Context, path string) error { return n.mergeSealed(ctx, path, n.dir.LogID()) },
 		Archived: n.archiver.ReadSegment,
 	})
 	n.scrubber.CountRepairs(n.repairs + n.cluster.CorrectedFiles())

@@ -128,6 +128,11 @@ func TestRejoin_KeepsSegments(t *testing.T) {
 		before[s.Name], err = os.Stat(v.Path(s.Name))
 		noError(t, err)
 	}
+	noError(t, os.Truncate(filepath.Join(v.Options.Dir, "raft", "stable.db"), 0))
+	err := v.TryStart()
+	if !errors.As(err, new(*node.RejoinError)) {
+		t.Fatalf("the start returned %v, want a rejoin", err)
+	}
 	invert(t, v.Path(nowhereIntact), -50, 0xff)
 	for _, w := range v.peers {
 		invert(t, w.Path(onlyCopy), 100, 0xff)
@@ -142,11 +147,34 @@ func TestRejoin_KeepsSegments(t *testing.T) {
 			t.Errorf("%s is another file after the rejoin (%v), want the node's own", name, err)
 		}
 	}
+	if _, err := os.Stat(filepath.Join(aside, "raft", datadir.RejoinNote)); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the note after the rejoin: %v, want %v", err, os.ErrNotExist)
+	}
 	noError(t, os.RemoveAll(aside))
 	for _, w := range all {
 		_ = w.Machine().Storage().VerifySegment(eventlog.Disk, onlyCopy) // finds the damage, as the scrubber would
 		w.awaitIntact()
 		eventually.True(t, "all events", func() bool { return w.read() == v.answer })
 		w.awaitWiped()
+	}
+}
+
+// The data that was moved aside has the cluster's segments, but another history has wiped their payloads.
+func TestRejoin_IgnoresForeignWipes(t *testing.T) {
+	t.Parallel()
+	v := newVictim(t, 3, nodetest.OnFiles)
+	v.everyNode()
+	name := v.Machine().Storage().DurableSegments()[2].Name
+	v.Stop()
+	want := v.Read(name)
+	wiped := slices.Clone(want)
+	_, err := eventlog.WipeCopy(name, wiped, true, func(uint64, []byte) bool { return true })
+	noError(t, errors.Join(err, os.WriteFile(v.Path(name), wiped, 0o600)))
+	noError(t, os.WriteFile(filepath.Join(v.Options.Dir, "raft", datadir.RejoinNote), []byte("another-log"), 0o600))
+	noError(t, os.Rename(v.Options.Dir, v.Options.Dir+datadir.DivergedSuffix))
+	v.Start()
+	v.Await(v.peers[0])
+	if got := v.Read(name); !slices.Equal(got, want) {
+		t.Errorf("%s has changed (wiped: %t), want the cluster's payloads", name, slices.Equal(got, wiped))
 	}
 }

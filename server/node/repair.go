@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"syscall"
@@ -15,6 +16,8 @@ import (
 	"cairn/fsm"
 	"cairn/internal/sleep"
 	"cairn/internal/space"
+	eventlog "cairn/log"
+	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
 
@@ -51,6 +54,7 @@ type repair struct {
 	cause    error     // the error that revealed the damage
 	unasked  error     // why the other nodes have not confirmed a quorum
 	sawPeers bool      // the cluster is known to have other nodes
+	allSent  bool      // every peer has delivered its copy to the last merge
 	deadline time.Time // when timedOut becomes true; zero before the first wait
 
 	// These fields do not change once the node opens its data, so that any goroutine can call noteDamage.
@@ -132,6 +136,7 @@ func (r *repair) begin(d damage, cause error) {
 	r.kind, r.file = d.kind, d.file
 	r.cause = cause
 	r.tried = nil
+	r.allSent = false
 }
 
 // run executes the plan. It returns nil if the node should open its data.
@@ -147,6 +152,9 @@ func (r *repair) run(ctx context.Context) (err error) {
 		case actStop:
 			return errors.Join(r.cause, r.failure, r.unasked)
 		case actRejoin:
+			// Without the note, the node only has to download the segments that have wiped payloads.
+			note := r.node.note(datadir.RejoinNote)
+			_ = snapshot.ReplaceFile(note.FS, note.Path, []byte(r.identity.Log))
 			return errors.Join(r.cause, r.failure, &RejoinError{r.identity.Node})
 		case actRestart:
 			if r.remedy() == "" {
@@ -193,9 +201,10 @@ func (r *repair) wait(ctx context.Context) error {
 		return errors.Join(r.noQuorum(), err)
 	}
 	r.timedOut = time.Now().After(r.deadline)
+	futile := r.allSent && !r.timedOut // the last round checks whether a peer has repaired its copy
 	r.tried = slices.DeleteFunc(r.tried, func(a action) bool {
 		downloads := a == actFetch || a == actMerge
-		return a == actAsk || downloads && !r.opened
+		return a == actAsk || downloads && !r.opened && !futile
 	})
 	return nil
 }
@@ -262,12 +271,28 @@ func (r *repair) apply(ctx context.Context, remedy action) error {
 		if err != nil {
 			return err
 		}
-		return offline.MergeSegment(o.FS, o.Dir, r.file, copiesOf(ctx, peers, r.file, 0))
+		return offline.MergeSegment(o.FS, o.Dir, r.file, r.watch(copiesOf(ctx, peers, r.file, 0)))
 	}
 	r.announce(forItself)
 	o.Logger.Info("rebuilding the corrupt state from the event log")
 	_, err := offline.Rebuild(ctx, offline.RebuildOptions{FS: o.FS, Dir: o.Dir, Agreed: true})
 	return err
+}
+
+// watch returns copies that set allSent once all of them have been delivered.
+func (r *repair) watch(copies []eventlog.Copy) (watched []eventlog.Copy) {
+	sent := 0
+	for _, write := range copies {
+		watched = append(watched, func(w io.Writer) error {
+			err := write(w)
+			if err == nil {
+				sent++
+			}
+			r.allSent = sent == len(copies)
+			return err
+		})
+	}
+	return watched
 }
 
 func (r *repair) keyFile() string { return r.node.note("keys.json").Path }

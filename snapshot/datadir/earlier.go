@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"errors"
+	"io"
 	"slices"
 	"strings"
 
@@ -48,33 +49,66 @@ func rejoinDirs(fs vfs.FS, dir string) (found []string) {
 	return found
 }
 
-// MakeRoom frees the space that a rejoining node needs for its new state. If the disk cannot hold spare bytes and another state,
-// it deletes the ballast and the state from the data that the node has moved aside. Every event can still be exported from there,
-// because the state is derived from the segments.
-func (d *Dir) MakeRoom(spare int64) (err error) {
+// RejoinNote is the file in raft/ in which a node names its log before it moves damaged data aside. It shows that the data has not
+// diverged, so that log has removed every payload that is wiped there. It exists only until the node has rejoined.
+const RejoinNote = "REJOINS"
+
+// SharesHistory reports whether a segment is in moved data whose RejoinNote names a log.
+func (d *Dir) SharesHistory(segment, log string) bool {
 	fs := d.fs
-	var derived []string
-	for _, dir := range rejoinDirs(fs, d.path) {
-		if target, err := Canonical(fs, dir); err != nil || target == d.path { // release 0.6 may have left a symbolic link
-			continue
-		}
-		derived = append(derived, fs.PathJoin(dir, "ballast"))
-		derived = append(derived, inEach(fs, fs.PathJoin(dir, "logs", "main"), "gen-", "state")...)
-		derived = append(derived, inEach(fs, fs.PathJoin(dir, "raft", "snapshots"), "", "state")...)
+	f, err := fs.Open(fs.PathJoin(fs.PathDir(segment), "../../../..", "raft", RejoinNote)) // see LogDirs
+	if err != nil {
+		return false
 	}
-	needed := spare
-	for _, dir := range derived {
-		for _, path := range inEach(fs, dir, "", "") {
-			if info, err := fs.Stat(path); err == nil {
-				needed += info.Size()
+	defer f.Close()
+	named, err := io.ReadAll(io.LimitReader(f, maxLogID+1))
+	return err == nil && log != "" && string(named) == log
+}
+
+// EndRejoin removes every RejoinNote, because the cluster may have another history by the next rejoin.
+func (d *Dir) EndRejoin() (err error) {
+	for _, dir := range slices.Concat(d.rejoined(), inEach(d.fs, d.path, ".old-", ""), []string{d.path}) {
+		path := d.fs.PathJoin(dir, "raft", RejoinNote)
+		if _, missing := d.fs.Stat(path); missing == nil {
+			err = errors.Join(err, snapshot.RemoveDurably(d.fs, path))
+		}
+	}
+	return err
+}
+
+// rejoined returns the rejoinDirs, except for a symbolic link to the data directory, which release 0.6 may have left.
+func (d *Dir) rejoined() []string {
+	return slices.DeleteFunc(rejoinDirs(d.fs, d.path), func(dir string) bool {
+		target, err := Canonical(d.fs, dir)
+		return err != nil || target == d.path
+	})
+}
+
+// DropEarlierBallast releases the reserved space in the data that the node has moved aside.
+func (d *Dir) DropEarlierBallast() (err error) {
+	for _, dir := range d.rejoined() {
+		err = errors.Join(err, d.fs.RemoveAll(d.fs.PathJoin(dir, "ballast")))
+	}
+	return err
+}
+
+// MakeRoom deletes states from the data that the node has moved aside, oldest first, until needed bytes are free. Events can be
+// exported without a state. It keeps the checkpoint of deletions, which may be the only trace of a deletion in a damaged segment.
+func (d *Dir) MakeRoom(needed int64) (err error) {
+	fs := d.fs
+	for _, dir := range slices.Backward(d.rejoined()) {
+		snapshots := inEach(fs, fs.PathJoin(dir, "raft", "snapshots"), "", "state")
+		images := inEach(fs, fs.PathJoin(dir, "logs", "main"), "gen-", "state")
+		for _, state := range slices.Concat(snapshots, images) {
+			if snapshot.CheckSpace(fs, d.path, needed) == nil {
+				return err
+			}
+			for _, path := range inEach(fs, state, "", "") {
+				if fs.PathBase(path) != "DELETIONS" {
+					err = errors.Join(err, fs.RemoveAll(path))
+				}
 			}
 		}
-	}
-	if snapshot.CheckSpace(fs, d.path, needed) == nil {
-		return nil
-	}
-	for _, dir := range derived {
-		err = errors.Join(err, fs.RemoveAll(dir))
 	}
 	return err
 }

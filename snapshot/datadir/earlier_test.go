@@ -9,42 +9,49 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// fixedSpace reports a constant number of free bytes.
-type fixedSpace struct {
+// freedSpace reports one free byte for each of its files that has been deleted.
+type freedSpace struct {
 	vfs.FS
-	free uint64
+	files []string
 }
 
-func (f fixedSpace) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	return vfs.DiskUsage{AvailBytes: f.free}, nil
+func (f freedSpace) GetDiskUsage(dir string) (usage vfs.DiskUsage, _ error) {
+	for _, name := range f.files {
+		if _, err := f.Stat(dir + name); err != nil {
+			usage.AvailBytes++
+		}
+	}
+	return usage, nil
 }
 
 func TestMakeRoom(t *testing.T) {
-	derived := map[string]bool{
-		".diverged/ballast/0":                        true,
-		".diverged/logs/main/gen-000001/state/1.sst": true,
-		"/.diverged.2/raft/snapshots/1/state/1.sst":  true,
-		".diverged/logs/main/gen-000001/log/1.seg":   false,
-		".diverged/logs/main/gen-000001/DELETIONS":   false,
-		".diverged/raft/wal/1.wal":                   false,
-		"/.old-1/logs/main/gen-000001/state/1.sst":   false,
-		"/logs/main/gen-000001/state/1.sst":          false,
+	const derived = 3 // the first files, in the order of their deletion
+	files := []string{
+		".diverged/ballast/0",
+		".diverged/logs/main/gen-000001/state/1.sst",
+		"/.diverged.2/raft/snapshots/1/state/1.sst",
+		".diverged/logs/main/gen-000001/log/1.seg",
+		".diverged/logs/main/gen-000001/DELETIONS",
+		".diverged/logs/main/gen-000001/state/DELETIONS",
+		".diverged/raft/wal/1.wal",
+		"/.old-1/logs/main/gen-000001/state/1.sst",
+		"/logs/main/gen-000001/state/1.sst",
 	}
-	for free, tight := range map[uint64]bool{1299: true, 1300: false} {
-		d := &Dir{fs: fixedSpace{vfs.Default, free}, path: filepath.Join(t.TempDir(), "data")}
-		for name := range derived {
+	for needed := 1; needed <= derived+1; needed++ {
+		d := &Dir{fs: freedSpace{vfs.Default, files}, path: filepath.Join(t.TempDir(), "data")}
+		for _, name := range files {
 			path := d.path + name
-			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, make([]byte, 100), 0o600)); err != nil {
+			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := d.MakeRoom(1000); err != nil {
+		if err := errors.Join(d.DropEarlierBallast(), d.MakeRoom(int64(needed))); err != nil {
 			t.Fatal(err)
 		}
-		for name, isDerived := range derived {
+		for i, name := range files {
 			_, err := os.Stat(d.path + name)
-			if got, want := err != nil, tight && isDerived; got != want {
-				t.Errorf("with %d bytes free, data%s was deleted: %t, want %t", free, name, got, want)
+			if got, want := err != nil, i < min(needed, derived); got != want {
+				t.Errorf("with %d bytes needed, data%s was deleted: %t, want %t", needed, name, got, want)
 			}
 		}
 	}
