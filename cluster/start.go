@@ -58,7 +58,7 @@ func (n *Node) startStores(_ context.Context, snaps storage.Snapshots) error {
 		Ending:  n.ending.Done(),
 		Chained: func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionChained },
 		Summed:  func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionSummedVotes },
-		Copied:  func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionReleases },
+		Copied:  func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionWatermarkCopy },
 	}
 	if given := n.cfg.Stores; given != nil {
 		o.Log = given.Log

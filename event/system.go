@@ -216,6 +216,9 @@ const (
 	// ClusterVersionSnapshotDeletions adds the checkpoint of deletions to the state files of a snapshot.
 	ClusterVersionSnapshotDeletions = 10
 
+	// ClusterVersionWatermarkCopy lets a node keep a copy of the watermark of its Raft log, which earlier releases do not update.
+	ClusterVersionWatermarkCopy = 10
+
 	// ClusterVersionSecretCursors guarantees that all nodes know the secret cursor key, and accept cursors without an index.
 	ClusterVersionSecretCursors = 10
 
