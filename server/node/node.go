@@ -176,12 +176,10 @@ func (n *Node) start(ctx context.Context) error {
 // openData locks the data directory before anything in it is read.
 func (n *Node) openData(context.Context) (err error) {
 	o := n.options
+	n.warnNoRoom(datadir.DropEarlierBallast(o.FS, o.Dir))
 	n.dir, err = datadir.Open(o.FS, o.Dir, datadir.Options{ID: o.ID, Version: fsm.SupportedVersion, Build: o.Stores.Build})
 	if err != nil {
 		return err
-	}
-	if n.dir.LogID() == "" { // the node may be rejoining
-		n.warnNoRoom(n.dir.DropEarlierBallast())
 	}
 	n.disk.Watch()
 	n.dir.RepairNotes(n.repaired)

@@ -85,7 +85,12 @@ func (d *Dir) rejoined() []string {
 }
 
 // DropEarlierBallast releases the reserved space in the data that the node has moved aside.
-func (d *Dir) DropEarlierBallast() (err error) {
+// It must precede Open, which needs space to create Raft's log.
+func DropEarlierBallast(fs vfs.FS, path string) (err error) {
+	d := &Dir{fs: fs, path: path}
+	if canonical, err := Canonical(fs, path); err == nil { // Open reports an error
+		d.path = canonical
+	}
 	for _, dir := range d.rejoined() {
 		err = errors.Join(err, d.fs.RemoveAll(d.fs.PathJoin(dir, "ballast")))
 	}
