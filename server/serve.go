@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"cairn/internal/scratch"
 )
 
 // serve runs a node until SIGTERM, SIGINT or the cancellation of ctx, and then stops it cleanly. A second signal exits
@@ -28,6 +30,9 @@ func serve(ctx context.Context, c *Config) error {
 	})()
 	for _, text := range misspelt(os.Environ()) {
 		logger.Warn("unknown environment variable", "hint", text)
+	}
+	if err := scratch.Sweep(); err != nil { // a container's restart kills the commands that run in it
+		logger.Warn("temporary files remain", "error", err, "hint", "delete them, because they may contain event data")
 	}
 	if c.Maintenance {
 		return idle(ctx, c, logger)

@@ -12,6 +12,7 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
 	"cairn/feature/backup"
+	"cairn/internal/scratch"
 	eventlog "cairn/log"
 )
 
@@ -19,7 +20,7 @@ import (
 // and may replace them before it is complete.
 func backupToStdout(ctx context.Context, a *cli.App, nodes []backup.Node, retryFor time.Duration) (done BackupResult, err error) {
 	signal.Ignore(syscall.SIGPIPE) // the directory must be removed even if the reader exits
-	err = withTempDir(func(dir string) error {
+	err = scratch.With(func(dir string) error {
 		if err := checkSpace(ctx, dir, nodes); err != nil {
 			return err
 		}
@@ -60,13 +61,4 @@ func checkSpace(ctx context.Context, dir string, nodes []backup.Node) error {
 		return nil
 	}
 	return failures
-}
-
-// withTempDir calls use with a new private directory, and then removes it.
-func withTempDir(use func(dir string) error) error {
-	dir, err := os.MkdirTemp("", "cairn-backup-")
-	if err != nil {
-		return fmt.Errorf("%w; set TMPDIR to a writable directory", err)
-	}
-	return errors.Join(use(dir), os.RemoveAll(dir))
 }

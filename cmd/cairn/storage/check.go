@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"cairn/feature/archive"
 	"cairn/feature/backup"
 	"cairn/feature/offline"
+	"cairn/internal/scratch"
 	eventlog "cairn/log"
 )
 
@@ -135,18 +135,18 @@ func rehearse(ctx context.Context, a *cli.App, o *backup.RestoreOptions, place, 
 	if err := o.Find(ctx, place, log); err != nil {
 		return nil, printLogs(a, err)
 	}
-	temp, err := os.MkdirTemp("", "cairn-check-")
-	if err != nil {
-		return nil, fmt.Errorf("the check needs a temporary directory; set TMPDIR to choose its location: %w", err)
-	}
-	defer os.RemoveAll(temp)
 	bar := cli.NewProgress(a.Stderr)
 	defer bar.Clear()
 	o.FS = eventlog.Disk
-	o.Data = temp
 	o.Now = time.Now
 	o.Progress = bar.Events
-	return backup.Check(ctx, *o)
+	var checked *backup.Checked
+	err := scratch.With(func(dir string) (err error) {
+		o.Data = dir
+		checked, err = backup.Check(ctx, *o)
+		return err
+	})
+	return checked, err
 }
 
 // checkNotes describes the position that a restore would reach and lists the logs that were not checked.

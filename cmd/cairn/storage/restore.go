@@ -19,6 +19,8 @@ import (
 	"cairn/feature/archive"
 	"cairn/feature/backup"
 	"cairn/internal/day"
+	"cairn/internal/scratch"
+	"cairn/internal/space"
 	eventlog "cairn/log"
 )
 
@@ -60,7 +62,7 @@ interrupted, run the same command again: files that were copied unchanged are re
 For the systemd service's data directory, the node name, archive and credentials are read from
 /etc/cairn/node.env, so BACKUP can be omitted. In a node's container, they are read from the
 environment. With '-' as BACKUP, the output of 'cairn backup -' is read from stdin, and is
-temporarily unpacked in TMPDIR.
+temporarily unpacked in TMPDIR, which needs that much space in addition.
 
 Streams that were deleted after the target are restored if the backup still contains their
 data. Otherwise they stay deleted, and all other projection rows keep their historical values.
@@ -146,8 +148,12 @@ func restoreTo(a *cli.App, cmd *cobra.Command, args []string, f *restoreFlags) e
 	if cli.IsTerminal(a.Stdin) {
 		return cli.Usagef(cmd, "a tar file cannot be read from a terminal: redirect stdin, and run 'kubectl exec' or 'docker exec' without -t")
 	}
-	return withTempDir(func(dir string) error {
-		if err := backup.ReadTar(a.Stdin, dir); err != nil {
+	return scratch.With(func(dir string) error {
+		err := backup.ReadTar(a.Stdin, dir)
+		if space.IsFull(err) {
+			return fmt.Errorf("the backup does not fit into TMPDIR, which can name another disk: %w", err)
+		}
+		if err != nil {
 			return fmt.Errorf("read the backup from stdin: %w; pass the whole output of 'cairn backup -', and run 'kubectl exec' or 'docker exec' with -i", err)
 		}
 		f.From = dir
