@@ -40,13 +40,13 @@ block() {
   blocks | sed -n "s/^$1 ${2:-1}\t//p" | grep . || fail "the page has no block ${2:-1} under '$1'"
 }
 
-# page HEADING [N] runs that block. WORKER replaces the page's worker-1.
+# page HEADING [N] runs that block. WORKER replaces the page's worker-1, and NAMESPACE answers its question.
 page() {
   local commands
   commands=$(block "$@") || exit
   commands=${commands//worker-1/${WORKER:-worker-1}}
   echo "\$ $commands"
-  timeout 20m bash -euo pipefail -c "$(block 'Maintenance mode')"$'\n'"$commands"
+  timeout 20m bash -euo pipefail -c "$(block 'Maintenance mode')"$'\n'"$commands" <<<"$NAMESPACE"
 }
 
 # drill FUNCTION runs a function under load, and fails unless it succeeds and all guarantees hold.

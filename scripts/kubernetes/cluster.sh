@@ -20,7 +20,7 @@ create_network() {
   ip route add 10.96.0.0/16 dev switch
   for worker in {1..5}; do ip route add "10.244.$worker.0/24" via "10.77.0.$worker"; done
   printf 'nameserver %s\nsearch cluster.local\noptions ndots:5\n' "$control" >/etc/resolv.conf
-  echo "$control control" >>/etc/hosts
+  printf '127.0.0.1 localhost\n%s control\n' "$control" >/etc/hosts
   random >/etc/machine-id
 }
 

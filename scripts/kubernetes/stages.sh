@@ -87,6 +87,7 @@ stage_install() {
 stage_upgrade() {
   local before
   before=$(secrets cairn cairn-ca cairn-tls)
+  helm upgrade cairn deploy/chart --reuse-values --set image.tag="$(sed -n 's/^appVersion: //p' deploy/chart/Chart.yaml)" >/dev/null # as after a rollback
   sed -i 's/^appVersion: .*/appVersion: next/' deploy/chart/Chart.yaml
   drill upgrade_chart
   expect "images" "$(kubectl get pods -o json | jq -r '[.items[].spec.containers[].image] | unique[]')" registry.example/cairn:next
@@ -116,7 +117,7 @@ stage_staging() {
 # The copies start while their originals restart, which is when a copy could take its original's place.
 start_staging() {
   kubectl rollout restart statefulset/cairn
-  page 'A copy for staging'
+  for n in 1 2 3; do block 'A copy for staging' "$n"; done | bash -euo pipefail
   kubectl rollout status statefulset/cairn --timeout 10m
   cp admin.token ../staging
   (
@@ -206,6 +207,7 @@ stage_quorum() {
   kubectl delete pod cairn-1 cairn-2
   kubectl wait pod/cairn-0 --for condition=Ready=false --timeout 5m
   refused CAIRN_MAINTENANCE kubectl exec cairn-0 -- /cairn recover
+  NAMESPACE=staging refused 'the current namespace is production' page Restore 1
   page 'Lost the quorum' 1
   page 'Lost the quorum' 2
   resume
@@ -234,10 +236,24 @@ stage_backup() {
     page 'Back up' 2
     cairn check backup
   )
+  kill_restore
   cairn append ledger-1 --type AfterBackup --timeout 1m # check_events fails if the old volumes or the archive are used
   page Restore 1
   page Restore 3
   resume
+}
+
+# A pod's restart kills a command that has unpacked a backup, and the node deletes those files.
+kill_restore() {
+  local volume
+  volume=/lab/volumes/$(kubectl get pvc data-cairn-0 -o 'jsonpath={.spec.volumeName}')
+  exec 3> >(quietly kubectl exec -i cairn-0 -- /cairn restore -)
+  head -c 1024 backup.tar >&3
+  await "the command has files" compgen -G "$volume/cairn-scratch-*/log"
+  kubectl delete pod cairn-0
+  exec 3>&-
+  healthy 3
+  expect "temporary files" "$(find "$volume" -maxdepth 1 -name 'cairn-scratch-*')" ''
 }
 
 resume() {
