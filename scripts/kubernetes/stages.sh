@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # stages.sh [NAME…] runs the named stages, or all of them. The first two have their own namespaces. "install" creates the
-# cluster that the later ones use and leave healthy.
+# cluster that the later ones use and leave healthy. Run "restore" before "backup", after which the archive may need --log.
 set -euo pipefail
 # shellcheck source=scripts/kubernetes/common.bash
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
