@@ -149,6 +149,8 @@ class Member(_Member, total=False):
     """One node of a cluster."""
     server: str
     """Server ID of the node. It is tied to the node's data directory, and changes if that is lost."""
+    zone: str
+    """The node's `-zone`. Omitted if it has none."""
     standby: bool
     """The node was started with `-standby` and never becomes a voter. Its `applied` and `lag` may be one
     second old. Omitted if false."""
@@ -185,6 +187,24 @@ class ClusterProblem(TypedDict):
     """ID of the suspected node, or of the nodes at the ends of the suspected links."""
     detail: str
     """Description for operators."""
+
+
+class _ClusterZones(TypedDict):
+    survives_loss: bool
+    """The cluster would still accept writes after losing any one zone. Faults count as in `survives`, and a
+    voter without a zone is assumed to fail together with any zone."""
+
+
+class ClusterZones(_ClusterZones, total=False):
+    """The spread of the voters over zones. Omitted if no node runs with `-zone` or `-leader-zone`."""
+    critical: list[str]
+    """Zones whose loss would stop writes."""
+    unassigned: list[str]
+    """IDs of the voters whose zone is unknown."""
+    leader_zone: str
+    """The leader's `-leader-zone`. Omitted if it has none."""
+    notice: str
+    """Why the leader is outside that zone, or which nodes disagree about it. Omitted if neither applies."""
 
 
 class _ClusterArchive(TypedDict):
@@ -278,6 +298,7 @@ class Cluster(_Cluster, total=False):
     from it."""
     problems: list[ClusterProblem]
     """Faults that the health probes of the nodes have found. Omitted if there are none."""
+    zones: ClusterZones
     reason: str
     """Why the cluster has not formed, why it lacks a quorum (if starting the missing voters is not enough),
     or why it accepts no appends after a restore or recovery. Omitted otherwise, and while nodes are still

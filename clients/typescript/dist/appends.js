@@ -46,7 +46,10 @@ export class Appends {
         let unknown;
         for (let wait = 20;; wait = Math.min(2 * wait, 1_000)) {
             try {
-                return await this.#append(append, context);
+                const appended = await this.#append(append, context);
+                if (appended.deleted)
+                    this.#cluster.session.noteUnplaced(); // the position of a duplicate precedes the deletion
+                return appended;
             }
             catch (error) {
                 if (settles.length > 0)
@@ -93,6 +96,8 @@ export class Appends {
                 }
             }
             catch (error) {
+                if (signal?.aborted)
+                    this.#cluster.session.noteUnplaced(); // the append may still commit
                 signal?.throwIfAborted();
                 // An invalid append is resent separately, because the error would otherwise refer to a line of the shared
                 // request.

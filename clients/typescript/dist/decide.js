@@ -45,13 +45,27 @@ export function sourceOf(cluster, decider) {
     const local = !all.linearizable && !all.settles?.length && (all.tries ?? 2) > 1;
     return new Folded(cluster, decider, local);
 }
+/** Distinguishes a record that was copied from another event from an application's own `decided_on`, such as a date. */
+function isRecord(value) {
+    const isObject = (part) => typeof part === "object" && part !== null && !Array.isArray(part);
+    const isPart = ([name, part]) => name === "streams"
+        ? Array.isArray(part) && part.every((stream) => typeof stream === "string")
+        : (name === "query" || name === "row") && isObject(part);
+    return isObject(value) && Object.keys(value).length > 0 && Object.entries(value).every(isPart);
+}
 export async function outcomeOf(decider, source) {
     const folded = source.held.state;
     const isModified = watch(folded);
     try {
         const [state, decided] = await runCommand((given) => decider.decide(given), source.held);
         source.held.state = state;
-        return writesOf(decided);
+        const writes = writesOf(decided);
+        if (!source.record)
+            return writes;
+        if (writes.events.some(({ meta }) => meta?.["decided_on"] !== undefined && !isRecord(meta["decided_on"])))
+            throw new TypeError("recordDecisions would overwrite meta.decided_on: rename the field, or turn the option off");
+        const events = writes.events.map((event) => ({ ...event, meta: { ...event.meta, decided_on: source.record } }));
+        return { ...writes, events };
     }
     catch (refusal) {
         return { ...writesOf([]), refusal };

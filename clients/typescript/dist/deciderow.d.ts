@@ -11,6 +11,7 @@ export declare class RowSource<S> implements StateSource<S> {
     };
     modified: boolean;
     readonly model: Model;
+    readonly record: object | undefined;
     constructor(cluster: Cluster, row: RowKey, signal: AbortSignal | undefined);
     refresh(): Promise<boolean>;
     conditions(): api.Condition[];

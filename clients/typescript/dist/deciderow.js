@@ -8,6 +8,7 @@ export class RowSource {
     held = { state: undefined };
     modified = false;
     model;
+    record;
     #cluster;
     #row;
     #exists = false;
@@ -15,6 +16,7 @@ export class RowSource {
         if (!row.projection || !row.key)
             throw new TypeError("decide: row needs a projection and a key");
         this.model = new Model(cluster, [row.key], undefined, signal);
+        this.record = cluster.settings.recordDecisions ? { row: { projection: row.projection, key: row.key } } : undefined;
         this.#cluster = cluster;
         this.#row = row;
     }

@@ -13,6 +13,8 @@ export interface StateSource<S> {
     /** True if the `decide` callback has modified the state, which must then be rebuilt from the events before a retry. */
     modified: boolean;
     readonly model: Model;
+    /** The value of `meta.decided_on`, if the client records decisions. It has no position, so every attempt records the same. */
+    readonly record: object | undefined;
     /** Brings the state up to date, and reports whether it changed. `needed` means that the caller uses it even if it did not. */
     refresh(needed: boolean): Promise<boolean>;
     conditions(): api.Condition[];
@@ -23,6 +25,7 @@ export declare class Folded<E extends AnyEvent, S> implements StateSource<S> {
     readonly held: Fold<E, S>;
     modified: boolean;
     readonly model: Model;
+    readonly record: object | undefined;
     constructor(cluster: Cluster, given: AnyModel<E, S> & LoadOptions, local: boolean);
     refresh(needed: boolean): Promise<boolean>;
     conditions(): api.Condition[];

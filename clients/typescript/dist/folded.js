@@ -7,6 +7,7 @@ export class Folded {
     held;
     modified = false;
     model;
+    record;
     #key;
     constructor(cluster, given, local) {
         const { streams = [], query = [], failOnErased = false, signal } = given;
@@ -16,6 +17,11 @@ export class Folded {
         this.held = new Fold(given);
         this.#key = this.held.aggregate ? JSON.stringify([cluster.id, streams, chosen, failOnErased]) : "";
         this.model = new Model(cluster, streams, chosen, signal);
+        const selection = {
+            ...(streams.length > 0 && { streams: [...new Set(streams)] }),
+            ...(chosen && { query: chosen }),
+        };
+        this.record = cluster.settings.recordDecisions ? selection : undefined;
         this.#start();
         this.model.local = local && cluster.hasBasis && this.held.restartable;
     }

@@ -102,7 +102,9 @@ export class Nodes {
         if (Date.now() - this.#measured < measureEvery)
             return [];
         this.#measured = Date.now();
-        const all = this.all();
+        // The address of a former member may belong to another service by now.
+        const all = [...new Set([...(this.#fixed ? [] : this.#members), ...this.#seeds])];
+        this.#ready = new Map([...this.#ready].filter(([node]) => all.includes(node)));
         return all.length > 1 ? all : [];
     }
     /** Ranks a node by its round-trip time or, if the nodes are fixed, by the configured order. */

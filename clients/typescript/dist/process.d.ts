@@ -11,6 +11,11 @@ export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEven
     begins: B["type"];
     /** The event types that a process can wait for. Keep a type here even after removing the last wait for it. */
     hears?: readonly H["type"][];
+    /**
+     * States that every `Date` deadline is absolute, so that no deployment moves it. Use it in new workflows, and write relative
+     * deadlines as durations. It is off by default, because existing workflows compute relative deadlines from `now`.
+     */
+    absoluteDates?: boolean;
 }
 /** The methods of the client that processes use. */
 interface Client {

@@ -42,14 +42,16 @@ export async function work(cairn, cluster, name, run, options) {
         if (how === "settled")
             noteSettled(delivery);
     };
-    const { key: _key, begins: _begins, hears: _hears, ...workOptions } = options;
+    const { key: _key, begins: _begins, hears: _hears, absoluteDates: _absoluteDates, ...workOptions } = options;
     return cairn.work(name, handle, { ...workOptions, erased: true });
 }
 export function workerOf(name, run, options) {
-    return { name, definition: definitionOf(name, options), run: run, id: newId(), ways: new Ways() };
+    const definition = definitionOf(name, options);
+    const { absoluteDates = false } = options;
+    return { name, definition, absoluteDates, run: run, id: newId(), ways: new Ways() };
 }
 function definitionOf(name, options) {
-    checkOptions("process", options, ["key", "begins", "hears", ...workerOptionNames]);
+    checkOptions("process", options, ["key", "begins", "hears", "absoluteDates", ...workerOptionNames]);
     const { key, begins, hears = [] } = options;
     for (const [what, text] of Object.entries({ name, key, begins }))
         if (!text)

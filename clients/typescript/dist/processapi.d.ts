@@ -75,9 +75,9 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     /** Returns the next event of these types, or undefined after a duration such as `15m` or at a date. */
     wait<T extends H["type"]>(types: T | readonly T[], time: string | Date): Promise<OfType<H, T> | undefined>;
     /**
-     * Waits for a duration such as `15m`, or until a date. In every wait, an RFC 3339 string is an absolute deadline. A `Date`
-     * that is whole seconds after the last result of `now` is relative: it counts from the end of any steps that a deployment
-     * inserted before that call.
+     * Waits for a duration such as `15m`, or until a date. In every wait, an RFC 3339 string is an absolute deadline. So is a
+     * `Date` with the option `absoluteDates`. Without it, a `Date` that is whole seconds after the last result of `now` is relative:
+     * it counts from the end of any steps that a deployment inserted before that call.
      */
     sleep(time: string | Date): Promise<void>;
     /** Waits until a projection's row satisfies a condition such as `state.left > 0`, and returns its state. */

@@ -6,9 +6,9 @@ import { writesOf } from "./newtimer.js";
 import { Park, RetryIn } from "./settling.js";
 /** Evaluates deciders against a cluster. */
 export function evaluateIn(cluster) {
-    return async (decider) => {
+    return async (decider, local) => {
         const source = sourceOf(cluster, decider);
-        source.model.local = false;
+        source.model.local &&= local;
         await source.refresh(true);
         const outcome = await outcomeOf(decider, source);
         if ("refusal" in outcome)
@@ -41,7 +41,7 @@ const longestPause = 50;
  */
 export function deciding(decider, evaluate) {
     let tries = 0;
-    return async (step, conditions) => {
+    const attempt = async (step, conditions) => {
         if (decider.settles?.length)
             throw new Park("a step cannot settle deliveries, because the node acknowledges those of the workflow");
         if (tries >= Math.max(decider.tries ?? 30, 1))
@@ -49,15 +49,20 @@ export function deciding(decider, evaluate) {
         if (tries > 1)
             await pause(Math.random() * longestPause, step.signal); // competing workflows spread out
         tries++;
-        const decided = await evaluate(decider);
+        // The step's commit confirms a local read, but nothing would confirm the state that caused an error.
+        const mayBeLocal = tries === 1 && !decider.linearizable && !("row" in decider) && decider.tries !== 1;
+        const unconfirmed = mayBeLocal ? await evaluate(decider, true).catch(() => undefined) : undefined;
+        attempt.unconfirmed = unconfirmed !== undefined;
+        const decided = unconfirmed ?? (await evaluate(decider, false));
         if (decided.timers.length > 0 || decided.cancelTimers.length > 0)
             throw new Park("a step cannot set or cancel timers, because they would outlive a cancelled workflow: use a wait with a timeout");
-        if (decided.events.length === 0)
+        if (decided.events.length === 0 && !unconfirmed)
             return false;
         const first = "row" in decider ? decider.row.key : decider.streams?.[0];
         for (const event of decided.events)
             step.also.push({ ...event, stream: event.stream ?? first ?? "" });
         conditions.push(...decided.conditions);
-        return true;
+        return decided.events.length > 0;
     };
+    return attempt;
 }

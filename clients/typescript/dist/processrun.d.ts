@@ -9,6 +9,7 @@ import { type Delivery } from "./settling.js";
 export interface Worker {
     readonly name: string;
     readonly definition: api.ProcessDefinition;
+    readonly absoluteDates: boolean;
     readonly run: (p: Process) => unknown;
     /** A random ID, by which nodes track what this worker has seen. */
     readonly id: string;

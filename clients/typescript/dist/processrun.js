@@ -264,9 +264,16 @@ export class Run {
         if (once || !this.#reply.ahead || type.startsWith(`${name}.`))
             await this.#report({ starts: which });
         for (;;) {
-            const reply = await this.#attempt(which, key, effect);
-            if (!reply.conflict)
-                return reply;
+            try {
+                const reply = await this.#attempt(which, key, effect);
+                if (!reply.conflict)
+                    return reply;
+            }
+            catch (error) {
+                // Invalid events are rejected before their conditions are evaluated, so a stale state may be the cause.
+                if (!(error instanceof Park && effect.unconfirmed))
+                    throw error;
+            }
         }
     }
     /** Executes a step once, and returns the node's reply to its result. */
@@ -331,7 +338,8 @@ export class Run {
         this.#name = "";
         const next = this.#past[this.#next];
         const known = next && this.#ahead.has(next.at ?? 0) && fits(next, waits);
-        const relative = time instanceof Date && this.#nowAt > 0 && { now_at: this.#nowAt };
+        const mayBeRelative = time instanceof Date && !this.#worker.absoluteDates;
+        const relative = mayBeRelative && this.#nowAt > 0 && { now_at: this.#nowAt };
         const outcome = this.#take(known ? next : (await this.#report({ waits, ...relative })).outcome);
         const isExplicit = outcome.timed_out || "event" in outcome || "row" in outcome;
         if (!isExplicit && (this.#reply.cluster_version ?? 0) >= stepsVersion)

@@ -46,8 +46,8 @@ export class ProcessTest {
      * unchanged.
      */
     async deploy(run, options) {
-        const { name, definition } = this.#worker;
-        const worker = workerOf(name, run, options ?? definition);
+        const { name, definition, absoluteDates } = this.#worker;
+        const worker = workerOf(name, run, options ?? { ...definition, absoluteDates });
         await this.#ask({ define: { name, ...worker.definition } });
         this.#worker = worker;
     }

@@ -50,6 +50,8 @@ export function refusalOf(node, response, text) {
         problemOf({ type: "urn:cairn:error:too-large", title: "Too large", status: 413, detail });
     if (tooLarge)
         return new Refusal(tooLarge);
+    if ([502, 503, 504].includes(response.status))
+        throw new BadResponse(`the proxy at ${node} got no response from a node (status ${response.status}); check that the nodes are running and that it can reach them`);
     const to = response.header("location");
     throw new BadResponse(`the server at ${node} is not a Cairn node: status ${response.status}${to ? `, redirects to ${to}` : `: ${text.slice(0, 200)}`}`);
 }

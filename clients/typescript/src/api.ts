@@ -91,6 +91,7 @@ export type Cluster = {
   members: Member[];
   /** Faults that the health probes of the nodes have found. Omitted if there are none. */
   problems?: ClusterProblem[];
+  zones?: ClusterZones;
   /**
    * Why the cluster has not formed, why it lacks a quorum (if starting the missing voters is not enough), or
    * why it accepts no appends after a restore or recovery. Omitted otherwise, and while nodes are still
@@ -877,6 +878,8 @@ export type Member = {
   lag: number;
   /** Cairn release that the node runs. */
   version: string;
+  /** The node's `-zone`. Omitted if it has none. */
+  zone?: string;
   /**
    * The node was started with `-standby` and never becomes a voter. Its `applied` and `lag` may be one
    * second old. Omitted if false.
@@ -1920,6 +1923,23 @@ export type ClusterProblem = {
   nodes: string[];
   /** Description for operators. */
   detail: string;
+};
+
+/** The spread of the voters over zones. Omitted if no node runs with `-zone` or `-leader-zone`. */
+export type ClusterZones = {
+  /**
+   * The cluster would still accept writes after losing any one zone. Faults count as in `survives`, and a
+   * voter without a zone is assumed to fail together with any zone.
+   */
+  survives_loss: boolean;
+  /** Zones whose loss would stop writes. */
+  critical?: string[];
+  /** IDs of the voters whose zone is unknown. */
+  unassigned?: string[];
+  /** The leader's `-leader-zone`. Omitted if it has none. */
+  leader_zone?: string;
+  /** Why the leader is outside that zone, or which nodes disagree about it. Omitted if neither applies. */
+  notice?: string;
 };
 
 /** The pending upgrade to a higher cluster version that at least one node supports. Omitted if there is none. */
