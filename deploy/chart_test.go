@@ -16,10 +16,15 @@ import (
 // template renders the chart as the release "orders" in the namespace "shop".
 func template(t *testing.T, flags ...string) (manifest []byte, messages string, err error) {
 	t.Helper()
+	return templateOf(t, "chart", flags...)
+}
+
+func templateOf(t *testing.T, chart string, flags ...string) (manifest []byte, messages string, err error) {
+	t.Helper()
 	if _, err := exec.LookPath("helm"); err != nil {
 		t.Skip("SKIPPED: no helm; scripts/chart.sh installs it and runs this test")
 	}
-	args := append([]string{"template", "orders", "chart", "--namespace", "shop", "--kube-version", "1.34.0"}, flags...)
+	args := append([]string{"template", "orders", chart, "--namespace", "shop", "--kube-version", "1.34.0"}, flags...)
 	var stderr strings.Builder
 	helm := exec.CommandContext(t.Context(), "helm", args...)
 	helm.Stderr = &stderr
@@ -37,7 +42,7 @@ func render(t *testing.T, flags ...string) manifests {
 }
 
 func TestChart_SecureByDefault(t *testing.T) {
-	m := render(t)
+	m := render(t, "--set", "tls.extraNames={192.0.2.1,2001:db8::1,db.example}")
 	checkParts(t, m)
 	node := m.set.Spec.Template.Spec.Containers[0]
 	for name, want := range map[string]string{"CAIRN_AUTH": "true", "CAIRN_ADVERTISE_RAFT": "$(POD).orders-cairn-nodes:7071"} {
@@ -62,7 +67,7 @@ func TestChart_SecureByDefault(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(files["ca.crt"])
 	advertised := strings.NewReplacer("$(POD)", "orders-cairn-4", "$(NAMESPACE)", "shop").Replace(value(node, "CAIRN_ADVERTISE"))
-	for _, name := range []string{advertised, "orders-cairn", "orders-cairn.shop.svc.cluster.local", "127.0.0.1"} {
+	for _, name := range []string{advertised, "orders-cairn", "orders-cairn.shop.svc.cluster.local", "127.0.0.1", "192.0.2.1", "2001:db8::1", "db.example"} {
 		if _, err := pair.Leaf.Verify(x509.VerifyOptions{DNSName: name, Roots: roots}); err != nil {
 			t.Errorf("got %v, want a certificate for %s", err, name)
 		}
@@ -81,6 +86,7 @@ func TestChart_Values(t *testing.T) {
 	if len(m.secrets) != 0 || len(m.monitoring) != 2 {
 		t.Errorf("got %d Secrets and %v, want no Secret, a PodMonitor and a PrometheusRule", len(m.secrets), m.monitoring)
 	}
+	checkNamespaces(t, manifest)
 	values, err := os.ReadFile("testdata/values.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -100,14 +106,76 @@ func TestChart_SingleMachine(t *testing.T) {
 
 func TestChart_BadValues(t *testing.T) {
 	for setting, want := range map[string]string{
-		"replicas=2":              "replicas",
-		"archive.ulr=s3://a":      "ulr",
-		"archive.url=gs://a":      "url",
-		"tls.enabled=false":       "auth.enabled=false",
-		"prometheus.enabled=true": "prometheus.tokenSecret",
+		"env.A=$(B),env.B=$(A)":         "circular",
+		"resources.requests.memory=3Gi": "resources.limits.memory",
+		"replicas=2":                    "replicas",
+		"archive.ulr=s3://a":            "ulr",
+		"archive.url=gs://a":            "url",
+		"tls.enabled=false":             "auth.enabled=false",
+		"prometheus.enabled=true":       "prometheus.tokenSecret",
 	} {
 		if _, messages, err := template(t, "--set", setting); err == nil || !strings.Contains(messages, want) {
 			t.Errorf("--set %s: got %v and %q, want an error that names %s", setting, err, messages, want)
 		}
+	}
+}
+
+func checkNamespaces(t *testing.T, manifest []byte) {
+	t.Helper()
+	got, want := strings.Count(string(manifest), `namespace: "shop"`), strings.Count(string(manifest), "\nkind: ")
+	if got != want {
+		t.Errorf("got %d resources with a namespace, want %d", got, want)
+	}
+}
+
+func TestChart_Env(t *testing.T) {
+	var got []string
+	for _, v := range render(t, "--set", "env.CAIRN_ZONE=$(Z),env.Z=a,env.POD=$(CAIRN_ZONE)").set.Spec.Template.Spec.Containers[0].Env {
+		if slices.Contains([]string{"Z", "CAIRN_ZONE", "POD", "CAIRN_ID"}, v.Name) {
+			got = append(got, v.Name+"="+v.Value)
+		}
+	}
+	want := []string{"Z=a", "CAIRN_ZONE=$(Z)", "POD=$(CAIRN_ZONE)", "CAIRN_ID=$(POD)"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestChart_RequestsFollowLimits(t *testing.T) {
+	for limit, want := range map[string]string{"memory=1Gi": "500m 1Gi", "memory=2G": "500m 2G", "cpu=0.25": "250m 2Gi", "cpu=2": "500m 2Gi"} {
+		requests := render(t, "--set", "resources.limits."+limit).set.Spec.Template.Spec.Containers[0].Resources.Requests
+		if got := requests.Cpu().String() + " " + requests.Memory().String(); got != want {
+			t.Errorf("limit %s: got the requests %s, want %s", limit, got, want)
+		}
+	}
+}
+
+func TestChart_PrometheusCA(t *testing.T) {
+	for setting, want := range map[string]string{"prometheus.caKey=": "key: tls.crt", "prometheus.caKey=ca.crt": "key: ca.crt", "tls.existingSecret=": "key: ca.crt"} {
+		got, messages, err := template(t, "--values", "testdata/values.yaml", "--set", setting, "--show-only", "templates/prometheus.yaml")
+		if err != nil || !strings.Contains(string(got), want) {
+			t.Errorf("--set %s: got %s (%v, %q), want %s", setting, got, err, messages, want)
+		}
+	}
+}
+
+func TestChart_Aliases(t *testing.T) {
+	parent := t.TempDir()
+	if err := os.CopyFS(parent+"/charts/cairn", os.DirFS("chart")); err != nil {
+		t.Fatal(err)
+	}
+	const chart = `{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [{name: cairn, version: "*", alias: a}, {name: cairn, version: "*", alias: b}]}`
+	if err := os.WriteFile(parent+"/Chart.yaml", []byte(chart), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	manifest, messages, err := templateOf(t, parent)
+	if err != nil {
+		t.Fatalf("helm template: %v: %s", err, messages)
+	}
+	checkNamespaces(t, manifest)
+	got := regexp.MustCompile(`serviceName: .*`).FindAllString(string(manifest), -1)
+	want := []string{"serviceName: orders-a-nodes", "serviceName: orders-b-nodes"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -13,8 +13,9 @@ fi
 manifest() {
   echo "# Three nodes without TLS or tokens, so every pod can read, erase and administer. See docs/kubernetes.md."
   echo "# Generated from deploy/chart and deploy/kubernetes-values.yaml by 'scripts/chart.sh write'."
-  # Versions of Helm differ in their blank lines.
-  helm template cairn deploy/chart --kube-version 1.34.0 --values deploy/kubernetes-values.yaml | sed '1d; /^# Source: /d; /^$/d'
+  # Versions of Helm differ in their blank lines. The namespace is removed, so that kubectl chooses it.
+  helm template cairn deploy/chart --kube-version 1.34.0 --values deploy/kubernetes-values.yaml |
+    sed '1d; /^# Source: /d; /^$/d; s/, namespace: "[^"]*"//'
 }
 
 generated=$(manifest)

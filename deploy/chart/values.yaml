@@ -24,7 +24,7 @@ storage:
   size: 20Gi
   className: "" # The default is the cluster's default StorageClass.
 
-# A node sizes its heap and its caches from the memory limit.
+# A node sizes its heap and its caches from the memory limit. A limit below a default request lowers that request.
 resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 2Gi}
@@ -40,7 +40,7 @@ clusterSecret:
 tls:
   enabled: true
   existingSecret: "" # a Secret with tls.crt, tls.key and optionally ca.crt. By default, the installation generates one.
-  extraNames: [] # more DNS names for the generated certificate
+  extraNames: [] # more DNS names or IP addresses for the generated certificate
   renewal: "" # Any new value, such as today's date, renews the generated certificate. The CA stays the same.
 clusterDomain: cluster.local
 
@@ -51,10 +51,11 @@ auth:
 prometheus:
   enabled: false
   tokenSecret: "" # a Secret whose key "token" holds the output of 'cairn token create prometheus --metrics'
+  caKey: "" # the key of the TLS Secret to trust. The default is ca.crt if Helm finds it, and otherwise tls.crt.
   labels: {} # the labels by which your Prometheus selects PodMonitors and PrometheusRules
   rules: "" # --set-file prometheus.rules=deploy/monitoring/alerts.yaml
 
-env: {} # more settings of cairn-node, as strings, such as CAIRN_LOG_FORMAT: json
+env: {} # more settings of cairn-node, as strings, such as CAIRN_LOG_FORMAT: json. They replace built-in ones, and may use $(NAME).
 podLabels: {}
 podAnnotations: {}
 extraVolumes: []

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -131,20 +132,50 @@ func (n localNode) secure(t *Target, listen string) error {
 	if err != nil {
 		return err
 	}
-	address := net.JoinHostPort(certifiedName(pair.Leaf, host, n.get("CAIRN_ADVERTISE")), port)
+	name := certifiedName(pair.Leaf, host, n.get("CAIRN_ADVERTISE"))
+	address := net.JoinHostPort(name, port)
 	if address != listen {
 		t.Redirect(address, listen)
+	}
+	if isLoopbackHost(host) && !n.accepts(name) {
+		t.transport = hostRewriter{next: t.transport, certified: address, listen: listen}
 	}
 	t.Nodes = []string{"https://" + address}
 	t.secretFile = n.get("CAIRN_SECRET_FILE")
 	return nil
 }
 
+// accepts reports whether the node accepts name as Host on loopback.
+func (n localNode) accepts(name string) bool {
+	hosts := strings.Fields(strings.ReplaceAll(n.get("CAIRN_HOSTS"), ",", " "))
+	return isLoopbackHost(name) || name == n.get("CAIRN_ADVERTISE") || slices.Contains(hosts, name)
+}
+
+func isLoopbackHost(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+
+// hostRewriter sends the listen address as Host, because on loopback a node rejects names that only its certificate has.
+type hostRewriter struct {
+	next              http.RoundTripper
+	certified, listen string
+}
+
+func (h hostRewriter) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Host == h.certified {
+		r = r.Clone(r.Context())
+		r.Host = h.listen
+	}
+	return h.next.RoundTrip(r)
+}
+
 func caBeside(file string) string { return filepath.Join(filepath.Dir(file), "ca.crt") }
 
 // certifiedName returns a name of the node that its certificate covers. Certificates often lack the listen address.
 func certifiedName(c *x509.Certificate, listenHost, advertised string) string {
-	for _, name := range append([]string{listenHost, advertised}, c.DNSNames...) {
+	names := append([]string{listenHost, advertised, "localhost"}, c.DNSNames...)
+	for _, ip := range c.IPAddresses {
+		names = append(names, ip.String())
+	}
+	for _, name := range names {
 		name = strings.Replace(name, "*", "local-node", 1)
 		if c.VerifyHostname(name) == nil {
 			return name

@@ -1,8 +1,11 @@
-{{/* The name of the StatefulSet and its Service. It contains "cairn", so that it differs from the names of a parent chart. */}}
+{{/* The name of the StatefulSet and its Service. It contains "cairn" or the alias, so that it differs from the names of a parent chart. */}}
 {{- define "cairn.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-cairn" .Release.Name) (contains "cairn" .Release.Name) -}}
+{{- if ne .Chart.Name "cairn" -}}
+{{- $name = printf "%s-%s" .Release.Name (lower .Chart.Name | replace "_" "-") -}}
+{{- end -}}
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,39}$" $name) -}}
-{{- fail (printf "%s cannot name the nodes: choose a release name that starts with a letter, has no dots, and has at most 34 characters" $name) -}}
+{{- fail (printf "%s cannot name the nodes: choose a release name that starts with a letter, has no dots, and has at most %d characters" $name (sub 39 (len .Chart.Name))) -}}
 {{- end -}}
 {{- $name -}}
 {{- end }}
@@ -13,4 +16,22 @@
 
 {{- define "cairn.scheme" -}}
 {{ ternary "https" "http" .Values.tls.enabled }}
+{{- end }}
+
+{{/* The key of the TLS Secret that Prometheus trusts. Many issuers supply no ca.crt, so the fallback is the nodes' own chain. */}}
+{{- define "cairn.caKey" -}}
+{{- $key := "ca.crt" -}}
+{{- with .Values.tls.existingSecret -}}
+{{- if not (lookup "v1" "Secret" $.Release.Namespace . | dig "data" "ca.crt" "") -}}
+{{- $key = "tls.crt" -}}
+{{- end -}}
+{{- end -}}
+{{- .Values.prometheus.caKey | default $key -}}
+{{- end }}
+
+{{/* Converts a Kubernetes quantity, such as 500m or 1.5Gi, to a number. */}}
+{{- define "cairn.quantity" -}}
+{{- $factors := dict "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 "Ei" 0x1p60 -}}
+{{- $unit := toString . | regexFind "[a-zA-Z]+$" -}}
+{{- toString . | trimSuffix $unit | mulf (get $factors $unit | default 1) -}}
 {{- end }}

@@ -27,12 +27,20 @@ names or tls.renewal have changed.
 {{- $service := printf "%s.%s.svc" . $namespace }}
 {{- $names = concat $names (list . (printf "%s.%s" . $namespace) $service (printf "%s.%s" $service $.Values.clusterDomain)) }}
 {{- end }}
-{{- $names = concat $names (list "localhost") .Values.tls.extraNames }}
-{{- $request := list $names .Values.tls.renewal $ca.Cert | toJson | sha256sum }}
+{{- $names = append $names "localhost" }}
+{{- $addresses := list "127.0.0.1" "::1" }}
+{{- range .Values.tls.extraNames }}
+{{- if regexMatch "^[0-9.]+$|:" . }}
+{{- $addresses = append $addresses (trimAll "[]" .) }}
+{{- else }}
+{{- $names = append $names . }}
+{{- end }}
+{{- end }}
+{{- $request := list $names $addresses .Values.tls.renewal $ca.Cert | toJson | sha256sum }}
 
 {{- $data := $stored.data }}
 {{- if ne $request (dig "metadata" "annotations" "cairn/issued-for" "" $stored) }}
-{{- $issued := genSignedCert $name (list "127.0.0.1" "::1") $names 730 $ca }}
+{{- $issued := genSignedCert $name $addresses $names 730 $ca }}
 {{- $data = dict "tls.crt" (b64enc $issued.Cert) "tls.key" (b64enc $issued.Key) "ca.crt" (b64enc $ca.Cert) }}
 {{- end }}
 apiVersion: v1
@@ -40,6 +48,7 @@ kind: Secret
 type: kubernetes.io/tls
 metadata:
   name: {{ $name }}-ca
+  namespace: {{ quote $.Release.Namespace }}
   labels: {app: {{ $name }}}
   annotations: {helm.sh/resource-policy: keep}
 data:
@@ -51,6 +60,7 @@ kind: Secret
 type: kubernetes.io/tls
 metadata:
   name: {{ include "cairn.tlsSecret" . }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {app: {{ $name }}}
   annotations: {helm.sh/resource-policy: keep, cairn/issued-for: {{ quote $request }}}
 data: {{- toYaml $data | nindent 2 }}

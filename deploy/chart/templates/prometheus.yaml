@@ -3,7 +3,7 @@
 {{- $labels := merge (dict "app" $name) .Values.prometheus.labels }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata: {name: {{ $name }}, labels: {{ toJson $labels }}}
+metadata: {name: {{ $name }}, namespace: {{ quote $.Release.Namespace }}, labels: {{ toJson $labels }}}
 spec:
   selector: {matchLabels: {app: {{ $name }}}}
   podMetricsEndpoints:
@@ -14,7 +14,7 @@ spec:
       {{- if .Values.tls.enabled }}
       tlsConfig:
         serverName: {{ $name }}.{{ .Release.Namespace }}.svc
-        ca: {secret: {name: {{ include "cairn.tlsSecret" . | quote }}, key: ca.crt}}
+        ca: {secret: {name: {{ include "cairn.tlsSecret" . | quote }}, key: {{ include "cairn.caKey" . }}}}
       {{- end }}
       {{- if .Values.auth.enabled }}
       authorization:
@@ -24,7 +24,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata: {name: {{ $name }}, labels: {{ toJson $labels }}}
+metadata: {name: {{ $name }}, namespace: {{ quote $.Release.Namespace }}, labels: {{ toJson $labels }}}
 spec:
   groups: {{- required "prometheus.rules has no groups: pass the file with --set-file" (fromYaml .).groups | toYaml | nindent 4 }}
 {{- end }}

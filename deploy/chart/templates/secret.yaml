@@ -9,6 +9,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {app: {{ $name }}}
   annotations: {helm.sh/resource-policy: keep}
 data:

@@ -2,7 +2,7 @@
 # The Service for clients, which routes to any ready node.
 apiVersion: v1
 kind: Service
-metadata: {name: {{ $name }}, labels: {app: {{ $name }}}}
+metadata: {name: {{ $name }}, namespace: {{ quote $.Release.Namespace }}, labels: {app: {{ $name }}}}
 spec:
   selector: {app: {{ $name }}}
   ports:
@@ -11,7 +11,7 @@ spec:
 # DNS names for the nodes, including unready ones, because nodes become ready only after they find each other.
 apiVersion: v1
 kind: Service
-metadata: {name: {{ $name }}-nodes, labels: {app: {{ $name }}}}
+metadata: {name: {{ $name }}-nodes, namespace: {{ quote $.Release.Namespace }}, labels: {app: {{ $name }}}}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

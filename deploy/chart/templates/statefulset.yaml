@@ -6,10 +6,21 @@
 {{- $resources := deepCopy (.Values.resources | default dict) }}
 {{- if .Values.singleMachine }}
 {{- $resources = set $resources "requests" (dict "cpu" "50m" "memory" "128Mi") }}
+{{- end }}
+{{- /* Kubernetes rejects a request above its limit, so the default requests of values.yaml follow a lower limit. */}}
+{{- range $kind, $default := dict "cpu" "500m" "memory" "2Gi" }}
+{{- $request := get ($resources.requests | default dict) $kind }}
+{{- $limit := get ($resources.limits | default dict) $kind }}
+{{- if and $request $limit (gt (include "cairn.quantity" $request | float64) (include "cairn.quantity" $limit | float64)) }}
+{{- if not (or $.Values.singleMachine (eq (toString $request) $default)) }}
+{{- fail (printf "the %s request %v exceeds the limit %v: lower the request, or raise resources.limits.%s" $kind $request $limit $kind) }}
+{{- end }}
+{{- $_ := set $resources.requests $kind $limit }}
+{{- end }}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: {{ $name }}, labels: {app: {{ $name }}}}
+metadata: {name: {{ $name }}, namespace: {{ quote $.Release.Namespace }}, labels: {app: {{ $name }}}}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
@@ -54,34 +65,7 @@ spec:
           image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
-            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-            - {name: CAIRN_ID, value: $(POD)}
-            - {name: CAIRN_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
-            - {name: CAIRN_ADVERTISE, value: $(POD).{{ $name }}-nodes.$(NAMESPACE).svc}
-            - {name: CAIRN_ADVERTISE_RAFT, value: "$(POD).{{ $name }}-nodes:7071"} # stored without the namespace, so that a copy finds only other copies
-            - {name: CAIRN_ADVERTISE_GOSSIP, value: "[$(POD_IP)]:7072"} # the name of a new pod may not resolve yet, even in the pod itself; brackets also work for IPv4
-            - {name: CAIRN_EXPECT, value: "3"}
-            - {name: CAIRN_JOIN, value: "{{ $name }}-0.{{ $name }}-nodes:7072,{{ $name }}-1.{{ $name }}-nodes:7072,{{ $name }}-2.{{ $name }}-nodes:7072"}
-            - {name: CAIRN_SECRET_FILE, value: /run/secrets/cairn/secret}
-            - {name: CAIRN_DATA, value: /data/node}
-            {{- if .Values.tls.enabled }}
-            - {name: CAIRN_TLS_CERT, value: /run/secrets/tls/tls.crt}
-            - {name: CAIRN_TLS_KEY, value: /run/secrets/tls/tls.key}
-            {{- end }}
-            {{- if .Values.auth.enabled }}
-            - {name: CAIRN_AUTH, value: "true"}
-            {{- end }}
-            {{- with .Values.archive.url }}
-            - {name: CAIRN_ARCHIVE, value: {{ quote . }}}
-            {{- end }}
-            {{- with .Values.leaderZone }}
-            - {name: CAIRN_LEADER_ZONE, value: {{ quote . }}}
-            {{- end }}
-            {{- range $variable, $value := .Values.env }}
-            - {name: {{ quote $variable }}, value: {{ quote $value }}}
-            {{- end }}
+            {{- include "cairn.env" . | trim | nindent 12 }}
           {{- with .Values.archive.existingSecret }}
           envFrom:
             - secretRef: {name: {{ quote . }}}
