@@ -90,6 +90,18 @@ func TestTeams_TimerKeys(t *testing.T) {
 	}
 }
 
+func TestTeams_ErasedTimerOfRecreatedToken(t *testing.T) {
+	ts := serveTeams(t)
+	rights := event.Rights{Append: []string{"acme.*"}}
+	first := ts.Token(t, "acme", rights)
+	ts.setTimer(first, "k", "acme.task-1").Check(t, 202)
+	ts.must(first, "POST /v1/append", apitest.One("acme.task-1"))
+	ts.must(ts.admin, "POST /v1/erasures", `{"stream":"acme.task-1","reason":"request 1"}`)
+	ts.setTimer(first, "k", "acme.task-1").Check(t, 202)
+	ts.must(ts.admin, "DELETE /v1/tokens/acme", "")
+	ts.setTimer(ts.Token(t, "acme", rights), "k", "acme.task-2").Check(t, 409, "id-reused", "erased")
+}
+
 // For its creator and for administrators, an erased timer's ID must not resolve to another team's timer.
 func TestTeams_CancelErasedTimer(t *testing.T) {
 	ts := serveTeams(t)

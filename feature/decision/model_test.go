@@ -229,7 +229,15 @@ func (w *world) check(d made) {
 		return
 	}
 	w.want(d, "read, erased, deleted and upcast", []uint64{s.Count, s.Erased, s.Deleted, s.Upcast}, []int{len(d.read), erased, deleted, upcast})
-	w.want(d, "has notes", len(s.Notes) > 0, erased+deleted+upcast > 0)
+	hasVersions := slices.ContainsFunc(remaining, func(position uint64) bool {
+		if w.events[position].Type == "Paid" {
+			return w.erased[position] == 0 && w.schemas > 1
+		}
+		return w.erased[position] == 0 && w.schemaChanged["Done"] > 0
+	})
+	others := slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return strings.Contains(note, "pinned") })
+	w.want(d, "has a note on versions", len(others) < len(s.Notes), hasVersions)
+	w.want(d, "has other notes", len(others) > 0, erased+deleted+upcast > 0)
 	var listed []uint64
 	for {
 		for _, e := range page.Events {

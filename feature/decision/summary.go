@@ -25,6 +25,9 @@ func (d *Decision) Summary(ctx context.Context, reader *rows.Reader) (*api.Decis
 	} else if d.record.text != nil {
 		t := d.newTally(ctx, s)
 		err = errors.Join(d.merge(ctx, 0, t.add), t.flush())
+		if t.hasVersions {
+			s.Notes = []string{"Events are listed in the schema version that you read. The author may have pinned another, and seen other values."}
+		}
 	}
 	if err != nil {
 		return nil, err

@@ -21,6 +21,8 @@ type tally struct {
 	upcast  []string // the types with a newer schema
 	undated []uint64 // deleted events, which the author read only if their deletion followed the decision
 	wiped   []uint64 // erased events whose payloads this log never had, as after a restore
+
+	hasVersions bool // a remaining event has a type with several schema versions
 }
 
 func (d *Decision) newTally(ctx context.Context, counts *api.DecisionSummary) *tally {
@@ -56,11 +58,19 @@ func (t *tally) add(e *event.Event) (more bool, err error) {
 		t.undated = append(t.undated, e.Position)
 	} else {
 		t.counts.Count++
+		t.hasVersions = t.hasVersions || !e.Erased && t.isVersioned(e.Type)
 	}
 	if len(t.undated)+len(t.wiped) < maxUndated {
 		return true, nil
 	}
 	return true, t.flush()
+}
+
+// isVersioned reports whether clients can read a type in several schema versions.
+func (t *tally) isVersioned(typ string) bool {
+	types := t.catalog.Types()
+	renamed, _ := types.Renamed(typ)
+	return types.Newest(typ) > 1 || renamed != "" || types.Renaming(typ) != nil
 }
 
 // flush counts the events that add could not date.

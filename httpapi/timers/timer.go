@@ -91,9 +91,11 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) 
 	if o.Code == event.Duplicate && t.IsForeign(caller.MayAppend) { // another team took the ID concurrently
 		return s.Set(ctx, caller, r)
 	}
-	isOthers := t.ByNumber != 0 && t.By != caller.Name
+	// A new token may have the name of a revoked one. Only a workflow's replay is then known to be a retry.
+	isNewToken := t.ByNumber != caller.Number && !work.WakesWorkflow(a) && s.hasTimeouts()
+	isOthers := t.ByNumber != 0 && (t.By != caller.Name || isNewToken)
 	if o.Code == event.Duplicate && t.Append == nil && isOthers {
-		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "another token used this Idempotency-Key for a timer that was erased: nothing was written")
+		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "another token used this Idempotency-Key for a timer that was erased: nothing was written. A new timer needs another key")
 	}
 	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, s.sameWaiting) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "the same Idempotency-Key has set a timer with other events, %s: nothing was written", t.ID)

@@ -98,9 +98,9 @@ func applyFolder(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
 		return err
 	}
 	if f.dryRun || plan.Err() != nil || plan.Pending() == 0 {
-		return printReleasePlan(a, plan, f.exitCode)
+		return printReleasePlan(a, plan, typesOf(ctx, c), f.exitCode)
 	}
-	fmt.Fprint(a.Stderr, releaseText(a.Resolved.Label(), plan))
+	fmt.Fprint(a.Stderr, releaseText(a.Resolved.Label(), plan, typesOf(ctx, c)))
 	if !f.yes {
 		if err := a.Confirm(a.Resolved.Label(), "apply "+words.Counted(plan.Pending(), "step")+"?"); err != nil {
 			return err
@@ -146,8 +146,8 @@ type releaseForm struct {
 }
 
 // printReleasePlan prints a plan that will not be applied, and returns the error that determines the exit code.
-func printReleasePlan(a *cli.App, plan *release.Plan, exitCode bool) error {
-	if err := errors.Join(plan.Err(), a.Print(releaseForm{plan.Steps}, "%s", releaseText(a.Resolved.Label(), plan))); err != nil {
+func printReleasePlan(a *cli.App, plan *release.Plan, types typeLookup, exitCode bool) error {
+	if err := errors.Join(plan.Err(), a.Print(releaseForm{plan.Steps}, "%s", releaseText(a.Resolved.Label(), plan, types))); err != nil {
 		return err
 	}
 	if exitCode && plan.Pending() > 0 {
@@ -166,7 +166,7 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 		stopProgress = func() {}
 		fmt.Fprintf(a.Stderr, "applying %s\n", words.Printable(s.String()))
 		if unseen {
-			fmt.Fprint(a.Stderr, releaseDetails(s))
+			fmt.Fprint(a.Stderr, releaseDetails(s, typesOf(ctx, c)))
 			if !yes && a.Confirm(a.Resolved.Label(), "continue despite these findings?") != nil {
 				return errors.New("not confirmed")
 			}
@@ -202,11 +202,11 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 	return fmt.Errorf("applied %d of %s (%s); run the command again to resume", done, words.Counted(total, "step"), cli.Explain(err))
 }
 
-func releaseText(cluster string, plan *release.Plan) string {
+func releaseText(cluster string, plan *release.Plan, types typeLookup) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "On %s:\n", cluster)
 	for _, s := range plan.Steps {
-		fmt.Fprintf(&b, "%-9s  %s\n%s", s.Action, words.Printable(s.String()), releaseDetails(s))
+		fmt.Fprintf(&b, "%-9s  %s\n%s", s.Action, words.Printable(s.String()), releaseDetails(s, types))
 	}
 	if plan.Err() == nil {
 		fmt.Fprintf(&b, "%s to apply\n", words.Counted(plan.Pending(), "step"))
@@ -215,7 +215,7 @@ func releaseText(cluster string, plan *release.Plan) string {
 }
 
 // releaseDetails returns the differences and findings of a step as indented lines.
-func releaseDetails(s *release.Step) string {
+func releaseDetails(s *release.Step, types typeLookup) string {
 	var b, indented strings.Builder
 	for i := range s.Changes {
 		fmt.Fprintln(&b, jsondiff.Text(s.Changes[i:i+1]))
@@ -230,7 +230,7 @@ func releaseDetails(s *release.Step) string {
 		printTrial(&b, s.Name, s.Trial)
 	}
 	if s.SchemaTrial != nil {
-		printSchemaTrial(&b, s.SchemaTrial)
+		printSchemaTrial(&b, s.SchemaTrial, types)
 	}
 	if s.Provisional {
 		fmt.Fprintln(&b, "depends on earlier steps, and is checked again after them")

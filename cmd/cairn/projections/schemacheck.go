@@ -172,7 +172,7 @@ func (k *schemaCheck) preview(ctx context.Context, c *client.Client) error {
 	k.refusal = t.Refusal
 	unreadable := t.Unreadable
 	t.Unreadable = nil // the table already lists the unreadable events
-	printSchemaTrial(k.app.Stderr, &t)
+	printSchemaTrial(k.app.Stderr, &t, typesOf(ctx, c))
 	if k.app.Output != "json" || !t.Found() { // add the line only for an explicit -o json, because scripts count piped lines
 		return nil
 	}

@@ -27,7 +27,7 @@ func previewSchema(ctx context.Context, a *cli.App, c *client.Client, typ string
 		return nil, nil
 	}
 	if a.Text() && (trial.Found() || trial.Unnamed != nil) {
-		printSchemaTrial(a.Stderr, &trial)
+		printSchemaTrial(a.Stderr, &trial, typesOf(ctx, c))
 	}
 	if !trial.Found() {
 		return nil, nil
@@ -39,8 +39,23 @@ func previewSchema(ctx context.Context, a *cli.App, c *client.Client, typ string
 	return &trial, a.Confirm(a.Resolved.Label(), "permanently register this schema?")
 }
 
+// typeLookup returns the active schema versions of a type, or the zero value if they are unknown.
+type typeLookup func(typ string) client.TypeSchemas
+
+func typesOf(ctx context.Context, c *client.Client) typeLookup {
+	return func(typ string) client.TypeSchemas {
+		types, _ := c.Types(ctx) // after an error, the advice names no version
+		for _, t := range types {
+			if t.Type == typ {
+				return t
+			}
+		}
+		return client.TypeSchemas{}
+	}
+}
+
 // printSchemaTrial prints what a schema would change.
-func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
+func printSchemaTrial(w io.Writer, t *client.SchemaTrial, types typeLookup) {
 	cli.PrintEach(w, "these events can't be upcast to the new schema:", t.Unreadable, func(e api.UnreadEvent) string {
 		return fmt.Sprintf("position %s, stream %s: %s", words.Thousands(e.Position), e.Stream, e.Reason)
 	})
@@ -54,7 +69,7 @@ func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
 		return fmt.Sprintf("%s, from position %s on: %s", p.Projection, words.Thousands(p.Position), p.Reason)
 	})
 	if t.Unnamed != nil {
-		printUnnamed(w, t)
+		printUnnamed(w, t, types)
 	}
 
 	cli.PrintEach(w, "these callers read events of the type in the last day, as far as the node knows:", t.Readers, func(p api.SchemaReader) string {
@@ -82,7 +97,7 @@ func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
 }
 
 // printUnnamed prints how a schema would change the data read by clients that do not specify a schema version.
-func printUnnamed(w io.Writer, t *client.SchemaTrial) {
+func printUnnamed(w io.Writer, t *client.SchemaTrial, types typeLookup) {
 	u := t.Unnamed
 	before, after := differing(u.Before, u.After)
 	switch {
@@ -97,8 +112,21 @@ func printUnnamed(w io.Writer, t *client.SchemaTrial) {
 	fmt.Fprintf(w, "clients that specify no schema version will read different data, for example at position %s, stream %s:\n", words.Thousands(u.Position), words.Printable(u.Stream))
 	fmt.Fprintf(w, "  now:  %s\n  then: %s\n", words.Printable(before), words.Printable(after))
 	if t.Number > 1 && t.DisturbsUnnamed() {
-		fmt.Fprintf(w, "  if clients expect the current format, give the schema a \"downcast\" and \"unnamed\": %d, or have them request schema %d\n", t.Number-1, t.Number-1)
+		fmt.Fprintf(w, "  if clients expect the current format, %s\n", unnamedAdvice(u, types(t.Type)))
 	}
+}
+
+// unnamedAdvice says how to avoid the change u to a type whose active versions are now.
+func unnamedAdvice(u *api.UnnamedRead, now client.TypeSchemas) string {
+	switch {
+	case u.Reason != "": // only a conversion to an older version fails a read, so "unnamed" is already set
+		return `the schema needs a "downcast" that can convert this event`
+	case now.Newest == 0, now.ReadAs != "" && now.ReadAs != now.Type:
+		return `keep them on the version in 'cairn schema list', with a "downcast" that restores the data`
+	case now.Unnamed != 0:
+		return fmt.Sprintf(`keep "unnamed": %d, which they read today, with a "downcast" that restores the data`, now.Unnamed)
+	}
+	return fmt.Sprintf(`the schema needs a "downcast" that restores the data, and either "unnamed": %d or clients that request schema %[1]d`, now.Newest)
 }
 
 // differing formats two JSON values, omitting the top-level fields that are equal in both.

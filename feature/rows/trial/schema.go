@@ -161,7 +161,11 @@ func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) 
 		return
 	}
 
-	for _, stored := range []*event.Event{e, &upcasted} {
+	candidates := []*event.Event{e}
+	if next.ValidateEvent(&upcasted, upcasted.Schema) == nil { // otherwise no client could append it
+		candidates = append(candidates, &upcasted)
+	}
+	for _, stored := range candidates {
 		after, err := asUnnamed(next, stored)
 		read := api.UnnamedRead{
 			Stream:   e.Stream,

@@ -239,3 +239,24 @@ func TestPreviewSchema_ClientsWithoutSchemaVersion(t *testing.T) {
 		}
 	}
 }
+
+// Data that the new schema rejects cannot be appended, so it cannot make a read fail.
+func TestPreviewSchema_IgnoresImpossibleAppends(t *testing.T) {
+	const integer = `"schema":{"properties":{"amount":{"type":"integer"}}}`
+	m := newNode(t)
+	m.register("Paid", 1, `{"schema":{}}`)
+	_, cents := schemaEvent(t, m, "Paid", 2, `{`+integer+`,"upcast":"{'amount': data.amount * 100}","downcast":"{'amount': data.amount / 100}",
+		"unnamed":1,"examples":[{"old":{"amount":5},"new":{"amount":500}}]}`)
+	o := m.apply(event.SystemCommand(event.StreamTypes, event.TypeSchemaRegistered, cents.Event()))
+	if !o.OK() {
+		t.Fatalf("got %+v, want schema 2 to be accepted", o)
+	}
+	a := amount("a", "Paid", "1.005")
+	a.Events[0].Schema = 1
+	m.append(a)
+	e, r := schemaEvent(t, m, "Paid", 3, `{`+integer+`,"renamed":"Charged","upcast":"data","examples":[{"old":{"amount":5},"new":{"amount":5}}]}`)
+	got, err := PreviewSchema(t.Context(), m.Machine, e, r)
+	if err != nil || got.Tried != 1 || got.Unnamed != nil {
+		t.Errorf("got %d events, the change %+v and the error %v, want 1 event and no change", got.Tried, got.Unnamed, err)
+	}
+}
