@@ -4,6 +4,7 @@ import unittest
 
 from cairn_events import Cairn, CairnError, Event
 from cairn_events.errors import OutcomeUnknown
+
 from tests.proxy import Proxy
 
 
