@@ -40,6 +40,7 @@ type LeaderTransport struct {
 	Unfit      Unfit
 	answered   sync.Map // maps raft.ServerID to the time.Time of its last response
 	installed  sync.Map // maps raft.ServerID to the last index (uint64) of the snapshot that it installed
+	reduced    sync.Map // maps raft.ServerID to a limit (int) that replaces maxMessage for its slow link
 }
 
 // AppendEntries sends entries or a heartbeat.
@@ -50,6 +51,7 @@ func (t *LeaderTransport) AppendEntries(id raft.ServerID, target raft.ServerAddr
 	t.shape(id, args)
 	begun := time.Now()
 	err := t.Transport.AppendEntries(id, target, args, resp)
+	t.adaptSize(id, args, time.Since(begun), err)
 	switch {
 	case err == nil:
 		t.answered.Store(id, time.Now())
@@ -98,7 +100,36 @@ func (t *LeaderTransport) shape(id raft.ServerID, args *raft.AppendEntriesReques
 	if behind && t.needsLargeRequests(id) {
 		fill(args, t.Log)
 	}
-	limit(args, t.Written())
+	limit(args, t.maxBytes(id), t.Written())
+}
+
+func (t *LeaderTransport) maxBytes(id raft.ServerID) int {
+	if bytes, ok := t.reduced.Load(id); ok {
+		return bytes.(int)
+	}
+	return maxMessage
+}
+
+// adaptSize shrinks a server's requests after a large one has timed out, and grows them again after quick responses. A
+// proxy can buffer a whole request in front of a slow link. The connection then shows no progress, and the same request
+// would time out forever.
+func (t *LeaderTransport) adaptSize(id raft.ServerID, args *raft.AppendEntriesRequest, took time.Duration, err error) {
+	size := entryBytes(args)
+	switch {
+	case size < leastMoved:
+	case err != nil && took >= moveTimeout:
+		t.reduced.Store(id, max(size/4, 2*leastMoved))
+	case err == nil && took < moveTimeout/8:
+		t.reduced.Store(id, min(max(t.maxBytes(id), 4*size), maxMessage))
+	}
+}
+
+// entryBytes returns the size of a request's entries.
+func entryBytes(args *raft.AppendEntriesRequest) (size int) {
+	for _, e := range args.Entries {
+		size += len(e.Data)
+	}
+	return size
 }
 
 // needsLargeRequests reports whether the leader may create entries faster than Raft's small requests deliver them to a
@@ -113,10 +144,7 @@ func (t *LeaderTransport) needsLargeRequests(id raft.ServerID) bool {
 // another region would never catch up. This is safe even after losing leadership, because committed entries never
 // change.
 func fill(args *raft.AppendEntriesRequest, log raft.LogStore) {
-	size := 0
-	for _, e := range args.Entries {
-		size += len(e.Data)
-	}
+	size := entryBytes(args)
 	next := args.Entries[len(args.Entries)-1].Index + 1
 	for ; next <= args.LeaderCommitIndex && len(args.Entries) < maxFilled && size < maxMessage; next++ {
 		e := new(raft.Log)
@@ -127,18 +155,18 @@ func fill(args *raft.AppendEntriesRequest, log raft.LogStore) {
 	}
 }
 
-// limit trims a request to maxMessage bytes, and Raft then continues after the last remaining entry. It also caps the
+// limit trims a request to maxBytes, and Raft then continues after the last remaining entry. It also caps the
 // commit index in two ways:
 //
 //   - At the request's last entry. A hashicorp/raft follower commits whatever it has up to the commit index, but its
 //     later entries may not match the leader's. The Raft paper assigns this check to the follower (figure 2,
 //     AppendEntries).
 //   - At written, because later entries are not on the leader's disk yet and could still be lost.
-func limit(args *raft.AppendEntriesRequest, written uint64) {
+func limit(args *raft.AppendEntriesRequest, maxBytes int, written uint64) {
 	size := 0
 	for i, e := range args.Entries {
 		size += len(e.Data)
-		if i > 0 && size > maxMessage {
+		if i > 0 && size > maxBytes {
 			args.Entries = args.Entries[:i]
 			break
 		}

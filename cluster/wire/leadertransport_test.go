@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -211,4 +212,40 @@ func TestLeaderTransport_Fills(t *testing.T) {
 			t.Errorf("%+v: %d entries up to %d, commit %d", test, n, args.Entries[n-1].Index, args.LeaderCommitIndex)
 		}
 	}
+}
+
+// bufferedLink accepts a request at once, and delivers it at a rate in bytes per second.
+type bufferedLink struct {
+	Transport
+	rate time.Duration
+}
+
+func (l *bufferedLink) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) error {
+	transfer := time.Duration(entryBytes(args)) * time.Second / l.rate
+	<-time.After(min(transfer, moveTimeout))
+	if transfer > moveTimeout {
+		return errors.New("i/o timeout")
+	}
+	return nil
+}
+
+func TestLeaderTransport_AdaptsToASlowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		link := &bufferedLink{rate: 250 << 10}
+		leader := &LeaderTransport{Transport: link, Written: func() uint64 { return 0 }, Replicates: func(raft.ServerID) bool { return false }}
+		entry := &raft.Log{Data: make([]byte, 256<<10)}
+		for step, want := range []int{0, 1 << 20, 1 << 20, 1 << 20, maxMessage} {
+			if step == 3 {
+				link.rate *= 100
+			}
+			args := &raft.AppendEntriesRequest{Entries: slices.Repeat([]*raft.Log{entry}, 32)}
+			got := 0
+			if leader.AppendEntries("b", "", args, new(raft.AppendEntriesResponse)) == nil {
+				got = entryBytes(args)
+			}
+			if got != want {
+				t.Errorf("request %d delivered %d bytes, want %d", step, got, want)
+			}
+		}
+	})
 }

@@ -35,10 +35,7 @@ type sentRequest struct {
 }
 
 func (w *window) add(args *raft.AppendEntriesRequest) {
-	r := sentRequest{at: time.Now(), hasEntries: len(args.Entries) > 0}
-	for _, e := range args.Entries {
-		r.bytes += len(e.Data)
-	}
+	r := sentRequest{at: time.Now(), hasEntries: len(args.Entries) > 0, bytes: entryBytes(args)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.requests = append(w.requests, r)
