@@ -20,7 +20,8 @@ import (
 
 // appendCost is the expected cost of appending one 256-byte event on a single node. Unlike timings, these figures hardly depend
 // on the machine. Update them after an optimization.
-var appendCost = cost{allocations: 110, allocated: 9750, written: 801}
+// The watermark and its copy account for 144 of the written bytes.
+var appendCost = cost{allocations: 110, allocated: 9750, written: 945}
 
 // cost is the resource usage of one append.
 type cost struct {
