@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/internal/nodeid"
 	"cairn/internal/parallel"
 )
 
@@ -129,6 +130,9 @@ func (m *Membership) confirmed(ctx context.Context, missing map[raft.ServerID]st
 		s, err := m.askStatus(ctx, string(addr))
 		if err != nil || s.Gossip == "" {
 			return nil // the status polls report an unreachable server
+		}
+		if nodeid.Of(s.ID) != nodeid.Of(string(id)) && s.Gossip != missing[id] {
+			return nil // an unrelated node has the Raft address now
 		}
 		return []string{s.Gossip}
 	})...)
