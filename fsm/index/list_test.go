@@ -174,7 +174,7 @@ func TestSelect_SkipsUnselectiveTerms(t *testing.T) {
 			t.Fatalf("item %d of s-7: %d, %t", i, got, ok)
 		}
 	}
-	if _, _, ok := v.Select(&event.Filter{FromTime: 5, StreamPrefix: "s"}, 0, 0, false); ok {
+	if _, _, ok := v.Select(&event.Filter{FromTime: 5}, 0, 0, false); ok {
 		t.Error("a filter without a term has candidates")
 	}
 }
