@@ -53,7 +53,7 @@ func TestErase_Rejected(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(1))
 	for body, want := range map[string]string{
 		`{"tag":"x:1"}`:                     "reason: is missing",
-		`{"reason":"r"}`:                    "must have positions, a stream, a tag or a row",
+		`{"reason":"r"}`:                    "must have positions, a stream, a stream_prefix, a tag or a row",
 		`{"reason":"r","positions":[0]}`:    "whole numbers from 1",
 		`{"reason":"r","positions":["7"]}`:  "whole numbers from 1",
 		`{"reason":"r","positions":[1.5]}`:  "whole numbers from 1",

@@ -35,7 +35,7 @@ func TestAccess_NamedStreams(t *testing.T) {
 		{one, `{"streams":["order-2"],` + tagged + `}`, 1, ""},
 		{one, `{"streams":["order-2","order-1"]}`, -1, `"right":"read order-1"`},
 		{one, `{"category":"order"}`, -1, `"right":"read order-*"`},
-		{one, `{` + tagged + `}`, -1, "must name a category or streams"},
+		{one, `{` + tagged + `}`, -1, "must name a stream_prefix, a category or streams"},
 		{shop, `{"category":"secret"}`, -1, `"right":"read secret-*"`},
 		{shop, `{"category":""}`, -1, "query.category: must not be empty"},
 		{shop, `{"streams":[]}`, -1, "query.streams: must not be empty"},
