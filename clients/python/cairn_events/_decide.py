@@ -9,7 +9,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from decimal import Decimal
-from typing import Any, Generic, TypeVar, overload
+from typing import Any, Generic, TypeVar, cast, overload
 
 from ._aggregate import Aggregate
 from ._appends import MAX_PAUSE, Appends, answers
@@ -64,17 +64,19 @@ def _is_record(value: object) -> bool:
     """Distinguish a record that was copied from another event from an application's own decided_on, such as a date."""
     if not isinstance(value, dict) or not value:
         return False
+    record = cast("dict[str, Any]", value)
     kinds: dict[str, type] = {"streams": list, "query": dict, "row": dict}
-    if not all(name in kinds and isinstance(part, kinds[name]) for name, part in value.items()):
+    if not all(name in kinds and isinstance(part, kinds[name]) for name, part in record.items()):
         return False
-    return all(isinstance(stream, str) for stream in value.get("streams", ()))
+    return all(isinstance(stream, str) for stream in record.get("streams", ()))
 
 
 def _recorded(event: Event, source: Source) -> Event:
     """Return a copy of an event with the selection of its decision."""
-    meta: Any = event.meta or {}
-    if not isinstance(meta, dict):  # such as a dataclass, which an append converts
-        meta = json.loads(encode(meta), parse_float=Decimal)
+    given: Any = event.meta or {}
+    meta: dict[str, Any] = given
+    if not isinstance(given, dict):  # such as a dataclass, which an append converts
+        meta = json.loads(encode(given), parse_float=Decimal)
     if "decided_on" in meta and not _is_record(meta["decided_on"]):
         raise ValueError('record_decisions would overwrite meta["decided_on"]: rename the field, or turn the option off')
     return replace(event, meta={**meta, "decided_on": source.selection()})
