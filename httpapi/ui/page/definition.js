@@ -46,7 +46,7 @@ function nameIn(text) {
  * @param {HTMLElement} place
  * @param {string} name "" = a new one
  */
-export function definition({ signal, who }, place, name) {
+export function definition({ root, signal, who }, place, name) {
   let known = "";
   let typing = 0;
   const renewed = latest(signal);
@@ -82,7 +82,14 @@ export function definition({ signal, who }, place, name) {
   const label = h("label", { for: "definition" }, mayTry ? "Definition, with live preview" : "Definition");
   const form = mayPut && [differences, !name && naming, h("p", { class: "buttons" }, define, drop)];
   show(place, label, text, status, form, rows);
+  root.addEventListener("removal", keepEdits, { signal });
   begin();
+
+  /** Repeats only the preview after an erasure or deletion. @param {Event} event */
+  function keepEdits(event) {
+    event.preventDefault();
+    look();
+  }
 
   async function begin() {
     try {

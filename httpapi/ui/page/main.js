@@ -204,7 +204,11 @@ async function look() {
     learn(found.time);
     const isLess = removed !== undefined && removed !== (found.removed ?? 0);
     removed = found.removed ?? 0;
-    if (isLess) renew();
+    if (isLess) {
+      // A view with unsaved input cancels the event, and refreshes its data itself.
+      const reloads = main.dispatchEvent(new Event("removal", { cancelable: true }));
+      if (reloads) renew();
+    }
     const { level, short } = risk(found);
     health.className = `health ${level}`;
     const [nodes, rest = ""] = short.split(/(?=, )/);

@@ -59,6 +59,20 @@ test("a definition that would lose deleted events needs a confirmation", async (
   assert.match(await stored(), /data\.net/);
 });
 
+test("a deletion refreshes the preview of a definition, and keeps the edits", async () => {
+  await ui.append("draft-1", "Saved", {});
+  const page = await ui.open("#/projection");
+  await page.getByText("Nothing is stored.").waitFor();
+  const field = page.getByRole("textbox", { name: "Definition" });
+  const edited = "name: drafts\nmatch: {category: draft}";
+  await page.locator(".health").waitFor(); // the page knows the removals so far
+  await field.fill(edited);
+  await page.getByText("Dry run on 1 event.").waitFor();
+  assert((await fetch(`${ui.node}/v1/streams/draft-1`, { method: "DELETE" })).ok);
+  await page.getByText("Dry run on 0 events.").waitFor();
+  assert.equal(await field.inputValue(), edited);
+});
+
 test("a new projection never takes the place of one with its name", async () => {
   await ui.ask("/v1/projections/kept", { match: { category: "kept" } }, "PUT");
   const page = await ui.open("#/projection");
