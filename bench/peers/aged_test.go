@@ -37,7 +37,7 @@ func TestAged(t *testing.T) {
 	}
 	s, err := parse([]string{
 		"-bin", dir, "-data", filepath.Join(dir, "data"), "-out", filepath.Join(dir, "report"), "-only", stores,
-		"-jobs", "aged", "-streams", "100", "-seconds", "0.05", "-warmup", "0", "-secret", "-https",
+		"-jobs", "aged", "-streams", "100", "-seconds", "0.05", "-warmup", "0", "-repeat", "2", "-secret", "-https",
 	}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
