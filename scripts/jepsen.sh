@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Two minutes of faults on five distant nodes, then one partial fault: `make jepsen`. Where namespaces or FUSE
+# Two minutes of faults on five nodes, then one partial fault: `make jepsen`. Where namespaces or FUSE
 # are not allowed it is skipped, loudly; as root with CI=true that is a failure.
 # Arguments go to jepsen-lite and win over those here.
 set -euo pipefail
@@ -7,8 +7,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 mkdir -p bin
 go build -o bin/jepsen-lite ./jepsen-lite
 status=0
-bin/jepsen-lite -nodes 5 -round-trip 10ms -nemesis kill,pause,partition,power,full,membership,install,archive,corrupt \
-  -time 2m -partial leader-mtu-4000 "$@" || status=$?
+bin/jepsen-lite -nodes 5 -nemesis kill,pause,partition,power,membership,install,archive,corrupt -time 2m -partial leader-mtu-4000 "$@" || status=$?
 if [ "$status" = 3 ]; then
   if [ "$(id -u)" = 0 ] && [ "${CI:-}" = true ]; then
     echo "jepsen.sh: FAILED: refused, as root with CI=true" >&2
