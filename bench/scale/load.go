@@ -31,13 +31,13 @@ func (b *bench) measureAppends(ctx context.Context) ([]line, error) {
 
 // load appends until the log has the given number of events, and returns the latencies.
 func (b *bench) load(ctx context.Context, events int) (*measure.Histogram, error) {
-	var next atomic.Int64
-	next.Store(int64(b.batches))
-	took := make([]measure.Histogram, loadClients)
+	var nextBatch atomic.Int64
+	nextBatch.Store(int64(b.batches))
+	latencies := make([]measure.Histogram, loadClients)
 	err := crew(ctx, loadClients, b.c.leader, func(i int, c *measure.Conn) error {
 		var body []byte
 		for {
-			n := int(next.Add(1)) - 1
+			n := int(nextBatch.Add(1)) - 1
 			if n >= events/batchEvents {
 				return nil
 			}
@@ -46,16 +46,17 @@ func (b *bench) load(ctx context.Context, events int) (*measure.Histogram, error
 			if err := post(c, body); err != nil {
 				return err
 			}
-			took[i].Add(time.Since(sent))
+			latencies[i].Add(time.Since(sent))
 		}
 	})
+
 	if err == nil {
 		b.batches = events / batchEvents
 	}
-	for i := range took[1:] {
-		took[0].Merge(&took[i+1])
+	for i := range latencies[1:] {
+		latencies[0].Merge(&latencies[i+1])
 	}
-	return &took[0], err
+	return &latencies[0], err
 }
 
 // Single-event appends continue at a steady rate while a projection is built.
@@ -66,7 +67,8 @@ const (
 
 // besideAppends calls do while clients append single events.
 func (b *bench) besideAppends(ctx context.Context, do func() error) error {
-	stop, failed := make(chan struct{}), make(chan error, 1)
+	stop := make(chan struct{})
+	failed := make(chan error, 1)
 	go func() { // ends soon after stop is closed
 		failed <- crew(ctx, singleClients, b.c.leader, func(_ int, c *measure.Conn) error {
 			turns := time.NewTicker(singleClients * time.Second / singleRate)
@@ -83,12 +85,14 @@ func (b *bench) besideAppends(ctx context.Context, do func() error) error {
 			}
 		})
 	}()
+
 	err := do()
 	close(stop)
-	if appending := <-failed; err == nil {
-		err = appending
+	appendErr := <-failed
+	if err != nil {
+		return err
 	}
-	return err
+	return appendErr
 }
 
 // post sends an append, retrying for up to a minute while the node is overloaded. Such a rejection writes nothing.
@@ -115,11 +119,12 @@ func crew(ctx context.Context, clients int, n *local.Node, run func(i int, c *me
 	for i := range clients {
 		work.Go(func() {
 			c, err := measure.Dial(ctx, measure.At(n.Client))
-			if err == nil {
-				defer c.Close()
-				err = run(i, c)
-			}
 			if err != nil {
+				cancel(err)
+				return
+			}
+			defer c.Close()
+			if err := run(i, c); err != nil {
 				cancel(err)
 			}
 		})

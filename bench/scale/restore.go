@@ -30,6 +30,8 @@ type restoreSettings struct {
 	delay, limit time.Duration
 }
 
+// runRestore runs one half of the restore benchmark. The command "archive" fills an archive from a single node, and
+// "restore" measures how long three nodes take to serve its contents. One archive can be restored many times.
 func runRestore(ctx context.Context, command string, args []string, stdout, stderr io.Writer) (err error) {
 	s := &restoreSettings{}
 	flags := flag.NewFlagSet("bench-scale "+command, flag.ContinueOnError)
@@ -51,15 +53,18 @@ func runRestore(ctx context.Context, command string, args []string, stdout, stde
 			return err
 		}
 	}
+
 	do := measureRestore
 	if command == "archive" {
-		do, err = makeArchive, os.Mkdir(s.dir, 0o755)
+		do = makeArchive
+		err = os.Mkdir(s.dir, 0o755)
 	} else {
 		_, err = os.Stat(s.digestFile())
 	}
 	if err != nil {
 		return fmt.Errorf("'archive' needs a new directory, and 'restore' one that 'archive' has finished: %w", err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.limit)
 	defer cancel()
 	b, err := startBucket(ctx, s)
@@ -67,6 +72,7 @@ func runRestore(ctx context.Context, command string, args []string, stdout, stde
 		return err
 	}
 	defer b.close()
+
 	data, err := os.MkdirTemp(s.dir, "nodes-")
 	if err != nil {
 		return err
@@ -88,46 +94,55 @@ func makeArchive(ctx context.Context, s *restoreSettings, c *cluster, store *buc
 	if err := c.start(ctx); err != nil {
 		return err
 	}
-	n, b := c.leader, &bench{c: c, g: newGenerator([]int{s.events})}
-	if _, err := request(ctx, n, "PUT", restoredProjection, []byte(counting), 202); err != nil {
+	node := c.leader
+	b := &bench{c: c, g: newGenerator([]int{s.events})}
+	if _, err := request(ctx, node, "PUT", restoredProjection, []byte(counting), 202); err != nil {
 		return err
 	}
-	last, step := 0, min(s.events/10, loadStep)
+	last := 0
+	step := min(s.events/10, loadStep)
 	for loaded := 0; loaded < s.events; { // let the projection keep up, as it would in production
 		loaded = min(loaded+step, s.events)
 		_, err := b.load(ctx, loaded)
-		if err == nil {
-			last, err = b.position(ctx)
-		}
-		if err == nil {
-			err = awaitRows(ctx, c.nodes, restoredProjection, last)
-		}
 		if err != nil {
 			return err
 		}
+		last, err = b.position(ctx)
+		if err != nil {
+			return err
+		}
+		if err := awaitRows(ctx, c.nodes, restoredProjection, last); err != nil {
+			return err
+		}
 	}
-	want, err := digestsOf(ctx, n, last)
+	want, err := digestsOf(ctx, node, last)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "the log has %s events and %s rows\n", measure.Count(last), measure.Count(want.RowCount))
-	local.End(syscall.SIGTERM, n)
+
+	local.End(syscall.SIGTERM, node)
 	begun := time.Now()
-	if err := n.Start(c.binary, append(n.Arguments(c.nodes), "-archive", archivePlace)...); err != nil {
+	if err := node.Start(c.binary, append(node.Arguments(c.nodes), "-archive", archivePlace)...); err != nil {
 		return err
 	}
 	err = local.Await(ctx, s.limit, c.nodes, func(ctx context.Context) error {
 		var status struct{ Archive struct{ Position int } }
-		err := errors.Join(measure.Sleep(ctx, time.Second), getJSON(ctx, n, "/v1/cluster", &status))
-		if err == nil && (status.Archive.Position < last || time.Since(time.Unix(0, store.lastPut.Load())) < archiveQuiet) {
-			err = fmt.Errorf("the node is still archiving, at position %d", status.Archive.Position)
+		err := errors.Join(measure.Sleep(ctx, time.Second), getJSON(ctx, node, "/v1/cluster", &status))
+		if err != nil {
+			return err
 		}
-		return err
+		lastUpload := time.Unix(0, store.lastPut.Load())
+		if status.Archive.Position < last || time.Since(lastUpload) < archiveQuiet {
+			return fmt.Errorf("the node is still archiving, at position %d", status.Archive.Position)
+		}
+		return nil
 	})
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "archived in %s, with %d requests\n", (time.Since(begun) - archiveQuiet).Round(time.Second), store.requests.Load())
+
 	text, err := json.Marshal(want)
 	return errors.Join(err, os.WriteFile(s.digestFile(), text, 0o644))
 }
@@ -148,28 +163,31 @@ func awaitRows(ctx context.Context, nodes []*local.Node, projection string, posi
 func measureRestore(ctx context.Context, s *restoreSettings, c *cluster, store *bucket, out io.Writer) error {
 	var want digests
 	text, err := os.ReadFile(s.digestFile())
-	if err == nil {
-		err = json.Unmarshal(text, &want)
-	}
 	if err != nil {
 		return err
 	}
-	first, begun := c.nodes[0], time.Now()
+	if err := json.Unmarshal(text, &want); err != nil {
+		return err
+	}
+
+	first := c.nodes[0]
+	begun := time.Now()
 	restore := exec.CommandContext(ctx, filepath.Join(s.bin, "cairn"), "restore", archivePlace, "--data", first.Dir, "--id", first.Name, "--raft", first.Peer, "-o", "json")
 	restore.Stdout, restore.Stderr = out, out
 	if err := restore.Run(); err != nil {
 		return fmt.Errorf("cairn restore: %w", err)
 	}
-	reached := func(what string) {
-		used := restore.ProcessState.UserTime() + restore.ProcessState.SystemTime()
+
+	printMilestone := func(what string) {
+		cpuTime := restore.ProcessState.UserTime() + restore.ProcessState.SystemTime()
 		for _, n := range c.nodes {
-			own, _ := local.CPUTime(n.PID()) // 0 if it does not run yet
-			used += own
+			nodeTime, _ := local.CPUTime(n.PID()) // 0 if it does not run yet
+			cpuTime += nodeTime
 		}
-		fmt.Fprintf(out, "| %s | %.2f | %.1f s | %d |\n", what, time.Since(begun).Minutes(), used.Seconds(), store.requests.Load())
+		fmt.Fprintf(out, "| %s | %.2f | %.1f s | %d |\n", what, time.Since(begun).Minutes(), cpuTime.Seconds(), store.requests.Load())
 	}
 	fmt.Fprintf(out, "\n| %s events | minutes | processor time | requests |\n|---|---:|---:|---:|\n", measure.Count(want.Position))
-	reached("`cairn restore` has ended")
+	printMilestone("`cairn restore` has ended")
 	for _, step := range []struct {
 		who   string
 		nodes []*local.Node
@@ -177,12 +195,13 @@ func measureRestore(ctx context.Context, s *restoreSettings, c *cluster, store *
 		if err := startJoining(ctx, s, c, step.nodes); err != nil {
 			return err
 		}
-		reached(step.who + " events")
+		printMilestone(step.who + " events")
 	}
 	if err := awaitRows(ctx, c.nodes, restoredProjection, want.Position); err != nil {
 		return err
 	}
-	reached("three nodes serve rows")
+	printMilestone("three nodes serve rows")
+
 	got, err := digestsOf(ctx, c.nodes[2], want.Position)
 	if err != nil {
 		return err
