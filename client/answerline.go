@@ -19,8 +19,8 @@ type lineAnswer struct {
 }
 
 func decodeAnswer(node string, line []byte) (lineAnswer, error) {
-	if a, ok := decodeUsual(line); ok {
-		return a, nil
+	if answer, ok := decodeUsual(line); ok {
+		return answer, nil
 	}
 
 	var form struct {
@@ -29,63 +29,65 @@ func decodeAnswer(node string, line []byte) (lineAnswer, error) {
 		Position uint64  `json:"position"` // log position at which the append was rejected
 		resultForm
 	}
-	var a lineAnswer
+	var answer lineAnswer
 	err := json.Unmarshal(line, &form)
 	switch {
 	case form.Status >= 400: // ignore err, because a problem document may use the same field names with other types
 		p := decodeProblem(form.Status, node, line)
 		p.Position = form.Position
-		a.refused, err = &refusedError{Problem: p}, nil
+		answer.refused = &refusedError{Problem: p}
+		err = nil
 	case err == nil && form.Status/100 == 2:
-		a.result, err = form.result()
+		answer.result, err = form.result()
 	case err == nil:
 		err = fmt.Errorf("status %d", form.Status)
 	}
 	if err != nil {
-		return a, fmt.Errorf("%s: decode response line: %w", node, err)
+		return answer, fmt.Errorf("%s: decode response line: %w", node, err)
 	}
 
-	a.leader = form.Leader
+	answer.leader = form.Leader
 	if form.Request != nil {
-		a.request, a.named = *form.Request, true
+		answer.request = *form.Request
+		answer.named = true
 	}
-	return a, nil
+	return answer, nil
 }
 
 // decodeUsual is the fast path for the most common response: a successful append to one stream whose name needs no
 // escaping, encoded exactly as nodes write it. It is much faster than a general JSON decoder.
-func decodeUsual(line []byte) (a lineAnswer, ok bool) {
+func decodeUsual(line []byte) (answer lineAnswer, ok bool) {
 	p := parser{rest: line}
 	p.literal(`{`)
-	a.named = p.optional(`"request":`)
-	if a.named {
-		a.request = p.number()
+	answer.named = p.optional(`"request":`)
+	if answer.named {
+		answer.request = p.number()
 		p.literal(`,`)
 	}
 	p.literal(`"status":201,"first_position":`)
-	a.result.First = p.number()
+	answer.result.First = p.number()
 	p.literal(`,"last_position":`)
-	a.result.Last = p.number()
+	answer.result.Last = p.number()
 	p.literal(`,"version":`)
-	a.result.Version = p.number()
+	answer.result.Version = p.number()
 	p.literal(`,"versions":{"`)
 	stream := p.until('"')
 	p.literal(`:`)
 	version := p.number()
 	p.literal(`},"time":"`)
-	at := p.until('"')
+	timestamp := p.until('"')
 	p.literal(`,"duplicate":false}`)
 
 	if p.failed || len(p.rest) > 0 || bytes.IndexByte(stream, '\\') >= 0 {
-		return a, false
+		return answer, false
 	}
-	t, err := time.Parse(time.RFC3339Nano, string(at))
+	t, err := time.Parse(time.RFC3339Nano, string(timestamp))
 	if err != nil {
-		return a, false
+		return answer, false
 	}
-	a.result.Time = t
-	a.result.Versions = map[string]uint64{string(stream): version}
-	return a, true
+	answer.result.Time = t
+	answer.result.Versions = map[string]uint64{string(stream): version}
+	return answer, true
 }
 
 // parser scans input that is expected to have a fixed layout. The first mismatch sets failed, after which all results
@@ -110,8 +112,9 @@ func (p *parser) optional(s string) bool {
 
 // number reads an unsigned integer of up to 19 digits.
 func (p *parser) number() (n uint64) {
+	const maxDigits = 19 // a longer number could overflow
 	i := 0
-	for ; i < len(p.rest) && i < 19 && '0' <= p.rest[i] && p.rest[i] <= '9'; i++ {
+	for ; i < len(p.rest) && i < maxDigits && '0' <= p.rest[i] && p.rest[i] <= '9'; i++ {
 		n = 10*n + uint64(p.rest[i]-'0')
 	}
 	hasLeadingZero := i > 1 && p.rest[0] == '0'

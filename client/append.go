@@ -102,8 +102,11 @@ func (c *Client) Append(ctx context.Context, stream string, events []event.Event
 	if o.err != nil {
 		return Result{}, o.err
 	}
+
 	for i := range events {
-		if e := &events[i]; e.Stream != "" && e.Stream != stream && e.Position == 0 {
+		e := &events[i]
+		isNew := e.Position == 0 // an event that was read from another stream may be copied
+		if isNew && e.Stream != "" && e.Stream != stream {
 			return Result{}, &Problem{Type: CodePrefix + CodeInvalidEvent, Code: CodeInvalidEvent, Status: http.StatusBadRequest, Event: i,
 				Detail: fmt.Sprintf("event %d names stream %q, but the append is to %q; use AppendMany for several streams", i, e.Stream, stream)}
 		}
@@ -111,9 +114,10 @@ func (c *Client) Append(ctx context.Context, stream string, events []event.Event
 	if err := c.checkVersion(ctx, stream, &o); err != nil {
 		return Result{}, err
 	}
+
 	call := appendCall{Append: event.Append{Events: events}, stream: stream, options: &o, log: o.log}
 	for _, d := range o.answers {
-		if _, err := c.history.logFor(d.Log, d.Fence, true); err != nil {
+		if _, err := c.history.logFor(d.Log, d.Fence, true /* write */); err != nil {
 			return Result{}, err
 		}
 		call.Settles = append(call.Settles, d.Settlement())
@@ -134,17 +138,20 @@ func (c *Client) Append(ctx context.Context, stream string, events []event.Event
 // not survive into the current log. The server cannot check this, because a write always carries the ID of the newest
 // log that the client knows.
 func (c *Client) checkVersion(ctx context.Context, stream string, o *appendOptions) error {
-	if newest := c.history.newest(); o.log == "" || o.condition.Version == 0 || newest == "" || o.log == newest {
+	newest := c.history.newest()
+	isFromOtherLog := o.log != "" && newest != "" && o.log != newest
+	if !isFromOtherLog || o.condition.Version == 0 {
 		return nil
 	}
-	p, err := c.ReadStream(ctx, stream, ReadOptions{From: o.condition.Version, Descending: true, Limit: 1, Log: o.log})
+
+	page, err := c.ReadStream(ctx, stream, ReadOptions{From: o.condition.Version, Descending: true, Limit: 1, Log: o.log})
 	switch {
-	case IsNotFound(err) || err == nil && (len(p.Events) == 0 || p.Events[0].Version < o.condition.Version):
+	case IsNotFound(err) || err == nil && (len(page.Events) == 0 || page.Events[0].Version < o.condition.Version):
 		return nil // the stream has not reached the expected version, so the server will reject the append
 	case err != nil:
 		return err
 	}
-	return c.checkContinues(ctx, p.node, p.Log, o.log, p.Events[0].Position)
+	return c.checkContinues(ctx, page.node, page.Log, o.log, page.Events[0].Position)
 }
 
 // AppendMany atomically appends the events of a to one or more streams, provided that all of a.Conditions are met. It
@@ -158,8 +165,9 @@ func (c *Client) manyCall(a event.Append) *appendCall {
 	for i := range a.Conditions {
 		position = max(position, a.Conditions[i].After)
 	}
-	var ids []string
-	a.Events, ids = withIDs(answering(c.underWay.answered(a.Settles), a.Events))
+	delivery := c.underWay.answered(a.Settles)
+	events, ids := withIDs(answering(delivery, a.Events))
+	a.Events = events
 	return &appendCall{Append: a, position: position, ids: ids}
 }
 
@@ -171,7 +179,8 @@ func withIDs(events []event.Event) ([]event.Event, []string) {
 	for i := range events {
 		if events[i].ID == "" {
 			if !copied {
-				events, copied = slices.Clone(events), true
+				events = slices.Clone(events)
+				copied = true
 			}
 			events[i].ID = event.NewID()
 		}

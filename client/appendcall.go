@@ -40,51 +40,67 @@ func (c *Client) append(ctx context.Context, a *appendCall) (Result, error) {
 	var unknown *UnknownError // set once an attempt may commit
 	begun := time.Now()
 	for pause := c.cfg.MinBackoff; ; pause = min(2*pause, c.cfg.MaxBackoff) {
-		r, err := c.appendOnce(ctx, a)
+		result, err := c.appendOnce(ctx, a)
 		if err == nil {
 			c.underWay.noteSettled(a.Settles)
-			if r.Deleted { // the position of a duplicate precedes the deletion
+			if result.Deleted { // the position of a duplicate precedes the deletion
 				c.unplaced.add()
 			}
-			return r, nil
+			return result, nil
 		}
-		again := c.underWay.noteRefused(a.Settles, err)
-		if !errors.As(err, &unknown) && unknown != nil && !isFinal(err, a.final) {
+
+		retriesForHandler := c.underWay.noteRefused(a.Settles, err)
+		// An earlier attempt with an unknown outcome may still commit, unless this rejection rules that out.
+		isUnknownNow := errors.As(err, &unknown)
+		if !isUnknownNow && unknown != nil && !isFinal(err, a.final) {
 			err = &UnknownError{IDs: a.ids, Err: err}
 		}
-		resolves := IsUnknown(err) && !IsLogChanged(err) && time.Since(begun) < a.resolveFor
-		if !again && !resolves || sleep(ctx, pause+rand.N(pause+1)) != nil {
-			return r, err
+		retriesToResolve := IsUnknown(err) && !IsLogChanged(err) && time.Since(begun) < a.resolveFor
+		if !retriesForHandler && !retriesToResolve {
+			return result, err
+		}
+		if sleep(ctx, pause+rand.N(pause+1)) != nil {
+			return result, err
 		}
 	}
 }
 
+// appendOnce tries the shared connection if the append may use it, and falls back to standalone requests.
 func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) {
 	c.sharing.appending.Add(1)
 	defer c.sharing.appending.Add(-1)
 	c.learnIfDue(ctx)
 	a.Events = c.cfg.numbered(a.Events)
-	log, err := c.history.logFor(a.log, a.position, true)
-	if err == nil {
-		err = c.checkSettles(a.Settles)
-	}
+	log, err := c.history.logFor(a.log, a.position, true /* write */)
 	if err != nil {
 		return Result{}, err
 	}
+	if err := c.checkSettles(a.Settles); err != nil {
+		return Result{}, err
+	}
+
 	var first *failedAttempt
-	if s := c.shared(); s != nil && s.log == log && !a.changesTimers() && a.mayShare() {
+	conn := c.shared()
+	if conn != nil && conn.log == log && !a.changesTimers() && a.mayShare() {
 		begun := time.Now()
-		result, err := s.append(ctx, a.toStreams())
+		result, err := conn.append(ctx, a.toStreams())
 		if err == nil {
 			c.history.noteSeen(log, result.Last)
 			result.IDs = a.ids
 			return result, nil
 		}
-		if err = a.requestError(err, log); !errors.Is(err, errNotShared) {
-			first = &failedAttempt{node: s.node, begun: begun, err: err}
+		err = a.requestError(err, log)
+		if !errors.Is(err, errNotShared) {
+			first = &failedAttempt{node: conn.node, begun: begun, err: err}
 		}
 	}
+	return c.appendStandalone(ctx, a, log, first)
+}
+
+// appendStandalone sends the append as its own HTTP request. first is the attempt on a shared connection, or nil.
+func (c *Client) appendStandalone(ctx context.Context, a *appendCall, log string, first *failedAttempt) (Result, error) {
 	var r *call
+	var err error
 	if a.changesTimers() {
 		r, err = c.timersRequest(ctx, a)
 	} else {
@@ -93,7 +109,9 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 	if err != nil {
 		return Result{}, fmt.Errorf("encode append: %w", &encodingError{err})
 	}
-	r.log, r.final = log, a.final
+	r.log = log
+	r.final = a.final
+
 	response, err := c.try(ctx, r, first)
 	if err != nil {
 		if unknown, ok := errors.AsType[*unknownOutcomeError](err); ok {
@@ -101,11 +119,12 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 		}
 		return Result{}, err
 	}
+
 	var form resultForm
-	var result Result
-	if err = response.decode(&form); err == nil {
-		result, err = form.result()
+	if err := response.decode(&form); err != nil {
+		return Result{}, &UnknownError{IDs: a.ids, Err: err}
 	}
+	result, err := form.result()
 	if err != nil {
 		return Result{}, &UnknownError{IDs: a.ids, Err: err}
 	}
@@ -123,7 +142,8 @@ func (a *appendCall) request() (*call, error) {
 	var w appendjson.Encoder
 	r := &call{method: http.MethodPost, target: "/v1/append", position: a.position, leader: true, write: true}
 	if a.options != nil && len(a.Settles) == 0 {
-		r.target, r.header = streamPath(a.stream)+"/events", a.options.header()
+		r.target = streamPath(a.stream) + "/events"
+		r.header = a.options.header()
 		w.Events(a.Events, false)
 	} else {
 		w.Append(a.toStreams())
@@ -157,10 +177,10 @@ func (a *appendCall) toStreams() *event.Append {
 	if a.options == nil {
 		return &a.Append
 	}
-	to := a.Append
-	to.Events = slices.Clone(to.Events)
-	for i := range to.Events {
-		e := &to.Events[i]
+	converted := a.Append
+	converted.Events = slices.Clone(converted.Events)
+	for i := range converted.Events {
+		e := &converted.Events[i]
 		e.Stream = a.stream
 		if e.ID == "" {
 			e.ID = a.options.key + "/" + strconv.Itoa(i) // the ID that the server would derive from the key
@@ -168,21 +188,23 @@ func (a *appendCall) toStreams() *event.Append {
 	}
 	if c := a.options.condition; c.Kind != 0 {
 		c.Stream = a.stream
-		to.Conditions = []event.Condition{c}
+		converted.Conditions = []event.Condition{c}
 	}
-	return &to
+	return &converted
 }
 
 // mayShare reports whether the append may use a shared connection. It may unless its idempotency key would behave
 // differently in an NDJSON line than in a header: HTTP trims white space from header values and forbids some
 // characters, and the server rejects some keys.
 func (a *appendCall) mayShare() bool {
-	key, has := a.Key, a.Key != ""
+	key := a.Key
 	if a.options != nil && a.options.hasKey {
-		key, has = a.options.key, true
+		key = a.options.key
+	} else if key == "" {
+		return true
 	}
 	isSpaceOrControl := func(r rune) bool { return r <= ' ' || r == 0x7f }
-	return !has || key != "" && len(key) <= sharedKey && !strings.ContainsFunc(key, isSpaceOrControl)
+	return key != "" && len(key) <= sharedKey && !strings.ContainsFunc(key, isSpaceOrControl)
 }
 
 // requestError converts an error from a shared connection to the error that a standalone request would have returned.

@@ -110,10 +110,10 @@ func fetch[T any](ctx context.Context, c *Client, r *call) (T, error) {
 // fetchInto sends r and decodes the response into v.
 func (c *Client) fetchInto(ctx context.Context, r *call, v any) (*response, error) {
 	a, err := c.do(ctx, r)
-	if err == nil {
-		err = a.decode(v)
+	if err != nil {
+		return a, err
 	}
-	return a, err
+	return a, a.decode(v)
 }
 
 // do retries r until a node serves or rejects it, ctx is done, or Config.RetryFor has elapsed. It returns a *Problem if
@@ -131,6 +131,7 @@ func (c *Client) do(ctx context.Context, r *call) (*response, error) {
 			return nil, fmt.Errorf("encode the request: %w", err)
 		}
 	}
+
 	if c.isSessionRead(ctx, r) {
 		return c.readInSession(ctx, &sent)
 	}
@@ -159,33 +160,35 @@ func (c *Client) try(ctx context.Context, r *call, first *failedAttempt) (*respo
 
 // retry makes the attempts of try.
 func (c *Client) retry(ctx context.Context, r *call, first *failedAttempt) (*response, error) {
-	t := c.newRetries(r.leader)
+	attempts := c.newRetries(r.leader)
 	for {
-		var a *response
+		var resp *response
 		var err error
 		if first != nil {
-			t.start, err = first.begun, first.err
-			t.begin(first.node)
+			attempts.start = first.begun
+			err = first.err
+			attempts.begin(first.node)
 			first = nil
 		} else {
-			a, err = c.attempt(ctx, t.next(), r)
+			resp, err = c.attempt(ctx, attempts.next(), r)
 		}
 		r.shares = false // retries bypass the shared connection, which may have caused the failure
 		if err == nil {
-			c.noteResponse(a.node, a.header)
-			c.history.noteSeen(a.header.Get(headerLog), a.position())
-			c.noteApplied(a.header)
-			return a, nil
+			c.noteResponse(resp.node, resp.header)
+			c.history.noteSeen(resp.header.Get(headerLog), resp.position())
+			c.noteApplied(resp.header)
+			return resp, nil
 		}
-		t.noteFailure(ctx, err, r.write)
-		var p *Problem
+
+		attempts.noteFailure(ctx, err, r.write)
+		var problem *Problem
 		// Do not retry on a full disk, because only an operator can free space.
-		isRejected := errors.As(err, &p) && (!p.transient() || p.Code == CodeDiskFull)
-		if isRejected && !t.tryOtherLogs(err) && (t.over() || !t.tryNextToken(err)) {
-			return nil, t.refusal(err, !isFinal(p, r.final))
+		isRejected := errors.As(err, &problem) && (!problem.transient() || problem.Code == CodeDiskFull)
+		if isRejected && !attempts.tryOtherLogs(err) && (attempts.over() || !attempts.tryNextToken(err)) {
+			return nil, attempts.refusal(err, !isFinal(problem, r.final))
 		}
-		if ctx.Err() != nil || t.over() || (r.once && t.unknown) || t.pause(ctx, err) != nil {
-			return nil, t.giveUp(ctx, err)
+		if ctx.Err() != nil || attempts.over() || (r.once && attempts.unknown) || attempts.pause(ctx, err) != nil {
+			return nil, attempts.giveUp(ctx, err)
 		}
 		c.learnIfDue(ctx) // refresh the member list while at least one known node is still reachable
 	}
@@ -198,21 +201,22 @@ func (c *Client) attempt(ctx context.Context, node string, r *call) (*response, 
 	if r.shares {
 		exchange = c.exchangeShared
 	}
-	a, err := exchange(ctx, node, r)
+	resp, err := exchange(ctx, node, r)
 	var refused *refusedError
-	var other error
+	var logErr error
 	switch {
 	case err == nil:
-		if other = c.checkLog(ctx, node, r.log, a.header, nil); other != nil && r.write {
-			other = &wrongLogError{other}
+		logErr = c.checkLog(ctx, node, r.log, resp.header, nil)
+		if logErr != nil && r.write {
+			logErr = &wrongLogError{logErr}
 		}
 	case errors.As(err, &refused):
-		other = c.checkLog(ctx, node, r.log, refused.header, refused.Problem)
+		logErr = c.checkLog(ctx, node, r.log, refused.header, refused.Problem)
 	}
-	if other != nil {
-		return nil, other
+	if logErr != nil {
+		return nil, logErr
 	}
-	return a, err
+	return resp, err
 }
 
 // wrongLogError reports that a node accepted a write that was intended for a different log. Only nodes running the
@@ -227,13 +231,15 @@ func isWrongLog(err error) bool { return errors.As(err, new(*wrongLogError)) }
 func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *response, err error) {
 	defer func() { err = c.nameProxy(node, err) }()
 	limit := cmp.Or(r.limit, c.cfg.AttemptTimeout)
-	w := newWire(ctx, node, limit+time.Duration(len(r.body))*time.Second/uploadRate)
-	var more *pageStream
+	uploadTime := time.Duration(len(r.body)) * time.Second / uploadRate
+	w := newWire(ctx, node, limit+uploadTime)
+	var more *pageStream // if set, it takes over w
 	defer func() {
 		if more == nil {
 			w.end()
 		}
 	}()
+
 	var body io.Reader
 	if r.body != nil {
 		body = bytes.NewReader(r.body)
@@ -242,21 +248,8 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *respons
 	if err != nil {
 		return nil, err
 	}
-	if r.body != nil {
-		req.Header.Set("Content-Type", typeJSON)
-	}
-	if r.pages > 0 {
-		req.Header.Set("Accept", frames.MediaType) // nodes up to release 0.6 respond with JSON
-	}
-	if r.pages > 1 {
-		req.Header.Set(frames.HeaderPages, strconv.Itoa(r.pages))
-	}
-	for name, value := range r.header {
-		req.Header.Set(name, value)
-	}
-	if r.log != "" {
-		req.Header.Set(headerLog, r.log)
-	}
+	r.setHeaders(req.Header)
+
 	transport := c.plain
 	if r.redirects {
 		transport = redirected{transport}
@@ -270,25 +263,46 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *respons
 		return more.next(r.buffer)
 	}
 	defer resp.Body.Close()
-	a, buffer := &response{status: resp.StatusCode, header: resp.Header, node: node}, r.buffer
+
+	result := &response{status: resp.StatusCode, header: resp.Header, node: node}
+	buffer := r.buffer
 	if r.pooled && buffer == nil && resp.StatusCode == http.StatusOK {
-		a.memory = newPageMemory()
-		buffer = *a.memory
+		result.memory = newPageMemory()
+		buffer = *result.memory
 	}
-	if a.body, err = w.read(resp.Body, limit, buffer); err != nil {
+	if result.body, err = w.read(resp.Body, limit, buffer); err != nil {
 		return nil, err
 	}
 	if resp.StatusCode >= 300 {
-		err := refusal(resp, node, a.body)
+		err := refusal(resp, node, result.body)
 		if refused, ok := errors.AsType[*refusedError](err); ok {
 			refused.replayed = w.replayed.Load() && r.header[headerIdempotencyKey] != ""
 		}
 		return nil, err
 	}
-	if isCut(resp, a.body) {
+	if isCut(resp, result.body) {
 		return nil, fmt.Errorf("read the response of %s: %w", node, io.ErrUnexpectedEOF)
 	}
-	return a, nil
+	return result, nil
+}
+
+// setHeaders adds the HTTP headers that the fields of r call for.
+func (r *call) setHeaders(header http.Header) {
+	if r.body != nil {
+		header.Set("Content-Type", typeJSON)
+	}
+	if r.pages > 0 {
+		header.Set("Accept", frames.MediaType) // nodes up to release 0.6 respond with JSON
+	}
+	if r.pages > 1 {
+		header.Set(frames.HeaderPages, strconv.Itoa(r.pages))
+	}
+	for name, value := range r.header {
+		header.Set(name, value)
+	}
+	if r.log != "" {
+		header.Set(headerLog, r.log)
+	}
 }
 
 // isCut reports whether a body is truncated even though the response ended normally, which some proxies cause.
@@ -311,44 +325,48 @@ var tooLong = []int{http.StatusRequestEntityTooLarge, http.StatusRequestURITooLo
 // refusal converts an unsuccessful response to an error. Only a problem document with a Cairn error code is a definite
 // rejection by a node. Anything else comes from a proxy, which may have forwarded the request before it failed.
 func refusal(resp *http.Response, node string, content []byte) error {
-	p := decodeProblem(resp.StatusCode, nodeName(resp, node), content)
+	problem := decodeProblem(resp.StatusCode, nodeName(resp, node), content)
 	isProblemType := resp.Header.Get("Content-Type") == typeProblem
-	if p.Code == "" && resp.Request.Method == http.MethodHead && resp.StatusCode < 500 && isProblemType {
-		p.Code = CodeInvalidRequest // a HEAD response has no body, so infer the code from the status
+	if problem.Code == "" && resp.Request.Method == http.MethodHead && resp.StatusCode < 500 && isProblemType {
+		problem.Code = CodeInvalidRequest // a HEAD response has no body, so infer the code from the status
 		if resp.StatusCode == http.StatusNotFound {
-			p.Code = CodeNotFound
+			problem.Code = CodeNotFound
 		} else if resp.StatusCode == http.StatusTooManyRequests {
-			p.Code = CodeRateLimited
+			problem.Code = CodeRateLimited
 		}
 	}
-	if p.Code == "" && wantsTLS(resp.StatusCode, content) {
+	if problem.Code == "" && wantsTLS(resp.StatusCode, content) {
 		return &notSentError{&trustError{node + " speaks HTTPS; write https:// in its address", errWantsTLS}}
 	}
-	if slices.Contains(tooLong, resp.StatusCode) && p.Code == "" {
-		p.Code, p.Detail = CodeTooLarge, fmt.Sprintf("%s, or a proxy in front of it, rejected the request as too large (status %d)", node, resp.StatusCode)
+	if slices.Contains(tooLong, resp.StatusCode) && problem.Code == "" {
+		problem.Code = CodeTooLarge
+		problem.Detail = fmt.Sprintf("%s, or a proxy in front of it, rejected the request as too large (status %d)", node, resp.StatusCode)
 	}
-	if to := resp.Header.Get("Location"); p.Code == "" && to != "" {
-		return fmt.Errorf("the server at %s is not a Cairn node and redirects to %s: use the address of a node", node, to)
+
+	if location := resp.Header.Get("Location"); problem.Code == "" && location != "" {
+		return fmt.Errorf("the server at %s is not a Cairn node and redirects to %s: use the address of a node", node, location)
 	}
-	if p.Code == "" && resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
-		return fmt.Errorf("the proxy at %s got no response from a node; check that the nodes are running and that it can reach them: %w", node, p)
+	if problem.Code == "" && resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
+		return fmt.Errorf("the proxy at %s got no response from a node; check that the nodes are running and that it can reach them: %w", node, problem)
 	}
-	if p.Code == "" {
-		return fmt.Errorf("the server at %s is not a Cairn node: %w", node, p)
+	if problem.Code == "" {
+		return fmt.Errorf("the server at %s is not a Cairn node: %w", node, problem)
 	}
-	p.Position, _ = strconv.ParseUint(resp.Header.Get(headerPosition), 10, 64) // zero if the header is missing
-	p.Log = cmp.Or(p.Log, resp.Header.Get(headerLog))
-	p.fallback = fallbackHeadersOf(resp.Header)
-	return &refusedError{header: resp.Header, Problem: p}
+
+	problem.Position, _ = strconv.ParseUint(resp.Header.Get(headerPosition), 10, 64) // zero if the header is missing
+	problem.Log = cmp.Or(problem.Log, resp.Header.Get(headerLog))
+	problem.fallback = fallbackHeadersOf(resp.Header)
+	return &refusedError{header: resp.Header, Problem: problem}
 }
 
 // refused converts an unsuccessful response to a streaming request to an error.
 func (c *Client) refused(w *wire, node, log string, resp *http.Response) error {
-	content, _ := w.read(io.LimitReader(resp.Body, 64<<10), c.cfg.AttemptTimeout, nil)
+	const maxProblemBytes = 64 << 10
+	content, _ := w.read(io.LimitReader(resp.Body, maxProblemBytes), c.cfg.AttemptTimeout, nil)
 	err := refusal(resp, node, content)
 	if refused, ok := errors.AsType[*refusedError](err); ok {
-		if other := c.checkLog(w, node, log, resp.Header, refused.Problem); other != nil {
-			return other
+		if logErr := c.checkLog(w, node, log, resp.Header, refused.Problem); logErr != nil {
+			return logErr
 		}
 	}
 	return err

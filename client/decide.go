@@ -134,8 +134,10 @@ type deciding[S any] struct {
 }
 
 func newDeciding[S any](c *Client, d Decider[S]) (*deciding[S], error) {
-	selects, folds := len(d.Streams) > 0 || !d.Query.IsZero(), d.Begin != nil || d.Fold != nil
-	switch hasRow := d.Row != (RowKey{}); {
+	selects := len(d.Streams) > 0 || !d.Query.IsZero()
+	folds := d.Begin != nil || d.Fold != nil
+	hasRow := d.Row != (RowKey{})
+	switch {
 	case hasRow && (selects || folds || d.Aggregate != nil || d.FailOnErased):
 		return nil, errors.New("decide: Row cannot be combined with Streams, Query, Begin, Fold, Aggregate or FailOnErased")
 	case hasRow:
@@ -145,9 +147,11 @@ func newDeciding[S any](c *Client, d Decider[S]) (*deciding[S], error) {
 	case folds && d.Aggregate != nil:
 		return nil, errors.New("decide: Aggregate cannot be combined with Begin or Fold")
 	}
+
 	r := &deciding[S]{Decider: d, c: c, model: model{c: c, query: d.Query}, changed: true}
 	if d.Tries == 0 {
-		r.Tries, r.patience = defaultTries, time.Now().Add(c.cfg.RetryFor)
+		r.Tries = defaultTries
+		r.patience = time.Now().Add(c.cfg.RetryFor)
 	}
 	r.resume()
 	return r, nil
@@ -164,6 +168,7 @@ func (d *deciding[S]) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		if d.changed {
 			d.made.Tries++
 			state := &d.made.State
@@ -173,15 +178,17 @@ func (d *deciding[S]) run(ctx context.Context) error {
 			writes, refusal = d.Writes(state)
 			d.changed = false
 		}
-		done := refusal != nil || len(writes.Events) == 0
+
+		nothingToAppend := refusal != nil || len(writes.Events) == 0
 		// Events with the caller's IDs may duplicate an earlier append, which succeeds regardless of the conditions.
-		if d.model.local && (done || haveIDs(writes.Events)) {
+		if d.model.local && (nothingToAppend || haveIDs(writes.Events)) {
 			d.model.local = false
 			continue
 		}
-		if done {
+		if nothingToAppend {
 			return refusal
 		}
+
 		if len(d.places) == 0 && d.mayTryAgain() {
 			if key := d.c.turns.contested(d.Streams, d.Query, writes.Events); key != "" { // queue behind calls that are already waiting
 				if _, err = d.c.turns.take(ctx, key, &d.places); err != nil {
@@ -190,6 +197,7 @@ func (d *deciding[S]) run(ctx context.Context) error {
 				continue
 			}
 		}
+
 		err = d.append(ctx, writes)
 		if err == nil || IsUnknown(err) || IsUnavailable(err) {
 			return err
@@ -201,6 +209,7 @@ func (d *deciding[S]) run(ctx context.Context) error {
 				continue
 			}
 		}
+
 		if codeOf(err) != CodeConditionFailed {
 			return err
 		}
@@ -231,7 +240,8 @@ func (d *deciding[S]) append(ctx context.Context, writes Writes) error {
 		position: d.model.position,
 		final:    d.model.isFinal,
 	}
-	if a.resolveFor = d.c.cfg.RetryFor; a.resolveFor < 0 { // a negative RetryFor disables only the retries of each request
+	a.resolveFor = d.c.cfg.RetryFor
+	if a.resolveFor < 0 { // a negative RetryFor disables only the retries of each request
 		a.resolveFor = defaultRetryFor
 	}
 	if d.Settles != nil {
@@ -243,6 +253,7 @@ func (d *deciding[S]) append(ctx context.Context, writes Writes) error {
 	events, a.ids = withIDs(answering(d.Settles, events))
 	a.Events = events
 	a.changeTimers(writes.Timers, writes.CancelTimers)
+
 	result, err := d.c.append(ctx, &a)
 	if err != nil {
 		return err
@@ -252,7 +263,8 @@ func (d *deciding[S]) append(ctx context.Context, writes Writes) error {
 		return &Problem{Type: CodePrefix + CodeIDReused, Code: CodeIDReused, Status: http.StatusConflict,
 			Detail: "the decision reuses the ID of a deleted event, so nothing was written: use a new ID"}
 	}
-	d.made.Result, d.made.Events = result, events
+	d.made.Result = result
+	d.made.Events = events
 	return nil
 }
 
@@ -270,11 +282,13 @@ func (d *deciding[S]) contend(ctx context.Context, conflict error, conflicts int
 	} else if d.Query.IsZero() {
 		key = d.Streams[0]
 	}
-	if waited, err := d.c.turns.take(ctx, key, &d.places); err != nil || waited || conflicts == 1 {
+
+	waited, err := d.c.turns.take(ctx, key, &d.places)
+	if err != nil || waited || conflicts == 1 {
 		return cmp.Or(err, ctx.Err())
 	}
-	most := took * time.Duration(max(crowd/conflicts, 1))
-	return sleep(ctx, rand.N(min(most, d.c.cfg.MaxBackoff)+1))
+	maxPause := took * time.Duration(max(crowd/conflicts, 1))
+	return sleep(ctx, rand.N(min(maxPause, d.c.cfg.MaxBackoff)+1))
 }
 
 // withStream returns a copy of events in which events without a stream are assigned to streams[0].

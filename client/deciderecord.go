@@ -21,6 +21,7 @@ func (d Decider[S]) Record(c *Client, events []event.Event) ([]event.Event, erro
 	if err != nil {
 		return nil, fmt.Errorf("record the decision: %w", err)
 	}
+
 	events = slices.Clone(events)
 	for i := range events {
 		events[i].Meta, err = withRecord(events[i].Meta, record)
@@ -61,7 +62,7 @@ func withRecord(meta []byte, record jsontext.Value) ([]byte, error) {
 	if fields == nil {
 		fields = map[string]jsontext.Value{}
 	}
-	if own, ok := fields[event.MetaDecidedOn]; ok && !isRecord(own) {
+	if existing, ok := fields[event.MetaDecidedOn]; ok && !isRecord(existing) {
 		return nil, fmt.Errorf("RecordDecisions would overwrite its field %q: rename the field, or turn the option off", event.MetaDecidedOn)
 	}
 	fields[event.MetaDecidedOn] = record

@@ -55,6 +55,7 @@ func (c *Client) rowSource(ctx context.Context, name, log string, generation uin
 	if s, ok := c.rowSources.Load(key); ok && s.(*rowSource).generation == generation {
 		return s.(*rowSource), nil
 	}
+
 	p, err := c.Projection(ctx, name)
 	if err != nil {
 		return nil, err
@@ -71,8 +72,10 @@ func (c *Client) rowSource(ctx context.Context, name, log string, generation uin
 func (d *deciding[S]) readRow(ctx context.Context) error {
 	name, key := d.Row.Projection, d.Row.Key
 	var row rowForm
-	a, err := d.c.fetchInto(ctx, d.c.read(rowPath(name, key), &ReadOptions{}, nil), &row)
+	request := d.c.read(rowPath(name, key), &ReadOptions{}, nil)
+	resp, err := d.c.fetchInto(ctx, request, &row)
 	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeNotFound && p.Position > 0 {
+		// A missing row is a valid state. The problem says as of which position it was missing.
 		d.model.log = p.Log
 		row.AsOf = p.Position
 		row.Basis = p.Basis
@@ -80,7 +83,7 @@ func (d *deciding[S]) readRow(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	} else {
-		d.model.log = a.header.Get(headerLog)
+		d.model.log = resp.header.Get(headerLog)
 	}
 
 	if row.Stale {

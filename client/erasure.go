@@ -54,7 +54,8 @@ func erasure(target string, r *ErasureRequest) *call {
 	call := change(http.MethodPost, target, &body)
 	call.log = r.Log
 	call.limit = removalLimit
-	call.header = map[string]string{headerIdempotencyKey: cmp.Or(r.Key, event.NewID())} // a retry could not find a selected row again, because the first attempt removes it
+	// A retry needs the key: it could not find a selected row again, because the first attempt removes it.
+	call.header = map[string]string{headerIdempotencyKey: cmp.Or(r.Key, event.NewID())}
 	for _, position := range r.Positions {
 		call.position = max(call.position, position)
 	}

@@ -57,7 +57,8 @@ func (p *eventParser) event(e *event.Event) {
 	}
 	if p.optional(`,"schema":`) {
 		n := p.number()
-		e.Schema, p.failed = uint32(n), p.failed || n > math.MaxUint32
+		e.Schema = uint32(n)
+		p.failed = p.failed || n > math.MaxUint32
 	}
 	if p.optional(`,"tags":[`) {
 		e.Tags = append(e.Tags, string(p.plain()))
@@ -93,7 +94,8 @@ func (p *eventParser) event(e *event.Event) {
 // plain reads a string without escapes.
 func (p *eventParser) plain() []byte {
 	rest, escapes := afterString(p.rest)
-	if p.failed = p.failed || rest == nil || escapes; p.failed {
+	if p.failed || rest == nil || escapes {
+		p.failed = true
 		return nil
 	}
 	text := p.rest[1 : len(p.rest)-len(rest)-1]
@@ -119,10 +121,12 @@ func (p *eventParser) value() []byte {
 		p.rest = rest
 		return value
 	}
+
 	p.text = *bytes.NewBuffer(p.rest)
 	p.values.Reset(&p.text)
 	value, err := p.values.ReadValue()
-	p.rest, value = p.rest[p.values.InputOffset():], bytes.Clone(value)
+	p.rest = p.rest[p.values.InputOffset():]
+	value = bytes.Clone(value)
 	for _, space := range []byte(" \t\r\n") {
 		if err == nil && bytes.IndexByte(value, space) >= 0 { // the white space may be inside strings, which Compact preserves
 			err = value.Compact(jsontext.PreserveRawStrings(true))
@@ -137,19 +141,29 @@ func (p *eventParser) value() []byte {
 // differs from that of the previous event.
 func (p *eventParser) time() int64 {
 	const form = `2026-01-31T09:30:00.000000000Z"`
-	if p.failed = p.failed || len(p.rest) < len(form); p.failed {
+	const ( // offsets in form
+		hourAt     = 11
+		minuteAt   = 14
+		secondAt   = 17
+		fractionAt = 20
+		zoneAt     = 29
+	)
+	if p.failed || len(p.rest) < len(form) {
+		p.failed = true
 		return 0
 	}
+
 	b := p.rest
-	if string(b[:11]) != p.day {
-		day := string(b[:11])
+	if string(b[:hourAt]) != p.day {
+		day := string(b[:hourAt])
 		midnight, err := event.ParseTime(day + "00:00:00Z")
-		if err != nil || event.FormatTime(midnight)[:11] != day { // ParseTime clamps out-of-range times
+		if err != nil || event.FormatTime(midnight)[:hourAt] != day { // ParseTime clamps out-of-range times
 			p.failed = true
 			return 0
 		}
 		p.day, p.midnight = day, midnight
 	}
+
 	number := func(from, to int, below int64) (n int64) {
 		for _, digit := range b[from:to] {
 			n = 10*n + int64(digit-'0')
@@ -158,11 +172,12 @@ func (p *eventParser) time() int64 {
 		p.failed = p.failed || n >= below
 		return n
 	}
-	hour := number(11, 13, 24)
-	minute := number(14, 16, 60)
-	second := number(17, 19, 60)
-	nanosecond := number(20, 29, 1e9)
-	p.failed = p.failed || b[13] != ':' || b[16] != ':' || b[19] != '.' || b[29] != 'Z' || b[30] != '"'
+	hour := number(hourAt, hourAt+2, 24)
+	minute := number(minuteAt, minuteAt+2, 60)
+	second := number(secondAt, secondAt+2, 60)
+	nanosecond := number(fractionAt, zoneAt, 1e9)
+	hasSeparators := b[minuteAt-1] == ':' && b[secondAt-1] == ':' && b[fractionAt-1] == '.'
+	p.failed = p.failed || !hasSeparators || b[zoneAt] != 'Z' || b[zoneAt+1] != '"'
 	p.rest = b[len(form):]
 	return p.midnight + ((hour*60+minute)*60+second)*1e9 + nanosecond
 }
@@ -170,11 +185,13 @@ func (p *eventParser) time() int64 {
 // anyEvent is the slow path, which reads an event in any valid JSON layout.
 func (p *eventParser) anyEvent(e *event.Event) {
 	p.failed = false
-	if b := p.value(); !p.failed {
-		var err error
-		*e, err = event.DecodeEvent(b)
-		p.failed = err != nil
+	text := p.value()
+	if p.failed {
+		return
 	}
+	var err error
+	*e, err = event.DecodeEvent(text)
+	p.failed = err != nil
 }
 
 // only decodes b, which must contain exactly one event. It tries the fast path first.

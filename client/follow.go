@@ -68,6 +68,9 @@ func (c *Client) Follow(ctx context.Context, o FollowOptions) iter.Seq2[event.Ev
 }
 
 // subscription holds the state of one call to Follow. The iterating goroutine owns it.
+//
+// Events arrive as server-sent events. A new connection sends the position reached so far as Last-Event-ID, for
+// example "42@<log ID>", so that any node can continue from there.
 type subscription struct {
 	c        *Client
 	o        FollowOptions
@@ -87,23 +90,24 @@ func (f *subscription) run(ctx context.Context) error {
 	}
 	f.c.learnIfDue(ctx)
 	f.outage = f.c.newOutage("events", f.o.Interrupted)
-	t := f.c.newRetries(false)
+	attempts := f.c.newRetries(false /* leader */)
 	for {
 		before := f.position
-		err := f.connect(ctx, t)
+		err := f.connect(ctx, attempts)
 		switch {
 		case f.stopped:
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case isFatal(err) && !t.tryOtherLogs(err) && !t.tryNextToken(err):
-			return t.refusal(err, false)
+		case isFatal(err) && !attempts.tryOtherLogs(err) && !attempts.tryNextToken(err):
+			return attempts.refusal(err, false /* mayHoldLater */)
 		}
+
 		if f.position != before { // the connection made progress, so reset the backoff
-			t = f.c.newRetries(false)
+			attempts = f.c.newRetries(false /* leader */)
 		}
 		f.outage.failed(err)
-		if t.pause(ctx, err) != nil {
+		if attempts.pause(ctx, err) != nil {
 			return context.Cause(ctx)
 		}
 		f.c.learnIfDue(ctx)
@@ -127,47 +131,55 @@ func (e *invalidStreamError) Error() string {
 }
 func (e *invalidStreamError) Unwrap() error { return e.err }
 
+// setTarget encodes the filter as URL parameters or, for a query that does not fit in them, as a request body.
 func (f *subscription) setTarget() error {
-	v := url.Values{}
+	params := url.Values{}
 	if f.o.Local {
-		v.Set("consistency", "local")
+		params.Set("consistency", "local")
 	}
 	if f.o.Raw {
-		v.Set("raw", "true")
+		params.Set("raw", "true")
 	}
-	f.c.cfg.readAs(v, f.o.Raw)
-	filter, path := f.o.Filter, "/v1/events"
+	f.c.cfg.readAs(params, f.o.Raw)
+
+	filter := f.o.Filter
+	path := "/v1/events"
 	if filter.Stream != "" {
-		if chosen := (event.Filter{Stream: filter.Stream, Query: filter.Query}); !reflect.DeepEqual(filter, chosen) {
+		allowed := event.Filter{Stream: filter.Stream, Query: filter.Query}
+		if !reflect.DeepEqual(filter, allowed) {
 			return errors.New("the events of one stream can be filtered only by type and tags")
 		}
 		path = streamPath(filter.Stream) + "/events"
 	}
-	if (len(filter.Query.Items) > 1 || filter.Query.NamesStreams()) && reflect.DeepEqual(filter, event.Filter{Query: filter.Query}) {
+
+	needsBody := len(filter.Query.Items) > 1 || filter.Query.NamesStreams()
+	if needsBody && reflect.DeepEqual(filter, event.Filter{Query: filter.Query}) {
 		var w appendjson.Encoder
 		w.Raw(`{"query":`)
 		w.Query(filter.Query)
 		w.Raw("}")
-		v.Set("follow", "true")
-		f.query, f.target = w.B, withQuery("/v1/query", v)
+		params.Set("follow", "true")
+		f.query = w.B
+		f.target = withQuery("/v1/query", params)
 		return w.Err
 	}
-	if err := filterParameters(&filter, v); err != nil {
+	if err := filterParameters(&filter, params); err != nil {
 		return err
 	}
-	f.target = withQuery(path, v)
+	f.target = withQuery(path, params)
 	return checkNames(path)
 }
 
 // connect delivers events over one connection until it breaks.
-func (f *subscription) connect(ctx context.Context, t *retries) error {
-	log, err := f.c.history.logFor(f.log, f.position, false)
+func (f *subscription) connect(ctx context.Context, attempts *retries) error {
+	log, err := f.c.history.logFor(f.log, f.position, false /* write */)
 	if err != nil {
 		return err
 	}
-	node := t.next()
+	node := attempts.next()
 	w := newWire(ctx, node, f.c.cfg.AttemptTimeout)
 	defer w.end()
+
 	method := http.MethodGet
 	if f.query != nil {
 		method = http.MethodPost
@@ -190,18 +202,22 @@ func (f *subscription) connect(ctx context.Context, t *retries) error {
 		}
 		req.Header.Set("Last-Event-ID", id)
 	}
-	resp, err := t.open(ctx, w, f.c.plain, req, log)
+
+	resp, err := attempts.open(ctx, w, f.c.plain, req, log)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	if is := resp.Header.Get(headerLog); is != "" && is != f.log {
-		if err := f.c.checkContinues(ctx, node, is, f.log, f.position); err != nil {
+	if nodeLog := resp.Header.Get(headerLog); nodeLog != "" && nodeLog != f.log {
+		if err := f.c.checkContinues(ctx, node, nodeLog, f.log, f.position); err != nil {
 			return err
 		}
-		f.log = is
+		f.log = nodeLog
 	}
-	err = f.deliver(nodeName(resp, node), &messageReader{r: bufio.NewReaderSize(&awaited{w, resp.Body, f.c.silence}, 64<<10)})
+
+	const bufferSize = 64 << 10
+	body := bufio.NewReaderSize(&awaited{w, resp.Body, f.c.silence}, bufferSize)
+	err = f.deliver(nodeName(resp, node), &messageReader{r: body})
 	if !f.stopped && err != nil && !isFatal(err) {
 		err = causeOf(w, err)
 		f.c.nodes.failed(node)
@@ -217,10 +233,10 @@ func (f *subscription) deliver(node string, r *messageReader) error {
 		if errors.Is(err, io.EOF) {
 			return fmt.Errorf("%s ended the stream: %w", node, io.ErrUnexpectedEOF)
 		}
-		if err == nil {
-			err = f.handle(node, m)
-		}
 		if err != nil {
+			return err
+		}
+		if err := f.handle(node, m); err != nil {
 			return err
 		}
 	}
@@ -241,6 +257,7 @@ func (f *subscription) handle(node string, m *message) error {
 	if m.event != "problem" && (len(m.data) > 0 || position > 0) {
 		f.outage.recovered()
 	}
+
 	switch {
 	case m.event == "problem": // nodes report errors in-band to clients that look like browsers
 		return &refusedError{Problem: decodeProblem(http.StatusInternalServerError, node, m.data)}
@@ -262,6 +279,7 @@ func (f *subscription) handle(node string, m *message) error {
 	case m.event != "" && m.event != "message":
 		return nil // ignore message types that newer servers may add
 	}
+
 	e, err := f.events.only(m.data)
 	if err != nil {
 		return &invalidStreamError{node, err}

@@ -46,7 +46,8 @@ func (c *Client) FollowRows(ctx context.Context, projection string, o FollowRows
 		if f.size <= 0 {
 			f.size = rowsPage
 		}
-		if err := f.run(ctx, c.newOutage("projection "+projection, o.Interrupted)); !errors.Is(err, errLoopExited) {
+		outage := c.newOutage("projection "+projection, o.Interrupted)
+		if err := f.run(ctx, outage); !errors.Is(err, errLoopExited) {
 			yield(RowBatch{}, err)
 		}
 	}
@@ -70,7 +71,8 @@ type rowFeed struct {
 // run yields batches until an error occurs that a retry cannot fix.
 func (f *rowFeed) run(ctx context.Context, outage outage) error {
 	for {
-		switch err := f.poll(ctx); {
+		err := f.poll(ctx)
+		switch {
 		case err == nil:
 			outage.recovered()
 		case errors.Is(err, errLoopExited):
@@ -106,11 +108,14 @@ func (f *rowFeed) poll(ctx context.Context) error {
 	if changes.Compare != "" {
 		return f.copyAll(ctx, changes.Checkpoint, changes.Generation)
 	}
+
 	batch := RowBatch{Rows: changes.Rows, Ended: changes.Ended}
 	completesSeries := f.target > 0 && !changes.More
-	f.after, f.target = changes.Checkpoint, changes.AsOf
+	f.after = changes.Checkpoint
+	f.target = changes.AsOf
 	if !changes.More {
-		batch.Checkpoint, f.target = changes.Checkpoint, 0
+		batch.Checkpoint = changes.Checkpoint
+		f.target = 0
 	}
 	if len(batch.Rows)+len(batch.Ended) == 0 && !completesSeries {
 		return nil
@@ -120,7 +125,9 @@ func (f *rowFeed) poll(ctx context.Context) error {
 
 // copyAll yields all rows of a generation as of a checkpoint.
 func (f *rowFeed) copyAll(ctx context.Context, at Checkpoint, generation uint64) error {
-	f.after, f.target = Checkpoint{}, at.Position
+	f.after = Checkpoint{}
+	f.target = at.Position
+
 	// One extra row shows whether another batch follows.
 	o := RowsOptions{Prefix: f.prefix, Limit: f.size + 1, StateOptions: StateOptions{AtPosition: at.Position, Log: at.Log}}
 	for reset := true; ; reset = false {
@@ -143,7 +150,8 @@ func (f *rowFeed) copyAll(ctx context.Context, at Checkpoint, generation uint64)
 			f.target = 0
 			return f.deliver(batch)
 		}
-		batch.Rows, o.After = batch.Rows[:f.size], batch.Rows[f.size-1].Key
+		batch.Rows = batch.Rows[:f.size]
+		o.After = batch.Rows[f.size-1].Key
 		if err := f.deliver(batch); err != nil {
 			return err
 		}

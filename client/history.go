@@ -19,6 +19,9 @@ import (
 // therefore attributes each position to the newest log in which its callers have seen that position. Callers that mix
 // positions from several logs must specify the log ID of each.
 //
+// For example, log B is restored from a backup of log A that ends at position 100. Position 90 of A is valid in B, but
+// position 120 of A is not, because B may have a different event there.
+//
 // The client switches to a new log if that log descends from the one it knows. It never switches back, and it ignores
 // nodes that serve an older or unrelated log.
 type history struct {
@@ -77,7 +80,8 @@ func (h *history) move(from, to string) bool {
 		return false
 	}
 	if from != to {
-		h.log, h.implied = to, 0
+		h.log = to
+		h.implied = 0
 	}
 	if _, known := h.seen[to]; !known { // noteSeen ignores logs without an entry
 		h.seen[to] = 0
@@ -94,12 +98,16 @@ func (h *history) move(from, to string) bool {
 func (h *history) logFor(log string, position uint64, write bool) (string, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	ancestors, given := h.ancestors[h.log], log != ""
-	for i := len(ancestors) - 1; i >= 0 && log == "" && position > h.seen[h.log]; i-- {
-		if old := ancestors[i].Log; position <= h.seen[old] {
-			log = old
+	ancestors := h.ancestors[h.log]
+	given := log != ""
+	if position > h.seen[h.log] { // callers cannot have received this position from the newest log
+		for i := len(ancestors) - 1; i >= 0 && log == ""; i-- {
+			if position <= h.seen[ancestors[i].Log] {
+				log = ancestors[i].Log
+			}
 		}
 	}
+
 	i := slices.IndexFunc(ancestors, func(a event.Ancestor) bool { return a.Log == log })
 	switch {
 	case i >= 0 && position > ancestors[i].Position:
@@ -110,22 +118,22 @@ func (h *history) logFor(log string, position uint64, write bool) (string, error
 	return h.log, nil
 }
 
-// logChanged returns a log-changed Problem for a position that was read from log was, when the node now serves log is.
+// logChanged returns a log-changed Problem for a position that was read from readLog, when the node now serves nodeLog.
 // common is the last position that both logs share, or zero if the served log does not descend from the other.
-func logChanged(node, is, was string, common uint64) *Problem {
+func logChanged(node, nodeLog, readLog string, common uint64) *Problem {
 	p := &Problem{
 		Type:           CodePrefix + CodeLogChanged,
 		Code:           CodeLogChanged,
 		Status:         http.StatusConflict,
 		Node:           node,
-		Log:            is,
+		Log:            nodeLog,
 		CommonPosition: common,
 	}
 	if common == 0 {
-		p.Detail = fmt.Sprintf("node %s serves log %s, which does not continue log %s: restart the application if it only appends; otherwise reprocess the log from the start", node, is, was)
+		p.Detail = fmt.Sprintf("node %s serves log %s, which does not continue log %s: restart the application if it only appends; otherwise reprocess the log from the start", node, nodeLog, readLog)
 	} else {
 		p.Detail = fmt.Sprintf("the cluster has log %s, which continues log %s after position %d: undo the effects of later events, or reprocess the log from the start",
-			is, was, common)
+			nodeLog, readLog, common)
 	}
 	return p
 }
@@ -138,12 +146,13 @@ func (c *Client) checkLog(ctx context.Context, node, named string, header http.H
 	if log == "" && p != nil {
 		log = p.Log
 	}
-	for log != "" {
+	for log != "" { // repeats if a concurrent call changes the newest log
 		known := c.history.newest()
-		if before := cmp.Or(known, named); before != "" && before != log {
-			_, err := c.commonPosition(ctx, node, log, before)
-			if other, ok := errors.AsType[*Problem](err); ok {
-				return &refusedError{Problem: other, header: header, otherLog: true}
+		expected := cmp.Or(known, named)
+		if expected != "" && expected != log {
+			_, err := c.commonPosition(ctx, node, log, expected)
+			if problem, ok := errors.AsType[*Problem](err); ok {
+				return &refusedError{Problem: problem, header: header, otherLog: true}
 			}
 			if err != nil {
 				return err
@@ -156,17 +165,20 @@ func (c *Client) checkLog(ctx context.Context, node, named string, header http.H
 	return nil
 }
 
-// checkContinues returns nil if the node's log (is) matches the earlier log (was) up to position, or if either ID is
+// checkContinues returns nil if nodeLog matches the earlier readLog up to position, or if either ID is
 // empty. If the logs diverge sooner, it returns a *Problem with the last common position.
-func (c *Client) checkContinues(ctx context.Context, node, is, was string, position uint64) error {
-	if was == "" || is == "" || is == was {
+func (c *Client) checkContinues(ctx context.Context, node, nodeLog, readLog string, position uint64) error {
+	if readLog == "" || nodeLog == "" || nodeLog == readLog {
 		return nil
 	}
-	common, err := c.commonPosition(ctx, node, is, was)
-	if err == nil && position > common {
-		err = logChanged(node, is, was, common)
+	common, err := c.commonPosition(ctx, node, nodeLog, readLog)
+	if err != nil {
+		return err
 	}
-	return err
+	if position > common {
+		return logChanged(node, nodeLog, readLog, common)
+	}
+	return nil
 }
 
 // commonPosition returns the last position that a node's log shares with its ancestor older. It returns a *Problem if
@@ -190,24 +202,26 @@ func (c *Client) commonPosition(ctx context.Context, node, log, older string) (u
 
 // fetchAncestors fetches and caches the ancestors of a node's log. This requires no particular permission.
 func (c *Client) fetchAncestors(ctx context.Context, node, log string) ([]event.Ancestor, error) {
-	a, err := c.exchange(ctx, node, &call{target: "/v1/cluster"})
+	resp, err := c.exchange(ctx, node, &call{target: "/v1/cluster"})
 	var state Cluster
 	if err == nil {
-		err = a.decode(&state)
+		err = resp.decode(&state)
 	}
 	ancestors := state.Ancestors
 	if err == nil && ancestors == nil { // nodes running the first release omit this field
-		a, ancestors, err = c.readAncestors(ctx, node)
+		resp, ancestors, err = c.readAncestors(ctx, node)
 	}
+
 	var p *Problem
 	switch {
 	case errors.As(err, &p) && !p.transient():
 		return nil, nil // treat the log as having no ancestors
 	case err != nil:
 		return nil, fmt.Errorf("ask %s about log %s: %w", node, log, err)
-	case a.header.Get(headerLog) != log:
-		return nil, fmt.Errorf("%s changed from log %s to log %s", node, log, a.header.Get(headerLog))
+	case resp.header.Get(headerLog) != log:
+		return nil, fmt.Errorf("%s changed from log %s to log %s", node, log, resp.header.Get(headerLog))
 	}
+
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
 	c.history.ancestors[log] = ancestors
@@ -216,14 +230,14 @@ func (c *Client) fetchAncestors(ctx context.Context, node, log string) ([]event.
 
 // readAncestors reads a log's ancestors from the $log system stream, which requires read permission.
 func (c *Client) readAncestors(ctx context.Context, node string) (*response, []event.Ancestor, error) {
-	a, err := c.exchange(ctx, node, &call{target: streamPath(event.StreamLog) + "/events?consistency=local&limit=10000"})
+	resp, err := c.exchange(ctx, node, &call{target: streamPath(event.StreamLog) + "/events?consistency=local&limit=10000"})
 	if err != nil {
 		return nil, nil, err
 	}
-	page, err := a.page(nil, nil)
+	page, err := resp.page(nil, nil)
 	if err != nil {
 		return nil, nil, err
 	}
 	ancestors, err := event.Ancestors(page.Events)
-	return a, ancestors, err
+	return resp, ancestors, err
 }

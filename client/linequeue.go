@@ -17,6 +17,12 @@ import (
 // lineQueue holds the request lines of a lineConn until their responses arrive. Any goroutine may add lines, the
 // transport reads them through lineBody, and the goroutine that reads responses removes them. A queue may outlive its
 // connection, in which case the next connection resends all pending lines. Lines are numbered from 0.
+//
+// For example, shortly after a reconnection:
+//
+//	lines[:next]         taken by the current connection
+//	lines[next:touched]  taken only by an earlier connection, so they may have committed
+//	lines[touched:]      never sent
 type lineQueue struct {
 	maxLines, maxBytes int
 
@@ -83,7 +89,7 @@ func newLineQueue(maxLines, maxBytes int) *lineQueue {
 func (q *lineQueue) push(l *queuedLine, wait bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for !q.stopped && len(q.lines) > 0 && (len(q.lines) >= q.maxLines || q.bytes+len(l.b) > q.maxBytes) {
+	for !q.stopped && !q.hasRoomLocked(l) {
 		if !wait {
 			return false
 		}
@@ -102,6 +108,14 @@ func (q *lineQueue) push(l *queuedLine, wait bool) bool {
 	q.bytes += len(l.b)
 	q.more.Broadcast()
 	return true
+}
+
+// hasRoomLocked reports whether l fits within the limits. An empty queue accepts a line of any size.
+func (q *lineQueue) hasRoomLocked(l *queuedLine) bool {
+	if len(q.lines) == 0 {
+		return true
+	}
+	return len(q.lines) < q.maxLines && q.bytes+len(l.b) <= q.maxBytes
 }
 
 // end closes the queue to new lines. Lines that are already queued are still sent.
@@ -325,7 +339,8 @@ func (b *lineBody) takeLocked() bool {
 	q.out.WriteByte('{')
 	if b.named { // the number comes first, so that the server finds it even if the rest of the line is wrong
 		q.out.WriteString(`"request":`)
-		q.out.Write(append(strconv.AppendUint(q.out.AvailableBuffer(), q.first+uint64(q.next), 10), ','))
+		number := strconv.AppendUint(q.out.AvailableBuffer(), q.first+uint64(q.next), 10)
+		q.out.Write(append(number, ','))
 	}
 	q.out.Write(l.b[1:])
 

@@ -14,10 +14,10 @@ import (
 // linearizable, unless Config.SessionReads is set. d.Decide is not called and may be nil.
 func Load[S any](ctx context.Context, c *Client, d Decider[S]) (state S, position uint64, err error) {
 	r, err := newDeciding(c, d)
-	if err == nil {
-		err = r.read(ctx)
-	}
 	if err != nil {
+		return state, 0, err
+	}
+	if err := r.read(ctx); err != nil {
 		return state, 0, err
 	}
 	return r.made.State, r.made.Position, nil
@@ -28,11 +28,11 @@ func Load[S any](ctx context.Context, c *Client, d Decider[S]) (state S, positio
 // state (see Decider.Linearizable), which only a successful append with the conditions confirms.
 func LoadWithConditions[S any](ctx context.Context, c *Client, d Decider[S]) (state S, conditions []event.Condition, err error) {
 	r, err := newDeciding(c, d)
-	if err == nil {
-		r.model.local = !d.Linearizable && d.Row == RowKey{} && c.hasBasis.Load()
-		err = r.read(c.withoutSession(ctx))
-	}
 	if err != nil {
+		return state, nil, err
+	}
+	r.model.local = !d.Linearizable && d.Row == RowKey{} && c.hasBasis.Load()
+	if err := r.read(c.withoutSession(ctx)); err != nil {
 		return state, nil, err
 	}
 	return r.made.State, r.model.conditions(), nil
@@ -56,7 +56,8 @@ func (d *deciding[S]) begin() {
 	for _, name := range d.Streams {
 		d.model.streams = append(d.model.streams, event.StreamVersion{Stream: name})
 	}
-	d.made.State, d.changed = *new(S), true
+	d.made.State = *new(S)
+	d.changed = true
 	if d.Begin != nil {
 		d.made.State = d.Begin()
 	}
@@ -64,10 +65,12 @@ func (d *deciding[S]) begin() {
 
 // read brings the state up to date. It starts again from the first event if the selected events were rewritten.
 func (d *deciding[S]) read(ctx context.Context) error {
-	if d.model.position > 0 && d.model.basis == "" { // only a basis allows a read to continue
+	if d.model.position > 0 && d.model.basis == "" { // only a basis (see model) allows a read to continue
 		d.begin()
 	}
-	for begun, reads := time.Now(), 1; ; reads++ {
+
+	begun := time.Now()
+	for reads := 1; ; reads++ {
 		err := d.readOnce(ctx)
 		if err == nil {
 			d.made.Position = d.model.position
@@ -76,6 +79,7 @@ func (d *deciding[S]) read(ctx context.Context) error {
 			}
 			return nil
 		}
+
 		if IsUnavailable(err) {
 			return err
 		}

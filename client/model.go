@@ -10,6 +10,9 @@ import (
 )
 
 // model incrementally reads the events that a call to Decide depends on. The calling goroutine owns it.
+//
+// Reading only the new events is correct as long as the earlier ones have not been erased, deleted or upcast. A response
+// therefore carries a basis, a token that the next read sends back so that the node can report such a change as stale.
 type model struct {
 	cursor
 	c     *Client
@@ -37,7 +40,8 @@ var errStale = errors.New("events have changed since they were read")
 // position of the first response, so every event of the next call has a higher position than the events of this one.
 // Events from multiple sources are buffered in memory and sorted.
 func (m *model) read(ctx context.Context, fold func(*event.Event) error) error {
-	r := &modelRead{model: m, fold: fold, buffers: len(m.streams) > 1 || len(m.streams) == 1 && !m.query.IsZero()}
+	hasSeveralSources := len(m.streams) > 1 || len(m.streams) == 1 && !m.query.IsZero()
+	r := &modelRead{model: m, fold: fold, buffers: hasSeveralSources}
 	r.options = ReadOptions{Basis: m.basis, Limit: pageSize, Log: m.log, Local: m.local}
 	defer func() {
 		m.position = r.options.AtPosition
@@ -48,6 +52,7 @@ func (m *model) read(ctx context.Context, fold func(*event.Event) error) error {
 		m.provisional = true
 		r.options.Log, r.options.MinPosition = m.c.history.readFloor()
 	}
+
 	for i := range m.streams {
 		if err := r.stream(ctx, &m.streams[i]); err != nil {
 			return err
@@ -61,6 +66,8 @@ func (m *model) read(ctx context.Context, fold func(*event.Event) error) error {
 			return err
 		}
 	}
+
+	// An event that is in one of the streams and also matches the query was read twice.
 	slices.SortFunc(r.buffered, func(a, b event.Event) int { return cmp.Compare(a.Position, b.Position) })
 	buffered := slices.CompactFunc(r.buffered, func(a, b event.Event) bool { return a.Position == b.Position })
 	return foldAll(buffered, fold)

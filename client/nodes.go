@@ -59,8 +59,10 @@ func (n *nodes) pick(preferLeader bool, tried []string) string {
 	if preferLeader && n.leader != "" && len(tried) == 0 && n.failing[n.leader] == nil {
 		return n.leader // fast path for almost every append
 	}
+
 	now := time.Now()
-	cooled, last := "", ""
+	cooled := ""  // the first failed node whose cooldown has ended
+	soonest := "" // the failed node whose cooldown ends first
 	for _, node := range n.candidatesLocked(preferLeader) {
 		if node == "" || slices.Contains(tried, node) {
 			continue
@@ -72,11 +74,11 @@ func (n *nodes) pick(preferLeader bool, tried []string) string {
 		if cooled == "" && now.After(cool.until) {
 			cooled = node
 		}
-		if last == "" || cool.until.Before(n.failing[last].until) {
-			last = node
+		if soonest == "" || cool.until.Before(n.failing[soonest].until) {
+			soonest = node
 		}
 	}
-	return cmp.Or(cooled, last)
+	return cmp.Or(cooled, soonest)
 }
 
 // toProbe returns a failed node whose cooldown has expired, or "" if there is none. The caller must probe the node and
@@ -106,7 +108,9 @@ func (n *nodes) candidatesLocked(preferLeader bool) []string {
 	list = append(list, n.current)
 	// Configured addresses may be aliases of members, so they come after the members. Former members are the last
 	// resort, in case nodes have returned to their old addresses.
-	return append(append(append(list, n.members...), n.seeds...), n.former...)
+	list = append(list, n.members...)
+	list = append(list, n.seeds...)
+	return append(list, n.former...)
 }
 
 // all returns every known node once, members first.
@@ -132,7 +136,8 @@ func (n *nodes) answered(node, leader string, fixed bool) {
 	}
 	n.current = node
 	if leader != "" && leader != n.leader && n.mayAsk(leader) {
-		n.leader, n.changed = leader, true
+		n.leader = leader
+		n.changed = true
 	}
 }
 
@@ -148,18 +153,20 @@ func (n *nodes) failed(node string) {
 	if n.current == node {
 		n.current = ""
 	}
+
 	if n.failing == nil {
 		n.failing = make(map[string]*cooldown)
 	}
 	cool := n.failing[node]
 	if cool == nil {
-		cool = &cooldown{length: minCooldown / 2}
+		cool = &cooldown{length: minCooldown / 2} // doubled below
 		n.failing[node] = cool
 	}
 	if n.abandon != nil && !cool.probing { // a connection that was busy at the first failure may have been pooled since
 		n.abandon(node)
 	}
-	cool.length, cool.probing = min(2*cool.length, maxCooldown), false
+	cool.length = min(2*cool.length, maxCooldown)
+	cool.probing = false
 	cool.until = time.Now().Add(cool.length)
 }
 
@@ -171,6 +178,7 @@ func (n *nodes) learn(members []string, leader string) {
 	if !n.mayAsk(leader) {
 		leader = ""
 	}
+
 	for _, node := range n.members {
 		if !slices.Contains(members, node) {
 			n.former = slices.Insert(n.former, 0, node)
@@ -178,6 +186,7 @@ func (n *nodes) learn(members []string, leader string) {
 	}
 	n.former = slices.DeleteFunc(n.former, func(node string) bool { return slices.Contains(members, node) })
 	n.former = n.former[:min(len(n.former), maxFormer)]
+
 	if !slices.Equal(n.members, members) {
 		n.measured = time.Time{} // a new member may be nearer
 	}
@@ -210,7 +219,8 @@ func (n *nodes) due() bool {
 	if time.Since(n.learned) < every {
 		return false
 	}
-	n.learned, n.changed = time.Now(), false
+	n.learned = time.Now()
+	n.changed = false
 	return true
 }
 

@@ -29,7 +29,7 @@ func (p *pipeline) noteBegun(ctx context.Context) {
 		return
 	}
 	p.asks = false
-	r := p.c.positionCall(false)
+	r := p.c.positionCall(false /* local */)
 	r.limit = min(p.c.cfg.AttemptTimeout, discoverLimit)
 	var tried []string
 	for ctx.Err() == nil {
@@ -39,8 +39,9 @@ func (p *pipeline) noteBegun(ctx context.Context) {
 		}
 		// Use exchange rather than do, which could switch the client to a newer log. The conditions of the first lines
 		// may have been read from the older log.
-		if a, err := p.c.exchange(ctx, node, r); err == nil {
-			p.begun, p.log = a.position(), a.header.Get(headerLog)
+		if resp, err := p.c.exchange(ctx, node, r); err == nil {
+			p.begun = resp.position()
+			p.log = resp.header.Get(headerLog)
 			return
 		}
 		tried = append(tried, node)
@@ -62,13 +63,18 @@ func (p *pipeline) resolveOvertaken(ctx context.Context) error {
 			related[p.orderOf(stream)]++
 		}
 	}
-	// Wait briefly, so that most lines that were in flight when the connection broke have completed.
-	if len(lines) == 0 || p.begun == 0 || p.o.OneByOne || sleep(ctx, p.c.cfg.MinBackoff) != nil {
+	if len(lines) == 0 || p.begun == 0 || p.o.OneByOne {
 		return ctx.Err()
 	}
+	// Wait briefly, so that most lines that were in flight when the connection broke have completed.
+	if sleep(ctx, p.c.cfg.MinBackoff) != nil {
+		return ctx.Err()
+	}
+
 	var due, refused []int
-	for i := range lines {
-		if l := lines[i]; l.err == nil && (related[p.orderOf(l.first.Stream)] > 1 || len(l.others) > 0) {
+	for i, line := range lines {
+		mayBeReordered := related[p.orderOf(line.first.Stream)] > 1 || len(line.others) > 0
+		if line.err == nil && mayBeReordered {
 			due = append(due, i)
 		}
 	}
@@ -78,11 +84,12 @@ func (p *pipeline) resolveOvertaken(ctx context.Context) error {
 		if err := p.lookUp(ctx, lines, due, found); err != nil {
 			return err
 		}
-		if now := p.c.history.newest(); now != log { // positions of two logs can't be compared
-			return fmt.Errorf("the cluster changed from log %s to log %s while appends were looked up", log, now)
+		if newest := p.c.history.newest(); newest != log { // positions of two logs can't be compared
+			return fmt.Errorf("the cluster changed from log %s to log %s while appends were looked up", log, newest)
 		}
 		refused, due = p.compare(lines, found)
 	}
+
 	for _, i := range refused {
 		p.queue.refuse(i, overtaken(lines[i]))
 	}
@@ -108,12 +115,12 @@ func (p *pipeline) orderOf(stream string) string {
 
 // lookUp searches the log for the lines whose indexes are in due, and stores the results in found.
 func (p *pipeline) lookUp(ctx context.Context, lines []*queuedLine, due []int, found []lookup) error {
-	lookups, within := errgroup.WithContext(p.c.withoutSession(ctx))
+	lookups, lookupCtx := errgroup.WithContext(p.c.withoutSession(ctx))
 	lookups.SetLimit(lookupsAtOnce)
 	for _, i := range due {
 		lookups.Go(func() error {
 			first := lines[i].first
-			e, err := p.c.EventByID(within, first.Stream, first.ID, ReadOptions{Raw: true})
+			e, err := p.c.EventByID(lookupCtx, first.Stream, first.ID, ReadOptions{Raw: true})
 			found[i] = lookup{position: e.Position}
 			var refused *Problem
 			if errors.As(err, &refused) && !refused.transient() { // a rejection other than not-found, such as forbidden, leaves the result unknown
@@ -133,19 +140,19 @@ func (p *pipeline) lookUp(ctx context.Context, lines []*queuedLine, due []int, f
 func (p *pipeline) compare(lines []*queuedLine, found []lookup) (refused, again []int) {
 	following := make(map[string]uint64) // by ordering key, the position of the next line that committed
 	for i := len(lines) - 1; i >= 0; i-- {
-		next := uint64(0)
+		nextCommitted := uint64(0)
 		for stream := range lines[i].streams() {
 			order := p.orderOf(stream)
-			if at := following[order]; at > 0 && (next == 0 || at < next) {
-				next = at
+			if at := following[order]; at > 0 && (nextCommitted == 0 || at < nextCommitted) {
+				nextCommitted = at
 			}
 			if found[i].position > p.begun { // an event that predates the pipeline proves nothing about earlier lines
 				following[order] = found[i].position
 			}
 		}
 		switch {
-		case next == 0 || found[i].absent == 0:
-		case found[i].absent >= next:
+		case nextCommitted == 0 || found[i].absent == 0: // no later line committed, or this one is not known to be absent
+		case found[i].absent >= nextCommitted:
 			refused = append(refused, i)
 		default:
 			again = append(again, i)

@@ -62,14 +62,14 @@ func eachPage[T any](limit int, yield func(T, error) bool, next func() (items []
 func eachLinked[P, T any](ctx context.Context, c *Client, r *call, limit int, yield func(T, error) bool, of func(*P) ([]T, string)) {
 	eachPage(limit, yield, func() ([]T, bool, error) {
 		var page P
-		a, err := c.fetchInto(ctx, r, &page)
+		resp, err := c.fetchInto(ctx, r, &page)
 		if err != nil {
 			return nil, false, err
 		}
 		items, next := of(&page)
-		r.target = localTarget(a.node, next)
-		r.log = a.header.Get(headerLog)
-		r.position = a.position()
+		r.target = localTarget(resp.node, next)
+		r.log = resp.header.Get(headerLog)
+		r.position = resp.position()
 		r.defaultConsistency = false
 		return items, next != "", nil
 	})
@@ -80,82 +80,93 @@ func eachLinked[P, T any](ctx context.Context, c *Client, r *call, limit int, yi
 // consumes another.
 func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOptions) (*call, error)) iter.Seq2[event.Event, error] {
 	return func(yield func(event.Event, error) bool) {
-		o, left := o, o.Limit // left <= 0 means no limit
-		o.Limit = pageLimit(left, pageSize)
+		o := o               // the sequence may be iterated more than once
+		remaining := o.Limit // zero or less means no limit
+		o.Limit = pageLimit(remaining, pageSize)
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		r, err := first(&o)
-		var open *pageStream
-		ask := func() (*response, error) {
-			if open != nil {
-				if a, err := open.next(r.buffer); err == nil && ctx.Err() == nil {
-					return a, nil
+
+		request, err := first(&o)
+		var stream *pageStream
+		// fetchPage takes the next page from the open response. If that fails, it sends the request.
+		fetchPage := func() (*response, error) {
+			if stream != nil {
+				if resp, err := stream.next(request.buffer); err == nil && ctx.Err() == nil {
+					return resp, nil
 				}
 			}
-			return c.do(ctx, r)
+			return c.do(ctx, request)
 		}
-		get := ask
+		nextResponse := fetchPage // during a prefetch, it waits for that result instead
+
 		memory := eventMemories.Get().(*[]event.Event)
 		events := *memory // events of the current page; the next page reuses the slice
 		defer func() { releaseEvents(memory, events) }()
 		var spare []byte // buffer for the next response
+
 		for prefetches := false; err == nil; {
-			var a *response
-			if a, err = get(); err != nil {
+			var resp *response
+			if resp, err = nextResponse(); err != nil {
 				break
 			}
-			open = a.more
-			asked := r
-			p := a.outline(r)
+			stream = resp.more
+			pageRequest := request
+			page := resp.outline(request)
 			received := time.Now()
-			fetchAhead := prefetches && p.Next != "" && (left <= 0 || left > largePage)
+			fetchAhead := prefetches && page.Next != "" && (remaining <= 0 || remaining > largePage)
 			if fetchAhead {
-				r, spare = p.nextLarge(left-largePage, spare), nil
-				get = sync.OnceValues(ask)
-				go get() // the next iteration waits for the result, or cancel aborts it
+				request = page.nextLarge(remaining-largePage, spare)
+				spare = nil
+				nextResponse = sync.OnceValues(fetchPage)
+				go nextResponse() // the next iteration waits for the result, or cancel aborts it
 			}
+
 			clear(events)
-			if p, err = a.page(asked, events); err != nil {
+			if page, err = resp.page(pageRequest, events); err != nil {
 				break
 			}
-			if p.Stale { // a streamed page has no header with the position of the erasure or deletion
+			if page.Stale { // a streamed page has no header with the position of the erasure or deletion
 				c.unplaced.add()
 			}
-			if p.Stale && o.Basis != "" {
+			if page.Stale && o.Basis != "" {
 				err = staleProblem("after the basis; read again without it")
 				break
 			}
-			events, spare = p.Events, a.body // decoded events do not reference the body, so it can be reused
-			if p.Next == "" || left > 0 && left <= len(events) {
-				a.release()
-				open.finish()
+			events = page.Events
+			spare = resp.body // decoded events do not reference the body, so it can be reused
+			if page.Next == "" || remaining > 0 && remaining <= len(events) {
+				resp.release()
+				stream.finish()
 			}
+
 			for i := range events {
 				if !yield(events[i], nil) {
 					return
 				}
-				left--
-				if left == 0 {
+				remaining--
+				if remaining == 0 {
 					return
 				}
 			}
-			prefetches = a.header.Get("Content-Type") != frames.MediaType || !c.allowsLongRequests() || time.Since(received) >= c.fastPage
+
+			canStream := resp.header.Get("Content-Type") == frames.MediaType && c.allowsLongRequests()
+			prefetches = !canStream || time.Since(received) >= c.fastPage
 			switch {
-			case p.Next == "":
+			case page.Next == "":
 				return
 			case fetchAhead: // the next page is on its way
 			case !prefetches:
-				r = p.nextPages(left, spare)
+				request = page.nextPages(remaining, spare)
 				spare = nil
-				get = ask
+				nextResponse = fetchPage
 			default:
-				if open != nil {
-					open.w.end()
+				if stream != nil {
+					stream.w.end()
 				}
-				r = p.nextLarge(left, spare)
+				request = page.nextLarge(remaining, spare)
 				spare = nil
-				get = ask
-				open = nil
+				nextResponse = fetchPage
+				stream = nil
 			}
 		}
 		yield(event.Event{}, err)
@@ -249,6 +260,7 @@ func (a *response) page(r *call, buffer []event.Event) (Page, error) {
 	if len(framed) > 0 {
 		events = framed
 	}
+
 	p := a.outline(r)
 	p.Events = events
 	p.Version = form.Version
@@ -281,36 +293,45 @@ func decodePage(node string, b []byte) (pageForm, []event.Event, error) {
 func decodeUsualPage(b []byte, buffer []event.Event) (form pageForm, events []event.Event, ok bool) {
 	p := eventParser{parser: parser{rest: b}}
 	p.literal(pageBegin)
-	if events = buffer[:0]; events == nil {
+	events = buffer[:0]
+	if events == nil {
 		events = []event.Event{}
 	}
 	for more := !p.optional("]"); more && !p.failed; more = p.optional(",") {
 		var e event.Event
-		at := p.rest
+		fromEvent := p.rest
 		p.event(&e)
 		if p.failed {
-			p.rest = at
+			p.rest = fromEvent
 			p.anyEvent(&e)
 		}
 		if len(events) == cap(events) && !p.failed { // assume that the remaining events are about as large as this one
-			events = slices.Grow(events, min(len(at)/(len(at)-len(p.rest)), largePage))
+			eventSize := len(fromEvent) - len(p.rest)
+			events = slices.Grow(events, min(len(fromEvent)/eventSize, largePage))
 		}
 		events = append(events, e)
 	}
 	if len(events) > 0 {
 		p.literal("]")
 	}
-	if end := p; end.optional(`,"version":`) { // fast path for the trailer of a stream's last page
-		last := pageForm{Version: end.number()}
-		if end.optional(`,"basis":`) {
-			last.Basis = string(end.plain())
+
+	trailer := p                         // a copy, so that a mismatch leaves p intact
+	if trailer.optional(`,"version":`) { // fast path for the trailer of a stream's last page
+		last := pageForm{Version: trailer.number()}
+		if trailer.optional(`,"basis":`) {
+			last.Basis = string(trailer.plain())
 		}
-		end.literal("}")
-		if !end.failed && (len(end.rest) == 0 || string(end.rest) == "\n") {
+		trailer.literal("}")
+		if !trailer.failed && (len(trailer.rest) == 0 || string(trailer.rest) == "\n") {
 			return last, events, true
 		}
 	}
-	ok = !p.failed && json.Unmarshal(append([]byte(pageBegin+"]"), p.rest...), &form) == nil
+
+	if p.failed {
+		return form, events, false
+	}
+	withoutEvents := append([]byte(pageBegin+"]"), p.rest...)
+	ok = json.Unmarshal(withoutEvents, &form) == nil
 	return form, events, ok
 }
 
@@ -333,8 +354,10 @@ const listPage = 10_000
 func wholeList[P, T any](ctx context.Context, c *Client, path string, of func(*P) ([]T, string)) (all []T, err error) {
 	for _, limit := range [...]int{listPage, 0} {
 		all, err = []T{}, nil
-		eachLinked(ctx, c, c.read(path, &ReadOptions{Limit: limit}, nil), 0, func(item T, failed error) bool {
-			all, err = append(all, item), failed
+		request := c.read(path, &ReadOptions{Limit: limit}, nil)
+		eachLinked(ctx, c, request, 0 /* limit */, func(item T, pageErr error) bool {
+			all = append(all, item)
+			err = pageErr
 			return err == nil
 		}, of)
 		if err == nil {

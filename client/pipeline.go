@@ -70,6 +70,7 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 		if o.WindowBytes <= 0 {
 			o.WindowBytes = 4 << 20
 		}
+
 		ctx, cancel := context.WithCancelCause(ctx)
 		p := &pipeline{
 			c:     c,
@@ -79,14 +80,16 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 			size:  min(o.WindowBytes, mostOfProxies),
 			asks:  !o.OneByOne,
 		}
+
 		var feeder sync.WaitGroup
-		broken := make(chan error, 1) // receives nil if lines returned normally, and an error if it panicked or exited
+		feedResult := make(chan error, 1) // receives nil if lines returned normally, and an error if it panicked or exited
 		feeder.Go(func() {
 			caught.Run(func() error { p.feed(lines); return nil }, func(err error) {
-				broken <- err
+				feedResult <- err
 				p.queue.end()
 			})
 		})
+
 		unhook := context.AfterFunc(ctx, p.queue.stop)
 		err := p.run(ctx)
 		unhook()
@@ -95,12 +98,13 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 		if len(p.queue.taken()) > 0 { // these lines have no outcome
 			c.unplaced.add()
 		}
+
 		if err != nil {
 			yield(LineOutcome{}, err) // yield before Wait, so that the caller can unblock the lines iterator
 		}
 		feeder.Wait()
-		if why := <-broken; why != nil && err == nil && !p.stopped {
-			yield(LineOutcome{}, fmt.Errorf("get the next append: %w", why))
+		if feedErr := <-feedResult; feedErr != nil && err == nil && !p.stopped {
+			yield(LineOutcome{}, fmt.Errorf("get the next append: %w", feedErr))
 		}
 	}
 }
@@ -140,24 +144,28 @@ func (p *pipeline) feed(lines iter.Seq[event.Append]) {
 	for a := range lines {
 		a.Events = p.c.underWay.tagged(&a)
 		line := &queuedLine{settles: a.Settles, conditional: len(a.Conditions)+len(a.Settles) > 0}
-		a.Events, line.ids = withIDs(answering(p.c.underWay.answered(a.Settles), p.c.cfg.numbered(a.Events)))
+		delivery := p.c.underWay.answered(a.Settles)
+		events := answering(delivery, p.c.cfg.numbered(a.Events))
+		a.Events, line.ids = withIDs(events)
 		for i := range a.Events {
-			if stream := a.Events[i].Stream; i == 0 {
+			stream := a.Events[i].Stream
+			if i == 0 {
 				line.first = event.IDAt{Stream: stream, ID: line.ids[0]}
 			} else if stream != line.first.Stream && !slices.Contains(line.others, stream) {
 				line.others = append(line.others, stream)
 			}
 		}
 		line.encode(&a, p.o.KeepErased)
-		if !p.queue.push(line, true) {
+		if !p.queue.push(line, true /* wait */) {
 			return
 		}
 	}
 }
 
+// run opens one connection after another, until every line has an outcome, the caller stops or the retries end.
 func (p *pipeline) run(ctx context.Context) error {
 	p.c.learnIfDue(ctx)
-	t := p.c.newRetries(true)
+	attempts := p.c.newRetries(true /* leader */)
 	inDoubt := false // a connection broke with lines in flight that may have committed
 	for p.queue.wait() {
 		if p.refused {
@@ -168,33 +176,36 @@ func (p *pipeline) run(ctx context.Context) error {
 			}
 			continue
 		}
-		before := p.answered
+
+		answeredBefore := p.answered
 		err := p.resolveOvertaken(ctx)
 		if err == nil {
 			p.noteBegun(ctx)
-			err = p.connect(ctx, t)
+			err = p.connect(ctx, attempts)
 		}
+
 		var refused *Problem
-		now := p.queue.state()
+		queued := p.queue.state()
 		isFinal := errors.As(err, &refused) && !refused.transient()
 		switch {
-		case p.stopped, err == nil && now.ended && now.lines == 0:
+		case p.stopped, err == nil && queued.ended && queued.lines == 0:
 			return nil
 		case !isFinal:
 			inDoubt = len(p.queue.taken()) > 0 && (inDoubt || !errors.As(err, new(*notSentError)))
-		case t.tryOtherLogs(err), t.tryNextToken(err):
+		case attempts.tryOtherLogs(err), attempts.tryNextToken(err): // another node or a new token may succeed
 		case inDoubt && refused.Code == CodeUnauthenticated: // the token may still have been valid when the pending lines were first sent
-			return p.giveUp(ctx, t, err)
+			return p.giveUp(ctx, attempts, err)
 		default:
-			return t.refusal(err, false)
+			return attempts.refusal(err, false /* mayHoldLater */)
 		}
+
 		// Begin a new series of retries if the connection worked, or there was nothing to send.
-		if p.answered != before || now.lines == 0 {
-			t = p.c.newRetries(true)
+		if p.answered != answeredBefore || queued.lines == 0 {
+			attempts = p.c.newRetries(true /* leader */)
 		}
-		t.start = later(t.start, later(now.heard, now.added)) // idle time does not count against RetryFor
-		if ctx.Err() != nil || t.over() {
-			return p.giveUp(ctx, t, err)
+		attempts.start = later(attempts.start, later(queued.heard, queued.added)) // idle time does not count against RetryFor
+		if ctx.Err() != nil || attempts.over() {
+			return p.giveUp(ctx, attempts, err)
 		}
 		if err == nil { // a server that shuts down closes the connection cleanly once no line is pending
 			continue
@@ -202,25 +213,25 @@ func (p *pipeline) run(ctx context.Context) error {
 		if p.o.Interrupted != nil {
 			p.o.Interrupted(err)
 		}
-		if t.pause(ctx, err) != nil {
-			return p.giveUp(ctx, t, err)
+		if attempts.pause(ctx, err) != nil {
+			return p.giveUp(ctx, attempts, err)
 		}
 		p.c.learnIfDue(ctx)
 	}
 	if ctx.Err() != nil {
-		return p.giveUp(ctx, t, context.Cause(ctx))
+		return p.giveUp(ctx, attempts, context.Cause(ctx))
 	}
 	return nil
 }
 
 // giveUp returns the final error after the last attempt. It is an *UnknownError if any pending line may have been sent.
-func (p *pipeline) giveUp(ctx context.Context, t *retries, err error) error {
+func (p *pipeline) giveUp(ctx context.Context, attempts *retries, err error) error {
 	var ids []string
 	for _, line := range p.queue.taken() {
 		ids = append(ids, line.ids...)
 	}
-	t.unknown = len(ids) > 0
-	err = t.giveUp(ctx, err)
+	attempts.unknown = len(ids) > 0
+	err = attempts.giveUp(ctx, err)
 	if unknown, ok := errors.AsType[*unknownOutcomeError](err); ok {
 		return &UnknownError{IDs: ids, Err: unknown.error}
 	}
@@ -228,30 +239,34 @@ func (p *pipeline) giveUp(ctx context.Context, t *retries, err error) error {
 }
 
 // connect sends lines to the next node.
-func (p *pipeline) connect(ctx context.Context, t *retries) error {
-	node := t.next()
+func (p *pipeline) connect(ctx context.Context, attempts *retries) error {
+	node := attempts.next()
 	switch {
 	case p.o.OneByOne:
-		return p.exchange(ctx, t, node, "", false)
+		return p.exchange(ctx, attempts, node, "", false)
 	case p.o.InOrder:
-		err := p.exchange(ctx, t, node, "?on_error=continue&ordered=true", false)
+		err := p.exchange(ctx, attempts, node, "?on_error=continue&ordered=true", false)
 		if refused, ok := errors.AsType[*Problem](err); !ok || refused.Code != CodeInvalidRequest {
 			return err
 		}
 		// The node does not support the ordered parameter, so enforce the order on the client.
-		return p.exchange(ctx, t, node, "?on_error=continue", true)
+		return p.exchange(ctx, attempts, node, "?on_error=continue", true)
 	}
-	return p.exchange(ctx, t, node, "?on_error=continue", false)
+	return p.exchange(ctx, attempts, node, "?on_error=continue", false)
 }
 
 // exchange sends the pending lines, and any that are queued later, over one connection. It returns after the last
 // response or when the connection breaks.
-func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string, inOrder bool) error {
-	log, mode := p.c.history.newest(), lineMode{inOrder: inOrder}
-	if p.short = p.c.needsShortRequests(node) || slices.Contains(p.heldBack, node); p.short {
+// If inOrder is set, the client itself enforces the order across streams.
+func (p *pipeline) exchange(ctx context.Context, attempts *retries, node, query string, inOrder bool) error {
+	log := p.c.history.newest()
+	mode := lineMode{inOrder: inOrder}
+	p.short = p.c.needsShortRequests(node) || slices.Contains(p.heldBack, node)
+	if p.short {
 		mode.short = p.size
 	}
 	mode.held = !p.short
+
 	conn := p.c.newLineConn(ctx, node, p.queue, mode)
 	defer conn.close()
 	conn.watch(nil)
@@ -259,11 +274,11 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 	if err != nil {
 		return err
 	}
-	resp, err := p.open(ctx, t, conn, req, log)
+	resp, err := p.open(ctx, attempts, conn, req, log)
 	if errors.Is(err, errHeldBack) {
 		p.heldBack = append(p.heldBack, node)
 		conn.close()
-		return p.exchange(ctx, t, node, query, inOrder)
+		return p.exchange(ctx, attempts, node, query, inOrder)
 	}
 	if err != nil {
 		if resp == nil {
@@ -275,9 +290,10 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 		return err
 	}
 	defer resp.Body.Close()
-	if is := resp.Header.Get(headerLog); is != p.log {
+
+	if nodeLog := resp.Header.Get(headerLog); nodeLog != p.log {
 		p.begun = 0
-		p.log = is
+		p.log = nodeLog
 		p.asks = !p.o.OneByOne
 	}
 	p.last = 0
@@ -287,6 +303,7 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 		// later lines may refer to the newer log and so need a new request.
 		p.endAt = p.answered + p.queue.state().lines
 	}
+
 	conn.body.release()
 	conn.readFrom(resp.Body)
 	err = p.receive(nodeName(resp, node), conn)
@@ -299,13 +316,13 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 
 // open sends the connection's request. It returns errHeldBack if the request is a streaming one and the response
 // headers do not arrive in time.
-func (p *pipeline) open(ctx context.Context, t *retries, conn *lineConn, req *http.Request, log string) (*http.Response, error) {
+func (p *pipeline) open(ctx context.Context, attempts *retries, conn *lineConn, req *http.Request, log string) (*http.Response, error) {
 	if p.short {
-		return t.open(ctx, conn.wire, p.c.plain, req, log)
+		return attempts.open(ctx, conn.wire, p.c.plain, req, log)
 	}
-	late := time.AfterFunc(p.c.cfg.AttemptTimeout/3, func() { conn.cancel(errHeldBack) })
-	resp, err := t.open(ctx, conn.wire, p.c.streaming, req, log)
-	if !late.Stop() && err == nil { // the headers arrived just as the timer canceled the request
+	headerTimer := time.AfterFunc(p.c.cfg.AttemptTimeout/3, func() { conn.cancel(errHeldBack) })
+	resp, err := attempts.open(ctx, conn.wire, p.c.streaming, req, log)
+	if !headerTimer.Stop() && err == nil { // the headers arrived just as the timer canceled the request
 		return nil, errors.Join(errHeldBack, resp.Body.Close())
 	}
 	return resp, err
@@ -314,14 +331,14 @@ func (p *pipeline) open(ctx context.Context, t *retries, conn *lineConn, req *ht
 // shorten halves the size of subsequent requests after a proxy rejected one as too large. A line that is too large by
 // itself fails with err. It returns false if the queue is empty, in which case size cannot have been the cause.
 func (p *pipeline) shorten(node string, err error) bool {
-	first := p.queue.state().size
+	oldestSize := p.queue.state().size
 	switch {
-	case first == 0:
+	case oldestSize == 0:
 		return false
 	case !p.short: // the proxy buffers whole requests, so streaming cannot work
 		p.c.http1Only.Store(node, true)
-	case p.size <= first:
-		problem := (*Problem)(nil)
+	case p.size <= oldestSize:
+		var problem *Problem
 		errors.As(err, &problem)
 		p.queue.refuse(0, problem)
 		return true
@@ -336,9 +353,10 @@ func (p *pipeline) receive(node string, conn *lineConn) error {
 		if !p.yieldUnsendable() {
 			return nil
 		}
-		a, err := conn.next(node)
+		answer, err := conn.next(node)
 		if errors.Is(err, io.EOF) {
-			if now := p.queue.state(); now.lines == 0 || p.short && now.sent == 0 {
+			queued := p.queue.state()
+			if queued.lines == 0 || p.short && queued.sent == 0 {
 				return nil
 			}
 			return fmt.Errorf("%s ended the connection with appends unanswered: %w", node, io.ErrUnexpectedEOF)
@@ -346,18 +364,20 @@ func (p *pipeline) receive(node string, conn *lineConn) error {
 		if err != nil {
 			return err
 		}
-		out := LineOutcome{Result: a.result}
-		if a.refused != nil {
-			if a.refused.transient() || a.refused.Code == CodeUnauthenticated && p.c.cfg.TokenSource != nil {
-				return a.refused // this line and all later ones are sent again
+
+		out := LineOutcome{Result: answer.result}
+		if answer.refused != nil {
+			if answer.refused.transient() || answer.refused.Code == CodeUnauthenticated && p.c.cfg.TokenSource != nil {
+				return answer.refused // this line and all later ones are sent again
 			}
-			out.Err = a.refused.Problem
+			out.Err = answer.refused.Problem
 		} else if !out.Result.Duplicate {
 			if out.Result.First == p.last { // two new appends cannot have the same position
 				return fmt.Errorf("%s sent the answer to one line twice", node)
 			}
 			p.last = out.Result.First
 		}
+
 		if !p.yieldUnsendable() { // unsendable lines may have been queued while waiting for this response
 			return nil
 		}
@@ -370,7 +390,7 @@ func (p *pipeline) receive(node string, conn *lineConn) error {
 			p.c.underWay.noteSettled(line.settles)
 		} else {
 			p.c.underWay.noteRefused(line.settles, out.Err)
-			if line.resent && !a.refused.isFinal() {
+			if line.resent && !answer.refused.isFinal() {
 				out.Err = &UnknownError{IDs: line.ids, Err: out.Err}
 			}
 		}

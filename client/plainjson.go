@@ -11,6 +11,9 @@ import (
 	"cairn/event"
 )
 
+// The functions in this file find the end of a JSON value without decoding it. Each returns the input that follows what
+// it skipped, or nil on a mismatch. after and afterValue pass nil on, so a chain of calls needs only one check.
+
 // afterValue skips the JSON value at the start of b and returns the remaining input. It returns nil if the value is
 // invalid or needs the general decoder, for example because it has white space, \u escapes, escaped field names or many
 // fields.
@@ -47,16 +50,17 @@ func afterObject(b []byte, depth int) []byte {
 	if b[1] == '}' {
 		return b[2:]
 	}
-	var sums [48]uint32 // hashes of the field names so far; a collision may be a duplicate name
-	for n := range sums {
+	const maxFields = 48
+	var hashes [maxFields]uint32 // hashes of the field names so far; a collision may be a duplicate name
+	for n := range hashes {
 		rest, escapes := afterString(b[1:])
 		if rest == nil || escapes {
 			return nil
 		}
 		for _, c := range b[1 : len(b)-len(rest)] {
-			sums[n] = 31*sums[n] + uint32(c)
+			hashes[n] = 31*hashes[n] + uint32(c)
 		}
-		if slices.Contains(sums[:n], sums[n]) {
+		if slices.Contains(hashes[:n], hashes[n]) {
 			return nil
 		}
 		b = afterValue(after(rest, ":"), depth+1)
@@ -70,11 +74,16 @@ func afterObject(b []byte, depth int) []byte {
 // afterString skips a JSON string and reports whether it contains escapes. Like event.isPlain, it scans eight bytes at
 // a time.
 func afterString(b []byte) (rest []byte, escapes bool) {
-	const each, top = 0x0101010101010101, 0x8080808080808080
+	const eachByte, topBits = 0x0101010101010101, 0x8080808080808080
 	for b = after(b, `"`); len(b) > 0; {
 		if len(b) >= 8 {
-			w := binary.LittleEndian.Uint64(b)
-			special := (w | (w - each*' ') | ((w ^ each*'"') - each) | ((w ^ each*'\\') - each)) & top
+			// A byte's top bit marks it as special: non-ASCII, a control character, a quote or a backslash. A borrow can
+			// mark further bytes, but only after a special one, so the first mark is exact.
+			word := binary.LittleEndian.Uint64(b)
+			controls := word - eachByte*' '
+			quotes := (word ^ eachByte*'"') - eachByte
+			backslashes := (word ^ eachByte*'\\') - eachByte
+			special := (word | controls | quotes | backslashes) & topBits
 			if special == 0 {
 				b = b[8:]
 				continue
@@ -106,7 +115,7 @@ func afterNumber(b []byte) []byte {
 	if len(b) > 0 && b[0] == '.' {
 		b = afterDigits(b[1:])
 	}
-	if len(b) > 0 && b[0]|0x20 == 'e' {
+	if len(b) > 0 && (b[0] == 'e' || b[0] == 'E') { // exponents are left to the general decoder
 		return nil
 	}
 	return b

@@ -144,16 +144,20 @@ func decodeProblem(status int, node string, body []byte) *Problem {
 			Detail string `json:"detail"`
 		}
 		if json.Unmarshal(body, &core) != nil {
-			text := strings.Join(strings.Fields(string(body[:min(len(body), 200)])), " ")
+			const maxExcerpt = 200
+			excerpt := string(body[:min(len(body), maxExcerpt)])
+			text := strings.Join(strings.Fields(excerpt), " ")
 			core.Detail = strings.ToValidUTF8(text, "?")
 		}
 		*p = Problem{Type: core.Type, Title: core.Title, Status: core.Status, Detail: core.Detail}
 	}
+
 	p.Status = cmp.Or(p.Status, status)
 	if code, ok := strings.CutPrefix(p.Type, CodePrefix); ok {
 		p.Code = code
 	}
-	if !slices.Contains([]string{CodeSchemaUnknown, CodeAlreadySettled, CodeLeaseLost}, p.Code) { // otherwise "position" is the log position of an NDJSON response line, not an event's
+	// With other codes, "position" is the log position of an NDJSON response line, not an event's.
+	if !slices.Contains([]string{CodeSchemaUnknown, CodeAlreadySettled, CodeLeaseLost}, p.Code) {
 		p.EventPosition = 0
 	}
 	p.Node = node

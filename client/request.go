@@ -43,12 +43,12 @@ func nodeURL(address string) (string, error) {
 // such a path to a different resource, such as the list of all events.
 func checkNames(target string) error {
 	path, _, _ := strings.Cut(target, "?")
-	before := ""
-	for part := range strings.SplitSeq(strings.TrimPrefix(path, "/"), "/") {
-		if part == "" || part == "." || part == ".." {
-			return invalidRequest("a name in %s can't be %q: is a variable empty?", before, part)
+	parent := ""
+	for segment := range strings.SplitSeq(strings.TrimPrefix(path, "/"), "/") {
+		if segment == "" || segment == "." || segment == ".." {
+			return invalidRequest("a name in %s can't be %q: is a variable empty?", parent, segment)
 		}
-		before = part
+		parent = segment
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (c *Client) RescheduleTimer(ctx context.Context, id string, at time.Time, a
 
 // rescheduleInSteps sets the new timer and then cancels the old one, for clusters that cannot do both atomically.
 func (c *Client) rescheduleInSteps(ctx context.Context, id string, at time.Time, a event.Append) (TimerSet, error) {
-	newID := a.Key + "/0"
+	newID := a.Key + "/0" // the timer ID that follows from the key
 	old, err := c.Timer(ctx, id)
 	if err != nil {
 		return TimerSet{}, err
@@ -61,6 +61,7 @@ func (c *Client) rescheduleInSteps(ctx context.Context, id string, at time.Time,
 	if err := c.cancelReplaced(ctx, id, newID); err != nil {
 		return TimerSet{}, err
 	}
+
 	stored, err := c.Timer(ctx, newID)
 	if err != nil {
 		return TimerSet{}, err

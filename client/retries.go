@@ -83,6 +83,7 @@ func (t *retries) noteFailure(ctx context.Context, err error, write bool) {
 		}
 		return
 	}
+
 	t.unknown = t.unknown || write && !errors.As(err, new(*notSentError))
 	// Do not mark the node as failed if the caller canceled or TokenSource failed. A shared connection has already
 	// marked it.
@@ -98,8 +99,12 @@ const longestLimitPause = 10 * time.Second
 // awaitLimit waits for the delay that a rate-limiting node requested. The next attempt goes to the same node, because
 // limits are per node and failing over would circumvent them.
 func (t *retries) awaitLimit(ctx context.Context, refused *refusedError) error {
-	seconds, _ := strconv.ParseUint(refused.header.Get("Retry-After"), 10, 31) // NDJSON response lines have no headers and use RetryAfter instead
-	wait := min(time.Duration(max(1, seconds, min(refused.RetryAfter, math.MaxInt32)))*time.Second, longestLimitPause)
+	// NDJSON response lines have no headers and use RetryAfter instead. Both are limited to 31 bits to prevent an overflow.
+	headerSeconds, _ := strconv.ParseUint(refused.header.Get("Retry-After"), 10, 31)
+	bodySeconds := min(refused.RetryAfter, math.MaxInt32)
+	seconds := max(1, headerSeconds, bodySeconds)
+	wait := min(time.Duration(seconds)*time.Second, longestLimitPause)
+
 	t.tried = t.tried[:0]
 	err := sleep(ctx, wait+rand.N(wait/10))
 	t.start = time.Now()
@@ -122,7 +127,8 @@ func (t *retries) open(ctx context.Context, w *wire, via http.RoundTripper, req 
 		t.tokenRefused = false
 		return resp, nil
 	}
-	t.noteFailure(ctx, err, false)
+
+	t.noteFailure(ctx, err, false /* write */)
 	if resp != nil {
 		_ = resp.Body.Close() // err is more informative than an error from Close
 	}
@@ -170,6 +176,7 @@ func (t *retries) pause(ctx context.Context, err error) error {
 	if !isRefusal && t.c.nodes.pick(t.leader, t.tried) != "" {
 		return ctx.Err()
 	}
+
 	wait := t.backoff/2 + rand.N(t.backoff/2+1)
 	t.backoff = min(2*t.backoff, t.c.cfg.MaxBackoff)
 	if isRefusal && refused.Code == CodeOverloaded {
@@ -177,6 +184,7 @@ func (t *retries) pause(ctx context.Context, err error) error {
 			wait = max(wait, min(time.Duration(s)*time.Second, t.c.cfg.MaxBackoff))
 		}
 	}
+
 	if isRefusal {
 		t.tried = t.tried[:0]
 		if !t.leader || refused.Code == CodeNoLeader || refused.Code == CodeTimeout {

@@ -102,22 +102,28 @@ func (c *Client) RowsPage(ctx context.Context, projection string, o RowsOptions)
 // change during the iteration may be missed or repeated.
 func (c *Client) Rows(ctx context.Context, projection string, o RowsOptions) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
-		generation, next := uint64(0), o
+		var generation uint64
+		next := o
 		next.Limit = pageLimit(o.Limit, rowsPage)
 		next.Count = false
 		eachPage(o.Limit, yield, func() ([]Row, bool, error) {
 			page, err := c.fetchRows(ctx, projection, &next)
-			if err == nil && o.Index == "" {
-				err = sameGeneration(projection, &generation, page.Generation)
-			}
 			if err != nil {
 				return nil, false, err
 			}
-			next.After, next.Log = page.Next, page.Log
+			if o.Index == "" {
+				if err := sameGeneration(projection, &generation, page.Generation); err != nil {
+					return nil, false, err
+				}
+			}
+
+			next.After = page.Next
+			next.Log = page.Log
 			if o.Index != "" {
 				next.MinPosition = page.AsOf
 			} else { // a time that has not passed yet would resolve to a different position for each page
-				next.AtPosition, next.AtTime = page.AsOf, time.Time{}
+				next.AtPosition = page.AsOf
+				next.AtTime = time.Time{}
 			}
 			return page.Rows, page.Next != "", nil
 		})
@@ -126,11 +132,12 @@ func (c *Client) Rows(ctx context.Context, projection string, o RowsOptions) ite
 
 // fetchRows requests one page. After logging a failure of the filter, it sets o.Failed, so that later pages log none.
 func (c *Client) fetchRows(ctx context.Context, projection string, o *RowsOptions) (RowPage, error) {
-	at, v := o.split()
-	at.Limit = o.Limit
-	if err := o.encode(v); err != nil {
+	readOptions, params := o.split()
+	readOptions.Limit = o.Limit
+	if err := o.encode(params); err != nil {
 		return RowPage{}, err
 	}
+
 	var form struct {
 		Rows       []rowForm   `json:"rows"`
 		Next       string      `json:"next"`
@@ -141,15 +148,18 @@ func (c *Client) fetchRows(ctx context.Context, projection string, o *RowsOption
 		AsOf       uint64      `json:"as_of"`
 		Generation uint64      `json:"generation"`
 	}
-	a, err := c.fetchInto(ctx, c.read(projectionPath(projection)+"/rows", at, v), &form)
+	request := c.read(projectionPath(projection)+"/rows", readOptions, params)
+	resp, err := c.fetchInto(ctx, request, &form)
 	if err != nil {
 		return RowPage{}, err
 	}
+
 	rows := make([]Row, len(form.Rows))
 	for i := range rows {
 		rows[i] = form.Rows[i].row()
 		rows[i].AsOf, rows[i].Generation = form.AsOf, form.Generation
 	}
+
 	if o.Failed != nil {
 		o.Failed.add(form.Failed)
 	} else if form.Failed.Rows > 0 {
@@ -163,7 +173,7 @@ func (c *Client) fetchRows(ctx context.Context, projection string, o *RowsOption
 		*o.AsOf = form.AsOf
 	}
 	return RowPage{
-		Rows: rows, Next: form.Next, AsOf: form.AsOf, Log: a.header.Get(headerLog), Generation: form.Generation,
+		Rows: rows, Next: form.Next, AsOf: form.AsOf, Log: resp.header.Get(headerLog), Generation: form.Generation,
 		Count: form.Count, CountCapped: form.Capped,
 	}, nil
 }

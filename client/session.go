@@ -16,6 +16,7 @@ import (
 // tokenLatest is the token of a session whose position is not known. It stands for everything that has committed.
 const tokenLatest = "latest"
 
+// tokenForm matches a session token, which is "<position>@<log ID>".
 var tokenForm = regexp.MustCompile(`^([0-9]{1,15})@([!-~]{1,256})$`)
 
 // unplacedWrites tracks the writes that ended without a position that covers their outcome. A read barrier that starts
@@ -70,6 +71,7 @@ func (c *Client) ResumeSession(ctx context.Context, token string) error {
 		_, err := c.barrier(ctx)
 		return err
 	}
+
 	parts := tokenForm.FindStringSubmatch(token)
 	if parts == nil {
 		return invalidRequest("the session token is malformed: discard it")
@@ -79,13 +81,15 @@ func (c *Client) ResumeSession(ctx context.Context, token string) error {
 	if c.history.hasReached(log, position) {
 		return nil
 	}
+
 	// The nearest node has usually applied the position by now, which proves that it exists.
-	if _, err := c.do(ctx, c.positionCall(true)); err != nil {
+	if _, err := c.do(ctx, c.positionCall(true /* local */)); err != nil {
 		return err
 	}
 	if c.history.hasReached(log, position) {
 		return nil
 	}
+
 	end, err := c.barrier(ctx)
 	if err != nil {
 		return err
@@ -109,11 +113,12 @@ func (c *Client) needsBarrier() bool {
 // barrier advances the session to the end of the log with a linearizable read.
 func (c *Client) barrier(ctx context.Context) (*response, error) {
 	total, _ := c.unplaced.count()
-	a, err := c.do(ctx, c.positionCall(false))
-	if err == nil {
-		c.unplaced.cover(total)
+	resp, err := c.do(ctx, c.positionCall(false /* local */))
+	if err != nil {
+		return resp, err
 	}
-	return a, err
+	c.unplaced.cover(total)
+	return resp, nil
 }
 
 // isPlaced reports whether the session's position covers the outcome of a write. Most rejections are not covered, because
@@ -169,6 +174,7 @@ func (c *Client) readInSession(ctx context.Context, r *call) (*response, error) 
 	if r.position > floor || r.log != "" && r.log != log { // only the leader can tell whether the caller's position exists
 		return c.try(ctx, r, nil)
 	}
+
 	local := *r
 	local.log = log
 	local.target = withoutMinPosition(r.target) + "&consistency=local&min_position=" + strconv.FormatUint(floor, 10)

@@ -47,12 +47,12 @@ type sharing struct {
 // and opens one in the background if there are enough appends.
 func (c *Client) shared() *sharedConn {
 	node := c.nodes.pick(!c.cfg.Fixed, nil)
-	s := c.sharing.conn.Load()
-	if s != nil && s.node == node && s.usable() {
-		return s
+	conn := c.sharing.conn.Load()
+	if conn != nil && conn.node == node && conn.usable() {
+		return conn
 	}
-	many := c.sharing.appending.Load() > 1 || c.sharing.alone.Add(1) > sharedAfter
-	if many && (s == nil || s.node != node || s.isOver()) {
+	isWorthSharing := c.sharing.appending.Load() > 1 || c.sharing.alone.Add(1) > sharedAfter
+	if isWorthSharing && (conn == nil || conn.node != node || conn.isOver()) {
 		c.sharing.open(c, node)
 	}
 	return nil

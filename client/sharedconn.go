@@ -32,7 +32,8 @@ type sharedConn struct {
 
 func (c *Client) newSharedConn(h *sharing, node string) *sharedConn {
 	q := newLineQueue(math.MaxInt, sharedWaiting)
-	return &sharedConn{lineConn: c.newLineConn(context.Background(), node, q, lineMode{named: true}), sharing: h, over: make(chan struct{})}
+	conn := c.newLineConn(context.Background(), node, q, lineMode{named: true})
+	return &sharedConn{lineConn: conn, sharing: h, over: make(chan struct{})}
 }
 
 // usable reports whether the connection is open and has not failed.
@@ -55,7 +56,7 @@ var errNotShared = errors.New("the connection accepts no more lines")
 func (s *sharedConn) append(ctx context.Context, a *event.Append) (Result, error) {
 	l := s.sharing.newLine()
 	// If the append cannot be encoded, let the standalone request path report the error.
-	l.encode(a, false)
+	l.encode(a, false /* keepErased */)
 	if l.err != nil || len(l.b) > sharedBytes {
 		return Result{}, errNotShared
 	}
@@ -74,7 +75,7 @@ func (s *sharedConn) await(ctx context.Context, l *queuedLine) error {
 	}
 	s.callers.Add(1)
 	defer s.callers.Add(-1)
-	if !s.queue.push(l, false) {
+	if !s.queue.push(l, false /* wait */) {
 		return errNotShared
 	}
 	select {
@@ -83,7 +84,7 @@ func (s *sharedConn) await(ctx context.Context, l *queuedLine) error {
 		if len(l.done) == 0 {
 			return context.Cause(ctx)
 		}
-		<-l.done
+		<-l.done // the response has arrived too, and takes precedence
 	}
 	return nil
 }
@@ -132,7 +133,8 @@ func (s *sharedConn) run() {
 	}
 	// A node or proxy may close the connection at any time, and reads are safe to repeat. Pending reads therefore fail
 	// only on a timeout, and otherwise fall back to standalone requests.
-	s.failAll(causeOf(s.wire, errors.Join(errNotShared, s.receiveReads())))
+	err = errors.Join(errNotShared, s.receiveReads())
+	s.failAll(causeOf(s.wire, err))
 }
 
 // prefersHTTP1 reports whether to use full-duplex HTTP/1.1, which passes each read through fewer goroutines than HTTP/2.
@@ -148,7 +150,7 @@ var errUnsupported = errors.New("no shared connection is possible")
 // checkSupport returns errUnsupported if the node does not support numbered request lines or, for a read connection,
 // multiplexed reads.
 func (s *sharedConn) checkSupport() error {
-	a, err := s.c.exchange(s.wire, s.node, &call{target: "/v1/limits"})
+	resp, err := s.c.exchange(s.wire, s.node, &call{target: "/v1/limits"})
 	if p, ok := errors.AsType[*Problem](err); ok && !p.transient() {
 		return errUnsupported
 	}
@@ -159,7 +161,7 @@ func (s *sharedConn) checkSupport() error {
 		Request  int `json:"request"`
 		ReadLine int `json:"read_line"`
 	}
-	if a.decode(&limits) != nil || limits.Request == 0 || s.sharing.forReads && limits.ReadLine == 0 {
+	if resp.decode(&limits) != nil || limits.Request == 0 || s.sharing.forReads && limits.ReadLine == 0 {
 		return errUnsupported
 	}
 	return nil
@@ -172,9 +174,11 @@ func (s *sharedConn) connect(http1 bool) (io.ReadCloser, error) {
 		return nil, err
 	}
 
-	target, log := "/v1/append?on_error=continue", s.c.history.newest()
+	target := "/v1/append?on_error=continue"
+	log := s.c.history.newest()
 	if s.sharing.forReads {
-		target, log = "/v1/reads", "" // each read line carries its own log ID
+		target = "/v1/reads"
+		log = "" // each read line carries its own log ID
 	}
 	req, err := s.request(target, log)
 	if err != nil {
@@ -235,23 +239,23 @@ func (s *sharedConn) answersProbe() bool {
 func (s *sharedConn) receive() error {
 	var closeReason error
 	for {
-		a, err := s.next(s.node)
+		answer, err := s.next(s.node)
 		if errors.Is(err, io.EOF) && closeReason != nil {
 			return closeReason
 		}
 		if err != nil {
 			return err
 		}
-		if a.leader != "" {
-			s.c.nodes.answered(s.node, a.leader, s.c.cfg.Fixed)
+		if answer.leader != "" {
+			s.c.nodes.answered(s.node, answer.leader, s.c.cfg.Fixed)
 		}
-		if a.refused != nil {
-			err = a.refused
+		if answer.refused != nil {
+			err = answer.refused
 		}
-		if !a.named { // an unnumbered line explains why the node is closing the connection
+		if !answer.named { // an unnumbered line explains why the node is closing the connection
 			closeReason = cmp.Or(err, closeReason)
-		} else if l := s.queue.answer(a.request); l != nil {
-			l.finish(a.result, err)
+		} else if l := s.queue.answer(answer.request); l != nil {
+			l.finish(answer.result, err)
 		}
 	}
 }
@@ -264,7 +268,8 @@ func (s *sharedConn) failAll(err error) {
 		s.c.nodes.failed(s.node)
 	}
 	for state := s.queue.state(); state.lines > 0; state = s.queue.state() {
-		if l, touched := s.queue.drop(state.first); touched {
+		l, mayBeSent := s.queue.drop(state.first)
+		if mayBeSent {
 			l.finish(Result{}, &sharedError{err})
 		} else if l != nil {
 			l.finish(Result{}, &notSentError{&sharedError{err}})

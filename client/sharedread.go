@@ -71,31 +71,37 @@ func (c *Client) exchangeShared(ctx context.Context, node string, r *call) (*res
 // read sends a read and waits for the response. It returns errNotShared if the read must be sent as a standalone
 // request.
 func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
-	l := s.sharing.newLine()
-	w := appendjson.Encoder{B: l.b[:0]}
+	line := s.sharing.newLine()
+	w := appendjson.Encoder{B: line.b[:0]}
 	w.Raw(`{"target":`)
 	w.B, w.Err = jsontext.AppendQuote(w.B, r.target)
 	w.Member("log", r.log)
 	w.Raw("}\n")
-	if l.b = w.B; w.Err != nil || len(l.b) > sharedTarget {
+	line.b = w.B
+	if w.Err != nil || len(line.b) > sharedTarget {
 		return nil, errNotShared
 	}
-	begun, before := time.Now(), s.received.Load()
-	err := s.await(ctx, l)
-	if isSlow(time.Since(begun), s.received.Load()-before) {
+
+	begun := time.Now()
+	receivedBefore := s.received.Load()
+	err := s.await(ctx, line)
+	if isSlow(time.Since(begun), s.received.Load()-receivedBefore) {
 		s.sharing.avoid(s.node, sharedAgain)
 		s.retire()
 	}
 	if err != nil {
 		return nil, err
 	}
-	answer, err := l.read, l.err
-	s.sharing.reuse(l)
+	answer, err := line.read, line.err
+	s.sharing.reuse(line)
 	if err != nil {
 		return nil, err
 	}
+
+	// Rebuild the response that a standalone request would have received.
 	header := http.Header{headerLog: {answer.Log}, headerPosition: {strconv.FormatUint(answer.Position, 10)}}
-	header[headerRewritten], header[headerSystemVersions] = []string{string(answer.Rewritten)}, []string{answer.System}
+	header[headerRewritten] = []string{string(answer.Rewritten)}
+	header[headerSystemVersions] = []string{answer.System}
 	if answer.Applied > 0 {
 		header[headerApplied] = []string{strconv.FormatUint(answer.Applied, 10)}
 	}
@@ -125,19 +131,20 @@ func isSlow(waited time.Duration, bytes int64) bool {
 func (s *sharedConn) receiveReads() error {
 	for {
 		memory := newPageMemory()
-		b, err := frames.ReadPage((*memory)[:0], s.answers.r)
+		page, err := frames.ReadPage((*memory)[:0], s.answers.r)
 		if err != nil {
 			return err
 		}
-		s.received.Add(int64(len(b)))
-		_, size := frames.Measure(b)
-		a, err := decodeReadAnswer(bytes.TrimSpace(b[size:]))
+		s.received.Add(int64(len(page)))
+		_, framesSize := frames.Measure(page)
+		answer, err := decodeReadAnswer(bytes.TrimSpace(page[framesSize:]))
 		if err != nil {
 			return fmt.Errorf("%s: decode read response: %w", s.node, err)
 		}
-		if l := s.queue.answer(a.Request); l != nil {
-			a.memory, a.Body = memory, append(b[:size], a.Body...) // the frames and the body form a page
-			l.read = a
+		if l := s.queue.answer(answer.Request); l != nil {
+			answer.memory = memory
+			answer.Body = append(page[:framesSize], answer.Body...) // the frames and the body form a page
+			l.read = answer
 			l.finish(Result{}, nil)
 		}
 	}
@@ -167,7 +174,8 @@ func decodeReadAnswer(line []byte) (a readAnswer, err error) {
 		return a, fmt.Errorf("%.200s", line) // an unnumbered line explains why the node is closing the connection
 	}
 	p.literal(`,"status":200,"position":`)
-	a.Status, a.Position = http.StatusOK, p.number()
+	a.Status = http.StatusOK
+	a.Position = p.number()
 	p.literal(`,"log":`)
 	a.Log = string(p.plain())
 	if p.optional(`,"rewritten":`) {

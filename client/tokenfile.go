@@ -66,7 +66,7 @@ func readToken(path string) (string, error) {
 // hasExpired reports whether token is a JWT whose exp claim has passed. It does not verify the signature.
 func hasExpired(token string) bool {
 	parts := strings.Split(token, ".")
-	if len(parts) != 3 {
+	if len(parts) != 3 { // header, payload and signature
 		return false
 	}
 	var claims struct{ Exp float64 }

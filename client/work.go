@@ -81,8 +81,18 @@ func (c *Client) Work(ctx context.Context, group string, handle func(ctx context
 		o.Worker = fmt.Sprintf("%s/%d", host, os.Getpid())
 	}
 
-	w := &work{c: c, group: group, handle: handle, o: o, key: event.NewID(), busy: map[runKey]*run{}, unsettled: map[*run]bool{},
-		leased: make(chan leased), handled: make(chan handled), settled: make(chan settled)}
+	w := &work{
+		c:         c,
+		group:     group,
+		handle:    handle,
+		o:         o,
+		key:       event.NewID(),
+		busy:      map[runKey]*run{},
+		unsettled: map[*run]bool{},
+		leased:    make(chan leased),
+		handled:   make(chan handled),
+		settled:   make(chan settled),
+	}
 	w.outage = c.newOutage("group "+group, o.Interrupted)
 	w.calls, w.endCalls = context.WithCancel(context.WithoutCancel(ctx))
 	defer w.endCalls()
@@ -93,6 +103,12 @@ func (c *Client) Work(ctx context.Context, group string, handle func(ctx context
 
 // work is the event loop of one call to Work. The calling goroutine owns all fields. Requests and handlers run in their
 // own goroutines and send their outcomes to the channels.
+//
+// An event passes through three stages. For each, one method starts a goroutine and another processes its outcome:
+//
+//	lease it from the cluster         ask    add
+//	call the handler                  begin  finish
+//	settle it (report the outcome)    send   note
 type work struct {
 	c      *Client
 	group  string
@@ -144,10 +160,10 @@ type (
 
 func (w *work) run(ctx context.Context) error {
 	done := ctx.Done()
-	check := time.NewTimer(time.Hour)
-	checking := false
+	leaseCheck := time.NewTimer(time.Hour)
+	isCheckScheduled := false
 	w.endSoon = time.AfterFunc(time.Hour, func() {})
-	defer check.Stop()
+	defer leaseCheck.Stop()
 	defer func() { w.endSoon.Stop() }()
 
 	for {
@@ -165,9 +181,9 @@ func (w *work) run(ctx context.Context) error {
 			}
 		}
 
-		if !checking && len(w.unsettled) > 0 {
-			checking = true
-			check.Reset(w.checkEvery())
+		if !isCheckScheduled && len(w.unsettled) > 0 {
+			isCheckScheduled = true
+			leaseCheck.Reset(w.checkEvery())
 		}
 		select {
 		case l := <-w.leased:
@@ -176,8 +192,8 @@ func (w *work) run(ctx context.Context) error {
 			w.finish(h)
 		case s := <-w.settled:
 			w.note(s)
-		case <-check.C:
-			checking = false
+		case <-leaseCheck.C:
+			isCheckScheduled = false
 			w.extend()
 		case <-done:
 			done = nil
@@ -221,7 +237,8 @@ func (w *work) ask() {
 	if idle {
 		wanted = max(wanted, free)
 	}
-	if !idle && 2*wanted < capacity || wanted <= 0 {
+	isSmallBatch := 2*wanted < capacity // worth a request only if a handler has nothing to do
+	if wanted <= 0 || isSmallBatch && !idle {
 		return
 	}
 

@@ -102,20 +102,21 @@ func (w *work) finish(h handled) {
 	if w.average == 0 {
 		w.average = took
 	}
-	w.average += (took - w.average) / 8
+	const smoothing = 8 // the latest duration contributes an eighth
+	w.average += (took - w.average) / smoothing
 
-	answered, refused := w.c.underWay.end(d)
+	settledByAppend, appendErr := w.c.underWay.end(d)
 	if h.err != nil {
 		w.notHandled(d, h.err)
 	} else if w.skips(d) {
 		w.notHandled(d, errErased)
 	}
-	if refused != nil && errors.Is(h.err, refused) && !errors.As(h.err, new(*verdict)) {
+	if appendErr != nil && errors.Is(h.err, appendErr) && !errors.As(h.err, new(*verdict)) {
 		h.err = Park(h.err.Error()) // a redelivery would be rejected in the same way
 	}
 
 	switch {
-	case answered:
+	case settledByAppend:
 		w.next(r)
 	case r.lost != nil:
 		if h.err == nil {
@@ -211,18 +212,20 @@ func (w *work) send() {
 	if w.sending || len(w.results) == 0 {
 		return
 	}
+
+	// A request refers to one log, so the batch ends before the first result from another.
 	log := w.results[0].event.Log
 	n := slices.IndexFunc(w.results, func(r result) bool { return r.event.Log != log })
 	if n < 0 {
 		n = len(w.results)
 	}
-	s := settled{results: slices.Clone(w.results[:min(n, maxResults)])}
-	w.results = slices.Delete(w.results, 0, len(s.results))
+	batch := settled{results: slices.Clone(w.results[:min(n, maxResults)])}
+	w.results = slices.Delete(w.results, 0, len(batch.results))
 
-	form := api.SettleRequest{Worker: w.o.Worker, Results: make([]api.WorkResult, len(s.results))}
+	form := api.SettleRequest{Worker: w.o.Worker, Results: make([]api.WorkResult, len(batch.results))}
 	now := time.Now()
-	for i := range s.results {
-		r := &s.results[i]
+	for i := range batch.results {
+		r := &batch.results[i]
 		if r.sent.IsZero() {
 			r.sent = now
 		}
@@ -231,11 +234,11 @@ func (w *work) send() {
 
 	w.sending = true
 	go func() {
-		s.each, s.err = w.c.settle(w.calls, w.group, log, form)
-		if s.err != nil && !isFatal(s.err) {
+		batch.each, batch.err = w.c.settle(w.calls, w.group, log, form)
+		if batch.err != nil && !isFatal(batch.err) {
 			_ = sleep(w.calls, w.c.cfg.MaxBackoff)
 		}
-		w.settled <- s
+		w.settled <- batch
 	}()
 }
 
