@@ -81,8 +81,10 @@ func (s Scenario[S]) ThenWrites(want client.Writes) {
 			s.t.Errorf("%sunexpected error: %v", prefix, err)
 			return
 		}
-		if got, want := s.describeWrites(writes, want), s.describeWrites(want, want); got != want {
-			s.t.Errorf("%sthe events differ\ngot:\n%swant:\n%s", prefix, got, want)
+		gotText := s.describeWrites(writes, want)
+		wantText := s.describeWrites(want, want)
+		if gotText != wantText {
+			s.t.Errorf("%sthe events differ\ngot:\n%swant:\n%s", prefix, gotText, wantText)
 			return
 		}
 	}
@@ -126,12 +128,14 @@ func (s Scenario[S]) run(cached bool) (client.Writes, error) {
 		if _, used := ids[streamID{e.Stream, e.ID}]; used {
 			return client.Writes{}, fmt.Errorf("a node would reject given event %d: its stream already has the id %q", i, e.ID)
 		}
+
 		e.ID = cmp.Or(e.ID, fmt.Sprint("event-", i+1))
 		versions[e.Stream]++
 		e.Position = uint64(i + 1)
 		e.Version = versions[e.Stream]
 		e.Time = cmp.Or(e.Time, time.Date(2030, 1, 1, 0, 0, i, 0, time.UTC).UnixNano())
 		ids[streamID{e.Stream, e.ID}] = e
+
 		if !s.selects(&e) {
 			continue
 		}
@@ -163,9 +167,11 @@ func (s Scenario[S]) fold(state *S, e event.Event, cached bool) error {
 		return d.Fold(state, &e)
 	}
 	clone := d.Aggregate.Config().Clone
-	err := cmp.Or(d.Fold(new(clone(*state)), new(e)), d.Fold(state, &e))
+	// If Clone is shallow, folding into the copy also changes state, which then has the event twice.
+	copyErr := d.Fold(new(clone(*state)), new(e))
+	err := d.Fold(state, &e)
 	*state = clone(*state)
-	return err
+	return cmp.Or(copyErr, err)
 }
 
 type streamID struct{ stream, id string }
@@ -173,7 +179,7 @@ type streamID struct{ stream, id string }
 // check validates new events as a node that has the given events does.
 func (s Scenario[S]) check(events []event.Event, given map[streamID]event.Event) error {
 	events = s.addressed(events)
-	isRepeated := true
+	isRepeated := true // every event repeats an earlier one, so the append is a harmless duplicate
 	reused := ""
 	for i := range events {
 		e := &events[i]
