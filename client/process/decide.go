@@ -106,12 +106,14 @@ func load[S any](ctx context.Context, w *worker, d client.Decider[S]) (S, []even
 // loadSimulated is load for a [Test].
 func loadSimulated[S any](c *memory.Cluster, d client.Decider[S]) (state S, _ []event.Condition, _ error) {
 	if d.Row != (client.RowKey{}) {
-		read, err := c.SelectRow(d.Row.Projection, d.Row.Key)
-		if err == nil {
-			err = json.Unmarshal(read.Row, &state)
+		selection, err := c.SelectRow(d.Row.Projection, d.Row.Key)
+		if err != nil {
+			return state, selection.Conditions, err
 		}
-		return state, read.Conditions, err
+		err = json.Unmarshal(selection.Row, &state)
+		return state, selection.Conditions, err
 	}
+
 	if a := d.Aggregate; a != nil {
 		d.Begin, d.Fold = a.Config().Begin, a.Config().Fold
 	}
@@ -121,13 +123,19 @@ func loadSimulated[S any](c *memory.Cluster, d client.Decider[S]) (state S, _ []
 	if d.Begin != nil {
 		state = d.Begin()
 	}
-	read, err := c.Select(d.Streams, d.Query)
-	for i := 0; i < len(read.Events) && err == nil; i++ {
-		e := &read.Events[i]
+
+	selection, err := c.Select(d.Streams, d.Query)
+	if err != nil {
+		return state, selection.Conditions, err
+	}
+	for i := range selection.Events {
+		e := &selection.Events[i]
 		if d.FailOnErased && e.Erased {
 			return state, nil, &client.ErasedError{Stream: e.Stream, Version: e.Version, Position: e.Position}
 		}
-		err = d.Fold(&state, e)
+		if err := d.Fold(&state, e); err != nil {
+			return state, selection.Conditions, err
+		}
 	}
-	return state, read.Conditions, err
+	return state, selection.Conditions, nil
 }

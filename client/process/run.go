@@ -20,6 +20,9 @@ import (
 
 // run is the state of one execution (replay) of the workflow function. feature/process/DESIGN.md describes the protocol
 // between worker and node.
+//
+// Each execution calls the function from its start. Steps and waits that have a stored outcome (past) return it, and the
+// others are reported to the node (tell). To suspend the function, the worker ends its goroutine (leave).
 type run struct {
 	w        *worker
 	ctx      context.Context
@@ -86,20 +89,26 @@ func (p *Process) handle() error {
 		p.end(err)
 	})
 	if cancelled, ok := err.(cancellation); ok {
-		p.over, p.sequence = false, slices.Clip(p.sequence[:p.came])
+		// Reopen the execution for the compensations, which replace the rest of the recorded sequence.
+		p.over = false
+		p.sequence = slices.Clip(p.sequence[:p.came])
 		err = p.beside(func() { p.end(cancelled) })
 	}
-	switch did := p.unsure; {
-	case did == nil || !p.broke: // no step panicked
-	case !did.Once:
-		err = fmt.Errorf("%s: %w", did.Type, err)
+
+	unfinished := p.unsure
+	switch {
+	case unfinished == nil || !p.broke: // no step panicked
+	case !unfinished.Once:
+		err = fmt.Errorf("%s: %w", unfinished.Type, err)
 	default: // report why the DoOnce step panicked, for the operator who must resolve it
-		p.over, did.Error = false, text(err)
+		p.over = false
+		unfinished.Error = text(err)
 		err = p.beside(func() {
-			p.tell(api.ProcessReport{Did: did})
+			p.tell(api.ProcessReport{Did: unfinished})
 			p.leave(err)
 		})
 	}
+
 	if p.Begun.Position > 0 {
 		p.w.callSequences.keep(instanceID{p.delivery.Log, p.Begun.Position}, p.sequence)
 	}
@@ -113,6 +122,7 @@ func (p *Process) beside(f func()) error {
 	ended := make(chan error)
 	go caught.Run(func() error { f(); return caught.ErrExited }, func(err error) { ended <- err })
 	err := <-ended
+
 	p.mu.Lock()
 	if !p.over {
 		p.over = true
@@ -124,6 +134,7 @@ func (p *Process) beside(f func()) error {
 	return p.outcome
 }
 
+// open fetches the instance's first event and stored outcomes, and prepares the replay.
 func (p *Process) open() {
 	reply := p.tell(api.ProcessReport{Opens: true})
 	var err error
@@ -152,7 +163,8 @@ func (p *Process) open() {
 func (p *Process) end(failure error) {
 	var ends api.ProcessEnd
 	if failure != nil {
-		ends.Failure, p.undoing = text(failure), true
+		ends.Failure = text(failure)
+		p.undoing = true
 		var fails api.ProcessFailure
 		for _, s := range p.undo {
 			fails.Undo = append(fails.Undo, s.typ)
@@ -188,7 +200,8 @@ func (p *Process) finish(r api.ProcessReport) {
 func (p *Process) leave(err error) {
 	p.mu.Lock()
 	if !p.over {
-		p.over, p.outcome = true, err
+		p.over = true
+		p.outcome = err
 	}
 	p.mu.Unlock()
 	runtime.Goexit()
@@ -201,7 +214,7 @@ func (p *Process) park(format string, args ...any) {
 
 // call marks the start of a step, wait or other workflow operation, and returns a function that marks its end. It parks
 // the instance if operations overlap or if their order differs from an earlier replay.
-func (p *Process) call(to string) (end func()) {
+func (p *Process) call(operation string) (end func()) {
 	p.mu.Lock()
 	over := p.over
 	if !over {
@@ -211,19 +224,21 @@ func (p *Process) call(to string) (end func()) {
 	if over { // called after the execution ended, from a deferred function or another goroutine
 		runtime.Goexit()
 	}
+
 	if !p.busy.CompareAndSwap(false, true) {
 		defer p.calls.Done()
-		p.park("the function came to %s before the last step or wait had ended: do one after the other, and none inside of a step", to)
+		p.park("the function came to %s before the last step or wait had ended: do one after the other, and none inside of a step", operation)
 	}
 	end = func() {
 		p.busy.Store(false)
 		p.calls.Done()
 	}
+
 	if p.came == len(p.sequence) {
-		p.sequence = append(p.sequence, to)
-	} else if before := p.sequence[p.came]; before != to {
+		p.sequence = append(p.sequence, operation)
+	} else if recorded := p.sequence[p.came]; recorded != operation {
 		defer end()
-		p.park("the function took another way than before: it comes to %s, and came to %s. %s", to, before, advice)
+		p.park("the function took another way than before: it comes to %s, and came to %s. %s", operation, recorded, advice)
 	}
 	p.came++
 	return end
@@ -241,7 +256,8 @@ func (p *Process) got(o *api.ProcessOutcome) *api.ProcessOutcome {
 		at, _ := slices.BinarySearchFunc(p.past, o.At, func(o api.ProcessOutcome, at uint64) int { return cmp.Compare(o.At, at) })
 		p.next = at + 1
 	}
-	p.report.At, p.report.Now = cmp.Or(o.At, p.report.At), o.Time
+	p.report.At = cmp.Or(o.At, p.report.At)
+	p.report.Now = o.Time
 	p.lateAt = 0
 	if o.Late {
 		p.lateAt = o.At
@@ -257,23 +273,25 @@ const (
 // tell sends a report to the node, and aborts the workflow function if the reply demands it. It keeps retrying while
 // the cluster is unavailable, because giving up would repeat a step's side effects.
 func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
-	all := &p.report
-	r.Begins = all.Begins
-	r.Hears = all.Hears
-	r.Worker = all.Worker
-	r.Position = all.Position
-	r.Fence = all.Fence
-	r.Attempt = all.Attempt
-	r.Last = all.Last
-	r.At = all.At
-	r.Now = all.Now
+	common := &p.report
+	r.Begins = common.Begins
+	r.Hears = common.Hears
+	r.Worker = common.Worker
+	r.Position = common.Position
+	r.Fence = common.Fence
+	r.Attempt = common.Attempt
+	r.Last = common.Last
+	r.At = common.At
+	r.Now = common.Now
 	r.Left = slices.Collect(maps.Keys(p.left))
+
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		reply, err := p.send(&r)
-		var refused *client.Problem
+		hasResult := r.Did != nil && r.Did.Data != nil
 		switch {
 		case err == nil:
-			all.Last, p.ahead = reply.Last, reply.Ahead
+			common.Last = reply.Last
+			p.ahead = reply.Ahead
 			p.clusterVersion = reply.ClusterVersion
 			p.position = max(p.position, reply.Position, reply.Last, r.Fence)
 			if p.unconfirmed && reply.Leave != nil && reply.Leave.How == api.LeavePark {
@@ -282,7 +300,9 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 			p.follow(reply.Leave)
 			return reply
 		case client.IsUnknown(err) || client.IsUnavailable(err) || client.IsDiskFull(err):
-		case r.Did != nil && r.Did.Data != nil && errors.As(err, &refused) && (refused.Code == client.CodeTooLarge || refused.Code == client.CodeInvalidRequest):
+		// Send the same report again.
+		case hasResult && isUnstorable(err):
+			// Report the reason in place of the result.
 			r.Did.Data = nil
 			r.Did.Also = nil
 			r.Did.Conditions = nil
@@ -290,12 +310,19 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 		default:
 			p.leave(err)
 		}
+
 		select {
 		case <-p.ctx.Done():
 			p.leave(err)
 		case <-time.After(pause):
 		}
 	}
+}
+
+// isUnstorable reports whether a report was rejected for its size or content.
+func isUnstorable(err error) bool {
+	problem, ok := errors.AsType[*client.Problem](err)
+	return ok && (problem.Code == client.CodeTooLarge || problem.Code == client.CodeInvalidRequest)
 }
 
 // send makes one attempt to send a report. A step's result is sent even after the worker's context is canceled.
@@ -311,6 +338,7 @@ func (p *Process) send(r *api.ProcessReport) (api.ProcessReply, error) {
 	return p.w.report(ctx, p.delivery, r)
 }
 
+// follow ends the execution as the node's reply demands. It returns only if l is nil.
 func (p *Process) follow(l *api.ProcessLeave) {
 	if l == nil {
 		return
@@ -321,8 +349,8 @@ func (p *Process) follow(l *api.ProcessLeave) {
 	case api.LeaveUndo:
 		p.leave(cancellation(l.Reason))
 	case api.LeaveRetry:
-		in, _ := event.ParseDuration(l.In) // a missing delay means an immediate retry
-		p.leave(client.RetryIn(in, l.Reason))
+		delay, _ := event.ParseDuration(l.In) // a missing delay means an immediate retry
+		p.leave(client.RetryIn(delay, l.Reason))
 	}
 	p.leave(client.Park(l.Reason))
 }

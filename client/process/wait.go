@@ -50,12 +50,16 @@ func (p *Process) WaitUntil(date time.Time, types ...string) *event.Event {
 // WaitRow suspends the workflow until a projection row satisfies a CEL condition, such as "state.left > 0", and returns
 // the row's state. The row may change again before the next step, so use a guard to enforce an invariant.
 func (p *Process) WaitRow(projection, key, where string) json.RawMessage {
-	return json.RawMessage(p.wait(&api.ProcessWait{Row: &api.ProcessRow{Projection: projection, Key: key, Where: where}}, 0).Row)
+	row := &api.ProcessRow{Projection: projection, Key: key, Where: where}
+	outcome := p.wait(&api.ProcessWait{Row: row}, 0)
+	return json.RawMessage(outcome.Row)
 }
 
 // WaitRowFor is like [Process.WaitRow], but returns nil if the row does not satisfy the condition within d.
 func (p *Process) WaitRowFor(d time.Duration, projection, key, where string) json.RawMessage {
-	return json.RawMessage(p.wait(&api.ProcessWait{Row: &api.ProcessRow{Projection: projection, Key: key, Where: where}, Limit: d.String()}, 0).Row)
+	row := &api.ProcessRow{Projection: projection, Key: key, Where: where}
+	outcome := p.wait(&api.ProcessWait{Row: row, Limit: d.String()}, 0)
+	return json.RawMessage(outcome.Row)
 }
 
 func dateText(date time.Time) string { return date.UTC().Format(time.RFC3339Nano) }
@@ -75,21 +79,23 @@ func (p *Process) heard(w *api.ProcessWait, origin uint64) *event.Event {
 
 // wait returns the outcome of w, which has an event, a row or TimedOut. origin is the result of origins.of for its deadline, or 0.
 func (p *Process) wait(w *api.ProcessWait, origin uint64) *api.ProcessOutcome {
-	what := "wait/"
+	operation := "wait/"
 	if len(w.For) > 0 {
-		what += w.For[0]
+		operation += w.For[0]
 	}
-	defer p.call(what)()
+	defer p.call(operation)()
 	p.mu.Lock()
-	w.Name, p.name = p.name, ""
+	w.Name = p.name
+	p.name = ""
 	p.mu.Unlock()
 
+	// A replay needs no request if the next stored outcome belongs to exactly this wait.
 	forEventOrLimit := w.Row == nil && (len(w.For) > 0 || w.Limit != "")
 	if p.next < len(p.past) && forEventOrLimit {
-		o := &p.past[p.next]
-		isSameWait := o.Step == "" && o.Limit == w.Limit && o.Name == w.Name && slices.Equal(o.For, w.For)
-		if p.left[o.At] && isSameWait {
-			return p.checked(p.got(o))
+		stored := &p.past[p.next]
+		isSameWait := stored.Step == "" && stored.Limit == w.Limit && stored.Name == w.Name && slices.Equal(stored.For, w.For)
+		if p.left[stored.At] && isSameWait {
+			return p.checked(p.got(stored))
 		}
 	}
 
