@@ -103,7 +103,8 @@ func (f *fault) meddle(c *cluster, x *passage, r *http.Request, node http.Handle
 		<-r.Context().Done()
 		x.breakOff()
 	case "cut":
-		x.cutting, x.left = true, f.After
+		x.cutting = true
+		x.left = f.After
 	case "delay":
 		time.Sleep(f.time())
 	case "decode":
@@ -116,10 +117,11 @@ func (f *fault) meddle(c *cluster, x *passage, r *http.Request, node http.Handle
 			}{&doubled{from: r.Body}, r.Body}
 			break
 		}
-		again := r.Clone(r.Context())
+		duplicate := r.Clone(r.Context())
 		body, _ := io.ReadAll(r.Body)
-		r.Body, again.Body = io.NopCloser(bytes.NewReader(body)), io.NopCloser(bytes.NewReader(body))
-		node.ServeHTTP(httptest.NewRecorder(), again)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		duplicate.Body = io.NopCloser(bytes.NewReader(body))
+		node.ServeHTTP(httptest.NewRecorder(), duplicate)
 	case "precede", "lag":
 		f.race(c, x, r, node)
 		return
@@ -139,7 +141,8 @@ func (f *fault) meddle(c *cluster, x *passage, r *http.Request, node http.Handle
 		if err != nil {
 			x.breakOff()
 		}
-		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		r.ContentLength = int64(len(body))
 	case "mix":
 		node.ServeHTTP(httptest.NewRecorder(), r)
 		r = httptest.NewRequest(http.MethodGet, "/v1/limits", nil)
@@ -217,7 +220,9 @@ func (d *doubled) Read(to []byte) (int, error) {
 		for _, c := range b[:n] {
 			d.line = append(d.line, c)
 			if c == '\n' {
-				d.out, d.line = append(append(d.out, d.line...), d.line...), d.line[:0]
+				d.out = append(d.out, d.line...)
+				d.out = append(d.out, d.line...)
+				d.line = d.line[:0]
 			}
 		}
 		if err != nil && len(d.out) == 0 {
@@ -251,20 +256,22 @@ func (x *passage) Write(b []byte) (int, error) {
 	if !x.cutting {
 		return x.ResponseWriter.Write(b)
 	}
-	end := []byte("\n")
+	terminator := []byte("\n")
 	if x.Header().Get("Content-Type") == "text/event-stream" {
-		end = []byte("\n\n")
+		terminator = []byte("\n\n")
 	}
-	whole := 0
+
+	passedBytes := 0
 	for x.left > 0 {
-		i := bytes.Index(b[whole:], end)
+		i := bytes.Index(b[passedBytes:], terminator)
 		if i < 0 {
 			return x.ResponseWriter.Write(b)
 		}
-		whole, x.left = whole+i+len(end), x.left-1
+		passedBytes += i + len(terminator)
+		x.left--
 	}
-	if whole > 0 {
-		_, _ = x.ResponseWriter.Write(b[:whole])
+	if passedBytes > 0 {
+		_, _ = x.ResponseWriter.Write(b[:passedBytes])
 		_ = http.NewResponseController(x.ResponseWriter).Flush()
 	}
 	_ = x.conn.Close()
