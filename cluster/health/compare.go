@@ -7,6 +7,7 @@ import (
 )
 
 // threshold defines "much slower than a peer" for one kind of latency.
+// For example, with a factor of 8 and a margin of 12 ms, a latency of 20 ms is much slower than a peer's 1 ms.
 type threshold struct {
 	factor time.Duration // the multiple of the peer's latency
 	margin time.Duration // added for noise
@@ -60,10 +61,11 @@ func (e *Evidence) observe(id string, late *Evidence) observation {
 		slowLeader:  r.SlowLeader,
 		slowEntries: slowEntry.slower(r.EntryHigh, max(best, time.Nanosecond)), // unknown peers excuse nothing
 	}
-	if r := late.reports[id]; slices.Contains(e.voters, id) {
-		o.lag = symptom{always: late.lagSymptom(id, r.EntryLow), admitted: r.Lags}
-		if !r.Idle { // the high estimate of an idle node never changes
-			o.lag.often = late.lagSymptom(id, r.EntryHigh)
+	if slices.Contains(e.voters, id) {
+		lateReport := late.reports[id]
+		o.lag = symptom{always: late.lagSymptom(id, lateReport.EntryLow), admitted: lateReport.Lags}
+		if !lateReport.Idle { // the high estimate of an idle node never changes
+			o.lag.often = late.lagSymptom(id, lateReport.EntryHigh)
 		}
 	}
 	return o
@@ -87,9 +89,11 @@ func (e *Evidence) lagSymptom(id string, entry time.Duration) string {
 		}
 		return e.toQuorum(other, report.delay)
 	}
-	if d := e.toQuorum(id, report.delay); e.fasterVoters(slowPing.discounting(queueing), d, delayIfNearer) >= needed {
-		return fmt.Sprintf("responds %s late on average: check for packet loss, a flapping link and CPU throttling", d.Round(time.Millisecond))
+	delay := e.toQuorum(id, report.delay)
+	if e.fasterVoters(slowPing.discounting(queueing), delay, delayIfNearer) >= needed {
+		return fmt.Sprintf("responds %s late on average: check for packet loss, a flapping link and CPU throttling", delay.Round(time.Millisecond))
 	}
+
 	limit := slowEntry
 	if e.bareQuorum() {
 		limit = slowBareEntry
@@ -127,7 +131,8 @@ func (r report) trip(to string) time.Duration  { return r.Trips[to] }
 func (e *Evidence) toQuorum(id string, measure func(report, string) time.Duration) time.Duration {
 	links := []time.Duration{0} // the voter itself
 	for _, other := range e.voters {
-		if d := max(measure(e.reports[id], other), measure(e.reports[other], id)); d > 0 && other != id {
+		d := max(measure(e.reports[id], other), measure(e.reports[other], id))
+		if d > 0 && other != id {
 			links = append(links, d)
 		}
 	}

@@ -84,7 +84,8 @@ func next(c condition, o observation, now moment) condition {
 	if now.tick >= c.lagUntil {
 		c.lag = ""
 	}
-	switch lag := o.lag.current(); {
+	lag := o.lag.current()
+	switch {
 	case lag == "":
 		c.lagSince = time.Time{}
 	case c.lagSince.IsZero():

@@ -87,8 +87,8 @@ func (e *Evidence) Leader() string {
 	var latest report
 	for _, id := range e.servers {
 		r := e.reports[id]
-		named := e.reports[r.Leader]
-		resigned := named.Term >= r.Term && named.Leader != r.Leader
+		leaderReport := e.reports[r.Leader]
+		resigned := leaderReport.Term >= r.Term && leaderReport.Leader != r.Leader
 		if r.Leader != "" && !resigned && r.Term > latest.Term {
 			latest = r
 		}
@@ -144,7 +144,8 @@ func (e *Evidence) writable() []string {
 // hasCandidate reports whether some voter can lead. A recent slow leader is no alternative to the
 // current one, because leadership would rotate if the slowness came from the leader's own load.
 func (e *Evidence) hasCandidate(linked func(a, b string) bool) bool {
-	voters, slowLeader := e.writable(), e.slow(e.Leader())
+	voters := e.writable()
+	slowLeader := e.slow(e.Leader())
 	return slices.ContainsFunc(voters, func(id string) bool {
 		return e.canLead(id, voters, linked) && !(slowLeader && e.reports[id].SlowLeader)
 	})
@@ -159,9 +160,9 @@ func (e *Evidence) unfit() []string {
 	// Probation rests on old evidence, so it deposes no leader. Nor does it bar a voter that the quorum needs, because
 	// that voter may have the longest log, and then no other can be elected.
 	proven := slices.DeleteFunc(e.writable(), e.onProbation)
-	spare := slices.ContainsFunc(proven, func(id string) bool { return e.canLead(id, proven, e.connects) })
+	canDoWithout := slices.ContainsFunc(proven, func(id string) bool { return e.canLead(id, proven, e.connects) })
 	return slices.DeleteFunc(slices.Clone(e.voters), func(id string) bool {
-		barred := spare && e.onProbation(id) && id != e.Leader()
+		barred := canDoWithout && e.onProbation(id) && id != e.Leader()
 		return !barred && e.canLead(id, e.voters, e.mayConnect)
 	})
 }
@@ -173,15 +174,15 @@ func (e *Evidence) successor() string {
 	if own.Leader != e.self || !e.slow(e.self) || e.hasCandidate(e.connects) {
 		return ""
 	}
-	entry := own.EntryHigh // by which a known lag lasts
+	entryLatency := own.EntryHigh // by which a known lag lasts
 	if own.Idle || !own.Lags {
-		entry = own.EntryLow
+		entryLatency = own.EntryLow
 	}
 	ignoringLag := Evidence{voters: e.voters, reports: e.reports, conditions: maps.Clone(e.conditions)}
 	maps.DeleteFunc(ignoringLag.conditions, func(_ string, c condition) bool { return c.disk == "" })
 	for _, id := range e.writable() {
 		r := e.reports[id]
-		faster := slowBareEntry.slower(entry, r.EntryHigh)
+		faster := slowBareEntry.slower(entryLatency, r.EntryHigh)
 		doubtful := r.SlowLeader || r.Stalled || e.slow(id)
 		if faster && !doubtful && ignoringLag.canLead(id, e.writable(), e.connects) {
 			return id
@@ -192,7 +193,8 @@ func (e *Evidence) successor() string {
 
 // impairment returns why clients should use another node than this one, or "" if they need not.
 func (e *Evidence) impairment() string {
-	switch leader := e.Leader(); {
+	leader := e.Leader()
+	switch {
 	case e.conditions[e.self].disk != "" && e.hasCandidate(e.connects):
 		return "has a slow or hung disk"
 	case e.conditions[e.self].lag != "" && e.hasCandidate(e.mayConnect): // such a node may lack fresh reports

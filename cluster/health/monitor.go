@@ -56,6 +56,9 @@ type Diagnosis struct {
 }
 
 // Monitor collects evidence and keeps a current Diagnosis.
+//
+// On each tick, Run ages the observations, publishes a diagnosis and starts probes in the background. The result of each
+// peer's probe requests another diagnosis, so conclusions do not wait for the next tick.
 type Monitor struct {
 	Writes, Applies Stopwatch // the node times its Raft log writes and its state machine with these
 
@@ -105,6 +108,7 @@ func notify(c chan<- struct{}) {
 func (m *Monitor) Run(ctx context.Context) {
 	defer m.probes.Wait()
 	m.probes.Go(func() { m.pingVoters(ctx) })
+
 	syncs := make(chan struct{}, 1)
 	synced := make(chan struct{})
 	go func() {
@@ -118,23 +122,28 @@ func (m *Monitor) Run(ctx context.Context) {
 		case <-time.After(faultTicks * m.cfg.Interval): // a hung disk must not prevent the process from exiting
 		}
 	}()
+
 	ticker := time.NewTicker(m.cfg.Interval)
 	defer ticker.Stop()
 	for tick := true; ; {
-		state, before := m.cfg.State(), m.Diagnosis()
-		faulty := before.slow(before.self) || before.reports[before.self].DiskError
+		state := m.cfg.State()
+		previous := m.Diagnosis()
+		faulty := previous.slow(previous.self) || previous.reports[previous.self].DiskError
 		if tick && (len(state.Servers) > 1 || faulty) { // a single node has no peer to compare with, but may recover
-			m.advance(state, before)
+			m.advance(state, previous)
 			notify(syncs)
 		}
-		now := m.diagnose(state, before)
-		m.current.Store(now)
-		m.cfg.Diagnosed(before, now)
+
+		current := m.diagnose(state, previous)
+		m.current.Store(current)
+		m.cfg.Diagnosed(previous, current)
 		// Peers learn of a change immediately, so that they do not avoid a node that has recovered.
-		was, own := before.reports[m.cfg.Server], now.reports[m.cfg.Server]
-		if tick || own.Leader != was.Leader || !maps.Equal(own.Links, was.Links) {
+		oldReport := previous.reports[m.cfg.Server]
+		newReport := current.reports[m.cfg.Server]
+		if tick || newReport.Leader != oldReport.Leader || !maps.Equal(newReport.Links, oldReport.Links) {
 			m.probePeers(ctx, state.Servers)
 		}
+
 		select {
 		case <-ticker.C:
 			tick = true
@@ -179,6 +188,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	defer m.mu.Unlock()
 	e, late := m.collectLocked(state, last)
 	e.conclude(&last.Evidence, &late, moment{m.ticks, time.Now(), m.cfg.Interval})
+
 	d := &Diagnosis{Evidence: e, Impairment: e.impairment()}
 	d.Stalled = e.reports[e.self].Stalled || m.progress.reconnectingAt(state.Applied, &e)
 	if m.fallback.remaining == 0 {
@@ -199,7 +209,9 @@ func (e *Evidence) conclude(last, late *Evidence, now moment) {
 		o.led = id == e.self && last.reports[id].Leader == id
 		e.conditions[id] = next(last.conditions[id], o, now)
 	}
-	own, c := e.reports[e.self], e.conditions[e.self]
+
+	own := e.reports[e.self]
+	c := e.conditions[e.self]
 	own.SlowDisk = c.disk != ""
 	own.Lags = c.lag != ""
 	own.SlowLeader = c.slowLeader > 0
@@ -224,7 +236,9 @@ func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence)
 		Delays:    map[string]time.Duration{e.self: m.queueing.delays.mean()},
 		Trips:     map[string]time.Duration{},
 	}
-	peers, latest := map[string]*peer{}, map[string]report{e.self: own}
+
+	peers := map[string]*peer{}
+	latest := map[string]report{e.self: own}
 	m.pinged = nil
 	for _, s := range state.Servers {
 		id := string(s.ID)
@@ -239,6 +253,7 @@ func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence)
 		if id == e.self {
 			continue
 		}
+
 		peers[id] = p
 		own.Links[id] = p.link()
 		if p.link() != linkDown {
@@ -256,6 +271,7 @@ func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence)
 			e.reports[id] = p.report
 		}
 	}
+
 	slices.Sort(e.servers)
 	m.peers = peers
 	e.reports[e.self] = own

@@ -68,23 +68,21 @@ func (w *window) mean() time.Duration {
 // also pings itself, to measure how long requests queue in its process.
 func (m *Monitor) pingVoters(ctx context.Context) {
 	for {
-		d, pause := m.Diagnosis(), m.cfg.Interval/quietPings
-		for _, r := range d.reports {
-			if slices.ContainsFunc(d.voters, func(id string) bool { return r.Delays[id] > slowPing.margin/slowPing.factor }) {
-				pause = m.cfg.Interval / alertPings
-			}
-		}
-		pause = pause/2 + rand.N(pause)
-		due, used := time.Now().Add(pause), m.cfg.CPU()
+		pause := m.pingPause()
+		due := time.Now().Add(pause)
+		cpuBefore := m.cfg.CPU()
 		if sleep.For(ctx, pause) != nil {
 			return
 		}
-		busy := busyShare*(m.cfg.CPU()-used) > pause+time.Since(due)
+		cpuUsed := m.cfg.CPU() - cpuBefore
+		elapsed := pause + time.Since(due)
+		busy := busyShare*cpuUsed > elapsed
+
 		m.mu.Lock()
 		for _, s := range m.pinged {
 			if p := m.peers[string(s.ID)]; p != nil {
 				m.pingLocked(ctx, s, &p.trips, due)
-			} else if busy {
+			} else if busy { // s is this node, which has no entry in peers
 				m.pingLocked(ctx, s, &m.queueing, due)
 			} else {
 				m.queueing.delays.add(0)
@@ -92,6 +90,19 @@ func (m *Monitor) pingVoters(ctx context.Context) {
 		}
 		m.mu.Unlock()
 	}
+}
+
+// pingPause returns a random time until the next round of pings. It is shorter while any node reports signs of a delay.
+func (m *Monitor) pingPause() time.Duration {
+	diagnosis := m.Diagnosis()
+	mean := m.cfg.Interval / quietPings
+	for _, r := range diagnosis.reports {
+		isDelayed := func(id string) bool { return r.Delays[id] > slowPing.margin/slowPing.factor }
+		if slices.ContainsFunc(diagnosis.voters, isDelayed) {
+			mean = m.cfg.Interval / alertPings
+		}
+	}
+	return mean/2 + rand.N(mean)
 }
 
 // pingLocked sends an empty probe, unless one is in progress. Its time runs from when it was due, which includes any pause
@@ -106,13 +117,15 @@ func (m *Monitor) pingLocked(ctx context.Context, s raft.Server, trips *roundTri
 		defer cancel()
 		_, err := m.cfg.Call(ctx, s, nil)
 		took := max(time.Since(due), time.Microsecond)
+
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		trips.pending = false
 		if trips == &m.queueing {
 			trips.delays.add(took)
 		} else if err == nil || errors.As(err, new(*wire.PeerError)) { // earlier releases respond with an error
-			trips.best, trips.next = min(cmp.Or(trips.best, took), took), min(cmp.Or(trips.next, took), took)
+			trips.best = min(cmp.Or(trips.best, took), took)
+			trips.next = min(cmp.Or(trips.next, took), took)
 			trips.delays.add(took - 2*trips.best)
 			trips.totals.add(took)
 		}

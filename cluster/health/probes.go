@@ -64,7 +64,8 @@ func (p *peer) receive(r report) {
 		*p = peer{} // probes that failed before the peer started are no evidence against it
 	}
 	if r.Sequence >= p.report.Sequence {
-		p.report, p.sinceReport = r, 0
+		p.report = r
+		p.sinceReport = 0
 	}
 }
 
@@ -95,7 +96,7 @@ func (m *Monitor) probePeers(ctx context.Context, servers []raft.Server) {
 		if p.sinceReach > 0 {
 			m.probes.Go(func() { m.reach(ctx, s) })
 		}
-		if p.sinceLarge > 1 {
+		if p.sinceLarge > 1 { // a small probe distinguishes a link that loses large packets from one that is down
 			m.probes.Go(func() { m.probe(ctx, s, 0) })
 		}
 	}
@@ -119,24 +120,27 @@ func (m *Monitor) probe(ctx context.Context, s raft.Server, padding int) bool {
 	if err == nil {
 		body, err = m.cfg.Call(ctx, s, append(body, make([]byte, padding)...))
 	}
+
 	// Release 0.5 rejects the call after it has read the whole request, which proves the link too.
 	refused, ok := errors.AsType[*wire.PeerError](err)
-	older := ok && refused.Code == wire.CodeNoHandler
-	var r report
-	reported := err == nil && json.Unmarshal(body, &r) == nil && r.Server == string(s.ID)
-	if !reported && !older {
+	isOldRelease := ok && refused.Code == wire.CodeNoHandler
+	var peerReport report
+	reported := err == nil && json.Unmarshal(body, &peerReport) == nil && peerReport.Server == string(s.ID)
+	if !reported && !isOldRelease {
 		m.observe(string(s.ID), func(p *peer) {
 			p.silent = time.Since(begun) >= m.cfg.Interval
 			p.repairing = wire.Repairing(err) != ""
 		})
 		return false
 	}
+
 	m.observe(string(s.ID), func(p *peer) {
-		p.receive(r)
+		p.receive(peerReport)
 		p.sinceAny = 0
 		p.repairing = false
 		if padding > 0 {
-			p.proven, p.sinceLarge = true, 0
+			p.proven = true
+			p.sinceLarge = 0
 		}
 	})
 	return true
@@ -148,7 +152,7 @@ func (m *Monitor) Serve(_ context.Context, body []byte) ([]byte, error) {
 		return nil, nil
 	}
 	var r report
-	body, _, _ = bytes.Cut(body, []byte{0})
+	body, _, _ = bytes.Cut(body, []byte{0}) // drop the padding of a large probe
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, fmt.Errorf("decode health report: %w", err)
 	}
@@ -163,7 +167,8 @@ func (m *Monitor) encodeReport() ([]byte, error) {
 // probeDisk times one sync for each request.
 func (m *Monitor) probeDisk(requests <-chan struct{}) {
 	for range requests {
-		begun, stop := time.Now(), m.syncs.Start(1)
+		begun := time.Now()
+		stop := m.syncs.Start(1)
 		ok := m.cfg.Sync()
 		stop()
 		if !ok && time.Since(begun) < slowSync.floor {

@@ -20,58 +20,64 @@ var Kinds = []string{"unreachable", "link", "large-packets", "new-connections", 
 
 // Problems returns the faults that the evidence shows, causes before consequences.
 func (e *Evidence) Problems() []Problem {
-	found := slices.Concat(
+	problems := slices.Concat(
 		e.linkProblems(linkDown, "link", "calls %s fail: check that the nodes run, and the network to their Raft ports"),
 		e.linkProblems(linkSmallOnly, "large-packets", "large packets %s are lost: check the MTU"),
 		e.linkProblems(linkOldOnly, "new-connections", "new connections %s fail, although established ones work: check firewalls, connection tracking and DNS"),
 		e.linkProblems(linkNoGossip, "gossip", "gossip pings %s fail: open the gossip port for UDP and TCP"),
 	)
 	add := func(kind, id, detail string) {
-		found = append(found, Problem{kind, names(id), nodeid.Of(id) + " " + detail})
+		problems = append(problems, Problem{kind, names(id), nodeid.Of(id) + " " + detail})
 	}
+
 	leader := e.Leader()
 	for _, id := range e.servers {
-		if r := e.reports[id]; e.conditions[id].disk != "" {
+		r := e.reports[id]
+		switch {
+		case e.conditions[id].disk != "":
 			add("slow-disk", id, e.conditions[id].disk)
-		} else if r.DiskError && !r.Full {
+		case r.DiskError && !r.Full:
 			add("disk-error", id, "cannot write a file: check its disk and its limit on open files; its log output has the error")
-		} else if r.Stalled && e.mayConnect(id, leader) && slices.Contains(e.voters, id) {
+		case r.Stalled && e.mayConnect(id, leader) && slices.Contains(e.voters, id):
 			add("stalled", id, "is behind other nodes and applies no entries: unless it is downloading a snapshot, read its log output")
-		} else if e.slow(id) {
+		case e.slow(id):
 			add("slow-node", id, e.conditions[id].lag)
 		}
 	}
+
 	switch {
 	case len(e.voters) > 0 && leader == "":
-		found = append(found, Problem{"no-leader", []string{}, "no leader is known, so appends and linearizable reads fail at this node"})
+		problems = append(problems, Problem{"no-leader", []string{}, "no leader is known, so appends and linearizable reads fail at this node"})
 	case len(e.voters) > 2 && !e.hasQuorum(without(e.writable(), leader)):
 		add("leader-critical", leader, "must keep running: the cluster would not survive losing its leader")
 	}
-	return found
+	return problems
 }
 
 // linkProblems describes the links that are in the given state. It repeatedly selects the server with the most affected
 // peers, so that a fault at one node is reported once, with that node as the suspect.
-func (e *Evidence) linkProblems(state link, kind, format string) (found []Problem) {
+func (e *Evidence) linkProblems(state link, kind, format string) (problems []Problem) {
 	// The network to a server that waits for a repair works, and the member's status has the cause.
-	left := slices.DeleteFunc(slices.Clone(e.servers), func(id string) bool { return slices.Contains(e.repairing, id) })
+	remaining := slices.DeleteFunc(slices.Clone(e.servers), func(id string) bool { return slices.Contains(e.repairing, id) })
 	for {
 		var worst affected
-		for _, id := range left {
-			if a := e.affectedLinks(id, left, state); len(a.peers) > len(worst.peers) {
+		for _, id := range remaining {
+			if a := e.affectedLinks(id, remaining, state); len(a.peers) > len(worst.peers) {
 				worst = a
 			}
 		}
 		if worst.peers == nil {
-			return found
+			return problems
 		}
+
 		p := Problem{kind, names(worst.server), fmt.Sprintf(format, worst.directions())}
 		if len(worst.peers) == 1 || len(e.reports) == 1 { // the fault may be at either end
 			p.Nodes = append(p.Nodes, names(worst.peers...)...)
 		} else if state == linkDown && len(worst.from) > 1 {
 			p.Kind = "unreachable"
 		}
-		found, left = append(found, p), without(left, worst.server)
+		problems = append(problems, p)
+		remaining = without(remaining, worst.server)
 	}
 }
 
@@ -85,10 +91,12 @@ func (e *Evidence) affectedLinks(id string, others []string, state link) affecte
 	a := affected{server: id}
 	for _, other := range others {
 		if e.reports[other].Links[id] == state {
-			a.from, a.peers = append(a.from, other), append(a.peers, other)
+			a.from = append(a.from, other)
+			a.peers = append(a.peers, other)
 		}
 		if e.reports[id].Links[other] == state {
-			a.to, a.peers = append(a.to, other), append(a.peers, other)
+			a.to = append(a.to, other)
+			a.peers = append(a.peers, other)
 		}
 	}
 	a.peers = slices.Compact(a.peers)

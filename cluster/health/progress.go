@@ -34,7 +34,8 @@ func (p progress) next(s State, e *Evidence, interval time.Duration) progress {
 		p.grace = 0
 	} else if p.stalled <= faultTicks+p.grace { // a stall that was reported stays reported
 		spent := min(p.grace, p.stalled) // the rest is withdrawn if the disks recover
-		p.grace = max(spent, int(stallSyncs*fastest(e.voters, e.syncHigh)/interval))
+		diskWait := stallSyncs * fastest(e.voters, e.syncHigh)
+		p.grace = max(spent, int(diskWait/interval))
 	}
 	return p
 }
