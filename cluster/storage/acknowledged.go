@@ -13,6 +13,10 @@ import (
 	"cairn/internal/watermark"
 )
 
+// A Raft log that has lost its newest entries still looks valid, but a node that votes with it can help to elect a leader
+// that lacks committed entries. The watermark is a small separate file that records how far the stores had advanced. For
+// example, if it records entry 120 and the log ends with entry 100 of the same term, CheckProgress fails at startup.
+
 // AcknowledgedFile is the name of the watermark of Raft's stores, next to the stable store. See DESIGN.md.
 const AcknowledgedFile = "ACKNOWLEDGED"
 
@@ -104,17 +108,20 @@ func (a *acknowledged) create(disk vfs.FS, path string) error {
 
 // copyMark creates the watermark's copy as soon as no release can run that would leave it outdated. A full disk postpones that.
 func (s *Stores) copyMark() {
-	a, o := s.stable.mark, &s.options
-	if a == nil || len(a.files) > 1 || o.Copied == nil || !o.Copied() {
+	mark := s.stable.mark
+	o := &s.options
+	if mark == nil || len(mark.files) > 1 || o.Copied == nil || !o.Copied() {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	f, err := watermark.Create(o.FS, MarkFiles(o.FS.PathJoin(o.Dir, AcknowledgedFile))[1], a.now)
+
+	mark.mu.Lock()
+	defer mark.mu.Unlock()
+	copyPath := MarkFiles(o.FS.PathJoin(o.Dir, AcknowledgedFile))[1]
+	f, err := watermark.Create(o.FS, copyPath, mark.now)
 	if err == nil {
-		a.files = append(a.files, f)
+		mark.files = append(mark.files, f)
 	} else if !space.IsFull(err) {
-		_ = a.fatal.Fail(fmt.Errorf("copy the watermark of Raft's log: %w", err))
+		_ = mark.fatal.Fail(fmt.Errorf("copy the watermark of Raft's log: %w", err))
 	}
 }
 
@@ -176,9 +183,9 @@ func (a *acknowledged) close() error {
 		return nil
 	}
 	a.mu.Lock()
-	due := a.timer != nil && a.timer.Stop()
+	wasScheduled := a.timer != nil && a.timer.Stop()
 	a.mu.Unlock()
-	if due {
+	if wasScheduled {
 		a.sync()
 	}
 	a.syncs.Wait()

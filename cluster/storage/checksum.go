@@ -37,10 +37,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 var ErrCheck = errors.New("its checksum does not match: the entry is damaged")
 
 func checksum(l *raft.Log, past []byte) uint32 {
-	var head [17]byte
+	const termAt, typeAt = 8, 16 // offsets in head, which starts with the index
+	var head [typeAt + 1]byte
 	binary.LittleEndian.PutUint64(head[:], l.Index)
-	binary.LittleEndian.PutUint64(head[8:], l.Term)
-	head[16] = byte(l.Type)
+	binary.LittleEndian.PutUint64(head[termAt:], l.Term)
+	head[typeAt] = byte(l.Type)
 
 	sum := crc32.Update(0, castagnoli, head[:])
 	sum = crc32.Update(sum, castagnoli, l.Data)
@@ -86,7 +87,8 @@ func (s *Log) link(l *raft.Log) error {
 	if err != nil {
 		return err
 	}
-	switch ext := l.Extensions; {
+	ext := l.Extensions
+	switch {
 	case len(ext) == 0 && known && s.chained():
 		sealChained(l, past)
 	case len(ext) == 0:

@@ -32,7 +32,8 @@ func isCorrupt(err error) bool {
 // database, because checkList detects an outdated list of files. The watermark can miss an outdated vote after a power failure.
 func (o *Options) correctDatabases() (corrected int, err error) {
 	for _, file := range o.databases() {
-		switch damage, err := boltmeta.Correct(file); {
+		damage, err := boltmeta.Correct(file)
+		switch {
 		case err != nil:
 			return 0, fmt.Errorf("check Raft's files: %w", err)
 		case damage == boltmeta.Flipped:
@@ -83,6 +84,7 @@ func checkList(dir string, vfs types.VFS, state types.PersistentState) error {
 	if err != nil {
 		return err
 	}
+
 	var last types.SegmentInfo
 	valid := true
 	for i, s := range state.Segments {
@@ -113,21 +115,26 @@ func flippedWrite(file io.ReaderAt, offset int64) (bool, error) {
 	var sum uint32
 	var zeros, commits int
 	for size := 0; zeros < sector && commits < maxCommits; size += frameHeader {
-		if _, err := io.ReadFull(r, frame[:]); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		_, err := io.ReadFull(r, frame[:])
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			break
-		} else if err != nil {
+		}
+		if err != nil {
 			return false, err
 		}
 		if size == 0 && offset > 0 && !mayBeginWrite(frame) { // the write at offset 0 begins with the file header
 			break
 		}
-		kind := binary.LittleEndian.Uint32(frame[:]) ^ uint32(segment.FrameCommit)
+
+		// Compare with the commit frame that would be correct here. Each set bit is a difference in its kind or its CRC.
+		kindDiff := binary.LittleEndian.Uint32(frame[:]) ^ uint32(segment.FrameCommit)
 		syndrome := binary.LittleEndian.Uint32(frame[4:]) ^ sum
-		inFrame := size > 0 && bits.OnesCount32(kind)+bits.OnesCount32(syndrome) == 1
-		if inFrame || kind == 0 && isOneBit(syndrome, size) {
+		flippedInFrame := size > 0 && bits.OnesCount32(kindDiff)+bits.OnesCount32(syndrome) == 1
+		if flippedInFrame || kindDiff == 0 && isOneBit(syndrome, size) {
 			return true, nil
 		}
-		if kind == 0 {
+
+		if kindDiff == 0 {
 			commits++
 		}
 		zeros += frameHeader
@@ -141,15 +148,17 @@ func flippedWrite(file io.ReaderAt, offset int64) (bool, error) {
 
 // mayBeginWrite reports whether frame is at most one bit away from the header of an entry.
 func mayBeginWrite(frame [frameHeader]byte) bool {
-	kind := binary.LittleEndian.Uint32(frame[:]) ^ uint32(segment.FrameEntry)
-	return frame != [frameHeader]byte{} && bits.OnesCount32(kind) <= 1
+	kindDiff := binary.LittleEndian.Uint32(frame[:]) ^ uint32(segment.FrameEntry)
+	return frame != [frameHeader]byte{} && bits.OnesCount32(kindDiff) <= 1
 }
 
 // isOneBit reports whether flipping one bit in size bytes can change their CRC-32C by syndrome.
 func isOneBit(syndrome uint32, size int) bool {
-	r := uint32(1)
+	effect := uint32(1)
 	for range 8 * size {
-		if r = r>>1 ^ crc32.Castagnoli*(r&1); r == syndrome {
+		// Each step yields the effect of a flip that is one bit further from the end.
+		effect = effect>>1 ^ crc32.Castagnoli*(effect&1)
+		if effect == syndrome {
 			return true
 		}
 	}

@@ -31,27 +31,28 @@ func SalvageEntries(disk vfs.FS, dir string) (entries []*raft.Log, torn bool, er
 	for _, file := range files {
 		// raft-wal truncates the log by starting a new file, and leaves the replaced entries in the old one.
 		entries = slices.DeleteFunc(entries, func(l *raft.Log) bool { return l.Index >= file.base })
-		b, err := readAround(disk, disk.PathJoin(dir, file.name))
+		content, err := readAround(disk, disk.PathJoin(dir, file.name))
 		if err != nil {
 			return nil, false, fmt.Errorf("read Raft's log: %w", err)
 		}
 
+		// Lengths may be corrupt, so try each aligned offset. A frame header is a u32 kind followed by a u32 size.
 		torn = false
-		for off := 0; off+frameHeader <= len(b); off += frameHeader {
-			if binary.LittleEndian.Uint32(b[off:]) != uint32(segment.FrameEntry) {
+		for off := 0; off+frameHeader <= len(content); off += frameHeader {
+			if binary.LittleEndian.Uint32(content[off:]) != uint32(segment.FrameEntry) {
 				continue
 			}
-			size := int(binary.LittleEndian.Uint32(b[off+4:]))
-			l, ok := decodeEntry(b[off+frameHeader:])
+			size := int(binary.LittleEndian.Uint32(content[off+4:]))
+			entry, ok := decodeEntry(content[off+frameHeader:])
 			if !ok {
 				torn = torn || size > 0 // a file header's small numbers look like empty frames
 				continue
 			}
-			if l.Index >= file.base && (len(entries) == 0 || mayFollow(entries[len(entries)-1], l)) {
-				entries = append(entries, l)
+			if entry.Index >= file.base && (len(entries) == 0 || mayFollow(entries[len(entries)-1], entry)) {
+				entries = append(entries, entry)
 				torn = false
 			}
-			off += len(l.Data) / frameHeader * frameHeader // unlike size, this length is verified
+			off += len(entry.Data) / frameHeader * frameHeader // unlike size, this length is verified
 		}
 	}
 	return entries, torn, nil
@@ -125,21 +126,22 @@ func readAround(disk vfs.FS, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var b []byte
+
+	var content []byte
 	chunk := make([]byte, 64*block)
 	for off := 0; off < int(info.Size()); {
 		n, err := f.ReadAt(chunk, int64(off))
 		if err != nil && err != io.EOF && !errors.Is(err, syscall.EIO) {
 			return nil, err
 		}
-		if bytes.Count(chunk[:n], []byte{0}) < n {
-			b = append(b, make([]byte, off-len(b))...)
-			b = append(b, chunk[:n]...)
+		if bytes.Count(chunk[:n], []byte{0}) < n { // chunks of zeros are added only once data follows them
+			content = append(content, make([]byte, off-len(content))...)
+			content = append(content, chunk[:n]...)
 		}
 		off += n
 		if err != nil {
-			off = (off/block + 1) * block
+			off = (off/block + 1) * block // continue with the next block
 		}
 	}
-	return b, nil
+	return content, nil
 }
