@@ -19,48 +19,52 @@ import (
 // Connect returns a client and the cluster status from the first node that responds. It retries for up to --timeout,
 // but fails immediately if every connection is refused or cannot be attempted.
 func (a *App) Connect(ctx context.Context) (*client.Client, client.Cluster, error) {
-	t, err := a.Target()
+	target, err := a.Target()
 	if err != nil {
 		return nil, client.Cluster{}, err
 	}
-	c, err := a.NewClient(t, client.Config{RetryFor: a.Timeout, AttemptTimeout: min(a.Timeout, 5*time.Second), Schemas: a.schemas})
+	c, err := a.NewClient(target, client.Config{RetryFor: a.Timeout, AttemptTimeout: min(a.Timeout, 5*time.Second), Schemas: a.schemas})
 	if err != nil {
 		return nil, client.Cluster{}, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	begun := time.Now()
 	warned := false
-	nobody := &unreachableError{nodes: t.Nodes, chosen: t.Explicit, context: t.Context, needsSudo: t.needsSudo}
+	unreachable := &unreachableError{nodes: target.Nodes, chosen: target.Explicit, context: target.Context, needsSudo: target.needsSudo}
 	for {
-		s, err := c.Discover(ctx)
+		status, err := c.Discover(ctx)
 		if err == nil {
-			return c, s, nil
+			return c, status, nil
 		}
 		if p, ok := errors.AsType[*client.Problem](err); ok && p.Code != "" && p.Status < 500 {
 			if p.Code == client.CodeRateLimited && a.EndsWork {
 				return c, client.Cluster{}, nil
 			}
-			if deadline, _ := ctx.Deadline(); p.Code == client.CodeRateLimited && time.Until(deadline) > 2*time.Second && sleep.For(ctx, time.Second) == nil {
+			deadline, _ := ctx.Deadline()
+			mayWait := p.Code == client.CodeRateLimited && time.Until(deadline) > 2*time.Second
+			if mayWait && sleep.For(ctx, time.Second) == nil {
 				continue
 			}
 			c.Close()
 			return nil, client.Cluster{}, p // a node rejected the request, so a retry would fail too
 		}
-		again := nobody.err != nil
-		if !again || !errors.Is(err, context.DeadlineExceeded) { // keep the earlier error, which is more informative than a timeout
-			nobody.err = err
+
+		failedBefore := unreachable.err != nil
+		if !failedBefore || !errors.Is(err, context.DeadlineExceeded) { // keep the earlier error, which is more informative than a timeout
+			unreachable.err = err
 		}
 		if !mayRespond(err) || sleep.For(ctx, 250*time.Millisecond) != nil {
 			if errors.Is(ctx.Err(), context.Canceled) {
-				nobody.err = ctx.Err()
+				unreachable.err = ctx.Err()
 			}
 			c.Close()
-			return nil, client.Cluster{}, nobody
+			return nil, client.Cluster{}, unreachable
 		}
-		if !warned && (again || time.Since(begun) > time.Second) { // do not warn about a single failed request
+		if !warned && (failedBefore || time.Since(begun) > time.Second) { // do not warn about a single failed request
 			warned = true
-			fmt.Fprintf(a.Stderr, "cairn: no response yet from %s (%s); trying for up to %s\n", strings.Join(t.Nodes, ", "), words.OneLine(LastLine(err)), a.Timeout)
+			fmt.Fprintf(a.Stderr, "cairn: no response yet from %s (%s); trying for up to %s\n", strings.Join(target.Nodes, ", "), words.OneLine(LastLine(err)), a.Timeout)
 		}
 	}
 }
@@ -68,8 +72,8 @@ func (a *App) Connect(ctx context.Context) (*client.Client, client.Cluster, erro
 // mayRespond reports whether a retry could succeed after an error of Discover: a node accepted the connection, or the
 // dial timed out. A load balancer, such as a Kubernetes Service, sends some connections to a dead machine for a while.
 func mayRespond(err error) bool {
-	var all interface{ Unwrap() []error }
-	return errors.As(err, &all) && slices.ContainsFunc(all.Unwrap(), func(err error) bool {
+	var joined interface{ Unwrap() []error }
+	return errors.As(err, &joined) && slices.ContainsFunc(joined.Unwrap(), func(err error) bool {
 		var dial *net.OpError
 		if errors.As(err, &dial) && dial.Op == "dial" {
 			return dial.Timeout()
@@ -103,26 +107,27 @@ func (a *App) Handler(f func(context.Context, *App, *client.Client, []string) er
 }
 
 // WithClient calls f with a client and a context that expires after --timeout.
-func (a *App) WithClient(all context.Context, f func(context.Context, *client.Client) error) error {
-	return a.WithClientFor(all, a.Timeout, f)
+func (a *App) WithClient(parent context.Context, f func(context.Context, *client.Client) error) error {
+	return a.WithClientFor(parent, a.Timeout, f)
 }
 
 // WithClientFor calls f with a client and a context that expires after limit. It fails after --timeout if no node responds.
-func (a *App) WithClientFor(all context.Context, limit time.Duration, f func(context.Context, *client.Client) error) error {
+func (a *App) WithClientFor(parent context.Context, limit time.Duration, f func(context.Context, *client.Client) error) error {
 	begun := time.Now()
-	ctx, cancel := context.WithTimeout(all, limit)
+	ctx, cancel := context.WithTimeout(parent, limit)
 	defer cancel()
 	c, _, err := a.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+
 	err = f(ctx, c)
 	noResponse := errors.Is(err, context.DeadlineExceeded) || client.IsUnknown(err) || client.IsUnavailable(err)
 	// Check the elapsed time instead of ctx: an attempt with the same timeout may expire just before ctx does.
-	if noResponse && all.Err() == nil && time.Since(begun) >= a.Timeout {
+	if noResponse && parent.Err() == nil && time.Since(begun) >= a.Timeout {
 		outage := ""
-		if s, err := c.Discover(all); err == nil { // nodes wait for a leader longer than this command does
+		if s, err := c.Discover(parent); err == nil { // nodes wait for a leader longer than this command does
 			outage = outageOf(&s)
 		}
 		after := a.Timeout

@@ -25,7 +25,8 @@ type SavedLogin struct {
 func (c *SavedContext) SetSession(p api.SignInProvider, s api.Session) {
 	c.Token = s.Token
 	c.TokenFile = ""
-	c.Login = &SavedLogin{Provider: p, Refresh: s.Refresh, Renew: wallClock().Add(time.Duration(s.RenewAfter) * time.Second)}
+	renewAt := wallClock().Add(time.Duration(s.RenewAfter) * time.Second)
+	c.Login = &SavedLogin{Provider: p, Refresh: s.Refresh, Renew: renewAt}
 }
 
 // wallClock returns the current time without its monotonic reading. The monotonic clock stops while the machine sleeps,
@@ -69,10 +70,10 @@ func (l *login) token() (string, error) {
 			}
 			// The renewal must not be cancelled, because it may invalidate the old refresh token.
 			spent = true
-			var s api.Session
-			s, renewErr = signin.Flow(saved.Login.Provider).Renew(context.Background(), saved.Login.Refresh)
+			var session api.Session
+			session, renewErr = signin.Flow(saved.Login.Provider).Renew(context.Background(), saved.Login.Refresh)
 			if renewErr == nil {
-				saved.SetSession(saved.Login.Provider, s)
+				saved.SetSession(saved.Login.Provider, session)
 			} else if isRefused(renewErr) {
 				saved.Login.Refresh = "" // it may have been consumed, and providers treat reuse as theft
 			}
@@ -81,6 +82,7 @@ func (l *login) token() (string, error) {
 		l.saved = saved
 		return nil
 	})
+
 	renewErr = cmp.Or(err, renewErr)
 	switch {
 	case errors.Is(err, errSignedOut), err != nil && spent:

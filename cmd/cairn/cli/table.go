@@ -130,9 +130,13 @@ func (t *Table) Row(values ...any) {
 		cells[i] = formattedCell{words.Printable(fmt.Sprint(c.Value)), c.Style, !isText}
 		t.widths[i] = max(t.widths[i], words.Width(cells[i].text))
 	}
+
 	if t.started {
 		t.write(cells)
-	} else if t.buffered = append(t.buffered, cells); len(t.buffered) == tableRows {
+		return
+	}
+	t.buffered = append(t.buffered, cells)
+	if len(t.buffered) == tableRows {
 		t.start()
 	}
 }
@@ -195,27 +199,28 @@ func (t *Table) Flush() error {
 
 func (t *Table) write(cells []formattedCell) {
 	var b strings.Builder
-	at := 0 // number of terminal columns used so far
-	for i, c := range cells {
-		last := i == len(cells)-1
+	column := 0 // number of terminal columns used so far
+	for i, cell := range cells {
+		isLast := i == len(cells)-1
 		if i > 0 {
 			b.WriteString("  ")
-			at += 2
+			column += 2
 		}
-		if last && t.Limit > 0 {
-			c.text = words.Truncate(c.text, max(t.Limit-at, 20))
+		if isLast && t.Limit > 0 {
+			const minWidth = 20 // keeps the cell readable even if the line then wraps
+			cell.text = words.Truncate(cell.text, max(t.Limit-column, minWidth))
 		}
-		pad := t.widths[i] - words.Width(c.text)
-		at += t.widths[i]
-		if pad > 0 && c.right {
+		pad := t.widths[i] - words.Width(cell.text)
+		column += t.widths[i]
+		if pad > 0 && cell.right {
 			b.WriteString(strings.Repeat(" ", pad))
 		}
-		if t.Colour && c.style != Plain {
-			b.WriteString(c.style + c.text + Reset)
+		if t.Colour && cell.style != Plain {
+			b.WriteString(cell.style + cell.text + Reset)
 		} else {
-			b.WriteString(c.text)
+			b.WriteString(cell.text)
 		}
-		if pad > 0 && !c.right && !last {
+		if pad > 0 && !cell.right && !isLast {
 			b.WriteString(strings.Repeat(" ", pad))
 		}
 	}

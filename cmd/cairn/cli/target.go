@@ -59,9 +59,10 @@ func (f *TargetFlags) add(root *cobra.Command) {
 	flags.StringVar(&f.CA, "ca", "", "file with the CA certificate of the nodes (env CAIRN_CA)")
 	flags.StringVar(&f.TokenFile, "token-file", "", "file with your token, reloaded when it changes; '-' is stdin (or set CAIRN_TOKEN to the token)")
 	flags.StringVar(&f.Token, "token", "", "your token; visible to other users of this machine")
-	if err := root.RegisterFlagCompletionFunc("context", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+	complete := func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		return CompleteContext(cmd, nil, typed)
-	}); err != nil {
+	}
+	if err := root.RegisterFlagCompletionFunc("context", complete); err != nil {
 		panic(err) // there is no such flag
 	}
 	RequireValues(flags, "node", "context", "ca", "token-file", "token")
@@ -88,25 +89,28 @@ func (a *App) warnOfUnused(cmd *cobra.Command) {
 // the current context, and this machine's node. The last two apply only if they also supply the nodes, so that their
 // credentials are never sent to a node specified in another way.
 func (a *App) Target() (*Target, error) {
-	if a.Resolved == nil { // resolve only once, because a token on stdin cannot be read twice
-		t, err := a.choose()
-		if err != nil {
+	if a.Resolved != nil { // resolve only once, because a token on stdin cannot be read twice
+		return a.Resolved, nil
+	}
+
+	t, err := a.choose()
+	if err != nil {
+		return nil, err
+	}
+	if t.login != nil && !a.Flags.SignsIn {
+		t.login.warnings = a.Stderr
+		if t.Token, err = t.login.token(); err != nil {
 			return nil, err
 		}
-		if t.login != nil && !a.Flags.SignsIn {
-			t.login.warnings = a.Stderr
-			if t.Token, err = t.login.token(); err != nil {
-				return nil, err
-			}
-		}
-		a.Resolved = t
-		if t.pin && !a.Flags.PinGiven {
-			a.Pin = true
-		}
+	}
+	a.Resolved = t
+	if t.pin && !a.Flags.PinGiven {
+		a.Pin = true
 	}
 	return a.Resolved, nil
 }
 
+// choose consults the sources in the order that Target describes. Each fills only what the earlier ones left unset.
 func (a *App) choose() (*Target, error) {
 	t := &Target{Nodes: a.Flags.From}
 	if t.Nodes == nil {
@@ -122,6 +126,7 @@ func (a *App) choose() (*Target, error) {
 	if t.CA, err = ReadCA("--ca", a.Flags.CA); err != nil {
 		return nil, err
 	}
+
 	if name := a.Flags.Context; name != "" {
 		known, err := ReadContexts()
 		if err != nil {
@@ -133,6 +138,7 @@ func (a *App) choose() (*Target, error) {
 		}
 		t.complete(name, named)
 	}
+
 	if len(t.Nodes) == 0 {
 		t.Nodes = strings.FieldsFunc(os.Getenv("CAIRN_NODE"), func(r rune) bool { return r == ',' || r == ' ' })
 	}
@@ -142,6 +148,7 @@ func (a *App) choose() (*Target, error) {
 			return nil, err
 		}
 	}
+
 	if len(t.Nodes) == 0 {
 		known, err := ReadContexts()
 		if err != nil {
@@ -151,13 +158,15 @@ func (a *App) choose() (*Target, error) {
 			t.complete(known.Current, known.Contexts[known.Current])
 		}
 	}
+
 	if len(t.Nodes) == 0 {
 		a.warnOfVariables(os.Environ())
 		if err := a.useLocalNode(t); err != nil {
 			return nil, fmt.Errorf("find this machine's node: %w; name a node with --context, --node or CAIRN_NODE", err)
 		}
 	}
-	if t.Explicit = len(t.Nodes) > 0; !t.Explicit {
+	t.Explicit = len(t.Nodes) > 0
+	if !t.Explicit {
 		t.Nodes = defaultNodes
 	}
 	return t, nil
@@ -194,22 +203,23 @@ func (a *App) HasTokenFile() bool {
 
 // GivenToken returns the token from --token or --token-file, or "" if neither is set.
 func (a *App) GivenToken() (string, error) {
-	switch file := a.Flags.TokenFile; {
-	case file == "":
+	file := a.Flags.TokenFile
+	if file == "" {
 		return a.Flags.Token, nil
-	case a.Flags.Token != "":
-		return "", &UsageError{path: "cairn", msg: "specify --token-file or --token, not both"}
-	default:
-		b, err := a.ReadBytes(file)
-		token := strings.TrimSpace(string(b))
-		if err == nil && token == "" {
-			err = fmt.Errorf("%s is empty", file)
-		}
-		if err != nil {
-			return "", fmt.Errorf("--token-file: %w", err)
-		}
-		return token, nil
 	}
+	if a.Flags.Token != "" {
+		return "", &UsageError{path: "cairn", msg: "specify --token-file or --token, not both"}
+	}
+
+	content, err := a.ReadBytes(file)
+	if err != nil {
+		return "", fmt.Errorf("--token-file: %w", err)
+	}
+	token := strings.TrimSpace(string(content))
+	if token == "" {
+		return "", fmt.Errorf("--token-file: %s is empty", file)
+	}
+	return token, nil
 }
 
 // ReadCA reads a CA certificate file, or returns nil if file is empty. origin names the flag or variable, for
@@ -239,18 +249,19 @@ func (t *Target) WithTLS(c client.Config) client.Config {
 }
 
 // NewClient returns a client for t without sending a request.
-func (a *App) NewClient(t *Target, c client.Config) (*client.Client, error) {
-	c.Nodes = t.Nodes
-	c.Token = t.Token
-	c.Fixed = a.Pin
+func (a *App) NewClient(t *Target, config client.Config) (*client.Client, error) {
+	config.Nodes = t.Nodes
+	config.Token = t.Token
+	config.Fixed = a.Pin
 	if t.Source != nil {
-		c.Token, c.TokenSource = "", t.Source
+		config.Token = ""
+		config.TokenSource = t.Source
 	}
-	made, err := client.New(t.WithTLS(c))
+	c, err := client.New(t.WithTLS(config))
 	if err != nil {
 		return nil, &UsageError{path: "cairn", msg: strings.TrimPrefix(err.Error(), "client: ")}
 	}
-	return made, nil
+	return c, nil
 }
 
 // defaultNodes lists a node's default address, followed by the addresses used by 'cairn dev' and scripts/cluster.sh.
@@ -259,6 +270,7 @@ var defaultNodes = []string{"http://127.0.0.1:7070", "http://127.0.0.1:7010", "h
 // warnOfVariables warns about environment variables that look like misspellings of CAIRN_NODE. It ignores other CAIRN
 // variables, which configure a node or are set by Kubernetes for a service named cairn.
 func (a *App) warnOfVariables(environment []string) {
+	// The variable poses as a subcommand, so that cobra's spelling suggestions apply to it.
 	known := &cobra.Command{SuggestionsMinimumDistance: 2}
 	known.AddCommand(&cobra.Command{Use: "CAIRN_NODE", Run: func(*cobra.Command, []string) {}})
 	for _, variable := range environment {
