@@ -99,49 +99,52 @@ func bench(a *cli.App, cmd *cobra.Command, f *benchFlags) error {
 		return err
 	}
 	ctx := cmd.Context()
-	c, s, err := a.Connect(ctx)
+	c, status, err := a.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	servers, err := f.servers(&s, a.Resolved)
+	servers, err := f.servers(&status, a.Resolved)
 	if err != nil {
 		return err
 	}
+
 	bar := cli.NewProgress(a.Stderr)
 	defer bar.Clear()
-	where := "leader " + s.Leader
+	where := "leader " + status.Leader
 	if f.spread {
 		where = "all members"
 	}
 	if a.Text() {
 		fmt.Fprintf(a.Stdout, "%s of %s; %d-byte data, %d streams, %g s each\n\n%s\n",
-			where, words.Counted(len(s.Members), "member"), f.size, f.streams, f.seconds, benchTitles)
+			where, words.Counted(len(status.Members), "member"), f.size, f.streams, f.seconds, benchTitles)
 	}
+
 	for _, l := range f.loads(cmd) {
 		bar.Show(fmt.Sprintf("%s × %d…", words.Counted(l.clients, "client"), l.batch))
 		var library *client.Client
 		if f.library {
 			library = c
 		}
-		r := f.measure(ctx, servers, library, l)
+		row := f.measure(ctx, servers, library, l)
 		bar.Clear()
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		switch {
-		case r.Requests > 0:
-		case r.err != nil:
-			return fmt.Errorf("no append succeeded: %w", r.err)
+		case row.Requests > 0:
+		case row.err != nil:
+			return fmt.Errorf("no append succeeded: %w", row.err)
 		default:
 			return fmt.Errorf("no append got a response within %g s; see 'cairn cluster status', or allow more --seconds", f.seconds)
 		}
-		if err := printBench(a, &r, bar); err != nil {
+
+		if err := printBench(a, &row, bar); err != nil {
 			return err
 		}
-		if s, err := c.Discover(ctx); err == nil { // the leader may have changed
-			if now, err := f.servers(&s, a.Resolved); err == nil {
-				servers = now
+		if status, err := c.Discover(ctx); err == nil { // the leader may have changed
+			if current, err := f.servers(&status, a.Resolved); err == nil {
+				servers = current
 			}
 		}
 	}
@@ -149,9 +152,9 @@ func bench(a *cli.App, cmd *cobra.Command, f *benchFlags) error {
 }
 
 // servers returns the nodes to send appends to: the leader and, with --spread, every other live member.
-func (f *benchFlags) servers(s *client.Cluster, t *cli.Target) ([]*measure.Server, error) {
+func (f *benchFlags) servers(status *client.Cluster, t *cli.Target) ([]*measure.Server, error) {
 	var servers []*measure.Server
-	for _, m := range s.Members {
+	for _, m := range status.Members {
 		if m.HTTP == "" { // skip a standby, or a server whose disk was lost
 			continue
 		}
@@ -159,9 +162,9 @@ func (f *benchFlags) servers(s *client.Cluster, t *cli.Target) ([]*measure.Serve
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", m.ID, err)
 		}
-		server.Log = s.Log // send the log ID, because from this host the address may reach another cluster
+		server.Log = status.Log // send the log ID, because from this host the address may reach another cluster
 		switch {
-		case m.ID == s.Leader:
+		case m.ID == status.Leader:
 			servers = slices.Insert(servers, 0, server)
 		case f.spread && m.Alive:
 			servers = append(servers, server)
@@ -196,10 +199,16 @@ func (f *benchFlags) measure(ctx context.Context, servers []*measure.Server, lib
 		return f.appender(servers[i%len(servers)], library, l.batch)
 	})
 	return BenchRow{
-		Clients: l.clients, Batch: l.batch, Seconds: f.seconds, Requests: got.Took.Count,
+		Clients:         l.clients,
+		Batch:           l.batch,
+		Seconds:         f.seconds,
+		Requests:        got.Took.Count,
 		EventsPerSecond: math.Round(float64(got.Took.Count*uint64(l.batch)) / f.seconds),
-		P50:             milliseconds(got.Took.Quantile(0.5)), P99: milliseconds(got.Took.Quantile(0.99)),
-		Max: milliseconds(got.Took.Max), Errors: got.Failed, err: got.Err,
+		P50:             milliseconds(got.Took.Quantile(0.5)),
+		P99:             milliseconds(got.Took.Quantile(0.99)),
+		Max:             milliseconds(got.Took.Max),
+		Errors:          got.Failed,
+		err:             got.Err,
 	}
 }
 
@@ -224,6 +233,7 @@ func (f *benchFlags) appender(server *measure.Server, library *client.Client, ba
 	return func(ctx context.Context) error { return r.send(ctx, nextStream()) }
 }
 
+// milliseconds converts d, rounding to two decimal places.
 func milliseconds(d time.Duration) float64 { return math.Round(float64(d)/1e4) / 100 }
 
 // The columns have fixed widths, so that each row can be printed as soon as it is measured.
@@ -233,10 +243,13 @@ func printBench(a *cli.App, r *BenchRow, bar *cli.Progress) error {
 	err := a.Print(r, "%7d  %5d  %10s  %9s  %9s  %9s  %9s  %6s\n", r.Clients, r.Batch,
 		words.Thousands(int(r.EventsPerSecond)), words.Thousands(int(float64(r.Requests)/r.Seconds)),
 		shortMilliseconds(r.P50), shortMilliseconds(r.P99), shortMilliseconds(r.Max), words.Thousands(r.Errors))
-	if err == nil && r.Errors > 0 && a.Text() {
+	if err != nil {
+		return err
+	}
+	if r.Errors > 0 && a.Text() {
 		bar.Printf("the last error: %s", words.OneLine(r.err.Error()))
 	}
-	return err
+	return nil
 }
 
 func shortMilliseconds(ms float64) string {

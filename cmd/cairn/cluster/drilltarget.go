@@ -22,8 +22,8 @@ func drillOptions(ctx context.Context, a *cli.App, f drillFlags) (o drill.Option
 	if err != nil {
 		return o, nil, err
 	}
-	t := a.Resolved
-	o = drill.Options{Client: t.WithTLS(client.Config{Nodes: t.Nodes, Token: t.Token, Fixed: a.Pin}), Rate: float64(f.rate)}
+	target := a.Resolved
+	o = drill.Options{Client: target.WithTLS(client.Config{Nodes: target.Nodes, Token: target.Token, Fixed: a.Pin}), Rate: float64(f.rate)}
 	o.Say = func(at time.Duration, sentence string) {
 		fmt.Fprintf(a.Stderr, "%6s  %s\n", drill.Clock(at.Seconds()), words.Printable(sentence))
 	}
@@ -32,7 +32,7 @@ func drillOptions(ctx context.Context, a *cli.App, f drillFlags) (o drill.Option
 		c.Close()
 		return o, nil, errors.New("the drill needs a reachable http:// or https:// address")
 	}
-	if !t.Explicit { // the other default addresses may belong to another cluster
+	if !target.Explicit { // the other default addresses may belong to another cluster
 		o.Client.Nodes = o.Addresses
 	}
 
@@ -52,8 +52,8 @@ func drillOptions(ctx context.Context, a *cli.App, f drillFlags) (o drill.Option
 }
 
 // drillAddresses returns the addresses that the user specified, plus those of reachable members.
-func drillAddresses(ctx context.Context, a *cli.App, config client.Config, status client.Cluster) (all []string) {
-	add := func(address string, named bool) {
+func drillAddresses(ctx context.Context, a *cli.App, config client.Config, status client.Cluster) (addresses []string) {
+	add := func(address string, isExplicit bool) {
 		if address == "" || strings.HasPrefix(address, "unix:") {
 			return
 		}
@@ -64,13 +64,14 @@ func drillAddresses(ctx context.Context, a *cli.App, config client.Config, statu
 		// As in the client library, a token configured for https:// addresses is never sent without TLS.
 		allowsPlain := slices.ContainsFunc(config.Nodes, func(n string) bool { return !strings.HasPrefix(n, "https://") })
 		isDowngrade := strings.HasPrefix(address, "http://") && !allowsPlain
-		if slices.Contains(all, address) {
+		if slices.Contains(addresses, address) {
 			return
 		}
-		if named || !isDowngrade && responds(ctx, config, address, status.Log) {
-			all = append(all, address)
+		if isExplicit || !isDowngrade && responds(ctx, config, address, status.Log) {
+			addresses = append(addresses, address)
 		}
 	}
+
 	if a.Resolved.Explicit || config.Fixed {
 		for _, address := range config.Nodes {
 			add(address, a.Resolved.Explicit)
@@ -78,10 +79,10 @@ func drillAddresses(ctx context.Context, a *cli.App, config client.Config, statu
 	}
 	if !config.Fixed {
 		for _, m := range status.Members {
-			add(m.HTTP, false)
+			add(m.HTTP, false /* isExplicit */)
 		}
 	}
-	return all
+	return addresses
 }
 
 // responds reports whether a node with the given log ID responds at address.

@@ -81,14 +81,14 @@ func prepare(a *cli.App, cmd *cobra.Command, requested *plan, f *prepareFlags) e
 	if err != nil {
 		return err
 	}
-	founding := p == nil
+	isNewCluster := p == nil
 	formerProxy := ""
 	switch {
-	case founding && (len(requested.Machines) == 0 || f.renew || f.change):
+	case isNewCluster && (len(requested.Machines) == 0 || f.renew || f.change):
 		return cli.Usagef(cmd, "there is no prepared cluster in %s: go to the directory that has it, or name the machines of a new one, such as db1 db2 db3", dir)
-	case founding && f.standby:
+	case isNewCluster && f.standby:
 		return cli.Usagef(cmd, "a standby joins a cluster: prepare the voters first, and then the standby with a second command")
-	case founding:
+	case isNewCluster:
 		p = requested
 		err = requested.found()
 	default:
@@ -104,12 +104,12 @@ func prepare(a *cli.App, cmd *cobra.Command, requested *plan, f *prepareFlags) e
 		return err
 	}
 	saved, hasContext := known.Contexts[f.name]
-	ours := dir.hasAuthority(saved.CA) || !founding && p.isAt(saved.Nodes) // matching by address covers users who supply their own CA
-	if hasContext && !ours && !slices.Contains(saved.Nodes, formerProxy) {
+	isOwnContext := dir.hasAuthority(saved.CA) || !isNewCluster && p.isAt(saved.Nodes) // matching by address covers users who supply their own CA
+	if hasContext && !isOwnContext && !slices.Contains(saved.Nodes, formerProxy) {
 		return cli.Usagef(cmd, "the context %s belongs to a cluster that is not in the folder %s here: go to the directory that has its folder, or choose another --name", f.name, dir)
 	}
 
-	if err := dir.writeShared(p, founding); err != nil {
+	if err := dir.writeShared(p, isNewCluster); err != nil {
 		return err
 	}
 	machines := requested.Machines
@@ -131,7 +131,8 @@ func prepare(a *cli.App, cmd *cobra.Command, requested *plan, f *prepareFlags) e
 		}
 	}
 
-	if err := cli.ChangeContexts(func(known *cli.Contexts) error { return dir.updateContext(known, p, requested.Machines, newProxy) }); err != nil {
+	update := func(known *cli.Contexts) error { return dir.updateContext(known, p, requested.Machines, newProxy) }
+	if err := cli.ChangeContexts(update); err != nil {
 		return err
 	}
 	text := done.describe(dir, p, machines, saved.Token != "")

@@ -163,13 +163,16 @@ func (p *plan) addSetting(setting string) error {
 	}
 	known := !strings.HasPrefix(name, "CAIRN_")
 	server.EachFlag(func(_, _, variable, _ string) { known = known || variable == name })
-	own := (&plan{Machines: make([]machine, 2), Archive: "any"}).settings(machine{Name: "any", Standby: true})
+	// A sample plan with every optional setting shows which variables this command generates.
+	sample := &plan{Machines: make([]machine, 2), Archive: "any"}
+	generated := sample.settings(machine{Name: "any", Standby: true})
+
 	switch {
 	case !variableName.MatchString(name):
 		return errors.New("expected NAME=VALUE or NAME, such as AWS_REGION=eu-west-1")
 	case !known:
 		return fmt.Errorf("a node has no setting %s; 'cairn serve --help' lists them", name)
-	case strings.Contains(own, "\n"+name+"="):
+	case strings.Contains(generated, "\n"+name+"="):
 		return fmt.Errorf("this command sets %s itself", name)
 	case name == "CAIRN_DATA":
 		return errors.New("the service can't write to another CAIRN_DATA without more steps: mount the disk at " + cli.ServiceData + ", or see deploy/README.md")
@@ -296,6 +299,7 @@ func (p *plan) settings(m machine) string {
 			text += name + "=" + shellWord(value) + "\n"
 		}
 	}
+
 	set("CAIRN_ID", m.id())
 	set("CAIRN_HTTP", net.JoinHostPort(m.host(), httpPort))
 	set("CAIRN_RAFT", net.JoinHostPort(m.host(), raftPort))
