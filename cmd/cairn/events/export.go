@@ -71,7 +71,8 @@ the events of those appends; review them before you import them.`,
 			if len(x.tags) > 0 {
 				x.filter.Query.Items = []event.QueryItem{{Tags: x.tags}}
 			}
-			switch x.filter.Stream = stream; {
+			x.filter.Stream = stream
+			switch {
 			case stream != "" && x.filter.StreamPrefix != "":
 				return cli.Usagef(cmd, "specify a stream or --prefix, not both")
 			case stream != "" && len(x.tags) > 0:
@@ -112,16 +113,18 @@ func (x *exporter) fromCluster(ctx context.Context) error {
 			return err
 		}
 	}
-	stored := client.ReadOptions{Raw: true} // export events as they were appended
-	listed, err := c.Types(ctx)             // unlike reading '$types', this needs no permission for that stream
+
+	options := client.ReadOptions{Raw: true} // export events as they were appended
+	types, err := c.Types(ctx)               // unlike reading '$types', this needs no permission for that stream
 	if err != nil {
 		return err
 	}
 	x.start(cluster.Log)
-	for _, t := range listed {
+	for _, t := range types {
 		x.types[t.Type] = true
 	}
 	x.head = x.bar.HeadOf(ctx, c)
+
 	if x.follows {
 		return x.follow(ctx, c, client.FollowOptions{
 			Filter: x.filter,
@@ -131,17 +134,20 @@ func (x *exporter) fromCluster(ctx context.Context) error {
 		})
 	}
 	if x.filter.Stream != "" {
-		return x.write(c.AllOfStream(ctx, x.filter.Stream, stored))
+		return x.write(c.AllOfStream(ctx, x.filter.Stream, options))
 	}
-	stored.After, stored.Log = x.after.Position, x.after.Log
-	return x.write(c.AllEvents(ctx, x.filter, stored))
+	options.After, options.Log = x.after.Position, x.after.Log
+	return x.write(c.AllEvents(ctx, x.filter, options))
 }
 
 // follow subscribes to events and writes them. Output is buffered while catching up, and flushed after each event once
 // live.
 func (x *exporter) follow(ctx context.Context, c *client.Client, o client.FollowOptions) error {
 	var flushErr error
-	o.CaughtUp = func(uint64) { x.live, flushErr = true, x.w.Flush() }
+	o.CaughtUp = func(uint64) {
+		flushErr = x.w.Flush()
+		x.live = true
+	}
 	o.Interrupted = func(err error) {
 		if ctx.Err() == nil {
 			x.bar.Printf("lost the connection (%s), trying again", words.OneLine(cli.LastLine(err)))
@@ -172,6 +178,7 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 		}
 		err = cmp.Or(log.Close(), err) // a silent error must not hide that temporary files remain
 	}()
+
 	x.start(log.LogID)
 	if x.undecided {
 		if err := x.writeUndecided(log.UndecidedEvents()); err != nil {
@@ -179,6 +186,7 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 		}
 		return x.reportLoss(log)
 	}
+
 	err = release.EachSchema(log.Events(event.Filter{Stream: event.StreamTypes}), func(s *event.SchemaRegistered) error {
 		x.types[s.Type] = true
 		return nil
@@ -186,6 +194,7 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	found := false
 	x.head = log.Position + log.Remnants
 	err = x.write(func(yield func(event.Event, error) bool) {
@@ -202,6 +211,7 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if err := x.reportLoss(log); err != nil {
 		return err
 	}
@@ -266,8 +276,10 @@ type exporter struct {
 
 // start prepares the export of a log.
 func (x *exporter) start(log string) {
-	x.log, x.types = log, map[string]bool{}
-	x.bar, x.w = cli.NewProgress(x.a.Stderr), bufio.NewWriterSize(x.a.Stdout, 64<<10)
+	x.log = log
+	x.types = map[string]bool{}
+	x.bar = cli.NewProgress(x.a.Stderr)
+	x.w = bufio.NewWriterSize(x.a.Stdout, 64<<10)
 	x.bar.Shown = x.bar.Shown && !cli.IsTerminal(x.a.Stdout)
 }
 
@@ -304,27 +316,29 @@ func (x *exporter) encode(buf []byte, e *event.Event, origin cli.Position) ([]by
 func (x *exporter) write(events iter.Seq2[event.Event, error]) error {
 	defer x.bar.Clear()
 	var buf []byte
-	n, warned := 0, false
+	exported := 0
+	warned := false
 	last := cli.Position{Log: x.log}
 	for e, err := range events {
 		if x.full && !warned && event.IsDeletion(&e) {
 			warned = true
 			x.bar.Printf("the log has deleted events, which are not exported; rows rebuilt from this export will not count them")
 		}
-		isWanted := !event.IsSystem(e.Stream) || x.full && backup.IsSchema(&e)
-		if err == nil && (!isWanted || e.Position <= x.after.Position) {
-			continue
-		}
 		if err != nil {
-			if ferr := x.w.Flush(); ferr != nil || n == 0 {
-				return cmp.Or(ferr, err)
+			if flushErr := x.w.Flush(); flushErr != nil || exported == 0 {
+				return cmp.Or(flushErr, err)
 			}
 			return &cli.PartialError{
-				Done: "export ended after " + words.Counted(n, "event"),
+				Done: "export ended after " + words.Counted(exported, "event"),
 				Err:  err,
 				Next: fmt.Sprintf("continue with --after %s, and append the output to this one", last),
 			}
 		}
+		isWanted := !event.IsSystem(e.Stream) || x.full && backup.IsSchema(&e)
+		if !isWanted || e.Position <= x.after.Position {
+			continue
+		}
+
 		last.Position = e.Position
 		if buf, err = x.encode(buf[:0], &e, last); err != nil {
 			return err
@@ -337,11 +351,17 @@ func (x *exporter) write(events iter.Seq2[event.Event, error]) error {
 				return err
 			}
 		}
-		n++
-		x.bar.Report(cli.ProgressState{Progress: offline.Progress{Done: uint64(n), Unit: "events"}, Fraction: cli.FractionOf(e.Position-x.after.Position, x.head-min(x.after.Position, x.head))})
+
+		exported++
+		scanned := e.Position - x.after.Position
+		total := x.head - min(x.after.Position, x.head)
+		x.bar.Report(cli.ProgressState{
+			Progress: offline.Progress{Done: uint64(exported), Unit: "events"},
+			Fraction: cli.FractionOf(scanned, total),
+		})
 	}
 	if x.bar.Shown {
-		x.bar.Printf("%s exported", words.Counted(n, "event"))
+		x.bar.Printf("%s exported", words.Counted(exported, "event"))
 	}
 	return x.w.Flush()
 }

@@ -46,18 +46,23 @@ func find(a *cli.App, cmd *cobra.Command, text string, filters *filterFlags, lim
 	if filter.Query.IsZero() && !strings.HasPrefix(filter.StreamPrefix, "$") && !strings.HasPrefix(filter.Category, "$") {
 		filter.Query.Items = []event.QueryItem{{}} // an empty query item matches all events except system events
 	}
+
 	ctx := cmd.Context()
 	c, _, err := a.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	w, bar := a.NewEventWriter(false, "DATA"), cli.NewProgress(a.Stderr)
+
+	w := a.NewEventWriter(false, "DATA")
+	bar := cli.NewProgress(a.Stderr)
 	defer bar.Clear()
-	return cli.AddAll(w.Table, searched(ctx, c, filter, text, limit, func(p offline.Progress) {
+	report := func(p offline.Progress) {
 		_ = w.Flush() // show the matches so far; the final flush reports any write error
 		bar.Stage(p)
-	}), func(e event.Event) {
+	}
+	matches := searched(ctx, c, filter, text, limit, report)
+	return cli.AddAll(w.Table, matches, func(e event.Event) {
 		bar.Clear()
 		w.Write(e)
 	})

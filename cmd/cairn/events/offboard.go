@@ -86,11 +86,13 @@ func (o *offboarding) run(ctx context.Context, a *cli.App) error {
 	if !agreed {
 		return err
 	}
+
 	done := offboarded{Revoked: plan.Revoked, Kept: plan.Kept}
 	err = toRemove(ctx, a, func(ctx context.Context, c *client.Client) error { return o.remove(ctx, c, &done) })
 	if err != nil {
 		return &cli.PartialError{Done: "the tenant may be only partly removed", Err: err, Next: "run the same command again"}
 	}
+
 	text := "revoked " + words.Counted(len(done.Revoked), "token") + "\n"
 	if e := done.Erasure; e != nil {
 		text += erasedText(e, false) + "to see when they are gone from all files: cairn erase --status " + words.Printable(e.ID) + "\n"
@@ -107,14 +109,17 @@ func (o *offboarding) plan(ctx context.Context, c *client.Client) (p offboardPla
 	if err != nil && !p.Unchecked {
 		return p, err
 	}
+
 	for _, t := range tokens {
-		switch some, all := rightsWithin(&t.Rights, prefix); {
+		some, all := rightsWithin(&t.Rights, prefix)
+		switch {
 		case all:
 			p.Revoked = append(p.Revoked, t.Name)
 		case some:
 			p.Kept = append(p.Kept, t.Name)
 		}
 	}
+
 	if p.Erasure, err = c.PlanErasure(ctx, o.erasure); err != nil {
 		return p, err
 	}
@@ -149,6 +154,7 @@ func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboa
 			return fmt.Errorf("revoke %s: %w", name, err)
 		}
 	}
+
 	erasure, err := c.Erase(ctx, o.erasure)
 	if err == nil {
 		done.Erasure = &erasure
@@ -158,11 +164,15 @@ func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboa
 	if done.Deletion, err = c.DeleteStreams(ctx, o.erasure.StreamPrefix, client.DeleteStreamsOptions{By: o.erasure.By}); err != nil {
 		return err
 	}
-	left, err := c.PlanErasure(ctx, o.erasure)
-	if err == nil && left.Events > 0 {
-		return fmt.Errorf("another client wrote %s in the meantime, so stop it first", words.Plural(left.Events, "event or timer", "events or timers"))
+
+	remaining, err := c.PlanErasure(ctx, o.erasure)
+	if err != nil {
+		return err
 	}
-	return err
+	if remaining.Events > 0 {
+		return fmt.Errorf("another client wrote %s in the meantime, so stop it first", words.Plural(remaining.Events, "event or timer", "events or timers"))
+	}
+	return nil
 }
 
 // printOffboardPlan prints a plan. It always requires a confirmation, because the tenant's events may still be arriving.

@@ -131,12 +131,14 @@ func (f *readFlags) events(ctx context.Context, c *client.Client, stream string,
 	case f.id != "":
 		return func(yield func(event.Event, error) bool) { yield(c.EventByID(ctx, stream, f.id, o)) }
 	case stream != "":
-		o.From, o.Log = f.from.Position, f.from.Log
+		o.From = f.from.Position
+		o.Log = f.from.Log
 		filter.Stream = stream
 		return fromVersion(ctx, c, filter, o)
 	}
 	if f.from.Position > 0 {
-		o.After, o.Log = f.from.Position-1, f.from.Log
+		o.After = f.from.Position - 1
+		o.Log = f.from.Log
 	}
 	return c.AllEvents(ctx, filter, o)
 }

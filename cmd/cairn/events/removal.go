@@ -16,20 +16,21 @@ const removalTime = 10 * time.Minute
 
 // toRemove calls f, which performs an erasure or deletion. If f outlasts --timeout and the cluster has a leader,
 // toRemove prints a notice and keeps waiting for up to removalTime.
-func toRemove(all context.Context, a *cli.App, f func(context.Context, *client.Client) error) error {
-	return a.WithClientFor(all, max(removalTime, a.Timeout), func(ctx context.Context, c *client.Client) error {
-		ctx, end := context.WithCancel(ctx)
-		defer end()
-		waits := time.AfterFunc(a.Timeout, func() {
+func toRemove(parent context.Context, a *cli.App, f func(context.Context, *client.Client) error) error {
+	return a.WithClientFor(parent, max(removalTime, a.Timeout), func(ctx context.Context, c *client.Client) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		notice := time.AfterFunc(a.Timeout, func() {
 			if s, err := c.Discover(ctx); err != nil || s.Leader == "" { // without a reachable leader the removal cannot progress
-				end()
+				cancel()
 				return
 			}
 			fmt.Fprintln(a.Stderr, "cairn: still waiting for the outcome; if you interrupt this command, run it again later")
 		})
-		defer waits.Stop()
+		defer notice.Stop()
+
 		err := f(ctx, c)
-		if ctx.Err() != nil && all.Err() == nil {
+		if ctx.Err() != nil && parent.Err() == nil {
 			err = errors.Join(context.DeadlineExceeded, err)
 		}
 		return err

@@ -60,26 +60,29 @@ func tail(a *cli.App, cmd *cobra.Command, args []string, f *tailFlags) error {
 	if err != nil {
 		return err
 	}
-	starts := cli.CountChanged(cmd, "now", "after", "from-start")
-	if starts > 1 {
+	startFlags := cli.CountChanged(cmd, "now", "after", "from-start")
+	if startFlags > 1 {
 		return cli.Usagef(cmd, "specify only one of --now, --after and --from-start")
 	}
+
 	ctx := cmd.Context()
 	c, cluster, err := a.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+
 	if f.after.Log == "" { // without a log ID, the server would wait for a mistyped position past the end
 		f.after.Log = cluster.Log
 	}
 	filter.Stream = stream
 	o := client.FollowOptions{Filter: filter, After: f.after.Position, Log: f.after.Log, Raw: f.raw}
-	if starts == 0 || f.now {
+	if startFlags == 0 || f.now {
 		if o.After, o.Log, err = c.Position(ctx); err != nil {
 			return err
 		}
 	}
+
 	err = follow(ctx, a, c, o, a.NewEventWriter(stream != "", "DATA"), f.limit)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil // Ctrl-C is the normal way to stop tailing
@@ -90,7 +93,8 @@ func tail(a *cli.App, cmd *cobra.Command, args []string, f *tailFlags) error {
 // follow subscribes to events and prints them. Output is buffered while catching up, and flushed after each event once
 // live.
 func follow(ctx context.Context, a *cli.App, c *client.Client, o client.FollowOptions, w *cli.EventWriter, limit int) error {
-	live, lost := false, false
+	live := false // the subscription has caught up at least once
+	lost := false // the connection has broken since it last caught up
 	logf := func(format string, args ...any) { fmt.Fprintf(a.Stderr, "cairn: "+format+"\n", args...) }
 	var flushErr error
 	o.CaughtUp = func(position uint64) {
@@ -101,7 +105,8 @@ func follow(ctx context.Context, a *cli.App, c *client.Client, o client.FollowOp
 		if lost {
 			logf("reconnected")
 		}
-		live, lost = true, false
+		live = true
+		lost = false
 	}
 	o.Interrupted = func(err error) {
 		flushErr = errors.Join(flushErr, w.Flush())
@@ -110,8 +115,9 @@ func follow(ctx context.Context, a *cli.App, c *client.Client, o client.FollowOp
 		}
 		lost = true
 	}
+
 	defer func() { _ = w.Flush() }()
-	n := 0
+	printed := 0
 	for e, err := range c.Follow(ctx, o) {
 		if err == nil {
 			w.Write(e)
@@ -123,8 +129,8 @@ func follow(ctx context.Context, a *cli.App, c *client.Client, o client.FollowOp
 		if err = errors.Join(flushErr, err); err != nil {
 			return err
 		}
-		n++
-		if n == limit {
+		printed++
+		if printed == limit {
 			break
 		}
 	}
