@@ -61,7 +61,8 @@ func fingerprint(e *event.Event) int {
 		parts = append(parts, string(payload))
 	}
 	sum := keyOf(parts...)
-	return max(int(binary.LittleEndian.Uint32(sum[:])>>1), stateDeleted+1)
+	hash := int(binary.LittleEndian.Uint32(sum[:]) >> 1) // 31 bits fit an int on every platform
+	return max(hash, stateDeleted+1)
 }
 
 // events yields the application events of a stream, or of the whole log if stream is empty.
@@ -118,7 +119,8 @@ func (u *catchUp) load() error {
 // state returns the state or the fingerprint of an event.
 func (u *catchUp) state(stream, id string) (int, error) {
 	if u.byStream && u.index.add(keyOf("read", stream), 1) == 0 {
-		switch err := u.indexEvents(stream); {
+		err := u.indexEvents(stream)
+		switch {
 		case cli.IsForbidden(err):
 			u.index.set(keyOf("forbidden", stream), 1)
 		case err != nil:
@@ -136,6 +138,8 @@ func (u *catchUp) state(stream, id string) (int, error) {
 	if len(id) > event.MaxID || u.seesDeletions && u.index.get(keyOf("deleted", stream)) == 0 {
 		return stateMissing, nil
 	}
+
+	// The scan cannot see deleted events, so only a lookup distinguishes them from new ones.
 	_, err := u.c.EventByID(u.ctx, stream, id, client.ReadOptions{Raw: true})
 	switch {
 	case wasDeleted(err):

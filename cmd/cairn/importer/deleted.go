@@ -46,7 +46,8 @@ func (u *unseenEvents) inDoubt(ctx context.Context, c *client.Client) (n int, ex
 	}
 	err = eachDeletion(ctx, c, func(s event.DeletedStream) {
 		if events := u.byStream[s.Stream]; events > 0 {
-			n, example = n+events, s.Stream
+			n += events
+			example = s.Stream
 			delete(u.byStream, s.Stream)
 		}
 	})

@@ -23,17 +23,20 @@ func sourceTime(e *event.Event) string {
 }
 
 // noteChange reports how a record differs from the event that an earlier import made of it.
-func (u *catchUp) noteChange(p *parsed, there *event.Event) {
-	before, now := *there, p.event
+func (u *catchUp) noteChange(p *parsed, stored *event.Event) {
+	imported := *stored
+	incoming := p.event
+	// Give both copies all of the store's flags, and then the same tags, to find out which part differs.
 	for _, name := range u.flags.store().flags {
-		addMeta(&before, name, "true")
-		addMeta(&now, name, "true")
+		addMeta(&imported, name, "true")
+		addMeta(&incoming, name, "true")
 	}
-	onlyFlags := event.SameContent(&before, &now)
-	switch now.Tags = before.Tags; {
-	case now.Erased || !event.SameContent(&before, &now):
+	onlyFlags := event.SameContent(&imported, &incoming)
+	incoming.Tags = imported.Tags
+	switch {
+	case incoming.Erased || !event.SameContent(&imported, &incoming):
 		p.note("warning: %s changed or redacted since the import: %s")
-		u.erasures = append(u.erasures, eraseCommand(there))
+		u.erasures = append(u.erasures, eraseCommand(stored))
 	case onlyFlags:
 		p.note("warning: %s archived or marked as skipped since the import: %s. The log has these events without the mark")
 	default:
@@ -50,7 +53,7 @@ func (u *catchUp) removals() (commands []string, err error) {
 	if !u.byStream {
 		u.streams = []string{""}
 	}
-	through := make(map[string]uint64) // the last version to delete in each stream
+	deleteThrough := make(map[string]uint64) // the last version to delete in each stream
 	for _, stream := range u.streams {
 		for e, err := range u.events(stream) {
 			if err != nil {
@@ -66,16 +69,18 @@ func (u *catchUp) removals() (commands []string, err error) {
 			case u.index.get(keyOf("begun", e.Stream)) > 0: // a deletion removes only the oldest events
 				commands = append(commands, eraseCommand(&e))
 			default:
-				through[e.Stream] = e.Version
+				deleteThrough[e.Stream] = e.Version
 			}
 		}
 	}
-	for _, stream := range slices.Sorted(maps.Keys(through)) {
-		before := ""
+
+	for _, stream := range slices.Sorted(maps.Keys(deleteThrough)) {
+		beforeFlag := ""
 		if u.index.get(keyOf("begun", stream))+u.index.get(keyOf("sent", stream)) > 0 {
-			before = fmt.Sprintf("--before %d ", through[stream]+1)
+			beforeFlag = fmt.Sprintf("--before %d ", deleteThrough[stream]+1)
 		}
-		commands = append(commands, fmt.Sprintf("cairn delete %s-- '%s'", before, strings.ReplaceAll(stream, "'", `'\''`)))
+		escaped := strings.ReplaceAll(stream, "'", `'\''`)
+		commands = append(commands, fmt.Sprintf("cairn delete %s-- '%s'", beforeFlag, escaped))
 	}
 	return commands, u.index.err
 }

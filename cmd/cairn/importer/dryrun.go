@@ -22,7 +22,10 @@ type dryRun struct {
 	c          *client.Client // nil until connected, or if no node responds
 	askErr     error          // error that prevented the comparison with the log
 
-	events, last, conflicts, withoutID int
+	events    int // valid events read
+	last      int // line of the last valid event
+	conflicts int // events that the log would reject
+	withoutID int // events whose ID the importer generated
 }
 
 // try performs a dry run: it prints the first events and validates the rest. From stdin, which may be endless, it reads
@@ -118,7 +121,7 @@ func (t *dryRun) ask(ctx context.Context) {
 }
 
 func (t *dryRun) summary() {
-	s := &t.comparison
+	compared := &t.comparison
 	say := t.file.flags.printf
 	if t.conflicts > maxNamed {
 		say("%s more would be rejected in the same way", words.Counted(t.conflicts-maxNamed, "line"))
@@ -128,22 +131,23 @@ func (t *dryRun) summary() {
 		say("warning: %s no id. Such events count as new, and each import appends them again. With --map, rows are recognized",
 			words.Plural(t.withoutID, "event has", "events have"))
 	}
-	what := fmt.Sprintf("%s up to line %d", words.Counted(t.events, "event"), max(t.last, t.lastFailed))
+
+	extent := fmt.Sprintf("%s up to line %d", words.Counted(t.events, "event"), max(t.last, t.lastFailed))
 	switch {
 	case t.file.flags.Data != "":
-		say("%s; nothing was appended", what)
+		say("%s; nothing was appended", extent)
 	case t.askErr != nil:
-		say("%s; nothing was appended. They could not be compared with the log: %s", what, explain(t.askErr))
+		say("%s; nothing was appended. They could not be compared with the log: %s", extent, explain(t.askErr))
 	default:
-		parts := []string{words.Thousands(s.news) + " new", words.Thousands(s.known) + " in the log already"}
-		if s.erased > 0 {
-			parts = append(parts, words.Thousands(s.erased)+" erased (--erased-anew appends them again)")
+		parts := []string{words.Thousands(compared.news) + " new", words.Thousands(compared.known) + " in the log already"}
+		if compared.erased > 0 {
+			parts = append(parts, words.Thousands(compared.erased)+" erased (--erased-anew appends them again)")
 		}
 		if t.conflicts > 0 {
 			parts = append(parts, words.Thousands(t.conflicts)+" rejected, because another event has the id")
 		}
-		say("%s: %s; nothing was appended", what, strings.Join(parts, ", "))
-		allAreNew := s.news == t.events && s.news > 0
+		say("%s: %s; nothing was appended", extent, strings.Join(parts, ", "))
+		allAreNew := compared.news == t.events && compared.news > 0
 		if m := t.file.flags.Table.mapping; m != nil && m.commonTag() == "" && allAreNew {
 			say("with a tag for all events, such as --map tag=import:orders, 'cairn erase --tag' can later erase the imported data")
 		}

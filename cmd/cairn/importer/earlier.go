@@ -86,6 +86,7 @@ func (s *earlierImports) read(ctx context.Context, c *client.Client, im *importe
 	if err != nil || s.rows == 0 {
 		return err
 	}
+
 	err = s.readLog(ctx, c)
 	if cli.IsForbidden(err) {
 		s.flags.printf("the token may not read the streams, so rows of earlier imports are recognized only if their formatting is unchanged")
@@ -116,12 +117,12 @@ func (s *earlierImports) addRow(e *event.Event) {
 // read them all, it falls back to reading the file's streams one by one.
 func (s *earlierImports) readLog(ctx context.Context, c *client.Client) error {
 	isListed := len(s.streams) < maxListedStreams
-	left := ScanLimit(s.rows)
+	budget := ScanLimit(s.rows)
 	scannedTo := uint64(0)
 	isWhole := true
 	for e, err := range c.AllEvents(ctx, event.Filter{StreamPrefix: s.prefix}, client.ReadOptions{Raw: true}) {
-		left--
-		if isListed && (left < 0 || cli.IsForbidden(err)) {
+		budget--
+		if isListed && (budget < 0 || cli.IsForbidden(err)) {
 			isWhole = false
 			break
 		}
@@ -149,8 +150,8 @@ func (s *earlierImports) readLog(ctx context.Context, c *client.Client) error {
 }
 
 func (s *earlierImports) addEvent(e *event.Event) {
-	first, _, _ := strings.Cut(e.ID, "~")
-	if id, err := uuid.Parse(first); err != nil || id.Version() != rowIDVersion {
+	baseID, _, _ := strings.Cut(e.ID, "~")
+	if id, err := uuid.Parse(baseID); err != nil || id.Version() != rowIDVersion {
 		return
 	}
 	if key := idKey(e.Stream, e.ID); s.counts.get(key) > 0 {
@@ -166,11 +167,11 @@ func (s *earlierImports) addEvent(e *event.Event) {
 		s.counts.add(erasedKey(e), 1)
 		return
 	}
-	c := contentOf(e)
-	shape := slices.DeleteFunc(c.names(), func(name string) bool { return !s.fields[name] })
-	s.counts.add(c.sameKey(), 1)
-	s.counts.add(c.alikeKey(shape), 1)
-	if key, ok := c.figuresKey(); ok {
+	content := contentOf(e)
+	shape := slices.DeleteFunc(content.names(), func(name string) bool { return !s.fields[name] })
+	s.counts.add(content.sameKey(), 1)
+	s.counts.add(content.alikeKey(shape), 1)
+	if key, ok := content.figuresKey(); ok {
 		s.counts.add(key, 1)
 	}
 	isSameShape := func(other []string) bool { return slices.Equal(other, shape) }
@@ -186,12 +187,13 @@ func (s *earlierImports) recognize(p *parsed) error {
 	if s.spare == 0 || s.counts.get(idKey(e.Stream, e.ID)) == idInBoth {
 		return s.counts.err
 	}
-	c := contentOf(e)
+	content := contentOf(e)
+	// take consumes one spare event with the key, and reports whether there was one.
 	take := func(key countKey) bool { return s.counts.add(key, -1) > 0 }
-	isSame := take(c.sameKey())
-	isAlike := take(c.alikeKey(c.names()))
-	isAlike = isSame || isAlike || slices.ContainsFunc(s.shapes, func(shape []string) bool { return take(c.alikeKey(shape)) })
-	figures, hasFigures := c.figuresKey()
+	isSame := take(content.sameKey())
+	isAlike := take(content.alikeKey(content.names()))
+	isAlike = isSame || isAlike || slices.ContainsFunc(s.shapes, func(shape []string) bool { return take(content.alikeKey(shape)) })
+	figures, hasFigures := content.figuresKey()
 	isReworded := hasFigures && take(figures)
 
 	var list *lineList

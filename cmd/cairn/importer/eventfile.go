@@ -64,8 +64,9 @@ func openEvents(text *bufio.Reader, table *TableOptions) eventFile {
 
 	lines := &lineReader{r: text}
 	first, err := lines.next()
-	if name := separatorLine.FindSubmatch(lines.raw); err == nil && name != nil {
-		if separator, err := sheet.ParseSeparator(string(name[1])); err == nil && table.Separator == 0 {
+	hint := separatorLine.FindSubmatch(lines.raw)
+	if err == nil && hint != nil {
+		if separator, err := sheet.ParseSeparator(string(hint[1])); err == nil && table.Separator == 0 {
 			own := *table // the separator applies only to this file
 			own.Separator = separator
 			table = &own
@@ -206,29 +207,29 @@ func parseEvent(line []byte) (event.Event, cli.Position, error) {
 	return e, cli.Position{}, err
 }
 
-// openDocuments reads concatenated JSON objects or arrays of objects. If first is set, it reads only the first array.
-func openDocuments(r io.Reader, line int, first bool, m *mapping) eventFile {
-	text := &lineCounter{r: r}
-	dec := jsontext.NewDecoder(text, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)) // parseLine reports them
-	text.dec = dec
+// openDocuments reads concatenated JSON objects or arrays of objects.
+func openDocuments(r io.Reader, line int, onlyFirstArray bool, m *mapping) eventFile {
+	counter := &lineCounter{r: r}
+	dec := jsontext.NewDecoder(counter, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)) // parseLine reports them
+	counter.dec = dec
 	return func() parsed {
 		for {
 			kind := dec.PeekKind()
 			if kind == '[' && dec.StackDepth() == 0 || kind == ']' {
 				if _, err := dec.ReadToken(); err != nil {
-					return text.broken(line, err)
+					return counter.broken(line, err)
 				}
-				if kind == ']' && first {
+				if kind == ']' && onlyFirstArray {
 					return ended(line, io.EOF)
 				}
 				continue
 			}
 			value, err := dec.ReadValue()
 			if err != nil {
-				return text.broken(line, err)
+				return counter.broken(line, err)
 			}
-			at := line + text.passed(dec.InputOffset()-int64(len(value)))
-			return parseLine(at, value.Clone(), m) // the decoder reuses its buffer
+			valueLine := line + counter.passed(dec.InputOffset()-int64(len(value)))
+			return parseLine(valueLine, value.Clone(), m) // the decoder reuses its buffer
 		}
 	}
 }
@@ -258,7 +259,8 @@ func (c *lineCounter) Read(b []byte) (int, error) {
 
 // broken returns a fatal error at the value that the decoder cannot parse. first is the line on which the decoder started.
 func (c *lineCounter) broken(first int, err error) parsed {
-	begin, unread := c.dec.InputOffset(), c.dec.UnreadBuffer()
+	begin := c.dec.InputOffset()
+	unread := c.dec.UnreadBuffer()
 	if value := bytes.TrimLeft(unread, ", \t\r\n"); len(value) > 0 {
 		begin += int64(len(unread) - len(value))
 	}
@@ -268,9 +270,9 @@ func (c *lineCounter) broken(first int, err error) parsed {
 		return ended(line, err)
 	}
 	err = textfile.SyntaxFault(syntax)
-	at := first + c.passed(syntax.ByteOffset)
-	if at > line && !errors.Is(syntax, io.ErrUnexpectedEOF) {
-		err = fmt.Errorf("%w, in line %d", err, at)
+	errorLine := first + c.passed(syntax.ByteOffset)
+	if errorLine > line && !errors.Is(syntax, io.ErrUnexpectedEOF) {
+		err = fmt.Errorf("%w, in line %d", err, errorLine)
 	}
 	return ended(line, err)
 }

@@ -56,7 +56,7 @@ func (s *existingEvents) find(ctx context.Context, e *event.Event, at cli.Positi
 		return stored, nil
 	}
 
-	if may, err := s.mayHaveAssigned(ctx, e); err != nil || !may {
+	if needsLookup, err := s.mayHaveAssigned(ctx, e); err != nil || !needsLookup {
 		return nil, err
 	}
 	found, err := s.byID(ctx, e)
@@ -90,7 +90,8 @@ func (s *existingEvents) mayHaveAssigned(ctx context.Context, e *event.Event) (b
 	if s.recognizesAll {
 		return false, nil
 	}
-	if time.Unix(id.Time().UnixTime()).Before(s.created.Add(-maxClockDifference)) {
+	generated := time.Unix(id.Time().UnixTime())
+	if generated.Before(s.created.Add(-maxClockDifference)) {
 		return false, nil
 	}
 

@@ -28,10 +28,10 @@ func (p *parsed) cutHistory(text jsontext.Value) (jsontext.Value, error) {
 	if !bytes.Contains(text, []byte(`"time"`)) || !isObject(text) {
 		return text, nil
 	}
-	all, err := jsonparts.Of(text)
-	isExport := slices.ContainsFunc(all, func(f jsonparts.Part) bool { return f.Name == "origin" })
+	fields, err := jsonparts.Of(text)
+	isExport := slices.ContainsFunc(fields, func(f jsonparts.Part) bool { return f.Name == "origin" })
 	var others object
-	for _, f := range all {
+	for _, f := range fields {
 		switch {
 		case f.Name == "time":
 			var moment []byte
@@ -40,8 +40,8 @@ func (p *parsed) cutHistory(text jsontext.Value) (jsontext.Value, error) {
 			}
 		case isExport && f.Name == "version":
 			p.version, err = strconv.Atoi(string(f.Value))
-		case isExport && (f.Name == "position" || f.Name == "by"):
-		case f.Name == "position":
+		case isExport && (f.Name == "position" || f.Name == "by"): // dropped
+		case f.Name == "position": // the format that reads return
 			return text, nil
 		default:
 			others.add(f.Name, f.Value)
@@ -58,8 +58,8 @@ func (p *parsed) cutHistory(text jsontext.Value) (jsontext.Value, error) {
 func addMeta(e *event.Event, name, text string) {
 	var meta object
 	value := cli.AppendQuoted(nil, text)
-	all, _ := jsonparts.Of(e.Meta) // the metadata are empty or a valid object
-	for _, f := range all {
+	fields, _ := jsonparts.Of(e.Meta) // the metadata are empty or a valid object
+	for _, f := range fields {
 		if f.Name == name {
 			if !bytes.Equal(f.Value, value) {
 				addMeta(e, "_"+name, text)
@@ -77,11 +77,11 @@ func addMeta(e *event.Event, name, text string) {
 // withoutOriginalTime returns a stored event without the metadata field that fitNewLog may have added. An event from a
 // file, which has no position, is returned unchanged.
 func withoutOriginalTime(e event.Event) *event.Event {
-	all, _ := jsonparts.Of(e.Meta) // the metadata are empty or a valid object
-	last := len(all) - 1
-	if e.Position > 0 && last >= 0 && all[last].Name == originalTime {
+	fields, _ := jsonparts.Of(e.Meta) // the metadata are empty or a valid object
+	last := len(fields) - 1
+	if e.Position > 0 && last >= 0 && fields[last].Name == originalTime {
 		var meta object
-		for _, f := range all[:last] {
+		for _, f := range fields[:last] {
 			meta.add(f.Name, f.Value)
 		}
 		e.Meta = nil

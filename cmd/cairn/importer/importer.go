@@ -64,7 +64,7 @@ func importFiles(ctx context.Context, a *cli.App, names []string, o *Options) er
 		if cli.IsTerminal(a.Stdin) {
 			return usagef("specify a file, or pass events on stdin, one JSON object per line")
 		}
-		return im.one(ctx, a.Stdin, nil, true)
+		return im.one(ctx, a.Stdin, nil, true /* stdin */)
 	}
 
 	file, err := os.Open(names[0])
@@ -77,7 +77,7 @@ func importFiles(ctx context.Context, a *cli.App, names []string, o *Options) er
 		im.size = info.Size()
 		regular = file
 	}
-	return im.one(ctx, file, regular, false)
+	return im.one(ctx, file, regular, false /* stdin */)
 }
 
 // one imports a single file from in. regular is the same file if it is seekable, and nil otherwise.

@@ -22,14 +22,21 @@ import (
 // kurrent reads the entries of KurrentDB's HTTP feed of $all. Unlike a read of one stream, that feed ignores deletions
 // and retention rules, and even a scavenge leaves each stream's last event in it.
 var kurrent = &store{
-	maps:    []string{"stream={streamId}", "type={eventType}", "id={eventId}", "time={updated}", "data={data}", "meta={metaData}"},
-	version: "eventNumber", correlation: "metaData.$correlationId", causation: "metaData.$causationId", quotesData: true,
-	tenant: "tenant_id", noTenant: marten.noTenant,
-	order: "dump the feed oldest first, without overlapping pages. If the store itself repeats the number, correct eventNumber or remove the line",
-	check: checkKurrent, finish: finishKurrent, survey: surveyKurrent, hides: kurrentHides,
+	maps:        []string{"stream={streamId}", "type={eventType}", "id={eventId}", "time={updated}", "data={data}", "meta={metaData}"},
+	version:     "eventNumber",
+	correlation: "metaData.$correlationId",
+	causation:   "metaData.$causationId",
+	quotesData:  true,
+	tenant:      "tenant_id",
+	noTenant:    marten.noTenant,
+	order:       "dump the feed oldest first, without overlapping pages. If the store itself repeats the number, correct eventNumber or remove the line",
+	check:       checkKurrent,
+	finish:      finishKurrent,
+	survey:      surveyKurrent,
+	hides:       kurrentHides,
 }
 
-// softDeleted is the value of $tb that deletes a stream until its next append.
+// softDeleted is the value of $tb ("truncate before") that deletes a stream until its next append.
 const softDeleted = math.MaxInt
 
 // listedIn returns the stream that contains an entry. The other fields of a resolved link describe its target.
@@ -70,7 +77,9 @@ func finishKurrent(p *parsed, _ tenant) (err error) {
 	case value == nil || strings.ContainsRune(text, utf8.RuneError):
 		return errors.New(`it has no JSON data. Read the feed with embed=body, and add the bytes of other events as "dataBase64" ("" for none); see examples/kurrentdb`)
 	}
-	if e.Data = bytes.TrimPrefix(data, byteOrderMark); len(data) > 0 && !jsontext.Value(e.Data).IsValid() {
+
+	e.Data = bytes.TrimPrefix(data, byteOrderMark)
+	if len(data) > 0 && !jsontext.Value(e.Data).IsValid() {
 		p.setBinary(data)
 	}
 	return nil
@@ -80,7 +89,8 @@ func finishKurrent(p *parsed, _ tenant) (err error) {
 func surveyKurrent(s *survey, p *parsed) {
 	r := p.record
 	stream, isMetadata := strings.CutPrefix(listedIn(r), "$$")
-	switch isTombstone := textOf(r, "eventType") == "$streamDeleted" && !isLink(r); {
+	isTombstone := textOf(r, "eventType") == "$streamDeleted" && !isLink(r)
+	switch {
 	case event.IsSystem(stream):
 	case isMetadata:
 		surveyMetadata(s, p, stream)
@@ -97,27 +107,28 @@ func surveyKurrent(s *survey, p *parsed) {
 
 // surveyMetadata replaces all rules of a stream. Like KurrentDB, it treats malformed metadata as empty.
 func surveyMetadata(s *survey, p *parsed, stream string) {
-	var m struct {
+	var rules struct {
 		Before int64          `json:"$tb"`
 		Count  int64          `json:"$maxCount"`
 		Age    int64          `json:"$maxAge"`
 		ACL    jsontext.Value `json:"$acl"`
 	}
 	text := strings.TrimPrefix(textOf(p.record, "data"), string(byteOrderMark))
-	if json.Unmarshal([]byte(text), &m, jsontext.AllowDuplicateNames(true)) != nil {
-		m.Before = 0
-		m.Count = 0
-		m.Age = 0
+	if json.Unmarshal([]byte(text), &rules, jsontext.AllowDuplicateNames(true)) != nil {
+		rules.Before = 0
+		rules.Count = 0
+		rules.Age = 0
 		s.notes.add("warning: %s with empty or malformed stream metadata, which removes no events: %s", p.line)
 	}
-	if m.Count > 0 || m.Age > 0 || m.ACL != nil {
+
+	if rules.Count > 0 || rules.Age > 0 || rules.ACL != nil {
 		s.notes.add("warning: %s with $maxAge, $maxCount or $acl, which do not apply after the import: %s. See 'cairn expire' and 'cairn token'", p.line)
 	}
-	if m.Before == math.MaxInt32 && s.get(keyOf(stream, "last")) < math.MaxInt32 { // from a server with 32-bit event numbers
-		m.Before = softDeleted
+	if rules.Before == math.MaxInt32 && s.get(keyOf(stream, "last")) < math.MaxInt32 { // from a server with 32-bit event numbers
+		rules.Before = softDeleted
 	}
-	m.Age = min(m.Age, math.MaxInt32) // so that it fits a time.Duration
-	for name, n := range map[string]int64{"$tb": m.Before, "$maxCount": m.Count, "$maxAge": m.Age} {
+	rules.Age = min(rules.Age, math.MaxInt32) // so that it fits a time.Duration
+	for name, n := range map[string]int64{"$tb": rules.Before, "$maxCount": rules.Count, "$maxAge": rules.Age} {
 		s.set(keyOf(stream, name), int(min(max(n, 0), math.MaxInt)))
 	}
 }
@@ -126,11 +137,12 @@ func surveyMetadata(s *survey, p *parsed, stream string) {
 func kurrentHides(s *survey, p *parsed) skipped {
 	stream := textOf(p.record, "streamId")
 	get := func(name string) int { return s.get(keyOf(stream, name)) }
-	count, age := get("$maxCount"), time.Duration(get("$maxAge"))*time.Second
+	maxCount := get("$maxCount")
+	maxAge := time.Duration(get("$maxAge")) * time.Second
 	switch {
 	case get("tombstone") > 0 || p.version < get("$tb"):
 		return "skipped %s with deleted or truncated events: %s"
-	case count > 0 && p.version <= get("last")-count, age > 0 && p.time < s.now.Add(-age).UnixNano():
+	case maxCount > 0 && p.version <= get("last")-maxCount, maxAge > 0 && p.time < s.now.Add(-maxAge).UnixNano():
 		return "skipped %s with events beyond the $maxCount or $maxAge of their stream: %s"
 	}
 	return ""

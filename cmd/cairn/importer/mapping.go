@@ -56,20 +56,22 @@ func parseMapping(flags []string, typ string) (*mapping, error) {
 		if !found || err != nil {
 			return nil, fmt.Errorf("%q: write it like 'stream=order-{Order No}'", flag)
 		}
-		inData, isMember := strings.CutPrefix(name, "data.")
-		switch to := single[name]; {
-		case to != nil && *to != nil:
+		memberName, isMember := strings.CutPrefix(name, "data.")
+		target := single[name]
+		switch {
+		case target != nil && *target != nil:
 			return nil, fmt.Errorf("%s is given twice", name)
-		case to != nil:
-			*to = t
+		case target != nil:
+			*target = t
 		case name == "tag":
 			m.tags = append(m.tags, t)
-		case isMember && inData != "":
-			m.members = append(m.members, dataMember{inData, t})
+		case isMember && memberName != "":
+			m.members = append(m.members, dataMember{memberName, t})
 		default:
 			return nil, fmt.Errorf("%q is not one of stream, type, id, time, tag, correlation_id, causation_id, meta, data and data.NAME", name)
 		}
 	}
+
 	if m.data != nil && m.members != nil {
 		return nil, errors.New("give either data or data.NAME")
 	}
@@ -86,12 +88,14 @@ var templateField = regexp.MustCompile(`\{([^{}]+)\}`)
 
 func parseTemplate(s string) (t template, err error) {
 	at := 0
-	for _, found := range templateField.FindAllStringSubmatchIndex(s, -1) {
-		if found[0] > at {
-			t = append(t, piece{text: s[at:found[0]]})
+	for _, match := range templateField.FindAllStringSubmatchIndex(s, -1) {
+		start, end := match[0], match[1] // including the braces
+		name := s[match[2]:match[3]]
+		if start > at {
+			t = append(t, piece{text: s[at:start]})
 		}
-		t = append(t, piece{text: strings.TrimSpace(s[found[2]:found[3]]), field: true})
-		at = found[1]
+		t = append(t, piece{text: strings.TrimSpace(name), field: true})
+		at = end
 	}
 	if at < len(s) {
 		t = append(t, piece{text: s[at:]})
@@ -113,11 +117,12 @@ func (t template) single() string {
 
 // commonTag returns a tag that all events get, or "".
 func (m *mapping) commonTag() string {
-	if m != nil {
-		for _, t := range m.tags {
-			if len(t) == 1 && !t[0].field {
-				return t[0].text
-			}
+	if m == nil {
+		return ""
+	}
+	for _, t := range m.tags {
+		if len(t) == 1 && !t[0].field {
+			return t[0].text
 		}
 	}
 	return ""
@@ -184,6 +189,7 @@ func (m *mapping) timeless(r record) (e event.Event, err error) {
 		}
 	}
 	e.IDChosen = m.id != nil
+
 	for _, t := range m.tags {
 		tag, err := t.name(r, "tag")
 		if err != nil {
@@ -191,9 +197,11 @@ func (m *mapping) timeless(r record) (e event.Event, err error) {
 		}
 		e.Tags = append(e.Tags, tag)
 	}
+
 	if name := m.meta.single(); name != "" {
 		if text := textOf(r, name); text != "" && text != "null" {
-			if e.Meta = []byte(text); m.store == nil && !isObject(e.Meta) {
+			e.Meta = []byte(text)
+			if m.store == nil && !isObject(e.Meta) {
 				return e, fmt.Errorf("%s is not a JSON object, but is needed for the metadata", name)
 			}
 		}
@@ -242,13 +250,15 @@ var (
 // checkName rejects a cell that is unusable in an identifier because it holds a spreadsheet error or a truncated
 // number.
 func checkName(field, text string) error {
-	long := shortened.FindStringSubmatch(text)
+	match := shortened.FindStringSubmatch(text)
 	switch {
 	case noValue.MatchString(text):
 		return fmt.Errorf("%s: the spreadsheet has %s here instead of a value", field, text)
-	case long == nil:
+	case match == nil:
 		return nil
-	case len(long[2]) > 2 || len(long[2]) == 2 && long[2] >= "15": // a spreadsheet keeps 15 digits
+	}
+	exponent := match[2]
+	if len(exponent) > 2 || len(exponent) == 2 && exponent >= "15" { // a spreadsheet keeps 15 digits
 		return fmt.Errorf("%s: the spreadsheet has lost the last digits of this number, %s: format the column as text, and enter the numbers again", field, text)
 	}
 	return fmt.Errorf("%s: the spreadsheet has shortened this number to %s: format the column as a text or number, and save the file again", field, text)
@@ -284,7 +294,8 @@ func (m *mapping) payload(r record) (jsontext.Value, error) {
 		text, value, err := r.field(m.data.single())
 		inner := jsontext.Value(text)
 		isEmbedded := isObject(inner) // Kafka tools embed the JSON payload in a string
-		if _, isCell := r.(tableRow); m.store != nil {
+		if m.store != nil {
+			_, isCell := r.(tableRow)
 			isEmbedded = (isCell || m.store.quotesData) && inner.IsValid()
 		}
 		if isEmbedded {
@@ -295,6 +306,7 @@ func (m *mapping) payload(r record) (jsontext.Value, error) {
 	if m.members == nil {
 		return r.all()
 	}
+
 	var o object
 	for _, member := range m.members {
 		if name := member.value.single(); name != "" {
@@ -330,7 +342,7 @@ func (t template) text(r record) (string, error) {
 	return strings.TrimSpace(b.String()), nil
 }
 
-// object builds a JSON object.
+// object builds a JSON object. Each member follows a comma, and end turns the first comma into the opening brace.
 type object []byte
 
 // add adds a member, unless it has no value.
@@ -338,7 +350,10 @@ func (o *object) add(name string, value jsontext.Value) {
 	if value == nil {
 		return
 	}
-	*o = append(append(cli.AppendQuoted(append(*o, ','), name), ':'), value...)
+	b := append(*o, ',')
+	b = cli.AppendQuoted(b, name)
+	b = append(b, ':')
+	*o = append(b, value...)
 }
 
 func (o *object) end() jsontext.Value {

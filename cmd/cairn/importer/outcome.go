@@ -8,6 +8,7 @@ import (
 	"cairn/feature/offline"
 )
 
+// handleOutcome counts or reports the outcome of the oldest pending line. Outcomes arrive in the order of the file.
 func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) error {
 	im.mu.Lock()
 	line := im.pending[0]
@@ -27,7 +28,8 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 	}
 
 	im.mu.Lock()
-	im.last, im.origin = line.number, line.origin
+	im.last = line.number
+	im.origin = line.origin
 	im.pending = im.pending[1:]
 	switch {
 	case out.Err != nil:
@@ -56,7 +58,8 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 func (im *importer) countExistingLocked() {
 	for len(im.pending) > 0 && im.pending[0].found.Duplicate {
 		line := im.pending[0]
-		im.last, im.origin = line.number, line.origin
+		im.last = line.number
+		im.origin = line.origin
 		im.pending = im.pending[1:]
 		im.duplicateLocked(&line, line.found)
 	}

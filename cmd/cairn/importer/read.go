@@ -82,6 +82,7 @@ func (im *importer) open(ctx context.Context, c *client.Client, in io.Reader, re
 			return nil, errors.Join(fmt.Errorf("compare the rows with earlier imports: %w", err), earlier.counts.close())
 		}
 	}
+
 	file, err := openImport(&countedReader{Reader: in, n: &im.read}, regular, im.flags)
 	if err != nil {
 		if earlier != nil {
@@ -102,6 +103,7 @@ func (im *importer) openCatchUp(ctx context.Context, c *client.Client, in io.Rea
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("compare the records with the log: %w", err), u.index.close())
 	}
+
 	file, err := im.open(ctx, nil, in, regular)
 	if err != nil {
 		return nil, errors.Join(err, u.index.close())
@@ -114,8 +116,13 @@ func (im *importer) openCatchUp(ctx context.Context, c *client.Client, in io.Rea
 // io.EOF.
 func (im *importer) preview(ctx context.Context, regular *os.File, visit func(p *parsed) error) error {
 	from := im.flags.From
-	im.flags.quiet, im.flags.From = true, 1 // the final pass prints the notes
-	defer func() { im.flags.quiet, im.flags.From = false, from }()
+	im.flags.quiet = true // the final pass prints the notes
+	im.flags.From = 1
+	defer func() {
+		im.flags.quiet = false
+		im.flags.From = from
+	}()
+
 	file, err := openImport(regular, regular, im.flags)
 	if err != nil {
 		return err
@@ -160,7 +167,8 @@ func (i *importFile) read() parsed {
 		case p.err == io.EOF:
 			i.noteChanges()
 			if i.catchUp != nil {
-				p.err = cmp.Or(i.catchUp.report(!i.hasFailed && i.flags.Table.Last == 0), p.err)
+				isWhole := !i.hasFailed && i.flags.Table.Last == 0
+				p.err = cmp.Or(i.catchUp.report(isWhole), p.err)
 			}
 		case i.skips(&p):
 			continue
@@ -268,6 +276,7 @@ func (i *importFile) complete(p *parsed) (err error) {
 		former.ID = cmp.Or(former.ID, e.ID)
 	}
 	e.ID = cmp.Or(i.anew[eventKey{e.Stream, e.ID}], e.ID)
+
 	err = i.checkVersion(p)
 	if err == nil && i.flags.Data != "" {
 		err = i.fitNewLog(p)

@@ -36,7 +36,9 @@ func skipRemarks(lines *lineReader, l line, head []byte) (line, []byte, error) {
 			return l, head, err
 		}
 		blank := bytes.Repeat([]byte("\n"), next.number-l.number-1)
-		l, head = next, append(append(head, blank...), lines.raw...)
+		head = append(head, blank...)
+		head = append(head, lines.raw...)
+		l = next
 	}
 	return l, head, nil
 }
@@ -75,7 +77,8 @@ func (w *withoutRemarks) Read(b []byte) (int, error) {
 			w.err = nil
 		}
 		if !w.isWithin {
-			if w.rest = bytes.TrimPrefix(w.rest, byteOrderMark); !isLong && remark.Match(w.rest) {
+			w.rest = bytes.TrimPrefix(w.rest, byteOrderMark)
+			if !isLong && remark.Match(w.rest) {
 				w.rest = []byte("\n")
 			}
 		}

@@ -22,6 +22,9 @@ type importLine struct {
 }
 
 // run sends every event and handles its outcome.
+//
+// Three goroutines form a pipeline: parse reads the file, appends compares each line with the log and adds it to
+// im.pending, and the caller's goroutine matches each response to the oldest pending line in handleOutcome.
 func (im *importer) run(ctx context.Context, c *client.Client, file *importFile) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -133,6 +136,7 @@ func (im *importer) lookUp(ctx context.Context, p *parsed) (*event.Event, error)
 		p.rowID = false // alikeNotes reports this case
 		return &p.event, nil
 	}
+
 	stored, err := im.existing.find(ctx, &p.event, p.origin)
 	isStoredIntact := stored != nil && stored.Compensates != ""
 	if err != nil || !p.isDangling || isStoredIntact {
