@@ -133,7 +133,8 @@ func (s *section) show(plain string) string {
 	var b strings.Builder
 	for i, p := range s.places {
 		b.WriteString(p.before)
-		switch at := len(digits) - len(s.places) + i; {
+		at := len(digits) - len(s.places) + i // the digits are right-aligned, so a negative index means padding
+		switch {
 		case at >= 0 && i == 0: // the first placeholder takes all excess leading digits
 			b.WriteString(digits[:at+1])
 		case at >= 0:

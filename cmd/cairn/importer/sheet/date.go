@@ -53,20 +53,20 @@ func parseDate(s, order string, given bool) (d Date, ok bool) {
 		return d, false
 	}
 
-	year := part[4]
-	month := part[3]
-	day := part[1]
-	mayBeginWithYear := !given && len(year) == 2 && part[2] == "-" // such as 24-02-01
+	// For "31.01.2026 09:30", the fields are 31, 01 and 2026, and the separator is a dot.
+	first, separator, second, third := part[1], part[2], part[3], part[4]
+	year, month, day := third, second, first
+	mayBeginWithYear := !given && len(year) == 2 && separator == "-" // such as 24-02-01
 	switch {
-	case !areDigits(part[1]):
-		month, day = part[1], part[3]
-	case len(part[1]) == 4 || order == "ymd" && len(year) <= 2:
-		year, day = part[1], part[4]
-	case !areDigits(part[3]):
+	case !areDigits(first): // such as Jan 31, 2026
+		month, day = first, second
+	case len(first) == 4 || order == "ymd" && len(year) <= 2:
+		year, day = first, third
+	case !areDigits(second): // such as 31 Jan 2026
 	case order == "ymd" || mayBeginWithYear:
 		return d, false
-	case order == "mdy" && (given || part[2] != "."):
-		month, day = part[1], part[3]
+	case order == "mdy" && (given || separator != "."):
+		month, day = first, second
 	}
 
 	y, yearOK := yearOf(year)
@@ -94,7 +94,9 @@ func parseTimestamp(s string) (Date, bool) {
 		return Date{Time: t}, err == nil
 	case 10, 13, 16, 19: // the seconds have ten digits
 		perSecond := int64(math.Pow10(len(s) - 10))
-		return Date{Time: time.Unix(n/perSecond, n%perSecond*(1e9/perSecond)).UTC(), Clock: true, Zoned: true}, true
+		seconds := n / perSecond
+		nanos := n % perSecond * (1e9 / perSecond)
+		return Date{Time: time.Unix(seconds, nanos).UTC(), Clock: true, Zoned: true}, true
 	}
 	return Date{}, false
 }
@@ -136,12 +138,13 @@ func (d *Date) addClock(s string) bool {
 	minute, _ := strconv.Atoi(part[2])
 	second, _ := strconv.Atoi("0" + part[3])
 	nano, _ := strconv.Atoi((part[4] + "000000000")[:9])
-	if part[5] != "" {
+	meridiem := part[5] // AM or PM
+	if meridiem != "" {
 		if hour < 1 || hour > 12 {
 			return false
 		}
 		hour %= 12
-		if part[5][0]|0x20 == 'p' {
+		if meridiem[0] == 'p' || meridiem[0] == 'P' {
 			hour += 12
 		}
 	}
@@ -150,24 +153,31 @@ func (d *Date) addClock(s string) bool {
 	}
 
 	zone := time.UTC
-	if zoned := part[6]; zoned != "" {
+	if part[6] != "" {
 		d.Zoned = true
-		if digits := strings.ReplaceAll(zoned[1:], ":", ""); areDigits(digits) {
-			n, _ := strconv.Atoi((digits + "00")[:4])
-			east := n/100*3600 + n%100*60
-			if zoned[0] == '-' {
-				east = -east
-			}
-			zone = time.FixedZone("", east)
-			if east == 0 {
-				zone = time.UTC
-			}
-		}
+		zone = zoneOfSuffix(part[6])
 	}
 	year, month, day := d.Time.Date()
 	d.Time = time.Date(year, month, day, hour, minute, second, nano, zone)
 	d.Clock = true
 	return true
+}
+
+// zoneOfSuffix converts the zone that clockForm has matched, such as Z, GMT, +02 or -03:30.
+func zoneOfSuffix(suffix string) *time.Location {
+	digits := strings.ReplaceAll(suffix[1:], ":", "")
+	if !areDigits(digits) {
+		return time.UTC
+	}
+	hhmm, _ := strconv.Atoi((digits + "00")[:4])
+	secondsEast := hhmm/100*3600 + hhmm%100*60
+	if secondsEast == 0 {
+		return time.UTC
+	}
+	if suffix[0] == '-' {
+		secondsEast = -secondsEast
+	}
+	return time.FixedZone("", secondsEast)
 }
 
 // isoDate drops a time of midnight, to match the formatting of dates stored as numbers.
@@ -182,12 +192,14 @@ func isoDate(value string) string {
 	return t.Format("2006-01-02T15:04:05.999")
 }
 
+const millisPerDay = 86_400_000
+
 // duration returns a number of days as hours, minutes and seconds.
 func duration(days float64) string {
 	if days < 0 {
 		return "-" + duration(-days)
 	}
-	millis := int64(math.Round(days * 86_400_000))
+	millis := int64(math.Round(days * millisPerDay))
 	text := fmt.Sprintf("%02d:%02d:%02d", millis/3_600_000, millis/60_000%60, millis/1000%60)
 	if millis%1000 > 0 {
 		text += strings.TrimRight(fmt.Sprintf(".%03d", millis%1000), "0")
@@ -212,7 +224,7 @@ func (b *workbook) date(days float64) string {
 // dateOf converts days since the epoch to a date, or to a time of day if days is below 1.
 func (b *workbook) dateOf(days float64) string {
 	whole := math.Floor(days)
-	clock := time.Duration(math.Round((days-whole)*86_400_000)) * time.Millisecond
+	clock := time.Duration(math.Round((days-whole)*millisPerDay)) * time.Millisecond
 	at := b.epoch.AddDate(0, 0, int(whole)).Add(clock)
 	switch {
 	case whole == 0:

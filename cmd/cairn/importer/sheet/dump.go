@@ -23,7 +23,8 @@ func (o *Options) IsDump() bool { return o.Format == "postgres" || o.Format == "
 // OpenDump reads the text format of a database as a table. Every row is data, and cells keep their exact text.
 func OpenDump(r *bufio.Reader, o Options) (*Table, error) {
 	o.setDefaults()
-	o.QuotedEmpty, o.KeepApostrophes = true, true
+	o.QuotedEmpty = true
+	o.KeepApostrophes = true
 	rows := &dumpRows{lines: csvRows{r: r, line: 1}, o: &o, separator: "\t"}
 	if o.Separator != 0 {
 		rows.separator = string(o.Separator)
@@ -106,7 +107,7 @@ func (d *dumpRows) text() (string, error) {
 			text = strings.TrimSuffix(text, "\r")
 		}
 		backslashes := len(text) - len(strings.TrimRight(text, `\`))
-		if backslashes%2 == 0 {
+		if backslashes%2 == 0 { // the backslashes escape each other, not the line ending
 			return row.String() + text, nil
 		}
 		row.Write(line)
