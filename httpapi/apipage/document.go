@@ -81,49 +81,60 @@ type apiType struct {
 	Default     any
 }
 
+// maxParameterRepeats is the number of references above which a parameter counts as common.
+const maxParameterRepeats = 4
+
 // parse reads a document, and returns its routes with all references to parameters and responses resolved.
 func parse(text []byte) (*apiDocument, []apiRoute, error) {
-	d := new(apiDocument)
-	if err := json.Unmarshal(text, d); err != nil {
+	doc := new(apiDocument)
+	if err := json.Unmarshal(text, doc); err != nil {
 		return nil, nil, fmt.Errorf("read the OpenAPI document: %w", err)
 	}
-	for name, p := range d.Components.Parameters {
-		p.common = bytes.Count(text, []byte(`"#/components/parameters/`+name+`"`)) > 4 && p.In != "path"
-		d.Components.Parameters[name] = p
+
+	for name, p := range doc.Components.Parameters {
+		references := bytes.Count(text, []byte(`"#/components/parameters/`+name+`"`))
+		p.common = references > maxParameterRepeats && p.In != "path"
+		doc.Components.Parameters[name] = p
 	}
+
 	var routes []apiRoute
-	for _, path := range d.Paths {
+	for _, path := range doc.Paths {
 		var shared []apiParameter // parameters common to all methods of the path
-		for _, m := range path.Value {
-			if m.Name == "parameters" {
-				if err := json.Unmarshal(m.Value, &shared); err != nil {
+		for _, member := range path.Value {
+			if member.Name == "parameters" {
+				if err := json.Unmarshal(member.Value, &shared); err != nil {
 					return nil, nil, fmt.Errorf("read %s in the OpenAPI document: %w", path.Name, err)
 				}
 			}
 		}
-		for _, m := range path.Value {
-			if m.Name == "parameters" {
+		for _, member := range path.Value {
+			if member.Name == "parameters" {
 				continue
 			}
-			r := apiRoute{method: strings.ToUpper(m.Name), path: path.Name}
-			if err := json.Unmarshal(m.Value, &r); err != nil {
+			route := apiRoute{method: strings.ToUpper(member.Name), path: path.Name}
+			if err := json.Unmarshal(member.Value, &route); err != nil {
 				return nil, nil, fmt.Errorf("read %s in the OpenAPI document: %w", path.Name, err)
 			}
-			r.Parameters = slices.Concat(shared, r.Parameters)
-			for i, p := range r.Parameters {
-				if p.Ref != "" {
-					r.Parameters[i] = d.Components.Parameters[lastPart(p.Ref)]
-				}
-			}
-			for i, a := range r.Responses {
-				if a.Value.Ref != "" {
-					r.Responses[i].Value = d.Components.Responses[lastPart(a.Value.Ref)]
-				}
-			}
-			routes = append(routes, r)
+			route.Parameters = slices.Concat(shared, route.Parameters)
+			doc.resolveReferences(&route)
+			routes = append(routes, route)
 		}
 	}
-	return d, routes, nil
+	return doc, routes, nil
+}
+
+// resolveReferences replaces each "$ref" among a route's parameters and responses by the component that it names.
+func (doc *apiDocument) resolveReferences(route *apiRoute) {
+	for i, p := range route.Parameters {
+		if p.Ref != "" {
+			route.Parameters[i] = doc.Components.Parameters[lastPart(p.Ref)]
+		}
+	}
+	for i, response := range route.Responses {
+		if response.Value.Ref != "" {
+			route.Responses[i].Value = doc.Components.Responses[lastPart(response.Value.Ref)]
+		}
+	}
 }
 
 func lastPart(ref string) string { return ref[strings.LastIndexByte(ref, '/')+1:] }
