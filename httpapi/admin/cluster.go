@@ -29,24 +29,32 @@ type cachedStatus struct {
 // clusterStatus handles GET /v1/cluster. It queries every member, so polling clients can send Cache-Control: max-age to
 // accept a cached response.
 func (s *Service) clusterStatus(x *request.Exchange) error {
-	if known := s.status.Load(); known != nil && time.Since(known.asked) < maxAge(x) && known.log == s.Reads.LogID() {
-		x.SetPosition(known.position)
-		return x.Answer(http.StatusOK, known.body)
+	cached := s.status.Load()
+	if cached != nil && time.Since(cached.asked) < maxAge(x) && cached.log == s.Reads.LogID() {
+		x.SetPosition(cached.position)
+		return x.Answer(http.StatusOK, cached.body)
 	}
+
 	ctx := x.Within(request.DefaultTimeout)
-	now := cachedStatus{asked: time.Now(), log: s.Reads.LogID(), position: s.Applied()} // read the position first, because the status may not reflect later events
-	x.SetPosition(now.position)
+	// Read the position first, because the status may not reflect later events.
+	fresh := cachedStatus{asked: time.Now(), log: s.Reads.LogID(), position: s.Applied()}
+	x.SetPosition(fresh.position)
 	status := statusOf(s.Cluster.Status(ctx))
-	if status.Ancestors = s.Reads.Ancestors(); status.Ancestors == nil {
+	status.Ancestors = s.Reads.Ancestors()
+	if status.Ancestors == nil {
 		status.Ancestors = []event.Ancestor{}
 	}
+
 	status.Time = s.ClusterTime().UTC()
 	status.Held = s.Reads.Resting()
 	var err error
-	if status.Backup, err = s.lastBackup(x.Request.Context()); err != nil {
+	status.Backup, err = s.lastBackup(x.Request.Context())
+	if err != nil {
 		return err
 	}
-	if status.Removed, err = s.removed(); err != nil {
+
+	status.Removed, err = s.removed()
+	if err != nil {
 		return err
 	}
 	if !x.Caller.MayReadAll() { // an error may name the streams of other teams
@@ -54,16 +62,17 @@ func (s *Service) clusterStatus(x *request.Exchange) error {
 			status.FailingTasks[i].Error = ""
 		}
 	}
+
 	body, err := json.Marshal(status)
 	if err != nil {
 		return fmt.Errorf("encode status: %w", err)
 	}
-	now.body = request.Newline(body)
+	fresh.body = request.Newline(body)
 	// Do not cache a response that depends on the caller, or one for which some members had no time to respond.
 	if ctx.Err() == nil && len(status.FailingTasks) == 0 {
-		s.status.Store(&now)
+		s.status.Store(&fresh)
 	}
-	return x.Answer(http.StatusOK, now.body)
+	return x.Answer(http.StatusOK, fresh.body)
 }
 
 // removed returns the position of the newest event about erasures or deletions, 0 if there is none.
@@ -85,7 +94,11 @@ func maxAge(x *request.Exchange) time.Duration {
 	for _, header := range x.Request.Header["Cache-Control"] {
 		for directive := range strings.SplitSeq(header, ",") {
 			text, ok := strings.CutPrefix(strings.TrimSpace(directive), "max-age=")
-			if seconds, err := strconv.ParseUint(text, 10, 31); ok && err == nil {
+			if !ok {
+				continue
+			}
+			seconds, err := strconv.ParseUint(text, 10, 31)
+			if err == nil {
 				return time.Duration(seconds) * time.Second
 			}
 		}
@@ -96,7 +109,12 @@ func maxAge(x *request.Exchange) time.Duration {
 // statusOf converts a cluster status to its API representation, which identifies members by node ID.
 func statusOf(s cluster.Status) api.Cluster {
 	status := api.Cluster{
-		Log: s.Log, Leader: nodeid.Of(s.Leader), Term: s.Term, Size: s.Size, Survives: s.Survives, Members: make([]api.Member, len(s.Members)),
+		Log:            s.Log,
+		Leader:         nodeid.Of(s.Leader),
+		Term:           s.Term,
+		Size:           s.Size,
+		Survives:       s.Survives,
+		Members:        make([]api.Member, len(s.Members)),
 		ClusterVersion: s.ClusterVersion,
 		Upgrade:        (*api.Upgrade)(s.Upgrade),
 		Secret:         (*api.SecretUse)(s.Secret),
@@ -105,9 +123,14 @@ func statusOf(s cluster.Status) api.Cluster {
 		DiskFull:       s.DiskFull,
 		Reason:         s.Reason,
 	}
+
 	for i, member := range s.Members {
 		status.Members[i] = api.Member{
-			ID: nodeid.Of(member.ID), Server: member.ID, HTTP: member.HTTP, Role: string(member.Role), Alive: member.Alive,
+			ID:                 nodeid.Of(member.ID),
+			Server:             member.ID,
+			HTTP:               member.HTTP,
+			Role:               string(member.Role),
+			Alive:              member.Alive,
 			Applied:            member.Applied,
 			Lag:                member.Lag,
 			Version:            member.Version,
@@ -116,10 +139,12 @@ func statusOf(s cluster.Status) api.Cluster {
 			Disk:               diskOf(member.Room),
 			Error:              member.Failure,
 			Repair:             member.Repair,
-			CertificateExpires: member.CertificateExpires.UTC(), Standby: member.Standby,
+			CertificateExpires: member.CertificateExpires.UTC(),
+			Standby:            member.Standby,
 		}
 		if member.Standby && status.Members[i].Role == "non-voter" {
-			status.Members[i].HTTP, status.Members[i].StandbyHTTP = "", member.HTTP
+			status.Members[i].HTTP = ""
+			status.Members[i].StandbyHTTP = member.HTTP
 		}
 		for _, f := range member.FailingTasks {
 			if !member.Alive { // its last report is outdated
@@ -136,6 +161,7 @@ func statusOf(s cluster.Status) api.Cluster {
 			status.Members[i].ArchiveError = member.Archive.Failure
 		}
 	}
+
 	for _, p := range s.Problems {
 		status.Problems = append(status.Problems, api.ClusterProblem(p))
 	}
@@ -154,12 +180,14 @@ func archiveOf(s *cluster.Status) *api.Archive {
 		if m.Archive == nil {
 			continue
 		}
-		if notice := m.Archive.Notice; m.Alive && notice != "" && !slices.Contains(notices, notice) {
+		notice := m.Archive.Notice
+		if m.Alive && notice != "" && !slices.Contains(notices, notice) {
 			notices = append(notices, notice)
 		}
 		a := api.Archive{Node: nodeid.Of(m.ID)}
 		if m.Alive && m.Archive.Active && m.Archive.Moment > 0 {
-			a.Position, a.Restorable = m.Archive.Position, time.Unix(0, m.Archive.Moment).UTC()
+			a.Position = m.Archive.Position
+			a.Restorable = time.Unix(0, m.Archive.Moment).UTC()
 		}
 		if m.Standby && votersArchive {
 			if !a.Restorable.IsZero() {
