@@ -112,21 +112,22 @@ func DecodeDeletion(e *event.Event) (*Deletion, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d := &Deletion{position: e.Position, streams: body.Streams}
 	for _, s := range body.Streams {
-		all, err := s.Events()
-		if err != nil || len(all) == 0 {
-			empty := fmt.Errorf("%s at position %d deletes nothing of stream %s: %w", e.Type, e.Position, s.Stream, event.ErrMalformed)
-			return nil, errors.Join(err, empty)
+		deleted, err := s.Events()
+		if err != nil || len(deleted) == 0 {
+			emptyErr := fmt.Errorf("%s at position %d deletes nothing of stream %s: %w", e.Type, e.Position, s.Stream, event.ErrMalformed)
+			return nil, errors.Join(err, emptyErr)
 		}
 		copies, err := s.Copies()
 		if err != nil {
 			return nil, err
 		}
 		d.copies = append(d.copies, copies...)
-		d.events = append(d.events, all...)
+		d.events = append(d.events, deleted...)
 		if s.Whole {
-			d.ends = append(d.ends, all[len(all)-1])
+			d.ends = append(d.ends, deleted[len(deleted)-1])
 		}
 	}
 	slices.Sort(d.events)
@@ -152,8 +153,10 @@ func (s *Deletions) WithDecoded(d *Deletion) *Deletions {
 		next.names.add(deleted.Stream) // also for a truncated stream, because a restored log may lack its later events
 		next.latest.slot(deleted.Stream).Store(d.position)
 	}
-	next.events, next.streamEnds = next.events.With(d.events), next.streamEnds.With(d.ends)
-	next.deletions, next.newest = next.deletions.With([]uint64{d.position}), d.position
+	next.events = next.events.With(d.events)
+	next.streamEnds = next.streamEnds.With(d.ends)
+	next.deletions = next.deletions.With([]uint64{d.position})
+	next.newest = d.position
 	next.copies = next.copies.With(d.copies)
 	next.recent = next.recent.with(d)
 	return &next
@@ -185,7 +188,8 @@ func (s *Deletions) Replay(e *event.Event) (*Deletions, error) {
 		return nil, err
 	}
 	next := *s
-	next.released, next.lastRelease = s.released.With(body.Deletions), e.Position
+	next.released = s.released.With(body.Deletions)
+	next.lastRelease = e.Position
 	next.releases = s.releases.With([]uint64{e.Position})
 	return &next, nil
 }
@@ -200,8 +204,11 @@ func (s *Deletions) Replayed(log eventReader) (*Deletions, error) {
 	change := (*positions.Set).With
 	subtract := 2*s.released.Len() > s.deletions.Len()
 	if subtract {
-		next.gone, change = s.events.With(s.copies.Members()), (*positions.Set).Without
+		// Start with everything that was deleted, and remove the events of the unreleased deletions.
+		next.gone = s.events.With(s.copies.Members())
+		change = (*positions.Set).Without
 	}
+
 	for at, ok := s.Next(1); ok; at, ok = s.Next(at + 1) {
 		if s.Released(at) == subtract {
 			continue
@@ -230,7 +237,8 @@ func eventsOf(deletion *event.StreamsDeleted) (events []uint64, err error) {
 		if err != nil {
 			return nil, err
 		}
-		events = append(append(events, all...), copies...)
+		events = append(events, all...)
+		events = append(events, copies...)
 	}
 	return events, nil
 }

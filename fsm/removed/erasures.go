@@ -75,11 +75,11 @@ func (s *Erasures) Parts(after uint64) iter.Seq[ErasedPart] {
 		if s == nil {
 			return
 		}
-		for _, some := range s.parts {
-			if some[len(some)-1].Position <= after {
+		for _, chunk := range s.parts {
+			if chunk[len(chunk)-1].Position <= after {
 				continue
 			}
-			for _, part := range some {
+			for _, part := range chunk {
 				if part.Position > after && !yield(part) {
 					return
 				}
@@ -150,6 +150,7 @@ func (s *Erasures) With(e *event.Event) (*Erasures, error) {
 		next.releasedAt = e.Position
 		return &next, nil
 	}
+
 	body, err := event.DecodeErasure(e)
 	if err != nil {
 		return nil, err
@@ -157,6 +158,7 @@ func (s *Erasures) With(e *event.Event) (*Erasures, error) {
 	if !slices.IsSorted(body.Positions) {
 		return nil, fmt.Errorf("%s at position %d: its positions don't ascend: %w", e.Type, e.Position, event.ErrMalformed)
 	}
+
 	part := ErasedPart{ID: body.Erasure, Position: e.Position, Time: e.Time, Events: len(body.Positions)}
 	if body.Wiped {
 		next.neverHad = next.neverHad.With(body.Positions)
@@ -201,7 +203,8 @@ func withMarks(runs [][]mark, erased []uint64, by uint64) [][]mark {
 		last[i] = mark{position, by}
 	}
 	for len(runs) > 0 && len(runs[len(runs)-1]) <= 2*len(last) {
-		last, runs = merged(runs[len(runs)-1], last), runs[:len(runs)-1]
+		last = merged(runs[len(runs)-1], last)
+		runs = runs[:len(runs)-1]
 	}
 	return append(slices.Clip(runs), last)
 }
@@ -211,14 +214,18 @@ func merged(a, b []mark) []mark {
 	all := make([]mark, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
 		if a[0].position < b[0].position {
-			all, a = append(all, a[0]), a[1:]
+			all = append(all, a[0])
+			a = a[1:]
 		} else {
-			all, b = append(all, b[0]), b[1:]
+			all = append(all, b[0])
+			b = b[1:]
 		}
 	}
-	return append(append(all, a...), b...)
+	all = append(all, a...)
+	return append(all, b...)
 }
 
+// withPart returns parts with one more erasure event. It copies what it changes, because older Erasures share parts.
 func withPart(parts [][]ErasedPart, part ErasedPart) [][]ErasedPart {
 	last := len(parts) - 1
 	if last < 0 || len(parts[last]) == partsTogether {

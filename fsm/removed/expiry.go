@@ -43,7 +43,8 @@ func (x *Expiry) Rule(category string) (rule ExpiryRule, ok bool) {
 // RuleAfter returns the rule that a category would have if it were set to another duration. The category need not have a rule.
 func (x *Expiry) RuleAfter(category string, after time.Duration) ExpiryRule {
 	rule, _ := x.Rule(category)
-	rule.Category, rule.After = category, after
+	rule.Category = category
+	rule.After = after
 	if x != nil {
 		rule.Passed = x.passed[category]
 	}
@@ -74,6 +75,7 @@ func (x *Expiry) With(e *event.Event) (*Expiry, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	next := x.clone()
 	switch b := body.(type) {
 	case *event.ExpirySet:
@@ -88,7 +90,8 @@ func (x *Expiry) With(e *event.Event) (*Expiry, error) {
 	case *event.ExpiryEnded:
 		delete(next.rules, b.Category)
 		if len(next.rules) == 0 {
-			next.stoppedByRestore, next.clocks = false, nil
+			next.stoppedByRestore = false
+			next.clocks = nil
 		}
 	case *event.ExpiryPassed:
 		next.passed[b.Category] = max(next.passed[b.Category], b.Through)
@@ -133,7 +136,7 @@ func (x *Expiry) WithStopped(stopped bool) *Expiry {
 
 // SameAs reports whether next, a result of With, changes nothing. It ignores who set a rule, and when.
 func (x *Expiry) SameAs(next *Expiry) bool {
-	now := x.clone()
-	return maps.EqualFunc(now.rules, next.rules, func(a, b ExpiryRule) bool { return a.After == b.After }) &&
-		maps.Equal(now.passed, next.passed) && slices.Equal(now.clocks, next.clocks)
+	current := x.clone()
+	sameRules := maps.EqualFunc(current.rules, next.rules, func(a, b ExpiryRule) bool { return a.After == b.After })
+	return sameRules && maps.Equal(current.passed, next.passed) && slices.Equal(current.clocks, next.clocks)
 }
