@@ -15,6 +15,9 @@ import (
 )
 
 // document is a compiled JSON Schema.
+//
+// The validator has no work limit of its own. So validate first measures the data, and rejects it if the estimated work
+// exceeds maxCost or maxMatching.
 type document struct {
 	schema *jsonschema.Schema
 	// cost[n] is the maximum number of subschema evaluations on the path from the root of the data to a value at depth
@@ -51,41 +54,47 @@ func (closed) Load(string) (any, error) { return nil, errOutside }
 // "format" is an assertion instead of an annotation. Any error is an *Error.
 func compile(engine int, source []byte, formats bool) (*document, error) {
 	const at = "schema"
-	doc, m, err := decode(source)
+	doc, measured, err := decode(source)
 	if err != nil {
 		return nil, refusef(at, "%v", err)
 	}
-	if m.number != "" {
-		return nil, refusef(at, "has a number with too many digits, or with too large an exponent: %s", clip(m.number))
+	if measured.number != "" {
+		return nil, refusef(at, "has a number with too many digits, or with too large an exponent: %s", clip(measured.number))
 	}
-	if named, ok := doc.(map[string]any)["$schema"]; ok && strings.TrimSuffix(fmt.Sprint(named), "#") != jsonschema.Draft2020.String() {
+
+	draft, ok := doc.(map[string]any)["$schema"]
+	if ok && strings.TrimSuffix(fmt.Sprint(draft), "#") != jsonschema.Draft2020.String() {
 		return nil, refusef(at+".$schema", "must be %s", jsonschema.Draft2020)
 	}
-	c := jsonschema.NewCompiler()
-	c.DefaultDraft(jsonschema.Draft2020)
-	c.UseLoader(closed{})
+	compiler := jsonschema.NewCompiler()
+	compiler.DefaultDraft(jsonschema.Draft2020)
+	compiler.UseLoader(closed{})
 	if formats {
-		c.AssertFormat()
+		compiler.AssertFormat()
 	}
-	p := &patterns{engine: engine, known: map[string]*expr.Pattern{}}
-	c.UseRegexpEngine(p.compile)
-	if err := c.AddResource(baseURL, doc); err != nil {
+
+	regexps := &patterns{engine: engine, known: map[string]*expr.Pattern{}}
+	compiler.UseRegexpEngine(regexps.compile)
+	if err := compiler.AddResource(baseURL, doc); err != nil {
 		return nil, refusef(at, "%v", err)
 	}
-	s, err := c.Compile(baseURL)
-	if p.fault != nil {
-		return nil, p.fault
+
+	root, err := compiler.Compile(baseURL)
+	if regexps.fault != nil {
+		return nil, regexps.fault
 	}
 	if err != nil {
 		return nil, compileError(err)
 	}
-	d := &document{schema: s, matches: len(p.known) > 0}
+
+	d := &document{schema: root, matches: len(regexps.known) > 0}
 	parts, err := d.weigh()
 	if err != nil {
 		return nil, err
 	}
+
 	d.memory = parts*partMemory + len(source)*textMemory
-	for _, re := range p.known {
+	for _, re := range regexps.known {
 		d.memory += re.Weight() * patternMemory
 	}
 	return d, nil
@@ -93,21 +102,21 @@ func compile(engine int, source []byte, formats bool) (*document, error) {
 
 // compileError converts an error of the schema compiler to one with a plain message.
 func compileError(err error) *Error {
-	var outside *jsonschema.LoadURLError
-	var form *jsonschema.SchemaValidationError
-	var invalid *jsonschema.ValidationError
+	var loadErr *jsonschema.LoadURLError
+	var schemaErr *jsonschema.SchemaValidationError
+	var validationErr *jsonschema.ValidationError
 	switch {
-	case errors.As(err, &outside):
-		return refusef("schema", "refers to %s, which is another document: copy that schema into \"$defs\"", clip(outside.URL))
-	case errors.As(err, &form) && errors.As(form.Err, &invalid):
-		if found := flatten(invalid); len(found) > 0 {
+	case errors.As(err, &loadErr):
+		return refusef("schema", "refers to %s, which is another document: copy that schema into \"$defs\"", clip(loadErr.URL))
+	case errors.As(err, &schemaErr) && errors.As(schemaErr.Err, &validationErr):
+		if violations := flatten(validationErr); len(violations) > 0 {
 			var texts []string // anyOf and oneOf produce one message per alternative
-			for _, f := range found {
-				if f.Path == found[0].Path {
+			for _, f := range violations {
+				if f.Path == violations[0].Path {
 					texts = append(texts, f.Message)
 				}
 			}
-			return refusef("schema"+found[0].Path, "%s", strings.Join(texts, ", or "))
+			return refusef("schema"+violations[0].Path, "%s", strings.Join(texts, ", or "))
 		}
 	}
 	return refusef("schema", "%s", clip(strings.ReplaceAll(err.Error(), baseURL, "")))
@@ -155,7 +164,8 @@ func (m *measure) visit(v any, path []string) {
 		}
 	case json.Number:
 		if !countable(v.String()) && m.number == "" {
-			m.number, m.path = v.String(), append([]string(nil), path...)
+			m.number = v.String()
+			m.path = append([]string(nil), path...)
 		}
 	}
 }
@@ -177,17 +187,18 @@ func (d *document) work(m *measure) float64 {
 
 // validate returns where data does not conform to the schema; nil = it conforms.
 func (d *document) validate(data []byte) []event.ViolationError {
-	v, m, err := decode(data)
+	v, measured, err := decode(data)
 	switch {
 	case err != nil:
 		return []event.ViolationError{{Message: clip(err.Error())}}
-	case m.number != "":
-		return []event.ViolationError{{Path: pointer(m.path), Message: "the number " + clip(m.number) + " has too many digits or too large an exponent to be checked"}}
-	case d.work(m) > maxCost:
+	case measured.number != "":
+		return []event.ViolationError{{Path: pointer(measured.path), Message: "the number " + clip(measured.number) + " has too many digits or too large an exponent to be checked"}}
+	case d.work(measured) > maxCost:
 		return []event.ViolationError{{Message: fmt.Sprintf("has %d values, nested up to %d levels deep. That is too much work for this schema, which applies itself several times to the same value",
-			m.values, m.depth)}}
+			measured.values, measured.depth)}}
 	}
-	if work := (matching{maxMatching}); d.matches && !work.affords(d.schema, v) {
+	budget := matching{left: maxMatching}
+	if d.matches && !budget.affords(d.schema, v) {
 		return []event.ViolationError{{Message: "has too much text for the patterns of this schema"}}
 	}
 	if invalid, ok := errors.AsType[*jsonschema.ValidationError](d.schema.Validate(v)); ok {

@@ -21,8 +21,14 @@ func (g *Registry) down(e *event.Event, typ string, number uint32) bool {
 			}
 			e.Type = older
 			e.Schema = g.Newest(older)
-		case e.Type == typ && !g.stepDown(e, number), e.Type != typ && !g.stepDown(e, 0):
-			return false
+		default:
+			var least uint32 // under a later name, all versions must be undone
+			if e.Type == typ {
+				least = number
+			}
+			if !g.stepDown(e, least) {
+				return false
+			}
 		}
 	}
 	if e.Schema == 0 || e.Schema == number {
@@ -34,30 +40,31 @@ func (g *Registry) down(e *event.Event, typ string, number uint32) bool {
 // stepDown converts e to an older schema version of its type and reports whether it succeeded. It goes below version
 // least only if an explicit downcast targets such a version.
 func (g *Registry) stepDown(e *event.Event, least uint32) bool {
-	c := g.types[e.Type]
-	s := c.steps[e.Schema-1]
-	if s.downcast != nil {
-		u, err := s.downcast.get()
+	versions := g.types[e.Type]
+	current := versions.steps[e.Schema-1]
+	if current.downcast != nil {
+		downcast, err := current.downcast.get()
 		if err != nil {
 			return false
 		}
-		data, _, err := u.run(e, math.MaxInt)
-		older := s.downTo()
-		if err != nil || older > 0 && c.steps[older-1].plain(data) != nil {
+		data, _, err := downcast.run(e, math.MaxInt)
+		older := current.downTo()
+		if err != nil || older > 0 && versions.steps[older-1].plain(data) != nil {
 			return false
 		}
 		e.Data = data
 		e.Schema = older
 		return true
 	}
-	if e.Schema == 1 && s.upcasts[0] == nil {
+	if e.Schema == 1 && current.upcasts[0] == nil {
 		e.Schema = 0
 		return true
 	}
 
+	// Without a downcast, find the latest older version in which the data can be served unchanged.
 	for older := e.Schema; older > least; {
 		older--
-		if older > 0 && c.steps[older-1].plain(e.Data) != nil {
+		if older > 0 && versions.steps[older-1].plain(e.Data) != nil {
 			continue
 		}
 		if g.givesAgain(e, older) {

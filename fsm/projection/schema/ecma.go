@@ -38,7 +38,8 @@ const (
 		`\x{2060}-\x{2fff}\x{3001}-\x{fefe}\x{ff00}-\x{10ffff}`
 )
 
-// translation translates one pattern.
+// translation translates one pattern in a single pass, which consumes rest and writes to out. For example, (?<id>\u0041)
+// becomes (?:\x{41}).
 type translation struct {
 	rest    string
 	out     strings.Builder
@@ -75,7 +76,7 @@ func (t *translation) next() error {
 	case t.skip("["):
 		return t.class()
 	case t.skip(`\`):
-		return t.escape(false)
+		return t.escape(false /* inClass */)
 	case t.skip("("):
 		return t.group()
 	default:
@@ -113,6 +114,7 @@ func (t *translation) class() error {
 	if t.skip("^") {
 		t.out.WriteByte('^')
 	}
+
 	for t.rest != "" {
 		switch {
 		case t.skip("]"):
@@ -123,7 +125,7 @@ func (t *translation) class() error {
 		case t.skip("["):
 			t.out.WriteString(`\[`)
 		case t.skip(`\`):
-			if err := t.escape(true); err != nil {
+			if err := t.escape(true /* inClass */); err != nil {
 				return err
 			}
 		default:
@@ -141,6 +143,7 @@ func (t *translation) escape(inClass bool) error {
 		t.out.WriteByte('\\')
 		return nil
 	}
+
 	c := t.rest[0]
 	t.rest = t.rest[1:]
 	switch c {
@@ -196,7 +199,8 @@ func (t *translation) codePoint(kind byte) error {
 		if t.rest == "" || !unicode.IsLetter(rune(t.rest[0])) || t.rest[0] >= utf8.RuneSelf {
 			return errors.New(`\c must be followed by a letter`)
 		}
-		t.write(rune(t.rest[0] & 31))
+		const controlMask = 0x1f // \cA and \ca are both U+0001
+		t.write(rune(t.rest[0] & controlMask))
 		t.rest = t.rest[1:]
 		return nil
 	default:
@@ -265,6 +269,14 @@ func (t *translation) property(negated, inClass bool) error {
 		return nil
 	}
 
+	ranges := classRanges(table, negated)
+	properties.Store(key, ranges)
+	t.set(ranges, inClass)
+	return nil
+}
+
+// classRanges returns the characters of a table, or all others if negated is true, as the ranges of an RE2 class.
+func classRanges(table *unicode.RangeTable, negated bool) string {
 	var ranges strings.Builder
 	next := rune(0) // first code point after the previous range
 	each(table, func(from, to rune) {
@@ -279,9 +291,7 @@ func (t *translation) property(negated, inClass bool) error {
 		fmt.Fprintf(&ranges, `\x{%x}-\x{%x}`, next, unicode.MaxRune)
 	}
 
-	properties.Store(key, ranges.String())
-	t.set(ranges.String(), inClass)
-	return nil
+	return ranges.String()
 }
 
 // properties caches the ranges of \p classes by name, because computing them takes milliseconds.

@@ -14,6 +14,8 @@ import (
 // the fields that projections read, and an event from before its type's first schema may conform to no version. This file
 // evaluates upcasts field by field, to find out what they would make of the fields that matter.
 //
+// For example, if only the field a is known, the upcast {"x": data.a, "y": data.b} yields a known x and an unknown y.
+//
 // It considers only schemas from event.ClusterVersionReleases on. Earlier ones never applied to such events, and
 // applying them now would change existing rows.
 
@@ -37,33 +39,33 @@ func (c *Conversion) KeepsData() bool { return len(c.upcasts) == 0 }
 func (g *Registry) Conversion(typ string, version uint32, conforms bool, goal func(typ string) uint32) Conversion {
 	result := Conversion{Type: typ, OnlyRenames: true}
 	for name := typ; g.types[name] != nil; {
-		c := g.types[name]
-		last := min(goal(name), c.newest())
-		version = max(version, c.newestBeforeReleases())
-		if version == 0 && c.steps[0].upcasts[0] == nil && (conforms || c.next(0, last) == nil) {
+		versions := g.types[name]
+		last := min(goal(name), versions.newest())
+		version = max(version, versions.newestBeforeReleases())
+		if version == 0 && versions.steps[0].upcasts[0] == nil && (conforms || versions.next(0, last) == nil) {
 			version = 1
 		}
 		followsRename := version < last
-		for s := c.next(version, last); s != nil; s = c.next(version, last) {
-			_, source := s.upcastFrom(version)
+		for next := versions.next(version, last); next != nil; next = versions.next(version, last) {
+			_, source := next.upcastFrom(version)
 			if strings.TrimSpace(source) != "data" {
-				result.upcasts = append(result.upcasts, s.upcasts[version])
-				result.OnlyRenames = result.OnlyRenames && name == typ && s.Renamed != ""
+				result.upcasts = append(result.upcasts, next.upcasts[version])
+				result.OnlyRenames = result.OnlyRenames && name == typ && next.Renamed != ""
 			}
-			version = s.Number
+			version = next.Number
 			result.Type = name
-			if s.Renamed != "" {
-				result.Type = s.Renamed
+			if next.Renamed != "" {
+				result.Type = next.Renamed
 			}
 		}
-		if c.renamed == "" || last < c.newest() {
+		if versions.renamed == "" || last < versions.newest() {
 			break
 		}
-		if !followsRename && !c.steps[last-1].KeepsData() {
+		if !followsRename && !versions.steps[last-1].KeepsData() {
 			break // the data was never converted for the new name, so that name's upcasts do not fit it
 		}
-		name = c.renamed
-		version = c.entry
+		name = versions.renamed
+		version = versions.entry
 	}
 	return result
 }
@@ -221,7 +223,7 @@ func (g *Registry) Converts(e *event.Event) bool {
 	case converted.Schema > 0, e.Schema > 0 && g.Newest(converted.Type) == 0:
 		return g.Validate(converted.Type, 0, converted.Data) == nil
 	}
-	missed := g.Conversion(converted.Type, 0, true, g.Newest)
+	missed := g.Conversion(converted.Type, 0, true /* conforms */, g.Newest)
 	return missed.KeepsData()
 }
 
@@ -232,7 +234,7 @@ func (g *Registry) Misreads(e *event.Event) bool {
 	if g.Upcast(&read, 0) != nil || read.Schema > 0 || e.ContentType != "" {
 		return false
 	}
-	missed := g.Conversion(read.Type, 0, true, g.Newest)
+	missed := g.Conversion(read.Type, 0, true /* conforms */, g.Newest)
 	stored := Whole(read.Data)
 	var inputs []string
 	for name := range stored.value.Members() {
@@ -241,7 +243,7 @@ func (g *Registry) Misreads(e *event.Event) bool {
 		}
 	}
 	converted, _ := missed.Apply(&read, stored)
-	return !stored.Agrees(converted, inputs, false)
+	return !stored.Agrees(converted, inputs, false /* all */)
 }
 
 // reads reports whether one of the upcasts may read a field.

@@ -38,16 +38,19 @@ func (p *patterns) compile(source string) (jsonschema.Regexp, error) {
 	if len(p.known) == maxPatterns {
 		return p.refuse("has more than %d different patterns", maxPatterns)
 	}
+
 	re, err := p.translated(source)
 	if err != nil {
 		// The schema compiler reports syntax errors itself, with their path. Patterns arrive in random order, so report
 		// the alphabetically first bad one to stay deterministic.
 		var syntaxError *syntax.Error
 		if !errors.As(err, &syntaxError) && (p.bad == "" || source < p.bad) {
-			p.bad, p.fault = source, refusef("schema", "has the pattern %q: %v", clip(source), err)
+			p.bad = source
+			p.fault = refusef("schema", "has the pattern %q: %v", clip(source), err)
 		}
 		return nil, err
 	}
+
 	p.weight += re.Weight()
 	if p.weight > maxWeight {
 		return p.refuse("has patterns that are too complex together: their total weight exceeds %d. The weight of a pattern is its length times its counted repeats, such as {2,5}", maxWeight)
@@ -74,7 +77,8 @@ func (p *patterns) translated(source string) (*expr.Pattern, error) {
 }
 
 func (p *patterns) refuse(format string, args ...any) (jsonschema.Regexp, error) {
-	p.fault, p.bad = refusef("schema", format, args...), ""
+	p.fault = refusef("schema", format, args...)
+	p.bad = ""
 	return nil, p.fault
 }
 
@@ -86,15 +90,17 @@ const maxMatching = 3e7
 // It visits a superset of the subschemas that the validation would apply; maxCost bounds their number.
 type matching struct{ left float64 }
 
+// affords charges the pattern matching cost of validating v against s, and reports whether the budget suffices.
 func (m *matching) affords(s *jsonschema.Schema, v any) bool {
 	if m.left < 0 || s.Bool != nil {
 		return m.left >= 0
 	}
-	for _, one := range inPlace(s) {
-		if !m.affords(one, v) {
+	for _, subschema := range inPlace(s) {
+		if !m.affords(subschema, v) {
 			return false
 		}
 	}
+
 	switch v := v.(type) {
 	case string:
 		if s.Pattern != nil {
@@ -108,12 +114,12 @@ func (m *matching) affords(s *jsonschema.Schema, v any) bool {
 		}
 	case []any:
 		for i, element := range v {
-			var all []*jsonschema.Schema
+			var subschemas []*jsonschema.Schema
 			if i < len(s.PrefixItems) {
-				all = append(all, s.PrefixItems[i])
+				subschemas = append(subschemas, s.PrefixItems[i])
 			}
-			for _, one := range append(all, s.Items2020, s.Contains, s.UnevaluatedItems) {
-				if one != nil && !m.affords(one, element) {
+			for _, subschema := range append(subschemas, s.Items2020, s.Contains, s.UnevaluatedItems) {
+				if subschema != nil && !m.affords(subschema, element) {
 					return false
 				}
 			}
@@ -128,13 +134,13 @@ func (m *matching) member(s *jsonschema.Schema, name string, member any) bool {
 		return false
 	}
 	additional, _ := s.AdditionalProperties.(*jsonschema.Schema)
-	all := []*jsonschema.Schema{s.Properties[name], additional, s.UnevaluatedProperties}
-	for re, one := range s.PatternProperties {
+	subschemas := []*jsonschema.Schema{s.Properties[name], additional, s.UnevaluatedProperties}
+	for re, subschema := range s.PatternProperties {
 		m.match(re, name)
-		all = append(all, one)
+		subschemas = append(subschemas, subschema)
 	}
-	for _, one := range all {
-		if one != nil && !m.affords(one, member) {
+	for _, subschema := range subschemas {
+		if subschema != nil && !m.affords(subschema, member) {
 			return false
 		}
 	}

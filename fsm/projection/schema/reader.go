@@ -89,8 +89,8 @@ func (g *Registry) Unaware() *Reader { return g.unaware }
 
 // place returns the type name and schema version to which the reader converts events of the given type. An empty typ
 // means the latest version.
-func (r *Reader) place(of string) (typ string, number uint32) {
-	first := r.registry.Identity(of).Original()
+func (r *Reader) place(storedType string) (typ string, number uint32) {
+	first := r.registry.Identity(storedType).Original()
 	for name := first; name != ""; name, _ = r.registry.Renamed(name) {
 		if n, ok := r.named[name]; ok {
 			typ, number = name, n
@@ -109,44 +109,45 @@ func (r *Reader) place(of string) (typ string, number uint32) {
 
 // NeedsUpcast reports whether events with this stored type and schema version may need conversion for the reader.
 func (r *Reader) NeedsUpcast(typ string, schema uint32) bool {
-	known, number := r.place(typ)
-	if known == "" {
+	targetType, targetVersion := r.place(typ)
+	if targetType == "" {
 		return r.registry.NeedsUpcast(typ, schema)
 	}
-	return typ != known || schema != number
+	return typ != targetType || schema != targetVersion
 }
 
 // Upcast converts e, a copy of a stored event, up or down to the reader's schema version. Non-JSON and erased data is
 // left unchanged. On failure e is not modified, and the error is a *BeyondError or comes from Registry.Upcast.
 func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 	g := r.registry
-	known, number := r.place(e.Type)
+	targetType, targetVersion := r.place(e.Type)
 	switch {
 	case event.IsSystem(e.Stream):
 		return nil
-	case e.Erased && known == "":
+	case e.Erased && targetType == "":
 		g.RenameUnconverted(e)
 		return nil
-	case known == "":
-		err := g.Upcast(e, 0)
-		if err == nil {
-			g.RenameUnconverted(e)
+	case targetType == "":
+		if err := g.Upcast(e, 0); err != nil {
+			return err
 		}
-		return err
+		g.RenameUnconverted(e)
+		return nil
 	case e.ContentType != "" || e.Erased:
-		if g.leads(e.Type, known) {
-			g.renameUnconverted(e, known, number)
+		if g.leads(e.Type, targetType) {
+			g.renameUnconverted(e, targetType, targetVersion)
 		} else {
-			e.Type, e.Schema = known, number
+			e.Type, e.Schema = targetType, targetVersion
 		}
 		return nil
 	}
-	now := *e
-	_, err := g.upcastThrough(&now, math.MaxInt, func(typ string, newest uint32) uint32 {
+
+	converted := *e
+	_, err := g.upcastThrough(&converted, math.MaxInt, func(typ string, newest uint32) uint32 {
 		switch {
-		case typ == known:
-			return number
-		case g.leads(typ, known):
+		case typ == targetType:
+			return targetVersion
+		case g.leads(typ, targetType):
 			return newest
 		}
 		return 0
@@ -154,19 +155,23 @@ func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 	if err != nil {
 		return err
 	}
-	if g.leads(now.Type, known) && now.Type != known {
-		g.renameUnconverted(e, known, number) // the event predates the first schema and has no upcast
+	if g.leads(converted.Type, targetType) && converted.Type != targetType {
+		g.renameUnconverted(e, targetType, targetVersion) // the event predates the first schema and has no upcast
 		return nil
 	}
-	if stored := now; !g.down(&now, known, number) {
-		now = stored
-		if g.Upcast(&now, 0) != nil || !g.down(&now, known, number) {
-			return &BeyondError{Type: e.Type, Schema: e.Schema, Position: e.Position, Known: known, Number: number}
+
+	beforeDowncast := converted
+	if !g.down(&converted, targetType, targetVersion) {
+		// Retry by way of the latest version, which may repair earlier ones.
+		converted = beforeDowncast
+		if g.Upcast(&converted, 0) != nil || !g.down(&converted, targetType, targetVersion) {
+			return &BeyondError{Type: e.Type, Schema: e.Schema, Position: e.Position, Known: targetType, Number: targetVersion}
 		}
 	}
-	e.Type = now.Type
-	e.Schema = now.Schema
-	e.Data = now.Data
+
+	e.Type = converted.Type
+	e.Schema = converted.Schema
+	e.Data = converted.Data
 	return nil
 }
 

@@ -67,7 +67,8 @@ func (r *Registration) Converts() bool { return r.Upcast != "" || len(r.From) > 
 // upcastFrom returns the expression that converts data of an older schema directly to this one, or
 // "", and its path in the registration.
 func (r *Registration) upcastFrom(older uint32) (path, source string) {
-	if source = r.From[older]; source == "" && older == r.Number-1 {
+	source = r.From[older]
+	if source == "" && older == r.Number-1 {
 		return "upcast", r.Upcast
 	}
 	return fmt.Sprintf("from.%d", older), source
@@ -76,12 +77,13 @@ func (r *Registration) upcastFrom(older uint32) (path, source string) {
 // Restored decodes the registration stored in a SchemaRegistered event.
 func Restored(body *event.SchemaRegistered) (*Registration, error) {
 	r, err := Parse(body.Type, body.Number, body.Body)
-	if err == nil {
-		r.Engine = body.Engine
-		r.Version = body.Version
-		r.Continues = body.Continues
+	if err != nil {
+		return nil, err
 	}
-	return r, err
+	r.Engine = body.Engine
+	r.Version = body.Version
+	r.Continues = body.Continues
+	return r, nil
 }
 
 // Event returns the event that registers the schema.
@@ -115,6 +117,7 @@ func Parse(typ string, number uint32, body []byte) (*Registration, error) {
 	if len(body) > MaxBody {
 		return nil, refusef("", "has %d bytes, the limit is %d", len(body), MaxBody)
 	}
+
 	err := event.DecodeObject(body, func(name string, d *event.Decoder) error {
 		switch name {
 		case "schema":
@@ -174,6 +177,7 @@ func (r *Registration) addExample(d *event.Decoder) error {
 	if err := d.Object(&raw); err != nil {
 		return err
 	}
+
 	at := fmt.Sprintf("[%d]", len(r.Examples))
 	err := event.DecodeObject(raw, func(name string, d *event.Decoder) error {
 		switch name {
@@ -216,7 +220,7 @@ func (r *Registration) checkForm() error {
 	if err := r.checkOlder(); err != nil {
 		return err
 	}
-	_, previous := r.upcastFrom(r.Number - 1)
+	_, previousUpcast := r.upcastFrom(r.Number - 1)
 	switch {
 	case r.Schema == nil:
 		return refusef("schema", "is missing")
@@ -228,11 +232,11 @@ func (r *Registration) checkForm() error {
 		return refusef("upcast", "has %d bytes, the limit is %d", len(r.Upcast), MaxUpcast)
 	case len(r.Examples) > maxExamples:
 		return refusef("examples", "has %d elements, the limit is %d", len(r.Examples), maxExamples)
-	case previous == "" && r.Renamed != "":
+	case previousUpcast == "" && r.Renamed != "":
 		return refusef("upcast", `is missing: a renamed type needs one; "data" leaves the data unchanged`)
 	case !r.Converts() && len(r.Examples) > 0:
 		return refusef("upcast", "is missing, but there are examples, which are for an upcast")
-	case previous == "" && r.Number > 1:
+	case previousUpcast == "" && r.Number > 1:
 		return refusef("upcast", `is missing: it must convert data of schema %d to this one; "data" leaves the data unchanged`, r.Number-1)
 	case r.Converts() && len(r.Examples) == 0:
 		return refusef("examples", "must have at least one example to test the upcast")
@@ -246,10 +250,12 @@ func (r *Registration) checkForm() error {
 
 // checkOlder validates the backward compatibility fields: Downcast, Unnamed, From and Example.Schema.
 func (r *Registration) checkOlder() error {
-	forms := r.Downcast != "" || r.Unnamed != 0 || r.From != nil || slices.ContainsFunc(r.Examples, func(ex Example) bool { return ex.Schema != nil })
-	if forms && r.Version < event.ClusterVersionForms { // older nodes reject these fields
+	hasExampleSchema := slices.ContainsFunc(r.Examples, func(ex Example) bool { return ex.Schema != nil })
+	usesCompatibility := r.Downcast != "" || r.Unnamed != 0 || r.From != nil || hasExampleSchema
+	if usesCompatibility && r.Version < event.ClusterVersionForms { // older nodes reject these fields
 		return refusef("", `"downcast", "unnamed", "from" and "schema" of an example need cluster version %d: see 'cairn cluster upgrade'`, event.ClusterVersionForms)
 	}
+
 	size := len(r.Downcast)
 	for _, source := range r.From {
 		size = max(size, len(source))
@@ -264,11 +270,13 @@ func (r *Registration) checkOlder() error {
 	case r.Unnamed == r.Number && r.Renamed != "":
 		return refusef("unnamed", "must be an older schema: events of this one are of type %s", r.Renamed)
 	}
+
 	for i, ex := range r.Examples {
 		if ex.Schema == nil {
 			continue
 		}
-		if _, source := r.upcastFrom(*ex.Schema); source == "" || *ex.Schema >= r.Number {
+		_, source := r.upcastFrom(*ex.Schema)
+		if source == "" || *ex.Schema >= r.Number {
 			return refusef(fmt.Sprintf("examples[%d].schema", i), `must be the previous schema, or one in "from"`)
 		}
 	}

@@ -10,6 +10,9 @@ import (
 	"cairn/event"
 )
 
+// A rename is the last schema version of the old name. If version 2 of Bought continues the type under the new name
+// Ordered, then Bought:2 also describes version 0 of Ordered, and the next schema is Ordered:1.
+
 // Renaming returns the schema version that introduced name as the new name of a type (Registration.Continues), or nil.
 // It describes version 0 of that name.
 func (g *Registry) Renaming(name string) *Registration {
@@ -44,7 +47,9 @@ func (r *Registration) KeepsData() bool {
 // validateRenamed checks data against the schema version that introduced name.
 func (g *Registry) validateRenamed(name string, data []byte) error {
 	r := g.Renaming(name)
-	if violations := g.types[r.Type].steps[r.Number-1].validate(data); violations != nil {
+	renameStep := g.types[r.Type].steps[r.Number-1]
+	violations := renameStep.validate(data)
+	if violations != nil {
 		return &Violation{r.Type, r.Number, violations}
 	}
 	return nil
@@ -98,7 +103,8 @@ func (r *Reader) CheckName(name string) *Violation {
 		return nil
 	}
 	message := fmt.Sprintf("this client reads %s events under the name %s, so the decision would not recognize its own event: append %[2]s", name, readName)
-	if pin := g.describing(name, g.defaultVersion(name)); pin != nil {
+	pin := g.describing(name, g.defaultVersion(name))
+	if pin != nil {
 		message += fmt.Sprintf(", or pin %s:%d with the client's schemas option", pin.Type, pin.Number)
 	}
 	placedName, number := r.place(name)

@@ -64,15 +64,15 @@ func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string
 	}
 	current := *e
 	for g.NeedsUpcast(current.Type, current.Schema) {
-		c := g.types[current.Type]
-		last := goal(current.Type, c.newest())
-		if current.Schema >= last {
+		versions := g.types[current.Type]
+		target := goal(current.Type, versions.newest())
+		if current.Schema >= target {
 			break
 		}
-		lacksFirstUpcast := current.Schema == 0 && c.steps[0].upcasts[0] == nil
-		if lacksFirstUpcast && c.steps[last-1].Version >= event.ClusterVersionForms {
-			fits, n := c.steps[0].fits(current.Data, steps-took)
-			took += n
+		lacksFirstUpcast := current.Schema == 0 && versions.steps[0].upcasts[0] == nil
+		if lacksFirstUpcast && versions.steps[target-1].Version >= event.ClusterVersionForms {
+			fits, spent := versions.steps[0].fits(current.Data, steps-took)
+			took += spent
 			if took > steps {
 				return took, fmt.Errorf("schema %d of type %s takes too much work", 1, current.Type)
 			}
@@ -81,27 +81,27 @@ func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string
 				continue
 			}
 		}
-		s := c.next(current.Schema, last)
-		if s == nil && last == c.newest() && c.onlyRenames() {
-			current.Type, current.Schema = c.renamed, c.entry
+		next := versions.next(current.Schema, target)
+		if next == nil && target == versions.newest() && versions.onlyRenames() {
+			current.Type, current.Schema = versions.renamed, versions.entry
 			continue
 		}
-		if s == nil {
+		if next == nil {
 			break
 		}
-		u, err := s.upcasts[current.Schema].get()
+		converter, err := next.upcasts[current.Schema].get()
 		if err != nil {
-			return took, fmt.Errorf("upcast of type %s to schema %d: %w", s.Type, s.Number, err)
+			return took, fmt.Errorf("upcast of type %s to schema %d: %w", next.Type, next.Number, err)
 		}
-		data, n, err := u.run(&current, steps-took)
-		took += n
+		data, spent, err := converter.run(&current, steps-took)
+		took += spent
 		if err != nil {
-			return took, fmt.Errorf("upcast of type %s to schema %d: %s", s.Type, s.Number, clip(err.Error()))
+			return took, fmt.Errorf("upcast of type %s to schema %d: %s", next.Type, next.Number, clip(err.Error()))
 		}
 		current.Data = data
-		current.Schema = s.Number
-		if s.Renamed != "" {
-			current.Type, current.Schema = s.Renamed, c.entry
+		current.Schema = next.Number
+		if next.Renamed != "" {
+			current.Type, current.Schema = next.Renamed, versions.entry
 		}
 	}
 
