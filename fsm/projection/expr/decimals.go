@@ -12,6 +12,9 @@ import (
 
 // decimals is the arithmetic of engine version 2 and later. It follows IEEE 754 decimal128, except that losing digits
 // before the decimal point is an error. Results have 34 digits and are rounded half to even.
+//
+// Each operation first tries smallDecimal, which needs no allocation. If an operand or the result does not fit, it falls
+// back to the arbitrary-precision ("long") decimals of package apd, and charges longSteps for that.
 type decimals struct{}
 
 const (
@@ -95,7 +98,9 @@ func valueOf(d *apd.Decimal, lost apd.Condition) (Value, error) {
 			return s.value(), nil
 		}
 	}
-	return Value{kind: Number, text: string(appendDigits(nil, d.Negative, d.Coeff.Append(nil, 10), int(d.Exponent)))}, nil
+	digits := d.Coeff.Append(nil, 10)
+	text := appendDigits(nil, d.Negative, digits, int(d.Exponent))
+	return Value{kind: Number, text: string(text)}, nil
 }
 
 // appendSmall appends the canonical text of s to dst.
@@ -104,8 +109,9 @@ func appendSmall(dst []byte, s smallDecimal) []byte {
 		return strconv.AppendInt(dst, s.units, 10)
 	}
 	s = s.trimmed()
-	var digits [20]byte
-	return appendDigits(dst, s.units < 0, strconv.AppendUint(digits[:0], magnitude(s.units), 10), int(s.exp))
+	var buf [20]byte // enough for any uint64
+	digits := strconv.AppendUint(buf[:0], magnitude(s.units), 10)
+	return appendDigits(dst, s.units < 0, digits, int(s.exp))
 }
 
 // appendDigits writes digits × 10^exp. digits must not end with a zero, unless the number is 0, so
@@ -123,20 +129,21 @@ func appendDigits(dst []byte, negative bool, digits []byte, exp int) []byte {
 	}
 
 	switch {
-	case point > precision || point < -5:
+	case point > precision || point < -5: // 1.2e40
 		dst = append(dst, digits[0])
 		if len(digits) > 1 {
-			dst = append(append(dst, '.'), digits[1:]...)
+			dst = append(dst, '.')
+			dst = append(dst, digits[1:]...)
 		}
 		dst = strconv.AppendInt(append(dst, 'e'), int64(point-1), 10)
-	case exp >= 0:
+	case exp >= 0: // 1200
 		dst = append(dst, digits...)
 		zeros(exp)
-	case point > 0:
+	case point > 0: // 1.2
 		dst = append(dst, digits[:point]...)
 		dst = append(dst, '.')
 		dst = append(dst, digits[point:]...)
-	default:
+	default: // 0.012
 		dst = append(dst, "0."...)
 		zeros(-point)
 		dst = append(dst, digits...)
@@ -249,10 +256,10 @@ func add(z, x, y *apd.Decimal) (apd.Condition, error) {
 	if x.IsZero() || !y.IsZero() && leading(x) < leading(y) {
 		x, y = y, x
 	}
-	if y.IsZero() || leading(x)-leading(y) <= 2*precision+2 {
-		if y.IsZero() {
-			y = apd.New(0, x.Exponent)
-		}
+	if y.IsZero() {
+		return context.Add(z, x, apd.New(0, x.Exponent))
+	}
+	if leading(x)-leading(y) <= 2*precision+2 {
 		return context.Add(z, x, y)
 	}
 	z.Set(x)

@@ -47,8 +47,9 @@ func (doubles) number(f *frame, v Value) (float64, error) {
 // than fit into a uint64, strconv may have to calculate with all of them. With a large exponent
 // that takes microseconds.
 func doubleSteps(text string) int {
+	const uint64Digits = 19
 	switch {
-	case len(text) <= 19 || len(text) > maxDigits:
+	case len(text) <= uint64Digits || len(text) > maxDigits:
 		return 1
 	case strings.ContainsAny(text, "eE"):
 		return 512
@@ -100,7 +101,8 @@ func imprecise(text string, f float64) bool {
 	if len(digits) <= 15 || len(digits) > point { // 15 digits always round-trip, and fractions may be rounded
 		return false
 	}
-	if written, _ := decimal(strconv.FormatFloat(f, 'e', -1, 64)); written == digits {
+	shortest, _ := decimal(strconv.FormatFloat(f, 'e', -1, 64))
+	if shortest == digits {
 		return false
 	}
 	if point > maxDigits { // text is too short to contain all digits of f
@@ -111,7 +113,7 @@ func imprecise(text string, f float64) bool {
 }
 
 // decimal returns the parts of a number's text. Its absolute value is 0.digits × 10^point, and
-// digits neither begins nor ends with a zero.
+// digits neither begins nor ends with a zero. For "-12.50", digits is "125" and point is 2.
 func decimal(text string) (digits string, point int) {
 	text = strings.TrimPrefix(text, "-")
 	if e := strings.IndexAny(text, "eE"); e >= 0 {
@@ -120,7 +122,8 @@ func decimal(text string) (digits string, point int) {
 	}
 	whole, fraction, _ := strings.Cut(text, ".")
 	digits = strings.TrimLeft(whole+fraction, "0")
-	point += len(whole) - (len(whole+fraction) - len(digits))
+	leadingZeros := len(whole) + len(fraction) - len(digits)
+	point += len(whole) - leadingZeros
 	return strings.TrimRight(digits, "0"), point
 }
 
@@ -191,6 +194,7 @@ func (d doubles) calculate(f *frame, sign byte, a, b Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	y, err := d.number(f, b)
 	if err != nil {
 		return Value{}, err
@@ -206,6 +210,7 @@ func (d doubles) calculate(f *frame, sign byte, a, b Value) (Value, error) {
 	case '%':
 		op = modulo
 	}
+
 	z, err := op(x, y)
 	if err != nil {
 		return Value{}, err
@@ -227,6 +232,7 @@ func (d doubles) change(f *frame, how change, v Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	switch how {
 	case negated:
 		n = 0 - n // not -n: there is no negative zero
@@ -243,7 +249,8 @@ func (d doubles) change(f *frame, how change, v Value) (Value, error) {
 	case signOf:
 		n = float64(cmp.Compare(n, 0))
 	case toInteger:
-		if n = math.Trunc(n); !small(n) {
+		n = math.Trunc(n)
+		if !small(n) {
 			return Value{}, errInteger
 		}
 	}

@@ -46,40 +46,51 @@ func eachClause(s string, text func(string) error, visit func(clause) error) err
 		if err := text(plain); err != nil || !found {
 			return err
 		}
-		c := clause{places: -1}
-		source := rest
-		if strings.HasPrefix(rest, ".") {
-			end := 1
-			for end < len(rest) && '0' <= rest[end] && rest[end] <= '9' {
-				end++
-			}
-			var err error
-			c.places, err = strconv.Atoi(rest[1:end])
-			if err != nil || c.places > maxPlaces {
-				return fmt.Errorf("%%%s needs 0 to %d digits behind its point", clip(rest[:end]), maxPlaces)
-			}
-			rest = rest[end:]
-		}
-		if rest == "" {
-			return errors.New("the format ends within a clause; %% is a percent sign")
-		}
-		c.verb = rest[0]
-		s = rest[1:]
-		_, size := utf8.DecodeRuneInString(rest)
-		source = source[:len(source)-len(rest)+size]
-		switch {
-		case c.verb == '%' && c.places < 0:
-			if err := text("%"); err != nil {
-				return err
-			}
-			continue
-		case !strings.ContainsRune("sdfexXob", rune(c.verb)), c.places >= 0 && c.verb != 'f' && c.verb != 'e':
-			return fmt.Errorf("there is no clause %%%s; there are %%s %%d %%f %%.2f %%e %%x %%X %%o %%b, and %%%% for a percent sign", clip(source))
-		}
-		if err := visit(c); err != nil {
+		c, after, err := cutClause(rest)
+		if err != nil {
 			return err
 		}
+
+		if c.verb == '%' {
+			err = text("%")
+		} else {
+			err = visit(c)
+		}
+		if err != nil {
+			return err
+		}
+		s = after
 	}
+}
+
+// cutClause parses the placeholder at the start of source, which follows a '%', and returns the text after it.
+func cutClause(source string) (c clause, after string, err error) {
+	c.places = -1
+	rest := source
+	if strings.HasPrefix(rest, ".") {
+		end := 1
+		for end < len(rest) && '0' <= rest[end] && rest[end] <= '9' {
+			end++
+		}
+		c.places, err = strconv.Atoi(rest[1:end])
+		if err != nil || c.places > maxPlaces {
+			return c, "", fmt.Errorf("%%%s needs 0 to %d digits behind its point", clip(rest[:end]), maxPlaces)
+		}
+		rest = rest[end:]
+	}
+	if rest == "" {
+		return c, "", errors.New("the format ends within a clause; %% is a percent sign")
+	}
+
+	c.verb = rest[0]
+	isVerb := strings.ContainsRune("%sdfexXob", rune(c.verb))
+	takesPlaces := c.verb == 'f' || c.verb == 'e'
+	if !isVerb || c.places >= 0 && !takesPlaces {
+		_, size := utf8.DecodeRuneInString(rest)
+		source = source[:len(source)-len(rest)+size]
+		return c, "", fmt.Errorf("there is no clause %%%s; there are %%s %%d %%f %%.2f %%e %%x %%X %%o %%b, and %%%% for a percent sign", clip(source))
+	}
+	return c, rest[1:], nil
 }
 
 // checkFormat refuses a literal that is not a valid format, or does not have as many clauses as the
@@ -131,7 +142,7 @@ func (w *formatter) clause(c clause, v Value) error {
 		return w.number(c, v)
 	case c.verb == 'b' && v.kind == Bool:
 		return w.append(strconv.FormatUint(v.bits, 2))
-	case c.verb|0x20 == 'x' && v.kind == String:
+	case (c.verb == 'x' || c.verb == 'X') && v.kind == String:
 		if err := w.spend(textSteps(2 * len(v.text))); err != nil {
 			return err
 		}
@@ -158,7 +169,7 @@ func (w *formatter) value(v Value) error {
 	case Type:
 		return w.append(Kind(v.bits).String())
 	case Number:
-		return w.number(clause{'d', -1}, v)
+		return w.number(clause{verb: 'd', places: -1}, v)
 	case Bool, String, Timestamp, Duration:
 		text, err := toText(w.frame, []Value{v})
 		if err != nil {
@@ -169,30 +180,30 @@ func (w *formatter) value(v Value) error {
 		return errors.New("%s does not take an optional")
 	}
 
-	marks := "[]"
+	brackets := "[]"
 	if v.kind == Map {
-		marks = "{}"
+		brackets = "{}"
 	}
-	if err := w.append(marks[:1]); err != nil {
+	if err := w.append(brackets[:1]); err != nil {
 		return err
 	}
 
 	for i, element := range v.node.values {
-		before := ""
+		prefix := ""
 		if i > 0 {
-			before = ", "
+			prefix = ", "
 		}
 		if v.kind == Map {
-			before += v.node.names[i] + ": "
+			prefix += v.node.names[i] + ": "
 		}
-		if err := w.append(before); err != nil {
+		if err := w.append(prefix); err != nil {
 			return err
 		}
 		if err := w.value(element); err != nil {
 			return err
 		}
 	}
-	return w.append(marks[1:])
+	return w.append(brackets[1:])
 }
 
 // number writes a number. For %d it writes all digits. For %f and %e it writes six digits after the

@@ -6,6 +6,10 @@ import (
 	"cel.dev/cel-go/common/ast"
 )
 
+// A macro looks like a function call, but decides itself whether and how often its arguments are evaluated. In
+// items.all(x, x > 0), for example, x declares a variable, and x > 0 runs once per element. The compiler gives each such
+// variable a slot, an index into frame.slots, which the macro sets before it runs its body.
+
 // has compiles has(a.b), which is true if a has a member b.
 func (c *compiler) has(args []ast.Expr, at sourcePos) (compiled, error) {
 	if len(args) != 1 || args[0].Kind() != ast.SelectKind {
@@ -160,14 +164,14 @@ type loopForm struct {
 
 // loops are the comprehensions by name.
 var loops = map[string]loopForm{
-	"all":           {[]int{1, 2}, 1, 1},
-	"exists":        {[]int{1, 2}, 1, 1},
-	"exists_one":    {[]int{1, 2}, 1, 1},
-	"existsOne":     {[]int{1, 2}, 1, 1},
-	"map":           {[]int{1}, 1, 2},
-	"filter":        {[]int{1}, 1, 1},
-	"transformList": {[]int{2}, 1, 2},
-	"transformMap":  {[]int{2}, 1, 2},
+	"all":           {variables: []int{1, 2}, least: 1, most: 1},
+	"exists":        {variables: []int{1, 2}, least: 1, most: 1},
+	"exists_one":    {variables: []int{1, 2}, least: 1, most: 1},
+	"existsOne":     {variables: []int{1, 2}, least: 1, most: 1},
+	"map":           {variables: []int{1}, least: 1, most: 2},
+	"filter":        {variables: []int{1}, least: 1, most: 1},
+	"transformList": {variables: []int{2}, least: 1, most: 2},
+	"transformMap":  {variables: []int{2}, least: 1, most: 2},
 }
 
 // loop is a compiled comprehension.
@@ -207,7 +211,8 @@ func (c *compiler) comprehension(name string, target ast.Expr, args []ast.Expr, 
 	if c.loops > MaxNesting {
 		return compiled{}, at.fail("comprehensions such as map() and filter() can be nested at most %d levels deep", MaxNesting)
 	}
-	l := &loop{name: name, at: at, over: over, nodes: -c.nodes}
+	nodesBefore := c.nodes
+	l := &loop{name: name, at: at, over: over}
 	for _, arg := range args[:variables] {
 		if arg.Kind() != ast.IdentKind {
 			return compiled{}, c.pos(arg.ID()).fail("this must be the name of a variable")
@@ -226,7 +231,7 @@ func (c *compiler) comprehension(name string, target ast.Expr, args []ast.Expr, 
 		return compiled{}, err
 	}
 
-	l.nodes += c.nodes
+	l.nodes = c.nodes - nodesBefore
 	l.body = parts[len(parts)-1]
 	if len(parts) == 2 {
 		l.filter = &parts[0]
@@ -244,12 +249,12 @@ func (l *loop) compiled() (compiled, error) {
 
 	switch l.name {
 	case "all":
-		return compiled{run: l.quantify(false), kinds: setOf(Bool)}, nil
+		return compiled{run: l.quantify(false /* decisive */), kinds: setOf(Bool)}, nil
 	case "exists":
-		return compiled{run: l.quantify(true), kinds: setOf(Bool)}, nil
+		return compiled{run: l.quantify(true /* decisive */), kinds: setOf(Bool)}, nil
 	case "exists_one", "existsOne":
 		return compiled{run: l.count, kinds: setOf(Bool)}, nil
-	case "filter":
+	case "filter": // filter(x, condition) runs as map(x, condition, x)
 		condition := l.body
 		l.filter = &condition
 		l.body = variableOf(variable{slot: l.slots[0]})
@@ -282,7 +287,8 @@ func (l *loop) each(f *frame, do func(i int, n *node) (stop bool, err error)) er
 		}
 		switch {
 		case len(l.slots) == 2:
-			f.slots[l.slots[0]], f.slots[l.slots[1]] = key, value
+			f.slots[l.slots[0]] = key
+			f.slots[l.slots[1]] = value
 		case v.kind == Map:
 			f.slots[l.slots[0]] = key
 		default:
@@ -345,6 +351,7 @@ func (l *loop) sortBy(f *frame) (Value, error) {
 	return sorted, l.at.wrap(err)
 }
 
+// count runs exists_one().
 func (l *loop) count(f *frame) (Value, error) {
 	found := 0
 	err := l.each(f, func(int, *node) (bool, error) {
@@ -370,6 +377,7 @@ func (l *loop) transform(f *frame) (Value, error) {
 	return ListOf(out...), err
 }
 
+// transformed evaluates the body for the current element. passes is false if the filter rejects it, or after an error.
 func (l *loop) transformed(f *frame) (v Value, passes bool, err error) {
 	if l.filter != nil {
 		passes, err = l.holds(f, l.filter)

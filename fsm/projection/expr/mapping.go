@@ -69,6 +69,7 @@ func fixedMap(source []string, values []compiled, at sourcePos) eval {
 	}
 }
 
+// computedMap makes maps with computed keys or optional members, which must be sorted in each evaluation.
 func computedMap(keys, values []compiled, isOptional []bool, at sourcePos) eval {
 	return func(f *frame) (Value, error) {
 		if err := f.spend(1 + len(values)); err != nil {
@@ -108,8 +109,8 @@ func computedMap(keys, values []compiled, isOptional []bool, at sourcePos) eval 
 
 // asMap sorts n's members and returns them as a Map. A duplicate key is an error.
 func (n *node) asMap(at sourcePos) (Value, error) {
-	if twice, ok := n.order(); !ok {
-		return Value{}, at.fail("the key %q is there twice", clip(twice))
+	if duplicate, ok := n.order(); !ok {
+		return Value{}, at.fail("the key %q is there twice", clip(duplicate))
 	}
 	return Value{kind: Map, node: n}, nil
 }

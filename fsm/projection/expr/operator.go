@@ -8,6 +8,10 @@ import (
 	"cel.dev/cel-go/common/operators"
 )
 
+// Each operator compiles to a closure that runs the closures of its operands. Types are checked twice. The compiler knows
+// only the set of kinds that an operand may have, and rejects an expression that can never work, such as 1 + 'a'. The
+// closure then checks the actual values, because a field of an event may have any kind.
+
 // operator compiles a call that is written as an operator. ok is false if the call is not one.
 func (c *compiler) operator(call ast.CallExpr, at sourcePos) (out compiled, ok bool, err error) {
 	args := call.Args()
@@ -15,9 +19,9 @@ func (c *compiler) operator(call ast.CallExpr, at sourcePos) (out compiled, ok b
 	case operators.Conditional:
 		out, err = c.conditional(args, at)
 	case operators.LogicalAnd:
-		out, err = c.logical(args, at, false)
+		out, err = c.logical(args, at, false /* decisive */)
 	case operators.LogicalOr:
-		out, err = c.logical(args, at, true)
+		out, err = c.logical(args, at, true /* decisive */)
 	case operators.LogicalNot, operators.Negate:
 		out, err = c.unary(args[0], name == operators.Negate, at)
 	case operators.Equals, operators.NotEquals:
@@ -27,11 +31,11 @@ func (c *compiler) operator(call ast.CallExpr, at sourcePos) (out compiled, ok b
 	case operators.Index, operators.OptIndex:
 		out, err = c.index(args[0], args[1], at, name == operators.OptIndex)
 	case operators.OptSelect:
-		name, lerr := c.literal(args[1])
-		if lerr != nil || name.kind != String {
+		name, literalErr := c.literal(args[1])
+		if literalErr != nil || name.kind != String {
 			return compiled{}, true, at.fail("this syntax is not supported")
 		}
-		out, err = c.member(args[0], name.text, at, true)
+		out, err = c.member(args[0], name.text, at, true /* optional */)
 	default:
 		op, known := binaries[name]
 		if !known {
@@ -49,12 +53,12 @@ func (c *compiler) conditional(args []ast.Expr, at sourcePos) (compiled, error) 
 	}
 
 	cond := parts[0]
-	yes := parts[1]
-	no := parts[2]
+	ifTrue := parts[1]
+	ifFalse := parts[2]
 	if !cond.kinds.has(Bool) {
 		return compiled{}, at.fail("what stands before '?' must be a bool, not a %s", cond.kinds)
 	}
-	return compiled{kinds: yes.kinds | no.kinds, run: func(f *frame) (Value, error) {
+	return compiled{kinds: ifTrue.kinds | ifFalse.kinds, run: func(f *frame) (Value, error) {
 		v, err := cond.run(f)
 		switch {
 		case err != nil:
@@ -62,9 +66,9 @@ func (c *compiler) conditional(args []ast.Expr, at sourcePos) (compiled, error) 
 		case v.kind != Bool:
 			return Value{}, at.fail("what stands before '?' must be a bool, not a %s", v.kind)
 		case v.bits == 1:
-			return yes.run(f)
+			return ifTrue.run(f)
 		}
-		return no.run(f)
+		return ifFalse.run(f)
 	}}, nil
 }
 
@@ -151,6 +155,7 @@ func (c *compiler) equality(args []ast.Expr, equal bool, at sourcePos) (compiled
 	if c.engine >= Decimals {
 		for _, k := range []Kind{Timestamp, Duration} {
 			both := setOf(k, String)
+			// One operand is certainly a string, and the other certainly has kind k.
 			if left.kinds|right.kinds == both && left.kinds != both && right.kinds != both {
 				return compiled{}, at.fail("a %s never equals a string: convert the string with %s('…')", k, k)
 			}
@@ -177,16 +182,16 @@ func (c *compiler) membership(args []ast.Expr, at sourcePos) (compiled, error) {
 		return compiled{}, err
 	}
 
-	needle, in := parts[0], parts[1]
-	if in.kinds&setOf(List, Map) == nothing {
-		return compiled{}, at.fail("'in' looks into a list or map, not a %s", in.kinds)
+	needle, container := parts[0], parts[1]
+	if container.kinds&setOf(List, Map) == nothing {
+		return compiled{}, at.fail("'in' looks into a list or map, not a %s", container.kinds)
 	}
 	return compiled{kinds: setOf(Bool), run: func(f *frame) (Value, error) {
 		a, err := needle.run(f)
 		if err != nil {
 			return Value{}, err
 		}
-		b, err := in.run(f)
+		b, err := container.run(f)
 		if err != nil {
 			return Value{}, err
 		}
@@ -325,7 +330,9 @@ func (f *frame) add(a, b Value) (Value, error) {
 			return Value{}, err
 		}
 		both := make([]Value, 0, len(a.node.values)+len(b.node.values))
-		return ListOf(append(append(both, a.node.values...), b.node.values...)...), nil
+		both = append(both, a.node.values...)
+		both = append(both, b.node.values...)
+		return ListOf(both...), nil
 	}
 	kind, _ := addKinds(a.kind, b.kind)
 	return f.inRange(shifted(kind, a, b, 1))

@@ -78,25 +78,25 @@ func repeatsOf(re *syntax.Regexp) (int, error) {
 	if re.Flags&syntax.FoldCase != 0 && foldsBeyondASCII(re) {
 		return 0, errors.New("a pattern ignores case (?i) in ASCII only: other letters depend on the version of Unicode")
 	}
-	most := 1
+	factor := 1
 	for _, sub := range re.Sub {
 		n, err := repeatsOf(sub)
 		if err != nil {
 			return 0, err
 		}
-		most = max(most, n)
+		factor = max(factor, n)
 	}
 	if re.Op == syntax.OpRepeat {
 		copies := max(re.Min, re.Max, 1)
 		if re.Max < 0 {
 			copies = re.Min + 1
 		}
-		most *= copies
+		factor *= copies
 	}
-	if most > maxRepeats {
+	if factor > maxRepeats {
 		return 0, fmt.Errorf("the pattern is too complex: its repeats make more than %d copies of a part", maxRepeats)
 	}
-	return most, nil
+	return factor, nil
 }
 
 // The only two letters beyond ASCII that are another case of an ASCII letter: ſ of s, and K
@@ -135,13 +135,14 @@ func plainClass(ranges []rune) bool {
 	}
 
 	includesNonASCII := inClass(utf8.RuneSelf)
+	deviates := func(r rune) bool { return inClass(r) != includesNonASCII && r != longS && r != kelvin }
 	for i := 0; i < len(ranges); i += 2 {
 		// Membership changes only where a range begins, and after its end.
 		for _, r := range []rune{ranges[i], ranges[i+1] + 1} {
-			if r >= utf8.RuneSelf && r <= utf8.MaxRune && inClass(r) != includesNonASCII && r != longS && r != kelvin {
+			if r >= utf8.RuneSelf && r <= utf8.MaxRune && deviates(r) {
 				return false
 			}
-			if r > utf8.RuneSelf && inClass(r-1) != includesNonASCII && r-1 != longS && r-1 != kelvin {
+			if r > utf8.RuneSelf && deviates(r-1) {
 				return false
 			}
 		}

@@ -29,9 +29,13 @@ func Parse(b []byte) (Value, error) {
 var readers = sync.Pool{New: func() any { return &reader{names: make([]string, 0, 32), values: make([]Value, 0, 32)} }}
 
 // reader reads JSON. Strings share the memory of its text.
+//
+// It is a recursive descent parser. The elements of all unfinished lists and objects share two stacks, so that each list
+// or object can be allocated at its final size. After the 3 in [1, [2, 3]], values holds 1, 2 and 3. The next ']'
+// replaces the last two by one list.
 type reader struct {
 	text   string
-	at     int
+	at     int      // offset of the next unread byte
 	names  []string // stack of the keys of the objects being parsed
 	values []Value  // stack of the values of the objects and arrays being parsed
 }
@@ -112,7 +116,8 @@ func (r *reader) list(depth int) (Value, error) {
 			return Value{}, err
 		}
 		r.values = append(r.values, v)
-		if more, err = r.next(']'); err != nil {
+		more, err = r.next(']')
+		if err != nil {
 			return Value{}, err
 		}
 	}
@@ -121,7 +126,8 @@ func (r *reader) list(depth int) (Value, error) {
 
 // object reads what follows '{'.
 func (r *reader) object(depth int) (Value, error) {
-	first, firstName := len(r.values), len(r.names)
+	firstValue := len(r.values)
+	firstName := len(r.names)
 	r.at++
 	for more := r.open('}'); more; {
 		if r.at >= len(r.text) {
@@ -149,16 +155,18 @@ func (r *reader) object(depth int) (Value, error) {
 			return Value{}, err
 		}
 		r.values = append(r.values, v)
-		if more, err = r.next('}'); err != nil {
+		more, err = r.next('}')
+		if err != nil {
 			return Value{}, err
 		}
 	}
-	n := &node{values: r.pop(first)}
+
+	n := &node{values: r.pop(firstValue)}
 	n.names = append(make([]string, 0, len(r.names)-firstName), r.names[firstName:]...)
 	clear(r.names[firstName:])
 	r.names = r.names[:firstName]
-	if twice, ok := n.order(); !ok {
-		return Value{}, fmt.Errorf("the name %q is there twice", clip(twice))
+	if duplicate, ok := n.order(); !ok {
+		return Value{}, fmt.Errorf("the name %q is there twice", clip(duplicate))
 	}
 	return Value{kind: Map, node: n}, nil
 }
@@ -191,6 +199,7 @@ func (r *reader) next(end byte) (more bool, err error) {
 	return false, fmt.Errorf("neither ',' nor '%c' stands behind a value", end)
 }
 
+// pop removes r.values[first:] from the stack and returns a copy of it.
 func (r *reader) pop(first int) []Value {
 	if len(r.values) == first {
 		return nil
@@ -229,6 +238,7 @@ func (r *reader) number() (Value, error) {
 	return Value{kind: Number, text: r.text[start:r.at]}, nil
 }
 
+// digits skips decimal digits, and reports whether there were any.
 func (r *reader) digits() bool {
 	start := r.at
 	for r.at < len(r.text) && '0' <= r.text[r.at] && r.text[r.at] <= '9' {
@@ -241,7 +251,8 @@ func (r *reader) digits() bool {
 // r.text.
 func (r *reader) string() (string, error) {
 	r.at++
-	start, ascii := r.at, true
+	start := r.at
+	ascii := true
 	for ; r.at < len(r.text); r.at++ {
 		switch c := r.text[r.at]; {
 		case c == '"':

@@ -43,34 +43,33 @@ func sorted(f *frame, a []Value) (Value, error) {
 // sortedBy sorts values by their keys.
 func (f *frame) sortedBy(values, keys []Value) (Value, error) {
 	type element struct{ key, value Value }
-	all := make([]element, 0, len(values))
+	elements := make([]element, 0, len(values))
 	for i, key := range keys {
 		if _, ok := orderedKinds(keys[0].kind, key.kind); !ok {
 			return Value{}, kindError("it", keys[0], key)
 		}
-		steps := textSteps(len(key.text)) * bits.Len(uint(len(keys)))
 		if key.kind == Number {
 			var err error
 			key, err = f.program.change(f, same, key)
 			if err != nil {
 				return Value{}, err
 			}
-			steps = textSteps(len(key.text)) * bits.Len(uint(len(keys)))
 		}
+		steps := textSteps(len(key.text)) * bits.Len(uint(len(keys)))
 		if err := f.spend(steps); err != nil {
 			return Value{}, err
 		}
-		all = append(all, element{key, values[i]})
+		elements = append(elements, element{key, values[i]})
 	}
 
 	unmetered := &frame{program: f.program, work: math.MaxInt}
-	slices.SortStableFunc(all, func(x, y element) int {
+	slices.SortStableFunc(elements, func(x, y element) int {
 		n, _ := unmetered.compare(x.key, y.key) // kinds that can't be compared were refused above
 		return n
 	})
 
-	out := make([]Value, len(all))
-	for i, e := range all {
+	out := make([]Value, len(elements))
+	for i, e := range elements {
 		out[i] = e.value
 	}
 	return ListOf(out...), nil
@@ -127,18 +126,18 @@ func extreme(direction int) func(*frame, []Value) (Value, error) {
 func distinct(f *frame, a []Value) (Value, error) {
 	var out []Value
 	for _, v := range a[0].node.values {
-		known := false
-		for _, w := range out {
-			same, err := f.equal(w, v)
+		isDuplicate := false
+		for _, earlier := range out {
+			same, err := f.equal(earlier, v)
 			if err != nil {
 				return Value{}, err
 			}
 			if same {
-				known = true
+				isDuplicate = true
 				break
 			}
 		}
-		if !known {
+		if !isDuplicate {
 			out = append(out, v)
 		}
 	}

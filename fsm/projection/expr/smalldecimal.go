@@ -9,16 +9,21 @@ import (
 
 // smallDecimal is the allocation-free fast path for decimals of up to 18 digits: units × 10^exp. Its methods return
 // false if the result needs arbitrary precision. Otherwise they give the same result as the arbitrary-precision path.
+//
+// For example, 19.99 is {units: 1999, exp: -2}.
 type smallDecimal struct {
 	units int64
 	exp   int32
 }
 
+// smallDigits is the maximum number of digits of smallDecimal.units.
+const smallDigits = 18
+
 // smallLimit is the exclusive upper bound on the magnitude of smallDecimal.units.
 const smallLimit = 1_000_000_000_000_000_000
 
 // tens are the powers of ten up to smallLimit.
-var tens = func() (t [19]int64) {
+var tens = func() (t [smallDigits + 1]int64) {
 	t[0] = 1
 	for i := 1; i < len(t); i++ {
 		t[i] = 10 * t[i-1]
@@ -38,16 +43,18 @@ func (v Value) small() (smallDecimal, bool) {
 
 // readSmall reads a number in the syntax of JSON.
 func readSmall(text string) (s smallDecimal, ok bool) {
-	i, negative := 0, text[0] == '-'
+	i := 0
+	negative := text[0] == '-'
 	if negative {
 		i++
 	}
+
 	for fraction := false; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '.':
 			fraction = true
 			continue
-		case c|0x20 == 'e':
+		case c == 'e' || c == 'E':
 			e, err := strconv.Atoi(text[i+1:])
 			if err != nil || e > maxExponent || e < -maxExponent {
 				return smallDecimal{}, false
@@ -76,19 +83,19 @@ func (s smallDecimal) checked() (smallDecimal, bool) {
 	if s.units == 0 {
 		return smallDecimal{}, true
 	}
-	return s, s.exp <= maxExponent-18 && s.exp >= -maxExponent
+	return s, s.exp <= maxExponent-smallDigits && s.exp >= -maxExponent
 }
 
 // scaled returns the same number with a smaller exponent.
 func (s smallDecimal) scaled(exp int32) (smallDecimal, bool) {
-	by := s.exp - exp
-	if by == 0 || s.units == 0 {
+	shift := s.exp - exp
+	if shift == 0 || s.units == 0 {
 		return smallDecimal{s.units, exp}, true
 	}
-	if by >= int32(len(tens)) || magnitude(s.units) > uint64(smallLimit-1)/uint64(tens[by]) {
+	if shift >= int32(len(tens)) || magnitude(s.units) > uint64(smallLimit-1)/uint64(tens[shift]) {
 		return smallDecimal{}, false
 	}
-	return smallDecimal{s.units * tens[by], exp}, true
+	return smallDecimal{s.units * tens[shift], exp}, true
 }
 
 func magnitude(n int64) uint64 {
@@ -189,14 +196,14 @@ func (s smallDecimal) whole(how change) smallDecimal {
 	if -s.exp < int32(len(tens)) {
 		unit = tens[-s.exp]
 	}
-	n, rest := s.units/unit, s.units%unit
+	quotient, remainder := s.units/unit, s.units%unit
 	switch {
-	case how == rounded && magnitude(rest) >= uint64(unit/2):
-		n += int64(cmp.Compare(rest, 0))
-	case how == floored && rest < 0:
-		n--
-	case how == ceiled && rest > 0:
-		n++
+	case how == rounded && magnitude(remainder) >= uint64(unit/2):
+		quotient += int64(cmp.Compare(remainder, 0))
+	case how == floored && remainder < 0:
+		quotient--
+	case how == ceiled && remainder > 0:
+		quotient++
 	}
-	return smallDecimal{n, 0}
+	return smallDecimal{quotient, 0}
 }

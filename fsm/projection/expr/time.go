@@ -10,6 +10,9 @@ import (
 	"cairn/event"
 )
 
+// A timestamp or duration is stored as whole seconds in Value.bits, plus nanoseconds in Value.part that are never
+// negative. For example, -0.25s is -1 second plus 750,000,000 nanoseconds.
+
 // timeRange is the range of an engine's timestamps and durations.
 type timeRange struct {
 	first, last int64 // timestamp bounds, in Unix seconds
@@ -19,14 +22,22 @@ type timeRange struct {
 
 // Engine 1 has the range of an int64 in nanoseconds, engine 2 that of the CEL specification.
 var timeRanges = [...]timeRange{
-	Doubles: {-9_223_372_035, 9_223_372_035, 9_223_372_036,
-		errors.New("the time is out of range: years 1678 to 2261, durations to 292 years")},
+	Doubles: {
+		first:    -9_223_372_035,
+		last:     9_223_372_035,
+		duration: 9_223_372_036,
+		err:      errors.New("the time is out of range: years 1678 to 2261, durations to 292 years"),
+	},
 	Decimals: calendar,
 	Nulls:    calendar,
 }
 
-var calendar = timeRange{-62_135_596_800, 253_402_300_799, 315_576_000_000,
-	errors.New("the time is out of range: years 1 to 9999, durations to 10000 years")}
+var calendar = timeRange{
+	first:    -62_135_596_800,
+	last:     253_402_300_799,
+	duration: 315_576_000_000,
+	err:      errors.New("the time is out of range: years 1 to 9999, durations to 10000 years"),
+}
 
 // timeValue returns a timestamp or duration from seconds and nanoseconds.
 func timeValue(kind Kind, seconds, ns int64) Value {
@@ -64,7 +75,7 @@ func (f *frame) inRange(v Value) (Value, error) {
 		ok = -bounds.duration <= seconds && seconds <= bounds.duration
 		totalNanos := seconds*1e9 + ns
 		if isFirstEngine && ok && seconds != 0 {
-			ok = totalNanos < 0 == (seconds < 0) // otherwise the nanoseconds overflowed an int64
+			ok = (totalNanos < 0) == (seconds < 0) // otherwise the nanoseconds overflowed an int64
 		}
 	case isFirstEngine:
 		ok = bounds.first <= seconds && seconds <= bounds.last
@@ -105,7 +116,9 @@ func parseTime(s string, engine int) (t time.Time, ok bool) {
 	if engine >= Decimals {
 		return event.RFC3339(s)
 	}
-	if len(s) < 20 || s[13] != ':' || s[19] == ',' { // time.Parse accepts an hour of one digit, and a comma
+	const afterHour = len("2006-01-02T15")
+	const afterSeconds = len("2006-01-02T15:04:05")
+	if len(s) <= afterSeconds || s[afterHour] != ':' || s[afterSeconds] == ',' { // time.Parse accepts an hour of one digit, and a comma
 		return time.Time{}, false
 	}
 	t, err := time.Parse(time.RFC3339Nano, s)
@@ -224,5 +237,6 @@ func (v Value) durationText() string {
 		ns = -ns
 		s = "-" + strings.TrimPrefix(s, "-") // for -0.5 the seconds are 0, without a sign
 	}
-	return s + "." + strings.TrimRight(strconv.FormatInt(1e9+ns, 10)[1:], "0") + "s"
+	fraction := strconv.FormatInt(1e9+ns, 10)[1:] // nine digits, with leading zeros
+	return s + "." + strings.TrimRight(fraction, "0") + "s"
 }
