@@ -14,6 +14,9 @@ import (
 // rename that converts the data: rules for the old name were not written for the result, so Catalog.Decide requires
 // rules for the new name. Likewise, an event that no upcast converts fails instead of reaching the rules for that name.
 //
+// For example, after Bought is renamed to Ordered with the same data, a rule for Bought also receives Ordered events.
+// Ordered is then an alias, and Bought is its listed name.
+//
 // A generation's aliases never change. A rename that adds one rebuilds the projection.
 
 // aliases returns the filter of d extended to all names of its types, and the listed name for each omitted one.
@@ -23,22 +26,24 @@ func (d *Definition) aliases(types *schema.Registry) (match Match, listed map[st
 	inMatch := func(name string) bool { return slices.Contains(d.Match.Types, name) }
 	for _, names := range types.Aliases() {
 		if slices.ContainsFunc(names, inMatch) {
-			match.Types = slices.Compact(slices.Sorted(slices.Values(slices.Concat(match.Types, names))))
+			extended := slices.Concat(match.Types, names)
+			slices.Sort(extended)
+			match.Types = slices.Compact(extended)
 		}
-		lists := inMatch
+		isListed := inMatch
 		if slices.ContainsFunc(names, d.Rules) {
-			lists = d.Rules
+			isListed = d.Rules
 		}
 		older := "" // the latest listed name, unless a rename has converted the data since
 		for i, name := range names {
-			if lists(name) {
+			if isListed(name) {
 				older = name
 			} else if older != "" && types.Renaming(name).KeepsData() {
 				listed[name] = older
 			} else {
 				older = ""
 				// Events that no upcast converts keep their old name.
-				if newer := slices.IndexFunc(names[i:], lists); newer >= 0 {
+				if newer := slices.IndexFunc(names[i:], isListed); newer >= 0 {
 					listed[name] = names[i+newer]
 				}
 			}

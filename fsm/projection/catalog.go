@@ -22,6 +22,14 @@ const (
 // Catalog holds all projections with their generations (builds), and the schemas of all event types. It is derived from
 // the '$projections', '$types' and '$erasures' streams and the set of deleted events. It is immutable and safe for
 // concurrent use: With returns an updated copy.
+//
+// A new definition does not replace the old one immediately. It starts a generation that is built beside the live one:
+//
+//	event                live  next
+//	defined at 10        -     10
+//	generation 10 live   10    -
+//	defined again at 50  10    50
+//	generation 50 live   50    -
 type Catalog struct {
 	names       map[string]named
 	guarding    []*Generation // live generations with guards, sorted by name
@@ -147,6 +155,7 @@ func withBody[B any](c *Catalog, e *event.Event, apply func(*Catalog, *B, uint64
 	return apply(c, &body, e.Position)
 }
 
+// define starts a generation for a new definition or a rebuild. It replaces the one that is being built, if any.
 func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catalog, error) {
 	if err := checkEngine(body.Engine); err != nil {
 		return nil, fmt.Errorf("projection %s: %w", body.Name, err)
@@ -157,19 +166,19 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 	}
 
 	g.Projection = c.WithAliases(g.Projection)
-	n, known := c.names[body.Name]
+	entry, known := c.names[body.Name]
 	g.ID = position
-	g.deletedEvents = n.unseen(g.Definition(), c.deleted)
-	newest := n.newest()
+	g.deletedEvents = entry.unseen(g.Definition(), c.deleted)
+	newest := entry.newest()
 	sameDefinition := c.Defines(g.Definition())
 	g.Defined = cmp.Or(body.Resumes, position)
 	if sameDefinition && newest.Engine == g.Engine {
 		g.Defined = newest.Defined
 	}
 
-	i := slices.IndexFunc(c.resumable, func(old *Generation) bool { return old.Defined == body.Resumes })
-	if i >= 0 {
-		g.deletedEvents = c.resumable[i].deletedEvents
+	resumed := slices.IndexFunc(c.resumable, func(old *Generation) bool { return old.Defined == body.Resumes })
+	if resumed >= 0 {
+		g.deletedEvents = c.resumable[resumed].deletedEvents
 	}
 	if body.DropsDeleted {
 		g.deletedEvents = c.deleted
@@ -194,7 +203,7 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 		}
 		g.Withdrawn = newest.Withdrawn
 		if body.BlockedBy > 0 && !(sameDefinition && newest.Engine == g.Engine) {
-			g.Withdrawn = &Withdrawn{newest.ID, body.BlockedBy}
+			g.Withdrawn = &Withdrawn{Generation: newest.ID, BlockedBy: body.BlockedBy}
 		}
 	}
 	if !known && len(c.names) >= maxProjections {
@@ -205,23 +214,23 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 	}
 	if body.Refolds > 0 {
 		// With guards, Apply does the work, so the proposing node must have estimated all of it.
-		unestimated := g.Guarding() && body.Refolds != n.erased
+		unestimated := g.Guarding() && body.Refolds != entry.erased
 		if !sameDefinition || !c.MayRefold(newest) || newest.Engine != g.Engine || unestimated {
 			return nil, event.RefuseForNow("projection %s was changed at the same time", body.Name)
 		}
-		g.Refolds = n.erased
+		g.Refolds = entry.erased
 		g.origin = newest.Origin()
 	}
 
-	next := c.with(body.Name, named{live: n.live, next: g})
+	next := c.with(body.Name, named{live: entry.live, next: g})
 	if !sameDefinition || body.Release > 0 {
 		next.edited = position
 	}
 	if body.Release > 0 {
-		if err := c.checkEnd(body.Release, false); err != nil {
+		if err := c.checkEnd(body.Release, false /* abandons */); err != nil {
 			return nil, err
 		}
-		next.pending = c.pending.withMember(body.Name, n.next)
+		next.pending = c.pending.withMember(body.Name, entry.next)
 	}
 	return next, nil
 }
@@ -288,17 +297,18 @@ func (g *Generation) folds(typ string) bool {
 	return renamed || g.MayMatchType(typ)
 }
 
+// enforce makes the generation that is being built live, in place of the previous one.
 func (c *Catalog) enforce(body *event.ProjectionLive, position uint64) (*Catalog, error) {
-	n := c.names[body.Name]
+	entry := c.names[body.Name]
 	switch {
-	case n.live != nil && n.live.ID == body.Generation:
-		return nil, &event.Unchanged{Position: n.live.Live}
-	case n.next == nil || n.next.ID != body.Generation:
+	case entry.live != nil && entry.live.ID == body.Generation:
+		return nil, &event.Unchanged{Position: entry.live.Live}
+	case entry.next == nil || entry.next.ID != body.Generation:
 		return nil, event.Refuse("projection %s is not building a generation %d", body.Name, body.Generation)
-	case c.waits(n.next):
+	case c.waits(entry.next):
 		return nil, event.Refuse("generation %d of projection %s goes live together with %s", body.Generation, body.Name, c.pending)
 	}
-	g := *n.next
+	g := *entry.next
 	g.Live = position
 	return c.with(body.Name, named{live: &g}), nil
 }

@@ -18,11 +18,11 @@ type activation struct {
 // to those of next.
 func (c *Catalog) activated(next *Catalog, position uint64) *activation {
 	if c.pending == nil { // no other schema is accepted while one is pending
-		return &activation{position, next.newest.Type, c.changed}
+		return &activation{position: position, typ: next.newest.Type, older: c.changed}
 	}
 	list := c.changed
 	for _, r := range c.pending.Schemas {
-		list = &activation{position, r.Type, list}
+		list = &activation{position: position, typ: r.Type, older: list}
 	}
 	return list
 }

@@ -9,7 +9,10 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// This file contains the catalog's handling of schemas.
+// A schema with an upcast changes the data that projections receive from stored events. If it affects a projection, it is
+// therefore activated in two steps. register adds it to Catalog.coming, for which new generations are built, while
+// Catalog.types stays in force. activate then switches the schema and those generations at the same position. Any other
+// schema is active as soon as it is registered.
 
 // Pending is a registered schema or a staged release that is not yet active. It waits until the projections that it affects
 // have been rebuilt. There is at most one at a time.
@@ -47,7 +50,8 @@ func (c *Catalog) register(body *event.SchemaRegistered, position uint64) (*Cata
 	}
 
 	r := next.newest
-	if name := c.losesRules(r, next.coming); name != "" {
+	name := c.losesRules(r, next.coming)
+	if name != "" {
 		return nil, event.Refuse("projection %s has rules for type %s, but its events would be read as type %s, which has none: "+
 			"add rules for %s to the projection first, or release both together with 'cairn apply'", name, r.Type, r.Renamed, r.Renamed)
 	}
@@ -159,10 +163,10 @@ func (c *Catalog) enforceSchema(body *event.SchemaLiveKeeps, position uint64) (*
 // activate returns a copy of c in which the pending schemas and their generations are active. keeps and later are as in
 // event.SchemaLiveKeeps.
 func (c *Catalog) activate(keeps, later []string, position uint64) (*Catalog, error) {
-	p, lacking, with := c.Pending()
+	pending, lacking, waiting := c.Pending()
 	for _, name := range lacking {
 		if !slices.Contains(keeps, name) || c.LacksAliases(name) {
-			return nil, event.Refuse("projection %s has no generation for %s", name, p)
+			return nil, event.Refuse("projection %s has no generation for %s", name, pending)
 		}
 	}
 
@@ -170,7 +174,7 @@ func (c *Catalog) activate(keeps, later []string, position uint64) (*Catalog, er
 	next.types = c.coming
 	next.pending = nil
 	result := &next
-	for _, g := range with {
+	for _, g := range waiting {
 		if c.names[g.Name].live == nil && slices.Contains(later, g.Name) {
 			continue
 		}

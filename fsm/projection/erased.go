@@ -68,11 +68,11 @@ func (c *Catalog) InsteadOf(blocked *Generation, all []*Generation) *Generation 
 	if sameRules && c.Defines(live.Definition()) {
 		return nil
 	}
-	waits := slices.ContainsFunc(all, func(g *Generation) bool {
+	erasureWaits := slices.ContainsFunc(all, func(g *Generation) bool {
 		old := c.names[g.Name].live
 		return old != nil && c.HasErased(old)
 	})
-	if !waits {
+	if !erasureWaits {
 		return nil
 	}
 	return live

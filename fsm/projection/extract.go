@@ -10,6 +10,9 @@ import (
 )
 
 // Reads is the set of payload fields that projections read from events of one type.
+//
+// It determines an event's extract: the fields that are retained when the event is deleted, so that rows can be rebuilt.
+// If the rules read only event.data.total, the extract of {"name":"Ann","total":5} is {"total":5}.
 type Reads struct {
 	data, meta map[string]bool // top-level field names
 	all        bool            // an expression may read any field
@@ -55,7 +58,7 @@ var emptied = map[expr.Kind]string{expr.Null: "null", expr.Bool: "false", expr.N
 
 // membersOf returns the JSON object b with only the named members, whose values are copied verbatim. ok is false if
 // expr.Parse rejects b.
-func membersOf(b []byte, names map[string]bool) (part []byte, ok bool) {
+func membersOf(b []byte, names map[string]bool) (reduced []byte, ok bool) {
 	v, err := expr.Parse(b)
 	if err != nil {
 		return nil, false
@@ -64,30 +67,30 @@ func membersOf(b []byte, names map[string]bool) (part []byte, ok bool) {
 		return []byte(emptied[v.Kind()]), true
 	}
 
-	d := jsontext.NewDecoder(bytes.NewReader(b))
-	_, err = d.ReadToken()
-	part = []byte{'{'}
-	for err == nil && d.PeekKind() == '"' {
+	decoder := jsontext.NewDecoder(bytes.NewReader(b))
+	_, err = decoder.ReadToken()
+	reduced = []byte{'{'}
+	for err == nil && decoder.PeekKind() == '"' {
 		var token jsontext.Token
-		token, err = d.ReadToken()
+		token, err = decoder.ReadToken()
 		if err != nil {
 			break
 		}
 		name := token.String()
 		var value jsontext.Value
-		value, err = d.ReadValue()
+		value, err = decoder.ReadValue()
 		if err != nil || !names[name] {
 			continue
 		}
-		if len(part) > 1 {
-			part = append(part, ',')
+		if len(reduced) > 1 {
+			reduced = append(reduced, ',')
 		}
-		part, err = jsontext.AppendQuote(part, name)
+		reduced, err = jsontext.AppendQuote(reduced, name)
 		if err != nil {
 			break
 		}
-		part = append(part, ':')
-		part = append(part, value...)
+		reduced = append(reduced, ':')
+		reduced = append(reduced, value...)
 	}
-	return append(part, '}'), err == nil
+	return append(reduced, '}'), err == nil
 }

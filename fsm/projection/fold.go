@@ -8,6 +8,10 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
+// An event is folded into a projection in two steps. Key computes which row it belongs to. Step then checks the guards
+// against that row's state, merges the result of the "when" rule into the state, and deletes the row if the "ends" rule
+// holds. Neither touches storage: the caller reads and writes the row.
+
 // Input is one event in the form that expressions read. All projections share it. Data and meta are
 // parsed only if an expression reads them.
 type Input struct {
@@ -56,17 +60,17 @@ func (in *Input) run(p *program, values ...expr.Value) (expr.Value, error) {
 	if err := in.parse(p.needData, p.ofMeta); err != nil {
 		return expr.Value{}, err
 	}
-	most := in.budget.most()
+	maxSteps := in.budget.most()
 	if p.ofPart {
 		values = append(values, in.part)
-		most = min(most, in.share)
+		maxSteps = min(maxSteps, in.share)
 	}
 
-	v, took, err := p.EvalWithin(most, values...)
-	if budgetErr := in.budget.spend(took); budgetErr != nil {
+	v, steps, err := p.EvalWithin(maxSteps, values...)
+	if budgetErr := in.budget.spend(steps); budgetErr != nil {
 		return expr.Value{}, budgetErr
 	}
-	if err != nil && p.ofPart && took > in.share {
+	if err != nil && p.ofPart && steps > in.share {
 		err = fmt.Errorf("the evaluation takes more than %d steps, the share of one of %d parts", in.share, in.all.Len())
 	}
 	if err != nil {
@@ -76,7 +80,7 @@ func (in *Input) run(p *program, values ...expr.Value) (expr.Value, error) {
 }
 
 // parse parses data and meta of the event if they are needed.
-func (in *Input) parse(needData, ofMeta bool) error {
+func (in *Input) parse(needData, needMeta bool) error {
 	if needData && !in.data {
 		if err := in.budget.spend(textSteps(in.event.Data)); err != nil {
 			return err
@@ -86,7 +90,7 @@ func (in *Input) parse(needData, ofMeta bool) error {
 			in.members[expr.EventData], in.dataErr = expr.Parse(in.event.Data)
 		}
 	}
-	if ofMeta && !in.meta {
+	if needMeta && !in.meta {
 		if err := in.budget.spend(textSteps(in.event.Meta)); err != nil {
 			return err
 		}
@@ -96,7 +100,7 @@ func (in *Input) parse(needData, ofMeta bool) error {
 	if needData && in.dataErr != nil {
 		return fmt.Errorf("event.data: %w", in.dataErr)
 	}
-	if ofMeta && in.metaErr != nil {
+	if needMeta && in.metaErr != nil {
 		return fmt.Errorf("event.meta: %w", in.metaErr)
 	}
 	return nil
@@ -146,8 +150,8 @@ type Violation struct {
 // The error is ErrBudget or an evaluation failure. Its text is stored in the row, so it must be the same on every node
 // and must never change.
 func (p *Projection) Step(state []byte, in *Input, guards bool) (next []byte, changed bool, v *Violation, err error) {
-	r := p.rulesOf(in.event.Type)
-	if !r.folds() && (!guards || len(r.guards) == 0) {
+	typeRules := p.rulesOf(in.event.Type)
+	if !typeRules.folds() && (!guards || len(typeRules.guards) == 0) {
 		return state, false, nil, nil
 	}
 	if err := in.budget.spend(2 * textSteps(state)); err != nil { // for reading the state and writing the next one
@@ -163,24 +167,26 @@ func (p *Projection) Step(state []byte, in *Input, guards bool) (next []byte, ch
 		}
 	}
 	if guards {
-		if v, err := violated(r.guards, in, before); v != nil || err != nil {
+		if v, err := violated(typeRules.guards, in, before); v != nil || err != nil {
 			return nil, false, v, err
 		}
 	}
 
-	next, after := state, before
-	if r.when != nil {
-		next, after, err = in.change(r.when, before)
+	next = state
+	after := before
+	if typeRules.when != nil {
+		next, after, err = in.change(typeRules.when, before)
 		if err != nil {
 			return nil, false, nil, err
 		}
 	}
-	if r.ends != nil && next != nil {
-		if ended, err := in.holds(r.ends, after); err != nil || ended {
+	if typeRules.ends != nil && next != nil {
+		ended, err := in.holds(typeRules.ends, after)
+		if err != nil || ended {
 			return nil, ended, nil, err
 		}
 	}
-	return next, r.when != nil, nil, nil
+	return next, typeRules.when != nil, nil, nil
 }
 
 // change returns the state after an event, as JSON and as a value.
@@ -219,7 +225,7 @@ func violated(guards []guard, in *Input, state expr.Value) (*Violation, error) {
 			if message == "" {
 				message = "this does not hold: " + g.Rule
 			}
-			return &Violation{i, g.Rule, message}, nil
+			return &Violation{Guard: i, Rule: g.Rule, Message: message}, nil
 		}
 	}
 	return nil, nil

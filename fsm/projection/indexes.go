@@ -79,7 +79,7 @@ func compileIndexes(sources map[string][]string) (all []*Index, err error) {
 		return nil, wrong("indexes", "has %d indexes, the limit is %d", len(sources), MaxIndexes)
 	}
 	for number, name := range slices.Sorted(maps.Keys(sources)) {
-		x := &Index{Name: name, number: byte(number)}
+		index := &Index{Name: name, number: byte(number)}
 		path := "indexes." + name
 		if err := event.CheckName(name); err != nil {
 			return nil, DefinitionError(path, err)
@@ -88,17 +88,17 @@ func compileIndexes(sources map[string][]string) (all []*Index, err error) {
 			return nil, wrong(path, "must have 1 to %d fields", MaxIndexFields)
 		}
 		for i, source := range sources[name] {
-			f, ok := parseIndexField(source)
+			field, ok := parseIndexField(source)
 			if !ok {
 				return nil, wrong(fmt.Sprintf("%s[%d]", path, i), "must be a field of the state without 'state.', "+
 					"such as total, address.city, number(price), time(placed) or nocase(name); a query chooses the direction")
 			}
-			if x.has(f.name) {
-				return nil, wrong(path, "lists the field %s twice", f.name)
+			if index.has(field.name) {
+				return nil, wrong(path, "lists the field %s twice", field.name)
 			}
-			x.fields = append(x.fields, f)
+			index.fields = append(index.fields, field)
 		}
-		all = append(all, x)
+		all = append(all, index)
 	}
 	return all, nil
 }
@@ -112,7 +112,8 @@ func parseIndexField(source string) (f indexField, ok bool) {
 	}
 	// Reject the syntax of CEL and of other databases, which would silently index a field that no row has.
 	foreign := strings.ContainsAny(f.name, "()[], ") || strings.HasPrefix(f.name, "state.") || strings.HasPrefix(f.name, "-")
-	return f, !foreign && !slices.Contains(strings.Split(f.name, "."), "")
+	hasEmptyMember := slices.Contains(strings.Split(f.name, "."), "")
+	return f, !foreign && !hasEmptyMember
 }
 
 func (x *Index) has(name string) bool {
@@ -208,10 +209,10 @@ func (f indexField) appendKey(dst []byte, v expr.Value) []byte {
 // text returns a string in the form in which the field compares it.
 func (f indexField) text(v expr.Value) string {
 	text := v.Text()
-	characters := 0
 	if f.collation != asNoCase {
 		return text
 	}
+	characters := 0
 	for at := range text {
 		characters++
 		if characters > maxFolded {

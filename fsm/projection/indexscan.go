@@ -34,6 +34,9 @@ func badQuery(parameter, format string, args ...any) error {
 }
 
 // Scan is the range [From, To) of index entries that a query has yet to read.
+//
+// Entries sort by their fields in order, so a query is one contiguous range of keys. In an index on (city, total), matching
+// the city "Rome" narrows the range to the prefix index │ "Rome". Adding gte 10 for total moves From to index │ "Rome" │ 10.
 type Scan struct {
 	*Index
 	From, To   []byte
@@ -43,14 +46,16 @@ type Scan struct {
 
 // Scan returns the entries that q selects. The error is a *QueryError.
 func (p *Projection) Scan(q IndexQuery) (*Scan, error) {
-	at := slices.IndexFunc(p.indexes, func(x *Index) bool { return x.Name == q.Name })
-	if at < 0 {
+	number := slices.IndexFunc(p.indexes, func(x *Index) bool { return x.Name == q.Name })
+	if number < 0 {
+		names := slices.Sorted(maps.Keys(p.def.Indexes))
 		return nil, badQuery("index", "the projection has no index %q (it has %s): add it to the definition",
-			q.Name, cmp.Or(strings.Join(slices.Sorted(maps.Keys(p.def.Indexes)), ", "), "none"))
+			q.Name, cmp.Or(strings.Join(names, ", "), "none"))
 	}
-	s := &Scan{Index: p.indexes[at], Descending: q.Descending, Equal: []byte{byte(at)}}
+
+	s := &Scan{Index: p.indexes[number], Descending: q.Descending, Equal: []byte{byte(number)}}
 	s.From, s.To = s.Equal, sortkey.End(s.Equal)
-	known := func(parameter string, fields expr.Value) error {
+	checkFields := func(parameter string, fields expr.Value) error {
 		for name := range fields.Members() {
 			if !s.has(name) {
 				return badQuery(parameter, "index %s has no field %q, only %v: filter other fields with where", s.Name, name, p.def.Indexes[s.Name])
@@ -58,7 +63,7 @@ func (p *Projection) Scan(q IndexQuery) (*Scan, error) {
 		}
 		return nil
 	}
-	if err := cmp.Or(known("match", q.Match), known("range", q.Range)); err != nil {
+	if err := cmp.Or(checkFields("match", q.Match), checkFields("range", q.Range)); err != nil {
 		return nil, err
 	}
 	if err := s.applyMatch(q.Match); err != nil {
@@ -120,12 +125,14 @@ func (s *Scan) bound(f indexField, operator string, v expr.Value) error {
 	case operator == "prefix" && (v.Kind() != expr.String || f.collation == asTime || f.collation == asNumber):
 		return badQuery(path, "applies only to text: use gte and lt")
 	}
+
 	key, err := f.operand(path, v)
 	if err != nil {
 		return err
 	}
 	s.within(slices.Concat(s.Equal, key[:1])) // a range excludes missing fields and values of other types
-	switch key = slices.Concat(s.Equal, key); operator {
+	key = slices.Concat(s.Equal, key)
+	switch operator {
 	case "gt":
 		s.narrow(sortkey.End(key), s.To)
 	case "gte":

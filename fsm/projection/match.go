@@ -41,9 +41,9 @@ func (m *Match) member(name string, dec *event.Decoder) error {
 // normalize validates m and sorts its lists, so that equal filters have the same encoding.
 func (m *Match) normalize() error {
 	lists := []struct {
-		name  string
-		texts *[]string
-		most  int
+		name     string
+		texts    *[]string
+		maxBytes int
 	}{
 		{"streams", &m.Streams, event.MaxStream},
 		{"types", &m.Types, event.MaxType},
@@ -60,8 +60,8 @@ func (m *Match) normalize() error {
 			return wrong(path, "has %d elements, the limit is %d", len(*list.texts), maxMatch)
 		}
 		for i, s := range *list.texts {
-			if s == "" || len(s) > list.most || !utf8.ValidString(s) {
-				return wrong(fmt.Sprintf("%s[%d]", path, i), "must have 1 to %d bytes of UTF-8", list.most)
+			if s == "" || len(s) > list.maxBytes || !utf8.ValidString(s) {
+				return wrong(fmt.Sprintf("%s[%d]", path, i), "must have 1 to %d bytes of UTF-8", list.maxBytes)
 			}
 		}
 		slices.Sort(*list.texts)

@@ -54,8 +54,8 @@ func (d *Definition) typeFaults() (faults []error) {
 			}
 		}
 	}
-	for member, of := range d.byType() {
-		check(member, slices.Sorted(maps.Keys(of)))
+	for member, rulesByType := range d.byType() {
+		check(member, slices.Sorted(maps.Keys(rulesByType)))
 	}
 	check("guards", slices.Sorted(maps.Keys(d.Guards)))
 	return faults
@@ -73,7 +73,8 @@ func (d *Definition) Warnings() []string {
 // CheckNames returns an *Error if a definition has a name that can never match, unless the projection has this
 // definition already, apart from its indexes.
 func (c *Catalog) CheckNames(d *Definition) error {
-	if faults := slices.Concat(d.Match.Faults(), d.typeFaults()); len(faults) > 0 && !c.Defines(d) && c.reindexes(d) == nil {
+	faults := slices.Concat(d.Match.Faults(), d.typeFaults())
+	if len(faults) > 0 && !c.Defines(d) && c.reindexes(d) == nil {
 		return faults[0]
 	}
 	return nil

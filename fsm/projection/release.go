@@ -72,8 +72,8 @@ func (c *Catalog) Borrowed() (all []*Generation) {
 	if release == nil {
 		return nil
 	}
-	_, _, with := c.Pending()
-	for _, g := range with {
+	_, _, waiting := c.Pending()
+	for _, g := range waiting {
 		if release.Defines(g.Name) {
 			g = release.members[g.Name]
 		}
@@ -140,7 +140,8 @@ func (p *Pending) withMember(name string, replaced *Generation) *Pending {
 // checkEnd returns an error unless the release is pending. It is an *event.Unchanged if the release has already ended in
 // the requested way.
 func (c *Catalog) checkEnd(id uint64, abandons bool) error {
-	switch ended := c.Ended(id); {
+	ended := c.Ended(id)
+	switch {
 	case c.release() != nil && c.pending.ID == id:
 		return nil
 	case ended == nil:
@@ -154,7 +155,7 @@ func (c *Catalog) checkEnd(id uint64, abandons bool) error {
 }
 
 func (c *Catalog) enforceRelease(body *event.ReleaseLive, position uint64) (*Catalog, error) {
-	if err := c.checkEnd(body.Release, false); err != nil {
+	if err := c.checkEnd(body.Release, false /* abandons */); err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(body.Later, c.release().Defines) {
@@ -170,12 +171,12 @@ func (c *Catalog) enforceRelease(body *event.ReleaseLive, position uint64) (*Cat
 
 // abandon discards the staged schemas and every generation that was defined for them.
 func (c *Catalog) abandon(body *event.ReleaseAbandoned, position uint64) (*Catalog, error) {
-	if err := c.checkEnd(body.Release, true); err != nil {
+	if err := c.checkEnd(body.Release, true /* abandons */); err != nil {
 		return nil, err
 	}
 	next := new(*c)
-	_, _, with := c.Pending()
-	for _, g := range with {
+	_, _, waiting := c.Pending()
+	for _, g := range waiting {
 		next = next.with(g.Name, named{live: c.names[g.Name].live})
 	}
 	next.resumable = c.Borrowed()

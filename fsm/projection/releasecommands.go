@@ -32,10 +32,10 @@ func (c *Catalog) Decide(e *event.Event, version uint32) (*Catalog, []event.Even
 	default:
 		err = s.add(*e)
 	}
-	if err == nil {
-		err = s.catalog.checkDefinitions(c, version)
-	}
 	if err != nil {
+		return nil, nil, err
+	}
+	if err := s.catalog.checkDefinitions(c, version); err != nil {
 		return nil, nil, err
 	}
 	return s.catalog, s.events, nil
@@ -51,11 +51,13 @@ type sequence struct {
 func (s *sequence) add(e event.Event) error {
 	e.Position = s.first + uint64(len(s.events))
 	next, err := s.catalog.With(&e)
-	if err == nil && next.schemas > s.catalog.schemas {
-		err = next.checkNewest(s.catalog)
-	}
 	if err != nil {
 		return err
+	}
+	if next.schemas > s.catalog.schemas {
+		if err := next.checkNewest(s.catalog); err != nil {
+			return err
+		}
 	}
 	s.catalog = next
 	s.events = append(s.events, e)
@@ -85,6 +87,7 @@ func (s *sequence) define(body event.ProjectionDefined) error {
 	return s.derive(event.StreamProjections, event.TypeProjectionDefined, body)
 }
 
+// stage splits the command for a release into a header event, and one event for each of its schemas and projections.
 func (s *sequence) stage(e *event.Event) error {
 	var body event.ReleaseStaged
 	if err := json.Unmarshal(e.Data, &body); err != nil {
@@ -93,16 +96,19 @@ func (s *sequence) stage(e *event.Event) error {
 	if body.Checked != s.catalog.edited {
 		return event.RefuseForNow("definitions were changed at the same time")
 	}
+
 	header := body
 	header.Schemas, header.Projections = nil, nil
 	if err := s.derive(e.Stream, e.Type, header); err != nil {
 		return err
 	}
+
 	for _, schema := range body.Schemas {
 		if err := s.derive(event.StreamTypes, event.TypeSchemaStaged, schema); err != nil {
 			return err
 		}
 	}
+
 	for _, projection := range body.Projections {
 		projection.Release = s.first
 		if err := s.define(projection); err != nil {
@@ -112,6 +118,7 @@ func (s *sequence) stage(e *event.Event) error {
 	return nil
 }
 
+// activate registers the staged schemas, and then adds e, which makes the release live.
 func (s *sequence) activate(e *event.Event) error {
 	if staged := s.catalog.Staged(); staged != nil {
 		for _, r := range staged.Schemas {

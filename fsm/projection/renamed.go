@@ -22,12 +22,12 @@ func (c *Catalog) checkDefinitions(before *Catalog, version uint32) error {
 		if g.Live > 0 && c.release().Defines(g.Name) {
 			continue // the release replaces this generation when it activates its schemas
 		}
-		why := c.strays(g)
+		defect := c.strays(g)
 		hadDefect := func(old *Generation) bool {
-			return old.Name == g.Name && bytes.Equal(old.def.Canonical(), g.def.Canonical()) && before.strays(old) == why
+			return old.Name == g.Name && bytes.Equal(old.def.Canonical(), g.def.Canonical()) && before.strays(old) == defect
 		}
-		if why != "" && !slices.ContainsFunc(before.Generations(), hadDefect) {
-			return event.Refuse("projection %s %s", g.Name, why)
+		if defect != "" && !slices.ContainsFunc(before.Generations(), hadDefect) {
+			return event.Refuse("projection %s %s", g.Name, defect)
 		}
 	}
 	return nil
@@ -63,15 +63,15 @@ func (d *Definition) strays(types *schema.Registry) string {
 		if now == old {
 			continue
 		}
-		const both = " for type %s, but its events are now read as type %s, which has none: write the rules for the new name, and release them together with the rename"
+		const advice = " for type %s, but its events are now read as type %s, which has none: write the rules for the new name, and release them together with the rename"
 		for _, rules := range d.byType() {
 			_, hasOldRule := rules[old]
 			if hasOldRule && rules[now] == "" {
-				return fmt.Sprintf("has a rule"+both, old, now)
+				return fmt.Sprintf("has a rule"+advice, old, now)
 			}
 		}
 		if len(d.Guards[old]) > 0 && len(d.Guards[now]) == 0 {
-			return fmt.Sprintf("has guards"+both, old, now)
+			return fmt.Sprintf("has guards"+advice, old, now)
 		}
 		if d.Guarding() && d.Match.mayMatchType(old) != d.Match.mayMatchType(now) {
 			return fmt.Sprintf("has guards, but match.types has only one of %s and %s, which is the new name of that type: add the other one", old, now)
@@ -85,17 +85,17 @@ func (d *Definition) strays(types *schema.Registry) string {
 // old name.
 func (c *Catalog) OldNames(d *Definition) iter.Seq2[string, string] {
 	d = d.withAliases(c.coming)
-	return func(yield func(old, now string) bool) {
+	return func(yield func(old, current string) bool) {
 		for _, old := range c.coming.Types() {
-			now := c.coming.Current(old)
-			if now == old || !c.coming.KeepsOldest(old) {
+			current := c.coming.Current(old)
+			if current == old || !c.coming.KeepsOldest(old) {
 				continue
 			}
-			lacks := len(d.Guards[now]) > 0 && len(d.Guards[old]) == 0
+			lacksRules := len(d.Guards[current]) > 0 && len(d.Guards[old]) == 0
 			for _, rules := range d.byType() {
-				lacks = lacks || rules[now] != "" && rules[old] == ""
+				lacksRules = lacksRules || rules[current] != "" && rules[old] == ""
 			}
-			if lacks && !yield(old, now) {
+			if lacksRules && !yield(old, current) {
 				return
 			}
 		}

@@ -73,11 +73,14 @@ func (r *Row) Encode(dst []byte) []byte {
 
 // DecodeRow reads the stored form of a row. Its State shares b's memory. The error is ErrRow.
 func DecodeRow(b []byte) (Row, error) {
-	if len(b) < 2 || b[0] != rowForm || b[1]&^(rowFailed|rowState|rowBegun) != 0 {
+	const fixedBytes = 2 // form and flags
+	const knownFlags = rowFailed | rowState | rowBegun
+	if len(b) < fixedBytes || b[0] != rowForm || b[1]&^knownFlags != 0 {
 		return Row{}, ErrRow
 	}
+
 	flags := b[1]
-	b = b[2:]
+	b = b[fixedBytes:]
 	var r Row
 	for _, n := range [...]*uint64{&r.Events, &r.Last, &r.Kept, &r.Since} {
 		if !takeUvarint(&b, n) {
@@ -108,7 +111,8 @@ func DecodeRow(b []byte) (Row, error) {
 // its shortest form.
 func takeUvarint(b *[]byte, to *uint64) bool {
 	n, size := binary.Uvarint(*b)
-	if size <= 0 || size > 1 && (*b)[size-1] == 0 {
+	isPadded := size > 1 && (*b)[size-1] == 0
+	if size <= 0 || isPadded {
 		return false
 	}
 	*to = n

@@ -54,12 +54,12 @@ func (p *Projection) shownNames(types *schema.Registry) map[string]string {
 // nameWhenWritten returns the latest of a type's names that any expression mentions, because a row may store event.type for
 // a later comparison. Otherwise it returns the latest name that the definition's author can have known.
 func (p *Projection) nameWhenWritten(names []string) string {
-	all := p.programs(p.others)
+	expressions := p.programs(p.others)
 	for _, r := range p.rules {
-		all = append(all, p.programs(r)...)
+		expressions = append(expressions, p.programs(r)...)
 	}
 	for _, name := range slices.Backward(names) {
-		if slices.ContainsFunc(all, func(one *program) bool { return one.mentions(name) }) {
+		if slices.ContainsFunc(expressions, func(expression *program) bool { return expression.mentions(name) }) {
 			return name
 		}
 	}
@@ -100,7 +100,7 @@ func (in *Input) nameFor(p *Projection) {
 
 // typeReaders returns the expressions that read event.type for events with the given rules.
 func (p *Projection) typeReaders(r *rules) []*program {
-	return slices.DeleteFunc(p.programs(r), func(one *program) bool { return !one.Reads("event", "type") })
+	return slices.DeleteFunc(p.programs(r), func(expression *program) bool { return !expression.Reads("event", "type") })
 }
 
 func (p *program) mentions(name string) bool { return slices.Contains(p.Constants(), any(name)) }

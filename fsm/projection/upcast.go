@@ -12,7 +12,8 @@ import (
 
 // The rules of a generation receive each event in the schema version that the generation pins. An event that cannot be
 // brought to that version stops its rows, unless the upcasts that it misses leave the fields that the rules read
-// unchanged.
+// unchanged. A deleted event whose payload is wiped (overwritten) is represented by its extract, the fields that were
+// retained for projections.
 
 // UnconvertedError reports that an event has missed an upcast that matters to a projection's rules. Rows store its text,
 // so the text must never change.
@@ -50,7 +51,8 @@ func (c *Catalog) ExtractVersion(upcast *event.Event) (version uint32, ok bool) 
 	if latest.Version >= event.ClusterVersionReleases && !mayViolateFirst {
 		version = latest.Number
 	}
-	return version, c.types.Conversion(upcast.Type, version, true, c.types.Newest).Type == upcast.Type
+	conversion := c.types.Conversion(upcast.Type, version, true /* conforms */, c.types.Newest)
+	return version, conversion.Type == upcast.Type
 }
 
 // Upcast returns e converted to the schema version that g expects. The result is e itself if no conversion is needed,
@@ -61,7 +63,8 @@ func (c *Catalog) Upcast(g *Generation, e *event.Event) (*event.Event, error) {
 
 // UpcastWithin is Upcast with a budget. When it is used up, UpcastWithin fails with ErrBudget.
 func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (_ *event.Event, err error) {
-	if e.Schema >= ExtractSchema(maxSchemas) {
+	isExtract := e.Schema >= ExtractSchema(maxSchemas)
+	if isExtract {
 		e, err = c.upcastExtract(g, e)
 	} else if c.coming.NeedsUpcast(e.Type, e.Schema) {
 		e = new(*e)
@@ -86,7 +89,7 @@ func (g *Generation) pinned(typ string) uint32 { return g.Schemas[typ] }
 
 // checkUnconverted returns an error if the upcasts that skipped e would have changed a field that the rules of g read.
 func (c *Catalog) checkUnconverted(g *Generation, e *event.Event, b *Budget) error {
-	missed := c.coming.Conversion(e.Type, 0, true, g.pinned)
+	missed := c.coming.Conversion(e.Type, 0, true /* conforms */, g.pinned)
 	folds, guarded := g.Concerns(e.Type)
 	if missed.KeepsData() || !folds && !guarded {
 		return nil
@@ -111,8 +114,8 @@ func (c *Catalog) checkUnconverted(g *Generation, e *event.Event, b *Budget) err
 func (c *Catalog) upcastExtract(g *Generation, e *event.Event) (*event.Event, error) {
 	version := event.BeforeSchemas - e.Schema
 	// The payload that would show whether the event conformed to a first schema is gone, so both cases must agree.
-	conversion := c.coming.Conversion(e.Type, version, true, g.pinned)
-	alternative := c.coming.Conversion(e.Type, version, false, g.pinned)
+	conversion := c.coming.Conversion(e.Type, version, true /* conforms */, g.pinned)
+	alternative := c.coming.Conversion(e.Type, version, false /* conforms */, g.pinned)
 	keepsData := conversion.KeepsData() && alternative.KeepsData()
 	extractedAs := e.Type // the type whose rules determined the retained fields
 	if g.WasOther(e.Type) && conversion.Type != e.Type {
@@ -128,10 +131,10 @@ func (c *Catalog) upcastExtract(g *Generation, e *event.Event) (*event.Event, er
 	data, _ := conversion.Apply(e, retained)
 	alternativeData, _ := alternative.Apply(e, retained)
 	lacksMeta := slices.ContainsFunc(slices.Collect(maps.Keys(needed.meta)), func(name string) bool { return !extracted.meta[name] })
-	if !needed.all && !lacksMeta && data.Agrees(alternativeData, needed.dataFields(), false) {
+	if !needed.all && !lacksMeta && data.Agrees(alternativeData, needed.dataFields(), false /* all */) {
 		converted := *e
 		converted.Type = conversion.Type
-		converted.Data = data.Select(needed.dataFields(), false)
+		converted.Data = data.Select(needed.dataFields(), false /* all */)
 		return &converted, nil
 	}
 	if conversion.OnlyRenames && alternative.OnlyRenames && g.def.Rules(e.Type) {
