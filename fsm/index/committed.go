@@ -34,16 +34,21 @@ type lookupIter struct {
 	rowWrites uint64 // store.rowWritesEnded at that time
 }
 
+// maxIdle limits the pooled iterators of one snapshot.
 const maxIdle = 16
 
 func (s *store) newCommitted(base uint64) (*committed, error) {
 	g := &committed{store: s, base: base}
 	g.refs.Store(1)
-	err := s.guard(func() error { g.snap = dbOf(s).NewSnapshot(); return nil })
-	if err == nil {
-		g.lastUUID = g.findLastUUID()
+	err := s.guard(func() error {
+		g.snap = dbOf(s).NewSnapshot()
+		return nil
+	})
+	if err != nil {
+		return g, err
 	}
-	return g, err
+	g.lastUUID = g.findLastUUID()
+	return g, nil
 }
 
 func (g *committed) release() error {
@@ -63,7 +68,8 @@ func (g *committed) get(key, dst []byte) (value []byte, ok bool, err error) {
 	if it.SeekPrefixGE(key) {
 		var v []byte
 		v, err = it.ValueAndErr()
-		value, ok = append(value, v...), true
+		value = append(value, v...)
+		ok = true
 	}
 	if err = errors.Join(err, it.Error()); err != nil {
 		return dst[:0], false, fmt.Errorf("index: read: %w", errors.Join(err, it.Close()))
@@ -82,19 +88,22 @@ func (g *committed) borrow(prefix byte) (it lookupIter, err error) {
 			return it, nil
 		}
 	}
+
 	g.mu.Unlock()
 	var from pebble.Reader = snapshotOf(g)
 	if prefix == prefixRow {
 		from = dbOf(g.store)
 	}
+
 	// Most lookups miss, so the last level's Bloom filters pay off, but only while they stay cached. Those of event IDs
 	// outgrow the cache first, and loading a filter costs much more than the block read that it would save.
-	filters := prefix != prefixID && prefix != prefixUUID || g.base*filterBits/8 < uint64(g.store.cacheBytes/4)
+	isEventID := prefix == prefixID || prefix == prefixUUID
+	filtersFitCache := g.base*filterBits/8 < uint64(g.store.cacheBytes/4)
 	it = lookupIter{prefix: prefix, epoch: g.store.epoch.Load(), rowWrites: g.store.rowWritesEnded.Load()}
 	it.keyIterator, err = newKeyIterator(from, &pebble.IterOptions{
 		LowerBound:   []byte{prefix},
 		UpperBound:   []byte{prefix + 1},
-		UseL6Filters: filters,
+		UseL6Filters: !isEventID || filtersFitCache,
 	})
 	return it, err
 }
@@ -108,7 +117,8 @@ func (g *committed) reusable(it lookupIter) bool {
 func (g *committed) putBack(it lookupIter) error {
 	g.mu.Lock()
 	if g.reusable(it) && it.Error() == nil {
-		if g.idle = append(g.idle, it); len(g.idle) <= maxIdle {
+		g.idle = append(g.idle, it)
+		if len(g.idle) <= maxIdle {
 			g.mu.Unlock()
 			return nil
 		}

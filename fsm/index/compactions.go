@@ -46,7 +46,8 @@ func (c *compactions) reserve() bool {
 		c.refused = true
 		return false
 	}
-	c.running, c.refused = true, false
+	c.running = true
+	c.refused = false
 	return true
 }
 
@@ -73,13 +74,18 @@ func (c *compactions) Done() {
 func (c *compactions) grant() {
 	c.granting.Lock()
 	defer c.granting.Unlock()
-	for again := true; again && c.reserve(); {
-		if waiting, _ := c.db.GetWaitingCompaction(); waiting && c.db.Schedule(c) {
+	for c.reserve() {
+		waiting, _ := c.db.GetWaitingCompaction()
+		if waiting && c.db.Schedule(c) {
 			return
 		}
 		c.mu.Lock()
-		c.running, again = false, c.refused // retry if a request was denied while grant held the slot
+		c.running = false
+		retry := c.refused // retry if a request was denied while grant held the slot
 		c.mu.Unlock()
+		if !retry {
+			return
+		}
 	}
 }
 

@@ -23,6 +23,7 @@ func (v *View) Counts(f *event.Filter, positions []uint64) ([]uint64, error) {
 	if v.err != nil || contradicts(f) {
 		return counts, v.err
 	}
+
 	p := &plan{v: v}
 	defer p.close()
 	sets, err := p.exact(f)
@@ -35,19 +36,24 @@ func (v *View) Counts(f *event.Filter, positions []uint64) ([]uint64, error) {
 		}
 		return counts, nil
 	}
-	if one, ok := sets[0].source.(countable); ok && len(sets) == 1 {
+
+	single, ok := sets[0].source.(countable)
+	if ok && len(sets) == 1 {
 		for i, at := range positions {
-			counts[i] = one.countLE(min(at, v.at))
+			counts[i] = single.countLE(min(at, v.at))
 		}
 		if v.hidden != nil {
-			hidden := v.hiddenIn(one)
+			hidden := v.hiddenIn(single)
 			for i, at := range positions {
 				counts[i] -= hidden.through(min(at, v.at))
 			}
 		}
 		return counts, p.err
 	}
-	it, n := p.iter(intersection(sets).source, 0), uint64(0)
+
+	// The other sets have no stored counts, so their members are counted one by one.
+	it := p.iter(intersection(sets).source, 0)
+	var n uint64
 	next, ok := it.Next()
 	for i, at := range positions {
 		for ; ok && next <= at; next, ok = it.Next() {
@@ -68,13 +74,16 @@ type countable interface {
 // matches all events.
 func (p *plan) exact(f *event.Filter) (sets []part, err error) {
 	items := f.Query.Items
+	onlyTypes := len(items) == 1 && len(items[0].Types) > 0 && len(items[0].Tags) == 0 && !f.Query.NamesStreams()
 	switch {
-	case len(items) == 1 && len(items[0].Types) > 0 && len(items[0].Tags) == 0 && !f.Query.NamesStreams():
-		sets = append(sets, p.apart(kindType, slices.Compact(slices.Sorted(slices.Values(items[0].Types)))))
+	case onlyTypes: // an event has one type, so the sets of distinct types are disjoint
+		types := slices.Sorted(slices.Values(items[0].Types))
+		sets = append(sets, p.apart(kindType, slices.Compact(types)))
 	case !f.Query.IsZero():
 		matches, _ := p.query(f.Query)
 		sets = append(sets, matches)
 	}
+
 	switch {
 	case f.Stream != "":
 		sets = append(sets, p.term(kindStream, f.Stream))
@@ -88,6 +97,7 @@ func (p *plan) exact(f *event.Filter) (sets []part, err error) {
 	if f.Category != "" && f.Stream == "" {
 		sets = append(sets, p.term(kindCategory, f.Category))
 	}
+
 	for i, text := range f.Attributes() {
 		if *text != "" {
 			sets = append(sets, p.term(kind(event.Attributes[i].Term), *text))
@@ -98,23 +108,23 @@ func (p *plan) exact(f *event.Filter) (sets []part, err error) {
 
 // prefixed returns the events of the streams whose names have a prefix.
 func (p *plan) prefixed(prefix string) (part, error) {
-	category, rest, inName := strings.Cut(prefix, "-")
-	if inName && rest == "" {
+	category, rest, hasDash := strings.Cut(prefix, "-")
+	if hasDash && rest == "" {
 		return p.dashed(category), nil
 	}
-	k := kindStream
-	if !inName {
-		k = kindCategory // matching categories selects the same streams with fewer lookups
+	termKind := kindStream
+	if !hasDash {
+		termKind = kindCategory // matching categories selects the same streams with fewer lookups
 	}
 	var names []string
-	err := p.v.eachName(k, prefix, "", MaxPrefixed+1, func(name string, _ *head) (bool, error) {
+	err := p.v.eachName(termKind, prefix, "", MaxPrefixed+1, func(name string, _ *head) (bool, error) {
 		names = append(names, name)
 		return true, nil
 	})
 	if err == nil && len(names) > MaxPrefixed {
 		err = ErrManyNames
 	}
-	return p.apart(k, names), err
+	return p.apart(termKind, names), err
 }
 
 // apart returns the union of index terms whose postings are disjoint, so their counts can be summed.
@@ -122,8 +132,10 @@ func (p *plan) apart(k kind, texts []string) part {
 	var sets []countable
 	var parts []part
 	for _, text := range texts {
-		if t := p.term(k, text); t.count > 0 {
-			parts, sets = append(parts, t), append(sets, t.source.(countable))
+		term := p.term(k, text)
+		if term.count > 0 {
+			parts = append(parts, term)
+			sets = append(sets, term.source.(countable))
 		}
 	}
 	all := union(parts)

@@ -38,7 +38,8 @@ func (c *hiddenCount) through(position uint64) uint64 {
 		if found > position {
 			break
 		}
-		c.n, c.next = c.n+1, found+1
+		c.n++
+		c.next = found + 1
 	}
 	return c.n
 }
@@ -50,7 +51,8 @@ func (v *View) lastShown(l *list) uint64 {
 		if !ok {
 			return 0
 		}
-		if at = v.hidden.Before(last); at == last {
+		at = v.hidden.Before(last)
+		if at == last {
 			return last
 		}
 	}

@@ -28,7 +28,10 @@ type Digest struct {
 // fingerprint is the count and hash sum of one kind of index record.
 type fingerprint struct{ count, sum uint64 }
 
-func (f *fingerprint) add(hash uint64) { f.count, f.sum = f.count+1, f.sum+hash }
+func (f *fingerprint) add(hash uint64) {
+	f.count++
+	f.sum += hash
+}
 
 // Indexes into Digest.tallies. Index terms use their kind, which is below tallyVersions.
 const (
@@ -72,32 +75,33 @@ func (d *Digest) Put(key, value []byte) { d.overlay.put(key, value) }
 // flush hashes the buffered overlay into the fingerprints. Using an overlay means that index terms are derived by the
 // same code as in Apply.
 func (d *Digest) flush() {
-	o := d.overlay
-	for ent := range o.terms.all() {
-		d.buf = append(d.buf[:0], o.terms.term(ent)...)
-		d.posting(tallyOf(d.buf), d.buf, o.base+uint64(ent.first), 0)
-		for _, off := range o.terms.others(ent) {
-			d.posting(tallyOf(d.buf), d.buf, o.base+uint64(off), 0)
+	buffered := d.overlay
+	for entry := range buffered.terms.all() {
+		d.buf = append(d.buf[:0], buffered.terms.term(entry)...)
+		d.posting(tallyOf(d.buf), d.buf, buffered.base+uint64(entry.first), 0)
+		for _, offset := range buffered.terms.others(entry) {
+			d.posting(tallyOf(d.buf), d.buf, buffered.base+uint64(offset), 0)
 		}
 	}
-	for ent := range o.ids.all() {
-		d.posting(tallyIDs, append(d.buf[:0], o.ids.term(ent)...), o.base+uint64(ent.first), 0)
+	for entry := range buffered.ids.all() {
+		d.posting(tallyIDs, append(d.buf[:0], buffered.ids.term(entry)...), buffered.base+uint64(entry.first), 0)
 	}
-	for key, value := range o.extra {
+	for key, value := range buffered.extra {
 		d.record(extraKey(d.buf[:0], []byte(key)), value)
 	}
-	d.overlay = newOverlay(o.through() + 1)
+	d.overlay = newOverlay(buffered.through() + 1)
 }
 
 // tallyOf returns the index into Digest.tallies for an index term: its kind without the packedUUID flag.
 func tallyOf(term []byte) int { return int(term[0] &^ packedUUID) }
 
-func (d *Digest) posting(at int, key []byte, position, version uint64) {
-	n := len(key)
+// posting adds the hash of (key, position, version) to a tally. It leaves key in d.buf, so that callers can reuse it.
+func (d *Digest) posting(tally int, key []byte, position, version uint64) {
+	keyLen := len(key)
 	key = binary.LittleEndian.AppendUint64(key, position)
 	key = binary.LittleEndian.AppendUint64(key, version)
-	d.tallies[at].add(maphash.Bytes(d.seed, key))
-	d.buf = key[:n]
+	d.tallies[tally].add(maphash.Bytes(d.seed, key))
+	d.buf = key[:keyLen]
 }
 
 func (d *Digest) record(key, value []byte) {
@@ -122,11 +126,12 @@ func (x *Index) Compare(ctx context.Context, d *Digest, progress func(records ui
 		return nil, fmt.Errorf("index: read: %w", err)
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
-	var n uint64
+
+	var recordsRead uint64
 	for ok := it.First(); ok; ok = it.Next() {
-		n++
-		if n%digestEvents == 0 {
-			progress(n)
+		recordsRead++
+		if recordsRead%digestEvents == 0 {
+			progress(recordsRead)
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
@@ -142,12 +147,14 @@ func (x *Index) Compare(ctx context.Context, d *Digest, progress func(records ui
 	if err := it.Error(); err != nil {
 		return nil, fmt.Errorf("index: read: %w", err)
 	}
+
 	c.endBlocks()
 	if c.chains != c.longHeads {
 		c.wrong(&CorruptError{Reason: fmt.Sprintf("%d terms have blocks, but %d head records reference a block", c.chains, c.longHeads)})
 	}
 	for i, want := range &d.tallies {
-		switch got := c.d.tallies[i]; {
+		got := c.d.tallies[i]
+		switch {
 		case got.count != want.count:
 			c.differences = append(c.differences, fmt.Sprintf("%s: %d entries, expected %d from the log", tallyNames[i], got.count, want.count))
 		case got.sum != want.sum:
@@ -172,6 +179,7 @@ type comparer struct {
 	postings []uint64 // scratch buffer
 }
 
+// wrong records an invalid record as a difference, up to maxDifferences.
 func (c *comparer) wrong(err error) {
 	if len(c.differences) < maxDifferences {
 		c.differences = append(c.differences, err.Error())
@@ -188,7 +196,8 @@ func (c *comparer) add(key, value []byte) error {
 		return c.addHead(key, value)
 	case prefixID, prefixUUID:
 		var position uint64
-		if position, err = decodeID(key, value); err == nil {
+		position, err = decodeID(key, value)
+		if err == nil {
 			c.d.posting(tallyIDs, append(c.d.buf[:0], key...), position, 0)
 		}
 	case prefixExtra:
@@ -204,28 +213,34 @@ func (c *comparer) add(key, value []byte) error {
 }
 
 func (c *comparer) addBlock(key, value []byte) error {
-	h, postings, err := decodeBlock(key, value, c.postings)
+	header, postings, err := decodeBlock(key, value, c.postings)
 	c.postings = postings
 	if err != nil {
 		return err
 	}
+
+	// The key is prefixBlock │ uvarint size of the term │ term │ first position of the block.
+	const positionBytes = 8
 	size, n := binary.Uvarint(key[1:])
-	if n <= 0 || uint64(len(key)-1-n) != size+8 || size == 0 || !known(key[1+n]) {
+	termStart := 1 + n
+	if n <= 0 || uint64(len(key)-termStart) != size+positionBytes || size == 0 || !known(key[termStart]) {
 		return &CorruptError{Key: append([]byte(nil), key...), Reason: "malformed key of a block"}
 	}
-	term := key[1+n : 1+n+int(size)]
-	before := blockHead{}
+
+	term := key[termStart : termStart+int(size)]
+	previous := blockHead{}
 	if string(term) == string(c.term) {
-		before = c.block
+		previous = c.block
 	} else {
 		c.endBlocks()
 		c.term = append(c.term[:0], term...)
 	}
-	c.block = h
-	if h.ordinal != before.ordinal+before.count || h.first <= before.last {
+
+	c.block = header
+	if header.ordinal != previous.ordinal+previous.count || header.first <= previous.last {
 		return &CorruptError{Key: append([]byte(nil), key...), Reason: "the block does not continue the previous block"}
 	}
-	c.sum(term, postings, h.ordinal)
+	c.sum(term, postings, header.ordinal)
 	return nil
 }
 
@@ -247,12 +262,15 @@ func (c *comparer) addHead(key, value []byte) error {
 		c.wrong(err)
 		return nil
 	}
+
 	term := key[1:]
 	c.sum(term, h.tail, h.block.ordinal+h.block.count)
 	if h.block.count == 0 {
 		return nil
 	}
+
 	c.longHeads++
+	// The head record refers to the term's first and last blocks.
 	for _, want := range []struct{ first, ordinal uint64 }{{h.first, 0}, {h.block.first, h.block.ordinal}} {
 		value, ok, err := c.committed.get(blockKey(nil, term, want.first), nil)
 		if err != nil {

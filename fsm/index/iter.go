@@ -42,7 +42,7 @@ func (s backward) seek(k uint64) (uint64, bool) {
 }
 
 // both is the intersection of its members, computed as a leapfrog join: each member seeks to the highest key found so
-// far and skips the positions in between.
+// far and skips the positions in between. For {2, 9} and {5, 7, 9}, the seeks find 2, 5, 9 and 9, and never visit 7.
 type both []source
 
 func (s both) seek(k uint64) (uint64, bool) {
@@ -53,7 +53,8 @@ func (s both) seek(k uint64) (uint64, bool) {
 				return 0, false
 			}
 			if found != k {
-				k, agreed = found, 0
+				k = found
+				agreed = 0
 			}
 			agreed++
 			if agreed == len(s) {
@@ -111,7 +112,8 @@ func (s *either) start(k uint64) {
 	alive := s.heap[:0]
 	for _, m := range s.heap {
 		var ok bool
-		if m.key, ok = m.seek(k); ok {
+		m.key, ok = m.seek(k)
+		if ok {
 			alive = append(alive, m)
 		}
 	}
@@ -183,6 +185,8 @@ func (c *cursor) Next() (uint64, bool) {
 		if c.hidden == nil || !c.hidden.Has(position) {
 			return position, true
 		}
+
+		// Skip the whole run of hidden positions.
 		if c.backward {
 			c.next = c.position(c.hidden.Before(position))
 		} else {

@@ -8,6 +8,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
+// An index term is a value that events can be selected by, such as one stream or one tag. A posting is the position of an
+// event that has the term, and its ordinal is the number of earlier postings. If a stream's events are at positions 4, 9
+// and 12, then posting 9 has ordinal 1. New postings are held in memory, in the active and frozen overlays.
+
 // list is the posting list of one index term as of a view, in position order:
 //
 //	│◄────────── store: ≤ committed.base ───────────►│◄ frozen ►│◄ active ►│
@@ -33,7 +37,8 @@ type list struct {
 func (v *View) list(k kind, text string, low uint64, err *error) *list {
 	l := &list{v: v, term: appendTerm(nil, k, text), low: low, err: err}
 	l.frozen, l.active = v.spans(l.term)
-	if low >= v.committed.base || k == kindStream && (l.frozen.opensStream() || l.active.opensStream()) {
+	streamIsNew := k == kindStream && (l.frozen.opensStream() || l.active.opensStream())
+	if low >= v.committed.base || streamIsNew {
 		return l
 	}
 	var headErr error
@@ -129,6 +134,7 @@ func (l *list) at(ordinal uint64) (uint64, bool) {
 	return p, ok && p <= l.v.at && *l.err == nil
 }
 
+// anyAt is like at, but may return a posting beyond the view's position.
 func (l *list) anyAt(ordinal uint64) (uint64, bool) {
 	inBlocks := l.head.count - uint64(len(l.head.tail))
 	if *l.err != nil {
@@ -197,7 +203,7 @@ type blockReader struct {
 // seekGE returns the first posting ≥ p. The caller knows that there is one:
 // p is not after the last block's end.
 func (r *blockReader) seekGE(l *list, p uint64) (uint64, bool) {
-	if !r.covers(p) && !r.loadNext(l, p) && !r.load(l, p, true) {
+	if !r.covers(p) && !r.loadNext(l, p) && !r.load(l, p, true /* onward */) {
 		return 0, false
 	}
 	i := sort.Search(len(r.postings), func(i int) bool { return r.postings[i] >= p })
@@ -210,7 +216,7 @@ func (r *blockReader) seekGE(l *list, p uint64) (uint64, bool) {
 
 // seekLE returns the last posting ≤ p. The caller knows that there is one.
 func (r *blockReader) seekLE(l *list, p uint64) (uint64, bool) {
-	if !r.covers(p) && !r.load(l, p, false) {
+	if !r.covers(p) && !r.load(l, p, false /* onward */) {
 		return 0, false
 	}
 	i := sort.Search(len(r.postings), func(i int) bool { return r.postings[i] > p })
@@ -239,7 +245,7 @@ func (r *blockReader) covers(p uint64) bool {
 func (r *blockReader) at(l *list, ordinal uint64) (uint64, bool) {
 	last := l.head.block
 	if ordinal >= last.ordinal {
-		if !r.load(l, last.first, false) {
+		if !r.load(l, last.first, false /* onward */) {
 			return 0, false
 		}
 		return r.pick(l, ordinal)
@@ -254,7 +260,7 @@ func (r *blockReader) at(l *list, ordinal uint64) (uint64, bool) {
 			f := float64(ordinal-lowOrd) / float64(highOrd-lowOrd)
 			guess = min(low+uint64(f*float64(high-low)), high-1)
 		}
-		if !r.load(l, guess, false) {
+		if !r.load(l, guess, false /* onward */) {
 			return 0, false
 		}
 		switch {
@@ -267,13 +273,15 @@ func (r *blockReader) at(l *list, ordinal uint64) (uint64, bool) {
 		case ordinal-r.cur.ordinal < r.cur.count:
 			return r.pick(l, ordinal)
 		default:
-			low, lowOrd = max(guess, r.cur.last)+1, r.cur.ordinal+r.cur.count
+			low = max(guess, r.cur.last) + 1
+			lowOrd = r.cur.ordinal + r.cur.count
 		}
 	}
 	r.corrupt(l, "no block contains a posting that the head record counts")
 	return 0, false
 }
 
+// pick returns the posting at index ordinal, which must be in the current block.
 func (r *blockReader) pick(l *list, ordinal uint64) (uint64, bool) {
 	i := ordinal - r.cur.ordinal
 	if ordinal >= r.cur.ordinal && i < uint64(len(r.postings)) {

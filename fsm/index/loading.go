@@ -11,7 +11,8 @@ import (
 // disk to the startup.
 func (x *Index) beginLoading() {
 	loading := make(chan *versionCache, 1)
-	x.loading, x.pendingVersions = loading, make(map[string]uint64)
+	x.loading = loading
+	x.pendingVersions = make(map[string]uint64)
 	x.janitor.Go(func() {
 		loading <- x.loadVersions()
 		close(x.loaded)
@@ -37,7 +38,8 @@ func (x *Index) cache() *versionCache {
 		for stream, version := range x.pendingVersions {
 			x.versions.put(stream, version)
 		}
-		x.loading, x.pendingVersions = nil, nil
+		x.loading = nil
+		x.pendingVersions = nil
 	default:
 	}
 	return x.versions
@@ -65,40 +67,42 @@ func (x *Index) noteVersion(stream string, version uint64) {
 // quarters full. On a read error it returns an empty cache, so that later lookups read from Pebble and report the
 // error.
 func (x *Index) loadVersions() *versionCache {
-	c, all := newVersionCache(x.limits.versionSets), false
+	cache := newVersionCache(x.limits.versionSets)
+	complete := false
 	t, err := x.store.streamTables()
 	if err == nil {
-		all, err = x.fillVersions(c, t)
+		complete, err = x.fillVersions(cache, t)
 	}
 	if err != nil && !x.stopping() {
 		x.store.logger.Warn("the versions of streams were not loaded", "error", err)
 	}
 	if err != nil { // an aborted load may have cached stale versions
-		c = newVersionCache(x.limits.versionSets)
+		cache = newVersionCache(x.limits.versionSets)
 	}
-	c.partial = !all
-	return c
+	cache.partial = !complete
+	return cache
 }
 
-func (x *Index) fillVersions(c *versionCache, t *tables) (all bool, err error) {
+// fillVersions loads the versions in t into cache. complete is false if the cache became too full to load them all.
+func (x *Index) fillVersions(cache *versionCache, t *tables) (complete bool, err error) {
 	slots := make(chan []versionSlot, 4)
 	var used atomic.Uint64
 	var reader sync.WaitGroup
 	reader.Go(func() {
 		defer close(slots)
-		all, err = x.readVersions(c, t, slots, func() bool { return used.Load() >= c.most*versionWays*3/4 })
+		complete, err = x.readVersions(cache, t, slots, func() bool { return used.Load() >= cache.most*versionWays*3/4 })
 	})
-	for some := range slots { // inserts mostly miss the CPU cache, so they run in parallel with the reader
-		for near := range slices.Chunk(some, batchSize) {
-			c.prefetch(near)
-			for _, s := range near {
-				c.raise(s)
+	for batch := range slots { // inserts mostly miss the CPU cache, so they run in parallel with the reader
+		for chunk := range slices.Chunk(batch, batchSize) {
+			cache.prefetch(chunk)
+			for _, s := range chunk {
+				cache.raise(s)
 			}
 		}
-		used.Store(c.used)
+		used.Store(cache.used)
 	}
 	reader.Wait()
-	return all, err
+	return complete, err
 }
 
 // loadTogether is the number of cache slots that readVersions sends per batch.
@@ -106,31 +110,35 @@ const loadTogether = 1024
 
 // readVersions sends a cache slot for every stream head record in the sstables, until the cache is full. It sends
 // either all of a stream's records or none, so no stale version is cached.
-func (x *Index) readVersions(c *versionCache, t *tables, slots chan<- []versionSlot, full func() bool) (all bool, err error) {
-	some := make([]versionSlot, 0, loadTogether)
+func (x *Index) readVersions(cache *versionCache, t *tables, slots chan<- []versionSlot, full func() bool) (complete bool, err error) {
+	batch := make([]versionSlot, 0, loadTogether)
 	add := func(key, value []byte) error {
 		d := decoder{key: key, b: value}
 		h, _ := d.fields()
 		if d.err != nil {
 			return d.err
 		}
-		if some = append(some, c.slot(string(key[2:]), h.before+h.count)); len(some) == loadTogether { // key[2:] skips prefixHead and the kind byte
-			slots <- some
-			some = make([]versionSlot, 0, loadTogether)
-			if x.stopping() {
-				return ErrClosed
-			}
+		stream := key[headNameOffset:]
+		batch = append(batch, cache.slot(string(stream), h.before+h.count))
+		if len(batch) < loadTogether {
+			return nil
+		}
+
+		slots <- batch
+		batch = make([]versionSlot, 0, loadTogether)
+		if x.stopping() {
+			return ErrClosed
 		}
 		return nil
 	}
-	done := 1
-	for ; done < len(t.cuts) && !full(); done++ {
-		if err := t.between(t.cuts[done-1], t.cuts[done], add); err != nil {
+	nextCut := 1
+	for ; nextCut < len(t.cuts) && !full(); nextCut++ {
+		if err := t.between(t.cuts[nextCut-1], t.cuts[nextCut], add); err != nil {
 			return false, err
 		}
 	}
-	slots <- some // send even if the cache is full, because the batch may hold a stream's newest version
-	return done == len(t.cuts), nil
+	slots <- batch // send even if the cache is full, because the batch may hold a stream's newest version
+	return nextCut == len(t.cuts), nil
 }
 
 func (x *Index) stopping() bool {

@@ -18,6 +18,7 @@ func (v *View) Streams(prefix, after string, limit int) ([]event.StreamVersion, 
 	if limit <= 0 {
 		return nil, v.err
 	}
+
 	for size := limit; ; size = max(limit, hiddenStreams) {
 		seen := 0 // streams visited, including hidden ones
 		err := v.eachName(kindStream, prefix, after, size, func(name string, stored *head) (bool, error) {
@@ -106,31 +107,35 @@ func (v *View) eachName(k kind, prefix, after string, limit int, visit func(name
 		return v.err
 	}
 	from := firstName(prefix, after)
-	added, counted := v.addedNames(k, prefix, from, limit), 0
-	add := func(name string, stored *head) error {
+	inMemory := v.addedNames(k, prefix, from, limit)
+	counted := 0
+	emit := func(name string, stored *head) error {
 		counts, err := visit(name, stored)
 		if counts {
 			counted++
 		}
 		return err
 	}
+
+	// Merge the sorted names from memory into those from Pebble.
 	err := v.storedNames(k, prefix, from, func(name string, stored *head) (more bool, err error) {
-		for len(added) > 0 && added[0] < name && counted < limit && err == nil {
-			err = add(added[0], nil)
-			added = added[1:]
+		for len(inMemory) > 0 && inMemory[0] < name && counted < limit && err == nil {
+			err = emit(inMemory[0], nil)
+			inMemory = inMemory[1:]
 		}
 		if counted == limit || err != nil {
 			return false, err
 		}
-		if len(added) > 0 && added[0] == name {
-			added, stored = added[1:], nil
+		if len(inMemory) > 0 && inMemory[0] == name {
+			inMemory = inMemory[1:]
+			stored = nil // the head record lacks the postings in memory
 		}
-		err = add(name, stored)
+		err = emit(name, stored)
 		return counted < limit, err
 	})
-	for err == nil && len(added) > 0 && counted < limit {
-		err = add(added[0], nil)
-		added = added[1:]
+	for err == nil && len(inMemory) > 0 && counted < limit {
+		err = emit(inMemory[0], nil)
+		inMemory = inMemory[1:]
 	}
 	if err != nil {
 		return fmt.Errorf("list names: %w", err)
@@ -165,6 +170,9 @@ func (v *View) addedNames(k kind, prefix, from string, limit int) []string {
 	return slices.Compact(names)
 }
 
+// headNameOffset is where the name begins in the key of a head record, after prefixHead and the kind byte.
+const headNameOffset = 2
+
 // storedNames calls found, in byte order, for each name in Pebble that has the prefix and is ≥ from.
 func (v *View) storedNames(k kind, prefix, from string, found func(name string, h *head) (more bool, err error)) (err error) {
 	lower := headKey(nil, appendTerm(nil, k, from))
@@ -174,9 +182,10 @@ func (v *View) storedNames(k kind, prefix, from string, found func(name string, 
 		return err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
+
 	var tail []uint64
 	for valid := it.First(); valid; valid = it.Next() {
-		name := string(it.Key()[2:]) // skip prefixHead and the kind byte
+		name := string(it.Key()[headNameOffset:])
 		if !strings.HasPrefix(name, prefix) {
 			return nil
 		}

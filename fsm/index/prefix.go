@@ -53,25 +53,26 @@ func (p *plan) subset(q event.Query, after string) (matches part, next string) {
 	if q.StreamPrefix == "" || matches.count == 0 {
 		return matches, ""
 	}
-	category, rest, inName := strings.Cut(q.StreamPrefix, "-")
-	if inName && rest == "" {
+	category, rest, hasDash := strings.Cut(q.StreamPrefix, "-")
+	if hasDash && rest == "" {
 		return intersection([]part{matches, p.dashed(category)}), ""
 	}
-	k := kindCategory
-	if inName {
-		k = kindStream
+	termKind := kindCategory
+	if hasDash {
+		termKind = kindStream
 	}
-	names := p.namesUnder(k, q.StreamPrefix, after)
+	names := p.namesUnder(termKind, q.StreamPrefix, after)
 	if len(names) == namesTogether {
 		next = names[len(names)-1]
 	}
-	return intersection([]part{matches, p.anyOf(k, names)}), next
+	return intersection([]part{matches, p.anyOf(termKind, names)}), next
 }
 
 // dashed returns the events with the stream prefix "category-": the whole category, except the stream called "category".
 func (p *plan) dashed(category string) part {
 	all := p.term(kindCategory, category)
-	return part{without{all.source.(countable), p.term(kindStream, category).source.(countable)}, all.count}
+	undashed := p.term(kindStream, category)
+	return part{without{all.source.(countable), undashed.source.(countable)}, all.count}
 }
 
 // withQueryPrefix returns a filter like f whose StreamPrefix also implies that of its query, unless the two contradict

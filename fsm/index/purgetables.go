@@ -41,7 +41,11 @@ func (p *tablePurge) run(ctx context.Context, only [][]byte) error {
 	// compaction has taken one of them first.
 	db := dbOf(p.store)
 	for ctx.Err() == nil {
-		err := errors.Join(db.Delete(p.from, pebble.NoSync), db.Delete(p.to, pebble.NoSync), db.Compact(ctx, p.from, p.to, false))
+		err := errors.Join(
+			db.Delete(p.from, pebble.NoSync),
+			db.Delete(p.to, pebble.NoSync),
+			db.Compact(ctx, p.from, p.to, false /* parallelize */),
+		)
 		if err != nil {
 			return err
 		}
@@ -95,9 +99,9 @@ func (p *tablePurge) compactKeys(ctx context.Context, keys [][]byte) (clean bool
 	for _, key := range slices.SortedFunc(slices.Values(keys), bytes.Compare) {
 		first := rowKey(nil, key)
 		end := append(rowKey(nil, key), 0)
-		above, dirty, err := p.inspect(first, end)
-		if above {
-			if err := db.Compact(ctx, first, end, false); err != nil || written() > limit {
+		aboveLastLevel, dirty, err := p.inspect(first, end)
+		if aboveLastLevel {
+			if err := db.Compact(ctx, first, end, false /* parallelize */); err != nil || written() > limit {
 				return false, err
 			}
 			_, dirty, err = p.inspect(first, end)
@@ -114,8 +118,9 @@ func (p *tablePurge) compactKeys(ctx context.Context, keys [][]byte) (clean bool
 func (p *tablePurge) inspect(first, end []byte) (above, dirty bool, err error) {
 	levels, err := dbOf(p.store).SSTables(pebble.WithKeyRangeFilter(first, end))
 	for i, level := range levels {
+		isUpperLevel := i < len(levels)-1
 		for _, t := range level {
-			above = above || i < len(levels)-1 && uint64(t.SmallestSeqNum) <= p.newest
+			above = above || isUpperLevel && uint64(t.SmallestSeqNum) <= p.newest
 			dirty = dirty || p.dirty[uint64(t.FileNum)]
 		}
 	}

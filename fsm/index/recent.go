@@ -37,13 +37,13 @@ func (r *recentIDs) add(e *event.Event) {
 	if r.slots == nil || e.Version != 1 && !e.IDChosen {
 		return
 	}
-	s, name := r.slot(e.Stream)
+	filter, nameHash := r.slot(e.Stream)
 	if e.Version == 1 {
-		*s = recentStream{name: name}
+		*filter = recentStream{name: nameHash}
 	}
-	if s.name == name && e.IDChosen {
+	if filter.name == nameHash && e.IDChosen {
 		for _, bit := range r.bits(e.ID) {
-			s.bits[bit/64] |= 1 << (bit % 64)
+			filter.bits[bit/64] |= 1 << (bit % 64)
 		}
 	}
 }
@@ -53,18 +53,19 @@ func (r *recentIDs) lacks(stream, id string) bool {
 	if r.slots == nil {
 		return false
 	}
-	s, name := r.slot(stream)
-	if s.name != name {
+	filter, nameHash := r.slot(stream)
+	if filter.name != nameHash {
 		return false // the stream has no filter
 	}
 	for _, bit := range r.bits(id) {
-		if s.bits[bit/64]>>(bit%64)&1 == 0 {
+		if filter.bits[bit/64]>>(bit%64)&1 == 0 {
 			return true
 		}
 	}
 	return false
 }
 
+// slot returns the slot for a stream, which may hold another stream's filter, and the hashes of the stream's name.
 func (r *recentIDs) slot(stream string) (*recentStream, [2]uint64) {
 	name := [2]uint64{maphash.String(r.seeds[0], stream), maphash.String(r.seeds[1], stream)}
 	return &r.slots[name[0]%uint64(len(r.slots))], name
@@ -74,5 +75,6 @@ func (r *recentIDs) slot(stream string) (*recentStream, [2]uint64) {
 func (r *recentIDs) bits(id string) [3]uint64 {
 	var near [nearKey]byte
 	h := maphash.Bytes(r.seeds[0], idKey(near[:0], id, ""))
-	return [...]uint64{h % recentBits, h >> 21 % recentBits, h >> 42 % recentBits}
+	const shift = 64 / 3 // derives three bit numbers from one hash
+	return [...]uint64{h % recentBits, (h >> shift) % recentBits, (h >> (2 * shift)) % recentBits}
 }

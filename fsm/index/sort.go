@@ -13,6 +13,9 @@ type sortable struct {
 	number uint32
 }
 
+// sortPartBytes is the size of sortable.part.
+const sortPartBytes = 8
+
 // fewTerms is the largest group of terms that is sorted by comparing whole terms.
 const fewTerms = 12
 
@@ -35,19 +38,19 @@ func (t *termTable) sort(terms, scratch []sortable, from int) {
 	}
 	sortParts(terms, scratch)
 	for len(terms) > 0 {
-		n := 1
-		for n < len(terms) && terms[n].part == terms[0].part {
-			n++
+		ties := 1
+		for ties < len(terms) && terms[ties].part == terms[0].part {
+			ties++
 		}
 		ended := terms[0].part&0xff == 0
-		if n <= fewTerms || ended { // ended is also true in the rare case that the term has a zero byte there
-			slices.SortFunc(terms[:n], func(a, b sortable) int {
+		if ties <= fewTerms || ended { // ended is also true in the rare case that the term has a zero byte there
+			slices.SortFunc(terms[:ties], func(a, b sortable) int {
 				return bytes.Compare(t.term(t.at(a.number)), t.term(t.at(b.number)))
 			})
 		} else {
-			t.sort(terms[:n], scratch, from+8)
+			t.sort(terms[:ties], scratch, from+sortPartBytes)
 		}
-		terms = terms[n:]
+		terms = terms[ties:]
 	}
 }
 
@@ -62,7 +65,7 @@ func sortParts(terms, scratch []sortable) {
 		return
 	}
 
-	var counts [8][256]uint32
+	var counts [sortPartBytes][256]uint32 // counts[b][v] is the number of terms whose byte b has the value v
 	for i := range terms {
 		for part, b := terms[i].part, 0; b < len(counts); part, b = part>>8, b+1 {
 			counts[b][byte(part)]++
@@ -76,6 +79,8 @@ func sortParts(terms, scratch []sortable) {
 		if places[byte(terms[0].part>>shift)] == uint32(len(terms)) {
 			continue
 		}
+
+		// Turn each count into the index at which the terms with that byte value begin.
 		next := uint32(0)
 		for value, n := range places {
 			places[value] = next
@@ -88,14 +93,14 @@ func sortParts(terms, scratch []sortable) {
 		}
 		from, to = to, from
 	}
-	if &from[0] != &terms[0] {
+	if &from[0] != &terms[0] { // an odd number of passes leaves the result in scratch
 		copy(terms, from)
 	}
 }
 
 // partFrom returns eight bytes of a term, beginning at from, with zeros after its end.
 func partFrom(term []byte, from int) uint64 {
-	var b [8]byte
+	var b [sortPartBytes]byte
 	if from < len(term) {
 		copy(b[:], term[from:])
 	}

@@ -47,7 +47,8 @@ func (p logPrefix) sameFile(other logPrefix) bool { return p.Number == other.Num
 
 // Write extends the prefix.
 func (p *logPrefix) Write(b []byte) (int, error) {
-	p.Size, p.Sum = p.Size+int64(len(b)), crc32.Update(p.Sum, crc32.IEEETable, b)
+	p.Size += int64(len(b))
+	p.Sum = crc32.Update(p.Sum, crc32.IEEETable, b)
 	return len(b), nil
 }
 
@@ -59,10 +60,13 @@ func (p logPrefix) verify(fs vfs.FS, path string) error {
 	}
 	defer f.Close()
 	found := emptyPrefix(fs.PathBase(path))
-	if _, err = io.Copy(&found, io.LimitReader(f, p.Size)); err == nil && found != p {
-		err = fmt.Errorf("%w: %s no longer has the %d bytes that were synced", pebble.ErrCorruption, path, p.Size)
+	if _, err := io.Copy(&found, io.LimitReader(f, p.Size)); err != nil {
+		return err
 	}
-	return err
+	if found != p {
+		return fmt.Errorf("%w: %s no longer has the %d bytes that were synced", pebble.ErrCorruption, path, p.Size)
+	}
+	return nil
 }
 
 // syncedLogs keeps the watermark current.
@@ -79,39 +83,50 @@ type syncedLogs struct {
 
 // check loads the watermark and compares it with the logs in dir.
 func (s *syncedLogs) check(fs vfs.FS, dir string) error {
-	s.fs, s.path = fs, fs.PathJoin(dir, syncedFile)
+	s.fs = fs
+	s.path = fs.PathJoin(dir, syncedFile)
 	names, err := fs.List(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
+
 	for _, name := range names {
 		p := logPrefix{Manifest: !strings.HasSuffix(name, walSuffix)}
 		if _, err := fmt.Sscanf(name, syncedMarker, &p.Number, &p.Size, &p.Sum); err == nil {
 			s.markers = append(s.markers, p)
 		}
 	}
+
 	db, err := pebble.Peek(dir, fs)
 	if err == nil && db.Exists {
 		err = watermark.Read(fs, s.path, &s.logs)
 	}
 	if errors.Is(err, os.ErrNotExist) && len(s.markers) == 0 { // a new database, a checkpoint, or one of an earlier release
 		return nil
-	} else if err != nil || !db.Exists {
+	}
+	if err != nil || !db.Exists {
 		return err
 	}
-	current := emptyPrefix(fs.PathBase(db.ManifestFilename))
+	return s.verifyLogs(fs, dir, db.ManifestFilename)
+}
+
+// verifyLogs checks that the current MANIFEST and the listed WALs still begin with the bytes that were synced.
+func (s *syncedLogs) verifyLogs(fs vfs.FS, dir, manifestPath string) (err error) {
+	current := emptyPrefix(fs.PathBase(manifestPath))
 	if !slices.ContainsFunc(s.logs[:], current.sameFile) {
 		clear(s.logs[:]) // the watermark is outdated: an earlier release may have deleted the files that it lists
 	}
 	listed := slices.Concat(s.logs[:], s.markers)
-	if s.current = slices.ContainsFunc(listed, current.sameFile); !s.current {
-		return nil // so are the markers
+	s.current = slices.ContainsFunc(listed, current.sameFile)
+	if !s.current {
+		return nil // the markers are outdated too
 	}
 	for _, p := range listed {
 		if p.sameFile(current) {
-			err = errors.Join(err, p.verify(fs, db.ManifestFilename))
+			err = errors.Join(err, p.verify(fs, manifestPath))
 		} else if p.Number != 0 && !p.Manifest {
-			err = errors.Join(err, p.verify(fs, fs.PathJoin(dir, fmt.Sprintf("%06d.log", p.Number))))
+			walPath := fs.PathJoin(dir, fmt.Sprintf("%06d.log", p.Number))
+			err = errors.Join(err, p.verify(fs, walPath))
 		}
 	}
 	return err
@@ -121,14 +136,15 @@ func (s *syncedLogs) check(fs vfs.FS, dir string) error {
 func (s *syncedLogs) raise(p logPrefix) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.logs[:], p.sameFile)
-	if i < 0 {
-		i = slices.Index(s.logs[:], logPrefix{})
+	slot := slices.IndexFunc(s.logs[:], p.sameFile)
+	if slot < 0 {
+		slot = slices.Index(s.logs[:], logPrefix{})
 	}
-	if i < 0 {
+	if slot < 0 {
 		return nil // the watermark is still a lower bound
 	}
-	s.logs[i] = p
+
+	s.logs[slot] = p
 	if err := s.storeLocked(); err != nil {
 		return err
 	}

@@ -54,8 +54,9 @@ func (v *View) step(n int) error {
 	if v.steps < askEvery || v.more == nil {
 		return nil
 	}
-	n, v.steps = v.steps, 0
-	return v.more(n)
+	spent := v.steps
+	v.steps = 0
+	return v.more(spent)
 }
 
 // View opens a view as of position at, or as of the last added position if that is lower.
@@ -68,8 +69,11 @@ func (x *Index) View(at uint64) *View {
 	x.committed.refs.Add(1) // safe because the index still holds its own reference
 	x.views.Add(1)
 	return &View{
-		index: x, at: min(at, x.active.through()),
-		committed: x.committed, frozen: x.frozen, active: x.active,
+		index:     x,
+		at:        min(at, x.active.through()),
+		committed: x.committed,
+		frozen:    x.frozen,
+		active:    x.active,
 	}
 }
 
@@ -139,6 +143,8 @@ func (v *View) headOf(stream string, h head) (Head, error) {
 	case h.last <= v.at:
 		return Head{Version: h.count, Last: h.last}, nil
 	}
+
+	// The head record includes events beyond the view's position, so count the visible ones.
 	var err error
 	l := v.list(kindStream, stream, 0, &err)
 	defer l.close()
@@ -153,6 +159,8 @@ func (v *View) Conflict(q event.Query, after uint64) (position uint64, ok bool, 
 	if v.err != nil || after >= v.at {
 		return 0, false, v.err
 	}
+
+	// A query with a stream prefix may be read in several subsets, and any of them can hold the earliest match.
 	for next := ""; ; {
 		p := plan{v: v, low: after}
 		var matches part
@@ -187,6 +195,7 @@ func (v *View) Stream(name string, fromVersion uint64, backwards bool) Iter {
 	if fromVersion == 0 {
 		return c
 	}
+
 	from, ok := l.at(fromVersion - 1)
 	switch {
 	case ok:
@@ -230,6 +239,7 @@ func (v *View) GetAll(keys [][]byte) (values [][]byte, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
+
 	valid := it.First()
 	for _, key := range keys {
 		for valid && bytes.Compare(it.Key()[1:], key) < 0 {
@@ -237,7 +247,8 @@ func (v *View) GetAll(keys [][]byte) (values [][]byte, err error) {
 		}
 		value, ok := v.getOverlays(key)
 		if !ok && valid && bytes.Equal(it.Key()[1:], key) {
-			if value, err = it.ValueAndErr(); err != nil {
+			value, err = it.ValueAndErr()
+			if err != nil {
 				return nil, err
 			}
 		}
