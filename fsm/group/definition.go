@@ -72,6 +72,7 @@ func Parse(name string, b []byte, old *Definition) (*Definition, Start, error) {
 	if old != nil {
 		*d = *old
 	}
+
 	var start Start
 	if err := event.CheckName(name); err != nil {
 		return nil, start, projection.DefinitionError("", err)
@@ -81,11 +82,13 @@ func Parse(name string, b []byte, old *Definition) (*Definition, Start, error) {
 		switch member {
 		case "name":
 			var given string
-			err := dec.Text(&given)
-			if err == nil && given != name {
-				err = fmt.Errorf("is %q, but the name of the group is %q", given, name)
+			if err := dec.Text(&given); err != nil {
+				return err
 			}
-			return err
+			if given != name {
+				return fmt.Errorf("is %q, but the name of the group is %q", given, name)
+			}
+			return nil
 		case "match":
 			return dec.Object(&match)
 		case "key":
@@ -111,7 +114,8 @@ func Parse(name string, b []byte, old *Definition) (*Definition, Start, error) {
 		return nil, start, projection.DefinitionError("", err)
 	}
 	if match != nil {
-		if d.Match, err = projection.ParseMatch(match); err != nil {
+		d.Match, err = projection.ParseMatch(match)
+		if err != nil {
 			return nil, start, err
 		}
 	}
@@ -124,6 +128,7 @@ func (s *Start) read(dec *event.Decoder) error {
 	if err := dec.Value(&raw); err != nil {
 		return err
 	}
+
 	var after uint64
 	switch string(raw) {
 	case `"now"`:
@@ -132,10 +137,15 @@ func (s *Start) read(dec *event.Decoder) error {
 		s.After = &after
 		return nil
 	}
-	if text := bytes.Trim(raw, `"`); !bytes.ContainsFunc(text, func(r rune) bool { return r < '0' || r > '9' }) {
+
+	text := bytes.Trim(raw, `"`)
+	onlyDigits := !bytes.ContainsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
+	if onlyDigits {
 		raw = text // some clients always send start as a string, even for a position
 	}
-	err := event.DecodeObject(append(append([]byte(`{"start":`), raw...), '}'), func(_ string, dec *event.Decoder) error {
+
+	object := []byte(`{"start":` + string(raw) + `}`)
+	err := event.DecodeObject(object, func(_ string, dec *event.Decoder) error {
 		return dec.Place(&after, &s.Log)
 	})
 	if err != nil {
@@ -153,7 +163,8 @@ func (d *Definition) normalize() (err error) {
 	default:
 		return wrong("key", `must be "stream", "correlation_id", or "tag:" followed by a tag prefix: with "tag:customer", events with the same tag, such as customer:7, are delivered in order`)
 	}
-	if d.lease, err = event.ParseDuration(d.Lease); err != nil || d.lease < minLease || d.lease > maxLease {
+	d.lease, err = event.ParseDuration(d.Lease)
+	if err != nil || d.lease < minLease || d.lease > maxLease {
 		return wrong("lease", `must be a duration such as "30s" or "5m", from 1s to 24h`)
 	}
 	d.Lease = shortest(d.lease)
@@ -169,7 +180,8 @@ func (d *Definition) normalize() (err error) {
 // CheckNames returns an *Error if the definition contains a name that no event can have. Parse does not check this,
 // because definitions already in the log may contain such names.
 func (d *Definition) CheckNames() error {
-	if faults := append(d.Match.Faults(), d.keyFaults()...); len(faults) > 0 {
+	faults := append(d.Match.Faults(), d.keyFaults()...)
+	if len(faults) > 0 {
 		return faults[0]
 	}
 	return nil
@@ -182,8 +194,8 @@ func (d *Definition) Warnings() []string {
 
 // keyFaults returns an *Error if the ordering key uses a prefix that no valid tag can have.
 func (d *Definition) keyFaults() []error {
-	if begin, ok := strings.CutPrefix(d.Key, keyTag); ok {
-		if err := event.CheckTag(begin + ":"); err != nil {
+	if tagPrefix, ok := strings.CutPrefix(d.Key, keyTag); ok {
+		if err := event.CheckTag(tagPrefix + ":"); err != nil {
 			return []error{wrong("key", "%q can never match: %v", d.Key, err)}
 		}
 	}

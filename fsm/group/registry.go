@@ -163,12 +163,13 @@ func (g *Group) pause(b *event.GroupPaused, position uint64, now int64) error {
 	return nil
 }
 
-func with[B any](r *Registry, e *event.Event, take func(*B, uint64) (*Registry, error)) (*Registry, error) {
+// with decodes the data of e, and calls apply with it and the position of e.
+func with[B any](r *Registry, e *event.Event, apply func(*B, uint64) (*Registry, error)) (*Registry, error) {
 	var body B
 	if err := json.Unmarshal(e.Data, &body); err != nil {
 		return nil, fmt.Errorf("%s of %s: %w", e.Type, e.Stream, err)
 	}
-	return take(&body, e.Position)
+	return apply(&body, e.Position)
 }
 
 func (r *Registry) clone() *Registry {
@@ -211,49 +212,30 @@ func (r *Registry) change(name string, change func(*Group) error) (*Registry, er
 	return next, nil
 }
 
-func (r *Registry) define(b *event.GroupDefined, position uint64) (*Registry, error) {
-	d, _, err := Parse(b.Name, b.Definition, nil)
+// define creates a group, or changes the definition of an existing one.
+func (r *Registry) define(body *event.GroupDefined, position uint64) (*Registry, error) {
+	definition, _, err := Parse(body.Name, body.Definition, nil)
 	if err != nil {
-		return nil, fmt.Errorf("definition of group %s: %w", b.Name, err)
+		return nil, fmt.Errorf("definition of group %s: %w", body.Name, err)
 	}
-	if r.groups[b.Name] != nil {
-		return r.change(b.Name, func(g *Group) error {
-			startType := cmp.Or(b.Begins, g.StartType)
-			switch {
-			case bytes.Equal(g.Canonical(), d.Canonical()) && startType == g.StartType:
-				return &event.Unchanged{Position: g.Defined}
-			case b.Replaces != nil && *b.Replaces != g.Defined:
-				return event.Refuse("another client has defined group %s at position %d", b.Name, g.Defined)
-			case b.NewMatch && g.Key == d.Key && !bytes.Equal(g.MatchForm(), d.MatchForm()):
-				g.Matched = position
-				g.Earlier = pattern.Either(g.Earlier, g.Match.Reach())
-				if len(g.Earlier) > maxEarlier {
-					g.Earlier = []string{"*"}
-				}
-			case g.Key != d.Key || !bytes.Equal(g.MatchForm(), d.MatchForm()):
-				return event.Refuse("match and key of group %s can't change: define a group with another name, and give it a start", b.Name)
-			}
-			g.Definition = d
-			g.Defined = position
-			g.StartType = startType
-			return nil
-		})
+	if r.groups[body.Name] != nil {
+		return r.change(body.Name, func(g *Group) error { return g.redefine(body, definition, position) })
 	}
-	if b.Replaces != nil && *b.Replaces != 0 {
-		return nil, event.Refuse("another client has deleted group %s", b.Name)
+	if body.Replaces != nil && *body.Replaces != 0 {
+		return nil, event.Refuse("another client has deleted group %s", body.Name)
 	}
 	if len(r.groups) >= maxGroups {
 		return nil, event.Refuse("there are %d groups already, which is the limit: delete one first", maxGroups)
 	}
 
-	g := &Group{Definition: d, Name: b.Name, Begin: position, After: position, Defined: position, StartType: b.Begins}
-	if b.After != nil {
-		g.After = *b.After
+	g := &Group{Definition: definition, Name: body.Name, Begin: position, After: position, Defined: position, StartType: body.Begins}
+	if body.After != nil {
+		g.After = *body.After
 		if g.After >= position {
 			return nil, event.Refuse("there is no event at position %d", g.After)
 		}
 	}
-	if b.Again {
+	if body.Again {
 		g.Unsure = position
 	}
 
@@ -261,4 +243,28 @@ func (r *Registry) define(b *event.GroupDefined, position uint64) (*Registry, er
 	next.groups[g.Name] = g
 	next.begun[g.Begin] = g
 	return next, nil
+}
+
+// redefine applies a new definition to an existing group. The ordering key can never change, and the event filter only
+// if body.NewMatch is set.
+func (g *Group) redefine(body *event.GroupDefined, definition *Definition, position uint64) error {
+	startType := cmp.Or(body.Begins, g.StartType)
+	switch {
+	case bytes.Equal(g.Canonical(), definition.Canonical()) && startType == g.StartType:
+		return &event.Unchanged{Position: g.Defined}
+	case body.Replaces != nil && *body.Replaces != g.Defined:
+		return event.Refuse("another client has defined group %s at position %d", body.Name, g.Defined)
+	case body.NewMatch && g.Key == definition.Key && !bytes.Equal(g.MatchForm(), definition.MatchForm()):
+		g.Matched = position
+		g.Earlier = pattern.Either(g.Earlier, g.Match.Reach())
+		if len(g.Earlier) > maxEarlier {
+			g.Earlier = []string{"*"}
+		}
+	case g.Key != definition.Key || !bytes.Equal(g.MatchForm(), definition.MatchForm()):
+		return event.Refuse("match and key of group %s can't change: define a group with another name, and give it a start", body.Name)
+	}
+	g.Definition = definition
+	g.Defined = position
+	g.StartType = startType
+	return nil
 }

@@ -17,6 +17,15 @@ type Source interface {
 
 // Rules validates and applies the state transitions of consumer groups and timers, and buffers the changed records in
 // Changes. A rejected event changes nothing. Rules is not safe for concurrent use.
+//
+// A group delivers the events of each ordering key, such as a stream, in order. Its cursor is the position up to which it
+// has scanned the log, and each key with unfinished events up to there has a Row. A row is in one of three states:
+//
+//	waiting  Open is empty. Lease may hand the next events to a worker from the time At on.
+//	leased   A worker has the events in Open until At. Settle applies its results.
+//	parked   Open[0] has failed, and blocks the key until an operator retries or drops it.
+//
+// Each row that is not parked also has a due record, whose key contains At.
 type Rules struct {
 	Groups  *Registry
 	Version uint32 // active cluster version
@@ -49,23 +58,23 @@ func (r *Rules) row(g *Group, id ID) (*Row, error) {
 	return decodeRow(value)
 }
 
-// put replaces the row old with now and updates the key's due record. A nil old creates the row, and a nil now deletes
+// put replaces the row old with next and updates the key's due record. A nil old creates the row, and a nil next deletes
 // it.
-func (r *Rules) put(g *Group, id ID, old, now *Row) {
+func (r *Rules) put(g *Group, id ID, old, next *Row) {
 	removesDue := old != nil && !old.Parked
-	addsDue := now != nil && !now.Parked
-	if removesDue && addsDue && old.At == now.At { // the due record stays the same
+	addsDue := next != nil && !next.Parked
+	if removesDue && addsDue && old.At == next.At { // the due record stays the same
 		removesDue, addsDue = false, false
 	}
 	if removesDue {
 		r.Changes.Set(index.Pair{Key: dueKey(g.Begin, old.At, id)})
 	}
 	if addsDue {
-		r.Changes.Set(index.Pair{Key: dueKey(g.Begin, now.At, id), Value: []byte{}})
+		r.Changes.Set(index.Pair{Key: dueKey(g.Begin, next.At, id), Value: []byte{}})
 	}
 	row := index.Pair{Key: rowKey(g.Begin, id)}
-	if now != nil {
-		row.Value = now.encode(r.Version)
+	if next != nil {
+		row.Value = next.encode(r.Version)
 	}
 	r.Changes.Set(row)
 }
@@ -76,6 +85,7 @@ func Cursor(rows Source, g *Group) (uint64, error) {
 	return cursor(g, value, err)
 }
 
+// cursor decodes the result of reading a cursor record. A group without that record is still at its start.
 func cursor(g *Group, value []byte, err error) (uint64, error) {
 	if err != nil || value == nil {
 		return g.After, err
@@ -270,22 +280,22 @@ func (r *Rules) Settle(g *Group, s *event.Result, by uint64, now int64) (event.S
 
 // dropDeleted skips a row's oldest unacknowledged event because it was deleted, or removes the row if all its pending
 // events were deleted.
-func (r *Rules) dropDeleted(g *Group, id ID, row *Row, s *event.Result, now int64) (event.SettleStatus, error) {
+func (r *Rules) dropDeleted(g *Group, id ID, row *Row, result *event.Result, now int64) (event.SettleStatus, error) {
 	value, err := r.value(prefix(g.Begin, cursorPrefix))
-	all, err := cursor(g, value, err) // a result at the cursor's position refers to all events of the key
+	wholeKey, err := cursor(g, value, err) // a result at the cursor's position refers to all events of the key
 	if err != nil {
 		return 0, err
 	}
 	if id.Alone != 0 {
-		all = id.Alone
+		wholeKey = id.Alone
 	}
 
 	switch {
-	case row.Parked || row.Fence != s.Fence || now < row.At: // the event has since been leased, delayed or parked
+	case row.Parked || row.Fence != result.Fence || now < row.At: // the event has since been leased, delayed or parked
 		return event.LeaseLost, nil
-	case len(row.Open) > 0 && row.Open[0] == s.Position:
+	case len(row.Open) > 0 && row.Open[0] == result.Position:
 		r.done(g, id, row, now)
-	case len(row.Open) == 0 && s.Position == all:
+	case len(row.Open) == 0 && result.Position == wholeKey:
 		r.put(g, id, row, nil)
 	default:
 		return event.LeaseLost, nil
@@ -323,7 +333,7 @@ func (r *Rules) giveBack(g *Group, id ID, row *Row, place int, in *int64, now in
 		next.Done = row.Open[0] - 1
 		next.Fence = 0
 		if in != nil {
-			next.Attempts--
+			next.Attempts-- // a delay that the worker has requested does not count as an attempt
 			next.At = now + *in
 		} else {
 			next.At = now + int64(Pause(row.Attempts-row.Lost))
@@ -348,7 +358,8 @@ func Pause(attempts uint32) time.Duration {
 // park dead-letters a row's oldest unacknowledged event. Depending on Definition.OnFailure, it blocks the key or moves
 // to the next event.
 func (r *Rules) park(g *Group, id ID, row *Row, by uint64, now int64) {
-	p := Parked{Position: row.Open[0], ID: id, Blocks: g.OnFailure == OnFailureHold || id.Alone != 0, Attempts: row.Attempts, At: now, By: by}
+	blocks := g.OnFailure == OnFailureHold || id.Alone != 0
+	p := Parked{Position: row.Open[0], ID: id, Blocks: blocks, Attempts: row.Attempts, At: now, By: by}
 	r.Changes.Set(index.Pair{Key: parkedKey(g.Begin, p.Position), Value: p.encode()})
 	if !p.Blocks {
 		r.done(g, id, row, now)
@@ -360,11 +371,11 @@ func (r *Rules) park(g *Group, id ID, row *Row, by uint64, now int64) {
 
 // endPause handles an operator's retry of an event that is in backoff, and makes it deliverable immediately. It has no
 // effect before event.ClusterVersionRedelivered.
-func (r *Rules) endPause(g *Group, s *event.Result, now int64) (event.SettleStatus, error) {
-	if r.Version < event.ClusterVersionRedelivered || s.Result != event.ResultRedo {
+func (r *Rules) endPause(g *Group, result *event.Result, now int64) (event.SettleStatus, error) {
+	if r.Version < event.ClusterVersionRedelivered || result.Result != event.ResultRedo {
 		return event.AlreadySettled, nil
 	}
-	id, row, err := r.open(g, s.Key, s.Position)
+	id, row, err := r.open(g, result.Key, result.Position)
 	if err != nil || row == nil || !row.Pauses(now) {
 		return event.AlreadySettled, err
 	}
@@ -380,40 +391,40 @@ func (r *Rules) endPause(g *Group, s *event.Result, now int64) (event.SettleStat
 func (r *Row) Pauses(now int64) bool { return len(r.Open) == 0 && r.At > now }
 
 // decideParked applies an operator's decision to retry or drop a parked (dead-lettered) event.
-func (r *Rules) decideParked(g *Group, s *event.Result, now int64) (event.SettleStatus, error) {
-	key := parkedKey(g.Begin, s.Position)
+func (r *Rules) decideParked(g *Group, result *event.Result, now int64) (event.SettleStatus, error) {
+	key := parkedKey(g.Begin, result.Position)
 	value, err := r.value(key)
 	if err != nil {
 		return 0, err
 	}
 	if value == nil {
-		return r.endPause(g, s, now)
+		return r.endPause(g, result, now)
 	}
 
-	p, err := decodeParked(key, value)
+	parked, err := decodeParked(key, value)
 	if err != nil {
 		return 0, err
 	}
 	r.Changes.Set(index.Pair{Key: key})
-	redelivery := Row{Done: s.Position - 1, More: true, At: now, Begun: s.Position}
-	if !p.Blocks {
-		if s.Result == event.ResultRedo { // the key has moved past the event, so redeliver it independently
-			r.put(g, ID{Alone: s.Position}, nil, &redelivery)
+	redelivery := Row{Done: result.Position - 1, More: true, At: now, Begun: result.Position}
+	if !parked.Blocks {
+		if result.Result == event.ResultRedo { // the key has moved past the event, so redeliver it independently
+			r.put(g, ID{Alone: result.Position}, nil, &redelivery)
 		}
 		return event.SettleOK, nil
 	}
 
-	row, err := r.row(g, p.ID)
+	row, err := r.row(g, parked.ID)
 	switch {
 	case err != nil:
 		return 0, err
 	case row == nil || !row.Parked:
 		return 0, &index.CorruptError{Key: key, Reason: "the key of a parked event is not held"}
-	case s.Result == event.ResultRedo:
+	case result.Result == event.ResultRedo:
 		redelivery.Begun = max(redelivery.Begun, row.Begun)
-		r.put(g, p.ID, row, &redelivery)
+		r.put(g, parked.ID, row, &redelivery)
 	default:
-		r.done(g, p.ID, row, now)
+		r.done(g, parked.ID, row, now)
 	}
 	return event.SettleOK, nil
 }

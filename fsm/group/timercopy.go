@@ -54,18 +54,21 @@ type Copy struct{ Position, Of uint64 }
 // DuplicateCopies returns the copies of a stream's events from position first through last, in the order of those events.
 // It returns at most as many as one deletion can list.
 func DuplicateCopies(rows Reader, stream string, first, last uint64) ([]Copy, error) {
-	from, to := duplicatesKey(stream, first), duplicatesKey(stream, last+1)
+	const positionBytes = 8
+	from := duplicatesKey(stream, first)
+	to := duplicatesKey(stream, last+1)
 	pairs, err := rows.RowsBefore(prefix(TimersBegin, duplicatePrefix), from, to, event.MaxDeleted)
 	if err != nil {
 		return nil, err
 	}
 	copies := make([]Copy, len(pairs))
 	for i, p := range pairs {
-		if len(p.Key) != len(from)+8 {
+		if len(p.Key) != len(from)+positionBytes {
 			return nil, &index.CorruptError{Key: p.Key, Reason: "malformed record of a duplicate timer"}
 		}
 		timer := binary.BigEndian.Uint64(p.Key[len(from):])
-		copies[i] = Copy{Position: timer + 1, Of: binary.BigEndian.Uint64(p.Key[len(from)-8:])}
+		original := binary.BigEndian.Uint64(p.Key[len(from)-positionBytes:])
+		copies[i] = Copy{Position: timer + 1, Of: original} // the timer-append event follows the timer-set event
 	}
 	return copies, nil
 }
