@@ -55,18 +55,18 @@ type GroupModel struct {
 	L       *Ledger
 	M       *Node
 	Now     time.Duration
-	skip    bool // the group's on_failure setting is "skip"
-	most    int  // maximum events per key in one lease
-	KeyOf   map[uint64]string
+	skip    bool              // the group's on_failure setting is "skip"
+	most    int               // maximum events per key in one lease
+	KeyOf   map[uint64]string // ordering key by event position
 	Settled map[uint64]bool
 	parked  map[uint64]bool
-	alone   map[uint64]bool // parked events that were retried independently of their key
-	newest  map[uint64]uint64
-	begun   map[uint64]bool // events that a handler may have started
-	before  map[uint64]bool // value of begun before the event's latest delivery
-	Work    []delivery
-	Flying  []event.Command
-	Handed  int
+	alone   map[uint64]bool   // parked events that were retried independently of their key
+	newest  map[uint64]uint64 // fencing token of each event's latest delivery
+	begun   map[uint64]bool   // events that a handler may have started
+	before  map[uint64]bool   // value of begun before the event's latest delivery
+	Work    []delivery        // deliveries for which workers may still report a result
+	Flying  []event.Command   // proposed commands that are not applied yet
+	Handed  int               // number of deliveries so far
 }
 
 // WorkStream is the stream of a GroupModel's group.
@@ -76,10 +76,20 @@ const WorkStream = event.StreamGroupPrefix + "mailer"
 func NewGroupModel(t Failer, rng *rand.Rand) *GroupModel {
 	version := []uint32{event.ClusterVersionNewest, event.ClusterVersionGroups}[rng.IntN(2)] // Step upgrades the older one
 	w := &GroupModel{
-		T: t, rng: rng, L: NewLedgerAt(t, version), M: OpenMachine(t, vfs.NewMem(), nil),
-		Now: time.Hour, skip: rng.IntN(2) == 0, most: 1 + rng.IntN(3),
-		KeyOf: map[uint64]string{}, Settled: map[uint64]bool{}, parked: map[uint64]bool{}, alone: map[uint64]bool{},
-		newest: map[uint64]uint64{}, begun: map[uint64]bool{}, before: map[uint64]bool{},
+		T:       t,
+		rng:     rng,
+		L:       NewLedgerAt(t, version),
+		M:       OpenMachine(t, vfs.NewMem(), nil),
+		Now:     time.Hour,
+		skip:    rng.IntN(2) == 0,
+		most:    1 + rng.IntN(3),
+		KeyOf:   map[uint64]string{},
+		Settled: map[uint64]bool{},
+		parked:  map[uint64]bool{},
+		alone:   map[uint64]bool{},
+		newest:  map[uint64]uint64{},
+		begun:   map[uint64]bool{},
+		before:  map[uint64]bool{},
 	}
 	Outcomes(t, w.M, w.L.Logs)
 	onFailure := group.OnFailureHold
@@ -87,7 +97,8 @@ func NewGroupModel(t Failer, rng *rand.Rand) *GroupModel {
 		onFailure = group.OnFailureSkip
 	}
 	w.Apply(SystemCommand(t, event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{
-		Name: "mailer", Definition: fmt.Appendf(nil, `{"match":{"category":"k"},"lease":"40s","attempts":4,"on_failure":%q}`, onFailure),
+		Name:       "mailer",
+		Definition: fmt.Appendf(nil, `{"match":{"category":"k"},"lease":"40s","attempts":4,"on_failure":%q}`, onFailure),
 	}))
 	return w
 }
@@ -160,12 +171,12 @@ func (w *GroupModel) decode(e *event.Event, to any) {
 // lease checks an accepted lease against the model and records its deliveries.
 func (w *GroupModel) lease(l *event.Leased, fence uint64) {
 	w.T.Helper()
-	handed, err := deliveries(w.M, "mailer", fence, l)
+	delivered, err := deliveries(w.M, "mailer", fence, l)
 	if err != nil {
 		w.T.Fatalf("deliveries: %v", err)
 	}
 
-	for position, begun := range handed {
+	for position, begun := range delivered {
 		if w.begun[position] && !begun {
 			w.T.Fatalf("%d is handed out as new, but a handler may have begun it", position)
 		}
@@ -173,26 +184,32 @@ func (w *GroupModel) lease(l *event.Leased, fence uint64) {
 		w.begun[position] = true
 	}
 
-	lost := w.rng.IntN(10) == 0 // simulate losing the response to the worker
-	for _, k := range l.Keys {
-		if !k.Alone {
-			for p, key := range w.KeyOf {
-				earlier := key == k.Key && p < k.Positions[0]
-				skipped := w.skip && (w.parked[p] || w.alone[p])
-				if earlier && !w.Settled[p] && !skipped {
-					w.T.Fatalf("%d of %s is handed out before %d is settled", k.Positions[0], key, p)
-				}
+	responseLost := w.rng.IntN(10) == 0 // simulate losing the response to the worker
+	for _, leased := range l.Keys {
+		if !leased.Alone {
+			w.checkOrder(leased)
+		}
+		for _, position := range leased.Positions {
+			if w.Settled[position] || w.parked[position] {
+				w.T.Fatalf("%d is handed out although it is settled (%v) or parked (%v)", position, w.Settled[position], w.parked[position])
+			}
+			w.newest[position] = fence
+			w.Handed++
+			if !responseLost {
+				w.Work = append(w.Work, delivery{w.KeyOf[position], position, fence})
 			}
 		}
-		for _, p := range k.Positions {
-			if w.Settled[p] || w.parked[p] {
-				w.T.Fatalf("%d is handed out although it is settled (%v) or parked (%v)", p, w.Settled[p], w.parked[p])
-			}
-			w.newest[p] = fence
-			w.Handed++
-			if !lost {
-				w.Work = append(w.Work, delivery{w.KeyOf[p], p, fence})
-			}
+	}
+}
+
+// checkOrder fails the test if a lease overtakes an earlier event of its key that is neither settled nor skipped.
+func (w *GroupModel) checkOrder(leased event.KeyLeased) {
+	w.T.Helper()
+	for position, key := range w.KeyOf {
+		earlier := key == leased.Key && position < leased.Positions[0]
+		skipped := w.skip && (w.parked[position] || w.alone[position])
+		if earlier && !w.Settled[position] && !skipped {
+			w.T.Fatalf("%d of %s is handed out before %d is settled", leased.Positions[0], key, position)
 		}
 	}
 }
@@ -304,7 +321,9 @@ func (w *GroupModel) rematch() {
 		d.Match.Types = []string{"T"}
 	}
 	w.Apply(SystemCommand(w.T, event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{
-		Name: "mailer", Definition: d.Canonical(), NewMatch: true,
+		Name:       "mailer",
+		Definition: d.Canonical(),
+		NewMatch:   true,
 	}))
 }
 
@@ -329,10 +348,12 @@ func (w *GroupModel) answer(ending bool) {
 	w.T.Helper()
 	i := w.rng.IntN(len(w.Work))
 	if ending || w.rng.IntN(8) > 0 { // a well-behaved worker reports a key's events in order
-		i = slices.IndexFunc(w.Work, func(d delivery) bool { return d.key == w.Work[i].key && d.fence == w.Work[i].fence })
+		i = slices.IndexFunc(w.Work, func(delivered delivery) bool {
+			return delivered.key == w.Work[i].key && delivered.fence == w.Work[i].fence
+		})
 	}
 
-	d := w.Work[i]
+	delivered := w.Work[i]
 	if ending || w.rng.IntN(3) > 0 { // otherwise keep the delivery, to simulate a duplicate or late result
 		w.Work = slices.Delete(w.Work, i, i+1)
 	}
@@ -343,21 +364,21 @@ func (w *GroupModel) answer(ending bool) {
 		kind = event.ResultDone
 	}
 	if kind == event.ResultDone && w.rng.IntN(2) == 0 {
-		a := One("answers", "Answered", WithID(fmt.Sprint(d.pos, "-", w.rng.IntN(2))))
-		a.Settles = []event.Settlement{{Group: "mailer", Key: d.key, Position: d.pos, Fence: d.fence}}
+		a := One("answers", "Answered", WithID(fmt.Sprint(delivered.pos, "-", w.rng.IntN(2))))
+		a.Settles = []event.Settlement{{Group: "mailer", Key: delivered.key, Position: delivered.pos, Fence: delivered.fence}}
 		w.Flying = append(w.Flying, Appended(a))
 		return
 	}
 
-	r := event.Result{Key: d.key, Position: d.pos, Fence: d.fence, Result: kind}
+	result := event.Result{Key: delivered.key, Position: delivered.pos, Fence: delivered.fence, Result: kind}
 	if kind == event.ResultRetry && w.rng.IntN(2) == 0 {
-		in := int64(w.rng.IntN(9)) * int64(time.Second)
-		r.In = &in
+		delay := int64(w.rng.IntN(9)) * int64(time.Second)
+		result.In = &delay
 	}
 	if kind == event.ResultRetry && w.rng.IntN(2) == 0 {
-		r.Begun = new(bool)
+		result.Begun = new(bool)
 	}
-	w.Flying = append(w.Flying, w.settling(r))
+	w.Flying = append(w.Flying, w.settling(result))
 }
 
 // settling returns the command with which a worker reports the result of a delivery.
