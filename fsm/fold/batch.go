@@ -49,6 +49,10 @@ type Store interface {
 }
 
 // Batch applies events that are already in the log to one projection generation, a batch at a time.
+//
+// To fold an event is to apply it to the rows that it affects, and a generation is one build of a projection. A batch
+// collects the changed rows in memory and writes them atomically with the generation's cursor, the last position that
+// they include. After a restart, folding resumes at the cursor, so no row receives an event twice.
 type Batch struct {
 	Catalog    *projection.Catalog
 	Generation *projection.Generation

@@ -39,12 +39,12 @@ func hasUnkeyed(rows Source, g *projection.Generation) (bool, error) {
 // whose row key cannot be computed. next is not blocked if live has such an event too: live rejects just as many
 // appends, and a schema or an erasure may be waiting for next.
 func IsBlocked(rows Source, live, next *projection.Generation) (bool, error) {
-	lost, err := hasUnkeyed(rows, next)
-	if err != nil || !lost || live == nil {
-		return lost, err
+	nextHasUnkeyed, err := hasUnkeyed(rows, next)
+	if err != nil || !nextHasUnkeyed || live == nil {
+		return nextHasUnkeyed, err
 	}
-	lost, err = hasUnkeyed(rows, live)
-	return !lost, err
+	liveHasUnkeyed, err := hasUnkeyed(rows, live)
+	return !liveHasUnkeyed, err
 }
 
 // Overlay is a Source with changes that are not stored yet. They hide the stored records.
@@ -55,7 +55,8 @@ type Overlay struct {
 
 // Row implements Source.
 func (o Overlay) Row(key []byte) (value []byte, position uint64, err error) {
-	if at := slices.IndexFunc(o.Pairs, func(p index.Pair) bool { return bytes.Equal(p.Key, key) }); at >= 0 {
+	at := slices.IndexFunc(o.Pairs, func(p index.Pair) bool { return bytes.Equal(p.Key, key) })
+	if at >= 0 {
 		return o.Pairs[at].Value, 0, nil
 	}
 	return o.Source.Row(key)
@@ -97,22 +98,23 @@ const (
 func BoundUnkeyed(g *projection.Generation, pairs []index.Pair, store Source) ([]index.Pair, error) {
 	keys := KeysOf(g)
 	prefix := keys.Prefix(failurePrefix)
-	unkeyed := func(p index.Pair) bool { return bytes.HasPrefix(p.Key, prefix) && len(p.Value) > 0 && p.Value[0] == 0 }
-	if !slices.ContainsFunc(pairs, unkeyed) {
+	// The value of a failure record begins with the length of the row key.
+	isUnkeyed := func(p index.Pair) bool { return bytes.HasPrefix(p.Key, prefix) && len(p.Value) > 0 && p.Value[0] == 0 }
+	if !slices.ContainsFunc(pairs, isUnkeyed) {
 		return pairs, nil
 	}
-	n, err := countUnkeyed(g, store)
+	count, err := countUnkeyed(g, store)
 	if err != nil {
 		return nil, err
 	}
 	pairs = slices.DeleteFunc(pairs, func(p index.Pair) bool {
-		if !unkeyed(p) {
+		if !isUnkeyed(p) {
 			return false
 		}
-		n++
-		return n > maxUnkeyed
+		count++
+		return count > maxUnkeyed
 	})
-	return append(pairs, index.Pair{Key: keys.unkeyed(), Value: encodeCursor(min(n, maxUnkeyed))}), nil
+	return append(pairs, index.Pair{Key: keys.unkeyed(), Value: encodeCursor(min(count, maxUnkeyed))}), nil
 }
 
 // withoutUnkeyed adds the updated count to the deletions of failure records without a row key.

@@ -18,6 +18,9 @@ const (
 )
 
 // Change tracks the modification of one projection row by one event.
+//
+// An event may have several parts that affect the same row. Fold is called for each of them, and records then derives
+// the index records (see keys.go) from the row before and after the whole event.
 type Change struct {
 	key     string
 	before  projection.Row // the row before the event
@@ -51,7 +54,7 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 		return nil, nil
 	}
 	c.Changed = true
-	if next == nil {
+	if next == nil { // the event has deleted the row
 		c.Row = projection.Row{Last: e.Position}
 		return nil, nil
 	}

@@ -20,6 +20,9 @@ const (
 	comparePairs = 256
 )
 
+// kindOf returns the kind of a record, such as rowPrefix.
+func kindOf(record *index.Pair) byte { return record.Key[prefixSize-1] }
+
 // CompareGeneration compares a generation's stored records with those in a second index that was rebuilt from the log.
 // It returns up to MaxRowDifferences differences, and ignores records that depend on events after position through.
 func CompareGeneration(
@@ -31,7 +34,7 @@ func CompareGeneration(
 	}
 
 	// Compare only the records that reads depend on. Reads use row creation (birth) records only if every row has one.
-	counts := func(kind byte) bool {
+	isCompared := func(kind byte) bool {
 		if kind == birthPrefix {
 			return births != nil
 		}
@@ -39,31 +42,31 @@ func CompareGeneration(
 	}
 
 	var readErr error
-	err = CompareRecords(ctx, stored, rebuilt, KeysOf(g), counts, func(actual, expected *index.Pair) bool {
+	err = CompareRecords(ctx, stored, rebuilt, KeysOf(g), isCompared, func(actual, expected *index.Pair) bool {
 		var description string
 		record := cmp.Or(actual, expected)
-		if record.Key[8] == entryPrefix {
+		if kindOf(record) == entryPrefix {
 			description, readErr = entryDifference(KeysOf(g), stored, rebuilt, record)
 		} else {
 			description = difference(actual, expected, through)
 		}
 		// A row deleted after position through is no longer stored, and neither is its failure record.
-		rowMissing := actual == nil && (expected.Key[8] == rowPrefix || expected.Key[8] == failurePrefix)
+		rowMissing := actual == nil && (kindOf(expected) == rowPrefix || kindOf(expected) == failurePrefix)
 		rowsMayEnd := g.Ends() || g.ByStream()
 		if description != "" && rowMissing && rowsMayEnd {
-			key := string(expected.Key[9:])
-			if expected.Key[8] == failurePrefix {
+			key := string(expected.Key[prefixSize:])
+			if kindOf(expected) == failurePrefix {
 				key, _ = recordOf(expected)
 			}
-			var later bool
-			later, readErr = endedAfter(stored, KeysOf(g), key, through)
-			if later {
+			var endedLater bool
+			endedLater, readErr = endedAfter(stored, KeysOf(g), key, through)
+			if endedLater {
 				description = ""
 			}
 		}
 		// When release 0.6 built rows without a deleted stream's payloads, it stored a row creation (birth) record even if
 		// the row had never existed. Such a record does not affect reads.
-		extraBirth := expected == nil && actual.Key[8] == birthPrefix
+		extraBirth := expected == nil && kindOf(actual) == birthPrefix
 		if description != "" && extraBirth && g.ByStream() {
 			var ended bool
 			ended, readErr = endedAfter(stored, KeysOf(g), string(actual.Value), 0)
@@ -104,6 +107,8 @@ func CompareRecords(
 		if actual == nil && expected == nil {
 			break
 		}
+
+		// Both walks ascend, so the smaller of two different keys is missing from the other index.
 		order := compareKeys(actual, expected)
 		if order <= 0 {
 			got.taken++
@@ -138,8 +143,9 @@ type recordWalk struct {
 func (w *recordWalk) at() *index.Pair {
 	for {
 		for ; w.taken < len(w.pairs); w.taken++ {
-			if w.counts(w.pairs[w.taken].Key[8]) {
-				return &w.pairs[w.taken]
+			record := &w.pairs[w.taken]
+			if w.counts(kindOf(record)) {
+				return record
 			}
 		}
 		if w.last || w.err != nil {
@@ -170,14 +176,13 @@ func compareKeys(a, b *index.Pair) int {
 // returns "" if the record depends on events after position through.
 func difference(actual, expected *index.Pair, through uint64) string {
 	record := cmp.Or(actual, expected)
-	kind, rest := record.Key[8], record.Key[9:]
-	if kind == rowPrefix {
+	if kindOf(record) == rowPrefix {
 		got, position := shownRow(actual)
 		want, _ := shownRow(expected)
 		if position > through {
 			return ""
 		}
-		return fmt.Sprintf("row %q: the state has %s, but folding the log gives %s", rest, got, want)
+		return fmt.Sprintf("row %q: the state has %s, but folding the log gives %s", record.Key[prefixSize:], got, want)
 	}
 	key, position := recordOf(record)
 	if position > through {
@@ -195,9 +200,9 @@ func shownRow(p *index.Pair) (text string, position uint64) {
 	if err != nil {
 		return "a malformed row", 0
 	}
-	const most = 200
-	text = string(row.State[:min(len(row.State), most)])
-	if len(row.State) > most {
+	const maxShown = 200
+	text = string(row.State[:min(len(row.State), maxShown)])
+	if len(row.State) > maxShown {
 		text += "…"
 	}
 	if row.Failed != nil {
@@ -209,8 +214,10 @@ func shownRow(p *index.Pair) (text string, position uint64) {
 // recordOf returns the key of the row that a record belongs to, and the position in the record. The
 // record must not be the row itself.
 func recordOf(p *index.Pair) (key string, position uint64) {
-	kind, rest := p.Key[8], p.Key[9:]
-	if len(rest) < 8 {
+	const positionBytes = 8
+	kind := kindOf(p)
+	rest := p.Key[prefixSize:]
+	if len(rest) < positionBytes {
 		return "", 0
 	}
 
@@ -221,16 +228,17 @@ func recordOf(p *index.Pair) (key string, position uint64) {
 	case birthPrefix:
 		return string(p.Value), positionAfterKind(p.Key)
 	case endedPrefix:
-		return string(rest[8:]), positionAfterKind(p.Key)
+		return string(rest[positionBytes:]), positionAfterKind(p.Key)
 	}
 
 	position = positionAtEnd(rest)
 	if kind == KeptPrefix {
 		position = math.MaxUint64 - position
 	}
-	_, w := binary.Uvarint(rest)
-	if w > 0 && w <= len(rest)-8 {
-		key = string(rest[w : len(rest)-8])
+	_, keyStart := binary.Uvarint(rest) // the row key follows its length
+	keyEnd := len(rest) - positionBytes
+	if keyStart > 0 && keyStart <= keyEnd {
+		key = string(rest[keyStart:keyEnd])
 	}
 	return key, position
 }

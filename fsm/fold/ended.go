@@ -122,39 +122,47 @@ func (b *Batch) endDeletedRows(rows *Append, after, through uint64) (reached uin
 // DropKept deletes the row snapshots that predate the full deletion of the streams in body. It keeps the records that
 // mark when the rows were deleted.
 func DropKept(x *index.Index, deletions *removed.Deletions, g *projection.Generation, body *event.StreamsDeleted) error {
-	const together = 512 // records per read
 	keys := KeysOf(g)
 	for i := range body.Streams {
 		prefix := keys.OfRow(KeptPrefix, body.Streams[i].Stream)
-		var from []byte
-		ended := false
-		for {
-			pairs, _, _, err := x.Rows(prefix, from, together, nil) // the newest comes first
+		if err := dropKeptOfRow(x, deletions, prefix); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropKeptOfRow is DropKept for the one row whose snapshots have the given key prefix.
+func dropKeptOfRow(x *index.Index, deletions *removed.Deletions, prefix []byte) error {
+	const pageSize = 512 // records per read
+	var from []byte
+	pastDeletion := false
+	for {
+		pairs, _, _, err := x.Rows(prefix, from, pageSize, nil) // the newest comes first
+		if err != nil {
+			return err
+		}
+		var obsolete []index.Pair
+		for _, p := range pairs {
+			row, err := projection.DecodeRow(p.Value)
 			if err != nil {
 				return err
 			}
-			var old []index.Pair
-			for _, p := range pairs {
-				row, err := projection.DecodeRow(p.Value)
-				if err != nil {
-					return err
-				}
-				if !Exists(&row) {
-					ended = ended || deletions.IsDeletion(math.MaxUint64-positionAtEnd(p.Key))
-				} else if ended {
-					old = append(old, index.Pair{Key: p.Key})
-				}
+			if !Exists(&row) {
+				pastDeletion = pastDeletion || deletions.IsDeletion(math.MaxUint64-positionAtEnd(p.Key))
+			} else if pastDeletion {
+				obsolete = append(obsolete, index.Pair{Key: p.Key})
 			}
-			if len(old) > 0 {
-				if err := x.WriteRows(old); err != nil {
-					return err
-				}
-			}
-			if len(pairs) < together {
-				break
-			}
-			from = append(pairs[len(pairs)-1].Key, 0)
 		}
+		if len(obsolete) > 0 {
+			if err := x.WriteRows(obsolete); err != nil {
+				return err
+			}
+		}
+		if len(pairs) < pageSize {
+			break
+		}
+		from = append(pairs[len(pairs)-1].Key, 0)
 	}
 	return nil
 }

@@ -13,6 +13,15 @@ import (
 
 // An extract holds the fields of a deleted event that projections read. It outlives the payload, so that rows can be
 // rebuilt with the same result. Package removal creates extracts, and this file stores and reads them.
+//
+// The value of an extract's record is
+//
+//	flags │ (length, type) │ (schema version) │ size of the original data │ length, data │ metadata
+//
+// The flags say whether the fields in parentheses are present. Lengths and the size are uvarints.
+
+// extractVersionBytes is the size of the schema version, which is little-endian.
+const extractVersionBytes = 4
 
 // Flags in the first byte of an extract's index record.
 const (
@@ -37,7 +46,8 @@ func ExtractPairs(all []event.Extract) []index.Pair {
 		}
 		if x.Type != "" {
 			value[0] |= extractRenamed
-			value = append(binary.AppendUvarint(value, uint64(len(x.Type))), x.Type...)
+			value = binary.AppendUvarint(value, uint64(len(x.Type)))
+			value = append(value, x.Type...)
 		}
 		if x.Schema > 0 {
 			value[0] |= extractVersioned
@@ -102,20 +112,21 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 		return &reduced, nil
 	}
 
+	flags := value[0]
 	rest := value[1:]
 	wellFormed := true
-	if value[0]&extractRenamed != 0 {
+	if flags&extractRenamed != 0 {
 		var name []byte
 		name, rest, wellFormed = cutPart(rest)
 		reduced.Type = string(name)
 	}
 
 	var version uint32
-	if value[0]&extractVersioned != 0 {
-		wellFormed = wellFormed && len(rest) >= 4
+	if flags&extractVersioned != 0 {
+		wellFormed = wellFormed && len(rest) >= extractVersionBytes
 		if wellFormed {
 			version = binary.LittleEndian.Uint32(rest)
-			rest = rest[4:]
+			rest = rest[extractVersionBytes:]
 		}
 	}
 
@@ -127,7 +138,7 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 
 	// An extract from before a rename lacks the fields that rules for the new name read. A later one has the new name,
 	// or repeats the stored name if no upcast converts the event.
-	repeatsName := value[0]&extractRenamed != 0 && reduced.Type == e.Type
+	repeatsName := flags&extractRenamed != 0 && reduced.Type == e.Type
 	if g.IsFormerName(reduced.Type) && !repeatsName && !g.WasOther(reduced.Type) {
 		reduced.Type = e.Type
 		return &reduced, nil
@@ -178,21 +189,21 @@ func DroppedExtracts(r removed.Removals, e *event.Event) (pairs []index.Pair) {
 func Uncovered(then, later *projection.Catalog, e *event.Event, ended bool) string {
 	for _, g := range then.Generations() {
 		rowEnded := g.ByStream() && ended
-		counts := g.Matches(e) && !g.Unseen.Has(e.Position) && !rowEnded
-		if !counts || ChangesNoRow(g, e.Type) && then.Types().Current(e.Type) == e.Type {
+		included := g.Matches(e) && !g.Unseen.Has(e.Position) && !rowEnded
+		if !included || ChangesNoRow(g, e.Type) && then.Types().Current(e.Type) == e.Type {
 			continue
 		}
-		same := func(l *projection.Generation) bool {
-			seesSameForm := !l.Unseen.Has(e.Position)
+		coversEvent := func(candidate *projection.Generation) bool {
+			seesSameForm := !candidate.Unseen.Has(e.Position)
 			for name := e.Type; name != ""; name, _ = later.Types().Renamed(name) {
-				seesSameForm = seesSameForm && l.Schemas[name] == g.Schemas[name]
+				seesSameForm = seesSameForm && candidate.Schemas[name] == g.Schemas[name]
 			}
-			if l.Name != g.Name || !seesSameForm {
+			if candidate.Name != g.Name || !seesSameForm {
 				return false
 			}
-			return l.ID == g.ID || l.Definition().SameRows(g.Definition())
+			return candidate.ID == g.ID || candidate.Definition().SameRows(g.Definition())
 		}
-		if !slices.ContainsFunc(later.Generations(), same) {
+		if !slices.ContainsFunc(later.Generations(), coversEvent) {
 			return g.Name
 		}
 	}

@@ -7,6 +7,10 @@ import (
 	"cairn/fsm/index"
 )
 
+// A projection can forget erased events in two ways. A rebuild folds the whole log into new rows. A refold keeps the
+// existing rows, and recomputes only those that an erased event has affected. This file finds those rows and estimates
+// which way is cheaper.
+
 const (
 	// maxRefoldGuarded limits the events that are folded again for a projection with guards, because Apply waits.
 	maxRefoldGuarded = 10_000
@@ -19,13 +23,13 @@ const (
 // NewRefold finds the rows that still contain events of the erasures up to position through.
 func (h *History) NewRefold(through uint64) (*Refold, error) {
 	g := h.Generation
-	r := &Refold{}
+	refold := &Refold{}
 	after, err := Refolded(h.Records, g)
 	if err != nil {
 		return nil, err
 	}
 
-	var lost []uint64 // events whose keys cannot be computed any more
+	var unknownKeys []uint64 // events whose keys cannot be computed any more
 	for _, position := range h.Erasures.Between(after, through) {
 		e, err := h.Read(position)
 		err = cmp.Or(err, h.Stop())
@@ -40,26 +44,26 @@ func (h *History) NewRefold(through uint64) (*Refold, error) {
 			return nil, err
 		}
 		if failure != nil && failure.Key == "" {
-			r.unkeyed = append(r.unkeyed, index.Pair{Key: KeysOf(g).Failure(position, "")})
+			refold.unkeyed = append(refold.unkeyed, index.Pair{Key: KeysOf(g).Failure(position, "")})
 		}
 		folded, err := WithExtract(h.Extracts, h.Deletions, g, &e)
 		switch {
 		case err != nil:
 			return nil, err
 		case g.ByStream():
-			r.rows = append(r.rows, e.Stream)
+			refold.rows = append(refold.rows, e.Stream)
 		case folded.Erased:
-			lost = append(lost, position)
+			unknownKeys = append(unknownKeys, position)
 		case !ChangesNoRow(g, folded.Type) || h.Catalog.Coming().NeedsUpcast(folded.Type, folded.Schema):
-			r.rows = append(r.rows, h.Catalog.KeysOf(g, folded)...)
+			refold.rows = append(refold.rows, h.Catalog.KeysOf(g, folded)...)
 		}
 	}
-	if len(lost) > 0 {
-		err = cmp.Or(r.search(h, eventPrefix, lost), r.search(h, failurePrefix, lost))
+	if len(unknownKeys) > 0 {
+		err = cmp.Or(refold.search(h, eventPrefix, unknownKeys), refold.search(h, failurePrefix, unknownKeys))
 	}
-	slices.Sort(r.rows)
-	r.rows = slices.Compact(r.rows)
-	return r, err
+	slices.Sort(refold.rows)
+	refold.rows = slices.Compact(refold.rows)
+	return refold, err
 }
 
 // search adds the rows that have an event or failure record at one of the ascending positions. It reads all records of
@@ -85,14 +89,14 @@ func (r *Refold) search(h *History, kind byte, positions []uint64) error {
 // WorthRefolding reports whether the erasures up to position through should be applied to the live generation's records
 // by a Refold rather than by a rebuild.
 func (h *History) WorthRefolding(through uint64) (bool, error) {
-	r, err := h.NewRefold(through)
+	refold, err := h.NewRefold(through)
 	if err != nil {
 		return false, err
 	}
 
 	// Only a rebuild finds the failures that were not stored because of maxUnkeyed.
-	n, err := countUnkeyed(h.Generation, h.Records)
-	if err != nil || n == maxUnkeyed && len(r.unkeyed) > 0 {
+	unkeyedCount, err := countUnkeyed(h.Generation, h.Records)
+	if err != nil || unkeyedCount == maxUnkeyed && len(refold.unkeyed) > 0 {
 		return false, err
 	}
 
@@ -100,7 +104,7 @@ func (h *History) WorthRefolding(through uint64) (bool, error) {
 	if h.Generation.Guarding() {
 		budget = maxRefoldGuarded
 	}
-	for _, key := range r.rows {
+	for _, key := range refold.rows {
 		events := 0
 		for page := (rowPage{}); page.through < h.Through; {
 			page, err = h.page(key, page.through)
