@@ -22,7 +22,9 @@ func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64,
 	if err != nil {
 		return event.Outcome{}, err
 	}
-	if missed, err := d.missedReplacement(timers.Append.Events); err != nil || missed != nil {
+
+	missed, err := d.missedReplacement(timers.Append.Events)
+	if err != nil || missed != nil {
 		return event.Outcome{Code: event.IDReused, Reused: missed}, err
 	}
 	timers.Append.Events, err = d.withoutFinished(timers.Append.Events)
@@ -32,26 +34,31 @@ func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64,
 	if len(timers.Append.Events) == 0 {
 		return d.accept(c, now, pairs)
 	}
+
 	timers.Append.ByNumber = c.Append.ByNumber
-	if taken, err := d.ids().takenTimer(&timers); err != nil || taken != nil {
+	taken, err := d.ids().takenTimer(&timers)
+	if err != nil || taken != nil {
 		return event.Outcome{Code: event.IDReused, Reused: taken}, err
 	}
+
 	first := d.next() + uint64(len(timers.Append.Events))
 	if !d.state.groups.Timers() {
 		first++ // acceptTimers adds a timers-used event
 	}
-	o, pairs, err := d.stage(c, first, now, pairs)
-	if err != nil || !o.OK() {
-		return o, err
+	outcome, pairs, err := d.stage(c, first, now, pairs)
+	if err != nil || !outcome.OK() {
+		return outcome, err
 	}
-	if err := d.resolveTimers(timers.Append.Events, &c.Append, o.Last); err != nil {
+	if err := d.resolveTimers(timers.Append.Events, &c.Append, outcome.Last); err != nil {
 		return unaccepted(err, now)
 	}
+
 	var work group.Rules // d.work still holds the acknowledgements of c
-	if set, err := d.acceptTimers(&work, &timers, now); err != nil || !set.OK() {
-		return set, err
+	timersOutcome, err := d.acceptTimers(&work, &timers, now)
+	if err != nil || !timersOutcome.OK() {
+		return timersOutcome, err
 	}
-	return o, d.commit(c, pairs)
+	return outcome, d.commit(c, pairs)
 }
 
 // missedReplacement returns, as Outcome.Reused, a timer that has replaced one that events cancel, or nil. The proposing node
@@ -123,7 +130,8 @@ func (s ids) takenTimer(c *event.Command) ([]event.IDAt, error) {
 		if !e.IDChosen {
 			continue
 		}
-		if position, known, err := s.index.Lookup(e.ID, e.Stream); err != nil || known {
+		position, known, err := s.index.Lookup(e.ID, e.Stream)
+		if err != nil || known {
 			return []event.IDAt{{ID: e.ID, Stream: e.Stream, Position: position}}, err
 		}
 	}
@@ -137,8 +145,11 @@ func (v *View) AttachedTimers(first uint64) ([]event.Event, error) {
 
 func (s ids) attachedTimers(first uint64) ([]event.Event, error) {
 	last, err := s.read(first - 1)
-	if err != nil || last.Stream != event.StreamTimers && last.Stream != event.StreamGroups {
+	if err != nil {
 		return nil, err
+	}
+	if last.Stream != event.StreamTimers && last.Stream != event.StreamGroups {
+		return nil, nil
 	}
 	events, err := s.earlier(first-uint64(last.AppendSize), int(last.AppendSize))
 	if err != nil || len(events) == 0 || !event.IsAttachedTimer(&events[0]) {
@@ -155,12 +166,17 @@ func (s ids) repeatsTimers(first uint64, attached []byte) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	stored, err := s.attachedTimers(first)
-	stored = slices.DeleteFunc(stored, endsTimer)
-	sent.Append.Events = slices.DeleteFunc(sent.Append.Events, endsTimer)
-	if err != nil || len(stored) != len(sent.Append.Events) {
+	if err != nil {
 		return false, err
 	}
+	stored = slices.DeleteFunc(stored, endsTimer)
+	sent.Append.Events = slices.DeleteFunc(sent.Append.Events, endsTimer)
+	if len(stored) != len(sent.Append.Events) {
+		return false, nil
+	}
+
 	for i := range stored {
 		if stored[i].Type != event.TypeTimerAppend || stored[i].Erased {
 			continue
@@ -170,9 +186,12 @@ func (s ids) repeatsTimers(first uint64, attached []byte) (bool, error) {
 			return false, err
 		}
 		retry, err := event.DecodeCommand(sent.Append.Events[i].Data)
-		same := func(a, b event.Event) bool { return s.sameContent(&a, &b) }
-		if err != nil || !slices.EqualFunc(original.Append.Events, retry.Append.Events, same) {
+		if err != nil {
 			return false, err
+		}
+		same := func(a, b event.Event) bool { return s.sameContent(&a, &b) }
+		if !slices.EqualFunc(original.Append.Events, retry.Append.Events, same) {
+			return false, nil
 		}
 	}
 	return true, nil
@@ -186,6 +205,7 @@ func (d *decider) addsCancellation(first uint64, attached []byte) (bool, error) 
 	if err != nil {
 		return false, err
 	}
+
 	pending, err := d.withoutFinished(sent.Append.Events)
 	if err != nil {
 		return false, err
@@ -197,6 +217,7 @@ func (d *decider) addsCancellation(first uint64, attached []byte) (bool, error) 
 	if len(own) > 0 {
 		first = own[0].Position
 	}
+
 	for _, e := range pending {
 		if !endsTimer(e) {
 			continue

@@ -14,6 +14,12 @@ import (
 	"cairn/fsm/removed"
 )
 
+// An append is accepted only if all its conditions hold. A condition refers to a stream's version, to a query, or to a
+// basis: the position of an earlier read whose result must still be the same (event.UnchangedSince).
+//
+// Queries and bases can be slow to check, so the work is split. Precheck searches the log outside Apply, for example up
+// to position 900. If the log has grown to 905 when the append is applied, Apply searches only positions 901 to 905.
+
 // versions provides the index lookups needed to evaluate append conditions. Apply uses the index itself; other
 // goroutines use a view of it.
 type versions interface {
@@ -99,34 +105,38 @@ func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uin
 	if !costly && !compensates(a) {
 		return 0, nil, nil
 	}
+
 	v := m.View(0)
 	defer v.Close()
-	again, err := v.ids().repetition(a, m.ClusterVersion())
-	if err != nil || again != nil && again.certain {
+	repeated, err := v.ids().repetition(a, m.ClusterVersion())
+	if err != nil || repeated != nil && repeated.certain {
 		return 0, nil, err
 	}
-	if again == nil {
-		if refusal, err := v.checkCompensates(a); err != nil || refusal != nil {
+	if repeated == nil {
+		refusal, err := v.checkCompensates(a)
+		if err != nil || refusal != nil {
 			return 0, refusal, err
 		}
 	}
-	left := m.opts.ConditionSteps
+
+	stepsLeft := m.opts.ConditionSteps
 	v.index.Bound(func(steps int) error {
-		left -= steps
-		if left < 0 {
+		stepsLeft -= steps
+		if stepsLeft < 0 {
 			return errConditions
 		}
 		return context.Cause(ctx)
 	})
 	for i := range a.Conditions {
-		var c *event.Conflict
-		switch on := &a.Conditions[i]; on.Kind {
+		var violated *event.Conflict
+		condition := &a.Conditions[i]
+		switch condition.Kind {
 		case event.NoMatch:
-			c, err = violation(v.index, v.catalog.Types(), on, 0)
+			violated, err = violation(v.index, v.catalog.Types(), condition, 0)
 		case event.UnchangedSince:
-			c, err = v.rewrites().violation(v.index, on, 0)
+			violated, err = v.rewrites().violation(v.index, condition, 0)
 		case event.NoLaterEvents:
-			c, err = v.rewrites().laterEvent(v.index, on, 0)
+			violated, err = v.rewrites().laterEvent(v.index, condition, 0)
 		}
 		if errors.Is(err, errConditions) {
 			return 0, &event.Outcome{Code: event.Refused, Reason: fmt.Sprintf("condition %d: %v", i, err)}, nil
@@ -134,9 +144,9 @@ func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uin
 		if err != nil {
 			return 0, nil, err
 		}
-		if c != nil {
-			c.Condition = i
-			return 0, &event.Outcome{Code: event.ConditionFailed, Conflict: c}, nil
+		if violated != nil {
+			violated.Condition = i
+			return 0, &event.Outcome{Code: event.ConditionFailed, Conflict: violated}, nil
 		}
 	}
 	return v.Position(), nil, nil
@@ -145,18 +155,20 @@ func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uin
 // unsupported rejects conditions that some nodes may be unable to decode at a cluster version.
 func unsupported(conditions []event.Condition, version uint32) *event.Outcome {
 	for i := range conditions {
-		what, needs := "", uint32(0)
-		switch c := &conditions[i]; {
+		var feature string
+		var minVersion uint32
+		c := &conditions[i]
+		switch {
 		case c.Query.StreamPrefix != "":
-			what, needs = "whose query has a stream prefix", event.ClusterVersionTenants
+			feature, minVersion = "whose query has a stream prefix", event.ClusterVersionTenants
 		case c.Kind == event.UnchangedSince:
-			what, needs = "with a basis", event.ClusterVersionBasis
+			feature, minVersion = "with a basis", event.ClusterVersionBasis
 		case c.Query.NamesStreams():
-			what, needs = "whose query names streams or a category", event.ClusterVersionNamedStreams
+			feature, minVersion = "whose query names streams or a category", event.ClusterVersionNamedStreams
 		}
-		if version < needs {
+		if version < minVersion {
 			return &event.Outcome{Code: event.Refused, Reason: fmt.Sprintf("conditions %s need cluster version %d, and this cluster has version %d. "+
-				"The version rises an hour after all nodes were upgraded, or at once with 'cairn cluster upgrade'", what, needs, version)}
+				"The version rises an hour after all nodes were upgraded, or at once with 'cairn cluster upgrade'", feature, minVersion, version)}
 		}
 	}
 	return nil

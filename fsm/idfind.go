@@ -37,7 +37,13 @@ func (v *View) ids() ids {
 // ids returns the ID lookup for use in Apply. IDs generated before event.ClusterVersionPlaceIDs contain no position, so
 // replaying entries from that time yields their original outcomes.
 func (d *decider) ids() ids {
-	return ids{lineage{d.state.logID, d.state.ancestors}, d.core.image.index, d.stored, d.state.Deletions, retryTypes(d.state.catalog, d.state.version)}
+	return ids{
+		lineage:   lineage{d.state.logID, d.state.ancestors},
+		index:     d.core.image.index,
+		read:      d.stored,
+		deletions: d.state.Deletions,
+		types:     retryTypes(d.state.catalog, d.state.version),
+	}
 }
 
 // find returns the position of the event with an id in a stream. It returns 0 if there is none, or
@@ -87,8 +93,14 @@ func (v *View) EventByID(stream, id string) (event.Event, error) {
 		return v.Event(position)
 	}
 
-	u, err := uuid.Parse(id)
-	if err != nil || u.Version() != 7 {
+	return v.eventByLegacyID(stream, id)
+}
+
+// eventByLegacyID searches a stream for an ID that contains a time but no position. See EventByID.
+func (v *View) eventByLegacyID(stream, id string) (event.Event, error) {
+	const timeOrdered = 7 // the UUID version that begins with a Unix timestamp
+	parsed, err := uuid.Parse(id)
+	if err != nil || parsed.Version() != timeOrdered {
 		return event.Event{}, eventlog.ErrNotFound
 	}
 	head, err := v.Head(stream)
@@ -96,15 +108,18 @@ func (v *View) EventByID(stream, id string) (event.Event, error) {
 		return event.Event{}, cmp.Or(err, eventlog.ErrNotFound)
 	}
 
-	seconds, nanoseconds := u.Time().UnixTime()
+	seconds, nanoseconds := parsed.Time().UnixTime()
 	createdAt := seconds*int64(time.Second) + nanoseconds
 	from, err := v.versionSince(stream, head.Version, createdAt-int64(idSlack))
 	if err != nil {
 		return event.Event{}, err
 	}
 
-	position, err = v.findID(stream, id, from, createdAt+int64(idSlack))
-	if err == nil && position == 0 && head.Version <= maxSearched {
+	position, err := v.findID(stream, id, from, createdAt+int64(idSlack))
+	if err != nil {
+		return event.Event{}, err
+	}
+	if position == 0 && head.Version <= maxSearched {
 		position, err = v.findID(stream, id, 1, math.MaxInt64)
 	}
 	if err != nil || position == 0 {
@@ -134,7 +149,7 @@ func (v *View) versionSince(stream string, newest uint64, since int64) (uint64, 
 // findID searches a stream for an id, from a version on and up to a time. It returns the position
 // of the event, or 0.
 func (v *View) findID(stream, id string, from uint64, until int64) (uint64, error) {
-	events, err := v.Stream(stream, from, false)
+	events, err := v.Stream(stream, from, false /* backward */)
 	if err != nil {
 		return 0, err
 	}

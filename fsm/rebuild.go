@@ -19,6 +19,10 @@ import (
 	eventlog "cairn/log"
 )
 
+// The state is derived from the event log, so it can be rebuilt by applying (folding) the events in order. The replay
+// proceeds by frames, the events of one Raft entry. Between two frames it can take a savepoint: a durable commit of the
+// index, labelled with the Raft index and the event position that it includes.
+
 // FoldOptions are the options of Fold.
 type FoldOptions struct {
 	FS       vfs.FS
@@ -75,12 +79,7 @@ func Fold(ctx context.Context, o FoldOptions) (Folded, error) {
 		return Folded{}, err
 	}
 	from := f.state.position
-	if err = f.fold(ctx); err == nil && o.Agreed {
-		err = f.complete()
-	}
-	if err == nil {
-		err = f.finish()
-	}
+	err = f.run(ctx)
 	err = errors.Join(err, f.close())
 	return Folded{LogID: f.state.logID, Version: f.state.version, Events: f.state.position - from}, err
 }
@@ -98,6 +97,19 @@ type stateFold struct {
 	missing []uint64       // positions of overwritten payloads that a projection with guards needed
 	ahead   bool           // Row has already loaded all of the log's extracts into the index
 	wiped   *positions.Set // events without a payload, collected for FoldOptions.Explained
+}
+
+// run replays the log, checks the result if it must agree with other nodes, and takes the final savepoint.
+func (f *stateFold) run(ctx context.Context) error {
+	if err := f.fold(ctx); err != nil {
+		return err
+	}
+	if f.options.Agreed {
+		if err := f.complete(); err != nil {
+			return err
+		}
+	}
+	return f.finish()
 }
 
 func (f *stateFold) noteMissing(position uint64) error {
@@ -137,22 +149,32 @@ func openStateFold(o *FoldOptions) (*stateFold, error) {
 		return nil, errors.Join(fmt.Errorf("open the state in %s: %w", o.StateDir, err), log.Close())
 	}
 	f := &stateFold{options: o, log: log, index: x, wiped: o.Wiped}
-	f.state, err = decodeState(saved.Index, saved.Position, saved.Extra)
-	switch {
-	case err != nil:
-	case saved.Index > o.Index || saved.Position > o.Position:
-		err = fmt.Errorf("the state in %s is as of index %d, position %d, which is after index %d, position %d",
-			o.StateDir, saved.Index, saved.Position, o.Index, o.Position)
-	case f.state.logID != "":
-		if err = errors.Join(supports(f.state.version), checkIdentity(o.LogDir, log, &f.state)); err == nil {
-			deletions, _ := readDeletions(o.FS, o.deletionsPath(), &f.state)
-			err = f.state.load(x, log, deletions)
-		}
-	}
-	if err != nil {
+	if err := f.loadState(saved); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	return f, nil
+}
+
+// loadState sets f.state to the savepoint from which the replay starts.
+func (f *stateFold) loadState(saved index.Savepoint) (err error) {
+	o := f.options
+	f.state, err = decodeState(saved.Index, saved.Position, saved.Extra)
+	if err != nil {
+		return err
+	}
+	if saved.Index > o.Index || saved.Position > o.Position {
+		return fmt.Errorf("the state in %s is as of index %d, position %d, which is after index %d, position %d",
+			o.StateDir, saved.Index, saved.Position, o.Index, o.Position)
+	}
+	if f.state.logID == "" {
+		return nil // the state is empty
+	}
+
+	if err := errors.Join(supports(f.state.version), checkIdentity(o.LogDir, f.log, &f.state)); err != nil {
+		return err
+	}
+	deletions, _ := readDeletions(o.FS, o.deletionsPath(), &f.state)
+	return f.state.load(f.index, f.log, deletions)
 }
 
 // Row looks up an extract (the retained fields of a deleted event). The first call loads all extracts from the rest of
@@ -269,29 +291,34 @@ func (f *stateFold) rows(ctx context.Context) rowFold {
 		if event.IsSystem(e.Stream) {
 			return errors.Join(f.addRows(fold.DroppedExtracts(st.Removals, e)), f.takeOver(ctx, st, e))
 		}
-		if len(st.catalog.Guarding()) == 0 {
-			return nil
-		}
-		rows.Reset(st.catalog, f.index, e.Position)
-		for _, g := range st.catalog.Guarding() {
-			if !g.Matches(e) {
-				continue
-			}
-			folded, err := fold.WithExtract(f, st.Deletions, g, e)
-			if err != nil {
-				return err
-			}
-			if folded.Erased {
-				_ = f.noteMissing(e.Position) // always returns nil
-				continue
-			}
-			if err := rows.FoldAccepted(g, folded); err != nil {
-				return err
-			}
-		}
-		f.index.AddAppend(nil, rows.Changes.Pairs)
+		return f.foldGuarded(&rows, st, e)
+	}
+}
+
+// foldGuarded applies a client's event to the live generations with guards.
+func (f *stateFold) foldGuarded(rows *fold.Append, st *state, e *event.Event) error {
+	if len(st.catalog.Guarding()) == 0 {
 		return nil
 	}
+	rows.Reset(st.catalog, f.index, e.Position)
+	for _, g := range st.catalog.Guarding() {
+		if !g.Matches(e) {
+			continue
+		}
+		folded, err := fold.WithExtract(f, st.Deletions, g, e)
+		if err != nil {
+			return err
+		}
+		if folded.Erased {
+			_ = f.noteMissing(e.Position) // always returns nil
+			continue
+		}
+		if err := rows.FoldAccepted(g, folded); err != nil {
+			return err
+		}
+	}
+	f.index.AddAppend(nil, rows.Changes.Pairs)
+	return nil
 }
 
 // endRows removes the guarded rows of deleted streams, as decideDeletion does.
@@ -317,19 +344,26 @@ func (f *stateFold) addRows(pairs []index.Pair) error {
 	return nil
 }
 
+// takeOver brings the generations with guards that e makes live up to the position before e.
 func (f *stateFold) takeOver(ctx context.Context, st *state, e *event.Event) error {
 	for _, g := range st.catalog.WentLive(e.Position) {
-		s := fold.Batch{
-			Catalog: st.catalog, Generation: g, Store: f.index, Log: f.log, Extracts: f,
-			Removals: st.Removals, Stop: ctx.Err, Missing: f.noteMissing,
+		batch := fold.Batch{
+			Catalog:    st.catalog,
+			Generation: g,
+			Store:      f.index,
+			Log:        f.log,
+			Extracts:   f,
+			Removals:   st.Removals,
+			Stop:       ctx.Err,
+			Missing:    f.noteMissing,
 		}
 		if g.Refolds > 0 {
-			pairs, err := refoldGuarded(s, f.index, e.Position-1, f.log.ReadStored)
+			pairs, err := refoldGuarded(batch, f.index, e.Position-1, f.log.ReadStored)
 			if err != nil {
 				return err
 			}
 			f.index.AddAppend(nil, pairs)
-		} else if err := s.FoldUpTo(f.log, e.Position-1, func(uint64) {}); err != nil {
+		} else if err := batch.FoldUpTo(f.log, e.Position-1, func(uint64) {}); err != nil {
 			return err
 		}
 	}
@@ -346,15 +380,16 @@ func foldFrames(
 	progress func(position uint64),
 	complete func() error,
 ) error {
-	s := log.ScanFrames(st.position + 1)
-	defer s.Close()
-	segments, _, _ := log.Identity()
-	id := uuid.UUID(segments).String()
-	named := id // the log id in the last event that has one
+	scanner := log.ScanFrames(st.position + 1)
+	defer scanner.Close()
+
+	rawID, _, _ := log.Identity()
+	segmentsLogID := uuid.UUID(rawID).String()
+	eventsLogID := segmentsLogID // the log id in the last event that has one
 	st.rowSum = rowSum{}
-	for s.Next() {
-		e, frame := s.Event(), s.Frame()
-		err := st.fold(log, e, s.Header(), frame, into)
+	for scanner.Next() {
+		e, frame := scanner.Event(), scanner.Frame()
+		err := st.fold(log, e, scanner.Header(), frame, into)
 		if err == nil && rows != nil {
 			err = rows(st, e)
 		}
@@ -365,7 +400,8 @@ func foldFrames(
 			log.Hide(st.Hidden)
 		}
 		if e.Stream == event.StreamLog { // the early events of a restored log carry its ancestor's ID
-			named, st.logID = st.logID, id
+			eventsLogID = st.logID
+			st.logID = segmentsLogID
 		}
 		if e.Position%progressEvery == 0 {
 			if err := ctx.Err(); err != nil {
@@ -379,11 +415,11 @@ func foldFrames(
 			}
 		}
 	}
-	if err := s.Err(); err != nil {
+	if err := scanner.Err(); err != nil {
 		return err
 	}
-	if named != id {
-		return fmt.Errorf("the segments belong to log %s, but their events to log %s", id, named)
+	if eventsLogID != segmentsLogID {
+		return fmt.Errorf("the segments belong to log %s, but their events to log %s", segmentsLogID, eventsLogID)
 	}
 	return nil
 }
@@ -404,7 +440,8 @@ func (s *state) fold(log *eventlog.Log, e *event.Event, header []byte, frame eve
 	into.Add(e)
 	s.position = e.Position
 	if e.Position == frame.Last {
-		s.index, s.time = frame.Index, frame.Time
+		s.index = frame.Index
+		s.time = frame.Time
 	}
 	return nil
 }

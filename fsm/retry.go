@@ -10,6 +10,10 @@ import (
 	eventlog "cairn/log"
 )
 
+// A client that gets no response sends its append again, and the events must not be stored twice. A retry is recognized by
+// its client-supplied event IDs. If the ID of the third event is stored at position 42, the original append must start at
+// position 40. The events from there on are then compared with those that were sent.
+
 // repetition is the result of deduplicating an append that uses an event ID already in the log.
 type repetition struct {
 	// outcome is Duplicate if an earlier append had the same events, and IDReused if not.
@@ -37,7 +41,8 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 	same := func(stored, sent event.Event) bool { return s.repeats(&stored, &sent, version) }
 	isRetry := earlier != nil && slices.EqualFunc(earlier, events, same)
 	if isRetry && attached != nil {
-		if isRetry, err = s.repeatsTimers(first, attached); err != nil {
+		isRetry, err = s.repeatsTimers(first, attached)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -46,14 +51,7 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 		return &repetition{outcome: o, certain: version < event.ClusterVersionKeys}, err
 	}
 
-	o := event.Outcome{Code: event.Duplicate, First: first, Last: first + uint64(len(earlier)) - 1, Time: earlier[0].Time}
-	var touched streams
-	for i := range earlier {
-		touched.note(&earlier[i])
-		o.Erased = o.Erased || earlier[i].Erased && version >= event.ClusterVersionKeys
-		o.Deleted = o.Deleted || s.deletions.Deleted(earlier[i].Position)
-	}
-	o.Versions = touched.versions
+	o := s.duplicateOutcome(first, earlier, version)
 
 	key := earlier[0].AppendKey
 	sameKey := key == "" || a.Key == "" || key == a.Key
@@ -62,6 +60,19 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 		return &repetition{outcome: o}, err
 	}
 	return &repetition{outcome: o, certain: sameKey}, nil
+}
+
+// duplicateOutcome returns the outcome for a retry of the stored append earlier, which starts at position first.
+func (s ids) duplicateOutcome(first uint64, earlier []event.Event, version uint32) event.Outcome {
+	o := event.Outcome{Code: event.Duplicate, First: first, Last: first + uint64(len(earlier)) - 1, Time: earlier[0].Time}
+	var touched streams
+	for i := range earlier {
+		touched.note(&earlier[i])
+		o.Erased = o.Erased || earlier[i].Erased && version >= event.ClusterVersionKeys
+		o.Deleted = o.Deleted || s.deletions.Deleted(earlier[i].Position)
+	}
+	o.Versions = touched.versions
+	return o
 }
 
 // repetition is like ids.repetition, but also compares the cancellations in attached, the encoded timer command of a.
@@ -117,12 +128,14 @@ func (s ids) firstOf(a *event.Append, version uint32) (first uint64, known bool,
 // append. An ID derived from an idempotency key is looked up for both the quoted and the unquoted form of the key.
 func (s ids) findChosen(e *event.Event, place int, version uint32) (uint64, error) {
 	position, err := s.find(e.ID, e.Stream)
+	if err != nil || position > 0 {
+		return position, err
+	}
 	other := idempotency.Other(e.ID, place)
-	notFound := err == nil && position == 0
-	if notFound && other != "" && version >= event.ClusterVersionQuotedKeys {
+	if other != "" && version >= event.ClusterVersionQuotedKeys {
 		return s.find(other, e.Stream)
 	}
-	return position, err
+	return 0, nil
 }
 
 // earlier returns the events of the stored append that starts at position first, or nil unless there is one with
@@ -134,10 +147,13 @@ func (s ids) earlier(first uint64, size int) ([]event.Event, error) {
 	var events []event.Event
 	for i := range size {
 		e, err := s.read(first + uint64(i))
-		if err != nil && !errors.Is(err, eventlog.ErrNotFound) {
+		if errors.Is(err, eventlog.ErrNotFound) {
+			return nil, nil
+		}
+		if err != nil {
 			return nil, err
 		}
-		if err != nil || e.AppendSize != uint32(size) || e.AppendPlace != uint32(i) {
+		if e.AppendSize != uint32(size) || e.AppendPlace != uint32(i) {
 			return nil, nil
 		}
 		events = append(events, e)
@@ -162,11 +178,11 @@ func (d *decider) stored(position uint64) (event.Event, error) {
 // it. The schema version is ignored, because a retry gets the latest one. For an erased event, the fields that survive
 // erasure must match.
 func (s ids) repeats(stored, sent *event.Event, version uint32) bool {
-	known := stored.IDChosen || sent.IDChosen && s.positionIn(stored.ID) == stored.Position
+	clientKnowsID := stored.IDChosen || sent.IDChosen && s.positionIn(stored.ID) == stored.Position
 	sameID := stored.ID == sent.ID ||
 		version >= event.ClusterVersionQuotedKeys && idempotency.Other(sent.ID, int(stored.AppendPlace)) == stored.ID
 	switch {
-	case known != sent.IDChosen || sent.IDChosen && !sameID:
+	case clientKnowsID != sent.IDChosen || sent.IDChosen && !sameID:
 		return false
 	case stored.Erased && version < event.ClusterVersionKeys: // older cluster versions compare only the ID
 		return true

@@ -61,22 +61,22 @@ func (v *View) stripErased(c *event.Command, version uint32) (bool, error) {
 
 // stripAppend is stripErased for a client's append and its attached timers.
 func (v *View) stripAppend(c *event.Command, version uint32) (stripped bool, err error) {
-	first, known, err := v.ids().firstOf(&c.Append, version)
+	first, idInUse, err := v.ids().firstOf(&c.Append, version)
 	if err != nil {
 		return false, err
 	}
 	events, attached := c.Append.SplitTimers()
 	if attached != nil {
-		stripped, err = v.stripAttached(&c.Append.Events[len(events)], first, known)
+		stripped, err = v.stripAttached(&c.Append.Events[len(events)], first, idInUse)
 		if err != nil {
 			return false, err
 		}
 	}
 
 	// Apply ignores all payloads of new events whose timer's ID is taken, and of an erased timer that fires.
-	timerIDTaken := stripped && !known
+	timerIDTaken := stripped && !idInUse
 	rejected := timerIDTaken || v.firesErasedTimer(c)
-	if !known && !rejected {
+	if !idInUse && !rejected {
 		return stripped, nil
 	}
 
@@ -120,11 +120,14 @@ func (v *View) stripAttached(attached *event.Event, first uint64, known bool) (b
 	var originals []event.Event
 	if first > 1 {
 		isRetry, err := v.ids().repeatsTimers(first, attached.Data)
-		if isRetry {
-			originals, err = v.AttachedTimers(first)
-		}
 		if err != nil {
 			return false, err
+		}
+		if isRetry {
+			originals, err = v.AttachedTimers(first)
+			if err != nil {
+				return false, err
+			}
 		}
 	}
 	emptyTimers(&timers, originals)

@@ -31,17 +31,20 @@ const (
 //
 // A write error does not stop the machine. However, the failed replay leaks resources until the process exits, so later
 // calls return false.
-func (m *Machine) FoldToSnapshot(ctx context.Context, man *snapshot.Manifest, logDir, stateDir string) (bool, error) {
+func (m *Machine) FoldToSnapshot(ctx context.Context, manifest *snapshot.Manifest, logDir, stateDir string) (bool, error) {
 	img, err := m.acquireImage()
 	if err != nil {
 		return false, err
 	}
 	defer img.release()
-	_, own := m.Durable()
-	if m.unfolded.Load() || own == 0 || own > man.Position || man.Position-own > man.Position/foldShare {
+
+	_, durable := m.Durable()
+	canCatchUp := durable > 0 && durable <= manifest.Position && manifest.Position-durable <= manifest.Position/foldShare
+	if m.unfolded.Load() || !canCatchUp {
 		return false, nil
 	}
-	same, err := m.sameEvent(img, own, man, logDir)
+
+	same, err := m.sameEvent(img, durable, manifest, logDir)
 	if err != nil || !same {
 		return false, err
 	}
@@ -51,26 +54,34 @@ func (m *Machine) FoldToSnapshot(ctx context.Context, man *snapshot.Manifest, lo
 	if err := carryDeletions(img.fs, img.dir, stateDir, m.ClusterVersion()); err != nil {
 		return false, err
 	}
+
 	folded, err := Fold(ctx, FoldOptions{
-		FS: m.opts.FS, LogDir: logDir, StateDir: stateDir, Index: man.Index, Position: man.Position, Agreed: true,
-		SavepointBytes: catchupSavepointBytes, CacheBytes: catchupCacheBytes, Logger: m.logger,
+		FS:             m.opts.FS,
+		LogDir:         logDir,
+		StateDir:       stateDir,
+		Index:          manifest.Index,
+		Position:       manifest.Position,
+		Agreed:         true,
+		SavepointBytes: catchupSavepointBytes,
+		CacheBytes:     catchupCacheBytes,
+		Logger:         m.logger,
 	})
 	if err != nil {
-		var damage *eventlog.CorruptError
-		m.unfolded.Store(!errors.As(err, &damage) && ctx.Err() == nil)
+		var corruptErr *eventlog.CorruptError
+		m.unfolded.Store(!errors.As(err, &corruptErr) && ctx.Err() == nil)
 		return false, err
 	}
-	if folded.LogID != man.LogID || folded.Version != man.Version {
-		return false, fmt.Errorf("folding the log gives log %s with cluster version %d, but the manifest has log %s with version %d", folded.LogID, folded.Version, man.LogID, man.Version)
+	if folded.LogID != manifest.LogID || folded.Version != manifest.Version {
+		return false, fmt.Errorf("folding the log gives log %s with cluster version %d, but the manifest has log %s with version %d", folded.LogID, folded.Version, manifest.LogID, manifest.Version)
 	}
-	m.logger.Info("state folded for a snapshot", "from", own, "to", man.Position, "events", folded.Events)
+	m.logger.Info("state folded for a snapshot", "from", durable, "to", manifest.Position, "events", folded.Events)
 	return true, nil
 }
 
 // sameEvent reports whether another log has the same event at a position. Committed events never
 // differ between nodes, but the files may belong to another cluster.
-func (m *Machine) sameEvent(img *image, position uint64, man *snapshot.Manifest, logDir string) (bool, error) {
-	other, err := eventlog.Open(eventlog.Options{FS: m.opts.FS, Dir: logDir, Through: man.Position, Logger: m.logger})
+func (m *Machine) sameEvent(img *image, position uint64, manifest *snapshot.Manifest, logDir string) (bool, error) {
+	other, err := eventlog.Open(eventlog.Options{FS: m.opts.FS, Dir: logDir, Through: manifest.Position, Logger: m.logger})
 	if err != nil {
 		return false, err
 	}

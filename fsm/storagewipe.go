@@ -14,6 +14,9 @@ import (
 	eventlog "cairn/log"
 )
 
+// An erasure or deletion first only hides payloads from reads. It is released once no projection needs them any more, and
+// each node then wipes them: it overwrites them on its own disk.
+//
 // The payloads of released erasures and deletions are removed from a node's files together, in these steps: Wipe, Dropped,
 // DropEnded, PurgeRows, NoteWiped. A snapshot may be installed or a segment replaced at any time in between. Then NoteWiped
 // refuses, and all steps must be done again.
@@ -29,14 +32,14 @@ var ErrFilesReplaced = errors.New("a snapshot was installed or a segment was rep
 // NoteWiped stores a single watermark for erasures and deletions, so released deletions wait until all earlier erasures
 // are released too.
 func (s *Storage) Removable() (through, since uint64) {
-	now := s.core.published.get()
-	through, since = now.Erasures.Released()
-	release := now.Deletions.LastRelease()
+	current := s.core.published.get()
+	through, since = current.Erasures.Released()
+	release := current.Deletions.LastRelease()
 	if release == 0 {
 		return through, since
 	}
 	since = max(since, release)
-	for part := range now.Erasures.Parts(through) {
+	for part := range current.Erasures.Parts(through) {
 		if part.Position < release {
 			return through, since
 		}
@@ -108,17 +111,18 @@ func (img *image) checked() uint64 {
 func (s *Storage) returned(img *image, through uint64) (all []uint64, err error) {
 	img.replacing.Lock()
 	defer img.replacing.Unlock()
-	now := s.core.published.get()
-	for _, segment := range img.log.Sealed(now.position) {
+	current := s.core.published.get()
+	for _, segment := range img.log.Sealed(current.position) {
 		if !slices.Contains(img.repaired, segment.Name) {
 			continue
 		}
-		if _, durable := s.core.Durable(); durable < now.Deletions.LastRelease() {
+		_, durable := s.core.Durable()
+		if durable < current.Deletions.LastRelease() {
 			return nil, eventlog.ErrInterrupted // Gone includes payloads that a crash would make necessary again
 		}
-		for p := segment.Base; p <= segment.Last; p++ {
-			if now.Erasures.ErasedBy(p, through) || now.Deletions.Gone(p) {
-				all = append(all, p)
+		for position := segment.Base; position <= segment.Last; position++ {
+			if current.Erasures.ErasedBy(position, through) || current.Deletions.Gone(position) {
+				all = append(all, position)
 			}
 		}
 	}
@@ -165,16 +169,26 @@ func (s *Storage) Dropped(before uint64) (bool, error) {
 		return false, err
 	}
 	defer img.release()
-	catalog, groups := s.core.Catalog(), s.core.Groups()
+
+	catalog := s.core.Catalog()
+	groups := s.core.Groups()
 	for _, g := range catalog.Generations() {
-		if refolded, err := fold.Refolded(img.index, g); err != nil || g.Live > 0 && refolded < min(g.ID, before) {
+		refolded, err := fold.Refolded(img.index, g)
+		if err != nil {
 			return false, err
 		}
+		if g.Live > 0 && refolded < min(g.ID, before) {
+			return false, nil
+		}
 	}
+
 	for next := uint64(0); next < before; {
 		pairs, _, _, err := img.index.Rows(nil, fold.Keys{Generation: next}.All(), 1, nil)
-		if err != nil || len(pairs) == 0 {
-			return err == nil, err
+		if err != nil {
+			return false, err
+		}
+		if len(pairs) == 0 {
+			return true, nil
 		}
 		id := fold.GenerationOf(pairs[0].Key)
 		if id < before && !catalog.HasOrigin(id) && !groups.Has(id) {
@@ -216,6 +230,7 @@ func (s *Storage) DropEnded(ctx context.Context, through uint64) (done bool, err
 		return false, err
 	}
 	defer img.release()
+
 	v := s.core.View(0)
 	defer v.Close()
 	done = true
@@ -242,14 +257,15 @@ func (s *Storage) DropEnded(ctx context.Context, through uint64) (done bool, err
 // more. A node that restarts from a state before position needed may still need them. needed is 0 if there is no such
 // erasure.
 func (s *Storage) Unneeded() (last removed.ErasedPart, needed uint64) {
-	now := s.core.published.get() // read the catalog and the erasures together: an older catalog would not account for a newer erasure
-	before := now.catalog.ErasedBefore()
-	released, _ := now.Erasures.Released()
-	for part := range now.Erasures.Parts(released) {
+	current := s.core.published.get() // read the catalog and the erasures together: an older catalog would not account for a newer erasure
+	before := current.catalog.ErasedBefore()
+	released, _ := current.Erasures.Released()
+	for part := range current.Erasures.Parts(released) {
 		if part.Position >= before {
 			break
 		}
-		last, needed = part, max(part.Position, now.catalog.NeededUntil())
+		last = part
+		needed = max(part.Position, current.catalog.NeededUntil())
 	}
 	return last, needed
 }

@@ -9,6 +9,10 @@ import (
 	"cairn/fsm/projection"
 )
 
+// A generation, one build of a projection, is folded in the background at each node's own pace. Once it is live, its guards
+// decide which appends are accepted, so its rows must be current and the same on every node. At the event that makes it
+// live, Apply therefore takes it over: it stops the background work and folds the remaining events itself.
+
 // maxTakeOver limits how far a projection build may lag behind the log when it goes live, because Apply must fold the
 // remaining events synchronously. A node that is behind the others may have to fold more.
 const maxTakeOver = 10_000
@@ -18,19 +22,19 @@ const maxTakeOver = 10_000
 // back to the background goroutine.
 func (d *decider) takeOverAll(c *projection.Catalog, all []*projection.Generation) (pairs []index.Pair, refusal string, err error) {
 	for _, g := range all {
-		more, err := d.takeOver(c, g)
+		changes, err := d.takeOver(c, g)
 		if err != nil {
 			return nil, "", fmt.Errorf("take over projection %s: %w", g.Name, err)
 		}
-		pairs = append(pairs, more...)
+		pairs = append(pairs, changes...)
 	}
 	g, err := d.firstBlocked(all, pairs)
 	if g == nil || err != nil {
 		return pairs, "", err
 	}
-	for _, one := range all {
-		d.folds.report(d.core.image, d.state.position, one)
-		d.folds.giveBack(one.ID)
+	for _, taken := range all {
+		d.folds.report(d.core.image, d.state.position, taken)
+		d.folds.giveBack(taken.ID)
 	}
 	refusal = fmt.Sprintf("projection %s has an event that may belong to any row, so its guards would refuse every append", g.Name)
 	return nil, refusal, nil
@@ -43,38 +47,46 @@ func (d *decider) takeOverAll(c *projection.Catalog, all []*projection.Generatio
 // are returned, and must go into the index's in-memory overlay.
 func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
 	d.folds.takeOver(g.ID)
-	s := fold.Batch{
-		Catalog: c, Generation: g, Store: d.core.image.index, Large: &d.core.largeRows, Log: d.core.image.log, Extracts: d.core.image.index,
-		Removals: d.state.Removals, Stop: d.core.ended,
-		Missing: func(position uint64) error { return errMissingPayload(position, g) },
+	batch := fold.Batch{
+		Catalog:    c,
+		Generation: g,
+		Store:      d.core.image.index,
+		Large:      &d.core.largeRows,
+		Log:        d.core.image.log,
+		Extracts:   d.core.image.index,
+		Removals:   d.state.Removals,
+		Stop:       d.core.ended,
+		Missing:    func(position uint64) error { return errMissingPayload(position, g) },
 	}
 	if g.Refolds > 0 {
 		d.folds.noteRefolding(g)
-		pairs, err := refoldGuarded(s, d.core.image.index, d.next()-1, func(position uint64) (event.Event, error) {
+		pairs, err := refoldGuarded(batch, d.core.image.index, d.next()-1, func(position uint64) (event.Event, error) {
 			if position > d.state.position {
 				return d.frame.events[position-d.state.position-1], nil
 			}
-			return s.Log.ReadStored(position)
+			return batch.Log.ReadStored(position)
 		})
 		d.core.image.refolded.note(g, pairs)
 		return pairs, err
 	}
-	if err := s.FoldUpTo(d.core.image.log, d.state.position, d.takeOverProgress(g)); err != nil {
+	if err := batch.FoldUpTo(d.core.image.log, d.state.position, d.takeOverProgress(g)); err != nil {
 		return nil, err
 	}
+
+	// The events of the current entry are not in the log yet.
 	rows := fold.NewAppend(c, d.core.image.index)
 	for i := range d.frame.events {
 		e := &d.frame.events[i]
 		if event.IsDeletion(e) {
 			body, err := event.DecodeDeletion(e)
-			if err == nil {
-				err = rows.EndRows(g, body, e.Position)
-			}
 			if err != nil {
 				return nil, err
 			}
+			if err := rows.EndRows(g, body, e.Position); err != nil {
+				return nil, err
+			}
 		}
-		if g.Matches(e) && !g.Unseen.Has(e.Position) && !s.Erasures.ErasedBefore(e.Position, g.ID) {
+		if g.Matches(e) && !g.Unseen.Has(e.Position) && !batch.Erasures.ErasedBefore(e.Position, g.ID) {
 			if err := rows.FoldAccepted(g, e); err != nil {
 				return nil, err
 			}
@@ -98,10 +110,11 @@ const takeOverLog = 1_000_000
 // takeOverProgress returns the function that Batch.FoldUpTo calls before each batch. Apply waits meanwhile, and a node that is
 // behind may have to fold its whole log. So the function logs the progress.
 func (d *decider) takeOverProgress(g *projection.Generation) func(position uint64) {
-	through, next := d.state.position, uint64(0)
+	through := d.state.position
+	var nextLogAt uint64
 	return func(position uint64) {
-		if through-position > maxTakeOver && position >= next {
-			next = position + takeOverLog
+		if through-position > maxTakeOver && position >= nextLogAt {
+			nextLogAt = position + takeOverLog
 			d.core.logger.Info("folding a projection that goes live, before anything more is applied",
 				"projection", g.Name, "generation", g.ID, "position", position, "through", through)
 		}
@@ -126,7 +139,8 @@ func (d *decider) firstBlocked(all []*projection.Generation, pairs []index.Pair)
 	rows := fold.Overlay{Source: d.core.image.index, Pairs: pairs}
 	for _, g := range all {
 		live, _ := d.state.catalog.Find(g.Name)
-		if is, err := fold.IsBlocked(rows, live, g); is || err != nil {
+		blocked, err := fold.IsBlocked(rows, live, g)
+		if blocked || err != nil {
 			return g, err
 		}
 	}

@@ -14,6 +14,10 @@ import (
 
 // Cursor returns the events of a selection one after the other. One goroutine may use it at a time,
 // while its view is open.
+//
+// The index supplies candidate positions, and the cursor reads their events from the log in one of two ways. Scattered
+// positions, such as 10, 500 and 9000, are read one by one. When positions are adjacent or stay close together, the
+// cursor switches to a sequential scan, until it meets a gap of more than scanGap events.
 type Cursor struct {
 	first, last uint64 // inclusive position bounds
 	backward    bool
@@ -101,7 +105,8 @@ func (c *Cursor) takeAhead() bool {
 	if c.points.Slow() && c.scan == nil {
 		want = prefetchCount
 	}
-	c.ahead, c.taken = c.ahead[:0], 0
+	c.ahead = c.ahead[:0]
+	c.taken = 0
 	for len(c.ahead) < want {
 		position, ok := c.candidates.Next()
 		if !ok {
@@ -130,8 +135,9 @@ func (c *Cursor) read(position uint64) bool {
 	if c.scan == nil && c.at != position && c.dense < scanAfter {
 		return c.readOne(position)
 	}
+
 	switch {
-	case c.scan != nil:
+	case c.scan != nil: // continue the open scan
 	case c.backward:
 		c.scan = c.points.Log.ScanBack(position)
 	case c.points.Stored:
@@ -139,6 +145,7 @@ func (c *Cursor) read(position uint64) bool {
 	default:
 		c.scan = c.points.Log.Scan(position)
 	}
+
 	for c.scan.Next() {
 		if e := c.scan.Event(); e.Position == position {
 			c.now = e
@@ -146,7 +153,9 @@ func (c *Cursor) read(position uint64) bool {
 			return true
 		}
 	}
-	if c.err = c.scan.Err(); c.err == nil {
+
+	c.err = c.scan.Err()
+	if c.err == nil {
 		c.err = &index.CorruptError{Reason: fmt.Sprintf("it has position %d, which the log does not have", position)}
 	}
 	return false

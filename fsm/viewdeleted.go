@@ -36,14 +36,15 @@ func (v *View) Continue(stream string, from uint64) error {
 	if hidden == nil || from <= 1 {
 		return nil
 	}
-	next, known, err := v.index.PositionOf(stream, from)
+	next, exists, err := v.index.PositionOf(stream, from)
 	if err != nil {
 		return err
 	}
-	gone := known && hidden.Has(next)
-	if !gone {
-		last, _, err := v.index.PositionOf(stream, from-1)
-		if err != nil || !v.Deletions.EndsStream(last) {
+	nextIsDeleted := exists && hidden.Has(next)
+	if !nextIsDeleted {
+		// The client misses no event, but its state is obsolete if the stream was deleted entirely after its last read.
+		previous, _, err := v.index.PositionOf(stream, from-1)
+		if err != nil || !v.Deletions.EndsStream(previous) {
 			return err
 		}
 	}
@@ -99,7 +100,8 @@ func (v *View) CountUnseen(g *projection.Generation) (uint64, error) {
 		return 0, nil
 	}
 	defer v.index.Hide(v.index.Hidden())
-	filter, counts := g.Filter(), [2]uint64{}
+	filter := g.Filter()
+	var counts [2]uint64 // the matching events with and without those in g.Unseen
 	for i, hidden := range []*positions.Set{nil, g.Unseen} {
 		v.index.Hide(hidden)
 		count, err := v.index.Counts(&filter, []uint64{v.position})
@@ -119,7 +121,7 @@ func (v *View) StreamEnded(stream string, version uint64) (bool, error) {
 	hidden := v.Index().Hidden()
 	v.Index().Hide(nil)
 	defer v.Index().Hide(hidden)
-	it := v.Index().Stream(stream, version, false)
+	it := v.Index().Stream(stream, version, false /* backwards */)
 	defer it.Close()
 	for position, ok := it.Next(); ok && v.Deletions.Deleted(position); position, ok = it.Next() {
 		if v.Deletions.EndsStream(position) {

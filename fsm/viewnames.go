@@ -26,22 +26,26 @@ type NameKind struct {
 
 // Names maps the API's word for each kind of name to its NameKind.
 var Names = map[string]*NameKind{
-	"type": {(*index.View).Types, (*index.View).Type, func(e *event.Event) []string {
-		if event.IsSystem(e.Stream) {
-			return nil
-		}
-		return []string{e.Type}
-	}, true},
-	"tag": {(*index.View).Tags, (*index.View).Tag, func(e *event.Event) []string {
-		if event.IsSystem(e.Stream) {
-			return nil
-		}
-		return e.Tags
-	}, false},
-	"category": {(*index.View).Categories, (*index.View).Category, func(e *event.Event) []string {
-		return []string{event.Category(e.Stream)}
-	}, false},
+	"type":     {list: (*index.View).Types, find: (*index.View).Type, of: indexedTypes, isType: true},
+	"tag":      {list: (*index.View).Tags, find: (*index.View).Tag, of: indexedTags},
+	"category": {list: (*index.View).Categories, find: (*index.View).Category, of: indexedCategories},
 }
+
+func indexedTypes(e *event.Event) []string {
+	if event.IsSystem(e.Stream) {
+		return nil
+	}
+	return []string{e.Type}
+}
+
+func indexedTags(e *event.Event) []string {
+	if event.IsSystem(e.Stream) {
+		return nil
+	}
+	return e.Tags
+}
+
+func indexedCategories(e *event.Event) []string { return []string{event.Category(e.Stream)} }
 
 // NamesQuery selects names of one kind.
 type NamesQuery struct {
@@ -63,7 +67,7 @@ const maxLooked = 10_000
 
 // List returns a page of names. Next never reveals a name that the caller is not permitted to see.
 func (k *NameKind) List(ctx context.Context, v *View, q *NamesQuery) (page NamesPage, err error) {
-	due := PageEnd(ctx)
+	timeIsUp := PageEnd(ctx)
 	visited := 0
 	last := "" // last is the latest name that the caller is permitted to see
 	err = k.each(ctx, v, q, func(n *Name) (more bool) {
@@ -75,7 +79,7 @@ func (k *NameKind) List(ctx context.Context, v *View, q *NamesQuery) (page Names
 		case n.Events > 0 && len(page.Names) == q.Limit:
 			page.Next = page.Names[q.Limit-1].Text
 			return false
-		case last != "" && (visited > maxLooked || due()):
+		case last != "" && (visited > maxLooked || timeIsUp()):
 			page.Next = last
 			return false
 		case n.Events > 0:
@@ -99,6 +103,7 @@ func (k *NameKind) each(ctx context.Context, v *View, q *NamesQuery, visit func(
 		renamed = renamed[1:]
 	}
 
+	// Merge the two sorted lists. The entry of a renamed type replaces those of all its stored names.
 	err = k.eachStored(ctx, v, q, func(n *Name) bool {
 		for more && len(renamed) > 0 && renamed[0].Text < n.Text {
 			visitRenamed()
@@ -232,6 +237,7 @@ func (k *NameKind) appendSampled(ctx context.Context, v *View, q *NamesQuery, fo
 	for i := range found {
 		known[found[i].Text] = true
 	}
+
 	for i := range uint64(samples) {
 		if err := ctx.Err(); err != nil {
 			return nil, err

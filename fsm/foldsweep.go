@@ -1,0 +1,83 @@
+package fsm
+
+import (
+	"maps"
+
+	"cairn/fsm/fold"
+)
+
+// countReaders adds to the number of a generation's readers.
+func (f *Folds) countReaders(generation uint64, more int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.readers[generation] += more
+	if f.readers[generation] == 0 {
+		delete(f.readers, generation)
+	}
+}
+
+// sweep deletes the index records of obsolete projection generations and consumer groups. It waits until a savepoint
+// covers the event that made them obsolete, because they could otherwise be active again after a crash.
+func (f *Folds) sweep() error {
+	img, err := f.core.acquireImage()
+	if err != nil {
+		return nil // the machine is being closed
+	}
+	defer img.release()
+
+	// The order of these reads matters. A crash cannot undo events up to the position named certain, and the catalog is
+	// read after it, so a generation defined by then is in the catalog unless it is obsolete. A generation missing from
+	// the catalog was obsolete by position, which is read after the catalog.
+	_, applied := f.core.Applied()
+	_, durable := f.core.Durable()
+	certain := min(applied, durable)
+	inCatalog := make(map[uint64]bool)
+	for _, g := range f.core.Catalog().Generations() {
+		inCatalog[g.ID] = true
+		inCatalog[g.Origin()] = true
+	}
+
+	groups := f.core.Groups()
+	_, position := f.core.Applied()
+	isObsolete := func(id uint64) bool { return id <= certain && !inCatalog[id] && !groups.Has(id) }
+	f.forget(isObsolete)
+
+	// Keys begin with the ID of their generation or group, so reading one record per ID finds all IDs.
+	for next := uint64(0); ; {
+		pairs, _, _, err := img.index.Rows(nil, fold.Keys{Generation: next}.All(), 1, nil)
+		if err != nil || len(pairs) == 0 {
+			return err
+		}
+		id := fold.GenerationOf(pairs[0].Key)
+		next = id + 1
+		obsoleteSince, ok := f.gone[id]
+		switch {
+		case !isObsolete(id):
+			delete(f.gone, id)
+		case !ok:
+			f.gone[id] = position
+		case durable >= obsoleteSince && !f.read(id):
+			if err := img.index.DropRows(fold.Keys{Generation: id}.All()); err != nil {
+				return err
+			}
+			delete(f.gone, id)
+		}
+	}
+}
+
+// forget drops the in-memory bookkeeping of the generations for which ended returns true.
+func (f *Folds) forget(ended func(generation uint64) bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.progress, func(id, _ uint64) bool { return ended(id) })
+	maps.DeleteFunc(f.taken, func(id uint64, _ bool) bool { return ended(id) })
+	maps.DeleteFunc(f.erased, func(id, _ uint64) bool { return ended(id) && f.readers[id] == 0 })
+	maps.DeleteFunc(f.least, func(id, _ uint64) bool { return ended(id) })
+}
+
+// read reports whether a generation has readers.
+func (f *Folds) read(generation uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.readers[generation] > 0
+}
