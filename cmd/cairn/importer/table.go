@@ -37,19 +37,21 @@ type TableOptions struct {
 
 // parse validates the options and parses their string values.
 func (f *TableOptions) parse() (err error) {
-	from := stores[f.Store]
-	if from != nil { // Message DB stores times in UTC without an offset
-		f.Maps, f.ZoneName = from.withDefaults(f.Maps), cmp.Or(f.ZoneName, "UTC")
+	sourceStore := stores[f.Store]
+	if sourceStore != nil { // Message DB stores times in UTC without an offset
+		f.Maps = sourceStore.withDefaults(f.Maps)
+		f.ZoneName = cmp.Or(f.ZoneName, "UTC")
 	}
 	if f.IsDump() {
 		f.DecimalMark = cmp.Or(f.DecimalMark, ".")
 	}
 	f.Values.Points = len(f.Maps) == 0
+
 	hasColumnNames := f.Header == 1 && f.Columns == nil || f.Header == 0 && f.Columns != nil
 	switch {
 	case f.TenantPrefix && f.Store == "":
 		return usagef("--tenant-prefix requires --from; for other files, use --map 'stream={Tenant}.order-{Order No}'")
-	case from == nil && f.Store != "":
+	case sourceStore == nil && f.Store != "":
 		return usagef("--from must be message-db, marten, emmett or kurrentdb")
 	case !f.IsDump() && f.Format != "" && f.Format != "csv":
 		return usagef("--format must be csv, postgres or mysql")
@@ -68,6 +70,7 @@ func (f *TableOptions) parse() (err error) {
 	case f.DecimalMark != "":
 		f.Values.Decimal = f.DecimalMark[0]
 	}
+
 	if f.SeparatorName != "" {
 		if f.Separator, err = sheet.ParseSeparator(f.SeparatorName); err != nil {
 			return usagef("--separator: %s", err)
@@ -82,9 +85,11 @@ func (f *TableOptions) parse() (err error) {
 		if f.mapping, err = parseMapping(f.Maps, f.Type); err != nil {
 			return usagef("--map: %s", err)
 		}
-		f.mapping.values, f.mapping.store = f.Values, from
+		f.mapping.values = f.Values
+		f.mapping.store = sourceStore
 		f.mapping.tenantPrefix = f.TenantPrefix
-		f.Strict, f.Wanted = true, f.mapping.fields()
+		f.Strict = true
+		f.Wanted = f.mapping.fields()
 	}
 	return nil
 }
@@ -152,43 +157,48 @@ func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 	if err != nil {
 		return func() parsed { return ended(line, err) }
 	}
-	whole := false  // an integer written as 7.0 has been reported
-	nested := false // JSON in the "data" column has been reported
-	data := sheet.Find(t.Columns, "data")
+
+	warnedOfInteger := false // an integer written as 7.0 has been reported
+	warnedOfJSON := false    // JSON in the "data" column has been reported
+	dataColumn := sheet.Find(t.Columns, "data")
 	return func() parsed {
 		row, err := t.Next()
 		if err != nil {
 			return ended(row.Line, err)
 		}
-		p := parsed{line: row.Line, err: row.Err}
+
+		result := parsed{line: row.Line, err: row.Err}
 		for i := range row.Cells {
 			if err := textfile.CheckEncoding([]byte(row.Cells[i].Raw)); err != nil {
-				p.err = err
+				result.err = err
 			}
 		}
-		r := tableRow{t.Columns, row.Cells}
+
+		record := tableRow{t.Columns, row.Cells}
 		switch {
-		case p.err != nil:
+		case result.err != nil:
 		case f.mapping != nil:
-			p.row, p.unmapped = tableRow{t.RawColumns, row.Cells}.digest(), f.mapping.unmapped(r)
-			p.err = f.mapping.fill(&p, r)
-			if !whole && strings.HasSuffix(p.event.Stream, ".0") && f.Note != nil {
-				whole = true
-				f.Note(fmt.Sprintf("line %d: the stream is called %s: some tools export 7 as 7.0 if the column has empty cells. If so, export the column as integers", row.Line, p.event.Stream))
+			result.row = tableRow{t.RawColumns, row.Cells}.digest()
+			result.unmapped = f.mapping.unmapped(record)
+			result.err = f.mapping.fill(&result, record)
+			if !warnedOfInteger && strings.HasSuffix(result.event.Stream, ".0") && f.Note != nil {
+				warnedOfInteger = true
+				f.Note(fmt.Sprintf("line %d: the stream is called %s: some tools export 7 as 7.0 if the column has empty cells. If so, export the column as integers", row.Line, result.event.Stream))
 			}
 		default:
-			p.event, p.err = f.event(r)
+			result.event, result.err = f.event(record)
 		}
-		mayWarnOfJSON := p.err == nil && !nested && data >= 0
-		if mayWarnOfJSON && f.keepsDataAsText(row.Cells[data].Text) {
-			nested = true
+
+		mayWarnOfJSON := result.err == nil && !warnedOfJSON && dataColumn >= 0
+		if mayWarnOfJSON && f.keepsDataAsText(row.Cells[dataColumn].Text) {
+			warnedOfJSON = true
 			f.Note(fmt.Sprintf("warning: line %d: the column %s has JSON, which is imported as one string field. If it is the data of the events, as 'cairn sql' writes them, add %s",
-				row.Line, t.Columns[data], f.mapsForData(t.Columns)))
+				row.Line, t.Columns[dataColumn], f.mapsForData(t.Columns)))
 		}
-		if p.err == nil {
-			p.former = f.formerEvent(r, &p.event)
+		if result.err == nil {
+			result.former = f.formerEvent(record, &result.event)
 		}
-		return p
+		return result
 	}
 }
 
@@ -215,7 +225,7 @@ func (f *TableOptions) mapsForData(columns []string) string {
 }
 
 // formerEvent returns the event that release 0.4 produced from a row, or nil if that release read the row identically or rejected it.
-func (f *TableOptions) formerEvent(r tableRow, now *event.Event) *event.Event {
+func (f *TableOptions) formerEvent(r tableRow, current *event.Event) *event.Event {
 	if !slices.ContainsFunc(r.cells, func(c sheet.Cell) bool { return c.Former != "" }) {
 		return nil
 	}
@@ -223,6 +233,7 @@ func (f *TableOptions) formerEvent(r tableRow, now *event.Event) *event.Event {
 	for i, c := range r.cells {
 		r.cells[i].Text = cmp.Or(c.Former, c.Text)
 	}
+
 	build := f.event
 	if f.mapping != nil {
 		build = func(r tableRow) (event.Event, error) { return f.mapping.timeless(r) }
@@ -231,9 +242,10 @@ func (f *TableOptions) formerEvent(r tableRow, now *event.Event) *event.Event {
 	if err != nil {
 		return nil
 	}
+
 	// Release 0.4 gave both rows of a repeated daylight saving hour the same time, so an ID derived from it may belong to the other row.
 	hasOtherTime := slices.ContainsFunc(r.cells, func(c sheet.Cell) bool { return c.Former != "" && c.Former != c.Raw })
-	if hasOtherTime && (e.ID != now.ID || e.Stream != now.Stream) {
+	if hasOtherTime && (e.ID != current.ID || e.Stream != current.Stream) {
 		return nil
 	}
 	return &e
@@ -246,15 +258,19 @@ func (f *TableOptions) event(r tableRow) (event.Event, error) {
 	for i, name := range r.columns {
 		own := strings.ToLower(name)
 		isSetByFlag := own == "type" && f.Type != ""
-		if set := ownColumns[own]; set != nil && !isSetByFlag && sheet.Find(r.columns, own) == i {
-			text := r.cells[i].Raw
-			if r.cells[i].Former == text { // a text cell that release 0.4 formatted differently
-				text = r.cells[i].Text
-			}
-			set(&e, text)
-			data.cells[i] = sheet.Cell{}
+		setField := ownColumns[own]
+		if setField == nil || isSetByFlag || sheet.Find(r.columns, own) != i {
+			continue
 		}
+
+		text := r.cells[i].Raw
+		if r.cells[i].Former == text { // a text cell that release 0.4 formatted differently
+			text = r.cells[i].Text
+		}
+		setField(&e, text)
+		data.cells[i] = sheet.Cell{}
 	}
+
 	var err error
 	e.Data, err = data.all()
 	return e, err
