@@ -71,6 +71,7 @@ func findHeader(rows []sourceRow, o *Options) (int, error) {
 	case o.Header > 0:
 		return last, nil
 	}
+
 	if name := o.missing(rows[last].cells); name != "" {
 		firstWide := slices.IndexFunc(rows, func(r sourceRow) bool { return countFilled(r.cells) > 1 })
 		likelyHeader := rows[max(0, firstWide)]
@@ -79,8 +80,13 @@ func findHeader(rows []sourceRow, o *Options) (int, error) {
 	if last == 0 || o.names() {
 		return last, nil
 	}
+
+	// readTop stops at the first row with several values. The rows above it are a title if they are narrower, or if an
+	// empty row follows them.
 	first := slices.IndexFunc(rows, func(r sourceRow) bool { return countFilled(r.cells) > 0 })
-	if countFilled(rows[last].cells) < 2 || countFilled(rows[last-1].cells) > 0 && len(rows[first].cells) >= len(rows[last].cells) {
+	hasSeveralValues := countFilled(rows[last].cells) >= 2
+	continuesTable := countFilled(rows[last-1].cells) > 0 && len(rows[first].cells) >= len(rows[last].cells)
+	if !hasSeveralValues || continuesTable {
 		return max(0, first), nil
 	}
 	return last, nil
@@ -112,6 +118,7 @@ func (t *Table) checkHeader(first []string) error {
 	if isConfirmed || len(first) != len(t.Columns) || isCounted(t.Columns) {
 		return nil
 	}
+
 	const advice = "add a first line with the names of the columns. If this line has them, add --header %d"
 	var day, amount, word, doubtful string // header cells that are of the same kind as the cell below
 	differs := false
@@ -129,7 +136,8 @@ func (t *Table) checkHeader(first []string) error {
 			doubtful = cmp.Or(doubtful, name)
 		default:
 			doubtful = cmp.Or(doubtful, name)
-			if _, n := readNumber(name); cents.MatchString(n.digits) {
+			_, parts := readNumber(name)
+			if cents.MatchString(parts.digits) {
 				amount = cmp.Or(amount, name)
 			}
 		}
@@ -165,13 +173,15 @@ func (t *Table) repeatsHeader(cells []string) (bool, error) {
 	if slices.Equal(cells, t.RawColumns) || len(cells) > 1 && slices.EqualFunc(cells, t.RawColumns, isName) {
 		return true, nil
 	}
+
 	found := make(map[string]bool)
 	for _, cell := range cells {
 		if t.words[cell] {
 			found[cell] = true
 		}
 	}
-	if t.o.Last == 0 && len(found) > 1 && 2*len(found) > countFilled(t.RawColumns) {
+	hasMostNames := len(found) > 1 && 2*len(found) > countFilled(t.RawColumns)
+	if t.o.Last == 0 && hasMostNames {
 		return false, fmt.Errorf("it is a header whose columns or their order differ from line %d: import each table from a separate file. If it is a row, add --to-line with the last line of the table", t.Line)
 	}
 	return false, nil

@@ -31,25 +31,17 @@ func (f *fit) compare(g *fit) int {
 // the result is ambiguous.
 func separatorOf(r *bufio.Reader, o *Options) rune {
 	_, err := r.Peek(1)
-	for seen := -1; ; _, err = r.Peek(r.Buffered() + 1) {
+	for scoredBytes := -1; ; _, err = r.Peek(r.Buffered() + 1) {
 		text, _ := r.Peek(r.Buffered())
 		if err == nil { // ignore the last line, which may be incomplete
 			text = text[:bytes.LastIndexByte(text, '\n')+1]
 		}
-		if len(text) == seen && err == nil {
+		if len(text) == scoredBytes && err == nil {
 			continue
 		}
-		seen = len(text)
+		scoredBytes = len(text)
 
-		var best, runnerUp fit
-		for _, separator := range separators {
-			f := fitOf(text, separator, o)
-			if best.separator == 0 || f.compare(&best) > 0 {
-				best, runnerUp = f, best
-			} else if f.compare(&runnerUp) > 0 {
-				runnerUp = f
-			}
-		}
+		best, runnerUp := bestFits(text, o)
 		isSure := best.named > runnerUp.named || best.lines > 1 && best.agree > runnerUp.agree
 		if isSure || err != nil || bytes.Count(text, []byte{'\n'}) >= maxTitleLines {
 			return best.separator
@@ -57,11 +49,25 @@ func separatorOf(r *bufio.Reader, o *Options) rune {
 	}
 }
 
+// bestFits returns the scores of the two separators that fit text best.
+func bestFits(text []byte, o *Options) (best, runnerUp fit) {
+	for _, separator := range separators {
+		score := fitOf(text, separator, o)
+		if best.separator == 0 || score.compare(&best) > 0 {
+			runnerUp = best
+			best = score
+		} else if score.compare(&runnerUp) > 0 {
+			runnerUp = score
+		}
+	}
+	return best, runnerUp
+}
+
 // fitOf scores a candidate separator.
 func fitOf(text []byte, separator rune, o *Options) fit {
-	f := fit{separator: separator}
+	score := fit{separator: separator}
 	rows := csvRows{r: bufio.NewReader(bytes.NewReader(text)), separator: separator, plainQuotes: o.PlainQuotes}
-	var all [][]string
+	var filledRows [][]string
 	linesByCells := map[int]int{} // number of lines for each cell count
 	for {
 		r := rows.next()
@@ -72,30 +78,30 @@ func fitOf(text []byte, separator rune, o *Options) fit {
 			continue
 		}
 		if o.names() && o.missing(r.cells) == "" {
-			f.named = 1
+			score.named = 1
 		}
-		all = append(all, r.cells)
-		if n := len(r.cells); n > 1 {
-			linesByCells[n]++
-			if linesByCells[n] > f.lines || linesByCells[n] == f.lines && n > f.cells {
-				f.lines, f.cells = linesByCells[n], n
+		filledRows = append(filledRows, r.cells)
+		if width := len(r.cells); width > 1 {
+			linesByCells[width]++
+			if linesByCells[width] > score.lines || linesByCells[width] == score.lines && width > score.cells {
+				score.lines, score.cells = linesByCells[width], width
 			}
 		}
 	}
 
-	for _, cells := range all {
-		if len(cells) != f.cells {
-			f.agree = max(0, f.agree-1)
+	for _, cells := range filledRows {
+		if len(cells) != score.cells {
+			score.agree = max(0, score.agree-1)
 			continue
 		}
-		f.agree++
+		score.agree++
 		for _, cell := range cells {
-			if p, _ := readNumber(cell); p != (readings{}) {
-				f.values++
+			if IsNumber(cell) {
+				score.values++
 			}
 		}
 	}
-	return f
+	return score
 }
 
 // hasSeparator reports whether s contains any detectable separator.

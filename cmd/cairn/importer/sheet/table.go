@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -73,6 +72,10 @@ func widthError(cells, header, columns int) error {
 const unreadable = "\u2370"
 
 // Table reads the rows of a CSV file or worksheet.
+//
+// Files made for people contain more than data, so a Table skips titles, repeated headers and totals. They also do not
+// declare their formats: 01/02/2024 may be in January or February. At such a value, the Table buffers up to maxAhead
+// rows until a cell such as 31/01/2024 decides.
 type Table struct {
 	Columns    []string // names in the header
 	RawColumns []string // Columns before formula-escaping apostrophes were removed
@@ -159,12 +162,12 @@ func (t *Table) missing(name string) error {
 func Find(columns []string, name string) int {
 	name = oneLine(unguard(name))
 	inexact := -1
-	for i, s := range columns {
-		s = oneLine(unguard(s))
+	for i, column := range columns {
+		column = oneLine(unguard(column))
 		switch {
-		case s == name:
+		case column == name:
 			return i
-		case !strings.EqualFold(s, name):
+		case !strings.EqualFold(column, name):
 		case inexact >= 0:
 			inexact = len(columns) // several columns match
 		default:
@@ -247,22 +250,24 @@ func (t *Table) Next() (Row, error) {
 // fillDown fills the empty cells of the FillDown columns with the value above, even if that row had an error in another
 // cell. It returns an error if the value was unreadable. It must run after classify, so that a total row is classified
 // without inherited values.
+//
+// isRow is false for a line that may be a total or a note. Later rows must not inherit its values.
 func (t *Table) fillDown(r *sourceRow, isRow bool) (err error) {
 	for _, name := range t.o.FillDown {
 		i := Find(t.Columns, name)
 		t.sums.columns[i].filled = false
-		last := &t.above[i]
+		inherited := &t.above[i]
 		isUnreadable := len(r.cells) != len(t.Columns) || r.cells[i] == unreadable
 		switch {
 		case isUnreadable || r.cells[i] != "" && !isRow:
-			*last = above{lost: r.line}
+			*inherited = above{lost: r.line}
 		case r.cells[i] != "":
-			*last = above{cell: r.cells[i], code: r.codes[i]}
-		case last.lost > 0:
-			err = cmp.Or(err, fmt.Errorf("%s is empty here, and the value above it can't be read: correct line %d first", name, last.lost))
+			*inherited = above{cell: r.cells[i], code: r.codes[i]}
+		case inherited.lost > 0:
+			err = cmp.Or(err, fmt.Errorf("%s is empty here, and the value above it can't be read: correct line %d first", name, inherited.lost))
 		default:
-			r.cells[i] = last.cell
-			r.setCode(i, last.code)
+			r.cells[i] = inherited.cell
+			r.setCode(i, inherited.code)
 		}
 	}
 	return err
@@ -332,115 +337,6 @@ func (t *Table) each(cells []string, visit func(cell string, k kind) bool) {
 	}
 }
 
-// lostDigits matches what spreadsheets save instead of a long number or a date.
-var lostDigits = regexp.MustCompile(`^(?:###+|\d(?:[.,]\d+)?E\+\d\d)$`)
-
-func (t *Table) row(r sourceRow) Row {
-	row := Row{Line: r.line, Cells: make([]Cell, len(r.cells))}
-	for i, cell := range r.cells {
-		raw := cell
-		if t.typed {
-			raw = strings.Replace(cell, numericPoint, ".", 1)
-		}
-		oldRaw := ""
-		if i < len(r.oldRaw) {
-			oldRaw = strings.Replace(r.oldRaw[i], numericPoint, ".", 1)
-		}
-		row.Cells[i] = Cell{Raw: raw, OldRaw: oldRaw, Text: raw}
-		if t.kinds[i] == text && !t.lost && !t.o.IsDump() && lostDigits.MatchString(raw) {
-			t.lost = true
-			t.o.Note(fmt.Sprintf("line %d: %s is %s, which a spreadsheet saves for a number or date that does not fit in its column. Widen the column, or format it as a number or text, and save the file again",
-				r.line, t.Columns[i], raw))
-		}
-		var err error
-		switch {
-		case cell == "":
-			row.Cells[i].EmptyText = oldRaw == "" && t.isEmptyText(&r, i)
-		case t.kinds[i] == number:
-			row.Cells[i].Number = true
-			row.Cells[i].Text, err = t.numberText(&r, i)
-		case t.kinds[i] == date:
-			var d Date
-			d, err = t.o.Values.Date(t.Columns[i], raw, r.line)
-			row.Cells[i].Text = d.String()
-			if !d.former.IsZero() && !d.former.Equal(d.Time) {
-				d.Time = d.former
-				row.Cells[i].Former = d.String()
-			}
-		default:
-			shown := t.shown(&r, i, raw)
-			if shown != raw {
-				row.Cells[i].Text = shown
-				row.Cells[i].Former = raw
-			}
-		}
-		if err != nil && row.Err == nil {
-			row.Err = fmt.Errorf("%s: %w", t.Columns[i], err)
-		}
-	}
-	return row
-}
-
-// numberText returns a cell as a JSON number. It adds a note the first time that it guesses the decimal mark.
-func (t *Table) numberText(r *sourceRow, column int) (string, error) {
-	cell := r.cells[column]
-	if t.typed && r.codes[column] != "" && areDigits(cell) { // the leading zeros come from the cell format, not from the value
-		cell = cmp.Or(strings.TrimLeft(cell, "0"), "0")
-	}
-	value, err := t.o.Values.Number(t.Columns[column], cell, r.line)
-	if err != nil {
-		return value, err
-	}
-
-	candidates, _ := readNumber(cell)
-	isGuessed := !t.o.Values.numbers.known && candidates.isAmbiguous()
-	if isGuessed && !t.asked {
-		t.asked = true
-		t.o.Note(fmt.Sprintf("line %d: %s is read as %s, and no other cell shows whether it is %s: use --decimal to choose", r.line, cell, candidates[0], candidates[1]))
-	}
-	return value, nil
-}
-
-// isEmptyText reports whether an empty cell is an empty string rather than a missing value. Databases write an empty
-// string as "" and NULL as nothing. Other tools quote every cell, so only a column that has both styles gets a note.
-func (t *Table) isEmptyText(r *sourceRow, column int) bool {
-	if t.kinds[column] != text {
-		return false
-	}
-	quoted := column < len(r.quoted) && r.quoted[column]
-	seen := &t.empties[column]
-	if t.o.QuotedEmpty {
-		return quoted
-	}
-	seen.bare = seen.bare || !quoted
-	seen.quoted = seen.quoted || quoted
-	if seen.bare && seen.quoted && !t.mixed {
-		t.mixed = true
-		t.o.Note(fmt.Sprintf(`line %d: %s has empty cells with and without quotation marks, and both are left out. If "" is an empty text, add --quoted-empty`, r.line, t.Columns[column]))
-	}
-	return false
-}
-
-// shown returns a cell's text as a spreadsheet would display it.
-func (t *Table) shown(r *sourceRow, column int, raw string) string {
-	if t.typed || t.o.IsDump() {
-		return cmp.Or(r.codes[column], raw)
-	}
-	if text, ok := textOfFormula(raw); ok {
-		return text
-	}
-	if t.o.KeepApostrophes {
-		return raw
-	}
-	shown := unguard(raw)
-	if shown != raw && !t.unguarded {
-		t.unguarded = true
-		t.o.Note(fmt.Sprintf("line %d: %s has an apostrophe that escapes a formula. Such apostrophes are removed unless you add --keep-apostrophes",
-			r.line, t.Columns[column]))
-	}
-	return shown
-}
-
 // tableOf finds the header and returns the table. If isText is set (CSV), each row must have a cell for every column.
 // Workbooks omit trailing empty cells.
 func tableOf(read source, o Options, isText bool) (*Table, error) {
@@ -459,12 +355,14 @@ func tableOf(read source, o Options, isText bool) (*Table, error) {
 	if o.Header == 0 && !o.names() && slices.ContainsFunc(rows[:headerIndex], isTitle) {
 		o.Note(fmt.Sprintf("line %d is treated as the header, and the lines above it as a title: --header selects another line", headerLine))
 	}
+
 	minCells := len(cut(header, 0))
 	if !isText {
 		header = header[:minCells]
 		minCells = 0
 	}
-	return newTable(header, headerLine, func() (r sourceRow) {
+
+	readDataRow := func() (r sourceRow) {
 		for {
 			if len(ahead) > 0 {
 				r, ahead = ahead[0], ahead[1:]
@@ -475,6 +373,7 @@ func tableOf(read source, o Options, isText bool) (*Table, error) {
 				break
 			}
 		}
+
 		r.cells = cut(r.cells, len(header)) // some programs end each row with a separator
 		n := len(r.cells)
 		switch {
@@ -485,7 +384,8 @@ func tableOf(read source, o Options, isText bool) (*Table, error) {
 			r.cells = append(r.cells, make([]string, len(header)-n)...)
 		}
 		return r
-	}, o)
+	}
+	return newTable(header, headerLine, readDataRow, o)
 }
 
 // cut removes trailing empty cells, keeping at least n cells.

@@ -9,6 +9,14 @@ import (
 )
 
 // sums keeps running column sums, to distinguish total rows from data rows.
+//
+// Importing a total as an event would count its amounts twice, but a label such as "Total" may also be a customer's
+// name. A row is therefore skipped only if its amount adds up, too:
+//
+//	Anna        10
+//	Anna         5
+//	Anna Total  15   skipped: the sum of the rows above
+//	Total       99   an error: it has the label, but not the sum
 type sums struct {
 	rows    int
 	fewest  int // smallest number of non-empty cells in any row
@@ -16,38 +24,40 @@ type sums struct {
 }
 
 // columnSum is a column's running sum under each decimal mark. A non-numeric cell invalidates it.
+// Each pair is indexed like marks.
 type columnSum struct {
-	filled bool   // every row so far has a value in this column
-	last   string // the last cell that is not empty
-	ended  [2]bool
+	filled bool       // every row so far has a value in this column
+	last   string     // the last cell that is not empty
+	ended  [2]bool    // the sum is invalid
 	sum    [2]int64   // in units of 0.000001
 	groups [][2]int64 // running sum at each subtotal; a subtotal of several groups replaces their entries
 }
 
+// maxGroups is the number of subtotals that a column remembers.
 const maxGroups = 1000
 
 func (s *sums) add(cells []string) {
 	for i, cell := range cells {
-		c := &s.columns[i]
+		column := &s.columns[i]
 		if cell == "" {
-			c.filled = false
+			column.filled = false
 			continue
 		}
 		if s.rows == 0 {
-			c.filled = true
+			column.filled = true
 		}
-		c.last = cell
-		if c.ended[0] && c.ended[1] {
+		column.last = cell
+		if column.ended[0] && column.ended[1] {
 			continue
 		}
 		amounts, ok := micros(cell)
 		for way := range marks {
-			sum := c.sum[way] + amounts[way]
+			sum := column.sum[way] + amounts[way]
 			mayOverflow := sum > math.MaxInt64/2 || sum < math.MinInt64/2
 			if !ok[way] || mayOverflow {
-				c.ended[way] = true
+				column.ended[way] = true
 			}
-			c.sum[way] = sum
+			column.sum[way] = sum
 		}
 	}
 
@@ -60,22 +70,24 @@ func (s *sums) add(cells []string) {
 
 // micros returns a number in units of 0.000001, for each decimal mark.
 func micros(cell string) (amounts [2]int64, ok [2]bool) {
-	p, _ := readNumber(cell)
-	for way, text := range p {
+	const maxWholeLen, decimals = 13, 6 // together, the 19 digits of an int64
+	candidates, _ := readNumber(cell)
+	for way, text := range candidates {
 		whole, fraction, _ := strings.Cut(text, ".")
-		if text == "" || len(fraction) > 6 || len(whole) > 13 {
+		if text == "" || len(fraction) > decimals || len(whole) > maxWholeLen {
 			continue
 		}
-		n, err := strconv.ParseInt(whole+(fraction + "000000")[:6], 10, 64)
+		padded := (fraction + "000000")[:decimals]
+		n, err := strconv.ParseInt(whole+padded, 10, 64)
 		amounts[way] = n
 		ok[way] = err == nil
 	}
 	return amounts, ok
 }
 
-// classify detects totals and footnotes. If cells are certainly not data, left is the reason for skipping them. If they
-// are probably not data, it returns an error.
-func (s *sums) classify(cells []string, strict bool) (left string, err error) {
+// classify detects totals and footnotes. If cells are certainly not data, it returns the reason for skipping them. If
+// they are probably not data, it returns an error.
+func (s *sums) classify(cells []string, strict bool) (skipReason string, err error) {
 	if s.rows == 0 {
 		return "", nil
 	}
@@ -111,7 +123,7 @@ func (s *sums) numbered(cells []string) bool {
 
 // named reports whether cells contain a label for a total, and whether they contain other text. A subtotal may repeat
 // values from its group's rows.
-func (s *sums) named(cells []string) (named, texts bool) {
+func (s *sums) named(cells []string) (hasLabel, hasOtherText bool) {
 	hasGroupLabel := false
 	repeated := false
 	for i, cell := range cells {
@@ -122,24 +134,24 @@ func (s *sums) named(cells []string) (named, texts bool) {
 		if len(cells) == len(s.columns) {
 			last = s.columns[i].last
 		}
-		p, _ := readNumber(cell)
 		switch {
-		case p != (readings{}):
+		case IsNumber(cell): // neither a label nor text
 		case isTotalOf(last, cell):
 			hasGroupLabel = true
 		case isTotal(cell):
-			named = true
+			hasLabel = true
 		case cell == last:
 			repeated = true
 		default:
 			return false, true
 		}
 	}
-	return named || hasGroupLabel, repeated && !hasGroupLabel
+	return hasLabel || hasGroupLabel, repeated && !hasGroupLabel
 }
 
 // adds reports whether some cell equals the sum of its column or, if groups is set, of the rows since an earlier
 // subtotal. In a short row, a cell may belong to any column.
+// A match is recorded as a subtotal.
 func (s *sums) adds(cells []string, groups bool) bool {
 	for i, cell := range cells {
 		if cell == "" {
@@ -156,9 +168,9 @@ func (s *sums) adds(cells []string, groups bool) bool {
 				if !ok[way] || c.ended[way] || amounts[way] == 0 {
 					continue
 				}
-				from := c.begin(way, amounts[way])
-				if from == 0 || from > 0 && groups {
-					s.endGroup(from)
+				firstGroup := c.begin(way, amounts[way])
+				if firstGroup == 0 || firstGroup > 0 && groups {
+					s.endGroup(firstGroup)
 					return true
 				}
 			}

@@ -42,18 +42,19 @@ func isTotal(cell string) bool {
 	if totalWords[strings.ToLower(text)] {
 		return true
 	}
-	at := strings.LastIndexByte(text, ' ')
-	if at < 0 {
+	lastSpace := strings.LastIndexByte(text, ' ')
+	if lastSpace < 0 {
 		return false
 	}
-	last := strings.Trim(text[at:], " ()")
-	isYear := len(last) == 4 && areDigits(last)
-	return (isCurrency(last) || isYear) && totalWords[strings.ToLower(strings.TrimRight(text[:at], ": "))]
+	lastWord := strings.Trim(text[lastSpace:], " ()")
+	isYear := len(lastWord) == 4 && areDigits(lastWord)
+	return (isCurrency(lastWord) || isYear) && totalWords[strings.ToLower(strings.TrimRight(text[:lastSpace], ": "))]
 }
 
 // isTotalOf reports whether a cell names the total of a group: "Anna Total" or "Total Anna" below rows with Anna.
 func isTotalOf(group, cell string) bool {
-	text, group := strings.ToLower(oneLine(cell)), strings.ToLower(oneLine(group))
+	text := strings.ToLower(oneLine(cell))
+	group = strings.ToLower(oneLine(group))
 	if group == "" {
 		return false
 	}

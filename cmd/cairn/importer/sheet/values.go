@@ -38,7 +38,7 @@ func (v *Values) note(line int, text string) {
 // convention records which of two formats a file uses for numbers or dates. The first unambiguous cell decides.
 type convention struct {
 	known bool
-	way   int
+	way   int    // index of the format in readings
 	by    string // the cell that determined the format; empty if a flag did
 	line  int
 }
@@ -50,16 +50,18 @@ type unit struct {
 }
 
 // readings holds a cell's value under each of the two candidate formats, or "" where it is invalid.
+// The formats are those of marks for a number, and those of orders for a date. For example, "1,234" has the readings
+// {"1234", "1.234"}, and "1,5" has {"", "1.5"}.
 type readings [2]string
 
 func (p readings) isAmbiguous() bool { return p[0] != "" && p[1] != "" && p[0] != p[1] }
 
 // learn fixes the format if it is still unknown and the cell is valid under only one.
-func (c *convention) learn(p readings, cell string, line int) {
-	hasOneReading := (p[0] == "") != (p[1] == "")
+func (c *convention) learn(candidates readings, cell string, line int) {
+	hasOneReading := (candidates[0] == "") != (candidates[1] == "")
 	if !c.known && hasOneReading {
 		*c = convention{known: true, by: cell, line: line}
-		if p[0] == "" {
+		if candidates[0] == "" {
 			c.way = 1
 		}
 	}
@@ -67,18 +69,19 @@ func (c *convention) learn(p readings, cell string, line int) {
 
 // choose returns a cell's value under the file's format. For error messages, what names the expected type, and flag
 // names the option that sets the format.
-func (c *convention) choose(p readings, cell, what, flag string) (string, error) {
+func (c *convention) choose(candidates readings, cell, what, flag string) (string, error) {
+	const placeholderLimit = 20 // a text of this many bytes is not taken for a placeholder such as "n/a"
 	switch {
-	case p[0] == p[1] && p[0] != "":
-		return p[0], nil
-	case p[0] == p[1] && !strings.ContainsFunc(cell, unicode.IsDigit) && len(cell) < 20:
+	case candidates[0] == candidates[1] && candidates[0] != "":
+		return candidates[0], nil
+	case candidates[0] == candidates[1] && !strings.ContainsFunc(cell, unicode.IsDigit) && len(cell) < placeholderLimit:
 		return "", fmt.Errorf("%q is not a %s: if it marks a missing value, add --empty '%s'", cell, what, cell)
-	case p[0] == p[1]:
+	case candidates[0] == candidates[1]:
 		return "", fmt.Errorf("%q is not a %s", cell, what)
 	case !c.known:
-		return "", fmt.Errorf("%q can mean %s or %s, and no other cell shows which: add %s", cell, p[0], p[1], flag)
-	case p[c.way] != "":
-		return p[c.way], nil
+		return "", fmt.Errorf("%q can mean %s or %s, and no other cell shows which: add %s", cell, candidates[0], candidates[1], flag)
+	case candidates[c.way] != "":
+		return candidates[c.way], nil
 	case c.by == "":
 		return "", fmt.Errorf("%q is not a %s according to %s", cell, what, flag)
 	}
@@ -105,22 +108,23 @@ func (v *Values) Begin() {
 	v.units = make(map[string]unit)
 }
 
-func readNumber(cell string) (p readings, n numeral) {
+// readNumber parses a cell with both decimal marks.
+func readNumber(cell string) (candidates readings, parts numeral) {
 	if whole, fraction, typed := strings.Cut(cell, numericPoint); typed {
-		return readings{whole + "." + fraction, whole + "." + fraction}, n
+		return readings{whole + "." + fraction, whole + "." + fraction}, parts
 	}
 	cell, _ = textOfFormula(cell)
-	n, ok := parseNumeral(unguard(cell))
+	parts, ok := parseNumeral(unguard(cell))
 	if ok {
-		p = readings{n.in(marks[0]), n.in(marks[1])}
+		candidates = readings{parts.in(marks[0]), parts.in(marks[1])}
 	}
-	return p, n
+	return candidates, parts
 }
 
 // IsNumber reports whether a cell is a number, with any decimal mark.
 func IsNumber(cell string) bool {
-	p, _ := readNumber(cell)
-	return p != readings{}
+	candidates, _ := readNumber(cell)
+	return candidates != readings{}
 }
 
 // shortYear matches a date with a year that yearOf refuses.
@@ -130,13 +134,13 @@ var shortYear = regexp.MustCompile(`^\d\d?[-./ ]\w{1,9}[-./ ](?:[3-5]\d|6[0-8])\
 var orders = [2]string{"dmy", "mdy"}
 
 // readDate parses a cell in both detectable date orders, or only in the given order if it is set.
-func readDate(cell, given string) (p readings) {
+func readDate(cell, given string) (candidates readings) {
 	for way, order := range orders {
 		if d, ok := parseDate(cell, cmp.Or(given, order), given != ""); ok {
-			p[way] = d.String()
+			candidates[way] = d.String()
 		}
 	}
-	return p
+	return candidates
 }
 
 // Plain returns the canonical form of a number or date, such as -700 for -700,00. It returns other text and ambiguous
@@ -145,15 +149,15 @@ func Plain(cell string) (plain string, isDate bool) {
 	if !strings.ContainsAny(cell, "0123456789") {
 		return cell, false
 	}
-	if candidates, n := readNumber(cell); candidates != (readings{}) {
+	if candidates, parts := readNumber(cell); candidates != (readings{}) {
 		if candidates.isAmbiguous() {
 			return cell, false
 		}
 		plain = cmp.Or(candidates[0], candidates[1])
-		if strings.Contains(plain, ".") && n.exponent == "" {
+		if strings.Contains(plain, ".") && parts.exponent == "" {
 			plain = strings.TrimSuffix(strings.TrimRight(plain, "0"), ".")
 		}
-		return plain + n.unit, false
+		return plain + parts.unit, false
 	}
 	candidates := readDate(cell, "")
 	if candidates.isAmbiguous() {
@@ -173,13 +177,13 @@ func (v *Values) readings(cell string, k kind) (readings, *convention) {
 
 // Number returns a cell of a column as a JSON number.
 func (v *Values) Number(column, cell string, line int) (string, error) {
-	candidates, n := readNumber(cell)
+	candidates, parts := readNumber(cell)
 	v.numbers.learn(candidates, cell, line)
-	if n.unit != "" && candidates != (readings{}) {
+	if parts.unit != "" && candidates != (readings{}) {
 		first, found := v.units[column]
 		if !found {
-			v.units[column] = unit{n.unit, line}
-		} else if first.name != n.unit {
+			v.units[column] = unit{parts.unit, line}
+		} else if first.name != parts.unit {
 			return "", fmt.Errorf("%q is not in %s, like line %d", cell, first.name, first.line)
 		}
 	}

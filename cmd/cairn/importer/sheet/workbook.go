@@ -18,6 +18,14 @@ import (
 
 // workbook is an open .xlsx file (ECMA-376). Parts are located through relationships, not file names. Elements are matched by local name,
 // because Strict Open XML uses different namespaces.
+//
+// The file is a ZIP archive of XML documents, which are called parts. The usual layout is:
+//
+//	xl/workbook.xml             the list of sheets
+//	xl/_rels/workbook.xml.rels  the relationships, which point to the parts below
+//	xl/worksheets/sheet1.xml    the cells of one sheet
+//	xl/sharedStrings.xml        strings, which cells refer to by index
+//	xl/styles.xml               number formats, which tell dates from other numbers
 type workbook struct {
 	files         *zip.Reader
 	main          string    // the part that lists the sheets
@@ -222,10 +230,13 @@ func numberFormat(id int, customCodes map[int]string) format {
 		f.clock = !f.hours && timeAlone.MatchString(shown)
 	} else { // the standard assigns the IDs of built-in formats
 		isEastAsianDate := id >= 27 && id <= 36 || id >= 50 && id <= 58
-		f.percent = id == 9 || id == 10
-		f.hours = id == 46
-		f.date = id >= 14 && id <= 22 || id >= 45 && id <= 47 || isEastAsianDate
-		f.clock = id >= 18 && id <= 21 || id == 32 || id == 33 || id == 45 || id == 47
+		f.percent = id == 9 || id == 10 // 0% and 0.00%
+		f.hours = id == 46              // [h]:mm:ss
+		isDateOrTime := id >= 14 && id <= 22
+		isMinutesAndSeconds := id == 45 || id == 47
+		isTimeOfDay := id >= 18 && id <= 21 || id == 32 || id == 33
+		f.date = isDateOrTime || isMinutesAndSeconds || f.hours || isEastAsianDate
+		f.clock = isTimeOfDay || isMinutesAndSeconds
 	}
 
 	if zeros.MatchString(shown) {
@@ -282,12 +293,17 @@ func unescape(s string) string {
 	if !strings.Contains(s, "_x") && !strings.Contains(s, "\r") {
 		return s
 	}
-	return lineEnds.Replace(escapes.ReplaceAllStringFunc(s, func(run string) string {
-		var units []uint16
-		for ; run != ""; run = run[len("_x000D_"):] {
-			n, _ := strconv.ParseUint(run[2:6], 16, 16) // the regexp guarantees four hex digits
-			units = append(units, uint16(n))
-		}
-		return string(utf16.Decode(units))
-	}))
+	decoded := escapes.ReplaceAllStringFunc(s, decodeEscapes)
+	return lineEnds.Replace(decoded)
+}
+
+// decodeEscapes decodes adjacent escapes together, because two of them may form a UTF-16 surrogate pair.
+func decodeEscapes(run string) string {
+	var units []uint16
+	for ; run != ""; run = run[len("_x000D_"):] {
+		digits := run[len("_x"):len("_x000D")]
+		n, _ := strconv.ParseUint(digits, 16, 16) // the regexp guarantees four hex digits
+		units = append(units, uint16(n))
+	}
+	return string(utf16.Decode(units))
 }

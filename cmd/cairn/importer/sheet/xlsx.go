@@ -23,18 +23,18 @@ func IsXLSX(r io.ReaderAt, size int64) bool {
 // rows. The caller must close the returned Closer.
 func OpenXLSX(r io.ReaderAt, size int64, name string, o Options) (*Table, io.Closer, error) {
 	o.setDefaults()
-	b, err := openWorkbook(r, size)
+	book, err := openWorkbook(r, size)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	sheets, err := b.read(name)
+	sheets, err := book.read(name)
 	if err != nil {
 		return nil, nil, err
 	}
-	b.old = b.old && !o.StoredResults
+	book.old = book.old && !o.StoredResults
 	if len(sheets) == 1 {
-		return b.table(sheets[0], o)
+		return book.table(sheets[0], o)
 	}
 
 	var table *Table
@@ -42,13 +42,13 @@ func OpenXLSX(r io.ReaderAt, size int64, name string, o Options) (*Table, io.Clo
 	var names []string
 	for _, s := range sheets {
 		names = append(names, strconv.Quote(s.name))
-		t, p, err := b.table(s, o)
+		candidate, candidatePart, err := book.table(s, o)
 		switch {
-		case err != nil:
+		case err != nil: // such as a sheet without the required columns
 		case table == nil && o.names():
-			table, part = t, p
+			table, part = candidate, candidatePart
 		default:
-			_ = p.Close() // it was only read
+			_ = candidatePart.Close() // it was only read
 			if part != nil {
 				_ = part.Close()
 			}
@@ -68,7 +68,7 @@ func (b *workbook) table(s sheetPart, o Options) (*Table, io.Closer, error) {
 		return nil, nil, err
 	}
 	var layout layout
-	t, err := tableOf(b.rows(f, &layout), o, false)
+	t, err := tableOf(b.rows(f, &layout), o, false /* isText */)
 	if err != nil {
 		return nil, nil, errors.Join(err, f.Close())
 	}
@@ -84,7 +84,7 @@ func (b *workbook) table(s sheetPart, o Options) (*Table, io.Closer, error) {
 type xlsxCell struct {
 	Place   string    `xml:"r,attr"` // such as B7
 	Style   int       `xml:"s,attr"`
-	Type    string    `xml:"t,attr"`
+	Type    string    `xml:"t,attr"` // such as s (shared string), b (boolean), d (date), or n or nothing (number)
 	Formula *struct{} `xml:"f"`
 	Value   *string   `xml:"v"`
 	Text    richText  `xml:"is"`
@@ -107,6 +107,7 @@ func (b *workbook) rows(f io.Reader, layout *layout) source {
 			if !ok || begin.Name.Local != "row" {
 				continue
 			}
+
 			line++
 			if n, err := strconv.Atoi(attribute(begin, "r")); err == nil {
 				line = n
@@ -117,12 +118,14 @@ func (b *workbook) rows(f io.Reader, layout *layout) source {
 			if err := dec.DecodeElement(&row, &begin); err != nil {
 				return sourceRow{line: line, err: err}
 			}
+
 			for _, c := range row.Cells {
 				isNumber := c.Value != nil && (c.Type == "" || c.Type == "n")
 				if layout.percent == "" && isNumber && b.formatOf(c.Style).percent {
 					layout.percent = c.Place
 				}
 			}
+
 			r := b.row(row.Cells, line, layout)
 			if countFilled(r.cells) > 0 || r.err != nil {
 				if isTrue(attribute(begin, "hidden")) {
@@ -143,31 +146,38 @@ func attribute(e xml.StartElement, name string) string {
 	return ""
 }
 
-func (b *workbook) row(list []xlsxCell, line int, layout *layout) sourceRow {
+// maxSheetColumns is the number of columns in a worksheet, A to XFD.
+const maxSheetColumns = 1 << 14
+
+// row converts the cell elements of one row to texts, each at the index of its column.
+func (b *workbook) row(cells []xlsxCell, line int, layout *layout) sourceRow {
 	r := sourceRow{line: line}
-	for i := range list {
-		c := &list[i]
-		text, oldText, err := b.text(c)
+	for i := range cells {
+		cell := &cells[i]
+		text, oldText, err := b.text(cell)
 		if err != nil {
 			text, oldText = unreadable, unreadable
-			r.err = cmp.Or(r.err, error(&rowError{fmt.Errorf("cell %s %w", c.Place, err)}))
+			r.err = cmp.Or(r.err, error(&rowError{fmt.Errorf("cell %s %w", cell.Place, err)}))
 		}
-		column := columnOf(c.Place, len(r.cells))
-		if column < len(r.cells) || column >= 1<<14 {
-			return sourceRow{line: line, err: fmt.Errorf("cell %s is at the wrong place", c.Place)}
+
+		column := columnOf(cell.Place, len(r.cells))
+		if column < len(r.cells) || column >= maxSheetColumns {
+			return sourceRow{line: line, err: fmt.Errorf("cell %s is at the wrong place", cell.Place)}
 		}
 		r.cells = append(r.cells, make([]string, column-len(r.cells))...) // workbooks omit empty cells
 		r.cells = append(r.cells, strings.TrimSpace(text))
-		if c.Type == "" || c.Type == "n" {
-			r.setCode(column, b.code(text, c.Style))
+
+		if cell.Type == "" || cell.Type == "n" {
+			r.setCode(column, b.code(text, cell.Style))
 		}
-		clock, hidesDays := b.clock(c, text)
+		clock, hidesDays := b.clock(cell, text)
 		if clock != "" {
 			r.setCode(column, clock)
 			if hidesDays && layout.days == 0 {
 				layout.days = line
 			}
 		}
+
 		oldText = strings.TrimSpace(oldText)
 		if oldText != r.cells[column] {
 			r.oldRaw = append(r.oldRaw, make([]string, column+1-len(r.oldRaw))...)
@@ -181,7 +191,7 @@ func (b *workbook) row(list []xlsxCell, line int, layout *layout) sourceRow {
 func columnOf(place string, next int) int {
 	n := 0
 	for _, c := range place {
-		if c < 'A' || c > 'Z' || n > 1<<14 {
+		if c < 'A' || c > 'Z' || n > maxSheetColumns {
 			break
 		}
 		n = n*26 + int(c-'A') + 1
@@ -198,9 +208,9 @@ var errNoResult = errors.New("has a formula without its result: open the file in
 // errOldResult indicates that the file requests recalculation on load, so its cached results may be 0 or stale.
 var errOldResult = fmt.Errorf("%w. If the program that wrote the file did calculate it, add --stored-results", errNoResult)
 
-// text returns a cell as CSV text, with numericPoint in numbers and year-first dates. was is the text that earlier releases read, which
-// identifies previously imported rows.
-func (b *workbook) text(c *xlsxCell) (text, was string, err error) {
+// text returns a cell as CSV text, with numericPoint in numbers and year-first dates. oldText is the text that earlier releases read,
+// which identifies previously imported rows.
+func (b *workbook) text(c *xlsxCell) (text, oldText string, err error) {
 	if c.Type == "inlineStr" {
 		text = c.Text.String()
 		return unescape(text), text, nil
@@ -289,30 +299,31 @@ func (b *workbook) number(value string, style int) (text, oldText string, err er
 	if err != nil {
 		return "", "", fmt.Errorf("has %q, which is not a number", value)
 	}
-	f := b.formatOf(style)
+	cellFormat := b.formatOf(style)
 	// Spreadsheets keep 15 significant digits. Further digits are floating-point noise.
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(n, 'g', maxDigits, 64), 64)
 	plain := strconv.FormatFloat(rounded, 'f', -1, 64)
 	typed := strings.Replace(plain, ".", numericPoint, 1)
 	text = typed
 	switch {
-	case f.hours:
+	case cellFormat.hours:
 		text = duration(n)
-	case f.date:
+	case cellFormat.date:
 		text = b.date(n)
-	case f.digits > len(plain) && n >= 0 && rounded == math.Trunc(rounded):
-		text = strings.Repeat("0", f.digits-len(plain)) + plain
+	case cellFormat.digits > len(plain) && n >= 0 && rounded == math.Trunc(rounded):
+		text = strings.Repeat("0", cellFormat.digits-len(plain)) + plain
 	case len(value) > maxDigits && areDigits(value) && strings.Trim(value[maxDigits:], "0") != "": // too precise for a spreadsheet
 		return value, typed, nil
 	case rounded >= 1e15 && rounded == math.Trunc(rounded): // digits may be lost, so use scientific notation
-		return strings.Replace(strconv.FormatFloat(rounded, 'E', -1, 64), ".", numericPoint, 1), typed, nil
+		scientific := strconv.FormatFloat(rounded, 'E', -1, 64)
+		return strings.Replace(scientific, ".", numericPoint, 1), typed, nil
 	}
 
 	isUpToLeapDay := n > 0 && n < leapDay+1
 	switch {
 	case b.stylesIgnored:
 		return text, typed, nil
-	case f.date && !f.hours && isUpToLeapDay:
+	case cellFormat.date && !cellFormat.hours && isUpToLeapDay:
 		return text, b.dateOf(n), nil
 	}
 	return text, text, nil
