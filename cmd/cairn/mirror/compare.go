@@ -16,6 +16,10 @@ import (
 
 // compare loads all rows into the staging table and applies the differences. It returns descriptions of the values that the table
 // lost.
+//
+// The node asks for this full comparison when it cannot list the changes since the table's checkpoint; see reasons. If the rows
+// need other columns, compare returns a *rewriteError, and the mirror alters the table and starts again. A row is stopped if the
+// projection failed on one of its events.
 func (m *Mirror) compare(ctx context.Context, t *table, changes *client.RowChanges, tries *tries) (lost []string, err error) {
 	begun := time.Now()
 	var total, stopped int
@@ -96,18 +100,19 @@ func (m *Mirror) compare(ctx context.Context, t *table, changes *client.RowChang
 	if stopped > 0 {
 		summary = fmt.Sprintf("%d rows, %d of them stopped,", total, stopped)
 	}
-	m.Logf("table %s has %s as of position %d, after %s (%s)", t.name, summary, changes.Checkpoint.Position, time.Since(begun).Round(time.Millisecond), reasons[changes.Compare])
+	elapsed := time.Since(begun).Round(time.Millisecond)
+	m.Logf("table %s has %s as of position %d, after %s (%s)", t.name, summary, changes.Checkpoint.Position, elapsed, reasons[changes.Compare])
 	return lost, nil
 }
 
 // keepStoppedThrough returns the position of the table's current values. A row that a new definition or schema stops before that
 // position keeps them. The result is 0 if the table may contain data that has since been erased.
 func (m *Mirror) keepStoppedThrough(ctx context.Context, t *table, changes *client.RowChanges) (uint64, error) {
-	at := t.at
+	checkpoint := t.at
 	reason := changes.Compare
-	if at == (client.Checkpoint{}) && t.before != at {
-		at = t.before
-		since, err := m.Client.RowChanges(ctx, m.Projection, client.RowChangesOptions{After: at, Limit: 1})
+	if checkpoint == (client.Checkpoint{}) && t.before != checkpoint {
+		checkpoint = t.before
+		since, err := m.Client.RowChanges(ctx, m.Projection, client.RowChangesOptions{After: checkpoint, Limit: 1})
 		if err != nil {
 			return 0, err
 		}
@@ -124,7 +129,7 @@ func (m *Mirror) keepStoppedThrough(ctx context.Context, t *table, changes *clie
 	if cluster.ClusterVersion < event.ClusterVersionRedelivered { // older clusters may report an erasure as "definition"
 		return 0, nil
 	}
-	return at.Position, nil
+	return checkpoint.Position, nil
 }
 
 // each calls visit with batches of all rows at a checkpoint.
@@ -162,8 +167,11 @@ func MissingRows(gone client.DeletedRows) string {
 
 // reasons explain why a table needed a full comparison.
 var reasons = map[string]string{
-	"beginning": "it was new, or its columns changed", "definition": "the projection's definition changed", "erasure": "data was erased",
-	"history": "the cluster has another log", "absence": "much has happened since",
+	"beginning":  "it was new, or its columns changed",
+	"definition": "the projection's definition changed",
+	"erasure":    "data was erased",
+	"history":    "the cluster has another log",
+	"absence":    "much has happened since",
 }
 
 // batches groups rows into batches of up to size, or fewer if they are large. It reads the next batch while the caller processes
@@ -179,6 +187,7 @@ func batches(rows iter.Seq2[client.Row, error], size int) iter.Seq2[[]client.Row
 		var reading sync.WaitGroup
 		defer reading.Wait()
 		defer close(stopped)
+
 		reading.Go(func() {
 			defer close(reads)
 			send := func(r read) bool {
@@ -189,6 +198,7 @@ func batches(rows iter.Seq2[client.Row, error], size int) iter.Seq2[[]client.Row
 					return false
 				}
 			}
+
 			var batch []client.Row
 			bytes := 0
 			for row, err := range rows {
@@ -208,6 +218,7 @@ func batches(rows iter.Seq2[client.Row, error], size int) iter.Seq2[[]client.Row
 			}
 			send(read{rows: batch})
 		})
+
 		for r := range reads {
 			if !yield(r.rows, r.err) {
 				return

@@ -44,21 +44,21 @@ type example struct {
 func usesOf(rows []row) map[string]*use {
 	uses := make(map[string]*use)
 	for i := range rows {
-		for name, v := range rows[i].members {
-			u := uses[name]
-			if u == nil {
-				u = &use{}
-				uses[name] = u
+		for name, value := range rows[i].members {
+			usage := uses[name]
+			if usage == nil {
+				usage = &use{}
+				uses[name] = usage
 			}
-			wider := u.kind.with(kindOf(v))
-			if wider != u.kind {
-				u.kind = wider
-				u.row = rows[i].key
-				u.value = v
+			wider := usage.kind.with(kindOf(value))
+			if wider != usage.kind {
+				usage.kind = wider
+				usage.row = rows[i].key
+				usage.value = value
 			}
-			class := classOf(v)
-			if class != null && !slices.ContainsFunc(u.classes, func(e example) bool { return e.class == class }) {
-				u.classes = append(u.classes, example{class, rows[i].key, v})
+			class := classOf(value)
+			if class != null && !slices.ContainsFunc(usage.classes, func(e example) bool { return e.class == class }) {
+				usage.classes = append(usage.classes, example{class, rows[i].key, value})
 			}
 		}
 	}
@@ -76,49 +76,52 @@ func (n *needs) all() []string { return slices.Concat(n.columns, n.rewrite) }
 
 // fit moves the fields that have no column into moreColumn, and returns the schema changes that the rows require. It widens only
 // columns that a mirror created. It updates t.columns as if those changes had been applied.
+//
+// A projection declares no columns, so they follow from the values. A new field gets a column of its kind. A value of another
+// kind, such as a text among numbers, widens the column, after which all rows must be written again.
 func (t *table) fit(rows []row) ([]row, needs, error) {
 	rows = t.inOneCase(rows)
 	uses := usesOf(rows)
 	needed := needs{misfits: make(map[string]*MisfitError)}
 	hasColumn := make(map[string]bool)
 	for i := range t.columns[1:] {
-		c := &t.columns[i+1]
-		hasColumn[c.name] = c.name != moreColumn
-		if !hasColumn[c.name] {
+		col := &t.columns[i+1]
+		hasColumn[col.name] = col.name != moreColumn
+		if !hasColumn[col.name] {
 			continue
 		}
 
-		u := uses[c.name]
-		if u == nil {
+		usage := uses[col.name]
+		if usage == nil {
 			continue
 		}
-		t.warnMixedKinds(c, u)
-		if c.kind.with(u.kind) == c.kind {
+		t.warnMixedKinds(col, usage)
+		if col.kind.with(usage.kind) == col.kind {
 			continue
 		}
-		if !c.made {
-			return nil, needed, misfitOf(u.row, c, u.value)
+		if !col.made {
+			return nil, needed, misfitOf(usage.row, col, usage.value)
 		}
 
-		wider := c.kind.with(u.kind)
-		widen := t.db.dialect.widen(t.name, c, wider)
-		needed.misfits[widen] = &MisfitError{u.row, c.name, words.Clip(u.value, maxShownValue), "which needs another type than " + c.typ}
+		wider := col.kind.with(usage.kind)
+		widen := t.db.dialect.widen(t.name, col, wider)
+		needed.misfits[widen] = &MisfitError{usage.row, col.name, words.Clip(usage.value, maxShownValue), "which needs another type than " + col.typ}
 		needed.rewrite = append(needed.rewrite, widen)
-		c.kind = wider
-		c.typ = t.db.dialect.typeOf(wider)
+		col.kind = wider
+		col.typ = t.db.dialect.typeOf(wider)
 	}
 
 	needsMoreColumn := false // some fields have no column
 	for _, name := range slices.SortedFunc(maps.Keys(uses), byName) {
-		u := uses[name]
-		if hasColumn[name] || u.kind == null {
+		usage := uses[name]
+		if hasColumn[name] || usage.kind == null {
 			continue
 		}
 		if !t.isFree(name) {
 			needsMoreColumn = true
 			continue
 		}
-		if err := t.add(name, u, &needed); err != nil {
+		if err := t.add(name, usage, &needed); err != nil {
 			return nil, needed, err
 		}
 		hasColumn[name] = true
@@ -138,28 +141,28 @@ func (t *table) fit(rows []row) ([]row, needs, error) {
 // inOneCase unifies field names that differ only in case, because SQL column names are case-insensitive. It uses the existing
 // column's name, or else the first in byName order. If a row has several spellings, the others stay unchanged.
 func (t *table) inOneCase(rows []row) []row {
-	names := make(map[string]string)
-	differ := false
+	spellings := make(map[string]string)
+	needsRenaming := false
 	for i := range rows {
 		for name := range rows[i].members {
 			lower := strings.ToLower(name)
-			other, found := names[lower]
+			other, found := spellings[lower]
 			if found && other != name {
-				differ = true
+				needsRenaming = true
 			}
 			if !found || byName(name, other) < 0 {
-				names[lower] = name
+				spellings[lower] = name
 			}
 		}
 	}
 
 	for _, c := range t.columns[1:] {
-		if name, found := names[strings.ToLower(c.name)]; found && !isMore(c) {
-			differ = differ || name != c.name
-			names[strings.ToLower(c.name)] = c.name
+		if name, found := spellings[strings.ToLower(c.name)]; found && !isMore(c) {
+			needsRenaming = needsRenaming || name != c.name
+			spellings[strings.ToLower(c.name)] = c.name
 		}
 	}
-	if !differ {
+	if !needsRenaming {
 		return rows
 	}
 
@@ -167,7 +170,7 @@ func (t *table) inOneCase(rows []row) []row {
 	for i := range rows {
 		members := maps.Clone(rows[i].members)
 		for _, name := range slices.SortedFunc(maps.Keys(members), byName) {
-			spelling := names[strings.ToLower(name)]
+			spelling := spellings[strings.ToLower(name)]
 			if _, taken := members[spelling]; !taken {
 				members[spelling] = members[name]
 				delete(members, name)
@@ -236,23 +239,24 @@ func (t *table) isFree(name string) bool {
 }
 
 // add creates a column or adopts a user-created one. Adopting requires a rewrite, because existing rows may have values in it.
-func (t *table) add(name string, u *use, n *needs) error {
-	c, exists := t.others[strings.ToLower(name)]
+func (t *table) add(name string, usage *use, needed *needs) error {
+	col, exists := t.others[strings.ToLower(name)]
 	if exists {
-		if c.kind.with(u.kind) != c.kind {
-			return misfitOf(u.row, &c, u.value)
+		if col.kind.with(usage.kind) != col.kind {
+			return misfitOf(usage.row, &col, usage.value)
 		}
 		delete(t.others, strings.ToLower(name))
-		n.rewrite = append(n.rewrite, t.registerColumn(name, 0))
+		needed.rewrite = append(needed.rewrite, t.registerColumn(name, 0 /* made */))
 	} else {
-		c = column{name: name, typ: t.db.dialect.typeOf(u.kind), kind: u.kind, made: true}
-		if c.typ == "" { // an untyped column accepts any value
-			c.kind = document
+		col = column{name: name, typ: t.db.dialect.typeOf(usage.kind), kind: usage.kind, made: true}
+		if col.typ == "" { // an untyped column accepts any value
+			col.kind = document
 		}
-		n.columns = append(n.columns, t.registerColumn(name, 1), "ALTER TABLE "+quote(t.name)+" ADD COLUMN "+quote(name)+" "+c.typ)
+		addColumn := "ALTER TABLE " + quote(t.name) + " ADD COLUMN " + quote(name) + " " + col.typ
+		needed.columns = append(needed.columns, t.registerColumn(name, 1 /* made */), addColumn)
 	}
-	t.warnMixedKinds(&c, u)
-	t.columns = append(t.columns, c)
+	t.warnMixedKinds(&col, usage)
+	t.columns = append(t.columns, col)
 	return nil
 }
 

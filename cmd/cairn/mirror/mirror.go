@@ -89,45 +89,47 @@ func (m *Mirror) Run(ctx context.Context, once bool) error {
 	return err
 }
 
+// run calls follow until it succeeds or fails permanently, with exponential backoff.
 func (m *Mirror) run(ctx context.Context, once bool) error {
-	t := tries{pause: minPause}
+	retry := tries{pause: minPause}
 	for {
-		err := m.follow(ctx, once, &t)
+		err := m.follow(ctx, once, &retry)
 		var rewrite *rewriteError
 		switch {
 		case errors.As(err, new(*MisfitError)):
 			return fmt.Errorf("table %s: %w", TableName(m.Projection), err)
 		case err == nil || ctx.Err() != nil || isFinal(err):
 			return err
-		case errors.As(err, &rewrite):
+		case errors.As(err, &rewrite): // follow has made any changes to the table, so no pause is needed
 			continue
 		case errors.Is(err, client.ErrOvertaken):
-			t.failed++
-			if t.failed == 1 {
+			retry.failed++
+			if retry.failed == 1 {
 				m.Logf("another mirror keeps table %s too; this one takes over when that one exits", TableName(m.Projection))
 			}
 		default:
 			locked := isLocked(err)
-			t.failed++
+			retry.failed++
 			err = Explain(err, m.Database.path)
 			_, isLasting := errors.AsType[*LastingError](err)
-			hasLimitedTries := !t.begun || m.isExact() || once && isLasting
-			isOutOfTries := hasLimitedTries && !locked && t.failed >= startTries
+			hasLimitedTries := !retry.begun || m.isExact() || once && isLasting
+			isOutOfTries := hasLimitedTries && !locked && retry.failed >= startTries
 			if once && isFull(err) || isOutOfTries {
 				return err
 			}
-			if t.begun || locked {
+			if retry.begun || locked {
 				m.Logf("table %s: %v; trying again", TableName(m.Projection), err)
 				m.setStatus(ctx, StateWaiting, err.Error(), 0)
 			}
 		}
-		if err := sleep.For(ctx, t.pause); err != nil {
+		if err := sleep.For(ctx, retry.pause); err != nil {
 			return err
 		}
-		t.pause = min(2*t.pause, maxPause)
+		retry.pause = min(2*retry.pause, maxPause)
 	}
 }
 
+// isExact reports whether the table must match the projection at one position; see AsOf.
 func (m *Mirror) isExact() bool { return m.AsOf != (client.Checkpoint{}) }
 
 // tries holds the retry and backoff state of a mirror.
@@ -168,6 +170,7 @@ func (m *Mirror) follow(ctx context.Context, once bool, tries *tries) error {
 		m.conn = nil
 		_ = t.close()
 	}()
+
 	err = m.write(ctx, t, once, tries)
 	if refused, ok := errors.AsType[*refusedError](err); ok {
 		return t.explain(ctx, refused)
@@ -207,28 +210,30 @@ func (m *Mirror) alterTable(ctx context.Context, t *table, rewrite *rewriteError
 
 // write runs the update loop of follow on an open table.
 func (m *Mirror) write(ctx context.Context, t *table, once bool, tries *tries) error {
-	f := &feed{m: m}
+	changeFeed := &feed{m: m}
 	t.hasOld = !once // with once, closing the connection already truncates SQLite's WAL
 	ctx, cancel := context.WithCancel(ctx)
-	defer f.asking.Wait()
+	defer changeFeed.asking.Wait()
 	defer cancel()
-	f.ask(ctx, t.at, m.AsOf.Position) // no long poll, so that the first transaction promptly tests write access
+	changeFeed.ask(ctx, t.at, m.AsOf.Position) // no long poll, so that the first transaction promptly tests write access
 	if !once {
-		f.wait = changesWait
+		changeFeed.wait = changesWait
 	}
 
 	for {
-		changes, err := f.next(ctx)
+		changes, err := changeFeed.next(ctx)
 		if err != nil {
 			return err
 		}
+
 		isCompared := changes.Compare != ""
 		var lost []string
 		if isCompared {
 			lost, err = m.compare(ctx, t, &changes, tries)
 		} else {
-			err = t.apply(ctx, f, changes)
+			err = t.apply(ctx, changeFeed, changes)
 		}
+
 		isSettled := m.status.State == StateComplete || m.status.State == StateIncomplete
 		needsStatus := isCompared || t.hasStopped || m.statusPending || !isSettled
 		if err == nil && needsStatus {
@@ -244,12 +249,13 @@ func (m *Mirror) write(ctx context.Context, t *table, once bool, tries *tries) e
 		if err != nil {
 			return err
 		}
+
 		tries.succeeded()
 		if once { // one transaction includes all changes that existed when it began
 			return nil
 		}
 		if isCompared {
-			f.ask(ctx, t.at, 0)
+			changeFeed.ask(ctx, t.at, 0)
 		}
 	}
 }

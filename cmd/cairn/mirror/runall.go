@@ -22,12 +22,13 @@ func RunAll(ctx context.Context, mirrors []*Mirror, once bool) error {
 	var wg sync.WaitGroup
 	for i, m := range mirrors {
 		wg.Go(func() {
-			var reported time.Time
+			var reportedStop time.Time
 			for {
 				err := m.Run(runCtx, once)
 				if runCtx.Err() != nil {
 					return
 				}
+
 				mu.Lock()
 				errs[i] = err
 				active--
@@ -38,8 +39,9 @@ func RunAll(ctx context.Context, mirrors []*Mirror, once bool) error {
 				if once {
 					return
 				}
-				if !m.status.Since.Equal(reported) && runCtx.Err() == nil { // report each new stop, even if its cause is the same as before
-					reported = m.status.Since
+
+				if !m.status.Since.Equal(reportedStop) && runCtx.Err() == nil { // report each new stop, even if its cause is the same as before
+					reportedStop = m.status.Since
 					m.Logf("table %s has stopped, the others continue: %v; trying again every %s", TableName(m.Projection), err, m.Database.limits.retry)
 				}
 				if sleep.For(runCtx, m.Database.limits.retry) != nil {

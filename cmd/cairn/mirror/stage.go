@@ -80,6 +80,7 @@ func (t *table) writeStage(ctx context.Context, rows, fitted []row) error {
 		}
 		defer func() { _ = tx.Rollback() }() // does nothing after Commit
 	}
+
 	err := t.warnLostDigits(ctx, tx, rows)
 	if err == nil {
 		err = t.db.dialect.put(ctx, tx, stage, t.stageColumns(), fitted)
@@ -100,6 +101,7 @@ func (t *table) applyStage(ctx context.Context, to client.Checkpoint) error {
 	if err := execute(ctx, t.onStage(), t.db.dialect.stageIndex(), "ANALYZE "+stage); err != nil {
 		return err
 	}
+
 	tx := t.staging
 	if tx == nil {
 		var err error
@@ -107,7 +109,11 @@ func (t *table) applyStage(ctx context.Context, to client.Checkpoint) error {
 			return err
 		}
 	}
-	return ofRows(t.moveIn(ctx, tx, func(tx *sql.Tx) (client.Checkpoint, error) { return to, t.mergeStage(ctx, tx) }), nil)
+
+	err := t.moveIn(ctx, tx, func(tx *sql.Tx) (client.Checkpoint, error) {
+		return to, t.mergeStage(ctx, tx)
+	})
+	return ofRows(err, nil)
 }
 
 // losses describes the columns in which the merge would remove existing values.
@@ -117,10 +123,13 @@ func (t *table) losses(ctx context.Context) (texts []string, err error) {
 	if len(columns) == 0 {
 		return nil, nil
 	}
-	counts, into := make([]int, 2*len(columns)), make([]any, 2*len(columns))
+
+	// One query counts, for each column, the values that would become NULL and the values that the rows would have afterwards.
+	counts := make([]struct{ lost, left int }, len(columns))
+	into := make([]any, 0, 2*len(columns))
 	selected := make([]string, len(columns))
 	for i, c := range columns {
-		into[2*i], into[2*i+1] = &counts[2*i], &counts[2*i+1]
+		into = append(into, &counts[i].lost, &counts[i].left)
 		name := quote(c.name)
 		selected[i] = fmt.Sprintf("count(*) FILTER (WHERE t.%s IS NOT NULL AND s.%s IS NULL), count(s.%s)", name, name, name)
 	}
@@ -128,9 +137,11 @@ func (t *table) losses(ctx context.Context) (texts []string, err error) {
 	if err := t.onStage().QueryRowContext(ctx, compared).Scan(into...); err != nil {
 		return nil, err
 	}
+
 	for i, c := range columns {
-		switch lost, left := counts[2*i], counts[2*i+1]; {
-		case lost > 0 && left == 0:
+		lost := counts[i].lost
+		switch {
+		case lost > 0 && counts[i].left == 0:
 			texts = append(texts, fmt.Sprintf("column %q is empty since the projection or a schema has changed; %s a value", c.name, words.Plural(uint64(lost), "row had", "rows had")))
 		case lost > 0:
 			texts = append(texts, fmt.Sprintf("column %q has lost its value in %s since the projection or a schema has changed", c.name, words.Plural(uint64(lost), "row", "rows")))
@@ -139,33 +150,41 @@ func (t *table) losses(ctx context.Context) (texts []string, err error) {
 	return texts, nil
 }
 
+// mergeStage deletes the rows that are not staged, updates those that differ, and inserts the new ones.
 func (t *table) mergeStage(ctx context.Context, tx *sql.Tx) error {
 	name := quote(t.name)
-	ended := " FROM " + name + " AS t WHERE NOT EXISTS (SELECT 1 FROM " + stage + ` AS s WHERE s."key" = t."key")`
-	statements := []string{"SAVEPOINT cairn_take", "DELETE" + ended}
+	fromRemovedRows := " FROM " + name + " AS t WHERE NOT EXISTS (SELECT 1 FROM " + stage + ` AS s WHERE s."key" = t."key")`
+	statements := []string{"SAVEPOINT cairn_take", "DELETE" + fromRemovedRows}
+
 	var set, differs []string
 	for _, c := range t.columns[1:] {
-		column, as := quote(c.name), ""
+		column := quote(c.name)
+		cast := ""
 		if c.typ == "json" {
-			as = "::text" // json has no equality operator
+			cast = "::text" // json has no equality operator
 		}
 		set = append(set, column+" = s."+column)
-		differs = append(differs, "t."+column+as+" IS DISTINCT FROM s."+column+as)
+		differs = append(differs, "t."+column+cast+" IS DISTINCT FROM s."+column+cast)
 	}
 	if len(set) > 0 {
 		statements = append(statements, "UPDATE "+name+" AS t SET "+strings.Join(set, ", ")+" FROM "+stage+` AS s WHERE t."key" = s."key" AND s.`+keepColumn+` IS NULL AND (`+strings.Join(differs, " OR ")+")")
 	}
 	statements = append(statements, "INSERT INTO "+name+" ("+names(t.columns, "")+") SELECT "+names(t.columns, "s.")+" FROM "+stage+
 		" AS s WHERE NOT EXISTS (SELECT 1 FROM "+name+` AS t WHERE t."key" = s."key")`)
+
 	err := execute(ctx, tx, statements...)
-	if isOfValues(err) {
-		failed := execute(ctx, tx, "ROLLBACK TO SAVEPOINT cairn_take")
-		if failed == nil {
-			t.ended, failed = QueryTexts(ctx, tx, `SELECT t."key"`+ended)
-		}
-		if failed != nil {
-			return failed
-		}
+	if !isOfValues(err) {
+		return err
+	}
+
+	// The database refused a value. Undo the merge to list the rows that it removes, which try needs to find that value.
+	if err := execute(ctx, tx, "ROLLBACK TO SAVEPOINT cairn_take"); err != nil {
+		return err
+	}
+	var queryErr error
+	t.ended, queryErr = QueryTexts(ctx, tx, `SELECT t."key"`+fromRemovedRows)
+	if queryErr != nil {
+		return queryErr
 	}
 	return err
 }

@@ -112,23 +112,27 @@ func (t *table) move(ctx context.Context, write func(tx *sql.Tx) (client.Checkpo
 // moveIn is like move, but uses tx, which it commits or rolls back.
 func (t *table) moveIn(ctx context.Context, tx *sql.Tx, write func(tx *sql.Tx) (client.Checkpoint, error)) error {
 	defer func() { _ = tx.Rollback() }() // does nothing after Commit
+
+	// Moving the checkpoint onto itself locks it, and fails if another mirror has moved it.
 	if err := t.store.Move(ctx, tx, t.at, t.at); err != nil {
 		return err
 	}
 	to, err := write(tx)
-	if err == nil {
-		err = t.store.Move(ctx, tx, t.at, to)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = tx.Commit()
+	if err := t.store.Move(ctx, tx, t.at, to); err != nil {
+		return err
 	}
-	if err == nil {
-		t.at = to
+	if err := tx.Commit(); err != nil {
+		return err
 	}
-	return err
+	t.at = to
+	return nil
 }
 
 // warnLostDigits warns, once per table, about a timestamp that is more precise than Postgres can store.
+// The made flag of the key column records that the warning was given.
 func (t *table) warnLostDigits(ctx context.Context, q querier, rows []row) error {
 	for i := 1; i < len(t.columns) && !t.columns[0].made; i++ {
 		c := &t.columns[i]
@@ -161,14 +165,14 @@ func (t *table) write(ctx context.Context, q querier, rows []row) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	fitted, n, err := t.fit(rows)
+	fitted, needed, err := t.fit(rows)
 	if err != nil {
 		return err
 	}
-	if len(n.rewrite) > 0 {
-		return &rewriteError{statements: n.all(), misfits: n.misfits}
+	if len(needed.rewrite) > 0 {
+		return &rewriteError{statements: needed.all(), misfits: needed.misfits}
 	}
-	if err := t.change(ctx, q, n.columns); err != nil {
+	if err := t.change(ctx, q, needed.columns); err != nil {
 		return err
 	}
 	if err := t.warnLostDigits(ctx, q, rows); err != nil {
@@ -204,6 +208,7 @@ func (p postgres) put(ctx context.Context, q querier, table string, columns []co
 	return err
 }
 
+// cellOf returns a row's value in a column as text for Postgres, or nil for NULL.
 func cellOf(c *column, r *row) *string {
 	switch {
 	case c.name == keyColumn:
@@ -236,15 +241,17 @@ func (postgres) check(ctx context.Context, q querier, c *column, rows []row, cel
 	if c.kind == number {
 		same = "v::" + c.typ + "::text::numeric = v::numeric"
 	}
-	var n int
+	var rowNumber int // counted from 1
 	changed := "SELECT n FROM unnest($1::text[]) WITH ORDINALITY AS u(v, n) WHERE v IS NOT NULL AND (" + same + ") IS NOT TRUE LIMIT 1"
-	if err := q.QueryRowContext(ctx, changed, cells).Scan(&n); err != nil {
-		if errors.Is(err, sql.ErrNoRows) {
-			err = nil
-		}
+	err := q.QueryRowContext(ctx, changed, cells).Scan(&rowNumber)
+	if errors.Is(err, sql.ErrNoRows) {
+		return nil
+	}
+	if err != nil {
 		return err
 	}
-	r := &rows[n-1]
+
+	r := &rows[rowNumber-1]
 	if c.name == keyColumn {
 		return misfitOf(r.key, c, jsontext.Value(strconv.Quote(r.key)))
 	}
@@ -277,7 +284,8 @@ func (sqlite) put(ctx context.Context, q querier, table string, columns []column
 				continue
 			}
 			v := rows[i].members[c.name]
-			if args[j] = sqliteValue(c.typ, v); !storesExactly(c.typ, args[j]) {
+			args[j] = sqliteValue(c.typ, v)
+			if !storesExactly(c.typ, args[j]) {
 				return errors.Join(misfitOf(rows[i].key, &c, v), insert.Close())
 			}
 		}
@@ -285,6 +293,9 @@ func (sqlite) put(ctx context.Context, q querier, table string, columns []column
 	}
 	return errors.Join(err, insert.Close())
 }
+
+// exactFloatLimit is the magnitude below which a float64 represents every integer.
+const exactFloatLimit = 1 << 53
 
 // sqliteValue converts a JSON value for SQLite. An integer becomes an int64, even if written as 81.0. Other numbers are
 // rounded to float64, because SQLite sorts text after all numbers. A TEXT column gets all digits.
@@ -304,7 +315,7 @@ func sqliteValue(typ string, v jsontext.Value) any {
 			return n
 		}
 		if f, err := strconv.ParseFloat(string(v), 64); err == nil {
-			if math.Abs(f) < 1<<53 && f == math.Trunc(f) {
+			if math.Abs(f) < exactFloatLimit && f == math.Trunc(f) {
 				return int64(f)
 			}
 			return f
@@ -332,7 +343,7 @@ func storesExactly(typ string, value any) bool {
 		_, err := strconv.ParseFloat(strings.TrimSpace(v), 64)
 		return err != nil
 	case int64: // a REAL column would round a large integer
-		return !hasPart(typ, "REAL", "FLOA", "DOUB") || math.Abs(float64(v)) < 1<<53
+		return !hasPart(typ, "REAL", "FLOA", "DOUB") || math.Abs(float64(v)) < exactFloatLimit
 	case float64: // an INTEGER column cannot hold values beyond the int64 range exactly
 		return !hasPart(typ, "INT") || math.Abs(v) < 1<<63
 	}
@@ -341,13 +352,15 @@ func storesExactly(typ string, value any) bool {
 
 func (sqlite) remove(ctx context.Context, q querier, table string, _ column, keys []string) error {
 	remove, err := q.PrepareContext(ctx, "DELETE FROM "+quote(table)+` WHERE "key" = ?`)
-	for i := 0; i < len(keys) && err == nil; i++ {
-		_, err = remove.ExecContext(ctx, keys[i])
+	if err != nil {
+		return err
 	}
-	if remove != nil {
-		err = errors.Join(err, remove.Close())
+	for _, key := range keys {
+		if _, err := remove.ExecContext(ctx, key); err != nil {
+			return errors.Join(err, remove.Close())
+		}
 	}
-	return err
+	return remove.Close()
 }
 
 // upsert returns the ON CONFLICT clause for an insert. The staging table needs none, because it starts empty.
@@ -366,10 +379,10 @@ func upsert(table string, columns []column) string {
 }
 
 // names returns the columns as a list.
-func names(columns []column, of string) string {
+func names(columns []column, prefix string) string {
 	list := make([]string, len(columns))
 	for i, c := range columns {
-		list[i] = of + quote(c.name)
+		list[i] = prefix + quote(c.name)
 	}
 	return strings.Join(list, ", ")
 }
