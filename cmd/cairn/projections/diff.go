@@ -31,15 +31,17 @@ By default, --from is before the first event and --to is now.`,
   cairn diff account-42 --projection account --from p812 --output json`,
 		PreRunE: s.parseArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var moments [2]client.StateOptions
-			for i, text := range []string{from, to} {
-				var err error
-				if moments[i], err = parseAsOf(cmd, []string{"from", "to"}[i], text, day.Edge(i == 1)); err != nil {
-					return err
-				}
+			earlier, err := parseAsOf(cmd, "from", from, day.Begin)
+			if err != nil {
+				return err
 			}
+			later, err := parseAsOf(cmd, "to", to, day.End)
+			if err != nil {
+				return err
+			}
+
 			return a.WithClient(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				d, err := compare(ctx, c, &s, moments[0], moments[1], from == "")
+				d, err := compare(ctx, c, &s, earlier, later, from == "")
 				if err != nil {
 					return s.explain(err)
 				}
@@ -93,13 +95,19 @@ func compare(ctx context.Context, c *client.Client, s *subject, from, to client.
 		return d, err
 	}
 	if !fromNothing {
-		if d.from, err = s.readAt(ctx, c, from); err != nil && (from.AtVersion > 0 || !client.IsNotFound(err)) {
+		d.from, err = s.readAt(ctx, c, from)
+		didNotExistYet := from.AtVersion == 0 && client.IsNotFound(err)
+		if err != nil && !didNotExistYet {
 			return d, err
 		}
-		if before, after := d.from.generation, d.to.generation; before != 0 && after != 0 && before != after {
+
+		// Rows of different generations were computed by different definitions of the projection.
+		before, after := d.from.generation, d.to.generation
+		if before != 0 && after != 0 && before != after {
 			return d, s.redefinedError()
 		}
 	}
+
 	d.changes, err = jsondiff.Of(d.from.state, d.to.state)
 	if d.from.state == nil && err == nil {
 		// List each field as added, instead of reporting the whole state as one change.
@@ -119,7 +127,8 @@ func (s *subject) readAt(ctx context.Context, c *client.Client, o client.StateOp
 		return st, err
 	}
 	// Read again, because the version may have been appended after the first read.
-	if st, err = s.read(ctx, c, o); client.IsNotFound(err) {
+	st, err = s.read(ctx, c, o)
+	if client.IsNotFound(err) {
 		return stateAt{}, nil
 	}
 	return st, err
@@ -137,11 +146,13 @@ func printDiff(a *cli.App, s *subject, d difference) error {
 	if len(d.changes) == 0 {
 		return a.PrintText("nothing changed in %s: %s, then %s", s.key, words.Counted(d.from.events, "event"), words.Counted(d.to.events, "event"))
 	}
+
+	const maxOldWidth = 48
 	t := a.NewTable("MEMBER", "OLD", "NEW")
 	for _, c := range d.changes {
 		old := string(c.Old)
 		if !a.Full {
-			old = words.Truncate(old, 48) // the table itself truncates only the last column
+			old = words.Truncate(old, maxOldWidth) // the table itself truncates only the last column
 		}
 		t.Row(cli.Styled(cmp.Or(c.Path, "(all)"), cli.Cyan), cli.Styled(old, cli.Red), cli.Styled(string(c.New), cli.Green))
 	}

@@ -69,45 +69,51 @@ still shows their history.`,
 
 func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) error {
 	var failed client.FailedRows
-	var gone client.DeletedRows
-	o := client.RowsOptions{Prefix: f.prefix, After: f.after, Limit: f.limit, Where: f.where, Failed: &failed, Deleted: &gone}
-	o.Index, o.Descending = f.index, f.descending
+	var deleted client.DeletedRows
+	options := client.RowsOptions{Prefix: f.prefix, After: f.after, Limit: f.limit, Where: f.where, Failed: &failed, Deleted: &deleted}
+	options.Index = f.index
+	options.Descending = f.descending
+
 	var match map[string]any
 	var bounds map[string]client.Range
 	err := cmp.Or(
 		objectFlag(cmd, "match", `{"status":"open"}`, &match),
 		objectFlag(cmd, "range", `{"total":{"gte":10,"lt":20}}`, &bounds),
-		objectFlag(cmd, "params", `{"least":10}`, &o.Params),
+		objectFlag(cmd, "params", `{"least":10}`, &options.Params),
 	)
 	if err != nil {
 		return err
 	}
-	o.Match, o.Range = match, bounds
-	if o.StateOptions, err = f.moment.options(cmd); err != nil {
+	options.Match = match
+	options.Range = bounds
+	if options.StateOptions, err = f.moment.options(cmd); err != nil {
 		return err
 	}
+
 	c, _, err := a.Connect(cmd.Context())
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+
 	show := printRows
 	if f.count {
 		show = printCount
 	}
-	err = show(cmd.Context(), a, c, name, o)
+	err = show(cmd.Context(), a, c, name, options)
 	if failed.Rows > 0 {
 		fmt.Fprintf(a.Stderr, "cairn: --where fails for %s, such as %s: %s\n", words.Counted(failed.Rows, "row"), words.Printable(failed.Key), words.Printable(failed.Reason))
 	}
-	if gone.Streams > 0 {
-		fmt.Fprintf(a.Stderr, "cairn: %s\n", words.Printable(mirror.MissingRows(gone)))
+	if deleted.Streams > 0 {
+		fmt.Fprintf(a.Stderr, "cairn: %s\n", words.Printable(mirror.MissingRows(deleted)))
 	}
 	return cli.ExplainProjection(name, err)
 }
 
 func printRows(ctx context.Context, a *cli.App, c *client.Client, name string, o client.RowsOptions) error {
 	t := newRowsTable(a)
-	rows, next := c.Rows(ctx, name, o), ""
+	rows := c.Rows(ctx, name, o)
+	next := "" // cursor of the rows beyond the limit
 	if o.Index != "" && o.Limit > 0 {
 		rows = rowsWithCursor(ctx, c, name, o, &next)
 	}
@@ -157,7 +163,7 @@ func objectFlag(cmd *cobra.Command, name, example string, into any) error {
 func rowsWithCursor(ctx context.Context, c *client.Client, name string, o client.RowsOptions, next *string) iter.Seq2[client.Row, error] {
 	const pageSize = 500
 	return func(yield func(client.Row, error) bool) {
-		for left, more := o.Limit, true; left > 0 && more; more = *next != "" {
+		for left := o.Limit; left > 0; {
 			o.Limit = min(left, pageSize)
 			page, err := c.RowsPage(ctx, name, o)
 			if err != nil {
@@ -171,6 +177,9 @@ func rowsWithCursor(ctx context.Context, c *client.Client, name string, o client
 			}
 			o.After = page.Next
 			*next = page.Next
+			if page.Next == "" {
+				return
+			}
 			left -= len(page.Rows)
 		}
 	}
@@ -202,5 +211,5 @@ type rowForm struct {
 }
 
 func formOf(r *client.Row) rowForm {
-	return rowForm{r.Key, r.State, r.Events, r.Position, r.Failed, r.AsOf, r.Generation, nil, nil}
+	return rowForm{Key: r.Key, State: r.State, Events: r.Events, Position: r.Position, Failed: r.Failed, AsOf: r.AsOf, Generation: r.Generation}
 }

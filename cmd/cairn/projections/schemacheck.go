@@ -42,7 +42,10 @@ The exit code is also 1 if 'cairn schema put' would reject the schema.`,
 			if len(args) > 1 || len(args) == 0 && file != "" {
 				return cli.Usagef(cmd, "check takes one type")
 			}
-			k := &schemaCheck{app: a, typ: append(args, "")[0]}
+			k := &schemaCheck{app: a}
+			if len(args) == 1 {
+				k.typ = args[0]
+			}
 			if file != "" {
 				var err error
 				if k.next, err = readRegistration(a, cmd, k.typ, file); err != nil {
@@ -56,6 +59,8 @@ The exit code is also 1 if 'cairn schema put' would reject the schema.`,
 	return cmd
 }
 
+// schemaCheck is one run of 'cairn schema check'. It builds a local copy of the cluster's schema registry, adds the
+// candidate schema, and validates the stored events against that copy, so nothing has to be registered.
 type schemaCheck struct {
 	app    *cli.App
 	typ    string // event type to check; empty means all types that have schemas
@@ -80,6 +85,7 @@ func (k *schemaCheck) run(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
+
 	if err := k.load(ctx, c); err != nil {
 		return err
 	}
@@ -90,6 +96,7 @@ func (k *schemaCheck) run(ctx context.Context) error {
 	if err := k.narrow(ctx, c); err != nil {
 		return err
 	}
+
 	if k.app.Text() {
 		k.out = cli.NewTable(k.app.Stdout, "POSITION", "STREAM", "VERSION", "TYPE", "SCHEMA", "WHY")
 		k.out.Limit = 0
@@ -97,6 +104,7 @@ func (k *schemaCheck) run(ctx context.Context) error {
 	k.bar = cli.NewProgress(k.app.Stderr)
 	defer k.bar.Clear()
 	k.head = k.bar.HeadOf(ctx, c)
+
 	filters := k.filters(names)
 	for done, filter := range filters {
 		if err := k.read(ctx, c, filter, float64(done), float64(len(filters))); err != nil {
@@ -129,24 +137,26 @@ func (k *schemaCheck) narrow(ctx context.Context, c *client.Client) error {
 
 // filters returns disjoint filters that together match all events to check.
 func (k *schemaCheck) filters(types []string) (all []event.Filter) {
-	var places []event.Filter
-	for _, p := range k.within {
-		begin, open := strings.CutSuffix(p, "*")
-		if open {
-			places = append(places, event.Filter{StreamPrefix: begin})
+	var streamFilters []event.Filter
+	for _, streamPattern := range k.within {
+		prefix, isPrefix := strings.CutSuffix(streamPattern, "*")
+		if !isPrefix {
+			streamFilters = append(streamFilters, event.Filter{Stream: streamPattern})
+			continue
 		}
-		if name := strings.TrimSuffix(begin, "-"); !open {
-			places = append(places, event.Filter{Stream: p})
-		} else if name != begin && name != "" { // 'order-*' covers 'order', too
-			places = append(places, event.Filter{Stream: name})
+		streamFilters = append(streamFilters, event.Filter{StreamPrefix: prefix})
+		name := strings.TrimSuffix(prefix, "-")
+		if name != prefix && name != "" { // 'order-*' covers 'order', too
+			streamFilters = append(streamFilters, event.Filter{Stream: name})
 		}
 	}
-	if len(places) == 0 {
-		places = []event.Filter{{}}
+	if len(streamFilters) == 0 {
+		streamFilters = []event.Filter{{}}
 	}
-	for some := range slices.Chunk(types, event.MaxQueryTerms/2) {
-		for _, f := range places {
-			f.Query.Items = []event.QueryItem{{Types: some}}
+
+	for typeChunk := range slices.Chunk(types, event.MaxQueryTerms/2) {
+		for _, f := range streamFilters {
+			f.Query.Items = []event.QueryItem{{Types: typeChunk}}
 			all = append(all, f)
 		}
 	}
@@ -157,28 +167,30 @@ func (k *schemaCheck) filters(types []string) (all []event.Filter) {
 // may not run a trial.
 func (k *schemaCheck) preview(ctx context.Context, c *client.Client) error {
 	k.bar.Clear()
-	t, err := c.TrySchema(ctx, k.typ, k.number, k.next)
-	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeForbidden {
+	trial, err := c.TrySchema(ctx, k.typ, k.number, k.next)
+	if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Code == client.CodeForbidden {
 		if k.isTeam { // the token may register schemas, but not for this type
-			k.refusal = words.Printable(cli.ProblemDetail(p))
+			k.refusal = words.Printable(cli.ProblemDetail(problem))
 			return nil
 		}
-		fmt.Fprintf(k.app.Stderr, "projections and clients were not checked: %s\n", words.Printable(cli.ProblemDetail(p)))
+		fmt.Fprintf(k.app.Stderr, "projections and clients were not checked: %s\n", words.Printable(cli.ProblemDetail(problem)))
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	k.refusal = t.Refusal
-	unreadable := t.Unreadable
-	t.Unreadable = nil // the table already lists the unreadable events
-	printSchemaTrial(k.app.Stderr, &t, typesOf(ctx, c))
-	if k.app.Output != "json" || !t.Found() { // add the line only for an explicit -o json, because scripts count piped lines
+
+	k.refusal = trial.Refusal
+	unreadable := trial.Unreadable
+	trial.Unreadable = nil // the table already lists the unreadable events
+	printSchemaTrial(k.app.Stderr, &trial, typesOf(ctx, c))
+	if k.app.Output != "json" || !trial.Found() { // add the line only for an explicit -o json, because scripts count piped lines
 		return nil
 	}
-	t.Unreadable = unreadable
-	line := foundEvent{Type: k.typ, Schema: k.number, Why: "the schema would affect clients or projections: see trial", Trial: &t}
-	if u := t.Unnamed; u != nil {
+
+	trial.Unreadable = unreadable
+	line := foundEvent{Type: k.typ, Schema: k.number, Why: "the schema would affect clients or projections: see trial", Trial: &trial}
+	if u := trial.Unnamed; u != nil {
 		line.Position, line.Stream = u.Position, u.Stream
 	}
 	return k.app.PrintJSON(line)
@@ -206,12 +218,14 @@ func (k *schemaCheck) load(ctx context.Context, c *client.Client) (err error) {
 	if err != nil {
 		return err
 	}
+
 	add := func(number uint32) error {
 		r, err := schema.Parse(k.typ, number, k.next)
 		if err != nil {
 			return err
 		}
-		r.Engine, r.Version = projection.EngineAt(cluster.ClusterVersion), projection.SchemaVersionAt(cluster.ClusterVersion)
+		r.Engine = projection.EngineAt(cluster.ClusterVersion)
+		r.Version = projection.SchemaVersionAt(cluster.ClusterVersion)
 		types, err := k.types.With(r)
 		if err != nil && !errors.Is(err, schema.ErrUnchanged) {
 			return err
@@ -219,6 +233,7 @@ func (k *schemaCheck) load(ctx context.Context, c *client.Client) (err error) {
 		k.types = types
 		return nil
 	}
+
 	k.number = k.types.Newest(k.typ)
 	if k.number > 0 && add(k.number) == nil {
 		return nil // the candidate is identical to the latest registered schema
@@ -237,8 +252,8 @@ func (k *schemaCheck) names() []string {
 	}
 	var names []string
 	for _, name := range k.types.Types() {
-		for now := name; now != ""; now, _ = k.types.Renamed(now) {
-			if now == k.typ {
+		for laterName := name; laterName != ""; laterName, _ = k.types.Renamed(laterName) {
+			if laterName == k.typ {
 				names = append(names, name)
 				break
 			}
@@ -260,11 +275,13 @@ func (k *schemaCheck) read(ctx context.Context, c *client.Client, filter event.F
 		if e.Erased { // an erased event has no data to validate
 			continue
 		}
+
 		k.count++
-		k.bar.Report(cli.ProgressState{Progress: offline.Progress{Done: uint64(k.count), Unit: "events"}, Fraction: (done + cli.FractionOf(e.Position, k.head)) / passes})
-		if why := k.types.Check(&e); why != nil {
+		fraction := (done + cli.FractionOf(e.Position, k.head)) / passes
+		k.bar.Report(cli.ProgressState{Progress: offline.Progress{Done: uint64(k.count), Unit: "events"}, Fraction: fraction})
+		if checkErr := k.types.Check(&e); checkErr != nil {
 			k.found++
-			if err := k.report(&e, why.Error()); err != nil {
+			if err := k.report(&e, checkErr.Error()); err != nil {
 				return err
 			}
 		}
@@ -287,6 +304,7 @@ func (k *schemaCheck) conclude() error {
 			return err
 		}
 	}
+
 	var faults []string
 	if k.found > 0 {
 		faults = append(faults, fmt.Sprintf("%s of %s don't match the newest schema", words.Thousands(k.found), words.Counted(k.count, "event")))

@@ -55,24 +55,24 @@ func typesOf(ctx context.Context, c *client.Client) typeLookup {
 }
 
 // printSchemaTrial prints what a schema would change.
-func printSchemaTrial(w io.Writer, t *client.SchemaTrial, types typeLookup) {
-	cli.PrintEach(w, "these events can't be upcast to the new schema:", t.Unreadable, func(e api.UnreadEvent) string {
+func printSchemaTrial(w io.Writer, trial *client.SchemaTrial, types typeLookup) {
+	cli.PrintEach(w, "these events can't be upcast to the new schema:", trial.Unreadable, func(e api.UnreadEvent) string {
 		return fmt.Sprintf("position %s, stream %s: %s", words.Thousands(e.Position), e.Stream, e.Reason)
 	})
-	cli.PrintEach(w, "these projections would fail on or reject events of the new schema; update them in the same release:", t.Examples,
+	cli.PrintEach(w, "these projections would fail on or reject events of the new schema; update them in the same release:", trial.Examples,
 		func(p api.FailedExample) string { return p.Projection + ": " + p.Reason })
-	cli.PrintEach(w, "these rows would stop:", t.Stops, cli.StoppedRowText)
-	cli.PrintEach(w, "guards would reject these events if they were sent again:", t.Refused, func(e api.RefusedEvent) string {
+	cli.PrintEach(w, "these rows would stop:", trial.Stops, cli.StoppedRowText)
+	cli.PrintEach(w, "guards would reject these events if they were sent again:", trial.Refused, func(e api.RefusedEvent) string {
 		return fmt.Sprintf("position %s, stream %s, by projection %s: %s", words.Thousands(e.Position), e.Stream, e.Projection, e.Reason)
 	})
-	cli.PrintEach(w, "these projections would compute different values; if that is unintended, update them in the same release:", t.Changed, func(p api.ChangedValues) string {
+	cli.PrintEach(w, "these projections would compute different values; if that is unintended, update them in the same release:", trial.Changed, func(p api.ChangedValues) string {
 		return fmt.Sprintf("%s, from position %s on: %s", p.Projection, words.Thousands(p.Position), p.Reason)
 	})
-	if t.Unnamed != nil {
-		printUnnamed(w, t, types)
+	if trial.Unnamed != nil {
+		printUnnamed(w, trial, types)
 	}
 
-	cli.PrintEach(w, "these callers read events of the type in the last day, as far as the node knows:", t.Readers, func(p api.SchemaReader) string {
+	cli.PrintEach(w, "these callers read events of the type in the last day, as far as the node knows:", trial.Readers, func(p api.SchemaReader) string {
 		form := "without a schema version"
 		if p.Schema > 0 {
 			form = fmt.Sprintf("using schema %d", p.Schema)
@@ -82,7 +82,7 @@ func printSchemaTrial(w io.Writer, t *client.SchemaTrial, types typeLookup) {
 		}
 		return fmt.Sprintf("%s, %s, last at %s", cmp.Or(p.By, "callers without a token"), form, p.Last.Format(time.RFC3339))
 	})
-	cli.PrintEach(w, "these callers appended the newest events; if they sent them again without a schema number, this would happen:", t.Writers, func(p api.SchemaWriter) string {
+	cli.PrintEach(w, "these callers appended the newest events; if they sent them again without a schema number, this would happen:", trial.Writers, func(p api.SchemaWriter) string {
 		outcome := "no change"
 		if p.Refused+p.Changed > 0 {
 			outcome = fmt.Sprintf("%s rejected, %s with another meaning: %s", words.Thousands(p.Refused), words.Thousands(p.Changed), p.Reason)
@@ -97,22 +97,22 @@ func printSchemaTrial(w io.Writer, t *client.SchemaTrial, types typeLookup) {
 }
 
 // printUnnamed prints how a schema would change the data read by clients that do not specify a schema version.
-func printUnnamed(w io.Writer, t *client.SchemaTrial, types typeLookup) {
-	u := t.Unnamed
-	before, after := differing(u.Before, u.After)
+func printUnnamed(w io.Writer, trial *client.SchemaTrial, types typeLookup) {
+	read := trial.Unnamed
+	before, after := differing(read.Before, read.After)
 	switch {
-	case u.Reason != "":
-		after = "their reads fail: " + u.Reason
-	case u.Type != t.Type:
-		before = t.Type + " " + before
-		after = u.Type + " " + after
+	case read.Reason != "":
+		after = "their reads fail: " + read.Reason
+	case read.Type != trial.Type:
+		before = trial.Type + " " + before
+		after = read.Type + " " + after
 	case before == "{}":
 		before = "the same data without these fields"
 	}
-	fmt.Fprintf(w, "clients that specify no schema version will read different data, for example at position %s, stream %s:\n", words.Thousands(u.Position), words.Printable(u.Stream))
+	fmt.Fprintf(w, "clients that specify no schema version will read different data, for example at position %s, stream %s:\n", words.Thousands(read.Position), words.Printable(read.Stream))
 	fmt.Fprintf(w, "  now:  %s\n  then: %s\n", words.Printable(before), words.Printable(after))
-	if t.Number > 1 && t.DisturbsUnnamed() {
-		fmt.Fprintf(w, "  if clients expect the current format, %s\n", unnamedAdvice(u, types(t.Type)))
+	if trial.Number > 1 && trial.DisturbsUnnamed() {
+		fmt.Fprintf(w, "  if clients expect the current format, %s\n", unnamedAdvice(read, types(trial.Type)))
 	}
 }
 
@@ -130,25 +130,33 @@ func unnamedAdvice(u *api.UnnamedRead, now client.TypeSchemas) string {
 }
 
 // differing formats two JSON values, omitting the top-level fields that are equal in both.
-func differing(before, after jsontext.Value) (string, string) {
+func differing(before, after jsontext.Value) (beforeText, afterText string) {
+	before, after = withoutEqualFields(before, after)
+	return words.Clip(before, maxShownData), words.Clip(after, maxShownData)
+}
+
+// withoutEqualFields removes the top-level fields that two objects have in common. It returns other values unchanged.
+func withoutEqualFields(before, after jsontext.Value) (oldRest, newRest jsontext.Value) {
 	var oldFields, newFields map[string]jsontext.Value
-	if json.Unmarshal(before, &oldFields) == nil && json.Unmarshal(after, &newFields) == nil {
-		if maps.EqualFunc(oldFields, newFields, slices.Equal) { // only the event type differs, so show all fields
-			return words.Clip(before, maxShownData), words.Clip(after, maxShownData)
-		}
-		for name, v := range oldFields {
-			if other, ok := newFields[name]; ok && slices.Equal(other, v) {
-				delete(oldFields, name)
-				delete(newFields, name)
-			}
-		}
-		a, errA := json.Marshal(oldFields, json.Deterministic(true))
-		b, errB := json.Marshal(newFields, json.Deterministic(true))
-		if errA == nil && errB == nil {
-			before, after = a, b
+	if json.Unmarshal(before, &oldFields) != nil || json.Unmarshal(after, &newFields) != nil {
+		return before, after
+	}
+	if maps.EqualFunc(oldFields, newFields, slices.Equal) { // only the event type differs, so show all fields
+		return before, after
+	}
+
+	for name, v := range oldFields {
+		if other, ok := newFields[name]; ok && slices.Equal(other, v) {
+			delete(oldFields, name)
+			delete(newFields, name)
 		}
 	}
-	return words.Clip(before, maxShownData), words.Clip(after, maxShownData)
+	oldRest, oldErr := json.Marshal(oldFields, json.Deterministic(true))
+	newRest, newErr := json.Marshal(newFields, json.Deterministic(true))
+	if oldErr != nil || newErr != nil {
+		return before, after
+	}
+	return oldRest, newRest
 }
 
 // maxShownData limits the bytes of a value that a message quotes.

@@ -68,18 +68,22 @@ list the earlier events of the stream. JSON output has a summary, then one line 
 
 func why(ctx context.Context, a *cli.App, c *client.Client, s *subject) error {
 	// Read the current state first, because the history does not show whether the row exists or has stopped.
-	st, err := s.read(ctx, c, client.StateOptions{})
+	state, err := s.read(ctx, c, client.StateOptions{})
 	if s.projection != "" && client.IsNotFound(err) {
-		st, err = stateAt{through: math.MaxUint64}, nil // a removed row still has a history
+		state = stateAt{through: math.MaxUint64} // a removed row still has a history
+		err = nil
 	}
 	if err != nil {
 		return s.explain(err)
 	}
+
 	w := a.NewEventWriter(s.projection == "", "CHANGED")
-	if err := cli.AddAll(w.Table, s.steps(ctx, c, &st), func(s step) { writeStep(w, s) }); err != nil || st.failed == nil {
+	steps := s.steps(ctx, c, &state)
+	err = cli.AddAll(w.Table, steps, func(s step) { writeStep(w, s) })
+	if err != nil || state.failed == nil {
 		return s.explain(err)
 	}
-	fmt.Fprintf(a.Stderr, "cairn: the row stopped at position %d: %s\n", st.failed.Position, words.OneLine(st.failed.Reason))
+	fmt.Fprintf(a.Stderr, "cairn: the row stopped at position %d: %s\n", state.failed.Position, words.OneLine(state.failed.Reason))
 	return nil
 }
 
@@ -161,6 +165,7 @@ func mergeData(state map[string]any, e *event.Event) ([]jsondiff.Change, error) 
 	if err := json.Unmarshal(data, &patch, json.WithUnmarshalers(rawNumbers)); err != nil {
 		return nil, fmt.Errorf("event at position %d: %w", e.Position, err)
 	}
+
 	before, err := json.Marshal(affected(state, patch), json.Deterministic(true))
 	if err != nil {
 		return nil, err
@@ -177,13 +182,13 @@ func mergeData(state map[string]any, e *event.Event) ([]jsondiff.Change, error) 
 func affected(state, patch map[string]any) map[string]any {
 	part := make(map[string]any, len(patch))
 	for name, v := range patch {
-		old, there := state[name]
-		if !there {
+		old, exists := state[name]
+		if !exists {
 			continue
 		}
-		inner, deeper := v.(map[string]any)
-		if members, ok := old.(map[string]any); ok && deeper {
-			old = affected(members, inner)
+		nestedPatch, isNestedPatch := v.(map[string]any)
+		if members, ok := old.(map[string]any); ok && isNestedPatch {
+			old = affected(members, nestedPatch)
 		}
 		part[name] = old
 	}
@@ -200,6 +205,7 @@ var rawNumbers = json.UnmarshalFromFunc(func(dec *jsontext.Decoder, v *any) erro
 	return err
 })
 
+// merge applies a JSON merge patch: null deletes a field, an object is merged, and any other value replaces the field.
 func merge(state, patch map[string]any) {
 	for name, v := range patch {
 		switch v := v.(type) {

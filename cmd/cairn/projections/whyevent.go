@@ -32,22 +32,24 @@ type stateBefore struct {
 
 // whyEvent shows the state before an event's append, and what its author read.
 func whyEvent(ctx context.Context, a *cli.App, c *client.Client, at cli.Position, raw bool) error {
-	o := client.DecisionOptions{Log: at.Log, Raw: raw, Limit: 1000}
-	page, err := c.EventDecision(ctx, at.Position, o)
+	options := client.DecisionOptions{Log: at.Log, Raw: raw, Limit: 1000}
+	page, err := c.EventDecision(ctx, at.Position, options)
 	if err != nil {
 		return err
 	}
-	found := explanation{DecisionSummary: page.Summary}
-	found.States, err = statesBefore(ctx, c, at.Position, &page.Summary)
+
+	summary := explanation{DecisionSummary: page.Summary}
+	summary.States, err = statesBefore(ctx, c, at.Position, &page.Summary)
 	if err != nil {
 		return err
 	}
-	err = a.Print(found, "%s", found.text(at.Position))
+	err = a.Print(summary, "%s", summary.text(at.Position))
 	if err != nil || len(page.Events) == 0 {
 		return err
 	}
+
 	w := a.NewEventWriter(false, "DATA")
-	return cli.AddAll(w.Table, decidedOn(ctx, c, at.Position, o, page), w.Write)
+	return cli.AddAll(w.Table, decidedOn(ctx, c, at.Position, options, page), w.Write)
 }
 
 // decidedOn yields the events of page and of the pages after it.
@@ -74,30 +76,32 @@ func decidedOn(ctx context.Context, c *client.Client, position uint64, o client.
 }
 
 // statesBefore returns the states of an event's stream and of the rows that it changed.
-func statesBefore(ctx context.Context, c *client.Client, position uint64, d *client.DecisionSummary) ([]stateBefore, error) {
-	if event.IsSystem(d.Stream) {
+func statesBefore(ctx context.Context, c *client.Client, position uint64, decision *client.DecisionSummary) ([]stateBefore, error) {
+	if event.IsSystem(decision.Stream) {
 		return nil, nil
 	}
 	effects, err := c.EventChanges(ctx, position)
 	if err != nil {
 		return nil, err
 	}
-	subjects := []subject{{key: d.Stream}}
+
+	subjects := []subject{{key: decision.Stream}}
 	for _, change := range effects.Changes {
 		if change.Key != "" {
 			subjects = append(subjects, subject{projection: change.Projection, key: change.Key})
 		}
 	}
+
 	var states []stateBefore
 	for _, s := range subjects {
-		read, err := s.read(ctx, c, client.StateOptions{AtPosition: d.AsOf})
+		read, err := s.read(ctx, c, client.StateOptions{AtPosition: decision.AsOf})
 		state := stateBefore{Projection: s.projection, Key: s.key, State: read.state}
-		p, isProblem := errors.AsType[*client.Problem](err)
+		problem, isProblem := errors.AsType[*client.Problem](err)
 		switch {
 		case client.IsNotFound(err):
 			state.Unavailable = "none"
-		case isProblem && p.Status < http.StatusInternalServerError: // such as a stream that is too long to merge
-			state.Unavailable = p.Detail
+		case isProblem && problem.Status < http.StatusInternalServerError: // such as a stream that is too long to merge
+			state.Unavailable = problem.Detail
 		case err != nil:
 			return nil, err
 		}
@@ -117,6 +121,7 @@ func (e *explanation) text(position uint64) string {
 		}
 		line("  %s: %s%s", name, []byte(s.State), s.Unavailable)
 	}
+
 	for _, correction := range e.CompensatedBy {
 		line("Compensated by event %d.", correction)
 	}
