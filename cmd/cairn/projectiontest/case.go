@@ -19,7 +19,9 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
-// Case is one validated test case.
+// Case is one validated test case. It installs the definitions in a new state machine, appends the given events one by
+// one, and then appends the when events together. It compares the outcome of that append and the resulting rows with
+// the expectations below.
 type Case struct {
 	file, name  string
 	set         *definitions.Set
@@ -54,21 +56,21 @@ func (r *Result) failf(format string, args ...any) {
 
 // Run runs the case. An error means that it could not run, for example because a definition is invalid.
 func (c *Case) Run(ctx context.Context) (*Result, error) {
-	r := &Result{File: c.file, Name: c.name, Passed: true}
+	result := &Result{File: c.file, Name: c.name, Passed: true}
 	m, err := openMachine()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %s: %w", c.file, c.name, err)
 	}
 
-	runErr := c.run(ctx, m, r)
+	runErr := c.run(ctx, m, result)
 	closeErr := m.Close()
 	if err := cmp.Or(errors.Join(runErr, closeErr), ctx.Err()); err != nil {
 		return nil, fmt.Errorf("%s: %s: %w", c.file, c.name, err)
 	}
-	return r, nil
+	return result, nil
 }
 
-func (c *Case) run(ctx context.Context, m *machine, r *Result) error {
+func (c *Case) run(ctx context.Context, m *machine, result *Result) error {
 	if err := m.install(c.set); err != nil {
 		return err
 	}
@@ -78,58 +80,60 @@ func (c *Case) run(ctx context.Context, m *machine, r *Result) error {
 			return err
 		}
 		if reason != "" {
-			r.failf("given[%d] was rejected: %s", i, reason)
+			result.failf("given[%d] was rejected: %s", i, reason)
 			return nil
 		}
 	}
+
 	if len(c.when) > 0 {
 		reason, err := m.append(ctx, c.when)
 		switch {
 		case err != nil:
 			return err
 		case c.refused == "" && reason != "":
-			r.failf("the append was rejected: %s", reason)
+			result.failf("the append was rejected: %s", reason)
 		case c.refused != "" && reason == "":
-			r.failf("the append was accepted, want it rejected with %q", c.refused)
+			result.failf("the append was accepted, want it rejected with %q", c.refused)
 		case !strings.Contains(reason, c.refused):
-			r.failf("the append was rejected with %q, want %q", reason, c.refused)
+			result.failf("the append was rejected with %q, want %q", reason, c.refused)
 		}
 	}
-	if err := c.checkStopped(ctx, m, r); err != nil {
+
+	if err := c.checkStopped(ctx, m, result); err != nil {
 		return err
 	}
 	if c.rows == nil {
 		return nil
 	}
-	return c.checkRows(ctx, m, r)
+	return c.checkRows(ctx, m, result)
 }
 
-func (c *Case) checkStopped(ctx context.Context, m *machine, r *Result) error {
+func (c *Case) checkStopped(ctx context.Context, m *machine, result *Result) error {
 	notStopped := maps.Clone(c.stopped)
 	for _, p := range c.set.Projections {
 		failures, err := m.failures(ctx, p.Name)
 		if err != nil {
 			return err
 		}
-		for _, f := range failures {
-			delete(notStopped, f.Key)
-			reason := expr.Way(f.Reason)
-			want, expected := c.stopped[f.Key]
+		for _, failure := range failures {
+			delete(notStopped, failure.Key)
+			reason := expr.Way(failure.Reason)
+			want, expected := c.stopped[failure.Key]
 			if !expected {
-				r.failf("row %q of %s stopped: %s", f.Key, p.Name, reason)
+				result.failf("row %q of %s stopped: %s", failure.Key, p.Name, reason)
 			} else if !strings.Contains(reason, want) {
-				r.failf("row %q of %s stopped with %q, want %q", f.Key, p.Name, reason, want)
+				result.failf("row %q of %s stopped with %q, want %q", failure.Key, p.Name, reason, want)
 			}
 		}
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(notStopped)) {
-		r.failf("row %q did not stop, want it stopped with %q", key, notStopped[key])
+		result.failf("row %q did not stop, want it stopped with %q", key, notStopped[key])
 	}
 	return nil
 }
 
-func (c *Case) checkRows(ctx context.Context, m *machine, r *Result) error {
+func (c *Case) checkRows(ctx context.Context, m *machine, result *Result) error {
 	got, err := m.states(ctx, c.projection)
 	if err != nil {
 		return err
@@ -141,10 +145,10 @@ func (c *Case) checkRows(ctx context.Context, m *machine, r *Result) error {
 		if err != nil {
 			return err
 		}
-		for _, d := range changes {
-			if !sameScalar(d.Old, d.New) {
-				place := strings.TrimSpace(fmt.Sprintf("row %q %s", key, d.Path))
-				r.failf("%s: got %s, want %s", place, cmp.Or(string(d.Old), "nothing"), cmp.Or(string(d.New), "nothing"))
+		for _, change := range changes {
+			if !sameScalar(change.Old, change.New) {
+				place := strings.TrimSpace(fmt.Sprintf("row %q %s", key, change.Path))
+				result.failf("%s: got %s, want %s", place, cmp.Or(string(change.Old), "nothing"), cmp.Or(string(change.New), "nothing"))
 			}
 		}
 	}
