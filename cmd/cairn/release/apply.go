@@ -42,33 +42,35 @@ func (p *Plan) Apply(ctx context.Context, progress Progress) error {
 
 var errConcurrent = errors.New("its definition in the cluster has changed since the plan was made")
 
+// perform plans s again and runs it, unless it is no longer needed or would make changes that were not approved.
 func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) error) error {
-	now, err := (&planner{target: p.target}).step(ctx, s)
+	replanned, err := (&planner{target: p.target}).step(ctx, s)
 	switch {
 	case err != nil:
 		return err
-	case now.Action == Refused:
-		*s = *now
-		return errors.New(now.Reason)
-	case now.isSettled():
+	case replanned.Action == Refused:
+		*s = *replanned
+		return errors.New(replanned.Reason)
+	case replanned.isSettled():
 		return nil
-	case !s.covers(now):
+	case !s.covers(replanned):
 		return errConcurrent
 	}
-	unseen := now.hasFindings() && (s.Provisional || !s.hasFindings())
-	*s = *now
+
+	unseen := replanned.hasFindings() && (s.Provisional || !s.hasFindings())
+	*s = *replanned
 	if err := before(s, unseen); err != nil {
 		return err
 	}
 	return s.run(ctx)
 }
 
-// covers reports whether approving s also approves now, a later plan for the same definition.
-func (s *Step) covers(now *Step) bool {
-	if now.Action == Wait || s.ofProcess {
+// covers reports whether approving s also approves replanned, a later plan for the same definition.
+func (s *Step) covers(replanned *Step) bool {
+	if replanned.Action == Wait || s.ofProcess {
 		return true
 	}
-	return now.Action == s.Action && jsondiff.Text(now.Changes) == jsondiff.Text(s.Changes)
+	return replanned.Action == s.Action && jsondiff.Text(replanned.Changes) == jsondiff.Text(s.Changes)
 }
 
 func (s *Step) hasFindings() bool { return s.Trial != nil || s.SchemaTrial != nil }
@@ -80,10 +82,14 @@ func (p *Plan) verify(ctx context.Context) error {
 		if s.Action == Unmanaged {
 			continue
 		}
-		now, err := fresh.step(ctx, s)
-		if err == nil && now.Action == Wait {
-			err = now.run(ctx)
-		} else if err == nil && !now.isSettled() {
+		replanned, err := fresh.step(ctx, s)
+		if err != nil {
+			return fmt.Errorf("verify %s: %w", s, err)
+		}
+
+		if replanned.Action == Wait {
+			err = replanned.run(ctx)
+		} else if !replanned.isSettled() {
 			err = errors.New("it differs from its file: another client has redefined it, or the token may not define all of it")
 		}
 		if err != nil {

@@ -25,7 +25,8 @@ func (s *Step) isSchemaOrProjection() bool { return s.Kind == "schema" || s.Kind
 // takes effect at one position anyway, and so it does not wait for other releases.
 func (p *Plan) atomicSteps() []*Step {
 	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool { return !s.Pending() || !s.isSchemaOrProjection() })
-	if !p.atomic || len(steps) == 1 && steps[0].Kind == "projection" {
+	isLoneProjection := len(steps) == 1 && steps[0].Kind == "projection"
+	if !p.atomic || isLoneProjection {
 		return nil
 	}
 	return steps
@@ -46,17 +47,19 @@ func (p *Plan) request(steps []*Step) api.Release {
 // release submits the steps as one release, and waits until it is active.
 func (p *Plan) release(ctx context.Context, steps []*Step, progress Progress) error {
 	for _, s := range steps {
-		if err := progress.Before(s, false); err != nil {
+		if err := progress.Before(s, false /* unseen */); err != nil {
 			return err
 		}
 	}
+
 	status, err := p.stage(ctx, steps, progress)
-	if err == nil {
-		_, err = p.c.WaitRelease(ctx, status)
-	}
 	if err != nil {
 		return err
 	}
+	if _, err := p.c.WaitRelease(ctx, status); err != nil {
+		return err
+	}
+
 	for _, s := range steps {
 		s.Done = true
 	}
@@ -75,6 +78,7 @@ func (p *Plan) stage(ctx context.Context, steps []*Step, progress Progress) (non
 		if !ok || problem.Code != api.CodeReleasePending {
 			return status, err
 		}
+
 		if problem.Detail != reported {
 			reported = problem.Detail
 			progress.Waiting(reported)
@@ -89,13 +93,13 @@ func (p *Plan) stage(ctx context.Context, steps []*Step, progress Progress) (non
 func (p *Plan) checkUnchanged(ctx context.Context, steps []*Step) error {
 	planner := &planner{target: p.target, simulates: true, converts: true} // no trials: the node checks the release
 	for _, s := range steps {
-		now, err := planner.step(ctx, s)
+		replanned, err := planner.step(ctx, s)
 		switch {
 		case err != nil:
-		case now.Action == Refused:
-			*s = *now
-			err = errors.New(now.Reason)
-		case !now.isSettled() && !s.covers(now):
+		case replanned.Action == Refused:
+			*s = *replanned
+			err = errors.New(replanned.Reason)
+		case !replanned.isSettled() && !s.covers(replanned):
 			err = errConcurrent
 		}
 		if err != nil {

@@ -29,6 +29,7 @@ func planProcess(d definitions.Process) planFunc {
 		if err := p.processGroup(ctx, s, &d); err != nil {
 			return err
 		}
+
 		list, err := p.c.Projection(ctx, d.Name)
 		switch {
 		case client.IsNotFound(err):
@@ -47,14 +48,18 @@ func planProcess(d definitions.Process) planFunc {
 	}
 }
 
+// processGroup plans the consumer group that delivers events to a process. An existing group keeps the event types
+// that the new definition no longer has.
 func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Process) error {
 	old, status, err := p.currentGroup(ctx, d.Name)
 	if err != nil {
 		return err
 	}
-	if warnings := definitions.ProcessKeyWarnings(d.Definition.Key); old == nil && len(warnings) > 0 {
+	warnings := definitions.ProcessKeyWarnings(d.Definition.Key)
+	if old == nil && len(warnings) > 0 {
 		return refusal{fmt.Errorf("%s; if the key is intended, create the workflow with 'cairn workflow define'", warnings[0])}
 	}
+
 	var match projection.Match
 	if old != nil {
 		match = projection.Match{Types: old.Match.Types, Within: old.Match.Within}
@@ -65,6 +70,7 @@ func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Proc
 	if old != nil && p.version < event.ClusterVersionStartTypes && len(d.Definition.Hears) > 0 {
 		s.notef("'begins' and 'hears' are compared as one list, because this cluster version does not store the start type")
 	}
+
 	needed := process.Types(d.Name, &d.Definition, nil)
 	for _, typ := range match.Types {
 		if !slices.Contains(needed, typ) {
@@ -72,6 +78,7 @@ func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Proc
 		}
 	}
 	match.Types = process.Types(d.Name, &d.Definition, match.Types)
+
 	form := client.GroupDefinition{Key: "tag:" + d.Definition.Key}
 	if form.Match, err = json.Marshal(&match); err != nil {
 		return err
@@ -80,10 +87,13 @@ func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Proc
 	if err != nil {
 		return refusal{err}
 	}
-	err = p.compareGroups(s, old, next)
-	if err == nil && old != nil && p.version >= event.ClusterVersionStartTypes && status.Begins != d.Definition.Begins {
+	if err := p.compareGroups(s, old, next); err != nil {
+		return err
+	}
+
+	if old != nil && p.version >= event.ClusterVersionStartTypes && status.Begins != d.Definition.Begins {
 		s.Action = Change
 		s.notef("the start type becomes %s", d.Definition.Begins)
 	}
-	return err
+	return nil
 }

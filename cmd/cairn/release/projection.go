@@ -15,6 +15,8 @@ import (
 	"cairn/fsm/projection"
 )
 
+// planProjection plans to create a projection, to change it, or to wait for it. A change creates a new generation: a
+// version of the projection whose rows are built before it goes live.
 func planProjection(d definitions.Projection) planFunc {
 	return func(ctx context.Context, p *planner, s *Step) error {
 		s.request = api.ReleaseStep{Kind: s.Kind, Name: d.Name, Definition: d.JSON}
@@ -47,16 +49,7 @@ func planProjection(d definitions.Projection) planFunc {
 		if err := s.compare(old.Canonical(), d.Definition.Canonical()); err != nil {
 			return err
 		}
-		changesRules := slices.ContainsFunc(s.Changes, func(c jsondiff.Change) bool { return !strings.HasPrefix(c.Path, "/indexes") })
-		engine := projection.EngineAt(p.version)
-		switch {
-		case current.Engine == 0 || current.Engine >= engine || s.keepsEngine:
-		case len(s.Changes) > 0 && !changesRules:
-			s.keepsEngine = true
-			s.notef("keeps expression engine %d, because only its indexes change; the next release upgrades it, which can change rows", current.Engine)
-		default:
-			s.Changes = append(s.Changes, jsondiff.Change{Path: "/engine", Old: fmt.Append(nil, current.Engine), New: fmt.Append(nil, engine)})
-		}
+		p.planEngineUpgrade(s, &current)
 		if len(s.Changes) == 0 {
 			return p.awaitProjection(s, &current)
 		}
@@ -66,6 +59,22 @@ func planProjection(d definitions.Projection) planFunc {
 		s.notef("all rows are rebuilt")
 		return p.tryProjection(ctx, s, &d)
 	}
+}
+
+// planEngineUpgrade adds a change to s if the projection uses an older expression engine than the cluster offers.
+func (p *planner) planEngineUpgrade(s *Step, current *client.Projection) {
+	engine := projection.EngineAt(p.version)
+	if current.Engine == 0 || current.Engine >= engine || s.keepsEngine {
+		return
+	}
+
+	changesRules := slices.ContainsFunc(s.Changes, func(c jsondiff.Change) bool { return !strings.HasPrefix(c.Path, "/indexes") })
+	if len(s.Changes) > 0 && !changesRules {
+		s.keepsEngine = true
+		s.notef("keeps expression engine %d, because only its indexes change; the next release upgrades it, which can change rows", current.Engine)
+		return
+	}
+	s.Changes = append(s.Changes, jsondiff.Change{Path: "/engine", Old: fmt.Append(nil, current.Engine), New: fmt.Append(nil, engine)})
 }
 
 // awaitProjection makes s wait for a generation that is still being built.
@@ -81,6 +90,8 @@ func (p *planner) awaitProjection(s *Step, current *client.Projection) error {
 	return nil
 }
 
+// tryProjection runs a trial, in which a node applies the definition to stored events without saving it, and adds the
+// findings to s.
 func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Projection) error {
 	s.Notes = append(s.Notes, d.Definition.Warnings()...)
 	if s.Provisional && p.simulates {

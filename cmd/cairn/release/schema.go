@@ -57,6 +57,8 @@ func EachSchema(events iter.Seq2[event.Event, error], visit func(*event.SchemaRe
 	return nil
 }
 
+// planSchema plans to register one schema version. It checks the schema against p.coming, the registry as it will be
+// after the steps planned so far, and adds it there.
 func planSchema(d definitions.Schema) planFunc {
 	return func(ctx context.Context, p *planner, s *Step) (err error) {
 		if p.registered == nil {
@@ -65,31 +67,35 @@ func planSchema(d definitions.Schema) planFunc {
 			}
 			p.coming = p.registered
 		}
-		r := d.Registration
+
+		registration := d.Registration
 		body := d.JSON
-		old := p.registered.Registration(r.Type, r.Number)
+		old := p.registered.Registration(registration.Type, registration.Number)
 		if old != nil {
-			if err := s.compare(old.Canonical(), r.Canonical()); err != nil {
+			if err := s.compare(old.Canonical(), registration.Canonical()); err != nil {
 				return err
 			}
 			if len(s.Changes) == 0 { // the cluster accepts only the formatting that it has stored
-				r = *old
+				registration = *old
 				body = old.Canonical()
 			}
 		}
 
-		r.Engine = projection.EngineAt(p.version)
-		r.Version = projection.SchemaVersionAt(p.version)
-		s.request = api.ReleaseStep{Kind: s.Kind, Name: r.Type, Number: r.Number, Definition: body}
+		registration.Engine = projection.EngineAt(p.version)
+		registration.Version = projection.SchemaVersionAt(p.version)
+		s.request = api.ReleaseStep{Kind: s.Kind, Name: registration.Type, Number: registration.Number, Definition: body}
 		s.run = func(ctx context.Context) error {
-			_, err := p.c.RegisterSchemaWith(ctx, r.Type, r.Number, body, client.SchemaOptions{StopRows: p.StopRows})
+			_, err := p.c.RegisterSchemaWith(ctx, registration.Type, registration.Number, body, client.SchemaOptions{StopRows: p.StopRows})
 			return err
 		}
-		r.Continues = r.Renamed != "" && p.coming.IsNew(r.Renamed) // the simulation reports it if events use the name
-		next, schemaErr := p.coming.With(&r)
+
+		registration.Continues = registration.Renamed != "" && p.coming.IsNew(registration.Renamed) // the simulation reports it if events use the name
+		next, schemaErr := p.coming.With(&registration)
 		if errors.Is(schemaErr, schema.ErrUnchanged) {
 			types, err := p.c.Types(ctx)
-			isPending := func(t client.TypeSchemas) bool { return t.Type == r.Type && t.Pending == r.Number }
+			isPending := func(t client.TypeSchemas) bool {
+				return t.Type == registration.Type && t.Pending == registration.Number
+			}
 			if slices.ContainsFunc(types, isPending) {
 				s.Action = Wait
 				p.converts = true
@@ -99,23 +105,24 @@ func planSchema(d definitions.Schema) planFunc {
 		if schemaErr != nil {
 			return refusal{schemaErr}
 		}
-		if err := cmp.Or(r.CheckFormats(), p.coming.CheckTotal(&r)); err != nil {
+		if err := cmp.Or(registration.CheckFormats(), p.coming.CheckTotal(&registration)); err != nil {
 			return refusal{err}
 		}
 
 		s.Action = Create
-		s.converts = r.Converts()
+		s.converts = registration.Converts()
 		s.Provisional = p.converts || p.simulates && p.hasReleases() // in a release, its effect depends on the projections
 		p.coming = next
-		p.converts = p.converts || r.Converts()
-		s.Renamed = r.Renamed
-		for _, warning := range r.Warnings() {
+		p.converts = p.converts || registration.Converts()
+		s.Renamed = registration.Renamed
+		for _, warning := range registration.Warnings() {
 			s.notef("warning: %s", warning)
 		}
-		if r.Converts() {
+		if registration.Converts() {
 			s.notef("projections that use the type may be rebuilt")
 		}
-		if r.Number > p.registered.Newest(r.Type)+1 { // a node can try only the next version
+
+		if registration.Number > p.registered.Newest(registration.Type)+1 { // a node can try only the next version
 			s.Provisional = true
 			return nil
 		}
@@ -137,18 +144,18 @@ func (p *planner) noteRenames(steps []*Step) {
 }
 
 func (p *planner) trySchema(ctx context.Context, s *Step, d *definitions.Schema) error {
-	t, err := p.c.TrySchema(ctx, d.Registration.Type, d.Registration.Number, d.JSON)
+	trial, err := p.c.TrySchema(ctx, d.Registration.Type, d.Registration.Number, d.JSON)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && client.IsBadDefinition(err) {
 		return s.judge(cmp.Or(problem.Detail, problem.Error()))
 	}
 	if err != nil {
 		return err
 	}
-	if t.Found() {
-		s.SchemaTrial = &t
+	if trial.Found() {
+		s.SchemaTrial = &trial
 	}
-	if t.Refusal != "" && !p.StopRows {
-		return s.judge(t.Refusal)
+	if trial.Refusal != "" && !p.StopRows {
+		return s.judge(trial.Refusal)
 	}
 	return nil
 }
