@@ -142,8 +142,9 @@ func (t *tables) loadEvents(ctx context.Context) (err error) {
 		return err
 	}
 	forms = append(forms, eventsDefinition...) // a change to the columns also invalidates the cached table
-	chosen := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", t.Events.Category, t.Events.FromTime, t.Events.ToTime))
-	t.events = eventsKept + "_" + hex.EncodeToString(chosen[:8])
+	filterHash := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", t.Events.Category, t.Events.FromTime, t.Events.ToTime))
+	t.events = eventsKept + "_" + hex.EncodeToString(filterHash[:8])
+
 	tx, err := t.file.db.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -152,6 +153,8 @@ func (t *tables) loadEvents(ctx context.Context) (err error) {
 	if _, err := tx.ExecContext(ctx, createEventsKept); err != nil {
 		return err
 	}
+
+	// Continue after the cached events, unless they were stored with other schemas or columns.
 	var after uint64
 	err = tx.QueryRowContext(ctx, "SELECT position FROM "+eventsKept+" WHERE name = ? AND forms = ?", t.events, string(forms)).Scan(&after)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
@@ -163,6 +166,7 @@ func (t *tables) loadEvents(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	o := client.ReadOptions{After: after, AtPosition: t.at.Position, Log: t.at.Log}
 	if err = insertEvents(ctx, tx, t.events, t.Client.AllEvents(ctx, t.filter(), o)); err != nil {
 		return err
@@ -174,17 +178,27 @@ func (t *tables) loadEvents(ctx context.Context) (err error) {
 	if !reflect.DeepEqual(types, t.types) {
 		return errSchemasChanged
 	}
+
 	if isNew { // creating indexes after the bulk load is much faster
-		for i, columns := range []string{"stream, version", "type, time", "time", "correlation_id", "id"} {
-			if _, err = tx.ExecContext(ctx, fmt.Sprintf("CREATE INDEX %s_%d ON %s (%s)", t.events, i, t.events, columns)); err != nil {
-				return err
-			}
+		if err := indexEvents(ctx, tx, t.events); err != nil {
+			return err
 		}
 	}
-	if _, err = tx.ExecContext(ctx, "INSERT OR REPLACE INTO "+eventsKept+" VALUES (?, ?, ?, ?)", t.events, t.at.Position, string(forms), time.Now().Unix()); err != nil {
+	_, err = tx.ExecContext(ctx, "INSERT OR REPLACE INTO "+eventsKept+" VALUES (?, ?, ?, ?)", t.events, t.at.Position, string(forms), time.Now().Unix())
+	if err != nil {
 		return err
 	}
 	return tx.Commit()
+}
+
+func indexEvents(ctx context.Context, tx *sql.Tx, table string) error {
+	for i, columns := range []string{"stream, version", "type, time", "time", "correlation_id", "id"} {
+		statement := fmt.Sprintf("CREATE INDEX %s_%d ON %s (%s)", table, i, table, columns)
+		if _, err := tx.ExecContext(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkAmount returns an error if an unfiltered events table would exceed mostEvents.
@@ -193,18 +207,23 @@ func (t *tables) checkAmount(ctx context.Context) error {
 		return nil
 	}
 	n, err := t.Client.Count(ctx, t.filter(), client.ReadOptions{AtPosition: t.at.Position, Log: t.at.Log})
-	if err == nil && n > mostEvents {
-		err = &QueryError{fmt.Sprintf("there are %d events: choose some with --category or --since", n)}
+	if err != nil {
+		return err
 	}
-	return err
+	if n > mostEvents {
+		return &QueryError{fmt.Sprintf("there are %d events: choose some with --category or --since", n)}
+	}
+	return nil
 }
 
 func insertEvents(ctx context.Context, tx *sql.Tx, table string, events iter.Seq2[event.Event, error]) error {
-	insert, err := tx.PrepareContext(ctx, "INSERT INTO "+table+" VALUES (?"+strings.Repeat(", ?", 15)+")")
+	const columnCount = 16 // as in eventsDefinition
+	insert, err := tx.PrepareContext(ctx, "INSERT INTO "+table+" VALUES (?"+strings.Repeat(", ?", columnCount-1)+")")
 	if err != nil {
 		return err
 	}
 	defer insert.Close()
+
 	for e, err := range events {
 		if err != nil {
 			return err
@@ -224,6 +243,7 @@ func insertEvents(ctx context.Context, tx *sql.Tx, table string, events iter.Seq
 		if e.Erased {
 			data = nil
 		}
+
 		_, err = insert.ExecContext(ctx, e.Position, event.FormatTime(e.Time), e.Stream, event.Category(e.Stream), e.Type, e.Version, e.ID, data, textOf(string(e.Meta)),
 			textOf(tags), textOf(e.CorrelationID), textOf(e.CausationID), textOf(e.Compensates), textOf(e.ContentType), e.Erased, textOf(e.By))
 		if err != nil {

@@ -49,8 +49,11 @@ func openFile(ctx context.Context, path string, once bool) (f *file, err error) 
 	if f.unlock, err = lock(ctx, path, time.Hour); err != nil {
 		return nil, mirror.Explain(err, path)
 	}
-	if f.db, err = mirror.Open(ctx, path); isDamaged(err) {
-		if err = removeFile(path); err == nil {
+
+	f.db, err = mirror.Open(ctx, path)
+	if isDamaged(err) {
+		err = removeFile(path)
+		if err == nil {
 			f.db, err = mirror.Open(ctx, path)
 		}
 	}
@@ -78,12 +81,12 @@ func lockOf(path string) string { return strings.TrimSuffix(path, ending) + ".lo
 // lock acquires a cache file's cross-process lock. It is a SQLite lock on an empty adjacent database, so it is released
 // when the process exits. The lock must be held to create, modify or delete the file, but not to read results.
 func lock(ctx context.Context, path string, wait time.Duration) (unlock func(), err error) {
-	of := url.URL{
+	address := url.URL{
 		Scheme:   "file",
 		Opaque:   (&url.URL{Path: lockOf(path)}).EscapedPath(),
 		RawQuery: fmt.Sprintf("_pragma=busy_timeout(%d)&_txlock=exclusive", wait.Milliseconds()),
 	}
-	db, err := sql.Open("sqlite", of.String())
+	db, err := sql.Open("sqlite", address.String())
 	if err != nil {
 		return nil, err
 	}
@@ -99,11 +102,11 @@ func lock(ctx context.Context, path string, wait time.Duration) (unlock func(), 
 
 // removeFile deletes a cache file and SQLite's auxiliary files.
 func removeFile(path string) error {
-	var failed error
+	var errs error
 	for _, suffix := range []string{"", "-wal", "-shm", "-journal"} {
-		failed = errors.Join(failed, remove(path+suffix))
+		errs = errors.Join(errs, remove(path+suffix))
 	}
-	return failed
+	return errs
 }
 
 // remove deletes a file. It succeeds if another query has already deleted it.
@@ -115,8 +118,8 @@ func remove(path string) error {
 }
 
 // sweep deletes the cache files in dir for which drop is true, plus expired files and leftovers from crashes, except
-// the file but. It skips files that are in use, and then returns true.
-func sweep(ctx context.Context, dir, but string, drop func(path, log string) bool) (left bool, err error) {
+// keepPath. It skips files that are in use, and then returns true. It finds the files through their lock files.
+func sweep(ctx context.Context, dir, keepPath string, drop func(path, log string) bool) (skipped bool, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return false, err
@@ -124,23 +127,26 @@ func sweep(ctx context.Context, dir, but string, drop func(path, log string) boo
 	for _, entry := range entries {
 		name, isLock := strings.CutSuffix(entry.Name(), filepath.Ext(lockOf("")))
 		path := filepath.Join(dir, name+ending)
-		asked, err := entry.Info()
-		if !isLock || path == but || err != nil { // an error means that another query deleted the file
+		lockInfo, err := entry.Info()
+		if !isLock || path == keepPath || err != nil { // an error means that another query deleted the file
 			continue
 		}
+
 		unlock, err := lock(ctx, path, 0)
 		if err != nil {
-			left = true
+			skipped = true
 			continue
 		}
-		isOld := strings.HasPrefix(name, onceBegins) || time.Since(asked.ModTime()) >= unused
+		isOld := strings.HasPrefix(name, onceBegins) || time.Since(lockInfo.ModTime()) >= unused
 		log, _, _ := strings.Cut(name, ".")
 		isGone := true
-		if _, err = os.Stat(path); err == nil && (isOld || drop(path, log)) {
+		_, err = os.Stat(path)
+		if err == nil && (isOld || drop(path, log)) {
 			isGone, err = removeUnused(ctx, path)
-			left = left || !isGone
+			skipped = skipped || !isGone
 		}
 		unlock()
+
 		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
@@ -148,10 +154,10 @@ func sweep(ctx context.Context, dir, but string, drop func(path, log string) boo
 			err = remove(lockOf(path))
 		}
 		if err != nil {
-			return left, err
+			return skipped, err
 		}
 	}
-	return left, nil
+	return skipped, nil
 }
 
 // discard deletes an unusable cache file, unless a query is still reading from it.
@@ -169,8 +175,8 @@ func discard(ctx context.Context, path string) error {
 // with those of the replacement. It detects readers by leaving WAL mode, which succeeds only if there is no other
 // connection.
 func removeUnused(ctx context.Context, path string) (done bool, err error) {
-	of := url.URL{Scheme: "file", Opaque: (&url.URL{Path: path}).EscapedPath(), RawQuery: "mode=rw"}
-	db, err := sql.Open("sqlite", of.String())
+	address := url.URL{Scheme: "file", Opaque: (&url.URL{Path: path}).EscapedPath(), RawQuery: "mode=rw"}
+	db, err := sql.Open("sqlite", address.String())
 	if err != nil {
 		return false, err
 	}
@@ -180,12 +186,17 @@ func removeUnused(ctx context.Context, path string) (done bool, err error) {
 	if ctx.Err() != nil {
 		return false, ctx.Err()
 	}
-	if code := codeOf(err); code == lib.SQLITE_BUSY || code == lib.SQLITE_LOCKED || err == nil && mode != "delete" {
+
+	code := codeOf(err)
+	isBusy := code == lib.SQLITE_BUSY || code == lib.SQLITE_LOCKED
+	keptMode := err == nil && mode != "delete"
+	if isBusy || keptMode {
 		return false, nil
 	}
 	return true, removeFile(path) // a corrupt file is deleted too
 }
 
+// codeOf returns SQLite's primary result code, which is the low byte of the extended one, or SQLITE_OK for other errors.
 func codeOf(err error) int {
 	if e, ok := errors.AsType[*driver.Error](err); ok {
 		return e.Code() & 0xff

@@ -36,44 +36,56 @@ func (t *tables) forget(ctx context.Context) error {
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return err
 	}
+
 	t.forgotten = t.at.Position
 	removed, err := t.removedSince(ctx, through)
-	isUnknown := isForbidden(err)
+	isUnknown := isForbidden(err) // the token may not read the removals, so any cached event may be affected
 	if err != nil && !isUnknown {
 		return err
 	}
 	t.removed = isUnknown || len(removed.erased)+len(removed.deleted) > 0
+
 	if t.removed && !isUnknown {
 		mayHave := func(path, log string) bool { return log == t.at.Log && forgotten(ctx, path) < removed.newest }
-		left, err := sweep(ctx, t.Dir, t.file.path, mayHave)
+		skipped, err := sweep(ctx, t.Dir, t.file.path, mayHave)
 		if err != nil {
 			return err
 		}
-		if left { // a file was in use, so make the next query sweep again
+		if skipped { // a file was in use, so make the next query sweep again
 			t.forgotten = removed.newest - 1
 		}
 	}
-	renamed, err := t.erasedToken(ctx, removed.erased)
+
+	tokenErased, err := t.erasedToken(ctx, removed.erased)
 	if err != nil {
 		return err
 	}
-	tx, err := db.BeginTx(ctx, nil)
+	return t.purgeEventTables(ctx, &removed, isUnknown || tokenErased)
+}
+
+// purgeEventTables drops the event tables that have expired, and applies the removals to the others. With dropAll, it
+// drops every table, so that the events are loaded again.
+func (t *tables) purgeEventTables(ctx context.Context, removed *removals, dropAll bool) error {
+	tx, err := t.file.db.BeginTx(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = tx.Rollback() }() // does nothing after Commit
-	keep := time.Now().Add(-unused).Unix()
-	if isUnknown || renamed { // drop all event tables, so that they are reloaded
-		keep = math.MaxInt64
+	usedSince := time.Now().Add(-unused).Unix()
+	if dropAll {
+		usedSince = math.MaxInt64
 	}
-	old, err := namesOf(ctx, tx, "used < ?", keep)
-	for i := 0; i < len(old) && err == nil; i++ {
-		_, err = tx.ExecContext(ctx, "DROP TABLE "+old[i]+"; DELETE FROM "+eventsKept+" WHERE name = '"+old[i]+"'")
-	}
+	expired, err := namesOf(ctx, tx, "used < ?", usedSince)
 	if err != nil {
 		return err
 	}
-	names, err := namesOf(ctx, tx, "used >= ?", keep)
+	for _, name := range expired {
+		if _, err := tx.ExecContext(ctx, "DROP TABLE "+name+"; DELETE FROM "+eventsKept+" WHERE name = '"+name+"'"); err != nil {
+			return err
+		}
+	}
+
+	names, err := namesOf(ctx, tx, "used >= ?", usedSince)
 	if err != nil {
 		return err
 	}
@@ -82,6 +94,7 @@ func (t *tables) forget(ctx context.Context) error {
 			return err
 		}
 	}
+
 	// A new file has nothing to purge. Record its position now, in case this query fails after filling a table.
 	if _, err := tx.ExecContext(ctx, fmt.Sprintf("INSERT INTO %s SELECT %d WHERE NOT EXISTS (SELECT 1 FROM %s)", removedTable, t.forgotten, removedTable)); err != nil {
 		return err
@@ -168,11 +181,12 @@ func (t *tables) removedSince(ctx context.Context, after uint64) (all removals, 
 			if e.Position <= after {
 				break
 			}
-			n := len(all.erased) + len(all.deleted)
+
+			countBefore := len(all.erased) + len(all.deleted)
 			if err := all.add(&e); err != nil {
 				return all, err
 			}
-			if len(all.erased)+len(all.deleted) > n {
+			if len(all.erased)+len(all.deleted) > countBefore {
 				all.newest = max(all.newest, e.Position)
 				if after == 0 {
 					break
