@@ -14,6 +14,9 @@ import (
 //
 // It replaces a string literal if the bytecode shows that it is tested for equality with the type column. It warns
 // wherever else the query may depend on a name that the table lacks.
+//
+// For example, if the table lists the events of type Paid under their new name Settled, type = 'Paid' becomes
+// type = 'Settled'.
 type aliaser struct {
 	conn   *sql.Conn // has the rows
 	empty  *sql.DB   // has the tables without rows
@@ -32,27 +35,28 @@ func (a *aliaser) resolve(ctx context.Context, plan *Plan) error {
 	}
 	// A SELECT that tests for several names of a type may handle each differently, or add them up, so only one may match.
 	matching := make(map[typeScan]string)
-	for _, l := range literals {
-		if l.isCompared && (matching[l.typeScan] == "" || l.text == l.shown) {
-			matching[l.typeScan] = l.text
+	for _, typeName := range literals {
+		if typeName.isCompared && (matching[typeName.typeScan] == "" || typeName.text == typeName.shown) {
+			matching[typeName.typeScan] = typeName.text
 		}
 	}
 
-	for _, l := range slices.Backward(literals) {
-		if l.text == l.shown {
+	// Go backwards, so that a replacement does not shift the offsets of the remaining literals.
+	for _, typeName := range slices.Backward(literals) {
+		if typeName.text == typeName.shown {
 			continue
 		}
 		var hasRows bool // an event that cannot be converted keeps its stored name
 		exists := "SELECT EXISTS (SELECT 1 FROM " + quote(a.of.Name) + " WHERE " + quote(a.of.TypeColumn) + " = ?)"
-		if err := a.conn.QueryRowContext(ctx, exists, l.text).Scan(&hasRows); err != nil {
+		if err := a.conn.QueryRowContext(ctx, exists, typeName.text).Scan(&hasRows); err != nil {
 			return err
 		}
-		if !l.isCompared || matching[l.typeScan] != l.text || hasRows {
-			a.warnMissed(plan, l.text, l.shown)
+		if !typeName.isCompared || matching[typeName.typeScan] != typeName.text || hasRows {
+			a.warnMissed(plan, typeName.text, typeName.shown)
 			continue
 		}
-		plan.Query = plan.Query[:l.from] + literal(l.shown) + plan.Query[l.to:]
-		plan.warn(fmt.Sprintf("table %s: %s selects the events of that type, which have the name and the data format of %s here", a.of.Name, literal(l.text), l.shown))
+		plan.Query = plan.Query[:typeName.from] + literal(typeName.shown) + plan.Query[typeName.to:]
+		plan.warn(fmt.Sprintf("table %s: %s selects the events of that type, which have the name and the data format of %s here", a.of.Name, literal(typeName.text), typeName.shown))
 	}
 	return a.checkPatterns(ctx, plan)
 }
@@ -77,6 +81,7 @@ type typeLiteral struct {
 	isCompared bool // the query tests it for equality with the type column
 }
 
+// literals returns the string literals of query that name a renamed type, in order.
 func (a *aliaser) literals(ctx context.Context, query string) (all []typeLiteral, err error) {
 	for _, match := range tokens.FindAllStringIndex(query, -1) {
 		from, to := match[0], match[1]
@@ -93,11 +98,11 @@ func (a *aliaser) literals(ctx context.Context, query string) (all []typeLiteral
 			continue // SQLite took the string as an identifier
 		}
 		read := a.comparedWithProbe(p)
-		l := typeLiteral{from: from, to: to, text: text, typeScan: typeScan{shown: shown}, isCompared: read != nil}
-		if l.isCompared && !union.MatchString(query) {
-			l.cursor = read.p1
+		typeName := typeLiteral{from: from, to: to, text: text, typeScan: typeScan{shown: shown}, isCompared: read != nil}
+		if typeName.isCompared && !union.MatchString(query) {
+			typeName.cursor = read.p1
 		}
-		all = append(all, l)
+		all = append(all, typeName)
 	}
 	return all, ctx.Err()
 }
@@ -162,10 +167,12 @@ func (a *aliaser) checkPatterns(ctx context.Context, plan *Plan) error {
 // imitates the match.
 func (a *aliaser) looseTest(p *program, in *instruction) (function string, values []*instruction) {
 	changesCase := func(in *instruction) bool {
-		return (in.function() == "lower" || in.function() == "upper") && a.typeRead(p, p.sources(p.inputs(in)...)) != nil
+		isCaseFunction := in.function() == "lower" || in.function() == "upper"
+		return isCaseFunction && a.typeRead(p, p.sources(p.inputs(in)...)) != nil
 	}
 	name := in.function()
 	if name == "like" || name == "glob" {
+		// The first argument, in register p2, is the pattern. The second is the text to match.
 		subject := p.sources(operand{in, in.p2 + 1})
 		if a.typeRead(p, subject) != nil || slices.ContainsFunc(subject, changesCase) {
 			return name, p.sources(operand{in, in.p2})

@@ -86,13 +86,13 @@ func (c *checker) checkComparison(ctx context.Context, left, right []*instructio
 	return nil
 }
 
-func (c *checker) checkDigits(ctx context.Context, vs values) error {
-	found, err := c.example(ctx, vs, huge)
+func (c *checker) checkDigits(ctx context.Context, operands values) error {
+	example, err := c.example(ctx, operands, huge)
 	if err != nil {
 		return err
 	}
-	if found != "" {
-		c.warn("the query compares numbers that are rounded to about 16 digits (%s), so different ones may count as equal. Send such numbers as strings", found)
+	if example != "" {
+		c.warn("the query compares numbers that are rounded to about 16 digits (%s), so different ones may count as equal. Send such numbers as strings", example)
 	}
 	return nil
 }
@@ -100,9 +100,9 @@ func (c *checker) checkDigits(ctx context.Context, vs values) error {
 // checkCalculation warns if a non-numeric string is coerced to a number, or if % drops a fraction.
 func (c *checker) checkCalculation(ctx context.Context, in *instruction) error {
 	operands := c.values(c.sources(c.inputs(in)...))
-	found, err := c.example(ctx, operands, word)
-	if found != "" {
-		c.warn("the query calculates with non-numeric strings (%s), so its result may be wrong: '12,50' counts as 12, and 'none' as 0", found)
+	example, err := c.example(ctx, operands, word)
+	if example != "" {
+		c.warn("the query calculates with non-numeric strings (%s), so its result may be wrong: '12,50' counts as 12, and 'none' as 0", example)
 	}
 	if in.op == "Remainder" && c.hasFraction(in, make(map[*instruction]bool)) {
 		c.warn("%% drops fractions in SQLite: 81.5 %% 2 is 1. mod(81.5, 2) is 1.5, as in Postgres")

@@ -10,6 +10,7 @@ import (
 )
 
 // collator makes a query compare times as instants wherever comparing them as strings could give another result.
+// For example, '2026-03-05T09:00+02:00' is earlier than '2026-03-05T08:00Z', but sorts after it as a string.
 //
 // It does not parse SQL. It inserts a COLLATE clause after one token at a time, and keeps the clause if the bytecode
 // shows that it reached such a comparison. The clause changes no value, and affects only strings that begin with
@@ -46,38 +47,38 @@ func collatePlaces(query string) (places []int) {
 // collate rewrites the plan's query, and warns about the times that it still compares as strings.
 func (c *collator) collate(ctx context.Context, plan *Plan) error {
 	const clause = " COLLATE " + instant + " "
-	p, err := compile(ctx, c.empty, plan.Query, 0, c.tables)
+	current, err := compile(ctx, c.empty, plan.Query, 0, c.tables)
 	if err != nil {
 		return err
 	}
 
-	best, err := c.survey(ctx, p)
+	best, err := c.survey(ctx, current)
 	if err != nil {
 		return err
 	}
 	places := collatePlaces(plan.Query)
-	inserted := 0
-	attempts := min(len(places), maxCompiled/len(p.all))
+	insertedBytes := 0
+	attempts := min(len(places), maxCompiled/len(current.all))
 	for _, place := range places[:attempts] {
 		if best.asStrings == 0 {
 			break
 		}
-		query := plan.Query[:place+inserted] + clause + plan.Query[place+inserted:]
-		tried, err := compile(ctx, c.empty, query, 0, c.tables)
-		if err != nil || slices.EqualFunc(p.all, tried.all, func(a, b *instruction) bool { return a.p4 == b.p4 }) {
+		query := plan.Query[:place+insertedBytes] + clause + plan.Query[place+insertedBytes:]
+		candidate, err := compile(ctx, c.empty, query, 0, c.tables)
+		if err != nil || slices.EqualFunc(current.all, candidate.all, func(a, b *instruction) bool { return a.p4 == b.p4 }) {
 			continue // the clause is invalid here, or has no effect
 		}
-		found, err := c.survey(ctx, tried)
+		candidateSurvey, err := c.survey(ctx, candidate)
 		if err != nil {
 			return err
 		}
 		// A clause can split a sort that GROUP BY and ORDER BY shared, which leaves one half for a later clause.
-		fixesHalf := found.asStrings == best.asStrings && found.asInstants > best.asInstants
-		if found.asStrings < best.asStrings || fixesHalf {
+		fixesHalf := candidateSurvey.asStrings == best.asStrings && candidateSurvey.asInstants > best.asInstants
+		if candidateSurvey.asStrings < best.asStrings || fixesHalf {
 			plan.Query = query
-			p = tried
-			best = found
-			inserted += len(clause)
+			current = candidate
+			best = candidateSurvey
+			insertedBytes += len(clause)
 		}
 	}
 
@@ -116,6 +117,7 @@ func (c *collator) survey(ctx context.Context, p *program) (s survey, err error)
 	return s, nil
 }
 
+// add counts one comparison, unless it gives the same result for strings and for instants.
 func (s *survey) add(in *instruction, collation string, left, right times) {
 	// A date is a prefix of its day's UTC times, so time >= date and time < date are correct, and can use an index.
 	isDayBound := (in.op == "Ge" || in.op == "Lt") &&

@@ -27,17 +27,7 @@ func (p *program) comparisonsOf(in *instruction) (all []comparison) {
 		c.isConverted = affinity > toText || affinity == toText && c.isEquality
 		all = append(all, c)
 	case in.op == "Found" || in.op == "NotFound": // these opcodes implement IN, among other things
-		for i := range leadingNumber(in.p4) {
-			c := comparison{left: sourcesOf(in.p3 + i), right: p.stored(in.p1, i), isEquality: true, isConverted: p.isConverted(in.p1, i)}
-			opens := p.with("OpenEphemeral", in.p1)
-			for _, duplicate := range p.with("OpenDup", in.p1) {
-				opens = append(opens, p.with("OpenEphemeral", duplicate.p2)...)
-			}
-			if len(opens) > 0 {
-				c.collation = opens[0].collation(i)
-			}
-			all = append(all, c)
-		}
+		return p.lookupComparisons(in)
 	case in.op == "SorterOpen" || in.op == "OpenEphemeral": // ORDER BY, GROUP BY and DISTINCT
 		for i := range leadingNumber(strings.TrimPrefix(in.p4, "k(")) {
 			key := p.stored(in.p1, i)
@@ -54,6 +44,32 @@ func (p *program) comparisonsOf(in *instruction) (all []comparison) {
 			arguments = sourcesOf(in.p2)
 		}
 		all = append(all, comparison{left: arguments, right: arguments, collation: p.all[in.at-1].collation(0)})
+	}
+	return all
+}
+
+// lookupComparisons returns one comparison for each key column of a Found or NotFound instruction.
+func (p *program) lookupComparisons(in *instruction) (all []comparison) {
+	cursor := in.p1
+	firstKeyRegister := in.p3
+	keyColumns := leadingNumber(in.p4)
+	for i := range keyColumns {
+		c := comparison{
+			left:        p.sources(operand{in, firstKeyRegister + i}),
+			right:       p.stored(cursor, i),
+			isEquality:  true,
+			isConverted: p.isConverted(cursor, i),
+		}
+
+		// The collation is declared by the instruction that opens the temporary table, possibly under another cursor.
+		opens := p.with("OpenEphemeral", cursor)
+		for _, duplicate := range p.with("OpenDup", cursor) {
+			opens = append(opens, p.with("OpenEphemeral", duplicate.p2)...)
+		}
+		if len(opens) > 0 {
+			c.collation = opens[0].collation(i)
+		}
+		all = append(all, c)
 	}
 	return all
 }

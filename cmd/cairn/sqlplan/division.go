@@ -14,6 +14,9 @@ const keepsFraction = "*1.0/**/"
 
 // divisions holds the division operators of a query. Each is marked with a parameter so that it can be found in the bytecode: a/b
 // is compiled as a*?1/b.
+//
+// SQLite truncates the quotient of two integers, so total/2 would lose its fraction in just those rows whose total is a whole
+// number. A division that involves a field is therefore rewritten to use floating point.
 type divisions struct {
 	query  string
 	places []int // the offset of each '/'
@@ -45,6 +48,9 @@ func (d *divisions) with(before func(mark int) string) string {
 	return query.String() + d.query[done:]
 }
 
+// sharedMark is the mark of every division in a query whose divisions cannot have distinct marks.
+const sharedMark = 1
+
 var errUnnamed = &SpellingError{"the query refers to a column by repeating its division: give the column a name with AS, and use that name"}
 
 // compile compiles the query with its divisions marked.
@@ -53,7 +59,7 @@ func (d *divisions) compile(ctx context.Context, db *sql.DB, tables map[int]*tab
 	p, err := compile(ctx, db, d.with(marked), len(d.marks), tables)
 	if err != nil && strings.Contains(err.Error(), "ORDER BY term does not match") {
 		// After a UNION, ORDER BY must repeat a column exactly. So all divisions get one mark.
-		d.marks = slices.Repeat([]int{1}, len(d.marks))
+		d.marks = slices.Repeat([]int{sharedMark}, len(d.marks))
 		p, err = compile(ctx, db, d.with(marked), 1, tables)
 	}
 	if err != nil && strings.Contains(err.Error(), "no such column") { // such as "total/2" of a subquery
@@ -64,7 +70,9 @@ func (d *divisions) compile(ctx context.Context, db *sql.DB, tables map[int]*tab
 
 // decide rewrites the divisions that must keep their fraction, and warns about those that truncate.
 func (d *divisions) decide(p *program) (plan Plan, err error) {
-	keeps, truncates := make(map[int]bool), make(map[int]bool) // by mark; SQLite may compile a division several times
+	// Both maps are keyed by mark. A mark can be in both, because SQLite may compile a division several times.
+	keeps := make(map[int]bool)
+	truncates := make(map[int]bool)
 	for _, in := range p.all {
 		if in.op != "Divide" {
 			continue
@@ -79,9 +87,10 @@ func (d *divisions) decide(p *program) (plan Plan, err error) {
 		}
 	}
 
-	isShared := len(d.marks) > 1 && d.marks[1] == 1
-	_, hasWhole := truncates[1]
-	if isShared && keeps[1] && hasWhole {
+	// Divisions that share a mark are rewritten alike, so they must not need different treatment.
+	isShared := len(d.marks) > 1 && d.marks[1] == sharedMark
+	_, hasWhole := truncates[sharedMark]
+	if isShared && keeps[sharedMark] && hasWhole {
 		return Plan{}, errUnnamed
 	}
 

@@ -17,12 +17,14 @@ func init() { sqlite.MustRegisterCollationUtf8(instant, compareInstants) }
 // compareInstants orders strings by their sortKey. This is a total order even if some strings are not times, as SQLite
 // requires, and a prefix such as '2026-03' works as a bound.
 func compareInstants(a, b string) int {
-	x, aIsTime := parseTruncated(a)
-	y, bIsTime := parseTruncated(b)
+	aTime, aIsTime := parseTruncated(a)
+	bTime, bIsTime := parseTruncated(b)
 	if aIsTime && bIsTime {
-		return x.Compare(y)
+		return aTime.Compare(bTime)
 	}
-	return cmp.Or(strings.Compare(sortKey(a, x, aIsTime), sortKey(b, y, bIsTime)), strings.Compare(a, b))
+	aKey := sortKey(a, aTime, aIsTime)
+	bKey := sortKey(b, bTime, bIsTime)
+	return cmp.Or(strings.Compare(aKey, bKey), strings.Compare(a, b))
 }
 
 // parseTruncated is like parseTime, but also completes a truncated time of day, such as '2026-03-05 08', with zeros.

@@ -19,6 +19,16 @@ type instruction struct {
 }
 
 // program is a query's SQLite bytecode. Values are held in numbered registers, which SQLite reuses.
+//
+// Tables are read through numbered cursors. For example, the core of SELECT a + b FROM t is:
+//
+//	op        p1 p2 p3
+//	OpenRead   0  2     open cursor 0 on the table with root page 2
+//	Column     0  0  2  read column 0 of cursor 0 into register 2
+//	Column     0  1  3  read column 1 of cursor 0 into register 3
+//	Add        3  2  1  write the sum of registers 3 and 2 to register 1
+//
+// To learn what an instruction operates on, writers follows its registers backwards, here from Add to each Column.
 type program struct {
 	all     []*instruction
 	before  [][]edge // incoming control-flow edges, by address
@@ -33,6 +43,7 @@ type edge struct {
 	how  passage
 }
 
+// passage is the way in which control passes along an edge.
 type passage int
 
 const (
@@ -252,16 +263,16 @@ func (p *program) arguments(call *instruction) int {
 	if call.p2 == 0 {
 		return 0
 	}
-	for n, last := 0, 0; ; n++ {
-		written := call.at - 1
-		for written > last && !p.all[written].writes(call.p2+n) {
-			written--
+	for count, previousWriter := 0, 0; ; count++ {
+		writer := call.at - 1
+		for writer > previousWriter && !p.all[writer].writes(call.p2+count) {
+			writer--
 		}
-		isConstant := uint32(call.p1)>>n&1 == 1
-		if written == last && !isConstant {
-			return n
+		isConstant := uint32(call.p1)>>count&1 == 1
+		if writer == previousWriter && !isConstant {
+			return count
 		}
-		last = written
+		previousWriter = writer
 	}
 }
 

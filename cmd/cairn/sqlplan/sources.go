@@ -32,6 +32,7 @@ type search struct {
 // deepest limits the nesting of records. The queue of a recursive query has two levels.
 const deepest = 4
 
+// register traces the value of a register back to its sources.
 func (s *search) register(o operand, fields []int) {
 	key := fmt.Sprint(o.of.at, o.register, fields)
 	if s.seen[key] || len(fields) > deepest {
@@ -45,10 +46,10 @@ func (s *search) register(o operand, fields []int) {
 			s.register(operand{in, in.p1 + offset}, fields)
 		case in.op == "RowData" || in.op == "SorterData":
 			s.cursor(in.p1, fields)
-		case in.op == "Column" && len(s.with("OpenRead", in.p1)) == 0:
+		case in.op == "Column" && len(s.with("OpenRead", in.p1)) == 0: // column p2 of a temporary table
 			s.cursor(in.p1, append([]int{in.p2}, fields...))
 		case len(fields) > 0:
-			if in.op == "MakeRecord" && fields[0] < in.p2 {
+			if in.op == "MakeRecord" && fields[0] < in.p2 { // the record consists of p2 registers, starting at p1
 				s.register(operand{in, in.p1 + fields[0]}, fields[1:])
 			}
 		case in.function() == "nullif":

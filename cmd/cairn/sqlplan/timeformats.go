@@ -58,53 +58,53 @@ func (t *times) all(test func(format) bool) bool {
 
 // timesOf returns the times that some instructions can produce.
 func (c *collator) timesOf(ctx context.Context, p *program, sources []*instruction) (times, error) {
-	t := times{formats: make(map[format]bool)}
+	result := times{formats: make(map[format]bool)}
 	for _, in := range sources {
 		v := p.value(in)
 		name := in.function()
 		column := p.column(in)
 		switch {
 		case column != nil && column.name == column.table.TimeColumn:
-			t.add(v.name, "2006-01-02T15:04:05.000000000Z")
+			result.add(v.name, "2006-01-02T15:04:05.000000000Z")
 		case v.query != "":
 			found, err := c.scan(ctx, v)
 			if err != nil {
-				return t, err
+				return result, err
 			}
-			t.merge(found)
+			result.merge(found)
 		case in.op == "String8":
-			t.add(v.name, in.p4)
+			result.add(v.name, in.p4)
 		case name == "date" || name == "current_date":
-			t.add("the result of "+name, time.DateOnly)
+			result.add("the result of "+name, time.DateOnly)
 		case name == "datetime" || name == "current_timestamp":
-			t.add("the result of "+name, time.DateTime)
-			t.isUnknown = t.isUnknown || len(p.inputs(in)) > 1 // a modifier can add milliseconds
+			result.add("the result of "+name, time.DateTime)
+			result.isUnknown = result.isUnknown || len(p.inputs(in)) > 1 // a modifier can add milliseconds
 		case slices.Contains(v.kinds, text), in.op == "VColumn", extracting[name]:
-			t.isUnknown = true
+			result.isUnknown = true
 		}
 	}
-	return t, nil
+	return result, nil
 }
 
 // scan returns the times in a column or a JSON field. It reads each one only once.
 func (c *collator) scan(ctx context.Context, v value) (times, error) {
-	if t, known := c.scanned[v.query]; known {
-		return t, nil
+	if result, known := c.scanned[v.query]; known {
+		return result, nil
 	}
-	t := times{formats: make(map[format]bool)}
+	result := times{formats: make(map[format]bool)}
 	// The range selects strings that begin with a digit, and can use an index.
 	rows, err := c.conn.QueryContext(ctx, "SELECT v FROM ("+v.query+") WHERE v >= '0' AND v < ':' AND v GLOB '????-??-??*'")
 	if err != nil {
-		return t, err
+		return result, err
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var s string
 		if err := rows.Scan(&s); err != nil {
-			return t, err
+			return result, err
 		}
-		t.add(v.name, s)
+		result.add(v.name, s)
 	}
-	c.scanned[v.query] = t
-	return t, rows.Err()
+	c.scanned[v.query] = result
+	return result, rows.Err()
 }

@@ -19,7 +19,7 @@ const (
 	number kind = "typeof(v) IN ('integer', 'real')"
 	text   kind = "typeof(v) = 'text'"
 	word   kind = "typeof(v) = 'text' AND CAST(v AS NUMERIC) <> v" // a non-numeric string
-	// huge is a number that has lost digits, or would lose them if 1 were added.
+	// huge is a number that has lost digits, or would lose them if 1 were added. The bound is 2^53.
 	huge kind = "typeof(v) = 'real' AND abs(v) >= 9007199254740992"
 	// unusual matches strings, blobs and huge numbers. It mentions v only once, because each mention may parse JSON again.
 	unusual kind = "v NOT BETWEEN -9007199254740991 AND 9007199254740991"
@@ -49,6 +49,7 @@ func (p *program) values(sources []*instruction) (all values) {
 	return all
 }
 
+// value describes the result of an instruction. It returns the zero value if nothing is known about it.
 func (p *program) value(in *instruction) value {
 	texts := []kind{text}
 	numbers := []kind{number}
@@ -171,12 +172,15 @@ func (c *checker) search(ctx context.Context, v value, k kind) (found sql.NullSt
 func (c *checker) find(ctx context.Context, v value, k kind) (sql.NullString, error) {
 	query := "SELECT quote(v) FROM (" + v.query + ") WHERE " + string(k) + " LIMIT 1"
 	found, known := c.examples[query]
-	if !known {
-		if err := c.conn.QueryRowContext(ctx, query).Scan(&found); err != nil && !errors.Is(err, sql.ErrNoRows) {
-			return found, err
-		}
-		c.examples[query] = found
+	if known {
+		return found, nil
 	}
+
+	err := c.conn.QueryRowContext(ctx, query).Scan(&found)
+	if err != nil && !errors.Is(err, sql.ErrNoRows) {
+		return found, err
+	}
+	c.examples[query] = found
 	return found, nil
 }
 
