@@ -23,10 +23,11 @@ func Decode(r io.Reader, name string) (*bufio.Reader, error) {
 	if err != nil || encoding == nil {
 		return nil, fmt.Errorf("--encoding: %q is not known; use a name such as windows-1252, IBM850, macintosh, Shift_JIS or GBK", name)
 	}
-	text := bufio.NewReaderSize(r, 64<<10)
-	mark, _ := text.Peek(3)
-	hasUTF8Mark := bytes.HasPrefix(mark, []byte("\ufeff"))
-	hasUTF16Mark := bytes.HasPrefix(mark, []byte("\xff\xfe")) || bytes.HasPrefix(mark, []byte("\xfe\xff"))
+
+	text := bufio.NewReaderSize(r, bufferSize)
+	mark, _ := text.Peek(len(utf8Mark))
+	hasUTF8Mark := bytes.HasPrefix(mark, []byte(utf8Mark))
+	hasUTF16Mark := bytes.HasPrefix(mark, []byte(littleEndianMark)) || bytes.HasPrefix(mark, []byte(bigEndianMark))
 	if hasUTF8Mark || hasUTF16Mark || checkFormat(text) != nil {
 		return ToUTF8(text), nil
 	}
@@ -47,25 +48,8 @@ func CheckEncoding(text []byte) error {
 	if utf8.Valid(text) {
 		return nil
 	}
-	firstInvalid := 0
-	for firstInvalid < len(text) {
-		r, size := utf8.DecodeRune(text[firstInvalid:])
-		if r == utf8.RuneError && size <= 1 {
-			break
-		}
-		firstInvalid += size
-	}
 
-	endsWord := func(r rune) bool { return r < utf8.RuneSelf && !unicode.IsLetter(r) }
-	begin := bytes.LastIndexFunc(text[:firstInvalid], endsWord) + 1
-	end := len(text)
-	n := bytes.IndexFunc(text[firstInvalid:], endsWord)
-	if n >= 0 {
-		end = firstInvalid + n
-	}
-
-	word := text[begin:min(end, firstInvalid+20)]
-
+	word := firstInvalidWord(text)
 	isImplausible := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.Is(unicode.Sc, r) }
 	var readings []string
 	for _, p := range codePages {
@@ -78,4 +62,27 @@ func CheckEncoding(text []byte) error {
 		return fmt.Errorf("it is not UTF-8 at %q; name its encoding with --encoding, or save it as UTF-8", word)
 	}
 	return fmt.Errorf("it is not UTF-8; name its encoding: %s", strings.Join(readings, ", "))
+}
+
+// firstInvalidWord returns the word around the first byte of text that is not UTF-8.
+func firstInvalidWord(text []byte) []byte {
+	firstInvalid := 0
+	for firstInvalid < len(text) {
+		r, size := utf8.DecodeRune(text[firstInvalid:])
+		if r == utf8.RuneError && size <= 1 {
+			break
+		}
+		firstInvalid += size
+	}
+
+	endsWord := func(r rune) bool { return r < utf8.RuneSelf && !unicode.IsLetter(r) }
+	begin := bytes.LastIndexFunc(text[:firstInvalid], endsWord) + 1
+	end := len(text)
+	tailLen := bytes.IndexFunc(text[firstInvalid:], endsWord)
+	if tailLen >= 0 {
+		end = firstInvalid + tailLen
+	}
+
+	const maxTailLen = 20
+	return text[begin:min(end, firstInvalid+maxTailLen)]
 }

@@ -15,22 +15,32 @@ import (
 	"golang.org/x/text/transform"
 )
 
+const bufferSize = 64 << 10
+
+// These are the byte order marks of UTF-8 and UTF-16.
+const (
+	utf8Mark         = "\ufeff"
+	littleEndianMark = "\xff\xfe"
+	bigEndianMark    = "\xfe\xff"
+)
+
 // ToUTF8 returns a reader of r as UTF-8 without a byte order mark. It converts UTF-16, which Windows uses for files and
 // pipes, and detects it by its byte order mark or a zero byte in the first character.
 func ToUTF8(r io.Reader) *bufio.Reader {
-	text := bufio.NewReaderSize(r, 64<<10)
+	text := bufio.NewReaderSize(r, bufferSize)
 	if err := checkFormat(text); err != nil {
 		return bufio.NewReader(errorReader{err})
 	}
-	mark, _ := text.Peek(3)
+
+	mark, _ := text.Peek(len(utf8Mark))
 	var order unicode.Endianness
 	switch {
-	case bytes.Equal(mark, []byte("\ufeff")):
+	case bytes.Equal(mark, []byte(utf8Mark)):
 		_, _ = text.Discard(len(mark))
 		return text
-	case len(mark) >= 2 && (mark[0] == 0xff && mark[1] == 0xfe || mark[0] != 0 && mark[1] == 0):
+	case bytes.HasPrefix(mark, []byte(littleEndianMark)), len(mark) >= 2 && mark[0] != 0 && mark[1] == 0:
 		order = unicode.LittleEndian
-	case len(mark) >= 2 && (mark[0] == 0xfe && mark[1] == 0xff || mark[0] == 0 && mark[1] != 0):
+	case bytes.HasPrefix(mark, []byte(bigEndianMark)), len(mark) >= 2 && mark[0] == 0 && mark[1] != 0:
 		order = unicode.BigEndian
 	default:
 		begin, _ := text.Peek(text.Buffered())
@@ -38,11 +48,13 @@ func ToUTF8(r io.Reader) *bufio.Reader {
 		// A CR at the end of the buffer may be the first half of a CRLF.
 		endsLinesWithCR := firstCR >= 0 && firstCR < len(begin)-1 && !bytes.Contains(begin, []byte("\n"))
 		if endsLinesWithCR {
-			return bufio.NewReaderSize(transform.NewReader(text, runes.Map(lineEnd)), 64<<10)
+			return bufio.NewReaderSize(transform.NewReader(text, runes.Map(lineEnd)), bufferSize)
 		}
 		return text
 	}
-	return bufio.NewReaderSize(transform.NewReader(text, unicode.UTF16(order, unicode.UseBOM).NewDecoder()), 64<<10)
+
+	decoder := unicode.UTF16(order, unicode.UseBOM).NewDecoder()
+	return bufio.NewReaderSize(transform.NewReader(text, decoder), bufferSize)
 }
 
 // otherFormats lists the magic bytes of unsupported formats that users often pass as text files.
@@ -57,7 +69,8 @@ var otherFormats = []struct{ begin, what string }{
 }
 
 func checkFormat(r *bufio.Reader) error {
-	begin, _ := r.Peek(5)
+	const longestMagic = 5 // that of xz
+	begin, _ := r.Peek(longestMagic)
 	for _, o := range otherFormats {
 		if bytes.HasPrefix(begin, []byte(o.begin)) {
 			return errors.New("it is " + o.what)
