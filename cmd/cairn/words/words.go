@@ -10,18 +10,18 @@ import (
 
 // Printable escapes control characters, so that a terminal displays them instead of interpreting them.
 func Printable(s string) string {
-	unsafe := func(r rune) bool {
+	needsEscape := func(r rune) bool {
 		control := r < 0x20 || 0x7f <= r && r < 0xa0
 		lineBreak := r == 0x2028 || r == 0x2029
 		changesDirection := 0x202a <= r && r <= 0x202e || 0x2066 <= r && r <= 0x2069
 		return control || lineBreak || changesDirection
 	}
-	if strings.IndexFunc(s, unsafe) < 0 {
+	if strings.IndexFunc(s, needsEscape) < 0 {
 		return s
 	}
 	var b strings.Builder
 	for _, r := range s {
-		if unsafe(r) {
+		if needsEscape(r) {
 			fmt.Fprintf(&b, `\u%04x`, r)
 		} else {
 			b.WriteRune(r)
@@ -97,13 +97,13 @@ func Bytes(n int64) string {
 	if n < 1<<10 {
 		return fmt.Sprintf("%d B", n)
 	}
-	v := float64(n) / (1 << 10)
-	i := 0
-	for v >= 1024 && i < len(units)-1 {
-		v /= 1024
-		i++
+	size := float64(n) / (1 << 10)
+	unit := 0
+	for size >= 1024 && unit < len(units)-1 {
+		size /= 1024
+		unit++
 	}
-	return fmt.Sprintf("%.1f %s", v, units[i])
+	return fmt.Sprintf("%.1f %s", size, units[unit])
 }
 
 // Time formats a time in UTC to the second, or returns a dash for the zero time.
