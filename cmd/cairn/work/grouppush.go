@@ -19,20 +19,29 @@ import (
 // function returns true only if an earlier call saw the event as delayed.
 func pauseEnded(a *cli.App, group string) func(context.Context, uint64) bool {
 	var mu sync.Mutex
-	seen := uint64(0)
+	lastDelayed := uint64(0)
 	return func(ctx context.Context, position uint64) bool {
-		waits := false
+		isDelayed := false
 		err := a.WithClient(ctx, func(ctx context.Context, c *client.Client) error {
 			g, err := c.Group(ctx, group)
-			waits = len(g.Delays) < g.Delayed || slices.ContainsFunc(g.Delays, func(d api.DelayedEvent) bool { return d.Position == position })
-			return err
+			if err != nil {
+				return err
+			}
+			isListIncomplete := len(g.Delays) < g.Delayed
+			isDelayed = isListIncomplete || slices.ContainsFunc(g.Delays, func(d api.DelayedEvent) bool { return d.Position == position })
+			return nil
 		})
+		if err != nil {
+			return false
+		}
+
 		mu.Lock()
 		defer mu.Unlock()
-		if err == nil && waits {
-			seen = position
+		if isDelayed {
+			lastDelayed = position
+			return false
 		}
-		return err == nil && !waits && seen == position
+		return lastDelayed == position
 	}
 }
 
@@ -67,11 +76,12 @@ header (fencing token) is then lower than theirs.`,
   cairn group push mailer https://example.com/hooks --webhook-secret-file mailer.secret`,
 		Args: cli.ExactArgs(2, "a group and a URL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			to, err := url.Parse(args[1])
-			isHTTP := err == nil && (to.Scheme == "https" || to.Scheme == "http")
-			if !isHTTP || to.Host == "" {
+			target, err := url.Parse(args[1])
+			isHTTP := err == nil && (target.Scheme == "https" || target.Scheme == "http")
+			if !isHTTP || target.Host == "" {
 				return cli.Usagef(cmd, "%q is not a URL such as https://example.com/hooks", args[1])
 			}
+
 			secrets := os.Getenv("CAIRN_WEBHOOK_SECRET")
 			if secretFile != "" {
 				b, err := a.ReadFile(secretFile)
@@ -84,12 +94,13 @@ header (fencing token) is then lower than theirs.`,
 			if err != nil {
 				return cli.Usagef(cmd, "%v", err)
 			}
+
 			ctx, stop := context.WithCancelCause(cmd.Context())
 			defer stop(nil)
 			cmd.SetContext(ctx)
-			h := newWebhook(ctx, args[1], keys, f.parallel, pauseEnded(a, args[0]))
+			hook := newWebhook(ctx, args[1], keys, f.parallel, pauseEnded(a, args[0]))
 			err = work(a, cmd, args[0], &f, func(ctx context.Context, d *client.Delivery) error {
-				err := h.post(ctx, d)
+				err := hook.post(ctx, d)
 				if errors.Is(err, errGone) {
 					stop(errGone)
 					return client.RetryIn(0, errGone.Error())

@@ -52,6 +52,7 @@ With --finished, --outcome, --since or --until, list finished workflows instead.
 			}
 			return finished.list(ctx, a, cmd, c, args[0])
 		}
+
 		l, err := newProcessLister(ctx, c)
 		if err != nil {
 			return err
@@ -77,13 +78,17 @@ func (l *processLister) named(ctx context.Context, name string) (iter.Seq2[*proc
 	if err == nil {
 		return l.all(ctx, p), nil
 	}
-	for _, fault := range l.withoutGroup(ctx, name) {
-		return l.withoutGroup(ctx, name), fault
+
+	// An instance without a group shows that the workflow exists, so look at the first one only.
+	for _, listErr := range l.withoutGroup(ctx, name) {
+		return l.withoutGroup(ctx, name), listErr
 	}
 	return nil, err
 }
 
 // processLister lists workflow instances, combining their projection rows with consumer group and timer state.
+// An instance is one run of a workflow, identified by a tag such as order:71. It is parked if its consumer group has
+// set one of its events aside until an operator retries it.
 type processLister struct {
 	client    *client.Client
 	onlyStuck bool            // list only instances that require manual intervention
@@ -116,18 +121,19 @@ func unlessForbidden(err error) error {
 // onlyStuck to restrict them to those that require manual intervention.
 func (l *processLister) needingPerson(ctx context.Context) iter.Seq2[*processForm, error] {
 	return func(yield func(*processForm, error) bool) {
-		var faults []error
-		for _, some := range []iter.Seq2[*processForm, error]{l.everywhere(ctx, func(*client.Group) bool { return true }), l.withoutGroup(ctx, "")} {
-			for f, err := range some {
+		var errs []error
+		withGroup := l.everywhere(ctx, func(*client.Group) bool { return true })
+		for _, instances := range []iter.Seq2[*processForm, error]{withGroup, l.withoutGroup(ctx, "")} {
+			for instance, err := range instances {
 				if err != nil {
-					faults = append(faults, err)
-				} else if !yield(f, nil) {
+					errs = append(errs, err)
+				} else if !yield(instance, nil) {
 					return
 				}
 			}
 		}
-		if len(faults) > 0 {
-			yield(nil, errors.Join(faults...))
+		if len(errs) > 0 {
+			yield(nil, errors.Join(errs...))
 		}
 	}
 }
@@ -136,31 +142,33 @@ func (l *processLister) needingPerson(ctx context.Context) iter.Seq2[*processFor
 // so that one failing definition does not hide the others.
 func (l *processLister) everywhere(ctx context.Context, wanted func(*client.Group) bool) iter.Seq2[*processForm, error] {
 	return func(yield func(*processForm, error) bool) {
-		var faults []error
+		var errs []error
 		for g, err := range l.client.Groups(ctx) {
-			if err == nil && (!isOfProcesses(&g) || !wanted(&g)) {
-				continue
-			}
-			var p *processes
-			if err == nil {
-				p, err = readProcesses(ctx, l.client, &g)
-			}
 			if err != nil {
-				faults = append(faults, err)
+				errs = append(errs, err)
 				continue
 			}
-			for f, err := range l.all(ctx, p) {
+			if !isOfProcesses(&g) || !wanted(&g) {
+				continue
+			}
+
+			p, err := readProcesses(ctx, l.client, &g)
+			if err != nil {
+				errs = append(errs, err)
+				continue
+			}
+			for instance, err := range l.all(ctx, p) {
 				if err != nil {
-					faults = append(faults, err)
+					errs = append(errs, err)
 					break
 				}
-				if !yield(f, nil) {
+				if !yield(instance, nil) {
 					return
 				}
 			}
 		}
-		if len(faults) > 0 {
-			yield(nil, errors.Join(faults...))
+		if len(errs) > 0 {
+			yield(nil, errors.Join(errs...))
 		}
 	}
 }
@@ -172,6 +180,7 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 			yield(nil, err)
 			return
 		}
+
 		rowless := map[string]bool{} // tags of instances not listed yet, which may have no projection row
 		for tag := range p.delays {
 			rowless[tag] = true
@@ -179,12 +188,14 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 		for tag := range p.cancelled {
 			rowless[tag] = true
 		}
+
 		for _, tag := range slices.Sorted(maps.Keys(p.parked)) {
-			f, err := &processForm{Name: p.name, Parked: new(p.parked[tag])}, error(nil)
+			instance := &processForm{Name: p.name, Parked: new(p.parked[tag])}
+			var err error
 			if tag != "" { // a parked event without a tag belongs to no instance
-				f, err = p.find(ctx, tag)
+				instance, err = p.find(ctx, tag)
 			}
-			if !yield(f, err) {
+			if !yield(instance, err) {
 				return
 			}
 			delete(rowless, tag)
@@ -192,7 +203,8 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 		if l.onlyStuck && l.erasure.IsZero() { // without an erasure, no instance can have lost its timer
 			return
 		}
-		forRows := !l.onlyStuck && p.mayWaitForRows(ctx)
+
+		mayWaitForRows := !l.onlyStuck && p.mayWaitForRows(ctx)
 		for row, err := range p.Rows(ctx, p.name, client.RowsOptions{}) {
 			switch {
 			case client.IsNotFound(err) && l.onlyStuck: // workflows can run without the projection that lists them
@@ -204,18 +216,20 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 				yield(nil, cli.ExplainProjection(p.name, err))
 				return
 			}
+
 			tag := p.key + strings.TrimPrefix(row.Key, p.name+"-")
 			if _, listed := p.parked[tag]; listed {
 				continue
 			}
-			f, err := p.form(tag, &row)
-			if err == nil && f.Waiting != nil {
-				err = l.addTime(ctx, f)
+			instance, err := p.form(tag, &row)
+			if err == nil && instance.Waiting != nil {
+				err = l.addTime(ctx, instance)
 			}
-			if err == nil && forRows && f.Waiting != nil && len(f.Waiting.For) == 0 {
-				err = p.addRow(ctx, f)
+			if err == nil && mayWaitForRows && instance.Waiting != nil && len(instance.Waiting.For) == 0 {
+				err = p.addRow(ctx, instance)
 			}
-			if (err != nil || !l.onlyStuck || f.LostTimer) && !yield(f, err) {
+			isShown := err != nil || !l.onlyStuck || instance.LostTimer
+			if isShown && !yield(instance, err) {
 				return
 			}
 			delete(rowless, tag)
@@ -223,14 +237,15 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 		if l.onlyStuck {
 			return
 		}
+
 		delete(rowless, "") // a delayed event without a tag belongs to no instance
 		for _, tag := range slices.Sorted(maps.Keys(rowless)) {
 			last, err := lastOfStream(ctx, p.Client, p.stream(tag))
 			if last != nil && last.Type == p.name+".Ended" {
 				continue
 			}
-			f, _ := p.form(tag, nil) // an instance has no row before its first step
-			if !yield(f, err) {
+			instance, _ := p.form(tag, nil) // an instance has no row before its first step
+			if !yield(instance, err) {
 				return
 			}
 		}
@@ -299,8 +314,9 @@ func (l *processLister) isErased(ctx context.Context, id string) (bool, error) {
 			l.timers[t.ID] = len(t.Events) > 0
 		}
 	}
-	if whole, waits := l.timers[id]; waits {
-		return !whole, nil
+
+	if hasEvents, isPending := l.timers[id]; isPending {
+		return !hasEvents, nil
 	}
 	t, err := l.client.Timer(ctx, id)
 	if client.IsNotFound(err) {
@@ -323,14 +339,15 @@ func addNamedProcess(t *cli.Table, f *processForm) { t.Add(f, append([]any{f.Nam
 func (f *processForm) cells() []any {
 	since := "-"
 	steps := 0
-	did := "-"
+	lastSteps := "-"
 	if s := f.processState; s != nil {
-		since, steps = s.Since.UTC().Format(time.RFC3339), s.Steps
+		since = s.Since.UTC().Format(time.RFC3339)
+		steps = s.Steps
 		if len(s.Did) > 0 {
-			did = strings.Join(s.Did[max(0, len(s.Did)-shownSteps):], ", ")
+			lastSteps = strings.Join(s.Did[max(0, len(s.Did)-shownSteps):], ", ")
 		}
 	}
-	return []any{cli.Styled(cmp.Or(f.Process, "-"), cli.Cyan), cli.Styled(since, cli.Dim), steps, did, f.now()}
+	return []any{cli.Styled(cmp.Or(f.Process, "-"), cli.Cyan), cli.Styled(since, cli.Dim), steps, lastSteps, f.now()}
 }
 
 // now returns the table cell that describes an instance's current status, including any cancellation.
@@ -347,7 +364,7 @@ func (f *processForm) now() cli.Cell {
 }
 
 func (f *processForm) doing() cli.Cell {
-	s := f.processState
+	state := f.processState
 	switch {
 	case f.NoGroup:
 		return cli.Styled("needs intervention: no group delivers its events. Start a worker, or run 'cairn workflow define'", cli.Red)
@@ -355,17 +372,18 @@ func (f *processForm) doing() cli.Cell {
 		return cli.Styled("needs intervention: "+words.OneLine(parkedReason(f.Parked)), cli.Red)
 	case f.Delayed != nil:
 		return cli.Styled(fmt.Sprintf("next retry at %s: %s", f.Delayed.Until.UTC().Format(time.RFC3339), words.OneLine(cmp.Or(f.Delayed.Reason, "-"))), cli.Yellow)
-	case s == nil || s.Waiting == nil:
+	case state == nil || state.Waiting == nil:
 		return cli.Styled("running", cli.Green)
 	}
+
 	text := "waits"
-	if row := s.Waiting.Row; row != nil {
+	if row := state.Waiting.Row; row != nil {
 		text += fmt.Sprintf(" for %s of %s to have %s", row.Key, row.Projection, words.OneLine(row.Where))
-	} else if len(s.Waiting.For) > 0 {
-		text += " for " + strings.Join(s.Waiting.For, " or ")
+	} else if len(state.Waiting.For) > 0 {
+		text += " for " + strings.Join(state.Waiting.For, " or ")
 	}
-	if s.Waiting.Until != nil {
-		text += " until " + s.Waiting.Until.UTC().Format(time.RFC3339)
+	if state.Waiting.Until != nil {
+		text += " until " + state.Waiting.Until.UTC().Format(time.RFC3339)
 	}
 	switch {
 	case f.LostTimer:

@@ -41,7 +41,8 @@ func listsWithoutGroup(ctx context.Context, c *client.Client, only string) (name
 		return nil, unlessForbidden(err)
 	}
 	for _, p := range all {
-		if only != "" && p.Name != only || !process.IsList(p.Name, p.Definition) {
+		isSelected := only == "" || p.Name == only
+		if !isSelected || !process.IsList(p.Name, p.Definition) {
 			continue
 		}
 		g, err := c.Group(ctx, p.Name)

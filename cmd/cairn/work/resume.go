@@ -70,21 +70,26 @@ func listRepeating(ctx context.Context, c *client.Client, notes io.Writer, t *cl
 	if err != nil {
 		return false, err
 	}
-	going, others := 0, 0
-	for f, fault := range l.everywhere(ctx, func(g *client.Group) bool { held = held || g.Held; return g.Held }) {
+
+	isHeld := func(g *client.Group) bool {
+		held = held || g.Held
+		return g.Held
+	}
+	resuming, others := 0, 0
+	for instance, listErr := range l.everywhere(ctx, isHeld) {
 		switch {
-		case fault != nil:
-			err = fault
-		case f.Parked == nil && !f.LostTimer && (f.processState == nil || f.Waiting == nil || f.Overdue):
-			going++
-			addNamedProcess(t, f)
-		case f.Process != "":
+		case listErr != nil:
+			err = listErr
+		case instance.resumesAtOnce():
+			resuming++
+			addNamedProcess(t, instance)
+		case instance.Process != "":
 			others++
 		}
 	}
 	err = cmp.Or(err, t.Flush())
 	if held {
-		fmt.Fprintf(notes, "workflows that resume immediately, because they are running or overdue: %s; others that have not ended: %s\n", words.Thousands(going), words.Thousands(others))
+		fmt.Fprintf(notes, "workflows that resume immediately, because they are running or overdue: %s; others that have not ended: %s\n", words.Thousands(resuming), words.Thousands(others))
 		fmt.Fprint(notes, `the log has no record of what workflows did after its end, so each repeats everything after its last recorded step:
   steps keep their idempotency keys, so receivers that check keys can deduplicate them
   steps that must not run twice (DoOnce) also run again, without confirmation
@@ -93,4 +98,13 @@ to prevent this for a workflow, run 'cairn workflow end' before 'cairn resume'
 `)
 	}
 	return held, err
+}
+
+// resumesAtOnce reports whether an instance runs as soon as its consumer group delivers events again.
+func (f *processForm) resumesAtOnce() bool {
+	if f.Parked != nil || f.LostTimer {
+		return false
+	}
+	isRunning := f.processState == nil || f.Waiting == nil
+	return isRunning || f.Overdue
 }
