@@ -97,9 +97,13 @@ type QueryItem struct {
 
 // Matches reports whether q matches e. Events of '$' streams never match.
 func (q Query) Matches(e *Event) bool {
-	if IsSystem(e.Stream) || !strings.HasPrefix(e.Stream, q.StreamPrefix) ||
-		q.Category != "" && q.Category != Category(e.Stream) ||
-		len(q.Streams) > 0 && !slices.Contains(q.Streams, e.Stream) {
+	if IsSystem(e.Stream) || !strings.HasPrefix(e.Stream, q.StreamPrefix) {
+		return false
+	}
+	if q.Category != "" && q.Category != Category(e.Stream) {
+		return false
+	}
+	if len(q.Streams) > 0 && !slices.Contains(q.Streams, e.Stream) {
 		return false
 	}
 	if len(q.Items) == 0 {
@@ -112,5 +116,10 @@ func (it QueryItem) matches(e *Event) bool {
 	if len(it.Types) > 0 && !slices.Contains(it.Types, e.Type) {
 		return false
 	}
-	return !slices.ContainsFunc(it.Tags, func(tag string) bool { return !slices.Contains(e.Tags, tag) })
+	for _, tag := range it.Tags {
+		if !slices.Contains(e.Tags, tag) {
+			return false
+		}
+	}
+	return true
 }

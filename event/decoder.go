@@ -27,10 +27,10 @@ func (d *Decoder) Text(to *string) error {
 // because even empty strings use memory.
 func (d *Decoder) Texts(to *[]string, most int) error {
 	*to = nil
-	n := 0
+	count := 0
 	err := d.Array("must be an array of strings", func() error {
-		n++
-		if n > most {
+		count++
+		if count > most {
 			return d.dec.SkipValue() // elements over the limit are only counted
 		}
 		var s string
@@ -43,8 +43,8 @@ func (d *Decoder) Texts(to *[]string, most int) error {
 	if err != nil {
 		return err
 	}
-	if n > most {
-		return &TooLargeError{Size: n, Limit: most}
+	if count > most {
+		return &TooLargeError{Size: count, Limit: most}
 	}
 	return nil
 }
@@ -118,13 +118,20 @@ func Digits(number string) string {
 	if !strings.ContainsAny(number, ".eE") || !jsontext.Value(number).IsValid() || jsontext.Value(number).Kind() != '0' {
 		return number
 	}
+
 	d, err := parseDecimal(strings.TrimSpace(number))
-	switch {
-	case err != nil || d.exponent < int64(len(d.digits)) || d.exponent > 20:
+	if err != nil {
 		return number
-	case d.digits == "":
+	}
+	const maxUint64Digits = 20
+	hasFraction := d.exponent < int64(len(d.digits))
+	if hasFraction || d.exponent > maxUint64Digits {
+		return number
+	}
+	if d.digits == "" {
 		return "0"
 	}
+
 	digits := d.digits + strings.Repeat("0", int(d.exponent)-len(d.digits))
 	if d.negative {
 		return "-" + digits
@@ -142,6 +149,7 @@ func (d *Decoder) Place(to *uint64, log *string) error {
 	if err := d.Text(&s); err != nil {
 		return err
 	}
+
 	number, logID, _ := strings.Cut(s, "@")
 	n, err := strconv.ParseUint(number, 10, 64)
 	if err != nil || logID == "" || len(logID) > MaxID || strconv.FormatUint(n, 10) != number {

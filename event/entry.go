@@ -96,10 +96,14 @@ type Entry struct {
 	Commands [][]byte // encoded commands, in order; they share the entry's memory
 }
 
+// These offsets and sizes, in bytes, follow from the layout shown at EntryFormat.
 const (
 	verifiedToOffset = 1
-	commandHeader    = 1 + 8 + 16
-	entryHeader      = 1 + 8
+	seedOffset       = verifiedToOffset + 8
+	commandHeader    = seedOffset + 16
+
+	entryTimeOffset = 1
+	entryHeader     = entryTimeOffset + 8
 )
 
 // EncodeEntry appends an entry of encoded commands to dst.
@@ -121,9 +125,10 @@ func DecodeEntry(b []byte) (Entry, error) {
 	if b[0] != EntryFormat {
 		return Entry{}, fmt.Errorf("entry of format %d, this program knows %d: %w", b[0], EntryFormat, ErrMalformed)
 	}
-	r := reader{b: b, at: 1}
+
+	r := reader{b: b, at: entryTimeOffset}
 	e := Entry{Time: int64(r.fixed64())}
-	n := r.count(1)
+	n := r.count(1) // each command has at least its length prefix
 	e.Commands = make([][]byte, n)
 	for i := range e.Commands {
 		e.Commands[i] = r.bytes()
@@ -143,26 +148,28 @@ const (
 
 // EncodeCommand appends the binary encoding of c to dst.
 func EncodeCommand(dst []byte, c *Command) []byte {
-	kind := len(dst)
+	kindOffset := len(dst)
 	dst = append(dst, byte(c.Kind))
 	dst = binary.LittleEndian.AppendUint64(dst, c.VerifiedTo)
 	dst = append(dst, c.Seed[:]...)
+
 	if c.Append.ByNumber != 0 {
-		dst[kind] |= flagBy
+		dst[kindOffset] |= flagBy
 		dst = binary.AppendUvarint(dst, c.Append.ByNumber)
 	}
 	if c.Append.Key != "" {
-		dst[kind] |= flagKey
+		dst[kindOffset] |= flagKey
 		dst = appendText(dst, c.Append.Key)
 	}
 	if c.Append.Schemas != 0 {
-		dst[kind] |= flagSchemas
+		dst[kindOffset] |= flagSchemas
 		dst = binary.AppendUvarint(dst, uint64(c.Append.Schemas))
 	}
 	if len(c.Append.Settles) > 0 {
-		dst[kind] |= flagSettles
+		dst[kindOffset] |= flagSettles
 		dst = appendBytes(dst, AppendSettlements(nil, c.Append.Settles))
 	}
+
 	dst = binary.AppendUvarint(dst, uint64(len(c.Append.Conditions)))
 	for i := range c.Append.Conditions {
 		dst = appendCondition(dst, &c.Append.Conditions[i])
@@ -191,7 +198,9 @@ func DecodeCommand(b []byte) (Command, error) {
 		return Command{}, fmt.Errorf("command of %d bytes: %w", len(b), ErrMalformed)
 	}
 	c := Command{Kind: CommandKind(b[0] &^ commandFlags), VerifiedTo: binary.LittleEndian.Uint64(b[verifiedToOffset:])}
-	copy(c.Seed[:], b[commandHeader-16:])
+	copy(c.Seed[:], b[seedOffset:])
+
+	// EncodeCommand sets a flag only for a field that has a value, so an empty field is malformed.
 	r := reader{b: b, s: unsafe.String(&b[0], len(b)), at: commandHeader}
 	if b[0]&flagBy != 0 {
 		c.Append.ByNumber = r.uvarint()
@@ -211,6 +220,7 @@ func DecodeCommand(b []byte) (Command, error) {
 		c.Append.Settles, err = DecodeSettlements(r.text())
 		r.bad = r.bad || err != nil || len(c.Append.Settles) == 0
 	}
+
 	if n := r.count(minCondition); n > 0 {
 		c.Append.Conditions = make([]Condition, n)
 		for i := range c.Append.Conditions {
@@ -221,19 +231,22 @@ func DecodeCommand(b []byte) (Command, error) {
 	for i := range c.Append.Events {
 		c.Append.Events[i] = r.event()
 	}
+
 	if c.Kind < KindAppend || c.Kind > KindDependent {
 		return Command{}, fmt.Errorf("command of kind %d: %w", c.Kind, ErrMalformed)
 	}
 	return c, r.end("command")
 }
 
-// These are the minimum encoded sizes of a condition and an event, in bytes. They bound the memory that a corrupt or
-// malicious count can make the decoder allocate.
+// These are the minimum encoded sizes of a condition, a query item and an event, in bytes. They bound the memory that a
+// corrupt or malicious count can make the decoder allocate.
 const (
 	minCondition = 5
+	minQueryItem = 2
 	minEvent     = 12
 )
 
+// These are the bits of an event's flags byte.
 const (
 	flagIDChosen   = 1
 	flagErasedCopy = 2
@@ -241,14 +254,15 @@ const (
 )
 
 func appendEvent(dst []byte, e *Event) []byte {
-	flags := len(dst)
+	flagsOffset := len(dst)
 	dst = append(dst, 0)
 	if e.IDChosen {
-		dst[flags] |= flagIDChosen
+		dst[flagsOffset] |= flagIDChosen
 	}
 	if e.Erased {
-		dst[flags] |= flagErasedCopy
+		dst[flagsOffset] |= flagErasedCopy
 	}
+
 	dst = appendText(dst, e.Stream)
 	dst = appendText(dst, e.Type)
 	dst = appendText(dst, e.ID)
@@ -260,10 +274,12 @@ func appendEvent(dst []byte, e *Event) []byte {
 	dst = appendText(dst, e.ContentType)
 	dst = appendBytes(dst, e.Data)
 	dst = appendBytes(dst, e.Meta)
+
 	if e.Trace != "" {
-		dst[flags] |= flagTraced
+		dst[flagsOffset] |= flagTraced
 		parent, state := e.TraceContext()
-		dst = appendText(AppendTrace(dst, parent), state)
+		dst = AppendTrace(dst, parent)
+		dst = appendText(dst, state)
 	}
 	return dst
 }
@@ -274,7 +290,11 @@ func (r *reader) event() Event {
 		r.bad = true
 	}
 	copied := flags&flagErasedCopy != 0
-	e := Event{IDChosen: flags&flagIDChosen != 0, Erased: copied, ErasedCopy: copied, Stream: r.text(), Type: r.text(), ID: r.text()}
+	e := Event{IDChosen: flags&flagIDChosen != 0, Erased: copied, ErasedCopy: copied}
+
+	e.Stream = r.text()
+	e.Type = r.text()
+	e.ID = r.text()
 	schema := r.uvarint()
 	e.Schema = uint32(schema)
 	r.bad = r.bad || uint64(e.Schema) != schema
@@ -283,12 +303,15 @@ func (r *reader) event() Event {
 	e.CausationID = r.text()
 	e.Compensates = r.text()
 	e.ContentType = r.text()
-	e.Data, e.Meta = r.bytes(), r.bytes()
+	e.Data = r.bytes()
+	e.Meta = r.bytes()
 	if len(e.Meta) == 0 {
 		e.Meta = nil
 	}
+
 	if flags&flagTraced != 0 {
-		parent, state := DecodeTrace(r.fixed(traceBytes)), r.text()
+		parent := DecodeTrace(r.fixed(traceBytes))
+		state := r.text()
 		e.Trace = JoinTrace(parent, state)
 		r.bad = r.bad || parent == ""
 	}
@@ -302,8 +325,9 @@ const (
 )
 
 func appendCondition(dst []byte, c *Condition) []byte {
-	kind := len(dst)
-	dst = appendText(append(dst, byte(c.Kind)), c.Stream)
+	kindOffset := len(dst)
+	dst = append(dst, byte(c.Kind))
+	dst = appendText(dst, c.Stream)
 	dst = binary.AppendUvarint(dst, c.Version)
 	dst = binary.AppendUvarint(dst, c.After)
 	dst = binary.AppendUvarint(dst, uint64(len(c.Query.Items)))
@@ -311,12 +335,14 @@ func appendCondition(dst []byte, c *Condition) []byte {
 		dst = appendTexts(dst, item.Types)
 		dst = appendTexts(dst, item.Tags)
 	}
+
 	if c.Query.Category != "" || len(c.Query.Streams) > 0 {
-		dst[kind] |= flagStreams
-		dst = appendTexts(appendText(dst, c.Query.Category), c.Query.Streams)
+		dst[kindOffset] |= flagStreams
+		dst = appendText(dst, c.Query.Category)
+		dst = appendTexts(dst, c.Query.Streams)
 	}
 	if c.Query.StreamPrefix != "" {
-		dst[kind] |= flagPrefix
+		dst[kindOffset] |= flagPrefix
 		dst = appendText(dst, c.Query.StreamPrefix)
 	}
 	if c.Kind == UnchangedSince {
@@ -327,15 +353,20 @@ func appendCondition(dst []byte, c *Condition) []byte {
 
 func (r *reader) condition() Condition {
 	kind := r.byte()
-	c := Condition{Kind: ConditionKind(kind &^ (flagStreams | flagPrefix)), Stream: r.text(), Version: r.uvarint(), After: r.uvarint()}
-	if n := r.count(2); n > 0 {
+	c := Condition{Kind: ConditionKind(kind &^ (flagStreams | flagPrefix))}
+	c.Stream = r.text()
+	c.Version = r.uvarint()
+	c.After = r.uvarint()
+	if n := r.count(minQueryItem); n > 0 {
 		c.Query.Items = make([]QueryItem, n)
 		for i := range c.Query.Items {
 			c.Query.Items[i] = QueryItem{Types: r.texts(), Tags: r.texts()}
 		}
 	}
+
 	if kind&flagStreams != 0 {
-		c.Query.Category, c.Query.Streams = r.text(), r.texts()
+		c.Query.Category = r.text()
+		c.Query.Streams = r.texts()
 		r.bad = r.bad || !c.Query.NamesStreams()
 	}
 	if kind&flagPrefix != 0 {

@@ -40,7 +40,8 @@ func (n Names) Faults() (faults []error) {
 	if n.Category != "" {
 		err := CheckCategory(n.Category)
 		if invalid, ok := err.(*InvalidError); ok && checkText("", n.Category, MaxStream) == nil {
-			invalid.Reason += fmt.Sprintf(". For streams such as %q, use the stream prefix %q instead", dashed(n.Category)+"7", dashed(n.Category))
+			prefix := dashed(n.Category)
+			invalid.Reason += fmt.Sprintf(". For streams such as %q, use the stream prefix %q instead", prefix+"7", prefix)
 		}
 		add(err)
 	}
@@ -97,7 +98,8 @@ func checkAllTags(field string, tags []string) error {
 	if len(tags) <= MaxTags {
 		return nil
 	}
-	distinct := len(slices.Compact(slices.Sorted(slices.Values(tags))))
+	sorted := slices.Sorted(slices.Values(tags))
+	distinct := len(slices.Compact(sorted))
 	if distinct > MaxTags {
 		return &InvalidError{field, fmt.Sprintf("can never match: an event must have all %d tags, and has at most %d", distinct, MaxTags)}
 	}
@@ -157,6 +159,7 @@ func (f *Filter) CheckNames() error {
 	return f.Query.Check()
 }
 
+// never returns the error for a name that can never match. why is a format for args.
 func never(field, name, why string, args ...any) error {
 	return &InvalidError{field, fmt.Sprintf("%q can never match: ", name) + fmt.Sprintf(why, args...)}
 }

@@ -54,8 +54,9 @@ func (a *Append) Check() error {
 	if err := within("events", len(a.Events), MaxAppendEvents); err != nil {
 		return err
 	}
+
 	size := 0
-	ids := make(map[streamID]int)
+	indexByID := make(map[streamID]int)
 	for i := range a.Events {
 		e := &a.Events[i]
 		if err := e.check(); err != nil {
@@ -63,13 +64,14 @@ func (a *Append) Check() error {
 		}
 		size += e.size()
 		if e.IDChosen {
-			at := streamID{e.Stream, e.ID}
-			if first, ok := ids[at]; ok {
+			key := streamID{e.Stream, e.ID}
+			if first, ok := indexByID[key]; ok {
 				return &InvalidError{fieldOf(len(a.Events), i) + "id", fmt.Sprintf("is also the id of events[%d]", first)}
 			}
-			ids[at] = i
+			indexByID[key] = i
 		}
 	}
+
 	if err := cmp.Or(within("append", size, MaxAppendBytes), within("settles", len(a.Settles), MaxSettles)); err != nil {
 		return err
 	}
@@ -139,6 +141,7 @@ func (e *Event) check() error {
 	if err := cmp.Or(checkTags(e.Tags), e.checkTrace()); err != nil {
 		return err
 	}
+
 	hasPayload := len(e.Meta) > 0 || len(e.Data) > 0 && string(e.Data) != "null"
 	if e.Erased && hasPayload {
 		return &InvalidError{"erased", "can't be combined with data or meta: send only one of them"}
@@ -185,66 +188,71 @@ func CheckConditions(conditions []Condition) error {
 		return err
 	}
 	for i := range conditions {
-		c, at := &conditions[i], fmt.Sprintf("conditions[%d].", i)
+		c := &conditions[i]
+		path := fmt.Sprintf("conditions[%d].", i)
 		switch c.Kind {
 		case StreamAtVersion, StreamExists, StreamMissing:
-			if err := checkStreamName(at+"stream", c.Stream); err != nil {
+			if err := checkStreamName(path+"stream", c.Stream); err != nil {
 				return err
 			}
 		case NoMatch:
-			if err := c.Query.check(at + "query."); err != nil {
+			if err := c.Query.check(path + "query."); err != nil {
 				return err
 			}
 		case UnchangedSince, NoLaterEvents:
-			if err := c.checkUnchanged(at); err != nil {
+			if err := c.checkUnchanged(path); err != nil {
 				return err
 			}
 		default:
-			return &InvalidError{at + "kind", "is unknown"}
+			return &InvalidError{path + "kind", "is unknown"}
 		}
 	}
 	return nil
 }
 
-func (c *Condition) checkUnchanged(at string) error {
+// checkUnchanged validates an UnchangedSince or NoLaterEvents condition. The basis is the log position of the read on
+// which the client based its append.
+func (c *Condition) checkUnchanged(path string) error {
 	switch {
 	case c.Kind == UnchangedSince && c.After == 0:
-		return &InvalidError{at + "basis", "must be the basis that a read returned"}
+		return &InvalidError{path + "basis", "must be the basis that a read returned"}
 	case c.Stream == "" && c.Projection == "":
-		return c.Query.check(at + "query.")
+		return c.Query.check(path + "query.")
 	case !c.Query.IsZero():
-		return &InvalidError{at + "query", "cannot be combined with a stream; use two conditions"}
+		return &InvalidError{path + "query", "cannot be combined with a stream; use two conditions"}
 	}
-	return cmp.Or(checkStreamName(at+"stream", c.Stream), within(at+"projection", len(c.Projection), MaxID))
+	return cmp.Or(checkStreamName(path+"stream", c.Stream), within(path+"projection", len(c.Projection), MaxID))
 }
 
 // Check returns an error for the first part of a query that is not valid.
 func (q Query) Check() error { return q.check("query.") }
 
-func (q Query) check(at string) error {
-	if err := q.checkStreams(at); err != nil {
+func (q Query) check(path string) error {
+	if err := q.checkStreams(path); err != nil {
 		return err
 	}
+
 	terms := len(q.Items) + len(q.Streams)
 	for i, item := range q.Items {
 		terms += len(item.Types) + len(item.Tags)
 		for j, typ := range item.Types {
-			if err := checkText(fmt.Sprintf("%sitems[%d].types[%d]", at, i, j), typ, MaxType); err != nil {
+			if err := checkText(fmt.Sprintf("%sitems[%d].types[%d]", path, i, j), typ, MaxType); err != nil {
 				return err
 			}
 		}
 		for j, tag := range item.Tags {
-			if err := checkText(fmt.Sprintf("%sitems[%d].tags[%d]", at, i, j), tag, MaxTag); err != nil {
+			if err := checkText(fmt.Sprintf("%sitems[%d].tags[%d]", path, i, j), tag, MaxTag); err != nil {
 				return err
 			}
 		}
 	}
-	if err := within(at+"items", terms, MaxQueryTerms); err != nil {
+	if err := within(path+"items", terms, MaxQueryTerms); err != nil {
 		return err
 	}
+
 	for i, item := range q.Items {
 		if err := checkAllTags("", item.Tags); err != nil {
-			return under(fmt.Sprintf("%sitems[%d].tags", at, i), err)
+			return under(fmt.Sprintf("%sitems[%d].tags", path, i), err)
 		}
 	}
 	return nil
@@ -252,25 +260,26 @@ func (q Query) check(at string) error {
 
 // checkStreams rejects a category, prefix or stream that no client event can have, because a condition that uses it could never
 // fail.
-func (q Query) checkStreams(at string) error {
+func (q Query) checkStreams(path string) error {
 	const system = "must not begin with '$': queries never match events of system streams"
 	if IsSystem(q.Category) {
-		return &InvalidError{at + "category", system}
+		return &InvalidError{path + "category", system}
 	}
 	if q.Category != "" {
-		if err := checkCategory(at+"category", q.Category); err != nil {
+		if err := checkCategory(path+"category", q.Category); err != nil {
 			return err
 		}
 	}
 	if IsSystem(q.StreamPrefix) {
-		return &InvalidError{at + "stream_prefix", system}
+		return &InvalidError{path + "stream_prefix", system}
 	}
 	names := Names{Category: q.Category, StreamPrefix: q.StreamPrefix}
 	if err := names.Check(); err != nil {
-		return under(at, err)
+		return under(path, err)
 	}
+
 	for i, name := range q.Streams {
-		field := fmt.Sprintf("%sstreams[%d]", at, i)
+		field := fmt.Sprintf("%sstreams[%d]", path, i)
 		if err := checkStreamName(field, name); err != nil {
 			return err
 		}
@@ -278,11 +287,12 @@ func (q Query) checkStreams(at string) error {
 			return &InvalidError{field, system}
 		}
 	}
+
 	// A client may combine its token's category or prefix with arbitrary streams to select the ones that it may read, so
 	// it is enough that one stream fits.
 	fits := func(name string) bool { return names.checkStream("", name) == nil }
 	if len(q.Streams) > 0 && !slices.ContainsFunc(q.Streams, fits) {
-		return names.checkStream(at+"streams[0]", q.Streams[0])
+		return names.checkStream(path+"streams[0]", q.Streams[0])
 	}
 	return nil
 }
@@ -335,6 +345,7 @@ func checkID(field, id string) error {
 	return within(field, len(id), MaxID)
 }
 
+// within returns a *TooLargeError if size exceeds limit.
 func within(field string, size, limit int) error {
 	if size > limit {
 		return &TooLargeError{field, size, limit}

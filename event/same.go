@@ -71,22 +71,22 @@ func orEmpty(meta []byte) []byte {
 // sameJSON reports whether two texts are the same JSON value. It is false if one is not valid JSON
 // or has duplicate names.
 func sameJSON(a, b []byte) bool {
-	x, errX := tokens(a)
-	y, errY := tokens(b)
-	if errX != nil || errY != nil {
+	aDecoder, aErr := tokens(a)
+	bDecoder, bErr := tokens(b)
+	if aErr != nil || bErr != nil {
 		return false
 	}
 	for {
-		s, errX := x.ReadToken()
-		t, errY := y.ReadToken()
+		aToken, aErr := aDecoder.ReadToken()
+		bToken, bErr := bDecoder.ReadToken()
 		switch {
-		case errX != nil || errY != nil:
-			return errX == io.EOF && errY == io.EOF
-		case s.Kind() != t.Kind():
+		case aErr != nil || bErr != nil:
+			return aErr == io.EOF && bErr == io.EOF
+		case aToken.Kind() != bToken.Kind():
 			return false
-		case s.Kind() == '"' && s.String() != t.String():
+		case aToken.Kind() == '"' && aToken.String() != bToken.String():
 			return false
-		case s.Kind() == '0' && !sameNumber(s.String(), t.String()):
+		case aToken.Kind() == '0' && !sameNumber(aToken.String(), bToken.String()):
 			return false
 		}
 	}
@@ -113,7 +113,7 @@ func sameNumber(a, b string) bool {
 }
 
 // decimal is 0.digits × 10^exponent. Its digits neither begin nor end with a 0, so that equal
-// numbers have equal decimals.
+// numbers have equal decimals. For example, 12.50 and 1.25e1 both have the digits "125" and the exponent 2.
 type decimal struct {
 	negative bool
 	digits   string
@@ -131,7 +131,9 @@ func parseDecimal(s string) (decimal, error) {
 	if digits == "" {
 		return decimal{}, nil
 	}
-	exponent, err := strconv.ParseInt(power, 10, 62)
+
+	const exponentBits = 62 // leaves room for the addition below
+	exponent, err := strconv.ParseInt(power, 10, exponentBits)
 	exponent += int64(len(digits) - len(fraction))
 	return decimal{negative, strings.TrimRight(digits, "0"), exponent}, err
 }

@@ -12,18 +12,26 @@ import (
 // the start of the next minute. Unlike package time, it rejects single-digit hours, a comma before the fraction, and
 // offsets of 24 hours or more.
 func RFC3339(s string) (t time.Time, ok bool) {
-	if len(s) < 20 || s[13] != ':' || s[19] == ',' {
+	const (
+		hourEnd   = len("2006-01-02T15")
+		minuteEnd = len("2006-01-02T15:04")
+		secondEnd = len("2006-01-02T15:04:05")
+	)
+	if len(s) <= secondEnd || s[hourEnd] != ':' || s[secondEnd] == ',' {
 		return t, false
 	}
-	zone := s[len(s)-6:]
+
+	zone := s[len(s)-len("+07:00"):]
 	hasOffset := zone[0] == '+' || zone[0] == '-'
-	if hasOffset && (zone[1:3] > "23" || zone[4:] > "59") {
+	zoneHours, zoneMinutes := zone[1:3], zone[4:]
+	if hasOffset && (zoneHours > "23" || zoneMinutes > "59") {
 		return t, false
 	}
+
 	s = strings.ToUpper(s)
-	leap := s[16:19] == ":60"
-	if leap {
-		s = s[:17] + "59" + s[19:]
+	leap := s[minuteEnd:secondEnd] == ":60"
+	if leap { // time.Parse rejects second 60
+		s = s[:minuteEnd] + ":59" + s[secondEnd:]
 	}
 	t, err := time.Parse(time.RFC3339Nano, s)
 	if err != nil {

@@ -5,8 +5,25 @@ import (
 	"strings"
 )
 
+// A traceparent consists of a version, a trace ID, a span ID and flags, in hexadecimal:
+//
+//	00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01
+const (
+	traceVersion = "00-"
+	traceIDBytes = 16
+	spanIDBytes  = 8
+
+	// These are offsets in the text.
+	traceIDStart    = len(traceVersion)
+	traceIDEnd      = traceIDStart + 2*traceIDBytes
+	spanIDStart     = traceIDEnd + 1
+	spanIDEnd       = spanIDStart + 2*spanIDBytes
+	traceFlagsStart = spanIDEnd + 1
+	traceparentLen  = traceFlagsStart + 2
+)
+
 // traceBytes is the size of a binary-encoded traceparent: trace ID, span ID and flags.
-const traceBytes = 16 + 8 + 1
+const traceBytes = traceIDBytes + spanIDBytes + 1
 
 // MaxTraceState is the maximum size of a tracestate in bytes.
 const MaxTraceState = 512
@@ -14,17 +31,18 @@ const MaxTraceState = 512
 // CheckTrace reports whether s is a valid W3C Trace Context traceparent: 00-<32 hex digits>-<16 hex digits>-<2 hex
 // digits>.
 func CheckTrace(s string) bool {
-	if len(s) != 55 || s[:3] != "00-" || s[35] != '-' || s[52] != '-' {
+	if len(s) != traceparentLen || s[:traceIDStart] != traceVersion || s[traceIDEnd] != '-' || s[spanIDEnd] != '-' {
 		return false
 	}
-	traceID := s[3:35]
-	spanID := s[36:52]
-	if traceID == zeros[:32] || spanID == zeros[:16] { // the standard forbids IDs that are all zeros
+	traceID := s[traceIDStart:traceIDEnd]
+	spanID := s[spanIDStart:spanIDEnd]
+	if traceID == zeros[:len(traceID)] || spanID == zeros[:len(spanID)] { // the standard forbids IDs that are all zeros
 		return false
 	}
-	for i := 3; i < len(s); i++ {
+
+	for i := traceIDStart; i < len(s); i++ {
 		c := s[i]
-		isSeparator := i == 35 || i == 52
+		isSeparator := i == traceIDEnd || i == spanIDEnd
 		isHex := '0' <= c && c <= '9' || 'a' <= c && c <= 'f'
 		if !isSeparator && !isHex {
 			return false
@@ -37,7 +55,7 @@ const zeros = "00000000000000000000000000000000"
 
 // AppendTrace appends the binary encoding of the traceparent s, which must pass CheckTrace.
 func AppendTrace(dst []byte, s string) []byte {
-	for _, part := range []string{s[3:35], s[36:52], s[53:]} {
+	for _, part := range []string{s[traceIDStart:traceIDEnd], s[spanIDStart:spanIDEnd], s[traceFlagsStart:]} {
 		dst, _ = hex.AppendDecode(dst, []byte(part)) // cannot fail, because CheckTrace has validated the digits
 	}
 	return dst
@@ -48,10 +66,18 @@ func DecodeTrace(b string) string {
 	if len(b) != traceBytes {
 		return ""
 	}
-	text := append(make([]byte, 0, 55), "00-"...)
-	text = append(hex.AppendEncode(text, []byte(b[:16])), '-')
-	text = append(hex.AppendEncode(text, []byte(b[16:24])), '-')
-	return string(hex.AppendEncode(text, []byte(b[24:])))
+	traceID := b[:traceIDBytes]
+	spanID := b[traceIDBytes : traceIDBytes+spanIDBytes]
+	flags := b[traceIDBytes+spanIDBytes:]
+
+	text := make([]byte, 0, traceparentLen)
+	text = append(text, traceVersion...)
+	text = hex.AppendEncode(text, []byte(traceID))
+	text = append(text, '-')
+	text = hex.AppendEncode(text, []byte(spanID))
+	text = append(text, '-')
+	text = hex.AppendEncode(text, []byte(flags))
+	return string(text)
 }
 
 // JoinTrace combines a traceparent and an optional tracestate into a value for Event.Trace.
