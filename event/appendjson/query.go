@@ -42,26 +42,10 @@ func DecodeQuery(d *event.Decoder) (event.Query, error) {
 	if err != nil {
 		return q, err
 	}
+
 	err = event.DecodeObject(raw, func(name string, d *event.Decoder) error {
-		switch name {
-		case "items":
-		case "category": // an accidentally empty category would match every stream
-			if err := d.Text(&q.Category); err != nil || q.Category != "" {
-				return err
-			}
-			return errors.New("must not be empty: leave it out to match all streams")
-		case "stream_prefix":
-			if err := d.Text(&q.StreamPrefix); err != nil || q.StreamPrefix != "" {
-				return err
-			}
-			return errors.New("must not be empty: leave it out to match all streams")
-		case "streams":
-			if err := d.Texts(&q.Streams, event.MaxQueryTerms); err != nil || len(q.Streams) > 0 {
-				return err
-			}
-			return errors.New("must not be empty: leave it out to match all streams")
-		default:
-			return event.ErrUnknownMember
+		if name != "items" {
+			return decodeStreamRestriction(d, name, &q)
 		}
 		return d.Array("must be an array", func() error {
 			if terms > event.MaxQueryTerms { // over the limit, only count the terms for the error
@@ -85,6 +69,33 @@ func DecodeQuery(d *event.Decoder) (event.Query, error) {
 		err = &event.TooLargeError{Field: "items", Size: terms, Limit: event.MaxQueryTerms}
 	}
 	return q, nested(err)
+}
+
+// decodeStreamRestriction decodes a field that limits q to certain streams. It rejects an empty value, which would
+// accidentally match every stream.
+func decodeStreamRestriction(d *event.Decoder, name string, q *event.Query) error {
+	var err error
+	var isEmpty bool
+	switch name {
+	case "category":
+		err = d.Text(&q.Category)
+		isEmpty = q.Category == ""
+	case "stream_prefix":
+		err = d.Text(&q.StreamPrefix)
+		isEmpty = q.StreamPrefix == ""
+	case "streams":
+		err = d.Texts(&q.Streams, event.MaxQueryTerms)
+		isEmpty = len(q.Streams) == 0
+	default:
+		return event.ErrUnknownMember
+	}
+	if err != nil {
+		return err
+	}
+	if isEmpty {
+		return errors.New("must not be empty: leave it out to match all streams")
+	}
+	return nil
 }
 
 func decodeQueryItem(raw []byte) (event.QueryItem, error) {

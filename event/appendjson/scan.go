@@ -46,10 +46,12 @@ func EachMember(b []byte, each func(name string, raw []byte) error) error {
 		if err != nil {
 			return end, errNotJSON(at, "the name of a member")
 		}
+
 		at = skipSpace(b, end)
 		if at == len(b) || b[at] != ':' {
 			return end, errNotJSON(at, "a colon")
 		}
+
 		at = skipSpace(b, at+1)
 		end = valueEnd(b, at)
 		if end < 0 {
@@ -90,6 +92,7 @@ func errNotJSON(at int, want string) error {
 	return &event.InvalidError{Field: "body", Reason: fmt.Sprintf("is not JSON: at byte %d there should be %s", at, want)}
 }
 
+// endOf returns an error unless b has only white space from offset at on.
 func endOf(b []byte, at int) error {
 	if skipSpace(b, at) != len(b) {
 		return &event.InvalidError{Field: "body", Reason: "has more text after its JSON"}

@@ -115,6 +115,7 @@ func (d *Due) Decode(name string, raw []byte) error {
 	if err != nil {
 		return &event.InvalidError{Field: name, Reason: "must be a string"}
 	}
+
 	if name == "at" {
 		at, ok := event.RFC3339(string(text))
 		if !ok {
@@ -123,6 +124,7 @@ func (d *Due) Decode(name string, raw []byte) error {
 		d.At = at
 		return nil
 	}
+
 	d.In, err = event.ParseDuration(string(text))
 	if err != nil || d.In < 0 {
 		return &event.InvalidError{Field: name, Reason: `must be a duration such as "90s", "15m" or "2d"`}
