@@ -163,23 +163,23 @@ func isNoText(r rune) bool {
 // check returns an error for the first attribute that breaks a rule.
 func (as attributes) check() error {
 	for i := range as {
-		a := &as[i]
-		rule, known := attributeRules[a.name]
+		attr := &as[i]
+		rule, known := attributeRules[attr.name]
 		switch {
 		case !known:
 			rule.limit = MaxAttribute
-		case !a.isText:
-			return &event.InvalidError{Field: a.name, Reason: "must be a string"}
-		case a.text == "":
-			return &event.InvalidError{Field: a.name, Reason: "must not be empty"}
+		case !attr.isText:
+			return &event.InvalidError{Field: attr.name, Reason: "must be a string"}
+		case attr.text == "":
+			return &event.InvalidError{Field: attr.name, Reason: "must not be empty"}
 		}
-		if len(a.text) > rule.limit {
-			return &event.TooLargeError{Field: a.name, Size: len(a.text), Limit: rule.limit}
+		if len(attr.text) > rule.limit {
+			return &event.TooLargeError{Field: attr.name, Size: len(attr.text), Limit: rule.limit}
 		}
 		if rule.fault != nil {
-			fault := rule.fault(a.text)
+			fault := rule.fault(attr.text)
 			if fault != "" {
-				return &event.InvalidError{Field: a.name, Reason: fault}
+				return &event.InvalidError{Field: attr.name, Reason: fault}
 			}
 		}
 	}

@@ -38,9 +38,9 @@ type cloudEvent struct {
 
 // content is the data of a CloudEvent.
 type content struct {
-	there  bool // the CloudEvent has data
-	binary bool // value is the data itself; otherwise it is JSON, a string if the media type is not JSON
-	value  []byte
+	present bool // the CloudEvent has data
+	binary  bool // value is the data itself; otherwise it is JSON, a string if the media type is not JSON
+	value   []byte
 }
 
 // Decode decodes a CloudEvent in structured mode.
@@ -53,8 +53,8 @@ func Decode(raw []byte) (event.Event, error) {
 			if name != "data" && d.Null() {
 				return nil
 			}
-			hasBothDataFields = c.data.there
-			c.data.there = true
+			hasBothDataFields = c.data.present
+			c.data.present = true
 			c.data.binary = name != "data"
 			if c.data.binary {
 				return d.Base64(&c.data.value)
@@ -86,7 +86,8 @@ func DecodeBinary(h http.Header, body []byte) (event.Event, error) {
 		}
 		name = strings.ToLower(name[len(binaryPrefix):])
 		if err := c.addHeader(name, values); err != nil {
-			return event.Event{}, &event.InvalidError{Field: name[:min(len(name), 64)], Reason: err.Error()}
+			const maxShownName = 64
+			return event.Event{}, &event.InvalidError{Field: name[:min(len(name), maxShownName)], Reason: err.Error()}
 		}
 	}
 
@@ -101,7 +102,7 @@ func DecodeBinary(h http.Header, body []byte) (event.Event, error) {
 	}
 
 	slices.SortFunc(c.attributes, byName) // so that the same request always gets the same error
-	c.data = content{there: len(body) > 0, binary: true, value: slices.Clone(body)}
+	c.data = content{present: len(body) > 0, binary: true, value: slices.Clone(body)}
 	return c.event()
 }
 
@@ -128,6 +129,11 @@ func headerText(s string) string {
 		}
 		s = string(b)
 	}
+	return percentDecode(s)
+}
+
+// percentDecode replaces each valid escape, such as %20, with its byte.
+func percentDecode(s string) string {
 	if !strings.Contains(s, "%") {
 		return s
 	}
@@ -166,8 +172,11 @@ func (c *cloudEvent) event() (event.Event, error) {
 	}
 
 	e := event.Event{
-		Type: attrs.text("type"), ID: ID(attrs.text("source"), attrs.text("id")), IDChosen: true,
-		CorrelationID: attrs.text("correlationid"), CausationID: attrs.text("causationid"),
+		Type:          attrs.text("type"),
+		ID:            ID(attrs.text("source"), attrs.text("id")),
+		IDChosen:      true,
+		CorrelationID: attrs.text("correlationid"),
+		CausationID:   attrs.text("causationid"),
 	}
 	parent := attrs.text("traceparent")
 	if event.CheckTrace(parent) {
@@ -183,7 +192,7 @@ func (c *cloudEvent) event() (event.Event, error) {
 		return event.Event{}, err
 	}
 	e.Erased = attrs.isTrue(erased)
-	e.Meta = attrs.appendMeta(nil, c.data.there)
+	e.Meta = attrs.appendMeta(nil, c.data.present)
 	if len(e.Meta) > event.MaxMeta {
 		return event.Event{}, &event.TooLargeError{Field: "attributes", Size: len(e.Meta), Limit: event.MaxMeta}
 	}
@@ -199,7 +208,7 @@ func (as attributes) isTrue(name string) bool {
 func (d *content) resolve(media string) (contentType string, data []byte, err error) {
 	isJSON := isJSONMedia(media)
 	switch {
-	case !d.there:
+	case !d.present:
 		return "", []byte("null"), nil
 	case d.binary && isJSON:
 		fault := faultOfJSON(d.value)

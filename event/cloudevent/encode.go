@@ -75,21 +75,21 @@ const (
 func Append(dst []byte, e *event.Event, converted bool) []byte {
 	dst = append(dst, `{"specversion":"`+specVersion+`"`...)
 	dst = appendTextMember(dst, "type", e.Type)
-	o, ok := originalOf(e)
-	if ok {
-		for i := range o.attributes {
-			a := &o.attributes[i]
+	origin, wasCloudEvent := originalOf(e)
+	if wasCloudEvent {
+		for i := range origin.attributes {
+			a := &origin.attributes[i]
 			if converted && a.name == "dataschema" { // dataschema describes the unconverted data
 				continue
 			}
 			dst = appendMemberName(dst, a.name)
 			dst = append(dst, a.raw...)
 		}
-		if (o.hasData || converted) && o.attributes.text("datacontenttype") == "" { // some readers do not assume JSON
+		if (origin.hasData || converted) && origin.attributes.text("datacontenttype") == "" { // some readers do not assume JSON
 			dst = appendTextMember(dst, "datacontenttype", cmp.Or(e.ContentType, mediaJSON))
 		}
 	} else {
-		o.hasData = true
+		origin.hasData = true
 		dst = appendTextMember(dst, "id", e.ID)
 		dst = appendTextMember(dst, "source", Source(e.Stream))
 		dst = appendTextMember(dst, "time", event.FormatTime(e.Time))
@@ -98,7 +98,7 @@ func Append(dst []byte, e *event.Event, converted bool) []byte {
 
 	dst = appendTextMember(dst, "correlationid", e.CorrelationID)
 	dst = appendTextMember(dst, "causationid", e.CausationID)
-	if o.attributes.text("traceparent") == "" {
+	if origin.attributes.text("traceparent") == "" {
 		parent, state := e.TraceContext()
 		dst = appendTextMember(dst, "traceparent", parent)
 		dst = appendTextMember(dst, "tracestate", state)
@@ -111,11 +111,13 @@ func Append(dst []byte, e *event.Event, converted bool) []byte {
 	switch {
 	case e.Erased:
 		dst = append(dst, `,"`+erased+`":true`...)
-	case !o.hasData && !converted:
+	case !origin.hasData && !converted: // the stored null stands for no data
 	case e.ContentType == "":
-		dst = append(append(dst, `,"data":`...), e.Data...)
+		dst = append(dst, `,"data":`...)
+		dst = append(dst, e.Data...)
 	default:
-		dst = base64.StdEncoding.AppendEncode(append(dst, `,"data_base64":"`...), e.Data)
+		dst = append(dst, `,"data_base64":"`...)
+		dst = base64.StdEncoding.AppendEncode(dst, e.Data)
 		dst = append(dst, '"')
 	}
 	return append(dst, '}')
