@@ -36,98 +36,110 @@ type appendArguments struct {
 	Because  logPosition `json:"because"`
 }
 
-func (b *toolset) appendEvents(ctx context.Context, a appendArguments) (*answer, error) {
-	if len(a.Events) == 0 {
+// appendEvents implements the append_events tool, with optimistic concurrency control. The agent passes looked_at, the
+// log position of its last read. The append succeeds only if no event has since been added to its streams, or with the
+// given tags. Otherwise the result lists the events that the agent missed, so that it can decide again.
+func (b *toolset) appendEvents(ctx context.Context, args appendArguments) (*answer, error) {
+	if len(args.Events) == 0 {
 		return nil, argumentErrorf("append_events needs an event in events")
 	}
+
 	var cause *event.Event
-	if a.Because.given {
-		e, err := b.c.Event(ctx, a.Because.position)
+	if args.Because.given {
+		e, err := b.c.Event(ctx, args.Because.position)
 		if err != nil {
 			return nil, fmt.Errorf("because: %w", err)
 		}
 		cause = &e
 	}
-	events, err := b.newEvents(ctx, a.As, a.Events, cause)
+	events, err := b.newEvents(ctx, args.As, args.Events, cause)
 	if err != nil {
 		return nil, err
 	}
-	seen, err := b.versions(ctx, events, &a.LookedAt)
+
+	seenVersions, err := b.versions(ctx, events, &args.LookedAt)
 	if err != nil {
 		return nil, err
 	}
-	add := event.Append{Events: events}
-	for _, stream := range slices.Sorted(maps.Keys(seen)) {
-		c := event.Condition{Kind: event.StreamAtVersion, Stream: stream, Version: seen[stream], Log: a.LookedAt.log}
+	request := event.Append{Events: events}
+	for _, stream := range slices.Sorted(maps.Keys(seenVersions)) {
+		c := event.Condition{Kind: event.StreamAtVersion, Stream: stream, Version: seenVersions[stream], Log: args.LookedAt.log}
 		if c.Version == 0 {
 			c = event.Condition{Kind: event.StreamMissing, Stream: stream}
 		}
-		add.Conditions = append(add.Conditions, c)
+		request.Conditions = append(request.Conditions, c)
 	}
-	tagged := event.Query{Items: []event.QueryItem{{Tags: a.Tags}}}
-	if len(a.Tags) > 0 {
-		add.Conditions = append(add.Conditions, event.Condition{
+	tagged := event.Query{Items: []event.QueryItem{{Tags: args.Tags}}}
+	if len(args.Tags) > 0 {
+		request.Conditions = append(request.Conditions, event.Condition{
 			Kind:  event.NoMatch,
 			Query: tagged,
-			After: a.LookedAt.position,
-			Log:   a.LookedAt.log,
+			After: args.LookedAt.position,
+			Log:   args.LookedAt.log,
 		})
 	}
-	r, err := b.c.AppendMany(ctx, add)
+
+	result, err := b.c.AppendMany(ctx, request)
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed && !client.IsUnknown(err) {
-		return b.answerConflict(ctx, seen, tagged, a.LookedAt)
+		return b.answerConflict(ctx, seenVersions, tagged, args.LookedAt)
 	}
-	return answerAppend(&r, events, a.LookedAt.log, err)
+	return answerAppend(&result, events, args.LookedAt.log, err)
 }
 
 // newEvents validates the drafts and converts them to events with fresh IDs. If the IDs were derived from the
 // arguments, identical appends by two agents would be deduplicated, and both agents would believe they had won.
-func (b *toolset) newEvents(ctx context.Context, as string, drafts []newEvent, cause *event.Event) ([]event.Event, error) {
-	if as == "" {
+func (b *toolset) newEvents(ctx context.Context, agentName string, drafts []newEvent, cause *event.Event) ([]event.Event, error) {
+	if agentName == "" {
 		return nil, argumentErrorf("as: specify your agent name")
 	}
-	first := event.NewID()
-	because, process := "", first
+
+	firstID := event.NewID()
+	causationID := ""
+	correlationID := firstID
 	if cause != nil {
-		because, process = cause.ID, cmp.Or(cause.CorrelationID, cause.ID)
+		causationID = cause.ID
+		correlationID = cmp.Or(cause.CorrelationID, cause.ID)
 	}
+
 	events := make([]event.Event, len(drafts))
-	for i, d := range drafts {
-		if !b.here.MayAppend(d.Stream) {
-			return nil, argumentErrorf("events: only streams that match %s can be appended to here, not %s", strings.Join(b.here.Rights.Append, " or "), word(d.Stream))
+	for i, draft := range drafts {
+		if !b.here.MayAppend(draft.Stream) {
+			return nil, argumentErrorf("events: only streams that match %s can be appended to here, not %s", strings.Join(b.here.Rights.Append, " or "), word(draft.Stream))
 		}
-		if !b.here.MayAppendType(d.Stream, d.Type) {
-			return nil, argumentErrorf("events: %s can't be appended to %s here, only what %s allows", word(d.Type), word(d.Stream), strings.Join(b.here.Rights.Append, " or "))
+		if !b.here.MayAppendType(draft.Stream, draft.Type) {
+			return nil, argumentErrorf("events: %s can't be appended to %s here, only what %s allows", word(draft.Type), word(draft.Stream), strings.Join(b.here.Rights.Append, " or "))
 		}
-		if containsJSON(d.Data) {
-			return nil, argumentErrorf("events: data of %s is a string that contains JSON, so applications would read it as a string: pass the JSON itself, without quotes around it. To store such a string, wrap it in an object, such as {\"text\": …}", word(d.Type))
+		if containsJSON(draft.Data) {
+			return nil, argumentErrorf("events: data of %s is a string that contains JSON, so applications would read it as a string: pass the JSON itself, without quotes around it. To store such a string, wrap it in an object, such as {\"text\": …}", word(draft.Type))
 		}
-		tags := slices.Clone(d.Tags)
-		if name := agentTag + as; !slices.Contains(tags, name) {
+
+		tags := slices.Clone(draft.Tags)
+		if name := agentTag + agentName; !slices.Contains(tags, name) {
 			tags = append(tags, name)
 		}
-		undone := ""
-		if d.Undoes.given {
-			e, err := b.c.Event(ctx, d.Undoes.position)
+		undoneID := ""
+		if draft.Undoes.given {
+			e, err := b.c.Event(ctx, draft.Undoes.position)
 			if err != nil {
 				return nil, fmt.Errorf("undoes: %w", err)
 			}
-			if e.Stream != d.Stream {
+			if e.Stream != draft.Stream {
 				return nil, argumentErrorf("undoes: the event at position %d belongs to another stream", e.Position)
 			}
-			undone = e.ID
+			undoneID = e.ID
 		}
+
 		events[i] = event.Event{
-			Stream:        d.Stream,
-			Type:          d.Type,
-			Data:          d.Data,
+			Stream:        draft.Stream,
+			Type:          draft.Type,
+			Data:          draft.Data,
 			Tags:          tags,
-			CorrelationID: process,
-			CausationID:   because,
-			Compensates:   undone,
+			CorrelationID: correlationID,
+			CausationID:   causationID,
+			Compensates:   undoneID,
 		}
 	}
-	events[0].ID = first
+	events[0].ID = firstID
 	return events, nil
 }
 
@@ -151,16 +163,17 @@ func (b *toolset) versions(ctx context.Context, events []event.Event, looked *lo
 			return nil, err
 		}
 	}
+
 	seen := make(map[string]uint64)
 	for i := range events {
 		stream := events[i].Stream
 		if _, known := seen[stream]; known {
 			continue
 		}
-		var p client.Page
+		var page client.Page
 		if looked.position > 0 { // AtPosition 0 would read the current state
 			var err error
-			p, err = b.c.ReadStream(ctx, stream, client.ReadOptions{
+			page, err = b.c.ReadStream(ctx, stream, client.ReadOptions{
 				AtPosition: looked.position,
 				Log:        looked.log,
 				Descending: true,
@@ -171,7 +184,7 @@ func (b *toolset) versions(ctx context.Context, events []event.Event, looked *lo
 				return nil, fmt.Errorf("looked_at: %w", err)
 			}
 		}
-		seen[stream] = p.Version
+		seen[stream] = page.Version
 	}
 	return seen, nil
 }
@@ -189,6 +202,7 @@ func answerAppend(r *client.Result, events []event.Event, log string, err error)
 		out.refused(p)
 		return out, nil
 	}
+
 	at := fmt.Sprintf("position %d", r.First)
 	if r.Last > r.First {
 		at = fmt.Sprintf("positions %d to %d", r.First, r.Last)
@@ -202,7 +216,8 @@ func answerAppend(r *client.Result, events []event.Event, log string, err error)
 // refused adds the reason why the cluster rejected an append.
 func (out *answer) refused(p *client.Problem) {
 	out.printf("Nothing was appended: %s", plain(cut(p.Detail, maxListed)))
-	for _, e := range p.Errors[:min(len(p.Errors), 10)] {
+	const maxShownErrors = 10
+	for _, e := range p.Errors[:min(len(p.Errors), maxShownErrors)] {
 		out.printf("- %s: %s", plain(e.Path), plain(cut(e.Message, maxListed)))
 	}
 	if p.Code == client.CodeGuardFailed {
@@ -217,51 +232,56 @@ func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, ta
 	if err != nil {
 		return nil, err
 	}
-	now := logPosition{position: position, log: log}
-	var news []event.Event
-	add := func(p client.Page, err error) error {
+
+	shownThrough := logPosition{position: position, log: log}
+	var missed []event.Event
+	collect := func(p client.Page, err error) error {
 		if client.IsNotFound(err) {
 			return nil
 		}
-		news = append(news, p.Events...)
+		missed = append(missed, p.Events...)
 		if p.Next != "" && len(p.Events) > 0 { // more pages follow, so the position reported to the agent must not skip them
-			now.position = min(now.position, p.Events[len(p.Events)-1].Position)
+			shownThrough.position = min(shownThrough.position, p.Events[len(p.Events)-1].Position)
 		}
 		return err
 	}
-	o := client.ReadOptions{AtPosition: position, Log: log, Limit: maxLines, Preview: maxListed}
+
+	options := client.ReadOptions{AtPosition: position, Log: log, Limit: maxLines, Preview: maxListed}
 	for stream, version := range seen {
-		o.From = version + 1
-		if err := add(b.c.ReadStream(ctx, stream, o)); err != nil {
+		options.From = version + 1
+		if err := collect(b.c.ReadStream(ctx, stream, options)); err != nil {
 			return nil, err
 		}
 	}
-	o.From = 0
+	options.From = 0
 	if len(tagged.Items[0].Tags) > 0 {
-		o.After = looked.position
-		if err := add(b.c.Events(ctx, event.Filter{Query: tagged}, o)); err != nil {
+		options.After = looked.position
+		if err := collect(b.c.Events(ctx, event.Filter{Query: tagged}, options)); err != nil {
 			return nil, err
 		}
 	}
-	slices.SortFunc(news, func(a, b event.Event) int { return cmp.Compare(a.Position, b.Position) })
-	news = slices.CompactFunc(news, func(a, b event.Event) bool { return a.Position == b.Position })
+
+	// An event may have been found both through its stream and through its tags.
+	slices.SortFunc(missed, func(a, b event.Event) int { return cmp.Compare(a.Position, b.Position) })
+	missed = slices.CompactFunc(missed, func(a, b event.Event) bool { return a.Position == b.Position })
+
 	out := new(answer)
 	out.printf("Nothing was appended. These events were appended since your last read:")
-	last := looked.position
-	for i := range news {
-		if news[i].Position > now.position {
+	lastShown := looked.position
+	for i := range missed {
+		if missed[i].Position > shownThrough.position {
 			break
 		}
-		if err := b.withMeta(ctx, &news[i]); err != nil {
+		if err := b.withMeta(ctx, &missed[i]); err != nil {
 			return nil, err
 		}
-		if !out.quote(listed(&news[i])) {
-			now.position = last
+		if !out.quote(listed(&missed[i])) {
+			shownThrough.position = lastShown
 			break
 		}
-		last = news[i].Position
+		lastShown = missed[i].Position
 	}
 	out.printf("Review them before you decide whether to append again.")
-	out.looked(now)
+	out.looked(shownThrough)
 	return out, nil
 }

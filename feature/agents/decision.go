@@ -10,35 +10,38 @@ import (
 
 // readBefore handles read_state with before_event. It returns the named state as of the position before that event's
 // append or, if the call names none, what the event's author read.
-func (b *toolset) readBefore(ctx context.Context, a stateArguments) (*answer, error) {
-	namesState := a.Stream != "" || a.Projection != "" || a.Key != ""
-	if a.AsOf != "" && !namesState {
+func (b *toolset) readBefore(ctx context.Context, args stateArguments) (*answer, error) {
+	namesState := args.Stream != "" || args.Projection != "" || args.Key != ""
+	if args.AsOf != "" && !namesState {
 		return nil, argumentErrorf("as_of requires a stream or a projection")
 	}
-	position := a.BeforeEvent.position
-	o := client.DecisionOptions{Limit: maxLines, Preview: maxListed, Log: a.BeforeEvent.log}
-	if a.Cursor != "" && !namesState {
+	position := args.BeforeEvent.position
+	options := client.DecisionOptions{Limit: maxLines, Preview: maxListed, Log: args.BeforeEvent.log}
+	if args.Cursor != "" && !namesState {
 		var err error
-		o.Before, err = strconv.ParseUint(a.Cursor, 10, 64)
+		options.Before, err = strconv.ParseUint(args.Cursor, 10, 64)
 		if err != nil {
 			return nil, argumentErrorf("cursor: must be the value from the previous result")
 		}
 	}
-	page, err := b.c.EventDecision(ctx, position, o)
+	page, err := b.c.EventDecision(ctx, position, options)
 	if err != nil {
 		return nil, err
 	}
+
 	if namesState {
 		// The hint that continues a long result adds as_of, so the same position is no contradiction.
-		if at, _ := parsePosition(a.AsOf); a.AsOf != "" && at.position != page.Summary.AsOf {
+		asOf, _ := parsePosition(args.AsOf)
+		if args.AsOf != "" && asOf.position != page.Summary.AsOf {
 			return nil, argumentErrorf("specify as_of or before_event, not both")
 		}
-		a.BeforeEvent = logPosition{}
-		a.AsOf = strconv.FormatUint(max(page.Summary.AsOf, 1), 10)
-		return b.readState(ctx, a)
+		args.BeforeEvent = logPosition{}
+		args.AsOf = strconv.FormatUint(max(page.Summary.AsOf, 1), 10)
+		return b.readState(ctx, args)
 	}
+
 	out := new(answer)
-	if o.Before == 0 {
+	if options.Before == 0 {
 		out.decision(position, &page.Summary)
 	}
 	if len(page.Events) > 0 {
@@ -77,6 +80,7 @@ func (a *answer) decision(position uint64, d *client.DecisionSummary) {
 			a.printf("Selected events: %d.", d.Count)
 		}
 	}
+
 	for _, note := range d.Notes {
 		a.quote(cut(plain(note), maxListed))
 	}
@@ -88,7 +92,8 @@ func (a *answer) decision(position uint64, d *client.DecisionSummary) {
 	} else {
 		a.printf("There was no row, so the state was:")
 	}
-	if left := a.quoteText("", string(d.Row.State), 0, maxAnswer); left > 0 {
+	left := a.quoteText("", string(d.Row.State), 0, maxAnswer)
+	if left > 0 {
 		a.printf("%d bytes are left: call again with projection, key and skip=%d.", left, len(d.Row.State)-left)
 	}
 }

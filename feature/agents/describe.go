@@ -21,12 +21,16 @@ const (
 	maxNames = 40
 	// maxRare limits the extra example events that describe_log fetches for types missing from the sample.
 	maxRare = 20
+	// maxSampledPatterns limits the stream patterns of a restricted token that describe_log samples.
+	maxSampledPatterns = 8
 )
 
 type describeArguments struct {
 	About string `json:"about"`
 }
 
+// describeLog implements the describe_log tool, which orients an agent in an unfamiliar log. It lists the agent's
+// permissions, the projections and groups, the largest categories and types, and examples of events.
 func (b *toolset) describeLog(ctx context.Context, a describeArguments) (*answer, error) {
 	if a.About != "" {
 		return b.about(ctx, a.About)
@@ -35,31 +39,34 @@ func (b *toolset) describeLog(ctx context.Context, a describeArguments) (*answer
 	if err != nil {
 		return nil, err
 	}
+
 	out := new(answer)
 	out.rights(&me, b.here.Rights.Append)
-	seen, err := b.sample(ctx, &me)
+	examples, err := b.sample(ctx, &me)
 	if err != nil {
 		return nil, err
 	}
 	b.projections(ctx, out)
 	b.groups(ctx, out)
-	if len(seen) == 0 {
+	if len(examples) == 0 {
 		out.printf("There are no events that you may read yet.")
 		return out, nil
 	}
+
 	b.largest(ctx, out, "category", "Stream categories (the name before the first -), with the number of their events:")
 	types := b.largest(ctx, out, "type", "Types, with the number of their events:")
-	seen = append(seen, b.rare(ctx, types, seen)...)
+	examples = append(examples, b.rare(ctx, types, examples)...)
 	shown := make(map[string]bool)
-	for i := range seen {
-		if e := &seen[i]; !shown[e.Type] && len(shown) < maxNames { // e will be shown as the example of its type
+	for i := range examples {
+		e := &examples[i]
+		if !shown[e.Type] && len(shown) < maxNames { // e will be shown as the example of its type
 			shown[e.Type] = true
 			if err := b.withMeta(ctx, e); err != nil {
 				return nil, err
 			}
 		}
 	}
-	out.sampled(seen)
+	out.sampled(examples)
 	return out, nil
 }
 
@@ -107,7 +114,8 @@ func (b *toolset) rare(ctx context.Context, types []client.Name, seen []event.Ev
 	return all
 }
 
-func (a *answer) rights(me *client.Identity, here []string) {
+// rights adds the caller's permissions. appendable holds the stream patterns to which these tools may append.
+func (a *answer) rights(me *client.Identity, appendable []string) {
 	list := func(names []string) string {
 		return cmp.Or(plain(cut(strings.Join(names, " "), maxListed)), "nothing")
 	}
@@ -118,32 +126,34 @@ func (a *answer) rights(me *client.Identity, here []string) {
 		if !slices.Contains(me.Rights.Read, "*") && len(me.Rights.Read) > 0 {
 			a.printf("Pass one of these as stream to find_events.")
 		}
-		if len(here) > 0 {
+		if len(appendable) > 0 {
 			a.printf("The token may append to: %s", list(me.Rights.Append))
 			a.printf("It may work for the groups: %s", list(slices.Concat(me.Rights.Work, me.Rights.Define)))
 		}
 	}
-	if len(here) > 0 {
-		a.printf("Here you may append to: %s", list(here))
+	if len(appendable) > 0 {
+		a.printf("Here you may append to: %s", list(appendable))
 	} else {
 		a.printf("Here you can only read.")
 	}
 }
 
-// sample returns recent events that the caller may read. For a restricted token it samples the first eight readable
-// stream patterns.
+// sample returns recent events that the caller may read. For a restricted token it samples the first readable stream
+// patterns.
 func (b *toolset) sample(ctx context.Context, me *client.Identity) ([]event.Event, error) {
 	streams := []string{""}
 	if me.Required && !me.Rights.Admin && !slices.Contains(me.Rights.Read, "*") {
 		streams = me.Rights.Read
 	}
+	streams = streams[:min(len(streams), maxSampledPatterns)]
+
 	var all []event.Event
-	for _, stream := range streams[:min(len(streams), 8)] {
+	for _, stream := range streams {
 		w := selectEvents(stream, nil, nil, "")
 		o := client.ReadOptions{
 			Descending: true,
 			Preview:    maxExample,
-			Limit:      maxSample / min(len(streams), 8),
+			Limit:      maxSample / len(streams),
 		}
 		p, err := b.page(ctx, w.filter, o)
 		if err != nil && !client.IsNotFound(err) {
@@ -156,7 +166,8 @@ func (b *toolset) sample(ctx context.Context, me *client.Identity) ([]event.Even
 
 // sampled adds one example of each tag kind and event type. events is ordered newest first.
 func (a *answer) sampled(events []event.Event) {
-	examples, tags := make(map[string]*event.Event), make(map[string]string)
+	examples := make(map[string]*event.Event) // by type
+	tags := make(map[string]string)           // by kind, such as "order" for order:71
 	var order []string
 	for i := range events {
 		e := &events[i]
@@ -169,6 +180,7 @@ func (a *answer) sampled(events []event.Event) {
 			tags[kind] = tag
 		}
 	}
+
 	if len(tags) > 0 {
 		a.printf("Tags, one of each kind:")
 		names := slices.Sorted(maps.Values(tags))
@@ -177,6 +189,7 @@ func (a *answer) sampled(events []event.Event) {
 		}
 		a.quote(cut(strings.Join(names, " "), maxListed))
 	}
+
 	a.printf("The newest event of each type: position time stream@version type [tags] data")
 	for i, name := range order {
 		data, left := listable(examples[name], maxExample)
@@ -242,6 +255,7 @@ func (b *toolset) about(ctx context.Context, name string) (*answer, error) {
 			out.quoteText("", string(schema), 0, maxAnswer/2)
 		}
 	}
+
 	if p, err := b.c.Projection(ctx, name); err == nil {
 		out.printf("Projection, which is %s:", p.State)
 		out.quoteText("", string(p.Definition), 0, maxAnswer/2)
@@ -253,6 +267,7 @@ func (b *toolset) about(ctx context.Context, name string) (*answer, error) {
 			out.printf("It drives workflows (processes), which run in applications. Its work is not for agents.")
 		}
 	}
+
 	w := selectEvents("", []string{name}, nil, "")
 	w.wanted = event.Filter{} // the node selects the events, and may present them under another name of the type
 	if n, err := b.newest(ctx, &w, logPosition{}); err == nil && len(n.lines) > 0 {

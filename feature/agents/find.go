@@ -44,14 +44,15 @@ type findArguments struct {
 // selection holds the server-side and local event filters of a tool call.
 type selection struct {
 	filter event.Filter // server-side filter; does not filter within a single stream
-	wanted event.Filter
-	typed  bool // the call specifies event types
+	wanted event.Filter // local filter, applied to the events that the server returns
+	typed  bool         // the call specifies event types
 }
 
 func selectEvents(stream string, types, tags []string, correlationID string) selection {
 	f := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types, Tags: tags}}}, CorrelationID: correlationID}
-	if begin, open := strings.CutSuffix(stream, "*"); open || stream == "" {
-		f.StreamPrefix = begin
+	prefix, isPrefix := strings.CutSuffix(stream, "*")
+	if isPrefix || stream == "" {
+		f.StreamPrefix = prefix
 		return selection{filter: f, wanted: f, typed: len(types) > 0}
 	}
 	if len(types)+len(tags) == 0 {
@@ -66,46 +67,50 @@ func (w *selection) matches(e *event.Event) bool {
 	return w.wanted.Matches(e) && (w.typed || !conversation.IsSilent(e))
 }
 
-func (b *toolset) findEvents(ctx context.Context, a findArguments) (*answer, error) {
-	wait, err := waiting(a.Wait)
+// findEvents implements the find_events tool. With position, it shows one event. With after, it reads forwards.
+// Otherwise it lists the newest matches.
+func (b *toolset) findEvents(ctx context.Context, args findArguments) (*answer, error) {
+	wait, err := waiting(args.Wait)
 	switch {
 	case err != nil:
 		return nil, err
-	case a.Position != 0:
-		return b.answerEvent(ctx, a.Position, max(a.Skip, 0))
-	case a.Skip != 0:
+	case args.Position != 0:
+		return b.answerEvent(ctx, args.Position, max(args.Skip, 0))
+	case args.Skip != 0:
 		return nil, argumentErrorf("skip requires position")
-	case a.After.given && a.Before.given:
+	case args.After.given && args.Before.given:
 		return nil, argumentErrorf("specify after or before, not both")
 	}
-	types, err := b.allNames(ctx, a.Types)
+
+	types, err := b.allNames(ctx, args.Types)
 	if err != nil {
 		return nil, err
 	}
-	w := selectEvents(a.Stream, types, a.Tags, a.Case)
-	if a.After.given {
-		return b.next(ctx, new(answer), &w, a.After, wait)
+	selected := selectEvents(args.Stream, types, args.Tags, args.Case)
+	if args.After.given {
+		return b.next(ctx, new(answer), &selected, args.After, wait)
 	}
-	n, err := b.newest(ctx, &w, a.Before)
+
+	latest, err := b.newest(ctx, &selected, args.Before)
 	if err != nil {
 		return nil, err
 	}
 	out := new(answer)
-	isPartial := len(n.lines) == 0 && n.older
+	isPartial := len(latest.lines) == 0 && latest.older
 	if isPartial {
-		out.printf("No match back to position %d. Older events were not searched: call find_events again with before=%[1]d.", n.oldest)
+		out.printf("No match back to position %d. Older events were not searched: call find_events again with before=%[1]d.", latest.oldest)
 	}
-	if len(n.lines) == 0 && wait > 0 && !a.Before.given {
-		return b.next(ctx, out, &w, n.looked, wait)
+	if len(latest.lines) == 0 && wait > 0 && !args.Before.given {
+		return b.next(ctx, out, &selected, latest.looked, wait)
 	}
-	if out.newest(&n) == 0 && !isPartial {
-		if w.filter.Stream != "" {
-			out.printf("No such event in the stream %s. To match all streams with this prefix, end the name with *.", word(w.filter.Stream))
+	if out.newest(&latest) == 0 && !isPartial {
+		if selected.filter.Stream != "" {
+			out.printf("No such event in the stream %s. To match all streams with this prefix, end the name with *.", word(selected.filter.Stream))
 		} else {
 			out.printf("No such event.")
 		}
 	}
-	out.looked(n.looked)
+	out.looked(latest.looked)
 	return out, nil
 }
 
@@ -126,10 +131,11 @@ func (b *toolset) allNames(ctx context.Context, types []string) ([]string, error
 }
 
 func waiting(seconds int) (time.Duration, error) {
-	if wait := time.Duration(seconds) * time.Second; seconds >= 0 && wait <= maxWait {
-		return wait, nil
+	wait := time.Duration(seconds) * time.Second
+	if seconds < 0 || wait > maxWait {
+		return 0, argumentErrorf("wait: must be a number of seconds from 0 to %d", int(maxWait/time.Second))
 	}
-	return 0, argumentErrorf("wait: must be a number of seconds from 0 to %d", int(maxWait/time.Second))
+	return wait, nil
 }
 
 // answerEvent shows the event at position, omitting the first skip bytes of its content.
@@ -138,11 +144,14 @@ func (b *toolset) answerEvent(ctx context.Context, position uint64, skip int) (*
 	if err != nil {
 		return nil, err
 	}
-	out, text := new(answer), whole(&e)
+
+	out := new(answer)
+	text := whole(&e)
 	if e.CorrelationID != "" {
 		out.quote("correlation_id: " + word(e.CorrelationID))
 	}
-	if rest := out.quoteText(head(&e), text, skip, maxAnswer); rest > 0 {
+	rest := out.quoteText(head(&e), text, skip, maxAnswer)
+	if rest > 0 {
 		out.printf("%d bytes are left: call find_events with position=%d and skip=%d.", rest, position, len(text)-rest)
 	}
 	if bytes.Contains(e.Meta, []byte(event.MetaDecidedOn)) {
@@ -169,10 +178,14 @@ func (b *toolset) withMeta(ctx context.Context, e *event.Event) error {
 	if client.IsNotFound(err) {
 		return nil
 	}
-	if err == nil && len(p.Events) == 1 && p.Events[0].Position == e.Position {
-		e.Meta, e.MetaSize = p.Events[0].Meta, 0
+	if err != nil {
+		return err
 	}
-	return err
+	if len(p.Events) == 1 && p.Events[0].Position == e.Position {
+		e.Meta = p.Events[0].Meta
+		e.MetaSize = 0
+	}
+	return nil
 }
 
 // newest holds the latest matching events before a position.
@@ -184,7 +197,8 @@ type newest struct {
 	looked    logPosition // log position at which the events were read
 }
 
-func (b *toolset) newest(ctx context.Context, w *selection, before logPosition) (newest, error) {
+// newest reads backwards until it has maxLines matches, has scanned maxScanned events, or reaches the beginning.
+func (b *toolset) newest(ctx context.Context, selected *selection, before logPosition) (newest, error) {
 	o := client.ReadOptions{Descending: true, Limit: maxLines, Preview: maxListed, Log: before.log}
 	if before.given {
 		if before.position < 2 {
@@ -192,39 +206,44 @@ func (b *toolset) newest(ctx context.Context, w *selection, before logPosition) 
 		}
 		o.AtPosition = before.position - 1
 	}
-	p, err := b.page(ctx, w.filter, o)
-	if missing := (*client.Problem)(nil); client.IsNotFound(err) && errors.As(err, &missing) {
-		return newest{looked: logPosition{position: missing.Position, log: missing.Log}}, nil
+
+	page, err := b.page(ctx, selected.filter, o)
+	if problem, ok := errors.AsType[*client.Problem](err); ok && client.IsNotFound(err) {
+		return newest{looked: logPosition{position: problem.Position, log: problem.Log}}, nil
 	}
-	n := newest{looked: logPosition{position: p.Position, log: p.Log}}
-	for scanned := 0; err == nil; p, err = b.c.NextPage(ctx, p) {
-		for i := range p.Events {
-			n.oldest = p.Events[i].Position
-			switch e := &p.Events[i]; {
-			case !w.matches(e):
-			case len(n.lines) == maxLines:
-				n.older = true
-				return n, nil
-			default:
-				if err := b.withMeta(ctx, e); err != nil {
-					return n, err
-				}
-				n.lines = append(n.lines, listed(e))
-				n.positions = append(n.positions, e.Position)
+
+	latest := newest{looked: logPosition{position: page.Position, log: page.Log}}
+	for scanned := 0; err == nil; page, err = b.c.NextPage(ctx, page) {
+		for i := range page.Events {
+			e := &page.Events[i]
+			latest.oldest = e.Position
+			if !selected.matches(e) {
+				continue
 			}
+			if len(latest.lines) == maxLines {
+				latest.older = true
+				return latest, nil
+			}
+			if err := b.withMeta(ctx, e); err != nil {
+				return latest, err
+			}
+			latest.lines = append(latest.lines, listed(e))
+			latest.positions = append(latest.positions, e.Position)
 		}
-		scanned += len(p.Events)
-		n.older = p.Next != ""
-		if !n.older || len(n.lines) == maxLines || scanned >= maxScanned {
+
+		scanned += len(page.Events)
+		latest.older = page.Next != ""
+		if !latest.older || len(latest.lines) == maxLines || scanned >= maxScanned {
 			break
 		}
 	}
-	return n, err
+	return latest, err
 }
 
 // newest adds as many of the latest events as fit, oldest first, and returns their number.
 func (a *answer) newest(n *newest) int {
-	fit, size := 0, a.b.Len()
+	fit := 0
+	size := a.b.Len()
 	for fit < len(n.lines) {
 		size += len(quotePrefix) + len(n.lines[fit]) + 1
 		if size >= maxAnswer-maxHints {
@@ -232,6 +251,7 @@ func (a *answer) newest(n *newest) int {
 		}
 		fit++
 	}
+
 	for _, line := range slices.Backward(n.lines[:fit]) {
 		a.quote(line)
 	}
@@ -259,6 +279,7 @@ func (b *toolset) next(ctx context.Context, out *answer, w *selection, after log
 		}
 		after.log = log
 	}
+
 	looked := after
 	lines := 0
 	scanned := 0
@@ -275,6 +296,7 @@ func (b *toolset) next(ctx context.Context, out *answer, w *selection, after log
 	if err != nil {
 		return nil, err
 	}
+
 	if more {
 		out.printf("There may be more: call again with after=%s.", looked)
 	}
@@ -291,29 +313,31 @@ var errEnough = errors.New("enough")
 // follow calls visit for each event after looked and advances looked, until it has caught up or visit stops it. If
 // visit has chosen no event by then, follow waits up to wait for one.
 func (b *toolset) follow(ctx context.Context, filter event.Filter, looked *logPosition, wait time.Duration, visit func(*event.Event) (chosen, goOn bool)) error {
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	begun := time.Now()
 	found := false
-	live := false
-	o := client.FollowOptions{Filter: filter, After: looked.position, Log: looked.log}
-	o.Progress = func(position uint64, log string) { *looked = logPosition{position: position, log: log, given: true} }
-	o.CaughtUp = func(uint64) {
+	caughtUp := false
+
+	options := client.FollowOptions{Filter: filter, After: looked.position, Log: looked.log}
+	options.Progress = func(position uint64, log string) { *looked = logPosition{position: position, log: log, given: true} }
+	options.CaughtUp = func(uint64) {
 		if found || wait == 0 {
-			end(errEnough)
+			cancel(errEnough)
 			return
 		}
-		live = true
-		time.AfterFunc(wait, func() { end(errEnough) })
+		caughtUp = true
+		time.AfterFunc(wait, func() { cancel(errEnough) })
 	}
-	o.Interrupted = func(err error) {
-		if live { // return early; the agent's next call reaches a healthy node
-			end(errEnough)
+	options.Interrupted = func(err error) {
+		if caughtUp { // return early; the agent's next call reaches a healthy node
+			cancel(errEnough)
 		} else if time.Since(begun) > connectTimeout {
-			end(err)
+			cancel(err)
 		}
 	}
-	for e, err := range b.c.Follow(ctx, o) {
+
+	for e, err := range b.c.Follow(ctx, options) {
 		if errors.Is(err, errEnough) {
 			return nil
 		}
@@ -324,8 +348,8 @@ func (b *toolset) follow(ctx context.Context, filter event.Filter, looked *logPo
 		if !goOn {
 			return nil
 		}
-		if live && chosen && !found {
-			time.AfterFunc(batchDelay, func() { end(errEnough) })
+		if caughtUp && chosen && !found {
+			time.AfterFunc(batchDelay, func() { cancel(errEnough) })
 		}
 		found = found || chosen
 	}

@@ -8,22 +8,23 @@ import (
 )
 
 // listRows counts the rows of a projection that match, and lists a page of them.
-func (b *toolset) listRows(ctx context.Context, a *stateArguments, at client.StateOptions) (*answer, error) {
-	prefix, err := b.rowPrefix(ctx, a)
+func (b *toolset) listRows(ctx context.Context, args *stateArguments, at client.StateOptions) (*answer, error) {
+	prefix, err := b.rowPrefix(ctx, args)
 	if err != nil {
 		return nil, err
 	}
 	var failed client.FailedRows
 	var deleted client.DeletedRows
-	page, err := b.c.RowsPage(ctx, a.Projection, client.RowsOptions{
-		Prefix: prefix, Where: a.Where, After: a.Cursor, Limit: maxLines, Count: true, Failed: &failed, Deleted: &deleted, StateOptions: at,
+	page, err := b.c.RowsPage(ctx, args.Projection, client.RowsOptions{
+		Prefix: prefix, Where: args.Where, After: args.Cursor, Limit: maxLines, Count: true, Failed: &failed, Deleted: &deleted, StateOptions: at,
 	})
 	if client.IsNotFound(err) {
-		return nil, argumentErrorf("there is no projection %s: describe_log lists them", word(a.Projection))
+		return nil, argumentErrorf("there is no projection %s: describe_log lists them", word(args.Projection))
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	out := new(answer)
 	if page.CountCapped {
 		out.printf("Matching rows: at least %d. The count was cut off.", page.Count)
@@ -37,6 +38,7 @@ func (b *toolset) listRows(ctx context.Context, a *stateArguments, at client.Sta
 	if deleted.Streams > 0 {
 		out.printf("Streams that were deleted since, whose rows are missing: %d.", deleted.Streams)
 	}
+
 	for i, row := range page.Rows {
 		line := word(row.Key) + " "
 		if row.Failed != nil {
@@ -50,6 +52,7 @@ func (b *toolset) listRows(ctx context.Context, a *stateArguments, at client.Sta
 		}
 		out.quote(line)
 	}
+
 	looked := logPosition{position: page.AsOf, log: page.Log}
 	if page.Next != "" {
 		out.printf("There may be more: call again with as_of=%s and cursor=%s", looked, word(page.Next))
@@ -59,16 +62,19 @@ func (b *toolset) listRows(ctx context.Context, a *stateArguments, at client.Sta
 }
 
 // rowPrefix returns the key prefix of a list. It defaults to the token's prefix, if the token has exactly one.
-func (b *toolset) rowPrefix(ctx context.Context, a *stateArguments) (string, error) {
-	if a.Prefix != "" {
-		return a.Prefix, nil
+func (b *toolset) rowPrefix(ctx context.Context, args *stateArguments) (string, error) {
+	if args.Prefix != "" {
+		return args.Prefix, nil
 	}
 	me, err := b.c.WhoAmI(ctx)
-	caller := access.Caller{Rights: me.Rights}
-	if err != nil || !me.Required || caller.MayReadProjection(a.Projection) {
+	if err != nil {
 		return "", err
 	}
-	if prefixes := caller.RowPrefixes(a.Projection); len(prefixes) == 1 {
+	caller := access.Caller{Rights: me.Rights}
+	if !me.Required || caller.MayReadProjection(args.Projection) {
+		return "", nil
+	}
+	if prefixes := caller.RowPrefixes(args.Projection); len(prefixes) == 1 {
 		return prefixes[0], nil
 	}
 	return "", nil

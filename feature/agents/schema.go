@@ -31,25 +31,25 @@ func (s *schema) withoutEmpty(v jsontext.Value) (jsontext.Value, error) {
 		return nil, err
 	}
 	var kept [][]byte
-	for _, p := range parts {
-		inner := s.Items
+	for _, part := range parts {
+		partSchema := s.Items
 		var prefix []byte
 		if isObject {
-			if prefix, err = jsontext.AppendQuote(nil, p.Name); err != nil {
+			if prefix, err = jsontext.AppendQuote(nil, part.Name); err != nil {
 				return nil, err
 			}
-			inner = s.Properties[p.Name]
+			partSchema = s.Properties[part.Name]
 			prefix = append(prefix, ':')
 		}
-		if inner != nil {
-			if string(p.Value) == `""` && !slices.Contains(s.Required, p.Name) {
+		if partSchema != nil {
+			if string(part.Value) == `""` && !slices.Contains(s.Required, part.Name) {
 				continue
 			}
-			if p.Value, err = inner.withoutEmpty(p.Value); err != nil {
+			if part.Value, err = partSchema.withoutEmpty(part.Value); err != nil {
 				return nil, err
 			}
 		}
-		kept = append(kept, append(prefix, p.Value...))
+		kept = append(kept, append(prefix, part.Value...))
 	}
 
 	joined := bytes.Join(kept, []byte(","))

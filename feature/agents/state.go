@@ -25,47 +25,58 @@ type stateArguments struct {
 	Cursor      string      `json:"cursor"`
 }
 
-func (b *toolset) readState(ctx context.Context, a stateArguments) (*answer, error) {
-	isList := a.Stream == "" && a.Projection != "" && a.Key == ""
+// readState implements the read_state tool. It returns the state of a stream, one row of a projection, or a list of rows.
+func (b *toolset) readState(ctx context.Context, args stateArguments) (*answer, error) {
+	isList := args.Stream == "" && args.Projection != "" && args.Key == ""
+	namesStream := args.Stream != ""
+	namesRow := args.Projection != "" && args.Key != ""
 	switch {
-	case !isList && a.Prefix+a.Where != "":
+	case !isList && args.Prefix+args.Where != "":
 		return nil, argumentErrorf("prefix and where require a projection without a key")
-	case a.BeforeEvent.given:
-		return b.readBefore(ctx, a)
-	case !isList && (a.Stream == "") == (a.Projection == "" || a.Key == ""):
+	case args.BeforeEvent.given:
+		return b.readBefore(ctx, args)
+	case !isList && namesStream == namesRow: // both or neither
 		return nil, argumentErrorf("specify a stream, or a projection and a key, or only a projection to list its rows")
 	}
-	o, err := b.moment(ctx, a.AsOf)
+
+	options, err := b.moment(ctx, args.AsOf)
 	if err != nil {
 		return nil, err
 	}
 	if isList {
-		return b.listRows(ctx, &a, o)
+		return b.listRows(ctx, &args, options)
 	}
-	o.Origins = a.Why
-	if a.Stream != "" {
-		s, err := b.c.StreamState(ctx, a.Stream, o)
+
+	options.Origins = args.Why
+	if args.Stream != "" {
+		state, err := b.c.StreamState(ctx, args.Stream, options)
 		if client.IsNotFound(err) {
-			return noState("There is no stream %s%s.", word(a.Stream), o), nil
+			return noState("There is no stream %s%s.", word(args.Stream), options), nil
 		}
 		if err != nil {
 			return nil, err
 		}
-		return stateAnswer(fmt.Sprintf("Stream %s at version %d:", word(s.Stream), s.Version), string(s.State), &a, s.Origins, logPosition{position: s.AsOf, log: o.Log}), nil
+		title := fmt.Sprintf("Stream %s at version %d:", word(state.Stream), state.Version)
+		readAt := logPosition{position: state.AsOf, log: options.Log}
+		return stateAnswer(title, string(state.State), &args, state.Origins, readAt), nil
 	}
-	r, err := b.c.Row(ctx, a.Projection, a.Key, o)
+
+	row, err := b.c.Row(ctx, args.Projection, args.Key, options)
 	if client.IsNotFound(err) {
-		if _, err := b.c.Projection(ctx, a.Projection); client.IsNotFound(err) {
-			return nil, argumentErrorf("there is no projection %s: describe_log lists them", word(a.Projection))
+		if _, err := b.c.Projection(ctx, args.Projection); client.IsNotFound(err) {
+			return nil, argumentErrorf("there is no projection %s: describe_log lists them", word(args.Projection))
 		}
-		return noState("There is no row %s%s.", word(a.Key), o), nil
+		return noState("There is no row %s%s.", word(args.Key), options), nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	out := stateAnswer(fmt.Sprintf("Row %s after %d events:", word(r.Key), r.Events), string(r.State), &a, r.Origins, logPosition{position: r.AsOf, log: o.Log})
-	if r.Failed != nil {
-		out.printf("The row stopped at position %d: %s", r.Failed.Position, plain(r.Failed.Reason))
+
+	title := fmt.Sprintf("Row %s after %d events:", word(row.Key), row.Events)
+	readAt := logPosition{position: row.AsOf, log: options.Log}
+	out := stateAnswer(title, string(row.State), &args, row.Origins, readAt)
+	if row.Failed != nil {
+		out.printf("The row stopped at position %d: %s", row.Failed.Position, plain(row.Failed.Reason))
 	}
 	return out, nil
 }
@@ -88,7 +99,8 @@ func (b *toolset) moment(ctx context.Context, asOf string) (client.StateOptions,
 }
 
 func noState(format, name string, o client.StateOptions) *answer {
-	out, then := new(answer), ""
+	out := new(answer)
+	then := ""
 	if !o.AtTime.IsZero() {
 		then = " at that time"
 	}
@@ -100,12 +112,14 @@ func noState(format, name string, o client.StateOptions) *answer {
 }
 
 func stateAnswer(title, state string, a *stateArguments, origins *client.Origins, looked logPosition) *answer {
-	out, most := new(answer), maxAnswer
-	if origins != nil {
-		most /= 2
+	out := new(answer)
+	maxStateBytes := maxAnswer
+	if origins != nil { // leave room for them
+		maxStateBytes /= 2
 	}
 	out.printf("%s", title)
-	if left := out.quoteText("", state, max(a.Skip, 0), most); left > 0 {
+	left := out.quoteText("", state, max(a.Skip, 0), maxStateBytes)
+	if left > 0 {
 		out.printf("%d bytes are left: call again with skip=%d and as_of=%s.", left, len(state)-left, looked)
 	}
 	if origins != nil {
@@ -120,7 +134,8 @@ func (a *answer) origins(o *client.Origins) {
 	a.printf("Set by, the newest first: position time stream@version type: values")
 	for i, e := range o.Events {
 		values := plain(cut(strings.Join(e.Set, " "), maxListed))
-		if !a.quote(fmt.Sprintf("%d %s %s@%d %s: %s", e.Position, e.Time.UTC().Format(time.RFC3339), word(e.Stream), e.Version, word(e.Type), values)) {
+		line := fmt.Sprintf("%d %s %s@%d %s: %s", e.Position, e.Time.UTC().Format(time.RFC3339), word(e.Stream), e.Version, word(e.Type), values)
+		if !a.quote(line) {
 			a.printf("%d more events set values: use find_events to read them.", len(o.Events)-i)
 			return
 		}
