@@ -27,7 +27,9 @@ type look struct {
 }
 
 // lacking reports whether an audit found f to be corrupt or missing a payload.
-func (a *Archiver) lacking(f File) bool { return a.looks[f.Name] == look{f, true, true} }
+func (a *Archiver) lacking(f File) bool {
+	return a.looks[f.Name] == look{file: f, read: true, lacking: true}
+}
 
 // Audit checks the contents of uploaded files. If one is corrupt or lacks a payload, the next call of Complete returns
 // false. Audit always reads files that changed since the previous call, or in which another cluster may have erased
@@ -37,7 +39,7 @@ func (a *Archiver) Audit(ctx context.Context, deadline time.Time) error {
 	if a.log == "" || a.log != a.Log.LogID() {
 		return nil
 	}
-	m, err := a.readMark(ctx)
+	logMark, err := a.readMark(ctx)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // Complete reports the missing BACKUP file
 	}
@@ -53,40 +55,42 @@ func (a *Archiver) Audit(ctx context.Context, deadline time.Time) error {
 		_, exists := listed.files[inLog(l.file)]
 		return !exists && strings.HasPrefix(name, a.dir()+"/")
 	})
+
 	var firstErr error
 	allIntact := true
 	hasReadOne := false
 	newestFirst := func(x, y part) int { return cmp.Compare(y.last, x.last) }
 	for _, p := range slices.SortedFunc(maps.Keys(a.stored), newestFirst) {
-		f, exists := listed.files[p.name()]
-		if !exists || f.Cold || a.stored[p] == 0 {
+		file, exists := listed.files[p.name()]
+		if !exists || file.Cold || a.stored[p] == 0 {
 			continue
 		}
 
-		urgent := a.changed(f) || len(m.Erased) > 0 && !a.packedAlike(f, p)
+		urgent := a.changed(file) || len(logMark.Erased) > 0 && !a.packedAlike(file, p)
 		timeIsUp := hasReadOne && time.Now().After(deadline) // each round reads at least one file
-		if !urgent && !a.looks[f.Name].read && timeIsUp {
-			a.noteLook(look{file: f})
+		if !urgent && !a.looks[file.Name].read && timeIsUp {
+			a.noteLook(look{file: file})
 			continue
 		}
-		hasReadOne = hasReadOne || !a.looks[f.Name].read
-		err := a.lookAt(ctx, f, p)
+		hasReadOne = hasReadOne || !a.looks[file.Name].read
+		err := a.lookAt(ctx, file, p)
 		switch {
 		case errors.Is(err, ErrNotRead), ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrReplaced): // a concurrent upload may delete or replace the file
-			firstErr = cmp.Or(firstErr, fmt.Errorf("read %s: %w", a.Store.String(f.Name), err))
+			firstErr = cmp.Or(firstErr, fmt.Errorf("read %s: %w", a.Store.String(file.Name), err))
 		}
-		allIntact = allIntact && !a.lacking(f)
+		allIntact = allIntact && !a.lacking(file)
 	}
-	if firstErr != nil || !allIntact || len(m.Erased) == 0 {
+	if firstErr != nil || !allIntact || len(logMark.Erased) == 0 {
 		return firstErr
 	}
-	if m, err = a.ownMark(ctx); err != nil {
+
+	if logMark, err = a.ownMark(ctx); err != nil {
 		return err
 	}
-	m.Erased = nil // the payloads that other logs erased here have been uploaded again
-	return a.putMark(ctx, a.dir(), m)
+	logMark.Erased = nil // the payloads that other logs erased here have been uploaded again
+	return a.putMark(ctx, a.dir(), logMark)
 }
 
 // changed reports whether another process has replaced f since the last audit.
@@ -142,7 +146,7 @@ func (a *Archiver) hasAll(ctx context.Context, f File, p part) (bool, error) {
 		}
 	}
 
-	last, err := a.Log.Header(p.last)
+	lastHeader, err := a.Log.Header(p.last)
 	if err != nil {
 		return false, err
 	}
@@ -151,15 +155,15 @@ func (a *Archiver) hasAll(ctx context.Context, f File, p part) (bool, error) {
 	errLacking := errors.New("the file is corrupt or lacks a payload")
 	files, path := onlyFile(ctx, a.Store, f)
 	err = eventlog.Dump(files, path, func(piece eventlog.Piece) error {
-		r := piece.Record
+		record := piece.Record
 		switch {
-		case piece.Damage != nil, r != nil && r.Payload != nil:
+		case piece.Damage != nil, record != nil && record.Payload != nil:
 			return errLacking
-		case r == nil:
+		case record == nil:
 			return nil
 		}
-		endsAtLast = bytes.Equal(r.Header, last)
-		if !r.Event.Erased || r.Event.ErasedCopy {
+		endsAtLast = bytes.Equal(record.Header, lastHeader)
+		if !record.Event.Erased || record.Event.ErasedCopy {
 			return nil
 		}
 		if !synced { // another node may have applied an erasure that this one has not yet seen
@@ -168,7 +172,7 @@ func (a *Archiver) hasAll(ctx context.Context, f File, p part) (bool, error) {
 			}
 			synced = true
 		}
-		if a.Removed != nil && a.Removed(r.Event.Position) {
+		if a.Removed != nil && a.Removed(record.Event.Position) {
 			return nil
 		}
 		return errLacking

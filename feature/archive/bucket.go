@@ -58,7 +58,8 @@ const (
 // sources as the AWS CLI; see settings.go.
 func NewBucket(place string) (*Bucket, error) {
 	name, prefix, _ := strings.Cut(strings.TrimPrefix(place, bucketScheme), "/")
-	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+	prefix = strings.Trim(prefix, "/")
+	if prefix != "" {
 		prefix += "/"
 	}
 	if name == "" {
@@ -67,16 +68,17 @@ func NewBucket(place string) (*Bucket, error) {
 	if err := s3utils.CheckValidBucketName(name); err != nil {
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
-	endpoint, o, err := readSettings()
+
+	endpoint, options, err := readSettings()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
-	o.MaxRetries = bucketTries
-	client, err := minio.New(endpoint, o)
+	options.MaxRetries = bucketTries
+	client, err := minio.New(endpoint, options)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
-	return &Bucket{client, &http.Client{Transport: o.Transport}, o.Creds, name, prefix}, nil
+	return &Bucket{client, &http.Client{Transport: options.Transport}, options.Creds, name, prefix}, nil
 }
 
 // String implements Store.
@@ -88,25 +90,31 @@ func (b *Bucket) Put(ctx context.Context, name string, data Contents, fresh bool
 	if _, err := data.WriteTo(newPacedWriter(ctx, sum)); err != nil {
 		return err
 	}
-	ctx, moved, stop := withIdleTimeout(ctx)
+
+	ctx, noteProgress, stop := withIdleTimeout(ctx)
 	defer stop()
 	put := func(fresh bool) error {
-		o := minio.PutObjectOptions{DisableContentSha256: true, ContentType: "application/octet-stream"}
+		options := minio.PutObjectOptions{DisableContentSha256: true, ContentType: "application/octet-stream"}
 		if fresh {
-			o.SetMatchETagExcept("*") // servers without conditional writes overwrite the file
+			options.SetMatchETagExcept("*") // servers without conditional writes overwrite the file
 		}
 		// Hide Seek from the MinIO client. It would retry a PUT with a seekable body without reporting that the first
 		// attempt may still take effect.
-		body := struct{ io.Reader }{io.NewSectionReader(watchedContents{data, moved}, 0, data.Size())}
-		_, err := minio.Core{Client: b.client}.PutObject(ctx, b.bucket, b.prefix+name, body, data.Size(), base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", o)
+		body := struct{ io.Reader }{io.NewSectionReader(watchedContents{data, noteProgress}, 0, data.Size())}
+		checksum := base64.StdEncoding.EncodeToString(sum.Sum(nil))
+		_, err := minio.Core{Client: b.client}.PutObject(ctx, b.bucket, b.prefix+name, body, data.Size(), checksum, "", options)
 		return err
 	}
+
 	err := put(fresh)
 	if fresh && notImplemented(err) {
 		fresh = false
 		err = put(fresh)
 	}
-	for try := 1; try < bucketTries && tooFast(err) && sleep.For(ctx, slowDown) == nil; try++ {
+	for try := 1; try < bucketTries && tooFast(err); try++ {
+		if sleep.For(ctx, slowDown) != nil {
+			break
+		}
 		err = put(fresh)
 	}
 	if mayArrive(err) {
@@ -130,9 +138,13 @@ func tooFast(err error) bool {
 // mayArrive reports whether a failed PUT may still take effect. A gateway can respond with 502, 503 or 504 while the
 // store behind it continues to process the request.
 func mayArrive(err error) bool {
-	if op, ok := errors.AsType[*net.OpError](err); err == nil || ok && op.Op == "dial" {
+	if err == nil {
 		return false
 	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" { // the request was never sent
+		return false
+	}
+
 	status := minio.ToErrorResponse(err).StatusCode
 	refused := notImplemented(err) || tooFast(err) || status == http.StatusInsufficientStorage
 	return status == 0 || status >= http.StatusInternalServerError && !refused
@@ -145,20 +157,21 @@ func (b *Bucket) Get(ctx context.Context, name string, offset, size int64) ([]by
 
 // GetSame implements Store.
 func (b *Bucket) GetSame(ctx context.Context, f File, offset, size int64) ([]byte, error) {
-	ctx, moved, stop := withIdleTimeout(ctx)
+	ctx, noteProgress, stop := withIdleTimeout(ctx)
 	defer stop()
-	var o minio.GetObjectOptions
+	var options minio.GetObjectOptions
 	if f.MD5 != "" {
-		if err := o.SetMatchETag(f.MD5); err != nil {
+		if err := options.SetMatchETag(f.MD5); err != nil {
 			return nil, err
 		}
 	}
 	if offset > 0 || size < maxFile {
-		if err := o.SetRange(offset, offset+size-1); err != nil {
+		if err := options.SetRange(offset, offset+size-1); err != nil {
 			return nil, err
 		}
 	}
-	body, _, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.bucket, b.prefix+f.Name, o)
+
+	body, _, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.bucket, b.prefix+f.Name, options)
 	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
 		return nil, nil
 	}
@@ -168,7 +181,7 @@ func (b *Bucket) GetSame(ctx context.Context, f File, offset, size int64) ([]byt
 	if err != nil {
 		return nil, b.explain(ctx, err, rightRead)
 	}
-	data, err := io.ReadAll(io.TeeReader(body, moved))
+	data, err := io.ReadAll(io.TeeReader(body, noteProgress))
 	return data, errors.Join(b.explain(ctx, err, rightRead), body.Close())
 }
 
@@ -177,20 +190,20 @@ var coldClasses = []string{"GLACIER", "DEEP_ARCHIVE"}
 
 // List implements Store.
 func (b *Bucket) List(ctx context.Context, dir string) ([]File, error) {
-	ctx, moved, stop := withIdleTimeout(ctx)
+	ctx, noteProgress, stop := withIdleTimeout(ctx)
 	defer stop()
 	var files []File
-	for o := range b.client.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix + dir}) {
-		moved()
-		if o.Err != nil {
-			return nil, b.explain(ctx, o.Err, rightList)
+	for object := range b.client.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix + dir}) {
+		noteProgress()
+		if object.Err != nil {
+			return nil, b.explain(ctx, object.Err, rightList)
 		}
-		if name := strings.TrimPrefix(o.Key, b.prefix); name != dir {
+		if name := strings.TrimPrefix(object.Key, b.prefix); name != dir {
 			files = append(files, File{
 				Name: name,
-				Size: o.Size,
-				MD5:  strings.Trim(o.ETag, `"`),
-				Cold: slices.Contains(coldClasses, o.StorageClass),
+				Size: object.Size,
+				MD5:  strings.Trim(object.ETag, `"`),
+				Cold: slices.Contains(coldClasses, object.StorageClass),
 			})
 		}
 	}
@@ -217,16 +230,16 @@ func (b *Bucket) explain(ctx context.Context, err error, right string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	switch r := minio.ToErrorResponse(err); {
-	case r.Code == minio.NoSuchKey:
+	switch response := minio.ToErrorResponse(err); {
+	case response.Code == minio.NoSuchKey:
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
-	case r.StatusCode == http.StatusPreconditionFailed:
+	case response.StatusCode == http.StatusPreconditionFailed:
 		return fmt.Errorf("%w: %w", fs.ErrExist, err)
-	case r.Code == "InvalidObjectState":
+	case response.Code == "InvalidObjectState":
 		return fmt.Errorf("%w: %w", ErrCold, err)
 	default:
-		if do := b.advice(r.Code, r.StatusCode, right); do != "" {
-			err = fmt.Errorf("%s: %w", do, err)
+		if hint := b.advice(response.Code, response.StatusCode, right); hint != "" {
+			err = fmt.Errorf("%s: %w", hint, err)
 		}
 	}
 	return err
@@ -234,9 +247,9 @@ func (b *Bucket) explain(ctx context.Context, err error, right string) error {
 
 // advice returns a hint for the operator on how to fix a rejected request, or "" if there is none.
 func (b *Bucket) advice(code string, status int, right string) string {
-	has, err := b.creds.GetWithContext(nil)
+	creds, err := b.creds.GetWithContext(nil)
 	switch {
-	case status == http.StatusForbidden && err == nil && has.AccessKeyID == "":
+	case status == http.StatusForbidden && err == nil && creds.AccessKeyID == "":
 		return "there are no credentials, such as AWS_ACCESS_KEY_ID"
 	case slices.Contains([]string{"ExpiredToken", "InvalidToken", "InvalidAccessKeyId", "SignatureDoesNotMatch"}, code):
 		if os.Getenv("AWS_ACCESS_KEY_ID") != "" {

@@ -34,13 +34,14 @@ func (b *Bucket) Purge(ctx context.Context, dir string, wanted func(name string)
 	if err != nil {
 		return err
 	}
+
 	var latestLock time.Time
 	var errs error
 	kept := map[string]bool{}
-	for _, markers := range []bool{false, true} {
+	for _, isMarkerPass := range []bool{false, true} {
 		for _, v := range versions {
 			hidesKeptVersion := v.marker && kept[v.key]
-			if v.marker != markers || hidesKeptVersion || !wanted(strings.TrimPrefix(v.key, b.prefix)) {
+			if v.marker != isMarkerPass || hidesKeptVersion || !wanted(strings.TrimPrefix(v.key, b.prefix)) {
 				continue
 			}
 			lockedUntil, err := b.removeVersion(ctx, v)
@@ -66,18 +67,18 @@ func (b *Bucket) Purge(ctx context.Context, dir string, wanted func(name string)
 func (b *Bucket) versions(ctx context.Context, dir string) (all []version, err error) {
 	ctx, noteProgress, stop := withIdleTimeout(ctx)
 	defer stop()
-	for o := range b.client.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix + dir, Recursive: true, WithVersions: true}) {
+	for object := range b.client.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix + dir, Recursive: true, WithVersions: true}) {
 		noteProgress()
 		switch {
-		case o.Err == nil && (o.IsDeleteMarker || !o.IsLatest):
-			all = append(all, version{key: o.Key, id: o.VersionID, marker: o.IsDeleteMarker})
-		case o.Err == nil:
-		case notImplemented(o.Err):
+		case object.Err == nil && (object.IsDeleteMarker || !object.IsLatest):
+			all = append(all, version{key: object.Key, id: object.VersionID, marker: object.IsDeleteMarker})
+		case object.Err == nil:
+		case notImplemented(object.Err):
 			return nil, nil // the server does not support versioning
-		case strings.HasPrefix(o.Err.Error(), "unrecognized option"): // the MinIO client cannot parse Google's listing, and has no typed error for that
+		case strings.HasPrefix(object.Err.Error(), "unrecognized option"): // the MinIO client cannot parse Google's listing, and has no typed error for that
 			return b.generations(ctx, dir, noteProgress)
 		default:
-			return nil, b.explain(ctx, o.Err, rightListVersions)
+			return nil, b.explain(ctx, object.Err, rightListVersions)
 		}
 	}
 	if ctx.Err() != nil { // on cancellation, the MinIO client truncates the listing without an error
@@ -116,6 +117,7 @@ func (b *Bucket) generations(ctx context.Context, dir string, noteProgress func(
 		if page.NextMarker == query.Get("marker") && page.NextGenerationMarker == query.Get("generation-marker") {
 			return nil, errUnknownFormat
 		}
+
 		query.Set("marker", page.NextMarker)
 		query.Del("generation-marker")
 		if page.NextGenerationMarker != "" {
@@ -135,6 +137,7 @@ func (b *Bucket) removeVersion(ctx context.Context, v version) (locked time.Time
 	} else {
 		err = b.client.RemoveObject(ctx, b.bucket, v.key, minio.RemoveObjectOptions{VersionID: v.id})
 	}
+
 	if minio.ToErrorResponse(err).StatusCode != 0 { // Amazon refuses a locked version with 403, MinIO with 400
 		query.Set("retention", "")
 		var lock struct{ RetainUntilDate time.Time } // servers name the root XML element differently, and the MinIO client accepts only one name

@@ -207,16 +207,20 @@ func (s *Survey) chooseAt(ctx context.Context, logs []*Summary, at time.Time) (*
 
 	// heirs are logs that started after the target time and whose parent's archive is missing or lacks some of the
 	// inherited events.
-	heirs := first(slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool {
+	candidates := slices.DeleteFunc(slices.Clone(logs), func(l *Summary) bool {
 		return !l.Began.After(at) || slices.ContainsFunc(logs, func(other *Summary) bool { return s.isSource(other, l) })
-	}))
+	})
+	heirs := first(candidates)
 	if len(heirs) != 1 {
 		return s.only(append(live, heirs...), "several logs have events of that time")
 	}
 
 	heir := heirs[0]
 	if len(heir.Ancestors) == 0 { // heir is a new log, created after the target time
-		return append(live, heir)[0], nil
+		if len(live) == 1 {
+			return live[0], nil
+		}
+		return heir, nil
 	}
 
 	parent := heir.Ancestors[len(heir.Ancestors)-1].Log
@@ -234,8 +238,11 @@ func (s *Survey) chooseAt(ctx context.Context, logs []*Summary, at time.Time) (*
 
 // isSource reports whether other was restored from l, and l's archive has all events that other inherited.
 func (s *Survey) isSource(l, other *Summary) bool {
-	n := len(other.Ancestors)
-	return n > 0 && other.Ancestors[n-1].Log == l.Log && s.Common(l, other) >= other.Ancestors[n-1].Position
+	if len(other.Ancestors) == 0 {
+		return false
+	}
+	parent := other.Ancestors[len(other.Ancestors)-1]
+	return parent.Log == l.Log && s.Common(l, other) >= parent.Position
 }
 
 // timeOf returns the time of an event, zero if it can't be read.

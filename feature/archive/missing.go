@@ -38,26 +38,33 @@ func (a *Archiver) Complete(ctx context.Context) (bool, error) {
 
 // Last returns this log's last archived position according to the listing. It does not verify the files.
 func (a *Archiver) Last(ctx context.Context) (uint64, error) {
-	has, err := a.list(ctx)
-	return has.last, err
+	listed, err := a.list(ctx)
+	return listed.last, err
 }
 
 // LastOf is like Last for the directory named after a log. It works before the node has applied any event.
 func (a *Archiver) LastOf(ctx context.Context, log string) (uint64, error) {
-	has, err := list(ctx, a.Store, log)
-	return has.last, err
+	listed, err := list(ctx, a.Store, log)
+	return listed.last, err
 }
 
 // firstMissing returns the name of a file that is missing from the store, or "".
 func (a *Archiver) firstMissing(ctx context.Context) (string, error) {
-	if _, err := a.readMark(ctx); errors.Is(err, fs.ErrNotExist) {
+	_, err := a.readMark(ctx)
+	if errors.Is(err, fs.ErrNotExist) {
 		return marker, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return "", err
 	}
+
 	needed := a.storedAfter(0)
-	_, err := a.inspect(ctx)
-	if i := slices.IndexFunc(needed, func(p part) bool { return a.stored[p] == 0 }); i >= 0 && (err == nil || errors.Is(err, ErrHistory)) {
+	_, err = a.inspect(ctx)
+	if err != nil && !errors.Is(err, ErrHistory) {
+		return "", err
+	}
+	i := slices.IndexFunc(needed, func(p part) bool { return a.stored[p] == 0 })
+	if i >= 0 {
 		return needed[i].name(), nil
 	}
 	return "", err
@@ -75,13 +82,13 @@ func (a *Archiver) restoreHead(ctx context.Context) error {
 	if a.head == nil {
 		return nil
 	}
-	has, err := a.Store.Get(ctx, a.dir()+"/"+HeadFile, 0, maxMarker)
+	storedHead, err := a.Store.Get(ctx, a.dir()+"/"+HeadFile, 0, maxMarker)
 	isMissing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrCold)
-	if err != nil && !isMissing || bytes.Equal(has, a.head) {
+	if err != nil && !isMissing || bytes.Equal(storedHead, a.head) {
 		return err
 	}
 	a.warnMissing(HeadFile)
-	return a.send(ctx, HeadFile, bytes.NewReader(a.head), false)
+	return a.send(ctx, HeadFile, bytes.NewReader(a.head), false /* fresh */)
 }
 
 // inspect rebuilds a.stored from a listing of the log's directory, and returns all listed files. It reads files whose
@@ -89,81 +96,113 @@ func (a *Archiver) restoreHead(ctx context.Context) error {
 // inspect returns ErrHistory.
 func (a *Archiver) inspect(ctx context.Context) (map[string]File, error) {
 	place := a.Place()
-	has, err := a.list(ctx)
+	listed, err := a.list(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list the archive %s: %w", place, err)
 	}
+
 	segments, position, err := a.Log.Sealed()
-	if err == nil && position < has.last { // this node may be behind
-		if err = a.Sync(ctx); err == nil {
-			segments, position, err = a.Log.Sealed()
+	if err == nil && position < listed.last { // this node may be behind
+		if err := a.Sync(ctx); err != nil {
+			return nil, err
 		}
+		segments, position, err = a.Log.Sealed()
 	}
 	if err != nil {
 		return nil, err
 	}
-	if position < has.last {
-		return nil, fmt.Errorf("%s has events up to position %d, but the cluster only up to %d: %w", place, has.last, position, ErrHistory)
+	if position < listed.last {
+		return nil, fmt.Errorf("%s has events up to position %d, but the cluster only up to %d: %w", place, listed.last, position, ErrHistory)
 	}
-	before := a.stored
+
+	previousSizes := a.stored
 	if a.log != a.Log.LogID() {
-		before = nil // the cached sizes may belong to another directory
+		previousSizes = nil // the cached sizes may belong to another directory
 	}
-	a.stored, a.last = map[part]int64{}, 0
-	a.noteCold(has)
-	sealed, own := uint64(0), map[uint64]snapshot.Segment{}
-	for _, s := range segments {
-		sealed, own[s.Base] = s.Last, s
+	a.stored = map[part]int64{}
+	a.last = 0
+	a.noteCold(listed)
+
+	if err := a.inspectSealed(ctx, place, listed, segments, previousSizes); err != nil {
+		return nil, err
 	}
-	for _, p := range has.finished {
-		s, known := own[p.first]
+	if err := a.inspectRecent(ctx, listed); err != nil {
+		return nil, err
+	}
+	return listed.files, nil
+}
+
+// inspectSealed compares the archived sealed segments with the local ones. A file that still has its previous size is
+// presumed intact.
+func (a *Archiver) inspectSealed(ctx context.Context, place string, listed listing, segments []snapshot.Segment, previousSizes map[part]int64) error {
+	sealed := uint64(0)
+	localByBase := map[uint64]snapshot.Segment{}
+	for _, segment := range segments {
+		sealed = segment.Last
+		localByBase[segment.Base] = segment
+	}
+
+	for _, p := range listed.finished {
+		segment, known := localByBase[p.first]
 		intact := true
 		switch {
 		case known:
-			p.last = s.Last
-			if size := has.files[p.name()].Size; size == 0 || size != before[p] {
-				intact, err = a.looksLike(ctx, has.files[p.name()], s)
-			}
-			if err != nil {
-				return nil, err
+			p.last = segment.Last
+			file := listed.files[p.name()]
+			if file.Size == 0 || file.Size != previousSizes[p] {
+				var err error
+				intact, err = a.looksLike(ctx, file, segment)
+				if err != nil {
+					return err
+				}
 			}
 		case p.first == sealed+1: // Log.Sealed omits a sealed segment that ends at the last applied position
 		default:
-			return nil, fmt.Errorf("%s/%s matches no segment of the cluster: %w", place, p.name(), ErrHistory)
+			return fmt.Errorf("%s/%s matches no segment of the cluster: %w", place, p.name(), ErrHistory)
 		}
-		if err := a.inspectFile(ctx, has.files[p.name()], p, intact); err != nil {
-			return nil, err
+		if err := a.inspectFile(ctx, listed.files[p.name()], p, intact); err != nil {
+			return err
 		}
 	}
-	for _, p := range has.recent {
-		if p.last <= has.sealed { // skip redundant files, which can be numerous if the store forbids deletes
+	return nil
+}
+
+// inspectRecent compares the recent files, which are excerpts of a segment that was not yet sealed, with the local log.
+func (a *Archiver) inspectRecent(ctx context.Context, listed listing) error {
+	for _, p := range listed.recent {
+		if p.last <= listed.sealed { // skip redundant files, which can be numerous if the store forbids deletes
 			a.stored[p] = 0
 			continue
 		}
-		size := int64(-1)
-		e, err := a.Log.Excerpt(p.first, p.last, false)
+
+		size := int64(-1) // without a local excerpt, no size matches, so the file is read
+		excerpt, err := a.Log.Excerpt(p.first, p.last, false)
 		if err == nil {
-			size = e.Size()
+			size = excerpt.Size()
 		} else if !errors.Is(err, eventlog.ErrInsideFrame) && !errors.Is(err, eventlog.ErrNotFound) {
-			return nil, err
+			return err
 		}
-		f := has.files[p.name()]
+		f := listed.files[p.name()]
 		if err := a.inspectFile(ctx, f, p, f.Size == size); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return has.files, nil
+	return nil
 }
 
 // looksLike reports whether f appears to be segment s. If the sizes differ, it compares the hash in the footer, because
 // nodes may have compressed the segment differently or not at all.
 func (a *Archiver) looksLike(ctx context.Context, f File, s snapshot.Segment) (bool, error) {
 	own, err := a.Log.Excerpt(s.Base, s.Last, true)
-	if err != nil || f.Size == own.Size() || f.Size == s.Size {
-		return err == nil, err
+	if err != nil {
+		return false, err
 	}
+	if f.Size == own.Size() || f.Size == s.Size {
+		return true, nil
+	}
+
 	info, err := eventlog.SealedInfo(onlyFile(ctx, a.Store, f))
-	if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
+	if _, ok := errors.AsType[*eventlog.CorruptError](err); ok {
 		return false, nil
 	}
 	if errors.Is(err, ErrCold) {
@@ -183,7 +222,8 @@ func (a *Archiver) inspectFile(ctx context.Context, f File, p part, intact bool)
 	}
 	a.stored[p] = 0
 	if intact {
-		a.stored[p], a.last = f.Size, max(a.last, p.last)
+		a.stored[p] = f.Size
+		a.last = max(a.last, p.last)
 	} else {
 		a.warnDamaged(f)
 	}
@@ -205,11 +245,14 @@ func (a *Archiver) compareNewest(ctx context.Context, files map[string]File) err
 				newest = p
 			}
 		}
-		if a.last = newest.last; a.last == 0 {
+		a.last = newest.last
+		if a.last == 0 {
 			return nil
 		}
+
 		f := files[newest.name()]
-		switch same, err := a.same(ctx, f, newest); {
+		same, err := a.same(ctx, f, newest)
+		switch {
 		case errors.Is(err, ErrCold): // the file names match the log, and the contents cannot be checked
 			return nil
 		case same || err != nil:

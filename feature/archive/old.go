@@ -164,27 +164,28 @@ func (a *Archiver) borrow(ctx context.Context, old []snapshot.Segment, mayRead f
 			p := listed.finished[i]
 			return old[i].Last <= ancestor.Position && p == finishedPart(old[i]) && !listed.files[p.name()].Cold
 		}
-		n := 0
-		for n < min(len(old), len(listed.finished)) && canLend(n) {
-			n++
+		lendable := 0
+		for lendable < min(len(old), len(listed.finished)) && canLend(lendable) {
+			lendable++
 		}
-		if n == 0 || old[n-1].Last <= best.Through {
+		if lendable == 0 || old[lendable-1].Last <= best.Through {
 			continue
 		}
 
-		same, rewritten, err := a.sameEnd(ctx, listed.files[listed.finished[n-1].name()], old[n-1])
+		lastFile := listed.files[listed.finished[lendable-1].name()]
+		same, rewritten, err := a.sameEnd(ctx, lastFile, old[lendable-1])
 		if err != nil && !errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, ErrCold) {
 			return err
 		}
 		if err != nil || !same {
 			continue
 		}
-		n, err = a.unwiped(ctx, ancestor, listed, n, mayRead)
+		lendable, err = a.unwiped(ctx, ancestor, listed, lendable, mayRead)
 		if err != nil {
 			return err
 		}
-		if n > 0 && old[n-1].Last > best.Through {
-			best = loan{ancestor.Log, old[n-1].Last, rewritten}
+		if lendable > 0 && old[lendable-1].Last > best.Through {
+			best = loan{Dir: ancestor.Log, Through: old[lendable-1].Last, Rewritten: rewritten}
 		}
 	}
 
@@ -263,33 +264,33 @@ func (a *Archiver) sameEnd(ctx context.Context, f File, s snapshot.Segment) (sam
 
 // listBorrowed is like list, but includes the inherited segments that are borrowed from an ancestor's directory.
 func listBorrowed(ctx context.Context, store Store, dir string, m mark) (listing, error) {
-	var l loan
+	var borrowed loan
 	if len(m.Ancestors) > 0 { // read loanFile before listing, because it is deleted once all segments are uploaded
 		b, err := store.Get(ctx, dir+"/"+loanFile, 0, maxMarker)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return listing{}, err
 		}
-		if json.Unmarshal(b, &l) != nil || uuid.Validate(l.Dir) != nil {
-			l = loan{} // ignore an invalid file; callers that need the segments report them as missing
+		if json.Unmarshal(b, &borrowed) != nil || uuid.Validate(borrowed.Dir) != nil {
+			borrowed = loan{} // ignore an invalid file; callers that need the segments report them as missing
 		}
 	}
 
-	if l.Through == 0 {
+	if borrowed.Through == 0 {
 		return list(ctx, store, dir)
 	}
-	lent, err := store.List(ctx, l.Dir+"/"+finishedDir)
+	lent, err := store.List(ctx, borrowed.Dir+"/"+finishedDir)
 	if err != nil {
 		return listing{}, err
 	}
 	lent = slices.DeleteFunc(lent, func(f File) bool {
 		p, ok := parseName(inLog(f))
-		return !ok || p.first > l.Through
+		return !ok || p.first > borrowed.Through
 	})
 
 	listed, err := list(ctx, store, dir, lent...)
 	for _, f := range listed.files {
 		isBorrowed := !strings.HasPrefix(f.Name, dir+"/")
-		if l.Rewritten && isBorrowed {
+		if borrowed.Rewritten && isBorrowed {
 			listed.rewritten = true
 		}
 	}

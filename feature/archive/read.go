@@ -7,14 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"math"
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -63,9 +61,9 @@ func cutLast(place string) (above, last string, ok bool) {
 // findMark is like readMark, but tolerates a missing or corrupt BACKUP file. A directory that is named like a log ID
 // and has a heartbeat or recent files must be an archive, because manual backups have neither.
 func findMark(ctx context.Context, store Store, dir string) (mark, error) {
-	m, lost := readMark(ctx, store, dir)
-	if !errors.Is(lost, fs.ErrNotExist) || uuid.Validate(dir) != nil {
-		return m, lost
+	m, markErr := readMark(ctx, store, dir)
+	if !errors.Is(markErr, fs.ErrNotExist) || uuid.Validate(dir) != nil {
+		return m, markErr
 	}
 	if beat, err := readHeartbeat(ctx, store, dir); err != nil || beat.Log != "" {
 		return mark{Format: Format, Log: beat.Log, Ancestors: append([]event.Ancestor{}, beat.Ancestors...)}, err
@@ -73,15 +71,18 @@ func findMark(ctx context.Context, store Store, dir string) (mark, error) {
 	if files, err := store.List(ctx, dir+"/"+recentDir); err != nil || len(files) > 0 {
 		return mark{Format: Format, Log: dir}, err
 	}
-	return m, lost
+	return m, markErr
 }
 
 func readMark(ctx context.Context, store Store, dir string) (m mark, err error) {
 	b, err := store.Get(ctx, dir+"/"+marker, 0, maxMarker)
-	if err == nil && len(b) < maxMarker && json.Unmarshal(b, &m) != nil { // only a manual backup's manifest can reach maxMarker
-		err = fmt.Errorf("%s is damaged: %w", store.String(dir+"/"+marker), fs.ErrNotExist)
+	if err != nil {
+		return m, err
 	}
-	return m, err
+	if len(b) < maxMarker && json.Unmarshal(b, &m) != nil { // only a manual backup's manifest can reach maxMarker
+		return m, fmt.Errorf("%s is damaged: %w", store.String(dir+"/"+marker), fs.ErrNotExist)
+	}
+	return m, nil
 }
 
 // Dir presents a log's archive as a read-only file system. It has the layout of a manual backup without the manifest:
@@ -145,42 +146,48 @@ func open(ctx context.Context, store Store, dir string) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	has, claims, err := listClaimed(ctx, store, dir, mark)
+	listed, claims, err := listClaimed(ctx, store, dir, mark)
 	if err != nil {
 		return nil, err
 	}
+
 	d := newDir(ctx, store, dir)
 	if len(claims.head) > 0 {
 		d.Add(HeadFile, claims.head)
 	}
 	d.Log = mark.Log
-	d.Sealed = has.sealed
-	d.Last = max(has.last, claims.position(mark.Log))
-	d.Mixed = has.rewritten
+	d.Sealed = listed.sealed
+	d.Last = max(listed.last, claims.position(mark.Log))
+	d.Mixed = listed.rewritten
 	d.Ancestors = mark.Ancestors
-	for _, p := range has.finished {
-		d.addFinished(p, has.files[p.name()])
+	for _, p := range listed.finished {
+		d.addFinished(p, listed.files[p.name()])
 	}
-	return d, d.addNewest(has)
+	return d, d.addNewest(listed)
 }
 
 // listClaimed lists a log's directory and reads its heartbeat and tree head. It retries if events appear to be missing,
 // because a node may have sealed a segment between the listings of log/ and recent/.
-func listClaimed(ctx context.Context, store Store, dir string, m mark) (has listing, c claims, err error) {
+func listClaimed(ctx context.Context, store Store, dir string, m mark) (listed listing, c claims, err error) {
 	for try := 1; ; try++ {
-		before := has.files
-		if c, err = readClaims(ctx, store, dir); err == nil {
-			has, err = listBorrowed(ctx, store, dir, m)
+		previousFiles := listed.files
+		c, err = readClaims(ctx, store, dir)
+		if err != nil {
+			return listed, c, err
 		}
-		reach := has.sealed
-		if parts := chain(has.recent, has.sealed); len(parts) > 0 {
+		listed, err = listBorrowed(ctx, store, dir, m)
+		if err != nil || try == readTries {
+			return listed, c, err
+		}
+
+		reach := listed.sealed // the last position before a gap
+		parts := chain(listed.recent, listed.sealed)
+		if len(parts) > 0 {
 			reach = parts[len(parts)-1].last
 		}
-		if err != nil || try == readTries {
-			return has, c, err
-		}
-		if isWhole := reach >= max(has.last, c.position(m.Log)); isWhole || maps.Equal(before, has.files) {
-			return has, c, nil
+		isWhole := reach >= max(listed.last, c.position(m.Log))
+		if isWhole || maps.Equal(previousFiles, listed.files) {
+			return listed, c, nil
 		}
 	}
 }
@@ -208,10 +215,11 @@ func (d *Dir) SegmentPath(first uint64) string {
 }
 
 // addNewest assembles the final segment from the recent files, and records any corruption or gap in d.Damage.
-func (d *Dir) addNewest(has listing) error {
-	path, reach := d.PathJoin(d.path, part{first: has.sealed + 1, finished: true}.name()), has.sealed
+func (d *Dir) addNewest(listed listing) error {
+	path := d.PathJoin(d.path, part{first: listed.sealed + 1, finished: true}.name())
+	reach := listed.sealed // the last position before a gap or a damaged file
 	var parts [][]byte
-	for _, p := range chain(has.recent, has.sealed) {
+	for _, p := range chain(listed.recent, listed.sealed) {
 		b, err := d.store.Get(d.ctx, d.dir+"/"+p.name(), 0, maxFile)
 		if err != nil {
 			return err
@@ -224,17 +232,20 @@ func (d *Dir) addNewest(has listing) error {
 		}
 		if errors.As(err, &d.Damage) {
 			break
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		reach = p.last
 	}
 	if len(parts) > 0 {
-		d.Joined, d.files[path] = path, newDirFile(eventlog.JoinExcerpts(parts))
+		d.Joined = path
+		d.files[path] = newDirFile(eventlog.JoinExcerpts(parts))
 	}
-	d.loose = slices.DeleteFunc(slices.Clone(has.recent), func(p part) bool { return p.last <= reach })
-	for _, p := range has.damaged { // the footer is unreadable, but at least one event must follow the intact prefix
-		f := has.files[p.name()]
+	d.loose = slices.DeleteFunc(slices.Clone(listed.recent), func(p part) bool { return p.last <= reach })
+
+	for _, p := range listed.damaged { // the footer is unreadable, but at least one event must follow the intact prefix
+		f := listed.files[p.name()]
 		files, place := onlyFile(d.ctx, d.store, f)
 		intact, err := eventlog.PrefixTo(files, place, math.MaxUint64)
 		if !IsDamage(err) && err != nil {
@@ -246,6 +257,7 @@ func (d *Dir) addNewest(has listing) error {
 		}
 		d.Damage = cmp.Or(d.Damage, &eventlog.CorruptError{File: place, Offset: intact.Size, Reason: "its end is damaged or cut off"})
 	}
+
 	if d.Damage == nil && reach < d.Last {
 		d.Damage = &eventlog.CorruptError{
 			File:   d.store.String(d.dir + "/" + strings.TrimSuffix(recentDir, "/")),
@@ -271,25 +283,37 @@ func (d *Dir) Each(from uint64, visit func(*event.Event) error) error {
 		}
 		return err
 	}
+
 	dir := d.PathJoin(d.path, strings.TrimSuffix(finishedDir, "/"))
 	names, err := d.List(dir)
-	for i, name := range names {
-		if before := i+1 < len(names) && names[i+1] <= eventlog.SegmentName(from); !before && err == nil {
-			err = read(d, d.PathJoin(dir, name))
-		}
+	if err != nil {
+		return err
 	}
-	for _, p := range d.loose {
-		if err != nil || p.last < from {
+	for i, name := range names {
+		endsBeforeFrom := i+1 < len(names) && names[i+1] <= eventlog.SegmentName(from)
+		if endsBeforeFrom {
 			continue
 		}
-		var b []byte
-		if b, err = d.store.Get(d.ctx, d.dir+"/"+p.name(), 0, maxFile); err == nil {
-			one := newDir(d.ctx, d.store, d.dir)
-			one.Add(p.name(), b)
-			err = read(one, one.PathJoin(one.path, p.name()))
+		if err := read(d, d.PathJoin(dir, name)); err != nil {
+			return err
 		}
 	}
-	return err
+
+	for _, p := range d.loose {
+		if p.last < from {
+			continue
+		}
+		data, err := d.store.Get(d.ctx, d.dir+"/"+p.name(), 0, maxFile)
+		if err != nil {
+			return err
+		}
+		inMemory := newDir(d.ctx, d.store, d.dir)
+		inMemory.Add(p.name(), data)
+		if err := read(inMemory, inMemory.PathJoin(inMemory.path, p.name())); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Path returns the path of the log's directory.
@@ -365,107 +389,3 @@ func (i info) ModTime() time.Time     { return time.Time{} }
 func (i info) IsDir() bool            { return i.dir }
 func (i info) Sys() any               { return nil }
 func (i info) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }
-
-// Read-ahead limits. The request size doubles while a file is read sequentially. Nearly sequential reads count too,
-// because the blocks of a compressed segment are read concurrently.
-const (
-	firstRead = 64 << 10
-	maxRead   = 8 << 20
-	maxChunks = 3 // chunks cached per reader: the last two, and the block table of a compressed segment
-)
-
-// chunk is a cached byte range of a file.
-type chunk struct {
-	at   int64
-	data []byte
-	step int64 // read-ahead size with which the chunk was fetched
-}
-
-func (c *chunk) end() int64 { return c.at + int64(len(c.data)) }
-
-// reader reads a file from the store with read-ahead.
-type reader struct {
-	vfs.File // nil, because the write methods are never called
-	ctx      context.Context
-	store    Store
-	file     File
-	same     bool // fail with ErrReplaced if the file has changed since it was listed
-	info     info
-	next     int64 // offset of the next Read, which one goroutine at a time may call
-
-	mu     sync.Mutex
-	chunks []chunk // LRU cache, most recently used last
-}
-
-func newReader(ctx context.Context, store Store, f File) *reader {
-	return &reader{ctx: ctx, store: store, file: f}
-}
-
-func (r *reader) Stat() (vfs.FileInfo, error) { return r.info, nil }
-
-func (r *reader) Close() error { return nil }
-
-func (r *reader) Prefetch(int64, int64) error { return nil }
-
-func (r *reader) Fd() uintptr { return vfs.InvalidFd }
-
-func (r *reader) Read(p []byte) (int, error) {
-	n, err := r.ReadAt(p, r.next)
-	r.next += int64(n)
-	if n > 0 {
-		err = nil
-	}
-	return n, err
-}
-
-func (r *reader) ReadAt(p []byte, off int64) (n int, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for n < len(p) {
-		at := off + int64(n)
-		if at >= r.file.Size {
-			return n, io.EOF
-		}
-		i := slices.IndexFunc(r.chunks, func(c chunk) bool { return c.at <= at && at < c.end() })
-		if i < 0 {
-			if err := r.fetch(at, int64(len(p)-n)); err != nil {
-				return n, err
-			}
-			continue
-		}
-		c := r.chunks[i]
-		r.chunks = append(slices.Delete(r.chunks, i, i+1), c)
-		n += copy(p[n:], c.data[at-c.at:])
-	}
-	return n, nil
-}
-
-// fetch downloads and caches a byte range. If the range starts shortly after a cached chunk, fetch continues from that
-// chunk's end and doubles the read-ahead.
-func (r *reader) fetch(at, size int64) error {
-	next := chunk{at: at, step: firstRead}
-	for _, c := range r.chunks {
-		if behind := at - c.end(); behind >= 0 && behind <= c.step {
-			next = chunk{at: c.end(), step: min(2*c.step, maxRead)}
-		}
-	}
-	length := max(at+size-next.at, next.step)
-	var b []byte
-	var err error
-	if r.same {
-		b, err = r.store.GetSame(r.ctx, r.file, next.at, length)
-	} else {
-		b, err = r.store.Get(r.ctx, r.file.Name, next.at, length)
-	}
-	if err == nil && next.at+int64(len(b)) <= at {
-		err = io.ErrUnexpectedEOF
-	}
-	if err != nil {
-		return &os.PathError{Op: "read", Path: r.store.String(r.file.Name), Err: err}
-	}
-	next.data = b
-	if r.chunks = append(r.chunks, next); len(r.chunks) > maxChunks {
-		r.chunks = slices.Delete(r.chunks, 0, 1)
-	}
-	return nil
-}

@@ -37,6 +37,7 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 	if r.Events.Len() == 0 {
 		return nil
 	}
+
 	m, err := a.readMark(ctx)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -47,14 +48,16 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 		}
 		defer func() { a.log = "" }() // another node may be the active uploader
 	}
+
 	segments, _, err := a.Log.Sealed()
 	if err != nil {
 		return err
 	}
-	s := &sweep{r, a.Store, a.dir(), map[string]part{}}
+	s := &sweep{Removal: r, store: a.Store, dir: a.dir(), finished: map[string]part{}}
 	for _, segment := range segments {
 		s.finished[finishedDir+segment.Name] = finishedPart(segment)
 	}
+
 	begun := time.Now() // the sweep may miss uploads that take effect after this
 	err = a.aside(func() error {
 		return s.replace(ctx, func(f File, p part) error { return a.storeAgain(ctx, f, p, r.Erased) })
@@ -62,10 +65,12 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 	if err != nil || !r.Erased {
 		return err
 	}
+
 	if err := s.purge(ctx); err != nil {
 		return err
 	}
-	if last := a.lastArrival(s, begun); last.After(begun) {
+	last := a.lastArrival(s, begun)
+	if last.After(begun) {
 		return fmt.Errorf("an upload that was cut off may still arrive within %s", max(0, time.Until(last)).Round(time.Second))
 	}
 	a.sums = nil
@@ -79,7 +84,8 @@ func (a *Archiver) lastArrival(s *sweep, after time.Time) (last time.Time) {
 		last = a.CutOff.Add(cmp.Or(a.Late, late))
 	}
 	a.unanswered.Range(func(name, ended any) bool {
-		switch until := ended.(time.Time).Add(cmp.Or(a.Late, late)); {
+		until := ended.(time.Time).Add(cmp.Or(a.Late, late))
+		switch {
 		case !until.After(after):
 			a.unanswered.CompareAndDelete(name, ended)
 		case until.After(last) && s.mayHave(name.(string)):
@@ -121,8 +127,8 @@ func (s *sweep) affected(name string) (p part, affected bool) {
 	if p.finished {
 		p, known = s.finished[p.name()]
 	}
-	next, some := s.Events.Next(p.first)
-	return p, known && some && next <= p.last
+	next, hasNext := s.Events.Next(p.first)
+	return p, known && hasNext && next <= p.last
 }
 
 // mayHave reports whether a file may contain a payload to remove, or projection rows derived from one.
@@ -154,13 +160,13 @@ func (s *sweep) replace(ctx context.Context, visit func(File, part) error) error
 
 // purge deletes the noncurrent versions of all files that may contain the removed data.
 func (s *sweep) purge(ctx context.Context) error {
-	var kept error
+	var errs error
 	for _, dir := range []string{s.dir + "/" + finishedDir, s.dir + "/" + recentDir, s.dir + "/" + stateDir} {
 		if err := s.store.Purge(ctx, dir, s.mayHave); err != nil {
-			kept = errors.Join(kept, fmt.Errorf("remove older versions in %s: %w", s.store.String(dir), err))
+			errs = errors.Join(errs, fmt.Errorf("remove older versions in %s: %w", s.store.String(dir), err))
 		}
 	}
-	return kept
+	return errs
 }
 
 // storeAgain uploads the local version of f unless the archived one is identical. The caller must not hold mu.
@@ -168,22 +174,27 @@ func (s *sweep) purge(ctx context.Context) error {
 // A payload starts with random bytes, so removing one always shrinks a compressed file, and deletions can rely on the
 // size. Another node's file could have the same size by chance, however, so erasures always compare contents.
 func (a *Archiver) storeAgain(ctx context.Context, f File, p part, erased bool) error {
-	now, err := a.Log.Excerpt(p.first, p.last, p.finished)
+	local, err := a.Log.Excerpt(p.first, p.last, p.finished)
 	if err != nil {
 		return err
 	}
-	isUnchanged := !erased && now.Packed() && now.Size() == f.Size
+	isUnchanged := !erased && local.Packed() && local.Size() == f.Size
 	if isUnchanged {
 		return nil
 	}
-	if want, err := md5Of(ctx, now); err != nil || f.MD5 == want || a.contents(ctx, f) == want {
+	localSum, err := md5Of(ctx, local)
+	if err != nil {
 		return err
 	}
-	err = a.sendTo(ctx, f.Name, now, false)
+	if f.MD5 == localSum || a.contents(ctx, f) == localSum {
+		return nil
+	}
+
+	err = a.sendTo(ctx, f.Name, local, false /* fresh */)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err == nil && a.stored[p] > 0 {
-		a.stored[p] = now.Size()
+		a.stored[p] = local.Size()
 		delete(a.looks, f.Name)
 	}
 	return err
@@ -206,14 +217,14 @@ func (a *Archiver) contents(ctx context.Context, f File) string {
 	if _, err := io.Copy(sum, io.NewSectionReader(newReader(ctx, a.Store, f), 0, f.Size)); err != nil {
 		return ""
 	}
-	is := hex.EncodeToString(sum.Sum(nil))
+	checksum := hex.EncodeToString(sum.Sum(nil))
 	if f.MD5 != "" { // the ETag changes with the contents, so f is a valid cache key
 		if a.sums == nil {
 			a.sums = map[File]string{}
 		}
-		a.sums[f] = is
+		a.sums[f] = checksum
 	}
-	return is
+	return checksum
 }
 
 // KeptUntil returns the end of the retention period if Remove failed because of Object Lock, and zero for any other

@@ -71,7 +71,8 @@ func Settings() map[string]string {
 
 // readEndpoint returns the object storage URL, using the same order of precedence as the AWS CLI.
 func readEndpoint(file *ini.File, profile *ini.Section) (string, error) {
-	if cmp.Or(os.Getenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), profile.Key("ignore_configured_endpoint_urls").String()) == "true" {
+	ignoreEndpoints := cmp.Or(os.Getenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), profile.Key("ignore_configured_endpoint_urls").String())
+	if ignoreEndpoints == "true" {
 		return amazon, nil
 	}
 	address := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))

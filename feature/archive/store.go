@@ -92,6 +92,7 @@ func (e *LockedError) Error() string {
 }
 
 // part identifies an archived file by the range of events, all from one segment, that it contains.
+// A sealed segment is named log/FIRST.seg, and an excerpt of the active segment recent/FIRST-LAST.seg.
 type part struct {
 	first, last uint64
 	finished    bool // the file is a whole sealed segment, whose name omits the last position
@@ -111,7 +112,8 @@ func (a *Archiver) ReadSegment(ctx context.Context, name string) ([]byte, error)
 		return nil, errors.New("the archive has not responded to an earlier read")
 	}
 	var b []byte
-	path, ended := a.dir()+"/"+finishedDir+name, make(chan error, 1)
+	path := a.dir() + "/" + finishedDir + name
+	ended := make(chan error, 1)
 	go func() {
 		var err error
 		b, err = a.Store.Get(ctx, path, 0, maxFile)
@@ -132,7 +134,8 @@ func (p part) events() uint64 { return p.last - p.first + 1 }
 func parseName(name string) (p part, ok bool) {
 	digits := strings.TrimSuffix(name, suffix)
 	var first, last string
-	if first, p.finished = strings.CutPrefix(digits, finishedDir); !p.finished {
+	first, p.finished = strings.CutPrefix(digits, finishedDir)
+	if !p.finished {
 		first, last, _ = strings.Cut(strings.TrimPrefix(digits, recentDir), "-")
 	}
 	var err, lastErr error
@@ -147,6 +150,7 @@ func parseName(name string) (p part, ok bool) {
 
 // chain selects parts that cover the events after position, up to the first gap. parts must be sorted. They may
 // overlap, because different nodes may have uploaded them.
+// For example, after position 10, the parts 11-15, 11-20, 16-25 and 30-35 give 11-20 and 16-25.
 func chain(parts []part, position uint64) []part {
 	var found []part
 	for i := 0; ; {
@@ -186,51 +190,54 @@ func inLog(f File) string {
 // list lists the event files in a log's directory, ignoring unrecognized names. It uses borrowed files for segments
 // that the directory lacks.
 func list(ctx context.Context, store Store, log string, borrowed ...File) (listing, error) {
-	l := listing{files: map[string]File{}}
+	listed := listing{files: map[string]File{}}
 	for _, f := range borrowed {
-		l.files[inLog(f)] = f
+		listed.files[inLog(f)] = f
 	}
 	for _, dir := range []string{finishedDir, recentDir} {
 		files, err := store.List(ctx, log+"/"+dir)
 		if err != nil {
-			return l, err
+			return listed, err
 		}
 		for _, f := range files {
-			l.files[strings.TrimPrefix(f.Name, log+"/")] = f
+			listed.files[strings.TrimPrefix(f.Name, log+"/")] = f
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(l.files)) {
+
+	for _, name := range slices.Sorted(maps.Keys(listed.files)) {
 		p, ok := parseName(name)
-		switch n := len(l.finished); {
+		switch n := len(listed.finished); {
 		case !ok:
 		case !p.finished:
-			l.recent = append(l.recent, p)
-			l.last = max(l.last, p.last)
+			listed.recent = append(listed.recent, p)
+			listed.last = max(listed.last, p.last)
 		default:
 			if n > 0 {
-				l.finished[n-1].last = p.first - 1
+				listed.finished[n-1].last = p.first - 1
 			}
 			p.last = math.MaxUint64 // placeholder until the next segment or the footer provides the end
-			l.finished = append(l.finished, p)
+			listed.finished = append(listed.finished, p)
 		}
 	}
-	all := l.finished
+
+	// Only its footer tells where the newest segment ends. If that is corrupt, try the segment before it.
+	all := listed.finished
 	for n := len(all) - 1; n >= 0; n-- {
 		newest := &all[n]
-		info, err := eventlog.SealedInfo(onlyFile(ctx, store, l.files[newest.name()]))
+		info, err := eventlog.SealedInfo(onlyFile(ctx, store, listed.files[newest.name()]))
 		if err == nil {
 			newest.last = info.Last
-			l.sealed = info.Last
-			l.sealedTime = info.LastTime
-			l.last = max(l.last, l.sealed)
+			listed.sealed = info.Last
+			listed.sealedTime = info.LastTime
+			listed.last = max(listed.last, listed.sealed)
 			break
 		}
-		if damage := (*eventlog.CorruptError)(nil); !errors.As(err, &damage) {
-			return l, err
+		if _, ok := errors.AsType[*eventlog.CorruptError](err); !ok {
+			return listed, err
 		}
-		l.finished, l.damaged = all[:n], all[n:]
+		listed.finished, listed.damaged = all[:n], all[n:]
 	}
-	return l, nil
+	return listed, nil
 }
 
 // NewStore returns the store at place, which is s3://BUCKET/PREFIX or a directory.

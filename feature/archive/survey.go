@@ -64,18 +64,18 @@ func SurveyStore(ctx context.Context, store Store, named string) (*Survey, error
 		return nil, err
 	}
 
-	for _, one := range found {
-		log, err := summarize(ctx, store, one, len(found) > 1)
+	for _, entry := range found {
+		log, err := summarize(ctx, store, entry, len(found) > 1)
 		if err != nil {
-			err = fmt.Errorf("inspect the archive %s: %w", store.String(one.dir), err)
+			err = fmt.Errorf("inspect the archive %s: %w", store.String(entry.dir), err)
 		}
 		switch {
-		case err != nil && (named == "" || one.dir == named):
+		case err != nil && (named == "" || entry.dir == named):
 			return nil, err
 		case err != nil:
 			s.Unseen = errors.Join(s.Unseen, err)
 			continue
-		case named != "" && one.dir == named:
+		case named != "" && entry.dir == named:
 			s.Named = log
 		}
 		s.Logs = append(s.Logs, log)
@@ -106,7 +106,8 @@ func (s *Survey) find(ctx context.Context, named string) ([]archived, error) {
 		if uuid.Validate(named) == nil { // any other name indicates a copied directory, whose siblings are unrelated
 			others, s.Unseen = archives(ctx, s.store)
 		}
-		return append(slices.DeleteFunc(others, func(a archived) bool { return a.dir == named }), archived{named, m}), nil
+		others = slices.DeleteFunc(others, func(a archived) bool { return a.dir == named })
+		return append(others, archived{named, m}), nil
 	}
 
 	found, err := archives(ctx, s.store)
