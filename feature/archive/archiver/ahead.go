@@ -35,6 +35,7 @@ func (a *Archiver) MayAppend(leads bool) error {
 			"with 'cairn export --data'. To continue without the archive's events, start the nodes with a different -archive "+
 			"(docs/recovery.md#the-archive-is-ahead)", a.place)
 	}
+
 	_, position := a.machine.Applied()
 	until := a.glanceEnds.Load()
 	glancing := until == nil || time.Now().Before(*until)
@@ -51,6 +52,7 @@ func (a *Archiver) glance(ctx context.Context) {
 	}
 	a.glanceEnds.Store(new(time.Now().Add(archiveGlance)))
 	defer a.glanceEnds.Store(new(time.Time))
+
 	log := cmp.Or(a.machine.LogID(), a.dir.LogID())
 	if log == "" {
 		return
@@ -79,14 +81,18 @@ func (a *Archiver) mayCompare(ctx context.Context) bool {
 	if !a.storing.due() {
 		return false
 	}
+
 	last, err := a.archive.LastOf(ctx, a.machine.LogID())
-	if had := a.dir.Archive().AheadTo; err == nil && last < had {
-		err = fmt.Errorf("the archive %s had events up to position %d, but now ends at %d: check that it is mounted", a.place, had, last)
-	}
 	if err != nil {
 		a.failed(ctx, err)
+		return false
 	}
-	return err == nil
+	aheadTo := a.dir.Archive().AheadTo
+	if last < aheadTo {
+		a.failed(ctx, fmt.Errorf("the archive %s had events up to position %d, but now ends at %d: check that it is mounted", a.place, aheadTo, last))
+		return false
+	}
+	return true
 }
 
 // noteComparison records what the result of an upload or a probe shows about the archive's history. Once that has matched, a
@@ -111,6 +117,7 @@ func (a *Archiver) setAhead(ctx context.Context, ahead bool) {
 		return
 	}
 	a.ahead.Store(ahead)
+
 	note := a.dir.Archive()
 	note.AheadOf, note.AheadTo = "", 0
 	if ahead {

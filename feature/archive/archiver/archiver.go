@@ -45,6 +45,10 @@ const (
 // Archiver keeps the archive up to date while this node is the active uploader. Nodes with an archive exchange their
 // status and use it to select the same uploader, preferably a follower. If two nodes both consider themselves active,
 // they upload the same files.
+//
+// In each step, the active uploader notes the cluster's time, catches up with the leader, and uploads the new events.
+// It then announces that time as the recovery point: all events acknowledged before it can be restored. The other
+// nodes check that they can reach the archive, so that they can take over.
 type Archiver struct {
 	archive   *archive.Archiver
 	machine   *fsm.Machine
@@ -119,7 +123,9 @@ type retries struct {
 func (r *retries) due() bool { return time.Now().After(r.next) }
 
 func (r *retries) failed() {
-	r.next = time.Now().Add(min(archiveRest, archivePoll<<min(r.failures, 10)))
+	const maxDoublings = 10 // keeps the shift from overflowing
+	backoff := archivePoll << min(r.failures, maxDoublings)
+	r.next = time.Now().Add(min(archiveRest, backoff))
 	r.failures++
 }
 
@@ -130,26 +136,39 @@ func New(o Options) (*Archiver, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	a := &Archiver{
-		machine: o.Machine, snapshots: o.Snapshots, id: o.Dir.Server(), place: o.Place, head: o.Head, note: o.OnRestorable,
-		dir: o.Dir, logger: o.Logger, every: cmp.Or(o.Every, archiveEvery),
+		machine:   o.Machine,
+		snapshots: o.Snapshots,
+		id:        o.Dir.Server(),
+		place:     o.Place,
+		head:      o.Head,
+		note:      o.OnRestorable,
+		dir:       o.Dir,
+		logger:    o.Logger,
+		every:     cmp.Or(o.Every, archiveEvery),
 	}
 	a.copies = newCopyDetector(o.Dir, archiveHeads*a.every)
 	a.archive = &archive.Archiver{
-		Log: o.Machine, Logger: a.logger, Server: a.id, CheckCopy: a.copies.check,
-		Store: archive.Watch(cmp.Or(o.Store, store), func() { a.begun.Store(time.Now().UnixNano()) }),
+		Log:       o.Machine,
+		Logger:    a.logger,
+		Server:    a.id,
+		CheckCopy: a.copies.check,
+		Store:     archive.Watch(cmp.Or(o.Store, store), func() { a.begun.Store(time.Now().UnixNano()) }),
 		Sync: func(ctx context.Context) error {
 			if a.stopped.Load() {
 				return errStopped
 			}
 			return a.cluster.ReadIndex(ctx)
 		},
-		Removed: a.lacksPayload, Missing: a.retract,
+		Removed: a.lacksPayload,
+		Missing: a.retract,
 		Inherited: func() (uint64, error) {
 			position, _, err := a.restored()
 			return max(position, 1) - 1, err
 		},
 	}
+
 	a.safeAt.Store(new(time.Now()))
 	a.publish()
 	if archive.IsBucket(o.Place) {
@@ -263,6 +282,7 @@ func (a *Archiver) step(ctx context.Context) {
 		return
 	}
 	a.ready.Store(true)
+
 	if a.stateOutdated() {
 		a.dropState()
 	}
@@ -273,29 +293,18 @@ func (a *Archiver) step(ctx context.Context) {
 	if !a.mayCompare(ctx) {
 		return
 	}
-	keeper, turn := a.takeTurn(ctx)
-	if turn {
+
+	keeper, isUploader := a.takeTurn(ctx)
+	if isUploader {
 		if err := a.update(ctx); err != nil {
 			a.dropState()
 			a.failed(ctx, err)
 		}
 		return
 	}
+
 	if a.own.Active {
-		a.archive.Forget()
-		a.through = 0
-		a.headed = 0
-		a.own.Active = false
-		a.own.Moment, a.own.Position = 0, 0 // this node no longer checks the archive, so it cannot vouch for a recovery point
-		a.removed, a.nextSweep = 0, time.Time{}
-		if a.storingOld.failures >= archiveTries { // after the backoff, a successful probe clears the failure
-			a.storing, a.own.Reached = a.storingOld, false
-		}
-		a.backlog = archive.Backlog{}
-		a.storedKnown = false
-		a.storingOld = retries{}
-		a.dropState()
-		a.publish()
+		a.standDown()
 	}
 	if !a.own.Reached && a.storing.due() {
 		if err := a.archive.Probe(ctx); err != nil {
@@ -307,6 +316,30 @@ func (a *Archiver) step(ctx context.Context) {
 	a.checkShared(ctx, keeper)
 }
 
+// standDown resets the upload state when this node is no longer the active uploader.
+func (a *Archiver) standDown() {
+	a.archive.Forget()
+	a.through = 0
+	a.headed = 0
+	a.own.Active = false
+
+	// This node no longer checks the archive, so it cannot vouch for a recovery point.
+	a.own.Moment = 0
+	a.own.Position = 0
+
+	a.removed = 0
+	a.nextSweep = time.Time{}
+	if a.storingOld.failures >= archiveTries { // after the backoff, a successful probe clears the failure
+		a.storing = a.storingOld
+		a.own.Reached = false
+	}
+	a.backlog = archive.Backlog{}
+	a.storedKnown = false
+	a.storingOld = retries{}
+	a.dropState()
+	a.publish()
+}
+
 // takeTurn reports whether this node is the active uploader. If another node is, keeper is that node.
 func (a *Archiver) takeTurn(ctx context.Context) (keeper *membership.Member, turn bool) {
 	members := a.cluster.Status(ctx).Members
@@ -315,150 +348,16 @@ func (a *Archiver) takeTurn(ctx context.Context) (keeper *membership.Member, tur
 		a.own.Active = true // step clears this when another node takes over
 		return nil, true
 	}
-	if i := slices.IndexFunc(members, func(m membership.Member) bool { return m.ID == id }); i >= 0 {
-		if keeper = &members[i]; keeper.Archive.Active && keeper.Archive.Position > 0 {
-			a.archived.Store(keeper.Archive.Position)
-		}
+
+	i := slices.IndexFunc(members, func(m membership.Member) bool { return m.ID == id })
+	if i < 0 {
+		return nil, false
+	}
+	keeper = &members[i]
+	if keeper.Archive.Active && keeper.Archive.Position > 0 {
+		a.archived.Store(keeper.Archive.Position)
 	}
 	return keeper, false
-}
-
-// update brings the archive up to date.
-func (a *Archiver) update(ctx context.Context) error {
-	if at := time.Now(); a.through > 0 && at.After(a.nextCheck) && a.storing.due() {
-		var unreadable error // an audit error must not prevent the upload of new events
-		a.beside(ctx, func() { unreadable = a.archive.Audit(ctx, a.deadline()) })
-		a.unreadable = unreadable
-		complete, err := a.archive.Complete(ctx)
-		if err != nil {
-			return err
-		}
-		a.nextCheck, a.storedKnown = at.Add(archiveChecks*a.every), false
-		if !complete {
-			a.backlog = archive.Backlog{}
-			a.through = 0
-			a.headed = 0
-			a.uploaded = time.Time{}
-		}
-	}
-	moment, upToDate := a.catchUp(ctx)
-	current, err := a.upload(ctx)
-	if err != nil {
-		return err
-	}
-	told := a.own.Moment
-	a.storeOld(ctx) // a long call may announce a newer recovery point while it runs
-	if current {
-		if err := a.announce(ctx, moment, upToDate && a.backlog.Restorable && a.own.Moment == told); err != nil {
-			return err
-		}
-		a.removeDeleted(ctx)
-	}
-	if a.storing.due() {
-		a.storeState(ctx, upToDate)
-	}
-	return nil
-}
-
-// catchUp returns the cluster's time, and whether the node has all events that were acknowledged before it.
-func (a *Archiver) catchUp(ctx context.Context) (moment int64, upToDate bool) {
-	moment = a.cluster.Clock()
-	ctx, cancel := context.WithTimeout(ctx, archivePoll)
-	defer cancel()
-	return moment, a.cluster.ReadIndex(ctx) == nil
-}
-
-// upload stores the new events, if that is due. It reports whether the archive has all events that the node had at the call.
-func (a *Archiver) upload(ctx context.Context) (current bool, err error) {
-	saved, _ := a.machine.Storage().Packed() // newly compressed segments also require an upload
-	if _, position := a.machine.Applied(); position <= a.through && a.through > 0 && saved == a.saved {
-		return true, nil
-	}
-	if !a.storing.due() || time.Since(a.uploaded) < a.every {
-		return false, nil
-	}
-	a.uploaded = time.Now()
-	through, err := a.archive.Upload(ctx)
-	if err != nil {
-		return false, err
-	}
-	a.through = through
-	a.saved = saved
-	a.backlog.Done = false
-	a.reached(ctx)
-	return true, nil
-}
-
-// announce uploads a heartbeat and a signed tree head if they are due. If restorable is true, all events acknowledged
-// before moment can be restored, and announce publishes moment as the recovery point.
-func (a *Archiver) announce(ctx context.Context, moment int64, restorable bool) error {
-	if err := a.beat(ctx); err != nil {
-		return err
-	}
-	if a.through > a.headed && time.Now().After(a.nextHead) {
-		if err := a.storeHead(ctx); err != nil {
-			return err
-		}
-	}
-	if restorable && moment > 0 && a.through > 0 {
-		a.own.Moment, a.own.Position = moment, a.through
-		a.publish()
-		a.note(time.Unix(0, moment))
-		a.archived.Store(a.through)
-		a.safeAt.Store(new(time.Now().Add(-time.Duration(max(0, a.cluster.Clock()-moment)))))
-	}
-	return nil
-}
-
-// beside runs slow work on another goroutine, and keeps uploading new events until it returns. work may use only
-// a.archive. No other work starts in the meantime, so an erasure still runs after every upload that may contain its
-// payloads.
-func (a *Archiver) beside(ctx context.Context, work func()) {
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		work()
-	}()
-	for {
-		select {
-		case <-ended:
-			return
-		case <-time.After(min(archivePoll, a.every)):
-		}
-		if ctx.Err() != nil {
-			continue
-		}
-		a.renewClaim(ctx) // otherwise a clone would conclude that this node has crashed
-		if _, turn := a.takeTurn(ctx); !turn {
-			continue
-		}
-		moment, upToDate := a.catchUp(ctx)
-		current, err := a.upload(ctx)
-		if current {
-			err = a.announce(ctx, moment, upToDate && a.archive.Restorable())
-		}
-		if err != nil {
-			a.failed(ctx, err)
-		}
-	}
-}
-
-// storeHead uploads a signed tree head for the archived events, so that `cairn verify` can check them. If the nodes
-// cannot sign it, the next attempt is due after one upload interval.
-func (a *Archiver) storeHead(ctx context.Context) error {
-	begun := time.Now()
-	a.nextHead, a.unsigned = begun.Add(a.every), nil
-	signing, cancel := context.WithTimeout(ctx, signTime)
-	head, err := a.head(signing, a.through)
-	cancel()
-	if err != nil {
-		a.unsigned = fmt.Errorf("sign a tree head for the archive: %w", err)
-		return nil
-	}
-	if err = a.archive.StoreHead(ctx, head); err == nil {
-		a.headed, a.nextHead = a.through, begun.Add(archiveHeads*a.every)
-	}
-	return err
 }
 
 // reached records that the store is reachable. It clears the reported failure unless uploads of inherited segments are

@@ -120,15 +120,15 @@ func (a *Archiver) sendState(ctx context.Context) (err error) {
 		}
 	}
 
-	s := a.sending
+	upload := a.sending
 	done := false
-	a.beside(ctx, func() { done, err = a.archive.StoreState(ctx, &s.State, s.snapshot.OpenState, a.deadline()) })
+	a.beside(ctx, func() { done, err = a.archive.StoreState(ctx, &upload.State, upload.snapshot.OpenState, a.deadline()) })
 	if done {
 		a.dropState()
-		a.stored = &s.State
+		a.stored = &upload.State
 		a.storedKnown = true
 		a.storingState = retries{}
-		a.logger.Info("the archive has the state", "position", s.Position, "bytes", s.Size())
+		a.logger.Info("the archive has the state", "position", upload.Position, "bytes", upload.Size())
 	}
 	return err
 }
@@ -164,10 +164,10 @@ func (a *Archiver) beginState() error {
 		return nil
 	}
 
-	m := pin.Manifest
+	manifest := pin.Manifest
 	applied, reach := a.machine.Applied()
-	a.sending = &stateUpload{archive.State{Log: m.LogID, Index: m.Index, Position: m.Position, Reach: reach, Wiped: wiped}, pin}
-	installing := applied < m.Index // the snapshot came from another node and is not yet installed
+	a.sending = &stateUpload{archive.State{Log: manifest.LogID, Index: manifest.Index, Position: manifest.Position, Reach: reach, Wiped: wiped}, pin}
+	installing := applied < manifest.Index // the snapshot came from another node and is not yet installed
 	if installing || a.stateOutdated() {
 		a.dropState()
 		return nil
@@ -178,16 +178,16 @@ func (a *Archiver) beginState() error {
 		return err
 	}
 	a.sending.Leaf = archive.LeafText(header)
-	for _, f := range m.StateFiles {
+	for _, f := range manifest.StateFiles {
 		file, err := pin.OpenState(f.Name)
 		if err != nil {
 			return err
 		}
-		rows, err := index.MayHaveRows(f.Name, file)
+		mayHaveRows, err := index.MayHaveRows(f.Name, file)
 		if err != nil {
 			return err
 		}
-		a.sending.Files = append(a.sending.Files, archive.StateFile{File: f, Rows: rows})
+		a.sending.Files = append(a.sending.Files, archive.StateFile{File: f, Rows: mayHaveRows})
 	}
 	return nil
 }

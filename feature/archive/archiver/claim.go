@@ -15,6 +15,10 @@ import (
 )
 
 // copyDetector decides whether a node may be running from a copy of a data directory.
+//
+// A copy has the same identity as its original, so both would write to the same archive. Each node therefore renews a
+// claim: a record in the archive with its host, its path and an increasing serial number, which it first stores in its
+// data directory. A claim with a higher number than the directory knows suggests that the node has also run elsewhere.
 type copyDetector struct {
 	dir         *datadir.Dir
 	last        datadir.Archive // what the previous run stored
@@ -30,8 +34,8 @@ func newCopyDetector(dir *datadir.Dir, period time.Duration) *copyDetector {
 }
 
 // check implements archive.Archiver.CheckCopy.
-func (d *copyDetector) check(c archive.Claim) error {
-	if c.Serial == 0 { // a server that has joined a copied cluster has no original
+func (d *copyDetector) check(claim archive.Claim) error {
+	if claim.Serial == 0 { // a server that has joined a copied cluster has no original
 		if d.amongCopies.Load() {
 			return errors.New("other nodes run from copied data directories")
 		}
@@ -40,12 +44,12 @@ func (d *copyDetector) check(c archive.Claim) error {
 
 	host, _ := os.Hostname() // the serial number alone still detects older copies
 	// Release 0.6 drops the serial number, and the file that holds it can be rolled back. Then watch whether the claim changes.
-	fromHere := d.firstRead.IsZero() && c.Instance != "" && c.Instance == d.dir.Instance()
-	if c.Host == host && (d.serial == 0 || fromHere) {
-		d.serial = max(d.serial, c.Serial)
+	fromHere := d.firstRead.IsZero() && claim.Instance != "" && claim.Instance == d.dir.Instance()
+	if claim.Host == host && (d.serial == 0 || fromHere) {
+		d.serial = max(d.serial, claim.Serial)
 	}
-	if c.Serial > d.serial || d.dir.IsCopyOf(c.Path) {
-		return fmt.Errorf("this node has also run in %s on %s", c.Path, c.Host)
+	if claim.Serial > d.serial || d.dir.IsCopyOf(claim.Path) {
+		return fmt.Errorf("this node has also run in %s on %s", claim.Path, claim.Host)
 	}
 	if d.firstRead.IsZero() {
 		d.firstRead = time.Now()
@@ -53,9 +57,9 @@ func (d *copyDetector) check(c archive.Claim) error {
 
 	// Either the claim's owner has crashed, or it is running elsewhere and will soon renew the claim.
 	ownerMayBeRunning := d.last.Running || d.last.Claim == 0
-	elsewhere := c.Host != host || c.Instance != d.dir.Instance()
+	elsewhere := claim.Host != host || claim.Instance != d.dir.Instance()
 	if ownerMayBeRunning && elsewhere && time.Since(d.firstRead) < 2*d.period {
-		return fmt.Errorf("this node continues by itself after %s, unless its previous run on %s is still active", 2*d.period, c.Host)
+		return fmt.Errorf("this node continues by itself after %s, unless its previous run on %s is still active", 2*d.period, claim.Host)
 	}
 	return nil
 }

@@ -161,20 +161,20 @@ func (a *Archiver) Erasure(position uint64, noted bool) *api.ErasureArchive {
 		status.KeptUntil = archive.KeptUntil(*reason)
 	}
 
-	known := a.earlier.Load()
-	if known == nil || known.through < position || known.err != nil {
+	lastPass := a.earlier.Load()
+	if lastPass == nil || lastPass.through < position || lastPass.err != nil {
 		status.Gone = false
 		if status.Reason == "" {
 			status.Reason = "the archives of other logs are not searched yet"
-			if known != nil && known.err != nil {
-				status.Reason = known.err.Error()
+			if lastPass != nil && lastPass.err != nil {
+				status.Reason = lastPass.err.Error()
 			}
 		}
 		return status
 	}
 
 	var earlier []api.ErasureEarlier
-	for _, other := range known.found {
+	for _, other := range lastPass.found {
 		e := api.ErasureEarlier{Place: other.Place, Gone: other.Err == nil, Common: other.Common, Last: max(other.Last, other.Common)}
 		if other.Err != nil {
 			e.Reason = other.Err.Error()

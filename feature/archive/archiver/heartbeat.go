@@ -26,7 +26,7 @@ type heartbeats struct {
 // beat uploads a heartbeat if one is due. Without heartbeats, a restored copy would mistake an idle cluster for a lost
 // one.
 func (a *Archiver) beat(ctx context.Context) error {
-	h, every := &a.heartbeats, archiveHeads*a.every
+	h := &a.heartbeats
 	if time.Now().Before(h.next) || a.through == 0 {
 		return nil
 	}
@@ -38,7 +38,9 @@ func (a *Archiver) beat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	h.next, h.err = time.Now().Add(every), nil
+
+	h.next = time.Now().Add(archiveHeads * a.every)
+	h.err = nil
 	if err := h.survey(ctx, a.archive); err != nil {
 		h.err = fmt.Errorf("survey the other logs in the archive: %w", err)
 	}
@@ -63,9 +65,13 @@ func (a *Archiver) storeBeat(ctx context.Context) error {
 func (h *heartbeats) survey(ctx context.Context, a *archive.Archiver) error {
 	neighbours, err := a.Neighbours(ctx)
 	h.surveyIn--
-	if err != nil || neighbours == h.neighbours && h.surveyIn > 0 {
+	if err != nil {
 		return err
 	}
+	if neighbours == h.neighbours && h.surveyIn > 0 {
+		return nil
+	}
+
 	doubt := ""
 	if neighbours != "" {
 		if doubt, err = a.Doubt(ctx); err != nil {

@@ -61,9 +61,10 @@ func (w *recordWait) update(archived, released uint64, now time.Time, limit time
 
 // erase removes the payloads of the erasures that the archive has recorded, and makes an upload due for the others.
 func (a *Archiver) erase(ctx context.Context) {
+	const maxWaitIntervals = 3 // upload intervals for which an erasure waits for its own event to be archived
 	released, _ := a.machine.Erasures().Released()
 	archived := max(a.through, a.archived.Load())
-	a.record.update(archived, released, time.Now(), 3*a.every)
+	a.record.update(archived, released, time.Now(), maxWaitIntervals*a.every)
 	if archived < released && a.wiped() >= released { // an earlier upload could add the payloads to the archive
 		a.uploaded = time.Time{}
 	}
