@@ -99,15 +99,15 @@ func (d *deletions) findEnded() error {
 				return err
 			}
 
-			last, alreadyEnded := d.ended[s.Stream]
+			streamEnd, alreadyEnded := d.ended[s.Stream]
 			if d.released[at] == 0 || len(events) == 0 && !alreadyEnded {
 				continue
 			}
 			if len(events) > 0 {
-				last.at = at
+				streamEnd.at = at
 			}
-			last.whole = last.whole || s.Whole
-			d.ended[s.Stream] = last
+			streamEnd.whole = streamEnd.whole || s.Whole
+			d.ended[s.Stream] = streamEnd
 		}
 	}
 	return nil
@@ -148,7 +148,8 @@ func (d *deletions) release(e *event.Event, now *projection.Catalog) error {
 	if err != nil {
 		return err
 	}
-	r := release{at: e.Position, then: now}
+
+	released := release{at: e.Position, then: now}
 	for _, at := range body.Deletions {
 		if d.all[at] == nil || d.released[at] > 0 {
 			continue
@@ -160,18 +161,19 @@ func (d *deletions) release(e *event.Event, now *projection.Catalog) error {
 			if err != nil {
 				return err
 			}
-			r.events = r.events.With(events)
+			released.events = released.events.With(events)
 		}
 	}
-	d.releases = append(d.releases, r)
+	d.releases = append(d.releases, released)
 	return nil
 }
 
 // restored returns the positions of the restored events that s deletes, and the stream version of the last one.
 func (d *deletions) restored(s *event.DeletedStream) (version uint64, events []uint64, err error) {
-	all, err := s.Events()
-	n := sort.Search(len(all), func(i int) bool { return all[i] > d.last })
-	return s.Through - uint64(len(all)-n), all[:n], err
+	deleted, err := s.Events()
+	restoredCount := sort.Search(len(deleted), func(i int) bool { return deleted[i] > d.last })
+	laterCount := len(deleted) - restoredCount
+	return s.Through - uint64(laterCount), deleted[:restoredCount], err
 }
 
 // isGone reports whether e must be restored without its payload, because a deletion has wiped it or it is otherwise missing. If a
@@ -185,16 +187,16 @@ func (c *copying) isGone(e *event.Event) (gone bool, err error) {
 		return true, nil
 	}
 
-	i := slices.IndexFunc(d.releases, func(r release) bool { return r.events.Has(e.Position) })
-	unexplained := i < 0
+	releaseIndex := slices.IndexFunc(d.releases, func(r release) bool { return r.events.Has(e.Position) })
+	unexplained := releaseIndex < 0
 	uncovered := "" // a projection that needs the payload
 	switch {
 	case unexplained && !e.Erased:
 		return false, nil
 	case unexplained: // the payload is missing, but no erasure or deletion explains it
 		uncovered = fold.Uncovered(d.then, projection.NewCatalog(), e, false)
-	case d.releases[i].at > d.last:
-		uncovered = fold.Uncovered(d.then, d.releases[i].then, e, d.ended[e.Stream].whole)
+	case d.releases[releaseIndex].at > d.last:
+		uncovered = fold.Uncovered(d.then, d.releases[releaseIndex].then, e, d.ended[e.Stream].whole)
 	}
 
 	if unexplained && c.wipedBy != "" && !c.WithoutLost {
@@ -268,13 +270,14 @@ func (c *copying) appendDeletions(history event.History) error {
 			continue
 		}
 
-		needs := uint32(event.ClusterVersionDeletions)
+		minVersion := uint32(event.ClusterVersionDeletions)
 		if slices.ContainsFunc(body.Streams, func(s event.DeletedStream) bool { return !s.Whole }) {
-			needs = event.ClusterVersionRestoredDeletions // older releases mishandle a truncation that leaves a stream empty
+			minVersion = event.ClusterVersionRestoredDeletions // older releases mishandle a truncation that leaves a stream empty
 		}
-		if err := c.raise(needs); err != nil {
+		if err := c.raise(minVersion); err != nil {
 			return err
 		}
+
 		c.deletions++
 		e, err := c.appendEvent(event.StreamDeletions, event.TypeStreamsDeleted, c.deletions, body)
 		if err != nil {

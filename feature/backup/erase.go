@@ -16,13 +16,14 @@ import (
 // findRemoved collects the backup's erasures, deletions and token revocations, and the erasures from later logs and
 // RestoreOptions.Erasures. It ignores corruption, because findEnd has verified everything that will be restored.
 func (r *restore) findRemoved(ctx context.Context) error {
-	own, err := readOwn(ctx, r.FromFS, r.From, r.manifest,
+	systemEvents, err := readOwn(ctx, r.FromFS, r.From, r.manifest,
 		event.StreamLog, event.StreamErasures, event.StreamDeletions, event.StreamProjections, event.StreamTypes, event.StreamAccess)
 	if err != nil {
 		return err
 	}
+
 	var others []event.Event
-	for _, e := range own {
+	for _, e := range systemEvents {
 		if e.Stream == event.StreamLog {
 			r.log = append(r.log, e)
 			continue
@@ -41,19 +42,24 @@ func (r *restore) findRemoved(ctx context.Context) error {
 			return err
 		}
 		if e.Position <= r.last {
-			r.restoredErasures, r.erasures = r.erased, e.Version
+			r.restoredErasures = r.erased
+			r.erasures = e.Version
 		}
 	}
+
 	if r.removed, err = readDeletions(others, r.last); err != nil {
 		return err
 	}
+
 	r.history.Log = r.manifest.Log
 	if r.history.Ancestors, err = event.Ancestors(r.log); err != nil {
 		return err
 	}
-	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 { // prefer the archive's list, because the $log events may be corrupt
+	from, archived := r.FromFS.(*archive.Dir)
+	if archived && len(from.Ancestors) > 0 { // prefer the archive's list, because the $log events may be corrupt
 		r.history.Ancestors = from.Ancestors
 	}
+
 	for i := range r.erasedLater {
 		if r.erased, err = r.erased.With(&r.erasedLater[i]); err != nil {
 			return err
@@ -73,7 +79,8 @@ func (r *restore) addErasures() error {
 			ancestors[body.Log] = body.Ancestors
 		}
 	}
-	of := event.History{Log: r.ErasuresLog}
+
+	origin := event.History{Log: r.ErasuresLog}
 	// Erasures from older releases have no log ID. The loop runs backwards, so that they can take the ID of the next erasure that has
 	// one. before is the position of that erasure. An earlier entry with a higher position cannot be from the same log, so it gets
 	// ErasuresLog.
@@ -86,21 +93,26 @@ func (r *restore) addErasures() error {
 		if err != nil {
 			return err
 		}
+
 		if body.Log != "" {
-			of, before = event.History{Log: body.Log, Ancestors: ancestors[body.Log]}, e.Position
+			origin = event.History{Log: body.Log, Ancestors: ancestors[body.Log]}
+			before = e.Position
 		} else if e.Position > before {
-			of, before = event.History{Log: r.ErasuresLog}, math.MaxUint64
+			origin = event.History{Log: r.ErasuresLog}
+			before = math.MaxUint64
 		}
-		if of.Log == "" {
+		if origin.Log == "" {
 			return fmt.Errorf("erasure %d, at position %d, does not specify its log: %w", i+1, e.Position, ErrUnnamedErasures)
 		}
-		common := of.Common(r.history)
-		if common == 0 {
-			return fmt.Errorf("erasure %d, at position %d, belongs to log %s, which has no event in common with log %s of the backup", i+1, e.Position, of.Log, r.history.Log)
+
+		lastShared := origin.Common(r.history)
+		if lastShared == 0 {
+			return fmt.Errorf("erasure %d, at position %d, belongs to log %s, which has no event in common with log %s of the backup", i+1, e.Position, origin.Log, r.history.Log)
 		}
-		all := len(body.Positions)
-		body.Positions = slices.DeleteFunc(body.Positions, func(p uint64) bool { return p > common })
-		r.foreign += all - len(body.Positions)
+
+		listed := len(body.Positions)
+		body.Positions = slices.DeleteFunc(body.Positions, func(p uint64) bool { return p > lastShared })
+		r.foreign += listed - len(body.Positions)
 		if e.Data, err = json.Marshal(body); err != nil {
 			return err
 		}
@@ -118,8 +130,12 @@ var ErrUnnamedErasures = errors.New("the log must be given")
 // absence. A payload needs no new event if the restored events already contain both its erasure and the permission to wipe it.
 func (c *copying) appendErasures(history event.History) error {
 	released, _ := c.restoredErasures.Released()
-	positions := slices.DeleteFunc(c.erased.Positions(), func(p uint64) bool { return p > c.last || c.restoredErasures.ErasedBy(p, released) })
-	if positions = append(positions, c.lost...); len(positions) == 0 {
+	needsNoEvent := func(position uint64) bool {
+		return position > c.last || c.restoredErasures.ErasedBy(position, released)
+	}
+	positions := slices.DeleteFunc(c.erased.Positions(), needsNoEvent)
+	positions = append(positions, c.lost...)
+	if len(positions) == 0 {
 		return nil
 	}
 	slices.Sort(positions)
@@ -129,11 +145,17 @@ func (c *copying) appendErasures(history event.History) error {
 	if c.clusterVersion < event.ClusterVersionNamedErasures {
 		history = event.History{}
 	}
+
 	id := event.NewID()
-	for some := range slices.Chunk(positions, event.MaxErased) {
+	for batch := range slices.Chunk(positions, event.MaxErased) {
 		c.erasures++
 		_, err := c.appendEvent(event.StreamErasures, event.TypePayloadsErased, c.erasures, event.PayloadsErased{
-			Erasure: id, Reason: "erased before log " + c.manifest.Log + " was restored", Positions: some, Through: c.position, Wiped: true, History: history,
+			Erasure:   id,
+			Reason:    "erased before log " + c.manifest.Log + " was restored",
+			Positions: batch,
+			Through:   c.position,
+			Wiped:     true,
+			History:   history,
 		})
 		if err != nil {
 			return err
@@ -159,6 +181,7 @@ func (c *copying) appendEvent(stream, typ string, version uint64, body any) (*ev
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", typ, err)
 	}
+
 	var salt [16]byte
 	_, _ = rand.Read(salt[:]) // never returns an error; crypto/rand crashes the process instead
 	c.lastTime = max(c.Now().UnixNano(), c.lastTime)

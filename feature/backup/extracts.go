@@ -24,18 +24,19 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 	if !c.lacksExtracts {
 		return nil
 	}
-	left := map[uint64]event.Extract{}
+
+	lacking := map[uint64]event.Extract{} // by position of the deleted event
 	err := eachEvent(ctx, c.FromFS, c.From, c.manifest, func(e *event.Event) error {
 		if !event.IsExtraction(e) {
 			return nil
 		}
-		all, err := event.DecodeExtraction(e)
+		extracts, err := event.DecodeExtraction(e)
 		restored := e.Position <= c.last && !c.isErased(e.Position)
-		for _, x := range all {
+		for _, extract := range extracts {
 			if restored {
-				delete(left, x.Position)
-			} else if x.Position <= c.last && !c.isErased(x.Position) {
-				left[x.Position] = x
+				delete(lacking, extract.Position)
+			} else if extract.Position <= c.last && !c.isErased(extract.Position) {
+				lacking[extract.Position] = extract
 			}
 		}
 		return err
@@ -43,19 +44,21 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	removals, err := removed.ReadRemovals(c.to)
 	if err != nil {
 		return err
 	}
-	var all []event.Extract
-	for _, position := range slices.Sorted(maps.Keys(left)) {
+	var extracts []event.Extract
+	for _, position := range slices.Sorted(maps.Keys(lacking)) {
 		if removals.Deletions.Gone(position) {
-			all = append(all, left[position])
+			extracts = append(extracts, lacking[position])
 		}
 	}
-	for some := range event.SplitExtracts(all) {
+
+	for batch := range event.SplitExtracts(extracts) {
 		c.extracts++
-		if _, err := c.appendEvent(event.StreamExtracts, event.TypeEventsExtracted, c.extracts, event.EventsExtracted{Extracts: some}); err != nil {
+		if _, err := c.appendEvent(event.StreamExtracts, event.TypeEventsExtracted, c.extracts, event.EventsExtracted{Extracts: batch}); err != nil {
 			return err
 		}
 	}

@@ -41,12 +41,13 @@ func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err erro
 			return err
 		}
 	}
+
 	o.FromFS = eventlog.Disk
 	o.From = place
 	wantsTop := name == "" || name == archive.TopName
-	s, err := archive.SurveyPlace(ctx, place)
+	survey, err := archive.SurveyPlace(ctx, place)
 	if err != nil && !wantsTop { // the named log may be restorable even if other logs are unreadable
-		s, err = archive.SurveyPlace(ctx, strings.TrimRight(place, "/")+"/"+name)
+		survey, err = archive.SurveyPlace(ctx, strings.TrimRight(place, "/")+"/"+name)
 	}
 	if errors.Is(err, archive.ErrNone) && !archive.IsBucket(place) && wantsTop {
 		return nil // assume a manual backup; reading it reports any missing files
@@ -54,7 +55,7 @@ func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err erro
 	if err != nil {
 		return err
 	}
-	return o.choose(ctx, s, name)
+	return o.choose(ctx, survey, name)
 }
 
 // choose implements Find, given the list s of the logs in the location. FromFS must hold the manual backup, if there is one.
@@ -83,34 +84,35 @@ const describeAtOnce = 16
 // always be out of date.
 func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 	dir := files.Path()
-	m := Manifest{Format: successionFormat, Log: files.Log, Position: max(files.Sealed, files.Last)}
-	if m.Position == 0 && len(files.Finished) == 0 {
+	manifest := Manifest{Format: successionFormat, Log: files.Log, Position: max(files.Sealed, files.Last)}
+	if manifest.Position == 0 && len(files.Finished) == 0 {
 		return nil, "", fmt.Errorf("the archive %s has no events yet: %w", dir, ErrNone)
 	}
 
-	m.Segments = make([]Segment, len(files.Finished))
-	times := make([]int64, len(files.Finished))
+	manifest.Segments = make([]Segment, len(files.Finished))
+	lastTimes := make([]int64, len(files.Finished))
 	g, _ := errgroup.WithContext(ctx)
 	g.SetLimit(describeAtOnce)
 	for i, base := range files.Finished {
 		g.Go(func() error {
-			s := &m.Segments[i]
-			*s = Segment{Name: eventlog.SegmentName(base), Base: base, Last: files.Sealed, Hash: damagedHash}
+			segment := &manifest.Segments[i]
+			*segment = Segment{Name: eventlog.SegmentName(base), Base: base, Last: files.Sealed, Hash: damagedHash}
 			if i+1 < len(files.Finished) {
-				s.Last = files.Finished[i+1] - 1
+				segment.Last = files.Finished[i+1] - 1
 			}
+
 			path := files.SegmentPath(base)
 			info, err := eventlog.SealedInfo(files, path)
 			if errors.As(err, new(*eventlog.CorruptError)) {
 				err = nil // the corruption is reported when the segment is read
 			} else if err == nil {
-				s.Last = info.Last
-				s.Hash = hex.EncodeToString(info.Hash[:])
-				s.Size = info.Size
-				times[i] = info.LastTime
+				segment.Last = info.Last
+				segment.Hash = hex.EncodeToString(info.Hash[:])
+				segment.Size = info.Size
+				lastTimes[i] = info.LastTime
 			}
-			if st, statErr := files.Stat(path); statErr == nil && s.Size == 0 {
-				s.Size = max(st.Size(), 1) // a zero size would invalidate the manifest, although only this file is corrupt
+			if st, statErr := files.Stat(path); statErr == nil && segment.Size == 0 {
+				segment.Size = max(st.Size(), 1) // a zero size would invalidate the manifest, although only this file is corrupt
 			}
 			return err
 		})
@@ -119,24 +121,24 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 		return nil, "", err
 	}
 
-	for _, base := range m.makeContiguous() {
+	for _, base := range manifest.makeContiguous() {
 		files.Stray = append(files.Stray, files.SegmentPath(base))
 	}
 	lastTime := int64(0)
-	if n := len(times); n > 0 {
-		lastTime = times[n-1]
+	if n := len(lastTimes); n > 0 {
+		lastTime = lastTimes[n-1]
 	}
 	if files.Last > files.Sealed {
-		s := Segment{Name: eventlog.SegmentName(files.Sealed + 1), Base: files.Sealed + 1, Last: files.Last, Size: 1}
-		if end, err := eventlog.PrefixTo(files, files.PathJoin(dir, logName, s.Name), s.Last); err == nil {
-			s.Size = end.Size
+		segment := Segment{Name: eventlog.SegmentName(files.Sealed + 1), Base: files.Sealed + 1, Last: files.Last, Size: 1}
+		if end, err := eventlog.PrefixTo(files, files.PathJoin(dir, logName, segment.Name), segment.Last); err == nil {
+			segment.Size = end.Size
 			lastTime = end.Time
 		}
-		m.Segments = append(m.Segments, s)
+		manifest.Segments = append(manifest.Segments, segment)
 	}
 
-	m.Taken = event.FormatTime(time.Unix(0, lastTime).UnixNano())
-	b, err := json.Marshal(m)
+	manifest.Taken = event.FormatTime(time.Unix(0, lastTime).UnixNano())
+	b, err := json.Marshal(manifest)
 	if err != nil {
 		return nil, "", err
 	}
@@ -150,19 +152,19 @@ const damagedHash = "unknown"
 // makeContiguous removes the segments that begin inside an earlier one, and returns their first positions. It fills
 // gaps with placeholders, so that a check reports the missing segments and a restore can stop before them.
 func (m *Manifest) makeContiguous() (stray []uint64) {
-	var all []Segment
-	next := uint64(1)
+	var contiguous []Segment
+	nextBase := uint64(1)
 	for _, s := range m.Segments {
-		if len(all) > 0 && s.Base < next {
+		if len(contiguous) > 0 && s.Base < nextBase {
 			stray = append(stray, s.Base)
 			continue
 		}
-		if s.Base > next {
-			all = append(all, Segment{Name: eventlog.SegmentName(next), Base: next, Last: s.Base - 1, Size: 1, Hash: damagedHash})
+		if s.Base > nextBase {
+			contiguous = append(contiguous, Segment{Name: eventlog.SegmentName(nextBase), Base: nextBase, Last: s.Base - 1, Size: 1, Hash: damagedHash})
 		}
-		all = append(all, s)
-		next = s.Last + 1
+		contiguous = append(contiguous, s)
+		nextBase = s.Last + 1
 	}
-	m.Segments = all
+	m.Segments = contiguous
 	return stray
 }

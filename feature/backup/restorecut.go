@@ -19,13 +19,16 @@ import (
 // findCut finds the last event to restore. Unlike findEnd it reads only a few footers and one segment.
 func (r *restore) findCut() error {
 	r.last = r.manifest.Position
-	if r.Position >= r.last && r.until == math.MaxInt64 {
+	noTimeLimit := r.until == math.MaxInt64
+	if r.Position >= r.last && noTimeLimit {
 		return nil
 	}
+
+	// Find the first segment that extends past the restore point, or else the last segment.
 	var footerErr error
 	segments := r.manifest.Segments
 	cut := sort.Search(len(segments)-1, func(i int) bool {
-		if segments[i].Last > r.Position || r.until == math.MaxInt64 {
+		if segments[i].Last > r.Position || noTimeLimit {
 			return segments[i].Last > r.Position
 		}
 		info, err := eventlog.SealedInfo(r.FromFS, r.path(segments[i]))
@@ -51,9 +54,9 @@ func (r *restore) findCut() error {
 func (r *restore) checkLater(ctx context.Context) error {
 	var mu sync.Mutex
 	var later []event.Event
-	done := uint64(0)
-	left := slices.DeleteFunc(slices.Clone(r.manifest.Segments), func(s Segment) bool { return s.Last <= r.last })
-	err := each(ctx, left, func(s Segment) error {
+	verified := uint64(0)
+	laterSegments := slices.DeleteFunc(slices.Clone(r.manifest.Segments), func(s Segment) bool { return s.Last <= r.last })
+	err := each(ctx, laterSegments, func(s Segment) error {
 		if _, err := verify(r.FromFS, r.path(s), s); err != nil {
 			return err
 		}
@@ -64,11 +67,12 @@ func (r *restore) checkLater(ctx context.Context) error {
 			}
 			return nil
 		})
+
 		mu.Lock()
 		defer mu.Unlock()
 		later = append(later, changes...)
-		done += s.Last - max(s.Base-1, r.last)
-		r.Progress("verify", done, r.manifest.Position-r.last)
+		verified += s.Last - max(s.Base-1, r.last)
+		r.Progress("verify", verified, r.manifest.Position-r.last)
 		return err
 	})
 	if err != nil {
@@ -91,6 +95,7 @@ func (r *restore) checkLater(ctx context.Context) error {
 // changesEarlier reports whether the system events in later change the log ID, or remove payloads at or before position
 // last.
 func changesEarlier(later []event.Event, last uint64) (bool, error) {
+	isRestored := func(position uint64) bool { return position <= last }
 	harmless := map[uint64]bool{} // deletions that affect only events after the restore point
 	for i := range later {
 		e := &later[i]
@@ -99,7 +104,7 @@ func changesEarlier(later []event.Event, last uint64) (bool, error) {
 			return true, nil
 		case event.IsErasure(e):
 			body, err := event.DecodeErasure(e)
-			if err != nil || slices.ContainsFunc(body.Positions, func(p uint64) bool { return p <= last }) {
+			if err != nil || slices.ContainsFunc(body.Positions, isRestored) {
 				return true, err
 			}
 		case event.IsDeletion(e):
@@ -108,11 +113,12 @@ func changesEarlier(later []event.Event, last uint64) (bool, error) {
 				return true, err
 			}
 			harmless[e.Position] = !slices.ContainsFunc(body.Streams, func(s event.DeletedStream) bool {
-				events, err := s.Events()
+				events, eventsErr := s.Events()
 				copies, copiesErr := s.Copies()
-				return err != nil || copiesErr != nil || slices.ContainsFunc(append(copies, events...), func(p uint64) bool {
-					return p <= last
-				})
+				if eventsErr != nil || copiesErr != nil {
+					return true
+				}
+				return slices.ContainsFunc(append(copies, events...), isRestored)
 			})
 		case e.Type == event.TypeDeletionsReleased:
 			body, err := event.DecodeRelease(e)
@@ -138,7 +144,7 @@ func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error)
 		}
 		e := &p.Record.Event
 		switch {
-		case last.Last <= r.last:
+		case last.Last <= r.last: // the whole frame is restored, so it is not rewritten
 		case e.Erased:
 			shorter.AddErased(p.Record)
 		case shorter.Add(e, p.Record.Salt) != eventlog.Leaf(p.Record.Header):

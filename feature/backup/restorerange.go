@@ -37,7 +37,7 @@ func (r *restore) findEnd(ctx context.Context) error {
 
 		ended = ended || s.Base > r.Position
 		switch {
-		case ended:
+		case ended: // segments after the restore point are only verified
 		case err == nil && s.Last <= r.Position && verified.Time <= r.until:
 			r.last = s.Last
 			r.lastTime = verified.Time
@@ -72,10 +72,10 @@ func (r *restore) openEnd() (until int64, open bool) {
 
 	until = r.lastTime
 	if r.survey != nil {
-		for _, l := range r.survey.Logs {
-			endsHere := l.Stored == r.last && (l == r.chosen || r.survey.Common(r.chosen, l) == r.last)
-			if endsHere && l.Complete.After(time.Unix(0, until)) {
-				until = l.Complete.UnixNano()
+		for _, log := range r.survey.Logs {
+			endsHere := log.Stored == r.last && (log == r.chosen || r.survey.Common(r.chosen, log) == r.last)
+			if endsHere && log.Complete.After(time.Unix(0, until)) {
+				until = log.Complete.UnixNano()
 			}
 		}
 	}
@@ -181,30 +181,30 @@ var errEnough = errors.New("enough was read")
 // event is intact. Corruption before the restore point is returned as an error.
 func (r *restore) read(s Segment, visit func(*eventlog.Frame, *eventlog.DumpedRecord) bool) (ended bool, err error) {
 	path := r.path(s)
-	next := s.Base
+	nextPosition := s.Base
 	var frame eventlog.Frame
-	err = eventlog.Dump(r.FromFS, path, func(p eventlog.Piece) error {
+	err = eventlog.Dump(r.FromFS, path, func(piece eventlog.Piece) error {
 		var damage error
 		switch {
-		case p.Header != nil:
-			damage = r.checkHeader(s, p.Header)
-		case p.Damage != nil && p.Offset == 0 && !errors.Is(p.Damage, eventlog.ErrFormat): // damage of the file's header does not affect the events
-		case p.Frame != nil:
-			frame = *p.Frame
-		case p.Record != nil:
-			e := &p.Record.Event
-			if e.Position != next || e.Time != frame.Time {
-				damage = &eventlog.CorruptError{File: path, Offset: p.Offset, Reason: "it is not the next event of its frame"}
+		case piece.Header != nil:
+			damage = r.checkHeader(s, piece.Header)
+		case piece.Damage != nil && piece.Offset == 0 && !errors.Is(piece.Damage, eventlog.ErrFormat): // damage of the file's header does not affect the events
+		case piece.Frame != nil:
+			frame = *piece.Frame
+		case piece.Record != nil:
+			e := &piece.Record.Event
+			if e.Position != nextPosition || e.Time != frame.Time {
+				damage = &eventlog.CorruptError{File: path, Offset: piece.Offset, Reason: "it is not the next event of its frame"}
 				break
 			}
-			next++
+			nextPosition++
 			ended = e.Position > r.Position || e.Time > r.until
-			damage = p.Record.Payload
+			damage = piece.Record.Payload
 			if damage == nil && !ended {
-				ended = !visit(&frame, p.Record)
+				ended = !visit(&frame, piece.Record)
 			}
-		case p.Damage != nil:
-			damage = p.Damage
+		case piece.Damage != nil:
+			damage = piece.Damage
 			// The corrupt event's time is unreadable, but all events of a frame have the frame's time. If that is after the restore
 			// point, the restore does not need the event.
 			ended = frame.Time > r.until
@@ -224,8 +224,8 @@ func (r *restore) read(s Segment, visit func(*eventlog.Frame, *eventlog.DumpedRe
 		return true, nil
 	case errors.As(err, &found):
 		return false, found.damage
-	case err == nil && next <= s.Last:
-		return false, &eventlog.CorruptError{File: path, Reason: fmt.Sprintf("it ends before position %d", next)}
+	case err == nil && nextPosition <= s.Last:
+		return false, &eventlog.CorruptError{File: path, Reason: fmt.Sprintf("it ends before position %d", nextPosition)}
 	}
 	return false, err
 }

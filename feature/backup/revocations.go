@@ -73,9 +73,11 @@ func (v revocations) note(e *event.Event, position uint64) error {
 // banned returns the users that are revoked, and were neither admitted again nor erased.
 func (v revocations) banned() (users []event.UserAdded) {
 	seen := map[string]bool{}
-	for _, number := range slices.Backward(slices.Sorted(maps.Keys(v.users))) {
+	numbers := slices.Sorted(maps.Keys(v.users))
+	for _, number := range slices.Backward(numbers) { // only the newest entry of each subject counts
 		user := v.users[number]
-		if (v.numbers[number] || user.Banned) && !v.erased[number] && !seen[string(user.Subject)] {
+		isRevoked := v.numbers[number] || user.Banned
+		if isRevoked && !v.erased[number] && !seen[string(user.Subject)] {
 			users = append(users, user)
 		}
 		seen[string(user.Subject)] = true
@@ -109,7 +111,8 @@ func (r *restore) toRevoke() []uint64 {
 	if !r.KeepTokens {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.revoked.numbers)), func(number uint64) bool { return number > r.last })
+	numbers := slices.Sorted(maps.Keys(r.revoked.numbers))
+	return slices.DeleteFunc(numbers, func(number uint64) bool { return number > r.last })
 }
 
 // toBan returns the users that the new log must add and revoke, each subject once.
@@ -119,11 +122,13 @@ func (r *restore) toBan(clusterVersion uint32) []event.UserAdded {
 		return nil
 	}
 	maps.DeleteFunc(r.revoked.users, func(number uint64, _ event.UserAdded) bool { return number <= r.last || r.erased.Erased(number) })
+
 	seen := map[string]bool{}
-	return slices.DeleteFunc(append(r.revoked.banned(), r.bannedElsewhere...), func(user event.UserAdded) bool {
-		again := seen[string(user.Subject)]
+	banned := append(r.revoked.banned(), r.bannedElsewhere...)
+	return slices.DeleteFunc(banned, func(user event.UserAdded) bool {
+		isDuplicate := seen[string(user.Subject)]
 		seen[string(user.Subject)] = true
-		return again
+		return isDuplicate
 	})
 }
 
@@ -131,17 +136,19 @@ func (r *restore) toBan(clusterVersion uint32) []event.UserAdded {
 // applies Raft entries starting after index, and returns the last index.
 func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error) {
 	apply := func(typ string, body any) (any, error) {
-		c, err := event.SystemCommand(event.StreamAccess, typ, body)
+		command, err := event.SystemCommand(event.StreamAccess, typ, body)
 		if err != nil {
 			return nil, err
 		}
 		if m.Access().Required() { // with authentication enabled, the command needs an author
-			c.Append.ByNumber = event.ByOperator
+			command.Append.ByNumber = event.ByOperator
 		}
 		index++
-		entry := event.EncodeEntry(nil, r.Now().UnixNano(), [][]byte{event.EncodeCommand(nil, &c)})
+		encoded := event.EncodeCommand(nil, &command)
+		entry := event.EncodeEntry(nil, r.Now().UnixNano(), [][]byte{encoded})
 		return m.Apply(&raft.Log{Index: index, Term: firstTerm, Data: entry}), nil
 	}
+
 	revoke := func(number uint64) error {
 		if !m.Access().IsValid(number) {
 			return nil
@@ -153,11 +160,13 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 		r.stillRevoked++
 		return err
 	}
+
 	for _, number := range r.toRevoke() {
 		if err := revoke(number); err != nil {
 			return 0, err
 		}
 	}
+
 	// Adding a banned user stores their name, so toBan must omit the users that later logs erased. A restore that copies whole files
 	// has not looked for those users yet, so do that now.
 	for i := range r.erasedLater {
@@ -165,6 +174,7 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 			return 0, err
 		}
 	}
+
 	for _, user := range r.toBan(m.ClusterVersion()) {
 		if err := revoke(m.Access().User(user.Subject)); err != nil {
 			return 0, err
@@ -206,6 +216,7 @@ func (c *copying) appendRevocations() error {
 		}
 		numbers = append(numbers, e.Position)
 	}
+
 	for _, number := range numbers {
 		c.access++
 		if _, err := c.appendEvent(event.StreamAccess, event.TypeTokenRevoked, c.access, event.TokenRevoked{Number: number}); err != nil {
