@@ -26,14 +26,14 @@ type rowKey struct {
 // recordOf returns the record of e, or one that selects e's stream. An invalid record counts as none, because
 // applications may use the field for another purpose.
 func recordOf(e *event.Event) record {
-	none := record{streams: []string{e.Stream}}
+	fallback := record{streams: []string{e.Stream}}
 	var meta map[string]jsontext.Value
 	if err := json.Unmarshal(e.Meta, &meta); err != nil {
-		return none
+		return fallback
 	}
 	r := record{text: meta[event.MetaDecidedOn]}
 	if err := event.DecodeObject(r.text, r.decodeField); err != nil || !r.isValid() {
-		return none
+		return fallback
 	}
 	return r
 }
@@ -60,6 +60,7 @@ func (r *record) decodeField(name string, d *event.Decoder) error {
 	return event.ErrUnknownMember
 }
 
+// isValid reports whether r selects either one row or events, but not both, and whether its names are valid.
 func (r *record) isValid() bool {
 	hasEvents := len(r.streams) > 0 || r.query != nil
 	if r.row != (rowKey{}) {

@@ -17,41 +17,47 @@ const maxCompensations = 100
 // Summary describes the selection and finds the event's compensations. Both scans have a budget, and the result says
 // if one of them stopped early.
 func (d *Decision) Summary(ctx context.Context, reader *rows.Reader) (*api.DecisionSummary, error) {
-	s := &api.DecisionSummary{AsOf: d.asOf, Stream: d.event.Stream, DecidedOn: d.record.text, Missing: d.missing}
+	summary := &api.DecisionSummary{AsOf: d.asOf, Stream: d.event.Stream, DecidedOn: d.record.text, Missing: d.missing}
 	d.view.WithDeleted()
+
 	var err error
 	if d.record.row != (rowKey{}) {
-		err = d.addRow(ctx, reader, s)
+		err = d.addRow(ctx, reader, summary)
 	} else if d.record.text != nil {
-		t := d.newTally(ctx, s)
+		t := d.newTally(ctx, summary)
 		err = errors.Join(d.merge(ctx, 0, t.add), t.flush())
 		if t.hasVersions {
-			s.Notes = []string{"Events are listed in the schema version that you read. The author may have pinned another, and seen other values."}
+			summary.Notes = []string{"Events are listed in the schema version that you read. The author may have pinned another, and seen other values."}
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	s.Notes = append(d.notes(s), s.Notes...)
-	err = d.addCompensations(ctx, s)
-	return s, err
+
+	summary.Notes = append(d.notes(summary), summary.Notes...)
+	err = d.addCompensations(ctx, summary)
+	return summary, err
 }
 
 // addRow adds the selected row to s, and counts its events.
 func (d *Decision) addRow(ctx context.Context, reader *rows.Reader, s *api.DecisionSummary) error {
-	name, key := d.record.row.Projection, d.record.row.Key
+	name := d.record.row.Projection
+	key := d.record.row.Key
 	if !d.caller.MayReadRows(name, key) && !rows.MayRead(d.catalog, d.caller, name) {
 		s.Missing = []string{"projection " + name}
 		return nil
 	}
+
 	s.Redefined = d.catalog.RedefinedAfter(name, d.asOf)
 	live, _ := d.catalog.Find(name)
 	if live == nil || !live.ByStream() {
 		s.Notes = []string{"The row is not available, because no projection of that name is keyed by stream."}
 		return nil
 	}
+
 	t := d.newTally(ctx, s)
-	err := d.view.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: key}, Before: d.asOf + 1, Backward: true}, func(e *event.Event) (bool, error) {
+	beforeDecision := fsm.Selection{Filter: event.Filter{Stream: key}, Before: d.asOf + 1, Backward: true}
+	err := d.view.Each(ctx, beforeDecision, func(e *event.Event) (bool, error) {
 		if !live.Matches(e) {
 			return t.charge(), nil
 		}
@@ -60,18 +66,19 @@ func (d *Decision) addRow(ctx context.Context, reader *rows.Reader, s *api.Decis
 	if err := errors.Join(err, t.flush()); err != nil {
 		return err
 	}
-	replay, cancel := halfOf(ctx)
+
+	replayCtx, cancel := halfOf(ctx)
 	defer cancel()
-	row, err := reader.Row(replay, name, key, rows.Moment{Position: d.asOf}, d.view.Position())
-	isAbsent := errors.Is(err, rows.ErrNoRow)
+	row, err := reader.Row(replayCtx, name, key, rows.Moment{Position: d.asOf}, d.view.Position())
+	absentOrDeleted := errors.Is(err, rows.ErrNoRow) || errors.Is(err, rows.ErrDeletedPast)
 	switch {
-	case s.Deleted > 0 && (isAbsent || errors.Is(err, rows.ErrDeletedPast)):
+	case s.Deleted > 0 && absentOrDeleted:
 		s.Notes = []string{"The row is not available, because its stream was deleted."}
-	case s.CountCapped && (isAbsent || errors.Is(err, rows.ErrDeletedPast)):
+	case s.CountCapped && absentOrDeleted:
 		s.Notes = []string{"The row is not available: either it did not exist, or its events were deleted since."}
-	case isAbsent, errors.Is(err, rows.ErrDeletedPast): // if so, the deleted events all followed the decision
+	case absentOrDeleted: // any deleted events followed the decision
 		s.Row = &api.DecisionRow{Projection: name, Key: key, State: live.Definition().Init}
-	case err != nil && replay.Err() != nil:
+	case err != nil && replayCtx.Err() != nil:
 		s.Notes = []string{fmt.Sprintf("The row took too long to recompute. Read it at position %d with a longer timeout.", d.asOf)}
 	case err != nil:
 		return err
@@ -94,6 +101,7 @@ func (d *Decision) notes(s *api.DecisionSummary) (notes []string) {
 	if s.CountCapped {
 		notes = append(notes, "The selection is large, so only its newest events were counted and checked for later changes.")
 	}
+
 	for _, change := range []struct {
 		events uint64
 		what   string
@@ -108,6 +116,7 @@ func (d *Decision) notes(s *api.DecisionSummary) (notes []string) {
 			notes = append(notes, fmt.Sprintf("%s: %d events.", change.what, change.events))
 		}
 	}
+
 	if s.Row != nil && s.Erased+s.Upcast > 0 {
 		notes = append(notes, "The row was recomputed, so the author may have seen other values.")
 	}
@@ -125,15 +134,15 @@ func (d *Decision) addCompensations(ctx context.Context, s *api.DecisionSummary)
 	if d.event.ID == "" {
 		return nil
 	}
-	b := newBudget(ctx)
+	scanBudget := newBudget(ctx)
 	later := fsm.Selection{Filter: event.Filter{Stream: d.event.Stream}, After: d.event.Position}
 	return d.view.Each(ctx, later, func(e *event.Event) (bool, error) {
-		if b.isSpent() {
+		if scanBudget.isSpent() {
 			s.CompensationsCapped = true
 			s.Notes = append(s.Notes, fmt.Sprintf("The stream is long, so it was searched for compensations only up to position %d.", e.Position-1))
 			return false, nil
 		}
-		b.scanned++
+		scanBudget.scanned++
 		if e.Compensates == d.event.ID {
 			s.CompensatedBy = append(s.CompensatedBy, e.Position)
 		}

@@ -13,6 +13,9 @@ import (
 const maxUndated = 1 << 15
 
 // tally counts the events that a decision read, by what has happened to them since.
+//
+// Only a removal after the decision makes a difference to what the author read. For some events, the view shows that they were
+// removed but not when. add collects these, and flush dates them in batches by reading the removals from the log.
 type tally struct {
 	*Decision
 	ctx     context.Context
@@ -42,24 +45,27 @@ func (t *tally) add(e *event.Event) (more bool, err error) {
 	if !more {
 		return false, nil
 	}
+
 	isDeleted := t.view.Deletions.Deleted(e.Position)
 	isOfRow := t.record.row != rowKey{}
 	if !isDeleted || isOfRow { // a row keeps the effects of truncated events, so their changes affect it too
-		erasure, isErased := t.view.Erasures.FirstErasure(e.Position)
-		if erasure > t.asOf {
+		erasedAt, isErased := t.view.Erasures.FirstErasure(e.Position)
+		if erasedAt > t.asOf {
 			t.counts.Erased++
-		} else if isErased && erasure == 0 {
+		} else if isErased && erasedAt == 0 {
 			t.wiped = append(t.wiped, e.Position)
 		} else if !isErased && slices.Contains(t.upcast, e.Type) {
 			t.counts.Upcast++
 		}
 	}
+
 	if isDeleted {
 		t.undated = append(t.undated, e.Position)
 	} else {
 		t.counts.Count++
 		t.hasVersions = t.hasVersions || !e.Erased && t.isVersioned(e.Type)
 	}
+
 	if len(t.undated)+len(t.wiped) < maxUndated {
 		return true, nil
 	}
