@@ -22,6 +22,9 @@ const (
 	// compareEvery is the pause between two comparisons.
 	compareEvery = 2 * time.Second
 	compareTime  = 5 * time.Second // timeout for the responses of all voters
+
+	// comparedBlock is the number of events in a block that is passed to Changed.
+	comparedBlock = 256
 )
 
 // DivergedError stops a node whose events or rows differ from those of a majority of voters. All nodes apply the same
@@ -38,6 +41,9 @@ func (e *DivergedError) Error() string {
 }
 
 // Comparer periodically compares this node's Merkle tree and guarded projection rows with those of the other voters.
+//
+// It asks each voter for an opinion: its root hash and row checksum at this node's applied position. If a majority shares an opinion
+// that differs from this node's, the Comparer finds the first differing position by bisection and reports a fatal error.
 type Comparer struct {
 	*Heads
 	onFatal func(error)
@@ -51,18 +57,21 @@ type Comparer struct {
 // StartComparer starts the comparison loop. It calls onFatal with a *DivergedError if this node has diverged.
 func StartComparer(tasks *task.Runner, h *Heads, onFatal func(error)) *Comparer {
 	c := &Comparer{Heads: h, onFatal: onFatal}
-	c.Loop = tasks.Start(task.Task{Name: "comparison", Every: compareEvery, Step: func(ctx context.Context) error {
-		err := c.confirm(ctx)
-		if !errors.As(err, new(*DivergedError)) {
-			err = cmp.Or(c.compare(ctx), err)
-		}
-		if errors.As(err, new(*DivergedError)) {
-			c.onFatal(err)
-			return task.ErrDone
-		}
-		return err
-	}})
+	c.Loop = tasks.Start(task.Task{Name: "comparison", Every: compareEvery, Step: c.step})
 	return c
+}
+
+// step checks the block that was reported as modified, if any, and then compares the whole log. A divergence ends the loop.
+func (c *Comparer) step(ctx context.Context) error {
+	err := c.confirm(ctx)
+	if !errors.As(err, new(*DivergedError)) {
+		err = cmp.Or(c.compare(ctx), err)
+	}
+	if errors.As(err, new(*DivergedError)) {
+		c.onFatal(err)
+		return task.ErrDone
+	}
+	return err
 }
 
 // compare requests every voter's root hash and row checksum at this node's applied position. It returns a DivergedError
@@ -72,40 +81,43 @@ func (c *Comparer) compare(ctx context.Context) error {
 	if position == 0 || position == c.agreed.Load() && c.differ.Load() == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, compareTime)
 	defer cancel()
 	q := question{Log: c.machine.LogID(), Size: position}
-	opinions, voters, votes, err := c.ask(ctx, q)
+	opinions, voters, isVoter, err := c.ask(ctx, q)
 	if err != nil {
 		return err
 	}
+
 	own := &opinions[0]
-	differ := 0
+	differing := 0
 	for i := range opinions {
 		if !own.same(&opinions[i]) {
-			differ++
+			differing++
 		}
 	}
-	c.differ.Store(int64(differ))
-	right, enough := judge(opinions, voters, votes)
+	c.differ.Store(int64(differing))
+
+	authoritative, hasMajority := judge(opinions, voters, isVoter)
 	switch {
-	case right != nil:
-		err := c.search(ctx, q, 0, right.server, own.unlike(right))
+	case authoritative != nil:
+		err := c.search(ctx, q, 0, authoritative.server, own.unlike(authoritative))
 		if diverged, ok := errors.AsType[*DivergedError](err); ok {
 			agree := 0
 			for i := range opinions[1:] {
-				if right.same(&opinions[i+1]) {
+				if authoritative.same(&opinions[i+1]) {
 					agree++
 				}
 			}
 			diverged.Diverged = agree > voters/2
 		}
 		return err
-	case enough:
+	case hasMajority:
 		c.agreed.Store(position)
 	}
-	if differ > 0 {
-		c.logger.Error("another node's log or rows differ from this node's", "position", position, "nodes", differ)
+	if differing > 0 {
+		c.logger.Error("another node's log or rows differ from this node's", "position", position, "nodes", differing)
 	}
 	return nil
 }
@@ -130,27 +142,29 @@ func (o *opinion) unlike(other *opinion) string {
 	return inEvents
 }
 
-// judge determines the authoritative response. opinions[0] is this node's response, and votes is whether this node is a
-// voter. right is the authoritative response if it differs from this node's, and enough reports whether a majority
-// agreed on any response.
+// judge determines the authoritative response, which it returns only if it differs from this node's. opinions[0] is this node's
+// response, and isVoter is whether this node is a voter. hasMajority reports whether a majority agreed on any response.
 //
 // While nodes run different versions, only those with the oldest version count. If a newer version computes a different
 // result, that must be detected before the last old node is upgraded.
-func judge(opinions []opinion, voters int, votes bool) (right *opinion, enough bool) {
-	oldest, mixed := opinions[0].Program, false
+func judge(opinions []opinion, voters int, isVoter bool) (authoritative *opinion, hasMajority bool) {
+	oldest := opinions[0].Program
+	mixedVersions := false
 	for _, o := range opinions {
-		mixed = mixed || o.Program != oldest
+		mixedVersions = mixedVersions || o.Program != oldest
 		oldest = min(oldest, o.Program)
 	}
+
 	var electorate []*opinion
 	for i := range opinions {
-		if opinions[i].Program == oldest && (i > 0 || votes) {
+		if opinions[i].Program == oldest && (i > 0 || isVoter) {
 			electorate = append(electorate, &opinions[i])
 		}
 	}
-	if mixed {
+	if mixedVersions {
 		voters = len(electorate)
 	}
+
 	for _, o := range electorate {
 		agree := 0
 		for _, other := range electorate {
@@ -164,17 +178,17 @@ func judge(opinions []opinion, voters int, votes bool) (right *opinion, enough b
 		if o.same(&opinions[0]) {
 			return nil, true
 		}
-		right = o
+		authoritative = o
 	}
-	return right, right != nil
+	return authoritative, authoritative != nil
 }
 
 // search returns a DivergedError for the first position at which this node differs from the authoritative server. It
 // bisects between position same, where both agree, and q.Size. what describes the difference at q.Size.
 func (c *Comparer) search(ctx context.Context, q question, same uint64, server, what string) error {
-	differ := &DivergedError{Position: q.Size, What: what, Node: nodeid.Of(c.signer.server())}
-	for differ.Position-same > 1 {
-		q.Size = same + (differ.Position-same)/2
+	diverged := &DivergedError{Position: q.Size, What: what, Node: nodeid.Of(c.signer.server())}
+	for diverged.Position-same > 1 {
+		q.Size = same + (diverged.Position-same)/2
 		own, err := c.opinion(ctx, q)
 		if err != nil {
 			return err
@@ -186,10 +200,11 @@ func (c *Comparer) search(ctx context.Context, q question, same uint64, server, 
 		if own.same(theirs) {
 			same = q.Size
 		} else {
-			differ.Position, differ.What = q.Size, own.unlike(theirs)
+			diverged.Position = q.Size
+			diverged.What = own.unlike(theirs)
 		}
 	}
-	return differ
+	return diverged
 }
 
 func (c *Comparer) askOne(ctx context.Context, server string, q question) (*opinion, error) {
@@ -208,7 +223,7 @@ func (c *Comparer) askOne(ctx context.Context, server string, q question) (*opin
 // Changed notifies the comparer that the block of 256 events ending at position end no longer matches what this node
 // applied.
 func (c *Comparer) Changed(end uint64) {
-	c.logger.Error("events were changed on the disk, and their checksums with them", "first", end-255, "last", end)
+	c.logger.Error("events were changed on the disk, and their checksums with them", "first", end-comparedBlock+1, "last", end)
 	c.suspect.Store(end)
 }
 
@@ -228,6 +243,7 @@ func (c *Comparer) confirm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, compareTime)
 	defer cancel()
 	q := question{Log: c.machine.LogID(), Size: end}
@@ -235,11 +251,12 @@ func (c *Comparer) confirm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	right := slices.DeleteFunc(opinions[1:], func(o opinion) bool { return !bytes.Equal(o.Root, opinions[0].Root) })
-	if len(right) <= voters/2 {
+
+	agreeing := slices.DeleteFunc(opinions[1:], func(o opinion) bool { return !bytes.Equal(o.Root, opinions[0].Root) })
+	if len(agreeing) <= voters/2 {
 		return nil
 	}
-	err = c.search(ctx, q, end-256, right[0].server, inEvents)
+	err = c.search(ctx, q, end-comparedBlock, agreeing[0].server, inEvents)
 	if diverged, ok := errors.AsType[*DivergedError](err); ok {
 		diverged.Diverged = true
 	}
@@ -247,8 +264,8 @@ func (c *Comparer) confirm(ctx context.Context) error {
 }
 
 // ask returns this node's response followed by those of the other voters. voters is the total number of voters, and
-// votes is whether this node is one.
-func (c *Comparer) ask(ctx context.Context, q question) (opinions []opinion, voters int, votes bool, err error) {
+// isVoter is whether this node is one.
+func (c *Comparer) ask(ctx context.Context, q question) (opinions []opinion, voters int, isVoter bool, err error) {
 	own, err := c.opinion(ctx, q)
 	if err != nil {
 		return nil, 0, false, err
@@ -261,6 +278,7 @@ func (c *Comparer) ask(ctx context.Context, q question) (opinions []opinion, vot
 	if err != nil {
 		return nil, 0, false, err
 	}
+
 	opinions = []opinion{*own}
 	for range others {
 		select {
