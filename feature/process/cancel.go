@@ -75,8 +75,8 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 		return nil
 	}
 	id := t.stepID(s)
-	before := t.started[id]
-	if before != nil && !before.Doubt {
+	attempt := t.started[id]
+	if attempt != nil && !attempt.Doubt {
 		return nil // the step ran but its result was not stored, so it must run again to give its compensation that result
 	}
 
@@ -121,11 +121,12 @@ func (g *Group) byEarlierWorker(e *event.Event) (earlier, known bool) {
 // EarlierWorkers reports whether any of the group's last 20 wait events was written by a worker from before release
 // 0.4.
 func (n *Needs) EarlierWorkers(ctx context.Context, g *Group) (earlier bool, err error) {
-	left := 20
+	const examinedWaits = 20
+	remaining := examinedWaits
 	err = n.backward(ctx, event.Filter{Query: g.ownTypes(TypeWaiting, TypeWaited)}, func(e *event.Event) bool {
 		earlier, _ = g.byEarlierWorker(e)
-		left--
-		return !earlier && left > 0
+		remaining--
+		return !earlier && remaining > 0
 	})
 	return earlier, err
 }

@@ -49,8 +49,11 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 	if err := checkCommand(g, to, form); err != nil {
 		return none, err
 	}
+
+	// A worker may append between the read and the command's conditional append. The command is then evaluated again.
 	var refusal *Refusal
-	for seen := ""; ; {
+	lastProgress := ""
+	for {
 		s := &standing{Group: g, tag: form.Process, to: to, id: form.ID}
 		if s.Backlog, err = log.Backlog(ctx, s.tag); err != nil {
 			return none, err
@@ -58,34 +61,45 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 		if err := s.read(ctx, log); err != nil {
 			return none, err
 		}
+
 		c := &command{standing: s, ProcessCommand: form}
-		if before := s.told; before != nil {
-			return api.ProcessAnswer{Process: s.tag, State: before.State, Done: before.Done}, c.release(ctx, log)
+		if s.told != nil { // an earlier attempt has stored the command
+			return api.ProcessAnswer{Process: s.tag, State: s.told.State, Done: s.told.Done}, c.release(ctx, log)
 		}
-		now := fmt.Sprint(s.version, " ", s.heard)
-		if now == seen { // the workflow has not changed since the rejected attempt, so a retry would be rejected too
+
+		progress := fmt.Sprint(s.version, " ", s.heard)
+		if progress == lastProgress { // the workflow has not changed since the rejected attempt, so a retry would be rejected too
 			return none, refusal
 		}
-		seen = now
+		lastProgress = progress
+
 		if err := c.decide(); err != nil {
 			return none, err
 		}
-		position, err := c.store(ctx, log)
-		if err == nil {
-			err = c.lookAgain(ctx, log, position)
-		}
+		err := c.commit(ctx, log)
 		if err == nil {
 			return api.ProcessAnswer{Process: s.tag, State: s.state, Done: c.done}, c.release(ctx, log)
 		}
-		if refusal = refusalOf(err); refusal == nil {
+		refusal = refusalOf(err)
+		if refusal == nil {
 			return none, err
 		}
 	}
 }
 
+// commit stores the command, and corrects its response if a worker has leased the workflow in the meantime.
+func (c *command) commit(ctx context.Context, log Log) error {
+	position, err := c.store(ctx, log)
+	if err != nil {
+		return err
+	}
+	return c.lookAgain(ctx, log, position)
+}
+
 func checkCommand(g *Group, to string, c *api.ProcessCommand) error {
 	invalid := func(field, reason string) error { return &event.InvalidError{Field: field, Reason: reason} }
-	switch id, isTag := strings.CutPrefix(c.Process, g.Key+":"); {
+	id, isTag := strings.CutPrefix(c.Process, g.Key+":")
+	switch {
 	case !isTag || id == "":
 		return invalid("process", fmt.Sprintf("workflows of %s have tags such as %s:71, not %q", g.Name, g.Key, c.Process))
 	case to == api.CommandCancel && c.Reason == "":
@@ -102,11 +116,13 @@ func checkCommand(g *Group, to string, c *api.ProcessCommand) error {
 	return nil
 }
 
+// decide applies the rule for the command in the workflow's state. It stores nothing.
 func (c *command) decide() error {
-	if do := rules[c.state][c.to]; do != nil {
-		return do(c)
+	apply := rules[c.state][c.to]
+	if apply == nil {
+		return c.unfit()
 	}
-	return c.unfit()
+	return apply(c)
 }
 
 func (c *command) unfit() error {
@@ -149,8 +165,10 @@ func (s *standing) now() string {
 
 // why returns the reason why the workflow is parked, on one line.
 func (s *standing) why() string {
-	reason := s.Why
-	return cmp.Or(strings.Join(strings.Fields(strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")), " "), "the worker gave no reason")
+	reason := s.Why[:min(len(s.Why), maxReason)]
+	reason = strings.ToValidUTF8(reason, "") // the cut may have split a character
+	oneLine := strings.Join(strings.Fields(reason), " ")
+	return cmp.Or(oneLine, "the worker gave no reason")
 }
 
 // add queues an event for the workflow's stream.
@@ -168,6 +186,7 @@ func (c *command) store(ctx context.Context, log Log) (position uint64, err erro
 	if len(c.appends) == 0 {
 		return 0, nil
 	}
+
 	a := event.Append{Events: c.appends}
 	for i := range a.Events {
 		e := &a.Events[i]
@@ -175,10 +194,13 @@ func (c *command) store(ctx context.Context, log Log) (position uint64, err erro
 		e.IDChosen = true
 		e.Tags = c.tags()
 	}
+
 	last := &a.Events[len(a.Events)-1]
 	last.Tags = append(last.Tags, ToldTag)
 	last.Meta = encode(notes{Told: &told{To: c.to, Process: c.tag, ID: c.ID, State: c.state, Done: c.done}})
-	switch stream := c.Stream(c.tag); {
+
+	stream := c.Stream(c.tag)
+	switch {
 	case c.version == 0:
 		a.Conditions = []event.Condition{{Kind: event.StreamMissing, Stream: stream}}
 	case c.state != api.ProcessRunning && c.state != api.ProcessUndoing:
@@ -191,14 +213,16 @@ func (c *command) store(ctx context.Context, log Log) (position uint64, err erro
 // lookAgain corrects the response if a worker leased the workflow between the evaluation of the command and its append
 // at position. That worker may have started a step.
 func (c *command) lookAgain(ctx context.Context, log Log, position uint64) error {
-	if c.Leased || c.to != api.CommandCancel && c.to != api.CommandEnd {
+	stopsWorkflow := c.to == api.CommandCancel || c.to == api.CommandEnd
+	if c.Leased || !stopsWorkflow {
 		return nil
 	}
-	now, err := log.Backlog(ctx, c.tag)
-	if err != nil || !now.Leased || now.Fence >= position {
+	backlog, err := log.Backlog(ctx, c.tag)
+	if err != nil || !backlog.Leased || backlog.Fence >= position {
 		return err
 	}
-	c.Leased, c.state = true, api.ProcessRunning
+	c.Leased = true
+	c.state = api.ProcessRunning
 	return c.decide()
 }
 
@@ -209,12 +233,13 @@ func (c *command) release(ctx context.Context, log Log) error {
 		log.CancelTimer(ctx, c.sleeps.ID)
 	}
 	if c.Delayed && c.next > 0 && c.to != api.CommandWake {
-		if err := log.Release(ctx, []uint64{c.next}, false); err != nil {
+		if err := log.Release(ctx, []uint64{c.next}, false /* drop */); err != nil {
 			return err
 		}
 	}
 	if len(c.Parked) > 0 && (c.to == api.CommandEnd || c.to == api.CommandRetry) {
-		return log.Release(ctx, c.Parked, c.to == api.CommandEnd)
+		drop := c.to == api.CommandEnd
+		return log.Release(ctx, c.Parked, drop)
 	}
 	return nil
 }
@@ -267,7 +292,8 @@ func endNow(c *command) error {
 		c.add(c.Own(TypeBegun), "", encode(begunData{After: c.began}))
 	}
 	var data endedData
-	if reason := c.Reason; reason != "" {
+	reason := c.Reason
+	if reason != "" {
 		data.Failure = &reason
 	}
 	c.add(c.Own(TypeEnded), "", encode(data))
@@ -287,18 +313,22 @@ func endAgain(c *command) error {
 	return nil
 }
 
+// wakeNow wakes a sleeping workflow. A Woken event with the wait's ID acts as the wait's timeout. With any other ID, it only makes
+// the workflow function run again.
 func wakeNow(c *command) error {
-	id := c.sleeps.ID
+	id := "" // store generates one
 	switch {
 	case c.cancelPending:
-		id, c.done = "", "is cancelled already: it fails, and its steps are undone"
+		c.done = "is cancelled already: it fails, and its steps are undone"
 	case c.awaited != nil && c.sleeps.Until != nil && !time.Unix(0, c.awaited.Time).After(*c.sleeps.Until):
+		id = c.sleeps.ID
 		c.done = fmt.Sprintf("goes on with %s, which has come already", c.awaited.Type)
 	case c.sleeps.Until == nil:
-		id, c.done = "", "runs up to its wait again"
+		c.done = "runs up to its wait again"
 	case c.timeIsUp:
-		id, c.done = "", "goes on: the time of its wait is up already"
+		c.done = "goes on: the time of its wait is up already"
 	default:
+		id = c.sleeps.ID
 		c.done = "goes on, as if the time of its wait were up"
 	}
 	c.addWoken(id, []byte("null"))
@@ -307,18 +337,20 @@ func wakeNow(c *command) error {
 
 // retryHeld resumes a workflow whose event is parked or delayed.
 func retryHeld(c *command) error {
-	doing := c.doing()
-	unsure := doing != nil && len(c.Parked) > 0
-	switch decided := len(c.Result) > 0 || c.NotDone; {
-	case decided && !unsure:
+	unresolved := c.doing()
+	needsOutcome := unresolved != nil && len(c.Parked) > 0
+	givesOutcome := len(c.Result) > 0 || c.NotDone
+	switch {
+	case givesOutcome && !needsOutcome:
 		return c.refuse("has no step of which nobody knows whether it has happened")
 	case c.NotDone:
-		c.add(c.Own(TypeNotDone), "", encode(startedData{ID: doing.id}))
-	case decided:
-		c.add(doing.step, doing.id, c.Result)
-	case unsure && !doing.Repeatable:
-		return c.refuse("can't go on, because nobody knows whether %s has happened: find out, and give its --result, or --not-done", doing.step)
+		c.add(c.Own(TypeNotDone), "", encode(startedData{ID: unresolved.id}))
+	case givesOutcome:
+		c.add(unresolved.step, unresolved.id, c.Result)
+	case needsOutcome && !unresolved.Repeatable:
+		return c.refuse("can't go on, because nobody knows whether %s has happened: find out, and give its --result, or --not-done", unresolved.step)
 	}
+
 	if c.Lost && !c.Delayed && len(c.appends) == 0 { // record the expired lease now, because the retry makes the group forget it
 		c.addWoken(lostPrefix+event.NewID(), []byte("null"))
 	}

@@ -24,47 +24,47 @@ func (g *Group) Endings(outcome string) event.Query {
 
 // Finished converts an event found with Endings to an entry in the list of finished workflows. It returns nil if e does not belong to g.
 func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.FinishedProcess, error) {
-	f := &api.FinishedProcess{Position: e.Position, Time: timeOf(e)}
+	finished := &api.FinishedProcess{Position: e.Position, Time: timeOf(e)}
 	tags := g.Tags(e)
 	if e.Type == g.Own(TypeIgnored) && e.Stream == g.Name && len(tags) == 1 {
 		var data ignoredData
 		_ = json.Unmarshal(e.Data, &data) // fails if the data was erased, which leaves the start event's position 0
-		f.Process = strings.Clone(tags[0])
-		f.Stream = g.Stream(tags[0])
-		f.Outcome = api.ProcessIgnored
-		f.Start = data.Start
-		return f, nil
+		finished.Process = strings.Clone(tags[0])
+		finished.Stream = g.Stream(tags[0])
+		finished.Outcome = api.ProcessIgnored
+		finished.Start = data.Start
+		return finished, nil
 	}
 
-	tag, own := g.Owner(e.Stream)
-	if !own || e.Type != g.Own(TypeEnded) {
+	tag, isWorkflowStream := g.Owner(e.Stream)
+	if !isWorkflowStream || e.Type != g.Own(TypeEnded) {
 		return nil, nil
 	}
-	f.Process = tag
-	f.Stream = g.Stream(tag)
+	finished.Process = tag
+	finished.Stream = g.Stream(tag)
 	var data endedData
 	if json.Unmarshal(e.Data, &data) == nil && data.Failure != nil {
-		f.Reason = *data.Failure
+		finished.Reason = *data.Failure
 	}
 
 	switch {
 	case e.CausationID == "": // an operator ended the workflow, because a worker's events always have a causation ID
-		f.Outcome = api.ProcessTerminated
+		finished.Outcome = api.ProcessTerminated
 	case e.Erased:
-		f.Outcome = api.ProcessErased
+		finished.Outcome = api.ProcessErased
 	case data.Failure == nil:
-		f.Outcome = api.ProcessCompleted
+		finished.Outcome = api.ProcessCompleted
 	default:
-		f.Outcome = api.ProcessFailed
-		cancelled, err := n.wasCancelled(ctx, g, tag, f.Position)
+		finished.Outcome = api.ProcessFailed
+		cancelled, err := n.wasCancelled(ctx, g, tag, finished.Position)
 		if err != nil {
 			return nil, err
 		}
 		if cancelled {
-			f.Outcome = api.ProcessCancelled
+			finished.Outcome = api.ProcessCancelled
 		}
 	}
-	return f, nil
+	return finished, nil
 }
 
 // wasCancelled reports whether the workflow that failed at position end had received a cancellation before its first

@@ -165,6 +165,17 @@ func (g *Group) Tags(e *event.Event) (tags []string) {
 }
 
 // turn holds the state for handling one report, the request in which a worker states which step or wait its workflow has reached.
+//
+// A worker runs the workflow function from its beginning for each delivered event. A typical exchange is:
+//
+//	report   reply
+//	Opens    the stored results, which the function replays
+//	Starts   whether a step without a stored result may run
+//	Did      the step's result, now stored
+//	Waits    the wait's result, or an instruction to leave because the workflow is suspended
+//
+// The methods of turn return an instruction to leave as an error: done, settled, or the result of park or retry. Report converts
+// it to a reply.
 type turn struct {
 	*history
 	ctx       context.Context
@@ -174,8 +185,8 @@ type turn struct {
 	now       time.Time // timestamp of the latest event, taken before reading the history
 	clock     time.Time
 	left      []*outcome // stored results of steps and waits that the workflow function has not replayed, in log order
-	place     uint64
-	stored    uint64 // position of the last event that this report has added to the stream
+	place     uint64     // replay position; see place.go
+	stored    uint64     // position of the last event that this report has added to the stream
 }
 
 // Report handles a worker's progress report and returns the worker's next action. After an error, the worker resends
@@ -184,7 +195,8 @@ func Report(ctx context.Context, log Log, g *Group, r *api.ProcessReport, cache 
 	t := &turn{ctx: ctx, log: log, report: r}
 	reply, err := t.decide(g, cache)
 	if l, ok := errors.AsType[*leave](err); ok {
-		reply, err = api.ProcessReply{Leave: &l.ProcessLeave}, nil
+		reply = api.ProcessReply{Leave: &l.ProcessLeave}
+		err = nil
 	}
 	if t.history != nil {
 		reply.Last = max(t.last, t.stored)
@@ -193,10 +205,12 @@ func Report(ctx context.Context, log Log, g *Group, r *api.ProcessReport, cache 
 	return reply, err
 }
 
+// decide loads the delivered event and its workflow's history, and answers the report.
 func (t *turn) decide(g *Group, cache *Cache) (reply api.ProcessReply, err error) {
 	t.now, t.clock = t.log.Time()
 	deleted := false
-	if t.delivered, deleted, err = t.log.Event(t.ctx, t.report.Position); err != nil {
+	t.delivered, deleted, err = t.log.Event(t.ctx, t.report.Position)
+	if err != nil {
 		return reply, err
 	}
 	if t.delivered == nil || t.report.Opens && deleted {
@@ -205,6 +219,7 @@ func (t *turn) decide(g *Group, cache *Cache) (reply api.ProcessReply, err error
 	if err := t.checkOpen(); err != nil { // check before revealing any history to the worker
 		return reply, err
 	}
+
 	tag, err := t.owner(g)
 	if err != nil {
 		return reply, err
@@ -216,7 +231,9 @@ func (t *turn) decide(g *Group, cache *Cache) (reply api.ProcessReply, err error
 	if err := t.read(); err != nil {
 		return reply, err
 	}
-	if reply, err = t.follow(); errors.Is(err, errOvertaken) {
+
+	reply, err = t.follow()
+	if errors.Is(err, errOvertaken) {
 		return t.overtaken()
 	}
 	return reply, err
@@ -225,10 +242,13 @@ func (t *turn) decide(g *Group, cache *Cache) (reply api.ProcessReply, err error
 // checkOpen returns an error if the delivered event was already acknowledged, retried or parked, perhaps by a duplicate of this request.
 func (t *turn) checkOpen() error {
 	open, err := t.log.IsOpen(t.delivered)
-	if err == nil && !open {
+	if err != nil {
+		return err
+	}
+	if !open {
 		return settled
 	}
-	return err
+	return nil
 }
 
 // read brings the history up to date. It returns an error if the workflow function cannot continue.
@@ -259,7 +279,8 @@ func (t *turn) isSecondStart(caughtUp error) bool {
 // owner returns the tag of the workflow that the delivered event belongs to.
 func (t *turn) owner(g *Group) (string, error) {
 	e := t.delivered
-	switch tags := g.Tags(e); {
+	tags := g.Tags(e)
+	switch {
 	case !t.hears(g, e.Type):
 		return "", t.later(e, "this worker's program doesn't hear %s: a newer version has added it to group %s. If none hears it any more, take it out of the group", e.Type, g.Name)
 	case len(tags) > 1:
@@ -272,39 +293,42 @@ func (t *turn) owner(g *Group) (string, error) {
 	return "", done
 }
 
+// hears reports whether the reporting worker's code handles events of type typ.
 func (t *turn) hears(g *Group, typ string) bool {
 	return g.isAmong(typ, t.report.Begins, g.Own(TypeWoken)) || g.isAmong(typ, t.report.Hears...)
 }
 
+// follow passes the report to the handler for its kind, provided that the worker knows the whole history.
 func (t *turn) follow() (api.ProcessReply, error) {
-	r := t.report
-	if r.Opens {
+	report := t.report
+	if report.Opens {
 		return t.open()
 	}
-	if t.last == 0 && r.Last > 0 {
+	if t.last == 0 && report.Last > 0 {
 		return api.ProcessReply{}, done // the stream was deleted, which ends the workflow
 	}
-	if t.last != r.Last {
+	if t.last != report.Last {
 		return t.overtaken()
 	}
+
 	t.locate()
 	switch {
-	case r.Starts != nil:
-		return t.start(r.Starts)
-	case r.Did != nil:
-		return t.did(r.Did)
-	case t.damage != nil && (r.Waits != nil || r.Restarts != nil):
+	case report.Starts != nil:
+		return t.start(report.Starts)
+	case report.Did != nil:
+		return t.did(report.Did)
+	case t.damage != nil && (report.Waits != nil || report.Restarts != nil):
 		return api.ProcessReply{}, t.damage
-	case r.Waits != nil:
-		return t.wait(r.Waits)
-	case r.Reaches != nil:
-		return t.reach(r.Reaches)
-	case r.Restarts != nil:
-		return api.ProcessReply{}, t.restart(r.Restarts)
-	case r.Fails != nil:
-		return api.ProcessReply{}, t.mayFail(r.Fails)
-	case r.Ends != nil:
-		return api.ProcessReply{}, t.end(r.Ends)
+	case report.Waits != nil:
+		return t.wait(report.Waits)
+	case report.Reaches != nil:
+		return t.reach(report.Reaches)
+	case report.Restarts != nil:
+		return api.ProcessReply{}, t.restart(report.Restarts)
+	case report.Fails != nil:
+		return api.ProcessReply{}, t.mayFail(report.Fails)
+	case report.Ends != nil:
+		return api.ProcessReply{}, t.end(report.Ends)
 	}
 	return api.ProcessReply{}, &event.InvalidError{Field: "body", Reason: "must specify one of opens, starts, did, waits, reaches, restarts, fails or ends"}
 }
@@ -319,18 +343,20 @@ func (t *turn) open() (api.ProcessReply, error) {
 	if t.damage != nil {
 		return api.ProcessReply{}, t.damage
 	}
+
 	wakesPastWait := e.Type == t.Own(TypeWoken) && t.byID[e.ID] != nil
 	tooEarly := e.Position < t.after && !hasPosition(t.early, e.Position)
-	spent := t.taken[e.Position] || wakesPastWait || tooEarly
-	if spent && t.sleeps != nil {
+	alreadyHandled := t.taken[e.Position] || wakesPastWait || tooEarly
+	if alreadyHandled && t.sleeps != nil {
 		return api.ProcessReply{}, done
 	}
+
 	begun, err := t.present(&t.begun, t.report.Begins)
 	if err != nil {
 		return api.ProcessReply{}, err
 	}
 	reply := api.ProcessReply{Begun: begun, Changes: t.inForce(), Ahead: t.last == 0 && t.cancelled == nil}
-	isAside := func(o *outcome) bool { return o.late || o.From > 0 }
+	isInserted := func(o *outcome) bool { return o.late || o.From > 0 }
 	for i, o := range t.outcomes {
 		if o.step != "" {
 			forms, err := t.presentStep(o)
@@ -340,14 +366,14 @@ func (t *turn) open() (api.ProcessReply, error) {
 			reply.Past = append(reply.Past, forms...)
 			continue
 		}
-		f := t.form(o)
-		if isAside(o) || i > 0 && isAside(t.outcomes[i-1]) { // a deploy inserted a call here, so only the node can match waits to results
-			f.For = nil
-			f.Limit = ""
-			f.Name = ""
-			f.Event = nil
+		result := t.form(o)
+		if isInserted(o) || i > 0 && isInserted(t.outcomes[i-1]) { // a deploy inserted a call here, so only the node can match waits to results
+			result.For = nil
+			result.Limit = ""
+			result.Name = ""
+			result.Event = nil
 		}
-		reply.Past = append(reply.Past, f)
+		reply.Past = append(reply.Past, result)
 	}
 	return reply, nil
 }
@@ -355,8 +381,8 @@ func (t *turn) open() (api.ProcessReply, error) {
 // overtaken handles a stale report: another worker, an operator or an earlier attempt of this report has appended to
 // the workflow's stream.
 func (t *turn) overtaken() (api.ProcessReply, error) {
-	if s := t.report.Starts; s != nil {
-		started := t.started[t.stepID(s)]
+	if t.report.Starts != nil {
+		started := t.started[t.stepID(t.report.Starts)]
 		byThisReport := started != nil && started.Fence == t.report.Fence && started.Reason == ""
 		if byThisReport && started.Position == t.last {
 			return api.ProcessReply{}, nil
@@ -377,6 +403,7 @@ var (
 	errOvertaken = errors.New("the stream of the workflow has gone on")
 )
 
+// park returns an instruction to set the delivered event aside until an operator intervenes.
 func park(format string, args ...any) error {
 	return &leave{api.ProcessLeave{How: api.LeavePark, Reason: fmt.Sprintf(format, args...)}}
 }
@@ -394,7 +421,9 @@ const (
 // later requests redelivery of an event that only a newer application version can handle. To back off, the delay equals the age of e,
 // clamped to [shortestPause, longestPause].
 func (t *turn) later(e *event.Event, format string, args ...any) error {
-	return retry(min(max(t.clock.Sub(timeOf(e)), shortestPause), longestPause).Round(time.Millisecond), fmt.Sprintf(format, args...))
+	age := t.clock.Sub(timeOf(e))
+	delay := min(max(age, shortestPause), longestPause)
+	return retry(delay.Round(time.Millisecond), fmt.Sprintf(format, args...))
 }
 
 // otherVersion handles a stored outcome o that does not fit this worker's code. It requests redelivery, because during a deploy a worker

@@ -16,6 +16,9 @@ import (
 
 // history holds a workflow's outcomes and incoming events since it started or last restarted. Only one report uses it
 // at a time.
+//
+// It is built from two sources. The workflow's own stream records what the function has done, and take applies its events. The
+// consumer group's events with the workflow's tag are what its waits can consume, and hear collects them.
 type history struct {
 	*Group
 	tag, stream string
@@ -54,10 +57,10 @@ type history struct {
 type outcome struct {
 	event.Event
 	notes
-	late bool
+	late bool // a deploy inserted this call into history that was already recorded
 
 	step    string // step type; empty for a wait
-	n       uint32
+	n       uint32 // sequence number among the steps of this type, from 0
 	failure *string
 
 	waitedData
@@ -73,6 +76,7 @@ type waiting struct {
 	since  uint64 // position of the first Waiting event for this wait
 }
 
+// started is a decoded Started event, which records a step whose outcome is not known yet.
 type started struct {
 	Position uint64
 	Time     int64
@@ -82,8 +86,17 @@ type started struct {
 
 func newHistory(g *Group, tag string) *history {
 	return &history{
-		Group: g, tag: tag, stream: g.Stream(tag), byID: map[string]*outcome{}, counts: map[eventtype.ID]uint32{}, used: map[string]uint32{}, waits: map[string]*waiting{},
-		started: map[string]*started{}, allowed: map[string]bool{}, changes: map[string]uint32{}, taken: map[uint64]bool{},
+		Group:   g,
+		tag:     tag,
+		stream:  g.Stream(tag),
+		byID:    map[string]*outcome{},
+		counts:  map[eventtype.ID]uint32{},
+		used:    map[string]uint32{},
+		waits:   map[string]*waiting{},
+		started: map[string]*started{},
+		allowed: map[string]bool{},
+		changes: map[string]uint32{},
+		taken:   map[uint64]bool{},
 	}
 }
 
@@ -97,34 +110,48 @@ func (h *history) catchUp(ctx context.Context, log Reader, delivered *event.Even
 	if err != nil {
 		return err
 	}
+
 	switch {
 	case len(fresh) > 0 && fresh[0].Type == h.Own(TypeEnded):
 		return done
 	case len(fresh) > 0 && fresh[0].Type == h.Own(TypeBegun):
 		*h = *newHistory(h.Group, h.tag)
-		err = h.begin(ctx, log, &fresh[0], begins)
-	case h.last > 0:
+		if err := h.begin(ctx, log, &fresh[0], begins); err != nil {
+			return err
+		}
+	case h.last > 0: // the new events continue the history that h already holds
 	case len(fresh) > 0 && fresh[0].Version == 1:
 		return park("stream %s has events, and is not that of a workflow: give the workflows another name than %s, which is a category of other streams", h.stream, h.Name)
 	case len(fresh) > 0:
 		return park("the beginning of stream %s was deleted: delete the rest, too, or append %s", h.stream, h.Own(TypeEnded))
 	case !h.isAmong(delivered.Type, begins):
 		return done
-	default:
+	default: // the delivered event starts a new workflow
 		*h = *newHistory(h.Group, h.tag)
-		h.begun, h.after = *delivered, delivered.Position // h.through stays 0, because a cancellation may precede the start event
+		h.begun = *delivered
+		h.after = delivered.Position // h.through stays 0, because a cancellation may precede the start event
 	}
-	known := len(h.outcomes)
-	for i := 0; i < len(fresh) && err == nil; i++ {
-		err = h.take(&fresh[i])
+	return h.extend(ctx, log, fresh)
+}
+
+// extend applies the new events of the workflow's stream, reads the new incoming events, and loads those that the new waits consumed.
+func (h *history) extend(ctx context.Context, log Reader, fresh []event.Event) error {
+	firstNew := len(h.outcomes)
+	for i := range fresh {
+		if err := h.take(&fresh[i]); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = h.hear(ctx, log)
+
+	if err := h.hear(ctx, log); err != nil {
+		return err
 	}
-	for i := known; i < len(h.outcomes) && err == nil; i++ {
-		err = h.load(ctx, log, h.heardAt(h.outcomes[i].Heard))
+	for _, o := range h.outcomes[firstNew:] {
+		if err := h.load(ctx, log, h.heardAt(o.Heard)); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // begin initializes h from first, the workflow's Begun event.
@@ -132,36 +159,38 @@ func (h *history) begin(ctx context.Context, log Reader, first *event.Event, beg
 	if first.Erased {
 		return h.beginErased(ctx, log, first)
 	}
-	var b begunData
-	if err := decode(first, &b); err != nil {
+	var begun begunData
+	if err := decode(first, &begun); err != nil {
 		return err
 	}
-	slices.Sort(b.Early)
-	h.after = b.After
-	h.early = b.Early
-	h.through = b.After
-	if len(b.Early) > 0 {
-		h.through = b.Early[0] - 1
+
+	slices.Sort(begun.Early)
+	h.after = begun.After
+	h.early = begun.Early
+	h.through = begun.After
+	if len(begun.Early) > 0 {
+		h.through = begun.Early[0] - 1
 	}
-	if b.State != nil {
+	if begun.State != nil { // the workflow has restarted
 		h.begun = *first
-		h.begun.Data = b.State
+		h.begun.Data = begun.State
 		return nil
 	}
-	e, deleted, err := log.Event(ctx, b.After)
+
+	start, deleted, err := log.Event(ctx, begun.After)
 	if err != nil {
 		return err
 	}
-	gone := park("the event with which %s began was deleted, or is no %s", h.stream, begins)
+	errNoStart := park("the event with which %s began was deleted, or is no %s", h.stream, begins)
 	switch {
-	case e == nil || !slices.Contains(e.Tags, h.tag):
-		return gone
+	case start == nil || !slices.Contains(start.Tags, h.tag):
+		return errNoStart
 	case deleted:
-		h.damage = gone
-	case e.Erased:
-		h.damage = erased(e)
+		h.damage = errNoStart
+	case start.Erased:
+		h.damage = erased(start)
 	}
-	h.begun = *e
+	h.begun = *start
 	return nil
 }
 
@@ -175,9 +204,11 @@ func (h *history) beginErased(ctx context.Context, log Reader, first *event.Even
 	if first.Version > 1 { // after a restart, Begun itself is the start event
 		return nil
 	}
+
 	found := false
 	err := log.Heard(ctx, h.tag, 0, func(e *event.Event) (bool, error) {
-		if found = e.ID == first.CausationID; found {
+		found = e.ID == first.CausationID
+		if found {
 			h.begun = *e
 			// The workflow cannot be replayed, so it needs no payload.
 			h.begun.Data = nil
@@ -202,23 +233,25 @@ func (h *history) take(e *event.Event) error {
 		h.damage = cmp.Or(h.damage, erased(e))
 		return nil
 	}
-	n := notesOf(e)
-	what, own := strings.CutPrefix(e.Type, h.Own(""))
-	if !own {
-		h.addStep(&outcome{Event: *e, notes: n, step: e.Type})
+
+	meta := notesOf(e)
+	internalType, isInternal := strings.CutPrefix(e.Type, h.Own(""))
+	if !isInternal {
+		h.addStep(&outcome{Event: *e, notes: meta, step: e.Type})
 		return nil
 	}
-	switch what {
+	switch internalType {
 	case TypeFailed:
 		var f failedData
 		err := decode(e, &f)
-		h.addStep(&outcome{Event: *e, notes: n, step: f.Step, failure: &f.Failure})
+		h.addStep(&outcome{Event: *e, notes: meta, step: f.Step, failure: &f.Failure})
 		return err
 	case TypeWaiting:
-		w := &waiting{Event: *e, notes: n, since: e.Position}
+		w := &waiting{Event: *e, notes: meta, since: e.Position}
 		err := decode(e, &w.wait)
-		if before := h.waits[w.wait.ID]; before != nil {
-			w.since = before.since
+		previous := h.waits[w.wait.ID]
+		if previous != nil {
+			w.since = previous.since
 		}
 		w.For = w.wait.For
 		h.waits[w.wait.ID] = w
@@ -226,16 +259,16 @@ func (h *history) take(e *event.Event) error {
 		h.sleeps = w
 		return err
 	case TypeWaited:
-		o := &outcome{Event: *e, notes: n, old: len(e.Meta) == 0}
+		o := &outcome{Event: *e, notes: meta, old: len(e.Meta) == 0}
 		err := decode(e, &o.waitedData)
 		h.addWait(o)
 		return err
 	case TypeStarted, TypeNotDone:
 		var s startedData
 		err := decode(e, &s)
-		if what == TypeStarted {
-			h.started[s.ID] = &started{e.Position, e.Time, s.Step, n}
-		} else if before := h.started[s.ID]; before != nil {
+		if internalType == TypeStarted {
+			h.started[s.ID] = &started{Position: e.Position, Time: e.Time, step: s.Step, notes: meta}
+		} else if h.started[s.ID] != nil {
 			h.allowed[s.ID] = true
 			delete(h.started, s.ID)
 		}
@@ -257,7 +290,8 @@ func (h *history) addStep(o *outcome) {
 	}
 	typ := h.Identity(o.step)
 	h.counts[typ] = max(h.counts[typ], o.n+1)
-	if s := h.started[o.ID]; s != nil { // an outcome supplied by an operator lacks this metadata
+	s := h.started[o.ID]
+	if s != nil { // an outcome supplied by an operator lacks this metadata
 		o.Late = cmp.Or(o.Late, s.Late)
 		o.Now = cmp.Or(o.Now, s.Now)
 		o.Undoes = o.Undoes || s.Undoes
@@ -274,7 +308,8 @@ func (h *history) addStep(o *outcome) {
 func (h *history) identify(o *outcome) bool {
 	names := h.namesOf(o.step)
 	for o.n = h.counts[h.Identity(o.step)]; ; o.n-- {
-		if at := slices.IndexFunc(names, func(typ string) bool { return o.ID == h.id(typ, o.n) }); at >= 0 {
+		at := slices.IndexFunc(names, func(typ string) bool { return o.ID == h.id(typ, o.n) })
+		if at >= 0 {
 			o.step = names[at]
 			return true
 		}
@@ -284,17 +319,24 @@ func (h *history) identify(o *outcome) bool {
 	}
 }
 
+// addWait adds a wait's outcome, and marks the event that it returned as consumed.
 func (h *history) addWait(o *outcome) {
-	if w := h.waits[o.ID]; o.old && w != nil {
-		o.For = w.For
-	} else if o.old {
-		o.For = h.firstType(o.ID)
+	if o.old { // the outcome does not list the awaited types
+		suspension := h.waits[o.ID]
+		if suspension != nil {
+			o.For = suspension.For
+		} else {
+			o.For = h.firstType(o.ID)
+		}
 	}
 	h.taken[o.Heard] = o.Heard > 0
-	if p := h.pending; p != nil && p.wait.ID == o.ID {
-		h.pending = nil
-	} else if p != nil && o.Passes {
-		p.passed = true
+
+	if h.pending != nil {
+		if h.pending.wait.ID == o.ID {
+			h.pending = nil
+		} else if o.Passes {
+			h.pending.passed = true
+		}
 	}
 	h.add(o)
 }
@@ -311,12 +353,12 @@ func (h *history) firstType(id string) []string {
 	for _, typ := range h.Types {
 		key := "wait/" + typ
 		for n := h.used[key]; ; n++ {
-			known := h.id(key, n)
-			if known == id {
+			candidate := h.id(key, n)
+			if candidate == id {
 				h.used[key] = n
 				return []string{typ}
 			}
-			if h.byID[known] == nil {
+			if h.byID[candidate] == nil {
 				break
 			}
 			h.used[key] = n
@@ -333,7 +375,8 @@ func (h *history) id(what string, n uint32) string {
 // stepID returns the ID of a step's outcome. A step that was started before its type was renamed keeps its ID.
 func (h *history) stepID(s *api.ProcessStep) string {
 	for _, name := range h.namesOf(s.Type) {
-		if id := h.id(name, s.N); h.started[id] != nil || h.allowed[id] {
+		id := h.id(name, s.N)
+		if h.started[id] != nil || h.allowed[id] {
 			return id
 		}
 	}
@@ -350,19 +393,22 @@ func (h *history) keyOf(s *api.ProcessStep) string {
 
 // freeID returns the first unused wait ID for key.
 func (h *history) freeID(key string) string {
-	for ; ; h.used[key]++ {
-		if id := h.id(key, h.used[key]); h.byID[id] == nil && h.waits[id] == nil {
+	for {
+		id := h.id(key, h.used[key])
+		if h.byID[id] == nil && h.waits[id] == nil {
 			return id
 		}
+		h.used[key]++
 	}
 }
 
+// inForce returns a copy of the version markers that the workflow has stored; see turn.reach.
 func (h *history) inForce() map[string]uint32 { return maps.Clone(h.changes) }
 
 // form converts o to its API representation. If the worker cannot safely replay a wait by itself, form omits the wait's
 // arguments, which forces the worker to ask the node. A reply to a wait gets its event from turn.present.
 func (h *history) form(o *outcome) api.ProcessOutcome {
-	f := api.ProcessOutcome{
+	result := api.ProcessOutcome{
 		At:      o.Position,
 		Time:    cmp.Or(o.Now, timeOf(&o.Event)),
 		Late:    o.Late > 0,
@@ -371,25 +417,27 @@ func (h *history) form(o *outcome) api.ProcessOutcome {
 		Failure: o.failure,
 		Row:     []byte(o.waitedData.Row),
 	}
-	f.TimedOut = o.step == "" && o.wasUp()
-	switch e := h.returned(o); {
+	result.TimedOut = o.step == "" && o.wasUp()
+
+	consumed := h.returned(o)
+	switch {
 	case o.step != "" && o.failure == nil:
-		f.Data = o.Data
+		result.Data = o.Data
 		if o.ContentType != "" {
-			f.Data = []byte("null")
+			result.Data = []byte("null")
 		}
-	case o.step != "" || o.notes.Row != nil:
+	case o.step != "" || o.notes.Row != nil: // a failed step, or a wait for a row
 	case o.Heard == 0 && !o.old:
-		f.For = o.For
-		f.Limit = o.Limit
-		f.Name = o.Name
-	case e != nil && !e.Erased && isNamed(e, o.For):
-		f.For = o.For
-		f.Limit = o.Limit
-		f.Name = o.Name
-		f.Event = event.AppendJSON(nil, e)
+		result.For = o.For
+		result.Limit = o.Limit
+		result.Name = o.Name
+	case consumed != nil && !consumed.Erased && isNamed(consumed, o.For):
+		result.For = o.For
+		result.Limit = o.Limit
+		result.Name = o.Name
+		result.Event = event.AppendJSON(nil, consumed)
 	}
-	return f
+	return result
 }
 
 func decode(e *event.Event, to any) error {

@@ -79,11 +79,13 @@ func (r *run) hears(position uint64) bool {
 	return position >= r.After || slices.Contains(r.Early, position)
 }
 
+// run returns the summary of the workflow identified by tag, or nil if it has ended or never started.
 func (n *Needs) run(ctx context.Context, g *Group, tag string) (r *run, err error) {
 	stream := g.Stream(tag)
 	if r, known := n.runs[stream]; known {
 		return r, nil
 	}
+
 	err = n.backward(ctx, event.Filter{Stream: stream, Query: g.ownTypes(TypeBegun, TypeEnded)}, func(e *event.Event) bool {
 		if e.Type == g.Own(TypeBegun) {
 			r = &run{begun: e.Position}
@@ -173,6 +175,7 @@ func (n *Needs) Timer(ctx context.Context, g *Group, a *event.Append) (tags []st
 	return tags, nil
 }
 
+// choose returns the tags whose workflows are unfinished and satisfy needs.
 func (n *Needs) choose(ctx context.Context, g *Group, tags []string, needs func(*run) bool) (chosen []string, err error) {
 	for _, tag := range tags {
 		r, err := n.run(ctx, g, tag)
@@ -197,8 +200,8 @@ func (n *Needs) Waking(ctx context.Context, g *Group, tag string, begun uint64) 
 	if r == nil || r.begun != begun {
 		return false, nil
 	}
-	s := r.sleeps
-	if s == nil || g.lacks(s.For) != "" {
+	suspension := r.sleeps
+	if suspension == nil || g.lacks(suspension.For) != "" {
 		return true, nil
 	}
 
@@ -206,8 +209,8 @@ func (n *Needs) Waking(ctx context.Context, g *Group, tag string, begun uint64) 
 		if !g.HearsIn(e.Stream) {
 			return true
 		}
-		isNew := e.ID != s.cause && r.hears(e.Position)
-		wakes = isNew && (e.Type == g.Own(TypeWoken) || g.isAmong(e.Type, s.For...))
+		isNew := e.ID != suspension.cause && r.hears(e.Position)
+		wakes = isNew && (e.Type == g.Own(TypeWoken) || g.isAmong(e.Type, suspension.For...))
 		return isNew && !wakes
 	})
 	return wakes, err

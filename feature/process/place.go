@@ -10,14 +10,20 @@ import (
 
 // After a deploy, a workflow function may reach steps and waits that differ from its stored history. This file
 // determines its replay position (turn.place): the position of the last outcome it has replayed.
+//
+// For example, the history holds steps A at position 10 and B at 20, and a deploy inserts step X between them. The function reaches X
+// with place 10, while B is still "ahead". X is stored at the end of the stream as a "late" outcome: its notes.Late is 10, the
+// place where it belongs.
 
 // locate computes the unreplayed outcomes (t.left) and the replay position (t.place) from the report.
 func (t *turn) locate() {
-	for _, position := range slices.Compact(slices.Sorted(slices.Values(t.report.Left))) {
+	unreplayed := slices.Sorted(slices.Values(t.report.Left))
+	for _, position := range slices.Compact(unreplayed) {
 		if at, found := t.find(position); found {
 			t.left = append(t.left, t.outcomes[at])
 		}
 	}
+
 	t.place = t.begun.Position
 	at, found := t.find(t.report.At)
 	switch {
@@ -37,10 +43,12 @@ func (t *turn) locate() {
 
 func byPosition(o *outcome, position uint64) int { return cmp.Compare(o.Position, position) }
 
+// find returns the index in t.outcomes of the outcome at a log position, and whether there is one.
 func (t *turn) find(position uint64) (int, bool) {
 	return slices.BinarySearchFunc(t.outcomes, position, byPosition)
 }
 
+// isLeft reports whether the workflow function has not replayed o.
 func (t *turn) isLeft(o *outcome) bool {
 	_, found := slices.BinarySearchFunc(t.left, o.Position, byPosition)
 	return found
@@ -72,7 +80,8 @@ func (t *turn) firmPlace() uint64 {
 
 // asleep returns the wait at which the workflow is suspended, or nil if there is none or the function has passed it.
 func (t *turn) asleep() *waiting {
-	if p := t.pending; p != nil && !p.passed && p.Position > t.place {
+	p := t.pending
+	if p != nil && !p.passed && p.Position > t.place {
 		return p
 	}
 	return nil
@@ -94,9 +103,11 @@ func (t *turn) lateness() notes {
 // sleepBegins returns when a sleep is assumed to have started, for comparing it with recorded sleeps. That is the time that the workflow
 // function sees or, directly after a step that a deploy inserted, the time when that step really ran.
 func (t *turn) sleepBegins() time.Time {
-	if at, found := t.find(t.report.At); found && t.outcomes[at].step != "" {
-		if done := timeOf(&t.outcomes[at].Event); done.After(t.report.Now) {
-			return done
+	at, found := t.find(t.report.At)
+	if found && t.outcomes[at].step != "" {
+		ranAt := timeOf(&t.outcomes[at].Event)
+		if ranAt.After(t.report.Now) {
+			return ranAt
 		}
 	}
 	return t.report.Now
@@ -130,13 +141,16 @@ func (t *turn) afterLate(begins time.Time, through uint64) time.Time {
 // endOf returns when the step or wait o finished: the time of the awaited event, of the deadline, or else of the stored result. It returns
 // zero for a wait that timed out after a duration, because the workflow's clock already includes that duration.
 func (t *turn) endOf(o *outcome) time.Time {
-	if in := t.heardAt(o.Heard); in != nil {
+	in := t.heardAt(o.Heard)
+	if in != nil {
 		return time.Unix(0, in.time).UTC()
 	}
 	stored := timeOf(&o.Event)
 	mayHaveMoved := o.Offset > 0 && (len(o.For) > 0 || o.notes.Row != nil) // lagOf may have postponed the deadline beyond the stored date
-	if date := limitOf(&o.notes).date; o.step == "" && o.wasUp() && !mayHaveMoved && date.Before(stored) {
-		return date
+	deadline := limitOf(&o.notes).date
+	timedOut := o.step == "" && o.wasUp()
+	if timedOut && !mayHaveMoved && deadline.Before(stored) {
+		return deadline
 	}
 	return stored
 }
@@ -147,7 +161,8 @@ const advice = "Outside of steps it must not depend on the time, on chance or on
 // workflow is suspended. Either a deploy has changed the code, or the function is nondeterministic. A worker's code does not change
 // while it runs, so if this worker stored the wait, a deploy cannot be the cause.
 func (t *turn) keepsWay() error {
-	if w := t.sleeps; w != nil && w.wait.Worker == t.report.Worker && !w.passed {
+	w := t.sleeps
+	if w != nil && w.wait.Worker == t.report.Worker && !w.passed {
 		return park("the function took another way than before: it doesn't come to the wait for %q again. %s", w.For, advice)
 	}
 	return nil
@@ -156,7 +171,8 @@ func (t *turn) keepsWay() error {
 // reach handles a version marker (FromNowOn), which enables new code only once the recorded history is replayed. It stores that point.
 func (t *turn) reach(c *api.ProcessChange) (api.ProcessReply, error) {
 	reply := api.ProcessReply{Changes: t.inForce()}
-	if _, known := t.changes[c.Name]; known || t.isBehind() || t.undoing() != nil {
+	_, isStored := t.changes[c.Name]
+	if isStored || t.isBehind() || t.undoing() != nil {
 		return reply, nil
 	}
 	reply.Changes[c.Name] = c.N
@@ -166,7 +182,8 @@ func (t *turn) reach(c *api.ProcessChange) (api.ProcessReply, error) {
 
 // undoing returns a stored result of a compensation that this run has not replayed, or nil. If there is one, rollback has begun.
 func (t *turn) undoing() *outcome {
-	if at := slices.IndexFunc(t.left, func(o *outcome) bool { return o.Undoes }); at >= 0 {
+	at := slices.IndexFunc(t.left, func(o *outcome) bool { return o.Undoes })
+	if at >= 0 {
 		return t.left[at]
 	}
 	return nil

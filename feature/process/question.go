@@ -51,6 +51,7 @@ func offsetOf(date, now time.Time) time.Duration {
 	return 0
 }
 
+// same reports whether both timeouts are given and have the same duration or the same date.
 func (l limit) same(other limit) bool {
 	sameDate := l.date.Equal(other.date)
 	sameDuration := l.in == other.in && (l.in != 0 || sameDate)

@@ -60,15 +60,15 @@ func (t *turn) appendOf(s *api.ProcessStep) (a event.Append, err error) {
 		data = s.Data
 	}
 
-	d := appendjson.Decoder{Hold: t.log.Hold}
-	also, err := decodeList(t.log, "also", s.Also, d.Events)
+	decoder := appendjson.Decoder{Hold: t.log.Hold}
+	also, err := decodeList(t.log, "also", s.Also, decoder.Events)
 	if err != nil {
 		return a, err
 	}
 
 	id := t.stepID(s)
-	n := t.lateness()
-	n.Undoes = s.Undoes
+	meta := t.lateness()
+	meta.Undoes = s.Undoes
 	for i := range also {
 		if s.Decides && t.isAmong(also[i].Type, s.Type) {
 			reason := fmt.Sprintf("the step is stored as a %s even if it decides against that event, so give the step a type of its own", s.Type)
@@ -76,8 +76,8 @@ func (t *turn) appendOf(s *api.ProcessStep) (a event.Append, err error) {
 		}
 		also[i].ID = cmp.Or(also[i].ID, api.DerivedID(t.stream, id, "also", uint64(i)))
 	}
-	a.Events = append([]event.Event{t.eventOf(s.Type, id, data, n)}, also...)
-	a.Conditions, err = decodeList(t.log, "conditions", s.Conditions, d.Conditions)
+	a.Events = append([]event.Event{t.eventOf(s.Type, id, data, meta)}, also...)
+	a.Conditions, err = decodeList(t.log, "conditions", s.Conditions, decoder.Conditions)
 	return a, err
 }
 

@@ -15,36 +15,36 @@ func (n *Needs) Stalls(ctx context.Context, g *Group, e *event.Event, fence uint
 		return false, nil
 	}
 
-	var last uint64
+	var lastStored uint64
 	var byNode, byEarlier bool // whether a node or a pre-0.4 worker stored the last event; both false if unknown
 	err := n.backward(ctx, event.Filter{Stream: g.Stream(tags[0])}, func(e *event.Event) bool {
-		last = e.Position
+		lastStored = e.Position
 		byNode = len(e.Meta) > 0
 		byEarlier, _ = g.byEarlierWorker(e)
 		return false
 	})
-	if err != nil || last > fence { // fence is the log position of the lease, so a later event shows that a worker has run the workflow
+	if err != nil || lastStored > fence { // fence is the log position of the lease, so a later event shows that a worker has run the workflow
 		return false, err
 	}
-	if last == 0 {
+	if lastStored == 0 {
 		return g.isAmong(e.Type, g.StartType) && !e.Erased, nil
 	}
 
-	r, err := n.run(ctx, g, tags[0])
+	workflow, err := n.run(ctx, g, tags[0])
 	if err != nil {
 		return false, err
 	}
 	switch {
-	case r == nil:
+	case workflow == nil:
 		return false, nil
-	case r.sleeps == nil:
+	case workflow.sleeps == nil:
 		return true, nil
 	case e.Type == g.Own(TypeWoken) && !byNode: // a worker from before release 0.4 stores nothing unless its wait ends
-		timedOut := e.ID == r.sleeps.ID && r.sleeps.Until != nil
+		timedOut := e.ID == workflow.sleeps.ID && workflow.sleeps.Until != nil
 		return timedOut || (g.IsCancellation(e) && !byEarlier), nil
 	case e.Type == g.Own(TypeWoken):
-		return e.ID == r.sleeps.ID || e.ID == r.sleeps.rowWoken || e.Position > last || g.IsCancellation(e), nil
-	case !g.isAmong(e.Type, r.sleeps.For...) || e.Position <= r.After:
+		return e.ID == workflow.sleeps.ID || e.ID == workflow.sleeps.rowWoken || e.Position > lastStored || g.IsCancellation(e), nil
+	case !g.isAmong(e.Type, workflow.sleeps.For...) || e.Position <= workflow.After:
 		return false, nil
 	}
 	consumed, err := n.consumed(ctx, g, tags[0], e.Position)

@@ -120,8 +120,8 @@ func (s *standing) take(e *event.Event) error {
 	s.hasOwn = s.hasOwn || strings.HasPrefix(e.Type, s.Own(""))
 	s.noteTold(e)
 
-	n := notesOf(e)
-	s.undoing = s.undoing || n.Undoes
+	meta := notesOf(e)
+	s.undoing = s.undoing || meta.Undoes
 	s.sleeps = nil
 	if earlier, known := s.byEarlierWorker(e); known {
 		s.earlier = earlier
@@ -142,7 +142,7 @@ func (s *standing) take(e *event.Event) error {
 
 	s.open = slices.DeleteFunc(s.open, func(o openStep) bool { return o.id == e.ID || o.id == step.ID })
 	if e.Type == s.Own(TypeStarted) && step.ID != "" {
-		s.open = append(s.open, openStep{step.ID, step.Step, n})
+		s.open = append(s.open, openStep{step.ID, step.Step, meta})
 	}
 	return nil
 }
@@ -150,8 +150,9 @@ func (s *standing) take(e *event.Event) error {
 // doing returns the step that may or may not have had its effect, which an operator must resolve, or nil. If two application versions have
 // each left such a step, it prefers the one that is named in the reason why the workflow was parked.
 func (s *standing) doing() *openStep {
+	words := " " + strings.ReplaceAll(s.Why, ",", " ")
 	for i, o := range slices.Backward(s.open) {
-		if strings.Contains(" "+strings.ReplaceAll(s.Why, ",", " "), " "+o.step+" ") {
+		if strings.Contains(words, " "+o.step+" ") {
 			return &s.open[i]
 		}
 	}

@@ -21,27 +21,36 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	if err := t.keepsWay(); err != nil && !s.Undoes {
 		return none, err
 	}
-	if before := t.started[id]; before != nil && !before.Repeatable {
-		if before.Reason != "" {
-			return none, park("%s", before.Reason)
+
+	// An earlier attempt may have had its effect. Repeating the step is safe only with the same idempotency key.
+	attempt := t.started[id]
+	if attempt != nil && !attempt.Repeatable {
+		if attempt.Reason != "" {
+			return none, park("%s", attempt.Reason)
 		}
-		return none, t.unsure(s, fmt.Sprintf("it began at %s, and its worker ended", time.Unix(0, before.Time).UTC().Format(time.RFC3339)))
+		began := time.Unix(0, attempt.Time).UTC().Format(time.RFC3339)
+		return none, t.unsure(s, fmt.Sprintf("it began at %s, and its worker ended", began))
 	}
-	if before := t.started[id]; before != nil && !before.Doubt && id != t.keyOf(s) {
-		return none, t.unsure(s, "it ran as "+before.step+", with another idempotency key")
+	if attempt != nil && !attempt.Doubt && id != t.keyOf(s) {
+		return none, t.unsure(s, "it ran as "+attempt.step+", with another idempotency key")
 	}
+
 	if err := t.obeyCancellation(s); err != nil {
 		return none, err
 	}
 	goesOn := !s.Undoes && t.cancelled == nil
-	if undone := t.undoing(); undone != nil && goesOn && len(t.ahead()) == 0 {
+	undone := t.undoing()
+	if undone != nil && goesOn && len(t.ahead()) == 0 {
 		return none, park("the workflow has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the workflow", undone.step, s.Type)
 	}
-	if doubt := t.doubt(s); doubt != "" && !t.allowed[id] {
+
+	doubt := t.doubt(s)
+	if doubt != "" && !t.allowed[id] {
 		reason := fmt.Sprintf("%s. Correct the program, and type %s. To have the step done as it is, add --not-done", doubt, t.retryCommand(t.tag))
 		return none, t.leaveToPerson(s, notes{Reason: reason, Repeatable: true, Doubt: true})
 	}
-	if s.Once {
+
+	if s.Once { // record the attempt first, so that a crash cannot make the step run twice
 		_, err = t.mustStore(extras{}, t.startedEvent(s, notes{}))
 	}
 	return none, err
@@ -62,8 +71,9 @@ func (t *turn) doubt(s *api.ProcessStep) string {
 	if t.cancelled != nil {
 		return fmt.Sprintf("the workflow is cancelled, and a new version of the program does %s before it has named all that is to be undone", s.Type)
 	}
+
 	ahead := t.ahead()
-	var before *outcome // last step at or before the replay position
+	var previousStep *outcome // last step at or before the replay position
 	for _, o := range t.outcomes {
 		switch {
 		case t.isAmong(o.step, s.Type) && !o.late:
@@ -71,15 +81,19 @@ func (t *turn) doubt(s *api.ProcessStep) string {
 		case t.isAmong(o.step, s.Type) && o.Late > 0 && o.Late != t.place:
 			return inLoop(s)
 		case o.step != "" && o.Position <= t.place && !o.late:
-			before = o
+			previousStep = o
 		}
 	}
-	if before != nil && slices.ContainsFunc(ahead, func(o *outcome) bool { return t.isAmong(o.step, before.step) }) {
+	if previousStep != nil && slices.ContainsFunc(ahead, func(o *outcome) bool { return t.isAmong(o.step, previousStep.step) }) {
 		return inLoop(s)
 	}
-	if at, found := t.find(t.place); found && t.outcomes[at].step == "" && t.outcomes[at].Heard == 0 {
+
+	at, found := t.find(t.place)
+	followsWaitWithoutEvent := found && t.outcomes[at].step == "" && t.outcomes[at].Heard == 0
+	if followsWaitWithoutEvent {
 		for _, o := range ahead {
-			if e := t.returned(o); e != nil && t.isAmong(e.Type, t.outcomes[at].For...) {
+			e := t.returned(o)
+			if e != nil && t.isAmong(e.Type, t.outcomes[at].For...) {
 				return fmt.Sprintf("a new version of the program does %s because no %s came in time, but a later wait of the workflow has got one: do it only 'from now on'", s.Type, e.Type)
 			}
 		}
@@ -108,7 +122,8 @@ const maxReason = 2000
 func (t *turn) leaveToPerson(s *api.ProcessStep, n notes) error {
 	reason := n.Reason
 	n.Reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
-	if before := t.started[t.stepID(s)]; before == nil || before.Reason != n.Reason {
+	attempt := t.started[t.stepID(s)]
+	if attempt == nil || attempt.Reason != n.Reason {
 		if _, err := t.store(extras{}, t.startedEvent(s, n)); err != nil && refusalOf(err) == nil {
 			return err
 		}
@@ -116,6 +131,7 @@ func (t *turn) leaveToPerson(s *api.ProcessStep, n notes) error {
 	return park("%s", reason)
 }
 
+// unsure parks the delivery, because step s may or may not have had its effect.
 func (t *turn) unsure(s *api.ProcessStep, why string) error {
 	return park("nobody knows whether %s has happened: %s. Find out, and type %s with its --result, or with --not-done", s.Type, why, t.retryCommand(t.tag))
 }
@@ -157,15 +173,18 @@ func (t *turn) fail(s *api.ProcessStep, why string) (api.ProcessReply, error) {
 // storeStep appends a step's outcome. If the step took several attempts, it also acknowledges the delivery and appends
 // a Woken event, so that the next step gets a full retry budget.
 func (t *turn) storeStep(a event.Append, o api.ProcessOutcome) (api.ProcessReply, error) {
-	anew := t.report.Attempt > 1
-	if anew {
+	wasRetried := t.report.Attempt > 1
+	if wasRetried {
 		a.Events = append(a.Events, t.Woken(t.tag, ""))
 	}
-	ahead, late := t.isAhead() && !t.isBehind(), t.lateness()
-	e, err := t.store(extras{settles: anew, conditions: a.Conditions}, a.Events...)
-	if err == nil && anew {
+
+	ahead := t.isAhead() && !t.isBehind()
+	late := t.lateness()
+	e, err := t.store(extras{settles: wasRetried, conditions: a.Conditions}, a.Events...)
+	if err == nil && wasRetried {
 		err = settled
 	}
+
 	o.At = e.Position
 	o.Time = cmp.Or(late.Now, timeOf(&e))
 	o.Late = late.Late > 0

@@ -16,7 +16,8 @@ func (t *turn) event(what, id string, data any, n notes) event.Event {
 
 func (t *turn) eventOf(typ, id string, data []byte, n notes) event.Event {
 	e := event.Event{Stream: t.stream, Type: typ, ID: id, Data: data, Tags: slices.Clone(t.begun.Tags)}
-	if meta := encode(n); len(meta) > len("{}") {
+	meta := encode(n)
+	if len(meta) > len("{}") {
 		e.Meta = meta
 	}
 	return e
@@ -29,7 +30,8 @@ func (g *Group) Woken(tag, id string) event.Event {
 
 // link sets e's ID, correlation ID and causation ID where they are empty.
 func (t *turn) link(e *event.Event, cause string) {
-	e.ID, e.IDChosen = cmp.Or(e.ID, event.NewID()), true
+	e.ID = cmp.Or(e.ID, event.NewID())
+	e.IDChosen = true
 	e.CorrelationID = cmp.Or(e.CorrelationID, t.begun.CorrelationID, t.begun.ID)
 	e.CausationID = cmp.Or(e.CausationID, cause)
 }
@@ -44,43 +46,57 @@ type extras struct {
 // store appends events, provided that the workflow's stream is unchanged. It returns the first event with its position and
 // time. Refusal.Event in a returned error is an index into events.
 func (t *turn) store(with extras, events ...event.Event) (event.Event, error) {
-	at := event.Condition{Kind: event.StreamAtVersion, Stream: t.stream, Version: t.version}
-	first := 0
-	if t.version == 0 {
-		at.Kind, first = event.StreamMissing, 1
+	unchanged := event.Condition{Kind: event.StreamAtVersion, Stream: t.stream, Version: t.version}
+	first := 0          // index of the caller's first event
+	if t.version == 0 { // a workflow's first append also records its start
+		unchanged.Kind = event.StreamMissing
+		first = 1
 		events = slices.Insert(events, 0, t.event(TypeBegun, "", begunData{After: t.after}, notes{}))
 	}
 	for i := range events {
 		t.link(&events[i], t.delivered.ID)
 	}
+
 	e := events[first]
-	a := event.Append{Events: slices.Clone(events), Conditions: append([]event.Condition{at}, with.conditions...)}
+	a := event.Append{Events: slices.Clone(events), Conditions: append([]event.Condition{unchanged}, with.conditions...)}
 	if with.settles {
 		a.Settles = []event.Settlement{{Group: t.Name, Position: t.report.Position, Fence: t.report.Fence}}
 	}
-	o, err := t.log.Append(t.ctx, &a, with.timers)
-	refusal := refusalOf(err)
-	if err == nil {
-		for i := range events {
-			if events[i].Stream == t.stream {
-				t.stored = o.First + uint64(i)
-			}
+	appended, err := t.log.Append(t.ctx, &a, with.timers)
+	if err != nil {
+		return e, t.storeError(err, first)
+	}
+
+	for i := range events {
+		if events[i].Stream == t.stream {
+			t.stored = appended.First + uint64(i)
 		}
-		e.Position, e.Time = o.First+uint64(first), o.Time
-		return e, nil
 	}
+	e.Position = appended.First + uint64(first)
+	e.Time = appended.Time
+	return e, nil
+}
+
+// storeError converts the error of an append, in which store has put prepended events before those of its caller.
+func (t *turn) storeError(err error, prepended int) error {
 	if errors.Is(err, ErrLeaseLost) || errors.Is(err, ErrTimerExists) {
-		return e, errOvertaken
+		return errOvertaken
 	}
+	refusal := refusalOf(err)
 	if refusal == nil {
-		return e, err
+		return err
 	}
-	last := t.last
-	if err := t.read(); err != nil || t.last != last {
-		return e, cmp.Or(err, errOvertaken)
+
+	// If the workflow's stream has grown, the report was stale, and the refusal is not final.
+	previousLast := t.last
+	if err := t.read(); err != nil {
+		return err
 	}
-	refusal.Event -= first
-	return e, refusal
+	if t.last != previousLast {
+		return errOvertaken
+	}
+	refusal.Event -= prepended
+	return refusal
 }
 
 // mustStore is like store, but parks the delivery if the append is rejected. If the append also acknowledged the delivery, it returns the

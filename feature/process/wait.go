@@ -10,30 +10,41 @@ import (
 	"cairn/internal/eventtype"
 )
 
+// A wait ends with an awaited event, a row that satisfies a condition, or a timeout. A wait that has only a timeout is a sleep.
+// turn.wait tries three things in order:
+//  1. Replay the result that an earlier run stored (past).
+//  2. Complete the wait with what has happened so far (isOver), and store the result in a Waited event (note).
+//  3. Suspend the workflow with a Waiting event (sleep). For a timeout, a timer appends a Woken event that has the wait's ID.
+
 // wait returns the outcome of a wait, or suspends the workflow if there is none yet.
 func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
-	l, ok := parseLimit(w.Limit)
-	if !l.date.IsZero() {
-		l.in = offsetOf(l.date, t.report.Now)
+	timeout, ok := parseLimit(w.Limit)
+	if !timeout.date.IsZero() {
+		timeout.in = offsetOf(timeout.date, t.report.Now)
 	}
-	q := &question{w, l, t.Group}
+	q := &question{ProcessWait: w, limit: timeout, group: t.Group}
 	switch {
 	case !ok:
 		return none, park("the limit of a wait must be a duration such as 15m, or a date such as 2027-01-31T09:30:00Z, and not %q", w.Limit)
 	case q.isSleep() && !q.given:
 		return none, park("the function waits for no event, and without a limit")
 	}
-	if o, err := t.past(q); o != nil || err != nil {
-		return api.ProcessReply{Outcome: o}, err
+
+	replayed, err := t.past(q)
+	if replayed != nil || err != nil {
+		return api.ProcessReply{Outcome: replayed}, err
 	}
+
 	for _, typ := range q.For {
 		if !t.hears(t.Group, typ) {
 			return none, park("the function waits for %s, which is not among the types that %s hears", typ, t.Name)
 		}
 	}
-	if typ := t.lacks(q.For); typ != "" {
-		return none, park("the function waits for %s, which somebody has taken out of group %s: start a worker again, which adds it, and type %s", typ, t.Name, t.retryCommand(t.tag))
+	undelivered := t.lacks(q.For)
+	if undelivered != "" {
+		return none, park("the function waits for %s, which somebody has taken out of group %s: start a worker again, which adds it, and type %s", undelivered, t.Name, t.retryCommand(t.tag))
 	}
+
 	c, err := t.current(q)
 	if err != nil {
 		return none, err
@@ -56,51 +67,61 @@ type current struct {
 	passes bool      // this sleep is new, and slept belongs to a longer sleep that follows it; see notes.Passes
 	until  time.Time // deadline; zero means none
 	isDate bool      // an event is in time if its timestamp is not after until; otherwise, if it precedes the timer's event in the log
-	late   uint64
+	late   uint64    // the replay position if a deploy inserted this wait into recorded history; otherwise 0
 }
 
 // current determines whether q is the wait at which the workflow is suspended, and computes its deadline.
 func (t *turn) current(q *question) (*current, error) {
 	c := &current{question: q}
-	p := t.pending
-	if p != nil && q.resembles(&p.notes) {
-		stored := limitOf(&p.notes)
+	pending := t.pending
+	if pending != nil && q.resembles(&pending.notes) {
+		stored := limitOf(&pending.notes)
 		eitherIsRound := q.isRound() || stored.isRound()
 		switch {
-		case p.passed && !q.is(&p.notes), !p.passed && t.asleep() == nil:
-		case !q.isSleep() || q.is(&p.notes):
-			c.slept = p
+		case pending.passed && !q.is(&pending.notes), !pending.passed && t.asleep() == nil:
+		case !q.isSleep() || q.is(&pending.notes):
+			c.slept = pending
 		case len(t.ahead()) > 0 && stored.given && eitherIsRound: // q may be a different sleep, earlier in the function
-		case stored.isShorter(q.limit) && p.wait.Worker != t.report.Worker:
+		case stored.isShorter(q.limit) && pending.wait.Worker != t.report.Worker:
 		default:
-			c.slept, c.passes = p, q.isShorter(stored)
+			c.slept = pending
+			c.passes = q.isShorter(stored)
 		}
 	}
 	if c.slept == nil {
 		c.slept = t.interrupted(q)
 	}
-	if p = c.slept; p == nil {
+	if c.slept == nil {
 		if err := t.keepsWay(); err != nil {
 			return nil, err
 		}
 		c.late = t.lateness().Late
 	}
+
 	c.id = t.freeID(q.idName())
 	if c.slept != nil {
-		c.id = p.wait.ID
+		c.id = c.slept.wait.ID
 	}
+	c.until, c.isDate = t.deadlineOf(c)
+	return c, nil
+}
+
+// deadlineOf returns the values for c.until and c.isDate.
+func (t *turn) deadlineOf(c *current) (until time.Time, isDate bool) {
+	q := c.question
 	switch {
 	case !q.given:
-	case c.slept != nil && p.wait.Until != nil:
-		c.until, c.isDate = *p.wait.Until, !limitOf(&p.notes).date.IsZero()
+		return time.Time{}, false
+	case c.slept != nil && c.slept.wait.Until != nil: // a resumed wait keeps its deadline
+		stored := limitOf(&c.slept.notes)
+		return *c.slept.wait.Until, !stored.date.IsZero()
 	case !q.date.IsZero():
-		c.until, c.isDate = q.date.Add(t.lagOf(q)), true
-	case q.isSleep() && c.late > 0 && q.isRound():
-		c.until, c.isDate = t.afterLate(t.sleepBegins(), t.last).Add(q.in), true
-	default:
-		c.until, c.isDate = t.clock.Add(q.in), q.in < 0
+		return q.date.Add(t.lagOf(q)), true
+	case q.isSleep() && c.late > 0 && q.isRound(): // an inserted sleep counts from its place in the history
+		begins := t.afterLate(t.sleepBegins(), t.last)
+		return begins.Add(q.in), true
 	}
-	return c, nil
+	return t.clock.Add(q.in), q.in < 0
 }
 
 // interrupted returns an unfinished earlier suspension at wait q, or nil. One exists if the workflow was waiting at q when a deploy
@@ -128,26 +149,34 @@ func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 	if t.cancelled != nil && !t.catchesUp(c) {
 		return data, false, t.cancelled.undo()
 	}
+
 	awaited := eventtype.NewSet(t.Group, c.For...)
 	timeUp := uint64(0) // position of the Woken event that signals the timeout
-	for i := 0; i < len(t.heard) && timeUp == 0; i++ {
-		switch in := &t.heard[i]; {
-		case in.wakes == c.id && c.given:
+	for i := range t.heard {
+		in := &t.heard[i]
+		if in.wakes == c.id && c.given {
 			timeUp = in.position
-		case t.taken[in.position] || !awaited.Has(in.typ):
-		case c.isDate && time.Unix(0, in.time).After(c.until):
-		default:
-			switch err := t.load(t.ctx, t.log, in); {
-			case err != nil:
-				return data, false, err
-			case in.whole == nil: // the event was deleted during this report
-			case in.whole.Erased:
-				return data, false, erased(in.whole)
-			default:
-				return waitedData{Heard: in.position}, true, nil
-			}
+			break
 		}
+		if t.taken[in.position] || !awaited.Has(in.typ) {
+			continue
+		}
+		if c.isDate && time.Unix(0, in.time).After(c.until) {
+			continue
+		}
+
+		if err := t.load(t.ctx, t.log, in); err != nil {
+			return data, false, err
+		}
+		if in.whole == nil { // the event was deleted during this report
+			continue
+		}
+		if in.whole.Erased {
+			return data, false, erased(in.whole)
+		}
+		return waitedData{Heard: in.position}, true, nil
 	}
+
 	if c.Row != nil {
 		if data.Row, err = t.fulfilling(c, timeUp); err != nil {
 			return data, false, err
@@ -167,7 +196,8 @@ func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 // A cancellation must not interrupt such a sleep. The steps recorded after it have already had their effects, but the function
 // registers their compensations only when it replays them. If it stopped at the sleep, those steps would never be compensated.
 func (t *turn) catchesUp(c *current) bool {
-	isNewSleep, timeIsUp := c.isSleep() && c.slept == nil, c.hasPassed(t) || c.takesNoTime()
+	isNewSleep := c.isSleep() && c.slept == nil
+	timeIsUp := c.hasPassed(t) || c.takesNoTime()
 	return isNewSleep && timeIsUp && len(t.ahead()) > 0
 }
 
@@ -188,8 +218,9 @@ func (t *turn) fulfilling(c *current, through uint64) ([]byte, error) {
 	// The condition could not be evaluated for the row as of the deadline. That past state never changes, so every retry would park the
 	// workflow again. If the condition can be evaluated for the current row, let the wait time out instead.
 	if refusalOf(err) != nil && through > 0 {
-		if _, now := t.log.Row(t.ctx, c.Row, 0, 0); refusalOf(now) == nil {
-			return nil, now
+		_, currentErr := t.log.Row(t.ctx, c.Row, 0, 0)
+		if refusalOf(currentErr) == nil {
+			return nil, currentErr
 		}
 	}
 	if refusalOf(err) != nil {
@@ -207,29 +238,35 @@ func (t *turn) note(c *current, data waitedData) (none api.ProcessReply, err err
 			return none, err
 		}
 	}
-	id, n := c.id, c.notes()
-	n.Late, n.Passes = c.late, c.passes
+
+	meta := c.notes()
+	meta.Late = c.late
+	meta.Passes = c.passes
 	if c.late > 0 { // a wait inserted by a deploy leaves the workflow's clock unchanged, unless it is a sleep
-		if n.Now = t.report.Now; c.isSleep() && c.until.After(n.Now) {
-			n.Now = c.until
+		meta.Now = t.report.Now
+		if c.isSleep() && c.until.After(meta.Now) {
+			meta.Now = c.until
 		}
 	}
 	if c.slept != nil && c.slept.Late > 0 {
-		n.From = t.place
+		meta.From = t.place
 	}
+
+	id := c.id
 	var with extras
 	if c.passes {
 		id = t.freeID("passes/") // a separate ID keeps older workers from mistaking this for their next sleep
 	} else {
 		with.timers = cancelTimer(c.slept)
 	}
-	e, err := t.mustStore(with, t.event(TypeWaited, id, data, n))
+	e, err := t.mustStore(with, t.event(TypeWaited, id, data, meta))
 	if err != nil {
 		return none, err
 	}
-	f := t.form(&outcome{Event: e, notes: n, waitedData: data})
-	f.Event = heard
-	return api.ProcessReply{Outcome: &f, Ahead: n.Late == 0 && t.isAhead() && t.staysAhead()}, nil
+
+	result := t.form(&outcome{Event: e, notes: meta, waitedData: data})
+	result.Event = heard
+	return api.ProcessReply{Outcome: &result, Ahead: meta.Late == 0 && t.isAhead() && t.staysAhead()}, nil
 }
 
 // cancelTimer returns the change that cancels the timer of w, if it has one. w may be nil.
@@ -244,39 +281,44 @@ func cancelTimer(w *waiting) TimerChanges {
 // it is appended again if other events have followed it.
 func (t *turn) sleep(c *current) error {
 	sleepsHere := t.sleeps != nil && t.sleeps == c.slept
-	if w := t.sleeps; sleepsHere && (w.wait.Until != nil) == c.given && !t.needsNews(w, c) {
+	if sleepsHere && (t.sleeps.wait.Until != nil) == c.given && !t.needsNews(t.sleeps, c) {
 		return done
 	}
-	data, n := waitingData{ID: c.id, For: append([]string{}, c.For...), Worker: t.report.Worker}, c.notes()
-	n.For, n.Late = nil, c.late // the event data already lists the types
+
+	data := waitingData{ID: c.id, For: append([]string{}, c.For...), Worker: t.report.Worker}
+	meta := c.notes()
+	meta.For = nil // the event data already lists the types
+	meta.Late = c.late
 	if c.passes {
-		n.Name = c.slept.Name
+		meta.Name = c.slept.Name
 	}
+
 	with := extras{settles: true}
 	switch {
-	case !c.given:
-	case c.slept != nil && c.slept.wait.Until != nil:
+	case !c.given: // without a timeout, the wait needs no timer
+	case c.slept != nil && c.slept.wait.Until != nil: // the earlier suspension has set the timer
 		data.Until = &c.until
-		n.Limit = c.slept.Limit
-		n.Offset = c.slept.Offset
-		n.Late = c.slept.Late
+		meta.Limit = c.slept.Limit
+		meta.Offset = c.slept.Offset
+		meta.Late = c.slept.Late
 	default:
 		woken := t.Woken(t.tag, c.id)
 		t.link(&woken, t.begun.ID) // a retry must set an identical timer, whichever event woke the workflow
-		at, unset, err := t.log.PrepareTimer(t.ctx, Timer{Key: c.id, At: c.until, Woken: woken})
+		firesAt, newTimer, err := t.log.PrepareTimer(t.ctx, Timer{Key: c.id, At: c.until, Woken: woken})
 		if refusalOf(err) != nil {
 			err = park("the timer of a wait can't be set: %v", err)
 		}
 		if err != nil {
 			return err
 		}
-		with.timers.Set = unset
-		data.Until = &at
-		if c.isDate && at.After(c.until) && !c.until.After(t.clock) {
+		with.timers.Set = newTimer
+		data.Until = &firesAt
+		if c.isDate && firesAt.After(c.until) && !c.until.After(t.clock) {
 			data.Until = &c.until // keep the original deadline; PrepareTimer moves past times to the present
 		}
 	}
-	e := t.event(TypeWaiting, "", data, n)
+
+	e := t.event(TypeWaiting, "", data, meta)
 	if c.Row != nil {
 		e.Tags = append(e.Tags, RowTag)
 	}
@@ -313,6 +355,13 @@ func RowWait(g *Group, e *event.Event) (row *api.ProcessRow, woken event.Event) 
 		return nil, woken
 	}
 	return n.Row, event.Event{
-		Stream: g.Name, Type: g.Own(TypeWoken), ID: rowWokenID(e), IDChosen: true, Data: []byte("null"), Tags: tags, CorrelationID: e.CorrelationID, CausationID: e.ID,
+		Stream:        g.Name,
+		Type:          g.Own(TypeWoken),
+		ID:            rowWokenID(e),
+		IDChosen:      true,
+		Data:          []byte("null"),
+		Tags:          tags,
+		CorrelationID: e.CorrelationID,
+		CausationID:   e.ID,
 	}
 }

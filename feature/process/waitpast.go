@@ -75,8 +75,8 @@ func (t *turn) pastWait(q *question) *outcome {
 		hasAwaitedEvent := e != nil && t.isAmong(e.Type, q.For...) && !q.isOther(&o.notes)
 		return o.step == "" && (q.resembles(&o.notes) || hasAwaitedEvent)
 	}
-	p := t.asleep()
-	sleepsHere := p != nil && q.resembles(&p.notes)
+	suspension := t.asleep()
+	sleepsHere := suspension != nil && q.resembles(&suspension.notes)
 	ahead := t.ahead()
 
 	for i, o := range ahead {
@@ -85,7 +85,7 @@ func (t *turn) pastWait(q *question) *outcome {
 		}
 		if o.wasUp() && !q.is(&o.notes) && limitOf(&o.notes).isShorter(q.limit) { // if q matches the following wait, a deploy has removed o's wait
 			hasNextOutcome := i+1 < len(ahead) && fits(ahead[i+1]) && q.is(&ahead[i+1].notes)
-			sleepsNext := i+1 == len(ahead) && sleepsHere && q.is(&p.notes)
+			sleepsNext := i+1 == len(ahead) && sleepsHere && q.is(&suspension.notes)
 			if hasNextOutcome || sleepsNext {
 				continue
 			}
@@ -109,10 +109,10 @@ func (t *turn) pastWait(q *question) *outcome {
 // in the history.
 func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 	isSleep := func(o *outcome) bool { return o.step == "" && o.Heard == 0 && q.resembles(&o.notes) }
-	found := func(o *outcome) *api.ProcessOutcome { return new(t.form(o)) }
+	resultOf := func(o *outcome) *api.ProcessOutcome { return new(t.form(o)) }
 	isSame := func(n *notes) bool { return q.resembles(n) && q.is(n) }
-	p := t.asleep()
-	if p != nil && p.Late == t.place && isSame(&p.notes) {
+	suspension := t.asleep()
+	if suspension != nil && suspension.Late == t.place && isSame(&suspension.notes) {
 		return nil
 	}
 
@@ -123,7 +123,7 @@ func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 		addedHere := max(o.Late, o.From) == t.place
 		mayBeSame := q.is(&o.notes) || !q.isRound()
 		if o.old || addedHere && mayBeSame {
-			return found(o)
+			return resultOf(o)
 		}
 	}
 
@@ -140,13 +140,13 @@ func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 		sleepEnds := t.sleepBegins().Add(q.in)
 		switch {
 		case q.is(&o.notes):
-			return found(o)
+			return resultOf(o)
 		case !adjacent && (q.isRound() || stored.isRound()):
 		case stored.isShorter(q.limit) && sleepEnds.After(t.clock):
 		case q.isShorter(stored) && !sleepEnds.After(timeOf(&o.Event)):
 			return &api.ProcessOutcome{Time: sleepEnds, TimedOut: true}
 		default:
-			return found(o)
+			return resultOf(o)
 		}
 		return nil
 	}
