@@ -49,8 +49,14 @@ type timer struct {
 // New returns an empty cluster whose clock starts at the current time.
 func New(name string, d *api.ProcessDefinition) *Cluster {
 	c := &Cluster{
-		Clock: time.Now().UTC(), group: process.Group{Name: name, Key: d.Key}, cache: &process.Cache{}, streams: map[string][]uint64{}, ids: map[[2]string]bool{},
-		heard: map[string][]uint64{}, set: map[string]*timer{}, rows: map[[2]string][]rowState{},
+		Clock:   time.Now().UTC(),
+		group:   process.Group{Name: name, Key: d.Key},
+		cache:   &process.Cache{},
+		streams: map[string][]uint64{},
+		ids:     map[[2]string]bool{},
+		heard:   map[string][]uint64{},
+		set:     map[string]*timer{},
+		rows:    map[[2]string][]rowState{},
 	}
 	c.group.Types = process.Types(name, d, nil)
 	return c
@@ -86,22 +92,25 @@ func (c *Cluster) Add(events ...event.Event) error {
 func (c *Cluster) SetRow(projection, key string, state []byte) error {
 	name := [2]string{projection, key}
 	c.rows[name] = append(c.rows[name], rowState{uint64(len(c.Log)), state})
-	var all []event.Event
+
+	var wakeUps []event.Event
 	for _, positions := range c.streams {
-		row, woken := process.RowWait(&c.group, &c.Log[positions[len(positions)-1]-1])
+		lastPosition := positions[len(positions)-1]
+		row, woken := process.RowWait(&c.group, &c.Log[lastPosition-1])
 		waitsForIt := row != nil && row.Projection == projection && row.Key == key
 		if state != nil && waitsForIt && !c.ids[[2]string{woken.Stream, woken.ID}] {
-			all = append(all, woken)
+			wakeUps = append(wakeUps, woken)
 		}
 	}
-	slices.SortFunc(all, func(a, b event.Event) int { return cmp.Compare(a.Tags[0], b.Tags[0]) })
-	return c.Add(all...)
+	slices.SortFunc(wakeUps, func(a, b event.Event) int { return cmp.Compare(a.Tags[0], b.Tags[0]) })
+	return c.Add(wakeUps...)
 }
 
 // Events returns the events of a stream.
 func (c *Cluster) Events(stream string) (all []event.Event) {
 	for _, position := range c.streams[stream] {
-		if e := c.Log[position-1]; e.Stream == stream {
+		e := c.Log[position-1]
+		if e.Stream == stream {
 			all = append(all, e)
 		}
 	}
@@ -120,10 +129,12 @@ const Crashed = "crashed"
 func (c *Cluster) Report(r *api.ProcessReport) (api.ProcessReply, error) {
 	before := len(c.Log)
 	reply, err := process.Report(context.Background(), c, &c.group, r, c.cache)
-	if o := reply.Outcome; o != nil && o.At > uint64(before) && c.Log[o.At-1].Version <= crashUpTo {
+	storedOutcome := reply.Outcome != nil && reply.Outcome.At > uint64(before)
+	if storedOutcome && c.Log[reply.Outcome.At-1].Version <= crashUpTo {
 		reply = api.ProcessReply{Leave: &api.ProcessLeave{How: api.LeaveRetry, In: "0s", Reason: Crashed}}
 	}
-	reply.Position, reply.ClusterVersion = uint64(len(c.Log)), event.ClusterVersionNewest
+	reply.Position = uint64(len(c.Log))
+	reply.ClusterVersion = event.ClusterVersionNewest
 	return reply, err
 }
 
@@ -149,23 +160,30 @@ func (c *Cluster) Stream(_ context.Context, name string, after uint64, visit fun
 		if position <= after || len(fresh) > 0 && c.group.BeginsOrEnds(&fresh[len(fresh)-1]) {
 			break
 		}
-		if e := c.Log[position-1]; e.Stream == name {
+		e := c.Log[position-1]
+		if e.Stream == name {
 			fresh = append(fresh, e)
 		}
 	}
-	for i := len(fresh) - 1; i >= 0 && err == nil; i-- {
-		err = visit(&fresh[i])
+
+	for i := len(fresh) - 1; i >= 0; i-- {
+		if err := visit(&fresh[i]); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func (c *Cluster) Heard(_ context.Context, tag string, after uint64, visit func(*event.Event) (bool, error)) error {
 	from, _ := slices.BinarySearch(c.heard[tag], after+1)
 	for _, position := range c.heard[tag][from:] {
-		if e := c.Log[position-1]; slices.Contains(c.group.Types, e.Type) {
-			if more, err := visit(&e); err != nil || !more {
-				return err
-			}
+		e := c.Log[position-1]
+		if !slices.Contains(c.group.Types, e.Type) {
+			continue
+		}
+		more, err := visit(&e)
+		if err != nil || !more {
+			return err
 		}
 	}
 	return nil
@@ -177,7 +195,8 @@ func (c *Cluster) Hold(int) error { return nil }
 
 func (c *Cluster) Row(_ context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error) {
 	present := uint64(len(c.Log) + 1)
-	from, through = cmp.Or(from, present), cmp.Or(through, present)
+	from = cmp.Or(from, present)
+	through = cmp.Or(through, present)
 	states := c.rows[[2]string{row.Projection, row.Key}]
 	for i, s := range states {
 		replaced := i+1 < len(states) && states[i+1].after < from
@@ -205,41 +224,55 @@ func (c *Cluster) Append(ctx context.Context, a *event.Append, timers process.Ti
 			return event.Outcome{}, &process.Refusal{Reason: fmt.Sprintf("%s: stream %s has an event %s", api.CodeIDReused, e.Stream, e.ID)}
 		}
 	}
-	o := event.Outcome{First: uint64(len(c.Log) + 1), Time: c.Clock.UnixNano()}
+
+	outcome := event.Outcome{First: uint64(len(c.Log) + 1), Time: c.Clock.UnixNano()}
 	for _, s := range a.Settles {
 		c.remove(s.Position)
 	}
 	for _, e := range a.Events {
-		e.ID = cmp.Or(e.ID, event.NewID())
-		e.Position = uint64(len(c.Log) + 1)
-		e.Version = uint64(len(c.streams[e.Stream]) + 1)
-		e.Time = o.Time
-		c.Log = append(c.Log, e)
-		c.streams[e.Stream] = append(c.streams[e.Stream], e.Position)
-		c.ids[[2]string{e.Stream, e.ID}] = true
-		key := ""
-		for _, tag := range c.group.Tags(&e) {
-			c.heard[tag] = append(c.heard[tag], e.Position)
-			key = cmp.Or(key, tag)
-		}
-		if slices.Contains(c.group.Types, e.Type) {
-			c.add(&work{Delivery: Delivery{Position: e.Position, Key: key, Attempt: 1}, at: c.Clock})
-		}
+		e.Time = outcome.Time
+		c.storeEvent(e)
 	}
-	if t := timers.Set; t != nil {
-		c.set[t.Key] = &timer{t.At, t.Woken}
-		place := sort.Search(len(c.timers), func(i int) bool { return c.timers[i].at.After(t.At) })
-		c.timers = slices.Insert(c.timers, place, c.set[t.Key])
+
+	if timers.Set != nil {
+		c.setTimer(timers.Set)
 	}
 	if timers.Cancel != "" {
 		c.CancelTimer(ctx, timers.Cancel)
 	}
-	return o, nil
+	return outcome, nil
+}
+
+// storeEvent adds e to the log and its indexes, and queues it for delivery if the group subscribes to its type.
+func (c *Cluster) storeEvent(e event.Event) {
+	e.ID = cmp.Or(e.ID, event.NewID())
+	e.Position = uint64(len(c.Log) + 1)
+	e.Version = uint64(len(c.streams[e.Stream]) + 1)
+	c.Log = append(c.Log, e)
+	c.streams[e.Stream] = append(c.streams[e.Stream], e.Position)
+	c.ids[[2]string{e.Stream, e.ID}] = true
+
+	key := ""
+	for _, tag := range c.group.Tags(&e) {
+		c.heard[tag] = append(c.heard[tag], e.Position)
+		key = cmp.Or(key, tag)
+	}
+	if slices.Contains(c.group.Types, e.Type) {
+		c.add(&work{Delivery: Delivery{Position: e.Position, Key: key, Attempt: 1}, at: c.Clock})
+	}
+}
+
+// setTimer schedules t after the pending timers that are due no later.
+func (c *Cluster) setTimer(t *process.Timer) {
+	c.set[t.Key] = &timer{at: t.At, event: t.Woken}
+	index := sort.Search(len(c.timers), func(i int) bool { return c.timers[i].at.After(t.At) })
+	c.timers = slices.Insert(c.timers, index, c.set[t.Key])
 }
 
 func (c *Cluster) PrepareTimer(_ context.Context, t process.Timer) (time.Time, *process.Timer, error) {
-	if known := c.set[t.Key]; known != nil {
-		return known.at, nil, nil
+	existing := c.set[t.Key]
+	if existing != nil {
+		return existing.at, nil, nil
 	}
 	if t.At.Before(c.Clock) {
 		t.At = c.Clock

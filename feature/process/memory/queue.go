@@ -32,6 +32,7 @@ type queue struct {
 	forgot uint64 // last log position at the latest Seek, which discards the record of crashed workers
 }
 
+// work is the delivery state of one unacknowledged event.
 type work struct {
 	Delivery
 	at      time.Time // earliest delivery time
@@ -47,6 +48,7 @@ const (
 	attempts      = 20
 	shortestPause = time.Second
 	longestPause  = 10 * time.Minute
+	maxDoublings  = 10 // enough for shortestPause to exceed longestPause
 )
 
 func (q *queue) add(w *work) { q.work = append(q.work, w) }
@@ -56,7 +58,8 @@ func (q *queue) find(position uint64) int {
 }
 
 func (q *queue) remove(position uint64) {
-	if at := q.find(position); at >= 0 {
+	at := q.find(position)
+	if at >= 0 {
 		q.work = slices.Delete(q.work, at, at+1)
 	}
 }
@@ -85,7 +88,8 @@ func (c *Cluster) Backlog(_ context.Context, tag string) (process.Backlog, error
 
 func (c *Cluster) Release(_ context.Context, positions []uint64, drop bool) error {
 	for _, position := range positions {
-		switch at := c.find(position); {
+		at := c.find(position)
+		switch {
 		case at < 0:
 		case drop:
 			c.remove(position)
@@ -113,7 +117,8 @@ func (q *queue) due(now, end time.Time) (*Delivery, time.Time) {
 		case w.Key != "" && busy[w.Key] || w.parked:
 		case !w.at.After(now):
 			q.leases++
-			w.Fence, w.leased = w.Position+q.leases, true
+			w.Fence = w.Position + q.leases
+			w.leased = true
 			return new(w.Delivery), now
 		case w.at.Before(end):
 			end = w.at
@@ -146,11 +151,13 @@ func (c *Cluster) Settle(position uint64, how string, in *time.Duration, reason 
 	case in != nil:
 		w.at = c.Clock.Add(*in)
 	default:
-		w.at = c.Clock.Add(min(shortestPause<<min(w.Attempt-1, 10), longestPause))
+		pause := shortestPause << min(w.Attempt-1, maxDoublings)
+		w.at = c.Clock.Add(min(pause, longestPause))
 		w.Attempt++
 		w.parked = w.Attempt > attempts
 	}
-	w.failed, w.reason = true, reason
+	w.failed = true
+	w.reason = reason
 }
 
 // Retry makes all events deliverable immediately, including parked ones.
@@ -161,13 +168,17 @@ func (c *Cluster) Retry() {
 }
 
 // Seek discards all pending deliveries, as if the group were moved to the end of the log.
-func (c *Cluster) Seek() { c.work, c.forgot = nil, uint64(len(c.Log))+1 }
+func (c *Cluster) Seek() {
+	c.work = nil
+	c.forgot = uint64(len(c.Log)) + 1
+}
 
 // Expire parks the events whose workers crashed, as if they had run out of attempts.
 func (c *Cluster) Expire() {
 	for _, w := range c.work {
 		if w.lost && !w.parked && !w.at.After(c.Clock) {
-			w.parked, w.expired = true, true
+			w.parked = true
+			w.expired = true
 		}
 	}
 }
