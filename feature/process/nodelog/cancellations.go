@@ -47,7 +47,8 @@ func (l *Log) mayBeCancelled(ctx context.Context, workflow *process.Group, after
 		return nil, err
 	}
 
-	place := func(tag string) (at int, wanted bool) {
+	// slotFor returns where tag belongs in the sorted result, and whether it would be a new entry within the limit.
+	slotFor := func(tag string) (at int, wanted bool) {
 		at, known := slices.BinarySearch(found, tag)
 		return at, tag > after && at < limit && !known
 	}
@@ -58,7 +59,7 @@ func (l *Log) mayBeCancelled(ctx context.Context, workflow *process.Group, after
 			if len(tags) != 1 {
 				return true, nil
 			}
-			at, wanted := place(tags[0])
+			at, wanted := slotFor(tags[0])
 			if wanted && workflow.IsCancellation(e) {
 				found = found[:min(len(found), limit-1)] // a full list drops its last tag
 				found = slices.Insert(found, at, strings.Clone(tags[0]))
@@ -69,7 +70,7 @@ func (l *Log) mayBeCancelled(ctx context.Context, workflow *process.Group, after
 
 	searched := map[string]bool{} // recent tags, because one workflow can have many parked events
 	searchBusy := func(id group.ID, _ *group.Row) (bool, error) {
-		_, wanted := place(id.Key)
+		_, wanted := slotFor(id.Key)
 		if !wanted || searched[id.Key] || ctx.Err() != nil {
 			return true, ctx.Err()
 		}
@@ -86,11 +87,11 @@ func (l *Log) mayBeCancelled(ctx context.Context, workflow *process.Group, after
 		return nil, err
 	}
 
-	earlier, err := removal.NeedsOfProcesses(v).EarlierWorkers(ctx, workflow)
+	hasOldWorkers, err := removal.NeedsOfProcesses(v).EarlierWorkers(ctx, workflow)
 	if err != nil {
 		return nil, err
 	}
-	if earlier { // workers older than 0.4 acknowledge a cancellation and ignore it, so scan the whole log
+	if hasOldWorkers { // workers older than 0.4 acknowledge a cancellation and ignore it, so scan the whole log
 		cursor = 0
 	}
 	err = search(cursor)
