@@ -24,42 +24,49 @@ type dropWatch struct {
 	through uint64 // last log position scanned
 }
 
+// look appends the wake-up events that are due. After an error, the next call scans the same positions again.
 func (w *dropWatch) look(ctx context.Context) error {
 	wakes, through, err := w.find(ctx)
-	for i := 0; i < len(wakes) && err == nil; i++ {
-		err = w.wakeAsOperator(ctx, wakes[i])
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		w.through = through
+	for _, wake := range wakes {
+		if err := w.wakeAsOperator(ctx, wake); err != nil {
+			return err
+		}
 	}
-	return err
+	w.through = through
+	return nil
 }
 
 // find scans for new drops and expired leases. It returns the wake-up events to append and the last position scanned.
 func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint64, err error) {
-	v := w.Reads.View(0)
-	defer v.Close()
-	through = v.Position()
-	if v.LogID() != w.log {
-		w.log, w.through = v.LogID(), through-min(through, dropsBack)
+	view := w.Reads.View(0)
+	defer view.Close()
+	through = view.Position()
+	if view.LogID() != w.log {
+		w.log = view.LogID()
+		w.through = through - min(through, dropsBack)
 	}
-	needs := removal.NeedsOfProcesses(v)
-	for _, of := range w.Reads.Groups().All() {
-		g := w.Of(of)
-		if g == nil || through == w.through {
+
+	needs := removal.NeedsOfProcesses(view)
+	for _, consumers := range w.Reads.Groups().All() {
+		workflow := w.Of(consumers)
+		if workflow == nil || through == w.through {
 			continue
 		}
-		err := v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamGroupPrefix + g.Name}, After: w.through}, func(e *event.Event) (bool, error) {
+		groupEvents := fsm.Selection{Filter: event.Filter{Stream: event.StreamGroupPrefix + workflow.Name}, After: w.through}
+		err := view.Each(ctx, groupEvents, func(e *event.Event) (bool, error) {
 			for i, dropped := range nodelog.ResultsOf(e, event.ResultDrop) {
-				lives, err := needs.Lives(ctx, g, dropped.Key)
+				lives, err := needs.Lives(ctx, workflow, dropped.Key)
 				if err != nil {
 					return false, err
 				}
 				if lives {
-					wakes = append(wakes, g.Woken(dropped.Key, fmt.Sprintf("dropped/%d/%d", e.Position, i)))
+					wakes = append(wakes, workflow.Woken(dropped.Key, fmt.Sprintf("dropped/%d/%d", e.Position, i)))
 				}
 			}
-			lost, err := lostAt(v.State(), of, g, e)
+			lost, err := lostAt(view.State(), consumers, workflow, e)
 			wakes = append(wakes, lost...)
 			return true, err
 		})
@@ -72,19 +79,19 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 
 // lostAt returns an event for each workflow whose lease expiry is recorded in e, an event in the consumer group's
 // system stream.
-func lostAt(records group.Source, of *group.Group, g *process.Group, e *event.Event) (lost []event.Event, err error) {
+func lostAt(records group.Source, consumers *group.Group, workflow *process.Group, e *event.Event) (lost []event.Event, err error) {
 	// The returned events are delivered to the workflow's workers. With OnFailureHold, they wait behind the parked event. Otherwise
 	// each would be delivered at once, could crash another worker, and would then cause a further such event, without end.
-	if of.OnFailure != group.OnFailureHold {
+	if consumers.OnFailure != group.OnFailureHold {
 		return nil, nil
 	}
 	for i, expired := range nodelog.ResultsOf(e, event.ResultExpired) {
-		row, err := group.RowOf(records, of, group.ID{Key: expired.Key})
+		row, err := group.RowOf(records, consumers, group.ID{Key: expired.Key})
 		if err != nil {
 			return nil, err
 		}
 		if row != nil { // without a delivery record for the key, the event is no longer parked
-			lost = append(lost, g.NoteOfLoss(expired.Key, fmt.Sprintf("%d/%d", e.Position, i)))
+			lost = append(lost, workflow.NoteOfLoss(expired.Key, fmt.Sprintf("%d/%d", e.Position, i)))
 		}
 	}
 	return lost, nil

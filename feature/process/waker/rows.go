@@ -67,11 +67,13 @@ type projectionWatch struct {
 
 // look starts background checks of the rows that workflows wait for, without waiting for them. It returns the error of an earlier check.
 func (w *rowWatch) look(ctx context.Context) (faults error) {
-	if log := w.Reads.LogID(); log != w.log || w.projections == nil {
+	log := w.Reads.LogID()
+	if log != w.log || w.projections == nil {
 		w.stop()
 		*w = rowWatch{waker: w.waker, log: log, projections: map[string]*projectionWatch{}}
 		w.Checked.Reset(log)
 	}
+
 	_, applied := w.Reads.Applied()
 	if applied > w.through {
 		if err := w.find(ctx); err != nil {
@@ -79,19 +81,20 @@ func (w *rowWatch) look(ctx context.Context) (faults error) {
 		}
 		w.through = max(w.through, applied)
 	}
-	for name, p := range w.projections {
+
+	for name, watch := range w.projections {
 		select {
-		case p.err = <-p.running:
-			p.running = nil
+		case watch.err = <-watch.running:
+			watch.running = nil
 		default:
 		}
-		faults = cmp.Or(p.err, faults)
+		faults = cmp.Or(watch.err, faults)
 		switch {
-		case p.running != nil:
-		case len(p.found)+len(p.waits) == 0:
+		case watch.running != nil:
+		case len(watch.found)+len(watch.waits) == 0:
 			delete(w.projections, name)
-		case len(p.found)+len(p.due) > 0 || p.checked != applied || p.err != nil:
-			p.start(applied)
+		case len(watch.found)+len(watch.due) > 0 || watch.checked != applied || watch.err != nil:
+			watch.start(applied)
 		}
 	}
 	return faults
@@ -114,6 +117,7 @@ func (w *projectionWatch) start(applied uint64) {
 		w.waits[wait.Row.Key] = append(w.waits[wait.Row.Key], wait)
 		w.due[wait] = true
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), stepTime)
 	result := make(chan error, 1)
 	w.found = nil
@@ -121,7 +125,10 @@ func (w *projectionWatch) start(applied uint64) {
 	w.cancel = cancel
 	go func() {
 		defer cancel()
-		result <- cmp.Or(w.markChanged(ctx, applied), w.checkDue(ctx), w.tidy())
+		markErr := w.markChanged(ctx, applied)
+		checkErr := w.checkDue(ctx)
+		tidyErr := w.tidy()
+		result <- cmp.Or(markErr, checkErr, tidyErr)
 	}()
 }
 
@@ -134,7 +141,8 @@ func (w *projectionWatch) markChanged(ctx context.Context, applied uint64) error
 	for _, key := range keys {
 		for _, wait := range w.waits[key] {
 			if !wait.woke && !w.due[wait] {
-				wait.From, w.due[wait] = max(wait.From, w.checked), true
+				wait.From = max(wait.From, w.checked)
+				w.due[wait] = true
 			}
 		}
 	}
@@ -146,40 +154,42 @@ func (w *projectionWatch) markChanged(ctx context.Context, applied uint64) error
 }
 
 // checkDue checks the waits that are due, and wakes the workflows whose conditions have been true.
-func (w *projectionWatch) checkDue(ctx context.Context) (faults error) {
+func (w *projectionWatch) checkDue(ctx context.Context) (lastErr error) {
 	verdicts := map[nodelog.RowSince]verdict{}
 	for wait := range w.due {
-		v, known := verdicts[wait.RowSince]
+		result, known := verdicts[wait.RowSince]
 		if !known {
-			v = w.judge(ctx, wait.RowSince)
-			verdicts[wait.RowSince] = v
+			result = w.judge(ctx, wait.RowSince)
+			verdicts[wait.RowSince] = result
 		}
-		wait.From = max(wait.From, v.checked)
+		wait.From = max(wait.From, result.checked)
 		w.Checked.Note(nodelog.RowSince{Row: wait.Row, From: wait.since}, wait.From)
-		if v.wakes {
-			v.err = w.wake(ctx, wait)
-			wait.woke = v.err == nil
+		if result.wakes {
+			result.err = w.wake(ctx, wait)
+			wait.woke = result.err == nil
 		}
-		if v.err == nil {
+		if result.err == nil {
 			delete(w.due, wait)
-		} else if !isBuilding(v.err) {
-			faults = v.err
+		} else if !isBuilding(result.err) {
+			lastErr = result.err
 		}
 	}
-	return faults
+	return lastErr
 }
 
 // tidy forgets the waits that have finished, at most once per tidyEvery.
-func (w *projectionWatch) tidy() (faults error) {
+func (w *projectionWatch) tidy() (lastErr error) {
 	if time.Since(w.tidied) < tidyEvery {
 		return nil
 	}
+
 	old := w.waits
-	w.waits, w.tidied = map[string][]*rowWait{}, time.Now()
+	w.waits = map[string][]*rowWait{}
+	w.tidied = time.Now()
 	for key, waits := range old {
 		for _, wait := range waits {
 			sleeps, err := w.sleeps(wait)
-			faults = cmp.Or(err, faults)
+			lastErr = cmp.Or(err, lastErr)
 			if sleeps || err != nil {
 				w.waits[key] = append(w.waits[key], wait)
 			} else {
@@ -188,7 +198,7 @@ func (w *projectionWatch) tidy() (faults error) {
 			}
 		}
 	}
-	return faults
+	return lastErr
 }
 
 func (w *rowWatch) add(wait *rowWait) {
@@ -236,12 +246,15 @@ func (w *rowWatch) find(ctx context.Context) error {
 	defer v.Close()
 	tagged := event.Filter{Query: event.Query{Items: []event.QueryItem{{Tags: []string{process.RowTag}}}}}
 	return v.Each(ctx, fsm.Selection{Filter: tagged, After: w.through}, func(e *event.Event) (bool, error) {
-		if g := w.Of(w.Reads.Groups().Find(event.Category(e.Stream))); g != nil {
+		consumers := w.Reads.Groups().Find(event.Category(e.Stream))
+		workflow := w.Of(consumers)
+		if workflow != nil {
 			version, err := v.Version(e.Stream)
 			if err != nil {
 				return false, err
 			}
-			if row, woken := process.RowWait(g, e); row != nil && version == e.Version {
+			row, woken := process.RowWait(workflow, e)
+			if row != nil && version == e.Version {
 				wait := &rowWait{
 					RowSince: nodelog.RowSince{Row: *row, From: e.Position},
 					stream:   e.Stream,
@@ -258,11 +271,12 @@ func (w *rowWatch) find(ctx context.Context) error {
 	})
 }
 
+// sleeps reports whether the wait's Waiting event is still the last event of the workflow's stream.
 func (w *projectionWatch) sleeps(wait *rowWait) (bool, error) {
 	v := w.Reads.View(0)
 	defer v.Close()
-	now, err := v.Version(wait.stream)
-	return now == wait.version, err
+	version, err := v.Version(wait.stream)
+	return version == wait.version, err
 }
 
 // wake appends a workflow's wake-up event on behalf of the worker's token, or as the operator if that token is no
@@ -271,8 +285,10 @@ func (w *projectionWatch) wake(ctx context.Context, wait *rowWait) error {
 	if sleeps, err := w.sleeps(wait); err != nil || !sleeps {
 		return err
 	}
+
 	a := event.Append{Events: []event.Event{wait.woken}}
-	switch worker := w.Reads.Access().Numbered(wait.by); {
+	worker := w.Reads.Access().Numbered(wait.by)
+	switch {
 	case !w.Reads.AsksCallers(w.auth):
 	case worker == nil:
 		a.ByNumber = event.ByOperator
