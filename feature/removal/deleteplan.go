@@ -64,50 +64,59 @@ func PlanDeletion(ctx context.Context, m fsm.Reader, targets ...DeleteTarget) (D
 	return p, nil
 }
 
-func (p *DeletePlan) add(ctx context.Context, v *fsm.View, c *projection.Catalog, t DeleteTarget) error {
-	if event.IsSystem(t.Stream) {
+// add adds the events of one target to the plan. A long stream is spread over several parts.
+func (p *DeletePlan) add(ctx context.Context, v *fsm.View, catalog *projection.Catalog, target DeleteTarget) error {
+	if event.IsSystem(target.Stream) {
 		return &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be deleted"}
 	}
-	head, err := v.Head(t.Stream)
+	head, err := v.Head(target.Stream)
 	if err != nil || head.Version == 0 {
 		return err
 	}
+
 	through := head.Version
-	if t.Before > 0 {
-		if t.Before > head.Version {
+	if target.Before > 0 {
+		if target.Before > head.Version {
 			return &event.InvalidError{Field: "before", Reason: fmt.Sprintf(
 				"must be a version of the stream, which is at version %d. Omit it to delete the whole stream", head.Version)}
 		}
-		through = t.Before - 1
+		through = target.Before - 1
 	}
-	first, err := v.First(t.Stream)
+	first, err := v.First(target.Stream)
 	if err != nil || through < first {
 		return err
 	}
+
 	p.Streams++
 	for version := first; version <= through; {
 		part := p.part()
-		positions, err := positionsOf(v, t.Stream, version, min(uint64(part.room()), through-version+1))
+		count := min(uint64(part.room()), through-version+1)
+		positions, err := positionsOf(v, target.Stream, version, count)
 		if err != nil {
 			return err
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		copies, fitting, err := p.findCopies(v, t.Stream, positions, part.room())
+		copies, fitting, err := p.findCopies(v, target.Stream, positions, part.room())
 		if err != nil {
 			return err
 		}
+
 		positions = positions[:fitting]
 		version += uint64(len(positions))
 		p.Events += uint64(len(positions))
 		part.add(event.DeletedStream{
-			Stream: t.Stream, Through: version - 1, Whole: t.Before == 0 && version > through,
-			Positions: event.DeletedPositions(positions), Timers: event.DeletedPositions(copies),
+			Stream:    target.Stream,
+			Through:   version - 1,
+			Whole:     target.Before == 0 && version > through,
+			Positions: event.DeletedPositions(positions),
+			Timers:    event.DeletedPositions(copies),
 		}, len(positions))
 		part.copies += len(copies)
 	}
-	cost, err := fold.EndCost(c, v.State(), t.Stream)
+
+	cost, err := fold.EndCost(catalog, v.State(), target.Stream)
 	p.parts[len(p.parts)-1].cost += cost
 	return err
 }
@@ -137,12 +146,14 @@ func (p *DeletePlan) findCopies(v *fsm.View, stream string, events []uint64, roo
 	if err != nil {
 		return nil, 0, err
 	}
+
 	add := func(at uint64) {
 		if !v.Hidden(at) && !p.copies[at] {
 			p.copies[at] = true
 			copies = append(copies, at)
 		}
 	}
+
 	var next uint64 // the position after the append that was examined last
 	for ; fitting < len(events) && fitting+len(copies) < room; fitting++ {
 		for len(duplicates) > 0 && duplicates[0].Of <= events[fitting] {
@@ -152,6 +163,8 @@ func (p *DeletePlan) findCopies(v *fsm.View, stream string, events []uint64, roo
 		if events[fitting] < next {
 			continue
 		}
+
+		// The first event of an append lists what the append settled, which includes the timer that fired it.
 		first, err := v.Stored(events[fitting])
 		if err == nil && first.AppendPlace > 0 {
 			first, err = v.Stored(first.Position - uint64(first.AppendPlace))
@@ -172,8 +185,8 @@ func (p *DeletePlan) findCopies(v *fsm.View, stream string, events []uint64, roo
 
 // part returns the last part, or a new one if the last is full.
 func (p *DeletePlan) part() *deletionPart {
-	if n := len(p.parts); n > 0 {
-		last := &p.parts[n-1]
+	if len(p.parts) > 0 {
+		last := &p.parts[len(p.parts)-1]
 		fits := last.room() > 0 && last.size < partBytes && len(last.Streams) < event.MaxDeletedStreams
 		if fits && last.cost < 1 {
 			return last
@@ -187,10 +200,14 @@ func (p *DeletePlan) part() *deletionPart {
 func (p *deletionPart) room() int { return event.MaxDeleted - p.events - p.copies }
 
 func (p *deletionPart) add(d event.DeletedStream, events int) {
-	const escaped, others = 6, 64 // worst-case JSON bytes per byte of the name; bytes of the other fields
+	const (
+		maxEscapedBytes = 6 // worst-case JSON bytes per byte of the name
+		otherFieldBytes = 64
+	)
 	p.Streams = append(p.Streams, d)
 	p.events += events
-	p.size += (len(d.Positions)+len(d.Timers))*4/3 + escaped*len(d.Stream) + others
+	base64Bytes := (len(d.Positions) + len(d.Timers)) * 4 / 3
+	p.size += base64Bytes + maxEscapedBytes*len(d.Stream) + otherFieldBytes
 }
 
 // Commands returns the commands that execute the plan, which must be proposed in order. If a stream has changed since
@@ -226,6 +243,7 @@ func DescribeDeletion(ctx context.Context, m fsm.Reader, p *DeletePlan) error {
 			whole[d.Stream] = d.Whole // only a stream's last part sets Whole
 		}
 	}
+
 	generations := m.Catalog().Generations()
 	for i := range p.parts {
 		for j := range p.parts[i].Streams {

@@ -24,71 +24,78 @@ type streamBatch struct {
 }
 
 // planBatch plans the deletion of the first streams that have the prefix and are greater than after.
-func (s *Remover) planBatch(ctx context.Context, prefix, after string) (b streamBatch, err error) {
+func (s *Remover) planBatch(ctx context.Context, prefix, after string) (batch streamBatch, err error) {
 	if err := s.AwaitCurrent(ctx); err != nil {
-		return b, err
+		return batch, err
 	}
-	if version := s.Reads.ClusterVersion(); version < event.ClusterVersionDeletions {
-		return b, &fsm.RefusedError{Reason: fsm.TooOldToDelete(version)}
+	version := s.Reads.ClusterVersion()
+	if version < event.ClusterVersionDeletions {
+		return batch, &fsm.RefusedError{Reason: fsm.TooOldToDelete(version)}
 	}
+
 	v := s.Reads.View(0)
 	defer v.Close()
 	streams, err := v.Streams(prefix, after, event.MaxDeletedStreams+1)
 	if err != nil {
-		return b, err
+		return batch, err
 	}
 	if len(streams) > event.MaxDeletedStreams {
 		streams = streams[:event.MaxDeletedStreams]
-		b.next = streams[len(streams)-1].Stream
+		batch.next = streams[len(streams)-1].Stream
 	}
+
 	targets := make([]DeleteTarget, len(streams))
 	for i := range streams {
 		targets[i].Stream = streams[i].Stream
 	}
-	if b.DeletePlan, err = PlanDeletion(ctx, s.Reads, targets...); err != nil {
-		return b, err
+	if batch.DeletePlan, err = PlanDeletion(ctx, s.Reads, targets...); err != nil {
+		return batch, err
 	}
-	b.needing, err = NeedingDeleted(ctx, s.Reads, targets...)
-	return b, err
+	batch.needing, err = NeedingDeleted(ctx, s.Reads, targets...)
+	return batch, err
 }
 
 // PreviewPrefixDeletion performs a dry run of DeletePrefix.
 func (s *Remover) PreviewPrefixDeletion(ctx context.Context, prefix string) (api.PrefixDeletion, error) {
-	all := api.PrefixDeletion{Prefix: prefix}
+	preview := api.PrefixDeletion{Prefix: prefix}
 	var needing []NeedingProcess
 	listed := map[NeedingProcess]bool{} // a workflow may depend on streams of several batches
 	for after := ""; ; {
-		b, err := s.planBatch(ctx, prefix, after)
-		if err == nil {
-			err = s.describeBatch(ctx, &b.DeletePlan, &all)
-		}
+		batch, err := s.planBatch(ctx, prefix, after)
 		if err != nil {
-			return all, err
+			return preview, err
 		}
-		for _, n := range b.needing {
+		if err := s.describeBatch(ctx, &batch.DeletePlan, &preview); err != nil {
+			return preview, err
+		}
+
+		for _, n := range batch.needing {
 			if !listed[n] {
 				listed[n] = true
 				needing = append(needing, n)
 			}
 		}
-		if b.next == "" {
-			all.Processes = named(needing)
-			return all, nil
+		if batch.next == "" {
+			preview.Processes = named(needing)
+			return preview, nil
 		}
-		after = b.next
+		after = batch.next
 	}
 }
 
 // describeBatch adds the effects of a plan to all.
 func (s *Remover) describeBatch(ctx context.Context, p *DeletePlan, all *api.PrefixDeletion) error {
-	p.Keeping, p.Ending = all.Keeping, all.Ending
+	p.Keeping = all.Keeping
+	p.Ending = all.Ending
 	if err := DescribeDeletion(ctx, s.Reads, p); err != nil {
 		return err
 	}
-	all.Keeping, all.Ending = p.Keeping, p.Ending
+	all.Keeping = p.Keeping
+	all.Ending = p.Ending
 	all.Streams += uint64(p.Streams)
 	all.Events += p.Events
 	all.Bytes += p.Bytes
+
 	positions, err := p.Positions()
 	if err != nil {
 		return err
@@ -103,24 +110,28 @@ func (s *Remover) describeBatch(ctx context.Context, p *DeletePlan, all *api.Pre
 // DeletePrefix deletes the streams in batches, in the order of their names, and waits until this node hides them. It can
 // be retried after any error. Once it has deleted the last batch, a retry with the same ID deletes nothing.
 func (s *Remover) DeletePrefix(ctx context.Context, r PrefixDeletion) (api.PrefixDeletion, error) {
-	done := api.PrefixDeletion{Prefix: r.Prefix}
-	for after, tries := "", 1; ; {
-		b, err := s.planBatch(ctx, r.Prefix, after)
+	deleted := api.PrefixDeletion{Prefix: r.Prefix}
+	after := ""
+	tries := 1
+	for {
+		batch, err := s.planBatch(ctx, r.Prefix, after)
 		if err != nil {
-			return done, err
+			return deleted, err
 		}
-		if repeated, err := s.isDeletion(r.ID); repeated || err != nil { // after planning, as in Delete
-			return done, err
+		repeated, err := s.isDeletion(r.ID) // after planning, as in Delete
+		if repeated || err != nil {
+			return deleted, err
 		}
-		err = s.deleteBatch(ctx, &b, r, &done)
+
+		err = s.deleteBatch(ctx, &batch, r, &deleted)
 		refused, isRefused := errors.AsType[*fsm.RefusedError](err)
 		switch {
 		case isRefused && refused.Transient && tries < deletionTries: // something was appended to one of the streams
 			tries++
-		case err != nil || b.next == "":
-			return done, err
+		case err != nil || batch.next == "":
+			return deleted, err
 		default:
-			after = b.next
+			after = batch.next
 			tries = 1
 		}
 	}

@@ -30,8 +30,14 @@ func (s *Remover) planErasure(ctx context.Context, r api.ErasureRequest) (EraseP
 
 func targetOf(r *api.ErasureRequest) EraseTarget {
 	return EraseTarget{
-		Positions: r.Positions, Streams: AskedFor(r.Stream, r.Streams), Tags: AskedFor(r.Tag, r.Tags), Projection: r.Projection, Row: r.Row,
-		StreamPrefix: r.StreamPrefix, WholeStreams: r.WholeStreams, Processes: r.EndProcesses,
+		Positions:    r.Positions,
+		Streams:      AskedFor(r.Stream, r.Streams),
+		Tags:         AskedFor(r.Tag, r.Tags),
+		Projection:   r.Projection,
+		Row:          r.Row,
+		StreamPrefix: r.StreamPrefix,
+		WholeStreams: r.WholeStreams,
+		Processes:    r.EndProcesses,
 	}
 }
 
@@ -48,43 +54,53 @@ const maxRowPositions = 100_000
 
 // PreviewErasure performs a dry run of an erasure.
 func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api.ErasurePlan, error) {
-	p, err := s.planErasure(ctx, r)
+	plan, err := s.planErasure(ctx, r)
 	if err != nil {
 		return api.ErasurePlan{}, err
 	}
-	plan := api.ErasurePlan{
-		Log:    s.Reads.LogID(),
-		Events: len(p.Positions), Erased: p.Erased, Bytes: p.Bytes, Streams: len(p.Streams), Projections: p.Projections,
-		Identifying: identifying(p.Streams, p.Tags, p.IDs), Whole: p.Whole, Started: namedStarted(p.Unfinished()),
+
+	preview := api.ErasurePlan{
+		Log:         s.Reads.LogID(),
+		Events:      len(plan.Positions),
+		Erased:      plan.Erased,
+		Bytes:       plan.Bytes,
+		Streams:     len(plan.Streams),
+		Projections: plan.Projections,
+		Identifying: identifying(plan.Streams, plan.Tags, plan.IDs),
+		Whole:       plan.Whole,
+		Started:     namedStarted(plan.Unfinished()),
 	}
-	if n := len(p.Positions); n > 0 {
-		plan.First, plan.Last = p.Positions[0], p.Positions[n-1]
+	if len(plan.Positions) > 0 {
+		preview.First = plan.Positions[0]
+		preview.Last = plan.Positions[len(plan.Positions)-1]
 	}
-	if plan.Groups, err = dispatch.GroupsWith(ctx, s.Reads, p.Positions); err != nil {
-		return plan, err
+
+	if preview.Groups, err = dispatch.GroupsWith(ctx, s.Reads, plan.Positions); err != nil {
+		return preview, err
 	}
-	needing, err := NeedingErased(ctx, s.Reads, p.Positions)
+	needing, err := NeedingErased(ctx, s.Reads, plan.Positions)
 	if err != nil {
-		return plan, err
+		return preview, err
 	}
-	plan.Processes = named(p.Continuing(needing))
-	tried, err := s.Planner.TryErasure(ctx, &p)
-	plan.Mixed = tried.Mixed
-	plan.Related = tried.Related
-	plan.Tagged = tried.Tagged
-	plan.MoreLeft = tried.More
-	plan.Changed = tried.Changed
-	plan.Stops = tried.Stops
-	plan.Removed = tried.Removed
-	plan.MoreRemoved = tried.MoreRemoved
-	plan.Shared = tried.Shared
-	if len(p.ofRow) <= maxRowPositions {
-		plan.RowPositions = p.ofRow
+	preview.Processes = named(plan.Continuing(needing))
+
+	tried, err := s.Planner.TryErasure(ctx, &plan)
+	preview.Mixed = tried.Mixed
+	preview.Related = tried.Related
+	preview.Tagged = tried.Tagged
+	preview.MoreLeft = tried.More
+	preview.Changed = tried.Changed
+	preview.Stops = tried.Stops
+	preview.Removed = tried.Removed
+	preview.MoreRemoved = tried.MoreRemoved
+	preview.Shared = tried.Shared
+	if len(plan.ofRow) <= maxRowPositions {
+		preview.RowPositions = plan.ofRow
 	}
-	if err == nil && r.Row != "" && len(p.Positions) == 0 {
-		plan.Repeats, err = s.Planner.repeated(&p.asked, r.Reason)
+	if err == nil && r.Row != "" && len(plan.Positions) == 0 {
+		preview.Repeats, err = s.Planner.repeated(&plan.asked, r.Reason)
 	}
-	return plan, err
+	return preview, err
 }
 
 // ErasureID returns the ID of the erasure that a request with this idempotency key starts or resumes.
@@ -104,74 +120,97 @@ func (s *Remover) ErasureID(ctx context.Context, key string) (string, error) {
 
 // Erase commits an erasure and waits until this node hides the payloads. done is false if nothing was left to
 // erase. It can be retried after any error.
-func (s *Remover) Erase(ctx context.Context, r api.ErasureRequest, id string, end EndProcess) (e api.Erasure, done bool, err error) {
-	p, err := s.planErasure(ctx, r)
-	if err == nil && len(p.Started) > 0 { // an invalid request must not end any workflow
-		_, err = s.erasurePart(&r, &p, id, []uint64{p.Through})
-	}
+func (s *Remover) Erase(ctx context.Context, r api.ErasureRequest, id string, end EndProcess) (erasure api.Erasure, done bool, err error) {
+	plan, err := s.planErasure(ctx, r)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
-	earlier, err := s.resumed(id, r.Reason, &p)
-	if err != nil {
-		return api.Erasure{}, false, err
-	}
-	ended, err := s.Planner.EndProcesses(ctx, &p, end)
-	if err != nil {
-		return api.Erasure{}, false, err
-	}
-	if len(p.Positions) == 0 {
-		if e, err = s.Erasure(ctx, id, true); err != nil { // everything was already erased under another ID, so report that erasure
-			e, err = s.erasureAt(p.Last)
+	if len(plan.Started) > 0 { // an invalid request must not end any workflow
+		if _, err := s.erasurePart(&r, &plan, id, []uint64{plan.Through}); err != nil {
+			return api.Erasure{}, false, err
 		}
-		if err == nil {
-			e.Whole, e.Processes = p.WholeStreams(), named(p.Continuing(nil))
-			err = s.addRemaining(ctx, &e, &r, &p, earlier)
-		}
-		return e, false, err
 	}
-	needing, err := NeedingErased(ctx, s.Reads, p.Positions)
+	earlier, err := s.resumed(id, r.Reason, &plan)
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+
+	ended, err := s.Planner.EndProcesses(ctx, &plan, end)
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+	if len(plan.Positions) == 0 {
+		erasure, err = s.reportAlreadyErased(ctx, &r, &plan, id, earlier)
+		return erasure, false, err
+	}
+
+	needing, err := NeedingErased(ctx, s.Reads, plan.Positions)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
 	defer s.wake(ctx, needing) // even after an error, because a retry would not find the events that were already erased
-	at, err := s.eraseAll(ctx, &r, &p, id)
+	erasedAt, err := s.eraseAll(ctx, &r, &plan, id)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
+
 	// Matching events may have been appended during planning, for example by an agent that repeats earlier data. Erase
 	// those too.
-	meanwhile, err := s.Planner.PlanErasure(ctx, p.Meanwhile(at))
+	followUp, err := s.Planner.PlanErasure(ctx, plan.Meanwhile(erasedAt))
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
-	endedMeanwhile, err := s.Planner.EndProcesses(ctx, &meanwhile, end)
-	if err == nil && len(meanwhile.Positions) > 0 {
-		_, err = s.eraseAll(ctx, &r, &meanwhile, id)
-	}
+	endedMeanwhile, err := s.Planner.EndProcesses(ctx, &followUp, end)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
-	if e, err = s.Erasure(ctx, id, true); err != nil {
+	if len(followUp.Positions) > 0 {
+		if _, err := s.eraseAll(ctx, &r, &followUp, id); err != nil {
+			return api.Erasure{}, false, err
+		}
+	}
+
+	erasure, err = s.Erasure(ctx, id, true /* self */)
+	if err != nil {
 		return api.Erasure{}, false, err
 	}
-	e.Identifying = identifying(p.Streams, p.Tags, p.IDs)
-	e.Whole, e.Processes = meanwhile.WholeStreams(), named(meanwhile.Continuing(p.Continuing(needing)))
+	erasure.Identifying = identifying(plan.Streams, plan.Tags, plan.IDs)
+	erasure.Whole = followUp.WholeStreams()
+	continuing := followUp.Continuing(plan.Continuing(needing))
+	erasure.Processes = named(continuing)
 	if r.EndProcesses {
-		e.Ended = namedStarted(append(ended, endedMeanwhile...))
+		erasure.Ended = namedStarted(append(ended, endedMeanwhile...))
 	}
-	err = s.addRemaining(ctx, &e, &r, &p, earlier)
-	return e, true, err
+	err = s.addRemaining(ctx, &erasure, &r, &plan, earlier)
+	return erasure, true, err
+}
+
+// reportAlreadyErased returns the response to a request whose plan has nothing left to erase.
+func (s *Remover) reportAlreadyErased(
+	ctx context.Context, r *api.ErasureRequest, plan *ErasePlan, id string, earlier *RecordedErasure,
+) (api.Erasure, error) {
+	erasure, err := s.Erasure(ctx, id, true /* self */)
+	if err != nil { // everything was already erased under another ID, so report that erasure
+		erasure, err = s.erasureAt(plan.Last)
+	}
+	if err != nil {
+		return erasure, err
+	}
+
+	erasure.Whole = plan.WholeStreams()
+	erasure.Processes = named(plan.Continuing(nil))
+	err = s.addRemaining(ctx, &erasure, r, plan, earlier)
+	return erasure, err
 }
 
 // eraseAll commits the planned erasure as one or more system events and returns the position of the last one.
 func (s *Remover) eraseAll(ctx context.Context, r *api.ErasureRequest, p *ErasePlan, id string) (at uint64, err error) {
 	for _, positions := range p.Parts() {
 		body, err := s.erasurePart(r, p, id, positions)
-		if err == nil {
-			err = s.keepBans(ctx, p)
-		}
 		if err != nil {
+			return 0, err
+		}
+		if err := s.keepBans(ctx, p); err != nil {
 			return 0, err
 		}
 		o, err := s.Change(ctx, event.StreamErasures, event.TypePayloadsErased, body)
@@ -186,8 +225,17 @@ func (s *Remover) eraseAll(ctx context.Context, r *api.ErasureRequest, p *EraseP
 // erasurePart builds and validates the system event that erases positions.
 func (s *Remover) erasurePart(r *api.ErasureRequest, p *ErasePlan, id string, positions []uint64) (event.PayloadsErased, error) {
 	body := event.PayloadsErased{
-		Erasure: id, Reason: r.Reason, By: r.By, Stream: r.Stream, Tag: r.Tag, Streams: r.Streams, Tags: r.Tags,
-		StreamPrefix: r.StreamPrefix, Positions: positions, Projections: p.Projections, Through: p.Through,
+		Erasure:      id,
+		Reason:       r.Reason,
+		By:           r.By,
+		Stream:       r.Stream,
+		Tag:          r.Tag,
+		Streams:      r.Streams,
+		Tags:         r.Tags,
+		StreamPrefix: r.StreamPrefix,
+		Positions:    positions,
+		Projections:  p.Projections,
+		Through:      p.Through,
 	}
 	if s.Reads.ClusterVersion() >= event.ClusterVersionNamedErasures {
 		body.History = event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}
@@ -210,19 +258,23 @@ func (s *Remover) resumed(id, reason string, p *ErasePlan) (*RecordedErasure, er
 // that r resumed, or nil.
 func (s *Remover) addRemaining(ctx context.Context, e *api.Erasure, r *api.ErasureRequest, p *ErasePlan, earlier *RecordedErasure) error {
 	if earlier != nil && r.Row != "" {
-		again, whole, err := s.Planner.PlanAgain(ctx, earlier, p)
+		combined, whole, err := s.Planner.PlanAgain(ctx, earlier, p)
 		if err != nil {
 			return err
 		}
-		p, e.Whole = &again, whole
+		p = &combined
+		e.Whole = whole
 		if e.Processes == nil {
 			e.Processes = named(p.Continuing(nil))
 		}
 	}
+
 	// For an erasure by row, report even zero unfinished workflows, because clients take a missing count for an older node.
-	if unfinished := p.Unfinished(); len(unfinished) > 0 || r.Row != "" {
+	unfinished := p.Unfinished()
+	if len(unfinished) > 0 || r.Row != "" {
 		e.Started = namedStarted(unfinished)
 	}
+
 	left, err := s.Planner.FindLeft(ctx, p) // the lists are only advice, so an error just marks them as incomplete
 	e.Mixed = left.Mixed
 	e.Related = left.Related

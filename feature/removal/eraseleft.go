@@ -38,11 +38,15 @@ func (planner *Planner) FindLeft(ctx context.Context, p *ErasePlan) (Left, error
 	searches := []struct {
 		find func(context.Context) ([]string, error)
 		to   *[]string
-	}{{s.mixed, &left.Mixed}, {s.related, &left.Related}, {s.tagged, &left.Tagged}}
+	}{
+		{s.mixed, &left.Mixed},
+		{s.related, &left.Related},
+		{s.tagged, &left.Tagged},
+	}
 	for _, search := range searches {
-		timed, cancel := context.WithTimeout(ctx, eraseTime)
-		names, err := search.find(timed)
-		timedOut := timed.Err() != nil
+		searchCtx, cancel := context.WithTimeout(ctx, eraseTime)
+		names, err := search.find(searchCtx)
+		timedOut := searchCtx.Err() != nil
 		cancel()
 		if err != nil && !timedOut {
 			return left, err

@@ -40,6 +40,21 @@ func (t *EraseTarget) selects(e *event.Event) bool {
 	return hasPrefix || slices.Contains(t.Streams, e.Stream) || slices.ContainsFunc(e.Tags, isSelected)
 }
 
+// filters returns one filter for each of the target's tags and streams, and one for its stream prefix.
+func (t *EraseTarget) filters() []event.Filter {
+	var filters []event.Filter
+	for _, tag := range t.Tags {
+		filters = append(filters, withTag(tag))
+	}
+	for _, stream := range t.Streams {
+		filters = append(filters, event.Filter{Stream: stream})
+	}
+	if t.StreamPrefix != "" {
+		filters = append(filters, event.Filter{StreamPrefix: t.StreamPrefix})
+	}
+	return filters
+}
+
 // ErasePlan describes an erasure before it happens, as of position Through.
 type ErasePlan struct {
 	Through     uint64
@@ -62,7 +77,7 @@ type ErasePlan struct {
 	catalog   *projection.Catalog
 
 	found   []uint64          // Positions in the order in which they were found
-	seen    map[uint64]uint64 // bitmap of the selected events, by position / 64
+	seen    map[uint64]uint64 // bitmap of the selected events; see seenBit
 	asked   EraseTarget       // the target as the caller passed it to PlanErasure
 	target  EraseTarget       // that target, plus the streams that its WholeStreams option added
 	hits    map[string]uint64 // by stream: number of selected events, including erased ones; at most planNames streams
@@ -72,7 +87,14 @@ type ErasePlan struct {
 
 // isSelected reports whether the plan selects the event at a position, which may already be erased.
 func (p *ErasePlan) isSelected(position uint64) bool {
-	return p.seen[position/64]&(1<<(position%64)) != 0
+	word, mask := seenBit(position)
+	return p.seen[word]&mask != 0
+}
+
+// seenBit locates a position in the bitmap ErasePlan.seen.
+func seenBit(position uint64) (word, mask uint64) {
+	const wordBits = 64
+	return position / wordBits, 1 << (position % wordBits)
 }
 
 // Parts splits Positions into batches that each fit in one erasure event. Events are erased in the reverse of the order in
@@ -123,20 +145,28 @@ func NewPlanner(m fsm.Reader, r *rows.Reader) *Planner {
 
 // PlanErasure finds the selected events as of the last applied entry. If the target selects an
 // event that can't be erased, the error is an *event.InvalidError.
+//
+// A payload can have copies elsewhere in the log. The plan therefore starts with the events that the target names, extends to whole
+// streams and workflows if the target asks for that, and ends with the timers and failure reasons that may repeat those payloads.
 func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (ErasePlan, error) {
 	v := planner.m.View(0).WithDeleted() // deleted payloads may still be on disk
 	defer v.Close()
 	p := planning{
-		ErasePlan: ErasePlan{Through: v.Position(), asked: target, target: target, hits: map[string]uint64{}, seen: map[uint64]uint64{}},
-		partial:   map[string]bool{}, maxEvents: planner.maxEvents,
-		erasures: planner.m.Erasures(), deletions: planner.m.Deletions(), generations: planner.m.Catalog().Generations(),
-		extracts: v.State(), workflows: workflowGroups(planner.m), concerned: map[string]StartedProcess{},
+		ErasePlan:   ErasePlan{Through: v.Position(), asked: target, target: target, hits: map[string]uint64{}, seen: map[uint64]uint64{}},
+		partial:     map[string]bool{},
+		maxEvents:   planner.maxEvents,
+		erasures:    planner.m.Erasures(),
+		deletions:   planner.m.Deletions(),
+		generations: planner.m.Catalog().Generations(),
+		extracts:    v.State(),
+		workflows:   workflowGroups(planner.m),
+		concerned:   map[string]StartedProcess{},
 	}
 	p.catalog = planner.m.Catalog()
 	if slices.ContainsFunc(target.Streams, event.IsSystem) || event.IsSystem(target.StreamPrefix) {
 		return p.ErasePlan, &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be erased"}
 	}
-	var selected []fsm.Selection
+
 	if target.Projection != "" {
 		row, err := planner.rows.EventsOf(ctx, target.Projection, target.Row, v.Position())
 		if err != nil {
@@ -146,23 +176,16 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 		if err := p.addAll(ctx, v, fsm.Selection{Among: row, After: target.After, Before: target.Before}); err != nil {
 			return p.ErasePlan, err
 		}
-		p.ofRow, p.keyedBy = slices.Clone(p.Positions), row.Generation()
+		p.ofRow = slices.Clone(p.Positions)
+		p.keyedBy = row.Generation()
 	}
-	for _, tag := range target.Tags {
-		selected = append(selected, fsm.Selection{Filter: withTag(tag)})
-	}
-	for _, stream := range target.Streams {
-		selected = append(selected, fsm.Selection{Filter: event.Filter{Stream: stream}})
-	}
-	if target.StreamPrefix != "" {
-		selected = append(selected, fsm.Selection{Filter: event.Filter{StreamPrefix: target.StreamPrefix}})
-	}
-	for _, s := range selected {
-		s.After, s.Before = target.After, target.Before
-		if err := p.addAll(ctx, v, s); err != nil {
+	for _, filter := range target.filters() {
+		selection := fsm.Selection{Filter: filter, After: target.After, Before: target.Before}
+		if err := p.addAll(ctx, v, selection); err != nil {
 			return p.ErasePlan, err
 		}
 	}
+
 	if err := p.addPositions(planner.m, v); err != nil {
 		return p.ErasePlan, err
 	}
@@ -180,6 +203,7 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	if err := p.addReasons(ctx, v); err != nil {
 		return p.ErasePlan, err
 	}
+
 	p.found = slices.Clone(p.Positions)
 	slices.Sort(p.Positions)
 	return p.ErasePlan, cmp.Or(p.err, ctx.Err())
@@ -187,7 +211,8 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 
 // addPositions adds the events that the target selects by position.
 func (p *planning) addPositions(m fsm.Reader, v *fsm.View) error {
-	for _, position := range slices.Compact(slices.Sorted(slices.Values(p.target.Positions))) {
+	sorted := slices.Sorted(slices.Values(p.target.Positions))
+	for _, position := range slices.Compact(sorted) {
 		e, err := erasable(m, v, position)
 		if err != nil {
 			return err
@@ -226,15 +251,16 @@ func (p *planning) addAll(ctx context.Context, v *fsm.View, s fsm.Selection) err
 
 // addReasons adds the reasons that workers gave when they failed on the selected events. A reason may quote the payload.
 func (p *planning) addReasons(ctx context.Context, v *fsm.View) error {
-	if groups, err := v.Streams(event.StreamGroupPrefix, "", 1); err != nil || len(groups) == 0 {
+	groups, err := v.Streams(event.StreamGroupPrefix, "", 1)
+	if err != nil || len(groups) == 0 {
 		return err
 	}
 	for _, position := range slices.Concat(p.Positions, p.removed) {
-		about, err := v.Event(position)
+		selected, err := v.Event(position)
 		if err != nil {
 			return err
 		}
-		filter := event.Filter{StreamPrefix: event.StreamGroupPrefix, CausationID: about.ID}
+		filter := event.Filter{StreamPrefix: event.StreamGroupPrefix, CausationID: selected.ID}
 		err = v.Each(ctx, fsm.Selection{Filter: filter, After: position}, func(e *event.Event) (bool, error) {
 			if e.Type != event.TypeFailed || e.Erased || p.isSelected(e.Position) {
 				return true, nil
@@ -259,7 +285,8 @@ func erasable(m fsm.Reader, v *fsm.View, position uint64) (e event.Event, err er
 	if position == 0 || position > v.Position() {
 		return e, &event.InvalidError{Field: "positions", Reason: fmt.Sprintf("there is no event at position %d", position)}
 	}
-	if e, err = v.Event(position); err != nil || !event.IsSystem(e.Stream) {
+	e, err = v.Event(position)
+	if err != nil || !event.IsSystem(e.Stream) {
 		return e, err
 	}
 	if e.Type == event.TypeTimerAppend || e.Type == event.TypeFailed && event.IsWork(e.Stream) {
@@ -304,12 +331,15 @@ func (p *planning) add(e *event.Event) {
 	if p.isSelected(e.Position) {
 		return
 	}
-	p.seen[e.Position/64] |= 1 << (e.Position % 64)
+	word, mask := seenBit(e.Position)
+	p.seen[word] |= mask
+
 	p.noteProcesses(e)
 	if p.target.WholeStreams && !event.IsSystem(e.Stream) {
 		p.partial[e.Stream] = true
 	}
-	if _, known := p.hits[e.Stream]; known || len(p.hits) < planNames {
+	_, isCounted := p.hits[e.Stream]
+	if isCounted || len(p.hits) < planNames {
 		p.hits[e.Stream]++
 	}
 	if !event.IsSystem(e.Stream) { // include erased events, so that a later plan still finds related data
@@ -318,23 +348,30 @@ func (p *planning) add(e *event.Event) {
 	for _, tag := range e.Tags {
 		p.tags = addName(p.tags, tag)
 	}
-	by, erased := p.erasures.FirstErasure(e.Position)
-	extract := 0 // size of the fields retained from a deleted event
+
+	erasedAt, erased := p.erasures.FirstErasure(e.Position)
+	extractSize := 0 // size of the fields retained from a deleted event
 	if e.Erased && !erased {
-		extract = p.extract(e.Position)
+		extractSize = p.extract(e.Position)
 	}
 	// A deletion hides a timer's copy at once, but may keep it on disk for long.
 	isOnDisk := !e.Erased || e.Stream == event.StreamTimers && !p.deletions.Gone(e.Position)
-	if erased || !isOnDisk && extract == 0 {
+	if erased || !isOnDisk && extractSize == 0 {
 		p.Erased++
 		if !erased {
 			p.removed = append(p.removed, e.Position)
 		}
-		p.Last = max(p.Last, by)
+		p.Last = max(p.Last, erasedAt)
 		return
 	}
+
 	p.Positions = append(p.Positions, e.Position)
-	p.Bytes += int64(len(e.Data) + len(e.Meta) + extract)
+	p.Bytes += int64(len(e.Data) + len(e.Meta) + extractSize)
+	p.addNames(e)
+}
+
+// addNames lists the stream, tags, IDs and projections of an event that the plan erases.
+func (p *planning) addNames(e *event.Event) {
 	p.Streams = addName(p.Streams, e.Stream)
 	for _, tag := range e.Tags {
 		p.Tags = addName(p.Tags, tag)
@@ -351,6 +388,7 @@ func (p *planning) add(e *event.Event) {
 	}
 }
 
+// addName appends name to names, unless the list already has it or is full.
 func addName(names []string, name string) []string {
 	if len(names) == planNames || slices.Contains(names, name) {
 		return names

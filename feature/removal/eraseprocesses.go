@@ -59,22 +59,22 @@ func (planner *Planner) EndProcesses(ctx context.Context, p *ErasePlan, end EndP
 	}
 	visited := map[string]bool{}
 	for {
-		before := len(visited)
-		for _, s := range p.Started { // includes ended ones, because an interrupted attempt may have left parked events
-			stream := s.Group.Stream(s.Tag)
+		visitedBefore := len(visited)
+		for _, workflow := range p.Started { // includes ended ones, because an interrupted attempt may have left parked events
+			stream := workflow.Group.Stream(workflow.Tag)
 			if visited[stream] {
 				continue
 			}
 			visited[stream] = true
-			s.Ended, err = end(ctx, s.Group.Name, s.Tag)
+			workflow.Ended, err = end(ctx, workflow.Group.Name, workflow.Tag)
 			if err != nil {
 				return nil, err
 			}
-			if s.Ended {
-				ended = append(ended, s)
+			if workflow.Ended {
+				ended = append(ended, workflow)
 			}
 		}
-		if len(visited) == before {
+		if len(visited) == visitedBefore {
 			return ended, nil
 		}
 		*p, err = planner.PlanErasure(ctx, p.asked)
@@ -108,27 +108,27 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 	p.uncertain = map[string]NeedingProcess{}
 	started := map[string]bool{}
 
-	for again := true; again; { // a step's event may start another workflow
-		again = false
+	for mayFindMore := true; mayFindMore; { // a step's event may start another workflow
+		mayFindMore = false
 		concerned := p.concerned
 		p.concerned = map[string]StartedProcess{}
 		for _, stream := range slices.Sorted(maps.Keys(concerned)) {
 			if started[stream] {
 				continue
 			}
-			s := concerned[stream]
-			selected, ended, err := p.startsProcess(ctx, v, needs, planner, s.Group, s.Tag)
+			workflow := concerned[stream]
+			selected, ended, err := p.startsProcess(ctx, v, needs, planner, workflow.Group, workflow.Tag)
 			if err != nil {
 				return err
 			}
 			if !selected {
 				continue
 			}
-			s.Ended = ended
+			workflow.Ended = ended
 			started[stream] = true
-			p.Started = append(p.Started, s)
+			p.Started = append(p.Started, workflow)
 			if p.target.Processes {
-				again = true
+				mayFindMore = true
 				before := len(p.Positions)
 				if err := p.addAll(ctx, v, fsm.Selection{Filter: event.Filter{Stream: stream}}); err != nil {
 					return err
@@ -162,17 +162,17 @@ func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *proces
 	if consumers == nil {
 		return false, false, nil
 	}
-	used := false // the stream has events, but they are not those of a workflow
+	streamIsTaken := false // the stream has events, but they are not those of a workflow
 	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}}, func(*event.Event) (bool, error) {
-		used = true
+		streamIsTaken = true
 		return false, nil
 	})
-	if err != nil || used {
+	if err != nil || streamIsTaken {
 		return false, false, err
 	}
 
 	var pendingErr error
-	starts, known, err := needs.PendingStarts(ctx, g, tag, func(e *event.Event) bool {
+	starts, knowsStartType, err := needs.PendingStarts(ctx, g, tag, func(e *event.Event) bool {
 		pending, err := isPending(v, consumers, e)
 		pendingErr = cmp.Or(pendingErr, err)
 		return pending
@@ -183,16 +183,16 @@ func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *proces
 	}
 	if len(starts) > 0 {
 		selected = slices.ContainsFunc(starts, p.isSelected)
-		if selected && !known { // another person's event may be the real start event, so this workflow must not be ended
+		if selected && !knowsStartType { // another person's event may be the real start event, so this workflow must not be ended
 			p.uncertain[g.Stream(tag)] = NeedingProcess{Name: g.Name, Tag: tag, Events: true}
 		}
-		return selected && known, false, nil
+		return selected && knowsStartType, false, nil
 	}
 
 	// The group's state may be newer than v, so a worker may just have started the workflow and acknowledged its event.
-	now := planner.m.View(0)
-	defer now.Close()
-	positions, err = NeedsOfProcesses(now).Origins(ctx, g, tag)
+	latest := planner.m.View(0)
+	defer latest.Close()
+	positions, err = NeedsOfProcesses(latest).Origins(ctx, g, tag)
 	return slices.ContainsFunc(positions, p.isSelected), false, err
 }
 

@@ -20,7 +20,8 @@ func (planner *Planner) Recorded(id string) (*RecordedErasure, error) {
 	erasures := planner.m.Erasures() // read before opening the view, so that the view contains all events of these erasures
 	v := planner.m.View(0)
 	defer v.Close()
-	var r *RecordedErasure
+
+	var recorded *RecordedErasure
 	for part := range erasures.Parts(0) {
 		if part.ID != id {
 			continue
@@ -29,16 +30,16 @@ func (planner *Planner) Recorded(id string) (*RecordedErasure, error) {
 		if err != nil {
 			return nil, err
 		}
-		if r == nil {
-			r = &RecordedErasure{first: body}
+		if recorded == nil {
+			recorded = &RecordedErasure{first: body}
 		}
-		r.last = part.Position
-		r.positions = append(r.positions, body.Positions...)
+		recorded.last = part.Position
+		recorded.positions = append(recorded.positions, body.Positions...)
 	}
-	if r != nil {
-		slices.Sort(r.positions)
+	if recorded != nil {
+		slices.Sort(recorded.positions)
 	}
-	return r, nil
+	return recorded, nil
 }
 
 func readErasure(v *fsm.View, position uint64) (*event.PayloadsErased, error) {
@@ -80,7 +81,8 @@ func (r *RecordedErasure) IsResumedBy(p *ErasePlan, reason string) bool {
 	if len(p.Positions) >= event.MaxErased { // r may have been interrupted between batches, which leaves at least one full batch
 		return true
 	}
-	return !slices.ContainsFunc(slices.Concat(p.asked.Positions, p.ofRow), func(position uint64) bool {
+	requested := slices.Concat(p.asked.Positions, p.ofRow)
+	return !slices.ContainsFunc(requested, func(position uint64) bool {
 		_, remains := slices.BinarySearch(p.Positions, position)
 		_, recorded := slices.BinarySearch(r.positions, position) // a concurrent attempt may have committed since p was made
 		meanwhile := r.first.Through < position && position < r.last
@@ -103,8 +105,10 @@ func sameNames(asked []string, one string, more []string) bool {
 // selects the erased events by position, because they can no longer be found through their projection row.
 func (planner *Planner) PlanAgain(ctx context.Context, r *RecordedErasure, p *ErasePlan) (plan ErasePlan, whole []string, err error) {
 	target := p.asked
-	target.erased, target.Processes = slices.Concat(r.positions, p.Positions), false
-	if plan, err = planner.PlanErasure(ctx, target); err != nil || !target.WholeStreams {
+	target.erased = slices.Concat(r.positions, p.Positions)
+	target.Processes = false
+	plan, err = planner.PlanErasure(ctx, target)
+	if err != nil || !target.WholeStreams {
 		return plan, nil, err
 	}
 	whole = plan.WholeStreams()

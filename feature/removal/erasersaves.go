@@ -21,14 +21,15 @@ const CallSave = "save"
 
 // snapshot returns the position of the newest snapshot.
 func (r *Eraser) snapshot() uint64 {
-	if _, m, err := r.store.Newest(); err == nil && m != nil {
-		return m.Position
+	_, newest, err := r.store.Newest()
+	if err != nil || newest == nil {
+		return 0
 	}
-	return 0
+	return newest.Position
 }
 
-// save takes a savepoint and a snapshot. After a restart, Raft takes no snapshot until there is a new entry; save then
-// proposes a no-op and returns an error.
+// save takes a savepoint (a durable checkpoint) and a snapshot. After a restart, Raft takes no snapshot until there is a new entry;
+// save then proposes a no-op and returns an error.
 func (r *Eraser) save(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
 	defer cancel()
@@ -40,16 +41,20 @@ func (r *Eraser) save(ctx context.Context) error {
 		return err
 	}
 	after, _, err := r.store.Newest()
+	if err != nil {
+		return err
+	}
 	renewed := after != nil && (before == nil || before.ID != after.ID)
-	if err == nil && !renewed {
+	if !renewed {
 		return errors.Join(task.Waiting("there is nothing to take a snapshot of"), r.write(ctx))
 	}
-	return err
+	return nil
 }
 
 // saveFor takes a snapshot if the node has applied position and no snapshot includes it yet.
 func (r *Eraser) saveFor(ctx context.Context, position uint64) error {
-	if _, applied := r.machine.Applied(); applied < position || r.snapshot() >= position {
+	_, applied := r.machine.Applied()
+	if applied < position || r.snapshot() >= position {
 		return nil
 	}
 	return r.save(ctx)
@@ -74,17 +79,25 @@ func (r *Eraser) awaitSnapshots(ctx context.Context, position uint64) error {
 		if m.ID == r.id || !m.Alive { // a node that is down later catches up using its own intact files, or a new snapshot
 			continue
 		}
-		var answer saveCall
-		got, err := r.cluster.AskServer(ctx, m.ID, CallSave, body)
-		if err == nil {
-			err = json.Unmarshal(got, &answer)
-		}
-		if err == nil && answer.Position < position {
-			err = task.Waiting("no sufficiently recent snapshot yet")
-		}
-		if err != nil {
+		if err := r.askToSave(ctx, m.ID, body, position); err != nil {
 			return fmt.Errorf("%s: %w", m.ID, err)
 		}
+	}
+	return nil
+}
+
+// askToSave sends the encoded saveCall to a node. It returns nil if that node has a snapshot that includes position.
+func (r *Eraser) askToSave(ctx context.Context, node string, call []byte, position uint64) error {
+	response, err := r.cluster.AskServer(ctx, node, CallSave, call)
+	if err != nil {
+		return err
+	}
+	var answer saveCall
+	if err := json.Unmarshal(response, &answer); err != nil {
+		return err
+	}
+	if answer.Position < position {
+		return task.Waiting("no sufficiently recent snapshot yet")
 	}
 	return nil
 }
@@ -123,7 +136,8 @@ func (s *Saves) Serve(_ context.Context, body []byte) ([]byte, error) {
 // only after a later checkpoint, because crash recovery might otherwise need them.
 func (r *Eraser) pass(ctx context.Context) error {
 	_, applied := r.machine.Applied()
-	if _, durable := r.machine.Durable(); durable >= applied || time.Since(r.saved) < passEvery {
+	_, durable := r.machine.Durable()
+	if durable >= applied || time.Since(r.saved) < passEvery {
 		return nil
 	}
 	r.saved = time.Now()
@@ -136,10 +150,13 @@ func (r *Eraser) write(ctx context.Context) error {
 	if time.Since(r.wrote) < r.pause {
 		return nil
 	}
-	r.wrote, r.pause = time.Now(), min(max(2*r.pause, eraseEvery), pauseMost)
+	r.wrote = time.Now()
+	r.pause = min(max(2*r.pause, eraseEvery), pauseMost)
+
 	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{}) // Apply rejects an empty erasure, so this is a no-op
-	if err == nil {
-		_, err = r.cluster.ProposeSystem(ctx, c)
+	if err != nil {
+		return err
 	}
+	_, err = r.cluster.ProposeSystem(ctx, c)
 	return err
 }

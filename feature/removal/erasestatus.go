@@ -21,12 +21,14 @@ var (
 // EachErasure visits the erasures after a position, oldest first. If of is not 0, it visits only the first erasure of the
 // event at that position. It holds no view while visit runs.
 func (s *Remover) EachErasure(of, after uint64, visit func(api.Erasure) error) error {
-	marks, found := s.Reads.Erasures(), false
-	return s.erasures(func(part removed.ErasedPart) bool {
-		first := of > 0 && !found && marks.ErasedBy(of, part.Position)
-		found = found || first
-		return (first || of == 0) && part.Position > after
-	}, visit)
+	erasures := s.Reads.Erasures()
+	found := false
+	wanted := func(part removed.ErasedPart) bool {
+		isFirst := of > 0 && !found && erasures.ErasedBy(of, part.Position)
+		found = found || isFirst
+		return (isFirst || of == 0) && part.Position > after
+	}
+	return s.erasures(wanted, visit)
 }
 
 // erasureAt returns the erasure recorded by the system event at position.
@@ -40,7 +42,8 @@ func (s *Remover) erasureAt(position uint64) (api.Erasure, error) {
 }
 
 func (s *Remover) erasureByID(id string) (found api.Erasure, err error) {
-	err = s.erasures(func(part removed.ErasedPart) bool { return part.ID == id }, func(e api.Erasure) error {
+	hasID := func(part removed.ErasedPart) bool { return part.ID == id }
+	err = s.erasures(hasID, func(e api.Erasure) error {
 		found = e
 		return nil
 	})
@@ -53,28 +56,29 @@ func (s *Remover) erasureByID(id string) (found api.Erasure, err error) {
 // erasures visits each erasure for which wanted accepts at least one of its events (parts). It omits the nodes' progress.
 func (s *Remover) erasures(wanted func(removed.ErasedPart) bool, visit func(api.Erasure) error) (err error) {
 	_, applied := s.Reads.Applied()
-	var e api.Erasure // accumulates the events of one erasure, of which a large one has several
+	var current api.Erasure // accumulates the events of one erasure, of which a large one has several
 	for part := range s.Reads.Erasures().Parts(0) {
 		if !wanted(part) || part.Position > applied {
 			continue
 		}
-		if e.Position > 0 && e.ID == part.ID {
-			e.Position, e.Events = part.Position, e.Events+part.Events
+		if current.Position > 0 && current.ID == part.ID {
+			current.Position = part.Position
+			current.Events += part.Events
 			continue
 		}
-		if e.Position > 0 {
-			if err := visit(e); err != nil {
+		if current.Position > 0 {
+			if err := visit(current); err != nil {
 				return err
 			}
 		}
-		if e, err = s.erasureOf(part); err != nil {
+		if current, err = s.erasureOf(part); err != nil {
 			return err
 		}
 	}
-	if e.Position == 0 {
+	if current.Position == 0 {
 		return nil
 	}
-	return visit(e)
+	return visit(current)
 }
 
 func (s *Remover) erasureOf(part removed.ErasedPart) (api.Erasure, error) {
@@ -89,8 +93,18 @@ func (s *Remover) erasureOf(part removed.ErasedPart) (api.Erasure, error) {
 		return api.Erasure{}, err
 	}
 	return api.Erasure{
-		ID: part.ID, Position: part.Position, Time: time.Unix(0, part.Time).UTC(), Events: part.Events,
-		Reason: body.Reason, By: body.By, Caller: e.By, Stream: body.Stream, Tag: body.Tag, Streams: body.Streams, Tags: body.Tags, Nodes: []api.ErasureNode{},
+		ID:           part.ID,
+		Position:     part.Position,
+		Time:         time.Unix(0, part.Time).UTC(),
+		Events:       part.Events,
+		Reason:       body.Reason,
+		By:           body.By,
+		Caller:       e.By,
+		Stream:       body.Stream,
+		Tag:          body.Tag,
+		Streams:      body.Streams,
+		Tags:         body.Tags,
+		Nodes:        []api.ErasureNode{},
 		StreamPrefix: body.StreamPrefix,
 	}, nil
 }
@@ -107,13 +121,15 @@ func (s *Remover) Erasure(ctx context.Context, id string, self bool) (api.Erasur
 	if err != nil {
 		return e, err
 	}
+
 	e.Nodes = []api.ErasureNode{s.Eraser.Progress(e.Position)}
 	if !self {
 		e.Nodes = append(e.Nodes, s.Eraser.Others(ctx, e.ID)...)
 	}
 	e.Gone = !slices.ContainsFunc(e.Nodes, func(n api.ErasureNode) bool { return !n.Gone || !goneFrom(n.Archive) })
 	if !self {
-		e.Statement, err = s.Attest(statement(s.Reads.LogID(), &e, time.Unix(0, s.Now())))
+		text := statement(s.Reads.LogID(), &e, time.Unix(0, s.Now()))
+		e.Statement, err = s.Attest(text)
 	}
 	return e, err
 }
@@ -132,13 +148,18 @@ func statement(log string, e *api.Erasure, now time.Time) string {
 		what  string
 		texts []string
 	}{
-		{"tag", AskedFor(e.Tag, e.Tags)}, {"stream", AskedFor(e.Stream, e.Streams)}, {"stream prefix", AskedFor(e.StreamPrefix, nil)},
-		{"reason", AskedFor(e.Reason, nil)}, {"by", AskedFor(e.By, nil)}, {"caller", AskedFor(e.Caller, nil)},
+		{"tag", AskedFor(e.Tag, e.Tags)},
+		{"stream", AskedFor(e.Stream, e.Streams)},
+		{"stream prefix", AskedFor(e.StreamPrefix, nil)},
+		{"reason", AskedFor(e.Reason, nil)},
+		{"by", AskedFor(e.By, nil)},
+		{"caller", AskedFor(e.Caller, nil)},
 	} {
 		for _, text := range line.texts {
 			fmt.Fprintf(&b, "%s %q\n", line.what, text)
 		}
 	}
+
 	fmt.Fprintf(&b, "as of %s\n", now.UTC().Format(time.RFC3339))
 	for _, n := range e.Nodes {
 		state := "not known"
@@ -154,17 +175,22 @@ func statement(log string, e *api.Erasure, now time.Time) string {
 		} else if n.Phase != "" {
 			fmt.Fprintf(&b, "%s is in phase %s: %q\n", n.Node, n.Phase, n.Waiting)
 		}
-		if a := n.Archive; a != nil {
-			fmt.Fprintf(&b, "archive %s, as %s sees it: %s\n", a.Place, n.Node, archiveState(a.Gone, a.KeptUntil, ""))
-			for _, e := range a.EarlierLogs() {
-				fmt.Fprintf(&b, "archive %s of another log, as %s sees it: %s\n", e.Place, n.Node, archiveState(e.Gone, e.KeptUntil, e.Reason))
-				if e.Last > e.Common {
-					fmt.Fprintf(&b, "archive %s: not covered are its events after position %d, which this log never had\n", e.Place, e.Common)
-				}
-			}
+		if n.Archive != nil {
+			writeArchiveStates(&b, n.Node, n.Archive)
 		}
 	}
 	return b.String()
+}
+
+// writeArchiveStates adds to a statement what a node reports about its archive and those of earlier logs.
+func writeArchiveStates(b *strings.Builder, node string, a *api.ErasureArchive) {
+	fmt.Fprintf(b, "archive %s, as %s sees it: %s\n", a.Place, node, archiveState(a.Gone, a.KeptUntil, ""))
+	for _, e := range a.EarlierLogs() {
+		fmt.Fprintf(b, "archive %s of another log, as %s sees it: %s\n", e.Place, node, archiveState(e.Gone, e.KeptUntil, e.Reason))
+		if e.Last > e.Common {
+			fmt.Fprintf(b, "archive %s: not covered are its events after position %d, which this log never had\n", e.Place, e.Common)
+		}
+	}
 }
 
 // archiveState describes an erasure's progress in an archive, for the signed statement.

@@ -15,6 +15,9 @@ import (
 	"cairn/fsm/group"
 )
 
+// A timer is stored as two consecutive events. The first sets it, and its position identifies the timer. The second holds the
+// scheduled append with all its payloads, so an erasure must cover that event too.
+
 // addTimers adds the scheduled appends that contain selected events, and the stored reasons for any that were rejected.
 func (p *planning) addTimers(ctx context.Context, v *fsm.View, planner *Planner) error {
 	if !planner.m.Groups().Timers() {
@@ -23,14 +26,16 @@ func (p *planning) addTimers(ctx context.Context, v *fsm.View, planner *Planner)
 	if err := planner.eachTimer(ctx, v, &p.target, func(timer *event.Event, _ *event.Append) { p.add(timer) }); err != nil {
 		return err
 	}
+
 	for _, position := range slices.Concat(p.Positions, p.removed) {
 		e, err := v.Event(position)
-		if err == nil {
-			if !event.IsSystem(e.Stream) {
-				err = p.addTimer(v, &e)
-			} else if e.Type == event.TypeTimerAppend {
-				err = p.addRefusal(v, position-1)
-			}
+		if err != nil {
+			return err
+		}
+		if !event.IsSystem(e.Stream) {
+			err = p.addTimer(v, &e)
+		} else if e.Type == event.TypeTimerAppend {
+			err = p.addRefusal(v, position-1)
 		}
 		if err != nil {
 			return err
@@ -45,11 +50,12 @@ func (planner *Planner) eachTimer(ctx context.Context, v *fsm.View, target *Eras
 	if !planner.m.Groups().Timers() {
 		return nil
 	}
-	may, err := planner.timerNames.find(ctx, v, target)
+	candidates, err := planner.timerNames.find(ctx, v, target)
 	if err != nil {
 		return err
 	}
-	for _, position := range may {
+
+	for _, position := range candidates {
 		if position <= target.After || target.Before > 0 && position >= target.Before {
 			continue
 		}
@@ -88,13 +94,15 @@ func (p *planning) addTimer(v *fsm.View, e *event.Event) error {
 			return err
 		}
 	}
+
 	for _, s := range first.Settles {
-		if at := s.Position + 1; s.Group == event.StreamTimers && !p.isSelected(at) {
-			waited, err := v.Event(at)
+		appendPosition := s.Position + 1
+		if s.Group == event.StreamTimers && !p.isSelected(appendPosition) {
+			scheduled, err := v.Event(appendPosition)
 			if err != nil {
 				return err
 			}
-			p.add(&waited)
+			p.add(&scheduled)
 		}
 	}
 	return nil
@@ -107,16 +115,24 @@ func (p *planning) addRefusal(v *fsm.View, timer uint64) error {
 	if err != nil || ended == 0 || ended >= v.Position() {
 		return err
 	}
+
 	e, err := v.Event(ended + 1)
-	isReason := e.Stream == event.StreamTimers && e.Type == event.TypeFailed
-	if err != nil || !isReason || e.Erased {
+	if err != nil {
 		return err
 	}
+	isReason := e.Stream == event.StreamTimers && e.Type == event.TypeFailed
+	if !isReason || e.Erased {
+		return nil
+	}
+
 	var body event.Failed
-	if err = json.Unmarshal(e.Data, &body); err == nil && body.Position == timer {
+	if err := json.Unmarshal(e.Data, &body); err != nil {
+		return err
+	}
+	if body.Position == timer {
 		p.add(&e)
 	}
-	return err
+	return nil
 }
 
 // timerNames keeps a small Bloom filter of the streams and tags in each scheduled append, so that an erasure decodes
@@ -137,13 +153,21 @@ func nameBits(name string) uint64 {
 	h := fnv.New32a()
 	_, _ = io.WriteString(h, name) // never fails
 	sum := h.Sum32()
-	return 1<<(sum&63) | 1<<(sum>>6&63) | 1<<(sum>>12&63)
+
+	// Each group of six hash bits selects one of the word's 64 bits.
+	const indexBits = 6
+	const indexMask = 1<<indexBits - 1
+	first := sum & indexMask
+	second := (sum >> indexBits) & indexMask
+	third := (sum >> (2 * indexBits)) & indexMask
+	return 1<<first | 1<<second | 1<<third
 }
 
 // find returns the positions of the scheduled appends that may contain an event selected by target.
-func (t *timerNames) find(ctx context.Context, v *fsm.View, target *EraseTarget) (may []uint64, err error) {
+func (t *timerNames) find(ctx context.Context, v *fsm.View, target *EraseTarget) (candidates []uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	unread := fsm.Selection{Filter: event.Filter{Stream: event.StreamTimers}, After: t.through}
 	err = v.Each(ctx, unread, func(e *event.Event) (bool, error) {
 		if e.Type == event.TypeTimerAppend && !e.Erased {
@@ -166,6 +190,7 @@ func (t *timerNames) find(ctx context.Context, v *fsm.View, target *EraseTarget)
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
+
 	var wanted []uint64
 	for _, name := range slices.Concat(target.Streams, target.Tags) {
 		wanted = append(wanted, nameBits(name))
@@ -175,8 +200,8 @@ func (t *timerNames) find(ctx context.Context, v *fsm.View, target *EraseTarget)
 	}
 	for _, named := range t.known {
 		if named.position <= v.Position() && slices.ContainsFunc(wanted, func(bits uint64) bool { return named.names&bits == bits }) {
-			may = append(may, named.position)
+			candidates = append(candidates, named.position)
 		}
 	}
-	return may, nil
+	return candidates, nil
 }

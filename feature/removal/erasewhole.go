@@ -13,8 +13,8 @@ import (
 // addWholeStreams adds the remaining events in the selected events' streams. It skips streams that also concern another
 // data subject, because erasure is irreversible. Left.Mixed reports those streams.
 func (p *planning) addWholeStreams(ctx context.Context, v *fsm.View, planner *Planner) error {
-	earlier := p.target.whole
-	for _, stream := range earlier {
+	alreadyWhole := p.target.whole
+	for _, stream := range alreadyWhole {
 		p.partial[stream] = true
 	}
 	for _, stream := range p.target.Streams {
@@ -33,7 +33,7 @@ func (p *planning) addWholeStreams(ctx context.Context, v *fsm.View, planner *Pl
 		}
 
 		selection := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: p.target.Before}
-		if slices.Contains(earlier, stream) {
+		if slices.Contains(alreadyWhole, stream) {
 			selection.After = p.target.After
 		}
 
@@ -84,8 +84,8 @@ func (planner *Planner) wakesWorkflows(stream string) bool {
 // customer:7. An erased event counts too, because the other events of its stream may be about that customer.
 func hasOtherTag(e *event.Event, tags []string) bool {
 	return slices.ContainsFunc(tags, func(asked string) bool {
-		kind, _, named := strings.Cut(asked, ":")
-		return named && slices.ContainsFunc(e.Tags, func(tag string) bool {
+		kind, _, hasKind := strings.Cut(asked, ":")
+		return hasKind && slices.ContainsFunc(e.Tags, func(tag string) bool {
 			return strings.HasPrefix(tag, kind+":") && !slices.Contains(tags, tag)
 		})
 	})

@@ -44,31 +44,31 @@ type extraction struct {
 // nothing and records the projection in x.held.
 func (x *extraction) addDeletion(ctx context.Context, body *event.StreamsDeleted) error {
 	x.held = map[string]bool{}
-	from := len(x.found)
-	before := x.bytes
-	payloads := 0
-	var all []*projection.Generation
+	countBefore := len(x.found)
+	bytesBefore := x.bytes
+	payloadBytes := 0
+	var allDependents []*projection.Generation
 	for i := range body.Streams {
-		d := &body.Streams[i]
-		counting, err := x.counting(d)
+		deleted := &body.Streams[i]
+		dependents, err := x.counting(deleted)
 		if err != nil {
 			return err
 		}
-		if len(counting) == 0 {
+		if len(dependents) == 0 {
 			continue
 		}
 
-		all = append(all, counting...)
-		positions, err := d.Events()
+		allDependents = append(allDependents, dependents...)
+		positions, err := deleted.Events()
 		if err != nil {
 			return err
 		}
-		events := fsm.Selection{Filter: event.Filter{Stream: d.Stream}, After: positions[0] - 1, Before: positions[len(positions)-1] + 1}
+		events := fsm.Selection{Filter: event.Filter{Stream: deleted.Stream}, After: positions[0] - 1, Before: positions[len(positions)-1] + 1}
 		err = x.view.Each(ctx, events, func(e *event.Event) (bool, error) {
-			payloads += len(e.Data) + len(e.Meta)
-			x.add(e, counting)
-			if x.bytes-before > maxExtracts {
-				x.hold(counting)
+			payloadBytes += len(e.Data) + len(e.Meta)
+			x.add(e, dependents)
+			if x.bytes-bytesBefore > maxExtracts {
+				x.hold(dependents)
 			}
 			return len(x.held) == 0, nil
 		})
@@ -77,16 +77,17 @@ func (x *extraction) addDeletion(ctx context.Context, body *event.StreamsDeleted
 		}
 	}
 
-	if 2*(x.bytes-before) > payloads { // keep the payloads, because replacing them with the copied fields would save less than half
-		x.hold(all)
+	if 2*(x.bytes-bytesBefore) > payloadBytes { // keep the payloads, because replacing them with the copied fields would save less than half
+		x.hold(allDependents)
 	}
 	if len(x.held) > 0 {
-		x.found = x.found[:from]
-		x.bytes = before
+		x.found = x.found[:countBefore]
+		x.bytes = bytesBefore
 	}
 	return nil
 }
 
+// hold records that the given projections need the full payloads.
 func (x *extraction) hold(all []*projection.Generation) {
 	for _, g := range all {
 		x.held[g.Name] = true
@@ -119,9 +120,9 @@ func (x *extraction) counting(d *event.DeletedStream) (all []*projection.Generat
 // add copies from the deleted event e the fields that the given projections read, so that its payload can be wiped. If one copy cannot
 // serve them all, for example because they read different schema versions, it lists them in x.held, and the payload stays on disk.
 func (x *extraction) add(e *event.Event, generations []*projection.Generation) {
-	var counting []*projection.Generation
+	var dependents []*projection.Generation
 	var folded *event.Event
-	same := true
+	allSameForm := true
 	ofRow := false
 	var generationIDs []byte
 	for _, g := range generations {
@@ -135,45 +136,45 @@ func (x *extraction) add(e *event.Event, generations []*projection.Generation) {
 		if folded == nil {
 			folded = upcast
 		}
-		same = same && err == nil && sameForm(upcast, folded)
-		counting = append(counting, g)
+		allSameForm = allSameForm && err == nil && sameForm(upcast, folded)
+		dependents = append(dependents, g)
 		ofRow = ofRow || g.ByStream()
 		generationIDs = binary.AppendUvarint(generationIDs, g.ID)
 	}
 
 	complete := x.catalog.Complete() // if false, a projection awaiting its rebuild may still depend on an erased event
-	if len(counting) == 0 || e.Erased && complete {
+	if len(dependents) == 0 || e.Erased && complete {
 		return
 	}
-	if !same || !complete {
-		x.hold(counting)
+	if !allSameForm || !complete {
+		x.hold(dependents)
 		return
 	}
 
 	key := folded.Type + "\x00" + string(generationIDs)
 	reads := x.reads[key]
 	if reads == nil {
-		reads = projection.ReadsOf(folded.Type, counting)
+		reads = projection.ReadsOf(folded.Type, dependents)
 		x.reads[key] = reads
 	}
 	data, meta, ok := reads.Extract(folded)
 	if !ok {
-		x.hold(counting)
+		x.hold(dependents)
 		return
 	}
 
-	found := event.Extract{Position: e.Position, Data: data, Meta: meta, Size: len(e.Data), OfRow: ofRow}
-	found.Schema, ok = x.catalog.ExtractVersion(folded)
+	extract := event.Extract{Position: e.Position, Data: data, Meta: meta, Size: len(e.Data), OfRow: ofRow}
+	extract.Schema, ok = x.catalog.ExtractVersion(folded)
 	if !ok {
-		x.hold(counting)
+		x.hold(dependents)
 		return
 	}
 	isFormerName := func(g *projection.Generation) bool { return g.IsFormerName(e.Type) } // e's type has since been renamed
-	if folded.Type != e.Type || slices.ContainsFunc(counting, isFormerName) {
-		found.Type = folded.Type
+	if folded.Type != e.Type || slices.ContainsFunc(dependents, isFormerName) {
+		extract.Type = folded.Type
 	}
-	x.found = append(x.found, found)
-	x.bytes += found.Bytes()
+	x.found = append(x.found, extract)
+	x.bytes += extract.Bytes()
 }
 
 // withoutErased returns commands that remove the fields copied from erased events (their extracts) from the log. One '$extracts' event
@@ -208,21 +209,21 @@ func withoutErased(ctx context.Context, m fsm.Reader, through, by uint64, id str
 	defer batches.Close()
 	batches.Seek(first)
 	for position, ok := batches.Next(); ok && len(erased) < rewrittenTogether; position, ok = batches.Next() {
-		all, err := batchWithErased(v, position, by)
+		extracts, err := batchWithErased(v, position, by)
 		err = cmp.Or(err, ctx.Err())
 		if err != nil {
 			return nil, err
 		}
-		if len(all) > 0 {
+		if len(extracts) > 0 {
 			erased = append(erased, position)
 		}
-		for _, x := range all {
-			current, err := fold.IsCurrentExtract(v.State(), x)
+		for _, extract := range extracts {
+			current, err := fold.IsCurrentExtract(v.State(), extract)
 			if err != nil {
 				return nil, err
 			}
-			if current && !v.Erasures.Erased(x.Position) {
-				retained = append(retained, x)
+			if current && !v.Erasures.Erased(extract.Position) {
+				retained = append(retained, extract)
 			}
 		}
 	}
@@ -248,7 +249,8 @@ func batchWithErased(v *fsm.View, position, by uint64) ([]event.Extract, error) 
 	e, err := v.Log().Read(position) // bypass the view, which hides the payload
 	for rest := range bytes.SplitSeq(e.Data, []byte(`"position":`)) {
 		digits, _, _ := bytes.Cut(rest, []byte(","))
-		if p, err := strconv.ParseUint(string(digits), 10, 64); err != nil || !erased(p) {
+		candidate, parseErr := strconv.ParseUint(string(digits), 10, 64)
+		if parseErr != nil || !erased(candidate) {
 			continue
 		}
 		all, err := event.DecodeExtraction(&e)

@@ -21,59 +21,59 @@ type NeedingProcess struct {
 
 // NeedingDeleted returns the workflows that depend on events selected by the targets, ordered by name and tag.
 func NeedingDeleted(ctx context.Context, m fsm.Reader, targets ...DeleteTarget) ([]NeedingProcess, error) {
-	n := newNeeds(m)
-	defer n.view.Close()
-	n.deleting = true
-	for _, g := range n.groups {
+	needs := newNeeds(m)
+	defer needs.view.Close()
+	needs.deleting = true
+	for _, g := range needs.groups {
 		for _, t := range targets {
-			err := n.view.Each(ctx, fsm.Selection{Filter: g.Concerning(t.Stream)}, func(e *event.Event) (bool, error) {
+			err := needs.view.Each(ctx, fsm.Selection{Filter: g.Concerning(t.Stream)}, func(e *event.Event) (bool, error) {
 				if t.Before > 0 && e.Version >= t.Before {
 					return false, nil
 				}
-				return true, n.add(ctx, g, e)
+				return true, needs.add(ctx, g, e)
 			})
 			if err != nil {
 				return nil, err
 			}
 		}
 	}
-	return n.sorted(), nil
+	return needs.sorted(), nil
 }
 
 // NeedingErased returns the workflows that need the data of the events at positions, ordered by name and tag.
 func NeedingErased(ctx context.Context, m fsm.Reader, positions []uint64) ([]NeedingProcess, error) {
-	n := newNeeds(m)
-	defer n.view.Close()
-	if len(n.groups) == 0 {
+	needs := newNeeds(m)
+	defer needs.view.Close()
+	if len(needs.groups) == 0 {
 		return nil, nil
 	}
 	for _, position := range positions {
-		if n.view.Deleted(position) {
+		if needs.view.Deleted(position) {
 			continue
 		}
-		e, err := n.view.Event(position)
+		e, err := needs.view.Event(position)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		for _, g := range n.groups {
-			if err := n.add(ctx, g, &e); err != nil {
+		for _, g := range needs.groups {
+			if err := needs.add(ctx, g, &e); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return n.sorted(), nil
+	return needs.sorted(), nil
 }
 
 // EndsWait reports whether the scheduled append a would wake a workflow that is still waiting.
 func EndsWait(ctx context.Context, m fsm.Reader, a *event.Append) (bool, error) {
-	n := newNeeds(m)
-	defer n.view.Close()
-	for _, g := range n.groups {
-		if err := n.addTimer(ctx, g, a); err != nil {
+	needs := newNeeds(m)
+	defer needs.view.Close()
+	for _, g := range needs.groups {
+		if err := needs.addTimer(ctx, g, a); err != nil {
 			return false, err
 		}
 	}
-	return len(n.found) > 0, nil
+	return len(needs.found) > 0, nil
 }
 
 // NeedsOfProcesses returns a process.Needs that reads from a view. It can be used until the view is closed.
@@ -124,6 +124,7 @@ func (n *processNeeds) add(ctx context.Context, g *process.Group, e *event.Event
 		}
 		return n.addTimer(ctx, g, &c.Append)
 	}
+
 	tags, err := n.needs.Data(ctx, g, e)
 	if err == nil && len(tags) == 0 && n.deleting { // erased events are still delivered, but deleted events are not
 		tags, err = n.needs.Delivery(ctx, g, e)
@@ -164,7 +165,8 @@ func WorkflowOf(m fsm.Reader, g *group.Group) *process.Group {
 	}
 	w := process.GroupOf(g.Name, g.Key, g.Match.Types)
 	if w != nil {
-		w.Within, w.StartType = g.Match.Within, g.StartType
+		w.Within = g.Match.Within
+		w.StartType = g.StartType
 		w.FollowRenames(m.Catalog().Types())
 	}
 	return w
@@ -173,8 +175,9 @@ func WorkflowOf(m fsm.Reader, g *group.Group) *process.Group {
 // workflowGroups returns the consumer groups that drive workflows.
 func workflowGroups(m fsm.Reader) (groups []*process.Group) {
 	for _, g := range m.Groups().All() {
-		if processes := WorkflowOf(m, g); processes != nil {
-			groups = append(groups, processes)
+		workflow := WorkflowOf(m, g)
+		if workflow != nil {
+			groups = append(groups, workflow)
 		}
 	}
 	return groups

@@ -23,18 +23,18 @@ import (
 // Until last includes that extra erasure, it returns no commands, because nodes would otherwise report the earlier erasures as complete
 // while the copies are still on disk.
 func ReleaseErased(ctx context.Context, m fsm.Reader, last removed.ErasedPart) ([]event.Command, error) {
-	ofExtracts, err := lastExtractErasure(m)
-	if err != nil || ofExtracts > last.Position {
+	extractErasure, err := lastExtractErasure(m)
+	if err != nil || extractErasure > last.Position {
 		return nil, err
 	}
 
 	through := last.Position
 	commands, err := withoutErased(ctx, m, through, math.MaxUint64, last.ID)
-	if err == nil && len(commands) > 0 && ofExtracts > 0 { // finish the earlier erasures first, because new ones may keep arriving
-		var left []event.Command
-		left, err = withoutErased(ctx, m, ofExtracts, ofExtracts, last.ID)
-		if len(left) == 0 {
-			through = ofExtracts
+	if err == nil && len(commands) > 0 && extractErasure > 0 { // finish the earlier erasures first, because new ones may keep arriving
+		var earlierCommands []event.Command
+		earlierCommands, err = withoutErased(ctx, m, extractErasure, extractErasure, last.ID)
+		if len(earlierCommands) == 0 {
+			through = extractErasure
 			commands = nil
 		}
 	}
@@ -42,8 +42,8 @@ func ReleaseErased(ctx context.Context, m fsm.Reader, last removed.ErasedPart) (
 		return commands, err
 	}
 
-	now, err := lastExtractErasure(m)
-	if err != nil || now > through { // a proposal that timed out was applied during the search
+	latest, err := lastExtractErasure(m)
+	if err != nil || latest > through { // a proposal that timed out was applied during the search
 		return nil, err
 	}
 	c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: through})
@@ -117,7 +117,7 @@ func FindUnreleased(ctx context.Context, m fsm.Reader, after, through uint64, pa
 	v := m.View(0).WithDeleted()
 	defer v.Close()
 	catalog := m.Catalog()
-	x := extraction{view: v, catalog: catalog, generations: catalog.Generations(), reads: map[string]*projection.Reads{}}
+	extractor := extraction{view: v, catalog: catalog, generations: catalog.Generations(), reads: map[string]*projection.Reads{}}
 	found.Held = map[string]int{}
 	found.Through = v.Position()
 
@@ -125,9 +125,9 @@ func FindUnreleased(ctx context.Context, m fsm.Reader, after, through uint64, pa
 		if v.Deletions.Released(at) {
 			continue
 		}
-		looked := len(found.Free)+len(found.Held) > 0
-		full := len(found.Free) == event.MaxErased || x.bytes >= extractsTogether
-		if full || looked && time.Since(begun) >= patience {
+		madeProgress := len(found.Free)+len(found.Held) > 0
+		full := len(found.Free) == event.MaxErased || extractor.bytes >= extractsTogether
+		if full || madeProgress && time.Since(begun) >= patience {
 			found.Next = at - 1
 			break
 		}
@@ -135,19 +135,19 @@ func FindUnreleased(ctx context.Context, m fsm.Reader, after, through uint64, pa
 		if err != nil {
 			return found, err
 		}
-		if err := x.addDeletion(ctx, body); err != nil {
+		if err := extractor.addDeletion(ctx, body); err != nil {
 			return found, err
 		}
 
-		for name := range x.held {
+		for name := range extractor.held {
 			found.Held[name]++
 		}
-		if len(x.held) == 0 {
+		if len(extractor.held) == 0 {
 			found.Free = append(found.Free, at)
 		}
 	}
 
-	slices.SortFunc(x.found, func(a, b event.Extract) int { return cmp.Compare(a.Position, b.Position) })
-	found.extracts = x.found
+	slices.SortFunc(extractor.found, func(a, b event.Extract) int { return cmp.Compare(a.Position, b.Position) })
+	found.extracts = extractor.found
 	return found, nil
 }

@@ -52,7 +52,8 @@ func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
 		return errHeld
 	}
 
-	r.awaited = r.awaited.next(candidate{last, needs}, released)
+	newest := candidate{last: last, needs: needs}
+	r.awaited = r.awaited.next(newest, released)
 	if err := r.awaitSnapshots(ctx, r.awaited.needs); err != nil {
 		return err
 	}
@@ -75,7 +76,8 @@ type batcher struct {
 // note records that nodes were permitted to wipe the erasures up to last. If that interrupts a running wipe, the next delay doubles, so
 // that it adapts to how long a wipe takes in this store.
 func (b *batcher) note(last removed.ErasedPart, now time.Time) {
-	*b = batcher{last: last, released: now, wait: min(max(2*b.wait, minBatchWait), maxBatchWait)}
+	wait := min(max(2*b.wait, minBatchWait), maxBatchWait)
+	*b = batcher{last: last, released: now, wait: wait}
 }
 
 // holds reports whether the leader must delay the next permission to wipe. busy reports whether any node is still wiping an erasure.
