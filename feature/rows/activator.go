@@ -40,6 +40,10 @@ type Cluster interface {
 
 // Activator activates releases, new schemas and new generations (builds) of projections. It runs on the leader and waits until
 // the live voters have built them. It ignores unresponsive voters as long as a majority responds.
+//
+// Nodes build a new definition in the background. Once they are within liveLag events of the end of the log, the Activator proposes
+// an event that makes it live, so that all nodes switch at the same position. A release is a set of schemas and projections that
+// become live together.
 type Activator struct {
 	machine   *fsm.Machine
 	cluster   Cluster
@@ -72,9 +76,9 @@ func (h delays) note(id uint64, err error, now time.Time) bool {
 		h[id] = &delay{since: now}
 	}
 	d := h[id]
-	log := !d.logged && (now.Sub(d.since) >= liveGrace || errors.As(err, new(*fold.BlockedError)))
-	d.logged = d.logged || log
-	return log
+	shouldWarn := !d.logged && (now.Sub(d.since) >= liveGrace || errors.As(err, new(*fold.BlockedError)))
+	d.logged = d.logged || shouldWarn
+	return shouldWarn
 }
 
 // keep deletes all entries except those in ids.
@@ -105,10 +109,12 @@ func StartActivator(tasks *task.Runner, machine *fsm.Machine, c Cluster, id stri
 
 // putInForce activates all generations and schemas that are ready. The next iteration retries any failures.
 func (l *Activator) putInForce(ctx context.Context) error {
-	if leader, _ := l.cluster.Leader(); leader != l.id {
+	leader, _ := l.cluster.Leader()
+	if leader != l.id {
 		clear(l.delays)
 		return nil
 	}
+
 	catalog := l.machine.Catalog()
 	var ids []uint64
 	var errs []error
@@ -117,32 +123,34 @@ func (l *Activator) putInForce(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, liveTimeout)
 		defer cancel()
 		err := put(ctx)
-		log := l.delays.note(id, err, time.Now())
+		shouldWarn := l.delays.note(id, err, time.Now())
 		var blocked *fold.BlockedError
 		switch {
 		case err == nil, errors.Is(err, errNotBuilt), errors.Is(ctx.Err(), context.Canceled): // success, still building, or shutting down
-		case log && errors.As(err, &blocked):
+		case shouldWarn && errors.As(err, &blocked):
 			l.logger.Warn("not activated: one event would make its guards reject every append",
 				"what", what, "position", id, "event", blocked.Position, "reason", blocked.Reason)
-		case log:
+		case shouldWarn:
 			l.logger.Warn("not activated, although it is ready on this node", "what", what, "position", id, "reason", err)
 		}
 		if err != nil && !errors.As(err, &blocked) { // a blocked definition is its author's problem, and appears in the projection's status
 			errs = append(errs, fmt.Errorf("activate %s: %w", what, err))
 		}
 	}
-	pending, _, with := catalog.Pending()
+
+	pending, _, builtForPending := catalog.Pending()
 	if pending != nil {
 		try(pending.String(), pending.ID, func(context.Context) error { return l.activatePending(ctx, catalog) })
 	}
 	for _, g := range catalog.Generations() {
-		if g.Live > 0 || slices.Contains(with, g) {
+		if g.Live > 0 || slices.Contains(builtForPending, g) {
 			continue
 		}
 		try("projection "+g.Name, g.ID, func(ctx context.Context) error {
 			return l.enforce(ctx, []*projection.Generation{g}, func(built uint64) (event.Command, error) { return LiveCommand(g, built) })
 		})
 	}
+
 	for _, g := range catalog.Erasing() {
 		command, err := EraseCommand(ctx, l.machine, catalog, g) // called outside of try, because it may exceed try's timeout
 		try("projection "+g.Name+" without what was erased", g.ID, func(ctx context.Context) error {
@@ -152,6 +160,7 @@ func (l *Activator) putInForce(ctx context.Context) error {
 			return l.define(ctx, command)
 		})
 	}
+
 	l.delays.keep(ids)
 	return errors.Join(errs...)
 }
@@ -159,15 +168,19 @@ func (l *Activator) putInForce(ctx context.Context) error {
 // activatePending takes the next step towards activating the pending schema or release of c, or abandons the release. ctx
 // must have no timeout, because scanning the log may take longer than one attempt.
 func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) error {
-	pending, lacking, with := c.Pending()
+	pending, lacking, builtForPending := c.Pending()
 	checked, reformed, err := l.unchanged.check(ctx, l.machine, pending.ID, lacking)
-	var fault string
-	if err == nil && pending.Release != nil {
-		fault, err = l.faultOfRelease(ctx, c, reformed)
-	}
 	if err != nil {
 		return err
 	}
+	var fault string
+	if pending.Release != nil {
+		fault, err = l.faultOfRelease(ctx, c, reformed)
+		if err != nil {
+			return err
+		}
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, liveTimeout)
 	defer cancel()
 	switch {
@@ -176,7 +189,8 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 	case len(reformed) > 0:
 		return l.again(ctx, c, reformed)
 	}
-	ready, later, err := l.later(with)
+
+	ready, later, err := l.later(builtForPending)
 	if err != nil {
 		return err
 	}
@@ -188,7 +202,7 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 // faultOfRelease returns the reason to abandon the staged release, or "". reformed lists the projections that still need a
 // generation for it.
 func (l *Activator) faultOfRelease(ctx context.Context, c *projection.Catalog, reformed []string) (string, error) {
-	pending, _, with := c.Pending()
+	pending, _, builtForPending := c.Pending()
 	for _, name := range c.Names() {
 		live, next := c.Find(name)
 		if live == nil || next == nil || pending.Release.Defines(name) {
@@ -196,7 +210,7 @@ func (l *Activator) faultOfRelease(ctx context.Context, c *projection.Catalog, r
 		}
 		// A redefinition that excludes the converted types is not rebuilt, so the release waits until it is live.
 		awaited := slices.Contains(reformed, name) && !pending.Converts(next)
-		if !awaited && !slices.Contains(with, next) {
+		if !awaited && !slices.Contains(builtForPending, next) {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, liveTimeout)
@@ -258,19 +272,21 @@ func (l *Activator) enforce(ctx context.Context, all []*projection.Generation, c
 	if err := l.unblocked(ctx, all); err != nil {
 		return err
 	}
+
 	head := l.machine.Folds().Folded(0).Head
-	least := head
+	leastBuilt := head
 	for _, g := range all {
 		position, err := l.least(ctx, g)
 		if err != nil {
 			return err
 		}
-		least = min(least, position)
+		leastBuilt = min(leastBuilt, position)
 	}
-	if head-least > liveLag {
-		return task.Waiting("a voter has built it to position %d of %d", least, head)
+	if head-leastBuilt > liveLag {
+		return task.Waiting("a voter has built it to position %d of %d", leastBuilt, head)
 	}
-	c, err := command(least)
+
+	c, err := command(leastBuilt)
 	if err != nil {
 		return err
 	}
@@ -289,7 +305,8 @@ func (l *Activator) enforce(ctx context.Context, all []*projection.Generation, c
 func (l *Activator) later(with []*projection.Generation) (ready []*projection.Generation, names []string, err error) {
 	c := l.machine.Catalog()
 	for _, g := range with {
-		if live, _ := c.Find(g.Name); live == nil && l.machine.ClusterVersion() >= event.ClusterVersionLater {
+		live, _ := c.Find(g.Name)
+		if live == nil && l.machine.ClusterVersion() >= event.ClusterVersionLater {
 			blocked, err := Blocked(l.machine, g)
 			if err != nil {
 				return nil, nil, err
@@ -316,36 +333,41 @@ func (l *Activator) unblocked(ctx context.Context, all []*projection.Generation)
 		if err != nil {
 			return err
 		}
-		if blocked == nil {
-			continue
+		if blocked != nil {
+			return l.rebuildBlocked(ctx, g, all, blocked)
 		}
-		c := l.machine.Catalog()
-		live := c.InsteadOf(g, all)
-		switch {
-		case !c.Has(g.ID):
-			return blocked
-		case c.HasErased(g):
-			err = l.again(ctx, c, []string{g.Name})
-		case live != nil && blocked.Position > 0:
-			if err = l.withdraw(ctx, live, g, blocked); err == nil {
-				l.logger.Warn("a blocked definition is withdrawn, because an erasure waits for the old one to be built again",
-					"projection", g.Name, "position", g.ID, "event", blocked.Position)
-			}
-		case blocked.Position > 0 && l.holdsUpTeams(c, g):
-			live, _ = c.Find(g.Name)
-			if err = l.withdraw(ctx, live, g, blocked); err == nil {
-				l.logger.Info("a team's blocked definition is withdrawn, because a schema waits for it",
-					"projection", g.Name, "position", g.ID, "event", blocked.Position)
-			}
-		default:
-			return blocked
-		}
-		if err != nil {
-			return err
-		}
-		return errNotBuilt
 	}
 	return nil
+}
+
+// rebuildBlocked starts a rebuild of g and returns errNotBuilt in the cases that unblocked lists. Otherwise it returns blocked.
+func (l *Activator) rebuildBlocked(ctx context.Context, g *projection.Generation, all []*projection.Generation, blocked *fold.BlockedError) error {
+	c := l.machine.Catalog()
+	live := c.InsteadOf(g, all)
+	switch {
+	case !c.Has(g.ID):
+		return blocked
+	case c.HasErased(g):
+		if err := l.again(ctx, c, []string{g.Name}); err != nil {
+			return err
+		}
+	case live != nil && blocked.Position > 0:
+		if err := l.withdraw(ctx, live, g, blocked); err != nil {
+			return err
+		}
+		l.logger.Warn("a blocked definition is withdrawn, because an erasure waits for the old one to be built again",
+			"projection", g.Name, "position", g.ID, "event", blocked.Position)
+	case blocked.Position > 0 && l.holdsUpTeams(c, g):
+		live, _ = c.Find(g.Name)
+		if err := l.withdraw(ctx, live, g, blocked); err != nil {
+			return err
+		}
+		l.logger.Info("a team's blocked definition is withdrawn, because a schema waits for it",
+			"projection", g.Name, "position", g.ID, "event", blocked.Position)
+	default:
+		return blocked
+	}
+	return errNotBuilt
 }
 
 // withdraw replaces a blocked definition by resubmitting the active one.
@@ -366,9 +388,9 @@ func (l *Activator) withdraw(ctx context.Context, live, blocked *projection.Gene
 // The active definition may fail on the new schema version, and its guards would then reject appends. Reverting is therefore limited to
 // definitions that the team may change, which guard only its own streams. An admin's projections are left for the admin to fix.
 func (l *Activator) holdsUpTeams(c *projection.Catalog, blocked *projection.Generation) bool {
-	_, _, with := c.Pending()
+	_, _, builtForPending := c.Pending()
 	live, _ := c.Find(blocked.Name)
-	if live == nil || c.Defines(live.Definition()) || !slices.Contains(with, blocked) {
+	if live == nil || c.Defines(live.Definition()) || !slices.Contains(builtForPending, blocked) {
 		return false
 	}
 	return slices.ContainsFunc(l.machine.Access().Callers(), func(team *access.Caller) bool {
@@ -385,6 +407,7 @@ func (l *Activator) least(ctx context.Context, g *projection.Generation) (uint64
 	if built.Head-min(built.Position, built.Head) > liveLag {
 		return 0, errNotBuilt // no need to query the other voters yet
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, task.AskTimeout)
 	defer cancel()
 	others := task.AskOthers(ctx, l.cluster, l.id, func(m membership.Member, url string) *voter {
@@ -397,7 +420,8 @@ func (l *Activator) least(ctx context.Context, g *projection.Generation) (uint64
 		}
 		return v
 	})
-	return leastOf(built.Position, slices.DeleteFunc(others, func(v *voter) bool { return v == nil }))
+	voters := slices.DeleteFunc(others, func(v *voter) bool { return v == nil })
+	return leastOf(built.Position, voters)
 }
 
 // voter is another voter's progress in building a generation.
@@ -411,7 +435,8 @@ type voter struct {
 // leastOf returns the lowest position among this node and the responding voters. It returns an error if a live voter
 // did not respond and the responders are not a majority.
 func leastOf(own uint64, others []*voter) (uint64, error) {
-	least, answered := own, 1
+	least := own
+	answered := 1 // this node
 	var errs []error
 	for _, v := range others {
 		switch {
@@ -423,7 +448,9 @@ func leastOf(own uint64, others []*voter) (uint64, error) {
 			answered++
 		}
 	}
-	if len(errs) > 0 && 2*answered <= len(others)+1 {
+
+	hasMajority := 2*answered > len(others)+1
+	if len(errs) > 0 && !hasMajority {
 		return 0, errors.Join(errs...)
 	}
 	return least, nil

@@ -14,6 +14,12 @@ import (
 	eventlog "cairn/log"
 )
 
+// A projection stores each row's current state, and some earlier states as checkpoints. Any other state is recomputed by applying
+// ("folding") the row's events to the preceding checkpoint. With checkpoints at positions 100 and 900, a read as of 500 starts from
+// the first one and replays the row's events in (100, 500].
+//
+// The same replay serves a stale row, whose stored state still includes an erased event. It starts before that event and skips it.
+
 // Moment is the point in time as of which a state is read. At most one of its fields is set. The
 // zero value is now.
 type Moment struct {
@@ -40,17 +46,17 @@ func resolve(v *fsm.View, at Moment, stream string) (asOf, error) {
 		if errors.Is(err, eventlog.ErrNotFound) {
 			err = ErrNoRow
 		}
-		return asOf{e.Position, true}, err
+		return asOf{position: e.Position, final: true}, err
 	case at.Position > 0:
-		return asOf{at.Position, at.Position <= v.Position()}, nil
+		return asOf{position: at.Position, final: at.Position <= v.Position()}, nil
 	case at.Time > 0 && v.Position() > 0:
 		next, err := v.Log().SeekTime(at.Time + 1)
 		if err != nil {
 			return asOf{}, err
 		}
-		return asOf{min(next-1, v.Position()), next <= v.Position()}, nil
+		return asOf{position: min(next-1, v.Position()), final: next <= v.Position()}, nil
 	}
-	return asOf{math.MaxUint64, true}, nil
+	return asOf{position: math.MaxUint64, final: true}, nil
 }
 
 // rowAt returns a row as of position at, and the number of events replayed to compute it. now is the current stored
@@ -141,7 +147,7 @@ func (r *generationReader) replay(
 	}
 
 	visited := 0
-	fold := func(e *event.Event) (bool, error) {
+	apply := func(e *event.Event) (bool, error) {
 		visited++
 		if visited%fsm.CheckEvery == 0 && ctx.Err() != nil {
 			return false, ctx.Err()
@@ -154,7 +160,7 @@ func (r *generationReader) replay(
 	}
 
 	if !r.gen.ByStream() {
-		return r.eachOfRow(ctx, key, after, through, fold)
+		return r.eachOfRow(ctx, key, after, through, apply)
 	}
 	filter := r.gen.Filter()
 	// The row's stream already satisfies the prefix and category.
@@ -165,7 +171,7 @@ func (r *generationReader) replay(
 		if !r.gen.Matches(e) {
 			return true, nil
 		}
-		return fold(e)
+		return apply(e)
 	})
 }
 
@@ -182,8 +188,8 @@ func (r *generationReader) asFolded(e *event.Event) (*event.Event, error) {
 	if e.Erased && r.view.Deletions.Gone(e.Position) && fold.ChangesNoRow(r.gen, e.Type) {
 		return nil, nil
 	}
-	merges, err := hasPayload(r.view, e)
-	if err != nil || !merges {
+	hasData, err := hasPayload(r.view, e)
+	if err != nil || !hasData {
 		return nil, err
 	}
 	return e, nil
@@ -195,32 +201,32 @@ func (r *generationReader) fold(key string, row *projection.Row, e *event.Event)
 	if err != nil || e == nil {
 		return false, err
 	}
-	if _, without := slices.BinarySearch(r.without, e.Position); without {
+	if _, isExcluded := slices.BinarySearch(r.without, e.Position); isExcluded {
 		return false, nil
 	}
 
-	c := fold.ChangeOf(key, *row)
+	change := fold.ChangeOf(key, *row)
 	upcast, err := r.catalog.Upcast(r.gen, e)
 	if err != nil {
 		if row.Failed == nil && slices.Contains(r.catalog.Stranded(r.gen, e), key) {
-			c.Stop(e, err)
-			*row = c.Row
+			change.Stop(e, err)
+			*row = change.Row
 		}
 		return false, nil
 	}
 
-	in := projection.NewInput(upcast)
-	for more := true; more; more = in.NextPart() {
+	input := projection.NewInput(upcast)
+	for more := true; more; more = input.NextPart() {
 		if r.gen.Parted() {
-			partKey, ok, err := r.gen.Key(in)
+			partKey, ok, err := r.gen.Key(input)
 			if err != nil || !ok || partKey != key {
 				continue
 			}
 		}
-		_, _ = c.Fold(r.gen, in, e, false) // an error is recorded in the row as its failure
+		_, _ = change.Fold(r.gen, input, e, false) // an error is recorded in the row as its failure
 	}
-	*row = c.Row
-	return c.Changed, nil
+	*row = change.Row
+	return change.Changed, nil
 }
 
 // positionsPage is the batch size for reading the positions of a row's events.
@@ -237,9 +243,9 @@ func (r *generationReader) eachOfRow(
 	if more, err := r.eachRecorded(key, after, recorded, visit); err != nil || !more {
 		return err
 	}
-	still, err := r.recordedThrough(key, through)
+	recordedAfterRead, err := r.recordedThrough(key, through)
 	switch {
-	case err == nil && still < recorded: // an erasure recomputed the row during this read, and it now fails at an earlier event
+	case err == nil && recordedAfterRead < recorded: // an erasure recomputed the row during this read, and it now fails at an earlier event
 		return errHidden
 	case err != nil || recorded == through:
 		return err
@@ -268,9 +274,9 @@ func (r *generationReader) recordedThrough(key string, through uint64) (uint64, 
 	if _, stale := r.stale.firstErased(key); !stale {
 		return through, nil
 	}
-	now, err := r.stored.Row(key)
-	if now.Failed != nil {
-		through = min(through, now.Failed.Position-1)
+	current, err := r.stored.Row(key)
+	if current.Failed != nil {
+		through = min(through, current.Failed.Position-1)
 	}
 	return through, err
 }

@@ -76,21 +76,23 @@ func (rd *Reader) AwaitChanges(ctx, polling context.Context, name string, q Chan
 	for rd.m.Catalog().Newest(name) != nil {
 		watch := rd.m.Watch(fsm.Topic{Projection: name})
 		_, applied := rd.m.Applied() // the query covers the events up to here, and the watch all later ones
-		c, err := rd.RowChanges(ctx, name, q, max(least, applied))
-		if err != nil || c.Compare != "" || c.Through < c.AsOf || len(c.Rows)+len(c.Ended) > 0 {
-			return c, err
+		changes, err := rd.RowChanges(ctx, name, q, max(least, applied))
+		if err != nil || changes.Compare != "" || changes.Through < changes.AsOf || len(changes.Rows)+len(changes.Ended) > 0 {
+			return changes, err
 		}
+
 		_ = sleep.For(polling, changesPause)
-		if c.AsOf >= applied { // false only if a snapshot was installed during the query
+		if changes.AsOf >= applied { // false only if a snapshot was installed during the query
 			select {
 			case <-watch.Done():
 			case <-polling.Done():
 			}
-			c.AsOf = max(c.AsOf, watch.Quiet())
+			changes.AsOf = max(changes.AsOf, watch.Quiet())
 		}
-		q.After, c.Through = c.AsOf, c.AsOf
+		q.After = changes.AsOf
+		changes.Through = changes.AsOf
 		if polling.Err() != nil || rd.m.Err() != nil {
-			return c, nil
+			return changes, nil
 		}
 	}
 	return Changes{}, ErrNoProjection
@@ -118,48 +120,56 @@ func (r *generationReader) changes(ctx context.Context, q *ChangesQuery) (Change
 		return Changes{}, err
 	}
 	endRead(folded)
-	c := Changes{AsOf: r.moment.position, Through: r.moment.position, Generation: r.gen.ID}
-	if c.Compare = r.mustCompare(q.After); c.Compare != "" {
-		return c, nil
+
+	changes := Changes{AsOf: r.moment.position, Through: r.moment.position, Generation: r.gen.ID}
+	changes.Compare = r.mustCompare(q.After)
+	if changes.Compare != "" {
+		return changes, nil
 	}
+
 	touched, through, err := r.touched(ctx, q, changesWindow)
 	if err != nil {
 		return Changes{}, err
 	}
-	c.Through = through
-	due := fsm.PageEnd(ctx)
-	var found []State // prefetched current rows
-	for i, size := 0, 0; i < len(touched); i++ {
+	changes.Through = through
+
+	outOfTime := fsm.PageEnd(ctx)
+	var prefetched []State // current states of the next touched rows
+	size := 0
+	for i := range touched {
 		nextEvent := i > 0 && touched[i].first > touched[i-1].first // the rows of one event stay together
-		if nextEvent && (size >= q.Bytes || due()) {
-			c.Through = touched[i].first - 1
+		if nextEvent && (size >= q.Bytes || outOfTime()) {
+			changes.Through = touched[i].first - 1
 			break
 		}
-		if len(found) == 0 {
-			if found, err = r.findAll(keysOfTouched(touched[i:min(i+readTogether, len(touched))])); err != nil {
+		if len(prefetched) == 0 {
+			batch := touched[i:min(i+readTogether, len(touched))]
+			prefetched, err = r.findAll(keysOfTouched(batch))
+			if err != nil {
 				return Changes{}, err
 			}
 		}
-		s := found[0]
-		found = found[1:]
-		if err := r.rewind(ctx, &s); err != nil && !errors.Is(err, ErrDeletedPast) {
+		state := prefetched[0]
+		prefetched = prefetched[1:]
+		if err := r.rewind(ctx, &state); err != nil && !errors.Is(err, ErrDeletedPast) {
 			return Changes{}, err
 		}
-		last := s.Row.Last
-		if s.Row.Failed != nil {
-			last = max(last, s.Row.Failed.Position)
+
+		last := state.Row.Last
+		if state.Row.Failed != nil {
+			last = max(last, state.Row.Failed.Position)
 		}
 		switch {
 		case last > through: // the row changed again after this page's range, so a later page reports it
-		case !fold.Exists(&s.Row):
-			c.Ended = append(c.Ended, s.Key)
+		case !fold.Exists(&state.Row):
+			changes.Ended = append(changes.Ended, state.Key)
 		case last > q.After:
-			c.Rows = append(c.Rows, s)
-			size += len(s.Row.State)
+			changes.Rows = append(changes.Rows, state)
+			size += len(state.Row.State)
 		}
-		size += len(s.Key)
+		size += len(state.Key)
 	}
-	return c, ctx.Err()
+	return changes, ctx.Err()
 }
 
 // mustCompare returns why a copy of the rows at position after needs a full resynchronization, or "".
@@ -200,7 +210,8 @@ func (r *generationReader) touched(ctx context.Context, q *ChangesQuery, window 
 	through = r.moment.position
 	seen := make(map[string]bool)
 	visited := 0
-	due := fsm.PageEnd(ctx)
+	outOfTime := fsm.PageEnd(ctx)
+
 	take := func(at uint64, keys []string) (more bool) {
 		keys = slices.DeleteFunc(keys, func(key string) bool { return seen[key] || !strings.HasPrefix(key, q.Prefix) })
 		if len(keys) > 0 && len(rows) >= q.Limit {
@@ -213,20 +224,22 @@ func (r *generationReader) touched(ctx context.Context, q *ChangesQuery, window 
 		}
 		return true
 	}
-	deleted := q.After // deletions up to here are already included in rows
+
+	deletionsThrough := q.After // deletions up to here are already included in rows
 	takeDeleted := func(until uint64) (more bool, err error) {
 		more = true
-		err = r.streamsDeleted(deleted, until, func(at uint64, streams []string) bool {
+		err = r.streamsDeleted(deletionsThrough, until, func(at uint64, streams []string) bool {
 			more = take(at, streams)
 			return more
 		})
-		deleted = until
+		deletionsThrough = until
 		return more, err
 	}
+
 	since := fsm.Selection{Filter: r.gen.Filter(), After: q.After, Before: through + 1}
 	err = r.view.Each(ctx, since, func(e *event.Event) (bool, error) {
 		visited++
-		if visited > window || visited > 1 && due() {
+		if visited > window || visited > 1 && outOfTime() {
 			through = e.Position - 1
 			return false, nil
 		}
@@ -245,8 +258,9 @@ func (r *generationReader) touched(ctx context.Context, q *ChangesQuery, window 
 		}
 		return take(e.Position, r.catalog.KeysOf(r.gen, folded)), nil
 	})
-	if err == nil {
-		_, err = takeDeleted(through)
+	if err != nil {
+		return rows, through, err
 	}
+	_, err = takeDeleted(through)
 	return rows, through, err
 }

@@ -27,9 +27,10 @@ func DefineCommand(m fsm.Reader, name string, body []byte) (event.Command, error
 // Definition returns the payload of the event in DefineCommand.
 func Definition(m fsm.Reader, name string, body []byte) (event.ProjectionDefined, error) {
 	d, err := m.Catalog().Parse(name, body)
-	if err == nil {
-		err = cmp.Or(d.CheckVersion(m.ClusterVersion()), m.Catalog().CheckNames(d), m.Catalog().CheckTotal(d))
+	if err != nil {
+		return event.ProjectionDefined{}, err
 	}
+	err = cmp.Or(d.CheckVersion(m.ClusterVersion()), m.Catalog().CheckNames(d), m.Catalog().CheckTotal(d))
 	if err != nil {
 		return event.ProjectionDefined{}, err
 	}
@@ -56,11 +57,12 @@ func EraseCommand(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *p
 	v := m.View(0)
 	defer v.Close()
 	body := event.ProjectionDefined{Engine: g.Engine, Version: m.ClusterVersion(), Replaces: g.ID}
-	worth, err := v.RowHistory(c, g, v.Position(), ctx.Err).WorthRefolding(c.Erased(g.Name))
+	history := v.RowHistory(c, g, v.Position(), ctx.Err)
+	onlyAffectedRows, err := history.WorthRefolding(c.Erased(g.Name))
 	if err != nil {
 		return event.Command{}, err
 	}
-	if worth {
+	if onlyAffectedRows {
 		body.Refolds = c.Erased(g.Name)
 	}
 	return defineCommand(m, g.Definition(), body)
@@ -142,9 +144,9 @@ func MayRead(catalog *projection.Catalog, c *access.Caller, name string) bool {
 		return true
 	}
 	live, next := catalog.Find(name)
-	isBeyond := func(g *projection.Generation) bool {
+	lacksPermission := func(g *projection.Generation) bool {
 		return g != nil && c.MissingToRead(g.Definition().Match.Reach()) != ""
 	}
 	exists := live != nil || next != nil
-	return c.MayDefine(name) && exists && !isBeyond(live) && !isBeyond(next)
+	return c.MayDefine(name) && exists && !lacksPermission(live) && !lacksPermission(next)
 }

@@ -22,11 +22,11 @@ func (r *generationReader) deletedAt(key string, after, through uint64) (uint64,
 		return 0, nil
 	}
 	for {
-		kept, at, err := r.nearest(key, through)
+		checkpoint, at, err := r.nearest(key, through)
 		switch {
 		case err != nil || at <= after:
 			return 0, err
-		case !fold.Exists(&kept) && r.view.Deletions.IsDeletion(at):
+		case !fold.Exists(&checkpoint) && r.view.Deletions.IsDeletion(at):
 			return at, nil
 		}
 		through = at - 1
@@ -43,12 +43,12 @@ func (r *generationReader) deletedSince(key string, at uint64) (bool, error) {
 	if err != nil || !r.view.Deletions.Deleted(last) {
 		return false, err
 	}
-	since, err := r.deletedAt(key, at, newestEnd)
-	if err != nil || since == 0 {
+	laterDeletion, err := r.deletedAt(key, at, newestEnd)
+	if err != nil || laterDeletion == 0 {
 		return false, err
 	}
-	before, err := r.deletedAt(key, last, at)
-	return before == 0, err
+	earlierDeletion, err := r.deletedAt(key, last, at)
+	return earlierDeletion == 0, err
 }
 
 // DeletedRows summarizes the rows missing from a historical listing because their streams were later deleted.
@@ -70,35 +70,38 @@ func (r *generationReader) deletedRows(ctx context.Context, prefix string) (foun
 	if r.view.Deletions == nil || r.moment.position >= r.view.Deletions.Newest() {
 		return found, nil
 	}
-	looked, failed := 0, error(nil)
+
+	examined := 0
+	var visitErr error
 	err = r.streamsDeleted(r.moment.position, r.view.Position(), func(at uint64, streams []string) (more bool) {
 		for _, stream := range streams {
 			if !strings.HasPrefix(stream, prefix) {
 				continue
 			}
-			looked++
-			if looked > maxDeletedSearched || found.Streams == maxDeletedRows {
+			examined++
+			if examined > maxDeletedSearched || found.Streams == maxDeletedRows {
 				return false
 			}
 			last, err := r.view.Index().LastThrough(stream, r.moment.position)
-			ended := uint64(0)
+			earlierDeletion := uint64(0)
 			if err == nil && last > 0 {
-				ended, err = r.deletedAt(stream, last, at-1)
+				earlierDeletion, err = r.deletedAt(stream, last, at-1)
 			}
-			if failed = cmp.Or(err, ctx.Err()); failed != nil {
+			visitErr = cmp.Or(err, ctx.Err())
+			if visitErr != nil {
 				return false
 			}
-			if last > 0 && ended == 0 {
+			if last > 0 && earlierDeletion == 0 {
 				found.Streams++
 				if found.Streams == 1 {
 					found.Stream = stream
 				}
 			}
 		}
-		failed = ctx.Err()
-		return failed == nil
+		visitErr = ctx.Err()
+		return visitErr == nil
 	})
-	return found, cmp.Or(err, failed)
+	return found, cmp.Or(err, visitErr)
 }
 
 // streamsDeleted calls visit for each deletion in (after, through] with the streams whose rows it removed, until visit

@@ -18,17 +18,18 @@ func DropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next 
 	if live == nil || live.Unseen.Len() == next.Unseen.Len() {
 		return false, nil
 	}
-	without := *live
-	without.Unseen = next.Unseen
-	n, err := v.CountUnseen(&without)
-	if err != nil || n == 0 {
+	rebuilt := *live
+	rebuilt.Unseen = next.Unseen
+	skipped, err := v.CountUnseen(&rebuilt)
+	if err != nil || skipped == 0 {
 		return false, err
 	}
 
-	streams := live.Filter()
-	ended := map[string]bool{}
-	streams.Query = event.Query{}
-	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamDeletions}, Backward: true}, func(e *event.Event) (bool, error) {
+	streamFilter := live.Filter()
+	streamFilter.Query = event.Query{}
+	ended := map[string]bool{} // streams whose rows were removed with them
+	deletions := fsm.Selection{Filter: event.Filter{Stream: event.StreamDeletions}, Backward: true}
+	err = v.Each(ctx, deletions, func(e *event.Event) (bool, error) {
 		if !event.IsDeletion(e) {
 			return true, nil
 		}
@@ -42,7 +43,7 @@ func DropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next 
 				return false, err
 			}
 			ended[d.Stream] = ended[d.Stream] || d.Whole && live.ByStream()
-			if ended[d.Stream] || !streams.Matches(&event.Event{Stream: d.Stream}) {
+			if ended[d.Stream] || !streamFilter.Matches(&event.Event{Stream: d.Stream}) {
 				continue
 			}
 

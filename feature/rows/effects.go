@@ -38,31 +38,34 @@ const maxEffects = 1000
 // Effects returns how the event at position changed the rows of the active projections, ordered by projection name.
 func (rd *Reader) Effects(ctx context.Context, position uint64, q EffectsQuery) (Effects, error) {
 	var found Effects
-	s := effectSearch{EffectsQuery: q, position: position, due: fsm.PageEnd(ctx)}
+	search := effectSearch{EffectsQuery: q, position: position, due: fsm.PageEnd(ctx)}
 	for _, name := range rd.m.Catalog().Names() {
 		if !q.May(name) {
 			continue
 		}
 		list, err := readRows(ctx, rd, name, "", Moment{}, position, func(r *generationReader) ([]Effect, error) {
-			one := s
-			list, err := one.of(ctx, r)
-			if err == nil {
-				s = one
+			attempt := search // a failed attempt must not advance the search
+			list, err := attempt.of(ctx, r)
+			if err != nil {
+				return list, err
 			}
-			return list, err
+			search = attempt
+			return list, nil
 		})
+
 		var building *BuildingError
 		switch {
 		case errors.As(err, &building):
-			if _, next := rd.m.Catalog().Find(name); next != nil {
+			_, next := rd.m.Catalog().Find(name)
+			if next != nil {
 				found.Building = append(found.Building, name)
 			}
 		case err != nil && !errors.Is(err, ErrNoProjection):
 			return Effects{}, err
 		}
 		found.List = append(found.List, list...)
-		if s.full {
-			found.Next = s.seen
+		if search.full {
+			found.Next = search.seen
 			break
 		}
 	}
@@ -89,16 +92,18 @@ func (s *effectSearch) of(ctx context.Context, r *generationReader) (list []Effe
 	if removed || event.IsSystem(e.Stream) || !r.gen.Matches(&e) {
 		return nil, nil
 	}
-	lost, err := r.unkeyedFailure(&e)
+
+	failure, err := r.unkeyedFailure(&e)
 	if err != nil {
 		return nil, err
 	}
-	if lost != "" { // an event can affect several rows, so report this failure and continue with the others
+	if failure != "" { // an event can affect several rows, so report this failure and continue with the others
 		s.seen++
 		if s.seen > s.From {
-			list = append(list, Effect{Projection: r.gen.Name, Failed: lost})
+			list = append(list, Effect{Projection: r.gen.Name, Failed: failure})
 		}
 	}
+
 	for _, key := range r.catalog.KeysOf(r.gen, &e) {
 		if s.Hides != nil && s.Hides(r.gen.Name, key) {
 			continue
@@ -107,15 +112,18 @@ func (s *effectSearch) of(ctx context.Context, r *generationReader) (list []Effe
 			s.seen++
 			continue
 		}
-		if s.full = s.seen-s.From == maxEffects || s.seen > s.From && s.due(); s.full {
+		s.full = s.seen-s.From == maxEffects || s.seen > s.From && s.due()
+		if s.full {
 			return list, nil
 		}
+
 		effect, err := r.effect(ctx, key, &e)
 		if err != nil {
 			return nil, err
 		}
 		size := len(effect.Before) + len(effect.After)
-		if s.full = s.size > 0 && s.size+size > s.Bytes; s.full {
+		s.full = s.size > 0 && s.size+size > s.Bytes
+		if s.full {
 			return list, nil
 		}
 		s.seen++
@@ -138,23 +146,25 @@ func (r *generationReader) unkeyedFailure(e *event.Event) (reason string, err er
 
 // effect returns what an event did to a row. If it did nothing, Before and After are both nil.
 func (r *generationReader) effect(ctx context.Context, key string, e *event.Event) (Effect, error) {
-	found := Effect{Projection: r.gen.Name, Key: key}
-	now, err := r.find(key)
-	if err != nil || newest(&now.Row) == 0 {
-		return found, err
+	effect := Effect{Projection: r.gen.Name, Key: key}
+	current, err := r.find(key)
+	if err != nil || newest(&current.Row) == 0 {
+		return effect, err
 	}
-	row, _, err := r.rowAt(ctx, key, now.Row, e.Position-1)
+	row, _, err := r.rowAt(ctx, key, current.Row, e.Position-1)
 	if err != nil || row.Failed != nil {
-		return found, err
+		return effect, err
 	}
+
 	before := slices.Clone(row.State)
 	changed, err := r.fold(key, &row, e)
 	if err != nil || !changed && row.Failed == nil {
-		return found, err
+		return effect, err
 	}
-	found.Before, found.After = before, row.State
+	effect.Before = before
+	effect.After = row.State
 	if row.Failed != nil {
-		found.Failed = row.Failed.Reason
+		effect.Failed = row.Failed.Reason
 	}
-	return found, nil
+	return effect, nil
 }

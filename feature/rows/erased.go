@@ -55,19 +55,19 @@ func (cache *staleRowCache) forGeneration(
 
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
-	known := cache.rows[g.ID]
-	if known == nil {
-		known = &staleRows{first: map[string]uint64{}, entries: &staleEntries{lock: semaphore.NewWeighted(1), pending: map[string]bool{}}}
+	cached := cache.rows[g.ID]
+	if cached == nil {
+		cached = &staleRows{first: map[string]uint64{}, entries: &staleEntries{lock: semaphore.NewWeighted(1), pending: map[string]bool{}}}
 	}
-	last := erasures.Newest()
-	if known.through >= last {
-		return known, nil
+	lastErasure := erasures.Newest()
+	if cached.through >= lastErasure {
+		return cached, nil
 	}
 
-	next := &staleRows{through: last, first: maps.Clone(known.first), refolded: make(map[readRow]projection.Row)}
-	next.affected = known.affected
-	next.entries = known.entries
-	for _, position := range erasures.Between(max(known.through, g.ID), last) {
+	updated := &staleRows{through: lastErasure, first: maps.Clone(cached.first), refolded: make(map[readRow]projection.Row)}
+	updated.affected = cached.affected
+	updated.entries = cached.entries
+	for _, position := range erasures.Between(max(cached.through, g.ID), lastErasure) {
 		e, err := v.Log().ReadStored(position)
 		if err != nil {
 			return nil, err
@@ -87,10 +87,10 @@ func (cache *staleRowCache) forGeneration(
 		case g.ByStream() && deletions.Gone(position): // the payload is wiped, but the row's key is known: it is the stream name
 			keys = []string{e.Stream}
 		}
-		next.affected = append(next.affected, keys...)
+		updated.affected = append(updated.affected, keys...)
 		for _, key := range keys {
-			if next.first[key] == 0 || position < next.first[key] {
-				next.first[key] = position
+			if updated.first[key] == 0 || position < updated.first[key] {
+				updated.first[key] = position
 			}
 		}
 	}
@@ -99,17 +99,17 @@ func (cache *staleRowCache) forGeneration(
 		cache.rows = make(map[uint64]*staleRows)
 	}
 	maps.DeleteFunc(cache.rows, func(id uint64, _ *staleRows) bool { return !c.Has(id) })
-	cache.rows[g.ID] = next
-	return next, nil
+	cache.rows[g.ID] = updated
+	return updated, nil
 }
 
 // firstErased returns the position of the first erased event of a row, if it has one.
-func (s *staleRows) firstErased(key string) (first uint64, used bool) {
+func (s *staleRows) firstErased(key string) (first uint64, isStale bool) {
 	if s == nil {
 		return 0, false
 	}
-	first, used = s.first[key]
-	return first, used
+	first, isStale = s.first[key]
+	return first, isStale
 }
 
 // keys returns the keys of all rows that still reflect erased events, in any order.
@@ -125,9 +125,9 @@ func (s *staleRows) computed(key string, through uint64) (row projection.Row) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, past := range []bool{false, true} {
-		kept := s.refolded[readRow{key, past}]
-		if kept.Last <= through && kept.Last > row.Last {
-			row = kept
+		cached := s.refolded[readRow{key, past}]
+		if cached.Last <= through && cached.Last > row.Last {
+			row = cached
 		}
 	}
 	return row

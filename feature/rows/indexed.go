@@ -30,20 +30,23 @@ type indexListing struct {
 func (rd *Reader) indexedRows(ctx context.Context, r *generationReader, q *Query) (Page, error) {
 	scan, err := r.gen.Scan(q.Index)
 	if err != nil {
-		if _, next := r.catalog.Find(r.gen.Name); next != nil {
-			if _, invalid := next.Scan(q.Index); invalid == nil {
+		// If only the next generation can serve the query, report that it is still being built.
+		_, next := r.catalog.Find(r.gen.Name)
+		if next != nil {
+			if _, nextErr := next.Scan(q.Index); nextErr == nil {
 				err = &BuildingError{rd.m.Folds().Folded(next.ID).Progress()}
 			}
 		}
 		return Page{}, err
 	}
 	cursors, err := rd.cursorsOf(r.view)
-	if err == nil {
-		err = cursors.resume(scan, q.After)
-	}
 	if err != nil {
 		return Page{}, err
 	}
+	if err := cursors.resume(scan, q.After); err != nil {
+		return Page{}, err
+	}
+
 	l := indexListing{generationReader: r, rd: rd, scan: scan, listed: map[string]bool{}}
 	// Do the slow work before occupying one of buildPage's limited slots: after a crash, waiting for the log to catch up with the index,
 	// and after an erasure, recomputing index entries.
@@ -60,27 +63,38 @@ func (rd *Reader) indexedRows(ctx context.Context, r *generationReader, q *Query
 	})
 }
 
+// fill adds batches of index entries to the page until it ends or the scan is exhausted.
 func (l *indexListing) fill(ctx context.Context) error {
 	size := l.page.q.Limit + 1
 	if l.page.q.counting {
 		size = countTogether
 	}
 	stored, err := l.begin(ctx, size)
-	for l.page.AsOf = l.moment.position; err == nil; stored, err = l.entries(ctx, size) {
+	l.page.AsOf = l.moment.position
+	if err != nil {
+		return err
+	}
+
+	for {
 		entries := l.merge(stored, size)
 		more := len(entries) == size
 		if more {
 			l.scan.Pass(entries[size-1].Sort)
 		}
-		if err := l.add(ctx, slices.DeleteFunc(entries, l.isExcluded)); err != nil || l.page.More || !more {
+		entries = slices.DeleteFunc(entries, l.isExcluded)
+		if err := l.add(ctx, entries); err != nil {
 			return err
 		}
-		if l.page.endsAmongOthers() {
+		if l.page.More || !more || l.page.endsAmongOthers() {
 			return nil
 		}
+
 		size = max(size, readTogether)
+		stored, err = l.entries(ctx, size)
+		if err != nil {
+			return err
+		}
 	}
-	return err
 }
 
 // begin reads the next stored index entries, and updates the entries of rows with erased events (l.recomputed) to the same position.
@@ -88,34 +102,43 @@ func (l *indexListing) begin(ctx context.Context, limit int) (stored []fold.Entr
 	if l.stale == nil {
 		return l.entries(ctx, limit)
 	}
-	cache := l.stale.entries
-	if err = cache.lock.Acquire(ctx, 1); err == nil {
-		defer cache.lock.Release(1)
-		if stored, err = l.entries(ctx, limit); err == nil {
-			err = cache.update(ctx, l.generationReader)
-		}
-		l.recomputed = cache.sorted
-	}
+	stored, err = l.entriesWithRecomputed(ctx, limit)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("%w (%w)", ErrErasedRow, err)
 	}
 	return stored, err
 }
 
+// entriesWithRecomputed implements begin for a generation that has rows with erased events.
+func (l *indexListing) entriesWithRecomputed(ctx context.Context, limit int) ([]fold.Entry, error) {
+	cache := l.stale.entries
+	if err := cache.lock.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer cache.lock.Release(1)
+
+	stored, err := l.entries(ctx, limit)
+	if err == nil {
+		err = cache.update(ctx, l.generationReader)
+	}
+	l.recomputed = cache.sorted
+	return stored, err
+}
+
 // merge returns the next limit index entries in scan order, combining the stored ones with those recomputed after an erasure.
 func (l *indexListing) merge(stored []fold.Entry, limit int) []fold.Entry {
 	from, _ := slices.BinarySearchFunc(l.recomputed, fold.Entry{Sort: l.scan.From}, compareEntries)
-	n, _ := slices.BinarySearchFunc(l.recomputed[from:], fold.Entry{Sort: l.scan.To}, compareEntries)
+	inRange, _ := slices.BinarySearchFunc(l.recomputed[from:], fold.Entry{Sort: l.scan.To}, compareEntries)
 	if l.scan.Descending {
-		from += max(n-limit, 0)
+		from += max(inRange-limit, 0)
 	}
-	all := append(stored, l.recomputed[from:][:min(n, limit)]...)
-	slices.SortFunc(all, compareEntries)
+	merged := append(stored, l.recomputed[from:][:min(inRange, limit)]...)
+	slices.SortFunc(merged, compareEntries)
 	if l.scan.Descending {
-		slices.Reverse(all)
+		slices.Reverse(merged)
 	}
-	all = slices.CompactFunc(all, func(a, b fold.Entry) bool { return compareEntries(a, b) == 0 })
-	return all[:min(len(all), limit)]
+	merged = slices.CompactFunc(merged, func(a, b fold.Entry) bool { return compareEntries(a, b) == 0 })
+	return merged[:min(len(merged), limit)]
 }
 
 func (l *indexListing) isExcluded(e fold.Entry) bool {
@@ -164,11 +187,11 @@ func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 			return err
 		}
 		for i, s := range rows {
-			now, err := l.locate(ctx, &s, l.scan.Index)
+			current, err := l.locate(ctx, &s, l.scan.Index)
 			if err != nil {
 				return err
 			}
-			if now == nil || compareEntries(now[0], batch[i]) != 0 || l.listed[s.Key] {
+			if current == nil || compareEntries(current[0], batch[i]) != 0 || l.listed[s.Key] {
 				continue
 			}
 			if l.page.endsBefore(&s) {

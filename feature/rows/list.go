@@ -50,9 +50,10 @@ func (rd *Reader) Rows(ctx context.Context, name string, q Query, least uint64) 
 			return Page{}, err
 		}
 		page, err := rd.list(ctx, r, q)
-		if err == nil && q.Count {
-			page.Count, err = rd.count(ctx, r, q, &page)
+		if err != nil || !q.Count {
+			return page, err
 		}
+		page.Count, err = rd.count(ctx, r, q, &page)
 		return page, err
 	})
 }
@@ -79,8 +80,12 @@ func (rd *Reader) list(ctx context.Context, r *generationReader, q Query) (page 
 			return Page{}, err
 		}
 	}
+
 	page, err = buildPage(ctx, rd, func() (Page, error) { return r.rows(ctx, &q) })
-	if err == nil && page.needsCursor() && rd.m.ClusterVersion() >= event.ClusterVersionSecretCursors {
+	if err != nil {
+		return page, err
+	}
+	if page.needsCursor() && rd.m.ClusterVersion() >= event.ClusterVersionSecretCursors {
 		page.Next, err = rd.sealKey(r, page.Next)
 	}
 	return page, err
@@ -115,6 +120,7 @@ func (r *generationReader) page(ctx context.Context, q *Query, next nextRows) (P
 			return Page{}, err
 		}
 	}
+
 	for {
 		rows, more, err := next()
 		if err != nil {
@@ -164,21 +170,23 @@ func (r *generationReader) rowsFrom(ctx context.Context, q *Query) (nextRows, er
 
 // allRows scans the current rows and those removed since the reader's Moment.
 func (r *generationReader) allRows(ctx context.Context, q *Query) nextRows {
-	span, n := keySpan{prefix: q.Prefix}, min(q.Limit+1, readTogether)
+	span := keySpan{prefix: q.Prefix}
+	batchSize := min(q.Limit+1, readTogether)
 	if q.Where != nil {
-		n = readTogether
+		batchSize = readTogether
 	}
 	if q.After != "" {
-		span.from = q.After + "\x00"
+		span.from = q.After + "\x00" // the smallest key after q.After
 	}
+
 	return func() ([]State, bool, error) {
-		rows, err := r.read(span.prefix, span.from, n)
+		rows, err := r.read(span.prefix, span.from, batchSize)
 		span.to = ""
-		if len(rows) == n {
-			span.to = rows[n-1].Key + "\x00"
+		if len(rows) == batchSize {
+			span.to = rows[batchSize-1].Key + "\x00"
 		}
 		if err == nil && r.gen.Ends() {
-			rows, err = r.withEnded(ctx, rows, &span, n)
+			rows, err = r.withEnded(ctx, rows, &span, batchSize)
 		}
 		span.from = span.to
 		return rows, span.to != "", err
@@ -198,13 +206,17 @@ func (r *generationReader) bornBefore(q *Query) (keys []string, few bool, err er
 	if q.After != "" && !r.gen.Parted() && r.view.Position() < r.moment.position+fewRows {
 		return nil, false, nil // scanning is cheaper: few rows are newer, and every page would reread the creation index
 	}
+
 	endRead := r.beginRead()
-	known, folded, err := r.stored.HasBirths()
+	hasBirths, folded, err := r.stored.HasBirths()
 	endRead(folded)
-	if err != nil || !known {
+	if err != nil || !hasBirths {
 		return nil, false, err
 	}
-	births, size := r.stored.Births(), 128
+
+	const firstBatchSize = 128
+	births := r.stored.Births()
+	size := firstBatchSize
 	for seen := 0; seen < fewRows; {
 		endRead := r.beginRead()
 		page, folded, err := births.Next(size)
@@ -212,17 +224,17 @@ func (r *generationReader) bornBefore(q *Query) (keys []string, few bool, err er
 			return nil, false, err
 		}
 		endRead(folded)
-		last := len(page) < size
+		isLastBatch := len(page) < size
 		for _, row := range page {
 			if row.Begun > r.moment.position {
-				last = true
+				isLastBatch = true
 				break
 			}
 			if strings.HasPrefix(row.Key, q.Prefix) && row.Key > q.After {
 				keys = append(keys, row.Key)
 			}
 		}
-		if last {
+		if isLastBatch {
 			slices.Sort(keys)
 			return slices.Compact(keys), true, nil // a key may have been recreated
 		}

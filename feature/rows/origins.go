@@ -58,15 +58,15 @@ func (r *generationReader) origins(ctx context.Context, row *State) (Origins, er
 		return Origins{}, err
 	}
 
-	s := originSearch{open: valuesOf(row.Row.State), all: !fold.Exists(&replayed)}
+	search := originSearch{open: valuesOf(row.Row.State), all: !fold.Exists(&replayed)}
 	before := valuesOf(replayed.State)
 	types := r.m.Catalog().Types()
 	names := r.m.Access()
-	if s.all {
+	if search.all {
 		before = valuesOf(row.Init)
 	}
 
-	setBy := map[string]int{}
+	setBy := map[string]int{} // JSON pointer → index in entries of the last event that changed the field
 	var entries []HistoryEntry
 	err = r.replay(ctx, row.Key, &replayed, max(from, replayed.Last), row.Row.Last, func(e *event.Event) bool {
 		after := valuesOf(replayed.State)
@@ -86,21 +86,23 @@ func (r *generationReader) origins(ctx context.Context, row *State) (Origins, er
 	}
 	for i, entry := range slices.Backward(entries) {
 		if r.view.Deletions.Deleted(entry.Position) {
-			s.hide(set[i])
+			search.hide(set[i])
 			continue
 		}
-		s.visit(entry, set[i])
+		search.visit(entry, set[i])
 	}
-	return s.result(), err
+	return search.result(), err
 }
 
 // originStart returns the position of the row checkpoint from which origins replays, or 0.
 func (r *generationReader) originStart(row *State) (uint64, error) {
-	want := uint64(max(1, min(originEvents, originStates/max(1, len(row.Row.State)))))
+	stateSize := max(1, len(row.Row.State))
+	affordable := min(originEvents, originStates/stateSize)
+	wantedEvents := uint64(max(1, affordable))
 	for at := row.Row.Last; at > 0; {
-		kept, last, err := r.nearest(row.Key, at-1)
+		checkpoint, last, err := r.nearest(row.Key, at-1)
 		// A stored row checkpoint with an event count of 0 marks the removal of an earlier row with this key.
-		if err != nil || kept.Events == 0 || row.Row.Events-kept.Events >= want {
+		if err != nil || checkpoint.Events == 0 || row.Row.Events-checkpoint.Events >= wantedEvents {
 			return last, err
 		}
 		at = last
@@ -181,16 +183,16 @@ func (rd *Reader) StreamOrigins(
 func originsOfStream(
 	ctx context.Context, v *fsm.View, as Forms, stream string, state *StreamState, types interface{ Current(string) string },
 ) (Origins, error) {
-	s := originSearch{open: valuesOf(state.State)}
-	begin, err := v.First(stream)
+	search := originSearch{open: valuesOf(state.State)}
+	firstVersion, err := v.First(stream)
 	if err != nil {
 		return Origins{}, err
 	}
 
 	selection := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: state.AsOf + 1, Backward: true}
 	err = v.Each(ctx, selection, func(stored *event.Event) (bool, error) {
-		s.all = stored.Version == begin
-		if merges, err := hasPayload(v, stored); err != nil || !merges {
+		search.all = stored.Version == firstVersion
+		if hasData, err := hasPayload(v, stored); err != nil || !hasData {
 			return true, err
 		}
 		e := *stored
@@ -207,10 +209,10 @@ func originsOfStream(
 				set = append(set, pointer)
 			}
 		}
-		s.visit(entryOf(stored, types.Current(stored.Type), stored.By), set)
-		return len(s.open) > 0 && s.LookedAt < originEvents, nil
+		search.visit(entryOf(stored, types.Current(stored.Type), stored.By), set)
+		return len(search.open) > 0 && search.LookedAt < originEvents, nil
 	})
-	return s.result(), err
+	return search.result(), err
 }
 
 // valuesOf flattens a JSON object into its leaf values, keyed by JSON pointer. Arrays and empty objects are leaves. It
@@ -218,12 +220,12 @@ func originsOfStream(
 func valuesOf(object []byte) map[string]string {
 	values := map[string]string{}
 	size := 0
-	d := jsontext.NewDecoder(bytes.NewBuffer(object))
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(object))
 	var walk func() bool
 	walk = func() bool {
-		if d.PeekKind() != '{' {
-			value, err := d.ReadValue()
-			pointer := string(d.StackPointer())
+		if decoder.PeekKind() != '{' {
+			value, err := decoder.ReadValue()
+			pointer := string(decoder.StackPointer())
 			if err == nil && pointer != "" {
 				size += len(pointer)
 				values[pointer] = string(value)
@@ -231,17 +233,18 @@ func valuesOf(object []byte) map[string]string {
 			return err == nil && size < originNames
 		}
 
-		if _, err := d.ReadToken(); err != nil {
+		if _, err := decoder.ReadToken(); err != nil {
 			return false
 		}
 		empty := true
-		for ; d.PeekKind() == '"'; empty = false {
-			if _, err := d.ReadToken(); err != nil || !walk() {
+		for decoder.PeekKind() == '"' {
+			empty = false
+			if _, err := decoder.ReadToken(); err != nil || !walk() {
 				return false
 			}
 		}
-		_, err := d.ReadToken()
-		pointer := string(d.StackPointer())
+		_, err := decoder.ReadToken()
+		pointer := string(decoder.StackPointer())
 		if empty && err == nil && pointer != "" {
 			size += len(pointer)
 			values[pointer] = "{}"

@@ -28,11 +28,13 @@ type pageBuilder struct {
 }
 
 func newPageBuilder(ctx context.Context, q *Query, generation uint64) *pageBuilder {
-	begun, due := time.Now(), fsm.PageEnd(ctx)
+	begun := time.Now()
+	pageIsDue := fsm.PageEnd(ctx)
 	searches := q.Where != nil || q.counting
-	return &pageBuilder{Page: Page{Generation: generation}, q: q, begun: begun, due: func() bool {
-		return due() || searches && time.Since(begun) >= filterTime
-	}}
+	due := func() bool {
+		return pageIsDue() || searches && time.Since(begun) >= filterTime
+	}
+	return &pageBuilder{Page: Page{Generation: generation}, q: q, begun: begun, due: due}
 }
 
 // endsBefore reports whether s must be left for the next page, and sets More if so.
@@ -76,7 +78,8 @@ func (b *pageBuilder) satisfies(s *State) bool {
 	if err != nil {
 		b.Unjudged.Rows++
 		if b.Unjudged.Rows == 1 {
-			b.Unjudged.Key, b.Unjudged.Reason = s.Key, err.Error()
+			b.Unjudged.Key = s.Key
+			b.Unjudged.Reason = err.Error()
 		}
 	}
 	return holds

@@ -28,18 +28,20 @@ type ReleaseCheck struct {
 // Run continues the check of the staged release of c, all of whose generations must be defined. It returns the reason to
 // abandon the release, or "" if it may be activated. An error means that the check is not finished.
 func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Catalog) (why string, err error) {
-	pending, _, with := c.Pending()
+	pending, _, generations := c.Pending()
 	v := m.View(0)
 	defer v.Close()
 	if k.release != pending.ID {
 		*k = ReleaseCheck{release: pending.ID}
 	}
+
 	if !k.keeps {
 		if why, err := droppedWithoutConsent(ctx, v, c); why != "" || err != nil {
 			return why, err
 		}
 		k.keeps = true
 	}
+
 	if !pending.Release.StopRows {
 		limited, cancel := context.WithTimeout(ctx, releaseSlice)
 		defer cancel()
@@ -51,7 +53,8 @@ func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Cata
 			return "", errNotBuilt
 		}
 	}
-	if !k.areBuilt(m, with, v.Position()) {
+
+	if !k.areBuilt(m, generations, v.Position()) {
 		return "", errNotBuilt
 	}
 	if !pending.Release.StopRows {
@@ -60,7 +63,8 @@ func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Cata
 			return "a pending timer has an event that cannot be converted: a dry run of the release names it", err
 		}
 	}
-	for _, g := range with {
+
+	for _, g := range generations {
 		if why, err := faultOfBuild(m, v, c, g); why != "" || err != nil {
 			return why, err
 		}
@@ -78,8 +82,8 @@ func (k *ReleaseCheck) areBuilt(m fsm.Reader, all []*projection.Generation, head
 
 // droppedWithoutConsent repeats a check of the dry run, because events may have been deleted before the release was staged.
 func droppedWithoutConsent(ctx context.Context, v *fsm.View, c *projection.Catalog) (string, error) {
-	pending, _, with := c.Pending()
-	for _, g := range with {
+	pending, _, generations := c.Pending()
+	for _, g := range generations {
 		if !pending.Release.Defines(g.Name) || slices.Contains(pending.Release.DropDeleted, g.Name) {
 			continue
 		}
@@ -101,6 +105,7 @@ func faultOfBuild(m fsm.Reader, v *fsm.View, c *projection.Catalog, g *projectio
 	if live == nil && !pending.Release.Defines(g.Name) {
 		return "", nil // the first build of another client's projection does not hold up the release
 	}
+
 	blocked, err := Blocked(m, g)
 	if err != nil {
 		return "", err
@@ -108,6 +113,7 @@ func faultOfBuild(m fsm.Reader, v *fsm.View, c *projection.Catalog, g *projectio
 	if blocked != nil {
 		return blockedText(g, blocked), nil
 	}
+
 	if live == nil || pending.Release.StopRows || !pending.Converts(g) {
 		return "", nil
 	}
@@ -141,11 +147,11 @@ func newFailure(m fsm.Reader, v *fsm.View, live, g *projection.Generation) (uint
 		if err != nil {
 			return 0, err
 		}
-		known, err := HasFailed(v, live, &f)
+		stoppedInLive, err := HasFailed(v, live, &f)
 		if err != nil {
 			return 0, err
 		}
-		if stopped && !known {
+		if stopped && !stoppedInLive {
 			return f.Position, nil
 		}
 	}

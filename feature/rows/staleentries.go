@@ -71,7 +71,8 @@ func (c *staleEntries) update(ctx context.Context, r *generationReader) error {
 
 	c.sorted = slices.DeleteFunc(slices.Clone(c.sorted), func(e fold.Entry) bool { return c.pending[e.Key] })
 	defer func() { slices.SortFunc(c.sorted, compareEntries) }()
-	for keys := range slices.Chunk(slices.Sorted(maps.Keys(c.pending)), readTogether) {
+	pendingKeys := slices.Sorted(maps.Keys(c.pending))
+	for keys := range slices.Chunk(pendingKeys, readTogether) {
 		rows, err := r.findAll(keys)
 		if err != nil {
 			return err

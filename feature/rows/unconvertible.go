@@ -112,30 +112,30 @@ func remedy(types *schema.Registry, e *event.Event) string {
 	return fmt.Sprintf("it violates the first schema of type %s, so give the new version a \"from\" upcast for version 0", e.Type)
 }
 
-// UnconvertibleFor returns the position of the first event that generation now of catalog c can apply, but that misses an
-// upcast for its successor then of catalog next. It searches the events that a dry run does not judge: deleted ones, and
+// UnconvertibleFor returns the position of the first event that generation active of catalog c can apply, but that misses an
+// upcast for its successor in catalog next. It searches the events that a dry run does not judge: deleted ones, and
 // those from before their type's first schema. It returns 0 if there is none, and an error if ctx is done first.
-func UnconvertibleFor(ctx context.Context, v *fsm.View, c, next *projection.Catalog, now, then *projection.Generation) (position uint64, err error) {
-	err = eachFolded(ctx, v, then, next.AffectedTypes(then), 0, func(e *event.Event) (bool, error) {
+func UnconvertibleFor(ctx context.Context, v *fsm.View, c, next *projection.Catalog, active, successor *projection.Generation) (position uint64, err error) {
+	err = eachFolded(ctx, v, successor, next.AffectedTypes(successor), 0, func(e *event.Event) (bool, error) {
 		deleted := v.Deletions.Deleted(e.Position)
 		if !deleted && e.Schema > 0 || v.Erasures.Erased(e.Position) {
 			return true, nil
 		}
-		folded, err := fold.WithExtract(v.State(), v.Deletions, then, e)
+		folded, err := fold.WithExtract(v.State(), v.Deletions, successor, e)
 		if err != nil || folded.Erased {
 			return true, err
 		}
 
-		_, newErr := next.Upcast(then, folded)
+		_, newErr := next.Upcast(successor, folded)
 		_, missed := newErr.(*projection.UnconvertedError)
 		if newErr == nil || !missed && !deleted {
 			return true, nil
 		}
-		_, currentErr := c.Upcast(now, folded)
-		if currentErr != nil || len(next.Stranded(then, folded)) == 0 {
+		_, currentErr := c.Upcast(active, folded)
+		if currentErr != nil || len(next.Stranded(successor, folded)) == 0 {
 			return true, nil
 		}
-		if deleted && then.ByStream() {
+		if deleted && successor.ByStream() {
 			ended, err := v.StreamEnded(e.Stream, e.Version)
 			if ended || err != nil {
 				return true, err // the row was removed with its stream

@@ -42,7 +42,8 @@ func (rd *Reader) TryWithout(ctx context.Context, name string, without []uint64,
 		found := t
 		return &found, r.tryRows(ctx, &found)
 	})
-	if building := (*BuildingError)(nil); errors.As(err, &building) || errors.Is(err, ErrNoProjection) {
+	var building *BuildingError
+	if errors.As(err, &building) || errors.Is(err, ErrNoProjection) {
 		err = nil
 	}
 	if found == nil { // no reader could be opened; the result still includes t
@@ -52,10 +53,10 @@ func (rd *Reader) TryWithout(ctx context.Context, name string, without []uint64,
 }
 
 // tryRows is Reader.TryWithout for one generation.
-func (r *generationReader) tryRows(ctx context.Context, t *Without) error {
+func (r *generationReader) tryRows(ctx context.Context, findings *Without) error {
 	tried := map[string]bool{}
 	for _, position := range slices.Backward(r.without) {
-		if ctx.Err() != nil || len(t.Stops) == MaxStops {
+		if ctx.Err() != nil || len(findings.Stops) == MaxStops {
 			break
 		}
 		e, err := r.view.Event(position)
@@ -72,12 +73,13 @@ func (r *generationReader) tryRows(ctx context.Context, t *Without) error {
 		if folded == nil {
 			continue
 		}
+
 		for _, key := range r.catalog.KeysOf(r.gen, folded) {
-			if tried[key] || ctx.Err() != nil || len(t.Stops) == MaxStops {
+			if tried[key] || ctx.Err() != nil || len(findings.Stops) == MaxStops {
 				continue
 			}
 			tried[key] = true
-			if err := r.tryRow(ctx, key, t); err != nil {
+			if err := r.tryRow(ctx, key, findings); err != nil {
 				return err
 			}
 		}
@@ -86,11 +88,12 @@ func (r *generationReader) tryRows(ctx context.Context, t *Without) error {
 }
 
 // tryRow folds one row without the erased events.
-func (r *generationReader) tryRow(ctx context.Context, key string, t *Without) error {
-	now, err := r.find(key)
-	if err != nil || newest(&now.Row) == 0 || now.Row.Failed != nil {
+func (r *generationReader) tryRow(ctx context.Context, key string, findings *Without) error {
+	stored, err := r.find(key)
+	if err != nil || newest(&stored.Row) == 0 || stored.Row.Failed != nil {
 		return err
 	}
+
 	deleted, err := r.deletedAt(key, 0, newestEnd) // the row of a recreated stream begins after the last deletion
 	if err != nil {
 		return err
@@ -99,33 +102,34 @@ func (r *generationReader) tryRow(ctx context.Context, key string, t *Without) e
 	if err := r.replay(ctx, key, &row, deleted, r.view.Position(), func(*event.Event) bool { return true }); err != nil {
 		return err
 	}
-	if f := row.Failed; f != nil {
-		failed := api.FailedRow{Key: key, Position: f.Position, Reason: f.Reason}
-		t.Stops = append(t.Stops, api.StoppedRow{Projection: r.gen.Name, Guarding: r.gen.Guarding(), FailedRow: failed})
-	} else if removed := fold.Exists(&now.Row) && !fold.Exists(&row); removed && r.gen.Guarding() {
-		t.addRemoved(api.RemovedRow{Projection: r.gen.Name, Key: key})
-	} else if t.Changed == nil && fold.Exists(&now.Row) && r.isExample(key, &now.Row, &row) {
-		t.Changed = &api.ChangedRow{Projection: r.gen.Name, Key: key, Before: now.Row.State, After: row.State}
+
+	switch {
+	case row.Failed != nil:
+		failed := api.FailedRow{Key: key, Position: row.Failed.Position, Reason: row.Failed.Reason}
+		findings.Stops = append(findings.Stops, api.StoppedRow{Projection: r.gen.Name, Guarding: r.gen.Guarding(), FailedRow: failed})
+	case fold.Exists(&stored.Row) && !fold.Exists(&row) && r.gen.Guarding():
+		findings.addRemoved(api.RemovedRow{Projection: r.gen.Name, Key: key})
+	case findings.Changed == nil && fold.Exists(&stored.Row) && r.isExample(key, &stored.Row, &row):
+		findings.Changed = &api.ChangedRow{Projection: r.gen.Name, Key: key, Before: stored.Row.State, After: row.State}
 	}
 	return nil
 }
 
-func (t *Without) addRemoved(row api.RemovedRow) {
-	if len(t.Removed) == maxRemoved {
-		t.MoreRemoved = true
+func (findings *Without) addRemoved(row api.RemovedRow) {
+	if len(findings.Removed) == maxRemoved {
+		findings.MoreRemoved = true
 		return
 	}
-	t.Removed = append(t.Removed, row)
+	findings.Removed = append(findings.Removed, row)
 }
 
-// isExample reports whether a row is a suitable example of the erasure's effect. now is the stored row, and then is the
-// row without the erased events.
-func (r *generationReader) isExample(key string, now, then *projection.Row) bool {
+// isExample reports whether a row is a suitable example of the erasure's effect. recomputed is the row without the erased events.
+func (r *generationReader) isExample(key string, stored, recomputed *projection.Row) bool {
 	if _, stale := r.stale.firstErased(key); stale { // the stored row still has data of an earlier erasure
 		return false
 	}
 	// The two states are comparable only if neither includes events after the position being read.
-	sameEvents := max(now.Last, then.Last) <= r.moment.position
-	changed := fold.Exists(then) && !bytes.Equal(now.State, then.State)
-	return sameEvents && changed && max(len(now.State), len(then.State)) <= maxExample
+	sameEvents := max(stored.Last, recomputed.Last) <= r.moment.position
+	changed := fold.Exists(recomputed) && !bytes.Equal(stored.State, recomputed.State)
+	return sameEvents && changed && max(len(stored.State), len(recomputed.State)) <= maxExample
 }
