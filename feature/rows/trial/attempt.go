@@ -35,17 +35,18 @@ func NameOf(body []byte) string {
 // Begin starts an Attempt over the positions in (after, at]. It returns a *projection.Error if the definition is
 // invalid.
 func Begin(m fsm.Reader, body []byte, after, at uint64) (*Attempt, error) {
-	c := m.Catalog()
-	d, err := c.Parse(NameOf(body), body)
+	catalog := m.Catalog()
+	definition, err := catalog.Parse(NameOf(body), body)
 	if err != nil {
 		return nil, err
 	}
-	g, err := defined(m, c, d)
+	g, err := defined(m, catalog, definition)
 	if err != nil {
 		return nil, err
 	}
-	a := &Attempt{trial: newTrial(c, g), m: m, at: at, Through: min(after, at), midway: after > 0}
-	a.Guarding, a.Result.Examples = g.Guarding(), tryExamples(m, c, g)
+	a := &Attempt{trial: newTrial(catalog, g), m: m, at: at, Through: min(after, at), midway: after > 0}
+	a.Guarding = g.Guarding()
+	a.Result.Examples = tryExamples(m, catalog, g)
 	return a, nil
 }
 

@@ -37,10 +37,11 @@ func (d *Draft) add(stream, typ string, body any) error {
 	}
 	d.position++
 	next, err := d.catalog.With(&event.Event{Position: d.position, Stream: stream, Type: typ, Data: data})
-	if err == nil {
-		d.catalog = next
+	if err != nil {
+		return asRefused(err)
 	}
-	return asRefused(err)
+	d.catalog = next
+	return nil
 }
 
 func asRefused(err error) error {
@@ -68,20 +69,27 @@ func (d *Draft) AddProjection(name string, definition []byte) error {
 // DropUnconvertible makes the release rebuild a projection without its deleted events, if the new schemas cannot convert
 // one of them. The loss is permanent, so the search has no time limit of its own.
 func (d *Draft) DropUnconvertible(ctx context.Context, name string) error {
-	now, g := d.before.catalog.Newest(name), successor(d, d.catalog, name)
-	if now == nil {
+	current := d.before.catalog.Newest(name)
+	proposed := successor(d, d.catalog, name)
+	if current == nil {
 		return nil
 	}
+
 	v := d.View(0)
 	defer v.Close()
-	position, err := rows.UnconvertibleFor(ctx, v, d.before.catalog, d.catalog, now, g)
+	position, err := rows.UnconvertibleFor(ctx, v, d.before.catalog, d.catalog, current, proposed)
 	if err != nil || position == 0 || !v.Deletions.Deleted(position) {
 		return err
 	}
+
 	d.release.Projections = slices.DeleteFunc(d.release.Projections, func(p event.ProjectionDefined) bool { return p.Name == name })
 	return d.define(event.ProjectionDefined{
-		Name: name, Definition: g.Definition().Canonical(), Engine: g.Engine, Version: d.ClusterVersion(),
-		Schemas: d.catalog.Pins(g.Projection), DropsDeleted: true,
+		Name:         name,
+		Definition:   proposed.Definition().Canonical(),
+		Engine:       proposed.Engine,
+		Version:      d.ClusterVersion(),
+		Schemas:      d.catalog.Pins(proposed.Projection),
+		DropsDeleted: true,
 	})
 }
 
@@ -91,7 +99,10 @@ func (d *Draft) define(body event.ProjectionDefined) error {
 	if errors.As(err, new(*event.Unchanged)) {
 		return nil
 	}
-	body.Release, body.Schemas = 0, nil // the state machine sets both
+
+	// The state machine sets these two fields.
+	body.Release = 0
+	body.Schemas = nil
 	d.release.Projections = append(d.release.Projections, body)
 	return err
 }

@@ -53,29 +53,29 @@ func (t *trial) refuse(e *event.Event, f *folded) {
 	})
 }
 
-// compare records differences between e's results under the active schema (now) and the new one (then). Errors are
-// reported separately, as failures.
-func (t *trial) compare(e *event.Event, now, then folded) {
-	if now.err != nil || then.err != nil {
+// compare records differences between e's results under the active schema and the proposed one. Errors are reported separately, as
+// failures.
+func (t *trial) compare(e *event.Event, active, proposed folded) {
+	if active.err != nil || proposed.err != nil {
 		return
 	}
-	t.noteVerdict(e, now, then)
-	if then.violation != nil && now.violation == nil {
-		t.refuse(e, &then)
+	t.noteVerdict(e, active, proposed)
+	if proposed.violation != nil && active.violation == nil {
+		t.refuse(e, &proposed)
 	}
 
-	sameRow := bytes.Equal(now.state, then.state) && (now.key == then.key || now.state == nil)
+	sameRow := bytes.Equal(active.state, proposed.state) && (active.key == proposed.key || active.state == nil)
 	if t.Changed != nil || sameRow {
 		return
 	}
-	row := t.rows[then.key]
+	row := t.rows[proposed.key]
 	if row != nil && row.shown.Failed != nil {
 		return // the row failed earlier, so its state is not comparable
 	}
 
-	reason := fmt.Sprintf("%s now; %s", now.told("is"), then.told("would be"))
-	if now.key == then.key && now.state != nil && then.state != nil {
-		reason = fmt.Sprintf("%s now, and would be %s", now.told("is"), clipData(then.state))
+	reason := fmt.Sprintf("%s now; %s", active.told("is"), proposed.told("would be"))
+	if active.key == proposed.key && active.state != nil && proposed.state != nil {
+		reason = fmt.Sprintf("%s now, and would be %s", active.told("is"), clipData(proposed.state))
 	}
 	t.Changed = &api.ChangedValues{Projection: t.gen.Name, Position: e.Position, Reason: reason}
 }
@@ -99,7 +99,7 @@ func Schema(ctx context.Context, m fsm.Reader, registration *event.Event, r *sch
 		return SchemaFaults{}, nil // Apply will reject the registration, or has already applied it
 	}
 
-	tried, err := tryForms(ctx, m, c, next, false)
+	tried, err := tryForms(ctx, m, c, next, false /* all */)
 	if err != nil {
 		return SchemaFaults{}, err
 	}
@@ -116,7 +116,8 @@ func schemaFaults(
 		}
 	}
 	for _, r := range added {
-		faults.Examples = append(faults.Examples, failedExamples(m, c, next, r, true)...)
+		failed := failedExamples(m, c, next, r, true /* guards */)
+		faults.Examples = append(faults.Examples, failed...)
 	}
 	faults.Hazards, err = findHazards(ctx, m, c, next, tried)
 	return faults, err
@@ -145,18 +146,18 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 
 	for _, name := range names {
 		g := c.Newest(name)
-		then := successor(m, next, name)
+		proposed := successor(m, next, name)
 		wanted := all || g.Guarding()
-		if !wanted || !pending.Converts(then) {
+		if !wanted || !pending.Converts(proposed) {
 			continue
 		}
 
-		now := newTrial(c, g)
-		result, err := tryForm(ctx, m, newTrial(next, then), now)
+		active := newTrial(c, g)
+		result, err := tryForm(ctx, m, newTrial(next, proposed), active)
 		if err != nil {
 			return nil, err
 		}
-		result.Stops = slices.DeleteFunc(result.Stops, now.hasFailed) // the schema has not caused these
+		result.Stops = slices.DeleteFunc(result.Stops, active.hasFailed) // the schema has not caused these
 		result.Stops, err = newStops(m, g, result.Stops)
 		if err != nil {
 			return nil, err
@@ -166,22 +167,22 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 	return tried, nil
 }
 
-// tryForm dry-runs a projection with the new schema (then) and the active schema (now) side by side.
-func tryForm(ctx context.Context, m fsm.Reader, then, now *trial) (Result, error) {
-	then.beside(now)
-	then.probeExamples()
-	tried, err := try(ctx, m, then)
-	return tried, cmp.Or(err, then.unread, now.unread)
+// tryForm dry-runs a projection with the proposed schema and the active schema side by side.
+func tryForm(ctx context.Context, m fsm.Reader, proposed, active *trial) (Result, error) {
+	proposed.beside(active)
+	proposed.probeExamples()
+	tried, err := try(ctx, m, proposed)
+	return tried, cmp.Or(err, proposed.unread, active.unread)
 }
 
-// beside makes the dry run t compare its results with now, the dry run with the active schemas. When they skip to the end of a long log,
+// beside makes the dry run t compare its results with the dry run for the active schemas. When they skip to the end of a long log,
 // both start from the currently stored rows, as if the latest events were appended again.
-func (t *trial) beside(now *trial) {
-	t.now = now
-	t.stored = now.gen
-	now.stored = now.gen
-	if t.gen.Guarding() && now.gen.Guarding() {
-		t.redefined = !t.gen.Definition().SameRows(now.gen.Definition())
+func (t *trial) beside(active *trial) {
+	t.now = active
+	t.stored = active.gen
+	active.stored = active.gen
+	if t.gen.Guarding() && active.gen.Guarding() {
+		t.redefined = !t.gen.Definition().SameRows(active.gen.Definition())
 		t.probed = map[string]int{}
 	}
 }

@@ -46,26 +46,26 @@ func (t *trial) probeGuards(e *event.Event) {
 
 		varied := *e
 		varied.Data = encoded
-		now := t.now.judge(&varied)
-		then := t.judge(&varied)
-		sameVerdict := (now.violation == nil) == (then.violation == nil)
-		if now.err != nil || then.err != nil || sameVerdict {
+		active := t.now.judge(&varied)
+		proposed := t.judge(&varied)
+		sameVerdict := (active.violation == nil) == (proposed.violation == nil)
+		if active.err != nil || proposed.err != nil || sameVerdict {
 			continue
 		}
 		if e.Schema == 0 || t.catalog.Coming().Validate(e.Type, e.Schema, encoded) == nil {
-			t.noteVerdict(&varied, now, then)
+			t.noteVerdict(&varied, active, proposed)
 		}
 	}
 }
 
 // noteVerdict records that unchanged guards judge e differently with the new schemas.
-func (t *trial) noteVerdict(e *event.Event, now, then folded) {
+func (t *trial) noteVerdict(e *event.Event, active, proposed folded) {
 	switch {
-	case t.probed == nil || t.Verdict != "" || now.unsure || then.unsure:
-	case now.violation == nil && then.violation != nil && t.isUnintended(e, then.violation):
-		t.Verdict = fmt.Sprintf("%s %s is accepted now, and would violate %q", e.Type, clipData(e.Data), then.violation.Rule)
-	case now.violation != nil && then.violation == nil && t.isUnintended(e, now.violation):
-		t.Verdict = fmt.Sprintf("%s %s violates %q now, and would be accepted", e.Type, clipData(e.Data), now.violation.Rule)
+	case t.probed == nil || t.Verdict != "" || active.unsure || proposed.unsure:
+	case active.violation == nil && proposed.violation != nil && t.isUnintended(e, proposed.violation):
+		t.Verdict = fmt.Sprintf("%s %s is accepted now, and would violate %q", e.Type, clipData(e.Data), proposed.violation.Rule)
+	case active.violation != nil && proposed.violation == nil && t.isUnintended(e, active.violation):
+		t.Verdict = fmt.Sprintf("%s %s violates %q now, and would be accepted", e.Type, clipData(e.Data), active.violation.Rule)
 	}
 }
 

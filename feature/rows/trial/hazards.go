@@ -54,14 +54,14 @@ func findHazards(ctx context.Context, m fsm.Reader, c, next *projection.Catalog,
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(tried)) {
-		t := tried[name]
+		result := tried[name]
 		switch {
-		case t.Verdict != "":
+		case result.Verdict != "":
 			all = append(all, Hazard{Projection: name, Reason: fmt.Sprintf("the guards of projection %s would decide differently: %s. "+
-				"Write the projection for the new version, and release both together with 'cairn apply'", name, t.Verdict)})
-		case len(t.Stops) > 0 && next.Staged() != nil && !next.Newest(name).Guarding():
+				"Write the projection for the new version, and release both together with 'cairn apply'", name, result.Verdict)})
+		case len(result.Stops) > 0 && next.Staged() != nil && !next.Newest(name).Guarding():
 			all = append(all, Hazard{Projection: name, Reason: fmt.Sprintf("it would stop rows of projection %s, such as %s. "+
-				"Write the projection for the new version in the same release, or fix the upcast", name, rowText(t.Stops[0]))})
+				"Write the projection for the new version in the same release, or fix the upcast", name, rowText(result.Stops[0]))})
 		}
 	}
 	return all, nil

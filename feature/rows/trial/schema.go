@@ -28,7 +28,8 @@ const maxSchemaFindings = 20
 // PreviewSchema finds what a schema would change. registration is the event that would register it.
 // Its time is limited, so it may not find everything.
 func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event, r *schema.Registration) (t SchemaPreview, err error) {
-	t.Type, t.Number = r.Type, r.Number
+	t.Type = r.Type
+	t.Number = r.Number
 	c := m.Catalog()
 	next, err := c.With(registration)
 	if err != nil || next == c {
@@ -47,17 +48,18 @@ func preview(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, add
 	if len(added) == 0 {
 		return nil, nil
 	}
-	all := make([]SchemaPreview, len(added))
-	shared := &all[len(all)-1]
+	previews := make([]SchemaPreview, len(added))
+	shared := &previews[len(previews)-1]
 	for i, r := range added {
-		all[i].Type, all[i].Number = r.Type, r.Number
-		all[i].Examples = failedExamples(m, c, next, r, false)
+		previews[i].Type = r.Type
+		previews[i].Number = r.Number
+		previews[i].Examples = failedExamples(m, c, next, r, false /* guards */)
 		if r.Converts() {
-			shared = &all[i]
+			shared = &previews[i]
 		}
 	}
 
-	tried, err := tryForms(ctx, m, c, next, true)
+	tried, err := tryForms(ctx, m, c, next, true /* all */)
 	if err != nil {
 		return nil, err
 	}
@@ -72,30 +74,30 @@ func preview(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, add
 			continue // no client sees this version as the latest
 		}
 		reasons := refused
-		if &all[i] != shared {
+		if &previews[i] != shared {
 			reasons = nil // a caller's permission to see a reason is checked together with the list of refusals
 		}
-		if err := tryWriters(ctx, m, c.Types(), next.Coming(), r.Type, reasons, &all[i]); err != nil {
+		if err := tryWriters(ctx, m, c.Types(), next.Coming(), r.Type, reasons, &previews[i]); err != nil {
 			return nil, err
 		}
 	}
-	return all, nil
+	return previews, nil
 }
 
 // addProjections adds the findings of the projections' dry runs. It returns why guards would reject stored events, by position.
 func (t *SchemaPreview) addProjections(c *projection.Catalog, tried map[string]Result) map[uint64]string {
 	refused := map[uint64]string{}
 	for _, name := range slices.Sorted(maps.Keys(tried)) {
-		p := tried[name]
-		for _, row := range p.Stops[:min(maxSchemaFindings, len(p.Stops))] {
+		result := tried[name]
+		for _, row := range result.Stops[:min(maxSchemaFindings, len(result.Stops))] {
 			t.Stops = append(t.Stops, api.StoppedRow{Projection: name, Guarding: c.Newest(name).Guarding(), FailedRow: row})
 		}
-		if p.Changed != nil {
-			t.Changed = append(t.Changed, *p.Changed)
+		if result.Changed != nil {
+			t.Changed = append(t.Changed, *result.Changed)
 		}
-		slices.Reverse(p.Refused)
-		t.Refused = append(t.Refused, p.Refused[:min(maxSchemaFindings, len(p.Refused))]...)
-		for _, e := range p.Refused {
+		slices.Reverse(result.Refused)
+		t.Refused = append(t.Refused, result.Refused[:min(maxSchemaFindings, len(result.Refused))]...)
+		for _, e := range result.Refused {
 			refused[e.Position] = cmp.Or(refused[e.Position], "projection "+name+": "+e.Reason)
 		}
 	}
@@ -104,7 +106,7 @@ func (t *SchemaPreview) addProjections(c *projection.Catalog, tried map[string]R
 
 // tryWriters reads the latest events of a type with the new schema, and simulates appending them again. refused maps
 // the positions of events that guards would reject to the reason.
-func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, typ string, refused map[uint64]string, t *SchemaPreview) error {
+func tryWriters(ctx context.Context, m fsm.Reader, active, next *schema.Registry, typ string, refused map[uint64]string, t *SchemaPreview) error {
 	ctx, cancel := context.WithTimeout(ctx, trialTime)
 	defer cancel()
 	v := m.View(0)
@@ -121,7 +123,7 @@ func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, t
 		if err := next.Check(e); err != nil && len(t.Unreadable) < maxSchemaFindings {
 			t.Unreadable = append(t.Unreadable, api.UnreadEvent{Stream: e.Stream, Position: e.Position, Reason: err.Error()})
 		}
-		t.readUnnamed(now, next, e)
+		t.readUnnamed(active, next, e)
 		key := api.SchemaWriter{By: names.Name(e.ByNumber), Schema: e.Schema}
 		w := writers[key]
 		if w == nil {
@@ -129,7 +131,7 @@ func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, t
 			writers[key] = w
 		}
 		w.Events++
-		again(w, now, next, e, refused[e.Position])
+		again(w, active, next, e, refused[e.Position])
 		return t.Tried < trialNewest, nil
 	})
 	if ctx.Err() != nil {
@@ -146,13 +148,13 @@ func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, t
 
 // readUnnamed keeps e as the preview's example if the new schema changes how it appears to clients that specify no schema version. For
 // readability it prefers a short event to a newer long one.
-func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) {
-	const long = 4 << 10
-	if t.Unnamed != nil && (len(t.Unnamed.Before) <= long || len(e.Data) > long) {
+func (t *SchemaPreview) readUnnamed(active, next *schema.Registry, e *event.Event) {
+	const longEventBytes = 4 << 10
+	if t.Unnamed != nil && (len(t.Unnamed.Before) <= longEventBytes || len(e.Data) > longEventBytes) {
 		return
 	}
 
-	before, err := asUnnamed(now, e)
+	before, err := asUnnamed(active, e)
 	if err != nil {
 		return // these clients already fail on this event
 	}
@@ -192,7 +194,8 @@ func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) 
 // fail at e.
 func asUnnamed(types *schema.Registry, e *event.Event) (event.Event, error) {
 	converted := *e
-	if unaware := types.Unaware(); unaware != nil {
+	unaware := types.Unaware()
+	if unaware != nil {
 		var beyond *schema.BeyondError
 		if err := unaware.Upcast(&converted, 0); errors.As(err, &beyond) {
 			return converted, err
@@ -205,8 +208,8 @@ func asUnnamed(types *schema.Registry, e *event.Event) (event.Event, error) {
 
 // again records what would happen if e were appended again without a schema version. refused is the reason why a guard
 // would reject e with its current meaning, or "".
-func again(w *api.SchemaWriter, now, next *schema.Registry, e *event.Event, refused string) {
-	if _, err := sent(now, e); err != nil {
+func again(w *api.SchemaWriter, active, next *schema.Registry, e *event.Event, refused string) {
+	if _, err := sent(active, e); err != nil {
 		return // the active schemas would also reject it
 	}
 	resent, err := sent(next, e)
@@ -244,11 +247,11 @@ func sent(types *schema.Registry, e *event.Event) (event.Event, error) {
 }
 
 func clipData(data []byte) string {
-	const most = 80
-	if len(data) <= most {
+	const maxBytes = 80
+	if len(data) <= maxBytes {
 		return string(data)
 	}
-	return strings.ToValidUTF8(string(data[:most]), "") + "…"
+	return strings.ToValidUTF8(string(data[:maxBytes]), "") + "…"
 }
 
 // failedExamples returns the projections that would fail on one of the schema's examples, or whose guards would reject
@@ -260,8 +263,8 @@ func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registr
 		if len(r.Examples) == 0 || guards && !g.Guarding() {
 			continue
 		}
-		then := successor(m, next, name)
-		if !then.Definition().SameRows(g.Definition()) {
+		proposed := successor(m, next, name)
+		if !proposed.Definition().SameRows(g.Definition()) {
 			continue // the dry run of the new definition has tried the examples
 		}
 		for i := range r.Examples {
@@ -271,7 +274,7 @@ func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registr
 				older = *ex.Schema
 			}
 			before := exampleOf(g, r.Type, older, ex.Old)
-			after := newExample(next, then, r, ex)
+			after := newExample(next, proposed, r, ex)
 			if before == nil || after == nil {
 				continue
 			}
@@ -283,7 +286,7 @@ func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registr
 			if err != nil {
 				continue
 			}
-			refused, err := foldsAlone(next, then, after)
+			refused, err := foldsAlone(next, proposed, after)
 			if refused != nil && refusedBefore == nil && !guards {
 				err = fmt.Errorf("a guard refuses it, and not the old data: %s", cmp.Or(refused.Message, refused.Rule))
 			}
@@ -298,7 +301,8 @@ func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registr
 
 // newExample builds an event that g matches from the example's new data, or returns nil.
 func newExample(c *projection.Catalog, g *projection.Generation, r *schema.Registration, ex *schema.Example) *event.Event {
-	typ, number := r.Type, r.Number
+	typ := r.Type
+	number := r.Number
 	if r.Renamed != "" {
 		typ, number = c.Coming().Renamed(r.Type)
 	}
@@ -313,7 +317,8 @@ func exampleOf(g *projection.Generation, typ string, number uint32, data []byte)
 	for _, p := range match.Reach() {
 		streams = append(streams, strings.Replace(p, "*", "1", 1))
 	}
-	for _, e.Stream = range streams {
+	for _, stream := range streams {
+		e.Stream = stream
 		if g.Matches(e) {
 			return e
 		}

@@ -72,7 +72,7 @@ type trialRow struct {
 	reported bool           // the row is already in Result.Stops
 	shown    projection.Row // the row as the projection would store it; frozen after a failure
 	before   projection.Row // the row before the current event, which is restored if that event fails
-	at       uint64
+	at       uint64         // position of the current event
 }
 
 // show records the row's state after an event, or after one part of it.
@@ -110,6 +110,7 @@ func newTrial(c *projection.Catalog, g *projection.Generation) *trial {
 	return &trial{catalog: c, gen: g, rows: map[string]*trialRow{}}
 }
 
+// forget discards the rows of this run and of its baseline, but keeps the findings.
 func (t *trial) forget() {
 	t.rows = map[string]*trialRow{}
 	t.bytes = 0
@@ -125,11 +126,12 @@ func (t *trial) full() bool { return t.bytes > trialBytes || t.now != nil && t.n
 func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 	v := m.View(0)
 	defer v.Close()
-	reached, err := t.fold(ctx, v, 0, false, trialTime)
+	reached, err := t.fold(ctx, v, 0, false /* past */, trialTime)
 	if err != nil || reached >= v.Position() {
 		return t.Result, err
 	}
 
+	// The time or memory ran out, so skip ahead to the newest events.
 	newest := 0
 	from := v.Position()
 	err = v.Each(context.Background(), fsm.Selection{Filter: t.gen.Filter(), After: reached, Backward: true}, func(e *event.Event) (bool, error) {
@@ -141,7 +143,7 @@ func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 		return t.Result, err
 	}
 	t.forget()
-	_, err = t.fold(ctx, v, from-1, true, trialTime)
+	_, err = t.fold(ctx, v, from-1, true /* past */, trialTime)
 	return t.Result, err
 }
 
@@ -173,6 +175,7 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 	return v.Position(), events.Err()
 }
 
+// take tests one event, and compares the results with the baseline run, if any. unknown means that its rows may have skipped events.
 func (t *trial) take(e *event.Event, unknown bool) {
 	if t.now == nil {
 		for _, f := range t.step(e, unknown, nil) {
@@ -185,10 +188,10 @@ func (t *trial) take(e *event.Event, unknown bool) {
 	if !unknown {
 		t.probeGuards(e)
 	}
-	now := t.now.step(e, unknown, nil)
-	then := t.step(e, unknown, now)
-	for i := range max(len(now), len(then)) {
-		t.compare(e, partAt(now, i), partAt(then, i))
+	active := t.now.step(e, unknown, nil)
+	proposed := t.step(e, unknown, active)
+	for i := range max(len(active), len(proposed)) {
+		t.compare(e, partAt(active, i), partAt(proposed, i))
 	}
 }
 
@@ -233,6 +236,7 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 	}
 
 	row := t.rowFor(key, unknown)
+	// Run the step with and without guards, because a stored event changes its row even if a guard would reject it.
 	_, _, violation, guardErr := t.gen.Step(row.state, in, true)
 	next, changed, _, err := t.gen.Step(row.state, in, false)
 	result := folded{key: key, violation: violation, err: cmp.Or(err, guardErr), unsure: row.unknown && t.gen.ReadsState(in.Type())}
@@ -267,11 +271,12 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 
 // rowFor returns the row with a key, and adds it on first use. If unknown is true, its earlier events were skipped.
 func (t *trial) rowFor(key string, unknown bool) *trialRow {
-	if row := t.rows[key]; row != nil {
+	row := t.rows[key]
+	if row != nil {
 		return row
 	}
 
-	row := &trialRow{unknown: unknown}
+	row = &trialRow{unknown: unknown}
 	if unknown && t.stored != nil {
 		earlier, err := fold.NewReader(t.view.State(), t.stored).Row(key)
 		t.unread = cmp.Or(t.unread, err)
@@ -319,38 +324,38 @@ func (t *trial) fail(key string, e *event.Event, why error) {
 // Definition tests a definition with existing events. It does nothing if the projection already
 // has this definition. If the definition is not valid, the error is a *projection.Error.
 func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Result, error) {
-	c := m.Catalog()
-	d, err := c.Parse(name, body)
-	if err != nil || c.Defines(d) {
+	catalog := m.Catalog()
+	definition, err := catalog.Parse(name, body)
+	if err != nil || catalog.Defines(definition) {
 		return Result{}, err
 	}
 
-	g, err := defined(m, c, d)
+	g, err := defined(m, catalog, definition)
 	if err != nil {
 		return Result{}, err
 	}
-	run := newTrial(c, g)
-	t, err := try(ctx, m, run)
+	run := newTrial(catalog, g)
+	result, err := try(ctx, m, run)
 	if err != nil {
-		return t, err
+		return result, err
 	}
 
-	t.Guarding = g.Guarding()
-	t.Examples = tryExamples(m, c, g)
-	t.Warnings = append(c.Warnings(g), run.indexWarnings()...)
+	result.Guarding = g.Guarding()
+	result.Examples = tryExamples(m, catalog, g)
+	result.Warnings = append(catalog.Warnings(g), run.indexWarnings()...)
 	v := m.View(0)
 	defer v.Close()
 
-	g.Unseen = m.Catalog().Unseen(d) // includes the deletions during the dry run
-	t.Unseen, err = v.CountUnseen(g)
+	g.Unseen = m.Catalog().Unseen(definition) // includes the deletions during the dry run
+	result.Unseen, err = v.CountUnseen(g)
 	if err != nil {
-		return t, err
+		return result, err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, 2*trialTime)
 	defer cancel()
-	t.Drops, err = rows.DropsDeleted(ctx, v, c, g)
-	return t, err
+	result.Drops, err = rows.DropsDeleted(ctx, v, catalog, g)
+	return result, err
 }
 
 // indexWarnings describes the index fields for which no row of the dry run has a usable value.
@@ -403,9 +408,9 @@ func successor(m fsm.Reader, c *projection.Catalog, name string) *projection.Gen
 func checkOldNames(m fsm.Reader, c *projection.Catalog, p *projection.Projection) error {
 	v := m.View(0)
 	defer v.Close()
-	for old, now := range c.OldNames(p.Definition()) {
+	for oldName, newName := range c.OldNames(p.Definition()) {
 		filter := p.Filter()
-		filter.Query.Items = []event.QueryItem{{Types: []string{old}, Tags: p.Definition().Match.Tags}}
+		filter.Query.Items = []event.QueryItem{{Types: []string{oldName}, Tags: p.Definition().Match.Tags}}
 		visited := 0
 		position := uint64(0)
 		err := v.Each(context.Background(), fsm.Selection{Filter: filter}, func(e *event.Event) (bool, error) {
@@ -421,7 +426,7 @@ func checkOldNames(m fsm.Reader, c *projection.Catalog, p *projection.Projection
 		if position > 0 {
 			return &projection.Error{Path: "when", Message: fmt.Sprintf(
 				"has rules for type %s, but none for its old name %s, which events from before its first schema keep, such as the one at position %d: add rules for both names",
-				now, old, position)}
+				newName, oldName, position)}
 		}
 	}
 	return nil
