@@ -17,6 +17,9 @@ import (
 // claims is the decoded payload of a JWT. Numbers are json.Number values.
 type claims map[string]any
 
+// maxClaim is the maximum length in bytes of a claim that a role requires.
+const maxClaim = 512
+
 // CheckRole validates a role and returns the first error. The zero Role, which secret-based tokens have, is valid.
 func CheckRole(r event.Role) error {
 	switch {
@@ -27,13 +30,14 @@ func CheckRole(r event.Role) error {
 	}
 	for i, claim := range r.Claims {
 		field := fmt.Sprintf("claims[%d]", i)
-		switch name, value, _ := strings.Cut(claim, "="); {
+		name, value, _ := strings.Cut(claim, "=")
+		switch {
 		case name == "" || value == "":
 			return &event.InvalidError{Field: field, Reason: "must be a name and a value, such as 'groups=billing'"}
 		case strings.Contains(value, "*"):
 			return &event.InvalidError{Field: field, Reason: "must have an exact value: '*' is not a wildcard here"}
-		case len(claim) > 512:
-			return &event.TooLargeError{Field: field, Size: len(claim), Limit: 512}
+		case len(claim) > maxClaim:
+			return &event.TooLargeError{Field: field, Size: len(claim), Limit: maxClaim}
 		}
 	}
 	return nil
@@ -42,7 +46,8 @@ func CheckRole(r event.Role) error {
 // pick reports whether c contains every claim that the role requires.
 func (c claims) pick(r *event.Role) bool {
 	for _, claim := range r.Claims {
-		if name, value, _ := strings.Cut(claim, "="); !slices.Contains(c.matchable(name), value) {
+		name, value, _ := strings.Cut(claim, "=")
+		if !slices.Contains(c.matchable(name), value) {
 			return false
 		}
 	}
@@ -93,10 +98,13 @@ func find(object map[string]any, path string) any {
 		if path[i] != '.' {
 			continue
 		}
-		if inner, ok := object[path[:i]].(map[string]any); ok {
-			if value := find(inner, path[i+1:]); value != nil {
-				return value
-			}
+		inner, ok := object[path[:i]].(map[string]any)
+		if !ok {
+			continue
+		}
+		value := find(inner, path[i+1:])
+		if value != nil {
+			return value
 		}
 	}
 	return nil
@@ -114,9 +122,11 @@ const suffix = len("~12345678")
 // userName returns the name for a new user. It is prefixed with the provider's name, so that a user cannot impersonate
 // a token.
 func userName(p *event.Provider, c claims, subject []byte) string {
-	first := cmp.Or(p.NameClaim, "email")
-	for _, value := range slices.Concat(c.values(first), c.values("sub")) {
-		if name := p.Name + ":" + value; value != "" && access.CheckName(name+strings.Repeat("~", suffix)) == nil {
+	nameClaim := cmp.Or(p.NameClaim, "email")
+	for _, value := range slices.Concat(c.values(nameClaim), c.values("sub")) {
+		name := p.Name + ":" + value
+		longest := name + strings.Repeat("~", suffix) // the name must stay valid if FreeName extends it
+		if value != "" && access.CheckName(longest) == nil {
 			return name
 		}
 	}
@@ -126,7 +136,9 @@ func userName(p *event.Provider, c claims, subject []byte) string {
 // FreeName returns name, with a suffix derived from subject if the name is taken or belonged to a different, revoked
 // user.
 func FreeName(name string, subject []byte, known *access.Registry) string {
-	if before := known.RevokedUser(name); known.Find(name) != nil || before != nil && !slices.Equal(before, subject) {
+	revoked := known.RevokedUser(name)
+	wasAnotherUser := revoked != nil && !slices.Equal(revoked, subject)
+	if known.Find(name) != nil || wasAnotherUser {
 		return name + "~" + hex.EncodeToString(subject[:4])
 	}
 	return name

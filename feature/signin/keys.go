@@ -15,6 +15,8 @@ import (
 const (
 	readEvery = 5 * time.Minute // routine refresh interval, so that withdrawn keys stop working
 	readPause = 5 * time.Second // minimum interval between refreshes triggered by unknown keys
+
+	overdueAfter = 2 * readEvery // time since the last fetch after which requests wait for the next one
 )
 
 // reading is one attempt to fetch a provider's keys.
@@ -34,7 +36,7 @@ func (c *Checker) read(p *access.Provider, forKey bool) *reading {
 	defer c.mu.Unlock()
 	now := c.Now()
 	last := c.readings[p.Name]
-	age := 2 * readEvery
+	age := overdueAfter
 	if last != nil {
 		age = now.Sub(last.begun).Abs()
 		isDue := age >= readEvery || forKey && (age >= readPause || !last.forKey)
@@ -43,29 +45,29 @@ func (c *Checker) read(p *access.Provider, forKey bool) *reading {
 		}
 	}
 
-	r := &reading{begun: now, overdue: age >= 2*readEvery, forKey: forKey, done: make(chan struct{})}
-	c.readings[p.Name] = r
-	r.err = c.Ending.Err()
-	if r.err != nil {
-		close(r.done)
-		return r
+	fetch := &reading{begun: now, overdue: age >= overdueAfter, forKey: forKey, done: make(chan struct{})}
+	c.readings[p.Name] = fetch
+	fetch.err = c.Ending.Err()
+	if fetch.err != nil {
+		close(fetch.done)
+		return fetch
 	}
 
 	c.Go(func() {
-		defer close(r.done)
+		defer close(fetch.done)
 		ctx, cancel := context.WithTimeout(c.Ending, 3*askTimeout)
 		defer cancel()
 		published, err := Read(ctx, &p.Provider)
 		if err == nil && !reflect.DeepEqual(published, p.Published) {
 			err = c.Log.Append(ctx, event.TypeProviderRead, event.ProviderRead{Name: p.Name, Replaces: p.Position, Published: published})
 		}
-		r.err = err
+		fetch.err = err
 		if err != nil && c.Ending.Err() == nil {
 			c.Logger.Warn("can't renew the keys of a provider", "provider", p.Name, "err", err,
 				"hint", "JWTs signed with known keys still work; check that this node can reach the provider")
 		}
 	})
-	return r
+	return fetch
 }
 
 func (r *reading) ended() bool {
@@ -94,9 +96,10 @@ func (c *Checker) kept(ctx context.Context, p *access.Provider) *access.Provider
 	if p == nil || p.Keys != "" {
 		return p
 	}
-	r := c.read(p, false)
-	if r.overdue && !r.ended() {
-		r.wait(ctx, patience/2-c.Now().Sub(r.begun).Abs())
+	fetch := c.read(p, false /* forKey */)
+	if fetch.overdue && !fetch.ended() {
+		elapsed := c.Now().Sub(fetch.begun).Abs()
+		fetch.wait(ctx, patience/2-elapsed)
 	}
 	return c.again(p)
 }
@@ -113,19 +116,21 @@ func (c *Checker) again(p *access.Provider) *access.Provider {
 // verifyWithNewKeys refreshes the provider's keys and verifies the JWT again.
 func (c *Checker) verifyWithNewKeys(ctx context.Context, t *jwt, p *access.Provider) (*access.Provider, error) {
 	arrivedAt := c.Now()
-	r := c.read(p, true)
-	if !r.wait(ctx, patience) {
+	fetch := c.read(p, true /* forKey */)
+	if !fetch.wait(ctx, patience) {
 		return nil, fmt.Errorf("its key is unknown, and the provider %q has not answered yet", p.Name)
 	}
-	if r.err != nil { // hide the cause from unauthenticated clients; it may contain internal addresses
+	if fetch.err != nil { // hide the cause from unauthenticated clients; it may contain internal addresses
 		return nil, fmt.Errorf("its key is unknown, and the provider %q can't be read; the node's log says why", p.Name)
 	}
+
 	p = c.again(p)
 	if p == nil {
 		return nil, errors.New("its provider was changed meanwhile")
 	}
 	err := t.verify(ctx, p)
-	mayBeNewer := r.begun.Before(arrivedAt) && r.begun.Before(t.time("iat").Add(time.Second))
+	// The fetch may predate both this request and the JWT, and so have missed a key that the provider has just added.
+	mayBeNewer := fetch.begun.Before(arrivedAt) && fetch.begun.Before(t.time("iat").Add(time.Second))
 	if errors.Is(err, errKey) && mayBeNewer {
 		return nil, fmt.Errorf("its key is unknown, and the provider %q is asked again within %s", p.Name, readPause)
 	}

@@ -87,50 +87,55 @@ func (t safeTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // configured with static keys.
 func Read(ctx context.Context, p *event.Provider) (published event.Published, err error) {
 	if p.Keys != "" {
-		if published.Keys, err = publicKeys([]byte(p.Keys)); err != nil {
-			err = fmt.Errorf("keys: %w", err)
+		published.Keys, err = publicKeys([]byte(p.Keys))
+		if err != nil {
+			return published, fmt.Errorf("keys: %w", err)
 		}
-		return published, err
+		return published, nil
 	}
-	if published, err = discover(ctx, p); err != nil {
-		err = fmt.Errorf("read the provider at %s: %.500s", p.Issuer, err.Error()) // truncated, because the error may contain an entire web page
+
+	published, err = discover(ctx, p)
+	if err != nil {
+		return published, fmt.Errorf("read the provider at %s: %.500s", p.Issuer, err.Error()) // truncated, because the error may contain an entire web page
 	}
-	return published, err
+	return published, nil
 }
 
 func discover(ctx context.Context, p *event.Provider) (published event.Published, err error) {
 	ctx, client := withClient(ctx, p.CA)
-	found, err := oidc.NewProvider(ctx, p.Issuer)
+	provider, err := oidc.NewProvider(ctx, p.Issuer)
 	if err != nil {
 		return published, err
 	}
-	var more struct {
+	var metadata struct {
 		Keys   string   `json:"jwks_uri"`
 		Scopes []string `json:"scopes_supported"`
 	}
-	if err := found.Claims(&more); err != nil {
+	if err := provider.Claims(&metadata); err != nil {
 		return published, err
 	}
+
 	if p.ClientID != "" {
-		at := found.Endpoint()
-		if !isSafe(at.AuthURL) || !isSafe(at.TokenURL) {
+		endpoint := provider.Endpoint()
+		if !isSafe(endpoint.AuthURL) || !isSafe(endpoint.TokenURL) {
 			return published, errors.New("it publishes no https:// sign-in endpoints; for applications, specify an audience instead of a client id")
 		}
-		published.AuthURL = at.AuthURL
-		published.TokenURL = at.TokenURL
-		published.DeviceURL = at.DeviceAuthURL
+		published.AuthURL = endpoint.AuthURL
+		published.TokenURL = endpoint.TokenURL
+		published.DeviceURL = endpoint.DeviceAuthURL
 		for _, scope := range usualScopes {
-			if slices.Contains(more.Scopes, scope) {
+			if slices.Contains(metadata.Scopes, scope) {
 				published.Scopes = append(published.Scopes, scope)
 			}
 		}
 	}
-	keys, err := get(ctx, client, more.Keys)
+
+	keys, err := get(ctx, client, metadata.Keys)
 	if err == nil {
 		published.Keys, err = publicKeys(keys)
 	}
 	if err != nil {
-		return published, fmt.Errorf("its keys at %s: %w", more.Keys, err)
+		return published, fmt.Errorf("its keys at %s: %w", metadata.Keys, err)
 	}
 	return published, nil
 }
@@ -146,6 +151,7 @@ func get(ctx context.Context, client *http.Client, address string) ([]byte, erro
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK {
 		return nil, errors.New(resp.Status)
 	}
@@ -162,21 +168,24 @@ func publicKeys(set []byte) (json.RawMessage, error) {
 	if err := json.Unmarshal(set, &all); err != nil {
 		return nil, fmt.Errorf("invalid JSON Web Key Set: %w", err)
 	}
-	var kept jose.JSONWebKeySet
+
+	var signing jose.JSONWebKeySet
 	for _, raw := range all.Keys {
 		var key jose.JSONWebKey
 		if key.UnmarshalJSON(raw) != nil || key.Use == "enc" { // skip unsupported keys rather than rejecting the set
 			continue
 		}
-		if public := key.Public(); public.Valid() {
-			kept.Keys = append(kept.Keys, jose.JSONWebKey{Key: public.Key, KeyID: key.KeyID})
+		public := key.Public()
+		if public.Valid() {
+			signing.Keys = append(signing.Keys, jose.JSONWebKey{Key: public.Key, KeyID: key.KeyID})
 		}
 	}
-	if len(kept.Keys) == 0 {
+	if len(signing.Keys) == 0 {
 		return nil, errors.New("there is no public key for signatures")
 	}
-	slices.SortStableFunc(kept.Keys, func(a, b jose.JSONWebKey) int { return cmp.Compare(a.KeyID, b.KeyID) })
-	return json.Marshal(kept)
+
+	slices.SortStableFunc(signing.Keys, func(a, b jose.JSONWebKey) int { return cmp.Compare(a.KeyID, b.KeyID) })
+	return json.Marshal(signing)
 }
 
 // keysFor returns the keys of a provider that may have signed a JWT with a key id.
