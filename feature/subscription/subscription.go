@@ -51,6 +51,7 @@ func keysOf(f *event.Filter) []wakeKey {
 			return []wakeKey{{byAttribute + keyKind(i), *text}}
 		}
 	}
+
 	var keys []wakeKey
 	for _, stream := range f.Query.Streams {
 		keys = append(keys, wakeKey{byStream, stream})
@@ -61,6 +62,7 @@ func keysOf(f *event.Filter) []wakeKey {
 	case f.Query.Category != "":
 		return []wakeKey{{byCategory, f.Query.Category}}
 	}
+
 	tenant := cmp.Or(tenantOf(f.StreamPrefix), tenantOf(f.Query.StreamPrefix))
 	for _, item := range f.Query.Items {
 		switch {
@@ -127,17 +129,21 @@ func (h *Hub) Gather(s *Subscription, into []*CachedEvent) Batch {
 	if len(h.ring) == 0 || h.asOf != h.erased() || h.ring[0].Event.Position > s.from {
 		return Batch{State: Behind, From: s.from, Through: h.seen}
 	}
-	size, deleted := 0, h.log.Deletions()
-	for _, r := range h.ring[s.from-h.ring[0].Event.Position:] {
-		if s.matches(&r.Event) && !deleted.Deleted(r.Event.Position) {
-			size += r.Event.JSONSize()
+
+	size := 0
+	deleted := h.log.Deletions()
+	firstPending := s.from - h.ring[0].Event.Position // the cache holds consecutive positions
+	for _, cached := range h.ring[firstPending:] {
+		if s.matches(&cached.Event) && !deleted.Deleted(cached.Event.Position) {
+			size += cached.Event.JSONSize()
 			if size > BatchBytes && len(into) > 0 {
 				return Batch{Events: into, State: More}
 			}
-			into = append(into, r)
+			into = append(into, cached)
 		}
-		s.after, s.from = r.Event.Position, r.Event.Position+1
-		if r.Event.Stream == event.StreamTypes { // a schema event may rename a type, so stop and let s update its filter
+		s.after = cached.Event.Position
+		s.from = cached.Event.Position + 1
+		if cached.Event.Stream == event.StreamTypes { // a schema event may rename a type, so stop and let s update its filter
 			return Batch{Events: into, State: More}
 		}
 	}
@@ -158,5 +164,6 @@ func (h *Hub) PutBack(s *Subscription, from uint64) {
 func (h *Hub) ReadThrough(s *Subscription, after uint64) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	s.after, s.from = after, after+1
+	s.after = after
+	s.from = after + 1
 }
