@@ -32,14 +32,19 @@ func (s *Groups) SetKeys(g *group.Group, results []event.Result, reasonOf func(i
 			return nil, err
 		}
 		results[i].Key = g.IDOf(&e).Key
-		if reason := reasonOf(i); reason != "" {
-			f, err := event.SystemCommand(event.StreamGroupPrefix+g.Name, event.TypeFailed, event.Failed{Position: e.Position, Reason: reason})
-			if err != nil {
-				return nil, err
-			}
-			f.Append.Events[0].CausationID, f.Append.Events[0].CorrelationID = e.ID, e.CorrelationID
-			failed = append(failed, f.Append.Events[0])
+
+		reason := reasonOf(i)
+		if reason == "" {
+			continue
 		}
+		command, err := event.SystemCommand(event.StreamGroupPrefix+g.Name, event.TypeFailed, event.Failed{Position: e.Position, Reason: reason})
+		if err != nil {
+			return nil, err
+		}
+		failure := command.Append.Events[0]
+		failure.CausationID = e.ID
+		failure.CorrelationID = e.CorrelationID
+		failed = append(failed, failure)
 	}
 	return failed, nil
 }
@@ -51,11 +56,13 @@ func (s *Groups) Settle(ctx context.Context, g *group.Group, worker string, resu
 			results[i].Begun = nil // older nodes do not support this field
 		}
 	}
+
 	c, err := event.SystemCommand(event.StreamGroupPrefix+g.Name, event.TypeSettled, event.Settled{Begin: g.Begin, Worker: worker, Results: results})
 	if err != nil {
 		return nil, err
 	}
 	c.Append.Events = append(c.Append.Events, failed...)
+
 	o, err := s.Commit(ctx, c)
 	if o.Code == event.NotOpen {
 		err = nil
@@ -108,8 +115,8 @@ func (s *Groups) Decide(ctx context.Context, g *group.Group, positions []uint64,
 // is true. An event that is parked again during the iteration is not repeated.
 func (s *Groups) EachParked(ctx context.Context, g *group.Group, delayed bool, visit func(positions []uint64) error) error {
 	after := uint64(0)
-	ended := map[uint64]bool{} // delayed events already visited, in case a worker delays them again
-	next := func() (chunk []uint64, err error) {
+	visited := map[uint64]bool{} // delayed events already visited, in case a worker delays them again
+	nextChunk := func() (chunk []uint64, err error) {
 		v := s.Reads.View(0)
 		defer v.Close()
 		err = group.EachParked(v.State(), g, after, func(p group.Parked) (bool, error) {
@@ -120,17 +127,20 @@ func (s *Groups) EachParked(ctx context.Context, g *group.Group, delayed bool, v
 		if len(chunk) > 0 || err != nil || !delayed {
 			return chunk, err
 		}
-		all, err := dispatch.Delayed(ctx, s.Reads, g, s.LogTime(), MaxEvents+len(ended))
+
+		all, err := dispatch.Delayed(ctx, s.Reads, g, s.LogTime(), MaxEvents+len(visited))
 		for i := range all {
-			if at := all[i].Position; !ended[at] && len(chunk) < MaxEvents {
-				chunk = append(chunk, at)
-				ended[at] = true
+			position := all[i].Position
+			if !visited[position] && len(chunk) < MaxEvents {
+				chunk = append(chunk, position)
+				visited[position] = true
 			}
 		}
 		return chunk, err
 	}
+
 	for {
-		chunk, err := next()
+		chunk, err := nextChunk()
 		if err != nil || len(chunk) == 0 {
 			return err
 		}

@@ -19,24 +19,28 @@ const maxTimer = 64 << 10
 // TimerCommand returns the command that schedules a. The caller must have pinned its schema versions with
 // fsm.Machine.Check. If id is empty, an ID is generated.
 func TimerCommand(a *event.Append, id string, body event.TimerSet) (event.Command, error) {
-	waits := event.Command{Kind: event.KindAppend, Seed: event.NewSeed(), Append: *a}
-	waits.Append.Events = slices.Clone(a.Events)
-	waits.Append.Unnamed, waits.Append.Schemas = nil, 0
-	for i := range waits.Append.Events {
-		if e := &waits.Append.Events[i]; e.Schema == 0 {
+	scheduled := event.Command{Kind: event.KindAppend, Seed: event.NewSeed(), Append: *a}
+	scheduled.Append.Events = slices.Clone(a.Events)
+	scheduled.Append.Unnamed = nil
+	scheduled.Append.Schemas = 0
+	for i := range scheduled.Append.Events {
+		e := &scheduled.Append.Events[i]
+		if e.Schema == 0 {
 			e.Schema = event.BeforeSchemas // mark the data as unversioned, because the type may have a schema by the time the timer fires
 		}
 	}
-	data := event.EncodeCommand(nil, &waits)
+	data := event.EncodeCommand(nil, &scheduled)
 	if len(data) > maxTimer {
 		return event.Command{}, &event.TooLargeError{Field: "timer", Size: len(data), Limit: maxTimer}
 	}
+
 	c, err := event.SystemCommand(event.StreamTimers, event.TypeTimerSet, body)
 	if err != nil {
 		return c, err
 	}
 	set := &c.Append.Events[0]
-	set.ID, set.IDChosen = id, id != ""
+	set.ID = id
+	set.IDChosen = id != ""
 	c.Append.ByNumber = a.ByNumber
 	c.Append.Events = append(c.Append.Events, event.Event{
 		Stream: event.StreamTimers, Type: event.TypeTimerAppend, ContentType: event.AppendContent, Data: data,
@@ -72,11 +76,11 @@ func TimerByID(m fsm.Reader, id string) (Timer, error) {
 	v := m.View(0)
 	defer v.Close()
 	e, err := v.EventByID(event.StreamTimers, id)
-	if err == nil && e.Type != event.TypeTimerSet {
-		err = eventlog.ErrNotFound
-	}
 	if err != nil {
 		return Timer{}, err
+	}
+	if e.Type != event.TypeTimerSet {
+		return Timer{}, eventlog.ErrNotFound
 	}
 	return timerOf(v, &e)
 }
@@ -110,12 +114,13 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 		return Timer{}, fmt.Errorf("timer at position %d: %w", e.Position, err)
 	}
 	t := Timer{ID: e.ID, Position: e.Position, Set: e.Time, Due: body.Due, Requested: e.Meta, By: e.By, ByNumber: e.ByNumber}
-	waits, err := v.Stored(e.Position + 1)
+
+	scheduled, err := v.Stored(e.Position + 1)
 	if err != nil {
 		return t, err
 	}
-	if !waits.Erased {
-		c, err := event.DecodeCommand(waits.Data)
+	if !scheduled.Erased {
+		c, err := event.DecodeCommand(scheduled.Data)
 		if err != nil {
 			return t, fmt.Errorf("the append of the timer at position %d: %w", e.Position, err)
 		}
@@ -124,46 +129,64 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 			t.size += t.Append.Events[i].JSONSize()
 		}
 	}
-	_, by, err := group.TimerState(v.State(), e.Position)
-	if err != nil || by == 0 || by > v.Position() { // the timer is still pending as of this view
+
+	_, endedAt, err := group.TimerState(v.State(), e.Position)
+	if err != nil || endedAt == 0 || endedAt > v.Position() { // the timer is still pending as of this view
 		return t, err
 	}
-	end, err := v.Stored(by)
+	err = t.readEnd(v, endedAt)
+	return t, err
+}
+
+// readEnd sets the fields that describe how t ended. The event at position is either the first one that the timer appended, or a
+// record in the timer stream that says why it appended nothing.
+func (t *Timer) readEnd(v *fsm.View, position uint64) error {
+	end, err := v.Stored(position)
 	if err != nil {
-		return t, err
+		return err
 	}
 	t.Result = event.TimerFired
 	if end.Stream != event.StreamTimers {
-		t.First = by
-		err := t.noteDeletion(v, &end)
-		return t, err
+		t.First = position
+		return t.noteDeletion(v, &end)
 	}
+
 	var ended group.TimerEnd
 	if err := json.Unmarshal(end.Data, &ended); err != nil {
-		return t, fmt.Errorf("end of a timer at position %d: %w", by, err)
+		return fmt.Errorf("end of a timer at position %d: %w", position, err)
 	}
-	t.Result, t.Unexpected = ended.Result, ended.Unexpected
+	t.Result = ended.Result
+	t.Unexpected = ended.Unexpected
 	switch {
 	case t.Result == event.TimerFired:
-		err := t.noteDeletedOriginal(v, ended.Originals)
-		return t, err
+		return t.noteDeletedOriginal(v, ended.Originals)
 	case ended.Replacement(&end) > 0:
 		replacement, err := v.Stored(ended.Replacement(&end))
 		t.ReplacedBy = replacement.ID
-		return t, err
-	case end.AppendPlace+1 >= end.AppendSize:
-		return t, nil
+		return err
+	case end.AppendPlace+1 >= end.AppendSize: // no reason follows in the same append
+		return nil
 	}
-	var failed event.Failed
-	said, err := v.Stored(by + 1)
-	if err == nil && said.Type == event.TypeFailed && !said.Erased {
-		err = json.Unmarshal(said.Data, &failed)
-	}
-	t.Reason = failed.Reason
+	return t.readReason(v, position+1)
+}
+
+// readReason sets t.Reason if the event at position holds a failure reason.
+func (t *Timer) readReason(v *fsm.View, position uint64) error {
+	e, err := v.Stored(position)
 	if errors.Is(err, eventlog.ErrNotFound) {
-		err = nil
+		return nil
 	}
-	return t, err
+	if err != nil {
+		return err
+	}
+	if e.Type != event.TypeFailed || e.Erased {
+		return nil
+	}
+
+	var failed event.Failed
+	err = json.Unmarshal(e.Data, &failed)
+	t.Reason = failed.Reason
+	return err
 }
 
 // IsWiped reports whether a payload of the timer's events is gone after a deletion, so that no request can be compared with it.
@@ -181,6 +204,7 @@ func (t *Timer) noteDeletedOriginal(v *fsm.View, originals []group.Original) err
 		}
 		return t.noteDeletion(v, &first)
 	}
+
 	if t.Append == nil {
 		return nil
 	}
@@ -207,6 +231,7 @@ func (t *Timer) noteDeletion(v *fsm.View, first *event.Event) error {
 	if !t.Deleted || t.Append != nil || v.Erasures.Erased(t.Position+1) {
 		return nil
 	}
+
 	t.Append = &event.Append{}
 	for i := range uint64(first.AppendSize) {
 		e, err := v.Stored(first.Position + i)

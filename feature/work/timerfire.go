@@ -37,7 +37,8 @@ func (t *DueTimer) avoidTakenIDs(v *fsm.View, version uint32) error {
 		return err
 	}
 
-	key := timerEvent.ID[:max(0, strings.LastIndexByte(timerEvent.ID, '/'))]
+	keyEnd := max(0, strings.LastIndexByte(timerEvent.ID, '/'))
+	key := timerEvent.ID[:keyEnd]
 	anonymous := WithoutDerivedIDs(t.Append.Events, key)
 	t.derivedIDs = !slices.EqualFunc(anonymous, t.Append.Events, func(a, b event.Event) bool { return a.ID == b.ID })
 	if !t.derivedIDs {
@@ -67,7 +68,8 @@ func WithoutDerivedIDs(events []event.Event, key string) []event.Event {
 	for i := range events {
 		e := &events[i]
 		if e.ID == idempotency.ID(key, i) {
-			e.ID, e.IDChosen = "", false
+			e.ID = ""
+			e.IDChosen = false
 		}
 	}
 	return events
@@ -105,7 +107,8 @@ func (t *DueTimer) After(o *event.Outcome) (end *Ending, again bool) {
 		isObsolete = false
 		reason = "the basis is too old to tell whether its events were deleted before or after the read: use no_later_events"
 	}
-	return &Ending{event.TimerEnded{Position: t.Position, Result: event.TimerRefused, Unexpected: !isObsolete}, reason}, false
+	ended := event.TimerEnded{Position: t.Position, Result: event.TimerRefused, Unexpected: !isObsolete}
+	return &Ending{TimerEnded: ended, Reason: reason}, false
 }
 
 // WakesWorkflow reports whether a is the timeout of a workflow's wait, which appends one process.TypeWoken event.
