@@ -46,17 +46,17 @@ func AttendanceOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) 
 // attended finds the latest worker activity in the group's system stream. It caches the result and scans only new
 // events, because group lists are polled, and unnamed workers may have written thousands of events.
 func attended(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group) (fsm.Attended, error) {
-	before := m.Idle(g).Attended
-	if before.Through >= v.Position() {
-		return before, nil
+	cached := m.Idle(g).Attended
+	if cached.Through >= v.Position() {
+		return cached, nil
 	}
 
-	latest := before
-	read := 0
+	latest := cached
+	scanned := 0
 	isNamed := false
 	latest.Through = v.Position()
-	s := fsm.Selection{Filter: event.Filter{Stream: event.StreamGroupPrefix + g.Name}, After: before.Through, Backward: true}
-	err := v.Each(ctx, s, func(e *event.Event) (bool, error) {
+	selection := fsm.Selection{Filter: event.Filter{Stream: event.StreamGroupPrefix + g.Name}, After: cached.Through, Backward: true}
+	err := v.Each(ctx, selection, func(e *event.Event) (bool, error) {
 		latest.Last = max(latest.Last, e.Time)
 		if e.Type == event.TypeLeased || e.Type == event.TypeSettled {
 			var body struct{ Worker string }
@@ -65,14 +65,15 @@ func attended(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group) (f
 			}
 			isNamed = body.Worker != ""
 			if isNamed {
-				latest.Worker, latest.At = body.Worker, e.Time
+				latest.Worker = body.Worker
+				latest.At = e.Time
 			}
 		}
-		read++
-		return !isNamed && read < lookedAt, nil
+		scanned++
+		return !isNamed && scanned < lookedAt, nil
 	})
 	if err != nil {
-		return before, err
+		return cached, err
 	}
 
 	m.NoteIdle(func(i *fsm.Idle) {
@@ -113,17 +114,17 @@ func readySince(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group, 
 	if err != nil {
 		return 0, err
 	}
-	read := 0
+	scanned := 0
 	err = v.Each(ctx, fsm.Selection{Filter: def.Filter(), After: max(cursor, m.Idle(g).Through)}, func(e *event.Event) (bool, error) {
-		read++
+		scanned++
 		if !def.Match.Matches(e) {
-			return read < lookedAt, nil
+			return scanned < lookedAt, nil
 		}
 		row, err := group.RowOf(rows, g, def.IDOf(e))
 		if err == nil && row == nil { // if e's key has a delivery record, e is queued behind an earlier event
 			since = max(e.Time, 1)
 		}
-		return since == 0 && read < lookedAt, err
+		return since == 0 && scanned < lookedAt, err
 	})
 	return since, err
 }

@@ -19,7 +19,8 @@ var identifying = regexp.MustCompile(`[\pL\pN]*\pN[\pL\pN]*`)
 // CauseOf returns a hash of a park reason that ignores numbers and IDs. It is stable while events are parked and
 // retried.
 func CauseOf(reason string) string {
-	sum := sha256.Sum256([]byte(identifying.ReplaceAllString(reason, "#")))
+	normalized := identifying.ReplaceAllString(reason, "#")
+	sum := sha256.Sum256([]byte(normalized))
 	return hex.EncodeToString(sum[:8])
 }
 
@@ -27,6 +28,7 @@ const (
 	maxCauses    = 100_000 // maximum number of parked events that Causes examines
 	listedCauses = 200     // further causes of a group share one entry
 	otherCauses  = "other" // identifies the entry that combines the causes beyond listedCauses
+	causeStreams = 3       // streams that an entry lists as examples
 )
 
 // Causes groups the parked events of g by reason, ignoring numbers and IDs, most frequent first.
@@ -38,46 +40,49 @@ func Causes(ctx context.Context, m fsm.Reader, g *group.Group) ([]api.AttentionE
 	byCause := map[string]*api.AttentionEntry{}
 	seen := 0
 	err := eachParked(ctx, v, g, 0, func(p group.Parked, reason string) (bool, error) {
-		c := byReason[reason]
-		at := utc(p.At)
-		if c == nil {
+		entry := byReason[reason]
+		parkedAt := utc(p.At)
+		if entry == nil {
 			name := CauseOf(reason)
 			if byCause[name] == nil && len(all) >= listedCauses {
 				name = otherCauses
 			}
-			c = byCause[name]
-			if c == nil {
-				c = &api.AttentionEntry{Kind: api.AttentionParked, Group: g.Name, Cause: name, First: at}
-				byCause[name] = c
-				all = append(all, c)
+			entry = byCause[name]
+			if entry == nil {
+				entry = &api.AttentionEntry{Kind: api.AttentionParked, Group: g.Name, Cause: name, First: parkedAt}
+				byCause[name] = entry
+				all = append(all, entry)
 			}
 			if len(byReason) < maxReasons {
-				byReason[reason] = c
+				byReason[reason] = entry
 			}
 		}
-		c.Events++
-		if !at.Before(c.Last) {
-			c.Reason = reason
-			c.Last = at
+
+		entry.Events++
+		if !parkedAt.Before(entry.Last) {
+			entry.Reason = reason
+			entry.Last = parkedAt
 		}
-		if at.Before(c.First) {
-			c.First = at
+		if parkedAt.Before(entry.First) {
+			entry.First = parkedAt
 		}
-		c.Holding = c.Holding || p.Blocks && p.ID.Key != ""
-		if len(c.Streams) < 3 && c.Events <= lookedAt {
+		entry.Holding = entry.Holding || p.Blocks && p.ID.Key != ""
+
+		if len(entry.Streams) < causeStreams && entry.Events <= lookedAt {
 			e, err := v.Event(p.Position)
 			if err != nil {
 				return false, err
 			}
-			if !slices.Contains(c.Streams, e.Stream) {
-				c.Streams = append(c.Streams, e.Stream)
+			if !slices.Contains(entry.Streams, e.Stream) {
+				entry.Streams = append(entry.Streams, e.Stream)
 			}
 		}
 		seen++
 		return seen < maxCauses, nil
 	})
-	if c := byCause[otherCauses]; c != nil {
-		c.Reason = "various other reasons, most recently: " + c.Reason
+	others := byCause[otherCauses]
+	if others != nil {
+		others.Reason = "various other reasons, most recently: " + others.Reason
 	}
 
 	slices.SortStableFunc(all, func(a, b *api.AttentionEntry) int { return cmp.Compare(b.Events, a.Events) })

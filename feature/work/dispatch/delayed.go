@@ -28,7 +28,7 @@ func Delayed(ctx context.Context, m fsm.Reader, g *group.Group, now int64, limit
 		if err != nil || e.Position == 0 {
 			return true, err // the retry was scheduled after the view was opened
 		}
-		one := api.DelayedEvent{
+		delayed := api.DelayedEvent{
 			Position: e.Position,
 			Stream:   e.Stream,
 			Type:     e.Type,
@@ -36,8 +36,8 @@ func Delayed(ctx context.Context, m fsm.Reader, g *group.Group, now int64, limit
 			Attempts: row.Attempts,
 			Until:    utc(row.At),
 		}
-		one.Reason, err = reasonOf(ctx, v, g.Name, &e)
-		all = append(all, one)
+		delayed.Reason, err = reasonOf(ctx, v, g.Name, &e)
+		all = append(all, delayed)
 		return len(all) < limit, err
 	})
 	return all, err
@@ -46,7 +46,8 @@ func Delayed(ctx context.Context, m fsm.Reader, g *group.Group, now int64, limit
 // firstOpen returns the first event of an ordering key after position done, or the zero Event.
 func firstOpen(ctx context.Context, v *fsm.View, def *group.Definition, id group.ID, done uint64) (first event.Event, err error) {
 	if id.Alone != 0 {
-		if first, err = v.Event(id.Alone); errors.Is(err, fsm.ErrDeleted) {
+		first, err = v.Event(id.Alone)
+		if errors.Is(err, fsm.ErrDeleted) {
 			err = nil
 		}
 		return first, err
@@ -69,11 +70,13 @@ func reasonOf(ctx context.Context, v *fsm.View, name string, about *event.Event)
 			return true, nil
 		}
 		var body event.Failed
-		err := json.Unmarshal(e.Data, &body)
-		if err == nil && body.Position == about.Position { // the causation ID is not enough: IDs are unique only within a stream
+		if err := json.Unmarshal(e.Data, &body); err != nil {
+			return true, err
+		}
+		if body.Position == about.Position { // the causation ID is not enough: IDs are unique only within a stream
 			reason = body.Reason
 		}
-		return true, err
+		return true, nil
 	})
 	return reason, err
 }

@@ -63,15 +63,15 @@ func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 		return nil
 	}
 
-	held := false // an undeliverable event is still leased, and may be delayed or parked later
+	stillLeased := false // an undeliverable event is still leased, and may be delayed or parked later
 	err := group.EachDue(s.view.State(), s.group, group.Span{Since: now + 1, Until: math.MaxInt64}, func(d group.Due) (bool, error) {
 		row, err := group.RowOf(s.view.State(), s.group, d.ID)
 		hasRow := err == nil && row != nil
 		gone := false
 		if hasRow && row.Pauses(now) {
 			gone, err = s.gone(row.Done + 1) // the event awaiting a retry
-		} else if hasRow && !held && len(row.Open) > 0 {
-			held, err = s.gone(row.Open[0])
+		} else if hasRow && !stillLeased && len(row.Open) > 0 {
+			stillLeased, err = s.gone(row.Open[0])
 		}
 		if gone {
 			s.expired = append(s.expired, event.Result{Key: d.ID.Key, Position: row.Done + 1, Result: event.ResultRedo})
@@ -88,8 +88,15 @@ func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 		}
 		return len(s.expired) < maxBusy, s.ctx.Err()
 	})
-	if err == nil && len(s.expired) == 0 && !held {
-		m.NoteIdle(func(i *fsm.Idle) { i.Deletions, i.Checked = deletions, true }, s.group)
+	if err != nil {
+		return err
 	}
-	return err
+
+	if len(s.expired) == 0 && !stillLeased {
+		m.NoteIdle(func(i *fsm.Idle) {
+			i.Deletions = deletions
+			i.Checked = true
+		}, s.group)
+	}
+	return nil
 }

@@ -64,6 +64,9 @@ func HandlingOf(ctx context.Context, m fsm.Reader, position uint64, now int64, b
 }
 
 // handlingSearch determines the delivery status of one event in one consumer group.
+//
+// The group's stored state describes only unacknowledged events. For any other event, the search reads the log: it looks for an
+// append that acknowledged the event, and then for its lease and settlement in the group's system stream.
 type handlingSearch struct {
 	ctx   context.Context
 	view  *fsm.View
@@ -194,6 +197,9 @@ func (s *handlingSearch) leased(h *api.Handling, fence uint64) error {
 // command, and after is the initial cursor.
 type era struct{ begin, after uint64 }
 
+// deletedEra is the era.after that marks a group as deleted until it is redefined.
+const deletedEra = math.MaxUint64
+
 // erasOf returns the passes over the log that started before position, newest first, by the name of an existing group.
 func erasOf(ctx context.Context, v *fsm.View, groups *group.Registry, position uint64) (map[string][]era, error) {
 	byName := map[string][]era{}
@@ -211,8 +217,8 @@ func erasOf(ctx context.Context, v *fsm.View, groups *group.Registry, position u
 		all := byName[body.Name]
 		switch {
 		case e.Type == event.TypeGroupDeleted:
-			byName[body.Name] = append(all, era{begin: e.Position, after: math.MaxUint64}) // marks the group as deleted until it is redefined
-		case e.Type == event.TypeGroupMoved, len(all) == 0, all[len(all)-1].after == math.MaxUint64:
+			byName[body.Name] = append(all, era{begin: e.Position, after: deletedEra})
+		case e.Type == event.TypeGroupMoved, len(all) == 0, all[len(all)-1].after == deletedEra:
 			after := e.Position
 			if body.After != nil {
 				after = *body.After
@@ -236,16 +242,16 @@ func (s *handlingSearch) settled(eras []era) (*api.Handling, error) {
 		return found, err
 	}
 	end := s.view.Position()
-	for _, e := range eras {
-		found, err := s.settledIn(e, end)
+	for _, pass := range eras {
+		found, err := s.settledIn(pass, end)
 		if err != nil {
 			return found, err
 		}
-		isCurrentEra := e.begin == s.group.Begin
+		isCurrentEra := pass.begin == s.group.Begin
 		if found != nil && (!found.Time.IsZero() || isCurrentEra) {
 			return found, nil
 		}
-		end = e.begin
+		end = pass.begin
 	}
 	return nil, nil
 }
@@ -276,11 +282,11 @@ func (s *handlingSearch) settledIn(e era, end uint64) (found *api.Handling, err 
 	}
 
 	position := s.event.Position
-	read := 0
+	scanned := 0
 	f := event.Filter{Stream: event.StreamGroupPrefix + s.group.Name}
 	err = s.view.Each(s.ctx, fsm.Selection{Filter: f, After: from - 1, Before: end + 1}, func(e *event.Event) (bool, error) {
-		read++
-		if read%lookedAt == 0 && s.due() {
+		scanned++
+		if scanned%lookedAt == 0 && s.due() {
 			return false, nil
 		}
 		switch e.Type {
@@ -329,12 +335,14 @@ func (s *handlingSearch) firstLease(e era, end uint64) (first uint64, err error)
 	}
 
 	n := sort.Search(int(end-begin), func(i int) bool {
+		// Find the last lease at or before candidate, and check whether it has moved the cursor to the event or beyond.
+		candidate := begin + uint64(i) + 1
 		passed := false
 		f := event.Filter{Stream: event.StreamGroupPrefix + s.group.Name}
 		selection := fsm.Selection{
 			Filter:   f,
 			After:    begin,
-			Before:   begin + uint64(i) + 2,
+			Before:   candidate + 1,
 			Backward: true,
 		}
 		scanErr := s.view.Each(s.ctx, selection, func(e *event.Event) (bool, error) {

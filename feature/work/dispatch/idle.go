@@ -22,7 +22,7 @@ const (
 
 // HasWork reports whether a consumer group may have deliverable events as of an applied position. now is the current
 // log time. If it has none, next is when to check again unless an append happens first.
-func HasWork(ctx context.Context, m *fsm.Machine, g *group.Group, position uint64, now int64) (may bool, next int64, err error) {
+func HasWork(ctx context.Context, m *fsm.Machine, g *group.Group, position uint64, now int64) (mayHaveWork bool, next int64, err error) {
 	idle := m.Idle(g)
 	switch {
 	case idle.At != position:
@@ -32,11 +32,13 @@ func HasWork(ctx context.Context, m *fsm.Machine, g *group.Group, position uint6
 	default:
 		idle.Ahead = min(2*idle.Ahead, lastAhead)
 	}
+
 	until := now + int64(idle.Ahead)
 	found, err := Find(ctx, m, g, []Request{{Max: 1, Run: 1}}, now, until)
 	if err != nil {
 		return false, now + int64(time.Second), err
 	}
+
 	next = until - until%int64(firstAhead) // align deadlines, so that many groups are checked in one wake-up
 	if found.Next > 0 {
 		next = found.Next
@@ -44,6 +46,7 @@ func HasWork(ctx context.Context, m *fsm.Machine, g *group.Group, position uint6
 	if found.More {
 		next = now
 	}
+
 	if found.Command != nil || found.More { // do not cache: more work may remain even if another node gets this lease
 		position = 0
 	}
@@ -61,10 +64,12 @@ func SkipIdle(ctx context.Context, m *fsm.Machine, groups []*group.Group, after,
 	if through-min(after, through) > skipEvents {
 		return nil
 	}
+
 	defs := make(map[*group.Group]*group.Definition, len(groups))
 	for _, g := range groups {
 		defs[g] = withAllNames(m, g)
 	}
+
 	v := m.View(through)
 	defer v.Close()
 	idle := slices.Clone(groups)
@@ -73,15 +78,16 @@ func SkipIdle(ctx context.Context, m *fsm.Machine, groups []*group.Group, after,
 			idle = nil
 			return false, nil
 		}
-		name, own := strings.CutPrefix(e.Stream, event.StreamGroupPrefix)
+		name, isGroupStream := strings.CutPrefix(e.Stream, event.StreamGroupPrefix)
 		idle = slices.DeleteFunc(idle, func(g *group.Group) bool {
-			return own && g.Name == name || settles(e, g.Name) || defs[g].Match.Matches(e)
+			return isGroupStream && g.Name == name || settles(e, g.Name) || defs[g].Match.Matches(e)
 		})
 		return true, nil
 	})
 	if err != nil {
 		return err
 	}
+
 	m.NoteIdle(func(i *fsm.Idle) {
 		if i.At > 0 && i.At >= after {
 			i.At = max(i.At, through)

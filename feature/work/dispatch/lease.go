@@ -55,11 +55,12 @@ func Deliveries(m fsm.Reader, l *Lease, name string) (all []Delivery, err error)
 	if g == nil || g.Begin != l.Begin {
 		return nil, nil
 	}
+
 	v := m.View(0)
 	defer v.Close()
 	for i := range l.Keys {
-		k := &l.Keys[i]
-		id := group.IDOfLeased(k)
+		key := &l.Keys[i]
+		id := group.IDOfLeased(key)
 		row, err := group.RowOf(v.State(), g, id)
 		if err != nil {
 			return nil, err
@@ -67,16 +68,16 @@ func Deliveries(m fsm.Reader, l *Lease, name string) (all []Delivery, err error)
 		if row == nil || row.Parked || row.Fence != l.Fence {
 			continue
 		}
-		for at, position := range row.Open {
+		for index, position := range row.Open {
 			if v.Deleted(position) {
 				continue
 			}
 			begun := l.Again || position <= max(g.Unsure, min(row.Begun, l.From)) // events after the cursor (l.From) had never been delivered
-			d := Delivery{Position: position, ID: id, Attempt: 1, Begun: begun}
-			if at == 0 {
-				d.Attempt = row.Attempts
+			delivery := Delivery{Position: position, ID: id, Attempt: 1, Begun: begun}
+			if index == 0 {
+				delivery.Attempt = row.Attempts
 			}
-			all = append(all, d)
+			all = append(all, delivery)
 		}
 	}
 	return all, nil

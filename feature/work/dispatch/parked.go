@@ -33,13 +33,15 @@ func Parked(ctx context.Context, m fsm.Reader, g *group.Group, cause string, aft
 			return !slices.ContainsFunc(listed, func(c api.AttentionEntry) bool { return c.Cause == name })
 		}
 	}
+
 	v := m.View(0)
 	defer v.Close()
 	err = eachParked(ctx, v, g, after, func(p group.Parked, reason string) (bool, error) {
 		if !wanted(reason) {
 			return true, nil
 		}
-		if more = len(all) == limit; more {
+		more = len(all) == limit
+		if more {
 			return false, nil
 		}
 		e, err := v.Event(p.Position)
@@ -51,8 +53,9 @@ func Parked(ctx context.Context, m fsm.Reader, g *group.Group, cause string, aft
 
 // erasureOf returns the ID of the first erasure of the event at position, or "" if there is none.
 func erasureOf(v *fsm.View, position uint64) string {
-	if by, _ := v.Erasures.FirstErasure(position); by > 0 {
-		for part := range v.Erasures.Parts(by - 1) {
+	erasedAt, _ := v.Erasures.FirstErasure(position)
+	if erasedAt > 0 {
+		for part := range v.Erasures.Parts(erasedAt - 1) {
 			return part.ID
 		}
 	}
@@ -73,6 +76,7 @@ func eachParked(ctx context.Context, v *fsm.View, g *group.Group, after uint64, 
 		if p.By > v.Position() || v.Deleted(p.Position) { // parked after the view was opened, or deleted
 			return true, nil
 		}
+
 		if reasons[p.By] == nil {
 			if len(reasons) == maxReasons {
 				clear(reasons)
@@ -94,18 +98,27 @@ func reasonsOf(v *fsm.View, by uint64) (map[uint64]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := unanswered(&first)
-	for i := uint64(1); err == nil && i < uint64(first.AppendSize); i++ {
-		var e event.Event
-		if e, err = v.Event(by + i); err != nil || e.Type != event.TypeFailed || e.Erased {
+	reasons, err := unanswered(&first)
+	if err != nil {
+		return reasons, err
+	}
+
+	// The workers' reasons follow the settlement in the same append.
+	for i := uint64(1); i < uint64(first.AppendSize); i++ {
+		e, err := v.Event(by + i)
+		if err != nil {
+			return reasons, err
+		}
+		if e.Type != event.TypeFailed || e.Erased {
 			continue
 		}
 		var body event.Failed
-		if err = json.Unmarshal(e.Data, &body); err == nil {
-			all[body.Position] = body.Reason
+		if err := json.Unmarshal(e.Data, &body); err != nil {
+			return reasons, err
 		}
+		reasons[body.Position] = body.Reason
 	}
-	return all, err
+	return reasons, nil
 }
 
 // unanswered returns reasons for the events that e parked because their last lease expired.

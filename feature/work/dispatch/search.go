@@ -12,6 +12,13 @@ import (
 	"cairn/fsm/group"
 )
 
+// A consumer group stores a cursor, after which no event has been delivered, and a delivery record (group.Row) for each ordering key
+// that has unfinished events up to the cursor. A search therefore has two sources of work:
+//  1. Keys whose records are due, for example because a lease has expired or a retry time has come (findDue).
+//  2. Events after the cursor (findNew). An event whose key is busy with an earlier one is skipped, to keep the key's order.
+//
+// The search only builds a command. Nothing is leased until that command is applied.
+
 // Request is a worker's request for events of a group.
 type Request struct {
 	ID     string // idempotency key: a repeated request gets the same lease
@@ -67,14 +74,15 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 		leases:   make([]event.Leased, len(requests)),
 	}
 
-	from, err := group.Cursor(v.State(), g)
-	if err != nil || from > v.Position() {
+	cursor, err := group.Cursor(v.State(), g)
+	if err != nil || cursor > v.Position() {
 		return Found{}, err
 	}
-	s.from, s.to = from, from
+	s.from = cursor
+	s.to = cursor
 	idle := m.Idle(g)
 	logTime := m.Time()
-	first, err := s.findDue(now, group.Span{Since: idle.Since, Until: until})
+	earliestDue, err := s.findDue(now, group.Span{Since: idle.Since, Until: until})
 	if err != nil {
 		return Found{}, err
 	}
@@ -88,7 +96,7 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 		return Found{Command: &c}, err
 	}
 
-	seen := max(from, idle.Through)
+	seen := max(cursor, idle.Through)
 	s.end = min(seen+searchWindow, v.Position())
 	if err := s.findNew(seen); err != nil {
 		return Found{}, err
@@ -96,7 +104,7 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 
 	m.NoteIdle(func(i *fsm.Idle) {
 		// Let the next search skip the due times that had no work. This is safe up to logTime, because no future retry can be due earlier.
-		i.Since = max(i.Since, min(cmp.Or(first, until), logTime))
+		i.Since = max(i.Since, min(cmp.Or(earliestDue, until), logTime))
 		if s.complete && len(s.keys) == 0 && len(s.busy) == 0 { // events queued behind a busy key must be found again, until a lease event records the key
 			i.Through = max(i.Through, s.end)
 		}
@@ -178,6 +186,7 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 		if s.full() || len(s.expired) == maxBusy || len(s.keys) == maxKeys {
 			return false, s.ctx.Err()
 		}
+
 		row, err := group.RowOf(rows, s.group, d.ID)
 		if err != nil {
 			return true, err
@@ -186,6 +195,7 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 		if !isStillDue {
 			return true, nil
 		}
+
 		dropped, err := s.dropGone(d.ID, row)
 		if err != nil || dropped {
 			return true, err
@@ -203,10 +213,12 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 			}
 			after = row.Open[0] - 1
 		}
+
 		waits, err := s.mustWait(row, now)
 		if err != nil || waits {
 			return true, err
 		}
+
 		k := event.KeyLeased{Key: d.ID.Key, Alone: d.ID.Alone != 0, Attempt: row.Attempts + 1}
 		if k.Alone {
 			k.Positions = []uint64{d.ID.Alone}
@@ -247,7 +259,7 @@ func (s *search) mustWait(row *group.Row, now int64) (bool, error) {
 
 // findOfKey finds the events of a key after a position and up to the cursor.
 func (s *search) findOfKey(k *event.KeyLeased, after uint64) error {
-	most := min(s.requests[s.at].Run, s.requests[s.at].Max-s.events)
+	limit := min(s.requests[s.at].Run, s.requests[s.at].Max-s.events)
 	selection := fsm.Selection{
 		Filter: s.def.FilterOf(k.Key),
 		After:  after,
@@ -257,7 +269,7 @@ func (s *search) findOfKey(k *event.KeyLeased, after uint64) error {
 		if !s.def.Match.Matches(e) || s.def.IDOf(e).Key != k.Key {
 			return true, nil
 		}
-		if len(k.Positions) == most {
+		if len(k.Positions) == limit {
 			k.More = true
 			return false, nil
 		}
@@ -279,8 +291,10 @@ func (s *search) findNew(seen uint64) error {
 			stopped = true
 			return false, nil
 		}
+
 		id := s.def.IDOf(e)
-		if a := s.assigned[id]; a != nil {
+		a := s.assigned[id]
+		if a != nil {
 			s.extend(a, e.Position)
 			s.to = e.Position
 			return true, nil
@@ -289,6 +303,7 @@ func (s *search) findNew(seen uint64) error {
 			s.to = e.Position
 			return true, nil
 		}
+
 		row, err := group.RowOf(s.view.State(), s.group, id)
 		switch {
 		case err != nil:

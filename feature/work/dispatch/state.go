@@ -55,42 +55,42 @@ func StateOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) (Stat
 	searched := m.Idle(g).Through // no work exists up to here; read before the cursor, or concurrently leased events could be missed
 	v := m.View(0)
 	defer v.Close()
-	c := &groupCount{ctx: ctx, view: v, def: withAllNames(m, g), now: now}
+	counter := &groupCount{ctx: ctx, view: v, def: withAllNames(m, g), now: now}
 	var err error
-	c.Cursor, err = group.Cursor(v.State(), g)
+	counter.Cursor, err = group.Cursor(v.State(), g)
 	if err != nil {
-		return c.State, err
+		return counter.State, err
 	}
-	if err = group.EachRow(v.State(), g, c.row); err != nil {
-		return c.State, err
+	if err = group.EachRow(v.State(), g, counter.row); err != nil {
+		return counter.State, err
 	}
 
 	err = group.EachParked(v.State(), g, 0, func(p group.Parked) (bool, error) {
 		if v.Deleted(p.Position) {
 			return true, nil
 		}
-		c.Parked++
-		if c.Parked == 1 {
-			c.First = p.Position
+		counter.Parked++
+		if counter.Parked == 1 {
+			counter.First = p.Position
 		}
-		return c.Parked < MaxCounted, nil
+		return counter.Parked < MaxCounted, nil
 	})
 	if err != nil {
-		return c.State, err
+		return counter.State, err
 	}
-	if err := c.fresh(m, g, searched); err != nil {
-		return c.State, err
+	if err := counter.fresh(m, g, searched); err != nil {
+		return counter.State, err
 	}
-	if c.oldest == 0 {
-		return c.State, nil
+	if counter.oldest == 0 {
+		return counter.State, nil
 	}
 
-	oldest, err := v.Stored(c.oldest)
-	c.Oldest = oldest.Time
-	if c.First == 0 || c.oldest < c.First {
-		c.First = c.oldest
+	oldest, err := v.Stored(counter.oldest)
+	counter.Oldest = oldest.Time
+	if counter.First == 0 || counter.oldest < counter.First {
+		counter.First = counter.oldest
 	}
-	return c.State, err
+	return counter.State, err
 }
 
 // groupCount counts the events of a group that are not settled.
@@ -114,14 +114,15 @@ func (c *groupCount) row(id group.ID, row *group.Row) (more bool, err error) {
 	if isDeleted {
 		return true, nil // the next lease request drops the deleted event
 	}
-	if n := len(row.Open); n > 0 {
-		last = row.Open[n-1]
+	openCount := len(row.Open)
+	if openCount > 0 {
+		last = row.Open[openCount-1]
 		switch {
 		case row.Parked: // parked events are counted separately
 		case row.At > c.now:
-			c.UnderWay += n
+			c.UnderWay += openCount
 		default: // the lease has expired
-			c.Waiting += n
+			c.Waiting += openCount
 		}
 		if !row.Parked {
 			c.note(row.Open[0])
@@ -146,7 +147,9 @@ func (c *groupCount) fresh(m fsm.Reader, g *group.Group, searched uint64) error 
 			return err
 		}
 		end := min(after+searchWindow, c.view.Position())
-		if err := c.count(fsm.Selection{Filter: c.def.Filter(), After: after, Before: end + 1}, "", c.Waiting > before); err != nil {
+		window := fsm.Selection{Filter: c.def.Filter(), After: after, Before: end + 1}
+		foundOlder := c.Waiting > before
+		if err := c.count(window, "", foundOlder); err != nil {
 			return err
 		}
 		after = end
