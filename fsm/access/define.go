@@ -45,10 +45,11 @@ func (c *Caller) MissingToKeep(streams []string) string {
 	return c.missing("delete", streams, slices.Concat(c.Rights.Delete, c.appendsAnyType()))
 }
 
+// missing returns a permission, such as "read order-*", for a pattern in streams that allowed does not cover, or "".
 func (c *Caller) missing(verb string, streams, allowed []string) string {
-	beyond := pattern.Beyond(streams, allowed)
-	if beyond != "" && !c.Rights.Admin {
-		return verb + " " + beyond
+	uncovered := pattern.Beyond(streams, allowed)
+	if uncovered != "" && !c.Rights.Admin {
+		return verb + " " + uncovered
 	}
 	return ""
 }
@@ -61,8 +62,8 @@ func (c *Caller) appendsAnyType() []string {
 // MayAppendToSome reports whether the caller may append to at least one stream that matches the patterns.
 func (c *Caller) MayAppendToSome(streams []string) bool {
 	return c.Rights.Admin || slices.ContainsFunc(c.Rights.Append, func(right string) bool {
-		own, _ := splitType(right)
-		return len(pattern.Both([]string{own}, streams)) > 0
+		allowed, _ := splitType(right)
+		return len(pattern.Both([]string{allowed}, streams)) > 0
 	})
 }
 

@@ -51,8 +51,8 @@ func (c *Caller) MayAppend(stream string) bool {
 // MayAppendType reports whether the caller may append events of a type to a stream.
 func (c *Caller) MayAppendType(stream, typ string) bool {
 	return c.Rights.Admin || slices.ContainsFunc(c.Rights.Append, func(right string) bool {
-		streams, only := splitType(right)
-		return (only == "" || only == typ) && pattern.Covers(streams, stream)
+		streams, onlyType := splitType(right)
+		return (onlyType == "" || onlyType == typ) && pattern.Covers(streams, stream)
 	})
 }
 
@@ -61,7 +61,8 @@ func (c *Caller) MayAppendType(stream, typ string) bool {
 func (c *Caller) MissingAppend(stream, typ string) string {
 	closest := ""
 	for _, right := range c.Rights.Append {
-		if streams, only := splitType(right); only != "" && len(streams) > len(closest) && pattern.Covers(streams, stream) {
+		streams, onlyType := splitType(right)
+		if onlyType != "" && len(streams) > len(closest) && pattern.Covers(streams, stream) {
 			closest = streams
 		}
 	}
@@ -74,10 +75,11 @@ func (c *Caller) MissingAppend(stream, typ string) string {
 // splitType splits an append permission into its stream pattern and event type; typ is "" if all types are allowed. A
 // colon is a separator only after a '*', because stream names may contain colons.
 func splitType(right string) (streams, typ string) {
-	if i := strings.Index(right, "*:"); i >= 0 {
-		return right[:i+1], right[i+2:]
+	star := strings.Index(right, "*:")
+	if star < 0 {
+		return right, ""
 	}
-	return right, ""
+	return right[:star+len("*")], right[star+len("*:"):]
 }
 
 // NamesTypes reports whether any append permission is restricted to one event type.
@@ -91,8 +93,8 @@ func (c *Caller) MayReadAll() bool { return c.Rights.Admin || slices.Contains(c.
 // MayReadPrefix reports whether the caller may read every stream with a prefix.
 func (c *Caller) MayReadPrefix(prefix string) bool {
 	return c.Rights.Admin || slices.ContainsFunc(c.Rights.Read, func(pattern string) bool {
-		begin, open := strings.CutSuffix(pattern, "*")
-		return open && strings.HasPrefix(prefix, begin) && event.IsSystem(prefix) == event.IsSystem(pattern)
+		begin, hasWildcard := strings.CutSuffix(pattern, "*")
+		return hasWildcard && strings.HasPrefix(prefix, begin) && event.IsSystem(prefix) == event.IsSystem(pattern)
 	})
 }
 
@@ -144,24 +146,32 @@ func (c *Caller) Categories() []Names {
 	if c.Rights.Admin {
 		return []Names{{}}
 	}
+
 	var all []Names
 	for _, pattern := range c.Rights.Read {
-		begin, open := strings.CutSuffix(pattern, "*")
+		begin, hasWildcard := strings.CutSuffix(pattern, "*")
 		name, alone := strings.CutSuffix(begin, "-")
-		if open && !strings.Contains(name, "-") { // other patterns cover only part of a category
+		if hasWildcard && !strings.Contains(name, "-") { // other patterns cover only part of a category
 			all = append(all, Names{name, alone})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b Names) int { // a prefix sorts before the exact name with the same text
 		return cmp.Or(strings.Compare(a.Begin, b.Begin), strings.Compare(strconv.FormatBool(a.Alone), strconv.FormatBool(b.Alone)))
 	})
-	var apart []Names
-	for _, n := range all {
-		if last := len(apart) - 1; last < 0 || apart[last] != n && (apart[last].Alone || !strings.HasPrefix(n.Begin, apart[last].Begin)) {
-			apart = append(apart, n)
+
+	var disjoint []Names
+	for _, names := range all {
+		if len(disjoint) > 0 {
+			previous := disjoint[len(disjoint)-1]
+			isCovered := !previous.Alone && strings.HasPrefix(names.Begin, previous.Begin)
+			if names == previous || isCovered {
+				continue
+			}
 		}
+		disjoint = append(disjoint, names)
 	}
-	return apart
+	return disjoint
 }
 
 // MayReadProjection reports whether the caller may read all rows of a projection.
@@ -212,8 +222,9 @@ func Check(r *event.Rights) error {
 	if listedRights == 0 && !r.Metrics && !r.Condition && !r.Backup && !r.Admin {
 		return &event.InvalidError{Field: "body", Reason: "grants no permission; list streams in read, append or delete, projections, groups in work, names in define, or set metrics, backup or admin"}
 	}
-	if all := faults(r); len(all) > 0 {
-		return all[0]
+	errs := faults(r)
+	if len(errs) > 0 {
+		return errs[0]
 	}
 	return nil
 }
@@ -228,19 +239,31 @@ func Warnings(r *event.Rights) (warnings []string) {
 
 // faults returns an error for each pattern that is not valid, or can never match.
 func faults(r *event.Rights) (all []error) {
-	for _, list := range []struct {
+	lists := []struct {
 		name     string
 		patterns []string
 		check    func(pattern string) string
-	}{{"read", r.Read, faultOfRead}, {"append", r.Append, faultOfAppend}, {"projections", r.Projections, faultOfProjection}, {"work", r.Work, faultOfName}, {"delete", r.Delete, faultOfDelete}, {"define", r.Define, faultOfDefine}} {
-		if n := len(list.patterns); n > MaxPatterns {
-			all = append(all, &event.TooLargeError{Field: list.name, Size: n, Limit: MaxPatterns})
+	}{
+		{"read", r.Read, faultOfRead},
+		{"append", r.Append, faultOfAppend},
+		{"projections", r.Projections, faultOfProjection},
+		{"work", r.Work, faultOfName},
+		{"delete", r.Delete, faultOfDelete},
+		{"define", r.Define, faultOfDefine},
+	}
+
+	for _, list := range lists {
+		if len(list.patterns) > MaxPatterns {
+			all = append(all, &event.TooLargeError{Field: list.name, Size: len(list.patterns), Limit: MaxPatterns})
 		}
 		for i, pattern := range list.patterns {
 			field := fmt.Sprintf("%s[%d]", list.name, i)
 			if err := event.CheckStreamName(pattern); err != nil {
 				all = append(all, renamed(field, err))
-			} else if reason := list.check(pattern); reason != "" {
+				continue
+			}
+			reason := list.check(pattern)
+			if reason != "" {
 				all = append(all, &event.InvalidError{Field: field, Reason: reason})
 			}
 		}

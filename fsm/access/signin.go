@@ -121,7 +121,8 @@ func (r *Registry) decideSignIn(body any, now time.Time) error {
 		if r.Provider(body.Name) == nil {
 			return &event.Unchanged{Position: 1}
 		}
-		if roles := r.roleNames(body.Name, now); roles != "" {
+		roles := r.roleNames(body.Name, now)
+		if roles != "" {
 			return event.Refuse("the provider %q still has roles; revoke them first: %s", body.Name, roles)
 		}
 	case *event.UserAdded:
@@ -139,8 +140,9 @@ func (r *Registry) decideSignIn(body any, now time.Time) error {
 			return event.RefuseForNow("the name %q was taken meanwhile", body.Name)
 		}
 	case *event.RolesGranted:
-		if c := r.Grant(body.User, body.Roles); c != nil {
-			return &event.Unchanged{Position: c.Number}
+		existing := r.Grant(body.User, body.Roles)
+		if existing != nil {
+			return &event.Unchanged{Position: existing.Number}
 		}
 		if !r.mayGrant(body) {
 			return event.RefuseForNow("the user or a role was revoked meanwhile")
@@ -175,7 +177,8 @@ func (r *Registry) updateSignInLocked(e *event.Event, body any) {
 	case *event.ProviderSet:
 		r.providers[body.Name] = &Provider{body.Provider, body.Published, e.Position}
 	case *event.ProviderRead:
-		if p := r.providers[body.Name]; p != nil {
+		p := r.providers[body.Name]
+		if p != nil {
 			r.providers[body.Name] = &Provider{p.Provider, body.Published, e.Position}
 		}
 	case *event.ProviderRemoved:
@@ -193,12 +196,12 @@ func (r *Registry) updateSignInLocked(e *event.Event, body any) {
 			return
 		}
 		user := r.tokens[body.User]
-		t := &token{Caller: Caller{Number: e.Position, Name: user.Name, Created: user.Created, User: body.User, Roles: body.Roles}}
+		grant := &token{Caller: Caller{Number: e.Position, Name: user.Name, Created: user.Created, User: body.User, Roles: body.Roles}}
 		for _, number := range body.Roles {
-			addRights(&t.Rights, &r.tokens[number].Rights)
+			addRights(&grant.Rights, &r.tokens[number].Rights)
 		}
-		r.tokens[e.Position] = t
-		user.grants = append(user.grants, &t.Caller)
+		r.tokens[e.Position] = grant
+		user.grants = append(user.grants, &grant.Caller)
 	}
 }
 
