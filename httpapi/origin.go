@@ -77,13 +77,17 @@ func bareHost(hostport string) string {
 	if h, _, err := net.SplitHostPort(hostport); err == nil {
 		host = h
 	}
-	return strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(host, "["), "]"))
+	host = strings.TrimPrefix(host, "[")
+	host = strings.TrimSuffix(host, "]")
+	return strings.ToLower(host)
 }
 
 // sameHost compares two hosts with their ports. The default port of the scheme may be missing.
 func sameHost(a, b string) bool {
 	trim := func(s string) string {
-		return strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(s), ":80"), ":443")
+		s = strings.ToLower(s)
+		s = strings.TrimSuffix(s, ":80")
+		return strings.TrimSuffix(s, ":443")
 	}
 	return trim(a) == trim(b)
 }
