@@ -90,27 +90,28 @@ func (d Document) resolve(v any) any {
 // compiled caches compiled JSON Schemas by method, path, status and media type.
 var compiled sync.Map
 
-// validate checks the JSON text value against schema. what is the cache key of the compiled schema.
-func (d Document) validate(what string, schema any, value string) error {
-	known, ok := compiled.Load(what)
+// validate checks the JSON text value against schema. cacheKey identifies the compiled schema.
+func (d Document) validate(cacheKey string, schema any, value string) error {
+	cached, ok := compiled.Load(cacheKey)
 	if !ok {
 		whole := maps.Clone(d.resolve(schema).(map[string]any))
 		whole["components"] = d["components"] // lets the schema's $ref references resolve
-		c := jsonschema.NewCompiler()
-		if err := c.AddResource("answer.json", whole); err != nil {
+		compiler := jsonschema.NewCompiler()
+		if err := compiler.AddResource("answer.json", whole); err != nil {
 			return err
 		}
-		s, err := c.Compile("answer.json")
+		s, err := compiler.Compile("answer.json")
 		if err != nil {
 			return err
 		}
-		known, _ = compiled.LoadOrStore(what, s)
+		cached, _ = compiled.LoadOrStore(cacheKey, s)
 	}
+
 	v, err := jsonschema.UnmarshalJSON(strings.NewReader(value))
-	if err == nil {
-		err = known.(*jsonschema.Schema).Validate(v)
-	}
 	if err != nil {
+		return fmt.Errorf("%w in %.2000s", err, value)
+	}
+	if err := cached.(*jsonschema.Schema).Validate(v); err != nil {
 		return fmt.Errorf("%w in %.2000s", err, value)
 	}
 	return nil
@@ -118,14 +119,30 @@ func (d Document) validate(what string, schema any, value string) error {
 
 // Concrete replaces the variables in a path template with example values.
 func Concrete(path string) string {
-	return strings.NewReplacer("{stream}", "b", "ids/{id}", "ids/9", "{position}", "2", "{version}", "1", "{id}", "node-2", "{name}", FirstSegment, "{key}", "a-1", "{type}", "T", "{number}", "1", "{release}", "1", "{level}", "0", "{tile}", "000.p/20", "{file}", "cairn-events.tgz", "{profile}", "goroutine").Replace(path)
+	return strings.NewReplacer(
+		"{stream}", "b",
+		"ids/{id}", "ids/9",
+		"{position}", "2",
+		"{version}", "1",
+		"{id}", "node-2",
+		"{name}", FirstSegment,
+		"{key}", "a-1",
+		"{type}", "T",
+		"{number}", "1",
+		"{release}", "1",
+		"{level}", "0",
+		"{tile}", "000.p/20",
+		"{file}", "cairn-events.tgz",
+		"{profile}", "goroutine",
+	).Replace(path)
 }
 
 // response returns the OpenAPI response object for a's status code.
 func (d Document) response(method, path string, a Answer) any {
 	responses := d.At(d["paths"], path, strings.ToLower(method), "responses")
-	if one := d.At(responses, fmt.Sprint(a.Status)); one != nil || a.Status < 400 {
-		return one
+	described := d.At(responses, fmt.Sprint(a.Status))
+	if described != nil || a.Status < 400 {
+		return described
 	}
 	return d.At(responses, "default")
 }
@@ -137,9 +154,11 @@ func (d Document) Fits(method, path string, a Answer) error {
 		return fmt.Errorf("status %d is not described", a.Status)
 	}
 	media, _, _ := strings.Cut(a.Header.Get("Content-Type"), ";")
-	if method == "HEAD" || a.Status == 204 || !strings.HasSuffix(media, "json") || d.At(response, "content", "application/octet-stream") != nil {
+	hasJSON := method != "HEAD" && a.Status != 204 && strings.HasSuffix(media, "json")
+	if !hasJSON || d.At(response, "content", "application/octet-stream") != nil {
 		return nil
 	}
+
 	schema := d.At(response, "content", media, "schema")
 	if schema == nil {
 		return fmt.Errorf("status %d of type %q is not described", a.Status, media)
@@ -148,6 +167,7 @@ func (d Document) Fits(method, path string, a Answer) error {
 	if media == "application/x-ndjson" {
 		values = slices.Collect(strings.Lines(a.Body))
 	}
+
 	for _, value := range values {
 		if err := d.validate(fmt.Sprint(method, path, a.Status, media), schema, value); err != nil {
 			return err
