@@ -77,53 +77,48 @@ func (s *Service) defineGroup(x *request.Exchange, name string) error {
 
 // Put creates or updates a consumer group, subject to the caller's permissions. It reports whether the group already
 // existed.
-func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, given []byte) (existed bool, err error) {
-	return s.PutWorkflow(ctx, x, name, given, "")
+func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, definition []byte) (existed bool, err error) {
+	return s.PutWorkflow(ctx, x, name, definition, "")
 }
 
 // PutWorkflow is like Put. If it changes the group, it also stores startType, unless that is empty.
-func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name string, given []byte, startType string) (existed bool, err error) {
-	def, start, err := group.Parse(name, given, nil)
+func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name string, definition []byte, startType string) (existed bool, err error) {
+	def, start, err := group.Parse(name, definition, nil)
 	if err != nil {
 		return false, err
 	}
-	done, err := s.definers.Turn(ctx, x, name)
+	unlockQuota, err := s.definers.Turn(ctx, x, name)
 	if err != nil {
 		return false, err
 	}
-	defer done()
+	defer unlockQuota()
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return false, err
 	}
 
-	what, version := def.Needs()
-	if err := s.needsVersion(ctx, what, version); err != nil {
+	feature, version := def.Needs()
+	if err := s.needsVersion(ctx, feature, version); err != nil {
 		return false, err
 	}
-	g := s.Reads.Groups().Find(name)
-	if err := checkOwn(x, g); err != nil {
+	current := s.Reads.Groups().Find(name)
+	if err := checkOwn(x, current); err != nil {
 		return true, err
 	}
-	if g != nil && start.Replaces != nil { // with "replaces", omitted fields keep their current values
-		if def, start, err = group.Parse(name, given, g.Definition); err != nil {
+	if current != nil && start.Replaces != nil { // with "replaces", omitted fields keep their current values
+		if def, start, err = group.Parse(name, definition, current.Definition); err != nil {
 			return true, err
 		}
 	}
-	if g != nil && bytes.Equal(g.Canonical(), def.Canonical()) {
+	if current != nil && bytes.Equal(current.Canonical(), def.Canonical()) {
 		return true, nil
 	}
-	if err := cmp.Or(overtaken(name, g, start.Replaces), def.CheckNames(), s.checkDefinition(ctx, x, name, g, def)); err != nil {
+
+	if err := cmp.Or(overtaken(name, current, start.Replaces), def.CheckNames(), s.checkDefinition(ctx, x, name, current, def)); err != nil {
 		return false, err
 	}
-	if g != nil {
-		switch {
-		case g.Key != def.Key:
-			return true, unchangeable(name, "key", g.Key)
-		case !bytes.Equal(g.MatchForm(), def.MatchForm()) && s.Reads.ClusterVersion() < event.ClusterVersionMatches:
-			return true, unchangeable(name, "match", string(g.MatchForm()))
-		case start.Replaces == nil && narrows(s.Reads.Catalog().Types(), &g.Match, &def.Match):
-			return true, &group.Error{Path: "match", Message: fmt.Sprintf("may leave out events that group %s matches now, with %s. An outdated application may be redefining it. If this is intended, "+
-				"use 'cairn group put', or specify which definition it 'replaces'", name, g.MatchForm())}
+	if current != nil {
+		if err := s.checkRedefinition(name, current, def, start.Replaces); err != nil {
+			return true, err
 		}
 		existed = true
 	} else if start.After != nil {
@@ -145,7 +140,7 @@ func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name str
 		body.Begins = startType
 	}
 	if x.Caller.DefinesSome() { // make the write conditional, in case an admin redefines the group concurrently
-		body.Replaces = new(definedAt(g))
+		body.Replaces = new(definedAt(current))
 	}
 	if !existed {
 		if body.Again, err = s.wasGroup(name); err != nil {
@@ -155,9 +150,25 @@ func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name str
 
 	_, err = s.Change(ctx, event.StreamGroups, event.TypeGroupDefined, body)
 	if errors.As(err, new(*fsm.RefusedError)) && s.AwaitCurrent(ctx) == nil {
+		// If a concurrent definition came first, report that conflict, which the client can resolve by reading again.
 		err = cmp.Or(overtaken(name, s.Reads.Groups().Find(name), start.Replaces), err)
 	}
 	return existed, err
+}
+
+// checkRedefinition returns an error if def may not replace the definition of the existing group g. replaces is the
+// position of the definition that the client means to replace, or nil.
+func (s *Service) checkRedefinition(name string, g *group.Group, def *group.Definition, replaces *uint64) error {
+	switch {
+	case g.Key != def.Key:
+		return unchangeable(name, "key", g.Key)
+	case !bytes.Equal(g.MatchForm(), def.MatchForm()) && s.Reads.ClusterVersion() < event.ClusterVersionMatches:
+		return unchangeable(name, "match", string(g.MatchForm()))
+	case replaces == nil && narrows(s.Reads.Catalog().Types(), &g.Match, &def.Match):
+		return &group.Error{Path: "match", Message: fmt.Sprintf("may leave out events that group %s matches now, with %s. An outdated application may be redefining it. If this is intended, "+
+			"use 'cairn group put', or specify which definition it 'replaces'", name, g.MatchForm())}
+	}
+	return nil
 }
 
 // overtaken returns an error unless g's current definition is at position *replaces (optimistic concurrency). A nil
@@ -192,17 +203,17 @@ func (s *Service) wasGroup(name string) (bool, error) {
 
 // narrows reports whether the filter next may exclude events that old matches.
 func narrows(types *schema.Registry, old, next *projection.Match) bool {
-	within := func(some, all []string) bool {
+	isSubset := func(some, all []string) bool {
 		return !slices.ContainsFunc(some, func(text string) bool { return !slices.Contains(all, text) })
 	}
-	fewer := func(old, next []string) bool { return len(next) > 0 && (len(old) == 0 || !within(old, next)) } // an empty list matches everything
+	narrowsList := func(old, next []string) bool { return len(next) > 0 && (len(old) == 0 || !isSubset(old, next)) } // an empty list matches everything
 	if next.Within != nil && pattern.Beyond(old.Reach(), next.Within) != "" {
 		return true
 	}
 	narrowsCategory := next.Category != "" && next.Category != old.Category
 	narrowsPrefix := !strings.HasPrefix(old.StreamPrefix, next.StreamPrefix)
 	return narrowsCategory || narrowsPrefix ||
-		!within(next.Tags, old.Tags) || fewer(old.Types, types.StoredNames(next.Types)) || fewer(old.Streams, next.Streams)
+		!isSubset(next.Tags, old.Tags) || narrowsList(old.Types, types.StoredNames(next.Types)) || narrowsList(old.Streams, next.Streams)
 }
 
 // unchangeable returns the error for an attempt to change an immutable field of a group definition.

@@ -17,18 +17,26 @@ import (
 	"cairn/internal/idempotency"
 )
 
+// A lease gives one worker some events of a consumer group for a limited time. Its fence (fencing token) is a log
+// position, which the worker quotes with its results (settle.go).
+//
+// A request has two phases: take obtains the lease, and deliver reads and encodes its events. An event that turns out not
+// to fit the response, or the worker's schema versions, is released at once, so that it need not wait for the lease to expire.
+
 // lease handles POST /v1/groups/{name}/lease.
 func (s *Service) lease(x *request.Exchange, name string) error {
 	p := x.Params()
-	q := request.ReadOptions{Schemas: p.Schemas()}
+	options := request.ReadOptions{Schemas: p.Schemas()}
 	if p.Err != nil {
 		return p.Err
 	}
 	want := dispatch.Request{Max: 1, Run: 1}
 	wait := time.Duration(0)
-	if err := x.Body.ReadObject(request.FreeBytes, func(member string, d *event.Decoder) error { return LeaseMember(member, d, &want, &wait) }); err != nil {
+	decodeMember := func(member string, d *event.Decoder) error { return LeaseMember(member, d, &want, &wait) }
+	if err := x.Body.ReadObject(request.FreeBytes, decodeMember); err != nil {
 		return err
 	}
+
 	key, err := s.IdempotencyKey(x.Request.Header)
 	if err != nil {
 		return err
@@ -36,21 +44,22 @@ func (s *Service) lease(x *request.Exchange, name string) error {
 	if key != "" {
 		want.ID = idempotency.ID(key, 0)
 	}
+
 	g, err := s.Worked(x.Request.Context(), x, name)
 	if err != nil {
 		return err
 	}
-	if _, err := s.Converter(x.Request.Context(), q); err != nil { // validate the requested schema versions before leasing any events
+	if _, err := s.Converter(x.Request.Context(), options); err != nil { // validate the requested schema versions before leasing any events
 		return err
 	}
-	s.Readers.Add(x.Caller, g.Match.Filter().Query, q)
-	l, err := s.take(x, name, want, wait)
+	s.Readers.Add(x.Caller, g.Match.Filter().Query, options)
+	leased, err := s.take(x, name, want, wait)
 	if err != nil {
 		return err
 	}
-	if l != nil {
-		l.Again = l.Again && key != "" // without an idempotency key, no client can have seen this lease before
-		return s.deliver(x, g, l, q, key == "")
+	if leased != nil {
+		leased.Again = leased.Again && key != "" // without an idempotency key, no client can have seen this lease before
+		return s.deliver(x, g, leased, options, key == "")
 	}
 	x.SetPosition(s.Applied())
 	return x.Answer(http.StatusOK, []byte(`{"deliveries":[]}`))
@@ -98,11 +107,13 @@ func LeaseMember(name string, d *event.Decoder, want *dispatch.Request, wait *ti
 
 // decodeWorker reads the name of a worker.
 func decodeWorker(d *event.Decoder, to *string) error {
-	err := d.Text(to)
-	if err == nil && len(*to) > event.MaxID {
-		err = &event.TooLargeError{Size: len(*to), Limit: event.MaxID}
+	if err := d.Text(to); err != nil {
+		return err
 	}
-	return err
+	if len(*to) > event.MaxID {
+		return &event.TooLargeError{Size: len(*to), Limit: event.MaxID}
+	}
+	return nil
 }
 
 // decodeCount decodes a number of events between 1 and work.MaxEvents.
@@ -125,7 +136,8 @@ func decodeDuration(d *event.Decoder, to *time.Duration, most time.Duration) err
 		return err
 	}
 	var err error
-	if *to, err = event.ParseDuration(text); err != nil || *to < 0 || *to > most {
+	*to, err = event.ParseDuration(text)
+	if err != nil || *to < 0 || *to > most {
 		return errors.New(`must be a duration such as "500ms" or "20s", up to ` + most.String())
 	}
 	return nil
@@ -140,12 +152,17 @@ func (s *Service) deliver(x *request.Exchange, g *group.Group, l *dispatch.Lease
 	d := deliveries{x: x, body: s.Budget.NewBuffer(), lease: l, once: once}
 	defer d.body.Release()
 	for i := range l.Keys {
-		d.all = append(d.all, d.retry(dispatch.Delivery{ID: group.IDOfLeased(&l.Keys[i]), Position: l.Keys[i].Positions[0]}, 0, !once))
+		first := dispatch.Delivery{ID: group.IDOfLeased(&l.Keys[i]), Position: l.Keys[i].Positions[0]}
+		d.all = append(d.all, d.retry(first, 0, !once))
 	}
+
 	err := d.read(ctx, g, q)
-	if p := x.EndReason(); err == nil && p != nil {
-		err = p
-	} else if err == nil && once && x.Request.Context().Err() != nil {
+	endReason := x.EndReason()
+	switch {
+	case err != nil: // the read's own error takes precedence
+	case endReason != nil:
+		err = endReason
+	case once && x.Request.Context().Err() != nil:
 		err = request.Gone(x.Request.Context().Err())
 	}
 	if err != nil {
@@ -190,20 +207,22 @@ func (d *deliveries) read(ctx context.Context, g *group.Group, q request.ReadOpt
 			d.all = append(d.all, d.retry(delivery, 0, !d.once))
 		}
 	}
+
 	if err := CheckWork(d.x, g.Name); err != nil { // check again, because the group may have been redefined during the long poll
 		return err
 	}
-	form, err := s.Converter(ctx, q)
+	converter, err := s.Converter(ctx, q)
 	if err != nil {
 		return err
 	}
+
 	v := s.Reads.View(0)
 	defer v.Close()
 	d.body.B = append(d.body.B, `{"deliveries":[`...)
-	var fault error // why the most recently released event could not be sent
-	var cut group.ID
+	var lastSendErr error // why the most recently released event could not be sent
+	var releasedID group.ID
 	for _, delivery := range list {
-		if fault != nil && delivery.ID == cut {
+		if lastSendErr != nil && delivery.ID == releasedID {
 			continue // released together with the earlier event that has the same ordering key
 		}
 		e, err := v.Event(delivery.Position)
@@ -213,20 +232,24 @@ func (d *deliveries) read(ctx context.Context, g *group.Group, q request.ReadOpt
 		if err != nil {
 			return err
 		}
-		pause, begun := unreadPause, false
-		a, unread := form.Convert(&e)
-		if unread == nil {
-			pause, unread = 0, d.add(ctx, delivery, a)
+
+		pause := unreadPause
+		begun := false
+		converted, sendErr := converter.Convert(&e)
+		if sendErr == nil {
+			pause = 0
+			sendErr = d.add(ctx, delivery, converted)
 			begun = !d.once && ctx.Err() != nil // another response for the same idempotency key may have included the event
 		}
-		if unread != nil {
-			fault, cut = unread, delivery.ID
+		if sendErr != nil {
+			lastSendErr = sendErr
+			releasedID = delivery.ID
 			d.returned = append(d.returned, d.retry(delivery, pause, begun))
 		}
 	}
-	if d.count == 0 && fault != nil {
+	if d.count == 0 && lastSendErr != nil {
 		d.all = d.returned // keep the redelivery delays, so that the worker's next request gets later events
-		return fault
+		return lastSendErr
 	}
 	d.x.Meter.CountRead(d.count)
 	return nil
@@ -251,9 +274,14 @@ func (d *deliveries) add(ctx context.Context, delivery dispatch.Delivery, a requ
 	if d.count > 0 && len(d.body.B)+len(a.Data) > request.PageBytes {
 		return request.Problemf(api.CodeTooLarge, "the response has %d bytes already", len(d.body.B))
 	}
-	if err := d.body.GrowWithin(ctx, a.JSONSize()+6*len(delivery.ID.Key)+128); err != nil {
+	const (
+		maxEscapedByte = len(`\u0000`)
+		otherFields    = 128 // room for everything but the event and its key
+	)
+	if err := d.body.GrowWithin(ctx, a.JSONSize()+maxEscapedByte*len(delivery.ID.Key)+otherFields); err != nil {
 		return err
 	}
+
 	b := d.body.B
 	if d.count > 0 {
 		b = append(b, ',')

@@ -15,6 +15,12 @@ import (
 	"cairn/httpapi/request"
 )
 
+// To settle a delivery is to report its result. The worker identifies the delivery by the event's position and the
+// lease's fence (fencing token), so a result is rejected once the event has been leased again.
+//
+// There are two ways to do so: POST /v1/groups/{name}/settle takes the results done, retry, park and extend, and an
+// append can acknowledge deliveries in the same commit as its events.
+
 const (
 	maxIn     = 24 * time.Hour // longest retry delay or lease extension that a worker can request
 	maxReason = 4_000          // failure reasons are truncated to this many bytes
@@ -77,7 +83,7 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 		if err != nil {
 			return err
 		}
-		if stalls {
+		if stalls { // a workflow still needs the event (workflows.go)
 			r.Result = event.ResultRetry
 			given[i].reason = stallReason
 		}
@@ -92,6 +98,11 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 		return s.ChangeError(err)
 	}
 
+	return answerSettled(x, given, results, statuses)
+}
+
+// answerSettled responds with the status of each result. given is what the worker sent, and results what was proposed.
+func answerSettled(x *request.Exchange, given []givenResult, results []event.Result, statuses []event.SettleStatus) error {
 	answer := api.Settled{Results: make([]api.SettledResult, len(results))}
 	for i := range results {
 		answer.Results[i] = api.SettledResult{Position: results[i].Position, Status: http.StatusOK}
@@ -122,6 +133,7 @@ type givenResult struct {
 	reason string
 }
 
+// decodeResult decodes and validates one element of the request's results.
 func decodeResult(raw []byte) (givenResult, error) {
 	var r event.Result
 	var reason string
@@ -153,9 +165,9 @@ func decodeResult(raw []byte) (givenResult, error) {
 		reason = strings.ToValidUTF8(reason[:maxReason], "") + "…"
 	}
 
-	fails := r.Result == event.ResultRetry || r.Result == event.ResultPark
+	isFailure := r.Result == event.ResultRetry || r.Result == event.ResultPark
 	switch {
-	case !fails && r.Result != event.ResultDone && r.Result != event.ResultExtend:
+	case !isFailure && r.Result != event.ResultDone && r.Result != event.ResultExtend:
 		err = &event.InvalidError{Field: "result", Reason: "must be done, retry, park or extend"}
 	case r.Position == 0 || r.Fence <= r.Position:
 		err = &event.InvalidError{Field: "fence", Reason: "must be that of the delivery, and position that of its event"}
@@ -163,7 +175,7 @@ func decodeResult(raw []byte) (givenResult, error) {
 		err = &event.InvalidError{Field: "in", Reason: "is for the results retry and extend"}
 	case r.Begun != nil && r.Result != event.ResultRetry:
 		err = &event.InvalidError{Field: "begun", Reason: "is for the result retry"}
-	case reason != "" && !fails:
+	case reason != "" && !isFailure:
 		err = &event.InvalidError{Field: "reason", Reason: "is for the results retry and park"}
 	}
 	if r.Begun != nil && !*r.Begun && r.In == nil { // the worker never started on the event, so redeliver it without backoff
@@ -206,7 +218,8 @@ func (s *Service) SetSettledKeys(ctx context.Context, a *event.Append, log strin
 	}
 
 	for i := range a.Settles {
-		if g := s.Reads.Groups().Find(a.Settles[i].Group); g != nil {
+		g := s.Reads.Groups().Find(a.Settles[i].Group)
+		if g != nil {
 			if err := s.checkWorkflowAck(ctx, g, a, &a.Settles[i]); err != nil {
 				return err
 			}

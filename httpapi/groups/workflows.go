@@ -15,27 +15,31 @@ import (
 	"cairn/internal/eventtype"
 )
 
+// A workflow advances when its consumer group delivers an event to a worker. If an ordinary consumer of the same group
+// acknowledged that event, the workflow would never get it: it would stall. This file detects such acknowledgements.
+
 const stallReason = "a consumer acknowledged this event without running its workflow: give that consumer a group of its own"
 
 // stalls reports whether g drives workflows, and acknowledging a delivery would stall one. This node must have applied
 // the fence.
 func (s *Service) stalls(ctx context.Context, g *group.Group, position, fence uint64) (bool, error) {
-	all := removal.WorkflowOf(s.Reads, g)
-	if all == nil || s.Reads.ClusterVersion() < event.ClusterVersionStartTypes { // older nodes lack AcknowledgeForWorkflow
+	workflows := removal.WorkflowOf(s.Reads, g)
+	if workflows == nil || s.Reads.ClusterVersion() < event.ClusterVersionStartTypes { // older nodes lack AcknowledgeForWorkflow
 		return false, nil
 	}
 	check := func() (bool, error) {
 		v := s.Reads.View(0)
 		defer v.Close()
-		switch e, err := v.Event(position); {
-		case errors.Is(err, fsm.ErrDeleted):
+		e, err := v.Event(position)
+		if errors.Is(err, fsm.ErrDeleted) {
 			return false, nil
-		case err != nil:
-			return false, err
-		default:
-			return removal.NeedsOfProcesses(v).Stalls(ctx, all, &e, fence)
 		}
+		if err != nil {
+			return false, err
+		}
+		return removal.NeedsOfProcesses(v).Stalls(ctx, workflows, &e, fence)
 	}
+
 	if stalls, err := check(); err != nil || !stalls {
 		return false, err
 	}
@@ -63,11 +67,14 @@ func (s *Service) AcknowledgeForWorkflow(ctx context.Context, g *group.Group, po
 		return false, err
 	}
 	results := []event.Result{{Position: position, Fence: fence, Result: event.ResultDone}}
-	_, err := s.work.SetKeys(g, results, func(int) string { return "" })
-	if err == nil {
-		_, err = s.work.Settle(ctx, g, "", results, nil)
+	noReason := func(int) string { return "" }
+	if _, err := s.work.SetKeys(g, results, noReason); err != nil {
+		return false, err
 	}
-	return err == nil, err
+	if _, err := s.work.Settle(ctx, g, "", results, nil); err != nil {
+		return false, err
+	}
+	return true, nil
 }
 
 // SetStartType stores which of g's event types starts its workflows. The work permission is sufficient, because workers
