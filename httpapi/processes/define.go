@@ -75,18 +75,18 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 	}
 	next := api.GroupDefinition{Key: "tag:" + d.Key, Replaces: new(uint64)}
 	var oldTypes, oldPatterns []string
-	g := s.Reads.Groups().Find(name)
-	if g != nil {
-		if err := cmp.Or(groups.CheckWork(x, name), checkGroup(g, d)); err != nil {
+	existing := s.Reads.Groups().Find(name)
+	if existing != nil {
+		if err := cmp.Or(groups.CheckWork(x, name), checkGroup(existing, d)); err != nil {
 			return err
 		}
-		oldTypes = g.Match.Types
-		oldPatterns = g.Match.Within
-		*next.Replaces = g.Defined
+		oldTypes = existing.Match.Types
+		oldPatterns = existing.Match.Within
+		*next.Replaces = existing.Defined
 	} else {
-		right := request.MissingForProcesses(x.Caller, name)
-		if right != "" && x.Caller.MayDefine(name) {
-			return x.Access.Lacks(right, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
+		missingRight := request.MissingForProcesses(x.Caller, name)
+		if missingRight != "" && x.Caller.MayDefine(name) {
+			return x.Access.Lacks(missingRight, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
 		}
 		if err := s.checkName(ctx, name); err != nil {
 			return err
@@ -94,13 +94,15 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 	}
 
 	types := process.Types(name, d, oldTypes)
-	mayChange := x.Caller.MayDefine(name) && (g == nil || request.OwnsGroup(x.Caller, g))
+	mayChange := x.Caller.MayDefine(name) && (existing == nil || request.OwnsGroup(x.Caller, existing))
 	newPatterns := oldPatterns
 	if mayChange && x.Caller.DefinesSome() {
 		newPatterns = readableBy(x.Caller)
 	}
-	if len(types) == len(oldTypes) && slices.Equal(newPatterns, oldPatterns) {
-		return s.groups.SetStartType(ctx, g, d.Begins)
+	sameTypes := len(types) == len(oldTypes)
+	samePatterns := slices.Equal(newPatterns, oldPatterns)
+	if sameTypes && samePatterns {
+		return s.groups.SetStartType(ctx, existing, d.Begins)
 	}
 	if !mayChange {
 		p := x.Access.Missing("admin")
@@ -110,15 +112,16 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 	}
 
 	err := s.putGroup(ctx, x, name, d.Begins, next, projection.Match{Types: types, Within: newPatterns})
-	if request.HasCode(err, api.CodeForbidden) && g != nil && !slices.Equal(newPatterns, oldPatterns) { // widening is not permitted, so keep the previous stream patterns
-		if len(types) == len(oldTypes) {
-			return s.groups.SetStartType(ctx, g, d.Begins)
+	if request.HasCode(err, api.CodeForbidden) && existing != nil && !samePatterns { // widening is not permitted, so keep the previous stream patterns
+		if sameTypes {
+			return s.groups.SetStartType(ctx, existing, d.Begins)
 		}
 		err = s.putGroup(ctx, x, name, d.Begins, next, projection.Match{Types: types, Within: oldPatterns})
 	}
 	return err
 }
 
+// putGroup stores the group definition d with the match m.
 func (s *Service) putGroup(ctx context.Context, x *request.Exchange, name, startType string, d api.GroupDefinition, m projection.Match) (err error) {
 	if d.Match, err = json.Marshal(&m); err != nil {
 		return err
@@ -169,6 +172,7 @@ func (s *Service) checkName(ctx context.Context, name string) error {
 	})
 }
 
+// flags formats a repeated CLI flag, with a leading space.
 func flags(name string, values []string) (text string) {
 	for _, value := range values {
 		text += " " + name + " " + process.Quote(value)

@@ -20,23 +20,27 @@ const maxExamined = 20_000
 
 // listFinished handles GET /v1/processes/{name}/finished.
 func (s *Service) listFinished(x *request.Exchange, name string) error {
-	p, outcome := x.Params(), ""
+	p := x.Params()
+	outcome := ""
 	if p.Has("outcome") {
 		outcome = p.Choice("outcome", api.ProcessCompleted, api.ProcessFailed, api.ProcessCancelled, api.ProcessTerminated, api.ProcessErased, api.ProcessIgnored)
 	}
 	limit := int(p.Number("limit", 100, 1, 1000))
 	selection := fsm.Selection{
-		Filter: event.Filter{FromTime: p.Moment("from_time"), ToTime: p.Moment("to_time")}, Before: p.Number("after", 0, 1, math.MaxInt64), Backward: true,
+		Filter:   event.Filter{FromTime: p.Moment("from_time"), ToTime: p.Moment("to_time")},
+		Before:   p.Number("after", 0, 1, math.MaxInt64), // the list is newest first, so later pages have lower positions
+		Backward: true,
 	}
+
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
 	ctx := x.Within(request.MaxTimeout)
-	_, all, err := s.open(ctx, x, name)
+	_, workflows, err := s.open(ctx, x, name)
 	if err != nil {
 		return err
 	}
-	selection.Filter.Query = all.Endings(outcome)
+	selection.Filter.Query = workflows.Endings(outcome)
 	v := s.Reads.View(0)
 	x.SetPosition(v.Position())
 	var page api.FinishedProcesses
@@ -44,15 +48,15 @@ func (s *Service) listFinished(x *request.Exchange, name string) error {
 	examined := 0
 	size := 0
 	err = v.Each(ctx, selection, func(e *event.Event) (bool, error) {
-		f, err := needs.Finished(ctx, all, e)
-		listed := f != nil && (outcome == "" || f.Outcome == outcome) && x.Caller.MayRead(f.Stream)
+		finished, err := needs.Finished(ctx, workflows, e)
+		listed := finished != nil && (outcome == "" || finished.Outcome == outcome) && x.Caller.MayRead(finished.Stream)
 		full := len(page.Finished) == limit || size > request.PageBytes
 		examined++
 		if examined > maxExamined || listed && full {
 			page.Next = x.NextAfter(strconv.FormatUint(e.Position+1, 10))
 		} else if listed {
-			page.Finished = append(page.Finished, *f)
-			size += len(f.Reason)
+			page.Finished = append(page.Finished, *finished)
+			size += len(finished.Reason)
 		}
 		return page.Next == "", err
 	})
@@ -65,18 +69,18 @@ func (s *Service) listFinished(x *request.Exchange, name string) error {
 
 // recordIgnored records that the start event at position started nothing. The workflow does not depend on the record, so
 // a rejected append is not an error.
-func (l *nodeLog) recordIgnored(ctx context.Context, all *process.Group, position uint64) error {
+func (l *nodeLog) recordIgnored(ctx context.Context, workflows *process.Group, position uint64) error {
 	start, _, err := l.Event(ctx, position)
 	if err != nil || start == nil {
 		return err
 	}
 	v := l.Reads.View(0)
-	record, err := removal.NeedsOfProcesses(v).Ignored(ctx, all, start)
+	record, err := removal.NeedsOfProcesses(v).Ignored(ctx, workflows, start)
 	v.Close()
 	if record == nil {
 		return err
 	}
-	l.workflows.Logger.Warn("workflow start ignored because its tag was already used", "group", all.Name, "position", position)
+	l.workflows.Logger.Warn("workflow start ignored because its tag was already used", "group", workflows.Name, "position", position)
 	_, err = l.Append(ctx, &event.Append{Events: []event.Event{*record}}, process.TimerChanges{})
 	if errors.As(err, new(*process.Refusal)) {
 		return nil

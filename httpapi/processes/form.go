@@ -16,7 +16,7 @@ import (
 // larger than their JSON, so it checks their lengths first. Reading the body reserves their memory.
 func readForm(x *request.Exchange, limit int, to any) error {
 	form := reflect.ValueOf(to).Elem()
-	var refused error // ReadObject would report it as malformed JSON
+	var listErr error // ReadObject would report it as malformed JSON
 	err := x.Body.ReadObject(limit, func(member string, d *event.Decoder) error {
 		field, ok := fieldOf(form.Type(), member)
 		if !ok {
@@ -26,14 +26,15 @@ func readForm(x *request.Exchange, limit int, to any) error {
 		if err != nil {
 			return err
 		}
-		refused = checkLists(member, field.Type, raw)
-		if refused != nil {
-			return refused
+		listErr = checkLists(member, field.Type, raw)
+		if listErr != nil {
+			return listErr
 		}
-		return json.Unmarshal(raw, form.FieldByIndex(field.Index).Addr().Interface(), json.RejectUnknownMembers(true))
+		target := form.FieldByIndex(field.Index).Addr().Interface()
+		return json.Unmarshal(raw, target, json.RejectUnknownMembers(true))
 	})
-	if refused != nil {
-		return refused
+	if listErr != nil {
+		return listErr
 	}
 	return err
 }
@@ -41,7 +42,8 @@ func readForm(x *request.Exchange, limit int, to any) error {
 // fieldOf returns the field of a struct that has the JSON name member.
 func fieldOf(form reflect.Type, member string) (reflect.StructField, bool) {
 	for field := range form.Fields() {
-		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name == member {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if name == member {
 			return field, true
 		}
 	}
@@ -60,6 +62,7 @@ func checkLists(path string, typ reflect.Type, raw []byte) error {
 			return nil // decoding rejects the member
 		})
 	}
+
 	isList := typ.Kind() == reflect.Slice && typ.Elem().Kind() != reflect.Uint8 && bytes.HasPrefix(raw, []byte("["))
 	if !isList {
 		return nil

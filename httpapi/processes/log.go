@@ -57,8 +57,8 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 		state, _, err = l.workflows.Fulfilling(ctx, row, unchecked, through)
 		return err
 	})
-	isThere := state != nil || l.Reads.Catalog().Newest(row.Projection) != nil
-	if isThere && !l.MayReadProjection(l.x.Caller, row.Projection) { // check after reading, because the definition may have changed in the meantime
+	exists := state != nil || l.Reads.Catalog().Newest(row.Projection) != nil
+	if exists && !l.MayReadProjection(l.x.Caller, row.Projection) { // check after reading, because the definition may have changed in the meantime
 		return nil, &process.Refusal{Reason: l.x.Access.Beyond("projection "+row.Projection, "projection", row.Projection).Detail}
 	}
 	if errors.As(err, new(*rows.BuildingError)) && through == 0 { // the workflow sleeps and is woken once the row has been built
@@ -73,30 +73,38 @@ func (l *nodeLog) Append(ctx context.Context, a *event.Append, changes process.T
 		return event.Outcome{}, err
 	}
 	o, err := l.appends.Append(ctx, l.x, a, attached, event.NewID(), http.StatusConflict)
-	if err == nil && changes.Cancel != "" && !l.attachesTimers() {
+	if err != nil {
+		return o, l.appendError(ctx, o, err)
+	}
+	if changes.Cancel != "" && !l.attachesTimers() {
 		l.CancelTimer(ctx, changes.Cancel)
 	}
-	if err == nil {
-		return o, l.Reads.WaitPosition(ctx, o.Last)
-	}
-	switch refusal := l.refusal(err); {
+	return o, l.Reads.WaitPosition(ctx, o.Last)
+}
+
+// appendError translates the error of an append for package process. After a rejection it waits for a read barrier, so
+// that the caller's next read includes the cause.
+func (l *nodeLog) appendError(ctx context.Context, o event.Outcome, err error) error {
+	refusal := l.refusal(err)
+	switch {
 	case o.Code == event.NotOpen:
 		err = process.ErrLeaseLost
 	case timers.Obstacle(&o) > 0:
 		err = process.ErrTimerExists
 	case refusal == nil:
-		return o, err
+		return err
 	case o.Code == event.GuardFailed:
-		refusal.Guard, refusal.Event = true, o.Guard.Event
+		refusal.Guard = true
+		refusal.Event = o.Guard.Event
 		err = refusal
 	default:
 		refusal.Stale = o.Conflict != nil && o.Conflict.Condition > 0
 		err = refusal
 	}
-	if behind := l.Cluster.ReadIndex(ctx); behind != nil {
-		return o, behind
+	if barrierErr := l.Cluster.ReadIndex(ctx); barrierErr != nil {
+		return barrierErr
 	}
-	return o, err
+	return err
 }
 
 // final lists the problem codes for which retrying the same append cannot succeed.

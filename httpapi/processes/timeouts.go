@@ -16,11 +16,14 @@ import (
 // attachesTimers reports whether a wait's timer changes in the same commit as its workflow, which saves a round trip.
 func (l *nodeLog) attachesTimers() bool { return l.ClusterVersion() >= event.ClusterVersionTimeouts }
 
+// PrepareTimer returns when the timer that wakes a waiting workflow is due. It also returns the timer if the caller must
+// still set it with its append. That result is nil if the timer exists already, or if the cluster version requires a
+// separate commit, which PrepareTimer then makes.
 func (l *nodeLog) PrepareTimer(ctx context.Context, t process.Timer) (time.Time, *process.Timer, error) {
-	known, err := work.TimerByID(l.Reads, idempotency.ID(t.Key, 0))
+	existing, err := work.TimerByID(l.Reads, idempotency.ID(t.Key, 0))
 	switch {
-	case err == nil && (known.Result == "" || known.First > 0):
-		return time.Unix(0, known.Due).UTC(), nil, nil
+	case err == nil && (existing.Result == "" || existing.First > 0):
+		return time.Unix(0, existing.Due).UTC(), nil, nil
 	case err == nil: // the existing timer ended without appending, so create another under a new key
 		t.Key += "+"
 		return l.PrepareTimer(ctx, t)
@@ -65,10 +68,14 @@ func (l *nodeLog) pendingTimer(key string) (uint64, error) {
 	if request.IsNotFound(err) {
 		return 0, nil
 	}
-	isPending := err == nil && t.Result == "" && t.Append != nil
+	if err != nil {
+		return 0, err
+	}
+
+	isPending := t.Result == "" && t.Append != nil
 	wakes := func(e event.Event) bool { return e.Stream == l.Group.Name && e.ID == key }
 	if !isPending || !slices.ContainsFunc(t.Append.Events, wakes) {
-		return 0, err
+		return 0, nil
 	}
 	return t.Position, nil
 }
