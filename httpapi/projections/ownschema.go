@@ -109,16 +109,18 @@ func (o *ownSchema) check(ctx context.Context) error {
 	return o.checkEvents(ctx)
 }
 
+// checkEvents returns an error if the type has events in a stream that the caller may not both read and append to.
 func (o *ownSchema) checkEvents(ctx context.Context) error {
-	c := o.x.Caller
-	if c.MayReadAll() && c.MissingToAppend([]string{"*"}) == "" {
+	caller := o.x.Caller
+	if caller.MayReadAll() && caller.MissingToAppend([]string{"*"}) == "" {
 		return nil
 	}
 	v := o.Reads.View(0)
 	defer v.Close()
+
 	ofType := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: o.names}}}}
 	isOwn := func(e *event.Event) (bool, error) {
-		if c.MayRead(e.Stream) && c.MayAppendType(e.Stream, e.Type) {
+		if caller.MayRead(e.Stream) && caller.MayAppendType(e.Stream, e.Type) {
 			return true, nil
 		}
 		return false, o.x.Access.Lacks("admin", "A schema applies in every stream, and type %s has events in streams that the token may not both read and append to. "+
@@ -156,10 +158,10 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 		return err
 	}
 
-	c := o.Reads.Catalog()
+	catalog := o.Reads.Catalog()
 	foreignErr := o.x.Access.Lacks("admin", "A projection with guards that is not the token's own could not fold the new schema version. Fix the schema, or ask an admin")
 	for name, stops := range faults.Stops {
-		if !owns(o.x, c, name) || c.Newest(name) == nil {
+		if !owns(o.x, catalog, name) || catalog.Newest(name) == nil {
 			return foreignErr
 		}
 		if slices.ContainsFunc(stops, func(row api.FailedRow) bool { return row.Key == "" }) {
@@ -169,47 +171,48 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 	}
 
 	for i, hazard := range faults.Hazards {
-		g := c.Newest(hazard.Projection)
+		newest := catalog.Newest(hazard.Projection)
 		switch {
-		case hazard.Projection == "" || g != nil && owns(o.x, c, g.Name):
-		case g == nil || g.Guarding():
+		case hazard.Projection == "" || newest != nil && owns(o.x, catalog, newest.Name):
+		case newest == nil || newest.Guarding():
 			return foreignErr
 		default:
-			faults.Hazards[i] = trial.Hazard{Reason: "it would stop rows of other teams' projections: " + g.Name + ". Ask the owner or an admin to release both together"}
+			faults.Hazards[i] = trial.Hazard{Reason: "it would stop rows of other teams' projections: " + newest.Name + ". Ask the owner or an admin to release both together"}
 		}
 	}
 
 	var ownExamples []api.FailedExample
-	for _, f := range faults.Examples {
-		g := c.Newest(f.Projection)
+	for _, example := range faults.Examples {
+		newest := catalog.Newest(example.Projection)
 		switch {
-		case g == nil:
-		case owns(o.x, c, f.Projection):
-			ownExamples = append(ownExamples, f)
-		case o.x.Caller.MayAppendToSome(g.Definition().Match.Reach()): // the failure matters only if the caller can append events that this projection matches
+		case newest == nil:
+		case owns(o.x, catalog, example.Projection):
+			ownExamples = append(ownExamples, example)
+		case o.x.Caller.MayAppendToSome(newest.Definition().Match.Reach()): // the failure matters only if the caller can append events that this projection matches
 			return foreignErr
 		}
 	}
 	faults.Examples = ownExamples
-	return o.checkUnblocked(c)
+	return o.checkUnblocked(catalog)
 }
 
 // harmToOthers returns why the schema should be rejected for the sake of other teams' projections without guards, or "".
 // It names those projections, but quotes nothing from their rows. stop_rows overrides this rejection, because a team
 // that only reads an event type must not be able to veto its changes.
-func (o *ownSchema) harmToOthers(t *trial.SchemaPreview) string {
+func (o *ownSchema) harmToOthers(preview *trial.SchemaPreview) string {
 	if o == nil {
 		return ""
 	}
-	c := o.Reads.Catalog()
+	catalog := o.Reads.Catalog()
 	var harmed []string
-	for _, name := range c.Names() {
-		g := c.Newest(name)
-		if g.Guarding() || owns(o.x, c, name) || !o.x.Caller.MayAppendToSome(g.Definition().Match.Reach()) {
+	for _, name := range catalog.Names() {
+		g := catalog.Newest(name)
+		if g.Guarding() || owns(o.x, catalog, name) || !o.x.Caller.MayAppendToSome(g.Definition().Match.Reach()) {
 			continue
 		}
-		stops := slices.ContainsFunc(t.Stops, func(row api.StoppedRow) bool { return row.Projection == name })
-		if stops || slices.ContainsFunc(t.Examples, func(f api.FailedExample) bool { return f.Projection == name }) {
+		stops := slices.ContainsFunc(preview.Stops, func(row api.StoppedRow) bool { return row.Projection == name })
+		failsExample := slices.ContainsFunc(preview.Examples, func(f api.FailedExample) bool { return f.Projection == name })
+		if stops || failsExample {
 			harmed = append(harmed, name)
 		}
 	}

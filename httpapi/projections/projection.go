@@ -19,6 +19,10 @@ import (
 	"cairn/httpapi/request"
 )
 
+// A projection folds events into rows: it applies each matching event to the state of the row with the event's key.
+// A new definition starts a build, called a generation and identified by a log position. While the next generation is
+// being built, the live one continues to serve reads. Catalog.Find returns both, and either may be nil.
+
 const (
 	pathProjection = "/v1/projections/{name}"
 )
@@ -35,6 +39,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 		return err
 	}
 	defer body.Release()
+
 	ctx := x.Within(request.AppendTimeout)
 	if err := s.checkDefinition(ctx, x, name, body.B); err != nil { // authorize before the dry run, whose errors quote event data
 		return err
@@ -43,20 +48,22 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
-	o, err := s.defineFor(ctx, x, name, body.B, accepts)
+
+	outcome, err := s.defineFor(ctx, x, name, body.B, accepts)
 	if err != nil {
 		return s.ChangeError(err)
 	}
 	status := http.StatusOK
-	if o.Code == event.Accepted {
+	if outcome.Code == event.Accepted {
 		status = http.StatusAccepted
 	}
 	x.Header()["Location"] = []string{x.Prefixed("/v1/projections/" + name)}
-	state := s.AwaitLive(ctx, name, o.First)
-	x.SetPosition(max(s.Applied(), o.First))
+	state := s.AwaitLive(ctx, name, outcome.First)
+	x.SetPosition(max(s.Applied(), outcome.First))
 	warnings := tried.Warnings
-	if g := s.Reads.Catalog().Newest(name); g != nil && g.ID == o.First && len(warnings) == 0 {
-		warnings = s.Reads.Catalog().Warnings(g)
+	newest := s.Reads.Catalog().Newest(name)
+	if newest != nil && newest.ID == outcome.First && len(warnings) == 0 {
+		warnings = s.Reads.Catalog().Warnings(newest)
 	}
 	return x.AnswerJSON(status, struct {
 		Name       string     `json:"name"`
@@ -64,7 +71,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 		State      string     `json:"state"`
 		Trial      *api.Trial `json:"trial,omitempty"`
 		Warnings   []string   `json:"warnings,omitempty"`
-	}{name, o.First, state, tried.Trial, warnings})
+	}{name, outcome.First, state, tried.Trial, warnings})
 }
 
 // defineTries is the maximum number of attempts to commit a definition that conflicts with concurrent schema
@@ -83,7 +90,9 @@ func (s *Service) define(ctx context.Context, name string, body []byte, accepts 
 			return event.Outcome{}, err
 		}
 		o, err := s.Commit(ctx, c)
-		if refused, ok := errors.AsType[*fsm.RefusedError](err); !ok || !refused.Transient || try == defineTries {
+		refused, ok := errors.AsType[*fsm.RefusedError](err)
+		isTransient := ok && refused.Transient
+		if !isTransient || try == defineTries {
 			return o, err
 		}
 	}
@@ -141,10 +150,17 @@ func (s *Service) deleteProjection(x *request.Exchange, name string) error {
 
 func (s *Service) deleteDefinition(ctx context.Context, name string) error {
 	_, err := s.Change(ctx, event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: name})
-	if refused, ok := errors.AsType[*fsm.RefusedError](err); !ok || refused.Transient || s.AwaitCurrent(ctx) != nil {
+	refused, ok := errors.AsType[*fsm.RefusedError](err)
+	if !ok || refused.Transient {
 		return err
 	}
-	if live, next := s.Reads.Catalog().Find(name); live == nil && next == nil {
+
+	// Find out whether the deletion was refused because the projection does not exist.
+	if s.AwaitCurrent(ctx) != nil {
+		return err
+	}
+	live, next := s.Reads.Catalog().Find(name)
+	if live == nil && next == nil {
 		err = rows.ErrNoProjection
 	}
 	return err
@@ -178,7 +194,8 @@ func (s *Service) listProjections(x *request.Exchange) error {
 func (s *Service) projection(x *request.Exchange, name string) error {
 	p := x.Params()
 	isYAML := wantsYAML(x, p)
-	failures := map[string]int{"true": trial.ShownFailures, "all": request.MaxRows}[p.Choice("failures", "true", "false", "all")]
+	failureLimits := map[string]int{"true": trial.ShownFailures, "false": 0, "all": request.MaxRows}
+	failures := failureLimits[p.Choice("failures", "true", "false", "all")]
 	if isYAML {
 		failures = 0
 	}
@@ -230,6 +247,7 @@ type ProjectionStatus struct {
 	Warnings  []string                 `json:"warnings,omitempty"`
 }
 
+// statusOf returns the status of a projection, including that of the build which will replace the live one.
 func (s *Service) statusOf(c *projection.Catalog, name string, failures int) (ProjectionStatus, error) {
 	live, next := c.Find(name)
 	if live == nil {
@@ -239,11 +257,11 @@ func (s *Service) statusOf(c *projection.Catalog, name string, failures int) (Pr
 		return ProjectionStatus{}, rows.ErrNoProjection
 	}
 	status, err := s.generationStatus(live, failures)
-	if err == nil && next != nil {
-		var replacement ProjectionStatus
-		replacement, err = s.generationStatus(next, failures)
-		status.Next = &replacement
+	if err != nil || next == nil {
+		return status, err
 	}
+	replacement, err := s.generationStatus(next, failures)
+	status.Next = &replacement
 	return status, err
 }
 
@@ -259,26 +277,34 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	if g.Defined != g.ID {
 		status.Defined = g.Defined
 	}
-	if w := g.Withdrawn; w != nil {
+
+	w := g.Withdrawn
+	if w != nil {
 		status.Withdrawn = &api.WithdrawnDefinition{Generation: w.Generation, BlockedBy: w.BlockedBy}
 	}
 	if g.Live > 0 {
 		status.State = api.StateLive
 	}
 	if g.Live > 0 && g.Guarding() { // a live projection with guards is updated synchronously in Apply, so it never lags
-		status.Position, status.Progress = status.Head, 1
+		status.Position = status.Head
+		status.Progress = 1
 	}
 	if failures == 0 {
 		return status, nil
 	}
+
 	failed, total, unkeyed, err := rows.Failures(s.Reads, g, failures)
 	if err != nil {
 		return status, err
 	}
-	status.Rows, status.Failures = &api.RowCounts{Failed: uint64(total), Unkeyed: uint64(unkeyed)}, failed
-	if blocked, err := rows.Blocked(s.Reads, g); err != nil {
+	status.Rows = &api.RowCounts{Failed: uint64(total), Unkeyed: uint64(unkeyed)}
+	status.Failures = failed
+
+	blocked, err := rows.Blocked(s.Reads, g)
+	if err != nil {
 		return status, err
-	} else if blocked != nil {
+	}
+	if blocked != nil {
 		status.Blocked = &api.BlockingEvent{Position: blocked.Position, Reason: blocked.Reason}
 	}
 	return status, nil

@@ -25,7 +25,7 @@ func rowQueryOf(p *request.Params, at rows.Moment) rows.Query {
 		if descending || p.Has("match") || p.Has("range") {
 			p.Fault("index", "is required for match, range and descending order: name one of the projection's indexes")
 		}
-		if !strings.HasPrefix(q.After, rows.CursorPrefix) {
+		if !strings.HasPrefix(q.After, rows.CursorPrefix) { // a plain row key has a lower limit than a cursor
 			q.After = p.Bounded("after", request.MaxRowKey)
 		}
 		return q
@@ -34,7 +34,8 @@ func rowQueryOf(p *request.Params, at rows.Moment) rows.Query {
 		p.Fault("index", "covers only the current rows: filter past rows with where")
 	}
 	q.Index = projection.IndexQuery{Name: p.Bounded("index", request.MaxRowKey), Descending: descending}
-	q.Index.Match, q.Index.Range = jsonObject(p, "match"), jsonObject(p, "range")
+	q.Index.Match = jsonObject(p, "match")
+	q.Index.Range = jsonObject(p, "range")
 	return q
 }
 
@@ -47,11 +48,11 @@ func where(p *request.Params) *projection.Condition {
 		}
 		return nil
 	}
-	c, err := projection.CompileFilter(p.Text("where"), params)
-	if wrong, ok := errors.AsType[*projection.Error](err); ok {
-		p.Fault("where", fmt.Sprintf("line %d, column %d: %s", wrong.Line, wrong.Column, wrong.Message))
+	condition, err := projection.CompileFilter(p.Text("where"), params)
+	if compileErr, ok := errors.AsType[*projection.Error](err); ok {
+		p.Fault("where", fmt.Sprintf("line %d, column %d: %s", compileErr.Line, compileErr.Column, compileErr.Message))
 	}
-	return c
+	return condition
 }
 
 // jsonObject parses a parameter that holds a JSON object. The default is an empty object.

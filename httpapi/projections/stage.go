@@ -16,16 +16,20 @@ import (
 
 // Stage checks a release of schemas and projections, commits it, and waits briefly for its outcome. It returns the ID of
 // the release, or 0 if the cluster already has all definitions. It is idempotent.
+//
+// A release changes several definitions at one log position. It is staged (pending) while its projections are built,
+// and is then activated or abandoned.
 func Stage(x *request.Exchange, release *api.Release) (id uint64, err error) {
-	n := x.Node
-	if err := n.AwaitCurrent(x.Within(request.DefaultTimeout)); err != nil {
+	node := x.Node
+	if err := node.AwaitCurrent(x.Within(request.DefaultTimeout)); err != nil {
 		return 0, err
 	}
-	base, err := trial.NewSandbox(n.Reads)
+	base, err := trial.NewSandbox(node.Reads)
 	if err != nil {
 		return 0, err
 	}
-	if pending := base.Pending(); pending != nil {
+	pending := base.Pending()
+	if pending != nil {
 		return repeatedID(x, base.Catalog(), pending, release)
 	}
 
@@ -44,17 +48,17 @@ func Stage(x *request.Exchange, release *api.Release) (id uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	outcome, err := n.Commit(x.Within(request.AppendTimeout), command)
+	outcome, err := node.Commit(x.Within(request.AppendTimeout), command)
 	if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && refused.Transient {
 		return 0, request.Problemf(api.CodeReleasePending, "%v; nothing was written, so try again", refused)
 	}
 	if err != nil {
-		return 0, n.ChangeError(err)
+		return 0, node.ChangeError(err)
 	}
 
 	ctx, cancel := context.WithTimeout(x.Request.Context(), LiveWait)
 	defer cancel()
-	n.WaitUntil(ctx, func() bool { return n.Reads.Catalog().Ended(outcome.First) != nil })
+	node.WaitUntil(ctx, func() bool { return node.Reads.Catalog().Ended(outcome.First) != nil })
 	return outcome.First, nil
 }
 

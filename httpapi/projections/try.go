@@ -27,12 +27,14 @@ const (
 // anything.
 func (s *Service) tryProjection(x *request.Exchange) error {
 	p := x.Params()
-	after, prefix := p.Position("after", 0), p.Bounded("prefix", request.MaxRowKey)
+	after := p.Position("after", 0)
+	prefix := p.Bounded("prefix", request.MaxRowKey)
 	limit := int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows))
-	most := p.Duration("timeout", defaultAttempt, maxAttempt)
+	timeout := p.Duration("timeout", defaultAttempt, maxAttempt)
 	if p.Err != nil {
 		return p.Err
 	}
+
 	body, err := readDefinition(x)
 	if err != nil {
 		return err
@@ -43,6 +45,7 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 			return err
 		}
 	}
+
 	at, err := s.AwaitRead(x.Request.Context(), request.ReadOptions{After: after, Timeout: request.DefaultTimeout}, p.Positions)
 	if err != nil {
 		return err
@@ -53,18 +56,21 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 		return request.Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent projection dry runs")
 	}
 	defer s.attempts.Release(1)
+
 	attempt, err := trial.Begin(s.Reads, body.B, after.N, at)
 	if err != nil {
 		return err
 	}
-	if err := s.foldAttempt(x.Request.Context(), attempt, most); err != nil {
+	if err := s.foldAttempt(x.Request.Context(), attempt, timeout); err != nil {
 		return err
 	}
+
 	tried, err := trial.Definition(x.Request.Context(), s.Reads, trial.NameOf(body.B), body.B) // also run the check that defining would run, which covers the newest events
 	if err != nil {
 		return err
 	}
-	attempt.Unseen, attempt.Drops = tried.Unseen, tried.Drops
+	attempt.Unseen = tried.Unseen
+	attempt.Drops = tried.Drops
 	_, refusal := tried.Refusal()
 	return s.answerAttempt(x, attempt, refusal, prefix, limit)
 }
@@ -84,10 +90,10 @@ func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, 
 }
 
 // foldAttempt advances a dry run for about the given duration, sharing CPU time with other large reads.
-func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, most time.Duration) error {
-	end := time.Now().Add(most)
+func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, duration time.Duration) error {
+	deadline := time.Now().Add(duration)
 	for more := true; more; {
-		left := time.Until(end)
+		left := time.Until(deadline)
 		if left <= 0 {
 			return nil
 		}
@@ -119,20 +125,26 @@ func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name s
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return none, err
 	}
-	t, err := trial.Definition(ctx, s.Reads, name, body)
-	seesAll := t.Unseen == 0 && !t.Drops
-	if err != nil || t.Tried == 0 && len(t.Examples) == 0 && seesAll {
-		return api.StepTrial{Warnings: t.Warnings}, err
+	dryRun, err := trial.Definition(ctx, s.Reads, name, body)
+	if err != nil {
+		return api.StepTrial{Warnings: dryRun.Warnings}, err
 	}
-	if path, why := t.Refusal(); why != "" && !accepts.force {
-		return none, &schema.Error{Path: path, Message: why}
+	seesAll := dryRun.Unseen == 0 && !dryRun.Drops
+	if dryRun.Tried == 0 && len(dryRun.Examples) == 0 && seesAll {
+		return api.StepTrial{Warnings: dryRun.Warnings}, nil
 	}
-	if t.Lost != nil && !x.Caller.Rights.Admin {
+
+	path, reason := dryRun.Refusal()
+	if reason != "" && !accepts.force {
+		return none, &schema.Error{Path: path, Message: reason}
+	}
+	if dryRun.Lost != nil && !x.Caller.Rights.Admin {
 		return none, x.Access.Lacks("admin", "The event at position %d has no key, so the guards could never go live, and schemas and deletions of others "+
-			"would wait for them. Give it a key, or null if it belongs to no row", t.Lost.Position)
+			"would wait for them. Give it a key, or null if it belongs to no row", dryRun.Lost.Position)
 	}
-	found := api.StepTrial{Trial: new(t.Summary()), Refusals: t.GuardRefusals(), Warnings: t.Warnings}
-	if t.Drops && s.mustKeepDeleted(accepts) {
+
+	found := api.StepTrial{Trial: new(dryRun.Summary()), Refusals: dryRun.GuardRefusals(), Warnings: dryRun.Warnings}
+	if dryRun.Drops && s.mustKeepDeleted(accepts) {
 		return found, request.Problemf(api.CodeDropsDeleted, "%s", rows.DropsDeletedText(name))
 	}
 	return found, nil
