@@ -21,21 +21,23 @@ const (
 // readCounts handles GET /v1/counts.
 func (s *Service) readCounts(x *request.Exchange) error {
 	p := x.Params()
-	q, parts := p.ReadOptions(), int(p.Number("parts", defaultParts, 1, maxParts))
+	options := p.ReadOptions()
+	parts := int(p.Number("parts", defaultParts, 1, maxParts))
 	filter := chosen(x, filterOf(p), p.Choice("system", "true", "false") == "true")
 	at, err := x.AwaitRead(p)
 	if err != nil {
 		return err
 	}
+
 	if err := x.CheckFilter(&filter); err != nil {
 		return err
 	}
-	ctx := x.Within(q.Timeout)
-	form, err := s.Converter(ctx, q)
+	ctx := x.Within(options.Timeout)
+	converter, err := s.Converter(ctx, options)
 	if err != nil {
 		return err
 	}
-	filter.Query = form.Widen(filter.Query)
+	filter.Query = converter.Widen(filter.Query)
 	var counts []fsm.Count
 	var until int64
 	err = s.Turns.Run(ctx, func() (err error) {
@@ -50,7 +52,13 @@ func (s *Service) readCounts(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	body, total := []byte(`{"parts":[`), uint64(0)
+	return x.Answer(http.StatusOK, encodeCounts(counts, until))
+}
+
+// encodeCounts returns the response body of GET /v1/counts.
+func encodeCounts(counts []fsm.Count, until int64) []byte {
+	body := []byte(`{"parts":[`)
+	total := uint64(0)
 	for i, c := range counts {
 		if i > 0 {
 			body = append(body, ',')
@@ -64,17 +72,20 @@ func (s *Service) readCounts(x *request.Exchange) error {
 	if until > 0 {
 		body = append(append(append(body, `,"until":"`...), event.FormatTime(until)...), '"')
 	}
-	return x.Answer(http.StatusOK, append(strconv.AppendUint(append(body, `,"events":`...), total, 10), '}'))
+	body = strconv.AppendUint(append(body, `,"events":`...), total, 10)
+	return append(body, '}')
 }
 
 // listNames handles GET /v1/names. It lists only the categories that the caller may read.
 func (s *Service) listNames(x *request.Exchange) error {
 	p := x.Params()
-	q := p.ReadOptions()
-	kind, limit := fsm.Names[p.Text("kind")], int(p.Number("limit", request.DefaultLimit, 1, maxNames))
+	options := p.ReadOptions()
+	kind := fsm.Names[p.Text("kind")]
+	limit := int(p.Number("limit", request.DefaultLimit, 1, maxNames))
 	if kind == nil {
 		p.Fault("kind", "must be type, tag or category")
 	}
+
 	largest := p.Choice("order", "name", "events") == "events"
 	if largest && (p.Has("after") || p.Has("prefix")) {
 		p.Fault("order", "events cannot be combined with after or prefix")
@@ -83,28 +94,32 @@ func (s *Service) listNames(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	ctx := x.Within(q.Timeout)
-	names := fsm.NamesQuery{
+
+	ctx := x.Within(options.Timeout)
+	query := fsm.NamesQuery{
 		Among: []access.Names{{}}, May: func(string) bool { return true }, Prefix: p.Text("prefix"), After: p.Text("after"), Limit: limit,
 	}
 	if p.Text("kind") == "category" {
-		names.Among, names.May = x.Caller.Categories(), x.Caller.MayReadCategory
+		query.Among = x.Caller.Categories()
+		query.May = x.Caller.MayReadCategory
 	}
+
 	page, err := func() (page fsm.NamesPage, err error) {
 		v := s.Reads.View(at)
 		defer v.Close()
 		if largest {
-			page.Names, err = kind.Largest(ctx, v, names)
+			page.Names, err = kind.Largest(ctx, v, query)
 			return page, err
 		}
-		return kind.List(ctx, v, &names)
+		return kind.List(ctx, v, &query)
 	}()
 	if err != nil {
 		return err
 	}
-	isEmpty := names.After == "" && page.Next == "" && len(page.Names) == 0
-	if isEmpty && pattern.Resembles(names.Prefix) {
-		return request.NotPattern("the prefix", names.Prefix, "leave out the '*'")
+
+	isEmpty := query.After == "" && page.Next == "" && len(page.Names) == 0
+	if isEmpty && pattern.Resembles(query.Prefix) {
+		return request.NotPattern("the prefix", query.Prefix, "leave out the '*'")
 	}
 	answer := struct {
 		Names []api.Name `json:"names"`
@@ -113,6 +128,7 @@ func (s *Service) listNames(x *request.Exchange) error {
 	if page.Next != "" {
 		answer.Next = nextURL(x, p, at, at, parameter{"after", page.Next})
 	}
+
 	for _, n := range page.Names {
 		answer.Names = append(answer.Names, api.Name{Name: n.Text, Events: n.Events, Position: n.Last})
 	}

@@ -15,6 +15,13 @@ import (
 	"cairn/httpapi/request"
 )
 
+// POST /v1/reads carries many stream reads in one request. Each runs through the ordinary GET handler, and its response
+// becomes one line, such as:
+//
+//	{"request":7,"status":200,"position":42,"body":{"events":[...],"version":3}}
+//
+// A page that is too large for a line gets the status 303, which tells the client to repeat the read as a plain GET.
+
 // maxLineEvents is the largest page, in events, that POST /v1/reads returns. Larger pages rarely fit in chunkBytes, so
 // they are redirected without being read.
 const maxLineEvents = 256
@@ -34,8 +41,8 @@ type lineRead struct {
 
 // inLine reports whether x is a read multiplexed within POST /v1/reads.
 func inLine(x *request.Exchange) bool {
-	_, is := x.Writer.(*lineRead)
-	return is
+	_, ok := x.Writer.(*lineRead)
+	return ok
 }
 
 // exceedsLine reports whether l is a read within POST /v1/reads whose page may be too large for a line. size is a lower
@@ -56,24 +63,24 @@ func (l *lineReads) serve(r *lineRead) {
 		return
 	}
 	defer func() {
-		if fault := recover(); fault != nil { // the handler aborted, for example for lack of memory; redirect the client to a plain GET
-			if fault != http.ErrAbortHandler {
-				l.s.Panicked(l.x.Route, fault)
+		if panicValue := recover(); panicValue != nil { // the handler aborted, for example for lack of memory; redirect the client to a plain GET
+			if panicValue != http.ErrAbortHandler {
+				l.s.Panicked(l.x.Route, panicValue)
 			}
 			r.WriteHeader(http.StatusSeeOther)
 		}
 	}()
-	all := l.x.Request
+	outer := l.x.Request
 	get := http.Request{
 		Method:     http.MethodGet,
 		URL:        target,
 		RequestURI: asked.Target,
 		Body:       http.NoBody,
-		Host:       all.Host,
-		RemoteAddr: all.RemoteAddr,
-		TLS:        all.TLS,
-		Proto:      all.Proto, ProtoMajor: all.ProtoMajor, ProtoMinor: all.ProtoMinor,
-		Header: http.Header{"Authorization": all.Header["Authorization"], "X-Forwarded-Prefix": all.Header["X-Forwarded-Prefix"], "Cairn-Log": all.Header["Cairn-Log"], "Accept": l.accept},
+		Host:       outer.Host,
+		RemoteAddr: outer.RemoteAddr,
+		TLS:        outer.TLS,
+		Proto:      outer.Proto, ProtoMajor: outer.ProtoMajor, ProtoMinor: outer.ProtoMinor,
+		Header: http.Header{"Authorization": outer.Header["Authorization"], "X-Forwarded-Prefix": outer.Header["X-Forwarded-Prefix"], "Cairn-Log": outer.Header["Cairn-Log"], "Accept": l.accept},
 	}
 	if asked.Log != "" {
 		get.Header["Cairn-Log"] = []string{asked.Log}
@@ -84,9 +91,9 @@ func (l *lineReads) serve(r *lineRead) {
 // isStreamPage reports whether target is a plain paged read of one stream, rather than a subscription or another
 // format.
 func isStreamPage(target *url.URL) bool {
-	rest, below := strings.CutPrefix(target.EscapedPath(), "/v1/streams/")
-	stream, ends := strings.CutSuffix(rest, "/events")
-	if !below || !ends || stream == "" || strings.Contains(stream, "/") {
+	rest, hasPrefix := strings.CutPrefix(target.EscapedPath(), "/v1/streams/")
+	stream, hasSuffix := strings.CutSuffix(rest, "/events")
+	if !hasPrefix || !hasSuffix || stream == "" || strings.Contains(stream, "/") {
 		return false
 	}
 	query := target.Query()
@@ -99,7 +106,10 @@ func (r *lineRead) Header() http.Header { return r.header }
 func (r *lineRead) SetWriteDeadline(time.Time) error { return nil }
 
 // WriteHeader starts the response, discarding anything written before.
-func (r *lineRead) WriteHeader(status int) { r.status, r.line.B = status, r.line.B[:0] }
+func (r *lineRead) WriteHeader(status int) {
+	r.status = status
+	r.line.B = r.line.B[:0]
+}
 
 // maxEnvelope is an upper bound on the size of a response line without its body.
 const maxEnvelope = 352
@@ -116,26 +126,38 @@ func (r *lineRead) Write(b []byte) (int, error) {
 
 // end wraps the JSON of the body in a response line.
 func (r *lineRead) end() {
-	b := strconv.AppendUint(append(make([]byte, 0, maxEnvelope), `{"request":`...), *r.asked.Request, 10)
+	b := make([]byte, 0, maxEnvelope)
+	b = strconv.AppendUint(append(b, `{"request":`...), *r.asked.Request, 10)
 	b = strconv.AppendInt(append(b, `,"status":`...), int64(r.status), 10)
-	if position := r.header["Cairn-Position"]; len(position) > 0 {
+	position := r.header["Cairn-Position"]
+	if len(position) > 0 {
 		b = append(append(b, `,"position":`...), position[0]...)
 	}
-	if log := r.header["Cairn-Log"]; len(log) > 0 {
+
+	log := r.header["Cairn-Log"]
+	if len(log) > 0 {
 		b = request.AppendText(append(b, `,"log":`...), log[0])
 	}
-	if rewritten := r.header["Cairn-Rewritten"]; len(rewritten) > 0 {
+	rewritten := r.header["Cairn-Rewritten"]
+	if len(rewritten) > 0 {
 		b = append(append(b, `,"rewritten":`...), rewritten[0]...)
 	}
-	if versions := r.header["Cairn-System-Versions"]; len(versions) > 0 {
+
+	versions := r.header["Cairn-System-Versions"]
+	if len(versions) > 0 {
 		b = request.AppendText(append(b, `,"system_versions":`...), versions[0])
 	}
-	if applied := r.header["Cairn-Applied"]; len(applied) > 0 {
+	applied := r.header["Cairn-Applied"]
+	if len(applied) > 0 {
 		b = append(append(b, `,"applied":`...), applied[0]...)
 	}
 	if len(r.line.B) > 0 {
 		b = append(b, `,"body":`...)
 	}
-	_, size := frames.Measure(r.line.B)
-	r.line.B = append(slices.Insert(bytes.TrimSuffix(r.line.B, []byte("\n")), size, b...), "}\n"...)
+
+	// The envelope goes between the binary frames, if there are any, and the JSON.
+	_, framesSize := frames.Measure(r.line.B)
+	line := bytes.TrimSuffix(r.line.B, []byte("\n"))
+	line = slices.Insert(line, framesSize, b...)
+	r.line.B = append(line, "}\n"...)
 }

@@ -21,7 +21,8 @@ import (
 //     whichever limit ended the page.
 //   - Removed data is never served, not even at an earlier position. Two steps or pages can thus lie on different sides
 //     of an erasure or deletion. A snapshot would prevent that only by serving erased data, so a page instead checks its
-//     selection after the last step, and reports either a basis or that it is stale (fsm/basis.go).
+//     selection after the last step, and reports either a basis or that it is stale (fsm/basis.go). A basis is the
+//     position at which the client has read the selection.
 //   - An error sets the status until the first chunk is sent, and aborts the connection afterwards. A partial response
 //     never looks complete.
 //   - Nothing leaves the node before the read barrier has completed, although the first step may overlap it (overlap.go).
@@ -78,18 +79,18 @@ func (s *Service) awaitAndList(l *listing) error {
 
 // list reads the events of l as of position at and writes them in the requested format.
 func (s *Service) list(l *listing, at uint64) error {
-	q := l.req.options
-	if q.Local { // taken first, so that the events reflect at least these versions
-		v := s.Reads.SystemVersions()
-		l.x.Header()["Cairn-System-Versions"] = []string{fmt.Sprintf("%d,%d,%d", v[0], v[1], v[2])}
+	options := l.req.options
+	if options.Local { // taken first, so that the events reflect at least these versions
+		versions := s.Reads.SystemVersions()
+		l.x.Header()["Cairn-System-Versions"] = []string{fmt.Sprintf("%d,%d,%d", versions[0], versions[1], versions[2])}
 	}
 
 	var err error
-	if l.converter, err = s.Converter(l.x.Request.Context(), q); err != nil {
+	if l.converter, err = s.Converter(l.x.Request.Context(), options); err != nil {
 		return err
 	}
 	if !event.IsSystem(l.span.stream) {
-		s.Readers.Add(l.x.Caller, l.span.filter.Query, q)
+		s.Readers.Add(l.x.Caller, l.span.filter.Query, options)
 	}
 
 	l.span.filter.Query = l.converter.Widen(l.span.filter.Query)
@@ -164,6 +165,7 @@ func (l *listing) advance() (done bool, err error) {
 	if search != nil && l.req.isPaged() && search.isOver() {
 		l.page.full = true
 	}
+
 	if err := l.x.Request.Context().Err(); err != nil {
 		return false, request.Gone(err)
 	}

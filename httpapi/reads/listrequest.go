@@ -25,7 +25,7 @@ type listRequest struct {
 
 // parseListRequest records invalid parameters in p.
 func parseListRequest(x *request.Exchange, p *request.Params, q request.ReadOptions, from *selection, enc encoder) listRequest {
-	r := listRequest{
+	req := listRequest{
 		params:  p,
 		options: q,
 		encoder: enc,
@@ -33,26 +33,26 @@ func parseListRequest(x *request.Exchange, p *request.Params, q request.ReadOpti
 		search:  from.search,
 		basis:   basisOf(p, from, enc),
 	}
-	r.options.After = from.after
-	if r.basis != nil {
+	req.options.After = from.after
+	if req.basis != nil {
 		// The node must have applied the basis. A local read can only wait for it. Any other read asks the leader if
 		// necessary, as it does for "after", and so rejects a basis beyond the end of the log.
 		if q.Local {
-			r.options.Min.N = max(q.Min.N, r.basis.After)
+			req.options.Min.N = max(q.Min.N, req.basis.After)
 		} else {
-			r.options.After.N = max(from.after.N, r.basis.After)
+			req.options.After.N = max(from.after.N, req.basis.After)
 		}
 	}
-	r.span.backward = p.Choice("order", "asc", "desc") == "desc"
-	r.span.before = p.Position("before", 1).N
-	if p.Has("before") && !r.span.backward {
+	req.span.backward = p.Choice("order", "asc", "desc") == "desc"
+	req.span.before = p.Position("before", 1).N
+	if p.Has("before") && !req.span.backward {
 		p.Fault("before", "is for order=desc; to read as of a position, use at_position")
 	}
-	r.limit = parseLimit(p, from.limit, r.isPaged())
+	req.limit = parseLimit(p, from.limit, req.isPaged())
 	if enc == encodeFrames {
-		r.morePages = morePages(x, p)
+		req.morePages = morePages(x, p)
 	}
-	return r
+	return req
 }
 
 // parseLimit parses the limit parameter. fallback is the limit from a query's body, or 0 if there is none.
@@ -92,6 +92,6 @@ func (r *listRequest) skipped() bool {
 
 // isNextPage recognizes a next-page URL by its at_position, which names the log and is equal to min_position.
 func (r *listRequest) isNextPage() bool {
-	at, _, named := strings.Cut(r.params.Text("at_position"), "@")
-	return named && at == r.params.Text("min_position")
+	at, _, namesLog := strings.Cut(r.params.Text("at_position"), "@")
+	return namesLog && at == r.params.Text("min_position")
 }

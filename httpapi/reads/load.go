@@ -11,6 +11,9 @@ import (
 	"cairn/fsm/streamcache"
 )
 
+// A load reads a stream's events in order and unfiltered, as a client does to rebuild an aggregate. The stream cache
+// holds such events already encoded, so a load copies the cached prefix and reads only the rest from the log.
+
 // locate prepares a read that does not use the stream cache. For a stream, it determines where the read starts.
 func (l *listing) locate(reads fsm.Reader) error {
 	sp := &l.span
@@ -119,6 +122,7 @@ func (l *listing) load(cache *streamcache.Cache) (done bool, err error) {
 
 	events := make([]streamcache.Event, 0, min(sp.left(head.Version), maxLineEvents))
 	done, err = l.loadRest(v, head, func(e *event.Event) stepAction {
+		// A separator precedes every event but the first of the page.
 		begin := len(out.B) + min(l.page.count, len(form.Separator()))
 		action := l.add(e)
 		if action != stopBefore {
@@ -132,6 +136,7 @@ func (l *listing) load(cache *streamcache.Cache) (done bool, err error) {
 		}
 		return action
 	})
+
 	redirected := inLine(l.x) && l.sink.isFull() // the client repeats the read, which must not count twice
 	if err == nil && prefix.Version == 0 && !redirected {
 		cache.Put(read, out.B, events, head.Version)

@@ -65,9 +65,9 @@ func (l *listing) needsNewRequest(begun time.Time) bool {
 
 // writePage produces one page, whose last chunk stays in the sink's buffer. It returns true if no page follows.
 func (l *listing) writePage() (done bool, err error) {
-	const begin = `{"events":[`
+	const opening = `{"events":[`
 	if l.req.encoder == encodeJSON {
-		l.sink.out.B = append(l.sink.out.B, begin...)
+		l.sink.out.B = append(l.sink.out.B, opening...)
 	}
 	if done, err = l.fill(); err != nil {
 		return false, err
@@ -83,11 +83,12 @@ func (l *listing) writePage() (done bool, err error) {
 	}
 
 	out := l.sink.out
-	if err := out.Grow(len(next) + 256); err != nil {
+	const otherFields = 256 // room for the end of the page, apart from the URL
+	if err := out.Grow(len(next) + otherFields); err != nil {
 		return false, err
 	}
 	if l.req.encoder == encodeFrames {
-		out.B = append(out.B, begin...)
+		out.B = append(out.B, opening...)
 	}
 
 	out.B = append(out.B, ']')
@@ -111,7 +112,8 @@ func (l *listing) writePage() (done bool, err error) {
 
 // next returns the URL of the next page, as of the same position.
 func (l *listing) next() string {
-	name, value := "after", l.span.after
+	name := "after"
+	value := l.span.after
 	switch {
 	case l.span.stream != "":
 		name, value = "from", l.span.version
@@ -134,16 +136,16 @@ type parameter struct{ name, value string }
 
 // nextURL returns the URL of this request with at_position, min_position and the changed parameters set.
 func nextURL(x *request.Exchange, p *request.Params, at, minPosition uint64, changed ...parameter) string {
-	q := url.Values{}
+	query := url.Values{}
 	for k, v := range p.Values {
 		if k != "consistency" {
-			q[k] = v
+			query[k] = v
 		}
 	}
 	for _, c := range changed {
-		q.Set(c.name, c.value)
+		query.Set(c.name, c.value)
 	}
-	q.Set("min_position", strconv.FormatUint(minPosition, 10))
-	q.Set("at_position", strconv.FormatUint(at, 10)+"@"+x.Node.Reads.LogID())
-	return x.Prefixed(x.Request.URL.EscapedPath()) + "?" + q.Encode()
+	query.Set("min_position", strconv.FormatUint(minPosition, 10))
+	query.Set("at_position", strconv.FormatUint(at, 10)+"@"+x.Node.Reads.LogID())
+	return x.Prefixed(x.Request.URL.EscapedPath()) + "?" + query.Encode()
 }

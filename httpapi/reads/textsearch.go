@@ -59,9 +59,9 @@ func (t *textSearch) finds(e *event.Event) bool {
 
 // inValues reports whether a string or number in a JSON document contains the search text.
 func (t *textSearch) inValues(document []byte) bool {
-	small := bytes.ToLower(document)
+	lowered := bytes.ToLower(document)
 	// Fast path: without escape sequences, a match must appear literally in the document.
-	if !bytes.Contains(small, t.text) && bytes.IndexByte(small, '\\') < 0 {
+	if !bytes.Contains(lowered, t.text) && bytes.IndexByte(lowered, '\\') < 0 {
 		return false
 	}
 	dec := jsontext.NewDecoder(bytes.NewReader(document), jsontext.AllowDuplicateNames(true))
@@ -70,9 +70,10 @@ func (t *textSearch) inValues(document []byte) bool {
 		if err != nil {
 			return false // end of the document
 		}
-		kind, n := dec.StackIndex(dec.StackDepth())
-		isName := kind == '{' && n%2 == 1
-		if k := token.Kind(); (k == '"' || k == '0') && !isName && strings.Contains(strings.ToLower(token.String()), string(t.text)) {
+		container, tokensRead := dec.StackIndex(dec.StackDepth())
+		isName := container == '{' && tokensRead%2 == 1 // names and values alternate in an object
+		isStringOrNumber := token.Kind() == '"' || token.Kind() == '0'
+		if isStringOrNumber && !isName && strings.Contains(strings.ToLower(token.String()), string(t.text)) {
 			return true
 		}
 	}
