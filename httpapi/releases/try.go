@@ -48,8 +48,8 @@ func (s *Service) try(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusOK, &api.ReleaseTrial{Steps: trials})
 }
 
-// trySteps returns the results up to the first step that is refused, or that finishes after end.
-func (s *Service) trySteps(x *request.Exchange, sandbox *sandbox, release *api.Release, end time.Time) (trials []api.StepTrial, err error) {
+// trySteps returns the results up to the first step that is refused, or that finishes after the deadline.
+func (s *Service) trySteps(x *request.Exchange, sandbox *sandbox, release *api.Release, deadline time.Time) (trials []api.StepTrial, err error) {
 	trials = make([]api.StepTrial, len(release.Steps))
 	if release.Atomic && len(trials) > 0 {
 		draft, err := projections.NewDraft(x, sandbox.state, release)
@@ -62,9 +62,9 @@ func (s *Service) trySteps(x *request.Exchange, sandbox *sandbox, release *api.R
 			err = draft.Activate()
 		}
 		if err != nil {
-			p := s.ProblemOf(err)
-			if p.Code == api.CodeTooLarge {
-				return nil, p
+			problem := s.ProblemOf(err)
+			if problem.Code == api.CodeTooLarge {
+				return nil, problem
 			}
 			return s.refuseLast(trials[:draft.Failed+1], err)
 		}
@@ -72,13 +72,13 @@ func (s *Service) trySteps(x *request.Exchange, sandbox *sandbox, release *api.R
 
 	for i, step := range release.Steps {
 		if release.Atomic && isAtomic(step) {
-			continue
+			continue // the draft has covered it
 		}
 		trials[i], err = sandbox.perform(x, &step)
 		if err != nil {
 			return s.refuseLast(trials[:i+1], err)
 		}
-		if trials[i].Refusal != "" || time.Now().After(end) || s.Ending.Err() != nil {
+		if trials[i].Refusal != "" || time.Now().After(deadline) || s.Ending.Err() != nil {
 			return trials[:i+1], nil
 		}
 	}
