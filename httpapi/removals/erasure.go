@@ -25,7 +25,7 @@ const maxErased = 100
 // erase handles POST /v1/erasures.
 func (s *Service) erase(x *request.Exchange) error {
 	p := x.Params()
-	dry := p.Flag("dry_run")
+	dryRun := p.Flag("dry_run")
 	if p.Err != nil {
 		return p.Err
 	}
@@ -34,50 +34,55 @@ func (s *Service) erase(x *request.Exchange) error {
 		return err
 	}
 	defer body.Release()
-	r, last, err := decodeErasure(body.B, x.Log)
-	if err == nil && r.Reason == "" && !dry {
-		err = &event.InvalidError{Field: "reason", Reason: "is missing: give a reason; it stays in the log permanently"}
-	}
+
+	req, lastPositions, err := decodeErasure(body.B, x.Log)
 	if err != nil {
 		return request.RequestError(err)
 	}
+	if req.Reason == "" && !dryRun {
+		return request.RequestError(&event.InvalidError{Field: "reason", Reason: "is missing: give a reason; it stays in the log permanently"})
+	}
+
 	key, err := s.IdempotencyKey(x.Request.Header)
 	if err != nil {
 		return err
 	}
 	ctx := x.Within(request.RemovalTimeout)
-	if err := s.CheckPositions(ctx, last...); err != nil {
+	if err := s.CheckPositions(ctx, lastPositions...); err != nil {
 		return err
 	}
+
 	names := event.Query{
-		Streams: removal.AskedFor(r.Stream, r.Streams), StreamPrefix: r.StreamPrefix,
-		Items: []event.QueryItem{{Tags: removal.AskedFor(r.Tag, r.Tags)}},
+		Streams: removal.AskedFor(req.Stream, req.Streams), StreamPrefix: req.StreamPrefix,
+		Items: []event.QueryItem{{Tags: removal.AskedFor(req.Tag, req.Tags)}},
 	}
 	if err := x.CheckLiteral(names, nil); err != nil {
 		return err
 	}
-	if dry {
+	if dryRun {
 		x.SetPosition(s.Applied()) // read the position first, because the plan may not reflect later events
-		plan, err := s.remover.PreviewErasure(ctx, r)
+		plan, err := s.remover.PreviewErasure(ctx, req)
 		if err != nil {
 			return erasureError(err)
 		}
 		return x.AnswerJSON(http.StatusOK, plan)
 	}
+
 	id, err := s.remover.ErasureID(ctx, key)
 	if err != nil {
 		return s.ChangeError(err)
 	}
-	e, done, err := s.remover.Erase(ctx, r, id, s.ender(x, id))
+	erasure, erasedAny, err := s.remover.Erase(ctx, req, id, s.ender(x, id))
 	if err != nil {
 		return s.ChangeError(erasureError(err))
 	}
+
 	status := http.StatusOK
-	if done {
+	if erasedAny {
 		status = http.StatusAccepted
 	}
-	x.Header()["Location"] = []string{x.Prefixed("/v1/erasures/" + e.ID)}
-	return x.AnswerApplied(status, e)
+	x.Header()["Location"] = []string{x.Prefixed("/v1/erasures/" + erasure.ID)}
+	return x.AnswerApplied(status, erasure)
 }
 
 // erasureError converts a validation error to an invalid-request problem and returns other errors unchanged.
@@ -99,12 +104,16 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 				return err
 			}
 			return appendjson.EachElement("positions", raw, func(raw []byte) error {
-				at, ok := request.ParsePosition(strings.Trim(event.Digits(string(raw)), `"`), log)
-				if isText := raw[0] == '"'; !ok || at.N == 0 || isText != bytes.Contains(raw, []byte{'@'}) {
+				text := strings.Trim(event.Digits(string(raw)), `"`)
+				at, ok := request.ParsePosition(text, log)
+				isText := raw[0] == '"'
+				namesLog := bytes.Contains(raw, []byte{'@'})
+				if !ok || at.N == 0 || isText != namesLog {
 					return &event.InvalidError{Field: "positions", Reason: "must be whole numbers from 1, or strings such as \"7@<log id>\""}
 				}
 				r.Positions = append(r.Positions, at.N)
-				if i := slices.IndexFunc(last, func(p request.Position) bool { return p.Log == at.Log }); i >= 0 {
+				i := slices.IndexFunc(last, func(p request.Position) bool { return p.Log == at.Log })
+				if i >= 0 {
 					last[i].N = max(last[i].N, at.N)
 				} else {
 					last = append(last, at)
@@ -136,22 +145,36 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 		}
 		return event.ErrUnknownMember
 	})
-	if err == nil && (r.Projection == "") != (r.Row == "") {
-		err = &event.InvalidError{Field: "row", Reason: "and projection must be given together"}
+	if err != nil {
+		return r, last, err
 	}
-	if err == nil && len(r.Positions)+len(r.Streams)+len(r.Tags) == 0 && r.Stream+r.StreamPrefix+r.Tag+r.Row == "" {
-		err = &event.InvalidError{Field: "body", Reason: "must have positions, a stream, a stream_prefix, a tag or a row"}
+	return r, last, checkErasureSelection(&r)
+}
+
+// checkErasureSelection returns an error if r names nothing to erase, or has an invalid name.
+func checkErasureSelection(r *api.ErasureRequest) error {
+	hasList := len(r.Positions)+len(r.Streams)+len(r.Tags) > 0
+	hasName := cmp.Or(r.Stream, r.StreamPrefix, r.Tag, r.Row) != ""
+	switch {
+	case (r.Projection == "") != (r.Row == ""):
+		return &event.InvalidError{Field: "row", Reason: "and projection must be given together"}
+	case !hasList && !hasName:
+		return &event.InvalidError{Field: "body", Reason: "must have positions, a stream, a stream_prefix, a tag or a row"}
+	case slices.Contains(r.Streams, "") || slices.Contains(r.Tags, ""):
+		return &event.InvalidError{Field: "body", Reason: "must have no empty name among its streams and tags"}
 	}
-	if err == nil && (slices.Contains(r.Streams, "") || slices.Contains(r.Tags, "")) {
-		err = &event.InvalidError{Field: "body", Reason: "must have no empty name among its streams and tags"}
-	}
+
 	for _, stream := range removal.AskedFor(r.Stream, r.Streams) {
-		err = cmp.Or(err, event.CheckStreamName(stream))
+		if err := event.CheckStreamName(stream); err != nil {
+			return err
+		}
 	}
 	for _, tag := range removal.AskedFor(r.Tag, r.Tags) {
-		err = cmp.Or(err, event.CheckTag(tag))
+		if err := event.CheckTag(tag); err != nil {
+			return err
+		}
 	}
-	return r, last, cmp.Or(err, event.Names{StreamPrefix: r.StreamPrefix}.Check())
+	return event.Names{StreamPrefix: r.StreamPrefix}.Check()
 }
 
 // readErasure handles GET /v1/erasures/{id}.
@@ -177,14 +200,14 @@ func (s *Service) readErasure(x *request.Exchange) error {
 // listErasures handles GET /v1/erasures.
 func (s *Service) listErasures(x *request.Exchange) error {
 	p := x.Params()
-	of := p.Position("position", 1)
+	position := p.Position("position", 1)
 	after := p.Position("after", 0)
 	limit := p.ListLimit()
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
 	return x.AnswerList(ListErasuresJson{}, limit, func(add request.AddItem) error {
-		return s.remover.EachErasure(of.N, after.N, func(e api.Erasure) error {
+		return s.remover.EachErasure(position.N, after.N, func(e api.Erasure) error {
 			return add(&e, strconv.FormatUint(e.Position, 10)+"@"+s.Reads.LogID())
 		})
 	})
