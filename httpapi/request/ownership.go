@@ -55,8 +55,8 @@ func MissingForGroup(c *access.Caller, name string, d *group.Definition) string 
 	}
 	// A workflow receives events from every stream in Match.Within, and the server appends to the workflow's streams on
 	// its behalf. The caller needs permission for both.
-	heard := projection.Match{Within: d.Match.Within}
-	return cmp.Or(MissingForProcesses(c, name), c.MissingToRead(heard.Reach()))
+	subscribed := projection.Match{Within: d.Match.Within}
+	return cmp.Or(MissingForProcesses(c, name), c.MissingToRead(subscribed.Reach()))
 }
 
 // MissingForProcesses returns the read or append permission that c lacks for the named workflow's streams, or "" if it
@@ -117,7 +117,8 @@ func MayDefineHere(x *Exchange) error {
 // role that matches name or, without such a role, of the caller's token.
 func (a *Access) teamNames(name string) []string {
 	for _, number := range a.x.Caller.Roles {
-		if role := a.x.Node.Reads.Access().Numbered(number); role != nil && pattern.AnyCovers(role.Rights.Define, name) {
+		role := a.x.Node.Reads.Access().Numbered(number)
+		if role != nil && pattern.AnyCovers(role.Rights.Define, name) {
 			return role.Rights.Define
 		}
 	}
@@ -151,7 +152,8 @@ func (d *Definers) Turn(ctx context.Context, x *Exchange, name string) (done fun
 	if !x.Caller.DefinesSome() {
 		return func() {}, nil
 	}
-	stored, _ := d.turns.LoadOrStore(strings.Join(x.Access.teamNames(name), "\x00"), semaphore.NewWeighted(1))
+	team := strings.Join(x.Access.teamNames(name), "\x00")
+	stored, _ := d.turns.LoadOrStore(team, semaphore.NewWeighted(1))
 	turn := stored.(*semaphore.Weighted)
 	if turn.Acquire(ctx, 1) != nil {
 		return nil, Problemf(api.CodeOverloaded, "timed out waiting for other definition requests that share this quota; nothing was written")
@@ -177,7 +179,8 @@ func Rechecked(may func(x *Exchange, name string) error, handle func(x *Exchange
 			return w.refusal
 		}
 		if err != nil && x.Status == 0 { // an error message may also quote protected data
-			if refusal := w.check(); HasCode(refusal, api.CodeForbidden) {
+			refusal := w.check()
+			if HasCode(refusal, api.CodeForbidden) {
 				return refusal
 			}
 		}
@@ -193,7 +196,8 @@ type checkedWriter struct {
 }
 
 func (w *checkedWriter) WriteHeader(status int) {
-	if w.refusal = w.check(); w.refusal == nil {
+	w.refusal = w.check()
+	if w.refusal == nil {
 		w.ResponseWriter.WriteHeader(status)
 	}
 }

@@ -18,6 +18,15 @@ import (
 
 // Params parses a request's query parameters and records the first error in Err. If Err is set, the returned values
 // must not be used.
+//
+// A handler can therefore parse all its parameters and check once:
+//
+//	p := x.Params()
+//	force := p.Flag("force")
+//	limit := p.Number("limit", 100, 1, 1000)
+//	if p.Err != nil {
+//		return p.Err
+//	}
 type Params struct {
 	Values    url.Values
 	Log       string     // default log ID for positions that specify none
@@ -57,6 +66,7 @@ func (x *Exchange) Params() *Params {
 	return p
 }
 
+// Fault records that a parameter is invalid, unless an earlier error is recorded.
 func (p *Params) Fault(name, reason string) {
 	if p.Err == nil {
 		p.Err = Problemf(api.CodeInvalidRequest, "%s: %s", name, reason)
@@ -97,11 +107,10 @@ func CheckText(name, text string, most int) error {
 	return nil
 }
 
-// Number returns an integer parameter in the range [least, most]. If the parameter is absent, it returns the default
-// value, otherwise.
-func (p *Params) Number(name string, otherwise, least, most uint64) uint64 {
+// Number returns an integer parameter in the range [least, most]. If the parameter is absent, it returns fallback.
+func (p *Params) Number(name string, fallback, least, most uint64) uint64 {
 	if !p.Has(name) {
-		return otherwise
+		return fallback
 	}
 	n, ok := parseNumber(p.Text(name))
 	if !ok {
@@ -109,7 +118,7 @@ func (p *Params) Number(name string, otherwise, least, most uint64) uint64 {
 	}
 	if !ok || n < least || n > most {
 		p.Err = cmp.Or(p.Err, OutOfRange(name, n, least, most))
-		return otherwise
+		return fallback
 	}
 	return n
 }
@@ -159,14 +168,15 @@ func (p *Params) Moment(name string) int64 {
 	return max(t, 1) // 0 means that the parameter is missing
 }
 
-func (p *Params) Duration(name string, otherwise, most time.Duration) time.Duration {
+// Duration returns a positive duration up to limit, or fallback if the parameter is absent.
+func (p *Params) Duration(name string, fallback, limit time.Duration) time.Duration {
 	if !p.Has(name) {
-		return otherwise
+		return fallback
 	}
 	d, err := event.ParseDuration(p.Text(name))
-	if err != nil || d <= 0 || d > most {
-		p.Fault(name, "must be a duration such as 500ms or 2s, up to "+most.String())
-		return otherwise
+	if err != nil || d <= 0 || d > limit {
+		p.Fault(name, "must be a duration such as 500ms or 2s, up to "+limit.String())
+		return fallback
 	}
 	return d
 }
@@ -239,17 +249,17 @@ func (x *Exchange) Accepted(query url.Values, offered ...Format) Format {
 			if err != nil {
 				continue
 			}
-			q := 1.0
+			weight := 1.0
 			if text, ok := params["q"]; ok {
 				if given, err := strconv.ParseFloat(text, 64); err == nil {
-					q = given
+					weight = given
 				}
 			}
-			if format, ok := formats[name]; ok && slices.Contains(offered, format) && q > bestWeight {
+			if format, ok := formats[name]; ok && slices.Contains(offered, format) && weight > bestWeight {
 				best = format
-				bestWeight = q
+				bestWeight = weight
 			} else if name == "*/*" {
-				wildcardWeight = q
+				wildcardWeight = weight
 			}
 		}
 	}

@@ -51,6 +51,7 @@ func (x *Exchange) CheckLiteral(q event.Query, appended []event.Event) error {
 	return nil
 }
 
+// checkStored returns an error unless a stored event, even a deleted one, literally has the suspect name.
 func (x *Exchange) checkStored(s suspect) error {
 	ctx, cancel := context.WithTimeout(x.Request.Context(), DefaultTimeout)
 	defer cancel()
@@ -58,7 +59,8 @@ func (x *Exchange) checkStored(s suspect) error {
 		v := x.Node.Reads.View(0).WithDeleted()
 		defer v.Close()
 		v.Index().Bound(func(int) error { return ctx.Err() })
-		_, found, err := v.Index().Conflict(x.Node.Reads.Catalog().Types().Widen(s.having), 0)
+		query := x.Node.Reads.Catalog().Types().Widen(s.having)
+		_, found, err := v.Index().Conflict(query, 0)
 		if err != nil || found {
 			return err
 		}
@@ -66,11 +68,13 @@ func (x *Exchange) checkStored(s suspect) error {
 	})
 }
 
+// suspects returns the names in q that resemble patterns.
 func (x *Exchange) suspects(q event.Query) (all []suspect) {
 	const usePrefix = "select several streams by their prefix, without the '*'"
 	add := func(what, name, advice string, having event.Query) {
 		if !x.Caller.MayReadAll() { // the answer must not depend on streams outside the selection
-			having.Category, having.StreamPrefix = q.Category, q.StreamPrefix
+			having.Category = q.Category
+			having.StreamPrefix = q.StreamPrefix
 			if having.Streams == nil {
 				having.Streams = slices.Clone(q.Streams)
 			}
@@ -83,6 +87,7 @@ func (x *Exchange) suspects(q event.Query) (all []suspect) {
 	if pattern.Resembles(q.Category) {
 		add("the category", q.Category, "name one category in full", event.Query{Category: q.Category})
 	}
+
 	for _, stream := range q.Streams {
 		if pattern.HasStarPart(stream) {
 			add("the stream", stream, usePrefix, event.Query{Streams: []string{stream}})

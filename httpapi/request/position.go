@@ -13,6 +13,9 @@ import (
 )
 
 // Position is a log position or stream version sent by a client, with the ID of the log that it refers to.
+//
+// A number alone is ambiguous after a restore. If log B continues a backup of log A that ends at position 100, then
+// "90@A" is the same event in both logs, but "120@A" is not in B, even once B has a position 120.
 type Position struct {
 	N      uint64
 	Log    string // log ID; empty if the client specified none
@@ -34,7 +37,8 @@ func (x *Exchange) readLogHeader() error {
 	if len(values) > 1 || values[0] == "" || len(values[0]) > event.MaxID {
 		return Problemf(api.CodeInvalidRequest, "Cairn-Log: must be the id of one log")
 	}
-	if x.Log = values[0]; x.Log == x.Node.Reads.LogID() {
+	x.Log = values[0]
+	if x.Log == x.Node.Reads.LogID() {
 		return nil
 	}
 	ctx := x.Within(DefaultTimeout)
@@ -62,11 +66,11 @@ func (n *Node) CheckPositions(ctx context.Context, positions ...Position) error 
 			return Problemf(api.CodeLogChanged, "%s belongs to log %s; this is log %s, which does not continue that one", p, Clip(p.Log), id).Text("log", id)
 		}
 		common := ancestors[i].Position
-		here, err := n.isUpTo(p, common)
+		isShared, err := n.isUpTo(p, common)
 		if err != nil {
 			return err
 		}
-		if !here {
+		if !isShared {
 			return Problemf(api.CodeLogChanged, "%s belongs to log %s; this is log %s, which shares its events only up to position %d", p, Clip(p.Log), id, common).
 				Text("log", id).Number("common_position", common)
 		}
@@ -104,7 +108,8 @@ func (n *Node) CheckEnd(ctx context.Context, position uint64) error {
 	if err := n.Cluster.ReadIndex(ctx); err != nil {
 		return err
 	}
-	if last := n.Applied(); position > last {
+	last := n.Applied()
+	if position > last {
 		return Problemf(api.CodeBeyondEnd, "position %d is beyond the end of the log, which is at %d", position, last).Number("last_position", last)
 	}
 	return nil
@@ -149,14 +154,14 @@ func (p *Params) KnowsStream(stream string, version uint64) {
 
 // ParsePosition parses `<number>` or `<number>@<log id>`. The log ID defaults to log.
 func ParsePosition(s, log string) (Position, bool) {
-	number, named, marked := strings.Cut(s, "@")
+	number, logID, hasLogID := strings.Cut(s, "@")
 	n, ok := parseNumber(number)
-	invalidLogID := marked && (named == "" || len(named) > event.MaxID)
+	invalidLogID := hasLogID && (logID == "" || len(logID) > event.MaxID)
 	if !ok || invalidLogID {
 		return Position{}, false
 	}
-	if marked {
-		log = named
+	if hasLogID {
+		log = logID
 	}
 	return Position{N: n, Log: log}, true
 }
@@ -168,7 +173,8 @@ func (x *Exchange) PathPosition() (Position, error) {
 	if err != nil {
 		return Position{}, err
 	}
-	if len(text) == len(event.NewID()) && strings.Count(text, "-") == 4 {
+	isEventID := len(text) == len(event.NewID()) && strings.Count(text, "-") == 4
+	if isEventID {
 		n, err := x.Node.positionOf(text)
 		if IsNotFound(err) { // the event may be newer than what this node has applied
 			if _, err = x.AwaitRead(x.Params()); err == nil {

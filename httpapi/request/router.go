@@ -48,7 +48,8 @@ type Router struct {
 
 func (r *Router) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	path := request.URL.EscapedPath()
-	if handler := r.plain[path]; handler != nil {
+	handler := r.plain[path]
+	if handler != nil {
 		handler.ServeHTTP(w, request)
 		return
 	}
@@ -70,17 +71,18 @@ var withSlashes = strings.NewReplacer("{tile}", "{tile:.+}", "/timers/{id}", "/t
 // slash. Paths with variables are tried in the order of routes.
 func NewRouter(routes []Route) *Router {
 	router := &Router{Router: mux.NewRouter().UseEncodedPath().SkipClean(true), plain: map[string]http.Handler{}}
-	methods := map[string][]Route{}
+	routesByPath := map[string][]Route{}
 	for _, r := range routes {
-		methods[r.Path] = append(methods[r.Path], r)
+		routesByPath[r.Path] = append(routesByPath[r.Path], r)
 	}
 	for i := range routes {
 		path := routes[i].Path
-		if methods[path] == nil {
-			continue
+		if routesByPath[path] == nil {
+			continue // the path was registered with its first route
 		}
-		handler, pattern := handlerOf(methods[path]), withSlashes.Replace(path)
-		delete(methods, path)
+		handler := handlerOf(routesByPath[path])
+		pattern := withSlashes.Replace(path)
+		delete(routesByPath, path)
 		switch {
 		case routes[i].Traits&AlsoName != 0:
 			router.Handle(pattern, handler).Methods(routes[i].Method)
@@ -101,29 +103,32 @@ func NewRouter(routes []Route) *Router {
 
 // handlerOf returns a handler that dispatches by method among routes, which all have the same path.
 func handlerOf(routes []Route) http.Handler {
-	var names []string
+	var methods []string
 	for i := range routes {
-		names = append(names, routes[i].Method)
+		methods = append(methods, routes[i].Method)
 	}
 	// Every GET route also has HEAD. net/http then sends only the header.
-	if i := slices.Index(names, "GET"); i >= 0 && !slices.Contains(names, "HEAD") {
+	if i := slices.Index(methods, "GET"); i >= 0 && !slices.Contains(methods, "HEAD") {
 		head := routes[i]
 		head.Method = "HEAD"
 		routes = append(slices.Clone(routes), head)
-		names = append(names, "HEAD")
+		methods = append(methods, "HEAD")
 	}
-	allow := strings.Join(names, ", ")
-	takes := make([][]string, len(routes))
+
+	allow := strings.Join(methods, ", ")
+	queryNames := make([][]string, len(routes))
 	for i := range routes {
-		takes[i] = routes[i].queryNames()
+		queryNames[i] = routes[i].queryNames()
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		x := w.(*Exchange)
-		x.Request, x.Route = r, routes[0].Path
+		x.Request = r
+		x.Route = routes[0].Path
 		for i := range routes {
-			if m := &routes[i]; m.Method == r.Method {
-				x.takes = takes[i]
-				x.run(m)
+			route := &routes[i]
+			if route.Method == r.Method {
+				x.takes = queryNames[i]
+				x.run(route)
 				return
 			}
 		}
@@ -135,8 +140,8 @@ func handlerOf(routes []Route) http.Handler {
 
 // run authorizes and rate-limits the request, and then calls the handler. A panic fails only this request: run responds
 // with a problem, or aborts the response if it has already started.
-func (x *Exchange) run(m *Route) {
-	x.write = m.Traits&Writes != 0
+func (x *Exchange) run(route *Route) {
+	x.write = route.Traits&Writes != 0
 	defer func() {
 		value := recover()
 		if value == http.ErrAbortHandler {
@@ -149,21 +154,16 @@ func (x *Exchange) run(m *Route) {
 			x.problem(p)
 		}
 	}()
-	err := x.Access.authorize(m)
-	if limited := x.Meter.admit(m); limited != nil { // rate-limit forbidden requests too, because a client may retry them in a tight loop
-		err = limited
+	err := x.Access.authorize(route)
+	if limitErr := x.Meter.admit(route); limitErr != nil { // rate-limit forbidden requests too, because a client may retry them in a tight loop
+		err = limitErr
 	}
 	if err == nil {
-		err = x.readLogHeader()
+		err = x.callHandler(route)
 	}
-	if err == nil && m.Traits&TakesParams == 0 {
-		err = x.Params().Err
-	}
-	if err == nil {
-		err = m.Handle(x)
-	}
-	if limited := x.Meter.reject(); limited != nil { // a request to a MayEndWork route did not end work
-		err = limited
+
+	if limitErr := x.Meter.reject(); limitErr != nil { // a request to a MayEndWork route did not end work
+		err = limitErr
 	}
 	if err != nil {
 		x.Fail(err)
@@ -171,4 +171,17 @@ func (x *Exchange) run(m *Route) {
 	if x.paced { // renew the write deadline so that net/http can finish the response
 		_ = x.Controller.SetWriteDeadline(time.Now().Add(x.Node.StallTimeout))
 	}
+}
+
+// callHandler validates what handlers do not check themselves, and then calls the route's handler.
+func (x *Exchange) callHandler(route *Route) error {
+	if err := x.readLogHeader(); err != nil {
+		return err
+	}
+	if route.Traits&TakesParams == 0 {
+		if err := x.Params().Err; err != nil {
+			return err
+		}
+	}
+	return route.Handle(x)
 }

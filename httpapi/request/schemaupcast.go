@@ -15,6 +15,10 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
+// An event stays stored in the schema version with which it was appended. Reads upcast it, which means that they convert
+// a copy to a later version. A client can pin a version, as in ?schema=OrderPlaced:2. It then gets version 1 events as
+// version 2, even if version 3 exists.
+
 // Upcasts converts stored events to the schema versions that a client reads. A *schema.Registry converts to the latest
 // versions, and a *schema.Reader to the versions that the client supports. Implementations are immutable and safe for
 // concurrent use.
@@ -49,9 +53,9 @@ func (p *Params) Schemas() SchemaNumbers {
 	if !p.Has("schema") {
 		return nil
 	}
-	all := SchemaNumbers{}
+	pins := SchemaNumbers{}
 	for _, text := range p.Values["schema"] {
-		err := all.Add(text)
+		err := pins.Add(text)
 		if err != nil {
 			p.Fault("schema", err.Error())
 		}
@@ -59,7 +63,7 @@ func (p *Params) Schemas() SchemaNumbers {
 	if p.Text("raw") == "true" {
 		p.Fault("schema", "cannot be combined with raw=true")
 	}
-	return all
+	return pins
 }
 
 // Add adds a pin of the form Type:version.
@@ -106,10 +110,10 @@ func (n *Node) SchemaReader(ctx context.Context, numbers SchemaNumbers) (reader 
 	err = n.Confirmed(ctx, func() (err error) {
 		catalog := n.Reads.Catalog()
 		reader, err = catalog.Types().Reader(numbers)
-		var missing *schema.MissingError
+		var missingErr *schema.MissingError
 		pending, _, _ := catalog.Pending()
-		if errors.As(err, &missing) && pending.Has(missing.Type, missing.Schema) {
-			return Problemf(api.CodeOverloaded, "schema %d of type %q is not active yet: projections are being built for it", missing.Schema, missing.Type)
+		if errors.As(err, &missingErr) && pending.Has(missingErr.Type, missingErr.Schema) {
+			return Problemf(api.CodeOverloaded, "schema %d of type %q is not active yet: projections are being built for it", missingErr.Schema, missingErr.Type)
 		}
 		return err
 	})
@@ -148,18 +152,18 @@ func (n *Node) Converter(ctx context.Context, q ReadOptions) (Converter, error) 
 	if q.Raw {
 		return Converter{preview: q.Preview}, nil
 	}
-	f := Converter{Upcasts: n.Upcasts(), Types: n.Reads.Catalog().Types(), preview: q.Preview}
-	f.Source = f.Upcasts
+	converter := Converter{Upcasts: n.Upcasts(), Types: n.Reads.Catalog().Types(), preview: q.Preview}
+	converter.Source = converter.Upcasts
 	if len(q.Schemas) > 0 {
 		reader, err := n.SchemaReader(ctx, q.Schemas)
 		if err != nil {
 			return Converter{}, err
 		}
-		f.Upcasts = reader
-		f.Source = reader.Registry()
+		converter.Upcasts = reader
+		converter.Source = reader.Registry()
 	}
-	_, f.Stops = f.Upcasts.(*schema.Reader)
-	return f, nil
+	_, converter.Stops = converter.Upcasts.(*schema.Reader)
+	return converter, nil
 }
 
 // Know makes f present renamed event types under the names that the client handles, as schema.Reader.Knowing does. It
