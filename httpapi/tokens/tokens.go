@@ -21,13 +21,13 @@ import (
 const maxToken = 128 << 10
 
 func (s *Service) tokenOf(c *access.Caller) api.Token {
-	known := s.Reads.Access()
+	registry := s.Reads.Access()
 	t := api.Token{
-		Name: c.Name, Number: c.Number, Rights: c.Rights, Limit: known.Limit(c.Number), Role: c.Role, User: c.IsUser || c.User != 0,
-		MadeBy: known.Name(c.Maker), Created: c.Created, Expires: c.Expires,
+		Name: c.Name, Number: c.Number, Rights: c.Rights, Limit: registry.Limit(c.Number), Role: c.Role, User: c.IsUser || c.User != 0,
+		MadeBy: registry.Name(c.Maker), Created: c.Created, Expires: c.Expires,
 	}
 	for _, role := range c.Roles {
-		t.Roles = append(t.Roles, known.Name(role))
+		t.Roles = append(t.Roles, registry.Name(role))
 	}
 	if !t.User {
 		t.Warnings = access.Warnings(&c.Rights)
@@ -55,30 +55,31 @@ func (s *Service) createToken(x *request.Exchange) error {
 // checkVersion rejects permissions and limits that the cluster version does not support, because older nodes may still
 // be running.
 func (s *Service) checkVersion(t *api.Token) error {
-	r := &t.Rights
-	what, needs := "", uint32(0)
-	if r.Backup || len(r.Work) > 0 {
-		what, needs = "the backup and work permissions", event.ClusterVersionBackup
+	rights := &t.Rights
+	feature := ""
+	version := uint32(0)
+	if rights.Backup || len(rights.Work) > 0 {
+		feature, version = "the backup and work permissions", event.ClusterVersionBackup
 	}
-	if access.NamesTypes(r) {
-		what, needs = "permissions that name a type, such as 'order-*:OrderPlaced',", event.ClusterVersionTypeRights
+	if access.NamesTypes(rights) {
+		feature, version = "permissions that name a type, such as 'order-*:OrderPlaced',", event.ClusterVersionTypeRights
 	}
-	if len(r.Delete) > 0 {
-		what, needs = "permissions to delete streams", event.ClusterVersionDeletions
+	if len(rights.Delete) > 0 {
+		feature, version = "permissions to delete streams", event.ClusterVersionDeletions
 	}
-	if len(r.Define) > 0 || r.Metrics {
-		what, needs = "the define and metrics permissions", event.ClusterVersionTeams
+	if len(rights.Define) > 0 || rights.Metrics {
+		feature, version = "the define and metrics permissions", event.ClusterVersionTeams
 	}
 	if t.Limit != (event.Limit{}) {
-		what, needs = "limits of tokens", event.ClusterVersionTeams
+		feature, version = "limits of tokens", event.ClusterVersionTeams
 	}
 	if t.Provider != "" {
-		what, needs = "roles", event.ClusterVersionSignIn
+		feature, version = "roles", event.ClusterVersionSignIn
 	}
-	if access.NamesKeys(r) {
-		what, needs = "permissions for a key prefix, such as 'tasks:acme.*',", event.ClusterVersionTenants
+	if access.NamesKeys(rights) {
+		feature, version = "permissions for a key prefix, such as 'tasks:acme.*',", event.ClusterVersionTenants
 	}
-	return s.needVersion(what, needs)
+	return s.needVersion(feature, version)
 }
 
 // needVersion returns an error if the cluster version is below needs. what names the feature in the message.
@@ -157,7 +158,8 @@ func readToken(x *request.Exchange) (t api.Token, err error) {
 			if err != nil {
 				return err
 			}
-			if t.Expires = time.Unix(0, ns).UTC(); !t.Expires.After(x.Node.ClusterTime()) {
+			t.Expires = time.Unix(0, ns).UTC()
+			if !t.Expires.After(x.Node.ClusterTime()) {
 				return errors.New("is in the past")
 			}
 			return nil
@@ -166,6 +168,7 @@ func readToken(x *request.Exchange) (t api.Token, err error) {
 	if err != nil {
 		return t, err
 	}
+
 	if err := cmp.Or(access.CheckName(t.Name), access.Check(&t.Rights), signin.CheckRole(t.Role)); err != nil {
 		return t, request.RequestError(err)
 	}
@@ -175,17 +178,21 @@ func readToken(x *request.Exchange) (t api.Token, err error) {
 // listTokens handles GET /v1/tokens.
 func (s *Service) listTokens(x *request.Exchange) error {
 	p := x.Params()
-	after, limit := p.Number("after", 0, 0, request.MaxNumber), p.ListLimit()
+	after := p.Number("after", 0, 0, request.MaxNumber)
+	limit := p.ListLimit()
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
-	return x.AnswerList(ListTokensJson{}, limit, func(add request.AddItem) (err error) {
+	return x.AnswerList(ListTokensJson{}, limit, func(add request.AddItem) error {
 		for _, c := range s.Reads.Access().Callers() {
-			if c.Number > after && err == nil {
-				err = add(s.tokenOf(c), strconv.FormatUint(c.Number, 10))
+			if c.Number <= after {
+				continue
+			}
+			if err := add(s.tokenOf(c), strconv.FormatUint(c.Number, 10)); err != nil {
+				return err
 			}
 		}
-		return err
+		return nil
 	})
 }
 
@@ -208,7 +215,7 @@ func (s *Service) named(ctx context.Context, x *request.Exchange) (*access.Calle
 // revokeToken handles DELETE /v1/tokens/{name}.
 func (s *Service) revokeToken(x *request.Exchange) error {
 	params := x.Params()
-	lists := params.Flag("made")
+	listMade := params.Flag("made")
 	if params.Err != nil {
 		return params.Err
 	}
@@ -217,18 +224,20 @@ func (s *Service) revokeToken(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
+
 	if _, err := s.Change(ctx, event.StreamAccess, event.TypeTokenRevoked, event.TokenRevoked{Number: c.Number}); err != nil {
 		return s.ChangeError(err)
 	}
 	x.SetPosition(s.Applied())
-	if !lists {
+	if !listMade {
 		return x.AnswerNothing()
 	}
-	left := api.Revoked{Made: []api.Token{}}
+
+	response := api.Revoked{Made: []api.Token{}}
 	for _, made := range s.Reads.Access().MadeBy(c.Name, s.ClusterTime()) {
-		left.Made = append(left.Made, s.tokenOf(made))
+		response.Made = append(response.Made, s.tokenOf(made))
 	}
-	return x.AnswerJSON(http.StatusOK, &left)
+	return x.AnswerJSON(http.StatusOK, &response)
 }
 
 // whoAmI handles GET /v1/whoami. It validates a supplied token even while authentication is off, so that clients can
@@ -237,9 +246,10 @@ func (s *Service) whoAmI(x *request.Exchange) error {
 	who := api.Identity{Required: s.RequiresTokens()}
 	if x.Caller.Number == 0 && len(x.Request.Header["Authorization"]) > 0 {
 		token, err := request.Bearer(x.Request.Header["Authorization"])
-		if err == nil {
-			x.Caller, err = s.CallerOf(x.Request.Context(), token)
+		if err != nil {
+			return err
 		}
+		x.Caller, err = s.CallerOf(x.Request.Context(), token)
 		if err != nil {
 			return err
 		}
