@@ -14,14 +14,18 @@ import (
 
 // Covers reports whether a pattern matches a name.
 func Covers(pattern, name string) bool {
-	begin, open := strings.CutSuffix(pattern, "*")
-	if !open {
+	prefix, hasStar := strings.CutSuffix(pattern, "*")
+	if !hasStar {
 		return pattern == name
 	}
 	if event.IsSystem(name) != event.IsSystem(pattern) {
 		return false
 	}
-	return strings.HasPrefix(name, begin) || strings.HasSuffix(begin, "-") && begin[:len(begin)-1] == name
+	if strings.HasPrefix(name, prefix) {
+		return true
+	}
+	// 'order-*' also matches 'order'.
+	return strings.HasSuffix(prefix, "-") && prefix[:len(prefix)-1] == name
 }
 
 // AnyCovers reports whether any of the patterns matches name.
@@ -49,12 +53,12 @@ func HasStarPart(name string) bool {
 
 // includes reports whether outer covers every name that inner does.
 func includes(outer, inner string) bool {
-	begin, open := strings.CutSuffix(inner, "*")
-	if !open {
+	innerPrefix, hasStar := strings.CutSuffix(inner, "*")
+	if !hasStar {
 		return Covers(outer, inner)
 	}
-	outerBegin, open := strings.CutSuffix(outer, "*")
-	return open && strings.HasPrefix(begin, outerBegin) && event.IsSystem(inner) == event.IsSystem(outer)
+	outerPrefix, hasStar := strings.CutSuffix(outer, "*")
+	return hasStar && strings.HasPrefix(innerPrefix, outerPrefix) && event.IsSystem(inner) == event.IsSystem(outer)
 }
 
 // Beyond returns the first pattern in some that is not contained in any pattern in allowed, or "" if there is none.
@@ -72,7 +76,8 @@ func Beyond(some, allowed []string) string {
 func Both(a, b []string) []string {
 	both := []string{}
 	for _, p := range slices.Concat(a, b) {
-		if one := []string{p}; Beyond(one, a) == "" && Beyond(one, b) == "" {
+		one := []string{p}
+		if Beyond(one, a) == "" && Beyond(one, b) == "" {
 			both = append(both, p)
 		}
 	}
@@ -81,12 +86,15 @@ func Both(a, b []string) []string {
 
 // Either returns the union of two pattern lists, sorted and without redundant patterns. The result is never nil.
 func Either(a, b []string) []string {
-	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
-	fewest := []string{}
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	all = slices.Compact(all)
+
+	union := []string{}
 	for _, p := range all {
 		if !slices.ContainsFunc(all, func(other string) bool { return other != p && includes(other, p) }) {
-			fewest = append(fewest, p)
+			union = append(union, p)
 		}
 	}
-	return fewest
+	return union
 }
