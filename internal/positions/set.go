@@ -10,6 +10,13 @@ import (
 	"slices"
 )
 
+// A set is a tree of fixed depth. The bits of a position, from high to low, select the path to its membership bit:
+//
+//	| index in Set.nodes | index in node.chunks | word of the chunk | bit of the word |
+//	| the remaining bits | 9 bits               | 6 bits            | 6 bits          |
+//
+// A change copies the list of nodes, and only those nodes and chunks that are on such a path.
+
 const (
 	chunkBits = 12 // a chunk has the bits of 4096 positions
 	nodeBits  = 9  // a node has 512 chunks
@@ -50,15 +57,15 @@ func (s *Set) chunk(position uint64) *chunk {
 	if s == nil {
 		return nil
 	}
-	at := position >> chunkBits
-	if at>>nodeBits >= uint64(len(s.nodes)) {
+	chunkNumber := position >> chunkBits
+	if chunkNumber>>nodeBits >= uint64(len(s.nodes)) {
 		return nil
 	}
-	n := s.nodes[at>>nodeBits]
+	n := s.nodes[chunkNumber>>nodeBits]
 	if n == nil {
 		return nil
 	}
-	return n.chunks[at%nodeSize]
+	return n.chunks[chunkNumber%nodeSize]
 }
 
 // With returns the union of s and positions. Each call copies the parts of s that it changes, so add many
@@ -68,6 +75,7 @@ func (s *Set) With(positions []uint64) *Set { return s.set(positions, true) }
 // Without returns the members of s that are not among positions.
 func (s *Set) Without(positions []uint64) *Set { return s.set(positions, false) }
 
+// set returns a copy of s in which positions are members or, if member is false, are not.
 func (s *Set) set(positions []uint64, member bool) *Set {
 	if len(positions) == 0 {
 		return s
@@ -82,23 +90,28 @@ func (s *Set) set(positions []uint64, member bool) *Set {
 		copy(next.nodes, s.nodes)
 		copy(shared, s.nodes)
 	}
+
 	for _, p := range positions {
-		i, j := p>>(chunkBits+nodeBits), p>>chunkBits%nodeSize
-		if next.nodes[i] == shared[i] {
-			next.nodes[i] = copyOf(shared[i])
+		nodeIndex := p >> (chunkBits + nodeBits)
+		chunkIndex := p >> chunkBits % nodeSize
+		if next.nodes[nodeIndex] == shared[nodeIndex] {
+			next.nodes[nodeIndex] = copyOf(shared[nodeIndex])
 		}
-		n := next.nodes[i]
-		if n.chunks[j] == nil || shared[i] != nil && n.chunks[j] == shared[i].chunks[j] {
-			n.chunks[j] = copyOf(n.chunks[j])
+		n := next.nodes[nodeIndex]
+		isShared := shared[nodeIndex] != nil && n.chunks[chunkIndex] == shared[nodeIndex].chunks[chunkIndex]
+		if n.chunks[chunkIndex] == nil || isShared {
+			n.chunks[chunkIndex] = copyOf(n.chunks[chunkIndex])
 		}
-		c := n.chunks[j]
-		word, bit := &c[p%chunkSize/64], uint64(1)<<(p%64)
-		switch was := *word&bit != 0; {
-		case member && !was:
+
+		word := &n.chunks[chunkIndex][p%chunkSize/64]
+		bit := uint64(1) << (p % 64)
+		wasMember := *word&bit != 0
+		switch {
+		case member && !wasMember:
 			*word |= bit
 			n.count++
 			next.count++
-		case !member && was:
+		case !member && wasMember:
 			*word &^= bit
 			n.count--
 			next.count--
@@ -121,31 +134,32 @@ func (s *Set) Next(from uint64) (position uint64, ok bool) {
 	if s == nil {
 		return 0, false
 	}
-	for at := from >> chunkBits; at>>nodeBits < uint64(len(s.nodes)); {
-		n := s.nodes[at>>nodeBits]
+	for chunkNumber := from >> chunkBits; chunkNumber>>nodeBits < uint64(len(s.nodes)); {
+		n := s.nodes[chunkNumber>>nodeBits]
 		if n == nil {
-			at = (at>>nodeBits + 1) << nodeBits
+			chunkNumber = (chunkNumber>>nodeBits + 1) << nodeBits
 			continue
 		}
-		if c := n.chunks[at%nodeSize]; c != nil {
+		c := n.chunks[chunkNumber%nodeSize]
+		if c != nil {
 			start := uint64(0)
-			if at == from>>chunkBits {
+			if chunkNumber == from>>chunkBits {
 				start = from % chunkSize
 			}
 			if i, ok := c.next(start, 0); ok {
-				return at<<chunkBits + i, true
+				return chunkNumber<<chunkBits + i, true
 			}
 		}
-		at++
+		chunkNumber++
 	}
 	return 0, false
 }
 
-// next returns the index of the first set bit at or after from if unless is 0, or of the first clear bit if unless is
+// next returns the index of the first set bit at or after from if invert is 0, or of the first clear bit if invert is
 // all ones.
-func (c *chunk) next(from uint64, unless uint64) (uint64, bool) {
-	word := (c[from/64] ^ unless) >> (from % 64) << (from % 64)
-	for i := from / 64; ; word = c[i] ^ unless {
+func (c *chunk) next(from uint64, invert uint64) (uint64, bool) {
+	word := (c[from/64] ^ invert) >> (from % 64) << (from % 64) // the shifts clear the bits below from
+	for i := from / 64; ; word = c[i] ^ invert {
 		if word != 0 {
 			return i*64 + uint64(bits.TrailingZeros64(word)), true
 		}
@@ -189,7 +203,7 @@ func (s *Set) Before(from uint64) uint64 {
 			return from
 		}
 		i := from % chunkSize / 64
-		word := ^c[i] << (63 - from%64) >> (63 - from%64)
+		word := ^c[i] << (63 - from%64) >> (63 - from%64) // the non-members, without those above from
 		for ; word == 0 && i > 0; word = ^c[i] {
 			i--
 		}
@@ -206,17 +220,21 @@ func (s *Set) Through(position uint64) (count uint64) {
 	if s == nil {
 		return 0
 	}
-	at := position >> chunkBits
+	chunkNumber := position >> chunkBits
 	for i, n := range s.nodes {
 		switch {
 		case n == nil:
-		case uint64(i) < at>>nodeBits:
+		case uint64(i) < chunkNumber>>nodeBits:
 			count += n.count
-		case uint64(i) == at>>nodeBits:
-			for j := uint64(0); j <= at%nodeSize; j++ {
-				if c := n.chunks[j]; c != nil && j < at%nodeSize {
+		case uint64(i) == chunkNumber>>nodeBits:
+			for j := uint64(0); j <= chunkNumber%nodeSize; j++ {
+				c := n.chunks[j]
+				if c == nil {
+					continue
+				}
+				if j < chunkNumber%nodeSize {
 					count += c.through(chunkSize - 1)
-				} else if c != nil {
+				} else {
 					count += c.through(position % chunkSize)
 				}
 			}
@@ -225,6 +243,7 @@ func (s *Set) Through(position uint64) (count uint64) {
 	return count
 }
 
+// through returns the number of set bits with an index up to and including last.
 func (c *chunk) through(last uint64) (count uint64) {
 	for _, word := range c[:last/64] {
 		count += uint64(bits.OnesCount64(word))
