@@ -34,18 +34,24 @@ func (b *ballast) resize(size, free int64) (held int64, err error) {
 	defer b.mu.Unlock()
 	defer b.noteLocked()
 	b.listLocked()
-	piece := size / pieces
+	fileSize := size / pieces
 	for b.sizeLocked() > size {
 		if !b.dropLocked() {
 			break
 		}
 	}
-	for n := 0; n < pieces && b.useless == nil && piece > 0 && b.sizeLocked()+piece <= size && free >= 2*piece; n++ {
+
+	for n := range pieces {
+		needed := fileSize > 0 && b.sizeLocked()+fileSize <= size
+		possible := b.useless == nil && free >= 2*fileSize
+		if !needed || !possible {
+			break
+		}
 		path := b.fs.PathJoin(b.dir, fmt.Sprint(n))
 		if _, ok := b.files[path]; ok {
 			continue
 		}
-		if err := b.allocate(path, piece); err != nil {
+		if err := b.allocate(path, fileSize); err != nil {
 			_ = b.fs.Remove(path) // it may not exist
 			if IsFull(err) {      // another program took the space first, or a quota applies
 				return b.sizeLocked(), err
@@ -53,9 +59,9 @@ func (b *ballast) resize(size, free int64) (held int64, err error) {
 			b.useless = err
 			break
 		}
-		b.files[path] = piece
+		b.files[path] = fileSize
 		b.noteLocked()
-		free -= piece
+		free -= fileSize
 	}
 	return b.sizeLocked(), b.useless
 }
@@ -83,6 +89,7 @@ func (b *ballast) try() error {
 	return errors.Join(err, f.Close(), b.fs.Remove(path))
 }
 
+// dropLocked removes any one file, and reports whether it could.
 func (b *ballast) dropLocked() bool {
 	for path := range b.files {
 		delete(b.files, path)
@@ -93,6 +100,7 @@ func (b *ballast) dropLocked() bool {
 	return false
 }
 
+// noteLocked publishes the total size for readers that do not hold mu.
 func (b *ballast) noteLocked() { b.held.Store(b.sizeLocked()) }
 
 func (b *ballast) sizeLocked() (sum int64) {
@@ -138,8 +146,9 @@ func (b *ballast) allocate(path string, size int64) error {
 	if err != nil {
 		return err
 	}
-	if err = f.Preallocate(0, size); err == nil {
-		_, err = f.WriteAt([]byte{0}, size-1) // extend the file, so that its size reflects the allocated space
+	if err := f.Preallocate(0, size); err != nil {
+		return errors.Join(err, f.Close())
 	}
+	_, err = f.WriteAt([]byte{0}, size-1) // extend the file, so that its size reflects the allocated space
 	return errors.Join(err, f.Close())
 }

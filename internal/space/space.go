@@ -106,7 +106,12 @@ type Disk struct {
 
 // Open returns the disk. The data directory need not exist yet.
 func Open(o Options) *Disk {
-	d := &Disk{options: o, ending: make(chan struct{}), short: make(chan struct{}, 1), ballast: &ballast{fs: o.FS, dir: o.FS.PathJoin(o.Dir, "ballast")}}
+	d := &Disk{
+		options: o,
+		ending:  make(chan struct{}),
+		short:   make(chan struct{}, 1),
+		ballast: &ballast{fs: o.FS, dir: o.FS.PathJoin(o.Dir, "ballast")},
+	}
 	d.room.Store(&Room{})
 	return d
 }
@@ -121,7 +126,7 @@ func (d *Disk) Watch() {
 			pause := d.room.Load().untilCheck()
 			diskFull := d.short
 			if pause == checkPause {
-				diskFull = nil
+				diskFull = nil // checks already run at the highest rate
 			}
 			select {
 			case <-time.After(pause):
@@ -176,29 +181,39 @@ func (d *Disk) check() bool {
 		free = 0 // leave any free space to blocked writes rather than recreating ballast
 	}
 
-	held, err := d.ballast.resize(max(minReserve, reserve/ballastPart), free)
+	ballastSize, err := d.ballast.resize(max(minReserve, reserve/ballastPart), free)
 	if err != nil {
 		o.Logger.Debug("cannot reserve disk space", "error", err)
 	}
 	cause := ""
-	// The last operand clears the failure, unless another write has failed since it was loaded.
-	stillFull := refusedAt != 0 && (free == 0 || IsFull(err) || IsFull(d.ballast.try()) || !d.refused.CompareAndSwap(refusedAt, 0))
-	if stillFull {
+	if refusedAt != 0 && !d.clearRefusal(refusedAt, free, err) {
 		free = 0
 		cause = causeOfRefusal(o.Dir, int64(usage.AvailBytes), reserve)
-	} else if refusedAt != 0 || held != d.held { // measure again, because the ballast or test write changed the free space
+	} else if refusedAt != 0 || ballastSize != d.held { // measure again, because the ballast or test write changed the free space
 		if usage, err := o.FS.GetDiskUsage(o.Dir); err == nil {
 			free = int64(usage.AvailBytes)
 		}
 	}
 
-	d.held = held
+	d.held = ballastSize
 	before := *d.room.Load()
-	now := before.seen(free+held, reserve)
+	now := before.seen(free+ballastSize, reserve)
 	now.Cause = cause
 	d.room.Store(&now)
 	d.warn(before, now)
 	return true
+}
+
+// clearRefusal forgets the disk-full error at refusedAt if writes succeed again, and reports whether it did. resizeErr
+// is the result of recreating the ballast.
+func (d *Disk) clearRefusal(refusedAt, free int64, resizeErr error) bool {
+	if free == 0 || IsFull(resizeErr) {
+		return false
+	}
+	if IsFull(d.ballast.try()) {
+		return false
+	}
+	return d.refused.CompareAndSwap(refusedAt, 0) // fails if another write has failed in the meantime
 }
 
 // causeOfRefusal explains why a write failed for lack of space, unless the free bytes explain that.
