@@ -12,6 +12,9 @@ import (
 )
 
 // Source is the text of a YAML file. It finds parts of values that the parser dropped without reporting an error.
+//
+// Some characters of CEL expressions have another meaning in YAML. In `rule: !state.blocked`, for example, the parser
+// takes the expression for a tag and returns an empty value. Check compares parsed nodes with the text to detect this.
 type Source struct {
 	text    string
 	offsets []int // byte offset of each character
@@ -66,7 +69,7 @@ var (
 
 // Check returns an error for the first value under n that YAML syntax has truncated or changed. n must have been parsed
 // from the source. Anchors and aliases need no check, because no expression begins with '&' or '*'.
-func (s *Source) Check(n *yaml.Node) error { return s.check(n, false) }
+func (s *Source) Check(n *yaml.Node) error { return s.check(n, false /* isProse */) }
 
 func (s *Source) check(n *yaml.Node, isProse bool) error {
 	unknownTag := n.Style&yaml.TaggedStyle != 0 && !standardTag.MatchString(n.Tag)
@@ -80,7 +83,8 @@ func (s *Source) check(n *yaml.Node, isProse bool) error {
 	}
 	for i, part := range n.Content {
 		isValue := n.Kind == yaml.MappingNode && i%2 == 1
-		if err := s.check(part, isValue && slices.Contains(proseKeys, n.Content[i-1].Value)); err != nil {
+		partIsProse := isValue && slices.Contains(proseKeys, n.Content[i-1].Value)
+		if err := s.check(part, partIsProse); err != nil {
 			return err
 		}
 	}
@@ -99,7 +103,8 @@ func (s *Source) checkComments(n *yaml.Node) error {
 	}
 
 	for _, token := range celToken.FindAllStringSubmatch(n.Value, -1) {
-		comment, quote := token[1], token[2]
+		comment := token[1]
+		quote := token[2]
 		if quote != "" && n.Style == 0 && strings.Contains(n.LineComment, quote) {
 			return fmt.Errorf(`line %d: YAML reads " #" as the start of a comment, even inside %s…%[2]s: quote the whole value`, n.Line, quote)
 		}

@@ -28,9 +28,10 @@ func Write(object []byte, order ...string) ([]byte, error) {
 	sorted := yaml.Node{Kind: yaml.MappingNode}
 	// The final "" selects the members that order does not list.
 	for _, wanted := range append(slices.Clone(order), "") {
-		for i := 0; i < len(root.Content); i += 2 {
+		for i := 0; i < len(root.Content); i += 2 { // names and values alternate
 			name := root.Content[i].Value
-			if name == wanted || wanted == "" && !slices.Contains(order, name) {
+			isRemaining := wanted == "" && !slices.Contains(order, name)
+			if name == wanted || isRemaining {
 				sorted.Content = append(sorted.Content, root.Content[i], root.Content[i+1])
 			}
 		}
@@ -64,14 +65,14 @@ func node(dec *jsontext.Decoder) (*yaml.Node, error) {
 		}
 		isFlat := true
 		for dec.PeekKind() != end {
-			part, err := node(dec)
+			child, err := node(dec)
 			if err != nil {
 				return nil, err
 			}
-			isLeaf := part.Kind == yaml.ScalarNode || len(part.Content) == 0
-			isListField := n.Kind == yaml.MappingNode && part.Kind == yaml.SequenceNode
+			isLeaf := child.Kind == yaml.ScalarNode || len(child.Content) == 0
+			isListField := n.Kind == yaml.MappingNode && child.Kind == yaml.SequenceNode
 			isFlat = isFlat && (isLeaf || isListField)
-			n.Content = append(n.Content, part)
+			n.Content = append(n.Content, child)
 		}
 		if _, err := dec.ReadToken(); err != nil {
 			return nil, err
