@@ -19,7 +19,8 @@ func checkAcknowledged(v *evidence, _ Options, verdict *Verdict) {
 		switch op.Outcome {
 		case history.OK:
 			accepted++
-			if fault := v.misplaced(op); fault != "" {
+			fault := v.misplaced(op)
+			if fault != "" {
 				verdict.problem("%s was acknowledged at positions %d to %d, but %s", opName(op), op.Append.First, op.Append.Last, fault)
 			}
 			if op.Append.Duplicate && !v.triedBefore(op) {
@@ -41,14 +42,14 @@ func checkAcknowledged(v *evidence, _ Options, verdict *Verdict) {
 
 // misplaced returns how the final log differs from the response to an append, or "".
 func (v *evidence) misplaced(op *history.Op) string {
-	a := op.Append
-	if a.Last-a.First != uint64(len(a.Events)-1) || a.First == 0 || a.Last < a.First {
-		return fmt.Sprintf("it has %s", count(len(a.Events), "event"))
+	sent := op.Append
+	if sent.Last-sent.First != uint64(len(sent.Events)-1) || sent.First == 0 || sent.Last < sent.First {
+		return fmt.Sprintf("it has %s", count(len(sent.Events), "event"))
 	}
 	versions := map[string]uint64{}
-	for i := range a.Events {
-		e := &a.Events[i]
-		position := a.First + uint64(i)
+	for i := range sent.Events {
+		e := &sent.Events[i]
+		position := sent.First + uint64(i)
 		if position > uint64(len(v.log)) {
 			return fmt.Sprintf("the final log ends at position %d, before %s", len(v.log), eventName(e))
 		}
@@ -56,18 +57,19 @@ func (v *evidence) misplaced(op *history.Op) string {
 		if keyOf(got) != keyOf(e) {
 			return fmt.Sprintf("%s is at position %d of the final log instead of %s, which is %s", eventName(got), position, eventName(e), v.where(e))
 		}
-		if fault := differs(got, e); fault != "" {
+		fault := differs(got, e)
+		if fault != "" {
 			return fmt.Sprintf("%s at position %d differs in %s from what was sent", eventName(e), position, fault)
 		}
 		versions[e.Stream] = got.Version
 	}
 
-	for _, e := range a.Events {
-		if got, ok := a.Versions[e.Stream]; !ok || got != versions[e.Stream] {
+	for _, e := range sent.Events {
+		if got, ok := sent.Versions[e.Stream]; !ok || got != versions[e.Stream] {
 			return fmt.Sprintf("the response reported version %d of stream %q, which is at %d there", got, e.Stream, versions[e.Stream])
 		}
 	}
-	if len(a.Versions) != len(versions) {
+	if len(sent.Versions) != len(versions) {
 		return "the response has versions of streams that it did not write to"
 	}
 	return ""
@@ -103,9 +105,10 @@ func (v *evidence) triedBefore(op *history.Op) bool {
 
 // refusedButThere reports the events of op that are in the final log although every attempt to append them was rejected.
 func (v *evidence) refusedButThere(op *history.Op, verdict *Verdict) {
-	possible := func(a attempt) bool { return a.op.Outcome != history.Refused }
+	mayHaveCommitted := func(a attempt) bool { return a.op.Outcome != history.Refused }
 	for _, e := range op.Append.Events {
-		if place, ok := v.at[keyOf(&e)]; ok && !slices.ContainsFunc(v.attempts[keyOf(&e)], possible) {
+		place, isStored := v.at[keyOf(&e)]
+		if isStored && !slices.ContainsFunc(v.attempts[keyOf(&e)], mayHaveCommitted) {
 			verdict.problem("%s was refused (%s), but %s is stored at position %d", opName(op), op.Code, eventName(&e), place+1)
 		}
 	}

@@ -8,6 +8,10 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
+// An accepted append has a place (an index in the final log, one less than its position), so its conditions can be
+// evaluated exactly there. A rejected append has none: it was evaluated at some moment between request and response.
+// A rejection is therefore reported only if the conditions held during that whole time.
+
 var conditions = checker{
 	"conditions",
 	"The conditions of every accepted append held at its position in the log, so each name is claimed once. An append was rejected for a condition only if that condition could have failed.",
@@ -18,7 +22,8 @@ const conditionFailed = "condition-failed"
 
 func checkConditions(v *evidence, _ Options, verdict *Verdict) {
 	tagged := v.placesByTag()
-	held, failed := 0, 0
+	held := 0
+	failed := 0
 	for _, g := range v.groups {
 		op := v.writer(g)
 		if op == nil {
@@ -26,7 +31,8 @@ func checkConditions(v *evidence, _ Options, verdict *Verdict) {
 		}
 		for _, c := range op.Append.Conditions {
 			held++
-			if fault := v.broken(c, g.first, tagged); fault != "" {
+			fault := v.broken(c, g.first, tagged)
+			if fault != "" {
 				verdict.problem("%s was accepted at position %d, where %s", opName(op), g.first+1, fault)
 			}
 		}
@@ -40,7 +46,8 @@ func checkConditions(v *evidence, _ Options, verdict *Verdict) {
 		if v.surelyHeld(op, tagged) {
 			verdict.problem("%s was refused for its conditions, but all of them held from its start to its end", opName(op))
 		}
-		if ack := v.acknowledgedBefore(op); ack != nil {
+		ack := v.acknowledgedBefore(op)
+		if ack != nil {
 			verdict.problem("%s was refused for its conditions, though its events had been acknowledged to %s", opName(op), opName(ack))
 		}
 	}
@@ -102,11 +109,11 @@ func (v *evidence) broken(c history.Condition, place int, tagged map[string][]in
 	return ""
 }
 
-// firstTagged returns the first of the log indexes after a position for which left returns true.
-func firstTagged(places []int, after uint64, left func(place int) bool) (int, bool) {
+// firstTagged returns the first of the log indexes after a position for which accept returns true.
+func firstTagged(places []int, after uint64, accept func(place int) bool) (int, bool) {
 	n := sort.Search(len(places), func(i int) bool { return uint64(places[i]) >= after })
 	for ; n < len(places); n++ {
-		if left(places[n]) {
+		if accept(places[n]) {
 			return places[n], true
 		}
 	}
@@ -130,11 +137,11 @@ func (v *evidence) surelyHeld(op *history.Op, tagged map[string][]int) bool {
 			return false // the linearizability checker covers deleted streams
 		}
 		places := v.byStream[c.Stream]
-		n := uint64(len(places))
-		if c.Version > n || c.Version > 0 && v.seen[places[c.Version-1]] >= op.Start {
+		finalVersion := uint64(len(places))
+		if c.Version > finalVersion || c.Version > 0 && v.seen[places[c.Version-1]] >= op.Start {
 			return false // the stream may have been at a lower version, or not have existed
 		}
-		if c.Version < n && v.sent[places[c.Version]] <= op.End {
+		if c.Version < finalVersion && v.sent[places[c.Version]] <= op.End {
 			return false // it may have been at a higher version
 		}
 	}

@@ -9,6 +9,10 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
+// A call to decide loads a state, passes it to a callback, and appends the callback's events if the state is still current.
+// Each run of the callback is a try. This checker compares the state that a try saw with the state that the final log
+// implies, which ledgers.go computes.
+
 var decisions = checker{
 	"decisions",
 	"A call to decide commits at most once, and on exactly the state that precedes its append. Rejections, empty decisions and loads saw a state that existed during the call. The reported outcome is true, and unknown only if the client could not learn it. Each hold with a timeout ends exactly once, as paid or as expired.",
@@ -39,6 +43,7 @@ func checkDecisions(v *evidence, _ Options, verdict *Verdict) {
 		verdict.Detail += fmt.Sprintf(", %s %s", comma(results[result]), result)
 	}
 
+	const examplesPerRule = 2
 	var later []string // the report is limited, so it starts with examples of each rule
 	for _, rule := range decisionRules {
 		byLanguage := map[string]int{}
@@ -50,7 +55,7 @@ func checkDecisions(v *evidence, _ Options, verdict *Verdict) {
 			byLanguage[op.Decision.Language]++
 			fault = fmt.Sprintf("%s in %s %s: %s", opName(op), op.Decision.Language, rule.violation, fault)
 			verdict.Counts[rule.violation]++
-			if verdict.Counts[rule.violation] <= 2 {
+			if verdict.Counts[rule.violation] <= examplesPerRule {
 				verdict.problem("%s", fault)
 			} else {
 				later = append(later, fault)
@@ -96,29 +101,29 @@ func (v *evidence) committedOnOtherState(op *history.Op) string {
 // sawImpossibleState checks the outcomes that no append validates. The window of a call starts at the highest position
 // that was acknowledged before it, and ends before the first event that was sent after it, so delays only widen it.
 func (v *evidence) sawImpossibleState(op *history.Op) string {
-	d := op.Decision
-	s := v.selectionOf(&d.Call)
+	decision := op.Decision
+	selected := v.selectionOf(&decision.Call)
 	from := v.least(op)
 	to := v.most(op.End)
-	state := d.State
-	switch d.Result {
+	state := decision.State
+	switch decision.Result {
 	case history.SawErased:
-		place := int(d.Position) - 1
+		place := int(decision.Position) - 1
 		visible := func(p uint64) bool { return happened(v.erased[place], p) && !happened(v.deleted[place], p) }
-		if !slices.Contains(s.places, place) || !s.ever(from, to, visible) {
-			return fmt.Sprintf("between positions %d and %d it selected no erased event at position %d", from, to, d.Position)
+		if !slices.Contains(selected.places, place) || !selected.ever(from, to, visible) {
+			return fmt.Sprintf("between positions %d and %d it selected no erased event at position %d", from, to, decision.Position)
 		}
 		return ""
 	case history.Rejected, history.Empty:
-		state = lastTry(d).State
+		state = lastTry(decision).State
 	case history.Loaded:
 	default:
 		return ""
 	}
-	if s.ever(from, to, func(p uint64) bool { return s.matches(state, p) }) {
+	if selected.ever(from, to, func(p uint64) bool { return selected.matches(state, p) }) {
 		return ""
 	}
-	return fmt.Sprintf("its state did not exist between positions %d and %d; at the first, %s", from, to, stateDifference(state, s.at(from)))
+	return fmt.Sprintf("its state did not exist between positions %d and %d; at the first, %s", from, to, stateDifference(state, selected.at(from)))
 }
 
 func lastTry(d *history.Decision) *history.Try {
@@ -129,9 +134,9 @@ func lastTry(d *history.Decision) *history.Try {
 }
 
 func (v *evidence) misreported(op *history.Op) string {
-	d := op.Decision
-	commits := v.commits(d)
-	last := lastTry(d)
+	decision := op.Decision
+	commits := v.commits(decision)
+	last := lastTry(decision)
 	for _, c := range commits {
 		stored := v.appendEnd(c.place) - c.place
 		if stored < len(c.Events) {
@@ -139,25 +144,25 @@ func (v *evidence) misreported(op *history.Op) string {
 		}
 		// The settlements of deleted events are not recorded.
 		first := &v.log[c.place]
-		if d.Settles && !first.Deleted && len(first.Settles) == 0 {
+		if decision.Settles && !first.Deleted && len(first.Settles) == 0 {
 			return fmt.Sprintf("its append at position %d acknowledges no delivery", c.place+1)
 		}
 	}
 
-	reported := func(c commit) bool { return c.Try == last && uint64(c.place+len(c.Events)) == d.Position }
+	reported := func(c commit) bool { return c.Try == last && uint64(c.place+len(c.Events)) == decision.Position }
 	erased := func(note string) bool { return strings.HasPrefix(note, history.ErasedMark) }
 	switch {
-	case d.Result == history.Crashed:
-		return d.Error
-	case d.Result == history.Committed && !slices.ContainsFunc(commits, reported):
-		return fmt.Sprintf("its last decision does not end at position %d", d.Position)
-	case d.Result != history.Committed && d.Result != history.Unresolved && len(commits) > 0:
-		return fmt.Sprintf("it committed at position %d, but the result is %q %s", commits[0].place+1, d.Result, d.Error)
-	case (d.Result == history.Committed || d.Result == history.Empty) && !slices.Equal(d.State, last.State):
+	case decision.Result == history.Crashed:
+		return decision.Error
+	case decision.Result == history.Committed && !slices.ContainsFunc(commits, reported):
+		return fmt.Sprintf("its last decision does not end at position %d", decision.Position)
+	case decision.Result != history.Committed && decision.Result != history.Unresolved && len(commits) > 0:
+		return fmt.Sprintf("it committed at position %d, but the result is %q %s", commits[0].place+1, decision.Result, decision.Error)
+	case (decision.Result == history.Committed || decision.Result == history.Empty) && !slices.Equal(decision.State, last.State):
 		return "it returned another state than the callback saw"
-	case d.Result == history.Empty && len(last.Events) > 0:
+	case decision.Result == history.Empty && len(last.Events) > 0:
 		return "it dropped the events of its last decision"
-	case d.FailOnErased && slices.ContainsFunc(d.State, erased):
+	case decision.FailOnErased && slices.ContainsFunc(decision.State, erased):
 		return "it did not fail on an erased event"
 	}
 	return ""
@@ -166,7 +171,7 @@ func (v *evidence) misreported(op *history.Op) string {
 // couldHaveLearned checks an unknown outcome. On a busy machine, a client may time out on a response that the proxy has
 // passed on. Each such attempt takes a whole timeout, so the duration of the append limits their number.
 func (v *evidence) couldHaveLearned(op *history.Op) string {
-	const broken = 2 // responses that may be lost when a fault of another call breaks a shared connection
+	const maxLost = 2 // responses that may be lost when a fault of another call breaks a shared connection
 	if op.Decision.Result != history.Unresolved {
 		return ""
 	}
@@ -177,7 +182,7 @@ func (v *evidence) couldHaveLearned(op *history.Op) string {
 		return "its last decision appended nothing"
 	case op.End-op.Start < history.DecisionRetryFor/2:
 		return fmt.Sprintf("it gave up long before its retry limit of %s", history.DecisionRetryFor)
-	case len(conclusive) > int((op.End-last.At)/history.DecisionAttemptTimeout)+broken:
+	case len(conclusive) > int((op.End-last.At)/history.DecisionAttemptTimeout)+maxLost:
 		return fmt.Sprintf("it received %d conclusive responses, such as %s", len(conclusive), conclusive[0])
 	}
 	return ""
@@ -237,7 +242,8 @@ func (v *evidence) exercised(op *history.Op) map[string]bool {
 	var changes []string
 	commits := v.commits(d)
 	if len(commits) > 0 {
-		changes = slices.Collect(maps.Values(v.selectionOf(&d.Call).changes(v.least(op), uint64(commits[0].place))))
+		byPosition := v.selectionOf(&d.Call).changes(v.least(op), uint64(commits[0].place))
+		changes = slices.Collect(maps.Values(byPosition))
 	}
 
 	for _, kind := range []string{byAppend, byErasure, byDeletion, byTruncation, byExpiry, byUpcast} {

@@ -18,6 +18,9 @@ var deletion = checker{
 }
 
 // deletions indexes the deletions in the final log.
+//
+// A deletion is itself an event, which lists the positions that it deletes. It removes either a stream's oldest events
+// (a truncation) or the whole stream (an end). A place is an index in the final log, one less than the position.
 type deletions struct {
 	deleted   []uint64                  // by log index: the position of the event's deletion, or 0
 	deletedBy map[uint64]*positions.Set // by deletion position: all events deleted up to then
@@ -46,7 +49,7 @@ func (v *evidence) findDeleted() {
 		}
 	}
 
-	var all *positions.Set
+	var deletedSoFar *positions.Set
 	for i := range v.log {
 		e := stored(&v.log[i])
 		if !event.IsDeletion(&e) {
@@ -58,9 +61,9 @@ func (v *evidence) findDeleted() {
 		}
 		for j := range body.Streams {
 			d := &body.Streams[j]
-			gone, _ := d.Events() // checkDeleted reports the error
-			all = all.With(gone)
-			for _, p := range gone {
+			listed, _ := d.Events() // checkDeleted reports the error
+			deletedSoFar = deletedSoFar.With(listed)
+			for _, p := range listed {
 				if p <= uint64(i) && v.deleted[p-1] == 0 {
 					v.deleted[p-1] = uint64(i) + 1
 				}
@@ -69,7 +72,7 @@ func (v *evidence) findDeleted() {
 				v.ends[d.Stream] = append(v.ends[d.Stream], end{i, d.Through})
 			}
 		}
-		v.deletedBy[uint64(i)+1] = all
+		v.deletedBy[uint64(i)+1] = deletedSoFar
 	}
 }
 
@@ -151,7 +154,8 @@ func checkDeleted(v *evidence, _ Options, verdict *Verdict) {
 			if op.Append.Deleted {
 				verdict.Counts["late"]++
 			}
-			if fault := v.misrepeated(op); fault != "" {
+			fault := v.misrepeated(op)
+			if fault != "" {
 				verdict.problem("%s %s", opName(op), fault)
 			}
 		case r != nil && op.Code == codeDeleted:
@@ -225,21 +229,23 @@ func (v *evidence) checkDeletions(verdict *Verdict) {
 		}
 		for j := range body.Streams {
 			d := &body.Streams[j]
-			gone, err := d.Events()
+			listed, err := d.Events()
 			places := v.byStream[d.Stream]
-			if err != nil || d.Through > v.versionAt(d.Stream, uint64(i)) || uint64(len(gone)) > d.Through {
+			if err != nil || d.Through > v.versionAt(d.Stream, uint64(i)) || uint64(len(listed)) > d.Through {
 				verdict.problem("the deletion at position %d does not match the versions that stream %q had: %v", i+1, d.Stream, err)
 				continue
 			}
-			for k, p := range gone {
-				at := int(d.Through) - len(gone) + k
-				if places[at] != int(p)-1 {
-					verdict.problem("the deletion at position %d has position %d for version %d of stream %q, which is at %d", i+1, p, at+1, d.Stream, places[at]+1)
+			for k, p := range listed {
+				versionIndex := int(d.Through) - len(listed) + k
+				if places[versionIndex] != int(p)-1 {
+					verdict.problem("the deletion at position %d has position %d for version %d of stream %q, which is at %d", i+1, p, versionIndex+1, d.Stream, places[versionIndex]+1)
 					break
 				}
 			}
 			requested := slices.ContainsFunc(v.requests[d.Stream], func(op *history.Op) bool {
-				return op.Start <= v.seen[i] && (d.Whole && op.Delete.Before == 0 || !d.Whole && op.Delete.Before == d.Through+1)
+				asksWhole := d.Whole && op.Delete.Before == 0
+				asksTruncation := !d.Whole && op.Delete.Before == d.Through+1
+				return op.Start <= v.seen[i] && (asksWhole || asksTruncation)
 			})
 			expired := body.Expired == history.ExpiringCategory && event.Category(d.Stream) == body.Expired
 			if !requested && !expired {
@@ -260,7 +266,8 @@ func (v *evidence) checkGone(verdict *Verdict) map[int]*history.Op {
 		}
 		verdict.Counts["deletions"]++
 		through := v.versionAt(op.Delete.Stream, v.least(op))
-		if before := op.Delete.Before; before > 0 {
+		before := op.Delete.Before
+		if before > 0 {
 			through = min(through, before-1)
 		}
 		for _, place := range v.byStream[op.Delete.Stream][:through] {
@@ -294,19 +301,23 @@ func (v *evidence) broke(r *history.Read, position uint64) bool {
 
 // misrepeated returns what is wrong with the response to an append whose events may have been deleted, or "".
 func (v *evidence) misrepeated(op *history.Op) string {
-	first := uint64(0) // position of the earliest deletion of any of the append's events
+	deletedAt := uint64(0) // position of the earliest deletion of any of the append's events
 	for i := range op.Append.Events {
-		if place, ok := v.at[keyOf(&op.Append.Events[i])]; ok && v.deleted[place] > 0 && (first == 0 || v.deleted[place] < first) {
-			first = v.deleted[place]
+		place, ok := v.at[keyOf(&op.Append.Events[i])]
+		if !ok || v.deleted[place] == 0 {
+			continue
+		}
+		if deletedAt == 0 || v.deleted[place] < deletedAt {
+			deletedAt = v.deleted[place]
 		}
 	}
 	switch {
-	case first == 0 && op.Append.Deleted:
+	case deletedAt == 0 && op.Append.Deleted:
 		return "was told that its events were deleted, which they never were"
-	case first > 0 && op.Append.Deleted && first > v.most(op.End):
-		return fmt.Sprintf("was told that its events were deleted, which they were only later, at position %d", first)
-	case first > 0 && !op.Append.Deleted && first <= v.least(op):
-		return fmt.Sprintf("was not told that its events were deleted at position %d", first)
+	case deletedAt > 0 && op.Append.Deleted && deletedAt > v.most(op.End):
+		return fmt.Sprintf("was told that its events were deleted, which they were only later, at position %d", deletedAt)
+	case deletedAt > 0 && !op.Append.Deleted && deletedAt <= v.least(op):
+		return fmt.Sprintf("was not told that its events were deleted at position %d", deletedAt)
 	case op.Append.Deleted && !op.Append.Duplicate:
 		return "was told that it appended events that are deleted"
 	}
@@ -318,18 +329,18 @@ const totalProjection = "visit-total"
 
 // checkShrunk checks that the total never counts fewer events than before.
 func (v *evidence) checkShrunk(verdict *Verdict) {
-	var all []*history.Op
+	var totals []*history.Op
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		s := op.State
 		readsTotal := s != nil && s.Projection == totalProjection && op.Outcome == history.OK
 		if readsTotal && !s.Past() && !s.History && len(s.Rows) == 1 {
-			all = append(all, op)
+			totals = append(totals, op)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *history.Op) int { return cmp.Compare(a.State.AsOf, b.State.AsOf) })
-	for i := 1; i < len(all); i++ {
-		before, now := all[i-1], all[i]
+	slices.SortStableFunc(totals, func(a, b *history.Op) int { return cmp.Compare(a.State.AsOf, b.State.AsOf) })
+	for i := 1; i < len(totals); i++ {
+		before, now := totals[i-1], totals[i]
 		if now.State.Rows[0].Events < before.State.Rows[0].Events {
 			verdict.problem("%s got a total of %d events as of position %d, fewer than the %d as of position %d, in %s", opName(now), now.State.Rows[0].Events,
 				now.State.AsOf, before.State.Rows[0].Events, before.State.AsOf, opName(before))

@@ -8,6 +8,9 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
+// An erasure removes the data of events, but leaves the events in the log. It is itself an event, which lists their
+// positions. The checker finds the request for an erasure by the reason that both carry.
+
 var erasures = checker{
 	"erasures",
 	"Exactly the requested events are erased. No response as of a later position contains their data, and at the end neither does any response or file of any node.",
@@ -61,19 +64,21 @@ func checkErasures(v *evidence, _ Options, verdict *Verdict) {
 		requests[op.Erase.Reason] = op
 		if op.Outcome == history.OK {
 			acknowledged++
-			if fault := v.unerased(op); fault != "" {
+			fault := v.unerased(op)
+			if fault != "" {
 				verdict.problem("%s was acknowledged, but %s", opName(op), fault)
 			}
 		}
 	}
 
 	v.checkAsked(requests, verdict)
-	hidden := 0
+	readAsErased := 0
 	compare := func(e *history.Event, asOf, most uint64, who func() string) {
 		if e.Erased {
-			hidden++
+			readAsErased++
 		}
-		if fault := v.misshown(e, asOf, most); fault != "" {
+		fault := v.misshown(e, asOf, most)
+		if fault != "" {
 			verdict.problem("%s got %s %s", who(), eventName(e), fault)
 		}
 	}
@@ -104,7 +109,7 @@ func checkErasures(v *evidence, _ Options, verdict *Verdict) {
 		}
 	}
 	events := len(v.erased) - countZero(v.erased)
-	verdict.Detail = fmt.Sprintf("%s acknowledged, of %s; %s read without their data", count(acknowledged, "erasure"), count(events, "event"), comma(hidden))
+	verdict.Detail = fmt.Sprintf("%s acknowledged, of %s; %s read without their data", count(acknowledged, "erasure"), count(events, "event"), comma(readAsErased))
 }
 
 func countZero(all []uint64) (n int) {
@@ -123,13 +128,13 @@ func (v *evidence) unerased(op *history.Op) string {
 		return fmt.Sprintf("the final log has no erasure at position %d", erasedAt)
 	}
 	places := slices.Concat(v.byStream[op.Erase.Stream], v.byTag[op.Erase.Tag])
-	least := v.least(op)
+	knownBefore := v.least(op)
 	for _, p := range op.Erase.Positions {
 		places = append(places, int(p)-1)
 	}
-	for _, i := range places {
-		if uint64(i) < least && !happened(v.erased[i], erasedAt) && !v.nothingLeft(i, erasedAt) {
-			return fmt.Sprintf("%s at position %d is not erased as of position %d", eventName(&v.log[i]), i+1, erasedAt)
+	for _, place := range places {
+		if uint64(place) < knownBefore && !happened(v.erased[place], erasedAt) && !v.nothingLeft(place, erasedAt) {
+			return fmt.Sprintf("%s at position %d is not erased as of position %d", eventName(&v.log[place]), place+1, erasedAt)
 		}
 	}
 	return ""

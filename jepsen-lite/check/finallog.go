@@ -30,7 +30,8 @@ func checkFinalLog(v *evidence, _ Options, verdict *Verdict) {
 		if i > 0 && e.Time < v.log[i-1].Time {
 			verdict.problem("%s at position %d has a timestamp %v earlier than the previous event", eventName(e), position, time.Duration(v.log[i-1].Time-e.Time))
 		}
-		if first := v.at[keyOf(e)]; first != i {
+		first := v.at[keyOf(e)]
+		if first != i {
 			verdict.problem("%s is stored twice, at positions %d and %d", eventName(e), first+1, position)
 		}
 		if own(e.Stream) || event.Category(e.Stream) == orderGroup { // the orders checker covers workflow events
@@ -43,7 +44,8 @@ func checkFinalLog(v *evidence, _ Options, verdict *Verdict) {
 			verdict.problem("%s at position %d has the same id as an event of stream %q", eventName(e), position, other)
 		}
 		streamOf[e.ID] = e.Stream
-		if fault := unlike(e, v.attempts[keyOf(e)]); fault != "" {
+		fault := unlike(e, v.attempts[keyOf(e)])
+		if fault != "" {
 			verdict.problem("%s at position %d %s", eventName(e), position, fault)
 		}
 	}
@@ -58,7 +60,8 @@ func unlike(stored *history.Event, sent []attempt) string {
 	}
 	var fault string
 	for _, e := range sent {
-		if fault = differs(stored, e.Event); fault == "" {
+		fault = differs(stored, e.Event)
+		if fault == "" {
 			return ""
 		}
 	}

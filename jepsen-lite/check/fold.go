@@ -17,6 +17,10 @@ import (
 // definitions is the reference model of projections. It holds the catalogs defined by the streams $projections, $types
 // and $erasures of the final log, and the rows obtained by replaying that log in memory. It shares only package
 // projection with the nodes' implementation.
+//
+// To fold an event is to apply it to the state of its row. The model is built in two passes: the first collects each
+// catalog and generation, and the second folds the log once per generation. It keeps every state of every row, so a read
+// at any position can be checked with a binary search.
 type definitions struct {
 	events      []event.Event // the final log
 	catalogs    []catalogAt
@@ -77,7 +81,8 @@ func (v *evidence) defined() *definitions {
 		if (event.IsDefinition(e) || event.IsErasure(e)) && len(e.Data) > 0 {
 			d.take(e)
 		}
-		if gone := v.deletedBy[uint64(i)+1]; gone != nil {
+		gone := v.deletedBy[uint64(i)+1]
+		if gone != nil {
 			d.catalogs = append(d.catalogs, catalogAt{uint64(i) + 1, d.last().WithDeleted(gone, uint64(i)+1)})
 		}
 	}
@@ -96,7 +101,8 @@ func (v *evidence) fold(g *generation) {
 		if event.IsDeletion(e) && e.Position > g.ID {
 			g.end(e)
 		}
-		if g.Unseen.Has(e.Position) || !g.Matches(e) || erasedAt > 0 && erasedAt < g.ID {
+		erasedBeforeDefinition := erasedAt > 0 && erasedAt < g.ID
+		if g.Unseen.Has(e.Position) || !g.Matches(e) || erasedBeforeDefinition {
 			continue
 		}
 		if erasedAt > 0 {
@@ -222,11 +228,11 @@ func (d *definitions) inForce(name string, from, to uint64) []*generation {
 	return found
 }
 
-// was reports whether the predicate said holds for a projection at any position in [from, to].
-func (d *definitions) was(name string, from, to uint64, said func(live, next *projection.Generation) bool) bool {
+// was reports whether the predicate holds is true for a projection at any position in [from, to].
+func (d *definitions) was(name string, from, to uint64, holds func(live, next *projection.Generation) bool) bool {
 	for i, c := range d.catalogs {
-		over := i+1 < len(d.catalogs) && d.catalogs[i+1].position <= from
-		if !over && c.position <= to && said(c.Find(name)) {
+		replaced := i+1 < len(d.catalogs) && d.catalogs[i+1].position <= from
+		if !replaced && c.position <= to && holds(c.Find(name)) {
 			return true
 		}
 	}
@@ -242,6 +248,7 @@ func (g *generation) guards(position uint64) bool {
 	return g.Guarding() && g.Live < position && position < g.until
 }
 
+// take folds one event into its row, and records it if a guard should have rejected it.
 func (g *generation) take(c *projection.Catalog, e *event.Event) {
 	upcast, err := c.Upcast(g.Generation, e)
 	var key string
@@ -266,11 +273,12 @@ func (g *generation) take(c *projection.Catalog, e *event.Event) {
 		return
 	}
 
+	// The first step only evaluates the guards. The event is in the log, so the second folds it regardless of them.
 	_, _, violation, err := g.Step(row.state, in, g.guards(e.Position))
 	if err == nil && violation != nil {
 		g.letIn(e, fmt.Sprintf("breaks its guard %s of row %q, which was %s", violation.Rule, key, row.state))
 	}
-	next, changed, _, err := g.Step(row.state, in, false)
+	next, changed, _, err := g.Step(row.state, in, false /* guards */)
 	switch {
 	case err != nil:
 		g.letIn(e, "can't be folded: "+err.Error())
@@ -289,7 +297,8 @@ func (g *generation) take(c *projection.Catalog, e *event.Event) {
 
 // takeFailed records an event whose upcast or key failed with err. upcast is nil if the upcast failed.
 func (g *generation) takeFailed(c *projection.Catalog, e, upcast *event.Event, key string, err error) {
-	folds, guarded := true, true
+	folds := true
+	guarded := true
 	if upcast == nil {
 		keys := c.Stranded(g.Generation, e)
 		folds = len(keys) > 0
@@ -346,7 +355,8 @@ func (g *generation) letIn(e *event.Event, why string) {
 
 // now returns the current state of a row; zero if there is none.
 func (g *generation) now(key string) rowState {
-	if states := g.rows[key]; len(states) > 0 {
+	states := g.rows[key]
+	if len(states) > 0 {
 		return states[len(states)-1]
 	}
 	return rowState{}

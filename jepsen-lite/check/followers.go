@@ -8,6 +8,9 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
+// A follower in this file is a subscriber to the log, not a Raft follower. The checker walks through its deliveries and
+// the final log side by side.
+
 var followers = checker{
 	"followers",
 	"Every follower got each matching event once, in order and without a gap, over all its connections. Only deleted events may be missing.",
@@ -39,7 +42,8 @@ func checkFollowers(v *evidence, _ Options, verdict *Verdict) {
 		}
 		known[f.ID] = true
 		v.followed(f, deliveries[f.ID], acknowledged, verdict)
-		connections += len(slices.CompactFunc(deliveries[f.ID], func(a, b *history.Delivery) bool { return a.Connection == b.Connection }))
+		sameConnection := func(a, b *history.Delivery) bool { return a.Connection == b.Connection }
+		connections += len(slices.CompactFunc(deliveries[f.ID], sameConnection))
 	}
 
 	for i := range v.h.Deliveries {
@@ -85,8 +89,9 @@ func (v *evidence) followed(f *history.Follower, deliveries []*history.Delivery,
 			return
 		}
 		want := &v.log[place]
-		if unlikeGiven(&d.Event, want, false) != "" {
-			verdict.problem("%s is %s at position %d, but should be %s at %d (different %s)", who, eventName(&d.Event), d.Event.Position, eventName(want), place+1, unlikeGiven(&d.Event, want, false))
+		difference := unlikeGiven(&d.Event, want, false /* raw */)
+		if difference != "" {
+			verdict.problem("%s is %s at position %d, but should be %s at %d (different %s)", who, eventName(&d.Event), d.Event.Position, eventName(want), place+1, difference)
 			return
 		}
 		if d.At < v.sent[place] {

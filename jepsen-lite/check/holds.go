@@ -9,27 +9,35 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
+// A hold is a reservation that expires unless it is paid in time. Its stream must have two events: the placement, and
+// then either the payment or the expiry. Its recipe is how the application implements the timeout: with a timer or with a
+// workflow.
+
 // checkHolds is the part of the decisions checker that verifies timeouts: each hold ends exactly once, as paid or as
 // expired, none expires early, and each call reports the truth.
 func (v *evidence) checkHolds(verdict *Verdict) {
 	var holds []history.Hold
 	calls := map[string][]*history.HoldCall{}
 	for i := range v.h.Ops {
-		if call := v.h.Ops[i].Hold; call != nil {
+		call := v.h.Ops[i].Hold
+		if call != nil {
 			if calls[call.Stream] == nil {
 				holds = append(holds, call.Hold)
 			}
 			calls[call.Stream] = append(calls[call.Stream], call)
 		}
 	}
+
 	for i := range v.log {
-		if e := &v.log[i]; event.Category(e.Stream) == history.HoldCategory && calls[e.Stream] == nil {
+		e := &v.log[i]
+		if event.Category(e.Stream) == history.HoldCategory && calls[e.Stream] == nil {
 			verdict.problem("%s belongs to a hold that no client placed", eventName(e))
 		}
 	}
 	tally := holdTally{ended: map[holdOutcome]int{}}
 	for _, hold := range holds {
-		if violation := v.holdViolation(hold, calls[hold.Stream]); violation != "" {
+		violation := v.holdViolation(hold, calls[hold.Stream])
+		if violation != "" {
 			verdict.Counts[violation]++
 			verdict.problem("%s (%s in %s) %s: its events are %v", hold.Stream, hold.Recipe, hold.Language, violation, v.typesOf(hold.Stream))
 			tally.ended[holdOutcome{hold.Language, hold.Recipe, wrongEnd}]++
@@ -53,9 +61,10 @@ func (v *evidence) typesOf(stream string) (types []string) {
 
 // holdViolation names the first property that a hold violates, or returns "".
 func (v *evidence) holdViolation(hold history.Hold, calls []*history.HoldCall) string {
-	types, places := v.typesOf(hold.Stream), v.byStream[hold.Stream]
+	types := v.typesOf(hold.Stream)
+	places := v.byStream[hold.Stream]
 	switch {
-	case len(types) == 0:
+	case len(types) == 0: // the hold was never placed, so only its calls are checked
 	case types[0] != history.HoldPlaced || slices.Contains(types[1:], history.HoldPlaced):
 		return "was not placed exactly once"
 	case len(types) == 1:
@@ -137,7 +146,8 @@ func (t *holdTally) report(verdict *Verdict) {
 					missing = append(missing, fmt.Sprintf("%s of a %s in %s", end, recipe, language))
 				}
 			}
-			if n := t.ended[holdOutcome{language, recipe, wrongEnd}]; n > 0 {
+			n := t.ended[holdOutcome{language, recipe, wrongEnd}]
+			if n > 0 {
 				wrong = append(wrong, fmt.Sprintf("%s %s %d", language, recipe, n))
 			}
 		}

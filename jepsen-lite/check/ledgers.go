@@ -8,6 +8,10 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
+// This file computes the state that a call to decide should have seen. Each event of a decision has a note, which is a
+// label in one of its tags. A state is the list of the notes of the selected events, with marks for upcasts and erasures.
+// A place is an index in the final log, one less than the position.
+
 // findDecided fills decisions, and adds their events to attempts. It finds them by their notes, because clients
 // generate most of the IDs.
 func (v *evidence) findDecided() {
@@ -36,6 +40,7 @@ type commit struct {
 	place int // of its first event
 }
 
+// commits returns the appends of all tries of d that are in the final log.
 func (v *evidence) commits(d *history.Decision) (found []commit) {
 	for i := range d.Tries {
 		try := &d.Tries[i]
@@ -67,7 +72,7 @@ func (v *evidence) selectionOf(c *history.Call) selection {
 		}
 	}
 	slices.Sort(places)
-	return selection{v, c.Row != "", slices.Compact(places)}
+	return selection{v: v, row: c.Row != "", places: slices.Compact(places)}
 }
 
 // happened reports whether a change at position by, where 0 means never, is in effect at a position.
@@ -127,22 +132,23 @@ func (s selection) changes(from, to uint64) map[uint64]string {
 			found[position] = kind
 		}
 	}
-	appended := 0
+
+	appendEnd := 0
 	for _, place := range s.places {
-		if place >= appended {
-			appended = v.appendEnd(place)
-			add(uint64(appended), byAppend)
+		if place >= appendEnd {
+			appendEnd = v.appendEnd(place)
+			add(uint64(appendEnd), byAppend)
 		}
 		add(v.erased[place], byErasure)
 		stream := v.log[place].Stream
-		by := v.deleted[place]
+		deletedAt := v.deleted[place]
 		switch {
 		case event.Category(stream) == history.ExpiringCategory:
-			add(by, byExpiry)
-		case slices.ContainsFunc(v.ends[stream], func(e end) bool { return uint64(e.place)+1 == by }):
-			add(by, byDeletion)
+			add(deletedAt, byExpiry)
+		case slices.ContainsFunc(v.ends[stream], func(e end) bool { return uint64(e.place)+1 == deletedAt }):
+			add(deletedAt, byDeletion)
 		default:
-			add(by, byTruncation)
+			add(deletedAt, byTruncation)
 		}
 	}
 

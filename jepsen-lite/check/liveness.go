@@ -37,6 +37,9 @@ func checkLiveness(v *evidence, _ Options, verdict *Verdict) {
 }
 
 // episode checks one history.Episode.
+//
+// An episode is a period in which the harness probes the nodes and records their statuses, typically under one lasting
+// fault. The cluster has a grace period to react, so most checks ignore what was observed before its end.
 type episode struct {
 	*history.Episode
 	evidence *evidence
@@ -57,31 +60,32 @@ func (e *episode) problem(node string, at time.Duration, format string, args ...
 	}
 }
 
+// checkService requires that ready nodes serve, and that at least one node does so in every probe after the grace period.
 func (e *episode) checkService() {
 	lapsed := map[string]bool{} // for each probed node, whether it ever failed to serve
 	stalls := 0
-	for _, p := range e.Probes {
-		if !e.due(p.At) {
+	for _, probe := range e.Probes {
+		if !e.due(probe.At) {
 			continue
 		}
-		if !p.Ready && e.Expect != history.Degraded {
-			e.problem(p.Node, p.At, "not ready: %s", p.Unready)
+		if !probe.Ready && e.Expect != history.Degraded {
+			e.problem(probe.Node, probe.At, "not ready: %s", probe.Unready)
 		}
-		serves := p.Failed == "" && e.evidence.given(p.At, p.At+p.Slowest) <= serveTime
+		serves := probe.Failed == "" && e.evidence.given(probe.At, probe.At+probe.Slowest) <= serveTime
 		switch {
 		case e.Expect == history.Overloaded: // any latency is acceptable
-			lapsed[p.Node] = false
-		case p.Node != history.AnyNode:
-			lapsed[p.Node] = lapsed[p.Node] || !p.Ready || !serves
-			if p.Ready && !serves {
-				e.problem(p.Node, p.At, "ready, but does not serve: %s", cmp.Or(p.Failed, "a request took "+p.Slowest.String()))
+			lapsed[probe.Node] = false
+		case probe.Node != history.AnyNode:
+			lapsed[probe.Node] = lapsed[probe.Node] || !probe.Ready || !serves
+			if probe.Ready && !serves {
+				e.problem(probe.Node, probe.At, "ready, but does not serve: %s", cmp.Or(probe.Failed, "a request took "+probe.Slowest.String()))
 			}
-		case p.Failed != "":
-			e.problem(p.Node, p.At, "the client does not find a node that serves: %s", p.Failed)
+		case probe.Failed != "":
+			e.problem(probe.Node, probe.At, "the client does not find a node that serves: %s", probe.Failed)
 		case !serves:
 			stalls++
 			if stalls > 1 { // a client may need one timeout to notice the fault
-				e.problem(p.Node, p.At, "the client keeps returning to a node that does not serve")
+				e.problem(probe.Node, probe.At, "the client keeps returning to a node that does not serve")
 			}
 		}
 	}
@@ -130,27 +134,28 @@ func (e *episode) checkProgress() {
 	}
 }
 
+// checkStatuses requires that the nodes report a fault if there is one, and none otherwise.
 func (e *episode) checkStatuses() {
-	if !slices.ContainsFunc(e.Statuses, func(s history.Status) bool { return e.due(s.At) }) {
+	if !slices.ContainsFunc(e.Statuses, func(status history.Status) bool { return e.due(status.At) }) {
 		e.verdict.undecided("%s: no status was requested after the grace period", e.Fault)
 	}
 	suspected := func(node string) bool { return slices.Contains(e.Suspects, node) }
-	for _, s := range e.Statuses {
+	for _, status := range e.Statuses {
 		// A faulty node cannot always tell whether it or its peers are at fault.
-		named := slices.ContainsFunc(s.Suspects, suspected) || suspected(s.Node) && len(s.Suspects) > 0
+		namesSuspect := slices.ContainsFunc(status.Suspects, suspected) || suspected(status.Node) && len(status.Suspects) > 0
 		switch {
-		case !e.due(s.At) || s.Error != "" && e.exited(s):
-		case s.Error != "":
-			e.problem(s.Node, s.At, "no status: %s", s.Error)
-		case e.Expect != history.Degraded && (s.Alert || len(s.Suspects) > 0):
-			e.problem(s.Node, s.At, "reports a problem although no node is faulty, and suspects %v", s.Suspects)
+		case !e.due(status.At) || status.Error != "" && e.exited(status):
+		case status.Error != "":
+			e.problem(status.Node, status.At, "no status: %s", status.Error)
+		case e.Expect != history.Degraded && (status.Alert || len(status.Suspects) > 0):
+			e.problem(status.Node, status.At, "reports a problem although no node is faulty, and suspects %v", status.Suspects)
 		case len(e.Suspects) == 0:
-		case !named:
-			e.problem(s.Node, s.At, "the status suspects %v instead of one of %v", s.Suspects, e.Suspects)
-		case !s.Alert:
-			e.problem(s.Node, s.At, "the metrics raise no alert")
-		case e.Fragile && s.Survives > 0:
-			e.problem(s.Node, s.At, "the status claims that the cluster survives another failure")
+		case !namesSuspect:
+			e.problem(status.Node, status.At, "the status suspects %v instead of one of %v", status.Suspects, e.Suspects)
+		case !status.Alert:
+			e.problem(status.Node, status.At, "the metrics raise no alert")
+		case e.Fragile && status.Survives > 0:
+			e.problem(status.Node, status.At, "the status claims that the cluster survives another failure")
 		}
 	}
 }
@@ -163,6 +168,7 @@ func (e *episode) exited(s history.Status) bool {
 	})
 }
 
+// checkLeaders requires that elections are few, and end with the grace period.
 func (e *episode) checkLeaders() {
 	term := uint64(0)
 	elections := 0

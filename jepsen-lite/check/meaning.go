@@ -48,8 +48,9 @@ func checkMeaning(v *evidence, o Options, verdict *Verdict) {
 			sum += v.h.Nodes[i].Worked[counter]
 		}
 		_, upgraded := v.upgraded(event.ClusterVersionPacked)
-		possible := (counter != "installs" || v.h.Nemeses == nil || slices.Contains(v.h.Nemeses, "install")) && (counter != "packing" || !upgraded)
-		if sum <= 0 && possible {
+		mayInstall := v.h.Nemeses == nil || slices.Contains(v.h.Nemeses, "install")
+		exempt := counter == "installs" && !mayInstall || counter == "packing" && upgraded
+		if sum <= 0 && !exempt {
 			verdict.undecided("no node had any %s", counter)
 		}
 	}
@@ -60,22 +61,23 @@ func checkMeaning(v *evidence, o Options, verdict *Verdict) {
 // checkStruck checks that every requested kind of fault occurred and showed an effect at least
 // once. A single fault may come at a bad time and show none.
 func checkStruck(v *evidence, verdict *Verdict) {
-	struck, showed := map[string]int{}, map[string]int{}
+	injected := map[string]int{}
+	effective := map[string]int{}
 	for i := range v.h.Faults {
 		f := &v.h.Faults[i]
-		struck[f.Nemesis]++
+		injected[f.Nemesis]++
 		if f.TookEffect() {
-			showed[f.Nemesis]++
+			effective[f.Nemesis]++
 		}
 	}
-	kinds := slices.AppendSeq(slices.Clone(v.h.Nemeses), maps.Keys(struck))
+	kinds := slices.AppendSeq(slices.Clone(v.h.Nemeses), maps.Keys(injected))
 	slices.Sort(kinds)
 	for _, kind := range slices.Compact(kinds) {
 		switch {
-		case struck[kind] == 0:
+		case injected[kind] == 0:
 			verdict.undecided("there was no fault of the nemesis %s", kind)
-		case showed[kind] == 0:
-			verdict.undecided("nothing shows that the nemesis %s took effect, in %s", kind, count(struck[kind], "fault"))
+		case effective[kind] == 0:
+			verdict.undecided("nothing shows that the nemesis %s took effect, in %s", kind, count(injected[kind], "fault"))
 		}
 	}
 }
@@ -85,46 +87,46 @@ const leastUse = 3
 
 // checkUsed checks that every requested workload completed enough operations.
 func checkUsed(v *evidence, verdict *Verdict) {
-	used := map[string]int{follow: len(v.h.Deliveries)}
+	succeeded := map[string]int{follow: len(v.h.Deliveries)}
 	refused := map[string]int{}
-	seen := map[string]int{}
-	var erased, ended int
+	rowReads := map[string]int{}
+	var erased, deleted int
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		switch {
 		case op.Outcome == history.OK && op.Append != nil:
-			used[op.Workload]++
+			succeeded[op.Workload]++
 		case op.Outcome == history.OK && op.State != nil:
-			seen[op.Workload]++
+			rowReads[op.Workload]++
 		case op.Outcome == history.OK && op.Erase != nil:
 			erased++
 		case op.Outcome == history.OK && op.Delete != nil && op.Delete.Events > 0:
-			ended++
+			deleted++
 		case op.Code == codeGuardFailed:
 			refused[op.Workload]++
 		}
 	}
 
-	for _, w := range v.h.Workloads {
-		if used[w] < leastUse {
-			verdict.undecided("workload %s: only %d operations succeeded", w, used[w])
+	for _, workload := range v.h.Workloads {
+		if succeeded[workload] < leastUse {
+			verdict.undecided("workload %s: only %d operations succeeded", workload, succeeded[workload])
 		}
-		if w == erasureWorkload {
+		if workload == erasureWorkload {
 			checkSearched(v, verdict)
 		}
 		switch {
-		case w == bankWorkload && refused[w] < leastUse:
-			verdict.undecided("workload %s: only %d appends were refused by its guard", w, refused[w])
-		case w == rowsWorkload && seen[w] < leastUse:
-			verdict.undecided("workload %s: only %d reads of rows succeeded", w, seen[w])
-		case w == erasureWorkload && erased < v.leastDone(event.ClusterVersionErasure, func(op *history.Op) bool { return op.Erase != nil }):
-			verdict.undecided("workload %s: only %d erasures succeeded", w, erased)
-		case w == deletionWorkload && ended < v.leastDone(event.ClusterVersionDeletions, func(op *history.Op) bool { return op.Delete != nil }):
-			verdict.undecided("workload %s: only %d deletions succeeded", w, ended)
-		case w == processWorkload && slices.Contains(v.h.Nemeses, "archive") && len(v.h.Restored) == 0:
-			verdict.undecided("workload %s: no process went through a restore", w)
-		case w == schemaWorkload && !v.defined().last().Types().Any():
-			verdict.undecided("workload %s: no schema became active", w)
+		case workload == bankWorkload && refused[workload] < leastUse:
+			verdict.undecided("workload %s: only %d appends were refused by its guard", workload, refused[workload])
+		case workload == rowsWorkload && rowReads[workload] < leastUse:
+			verdict.undecided("workload %s: only %d reads of rows succeeded", workload, rowReads[workload])
+		case workload == erasureWorkload && erased < v.leastDone(event.ClusterVersionErasure, func(op *history.Op) bool { return op.Erase != nil }):
+			verdict.undecided("workload %s: only %d erasures succeeded", workload, erased)
+		case workload == deletionWorkload && deleted < v.leastDone(event.ClusterVersionDeletions, func(op *history.Op) bool { return op.Delete != nil }):
+			verdict.undecided("workload %s: only %d deletions succeeded", workload, deleted)
+		case workload == processWorkload && slices.Contains(v.h.Nemeses, "archive") && len(v.h.Restored) == 0:
+			verdict.undecided("workload %s: no process went through a restore", workload)
+		case workload == schemaWorkload && !v.defined().last().Types().Any():
+			verdict.undecided("workload %s: no schema became active", workload)
 		}
 	}
 }

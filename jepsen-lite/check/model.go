@@ -45,10 +45,10 @@ type step struct {
 const deletedBit = 1 << 63
 
 // apply reports whether s is legal in the given state, and returns the next state.
-func (s *step) apply(state uint64) (bool, uint64) {
+func (s *step) apply(state uint64) (legal bool, next uint64) {
 	version := state &^ deletedBit
 	shown := state
-	if state != version {
+	if state != version { // clients see a deleted stream at version 0
 		shown = 0
 	}
 	switch s.kind {
@@ -183,8 +183,10 @@ func (v *evidence) appendSteps(g *group, add func(stream string, s *step, call, 
 			c := op.Append.Conditions
 			if op.Code == conditionFailed && len(c) == 1 && c[0].Tag == "" {
 				s := &step{op: op, kind: refused, at: c[0].Version}
-				if w := v.written(op.Append)[c[0].Stream]; w != nil && !w.lost {
-					s.first, s.last = w.first, w.last
+				w := v.written(op.Append)[c[0].Stream]
+				if w != nil && !w.lost {
+					s.first = w.first
+					s.last = w.last
 				}
 				add(c[0].Stream, s, call, end)
 			}
@@ -201,6 +203,7 @@ func (v *evidence) appendSteps(g *group, add func(stream string, s *step, call, 
 	if g.whole {
 		end = int64(v.seen[g.first+len(v.events(g))-1])
 	}
+
 	for stream, s := range v.written(op.Append) {
 		s.op = op
 		s.kind = joins
@@ -240,26 +243,26 @@ func cut(stream string, ops []porcupine.Operation) []partition {
 	})
 	var parts []partition
 	begin := 0
-	version := uint64(0)
-	next := uint64(0)
-	end := int64(0)
+	startState := uint64(0)
+	state := uint64(0)
+	lastReturn := int64(0)
 	for i := range ops {
-		if i-begin >= partitionSize && ops[i].Call > end {
-			parts = append(parts, partition{stream, version, ops[begin:i]})
+		if i-begin >= partitionSize && ops[i].Call > lastReturn {
+			parts = append(parts, partition{stream, startState, ops[begin:i]})
 			begin = i
-			version = next
+			startState = state
 		}
 		s := ops[i].Input.(*step)
 		switch {
 		case s.lost:
 		case s.kind == adds, s.kind == joins:
-			if s.last > next&^deletedBit {
-				next = s.last
+			if s.last > state&^deletedBit {
+				state = s.last
 			}
-		case s.kind == ends && s.last >= next&^deletedBit:
-			next = s.last | deletedBit
+		case s.kind == ends && s.last >= state&^deletedBit:
+			state = s.last | deletedBit
 		}
-		end = max(end, ops[i].Return)
+		lastReturn = max(lastReturn, ops[i].Return)
 	}
-	return append(parts, partition{stream, version, ops[begin:]})
+	return append(parts, partition{stream, startState, ops[begin:]})
 }

@@ -15,6 +15,11 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
+// The process workload runs a workflow per order, which charges, waits for a payment, and then ships or refunds. The
+// checker joins the event types of each workflow into a string, such as "Begun Charged Waiting Waited Refunded Ended ",
+// and matches it against a regular expression. It then checks keys and times. ordersstopped.go covers the orders that an
+// operator has stopped.
+
 var orders = checker{
 	"orders",
 	"Despite worker crashes and code upgrades, each workflow records each step once, with an idempotency key that survives restores, receives the first event that it waits for, honours its deadlines, and finishes. None needs intervention unless an operator stopped it. After a cancellation no new step starts and the charge is refunded. After termination nothing runs.",
@@ -50,14 +55,15 @@ func checkOrders(v *evidence, _ Options, verdict *Verdict) {
 	}
 	checkCommands(v.h, all, verdict)
 	verdict.Detail = fmt.Sprintf("%s finished, %d of them shipped", count(int(verdict.Counts["ended"]), "order"), verdict.Counts["shipped"])
-	if stopped := verdict.Counts["stopped"]; stopped > 0 {
+	stopped := verdict.Counts["stopped"]
+	if stopped > 0 {
 		verdict.Detail += fmt.Sprintf("; operators cancelled or terminated %d more", stopped)
 	}
 }
 
 // findOrders returns the workflows in a log, by tag, and reports those that need intervention.
 func findOrders(log []history.Event, verdict *Verdict) map[string]*order {
-	all := map[string]*order{}
+	byTag := map[string]*order{}
 	defined := false
 	for i := range log {
 		e := &log[i]
@@ -69,25 +75,25 @@ func findOrders(log []history.Event, verdict *Verdict) map[string]*order {
 			var body event.Settled
 			verdict.decode(e, &body)
 			for _, r := range body.Results {
-				o := all[r.Key]
+				o := byTag[r.Key]
 				stuck := r.Result == event.ResultPark || r.Result == event.ResultExpired
 				if stuck && (o == nil || !o.isStopped()) {
 					verdict.problem("the process of %s needs intervention after the event at position %d; the reason is near position %d", r.Key, r.Position, e.Position)
 				}
 			}
-		case isTold(e) && all[e.Tags[0]] != nil:
-			all[e.Tags[0]].takeTold(e)
+		case isTold(e) && byTag[e.Tags[0]] != nil:
+			byTag[e.Tags[0]].takeTold(e)
 		case own(e.Stream) || len(e.Tags) != 1:
-		case e.Type == "OrderPlaced" && defined && all[e.Tags[0]] == nil:
-			all[e.Tags[0]] = &order{placed: e}
-		case all[e.Tags[0]] == nil:
+		case e.Type == "OrderPlaced" && defined && byTag[e.Tags[0]] == nil:
+			byTag[e.Tags[0]] = &order{placed: e}
+		case byTag[e.Tags[0]] == nil:
 		case strings.HasPrefix(e.Stream, orderGroup+"-"):
-			all[e.Tags[0]].events = append(all[e.Tags[0]].events, e)
+			byTag[e.Tags[0]].events = append(byTag[e.Tags[0]].events, e)
 		default:
-			all[e.Tags[0]].heard = append(all[e.Tags[0]].heard, e)
+			byTag[e.Tags[0]].heard = append(byTag[e.Tags[0]].heard, e)
 		}
 	}
-	return all
+	return byTag
 }
 
 // steps returns the events of the steps of a type.
@@ -101,39 +107,40 @@ type wait struct {
 	waited  *history.Event
 }
 
+// check verifies the steps of one order. mustEnd means that the workers were drained, so the order must be complete.
 func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Verdict) {
 	sequence := ""
 	added := map[string]int{}
 	var waits []wait
 	var waiting *history.Event
 	for _, e := range o.events {
-		what := strings.TrimPrefix(e.Type, orderGroup+".")
+		name := strings.TrimPrefix(e.Type, orderGroup+".")
 		switch {
-		case slices.Contains(addedSteps, what):
-			added[what]++
+		case slices.Contains(addedSteps, name):
+			added[name]++
 			continue
-		case what == "Started" && o.isStopped():
+		case name == "Started" && o.isStopped():
 			continue
-		case what == "Waiting" && waiting == nil:
+		case name == "Waiting" && waiting == nil:
 			waiting = e
-		case what == "Waited":
+		case name == "Waited":
 			waits = append(waits, wait{waiting, e})
 			waiting = nil
 		}
-		if what == "Waiting" && bytes.Contains(e.Data, []byte(`"for":[]`)) {
-			what = "Sleeping"
+		if name == "Waiting" && bytes.Contains(e.Data, []byte(`"for":[]`)) {
+			name = "Sleeping"
 		}
-		sequence += what + " "
+		sequence += name + " "
 	}
 
 	ended := strings.HasSuffix(sequence, "Ended ")
 	checked := added["Checked"]
-	whole := wholeOrder
+	validSequence := wholeOrder
 	if o.isStopped() {
-		whole = stoppedOrder
+		validSequence = stoppedOrder
 	}
 	hasRepeatedStep := checked > 1 || added["Thanked"] > 1
-	if (ended || mustEnd) && !whole.MatchString(sequence) || hasRepeatedStep {
+	if (ended || mustEnd) && !validSequence.MatchString(sequence) || hasRepeatedStep {
 		verdict.problem("the process of %s, placed at position %d, has an invalid step sequence (checked %d times, thanked %d times): %s", tag, o.placed.Position, checked, added["Thanked"], sequence)
 		return
 	}
@@ -163,27 +170,28 @@ func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Ver
 // checkDurations checks that no sleep or wait was skipped, using only the times of steps and received events. It
 // accepts half the expected duration, because a machine's clock may be adjusted in between.
 func (o *order) checkDurations(tag string, verdict *Verdict) {
-	before := func(step *history.Event, typ string) int {
+	indexHeardBefore := func(step *history.Event, typ string) int {
 		return slices.IndexFunc(o.heard, func(e *history.Event) bool { return e.Type == typ && e.Position < step.Position })
 	}
-	lasts := func(from, step *history.Event, least time.Duration) {
+	requireGap := func(from, step *history.Event, least time.Duration) {
 		took := time.Duration(step.Time - from.Time)
 		if took < least/2 {
 			verdict.problem("%s of %s, at position %d, came %v after %s, and the process had to wait for %v", step.Type, tag, step.Position, took, from.Type, least)
 		}
 	}
+
 	for _, shipped := range o.steps("Shipped") {
-		paid := before(shipped, "Paid")
+		paid := indexHeardBefore(shipped, "Paid")
 		if paid >= 0 {
-			lasts(o.heard[paid], shipped, orderPause)
+			requireGap(o.heard[paid], shipped, orderPause)
 		} else {
 			verdict.problem("%s was shipped at position %d, before it was paid", tag, shipped.Position)
 		}
 	}
 
 	for _, refunded := range o.steps("Refunded") {
-		if before(refunded, "Cancelled") < 0 {
-			lasts(o.placed, refunded, orderWait)
+		if indexHeardBefore(refunded, "Cancelled") < 0 {
+			requireGap(o.placed, refunded, orderWait)
 		}
 	}
 }
@@ -223,6 +231,7 @@ func (o *order) checkWait(tag, sequence string, w wait, verdict *Verdict) {
 		verdict.problem("%s received position %d, which is not one of its events", tag, result.Heard)
 		return
 	}
+
 	winner := o.heard[first]
 	timedOut := winner.ID == waited.ID
 	switch {
@@ -235,13 +244,13 @@ func (o *order) checkWait(tag, sequence string, w wait, verdict *Verdict) {
 	}
 }
 
-// checkTime checks that the timeout event up was not appended before the wait's deadline.
-func (w wait) checkTime(tag string, up *history.Event, verdict *Verdict) {
+// checkTime checks that the timeout event was not appended before the wait's deadline.
+func (w wait) checkTime(tag string, timeout *history.Event, verdict *Verdict) {
 	if w.waiting == nil {
 		return
 	}
 	var until struct{ Until time.Time }
-	if err := json.Unmarshal(w.waiting.Data, &until); err != nil || up.Time < until.Until.UnixNano() {
-		verdict.problem("%s had the deadline %v, but timed out at %v %v", tag, until.Until, time.Unix(0, up.Time).UTC(), err)
+	if err := json.Unmarshal(w.waiting.Data, &until); err != nil || timeout.Time < until.Until.UnixNano() {
+		verdict.problem("%s had the deadline %v, but timed out at %v %v", tag, until.Until, time.Unix(0, timeout.Time).UTC(), err)
 	}
 }

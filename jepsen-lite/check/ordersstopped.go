@@ -35,17 +35,17 @@ func (o *order) takeTold(e *history.Event) {
 // checkUndone checks the compensation of a stopped order. A workflow that has restarted has nothing to compensate.
 func (o *order) checkUndone(tag, sequence string, verdict *Verdict) {
 	verdict.Counts["stopped"]++
-	owes := strings.Contains(sequence, "Charged") && !strings.Contains(sequence, "Shipped Begun")
+	owesRefund := strings.Contains(sequence, "Charged") && !strings.Contains(sequence, "Shipped Begun")
 	refunded := strings.Contains(sequence, "Refunded")
-	extraRefund := refunded && !owes
-	missingRefund := !refunded && owes && o.ended == nil
+	extraRefund := refunded && !owesRefund
+	missingRefund := !refunded && owesRefund && o.ended == nil
 	if extraRefund || missingRefund {
 		verdict.problem("%s was stopped, but its refunds do not match its charges: %s", tag, sequence)
 	}
 }
 
 // checkCommands checks that each command which was acknowledged is in the log, and that workers have obeyed it.
-func checkCommands(h *history.History, all map[string]*order, verdict *Verdict) {
+func checkCommands(h *history.History, byTag map[string]*order, verdict *Verdict) {
 	steps := map[string][]*history.Op{}
 	for i := range h.Ops {
 		op := &h.Ops[i]
@@ -60,7 +60,7 @@ func checkCommands(h *history.History, all map[string]*order, verdict *Verdict) 
 		if request == nil || request.Command == "" || op.Outcome != history.OK {
 			continue
 		}
-		o := all[request.Tag]
+		o := byTag[request.Tag]
 		cancels := request.Command == api.CommandCancel
 		switch {
 		case strings.Contains(request.Answer, "has failed already"): // so nothing was appended
@@ -79,17 +79,17 @@ func checkCommands(h *history.History, all map[string]*order, verdict *Verdict) 
 // checkObeyed checks the steps that started after a command was acknowledged. Each run of the workflow function may
 // start one, because that step may have been authorized earlier.
 func checkObeyed(command *history.Op, steps []*history.Op, verdict *Verdict) {
-	late := map[int]bool{} // runs that have started such a step
+	lateRuns := map[int]bool{} // runs that have started such a step
 	for _, op := range steps {
 		s := op.Process
 		compensates := s.Step == "Refunded" && command.Process.Command == api.CommandCancel
 		if op.Start <= command.End || compensates {
 			continue
 		}
-		if s.Worker > command.End || late[s.Run] {
+		if s.Worker > command.End || lateRuns[s.Run] {
 			verdict.problem("operation %d began the step %s, after operation %d got the response that %s %s", op.ID, s.Step, command.ID, s.Tag, command.Process.Answer)
 		}
-		late[s.Run] = true
+		lateRuns[s.Run] = true
 	}
 }
 

@@ -31,22 +31,22 @@ func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
 	}
 
 	for i := range v.h.Exits {
-		e := &v.h.Exits[i]
-		verdict.Counts[e.How]++
+		exit := &v.h.Exits[i]
+		verdict.Counts[exit.How]++
 		switch {
-		case e.How == history.Stopped && e.Code != 0:
-			verdict.problem("%s was stopped and exited with %s at %.3fs: %s", e.Node, e.Status, e.At.Seconds(), e.LastLine)
-		case e.How == history.Itself && (!slices.Contains(ended, e.Code) || !strings.Contains(e.LastLine, "cairn-node: ")):
-			verdict.problem("%s crashed with %s at %.3fs: %s", e.Node, e.Status, e.At.Seconds(), e.LastLine)
-		case e.How == history.Itself && !v.excused(e):
-			verdict.problem("%s exited on its own at %.3fs, without a fault that explains it: %s", e.Node, e.At.Seconds(), e.LastLine)
+		case exit.How == history.Stopped && exit.Code != 0:
+			verdict.problem("%s was stopped and exited with %s at %.3fs: %s", exit.Node, exit.Status, exit.At.Seconds(), exit.LastLine)
+		case exit.How == history.Itself && (!slices.Contains(ended, exit.Code) || !strings.Contains(exit.LastLine, "cairn-node: ")):
+			verdict.problem("%s crashed with %s at %.3fs: %s", exit.Node, exit.Status, exit.At.Seconds(), exit.LastLine)
+		case exit.How == history.Itself && !v.excused(exit):
+			verdict.problem("%s exited on its own at %.3fs, without a fault that explains it: %s", exit.Node, exit.At.Seconds(), exit.LastLine)
 		}
 	}
 
 	for i := range v.h.Nodes {
-		n := &v.h.Nodes[i]
-		if n.Panics > 0 {
-			verdict.problem("%s: %s of request handlers", n.Name, count(n.Panics, "panic"))
+		node := &v.h.Nodes[i]
+		if node.Panics > 0 {
+			verdict.problem("%s: %s of request handlers", node.Name, count(node.Panics, "panic"))
 		}
 	}
 

@@ -23,13 +23,13 @@ func checkReads(v *evidence, _ Options, verdict *Verdict) {
 			local++
 		} else {
 			linear++
-			for _, f := range pauses {
-				if f.Paused[0] < op.Start && op.End < f.Paused[1] {
-					verdict.problem("%s succeeded without a quorum, during the %s", opName(op), f.What)
+			for _, pause := range pauses {
+				if pause.Paused[0] < op.Start && op.End < pause.Paused[1] {
+					verdict.problem("%s succeeded without a quorum, during the %s", opName(op), pause.What)
 				}
 			}
-			if m, ok := v.known.before(op.Start); ok && r.Position < m.position {
-				verdict.problem("%s read as of position %d, though position %d was in an earlier response, to %s", opName(op), r.Position, m.position, opName(m.op))
+			if earlier, ok := v.known.before(op.Start); ok && r.Position < earlier.position {
+				verdict.problem("%s read as of position %d, though position %d was in an earlier response, to %s", opName(op), r.Position, earlier.position, opName(earlier.op))
 			}
 		}
 		if r.Position < r.MinPosition {
@@ -39,11 +39,12 @@ func checkReads(v *evidence, _ Options, verdict *Verdict) {
 			verdict.problem("%s read as of position %d, but the final log ends at %d", opName(op), r.Position, len(v.log))
 			continue
 		}
-		most := v.most(op.End)
-		if r.Position > most {
-			verdict.problem("%s read as of position %d, but %s at position %d was sent later", opName(op), r.Position, eventName(&v.log[most]), most+1)
+		maxPosition := v.most(op.End)
+		if r.Position > maxPosition {
+			verdict.problem("%s read as of position %d, but %s at position %d was sent later", opName(op), r.Position, eventName(&v.log[maxPosition]), maxPosition+1)
 		}
-		if fault := v.misread(r, v.most(op.End)); fault != "" {
+		fault := v.misread(r, v.most(op.End))
+		if fault != "" {
 			verdict.problem("%s, as of position %d: %s", opName(op), r.Position, fault)
 		}
 	}
@@ -73,19 +74,21 @@ func (v *evidence) misread(r *history.Read, most uint64) string {
 	if r.Stream != "" {
 		places = v.byStream[r.Stream]
 		end = v.versionAt(r.Stream, r.Position)
-		now := v.shownAt(r.Stream, r.Position, r.Position)
-		if r.Version != now && r.Version != v.shownAt(r.Stream, r.Position, most) {
-			return fmt.Sprintf("stream %q is at version %d, not %d", r.Stream, now, r.Version)
+		version := v.shownAt(r.Stream, r.Position, r.Position)
+		if r.Version != version && r.Version != v.shownAt(r.Stream, r.Position, most) {
+			return fmt.Sprintf("stream %q is at version %d, not %d", r.Stream, version, r.Version)
 		}
 	}
+
 	var want []int
 	for n := r.After; n < end && (r.Limit == 0 || len(want) < r.Limit); n++ {
 		place := int(n)
 		if places != nil {
 			place = places[n]
 		}
-		by := v.deleted[place]
-		if by == 0 || by > r.Position && (by > most || has(r.Events, &v.log[place])) {
+		deletedAt := v.deleted[place]
+		// An event that was deleted after the read's position, but possibly before its response, is optional.
+		if deletedAt == 0 || deletedAt > r.Position && (deletedAt > most || has(r.Events, &v.log[place])) {
 			want = append(want, place)
 		}
 	}
@@ -95,7 +98,8 @@ func (v *evidence) misread(r *history.Read, most uint64) string {
 	}
 	for i, place := range want {
 		got, stored := &r.Events[i], &v.log[place]
-		if fault := unlikeGiven(got, stored, r.Raw); fault != "" {
+		fault := unlikeGiven(got, stored, r.Raw)
+		if fault != "" {
 			return fmt.Sprintf("event %d of the response, %s, differs in %s from %s at position %d", i+1, eventName(got), fault, eventName(stored), place+1)
 		}
 	}

@@ -23,29 +23,29 @@ func (v *evidence) given(from, to time.Duration) time.Duration {
 	if to == never {
 		return never
 	}
-	given := to - from
+	available := to - from
 	begin := time.Duration(0)
-	for _, b := range v.h.Busy {
-		overlap := min(to, b.At) - max(from, begin)
+	for _, busy := range v.h.Busy {
+		overlap := min(to, busy.At) - max(from, begin)
 		if overlap > 0 {
-			given -= overlap - b.Given(overlap)
+			available -= overlap - busy.Given(overlap)
 		}
-		begin = b.At
+		begin = busy.At
 	}
-	return given
+	return available
 }
 
 // checkRecovery checks that appends resume after each fault. It skips faults that were healed during another fault, or too shortly before
 // the next fault or the end of the run.
 func checkRecovery(v *evidence, _ Options, verdict *Verdict) {
 	var succeeded []time.Duration // when appends succeeded
-	end := time.Duration(0)
+	lastAppend := time.Duration(0)
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		if op.Append == nil {
 			continue
 		}
-		end = max(end, op.End)
+		lastAppend = max(lastAppend, op.End)
 		if op.Outcome == history.OK {
 			succeeded = append(succeeded, op.End)
 		}
@@ -54,46 +54,49 @@ func checkRecovery(v *evidence, _ Options, verdict *Verdict) {
 	slices.Sort(succeeded)
 	faults := slices.Clone(v.h.Faults)
 	slices.SortStableFunc(faults, func(a, b history.Fault) int { return cmp.Compare(a.End, b.End) })
-	var took []time.Duration
-	overlapped, short := 0, 0
+	var delays []time.Duration
+	overlapped := 0
+	short := 0
 	for i := range faults {
 		f := &faults[i]
 		if f.End <= 0 || f.End < f.Start {
 			verdict.problem("%s (%s) was never healed", f.What, f.Nemesis)
 			continue
 		}
-		overlaps, next := around(faults, i)
+		overlaps, nextFault := around(faults, i)
 		if overlaps {
 			overlapped++
 			continue
 		}
-		window := never
+		delay := never
 		n := sort.Search(len(succeeded), func(i int) bool { return succeeded[i] > f.End })
 		if n < len(succeeded) {
-			window = succeeded[n] - f.End
+			delay = succeeded[n] - f.End
 		}
 		// The workloads have stopped before partial faults. Unless a writer is active, only the liveness checker sees the recovery.
 		idle := f.Nemesis == "partial" && !slices.ContainsFunc(v.h.Ops, func(op history.Op) bool {
 			return op.Append != nil && op.End > f.End && op.Start < f.End+time.Second
 		})
-		if idle || v.given(f.End, next) < recoveryTime || window == never && v.given(f.End, end) < recoveryTime {
+		nextFaultTooSoon := v.given(f.End, nextFault) < recoveryTime
+		endedTooSoon := delay == never && v.given(f.End, lastAppend) < recoveryTime
+		if idle || nextFaultTooSoon || endedTooSoon {
 			short++
 			continue
 		}
-		if window == never || v.given(f.End, f.End+window) > recoveryTime {
-			verdict.problem("after %s (%s) was healed at %.3fs %s", f.What, f.Nemesis, f.End.Seconds(), late(window))
+		if delay == never || v.given(f.End, f.End+delay) > recoveryTime {
+			verdict.problem("after %s (%s) was healed at %.3fs %s", f.What, f.Nemesis, f.End.Seconds(), late(delay))
 			continue
 		}
-		took = append(took, window)
+		delays = append(delays, delay)
 	}
 
-	slices.Sort(took)
-	verdict.Counts["recovered"] = int64(len(took))
+	slices.Sort(delays)
+	verdict.Counts["recovered"] = int64(len(delays))
 	verdict.Counts["skipped_overlapping"] = int64(overlapped)
 	verdict.Counts["skipped_short"] = int64(short)
-	verdict.Detail = fmt.Sprintf("recovered from %s", count(len(took), "fault"))
-	if len(took) > 0 {
-		median, worst := took[len(took)/2], took[len(took)-1]
+	verdict.Detail = fmt.Sprintf("recovered from %s", count(len(delays), "fault"))
+	if len(delays) > 0 {
+		median, worst := delays[len(delays)/2], delays[len(delays)-1]
 		verdict.Detail += fmt.Sprintf(", median %v, worst %v", median.Round(time.Millisecond), worst.Round(time.Millisecond))
 	}
 	verdict.Detail += v.failovers()

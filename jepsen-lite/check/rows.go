@@ -34,7 +34,8 @@ func checkRows(v *evidence, _ Options, verdict *Verdict) {
 			if op.State.History {
 				histories++
 			}
-			if fault := v.misreadState(op); fault != "" {
+			fault := v.misreadState(op)
+			if fault != "" {
 				verdict.problem("%s of projection %s: %s", opName(op), op.State.Projection, fault)
 			}
 		case op.State != nil && op.Code == codeBuilding:
@@ -43,7 +44,8 @@ func checkRows(v *evidence, _ Options, verdict *Verdict) {
 				verdict.problem("%s got the response that projection %s is being built, but it was live from position %d to %d", opName(op), op.State.Projection, from, to)
 			}
 		case op.Define != nil && op.Define.Projection != "" && op.Outcome == history.OK:
-			if fault := v.misdefined(op); fault != "" {
+			fault := v.misdefined(op)
+			if fault != "" {
 				verdict.problem("%s %s, but %s", opName(op), defineName(op.Define), fault)
 			}
 		}
@@ -68,22 +70,23 @@ const codeBuilding = "projection-building"
 func (v *evidence) checkTables(verdict *Verdict) (tables, rowCount int) {
 	d := v.defined()
 	for i := range v.h.Nodes {
-		n := &v.h.Nodes[i]
+		node := &v.h.Nodes[i]
 		hasCurrentRows := map[string]bool{}
-		for j := range n.Tables {
-			t := &n.Tables[j]
+		for j := range node.Tables {
+			table := &node.Tables[j]
 			tables++
-			rowCount += len(t.Rows)
-			if !t.Past {
-				hasCurrentRows[t.Projection] = true
+			rowCount += len(table.Rows)
+			if !table.Past {
+				hasCurrentRows[table.Projection] = true
 			}
-			if fault := v.mismatch(t); fault != "" {
-				verdict.problem("projection %s on %s: %s", t.Projection, n.Name, fault)
+			fault := v.mismatch(table)
+			if fault != "" {
+				verdict.problem("projection %s on %s: %s", table.Projection, node.Name, fault)
 			}
 		}
 		for _, g := range d.generations {
-			if g.until == math.MaxUint64 && !hasCurrentRows[g.Name] && len(n.Events) > 0 {
-				verdict.problem("the rows of projection %s on %s could not be read", g.Name, n.Name)
+			if g.until == math.MaxUint64 && !hasCurrentRows[g.Name] && len(node.Events) > 0 {
+				verdict.problem("the rows of projection %s on %s could not be read", g.Name, node.Name)
 			}
 		}
 	}
@@ -107,7 +110,9 @@ func (v *evidence) mismatch(t *history.Table) string {
 	case position > end, !t.Past && position < end:
 		return fmt.Sprintf("rows are as of position %d, the final log ends at %d", position, end)
 	}
-	return differ(t.Rows, v.list(v.shown(live[0], end), "", 0, position, end), position)
+	visible := v.shown(live[0], end)
+	want := v.list(visible, "" /* prefix */, 0 /* limit */, position, end)
+	return differ(t.Rows, want, position)
 }
 
 // differ describes the first difference between got and want, or returns "".
@@ -143,15 +148,17 @@ func (v *evidence) misdefined(op *history.Op) string {
 		}
 		return ""
 	}
-	at := op.Define.Generation
-	if at == 0 || at > uint64(len(v.log)) {
+
+	position := op.Define.Generation
+	if position == 0 || position > uint64(len(v.log)) {
 		return fmt.Sprintf("the final log ends at position %d", len(v.log))
 	}
-	e := &v.log[at-1]
+	e := &v.log[position-1]
 	var body event.ProjectionDefined
 	if e.Stream != event.StreamProjections || e.Type != event.TypeProjectionDefined || json.Unmarshal(e.Data, &body) != nil {
 		return "no definition is stored at that position"
 	}
+
 	got, err := projection.ParseDefinition(body.Name, body.Definition)
 	if err != nil {
 		return "the stored definition is invalid: " + err.Error()

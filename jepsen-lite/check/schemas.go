@@ -24,12 +24,14 @@ func checkSchemas(v *evidence, _ Options, verdict *Verdict) {
 		op := &v.h.Ops[i]
 		switch {
 		case op.Define != nil && op.Define.Type != "" && op.Outcome == history.OK:
-			if fault := v.misregistered(op); fault != "" {
+			fault := v.misregistered(op)
+			if fault != "" {
 				verdict.problem("%s registered schema %d of type %s, but %s", opName(op), op.Define.Number, op.Define.Type, fault)
 			}
 		case appendOf(op) != nil && op.Outcome == history.Refused && op.Code == codeSchemaViolation:
 			verdict.Counts["refused"]++
-			if fault := v.wronglyRefused(op); fault != "" {
+			fault := v.wronglyRefused(op)
+			if fault != "" {
 				verdict.problem("%s was refused (%s), but %s", opName(op), op.Code, fault)
 			}
 		case op.Read != nil && op.Append == nil && op.Outcome == history.OK && !op.Read.Raw:
@@ -39,7 +41,8 @@ func checkSchemas(v *evidence, _ Options, verdict *Verdict) {
 				if e.Schema > 0 {
 					readWithSchema++
 				}
-				if fault := v.misbrought(e, registries); fault != "" {
+				fault := v.misbrought(e, registries)
+				if fault != "" {
 					verdict.problem("%s got %s %s", opName(op), eventName(e), fault)
 					break
 				}
@@ -52,7 +55,9 @@ func checkSchemas(v *evidence, _ Options, verdict *Verdict) {
 		if d.Event.Schema > 0 {
 			readWithSchema++
 		}
-		if fault := v.misbrought(&d.Event, v.formsWithin(d.Event.Position, v.most(d.At))); fault != "" {
+		registries := v.formsWithin(d.Event.Position, v.most(d.At))
+		fault := v.misbrought(&d.Event, registries)
+		if fault != "" {
 			verdict.problem("follower %d got %s from %s at %.3fs %s", d.Follower, eventName(&d.Event), d.Node, d.At.Seconds(), fault)
 		}
 	}
@@ -62,14 +67,14 @@ func checkSchemas(v *evidence, _ Options, verdict *Verdict) {
 
 // checkStamps checks the schemas of the events in the final log.
 func (v *evidence) checkStamps(verdict *Verdict) (stamped int) {
-	all := v.defined().last().Types()
+	finalRegistry := v.defined().last().Types()
 	for i := range v.log {
 		e := &v.log[i]
 		newest := v.defined().at(uint64(i)).Types().Newest(e.Type)
-		asked := uint32(0)
+		requested := uint32(0)
 		sent := v.attempts[keyOf(e)]
 		if len(sent) > 0 {
-			asked = sent[len(sent)-1].Schema
+			requested = sent[len(sent)-1].Schema
 		}
 		if e.Schema > 0 {
 			stamped++
@@ -79,10 +84,10 @@ func (v *evidence) checkStamps(verdict *Verdict) (stamped int) {
 			verdict.problem("%s at position %d has no schema, though its type already had schema %d", eventName(e), i+1, newest)
 		case e.Schema > newest:
 			verdict.problem("%s at position %d has schema %d, but the latest active schema there is %d", eventName(e), i+1, e.Schema, newest)
-		case asked > 0 && e.Schema != asked:
-			verdict.problem("%s at position %d has schema %d, but was sent with %d", eventName(e), i+1, e.Schema, asked)
+		case requested > 0 && e.Schema != requested:
+			verdict.problem("%s at position %d has schema %d, but was sent with %d", eventName(e), i+1, e.Schema, requested)
 		case e.Schema > 0:
-			if err := all.Validate(e.Type, e.Schema, e.Data); err != nil {
+			if err := finalRegistry.Validate(e.Type, e.Schema, e.Data); err != nil {
 				verdict.problem("%s at position %d is not valid under schema %d: %v", eventName(e), i+1, e.Schema, err)
 			}
 		}
@@ -123,34 +128,35 @@ func (v *evidence) misbrought(got *history.Event, registries []*schema.Registry)
 // wronglyRefused returns why a schema rejection was wrong, or "". The leader may validate against any schemas that were
 // active between request and response.
 func (v *evidence) wronglyRefused(op *history.Op) string {
-	r := op.Refusal
-	if r == nil || r.Event < 0 || r.Event >= len(op.Append.Events) {
+	refusal := op.Refusal
+	if refusal == nil || refusal.Event < 0 || refusal.Event >= len(op.Append.Events) {
 		return "the response does not identify the event"
 	}
-	e := &op.Append.Events[r.Event]
+	e := &op.Append.Events[refusal.Event]
 	d := v.defined()
 	least := v.least(op)
 	most := v.most(op.End)
-	first := d.at(least).Types().Newest(e.Type)
-	last := d.at(max(least, most)).Types().Newest(e.Type)
-	if e.Schema > 0 && r.Schema != e.Schema {
-		return fmt.Sprintf("for schema %d instead of %d, which it specifies", r.Schema, e.Schema)
+	newestAtStart := d.at(least).Types().Newest(e.Type)
+	newestAtEnd := d.at(max(least, most)).Types().Newest(e.Type)
+	if e.Schema > 0 && refusal.Schema != e.Schema {
+		return fmt.Sprintf("for schema %d instead of %d, which it specifies", refusal.Schema, e.Schema)
 	}
-	if e.Schema == 0 && (r.Schema < first || r.Schema > last) {
-		return fmt.Sprintf("for schema %d, though the newest then was %d to %d", r.Schema, first, last)
+	if e.Schema == 0 && (refusal.Schema < newestAtStart || refusal.Schema > newestAtEnd) {
+		return fmt.Sprintf("for schema %d, though the newest then was %d to %d", refusal.Schema, newestAtStart, newestAtEnd)
 	}
-	if r.Schema > first && e.Schema > 0 {
+	if refusal.Schema > newestAtStart && e.Schema > 0 {
 		return "" // the requested schema may not have been active yet
 	}
+
 	var violation *schema.Violation
-	err := d.last().Types().Validate(e.Type, r.Schema, e.Data)
+	err := d.last().Types().Validate(e.Type, refusal.Schema, e.Data)
 	switch {
 	case errors.As(err, &violation):
 		return ""
 	case err != nil:
 		return err.Error()
 	}
-	return fmt.Sprintf("%s is valid under schema %d", e.Data, r.Schema)
+	return fmt.Sprintf("%s is valid under schema %d", e.Data, refusal.Schema)
 }
 
 // misregistered returns how the final log differs from an acknowledged schema registration, or "".

@@ -26,7 +26,8 @@ func checkSessions(v *evidence, _ Options, verdict *Verdict) {
 			continue
 		}
 		if op.Read == nil && op.State == nil {
-			if position := v.revealedBy(op); position > written[op.Client].position {
+			position := v.revealedBy(op)
+			if position > written[op.Client].position {
 				written[op.Client] = mark{op.End, position, op}
 			}
 			continue
@@ -36,11 +37,13 @@ func checkSessions(v *evidence, _ Options, verdict *Verdict) {
 		}
 		total++
 		position := reached(op)
-		if m := written[op.Client]; position < m.position {
-			verdict.problem("read-your-writes: %s read as of position %d, but %s had reached %d", opName(op), position, opName(m.op), m.position)
+		lastWrite := written[op.Client]
+		if position < lastWrite.position {
+			verdict.problem("read-your-writes: %s read as of position %d, but %s had reached %d", opName(op), position, opName(lastWrite.op), lastWrite.position)
 		}
-		if m := read[op.Client]; position < m.position {
-			verdict.problem("monotonic reads: %s read as of position %d, but %s had reached %d", opName(op), position, opName(m.op), m.position)
+		lastRead := read[op.Client]
+		if position < lastRead.position {
+			verdict.problem("monotonic reads: %s read as of position %d, but %s had reached %d", opName(op), position, opName(lastRead.op), lastRead.position)
 		} else {
 			read[op.Client] = mark{op.End, position, op}
 		}
@@ -56,7 +59,8 @@ func (v *evidence) revealedBy(op *history.Op) uint64 {
 	switch {
 	case op.Delete != nil && op.Delete.Events > 0:
 		places := v.byStream[op.Delete.Stream]
-		if last := op.Delete.First - 1; 0 < last && last <= uint64(len(places)) {
+		last := op.Delete.First - 1
+		if 0 < last && last <= uint64(len(places)) {
 			return v.deleted[places[last-1]]
 		}
 	case op.Append != nil && op.Outcome == history.Refused && op.Code == conditionFailed:
@@ -68,17 +72,17 @@ func (v *evidence) revealedBy(op *history.Op) uint64 {
 // outdatedAt returns the position of the append or deletion with which a stream left a version that it once had, or 0.
 func (v *evidence) outdatedAt(c history.Condition) uint64 {
 	places := v.byStream[c.Stream]
-	last := uint64(len(places))
-	var deleted uint64
-	if 0 < c.Version && c.Version <= last {
-		deleted = v.deleted[places[c.Version-1]]
+	finalVersion := uint64(len(places))
+	var deletedAt uint64
+	if 0 < c.Version && c.Version <= finalVersion {
+		deletedAt = v.deleted[places[c.Version-1]]
 	}
-	if c.Version >= last {
-		return deleted
+	if c.Version >= finalVersion {
+		return deletedAt
 	}
-	appended := uint64(places[c.Version]) + 1
-	if deleted == 0 {
-		return appended
+	appendedAt := uint64(places[c.Version]) + 1
+	if deletedAt == 0 {
+		return appendedAt
 	}
-	return min(appended, deleted)
+	return min(appendedAt, deletedAt)
 }

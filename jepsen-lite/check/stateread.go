@@ -8,6 +8,10 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
+// This file compares a read of rows with the reference model (fold.go). The moment at which a node served the read is
+// unknown, so the functions take from and to, the bounds of the log's head during the request. A response is correct if
+// some generation (version) of the projection explains it within those bounds.
+
 // span returns the lower and upper bounds of the log's head during an operation.
 func (v *evidence) span(op *history.Op) (from, to uint64) {
 	from = v.least(op)
@@ -17,28 +21,29 @@ func (v *evidence) span(op *history.Op) (from, to uint64) {
 // misreadState returns what is wrong with the response to a read of rows, or "". The projection may have been replaced
 // or deleted concurrently, so the response may match any generation that was live during the read.
 func (v *evidence) misreadState(op *history.Op) string {
-	s := op.State
+	read := op.State
 	from, to := v.span(op)
-	if s.Missing && v.defined().was(s.Projection, from, to, missing) {
+	if read.Missing && v.defined().was(read.Projection, from, to, missing) {
 		return ""
 	}
-	if s.Missing && s.Past() && s.Projection == rowsOfStreams && v.hasDeleted(to) {
+	if read.Missing && read.Past() && read.Projection == rowsOfStreams && v.hasDeleted(to) {
 		return "" // the row history of deleted streams is eventually discarded
 	}
-	if s.Missing && s.Key == "" {
+	if read.Missing && read.Key == "" {
 		return fmt.Sprintf("the projection was reported missing, but it existed from position %d to %d", from, to)
 	}
-	candidates := v.defined().inForce(s.Projection, from, to)
-	if s.Generation > 0 {
-		candidates = slices.DeleteFunc(candidates, func(g *generation) bool { return g.ID != s.Generation })
+
+	candidates := v.defined().inForce(read.Projection, from, to)
+	if read.Generation > 0 {
+		candidates = slices.DeleteFunc(candidates, func(g *generation) bool { return g.ID != read.Generation })
 	}
-	fault := fmt.Sprintf("no matching generation (%d) was live from position %d to %d", s.Generation, from, to)
+	fault := fmt.Sprintf("no matching generation (%d) was live from position %d to %d", read.Generation, from, to)
 	for _, candidate := range candidates {
-		for _, g := range v.shownWithin(candidate, max(from, s.AsOf), to) {
-			if s.History {
-				fault = g.mishistory(s, from, to)
+		for _, g := range v.shownWithin(candidate, max(from, read.AsOf), to) {
+			if read.History {
+				fault = g.mishistory(read, from, to)
 			} else {
-				fault = v.misrows(g, s, from, to)
+				fault = v.misrows(g, read, from, to)
 			}
 			if fault == "" {
 				return ""
@@ -57,106 +62,107 @@ func (v *evidence) hasDeleted(by uint64) bool {
 }
 
 // misrows returns how the rows in a response differ from those of g at the requested point in time, or "".
-func (v *evidence) misrows(g *generation, s *history.StateRead, from, to uint64) string {
-	position, fault := v.moment(s, from)
+func (v *evidence) misrows(g *generation, read *history.StateRead, from, to uint64) string {
+	position, fault := v.moment(read, from)
 	switch {
 	case fault != "":
 		return fault
 	case position > to:
 		return fmt.Sprintf("it is as of position %d, though only %d events had been sent", position, to)
-	case s.Key == "":
-		fault = differ(s.Rows, v.list(g, s.Prefix, s.Limit, position, from), position)
-		for known := from + 1; fault != "" && s.Past() && known <= to; known++ {
+	case read.Key == "":
+		fault = differ(read.Rows, v.list(g, read.Prefix, read.Limit, position, from), position)
+		for known := from + 1; fault != "" && read.Past() && known <= to; known++ {
 			if v.deletedBy[known] != nil { // this deletion may have preceded the read
-				fault = differ(s.Rows, v.list(g, s.Prefix, s.Limit, position, known), position)
+				fault = differ(read.Rows, v.list(g, read.Prefix, read.Limit, position, known), position)
 			}
 		}
 		return fault
 	}
 	var want []history.Row
-	if row, ok := g.row(s.Key, position); ok {
+	if row, ok := g.row(read.Key, position); ok {
 		want = append(want, row)
 	}
-	return differ(s.Rows, want, position)
+	return differ(read.Rows, want, position)
 }
 
 // moment returns the position that the rows in a response must reflect, given that the log had reached from. An empty
 // response carries no position, so the row must then be missing as of from and all earlier positions.
-func (v *evidence) moment(s *history.StateRead, from uint64) (position uint64, fault string) {
-	noRows := len(s.Rows) == 0
+func (v *evidence) moment(read *history.StateRead, from uint64) (position uint64, fault string) {
+	noRows := len(read.Rows) == 0
 	switch {
-	case s.AtPosition > 0:
-		return s.AtPosition, ""
-	case s.AtVersion > 0:
-		places := v.byStream[s.Key]
-		if s.AtVersion > uint64(len(places)) {
+	case read.AtPosition > 0:
+		return read.AtPosition, ""
+	case read.AtVersion > 0:
+		places := v.byStream[read.Key]
+		if read.AtVersion > uint64(len(places)) {
 			if noRows {
 				return 0, ""
 			}
-			return 0, fmt.Sprintf("stream %q never reached version %d", s.Key, s.AtVersion)
+			return 0, fmt.Sprintf("stream %q never reached version %d", read.Key, read.AtVersion)
 		}
-		position = uint64(places[s.AtVersion-1]) + 1
+		position = uint64(places[read.AtVersion-1]) + 1
 		if noRows && position > from {
 			return 0, "" // the version may not have existed yet
 		}
 		return position, ""
-	case s.AtTime > 0:
-		end := uint64(sort.Search(len(v.log), func(i int) bool { return v.log[i].Time > s.AtTime }))
+	case read.AtTime > 0:
+		end := uint64(sort.Search(len(v.log), func(i int) bool { return v.log[i].Time > read.AtTime }))
 		switch {
 		case noRows:
 			return min(end, from), ""
-		case s.Key != "" && !s.Final && end < from:
+		case read.Key != "" && !read.Final && end < from:
 			return 0, fmt.Sprintf("the response is not marked final for a time that ended with position %d, though position %d was in an earlier response", end, from)
-		case s.Final || s.AsOf >= end:
+		case read.Final || read.AsOf >= end:
 			return end, ""
 		}
-	case s.AsOf == 0:
+	case read.AsOf == 0:
 		return from, ""
 	}
 
-	if s.AsOf < from {
-		return 0, fmt.Sprintf("it is as of position %d, though position %d was requested or in an earlier response", s.AsOf, from)
+	if read.AsOf < from {
+		return 0, fmt.Sprintf("it is as of position %d, though position %d was requested or in an earlier response", read.AsOf, from)
 	}
-	return s.AsOf, ""
+	return read.AsOf, ""
 }
 
 // mishistory returns how a row history in a response differs from that of g, or "". The history must be complete up to
 // from and up to the response's own position.
-func (g *generation) mishistory(s *history.StateRead, from, to uint64) string {
-	if s.AsOf > 0 {
-		if s.AsOf < from {
-			return fmt.Sprintf("it is as of position %d, though position %d was requested or in an earlier response", s.AsOf, from)
+func (g *generation) mishistory(read *history.StateRead, from, to uint64) string {
+	if read.AsOf > 0 {
+		if read.AsOf < from {
+			return fmt.Sprintf("it is as of position %d, though position %d was requested or in an earlier response", read.AsOf, from)
 		}
-		if s.AsOf > to {
-			return fmt.Sprintf("it is as of position %d, though only %d events had been sent", s.AsOf, to)
+		if read.AsOf > to {
+			return fmt.Sprintf("it is as of position %d, though only %d events had been sent", read.AsOf, to)
 		}
-		from = s.AsOf
-		if !s.Missing {
-			to = s.AsOf
+		from = read.AsOf
+		if !read.Missing {
+			to = read.AsOf
 		}
 	}
+
 	var want []rowState // states after the requested position
-	for _, state := range g.rows[s.Key] {
+	for _, state := range g.rows[read.Key] {
 		// position and last differ if a fold error stopped the row.
-		if state.position == state.last && (state.position > s.After || s.Missing) {
+		if state.position == state.last && (state.position > read.After || read.Missing) {
 			want = append(want, state)
 		}
 	}
 
-	for i, got := range s.Rows {
+	for i, got := range read.Rows {
 		switch {
 		case i == len(want):
-			return fmt.Sprintf("the history of row %q has position %d, which did not change it", s.Key, got.Position)
+			return fmt.Sprintf("the history of row %q has position %d, which did not change it", read.Key, got.Position)
 		case got.Position != want[i].position || got.State != string(want[i].state):
-			return fmt.Sprintf("the history of row %q has %s at position %d, but next came %s at %d", s.Key, got.State, got.Position, want[i].state, want[i].position)
+			return fmt.Sprintf("the history of row %q has %s at position %d, but next came %s at %d", read.Key, got.State, got.Position, want[i].state, want[i].position)
 		case got.Position > to:
-			return fmt.Sprintf("the history of row %q has position %d, though the visible log ended at position %d", s.Key, got.Position, to)
+			return fmt.Sprintf("the history of row %q has position %d, though the visible log ended at position %d", read.Key, got.Position, to)
 		}
 	}
 
-	n := len(s.Rows)
-	if n < len(want) && n < s.Limit && want[n].position <= from {
-		return fmt.Sprintf("the history of row %q ends before position %d, though it must be complete up to position %d", s.Key, want[n].position, from)
+	n := len(read.Rows)
+	if n < len(want) && n < read.Limit && want[n].position <= from {
+		return fmt.Sprintf("the history of row %q ends before position %d, though it must be complete up to position %d", read.Key, want[n].position, from)
 	}
 	return ""
 }

@@ -23,6 +23,9 @@ const GroupCategory = "job"
 const jobGroup = "jobs"
 
 // job is the delivery state of one stream, derived from the log.
+//
+// For example, if the events at positions 5 and 8 are unacknowledged and the lease at position 9 delivers the first, then
+// open is [5 8], has is [5], and fence is 9. Only a result with fence 9 can then settle (acknowledge) event 5.
 type job struct {
 	open    []uint64 // unacknowledged events, in order
 	has     []uint64 // the open events that are leased to a worker
@@ -44,10 +47,10 @@ type jobs struct {
 
 func checkWork(v *evidence, _ Options, verdict *Verdict) {
 	j := &jobs{verdict: verdict, streams: map[string]*job{}, timers: map[uint64]int64{}}
-	last := int64(0)
+	lastTime := int64(0)
 	for i := range v.log {
 		e := &v.log[i]
-		last = e.Time
+		lastTime = e.Time
 		switch {
 		case event.Category(e.Stream) == GroupCategory:
 			s := j.of(e.Stream)
@@ -71,8 +74,8 @@ func checkWork(v *evidence, _ Options, verdict *Verdict) {
 	}
 
 	for position, due := range j.timers {
-		if v.h.WorkDone && due < last-int64(10*time.Second) {
-			verdict.problem("the timer at position %d was due %v before the end, and is still pending", position, time.Duration(last-due))
+		if v.h.WorkDone && due < lastTime-int64(10*time.Second) {
+			verdict.problem("the timer at position %d was due %v before the end, and is still pending", position, time.Duration(lastTime-due))
 		}
 	}
 
@@ -87,6 +90,7 @@ func (j *jobs) of(stream string) *job {
 	return j.streams[stream]
 }
 
+// define records the lease duration if e defines the workload's group.
 func (j *jobs) define(e *history.Event) {
 	var body event.GroupDefined
 	var definition struct{ Lease string }
@@ -115,42 +119,43 @@ func (j *jobs) group(e *history.Event) {
 
 // hand checks a delivery.
 func (j *jobs) hand(e *history.Event, k *event.KeyLeased) {
-	s := j.of(k.Key)
+	stream := j.of(k.Key)
 	j.handed += len(k.Positions)
 	n := len(k.Positions)
 	switch {
-	case n > len(s.open) || !slices.Equal(s.open[:n], k.Positions):
-		j.verdict.problem("position %d delivers %v of stream %q, where %v are open", e.Position, k.Positions, k.Key, s.open[:min(len(s.open), 5)])
-	case len(s.has) > 0 && e.Time < s.until:
-		j.verdict.problem("position %d delivers %v of stream %q, %v before another worker's lease expires", e.Position, k.Positions, k.Key, time.Duration(s.until-e.Time))
+	case n > len(stream.open) || !slices.Equal(stream.open[:n], k.Positions):
+		j.verdict.problem("position %d delivers %v of stream %q, where %v are open", e.Position, k.Positions, k.Key, stream.open[:min(len(stream.open), 5)])
+	case len(stream.has) > 0 && e.Time < stream.until:
+		j.verdict.problem("position %d delivers %v of stream %q, %v before another worker's lease expires", e.Position, k.Positions, k.Key, time.Duration(stream.until-e.Time))
 	}
-	s.has = slices.Clone(k.Positions)
-	s.fence = e.Position
-	s.until = e.Time + int64(j.lease)
+	stream.has = slices.Clone(k.Positions)
+	stream.fence = e.Position
+	stream.until = e.Time + int64(j.lease)
 }
 
 // result applies a worker's result if it belongs to the current lease.
 func (j *jobs) result(e *history.Event, r *event.Result) {
-	s := j.of(r.Key)
-	at := slices.Index(s.has, r.Position)
-	if at < 0 || s.fence != r.Fence {
+	stream := j.of(r.Key)
+	index := slices.Index(stream.has, r.Position)
+	if index < 0 || stream.fence != r.Fence {
 		return
 	}
 	switch r.Result {
 	case event.ResultExtend:
-		s.until = e.Time + int64(j.lease)
+		stream.until = e.Time + int64(j.lease)
 	case event.ResultRetry:
-		s.has = s.has[:at]
-		if at == 0 && r.In == nil {
-			s.until = e.Time
+		stream.has = stream.has[:index]
+		if index == 0 && r.In == nil {
+			stream.until = e.Time
 		}
 	case event.ResultDone:
-		if at == 0 {
-			j.done(s, r.Position)
+		if index == 0 {
+			j.done(stream, r.Position)
 		}
 	}
 }
 
+// done acknowledges the oldest leased event of a stream.
 func (j *jobs) done(s *job, position uint64) {
 	s.open = s.open[1:]
 	s.has = s.has[1:]
@@ -159,32 +164,33 @@ func (j *jobs) done(s *job, position uint64) {
 }
 
 // settles checks an append that acknowledges a delivery or fires a timer.
-func (j *jobs) settles(v *evidence, e *history.Event, at event.Settlement) {
-	if at.Group == event.StreamTimers {
-		due, pending := j.timers[at.Position]
+func (j *jobs) settles(v *evidence, e *history.Event, ack event.Settlement) {
+	if ack.Group == event.StreamTimers {
+		due, pending := j.timers[ack.Position]
 		switch {
 		case !pending:
-			j.verdict.problem("the timer at position %d fires at position %d, but was no longer pending", at.Position, e.Position)
+			j.verdict.problem("the timer at position %d fires at position %d, but was no longer pending", ack.Position, e.Position)
 		case e.Time < due:
-			j.verdict.problem("the timer at position %d fires %v early", at.Position, time.Duration(due-e.Time))
+			j.verdict.problem("the timer at position %d fires %v early", ack.Position, time.Duration(due-e.Time))
 		}
-		delete(j.timers, at.Position)
+		delete(j.timers, ack.Position)
 		j.fired++
 		return
 	}
-	if at.Group != jobGroup {
+	if ack.Group != jobGroup {
 		return
 	}
-	if at.Position == 0 || at.Position > uint64(len(v.log)) {
-		j.verdict.problem("position %d settles position %d, which doesn't exist", e.Position, at.Position)
+	if ack.Position == 0 || ack.Position > uint64(len(v.log)) {
+		j.verdict.problem("position %d settles position %d, which doesn't exist", e.Position, ack.Position)
 		return
 	}
-	s := j.of(v.log[at.Position-1].Stream)
-	if len(s.has) == 0 || s.has[0] != at.Position || s.fence != at.Fence {
-		j.verdict.problem("position %d settles event %d by delivery %d, but delivery %d has %v, and %d is settled", e.Position, at.Position, at.Fence, s.fence, s.has, s.settled)
+
+	stream := j.of(v.log[ack.Position-1].Stream)
+	if len(stream.has) == 0 || stream.has[0] != ack.Position || stream.fence != ack.Fence {
+		j.verdict.problem("position %d settles event %d by delivery %d, but delivery %d has %v, and %d is settled", e.Position, ack.Position, ack.Fence, stream.fence, stream.has, stream.settled)
 		return
 	}
-	j.done(s, at.Position)
+	j.done(stream, ack.Position)
 }
 
 func (j *jobs) timer(e *history.Event) {
