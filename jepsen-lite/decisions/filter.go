@@ -16,6 +16,10 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
+// The applications send their requests through a proxy, whose filter injects the faults that were planned for each call.
+// The filter finds the call of an append by a tag of its events, which contains text such as "call12try0". It finds the
+// call of a read by the application's language and the name of the ledger.
+
 // reader identifies the calls that a read request may belong to.
 type reader struct{ language, ledger string }
 
@@ -33,10 +37,10 @@ func (d *Workload) filter(language string) proxy.Filter {
 		if strings.Contains(text, history.HoldExpired) || strings.Contains(text, "cancel_timers") {
 			return d.filterTimeout(ctx, r)
 		}
-		found := tryPattern.FindStringSubmatch(text)
-		if found != nil {
-			number, _ := strconv.Atoi(found[1]) // the pattern matches only digits
-			try, _ := strconv.Atoi(found[2])
+		match := tryPattern.FindStringSubmatch(text)
+		if match != nil {
+			number, _ := strconv.Atoi(match[1]) // the pattern matches only digits
+			try, _ := strconv.Atoi(match[2])
 			if c, ok := d.writing.Load(number); ok {
 				return c.(*call).filterAppend(ctx, r, try)
 			}
@@ -79,6 +83,7 @@ func (c *call) filterRead(ctx context.Context, r *proxy.Request, text string) (*
 		r.Target = strings.Replace(r.Target, fullPage, limit, 1)
 		r.Body = bytes.Replace(r.Body, []byte(fullPage), []byte(limit), 1)
 	}
+
 	response, err := r.Send(ctx)
 	if err == nil && strings.Contains(text, fullPage) {
 		if bytes.Contains(response.Body, []byte(`"next":"`)) {
@@ -91,16 +96,18 @@ func (c *call) filterRead(ctx context.Context, r *proxy.Request, text string) (*
 	return response, err
 }
 
+// filterAppend injects the faults of an append. The first request may be held back for deliver, or lose its response. In an
+// outage, the third and later ones are answered as unavailable. It records the responses that it passes on from a node.
 func (c *call) filterAppend(ctx context.Context, r *proxy.Request, try int) (*proxy.Response, error) {
 	c.mu.Lock()
 	c.appends++
-	n := c.appends
-	if n == 1 && c.delay {
+	attempt := c.appends
+	if attempt == 1 && c.delay {
 		c.held = r
 	}
 	c.mu.Unlock()
 	switch {
-	case n == 1 && (c.delay || c.lose):
+	case attempt == 1 && (c.delay || c.lose):
 		if c.lose && codeOf(r.Send(ctx)) == history.Accepted {
 			c.noteFault(history.LostResponse)
 		}
@@ -111,7 +118,7 @@ func (c *call) filterAppend(ctx context.Context, r *proxy.Request, try int) (*pr
 			<-waiting.Done()
 		}
 		return nil, errInjected
-	case n > 2 && c.outage:
+	case attempt > 2 && c.outage:
 		return r.Unavailable(), nil
 	}
 

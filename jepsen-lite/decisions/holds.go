@@ -24,6 +24,9 @@ const (
 )
 
 // holds records the holds of a run.
+//
+// A hold is a reservation that expires unless it is paid in time. Its recipe implements the timeout with a timer or with a
+// workflow. The workload aims most payments at the deadline, so that they race with the expiry.
 type holds struct {
 	mu      sync.Mutex
 	all     []history.Hold           // guarded by mu
@@ -107,33 +110,36 @@ func (d *Workload) placeAndPay(a *workload.Actor, ctx context.Context) {
 	hold, number := d.holds.next()
 	rng := rand.New(rand.NewPCG(d.run.Options().Seed+2, uint64(number)))
 	round := number / (len(history.Languages) * len(history.Recipes)) % 6
-	atOnce, never := round == 0, round == 1
+	paysAtOnce := round == 0
+	neverPays := round == 1
 	lead := d.holds.lead(hold.Recipe)
-	open := history.HoldTime
+	timeout := history.HoldTime
 	place := history.HoldCommand{Type: history.HoldPlaced}
 	if hold.Recipe == history.TimerRecipe {
-		open += max(lead, 0)
-		if atOnce {
-			open = ampleTime
+		timeout += max(lead, 0)
+		if paysAtOnce {
+			timeout = ampleTime
 		}
-		place.Timer = fmt.Sprintf("%dms", open.Milliseconds())
+		place.Timer = fmt.Sprintf("%dms", timeout.Milliseconds())
 	}
 	if d.command(ctx, a, d.apps[number%len(d.apps)], hold, place) != history.Committed {
 		return
 	}
-	if never {
-		d.holds.cover(hold, false)
+	if neverPays {
+		d.holds.cover(hold, false /* paid */)
 		return
 	}
-	if !atOnce {
-		time.Sleep(open - lead + time.Duration(rng.Int64N(int64(leadStep))))
+	if !paysAtOnce {
+		jitter := time.Duration(rng.Int64N(int64(leadStep)))
+		time.Sleep(timeout - lead + jitter)
 	}
+
 	pay := history.HoldCommand{After: 1, Type: history.HoldPaid, CancelsTimer: place.Timer != "" && rng.IntN(3) == 0}
 	result := d.command(ctx, a, d.apps[rng.IntN(len(d.apps))], hold, pay)
 	if result == history.Committed {
-		d.holds.cover(hold, true)
+		d.holds.cover(hold, true /* paid */)
 	}
-	if !atOnce {
+	if !paysAtOnce {
 		d.holds.adjustLead(hold.Recipe, result)
 	}
 }
@@ -143,7 +149,8 @@ func (d *Workload) command(ctx context.Context, a *workload.Actor, app apps.App,
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	call := &history.HoldCall{Hold: hold, Type: c.Type}
-	c.Stream, c.Tag = hold.Stream, hold.Tag()
+	c.Stream = hold.Stream
+	c.Tag = hold.Tag()
 	c.Type += hold.Suffix()
 	recorder := d.run.Options().Recorder
 	op := history.Op{Start: recorder.Now(), Client: a.Number(), Workload: workload.Decisions, Node: history.AnyNode, Hold: call}
