@@ -52,17 +52,19 @@ func (d *Disk) PowerLoss(rng *rand.Rand, keep float64) (Loss, error) {
 	return loss, nil
 }
 
+// losePowerLocked reverts directory operations first, and then the contents of the files that still have a name. changed
+// lists the nodes whose cached pages are outdated.
 func (v *volume) losePowerLocked(rng *rand.Rand, keep float64) (loss Loss, changed []*node, err error) {
-	before := v.reachableLocked()
+	wasReachable := v.reachableLocked()
 	loss.Names = v.loseNamesLocked(rng, keep)
-	after := v.reachableLocked()
-	v.relinkLocked(after)
+	isReachable := v.reachableLocked()
+	v.relinkLocked(isReachable)
 
 	for _, id := range slices.Sorted(maps.Keys(v.nodes)) {
 		n := v.nodes[id]
-		if after[n] {
+		if isReachable[n] {
 			if n.dir() {
-				if !before[n] {
+				if !wasReachable[n] {
 					n.revived++
 				}
 				continue
@@ -80,7 +82,7 @@ func (v *volume) losePowerLocked(rng *rand.Rand, keep float64) (loss Loss, chang
 			}
 			continue
 		}
-		if before[n] && !n.dir() {
+		if wasReachable[n] && !n.dir() {
 			loss.Files++
 			loss.Bytes += n.size
 		}
@@ -92,43 +94,43 @@ func (v *volume) losePowerLocked(rng *rand.Rand, keep float64) (loss Loss, chang
 
 // loseNamesLocked reverts a random selection of unsynced directory operations, and makes the others durable.
 func (v *volume) loseNamesLocked(rng *rand.Rand, keep float64) (undone int64) {
-	var all []*op
-	cut := map[*node]uint64{} // the first lost step of each directory
+	var unsynced []*op
+	firstLost := map[*node]uint64{} // the first lost step of each directory
 	for _, id := range slices.Sorted(maps.Keys(v.nodes)) {
 		n := v.nodes[id]
 		for _, o := range n.pending {
 			if o.done {
 				continue
 			}
-			all = append(all, o)
-			if cut[n] == 0 && rng.Float64() >= keep {
-				cut[n] = o.seq
+			unsynced = append(unsynced, o)
+			if firstLost[n] == 0 && rng.Float64() >= keep {
+				firstLost[n] = o.seq
 			}
 		}
 	}
 
 	lost := func(o *op) bool {
-		return slices.ContainsFunc(o.changes, func(c change) bool { return cut[c.dir] != 0 && cut[c.dir] <= o.seq })
+		return slices.ContainsFunc(o.changes, func(c change) bool { return firstLost[c.dir] != 0 && firstLost[c.dir] <= o.seq })
 	}
 	// If a step that changed two directories is lost in one, it is lost in the other too, with all
 	// later steps there.
-	for again := true; again; {
-		again = false
-		for _, o := range all {
+	for changed := true; changed; {
+		changed = false
+		for _, o := range unsynced {
 			if !lost(o) {
 				continue
 			}
 			for _, c := range o.changes {
-				if cut[c.dir] == 0 || cut[c.dir] > o.seq {
-					cut[c.dir] = o.seq
-					again = true
+				if firstLost[c.dir] == 0 || firstLost[c.dir] > o.seq {
+					firstLost[c.dir] = o.seq
+					changed = true
 				}
 			}
 		}
 	}
 
-	slices.SortFunc(all, func(a, b *op) int { return cmp.Compare(b.seq, a.seq) })
-	for _, o := range all {
+	slices.SortFunc(unsynced, func(a, b *op) int { return cmp.Compare(b.seq, a.seq) })
+	for _, o := range unsynced {
 		if !o.done && lost(o) {
 			v.undoLocked(o)
 			undone++
@@ -169,7 +171,8 @@ func (v *volume) relinkLocked(reachable map[*node]bool) {
 	for dir := range reachable {
 		for name, n := range dir.entries {
 			n.links++
-			n.parent, n.name = dir, name
+			n.parent = dir
+			n.name = name
 		}
 	}
 }
@@ -184,39 +187,43 @@ func (f *file) crash(rng *rand.Rand, keep float64) (lost int64, hit bool, err er
 	if err := f.openLocked(); err != nil {
 		return 0, false, err
 	}
-	size, low := f.size, f.low
+
+	size := f.size
+	low := f.low
 	truncationLost := f.low < f.synced && rng.Float64() >= keep
 	if truncationLost {
 		size, low = f.synced, f.synced
 	} else if f.size > f.low {
 		size = grown(rng, keep, f.low, f.size)
 	}
-	for _, i := range slices.Sorted(maps.Keys(f.pages)) {
-		p := f.pages[i]
-		gone := p.doomed | p.dirty&chance(rng, keep)
+
+	for _, pageIndex := range slices.Sorted(maps.Keys(f.pages)) {
+		p := f.pages[pageIndex]
+		// The masks have one bit per sector. Doomed sectors were written before an fsync that failed.
+		lostSectors := p.doomed | p.dirty&chance(rng, keep)
 		if truncationLost {
-			for s := range int64(sectors) {
-				if i*pageSize+(s+1)*sectorSize > f.low {
-					gone |= 1 << s
+			for sector := range int64(sectors) {
+				if pageIndex*pageSize+(sector+1)*sectorSize > f.low {
+					lostSectors |= 1 << sector
 				}
 			}
 		}
-		content, err := f.readPageLocked(i)
+		content, err := f.readPageLocked(pageIndex)
 		if err != nil {
 			return lost, true, err
 		}
-		old := p.before(i, low)
-		past := uint8(0)
-		for s := range int64(sectors) {
-			if gone&(1<<s) != 0 {
-				copy(content[s*sectorSize:(s+1)*sectorSize], old[s*sectorSize:])
+		durable := p.before(pageIndex, low)
+		beyondEnd := uint8(0)
+		for sector := range int64(sectors) {
+			if lostSectors&(1<<sector) != 0 {
+				copy(content[sector*sectorSize:(sector+1)*sectorSize], durable[sector*sectorSize:])
 			}
-			if i*pageSize+s*sectorSize >= size {
-				past |= 1 << s
+			if pageIndex*pageSize+sector*sectorSize >= size {
+				beyondEnd |= 1 << sector
 			}
 		}
-		lost += f.lostBytes(i, (p.dirty|p.doomed)&(gone|past))
-		if _, err := f.f.WriteAt(content, i*pageSize); err != nil {
+		lost += f.lostBytes(pageIndex, (p.dirty|p.doomed)&(lostSectors|beyondEnd))
+		if _, err := f.f.WriteAt(content, pageIndex*pageSize); err != nil {
 			return lost, true, err
 		}
 	}
