@@ -87,15 +87,15 @@ const (
 	mostProblems = 3
 )
 
-// judge checks a history whose final logs end at position last. unread is the error from reading those logs, if any,
+// judge checks a history whose final logs end at position last. readErr is the error from reading those logs, if any,
 // and logs contains every log ID seen in a response.
-func (r *Result) judge(h *history.History, last uint64, unread error, logs []string) {
+func (r *Result) judge(h *history.History, last uint64, readErr error, logs []string) {
 	r.count(h)
 	r.addOutages(h.Ops)
 	r.Promises = []Promise{oneLog(h, logs)}
 	var verdicts []check.Verdict
 	late := false
-	if unread == nil {
+	if readErr == nil {
 		renumber(h, last)
 		allowRetries(h)
 		late = excuseLate(h)
@@ -103,22 +103,25 @@ func (r *Result) judge(h *history.History, last uint64, unread error, logs []str
 	}
 	verdicts = append(cached(h), verdicts...)
 	for _, p := range promises {
-		r.Promises = append(r.Promises, promise(p.text, slices.DeleteFunc(slices.Clone(verdicts), func(v check.Verdict) bool {
+		relevant := slices.DeleteFunc(slices.Clone(verdicts), func(v check.Verdict) bool {
 			return !slices.Contains(p.checkers, v.Checker)
-		})))
+		})
+		r.Promises = append(r.Promises, promise(p.text, relevant))
 	}
-	some := func(v Verdict) bool {
+
+	anyPromise := func(v Verdict) bool {
 		return slices.ContainsFunc(r.Promises, func(p Promise) bool { return p.Verdict == v })
 	}
 	switch {
-	case some(Broken):
-		r.Verdict, r.Summary = Broken, "A guarantee was violated."
-	case unread != nil:
-		r.Doubt("The events could not be read back: " + strings.ReplaceAll(unread.Error(), "\n", ": ") + ".")
+	case anyPromise(Broken):
+		r.Verdict = Broken
+		r.Summary = "A guarantee was violated."
+	case readErr != nil:
+		r.Doubt("The events could not be read back: " + strings.ReplaceAll(readErr.Error(), "\n", ": ") + ".")
 	case late:
 		r.Promises[len(r.Promises)-1].Verdict = Unclear
 		r.Doubt("Subscribers did not get the last events in time. Does a proxy buffer responses?")
-	case some(Unclear):
+	case anyPromise(Unclear):
 		r.Doubt("The history could not be checked in time. Try a lower rate.")
 	case r.Appends < leastAppends || r.Reads < leastReads:
 		advice := "Run the drill for longer."
@@ -127,7 +130,8 @@ func (r *Result) judge(h *history.History, last uint64, unread error, logs []str
 		}
 		r.Doubt(fmt.Sprintf("Only %d appends and %d reads succeeded, and a verdict needs %d and %d. %s", r.Appends, r.Reads, leastAppends, leastReads, advice))
 	default:
-		r.Verdict, r.Summary = Held, "All guarantees held."
+		r.Verdict = Held
+		r.Summary = "All guarantees held."
 	}
 }
 
@@ -140,7 +144,8 @@ func oneLog(h *history.History, logs []string) Promise {
 	} else if !slices.ContainsFunc(h.Ops, func(op history.Op) bool { return op.Code == client.CodeLogChanged }) {
 		return p
 	}
-	p.Verdict, p.Problems = Broken, []string{which + " responded. Either these addresses lead to several clusters, or the cluster was restored or recovered"}
+	p.Verdict = Broken
+	p.Problems = []string{which + " responded. Either these addresses lead to several clusters, or the cluster was restored or recovered"}
 	return p
 }
 
@@ -148,8 +153,10 @@ func oneLog(h *history.History, logs []string) Promise {
 // be down, so excuseLate adjusts the history to check only the events that it received.
 func excuseLate(h *history.History) (late bool) {
 	for i := range h.Followers {
-		if f := &h.Followers[i]; !f.Done {
-			f.Done, late = true, true
+		f := &h.Followers[i]
+		if !f.Done {
+			f.Done = true
+			late = true
 			h.Healed = 1 // subscribers need only the events acknowledged before this time
 		}
 	}
@@ -160,7 +167,8 @@ func excuseLate(h *history.History) (late bool) {
 // responses, so the checkers never see them, but other HTTP clients would accept them.
 func cached(h *history.History) []check.Verdict {
 	for i := range h.Ops {
-		if op := &h.Ops[i]; strings.Contains(op.Detail, "sent the response to another request") {
+		op := &h.Ops[i]
+		if strings.Contains(op.Detail, "sent the response to another request") {
 			return []check.Verdict{{Checker: "reads", Problems: []string{op.Node + " returned the response to an earlier request. Disable caching in the proxy"}}}
 		}
 	}
@@ -174,14 +182,17 @@ func (r *Result) Doubt(reason string) {
 		r.Notes = append(r.Notes, reason)
 		return
 	}
-	r.Verdict, r.Summary = Unclear, "No verdict. "+reason
+	r.Verdict = Unclear
+	r.Summary = "No verdict. " + reason
 }
 
 // count fills in the operation counts and the example failure.
 func (r *Result) count(h *history.History) {
-	byCode, most := map[string]int{}, 0
+	byCode := map[string]int{}
+	highestCount := 0
 	for i := range h.Ops {
-		switch op := &h.Ops[i]; {
+		op := &h.Ops[i]
+		switch {
 		case op.Outcome == history.OK && op.Append != nil:
 			r.Appends++
 		case op.Outcome == history.OK:
@@ -189,8 +200,8 @@ func (r *Result) count(h *history.History) {
 		case failed(op):
 			r.Failed++
 			byCode[op.Code]++
-			if byCode[op.Code] > most {
-				most, r.Failure = byCode[op.Code], op.Detail
+			if byCode[op.Code] > highestCount {
+				highestCount, r.Failure = byCode[op.Code], op.Detail
 			}
 		}
 	}
