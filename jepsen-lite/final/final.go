@@ -16,10 +16,10 @@ import (
 
 // ReadBack reads all events and rows that one node has, when it has applied the log up to position.
 // It reads rows as they are now, and as of a third and of two thirds of the log.
-func ReadBack(ctx context.Context, c *client.Client, projections []string, position uint64) (n history.Node, err error) {
-	n, _, err = workload.ReadEvents(ctx, c, event.Filter{}, client.ReadOptions{Local: true, MinPosition: position, Raw: true})
+func ReadBack(ctx context.Context, c *client.Client, projections []string, position uint64) (node history.Node, err error) {
+	node, _, err = workload.ReadEvents(ctx, c, event.Filter{}, client.ReadOptions{Local: true, MinPosition: position, Raw: true})
 	if err != nil {
-		return n, fmt.Errorf("read all events: %w", err)
+		return node, fmt.Errorf("read all events: %w", err)
 	}
 	for _, name := range projections {
 		for _, past := range []uint64{0, position / 3, 2 * position / 3} {
@@ -28,12 +28,12 @@ func ReadBack(ctx context.Context, c *client.Client, projections []string, posit
 				continue
 			}
 			if err != nil {
-				return n, fmt.Errorf("read all rows of projection %s: %w", name, err)
+				return node, fmt.Errorf("read all rows of projection %s: %w", name, err)
 			}
-			n.Tables = append(n.Tables, t)
+			node.Tables = append(node.Tables, t)
 		}
 	}
-	return n, nil
+	return node, nil
 }
 
 // table reads all rows of a projection, as of the position past if that is not 0.
@@ -55,18 +55,18 @@ func table(ctx context.Context, c *client.Client, projection string, position, p
 
 // AwaitErased waits until no file of any node has erased payloads.
 func AwaitErased(ctx context.Context, c *client.Client) error {
-	all, err := c.Erasures(ctx)
+	erasures, err := c.Erasures(ctx)
 	if err != nil {
 		return err
 	}
-	for i := len(all) - 1; i >= 0; { // when the newest is complete, most others are too
-		now, err := c.Erasure(ctx, all[i].ID)
-		if err == nil && now.Gone {
+	for i := len(erasures) - 1; i >= 0; { // when the newest is complete, most others are too
+		status, err := c.Erasure(ctx, erasures[i].ID)
+		if err == nil && status.Gone {
 			i--
 			continue
 		}
 		if sleep.For(ctx, 200*time.Millisecond) != nil {
-			return fmt.Errorf("the payloads of the erasure at position %d are still there: %+v, %w", all[i].Position, now.Nodes, context.Cause(ctx))
+			return fmt.Errorf("the payloads of the erasure at position %d are still there: %+v, %w", erasures[i].Position, status.Nodes, context.Cause(ctx))
 		}
 	}
 	return nil

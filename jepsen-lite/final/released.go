@@ -12,6 +12,9 @@ import (
 )
 
 // Released describes the deleted data that a log has released for physical removal.
+//
+// Deletion has two steps. A deletion event hides the events at once, and a later release event, which names the deletion
+// by its position, allows the nodes to remove their data from the files.
 type Released struct {
 	Last uint64            // position of the last event that releases deletions
 	Gone map[string]string // by marker, the streams of workload.PassingCategory that must then be absent from all files
@@ -20,8 +23,8 @@ type Released struct {
 }
 
 // ReadReleased computes Released from log, up to position through.
-func ReadReleased(log []history.Event, through uint64) (r Released, err error) {
-	r.Gone = map[string]string{}
+func ReadReleased(log []history.Event, through uint64) (released Released, err error) {
+	released.Gone = map[string]string{}
 	deleted := map[uint64][]string{} // streams, by the position of their deletion
 	for i := range log {
 		e := event.Event{Position: log[i].Position, Stream: log[i].Stream, Type: log[i].Type, Data: log[i].Data}
@@ -29,32 +32,32 @@ func ReadReleased(log []history.Event, through uint64) (r Released, err error) {
 		case event.IsDeletion(&e):
 			body, err := event.DecodeDeletion(&e)
 			if err != nil {
-				return r, err
+				return released, err
 			}
 			for j := range body.Streams {
 				stream := body.Streams[j].Stream
 				if event.Category(stream) == workload.PassingCategory || history.IsLedger(stream) {
 					deleted[e.Position] = append(deleted[e.Position], stream)
-					r.Pending++
+					released.Pending++
 				}
 			}
 		case e.Stream == event.StreamDeletions && e.Type == event.TypeDeletionsReleased && e.Position <= through:
 			body, err := event.DecodeRelease(&e)
 			if err != nil {
-				return r, err
+				return released, err
 			}
-			r.Last = e.Position
+			released.Last = e.Position
 			for _, deletion := range body.Deletions {
 				for _, stream := range deleted[deletion] {
-					r.Pending--
+					released.Pending--
 					if !history.IsLedger(stream) {
-						r.Gone[workload.Text(stream)] = fmt.Sprintf("stream %s, deleted at position %d", stream, deletion)
+						released.Gone[workload.Text(stream)] = fmt.Sprintf("stream %s, deleted at position %d", stream, deletion)
 					}
 				}
 			}
 		}
 	}
-	return r, nil
+	return released, nil
 }
 
 // Releases computes Released from a running cluster. held reports whether projections still need the data of other deletions.
