@@ -70,10 +70,10 @@ type Fault struct {
 
 // Drops reports whether a rule matches the packet.
 func (f Fault) Drops(p Packet) bool {
-	is := func(want, got int) bool { return want == 0 || want == got }
+	matches := func(want, got int) bool { return want == 0 || want == got }
 	return slices.ContainsFunc(f.Rules, func(r Rule) bool {
-		onLink := is(r.From, p.From) && is(r.To, p.To)
-		onConnection := is(r.Caller, p.Caller) && is(r.Port, p.Port) && (p.Opens || !r.Opens)
+		onLink := matches(r.From, p.From) && matches(r.To, p.To)
+		onConnection := matches(r.Caller, p.Caller) && matches(r.Port, p.Port) && (p.Opens || !r.Opens)
 		return onLink && onConnection && p.Size > r.Over
 	})
 }
@@ -115,6 +115,7 @@ func New(name string, nodes []int, rng *rand.Rand) Fault {
 	return draw(nodes, rng)
 }
 
+// catalogue returns the named faults for these nodes, of which the first is the leader.
 func catalogue(nodes []int) []Fault {
 	leader := nodes[0]
 	follower := nodes[1]
@@ -122,6 +123,7 @@ func catalogue(nodes []int) []Fault {
 	network := func(name string, node int, rules ...Rule) Fault {
 		return Fault{Name: name, Rules: rules, Suspects: []int{node}}
 	}
+
 	disk := func(name string, latency time.Duration, nodes ...int) Fault {
 		f := Fault{Name: name, Disks: map[int]time.Duration{}, Suspects: nodes}
 		for _, n := range nodes {
@@ -129,6 +131,7 @@ func catalogue(nodes []int) []Fault {
 		}
 		return f
 	}
+
 	cut := func(name string, a, b int) Fault {
 		return Fault{Name: name, Rules: []Rule{{From: a, To: b}, {From: b, To: a}}, Suspects: []int{a, b}}
 	}
@@ -176,25 +179,29 @@ func draw(nodes []int, rng *rand.Rand) Fault {
 	minority := rng.Perm(len(nodes))[:(len(nodes)-1)/2]
 	for range 1 + rng.IntN(5) {
 		i := minority[rng.IntN(len(minority))]
-		sick, peer := nodes[i], nodes[(i+1+rng.IntN(len(nodes)-1))%len(nodes)]
-		r := []Rule{{From: sick, To: peer}, {From: peer, To: sick}}[rng.IntN(2)]
+		faulty := nodes[i]
+		distance := 1 + rng.IntN(len(nodes)-1) // selects any other node
+		peer := nodes[(i+distance)%len(nodes)]
+		directions := []Rule{{From: faulty, To: peer}, {From: peer, To: faulty}}
+		rule := directions[rng.IntN(2)]
+
 		switch rng.IntN(6) { // in the sixth case, the link drops everything
 		case 0:
-			f.Disks[sick] = []time.Duration{slow, 3 * slow, hung}[rng.IntN(3)]
-			f.Suspects = append(f.Suspects, sick)
+			f.Disks[faulty] = []time.Duration{slow, 3 * slow, hung}[rng.IntN(3)]
+			f.Suspects = append(f.Suspects, faulty)
 			continue
 		case 1:
-			r.Caller = r.From
+			rule.Caller = rule.From
 		case 2:
-			r.Port = []int{RaftPort, GossipPort}[rng.IntN(2)]
+			rule.Port = []int{RaftPort, GossipPort}[rng.IntN(2)]
 		case 3:
-			r.Over = 1400 + rng.IntN(7000)
+			rule.Over = 1400 + rng.IntN(7000)
 		case 4:
-			r.Opens = true
+			rule.Opens = true
 		}
-		f.Rules = append(f.Rules, r)
-		if r.Port != GossipPort { // gossip routes around a single link, so there is nothing to report
-			f.Suspects = append(f.Suspects, sick)
+		f.Rules = append(f.Rules, rule)
+		if rule.Port != GossipPort { // gossip routes around a single link, so there is nothing to report
+			f.Suspects = append(f.Suspects, faulty)
 		}
 	}
 	f.Name = fmt.Sprintf("%s (drop %+v, fsync %v)", Random, f.Rules, f.Disks)
