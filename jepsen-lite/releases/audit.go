@@ -13,6 +13,9 @@ import (
 	"cairn/jepsen-lite/releases/bank"
 )
 
+// The audits compare two clusters: the subject, which gets the releases, and the reference. A release changes only how
+// events are represented, so both must produce the same business results.
+
 // audit exercises every rule after a release.
 func (s *script) audit(ctx context.Context) {
 	s.append(ctx, s.prefix+"account-frozen", bank.Withdrawn, 1)

@@ -110,6 +110,7 @@ func (r *rollout) perform(ctx context.Context, release bank.Release) string {
 		r.victim = r.fresh("account-erased")
 		r.append(ctx, r.victim, bank.Deposited, 7)
 	}
+
 	// Name all folders first, so that the names that commands use do not depend on timing.
 	var folders []string
 	for _, step := range release.Steps {
@@ -123,8 +124,8 @@ func (r *rollout) perform(ctx context.Context, release bank.Release) string {
 	for i, step := range release.Steps {
 		err := r.step(ctx, step, folders[i], planned[i])
 		if err != nil && planned[i] == erasure {
-			again := r.step(ctx, step, folders[i], none)
-			if again == nil {
+			retryErr := r.step(ctx, step, folders[i], none)
+			if retryErr == nil {
 				r.failf("a release failed during an erasure, and succeeded without it: %v", err)
 			}
 		}
@@ -145,22 +146,24 @@ func (r *rollout) perform(ctx context.Context, release bank.Release) string {
 func (r *rollout) step(ctx context.Context, step bank.Step, folder string, interrupt interruption) error {
 	for !r.failed() {
 		failovers := r.subject.failovers.Load()
-		result := r.attempt(ctx, step, folder, interrupt)
+		cliErr := r.attempt(ctx, step, folder, interrupt)
 		interrupt = none
+		// The counter is odd while a leader change is in progress.
 		lostLeader := failovers%2 == 1 || r.subject.failovers.Load() != failovers
-		exit, exited := errors.AsType[*exec.ExitError](result)
+		exit, exited := errors.AsType[*exec.ExitError](cliErr)
 		switch {
-		case result == nil:
+		case cliErr == nil:
 			r.requireCatalog(ctx, "the CLI succeeded, but the release is not active", step.After)
 			return nil
-		case errors.Is(result, errKilled) || exited && lostLeader:
+		case errors.Is(cliErr, errKilled) || exited && lostLeader:
 			r.requireCatalog(ctx, "an interrupted release is partly active", r.definitions, step.After)
-			r.must("wait for the leader", await(ctx, "a leader", func() (bool, error) { return r.subject.failovers.Load()%2 == 0, nil }))
-		case exited && exit.Exited() && isRefusal(result):
-			r.requireCatalog(ctx, fmt.Sprintf("the CLI failed (%v), but changed definitions", result), r.definitions)
-			return result
+			hasLeader := func() (bool, error) { return r.subject.failovers.Load()%2 == 0, nil }
+			r.must("wait for the leader", await(ctx, "a leader", hasLeader))
+		case exited && exit.Exited() && isRefusal(cliErr):
+			r.requireCatalog(ctx, fmt.Sprintf("the CLI failed (%v), but changed definitions", cliErr), r.definitions)
+			return cliErr
 		default:
-			r.must("release", result)
+			r.must("release", cliErr)
 		}
 	}
 	return errors.New(r.violation)
@@ -172,7 +175,7 @@ func isRefusal(err error) bool {
 }
 
 // attempt runs the CLI once, and business commands for as long as that takes.
-func (r *rollout) attempt(ctx context.Context, step bank.Step, folder string, interrupt interruption) (result error) {
+func (r *rollout) attempt(ctx context.Context, step bank.Step, folder string, interrupt interruption) (cliErr error) {
 	r.tracef("in %s: cairn %s", filepath.Base(folder), strings.Join(step.Args, " "))
 	expected := max(time.Duration(r.lastTook.Load()), 100*time.Millisecond)
 	delay := time.Duration(r.jitter.Float64() * float64(expected))
@@ -180,22 +183,22 @@ func (r *rollout) attempt(ctx context.Context, step bank.Step, folder string, in
 	running, stop := context.WithCancelCause(ctx)
 	var background sync.WaitGroup
 	var output string
-	var failure error
+	var strikeErr error
 	background.Go(func() {
-		output, result = r.subject.cli(running, folder, append([]string{"-o", "text"}, step.Args...)...)
+		output, cliErr = r.subject.cli(running, folder, append([]string{"-o", "text"}, step.Args...)...)
 		stop(nil)
 	})
 	background.Go(func() {
 		if sleep.For(running, delay) == nil {
-			failure = r.strike(ctx, interrupt, stop)
+			strikeErr = r.strike(ctx, interrupt, stop)
 		}
 	})
 	r.releasing = true
-	erases := interrupt == erasure
+	erasurePending := interrupt == erasure
 	for running.Err() == nil && !r.failed() {
 		switch {
-		case erases && time.Since(begun) >= delay:
-			erases = false
+		case erasurePending && time.Since(begun) >= delay:
+			erasurePending = false
 			r.erase(ctx, r.victim)
 			r.report.count("interruptions: " + string(erasure))
 		case r.commands > 0 && r.jitter.IntN(3) == 0:
@@ -212,12 +215,12 @@ func (r *rollout) attempt(ctx context.Context, step bank.Step, folder string, in
 		r.lastTook.Store(int64(min(time.Since(begun), 2*expected)))
 	}
 	background.Wait()
-	r.must("change the leader", failure)
-	r.tracef("the CLI ended with error %v and this output:\n%s", result, output)
-	if erases {
+	r.must("change the leader", strikeErr)
+	r.tracef("the CLI ended with error %v and this output:\n%s", cliErr, output)
+	if erasurePending {
 		r.erase(ctx, r.victim)
 	}
-	return result
+	return cliErr
 }
 
 // strike kills the CLI or changes the leader. It may run concurrently with the script.
