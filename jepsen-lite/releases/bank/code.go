@@ -39,6 +39,8 @@ type Form struct {
 }
 
 // Data returns the payload for an amount in euros.
+//
+// For example, 3 euros with the path ["sum2", "value"] and the scale 100 are stored as {"sum2": {"value": 300}, ...}.
 func (f Form) Data(amount int, note string) map[string]any {
 	var value any = amount * f.Scale
 	for _, field := range slices.Backward(f.Path[1:]) {

@@ -130,6 +130,7 @@ func (r *draft) change(change Change, kind Kind) string {
 	if change == Unit || change == Recast {
 		form.Scale *= 100
 	}
+
 	// Rules for two versions can tell the units apart only by their fields.
 	keepsField := change == Rename || change == Unit && (!r.separate || kind == Booked)
 	if !keepsField {
@@ -159,6 +160,7 @@ func (r *draft) editProjections() {
 	}
 }
 
+// added returns the schema versions of a kind that the release adds.
 func (r *draft) added(kind Kind) []version { return r.next.schemas[kind][len(r.before.schemas[kind]):] }
 
 // passedForms returns the forms that are the latest at some time during the release.
@@ -180,10 +182,12 @@ func (r *draft) steps() []Step {
 			for _, v := range r.added(kind) {
 				current = current.clone()
 				current.schemas[kind] = append(slices.Clip(current.schemas[kind]), v)
-				steps = append(steps, Step{[]string{"schema", "put", v.Type, fmt.Sprint(v.Number), "-f", v.file()}, current})
+				args := []string{"schema", "put", v.Type, fmt.Sprint(v.Number), "-f", v.file()}
+				steps = append(steps, Step{Args: args, After: current})
 			}
 		}
 	}
+
 	applyProjections := func() {
 		for _, name := range Projections {
 			if current.projection(name).String() == r.next.projection(name).String() {
@@ -192,7 +196,8 @@ func (r *draft) steps() []Step {
 			current = current.clone()
 			current.sources[name] = r.next.sources[name]
 			current.indexes = r.next.indexes // the accounts come first
-			steps = append(steps, Step{[]string{"projection", "apply", "-f", projectionFile(name)}, current})
+			args := []string{"projection", "apply", "-f", projectionFile(name)}
+			steps = append(steps, Step{Args: args, After: current})
 		}
 	}
 	if maps.EqualFunc(r.before.Code().Forms, r.next.Code().Forms, Form.sameData) {
