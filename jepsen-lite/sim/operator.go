@@ -22,6 +22,9 @@ import (
 // takeIn is how long a node with a replaced disk may take to become a voter.
 const takeIn = time.Minute
 
+// allUnsynced is the percentage of unsynced data that survives if only the process dies.
+const allUnsynced = 100
+
 // replaced gives a node an empty disk.
 func (n *nemesis) replaced(ctx context.Context) (string, []*host, map[string]int64) {
 	return n.replace(ctx, n.w.hosts[n.rng.IntN(len(n.w.hosts))])
@@ -42,7 +45,7 @@ func (n *nemesis) replace(ctx context.Context, hosts ...*host) (string, []*host,
 	var done []*host
 	for _, h := range hosts {
 		r := h.current()
-		if r == nil || !n.whole(ctx) || !h.kill(100, n.w.fork()) {
+		if r == nil || !n.whole(ctx) || !h.kill(allUnsynced, n.w.fork()) {
 			break
 		}
 		server := r.node.Server()
@@ -61,30 +64,33 @@ func (n *nemesis) rolledBack(ctx context.Context) (string, []*host, map[string]i
 	if r == nil || !n.whole(ctx) {
 		return "", nil, nil
 	}
-	server, old := r.node.Server(), r.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: n.w.fork()})
+	server := r.node.Server()
+	oldDisk := r.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: allUnsynced, RNG: n.w.fork()})
 	var runs struct{ Last int }
-	if b, err := final.ReadFile(old, dataDir, "runs.json"); err != nil || json.Unmarshal(b, &runs) != nil {
+	if b, err := final.ReadFile(oldDisk, dataDir, "runs.json"); err != nil || json.Unmarshal(b, &runs) != nil {
 		n.w.fail("%s has noted no runs: %v", h.name, err)
 	}
-	if !h.kill(100, n.w.fork()) {
+	if !h.kill(allUnsynced, n.w.fork()) {
 		return "", nil, nil
 	}
 	h.start(0)
+
+	// Wait until the other running nodes have recorded a run (a start of the node) that the copy lacks.
 	for known := false; !known; {
 		if !n.wait(ctx, 500*time.Millisecond, time.Second) {
 			return "", nil, nil
 		}
 		known = true
-		for _, now := range n.met(server) {
-			last, _, _ := strings.Cut(now.Run, "-")
+		for _, meeting := range n.met(server) {
+			last, _, _ := strings.Cut(meeting.Run, "-")
 			number, _ := strconv.Atoi(last)
 			known = known && number > runs.Last
 		}
 	}
-	if !h.kill(100, n.w.fork()) {
+	if !h.kill(allUnsynced, n.w.fork()) {
 		return "", nil, nil
 	}
-	h.lay(old)
+	h.lay(oldDisk)
 	h.start(0)
 	n.counts(h, server)
 	return "the disk of " + h.name + " is rolled back", []*host{h}, map[string]int64{"rolled back": 1}
@@ -103,11 +109,11 @@ func (n *nemesis) met(server string) (all []nodeid.Meeting) {
 		if r.node.Server() == server {
 			continue
 		}
-		on := map[string]nodeid.Meeting{}
-		if b, err := final.ReadFile(r.fs, dataDir, "met.json"); err == nil && json.Unmarshal(b, &on) != nil {
+		byServer := map[string]nodeid.Meeting{}
+		if b, err := final.ReadFile(r.fs, dataDir, "met.json"); err == nil && json.Unmarshal(b, &byServer) != nil {
 			n.w.fail("%s has noted %q", r.host.name, b)
 		}
-		all = append(all, on[server])
+		all = append(all, byServer[server])
 	}
 	return all
 }
@@ -134,9 +140,10 @@ func (n *nemesis) commits(ctx context.Context) bool {
 		return false
 	}
 	c, err := event.SystemCommand(event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: "none"})
-	if err == nil {
-		_, err = leader.node.Cluster().ProposeSystem(ctx, c)
+	if err != nil {
+		return false
 	}
+	_, err = leader.node.Cluster().ProposeSystem(ctx, c)
 	return err == nil
 }
 
