@@ -22,6 +22,23 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
+// The layout of a packed segment, which log/packed.go describes.
+const (
+	headerSize = 64
+	entrySize  = 8 // an entry of the block table: an end offset and a CRC
+
+	// Offsets within the header.
+	codecAt     = 12
+	blockSizeAt = 48
+	framesEndAt = 52
+	tableAt     = 56
+
+	// Codecs.
+	uncompressed      = 0
+	withoutDictionary = 1
+	withLZ4           = 3
+)
+
 // Files calls look with the content of each file, and again with the records of each table.
 func Files(dir string, look func(path string, b []byte)) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -47,7 +64,7 @@ func scanFile(path string, look func(path string, b []byte)) error {
 	case strings.HasSuffix(path, ".sst"):
 		b, err = records(b)
 		look(path, b)
-	case strings.Contains(path, ".seg") && len(b) > 64 && b[12] != 0:
+	case strings.Contains(path, ".seg") && len(b) > headerSize && b[codecAt] != uncompressed:
 		b, err = frames(b)
 		look(path, b)
 	}
@@ -56,21 +73,23 @@ func scanFile(path string, look func(path string, b []byte)) error {
 
 // frames returns the decompressed blocks of a packed segment. log/packed.go describes the format.
 func frames(packed []byte) (all []byte, err error) {
-	const headerSize, withoutDictionary, withLZ4 = 64, 1, 3
-	number := func(at int) int { return int(binary.LittleEndian.Uint32(packed[at:])) }
-	codec := packed[12]
-	blockSize := number(48)
-	size := number(52) - headerSize
-	table := number(56)
+	uint32At := func(at int) int { return int(binary.LittleEndian.Uint32(packed[at:])) }
+	codec := packed[codecAt]
+	blockSize := uint32At(blockSizeAt)
+	size := uint32At(framesEndAt) - headerSize
+	table := uint32At(tableAt)
 	if codec > withLZ4 {
 		return nil, fmt.Errorf("unknown codec %d", codec)
 	}
+
 	var parts [][]byte
-	for from, entry := headerSize, table; from < table; from, entry = number(entry), entry+8 {
-		if entry+4 > len(packed) || number(entry) < from || number(entry) > table {
+	from := headerSize
+	for entry := table; from < table; entry += entrySize {
+		if entry+4 > len(packed) || uint32At(entry) < from || uint32At(entry) > table {
 			return nil, errors.New("the block table is invalid")
 		}
-		parts = append(parts, packed[from:number(entry)])
+		parts = append(parts, packed[from:uint32At(entry)])
+		from = uint32At(entry)
 	}
 
 	options := []zstd.DOption{zstd.WithDecoderConcurrency(1)}
@@ -79,11 +98,12 @@ func frames(packed []byte) (all []byte, err error) {
 		dictionary, parts = parts[0], parts[1:]
 		options = append(options, zstd.WithDecoderDictRaw(0, dictionary))
 	}
-	d, err := zstd.NewReader(nil, options...)
+	decoder, err := zstd.NewReader(nil, options...)
 	if err != nil {
 		return nil, err
 	}
-	defer d.Close()
+	defer decoder.Close()
+
 	for _, part := range parts {
 		block := make([]byte, blockSize)
 		if codec == withLZ4 {
@@ -91,7 +111,7 @@ func frames(packed []byte) (all []byte, err error) {
 			n, err = lz4.UncompressBlockWithDict(part, block, dictionary)
 			block = block[:max(n, 0)]
 		} else {
-			block, err = d.DecodeAll(part, block[:0])
+			block, err = decoder.DecodeAll(part, block[:0])
 		}
 		if err != nil {
 			return nil, err
@@ -114,6 +134,7 @@ func records(table []byte) (all []byte, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
+
 	it, err := r.NewPointIter(context.Background(), sstable.IterOptions{
 		FilterBlockSizeLimit: sstable.NeverUseFilterBlock,
 		ReaderProvider:       sstable.MakeTrivialReaderProvider(r), BlobContext: sstable.AssertNoBlobHandles,
@@ -122,6 +143,7 @@ func records(table []byte) (all []byte, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
+
 	var b bytes.Buffer
 	for kv := it.First(); kv != nil; kv = it.Next() {
 		value, _, err := kv.Value(nil)
