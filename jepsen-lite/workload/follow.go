@@ -42,24 +42,28 @@ type follower struct {
 	through    uint64 // it has everything up to this position
 }
 
+// follow starts subscribers with various formats and filters.
 func (r *Run) follow(ctx context.Context) {
-	all := []history.Follower{
+	subscriptions := []history.Follower{
 		{Form: "sse"},
 		{Form: "ndjson"},
 		{Form: "sse", Prefix: "append-"},
 		{Form: "ndjson", Types: []string{"Left", "Arrived", "PaidIn"}},
 		{Form: "sse", Types: []string{"Begun", "NameTaken"}, Prefix: "streams-"},
 	}
+
 	var transport http.RoundTripper = &http.Transport{
 		DisableKeepAlives:     true,
 		ResponseHeaderTimeout: AttemptTimeout,
 		DialContext:           r.opts.Dial,
 	}
-	if s := r.opts.Scope; s != nil {
-		all = []history.Follower{{Form: "sse", Prefix: s.Prefix(), After: s.After}, {Form: "ndjson", Prefix: s.Prefix(), After: s.After}}
-		transport = s.Transport
+	scope := r.opts.Scope
+	if scope != nil {
+		subscriptions = []history.Follower{{Form: "sse", Prefix: scope.Prefix(), After: scope.After}, {Form: "ndjson", Prefix: scope.Prefix(), After: scope.After}}
+		transport = scope.Transport
 	}
-	for i, who := range all {
+
+	for i, who := range subscriptions {
 		who.ID = i + 1
 		running, stop := context.WithCancel(ctx)
 		f := &follower{
@@ -87,13 +91,13 @@ func (f *follower) finish(ctx context.Context, position uint64) history.Follower
 func (f *follower) run(ctx context.Context) {
 	defer close(f.ended)
 	for ctx.Err() == nil && !f.done() {
-		life := time.Second + time.Duration(f.rng.Int64N(int64(9*time.Second)))
+		lifetime := time.Second + time.Duration(f.rng.Int64N(int64(9*time.Second)))
 		if f.wanted.Load() > 0 {
-			life = 2 * time.Second
+			lifetime = 2 * time.Second
 		}
-		once, cancel := context.WithTimeout(ctx, life)
+		connectionCtx, cancel := context.WithTimeout(ctx, lifetime)
 		f.hangUp.Store(&cancel)
-		_ = f.connect(once) // connections are expected to fail, and the next one continues at the same position
+		_ = f.connect(connectionCtx) // connections are expected to fail, and the next one continues at the same position
 		cancel()
 		_ = sleep.For(ctx, time.Duration(f.rng.Int64N(int64(200*time.Millisecond)))) // the loop checks ctx
 	}
@@ -113,8 +117,10 @@ func (f *follower) connect(ctx context.Context) error {
 	if f.who.Prefix != "" {
 		query.Set("stream_prefix", f.who.Prefix)
 	}
-	if s := f.of.opts.Scope; s != nil {
-		query.Set("category", s.Category)
+
+	scope := f.of.opts.Scope
+	if scope != nil {
+		query.Set("category", scope.Category)
 	}
 	sse := f.who.Form == "sse"
 	if !sse {
@@ -128,6 +134,7 @@ func (f *follower) connect(ctx context.Context) error {
 		f.asOf = f.of.hidden.Load()
 		query.Set("min_position", strconv.FormatUint(f.asOf, 10))
 	}
+
 	request, err := node.request(ctx, "/v1/events?"+query.Encode())
 	if err != nil {
 		return err
@@ -138,19 +145,16 @@ func (f *follower) connect(ctx context.Context) error {
 			request.Header.Set("Last-Event-ID", f.lastID)
 		}
 	}
+
 	response, err := f.http.Do(request)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		problem, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // the body is only additional detail
-		byProxy := f.of.opts.Scope != nil && (response.StatusCode > http.StatusInternalServerError || response.StatusCode == http.StatusTooManyRequests)
-		if response.StatusCode == http.StatusServiceUnavailable || byProxy || bytes.Contains(problem, []byte(`"corrupt"`)) {
-			return fmt.Errorf("status %d: %s", response.StatusCode, problem)
-		}
-		return f.invalid("status %d: %s", response.StatusCode, problem)
+		return f.statusError(response)
 	}
+
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(nil, maxMessage)
 	lines.Split(wholeLines)
@@ -163,6 +167,18 @@ func (f *follower) connect(ctx context.Context) error {
 		}
 	}
 	return lines.Err()
+}
+
+// statusError returns the error for a response other than 200. It records the response as invalid unless an unavailable
+// node, a proxy or a corrupt file explains it.
+func (f *follower) statusError(response *http.Response) error {
+	status := response.StatusCode
+	problem, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // the body is only additional detail
+	byProxy := f.of.opts.Scope != nil && (status > http.StatusInternalServerError || status == http.StatusTooManyRequests)
+	if status == http.StatusServiceUnavailable || byProxy || bytes.Contains(problem, []byte(`"corrupt"`)) {
+		return fmt.Errorf("status %d: %s", status, problem)
+	}
+	return f.invalid("status %d: %s", status, problem)
 }
 
 // maxFaults is how many invalid responses are kept.
@@ -230,6 +246,7 @@ func (f *follower) line(node string, text []byte) error {
 	if err := json.Unmarshal(text, &message); err != nil {
 		return f.invalid("%v: %.80s", err, text)
 	}
+
 	position := message.Position
 	switch {
 	case message.CaughtUp != nil:

@@ -31,14 +31,14 @@ func (a *Actor) stopOrder(ctx context.Context, node int) {
 // watchSteps returns a function that records the steps of a worker that starts now. The worker calls it concurrently.
 func (a *Actor) watchSteps(node int) func(tag string) func(step string) {
 	recorder := a.of.opts.Recorder
-	worker := recorder.Now()
+	workerStart := recorder.Now()
 	return func(tag string) func(string) {
 		run := int(a.of.runs.Add(1))
 		return func(step string) {
 			now := recorder.Now()
 			recorder.Op(history.Op{
 				Client: a.number, Workload: a.workload, Node: a.of.opts.Nodes[node].Name, Start: now, End: now, Outcome: history.OK,
-				Process: &history.Process{Tag: tag, Step: step, Run: run, Worker: worker},
+				Process: &history.Process{Tag: tag, Step: step, Run: run, Worker: workerStart},
 			})
 		}
 	}
@@ -61,8 +61,9 @@ func helpOrders(ctx context.Context, c *client.Client) (helped int, err error) {
 
 		action := api.CommandRetry
 		command := api.ProcessCommand{Process: parked.Key}
+		isCancelled := slices.ContainsFunc(cancelled, func(c api.ProcessCancellation) bool { return c.Process == parked.Key })
 		switch {
-		case !slices.ContainsFunc(cancelled, func(c api.ProcessCancellation) bool { return c.Process == parked.Key }) && !ended:
+		case !isCancelled && !ended:
 			continue
 		case ended || unresolvedKey == "": // no step has an unknown outcome
 			action = api.CommandEnd

@@ -25,22 +25,25 @@ type heldName struct {
 // stepReuse claims a new name. It also frees an old one by deleting its stream, and claims it again, which even a lagging node must not
 // reject.
 func (a *Actor) stepReuse(ctx context.Context) {
-	name, now := fmt.Sprintf("held-%d-%d", a.number, a.made), a.of.opts.Recorder.Now()
-	first, node := a.take(name, name), a.AnyNode()
-	a.beside(func(b *Actor) { b.Append(ctx, node, first) })
-	if a.held = append(a.held, heldName{name, now}); now-a.held[0].since < holdTime {
+	name := fmt.Sprintf("held-%d-%d", a.number, a.made)
+	now := a.of.opts.Recorder.Now()
+	claim := a.take(name, name)
+	node := a.AnyNode()
+	a.beside(func(b *Actor) { b.Append(ctx, node, claim) })
+	a.held = append(a.held, heldName{name, now})
+	if now-a.held[0].since < holdTime {
 		return
 	}
 	old := a.held[0].name
 	a.held = a.held[1:]
-	again := a.take(old+"-again", old)
-	deleteAt := a.AnyNode()
-	takeAt := a.AnyNode()
+	reclaim := a.take(old+"-again", old)
+	deleteNode := a.AnyNode()
+	reclaimNode := a.AnyNode()
 	a.beside(func(b *Actor) {
-		if b.Delete(ctx, deleteAt, history.Delete{Stream: old}) {
+		if b.Delete(ctx, deleteNode, history.Delete{Stream: old}) {
 			// Advance virtual time, because the checker treats operations that share an instant as concurrent.
 			time.Sleep(time.Millisecond)
-			b.Append(ctx, takeAt, again)
+			b.Append(ctx, reclaimNode, reclaim)
 		}
 	})
 }

@@ -63,9 +63,10 @@ func schemaChanges() []schemaChange {
 // formed returns the data of an event in a form, with its type and schema number. Form 0 has no
 // schema.
 func formed(form, n int, amount int64) (data []byte, typ string, number uint32) {
+	const renamedForm = 5 // schema numbers start again with the new name
 	typ, number = schemaType, uint32(form)
-	if form >= 5 {
-		typ, number = schemaRenamed, uint32(form-5)
+	if form >= renamedForm {
+		typ, number = schemaRenamed, uint32(form-renamedForm)
 	}
 	switch form {
 	case 0:
@@ -87,16 +88,20 @@ var schemaProjections = projections{{"schema-sum", schemaDefinition}}
 // stepSchemas registers the next schema when it is due, or appends events in the newest known form
 // or the one before, or reads.
 func (a *Actor) stepSchemas(ctx context.Context) {
-	n, known := a.group.next(), int(a.group.form.Load())
-	if changes := schemaChanges(); known < len(changes) && n >= changes[known].step && a.rng.IntN(4) == 0 {
-		next := &changes[known]
+	step := a.group.next()
+	newestForm := int(a.group.form.Load())
+	changes := schemaChanges()
+	isDue := newestForm < len(changes) && step >= changes[newestForm].step
+	if isDue && a.rng.IntN(4) == 0 {
+		next := &changes[newestForm]
 		err := a.Register(ctx, a.AnyNode(), next.typ, next.number, next.registration)
 		var problem *client.Problem
 		if err == nil || errors.As(err, &problem) && problem.Newest >= next.number { // or another client was first
-			a.group.form.CompareAndSwap(int64(known), int64(known+1))
+			a.group.form.CompareAndSwap(int64(newestForm), int64(newestForm+1))
 		}
 		return
 	}
+
 	stream := fmt.Sprintf("%s-%d", schemaCategory, a.rng.IntN(schemaStreams))
 	switch a.rng.IntN(10) {
 	case 0:
@@ -109,7 +114,8 @@ func (a *Actor) stepSchemas(ctx context.Context) {
 		a.readState(ctx, a.AnyNode(), history.StateRead{Projection: "schema-sum", Key: stream})
 		return
 	}
-	form := known
+
+	form := newestForm
 	if form > 0 && a.rng.IntN(4) == 0 {
 		form--
 	}

@@ -38,7 +38,8 @@ type balancer struct {
 func (b balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path != "/v1/cluster" {
 		r = r.Clone(r.Context())
-		_, r.Host, _ = strings.Cut(b.actor.of.opts.Nodes[b.actor.AnyNode()].URL, "://")
+		node := b.actor.of.opts.Nodes[b.actor.AnyNode()]
+		_, r.Host, _ = strings.Cut(node.URL, "://")
 		r.URL.Host = r.Host
 	}
 	return b.Transport.RoundTrip(r)
@@ -78,19 +79,21 @@ func (s *session) close() {
 // chooses the nodes, so the node numbers are ignored.
 func (a *Actor) stepSession(ctx context.Context) {
 	stream := fmt.Sprintf("session-%d", a.group.next()/sessionSteps)
-	what := event.Append{Events: []event.Event{a.Event(stream, "Clicked", 0, ballast)}}
-	switch n := a.rng.IntN(20); {
-	case n == 0 && slices.Contains(a.of.opts.Names, Deletion): // only then does the harness recover deleted events
+	request := event.Append{Events: []event.Event{a.Event(stream, "Clicked", 0, ballast)}}
+	roll := a.rng.IntN(20)
+	switch {
+	case roll == 0 && slices.Contains(a.of.opts.Names, Deletion): // only then does the harness recover deleted events
 		a.Delete(ctx, 0, history.Delete{Stream: stream})
-	case n < 3 && a.open != nil: // a duplicate, or the retry of an unknown outcome
+	case roll < 3 && a.open != nil: // a duplicate, or the retry of an unknown outcome
 		a.Append(ctx, 0, *a.open)
-	case n < 8:
-		what.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: a.known[stream]}}
-		a.Append(ctx, 0, what)
-	case n < 16:
-		a.open = &what
-		a.Append(ctx, 0, what)
+	case roll < 8:
+		request.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: a.known[stream]}}
+		a.Append(ctx, 0, request)
+	case roll < 16:
+		a.open = &request
+		a.Append(ctx, 0, request)
 	}
+
 	s := a.session
 	for range 2 {
 		if a.rng.IntN(4) == 0 && s.idle.ResumeSession(ctx, s.active.SessionToken()) == nil {

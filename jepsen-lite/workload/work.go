@@ -31,11 +31,11 @@ func (a *Actor) stepWork(ctx context.Context) {
 		a.shares = err == nil
 	}
 	stream := fmt.Sprintf("%s-%d", jobCategory, a.rng.IntN(8))
-	n := a.rng.IntN(10)
+	roll := a.rng.IntN(10)
 	switch {
-	case n < 4 || !a.shares:
+	case roll < 4 || !a.shares:
 		a.Append(ctx, node, event.Append{Events: []event.Event{a.Event(stream, "Asked", 0, ballast)}})
-	case n == 4:
+	case roll == 4:
 		a.setTimer(ctx, node, event.Append{Events: []event.Event{a.Event(stream, "Reminded", 0, ballast)}})
 	default:
 		a.work(ctx, node)
@@ -46,7 +46,8 @@ func (a *Actor) stepWork(ctx context.Context) {
 func (a *Actor) setTimer(ctx context.Context, node int, request event.Append) {
 	op := a.begin(node)
 	op.Append = &history.Append{Events: []history.Event{Seen(&request.Events[0])}}
-	_, err := a.of.clients[node].AppendAt(ctx, time.Now().Add(time.Duration(a.rng.IntN(5000))*time.Millisecond), request)
+	delay := time.Duration(a.rng.IntN(5000)) * time.Millisecond
+	_, err := a.of.clients[node].AppendAt(ctx, time.Now().Add(delay), request)
 	op.End = a.of.opts.Recorder.Now()
 	op.Outcome, op.Code, op.Detail = outcome(err)
 	if err == nil {
@@ -65,29 +66,30 @@ func (a *Actor) work(ctx context.Context, node int) {
 	if err != nil {
 		return // the log shows whether it happened
 	}
-	for i, d := range deliveries {
-		n := a.rng.IntN(20)
+
+	for i, delivery := range deliveries {
+		roll := a.rng.IntN(20)
 		switch {
-		case n == 0:
+		case roll == 0:
 			return // simulate a crash
-		case n == 1:
+		case roll == 1:
 			time.Sleep(2500 * time.Millisecond) // longer than its lease
-		case n == 2 && i == len(deliveries)-1:
-			_ = a.of.clients[a.AnyNode()].Extend(ctx, d)
-		case n == 3:
-			_ = a.of.clients[a.AnyNode()].Settle(ctx, d, client.RetryIn(100*time.Millisecond, "again"))
+		case roll == 2 && i == len(deliveries)-1:
+			_ = a.of.clients[a.AnyNode()].Extend(ctx, delivery)
+		case roll == 3:
+			_ = a.of.clients[a.AnyNode()].Settle(ctx, delivery, client.RetryIn(100*time.Millisecond, "again"))
 			return
-		case n < 8:
-			if a.of.clients[a.AnyNode()].Settle(ctx, d, nil) != nil {
+		case roll < 8:
+			if a.of.clients[a.AnyNode()].Settle(ctx, delivery, nil) != nil {
 				return
 			}
 			continue
 		}
 		// All workers use the same ID for their response to an event.
-		answer := a.Event(fmt.Sprintf("answer-%d", d.Event.Position), "Answered", 0, 0)
-		answer.ID = fmt.Sprintf("answer-%d", d.Event.Position)
+		answer := a.Event(fmt.Sprintf("answer-%d", delivery.Event.Position), "Answered", 0, 0)
+		answer.ID = fmt.Sprintf("answer-%d", delivery.Event.Position)
 		answer.Data = []byte(`{"n":1,"amount":0,"ballast":""}`)
-		request := event.Append{Events: []event.Event{answer}, Settles: []event.Settlement{d.Settlement()}}
+		request := event.Append{Events: []event.Event{answer}, Settles: []event.Settlement{delivery.Settlement()}}
 		if _, outcome := a.Append(ctx, a.AnyNode(), request); outcome != history.OK {
 			return // later events of the stream must wait
 		}
@@ -124,16 +126,21 @@ func FinishWork(ctx context.Context, c *client.Client, remaining func(int)) (boo
 	if len(newest.Events) > 0 && time.Until(time.Unix(0, newest.Events[0].Time)) > time.Second {
 		return false, awaitTimers(ctx, c)
 	}
+
 	working, stop := context.WithCancel(ctx)
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	defer stop()
-	for name, work := range map[string]func(context.Context, *client.Client){jobGroup: finishJobs, orderGroup: finishOrders} {
-		if _, err := c.Group(ctx, name); err == nil {
-			workers.Go(func() { work(working, c) })
-		} else if !client.IsNotFound(err) {
+	finishers := map[string]func(context.Context, *client.Client){jobGroup: finishJobs, orderGroup: finishOrders}
+	for name, finish := range finishers {
+		_, err := c.Group(ctx, name)
+		if client.IsNotFound(err) {
+			continue
+		}
+		if err != nil {
 			return false, err
 		}
+		workers.Go(func() { finish(working, c) })
 	}
 
 	for {
@@ -141,7 +148,8 @@ func FinishWork(ctx context.Context, c *client.Client, remaining func(int)) (boo
 		if err != nil {
 			return false, err
 		}
-		pending, groups := 0, 0
+		pending := 0
+		groups := 0
 		for g, err := range c.Groups(ctx) {
 			if err != nil {
 				return false, err
