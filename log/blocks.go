@@ -13,6 +13,13 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
+// This file reads a packed (compressed) segment by the offsets of the uncompressed one. A read finds the blocks that
+// cover its range, loads their entries of the block table, and then verifies and decompresses only those blocks.
+// packed.go shows the layout. Entry numbers are one higher than block numbers if the file has a dictionary.
+
+// blockEntryCRCAt is the offset of the CRC within a block table entry.
+const blockEntryCRCAt = 4
+
 // runSize is the number of uncompressed bytes that are read or compressed in one batch of small blocks.
 const runSize = 32 << 10
 
@@ -43,7 +50,9 @@ func (r *run) part(k int64) (b []byte, sum uint32) {
 	if k > r.first {
 		from = r.end(k - 1)
 	}
-	return r.data[from-r.begin : r.end(k)-r.begin], binary.LittleEndian.Uint32(r.entries[(k-r.first)*blockEntry+4:])
+	b = r.data[from-r.begin : r.end(k)-r.begin]
+	entry := r.entries[(k-r.first)*blockEntry:]
+	return b, binary.LittleEndian.Uint32(entry[blockEntryCRCAt:])
 }
 
 // lostBlock is the error for a range of a segment that is unreadable because its compressed block is corrupt.
@@ -57,12 +66,12 @@ func (e *lostBlock) Unwrap() error { return e.formatError }
 
 // lost returns a lostBlock error for block table entry k. If that entry is the dictionary, the error covers all blocks.
 func (p *packedFile) lost(k int64, reason string) error {
-	i := k - p.entry(0)
-	if i < 0 {
+	block := k - p.entry(0)
+	if block < 0 {
 		return &lostBlock{formatError("the dictionary of the packed segment " + reason), p.end}
 	}
-	_, end := p.span(i)
-	return &lostBlock{formatError(fmt.Sprintf("block %d of the packed segment %s", i, reason)), end}
+	_, end := p.span(block)
+	return &lostBlock{formatError(fmt.Sprintf("block %d of the packed segment %s", block, reason)), end}
 }
 
 // readEntries reads the block table entries [first, end) into r and validates their offsets.
@@ -79,12 +88,14 @@ func (p *packedFile) readEntries(r *run, first, end int64) error {
 		r.begin = int64(binary.LittleEndian.Uint32(r.table))
 		r.entries = r.table[blockEntry:]
 	}
-	for before, k := r.begin, first; k < end; k++ {
-		next := r.end(k)
-		if next < before || next-before > 2*p.block+maxDictionary || next > p.table {
+
+	partStart := r.begin
+	for k := first; k < end; k++ {
+		partEnd := r.end(k)
+		if partEnd < partStart || partEnd-partStart > 2*p.block+maxDictionary || partEnd > p.table {
 			return p.lost(k, "has an invalid offset")
 		}
-		before = next
+		partStart = partEnd
 	}
 	return nil
 }
@@ -131,12 +142,14 @@ func (p *packedFile) readBlocks(b []byte, at int64) (int, error) {
 			end--
 		}
 	}
-	step := p.runBlocks()
-	if end-first <= step {
+
+	blocksPerRun := p.runBlocks()
+	if end-first <= blocksPerRun {
 		return len(b), p.decodeRun(b, at, first, end)
 	}
-	return len(b), inParallel((end-first+step-1)/step, func(n int64) error {
-		return p.decodeRun(b, at, first+n*step, min(first+(n+1)*step, end))
+	runCount := (end - first + blocksPerRun - 1) / blocksPerRun
+	return len(b), inParallel(runCount, func(n int64) error {
+		return p.decodeRun(b, at, first+n*blocksPerRun, min(first+(n+1)*blocksPerRun, end))
 	})
 }
 
@@ -160,12 +173,13 @@ func inParallel(count int64, do func(n int64) error) error {
 // decodeRun decompresses the blocks [first, end) and copies the bytes that overlap b into it. b[0] corresponds to
 // segment offset at.
 func (p *packedFile) decodeRun(b []byte, at, first, end int64) error {
-	d, err := p.loadDictionary()
+	dict, err := p.loadDictionary()
 	if err != nil {
 		return err
 	}
 	r := runs.Get().(*run)
 	defer runs.Put(r)
+
 	if err := p.readRun(r, p.entry(first), p.entry(end)); err != nil {
 		return err
 	}
@@ -179,9 +193,9 @@ func (p *packedFile) decodeRun(b []byte, at, first, end int64) error {
 		limit := to - at + decodeRoom
 		inPlace := p.codec == codecLZ4 && from >= at && i+1 < end && limit <= int64(len(b))
 		if inPlace {
-			_, err = d.decompress(p.codec, b[from-at:from-at:limit], packed, to-from)
+			_, err = dict.decompress(p.codec, b[from-at:from-at:limit], packed, to-from)
 		} else {
-			r.plain, err = d.decompress(p.codec, r.plain, packed, to-from)
+			r.plain, err = dict.decompress(p.codec, r.plain, packed, to-from)
 			if err == nil {
 				copy(b[max(from-at, 0):], r.plain[max(at-from, 0):])
 			}
@@ -195,12 +209,14 @@ func (p *packedFile) decodeRun(b []byte, at, first, end int64) error {
 
 // copyTable copies the block table and its CRC to w, and returns an error if the CRC does not match.
 func (p *packedFile) copyTable(w io.Writer) error {
-	var stored [4]byte
-	if err := readFull(p.File, stored[:], p.footer()-4); err != nil {
+	tableEnd := p.footer() - checksumSize
+	var stored [checksumSize]byte
+	if err := readFull(p.File, stored[:], tableEnd); err != nil {
 		return err
 	}
 	sum := crc32.New(castagnoli)
-	if _, err := io.Copy(io.MultiWriter(w, sum), io.NewSectionReader(p.File, p.table, p.footer()-4-p.table)); err != nil {
+	table := io.NewSectionReader(p.File, p.table, tableEnd-p.table)
+	if _, err := io.Copy(io.MultiWriter(w, sum), table); err != nil {
 		return err
 	}
 	if sum.Sum32() != binary.LittleEndian.Uint32(stored[:]) {

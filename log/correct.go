@@ -11,6 +11,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
+// A single flipped bit can be repaired without another copy of the segment, because the way in which a CRC fails
+// identifies the bit. The repair has three steps:
+//
+//  1. suspects collects candidate bits from the regions that fail their CRCs.
+//  2. search verifies the segment with each candidate. A trial flips the bit in what it reads, not in the file.
+//  3. Correct writes the byte of the first candidate that passes.
+
 // Correct restores a single flipped bit of a segment file in place, and reports whether it tried to. It writes only if
 // the corrected segment passes all CRCs and digests and matches the hash in its footer. Without a footer, the first
 // corrupt frame must pass. No payload of the file may be wiped concurrently.
@@ -30,17 +37,19 @@ func Correct(fs vfs.FS, path string) (corrected bool, err error) {
 		return false, nil
 	}
 	var b [1]byte
-	if err = readFull(t, b[:], t.bit/8); err == nil {
-		_, err = f.WriteAt(b[:], t.bit/8)
+	offset := t.bit / 8
+	err = readFull(t, b[:], offset) // the trial returns the corrected byte
+	if err == nil {
+		_, err = f.WriteAt(b[:], offset)
 	}
 	return true, errors.Join(err, f.Sync())
 }
 
 // search sets t.bit to the bit that has flipped, and reports whether there is one.
 func (t *trial) search() bool {
-	suspects, frame := t.suspects()
+	suspects, intact := t.suspects()
 	for _, t.bit = range suspects {
-		if t.bit != noBit && t.passes(frame) {
+		if t.bit != noBit && t.passes(intact) {
 			return true
 		}
 	}
@@ -61,7 +70,8 @@ type trial struct {
 
 func (t *trial) ReadAt(p []byte, off int64) (int, error) {
 	n, err := t.File.ReadAt(p, off)
-	if i := t.bit>>3 - off; i >= 0 && i < int64(n) {
+	i := t.bit>>3 - off
+	if i >= 0 && i < int64(n) {
 		p[i] ^= 1 << (t.bit % 8)
 	}
 	return n, err
@@ -70,6 +80,7 @@ func (t *trial) ReadAt(p []byte, off int64) (int, error) {
 // Close does nothing, because the next trial needs the file.
 func (t *trial) Close() error { return nil }
 
+// open returns the uncompressed view of the segment. If only reading the header fails, it returns both a file and an error.
 func (t *trial) open() (*file, error) {
 	unpacked, err := unpack(t)
 	if err != nil {
@@ -90,10 +101,10 @@ func (t *trial) passes(intact *checkedPart) bool {
 	end, err := f.trailer()
 	sealed := err == nil
 	if intact != nil && (!sealed || intact.end != end.footer) {
-		k := f.frames(f.size)
-		defer k.release()
-		k.seek(intact.end)
-		_, err = k.readFrame(intact.last+1, intact.lastTime, nil, new(decoder))
+		reader := f.frames(f.size)
+		defer reader.release()
+		reader.seek(intact.end)
+		_, err = reader.readFrame(intact.last+1, intact.lastTime, nil, new(decoder))
 	}
 	if err == nil && sealed {
 		_, err = f.verify()
@@ -106,23 +117,25 @@ func (t *trial) suspects() (suspects []int64, intact *checkedPart) {
 	f, err := t.open()
 	if err != nil {
 		base, _ := parseSegmentName(t.fs.PathBase(t.path))
-		return []int64{t.locate(0, 0, 60, 60)}, newCheckedPart(&file{header: segmentHeader{base: base}})
+		inHeader := t.locate(0, 0, segmentCRCAt, segmentCRCAt)
+		return []int64{inHeader}, newCheckedPart(&file{header: segmentHeader{base: base}})
 	}
 	defer f.Close()
-	trailer := t.size - trailerSize
+
+	trailerStart := t.size - trailerSize
 	end, err := f.trailer()
 	if err != nil {
-		suspects = appendBits([]int64{t.locate(0, trailer, trailer+100, trailer+100)}, t.size-8, len(trailerMagic))
+		crcAt := trailerStart + trailerCRCAt
+		suspects = []int64{t.locate(0, trailerStart, crcAt, crcAt)}
+		suspects = appendBits(suspects, trailerStart+trailerMagicAt, len(trailerMagic)) // no CRC covers the magic
 	} else {
-		suspects = []int64{t.locate(0, t.size-(f.size-end.footer), trailer, trailer+88)} // the record offsets
+		footerSize := f.size - end.footer
+		suspects = []int64{t.locate(0, t.size-footerSize, trailerStart, trailerStart+trailerTableCRCAt)} // the record offsets
 	}
-	if p, packed := f.File.(*packedFile); packed {
-		var r run
-		for k := int64(0); k < p.entry(p.blocks()) && p.readEntries(&r, k, k+1) == nil; k++ { // the dictionary and the blocks
-			suspects = append(suspects, t.locate(0, r.begin, r.end(k), p.table+k*blockEntry+4))
-		}
-		return append(suspects, t.locate(0, p.table, p.footer()-4, p.footer()-4)), nil
+	if packed, ok := f.File.(*packedFile); ok {
+		return t.appendPackedSuspects(suspects, packed), nil
 	}
+
 	intact = newCheckedPart(f)
 	damage, found := errors.AsType[*CorruptError](intact.extend(f, f.size, math.MaxUint64, nil))
 	if !found {
@@ -132,16 +145,36 @@ func (t *trial) suspects() (suspects []int64, intact *checkedPart) {
 	if readFull(t, lead[:], damage.Offset) != nil { // the last frame's header may claim more records than the file has
 		return appendBits(suspects, intact.end, frameHeaderSize), intact
 	}
-	at := damage.Offset
+
+	recordStart := damage.Offset
 	if head, size, err := recordSizes(lead[:]); err == nil {
-		payload := at + int64(head)
-		suspects = append(suspects, t.locate(crc(0, lead[:8]), at+leadSize, payload, at+8), t.locate(0, payload+4, at+int64(size), payload))
+		headEnd := recordStart + int64(head)
+		lengthsCRC := crc(0, lead[:leadCRCAt])
+		inHeader := t.locate(lengthsCRC, recordStart+leadSize, headEnd, recordStart+leadCRCAt)
+		inPayload := t.locate(0, headEnd+checksumSize, recordStart+int64(size), headEnd)
+		suspects = append(suspects, inHeader, inPayload)
 	}
 	if intact.end == end.footer {
 		return suspects, intact
 	}
 	// Record lengths and frame headers determine which bytes their CRCs cover, so each of their bits must be tried.
-	return appendBits(appendBits(suspects, at, 8), intact.end, frameHeaderSize), intact
+	suspects = appendBits(suspects, recordStart, leadCRCAt)
+	return appendBits(suspects, intact.end, frameHeaderSize), intact
+}
+
+// appendPackedSuspects appends a candidate for the dictionary, for each block, and for the block table of a packed file.
+func (t *trial) appendPackedSuspects(suspects []int64, p *packedFile) []int64 {
+	var r run
+	for entry := range p.entry(p.blocks()) {
+		if p.readEntries(&r, entry, entry+1) != nil {
+			break
+		}
+		crcAt := p.table + entry*blockEntry + blockEntryCRCAt
+		suspects = append(suspects, t.locate(0, r.begin, r.end(entry), crcAt))
+	}
+
+	tableEnd := p.footer() - checksumSize
+	return append(suspects, t.locate(0, p.table, tableEnd, tableEnd))
 }
 
 // appendBits appends all bits of the n bytes at off.
@@ -159,7 +192,7 @@ func appendBits(all []int64, off int64, n int) []int64 {
 // Hamming distance of at least 4 up to 256 MiB, which exceeds every region of a segment. The bit is therefore unique,
 // and two flipped bits never look like one. Three can, so the caller must verify the result.
 func (t *trial) locate(seed uint32, from, to, sum int64) int64 {
-	var stored [4]byte
+	var stored [checksumSize]byte
 	if from < 0 || readFull(t, stored[:], sum) != nil {
 		return noBit
 	}
@@ -168,11 +201,15 @@ func (t *trial) locate(seed uint32, from, to, sum int64) int64 {
 	if err != nil || syndrome == 0 {
 		return noBit
 	}
-	if bits.OnesCount32(syndrome) == 1 {
+	if bits.OnesCount32(syndrome) == 1 { // the bit is in the stored CRC itself
 		return 8*sum + int64(bits.TrailingZeros32(syndrome))
 	}
-	for bit, r := 8*to-1, uint32(1); bit >= 8*from; bit-- {
-		if r = r>>1 ^ crc32.Castagnoli*(r&1); r == syndrome {
+
+	// Each step of the CRC's shift register yields the syndrome of a flip that is one bit further from the end.
+	register := uint32(1)
+	for bit := 8*to - 1; bit >= 8*from; bit-- {
+		register = register>>1 ^ crc32.Castagnoli*(register&1)
+		if register == syndrome {
 			return bit
 		}
 	}

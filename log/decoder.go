@@ -13,6 +13,9 @@ import (
 type span struct{ from, to int }
 
 // decoder reads record headers. It reuses its buffers, so that most headers need no allocation.
+//
+// A header is a sequence of numbered fields in the protocol buffers wire format; recordheader.go lists them. parse
+// copies no bytes: it records each field's number value, or the span of its bytes, in arrays indexed by field number.
 type decoder struct {
 	header []byte // the most recently parsed header; owned by the caller
 	tags   []span
@@ -44,7 +47,7 @@ func (d *decoder) text() string {
 	}
 	start := d.texts.Len()
 	d.texts.Write(d.header)
-	for rest := d.seen & uuidFields; rest != 0; rest &= rest - 1 {
+	for rest := d.seen & uuidFields; rest != 0; rest &= rest - 1 { // visits the set bits, lowest first
 		s := d.fields[bits.TrailingZeros64(rest)]
 		var u [uuidtext.Size]byte
 		d.texts.Write(uuidtext.Append(u[:0], d.header[s.from:s.to]))
@@ -59,26 +62,26 @@ func (d *decoder) parse(header []byte) error {
 	d.fields = [lastField + 1]span{}
 	d.number = [lastField + 1]uint64{}
 	d.seen = 0
-	previous := uint64(0)
+	previousField := uint64(0)
 	for off := 0; off < len(header); {
-		tag, n := uint64(header[off]), 1
-		if tag >= 0x80 {
-			tag, n = uvarint(header[off:])
+		key, n := uint64(header[off]), 1
+		if key >= 0x80 { // the varint has more than one byte
+			key, n = uvarint(header[off:])
 		}
 		if n == 0 {
 			return formatError("header: field number is truncated")
 		}
 		off += n
-		field, wire := tag>>3, tag&7
-		illegalRepeat := field == previous && field <= lastField && field != fieldTag
-		if field == 0 || field < previous || illegalRepeat {
+		field, wire := key>>3, key&7
+		illegalRepeat := field == previousField && field <= lastField && field != fieldTag
+		if field == 0 || field < previousField || illegalRepeat {
 			return formatError("header: fields are not in ascending order")
 		}
-		previous = field
+		previousField = field
 		if field <= lastField && wire != wireOf[formOf[field]] {
 			return formatError("header: field has the wrong wire type")
 		}
-		n, number, s := value(header, off, wire)
+		n, number, content := value(header, off, wire)
 		if n == 0 {
 			return formatError("header: value is truncated")
 		}
@@ -86,7 +89,7 @@ func (d *decoder) parse(header []byte) error {
 		if field > lastField {
 			continue
 		}
-		if err := d.set(int(field), number, s); err != nil {
+		if err := d.set(int(field), number, content); err != nil {
 			return err
 		}
 	}
@@ -127,11 +130,11 @@ func value(header []byte, off int, wire uint64) (n int, number uint64, s span) {
 }
 
 // set stores and checks the value of a known field.
-func (d *decoder) set(field int, number uint64, s span) error {
+func (d *decoder) set(field int, number uint64, content span) error {
 	d.seen |= 1 << field
 	d.number[field] = number
-	d.fields[field] = s
-	size := s.to - s.from
+	d.fields[field] = content
+	size := content.to - content.from
 	switch formOf[field] {
 	case formNumber:
 		if number == 0 {
@@ -151,15 +154,16 @@ func (d *decoder) set(field int, number uint64, s span) error {
 		}
 	case formText:
 		if field == fieldTag {
-			d.tags = append(d.tags, s)
+			d.tags = append(d.tags, content)
 		}
 	case formUUID:
 		if size != 16 {
 			return formatError("header: UUID has the wrong size")
 		}
 	case formOtherID:
-		_, isUUID := uuidtext.Parse(d.header[s.from:s.to])
-		if d.seen&(1<<(field-1)) != 0 || size == 0 || isUUID {
+		_, isUUID := uuidtext.Parse(d.header[content.from:content.to])
+		hasUUIDField := d.seen&(1<<(field-1)) != 0 // the preceding field holds the same ID if that is a UUID
+		if hasUUIDField || size == 0 || isUUID {
 			return formatError("header: id is not canonically encoded")
 		}
 	case formSomeText:

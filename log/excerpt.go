@@ -29,10 +29,13 @@ var ErrInsideFrame = errors.New("the position is inside a frame")
 func (l *Log) Excerpt(first, last uint64, whole bool) (*Excerpt, error) {
 	l.mu.RLock()
 	s := l.findLocked(first)
-	if s == nil || !s.has(last) || first > last || whole && (!s.sealed || first != s.base || last != s.last) {
+	inSegment := s != nil && s.has(last) && first <= last
+	coversSealed := inSegment && s.sealed && first == s.base && last == s.last
+	if !inSegment || whole && !coversSealed {
 		l.mu.RUnlock()
 		return nil, fmt.Errorf("positions %d to %d of one segment: %w", first, last, ErrNotFound)
 	}
+
 	base := s.base
 	size := s.size
 	stored := s.stored
@@ -40,11 +43,18 @@ func (l *Log) Excerpt(first, last uint64, whole bool) (*Excerpt, error) {
 	l.mu.RUnlock()
 	if whole && packed {
 		file := &storedSegment{l.handles, base, l.path(base), stored}
-		return &Excerpt{io.NewSectionReader(file, 0, stored), l, base, whole, file}, nil
+		return &Excerpt{SectionReader: io.NewSectionReader(file, 0, stored), log: l, base: base, whole: true, packed: file}, nil
 	}
 	if whole {
-		return &Excerpt{io.NewSectionReader(segmentReader{l.handles, base}, 0, size), l, base, whole, nil}, nil
+		content := io.NewSectionReader(segmentReader{l.handles, base}, 0, size)
+		return &Excerpt{SectionReader: content, log: l, base: base, whole: true}, nil
 	}
+	return l.partialExcerpt(base, first, last)
+}
+
+// partialExcerpt returns the frames with positions first through last of the segment at base, after a header that names
+// first as the base.
+func (l *Log) partialExcerpt(base, first, last uint64) (*Excerpt, error) {
 	from := int64(segmentHeaderSize)
 	end := int64(0)
 	var err error
@@ -54,6 +64,7 @@ func (l *Log) Excerpt(first, last uint64, whole bool) (*Excerpt, error) {
 	if err == nil {
 		_, end, err = l.ActiveAt(last)
 	}
+
 	var damage *CorruptError
 	if errors.As(err, &damage) {
 		return nil, err
@@ -61,17 +72,18 @@ func (l *Log) Excerpt(first, last uint64, whole bool) (*Excerpt, error) {
 	if err != nil {
 		return nil, fmt.Errorf("positions %d to %d: %w: %w", first, last, ErrInsideFrame, err)
 	}
-	r := &behindHeader{file: segmentReader{l.handles, base}, skip: from - segmentHeaderSize}
-	if err := readFull(r.file, r.header[:], 0); err != nil {
+
+	reader := &behindHeader{file: segmentReader{l.handles, base}, skip: from - segmentHeaderSize}
+	if err := readFull(reader.file, reader.header[:], 0); err != nil {
 		return nil, l.corrupt(base, 0, err)
 	}
-	h, err := decodeSegmentHeader(r.header[:])
+	header, err := decodeSegmentHeader(reader.header[:])
 	if err != nil {
 		return nil, l.corrupt(base, 0, err)
 	}
-	h.base = first
-	r.header = h.encode()
-	return &Excerpt{io.NewSectionReader(r, 0, end-r.skip), l, base, false, nil}, nil
+	header.base = first
+	reader.header = header.encode()
+	return &Excerpt{SectionReader: io.NewSectionReader(reader, 0, end-reader.skip), log: l, base: base}, nil
 }
 
 // Packed reports whether the excerpt is the raw file of a packed (compressed) segment.
@@ -103,20 +115,20 @@ func (e *Excerpt) WriteTo(w io.Writer) (_ int64, err error) {
 	if e.packed != nil {
 		return e.packed.WriteTo(w)
 	}
-	t := &inOrder{ReaderAt: e.SectionReader, to: w}
-	_, err = CheckExcerpt(e.log.path(e.base), t, e.Size(), e.whole)
+	tee := &inOrder{ReaderAt: e.SectionReader, to: w}
+	_, err = CheckExcerpt(e.log.path(e.base), tee, e.Size(), e.whole)
 	switch {
-	case t.err != nil:
-		err = t.err
-	case err == nil && t.next != e.Size():
-		err = fmt.Errorf("%s: only %d of %d bytes were read in order", e.log.path(e.base), t.next, e.Size())
+	case tee.err != nil:
+		err = tee.err
+	case err == nil && tee.next != e.Size():
+		err = fmt.Errorf("%s: only %d of %d bytes were read in order", e.log.path(e.base), tee.next, e.Size())
 	}
-	return t.next, err
+	return tee.next, err
 }
 
 // Check is CheckExcerpt for an excerpt that is not a whole file.
 func (e *Excerpt) Check() (Prefix, error) {
-	p, err := CheckExcerpt(e.log.path(e.base), e, e.Size(), false)
+	p, err := CheckExcerpt(e.log.path(e.base), e, e.Size(), false /* sealed */)
 	return p, e.log.report(e.base, err)
 }
 
@@ -154,6 +166,7 @@ func CheckExcerpt(path string, r io.ReaderAt, size int64, sealed bool) (Prefix, 
 	if err != nil {
 		return Prefix{}, corrupt(path, 0, err)
 	}
+
 	f := &file{File: readOnly{r: r}, path: path, size: size, header: h}
 	if sealed {
 		s, err := f.verify()
@@ -162,41 +175,42 @@ func CheckExcerpt(path string, r io.ReaderAt, size int64, sealed bool) (Prefix, 
 		}
 		return Prefix{Last: s.last, Time: s.lastTime, Size: s.size, Hash: s.hash}, nil
 	}
-	t := newCheckedPart(f)
-	if err := t.extend(f, f.size, math.MaxUint64, new(decoder)); err != nil {
+
+	checked := newCheckedPart(f)
+	if err := checked.extend(f, f.size, math.MaxUint64, new(decoder)); err != nil {
 		return Prefix{}, err
 	}
-	p := Prefix{Last: t.last, Time: t.lastTime, Size: t.end}
-	t.sum.Sum(p.Hash[:0])
-	return p, nil
+	prefix := Prefix{Last: checked.last, Time: checked.lastTime, Size: checked.end}
+	checked.sum.Sum(prefix.Hash[:0])
+	return prefix, nil
 }
 
 // JoinExcerpts merges excerpts into one and drops duplicate frames. Each part must overlap or directly follow the
 // preceding parts. At an invalid frame it appends the rest of that part unchanged and stops, so the reader of the
 // result detects the corruption.
 func JoinExcerpts(parts [][]byte) []byte {
-	var all []byte
+	var joined []byte
 	last := uint64(0)
 	for _, part := range parts {
-		if len(all) == 0 {
-			all = append(all, part[:min(len(part), segmentHeaderSize)]...)
+		if len(joined) == 0 {
+			joined = append(joined, part[:min(len(part), segmentHeaderSize)]...)
 		}
 		if len(part) < segmentHeaderSize {
-			return all
+			return joined
 		}
-		for at := segmentHeaderSize; at < len(part); {
-			h, err := decodeFrameHeader(part[at:])
-			if err != nil || h.length > int64(len(part)-at) {
-				return append(all, part[at:]...)
+		for offset := segmentHeaderSize; offset < len(part); {
+			frame, err := decodeFrameHeader(part[offset:])
+			if err != nil || frame.length > int64(len(part)-offset) {
+				return append(joined, part[offset:]...)
 			}
-			if h.first > last {
-				all = append(all, part[at:at+int(h.length)]...)
-				last = h.last()
+			if frame.first > last {
+				joined = append(joined, part[offset:offset+int(frame.length)]...)
+				last = frame.last()
 			}
-			at += int(h.length)
+			offset += int(frame.length)
 		}
 	}
-	return all
+	return joined
 }
 
 // readOnly adapts an io.ReaderAt to vfs.File for code that only calls ReadAt.

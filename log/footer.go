@@ -34,6 +34,24 @@ const (
 	tableEntry     = 4
 )
 
+// Offsets of the fields of a trailer.
+const (
+	trailerFirstAt      = 0
+	trailerLastAt       = 8
+	trailerFirstTimeAt  = 16
+	trailerLastTimeAt   = 24
+	trailerFirstIndexAt = 32
+	trailerLastIndexAt  = 40
+	trailerHashAt       = 48
+	trailerFooterAt     = 80
+	trailerTableCRCAt   = 88
+	trailerVersionAt    = 92
+	trailerReservedAt   = 96
+	trailerCRCAt        = 100
+	trailerMagicAt      = 104
+)
+
+// trailer summarizes a sealed segment.
 type trailer struct {
 	first, last           uint64 // positions of the segment's first and last event
 	firstTime, lastTime   int64
@@ -49,7 +67,7 @@ func appendFooter(dst []byte, t *trailer, offsets []uint32) []byte {
 	for _, o := range offsets {
 		dst = binary.LittleEndian.AppendUint32(dst, o)
 	}
-	table := crc(0, dst[start:])
+	tableCRC := crc(0, dst[start:])
 	start = len(dst)
 	dst = binary.LittleEndian.AppendUint64(dst, t.first)
 	dst = binary.LittleEndian.AppendUint64(dst, t.last)
@@ -59,7 +77,7 @@ func appendFooter(dst []byte, t *trailer, offsets []uint32) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, t.lastIndex)
 	dst = append(dst, t.hash[:]...)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(t.footer))
-	dst = binary.LittleEndian.AppendUint32(dst, table)
+	dst = binary.LittleEndian.AppendUint32(dst, tableCRC)
 	dst = binary.LittleEndian.AppendUint32(dst, trailerVersion)
 	dst = binary.LittleEndian.AppendUint32(dst, 0)
 	dst = binary.LittleEndian.AppendUint32(dst, crc(0, dst[start:]))
@@ -72,31 +90,33 @@ func decodeTrailer(b []byte, size int64) (trailer, error) {
 	switch {
 	case len(b) != trailerSize:
 		return t, formatError("footer is truncated")
-	case string(b[104:]) != trailerMagic:
+	case string(b[trailerMagicAt:]) != trailerMagic:
 		return t, formatError("no footer")
-	case binary.LittleEndian.Uint32(b[100:]) != crc(0, b[:100]):
+	case binary.LittleEndian.Uint32(b[trailerCRCAt:]) != crc(0, b[:trailerCRCAt]):
 		return t, formatError("CRC of the footer does not match")
 	}
 
-	if v := binary.LittleEndian.Uint32(b[92:]); v != trailerVersion {
-		return t, fmt.Errorf("footer version %d: %w", v, ErrFormat)
+	version := binary.LittleEndian.Uint32(b[trailerVersionAt:])
+	if version != trailerVersion {
+		return t, fmt.Errorf("footer version %d: %w", version, ErrFormat)
 	}
 	t = trailer{
-		first:      binary.LittleEndian.Uint64(b[0:]),
-		last:       binary.LittleEndian.Uint64(b[8:]),
-		firstTime:  int64(binary.LittleEndian.Uint64(b[16:])),
-		lastTime:   int64(binary.LittleEndian.Uint64(b[24:])),
-		firstIndex: binary.LittleEndian.Uint64(b[32:]),
-		lastIndex:  binary.LittleEndian.Uint64(b[40:]),
-		hash:       [32]byte(b[48:80]),
-		footer:     int64(binary.LittleEndian.Uint64(b[80:])),
-		tableCRC:   binary.LittleEndian.Uint32(b[88:]),
+		first:      binary.LittleEndian.Uint64(b[trailerFirstAt:]),
+		last:       binary.LittleEndian.Uint64(b[trailerLastAt:]),
+		firstTime:  int64(binary.LittleEndian.Uint64(b[trailerFirstTimeAt:])),
+		lastTime:   int64(binary.LittleEndian.Uint64(b[trailerLastTimeAt:])),
+		firstIndex: binary.LittleEndian.Uint64(b[trailerFirstIndexAt:]),
+		lastIndex:  binary.LittleEndian.Uint64(b[trailerLastIndexAt:]),
+		hash:       [32]byte(b[trailerHashAt:trailerFooterAt]),
+		footer:     int64(binary.LittleEndian.Uint64(b[trailerFooterAt:])),
+		tableCRC:   binary.LittleEndian.Uint32(b[trailerTableCRCAt:]),
 	}
-	table := size - trailerSize - t.footer
+
+	tableSize := size - trailerSize - t.footer
 	badRange := t.first == 0 || t.last < t.first || t.firstTime > t.lastTime
-	badTable := t.footer < segmentHeaderSize || table <= 0 || table%tableEntry != 0
-	badCount := uint64(table/tableEntry) != t.last-t.first+1
-	if badRange || !isZero(b[96:100]) || badTable || badCount {
+	badTable := t.footer < segmentHeaderSize || tableSize <= 0 || tableSize%tableEntry != 0
+	badCount := uint64(tableSize/tableEntry) != t.last-t.first+1
+	if badRange || !isZero(b[trailerReservedAt:trailerCRCAt]) || badTable || badCount {
 		return t, formatError("footer is invalid")
 	}
 	return t, nil

@@ -10,6 +10,10 @@ import (
 )
 
 // Intact is the longest verified sequence of frames, from position 1 on, in the segments of a stopped node.
+//
+// Each segment has up to three sources: the file as it is, the file with one flipped bit corrected (correct.go), and a
+// spare copy. FindIntact takes the source with the most intact frames, and continues with the segment that begins at the
+// next position. CopyTo then builds a log from the chosen sources.
 type Intact struct {
 	Last Frame // zero if there is no intact frame
 	// Pristine is the position up to which the files can be read as they are. Later frames need CopyTo.
@@ -50,50 +54,53 @@ func FindIntact(o IntactOptions) (*Intact, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	in := new(Intact)
+	intact := new(Intact)
 	pristine := true
-	for len(bases) > 0 && in.Last.Last < bases[len(bases)-1] {
-		if err := o.Progress(in.Last.Last); err != nil {
+	for len(bases) > 0 && intact.Last.Last < bases[len(bases)-1] {
+		if err := o.Progress(intact.Last.Last); err != nil {
 			return nil, err
 		}
-		base := in.Last.Last + 1
+		base := intact.Last.Last + 1
 		name := SegmentName(base)
 		path := o.FS.PathJoin(o.Dir, name)
 		sources := []intactPart{{fs: o.FS, path: path}, {fs: o.FS, path: path, corrected: true}}
 		if o.SpareFS != nil && base < bases[len(bases)-1] {
 			sources = append(sources, intactPart{fs: o.SpareFS, path: o.SpareFS.PathJoin(o.SpareDir, name), spare: true})
 		}
-		best, err := in.longest(sources)
+		best, err := intact.longest(sources)
 		if err != nil || best.last.Last == 0 {
-			return in, err
+			return intact, err
 		}
 		if pristine && !best.corrected && !best.spare {
-			in.Pristine = best.last.Last
+			intact.Pristine = best.last.Last
 		}
 		pristine = pristine && best.linkable()
-		in.parts = append(in.parts, best)
-		in.Last = best.last
-		in.identity = best.identity
+		intact.parts = append(intact.parts, best)
+		intact.Last = best.last
+		intact.identity = best.identity
 	}
-	return in, nil
+	return intact, nil
 }
 
 // longest returns the source that continues the log furthest.
 func (in *Intact) longest(sources []intactPart) (best intactPart, err error) {
-	for _, p := range sources {
-		if best.sealed || best.clean && p.corrected {
+	for _, source := range sources {
+		nothingToCorrect := best.clean && source.corrected
+		if best.sealed || nothingToCorrect {
 			continue
 		}
-		if err := p.verify(in.identity, in.Last.Time); err != nil && !Lost(err) {
+		if err := source.verify(in.identity, in.Last.Time); err != nil && !Lost(err) {
 			return best, err
 		}
-		if p.last.Last > best.last.Last && (p.sealed || !p.spare) {
-			best = p
+		usable := source.sealed || !source.spare
+		if usable && source.last.Last > best.last.Last {
+			best = source
 		}
 	}
 	return best, nil
 }
 
+// linkable reports whether the part is a sealed file of the node's own log that needs no change.
 func (p *intactPart) linkable() bool { return p.sealed && !p.corrected && !p.spare }
 
 // read opens the segment for use.
@@ -139,19 +146,19 @@ func (p *intactPart) verify(before *segmentHeader, time int64) error {
 		if err != nil && !isCorrupt(err) {
 			return err
 		}
-		t := newCheckedPart(f)
+		checked := newCheckedPart(f)
 		reader := f.frames(f.size)
 		defer reader.release()
-		reader.hash = t.sum
-		t.lastTime = time
+		reader.hash = checked.sum
+		checked.lastTime = time
 		var offsets []uint32
 		var d decoder
 		for reader.off < f.size && reader.off != end.footer {
-			offsets, err = reader.readFrame(t.last+1, t.lastTime, offsets[:0], &d)
+			offsets, err = reader.readFrame(checked.last+1, checked.lastTime, offsets[:0], &d)
 			if err != nil {
 				return err
 			}
-			t.add(&reader.frame, offsets)
+			checked.add(&reader.frame, offsets)
 			p.last = reader.frame.summary()
 			p.end = reader.off
 		}
@@ -164,7 +171,7 @@ func (p *intactPart) verify(before *segmentHeader, time int64) error {
 				return f.corrupt(segmentHeaderSize, err)
 			}
 		}
-		p.sealed, err = f.endsWith(reader.off, t.footer())
+		p.sealed, err = f.endsWith(reader.off, checked.footer())
 		p.clean = p.sealed
 		return err
 	})
@@ -180,7 +187,8 @@ func (in *Intact) CopyTo(fs vfs.FS, dir string, link func(fs vfs.FS, from, to st
 		if p.linkable() {
 			err = link(fs, p.path, to.join(name))
 		} else {
-			err = to.replace(name, func(w vfs.File) error { return p.writeTo(w, i+1 < len(in.parts)) })
+			seal := i+1 < len(in.parts) // only the newest segment may lack a footer
+			err = to.replace(name, func(w vfs.File) error { return p.writeTo(w, seal) })
 		}
 		if err != nil {
 			return err
@@ -192,9 +200,13 @@ func (in *Intact) CopyTo(fs vfs.FS, dir string, link func(fs vfs.FS, from, to st
 // writeTo writes the header and the intact frames uncompressed and, if seal is true, a new footer.
 func (p *intactPart) writeTo(w io.Writer, seal bool) error {
 	return p.read(func(f *file) error {
-		if _, err := io.Copy(w, io.NewSectionReader(f, 0, p.end)); err != nil || !seal {
+		if _, err := io.Copy(w, io.NewSectionReader(f, 0, p.end)); err != nil {
 			return err
 		}
+		if !seal {
+			return nil
+		}
+
 		t := newCheckedPart(f)
 		if err := t.extend(f, p.end, math.MaxUint64, nil); err != nil {
 			return err

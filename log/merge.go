@@ -48,25 +48,26 @@ func CopyOf(fs vfs.FS, path string) Copy {
 // The first copy must be the node's own. If the segment has position through, merging ends there, and the rest of that copy
 // follows unchanged. Otherwise the result is sealed, and has the footer of one of the copies.
 //
-// A payload that the node has lost is wiped in the result if it is wiped in any copy. All of them may predate an erasure, so
+// A payload that the node has lost is wiped (zeroed) in the result if it is wiped in any copy. All of them may predate an erasure, so
 // the caller must wipe erased payloads again.
 //
 // The foreign copies may belong to another history, which has deleted other events, so their wiped payloads count as lost.
 func Merge(fs vfs.FS, path string, through uint64, copies []Copy, foreign ...Copy) (err error) {
 	fs = Unpacked(fs).Unwrap()
 	var stored []*trial
-	var unavailable error
+	var copyErrs error
 	for i, write := range slices.Concat(copies, foreign) {
 		scratch := fmt.Sprint(path, ".", i, tempSuffix)
 		defer func() { err = errors.Join(err, fs.RemoveAll(scratch)) }()
-		unavailable = errors.Join(unavailable, createWith(fs, scratch, write)) // even a part of a copy can help
+		copyErrs = errors.Join(copyErrs, createWith(fs, scratch, write)) // even a part of a copy can help
 		f, err := openTrial(fs, scratch)
 		if err != nil {
-			return errors.Join(err, unavailable)
+			return errors.Join(err, copyErrs)
 		}
 		defer f.File.Close()
 		stored = append(stored, f)
 	}
+
 	m := merger{path: path}
 	defer m.close()
 	if err := m.open(stored[:len(copies)]); err != nil {
@@ -78,8 +79,9 @@ func Merge(fs vfs.FS, path string, through uint64, copies []Copy, foreign ...Cop
 			return err
 		}
 	}
+
 	if err := createWith(fs, path, func(w io.Writer) error { return m.writeTo(w, through) }); err != nil {
-		return errors.Join(err, unavailable, fs.RemoveAll(path))
+		return errors.Join(err, copyErrs, fs.RemoveAll(path))
 	}
 	return nil
 }
@@ -106,26 +108,27 @@ type merger struct {
 // open adds the copies as sources, and then majority votes among them. A vote restores a record that is damaged in every copy,
 // in different bytes. A vote on the stored bytes does that for the header, dictionary and block table of a packed file.
 func (m *merger) open(stored []*trial) error {
-	var all []vfs.File
+	var candidates []vfs.File
 	var sizes []int64
 	for _, f := range stored {
-		all = append(all, f)
+		candidates = append(candidates, f)
 	}
 	for _, f := range stored {
 		if f.size == 0 || slices.Contains(sizes, f.size) {
 			continue
 		}
 		sizes = append(sizes, f.size)
-		alike := majority{File: f}
+		vote := majority{File: f}
 		for _, other := range stored {
 			if other.size <= f.size { // a longer file has another layout, whereas a shorter one may be truncated
-				alike.voters = append(alike.voters, other)
+				vote.voters = append(vote.voters, other)
 			}
 		}
-		all = append(all, alike)
+		candidates = append(candidates, vote)
 	}
+
 	first := len(m.files)
-	for _, f := range all {
+	for _, f := range candidates {
 		unpacked, err := unpack(f)
 		if err != nil {
 			return err
@@ -152,9 +155,10 @@ func (m *merger) writeTo(w io.Writer, through uint64) error {
 	if _, err := w.Write(encoded[:]); err != nil {
 		return err
 	}
-	t := newCheckedPart(&file{header: header})
-	for t.last < through {
-		frame := m.nextFrame(t)
+
+	merged := newCheckedPart(&file{header: header})
+	for merged.last < through {
+		frame := m.nextFrame(merged)
 		if frame == nil {
 			break
 		}
@@ -162,20 +166,25 @@ func (m *merger) writeTo(w io.Writer, through uint64) error {
 			return err
 		}
 	}
-	footer := t.footer()
-	if m.has(t.end+int64(len(footer))-trailerSize, footer[len(footer)-trailerSize:]) {
+
+	footer := merged.footer()
+	trailerAt := len(footer) - trailerSize
+	if m.has(merged.end+int64(trailerAt), footer[trailerAt:]) {
 		_, err := w.Write(footer)
 		return err
 	}
-	if t.last != through {
-		return m.lost(t.end)
+	if merged.last != through {
+		return m.lost(merged.end)
 	}
+
 	// If Raft's log turns out to be damaged too, the frames after the savepoint may be the only copy of their events.
 	own, err := m.files[0].Stat()
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(w, io.NewSectionReader(majority{voters: m.files[:1]}, t.end, max(0, own.Size()-t.end)))
+	ownCopy := majority{voters: m.files[:1]} // a single voter, so that unreadable bytes become zeros
+	restSize := max(0, own.Size()-merged.end)
+	_, err = io.Copy(w, io.NewSectionReader(ownCopy, merged.end, restSize))
 	return err
 }
 
@@ -192,10 +201,12 @@ func bytesAt(source io.ReaderAt, off int64, n int) []byte {
 	return b
 }
 
+// has reports whether any source has the bytes want at off.
 func (m *merger) has(off int64, want []byte) bool {
 	return slices.ContainsFunc(m.sources, func(s io.ReaderAt) bool { return bytes.Equal(bytesAt(s, off, len(want)), want) })
 }
 
+// header returns the first valid segment header whose base position matches the file name.
 func (m *merger) header() (segmentHeader, bool) {
 	for _, s := range m.sources {
 		h, err := decodeSegmentHeader(bytesAt(s, 0, segmentHeaderSize))
@@ -252,6 +263,7 @@ func (m *merger) record(off int64, position uint64, time int64) (head, payload [
 		if i >= m.native && isZero(r.salted) {
 			continue
 		}
+		// The node's own payload and a wiped one are final. Any other is used only if no later source has wiped it.
 		if i == 0 || isZero(r.salted) {
 			return head, b
 		}
@@ -287,7 +299,8 @@ func (v majority) ReadAt(p []byte, off int64) (int, error) {
 	pieces := make([][]byte, len(v.voters))
 	for done := 0; done < len(p); {
 		at := off + int64(done)
-		size := min(len(p)-done, int(block-(at+block-segmentHeaderSize)%block))
+		offsetInBlock := (at + block - segmentHeaderSize) % block // the first block begins after the segment header
+		size := min(len(p)-done, int(block-offsetInBlock))
 		for i, f := range v.voters {
 			pieces[i] = resize(pieces[i], int64(size))
 			n, _ := f.ReadAt(pieces[i], at) // a file has no vote on the bytes that it cannot read

@@ -45,26 +45,28 @@ func (l *Log) pack(ctx context.Context, name string, gone []uint64, pace Pace) (
 	if err := l.writable(); err != nil {
 		return 0, err
 	}
+
 	s, err := l.durableSegment(name)
 	if err != nil {
 		return 0, err
 	}
-	most := s.stored - s.stored/worth
+	maxSize := s.stored - s.stored/worth
 	switch {
 	case len(gone) > 0 && s.codec != codecNone:
-		most = math.MaxInt64
+		maxSize = math.MaxInt64
 	case s.codec == codecLarge && l.codec() >= codecSmall:
-		most = min(s.stored+s.stored/3, s.size)
+		maxSize = min(s.stored+s.stored/3, s.size)
 	}
-	size, err := l.repack(ctx, s, gone, pace, most)
+
+	size, err := l.repack(ctx, s, gone, pace, maxSize)
 	switch {
 	case err == nil:
 		return s.stored - size, nil
 	case errors.Is(err, errNotWorth):
-		l.stored(s.base, s.stored, s.codec, true)
+		l.stored(s.base, s.stored, s.codec, true /* dense */)
 		return 0, errNotWorth
 	case isCorrupt(err):
-		l.stored(s.base, s.stored, s.codec, true) // do not retry compression until the segment is repaired
+		l.stored(s.base, s.stored, s.codec, true /* dense */) // do not retry compression until the segment is repaired
 	case ctx.Err() != nil:
 		return 0, context.Cause(ctx)
 	}
@@ -99,10 +101,10 @@ func (l *Log) storedAs(c codec, through uint64) []string {
 
 // codec returns the newest codec that packed segments may use.
 func (l *Log) codec() codec {
-	if lz4 := l.options.LZ4; lz4 != nil && lz4() {
+	if l.options.LZ4 != nil && l.options.LZ4() {
 		return codecLZ4
 	}
-	if small := l.options.SmallBlocks; small != nil && small() {
+	if l.options.SmallBlocks != nil && l.options.SmallBlocks() {
 		return codecSmall
 	}
 	return codecLarge
@@ -111,40 +113,34 @@ func (l *Log) codec() codec {
 var errNotWorth = errors.New("compression would not free enough space")
 
 // repack replaces a segment's file with a compressed one in which the payloads at the positions in gone are zeroed. It
-// returns the new file size, or errNotWorth if the size would exceed most. After an error the old file remains in
+// returns the new file size, or errNotWorth if the size would exceed maxSize. After an error the old file remains in
 // place, unless only the final directory sync failed. The caller must hold l.rewrites.
-func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, most int64) (size int64, err error) {
+func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, maxSize int64) (size int64, err error) {
 	name := SegmentName(s.base)
 	f, err := l.dir.fs.Open(l.path(s.base))
 	if err != nil {
 		return 0, l.report(s.base, err)
 	}
 	defer f.Close()
+
 	p := newPacker(ctx, f, &s, pace)
-	err = p.leaveOut(l, gone)
-	if old, packed := f.(*packedFile); err == nil && packed && len(gone) > 0 {
-		err = p.keep(old)
-	} else if err == nil {
-		if err = p.choose(max(l.codec(), s.codec), l.block, most); err == nil {
-			err = l.verifyPaced(p, &s)
-		}
-	}
-	if err != nil {
+	if err := l.preparePacker(p, f, &s, gone, maxSize); err != nil {
 		return 0, fmt.Errorf("pack %s: %w", name, l.corrupt(s.base, 0, err))
 	}
 	err = l.dir.replace(name, func(to vfs.File) error {
 		if err := p.writeTo(to); err != nil {
 			return err
 		}
-		if p.off > most {
+		if p.off > maxSize {
 			return errNotWorth
 		}
 		return ctx.Err()
 	})
 	if err != nil {
 		// The temporary file must not remain, because later erasures would miss the payloads in it.
-		if left := l.dir.remove(name + tempSuffix); left != nil && !errors.Is(left, fs.ErrNotExist) {
-			return 0, l.poison(errors.Join(err, left))
+		removeErr := l.dir.remove(name + tempSuffix)
+		if removeErr != nil && !errors.Is(removeErr, fs.ErrNotExist) {
+			return 0, l.poison(errors.Join(err, removeErr))
 		}
 		return 0, fmt.Errorf("pack %s: %w", name, l.corrupt(s.base, 0, err))
 	}
@@ -152,8 +148,23 @@ func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, m
 	if err := l.dir.sync(); err != nil {
 		return 0, l.poison(err)
 	}
-	l.stored(s.base, p.off, p.codec, false)
+	l.stored(s.base, p.off, p.codec, false /* dense */)
 	return p.off, nil
+}
+
+// preparePacker tells p which payloads to zero and how to compress f, the file of s. A packed file that only loses
+// payloads keeps its codec and block size. Any other file is verified first.
+func (l *Log) preparePacker(p *packer, f vfs.File, s *segment, gone []uint64, maxSize int64) error {
+	if err := p.leaveOut(l, gone); err != nil {
+		return err
+	}
+	if old, ok := f.(*packedFile); ok && len(gone) > 0 {
+		return p.keep(old)
+	}
+	if err := p.choose(max(l.codec(), s.codec), l.block, maxSize); err != nil {
+		return err
+	}
+	return l.verifyPaced(p, s)
 }
 
 // verifyPaced verifies a whole segment, with rate limiting, before it is compressed. Reads of packed files rely on
@@ -165,10 +176,13 @@ func (l *Log) verifyPaced(p *packer, s *segment) error {
 	}
 	f.erased = l.isErased
 	got, err := f.verify()
-	if err == nil && got.info() != s.info() {
-		err = &CorruptError{File: f.path, Reason: "the file is intact, but is not the segment that was sealed"}
+	if err != nil {
+		return err
 	}
-	return err
+	if got.info() != s.info() {
+		return &CorruptError{File: f.path, Reason: "the file is intact, but is not the segment that was sealed"}
+	}
+	return nil
 }
 
 // pacedFile is a file whose reads are rate-limited by the packer's Pace.

@@ -53,18 +53,13 @@ func (p *Points) Reuse() { p.memory = pointMemories.Get().(*pointMemory) }
 func (p *Points) Read(position uint64) (*event.Event, error) {
 	if len(p.ahead) > 0 {
 		var ok bool
-		if p.event, ok = p.take(position); ok {
+		p.event, ok = p.take(position)
+		if ok {
 			return &p.event, nil
 		}
 	}
 	begun := time.Now()
-	x, err := p.Log.locate(position)
-	if m := p.memory; err == nil && m != nil {
-		m.record, p.event = resize(m.record, x.end-x.off), event.Event{Tags: p.event.Tags}
-		err = p.Log.eventInto(&p.event, &m.decoder, m.record, x, position, p.Stored)
-	} else if err == nil {
-		p.event, err = p.Log.eventAt(x, position, p.Stored)
-	}
+	err := p.readFromLog(position)
 	if p.Slow() || time.Since(begun) > slowRead {
 		p.slow++
 	} else {
@@ -73,14 +68,32 @@ func (p *Points) Read(position uint64) (*event.Event, error) {
 	return &p.event, err
 }
 
+// readFromLog reads an event that was not prefetched into p.event.
+func (p *Points) readFromLog(position uint64) error {
+	location, err := p.Log.locate(position)
+	if err != nil {
+		return err
+	}
+	memory := p.memory
+	if memory == nil {
+		p.event, err = p.Log.eventAt(location, position, p.Stored)
+		return err
+	}
+
+	memory.record = resize(memory.record, location.end-location.off)
+	p.event = event.Event{Tags: p.event.Tags}
+	return p.Log.eventInto(&p.event, &memory.decoder, memory.record, location, position, p.Stored)
+}
+
 // take returns the event at position if it was prefetched, and discards the prefetched events before it.
 func (p *Points) take(position uint64) (event.Event, bool) {
 	for ; len(p.ahead) > 0; p.ahead = p.ahead[1:] {
-		a := p.ahead[0]
-		for len(a.positions) > 0 {
-			at := a.positions[0]
-			a.positions = a.positions[1:]
-			if e, ok := <-a.events; at == position {
+		batch := p.ahead[0]
+		for len(batch.positions) > 0 {
+			next := batch.positions[0]
+			batch.positions = batch.positions[1:]
+			e, ok := <-batch.events
+			if next == position {
 				return e, ok
 			}
 		}
@@ -103,10 +116,10 @@ const (
 // Prefetch starts reading the events at positions in the background. Subsequent Read calls must request these
 // positions, or a subset, in the same order and with no others in between.
 func (p *Points) Prefetch(positions []uint64) {
-	for some := range slices.Chunk(slices.Clone(positions), prefetchTogether) {
-		a := &prefetched{positions: some, events: make(chan event.Event, len(some))}
-		p.ahead = append(p.ahead, a)
-		p.readers.Go(func() { p.prefetch(some, a.events) })
+	for chunk := range slices.Chunk(slices.Clone(positions), prefetchTogether) {
+		batch := &prefetched{positions: chunk, events: make(chan event.Event, len(chunk))}
+		p.ahead = append(p.ahead, batch)
+		p.readers.Go(func() { p.prefetch(chunk, batch.events) })
 	}
 }
 
@@ -131,30 +144,32 @@ func (p *Points) prefetch(positions []uint64, events chan<- event.Event) {
 			l.advise(base, func(f vfs.File) error { return f.Prefetch(at, 2*tableEntry) })
 		}
 	}
+
 	extents := make([]extent, 0, len(positions))
 	for _, position := range positions {
-		x, err := l.locate(position)
+		record, err := l.locate(position)
 		if err != nil || p.ended.Load() {
 			break
 		}
-		l.advise(x.base, func(f vfs.File) error {
+		l.advise(record.base, func(f vfs.File) error {
 			if packed, ok := f.(*packedFile); ok {
-				return packed.prefetchEntries(x.off, min(x.end-x.off, prefetchMost))
+				return packed.prefetchEntries(record.off, min(record.end-record.off, prefetchMost))
 			}
 			return nil
 		})
-		extents = append(extents, x)
+		extents = append(extents, record)
 	}
-	for _, x := range extents {
-		l.advise(x.base, func(f vfs.File) error { return f.Prefetch(x.off, min(x.end-x.off, prefetchMost)) })
+
+	for _, record := range extents {
+		l.advise(record.base, func(f vfs.File) error { return f.Prefetch(record.off, min(record.end-record.off, prefetchMost)) })
 	}
-	room := int64(prefetchMost)
-	for i, x := range extents {
-		room -= x.end - x.off
-		if room < 0 || p.ended.Load() {
+	bytesLeft := int64(prefetchMost)
+	for i, record := range extents {
+		bytesLeft -= record.end - record.off
+		if bytesLeft < 0 || p.ended.Load() {
 			return
 		}
-		e, err := l.eventAt(x, positions[i], p.Stored)
+		e, err := l.eventAt(record, positions[i], p.Stored)
 		if err != nil {
 			return
 		}

@@ -22,7 +22,14 @@ const (
 	leadSize       = 12 // size of the lead, a record's fixed prefix: two lengths and the header CRC
 	saltSize       = 16
 	digestSize     = 32
-	recordOverhead = leadSize + 4 + saltSize // bytes per record in addition to the header and payload
+	recordOverhead = leadSize + checksumSize + saltSize // bytes per record in addition to the header and payload
+
+	checksumSize   = 4 // size of a stored CRC
+	dataLengthSize = 4 // size of the length with which a payload begins
+
+	// Offsets within the lead.
+	leadPayloadLengthAt = 4
+	leadCRCAt           = 8
 
 	// Size limits of the record format. Package event enforces much lower limits.
 	maxHeader  = 1 << 20
@@ -39,9 +46,14 @@ type Record struct {
 
 // Event decodes the record and checks the digest.
 func (r *Record) Event() (event.Event, error) {
+	salted := make([]byte, 0, saltSize+len(r.Payload))
+	salted = append(salted, r.Salt[:]...)
+	salted = append(salted, r.Payload...)
+	head := append(make([]byte, leadSize), r.Header...)
+
+	var d decoder
 	var e event.Event
-	salted := append(append(make([]byte, 0, saltSize+len(r.Payload)), r.Salt[:]...), r.Payload...)
-	err := (&decoder{}).record(rawRecord{head: append(make([]byte, leadSize), r.Header...), salted: salted}, &e)
+	err := d.record(rawRecord{head: head, salted: salted}, &e)
 	return e, err
 }
 
@@ -61,19 +73,19 @@ func appendPayload(dst, data, meta []byte) []byte {
 
 // splitPayload splits a payload into the event's data and metadata. Each result aliases b, or is nil if empty.
 func splitPayload(b []byte) (data, meta []byte, err error) {
-	if len(b) < 4 {
+	if len(b) < dataLengthSize {
 		return nil, nil, formatError("payload is truncated")
 	}
-	n := binary.LittleEndian.Uint32(b)
-	b = b[4:]
-	if uint64(n) > uint64(len(b)) {
+	dataSize := binary.LittleEndian.Uint32(b)
+	b = b[dataLengthSize:]
+	if uint64(dataSize) > uint64(len(b)) {
 		return nil, nil, formatError("data length exceeds the payload")
 	}
-	if n > 0 {
-		data = b[:n:n]
+	if dataSize > 0 {
+		data = b[:dataSize:dataSize]
 	}
-	if int(n) < len(b) {
-		meta = b[n:len(b):len(b)]
+	if int(dataSize) < len(b) {
+		meta = b[dataSize:len(b):len(b)]
 	}
 	return data, meta, nil
 }
@@ -81,30 +93,30 @@ func splitPayload(b []byte) (data, meta []byte, err error) {
 // appendRecord appends e's record to dst and returns its Merkle leaf.
 func appendRecord(dst []byte, e *event.Event, salt [16]byte) (record []byte, leaf [32]byte, err error) {
 	start := len(dst)
-	payload := 4 + uint64(len(e.Data)) + uint64(len(e.Meta))
-	if payload > maxPayload {
+	payloadSize := dataLengthSize + uint64(len(e.Data)) + uint64(len(e.Meta))
+	if payloadSize > maxPayload {
 		return dst, leaf, formatError("payload is too large")
 	}
 	dst = append(dst, make([]byte, leadSize)...)
 	dst, digestAt := appendHeader(dst, e)
-	end := len(dst)
-	header := end - start - leadSize
-	if header > maxHeader {
+	headerEnd := len(dst)
+	headerSize := headerEnd - start - leadSize
+	if headerSize > maxHeader {
 		return dst[:start], leaf, formatError("header is too large")
 	}
-	dst = append(dst, 0, 0, 0, 0)
+	dst = append(dst, 0, 0, 0, 0) // room for the payload CRC
 	dst = append(dst, salt[:]...)
 	dst = appendPayload(dst, e.Data, e.Meta)
 
-	salted := dst[end+4:]
-	binary.LittleEndian.PutUint32(dst[end:], crc(0, salted))
+	salted := dst[headerEnd+checksumSize:]
+	binary.LittleEndian.PutUint32(dst[headerEnd:], crc(0, salted))
 	digest := sum256(salted)
 	copy(dst[digestAt:], digest[:])
 	// The byte before the header is still zero, so it serves as the Merkle leaf prefix without a copy.
-	leaf = sum256(dst[start+leadSize-1 : end])
-	binary.LittleEndian.PutUint32(dst[start:], uint32(header))
-	binary.LittleEndian.PutUint32(dst[start+4:], uint32(payload))
-	binary.LittleEndian.PutUint32(dst[start+8:], headCRC(dst[start:end]))
+	leaf = sum256(dst[start+leadSize-1 : headerEnd])
+	binary.LittleEndian.PutUint32(dst[start:], uint32(headerSize))
+	binary.LittleEndian.PutUint32(dst[start+leadPayloadLengthAt:], uint32(payloadSize))
+	binary.LittleEndian.PutUint32(dst[start+leadCRCAt:], headCRC(dst[start:headerEnd]))
 	return dst, leaf, nil
 }
 
@@ -113,10 +125,12 @@ func appendWiped(dst, header []byte, payload int) []byte {
 	start := len(dst)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(header)))
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(payload))
-	dst = append(append(dst, 0, 0, 0, 0), header...)
-	binary.LittleEndian.PutUint32(dst[start+8:], headCRC(dst[start:]))
+	dst = append(dst, 0, 0, 0, 0) // room for the header CRC
+	dst = append(dst, header...)
+	binary.LittleEndian.PutUint32(dst[start+leadCRCAt:], headCRC(dst[start:]))
 	salted := make([]byte, saltSize+payload)
-	return append(binary.LittleEndian.AppendUint32(dst, crc(0, salted)), salted...)
+	dst = binary.LittleEndian.AppendUint32(dst, crc(0, salted))
+	return append(dst, salted...)
 }
 
 // rawRecord is a record whose CRCs match. It shares the memory of the buffer it was read into.
@@ -136,8 +150,9 @@ func recordSizes(lead []byte) (head, record int, err error) {
 	if len(lead) < leadSize {
 		return 0, 0, formatError("record is truncated")
 	}
-	header, payload := binary.LittleEndian.Uint32(lead), binary.LittleEndian.Uint32(lead[4:])
-	if header > maxHeader || payload > maxPayload || payload < 4 {
+	header := binary.LittleEndian.Uint32(lead)
+	payload := binary.LittleEndian.Uint32(lead[leadPayloadLengthAt:])
+	if header > maxHeader || payload > maxPayload || payload < dataLengthSize {
 		return 0, 0, formatError("record lengths are invalid")
 	}
 	return leadSize + int(header), recordOverhead + int(header) + int(payload), nil
@@ -146,16 +161,16 @@ func recordSizes(lead []byte) (head, record int, err error) {
 // decodeRecord decodes the record at the start of b and verifies its CRCs. An erased payload may fail its CRC, because
 // it may be partially overwritten.
 func decodeRecord(b []byte, erased Erased) (rawRecord, error) {
-	head, record, err := checkHead(b)
+	head, recordSize, err := checkHead(b)
 	if err != nil {
 		return rawRecord{}, err
 	}
-	if len(b) < record {
+	if len(b) < recordSize {
 		return rawRecord{}, formatError("record is truncated")
 	}
-	n := len(head)
-	salted := b[n+4 : record : record]
-	if binary.LittleEndian.Uint32(b[n:]) != crc(0, salted) {
+	headSize := len(head)
+	salted := b[headSize+checksumSize : recordSize : recordSize]
+	if binary.LittleEndian.Uint32(b[headSize:]) != crc(0, salted) {
 		if p, err := peekHeader(head[leadSize:]); err != nil || !erased.at(p.position) {
 			return rawRecord{}, formatError("CRC of the payload does not match")
 		}
@@ -190,28 +205,31 @@ type headerStart struct {
 }
 
 // peekHeader reads the first four fields of a header.
-func peekHeader(header []byte) (p headerStart, err error) {
-	bad := formatError("header: position, version, time or stream is missing")
+func peekHeader(header []byte) (start headerStart, err error) {
+	const timeFieldSize = 1 + 8 // the field's key and an i64
+	errMissing := formatError("header: position, version, time or stream is missing")
 	var n int
-	if p.position, n = field(header, fieldPosition, wireVarint); n == 0 || p.position == 0 {
-		return headerStart{}, bad
+	start.position, n = field(header, fieldPosition, wireVarint)
+	if n == 0 || start.position == 0 {
+		return headerStart{}, errMissing
 	}
 	header = header[n:]
-	if p.version, n = field(header, fieldVersion, wireVarint); n == 0 {
-		return headerStart{}, bad
+	start.version, n = field(header, fieldVersion, wireVarint)
+	if n == 0 {
+		return headerStart{}, errMissing
 	}
 	header = header[n:]
-	if len(header) < 9 || header[0] != fieldTime<<3|wireFixed64 {
-		return headerStart{}, bad
+	if len(header) < timeFieldSize || header[0] != fieldTime<<3|wireFixed64 {
+		return headerStart{}, errMissing
 	}
-	p.time = int64(binary.LittleEndian.Uint64(header[1:]))
-	header = header[9:]
+	start.time = int64(binary.LittleEndian.Uint64(header[1:]))
+	header = header[timeFieldSize:]
 	size, n := field(header, fieldStream, wireBytes)
 	if n == 0 || size > uint64(len(header)-n) {
-		return headerStart{}, bad
+		return headerStart{}, errMissing
 	}
-	p.stream = header[n : n+int(size)]
-	return p, nil
+	start.stream = header[n : n+int(size)]
+	return start, nil
 }
 
 // field reads the varint after the key with the given number and wire type at the beginning of b; n
@@ -220,7 +238,8 @@ func field(b []byte, number, wire byte) (v uint64, n int) {
 	if len(b) == 0 || b[0] != number<<3|wire {
 		return 0, 0
 	}
-	if v, n = uvarint(b[1:]); n == 0 {
+	v, n = uvarint(b[1:])
+	if n == 0 {
 		return 0, 0
 	}
 	return v, 1 + n

@@ -53,6 +53,10 @@ func Remnants(fsys vfs.FS, dir string, after uint64, erased Erased, visit func(*
 }
 
 // remnantSearch finds the records of one segment.
+//
+// Damage may have destroyed the lengths that lead from one record to the next. The search therefore advances byte by
+// byte until it finds an intact frame, or a record header with a plausible position and a matching CRC. From there it
+// follows the lengths again.
 type remnantSearch struct {
 	frameReader
 	decoder    decoder
@@ -68,12 +72,13 @@ func (s *remnantSearch) file(fs vfs.FS, path string, visit func(*Remnant) error)
 		return unlessLost(err)
 	}
 	defer t.File.Close()
-	t.search()
+	t.search() // corrects a single flipped bit, if that explains the damage
 	f, err := t.open()
 	if f == nil {
 		f = &file{File: t, path: path, size: t.size} // the first sector is unreadable
 	}
 	defer f.Close()
+
 	if err := unlessLost(err); err != nil {
 		return err
 	}
@@ -95,6 +100,7 @@ func (s *remnantSearch) file(fs vfs.FS, path string, visit func(*Remnant) error)
 	return nil
 }
 
+// unlessLost returns nil for an error that only reports damage, which the search expects.
 func unlessLost(err error) error {
 	if Lost(err) {
 		return nil
@@ -112,6 +118,7 @@ func (s *remnantSearch) step(off int64) (r *Remnant, next int64, err error) {
 	if err != nil {
 		return nil, (off/sector + 1) * sector, err
 	}
+
 	if h, err := decodeFrameHeader(b); err == nil || errors.Is(err, ErrFormat) {
 		s.seek(off)
 		if _, err := s.readFrame(h.first, h.time, nil, nil); err != nil {
@@ -120,19 +127,25 @@ func (s *remnantSearch) step(off int64) (r *Remnant, next int64, err error) {
 		s.whole = h.summary()
 		return nil, off + frameHeaderSize, nil
 	}
-	headSize, size, invalid := recordSizes(b)
+
+	headSize, size, sizesErr := recordSizes(b)
 	position, _ := field(b[leadSize:], fieldPosition, wireVarint)
-	skippable := uint64(off-s.known) / recordOverhead
-	if invalid != nil || position < s.next || position > min(s.last, s.next+skippable) {
+	// A record takes at least recordOverhead bytes, which limits how many positions the skipped bytes can have held.
+	maxSkipped := uint64(off-s.known) / recordOverhead
+	if sizesErr != nil || position < s.next || position > min(s.last, s.next+maxSkipped) {
 		return nil, off + 1, nil
 	}
-	if b, err = s.at(off, headSize, s.limit); err == nil {
-		_, _, err = checkHead(b)
-	}
+
+	b, err = s.at(off, headSize, s.limit)
 	if err != nil {
 		return nil, off + 1, err
 	}
-	s.next, s.known = position+1, off+int64(size)
+	if _, _, err := checkHead(b); err != nil {
+		return nil, off + 1, err
+	}
+
+	s.next = position + 1
+	s.known = off + int64(size)
 	s.seek(off)
 	raw, err := s.record()
 	if err != nil {

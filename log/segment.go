@@ -33,6 +33,19 @@ const (
 	MaxSegmentSize = 1 << 30
 )
 
+// Offsets of the fields of a segment header.
+const (
+	segmentVersionAt  = 8
+	segmentCodecAt    = 12
+	segmentKeyIDAt    = 14
+	segmentLogIDAt    = 16
+	segmentSizeAt     = 32
+	segmentBaseAt     = 40
+	segmentReservedAt = 48
+	segmentCRCAt      = 60
+)
+
+// segmentHeader holds the fields of a segment header that vary.
 type segmentHeader struct {
 	logID       LogID
 	segmentSize int64
@@ -42,11 +55,11 @@ type segmentHeader struct {
 func (h *segmentHeader) encode() [segmentHeaderSize]byte {
 	var b [segmentHeaderSize]byte
 	copy(b[0:], segmentMagic)
-	binary.LittleEndian.PutUint32(b[8:], segmentVersion)
-	copy(b[16:], h.logID[:])
-	binary.LittleEndian.PutUint64(b[32:], uint64(h.segmentSize))
-	binary.LittleEndian.PutUint64(b[40:], h.base)
-	binary.LittleEndian.PutUint32(b[60:], crc(0, b[:60]))
+	binary.LittleEndian.PutUint32(b[segmentVersionAt:], segmentVersion)
+	copy(b[segmentLogIDAt:], h.logID[:])
+	binary.LittleEndian.PutUint64(b[segmentSizeAt:], uint64(h.segmentSize))
+	binary.LittleEndian.PutUint64(b[segmentBaseAt:], h.base)
+	binary.LittleEndian.PutUint32(b[segmentCRCAt:], crc(0, b[:segmentCRCAt]))
 	return b
 }
 
@@ -55,27 +68,32 @@ func decodeSegmentHeader(b []byte) (segmentHeader, error) {
 	switch {
 	case len(b) < segmentHeaderSize:
 		return h, formatError("segment header is truncated")
-	case string(b[:8]) != segmentMagic:
+	case string(b[:len(segmentMagic)]) != segmentMagic:
 		return h, formatError("not a segment")
-	case binary.LittleEndian.Uint32(b[60:]) != crc(0, b[:60]):
+	case binary.LittleEndian.Uint32(b[segmentCRCAt:]) != crc(0, b[:segmentCRCAt]):
 		return h, formatError("CRC of the segment header does not match")
 	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v != segmentVersion {
-		return h, fmt.Errorf("segment version %d: %w", v, ErrFormat)
+
+	version := binary.LittleEndian.Uint32(b[segmentVersionAt:])
+	if version != segmentVersion {
+		return h, fmt.Errorf("segment version %d: %w", version, ErrFormat)
 	}
-	if c, k := binary.LittleEndian.Uint16(b[12:]), binary.LittleEndian.Uint16(b[14:]); c != 0 || k != 0 {
-		return h, fmt.Errorf("codec %d, key %d: %w", c, k, ErrFormat)
+	codecID := binary.LittleEndian.Uint16(b[segmentCodecAt:])
+	keyID := binary.LittleEndian.Uint16(b[segmentKeyIDAt:])
+	if codecID != 0 || keyID != 0 {
+		return h, fmt.Errorf("codec %d, key %d: %w", codecID, keyID, ErrFormat)
 	}
-	copy(h.logID[:], b[16:])
-	size := binary.LittleEndian.Uint64(b[32:])
+	copy(h.logID[:], b[segmentLogIDAt:])
+	size := binary.LittleEndian.Uint64(b[segmentSizeAt:])
 	if size < MinSegmentSize || size > MaxSegmentSize {
 		return h, formatError("segment size is out of bounds")
 	}
 	h.segmentSize = int64(size)
-	if h.base = binary.LittleEndian.Uint64(b[40:]); h.base == 0 {
+	h.base = binary.LittleEndian.Uint64(b[segmentBaseAt:])
+	if h.base == 0 {
 		return h, formatError("base position is zero")
 	}
-	if !isZero(b[48:60]) {
+	if !isZero(b[segmentReservedAt:segmentCRCAt]) {
 		return h, formatError("reserved bytes of the segment header are not zero")
 	}
 	return h, nil
@@ -124,9 +142,11 @@ func (s *segment) has(position uint64) bool { return s.base <= position && posit
 // add updates the segment's state for one appended frame. offsets are the record offsets relative to the frame.
 func (s *segment) add(h *frameHeader, offsets []uint32) {
 	if s.last < s.base {
-		s.firstTime, s.firstIndex = h.time, h.index
+		s.firstTime = h.time
+		s.firstIndex = h.index
 	}
-	s.lastTime, s.lastIndex = h.time, h.index
+	s.lastTime = h.time
+	s.lastIndex = h.index
 	for _, o := range offsets {
 		s.offsets = append(s.offsets, uint32(s.end)+o)
 	}
