@@ -33,17 +33,17 @@ func secureHTTP(c *Config, logger *slog.Logger) (*tls.Config, error) {
 	case socketPath(c.HTTP) != "":
 		return nil, &usageError{fmt.Errorf("%s: can't be used with -http %s, a socket of this machine: leave it out", c.from("tls-cert"), c.HTTP)}
 	}
-	shown := &certificate{files: []string{c.TLSCert, cmp.Or(c.TLSKey, c.TLSCert)}, logger: logger}
-	if err := shown.readLocked(); err != nil { // no lock is needed, because shown is not shared yet
+	cert := &certificate{files: []string{c.TLSCert, cmp.Or(c.TLSKey, c.TLSCert)}, logger: logger}
+	if err := cert.readLocked(); err != nil { // no lock is needed, because cert is not shared yet
 		return nil, &fileError{fmt.Errorf("%s: %w", c.from("tls-cert"), err)}
 	}
-	shown.warnLocked()
+	cert.warnLocked()
 	u, err := url.Parse(c.HTTPURL())
-	if err == nil && u.Scheme == "https" && shown.valid.Leaf.VerifyHostname(u.Hostname()) != nil {
+	if err == nil && u.Scheme == "https" && cert.valid.Leaf.VerifyHostname(u.Hostname()) != nil {
 		logger.Warn("the certificate does not have the advertised address, so clients will refuse it",
 			"address", c.HTTPURL(), "hint", "get a certificate for "+u.Hostname()+", or set another address with -advertise-http")
 	}
-	return &tls.Config{GetCertificate: shown.get}, nil
+	return &tls.Config{GetCertificate: cert.get}, nil
 }
 
 // get implements tls.Config.GetCertificate. If the changed files are invalid, perhaps because only one has been
@@ -63,6 +63,7 @@ func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return c.valid, nil
 }
 
+// readLocked loads the files. After an error, the previous certificate stays in use.
 func (c *certificate) readLocked() error {
 	c.seen = c.stat() // before reading, so that a change meanwhile is noticed next time
 	pair, err := tls.LoadX509KeyPair(c.files[0], c.files[1])
@@ -73,8 +74,10 @@ func (c *certificate) readLocked() error {
 	return nil
 }
 
+// warnLocked logs a warning if the certificate has expired.
 func (c *certificate) warnLocked() {
-	if until := c.valid.Leaf.NotAfter; time.Now().After(until) {
+	until := c.valid.Leaf.NotAfter
+	if time.Now().After(until) {
 		c.logger.Warn("the certificate has expired: clients will refuse it", "file", c.files[0], "until", until)
 	}
 }

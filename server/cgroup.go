@@ -8,6 +8,14 @@ import (
 	"strings"
 )
 
+// Linux limits memory through control groups, which form a tree of directories. /proc/self/cgroup names the group of
+// the process in one of two formats:
+//
+//	4:memory:/docker/1f3a            version 1, with a line per hierarchy
+//	0::/system.slice/cairn.service   version 2, with one hierarchy for all controllers
+//
+// The limits of a group's ancestors apply too, so readCgroup walks up to the mount point.
+
 // cgroup describes the memory limit that Linux imposes on a process.
 type cgroup struct {
 	limit     int64 // the lowest limit of the process's cgroup and its ancestors, in bytes; 0 means none
@@ -24,12 +32,13 @@ func readCgroup(root fs.FS, pid int) cgroup {
 	if mount == "" {
 		return cgroup{}
 	}
-	own := path.Join(mount, name)
-	if _, err := fs.Stat(root, own); err != nil { // without a cgroup namespace, a container sees its own group as the root
-		own = mount
+	ownDir := path.Join(mount, name)
+	if _, err := fs.Stat(root, ownDir); err != nil { // without a cgroup namespace, a container sees its own group as the root
+		ownDir = mount
 	}
+
 	var group cgroup
-	for dir := own; strings.HasPrefix(dir, mount); dir = path.Dir(dir) {
+	for dir := ownDir; strings.HasPrefix(dir, mount); dir = path.Dir(dir) {
 		for _, file := range files {
 			limit, err := strconv.ParseInt(readText(root, dir, file), 10, 64) // version 2 reports "max"
 			if err != nil || limit >= unlimited {
@@ -38,8 +47,9 @@ func readCgroup(root fs.FS, pid int) cgroup {
 			if group.limit == 0 || limit < group.limit {
 				group.limit = limit
 			}
-			if dir == own {
-				group.dedicated = isMainProcess(pid, strings.Fields(readText(root, own, "cgroup.procs")))
+			if dir == ownDir {
+				members := strings.Fields(readText(root, ownDir, "cgroup.procs"))
+				group.dedicated = isMainProcess(pid, members)
 			}
 		}
 	}
@@ -52,9 +62,9 @@ func memoryHierarchy(root fs.FS) (mount, name string, files []string) {
 		fields := strings.SplitN(line, ":", 3) // hierarchy, controllers, group
 		switch {
 		case len(fields) < 3:
-		case slices.Contains(strings.Split(fields[1], ","), "memory"):
+		case slices.Contains(strings.Split(fields[1], ","), "memory"): // version 1
 			return "sys/fs/cgroup/memory", fields[2], []string{"memory.limit_in_bytes"}
-		case fields[1] == "":
+		case fields[1] == "": // version 2, unless a later line assigns the controller to version 1
 			mount, name = "sys/fs/cgroup", fields[2]
 		}
 	}

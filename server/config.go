@@ -50,10 +50,13 @@ type Config struct {
 
 func defaultConfig() Config {
 	c := Config{HTTP: "127.0.0.1:7070", Drain: 5 * time.Second, LogFormat: "text", origin: map[string]string{}}
-	c.Dir, c.DiskReserve = "./data", space.DefaultReserve
+	c.Dir = "./data"
+	c.DiskReserve = space.DefaultReserve
 	c.KeepDeleted = 24 * time.Hour
-	c.Cluster.Raft.Bind, c.Cluster.Gossip.Bind = "127.0.0.1:7071", "127.0.0.1:7072"
-	c.Cluster.Expect, c.Cluster.UpgradeAfter = 1, time.Hour
+	c.Cluster.Raft.Bind = "127.0.0.1:7071"
+	c.Cluster.Gossip.Bind = "127.0.0.1:7072"
+	c.Cluster.Expect = 1
+	c.Cluster.UpgradeAfter = time.Hour
 	return c
 }
 
@@ -137,9 +140,11 @@ func (c *Config) Validate() error {
 	}
 	c.validateAddresses(fault)
 	c.validateCertificates(fault)
-	if n := c.Cluster.Expect; n < 1 || n > cluster.MaxExpect {
-		fault("expect", "%d is not between 1 and %d", n, cluster.MaxExpect)
+	expect := c.Cluster.Expect
+	if expect < 1 || expect > cluster.MaxExpect {
+		fault("expect", "%d is not between 1 and %d", expect, cluster.MaxExpect)
 	}
+
 	for _, a := range c.Cluster.Join {
 		if reason := dialable(a); reason != "" {
 			fault("join", "%s", reason)
@@ -150,14 +155,40 @@ func (c *Config) Validate() error {
 			fault(s.name, "%q is not %s", s.value, nodeid.Form)
 		}
 	}
-	for _, s := range []struct {
+	c.validateSizes(fault)
+	c.validateDelays(fault)
+
+	if c.API.Auth && c.SecretFile == "" {
+		fault("auth", "needs -secret-file: that file authorizes creating the first token")
+	}
+	if c.API.Auth && !node.Private(c.HTTPURL()) {
+		fault("auth", "tokens that are sent to %s can be read on the network: use -tls-cert, or give the https URL of a proxy as -advertise-http",
+			c.HTTPURL())
+	}
+	if c.KeepDeleted < 0 {
+		fault("keep-deleted", "%s is negative", c.KeepDeleted)
+	}
+
+	if scheme, bucket, ok := strings.Cut(c.Archive, "://"); ok && (scheme != "s3" || bucket == "" || bucket[0] == '/') {
+		fault("archive", "%q is neither a directory nor s3://BUCKET/PREFIX", c.Archive)
+	}
+	if c.LogFormat != "text" && c.LogFormat != "json" {
+		fault("log-format", "%q is neither text nor json", c.LogFormat)
+	}
+	return errors.Join(faults...)
+}
+
+// validateSizes checks the settings that are given in bytes.
+func (c *Config) validateSizes(fault func(name, format string, args ...any)) {
+	sizes := []struct {
 		name string
 		size int64
 	}{
 		{"segment-size", c.Cluster.SegmentSize}, {"savepoint-bytes", c.SavepointBytes},
 		{"snapshot-bytes", c.Cluster.SnapshotBytes}, {"trailing-bytes", c.Cluster.TrailingBytes},
 		{"file-rate", c.API.FileRate}, {"scrub-rate", c.ScrubRate},
-	} {
+	}
+	for _, s := range sizes {
 		if s.size > 0 && (s.size < minSize || s.size > maxSize) {
 			fault(s.name, "%d bytes is not between 4KiB and 1GiB", s.size)
 		}
@@ -168,6 +199,10 @@ func (c *Config) Validate() error {
 	if c.DiskReserve > 0 && c.DiskReserve < minReserve {
 		fault("disk-reserve", "%d bytes is less than the 64MiB that a node needs to keep running; 0 reserves what a start needs", c.DiskReserve)
 	}
+}
+
+// validateDelays checks how long the node waits before it acts.
+func (c *Config) validateDelays(fault func(name, format string, args ...any)) {
 	if d := c.Cluster.UpgradeAfter; d < 0 {
 		fault("upgrade-after", "%s is negative", d)
 	}
@@ -183,23 +218,6 @@ func (c *Config) Validate() error {
 	if c.API.SlowAfter < 0 {
 		fault("slow-after", "%s is negative", c.API.SlowAfter)
 	}
-	if c.API.Auth && c.SecretFile == "" {
-		fault("auth", "needs -secret-file: that file authorizes creating the first token")
-	}
-	if c.API.Auth && !node.Private(c.HTTPURL()) {
-		fault("auth", "tokens that are sent to %s can be read on the network: use -tls-cert, or give the https URL of a proxy as -advertise-http",
-			c.HTTPURL())
-	}
-	if c.KeepDeleted < 0 {
-		fault("keep-deleted", "%s is negative", c.KeepDeleted)
-	}
-	if scheme, bucket, ok := strings.Cut(c.Archive, "://"); ok && (scheme != "s3" || bucket == "" || bucket[0] == '/') {
-		fault("archive", "%q is neither a directory nor s3://BUCKET/PREFIX", c.Archive)
-	}
-	if c.LogFormat != "text" && c.LogFormat != "json" {
-		fault("log-format", "%q is neither text nor json", c.LogFormat)
-	}
-	return errors.Join(faults...)
 }
 
 // validateAddresses checks the three addresses alone and against each other.
@@ -207,8 +225,8 @@ func (c *Config) validateAddresses(fault func(name, format string, args ...any))
 	if strings.Contains(c.Advertise, ":") && net.ParseIP(c.Advertise) == nil {
 		fault("advertise", "%q must be a name or address without a port; the ports are those of -http, -raft and -gossip", c.Advertise)
 	}
-	seen := map[string]string{}
-	offLoopback := ""
+	flagByPort := map[string]string{}
+	exposedFlag := ""
 	for _, a := range c.addresses() {
 		if a.name == "http" && strings.HasPrefix(*a.bind, "unix:") {
 			c.validateSocket(fault)
@@ -219,21 +237,21 @@ func (c *Config) validateAddresses(fault func(name, format string, args ...any))
 			fault(a.name, "%v", err)
 			continue
 		}
-		if other, taken := seen[port]; taken {
+		if other, taken := flagByPort[port]; taken {
 			fault(a.name, "has the same port as -%s; each of the three addresses needs its own port", other)
 		}
-		seen[port] = a.name
+		flagByPort[port] = a.name
 		if isUnspecified(host) && *a.advertise == "" {
 			fault(a.name, "%s means all addresses of this machine, so -advertise-%s must say which one others dial", *a.bind, a.name)
 		}
 		c.validateAdvertised(fault, a.name, *a.advertise)
 		if a.name != "http" && !isLoopback(host) {
-			offLoopback = a.name
+			exposedFlag = a.name
 		}
 	}
-	if offLoopback != "" && c.SecretFile == "" {
+	if exposedFlag != "" && c.SecretFile == "" {
 		fault("secret-file", "is needed because -%s is not on loopback: a file with at least %d bytes, the same on every node",
-			offLoopback, wire.MinSecret)
+			exposedFlag, wire.MinSecret)
 	}
 }
 
@@ -258,7 +276,8 @@ func (c *Config) from(name string) string {
 
 // HTTPURL returns the URL at which clients reach this node.
 func (c *Config) HTTPURL() string {
-	address, scheme := cmp.Or(c.AdvertiseHTTP, c.HTTP), "http://"
+	address := cmp.Or(c.AdvertiseHTTP, c.HTTP)
+	scheme := "http://"
 	if c.TLSCert != "" {
 		scheme = "https://"
 	}
@@ -283,7 +302,8 @@ func advertised(name, address string) string {
 		return address
 	}
 	if u.Port() == "" {
-		return net.JoinHostPort(u.Hostname(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+		defaultPorts := map[string]string{"http": "80", "https": "443"}
+		return net.JoinHostPort(u.Hostname(), defaultPorts[u.Scheme])
 	}
 	return u.Host
 }

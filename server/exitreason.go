@@ -33,20 +33,20 @@ const (
 // exitCode returns the exit code for err. ran indicates that the node had started. Corruption found at runtime is not
 // permanent, because it is repaired from a peer after the restart. Corruption that prevents startup is.
 func exitCode(err error, ran bool) int {
-	forGood := errors.Is(err, eventlog.ErrFormat) || errors.Is(err, storage.ErrDiverged) ||
+	permanent := errors.Is(err, eventlog.ErrFormat) || errors.Is(err, storage.ErrDiverged) ||
 		errors.Is(err, membership.ErrRemoved) || errors.Is(err, membership.ErrCopied)
-	kinds := []any{
+	permanentTypes := []any{
 		new(*usageError), new(*cluster.StartError), new(*datadir.MissingPartError), new(*datadir.RestoringError),
 		new(*datadir.ForeignError), new(*datadir.DamageError), new(*datadir.VersionError), new(*datadir.IdentityError),
 		new(*datadir.VanishedError), // a restart could write into the empty mount point of an unmounted disk
 	}
 	if !ran {
-		kinds = append(kinds, new(*eventlog.CorruptError), new(*snapshot.CorruptError))
+		permanentTypes = append(permanentTypes, new(*eventlog.CorruptError), new(*snapshot.CorruptError))
 	}
-	for _, kind := range kinds {
-		forGood = forGood || errors.As(err, kind)
+	for _, kind := range permanentTypes {
+		permanent = permanent || errors.As(err, kind)
 	}
-	if forGood && !errors.Is(err, syscall.EIO) && !space.IsFull(err) {
+	if permanent && !errors.Is(err, syscall.EIO) && !space.IsFull(err) {
 		return exitForGood
 	}
 	return exitFailed
@@ -63,7 +63,7 @@ func fatal(stderr io.Writer, c *Config) func(error) {
 			fmt.Fprintf(stderr, "cairn-node: %s\n", oneLine(err))
 			notifyFailure(err)
 			c.output.flush()
-			code := exitCode(err, true)
+			code := exitCode(err, true /* ran */)
 			if diverged, ok := errors.AsType[*node.DivergedError](err); ok && diverged.Diverged {
 				err = refetch(c.Dir, diverged.Node, c.Cluster.Expect, datadir.DivergedSuffix)
 				fmt.Fprintf(stderr, "cairn-node: %v\n", err)
@@ -71,7 +71,8 @@ func fatal(stderr io.Writer, c *Config) func(error) {
 				code = exitForGood
 			}
 			if errors.As(err, new(*cluster.RolledBackError)) || errors.As(err, new(*node.RestartError)) {
-				fmt.Fprintf(stderr, "cairn-node: could not restart itself, start it: %v\n", restart(nil))
+				restartErr := restart(nil) // returns only if it fails
+				fmt.Fprintf(stderr, "cairn-node: could not restart itself, start it: %v\n", restartErr)
 			}
 			c.output.flush()
 			os.Exit(code)
@@ -87,22 +88,26 @@ func refetch(data, node string, expect int, suffixes ...string) error {
 		return err
 	}
 	// With -expect 1 and no data, the node would bootstrap a new cluster. Raise -expect, so that it waits to be added.
-	var more []string
+	var extraArgs []string
 	if expect == 1 {
-		more = []string{"-expect", strconv.Itoa(cluster.MaxExpect)}
+		extraArgs = []string{"-expect", strconv.Itoa(cluster.MaxExpect)}
 	}
-	return fmt.Errorf("could not restart itself, start it with -id %s: %w", node, restart(more, "CAIRN_ID="+node))
+	err := restart(extraArgs, "CAIRN_ID="+node) // returns only if it fails
+	return fmt.Errorf("could not restart itself, start it with -id %s: %w", node, err)
 }
 
 // moveAside moves the data to a directory that erasures check, named with the first unused suffix.
 func moveAside(data string, suffixes ...string) error {
-	beside, within := filepath.Clean(data)+suffixes[0], filepath.Join(data, suffixes[0])
+	beside := filepath.Clean(data) + suffixes[0]
+	within := filepath.Join(data, suffixes[0])
 	for _, aside := range []string{beside, within} {
-		if _, err := os.Lstat(aside); err == nil && len(suffixes) > 1 {
-			return moveAside(data, suffixes[1:]...)
-		} else if err == nil {
-			return fmt.Errorf("%s exists already, so the node was corrupt or has diverged before and does not download its data again: find out why, delete it or rename it to %[1]s-N, %[2]s, and start the node", aside, datadir.MoveAside)
+		if _, err := os.Lstat(aside); err != nil {
+			continue
 		}
+		if len(suffixes) > 1 {
+			return moveAside(data, suffixes[1:]...)
+		}
+		return fmt.Errorf("%s exists already, so the node was corrupt or has diverged before and does not download its data again: find out why, delete it or rename it to %[1]s-N, %[2]s, and start the node", aside, datadir.MoveAside)
 	}
 	// Renaming a symbolic link would leave the data where no erasure looks for it. A rename fails if the directory is a
 	// mount point, or its parent is not writable.
@@ -123,17 +128,17 @@ func moveWithin(dir, to string) error {
 		return err
 	}
 	for {
-		all, err := os.ReadDir(dir)
+		entries, err := os.ReadDir(dir)
 		if err != nil {
 			return err
 		}
-		all = slices.DeleteFunc(all, func(e fs.DirEntry) bool { // skip entries that do not belong to the node
+		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { // skip entries that do not belong to the node
 			return e.Name() == "lost+found" || strings.HasPrefix(e.Name(), ".")
 		})
-		if len(all) == 0 {
+		if len(entries) == 0 {
 			return nil
 		}
-		for _, e := range all {
+		for _, e := range entries {
 			err := os.Rename(filepath.Join(dir, e.Name()), filepath.Join(to, e.Name()))
 			if err != nil && !errors.Is(err, fs.ErrNotExist) { // a temporary file may have been renamed meanwhile
 				return err
@@ -162,6 +167,7 @@ func explain(err error, c *Config) error {
 
 const withoutMajority = "Without a healthy majority, keep the data and run 'cairn recover': see docs/recovery.md#no-healthy-majority"
 
+// advice returns the operator's next step after err, or "" if none is known.
 func advice(err error, c *Config) string {
 	var diverged *node.DivergedError
 	switch {

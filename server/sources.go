@@ -16,6 +16,15 @@ import (
 	"cairn/internal/yamljson"
 )
 
+// A setting has three sources. From the highest precedence to the lowest, they are:
+//
+//	-log-format json        a flag
+//	CAIRN_LOG_FORMAT=json   an environment variable
+//	log_format: json        a line of the YAML file that -config names
+//
+// parseCommand applies them in the opposite order, so that each overwrites the weaker ones. It records the origin of
+// each value, so that an error can name the setting as the user wrote it.
+
 // command is the parsed command line.
 type command struct {
 	help, version bool
@@ -33,25 +42,31 @@ func parseCommand(args []string, getenv func(string) string) (command, error) {
 	if flags["help"] != "" || flags["version"] != "" {
 		return command{help: flags["help"] != "", version: flags["version"] != ""}, nil
 	}
+
 	cmd := command{config: defaultConfig(), check: flags["check"] != ""}
 	cmd.config.API.Settings = map[string]string{}
 	var faults []error
 	set := func(name, origin, value string) {
-		cmd.config.origin[name], cmd.config.API.Settings[name] = origin, value
+		cmd.config.origin[name] = origin
+		cmd.config.API.Settings[name] = value
 		if err := cmd.config.set(name, value); err != nil {
 			faults = append(faults, fmt.Errorf("%s: %w", origin, err))
 		}
 	}
-	if file := cmp.Or(flags["config"], getenv("CAIRN_CONFIG")); file != "" {
+
+	file := cmp.Or(flags["config"], getenv("CAIRN_CONFIG"))
+	if file != "" {
 		if err := readFile(file, set); err != nil {
 			return command{}, err
 		}
 	}
 	for _, s := range settings {
-		if value := getenv(variable(s.name)); value != "" {
+		value := getenv(variable(s.name))
+		if value != "" {
 			set(s.name, variable(s.name), value)
 		}
 	}
+
 	for _, s := range settings {
 		if value, given := flags[s.name]; given {
 			set(s.name, "-"+s.name, value)
@@ -71,19 +86,21 @@ var others = []string{"CONFIG", "NODE", "CA", "TOKEN", "BIN"}
 // that begin with CAIRN_ are allowed: Kubernetes, for example, sets CAIRN_PORT for a service called
 // cairn.
 func misspelt(environment []string) []string {
-	var list []string
+	var hints []string
 	for _, entry := range environment {
 		name, _, _ := strings.Cut(entry, "=")
-		short, ours := strings.CutPrefix(name, "CAIRN_")
+		short, hasPrefix := strings.CutPrefix(name, "CAIRN_")
 		setting := strings.ToLower(strings.ReplaceAll(short, "_", "-"))
-		if _, known := settingNamed(setting); !ours || known || slices.Contains(others, short) {
+		_, known := settingNamed(setting)
+		if !hasPrefix || known || slices.Contains(others, short) {
 			continue
 		}
-		if like := nearest(setting); like != "" {
-			list = append(list, fmt.Sprintf("there is no %s; did you mean %s?", name, variable(like)))
+		similar := nearest(setting)
+		if similar != "" {
+			hints = append(hints, fmt.Sprintf("there is no %s; did you mean %s?", name, variable(similar)))
 		}
 	}
-	return list
+	return hints
 }
 
 // parseArgs parses -name value and -name=value, with one or two dashes. A boolean flag needs no value.
@@ -97,7 +114,7 @@ func parseArgs(args []string) (map[string]string, error) {
 			faults = append(faults, fmt.Errorf("%q is not a flag; see cairn-node -help", arg))
 			continue
 		}
-		name, value, inline := strings.Cut(strings.TrimPrefix(name, "-"), "=")
+		name, value, hasValue := strings.Cut(strings.TrimPrefix(name, "-"), "=")
 		switch name {
 		case "h", "help":
 			return map[string]string{"help": "yes"}, nil
@@ -112,15 +129,19 @@ func parseArgs(args []string) (map[string]string, error) {
 			hint := suggest("-", nearest(name))
 			faults = append(faults, fmt.Errorf("there is no flag -%s%s; see cairn-node -help", name, hint))
 			// Skip the unknown flag's value, so that it is not reported as a second error.
-			if !inline && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
+			if !hasValue && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
 				i++
 			}
 			continue
 		}
-		if known && s.value == "" && !inline && (i+1 == len(args) || args[i+1] != "true" && args[i+1] != "false") {
-			value, inline = "true", true // a boolean flag without a value
+
+		isBoolean := known && s.value == ""
+		booleanFollows := i+1 < len(args) && (args[i+1] == "true" || args[i+1] == "false")
+		if isBoolean && !hasValue && !booleanFollows {
+			value = "true"
+			hasValue = true
 		}
-		if !inline {
+		if !hasValue {
 			i++
 			if i == len(args) {
 				faults = append(faults, fmt.Errorf("-%s needs a value", name))
@@ -128,7 +149,7 @@ func parseArgs(args []string) (map[string]string, error) {
 			}
 			value = args[i]
 		}
-		if before, again := flags[name]; again && slices.Contains(lists, name) {
+		if before, repeated := flags[name]; repeated && slices.Contains(lists, name) {
 			value = before + "," + value
 		}
 		flags[name] = value
@@ -150,6 +171,7 @@ func readFile(name string, set func(name, origin, value string)) error {
 	if root == nil {
 		return nil
 	}
+
 	if err := yamljson.NewSource(b).Check(root); err != nil {
 		return fmt.Errorf("-config: %s: %w", name, err)
 	}
@@ -160,17 +182,18 @@ func readFile(name string, set func(name, origin, value string)) error {
 	var faults []error
 	seen := map[string]bool{}
 	for i := 0; i+1 < len(root.Content); i += 2 {
-		k, v := root.Content[i], root.Content[i+1]
-		origin := fmt.Sprintf("%s:%d: %s", base, k.Line, k.Value)
-		setting := strings.ReplaceAll(k.Value, "_", "-")
+		keyNode := root.Content[i]
+		valueNode := root.Content[i+1]
+		origin := fmt.Sprintf("%s:%d: %s", base, keyNode.Line, keyNode.Value)
+		setting := strings.ReplaceAll(keyNode.Value, "_", "-")
 		_, known := settingNamed(setting)
-		value, ok := scalar(v)
+		value, isPlain := scalar(valueNode)
 		switch {
-		case !known || strings.Contains(k.Value, "-"):
+		case !known || strings.Contains(keyNode.Value, "-"):
 			faults = append(faults, fmt.Errorf("%s: is not a setting%s", origin, suggest("", key(nearest(setting)))))
 		case seen[setting]:
 			faults = append(faults, fmt.Errorf("%s: is set twice", origin))
-		case !ok || (v.Kind == yaml.SequenceNode && !slices.Contains(lists, setting)):
+		case !isPlain || (valueNode.Kind == yaml.SequenceNode && !slices.Contains(lists, setting)):
 			faults = append(faults, fmt.Errorf("%s: needs a plain value", origin))
 		default:
 			set(setting, origin, value)
@@ -184,7 +207,8 @@ func readFile(name string, set func(name, origin, value string)) error {
 // document must be empty.
 func onlyDocument(b []byte) (*yaml.Node, error) {
 	var root *yaml.Node
-	for dec := yaml.NewDecoder(bytes.NewReader(b)); ; {
+	dec := yaml.NewDecoder(bytes.NewReader(b))
+	for {
 		var doc yaml.Node
 		err := dec.Decode(&doc)
 		switch {
@@ -229,9 +253,12 @@ func suggest(prefix, best string) string {
 
 // nearest returns the setting that is close to name, "" if none is.
 func nearest(name string) string {
-	best, distance := "", 3
+	const maxEdits = 2
+	best := ""
+	distance := maxEdits + 1
 	for _, s := range settings {
-		if d := editDistance(name, s.name); d < distance {
+		d := editDistance(name, s.name)
+		if d < distance {
 			best, distance = s.name, d
 		}
 	}
@@ -241,6 +268,7 @@ func nearest(name string) string {
 // editDistance is the number of insertions, deletions and replacements between
 // two short words.
 func editDistance(a, b string) int {
+	// After i rounds, row[j] is the distance between a[:i] and b[:j].
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
