@@ -24,14 +24,17 @@ import (
 var version = sources.Number
 
 func main() {
-	if line := strings.Join(os.Args[1:], " ") + " "; strings.HasPrefix(line, "serve ") || strings.HasPrefix(line, "node serve ") {
+	line := strings.Join(os.Args[1:], " ") + " "
+	if strings.HasPrefix(line, "serve ") || strings.HasPrefix(line, "node serve ") {
 		server.CoarsenTimers()
 	}
 	snapshot.KeepPrivate()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	a, ended := new(cli.App), make(chan error, 1)
+	a := new(cli.App)
+	ended := make(chan error, 1)
 	go func() { ended <- execute(ctx, a, os.Args[1:], os.Stdin, os.Stdout, os.Stderr) }()
-	os.Exit(cli.Report(waitFor(ctx, a, stop, ended), os.Stderr))
+	err := waitFor(ctx, a, stop, ended)
+	os.Exit(cli.Report(err, os.Stderr))
 }
 
 // shutdownGrace is how long an interrupted command may take to report its progress.
