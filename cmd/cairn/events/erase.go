@@ -96,29 +96,33 @@ instead of state.total. The 'cairn sql' cache is purged at its next query.`,
 }
 
 func erase(a *cli.App, cmd *cobra.Command, f *eraseFlags, args []string) error {
-	at, err := cli.ParsePositions(args)
+	positions, err := cli.ParsePositions(args)
 	if err != nil {
 		return cli.Usagef(cmd, "%v", err)
 	}
-	for i, at := range at {
+	for i, at := range positions {
 		if i > 0 && at.Log != f.Log {
 			return cli.Usagef(cmd, "specify positions of one log at a time")
 		}
-		f.Positions, f.Log = append(f.Positions, at.Position), at.Log
+		f.Positions = append(f.Positions, at.Position)
+		f.Log = at.Log
 	}
 	if (f.Row == "") != (f.Projection == "") {
 		return cli.Usagef(cmd, "--projection and --row must be used together")
 	}
+
+	selectsEvents := len(args)+len(f.Streams)+len(f.Tags) > 0 || f.StreamPrefix+f.Row != ""
 	chosen := 0
-	for _, is := range []bool{len(args)+len(f.Streams)+len(f.Tags) > 0 || f.StreamPrefix+f.Row != "", f.status != "", f.certificate != "", f.list} {
-		if is {
+	for _, given := range []bool{selectsEvents, f.status != "", f.certificate != "", f.list} {
+		if given {
 			chosen++
 		}
 	}
 	if chosen != 1 {
 		return cli.Usagef(cmd, "select events with positions, --stream, --prefix, --tag or --row, or use one of --status, --certificate and --list")
 	}
-	if inspects := f.list || f.status != "" || f.certificate != ""; inspects && (f.wait || f.EndProcesses) {
+	inspects := f.list || f.status != "" || f.certificate != ""
+	if inspects && (f.wait || f.EndProcesses) {
 		return cli.Usagef(cmd, "--wait and --end-processes need a selection of events; repeat the original command with them; %s", erasedRowAdvice)
 	}
 	if cmd.Flags().Changed("timeout") {
@@ -135,43 +139,53 @@ func erase(a *cli.App, cmd *cobra.Command, f *eraseFlags, args []string) error {
 	case f.Reason == "" && !f.dryRun:
 		return cli.Usagef(cmd, "--reason is required; it is stored permanently in the log")
 	}
-	if err = eraseEvents(ctx, a, f); err == nil && !f.dryRun && f.resumeFile != "" {
+
+	if err := eraseEvents(ctx, a, f); err != nil {
+		return err
+	}
+	if !f.dryRun && f.resumeFile != "" {
 		_ = os.Remove(f.resumeFile) // it may not exist
 	}
-	return err
+	return nil
+}
+
+// printPreview prints the selection and its plan, and reports whether the erasure would erase events or end workflows.
+func (f *eraseFlags) printPreview(w io.Writer, p *client.ErasurePlan) bool {
+	var all []string
+	for _, stream := range f.Streams {
+		all = append(all, "all events of stream "+words.Printable(stream))
+	}
+	if f.StreamPrefix != "" {
+		all = append(all, "all events of the streams that begin with "+words.Printable(f.StreamPrefix))
+	}
+	for _, tag := range f.Tags {
+		all = append(all, "all events with tag "+words.Printable(tag)+" in any stream")
+	}
+	if f.Row != "" {
+		all = append(all, "all events of row "+words.Printable(f.Row)+" of projection "+words.Printable(f.Projection))
+	}
+	if len(all) > 1 {
+		fmt.Fprintf(w, "%s:\n", strings.Join(all, ", and "))
+	}
+
+	erases := printPlan(w, p, f.WholeStreams)
+	ends := printStarted(w, p.Started, f.EndProcesses)
+	if f.Row != "" && p.Events+p.Erased == 0 {
+		fmt.Fprintln(w, erasedRowAdvice)
+		cli.PrintList(w, "erasures with this reason, newest first", p.Repeats, "  'cairn erase --status ID' shows whether one is complete")
+	}
+	return erases || ends
 }
 
 func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
-	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently erase these events?", func(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
+	makePlan := func(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
 		p, err := f.planErasure(ctx, c)
 		if err == nil && f.wait {
 			err = checkVerifiable(f, &p)
 		}
 		return p, explainErasure(err)
-	}, func(w io.Writer, p *client.ErasurePlan) bool {
-		var all []string
-		for _, stream := range f.Streams {
-			all = append(all, "all events of stream "+words.Printable(stream))
-		}
-		if f.StreamPrefix != "" {
-			all = append(all, "all events of the streams that begin with "+words.Printable(f.StreamPrefix))
-		}
-		for _, tag := range f.Tags {
-			all = append(all, "all events with tag "+words.Printable(tag)+" in any stream")
-		}
-		if f.Row != "" {
-			all = append(all, "all events of row "+words.Printable(f.Row)+" of projection "+words.Printable(f.Projection))
-		}
-		if len(all) > 1 {
-			fmt.Fprintf(w, "%s:\n", strings.Join(all, ", and "))
-		}
-		erases, ends := printPlan(w, p, f.WholeStreams), printStarted(w, p.Started, f.EndProcesses)
-		if f.Row != "" && p.Events+p.Erased == 0 {
-			fmt.Fprintln(w, erasedRowAdvice)
-			cli.PrintList(w, "erasures with this reason, newest first", p.Repeats, "  'cairn erase --status ID' shows whether one is complete")
-		}
-		return erases || ends
-	})
+	}
+	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently erase these events?", makePlan, f.printPreview)
 	if !agreed {
 		return err
 	}

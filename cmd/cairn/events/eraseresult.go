@@ -103,7 +103,8 @@ func verifiedText(e *client.Erasure) string {
 
 // reportProgress prints the changes in a slow erasure's status until ctx ends, because it may be waiting for the operator.
 func reportProgress(ctx context.Context, w io.Writer, c *client.Client, id string) {
-	for last := ""; sleep.For(ctx, 10*time.Second) == nil; {
+	last := ""
+	for sleep.For(ctx, 10*time.Second) == nil {
 		var b strings.Builder
 		e, err := c.Erasure(ctx, id)
 		writeNodes(&b, &e)
@@ -119,7 +120,7 @@ func reportProgress(ctx context.Context, w io.Writer, c *client.Client, id strin
 func awaitErasure(ctx context.Context, a *cli.App, f *eraseFlags, e client.Erasure) error {
 	fmt.Fprintf(a.Stderr, "cairn: waiting until the data is gone from all files; to see the progress: cairn erase --status %s\n", words.Printable(e.ID))
 	limit := cmp.Or(f.waitLimit, math.MaxInt64/2)
-	var failed error
+	var verifyErr error
 	err := a.WithClientFor(ctx, a.Timeout+limit, func(ctx context.Context, c *client.Client) error {
 		var reporting sync.WaitGroup
 		defer reporting.Wait()
@@ -127,10 +128,10 @@ func awaitErasure(ctx context.Context, a *cli.App, f *eraseFlags, e client.Erasu
 		defer cancel()
 		id := e.ID
 		reporting.Go(func() { reportProgress(ctx, a.Stderr, c, id) })
-		e, failed = verifyWithin(ctx, c, limit, f.ErasureRequest, e)
+		e, verifyErr = verifyWithin(ctx, c, limit, f.ErasureRequest, e)
 		return nil // WithClientFor would describe the timeout as an unresponsive cluster
 	})
-	err = cmp.Or(err, failed)
+	err = cmp.Or(err, verifyErr)
 	var b strings.Builder
 	b.WriteString(erasedText(&e, f.WholeStreams))
 	writeNodes(&b, &e)

@@ -80,7 +80,8 @@ func traced(events []event.Event) []*traceLine {
 	var roots []*traceLine
 	for i := range events {
 		line := &traceLine{event: &events[i]}
-		if line.parent = latest[line.event.CausationID]; line.parent != nil {
+		line.parent = latest[line.event.CausationID]
+		if line.parent != nil {
 			line.parent.effects = append(line.parent.effects, line)
 			line.depth = line.parent.depth + 1
 		} else {
