@@ -41,7 +41,8 @@ func contentOf(e *event.Event) rowContent {
 		isFigure := p.Value.Kind() == '0'
 		if text, err := jsontext.AppendUnquote(nil, p.Value); err == nil {
 			plain, isDate := sheet.Plain(string(text))
-			c.plain[p.Name], c.hasDate = plainPhrase(plain), c.hasDate || isDate
+			c.plain[p.Name] = plainPhrase(plain)
+			c.hasDate = c.hasDate || isDate
 			isFigure = isDate || sheet.IsNumber(string(text))
 		}
 		if isFigure {

@@ -41,7 +41,8 @@ func finishMarten(p *parsed, owner tenant) error {
 			e.Tags = append(e.Tags, tag)
 		}
 	}
-	if p.isSnapshot = strings.Contains(textOf(p.record, "mt_dotnet_type"), ".Events.Compacted`1"); p.isSnapshot {
+	p.isSnapshot = strings.Contains(textOf(p.record, "mt_dotnet_type"), ".Events.Compacted`1")
+	if p.isSnapshot {
 		p.note("warning: %s with the snapshot of a compacted stream: %s. Projections must handle this event type, because it replaces the earlier events")
 	}
 	if text := textOf(p.record, "bdata"); text != "" {

@@ -102,7 +102,9 @@ func (b *beginning) refused(err error) error {
 	if !ok || len(b.files) == 1 {
 		return err
 	}
-	return fmt.Errorf("%s%w", b.files[p.Line%len(b.files)].name, &backup.PastError{Line: p.Line / len(b.files), Reason: p.Reason})
+	file := b.files[p.Line%len(b.files)] // events has encoded both the file and the line in p.Line
+	line := p.Line / len(b.files)
+	return fmt.Errorf("%s%w", file.name, &backup.PastError{Line: line, Reason: p.Reason})
 }
 
 // beginLog validates the files, and then creates a data directory whose log contains their events.
@@ -117,7 +119,7 @@ func (im *importer) beginLog(ctx context.Context, files ...pastFile) error {
 	if err != nil {
 		return err
 	}
-	done, err := backup.Begin(ctx, backup.BeginOptions{
+	result, err := backup.Begin(ctx, backup.BeginOptions{
 		FS:     vfs.Default,
 		Data:   data,
 		NodeID: f.NodeID,
@@ -131,11 +133,11 @@ func (im *importer) beginLog(ctx context.Context, files ...pastFile) error {
 	if err != nil {
 		return b.refused(err)
 	}
-	same := ""
-	if done.Duplicate > 0 {
-		same = fmt.Sprintf("left out: %s with the same id and content as an earlier one. Equal rows of two files have the same id, unless --map id=… makes another\n", words.Counted(done.Duplicate, "event"))
+	duplicatesNote := ""
+	if result.Duplicate > 0 {
+		duplicatesNote = fmt.Sprintf("left out: %s with the same id and content as an earlier one. Equal rows of two files have the same id, unless --map id=… makes another\n", words.Counted(result.Duplicate, "event"))
 	}
-	return im.app.PrintDone(done, "%s is node %s of the new log %s, with %s from %s to %s, in %.1f s\n%s"+
+	return im.app.PrintDone(result, "%s is node %s of the new log %s, with %s from %s to %s, in %.1f s\n%s"+
 		"start it with 'cairn-node -data %s', then others, with empty directories, with -join\n",
-		words.Printable(data), words.Printable(done.NodeID), words.Printable(done.Log), words.Counted(done.Events, "event"), done.FirstTime, done.LastTime, time.Since(begun).Seconds(), same, words.Printable(data))
+		words.Printable(data), words.Printable(result.NodeID), words.Printable(result.Log), words.Counted(result.Events, "event"), result.FirstTime, result.LastTime, time.Since(begun).Seconds(), duplicatesNote, words.Printable(data))
 }

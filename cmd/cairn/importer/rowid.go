@@ -25,8 +25,9 @@ const rowIDVersion = 8
 
 // id returns the id for the next row with that digest.
 func (r *rowIDs) id(digest [sha256.Size]byte) (string, error) {
-	n := r.add(countKey(digest[:16]), 1)
-	return uuid.NewHash(sha256.New(), rowSpace, binary.LittleEndian.AppendUint32(digest[:], uint32(n)), rowIDVersion).String(), r.err
+	occurrence := r.add(countKey(digest[:16]), 1)
+	name := binary.LittleEndian.AppendUint32(digest[:], uint32(occurrence))
+	return uuid.NewHash(sha256.New(), rowSpace, name, rowIDVersion).String(), r.err
 }
 
 // countKey is the first half of a digest.

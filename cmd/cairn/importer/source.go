@@ -77,28 +77,32 @@ func (p *parsed) versionedID() string { return p.event.ID + "@" + strconv.Itoa(p
 func (i *importFile) admit(p *parsed) error {
 	e := &p.event
 	seen := &i.ids.counts
-	from := i.flags.store()
-	p.followsGap = seen.add(keyOf("rows", e.Stream), 1) < p.version-from.firstVersion
+	source := i.flags.store()
+	p.followsGap = seen.add(keyOf("rows", e.Stream), 1) < p.version-source.firstVersion
+
+	// Versions are stored plus one, because an unknown key reads as zero.
 	id := keyOf("id", e.Stream, e.ID)
-	first := seen.get(id) - 1 // the version that had the ID first
-	if first < 0 {
+	versionOfID := seen.get(id) - 1 // the version that had the ID first
+	if versionOfID < 0 {
 		seen.set(id, p.version+1)
-	} else if first != p.version {
+	} else if versionOfID != p.version {
 		e.ID = p.versionedID()
 		p.note("%s with the ID of an earlier event in the stream, imported as ID@VERSION: %s")
 	}
 	if s := i.flags.survey; s != nil {
-		if why := from.hides(s, p); why != "" || s.err != nil {
+		if why := source.hides(s, p); why != "" || s.err != nil {
 			return cmp.Or(s.err, error(why))
 		}
 		if p.isSnapshot { // the time of the compaction would displace the times of all later events in a new log
 			p.time = max(s.earliest, i.lastTime)
 		}
 	}
-	switch last := seen.get(keyOf(e.Stream)) - 1; {
-	case p.version < last:
-		return fmt.Errorf("event %d of stream %s follows event %d; %s", p.version, e.Stream, last, from.order)
-	case p.version == last && first != p.version:
+
+	lastVersion := seen.get(keyOf(e.Stream)) - 1
+	switch {
+	case p.version < lastVersion:
+		return fmt.Errorf("event %d of stream %s follows event %d; %s", p.version, e.Stream, lastVersion, source.order)
+	case p.version == lastVersion && versionOfID != p.version:
 		p.note("warning: %s with the same version as the previous event of the stream: %s. Both are imported; remove the line if the source ignores it")
 	}
 	seen.set(keyOf(e.Stream), p.version+1)

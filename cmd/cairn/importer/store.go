@@ -76,7 +76,8 @@ func isSet(r record, name string) bool {
 }
 
 func (p *parsed) setBinary(data []byte) {
-	p.event.Data, p.event.ContentType = data, "application/octet-stream"
+	p.event.Data = data
+	p.event.ContentType = "application/octet-stream"
 	p.note("%s with data other than JSON, imported as application/octet-stream: %s")
 }
 
@@ -102,7 +103,8 @@ func (s *store) withDefaults(maps []string) []string {
 // same event in a new log and in a running cluster, and a later import recognizes it.
 func (s *store) complete(p *parsed, r record, m *mapping) (err error) {
 	e := &p.event
-	if p.version, err = strconv.Atoi(textOf(r, s.version)); err != nil || p.version < 0 {
+	p.version, err = strconv.Atoi(textOf(r, s.version))
+	if err != nil || p.version < 0 {
 		return fmt.Errorf("it has no integer in %q, which is needed to verify the order", s.version)
 	}
 	owner, err := s.tenantOf(r, m.tenantPrefix)

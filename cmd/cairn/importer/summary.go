@@ -52,9 +52,9 @@ func (im *importer) summary() error {
 		im.bar.Printf("%s appended, because these events were deleted since: %s. To append them again, give them other ids, as 'cairn export --new-ids' does",
 			words.Plural(l.n, "line was not", "lines were not"), l.names)
 	}
-	back := ""
+	undoHint := ""
 	if tag := im.flags.Table.mapping.commonTag(); tag != "" && im.appended > 0 {
-		back = fmt.Sprintf("to erase the data of all events with this tag: cairn erase --tag '%s' --dry-run\n", words.Printable(strings.ReplaceAll(tag, "'", `'\''`)))
+		undoHint = fmt.Sprintf("to erase the data of all events with this tag: cairn erase --tag '%s' --dry-run\n", words.Printable(strings.ReplaceAll(tag, "'", `'\''`)))
 	}
 	return im.app.PrintDone(struct {
 		Appended  int     `json:"appended"`
@@ -66,7 +66,7 @@ func (im *importer) summary() error {
 		Seconds   float64 `json:"seconds"`
 	}{im.appended, im.duplicate, im.erasedSince.n, im.deletedSince.n, im.failed, im.last, math.Round(took.Seconds()*1000) / 1000},
 		"%s in %.1f s (%s/s): %s appended, %s existed already, %s failed\n%s", words.Counted(done+im.failed, "line"),
-		took.Seconds(), words.Thousands(int(float64(done)/took.Seconds())), words.Thousands(im.appended), words.Thousands(im.duplicate), words.Thousands(im.failed), back)
+		took.Seconds(), words.Thousands(int(float64(done)/took.Seconds())), words.Thousands(im.appended), words.Thousands(im.duplicate), words.Thousands(im.failed), undoHint)
 }
 
 // warnOfRepeating explains how to continue after a failed line if rerunning the import would duplicate events.
@@ -126,7 +126,8 @@ type lineList struct {
 }
 
 func (l *lineList) add(line int) {
-	switch l.n++; {
+	l.n++
+	switch {
 	case l.n == 1:
 		l.names = strconv.Itoa(line)
 	case l.n <= maxNamed:
