@@ -66,33 +66,55 @@ func (c *csvRows) next() sourceRow {
 		}
 		return row
 	}
-	lines := [][]byte{first}
-	size := len(first)
-	for n := bytes.Count(first, quotationMark); n%2 == 1 && size < maxRow; { // a quoted cell continues on the next line
-		line, err := c.nextLine()
-		if err != nil {
-			break
-		}
-		n += bytes.Count(line, quotationMark)
-		size += len(line)
-		lines = append(lines, line)
-	}
-	if row.cells, row.quoted, err = c.parse(lines, false); err != nil {
-		for _, line := range slices.Backward(lines[1:]) {
-			c.again = append(c.again, line)
-			c.line--
-		}
-		if _, _, err = c.parse(lines[:1], false); errors.Is(err, csv.ErrBareQuote) { // accept a literal quote, as in 27" monitor
-			if row.cells, row.quoted, err = c.parse(lines[:1], true); slices.ContainsFunc(row.cells, beginsQuoted) { // but reject a quoted cell after a space, as in , "x"
-				err = csv.ErrQuote
-			}
-		}
-	}
+
+	row.cells, row.quoted, err = c.parseOrRewind(c.linesOfRow(first))
 	if err != nil {
 		row.err = &rowError{errors.New(`the quotation marks of a cell don't match: write each one within it twice, as in "27"" monitor", or add --plain-quotes if all marks are a part of the texts`)}
 	}
 	trimmed(row.cells)
 	return row
+}
+
+// linesOfRow returns first and the lines that continue it. While the number of quotation marks is odd, a cell is still open.
+func (c *csvRows) linesOfRow(first []byte) [][]byte {
+	lines := [][]byte{first}
+	size := len(first)
+	quotes := bytes.Count(first, quotationMark)
+	for quotes%2 == 1 && size < maxRow {
+		line, err := c.nextLine()
+		if err != nil {
+			break
+		}
+		quotes += bytes.Count(line, quotationMark)
+		size += len(line)
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// parseOrRewind parses lines as one row. If that fails, it parses only the first, and puts the others back to be read again.
+func (c *csvRows) parseOrRewind(lines [][]byte) (cells []string, quoted []bool, err error) {
+	const strict, lazy = false, true
+	cells, quoted, err = c.parse(lines, strict)
+	if err == nil {
+		return cells, quoted, nil
+	}
+
+	for _, line := range slices.Backward(lines[1:]) {
+		c.again = append(c.again, line)
+		c.line--
+	}
+	_, _, err = c.parse(lines[:1], strict)
+	if !errors.Is(err, csv.ErrBareQuote) {
+		return cells, quoted, err
+	}
+
+	// Accept a literal quote, as in 27" monitor, but reject a quoted cell after a space, as in , "x".
+	cells, quoted, err = c.parse(lines[:1], lazy)
+	if slices.ContainsFunc(cells, beginsQuoted) {
+		err = csv.ErrQuote
+	}
+	return cells, quoted, err
 }
 
 func beginsQuoted(cell string) bool { return strings.HasPrefix(strings.TrimSpace(cell), `"`) }
