@@ -102,15 +102,16 @@ func Open(ctx context.Context, target string) (*Database, error) {
 		open = func() (*sql.DB, error) { return sql.Open("sqlite", file.String()) }
 	}
 	var err error
-	if d.DB, err = open(); err == nil {
-		// Do not pool idle connections, because they can keep stale state, such as a read-only server, an old address
-		// or old permissions.
-		d.SetMaxIdleConns(0)
-		if err = d.PingContext(ctx); err != nil {
-			err = errors.Join(err, d.Close())
-		}
-	}
+	d.DB, err = open()
 	if err != nil {
+		return nil, fmt.Errorf("open the database: %w", Explain(err, d.path))
+	}
+
+	// Do not pool idle connections, because they can keep stale state, such as a read-only server, an old address
+	// or old permissions.
+	d.SetMaxIdleConns(0)
+	if err := d.PingContext(ctx); err != nil {
+		err = errors.Join(err, d.Close())
 		return nil, fmt.Errorf("open the database: %w", Explain(err, d.path))
 	}
 	return d, nil
@@ -190,6 +191,20 @@ type statementError struct {
 func (e *statementError) Error() string { return e.err.Error() + ", by " + e.statement }
 func (e *statementError) Unwrap() error { return e.err }
 
+// These are Postgres SQLSTATE codes, and classes of them, which are their first two characters.
+const (
+	pgNotSupported        = "0A"
+	pgDataException       = "22"
+	pgConstraintViolation = "23"
+	pgDependentObjects    = "2B"
+	pgSyntaxOrAccess      = "42"
+	pgLimitExceeded       = "54"
+	pgLockNotAvailable    = "55P03"
+)
+
+// sqlitePrimaryCode masks the primary part of an extended SQLite result code.
+const sqlitePrimaryCode = 0xff
+
 // codesOf returns the Postgres SQLSTATE or the SQLite result code of err. Both are zero for other errors.
 func codesOf(err error) (postgres string, sqlite int) {
 	if p, ok := errors.AsType[*pgconn.PgError](err); ok {
@@ -204,21 +219,22 @@ func codesOf(err error) (postgres string, sqlite int) {
 // isLocked reports whether err is a timeout waiting for another session's lock.
 func isLocked(err error) bool {
 	postgres, sqlite := codesOf(err)
-	return postgres == "55P03" || sqlite&0xff == lib.SQLITE_BUSY
+	return postgres == pgLockNotAvailable || sqlite&sqlitePrimaryCode == lib.SQLITE_BUSY
 }
 
 // isOfValues reports whether the database rejected a value because it is invalid, is too large for its column or an
 // index, or violates a constraint.
 func isOfValues(err error) bool {
 	postgres, sqlite := codesOf(err)
-	return isOfClass(postgres, "22", "23", "54") || slices.Contains([]int{lib.SQLITE_TOOBIG, lib.SQLITE_CONSTRAINT, lib.SQLITE_MISMATCH}, sqlite&0xff)
+	return isOfClass(postgres, pgDataException, pgConstraintViolation, pgLimitExceeded) ||
+		slices.Contains([]int{lib.SQLITE_TOOBIG, lib.SQLITE_CONSTRAINT, lib.SQLITE_MISMATCH}, sqlite&sqlitePrimaryCode)
 }
 
 // isRefusal reports whether the database rejected a statement, for example because of a dependent object, a missing
 // index or a missing permission.
 func isRefusal(err error) bool {
 	postgres, sqlite := codesOf(err)
-	return isOfClass(postgres, "0A", "2B", "42") || sqlite == lib.SQLITE_ERROR
+	return isOfClass(postgres, pgNotSupported, pgDependentObjects, pgSyntaxOrAccess) || sqlite == lib.SQLITE_ERROR
 }
 
 // isOfClass reports whether a Postgres SQLSTATE is in one of the given two-character classes.

@@ -57,42 +57,42 @@ func (t *table) explain(ctx context.Context, e *refusedError) error {
 			return err
 		}
 	}
-	var failed error
+	var probeErr error
 	refuses := func(rows ...row) error {
 		refusal, err := t.try(ctx, rows, e.staged)
-		failed = errors.Join(failed, err)
+		probeErr = errors.Join(probeErr, err)
 		return refusal
 	}
 	cause := e.err
-	n := sort.Search(len(e.rows), func(i int) bool { // the first rejected row
+	firstRejected := sort.Search(len(e.rows), func(i int) bool {
 		err := refuses(e.rows[:i+1]...)
 		if err != nil {
 			cause = err
 		}
 		return err != nil
 	})
-	if failed != nil {
-		return failed
+	if probeErr != nil {
+		return probeErr
 	}
-	if n == len(e.rows) {
+	if firstRejected == len(e.rows) {
 		return t.refused(cause)
 	}
-	r := &e.rows[n]
-	if !isSameRefusal(refuses(row{key: r.key}), cause) { // neither the key nor a missing value is the cause
-		for _, name := range slices.Sorted(maps.Keys(r.members)) {
-			v := r.members[name]
-			if isSameRefusal(refuses(row{key: r.key, members: map[string]jsontext.Value{name: v}}), cause) {
-				return t.misfit(r.key, name, v, cause)
+	rejected := &e.rows[firstRejected]
+	if !isSameRefusal(refuses(row{key: rejected.key}), cause) { // neither the key nor a missing value is the cause
+		for _, name := range slices.Sorted(maps.Keys(rejected.members)) {
+			v := rejected.members[name]
+			if isSameRefusal(refuses(row{key: rejected.key, members: map[string]jsontext.Value{name: v}}), cause) {
+				return t.misfit(rejected.key, name, v, cause)
 			}
 		}
 	}
-	if failed != nil {
-		return failed
+	if probeErr != nil {
+		return probeErr
 	}
 	if lacksCharacter(cause) {
-		return &MisfitError{Row: r.key, Reason: fmt.Sprintf("has a key that can't be stored: %v; %s", cause, withoutCharacter)}
+		return &MisfitError{Row: rejected.key, Reason: fmt.Sprintf("has a key that can't be stored: %v; %s", cause, withoutCharacter)}
 	}
-	return &MisfitError{Row: r.key, Reason: fmt.Sprintf("can't be stored: %s; change the table, or the projection", withDetail(cause))}
+	return &MisfitError{Row: rejected.key, Reason: fmt.Sprintf("can't be stored: %s; change the table, or the projection", withDetail(cause))}
 }
 
 // misfit returns the error for a value that the database refuses.
@@ -150,7 +150,7 @@ func isSameRefusal(part, whole error) bool {
 // isOfType reports whether Postgres can't convert a value to the type of its column.
 func isOfType(err error) bool {
 	postgres, _ := codesOf(err)
-	return isOfClass(postgres, "22")
+	return isOfClass(postgres, pgDataException)
 }
 
 // withoutCharacter is the remedy for errors that match lacksCharacter.

@@ -32,16 +32,16 @@ var ownTables = []string{stage, columnsTable, statusTable, "cairn_checkpoints"}
 
 // CheckTables returns an error if two projections map to the same table name, or one maps to a reserved name.
 func CheckTables(projections []string) error {
-	of := make(map[string]string)
+	projectionOf := make(map[string]string)
 	for _, projection := range projections {
 		name := TableName(projection)
 		if slices.Contains(ownTables, name) {
 			return fmt.Errorf("projection %s can't be mirrored: 'cairn mirror' needs the table %s for itself", projection, name)
 		}
-		if other, taken := of[name]; taken {
+		if other, taken := projectionOf[name]; taken {
 			return fmt.Errorf("%s and %s would both be in table %s: leave one of them out", other, projection, name)
 		}
-		of[name] = projection
+		projectionOf[name] = projection
 	}
 	return nil
 }
@@ -109,23 +109,25 @@ func (t *table) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var all []column
-	made, of, err := t.mirrored(ctx, tx) // must come first, because SQLite's snapshot starts at the first table read
+	var existing []column
+	made, owner, err := t.mirrored(ctx, tx) // must come first, because SQLite's snapshot starts at the first table read
 	if err == nil {
-		all, err = t.db.dialect.columns(ctx, tx, t.name)
+		existing, err = t.db.dialect.columns(ctx, tx, t.name)
 	}
 	if err = errors.Join(err, tx.Rollback()); err != nil {
 		return err
 	}
-	if all != nil && of != "" && of != t.projection {
-		return &TableError{t.name, fmt.Sprintf("has the rows of projection %s: keep those of %s in another schema or database, or drop the table if it is no longer needed", of, t.projection)}
+	if existing != nil && owner != "" && owner != t.projection {
+		return &TableError{t.name, fmt.Sprintf("has the rows of projection %s: keep those of %s in another schema or database, or drop the table if it is no longer needed", owner, t.projection)}
 	}
 	var repairs []string
-	if all == nil {
+	if existing == nil {
 		repairs = append(repairs, "CREATE TABLE "+quote(t.name)+` ("key" TEXT NOT NULL PRIMARY KEY)`)
 	}
-	t.columns, t.others = make([]column, 1), make(map[string]column)
-	for _, c := range all {
+
+	t.columns = make([]column, 1) // the first is the key column
+	t.others = make(map[string]column)
+	for _, c := range existing {
 		isMade, mirrored := made[c.name]
 		c.made = isMade
 		delete(made, c.name)
@@ -138,18 +140,20 @@ func (t *table) load(ctx context.Context) error {
 			t.others[strings.ToLower(c.name)] = c
 		}
 	}
-	if all != nil && t.columns[0].name == "" {
+	if existing != nil && t.columns[0].name == "" {
 		return &TableError{t.name, `has no column "key": rename the table, or add the column with a unique index`}
 	}
-	if all != nil {
+	if existing != nil {
 		if err := t.tryKey(ctx); err != nil {
 			return err
 		}
 	}
+
+	// The names that remain in made are registered, but the table no longer has these columns.
 	for _, name := range slices.Sorted(maps.Keys(made)) {
 		repairs = append(repairs, "DELETE FROM "+columnsTable+" WHERE of_table = "+literal(t.name)+" AND name = "+literal(name))
 	}
-	if all == nil || of == "" {
+	if existing == nil || owner == "" {
 		repairs = append(repairs, t.registerColumn(keyColumn, 0))
 	}
 	if len(repairs) > 0 {

@@ -65,19 +65,24 @@ func (m *Mirror) storeStatus(ctx context.Context) error {
 		q = m.conn
 	}
 	s := &m.status
-	values := []string{literal(s.Table), literal(s.Projection), literal(s.State), literal(strings.ReplaceAll(s.Reason, "\x00", "")), literal(s.Since.Format(time.RFC3339))}
+	name := literal(s.Table)
+	state := literal(s.State)
+	reason := literal(strings.ReplaceAll(s.Reason, "\x00", ""))
+	since := literal(s.Since.Format(time.RFC3339))
 	if !m.opened { // best effort: the status table may not exist, and creating it may be forbidden
-		_ = execute(ctx, q, "UPDATE "+statusTable+" SET state = "+values[2]+", reason = "+values[3]+", since = "+values[4]+" WHERE name = "+values[0])
+		_ = execute(ctx, q, "UPDATE "+statusTable+" SET state = "+state+", reason = "+reason+", since = "+since+" WHERE name = "+name)
 		return nil
 	}
-	store := "INSERT INTO " + statusTable + " (name, projection, state, reason, since) VALUES (" + strings.Join(values, ", ") + ") ON CONFLICT (name) DO UPDATE SET " +
+
+	values := []string{name, literal(s.Projection), state, reason, since}
+	upsert := "INSERT INTO " + statusTable + " (name, projection, state, reason, since) VALUES (" + strings.Join(values, ", ") + ") ON CONFLICT (name) DO UPDATE SET " +
 		"projection = excluded.projection, state = excluded.state, reason = excluded.reason, since = excluded.since"
-	if execute(ctx, q, store) == nil {
+	if execute(ctx, q, upsert) == nil {
 		return nil
 	}
-	create := execute(ctx, q, "CREATE TABLE "+statusTable+" (name VARCHAR(63) NOT NULL PRIMARY KEY, projection VARCHAR(64) NOT NULL, state VARCHAR(20) NOT NULL, reason TEXT NOT NULL, since VARCHAR(40) NOT NULL)")
-	if err := execute(ctx, q, store); err != nil { // another mirror may have created the table
-		return errors.Join(create, err)
+	createErr := execute(ctx, q, "CREATE TABLE "+statusTable+" (name VARCHAR(63) NOT NULL PRIMARY KEY, projection VARCHAR(64) NOT NULL, state VARCHAR(20) NOT NULL, reason TEXT NOT NULL, since VARCHAR(40) NOT NULL)")
+	if err := execute(ctx, q, upsert); err != nil { // another mirror may have created the table
+		return errors.Join(createErr, err)
 	}
 	return nil
 }
