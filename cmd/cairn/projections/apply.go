@@ -157,7 +157,8 @@ func printReleasePlan(a *cli.App, plan *release.Plan, types typeLookup, exitCode
 }
 
 func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release.Plan, yes bool) error {
-	total, stopProgress := plan.Pending(), func() {}
+	total := plan.Pending()
+	stopProgress := func() {}
 	showProgress := func() {
 		stopProgress = cli.NewProgress(a.Stderr).Poll(time.Second, func() cli.ProgressState { return slowestBuild(ctx, c) })
 	}

@@ -164,12 +164,12 @@ func showProjection(a *cli.App, p *client.Projection) error {
 	fmt.Fprintf(a.Stdout, "\n%s:\n", failedText(p.Rows))
 	t := cli.NewTable(a.Stdout, "ROW", "POSITION", "REASON")
 	t.Limit = 0
-	lost := false
+	hasUnkeyed := false
 	for _, f := range p.Failures {
-		lost = lost || f.Key == ""
+		hasUnkeyed = hasUnkeyed || f.Key == ""
 		t.Row(cli.Styled(f.Key, cli.Cyan), f.Position, cli.Styled(expr.Way(f.Reason), cli.Red))
 	}
-	if err := t.Flush(); err != nil || !lost || !p.Guarding || p.Engine == inDoubles {
+	if err := t.Flush(); err != nil || !hasUnkeyed || !p.Guarding || p.Engine == inDoubles {
 		return err
 	}
 	_, err := fmt.Fprintln(a.Stdout, "\nfor some events the row is unknown, and they could belong to any: all appends that need a guard of this projection are rejected")

@@ -85,7 +85,8 @@ func sql(a *cli.App, cmd *cobra.Command, args []string, f *sqlFlags) error {
 		}
 		query = string(text)
 	}
-	if query = strings.TrimRight(query, "; \t\r\n"); query == "" {
+	query = strings.TrimRight(query, "; \t\r\n")
+	if query == "" {
 		return cli.Usagef(cmd, "the query is empty")
 	}
 	q := sqlcache.Question{
@@ -103,15 +104,15 @@ func sql(a *cli.App, cmd *cobra.Command, args []string, f *sqlFlags) error {
 		}
 		q.Events.FromTime = max(since.UnixNano(), 1)
 	}
-	as, err := f.moment.options(cmd)
+	asOf, err := f.moment.options(cmd)
 	if err != nil {
 		return err
 	}
-	q.At, q.AtPosition = as.AtTime, as.AtPosition
+	q.At, q.AtPosition = asOf.AtTime, asOf.AtPosition
 	ctx := cmd.Context()
 	err = ask(ctx, a, &q, f.moment.position, func(answer *sqlcache.Answer) error { return printAnswer(ctx, a, answer) })
-	if wrong, ok := errors.AsType[*sqlcache.QueryError](err); ok {
-		return cli.Usagef(cmd, "%s", wrong)
+	if queryErr, ok := errors.AsType[*sqlcache.QueryError](err); ok {
+		return cli.Usagef(cmd, "%s", queryErr)
 	}
 	return err
 }
@@ -150,7 +151,8 @@ func ask(ctx context.Context, a *cli.App, q *sqlcache.Question, at cli.Position,
 // printAnswer prints a query's result rows as they are produced.
 func printAnswer(ctx context.Context, a *cli.App, answer *sqlcache.Answer) error {
 	t := a.NewTableVerbatim(answer.Columns)
-	names, rows := membersOf(answer.Columns), 0
+	names := membersOf(answer.Columns)
+	rows := 0
 	for ; answer.Rows.Next() && t.Err == nil; rows++ {
 		cells, err := answer.Values()
 		if err != nil {
@@ -162,7 +164,9 @@ func printAnswer(ctx context.Context, a *cli.App, answer *sqlcache.Answer) error
 			if i > 0 {
 				member = append(member, ',')
 			}
-			member = append(append(cli.AppendQuoted(member, names[i]), ':'), value...)
+			member = cli.AppendQuoted(member, names[i])
+			member = append(member, ':')
+			member = append(member, value...)
 			cells[i] = text
 		}
 		t.Add(jsontext.Value(append(member, '}')), cells...)

@@ -87,8 +87,10 @@ func querySQL(a *cli.App, r *http.Request) (*uiAnswer, error) {
 
 func (found *uiAnswer) read(answer *sqlcache.Answer) error {
 	found.Columns = membersOf(answer.Columns)
-	for size := 0; answer.Rows.Next(); {
-		if found.More = len(found.Rows) == uiRows || size > uiBytes; found.More {
+	size := 0
+	for answer.Rows.Next() {
+		found.More = len(found.Rows) == uiRows || size > uiBytes
+		if found.More {
 			break
 		}
 		cells, err := answer.Values()
