@@ -167,8 +167,10 @@ func (m *machine) failures(ctx context.Context, name string) ([]api.FailedRow, e
 
 // states returns the state of each row by key. A row that stopped at its first event has none.
 func (m *machine) states(ctx context.Context, name string) (map[string]jsontext.Value, error) {
-	states, reader := map[string]jsontext.Value{}, rows.NewReader(m.Machine)
-	for q := (rows.Query{Limit: 100, Bytes: math.MaxInt}); ; {
+	states := map[string]jsontext.Value{}
+	reader := rows.NewReader(m.Machine)
+	q := rows.Query{Limit: 100, Bytes: math.MaxInt}
+	for {
 		page, err := reader.Rows(ctx, name, q, m.head())
 		for _, s := range page.Rows {
 			if s.Row.Events > 0 {
