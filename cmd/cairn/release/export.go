@@ -68,7 +68,8 @@ func export(ctx context.Context, c *client.Client, dir string, s *Step) error {
 		hears := slices.DeleteFunc(types, func(typ string) bool { return typ == begins })
 		err = writeDefinition(dir, "processes/"+s.Name, map[string]any{"name": s.Name, "key": p.Key, "begins": begins, "hears": hears})
 	} else {
-		settings["key"], settings["match"] = g.Key, jsontext.Value(g.MatchForm())
+		settings["key"] = g.Key
+		settings["match"] = jsontext.Value(g.MatchForm())
 	}
 	return errors.Join(err, writeDefinition(dir, "groups/"+s.Name, settings))
 }
@@ -88,5 +89,7 @@ func writeDefinition(dir, name string, definition any) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(json.MarshalEncode(jsontext.NewEncoder(f, jsontext.WithIndent("  ")), definition, json.Deterministic(true)), f.Close())
+	encoder := jsontext.NewEncoder(f, jsontext.WithIndent("  "))
+	err = json.MarshalEncode(encoder, definition, json.Deterministic(true))
+	return errors.Join(err, f.Close())
 }

@@ -59,7 +59,8 @@ func (p *planner) compareGroups(s *Step, old, next *group.Definition) error {
 	if what, version := next.Needs(); p.version < version {
 		return refusal{fmt.Errorf("%s cluster version %d; see 'cairn cluster upgrade'", what, version)}
 	}
-	s.Action, s.Notes = action, append(s.Notes, next.Warnings()...)
+	s.Action = action
+	s.Notes = append(s.Notes, next.Warnings()...)
 	return nil
 }
 
