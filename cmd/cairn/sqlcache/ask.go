@@ -60,7 +60,8 @@ const digits = 15
 // Values returns the current row of Rows. Integers are exact. Other numbers are rounded, with a warning the first time that this
 // loses precision.
 func (a *Answer) Values() ([]any, error) {
-	values, places := make([]any, len(a.Columns)), make([]any, len(a.Columns))
+	values := make([]any, len(a.Columns))
+	places := make([]any, len(a.Columns))
 	for i := range values {
 		places[i] = &values[i]
 	}
@@ -100,6 +101,8 @@ func Ask(ctx context.Context, q Question) (*Answer, error) {
 	if err := os.MkdirAll(q.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("%w; the tables need a cache directory that you can write to: on Linux, XDG_CACHE_HOME names another", err)
 	}
+
+	// A query about the past gets a file of its own, which is used once, instead of the token's cache.
 	once := !q.At.IsZero() || q.AtPosition > 0
 	path := filepath.Join(q.Dir, fileName(q.Cluster.Log, q.Token))
 	if once {

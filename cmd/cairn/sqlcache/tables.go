@@ -41,7 +41,9 @@ func (t *tables) prepare(ctx context.Context) error {
 	if err := checkLocalTime(ctx, empty, t.Query, time.Local); err != nil {
 		return err
 	}
-	for last := ""; ; {
+
+	last := "" // the table that the previous round added
+	for {
 		// Wrapping the text as a subquery rejects anything but a single query.
 		compiled, err := empty.QueryContext(ctx, "EXPLAIN SELECT * FROM ("+t.Query+"\n)")
 		if err == nil {
@@ -82,12 +84,13 @@ func checkLocalTime(ctx context.Context, db *sql.DB, query string, local *time.L
 		return nil
 	}
 	for _, month := range []time.Month{time.January, time.July} {
-		at, has := time.Date(time.Now().Year(), month, 1, 0, 0, 0, 0, time.UTC), ""
-		if err := db.QueryRowContext(ctx, "SELECT datetime(?, 'unixepoch', 'localtime')", at.Unix()).Scan(&has); err != nil {
+		at := time.Date(time.Now().Year(), month, 1, 0, 0, 0, 0, time.UTC)
+		var got string
+		if err := db.QueryRowContext(ctx, "SELECT datetime(?, 'unixepoch', 'localtime')", at.Unix()).Scan(&got); err != nil {
 			return err
 		}
-		if want := at.In(local).Format(time.DateTime); has != want {
-			return &QueryError{fmt.Sprintf("SQLite doesn't know the local time here: it has %s for %s. Install the time zones (tzdata), or mount /usr/share/zoneinfo into the container", has, want)}
+		if want := at.In(local).Format(time.DateTime); got != want {
+			return &QueryError{fmt.Sprintf("SQLite doesn't know the local time here: it has %s for %s. Install the time zones (tzdata), or mount /usr/share/zoneinfo into the container", got, want)}
 		}
 	}
 	return nil
@@ -168,10 +171,14 @@ func (t *tables) update(ctx context.Context, projection string, onlyChanges bool
 // dropFormer drops the table if it belongs to a deleted projection that had the same table name.
 func (t *tables) dropFormer(ctx context.Context, table, projection string) error {
 	known, err := t.file.db.Tables(ctx)
-	if of, there := known[mirror.TableName(projection)]; err == nil && there && of != projection {
-		err = t.file.db.Drop(ctx, table)
+	if err != nil {
+		return err
 	}
-	return err
+	owner, exists := known[mirror.TableName(projection)]
+	if exists && owner != projection {
+		return t.file.db.Drop(ctx, table)
+	}
+	return nil
 }
 
 // projectionOf returns the name of the projection that maps to table.
@@ -181,27 +188,27 @@ func (t *tables) projectionOf(ctx context.Context, table string) (string, error)
 			return "", err
 		}
 	}
-	var of, all []string
+	var matches, tableNames []string
 	for _, p := range t.projections {
 		name := strings.ToLower(mirror.TableName(p))
 		if name == table {
-			of = append(of, p)
+			matches = append(matches, p)
 		}
-		all = append(all, name)
+		tableNames = append(tableNames, name)
 	}
-	switch len(of) {
+	switch len(matches) {
 	case 1:
-		return of[0], nil
+		return matches[0], nil
 	case 0:
-		all = append(all, eventsTable)
-		slices.Sort(all)
-		reason := fmt.Sprintf("there is no table %s, only %s", table, strings.Join(slices.Compact(all), ", "))
-		if like := mirror.TableName(table); like != table && slices.Contains(all, like) {
+		tableNames = append(tableNames, eventsTable)
+		slices.Sort(tableNames)
+		reason := fmt.Sprintf("there is no table %s, only %s", table, strings.Join(slices.Compact(tableNames), ", "))
+		if like := mirror.TableName(table); like != table && slices.Contains(tableNames, like) {
 			reason = fmt.Sprintf("table %s is called %s in SQL", table, like)
 		}
 		return "", &QueryError{reason}
 	}
-	return "", &QueryError{fmt.Sprintf("%s would be in one table, %s: rename all but one", strings.Join(of, " and "), table)}
+	return "", &QueryError{fmt.Sprintf("%s would be in one table, %s: rename all but one", strings.Join(matches, " and "), table)}
 }
 
 // list loads the projection names. If the token may not list them, it uses those in the token's permissions.
