@@ -41,19 +41,19 @@ The URL contains a secret. Anyone on this machine who knows it has your token's 
 }
 
 func ui(ctx context.Context, a *cli.App, c *client.Client, noBrowser bool) error {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	d := &browserProxy{
-		host:    l.Addr().String(),
+	proxy := &browserProxy{
+		host:    listener.Addr().String(),
 		path:    "/" + rand.Text() + "/",
 		cluster: c,
 		sql: func(w http.ResponseWriter, r *http.Request) {
 			projections.ServeSQL(a, w, r)
 		},
 	}
-	address := "http://" + d.host + d.path + "ui/"
+	address := "http://" + proxy.host + proxy.path + "ui/"
 	fmt.Fprintln(a.Stdout, address)
 	if !noBrowser {
 		remove, err := cli.OpenBrowser(address)
@@ -63,10 +63,10 @@ func ui(ctx context.Context, a *cli.App, c *client.Client, noBrowser bool) error
 		}
 	}
 	fmt.Fprintln(a.Stderr, "Ctrl-C stops the web UI")
-	server := &http.Server{Handler: d, ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{Handler: proxy, ReadHeaderTimeout: 10 * time.Second}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()
-	if err := server.Serve(l); ctx.Err() == nil {
+	if err := server.Serve(listener); ctx.Err() == nil {
 		return err
 	}
 	return nil
@@ -84,10 +84,10 @@ type browserProxy struct {
 
 func (d *browserProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.Path[:min(len(r.URL.Path), len(d.path))]
-	knows := subtle.ConstantTimeCompare([]byte(path), []byte(d.path)) == 1
+	hasSecret := subtle.ConstantTimeCompare([]byte(path), []byte(d.path)) == 1
 	origins := r.Header["Origin"]
 	isOtherOrigin := len(origins) > 1 || len(origins) == 1 && origins[0] != "http://"+d.host
-	if !knows || r.Host != d.host || isOtherOrigin {
+	if !hasSecret || r.Host != d.host || isOtherOrigin {
 		http.Error(w, "this address is for the browser of the user who started 'cairn ui'", http.StatusForbidden)
 		return
 	}
