@@ -94,21 +94,21 @@ func undoDeleteGroup(g *client.Group) string {
 
 // defineGroup creates a consumer group or, if it exists, updates the fields that are set in d.
 func defineGroup(ctx context.Context, c *client.Client, name string, d client.GroupDefinition) (client.Group, error) {
-	now, err := c.Group(ctx, name)
+	current, err := c.Group(ctx, name)
 	if client.IsNotFound(err) {
 		return c.DefineGroup(ctx, name, d)
 	}
 	if err != nil {
-		return now, err
+		return current, err
 	}
-	d.Replaces = &now.Defined
+	d.Replaces = &current.Defined
 	if d.Match == nil { // older nodes would treat a missing filter as matching all events
-		d.Match = now.Match
+		d.Match = current.Match
 	}
-	d.Key = cmp.Or(d.Key, now.Key)
-	d.Lease = cmp.Or(d.Lease, now.Lease)
-	d.OnFailure = cmp.Or(d.OnFailure, now.OnFailure)
-	d.Attempts = cmp.Or(d.Attempts, now.Attempts)
+	d.Key = cmp.Or(d.Key, current.Key)
+	d.Lease = cmp.Or(d.Lease, current.Lease)
+	d.OnFailure = cmp.Or(d.OnFailure, current.OnFailure)
+	d.Attempts = cmp.Or(d.Attempts, current.Attempts)
 	return c.DefineGroup(ctx, name, d)
 }
 

@@ -209,7 +209,8 @@ func (p *processes) find(ctx context.Context, tag string) (*processForm, error) 
 	case len(p.events[tag]) > 0 || p.cancelled[tag] != nil:
 		return p.form(tag, nil)
 	}
-	if last, err := lastOfStream(ctx, p.Client, p.stream(tag)); err != nil || last != nil && last.Type != p.name+".Ended" { // an unfinished instance has no row if its data was erased
+	last, err := lastOfStream(ctx, p.Client, p.stream(tag))
+	if err != nil || last != nil && last.Type != p.name+".Ended" { // an unfinished instance has no row if its data was erased
 		f, _ := p.form(tag, nil)
 		return f, err
 	}

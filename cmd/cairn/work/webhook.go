@@ -27,6 +27,9 @@ import (
 
 // webhook posts events to a receiver as CloudEvents, signed according to Standard Webhooks 1.0.0. It is safe for
 // concurrent use.
+//
+// A failure is blamed either on the event or on the receiver. In the first case only that event is retried or parked. In
+// the second, such as after a 503 response or when two different events fail in a row, all deliveries pause; see busy.
 type webhook struct {
 	ends   context.Context // no new request starts after this context is done
 	to     string
@@ -110,7 +113,8 @@ func (h *webhook) post(lease context.Context, d *client.Delivery) error {
 		return err
 	}
 	begun := time.Now()
-	id, timestamp := client.ReactionID(&d.Event, "webhook", 0), strconv.FormatInt(begun.Unix(), 10)
+	id := client.ReactionID(&d.Event, "webhook", 0)
+	timestamp := strconv.FormatInt(begun.Unix(), 10)
 	req.Header.Set("Content-Type", "application/cloudevents+json")
 	req.Header.Set("User-Agent", "cairn")
 	req.Header.Set("Webhook-Id", id)
@@ -249,6 +253,7 @@ func (h *webhook) resume(until time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.until.Equal(until) {
-		h.until, h.pause = time.Time{}, 0
+		h.until = time.Time{}
+		h.pause = 0
 	}
 }
