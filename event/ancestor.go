@@ -15,6 +15,9 @@ type Ancestor struct {
 
 // History is a log ID together with the log's ancestors. Comparing two histories shows which positions refer to the
 // same event in both logs.
+//
+// For example, if log B was restored from A at position 100, and C from A at position 80, then B and C share the
+// positions up to 80.
 type History struct {
 	Log       string     `json:"log,omitempty"`
 	Ancestors []Ancestor `json:"ancestors,omitempty"`
@@ -39,33 +42,33 @@ func (h History) logs() []Ancestor {
 
 // Ancestors computes a log's ancestors, oldest first, from the events of its $log stream, which must be in order.
 func Ancestors(events []Event) ([]Ancestor, error) {
-	var list []Ancestor
-	named := "" // ID of the log that the preceding events belong to
+	var ancestors []Ancestor
+	currentLog := "" // ID of the log that the preceding events belong to
 	for i := range events {
 		switch e := &events[i]; e.Type {
 		case TypeLogCreated:
-			var birth LogCreated
-			if err := json.Unmarshal(e.Data, &birth); err != nil {
+			var created LogCreated
+			if err := json.Unmarshal(e.Data, &created); err != nil {
 				return nil, fmt.Errorf("%s at position %d: %w", e.Type, e.Position, err)
 			}
-			named = birth.LogID
+			currentLog = created.LogID
 		case TypeLogRestored:
 			var restored LogRestored
 			if err := json.Unmarshal(e.Data, &restored); err != nil {
 				return nil, fmt.Errorf("%s at position %d: %w", e.Type, e.Position, err)
 			}
-			for j := range list {
-				list[j].Position = min(list[j].Position, restored.Position)
+			for j := range ancestors {
+				ancestors[j].Position = min(ancestors[j].Position, restored.Position)
 			}
 			// A point-in-time restore may stop before the source log's own log-restored event. The source log's ID then
 			// appears only in From.
-			for _, log := range []string{named, restored.From} {
-				if log != "" && !slices.ContainsFunc(list, func(a Ancestor) bool { return a.Log == log }) {
-					list = append(list, Ancestor{Log: log, Position: restored.Position})
+			for _, log := range []string{currentLog, restored.From} {
+				if log != "" && !slices.ContainsFunc(ancestors, func(a Ancestor) bool { return a.Log == log }) {
+					ancestors = append(ancestors, Ancestor{Log: log, Position: restored.Position})
 				}
 			}
-			named = restored.LogID
+			currentLog = restored.LogID
 		}
 	}
-	return list, nil
+	return ancestors, nil
 }

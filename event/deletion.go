@@ -70,7 +70,8 @@ func (d *DeletedStream) decode(b []byte) ([]uint64, error) {
 			return nil, fmt.Errorf("positions of stream %s: %w", d.Stream, ErrMalformed)
 		}
 		last += gap
-		positions, b = append(positions, last), b[n:]
+		positions = append(positions, last)
+		b = b[n:]
 	}
 	return positions, nil
 }

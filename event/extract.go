@@ -59,7 +59,8 @@ func SplitExtracts(all []Extract) iter.Seq[[]Extract] {
 			if !yield(all[from : i+1]) {
 				return
 			}
-			from, size = i+1, 0
+			from = i + 1
+			size = 0
 		}
 	}
 }

@@ -100,14 +100,20 @@ func appendSent(dst []byte, e *Event) []byte {
 // JSONSize returns an upper bound on the size of AppendJSON's output, assuming that every character of every string
 // needs escaping.
 func (e *Event) JSONSize() int {
+	const (
+		escapedByte   = 6   // as in \u001f
+		perTag        = 3   // two quotes and a comma
+		perSettlement = 100 // everything but the group's name
+		perEvent      = 512 // field names, numbers and the time
+	)
 	data := len(e.Data)
 	switch {
 	case e.DataSize > 0:
-		data *= 6
+		data *= escapedByte
 	case e.ContentType != "":
 		data = base64.StdEncoding.EncodedLen(data)
 	}
-	return 6*e.textSize() + 3*len(e.Tags) + 100*len(e.Settles) + data + len(e.Meta) + 512
+	return escapedByte*e.textSize() + perTag*len(e.Tags) + perSettlement*len(e.Settles) + data + len(e.Meta) + perEvent
 }
 
 // textSize returns the total length of the event's string fields. It excludes Data and Meta.
@@ -221,21 +227,21 @@ func DecodeNew(b []byte) (Event, error) {
 // DecodeExported is like DecodeNew for one line of an export. It also returns the optional "origin" field, which is the
 // event's position in the exported log as POSITION@LOG.
 func DecodeExported(b []byte) (e Event, origin string, err error) {
-	var kind struct{ data, base64 bool }
+	var present struct{ data, base64 bool }
 	var schema uint32
-	var before bool
+	var beforeSchemas bool
 	err = DecodeObject(b, func(name string, d *Decoder) error {
 		switch name {
 		case "id":
 			e.IDChosen = true
 		case "data":
-			kind.data = true
+			present.data = true
 		case "data_base64":
-			kind.base64 = true
+			present.base64 = true
 		case "schema":
 			return d.Uint32(&schema)
 		case "before_schemas":
-			return d.Bool(&before)
+			return d.Bool(&beforeSchemas)
 		case "origin":
 			return d.Text(&origin)
 		case "erased":
@@ -252,14 +258,14 @@ func DecodeExported(b []byte) (e Event, origin string, err error) {
 	switch {
 	case schema == BeforeSchemas:
 		return Event{}, "", &InvalidError{"schema", "must be less than 4294967295"}
-	case before && schema != 0:
+	case beforeSchemas && schema != 0:
 		return Event{}, "", &InvalidError{"before_schemas", `can't be combined with "schema": send only one of them`}
 	}
 	e.Schema = schema
-	if before {
+	if beforeSchemas {
 		e.Schema = BeforeSchemas
 	}
-	return e, origin, e.resolveContent(kind.data, kind.base64)
+	return e, origin, e.resolveContent(present.data, present.base64)
 }
 
 // resolveContent validates the combination of content fields that the client sent, and normalizes it: ContentType is
@@ -331,9 +337,10 @@ func DecodeEvent(b []byte) (Event, error) {
 		case "version":
 			return d.Uint64(&e.Version)
 		case "time":
-			if err = d.Text(&text); err == nil {
-				e.Time, err = ParseTime(text)
+			if err := d.Text(&text); err != nil {
+				return err
 			}
+			e.Time, err = ParseTime(text)
 			return err
 		case "schema":
 			return d.Uint32(&e.Schema)

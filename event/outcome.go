@@ -213,6 +213,9 @@ func (c *Conflict) String() string {
 }
 
 // EncodeOutcome appends the binary encoding of o to dst, for sending to another node.
+// The parts in brackets are optional:
+//
+//	[guardCostPrefix, cost] code [count, settle statuses] fields that depend on the code
 func EncodeOutcome(dst []byte, o *Outcome) []byte {
 	if o.GuardCost > 0 {
 		dst = binary.AppendUvarint(append(dst, byte(guardCostPrefix)), uint64(o.GuardCost))
@@ -338,7 +341,8 @@ func DecodeOutcome(b []byte) (Outcome, int, error) {
 		}
 	case Refused:
 		var temporary bool
-		if o.Reason, temporary = strings.CutPrefix(r.text(), TryAgain); temporary {
+		o.Reason, temporary = strings.CutPrefix(r.text(), TryAgain)
+		if temporary {
 			o.Code = NotNow
 		}
 	case GuardFailed, FoldFailed:
