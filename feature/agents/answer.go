@@ -151,13 +151,19 @@ func whole(e *event.Event) string {
 // excerpt returns the part of s that starts at offset skip and fits in most bytes after escaping. left is the number of
 // bytes of s after that part.
 func excerpt(s string, skip, most int) (part string, left int) {
-	for skip = min(skip, len(s)); skip > 0 && skip < len(s) && !utf8.RuneStart(s[skip]); {
+	skip = min(skip, len(s))
+	for skip > 0 && skip < len(s) && !utf8.RuneStart(s[skip]) {
 		skip--
 	}
 	s = s[skip:]
-	n := len(clip(s, max(most, 0)))
-	for part = plain(s[:n]); len(part) > max(most, 0); part = plain(s[:n]) { // escaping makes the text longer
-		n = len(clip(s, n*max(most, 0)/len(part)))
+
+	// Escaping makes the text longer, so shorten it in proportion until the escaped form fits.
+	limit := max(most, 0)
+	n := len(clip(s, limit))
+	part = plain(s[:n])
+	for len(part) > limit {
+		n = len(clip(s, n*limit/len(part)))
+		part = plain(s[:n])
 	}
 	return part, len(s) - n
 }

@@ -49,19 +49,19 @@ func integer[N int | uint64](b []byte, n *N) error {
 }
 
 func explainArguments(err error) error {
-	var wrong *json.SemanticError
-	if !errors.As(err, &wrong) {
+	var semanticErr *json.SemanticError
+	if !errors.As(err, &semanticErr) {
 		return argumentErrorf("invalid arguments: %v", err)
 	}
-	name := strings.TrimPrefix(string(wrong.JSONPointer), "/")
-	var own *argumentError
+	name := strings.TrimPrefix(string(semanticErr.JSONPointer), "/")
+	var argumentErr *argumentError
 	switch {
 	case errors.Is(err, json.ErrUnknownName):
 		return argumentErrorf("there is no argument %s here", name)
-	case errors.As(err, &own):
-		return argumentErrorf("%s: %s", name, own.text)
+	case errors.As(err, &argumentErr):
+		return argumentErrorf("%s: %s", name, argumentErr.text)
 	}
-	return argumentErrorf("%s: can't be a JSON %s", name, wrong.JSONKind)
+	return argumentErrorf("%s: can't be a JSON %s", name, semanticErr.JSONKind)
 }
 
 // logPosition is a position with an optional log ID, written as 12@0198c5b2-… or 12.

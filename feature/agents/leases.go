@@ -39,7 +39,8 @@ func (l *leases) extend(d *client.Delivery) {
 	every := max(time.Until(d.Expires)/3, 10*time.Millisecond)
 	l.all.Go(func() {
 		defer l.release(d)
-		for tick := time.NewTicker(every); ; {
+		tick := time.NewTicker(every)
+		for {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():

@@ -44,7 +44,8 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(r.Context())
 	context.AfterFunc(t.caller.Context(), cancel)
 	r = r.Clone(ctx)
-	r.RemoteAddr, r.RequestURI = t.caller.RemoteAddr, r.URL.RequestURI()
+	r.RemoteAddr = t.caller.RemoteAddr
+	r.RequestURI = r.URL.RequestURI()
 	r.Host = cmp.Or(r.Host, r.URL.Host)
 	if r.Body == nil {
 		r.Body = http.NoBody
@@ -103,7 +104,8 @@ func (w *response) Header() http.Header { return w.header }
 
 func (w *response) WriteHeader(status int) {
 	if w.status == 0 {
-		w.status, w.sent = status, w.header.Clone()
+		w.status = status
+		w.sent = w.header.Clone()
 		close(w.begun)
 	}
 }
