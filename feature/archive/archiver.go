@@ -137,10 +137,10 @@ func (a *Archiver) Probe(ctx context.Context) error {
 		return err
 	}
 	m, err := a.ownMark(ctx)
-	if err == nil {
-		err = a.putMark(ctx, a.dir(), m)
+	if err != nil {
+		return err
 	}
-	return err
+	return a.putMark(ctx, a.dir(), m)
 }
 
 // Forget invalidates the cached listing, so that the next Upload reloads it. Call it when another node may have
@@ -170,6 +170,8 @@ func (a *Archiver) UploadLast(ctx context.Context) (position uint64, err error) 
 	return a.upload(ctx, false)
 }
 
+// upload stores each sealed segment as a "finished" file, and the events after the last one as "recent" files. If tidy is
+// true, it also merges recent files, deletes redundant ones, and replaces segments that have shrunk.
 func (a *Archiver) upload(ctx context.Context, tidy bool) (position uint64, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -220,7 +222,8 @@ func (a *Archiver) upload(ctx context.Context, tidy bool) (position uint64, err 
 	if n := len(recent); n > 0 {
 		sealed = recent[n-1].last
 	}
-	switch next := (part{first: sealed + 1, last: position}); {
+	next := part{first: sealed + 1, last: position}
+	switch {
 	case sealed >= position:
 	case tidy:
 		recent, err = a.putRecent(ctx, recent, next)
@@ -245,7 +248,8 @@ func (a *Archiver) putRecent(ctx context.Context, recent []part, next part) ([]p
 	for from := needed; from > 0 && !recent[from-1].finished && recent[from-1].events() <= next.events(); {
 		from--
 		if needed-from == mergeAt {
-			needed, next.first = from, recent[from].first
+			needed = from
+			next.first = recent[from].first
 		}
 	}
 	return append(recent[:needed], next), a.put(ctx, next, a.send)
@@ -278,33 +282,40 @@ func (a *Archiver) storedAfter(position uint64) []part {
 // put uploads p if the store lacks it. Nodes compress segments some time after sealing them, and remove deleted data
 // from them. If that has made the local file much smaller (see worth), put replaces the archived file.
 func (a *Archiver) put(ctx context.Context, p part, send sender) error {
-	has := a.stored[p]
-	if has > 0 && !p.finished {
+	storedSize := a.stored[p]
+	if storedSize > 0 && !p.finished {
 		return nil
 	}
-	e, err := a.Log.Excerpt(p.first, p.last, p.finished)
-	if err != nil || has > 0 && e.Size() > has-has/worth {
+	excerpt, err := a.Log.Excerpt(p.first, p.last, p.finished)
+	if err != nil {
 		return err
 	}
-	a.stored[p] = has
-	size, err := e.Size(), send(ctx, p.name(), e, has == 0)
+	if storedSize > 0 && excerpt.Size() > storedSize-storedSize/worth {
+		return nil
+	}
+
+	a.stored[p] = storedSize // record the file first, because a failed upload may still take effect
+	size := excerpt.Size()
+	fresh := storedSize == 0
+	err = send(ctx, p.name(), excerpt, fresh)
 	if errors.Is(err, fs.ErrExist) { // the response to an earlier Put was lost, the file is corrupt, or another cluster has the same log ID
-		size, err = a.replaceDamaged(ctx, p, e, send)
+		size, err = a.replaceDamaged(ctx, p, excerpt, send)
 	}
-	if err == nil {
-		a.stored[p] = size
-		delete(a.looks, a.dir()+"/"+p.name())
+	if err != nil {
+		return err
 	}
-	return err
+	a.stored[p] = size
+	delete(a.looks, a.dir()+"/"+p.name())
+	return nil
 }
 
 // replaceDamaged uploads p again if the archived file is corrupt. It returns the resulting size of the archived file.
 func (a *Archiver) replaceDamaged(ctx context.Context, p part, e *eventlog.Excerpt, send sender) (size int64, err error) {
-	has, err := a.list(ctx)
+	listed, err := a.list(ctx)
 	if err != nil {
 		return 0, err
 	}
-	f := has.files[p.name()]
+	f := listed.files[p.name()]
 	same, err := a.same(ctx, f, p)
 	if same || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f.Size, err
@@ -372,16 +383,18 @@ func (a *Archiver) read(ctx context.Context) error {
 		return fmt.Errorf("open the archive %s: %w", a.Place(), err)
 	}
 	files, err := a.inspect(ctx)
-	if err == nil {
-		err = a.compareNewest(ctx, files)
-	}
-	if err == nil {
-		err = a.checkClaim(ctx)
-	}
 	if err != nil {
 		return err
 	}
-	a.log, a.matched = log, log
+	if err := a.compareNewest(ctx, files); err != nil {
+		return err
+	}
+	if err := a.checkClaim(ctx); err != nil {
+		return err
+	}
+
+	a.log = log
+	a.matched = log
 	a.head = nil
 	a.loan = nil
 	a.repaid = false
@@ -392,23 +405,24 @@ func (a *Archiver) read(ctx context.Context) error {
 // audit, and ErrHistory if it contains different events.
 func (a *Archiver) same(ctx context.Context, f File, p part) (bool, error) {
 	place := a.Store.String(f.Name)
-	has, err := check(ctx, a.Store, f, p)
-	if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
+	storedHash, err := check(ctx, a.Store, f, p)
+	if errors.As(err, new(*eventlog.CorruptError)) {
 		return false, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return false, fmt.Errorf("read %s: %w", place, err)
 	}
-	other := fmt.Errorf("positions %d to %d in %s differ from the cluster's events: %w", p.first, p.last, place, ErrHistory)
+	divergedErr := fmt.Errorf("positions %d to %d in %s differ from the cluster's events: %w", p.first, p.last, place, ErrHistory)
 	own, err := a.Log.Excerpt(p.first, p.last, false)
 	switch {
 	case errors.Is(err, eventlog.ErrInsideFrame), errors.Is(err, eventlog.ErrNotFound):
-		return false, other
+		return false, divergedErr
 	case err != nil:
 		return false, err
 	}
 	want, err := own.Check()
-	if err == nil && has != want.Hash {
-		err = other
+	if err == nil && storedHash != want.Hash {
+		err = divergedErr
 	}
 	return err == nil && !a.lacking(f), err
 }
@@ -419,6 +433,6 @@ func check(ctx context.Context, store Store, f File, p part) (hash [32]byte, err
 		info, err := eventlog.VerifySegment(onlyFile(ctx, store, f))
 		return info.Hash, err
 	}
-	has, err := eventlog.CheckExcerpt(store.String(f.Name), newReader(ctx, store, f), f.Size, false)
-	return has.Hash, err
+	excerpt, err := eventlog.CheckExcerpt(store.String(f.Name), newReader(ctx, store, f), f.Size, false)
+	return excerpt.Hash, err
 }

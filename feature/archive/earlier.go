@@ -57,7 +57,7 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 	if some, err := mayHaveRelatives(ctx, a.Store, own); !some || err != nil {
 		return nil, err
 	}
-	s, err := SurveyStore(ctx, a.Store, "")
+	survey, err := SurveyStore(ctx, a.Store, "")
 	if err != nil {
 		return nil, err
 	}
@@ -69,26 +69,29 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 	if len(adopted) == 0 {
 		unconfirmed = a.notAdopted()
 	}
-	earlier, holdEarlier := s.earlier(own), unconfirmed
-	if original := s.original(own); original != nil {
+
+	// A hold is the reason why another archive's events must not be modified, or nil if they may be.
+	earlier := survey.earlier(own)
+	holdEarlier := unconfirmed
+	if original := survey.original(own); original != nil {
 		holdEarlier = errors.Join(fmt.Errorf("%s: %w", original.Place, ErrInUse), unconfirmed)
 	}
 	var found []Earlier
-	for _, other := range s.relatives(own) {
-		e := Earlier{Place: other.Place, Log: other.Log, Common: own.History.Common(other.History)}
+	for _, other := range survey.relatives(own) {
+		result := Earlier{Place: other.Place, Log: other.Log, Common: own.History.Common(other.History)}
 		hold := holdEarlier
 		if !slices.Contains(earlier, other) {
-			if r.Through <= e.Common { // the other log inherited these erasures and applies them itself
+			if r.Through <= result.Common { // the other log inherited these erasures and applies them itself
 				continue
 			}
 			hold = errLater
 		}
-		e.Last, e.Err = a.eraseOther(ctx, other.archived, e.Common, r, hold)
+		result.Last, result.Err = a.eraseOther(ctx, other.archived, result.Common, r, hold)
 		if other.Log == own.Log {
-			e.Common, err = a.common(ctx, other.archived.dir, other.Position)
-			e.Err = errors.Join(e.Err, err)
+			result.Common, err = a.common(ctx, other.archived.dir, other.Position)
+			result.Err = errors.Join(result.Err, err)
 		}
-		found = append(found, e)
+		found = append(found, result)
 	}
 	return found, ctx.Err()
 }
@@ -97,17 +100,17 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 // archive's last position. shared is the last position that both logs have in common. If hold is not nil, eraseOther
 // modifies no events, and returns hold if payloads remain.
 func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64, r Removal, hold error) (last uint64, err error) {
-	own := a.Log.LogID()
-	has, err := list(ctx, a.Store, other.dir)
-	if err != nil || other.Erased[own] >= r.Through {
-		return has.last, err
+	ownLog := a.Log.LogID()
+	listed, err := list(ctx, a.Store, other.dir)
+	if err != nil || other.Erased[ownLog] >= r.Through {
+		return listed.last, err
 	}
 	inUse := hold != nil
 	s := &sweep{Removal{Events: r.Events, Through: allRows}, a.Store, other.dir, map[string]part{}}
 	if inUse { // keep the other log's state while its segments still have the payloads, which wipe reports
 		s.Through = 0
 	}
-	for _, p := range slices.Concat(has.finished, has.damaged) { // damaged files may have payloads, too
+	for _, p := range slices.Concat(listed.finished, listed.damaged) { // damaged files may have payloads, too
 		s.finished[p.name()] = p
 	}
 	err = s.replace(ctx, func(f File, p part) error { return a.wipe(ctx, f, p, r.Events, hold) })
@@ -115,62 +118,62 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 	removesShared := some && first <= shared
 	if err == nil && inUse && removesShared {
 		if errors.Is(hold, ErrNotAdopted) {
-			return has.last, hold
+			return listed.last, hold
 		}
 		// If the other cluster deleted the events, rows derived from them may long outlive the payloads. Drop them;
 		// that cluster uploads its state again.
 		err = dropRows(ctx, a.Store, other.dir, allRows)
 	}
 	if err != nil || inUse {
-		return has.last, err
+		return listed.last, err
 	}
 	if err := s.purge(ctx); err != nil {
-		return has.last, err
+		return listed.last, err
 	}
 	if other.Erased == nil {
 		other.Erased = map[string]uint64{}
 	}
-	other.Erased[own] = r.Through
-	return has.last, a.putMark(ctx, other.dir, other.mark)
+	other.Erased[ownLog] = r.Through
+	return listed.last, a.putMark(ctx, other.dir, other.mark)
 }
 
 // wipe rewrites f without the erased payloads, if it has any. If hold is not nil, wipe returns hold instead of
 // rewriting the file.
 func (a *Archiver) wipe(ctx context.Context, f File, p part, erased *positions.Set, hold error) error {
-	b, err := a.Store.Get(ctx, f.Name, 0, maxFile)
+	contents, err := a.Store.Get(ctx, f.Name, 0, maxFile)
 	if err != nil {
 		return err
 	}
 	place := a.Store.String(f.Name)
-	b, packed, err := eventlog.UnpackCopy(place, b)
+	contents, packed, err := eventlog.UnpackCopy(place, contents)
 	if err != nil {
 		return err
 	}
-	var failed error
-	wiped, err := eventlog.WipeCopy(place, b, p.finished, func(position uint64, header []byte) bool {
+	var headerErr error
+	wiped, err := eventlog.WipeCopy(place, contents, p.finished, func(position uint64, header []byte) bool {
 		if !erased.Has(position) {
 			return false
 		}
-		own, err := a.Log.Header(position)
-		failed = errors.Join(failed, err)
-		return err == nil && bytes.Equal(own, header) // a different header means a different event, appended after the logs diverged
+		ownHeader, err := a.Log.Header(position)
+		headerErr = errors.Join(headerErr, err)
+		return err == nil && bytes.Equal(ownHeader, header) // a different header means a different event, appended after the logs diverged
 	})
-	if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
+	if errors.As(err, new(*eventlog.CorruptError)) {
 		err = fmt.Errorf("%w; it may still have erased data: delete the file, unless you still need to restore its other events", err)
 	}
 	switch {
-	case err != nil || failed != nil:
-		return errors.Join(err, failed)
+	case err != nil || headerErr != nil:
+		return errors.Join(err, headerErr)
 	case wiped == 0:
 		return nil
 	case hold != nil:
 		return hold
 	case packed:
-		if b, err = eventlog.PackCopy(place, b); err != nil {
+		if contents, err = eventlog.PackCopy(place, contents); err != nil {
 			return err
 		}
 	}
-	return a.Store.Put(ctx, f.Name, bytes.NewReader(b), false)
+	return a.Store.Put(ctx, f.Name, bytes.NewReader(contents), false)
 }
 
 // common returns the last position up to which another directory has the events of this log.

@@ -84,6 +84,8 @@ func (f *Folder) present() error {
 	return err
 }
 
+// put writes a temporary file and renames it, so that readers never see a partial file. If fresh is true, it returns
+// fs.ErrExist when it finds that the file exists.
 func (f *Folder) put(ctx context.Context, name string, data Contents, fresh bool) error {
 	if err := f.present(); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("the archive's directory must exist: %w", err)
@@ -121,7 +123,8 @@ func (f *Folder) put(ctx context.Context, name string, data Contents, fresh bool
 // makeDirs durably creates the parent directories of name. It creates them one at a time, so that it never recreates
 // the archive's root if that has disappeared.
 func (f *Folder) makeDirs(name string) error {
-	parent, parts := f.path, strings.Split(name, "/")
+	parent := f.path
+	parts := strings.Split(name, "/")
 	for _, part := range parts[:len(parts)-1] {
 		dir := f.fs.PathJoin(parent, part)
 		_, err := f.fs.Stat(dir)
@@ -188,8 +191,8 @@ func (f *Folder) Get(ctx context.Context, name string, offset, size int64) ([]by
 }
 
 // GetSame implements Store. Comparing sizes is sufficient, because a replacement of the same size has the same events.
-func (f *Folder) GetSame(_ context.Context, as File, offset, size int64) ([]byte, error) {
-	file, err := f.fs.Open(f.String(as.Name))
+func (f *Folder) GetSame(_ context.Context, listed File, offset, size int64) ([]byte, error) {
+	file, err := f.fs.Open(f.String(listed.Name))
 	if err != nil {
 		return nil, err
 	}
@@ -198,7 +201,7 @@ func (f *Folder) GetSame(_ context.Context, as File, offset, size int64) ([]byte
 	if err != nil {
 		return nil, err
 	}
-	if as.Size >= 0 && info.Size() != as.Size {
+	if listed.Size >= 0 && info.Size() != listed.Size {
 		return nil, ErrReplaced
 	}
 	b := make([]byte, max(0, min(size, info.Size()-offset)))
@@ -217,13 +220,13 @@ func (f *Folder) List(_ context.Context, dir string) ([]File, error) {
 	names, err := f.names(dir)
 	var files []File
 	for _, name := range names {
-		info, serr := f.fs.Stat(f.String(dir + name))
+		info, statErr := f.fs.Stat(f.String(dir + name))
 		switch {
-		case errors.Is(serr, fs.ErrNotExist) && dir == "" && f.isDangling(name):
+		case errors.Is(statErr, fs.ErrNotExist) && dir == "" && f.isDangling(name):
 			return nil, fmt.Errorf("%s is a dangling symlink: mount its disk, or remove the link", f.String(name))
-		case errors.Is(serr, fs.ErrNotExist): // another node has removed it
-		case serr != nil:
-			return nil, serr
+		case errors.Is(statErr, fs.ErrNotExist): // another node has removed it
+		case statErr != nil:
+			return nil, statErr
 		case strings.HasSuffix(name, tempSuffix): // another node is writing it, or was killed
 		case strings.HasPrefix(name, ".") && !info.IsDir(): // such as the ._NAME files of macOS
 		case info.IsDir():
@@ -274,8 +277,8 @@ func (f *Folder) Purge(ctx context.Context, dir string, wanted func(name string)
 			err = errors.Join(err, f.Delete(ctx, dir+name))
 		}
 	}
-	if synced := snapshot.SyncDir(f.fs, f.String(strings.TrimSuffix(dir, "/"))); !errors.Is(synced, fs.ErrNotExist) {
-		err = errors.Join(err, synced)
+	if syncErr := snapshot.SyncDir(f.fs, f.String(strings.TrimSuffix(dir, "/"))); !errors.Is(syncErr, fs.ErrNotExist) {
+		err = errors.Join(err, syncErr)
 	}
 	return cmp.Or(err, f.present())
 }

@@ -105,15 +105,18 @@ type claims struct {
 // readClaims reads the heartbeat and tree head. Call it before listing the files, so that the claims cannot be newer
 // than the listing.
 func readClaims(ctx context.Context, store Store, dir string) (c claims, err error) {
-	if c.beat, err = readHeartbeat(ctx, store, dir); err == nil {
-		c.head, err = readOptional(ctx, store, dir+"/"+HeadFile)
+	c.beat, err = readHeartbeat(ctx, store, dir)
+	if err != nil {
+		return c, err
 	}
+	c.head, err = readOptional(ctx, store, dir+"/"+HeadFile)
 	return c, err
 }
 
 // position returns the highest position that the tree head or heartbeat records for log.
 func (c *claims) position(log string) (position uint64) {
-	if lines := strings.SplitN(string(c.head), "\n", 3); len(lines) == 3 && strings.HasSuffix(lines[0], "/"+log) { // a tree head's first two lines are its name and tree size
+	lines := strings.SplitN(string(c.head), "\n", 3)
+	if len(lines) == 3 && strings.HasSuffix(lines[0], "/"+log) { // a tree head's first two lines are its name and tree size
 		if size, err := strconv.ParseUint(lines[1], 10, 64); err == nil {
 			position = size
 		}

@@ -40,12 +40,14 @@ func openSegment(d *Dir, path string, f File) (vfs.File, error) {
 // open opens the file that s.file describes.
 func (s *segment) open() error {
 	r := newReader(s.dir.ctx, s.dir.store, s.file)
-	r.same, r.info = true, info{name: s.dir.PathBase(s.path), size: s.file.Size}
+	r.same = true
+	r.info = info{name: s.dir.PathBase(s.path), size: s.file.Size}
 	opened, err := eventlog.Unpacked(single{file: r}).Open(s.path)
-	if err == nil {
-		s.File = opened
+	if err != nil {
+		return err
 	}
-	return err
+	s.File = opened
+	return nil
 }
 
 // single is a file system with one open file.
@@ -83,7 +85,7 @@ func (s *segment) ReadAt(b []byte, off int64) (int, error) {
 			return n, err
 		}
 		s.mu.Lock()
-		if s.File == opened {
+		if s.File == opened { // otherwise a concurrent read has already switched to the new file
 			err = s.refresh()
 		}
 		s.mu.Unlock()

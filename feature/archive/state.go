@@ -125,10 +125,12 @@ func readState(ctx context.Context, store Store, dir string) (*State, error) {
 		if err := f.Check(); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrState, err)
 		}
-		if size := sizes[s.object(f)]; size != f.Size && (size > 0 || !f.Rows) {
+		size := sizes[s.object(f)]
+		mayBeErased := f.Rows && size <= 0 // dropRows deletes or empties such files
+		if size != f.Size && !mayBeErased {
 			return nil, fmt.Errorf("%w: its file %s is missing or cut off", ErrStateDamaged, s.object(f))
 		}
-		if sizes[s.object(f)] != f.Size {
+		if size != f.Size {
 			return nil, fmt.Errorf("%w: its file %s is missing, for example after an erasure", ErrState, f.Name)
 		}
 	}
@@ -176,7 +178,9 @@ func (a *Archiver) StoreState(ctx context.Context, s *State, open func(name stri
 	if err != nil {
 		return false, err
 	}
-	needed, sent := map[string]bool{stateManifest: true}, false
+
+	needed := map[string]bool{stateManifest: true}
+	sent := false
 	for _, f := range s.Files {
 		name := s.object(f)
 		needed[name] = true
@@ -194,17 +198,20 @@ func (a *Archiver) StoreState(ctx context.Context, s *State, open func(name stri
 		if err = errors.Join(err, file.Close()); err != nil {
 			return false, err
 		}
-		sizes[name], sent = f.Size, true
+		sizes[name] = f.Size
+		sent = true
 	}
 	if a.last < s.Reach {
 		return false, nil
 	}
-	s.Format, s.Time = stateFormat, time.Now().UTC()
-	b, err := s.Encode()
-	if err == nil {
-		err = a.send(ctx, stateManifest, bytes.NewReader(b), false)
-	}
+
+	s.Format = stateFormat
+	s.Time = time.Now().UTC()
+	manifest, err := s.Encode()
 	if err != nil {
+		return false, err
+	}
+	if err := a.send(ctx, stateManifest, bytes.NewReader(manifest), false); err != nil {
 		return false, err
 	}
 	for name := range sizes {
@@ -250,7 +257,8 @@ func dropRows(ctx context.Context, store Store, dir string, through uint64) erro
 	if err != nil {
 		return err
 	}
-	for _, f := range slices.DeleteFunc(files, func(f File) bool { return f.Size == 0 || !hasOldRows(dir, f.Name, through) }) {
+	files = slices.DeleteFunc(files, func(f File) bool { return f.Size == 0 || !hasOldRows(dir, f.Name, through) })
+	for _, f := range files {
 		err := store.Delete(ctx, f.Name)
 		if errors.Is(err, ErrReadOnly) {
 			err = store.Put(ctx, f.Name, bytes.NewReader(nil), false)

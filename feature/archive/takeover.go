@@ -49,15 +49,16 @@ func (a *Archiver) Notice() string {
 // takeOver finds the directory that matches this log's history and loads its listing. If it fails, the previous
 // directory stays selected, so that an erasure does not mistake a clone's directory for this log's own.
 func (a *Archiver) takeOver(ctx context.Context) (err error) {
-	log, previous := a.Log.LogID(), a.otherDir.Swap(nil)
+	log := a.Log.LogID()
+	previous := a.otherDir.Swap(nil)
 	defer func() {
 		if err != nil {
 			a.otherDir.Store(previous)
 		}
 	}()
-	diverged := a.read(ctx)
-	if !errors.Is(diverged, ErrHistory) {
-		return diverged
+	readErr := a.read(ctx)
+	if !errors.Is(readErr, ErrHistory) {
+		return readErr
 	}
 	all, err := archives(ctx, a.Store)
 	if err != nil {
@@ -73,7 +74,7 @@ func (a *Archiver) takeOver(ctx context.Context) (err error) {
 		}
 	}
 	if a.matched != log {
-		return diverged
+		return readErr
 	}
 	dir := uuid.NewString()
 	a.otherDir.Store(&dir)
@@ -97,14 +98,19 @@ func (a *Archiver) ownMark(ctx context.Context) (mark, error) {
 // beginWriting records this process as the writer in the BACKUP file.
 func (a *Archiver) beginWriting(ctx context.Context) error {
 	m, err := a.ownMark(ctx)
-	if err != nil || m.Writer != "" && m.Writer == a.writer {
+	if err != nil {
 		return err
 	}
-	m.Writer = uuid.NewString()
-	if err = a.putMark(ctx, a.dir(), m); err == nil {
-		a.writer = m.Writer
+	if m.Writer != "" && m.Writer == a.writer {
+		return nil
 	}
-	return err
+
+	m.Writer = uuid.NewString()
+	if err := a.putMark(ctx, a.dir(), m); err != nil {
+		return err
+	}
+	a.writer = m.Writer
+	return nil
 }
 
 // checkWriter invalidates the cached listing if the BACKUP file is missing or another process has become the writer.
