@@ -131,7 +131,8 @@ func (c *Checked) add(findings ...Finding) {
 func rehearse(ctx context.Context, o RestoreOptions) (r *restore, err error) {
 	r = newRestore(o)
 	r.lent = &lentFS{FS: o.FS, from: r.FromFS, files: map[string]string{}}
-	r.FS, r.KeepTokens = eventlog.Unpacked(r.lent), true
+	r.FS = eventlog.Unpacked(r.lent)
+	r.KeepTokens = true
 	r.copied = r.FS.PathJoin(r.Data, "copied")
 	if err := r.prepare(ctx); err != nil {
 		return r, err

@@ -106,11 +106,10 @@ func Read(fs vfs.FS, dir string) (*Manifest, error) {
 	m := new(Manifest)
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
-	err = dec.Decode(m)
-	if err == nil {
-		err = m.check()
+	if err := dec.Decode(m); err != nil {
+		return nil, &eventlog.CorruptError{File: path, Reason: err.Error()}
 	}
-	if err != nil {
+	if err := m.check(); err != nil {
 		return nil, &eventlog.CorruptError{File: path, Reason: err.Error()}
 	}
 	return m, nil

@@ -121,6 +121,14 @@ type Restored struct {
 	Damaged []Finding `json:"damaged,omitempty"`
 }
 
+// restore holds the progress of one Restore or Check. The restore point is the last event that it takes from the backup.
+// There are two ways to build the new log:
+//
+//   - Copy whole segment files, and cut the log at the restore point (restorefiles.go). This is faster, so it is preferred.
+//   - Rewrite the events one by one (restorelog.go), for example to omit payloads that were erased after the backup.
+//
+// Both then fold the log, which means replaying it to build the state, and write a savepoint: the Raft index and position
+// that this state covers.
 type restore struct {
 	RestoreOptions
 	manifest *Manifest
@@ -175,21 +183,22 @@ func Restore(ctx context.Context, o RestoreOptions) (*Restored, error) {
 	if err != nil {
 		return nil, err
 	}
-	made := &Restored{
+	result := &Restored{
 		NodeID: node, Log: r.id, From: r.manifest.Log, Position: r.last, Left: r.manifest.Position - r.last,
 		LastTime: event.FormatTime(r.lastTime), Foreign: r.foreign, Deleted: r.deleted, Lost: r.lostData, Damaged: r.damaged, VoidTokens: r.tokens && !r.KeepTokens,
 		StateUnused: r.stateUnused, Revoked: r.stillRevoked, Rivals: r.rivals, HistoryLost: r.historyLost,
 	}
 	if until, open := r.openEnd(); open {
-		made.CompleteUntil, made.EndsEarly = event.FormatTime(until), !o.Time.IsZero() || o.Position > 0
+		result.CompleteUntil = event.FormatTime(until)
+		result.EndsEarly = !o.Time.IsZero() || o.Position > 0
 	}
 	if r.unseen != nil {
-		made.Unseen = r.unseen.Error()
+		result.Unseen = r.unseen.Error()
 	}
 	if r.state != nil {
-		made.State = r.state.Position
+		result.State = r.state.Position
 	}
-	return made, nil
+	return result, nil
 }
 
 func newRestore(o RestoreOptions) *restore {
@@ -204,7 +213,8 @@ func newRestore(o RestoreOptions) *restore {
 // prepare reads the backup's manifest, and the erasures and revocations in related logs.
 func (r *restore) prepare(ctx context.Context) (err error) {
 	var damage *eventlog.CorruptError
-	if r.manifest, damage, err = load(r.FromFS, r.From); damage != nil {
+	r.manifest, damage, err = load(r.FromFS, r.From)
+	if damage != nil {
 		r.noteDamage(damage.File, damage)
 	}
 	if err != nil {

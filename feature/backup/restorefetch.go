@@ -52,20 +52,21 @@ func filesAtOnce() int { return min(max(4, runtime.GOMAXPROCS(0)), maxFilesAtOnc
 
 // each calls do for all files, several at a time, until one call fails.
 func each[T any](ctx context.Context, files []T, do func(T) error) error {
-	all, failed := errgroup.WithContext(ctx)
-	all.SetLimit(filesAtOnce())
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(filesAtOnce())
 	for _, f := range files {
-		all.Go(func() error {
-			if failed.Err() != nil {
+		group.Go(func() error {
+			if groupCtx.Err() != nil {
 				return nil
 			}
 			return do(f)
 		})
 	}
-	if err := all.Wait(); ctx.Err() == nil {
-		return err
+	err := group.Wait()
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
-	return ctx.Err()
+	return err
 }
 
 // keptBefore removes the downloads of an earlier attempt that this restore cannot use, and returns the size of the
@@ -148,8 +149,8 @@ func (r *restore) placeSegment(s Segment, to string) (wiped []uint64, err error)
 
 // verifyWiped verifies that the file at path is segment s. It returns the positions that lack payloads.
 func (r *restore) verifyWiped(fs vfs.FS, path string, s Segment) ([]uint64, error) {
-	has, wiped, err := eventlog.VerifyWiped(fs, path, s.Last, s.Hash != "")
-	if err == nil && s.Hash != "" && hex.EncodeToString(has[:]) != s.Hash {
+	hash, wiped, err := eventlog.VerifyWiped(fs, path, s.Last, s.Hash != "")
+	if err == nil && s.Hash != "" && hex.EncodeToString(hash[:]) != s.Hash {
 		err = &eventlog.CorruptError{File: r.path(s), Reason: "it is not the segment that was backed up"}
 	}
 	return wiped, err
@@ -158,7 +159,8 @@ func (r *restore) verifyWiped(fs vfs.FS, path string, s Segment) ([]uint64, erro
 // fetchSegment downloads a segment in its stored encoding, unless an earlier attempt did, and verifies it.
 func (r *restore) fetchSegment(s Segment, to string) (wiped []uint64, err error) {
 	verified := func() ([]uint64, error) { return r.verifyWiped(r.FS, to, s) }
-	if wiped, err = verified(); !mustCopyEvents(err) { // otherwise the file is missing, corrupt or from another backup
+	wiped, err = verified()
+	if !mustCopyEvents(err) { // otherwise the file is missing, corrupt or from another backup
 		return wiped, err
 	}
 	err = r.fetchStored(r.path(s), to)
@@ -194,10 +196,13 @@ func (r *restore) fetch(from *io.SectionReader, to string) error {
 	if err != nil {
 		return err
 	}
-	if _, err = io.CopyBuffer(struct{ io.Writer }{w}, from, make([]byte, min(from.Size()+1, copyBytes))); err == nil {
-		err = w.Sync()
+	buffer := make([]byte, min(from.Size()+1, copyBytes))
+	onlyWriter := struct{ io.Writer }{w} // hides any ReadFrom method, which would bypass the buffer
+	if _, err := io.CopyBuffer(onlyWriter, from, buffer); err != nil {
+		return errors.Join(err, w.Close())
 	}
-	if err = errors.Join(err, w.Close()); err != nil {
+	syncErr := w.Sync()
+	if err := errors.Join(syncErr, w.Close()); err != nil {
 		return err
 	}
 	return r.FS.Rename(to+partSuffix, to)

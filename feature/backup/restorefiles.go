@@ -65,6 +65,7 @@ func (r *restore) empty(dir string) error {
 	return errors.Join(r.FS.RemoveAll(dir), snapshot.MakeDir(r.FS, dir, 0o700))
 }
 
+// keepFiles downloads the segments up to the restore point, builds their state, and starts the new log. It returns the last Raft index.
 func (r *restore) keepFiles(ctx context.Context, d *datadir.Dir, images *snapshot.Images) (index uint64, err error) {
 	if err := r.findCut(); err != nil {
 		return 0, interrupted(err)
@@ -124,6 +125,19 @@ func (r *restore) checkStoredSpace(segments []Segment, kept int64) error {
 	return snapshot.CheckSpace(r.FS, r.Data, r.storedBytes(segments)+state-kept)
 }
 
+// appendBeginning performs the writes of begin on the open state machine.
+func (r *restore) appendBeginning(m *fsm.Machine, index uint64) (uint64, error) {
+	if err := m.Cut(); err != nil {
+		return index, err
+	}
+	entry := &raft.Log{Index: index, Term: firstTerm}
+	restored := event.LogRestored{LogID: r.id, From: r.manifest.Log, Position: r.last, KeepsTokens: r.KeepTokens}
+	if err := m.Recover(entry, r.Now().UnixNano(), restored); err != nil {
+		return index, err
+	}
+	return r.applyRevocations(m, index)
+}
+
 // begin appends the event that starts the new log at the given Raft index, followed by any token revocations. It
 // returns the last index.
 func (r *restore) begin(images *snapshot.Images, index uint64) (uint64, error) {
@@ -146,13 +160,7 @@ func (r *restore) begin(images *snapshot.Images, index uint64) (uint64, error) {
 	case r.NodeID != "" && m.Removed(r.NodeID):
 		err = fmt.Errorf("node %s was removed from the cluster: choose another id", r.NodeID)
 	default:
-		if err = m.Cut(); err == nil {
-			err = m.Recover(&raft.Log{Index: index, Term: firstTerm}, r.Now().UnixNano(),
-				event.LogRestored{LogID: r.id, From: r.manifest.Log, Position: r.last, KeepsTokens: r.KeepTokens})
-		}
-		if err == nil {
-			index, err = r.applyRevocations(m, index)
-		}
+		index, err = r.appendBeginning(m, index)
 	}
 	err = errors.Join(err, m.Close())
 	select {

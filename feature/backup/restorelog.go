@@ -77,6 +77,8 @@ func (r *restore) copyEvents(ctx context.Context, to *eventlog.Log) error {
 	return c.appendExtracts(ctx)
 }
 
+// copying rewrites a backup's events into the new log, one frame (the events of one Raft entry) at a time. It tracks the
+// versions of the system streams, because the restore appends its own events to them afterwards.
 type copying struct {
 	*restore
 	to       *eventlog.Log
@@ -172,7 +174,8 @@ func (c *copying) append(last uint64) error {
 	}
 	c.frames++
 	c.position = last
-	if c.frames%64 == 0 {
+	const framesPerReport = 64
+	if c.frames%framesPerReport == 0 {
 		c.Progress("copy", last, c.last)
 	}
 	return nil

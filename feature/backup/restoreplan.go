@@ -48,7 +48,8 @@ func (r *restore) planFiles(segments []Segment, kept int64) Plan {
 		Computed: r.last,
 	}
 	if r.state != nil {
-		p.Fetched, p.Computed = p.Fetched+r.state.Size(), r.last-min(r.last, r.state.Position)
+		p.Fetched += r.state.Size()
+		p.Computed = r.last - min(r.last, r.state.Position)
 	}
 	p.Fetched = max(p.Fetched, 0)
 	return p

@@ -162,17 +162,17 @@ func (r *run) run(ctx context.Context) (*Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Summary{EventsBefore: r.before.Position, Manifest: Manifest{
+	summary := &Summary{EventsBefore: r.before.Position, Manifest: Manifest{
 		Log: files.Log, Position: files.Position, Taken: r.Now().UTC().Format(time.RFC3339),
 	}}
 	for _, f := range files.Segments {
-		s.Segments = append(s.Segments, Segment(f))
+		summary.Segments = append(summary.Segments, Segment(f))
 		r.Progress.Total.Add(f.Size)
 	}
-	if err := s.check(); err != nil {
+	if err := summary.check(); err != nil {
 		return nil, fmt.Errorf("the node's list of segments: %w", err)
 	}
-	if err := r.checkFollows(s.Segments); err != nil {
+	if err := r.checkFollows(summary.Segments); err != nil {
 		return nil, err
 	}
 
@@ -181,52 +181,52 @@ func (r *run) run(ctx context.Context) (*Summary, error) {
 	_, err = r.FS.Stat(r.FS.PathJoin(r.Dir, incomingName))
 	tidied := r.before.Format == packedFormat && errors.Is(err, os.ErrNotExist)
 	// Use a directory per log, so that partial downloads of another log are never resumed.
-	r.incoming = r.FS.PathJoin(r.Dir, incomingName, s.Log)
+	r.incoming = r.FS.PathJoin(r.Dir, incomingName, summary.Log)
 	if err := snapshot.MakeDir(r.FS, r.incoming, 0o700); err != nil {
 		return nil, err
 	}
 
-	if err := r.checkSpace(s.Segments, files.Stored); err != nil {
+	if err := r.checkSpace(summary.Segments, files.Stored); err != nil {
 		return nil, err
 	}
-	if err := r.fetchAll(ctx, s.Segments); err != nil {
+	if err := r.fetchAll(ctx, summary.Segments); err != nil {
 		return nil, err
 	}
 	if err := snapshot.SyncDir(r.FS, r.FS.PathJoin(r.Dir, logName)); err != nil {
 		return nil, err
 	}
 
-	from := uint64(1)
+	tidyFrom := uint64(1)
 	if tidied {
-		from = s.Position + 1
+		tidyFrom = summary.Position + 1
 	}
 	for i, copied := range r.copied {
 		if copied {
-			s.Copied++
-			from = min(from, s.Segments[i].Base)
+			summary.Copied++
+			tidyFrom = min(tidyFrom, summary.Segments[i].Base)
 		}
 	}
-	s.CopiedBytes = r.copiedBytes.Load()
-	s.Kept = len(s.Segments) - s.Copied
+	summary.CopiedBytes = r.copiedBytes.Load()
+	summary.Kept = len(summary.Segments) - summary.Copied
 
-	t := tidying{packs: r.before.Format == packedFormat}
-	if err := t.survey(ctx, r, &s.Manifest, from); err != nil {
+	cleanup := tidying{packs: r.before.Format == packedFormat}
+	if err := cleanup.survey(ctx, r, &summary.Manifest, tidyFrom); err != nil {
 		return nil, err
 	}
-	s.Format, err = r.format(&s.Manifest, t.packs)
+	summary.Format, err = r.format(&summary.Manifest, cleanup.packs)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.write(r.FS, r.Dir); err != nil {
+	if err := summary.write(r.FS, r.Dir); err != nil {
 		return nil, err
 	}
-	if err := t.apply(ctx, r, &s.Manifest); err != nil {
+	if err := cleanup.apply(ctx, r, &summary.Manifest); err != nil {
 		return nil, err
 	}
 
 	// The backup is complete. If this fails, the next run removes the rest.
 	_ = r.FS.RemoveAll(r.FS.PathJoin(r.Dir, incomingName))
-	return s, nil
+	return summary, nil
 }
 
 // format returns the oldest backup format that can describe the segments, so that older releases can read the backup if possible.
