@@ -175,8 +175,10 @@ func (h *Heads) gather(ctx context.Context, size uint64) (*signed, error) {
 	}
 	signatures := map[string][]byte{}
 	var grace <-chan time.Time
-	for ; others > 0; others-- {
-		if grace == nil && 1+len(signatures) > voters/2 {
+collect:
+	for range others {
+		hasMajority := 1+len(signatures) > voters/2 // this node has signed too
+		if grace == nil && hasMajority {
 			grace = time.After(headGrace)
 		}
 		select {
@@ -188,9 +190,9 @@ func (h *Heads) gather(ctx context.Context, size uint64) (*signed, error) {
 			}
 			signatures[a.Server] = signature
 		case <-grace:
-			others = 1
+			break collect
 		case <-ctx.Done():
-			others = 1
+			break collect
 		}
 	}
 	own.note = slices.Clone(own.note)
