@@ -60,7 +60,8 @@ func (q *queue) endDelayLocked() bool {
 	if q.want == 0 || q.count < q.want {
 		return false
 	}
-	q.want, q.skip = 0, 0
+	q.want = 0
+	q.skip = 0
 	return true
 }
 
@@ -73,6 +74,7 @@ func (q *queue) endDelay() bool {
 		return false
 	}
 	q.skip = min(2*q.skip+1, maxSkipped)
-	q.want, q.skipped = 0, q.skip
+	q.want = 0
+	q.skipped = q.skip
 	return true
 }

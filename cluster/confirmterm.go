@@ -125,7 +125,10 @@ func (n *Node) otherVoters() (others []raft.Server, needed int) {
 			others = append(others, s)
 		}
 	}
-	return others, voters/2 + 1 - (voters - len(others))
+
+	quorum := voters/2 + 1
+	ownVote := voters - len(others)
+	return others, quorum - ownVote
 }
 
 // quorumRoundTrip returns the leader's distance from the nearest quorum, or 0 if it is unknown.
@@ -144,31 +147,34 @@ func (n *Node) confirmTerm(ctx context.Context, term uint64) error {
 	if needed == 0 {
 		return nil
 	}
+
 	first, rest, patience := n.termCalls.split(others, needed)
 	answers := make(chan termAnswer, len(others))
-	asked := time.Now()
+	askedAt := time.Now()
 	n.askTerms(first, answers)
 	askRest := func() {
 		if len(rest) > 0 {
 			n.askTerms(rest, answers)
-			asked, rest = time.Now(), nil
+			askedAt = time.Now()
+			rest = nil
 		}
 	}
+
 	late := time.NewTimer(patience)
 	defer late.Stop()
-	var agree []raft.ServerID
-	for left := len(others); len(agree) < needed; {
-		if left == 0 {
+	var confirmed []raft.ServerID
+	for unanswered := len(others); len(confirmed) < needed; {
+		if unanswered == 0 {
 			return errNoQuorum
 		}
 		select {
-		case a := <-answers:
-			left--
+		case answer := <-answers:
+			unanswered--
 			switch {
-			case a.term > term:
+			case answer.term > term:
 				return errDeposed
-			case a.term == term:
-				agree = append(agree, a.id)
+			case answer.term == term:
+				confirmed = append(confirmed, answer.id)
 			default:
 				askRest()
 			}
@@ -179,7 +185,7 @@ func (n *Node) confirmTerm(ctx context.Context, term uint64) error {
 		}
 	}
 	if len(rest) == 0 {
-		n.termCalls.remember(agree, time.Since(asked))
+		n.termCalls.remember(confirmed, time.Since(askedAt))
 	}
 	return nil
 }
@@ -195,10 +201,11 @@ func (n *Node) ownTerm() []byte {
 // voters do. Both were in that term after the follower's reads began, so no later leader had been elected by then and
 // no other voter needs to be queried.
 func (n *Node) confirmedBy(ownTerm []byte, term uint64) bool {
-	if len(ownTerm) <= 8 || binary.LittleEndian.Uint64(ownTerm) != term {
+	const termSize = 8
+	if len(ownTerm) <= termSize || binary.LittleEndian.Uint64(ownTerm) != term {
 		return false
 	}
 	others, needed := n.otherVoters()
-	_, votes := membership.FindServer(others, string(ownTerm[8:]))
-	return votes && needed == 1 && n.leads(term)
+	_, isVoter := membership.FindServer(others, string(ownTerm[termSize:]))
+	return isVoter && needed == 1 && n.leads(term)
 }

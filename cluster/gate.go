@@ -49,7 +49,8 @@ func (g *gate) leave() {
 func (g *gate) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.closed, g.empty = true, make(chan struct{})
+	g.closed = true
+	g.empty = make(chan struct{})
 	if g.inside == 0 {
 		close(g.empty)
 	}

@@ -22,7 +22,8 @@ func (n *Node) followElections(ctx context.Context) {
 		l := n.leadership.load()
 		if l.won != won {
 			stop() // even if this node was re-elected, because the Raft term has changed
-			stop, won = func() {}, l.won
+			stop = func() {}
+			won = l.won
 			n.stats.elections.Inc()
 			if won != 0 {
 				stop = n.startLeading(ctx)

@@ -65,16 +65,17 @@ func (n *Node) leaderDied(ctx context.Context, v *leadership) bool {
 // notices up to two timeouts later. The leader must also leave an RPC unanswered, because a pause or a slow write on this
 // node delays heartbeats too. Jitter keeps the followers from campaigning simultaneously. It runs until ctx is done.
 func (n *Node) watchSilence(ctx context.Context) {
-	half := n.cfg.HeartbeatTimeout / 2
-	for membership.Pause(ctx, max(half/2, half-time.Since(n.raft.LastContact())), nil) {
-		v, contact := n.leadership.load(), n.raft.LastContact()
-		if v.forward == nil || time.Since(contact) < half {
+	halfTimeout := n.cfg.HeartbeatTimeout / 2
+	for membership.Pause(ctx, max(halfTimeout/2, halfTimeout-time.Since(n.raft.LastContact())), nil) {
+		v := n.leadership.load()
+		lastContact := n.raft.LastContact()
+		if v.forward == nil || time.Since(lastContact) < halfTimeout {
 			continue
 		}
-		probe, cancel := context.WithTimeout(ctx, half+rand.N(half/2))
+		probe, cancel := context.WithTimeout(ctx, halfTimeout+rand.N(halfTimeout/2))
 		_, err := n.network.Call(probe, v.forward.addr(), callTerm, []byte(v.leader))
 		<-probe.Done()
-		if err != nil && ctx.Err() == nil && n.raft.LastContact().Equal(contact) {
+		if err != nil && ctx.Err() == nil && n.raft.LastContact().Equal(lastContact) {
 			n.shortenTimeouts(ctx, v)
 		}
 		cancel()
@@ -96,17 +97,17 @@ func (n *Node) serveWatch(ctx context.Context, _ []byte) ([]byte, error) {
 // shortTimeoutLimit. Jitter keeps the followers from campaigning simultaneously.
 func (n *Node) shortenTimeouts(ctx context.Context, dead *leadership) {
 	lease := n.cfg.LeaseTimeout
-	hasty := min(lease+time.Millisecond+rand.N(lease/4), n.cfg.HeartbeatTimeout)
-	n.setTimeouts(hasty)
+	shortTimeout := min(lease+time.Millisecond+rand.N(lease/4), n.cfg.HeartbeatTimeout)
+	n.setTimeouts(shortTimeout)
 	defer n.setTimeouts(0)
 	// Raft checks the heartbeat timeout only when its timer fires or the timeout is reduced. Wait until the timeout has
 	// elapsed and then reduce it again, to force an immediate check.
-	if n.leadership.await(ctx, dead, hasty-time.Since(n.raft.LastContact())) != nil {
+	if n.leadership.await(ctx, dead, shortTimeout-time.Since(n.raft.LastContact())) != nil {
 		return
 	}
-	n.setTimeouts(hasty - time.Millisecond)
-	limit := time.Now().Add(shortTimeoutLimit)
-	for v := n.leadership.load(); time.Now().Before(limit); v = n.leadership.load() {
+	n.setTimeouts(shortTimeout - time.Millisecond)
+	deadline := time.Now().Add(shortTimeoutLimit)
+	for v := n.leadership.load(); time.Now().Before(deadline); v = n.leadership.load() {
 		hasSuccessor := v.leader != "" && v.leader != dead.leader
 		if v.accepts() || hasSuccessor || n.leadership.await(ctx, v, watchPause) != nil {
 			return

@@ -42,7 +42,7 @@ func (c memberCollector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c memberCollector) Collect(out chan<- prometheus.Metric) {
-	st := c.members.Watched()
+	status := c.members.Watched()
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
@@ -53,26 +53,27 @@ func (c memberCollector) Collect(out chan<- prometheus.Metric) {
 	for _, kind := range health.Kinds {
 		gauge(clusterProblems, problems[kind], kind)
 	}
-	if len(st.Members) == 0 {
+	if len(status.Members) == 0 {
 		return
 	}
-	gauge(survivable, float64(st.Survives))
-	gauge(wantedVoters, float64(st.Size))
-	if st.Zones != nil {
+	gauge(survivable, float64(status.Survives))
+	gauge(wantedVoters, float64(status.Size))
+	if status.Zones != nil {
 		survives := 0.0
-		if st.Zones.SurvivesLoss {
+		if status.Zones.SurvivesLoss {
 			survives = 1
 		}
 		gauge(survivesZone, survives)
 	}
 	seen := map[string]bool{}
-	for _, m := range st.Members {
+	for _, m := range status.Members {
 		node := nodeid.Of(m.ID)
 		if seen[node] { // a node that lost its disk is also listed under its former server ID
 			continue
 		}
 		seen[node] = true
-		role, alive := string(m.Role), 0.0
+		role := string(m.Role)
+		alive := 0.0
 		if m.Role == membership.RoleLeader {
 			role = string(membership.RoleVoter) // cairn_leader shows the leader; a change of leadership must not make a new time series
 		}

@@ -135,9 +135,9 @@ func (n *Node) proposeWithRetries(ctx context.Context, r *request) {
 		l := n.leadership.load()
 		switch {
 		case l.accepts():
-			n.proposeLocal(ctx, r.commands, n.prepare(ctx, r, true), r.results)
+			n.proposeLocal(ctx, r.commands, n.prepare(ctx, r, true /* leads */), r.results)
 		case l.forward != nil:
-			if ready := n.prepare(ctx, r, false); len(ready) > 0 {
+			if ready := n.prepare(ctx, r, false /* leads */); len(ready) > 0 {
 				l.forward.queue.propose(ctx, newGroup(r.commands, ready, r.results))
 			}
 		default:
@@ -238,11 +238,14 @@ func (n *Node) authorNumber(a *event.Append) uint64 {
 // checkLinearizable runs a pre-proposal check and reports whether the append passed. Local state may be stale, so it
 // confirms a rejection by repeating the check after ReadIndex.
 func (n *Node) checkLinearizable(ctx context.Context, r *result, check func() bool) (ok bool) {
-	if ok = check(); ok || r.err != nil {
+	ok = check()
+	if ok || r.err != nil {
 		return ok
 	}
+
 	*r = result{}
-	if r.err = n.ReadIndex(ctx); r.err != nil {
+	r.err = n.ReadIndex(ctx)
+	if r.err != nil {
 		return false
 	}
 	return check()
@@ -309,29 +312,32 @@ func (n *Node) proposeLocal(ctx context.Context, commands [][]byte, ready []int,
 	if len(ready) == 0 {
 		return
 	}
+
 	g := newGroup(commands, ready, results)
 	g.needsSpace = true
 	g.stripped = stripped
-	full := n.members.AwaitSpace(ctx, g.bytes)
-	if full == nil {
+	spaceErr := n.members.AwaitSpace(ctx, g.bytes)
+	if spaceErr == nil {
 		n.proposeGroup(ctx, g)
 		n.members.SpaceUsed(g.bytes)
-		if full = results[ready[0]].err; full == nil || !errors.As(full, new(*wire.DiskFullError)) {
+		spaceErr = results[ready[0]].err // the disks may have filled up while the group was queued
+		if spaceErr == nil || !errors.As(spaceErr, new(*wire.DiskFullError)) {
 			return
 		}
 	}
-	if errors.As(full, new(*wire.DiskFullError)) {
+	if errors.As(spaceErr, new(*wire.DiskFullError)) {
 		n.proposer.countOverlap("full_disk")
 	}
-	var small []int
+
+	var usingReserve []int
 	for _, i := range ready {
-		results[i].err = full
+		results[i].err = spaceErr
 		if n.mayUseReserve(commands[i]) {
-			small = append(small, i)
+			usingReserve = append(usingReserve, i)
 		}
 	}
-	if len(small) > 0 {
-		n.proposeGroup(ctx, newGroup(commands, small, results))
+	if len(usingReserve) > 0 {
+		n.proposeGroup(ctx, newGroup(commands, usingReserve, results))
 	}
 }
 
@@ -356,7 +362,10 @@ func (n *Node) diskFull() error {
 // only those that free space may.
 func (n *Node) mayUseReserve(command []byte) bool {
 	c, err := event.DecodeCommand(command)
-	return err == nil && c.Kind == event.KindSystem && !slices.ContainsFunc(c.Append.Events, func(e event.Event) bool {
+	if err != nil || c.Kind != event.KindSystem {
+		return false
+	}
+	return !slices.ContainsFunc(c.Append.Events, func(e event.Event) bool {
 		_, reserve := n.sm.Own(&e)
 		return !reserve
 	})

@@ -88,9 +88,9 @@ func newProposer(q *queue, r applier, stamp func() int64, stats *metrics) *propo
 func (p *proposer) send() {
 	p.sending.Lock()
 	defer p.sending.Unlock()
-	if full := p.diskFull(); full != nil { // check again, because the queued commands may exceed the reserved disk space
+	if err := p.diskFull(); err != nil { // check again, because the queued commands may exceed the reserved disk space
 		p.countOverlap("full_disk")
-		p.queue.refuseWaiting(full)
+		p.queue.refuseWaiting(err)
 	}
 	batch := p.queue.nextBatch()
 	if batch == nil {
@@ -109,15 +109,15 @@ func (p *proposer) send() {
 	}
 	// Allocate a new buffer for each entry, because Raft retains it even after the future resolves.
 	entry := event.EncodeEntry(make([]byte, 0, size+32), p.stamp(), commands)
-	f := inFlightEntry{batch: batch, begun: time.Now()}
-	f.future = p.raft.ApplyLog(raft.Log{Data: entry}, enqueueTimeout)
+	inFlight := inFlightEntry{batch: batch, begun: time.Now()}
+	inFlight.future = p.raft.ApplyLog(raft.Log{Data: entry}, enqueueTimeout)
 	p.stats.proposed(len(batch), len(entry))
 	p.pending.Add(1)
 	p.countOverlap("proposal")
 	if slices.ContainsFunc(batch, func(b *proposal) bool { return b.group.fence }) {
 		p.countOverlap("removal")
 	}
-	p.entries <- f // never blocks, because the channel's capacity is the in-flight limit
+	p.entries <- inFlight // never blocks, because the channel's capacity is the in-flight limit
 }
 
 // awaitEntries waits for each in-flight entry in order, starts the next batch and delivers the results. It runs until
@@ -126,26 +126,26 @@ func (p *proposer) send() {
 func (p *proposer) awaitEntries() {
 	defer close(p.done)
 	leading := true
-	for f := range p.entries {
-		err := f.future.Error()
-		took := time.Since(f.begun)
+	for entry := range p.entries {
+		err := entry.future.Error()
+		took := time.Since(entry.begun)
 		p.stats.applied(took, err)
 		if leading && errors.Is(err, raft.ErrLeadershipLost) {
 			p.countOverlap("leader_change")
 		}
 		leading = err == nil
 		p.pending.Add(-1)
-		results := entryResults(f.future, len(f.batch), err)
+		results := entryResults(entry.future, len(entry.batch), err)
 		if err == nil {
 			p.latency.Record(took)
 		}
-		p.queue.completed(f.batch, timing{latency: p.latency.Median(), roundTrip: p.roundTrip(), sync: p.stats.syncs.Median()})
-		if p.queue.delayNext(len(f.batch)) {
-			p.delay.Reset(longestDelay(took, len(f.batch)))
+		p.queue.completed(entry.batch, timing{latency: p.latency.Median(), roundTrip: p.roundTrip(), sync: p.stats.syncs.Median()})
+		if p.queue.delayNext(len(entry.batch)) {
+			p.delay.Reset(longestDelay(took, len(entry.batch)))
 		} else if p.queue.renew() {
 			p.send()
 		}
-		p.queue.finish(f.batch, results)
+		p.queue.finish(entry.batch, results)
 	}
 }
 
@@ -170,22 +170,24 @@ func removesPayloads(p proposal) bool {
 
 // entryResults returns the results of an entry's commands.
 func entryResults(f raft.ApplyFuture, commands int, err error) []result {
-	if err == nil {
-		switch response := f.Response().(type) {
-		case []event.Outcome:
-			if len(response) == commands {
-				results := make([]result, commands)
-				for i := range results {
-					results[i].outcome = response[i]
-				}
-				return results
+	if err != nil {
+		return sameError(commands, proposeError(err))
+	}
+
+	switch response := f.Response().(type) {
+	case []event.Outcome:
+		if len(response) == commands {
+			results := make([]result, commands)
+			for i := range results {
+				results[i].outcome = response[i]
 			}
-			err = fmt.Errorf("%d outcomes for %d commands", len(response), commands)
-		case error:
-			err = response
-		default:
-			err = fmt.Errorf("a response of type %T", response)
+			return results
 		}
+		err = fmt.Errorf("%d outcomes for %d commands", len(response), commands)
+	case error:
+		err = response
+	default:
+		err = fmt.Errorf("a response of type %T", response)
 	}
 	return sameError(commands, proposeError(err))
 }

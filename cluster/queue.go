@@ -174,7 +174,8 @@ func (q *queue) proposeAll(ctx context.Context, commands ...[]byte) []result {
 }
 
 func groupOfAll(commands [][]byte) (*group, []result) {
-	all, results := make([]int, len(commands)), make([]result, len(commands))
+	all := make([]int, len(commands))
+	results := make([]result, len(commands))
 	for i := range all {
 		all[i] = i
 	}
@@ -228,7 +229,9 @@ func (q *queue) refuseWaiting(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, p := range q.waiting {
-		if g := p.group; g.needsSpace && p == &g.proposals[0] && p.state == waiting {
+		g := p.group
+		startsGroup := p == &g.proposals[0]
+		if g.needsSpace && startsGroup && p.state == waiting {
 			q.count -= len(g.proposals)
 			q.bytes -= int64(g.bytes)
 			q.refuseLocked(g, err)
@@ -245,7 +248,9 @@ func (q *queue) nextBatch() []*proposal {
 		q.pacer.release()
 		return nil
 	}
-	n, size := 0, 0
+
+	dequeued := 0 // includes finished proposals, which are dropped
+	size := 0
 	var batch []*proposal
 	for _, p := range q.waiting {
 		if p.state == waiting {
@@ -260,10 +265,11 @@ func (q *queue) nextBatch() []*proposal {
 			q.fenced = q.fenced || p.group.fence
 			batch = append(batch, p)
 		}
-		n++
+		dequeued++
 	}
-	clear(q.waiting[:n])
-	q.waiting = q.waiting[n:]
+
+	clear(q.waiting[:dequeued])
+	q.waiting = q.waiting[dequeued:]
 	if len(q.waiting) == 0 {
 		q.waiting = nil
 	}

@@ -121,7 +121,8 @@ func (n *Node) serveReadIndex(ctx context.Context, ownTerm []byte) ([]byte, erro
 	}
 	var index uint64
 	var err error
-	if committed := n.raft.CommitIndex(); n.confirmedBy(ownTerm, v.term) {
+	committed := n.raft.CommitIndex() // step 2, which must precede the confirmation
+	if n.confirmedBy(ownTerm, v.term) {
 		index, err = lastCommand(n.cache, committed, n.sm.Applied)
 	} else {
 		index, err = n.localReads.read(ctx)

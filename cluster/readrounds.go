@@ -61,7 +61,7 @@ func (r *readRounds) join() *readRound {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.next == nil {
-		if r.pacer.acquire(true) {
+		if r.pacer.acquire(true /* mayOverlap */) {
 			return nil
 		}
 		r.next = &readRound{done: make(chan struct{})}
@@ -93,7 +93,7 @@ func (r *readRounds) release() {
 // startNextLocked starts the round that has collected readers, if a slot is free.
 func (r *readRounds) startNextLocked() {
 	round := r.next
-	if round == nil || !r.pacer.acquire(true) {
+	if round == nil || !r.pacer.acquire(true /* mayOverlap */) {
 		return
 	}
 	r.next = nil
