@@ -42,7 +42,8 @@ func prepareFollowers(ctx context.Context, o *order) (work, error) {
 		}
 	}
 	for i := range o.Callers {
-		node, live := i%len(clients), make(chan struct{})
+		node := i % len(clients)
+		live := make(chan struct{})
 		go f.follow(ctx, clients[node], node == 0, cart{number: o.First + i%o.Streams}, sync.OnceFunc(func() { close(live) }))
 		select {
 		case <-live:

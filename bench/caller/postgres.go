@@ -104,6 +104,7 @@ func (s postgres) decide(ctx context.Context, c *cart, items []string) error {
 // decideByTag uses the stream column as the tag, because a B-tree is the cheapest index for it. Only serializable
 // isolation detects conflicts. Pipelining limits each attempt to two round trips.
 func (s postgres) decideByTag(ctx context.Context, c *cart, items []string) error {
+	const serializationFailure = "40001" // SQLSTATE
 	return s.pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
 		for ; ; c.items = 0 {
 			var read, write pgx.Batch
@@ -117,7 +118,7 @@ func (s postgres) decideByTag(ctx context.Context, c *cart, items []string) erro
 				write.Queue(`COMMIT`)
 				err = conn.SendBatch(ctx, &write).Close()
 			}
-			if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "40001" { // serialization_failure
+			if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != serializationFailure {
 				return err
 			}
 			if _, err := conn.Exec(ctx, `ROLLBACK`); err != nil {

@@ -42,21 +42,29 @@ func (s *Server) Request(dst []byte, method, path string, body []byte) []byte {
 }
 
 func (s *Server) request(dst []byte, method, path, media string, body []byte) []byte {
-	dst = append(append(dst[:0], method...), ' ')
-	dst = append(append(append(dst, s.Prefix...), path...), " HTTP/1.1\r\nHost: "...)
-	dst = append(append(dst, s.Host...), "\r\nAccept: "...)
-	dst = append(append(dst, media...), "\r\n"...)
+	dst = appendStrings(dst[:0], method, " ", s.Prefix, path, " HTTP/1.1\r\n")
+	dst = appendStrings(dst, "Host: ", s.Host, "\r\n")
+	dst = appendStrings(dst, "Accept: ", media, "\r\n")
 	if s.Token != "" {
-		dst = append(append(append(dst, "Authorization: Bearer "...), s.Token...), "\r\n"...)
+		dst = appendStrings(dst, "Authorization: Bearer ", s.Token, "\r\n")
 	}
 	if s.Log != "" {
-		dst = append(append(append(dst, "Cairn-Log: "...), s.Log...), "\r\n"...)
+		dst = appendStrings(dst, "Cairn-Log: ", s.Log, "\r\n")
 	}
 	if method != "GET" {
 		dst = append(dst, "Content-Type: "+mediaJSON+"\r\nContent-Length: "...)
-		dst = append(strconv.AppendInt(dst, int64(len(body)), 10), "\r\n"...)
+		dst = strconv.AppendInt(dst, int64(len(body)), 10)
+		dst = append(dst, "\r\n"...)
 	}
-	return append(append(dst, "\r\n"...), body...)
+	dst = append(dst, "\r\n"...)
+	return append(dst, body...)
+}
+
+func appendStrings(dst []byte, parts ...string) []byte {
+	for _, part := range parts {
+		dst = append(dst, part...)
+	}
+	return dst
 }
 
 // Conn is a minimal HTTP/1.1 connection for one goroutine. Benchmark clients share CPUs with the servers, and net/http needs several times
@@ -163,15 +171,19 @@ func (c *Conn) begin(request []byte, deadline time.Time) (head, error) {
 	if err != nil {
 		return head{}, err
 	}
+
+	const statusStart = len("HTTP/1.1 ")
+	const statusEnd = len("HTTP/1.1 200")
 	h := head{length: -1}
-	if len(line) < 12 || !bytes.HasPrefix(line, []byte("HTTP/1.1 ")) {
+	if len(line) < statusEnd || !bytes.HasPrefix(line, []byte("HTTP/1.1 ")) {
 		return head{}, fmt.Errorf("the response begins with %q, which is not HTTP/1.1", line)
 	}
-	if h.status, err = strconv.Atoi(string(line[9:12])); err != nil {
+	if h.status, err = strconv.Atoi(string(line[statusStart:statusEnd])); err != nil {
 		return head{}, err
 	}
 	for {
-		if line, err = c.r.ReadSlice('\n'); err != nil || len(line) <= 2 {
+		line, err = c.r.ReadSlice('\n')
+		if err != nil || len(line) <= len("\r\n") { // an empty line ends the headers
 			return h, err
 		}
 		if value, ok := headerValue(line, "Content-Length"); ok {

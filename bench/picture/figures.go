@@ -73,7 +73,8 @@ func readPanels(text string) ([]panel, error) {
 		failed = errors.Join(failed, err)
 		return bar{store, rate}
 	}
-	aged, postgres := findTable(text, "Go, vs. pgx"), panel{title: "Compared with a Postgres table"}
+	aged := findTable(text, "Go, vs. pgx")
+	postgres := panel{title: "Compared with a Postgres table"}
 	for _, j := range [][2]string{
 		{"appends per second, 64 callers", "^append without a condition, 64 callers$"},
 		{"decisions per second (load and append), 64 callers", "^decide, 64 callers$"},
@@ -82,7 +83,8 @@ func readPanels(text string) ([]panel, error) {
 	} {
 		postgres.jobs = append(postgres.jobs, job{j[0], []bar{read("Cairn, Go", aged, j[1], "^Cairn,"), read("Postgres", aged, j[1], "^Postgres")}})
 	}
-	fresh, jetStream := findTable(text, "events/s (median"), panel{title: "Compared with NATS JetStream with fsync"}
+	fresh := findTable(text, "events/s (median")
+	jetStream := panel{title: "Compared with NATS JetStream with fsync"}
 	for _, writers := range []string{"1 writer", "64 writers", "256 writers"} {
 		column := "^" + writers + "$"
 		jetStream.jobs = append(jetStream.jobs, job{"appends per second, " + writers, []bar{

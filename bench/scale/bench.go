@@ -113,7 +113,8 @@ func (r *report) markdown() string {
 		heads = append(heads, measure.Count(r.s.steps[i])+" events")
 		for _, l := range lines {
 			if cells[l.name] == nil {
-				names, cells[l.name] = append(names, l.name), make([]string, len(r.steps))
+				names = append(names, l.name)
+				cells[l.name] = make([]string, len(r.steps))
 			}
 			cells[l.name][i] = l.text
 		}

@@ -45,7 +45,8 @@ func digestsOf(ctx context.Context, n *local.Node, position int) (d digests, err
 		if err := json.Unmarshal(page.Rows[len(page.Rows)-1], &last); err != nil {
 			return d, err
 		}
-		after, d.RowCount = "&after="+url.QueryEscape(last.Key), d.RowCount+len(page.Rows)
+		after = "&after=" + url.QueryEscape(last.Key)
+		d.RowCount += len(page.Rows)
 	}
 	for i := 1; i <= provedEvents; i++ {
 		var proof struct{ Hashes []string }

@@ -58,9 +58,15 @@ func appendHex(dst []byte, n uint64, digits int) []byte {
 
 // appendUUID appends a version 4 UUID. Random IDs are the most expensive kind to deduplicate.
 func appendUUID(dst []byte, a, b uint64) []byte {
-	dst = appendHex(append(appendHex(dst, a>>32, 8), '-'), a>>16, 4)
-	dst = appendHex(append(appendHex(append(dst, "-4"...), a, 3), "-a"...), b>>48, 3)
-	return appendHex(append(dst, '-'), b, 12)
+	dst = appendHex(dst, a>>32, 8)
+	dst = append(dst, '-')
+	dst = appendHex(dst, a>>16, 4)
+	dst = append(dst, "-4"...) // the version
+	dst = appendHex(dst, a, 3)
+	dst = append(dst, "-a"...) // the variant
+	dst = appendHex(dst, b>>48, 3)
+	dst = append(dst, '-')
+	return appendHex(dst, b, 12)
 }
 
 // batch encodes the body of append n into dst, overwriting its contents.

@@ -55,8 +55,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	r, err := takeAll(ctx, s, stderr)
 	if len(r.steps) > 0 { // also after a failure, because these figures took long to get
-		_, failed := io.WriteString(stdout, r.markdown())
-		err = errors.Join(err, failed)
+		_, writeErr := io.WriteString(stdout, r.markdown())
+		err = errors.Join(err, writeErr)
 	}
 	if err != nil {
 		return fmt.Errorf("%w; run the same command to resume, or delete %s", err, s.data)

@@ -18,15 +18,16 @@ import (
 
 // measureMemory reports the highest current and peak memory use of any node after the load.
 func (b *bench) measureMemory(context.Context) ([]line, error) {
-	now, most := 0, 0
+	currentKiB, peakKiB := 0, 0
 	for _, n := range b.c.nodes {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
 		if err != nil {
 			return nil, err
 		}
-		now, most = max(now, kibibytes(text, "VmRSS")), max(most, kibibytes(text, "VmHWM"))
+		currentKiB = max(currentKiB, kibibytes(text, "VmRSS"))
+		peakKiB = max(peakKiB, kibibytes(text, "VmHWM"))
 	}
-	return []line{{"memory of a node", fmt.Sprintf("%d MiB, at most %d MiB", now>>10, most>>10)}}, nil
+	return []line{{"memory of a node", fmt.Sprintf("%d MiB, at most %d MiB", currentKiB>>10, peakKiB>>10)}}, nil
 }
 
 func kibibytes(status []byte, name string) int {
@@ -84,7 +85,8 @@ func (b *bench) measureDisk(ctx context.Context) ([]line, error) {
 	if err != nil {
 		return nil, err
 	}
-	log, index := blocks(b.c.leader.Dir, "logs/main/gen-*/log/*"), blocks(b.c.leader.Dir, "logs/main/gen-*/state/*")
+	log := blocks(b.c.leader.Dir, "logs/main/gen-*/log/*")
+	index := blocks(b.c.leader.Dir, "logs/main/gen-*/state/*")
 	return []line{
 		{"disk for an event", fmt.Sprintf("%d bytes: log %d, index %d", (log+index)/events, log/events, index/events)},
 		{"Raft's log on disk", fmt.Sprintf("%d MiB", blocks(b.c.leader.Dir, "raft/wal/*")>>20)},

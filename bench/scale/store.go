@@ -183,12 +183,15 @@ func (b *bench) extend(ctx context.Context, events int) (*measure.Histogram, err
 
 func (b *bench) awaitProjections(ctx context.Context) error {
 	position, err := b.position(ctx)
+	if err != nil {
+		return err
+	}
 	for name := range projections {
-		if err == nil {
-			err = awaitRows(ctx, b.c.nodes, "/v1/projections/"+name, position)
+		if err := awaitRows(ctx, b.c.nodes, "/v1/projections/"+name, position); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // loaded returns the number of generated events in the store.

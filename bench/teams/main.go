@@ -122,7 +122,8 @@ func (c *cluster) close() {
 
 // start starts the nodes, and makes the tokens of the teams.
 func (c *cluster) start(ctx context.Context, binary, dir string) error {
-	secret, secretFile := rand.Text(), filepath.Join(dir, "secret")
+	secret := rand.Text()
+	secretFile := filepath.Join(dir, "secret")
 	if err := os.WriteFile(secretFile, []byte(secret), 0o600); err != nil {
 		return err
 	}
