@@ -30,6 +30,7 @@ type AggregateConfig[S any] struct {
 // call still reads from a node, and folds all events again if an erasure, a deletion, a schema change or a restore has
 // affected them. The cache is bypassed before cluster version 9.
 //
+// A fold builds a state by applying events in order, as a balance is built from deposits and withdrawals.
 // Create one Aggregate per fold and share it. It is safe for concurrent use if its functions are.
 type Aggregate[S any] struct {
 	cfg AggregateConfig[S]
@@ -59,7 +60,8 @@ func NewAggregate[S any](cfg AggregateConfig[S]) *Aggregate[S] {
 	if cfg.Fold == nil || cfg.Clone == nil {
 		panic("client: an aggregate requires Fold and Clone")
 	}
-	cfg.Entries, cfg.MaxAge = cmp.Or(cfg.Entries, 1000), cmp.Or(cfg.MaxAge, 10*time.Minute)
+	cfg.Entries = cmp.Or(cfg.Entries, 1000)
+	cfg.MaxAge = cmp.Or(cfg.MaxAge, 10*time.Minute)
 	return &Aggregate[S]{cfg: cfg, states: make(map[stateKey]*list.Element)}
 }
 

@@ -77,19 +77,20 @@ type places []*place
 // take waits until the caller is at the head of the queue for key, and reports whether it had to wait. To preserve the
 // lock order, it releases and reacquires the caller's entries with greater keys.
 func (t *turns) take(ctx context.Context, key string, own *places) (waited bool, err error) {
-	at, had := slices.BinarySearchFunc(*own, key, func(p *place, key string) int { return strings.Compare(p.queue.key, key) })
-	if had && t.isQueued((*own)[at]) {
+	index, found := slices.BinarySearchFunc(*own, key, func(p *place, key string) int { return strings.Compare(p.queue.key, key) })
+	if found && t.isQueued((*own)[index]) {
 		return false, nil
 	}
 	keys := []string{key}
-	for _, p := range (*own)[at:] {
+	for _, p := range (*own)[index:] {
 		keys = append(keys, p.queue.key)
 	}
-	t.leave((*own)[at:])
-	*own = (*own)[:at]
+	t.leave((*own)[index:])
+	*own = (*own)[:index]
 	for _, key := range slices.Compact(keys) {
 		p, mustWait := t.join(key)
-		*own, waited = append(*own, p), waited || mustWait
+		*own = append(*own, p)
+		waited = waited || mustWait
 		if mustWait {
 			select {
 			case <-p.ready:
@@ -117,7 +118,8 @@ func (t *turns) join(key string) (p *place, mustWait bool) {
 		t.queues[key] = q
 	}
 	p = &place{queue: q, ready: make(chan struct{})}
-	if q.places = append(q.places, p); len(q.places) == 1 {
+	q.places = append(q.places, p)
+	if len(q.places) == 1 {
 		t.beginLocked(p)
 	}
 	return p, len(q.places) > 1

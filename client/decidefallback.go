@@ -10,6 +10,9 @@ import (
 	"cairn/event"
 )
 
+// A basis (Page.Basis) shows that a read saw its events exactly as they were at one position, so that an append can
+// require them to be unchanged since then.
+//
 // Before cluster version 9, reads return no basis. A decision then uses only complete, linearizable reads, and its append
 // also expects the versions of the system streams that rewrite events. A failed condition on the selection can hold
 // again only after a deletion, which changes one of those versions, so a delayed attempt cannot commit either.
@@ -35,7 +38,7 @@ func fallbackHeadersOf(h http.Header) fallbackHeaders {
 // validate follows a read without a basis. It fetches the system versions, and then checks that nothing which they
 // include has rewritten the selection since the read.
 func (m *model) validate(ctx context.Context) error {
-	h, err := m.probe(ctx, 0, true)
+	h, err := m.probe(ctx, 0, true /* local */)
 	if codeOf(err) == CodeForbidden && m.row.Projection != "" { // the token may read the row but not its stream
 		return nil
 	}
@@ -50,7 +53,7 @@ func (m *model) validate(ctx context.Context) error {
 		m.fallback.system = append(m.fallback.system, atVersion(rewriting[i], version))
 	}
 	for source := range m.sources() {
-		if h, err = m.probe(ctx, source, false); err != nil {
+		if h, err = m.probe(ctx, source, false /* local */); err != nil {
 			return err
 		}
 		if rewritten, _ := strconv.ParseUint(h.rewritten, 10, 64); rewritten > m.position {
@@ -83,7 +86,8 @@ func (m *model) probe(ctx context.Context, source int, local bool) (fallbackHead
 func (m *model) fallbackConditions() (list []event.Condition) {
 	var names []string
 	for _, s := range m.streams {
-		list, names = append(list, atVersion(s.Stream, s.Version)), append(names, s.Stream)
+		list = append(list, atVersion(s.Stream, s.Version))
+		names = append(names, s.Stream)
 	}
 	if m.row.Projection != "" || m.sources()+len(m.fallback.system) > event.MaxConditions {
 		list = []event.Condition{{Kind: event.NoMatch, Query: event.Query{Streams: names}, After: m.position}}

@@ -36,9 +36,9 @@ func (f forwarding) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		tried = append(tried, node)
-		out, fault := c.request(r.Context(), r.Method, node, r.URL.RequestURI(), r.Body)
-		if fault != nil {
-			return nil, fault
+		out, requestErr := c.request(r.Context(), r.Method, node, r.URL.RequestURI(), r.Body)
+		if requestErr != nil {
+			return nil, requestErr
 		}
 		out.ContentLength = r.ContentLength
 		for name, values := range r.Header {

@@ -70,7 +70,8 @@ func (c *Client) SeekGroupTime(ctx context.Context, name string, from time.Time)
 const seekTime = 30 * time.Second
 
 func (c *Client) seek(ctx context.Context, r *call) error {
-	r.once, r.limit = true, seekTime+c.cfg.AttemptTimeout
+	r.once = true
+	r.limit = seekTime + c.cfg.AttemptTimeout
 	_, err := c.do(ctx, r)
 	return explainUnknown(err, "the group was repositioned; check its status before you try again")
 }

@@ -62,30 +62,30 @@ func (c *Client) Lease(ctx context.Context, group string, o LeaseOptions) ([]*De
 	r := change(http.MethodPost, withQuery(groupPath(group)+"/lease", c.cfg.readAs(nil, false)), form)
 	r.header = map[string]string{headerIdempotencyKey: o.Key}
 	r.limit = o.Wait + c.cfg.AttemptTimeout
-	a, err := c.do(ctx, r)
+	resp, err := c.do(ctx, r)
 	if err != nil {
 		return nil, explainUnknown(err, "events were leased; retry with the same key")
 	}
 	var leased api.Leased
-	if err := a.decode(&leased); err != nil {
+	if err := resp.decode(&leased); err != nil {
 		return nil, err
 	}
 	var events eventParser
-	list := make([]*Delivery, len(leased.Deliveries))
+	deliveries := make([]*Delivery, len(leased.Deliveries))
 	for i, form := range leased.Deliveries {
-		d := Delivery{Group: group, Key: form.Key, Attempt: int(form.Attempt), Fence: form.Fence, Log: a.header.Get(headerLog),
+		d := Delivery{Group: group, Key: form.Key, Attempt: int(form.Attempt), Fence: form.Fence, Log: resp.header.Get(headerLog),
 			Redelivered: form.Redelivered || form.Attempt > 1} // older nodes do not set Redelivered
-		left, err := event.ParseDuration(form.ExpiresIn)
+		expiresIn, err := event.ParseDuration(form.ExpiresIn)
 		if err == nil {
 			d.Event, err = events.only(form.Event)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("response of %s, event %d: %w", a.node, i, err)
+			return nil, fmt.Errorf("response of %s, event %d: %w", resp.node, i, err)
 		}
-		d.Expires = time.Now().Add(left)
-		list[i] = &d
+		d.Expires = time.Now().Add(expiresIn)
+		deliveries[i] = &d
 	}
-	return list, nil
+	return deliveries, nil
 }
 
 // verdict is the error that a handler returns to park its event or to request a delayed retry.
@@ -184,14 +184,14 @@ func (c *Client) settle(ctx context.Context, group, log string, form api.SettleR
 	for i := range form.Results {
 		r.position = max(r.position, form.Results[i].Fence)
 	}
-	a, err := c.do(ctx, r)
+	resp, err := c.do(ctx, r)
 	idle := func(r api.WorkResult) bool { return r.Begun != nil }
 	if codeOf(err) == CodeInvalidRequest && slices.ContainsFunc(form.Results, idle) {
 		for i := range form.Results {
 			form.Results[i].Begun = nil // older nodes reject this field
 		}
 		r.form = form
-		a, err = c.do(ctx, r)
+		resp, err = c.do(ctx, r)
 	}
 	if code := codeOf(err); code == CodeInvalidRequest || code == CodeTooLarge {
 		return c.settleApart(ctx, group, log, form, err)
@@ -200,13 +200,13 @@ func (c *Client) settle(ctx context.Context, group, log string, form api.SettleR
 		return nil, err
 	}
 	var settled api.Settled
-	if err := a.decode(&settled); err != nil {
+	if err := resp.decode(&settled); err != nil {
 		return nil, err
 	}
 	if len(settled.Results) != len(form.Results) {
-		return nil, fmt.Errorf("%s was sent %d results but responded to %d", a.node, len(form.Results), len(settled.Results))
+		return nil, fmt.Errorf("%s was sent %d results but responded to %d", resp.node, len(form.Results), len(settled.Results))
 	}
-	all := make([]error, len(form.Results))
+	resultErrs := make([]error, len(form.Results))
 	for i, s := range settled.Results {
 		if s.Status == http.StatusOK {
 			continue
@@ -215,7 +215,7 @@ func (c *Client) settle(ctx context.Context, group, log string, form api.SettleR
 			Type:          s.Type,
 			Code:          strings.TrimPrefix(s.Type, CodePrefix),
 			Status:        s.Status,
-			Node:          a.node,
+			Node:          resp.node,
 			Group:         group,
 			EventPosition: s.Position,
 			Detail:        fmt.Sprintf("the event at position %d was redelivered, or its lease was revoked", s.Position),
@@ -223,9 +223,9 @@ func (c *Client) settle(ctx context.Context, group, log string, form api.SettleR
 		if p.Code == CodeAlreadySettled {
 			p.Detail = fmt.Sprintf("the event at position %d is already settled", s.Position)
 		}
-		all[i] = p
+		resultErrs[i] = p
 	}
-	return all, nil
+	return resultErrs, nil
 }
 
 // settleApart splits a batch that was rejected with err and resends each half, so that one invalid result does not

@@ -78,31 +78,33 @@ func (l *lineConn) watch(idle func()) {
 // checkTime fails the connection if the oldest line has exceeded the attempt timeout and no response has arrived in the
 // meantime. It returns the delay until the next check.
 func (l *lineConn) checkTime(idle func()) time.Duration {
-	limit, s := l.c.cfg.AttemptTimeout, l.queue.state()
-	quiet := later(s.heard, s.begun)
-	if s.lines == 0 {
+	limit := l.c.cfg.AttemptTimeout
+	state := l.queue.state()
+	quietSince := later(state.heard, state.begun)
+	if state.lines == 0 {
 		if idle != nil {
-			if left := sharedIdle - time.Since(quiet); left > 0 {
+			if left := sharedIdle - time.Since(quietSince); left > 0 {
 				return min(left, limit)
 			}
 			idle()
 		}
 		return limit
 	}
-	since := s.added
+	waitingSince := state.added
 	if !l.body.named { // responses are ordered, so a line's timeout starts at the previous response
-		since = later(since, quiet)
+		waitingSince = later(waitingSince, quietSince)
 	}
-	if left := limit + time.Duration(s.size)*time.Second/uploadRate - time.Since(since); left > 0 {
+	uploadTime := time.Duration(state.size) * time.Second / uploadRate
+	if left := limit + uploadTime - time.Since(waitingSince); left > 0 {
 		return left
 	}
 	err := fmt.Errorf("%s left a request unanswered for %s", l.node, limit)
-	if !quiet.After(since) {
-		l.fail(err, since)
+	if !quietSince.After(waitingSince) {
+		l.fail(err, waitingSince)
 		return limit
 	}
 	// Later lines received responses, so the connection is healthy. Fail only this line.
-	if line, _ := l.queue.drop(s.first); line != nil {
+	if line, _ := l.queue.drop(state.first); line != nil {
 		line.finish(Result{}, err)
 	}
 	return 0

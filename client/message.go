@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// message is one message of a text/event-stream.
+// message is one message of a text/event-stream: lines of the form "name: value", followed by an empty line.
 type message struct {
 	id    string
 	event string

@@ -54,24 +54,32 @@ func (c *Client) fetchBytes(ctx context.Context, target string, position uint64)
 
 // Entries returns the stored headers of n events, at most 256, starting at position 256*bundle+1.
 func (c *Client) Entries(ctx context.Context, bundle uint64, n int) ([][]byte, error) {
+	const (
+		bundleSize = 256 // headers in a full bundle
+		lengthSize = 2   // each header follows its big-endian length
+	)
+
+	// The path has groups of three digits: the first 5 headers of bundle 1234067 are at x001/x234/067.p/5.
 	path := fmt.Sprintf("%03d", bundle%1000)
 	for rest := bundle / 1000; rest > 0; rest /= 1000 {
 		path = fmt.Sprintf("x%03d/%s", rest%1000, path)
 	}
-	if n < 256 {
+	if n < bundleSize {
 		path += fmt.Sprintf(".p/%d", n)
 	}
-	b, err := c.fetchBytes(ctx, "/v1/tree/tile/entries/"+path, 256*bundle+uint64(n))
+	b, err := c.fetchBytes(ctx, "/v1/tree/tile/entries/"+path, bundleSize*bundle+uint64(n))
 	if err != nil {
 		return nil, err
 	}
+
 	var headers [][]byte
 	for len(b) > 0 {
-		if len(b) < 2 || len(b)-2 < int(binary.BigEndian.Uint16(b)) {
+		if len(b) < lengthSize || len(b)-lengthSize < int(binary.BigEndian.Uint16(b)) {
 			return nil, fmt.Errorf("bundle %d of entries is cut short", bundle)
 		}
-		end := 2 + int(binary.BigEndian.Uint16(b))
-		headers, b = append(headers, b[2:end]), b[end:]
+		end := lengthSize + int(binary.BigEndian.Uint16(b))
+		headers = append(headers, b[lengthSize:end])
+		b = b[end:]
 	}
 	if len(headers) != n {
 		return nil, fmt.Errorf("bundle %d of entries has %d, not %d", bundle, len(headers), n)

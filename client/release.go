@@ -18,7 +18,8 @@ const releaseCheckTime = 10 * time.Minute
 // step after a minute. It requires release 0.7.
 func (c *Client) TryRelease(ctx context.Context, release api.Release) (api.ReleaseTrial, error) {
 	r := change(http.MethodPost, "/v1/releases/try", release)
-	r.write, r.limit = false, releaseCheckTime+c.cfg.AttemptTimeout
+	r.write = false
+	r.limit = releaseCheckTime + c.cfg.AttemptTimeout
 	return fetch[api.ReleaseTrial](ctx, c, r)
 }
 

@@ -19,7 +19,8 @@ func (c *Config) numbered(events []event.Event) []event.Event {
 			continue
 		}
 		if !copied {
-			events, copied = slices.Clone(events), true
+			events = slices.Clone(events)
+			copied = true
 		}
 		events[i].Schema = n
 	}

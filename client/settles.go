@@ -44,7 +44,8 @@ func answering(d *Delivery, events []event.Event) []event.Event {
 			continue
 		}
 		if !copied {
-			events, copied = slices.Clone(events), true
+			events = slices.Clone(events)
+			copied = true
 		}
 		e := &events[i]
 		e.CausationID = cmp.Or(e.CausationID, d.Event.ID)

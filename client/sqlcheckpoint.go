@@ -24,23 +24,24 @@ var ErrOvertaken = errors.New("another copy of this program has moved the checkp
 
 // Load returns the checkpoint. It is the zero Checkpoint if there is none yet.
 func (s SQLCheckpoint) Load(ctx context.Context) (Checkpoint, error) {
-	get := "SELECT checkpoint FROM cairn_checkpoints WHERE name = " + quoteSQL(s.Name)
+	query := "SELECT checkpoint FROM cairn_checkpoints WHERE name = " + quoteSQL(s.Name)
 	var text string
-	err := s.DB.QueryRowContext(ctx, get).Scan(&text)
+	err := s.DB.QueryRowContext(ctx, query).Scan(&text)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		// The table is probably missing. If another instance creates it concurrently, this statement fails but the next
 		// query succeeds.
-		_, created := s.DB.ExecContext(ctx, "CREATE TABLE cairn_checkpoints (name VARCHAR(200) NOT NULL PRIMARY KEY, checkpoint VARCHAR(200) NOT NULL)")
-		if again := s.DB.QueryRowContext(ctx, get).Scan(&text); again == nil || errors.Is(again, sql.ErrNoRows) {
-			err = again
+		_, createErr := s.DB.ExecContext(ctx, "CREATE TABLE cairn_checkpoints (name VARCHAR(200) NOT NULL PRIMARY KEY, checkpoint VARCHAR(200) NOT NULL)")
+		retryErr := s.DB.QueryRowContext(ctx, query).Scan(&text)
+		if retryErr == nil || errors.Is(retryErr, sql.ErrNoRows) {
+			err = retryErr
 		} else {
-			err = errors.Join(err, created)
+			err = errors.Join(err, createErr)
 		}
 	}
 	if errors.Is(err, sql.ErrNoRows) {
-		_, inserted := s.DB.ExecContext(ctx, "INSERT INTO cairn_checkpoints (name, checkpoint) VALUES ("+quoteSQL(s.Name)+", '')")
-		if err = s.DB.QueryRowContext(ctx, get).Scan(&text); err != nil {
-			err = errors.Join(inserted, err)
+		_, insertErr := s.DB.ExecContext(ctx, "INSERT INTO cairn_checkpoints (name, checkpoint) VALUES ("+quoteSQL(s.Name)+", '')")
+		if err = s.DB.QueryRowContext(ctx, query).Scan(&text); err != nil {
+			err = errors.Join(insertErr, err)
 		}
 	}
 	if err != nil {
@@ -60,7 +61,8 @@ func (s SQLCheckpoint) Move(ctx context.Context, tx *sql.Tx, from, to Checkpoint
 	if err == nil && !moved && from == to {
 		// MySQL counts only the rows that an UPDATE actually changes, so move the checkpoint away and back.
 		away := Checkpoint{Log: from.Log, Position: from.Position + 1}
-		if moved, err = s.replace(ctx, tx, from, away); moved && err == nil {
+		moved, err = s.replace(ctx, tx, from, away)
+		if err == nil && moved {
 			moved, err = s.replace(ctx, tx, away, to)
 		}
 	}

@@ -50,7 +50,8 @@ func (c *Client) setTimer(ctx context.Context, member, when, replaces string, a 
 	if w.Err != nil {
 		return TimerSet{}, fmt.Errorf("encode append: %w", &encodingError{w.Err})
 	}
-	r.body, r.header = w.B, map[string]string{headerIdempotencyKey: key}
+	r.body = w.B
+	r.header = map[string]string{headerIdempotencyKey: key}
 	set, err := fetch[TimerSet](ctx, c, r)
 	return set, explainUnknown(err, "the timer was set; call it again with the same key")
 }

@@ -85,7 +85,8 @@ func (c *Client) timersRequest(ctx context.Context, a *appendCall) (*call, error
 	w.Raw("{")
 	w.WriteMembers(&write)
 	w.Raw("}")
-	r.body, r.position = w.B, a.position
+	r.body = w.B
+	r.position = a.position
 	return r, w.Err
 }
 

@@ -76,7 +76,10 @@ func (w *wire) fail(err error, since time.Time) {
 func (w *wire) send(transport http.RoundTripper, req *http.Request) (*http.Response, error) {
 	id := strconv.FormatUint(rand.Uint64(), 36)
 	req.Header.Set(headerRequest, id)
-	trace := httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { w.replayed.Store(w.conn.Swap(&i.Conn) != nil) }}
+	trace := httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) {
+		previous := w.conn.Swap(&i.Conn)
+		w.replayed.Store(previous != nil)
+	}}
 	// The HTTP/2 transport does not notice cancellation while it is blocked reading a streaming body, so close the
 	// body.
 	if req.Body != nil && req.ContentLength <= 0 {

@@ -92,7 +92,8 @@ func decode[T any](p *Process, o *api.ProcessOutcome) (result T, err error) {
 func (p *Process) step(form api.ProcessStep, do func(context.Context, *Step) (any, error)) *api.ProcessOutcome {
 	typ := form.Type
 	defer p.call(typ)()
-	form.N, form.Undoes = p.counts[typ], p.undoing
+	form.N = p.counts[typ]
+	form.Undoes = p.undoing
 	p.counts[typ]++
 	if at, known := p.steps[stepID{typ, form.N}]; known {
 		return p.got(&p.past[at])
@@ -125,30 +126,31 @@ func (p *Process) attempt(form api.ProcessStep, key string, do func(context.Cont
 	p.inStep.Store(&form.Type)
 	defer p.inStep.Store(nil)
 	defer func() { p.unconfirmed = false }()
-	made, err := do(p.ctx, s)
+	result, err := do(p.ctx, s)
 	p.unsure = nil
-	did := form
+	report := form
 	switch {
 	case errors.As(err, new(Failure)):
-		did.Failure = text(err)
+		report.Failure = text(err)
 	case err != nil && form.Once:
 		var v verdict
-		did.Error, did.Again = text(err), errors.As(err, &v) && !parks(v)
-		p.tell(api.ProcessReport{Did: &did})
+		report.Error = text(err)
+		report.Again = errors.As(err, &v) && !parks(v)
+		p.tell(api.ProcessReport{Did: &report})
 		p.leave(err)
 	case err != nil:
 		p.leave(fmt.Errorf("%s: %w", form.Type, err))
 	default:
-		if err := encodeResult(&did, made, s); err != nil {
-			did = form
-			did.Unstorable = text(err)
+		if err := encodeResult(&report, result, s); err != nil {
+			report = form
+			report.Unstorable = text(err)
 		}
 	}
-	return p.tell(api.ProcessReport{Did: &did})
+	return p.tell(api.ProcessReport{Did: &report})
 }
 
-func encodeResult(to *api.ProcessStep, made any, s *Step) (err error) {
-	if to.Data, err = json.Marshal(made); err != nil {
+func encodeResult(to *api.ProcessStep, result any, s *Step) (err error) {
+	if to.Data, err = json.Marshal(result); err != nil {
 		return err
 	}
 	if !to.Data.IsValid() {

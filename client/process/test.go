@@ -141,18 +141,21 @@ func (t *Test) handle(d *memory.Delivery) {
 		delete(t.errs, d.Position)
 		return
 	}
-	how, in := api.LeaveRetry, (*time.Duration)(nil)
-	if v := verdict(nil); errors.As(err, &v) {
+
+	outcome := api.LeaveRetry
+	var retryIn *time.Duration
+	var v verdict
+	if errors.As(err, &v) {
 		parks, again := v.Verdict()
-		in = &again
+		retryIn = &again
 		if parks {
-			how = api.LeavePark
+			outcome = api.LeavePark
 		}
 	}
 	if err.Error() != memory.Crashed {
 		t.errs[d.Position] = err
 	}
-	t.cluster.Settle(d.Position, how, in, err.Error())
+	t.cluster.Settle(d.Position, outcome, retryIn, err.Error())
 }
 
 func (t *Test) report(_ context.Context, d *client.Delivery, r *api.ProcessReport) (api.ProcessReply, error) {
