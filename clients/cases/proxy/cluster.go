@@ -66,25 +66,35 @@ func newCluster(b *beginning) (*cluster, error) {
 		return nil, err
 	}
 	c.folder = folder
-	born, err := memnode.Open(vfs.NewMem())
-	if err == nil {
-		err = born.GiveBirthAt(event.NewID(), cmp.Or(b.Version, event.ClusterVersionNewest))
-	}
-	if err == nil {
-		err = c.use(born)
-	}
-	for i := range c.fronts {
-		if err == nil {
-			c.fronts[i], err = newFront(c, i, b, folder)
-		}
-	}
-	if err == nil && b.Rights != nil {
-		err = c.limit(b.Rights)
-	}
-	if err != nil {
+	if err := c.start(b); err != nil {
 		return nil, errors.Join(err, c.close())
 	}
 	return c, nil
+}
+
+// start creates the node, its two addresses and, if the case restricts the client's rights, a token.
+func (c *cluster) start(b *beginning) error {
+	n, err := memnode.Open(vfs.NewMem())
+	if err != nil {
+		return err
+	}
+	if err := n.GiveBirthAt(event.NewID(), cmp.Or(b.Version, event.ClusterVersionNewest)); err != nil {
+		return err
+	}
+	if err := c.use(n); err != nil {
+		return err
+	}
+
+	for i := range c.fronts {
+		c.fronts[i], err = newFront(c, i, b, c.folder)
+		if err != nil {
+			return err
+		}
+	}
+	if b.Rights == nil {
+		return nil
+	}
+	return c.limit(b.Rights)
 }
 
 // use has the cluster serve a node.

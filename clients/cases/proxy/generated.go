@@ -95,7 +95,8 @@ func changeCases() (cases []object) {
 		{"a truncation", call("DELETE", "/v1/streams/a-1?before=2", nil), 2}, {"an upcast", timesTen, 30},
 	}
 	for _, source := range sources {
-		empty, isRow := source.arguments.with(object{"below": 0}), source.arguments["row"] != nil
+		empty := source.arguments.with(object{"below": 0})
+		isRow := source.arguments["row"] != nil
 		setup := []object{firstSchema}
 		if isRow {
 			setup = append(setup, perform(call("PUT", "/v1/projections/sum", object{
@@ -116,7 +117,8 @@ func changeCases() (cases []object) {
 			if isRow && change.name == "a truncation" { // a row keeps the contribution of truncated events
 				continue
 			}
-			decide, overtake := committing(source.arguments, change.state), racing("append", "precede", change.request)
+			decide := committing(source.arguments, change.state)
+			overtake := racing("append", "precede", change.request)
 			add("sees "+change.name+" before its append", inject(overtake), decide, committedOnce)
 			add("sees "+change.name+" after a lost attempt", inject(once("append", "late"), overtake), decide, rejected, committedOnce)
 			if isRow { // rows are never read locally
