@@ -33,7 +33,8 @@ func timingOf(calls *wire.Latency) timing {
 // gap returns how long an operation holds back the next one, or 0 if it does so until it has finished.
 //
 // The latency beyond the round trip is work on two nodes, which can each handle another operation. It includes queueing,
-// so the gap and the batches grow with the load.
+// so the gap and the batches grow with the load. For example, with a latency of 24 ms, a round trip of 20 ms and a fast
+// disk, an operation may start every 2 ms.
 func (t timing) gap() time.Duration {
 	gap := max(t.sync, (t.latency-t.roundTrip)/2, t.latency/maxOverlap)
 	if t.roundTrip < max(wire.LeastDistance, gap/2) {

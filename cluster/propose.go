@@ -12,6 +12,12 @@ import (
 	"cairn/event"
 )
 
+// Any node accepts an append, but only the leader can write it. Each attempt of proposeWithRetries has three steps:
+//
+//  1. prepare checks the appends and encodes them as commands.
+//  2. The leader queues the commands for a Raft entry, and a follower queues them for the leader (queue.go).
+//  3. keepUnwritten selects the appends for the next attempt. One that may have been written is never among them.
+
 // Bounds of the exponential backoff between attempts. A leadership change triggers a retry immediately. The backoff
 // covers other recoveries, such as a restored connection.
 const (

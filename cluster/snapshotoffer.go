@@ -75,30 +75,30 @@ func (n *Node) offer(id raft.ServerID, addr, name string, manifest []byte) (read
 	if len(manifest) > maxOffer {
 		return false, nil
 	}
-	question := Offer{Leader: n.cfg.NodeID, Server: string(id), Snapshot: name, Manifest: manifest}
+	request := Offer{Leader: n.cfg.NodeID, Server: string(id), Snapshot: name, Manifest: manifest}
 	begun := time.Now()
-	for lost := 0; ; {
-		p, err := n.askPrepared(addr, question)
-		lost++
+	for failures := 0; ; {
+		progress, err := n.askPrepared(addr, request)
+		failures++
 		if err == nil {
-			lost = 0
+			failures = 0
 		}
 		switch {
 		case err != nil && n.ending.Err() != nil:
 			return false, wire.ErrClosed
-		case lost == offerTries || errors.As(err, new(*wire.PeerError)):
+		case failures == offerTries || errors.As(err, new(*wire.PeerError)):
 			return false, fmt.Errorf("offer snapshot %s to %s: %w", name, id, err)
-		case p.Error != "":
-			return false, fmt.Errorf("%s could not fetch snapshot %s: %s", id, name, p.Error)
-		case p.Stream:
+		case progress.Error != "":
+			return false, fmt.Errorf("%s could not fetch snapshot %s: %s", id, name, progress.Error)
+		case progress.Stream:
 			return false, nil
-		case p.Ready:
-			n.logger.Info("snapshot prepared", "server", id, "snapshot", name, "bytes", p.Total, "took", time.Since(begun))
+		case progress.Ready:
+			n.logger.Info("snapshot prepared", "server", id, "snapshot", name, "bytes", progress.Total, "took", time.Since(begun))
 			return true, nil
 		}
-		question.Manifest = manifest
-		if p.Known {
-			question.Manifest = nil
+		request.Manifest = manifest
+		if progress.Known {
+			request.Manifest = nil
 		}
 		if !membership.Pause(n.ending, offerPause, nil) {
 			return false, wire.ErrClosed

@@ -105,9 +105,13 @@ func (n *Node) dropEntries(keep uint64) error {
 		return err
 	}
 	first, err := n.cache.FirstIndex()
-	last := min(list[0].Index, keep) - 1
-	if err != nil || first == 0 || last < first {
+	if err != nil {
 		return err
+	}
+
+	last := min(list[0].Index, keep) - 1
+	if first == 0 || last < first {
+		return nil
 	}
 	n.logger.Debug("dropping entries of raft's log", "first", first, "last", last)
 	return n.cache.DeleteRange(first, last)

@@ -64,10 +64,14 @@ func (n *Node) changeTimeouts(change func(*timeouts)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change(t)
+
+	slowestWrite := max(t.write, t.vote/voteWrites)
+	electionTime := min(electionWrites*slowestWrite, maxElectionTimeout)
+
 	before := n.raft.ReloadableConfig()
 	c := before
 	c.HeartbeatTimeout = cmp.Or(t.heartbeat, n.cfg.HeartbeatTimeout)
-	c.ElectionTimeout = max(c.HeartbeatTimeout, min(electionWrites*max(t.write, t.vote/voteWrites), maxElectionTimeout))
+	c.ElectionTimeout = max(c.HeartbeatTimeout, electionTime)
 	if c == before {
 		return
 	}

@@ -121,7 +121,7 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 		}
 	}
 	if s.pendingWrites.mayDefer(logs) && !s.diskSpace.tight() { // on a nearly full disk, write synchronously so that ErrNoSpace can be returned
-		return s.pendingWrites.add(logs, func(logs []*raft.Log) error { return s.write(logs, false) })
+		return s.pendingWrites.add(logs, func(logs []*raft.Log) error { return s.write(logs, false /* refusable */) })
 	}
 	if err := s.pendingWrites.wait(logs[len(logs)-1].Index); err != nil {
 		return err
@@ -143,10 +143,12 @@ func (s *Log) write(logs []*raft.Log, refusable bool) error {
 	s.diskSpace.refuse.Store(refusable)
 	err := s.under.StoreLogs(logs)
 	s.diskSpace.refuse.Store(false)
-	if last := logs[len(logs)-1]; err == nil {
+	last := logs[len(logs)-1]
+	if err == nil {
 		err = s.mark.raise(func(p *Progress) { p.Last = EntryID{last.Term, last.Index} })
 	}
 	s.timer.Stop()
+
 	if refusable && errors.Is(err, ErrNoSpace) {
 		s.end.Store(nil) // link has already advanced the checksum chain past the unwritten entries
 		return err
@@ -159,6 +161,7 @@ func (s *Log) write(logs []*raft.Log, refusable bool) error {
 	if err != nil {
 		return s.fatal.Fail(fmt.Errorf("write Raft's log: %w", err))
 	}
+
 	s.cut.Store(false)
 	now := time.Now()
 	s.pace.note(now, now.Sub(start), bytes)
@@ -249,7 +252,8 @@ func (p *pace) get(now time.Time) (took time.Duration, bytesPerSecond int64) {
 const markBytes = 256 << 10
 
 // Sizes tracks the bytes written to the Raft log, so that snapshots and compaction can be driven by size. Raft itself
-// counts only entries.
+// counts only entries. To convert bytes to an index without remembering every entry, Sizes keeps a sample (a mark) of
+// the index and the running total about every markBytes.
 type Sizes struct {
 	Full  chan struct{} // receives a token when Fresh reaches Limit
 	Limit atomic.Int64  // bytes after which a snapshot is due; 0 = never
@@ -301,8 +305,13 @@ func (s *Sizes) KeepFrom(most int64, needed uint64) uint64 {
 		drop++
 	}
 	s.marks = append(s.marks[:0], s.marks[drop:]...)
+
 	keep := 0
-	for keep < len(s.marks) && s.total-s.marks[keep].total > most/4 && !(needed > 0 && keep+1 < len(s.marks) && s.marks[keep+1].index >= needed) {
+	for keep < len(s.marks) && s.total-s.marks[keep].total > most/4 {
+		wouldDropNeeded := needed > 0 && keep+1 < len(s.marks) && s.marks[keep+1].index >= needed
+		if wouldDropNeeded {
+			break
+		}
 		keep++
 	}
 	if keep == len(s.marks) {

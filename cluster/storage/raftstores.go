@@ -72,27 +72,27 @@ func (l raftLogs) StoreLogs(logs []*raft.Log) error {
 //
 // Any other call truncates entries that the leader does not have, which is fatal if they were applied.
 func (l raftLogs) DeleteRange(first, last uint64) error {
-	list, err := l.snaps.List()
+	snapshots, err := l.snaps.List()
 	if err != nil {
 		return err
 	}
-	begin, err := l.Cache.FirstIndex()
+	logStart, err := l.Cache.FirstIndex()
 	if err != nil {
 		return err
 	}
-	// Use first <= begin, because compaction may have advanced the first index since Raft read it.
-	installed := first <= begin && len(list) > 0 && first <= list[0].Index
+	// Use first <= logStart, because compaction may have advanced the first index since Raft read it.
+	installed := first <= logStart && len(snapshots) > 0 && first <= snapshots[0].Index
 	if !installed && first <= l.applied() {
 		return l.stable.Fatal.Fail(fmt.Errorf("entries %d to %d: %w", first, last, ErrDiverged))
 	}
-	if len(list) > 0 && first <= list[0].Index && list[0].Index < last {
-		var end raft.Log
-		switch err := l.Cache.GetLog(list[0].Index, &end); {
+	if len(snapshots) > 0 && first <= snapshots[0].Index && snapshots[0].Index < last {
+		var snapshotEntry raft.Log
+		switch err := l.Cache.GetLog(snapshots[0].Index, &snapshotEntry); {
 		case err != nil:
-		case end.Term != list[0].Term:
-			last = list[0].Index
-		case !l.hasServers(list[0].Index+1, last):
-			last = list[0].Index - 1
+		case snapshotEntry.Term != snapshots[0].Term:
+			last = snapshots[0].Index
+		case !l.hasServers(snapshots[0].Index+1, last):
+			last = snapshots[0].Index - 1
 		}
 	}
 	if last < first {

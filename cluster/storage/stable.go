@@ -30,8 +30,12 @@ var keyVote = []byte("Vote")
 // CRC-32C (u32 little-endian) of the bytes before it. bbolt does not checksum its data.
 const sumSize = 1 + 4
 
+// storedTermSize is the size of a term, whether it is stored alone or at the start of a vote.
+const storedTermSize = 8
+
 func appendSum(value []byte) []byte {
-	return binary.LittleEndian.AppendUint32(append(bytes.Clone(value), 0), crc32.Checksum(value, castagnoli))
+	terminated := append(bytes.Clone(value), 0)
+	return binary.LittleEndian.AppendUint32(terminated, crc32.Checksum(value, castagnoli))
 }
 
 // isMiss reports whether err is how a raft.StableStore reports a missing key.
@@ -159,7 +163,7 @@ func (s *Stable) vote() (term uint64, candidate []byte, err error) {
 		s.cast.Store(&stored)
 	}
 	vote := *s.cast.Load()
-	return binary.LittleEndian.Uint64(vote), vote[8:], nil
+	return binary.LittleEndian.Uint64(vote), vote[storedTermSize:], nil
 }
 
 // load returns the term or the vote without its checksum, and whether it had one.
@@ -169,14 +173,14 @@ func (s *Stable) load(key []byte) (value []byte, summed bool, err error) {
 		return nil, false, err
 	}
 	value = stored
-	if end := len(stored) - sumSize; end >= 8 {
+	if end := len(stored) - sumSize; end >= storedTermSize {
 		// A matching CRC reveals the checksum even if its zero byte is damaged.
 		summed = stored[end] == 0 || bytes.HasSuffix(appendSum(stored[:end]), stored[end+1:])
 		if summed {
 			value = stored[:end]
 		}
 	}
-	wellFormed := len(value) == 8 || len(value) > 8 && bytes.Equal(key, keyVote)
+	wellFormed := len(value) == storedTermSize || len(value) > storedTermSize && bytes.Equal(key, keyVote)
 	if !wellFormed || summed && !bytes.Equal(appendSum(value), stored) {
 		return nil, false, lostData(fileStable, "the value %q in Raft's stable store is corrupt", key)
 	}
@@ -211,7 +215,11 @@ func (s *Stores) AddChecksums() {
 	stable.storing.Lock()
 	defer stable.storing.Unlock()
 	for _, key := range [][]byte{keyVote, keyTerm} {
-		if value, summed, err := stable.load(key); err == nil && !summed && stable.Fatal.Check() == nil { // CheckProgress reports a corrupt value
+		value, summed, err := stable.load(key)
+		if err != nil {
+			continue // CheckProgress reports a corrupt value
+		}
+		if !summed && stable.Fatal.Check() == nil {
 			// Bypass write, whose latency would lengthen the next election's timeout.
 			if err := space.Try(stable.AwaitSpace, func() error { return stable.Under.Set(key, appendSum(value)) }); err != nil {
 				_ = stable.Fatal.Fail(fmt.Errorf("add a checksum to %s in Raft's stable store: %w", key, err))

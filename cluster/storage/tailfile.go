@@ -61,7 +61,11 @@ func (t *tailFS) lost() string {
 	if t.path == "" {
 		return ""
 	}
-	if file, err := os.Stat(t.path); errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(file, t.file) {
+
+	file, err := os.Stat(t.path)
+	deleted := errors.Is(err, fs.ErrNotExist)
+	replaced := err == nil && !os.SameFile(file, t.file)
+	if deleted || replaced {
 		return t.path
 	}
 	return ""

@@ -96,6 +96,8 @@ func (r *rotation) Load(dir string) (types.PersistentState, error) {
 	if err := t.syncTail(dir, r.vfs); err != nil {
 		return state, err
 	}
+
+	// The segment is sealed, so record that in the list and add its successor.
 	now := time.Now()
 	sealed := &state.Segments[n-1]
 	sealed.SealTime = now
@@ -130,7 +132,8 @@ func readTail(dir string, vfs types.VFS, info types.SegmentInfo) (t tail, err er
 		return t, err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
-	t.info, t.last = info, w.LastIndex()
+	t.info = info
+	t.last = w.LastIndex()
 	if _, t.indexStart, err = w.Sealed(); err != nil {
 		return t, err
 	}
@@ -175,12 +178,13 @@ func (t *tail) findEnd(file io.ReaderAt, w *segment.Writer) (int64, error) {
 // after a torn write of an entry or of the index. This matters because the index is the only way to locate entries in a
 // sealed segment.
 func (t *tail) wholeIndex(file io.ReaderAt, w *segment.Writer) (bool, error) {
+	const offsetSize = 4 // the index holds a little-endian file offset for each entry
 	entries := uint64(0)
 	if t.last > 0 {
 		entries = t.last - t.info.BaseIndex + 1
 	}
 	bytes, err := frameLength(file, int64(t.indexStart)-frameHeader)
-	if err != nil || uint64(bytes) != 4*entries {
+	if err != nil || uint64(bytes) != offsetSize*entries {
 		return false, err
 	}
 	index := make([]byte, bytes)
@@ -192,7 +196,7 @@ func (t *tail) wholeIndex(file io.ReaderAt, w *segment.Writer) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if binary.LittleEndian.Uint32(index[4*(i-t.info.BaseIndex):]) != offset {
+		if binary.LittleEndian.Uint32(index[offsetSize*(i-t.info.BaseIndex):]) != offset {
 			return false, nil
 		}
 	}

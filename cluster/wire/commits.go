@@ -135,7 +135,8 @@ func (p *noticePipeline) sendNotices() {
 		next := <-p.next
 		// Announce only entries of the pipeline's own term. A deposed leader applies its successor's entries, and the
 		// follower may have different entries at those indexes.
-		newest, notice := p.commits.newest.Load(), next
+		newest := p.commits.newest.Load()
+		notice := next
 		notice.LeaderCommitIndex = min(newest.index, next.PrevLogEntry)
 		if newest.term == next.Term && notice.LeaderCommitIndex > p.told.Load() {
 			p.told.Store(notice.LeaderCommitIndex)
@@ -159,6 +160,7 @@ func (p *noticePipeline) Close() error {
 // writes new entries to disk before it processes the commit index, so delivering this copy first lets it apply sooner.
 func noticeIn(m *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	notice := *m
-	notice.Entries, notice.LeaderCommitIndex = nil, min(m.LeaderCommitIndex, m.PrevLogEntry)
+	notice.Entries = nil
+	notice.LeaderCommitIndex = min(m.LeaderCommitIndex, m.PrevLogEntry)
 	return &notice
 }

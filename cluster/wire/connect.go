@@ -34,27 +34,27 @@ func (n *tcpNetwork) connect(ctx context.Context, dial dialFunc, addr, server st
 	if addr == NoAddress {
 		return nil, ErrNoAddress
 	}
-	naming, stopNaming := context.WithCancel(ctx)
-	defer stopNaming()
-	guessing, stopGuessing := context.WithCancel(ctx)
-	defer stopGuessing()
-	guessed := make(chan net.Conn, 1)
-	guess := func() {
-		conn := n.connectByGossip(guessing, dial, addr, server, open)
+	nameCtx, cancelName := context.WithCancel(ctx)
+	defer cancelName()
+	gossipCtx, cancelGossip := context.WithCancel(ctx)
+	defer cancelGossip()
+	gossipConn := make(chan net.Conn, 1)
+	dialGossip := func() {
+		conn := n.connectByGossip(gossipCtx, dial, addr, server, open)
 		if conn != nil {
-			stopNaming()
+			cancelName()
 		}
-		guessed <- conn
+		gossipConn <- conn
 	}
-	timer := time.AfterFunc(headStart, guess)
-	raw, err := dial(naming, "tcp", addr)
+	timer := time.AfterFunc(headStart, dialGossip)
+	raw, err := dial(nameCtx, "tcp", addr)
 	if err == nil {
-		stopGuessing()
+		cancelGossip()
 	}
-	if timer.Stop() {
-		guess()
+	if timer.Stop() { // the dial ended within headStart, so nothing else will send to gossipConn
+		dialGossip()
 	}
-	if conn := <-guessed; conn != nil {
+	if conn := <-gossipConn; conn != nil {
 		if err == nil {
 			_ = raw.Close() // nothing was sent on it
 		}
@@ -71,21 +71,21 @@ func (n *tcpNetwork) connectByGossip(ctx context.Context, dial dialFunc, addr, s
 	if n.opts.ByGossip == nil || ctx.Err() != nil {
 		return nil
 	}
-	found, direct := n.opts.ByGossip(addr)
-	if found == "" || server != "" && server != found {
+	gossipID, gossipAddr := n.opts.ByGossip(addr)
+	if gossipID == "" || server != "" && server != gossipID {
 		return nil
 	}
-	raw, err := dial(ctx, "tcp", direct)
+	raw, err := dial(ctx, "tcp", gossipAddr)
 	if err != nil {
 		return nil
 	}
-	keep := context.AfterFunc(ctx, func() { _ = raw.Close() }) // interrupts the handshake
-	conn, err := open(ctx, raw, found)
-	kept := keep()
+	stopInterrupt := context.AfterFunc(ctx, func() { _ = raw.Close() }) // interrupts the handshake
+	conn, err := open(ctx, raw, gossipID)
+	stillOpen := stopInterrupt()
 	if err != nil {
 		return nil
 	}
-	if !kept {
+	if !stillOpen {
 		_ = conn.Close()
 		return nil
 	}

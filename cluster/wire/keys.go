@@ -36,6 +36,8 @@ type Keys struct {
 	newest  *key // key of the most recently loaded secret
 }
 
+const gossipKeyBytes = 32 // AES-256
+
 // key is the key material derived from one cluster secret.
 type key struct {
 	Name   string `json:"name"`   // public identifier of the key
@@ -63,7 +65,7 @@ func newKey(secret []byte) *key {
 	}
 	return &key{
 		Name: hex.EncodeToString(derive("cairn secret name v1", 4)), Seed: derive("cairn node CA v1", ed25519.SeedSize),
-		Gossip: derive("cairn gossip key v1", 32), secret: secret,
+		Gossip: derive("cairn gossip key v1", gossipKeyBytes), secret: secret,
 	}
 }
 
@@ -102,7 +104,7 @@ func (k *Keys) load() error {
 		return fmt.Errorf("%s: %w", k.file, err)
 	}
 	for _, one := range stored.Keys {
-		if len(one.Seed) != ed25519.SeedSize || len(one.Gossip) != 32 {
+		if len(one.Seed) != ed25519.SeedSize || len(one.Gossip) != gossipKeyBytes {
 			return fmt.Errorf("%s: key %s is incomplete", k.file, one.Name)
 		}
 		if err := one.issue(); err != nil {
@@ -143,7 +145,8 @@ func (k *Keys) Learn(secret []byte) (another bool, err error) {
 	if err := next.issue(); err != nil {
 		return false, err
 	}
-	ring, used := slices.Clone(k.ring), k.used
+	ring := slices.Clone(k.ring)
+	used := k.used
 	if i := slices.IndexFunc(ring, func(o *key) bool { return o.Name == next.Name }); i < 0 {
 		ring = append(ring, next)
 	} else { // replace the key loaded from disk, which lacks the raw secret
@@ -172,7 +175,8 @@ func (k *Keys) Retire() error {
 
 func (k *Keys) update(change func() error) error {
 	k.mu.Lock()
-	err, changed := change(), k.changed
+	err := change()
+	changed := k.changed
 	k.mu.Unlock()
 	if err == nil && changed != nil {
 		changed()

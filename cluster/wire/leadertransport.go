@@ -151,7 +151,8 @@ func fill(args *raft.AppendEntriesRequest, log raft.LogStore) {
 		if log.GetLog(next, e) != nil || e.Term > args.Term {
 			return // leave this entry to Raft's next request, which handles the error or newer term
 		}
-		args.Entries, size = append(args.Entries, e), size+len(e.Data)
+		args.Entries = append(args.Entries, e)
+		size += len(e.Data)
 	}
 }
 

@@ -57,7 +57,8 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 		return nil, p.failed
 	}
 	if count := p.news.count.Load(); count != p.seen {
-		p.seen, p.changed = count, time.Now()
+		p.seen = count
+		p.changed = time.Now()
 	}
 	if saysNothingNew(args, &p.last) {
 		if !p.window.isEmpty() {
@@ -78,7 +79,8 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	}
 
 	p.window.add(args)
-	p.last, p.sent = *args, time.Now()
+	p.last = *args
+	p.sent = time.Now()
 	p.last.Entries = nil // do not retain the entries, which may be large
 	future, err := p.AppendPipeline.AppendEntries(args, resp)
 	if err != nil {

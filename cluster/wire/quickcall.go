@@ -47,9 +47,12 @@ type quickConn struct {
 // exceed.
 func (c *quickConn) send(first string, second []byte) error {
 	second = second[:min(len(second), maxField)]
-	b := append(make([]byte, 0, 2+len(first)+len(second)), byte(len(first)))
-	b = append(append(b, first...), byte(len(second)))
-	_, err := c.Write(append(b, second...))
+	b := make([]byte, 0, 2+len(first)+len(second))
+	b = append(b, byte(len(first)))
+	b = append(b, first...)
+	b = append(b, byte(len(second)))
+	b = append(b, second...)
+	_, err := c.Write(b)
 	return err
 }
 
@@ -89,21 +92,22 @@ func (c *callServer) serveQuick(ctx context.Context, control *http.ResponseContr
 	responded := make(chan struct{}) // closed when all earlier requests have their responses
 	close(responded)
 	// Most handlers respond from memory, and a goroutine would double their cost. Only those that ask other nodes get one.
-	var waits atomic.Bool
+	var lastWasSlow atomic.Bool
 	for conn.SetDeadline(time.Now().Add(idleTimeout)) == nil {
 		name, body, err := q.receive()
 		if err != nil || !isQuick(name) {
 			return
 		}
-		turn, done := responded, make(chan struct{})
+		turn := responded
+		done := make(chan struct{})
 		responded = done
 		respond := func() {
 			defer close(done)
 			begun := time.Now()
 			c.respondQuick(ctx, &q, name, body, turn)
-			waits.Store(time.Since(begun) >= LeastDistance)
+			lastWasSlow.Store(time.Since(begun) >= LeastDistance)
 		}
-		if waits.Load() {
+		if lastWasSlow.Load() {
 			handlers.Go(respond)
 		} else {
 			respond()

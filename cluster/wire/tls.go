@@ -107,7 +107,7 @@ func (k *key) config(demanded *x509.CertPool) *tls.Config {
 
 // dialTLS performs the client TLS handshake. It also returns the session-bound secret for the inner handshake.
 func (n *tcpNetwork) dialTLS(ctx context.Context, raw net.Conn, k *key) (net.Conn, []byte, error) {
-	shown, roots := n.certificates.load()
+	pkiCert, roots := n.certificates.load()
 	c := k.config(roots)
 	c.ServerName = k.Name + bySecret
 	if roots != nil {
@@ -117,8 +117,8 @@ func (n *tcpNetwork) dialTLS(ctx context.Context, raw net.Conn, k *key) (net.Con
 		if err := raw.SetDeadline(time.Now().Add(helloFinish)); err != nil { // the peer has responded
 			return nil, err
 		}
-		if shown != nil && asked.SupportsCertificate(&k.own.cert) != nil {
-			return shown, nil
+		if pkiCert != nil && asked.SupportsCertificate(&k.own.cert) != nil {
+			return pkiCert, nil
 		}
 		return &k.own.cert, nil
 	}
@@ -142,15 +142,16 @@ func (n *tcpNetwork) dialTLS(ctx context.Context, raw net.Conn, k *key) (net.Con
 func (n *tcpNetwork) acceptTLS(ctx context.Context, raw net.Conn) (net.Conn, *key, []byte, error) {
 	var k *key
 	conn := tls.Server(raw, &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(h *tls.ClientHelloInfo) (*tls.Config, error) {
-		name, demands, _ := strings.Cut(h.ServerName, ".")
-		if k = n.opts.Keys.named(name); k == nil {
+		name, certKind, _ := strings.Cut(h.ServerName, ".")
+		k = n.opts.Keys.named(name)
+		if k == nil {
 			k = n.opts.Keys.current() // unknown key: present our certificate anyway, so that the dialer reports a secret mismatch
 		}
-		shown, roots := n.certificates.load()
+		pkiCert, roots := n.certificates.load()
 		c := k.config(roots)
 		c.Certificates = []tls.Certificate{k.own.cert}
-		if shown != nil && "."+demands == byNodeCA {
-			c.Certificates[0] = *shown
+		if pkiCert != nil && "."+certKind == byNodeCA {
+			c.Certificates[0] = *pkiCert
 		}
 		return c, raw.SetDeadline(time.Now().Add(helloFinish))
 	}})

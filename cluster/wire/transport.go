@@ -196,7 +196,7 @@ func (s raftStream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Co
 	if answers := s.net.opts.Answers; installs && answers != nil {
 		works = func() bool { return answers(raft.ServerID(id)) }
 	}
-	return newPacedConn(conn, s.net.idle, false, works), nil
+	return newPacedConn(conn, s.net.idle, false /* receives */, works), nil
 }
 
 // Transport returns the transport for Raft.
@@ -284,7 +284,8 @@ func (n *tcpNetwork) endPlain(now time.Time) {
 			return false
 		}
 		if c.ends.IsZero() {
-			c.ends, renew = now.Add(plainGrace), true
+			c.ends = now.Add(plainGrace)
+			renew = true
 		}
 		return !now.Before(c.ends)
 	})
@@ -355,12 +356,14 @@ func (n *tcpNetwork) greet(ctx context.Context, raw net.Conn, addr, node string,
 // establish sets up TLS on an outgoing connection and performs the handshake. Whether to encrypt depends only on
 // membership information. A failed TLS attempt never causes a fallback to plaintext.
 func (n *tcpNetwork) establish(ctx context.Context, conn *trackedConn, kind connKind, addr, node string) (net.Conn, error) {
-	id, k := n.identity(node), n.opts.Keys.current()
+	id := n.identity(node)
+	k := n.opts.Keys.current()
 	if k == nil {
 		return conn, dialHello(conn, kind, id)
 	}
 	if n.opts.Plain != nil && n.opts.Plain(addr) {
-		if id.secret = k.secret; id.secret == nil {
+		id.secret = k.secret
+		if id.secret == nil {
 			return nil, errNoOldSecret
 		}
 		if err := n.opened(conn, k, &addr); err != nil {
@@ -422,7 +425,7 @@ func (n *tcpNetwork) handleConn(raw net.Conn) {
 		return
 	}
 	if kind == connRaft {
-		n.raftConns.put(newPacedConn(open, n.idle, true, nil))
+		n.raftConns.put(newPacedConn(open, n.idle, true /* receives */, nil))
 		return
 	}
 	n.peerConns.put(open)
