@@ -70,18 +70,18 @@ func addCommands(a *cli.App, root *cobra.Command) {
 var usesBelow = map[string]string{"streams": "list"}
 
 // below adds each command both to topic and, as a top-level alias, to the root. It returns the aliases.
-func below(a *cli.App, topic *cobra.Command, commands ...func(*cli.App) *cobra.Command) (short []*cobra.Command) {
+func below(a *cli.App, topic *cobra.Command, commands ...func(*cli.App) *cobra.Command) (aliases []*cobra.Command) {
 	for _, newCommand := range commands {
-		nested, alone := newCommand(a), newCommand(a)
-		nested.Flags().SortFlags, alone.Flags().SortFlags = false, false
+		nested, alias := newCommand(a), newCommand(a)
+		nested.Flags().SortFlags, alias.Flags().SortFlags = false, false
 		nested.Use = cmp.Or(usesBelow[nested.Use], nested.Use)
-		nested.Annotations = map[string]string{shortName: alone.Name()}
-		nested.Long = cmp.Or(nested.Long, nested.Short+".") + "\n\n'cairn " + alone.Name() + "' is the same command."
+		nested.Annotations = map[string]string{shortName: alias.Name()}
+		nested.Long = cmp.Or(nested.Long, nested.Short+".") + "\n\n'cairn " + alias.Name() + "' is the same command."
 		topic.AddCommand(nested)
-		topic.Root().AddCommand(alone)
-		short = append(short, alone)
+		topic.Root().AddCommand(alias)
+		aliases = append(aliases, alias)
 	}
-	return short
+	return aliases
 }
 
 // hideInHelp hides commands from the root help only. They remain in completions, man pages and suggestions.

@@ -82,7 +82,7 @@ func addContext(a *cli.App, cmd *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	saved, there := known.Contexts[name]
+	saved, existed := known.Contexts[name]
 	if len(a.Flags.Nodes) > 0 {
 		saved.Nodes = slices.Clone(a.Flags.Nodes)
 		for i, node := range saved.Nodes {
@@ -129,10 +129,10 @@ func addContext(a *cli.App, cmd *cobra.Command, name string) error {
 	c.Close()
 	err = cli.ChangeContexts(func(known *cli.Contexts) error {
 		if token == "" { // keep the stored token, which another command may just have renewed
-			now := known.Contexts[name]
-			saved.Token = now.Token
-			saved.TokenFile = now.TokenFile
-			saved.Login = now.Login
+			stored := known.Contexts[name]
+			saved.Token = stored.Token
+			saved.TokenFile = stored.TokenFile
+			saved.Login = stored.Login
 		}
 		known.Contexts[name] = saved
 		return nil
@@ -140,7 +140,7 @@ func addContext(a *cli.App, cmd *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	if there {
+	if existed {
 		return a.PrintText("changed context %s", name)
 	}
 	return a.PrintText("saved context %s; select it with 'cairn context use %s', or with --context %s for a single command", name, name, name)

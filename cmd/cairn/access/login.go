@@ -201,15 +201,15 @@ func askProvider(ctx context.Context, a *cli.App, flow signin.Flow, f *loginFlag
 }
 
 func askInBrowser(ctx context.Context, a *cli.App, flow signin.Flow, f *loginFlags) (api.Session, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(int(f.port)))
+	listener, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(int(f.port)))
 	if err != nil {
 		return api.Session{}, err
 	}
 	state := rand.Text()
-	redirect := "http://" + l.Addr().String() + "/callback"
-	came := make(chan url.Values, 1)
-	server := &http.Server{Handler: callback(state, came), ReadHeaderTimeout: 10 * time.Second}
-	go func() { _ = server.Serve(l) }() // Serve returns when the server is closed
+	redirect := "http://" + listener.Addr().String() + "/callback"
+	callbacks := make(chan url.Values, 1)
+	server := &http.Server{Handler: callback(state, callbacks), ReadHeaderTimeout: 10 * time.Second}
+	go func() { _ = server.Serve(listener) }() // Serve returns when the server is closed
 	defer server.Close()
 	// OpenID Connect Core, section 11, ties offline_access to this prompt. It is opt-in, because many providers issue
 	// refresh tokens without it, and some organizations do not allow users to consent.
@@ -232,7 +232,7 @@ func askInBrowser(ctx context.Context, a *cli.App, flow signin.Flow, f *loginFla
 	select {
 	case <-ctx.Done():
 		return api.Session{}, ctx.Err()
-	case query := <-came:
+	case query := <-callbacks:
 		if query.Has("iss") && query.Get("iss") != flow.Issuer {
 			return api.Session{}, fmt.Errorf("the browser came back from %q, which is another provider", query.Get("iss"))
 		}

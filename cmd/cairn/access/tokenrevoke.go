@@ -26,24 +26,24 @@ func tokenRevoke(ctx context.Context, a *cli.App, c *client.Client, names []stri
 		tokens, _ = c.Tokens(ctx) // the list is needed only for the undo hint, so revoke even if it fails
 	}
 	// Continue after an error, so that one bad name does not leave the other tokens valid.
-	var faults []error
+	var errs []error
 	for i, name := range names {
-		made, err := revokeAndList(ctx, c, name)
+		created, err := revokeAndList(ctx, c, name)
 		if client.IsNotFound(err) {
 			err = noToken(name)
 		} else if err != nil && len(names) > 1 {
 			err = fmt.Errorf("revoke %s: %w", name, err)
 		}
 		if err == nil {
-			made = slices.DeleteFunc(made, func(t client.Token) bool { return slices.Contains(names[i+1:], t.Name) })
-			err = printRevoked(a, revokedToken{Name: name, Made: made}, tokens)
+			created = slices.DeleteFunc(created, func(t client.Token) bool { return slices.Contains(names[i+1:], t.Name) })
+			err = printRevoked(a, revokedToken{Name: name, Made: created}, tokens)
 		}
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
-	if len(faults) == 1 {
-		return faults[0]
+	if len(errs) == 1 {
+		return errs[0]
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // revokeAndList revokes a token and returns the tokens that it created. If the node is too old to list them, it only

@@ -63,14 +63,17 @@ func (a *App) checkFlags(cmd *cobra.Command) error {
 	a.Flags.PinGiven = cmd.Flags().Changed("pin")
 	var err error
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if _, place := f.Annotations[mustHaveValue]; place && isEmpty(f) {
+		if _, needsValue := f.Annotations[mustHaveValue]; needsValue && isEmpty(f) {
 			err = Usagef(cmd, "--%s is empty", f.Name)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	if !slices.Contains([]string{"auto", "text", "json"}, a.Output) && (a.Output != "csv" || !slices.Contains(tabular, cmd.CommandPath())) {
+
+	isGeneralFormat := slices.Contains([]string{"auto", "text", "json"}, a.Output)
+	isTableAsCSV := a.Output == "csv" && slices.Contains(tabular, cmd.CommandPath())
+	if !isGeneralFormat && !isTableAsCSV {
 		return Usagef(cmd, "--output is auto, text or json, not %q", a.Output)
 	}
 	if a.Timeout <= 0 {

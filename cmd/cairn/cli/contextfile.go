@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -68,11 +69,11 @@ func ReadContexts() (*Contexts, error) {
 func (c *Contexts) Find(name string) (SavedContext, error) {
 	found, ok := c.Contexts[name]
 	if !ok {
-		there := "there is none yet"
+		hint := "there is none yet"
 		if len(c.Contexts) > 0 {
-			there = "there are " + strings.Join(c.Names(), ", ")
+			hint = "there are " + strings.Join(c.Names(), ", ")
 		}
-		return found, &UsageError{path: "cairn context", msg: fmt.Sprintf("there is no context %q; %s", name, there)}
+		return found, &UsageError{path: "cairn context", msg: fmt.Sprintf("there is no context %q; %s", name, hint)}
 	}
 	return found, nil
 }
@@ -87,22 +88,9 @@ func ChangeContexts(change func(*Contexts) error) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
-	// Create the lock file first, because Lock would make it world-readable.
-	if f, err := os.OpenFile(file+".lock", os.O_CREATE|os.O_EXCL, 0o600); err == nil {
-		if err := f.Close(); err != nil {
-			return err
-		}
-	}
-	lock, err := vfs.Default.Lock(file + ".lock")
-	for end := time.Now().Add(lockTime); err != nil && !errors.As(err, new(*fs.PathError)) && time.Now().Before(end); {
-		time.Sleep(20 * time.Millisecond)
-		lock, err = vfs.Default.Lock(file + ".lock")
-	}
+	lock, err := lockContexts(file)
 	if err != nil {
-		return fmt.Errorf("lock %s: %w", file, err)
+		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	known, err := ReadContexts()
@@ -113,6 +101,29 @@ func ChangeContexts(change func(*Contexts) error) (err error) {
 		return err
 	}
 	return known.write()
+}
+
+// lockContexts takes the lock of the contexts file, and waits up to lockTime for another command to release it.
+func lockContexts(file string) (io.Closer, error) {
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return nil, err
+	}
+	// Create the lock file first, because Lock would make it world-readable.
+	if f, err := os.OpenFile(file+".lock", os.O_CREATE|os.O_EXCL, 0o600); err == nil {
+		if err := f.Close(); err != nil {
+			return nil, err
+		}
+	}
+
+	lock, err := vfs.Default.Lock(file + ".lock")
+	for end := time.Now().Add(lockTime); err != nil && !errors.As(err, new(*fs.PathError)) && time.Now().Before(end); {
+		time.Sleep(20 * time.Millisecond)
+		lock, err = vfs.Default.Lock(file + ".lock")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("lock %s: %w", file, err)
+	}
+	return lock, nil
 }
 
 // lockTime is how long to wait for the file lock, whose holder may be contacting an identity provider.

@@ -243,37 +243,37 @@ func explainUnavailable(e *client.UnavailableError, outage string) string {
 
 func explainProblem(err error, p *client.Problem) string {
 	// Keep the context that callers wrapped around the problem, such as a line number.
-	before := strings.TrimSuffix(err.Error(), p.Error())
-	what := ProblemDetail(p)
+	prefix := strings.TrimSuffix(err.Error(), p.Error())
+	message := ProblemDetail(p)
 	if p.Status == http.StatusUnauthorized {
-		what += "; pass your token with --token-file, CAIRN_TOKEN or a context ('cairn context add'), or sign in with 'cairn login'"
+		message += "; pass your token with --token-file, CAIRN_TOKEN or a context ('cairn context add'), or sign in with 'cairn login'"
 	}
 	switch p.Code {
 	case client.CodeForbidden:
 		if right, of, named := strings.Cut(p.Right, " "); named {
-			what += fmt.Sprintf("; create a token with this permission using 'cairn token create' with --%s '%s'", right, of)
+			message += fmt.Sprintf("; create a token with this permission using 'cairn token create' with --%s '%s'", right, of)
 		} else if right == "backup" || right == "admin" {
-			what += fmt.Sprintf("; create a token with this permission using 'cairn token create' with --%s", right)
+			message += fmt.Sprintf("; create a token with this permission using 'cairn token create' with --%s", right)
 		}
 	case client.CodeConditionFailed:
-		what = "conflict: " + what + "; reread the stream before you retry"
+		message = "conflict: " + message + "; reread the stream before you retry"
 	case client.CodeIDReused:
-		what = "conflict: " + what + "; choose another id for a new event"
+		message = "conflict: " + message + "; choose another id for a new event"
 	case client.CodeGuardFailed:
-		what = fmt.Sprintf("rejected by projection %s for %s: %s (not true: %s)", p.Projection, p.Key, p.Message, p.Guard)
+		message = fmt.Sprintf("rejected by projection %s for %s: %s (not true: %s)", p.Projection, p.Key, p.Message, p.Guard)
 	case client.CodeDiskFull:
-		what = "disk full: " + what
+		message = "disk full: " + message
 	case client.CodeLogChanged:
 		if p.CommonPosition > 0 {
-			what += fmt.Sprintf("; continue with --after %d if you can undo everything after that position, or", p.CommonPosition)
+			message += fmt.Sprintf("; continue with --after %d if you can undo everything after that position, or", p.CommonPosition)
 		} else {
-			what += ";"
+			message += ";"
 		}
-		what += " start again with --from-start"
+		message += " start again with --from-start"
 	case "":
-		what = fmt.Sprintf("%s responded with status %d: %s; it may not be a Cairn node", p.Node, p.Status, what)
+		message = fmt.Sprintf("%s responded with status %d: %s; it may not be a Cairn node", p.Node, p.Status, message)
 	}
-	return before + what
+	return prefix + message
 }
 
 func ProblemDetail(p *client.Problem) string { return cmp.Or(p.Detail, p.Error()) }

@@ -37,7 +37,7 @@ func ParseTime(cmd *cobra.Command, flag, text string, edge day.Edge) (time.Time,
 // midnight.
 func ParseAsOfTime(cmd *cobra.Command, flag, text string, edge day.Edge) (time.Time, error) {
 	at, err := ParseTime(cmd, flag, text, edge)
-	if _, isDay := time.Parse(time.DateOnly, text); isDay == nil {
+	if _, dateErr := time.Parse(time.DateOnly, text); dateErr == nil {
 		at = at.Add(-1)
 	}
 	return at, err

@@ -45,8 +45,8 @@ func (p Position) CheckWithin(c *client.Cluster) error {
 	if p.Log == "" || p.Log == c.Log {
 		return nil
 	}
-	is := event.History{Log: c.Log, Ancestors: c.Ancestors}
-	common := is.Common(event.History{Log: p.Log})
+	history := event.History{Log: c.Log, Ancestors: c.Ancestors}
+	common := history.Common(event.History{Log: p.Log})
 	if common == 0 {
 		return fmt.Errorf("this is log %s, which does not continue log %s", c.Log, p.Log)
 	}

@@ -105,32 +105,35 @@ func (p *Progress) Report(w ProgressState) {
 }
 
 // progressLine returns the text: how much is done, how fast, and the time left.
-func progressLine(w, begun *ProgressState, took time.Duration) string {
-	s := w.Stage
-	if w.Unit != "" {
-		amount, unit := words.Thousands[uint64], " "+w.Unit
-		if w.Unit == "bytes" {
+func progressLine(current, begun *ProgressState, took time.Duration) string {
+	line := current.Stage
+	if current.Unit != "" {
+		amount, unit := words.Thousands[uint64], " "+current.Unit
+		if current.Unit == "bytes" {
 			amount, unit = func(n uint64) string { return words.Bytes(int64(n)) }, ""
 		}
-		if s != "" {
-			s += ": "
+		if line != "" {
+			line += ": "
 		}
-		s += amount(w.Done) + unit
-		if w.Done > begun.Done {
-			s += fmt.Sprintf(", %s/s", amount(uint64(float64(w.Done-begun.Done)/max(took.Seconds(), 0.001))))
+		line += amount(current.Done) + unit
+		if current.Done > begun.Done {
+			line += fmt.Sprintf(", %s/s", amount(uint64(float64(current.Done-begun.Done)/max(took.Seconds(), 0.001))))
 		}
 	}
-	part := w.fractionDone()
-	if part == 0 {
-		return s
+	fraction := current.fractionDone()
+	if fraction == 0 {
+		return line
 	}
-	bar := strings.Repeat("█", int(part*20)) + strings.Repeat("░", 20-int(part*20))
-	s = fmt.Sprintf("%s %3.0f %%  %s", bar, part*100, s)
-	if gone := part - begun.fractionDone(); gone > 0 {
-		left := time.Duration(float64(took) * (1 - part) / gone).Round(time.Second)
-		s += fmt.Sprintf(", %s left", left)
+
+	const barWidth = 20
+	filled := int(fraction * barWidth)
+	bar := strings.Repeat("█", filled) + strings.Repeat("░", barWidth-filled)
+	line = fmt.Sprintf("%s %3.0f %%  %s", bar, fraction*100, line)
+	if gained := fraction - begun.fractionDone(); gained > 0 {
+		left := time.Duration(float64(took) * (1 - fraction) / gained).Round(time.Second)
+		line += fmt.Sprintf(", %s left", left)
 	}
-	return s
+	return line
 }
 
 // Show replaces the progress line with a fixed text.

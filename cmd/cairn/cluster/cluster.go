@@ -165,7 +165,8 @@ func secretText(s *client.Cluster) string {
 	if u == nil {
 		return ""
 	}
-	text, waits := "", words.Printable(strings.Join(u.WaitsFor, ", "))
+	text := ""
+	waits := words.Printable(strings.Join(u.WaitsFor, ", "))
 	switch {
 	case u.Next != "":
 		text = fmt.Sprintf("secret %s is in use; %s replaces it when these nodes have it: %s\n", words.Printable(u.InUse), words.Printable(u.Next), waits)
@@ -221,7 +222,8 @@ const certificateNotice = 14 * 24 * time.Hour
 
 // certificateText lists certificates that have expired or soon will. It returns "" if there are none.
 func certificateText(s *client.Cluster) string {
-	text, now := "", cmp.Or(s.Time, time.Now())
+	text := ""
+	now := cmp.Or(s.Time, time.Now())
 	for _, m := range s.Members {
 		until := m.CertificateExpires
 		if until.IsZero() || until.Sub(now) > certificateNotice {
@@ -335,13 +337,18 @@ func clusterStatus(ctx context.Context, a *cli.App) error {
 	}
 	fmt.Fprintf(a.Stdout, "log %s, term %d, leader %s\n%s\n%s%s%s%s%s%s%s%s%s\n", words.Printable(cmp.Or(s.Log, "none")), s.Term, words.Printable(cmp.Or(s.Leader, "none")), healthText(&s),
 		zoneText(s.Zones)+problemText(&s)+originText(&s)+silentText(&s), standbyText(&s), certificateText(&s), cli.PausedNotice(&s), upgradeText(&s), secretText(&s), clockText(&s), diskText(&s), archiveText(&s))
+	return printMemberTable(a, s)
+}
+
+func printMemberTable(a *cli.App, s client.Cluster) error {
 	columns := []string{"NODE", "ROLE", "ALIVE", "APPLIED", "LAG", "VERSION", "HTTP"}
 	if s.Zones != nil {
 		columns = append(columns, "ZONE")
 	}
 	t := cli.NewTable(a.Stdout, columns...)
 	for _, m := range s.Members {
-		alive, role := cli.Styled("yes", cli.Green), cli.Styled(m.Role, cli.Plain)
+		alive := cli.Styled("yes", cli.Green)
+		role := cli.Styled(m.Role, cli.Plain)
 		if !m.Alive {
 			alive = cli.Styled("no", cli.Red)
 		}
@@ -361,7 +368,7 @@ func clusterStatus(ctx context.Context, a *cli.App) error {
 func healthText(s *client.Cluster) string {
 	voters := 0
 	alive := 0
-	able := 0 // voters that are alive and have free disk space
+	writable := 0 // voters that are alive and have free disk space
 	var dead, damaged []string
 	for _, m := range s.Members {
 		if m.Role == "non-voter" {
@@ -378,7 +385,7 @@ func healthText(s *client.Cluster) string {
 		}
 		alive++
 		if m.Disk == nil || m.Disk.State == "ok" {
-			able++
+			writable++
 		}
 	}
 	if voters == 0 {
@@ -388,11 +395,11 @@ func healthText(s *client.Cluster) string {
 		return "no cluster yet"
 	}
 	text := fmt.Sprintf("%d of %d voters alive", alive, voters)
-	if able < alive {
-		text += fmt.Sprintf(", %d with free disk space", able)
+	if writable < alive {
+		text += fmt.Sprintf(", %d with free disk space", writable)
 	}
 	text += ": "
-	tooFew := able <= voters/2
+	tooFew := writable <= voters/2
 	switch {
 	case s.Reason != "" && (tooFew || s.Leader != ""): // a reason despite a leader means that a restored node is waiting for the others
 		return text + words.Printable(s.Reason)

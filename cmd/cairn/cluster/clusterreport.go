@@ -126,7 +126,8 @@ func clusterReport(ctx context.Context, a *cli.App, file string, seconds int) er
 
 // collectReport writes the zip file to out, and returns its contents as a list and as text.
 func collectReport(ctx context.Context, a *cli.App, c *client.Client, status client.Cluster, seconds int, out io.Writer) (done reported, text string, err error) {
-	parts, nodes := reportParts(seconds), reportNodes(a, &status)
+	parts := reportParts(seconds)
+	nodes := reportNodes(a, &status)
 	collect := func(n *nodeReport) bool {
 		n.collect(ctx, c, status.Log, parts, time.Duration(seconds)*time.Second+reportPatience)
 		return true
@@ -193,16 +194,16 @@ func reportNodes(a *cli.App, s *client.Cluster) (nodes []*nodeReport) {
 
 // collect requests all parts from a node concurrently, so that a hung node costs only one timeout.
 func (n *nodeReport) collect(ctx context.Context, c *client.Client, log string, parts []reportPart, limit time.Duration) {
-	lacks := func(what string, err error) {
+	addMissing := func(what string, err error) {
 		n.missing = append(n.missing, redact.URLs(fmt.Sprintf("%s%s: %s", cmp.Or(n.name, n.address), what, words.OneLine(err.Error()))))
 	}
 	if n.address == "" {
-		lacks("", errors.New("its address is not known"))
+		addMissing("", errors.New("its address is not known"))
 		return
 	}
 	node, err := c.Files(n.address)
 	if err != nil {
-		lacks("", err)
+		addMissing("", err)
 		return
 	}
 	type response struct {
@@ -215,7 +216,7 @@ func (n *nodeReport) collect(ctx context.Context, c *client.Client, log string, 
 		return r
 	})
 	if !slices.ContainsFunc(responses, func(r response) bool { return r.err == nil }) {
-		lacks("", responses[0].err)
+		addMissing("", responses[0].err)
 		return
 	}
 	if status := &responses[0]; status.err == nil {
@@ -223,7 +224,7 @@ func (n *nodeReport) collect(ctx context.Context, c *client.Client, log string, 
 		status.err = json.Unmarshal(status.body, &s)
 		isOtherLog := s.Log != "" && log != "" && s.Log != log
 		if status.err == nil && isOtherLog {
-			lacks("", fmt.Errorf("a node of another cluster responds at its address, with log %s", s.Log))
+			addMissing("", fmt.Errorf("a node of another cluster responds at its address, with log %s", s.Log))
 			return
 		}
 		if status.err == nil {
@@ -236,13 +237,13 @@ func (n *nodeReport) collect(ctx context.Context, c *client.Client, log string, 
 		refusal, _ := errors.AsType[*client.Problem](r.err)
 		switch {
 		case client.IsNotFound(r.err):
-			lacks(", "+parts[i].name, errors.New("the node runs an older release, which does not provide it"))
+			addMissing(", "+parts[i].name, errors.New("the node runs an older release, which does not provide it"))
 		case refusal != nil && refusal.Code == client.CodeNoLeader:
-			lacks(", "+parts[i].name, fmt.Errorf("%w; --secret-file works without a leader", r.err))
+			addMissing(", "+parts[i].name, fmt.Errorf("%w; --secret-file works without a leader", r.err))
 		case r.err != nil:
-			lacks(", "+parts[i].name, r.err)
+			addMissing(", "+parts[i].name, r.err)
 		case r.from != "" && nodeid.Of(r.from) != nodeid.Of(n.name):
-			lacks(", "+parts[i].name, fmt.Errorf("%s responded at its address; specify the nodes' direct addresses with --node and --pin", r.from))
+			addMissing(", "+parts[i].name, fmt.Errorf("%s responded at its address; specify the nodes' direct addresses with --node and --pin", r.from))
 		default:
 			n.files[parts[i].name] = r.body
 		}

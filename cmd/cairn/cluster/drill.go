@@ -101,12 +101,12 @@ func drillCommand(ctx context.Context, a *cli.App, f drillFlags) error {
 			return err
 		}
 	}
-	o, release, err := drillOptions(ctx, a, f)
+	options, release, err := drillOptions(ctx, a, f)
 	if err != nil {
 		return err
 	}
 	defer release()
-	d, err := drill.New(ctx, o)
+	d, err := drill.New(ctx, options)
 	if err != nil {
 		return err
 	}
@@ -117,30 +117,30 @@ func drillCommand(ctx context.Context, a *cli.App, f drillFlags) error {
 	}
 	defer report.Close()
 	fmt.Fprintf(a.Stderr, "The drill writes about %d small events a second to new streams %s*, and deletes them at the end.\nIt connects to %s.\n",
-		10+f.rate, d.Prefix(), words.Printable(strings.Join(o.Addresses, ", ")))
+		10+f.rate, d.Prefix(), words.Printable(strings.Join(options.Addresses, ", ")))
 
-	r, err := runDrill(ctx, a, d, f)
+	result, err := runDrill(ctx, a, d, f)
 	if err != nil {
 		return err
 	}
-	if r.Verdict != drill.Broken {
+	if result.Verdict != drill.Broken {
 		fmt.Fprintf(a.Stderr, "%6s  deleting the streams\n", "")
 	}
-	cleanUpDrill(context.WithoutCancel(ctx), d, r)
-	written := errors.Join(r.WriteHTML(report), report.Close())
-	if written != nil {
-		fmt.Fprintf(a.Stderr, "cairn: write the report: %v\n", written)
+	cleanUpDrill(context.WithoutCancel(ctx), d, result)
+	writeErr := errors.Join(result.WriteHTML(report), report.Close())
+	if writeErr != nil {
+		fmt.Fprintf(a.Stderr, "cairn: write the report: %v\n", writeErr)
 	}
-	if err := printDrill(a, r, report.Name()); err != nil {
+	if err := printDrill(a, result, report.Name()); err != nil {
 		return err
 	}
 	switch {
-	case r.Verdict == drill.Broken:
+	case result.Verdict == drill.Broken:
 		return &cli.ReportedError{Err: cli.ExitCodeError(ExitDrillBroken)}
-	case r.Verdict == drill.Unclear:
+	case result.Verdict == drill.Unclear:
 		return &cli.ReportedError{Err: cli.ExitCodeError(ExitDrillUnclear)}
-	case written != nil:
-		return &cli.ReportedError{Err: written}
+	case writeErr != nil:
+		return &cli.ReportedError{Err: writeErr}
 	}
 	return nil
 }
@@ -171,12 +171,12 @@ func runDrill(ctx context.Context, a *cli.App, d *drill.Drill, f drillFlags) (*d
 	fmt.Fprintln(a.Stderr)
 	r, err := d.Run(running, drillPatience)
 	cancel()
-	switch failed := <-ended; {
-	case failed == nil || err != nil:
+	switch commandErr := <-ended; {
+	case commandErr == nil || err != nil:
 	case ctx.Err() != nil:
 		r.Notes = append(r.Notes, "The command was interrupted.")
 	default:
-		r.Doubt(fmt.Sprintf("The command did not succeed: %v.", failed))
+		r.Doubt(fmt.Sprintf("The command did not succeed: %v.", commandErr))
 	}
 	return r, err
 }
@@ -191,7 +191,8 @@ func breakThings(ctx context.Context, a *cli.App, args []string) error {
 	cmd.Stdin = os.Stdin
 	cmd.Stdout = a.Stderr // stdout is reserved for the verdict
 	cmd.Stderr = a.Stderr
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, 30*time.Second
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = 30 * time.Second
 	err := cmd.Run()
 	if ctx.Err() != nil {
 		return errors.New("the drill ended first")

@@ -69,18 +69,19 @@ func printUsage(a *cli.App, u *client.Usage, total bool) error {
 	if !a.Text() {
 		return a.PrintJSON(u)
 	}
-	each, up := "/S", func(n float64) cli.Amount { return cli.OrDash(uint64(math.Ceil(n))) }
+	unit := "/S"
+	roundUp := func(n float64) cli.Amount { return cli.OrDash(uint64(math.Ceil(n))) }
 	if total {
-		each = ""
+		unit = ""
 	}
-	tokens := a.NewTable("TOKEN", "REQUESTS"+each, "APPENDED"+each, "READ"+each, "IN"+each, "OUT"+each, "LIMITED"+each, "REFUSED"+each, "SUBSCRIPTIONS", "LIMIT")
+	tokens := a.NewTable("TOKEN", "REQUESTS"+unit, "APPENDED"+unit, "READ"+unit, "IN"+unit, "OUT"+unit, "LIMITED"+unit, "REFUSED"+unit, "SUBSCRIPTIONS", "LIMIT")
 	for _, t := range u.Tokens {
 		used := t.PerSecond
 		if total {
 			used = t.Total
 		}
-		tokens.Row(t.Name, up(used.Requests), up(used.Appended), up(used.Read), words.Bytes(int64(used.Received)), words.Bytes(int64(used.Sent)),
-			up(used.Limited), up(used.Refused), cli.OrDash(uint64(t.Subscriptions)), limitShown(&t))
+		tokens.Row(t.Name, roundUp(used.Requests), roundUp(used.Appended), roundUp(used.Read), words.Bytes(int64(used.Received)), words.Bytes(int64(used.Sent)),
+			roundUp(used.Limited), roundUp(used.Refused), cli.OrDash(uint64(t.Subscriptions)), limitShown(&t))
 	}
 	if err := tokens.End(); err != nil || len(u.Projections) == 0 {
 		return err

@@ -89,7 +89,7 @@ func runAppend(a *cli.App, cmd *cobra.Command, stream string, f *appendFlags) er
 	} else {
 		events, err = eventsFromStdin(a, cmd, stream)
 	}
-	if err != nil && f.answers == nil {
+	if err != nil && f.answers == nil { // with --settles, parkRefused handles invalid input below
 		return err
 	}
 	a.EndsWork = f.settles
@@ -253,31 +253,31 @@ type appendForm struct {
 }
 
 // appendAt schedules the events of 'cairn append --at' as a timer.
-func appendAt(ctx context.Context, a *cli.App, c *client.Client, when cli.FutureTime, stream string, events []event.Event, f *appendFlags, expects bool) error {
-	w := event.Append{Events: events, Key: f.key}
-	for i := range w.Events {
-		w.Events[i].Stream = stream
+func appendAt(ctx context.Context, a *cli.App, c *client.Client, when cli.FutureTime, stream string, events []event.Event, f *appendFlags, expectsVersion bool) error {
+	scheduled := event.Append{Events: events, Key: f.key}
+	for i := range scheduled.Events {
+		scheduled.Events[i].Stream = stream
 	}
 	switch {
-	case expects && f.expect > 0:
-		w.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: f.expect}}
+	case expectsVersion && f.expect > 0:
+		scheduled.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: f.expect}}
 	case f.exists:
-		w.Conditions = []event.Condition{{Kind: event.StreamExists, Stream: stream}}
-	case f.missing || expects:
-		w.Conditions = []event.Condition{{Kind: event.StreamMissing, Stream: stream}}
+		scheduled.Conditions = []event.Condition{{Kind: event.StreamExists, Stream: stream}}
+	case f.missing || expectsVersion:
+		scheduled.Conditions = []event.Condition{{Kind: event.StreamMissing, Stream: stream}}
 	}
 	if f.noLaterEvents {
-		w.Conditions = append(w.Conditions, event.Condition{Kind: event.NoLaterEvents, Stream: stream})
+		scheduled.Conditions = append(scheduled.Conditions, event.Condition{Kind: event.NoLaterEvents, Stream: stream})
 	}
-	var set client.TimerSet
+	var timer client.TimerSet
 	var err error
 	if when.In > 0 {
-		set, err = c.AppendIn(ctx, when.In, w)
+		timer, err = c.AppendIn(ctx, when.In, scheduled)
 	} else {
-		set, err = c.AppendAt(ctx, when.At, w)
+		timer, err = c.AppendAt(ctx, when.At, scheduled)
 	}
 	if err != nil {
 		return err
 	}
-	return a.PrintDone(&set, "%s will be appended at %s; to stop that: cairn timer cancel %s\n", words.Counted(len(events), "event"), set.At.UTC().Format(time.RFC3339), set.Timer)
+	return a.PrintDone(&timer, "%s will be appended at %s; to stop that: cairn timer cancel %s\n", words.Counted(len(events), "event"), timer.At.UTC().Format(time.RFC3339), timer.Timer)
 }
