@@ -52,7 +52,8 @@ type membership struct {
 }
 
 func (p *published) init() {
-	p.wake, p.watches.of = make(chan struct{}), map[Topic]*Watch{}
+	p.wake = make(chan struct{})
+	p.watches.of = map[Topic]*Watch{}
 	p.now = progress{catalog: projection.NewCatalog(), access: access.NewRegistry(), groups: group.NewRegistry()}
 }
 
@@ -69,7 +70,8 @@ func (p *published) advance(s *state) {
 	p.positions.release(s.position)
 	if p.waited && !p.closed {
 		close(p.wake)
-		p.wake, p.waited = make(chan struct{}), false
+		p.wake = make(chan struct{})
+		p.waited = false
 	}
 }
 

@@ -68,7 +68,8 @@ func startSavepointer(c *core, st *state) *savepointer {
 
 func (s *savepointer) run() {
 	for f := range s.jobs {
-		if f.err = s.core.Err(); f.err == nil || errors.Is(f.err, ErrClosed) {
+		f.err = s.core.Err()
+		if f.err == nil || errors.Is(f.err, ErrClosed) {
 			f.err = s.write(f)
 		}
 		f.image.release()
@@ -87,17 +88,25 @@ func (s *savepointer) pressed() bool { return s.pushing.Load() }
 // Under sustained load, savepoints run back to back. To avoid starving Raft snapshots, consider leaves the next
 // savepoint to a waiting snapshot, unless the overlay is at twice its limit.
 func (s *savepointer) consider() error {
-	x, o := s.core.image.index, &s.core.opts
-	fill := max(float64(x.OverlayBytes())/float64(o.SavepointBytes), float64(x.OverlayEvents())/float64(o.SavepointEvents))
-	if fill < 1 {
+	// The thresholds are multiples of the overlay's limit.
+	const (
+		startAt        = 1
+		backpressureAt = 1.5
+		blockAt        = 2
+	)
+	x := s.core.image.index
+	byteFill := float64(x.OverlayBytes()) / float64(s.core.opts.SavepointBytes)
+	eventFill := float64(x.OverlayEvents()) / float64(s.core.opts.SavepointEvents)
+	fill := max(byteFill, eventFill)
+	if fill < startAt {
 		return nil
 	}
 	if s.current.writing() {
-		s.pushing.Store(fill >= 1.5)
+		s.pushing.Store(fill >= backpressureAt)
 		if !s.current.writing() { // the savepoint ended before the flag was set
 			s.pushing.Store(false)
 		}
-		if fill < 2 {
+		if fill < blockAt {
 			return nil
 		}
 		s.core.stats.waits.Add(1)
@@ -106,10 +115,10 @@ func (s *savepointer) consider() error {
 	if s.current != nil && s.current.err != nil {
 		return s.current.err
 	}
-	if s.yields && fill < 2 {
+	if s.yields && fill < blockAt {
 		return nil
 	}
-	s.freeze(false)
+	s.freeze(false /* wantManifest */)
 	return nil
 }
 
@@ -139,7 +148,7 @@ func (s *savepointer) last() error {
 	if s.core.durable.Load().Index == s.state.index {
 		return nil
 	}
-	f := s.freeze(false)
+	f := s.freeze(false /* wantManifest */)
 	<-f.done
 	return f.err
 }
@@ -153,7 +162,7 @@ func (m *Machine) saveThrough(position uint64) bool {
 	m.applying.Lock()
 	defer m.applying.Unlock()
 	if !m.savepoint.current.writing() && !saved() && m.Err() == nil {
-		m.savepoint.freeze(false)
+		m.savepoint.freeze(false /* wantManifest */)
 	}
 	return false
 }

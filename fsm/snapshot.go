@@ -23,14 +23,15 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	if err := m.Err(); err != nil {
 		return nil, err
 	}
-	switch current := m.savepoint.current; {
+	current := m.savepoint.current
+	switch {
 	case current.writing():
 		m.savepoint.yields = true
 		return nil, ErrSavepointBusy
 	case current != nil && current.err != nil:
 		return nil, current.err
 	}
-	return &persister{logger: m.logger, f: m.savepoint.freeze(true)}, nil
+	return &persister{logger: m.logger, f: m.savepoint.freeze(true /* wantManifest */)}, nil
 }
 
 // persister passes the manifest of a savepoint to the snapshot store.
@@ -84,17 +85,17 @@ func (c *core) checkpoint(f *frozen) (snapshot.Manifest, error) {
 	if err := carryDeletions(fs, f.image.dir, dir, f.version); err != nil {
 		return snapshot.Manifest{}, err
 	}
-	man := snapshot.Manifest{
+	manifest := snapshot.Manifest{
 		LogID: f.logID, Version: f.version, Image: fs.PathBase(f.image.dir),
 		Index: sp.Index, Position: sp.Position, State: name,
 	}
-	man.Segments = manifestSegments(f.image.log.Sealed(sp.Position))
+	manifest.Segments = manifestSegments(f.image.log.Sealed(sp.Position))
 	active, length, err := f.image.log.ActiveAt(sp.Position)
 	if err == nil && active != "" { // do not send corrupt data to other nodes
 		err = f.image.log.VerifyPrefix(active, length)
 	}
-	man.Active = snapshot.File{Name: active, Size: length}
-	return man, err
+	manifest.Active = snapshot.File{Name: active, Size: length}
+	return manifest, err
 }
 
 // Restore implements raft.FSM. It switches, with one rename, to the directory in which the snapshot store has already
@@ -125,7 +126,7 @@ func (m *Machine) checkNothingLost(manifest *snapshot.Manifest) error {
 	if m.decider.state.position == 0 {
 		return nil
 	}
-	own, err := m.image.log.Read(m.decider.state.position)
+	localEvent, err := m.image.log.Read(m.decider.state.position)
 	if err != nil {
 		return nil //nolint:nilerror // the snapshot replaces the unreadable event
 	}
@@ -138,14 +139,17 @@ func (m *Machine) checkNothingLost(manifest *snapshot.Manifest) error {
 	if err != nil {
 		return err
 	}
-	theirs, err := staged.Read(m.decider.state.position)
-	if err = errors.Join(err, staged.Close()); err != nil || theirs.ID != own.ID || theirs.Stream != own.Stream {
+	stagedEvent, err := staged.Read(m.decider.state.position)
+	err = errors.Join(err, staged.Close())
+	if err != nil || stagedEvent.ID != localEvent.ID || stagedEvent.Stream != localEvent.Stream {
 		return errors.Join(fmt.Errorf("the cluster continues without the event at position %d, which this node has applied: the disk of at least one other node was rolled back or lost. "+
 			"Keep this data directory, because it has that event ('cairn export --data' reads it), and start this node with an empty one", m.decider.state.position), err)
 	}
 	return nil
 }
 
+// install replaces the machine's image (the directory with its log and index) with the one staged for a snapshot, and
+// publishes the new state. The caller must hold m.applying.
 func (m *Machine) install(manifest *snapshot.Manifest) error {
 	m.savepoint.await()
 	if manifest.Image == m.opts.Images.Current() {
@@ -175,7 +179,7 @@ func (m *Machine) install(manifest *snapshot.Manifest) error {
 		return errors.Join(fmt.Errorf("the snapshot belongs to log %s as of index %d, but this node has log %s as of index %d",
 			st.logID, st.index, m.decider.state.logID, m.decider.state.index), img.close())
 	}
-	born := m.decider.state.logID == "" && st.logID != ""
+	learnsLogID := m.decider.state.logID == "" && st.logID != ""
 	old := m.image
 	m.storage.noteReplaced(img)
 	m.streams.Clear(st.position)
@@ -185,7 +189,7 @@ func (m *Machine) install(manifest *snapshot.Manifest) error {
 	m.decider.state = st
 	m.durable.Store(&saved)
 	m.published.setMembers(st.membership)
-	if born {
+	if learnsLogID {
 		if err := m.opts.OnBirth(st.logID); err != nil {
 			return err
 		}

@@ -111,23 +111,23 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 	replayed := newState()      // a separate state preserves s.logID: a partly replayed restored log yields its ancestor's ID
 	replayed.Deletions = saved.Deletions
 	s.checkpointCost = saved.ReplayCost()
-	last := max(saved.Newest(), saved.LastRelease()) // is read for its stream version
-	skip := func(position uint64) bool { return position < last && saved.Includes(position) }
-	var newest uint64 // the last deletion in saved that the catalog has seen
+	lastSaved := max(saved.Newest(), saved.LastRelease()) // is read for its stream version
+	skip := func(position uint64) bool { return position < lastSaved && saved.Includes(position) }
+	var newestDeletion uint64 // the last deletion in saved that the catalog has seen
 	err := eachOf(x, log, s.position, skip, func(e *event.Event, deletion *removed.Deletion) (err error) {
 		if e.Stream == event.StreamLog {
 			logEvents = append(logEvents, *e)
 		}
 		s.systemVersions.note(e)
-		before := newest
-		for at, ok := saved.Next(newest + 1); ok && at <= e.Position; at, ok = saved.Next(at + 1) {
-			newest = at
+		previousDeletion := newestDeletion
+		for at, ok := saved.Next(newestDeletion + 1); ok && at <= e.Position; at, ok = saved.Next(at + 1) {
+			newestDeletion = at
 		}
-		if newest > before { // the set is missing only for generations that a later event replaces
-			replayed.catalog = replayed.catalog.WithDeleted(saved.Unseen[newest], newest)
+		if newestDeletion > previousDeletion { // the set is missing only for generations that a later event replaces
+			replayed.catalog = replayed.catalog.WithDeleted(saved.Unseen[newestDeletion], newestDeletion)
 		}
 		switch {
-		case e.Position == last: // saved already includes this event
+		case e.Position == lastSaved: // saved already includes this event
 		case deletion != nil:
 			replayed.setDeletions(replayed.Deletions.WithDecoded(deletion))
 		case removed.IsRelease(e) && saved.Deletions == nil:

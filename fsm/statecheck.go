@@ -58,9 +58,11 @@ func (s *StateCheck) Compare(ctx context.Context, logDir string, progress func(s
 	if err != nil {
 		return nil, err
 	}
-	want, digest := newState(), index.NewDigest()
-	err = foldFrames(ctx, log, &want, digest, nil, func(position uint64) { progress("reading the log", position, s.state.position) },
-		func() error { return nil })
+
+	want := newState()
+	digest := index.NewDigest()
+	reportPosition := func(position uint64) { progress("reading the log", position, s.state.position) }
+	err = foldFrames(ctx, log, &want, digest, nil, reportPosition, func() error { return nil })
 	if err == nil && want.position == s.state.position && s.state.position > 0 {
 		err = checkIdentity(logDir, log, &want)
 	}

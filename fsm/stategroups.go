@@ -19,33 +19,34 @@ func (s *StateCheck) compareWork(
 	log *eventlog.Log,
 	rebuilt *index.Index,
 	progress func(stage string, done, total uint64),
-) (found []string, err error) {
+) (differences []string, err error) {
 	groups := s.state.groups
 	if len(groups.All()) == 0 && !groups.Timers() {
 		return nil, nil
 	}
 	var work group.Rules
 	st := newState()
-	err = foldFrames(ctx, log, &st, discard{}, func(st *state, e *event.Event) error { return foldWork(&work, st, e, rebuilt, rebuilt.WriteRows) },
-		func(position uint64) { progress("folding groups and timers", position, s.state.position) }, func() error { return nil })
+	replay := func(st *state, e *event.Event) error { return foldWork(&work, st, e, rebuilt, rebuilt.WriteRows) }
+	reportPosition := func(position uint64) { progress("folding groups and timers", position, s.state.position) }
+	err = foldFrames(ctx, log, &st, discard{}, replay, reportPosition, func() error { return nil })
 	if err != nil {
 		return nil, err
 	}
 	compare := func(name string, begin uint64) error {
-		n := 0
-		return fold.CompareRecords(ctx, s.index, rebuilt, fold.Keys{Generation: begin}, func(byte) bool { return true }, func(has, should *index.Pair) bool {
-			one := cmp.Or(has, should)
-			found = append(found, fmt.Sprintf("%s: the record %q differs from the result of replaying the log", name, one.Key[8:]))
-			n++
-			return n < fold.MaxRowDifferences
+		reported := 0
+		return fold.CompareRecords(ctx, s.index, rebuilt, fold.Keys{Generation: begin}, func(byte) bool { return true }, func(stored, replayed *index.Pair) bool {
+			record := cmp.Or(stored, replayed)
+			differences = append(differences, fmt.Sprintf("%s: the record %q differs from the result of replaying the log", name, record.Key[8:]))
+			reported++
+			return reported < fold.MaxRowDifferences
 		})
 	}
 	for _, g := range groups.All() {
 		if err := compare("group "+g.Name, g.Begin); err != nil {
-			return found, err
+			return differences, err
 		}
 	}
-	return found, compare("timers", group.TimersBegin)
+	return differences, compare("timers", group.TimersBegin)
 }
 
 // foldWork replays one event into the consumer group and timer records, which put stores in x. st holds the groups as
@@ -56,7 +57,8 @@ func foldWork(work *group.Rules, st *state, e *event.Event, x *index.Index, put 
 		return nil
 	}
 	work.Next(st.groups, st.version, x)
-	switch statuses, ok, err := workOf(work, e); {
+	statuses, ok, err := workOf(work, e)
+	switch {
 	case err != nil:
 		return err
 	case !ok || len(statuses) > 0 && !anyOpen(statuses): // Apply rejects worker results if all of them are stale

@@ -37,11 +37,13 @@ func (s *StateCheck) CompareRows(
 	if len(catalog.Generations()) == 0 && len(groups.All()) == 0 && !groups.Timers() {
 		return nil, nil
 	}
+
 	rebuilt, _, err := index.Open(index.Options{FS: s.fs, Dir: scratch})
 	if err != nil {
 		return nil, errors.Join(err, s.fs.RemoveAll(scratch))
 	}
 	defer func() { err = errors.Join(err, rebuilt.Close(), s.fs.RemoveAll(scratch)) }()
+
 	for _, g := range catalog.Generations() {
 		refolded, err := fold.Refolded(s.index, g)
 		if err != nil {
@@ -53,15 +55,16 @@ func (s *StateCheck) CompareRows(
 		if g.ByStream() && s.state.Deletions.AnyGone() {
 			continue // the history of its deleted rows may depend on removed payloads
 		}
-		folded := through
+
+		foldedThrough := through
 		if g.Live == 0 || !g.Guarding() {
 			cursor, err := fold.StoredCursor(s.index, g)
 			if err != nil {
 				return nil, err
 			}
-			folded = min(cursor, through)
+			foldedThrough = min(cursor, through)
 		}
-		reached := func(position uint64) { progress("folding projection "+g.Name, position, folded) }
+		reportPosition := func(position uint64) { progress("folding projection "+g.Name, position, foldedThrough) }
 		batch := fold.Batch{
 			Catalog:    catalog,
 			Generation: g,
@@ -71,10 +74,10 @@ func (s *StateCheck) CompareRows(
 			Log:        log,
 			Extracts:   s.index,
 		}
-		if err := batch.FoldUpTo(log, folded, reached); err != nil {
+		if err := batch.FoldUpTo(log, foldedThrough, reportPosition); err != nil {
 			return nil, err
 		}
-		different, err := fold.CompareGeneration(ctx, g, s.index, rebuilt, folded)
+		different, err := fold.CompareGeneration(ctx, g, s.index, rebuilt, foldedThrough)
 		if err != nil {
 			return nil, err
 		}

@@ -40,16 +40,17 @@ func (s *Storage) LogFiles() (LogFiles, error) {
 	defer img.release()
 	_, position := s.core.Applied()
 	position = min(position, img.log.Last())
-	f := LogFiles{LogID: s.core.LogID(), Position: position, ActiveBase: 1, Sealed: manifestSegments(img.log.Sealed(position))}
-	if n := len(f.Sealed); n > 0 {
-		f.ActiveBase = f.Sealed[n-1].Last + 1
+	files := LogFiles{LogID: s.core.LogID(), Position: position, ActiveBase: 1, Sealed: manifestSegments(img.log.Sealed(position))}
+	if n := len(files.Sealed); n > 0 {
+		files.ActiveBase = files.Sealed[n-1].Last + 1
 	}
-	if f.Active, f.ActiveSize, err = img.log.ActiveAt(position); err != nil || f.Active == "" {
-		return f, err
+	files.Active, files.ActiveSize, err = img.log.ActiveAt(position)
+	if err != nil || files.Active == "" {
+		return files, err
 	}
 	hash, err := img.log.HashTo(position)
-	f.ActiveHash = hex.EncodeToString(hash[:])
-	return f, err
+	files.ActiveHash = hex.EncodeToString(hash[:])
+	return files, err
 }
 
 // DurableSegments returns the sealed segments that the newest savepoint covers.
@@ -71,7 +72,8 @@ func (s *Storage) VerifyTables(ctx context.Context, fs vfs.FS) error {
 	}
 	verify := img.index.TableVerifier()
 	img.release()
-	if err = verify(ctx, fs); err != nil && ctx.Err() == nil && !errors.As(err, new(syscall.Errno)) {
+	err = verify(ctx, fs)
+	if err != nil && ctx.Err() == nil && !errors.As(err, new(syscall.Errno)) {
 		return fmt.Errorf("%w: %w", ErrStateCorrupt, err)
 	}
 	return err
@@ -129,7 +131,8 @@ func (s *Storage) CorrectSegment(fs vfs.FS, name string) error {
 		return err
 	}
 	defer img.release()
-	if err = img.log.Correct(fs, name); err != nil && img.log.Poisoned() {
+	err = img.log.Correct(fs, name)
+	if err != nil && img.log.Poisoned() {
 		return s.core.fail(err)
 	}
 	return err
@@ -145,7 +148,8 @@ func (s *Storage) ReplaceSegment(name, path string) error {
 	img.replacing.Lock()
 	defer img.replacing.Unlock()
 	defer s.noteReplaced(img)
-	img.repaired, img.wipedBefore = append(img.repaired, name), max(img.wipedBefore, img.log.Wiped())
+	img.repaired = append(img.repaired, name)
+	img.wipedBefore = max(img.wipedBefore, img.log.Wiped())
 	return img.log.Replace(name, path)
 }
 

@@ -50,6 +50,8 @@ var (
 
 // systemTypes lists all system event types, keyed by stream and type. The streams of all consumer groups share the
 // entries for event.StreamGroupPrefix.
+//
+// The columns are sender, grows, since, tooOld, decide and apply.
 var systemTypes = map[[2]string]systemType{
 	{event.StreamLog, event.TypeLogCreated}:     {leader, false, 0, tooOld{}, (*decider).decideBirth, (*state).create},
 	{event.StreamLog, event.TypeLogRestored}:    {leader, false, 0, tooOld{}, nil, (*state).restore},
@@ -115,11 +117,11 @@ func systemTypeOf(e *event.Event) (systemType, error) {
 	if event.IsGroup(stream) {
 		stream = event.StreamGroupPrefix
 	}
-	o, ok := systemTypes[[2]string{stream, e.Type}]
+	typ, ok := systemTypes[[2]string{stream, e.Type}]
 	if !ok {
-		return o, unknownEvent(e)
+		return typ, unknownEvent(e)
 	}
-	return o, nil
+	return typ, nil
 }
 
 func unknownEvent(e *event.Event) error {
@@ -129,8 +131,11 @@ func unknownEvent(e *event.Event) error {
 // Own reports whether followers may forward the system event e to the leader, and whether e may use the space reserved
 // on a full disk.
 func (*Machine) Own(e *event.Event) (forwarded, reserve bool) {
-	o, err := systemTypeOf(e)
-	return err == nil && o.sender != leader, err == nil && !o.grows
+	typ, err := systemTypeOf(e)
+	if err != nil {
+		return false, false
+	}
+	return typ.sender != leader, !typ.grows
 }
 
 // early returns the rejection for an event that the given cluster version does not support yet.
@@ -163,19 +168,19 @@ func (d *decider) decideSystem(c *event.Command, now int64) (event.Outcome, erro
 	if len(events) == 0 || len(events) > 1 && !event.IsWork(events[0].Stream) {
 		return event.Outcome{}, fmt.Errorf("a system command of %d events: %w", len(events), event.ErrMalformed)
 	}
-	o, err := systemTypeOf(&events[0])
+	typ, err := systemTypeOf(&events[0])
 	switch {
 	case d.state.logID == "" && events[0].Type != event.TypeLogCreated:
 		return notNow(notBorn), nil
 	case err != nil:
 		return event.Outcome{}, err
-	case o.decide == nil:
+	case typ.decide == nil:
 		return event.Outcome{}, unknownEvent(&events[0])
 	}
-	if d.state.version < o.since {
-		return o.early(d.state.version), nil
+	if d.state.version < typ.since {
+		return typ.early(d.state.version), nil
 	}
-	return o.decide(d, c, now)
+	return typ.decide(d, c, now)
 }
 
 // apply applies an accepted system event to the in-memory state and ignores all other events. Apply and Fold share its
@@ -184,19 +189,20 @@ func (s *state) apply(e *event.Event) error {
 	if !event.IsSystem(e.Stream) || event.IsWork(e.Stream) {
 		return nil
 	}
-	o, err := systemTypeOf(e)
-	if err != nil || o.apply == nil {
+	typ, err := systemTypeOf(e)
+	if err != nil || typ.apply == nil {
 		return err
 	}
-	return o.apply(s, e)
+	return typ.apply(s, e)
 }
 
 func (s *state) withCatalog(e *event.Event) error {
 	next, err := s.catalog.With(e)
-	if err == nil {
-		s.catalog = next
+	if err != nil {
+		return err
 	}
-	return err
+	s.catalog = next
+	return nil
 }
 
 func (s *state) withAccess(e *event.Event) error { return s.access.Apply(e) }
@@ -217,22 +223,25 @@ func (s *state) withErasure(e *event.Event) error {
 
 func (s *state) withDeletion(e *event.Event) error {
 	next, err := s.Deletions.With(e)
-	if err == nil {
-		s.setDeletions(next)
+	if err != nil {
+		return err
 	}
-	return err
+	s.setDeletions(next)
+	return nil
 }
 
 func (s *state) setDeletions(next *removed.Deletions) {
-	s.Deletions, s.catalog = next, s.catalog.WithDeleted(next.Events(), next.Newest())
+	s.Deletions = next
+	s.catalog = s.catalog.WithDeleted(next.Events(), next.Newest())
 }
 
 func (s *state) withExpiry(e *event.Event) error {
 	next, err := s.expiry.With(e)
-	if err == nil {
-		s.expiry = next
+	if err != nil {
+		return err
 	}
-	return err
+	s.expiry = next
+	return nil
 }
 
 // restore applies the event that marks a restore: the log keeps its earlier events and continues under a new ID.

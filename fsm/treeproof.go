@@ -12,6 +12,9 @@ import (
 	eventlog "cairn/log"
 )
 
+// Proofs consist of the roots of full subtrees of the log's Merkle tree. The subtree at level L and index i covers the
+// 2^L events after position i*2^L. For example, level 2 and index 1 cover positions 5 to 8.
+
 // upperLevel is the level of the tree whose roots are cached in memory. Each covers 2^16 leaves.
 // The cache takes half a megabyte for a billion events.
 const upperLevel = 16
@@ -177,7 +180,9 @@ func (v *View) compute(id compact.NodeID) ([]byte, error) {
 // fromStored computes a subtree's root from the roots that Apply has stored. It keeps no intermediate nodes, because the
 // first request after a start covers the whole log.
 func (v *View) fromStored(id compact.NodeID) ([]byte, error) {
-	first, keys := id.Index<<(id.Level-subtreeLevel), make([][]byte, 1<<(id.Level-subtreeLevel))
+	height := id.Level - subtreeLevel // above the stored roots
+	first := id.Index << height
+	keys := make([][]byte, 1<<height)
 	for i := range keys {
 		keys[i] = subtreeKey(first + uint64(i))
 	}
@@ -187,7 +192,8 @@ func (v *View) fromStored(id compact.NodeID) ([]byte, error) {
 	}
 	all := treeFactory.NewEmptyRange(0)
 	for i, root := range roots {
-		if at := first + uint64(i); root == nil {
+		at := first + uint64(i)
+		if root == nil {
 			return nil, fmt.Errorf("the state lacks the root of events %d to %d: rebuild it from the log with 'cairn rebuild'",
 				at<<subtreeLevel+1, (at+1)<<subtreeLevel)
 		}
@@ -206,11 +212,11 @@ func (m *Machine) BlockChanged(end uint64) (bool, error) {
 	if err := v.holds(end); err != nil {
 		return false, err
 	}
-	kept, err := v.node(compact.NewNodeID(subtreeLevel, end>>subtreeLevel-1))
+	storedRoot, err := v.node(compact.NewNodeID(subtreeLevel, end>>subtreeLevel-1))
 	if err != nil {
 		return false, err
 	}
-	now := treeFactory.NewEmptyRange(0)
+	recomputed := treeFactory.NewEmptyRange(0)
 	scan := v.image.log.Scan(end - 1<<subtreeLevel + 1) // much faster than calling Leaf for each event
 	defer scan.Close()
 	for range 1 << subtreeLevel {
@@ -218,10 +224,10 @@ func (m *Machine) BlockChanged(end uint64) (bool, error) {
 			return false, cmp.Or(scan.Err(), eventlog.ErrNotFound)
 		}
 		leaf := eventlog.Leaf(scan.Header())
-		if err := now.Append(leaf[:], nil); err != nil {
+		if err := recomputed.Append(leaf[:], nil); err != nil {
 			return false, err
 		}
 	}
-	root, err := now.GetRootHash(nil)
-	return !bytes.Equal(root, kept), err
+	root, err := recomputed.GetRootHash(nil)
+	return !bytes.Equal(root, storedRoot), err
 }

@@ -26,7 +26,8 @@ func (t Topic) occursIn(appends [][]event.Event, s *state) bool {
 	for _, events := range appends {
 		for i := range events {
 			e := &events[i]
-			switch group, isGroup := strings.CutPrefix(e.Stream, event.StreamGroupPrefix); {
+			group, isGroup := strings.CutPrefix(e.Stream, event.StreamGroupPrefix)
+			switch {
 			case event.IsSystem(e.Stream) && !event.IsWork(e.Stream),
 				live != nil && live.Matches(e),
 				isGroup && group == t.Group,
@@ -83,8 +84,10 @@ func (c *core) SystemChanged() <-chan struct{} { return c.Watch(Topic{}).Done() 
 
 // note records the events of an accepted command for the next advance.
 func (ws *watches) note(events []event.Event) {
-	if n := ws.events + uint64(len(events)); n <= maxWatched {
-		ws.appends, ws.events = append(ws.appends, events), n
+	n := ws.events + uint64(len(events))
+	if n <= maxWatched {
+		ws.appends = append(ws.appends, events)
+		ws.events = n
 	}
 }
 
@@ -92,6 +95,7 @@ func (ws *watches) note(events []event.Event) {
 func (ws *watches) advance(s *state) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
+	// If note has missed any event, it may belong to any topic, so every watch ends.
 	allNoted := ws.position+ws.events == s.position
 	for topic, w := range ws.of {
 		switch {
