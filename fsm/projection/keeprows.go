@@ -46,6 +46,7 @@ func (c *Catalog) keepingRows(n named) named {
 	return named{live: c.keepRows(n.live), next: c.keepRows(n.next)}
 }
 
+// keepRows returns a copy of g in which only the types with a pending schema move to a new schema version.
 func (c *Catalog) keepRows(g *Generation) *Generation {
 	if g == nil {
 		return nil

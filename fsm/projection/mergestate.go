@@ -23,6 +23,8 @@ var ErrStateTooLarge = errors.New("the merged state is larger than 1 MiB")
 // MergedState is the merged data of events (JSON Merge Patch, RFC 7396). The time to add an event
 // depends on its size and not on the size of the state, and memory is limited. The zero value is an
 // empty object. It belongs to one goroutine, and must not be used after an error.
+//
+// For example, {"a":1,"b":{"c":2}} followed by {"a":null,"b":{"d":3}} gives {"b":{"c":2,"d":3}}.
 type MergedState struct {
 	root mergedValue
 	size int // bytes of JSON, without its outer braces
@@ -128,7 +130,8 @@ func (v *mergedValue) append(b []byte) ([]byte, error) {
 		if b, err = expr.TextOf(name).AppendJSON(b, math.MaxInt32); err != nil {
 			return nil, err
 		}
-		if b, err = v.members[name].append(append(b, ':')); err != nil {
+		b = append(b, ':')
+		if b, err = v.members[name].append(b); err != nil {
 			return nil, err
 		}
 	}

@@ -19,7 +19,7 @@ const (
 type parts struct {
 	of    *Projection // projection that split the event, or nil
 	all   expr.Value  // list of all parts
-	at    int
+	at    int         // index of part in all
 	part  expr.Value
 	share int // step limit per part: partsSteps divided by the number of parts
 }
@@ -46,25 +46,26 @@ func (in *Input) divide(p *Projection) (ok bool, err error) {
 		return true, nil
 	}
 	in.parts = parts{of: p}
-	r := p.rulesOf(in.event.Type)
-	if r.parts == nil {
+	typeRules := p.rulesOf(in.event.Type)
+	if typeRules.parts == nil {
 		if err := in.parse(true, false); err != nil {
 			return false, err
 		}
 		in.all = expr.ListOf(in.members[expr.EventData])
-	} else if in.all, err = in.run(r.parts, in.value); err != nil {
+	} else if in.all, err = in.run(typeRules.parts, in.value); err != nil {
 		return false, err
 	}
-	n := in.all.Len()
+	count := in.all.Len()
 	switch {
-	case in.all.Kind() == expr.Null || in.all.Kind() == expr.List && n == 0:
+	case in.all.Kind() == expr.Null || in.all.Kind() == expr.List && count == 0:
 		return false, nil
 	case in.all.Kind() != expr.List:
-		err = fmt.Errorf("%s: it is a %s, but must be a list or null", r.parts.path, in.all.Kind())
-	case n > maxParts:
-		err = fmt.Errorf("%s: it has %d elements, the limit is %d", r.parts.path, n, maxParts)
+		err = fmt.Errorf("%s: it is a %s, but must be a list or null", typeRules.parts.path, in.all.Kind())
+	case count > maxParts:
+		err = fmt.Errorf("%s: it has %d elements, the limit is %d", typeRules.parts.path, count, maxParts)
 	default:
-		in.part, in.share = in.all.Element(0), partsSteps/n
+		in.part = in.all.Element(0)
+		in.share = partsSteps / count
 		return true, nil
 	}
 	in.all = expr.Value{}

@@ -12,6 +12,9 @@ import (
 )
 
 // Projection is a compiled definition.
+//
+// A projection folds events into rows: the key expression selects the row, and the rules for the event's type change or
+// delete it. Guards are conditions that can reject an append. An alias is another name of a renamed event type.
 type Projection struct {
 	def      *Definition
 	key      *program
@@ -67,19 +70,23 @@ func Compile(d *Definition, engine int) (*Projection, error) {
 	if p.indexes, err = compileIndexes(d.Indexes); err != nil {
 		return nil, err
 	}
-	ofKey, ofRow := []string{"event"}, []string{"event", "state"}
+
+	keyVariables := []string{"event"}
+	rowVariables := []string{"event", "state"}
 	if p.Parted() {
-		ofKey, ofRow = append(ofKey, partName), append(ofRow, partName)
+		keyVariables = append(keyVariables, partName)
+		rowVariables = append(rowVariables, partName)
 	}
+
 	c := compiler{engine: engine}
-	if p.key, err = c.one("key", d.Key, "a string, or null for events that belong to no row", []expr.Kind{expr.String, expr.Null}, ofKey...); err != nil {
+	if p.key, err = c.one("key", d.Key, "a string, or null for events that belong to no row", []expr.Kind{expr.String, expr.Null}, keyVariables...); err != nil {
 		return nil, err
 	}
-	when, err := c.byType("when", d.When, "a map, the merge patch for the row", []expr.Kind{expr.Map, expr.Null}, ofRow...)
+	when, err := c.byType("when", d.When, "a map, the merge patch for the row", []expr.Kind{expr.Map, expr.Null}, rowVariables...)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := c.byType("ends", d.Ends, "true or false", []expr.Kind{expr.Bool}, ofRow...)
+	ends, err := c.byType("ends", d.Ends, "true or false", []expr.Kind{expr.Bool}, rowVariables...)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +97,7 @@ func Compile(d *Definition, engine int) (*Projection, error) {
 	guards := map[string][]guard{}
 	for _, typ := range slices.Sorted(maps.Keys(d.Guards)) {
 		for i, g := range d.Guards[typ] {
-			holds, err := c.one(fmt.Sprintf("guards.%s[%d].rule", typ, i), g.Rule, "true or false", []expr.Kind{expr.Bool}, ofRow...)
+			holds, err := c.one(fmt.Sprintf("guards.%s[%d].rule", typ, i), g.Rule, "true or false", []expr.Kind{expr.Bool}, rowVariables...)
 			if err != nil {
 				return nil, err
 			}
@@ -102,7 +109,12 @@ func Compile(d *Definition, engine int) (*Projection, error) {
 			"The weight of a pattern is its length times its counted repeats, such as {2,5}", c.patterns, maxPatterns)
 	}
 	rulesOf := func(typ string) *rules {
-		return &rules{cmp.Or(when[typ], when["*"]), cmp.Or(ends[typ], ends["*"]), cmp.Or(parts[typ], parts["*"]), slices.Concat(guards[typ], guards["*"])}
+		return &rules{
+			when:   cmp.Or(when[typ], when["*"]),
+			ends:   cmp.Or(ends[typ], ends["*"]),
+			parts:  cmp.Or(parts[typ], parts["*"]),
+			guards: slices.Concat(guards[typ], guards["*"]),
+		}
 	}
 	p.others = rulesOf("") // no event type is empty, so this selects only the "*" rules
 	for _, sources := range d.byType() {
@@ -152,7 +164,13 @@ func (c *compiler) one(path, source, yields string, kinds []expr.Kind, variables
 		return nil, &Error{Path: path, Line: 1, Column: 1, Message: "must yield " + yields}
 	}
 	c.patterns += compiled.Patterns()
-	return &program{compiled, path, compiled.Reads("event", "data"), compiled.Reads("event", "meta"), slices.Contains(variables, partName)}, nil
+	return &program{
+		Program:  compiled,
+		path:     path,
+		needData: compiled.Reads("event", "data"),
+		ofMeta:   compiled.Reads("event", "meta"),
+		ofPart:   slices.Contains(variables, partName),
+	}, nil
 }
 
 // Definition returns what p was compiled from.
