@@ -29,7 +29,7 @@ func (v Value) AppendJSON(dst []byte, limit int) ([]byte, error) {
 
 type writer struct {
 	out  []byte
-	most int
+	most int // length of out above which the value is too large
 }
 
 func (w *writer) value(v Value, depth int) error {
@@ -94,7 +94,9 @@ func appendString(dst []byte, s string) []byte {
 			return quoted
 		}
 	}
-	return append(append(append(dst, '"'), s...), '"')
+	dst = append(dst, '"')
+	dst = append(dst, s...)
+	return append(dst, '"')
 }
 
 // stringSize returns the number of code points in s.
