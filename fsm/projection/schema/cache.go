@@ -46,7 +46,8 @@ func (l *lazy[T]) compile() *made[T] {
 	m := new(made[T])
 	m.used.Store(true)
 	size := 0
-	if m.value, m.err = l.make(); m.err == nil {
+	m.value, m.err = l.make()
+	if m.err == nil {
 		size = m.value.size()
 	}
 	l.made.Store(m)
@@ -54,6 +55,7 @@ func (l *lazy[T]) compile() *made[T] {
 	return m
 }
 
+// evict drops the compiled value, unless it was used since the previous call. It reports whether it dropped the value.
 func (l *lazy[T]) evict() (unused bool) {
 	if m := l.made.Load(); m.used.Swap(false) {
 		return false
@@ -79,7 +81,8 @@ type cached struct {
 func (s *cache) put(item interface{ evict() bool }, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.size += size; s.size > s.most && len(s.items) > 0; {
+	s.size += size
+	for s.size > s.most && len(s.items) > 0 {
 		next := s.items[0]
 		s.items = s.items[1:]
 		if next.item.evict() {

@@ -43,30 +43,30 @@ const weighing = -1
 // cost returns how many schemas s applies, including itself, on the way from a value to one value
 // that is nested depth levels deeper.
 func (w weigher) cost(s *jsonschema.Schema, depth int) (float64, error) {
-	known := w[s]
-	if known == nil {
+	memo := w[s]
+	if memo == nil {
 		if err := allowed(s); err != nil {
 			return 0, err
 		}
-		known = &weight{inPlace: inPlace(s), own: 1 + float64(len(s.Required))}
-		known.all, known.either = within(s)
+		memo = &weight{inPlace: inPlace(s), own: 1 + float64(len(s.Required))}
+		memo.all, memo.either = within(s)
 		if s.Enum != nil {
-			known.own += float64(len(s.Enum.Values))
+			memo.own += float64(len(s.Enum.Values))
 		}
-		w[s] = known
+		w[s] = memo
 	}
-	if known.leaf() {
-		return known.own, nil
+	if memo.leaf() {
+		return memo.own, nil
 	}
-	switch known.byDepth[depth] {
-	case 0:
+	switch memo.byDepth[depth] {
+	case 0: // not computed yet
 	case weighing:
 		return 0, refusef("schema", "applies itself to the same value endlessly")
 	default:
-		return float64(known.byDepth[depth]), nil
+		return float64(memo.byDepth[depth]), nil
 	}
-	known.byDepth[depth] = weighing
-	sum := known.own
+	memo.byDepth[depth] = weighing
+	sum := memo.own
 	add := func(list []*jsonschema.Schema, depth int, to func(cost float64)) (err error) {
 		for i := 0; i < len(list) && err == nil; i++ {
 			var cost float64
@@ -75,16 +75,16 @@ func (w weigher) cost(s *jsonschema.Schema, depth int) (float64, error) {
 		}
 		return err
 	}
-	err := add(known.inPlace, depth, func(cost float64) { sum += cost })
+	err := add(memo.inPlace, depth, func(cost float64) { sum += cost })
 	if err == nil && depth > 0 {
-		most := 0.0
-		if err = add(known.all, depth-1, func(cost float64) { sum += cost }); err == nil {
-			err = add(known.either, depth-1, func(cost float64) { most = max(most, cost) })
+		costliest := 0.0
+		if err = add(memo.all, depth-1, func(cost float64) { sum += cost }); err == nil {
+			err = add(memo.either, depth-1, func(cost float64) { costliest = max(costliest, cost) })
 		}
-		sum += most
+		sum += costliest
 	}
-	known.byDepth[depth] = float32(min(sum, math.MaxFloat32)) // so that sums stay finite
-	return float64(known.byDepth[depth]), err
+	memo.byDepth[depth] = float32(min(sum, math.MaxFloat32)) // so that sums stay finite
+	return float64(memo.byDepth[depth]), err
 }
 
 // leaf reports whether a schema applies no other schema. Then its cost does not depend on the depth.

@@ -12,7 +12,8 @@ import (
 // checkExamples tests the upcasts and the downcast of the new schema version s against its examples.
 func (g *Registry) checkExamples(s *step) error {
 	for i := range s.Examples {
-		ex, at := &s.Examples[i], fmt.Sprintf("examples[%d]", i)
+		ex := &s.Examples[i]
+		at := fmt.Sprintf("examples[%d]", i)
 		if err := g.checkUpcast(s, ex, at); err != nil {
 			return err
 		}
@@ -25,14 +26,16 @@ func (g *Registry) checkExamples(s *step) error {
 	return nil
 }
 
+// checkUpcast refuses an example unless the upcast converts its old data to its new data, and both conform to their
+// schemas. at is the path of the example, for error messages.
 func (g *Registry) checkUpcast(s *step, ex *Example, at string) error {
 	older := s.Number - 1
 	if ex.Schema != nil {
 		older = *ex.Schema
 	}
 	if older > 0 {
-		if found := g.types[s.Type].steps[older-1].plain(ex.Old); found != nil {
-			return refusef(at+".old", "is %v", &Violation{s.Type, older, found})
+		if violations := g.types[s.Type].steps[older-1].plain(ex.Old); violations != nil {
+			return refusef(at+".old", "is %v", &Violation{s.Type, older, violations})
 		}
 	}
 	u, err := s.upcasts[older].get()
@@ -49,12 +52,12 @@ func (g *Registry) checkUpcast(s *step, ex *Example, at string) error {
 	if err != nil || m.number != "" || !event.SameContent(&event.Event{Data: got}, &event.Event{Data: ex.New}) {
 		return refusef(at+".new", "is not the result of the upcast, which is %s", clip(string(got)))
 	}
-	if found := s.plain(ex.New); found != nil {
-		return refusef(at+".new", "is %v", &Violation{s.Type, s.Number, found})
+	if violations := s.plain(ex.New); violations != nil {
+		return refusef(at+".new", "is %v", &Violation{s.Type, s.Number, violations})
 	}
 	if c := g.types[s.Renamed]; c != nil {
-		if found := c.steps[len(c.steps)-1].plain(ex.New); found != nil {
-			return refusef(at+".new", "is %v", &Violation{s.Renamed, c.newest(), found})
+		if violations := c.steps[len(c.steps)-1].plain(ex.New); violations != nil {
+			return refusef(at+".new", "is %v", &Violation{s.Renamed, c.newest(), violations})
 		}
 	}
 	return nil

@@ -39,7 +39,12 @@ func compileUpcast(engine int, path, source string) (*upcast, error) {
 		return nil, err
 	}
 	reads := func(member string) bool { return p.Reads("event", member) }
-	return &upcast{p, slices.ContainsFunc(expr.EventNames, reads), reads("meta"), len(source) * textMemory}, nil
+	return &upcast{
+		program: p,
+		ofEvent: slices.ContainsFunc(expr.EventNames, reads),
+		ofMeta:  reads("meta"),
+		memory:  len(source) * textMemory,
+	}, nil
 }
 
 // suits returns an error if no result of the upcast at path can be valid under a schema.
@@ -69,13 +74,13 @@ func kindsOf(s *jsonschema.Schema) []expr.Kind {
 
 // run returns the converted data of e, and how many steps it took. These are the steps of the
 // evaluation, and one for each 16 bytes that are read or written. steps is the limit.
-func (u *upcast) run(e *event.Event, steps int) (becomes []byte, took int, err error) {
+func (u *upcast) run(e *event.Event, steps int) (converted []byte, took int, err error) {
 	took = 1 + len(e.Data)>>4
 	data, err := expr.Parse(e.Data)
 	if err != nil {
 		return nil, took, err
 	}
-	var seen expr.Value
+	var eventValue expr.Value
 	if u.ofEvent {
 		members := expr.EventMembers(e)
 		members[expr.EventData] = data
@@ -85,13 +90,13 @@ func (u *upcast) run(e *event.Event, steps int) (becomes []byte, took int, err e
 				return nil, took, err
 			}
 		}
-		seen = expr.MapOf(expr.EventNames, members[:])
+		eventValue = expr.MapOf(expr.EventNames, members[:])
 	}
-	v, evaluated, err := u.program.EvalWithin(steps-took, data, seen)
+	v, evaluated, err := u.program.EvalWithin(steps-took, data, eventValue)
 	took += evaluated
 	if err != nil {
 		return nil, took, err
 	}
-	becomes, err = v.AppendJSON(nil, event.MaxData)
-	return becomes, took + 1 + len(becomes)>>4, err
+	converted, err = v.AppendJSON(nil, event.MaxData)
+	return converted, took + 1 + len(converted)>>4, err
 }

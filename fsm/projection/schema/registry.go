@@ -10,6 +10,9 @@ import (
 )
 
 // Registry holds the schemas of all event types. It is immutable: With returns an updated copy.
+//
+// The schemas of a type are numbered from 1. An upcast is an expression that converts data of an older version to a
+// newer one, and a downcast converts it back. Version 0 stands for events that predate the first schema.
 type Registry struct {
 	types map[string]*chain
 	// older maps the new name of a renamed type to its previous name, for renames with Registration.Continues.
@@ -84,10 +87,10 @@ func (g *Registry) With(r *Registration) (*Registry, error) {
 		return g, ErrUnchanged
 	}
 	next, err := g.Restore(r)
-	if err == nil {
-		err = g.CheckNewest(next, r.Type)
+	if err != nil {
+		return next, err
 	}
-	return next, err
+	return next, g.CheckNewest(next, r.Type)
 }
 
 // CheckNewest returns an *Error if the newest registration of a type is not valid. next is g with
@@ -161,11 +164,11 @@ func (s *step) check() error {
 	}
 	for _, older := range slices.Sorted(maps.Keys(s.upcasts)) {
 		u, err := s.upcasts[older].get()
-		if err == nil {
-			path, _ := s.upcastFrom(older)
-			err = u.suits(path, doc)
-		}
 		if err != nil {
+			return err
+		}
+		path, _ := s.upcastFrom(older)
+		if err := u.suits(path, doc); err != nil {
 			return err
 		}
 	}
