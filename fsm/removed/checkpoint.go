@@ -106,7 +106,8 @@ func DecodeCheckpoint(b []byte, logID string) Checkpoint {
 	for i, position := range r.list() {
 		s.latest[i].Store(position)
 	}
-	for range scalars[5] {
+	layerCount := scalars[5]
+	for range layerCount {
 		s.names.layers = append(s.names.layers, r.list())
 	}
 
@@ -130,10 +131,12 @@ func DecodeCheckpoint(b []byte, logID string) Checkpoint {
 	s.releases = sets[3]
 	s.released = sets[4]
 	s.gone = sets[5]
+
+	const fixedSets = 6 // the sets above; those of Unseen and the optional copies follow
 	for i, key := range keys {
-		c.Unseen[key] = sets[6+i]
+		c.Unseen[key] = sets[fixedSets+i]
 	}
-	if rest := sets[6+len(keys):]; len(rest) > 0 {
+	if rest := sets[fixedSets+len(keys):]; len(rest) > 0 {
 		s.copies = rest[0]
 	}
 	return c

@@ -45,18 +45,20 @@ func (s *namesSeen) add(name string) {
 func (s *namesSeen) has(name string) bool {
 	bits := s.bits(name)
 	for _, layer := range s.layers {
-		size, all := uint64(len(layer))*64, true
+		size := uint64(len(layer)) * 64
+		allSet := true
 		for _, bit := range bits {
 			bit %= size
-			all = all && layer[bit/64]>>(bit%64)&1 == 1
+			allSet = allSet && layer[bit/64]>>(bit%64)&1 == 1
 		}
-		if all {
+		if allSet {
 			return true
 		}
 	}
 	return false
 }
 
+// bits returns three rotations of a name's hash. Each selects one bit, modulo the size of a layer.
 func (s *namesSeen) bits(name string) [3]uint64 {
 	h := xxhash.Sum64String(name) // checkpoints store the filter, so the hash must not change
 	return [...]uint64{h, h>>21 | h<<43, h>>42 | h<<22}

@@ -42,7 +42,7 @@ func IsRelease(e *event.Event) bool {
 // ReadRemovals reads the removals from the log of a stopped node or from a copy of a log. If the log is corrupt, it
 // returns the readable removals and an *eventlog.CorruptError.
 func ReadRemovals(log *eventlog.Log) (r Removals, err error) {
-	var failed error // first error; the scan continues, because a release may refer to a corrupt deletion event
+	var firstErr error // first error; the scan continues, because a release may refer to a corrupt deletion event
 	err = log.EachOf([]string{event.StreamErasures, event.StreamDeletions}, func(e *event.Event) (err error) {
 		next := r
 		switch {
@@ -53,13 +53,13 @@ func ReadRemovals(log *eventlog.Log) (r Removals, err error) {
 		case IsRelease(e):
 			next.Deletions, err = r.Deletions.WithRelease(log, e)
 		}
-		failed = cmp.Or(failed, err)
+		firstErr = cmp.Or(firstErr, err)
 		if err == nil {
 			r = next
 		}
 		return nil
 	})
-	return r, errors.Join(err, failed)
+	return r, errors.Join(err, firstErr)
 }
 
 // WithRemoved returns events plus the positions of the payloads that e removes. An erasure lists them directly. A
@@ -91,10 +91,10 @@ func EachReleased(log *eventlog.Log, e *event.Event, visit func(*event.StreamsDe
 	}
 	for _, position := range body.Deletions {
 		deletion, err := ReadDeletion(log, position)
-		if err == nil {
-			err = visit(deletion)
-		}
 		if err != nil {
+			return err
+		}
+		if err := visit(deletion); err != nil {
 			return err
 		}
 	}

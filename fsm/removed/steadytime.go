@@ -61,7 +61,8 @@ func (x *Expiry) SteadyTimeNow(now int64) int64 {
 	if x == nil || len(x.clocks) == 0 {
 		return now
 	}
-	return x.SteadyTime(now, min(time.Duration(now-x.clocks[len(x.clocks)-1].clock), noteClockEvery))
+	sinceReading := time.Duration(now - x.Noted())
+	return x.SteadyTime(now, min(sinceReading, noteClockEvery))
 }
 
 // MustNote reports whether the leader must log a clock reading before it expires streams. It must if there is no
