@@ -102,6 +102,7 @@ func (c *Cache) Get(r Read, limit int) (Prefix, bool) {
 	e.used = c.clock
 	c.recent.MoveToFront(e.element)
 	p := e.prefix(r.From, limit)
+	// The entry ends at the stream's version if it was complete at the read's position, or nothing was appended since.
 	if e.complete >= r.At || e.complete > 0 && e.complete >= c.appended[slot].Load() {
 		p.Version = e.next() - 1
 	}

@@ -96,9 +96,13 @@ func (e *entry) prefix(from uint64, limit int) Prefix {
 	skip := int(max(from, e.first) - e.first)
 	count := min(limit, len(e.marks)-skip)
 	begin, end := e.before(skip), e.before(skip+count)
+	encodedEnd := max(begin.encoded, end.encoded-int32(len(e.form.Separator()))) // omit the last separator
 	return Prefix{
-		Encoded: e.encoded[begin.encoded:max(begin.encoded, end.encoded-int32(len(e.form.Separator())))], Count: count, Payload: int(end.payload - begin.payload),
-		Next: e.first + uint64(skip+count), Truncated: e.first > 1,
+		Encoded:   e.encoded[begin.encoded:encodedEnd],
+		Count:     count,
+		Payload:   int(end.payload - begin.payload),
+		Next:      e.first + uint64(skip+count),
+		Truncated: e.first > 1,
 	}
 }
 
