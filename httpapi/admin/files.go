@@ -37,24 +37,27 @@ func (s *Service) logFiles(x *request.Exchange) error {
 	if _, err := x.AwaitOptions(p, q); err != nil {
 		return err
 	}
-	have, err := s.options.Segments.LogFiles()
+	onDisk, err := s.options.Segments.LogFiles()
 	if err != nil {
 		return err
 	}
-	files := segmentsOf(&have)
-	saved, _ := s.options.Segments.Packed()
+	files := segmentsOf(&onDisk)
+	savedBytes, _ := s.options.Segments.Packed()
 	for _, f := range files.Segments {
 		files.Stored += f.Size
 	}
-	files.Stored -= saved
+	files.Stored -= savedBytes
 	x.SetPosition(files.Position)
 	segments := slices.DeleteFunc(files.Segments, func(f api.SegmentFile) bool { return f.Base <= after.N })
 	files.Segments = nil
-	return x.AnswerList(&files, limit, func(add request.AddItem) (err error) {
-		for i := 0; i < len(segments) && err == nil; i++ {
-			err = add(&segments[i], fmt.Sprint(segments[i].Base, "@", files.Log))
+	return x.AnswerList(&files, limit, func(add request.AddItem) error {
+		for i := range segments {
+			cursor := fmt.Sprint(segments[i].Base, "@", files.Log)
+			if err := add(&segments[i], cursor); err != nil {
+				return err
+			}
 		}
-		return err
+		return nil
 	})
 }
 
@@ -120,13 +123,17 @@ func (s *Service) snapshot(ctx context.Context) (SnapshotInfo, error) {
 	}
 	defer s.snapshots.Release(1)
 	meta, manifest, err := s.options.Snapshots.Newest()
-	if err == nil && (meta == nil || manifest.Index < wanted) {
-		if err = s.Cluster.Snapshot(ctx); err == nil {
-			meta, manifest, err = s.options.Snapshots.Newest()
-		}
-	}
 	if err != nil {
 		return SnapshotInfo{}, err
+	}
+	if meta == nil || manifest.Index < wanted {
+		if err := s.Cluster.Snapshot(ctx); err != nil {
+			return SnapshotInfo{}, err
+		}
+		meta, manifest, err = s.options.Snapshots.Newest()
+		if err != nil {
+			return SnapshotInfo{}, err
+		}
 	}
 	if meta == nil {
 		return SnapshotInfo{}, errors.New("there is nothing to take a snapshot of")
@@ -157,8 +164,8 @@ func (s *Service) backedUp(x *request.Exchange) error {
 func (s *Service) lastBackup(ctx context.Context) (at time.Time, err error) {
 	v := s.Reads.View(0)
 	defer v.Close()
-	of := fsm.Selection{Filter: event.Filter{Stream: event.StreamLog}, Backward: true}
-	err = v.Each(ctx, of, func(e *event.Event) (more bool, err error) {
+	newestFirst := fsm.Selection{Filter: event.Filter{Stream: event.StreamLog}, Backward: true}
+	err = v.Each(ctx, newestFirst, func(e *event.Event) (more bool, err error) {
 		if e.Type == event.TypeBackupMade {
 			at = time.Unix(0, e.Time).UTC()
 		}
@@ -222,7 +229,8 @@ type ratedWriter struct {
 // WriteHeader flushes the header immediately, so that the rate limiter does not delay it. It sends nothing if the
 // requested range is not satisfiable.
 func (w *ratedWriter) WriteHeader(status int) {
-	if w.badRange = status == http.StatusRequestedRangeNotSatisfiable; !w.badRange {
+	w.badRange = status == http.StatusRequestedRangeNotSatisfiable
+	if !w.badRange {
 		w.Exchange.WriteHeader(status)
 		_ = w.Controller.Flush() // the next write reports any error
 	}

@@ -40,26 +40,27 @@ func (s *Service) readUsage(x *request.Exchange) error {
 	if p.Text("during") != "0s" {
 		during = p.Duration("during", defaultWatch, longestWatch)
 	}
-	all := p.Choice("nodes", "all", "self") == "all"
+	allNodes := p.Choice("nodes", "all", "self") == "all"
 	if p.Err != nil {
 		return p.Err
 	}
 	x.Timer.TakesLong()
-	before := s.sample(x, all)
-	after, between := before, time.Duration(0)
+	before := s.sample(x, allNodes)
+	after := before
+	var elapsed time.Duration
 	if during > 0 {
 		begun := time.Now()
 		ctx, cancel := context.WithCancel(x.Request.Context())
 		defer cancel()
 		defer context.AfterFunc(x.Ending, cancel)()
 		_ = sleep.For(ctx, during) // on shutdown, report on a shorter interval
-		after = s.sample(x, all)
-		between = time.Since(begun)
+		after = s.sample(x, allNodes)
+		elapsed = time.Since(begun)
 	}
-	report := usage.Report(before, after, between)
+	report := usage.Report(before, after, elapsed)
 	if c := x.Caller; !maySeeUsage(c) {
-		own := cmp.Or(s.Reads.Access().Name(c.Number), usage.NoToken)
-		report.Tokens = slices.DeleteFunc(report.Tokens, func(t api.TokenUsage) bool { return t.Name != own })
+		callerName := cmp.Or(s.Reads.Access().Name(c.Number), usage.NoToken)
+		report.Tokens = slices.DeleteFunc(report.Tokens, func(t api.TokenUsage) bool { return t.Name != callerName })
 		report.Projections = slices.DeleteFunc(report.Projections, func(p api.ProjectionUsage) bool { return !s.MayReadProjection(c, p.Name) })
 	}
 	return x.AnswerJSON(http.StatusOK, &report)
