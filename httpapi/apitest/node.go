@@ -227,6 +227,7 @@ func (f *Node) Alone() bool                  { return get(f, &f.IsAlone) }
 func (f *Node) Leaderless() time.Duration    { return get(f, &f.LeaderlessFor) }
 func (f *Node) Leader() (server, url string) { return "node-9~5f3a01bc", get(f, &f.LeaderURL) }
 
+// come simulates a concurrent writer: it appends an event if Busy is set.
 func (f *Node) come() {
 	if get(f, &f.Busy) {
 		f.AddEvents(event.Event{Stream: "a", Type: "T"})
