@@ -62,11 +62,14 @@ func readDecision(x *request.Exchange) error {
 		return x.Node.NotFound(err, "the event was deleted")
 	}
 	answer, err := readPage(ctx, x, d, &converter, before, limit)
-	if err == nil && before == 0 {
-		answer.Summary, err = d.Summary(ctx, x.Node.Rows)
-	}
 	if err != nil {
 		return err
+	}
+	if before == 0 { // only the first page has a summary
+		answer.Summary, err = d.Summary(ctx, x.Node.Rows)
+		if err != nil {
+			return err
+		}
 	}
 	x.Meter.CountRead(len(answer.Events))
 	return x.AnswerJSON(http.StatusOK, &answer)
