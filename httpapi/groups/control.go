@@ -28,21 +28,22 @@ func (s *Service) setPaused(x *request.Exchange, name string) error {
 // seekGroup handles POST /v1/groups/{name}/seek. It first pauses the group until no leases are outstanding, because two
 // workers could otherwise hold the same event.
 func (s *Service) seekGroup(x *request.Exchange, name string) error {
-	var to struct {
+	var target struct {
 		given int
 		after request.Position
 		time  int64
 	}
 	err := x.Body.ReadObject(request.FreeBytes, func(member string, d *event.Decoder) (err error) {
-		to.given++
+		target.given++
 		switch member {
 		case "position":
-			return d.Place(&to.after.N, &to.after.Log)
+			return d.Place(&target.after.N, &target.after.Log)
 		case "time":
 			var text string
-			if err = d.Text(&text); err == nil {
-				to.time, err = event.ParseTime(text)
+			if err := d.Text(&text); err != nil {
+				return err
 			}
+			target.time, err = event.ParseTime(text)
 			return err
 		}
 		return event.ErrUnknownMember
@@ -50,30 +51,34 @@ func (s *Service) seekGroup(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
-	if to.given != 1 {
+	if target.given != 1 {
 		return request.Problemf(api.CodeInvalidRequest, "body: must have a position after which the group resumes, or a time from which it resumes")
 	}
-	to.after.Log = cmp.Or(to.after.Log, x.Log)
+	target.after.Log = cmp.Or(target.after.Log, x.Log)
 	ctx := x.Within(work.DrainTime + request.AppendTimeout)
 	// Without a read barrier, this node might miss a recent pause of the group or the latest events.
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return err
 	}
 	g, err := s.controlled(ctx, x, name)
-	if err == nil {
-		err = s.CheckPositions(ctx, to.after)
-	}
-	if err == nil {
-		err = s.CheckEnd(ctx, to.after.N)
-	}
-	if err == nil && to.time != 0 {
-		to.after.N, err = s.work.PositionBefore(to.time)
-	}
 	if err != nil {
 		return err
 	}
+	if err := s.CheckPositions(ctx, target.after); err != nil {
+		return err
+	}
+	if err := s.CheckEnd(ctx, target.after.N); err != nil {
+		return err
+	}
+	if target.time != 0 {
+		target.after.N, err = s.work.PositionBefore(target.time)
+		if err != nil {
+			return err
+		}
+	}
+
 	x.LiftDeadline()
-	if err := s.work.Move(ctx, g, to.after.N); err != nil { // not safe to retry blindly: a second seek would redeliver events processed since the first
+	if err := s.work.Move(ctx, g, target.after.N); err != nil { // not safe to retry blindly: a second seek would redeliver events processed since the first
 		return s.ChangeErrorWith(err, "check the group's cursor before you seek again")
 	}
 	return s.answerGroup(ctx, x, http.StatusOK, name)

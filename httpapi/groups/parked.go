@@ -63,7 +63,8 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 		return d.Array("must be an array of positions", func() error {
 			at := request.Position{Log: x.Log}
 			err := d.Place(&at.N, &at.Log)
-			positions, named = append(positions, at.N), append(named, at)
+			positions = append(positions, at.N)
+			named = append(named, at)
 			return err
 		})
 	})
@@ -75,12 +76,13 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 		return err
 	}
 	g, err := s.controlled(ctx, x, name)
-	if err == nil {
-		err = s.CheckPositions(ctx, named...)
-	}
 	if err != nil {
 		return err
 	}
+	if err := s.CheckPositions(ctx, named...); err != nil {
+		return err
+	}
+
 	decided := api.ParkedDecided{}
 	decide := func(positions []uint64) error {
 		n, err := s.Decide(ctx, g, positions, result)
@@ -110,7 +112,8 @@ func (s *Service) Decide(ctx context.Context, g *group.Group, positions []uint64
 // listDelayed handles GET /v1/groups/{name}/delayed.
 func (s *Service) listDelayed(x *request.Exchange, name string) error {
 	p := x.Params()
-	after, limit := p.Moment("after"), int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows))
+	after := p.Moment("after")
+	limit := int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows))
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
