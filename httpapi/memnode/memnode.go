@@ -25,13 +25,8 @@ import (
 	"cairn/client/api"
 	"cairn/cluster"
 	"cairn/event"
-	"cairn/feature/rows"
-	"cairn/feature/work"
-	"cairn/feature/work/dispatch"
 	"cairn/fsm"
 	"cairn/fsm/access"
-	"cairn/fsm/projection"
-	"cairn/internal/sleep"
 	eventlog "cairn/log"
 	"cairn/proof"
 	"cairn/snapshot"
@@ -109,14 +104,16 @@ func reopen(fs vfs.FS) (*Node, error) {
 // Restored simulates restoring a backup: it returns a node whose new log continues n's log after position. Up to that
 // position, n must have only appended events.
 func (n *Node) Restored(logID string, position uint64) (*Node, error) {
-	fs, from := vfs.NewMem(), n.Machine.LogID()
+	fs := vfs.NewMem()
+	from := n.Machine.LogID()
 	next, err := Open(fs)
-	if err == nil {
-		err = next.GiveBirth(from)
-	}
 	if err != nil {
 		return nil, err
 	}
+	if err := next.GiveBirth(from); err != nil {
+		return nil, err
+	}
+
 	next.Paused.Store(true) // the copied events already record which projections were activated
 	last := next.Add(n.All()[1:position]...)
 	err = next.Machine.Recover(&raft.Log{Index: next.index + 1, Term: 1}, n.Now(), event.LogRestored{LogID: logID, From: from, Position: last})
@@ -175,7 +172,8 @@ func (n *Node) Add(events ...event.Event) uint64 {
 		if e.Data == nil {
 			e.Data = []byte("null")
 		}
-		a, kind := event.Append{Events: []event.Event{e}, Settles: e.Settles}, event.KindAppend
+		a := event.Append{Events: []event.Event{e}, Settles: e.Settles}
+		kind := event.KindAppend
 		if event.IsSystem(e.Stream) {
 			kind = event.KindSystem
 		}
@@ -232,7 +230,7 @@ func (n *Node) Propose(ctx context.Context, a *event.Append) (event.Outcome, err
 func (n *Node) ProposeAll(ctx context.Context, appends []*event.Append, link event.CommandKind) ([]event.Outcome, error) {
 	outcomes := make([]event.Outcome, len(appends))
 	var commands []event.Command
-	var places []int
+	var places []int // index in appends of each command
 	for i, a := range appends {
 		if link == event.KindDependent && i > len(commands) { // an earlier append in the batch was rejected
 			outcomes[i].Code = event.NotAttempted
@@ -253,7 +251,8 @@ func (n *Node) ProposeAll(ctx context.Context, appends []*event.Append, link eve
 		if len(commands) > 0 {
 			c.Kind = link
 		}
-		commands, places = append(commands, c), append(places, i)
+		commands = append(commands, c)
+		places = append(places, i)
 	}
 	if len(commands) == 0 {
 		return outcomes, nil
@@ -284,129 +283,6 @@ func (n *Node) ProposeSystem(_ context.Context, c event.Command) (event.Outcome,
 	}
 	n.enforces.Go(n.Enforce)
 	return outcomes[0], nil
-}
-
-// dispatchEvery is the polling interval of Lease. Lease cannot use timers for lease expiry, because Now may be a fake
-// clock.
-const dispatchEvery = 5 * time.Millisecond
-
-// Lease leases events from a consumer group, as the leader does.
-func (n *Node) Lease(ctx context.Context, name string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error) {
-	if want.ID == "" {
-		want.ID = event.NewID()
-	}
-	for until := time.Now().Add(wait); ; {
-		l, err := n.dispatch(ctx, name, want)
-		if l != nil || err != nil || !time.Now().Before(until) || n.Machine.Groups().Find(name) == nil {
-			return l, err
-		}
-		if sleep.For(ctx, dispatchEvery) != nil {
-			return nil, nil
-		}
-	}
-}
-
-func (n *Node) dispatch(ctx context.Context, name string, want dispatch.Request) (*dispatch.Lease, error) {
-	n.dispatching.Lock()
-	defer n.dispatching.Unlock()
-	g := n.Machine.Groups().Find(name)
-	if g == nil {
-		return nil, nil
-	}
-	leases, err := dispatch.Dispatch(ctx, n.Machine, n, g, []dispatch.Request{want})
-	if err != nil {
-		return nil, err
-	}
-	return leases[0], nil
-}
-
-// FireTimers appends the events of the timers that are due, as the leader does.
-func (n *Node) FireTimers() error {
-	due, _, err := work.DueTimers(n.Machine, n.Now(), 1000, 1<<20, nil)
-	for i := 0; i < len(due) && err == nil; i++ {
-		err = n.fire(&due[i])
-	}
-	return err
-}
-
-// fire proposes a timer's append, and ends the timer if the append was erased or is permanently rejected.
-func (n *Node) fire(due *work.DueTimer) (err error) {
-	var o event.Outcome
-	if due.Append != nil {
-		o, err = n.Propose(context.Background(), due.Append)
-		if err != nil {
-			return err
-		}
-	}
-	end, _ := due.After(&o)
-	if end == nil {
-		return nil
-	}
-	c, err := end.Command()
-	if err == nil {
-		_, err = n.Apply(n.Now(), c)
-	}
-	return err
-}
-
-// Enforce activates pending projections and schemas. It returns when nothing is left to build.
-func (n *Node) Enforce() {
-	for n.enforceBuilt() {
-		select {
-		case <-time.After(time.Millisecond):
-		case <-n.ending:
-			return
-		}
-	}
-}
-
-// enforceBuilt activates the projections and schemas that have finished building, and reports whether any may still be
-// pending.
-func (n *Node) enforceBuilt() (more bool) {
-	propose := func(c event.Command, err error) {
-		if err == nil {
-			_, _ = n.Apply(n.Now(), c) // another goroutine may already have applied the same command
-		}
-	}
-	isBuilt := func(g *projection.Generation) bool { f := n.Machine.Folds().Folded(g.ID); return f.Position >= f.Head }
-	if n.Paused.Load() {
-		return true
-	}
-	catalog := n.Machine.Catalog()
-	pending, lacking, with := catalog.Pending()
-	if pending != nil {
-		more = true
-		for _, name := range lacking {
-			propose(rows.RedefineCommand(n.Machine, catalog.Newest(name)))
-		}
-		if len(lacking) == 0 && !slices.ContainsFunc(with, func(g *projection.Generation) bool { return !isBuilt(g) }) {
-			propose(n.endOf(catalog, pending))
-		}
-	}
-	for _, g := range catalog.Generations() {
-		if g.Live > 0 || slices.Contains(with, g) {
-			continue
-		}
-		more = true
-		if isBuilt(g) {
-			propose(rows.LiveCommand(g, n.Machine.Folds().Folded(g.ID).Position))
-		}
-	}
-	return more
-}
-
-// endOf returns the command that activates a built schema or release, or that abandons a faulty release.
-func (n *Node) endOf(catalog *projection.Catalog, pending *projection.Pending) (event.Command, error) {
-	if pending.Release != nil {
-		fault, err := new(rows.ReleaseCheck).Run(context.Background(), n.Machine, catalog)
-		if err != nil {
-			return event.Command{}, err
-		}
-		if fault != "" {
-			return rows.AbandonCommand(pending.ID, fault)
-		}
-	}
-	return rows.SchemaLiveCommand(pending, n.Machine.Folds().Folded(0).Head, nil, nil)
 }
 
 // The following methods behave like the leader of a healthy single-node cluster.
