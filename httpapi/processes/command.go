@@ -13,7 +13,7 @@ import (
 )
 
 // command returns the handler for a workflow command such as POST /v1/processes/{name}/cancel.
-func (s *Service) command(to string) func(*request.Exchange) error {
+func (s *Service) command(action string) func(*request.Exchange) error {
 	return request.WithName(func(x *request.Exchange, name string) error {
 		var c api.ProcessCommand
 		if err := readForm(x, request.MaxBody, &c); err != nil {
@@ -23,17 +23,17 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 		if err := s.AwaitCurrent(ctx); err != nil {
 			return err
 		}
-		log, all, err := s.open(ctx, x, name)
+		log, workflow, err := s.open(ctx, x, name)
 		if err != nil {
 			return err
 		}
-		earlier := false
-		if to == api.CommandCancel {
-			if earlier, err = s.workflows.EarlierWorkers(ctx, all); err != nil {
+		hasEarlierWorkers := false
+		if action == api.CommandCancel {
+			if hasEarlierWorkers, err = s.workflows.EarlierWorkers(ctx, workflow); err != nil {
 				return err
 			}
 		}
-		answer, err := process.Tell(ctx, log, all, to, &c)
+		answer, err := process.Tell(ctx, log, workflow, action, &c)
 		if errors.As(err, new(*process.Unfit)) {
 			return request.Problemf(api.CodeConditionFailed, "%v", err)
 		}
@@ -43,10 +43,10 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 		if err != nil {
 			return s.ChangeError(err)
 		}
-		if earlier && !strings.HasSuffix(answer.Done, process.EarlierWarning) {
+		if hasEarlierWorkers && !strings.HasSuffix(answer.Done, process.EarlierWarning) {
 			answer.Done += process.EarlierWarning
 		}
-		if to == api.CommandCancel && s.Reads.ClusterVersion() < event.ClusterVersionCancellations {
+		if action == api.CommandCancel && s.Reads.ClusterVersion() < event.ClusterVersionCancellations {
 			answer.Done += ". But the cluster's upgrade is not complete, and older nodes let a workflow continue until its next wait"
 		}
 		return x.AnswerApplied(http.StatusOK, &answer)
@@ -56,11 +56,11 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 // End ends a workflow as POST /v1/processes/{name}/end does, with the same permission checks. ended is false if the
 // workflow does not exist or a command with another ID has ended it.
 func (s *Service) End(ctx context.Context, x *request.Exchange, name string, c *api.ProcessCommand) (ended bool, err error) {
-	log, all, err := s.open(ctx, x, name)
+	log, workflow, err := s.open(ctx, x, name)
 	if err != nil {
 		return false, err
 	}
-	answer, err := process.Tell(ctx, log, all, api.CommandEnd, c)
+	answer, err := process.Tell(ctx, log, workflow, api.CommandEnd, c)
 	if errors.As(err, new(*process.Unfit)) {
 		return false, nil
 	}
@@ -76,10 +76,10 @@ func (s *Service) open(ctx context.Context, x *request.Exchange, name string) (*
 	if err != nil {
 		return nil, nil, err
 	}
-	all := s.workflows.Of(g)
-	if all == nil {
+	workflow := s.workflows.Of(g)
+	if workflow == nil {
 		return nil, nil, request.Problemf(api.CodeInvalidRequest, "group %s runs no workflows", name)
 	}
 	log, err := s.logOf(ctx, x, g)
-	return log, all, err
+	return log, workflow, err
 }
