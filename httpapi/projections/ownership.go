@@ -95,9 +95,10 @@ func missingToGuard(x *request.Exchange, d *projection.Definition) string {
 // define the name is enough.
 func owns(x *request.Exchange, c *projection.Catalog, name string) bool {
 	live, next := c.Find(name)
-	return x.Caller.MayDefine(name) && !slices.ContainsFunc([]*projection.Generation{live, next}, func(g *projection.Generation) bool {
+	isForbidden := func(g *projection.Generation) bool {
 		return g != nil && x.Caller.MissingToChange(g.Definition().Match.Reach(), g.Guarding()) != ""
-	})
+	}
+	return x.Caller.MayDefine(name) && !isForbidden(live) && !isForbidden(next)
 }
 
 // checkOwn returns an error if a projection exists, and the caller may not change it.
@@ -152,12 +153,12 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 
 // holdsUp returns another team's pending schema whose activation would have to wait for d to be built, or nil.
 func holdsUp(x *request.Exchange, c *projection.Catalog, d *projection.Definition) *schema.Registration {
-	p, _, with := c.Pending()
-	if p == nil || c.Defines(d) || slices.Contains(with, c.Newest(d.Name)) {
+	pending, _, awaited := c.Pending()
+	if pending == nil || c.Defines(d) || slices.Contains(awaited, c.Newest(d.Name)) {
 		return nil
 	}
 	matched := eventtype.NewSet(c.Coming(), d.Match.Types...)
-	for _, r := range p.Schemas {
+	for _, r := range pending.Schemas {
 		if !x.Caller.MayDefine(r.Type) && (matched.Len() == 0 || matched.Has(c.Coming().Identity(r.Type))) {
 			return r
 		}

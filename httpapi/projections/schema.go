@@ -28,7 +28,7 @@ func (s *Service) register(ctx context.Context, typ string, number uint32, body 
 	if err != nil {
 		return false, false, err
 	}
-	waited, cancel := context.WithTimeout(ctx, enforceWait)
+	waitCtx, cancel := context.WithTimeout(ctx, enforceWait)
 	defer cancel()
 	exists, err := s.checkRegistration(r)
 	if err != nil {
@@ -36,25 +36,25 @@ func (s *Service) register(ctx context.Context, typ string, number uint32, body 
 	}
 	isActive := func() bool { return s.Reads.Catalog().Types().Newest(typ) >= number }
 	if exists {
-		return false, !s.WaitUntil(waited, isActive), nil
+		return false, !s.WaitUntil(waitCtx, isActive), nil
 	}
 	o, err := s.Commit(ctx, command)
 	if err != nil {
 		return false, false, err
 	}
-	return o.Code == event.Accepted, !s.WaitUntil(waited, isActive), nil
+	return o.Code == event.Accepted, !s.WaitUntil(waitCtx, isActive), nil
 }
 
 // registration parses and prepares a schema against the current state, and returns the command that would register it.
 func (s *Service) registration(ctx context.Context, typ string, number uint32, body []byte) (*schema.Registration, event.Command, error) {
 	r, err := schema.Parse(typ, number, body)
-	if err == nil {
-		err = s.AwaitCurrent(ctx)
-	}
-	if err == nil {
-		err = rows.PrepareSchema(s.Reads, r)
-	}
 	if err != nil {
+		return nil, event.Command{}, err
+	}
+	if err := s.AwaitCurrent(ctx); err != nil {
+		return nil, event.Command{}, err
+	}
+	if err := rows.PrepareSchema(s.Reads, r); err != nil {
 		return nil, event.Command{}, err
 	}
 	c, err := event.SystemCommand(event.StreamTypes, event.TypeSchemaRegistered, r.Event())

@@ -37,59 +37,60 @@ func stateReadOf(p *request.Params, stream string) stateRead {
 // awaitState performs the read barrier for a state read. Even a past state is computed with the current projection
 // definition, so the barrier is needed with at_position too. The caller must use the returned context, which carries
 // the request's timeout.
-func (s *Service) awaitState(x *request.Exchange, p *request.Params, a *stateRead) (ctx context.Context, err error) {
+func (s *Service) awaitState(x *request.Exchange, p *request.Params, read *stateRead) (ctx context.Context, err error) {
 	if p.Err != nil {
 		return nil, p.Err
 	}
-	ctx = x.Within(a.Timeout)
-	now := a.ReadOptions
-	if now.At.N > 0 {
-		now.At, now.After = request.Position{}, now.At
+	ctx = x.Within(read.Timeout)
+	barrier := read.ReadOptions
+	if barrier.At.N > 0 {
+		barrier.At, barrier.After = request.Position{}, barrier.At
 	}
-	if now.Local {
-		now.Min.N = max(now.Min.N, a.moment.Position)
+	if barrier.Local {
+		barrier.Min.N = max(barrier.Min.N, read.moment.Position)
 	}
-	if a.least, err = s.AwaitRead(ctx, now, p.Positions); err != nil {
+	if read.least, err = s.AwaitRead(ctx, barrier, p.Positions); err != nil {
 		return nil, err
 	}
-	if a.moment.Position > 0 {
-		a.least = a.moment.Position
+	if read.moment.Position > 0 {
+		read.least = read.moment.Position
 	}
-	x.SetPosition(a.least) // set the header now so that a not-found response also has it
+	x.SetPosition(read.least) // set the header now so that a not-found response also has it
 	return ctx, nil
 }
 
 // streamState handles GET /v1/streams/{stream}/state.
 func (s *Service) streamState(x *request.Exchange, name string) error {
 	p := x.Params()
-	a, origins := stateReadOf(p, name), p.Flag("origins")
-	ctx, err := s.awaitState(x, p, &a)
+	read := stateReadOf(p, name)
+	wantOrigins := p.Flag("origins")
+	ctx, err := s.awaitState(x, p, &read)
 	if err != nil {
 		return err
 	}
-	converter, err := s.Converter(ctx, a.ReadOptions)
+	converter, err := s.Converter(ctx, read.ReadOptions)
 	if err != nil {
 		return err
 	}
 	var state rows.StreamState
-	var set rows.Origins
-	if origins {
-		state, set, err = s.Rows.StreamOrigins(ctx, name, a.moment, a.least, converter.Upcasts)
+	var valueOrigins rows.Origins
+	if wantOrigins {
+		state, valueOrigins, err = s.Rows.StreamOrigins(ctx, name, read.moment, read.least, converter.Upcasts)
 	} else {
-		state, err = s.Rows.StreamState(ctx, name, a.moment, a.least, converter.Upcasts)
+		state, err = s.Rows.StreamState(ctx, name, read.moment, read.least, converter.Upcasts)
 	}
 	if err != nil {
 		v := s.Reads.View(state.AsOf) // explain the error as of the read's position, since newer events may exist by now
 		defer v.Close()
-		return s.StreamError(err, v, name, a.moment)
+		return s.StreamError(err, v, name, read.moment)
 	}
 	x.SetPosition(state.AsOf)
 	answer := StreamState{
 		Stream: apischema.StreamName(name), State: state.State, Version: state.Version, Events: state.Events, Position: state.Position,
 		Replayed: state.Events, Final: state.Final, AsOf: AsOf(state.AsOf),
 	}
-	if origins {
-		answer.Origins = originsOf(&set)
+	if wantOrigins {
+		answer.Origins = originsOf(&valueOrigins)
 	}
 	return x.AnswerJSON(http.StatusOK, &answer)
 }
