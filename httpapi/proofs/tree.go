@@ -153,6 +153,10 @@ func (s *Service) readRecord(x *request.Exchange) error {
 	return answerValue(x, record, err)
 }
 
+// tileHeight is the number of tree levels that a tile spans, so a full tile has 1<<tileHeight hashes. In a tlog.Tile, L is
+// the level (-1 for entries), N the index within the level, and W the number of hashes or entries.
+const tileHeight = 8
+
 // readTile handles GET /v1/tree/tile/{level}/{tile}, as specified by C2SP tlog-tiles. A tile contains 256 hashes of one
 // tree level, or 256 entries, which are the event headers that the tree hashes.
 func (s *Service) readTile(x *request.Exchange) error {
@@ -161,7 +165,8 @@ func (s *Service) readTile(x *request.Exchange) error {
 		return err
 	}
 	// The client's tree head may come from a node that is ahead of this one.
-	if end := (uint64(tile.N)<<8 + uint64(tile.W)) << (8 * max(tile.L, 0)); end > s.Applied() {
+	end := (uint64(tile.N)<<tileHeight + uint64(tile.W)) << (tileHeight * max(tile.L, 0))
+	if end > s.Applied() {
 		if _, err := s.AwaitRead(x.Request.Context(), request.ReadOptions{Timeout: request.DefaultTimeout}, nil); err != nil {
 			return err
 		}
@@ -172,8 +177,10 @@ func (s *Service) readTile(x *request.Exchange) error {
 	}
 	// A tile is immutable within one log, but a restored log may have a different tile at the same URL. The ETag is
 	// therefore the log ID.
-	h, tag := x.Header(), strconv.Quote(s.Reads.LogID())
-	h["Etag"], h["Cache-Control"] = []string{tag}, revalidate
+	h := x.Header()
+	tag := strconv.Quote(s.Reads.LogID())
+	h["Etag"] = []string{tag}
+	h["Cache-Control"] = revalidate
 	if slices.Contains(x.Request.Header["If-None-Match"], tag) {
 		x.WriteHeader(http.StatusNotModified)
 		return nil
@@ -184,11 +191,11 @@ func (s *Service) readTile(x *request.Exchange) error {
 
 func (s *Service) tile(t tlog.Tile) (body []byte, err error) {
 	if t.L < 0 {
-		return s.entries(uint64(t.N)<<8, t.W)
+		return s.entries(uint64(t.N)<<tileHeight, t.W)
 	}
 	v := s.Reads.View(0)
 	defer v.Close()
-	hashes, err := v.Subtrees(8*uint(t.L), uint64(t.N)<<8, t.W)
+	hashes, err := v.Subtrees(tileHeight*uint(t.L), uint64(t.N)<<tileHeight, t.W)
 	for _, h := range hashes {
 		body = append(body, h...)
 	}
