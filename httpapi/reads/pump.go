@@ -71,7 +71,8 @@ func (p *pump) push(part *request.Buffer) (next *request.Buffer, err error) {
 		s := <-p.sent
 		p.count--
 		p.bytes -= cap(s.part.B)
-		next, err = s.part, s.err
+		next = s.part
+		err = s.err
 	}
 	if next != nil && cap(next.B) > pumpBytes {
 		next.Release()

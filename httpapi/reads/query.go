@@ -49,7 +49,8 @@ func worksFor(x *request.Exchange, q *event.Query) bool {
 	var types []string
 	for _, g := range x.Node.Reads.Groups().All() {
 		m := &g.Match
-		if all := !m.NamesStreams() && len(m.Tags) == 0; all && x.Caller.MayWork(g.Name) {
+		matchesOnlyByType := !m.NamesStreams() && len(m.Tags) == 0
+		if matchesOnlyByType && x.Caller.MayWork(g.Name) {
 			types = append(types, m.Types...)
 		}
 	}
@@ -80,11 +81,11 @@ type question struct {
 
 func decodeQuestion(body []byte) (question, error) {
 	var q question
-	given := false
+	hasQuery := false
 	err := event.DecodeObject(body, func(name string, d *event.Decoder) (err error) {
 		switch name {
 		case "query":
-			given = true
+			hasQuery = true
 			q.query, err = appendjson.DecodeQuery(d)
 			return err
 		case "after":
@@ -102,13 +103,13 @@ func decodeQuestion(body []byte) (question, error) {
 		}
 		return event.ErrUnknownMember
 	})
-	if err == nil && !given {
-		err = &event.InvalidError{Field: "query", Reason: "is missing"}
-	}
-	if err == nil {
-		err = q.query.Check()
-	}
 	if err != nil {
+		return q, request.RequestError(err)
+	}
+	if !hasQuery {
+		return q, request.RequestError(&event.InvalidError{Field: "query", Reason: "is missing"})
+	}
+	if err := q.query.Check(); err != nil {
 		return q, request.RequestError(err)
 	}
 	if len(q.query.Items) == 0 { // an empty query matches all non-system events, as it does in an append condition
@@ -134,7 +135,9 @@ func filterOf(p *request.Params) event.Filter {
 	if err := (event.Names{Category: f.Category, StreamPrefix: f.StreamPrefix}).Check(); err != nil {
 		p.Err = cmp.Or(p.Err, error(request.RequestError(err)))
 	}
-	if item := (event.QueryItem{Types: p.Values["type"], Tags: p.Values["tag"]}); len(item.Types)+len(item.Tags) > 0 {
+
+	item := event.QueryItem{Types: p.Values["type"], Tags: p.Values["tag"]}
+	if len(item.Types)+len(item.Tags) > 0 {
 		f.Query.Items = []event.QueryItem{item}
 		if event.IsSystem(f.Category) || event.IsSystem(f.StreamPrefix) {
 			p.Fault("type", "and tag never match events of system streams: read such a stream without them")
@@ -142,12 +145,12 @@ func filterOf(p *request.Params) event.Filter {
 		if n := len(item.Types) + len(item.Tags); n >= event.MaxQueryTerms { // the query item itself also counts towards the limit
 			p.Err = cmp.Or(p.Err, error(request.OverLimit("type and tag", n, event.MaxQueryTerms-1, "parameters")))
 		}
-		for _, of := range [...]struct {
+		for _, param := range [...]struct {
 			name string
 			item event.QueryItem
 		}{{"type", event.QueryItem{Types: item.Types}}, {"tag", event.QueryItem{Tags: item.Tags}}} {
-			if err := (event.Query{Items: []event.QueryItem{of.item}}).Check(); err != nil {
-				p.Err = cmp.Or(p.Err, request.NamedError(of.name, err))
+			if err := (event.Query{Items: []event.QueryItem{param.item}}).Check(); err != nil {
+				p.Err = cmp.Or(p.Err, request.NamedError(param.name, err))
 			}
 		}
 	}

@@ -65,21 +65,22 @@ func (s *Service) readLines(x *request.Exchange) error {
 		idle:    make(chan *lineRead),
 		answers: make(chan *lineRead, maxLineReads),
 	}
-	l.sending, l.stalled = make(chan struct{}, 1), x.StallAlarm()
+	l.sending = make(chan struct{}, 1)
+	l.stalled = x.StallAlarm()
 	defer l.stalled.Close()
 	stopReading := func() { _ = x.Controller.SetReadDeadline(time.Unix(1, 0)) } // fails only for test writers, which do not support deadlines
 	var reader sync.WaitGroup
 	defer reader.Wait()
-	read := make(chan struct{})
+	bodyRead := make(chan struct{})
 	reader.Go(func() {
 		defer close(l.answers)
-		p := l.readAll()
-		close(read)
+		problem := l.readAll()
+		close(bodyRead)
 		close(l.idle)
 		l.workers.Wait()
-		if p != nil { // this problem has no request ID, so it must be the last line
+		if problem != nil { // this problem has no request ID, so it must be the last line
 			r := &lineRead{line: s.Budget.NewBuffer()}
-			r.line.B = append(p.AppendJSON(r.line.B), '\n')
+			r.line.B = append(problem.AppendJSON(r.line.B), '\n')
 			l.answers <- r
 		}
 	})
@@ -89,7 +90,7 @@ func (s *Service) readLines(x *request.Exchange) error {
 			stopReading()
 		case <-x.Ending.Done():
 			stopReading()
-		case <-read:
+		case <-bodyRead:
 		}
 	})
 	l.sendAll()

@@ -19,8 +19,8 @@ const (
 // filter can reuse them. This helps when many clients start together and replay the same history.
 type shared struct {
 	mu     sync.Mutex
-	chunks []*chunk // the oldest first
-	wanted map[string]int
+	chunks []*chunk       // the oldest first
+	wanted map[string]int // number of subscribers, by cache key
 }
 
 // chunk is an encoded batch of events from one read step. It is immutable once cached.

@@ -92,7 +92,9 @@ func (sp *span) step(reads fsm.Reader, take func(*event.Event) stepAction) (done
 	if err := cur.Err(); err != nil {
 		return false, err
 	}
-	switch quick := time.Since(begun) < quickStep; {
+
+	quick := time.Since(begun) < quickStep
+	switch {
 	case !quick:
 		sp.window = min(sp.window, defaultWindow)
 	case to-from == sp.window:
@@ -218,6 +220,7 @@ func (sp *span) readStream(v *fsm.View, take func(*event.Event) stepAction) (don
 	return true, cur.Err()
 }
 
+// satAdd returns a+b, or the largest uint64 if the sum overflows.
 func satAdd(a, b uint64) uint64 {
 	if a > math.MaxUint64-b {
 		return math.MaxUint64

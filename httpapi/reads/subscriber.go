@@ -15,6 +15,9 @@ import (
 
 // subscriber serves one catch-up subscription: it sends the matching history and then new events as they commit. It
 // holds a buffer only while it has something to send.
+//
+// catchUp reads the history from the log. The subscriber then joins the hub, which caches recent events and wakes it for
+// new ones. If it falls behind that cache, live reads the gap from the log.
 type subscriber struct {
 	s       *Service
 	x       *request.Exchange
@@ -134,7 +137,8 @@ func (f *subscriber) end(err error) error {
 
 	p := f.s.ProblemOf(err)
 	defer f.release()
-	f.room(1 << 10)
+	const problemBytes = 1 << 10
+	f.room(problemBytes)
 	var beyond *schema.BeyondError
 	if errors.As(err, &beyond) { // advance the client to just before the event, so that reconnecting fails with an HTTP status; see checkNext
 		f.out.B = f.heartbeat(f.out.B, beyond.Position-1)
@@ -515,7 +519,8 @@ func (f *subscriber) release() {
 // sendNotice sends the caught_up or heartbeat message that sign encodes.
 func (f *subscriber) sendNotice(sign func([]byte, uint64) []byte, position uint64) error {
 	defer f.release()
-	f.room(128)
+	const noticeBytes = 128
+	f.room(noticeBytes)
 	f.out.B = sign(f.out.B, position)
 	return f.push()
 }
