@@ -49,8 +49,10 @@ func newSandbox(real *request.Node) (*sandbox, error) {
 		return nil, err
 	}
 	n := &request.Node{Options: real.Options, Metrics: real.Metrics, Ending: real.Ending}
-	n.Reads, n.Cluster = state, diverted{readOnly: real.Cluster, to: state}
-	p, g := projections.New(n), groups.New(n, nil)
+	n.Reads = state
+	n.Cluster = diverted{readOnly: real.Cluster, to: state}
+	p := projections.New(n)
+	g := groups.New(n, nil)
 	return &sandbox{state, p, g, processes.New(n, nil, g, nil, nil, p)}, nil
 }
 
@@ -92,8 +94,9 @@ func (s *sandbox) putGroup(ctx context.Context, x *request.Exchange, step *api.R
 		fields["replaces"] = fmt.Append(nil, g.Defined)
 	}
 	body, err := json.Marshal(fields)
-	if err == nil {
-		_, err = s.groups.Put(ctx, x, step.Name, body)
+	if err != nil {
+		return err
 	}
+	_, err = s.groups.Put(ctx, x, step.Name, body)
 	return err
 }

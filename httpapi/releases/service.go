@@ -93,7 +93,8 @@ func (s *Service) takeTurn(x *request.Exchange) (done func(), err error) {
 }
 
 func readRelease(x *request.Exchange) (*api.Release, error) {
-	release, size := new(api.Release), 0
+	release := new(api.Release)
+	size := 0 // bytes of JSON in the decoded steps
 	readStep := func(d *event.Decoder) error {
 		raw, err := d.Raw()
 		if err != nil || len(release.Steps) > maxSteps {
