@@ -103,10 +103,11 @@ func (n *Node) CallerOf(ctx context.Context, token string) (*access.Caller, erro
 	}
 	applied := n.Applied() // read before the lookup, because the token's creation may be applied concurrently
 	c, err := n.callerByToken(token)
-	if number, _, ok := access.Split(token); err != nil && ok && number > applied {
-		if n.CheckEndSoon(ctx, number) == nil && number > n.Applied() {
-			if why := n.Cluster.Ready(); why != nil && n.Applied() == 0 {
-				return nil, Problemf(api.CodeNoLeader, "this node knows no tokens yet: it %v", why)
+	createdAt, _, ok := access.Split(token)
+	if err != nil && ok && createdAt > applied {
+		if n.CheckEndSoon(ctx, createdAt) == nil && createdAt > n.Applied() {
+			if readyErr := n.Cluster.Ready(); readyErr != nil && n.Applied() == 0 {
+				return nil, Problemf(api.CodeNoLeader, "this node knows no tokens yet: it %v", readyErr)
 			}
 			return nil, Problemf(api.CodeNoLeader, "this node is still behind and cannot validate the token yet")
 		}

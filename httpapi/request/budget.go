@@ -24,11 +24,12 @@ func errNoMemory() error {
 // first is free. It returns an overloaded problem if the budget is exhausted.
 func (x *Exchange) Hold(bytes int) error {
 	const piece = 64 << 10
-	if more := (x.held%piece + int64(bytes)) / piece * piece; more > 0 {
-		if !x.Node.Budget.Sem.TryAcquire(more) {
+	toReserve := (x.held%piece + int64(bytes)) / piece * piece
+	if toReserve > 0 {
+		if !x.Node.Budget.Sem.TryAcquire(toReserve) {
 			return errNoMemory()
 		}
-		x.cancels = append(x.cancels, func() { x.Node.Budget.Sem.Release(more) })
+		x.cancels = append(x.cancels, func() { x.Node.Budget.Sem.Release(toReserve) })
 	}
 	x.held += int64(bytes)
 	return nil
@@ -88,6 +89,7 @@ func (h *Buffer) Add(b []byte) error {
 	return nil
 }
 
+// enlarge at least doubles the capacity, so that n more bytes fit. acquire reserves the added bytes in the budget.
 func (h *Buffer) enlarge(n int, acquire func(more int64) bool) error {
 	size := max(2*cap(h.B), len(h.B)+n)
 	more := int64(size-FreeBytes) - h.reserved

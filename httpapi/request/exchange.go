@@ -320,11 +320,13 @@ func Encode(v any) ([]byte, error) {
 // does not, because the write has already taken effect.
 func (x *Exchange) AnswerJSON(status int, v any) error {
 	body, err := Encode(v)
-	if err == nil && x.Request.Method == http.MethodGet {
-		err = x.Hold(len(body))
-	}
 	if err != nil {
 		return err
+	}
+	if x.Request.Method == http.MethodGet {
+		if err := x.Hold(len(body)); err != nil {
+			return err
+		}
 	}
 	return x.Answer(status, body)
 }

@@ -55,7 +55,7 @@ func (x *Exchange) BecomeStream() error {
 // BecomeConnection marks x as long-running, so that it counts against MaxStreams instead of the request limit. From
 // then on the handler must enforce the caller's rate limit itself.
 func (x *Exchange) BecomeConnection() error {
-	free := int64(x.Node.MaxStreams) - x.Node.Streams.Add(1) + 1
+	free := int64(x.Node.MaxStreams) - x.Node.Streams.Add(1) + 1 // includes the slot that this request takes
 	if free <= 0 {
 		x.denySlot()
 		return Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent subscriptions and streaming requests")
@@ -95,9 +95,11 @@ func (x *Exchange) releaseSlot() {
 
 // BecomeSubscription marks the request as long-running and counts it among the token's open subscriptions.
 func (x *Exchange) BecomeSubscription() error {
-	err := x.BecomeConnection()
-	if err == nil && x.Meter.account != nil {
+	if err := x.BecomeConnection(); err != nil {
+		return err
+	}
+	if x.Meter.account != nil {
 		x.cancels = append(x.cancels, x.Meter.account.Subscribe())
 	}
-	return err
+	return nil
 }

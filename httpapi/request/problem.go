@@ -99,12 +99,14 @@ func (p *Problem) StatusCode() int {
 	return Problems[p.Code].status
 }
 
+// Text adds a string field to the problem document, and returns p.
 func (p *Problem) Text(name, value string) *Problem {
 	p.Extra = append(append(append(p.Extra, ',', '"'), name...), '"', ':')
 	p.Extra = AppendText(p.Extra, value)
 	return p
 }
 
+// Number adds a numeric field to the problem document, and returns p.
 func (p *Problem) Number(name string, value uint64) *Problem {
 	p.Extra = append(append(append(p.Extra, ',', '"'), name...), '"', ':')
 	p.Extra = strconv.AppendUint(p.Extra, value, 10)
@@ -180,8 +182,10 @@ func InvalidProblem(err error) *Problem {
 		return OverLimit(large.Field, large.Size, large.Limit, "")
 	case errors.As(err, &invalid):
 		code := Code(api.CodeInvalidEvent)
-		switch part, _, inner := strings.Cut(invalid.Field, "."); {
-		case part == "body", part == "query", strings.HasPrefix(part, "conditions"), strings.HasPrefix(part, "settles"), strings.HasPrefix(part, "events") && !inner:
+		part, _, inner := strings.Cut(invalid.Field, ".")
+		isEventList := strings.HasPrefix(part, "events") && !inner
+		isOutsideEvents := part == "body" || part == "query" || strings.HasPrefix(part, "conditions") || strings.HasPrefix(part, "settles")
+		if isEventList || isOutsideEvents {
 			code = api.CodeInvalidRequest
 		}
 		return Problemf(code, "%s", invalid.Error())

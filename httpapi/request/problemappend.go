@@ -41,25 +41,25 @@ func violationProblem(v *event.Violation, events int) *Problem {
 
 // violations formats the first few schema validation errors as a message suffix.
 func violations(errors []event.ViolationError) string {
-	const named = 3
-	text, before := "", ": "
+	const maxListed = 3
+	text, separator := "", ": "
 	for i, e := range errors {
-		if i == named {
-			return text + fmt.Sprintf("; and %d more", len(errors)-named)
+		if i == maxListed {
+			return text + fmt.Sprintf("; and %d more", len(errors)-maxListed)
 		}
-		text += before
+		text += separator
 		if e.Path != "" { // an empty path means that the error applies to the whole payload
 			text += e.Path + ": "
 		}
 		text += e.Message
-		before = "; "
+		separator = "; "
 	}
 	return text
 }
 
 // eventLabel returns the name that error messages use for the event at index i of an append.
-func eventLabel(i, of int) string {
-	if i == 0 && of == 1 {
+func eventLabel(i, total int) string {
+	if i == 0 && total == 1 {
 		return "the event"
 	}
 	return "events[" + strconv.Itoa(i) + "]"

@@ -24,84 +24,84 @@ import (
 // NodeProblem maps every known error from the lower layers to a problem. It returns nil for any other error, in which
 // case an append's outcome is unknown and a read fails with an internal error.
 func NodeProblem(err error) *Problem {
-	var damaged *eventlog.CorruptError
-	var state *index.CorruptError
-	var changed *proof.ChangedError
+	var corruptLog *eventlog.CorruptError
+	var corruptIndex *index.CorruptError
+	var treeChanged *proof.ChangedError
 	var refused *fsm.RefusedError
-	var full *cluster.DiskFullError
+	var diskFull *cluster.DiskFullError
 	var building *rows.BuildingError
 	var definition *schema.Error // an invalid projection definition or schema
-	var number *schema.NumberError
-	var beyond *schema.BeyondError
-	var missing *schema.MissingError
+	var numberErr *schema.NumberError
+	var beyondErr *schema.BeyondError
+	var missingErr *schema.MissingError
 	var deleted *fsm.DeletedError
 	var rejected *task.RejectedError
-	is := func(code Code) *Problem { return Problemf(code, "%v", err) }
+	withCode := func(code Code) *Problem { return Problemf(code, "%v", err) }
 	switch {
 	case errors.As(err, new(*cluster.UnknownError)):
 		return nil // regardless of the wrapped cause, the append may have committed
 	case errors.Is(err, syscall.EIO):
 		return nil // not reported as corruption: the scrubber refetches unreadable data from another node
-	case errors.As(err, &damaged) && damaged.File != "":
-		return Problemf(api.CodeCorrupt, "%s", damaged.Reason).Text("file", damaged.File).Number("offset", uint64(max(damaged.Offset, 0)))
-	case errors.As(err, &damaged):
-		return Problemf(api.CodeCorrupt, "%s", damaged.Reason)
-	case errors.As(err, &state):
-		return Problemf(api.CodeCorrupt, "%v", state)
-	case errors.As(err, &changed):
-		return Problemf(api.CodeCorrupt, "%v", changed)
+	case errors.As(err, &corruptLog) && corruptLog.File != "":
+		return Problemf(api.CodeCorrupt, "%s", corruptLog.Reason).Text("file", corruptLog.File).Number("offset", uint64(max(corruptLog.Offset, 0)))
+	case errors.As(err, &corruptLog):
+		return Problemf(api.CodeCorrupt, "%s", corruptLog.Reason)
+	case errors.As(err, &corruptIndex):
+		return Problemf(api.CodeCorrupt, "%v", corruptIndex)
+	case errors.As(err, &treeChanged):
+		return Problemf(api.CodeCorrupt, "%v", treeChanged)
 	case errors.Is(err, projection.ErrRow):
-		return is(api.CodeCorrupt)
+		return withCode(api.CodeCorrupt)
 	case errors.As(err, &rejected):
-		return is(Code(rejected.Code))
+		return withCode(Code(rejected.Code))
 	case errors.As(err, &deleted):
 		return deletedProblem(deleted)
 	case isAny(err, eventlog.ErrNotFound, cluster.ErrUnknownMember, rows.ErrNoProjection, rows.ErrNoRow, rows.ErrDeletedPast):
-		return is(api.CodeNotFound)
+		return withCode(api.CodeNotFound)
 	case isAny(err, rows.ErrNotByStream, rows.ErrByStream, rows.ErrTooManyEvents), errors.As(err, new(*projection.QueryError)):
-		return is(api.CodeInvalidRequest)
+		return withCode(api.CodeInvalidRequest)
 	case isAny(err, rows.ErrStateTooLarge, fsm.ErrManyNames):
-		return is(api.CodeTooLarge)
+		return withCode(api.CodeTooLarge)
 	case errors.Is(err, fsm.ErrRevoked):
-		return is(api.CodeUnauthenticated)
+		return withCode(api.CodeUnauthenticated)
 	case errors.As(err, &refused) && refused.Transient:
-		return is(api.CodeOverloaded)
+		return withCode(api.CodeOverloaded)
 	case errors.As(err, &refused):
-		return is(api.CodeInvalidRequest)
+		return withCode(api.CodeInvalidRequest)
 	case errors.As(err, &building):
-		p := is(api.CodeBuilding)
+		p := withCode(api.CodeBuilding)
 		p.Extra = strconv.AppendFloat(append(p.Extra, `,"progress":`...), building.Progress, 'f', 4, 64)
 		return p
 	case errors.As(err, &definition):
 		return badDefinition(definition)
-	case errors.As(err, &number):
-		return is(api.CodeSchemaConflict).Number("newest", uint64(number.Newest))
-	case errors.As(err, &beyond):
-		p := is(api.CodeSchemaUnknown).Text("event_type", beyond.Type).Number("schema", uint64(beyond.Schema))
-		if beyond.Position > 0 {
-			p.Number("position", beyond.Position)
+	case errors.As(err, &numberErr):
+		return withCode(api.CodeSchemaConflict).Number("newest", uint64(numberErr.Newest))
+	case errors.As(err, &beyondErr):
+		p := withCode(api.CodeSchemaUnknown).Text("event_type", beyondErr.Type).Number("schema", uint64(beyondErr.Schema))
+		if beyondErr.Position > 0 {
+			p.Number("position", beyondErr.Position)
 		}
 		return p
-	case errors.As(err, &missing) && missing.Renamed != "":
-		return is(api.CodeInvalidRequest)
-	case errors.As(err, &missing):
-		return is(api.CodeSchemaUnknown).Text("event_type", missing.Type).Number("schema", uint64(missing.Schema))
+	case errors.As(err, &missingErr) && missingErr.Renamed != "":
+		return withCode(api.CodeInvalidRequest)
+	case errors.As(err, &missingErr):
+		return withCode(api.CodeSchemaUnknown).Text("event_type", missingErr.Type).Number("schema", uint64(missingErr.Schema))
 	case errors.Is(err, cluster.ErrSeveralServers):
-		return is(api.CodeInvalidRequest)
+		return withCode(api.CodeInvalidRequest)
 	case errors.Is(err, cluster.ErrLastVoter):
 		return Problemf(api.CodeClusterConflict, "%v: let another node join first", err)
 	case isAny(err, cluster.ErrNoQuorum, cluster.ErrNotPossible):
-		return is(api.CodeClusterConflict)
+		return withCode(api.CodeClusterConflict)
 	case errors.Is(err, cluster.ErrNoLeader):
-		return is(api.CodeNoLeader)
-	case errors.As(err, &full):
-		return Problemf(api.CodeDiskFull, "%s", cmp.Or(full.Detail, err.Error()))
+		return withCode(api.CodeNoLeader)
+	case errors.As(err, &diskFull):
+		return Problemf(api.CodeDiskFull, "%s", cmp.Or(diskFull.Detail, err.Error()))
 	case isAny(err, cluster.ErrOverloaded, rows.ErrRowsReplaced):
-		return is(api.CodeOverloaded)
+		return withCode(api.CodeOverloaded)
 	case errors.Is(err, rows.ErrErasedRow):
 		return Problemf(api.CodeTimeout, "%v", rows.ErrErasedRow)
 	case errors.Is(err, cluster.ErrTimeout):
-		return is(api.CodeTimeout)
+		return withCode(api.CodeTimeout)
 	case isAny(err, cluster.ErrClosed, fsm.ErrClosed):
 		return Problemf(api.CodeOverloaded, "the node is stopping")
 	}
@@ -143,10 +143,10 @@ func (n *Node) StreamError(err error, v *fsm.View, stream string, at rows.Moment
 	if !IsNotFound(err) {
 		return err
 	}
-	version, fault := v.Version(stream)
+	version, versionErr := v.Version(stream)
 	switch {
-	case fault != nil:
-		return fault
+	case versionErr != nil:
+		return versionErr
 	case errors.Is(err, fsm.ErrDeleted):
 		return Problemf(api.CodeNotFound, "version %d of stream %q was deleted", at.Version, stream)
 	case version == 0:
@@ -154,17 +154,17 @@ func (n *Node) StreamError(err error, v *fsm.View, stream string, at rows.Moment
 	case at.Version > 0:
 		return Problemf(api.CodeNotFound, "stream %q has no version %d: it is at version %d", stream, at.Version, version)
 	}
-	begin, err := v.First(stream)
+	firstVersion, err := v.First(stream)
 	if err != nil {
 		return err
 	}
-	first, err := v.EventAt(stream, begin)
+	first, err := v.EventAt(stream, firstVersion)
 	if err != nil {
 		return err
 	}
-	if begin > 1 {
+	if firstVersion > 1 {
 		return Problemf(api.CodeNotFound, "the events of stream %q up to then were deleted: its first event is now version %d, at position %d, of %s",
-			stream, begin, first.Position, event.FormatTime(first.Time))
+			stream, firstVersion, first.Position, event.FormatTime(first.Time))
 	}
 	return Problemf(api.CodeNotFound, "stream %q did not exist yet: its first event is at position %d, of %s", stream, first.Position, event.FormatTime(first.Time))
 }

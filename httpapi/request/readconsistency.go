@@ -55,17 +55,7 @@ func (n *Node) AwaitRead(ctx context.Context, q ReadOptions, named []Position) (
 	}
 	if err != nil {
 		if ctx.Err() != nil {
-			why := "it is busy, behind, or can't reach a majority"
-			if applied := n.Applied(); q.Min.N > applied {
-				why += fmt.Sprintf(", or min_position %d does not exist yet (the node is at %d)", q.Min.N, applied)
-			}
-			if errors.Is(err, cluster.ErrNoLeader) {
-				why = "it knows no leader"
-			}
-			if errors.Is(err, cluster.ErrOwnDiskFull) {
-				why = "its disk is full, so it may lack the newest events. Free some space there, use another node, or accept stale data with consistency=local"
-			}
-			return 0, Problemf(api.CodeTimeout, "the node could not answer within %s: %s", q.Timeout, why)
+			return 0, n.readTimeoutProblem(q, err)
 		}
 		return 0, err
 	}
@@ -76,6 +66,21 @@ func (n *Node) AwaitRead(ctx context.Context, q ReadOptions, named []Position) (
 		return q.At.N, nil
 	}
 	return n.Applied(), nil
+}
+
+// readTimeoutProblem explains why a read timed out while it waited. err is the error that ended the wait.
+func (n *Node) readTimeoutProblem(q ReadOptions, err error) *Problem {
+	why := "it is busy, behind, or can't reach a majority"
+	if applied := n.Applied(); q.Min.N > applied {
+		why += fmt.Sprintf(", or min_position %d does not exist yet (the node is at %d)", q.Min.N, applied)
+	}
+	if errors.Is(err, cluster.ErrNoLeader) {
+		why = "it knows no leader"
+	}
+	if errors.Is(err, cluster.ErrOwnDiskFull) {
+		why = "its disk is full, so it may lack the newest events. Free some space there, use another node, or accept stale data with consistency=local"
+	}
+	return Problemf(api.CodeTimeout, "the node could not answer within %s: %s", q.Timeout, why)
 }
 
 // AwaitOptions returns p.Err if it is set. Otherwise it calls Node.AwaitRead with q, validating the positions in p and
@@ -103,10 +108,12 @@ func (x *Exchange) AwaitRead(p *Params, more ...Position) (uint64, error) {
 func (n *Node) confirm(ctx context.Context, q ReadOptions) error {
 	begun := time.Now()
 	err := n.awaitRecent(ctx, q)
-	if took := q.times.note(confirming, begun); !q.Local && q.At.N == 0 && !q.RoundBegun {
+	took := q.times.note(confirming, begun)
+	if !q.Local && q.At.N == 0 && !q.RoundBegun {
 		n.Metrics.readWait.Observe(took.Seconds())
 	}
-	if least := max(q.At.N, q.Min.N); err == nil && least > n.Applied() {
+	least := max(q.At.N, q.Min.N)
+	if err == nil && least > n.Applied() {
 		defer q.times.note(asked, time.Now())
 		return n.Reads.WaitPosition(ctx, least)
 	}

@@ -47,14 +47,16 @@ func (s *ReadScheduler) Run(ctx context.Context, read, send func() error) error 
 	if err != nil {
 		return Gone(err)
 	}
-	begun, over := time.Now(), func() { s.Sem.Release(1) }
-	defer func() { over() }() // release the slot even if read or send panics, so that other readers continue
+
+	begun := time.Now()
+	releaseSlot := func() { s.Sem.Release(1) }
+	defer func() { releaseSlot() }() // release the slot even if read or send panics, so that other readers continue
 	if err := read(); err != nil {
 		return err
 	}
 	stalled := time.AfterFunc(sendingTurn, func() { s.Sem.Release(1) })
-	over = func() {
-		if stalled.Stop() {
+	releaseSlot = func() {
+		if stalled.Stop() { // otherwise the timer releases the slot
 			s.end(time.Since(begun))
 		}
 	}

@@ -30,7 +30,8 @@ func (a *Access) InStream(verb string, may ...func(*access.Caller, string) bool)
 	if err != nil {
 		return err
 	}
-	return a.Needs(verb+" "+name, slices.ContainsFunc(may, func(may func(*access.Caller, string) bool) bool { return may(a.x.Caller, name) }))
+	permits := func(check func(*access.Caller, string) bool) bool { return check(a.x.Caller, name) }
+	return a.Needs(verb+" "+name, slices.ContainsFunc(may, permits))
 }
 
 func MayReadHere(x *Exchange) error { return x.Access.InStream("read", (*access.Caller).MayRead) }

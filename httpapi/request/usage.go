@@ -68,7 +68,8 @@ func (m *Meter) reject() error {
 	}
 	v := *m.refusal
 	m.refusal = nil
-	if length := m.x.Request.ContentLength; length > 0 && length <= MaxBody {
+	length := m.x.Request.ContentLength
+	if length > 0 && length <= MaxBody {
 		m.x.Body.discard()
 	} else if length != 0 && m.x.Request.ProtoMajor < 2 {
 		m.x.Header()["Connection"] = []string{"close"} // otherwise net/http would wait for the rest of the body
@@ -180,7 +181,9 @@ func (m *Meter) count(kind usage.Kind, n int) {
 func (m *Meter) countBytes(kind usage.Kind, n int) {
 	m.count(kind, n)
 	after := m.bytes.Add(int64(n))
-	m.Charge(int(after/usage.BytesPerRequest - (after-int64(n))/usage.BytesPerRequest))
+	before := after - int64(n)
+	// Charge one request for each multiple of BytesPerRequest that the total has passed.
+	m.Charge(int(after/usage.BytesPerRequest - before/usage.BytesPerRequest))
 }
 
 // CountReceived counts bytes of the body that were read.
