@@ -72,12 +72,13 @@ func (s *Service) admitUser(x *request.Exchange) error {
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return s.ChangeError(err)
 	}
-	checked, known := s.Applied(), s.Reads.Access()
-	subject := known.RevokedUser(name)
+	checked := s.Applied()
+	registry := s.Reads.Access()
+	subject := registry.RevokedUser(name)
 	if subject == nil {
 		return request.Problemf(api.CodeNotFound, "there is no revoked user %q", request.Clip(name))
 	}
-	user := event.UserAdded{Name: signin.FreeName(name, subject, known), Subject: subject, Checked: checked}
+	user := event.UserAdded{Name: signin.FreeName(name, subject, registry), Subject: subject, Checked: checked}
 	return s.AnswerChange(ctx, x, event.StreamAccess, event.TypeUserAdded, user)
 }
 
@@ -111,7 +112,8 @@ func (s *Service) signIn(x *request.Exchange) error {
 		return request.Problemf(api.CodeOverloaded, "too many sign-in requests on this node; try again")
 	}
 	var session api.Session
-	if flow := signin.Flow(signin.ForPeople(p)); r.Code != "" {
+	flow := signin.Flow(signin.ForPeople(p))
+	if r.Code != "" {
 		session, err = flow.Exchange(x.Request.Context(), r.Code, r.Verifier, r.RedirectURI)
 	} else {
 		session, err = flow.Renew(x.Request.Context(), r.Refresh)
