@@ -16,12 +16,16 @@ import (
 // meta follows the header of pages 0 and 1. It has the page size at offset 8, and ends with the FNV-1a hash of the rest.
 type meta [64]byte
 
-const pageHeader = 16
+const (
+	pageHeader     = 16 // bytes that precede meta in a page
+	pageSizeOffset = 8  // in meta
+	checksumOffset = 56 // in meta
+)
 
 func (m *meta) valid() bool {
 	h := fnv.New64a()
-	_, _ = h.Write(m[:56]) // a hash never fails
-	return h.Sum64() == binary.NativeEndian.Uint64(m[56:])
+	_, _ = h.Write(m[:checksumOffset]) // a hash never fails
+	return h.Sum64() == binary.NativeEndian.Uint64(m[checksumOffset:])
 }
 
 // correct inverts the bit that makes m valid, and reports whether there is one.
@@ -80,7 +84,7 @@ func inspect(path string, mode int) (found Damage, err error) {
 				}
 			}
 		}
-		offset += int64(binary.NativeEndian.Uint32(m[8:]))
+		offset += int64(binary.NativeEndian.Uint32(m[pageSizeOffset:]))
 	}
 	return found, nil
 }
