@@ -50,7 +50,7 @@ func (p *Ports) Address() (string, error) {
 		}
 		address := loopback(p.next)
 		p.next++
-		if err = Probe(address, true); err == nil {
+		if err = Probe(address, true /* udp */); err == nil {
 			return address, nil
 		}
 	}
@@ -69,6 +69,7 @@ func (p *Ports) Node(id, data string) (Node, error) {
 	return n, nil
 }
 
+// claimLocked reserves a random free block and makes it the current one. If none is free, it returns the last error.
 func (p *Ports) claimLocked() (err error) {
 	for _, i := range rand.Perm(p.blocks) {
 		first := p.first + i*p.blockSize
