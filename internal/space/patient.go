@@ -21,11 +21,11 @@ func (d *Disk) Release() bool {
 	case d.short <- struct{}{}:
 	default:
 	}
-	given := d.ballast.release()
-	if given {
+	freed := d.ballast.release()
+	if freed {
 		d.note(&d.gave, "no space left on the disk: releasing reserved space")
 	}
-	return given
+	return freed
 }
 
 // Await is like Release, but sleeps briefly if no ballast is left. It returns true if the caller should retry the
@@ -46,7 +46,9 @@ func (d *Disk) Await() bool {
 // note logs how a write handles the full disk, at most once a minute. It uses level Info, because warn logs the
 // warning.
 func (d *Disk) note(last *atomic.Int64, text string) {
-	if now, said := time.Now().UnixNano(), last.Load(); now-said >= int64(warnPause) && last.CompareAndSwap(said, now) {
+	now := time.Now().UnixNano()
+	loggedAt := last.Load()
+	if now-loggedAt >= int64(warnPause) && last.CompareAndSwap(loggedAt, now) {
 		d.options.Logger.Info(text, "data", d.options.Dir)
 	}
 }
