@@ -65,11 +65,11 @@ func (e *trial) archived(ctx context.Context, log string, node *history.Node) er
 	}
 	for i, base := range d.Finished {
 		name := eventlog.SegmentName(base)
-		own, err := final.ReadFile(eventlog.Disk, dir, name)
+		nodeCopy, err := final.ReadFile(eventlog.Disk, dir, name)
 		if err != nil {
 			return err
 		}
-		same, err := final.MatchesArchived(d, d.PathJoin(d.Path(), "log", name), own, node.Events)
+		same, err := final.MatchesArchived(d, d.PathJoin(d.Path(), "log", name), nodeCopy, node.Events)
 		if err != nil {
 			return err
 		}
@@ -77,7 +77,8 @@ func (e *trial) archived(ctx context.Context, log string, node *history.Node) er
 			return fmt.Errorf("archived segment %s differs from the copy on %s", name, node.Name)
 		}
 	}
-	if missing := len(node.Segments) - 1 - len(d.Finished); missing > 0 || len(d.Finished) == 0 {
+	missing := len(node.Segments) - 1 - len(d.Finished)
+	if missing > 0 || len(d.Finished) == 0 {
 		return fmt.Errorf("the archive lacks %d finished segments, and has %d", missing, len(d.Finished))
 	}
 	e.logger.Info("archived segments match the nodes", "segments", len(d.Finished), "position", max(d.Sealed, d.Last))

@@ -60,7 +60,7 @@ func measure(ctx context.Context, n *lab.Node) (map[string]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	now := map[string]int64{}
+	values := map[string]int64{}
 	names := measured()
 	for line := range strings.SplitSeq(string(text), "\n") {
 		metric, value, _ := strings.Cut(line, " ")
@@ -69,19 +69,19 @@ func measure(ctx context.Context, n *lab.Node) (map[string]int64, error) {
 			if err != nil {
 				return nil, err
 			}
-			now[name] = int64(v)
+			values[name] = int64(v)
 		}
 	}
-	return now, nil
+	return values, nil
 }
 
-func (c *counters) add(node int, now map[string]int64) {
+func (c *counters) add(node int, values map[string]int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.total[node] == nil {
 		c.total[node], c.seen[node] = map[string]int64{}, map[string]int64{}
 	}
-	for name, v := range now {
+	for name, v := range values {
 		before := c.seen[node][name]
 		if v < before { // a new process begins at 0
 			before = 0

@@ -27,21 +27,21 @@ func (e *trial) awaitRemoved(ctx context.Context, c *client.Client) (released ui
 	}
 	ctx, cancel := e.others.patience(ctx, eraseTime)
 	defer cancel()
-	var failed error
+	var lastErr error
 	for begun := time.Now(); ; {
-		failed = errors.Join(failed, c.Transfer(ctx, ""))
+		lastErr = errors.Join(lastErr, c.Transfer(ctx, ""))
 		if sleep.For(ctx, looking) != nil {
-			return 0, fmt.Errorf("the data of deleted events are still there: %w", errors.Join(failed, context.Cause(ctx)))
+			return 0, fmt.Errorf("the data of deleted events are still there: %w", errors.Join(lastErr, context.Cause(ctx)))
 		}
-		r, held, err := final.Releases(ctx, c)
+		releases, held, err := final.Releases(ctx, c)
 		if err == nil {
-			err = e.removed(r.Last)
+			err = e.removed(releases.Last)
 		}
-		if err == nil && r.Last == released && (held || r.Pending == 0) {
-			e.logger.Info("no node has the data of deleted streams any more", "streams", len(r.Gone), "waited", time.Since(begun).Round(time.Millisecond))
+		if err == nil && releases.Last == released && (held || releases.Pending == 0) {
+			e.logger.Info("no node has the data of deleted streams any more", "streams", len(releases.Gone), "waited", time.Since(begun).Round(time.Millisecond))
 			return released, nil
 		}
-		released, failed = r.Last, err
+		released, lastErr = releases.Last, err
 	}
 }
 
