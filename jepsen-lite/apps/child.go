@@ -57,7 +57,8 @@ func startChild(config Config, program string, args ...string) (App, error) {
 	if err := command.Start(); err != nil {
 		return nil, err
 	}
-	c, output := &child{command: command, exited: make(chan struct{}), input: json.NewEncoder(stdin)}, json.NewDecoder(stdout)
+	c := &child{command: command, exited: make(chan struct{}), input: json.NewEncoder(stdin)}
+	output := json.NewDecoder(stdout)
 	c.send(settings{config, handlers, history.DecisionAttemptTimeout.Seconds(), history.DecisionRetryFor.Seconds(), history.HoldTime.Seconds(), StepTime.Seconds()})
 	err := output.Decode(new(message))
 	go c.receive(output)
