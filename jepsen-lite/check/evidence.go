@@ -145,6 +145,7 @@ func (v *evidence) addAppend(op *history.Op) {
 	}
 }
 
+// place sets g.first and g.whole from the final log.
 func (v *evidence) place(g *group) {
 	events := v.events(g)
 	first, ok := v.at[keyOf(&events[0])]
@@ -206,6 +207,7 @@ func (v *evidence) times() {
 		}
 	}
 
+	// An event commits no later than those after it.
 	for i := len(v.seen) - 2; i >= 0; i-- {
 		v.seen[i] = min(v.seen[i], v.seen[i+1])
 	}

@@ -105,6 +105,7 @@ type trial struct {
 	from, to uint64
 }
 
+// explains reports whether any of those states justifies the rejection. Index -1 is the row before its first event.
 func (t *trial) explains() bool {
 	r := t.op.Refusal
 	states := t.g.rows[r.Key]

@@ -87,16 +87,18 @@ func explain(p *partition) string {
 			longest = attempt
 		}
 	}
-	version, done := p.from, map[*step]bool{}
+
+	version := p.from
+	done := map[*step]bool{}
 	for _, op := range longest {
 		s := op.Input.(*step)
 		_, version = s.apply(version)
 		done[s] = true
 	}
-	left := slices.DeleteFunc(slices.Clone(p.ops), func(op porcupine.Operation) bool { return done[op.Input.(*step)] })
-	slices.SortStableFunc(left, func(a, b porcupine.Operation) int { return cmp.Compare(a.Return, b.Return) })
+	pending := slices.DeleteFunc(slices.Clone(p.ops), func(op porcupine.Operation) bool { return done[op.Input.(*step)] })
+	slices.SortStableFunc(pending, func(a, b porcupine.Operation) int { return cmp.Compare(a.Return, b.Return) })
 	var names []string
-	for _, op := range left[:min(len(left), 3)] {
+	for _, op := range pending[:min(len(pending), 3)] {
 		names = append(names, fmt.Sprintf("%s, %s", op.Input.(*step), opName(op.Input.(*step).op)))
 	}
 	return fmt.Sprintf("stream %q: after %d of %s, at %s, none of these pending operations can be linearized next: %s",

@@ -41,6 +41,12 @@ func checkNodes(v *evidence, _ Options, verdict *Verdict) {
 		}
 		segments(got, want, verdict)
 	}
+	checkSignedHeads(v, verdict)
+	verdict.Detail = fmt.Sprintf("%s, each with %s and %s", count(len(v.h.Nodes), "node"), count(len(want.Events), "event"), count(len(want.Segments), "segment"))
+}
+
+// checkSignedHeads reports tree heads of the same log and size that have different roots.
+func checkSignedHeads(v *evidence, verdict *Verdict) {
 	type place struct {
 		log  string
 		size uint64
@@ -53,9 +59,9 @@ func checkNodes(v *evidence, _ Options, verdict *Verdict) {
 		}
 		roots[at] = head
 	}
-	verdict.Detail = fmt.Sprintf("%s, each with %s and %s", count(len(v.h.Nodes), "node"), count(len(want.Events), "event"), count(len(want.Segments), "segment"))
 }
 
+// segments reports the differences between the segment files of two nodes.
 func segments(got, want *history.Node, verdict *Verdict) {
 	if len(got.Segments) != len(want.Segments) {
 		verdict.problem("%s has %s, %s has %d", got.Name, count(len(got.Segments), "segment"), want.Name, len(want.Segments))

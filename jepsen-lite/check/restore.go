@@ -27,10 +27,10 @@ func checkRestore(v *evidence, _ Options, verdict *Verdict) {
 		return
 	}
 	restored := log[at].Position
-	first := findOrders(v.log, &Verdict{Counts: map[string]int64{}}) // the orders checker reports problems in the original log
-	again := findOrders(log, verdict)
-	for tag, o := range again {
-		if earlier := first[tag]; earlier != nil {
+	originalOrders := findOrders(v.log, &Verdict{Counts: map[string]int64{}}) // the orders checker reports problems in the original log
+	restoredOrders := findOrders(log, verdict)
+	for tag, o := range restoredOrders {
+		if earlier := originalOrders[tag]; earlier != nil {
 			o.checkRepeated(tag, earlier, restored, verdict)
 		}
 		o.check(v.h, tag, true, verdict)
