@@ -33,7 +33,8 @@ const sector = 512
 // Apply returns the damaged contents of a file, or nil if it is deleted. earlier is what a rollback restores. Damage hits
 // the bytes in use, and in half of the cases their end, where it looks most like a torn write.
 func (k Kind) Apply(file, earlier []byte, rng *rand.Rand) []byte {
-	b, used := append([]byte{}, file...), len(bytes.TrimRight(file, "\x00"))
+	b := append([]byte{}, file...)
+	used := len(bytes.TrimRight(file, "\x00"))
 	span := []int{used, min(used, sector)}[rng.IntN(2)]
 	offset := func() int {
 		at := used - 1 - rng.IntN(span)
@@ -75,7 +76,8 @@ func (k Kind) File(path string, earlier []byte, rng *rand.Rand) error {
 		return err
 	}
 	for at := 0; at < len(b) && err == nil; at += sector {
-		if part := b[at:min(len(b), at+sector)]; !bytes.HasPrefix(file[min(at, len(file)):], part) {
+		part := b[at:min(len(b), at+sector)]
+		if !bytes.HasPrefix(file[min(at, len(file)):], part) {
 			_, err = f.WriteAt(part, int64(at))
 		}
 	}
