@@ -87,11 +87,13 @@ func (d *Workload) Start(ctx context.Context, r *workload.Run) error {
 		a := r.NewActor(workload.Decisions)
 		running.Go(func() {
 			a.Run(ctx, pause, func(a *workload.Actor, operation context.Context) {
-				if number, b, err := d.next(ctx); err == nil {
-					defer b.users.Done()
-					d.newCall(a, number, b).perform(operation)
-					d.decided.Add(1)
+				number, b, err := d.next(ctx)
+				if err != nil {
+					return
 				}
+				defer b.users.Done()
+				d.newCall(a, number, b).perform(operation)
+				d.decided.Add(1)
 			})
 		})
 	}
@@ -212,7 +214,8 @@ func End(ctx context.Context, c *client.Client) error {
 				errs = append(errs, c.DeleteProjection(ctx, list[i].Name))
 			}
 		}
-		if err = errors.Join(slices.DeleteFunc(errs, client.IsNotFound)...); err == nil || sleep.For(ctx, time.Second) != nil {
+		err = errors.Join(slices.DeleteFunc(errs, client.IsNotFound)...)
+		if err == nil || sleep.For(ctx, time.Second) != nil {
 			return err
 		}
 	}

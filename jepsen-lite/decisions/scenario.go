@@ -53,23 +53,24 @@ func scenarioOf(n int, rng *rand.Rand) scenario {
 		return scenario{name: "contention"}
 	}
 	changes := []step{(*call).erase, (*call).delete, (*call).truncate, (*call).upcast}
-	change, either := changes[rng.IntN(len(changes))], rng.IntN(2) == 0
+	change := changes[rng.IntN(len(changes))]
+	coinFlip := rng.IntN(2) == 0
 	all := []scenario{
-		{name: "erasure before the append", private: either, warm: true, inCallback: (*call).erase},
+		{name: "erasure before the append", private: coinFlip, warm: true, inCallback: (*call).erase},
 		{name: "lost response", lose: true},
-		{name: "deletion before the append", private: either, warm: true, inCallback: (*call).delete},
+		{name: "deletion before the append", private: coinFlip, warm: true, inCallback: (*call).delete},
 		{name: "delayed append whose conflict is deleted", private: true, delay: true, inAppend: rival, after: deleteAll},
-		{name: "truncation before the append", private: either, warm: true, inCallback: (*call).truncate},
+		{name: "truncation before the append", private: coinFlip, warm: true, inCallback: (*call).truncate},
 		{name: "change during the read", private: true, before: fill, inRead: change},
-		{name: "upcast before the append", private: either, warm: true, inCallback: (*call).upcast},
-		{name: "delayed append", delay: true, early: either},
+		{name: "upcast before the append", private: coinFlip, warm: true, inCallback: (*call).upcast},
+		{name: "delayed append", delay: true, early: coinFlip},
 		{name: "expiry before the append", private: true, expires: true, before: fill, inCallback: (*call).awaitExpiry},
 		{name: "change after caching", private: true, warm: true, before: change},
-		{name: "change before the retry", private: true, before: fill, delay: either, lose: !either, inAppend: change},
+		{name: "change before the retry", private: true, before: fill, delay: coinFlip, lose: !coinFlip, inAppend: change},
 		{name: "change during a shared read", before: fill, inRead: change},
-		{name: "delayed append that a guard rejects", private: true, gated: true, delay: true, outage: either, inAppend: setGate(false), after: setGate(true)},
+		{name: "delayed append that a guard rejects", private: true, gated: true, delay: true, outage: coinFlip, inAppend: setGate(false), after: setGate(true)},
 		{name: "concurrent change", during: change},
-		{name: "deletion before the retry", private: true, before: fill, delay: true, early: either, inAppend: deleteAll},
+		{name: "deletion before the retry", private: true, before: fill, delay: true, early: coinFlip, inAppend: deleteAll},
 	}
 	return all[n/2%len(all)]
 }
