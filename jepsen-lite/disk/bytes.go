@@ -99,14 +99,14 @@ func (v *volume) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32
 		half := (off + int64(len(data))/2) &^ (sectorSize - 1)
 		data = data[:max(0, half-off)]
 	}
-	put, err := n.writeLocked(data, off)
+	written, err := n.writeLocked(data, off)
 	switch {
 	case err != nil:
 		return 0, fuse.ToStatus(err)
 	case torn:
 		return 0, fuse.EIO
 	}
-	return uint32(put), fuse.OK
+	return uint32(written), fuse.OK
 }
 
 // Flush is called at every close. There is nothing to do.
@@ -114,17 +114,17 @@ func (v *volume) Flush(<-chan struct{}, *fuse.FlushIn) fuse.Status { return fuse
 
 // Fsync also serves fdatasync: both make the bytes and the size durable.
 func (v *volume) Fsync(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	_, failed := v.faults.meet(Sync, in.Pid)
+	_, errno := v.faults.meet(Sync, in.Pid)
 	n, code := v.held(in.NodeId)
 	if !code.Ok() {
 		return code
 	}
 	defer v.mu.RUnlock()
-	if failed != 0 {
-		if failed == unix.EIO {
+	if errno != 0 {
+		if errno == unix.EIO {
 			n.doom()
 		}
-		return fuse.Status(failed)
+		return fuse.Status(errno)
 	}
 	if err := n.sync(); err != nil {
 		return fuse.ToStatus(err)

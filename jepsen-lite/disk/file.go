@@ -103,7 +103,8 @@ func (f *file) writeLocked(b []byte, off int64) (int, error) {
 	end = off + int64(n)
 	for at := off &^ (sectorSize - 1); at < end; at += sectorSize {
 		p := f.pages[at/pageSize]
-		p.dirty |= 1<<(at%pageSize/sectorSize) | p.doomed
+		sector := at % pageSize / sectorSize
+		p.dirty |= 1<<sector | p.doomed
 		p.doomed = 0 // the kernel writes back the whole page, so these sectors are written again too
 	}
 	f.size = max(f.size, end)
@@ -158,17 +159,17 @@ func (f *file) sync() error {
 			delete(f.pages, i)
 			continue
 		}
-		now, err := f.readPageLocked(i)
+		content, err := f.readPageLocked(i)
 		if err != nil {
 			return err
 		}
 		old := p.before(i, f.low)
 		for s := range sectors {
 			if p.doomed&(1<<s) != 0 {
-				copy(now[s*sectorSize:(s+1)*sectorSize], old[s*sectorSize:])
+				copy(content[s*sectorSize:(s+1)*sectorSize], old[s*sectorSize:])
 			}
 		}
-		p.old, p.dirty = now, 0
+		p.old, p.dirty = content, 0
 	}
 	f.synced, f.low = f.size, f.size
 	return nil
