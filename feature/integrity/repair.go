@@ -45,28 +45,32 @@ func (s *Scrubber) repairAll(context.Context) (errs error) {
 
 // repair confirms that a segment is corrupt. It then corrects a flipped bit, or else fetches a copy.
 func (s *Scrubber) repair(name string) error {
-	storage, d := s.machine.Storage(), s.broken[name]
-	if d != nil && time.Now().Before(d.retry) {
-		return d.err
+	storage := s.machine.Storage()
+	record := s.broken[name]
+	if record != nil && time.Now().Before(record.retry) {
+		return record.err
 	}
+
 	err := storage.VerifySegment(s.fs, name)
 	if !eventlog.Lost(err) {
 		return err
 	}
-	if d == nil {
-		d = &damage{since: time.Now()}
-		s.broken[name] = d
+	if record == nil {
+		record = &damage{since: time.Now()}
+		s.broken[name] = record
 		s.damaged.Add(1)
 		s.logger.Error("segment is damaged", "segment", name, "error", err)
 	}
-	uncorrected := storage.CorrectSegment(s.fs, name)
-	if uncorrected != nil {
+
+	correctionErr := storage.CorrectSegment(s.fs, name)
+	if correctionErr != nil {
 		if err := s.fetch(name); err != nil {
-			d.err, d.retry = errors.Join(err, uncorrected), time.Now().Add(min(time.Since(d.since), repairBackoff))
-			return d.err
+			record.err = errors.Join(err, correctionErr)
+			record.retry = time.Now().Add(min(time.Since(record.since), repairBackoff)) // the pause grows with the age of the damage
+			return record.err
 		}
 	}
-	s.logger.Info("segment repaired", "segment", name, "fetched", uncorrected != nil)
+	s.logger.Info("segment repaired", "segment", name, "fetched", correctionErr != nil)
 	s.repaired.Add(1)
 	return nil
 }

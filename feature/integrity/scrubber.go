@@ -33,6 +33,9 @@ const (
 
 // Scrubber continuously reads the segments and the state at a limited rate, to find disk corruption before a client
 // does. It also repairs corrupt segments, whichever reader has found them.
+//
+// It runs up to three tasks. "scrub" verifies one segment per step, "state-scrub" verifies the state files, and "repair"
+// fixes the segments that are suspected to be corrupt (repair.go). The first two share one rate limit.
 type Scrubber struct {
 	// See ScrubberOptions for these fields.
 	machine  *fsm.Machine
@@ -96,6 +99,7 @@ func StartScrubber(o ScrubberOptions) *Scrubber {
 		IdleConnTimeout:       time.Minute,
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+
 	start := func(t task.Task) { s.loops = append(s.loops, o.Tasks.Start(t)) }
 	start(task.Task{Name: "repair", Step: s.repairAll, Every: min(repairEvery, s.every)})
 	if bytesPerSecond > 0 {
@@ -143,7 +147,10 @@ func (s *Scrubber) advance() {
 		segments := s.machine.Storage().DurableSegments()
 		first := rand.IntN(len(segments) + 1)
 		s.pending = slices.Concat(segments[first:], segments[:first])
-		maps.DeleteFunc(s.errs, func(name string, _ error) bool { _, err := s.find(name); return err != nil })
+		maps.DeleteFunc(s.errs, func(name string, _ error) bool {
+			_, err := s.find(name)
+			return err != nil
+		})
 	}
 	if len(s.pending) > 0 {
 		s.scrub(s.pending[0].Name)
@@ -196,15 +203,17 @@ func (s *Scrubber) scrub(name string) {
 // compareWithTree detects events that were modified along with their checksums, by comparing them with the Merkle tree,
 // which has the hashes computed at apply time.
 func (s *Scrubber) compareWithTree(segment snapshot.Segment) {
-	const block = 256
-	size := block * segment.Size / int64(max(1, segment.Last+1-segment.Base))
-	for end := (segment.Base + block - 1) / block * block; end <= segment.Last && s.changed != nil; end += block {
-		for left := size; left > 0; left -= scrubPiece {
+	const block = 256 // events per stored hash of the tree
+	bytesPerBlock := block * segment.Size / int64(max(1, segment.Last+1-segment.Base))
+	firstEnd := (segment.Base + block - 1) / block * block
+	for end := firstEnd; end <= segment.Last && s.changed != nil; end += block {
+		for left := bytesPerBlock; left > 0; left -= scrubPiece {
 			if s.wait(int(min(left, scrubPiece))) != nil {
 				return
 			}
 		}
-		if changed, err := s.machine.BlockChanged(end); changed && err == nil { // an error means damage, whose repair is now queued
+		changed, err := s.machine.BlockChanged(end)
+		if changed && err == nil { // an error means damage, whose repair is now queued
 			s.changed(end)
 			return
 		}

@@ -52,13 +52,13 @@ type signerFile struct {
 // newSigner returns a signer with the key that memory has stored, or with a new one.
 func newSigner(machine *fsm.Machine, memory SignerMemory, server string) (*signer, error) {
 	s := &signer{machine: machine, memory: memory}
-	var was signerFile
-	known := json.Unmarshal(memory.Signer(), &was) == nil
-	if known && was.Server == server && len(was.Seed) == ed25519.SeedSize {
-		s.file = was
+	var stored signerFile
+	readable := json.Unmarshal(memory.Signer(), &stored) == nil
+	if readable && stored.Server == server && len(stored.Seed) == ed25519.SeedSize {
+		s.file = stored
 		return s, nil
 	}
-	next := signerFile{Server: server, Seed: make([]byte, ed25519.SeedSize), Known: maps.Clone(was.Known)}
+	next := signerFile{Server: server, Seed: make([]byte, ed25519.SeedSize), Known: maps.Clone(stored.Known)}
 	_, _ = rand.Read(next.Seed) // never fails
 	if next.Known == nil {
 		next.Known = map[string][]byte{}
@@ -91,43 +91,49 @@ type signed struct {
 func (s *signer) sign(ctx context.Context, size uint64) (*signed, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v, err := s.viewLocked(ctx)
+	view, err := s.viewLocked(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer v.Close()
+	defer view.Close()
 	if size == 0 {
-		size = v.Position()
+		size = view.Position()
 	}
+
 	// The tree stores one hash per block of 256 events. The hash of a partial block is computed from the segments, so
 	// check that they have not been modified on disk.
 	const block = 256
-	if end := (size + block - 1) / block * block; size < end && end <= v.Position() {
-		if changed, err := s.machine.BlockChanged(end); changed || err != nil {
-			return nil, cmp.Or(err, error(&proof.ChangedError{Size: end}))
+	blockEnd := (size + block - 1) / block * block
+	if size < blockEnd && blockEnd <= view.Position() {
+		changed, err := s.machine.BlockChanged(blockEnd)
+		if changed || err != nil {
+			return nil, cmp.Or(err, error(&proof.ChangedError{Size: blockEnd}))
 		}
 	}
-	root, err := v.Root(size)
+
+	root, err := view.Root(size)
 	if err != nil {
 		return nil, err
 	}
-	if w := s.file; w.Log != v.LogID() || w.Size < size {
-		w.Log = v.LogID()
-		w.Size = size
-		w.Root = root
-		if err := s.writeLocked(w); err != nil {
+	next := s.file
+	if next.Log != view.LogID() || next.Size < size {
+		next.Log = view.LogID()
+		next.Size = size
+		next.Root = root
+		if err := s.writeLocked(next); err != nil {
 			return nil, err
 		}
 	}
-	h := &signed{Head: proof.Head{Log: v.LogID(), Size: size, Root: [32]byte(root)}}
+
+	head := &signed{Head: proof.Head{Log: view.LogID(), Size: size, Root: [32]byte(root)}}
 	key := ed25519.NewKeyFromSeed(s.file.Seed)
-	h.key = key.Public().(ed25519.PublicKey)
-	by, err := proof.NewSigner(h.Log, key)
+	head.key = key.Public().(ed25519.PublicKey)
+	noteSigner, err := proof.NewSigner(head.Log, key)
 	if err != nil {
 		return nil, err
 	}
-	h.note, err = note.Sign(&note.Note{Text: h.Text()}, by)
-	return h, err
+	head.note, err = note.Sign(&note.Note{Text: head.Text()}, noteSigner)
+	return head, err
 }
 
 // attest signs a text with this node's key. The text cannot be mistaken for a signed tree head, whose second line is just a number.

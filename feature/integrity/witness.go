@@ -137,11 +137,13 @@ func (w *witnesses) send(ctx context.Context, url string, from uint64, head *sig
 	if err != nil {
 		return 0, nil, err
 	}
+
 	body := fmt.Appendf(nil, "old %d\n", from)
 	for _, h := range hashes {
 		body = append(body, base64.StdEncoding.EncodeToString(h)+"\n"...)
 	}
 	body = append(append(body, '\n'), head.note...)
+
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
 		return 0, nil, err
@@ -151,6 +153,7 @@ func (w *witnesses) send(ctx context.Context, url string, from uint64, head *sig
 		return 0, nil, err
 	}
 	defer resp.Body.Close()
-	answer, err = io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	const maxResponseBytes = 64 << 10
+	answer, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	return resp.StatusCode, answer, err
 }
