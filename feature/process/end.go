@@ -33,22 +33,22 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 //   - A step was started but has no outcome, and this run will not repeat it. Its effect would go unrecorded.
 //
 // next lists the step types that the function is still going to run.
-func (t *turn) forgetsNothing(does string, next []string) error {
+func (t *turn) forgetsNothing(verb string, next []string) error {
 	t.place = t.firmPlace()
 	for _, o := range t.ahead() {
 		if o.Heard == 0 {
 			continue
 		}
-		what := "event"
+		eventType := "event"
 		if e := t.returned(o); e != nil {
-			what = e.Type
+			eventType = e.Type
 		}
 		return park("the function %s before it comes to the %s at position %d, which a wait of the workflow has returned. Nothing was undone: correct the program, and type %s",
-			does, what, o.Heard, t.retryCommand(t.tag))
+			verb, eventType, o.Heard, t.retryCommand(t.tag))
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.started)) {
 		if s := t.started[id]; !s.Doubt && !t.isAmong(s.step, next...) {
-			return park("the function %s without the step %s, which may have happened. Find out, and type %s with its --result, or with --not-done", does, s.step, t.retryCommand(t.tag))
+			return park("the function %s without the step %s, which may have happened. Find out, and type %s with its --result, or with --not-done", verb, s.step, t.retryCommand(t.tag))
 		}
 	}
 	return nil

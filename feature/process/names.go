@@ -25,7 +25,8 @@ func (g *Group) FollowRenames(r Renames) {
 		all = append(all, r.Names(name)...)
 	}
 	slices.Sort(all)
-	g.renames, g.Types = r, slices.Compact(all)
+	g.renames = r
+	g.Types = slices.Compact(all)
 }
 
 // Identity implements [eventtype.Resolver].
