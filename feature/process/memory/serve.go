@@ -67,7 +67,8 @@ type server struct {
 // Serve reads one JSON request per line from in and writes one response line for each, until EOF.
 func Serve(in io.Reader, out io.Writer) error {
 	var s server
-	for lines := bufio.NewReader(in); ; {
+	lines := bufio.NewReader(in)
+	for {
 		line, err := lines.ReadBytes('\n')
 		if errors.Is(err, io.EOF) && len(line) == 0 {
 			return nil
@@ -75,25 +76,26 @@ func Serve(in io.Reader, out io.Writer) error {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		var r request
-		var a answer
-		if err = json.Unmarshal(line, &r, json.RejectUnknownMembers(true)); err == nil {
-			err = s.do(&r, &a)
+		var req request
+		var response answer
+		err = json.Unmarshal(line, &req, json.RejectUnknownMembers(true))
+		if err == nil {
+			err = s.do(&req, &response)
 		}
 		if err != nil {
-			a.Error = err.Error()
+			response.Error = err.Error()
 		}
 		if s.Cluster != nil {
 			for ; s.told < len(s.Log); s.told++ {
-				a.Events = append(a.Events, event.AppendJSON(nil, &s.Log[s.told]))
+				response.Events = append(response.Events, event.AppendJSON(nil, &s.Log[s.told]))
 			}
-			a.Now = s.Clock
+			response.Now = s.Clock
 		}
-		b, err := json.Marshal(&a, jsontext.AllowInvalidUTF8(true))
-		if err == nil {
-			_, err = out.Write(append(b, '\n'))
-		}
+		encoded, err := json.Marshal(&response, jsontext.AllowInvalidUTF8(true))
 		if err != nil {
+			return err
+		}
+		if _, err := out.Write(append(encoded, '\n')); err != nil {
 			return err
 		}
 	}
@@ -133,7 +135,7 @@ func (s *server) do(r *request, a *answer) error {
 	case r.Retry:
 		s.Retry()
 	case r.Row != nil:
-		if r.Row.State.Kind() == 'n' {
+		if r.Row.State.Kind() == 'n' { // JSON null
 			r.Row.State = nil
 		}
 		return s.SetRow(r.Row.Projection, r.Row.Key, r.Row.State)
@@ -156,7 +158,8 @@ func (s *server) next(within string, a *answer) error {
 		return err
 	}
 	end := s.Clock.Add(max(d, 0))
-	if a.Delivery, err = s.Next(end); a.Delivery == nil {
+	a.Delivery, err = s.Next(end)
+	if a.Delivery == nil {
 		a.Problems = s.Problems()
 	} else {
 		a.Left = end.Sub(s.Clock).String()
