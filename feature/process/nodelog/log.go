@@ -166,28 +166,28 @@ func (l *Log) backlogs(ctx context.Context, tags ...string) ([]process.Backlog, 
 
 	holds := l.Group.OnFailure == group.OnFailureHold // only then does a key's delivery record list its parked event
 	for i, tag := range tags {
-		b := &all[i]
-		b.Done = cursor
-		b.Forgot = l.Group.Unsure
+		backlog := &all[i]
+		backlog.Done = cursor
+		backlog.Forgot = l.Group.Unsure
 		row, err := group.RowOf(records, l.Group, group.ID{Key: tag})
 		switch {
 		case err != nil:
 			return all, err
 		case row == nil:
 		case row.Parked && holds:
-			b.Done = row.Open[0]
-			b.Parked = row.Open[:1]
+			backlog.Done = row.Open[0]
+			backlog.Parked = row.Open[:1]
 		case row.Parked:
-			b.Done = row.Open[0]
+			backlog.Done = row.Open[0]
 		case len(row.Open) > 0:
-			b.Done = row.Open[0] - 1
-			b.Leased = true
-			b.Fence = row.Fence
-			b.Lost = row.Lost > 0
+			backlog.Done = row.Open[0] - 1
+			backlog.Leased = true
+			backlog.Fence = row.Fence
+			backlog.Lost = row.Lost > 0
 		default:
-			b.Done = row.Done
-			b.Delayed = row.Pauses(l.all.LogTime())
-			b.Lost = row.Lost > 0
+			backlog.Done = row.Done
+			backlog.Delayed = row.Pauses(l.all.LogTime())
+			backlog.Lost = row.Lost > 0
 		}
 	}
 
