@@ -48,20 +48,20 @@ func (w *moveWatch) find() (moved bool) {
 		if w.Of(g) == nil {
 			continue
 		}
-		s := w.sweeps[g.Name]
+		scan := w.sweeps[g.Name]
 		changed := max(g.Begin, g.Matched)
 		switch {
-		case s == nil && changed <= old:
-			s = &sweep{changed: changed, through: changed}
-		case s == nil || g.Begin > s.changed:
-			s = &sweep{changed: changed, moved: g.Begin}
+		case scan == nil && changed <= old:
+			scan = &sweep{changed: changed, through: changed}
+		case scan == nil || g.Begin > scan.changed:
+			scan = &sweep{changed: changed, moved: g.Begin}
 			moved = true
-		case changed > s.changed && s.isDone():
-			s = &sweep{changed: changed}
-		case changed > s.changed:
-			s = &sweep{changed: changed, moved: s.moved}
+		case changed > scan.changed && scan.isDone():
+			scan = &sweep{changed: changed}
+		case changed > scan.changed:
+			scan = &sweep{changed: changed, moved: scan.moved}
 		}
-		sweeps[g.Name] = s
+		sweeps[g.Name] = scan
 	}
 	w.sweeps = sweeps
 	return moved
@@ -92,7 +92,8 @@ func (w *moveWatch) advance(ctx context.Context, g *group.Group, workflow *proce
 		return err
 	}
 	for _, p := range found {
-		if err := w.wakeAsOperator(ctx, workflow.Woken(p.tag, fmt.Sprintf("moved/%d/%d", s.changed, p.begun))); err != nil {
+		id := fmt.Sprintf("moved/%d/%d", s.changed, p.begun)
+		if err := w.wakeAsOperator(ctx, workflow.Woken(p.tag, id)); err != nil {
 			return err
 		}
 		s.through = p.begun
