@@ -33,6 +33,9 @@ const (
 // Eraser removes the payloads of erased and deleted events from all of a node's files. On the leader, it also decides
 // when removal may start. See ERASURE.md and DELETION.md. It persists no state of its own, because its
 // progress can be derived from the log and the files.
+//
+// Reads hide a payload as soon as its erasure is applied. The leader later releases the erasure, which permits every node
+// to wipe the payload: to remove it from its files. phase.go lists the steps.
 type Eraser struct {
 	machine *fsm.Machine
 	cluster Cluster
@@ -107,6 +110,7 @@ func (r *Eraser) step(ctx context.Context) error {
 		}
 		r.ready = true
 	}
+
 	through, since := r.machine.Storage().Removable()
 	err := r.release(ctx, through)
 	r.releasing.Store(&err)
@@ -136,42 +140,46 @@ func (r *Eraser) CheckMovedAside(context.Context) error {
 // Progress reports this node's progress on the erasures up to position.
 func (r *Eraser) Progress(position uint64) api.ErasureNode {
 	// Downloaded files may contain erased data. List them first, so that a download that is installed during this call is not missed.
-	left, err := r.store.Leftovers()
-	downloading := err != nil || slices.ContainsFunc(left, func(path string) bool { return filepath.Dir(path) == r.dir.Log() })
+	leftovers, err := r.store.Leftovers()
+	downloading := err != nil || slices.ContainsFunc(leftovers, func(path string) bool { return filepath.Dir(path) == r.dir.Log() })
 	_, applied := r.machine.Applied()
 	released, _ := r.machine.Erasures().Released()
-	s := r.sweep.Load()
-	noted := r.machine.Storage().Wiped() >= position
-	aside := r.CheckMovedAside(context.Background())
-	n := api.ErasureNode{
+	wipe := r.sweep.Load()
+	wipeRecorded := r.machine.Storage().Wiped() >= position
+	movedAsideErr := r.CheckMovedAside(context.Background())
+
+	node := api.ErasureNode{
 		Node: nodeid.Of(r.id), Hidden: applied >= position, Projections: r.machine.Catalog().ErasedBefore() > position,
-		Released: released >= position, Snapshot: r.snapshot(), Archive: r.archive.Erasure(position, noted),
+		Released: released >= position, Snapshot: r.snapshot(), Archive: r.archive.Erasure(position, wipeRecorded),
 	}
-	p := s.phaseOf(facts{
-		position: position, hidden: n.Hidden, refolded: n.Projections, released: n.Released, noted: noted,
-		files: r.files(), downloading: downloading, archived: goneFrom(n.Archive), movedAside: aside != nil,
+	current := wipe.phaseOf(facts{
+		position: position, hidden: node.Hidden, refolded: node.Projections, released: node.Released, noted: wipeRecorded,
+		files: r.files(), downloading: downloading, archived: goneFrom(node.Archive), movedAside: movedAsideErr != nil,
 	})
-	n.Phase = p.String()
-	n.Gone = p >= phaseArchive && aside == nil
-	n.Segments = p >= phaseArchive || p > phaseSegments && s.corrupt == nil
+	node.Phase = current.String()
+	node.Gone = current >= phaseArchive && movedAsideErr == nil
+	node.Segments = current >= phaseArchive || current > phaseSegments && wipe.corrupt == nil
+
 	_, failure := r.Failure()
-	if n.Gone {
-		n.Checked = fmt.Sprintf("segments, state, Raft log, snapshots and downloads in %q; no data was found moved aside", r.dir.Path())
+	if node.Gone {
+		node.Checked = fmt.Sprintf("segments, state, Raft log, snapshots and downloads in %q; no data was found moved aside", r.dir.Path())
 		for _, dir := range r.dir.Unsearched() {
-			n.Checked += fmt.Sprintf("; %q could not be listed or synced, so data that an operator moved there was not checked", dir)
+			node.Checked += fmt.Sprintf("; %q could not be listed or synced, so data that an operator moved there was not checked", dir)
 		}
-	} else if failure != nil && p < phaseArchive {
-		n.Failure = failure.Error()
+	} else if failure != nil && current < phaseArchive {
+		node.Failure = failure.Error()
 	}
-	switch releasing := *r.releasing.Load(); {
-	case p >= phaseArchive && aside != nil:
-		n.Waiting = aside.Error()
-	case p == s.phase && s.waiting != nil:
-		n.Waiting = s.waiting.Error()
-	case p == phaseRelease && releasing != nil:
-		n.Waiting = releasing.Error()
+
+	releasing := *r.releasing.Load()
+	switch {
+	case current >= phaseArchive && movedAsideErr != nil:
+		node.Waiting = movedAsideErr.Error()
+	case current == wipe.phase && wipe.waiting != nil:
+		node.Waiting = wipe.waiting.Error()
+	case current == phaseRelease && releasing != nil:
+		node.Waiting = releasing.Error()
 	default:
-		n.Waiting = phases[p].waiting
+		node.Waiting = phases[current].waiting
 	}
-	return n
+	return node
 }

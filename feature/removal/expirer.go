@@ -67,13 +67,16 @@ func (r *Expirer) deleteDue(ctx context.Context) error {
 		clear(r.searches)
 		return nil
 	}
-	clock, expiry := r.cluster.Clock(), r.machine.Expiry()
-	if leader, _ := r.cluster.Leader(); leader != r.id || clock == 0 || expiry.StoppedByRestore() {
+	clock := r.cluster.Clock()
+	expiry := r.machine.Expiry()
+	leader, _ := r.cluster.Leader()
+	if leader != r.id || clock == 0 || expiry.StoppedByRestore() {
 		clear(r.searches)
 		r.time.follow(expiry)
 		r.time.late = false
 		return nil
 	}
+
 	now, jumped, err := r.time.at(clock, r.machine.Expiry, func(c event.Command) error { return r.propose(ctx, c) })
 	if err != nil {
 		return fmt.Errorf("record the clock in the log: %w", err)
@@ -82,6 +85,7 @@ func (r *Expirer) deleteDue(ctx context.Context) error {
 		r.logger.Warn("the clock is far ahead of the last time in the log: expiry ignores the jump until nodes have run with the new time for a day",
 			"clock", time.Unix(0, clock).UTC(), "before", time.Unix(0, now).UTC())
 	}
+
 	var errs []error
 	for _, rule := range expiry.Rules() {
 		more, err := r.expire(ctx, rule, now)
@@ -95,34 +99,37 @@ func (r *Expirer) deleteDue(ctx context.Context) error {
 
 // expire deletes the next batch of streams that have expired under rule.
 func (r *Expirer) expire(ctx context.Context, rule removed.ExpiryRule, now int64) (more bool, err error) {
-	s := r.searches[rule.Category]
-	if s == nil || s.Rule.Position != rule.Position {
-		s = &expirySearch{ExpirySearch: ExpirySearch{Machine: r.machine, Rule: rule}}
-		r.searches[rule.Category] = s
+	search := r.searches[rule.Category]
+	if search == nil || search.Rule.Position != rule.Position {
+		search = &expirySearch{ExpirySearch: ExpirySearch{Machine: r.machine, Rule: rule}}
+		r.searches[rule.Category] = search
 	}
+
 	begun := time.Now()
-	again := begun.After(s.again)
-	if again {
-		s.Again()
+	recheckBlocked := begun.After(search.again)
+	if recheckBlocked {
+		search.Again()
 	}
-	step, err := s.Next(ctx, now)
-	if again { // measure only the search, because the deletions may block waiting for a leader
-		s.again = time.Now().Add(max(expireAgain, waitShare*time.Since(begun)))
+	step, err := search.Next(ctx, now)
+	if recheckBlocked { // measure only the search, because the deletions may block waiting for a leader
+		search.again = time.Now().Add(max(expireAgain, waitShare*time.Since(begun)))
 	}
 	if err != nil {
 		return false, err
 	}
+
 	if len(step.Free) > 0 {
 		if err := r.end(ctx, rule, step.Free); err != nil {
 			return false, err
 		}
 	}
-	if passed := s.Passed(); passed >= rule.Passed+notePassed {
+	passed := search.Passed()
+	if passed >= rule.Passed+notePassed {
 		c, err := ExpiryPassedCommand(rule.Category, passed)
-		if err == nil {
-			err = r.propose(ctx, c)
+		if err != nil {
+			return step.More, err
 		}
-		return step.More, err
+		return step.More, r.propose(ctx, c)
 	}
 	return step.More, nil
 }
@@ -164,8 +171,10 @@ type ruleTime struct {
 
 // follow restarts the elapsed-time measurement if a leader has recorded a new clock reading.
 func (t *ruleTime) follow(x *removed.Expiry) {
-	if noted := x.Noted(); t.began.IsZero() || noted != t.noted {
-		t.noted, t.began = noted, time.Now()
+	noted := x.Noted()
+	if t.began.IsZero() || noted != t.noted {
+		t.noted = noted
+		t.began = time.Now()
 	}
 }
 
@@ -173,18 +182,19 @@ func (t *ruleTime) follow(x *removed.Expiry) {
 // recorded in the log. jumped is true once per forward clock jump.
 func (t *ruleTime) at(now int64, expiry func() *removed.Expiry, note func(event.Command) error) (steady int64, jumped bool, err error) {
 	t.follow(expiry())
-	if ran := time.Since(t.began); expiry().MustNote(now, ran) {
+	ran := time.Since(t.began)
+	if expiry().MustNote(now, ran) {
 		c, err := ExpiryClockCommand(now, ran)
-		if err == nil {
-			err = note(c)
-		}
 		if err != nil {
+			return 0, false, err
+		}
+		if err := note(c); err != nil {
 			return 0, false, err
 		}
 		t.follow(expiry())
 	}
 	steady = expiry().SteadyTime(now, time.Since(t.began))
-	before := t.late
+	wasLate := t.late
 	t.late = now-steady > int64(farAhead)
-	return steady, t.late && !before, nil
+	return steady, t.late && !wasLate, nil
 }

@@ -90,7 +90,8 @@ func (s *ExpirySearch) Passed() uint64 {
 // readDue scans the next events that have reached the expiry age, and adds those that are last in their stream to
 // s.due.
 func (s *ExpirySearch) readDue(ctx context.Context, v *fsm.View, now int64) error {
-	before, err := firstSince(v, now-int64(s.Rule.After)+1)
+	unexpiredFrom := now - int64(s.Rule.After) + 1
+	before, err := firstSince(v, unexpiredFrom)
 	s.read = max(s.read, s.Rule.Passed)
 	s.more = false
 	if err != nil || before <= s.read+1 {
@@ -169,14 +170,14 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 		}
 	}
 
-	open, err := s.unsettled(ctx, targets)
+	blockingGroups, err := s.unsettled(ctx, targets)
 	if err != nil {
 		return step, nil, nil, err
 	}
 
 	needed := newNeededEvents(v, s.Machine)
 	for i, t := range targets {
-		group := open[t.Stream]
+		group := blockingGroups[t.Stream]
 		if group == "" {
 			group, err = needed.groupNeeding(ctx, t.Stream)
 			if err != nil {
@@ -266,13 +267,13 @@ func (t *timedStreams) update(ctx context.Context, m fsm.Reader, v *fsm.View, ca
 	if t.streams == nil {
 		t.streams = map[string]bool{}
 		t.through = v.Position()
-		now := m.View(0)
-		defer now.Close()
-		err := group.EachTimer(now.State(), 0, 0, func(position uint64, _ int64) (bool, error) {
-			if position+1 > now.Position() { // the timer was set after the view was opened
+		current := m.View(0)
+		defer current.Close()
+		err := group.EachTimer(current.State(), 0, 0, func(position uint64, _ int64) (bool, error) {
+			if position+1 > current.Position() { // the timer was set after the view was opened
 				return true, ctx.Err()
 			}
-			e, err := now.Event(position + 1)
+			e, err := current.Event(position + 1)
 			if err != nil {
 				return false, err
 			}

@@ -2,6 +2,9 @@ package removal
 
 // This file is the state machine of an erasure on one node. It does no I/O: eraser.go supplies the facts, and
 // sweep.go does each phase's work.
+//
+// To wipe a payload is to remove it from the files. A release is the leader's permission to do so. A savepoint is the
+// durable state to which a node returns after a crash.
 
 // phase is what a node is doing for an erasure. Each comment states the invariant that holds when the phase ends.
 type phase uint8

@@ -27,6 +27,9 @@ const (
 )
 
 // releaser is the leader's state for deciding when nodes may wipe the payloads of deleted events. Only the Eraser's loop uses it.
+//
+// That permission is called a release. The leader searches for deletions that are old enough, copies the fields that
+// projections read from them to the log, waits until the live nodes have a snapshot, and then proposes the release.
 type releaser struct {
 	free     []event.Command // commands that permit wiping; proposed once the search has ended and all live nodes have a snapshot
 	searched time.Duration   // time spent on the search in progress
@@ -74,29 +77,29 @@ func (r *Eraser) release(ctx context.Context, through uint64) error {
 // releaseDeleted stores the fields that projections read from deleted events, then permits wiping the payloads (steps 2
 // and 3 in DELETION.md).
 func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func() bool) error {
-	s := &r.releaser
+	state := &r.releaser
 	if r.machine.Deletions() == nil {
 		return nil
 	}
 
-	local := max(r.machine.Storage().Wiped(), r.cleaned())
-	s.removed = max(s.removed, local)
-	if local < through { // wait for local removal only; the archive may take longer
-		if s.removes.IsZero() && s.removed < r.machine.Deletions().LastRelease() { // time the wipe only if it covers deletions; erasures are not throttled
-			s.removes = time.Now()
+	wipedLocally := max(r.machine.Storage().Wiped(), r.cleaned())
+	state.removed = max(state.removed, wipedLocally)
+	if wipedLocally < through { // wait for local removal only; the archive may take longer
+		if state.removes.IsZero() && state.removed < r.machine.Deletions().LastRelease() { // time the wipe only if it covers deletions; erasures are not throttled
+			state.removes = time.Now()
 		}
 		return nil
 	}
 
-	if !s.removes.IsZero() {
-		s.rest(time.Since(s.removes))
-		s.removes = time.Time{}
+	if !state.removes.IsZero() {
+		state.rest(time.Since(state.removes))
+		state.removes = time.Time{}
 	}
-	if s.free == nil || s.looked > 0 {
+	if state.free == nil || state.looked > 0 {
 		if err := r.findFree(ctx); err != nil {
 			return err
 		}
-		if s.free == nil || s.looked > 0 { // nothing can be wiped, or the search has not ended
+		if state.free == nil || state.looked > 0 { // nothing can be wiped, or the search has not ended
 			return nil
 		}
 	}
@@ -104,16 +107,16 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func()
 	if held() {
 		return errHeld
 	}
-	if err := r.awaitSnapshots(ctx, s.needed); err != nil {
+	if err := r.awaitSnapshots(ctx, state.needed); err != nil {
 		return err
 	}
-	for _, c := range s.free { // propose them back to back, so that nodes wipe them all in one pass
+	for _, c := range state.free { // propose them back to back, so that nodes wipe them all in one pass
 		if err := r.propose(ctx, c); err != nil {
-			s.again()
+			state.again()
 			return err
 		}
 	}
-	s.free = nil
+	state.free = nil
 	return nil
 }
 
@@ -163,42 +166,42 @@ func (r *Eraser) ripe(ctx context.Context) (uint64, error) {
 // findFree searches for deletions whose payloads can be wiped, and copies the fields that projections read from them to the log. A long
 // search continues over several calls. No search starts unless the deletions or projections have changed, or more are old enough.
 func (r *Eraser) findFree(ctx context.Context) error {
-	s := &r.releaser
+	state := &r.releaser
 	deletions := r.machine.Deletions()
 	catalog := r.machine.Catalog()
 	ripe, err := r.ripe(ctx)
 	if err != nil {
 		return err
 	}
-	unchanged := deletions == s.deletions && catalog == s.catalog && ripe == s.through
-	nothingNew := s.looked == 0 && unchanged
-	if nothingNew || time.Now().Before(s.next) {
+	unchanged := deletions == state.deletions && catalog == state.catalog && ripe == state.through
+	nothingNew := state.looked == 0 && unchanged
+	if nothingNew || time.Now().Before(state.next) {
 		return nil
 	}
 
-	if s.looked == 0 {
-		s.deletions = deletions
-		s.catalog = catalog
-		s.through = ripe
-		s.searched = 0
+	if state.looked == 0 {
+		state.deletions = deletions
+		state.catalog = catalog
+		state.through = ripe
+		state.searched = 0
 	}
 
 	begun := time.Now()
-	found, err := FindUnreleased(ctx, r.machine, s.looked, min(s.deletions.Newest(), s.through), searchTime)
-	s.searched += time.Since(begun) // the proposals below don't count as work, because they may only wait for a leader
+	found, err := FindUnreleased(ctx, r.machine, state.looked, min(state.deletions.Newest(), state.through), searchTime)
+	state.searched += time.Since(begun) // the proposals below don't count as work, because they may only wait for a leader
 	if err == nil {
 		err = r.prepareRelease(ctx, &found)
 	}
 
-	s.looked = found.Next
+	state.looked = found.Next
 	if err != nil {
-		s.again()
+		state.again()
 	}
-	if s.looked == 0 {
-		s.rest(s.searched)
+	if state.looked == 0 {
+		state.rest(state.searched)
 	}
 	// Require snapshots from this position on, because an older one may contain a projection that needs the payloads.
-	_, s.needed = r.machine.Applied()
+	_, state.needed = r.machine.Applied()
 	return err
 }
 
