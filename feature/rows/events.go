@@ -81,20 +81,24 @@ func (i *rowPositions) Next() (uint64, bool) {
 
 // next loads the next window of positions, and widens the window while matches are sparse.
 func (i *rowPositions) next() error {
-	const most = 8 * positionsPage
+	const (
+		maxPositions = 8 * positionsPage
+		growthFactor = 8
+		growthLimit  = 1 << 40
+	)
 	from, to := i.first, i.last
 	if i.backward {
 		from = max(from, to-min(to, i.width)+1)
 	} else {
 		to = min(to, from+i.width-1)
 	}
-	page, err := fold.NewReader(i.of.state, i.of.gen).Events(i.of.key, from, to+1, most)
-	if len(page) == most && i.width > most {
-		i.width = most
+	page, err := fold.NewReader(i.of.state, i.of.gen).Events(i.of.key, from, to+1, maxPositions)
+	if len(page) == maxPositions && i.width > maxPositions { // the page may be incomplete, so retry with a window that cannot overfill it
+		i.width = maxPositions
 		return err
 	}
-	if len(page) < positionsPage && i.width < 1<<40 {
-		i.width *= 8
+	if len(page) < positionsPage && i.width < growthLimit {
+		i.width *= growthFactor
 	}
 	i.read = page
 	if i.backward {

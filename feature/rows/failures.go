@@ -54,7 +54,8 @@ func Blocked(m fsm.Reader, g *projection.Generation) (*fold.BlockedError, error)
 	v := m.View(0)
 	defer v.Close()
 	live, _ := m.Catalog().Find(g.Name)
-	if is, err := fold.IsBlocked(v.State(), live, g); err != nil || !is {
+	blocked, err := fold.IsBlocked(v.State(), live, g)
+	if err != nil || !blocked {
 		return nil, asMachineError(err)
 	}
 	first, err := fold.FirstUnkeyed(v.State(), g)

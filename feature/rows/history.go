@@ -46,6 +46,7 @@ func (r *generationReader) history(ctx context.Context, key string, after uint64
 	if err != nil {
 		return page, err
 	}
+
 	deleted, err := r.deletedAt(key, after, newestEnd) // the history begins after the last deletion
 	if err != nil {
 		return HistoryPage{}, err
@@ -55,22 +56,24 @@ func (r *generationReader) history(ctx context.Context, key string, after uint64
 	if err != nil {
 		return HistoryPage{}, err
 	}
-	state := func() []byte {
+
+	stateOrInitial := func() []byte {
 		if row.State == nil {
 			return r.gen.Definition().Init
 		}
 		return slices.Clone(row.State)
 	}
-	before := state()
+	before := stateOrInitial()
 	size := 0
 	types := r.m.Catalog().Types()
 	names := r.m.Access()
 	err = r.replay(ctx, key, &row, max(after, row.Last), newest(&last.Row), func(e *event.Event) bool {
 		if r.view.Deletions.Deleted(e.Position) {
-			before = state()
+			before = stateOrInitial()
 			return true
 		}
-		if len(page.Entries) == limit || len(page.Entries) > 0 && size+len(row.State) > bytes {
+		overBudget := len(page.Entries) > 0 && size+len(row.State) > bytes // the first entry may have any size
+		if len(page.Entries) == limit || overBudget {
 			page.More = true
 			return false
 		}
@@ -81,7 +84,7 @@ func (r *generationReader) history(ctx context.Context, key string, after uint64
 		})
 		before = nil
 		if row.State == nil {
-			before = state()
+			before = stateOrInitial()
 		}
 		return true
 	})

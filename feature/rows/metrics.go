@@ -45,7 +45,8 @@ func (c projectionCollector) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(projectionSeconds, prometheus.CounterValue, cost.Guards.Seconds(), cost.Name, "guards")
 	}
 	for _, g := range catalog.Generations() {
-		state, lag := "building", uint64(0)
+		state := "building"
+		lag := uint64(0)
 		if g.Live > 0 {
 			state = "live"
 		}

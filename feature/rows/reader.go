@@ -17,6 +17,9 @@ import (
 )
 
 // Reader reads current and historical rows of a node's projections. It is safe for concurrent use.
+//
+// A projection folds events into rows, which means that it applies them one by one in log order. A generation is one
+// build of a projection. A read pins the active generation, so that its rows are not dropped meanwhile.
 type Reader struct {
 	m       *fsm.Machine
 	stale   staleRowCache
@@ -156,7 +159,7 @@ func readRows[T any](
 // retryIfErased calls merge, and repeats it if payloads were erased at the same time (errHidden).
 func retryIfErased[T any](ctx context.Context, m *fsm.Machine, merge func() (T, error)) (T, error) {
 	for {
-		known := m.Changed() // closed at the next state change, after which new views include the erasure
+		changed := m.Changed() // closed at the next state change, after which new views include the erasure
 		answer, err := merge()
 		if !errors.Is(err, errHidden) {
 			return answer, err
@@ -165,7 +168,7 @@ func retryIfErased[T any](ctx context.Context, m *fsm.Machine, merge func() (T, 
 			return answer, err
 		}
 		select {
-		case <-known:
+		case <-changed:
 		case <-ctx.Done():
 			return answer, ctx.Err()
 		}

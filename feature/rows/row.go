@@ -43,7 +43,8 @@ func (r *generationReader) row(ctx context.Context, key string) (State, error) {
 // rewind converts a row to its state as of the reader's Moment.
 func (r *generationReader) rewind(ctx context.Context, s *State) error {
 	var err error
-	s.Final, s.AsOf = r.moment.final, r.moment.position
+	s.Final = r.moment.final
+	s.AsOf = r.moment.position
 	s.Row, s.Replayed, err = r.rowAt(ctx, s.Key, s.Row, s.AsOf)
 	return err
 }

@@ -55,6 +55,7 @@ func stateOfStream(ctx context.Context, v *fsm.View, as Forms, stream string, at
 	case head.Version == 0:
 		return StreamState{AsOf: v.Position()}, ErrNoRow
 	}
+
 	moment, err := resolve(v, at, stream)
 	if err == nil && at.Version > 0 && v.Deleted(moment.position) {
 		err = fsm.ErrDeleted
@@ -62,6 +63,7 @@ func stateOfStream(ctx context.Context, v *fsm.View, as Forms, stream string, at
 	if err != nil {
 		return StreamState{}, err
 	}
+
 	s := StreamState{Final: moment.final, AsOf: min(v.Position(), moment.position)}
 	var last uint64 // last stream version to merge; 0 (unknown) for a read as of a position or a time
 	if at == (Moment{}) {
@@ -85,11 +87,13 @@ func (s *StreamState) merge(ctx context.Context, v *fsm.View, as Forms, stream s
 	var state projection.MergedState
 	selection := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: s.AsOf + 1}
 	err := v.Each(ctx, selection, func(stored *event.Event) (bool, error) {
-		s.Version, first = stored.Version, cmp.Or(first, stored.Version)
+		s.Version = stored.Version
+		first = cmp.Or(first, stored.Version)
 		if max(last, s.Version)-first >= maxReplay {
 			return false, ErrTooManyEvents
 		}
-		if merges, err := hasPayload(v, stored); err != nil || !merges {
+		merges, err := hasPayload(v, stored)
+		if err != nil || !merges {
 			return true, err
 		}
 		e := *stored
@@ -118,7 +122,8 @@ func (s *StreamState) merge(ctx context.Context, v *fsm.View, as Forms, stream s
 	if err != nil {
 		return err
 	}
-	if s.State, err = state.JSON(); err != nil {
+	s.State, err = state.JSON()
+	if err != nil {
 		return ErrStateTooLarge
 	}
 	return nil
