@@ -61,7 +61,8 @@ func (s *Sandbox) apply(c event.Command, err error) error {
 	if err != nil {
 		return err
 	}
-	e, next := c.Append.Events[0], *s
+	e := c.Append.Events[0]
+	next := *s
 	next.position++
 	e.Position = next.position
 	if e.Stream == event.StreamGroups {
@@ -79,9 +80,9 @@ func (s *Sandbox) apply(c event.Command, err error) error {
 
 // activate applies the commands that a rows.Activator would propose.
 func (s *Sandbox) activate() error {
-	_, _, with := s.catalog.Pending()
+	_, _, pendingBuilds := s.catalog.Pending()
 	for _, g := range s.catalog.Generations() {
-		if g.Live > 0 || slices.Contains(with, g) {
+		if g.Live > 0 || slices.Contains(pendingBuilds, g) {
 			continue
 		}
 		if err := s.apply(rows.LiveCommand(g, 0)); err != nil {
