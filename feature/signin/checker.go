@@ -83,21 +83,21 @@ var errBehind = errors.New("this node may be behind")
 // caller authenticates against this node's applied state. current is the position to which the node has just caught up,
 // or 0 if it has not.
 func (c *Checker) caller(ctx context.Context, text string, current uint64) (*access.Caller, error) {
-	v, err := c.verify(ctx, text, current > 0)
+	token, err := c.verify(ctx, text, current > 0)
 	if err != nil {
 		return nil, err
 	}
 
 	now := c.Now()
 	registry := c.Log.Access()
-	end, err := v.checkTimes(now)
+	end, err := token.checkTimes(now)
 	if err != nil {
 		return nil, err
 	}
 
 	var roles []uint64
-	for _, role := range registry.Roles(v.provider.Name, now) {
-		if v.claims.pick(&role.Role) {
+	for _, role := range registry.Roles(token.provider.Name, now) {
+		if token.claims.pick(&role.Role) {
 			roles = append(roles, role.Number)
 			if role.Expired(end) {
 				end = role.Expires
@@ -105,12 +105,12 @@ func (c *Checker) caller(ctx context.Context, text string, current uint64) (*acc
 		}
 	}
 
-	grant := registry.Grant(registry.User(v.subject), roles)
+	grant := registry.Grant(registry.User(token.subject), roles)
 	if grant == nil && current == 0 {
 		return nil, errBehind
 	}
 	if grant == nil {
-		grant, err = c.grant(ctx, v, roles, current)
+		grant, err = c.grant(ctx, token, roles, current)
 		if err != nil {
 			return nil, err
 		}
@@ -157,37 +157,37 @@ func (c *Checker) verify(ctx context.Context, text string, isCurrent bool) (*ver
 		return v, nil
 	}
 
-	t, err := parse(text)
+	token, err := parse(text)
 	if err != nil {
 		return nil, err
 	}
-	p := c.kept(ctx, c.providerOf(t))
-	if p == nil {
-		err = refuse("the JWT has the issuer %.200q, which is not a provider of this cluster", t.claim("iss"))
+	provider := c.kept(ctx, c.providerOf(token))
+	if provider == nil {
+		err = refuse("the JWT has the issuer %.200q, which is not a provider of this cluster", token.claim("iss"))
 	} else {
-		err = t.verify(ctx, p)
+		err = token.verify(ctx, provider)
 	}
 	if err != nil && !isCurrent {
 		return nil, errBehind
 	}
 
 	// Without a key ID in the JWT, an unknown key is indistinguishable from a bad signature.
-	keyIsUnknown := errors.Is(err, errKey) || errors.Is(err, errSignature) && t.header.KeyID == ""
-	mayAsk := p != nil && p.Keys == ""
+	keyIsUnknown := errors.Is(err, errKey) || errors.Is(err, errSignature) && token.header.KeyID == ""
+	mayAsk := provider != nil && provider.Keys == ""
 	switch {
 	case mayAsk && keyIsUnknown:
-		p, err = c.verifyWithNewKeys(ctx, t, p)
+		provider, err = c.verifyWithNewKeys(ctx, token, provider)
 	case mayAsk && errors.Is(err, errSignature): // some providers reuse the key ID when they rotate keys
-		refreshed, retryErr := c.verifyWithNewKeys(ctx, t, p)
+		refreshed, retryErr := c.verifyWithNewKeys(ctx, token, provider)
 		if retryErr == nil {
-			p = refreshed
+			provider = refreshed
 			err = nil
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	v = &verified{t, p, subjectOf(p.Issuer, t.claim("sub"))}
+	v = &verified{token, provider, subjectOf(provider.Issuer, token.claim("sub"))}
 	c.cacheVerified(text, v)
 	return v, nil
 }

@@ -26,31 +26,33 @@ func (f Flow) Device(ctx context.Context, show func(address, code string)) (api.
 	ctx, _ = withClient(ctx, f.CA)
 	// Some providers require PKCE in the device flow too. The others ignore it.
 	verifier := oauth2.GenerateVerifier()
-	begun, err := f.config("").DeviceAuth(ctx, oauth2.S256ChallengeOption(verifier))
+	auth, err := f.config("").DeviceAuth(ctx, oauth2.S256ChallengeOption(verifier))
 	if err != nil {
 		return f.session(nil, err)
 	}
-	show(cmp.Or(begun.VerificationURIComplete, begun.VerificationURI), begun.UserCode)
-	return f.poll(ctx, begun, verifier)
+	show(cmp.Or(auth.VerificationURIComplete, auth.VerificationURI), auth.UserCode)
+	return f.poll(ctx, auth, verifier)
 }
 
 // poll requests the session until the user has decided or the code has expired. It replaces the loop in package oauth2,
 // which gives up after the first network error.
-func (f Flow) poll(ctx context.Context, begun *oauth2.DeviceAuthResponse, verifier string) (api.Session, error) {
+func (f Flow) poll(ctx context.Context, auth *oauth2.DeviceAuthResponse, verifier string) (api.Session, error) {
 	const expired = "the code expired before the sign-in was completed; run 'cairn login --device' again for a new one"
 	// Package clientcredentials sends a single token request with any grant type.
 	request := clientcredentials.Config{
 		ClientID: f.ClientID, TokenURL: f.TokenURL, Scopes: f.Scopes, AuthStyle: oauth2.AuthStyleInParams,
 		EndpointParams: url.Values{
-			"grant_type": {"urn:ietf:params:oauth:grant-type:device_code"}, "device_code": {begun.DeviceCode}, "code_verifier": {verifier},
+			"grant_type": {"urn:ietf:params:oauth:grant-type:device_code"}, "device_code": {auth.DeviceCode}, "code_verifier": {verifier},
 		},
 	}
-	interval := time.Duration(begun.Interval) * time.Second
+
+	interval := time.Duration(auth.Interval) * time.Second
 	if interval <= 0 {
 		interval = pollStep
 	}
+
 	reason := expired
-	for begun.Expiry.IsZero() || time.Until(begun.Expiry) > interval {
+	for auth.Expiry.IsZero() || time.Until(auth.Expiry) > interval {
 		if err := sleep.For(ctx, interval); err != nil {
 			return api.Session{}, err
 		}
@@ -73,7 +75,7 @@ func (f Flow) poll(ctx context.Context, begun *oauth2.DeviceAuthResponse, verifi
 			return f.session(token, err)
 		}
 	}
-	if err := sleep.For(ctx, time.Until(begun.Expiry)); err != nil {
+	if err := sleep.For(ctx, time.Until(auth.Expiry)); err != nil {
 		return api.Session{}, err
 	}
 	return api.Session{}, &RefusedError{f.Name, reason}

@@ -74,6 +74,7 @@ func (f Flow) session(given *oauth2.Token, err error) (api.Session, error) {
 	if err != nil {
 		return api.Session{}, fmt.Errorf("ask the provider %q: %.300s", f.Name, err.Error())
 	}
+
 	s := api.Session{Refresh: given.RefreshToken}
 	s.Token, _ = given.Extra("id_token").(string)
 	t, err := parse(s.Token)
@@ -85,9 +86,12 @@ func (f Flow) session(given *oauth2.Token, err error) (api.Session, error) {
 	case err != nil:
 		return api.Session{}, &RefusedError{f.Name, "its ID token is not a signed JWT; it must not be encrypted"}
 	}
+
 	// Use the provider's timestamps, so that the lifetime does not depend on the local clock.
-	life := t.time("exp").Sub(cmp.Or(t.time("iat"), time.Now()))
-	s.RenewAfter = uint32(max(time.Second, min(life*3/4, 24*time.Hour)).Seconds())
+	issued := cmp.Or(t.time("iat"), time.Now())
+	lifetime := t.time("exp").Sub(issued)
+	renewAfter := min(lifetime*3/4, 24*time.Hour)
+	s.RenewAfter = uint32(max(time.Second, renewAfter).Seconds())
 	return s, nil
 }
 

@@ -105,7 +105,7 @@ func (t *jwt) verify(ctx context.Context, p *access.Provider) error {
 	}
 	verified, err := oidc.NewVerifier(p.Issuer, keys, config).Verify(ctx, t.text)
 	if err != nil {
-		if _, wrong := keys.VerifySignature(ctx, t.text); wrong != nil {
+		if _, signatureErr := keys.VerifySignature(ctx, t.text); signatureErr != nil {
 			return errSignature
 		}
 		return refuse("the JWT is malformed: %.200s", err.Error())
@@ -118,11 +118,14 @@ func (t *jwt) verify(ctx context.Context, p *access.Provider) error {
 
 // checkTimes returns the JWT's expiry plus the allowed skew, or an error if the JWT is not valid at now.
 func (t *jwt) checkTimes(now time.Time) (end time.Time, err error) {
-	expires, begins := t.time("exp"), t.time("nbf")
+	expires := t.time("exp")
+	begins := t.time("nbf")
 	if begins.IsZero() {
 		begins = t.time("iat")
 	}
-	switch end = expires.Add(skew); {
+
+	end = expires.Add(skew)
+	switch {
 	case expires.IsZero():
 		err = refuse("the JWT has no expiration time (exp)")
 	case !now.Before(end):
