@@ -51,7 +51,8 @@ func Start(t testing.TB, now func() time.Time) *Provider {
 	p.ChangeKey()
 	s := httptest.NewTLSServer(p)
 	t.Cleanup(s.Close)
-	p.Issuer, p.Browser = s.URL, s.Client()
+	p.Issuer = s.URL
+	p.Browser = s.Client()
 	p.CA = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
 	return p
 }
@@ -107,7 +108,9 @@ func (p *Provider) TypedJWT(typ, subject string, given Claims) string {
 func Sign(key jose.SigningKey, claims Claims) string { return sign(key, nil, claims) }
 
 func sign(key jose.SigningKey, options *jose.SignerOptions, claims Claims) string {
-	signed := must(must(jose.NewSigner(key, options)).Sign(must(json.Marshal(claims))))
+	signer := must(jose.NewSigner(key, options))
+	payload := must(json.Marshal(claims))
+	signed := must(signer.Sign(payload))
 	return must(signed.CompactSerialize())
 }
 
@@ -163,6 +166,7 @@ func (p *Provider) session(r *http.Request) (status int, body Claims) {
 	if !hasCode && !mayRenew {
 		return http.StatusBadRequest, Claims{"error": "invalid_grant", "error_description": "that was used already"}
 	}
-	p.challenge, p.refresh = "", rand.Text()
+	p.challenge = ""
+	p.refresh = rand.Text()
 	return http.StatusOK, Claims{"access_token": "unused", "token_type": "Bearer", "id_token": jwt, "refresh_token": p.refresh}
 }
