@@ -153,7 +153,8 @@ func (h *Hub) Unsubscribe(s *Subscription) {
 		}
 	}
 	if h.count == 0 {
-		h.ring, h.ringSize = nil, 0
+		h.ring = nil
+		h.ringSize = 0
 	}
 }
 
@@ -209,13 +210,14 @@ func (h *Hub) advance(seen, applied uint64) {
 	var keep int
 	var err error
 	asOf := h.erased()
-	jump := applied-seen > maxBehind
-	if !jump {
-		if fresh, keep, err = h.read(seen, applied); err != nil {
+	wakeAll := applied-seen > maxBehind
+	if !wakeAll {
+		fresh, keep, err = h.read(seen, applied)
+		if err != nil {
 			// Fall back to waking all subscribers. Each one that reads the corrupt event reports the error to its
 			// client.
 			h.logger.Warn("subscribers read the newest events for themselves", "after", seen, "error", err)
-			jump = true
+			wakeAll = true
 		}
 	}
 	h.mu.Lock()
@@ -224,27 +226,29 @@ func (h *Hub) advance(seen, applied uint64) {
 		return // the hub was reset concurrently: the last subscriber left and a new one registered
 	}
 	h.seen = applied
-	if jump {
-		h.ring, h.ringSize = nil, 0
+	if wakeAll {
+		h.ring = nil
+		h.ringSize = 0
 		h.wakeAllLocked(seen + 1)
 		return
 	}
+
 	if asOf != h.asOf {
 		h.ring = nil
 		h.ringSize = 0
 		h.asOf = asOf
 	}
 	h.cacheLocked(fresh, keep)
-	for _, r := range fresh {
-		h.notifyLocked(&r.Event)
+	for _, cached := range fresh {
+		h.notifyLocked(&cached.Event)
 	}
 	for s := range h.all {
-		for _, r := range fresh {
+		for _, cached := range fresh {
 			if s.dirty {
 				break
 			}
-			if s.matches(&r.Event) || r.Event.Stream == event.StreamTypes {
-				h.wakeLocked(s, r.Event.Position)
+			if s.matches(&cached.Event) || cached.Event.Stream == event.StreamTypes {
+				h.wakeLocked(s, cached.Event.Position)
 			}
 		}
 	}
@@ -265,6 +269,7 @@ func (h *Hub) read(seen, applied uint64) (fresh []*CachedEvent, keep int, err er
 		return nil, 0, err
 	}
 	defer cur.Close()
+
 	size := 0
 	for cur.Next() {
 		e := *cur.Event()
@@ -272,7 +277,9 @@ func (h *Hub) read(seen, applied uint64) (fresh []*CachedEvent, keep int, err er
 		e.Meta = bytes.Clone(e.Meta)
 		e.Tags = slices.Clone(e.Tags)
 		fresh = append(fresh, &CachedEvent{Event: e})
-		for size += fresh[len(fresh)-1].size(); size > ringBytes && keep < len(fresh)-1; keep++ {
+		newest := len(fresh) - 1
+		size += fresh[newest].size()
+		for ; size > ringBytes && keep < newest; keep++ {
 			size -= fresh[keep].size()
 			fresh[keep].Event.Data, fresh[keep].Event.Meta = nil, nil
 		}
@@ -283,7 +290,8 @@ func (h *Hub) read(seen, applied uint64) (fresh []*CachedEvent, keep int, err er
 // cacheLocked adds fresh[keep:] to the cache and evicts the oldest events beyond its limits.
 func (h *Hub) cacheLocked(fresh []*CachedEvent, keep int) {
 	if keep > 0 { // some new events are not cached, so discard the older ones to avoid a gap
-		h.ring, h.ringSize = nil, 0
+		h.ring = nil
+		h.ringSize = 0
 	}
 	h.ring = append(h.ring, fresh[keep:]...)
 	for _, r := range fresh[keep:] {
@@ -350,7 +358,8 @@ func (h *Hub) wakeLocked(s *Subscription, from uint64) {
 	if s.dirty {
 		return
 	}
-	s.dirty, s.from = true, max(from, s.after+1)
+	s.dirty = true
+	s.from = max(from, s.after+1)
 	h.wakeUps.Inc()
 	select {
 	case s.Wake <- struct{}{}:

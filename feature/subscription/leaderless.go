@@ -40,7 +40,8 @@ func NewLeaderWatch(c Cluster, node string, patience time.Duration) *LeaderWatch
 // Run monitors leadership and lag until ctx is done. It contacts the leader only while there are subscribers or the
 // node is lagging.
 func (w *LeaderWatch) Run(ctx context.Context) {
-	for behind := false; ; {
+	behind := false
+	for {
 		if behind || w.Subscribers.Load() > 0 {
 			behind = w.staysBehind(ctx, behind)
 		}
@@ -97,14 +98,16 @@ func (w *LeaderWatch) sendAway(cause string) {
 	if !w.away {
 		close(w.lost)
 	}
-	w.away, w.cause = true, cause
+	w.away = true
+	w.cause = cause
 }
 
 func (w *LeaderWatch) admit() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.away {
-		w.lost, w.away = make(chan struct{}), false
+		w.lost = make(chan struct{})
+		w.away = false
 	}
 }
 
