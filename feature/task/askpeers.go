@@ -49,14 +49,16 @@ func (o *Others) Ask(ctx context.Context, path string) map[string][]byte {
 		node string
 		body json.RawMessage
 	}
-	answers := map[string][]byte{}
-	for _, a := range AskOthers(ctx, o.cluster, o.id, func(m membership.Member, url string) answer {
+	responses := AskOthers(ctx, o.cluster, o.id, func(m membership.Member, url string) answer {
 		a := answer{node: nodeid.Of(m.ID)}
 		if url != "" && o.peers.Get(ctx, url+path, &a.body) != nil {
 			a.body = nil // discard a partial response
 		}
 		return a
-	}) {
+	})
+
+	answers := map[string][]byte{}
+	for _, a := range responses {
 		answers[a.node] = a.body
 	}
 	return answers

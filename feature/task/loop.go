@@ -85,7 +85,8 @@ func (l *Loop) run(ctx context.Context) {
 		if ctx.Err() != nil || errors.Is(err, ErrDone) {
 			break
 		}
-		backoff := min(l.record(err)/backoffShare, l.task.MaxBackoff)
+		failingFor := l.record(err)
+		backoff := min(failingFor/backoffShare, l.task.MaxBackoff)
 		l.wait(ctx, err)
 		_ = sleep.For(ctx, max(l.task.Every, backoff))
 	}
@@ -125,7 +126,8 @@ func (l *Loop) record(err error) time.Duration {
 		return 0
 	}
 	if l.err == nil {
-		l.since, l.grace = time.Now(), time.AfterFunc(Grace, l.report)
+		l.since = time.Now()
+		l.grace = time.AfterFunc(Grace, l.report)
 		if l.since.Sub(l.logged) >= logEvery {
 			l.logged = l.since
 			l.logger.Info("background task will retry", "error", err)
@@ -140,7 +142,8 @@ func (l *Loop) clearLocked() {
 	if l.err != nil {
 		l.grace.Stop()
 	}
-	l.err, l.reported = nil, false
+	l.err = nil
+	l.reported = false
 }
 
 func (l *Loop) report() {
@@ -178,7 +181,8 @@ func (l *Loop) Close() {
 // fsm.Machine.Changed.
 func WhileIdle(changed func() <-chan struct{}, idle func() bool) func(context.Context) {
 	return func(ctx context.Context) {
-		if next := changed(); idle() {
+		next := changed() // before idle, so that no change is missed
+		if idle() {
 			select {
 			case <-next:
 			case <-ctx.Done():
