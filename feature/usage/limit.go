@@ -100,7 +100,8 @@ func (a *Account) Take(cost int, t Terms) Verdict {
 // debtLocked returns the current debt. It resets the debt if the rate has changed, so that a new limit takes effect
 // immediately.
 func (a *Account) debtLocked(rate uint32, now time.Time) time.Duration {
-	if a.rate != 0 && rate != a.rate || a.paid.Before(now) {
+	rateChanged := a.rate != 0 && rate != a.rate
+	if rateChanged || a.paid.Before(now) {
 		a.paid = now
 	}
 	a.rate = rate

@@ -71,7 +71,8 @@ func (b *Book) metrics() (all []prometheus.Metric) {
 		}
 		all = append(all, prometheus.MustNewConstMetric(subscriptions, prometheus.GaugeValue, float64(open), name))
 	}
-	rest, open := b.gone, int64(0)
+	rest := b.gone
+	open := int64(0)
 	for name, c := range b.names {
 		if c.labelled {
 			report(name, fieldsOf(new(c.used())), c.subscriptions.Load())

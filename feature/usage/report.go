@@ -71,9 +71,10 @@ func (r *report) addTokens(before, after []api.TokenUsage) {
 		sum.Paused = t.Paused
 		sum.Subscriptions += t.Subscriptions
 		add(&sum.Total, t.Total)
-		was, is := fieldsOf(new(earlier[t.Name])), fieldsOf(&t.Total)
+		oldTotals := fieldsOf(new(earlier[t.Name]))
+		newTotals := fieldsOf(&t.Total)
 		for kind, rate := range fieldsOf(&sum.PerSecond) {
-			*rate += r.perSecond(*was[kind], *is[kind])
+			*rate += r.perSecond(*oldTotals[kind], *newTotals[kind])
 		}
 		r.tokens[t.Name] = sum
 	}
@@ -85,12 +86,13 @@ func (r *report) addProjections(before, after []api.ProjectionUsage) {
 		earlier[p.Name] = p.Total
 	}
 	for _, p := range after {
-		was, most := earlier[p.Name], r.projections[p.Name]
-		now := api.Spent{Folding: r.perSecond(was.Folding, p.Total.Folding), Guards: r.perSecond(was.Guards, p.Total.Guards)}
+		oldTotal := earlier[p.Name]
+		highest := r.projections[p.Name]
+		rate := api.Spent{Folding: r.perSecond(oldTotal.Folding, p.Total.Folding), Guards: r.perSecond(oldTotal.Guards, p.Total.Guards)}
 		r.projections[p.Name] = api.ProjectionUsage{
 			Name:      p.Name,
-			PerSecond: longer(most.PerSecond, now),
-			Total:     longer(most.Total, p.Total),
+			PerSecond: longer(highest.PerSecond, rate),
+			Total:     longer(highest.Total, p.Total),
 		}
 	}
 }
