@@ -37,35 +37,36 @@ type Groups struct {
 // Describe converts a consumer group and its state to the API representation.
 func (s *Groups) Describe(ctx context.Context, g *dispatch.Counted) (api.Group, error) {
 	state := &g.State
-	a := api.Group{
+	described := api.Group{
 		Name: g.Name, Defined: g.Defined, After: g.After, Cursor: state.Cursor, Paused: g.Paused(s.LogTime()), Held: s.Reads.Groups().StoppedByRestore(),
 		UnderWay: state.UnderWay, Waiting: state.Waiting, Parked: state.Parked, Delayed: state.Delayed, First: state.First,
 		Warnings: g.Warnings(), Begins: g.StartType,
 	}
-	if err := json.Unmarshal(g.Canonical(), &a.GroupDefinition); err != nil {
-		return a, err
+	if err := json.Unmarshal(g.Canonical(), &described.GroupDefinition); err != nil {
+		return described, err
 	}
 	if state.Oldest > 0 {
-		a.Oldest = time.Unix(0, state.Oldest).UTC()
+		described.Oldest = time.Unix(0, state.Oldest).UTC()
 	}
 	attendance, err := dispatch.AttendanceOf(ctx, s.Reads, g.Group, s.LogTime())
 	if attendance.Worker != "" {
-		a.LastWorker = &api.LastWorker{Name: attendance.Worker, Time: time.Unix(0, attendance.At).UTC()}
+		described.LastWorker = &api.LastWorker{Name: attendance.Worker, Time: time.Unix(0, attendance.At).UTC()}
 	}
-	a.Unattended = attendance.Missing && state.UnderWay == 0
-	return a, err
+	described.Unattended = attendance.Missing && state.UnderWay == 0
+	return described, err
 }
 
 // DelayedPage returns a page of the events whose redelivery time is later than after, and whether there are more.
 // Events with the same redelivery time are never split across pages, even if that exceeds limit.
 func (s *Groups) DelayedPage(ctx context.Context, g *group.Group, after int64, limit int) (page []api.DelayedEvent, more bool, err error) {
-	for most := limit + 1; ; most *= 2 {
-		page, err = dispatch.Delayed(ctx, s.Reads, g, max(after, s.LogTime()), most)
-		if err != nil || len(page) < most {
+	for fetchLimit := limit + 1; ; fetchLimit *= 2 {
+		page, err = dispatch.Delayed(ctx, s.Reads, g, max(after, s.LogTime()), fetchLimit)
+		if err != nil || len(page) < fetchLimit {
 			return page, false, err
 		}
-		last := page[most-1].Until
-		if end := slices.IndexFunc(page, func(e api.DelayedEvent) bool { return e.Until.Equal(last) }); end > 0 {
+		last := page[fetchLimit-1].Until
+		end := slices.IndexFunc(page, func(e api.DelayedEvent) bool { return e.Until.Equal(last) })
+		if end > 0 {
 			return page[:end], true, nil
 		}
 	}

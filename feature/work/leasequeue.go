@@ -27,6 +27,8 @@ const (
 	maxAsked = 256
 	// never is the fallback delay before the next search if nothing is known to become due.
 	never = time.Hour
+	// maxMisses caps the backoff between RPCs at 2^maxMisses milliseconds.
+	maxMisses = 10
 )
 
 // LeaseQueue holds this node's long-polling lease requests. After a request's first attempt, it searches the local
@@ -112,11 +114,11 @@ func (q *LeaseQueue) Lease(ctx context.Context, name string, r dispatch.Request,
 		case l := <-w.lease:
 			return l, nil
 		case <-timeout.C:
-			if q.leave(name, w, false) {
+			if q.leave(name, w, false /* must */) {
 				return nil, nil
 			}
 		case <-ctx.Done():
-			if q.leave(name, w, true) {
+			if q.leave(name, w, true /* must */) {
 				return nil, w.failure(ctx)
 			}
 			if l := <-w.lease; l != nil { // an RPC is in flight, and any lease it grants must reach the worker
@@ -346,7 +348,7 @@ func (q *LeaseQueue) serve(name string, g *groupQueue, asked []*waiter, leases [
 	case served:
 		g.misses = 0
 	case err != nil || !unasked: // back off: the RPC failed, or the leader saw no work, perhaps due to clock skew
-		g.misses = min(g.misses+1, 10)
+		g.misses = min(g.misses+1, maxMisses)
 		g.retryAt = now.Add(time.Millisecond << g.misses)
 		g.unasked = g.unasked || err != nil
 	}

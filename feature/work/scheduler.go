@@ -48,7 +48,10 @@ func StartScheduler(tasks *task.Runner, machine *fsm.Machine, c Cluster, id stri
 	var pause time.Duration
 	t.Loop = tasks.Start(task.Task{
 		Name: "timers",
-		Step: func(ctx context.Context) (err error) { pause, err = t.step(ctx); return err },
+		Step: func(ctx context.Context) (err error) {
+			pause, err = t.step(ctx)
+			return err
+		},
 		Wait: func(ctx context.Context) { _ = sleep.For(ctx, pause) },
 	})
 	return t
@@ -56,11 +59,14 @@ func StartScheduler(tasks *task.Runner, machine *fsm.Machine, c Cluster, id stri
 
 // step fires the timers that are due, and returns how long to wait until the next search.
 func (t *Scheduler) step(ctx context.Context) (time.Duration, error) {
-	groups, now := t.machine.Groups(), t.cluster.Clock()
+	groups := t.machine.Groups()
+	now := t.cluster.Clock()
 	mayFire := groups.Timers() && !groups.StoppedByRestore() && now != 0
-	if leader, _ := t.cluster.Leader(); leader != t.id || !mayFire {
+	leader, _ := t.cluster.Leader()
+	if leader != t.id || !mayFire {
 		return timersRest, nil
 	}
+
 	maps.DeleteFunc(t.postponed, func(_ uint64, until time.Time) bool { return time.Now().After(until) })
 	postponed := func(position uint64) bool { return !t.postponed[position].IsZero() }
 	due, next, err := DueTimers(t.machine, now, timersAtOnce, timerBytes, postponed)
@@ -87,18 +93,22 @@ func (t *Scheduler) fire(ctx context.Context, due []DueTimer) (ended int, err er
 			appends = append(appends, due[i].Append)
 		}
 	}
+
 	var outcomes []event.Outcome
 	if len(appends) > 0 {
-		if outcomes, err = t.cluster.ProposeAll(ctx, appends, event.KindFollowing); err != nil {
+		outcomes, err = t.cluster.ProposeAll(ctx, appends, event.KindFollowing)
+		if err != nil {
 			return 0, err
 		}
 	}
 	for i := range due {
 		var o event.Outcome
 		if due[i].Append != nil {
-			o, outcomes = outcomes[0], outcomes[1:]
+			o = outcomes[0]
+			outcomes = outcomes[1:]
 		}
-		switch end, again := due[i].After(&o); {
+		end, again := due[i].After(&o)
+		switch {
 		case again: // temporary rejection, such as a schema that is not active yet
 			t.postponed[due[i].Position] = time.Now().Add(timersRest)
 		case end != nil:

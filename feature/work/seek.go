@@ -40,10 +40,10 @@ func (s *Groups) PositionBefore(t int64) (uint64, error) {
 func (s *Groups) Move(ctx context.Context, g *group.Group, after uint64) error {
 	pause := event.GroupPaused{Name: g.Name, Paused: true, For: int64(DrainTime + moveTime)}
 	paused, err := s.Change(ctx, event.StreamGroups, event.TypeGroupPaused, pause)
-	if err == nil {
-		err = s.awaitDrained(ctx, g)
-	}
 	if err != nil {
+		return err
+	}
+	if err := s.awaitDrained(ctx, g); err != nil {
 		return err
 	}
 	_, err = s.Change(ctx, event.StreamGroups, event.TypeGroupMoved, event.GroupMoved{Name: g.Name, After: after, Paused: paused.First})
@@ -58,7 +58,8 @@ const drainCheck = time.Second
 
 // awaitDrained waits up to DrainTime until the paused group g has no outstanding leases.
 func (s *Groups) awaitDrained(ctx context.Context, g *group.Group) error {
-	for until := time.Now().Add(DrainTime); ; {
+	until := time.Now().Add(DrainTime)
+	for {
 		changed := s.Reads.Watch(fsm.Topic{Group: g.Name}).Done()
 		state, err := dispatch.StateOf(ctx, s.Reads, g, s.LogTime())
 		if err != nil || state.UnderWay == 0 {

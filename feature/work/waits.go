@@ -31,7 +31,8 @@ const (
 
 // Lease is like [Leaser.Lease], but also returns nil if the worker withdraws the request. stop must cancel ctx.
 func (s *Groups) Lease(ctx context.Context, stop context.CancelCauseFunc, name string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error) {
-	switch key := (waitKey{name, want.ID}); {
+	key := waitKey{name, want.ID}
+	switch {
 	case want.ID == "":
 	case wait == 0:
 		s.waits.withdraw(ctx, key)
