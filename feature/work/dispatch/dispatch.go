@@ -59,10 +59,13 @@ func Dispatch(ctx context.Context, m *fsm.Machine, leader Leader, g *group.Group
 			break
 		}
 	}
+
 	for i, r := range requests {
-		if first := firstWith(requests, r.ID); first < i && leases[first] != nil {
+		first := firstWith(requests, r.ID)
+		if first < i && leases[first] != nil {
 			same := *leases[first]
-			leases[i], same.Again = &same, true
+			same.Again = true
+			leases[i] = &same
 		}
 	}
 	for _, l := range leases {
@@ -81,28 +84,30 @@ func firstWith(requests []Request, id string) int {
 
 // dispatchOnce runs one search for the requests that have no lease yet, and proposes the result.
 func dispatchOnce(ctx context.Context, m *fsm.Machine, leader Leader, g *group.Group, requests []Request, leases []*Lease) error {
-	var open []Request
-	var places []int
+	var unserved []Request
+	var places []int // for each unserved request, its index in requests
 	for i, r := range requests {
 		if firstWith(requests, r.ID) < i {
 			continue
 		}
 		var err error
-		if leases[i], err = leaseOf(m, g.Name, r.ID); err != nil {
+		leases[i], err = leaseOf(m, g.Name, r.ID)
+		if err != nil {
 			return err
 		}
 		if leases[i] == nil {
-			open = append(open, r)
+			unserved = append(unserved, r)
 			places = append(places, i)
 		} else {
 			leases[i].Again = true
 		}
 	}
-	if len(open) == 0 {
+	if len(unserved) == 0 {
 		return nil
 	}
+
 	now := leader.LogTime()
-	found, err := Find(ctx, m, g, open, now, now+1)
+	found, err := Find(ctx, m, g, unserved, now, now+1)
 	switch {
 	case err != nil:
 		return fmt.Errorf("search for events of group %s: %w", g.Name, err)
@@ -111,17 +116,18 @@ func dispatchOnce(ctx context.Context, m *fsm.Machine, leader Leader, g *group.G
 	case found.Command == nil:
 		return nil
 	}
-	o, err := leader.ProposeSystem(ctx, *found.Command)
+
+	outcome, err := leader.ProposeSystem(ctx, *found.Command)
 	switch {
 	case err != nil:
 		return err
-	case o.Code != event.Accepted:
+	case outcome.Code != event.Accepted:
 		return errChanged
 	case len(found.Served) == 0: // the command only advanced the cursor or cleared events
 		return errMore
 	}
 	for i, at := range found.Served {
-		leases[places[at]] = &Lease{Fence: o.First + uint64(i), Time: o.Time, Leased: found.Leases[i]}
+		leases[places[at]] = &Lease{Fence: outcome.First + uint64(i), Time: outcome.Time, Leased: found.Leases[i]}
 	}
 	return nil
 }

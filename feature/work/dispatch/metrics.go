@@ -65,30 +65,31 @@ func (c *groupCollector) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 	}
 	gauge(workHeld, held)
+
 	ctx, cancel := context.WithTimeout(context.Background(), countTime)
 	defer cancel()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	counted := make(map[uint64]*countedGroup, len(c.counted))
 	for _, g := range groups.All() {
-		one := c.counted[g.Begin]
-		if one == nil || time.Since(one.at) > countShare*one.took {
-			if now, err := c.count(ctx, g); err == nil { // on a read error or timeout, keep the previous count
-				one = now
+		backlog := c.counted[g.Begin]
+		if backlog == nil || time.Since(backlog.at) > countShare*backlog.took {
+			if fresh, err := c.count(ctx, g); err == nil { // on a read error or timeout, keep the previous count
+				backlog = fresh
 			}
 		}
-		if one == nil {
+		if backlog == nil {
 			continue
 		}
-		counted[g.Begin] = one
-		gauge(groupEvents, float64(one.UnderWay), g.Name, "under_way")
-		gauge(groupEvents, float64(one.Waiting), g.Name, "waiting")
-		gauge(groupEvents, float64(one.Parked), g.Name, "parked")
-		waits := time.Duration(0)
-		if one.Oldest > 0 {
-			waits = max(0, time.Since(time.Unix(0, max(one.Oldest, one.begun))))
+		counted[g.Begin] = backlog
+		gauge(groupEvents, float64(backlog.UnderWay), g.Name, "under_way")
+		gauge(groupEvents, float64(backlog.Waiting), g.Name, "waiting")
+		gauge(groupEvents, float64(backlog.Parked), g.Name, "parked")
+		oldestAge := time.Duration(0)
+		if backlog.Oldest > 0 {
+			oldestAge = max(0, time.Since(time.Unix(0, max(backlog.Oldest, backlog.begun))))
 		}
-		gauge(groupOldest, waits.Seconds(), g.Name)
+		gauge(groupOldest, oldestAge.Seconds(), g.Name)
 	}
 	c.counted = counted
 }
@@ -99,14 +100,14 @@ func (c *groupCollector) count(ctx context.Context, g *group.Group) (*countedGro
 	if err != nil {
 		return nil, err
 	}
-	one := &countedGroup{State: state, at: begin, took: time.Since(begin)}
+	backlog := &countedGroup{State: state, at: begin, took: time.Since(begin)}
 	if old := c.counted[g.Begin]; old != nil {
-		one.begun = old.begun
-		return one, nil
+		backlog.begun = old.begun
+		return backlog, nil
 	}
 	v := c.m.View(0)
 	defer v.Close()
 	e, err := v.Event(g.Begin)
-	one.begun = e.Time
-	return one, err
+	backlog.begun = e.Time
+	return backlog, err
 }

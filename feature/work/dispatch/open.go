@@ -27,7 +27,7 @@ func GroupsWith(ctx context.Context, m fsm.Reader, positions []uint64) (names []
 // EachOpen calls visit for each event at the given ascending positions and each consumer group in which it is leased,
 // pending or parked, as of the last applied entry. If visit returns false, that group is skipped from then on.
 func EachOpen(ctx context.Context, m fsm.Reader, positions []uint64, visit func(position uint64, group string) (goOn bool)) error {
-	var left []openGroup
+	var groups []openGroup
 	first := uint64(math.MaxUint64) // lowest position that any group has not acknowledged
 	for _, g := range m.Groups().All() {
 		state, err := StateOf(ctx, m, g, 0)
@@ -35,15 +35,16 @@ func EachOpen(ctx context.Context, m fsm.Reader, positions []uint64, visit func(
 			return err
 		}
 		if state.First > 0 {
-			left = append(left, openGroup{g, withAllNames(m, g), state.Cursor})
+			groups = append(groups, openGroup{g, withAllNames(m, g), state.Cursor})
 			first = min(first, state.First)
 		}
 	}
+
 	v := m.View(0)
 	defer v.Close()
 	from, _ := slices.BinarySearch(positions, first)
 	for _, position := range positions[from:] {
-		if len(left) == 0 || position > v.Position() {
+		if len(groups) == 0 || position > v.Position() {
 			break
 		}
 		if ctx.Err() != nil {
@@ -53,7 +54,7 @@ func EachOpen(ctx context.Context, m fsm.Reader, positions []uint64, visit func(
 		if err != nil {
 			return err
 		}
-		left = slices.DeleteFunc(left, func(g openGroup) bool {
+		groups = slices.DeleteFunc(groups, func(g openGroup) bool {
 			var open bool
 			if err == nil {
 				open, err = g.has(v, &e)
