@@ -74,10 +74,12 @@ func (r rewrites) selection(c *event.Condition) event.Query {
 // not rewritten up to verifiedTo.
 func (r rewrites) of(x *index.View, c *event.Condition, verifiedTo uint64) (event.Change, error) {
 	since := max(c.After, verifiedTo)
-	if change := r.ofAll(c); change != "" || r.newest() <= since {
+	change := r.ofAll(c)
+	if change != "" || r.newest() <= since {
 		return change, nil
 	}
-	q, erased := r.selection(c), index.Events{Lists: r.Erasures.After(since)}
+	q := r.selection(c)
+	erased := index.Events{Lists: r.Erasures.After(since)}
 	for _, rewrite := range [...]struct {
 		change event.Change
 		query  event.Query
@@ -88,7 +90,8 @@ func (r rewrites) of(x *index.View, c *event.Condition, verifiedTo uint64) (even
 		{event.ChangeErased, event.Query{Streams: []string{event.StreamAccess}}, erased},
 		{event.ChangeUpcast, q, index.Events{Types: r.catalog.TypesChangedAfter(since)}},
 	} {
-		if found, err := x.Intersects(rewrite.query, rewrite.events); err != nil || found {
+		found, err := x.Intersects(rewrite.query, rewrite.events)
+		if err != nil || found {
 			return rewrite.change, err
 		}
 	}

@@ -7,6 +7,9 @@ import (
 	"cairn/fsm/projection"
 )
 
+// A refold removes the effect of erased events from a projection without a full rebuild. The new generation (build) shares
+// the records of its predecessor, and only the affected rows are computed again from their events. See fold.Refold.
+
 // refoldPause is how long a refold waits before it checks again for a savepoint or for replayed entries.
 const refoldPause = 5 * time.Millisecond
 
@@ -25,11 +28,13 @@ func (f *Folds) refold(v *View, g *projection.Generation) error {
 		f.report(v.image, v.Position(), g)
 		return nil
 	}
+
 	job := f.refolds[g.ID]
 	if job == nil || job.of != v.image {
 		job = &refolding{of: v.image}
 		f.refolds[g.ID] = job
 	}
+
 	// Without the savepoint, a crash or a snapshot could combine the new rows with a state that lacks the erasure.
 	if v.Position() < g.ID || !f.saveThrough(g.ID) {
 		f.pausedUntil = time.Now().Add(refoldPause)
@@ -38,7 +43,9 @@ func (f *Folds) refold(v *View, g *projection.Generation) error {
 	if err := f.foldShared(v, g, job); err != nil {
 		return err
 	}
-	switch refolded, err := fold.Refolded(v.image.index, g); {
+
+	refolded, err := fold.Refolded(v.image.index, g)
+	switch {
 	case err != nil:
 		return err
 	case refolded >= g.ID:
@@ -56,7 +63,8 @@ func (f *Folds) refold(v *View, g *projection.Generation) error {
 
 // foldShared folds a batch of new events into the records that g shares, and updates job.folded.
 func (f *Folds) foldShared(v *View, g *projection.Generation, job *refolding) error {
-	if live, _ := f.catalog.Find(g.Name); live.ID != g.ID {
+	live, _ := f.catalog.Find(g.Name)
+	if live.ID != g.ID {
 		_, err := f.foldBatch(v, live)
 		if position, known := f.foldedTo(v.image, live); known {
 			job.folded = position

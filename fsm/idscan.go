@@ -31,12 +31,14 @@ func (s *idScan) has(id streamID) (bool, error) {
 	if s.known[id] {
 		return true, nil
 	}
-	if position, err := s.view.ids().find(id.id, id.stream); err != nil || position > 0 {
+	position, err := s.view.ids().find(id.id, id.stream)
+	if err != nil || position > 0 {
 		return position > 0 && !s.view.Deleted(position), err
 	}
 	if _, err := uuid.Parse(id.id); err != nil {
 		return false, nil
 	}
+
 	next, begun := s.next[id.stream]
 	if !begun {
 		head, err := s.view.Head(id.stream)
@@ -53,7 +55,8 @@ func (s *idScan) has(id streamID) (bool, error) {
 	if next == 0 {
 		return false, nil
 	}
-	events, err := s.view.Stream(id.stream, next, true)
+
+	events, err := s.view.Stream(id.stream, next, true /* backward */)
 	if err != nil {
 		return false, err
 	}

@@ -55,12 +55,14 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 	fail := func(err error) (*image, state, index.Savepoint, error) {
 		return nil, state{}, index.Savepoint{}, err
 	}
-	fs, dir := m.opts.FS, m.opts.Images.Dir()
-	noted, err := readSavepoint(fs, dir)
+	fs := m.opts.FS
+	dir := m.opts.Images.Dir()
+	expected, err := readSavepoint(fs, dir)
 	if err != nil {
 		return fail(err)
 	}
-	x, saved, err := index.Open(index.Options{
+
+	stateIndex, saved, err := index.Open(index.Options{
 		FS: fs, Dir: m.opts.Images.StateDir(), CacheBytes: m.opts.CacheBytes, Logger: m.logger,
 		LoadVersions: true,
 		OpenFiles:    m.opts.OpenFiles,
@@ -73,14 +75,15 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 		}
 		return fail(fmt.Errorf("open the state in %s: %w (if it is corrupt, 'cairn rebuild' rebuilds it from the log)", dir, err))
 	}
-	if saved.Index < noted.Index || saved.Position < noted.Position {
+	if saved.Index < expected.Index || saved.Position < expected.Position {
 		return fail(errors.Join(fmt.Errorf("%s: %w: it ends at position %d, but its savepoint was at %d, so a part of it was lost: "+
-			"rebuild it from the log with 'cairn rebuild'", dir, ErrStateCorrupt, saved.Position, noted.Position), x.Close()))
+			"rebuild it from the log with 'cairn rebuild'", dir, ErrStateCorrupt, saved.Position, expected.Position), stateIndex.Close()))
 	}
 	st, err := decodeState(saved.Index, saved.Position, saved.Extra)
 	if err != nil {
-		return fail(errors.Join(err, x.Close()))
+		return fail(errors.Join(err, stateIndex.Close()))
 	}
+
 	log, err := eventlog.Open(eventlog.Options{
 		FS: fs, Dir: m.opts.Images.LogDir(), Through: saved.Position, Logger: m.logger,
 		OnError:     func(err error) { _ = m.fail(fmt.Errorf("log: %w", err)) },
@@ -89,18 +92,19 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 		OpenFiles:   m.opts.OpenSegments,
 	})
 	if err != nil {
-		return fail(errors.Join(err, x.Close()))
+		return fail(errors.Join(err, stateIndex.Close()))
 	}
 	if st.logID != "" {
 		if err := supports(st.version); err != nil {
-			return fail(errors.Join(err, x.Close(), log.Close()))
+			return fail(errors.Join(err, stateIndex.Close(), log.Close()))
 		}
 	}
+
 	img := &image{
 		dir:    dir,
 		logDir: m.opts.Images.LogDir(),
 		log:    log,
-		index:  x,
+		index:  stateIndex,
 		fs:     fs,
 		images: m.opts.Images,
 		logger: m.logger,
@@ -108,9 +112,10 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 	}
 	img.refolded = refoldedKeys{erasure: make(map[string]uint64), unknown: saved.Position}
 	img.refs.Store(1)
+
 	err = checkIdentity(dir, log, &st)
 	if err == nil {
-		err = st.load(x, log, img.readDeletions(&st))
+		err = st.load(stateIndex, log, img.readDeletions(&st))
 	}
 	if err != nil {
 		return fail(errors.Join(err, img.close()))
@@ -206,7 +211,8 @@ func (img *image) release() {
 		img.err = img.close()
 		if img.superseded.Load() {
 			// No caller waits for the error. The next start removes what could not be removed here.
-			if img.err = errors.Join(img.err, img.images.Remove(img.fs.PathBase(img.dir))); img.err != nil {
+			img.err = errors.Join(img.err, img.images.Remove(img.fs.PathBase(img.dir)))
+			if img.err != nil {
 				img.logger.Warn("removing an old image", "dir", img.dir, "error", img.err)
 			}
 		}
