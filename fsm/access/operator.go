@@ -64,20 +64,23 @@ func (o *Operator) check(token string, now time.Time) (*Caller, error) {
 	if !o.Known() {
 		return nil, refuse("this node has no secret with which to verify operator tokens: it needs -secret-file")
 	}
-	end := strings.LastIndexByte(token, '_') + 1
+
+	macStart := strings.LastIndexByte(token, '_') + 1
 	signed := false
 	for _, key := range o.keys {
-		signed = signed || hmac.Equal([]byte(token[end:]), []byte(mac(key, token[:end])))
+		signed = signed || hmac.Equal([]byte(token[macStart:]), []byte(mac(key, token[:macStart])))
 	}
 	if !signed {
 		return nil, refuse("it is not signed with the secret of this cluster")
 	}
-	seconds, err := strconv.ParseInt(strings.Trim(token[len(operatorPrefix):end], "_"), 10, 64)
+
+	seconds, err := strconv.ParseInt(strings.Trim(token[len(operatorPrefix):macStart], "_"), 10, 64)
 	if err != nil {
 		return nil, refuse("it has no valid timestamp")
 	}
-	if at := time.Unix(seconds, 0); now.Sub(at).Abs() > operatorFor {
-		return nil, refuse("it was signed at %s and is valid for one minute, but this node's time is %s", at.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	signedAt := time.Unix(seconds, 0)
+	if now.Sub(signedAt).Abs() > operatorFor {
+		return nil, refuse("it was signed at %s and is valid for one minute, but this node's time is %s", signedAt.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	return &Caller{Number: event.ByOperator, Name: OperatorName, Rights: event.Rights{Admin: true}}, nil
 }

@@ -22,6 +22,8 @@ func (e *Error) Error() string { return "the token is not valid: " + e.Reason }
 func refuse(format string, args ...any) error { return &Error{fmt.Sprintf(format, args...)} }
 
 // Registry holds the tokens, roles, users and identity providers defined by the '$access' stream.
+//
+// A token's number is the position of the event that created it.
 type Registry struct {
 	mu       sync.RWMutex
 	required bool
@@ -113,15 +115,15 @@ func (r *Registry) Limit(number uint64) event.Limit {
 	case t.User == 0:
 		return t.limit
 	}
-	l := r.tokens[t.User].limit
+	strictest := r.tokens[t.User].limit
 	for _, role := range t.Roles {
-		other := r.tokens[role].limit
-		l.Paused = l.Paused || other.Paused
-		if other.Rate > 0 && (l.Rate == 0 || other.Rate < l.Rate) {
-			l.Rate = other.Rate
+		roleLimit := r.tokens[role].limit
+		strictest.Paused = strictest.Paused || roleLimit.Paused
+		if roleLimit.Rate > 0 && (strictest.Rate == 0 || roleLimit.Rate < strictest.Rate) {
+			strictest.Rate = roleLimit.Rate
 		}
 	}
-	return l
+	return strictest
 }
 
 // changed returns l with the fields that change sets.
@@ -252,10 +254,11 @@ func (r *Registry) Apply(e *event.Event) error {
 		return nil
 	}
 	body, err := bodyOf(e)
-	if err == nil {
-		r.update(e, body)
+	if err != nil {
+		return err
 	}
-	return err
+	r.update(e, body)
+	return nil
 }
 
 // newBody maps each '$access' event type to a constructor for its payload.
@@ -296,7 +299,8 @@ func (r *Registry) update(e *event.Event, body any) {
 	case *event.AuthRequired:
 		r.required = true
 	case *event.TokenCreated:
-		r.names[e.Position], r.makers[e.Position] = body.Name, e.ByNumber
+		r.names[e.Position] = body.Name
+		r.makers[e.Position] = e.ByNumber
 		r.tokens[e.Position] = &token{hash: body.Hash, limit: body.Limit, Caller: Caller{
 			Number: e.Position, Name: body.Name, Rights: body.Rights, Expires: body.Expires, Created: time.Unix(0, e.Time).UTC(), Maker: e.ByNumber,
 			Role: body.Role,
