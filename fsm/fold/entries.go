@@ -11,6 +11,9 @@ import (
 
 // The entries of a projection's secondary indexes depend only on its current rows, and are written atomically with them.
 
+// kindOffset is the index of the byte in a key that gives the record's kind. It follows the generation.
+const kindOffset = 8
+
 // entriesOf returns the keys of a stored row's entries, one for each index. They are nil if the row is nil.
 func entriesOf(g *projection.Generation, key string, stored []byte) ([][]byte, error) {
 	entries := make([][]byte, len(g.Indexes()))
@@ -34,7 +37,7 @@ func entryChanges(g *projection.Generation, old Source, pairs []index.Pair) (cha
 		return nil, nil
 	}
 	for _, p := range pairs {
-		if p.Key[8] != rowPrefix {
+		if p.Key[kindOffset] != rowPrefix {
 			continue
 		}
 		stored, _, err := old.Row(p.Key)

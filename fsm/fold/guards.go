@@ -65,13 +65,13 @@ func (a *Append) FoldGuarded(e *event.Event, place int) (*event.Outcome, error) 
 		if !g.Matches(e) {
 			continue
 		}
-		brought, err := a.catalog.UpcastWithin(g, e, a.budget)
+		upcast, err := a.catalog.UpcastWithin(g, e, a.budget)
 		if err != nil {
 			return foldFailed(g, "", place, 0, err), nil
 		}
-		if brought != seen {
-			a.input.Reset(brought, a.budget)
-			seen = brought
+		if upcast != seen {
+			a.input.Reset(upcast, a.budget)
+			seen = upcast
 		}
 		begun := time.Now()
 		refusal, err := a.foldInto(g, &a.input, e, place)
@@ -89,8 +89,8 @@ func (a *Append) Steps() int { return a.budget.Spent() }
 // foldInto folds the event into the rows of one generation, one part after the other.
 func (a *Append) foldInto(g *projection.Generation, in *projection.Input, e *event.Event, place int) (*event.Outcome, error) {
 	a.touched.reset()
-	folds, judged := g.Concerns(in.Type())
-	needsKey := folds || judged || g.Version < event.ClusterVersionStranded
+	folds, guarded := g.Concerns(in.Type())
+	needsKey := folds || guarded || g.Version < event.ClusterVersionStranded
 	for more := true; more; more = in.NextPart() {
 		key, ok, err := g.Key(in)
 		if err != nil && needsKey {
@@ -183,20 +183,21 @@ func (a *Append) lastBefore(g *projection.Generation, key string, last uint64) (
 // FoldAccepted applies an event that is already in the log to g, without evaluating guards. If evaluation fails, the
 // event's row is marked as failed.
 func (a *Append) FoldAccepted(g *projection.Generation, e *event.Event) error {
-	brought, err := a.catalog.Upcast(g, e)
+	upcast, err := a.catalog.Upcast(g, e)
 	if err != nil {
 		return a.stopRows(g, e, err)
 	}
-	if folds, _ := g.Concerns(brought.Type); !folds && g.Version >= event.ClusterVersionStranded {
+	if folds, _ := g.Concerns(upcast.Type); !folds && g.Version >= event.ClusterVersionStranded {
 		return nil // an event without a rule changes no row, so its key is irrelevant
 	}
-	a.input.Reset(brought, nil)
+
+	a.input.Reset(upcast, nil)
 	a.touched.reset()
-	var lost error // first error from computing a row key
+	var keyErr error // first error from computing a row key
 	for more := true; more; more = a.input.NextPart() {
 		key, ok, err := g.Key(&a.input)
 		if err != nil {
-			lost = cmp.Or(lost, err)
+			keyErr = cmp.Or(keyErr, err)
 			continue
 		}
 		if !ok || a.skips(key) {
@@ -211,8 +212,8 @@ func (a *Append) FoldAccepted(g *projection.Generation, e *event.Event) error {
 	if err := a.noteTouched(g, e); err != nil {
 		return err
 	}
-	if lost != nil && !a.skips("") {
-		a.note([]index.Pair{KeysOf(g).failed("", e.Position, lost.Error())})
+	if keyErr != nil && !a.skips("") {
+		a.note([]index.Pair{KeysOf(g).failed("", e.Position, keyErr.Error())})
 	}
 	return nil
 }

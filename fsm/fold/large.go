@@ -27,8 +27,9 @@ type LargeRows struct {
 func (l *LargeRows) Note(pairs []index.Pair) {
 	for i := range pairs {
 		p := &pairs[i]
-		if large := len(p.Value) >= LargeRow; (large || l.some.Load()) && p.Key[8] == rowPrefix {
-			l.set(GenerationOf(p.Key), string(p.Key[9:]), large)
+		large := len(p.Value) >= LargeRow
+		if (large || l.some.Load()) && p.Key[kindOffset] == rowPrefix {
+			l.set(GenerationOf(p.Key), string(p.Key[kindOffset+1:]), large)
 		}
 	}
 }

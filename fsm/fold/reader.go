@@ -189,7 +189,10 @@ func (l *Lifetimes) Next(limit int) (page []Lifetime, folded uint64, err error) 
 	for i, p := range pairs {
 		if l.kind == birthPrefix {
 			page[i] = Lifetime{Key: string(p.Value), Begun: positionAfterKind(p.Key)}
-		} else if page[i].Key, page[i].Begun, page[i].Ended, err = decodeEnded(p); err != nil {
+			continue
+		}
+		page[i].Key, page[i].Begun, page[i].Ended, err = decodeEnded(p)
+		if err != nil {
 			return nil, folded, err
 		}
 	}
