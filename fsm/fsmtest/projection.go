@@ -147,7 +147,8 @@ func PutSchema(t Failer, l *Ledger, m *Node, typ string, number uint32, body str
 		if affected {
 			commit(rows.RedefineCommand(m.Machine, m.Catalog().Newest(name)))
 		} else {
-			keep, position = append(keep, name), min(position, through)
+			keep = append(keep, name)
+			position = min(position, through)
 		}
 	}
 	commit(rows.SchemaLiveCommand(pending, position, keep, nil))

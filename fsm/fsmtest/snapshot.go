@@ -40,8 +40,9 @@ func TryStore(fs vfs.FS, m *Node) (*snapshot.Store, error) {
 func Take(t Failer, m *Node, s *snapshot.Store) {
 	t.Helper()
 	err := TryTake(m, s)
-	for ; errors.Is(err, fsm.ErrSavepointBusy); err = TryTake(m, s) { // a refold may start a savepoint at any time
+	for errors.Is(err, fsm.ErrSavepointBusy) { // a refold may start a savepoint at any time
 		m.AwaitSavepoint()
+		err = TryTake(m, s)
 	}
 	if err != nil {
 		t.Fatalf("%v", err)
