@@ -47,7 +47,7 @@ func walkPages(read func(from []byte) ([]index.Pair, error), from []byte, visit 
 		if len(pairs) < pageRows {
 			return nil
 		}
-		from = append(pairs[len(pairs)-1].Key, 0)
+		from = append(pairs[len(pairs)-1].Key, 0) // the smallest key after this page
 	}
 }
 
@@ -72,11 +72,11 @@ func dueAt(begin uint64, at int64) []byte {
 // eachDue adapts visit to a function that takes encoded due records.
 func eachDue(visit func(Due) (more bool, err error)) func(index.Pair) (bool, error) {
 	return func(p index.Pair) (bool, error) {
-		key := p.Key[9:]
-		if len(key) < 8 {
+		key := p.Key[prefixSize:]
+		if len(key) < numberSize {
 			return false, &index.CorruptError{Key: p.Key, Reason: "short key of a group's due row"}
 		}
-		id, err := decodeID(key[8:])
+		id, err := decodeID(key[numberSize:])
 		if err != nil {
 			return false, err
 		}
@@ -87,7 +87,7 @@ func eachDue(visit func(Due) (more bool, err error)) func(index.Pair) (bool, err
 // EachRow calls visit for each ordering key that has unacknowledged events, until visit returns false.
 func EachRow(rows Reader, g *Group, visit func(ID, *Row) (more bool, err error)) error {
 	return walk(rows, prefix(g.Begin, rowPrefix), nil, func(p index.Pair) (bool, error) {
-		id, err := decodeID(p.Key[9:])
+		id, err := decodeID(p.Key[prefixSize:])
 		if err != nil {
 			return false, err
 		}
@@ -124,8 +124,12 @@ func RowOf(rows Source, g *Group, id ID) (*Row, error) {
 // id is the event's ordering key.
 func IsOpen(rows Source, g *Group, id ID, position uint64) (bool, error) {
 	for _, id := range []ID{id, {Alone: position}} {
-		if row, err := RowOf(rows, g, id); err != nil || row != nil && !row.settled(position) {
-			return err == nil, err
+		row, err := RowOf(rows, g, id)
+		if err != nil {
+			return false, err
+		}
+		if row != nil && !row.settled(position) {
+			return true, nil
 		}
 	}
 	value, _, err := rows.Row(parkedKey(g.Begin, position))

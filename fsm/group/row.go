@@ -32,6 +32,9 @@ const (
 
 	idKey   = 'k'
 	idAlone = 'e'
+
+	numberSize = 8              // bytes of a position or a time in a key
+	prefixSize = numberSize + 1 // begin and the kind byte
 )
 
 func prefix(begin uint64, kind byte) []byte {
@@ -49,7 +52,7 @@ func decodeID(b []byte) (ID, error) {
 	switch {
 	case len(b) > 0 && b[0] == idKey:
 		return ID{Key: string(b[1:])}, nil
-	case len(b) == 9 && b[0] == idAlone:
+	case len(b) == 1+numberSize && b[0] == idAlone:
 		return ID{Alone: binary.BigEndian.Uint64(b[1:])}, nil
 	}
 	return ID{}, &index.CorruptError{Key: b, Reason: "malformed id of a group's row"}
@@ -136,7 +139,8 @@ func decodeRow(b []byte) (*Row, error) {
 		Begun: math.MaxUint64, // the old encoding lacks Begun, so assume that every event was started
 	}
 	if form == formRowBegun {
-		r.Lost, r.Begun = uint32(d.uvarint()), d.uvarint()
+		r.Lost = uint32(d.uvarint())
+		r.Begun = d.uvarint()
 	}
 	for last := uint64(0); len(d.b) > 0 && !d.bad; {
 		last += d.uvarint()
@@ -171,14 +175,14 @@ func (p *Parked) encode() []byte {
 
 func decodeParked(key, b []byte) (Parked, error) {
 	d := decoder{b: b}
-	if d.byte() != formParked || len(key) < 8 {
+	if d.byte() != formParked || len(key) < numberSize {
 		d.bad = true
 	}
 	p := Parked{Blocks: d.byte() == 1, Attempts: uint32(d.uvarint()), At: int64(d.uvarint()), By: d.uvarint()}
 	if d.bad {
 		return p, d.end("malformed record of a parked event")
 	}
-	p.Position = binary.BigEndian.Uint64(key[len(key)-8:])
+	p.Position = binary.BigEndian.Uint64(key[len(key)-numberSize:])
 	var err error
 	p.ID, err = decodeID(d.b)
 	return p, err
@@ -203,7 +207,8 @@ func (d *decoder) byte() byte {
 func (d *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(d.b)
 	if n <= 0 {
-		d.b, d.bad = nil, true
+		d.b = nil
+		d.bad = true
 		return 0
 	}
 	d.b = d.b[n:]
