@@ -36,6 +36,7 @@ func (x *Index) commit(sp *Savepoint) error {
 	if err := x.store.failed(); err != nil {
 		return err
 	}
+
 	through := committed.base
 	if frozen != nil {
 		through = frozen.through()
@@ -43,6 +44,7 @@ func (x *Index) commit(sp *Savepoint) error {
 	if sp.Position != through {
 		return fmt.Errorf("the events to commit end at %d", through)
 	}
+
 	if err := x.write(committed, frozen, sp); err != nil {
 		return err
 	}
@@ -51,7 +53,8 @@ func (x *Index) commit(sp *Savepoint) error {
 		return err
 	}
 	x.mu.Lock()
-	x.committed, x.frozen = next, nil
+	x.committed = next
+	x.frozen = nil
 	x.mu.Unlock()
 	x.counts.commits.Add(1)
 	if err := committed.release(); err != nil {
@@ -109,15 +112,16 @@ func (c *committer) fill(o *overlay, sp *Savepoint) error {
 		return c.savepoint(sp)
 	}
 	ids := o.ids.sorted()
-	uuids := sort.Search(len(ids), func(i int) bool { return o.ids.term(o.ids.at(ids[i].number))[0] >= prefixUUID })
+	// The rows and the savepoint sort between the two kinds of ID keys (format.go), so the IDs are written in two runs.
+	firstUUID := sort.Search(len(ids), func(i int) bool { return o.ids.term(o.ids.at(ids[i].number))[0] >= prefixUUID })
 	for _, write := range []func() error{
 		func() error { return c.terms(o) },
-		func() error { return c.ids(o, ids[:uuids]) },
+		func() error { return c.ids(o, ids[:firstUUID]) },
 		c.out.end,
 		func() error { return c.rows(o) },
 		c.out.end,
 		func() error { return c.savepoint(sp) },
-		func() error { return c.ids(o, ids[uuids:]) },
+		func() error { return c.ids(o, ids[firstUUID:]) },
 		func() error { return c.extra(o) },
 		c.out.end,
 		c.writeBlocks,
@@ -161,7 +165,8 @@ func (c *committer) each(t *termTable, sorted []sortable, write func(p *posted) 
 		texts := c.texts
 		for i := range group {
 			p := &c.batch[i]
-			p.term, texts = texts[:p.textSize], texts[p.textSize:]
+			p.term = texts[:p.textSize]
+			texts = texts[p.textSize:]
 			if err := write(p); err != nil {
 				return err
 			}
@@ -231,11 +236,13 @@ func (c *committer) term(base uint64, ent *posted) error {
 		c.postings = appendPostings(c.postings[:0], base, ent)
 		return c.merge(ent)
 	}
+
 	isStream := kind(ent.term[0]) == kindStream
 	var h head
 	if !isStream || ent.base > 0 { // a stream created in this overlay has no head record in Pebble yet
 		var err error
-		if h, err = c.readHead(ent.term); err != nil {
+		h, err = c.readHead(ent.term)
+		if err != nil {
 			return err
 		}
 	}
@@ -254,7 +261,7 @@ func (c *committer) term(base uint64, ent *posted) error {
 			return err
 		}
 	}
-	c.key = append(append(c.key[:0], prefixHead), ent.term...)
+	c.key = headKey(c.key[:0], ent.term)
 	c.value = h.encode(c.value[:0])
 	return c.out.set(c.key, c.value)
 }
@@ -268,7 +275,7 @@ func appendPostings(dst []uint64, base uint64, ent *posted) []uint64 {
 }
 
 func (c *committer) readHead(term []byte) (head, error) {
-	c.key = append(append(c.key[:0], prefixHead), term...)
+	c.key = headKey(c.key[:0], term)
 	if !c.heads.SeekPrefixGE(c.key) {
 		return head{}, c.heads.Error()
 	}
@@ -282,10 +289,10 @@ func (c *committer) readHead(term []byte) (head, error) {
 
 // spill moves the oldest inline postings of h to the term's last posting block, or to a new block if that one is full.
 func (c *committer) spill(h *head, term []byte) error {
-	full := c.index.limits.block
-	merged := h.block.count > 0 && h.block.count < full
+	capacity := c.index.limits.block
+	extendsLast := h.block.count > 0 && h.block.count < capacity
 	block := c.block[:0]
-	if merged {
+	if extendsLast {
 		c.key = blockKey(c.key[:0], term, h.block.first)
 		value, ok, err := c.committed.get(c.key, nil)
 		if err != nil {
@@ -294,11 +301,12 @@ func (c *committer) spill(h *head, term []byte) error {
 		if !ok {
 			return &CorruptError{Key: slices.Clone(c.key), Reason: "the last block is missing"}
 		}
-		var read blockHead
-		if read, block, err = decodeBlock(c.key, value, block); err != nil {
+		var stored blockHead
+		stored, block, err = decodeBlock(c.key, value, block)
+		if err != nil {
 			return err
 		}
-		if read != h.block {
+		if stored != h.block {
 			return &CorruptError{Key: slices.Clone(c.key), Reason: "the last block does not match the head record"}
 		}
 		c.index.counts.merged.Add(1)
@@ -306,10 +314,12 @@ func (c *committer) spill(h *head, term []byte) error {
 		h.block = blockHead{ordinal: h.block.ordinal + h.block.count, first: h.tail[0]}
 		c.key = blockKey(c.key[:0], term, h.block.first)
 	}
-	n := min(uint64(len(h.tail)), full-uint64(len(block)))
+
+	n := min(uint64(len(h.tail)), capacity-uint64(len(block)))
 	block = append(block, h.tail[:n]...)
 	h.tail = h.tail[n:]
-	h.block.count, h.block.last = uint64(len(block)), block[len(block)-1]
+	h.block.count = uint64(len(block))
+	h.block.last = block[len(block)-1]
 	c.block = block
 	c.index.counts.blocks.Add(1)
 	c.blocks = append(c.blocks, Pair{bytes.Clone(c.key), appendBlock(nil, h.block.ordinal, block)})

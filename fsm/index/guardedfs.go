@@ -132,7 +132,7 @@ func (fs guardedFS) Link(oldName, newName string) error {
 func (fs guardedFS) Remove(name string) error {
 	fs.syncBefore(name)
 	if fs.inside(name) {
-		fs.store.wrote("remove", name, nil)
+		fs.store.wrote("remove", name, nil) // blocks if an earlier write has failed
 		fs.store.wrote("remove", name, fs.store.synced.forget(fs.PathBase(name)))
 	}
 	err := fs.FS.Remove(name)
@@ -157,8 +157,9 @@ func (fs guardedFS) syncParent(name string) {
 	dir, err := fs.FS.OpenDir(parent)
 	if err == nil {
 		err = dir.Sync()
-		if e := dir.Close(); err == nil {
-			err = e
+		closeErr := dir.Close()
+		if err == nil {
+			err = closeErr
 		}
 	}
 	if err != nil {

@@ -127,7 +127,7 @@ func Open(o Options) (*Index, Savepoint, error) {
 	if o.CacheBytes > 0 {
 		sets := max(minVersionSets, uint64(o.CacheBytes)/(defaultCacheBytes/maxVersionSets))
 		lim.memTable = min(max(lim.memTable, uint64(o.CacheBytes)/8), 128<<20)
-		lim.versionSets = 1 << (bits.Len64(sets) - 1)
+		lim.versionSets = 1 << (bits.Len64(sets) - 1) // rounds down to a power of two
 	}
 	return open(o, lim)
 }
@@ -169,7 +169,8 @@ func (x *Index) startCompactions() {
 
 // start reads the stored savepoint and initializes the active overlay at the next position.
 func (x *Index) start(onError func(error)) (sp Savepoint, err error) {
-	if x.committed, err = x.store.newCommitted(0); err != nil {
+	x.committed, err = x.store.newCommitted(0)
+	if err != nil {
 		return sp, err
 	}
 	key := []byte{prefixSavepoint}
@@ -283,7 +284,8 @@ func (x *Index) Freeze() {
 	if x.frozen != nil {
 		panic("index: Freeze before the frozen overlay is committed")
 	}
-	x.frozen, x.active = x.active, newOverlay(x.active.through()+1)
+	x.frozen = x.active
+	x.active = newOverlay(x.active.through() + 1)
 }
 
 func (x *Index) isClosed() bool {

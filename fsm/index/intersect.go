@@ -20,7 +20,8 @@ func (v *View) Intersects(q event.Query, events Events) (bool, error) {
 	if v.err != nil {
 		return false, v.err
 	}
-	for after := ""; ; {
+	after := ""
+	for {
 		found, next, err := v.intersectsSubset(q, after, events)
 		if found || err != nil || next == "" {
 			return found, err

@@ -25,18 +25,21 @@ func (x *Index) Lookup(id, stream string) (position uint64, ok bool, err error) 
 		x.mu.RUnlock()
 		return 0, false, nil
 	}
-	if position = findID(key, x.active, x.frozen); position > 0 {
+	position = findID(key, x.active, x.frozen)
+	if position > 0 {
 		x.mu.RUnlock()
 		return position, true, nil
 	}
-	g := x.committed
-	g.refs.Add(1) // safe because the index still holds its own reference
+	stored := x.committed
+	stored.refs.Add(1) // safe because the index still holds its own reference
 	x.mu.RUnlock()
-	if version, known := x.knownVersion(stream); !known || version > 0 {
-		position, err = g.findID(key)
+	version, known := x.knownVersion(stream)
+	if !known || version > 0 { // a stream without events has no IDs
+		position, err = stored.findID(key)
 	}
-	if wrong := g.release(); err == nil {
-		err = wrong
+	releaseErr := stored.release()
+	if err == nil {
+		err = releaseErr
 	}
 	return position, position > 0, err
 }

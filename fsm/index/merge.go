@@ -66,30 +66,30 @@ func (m *headMerge) MergeOlder(value []byte) error {
 // Finish returns the merged record, which is valid until Close. If the operands are not consecutive it returns a
 // *CorruptError, which fails the read or, in a compaction, the whole index.
 func (m *headMerge) Finish(bool) ([]byte, io.Closer, error) {
-	n := len(m.ends) - 1
-	if n == 1 {
+	operands := len(m.ends) - 1
+	if operands == 1 {
 		return m.record(0), m, nil // a single operand is validated when it is decoded
 	}
 	key := m.buf[:m.ends[0]]
-	all, err := decodePacked(key, m.record(0))
+	merged, err := decodePacked(key, m.record(0))
 	if err != nil {
 		return nil, nil, err
 	}
-	m.gaps = append(m.gaps[:0], all.gaps...)
-	for age := 1; age < n; age++ {
+	m.gaps = append(m.gaps[:0], merged.gaps...)
+	for age := 1; age < operands; age++ {
 		newer, err := decodePacked(key, m.record(age))
 		if err != nil {
 			return nil, nil, err
 		}
-		if reason := newer.follows(&all.head, isStreamHead(key)); reason != "" {
+		if reason := newer.follows(&merged.head, isStreamHead(key)); reason != "" {
 			return nil, nil, &CorruptError{Key: bytes.Clone(key), Reason: reason}
 		}
-		m.gaps = binary.AppendUvarint(m.gaps, newer.first-all.last-1)
+		m.gaps = binary.AppendUvarint(m.gaps, newer.first-merged.last-1)
 		m.gaps = append(m.gaps, newer.gaps...)
-		all.count += newer.count
-		all.last = newer.last
+		merged.count += newer.count
+		merged.last = newer.last
 	}
-	m.out = append(all.encodeFields(m.out[:0]), m.gaps...)
+	m.out = append(merged.encodeFields(m.out[:0]), m.gaps...)
 	return m.out, m, nil
 }
 
@@ -160,7 +160,7 @@ func (c *committer) unread(base uint64, ent *posted) bool {
 // merge writes a term's new postings as a MERGE record.
 func (c *committer) merge(ent *posted) error {
 	h := head{before: ent.base, count: uint64(len(c.postings)), first: c.postings[0], tail: c.postings}
-	c.key = append(append(c.key[:0], prefixHead), ent.term...)
+	c.key = headKey(c.key[:0], ent.term)
 	c.value = h.encode(c.value[:0])
 	c.index.counts.merges.Add(1)
 	return c.out.merge(c.key, c.value)

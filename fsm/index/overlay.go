@@ -97,6 +97,7 @@ func (o *overlay) gather(e *event.Event) {
 			tag: o.terms.tag(o.gathered[from:]), from: uint32(from), to: uint32(len(o.gathered)), off: off, before: e.Version - 1,
 		})
 	}
+
 	term(kindStream, e.Stream)
 	term(kindCategory, event.Category(e.Stream))
 	if event.IsSystem(e.Stream) {
@@ -136,6 +137,7 @@ func (o *overlay) post() {
 			o.bytes += postingBytes
 		}
 	}
+
 	o.ids.prefetch(o.newIDs)
 	for i := range o.newIDs {
 		p := &o.newIDs[i]
@@ -273,13 +275,15 @@ func (o *overlay) listCategories(lock sync.Locker, prefix, from string, at uint6
 
 func (o *overlay) listSorted(lock sync.Locker, entries *[]uint32, order *keyOrder[uint32], prefix, from string, at uint64, limit int) []string {
 	lock.Lock()
-	all, t := *entries, o.terms
+	all := *entries
+	t := o.terms
 	lock.Unlock()
 	name := func(number uint32) []byte { return t.term(t.at(number))[1:] } // skip the kind byte
 	sorted, others := order.split(all, func(a, b uint32) int { return bytes.Compare(name(a), name(b)) })
 	lock.Lock()
 	t = o.terms // refresh the copy, because a concurrent listing may have added newer entries to sorted
 	lock.Unlock()
+
 	var names []string
 	add := func(number uint32) {
 		n := name(number)
@@ -287,6 +291,7 @@ func (o *overlay) listSorted(lock sync.Locker, entries *[]uint32, order *keyOrde
 			names = append(names, string(n))
 		}
 	}
+
 	start := sort.Search(len(sorted), func(i int) bool { return string(name(sorted[i])) >= from })
 	for _, number := range sorted[start:] {
 		if len(names) == limit || !bytes.HasPrefix(name(number), []byte(prefix)) {

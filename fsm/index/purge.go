@@ -80,20 +80,21 @@ func (s *store) purge(ctx context.Context, from, to []byte, only [][]byte) error
 func (s *store) renew(ctx context.Context, files []string) error {
 	ctx, cancel := context.WithTimeout(ctx, purgeWait)
 	defer cancel()
-	merge := func() error { return dbOf(s).Compact(ctx, []byte{prefixNothing}, []byte{prefixNothing + 1}, false) }
-	begun, merged := s.manifests.Load(), false
+	compactDummies := func() error { return dbOf(s).Compact(ctx, []byte{prefixNothing}, []byte{prefixNothing + 1}, false) }
+	manifestsBefore := s.manifests.Load()
+	compacted := false
 	var took time.Duration
 	for n := uint64(0); len(files) > 0; n++ {
 		if err := sleep.For(ctx, took); err != nil { // limit this loop to a 50% duty cycle
 			return err
 		}
 		start := time.Now()
-		nothing := binary.BigEndian.AppendUint64([]byte{prefixNothing}, n) // distinct keys keep the dummy sstables from overlapping
+		dummyKey := binary.BigEndian.AppendUint64([]byte{prefixNothing}, n) // distinct keys keep the dummy sstables from overlapping
 		err := s.guard(func() error {
-			err := errors.Join(dbOf(s).Delete(nothing, pebble.NoSync), dbOf(s).Flush())
-			if err == nil && !merged && s.manifests.Load() > begun {
-				merged = true
-				err = merge()
+			err := errors.Join(dbOf(s).Delete(dummyKey, pebble.NoSync), dbOf(s).Flush())
+			if err == nil && !compacted && s.manifests.Load() > manifestsBefore {
+				compacted = true
+				err = compactDummies()
 			}
 			return err
 		})
@@ -108,7 +109,7 @@ func (s *store) renew(ctx context.Context, files []string) error {
 			took = 0
 		}
 	}
-	return s.guard(merge)
+	return s.guard(compactDummies)
 }
 
 // outdated returns the files that may contain deleted records: obsolete sstables in tables, and all WAL and MANIFEST
@@ -157,7 +158,8 @@ func await(ctx context.Context, done func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, purgeWait)
 	defer cancel()
 	for {
-		if is, err := done(); is || err != nil {
+		finished, err := done()
+		if finished || err != nil {
 			return err
 		}
 		if err := sleep.For(ctx, purgeCheck); err != nil {

@@ -65,23 +65,27 @@ func (x *Index) Values(keys ...[]byte) (values [][]byte, position uint64, err er
 			missing = append(missing, i)
 		}
 	}
-	g, position := x.committed, x.appendEnd
+	stored := x.committed
+	position = x.appendEnd
 	if len(missing) == 0 {
 		x.mu.RUnlock()
 		return values, position, nil
 	}
-	g.refs.Add(1)
-	it, err := g.borrow(prefixRow)
+
+	stored.refs.Add(1)
+	it, err := stored.borrow(prefixRow)
 	x.mu.RUnlock()
 	if err == nil {
 		for _, i := range missing {
-			if values[i], err = storedRow(it.keyIterator, keys[i]); err != nil {
+			values[i], err = storedRow(it.keyIterator, keys[i])
+			if err != nil {
 				break
 			}
 		}
-		err = errors.Join(err, g.putBack(it))
+		err = errors.Join(err, stored.putBack(it))
 	}
-	if err = errors.Join(err, g.release()); err != nil {
+	err = errors.Join(err, stored.release())
+	if err != nil {
 		return nil, 0, fmt.Errorf("index: read row: %w", err)
 	}
 	return values, position, nil
@@ -133,7 +137,8 @@ func (x *Index) RowsIn(s Span, limit int, also []byte) (pairs []Pair, alsoValue 
 	if err == nil {
 		pairs, err = m.merge(s, limit)
 	}
-	if err = errors.Join(err, m.stored.Close()); err != nil {
+	err = errors.Join(err, m.stored.Close())
+	if err != nil {
 		return nil, nil, 0, fmt.Errorf("index: read rows: %w", err)
 	}
 	return pairs, alsoValue, m.position, nil
@@ -170,6 +175,7 @@ func (x *Index) rowsMoment(s Span, limit int, also []byte) (m rowsMoment, err er
 	if x.closed {
 		return m, ErrClosed
 	}
+
 	m.position = x.appendEnd
 	var lists [][]*overlayRow
 	for _, l := range layers {
@@ -185,7 +191,8 @@ func (x *Index) rowsMoment(s Span, limit int, also []byte) (m rowsMoment, err er
 
 // merge merges overlay rows and stored rows in the order of s and returns up to limit live rows.
 func (m *rowsMoment) merge(s Span, limit int) (pairs []Pair, err error) {
-	lower, upper := rowKey(nil, s.From), rowsEnd(s.Prefix)
+	lower := rowKey(nil, s.From)
+	upper := rowsEnd(s.Prefix)
 	if s.To != nil {
 		upper = rowKey(nil, s.To)
 	}
@@ -197,9 +204,10 @@ func (m *rowsMoment) merge(s Span, limit int) (pairs []Pair, err error) {
 	if s.Descending {
 		first, next = keyIterator.Last, keyIterator.Prev
 	}
+
 	valid := first(m.stored)
 	for len(pairs) < limit && (valid || len(m.added) > 0) {
-		order := -1
+		order := -1 // negative: the overlay row is next; positive: the stored row; 0: the overlay row shadows it
 		switch {
 		case len(m.added) == 0:
 			order = 1
@@ -322,8 +330,11 @@ func (l *rowLayer) sort() { l.sorted, _ = l.rowOrder.split(l.list, compareRows) 
 // that were added since the sort. from must not be less than prefix. An empty to means no upper bound.
 func (l *rowLayer) rowsLocked(prefix, from, to string) [][]*overlayRow {
 	beyond := func(r *overlayRow) bool { return !strings.HasPrefix(r.key, prefix) || to != "" && r.key >= to }
-	sorted := l.sorted[sort.Search(len(l.sorted), func(i int) bool { return l.sorted[i].key >= from }):]
-	sorted = sorted[:sort.Search(len(sorted), func(i int) bool { return beyond(sorted[i]) })]
+	start := sort.Search(len(l.sorted), func(i int) bool { return l.sorted[i].key >= from })
+	sorted := l.sorted[start:]
+	end := sort.Search(len(sorted), func(i int) bool { return beyond(sorted[i]) })
+	sorted = sorted[:end]
+
 	var others []*overlayRow
 	for _, r := range l.rowList[len(l.sorted):] {
 		if r.key >= from && !beyond(r) {

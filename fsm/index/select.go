@@ -9,6 +9,9 @@ import (
 )
 
 // plan compiles queries and filters into position sets (sources), and owns the posting lists that they read.
+//
+// For example, a query item with types A and B and tag t becomes intersection(t, union(A, B)). A backward plan works on
+// the complements (^) of positions, so that its sources also ascend.
 type plan struct {
 	v        *View
 	low      uint64 // the caller does not need positions ≤ low
@@ -98,7 +101,8 @@ func union(parts []part) part {
 	var count uint64
 	for _, m := range parts {
 		if m.count > 0 {
-			sources, count = append(sources, m.source), count+m.count
+			sources = append(sources, m.source)
+			count += m.count
 		}
 	}
 	if count == 0 {
@@ -139,12 +143,14 @@ func (p *plan) filter(f *event.Filter) (candidates part, exact, ok bool) {
 			parts = append(parts, matches)
 		}
 	}
+
 	category := f.Category
-	switch prefixed := strings.Contains(f.StreamPrefix, "-"); {
+	prefixHasCategory := strings.Contains(f.StreamPrefix, "-")
+	switch {
 	case f.Stream != "":
 		parts = append(parts, p.term(kindStream, f.Stream))
 		category = "" // contradicts already checked the category and prefix against the stream
-	case prefixed:
+	case prefixHasCategory:
 		category = event.Category(f.StreamPrefix)
 		exact = false
 	case category == "" && f.StreamPrefix != "":
@@ -162,6 +168,7 @@ func (p *plan) filter(f *event.Filter) (candidates part, exact, ok bool) {
 			parts = append(parts, p.term(kind(event.Attributes[i].Term), *text))
 		}
 	}
+
 	if len(parts) == 0 {
 		return part{source: nothing{}}, false, false
 	}

@@ -58,7 +58,8 @@ func (x *Index) Stats() Stats {
 	s.CacheBytes = m.BlockCache.Size
 	s.CacheHits = m.BlockCache.Hits
 	s.CacheMisses = m.BlockCache.Misses
-	s.Flushes, s.Compactions = uint64(m.Flush.Count), uint64(m.Compact.Count)
+	s.Flushes = uint64(m.Flush.Count)
+	s.Compactions = uint64(m.Compact.Count)
 	s.CompactionDebt = m.Compact.EstimatedDebt
 	return s
 }

@@ -41,7 +41,7 @@ func (x *Index) VerifyTables(ctx context.Context) error { return x.TableVerifier
 // TableVerifier returns a function that verifies the current sstables through fs, even after Close. It skips tables that
 // were deleted meanwhile, because pinning them would delay erasures. Open detects missing tables.
 func (x *Index) TableVerifier() func(ctx context.Context, fs vfs.FS) error {
-	levels, unlisted := dbOf(&x.store).SSTables()
+	levels, listErr := dbOf(&x.store).SSTables()
 	return func(ctx context.Context, fs vfs.FS) error {
 		for _, info := range slices.Concat(levels...) {
 			r, err := openTable(&x.store, fs, &info)
@@ -55,7 +55,7 @@ func (x *Index) TableVerifier() func(ctx context.Context, fs vfs.FS) error {
 				return fmt.Errorf("table %s: %w", info.BackingSSTNum, err)
 			}
 		}
-		return unlisted
+		return listErr
 	}
 }
 
@@ -72,7 +72,8 @@ func (s *store) streamTables() (*tables, error) {
 	if err != nil {
 		return nil, err
 	}
-	first, end := headKey(nil, []byte{byte(kindStream)}), headKey(nil, []byte{byte(kindStream) + 1})
+	first := headKey(nil, []byte{byte(kindStream)})
+	end := headKey(nil, []byte{byte(kindStream) + 1})
 	t := &tables{store: s, cuts: [][]byte{first}}
 	for i, level := range levels {
 		for _, info := range level {

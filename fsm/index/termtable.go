@@ -44,10 +44,12 @@ const (
 	leastSlots   = 16
 	sliceHeader  = 24
 	postingBytes = 4
+	slotBytes    = 8
+	tagShift     = 32 // a tag is the upper half of a hash, and of a slot
 )
 
 func newTermTable() termTable {
-	return termTable{seed: maphash.MakeSeed(), slots: make([]uint64, leastSlots), bytes: 8 * leastSlots}
+	return termTable{seed: maphash.MakeSeed(), slots: make([]uint64, leastSlots), bytes: slotBytes * leastSlots}
 }
 
 // at returns the entry with the given zero-based number.
@@ -73,14 +75,14 @@ func (t *termTable) find(term []byte) *entry {
 	return ent
 }
 
-func (t *termTable) tag(term []byte) uint64 { return maphash.Bytes(t.seed, term) >> 32 }
+func (t *termTable) tag(term []byte) uint64 { return maphash.Bytes(t.seed, term) >> tagShift }
 
 // lookup returns the entry of a term, or nil and the slot that it would get.
 func (t *termTable) lookup(term []byte, tag uint64) (*entry, uint64) {
 	mask := uint64(len(t.slots) - 1)
 	i := tag & mask
 	for ; t.slots[i] != 0; i = (i + 1) & mask {
-		if t.slots[i]>>32 == tag {
+		if t.slots[i]>>tagShift == tag {
 			if ent := t.at(uint32(t.slots[i]) - 1); bytes.Equal(t.term(ent), term) {
 				return ent, i
 			}
@@ -97,12 +99,12 @@ func (t *termTable) prefetch(postings []posting) (seen uint64) {
 		seen += t.slots[postings[i].tag&mask]
 	}
 	for i := range postings {
-		if s := t.slots[postings[i].tag&mask]; s != 0 && s>>32 == postings[i].tag {
+		if s := t.slots[postings[i].tag&mask]; s != 0 && s>>tagShift == postings[i].tag {
 			seen += uint64(t.at(uint32(s) - 1).text)
 		}
 	}
 	for i := range postings {
-		if s := t.slots[postings[i].tag&mask]; s != 0 && s>>32 == postings[i].tag {
+		if s := t.slots[postings[i].tag&mask]; s != 0 && s>>tagShift == postings[i].tag {
 			seen += uint64(t.term(t.at(uint32(s) - 1))[0])
 		}
 	}
@@ -124,9 +126,9 @@ func (t *termTable) post(term []byte, tag uint64, off uint32) (ent *entry, isNew
 	ent.first = off
 	ent.text = t.store(term)
 	ent.textSize = uint32(len(term))
-	t.slots[slot] = tag<<32 | uint64(t.count)
+	t.slots[slot] = tag<<tagShift | uint64(t.count)
 	t.bytes += entryBytes + int64(len(term))
-	if uint64(t.count)*8 > uint64(len(t.slots))*5 {
+	if uint64(t.count)*8 > uint64(len(t.slots))*5 { // more than 5/8 of the slots are in use
 		t.grow()
 	}
 	return ent, true
@@ -166,13 +168,13 @@ func (t *termTable) store(term []byte) uint32 {
 func (t *termTable) grow() {
 	old := t.slots
 	t.slots = make([]uint64, 2*len(old))
-	t.bytes += 8 * int64(len(old))
+	t.bytes += slotBytes * int64(len(old))
 	mask := uint64(len(t.slots) - 1)
 	for _, s := range old {
 		if s == 0 {
 			continue
 		}
-		i := s >> 32 & mask
+		i := s >> tagShift & mask
 		for t.slots[i] != 0 {
 			i = (i + 1) & mask
 		}

@@ -106,6 +106,8 @@ func (c *versionCache) at(i uint64) *versionSet { return &c.chunks[i/chunkSets][
 
 func (c *versionCache) isLossy(i uint64) bool { return c.lossy[i/64]>>(i%64)&1 == 1 }
 
+func (c *versionCache) markLossy(i uint64) { c.lossy[i/64] |= 1 << (i % 64) }
+
 // get returns the version of a stream, or 0 if the stream does not exist. ok is false if the caller must read the
 // version from the index.
 func (c *versionCache) get(stream string) (version uint64, ok bool) {
@@ -148,7 +150,7 @@ func (c *versionCache) insert(slot versionSlot) {
 		case uint64(len(c.overflow)) < c.most/setsPerOverflow:
 			c.overflow[old.key()] = old.next
 		default:
-			c.lossy[place/64] |= 1 << (place % 64)
+			c.markLossy(place)
 		}
 	}
 	copy(set[1:i+1], set[:i])
@@ -195,7 +197,7 @@ func (c *versionCache) raise(slot versionSlot) {
 	case uint64(len(c.overflow)) < c.most/setsPerOverflow:
 		c.overflow[slot.key()] = slot.next
 	default:
-		c.lossy[place/64] |= 1 << (place % 64)
+		c.markLossy(place)
 	}
 }
 
@@ -206,7 +208,7 @@ func (c *versionCache) split() {
 	}
 	from, to := c.at(c.sets-c.half), c.at(c.sets)
 	if c.isLossy(c.sets - c.half) {
-		c.lossy[c.sets/64] |= 1 << (c.sets % 64)
+		c.markLossy(c.sets)
 	}
 	old := *from
 	*from = versionSet{}

@@ -28,7 +28,8 @@ func (x *Index) WarmVersions(streams []string) error {
 	if len(unknown) < warmLeast {
 		return nil
 	}
-	found, errs := make([]uint64, len(unknown)), make([]error, warmReaders)
+	found := make([]uint64, len(unknown))
+	errs := make([]error, warmReaders)
 	var readers sync.WaitGroup
 	for r := range warmReaders {
 		readers.Go(func() {
@@ -51,17 +52,17 @@ func (x *Index) WarmVersions(streams []string) error {
 
 // unknown returns the streams whose versions are not in the cache.
 func (x *Index) unknown(streams []string) (unknown []string) {
-	known := x.cache()
-	near := make([]versionSlot, 0, batchSize)
-	for some := range slices.Chunk(streams, batchSize) {
-		near = near[:0]
-		for _, s := range some {
-			near = append(near, known.slot(s, 0))
+	cache := x.cache()
+	slots := make([]versionSlot, 0, batchSize)
+	for batch := range slices.Chunk(streams, batchSize) {
+		slots = slots[:0]
+		for _, s := range batch {
+			slots = append(slots, cache.slot(s, 0))
 		}
-		known.prefetch(near)
-		for i := range near {
-			if _, ok := known.find(near[i]); !ok {
-				unknown = append(unknown, some[i])
+		cache.prefetch(slots)
+		for i := range slots {
+			if _, ok := cache.find(slots[i]); !ok {
+				unknown = append(unknown, batch[i])
 			}
 		}
 	}
