@@ -193,7 +193,8 @@ func (d *Definition) normalize(name string) error {
 	if err != nil {
 		return wrong("init", "%v", err)
 	}
-	if d.Init, err = init.AppendJSON(nil, MaxState); err != nil {
+	d.Init, err = init.AppendJSON(nil, MaxState)
+	if err != nil {
 		return wrong("init", "%v", err)
 	}
 	if d.When == nil {
@@ -204,10 +205,15 @@ func (d *Definition) normalize(name string) error {
 			*optional = nil // so that equal definitions have the same canonical encoding
 		}
 	}
-	rules := 1
-	for member, of := range d.byType() {
-		rules += len(of)
-		for _, typ := range slices.Sorted(maps.Keys(of)) {
+	return d.checkRules()
+}
+
+// checkRules checks the event types of all rules and guards, and limits their number.
+func (d *Definition) checkRules() error {
+	rules := 1 // the key
+	for member, expressions := range d.byType() {
+		rules += len(expressions)
+		for _, typ := range slices.Sorted(maps.Keys(expressions)) {
 			if err := d.checkType(member, typ); err != nil {
 				return err
 			}
@@ -287,12 +293,12 @@ func (d *Definition) Rules(typ string) bool {
 	if typ == "*" {
 		return false
 	}
-	_, has := d.Guards[typ]
+	_, found := d.Guards[typ]
 	for _, rules := range d.byType() {
 		_, folds := rules[typ]
-		has = has || folds
+		found = found || folds
 	}
-	return has
+	return found
 }
 
 // Canonical returns the definition as canonical JSON with all defaults. Equal definitions give the
