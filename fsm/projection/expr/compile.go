@@ -77,6 +77,9 @@ type variable struct {
 }
 
 // compiler turns a syntax tree into functions. It never sees values that depend on an event.
+//
+// Each node becomes a closure that calls the closures of its operands. The compiler also tracks the kinds of value that a
+// node may yield, and so rejects an expression such as size(1) before it is evaluated.
 type compiler struct {
 	engine int
 	arithmetic
@@ -111,7 +114,7 @@ func (c *compiler) expr(e ast.Expr) (compiled, error) {
 	case ast.IdentKind:
 		return c.ident(e.AsIdent(), at)
 	case ast.SelectKind:
-		return c.member(e.AsSelect().Operand(), e.AsSelect().FieldName(), at, false)
+		return c.member(e.AsSelect().Operand(), e.AsSelect().FieldName(), at, false /* optional */)
 	case ast.CallKind:
 		return c.call(e, at)
 	case ast.ListKind:
@@ -229,17 +232,17 @@ func (c *compiler) operand(e ast.Expr, name string, at sourcePos) (compiled, err
 
 // member compiles operand.name, or operand.?name, which yields an optional.
 func (c *compiler) member(operand ast.Expr, name string, at sourcePos, optional bool) (compiled, error) {
-	of, err := c.operand(operand, name, at)
+	receiver, err := c.operand(operand, name, at)
 	if err != nil {
 		return compiled{}, err
 	}
-	if of.kinds&setOf(Map, Optional) == nothing {
-		return compiled{}, at.fail("a %s has no members%s", of.kinds, suggestForName(name))
+	if receiver.kinds&setOf(Map, Optional) == nothing {
+		return compiled{}, at.fail("a %s has no members%s", receiver.kinds, suggestForName(name))
 	}
 	c.nodes += len(name) >> 4
 	out := compiled{kinds: anything}
-	if of.path != "" {
-		out.path = of.path + "." + name
+	if receiver.path != "" {
+		out.path = receiver.path + "." + name
 	}
 	if optional {
 		out.kinds = setOf(Optional)
@@ -247,20 +250,20 @@ func (c *compiler) member(operand ast.Expr, name string, at sourcePos, optional 
 		out.kinds = k
 	}
 	out.run = func(f *frame) (Value, error) {
-		v, err := of.run(f)
+		v, err := receiver.run(f)
 		if err != nil {
 			return Value{}, err
 		}
 		if optional || v.kind == Optional {
-			return f.optionalMember(v, name, of.path, at)
+			return f.optionalMember(v, name, receiver.path, at)
 		}
 		if v.kind != Map {
-			return Value{}, notMap(v, name, of.path, at)
+			return Value{}, notMap(v, name, receiver.path, at)
 		}
 		if i := v.node.find(name); i >= 0 {
 			return v.node.values[i], nil
 		}
-		return Value{}, at.fail("%s has no member %q", orPart(of.path), clip(name))
+		return Value{}, at.fail("%s has no member %q", orPart(receiver.path), clip(name))
 	}
 	return out, nil
 }
@@ -283,8 +286,8 @@ func (c *compiler) isEvent(e ast.Expr) bool {
 // optionalMember finds a member that may be missing: after ".?", or in a value that is an optional
 // itself.
 func (f *frame) optionalMember(v Value, name, path string, at sourcePos) (Value, error) {
-	v, there := f.present(v)
-	if !there {
+	v, ok := f.present(v)
+	if !ok {
 		return none, nil
 	}
 	if v.kind != Map {
@@ -324,9 +327,9 @@ func (c *compiler) list(l ast.ListExpr, at sourcePos) (compiled, error) {
 	if err != nil {
 		return compiled{}, err
 	}
-	maybe := make([]bool, len(parts))
+	isOptional := make([]bool, len(parts))
 	for _, i := range l.OptionalIndices() {
-		maybe[i] = true
+		isOptional[i] = true
 	}
 	return compiled{kinds: setOf(List), run: func(f *frame) (Value, error) {
 		if err := f.spend(1 + len(parts)); err != nil {
@@ -338,7 +341,7 @@ func (c *compiler) list(l ast.ListExpr, at sourcePos) (compiled, error) {
 			if err != nil {
 				return Value{}, err
 			}
-			if maybe[i] {
+			if isOptional[i] {
 				if v.kind != Optional {
 					return Value{}, at.fail("an element with '?' must be an optional, not a %s", v.kind)
 				}

@@ -97,6 +97,7 @@ func (c *compiler) call(e ast.Expr, at sourcePos) (compiled, error) {
 		}
 		return c.function(name, c.free[name], args, at)
 	}
+
 	target := call.Target()
 	if space, ok := c.namespace(target); ok {
 		name = space + "." + name
@@ -139,9 +140,12 @@ func (c *compiler) function(name string, fn *function, args []ast.Expr, at sourc
 	if fn == nil {
 		return compiled{}, at.fail("there is no function %s()%s", name, c.hint(name))
 	}
-	if n := len(args); n < len(fn.in)-fn.optional || n > len(fn.in) && !fn.more {
-		return compiled{}, at.fail("%s() does not take %d arguments", name, n)
+	tooFew := len(args) < len(fn.in)-fn.optional
+	tooMany := len(args) > len(fn.in) && !fn.more
+	if tooFew || tooMany {
+		return compiled{}, at.fail("%s() does not take %d arguments", name, len(args))
 	}
+
 	parts, err := c.exprs(args)
 	if err != nil {
 		return compiled{}, err
@@ -247,20 +251,21 @@ func (c *compiler) matches(target ast.Expr, args []ast.Expr, at sourcePos) (comp
 	if c.patterns > MaxPatterns {
 		return compiled{}, at.fail("matches(): the patterns of the expression are too complex together: their bytes times the copies that their repeats make are over %d", MaxPatterns)
 	}
-	of, err := c.expr(target)
+
+	receiver, err := c.expr(target)
 	if err != nil {
 		return compiled{}, err
 	}
-	if !of.kinds.has(String) {
-		return compiled{}, at.fail("matches() does not take a %s, but string", of.kinds)
+	if !receiver.kinds.has(String) {
+		return compiled{}, at.fail("matches() does not take a %s, but string", receiver.kinds)
 	}
 	return compiled{kinds: setOf(Bool), run: func(f *frame) (Value, error) {
-		v, err := of.run(f)
+		v, err := receiver.run(f)
 		if err != nil {
 			return Value{}, err
 		}
 		if v.kind != String {
-			return Value{}, at.fail("matches() does not take a %s, but string%s", v.kind, blame(of, v, compiled{}, v))
+			return Value{}, at.fail("matches() does not take a %s, but string%s", v.kind, blame(receiver, v, compiled{}, v))
 		}
 		if err := f.spend(re.Steps(len(v.text))); err != nil {
 			return Value{}, at.wrap(err)

@@ -29,16 +29,15 @@ func suggestForCall(name string, arg compiled, want kinds) string {
 
 // suggestForOperator suggests a conversion for operands of incompatible types, or returns "".
 func suggestForOperator(sign string, left, right compiled) string {
-	a, b := left.kinds, right.kinds
-	both, orders := a|b, strings.ContainsAny(sign, "<>")
-	switch both {
+	isComparison := strings.ContainsAny(sign, "<>")
+	switch left.kinds | right.kinds {
 	case setOf(Duration, Number):
-		if orders {
+		if isComparison {
 			return "; compare it with duration('72h'), for example"
 		}
 		return "; " + ofSpan
 	case setOf(Timestamp, Number):
-		if !orders {
+		if !isComparison {
 			return "; add a time span, such as duration('24h')"
 		}
 	case setOf(Timestamp, String):

@@ -46,7 +46,7 @@ func mapText(in func(byte) bool) func(*frame, []Value) (Value, error) {
 		b := []byte(a[0].text)
 		for i, c := range b {
 			if in(c) {
-				b[i] = c ^ 0x20
+				b[i] = c ^ ('a' - 'A') // the two cases differ in this one bit
 			}
 		}
 		return TextOf(string(b)), nil
@@ -116,7 +116,8 @@ func substring(f *frame, a []Value) (Value, error) {
 	}
 	to := len(s)
 	if len(a) == 3 {
-		if to, err = f.offset(s, a[2]); err != nil {
+		to, err = f.offset(s, a[2])
+		if err != nil {
 			return Value{}, err
 		}
 	}
@@ -135,10 +136,12 @@ func codePoints(s string, at int) Value {
 }
 
 func indexOf(f *frame, a []Value) (Value, error) {
-	s, from := a[0].text, 0
+	s := a[0].text
+	from := 0
 	if len(a) == 3 {
 		var err error
-		if from, err = f.offset(s, a[2]); err != nil {
+		from, err = f.offset(s, a[2])
+		if err != nil {
 			return Value{}, err
 		}
 	}
@@ -151,7 +154,8 @@ func indexOf(f *frame, a []Value) (Value, error) {
 
 // lastIndexOf finds the last occurrence that begins at the given index or before.
 func lastIndexOf(f *frame, a []Value) (Value, error) {
-	s, to := a[0].text, len(a[0].text)
+	s := a[0].text
+	to := len(a[0].text)
 	if len(a) == 3 {
 		last, err := f.offset(s, a[2])
 		if err != nil {
@@ -186,7 +190,8 @@ func split(f *frame, a []Value) (Value, error) {
 	most := int64(-1)
 	if len(a) == 3 {
 		var err error
-		if most, err = f.program.integer(f, a[2]); err != nil {
+		most, err = f.program.integer(f, a[2])
+		if err != nil {
 			return Value{}, err
 		}
 	}
@@ -202,14 +207,15 @@ func split(f *frame, a []Value) (Value, error) {
 }
 
 func join(f *frame, a []Value) (Value, error) {
-	parts, between := a[0].node.values, ""
+	parts := a[0].node.values
+	separator := ""
 	if len(a) == 2 {
-		between = a[1].text
+		separator = a[1].text
 	}
 	if err := f.spend(len(parts)); err != nil {
 		return Value{}, err
 	}
-	size := len(between) * max(len(parts)-1, 0)
+	size := len(separator) * max(len(parts)-1, 0)
 	for _, part := range parts {
 		if part.kind != String {
 			return Value{}, kindError("it", part)
@@ -221,6 +227,6 @@ func join(f *frame, a []Value) (Value, error) {
 		for i, part := range parts {
 			texts[i] = part.text
 		}
-		return strings.Join(texts, between)
+		return strings.Join(texts, separator)
 	})
 }

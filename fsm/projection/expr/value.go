@@ -105,7 +105,8 @@ func (v Value) Element(i int) Value { return v.node.values[i] }
 // find returns the index of a name, or -1. Most maps are so small that a linear search is faster
 // than a binary one.
 func (n *node) find(name string) int {
-	if len(n.names) <= 12 {
+	const maxLinearSearch = 12
+	if len(n.names) <= maxLinearSearch {
 		return slices.Index(n.names, name)
 	}
 	if i, ok := slices.BinarySearch(n.names, name); ok {
