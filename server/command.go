@@ -39,7 +39,8 @@ func run(ctx context.Context, version string, args []string, stdout io.Writer, o
 	}
 	cmd.config.Version = buildVersion(version)
 	tuneRuntime(&cmd.config)
-	cmd.config.output, cmd.config.DroppedLogLines = output, output.dropped.Load
+	cmd.config.output = output
+	cmd.config.DroppedLogLines = output.dropped.Load
 	return serve(ctx, &cmd.config)
 }
 

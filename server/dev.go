@@ -21,8 +21,9 @@ import (
 // and gossip on 70i2, like those of scripts/cluster.sh.
 func devNodes(dir string) (all []launch.Node) {
 	for i := 1; i <= 3; i++ {
-		id, at := fmt.Sprint("node-", i), fmt.Sprint("127.0.0.1:70", i)
-		all = append(all, launch.Node{ID: id, Data: filepath.Join(dir, id), HTTP: at + "0", Raft: at + "1", Gossip: at + "2"})
+		id := fmt.Sprint("node-", i)
+		prefix := fmt.Sprint("127.0.0.1:70", i)
+		all = append(all, launch.Node{ID: id, Data: filepath.Join(dir, id), HTTP: prefix + "0", Raft: prefix + "1", Gossip: prefix + "2"})
 	}
 	return all
 }
@@ -64,7 +65,8 @@ func dev(ctx context.Context, version string, all []launch.Node, stderr io.Write
 		if err != nil {
 			return errors.Join(fmt.Errorf("%s: %w", c.ID, explain(err, c)), stop())
 		}
-		nodes, urls = append(nodes, n), append(urls, c.HTTPURL())
+		nodes = append(nodes, n)
+		urls = append(urls, c.HTTPURL())
 	}
 	if awaitReady(ctx, nodes) {
 		up(urls)

@@ -153,7 +153,8 @@ func size(to *int64, zero int64) func(string) error {
 		if err != nil {
 			return err
 		}
-		if *to = cmp.Or(n, zero); *to == 0 {
+		*to = cmp.Or(n, zero)
+		if *to == 0 {
 			return errors.New("0 is not a valid size; omit the setting to use the default")
 		}
 		return nil
@@ -189,7 +190,8 @@ func list(to *[]string) func(string) error {
 	return func(s string) error {
 		*to = nil
 		for v := range strings.SplitSeq(s, ",") {
-			if v = strings.TrimSpace(v); v != "" {
+			v = strings.TrimSpace(v)
+			if v != "" {
 				*to = append(*to, v)
 			}
 		}

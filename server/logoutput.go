@@ -33,7 +33,8 @@ func (o *logOutput) Write(line []byte) (int, error) {
 		o.popLocked()
 		o.dropped.Add(1)
 	}
-	o.queue, o.queued = append(o.queue, bytes.Clone(line)), o.queued+len(line)
+	o.queue = append(o.queue, bytes.Clone(line))
+	o.queued += len(line)
 	if o.done == nil {
 		o.done = make(chan struct{})
 		go o.drain()
@@ -60,7 +61,8 @@ func (o *logOutput) drain() {
 func (o *logOutput) popLocked() []byte {
 	line := o.queue[0]
 	o.queue[0] = nil
-	o.queue, o.queued = o.queue[1:], o.queued-len(line)
+	o.queue = o.queue[1:]
+	o.queued -= len(line)
 	return line
 }
 

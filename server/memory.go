@@ -22,11 +22,13 @@ const minIndexCache, maxIndexCache = 48 << 20, 16 << 30
 func tuneRuntime(nodes ...*Config) {
 	switch os.Getenv("GOMEMLIMIT") {
 	case "":
-		debug.SetMemoryLimit(planMemory(nodes, readCgroup(os.DirFS("/"), os.Getpid())))
+		group := readCgroup(os.DirFS("/"), os.Getpid())
+		limit := planMemory(nodes, group)
+		debug.SetMemoryLimit(limit)
 	case "off":
 		planMemory(nodes, cgroup{})
 	default:
-		sizeCaches(nodes, debug.SetMemoryLimit(-1))
+		sizeCaches(nodes, debug.SetMemoryLimit(-1)) // a negative argument only reads the limit
 	}
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(2 * runtime.GOMAXPROCS(0))
@@ -36,20 +38,20 @@ func tuneRuntime(nodes ...*Config) {
 // planMemory sizes the caches and returns the soft memory limit. A cgroup's limit replaces the default if it is meant
 // for this process alone. A shared limit can only lower the default, because other programs need their part of it.
 func planMemory(nodes []*Config, group cgroup) int64 {
-	var usual int64
+	var defaultLimit int64
 	for _, c := range nodes {
 		streams := max(cmp.Or(c.StreamCache, defaultStreamCache), 0)
-		usual += memoryLimit + 3*c.SavepointBytes + streams // two savepoints may be in memory
+		defaultLimit += memoryLimit + 3*c.SavepointBytes + streams // two savepoints may be in memory
 	}
 	allowed := group.limit / 10 * 9 // the cgroup also counts the program's code and the kernel's buffers
-	if allowed > 0 && (group.dedicated || allowed < usual) {
+	if allowed > 0 && (group.dedicated || allowed < defaultLimit) {
 		sizeCaches(nodes, allowed)
 		return allowed
 	}
 	for _, c := range nodes {
 		c.StreamCache = cmp.Or(c.StreamCache, defaultStreamCache)
 	}
-	return usual
+	return defaultLimit
 }
 
 // sizeCaches derives the sizes of the caches from a memory limit that the nodes share.

@@ -61,24 +61,24 @@ func (h *repeats) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level < slog.LevelWarn {
 		return h.Handler.Handle(ctx, r)
 	}
-	var about, text strings.Builder
-	about.WriteString(h.about + r.Message)
+	var dedupKey, text strings.Builder
+	dedupKey.WriteString(h.about + r.Message)
 	text.WriteString(r.Message + h.about)
 	r.Attrs(func(a slog.Attr) bool {
-		about.WriteString(subject(a))
+		dedupKey.WriteString(subject(a))
 		fmt.Fprintf(&text, " %s=%s", a.Key, a.Value.Resolve())
 		return true
 	})
-	again, more := h.recent.note(about.String(), text.String(), r.Time)
-	if again {
+	suppress, skipped := h.recent.note(dedupKey.String(), text.String(), r.Time)
+	if suppress {
 		r.Level = slog.LevelDebug
 		if !h.Enabled(ctx, r.Level) {
 			return nil
 		}
 	}
-	if more > 0 {
+	if skipped > 0 {
 		r = r.Clone()
-		r.AddAttrs(slog.Int("repeated", more))
+		r.AddAttrs(slog.Int("repeated", skipped))
 	}
 	return h.Handler.Handle(ctx, r)
 }
@@ -101,22 +101,24 @@ func (h *repeats) WithGroup(name string) slog.Handler {
 // (which contain port numbers), because those vary between repeats.
 func subject(a slog.Attr) string {
 	v := a.Value.Resolve()
-	if _, isError := v.Any().(error); isError || v.Kind() != slog.KindString && v.Kind() != slog.KindAny {
+	_, isError := v.Any().(error)
+	isText := v.Kind() == slog.KindString || v.Kind() == slog.KindAny
+	if isError || !isText {
 		return ""
 	}
 	return fmt.Sprintf(" %s=%s", a.Key, v)
 }
 
-// note records a warning with the deduplication key about. again reports whether to suppress it. Otherwise more is the
+// note records a warning with the deduplication key dedupKey, and reports whether to suppress it. Otherwise skipped is the
 // number of repeats suppressed since it was last logged.
-func (t *recentWarnings) note(about, text string, now time.Time) (again bool, more int) {
+func (t *recentWarnings) note(dedupKey, text string, now time.Time) (suppress bool, skipped int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.newest, t.at = text, now
 	maps.DeleteFunc(t.lines, func(_ string, l *line) bool { return now.Sub(l.seen) > problemGone })
-	known := t.lines[about]
+	known := t.lines[dedupKey]
 	if known == nil {
-		t.lines[about] = &line{seen: now, until: now.Add(repeatEvery), pause: repeatEvery}
+		t.lines[dedupKey] = &line{seen: now, until: now.Add(repeatEvery), pause: repeatEvery}
 		return false, 0
 	}
 	known.seen = now
@@ -124,8 +126,9 @@ func (t *recentWarnings) note(about, text string, now time.Time) (again bool, mo
 		known.more++
 		return true, 0
 	}
-	more, known.more = known.more, 0
+	skipped = known.more
+	known.more = 0
 	known.pause = min(2*known.pause, repeatMost)
 	known.until = now.Add(known.pause)
-	return false, more
+	return false, skipped
 }

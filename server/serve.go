@@ -21,13 +21,15 @@ import (
 func serve(ctx context.Context, c *Config) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	lines := newRepeats(hinting{newHandler(c, c.output)})
-	logger := slog.New(lines)
+	handler := newRepeats(hinting{newHandler(c, c.output)})
+	logger := slog.New(handler)
 	var terminated atomic.Bool
-	defer onSignal(logger, c.output, func(s os.Signal) {
+	releaseSignals := onSignal(logger, c.output, func(s os.Signal) {
 		terminated.Store(s == syscall.SIGTERM)
 		stop()
-	})()
+	})
+	defer releaseSignals()
+
 	for _, text := range misspelt(os.Environ()) {
 		logger.Warn("unknown environment variable", "hint", text)
 	}
@@ -38,9 +40,9 @@ func serve(ctx context.Context, c *Config) error {
 		return idle(ctx, c, logger)
 	}
 	// The watchdog stays armed when the process re-executes itself for a repair.
-	started := pingWatchdog(logger, func() string { return "STATUS=starting: reading or repairing its data" })
+	stopPinging := pingWatchdog(logger, func() string { return "STATUS=starting: reading or repairing its data" })
 	n, err := start(ctx, c, logger, fatal(c.output, c))
-	started()
+	stopPinging()
 	switch {
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		logger.Info("stopped before the node was up")
@@ -50,7 +52,7 @@ func serve(ctx context.Context, c *Config) error {
 	}
 	logger.Info("node is up", "id", n.ID(), "http", c.HTTPURL(),
 		"raft", cmp.Or(c.Cluster.Raft.Advertise, c.Cluster.Raft.Bind), "gossip", cmp.Or(c.Cluster.Gossip.Advertise, c.Cluster.Gossip.Bind))
-	notifyService(ctx, n, logger, lines.recent)
+	notifyService(ctx, n, logger, handler.recent)
 	logger.Info("stopping", "hint", "a second signal exits immediately")
 	if terminated.Load() && n.Cluster().Ready() == nil { // an unready node already fails /readyz, so it needs no drain period
 		n.Drain()
@@ -71,7 +73,8 @@ func serve(ctx context.Context, c *Config) error {
 // of its log output.
 func onSignal(logger *slog.Logger, output *logOutput, stop func(os.Signal)) (release func()) {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
-	signals, done := make(chan os.Signal, 2), make(chan struct{})
+	signals := make(chan os.Signal, 2)
+	done := make(chan struct{})
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	go func() {
 		defer close(done)
