@@ -43,6 +43,9 @@ func (r *Receipt) Marshal() ([]byte, error) {
 
 // ParseReceipt parses a receipt without verifying it; call Check for that. It does not use the C2SP library's parser,
 // which limits lines to 64 KiB, because an event may be larger.
+//
+// The lines of a receipt are the format identifier, "extra" with the record, "index" with the position minus 1, and one
+// line for each hash. The signed tree head follows after an empty line.
 func ParseReceipt(text []byte) (*Receipt, error) {
 	bad := func(what string) (*Receipt, error) { return nil, fmt.Errorf("this is not a receipt: %s", what) }
 	proofText, head, _ := bytes.Cut(text, []byte("\n\n"))
