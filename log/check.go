@@ -12,7 +12,7 @@ import (
 type CheckOptions struct {
 	FS      vfs.FS
 	Dir     string
-	Through uint64 // position of the savepoint; later events are not checked
+	Through uint64 // position of the savepoint, the last one known to be durable; later events are not checked
 	// Found is called for each problem, with a *CorruptError, or with ErrFormat for a file in a newer format.
 	Found func(error)
 	// Read, if not nil, is called after each file with the total number of bytes checked so far. If it returns an
@@ -35,15 +35,15 @@ func Check(o CheckOptions) ([]SegmentInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.torn, err = readWiping(directory{o.FS, o.Dir}); err != nil {
-		if c.report(err) {
-			return nil, err
-		}
+	c.torn, err = readWiping(directory{o.FS, o.Dir})
+	if c.report(err) {
+		return nil, err
 	}
-	n, _ := slices.BinarySearch(bases, o.Through+1)
-	for i, base := range bases[:n] {
+
+	count, _ := slices.BinarySearch(bases, o.Through+1) // the segments that start at or before the savepoint
+	for i, base := range bases[:count] {
 		var s segment
-		if i+1 < n {
+		if i+1 < count {
 			s, err = c.sealed(base)
 		} else {
 			s, err = c.last(base)
@@ -58,7 +58,7 @@ func Check(o CheckOptions) ([]SegmentInfo, error) {
 			}
 		}
 	}
-	if n == 0 && o.Through > 0 {
+	if count == 0 && o.Through > 0 {
 		o.Found(c.missing(1))
 	}
 	return c.whole, nil
@@ -67,13 +67,13 @@ func Check(o CheckOptions) ([]SegmentInfo, error) {
 // checker is the state of a running Check.
 type checker struct {
 	o     *CheckOptions
-	next  uint64 // expected first position of the next file; 0 if unknown
-	known *segmentHeader
-	time  int64  // timestamp of the last frame checked
-	index uint64 // Raft index of the last frame checked
-	read  int64
-	whole []SegmentInfo
-	torn  *wiping // payloads that a crash left partially overwritten
+	next  uint64         // expected first position of the next file; 0 if unknown
+	known *segmentHeader // log ID and segment size of the preceding segments
+	time  int64          // timestamp of the last frame checked
+	index uint64         // Raft index of the last frame checked
+	read  int64          // bytes checked so far
+	whole []SegmentInfo  // the intact sealed segments
+	torn  *wiping        // payloads that a crash left partially overwritten
 }
 
 func (c *checker) path(base uint64) string { return c.o.FS.PathJoin(c.o.Dir, SegmentName(base)) }
@@ -97,7 +97,7 @@ func (c *checker) report(err error) (stop bool) {
 
 // follow checks that segment s continues the previous segment in position, time and Raft index. It skips comparisons
 // that depend on a corrupt file.
-func (c *checker) follow(base uint64, s *segment, whole bool) {
+func (c *checker) follow(base uint64, s *segment, intact bool) {
 	damage := func(file uint64, format string, args ...any) {
 		c.o.Found(&CorruptError{File: c.path(file), Reason: fmt.Sprintf(format, args...)})
 	}
@@ -106,11 +106,11 @@ func (c *checker) follow(base uint64, s *segment, whole bool) {
 		c.o.Found(c.missing(c.next))
 	case c.next != 0 && base < c.next:
 		damage(base, "the previous segment ends at position %d", c.next-1)
-	case whole && (s.firstTime < c.time || s.firstIndex <= c.index):
+	case intact && (s.firstTime < c.time || s.firstIndex <= c.index):
 		damage(base, "the timestamp or Raft index of its first frame does not follow the previous segment")
 	}
 	c.next = 0
-	if whole {
+	if intact {
 		c.next = s.last + 1
 		c.time = s.lastTime
 		c.index = s.lastIndex
@@ -155,11 +155,11 @@ func (c *checker) last(base uint64) (segment, error) {
 		return segment{}, err
 	}
 	defer f.Close()
-	t := newCheckedPart(f)
-	if err = t.extend(f, f.size, c.o.Through, new(decoder)); err != nil {
-		if footer, ferr := f.trailer(); ferr == nil && footer.footer == t.end { // sealed before the savepoint, so the next file is missing
-			return t.segment, c.missing(t.last + 1)
+	checked := newCheckedPart(f)
+	if err = checked.extend(f, f.size, c.o.Through, new(decoder)); err != nil {
+		if footer, trailerErr := f.trailer(); trailerErr == nil && footer.footer == checked.end { // sealed before the savepoint, so the next file is missing
+			return checked.segment, c.missing(checked.last + 1)
 		}
 	}
-	return t.segment, beforeSavepoint(err, t.last, c.o.Through)
+	return checked.segment, beforeSavepoint(err, checked.last, c.o.Through)
 }

@@ -3,6 +3,7 @@ package eventlog
 import (
 	"bytes"
 	"encoding/binary"
+	"hash/crc32"
 )
 
 // This file supports erasing copies of this log's events in other logs, such as the log it was restored from.
@@ -22,38 +23,38 @@ func WipeCopy(path string, b []byte, sealed bool, erased func(position uint64, h
 	if err != nil {
 		return 0, corrupt(path, 0, err)
 	}
-	read := &file{File: readOnly{r: bytes.NewReader(b)}, path: path, size: int64(len(b)), header: h}
-	limit := read.size
+	source := &file{File: readOnly{r: bytes.NewReader(b)}, path: path, size: int64(len(b)), header: h}
+	limit := source.size
 	if sealed {
-		t, err := read.trailer()
+		t, err := source.trailer()
 		if err != nil {
 			return 0, err
 		}
 		limit = t.footer
 	}
-	k := read.frames(limit)
-	defer k.release()
-	for k.off < k.limit {
-		if k.left == 0 {
-			if err := k.enter(); err != nil {
+	reader := source.frames(limit)
+	defer reader.release()
+	for reader.off < reader.limit {
+		if reader.left == 0 {
+			if err := reader.enter(); err != nil {
 				return wiped, err
 			}
 		}
-		at := k.off
-		r, err := k.record()
+		offset := reader.off
+		record, err := reader.record()
 		if err != nil {
 			return wiped, err
 		}
-		p, err := peekHeader(r.header())
+		peeked, err := peekHeader(record.header())
 		if err != nil {
-			return wiped, corrupt(path, at, err)
+			return wiped, corrupt(path, offset, err)
 		}
-		if isZero(r.salted) || !erased(p.position, r.header()) {
+		if isZero(record.salted) || !erased(peeked.position, record.header()) {
 			continue
 		}
-		payload := b[at+int64(len(r.head)) : k.off]
+		payload := b[offset+int64(len(record.head)) : reader.off]
 		clear(payload)
-		binary.LittleEndian.PutUint32(payload, crc(0, payload[4:]))
+		binary.LittleEndian.PutUint32(payload, crc(0, payload[crc32.Size:]))
 		wiped++
 	}
 	return wiped, nil

@@ -1,13 +1,15 @@
 package eventlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// cut describes the recovery work that Open found and Cut must perform.
+// cut describes the recovery work that Open found and Cut must perform. Only the events up to the savepoint
+// (Options.Through) are known to be durable. A crash may have torn anything after it, so Cut removes all of that.
 type cut struct {
 	remove  []string // files to delete because they hold no events up to the savepoint
 	rewrite bool     // the active segment must be truncated at the savepoint
@@ -82,15 +84,18 @@ func (l *Log) rewrite(s *segment) error {
 // replace atomically replaces the file with a copy that is truncated at s.end.
 func (l *Log) replace(name string, s *segment) error {
 	from := segmentReader{l.handles, s.base}
-	return l.dir.replace(name, func(to vfs.File) (err error) {
+	return l.dir.replace(name, func(to vfs.File) error {
 		buf := make([]byte, min(chunkSize, s.end))
-		for off := int64(0); off < s.end && err == nil; off += int64(len(buf)) {
+		for off := int64(0); off < s.end; off += int64(len(buf)) {
 			buf = buf[:min(int64(len(buf)), s.end-off)]
-			if err = readFull(from, buf, off); err == nil {
-				_, err = to.Write(buf)
+			if err := readFull(from, buf, off); err != nil {
+				return err
+			}
+			if _, err := to.Write(buf); err != nil {
+				return err
 			}
 		}
-		return err
+		return nil
 	})
 }
 
@@ -104,18 +109,24 @@ func (l *Log) rewriteFooter(s *segment) error {
 	if err != nil {
 		return err
 	}
-	b := make([]byte, s.size-s.end)
-	if err = readFull(f, b, s.end); err == nil {
-		_, err = f.WriteAt(b, s.end)
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
+
+	writeErr := rewriteRange(f, s.end, s.size)
+	closeErr := f.Close()
+	err = cmp.Or(writeErr, closeErr)
 	if err != nil {
 		return fmt.Errorf("rewrite the footer of %s: %w", SegmentName(s.base), err)
 	}
 	return nil
+}
+
+// rewriteRange writes the bytes [from, to) of f back unchanged, and syncs the file.
+func rewriteRange(f vfs.File, from, to int64) error {
+	b := make([]byte, to-from)
+	if err := readFull(f, b, from); err != nil {
+		return err
+	}
+	if _, err := f.WriteAt(b, from); err != nil {
+		return err
+	}
+	return f.Sync()
 }

@@ -89,23 +89,24 @@ func (p *packedFile) loadDictionary() (*dictionary, error) {
 // file's current dictionary, or nil. Samples that fall in corrupt blocks are copied from earlier, so that corruption
 // does not block an erasure elsewhere in the file.
 func (p *packer) sampleDictionary(earlier []byte) (*dictionary, error) {
-	frames := p.end - segmentHeaderSize
-	size := min(frames/dictionaryShare, maxDictionary)
+	frameBytes := p.end - segmentHeaderSize
+	size := min(frameBytes/dictionaryShare, maxDictionary)
 	pieces := max(size/dictionaryPiece, 1)
 	content := make([]byte, size/pieces*pieces)
-	n := int64(0)
+	index := int64(0)
 	for piece := range slices.Chunk(content, int(size/pieces)) {
 		// Sample the middle of each interval. The trial blocks of packer.try start at interval boundaries, and would
 		// compress misleadingly well if the dictionary contained them.
-		at := segmentHeaderSize + (2*n+1)*frames/(2*pieces)
+		at := segmentHeaderSize + (2*index+1)*frameBytes/(2*pieces)
 		err := p.read(piece, at)
-		_, lost := errors.AsType[*lostBlock](err)
-		if untouched := len(p.holesIn(at, at+int64(len(piece)))) == 0; lost && untouched && len(earlier) == len(content) {
-			copy(piece, earlier[n*int64(len(piece)):])
+		_, blockCorrupt := errors.AsType[*lostBlock](err)
+		nothingErased := len(p.holesIn(at, at+int64(len(piece)))) == 0
+		if blockCorrupt && nothingErased && len(earlier) == len(content) {
+			copy(piece, earlier[index*int64(len(piece)):])
 		} else if err != nil {
 			return nil, err
 		}
-		n++
+		index++
 	}
 	return &dictionary{content: content}, nil
 }

@@ -1,6 +1,7 @@
 package eventlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -48,7 +49,7 @@ const oldCatalogue = "CATALOGUE"
 
 // list returns the first position of each segment in ascending order, and the names of files that can be deleted:
 // oldCatalogue and temporary files left by an interrupted replace.
-func (d directory) list() (bases []uint64, left []string, err error) {
+func (d directory) list() (bases []uint64, obsolete []string, err error) {
 	names, err := d.fs.List(d.path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("list %s: %w", d.path, err)
@@ -57,12 +58,12 @@ func (d directory) list() (bases []uint64, left []string, err error) {
 		if base, ok := parseSegmentName(name); ok {
 			bases = append(bases, base)
 		} else if strings.HasSuffix(name, tempSuffix) || name == oldCatalogue {
-			left = append(left, name)
+			obsolete = append(obsolete, name)
 		}
 	}
 	slices.Sort(bases)
-	slices.Sort(left)
-	return bases, left, nil
+	slices.Sort(obsolete)
+	return bases, obsolete, nil
 }
 
 // create creates a file for writing at any offset. It fails if the file exists, because the old
@@ -97,9 +98,7 @@ func (d directory) replace(name string, write func(vfs.File) error) error {
 	if err = write(f); err == nil {
 		err = f.Sync()
 	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, f.Close())
 	if err != nil {
 		return fmt.Errorf("write %s: %w", temp, err)
 	}
@@ -115,9 +114,7 @@ func (d directory) sync() error {
 		return fmt.Errorf("sync %s: %w", d.path, err)
 	}
 	err = f.Sync()
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, f.Close())
 	if err != nil {
 		return fmt.Errorf("sync %s: %w", d.path, err)
 	}

@@ -3,6 +3,7 @@ package eventlog
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -121,13 +122,13 @@ func (d *dumper) step() error {
 	if err := d.enter(); err != nil {
 		return d.damaged(start, err)
 	}
-	h := d.frame
-	err := d.visit(Piece{Offset: start, Size: h.length, Frame: new(h.summary())})
+	frame := d.frame
+	err := d.visit(Piece{Offset: start, Size: frame.length, Frame: new(frame.summary())})
 	if err != nil {
 		return err
 	}
-	d.next = h.last() + 1
-	for position := h.first; d.left > 0; position++ {
+	d.next = frame.last() + 1
+	for position := frame.first; d.left > 0; position++ {
 		at := d.off
 		if err := d.readRecord(position); err != nil {
 			if !isCorrupt(err) {
@@ -137,7 +138,7 @@ func (d *dumper) step() error {
 		}
 	}
 	// The frame CRC does not cover payloads, so it can match even if a payload is corrupt.
-	if d.off != start+h.length || frameCRC(d.records, d.raw[:]) != h.crc {
+	if d.off != start+frame.length || frameCRC(d.records, d.raw[:]) != frame.crc {
 		return d.visit(Piece{Offset: start, Damage: d.damage(start, "CRC or length of the frame does not match its records")})
 	}
 	return nil
@@ -146,41 +147,48 @@ func (d *dumper) step() error {
 // readRecord reports the record at d.off to the visitor. It returns a *CorruptError if the record's lengths or header
 // are corrupt, because the start of the next record is then unknown.
 func (d *dumper) readRecord(position uint64) error {
-	at := d.off
-	b, err := d.at(at, leadSize, d.limit)
+	offset := d.off
+	b, err := d.at(offset, leadSize, d.limit)
 	if err != nil {
-		return corrupt(d.path, at, err)
+		return corrupt(d.path, offset, err)
 	}
 	_, size, err := recordSizes(b)
-	if err == nil {
-		b, err = d.at(at, size, d.limit)
-	}
-	var head []byte
-	if err == nil {
-		head, _, err = checkHead(b)
-	}
-	var r DumpedRecord
-	if err == nil {
-		err = d.decoder.event(head[leadSize:], &r.Event)
-	}
 	if err != nil {
-		return corrupt(d.path, at, err)
+		return corrupt(d.path, offset, err)
 	}
-	r.length = size - len(head) - 4 - saltSize
+	b, err = d.at(offset, size, d.limit)
+	if err != nil {
+		return corrupt(d.path, offset, err)
+	}
+	head, _, err := checkHead(b)
+	if err != nil {
+		return corrupt(d.path, offset, err)
+	}
+	var record DumpedRecord
+	err = d.decoder.event(head[leadSize:], &record.Event)
+	if err != nil {
+		return corrupt(d.path, offset, err)
+	}
+
+	saltOffset := len(head) + crc32.Size
+	record.length = size - saltOffset - saltSize
 	d.records = crc(d.records, head)
 	d.left--
 	d.off += int64(size)
-	r.Header = head[leadSize:]
-	r.Digest, r.Salt = [32]byte(d.decoder.digest()), [16]byte(b[len(head)+4:])
+	record.Header = head[leadSize:]
+	record.Digest = [32]byte(d.decoder.digest())
+	record.Salt = [16]byte(b[saltOffset:])
+
+	// The record's size is known from here on, so an error is reported with the record and the dump continues.
 	raw, err := decodeRecord(b, d.erased)
 	if err == nil {
-		err = d.decoder.record(raw, &r.Event)
+		err = d.decoder.record(raw, &record.Event)
 	}
-	if err == nil && r.Event.Position != position {
-		err = formatError(fmt.Sprintf("record has position %d, expected %d", r.Event.Position, position))
+	if err == nil && record.Event.Position != position {
+		err = formatError(fmt.Sprintf("record has position %d, expected %d", record.Event.Position, position))
 	}
-	r.Payload = corrupt(d.path, at, err)
-	return d.visit(Piece{Offset: at, Size: int64(size), Record: &r})
+	record.Payload = corrupt(d.path, offset, err)
+	return d.visit(Piece{Offset: offset, Size: int64(size), Record: &record})
 }
 
 // damaged reports an unreadable range at offset at and seeks past it. A frame in a newer format is skipped by its
@@ -218,7 +226,7 @@ func (d *dumper) search(from int64) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if b[3]&0x80 == 0 {
+		if !hasFrameBit(b) {
 			continue
 		}
 		h, err := decodeFrameHeader(b)

@@ -25,33 +25,36 @@ func EachOf(fs vfs.FS, path string, size int64, streams []string, visit func(*ev
 		}
 		size = t.footer
 	}
-	k := f.frames(size)
-	defer k.release()
+	reader := f.frames(size)
+	defer reader.release()
 	var d decoder
 	var e event.Event
-	for k.off < k.limit {
-		if k.left == 0 {
-			if err := k.enter(); err != nil {
+	for reader.off < reader.limit {
+		if reader.left == 0 {
+			if err := reader.enter(); err != nil {
 				return err
 			}
 		}
-		at := k.off
-		r, err := k.record()
+		offset := reader.off
+		record, err := reader.record()
 		if err != nil {
 			return err
 		}
-		p, err := peekHeader(r.header())
-		wanted := err == nil && slices.ContainsFunc(streams, func(s string) bool { return s == string(p.stream) })
-		if wanted {
-			err = d.record(r, &e)
-		}
+		peeked, err := peekHeader(record.header())
 		if err != nil {
-			return corrupt(k.path, at, err)
+			return corrupt(reader.path, offset, err)
 		}
-		if wanted {
-			if err := visit(&e); err != nil {
-				return err
-			}
+		wanted := slices.ContainsFunc(streams, func(s string) bool { return s == string(peeked.stream) })
+		if !wanted {
+			continue
+		}
+
+		err = d.record(record, &e)
+		if err != nil {
+			return corrupt(reader.path, offset, err)
+		}
+		if err := visit(&e); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -64,7 +67,8 @@ func (l *Log) EachOf(streams []string, visit func(*event.Event) error) error {
 	sizes := make(map[uint64]int64, len(l.segments))
 	bases := make([]uint64, 0, len(l.segments))
 	for _, s := range l.segments {
-		bases, sizes[s.base] = append(bases, s.base), s.end
+		bases = append(bases, s.base)
+		sizes[s.base] = s.end
 	}
 	l.mu.RUnlock()
 	var damage error

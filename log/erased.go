@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"iter"
@@ -39,6 +40,11 @@ const (
 	erasedMagic   = "cairnera"
 	erasedVersion = 1
 	erasedHead    = 24
+
+	erasedVersionOffset = 8
+	erasedThroughOffset = 12
+	erasedCountOffset   = 20
+	erasedPositionSize  = 8
 )
 
 // Erased reports whether the payload at a position is erased. A nil Erased means that no payload is.
@@ -83,7 +89,7 @@ func (w *wiping) at(position uint64) bool {
 }
 
 func (w *wiping) encode() []byte {
-	b := append(make([]byte, 0, erasedHead+8*len(w.positions)+4), erasedMagic...)
+	b := append(make([]byte, 0, erasedHead+erasedPositionSize*len(w.positions)+crc32.Size), erasedMagic...)
 	b = binary.LittleEndian.AppendUint32(b, erasedVersion)
 	b = binary.LittleEndian.AppendUint64(b, w.through)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(w.positions)))
@@ -94,21 +100,21 @@ func (w *wiping) encode() []byte {
 }
 
 func decodeWiping(b []byte) (*wiping, error) {
-	end := len(b) - 4
+	end := len(b) - crc32.Size
 	switch {
-	case end < erasedHead || string(b[:8]) != erasedMagic:
+	case end < erasedHead || string(b[:len(erasedMagic)]) != erasedMagic:
 		return nil, formatError("not an ERASED file")
 	case binary.LittleEndian.Uint32(b[end:]) != crc(0, b[:end]):
 		return nil, formatError("CRC of the ERASED file does not match")
 	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v != erasedVersion {
+	if v := binary.LittleEndian.Uint32(b[erasedVersionOffset:]); v != erasedVersion {
 		return nil, fmt.Errorf("ERASED file version %d: %w", v, ErrFormat)
 	}
-	w := &wiping{through: binary.LittleEndian.Uint64(b[12:])}
-	if uint64(end-erasedHead) != 8*uint64(binary.LittleEndian.Uint32(b[20:])) {
+	w := &wiping{through: binary.LittleEndian.Uint64(b[erasedThroughOffset:])}
+	if uint64(end-erasedHead) != erasedPositionSize*uint64(binary.LittleEndian.Uint32(b[erasedCountOffset:])) {
 		return nil, formatError("position list of the ERASED file has the wrong length")
 	}
-	for at := erasedHead; at < end; at += 8 {
+	for at := erasedHead; at < end; at += erasedPositionSize {
 		w.positions = append(w.positions, binary.LittleEndian.Uint64(b[at:]))
 	}
 	return w, nil
@@ -152,8 +158,12 @@ func tornIn(fs vfs.FS, path string) Erased {
 // resets the wipe progress to zero but keeps the list of payloads that a crash left partially overwritten.
 func CarryTorn(fs vfs.FS, from, to string) error {
 	w, err := readWiping(directory{fs, from})
-	if err != nil || w.through == 0 && (len(w.positions) == 0 || from == to) {
+	if err != nil {
 		return err
+	}
+	nothingToCopy := len(w.positions) == 0 || from == to
+	if w.through == 0 && nothingToCopy {
+		return nil
 	}
 	return (&wiping{positions: w.positions}).write(directory{fs, to})
 }
@@ -163,10 +173,10 @@ func (w *wiping) write(d directory) error {
 		_, err := f.Write(w.encode())
 		return err
 	})
-	if err == nil {
-		err = d.sync()
+	if err != nil {
+		return err
 	}
-	return err
+	return d.sync()
 }
 
 // Wiped returns the wipe progress last recorded by NoteWiped, or 0 if files that may contain erased payloads were added
@@ -210,56 +220,58 @@ func (l *Log) note(change func(*wiping)) error {
 func (l *Log) Wipe(positions []uint64) error {
 	l.rewrites.lock()
 	defer l.rewrites.files.Unlock()
-	var left []uint64
-	var skipped error
-	for some := range l.bySegment(positions) {
-		whole, err := l.unwiped(context.Background(), some, nil)
+	var inPlace []uint64
+	var corruptErr error
+	for inSegment := range l.bySegment(positions) {
+		pending, err := l.unwiped(context.Background(), inSegment, nil)
 		packed := false
 		if err == nil {
-			packed, err = l.wipePacked(whole)
+			packed, err = l.wipePacked(pending)
 		}
 		switch {
 		case errors.As(err, new(*CorruptError)):
-			skipped = errors.Join(skipped, err)
+			corruptErr = errors.Join(corruptErr, err)
 		case err != nil:
 			return err
 		case !packed:
-			left = append(left, whole...)
+			inPlace = append(inPlace, pending...)
 		}
 	}
-	if len(left) == 0 {
-		return skipped
+	if len(inPlace) == 0 {
+		return corruptErr
 	}
-	if err := l.noteWiping(left); err != nil {
+
+	// Record the positions first, so that a payload that a crash leaves half overwritten is not taken for corruption.
+	if err := l.noteWiping(inPlace); err != nil {
 		return err
 	}
-	if err := l.overwrite(left); err != nil {
+	if err := l.overwrite(inPlace); err != nil {
 		return l.poison(err)
 	}
-	return errors.Join(l.noteWiping(nil), skipped)
+	return errors.Join(l.noteWiping(nil), corruptErr)
 }
 
 // WipeSlowly is a rate-limited Wipe for payloads whose removal is not urgent, such as those of deleted streams. It also
 // compresses the sealed segments that it touches. If Wipe or Replace interrupts it, it returns ErrInterrupted and some
 // payloads remain.
 func (l *Log) WipeSlowly(ctx context.Context, positions []uint64, pace Pace) error {
-	for some := range l.bySegment(positions) {
-		whole, err := l.unwiped(ctx, some, pace)
+	for inSegment := range l.bySegment(positions) {
+		pending, err := l.unwiped(ctx, inSegment, pace)
 		if err != nil {
 			return err
 		}
-		if len(whole) == 0 {
+		if len(pending) == 0 {
 			continue
 		}
 		l.mu.RLock()
-		s := *l.findLocked(whole[0])
+		s := *l.findLocked(pending[0])
 		l.mu.RUnlock()
-		err = errNotWorth
+		err = errNotWorth // a segment that cannot be compressed yet falls back to Wipe
 		if s.sealed && s.synced == s.size {
-			_, err = l.pack(ctx, SegmentName(s.base), whole, pace)
+			_, err = l.pack(ctx, SegmentName(s.base), pending, pace)
 		}
 		if errors.Is(err, errNotWorth) {
-			err = l.Wipe(whole)
+			err = l.Wipe(pending)
 		}
 		if err != nil {
 			return err
@@ -303,7 +315,7 @@ func (l *Log) wipePacked(positions []uint64) (packed bool, err error) {
 }
 
 // unwiped returns the positions whose payloads are not yet fully zeroed. A nil pace disables rate limiting.
-func (l *Log) unwiped(ctx context.Context, positions []uint64, pace Pace) (whole []uint64, err error) {
+func (l *Log) unwiped(ctx context.Context, positions []uint64, pace Pace) (pending []uint64, err error) {
 	for _, p := range positions {
 		x, err := l.locate(p)
 		var r rawRecord
@@ -314,7 +326,7 @@ func (l *Log) unwiped(ctx context.Context, positions []uint64, pace Pace) (whole
 			return nil, fmt.Errorf("wipe position %d: %w", p, err)
 		}
 		if r.torn || !isZero(r.salted) {
-			whole = append(whole, p)
+			pending = append(pending, p)
 		}
 		if pace != nil {
 			if err := pace(ctx, len(r.salted)); err != nil {
@@ -322,15 +334,15 @@ func (l *Log) unwiped(ctx context.Context, positions []uint64, pace Pace) (whole
 			}
 		}
 	}
-	return whole, nil
+	return pending, nil
 }
 
 // overwrite zeroes the payloads at positions and syncs each affected file.
 func (l *Log) overwrite(positions []uint64) error {
-	for some := range l.bySegment(positions) {
-		packed, err := l.wipePacked(some) // a segment copied from another node may be packed
+	for inSegment := range l.bySegment(positions) {
+		packed, err := l.wipePacked(inSegment) // a segment copied from another node may be packed
 		if err == nil && !packed {
-			err = l.overwriteIn(some)
+			err = l.overwriteIn(inSegment)
 		}
 		if err != nil {
 			return err
@@ -361,7 +373,7 @@ func (l *Log) overwriteIn(positions []uint64) (err error) {
 		}
 		at := leadSize + int64(len(header))
 		b := make([]byte, size-at)
-		binary.LittleEndian.PutUint32(b, crc(0, b[4:]))
+		binary.LittleEndian.PutUint32(b, crc(0, b[crc32.Size:]))
 		n, err := f.WriteAt(b, x.off+at)
 		if err == nil && n < len(b) {
 			err = io.ErrShortWrite

@@ -33,6 +33,20 @@ const (
 	maxFrame        = 1 << 30
 )
 
+// Offsets of the fields that follow the length in a frame header.
+const (
+	frameCRCOffset     = 4
+	frameIndexOffset   = 8
+	frameTermOffset    = 16
+	frameFirstOffset   = 24
+	frameTimeOffset    = 32
+	frameCountOffset   = 40
+	frameVersionOffset = 44
+)
+
+// hasFrameBit reports whether frameBit is set in the little-endian u32 at the start of b.
+func hasFrameBit(b []byte) bool { return binary.LittleEndian.Uint32(b)&frameBit != 0 }
+
 type frameHeader struct {
 	length int64 // size of the frame in bytes, including the header
 	crc    uint32
@@ -55,13 +69,13 @@ func (h *frameHeader) summary() Frame {
 // records, the running CRC of the record headers.
 func putFrameHeader(b []byte, h *frameHeader, records uint32) {
 	binary.LittleEndian.PutUint32(b[0:], uint32(h.length)|frameBit)
-	binary.LittleEndian.PutUint64(b[8:], h.index)
-	binary.LittleEndian.PutUint64(b[16:], h.term)
-	binary.LittleEndian.PutUint64(b[24:], h.first)
-	binary.LittleEndian.PutUint64(b[32:], uint64(h.time))
-	binary.LittleEndian.PutUint32(b[40:], h.count)
-	binary.LittleEndian.PutUint32(b[44:], h.version)
-	binary.LittleEndian.PutUint32(b[4:], frameCRC(records, b))
+	binary.LittleEndian.PutUint64(b[frameIndexOffset:], h.index)
+	binary.LittleEndian.PutUint64(b[frameTermOffset:], h.term)
+	binary.LittleEndian.PutUint64(b[frameFirstOffset:], h.first)
+	binary.LittleEndian.PutUint64(b[frameTimeOffset:], uint64(h.time))
+	binary.LittleEndian.PutUint32(b[frameCountOffset:], h.count)
+	binary.LittleEndian.PutUint32(b[frameVersionOffset:], h.version)
+	binary.LittleEndian.PutUint32(b[frameCRCOffset:], frameCRC(records, b))
 }
 
 // decodeFrameHeader decodes a frame header. The result is unverified, because the CRC can be checked only after all
@@ -75,14 +89,14 @@ func decodeFrameHeader(b []byte) (frameHeader, error) {
 	length := binary.LittleEndian.Uint32(b)
 	h = frameHeader{
 		length: int64(length &^ frameBit),
-		crc:    binary.LittleEndian.Uint32(b[4:]),
-		index:  binary.LittleEndian.Uint64(b[8:]),
-		term:   binary.LittleEndian.Uint64(b[16:]),
-		first:  binary.LittleEndian.Uint64(b[24:]),
-		time:   int64(binary.LittleEndian.Uint64(b[32:])),
-		count:  binary.LittleEndian.Uint32(b[40:]),
+		crc:    binary.LittleEndian.Uint32(b[frameCRCOffset:]),
+		index:  binary.LittleEndian.Uint64(b[frameIndexOffset:]),
+		term:   binary.LittleEndian.Uint64(b[frameTermOffset:]),
+		first:  binary.LittleEndian.Uint64(b[frameFirstOffset:]),
+		time:   int64(binary.LittleEndian.Uint64(b[frameTimeOffset:])),
+		count:  binary.LittleEndian.Uint32(b[frameCountOffset:]),
 
-		version: binary.LittleEndian.Uint32(b[44:]),
+		version: binary.LittleEndian.Uint32(b[frameVersionOffset:]),
 	}
 	switch {
 	case length&frameBit == 0:

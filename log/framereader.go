@@ -76,7 +76,9 @@ func (w *window) chunk(n int) int {
 // bytes at from), because the caller may never need the unreadable bytes.
 func (w *window) fill(off int64, n int, from int64, need int) error {
 	err := w.read(off, n)
-	if _, lost := errors.AsType[*lostBlock](err); (lost || errors.Is(err, syscall.EIO)) && need < n {
+	_, blockCorrupt := errors.AsType[*lostBlock](err)
+	unreadable := blockCorrupt || errors.Is(err, syscall.EIO)
+	if unreadable && need < n {
 		return w.read(from, need)
 	}
 	return err
@@ -169,7 +171,8 @@ func (k *frameReader) enter() error {
 		return fmt.Errorf("%s: frame version %d at offset %d: %w", k.path, head.version, k.off, err)
 	}
 	copy(k.raw[:], b)
-	k.left, k.records = head.count, 0
+	k.left = head.count
+	k.records = 0
 	k.off += frameHeaderSize
 	if k.hash != nil {
 		k.hash.Write(k.raw[:])
@@ -187,7 +190,7 @@ func (k *frameReader) atFrame() (bool, error) {
 	if err != nil {
 		return false, corrupt(k.path, k.off, err)
 	}
-	return b[3]&0x80 != 0, nil
+	return hasFrameBit(b), nil
 }
 
 // record reads the record at k.off and verifies its CRCs. After the last record of a frame it also verifies the frame
@@ -202,12 +205,14 @@ func (k *frameReader) record() (rawRecord, error) {
 		return rawRecord{}, corrupt(k.path, k.off, err)
 	}
 	_, size, err := recordSizes(b)
-	if err == nil && int64(size) > limit-k.off {
-		err = formatError("record extends past the end of its frame")
+	if err != nil {
+		return rawRecord{}, corrupt(k.path, k.off, err)
 	}
-	if err == nil {
-		b, err = k.at(k.off, size, k.limit)
+	if int64(size) > limit-k.off {
+		return rawRecord{}, k.damage(k.off, "record extends past the end of its frame")
 	}
+
+	b, err = k.at(k.off, size, k.limit)
 	if err != nil {
 		return rawRecord{}, corrupt(k.path, k.off, err)
 	}
@@ -219,7 +224,7 @@ func (k *frameReader) record() (rawRecord, error) {
 		k.hash.Write(r.head)
 	}
 	k.off += int64(size)
-	if k.left == 0 {
+	if k.left == 0 { // the reader started inside this frame, so it cannot verify the frame CRC
 		return r, nil
 	}
 	k.records = crc(k.records, r.head)

@@ -66,14 +66,15 @@ func (p *packer) wait(n int) error {
 func (p *packer) leaveOut(l *Log, positions []uint64) error {
 	for _, position := range positions {
 		header, size, x, err := l.readHead(position)
-		if err == nil {
-			err = p.wait(leadSize + len(header))
+		if err != nil {
+			return err
 		}
+		err = p.wait(leadSize + len(header))
 		if err != nil {
 			return err
 		}
 		h := hole{from: x.off + leadSize + int64(len(header)), to: x.off + size}
-		binary.LittleEndian.PutUint32(h.crc[:], zerosCRC(h.to-h.from-4))
+		binary.LittleEndian.PutUint32(h.crc[:], zerosCRC(h.to-h.from-int64(len(h.crc))))
 		p.holes = append(p.holes, h)
 	}
 	return nil
@@ -139,32 +140,46 @@ func (p *packer) compress(first, end int64) error {
 func (p *packer) addCompressed(from, to int64) error {
 	p.plain = resize(p.plain, to-from)
 	err := p.read(p.plain, from)
-	for at := int64(0); at < to-from && err == nil; at += p.block {
-		before := len(p.packed)
-		if p.packed, err = p.packing.compress(p.packed, p.plain[at:min(at+p.block, to-from)]); err == nil {
-			p.parts = append(p.parts, packedPart{len(p.packed), crc(0, p.packed[before:])})
-		}
+	if err != nil {
+		return err
 	}
-	return err
+	for at := int64(0); at < to-from; at += p.block {
+		start := len(p.packed)
+		block := p.plain[at:min(at+p.block, to-from)]
+		p.packed, err = p.packing.compress(p.packed, block)
+		if err != nil {
+			return err
+		}
+		p.parts = append(p.parts, packedPart{end: len(p.packed), crc: crc(0, p.packed[start:])})
+	}
+	return nil
 }
 
 // copyBlocks is like compress, but copies blocks that contain no erased payload verbatim from the old file. A corrupt
 // block is copied with its original CRC, so it remains detectable.
 func (p *packer) copyBlocks(first, end int64) error {
 	_, _, err := p.begin(first, end)
-	if err == nil {
-		err = p.old.readRun(&p.stored, p.entry(first), p.entry(end))
+	if err != nil {
+		return err
 	}
-	for i := first; i < end && err == nil; i++ {
-		if from, to := p.span(i); len(p.holesIn(from, to)) > 0 {
-			err = p.addCompressed(from, to)
+	err = p.old.readRun(&p.stored, p.entry(first), p.entry(end))
+	if err != nil {
+		return err
+	}
+
+	for i := first; i < end; i++ {
+		from, to := p.span(i)
+		if len(p.holesIn(from, to)) > 0 {
+			if err := p.addCompressed(from, to); err != nil {
+				return err
+			}
 			continue
 		}
 		b, sum := p.stored.part(p.entry(i))
 		p.packed = append(p.packed, b...)
 		p.parts = append(p.parts, packedPart{len(p.packed), sum})
 	}
-	return err
+	return nil
 }
 
 // writeParts writes the blocks in p.packed and adds their entries to the block table.
@@ -221,6 +236,8 @@ func (p *packer) writeTo(to vfs.File) error {
 			return err
 		}
 	}
+
+	// The header is written last, because it contains the offset of the block table.
 	var segment [segmentHeaderSize]byte
 	if err := readFull(p.from, segment[:], 0); err != nil {
 		return err
@@ -232,8 +249,11 @@ func (p *packer) writeTo(to vfs.File) error {
 func (p *packer) write(b []byte) error {
 	before := p.off
 	p.off += int64(len(b))
-	if err := p.writeAt(b, before); err != nil || before/syncPacked == p.off/syncPacked {
+	if err := p.writeAt(b, before); err != nil {
 		return err
+	}
+	if before/syncPacked == p.off/syncPacked { // the write did not reach the next multiple of syncPacked
+		return nil
 	}
 	return p.to.SyncData()
 }

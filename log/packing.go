@@ -58,46 +58,46 @@ func newPacking(c codec, block int64, d *dictionary) (*packing, error) {
 }
 
 // compress appends the compressed form of plain to dst and verifies that it decompresses to the same bytes.
-func (k *packing) compress(dst, plain []byte) (with []byte, err error) {
+func (k *packing) compress(dst, plain []byte) (extended []byte, err error) {
 	if k.codec == codecLZ4 {
-		with = slices.Grow(dst, lz4.CompressBlockBound(len(plain)))
-		n, err := k.lz4.CompressBlockWithDict(plain, with[len(dst):cap(with)], k.dictionary.content)
+		extended = slices.Grow(dst, lz4.CompressBlockBound(len(plain)))
+		n, err := k.lz4.CompressBlockWithDict(plain, extended[len(dst):cap(extended)], k.dictionary.content)
 		if err != nil {
 			return nil, err
 		}
-		with = with[:len(dst)+n]
+		extended = extended[:len(dst)+n]
 	} else {
-		with = k.encoder.EncodeAll(plain, dst)
+		extended = k.encoder.EncodeAll(plain, dst)
 	}
-	k.again, err = k.dictionary.decompress(k.codec, k.again, with[len(dst):], int64(len(plain)))
+	k.again, err = k.dictionary.decompress(k.codec, k.again, extended[len(dst):], int64(len(plain)))
 	if err != nil || !bytes.Equal(k.again, plain) {
 		return nil, errors.Join(errors.New("compressed block does not decompress to the original bytes"), err)
 	}
-	return with, nil
+	return extended, nil
 }
 
 // blockFor rounds bytes up to a power-of-two block size, capped at maxBlock.
 func blockFor(bytes int64) int64 { return min(int64(1)<<bits.Len64(uint64(bytes-1)), maxBlock) }
 
-// choose selects the block size and dictionary. It returns errNotWorth if the estimated file size exceeds most. If
+// choose selects the block size and dictionary. It returns errNotWorth if the estimated file size exceeds maxSize. If
 // block is not 0, only that block size is tried.
-func (p *packer) choose(c codec, block, most int64) error {
-	event := p.end / p.events
-	large := blockFor(max(eventsInLarge*event, p.end/maxLarge+1, minLarge))
-	sizes := []int64{quickBlock}
-	for size := blockFor(max(eventsInSmall*event, 2*quickBlock)); size < large; size *= 2 {
-		sizes = append(sizes, size)
+func (p *packer) choose(c codec, block, maxSize int64) error {
+	eventSize := p.end / p.events
+	largeBlock := blockFor(max(eventsInLarge*eventSize, p.end/maxLarge+1, minLarge))
+	blockSizes := []int64{quickBlock}
+	for size := blockFor(max(eventsInSmall*eventSize, 2*quickBlock)); size < largeBlock; size *= 2 {
+		blockSizes = append(blockSizes, size)
 	}
 
 	if block != 0 {
-		large = block
-		sizes = nil
+		largeBlock = block
+		blockSizes = nil
 	}
-	least, err := p.try(codecLarge, large, &noDictionary, large)
+	largeEstimate, err := p.try(codecLarge, largeBlock, &noDictionary, largeBlock)
 	if err != nil {
 		return err
 	}
-	if least > most {
+	if largeEstimate > maxSize {
 		return errNotWorth
 	}
 	if c == codecLarge {
@@ -108,16 +108,16 @@ func (p *packer) choose(c codec, block, most int64) error {
 	if err != nil {
 		return err
 	}
-	allowed := min(least+least*percentGrowing/100, most-most/100)
-	sizes = append(sizes, large)
-	if c == codecLZ4 && sizes[0] <= quickBlock {
-		size, err := p.try(c, sizes[0], d, large)
+	allowed := min(largeEstimate+largeEstimate*percentGrowing/100, maxSize-maxSize/100)
+	blockSizes = append(blockSizes, largeBlock)
+	if c == codecLZ4 && blockSizes[0] <= quickBlock {
+		size, err := p.try(c, blockSizes[0], d, largeBlock)
 		if err != nil || size <= allowed || block != 0 {
 			return err
 		}
 	}
-	for _, block := range sizes {
-		size, err := p.try(codecSmall, block, d, large)
+	for _, block := range blockSizes {
+		size, err := p.try(codecSmall, block, d, largeBlock)
 		if err != nil || size <= allowed {
 			return err
 		}
@@ -131,11 +131,11 @@ func (p *packer) try(c codec, block int64, d *dictionary, part int64) (size int6
 	if err := p.use(c, block, d); err != nil {
 		return 0, err
 	}
-	frames := p.end - segmentHeaderSize
-	parts := min((frames+part-1)/part, triedBlocks)
+	frameBytes := p.end - segmentHeaderSize
+	samples := min((frameBytes+part-1)/part, triedBlocks)
 	var read, packed int64
-	for n := range parts {
-		first := p.blockAt(segmentHeaderSize + n*frames/parts)
+	for n := range samples {
+		first := p.blockAt(segmentHeaderSize + n*frameBytes/samples)
 		end := min(first+part/block, p.blocks())
 		if err := p.compress(first, end); err != nil {
 			return 0, err
@@ -143,8 +143,8 @@ func (p *packer) try(c codec, block int64, d *dictionary, part int64) (size int6
 		read += int64(len(p.plain))
 		packed += int64(len(p.packed))
 	}
-	rest := p.size - frames + int64(len(d.content)) + p.footer() - p.table
-	return rest + int64(float64(packed)/float64(read)*float64(frames)), nil
+	overhead := p.size - frameBytes + int64(len(d.content)) + p.footer() - p.table
+	return overhead + int64(float64(packed)/float64(read)*float64(frameBytes)), nil
 }
 
 // keep configures the packer with the codec and block size of the existing packed file. That file's blocks are reused,

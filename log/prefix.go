@@ -28,11 +28,11 @@ func PrefixTo(fs vfs.FS, path string, position uint64) (Prefix, error) {
 		return Prefix{}, err
 	}
 	defer f.Close()
-	t := newCheckedPart(f)
-	err = t.extend(f, f.size, position, new(decoder))
-	p := Prefix{Last: t.last, Time: t.lastTime, Size: t.end}
+	checked := newCheckedPart(f)
+	err = checked.extend(f, f.size, position, new(decoder))
+	p := Prefix{Last: checked.last, Time: checked.lastTime, Size: checked.end}
 	if err == nil {
-		t.sum.Sum(p.Hash[:0])
+		checked.sum.Sum(p.Hash[:0])
 	}
 	return p, err
 }
@@ -62,25 +62,25 @@ func (t *checkedPart) footer() []byte {
 // position to stop only at limit. If d is nil, CRCs are verified but digests are not. After an error, t describes the
 // preceding frames, but t.sum is invalid.
 func (t *checkedPart) extend(f *file, limit int64, position uint64, d *decoder) error {
-	k := f.frames(limit)
-	defer k.release()
-	k.seek(t.end)
-	k.hash = t.sum
+	reader := f.frames(limit)
+	defer reader.release()
+	reader.seek(t.end)
+	reader.hash = t.sum
 	var offsets []uint32
-	for t.last < position && k.off < k.limit {
+	for t.last < position && reader.off < reader.limit {
 		var err error
-		if offsets, err = k.readFrame(t.last+1, t.lastTime, offsets[:0], d); err != nil {
+		if offsets, err = reader.readFrame(t.last+1, t.lastTime, offsets[:0], d); err != nil {
 			return err
 		}
-		t.add(&k.frame, offsets)
+		t.add(&reader.frame, offsets)
 	}
 	switch {
 	case position == math.MaxUint64 || t.last == position:
 		return nil
 	case t.last > position:
-		return k.damage(k.start, fmt.Sprintf("position %d lies inside a frame", position))
+		return reader.damage(reader.start, fmt.Sprintf("position %d lies inside a frame", position))
 	}
-	return k.damage(k.off, fmt.Sprintf("the log ends with position %d", t.last))
+	return reader.damage(reader.off, fmt.Sprintf("the log ends with position %d", t.last))
 }
 
 // hashed remembers how far HashTo has read, so that each call reads only new frames.
@@ -107,16 +107,16 @@ func (l *Log) HashTo(position uint64) (sum [32]byte, err error) {
 	}
 	defer f.Close()
 	f.erased = l.isErased
-	t := l.hashed.checkedPart
-	if t == nil || t.base != s.base || t.last > position {
-		t = newCheckedPart(f)
+	checked := l.hashed.checkedPart
+	if checked == nil || checked.base != s.base || checked.last > position {
+		checked = newCheckedPart(f)
 	}
-	l.hashed.checkedPart = nil
-	if err := t.extend(f, f.size, position, new(decoder)); err != nil {
+	l.hashed.checkedPart = nil // a failure of extend invalidates the running hash
+	if err := checked.extend(f, f.size, position, new(decoder)); err != nil {
 		return sum, fmt.Errorf("hash up to position %d: %w", position, err)
 	}
-	t.offsets = nil // record offsets are needed only to build a footer
-	l.hashed.checkedPart = t
-	t.sum.Sum(sum[:0])
+	checked.offsets = nil // record offsets are needed only to build a footer
+	l.hashed.checkedPart = checked
+	checked.sum.Sum(sum[:0])
 	return sum, nil
 }

@@ -30,7 +30,7 @@ func (l *Log) Read(position uint64) (event.Event, error) {
 	if err != nil {
 		return event.Event{}, err
 	}
-	return l.eventAt(x, position, false)
+	return l.eventAt(x, position, false /* stored */)
 }
 
 // ReadStored is like Read but also returns an erased payload that has not been overwritten yet. See ScanStored.
@@ -39,7 +39,7 @@ func (l *Log) ReadStored(position uint64) (event.Event, error) {
 	if err != nil {
 		return event.Event{}, err
 	}
-	return l.eventAt(x, position, true)
+	return l.eventAt(x, position, true /* stored */)
 }
 
 // eventAt reads the event at position from extent x. It omits an erased payload unless stored is true.
@@ -80,10 +80,11 @@ func (l *Log) ReadRecord(position uint64) (Record, error) {
 	r.packed = false
 	d := decoders.Get().(*decoder)
 	defer decoders.Put(d)
-	wiped := false
-	if err = d.parse(r.header()); err == nil {
-		wiped, err = d.checkDigest(r)
+	err = d.parse(r.header())
+	if err != nil {
+		return Record{}, l.corrupt(x.base, x.off, err)
 	}
+	wiped, err := d.checkDigest(r)
 	if err != nil {
 		return Record{}, l.corrupt(x.base, x.off, err)
 	}
@@ -141,7 +142,8 @@ func (l *Log) locate(position uint64) (extent, error) {
 		return extent{}, ErrNotFound
 	}
 	x := extent{base: s.base, end: s.end, last: position == s.last}
-	i, table := int64(position-s.base), s.end
+	i := int64(position - s.base)
+	tableOffset := s.end
 	if !s.sealed {
 		x.off = int64(s.offsets[i])
 		if !x.last {
@@ -151,42 +153,44 @@ func (l *Log) locate(position uint64) (extent, error) {
 		return x, nil
 	}
 	l.mu.RUnlock()
+
+	// The footer of a sealed segment starts with the offset of each record. The following entry bounds this record.
 	b := make([]byte, tableEntry, 2*tableEntry)
 	if !x.last {
 		b = b[:2*tableEntry]
 	}
-	at := table + i*tableEntry
-	if err := readFull(segmentReader{l.handles, x.base}, b, at); err != nil {
-		return x, l.corrupt(x.base, at, err)
+	entryOffset := tableOffset + i*tableEntry
+	if err := readFull(segmentReader{l.handles, x.base}, b, entryOffset); err != nil {
+		return x, l.corrupt(x.base, entryOffset, err)
 	}
 	x.off = int64(binary.LittleEndian.Uint32(b))
 	if !x.last {
 		x.end = int64(binary.LittleEndian.Uint32(b[tableEntry:]))
 	}
-	if x.off < segmentHeaderSize+frameHeaderSize || x.end > table || x.end-x.off < recordOverhead {
-		return x, l.corrupt(x.base, at, formatError("record offsets in the footer are invalid"))
+	if x.off < segmentHeaderSize+frameHeaderSize || x.end > tableOffset || x.end-x.off < recordOverhead {
+		return x, l.corrupt(x.base, entryOffset, formatError("record offsets in the footer are invalid"))
 	}
 	return x, nil
 }
 
 // readHead reads and verifies the header of the record at position, but not its payload. It also returns the record's
 // total size and its location.
-func (l *Log) readHead(position uint64) (header []byte, record int64, x extent, err error) {
+func (l *Log) readHead(position uint64) (header []byte, recordSize int64, x extent, err error) {
 	if x, err = l.locate(position); err != nil {
 		return nil, 0, x, err
 	}
-	const usual = 1 << 10
-	b := make([]byte, min(usual, x.end-x.off))
+	const firstReadSize = 1 << 10 // a longer header needs a second read
+	b := make([]byte, min(firstReadSize, x.end-x.off))
 	f := segmentReader{l.handles, x.base}
 	if err = readFull(f, b, x.off); err != nil {
 		return nil, 0, x, l.corrupt(x.base, x.off, err)
 	}
-	n, _, err := recordSizes(b)
-	if err == nil && n > len(b) {
-		if int64(n) > x.end-x.off {
+	headSize, _, err := recordSizes(b)
+	if err == nil && headSize > len(b) {
+		if int64(headSize) > x.end-x.off {
 			err = formatError("record is truncated")
 		} else {
-			b = slices.Grow(b, n-len(b))[:n]
+			b = slices.Grow(b, headSize-len(b))[:headSize]
 			err = readFull(f, b, x.off)
 		}
 	}

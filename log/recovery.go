@@ -108,7 +108,7 @@ func (f *file) frames(limit int64) *frameReader {
 
 // recover rebuilds the in-memory segment list from disk and records in l.todo what Cut must remove.
 func (l *Log) recover() error {
-	bases, left, err := l.dir.list()
+	bases, obsolete, err := l.dir.list()
 	if err != nil {
 		return err
 	}
@@ -116,19 +116,21 @@ func (l *Log) recover() error {
 		return err
 	}
 	l.noted = *l.torn
-	through := l.options.Through
-	n, _ := slices.BinarySearch(bases, through+1) // number of segments that start at or before the savepoint
+	savepoint := l.options.Through
+	retained, _ := slices.BinarySearch(bases, savepoint+1) // number of segments that start at or before the savepoint
 	next := uint64(1)
-	l.todo, l.applied = &cut{remove: left}, through
-	sealed := l.readSealed(bases[:max(n-1, 0)])
-	for i, base := range bases[:n] {
+	l.todo = &cut{remove: obsolete}
+	l.applied = savepoint
+
+	sealed := l.readSealed(bases[:max(retained-1, 0)])
+	for i, base := range bases[:retained] {
 		if base > next {
 			return l.missing(next)
 		}
 		if base < next {
 			return &CorruptError{File: l.path(base), Reason: fmt.Sprintf("the previous segment ends at position %d", next-1)}
 		}
-		if i+1 < n {
+		if i+1 < retained {
 			err = l.recoverSealed(&sealed[i])
 		} else {
 			err = l.recoverLast(base)
@@ -138,10 +140,10 @@ func (l *Log) recover() error {
 		}
 		next = l.segments[i].last + 1
 	}
-	if n == 0 && through > 0 {
+	if retained == 0 && savepoint > 0 {
 		return l.missing(1)
 	}
-	for _, base := range bases[n:] {
+	for _, base := range bases[retained:] {
 		l.todo.remove = append(l.todo.remove, SegmentName(base))
 		if err := l.recoverTail(base); err != nil {
 			return err
@@ -214,7 +216,8 @@ func (s *sealedFile) read(l *Log) error {
 	if err != nil {
 		return err
 	}
-	s.header, s.segment = f.header, sealedSegment(&t, f.size)
+	s.header = f.header
+	s.segment = sealedSegment(&t, f.size)
 	s.segment.stored, s.segment.codec = f.stored()
 	s.header.base = 0
 	return nil
@@ -249,18 +252,20 @@ func (l *Log) recoverLast(base uint64) error {
 		return err
 	}
 	defer f.Close()
-	t, err := l.scan(f)
+	checked, err := l.scan(f)
 	if err != nil {
 		return err
 	}
-	s := &t.segment
+	s := &checked.segment
 	l.segments = append(l.segments, s)
 	l.times = s.lastTime
 	if f.size > s.end {
-		sealed := *t
-		if ok, err := f.endsWith(s.end, sealed.footer()); err != nil {
+		sealed := *checked // a copy, because footer marks its receiver as sealed
+		hasFooter, err := f.endsWith(s.end, sealed.footer())
+		if err != nil {
 			return err
-		} else if ok {
+		}
+		if hasFooter {
 			*s = sealed.segment
 			s.synced = s.size
 			s.stored, s.codec = f.stored()
@@ -268,7 +273,8 @@ func (l *Log) recoverLast(base uint64) error {
 			return nil
 		}
 	}
-	l.active, l.hash = s, t.sum
+	l.active = s
+	l.hash = checked.sum
 	l.todo.rewrite = f.size > s.end
 	return nil
 }
@@ -288,16 +294,16 @@ func (f *file) endsWith(off int64, b []byte) (bool, error) {
 // scan verifies the frames of the segment that contains the savepoint, and returns the prefix up to the savepoint.
 // Intact frames after it only advance l.tailIndex and l.applied.
 func (l *Log) scan(f *file) (*checkedPart, error) {
-	t := newCheckedPart(f)
-	t.lastTime = l.times
-	if err := t.extend(f, f.size, l.options.Through, nil); err != nil {
-		return nil, beforeSavepoint(err, t.last, l.options.Through)
+	checked := newCheckedPart(f)
+	checked.lastTime = l.times
+	if err := checked.extend(f, f.size, l.options.Through, nil); err != nil {
+		return nil, beforeSavepoint(err, checked.last, l.options.Through)
 	}
-	t.synced = t.size
-	k := f.frames(f.size)
-	defer k.release()
-	k.seek(t.end)
-	return t, l.scanTail(k, t.last+1, t.lastTime)
+	checked.synced = checked.size
+	reader := f.frames(f.size)
+	defer reader.release()
+	reader.seek(checked.end)
+	return checked, l.scanTail(reader, checked.last+1, checked.lastTime)
 }
 
 // beforeSavepoint annotates a *CorruptError with the last intact position and the savepoint position.
@@ -335,13 +341,15 @@ func (l *Log) scanTail(k *frameReader, next uint64, time int64) error {
 	contiguous := next == l.applied+1
 	for k.off < k.limit {
 		var err error
-		if offsets, err = k.readFrame(next, time, offsets[:0], nil); isCorrupt(err) {
+		offsets, err = k.readFrame(next, time, offsets[:0], nil)
+		if isCorrupt(err) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		next, time = k.frame.last()+1, k.frame.time
+		next = k.frame.last() + 1
+		time = k.frame.time
 		l.tailIndex = max(l.tailIndex, k.frame.index)
 		if contiguous {
 			l.applied = k.frame.last()

@@ -99,24 +99,24 @@ func (s *Scanner) up() (bool, error) {
 			return false, err
 		}
 	}
-	k := &s.reader
-	if k.left == 0 {
-		frame, err := k.atFrame()
-		if err == nil && frame {
+	reader := &s.reader
+	if reader.left == 0 {
+		atFrame, err := reader.atFrame()
+		if err == nil && atFrame {
 			err = s.enter()
 		}
 		if err != nil {
 			return false, err
 		}
 	}
-	at := k.off
-	r, err := k.record()
+	at := reader.off
+	r, err := reader.record()
 	if err != nil {
 		return false, err
 	}
 	r.packed = s.packed
 	if err := s.take(r); err != nil {
-		return false, corrupt(k.path, at, err)
+		return false, corrupt(reader.path, at, err)
 	}
 	s.next++
 	return true, nil
@@ -252,15 +252,15 @@ func (s *Scanner) loadTable() error {
 	if s.next-base >= tablePart {
 		t.first = s.next - tablePart + 1
 	}
-	n := int(s.next - t.first + 1)
-	more := 1 // also load the following offset, which bounds the record at s.next
+	count := int(s.next - t.first + 1)
+	extra := 1 // also load the following offset, which bounds the record at s.next
 	if s.next == seg.last {
-		more = 0
+		extra = 0
 	}
 	t.offsets = t.offsets[:0]
 	if !sealed {
 		i := int(t.first - base)
-		t.offsets = append(t.offsets, seg.offsets[i:i+n+more]...)
+		t.offsets = append(t.offsets, seg.offsets[i:i+count+extra]...)
 	}
 	l.mu.RUnlock()
 	file := segmentReader{l.handles, base}
@@ -271,7 +271,7 @@ func (s *Scanner) loadTable() error {
 	}
 	if sealed {
 		at := end + int64(t.first-base)*tableEntry
-		b := make([]byte, (n+more)*tableEntry)
+		b := make([]byte, (count+extra)*tableEntry)
 		if err := readFull(file, b, at); err != nil {
 			return corrupt(t.path, at, err)
 		}
@@ -279,7 +279,7 @@ func (s *Scanner) loadTable() error {
 			t.offsets = append(t.offsets, min(binary.LittleEndian.Uint32(b[i:]), uint32(end)))
 		}
 	}
-	if more == 0 {
+	if extra == 0 {
 		t.offsets = append(t.offsets, uint32(end))
 	}
 	return nil

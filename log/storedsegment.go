@@ -61,15 +61,19 @@ func (p *packedFile) copyTo(w io.Writer) error {
 		return err
 	}
 	var r run
-	for first, all := int64(0), p.entry(p.blocks()); first < all; first += p.runBlocks() {
-		end := min(first+p.runBlocks(), all)
+	entries := p.entry(p.blocks())
+	for first := int64(0); first < entries; first += p.runBlocks() {
+		end := min(first+p.runBlocks(), entries)
 		err := p.readRun(&r, first, end)
-		for k := first; k < end && err == nil; k++ {
-			_, err = p.intactPart(&r, k)
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			_, err = w.Write(r.data)
+		for entry := first; entry < end; entry++ {
+			if _, err := p.intactPart(&r, entry); err != nil {
+				return err
+			}
 		}
+		_, err = w.Write(r.data)
 		if err != nil {
 			return err
 		}
@@ -77,21 +81,26 @@ func (p *packedFile) copyTo(w io.Writer) error {
 	if err := p.copyTable(w); err != nil {
 		return err
 	}
-	var end [trailerSize]byte
-	if err := readFull(p, end[:], p.size-trailerSize); err != nil {
+	return p.copyFooter(w)
+}
+
+// copyFooter copies the record offsets and the trailer to w, and verifies both.
+func (p *packedFile) copyFooter(w io.Writer) error {
+	var rawTrailer [trailerSize]byte
+	if err := readFull(p, rawTrailer[:], p.size-trailerSize); err != nil {
 		return err
 	}
-	t, err := decodeTrailer(end[:], p.size)
+	t, err := decodeTrailer(rawTrailer[:], p.size)
 	if err != nil {
 		return err
 	}
-	offsets := crc32.New(castagnoli)
-	if _, err := io.Copy(io.MultiWriter(w, offsets), io.NewSectionReader(p, p.end, p.size-trailerSize-p.end)); err != nil {
+	offsetsCRC := crc32.New(castagnoli)
+	if _, err := io.Copy(io.MultiWriter(w, offsetsCRC), io.NewSectionReader(p, p.end, p.size-trailerSize-p.end)); err != nil {
 		return err
 	}
-	if offsets.Sum32() != t.tableCRC {
+	if offsetsCRC.Sum32() != t.tableCRC {
 		return formatError("CRC of the offsets does not match")
 	}
-	_, err = w.Write(end[:])
+	_, err = w.Write(rawTrailer[:])
 	return err
 }

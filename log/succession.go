@@ -62,29 +62,41 @@ func (f *file) follows(before *segmentHeader) (*segmentHeader, error) {
 	case *before == h:
 		return before, nil
 	}
-	foreign := f.corrupt(0, formatError("log id or segment size differs from the previous segment"))
+	mismatchErr := f.corrupt(0, formatError("log id or segment size differs from the previous segment"))
 	if h.segmentSize != before.segmentSize {
-		return nil, foreign
+		return nil, mismatchErr
 	}
-	k := f.frames(f.size)
-	defer k.release()
-	var e event.Event
-	err := k.enter()
-	if err == nil {
-		var r rawRecord
-		if r, err = k.record(); err == nil {
-			err = new(decoder).record(r, &e)
-		}
-	}
+	reader := f.frames(f.size)
+	defer reader.release()
+	err := reader.enter()
 	if err != nil {
 		return nil, f.corrupt(segmentHeaderSize, err)
 	}
-	var restored event.LogRestored
-	if e.Stream != event.StreamLog || e.Type != event.TypeLogRestored || json.Unmarshal(e.Data, &restored) != nil ||
-		restored.From != uuid.UUID(before.logID).String() || restored.LogID != uuid.UUID(h.logID).String() {
-		return nil, foreign
+	record, err := reader.record()
+	if err != nil {
+		return nil, f.corrupt(segmentHeaderSize, err)
+	}
+	var first event.Event
+	err = new(decoder).record(record, &first)
+	if err != nil {
+		return nil, f.corrupt(segmentHeaderSize, err)
+	}
+	if !recordsSuccession(&first, before.logID, h.logID) {
+		return nil, mismatchErr
 	}
 	return &h, nil
+}
+
+// recordsSuccession reports whether e records that the log ID changed from oldID to newID.
+func recordsSuccession(e *event.Event, oldID, newID LogID) bool {
+	if e.Stream != event.StreamLog || e.Type != event.TypeLogRestored {
+		return false
+	}
+	var restored event.LogRestored
+	if err := json.Unmarshal(e.Data, &restored); err != nil {
+		return false
+	}
+	return restored.From == uuid.UUID(oldID).String() && restored.LogID == uuid.UUID(newID).String()
 }
 
 // Relabel copies a sealed segment with a different log ID and a recomputed hash, verifying all frames. It syncs the
@@ -100,19 +112,20 @@ func Relabel(fs vfs.FS, from, to string, id LogID) error {
 		return err
 	}
 	f.header.logID = id
-	head, t := f.header.encode(), newCheckedPart(f)
-	if err := t.extend(f, old.footer, math.MaxUint64, new(decoder)); err != nil {
+	head := f.header.encode()
+	checked := newCheckedPart(f)
+	if err := checked.extend(f, old.footer, math.MaxUint64, new(decoder)); err != nil {
 		return err
 	}
 	copied, err := fs.Create(to, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return fmt.Errorf("create %s: %w", to, err)
 	}
-	buf := make([]byte, min(chunkSize, t.end))
+	buf := make([]byte, min(chunkSize, checked.end))
 	for _, part := range []io.Reader{
 		bytes.NewReader(head[:]),
-		io.NewSectionReader(f, segmentHeaderSize, t.end-segmentHeaderSize),
-		bytes.NewReader(t.footer()),
+		io.NewSectionReader(f, segmentHeaderSize, checked.end-segmentHeaderSize),
+		bytes.NewReader(checked.footer()),
 	} {
 		if _, err = io.CopyBuffer(copied, part, buf); err != nil {
 			break

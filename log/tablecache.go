@@ -47,24 +47,25 @@ func (p *packedFile) readTables(b []byte, off int64) (n int, err error) {
 	for n < len(b) {
 		at := off + int64(n)
 		id, from, to := p.lineAt(at)
-		place, some := &tableCache[id%tableLines], 0
-		place.mu.Lock()
-		if place.id == id {
-			some = copy(b[n:], place.bytes[at-from:])
+		slot := &tableCache[id%tableLines]
+		copied := 0
+		slot.mu.Lock()
+		if slot.id == id {
+			copied = copy(b[n:], slot.bytes[at-from:])
 		}
-		place.mu.Unlock()
-		if some == 0 {
+		slot.mu.Unlock()
+		if copied == 0 { // a cache miss
 			line := make([]byte, to-from)
 			if err := readFull(p.File, line, from); err != nil {
 				return n, err
 			}
-			some = copy(b[n:], line[at-from:])
-			place.mu.Lock()
-			place.id = id
-			copy(place.bytes[:], line)
-			place.mu.Unlock()
+			copied = copy(b[n:], line[at-from:])
+			slot.mu.Lock()
+			slot.id = id
+			copy(slot.bytes[:], line)
+			slot.mu.Unlock()
 		}
-		n += some
+		n += copied
 	}
 	return n, nil
 }

@@ -83,15 +83,15 @@ func (f *file) verifyWith(d *decoder) (*segment, error) {
 			return nil, f.corrupt(segmentHeaderSize, err)
 		}
 	}
-	read := newCheckedPart(f)
-	if err := read.extend(f, t.footer, math.MaxUint64, d); err != nil {
+	checked := newCheckedPart(f)
+	if err := checked.extend(f, t.footer, math.MaxUint64, d); err != nil {
 		return nil, err
 	}
-	same, err := f.endsWith(t.footer, read.footer())
+	same, err := f.endsWith(t.footer, checked.footer())
 	if err == nil && !same {
 		err = &CorruptError{File: f.path, Offset: t.footer, Reason: "footer does not match the frames"}
 	}
-	return &read.segment, err
+	return &checked.segment, err
 }
 
 // VerifyPrefix verifies the first size bytes of a segment, which must consist of the header and complete frames. It
