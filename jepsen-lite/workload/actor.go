@@ -100,50 +100,50 @@ func (a *Actor) Event(stream, typ string, amount int64, size int) event.Event {
 }
 
 // Append sends an append to a node and records the result.
-func (a *Actor) Append(ctx context.Context, node int, what event.Append) (client.Result, history.Outcome) {
+func (a *Actor) Append(ctx context.Context, node int, request event.Append) (client.Result, history.Outcome) {
 	c, name := a.via(node)
-	answer, op := a.AppendWith(ctx, c, name, what)
-	return answer, op.Outcome
+	result, op := a.AppendWith(ctx, c, name, request)
+	return result, op.Outcome
 }
 
 // AppendWith is Append for any client.
-func (a *Actor) AppendWith(ctx context.Context, c *client.Client, node string, what event.Append) (client.Result, history.Op) {
-	sent := &history.Append{Conditions: conditions(what.Conditions), Settles: what.Settles}
-	for i := range what.Events {
-		sent.Events = append(sent.Events, Seen(&what.Events[i]))
+func (a *Actor) AppendWith(ctx context.Context, c *client.Client, node string, request event.Append) (client.Result, history.Op) {
+	sent := &history.Append{Conditions: conditions(request.Conditions), Settles: request.Settles}
+	for i := range request.Events {
+		sent.Events = append(sent.Events, Seen(&request.Events[i]))
 	}
 	op := history.Op{Client: a.number, Workload: a.workload, Node: node, Append: sent, Start: a.of.opts.Recorder.Now()}
-	answer, err := c.AppendMany(ctx, what)
+	result, err := c.AppendMany(ctx, request)
 	op.Refusal = refusal(err)
 	if err == nil {
-		sent.First = answer.First
-		sent.Last = answer.Last
-		sent.Versions = answer.Versions
-		sent.Duplicate = answer.Duplicate
-		sent.Deleted = answer.Deleted
-		maps.Copy(a.known, answer.Versions)
+		sent.First = result.First
+		sent.Last = result.Last
+		sent.Versions = result.Versions
+		sent.Duplicate = result.Duplicate
+		sent.Deleted = result.Deleted
+		maps.Copy(a.known, result.Versions)
 	}
-	return answer, a.end(op, err)
+	return result, a.end(op, err)
 }
 
 // Read reads from a node and records the result. Stream "" is the whole log, or all of the scope.
-func (a *Actor) Read(ctx context.Context, node int, what history.Read) (seen []history.Event, ok bool) {
+func (a *Actor) Read(ctx context.Context, node int, request history.Read) (seen []history.Event, ok bool) {
 	c, _ := a.via(node)
-	o := client.ReadOptions{Limit: what.Limit, Local: what.Local, MinPosition: what.MinPosition, Raw: what.Raw}
+	o := client.ReadOptions{Limit: request.Limit, Local: request.Local, MinPosition: request.MinPosition, Raw: request.Raw}
 	op := a.begin(node)
-	what.Local = what.Local || a.session != nil
-	op.Read = &what
+	request.Local = request.Local || a.session != nil
+	op.Read = &request
 	var page client.Page
 	var err error
-	if what.Stream == "" {
-		o.After = what.After
+	if request.Stream == "" {
+		o.After = request.After
 		page, err = c.Events(ctx, a.of.opts.Scope.Filter(), o)
 	} else {
-		o.From = what.After + 1
-		page, err = c.ReadStream(ctx, what.Stream, o)
+		o.From = request.After + 1
+		page, err = c.ReadStream(ctx, request.Stream, o)
 	}
 	op.End = a.of.opts.Recorder.Now()
-	if what.Stream != "" && client.IsNotFound(err) {
+	if request.Stream != "" && client.IsNotFound(err) {
 		// The stream has no events as of the position in the response.
 		var absent *client.Problem
 		if errors.As(err, &absent) && absent.Position > 0 {
@@ -152,21 +152,21 @@ func (a *Actor) Read(ctx context.Context, node int, what history.Read) (seen []h
 	}
 	op.Outcome, op.Code, op.Detail = outcome(err)
 	if err == nil {
-		what.Position = page.Position
-		what.Version = page.Version
+		request.Position = page.Position
+		request.Version = page.Version
 		a.asOf = page.Position
 		if page.Next != "" { // the page ended before the limit, because it got too large
-			what.Limit = len(page.Events)
+			request.Limit = len(page.Events)
 		}
 		for i := range page.Events {
-			what.Events = append(what.Events, Seen(&page.Events[i]))
+			request.Events = append(request.Events, Seen(&page.Events[i]))
 		}
-		if what.Stream != "" {
-			a.known[what.Stream] = page.Version
+		if request.Stream != "" {
+			a.known[request.Stream] = page.Version
 		}
 	}
 	a.of.opts.Recorder.Op(op)
-	return what.Events, err == nil
+	return request.Events, err == nil
 }
 
 // ReadEvents reads all pages of events that match a filter. It also returns the position as of which the last page is.

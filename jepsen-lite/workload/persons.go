@@ -84,20 +84,20 @@ func (a *Actor) stepErasure(ctx context.Context) {
 		}
 		a.readState(ctx, a.AnyNode(), r)
 	default:
-		what := event.Append{}
+		request := event.Append{}
 		for range 1 + a.rng.IntN(2) {
 			e := a.Event(stream, "Named", 0, 0)
 			e.Tags = []string{tag}
 			e.Data = fmt.Appendf(nil, `{"n":%d,"amount":0,"name":"%s","ballast":"%0*d"}`, a.made, Text(e.ID), ballast, 0)
 			e.Meta = fmt.Appendf(nil, `{"by":"%s"}`, Text(e.ID))
-			what.Events = append(what.Events, e)
+			request.Events = append(request.Events, e)
 		}
-		answer, outcome := a.Append(ctx, a.AnyNode(), what)
+		result, outcome := a.Append(ctx, a.AnyNode(), request)
 		if outcome == history.OK {
-			a.last = answer.First
+			a.last = result.First
 		}
 		if outcome == history.Unknown || a.rng.IntN(10) == 0 { // like a client that lost the response
-			a.open = &what
+			a.open = &request
 		}
 	}
 }
@@ -106,36 +106,36 @@ func (a *Actor) stepErasure(ctx context.Context) {
 // nodes.
 func (a *Actor) forget(ctx context.Context, stream, tag string) {
 	a.made++
-	what := history.Erase{Reason: fmt.Sprintf("request %d-%d", a.number, a.made)}
+	request := history.Erase{Reason: fmt.Sprintf("request %d-%d", a.number, a.made)}
 	switch n := a.rng.IntN(5); {
 	case n < 2:
-		what.Tag = tag
+		request.Tag = tag
 	case n < 4 || a.last == 0:
-		what.Stream = stream
+		request.Stream = stream
 	default:
-		what.Positions = []uint64{a.last}
+		request.Positions = []uint64{a.last}
 	}
-	if !a.Erase(ctx, a.AnyNode(), &what) {
+	if !a.Erase(ctx, a.AnyNode(), &request) {
 		return
 	}
 	a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000})
 	a.readState(ctx, a.AnyNode(), history.StateRead{Projection: "person-names", Key: stream})
-	a.readState(ctx, a.AnyNode(), history.StateRead{Projection: "person-tags", Key: tag, Local: true, MinPosition: what.Position})
-	a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000, Local: true, MinPosition: what.Position})
+	a.readState(ctx, a.AnyNode(), history.StateRead{Projection: "person-tags", Key: tag, Local: true, MinPosition: request.Position})
+	a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000, Local: true, MinPosition: request.Position})
 }
 
 // Erase erases payloads and records the result.
-func (a *Actor) Erase(ctx context.Context, node int, what *history.Erase) (done bool) {
+func (a *Actor) Erase(ctx context.Context, node int, request *history.Erase) (done bool) {
 	op := a.begin(node)
-	answer, err := a.of.clients[node].Erase(ctx, client.ErasureRequest{
-		Positions: slices.Clone(what.Positions), Stream: what.Stream, Tag: what.Tag, Reason: what.Reason,
+	result, err := a.of.clients[node].Erase(ctx, client.ErasureRequest{
+		Positions: slices.Clone(request.Positions), Stream: request.Stream, Tag: request.Tag, Reason: request.Reason,
 	})
-	what.Position = answer.Position
-	op.Erase = what
+	request.Position = result.Position
+	op.Erase = request
 	a.end(op, err)
 	if err != nil {
 		return false
 	}
-	a.of.hide(what.Position)
+	a.of.hide(request.Position)
 	return true
 }

@@ -35,8 +35,8 @@ func orders(version int, watch func(tag string) (begins func(step string))) proc
 				return s.Key, nil
 			}
 		}
-		do := func(typ string, since int) {
-			if err == nil && version >= since {
+		do := func(typ string, minVersion int) {
+			if err == nil && version >= minVersion {
 				_, err = process.Do(p, typ, step(typ))
 			}
 		}
@@ -81,7 +81,7 @@ func (a *Actor) stepProcess(ctx context.Context) {
 		a.shares = err == nil || client.IsConflict(err) // or another client has done that
 		return
 	}
-	about := func(typ string, order int) history.Outcome {
+	appendToOrder := func(typ string, order int) history.Outcome {
 		e := a.Event(fmt.Sprintf("order-%d", order), typ, 0, 0)
 		e.Tags = []string{fmt.Sprintf("order:%d", order)}
 		_, outcome := a.Append(ctx, node, event.Append{Events: []event.Event{e}})
@@ -91,11 +91,14 @@ func (a *Actor) stepProcess(ctx context.Context) {
 	case n == 10:
 		a.stopOrder(ctx, node)
 	case n < 4:
-		if order := a.group.next(); about("OrderPlaced", order) == history.OK {
+		order := a.group.next()
+		if appendToOrder("OrderPlaced", order) == history.OK {
 			a.order = order
 		}
 	case n < 7:
-		about([]string{"Paid", "Paid", "Cancelled"}[a.rng.IntN(3)], max(int(a.group.count.Load())-a.rng.IntN(5), 1))
+		typ := []string{"Paid", "Paid", "Cancelled"}[a.rng.IntN(3)]
+		recentOrder := max(int(a.group.count.Load())-a.rng.IntN(5), 1)
+		appendToOrder(typ, recentOrder)
 	default:
 		ctx, crash := context.WithTimeout(ctx, time.Duration(a.rng.IntN(4000))*time.Millisecond)
 		defer crash()

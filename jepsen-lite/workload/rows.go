@@ -88,14 +88,14 @@ func (a *Actor) stepRows(ctx context.Context) {
 		return
 	}
 	events := a.rowEvents()
-	answer, outcome := a.Append(ctx, a.AnyNode(), event.Append{Events: events})
+	result, outcome := a.Append(ctx, a.AnyNode(), event.Append{Events: events})
 	if outcome != history.OK {
 		return
 	}
-	a.last = answer.Last
-	a.moment = answer.Time.UnixNano()
+	a.last = result.Last
+	a.moment = result.Time.UnixNano()
 	if a.rng.IntN(3) == 0 {
-		a.readOwn(ctx, events[0].Stream, &answer)
+		a.readOwn(ctx, events[0].Stream, &result)
 	}
 }
 
@@ -125,18 +125,18 @@ func (a *Actor) rowEvents() []event.Event {
 
 // readOwn reads the row that an append has changed at another node: as it is now, or as of the
 // version, time or position of the append.
-func (a *Actor) readOwn(ctx context.Context, stream string, answer *client.Result) {
-	r := history.StateRead{Projection: "row-stream", Key: stream, Local: true, MinPosition: answer.Last}
+func (a *Actor) readOwn(ctx context.Context, stream string, result *client.Result) {
+	r := history.StateRead{Projection: "row-stream", Key: stream, Local: true, MinPosition: result.Last}
 	switch a.rng.IntN(5) {
 	case 0:
-		r.AtVersion = answer.Versions[stream]
+		r.AtVersion = result.Versions[stream]
 	case 1:
-		r.AtTime = answer.Time.UnixNano()
+		r.AtTime = result.Time.UnixNano()
 	case 2:
-		r.AtPosition = answer.Last
+		r.AtPosition = result.Last
 	case 3:
 		r.History = true
-		r.After = answer.First - 1
+		r.After = result.First - 1
 		r.Limit = 10
 	}
 	a.readState(ctx, a.AnyNode(), r)

@@ -15,54 +15,54 @@ import (
 const patience = 30 * time.Second
 
 // readState reads rows of a projection and records the result.
-func (a *Actor) readState(ctx context.Context, node int, what history.StateRead) {
+func (a *Actor) readState(ctx context.Context, node int, request history.StateRead) {
 	op := a.begin(node)
 	c, _ := a.via(node)
-	err := answerState(ctx, c, &what)
-	what.Local = what.Local || a.session != nil
+	err := answerState(ctx, c, &request)
+	request.Local = request.Local || a.session != nil
 	var absent *client.Problem
 	if client.IsNotFound(err) && errors.As(err, &absent) && absent.Position > 0 {
-		what.Missing = true
-		what.AsOf = absent.Position
+		request.Missing = true
+		request.AsOf = absent.Position
 		err = nil
 	}
-	op.State = &what
+	op.State = &request
 	a.end(op, err)
 }
 
 // answerState reads rows and adds them to the request.
-func answerState(ctx context.Context, c *client.Client, what *history.StateRead) error {
-	o := client.StateOptions{AtPosition: what.AtPosition, AtVersion: what.AtVersion, Local: what.Local, MinPosition: what.MinPosition}
-	if what.AtTime > 0 {
-		o.AtTime = time.Unix(0, what.AtTime)
+func answerState(ctx context.Context, c *client.Client, request *history.StateRead) error {
+	o := client.StateOptions{AtPosition: request.AtPosition, AtVersion: request.AtVersion, Local: request.Local, MinPosition: request.MinPosition}
+	if request.AtTime > 0 {
+		o.AtTime = time.Unix(0, request.AtTime)
 	}
 	switch {
-	case what.History:
-		asked := client.HistoryOptions{After: what.After, Limit: what.Limit, Local: what.Local, MinPosition: what.MinPosition}
-		for change, err := range c.RowHistory(ctx, what.Projection, what.Key, asked) {
+	case request.History:
+		asked := client.HistoryOptions{After: request.After, Limit: request.Limit, Local: request.Local, MinPosition: request.MinPosition}
+		for change, err := range c.RowHistory(ctx, request.Projection, request.Key, asked) {
 			if err != nil {
 				return err
 			}
-			what.Rows = append(what.Rows, history.Row{Key: what.Key, State: string(change.State), Position: change.Position})
-			what.AsOf, what.Generation = change.AsOf, change.Generation
+			request.Rows = append(request.Rows, history.Row{Key: request.Key, State: string(change.State), Position: change.Position})
+			request.AsOf, request.Generation = change.AsOf, change.Generation
 		}
-	case what.Key != "":
-		row, err := c.Row(ctx, what.Projection, what.Key, o)
+	case request.Key != "":
+		row, err := c.Row(ctx, request.Projection, request.Key, o)
 		if err != nil {
 			return err
 		}
-		what.Rows = []history.Row{Row(&row)}
-		what.AsOf = row.AsOf
-		what.Generation = row.Generation
-		what.Final = row.Final
+		request.Rows = []history.Row{Row(&row)}
+		request.AsOf = row.AsOf
+		request.Generation = row.Generation
+		request.Final = row.Final
 	default:
-		for row, err := range c.Rows(ctx, what.Projection, client.RowsOptions{Prefix: what.Prefix, Limit: what.Limit, StateOptions: o}) {
+		for row, err := range c.Rows(ctx, request.Projection, client.RowsOptions{Prefix: request.Prefix, Limit: request.Limit, StateOptions: o}) {
 			if err != nil {
 				return err
 			}
-			what.Rows = append(what.Rows, Row(&row))
-			what.AsOf = row.AsOf
-			what.Generation = row.Generation
+			request.Rows = append(request.Rows, Row(&row))
+			request.AsOf = row.AsOf
+			request.Generation = row.Generation
 		}
 	}
 	return nil

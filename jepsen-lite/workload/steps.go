@@ -28,14 +28,14 @@ func (a *Actor) stepAppend(ctx context.Context) {
 		a.Read(ctx, node, history.Read{Stream: stream, Limit: 1000})
 		return
 	}
-	what := event.Append{}
+	request := event.Append{}
 	for range 1 + a.rng.IntN(3) {
-		what.Events = append(what.Events, a.Event(stream, "Noted", 0, ballast))
+		request.Events = append(request.Events, a.Event(stream, "Noted", 0, ballast))
 	}
 	if a.rng.IntN(10) < 7 {
-		what.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: a.known[stream]}}
+		request.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: a.known[stream]}}
 	}
-	if _, outcome := a.Append(ctx, node, what); outcome == history.Refused && a.rng.IntN(2) == 0 {
+	if _, outcome := a.Append(ctx, node, request); outcome == history.Refused && a.rng.IntN(2) == 0 {
 		a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000})
 	}
 }
@@ -50,12 +50,12 @@ func account(i int) string { return fmt.Sprintf("transfer-%d", i) }
 // payIn pays the starting balance into every account.
 func (a *Actor) payIn(ctx context.Context) error {
 	for i := range accounts {
-		what := event.Append{
+		request := event.Append{
 			Events:     []event.Event{a.Event(account(i), "PaidIn", payment, 0)},
 			Conditions: []event.Condition{{Kind: event.StreamAtVersion, Stream: account(i)}},
 		}
 		for deadline := time.Now().Add(20 * time.Second); ; {
-			_, outcome := a.Append(ctx, a.AnyNode(), what)
+			_, outcome := a.Append(ctx, a.AnyNode(), request)
 			if outcome == history.OK {
 				break
 			}
@@ -74,23 +74,23 @@ func (a *Actor) stepTransfer(ctx context.Context) {
 	from := a.rng.IntN(accounts)
 	to := (from + 1 + a.rng.IntN(accounts-1)) % accounts
 	node := a.AnyNode()
-	has, atFrom, ok := a.balance(ctx, node, from)
+	balance, fromVersion, ok := a.balance(ctx, node, from)
 	if !ok {
 		return
 	}
-	_, atTo, ok := a.balance(ctx, node, to)
+	_, toVersion, ok := a.balance(ctx, node, to)
 	if !ok {
 		return
 	}
 	sum := 1 + a.rng.Int64N(300)
-	if sum > has {
+	if sum > balance {
 		return
 	}
 	a.Append(ctx, a.AnyNode(), event.Append{
 		Events: []event.Event{a.Event(account(from), "Left", -sum, 0), a.Event(account(to), "Arrived", sum, 0)},
 		Conditions: []event.Condition{
-			{Kind: event.StreamAtVersion, Stream: account(from), Version: atFrom},
-			{Kind: event.StreamAtVersion, Stream: account(to), Version: atTo},
+			{Kind: event.StreamAtVersion, Stream: account(from), Version: fromVersion},
+			{Kind: event.StreamAtVersion, Stream: account(to), Version: toVersion},
 		},
 	})
 }
@@ -129,14 +129,14 @@ func (a *Actor) stepUnique(ctx context.Context) {
 func (a *Actor) stepRetry(ctx context.Context) {
 	if a.open == nil {
 		stream := a.Name("retry-%d-%d", a.number, a.made/appendsOfAStream)
-		what := event.Append{Events: []event.Event{a.Event(stream, "Tried", 0, ballast)}}
+		request := event.Append{Events: []event.Event{a.Event(stream, "Tried", 0, ballast)}}
 		if a.rng.IntN(2) == 0 {
-			what.Events = append(what.Events, a.Event(stream+"-too", "Tried", 0, ballast))
+			request.Events = append(request.Events, a.Event(stream+"-too", "Tried", 0, ballast))
 		}
 		if a.rng.IntN(2) == 0 { // no other client writes to this stream, and a retry must not be refused because of its own events
-			what.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: a.known[stream]}}
+			request.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: a.known[stream]}}
 		}
-		a.open = &what
+		a.open = &request
 	}
 	_, outcome := a.Append(ctx, a.AnyNode(), *a.open)
 	// Repeat some acknowledged appends, as a client that lost the response would.
@@ -148,32 +148,32 @@ func (a *Actor) stepRetry(ctx context.Context) {
 // stepReadback appends, and reads the result at another node as of its position.
 func (a *Actor) stepReadback(ctx context.Context) {
 	node := a.AnyNode()
-	what := event.Append{Events: []event.Event{a.Event(a.Name("readback-%d-%d", a.number, a.made/appendsOfAStream), "Written", 0, ballast)}}
-	answer, outcome := a.Append(ctx, node, what)
+	request := event.Append{Events: []event.Event{a.Event(a.Name("readback-%d-%d", a.number, a.made/appendsOfAStream), "Written", 0, ballast)}}
+	result, outcome := a.Append(ctx, node, request)
 	if outcome != history.OK {
 		return
 	}
 	other := (node + 1 + a.rng.IntN(max(1, len(a.of.clients)-1))) % len(a.of.clients) // one address may be a proxy
-	a.Read(ctx, other, history.Read{Stream: what.Events[0].Stream, Local: true, MinPosition: answer.Last, Limit: 1000})
+	a.Read(ctx, other, history.Read{Stream: request.Events[0].Stream, Local: true, MinPosition: result.Last, Limit: 1000})
 	// It also reads the end of the whole log, at any node.
-	a.Read(ctx, a.AnyNode(), history.Read{After: max(answer.Last, 20) - 20, Limit: 100, Local: a.rng.IntN(2) == 0})
+	a.Read(ctx, a.AnyNode(), history.Read{After: max(result.Last, 20) - 20, Limit: 100, Local: a.rng.IntN(2) == 0})
 }
 
 // stepBig sends an event or an append of the largest allowed size.
 func (a *Actor) stepBig(ctx context.Context) {
 	stream := fmt.Sprintf("big-%d", a.made/appendsOfAStream)
-	what := event.Append{}
+	request := event.Append{}
 	switch a.rng.IntN(3) {
 	case 0: // one event
-		what.Events = []event.Event{a.Event(stream, "Large", 0, 1<<20-200)}
+		request.Events = []event.Event{a.Event(stream, "Large", 0, 1<<20-200)}
 	case 1: // two of nearly that size
-		what.Events = []event.Event{a.Event(stream, "Large", 0, 1<<20-1000), a.Event(stream, "Large", 0, 1<<20-1000)}
+		request.Events = []event.Event{a.Event(stream, "Large", 0, 1<<20-1000), a.Event(stream, "Large", 0, 1<<20-1000)}
 	default: // very many
 		for range 2000 {
-			what.Events = append(what.Events, a.Event(stream, "Small", 0, 10))
+			request.Events = append(request.Events, a.Event(stream, "Small", 0, 10))
 		}
 	}
-	a.Append(ctx, a.AnyNode(), what)
+	a.Append(ctx, a.AnyNode(), request)
 }
 
 // stepStreams begins a new stream.

@@ -82,35 +82,35 @@ func (a *Actor) stepDeletion(ctx context.Context) {
 // visit appends unconditionally, with the last known version, or on the condition that no event has the stream's tag. Both conditions allow
 // recreating a deleted stream.
 func (a *Actor) visit(ctx context.Context, stream string) {
-	what := event.Append{}
+	request := event.Append{}
 	for range 1 + a.rng.IntN(2) {
 		e := a.Event(stream, "Seen", 1+a.rng.Int64N(9), ballast)
 		e.Tags = []string{stream}
-		what.Events = append(what.Events, e)
+		request.Events = append(request.Events, e)
 	}
 	switch a.rng.IntN(4) {
 	case 0:
-		what.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: a.known[stream]}}
+		request.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: a.known[stream]}}
 	case 1:
-		what.Conditions = []event.Condition{{Kind: event.NoMatch, Query: event.Query{Items: []event.QueryItem{{Tags: []string{stream}}}}}}
+		request.Conditions = []event.Condition{{Kind: event.NoMatch, Query: event.Query{Items: []event.QueryItem{{Tags: []string{stream}}}}}}
 	}
-	if _, outcome := a.Append(ctx, a.AnyNode(), what); outcome == history.Refused {
+	if _, outcome := a.Append(ctx, a.AnyNode(), request); outcome == history.Refused {
 		return
 	}
 	if len(a.late) < lateRetries {
-		a.late = append(a.late, what)
+		a.late = append(a.late, request)
 	} else {
-		a.late[a.rng.IntN(lateRetries)] = what
+		a.late[a.rng.IntN(lateRetries)] = request
 	}
 }
 
 // leave deletes a stream or its first versions, and then reads it at other nodes.
 func (a *Actor) leave(ctx context.Context, stream string) {
-	what := history.Delete{Stream: stream}
+	request := history.Delete{Stream: stream}
 	if version := a.known[stream]; version > 1 && a.rng.IntN(3) == 0 {
-		what.Before = 2 + a.rng.Uint64N(version-1)
+		request.Before = 2 + a.rng.Uint64N(version-1)
 	}
-	if !a.Delete(ctx, a.AnyNode(), what) {
+	if !a.Delete(ctx, a.AnyNode(), request) {
 		return
 	}
 	if _, ok := a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000}); !ok {

@@ -158,7 +158,8 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 	if err := o.Scope.allows(o.Names); err != nil {
 		return nil, err
 	}
-	r, config := &Run{opts: o}, client.Config{AttemptTimeout: AttemptTimeout, RetryFor: -1}
+	r := &Run{opts: o}
+	config := client.Config{AttemptTimeout: AttemptTimeout, RetryFor: -1}
 	if s := o.Scope; s != nil {
 		config.CA = s.Client.CA
 		config.Transport = s.Client.Transport
