@@ -45,21 +45,21 @@ func (n *nemesis) amnesia(ctx context.Context) (string, []*host, map[string]int6
 		}
 	}
 
-	victim.kill(100, n.w.fork())
+	victim.kill(keepUnsynced, n.w.fork())
 	n.w.net.set(n.cutOff(append(lagging, victim)))
 	how := []damage.Kind{damage.Bits, damage.Sectors, damage.Truncate}[n.rng.IntN(3)]
 	if err := n.damageLog(victim.fs, how); err != nil {
 		n.w.fail("damage the Raft log of %s: %v", victim.name, err)
 	}
 	victim.damaged.Store(true)
-	victim.start(0)
+	victim.start(noPowerLoss)
 	time.Sleep(8 * time.Second)
 	victim.damaged.Store(false)
 	n.w.net.set(map[way]quality{})
 	if victim.current() == nil { // a simulated node cannot ask its peers before it has started, so rejoin for it
-		victim.kill(100, n.w.fork())
+		victim.kill(keepUnsynced, n.w.fork())
 		victim.lay(crashfs.New())
-		victim.start(0)
+		victim.start(noPowerLoss)
 		n.counts(victim, server)
 	}
 	return fmt.Sprintf("the Raft log of %s suffers %s", victim.name, how), n.w.hosts, map[string]int64{"damaged": 1}

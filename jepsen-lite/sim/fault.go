@@ -17,7 +17,7 @@ import (
 
 // fault breaks part of the cluster temporarily, and heals it no later than when ctx is done. It returns a description, the affected hosts,
 // and counters of its effects.
-type fault func(n *nemesis, ctx context.Context) (what string, hosts []*host, bit map[string]int64)
+type fault func(n *nemesis, ctx context.Context) (what string, hosts []*host, effects map[string]int64)
 
 // faults lists all faults. Those in one group would interfere, so a single injector (nemesis) runs them sequentially. A fault in two groups
 // occurs only in simulations where one injector owns both.
@@ -91,8 +91,8 @@ func (n *nemesis) work(ctx context.Context) {
 func (n *nemesis) run(ctx context.Context, name string, do fault) {
 	start := n.w.rec.Now()
 	n.w.log.note("nemesis: %s", name)
-	what, hosts, bit := do(n, ctx)
-	f := history.Fault{Nemesis: name, What: what, Start: start, End: n.w.rec.Now(), Bit: bit}
+	what, hosts, effects := do(n, ctx)
+	f := history.Fault{Nemesis: name, What: what, Start: start, End: n.w.rec.Now(), Bit: effects}
 	if !f.TookEffect() {
 		n.w.log.note("nemesis: %s came to nothing, because of another fault", name)
 		return
@@ -161,7 +161,7 @@ func (n *nemesis) killThese(ctx context.Context, hosts []*host) (string, []*host
 	}
 	n.wait(ctx, 10*time.Millisecond, 5*time.Second)
 	for _, h := range hosts {
-		h.start(0)
+		h.start(noPowerLoss)
 	}
 	return fmt.Sprintf("kill %s, %d%% of what was not synced kept", hostNames(hosts), percent), hosts, map[string]int64{"ended": ended}
 }
@@ -170,7 +170,8 @@ func (n *nemesis) killThese(ctx context.Context, hosts []*host) (string, []*host
 // the power again while they restart.
 func (n *nemesis) power(ctx context.Context) (string, []*host, map[string]int64) {
 	hosts := n.some()
-	ended, before := int64(0), n.w.losses.Load()
+	ended := int64(0)
+	before := n.w.losses.Load()
 	for _, h := range hosts {
 		if r := h.starting(); r != nil {
 			r.disk.fuse.Store(n.fuseLength())
@@ -178,7 +179,7 @@ func (n *nemesis) power(ctx context.Context) (string, []*host, map[string]int64)
 	}
 	n.wait(ctx, 500*time.Millisecond, 3*time.Second)
 	for _, h := range hosts {
-		if h.kill(0, n.w.fork()) {
+		if h.kill(loseUnsynced, n.w.fork()) {
 			ended++
 		}
 		if n.rng.IntN(2) == 0 {
@@ -190,7 +191,7 @@ func (n *nemesis) power(ctx context.Context) (string, []*host, map[string]int64)
 		if r := h.starting(); r != nil {
 			r.disk.fuse.Store(0)
 		}
-		h.start(0)
+		h.start(noPowerLoss)
 	}
 	burnt := n.w.losses.Load() - before
 	return "power loss of " + hostNames(hosts), hosts, map[string]int64{"ended": ended, "in a write": burnt}
@@ -199,22 +200,22 @@ func (n *nemesis) power(ctx context.Context) (string, []*host, map[string]int64)
 // bareMajority isolates the largest possible minority and slows the leader's disk. The leader then loses power and restarts with that minority,
 // while the other nodes are isolated. The two quorums then overlap only in the leader, so any commit that it had not synced is lost.
 func (n *nemesis) bareMajority(ctx context.Context) (string, []*host, map[string]int64) {
-	r := n.w.leader()
-	if r == nil {
+	leader := n.w.leader()
+	if leader == nil {
 		return "", nil, nil
 	}
-	followers := slices.DeleteFunc(slices.Clone(n.w.hosts), func(h *host) bool { return h == r.host })
+	followers := slices.DeleteFunc(slices.Clone(n.w.hosts), func(h *host) bool { return h == leader.host })
 	n.rng.Shuffle(len(followers), func(i, j int) { followers[i], followers[j] = followers[j], followers[i] })
 	first, second := followers[:len(followers)/2], followers[len(followers)/2:]
 
 	n.w.net.set(n.cutOff(second))
-	r.host.stall.Store(int64(time.Second))
+	leader.host.stall.Store(int64(time.Second))
 	n.wait(ctx, 500*time.Millisecond, 3*time.Second)
-	r.host.kill(0, n.w.fork())
-	r.host.stall.Store(0)
-	r.host.start(0)
-	bit := n.disturb(ctx, n.cutOff(first))
-	return fmt.Sprintf("%s leads with %s, loses power, and goes on with %s", r.host.name, hostNames(first), hostNames(second)), n.w.hosts, bit
+	leader.host.kill(loseUnsynced, n.w.fork())
+	leader.host.stall.Store(0)
+	leader.host.start(noPowerLoss)
+	effects := n.disturb(ctx, n.cutOff(first))
+	return fmt.Sprintf("%s leads with %s, loses power, and goes on with %s", leader.host.name, hostNames(first), hostNames(second)), n.w.hosts, effects
 }
 
 // restart stops nodes cleanly and starts them again, one after the other.
@@ -230,7 +231,7 @@ func (n *nemesis) restart(ctx context.Context) (string, []*host, map[string]int6
 		}
 		ended++
 		n.wait(ctx, 10*time.Millisecond, time.Second)
-		h.start(0)
+		h.start(noPowerLoss)
 	}
 	return "rolling restart of " + hostNames(hosts), hosts, map[string]int64{"ended": ended}
 }
@@ -239,11 +240,11 @@ func (n *nemesis) restart(ctx context.Context) (string, []*host, map[string]int6
 func (n *nemesis) away(ctx context.Context) (string, []*host, map[string]int64) {
 	h := n.w.hosts[n.rng.IntN(len(n.w.hosts))]
 	ended := int64(0)
-	if h.kill(100, n.w.fork()) {
+	if h.kill(keepUnsynced, n.w.fork()) {
 		ended++
 	}
 	n.wait(ctx, 8*time.Second, 15*time.Second)
-	h.start(0)
+	h.start(noPowerLoss)
 	return h.name + " is away", []*host{h}, map[string]int64{"ended": ended}
 }
 
@@ -303,8 +304,8 @@ func (n *nemesis) oneWay(ctx context.Context) (string, []*host, map[string]int64
 
 // ring lets each node reach only two neighbours. With three nodes it cuts one link.
 func (n *nemesis) ring(ctx context.Context) (string, []*host, map[string]int64) {
-	bit := n.disturb(ctx, n.degraded(quality{cut: true}, lab.Ring(numbers(n.pick(len(n.w.hosts))))))
-	return "a ring in which each node reaches only its neighbours", n.w.hosts, bit
+	effects := n.disturb(ctx, n.degraded(quality{cut: true}, lab.Ring(numbers(n.pick(len(n.w.hosts))))))
+	return "a ring in which each node reaches only its neighbours", n.w.hosts, effects
 }
 
 // pause approximates SIGSTOP: the nodes neither send nor receive, and their disk writes hang, so that Raft does not notice that time has
@@ -314,18 +315,18 @@ func (n *nemesis) pause(ctx context.Context) (string, []*host, map[string]int64)
 	for _, h := range part {
 		h.stall.Store(int64(5 * time.Second))
 	}
-	bit := n.disturb(ctx, n.degraded(quality{cut: true}, lab.Between(numbers(part), numbers(n.w.hosts))))
+	effects := n.disturb(ctx, n.degraded(quality{cut: true}, lab.Between(numbers(part), numbers(n.w.hosts))))
 	for _, h := range part {
 		h.stall.Store(0)
 	}
-	return "frozen " + hostNames(part), part, bit
+	return "frozen " + hostNames(part), part, effects
 }
 
 // slowNet delays messages and loses some.
 func (n *nemesis) slowNet(ctx context.Context) (string, []*host, map[string]int64) {
 	q := quality{delay: time.Duration(1+n.rng.Int64N(200)) * time.Millisecond, loss: n.rng.IntN(30)}
-	bit := n.disturb(ctx, n.degraded(q, lab.Between(numbers(n.some()), numbers(n.w.hosts))))
-	return fmt.Sprintf("links take up to %s more and lose %d%%", q.delay, q.loss), n.w.hosts, bit
+	effects := n.disturb(ctx, n.degraded(q, lab.Between(numbers(n.some()), numbers(n.w.hosts))))
+	return fmt.Sprintf("links take up to %s more and lose %d%%", q.delay, q.loss), n.w.hosts, effects
 }
 
 // slowDisk delays the fsync calls of some hosts.
@@ -367,18 +368,18 @@ func (n *nemesis) fullDisk(ctx context.Context) (string, []*host, map[string]int
 // clock changes the clocks of some nodes.
 func (n *nemesis) clock(ctx context.Context) (string, []*host, map[string]int64) {
 	hosts := n.some()
-	by := time.Duration(n.rng.Int64N(int64(2*time.Hour))) - time.Hour
+	offset := time.Duration(n.rng.Int64N(int64(2*time.Hour))) - time.Hour
 	if n.rng.IntN(2) == 0 {
-		by = time.Duration(n.rng.Int64N(int64(10*time.Second))) - 5*time.Second
+		offset = time.Duration(n.rng.Int64N(int64(10*time.Second))) - 5*time.Second
 	}
 	for _, h := range hosts {
-		h.skew.Store(int64(by))
+		h.skew.Store(int64(offset))
 	}
 	n.wait(ctx, time.Second, 8*time.Second)
 	for _, h := range hosts {
 		h.skew.Store(0)
 	}
-	return fmt.Sprintf("clocks of %s off by %s", hostNames(hosts), by), hosts, map[string]int64{"set": int64(len(hosts))}
+	return fmt.Sprintf("clocks of %s off by %s", hostNames(hosts), offset), hosts, map[string]int64{"set": int64(len(hosts))}
 }
 
 // transfer moves the Raft leadership to another node a few times.
@@ -404,9 +405,9 @@ func (n *nemesis) usurp(ctx context.Context) (string, []*host, map[string]int64)
 	var transfer sync.WaitGroup
 	transfer.Go(func() { _ = r.transfer("") }) // may fail, because the old leader is isolated before the response arrives
 	time.Sleep(time.Duration(n.rng.Int64N(int64(4 * time.Millisecond))))
-	bit := n.disturb(ctx, n.cutOff([]*host{r.host}))
+	effects := n.disturb(ctx, n.cutOff([]*host{r.host}))
 	transfer.Wait()
-	return r.host.name + " is cut off while it transfers leadership", []*host{r.host}, bit
+	return r.host.name + " is cut off while it transfers leadership", []*host{r.host}, effects
 }
 
 // overstay makes the node with the long lease the leader and isolates it. Like a node with a slow clock, it still considers itself the
@@ -416,6 +417,6 @@ func (n *nemesis) overstay(ctx context.Context) (string, []*host, map[string]int
 	if r == nil || r.transfer(slow.name) != nil || !n.wait(ctx, 200*time.Millisecond, time.Second) {
 		return "", nil, nil
 	}
-	bit := n.disturb(ctx, n.cutOff([]*host{slow}))
-	return slow.name + " is cut off, and leads on for a while", []*host{slow}, bit
+	effects := n.disturb(ctx, n.cutOff([]*host{slow}))
+	return slow.name + " is cut off, and leads on for a while", []*host{slow}, effects
 }

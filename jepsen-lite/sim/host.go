@@ -76,6 +76,9 @@ func (h *host) starting() *run {
 	return h.run
 }
 
+// noPowerLoss is the argument of host.start that schedules no power loss.
+const noPowerLoss = 0
+
 // start starts the node in the background from the data on its disk. If fuse is not 0, the host loses power after that many disk
 // modifications.
 func (h *host) start(fuse int64) {
@@ -126,6 +129,12 @@ func (r *run) live() {
 	}
 }
 
+// Percentages of unsynced data that survive host.kill.
+const (
+	loseUnsynced = 0
+	keepUnsynced = 100
+)
+
 // kill simulates a power loss, which the given percentage of unsynced blocks and directory entries survives; 100 means that only the
 // process died. The node's goroutines continue for a while, but their writes and messages have no effect. kill returns false if the host
 // was already down.
@@ -172,14 +181,14 @@ func (r *run) fatal(err error) {
 	if back := (*cluster.RolledBackError)(nil); errors.As(err, &back) {
 		r.host.world.log.note("%s: %v", r.host.name, err)
 		go func() {
-			if r.host.kill(100, rand.New(rand.NewPCG(1, 1))) {
-				r.host.start(0)
+			if r.host.kill(keepUnsynced, rand.New(rand.NewPCG(1, 1))) {
+				r.host.start(noPowerLoss)
 			}
 		}()
 		return
 	}
 	r.host.world.fail("%s met a fatal error: %v", r.host.name, err)
-	go r.host.kill(100, rand.New(rand.NewPCG(1, 1))) // in a goroutine, because the node is blocked until fatal returns
+	go r.host.kill(keepUnsynced, rand.New(rand.NewPCG(1, 1))) // in a goroutine, because the node is blocked until fatal returns
 }
 
 // awaitSync blocks for as long as a sync of the disk takes. A hung sync ends when the disk is healed.

@@ -27,10 +27,10 @@ func (w *world) lasting(o Options, work *workload.Run) {
 		}
 		return w.rec.Now()
 	}
-	observe := func(e history.Episode, length, idle time.Duration) {
+	observe := func(episode history.Episode, length, idle time.Duration) {
 		ctx, cancel := context.WithTimeout(context.Background(), length)
 		defer cancel()
-		if err := probe.Observe(ctx, work, e, idle); err != nil {
+		if err := probe.Observe(ctx, work, episode, idle); err != nil {
 			w.fail("%v", err)
 		}
 	}
@@ -39,17 +39,17 @@ func (w *world) lasting(o Options, work *workload.Run) {
 	if o.idle() && f.Drag.Apply == 0 { // only entries reveal a slow Apply
 		idle = history.Degraded.Grace()
 	}
-	e := f.Episode(len(nodes), 0)
+	episode := f.Episode(len(nodes), 0)
 	if f.Drag.Node > 0 {
 		var err error
-		e.Normal, err = probe.Pace(context.Background(), work)
+		episode.Normal, err = probe.Pace(context.Background(), work)
 		if err != nil {
 			w.fail("%v", err)
 		}
 	}
 	w.log.note("nemesis: %s; %s is the leader, and the suspects are %v", f.Name, leader.host.name, f.Suspects)
-	e.Start = inject(f)
-	observe(e, o.Length, idle)
+	episode.Start = inject(f)
+	observe(episode, o.Length, idle)
 
 	w.log.note("nemesis: healed")
 	healed := history.Episode{Fault: "healed " + f.Name, Expect: history.Healed, Start: inject(partial.Fault{})}

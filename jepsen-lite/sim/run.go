@@ -114,7 +114,7 @@ func (w *world) live(o Options) *history.History {
 		load.Names = nil
 	}
 	for _, host := range w.hosts {
-		host.start(0)
+		host.start(noPowerLoss)
 	}
 	if err := w.awaitReady(formTime); err != nil {
 		w.fail("the cluster did not form: %v", err)
@@ -151,7 +151,12 @@ func (w *world) breakThings(o Options) {
 	ctx, cancel := context.WithTimeout(context.Background(), o.Length)
 	defer cancel()
 	var nemeses sync.WaitGroup
-	for _, groups := range []string{"process network", "other", "process", "network other"}[2*(o.Seed/2%2):][:2] {
+	// The seed decides which nemesis owns the network faults.
+	division := []string{"process network", "other"}
+	if o.Seed/2%2 == 1 {
+		division = []string{"process", "network other"}
+	}
+	for _, groups := range division {
 		n := &nemesis{w: w, rng: w.fork(), groups: groups, only: o.Fault}
 		nemeses.Go(func() { n.work(ctx) })
 	}
@@ -214,23 +219,23 @@ func (w *world) removed(ctx context.Context, c *client.Client) (position uint64,
 		if position, _, err = c.Position(ctx); err != nil {
 			return 0, err
 		}
-		left := 1
+		pending := 1
 		if leader := w.leader(); leader != nil {
 			found, err := removal.FindUnreleased(ctx, leader.node.Machine(), 0, position, time.Hour)
 			if err != nil {
 				return 0, err
 			}
-			left = len(found.Free)
+			pending = len(found.Free)
 		}
 		for _, h := range w.hosts {
 			r := h.current()
 			if r == nil {
-				left++
+				pending++
 			} else if through, _ := r.node.Machine().Storage().Removable(); r.node.Machine().Storage().Wiped() < through {
-				left++
+				pending++
 			}
 		}
-		if position == before && left == 0 {
+		if position == before && pending == 0 {
 			return position, nil
 		}
 		if sleep.For(ctx, quietTime) != nil {

@@ -154,14 +154,14 @@ func (w *world) leader() *run {
 // awaitReady waits until all nodes are up and ready.
 func (w *world) awaitReady(within time.Duration) error {
 	return launch.Await(context.Background(), within, 50*time.Millisecond, func(context.Context) error {
-		var missing []error
+		var errs []error
 		for _, h := range w.hosts {
 			if r := h.current(); r == nil {
-				missing = append(missing, fmt.Errorf("%s is not up", h.name))
+				errs = append(errs, fmt.Errorf("%s is not up", h.name))
 			} else if err := r.node.Cluster().Ready(); err != nil {
-				missing = append(missing, fmt.Errorf("%s: %w", h.name, err))
+				errs = append(errs, fmt.Errorf("%s: %w", h.name, err))
 			}
 		}
-		return errors.Join(missing...)
+		return errors.Join(errs...)
 	})
 }
