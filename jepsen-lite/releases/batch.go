@@ -56,9 +56,9 @@ func (b *batch) run(ctx context.Context, dir string, first, seeds int) error {
 		b.subject.programs = b.old
 	}
 	for i := range seeds {
-		b.scripts = append(b.scripts, newScript(b, first+i, false))
+		b.scripts = append(b.scripts, newScript(b, first+i, false /* relic */))
 		if b.upgradeFrom != "" && (first+i)%2 == 0 {
-			b.scripts = append(b.scripts, newScript(b, first+i, true))
+			b.scripts = append(b.scripts, newScript(b, first+i, true /* relic */))
 		}
 	}
 	failure := b.play(ctx, dir)
