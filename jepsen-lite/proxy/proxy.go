@@ -57,7 +57,8 @@ func Start(nodes []string, filter Filter) (*Proxy, error) {
 			}
 			return nil, err
 		}
-		listeners, p.URLs = append(listeners, l), append(p.URLs, "http://"+l.Addr().String())
+		listeners = append(listeners, l)
+		p.URLs = append(p.URLs, "http://"+l.Addr().String())
 		pairs = append(pairs, node, p.URLs[i])
 	}
 	p.addresses = strings.NewReplacer(pairs...)
