@@ -31,7 +31,7 @@ const (
 
 // Observe probes every node until ctx is done, and records the episode. It sends no appends or reads during the initial idle
 // period, so that the cluster has to detect a fault without traffic. Calls must not overlap.
-func Observe(ctx context.Context, r *workload.Run, e history.Episode, idle time.Duration) error {
+func Observe(ctx context.Context, r *workload.Run, episode history.Episode, idle time.Duration) error {
 	roaming, err := roamingClient(r)
 	if err != nil {
 		return err
@@ -40,7 +40,7 @@ func Observe(ctx context.Context, r *workload.Run, e history.Episode, idle time.
 	web := &http.Client{Transport: &http.Transport{DialContext: r.Options().Dial, DisableCompression: true}, Timeout: failover}
 	defer web.CloseIdleConnections()
 
-	var mu sync.Mutex // guards e
+	var mu sync.Mutex // guards episode
 	var probers sync.WaitGroup
 	repeat := func(after time.Duration, step func(*workload.Actor, context.Context)) {
 		a := r.NewActor(workloadName)
@@ -55,15 +55,15 @@ func Observe(ctx context.Context, r *workload.Run, e history.Episode, idle time.
 			p := probeOnce(ctx, r, a, c, node)
 			mu.Lock()
 			defer mu.Unlock()
-			e.Probes = append(e.Probes, p)
+			episode.Probes = append(episode.Probes, p)
 		})
 	}
 	probe(roaming, history.AnyNode)
-	if e.Normal != (history.Pace{}) {
+	if episode.Normal != (history.Pace{}) {
 		writer := r.NewActor(workloadName)
 		probers.Go(func() {
-			if sleep.For(ctx, e.Expect.Grace()) == nil {
-				e.Writer = pace(ctx, r, writer, roaming, paceTime)
+			if sleep.For(ctx, episode.Expect.Grace()) == nil {
+				episode.Writer = pace(ctx, r, writer, roaming, paceTime)
 			}
 		})
 	}
@@ -76,11 +76,11 @@ func Observe(ctx context.Context, r *workload.Run, e history.Episode, idle time.
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			e.Statuses = append(e.Statuses, s)
+			episode.Statuses = append(episode.Statuses, s)
 		})
 	}
 	probers.Wait()
-	r.Options().Recorder.Episode(e)
+	r.Options().Recorder.Episode(episode)
 	return nil
 }
 
@@ -118,7 +118,9 @@ func pace(ctx context.Context, r *workload.Run, a *workload.Actor, c *client.Cli
 
 // appendProbe appends one event of the given size to the actor's own stream.
 func appendProbe(ctx context.Context, r *workload.Run, a *workload.Actor, c *client.Client, node string, size int) history.Op {
-	_, op := a.AppendWith(ctx, c, node, event.Append{Events: []event.Event{a.Event(a.Name("probe-%d", a.Number()), "Noted", 0, size)}})
+	stream := a.Name("probe-%d", a.Number())
+	e := a.Event(stream, "Noted", 0, size)
+	_, op := a.AppendWith(ctx, c, node, event.Append{Events: []event.Event{e}})
 	if node == history.AnyNode && op.Append.Duplicate {
 		r.Options().Recorder.Op(op.EarlierAttempt())
 	}
