@@ -16,7 +16,7 @@ import (
 // corrupt damages five segments of a node, and then its state. Each time the node must start and repair itself. All
 // this happens when the fault is healed.
 func (w *World) corrupt(ctx context.Context) (*fault, error) {
-	nodes, who := w.some(ctx, 2)
+	nodes, who := w.some(ctx, upToLeader)
 	if len(nodes) == 0 || len(withDictionary(nodes[0])) < 5 {
 		return nil, nil
 	}
@@ -25,28 +25,29 @@ func (w *World) corrupt(ctx context.Context) (*fault, error) {
 		what: "bits flip on the disk of " + n.Name() + " (" + who + ")", nodes: []*lab.Node{n}, lasts: time.Millisecond, last: true,
 		heal: func(ctx context.Context) (map[string]int64, error) {
 			err := errors.Join(w.noRepairs(), n.Kill())
-			segments, bit := withDictionary(n), map[string]int64{}
+			segments := withDictionary(n)
+			effects := map[string]int64{}
 			w.rng.Shuffle(len(segments), func(i, j int) { segments[i], segments[j] = segments[j], segments[i] })
-			one := byte(1) << w.rng.IntN(8)
+			singleBit := byte(1) << w.rng.IntN(8)
 			for i, part := range []struct {
 				name     string
 				from, to int // negative offsets count from the end
 				mask     byte
 			}{
-				{"headers", 0, 64, one}, {"dictionaries", 64, 1024, one}, {"trailers", -112, 0, one}, {"blocks", 17 << 10, 18 << 10, one},
+				{"headers", 0, 64, singleBit}, {"dictionaries", 64, 1024, singleBit}, {"trailers", -112, 0, singleBit}, {"blocks", 17 << 10, 18 << 10, singleBit},
 				{"uncorrectable dictionaries", 64, 1024, 0xff},
 			}[:min(5, len(segments))] {
 				err = errors.Join(err, flip(segments[i], part.from+w.rng.IntN(part.to-part.from), part.mask))
-				bit[part.name]++
+				effects[part.name]++
 			}
 			if err := errors.Join(err, w.repairs(ctx, n), n.Kill()); err != nil {
 				return nil, err
 			}
 			for _, path := range filesOf(n, "state/MANIFEST-*") {
-				err = errors.Join(err, flip(path, w.rng.IntN(4), one))
-				bit["state manifests"]++
+				err = errors.Join(err, flip(path, w.rng.IntN(4), singleBit))
+				effects["state manifests"]++
 			}
-			return bit, errors.Join(err, w.repairs(ctx, n))
+			return effects, errors.Join(err, w.repairs(ctx, n))
 		},
 	}, nil
 }
@@ -89,9 +90,15 @@ func filesOf(n *lab.Node, pattern string) []string {
 
 // withDictionary returns the segments whose header names a codec that has a dictionary.
 func withDictionary(n *lab.Node) []string {
+	// See the header layout in log/packed.go.
+	const (
+		headerSize           = 64
+		codecOffset          = 12
+		firstDictionaryCodec = 2
+	)
 	return slices.DeleteFunc(filesOf(n, "log/*.seg"), func(path string) bool {
 		b, err := os.ReadFile(path)
-		return err != nil || len(b) < 64 || b[12] < 2
+		return err != nil || len(b) < headerSize || b[codecOffset] < firstDictionaryCodec
 	})
 }
 

@@ -45,11 +45,11 @@ func (w *World) damageFiles(context.Context) (*fault, error) {
 			if err := errors.Join(w.whole(ctx), w.noRepairs()); err != nil {
 				return nil, err
 			}
-			bit, err := w.damageAndElect(ctx, victims, lagging)
+			effects, err := w.damageAndElect(ctx, victims, lagging)
 			if err != nil {
 				return nil, err
 			}
-			return bit, w.awaitHealed(ctx, victims)
+			return effects, w.awaitHealed(ctx, victims)
 		},
 	}, nil
 }
@@ -62,7 +62,8 @@ func (w *World) damageAndElect(ctx context.Context, victims, lagging []*lab.Node
 	err := w.Lab.Kill(numbers(lagging)...)
 	_ = sleep.For(ctx, electionTime/2)
 	var paths []string
-	earlier, bit := map[string][]byte{}, map[string]int64{}
+	earlier := map[string][]byte{}
+	effects := map[string]int64{}
 	for _, n := range victims {
 		paths = append(paths, w.chooseFiles(n)...)
 	}
@@ -70,23 +71,24 @@ func (w *World) damageAndElect(ctx context.Context, victims, lagging []*lab.Node
 		earlier[path], _ = os.ReadFile(path) // the node may have deleted it
 	}
 	_ = sleep.For(ctx, w.between(10*time.Millisecond, time.Second))
-	hit := func(running bool) {
+	applyDamage := func(running bool) {
 		for _, path := range paths {
 			// bbolt maps its files, so damage to an open one could crash the process.
-			if running != (len(lagging) == 0 && !strings.HasSuffix(path, ".db")) {
+			damageWhileRunning := len(lagging) == 0 && !strings.HasSuffix(path, ".db")
+			if running != damageWhileRunning {
 				continue
 			}
 			how := drawDamage(path, paths, w.rng)
-			if failed := how.File(path, earlier[path], w.rng); !errors.Is(failed, fs.ErrNotExist) {
+			if damageErr := how.File(path, earlier[path], w.rng); !errors.Is(damageErr, fs.ErrNotExist) {
 				w.Logger.Info("damaged", "file", path, "by", how, "running", running)
-				bit["files damaged"]++
-				err = errors.Join(err, failed)
+				effects["files damaged"]++
+				err = errors.Join(err, damageErr)
 			}
 		}
 	}
 	intact := slices.DeleteFunc(w.Lab.Nodes(), func(n *lab.Node) bool { return slices.Contains(victims, n) })
 	crashed := w.Lab.Nodes()
-	hit(true)
+	applyDamage(true /* running */)
 	if len(lagging) == 0 {
 		_ = sleep.For(ctx, 2*time.Second)
 		if leader := w.leader(ctx); slices.Contains(intact, leader) {
@@ -102,10 +104,10 @@ func (w *World) damageAndElect(ctx context.Context, victims, lagging []*lab.Node
 		}
 	}
 	err = errors.Join(err, w.Lab.Kill(numbers(crashed)...))
-	hit(false)
+	applyDamage(false /* running */)
 	err = errors.Join(err, w.start(slices.Concat(victims, lagging)))
 	_ = sleep.For(ctx, electionTime)
-	return bit, errors.Join(err, w.start(intact))
+	return effects, errors.Join(err, w.start(intact))
 }
 
 // drawDamage chooses how to damage one of paths. It does not roll back the watermark of Raft's stores if those are damaged too.
@@ -114,7 +116,9 @@ func drawDamage(path string, paths []string, rng *rand.Rand) damage.Kind {
 	dir, name := filepath.Split(path)
 	isStore := func(other string) bool { return other == dir+"stable.db" || strings.HasPrefix(other, dir+"wal/") }
 	for {
-		if how := damage.Draw(rng); how != damage.Rollback || !strings.HasPrefix(name, storage.AcknowledgedFile) || !slices.ContainsFunc(paths, isStore) {
+		how := damage.Draw(rng)
+		rollsBackWatermark := how == damage.Rollback && strings.HasPrefix(name, storage.AcknowledgedFile)
+		if !rollsBackWatermark || !slices.ContainsFunc(paths, isStore) {
 			return how
 		}
 	}

@@ -18,7 +18,7 @@ func NeedsDisks(kind string) bool {
 
 // power kills nodes, and their disks lose all or a part of the data that was not fsynced.
 func (w *World) power(ctx context.Context) (*fault, error) {
-	nodes, who := w.some(ctx, 5)
+	nodes, who := w.some(ctx, upToAll)
 	if len(nodes) == 0 {
 		return nil, nil
 	}
@@ -27,21 +27,21 @@ func (w *World) power(ctx context.Context) (*fault, error) {
 		return nil, err
 	}
 	keep := []float64{0, 0.5, 0.9}[w.rng.IntN(3)]
-	bit := map[string]int64{}
+	effects := map[string]int64{}
 	for _, n := range nodes {
 		lost, err := w.Disks[n.Number()].PowerLoss(w.rng, keep)
 		if err != nil {
 			return nil, err
 		}
-		bit["bytes lost"] += lost.Bytes
-		bit["files lost"] += lost.Files
-		bit["names undone"] += lost.Names
+		effects["bytes lost"] += lost.Bytes
+		effects["files lost"] += lost.Files
+		effects["names undone"] += lost.Names
 	}
 	return &fault{
 		what:   fmt.Sprintf("power failure of %s (%s), %.0f %% of what was not fsynced is kept", names(nodes), who, 100*keep),
 		nodes:  nodes,
 		leader: leads,
-		heal:   func(context.Context) (map[string]int64, error) { return bit, w.start(nodes) },
+		heal:   func(context.Context) (map[string]int64, error) { return effects, w.start(nodes) },
 	}, nil
 }
 
@@ -71,7 +71,7 @@ func (w *World) fillDisks(ctx context.Context) (*fault, error) {
 
 // failDisk makes the disk of one node fail in one way.
 func (w *World) failDisk(ctx context.Context) (*fault, error) {
-	nodes, who := w.some(ctx, 2)
+	nodes, who := w.some(ctx, upToLeader)
 	if len(nodes) == 0 {
 		return nil, nil
 	}
@@ -96,22 +96,22 @@ func (w *World) failDisk(ctx context.Context) (*fault, error) {
 		heal: func(ctx context.Context) (map[string]int64, error) {
 			release()
 			after := d.Counters()
-			bit := map[string]int64{
+			effects := map[string]int64{
 				"operations failed":  after.Failed - before.Failed + after.Torn - before.Torn,
 				"operations held up": after.Stalled - before.Stalled,
 			}
 			// A node must exit soon after a disk error. It keeps running after a stall.
-			if bit["operations failed"] > 0 {
+			if effects["operations failed"] > 0 {
 				ended, cancel := w.Patience(ctx, stopTime)
 				defer cancel()
 				exit, err := n.Wait(ended)
 				if err != nil {
 					return nil, found("%s did not exit although its disk %s: %v", n.Name(), what, err)
 				}
-				bit["nodes ended"]++
+				effects["nodes ended"]++
 				w.Logger.Info("node exited", "node", n.Name(), "exit", exit.String(), "said", exit.LastLine)
 			}
-			return bit, w.start([]*lab.Node{n})
+			return effects, w.start([]*lab.Node{n})
 		},
 	}, nil
 }
@@ -122,27 +122,27 @@ func (w *World) failDisk(ctx context.Context) (*fault, error) {
 // Disk writes are asynchronous, so the old leader still steps down before that election. The overstay fault of package
 // sim covers two simultaneous leaders.
 func (w *World) usurp(ctx context.Context) (*fault, error) {
-	l := w.leader(ctx)
-	if l == nil || w.busy[l.Number()] {
+	oldLeader := w.leader(ctx)
+	if oldLeader == nil || w.busy[oldLeader.Number()] {
 		return nil, nil
 	}
-	d := w.Disks[l.Number()]
-	held := d.Counters().Stalled
+	d := w.Disks[oldLeader.Number()]
+	stalledBefore := d.Counters().Stalled
 	release := d.Inject(disk.Fault{Kind: disk.Stall, Ops: disk.Write | disk.Sync})
 	_ = sleep.For(ctx, 200*time.Millisecond) // until the next append has reached the disk
-	links := lab.Between([]int{l.Number()}, w.others(l.Number()))
+	links := lab.Between([]int{oldLeader.Number()}, w.others(oldLeader.Number()))
 	before := w.Lab.Traffic(links...)
 	w.Lab.Cut(links...)
 	return &fault{
-		what:   fmt.Sprintf("%s, the leader, hangs in a write and is cut off from the other nodes, not from clients", l.Name()),
-		nodes:  []*lab.Node{l},
+		what:   fmt.Sprintf("%s, the leader, hangs in a write and is cut off from the other nodes, not from clients", oldLeader.Name()),
+		nodes:  []*lab.Node{oldLeader},
 		leader: true,
 		lasts:  w.between(2*time.Second, 6*time.Second),
 		heal: func(context.Context) (map[string]int64, error) {
 			release()
 			w.Lab.Restore(links...)
 			dropped := int64(w.Lab.Traffic(links...).Cut - before.Cut)
-			return map[string]int64{"packets dropped": dropped, "writes held up": d.Counters().Stalled - held}, w.start([]*lab.Node{l})
+			return map[string]int64{"packets dropped": dropped, "writes held up": d.Counters().Stalled - stalledBefore}, w.start([]*lab.Node{oldLeader})
 		},
 	}, nil
 }

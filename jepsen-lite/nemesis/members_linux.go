@@ -53,25 +53,25 @@ func (w *World) replaced(ctx context.Context, n *lab.Node, before string) (map[s
 	if err := w.replace(ctx, n); err != nil {
 		return nil, err
 	}
-	var bit map[string]int64
+	var effects map[string]int64
 	_ = w.await(ctx, 10*time.Second, func() error { // a timeout shows as missing counts in the result
 		status, err := w.cluster(ctx)
 		if err != nil {
 			return err
 		}
-		bit = map[string]int64{"members added": 0, "members removed": 1}
+		effects = map[string]int64{"members added": 0, "members removed": 1}
 		for _, m := range status.Members {
 			switch m.ID {
 			case before:
-				bit["members removed"] = 0
+				effects["members removed"] = 0
 			case n.Command().ID:
-				bit["members added"] = 1
+				effects["members added"] = 1
 			}
 		}
-		if bit["members added"] == 0 || bit["members removed"] == 0 {
+		if effects["members added"] == 0 || effects["members removed"] == 0 {
 			return errors.New("the member list is stale")
 		}
 		return nil
 	})
-	return bit, nil
+	return effects, nil
 }

@@ -23,10 +23,10 @@ const partialTime = 20 * time.Second
 // Partial injects partial faults into the nodes 1 to voters, one fault at a time, while load probes every node. Call it after
 // Run. It first upgrades nodes that still run an earlier binary, which does not promise liveness.
 func (w *World) Partial(ctx context.Context, names []string, voters int, load *workload.Run) error {
-	observe := func(e history.Episode) error {
+	observe := func(episode history.Episode) error {
 		ctx, cancel := w.Patience(ctx, partialTime)
 		defer cancel()
-		return probe.Observe(ctx, load, e, 0)
+		return probe.Observe(ctx, load, episode, 0)
 	}
 	for i, name := range names {
 		var err error
@@ -44,16 +44,16 @@ func (w *World) Partial(ctx context.Context, names []string, voters int, load *w
 		}
 		followers := slices.DeleteFunc(numbers(w.free()), func(n int) bool { return n == leader.Number() || n > voters })
 		f := partial.New(name, append([]int{leader.Number()}, followers...), w.rng)
-		e := f.Episode(voters, 0)
+		episode := f.Episode(voters, 0)
 		if f.Drag.Node > 0 {
-			if e.Normal, err = probe.Pace(ctx, load); err != nil {
+			if episode.Normal, err = probe.Pace(ctx, load); err != nil {
 				return err
 			}
 		}
 		w.Logger.Info("fault", "nemesis", "partial", "what", f.Name, "leader", leader.Name(), "suspects", f.Suspects)
 		s := &struck{w.degrade(f), "partial", w.Recorder.Now()}
-		e.Start = s.start
-		if err := errors.Join(observe(e), w.heal(ctx, s), w.whole(ctx)); err != nil {
+		episode.Start = s.start
+		if err := errors.Join(observe(episode), w.heal(ctx, s), w.whole(ctx)); err != nil {
 			return err
 		}
 	}
@@ -70,7 +70,8 @@ func (w *World) degrade(f partial.Fault) *fault {
 		}
 		return sum
 	}
-	active, before := &fault{what: f.Name}, effects()
+	active := &fault{what: f.Name}
+	before := effects()
 	w.Lab.Firewall(f)
 	var releases []func()
 	if f.Drag.Node > 0 {

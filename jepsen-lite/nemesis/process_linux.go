@@ -14,7 +14,7 @@ import (
 const stopTime = 20 * time.Second
 
 func (w *World) kill(ctx context.Context) (*fault, error) {
-	nodes, who := w.some(ctx, 5)
+	nodes, who := w.some(ctx, upToAll)
 	if len(nodes) == 0 {
 		return nil, nil
 	}
@@ -32,7 +32,7 @@ func (w *World) kill(ctx context.Context) (*fault, error) {
 }
 
 func (w *World) pause(ctx context.Context) (*fault, error) {
-	nodes, who := w.some(ctx, 4)
+	nodes, who := w.some(ctx, upToMajority)
 	if len(nodes) == 0 {
 		return nil, nil
 	}

@@ -23,7 +23,7 @@ type fault struct {
 	// paused is history.Fault.Paused.
 	paused [2]time.Duration
 	// heal ends the fault and returns counters of its effects. It is called once.
-	heal func(ctx context.Context) (bit map[string]int64, err error)
+	heal func(ctx context.Context) (effects map[string]int64, err error)
 }
 
 // struck is a fault with its entry for the history.
@@ -58,7 +58,9 @@ func (w *World) Run(ctx context.Context, kinds []string, length time.Duration, s
 	}
 	deck := &deck{kinds: kinds, rng: w.rng}
 	for begun := time.Now(); ; {
-		if over := time.Since(begun); over >= 2*length || over >= length && deck.turns > 0 {
+		elapsed := time.Since(begun)
+		allKindsOccurred := deck.turns > 0
+		if elapsed >= 2*length || (elapsed >= length && allKindsOccurred) {
 			return nil
 		}
 		if sleep.For(ctx, w.between(time.Second, 3*time.Second)) != nil {
@@ -75,7 +77,7 @@ func (w *World) Run(ctx context.Context, kinds []string, length time.Duration, s
 
 // round causes one or two faults, heals them, and waits until the cluster has recovered.
 func (w *World) round(ctx context.Context, deck *deck) error {
-	var at []*struck
+	var active []*struck
 	for range 1 + w.rng.IntN(2) {
 		kind := deck.draw()
 		s, err := w.strike(ctx, kind)
@@ -88,11 +90,11 @@ func (w *World) round(ctx context.Context, deck *deck) error {
 			}
 			continue
 		}
-		at = append(at, s)
+		active = append(active, s)
 		_ = sleep.For(ctx, w.between(0, time.Second))
 	}
-	slices.SortStableFunc(at, func(a, b *struck) int { return b2i(a.last) - b2i(b.last) })
-	for _, s := range at {
+	slices.SortStableFunc(active, func(a, b *struck) int { return b2i(a.last) - b2i(b.last) })
+	for _, s := range active {
 		if sleep.For(ctx, s.lasts) != nil {
 			return ctx.Err() // the lab ends, so nothing needs to be healed
 		}
@@ -127,7 +129,8 @@ func (d *deck) draw() string {
 		d.rng.Shuffle(len(d.left), func(i, j int) { d.left[i], d.left[j] = d.left[j], d.left[i] })
 	}
 	next := d.left[0]
-	if d.left = d.left[1:]; len(d.left) == 0 {
+	d.left = d.left[1:]
+	if len(d.left) == 0 {
 		d.turns++
 	}
 	return next
@@ -185,7 +188,7 @@ func family(kind string) string {
 func (w *World) heal(ctx context.Context, s *struck) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute) // a rolling restart waits for each node
 	defer cancel()
-	bit, err := s.fault.heal(ctx)
+	effects, err := s.fault.heal(ctx)
 	if err != nil {
 		return err
 	}
@@ -194,7 +197,7 @@ func (w *World) heal(ctx context.Context, s *struck) error {
 		What:    s.what,
 		Start:   s.start,
 		End:     w.Recorder.Now(),
-		Bit:     bit,
+		Bit:     effects,
 		Leader:  s.leader,
 		Paused:  s.paused,
 	}
@@ -204,14 +207,14 @@ func (w *World) heal(ctx context.Context, s *struck) error {
 	}
 	delete(w.active, family(s.kind))
 	w.Recorder.Fault(record)
-	w.Logger.Info("healed", "nemesis", s.kind, "what", s.what, "showed", show(bit))
+	w.Logger.Info("healed", "nemesis", s.kind, "what", s.what, "showed", show(effects))
 	return nil
 }
 
-func show(bit map[string]int64) string {
+func show(effects map[string]int64) string {
 	text := ""
-	for _, k := range slices.Sorted(maps.Keys(bit)) {
-		text += fmt.Sprintf("%d %s, ", bit[k], k)
+	for _, k := range slices.Sorted(maps.Keys(effects)) {
+		text += fmt.Sprintf("%d %s, ", effects[k], k)
 	}
 	return text[:max(0, len(text)-2)]
 }

@@ -59,6 +59,13 @@ func (w *World) others(one int) []int {
 	return slices.DeleteFunc(numbers(w.Lab.Nodes()), func(n int) bool { return n == one })
 }
 
+// The values for the parameter widest of World.some. Each also allows the narrower choices.
+const (
+	upToLeader   = 2
+	upToMajority = 4
+	upToAll      = 5
+)
+
 // some chooses the targets among the free nodes: one node, the leader, a minority, a majority or
 // all. widest limits the choice.
 func (w *World) some(ctx context.Context, widest int) ([]*lab.Node, string) {
