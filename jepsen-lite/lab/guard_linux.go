@@ -47,8 +47,9 @@ func (l *Lab) certify() error {
 	if err != nil {
 		return err
 	}
-	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})...)
-	if err := os.WriteFile(l.certificateFile(), both, 0o600); err != nil {
+	certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})
+	if err := os.WriteFile(l.certificateFile(), append(certPEM, keyPEM...), 0o600); err != nil {
 		return err
 	}
 	return os.Setenv("SSL_CERT_FILE", l.certificateFile())
@@ -108,7 +109,8 @@ func (n *Node) Endpoint() workload.Node {
 func Connect(c client.Config, nodes ...*Node) (*client.Client, error) {
 	c.Fixed = true
 	for _, n := range nodes {
-		c.Nodes, c.Token = append(c.Nodes, n.URL()), cmp.Or(c.Token, n.lab.Token())
+		c.Nodes = append(c.Nodes, n.URL())
+		c.Token = cmp.Or(c.Token, n.lab.Token())
 	}
 	return client.New(c)
 }

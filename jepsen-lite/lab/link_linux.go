@@ -96,7 +96,8 @@ func (l *link) carry(frame []byte) {
 		l.traffic.Lost++
 		return
 	}
-	l.waiting, l.last = append(l.waiting, slices.Clone(frame)), due
+	l.waiting = append(l.waiting, slices.Clone(frame))
+	l.last = due
 	time.AfterFunc(due.Sub(now), l.arrive)
 }
 

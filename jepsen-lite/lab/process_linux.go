@@ -103,7 +103,9 @@ func lastLine(log *os.File) string {
 	if _, err := log.ReadAt(tail, size-int64(len(tail))); err != nil {
 		return ""
 	}
-	line := string(tail[bytes.LastIndexByte(bytes.TrimRight(tail, "\n"), '\n')+1:])
+	trimmed := bytes.TrimRight(tail, "\n")
+	start := bytes.LastIndexByte(trimmed, '\n') + 1
+	line := string(tail[start:])
 	if strings.HasPrefix(line, noteMark) {
 		return ""
 	}
