@@ -113,7 +113,7 @@ func (f *feel) describe(r *Result, length time.Duration) {
 }
 
 // spread returns the median and maximum of the latencies.
-func spread(delays []Span) (usual, longest float64) {
+func spread(delays []Span) (median, longest float64) {
 	var all []float64
 	for _, d := range delays {
 		all = append(all, d.Seconds)

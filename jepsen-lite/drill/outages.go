@@ -36,25 +36,25 @@ func (r *Result) addOutages(ops []history.Op) {
 	open := map[string]int{} // index of each address's current outage
 	for i := range ops {
 		op := &ops[i]
-		n, isOpen := open[op.Node]
+		index, isOpen := open[op.Node]
 		if !failed(op) {
-			if isOpen && op.Start.Seconds() > r.Outages[n].At+r.Outages[n].Seconds+outageGap {
+			if isOpen && op.Start.Seconds() > r.Outages[index].At+r.Outages[index].Seconds+outageGap {
 				delete(open, op.Node)
 			}
 			continue
 		}
 		if !isOpen {
-			n = len(r.Outages)
-			open[op.Node] = n
+			index = len(r.Outages)
+			open[op.Node] = index
 			r.Outages = append(r.Outages, Outage{Address: op.Node, At: op.Start.Seconds(), Failure: op.Detail})
 		}
-		o := &r.Outages[n]
-		o.Failed++
-		o.Seconds = max(o.Seconds, op.End.Seconds()-o.At)
+		outage := &r.Outages[index]
+		outage.Failed++
+		outage.Seconds = max(outage.Seconds, op.End.Seconds()-outage.At)
 	}
 	longest := slices.SortedStableFunc(slices.Values(r.Outages), func(a, b Outage) int { return cmp.Compare(b.Seconds, a.Seconds) })
-	for _, o := range longest[:min(len(longest), mostOutages)] {
-		r.Notes = append(r.Notes, fmt.Sprintf("Attempts at %s failed for %s from %s (%d in total).", o.Address, Duration(o.Seconds), Clock(o.At), o.Failed))
+	for _, outage := range longest[:min(len(longest), mostOutages)] {
+		r.Notes = append(r.Notes, fmt.Sprintf("Attempts at %s failed for %s from %s (%d in total).", outage.Address, Duration(outage.Seconds), Clock(outage.At), outage.Failed))
 	}
 	if len(longest) > mostOutages {
 		r.Notes = append(r.Notes, fmt.Sprintf("These are the longest of %d outages.", len(longest)))

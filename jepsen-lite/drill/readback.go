@@ -43,7 +43,7 @@ func (d *Drill) readAnywhere(ctx context.Context, patience time.Duration) (n his
 	deadline := time.Now().Add(patience)
 	for round := 0; ; round++ {
 		for _, address := range d.options.Addresses {
-			if n, last, err = d.readAt(ctx, address, client.ReadOptions{}, -1); err == nil {
+			if n, last, err = d.readAt(ctx, address, client.ReadOptions{}, -1 /* retryFor */); err == nil {
 				return n, last, nil
 			}
 		}
@@ -67,7 +67,8 @@ func (d *Drill) readAt(ctx context.Context, address string, o client.ReadOptions
 		return n, 0, err
 	}
 	defer c.Close()
-	o.After, o.Raw = d.scope.After, true
+	o.After = d.scope.After
+	o.Raw = true
 	n, last, err = workload.ReadEvents(ctx, c, d.scope.Filter(), o)
 	n.Name = address
 	d.logs.note(n.LogID)

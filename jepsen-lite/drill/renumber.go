@@ -23,23 +23,23 @@ const others = "$other-programs"
 func renumber(h *history.History, last uint64) {
 	h.Deliveries = slices.DeleteFunc(h.Deliveries, func(d history.Delivery) bool { return d.Event.Position > last })
 	events := eventsOf(h)
-	var taken []uint64
+	var occupied []uint64
 	for _, e := range events {
-		taken = append(taken, e.Position)
+		occupied = append(occupied, e.Position)
 	}
 	for i := range h.Ops {
 		if a := h.Ops[i].Append; a != nil && h.Ops[i].Outcome == history.OK {
 			for n := range a.Events {
-				taken = append(taken, a.First+uint64(n))
+				occupied = append(occupied, a.First+uint64(n))
 			}
-			taken = append(taken, a.Last)
+			occupied = append(occupied, a.Last)
 		}
 	}
-	slices.Sort(taken)
-	taken = slices.Compact(taken)
+	slices.Sort(occupied)
+	occupied = slices.Compact(occupied)
 	rank := func(positions ...*uint64) {
 		for _, p := range positions {
-			n, found := slices.BinarySearch(taken, *p)
+			n, found := slices.BinarySearch(occupied, *p)
 			*p = uint64(n)
 			if found {
 				*p++
@@ -67,7 +67,7 @@ func renumber(h *history.History, last uint64) {
 		rank(&f.After, &f.Through)
 	}
 	for i := range h.Nodes {
-		h.Nodes[i].Events = fill(h.Nodes[i].Events, uint64(len(taken)))
+		h.Nodes[i].Events = fill(h.Nodes[i].Events, uint64(len(occupied)))
 	}
 }
 

@@ -113,7 +113,13 @@ func (c *chart) addBars(delays []Span) {
 }
 
 func (c *chart) bar(at, length, delay float64) bar {
-	return bar{c.x(at), max(1, c.x(at+length)-c.x(at)), c.y(delay), c.Bottom - c.y(delay), Clock(at) + ": " + Duration(delay)}
+	return bar{
+		X:      c.x(at),
+		Width:  max(1, c.x(at+length)-c.x(at)),
+		Y:      c.y(delay),
+		Height: c.Bottom - c.y(delay),
+		Title:  Clock(at) + ": " + Duration(delay),
+	}
 }
 
 func (c *chart) x(at float64) float64 { return c.Left + chartWidth*min(at/c.seconds, 1) }
