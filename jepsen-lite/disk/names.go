@@ -32,7 +32,8 @@ func (v *volume) entryLocked(n *node, out *fuse.EntryOut) {
 	// A power loss may bring back a directory whose removal the kernel has seen. The kernel may
 	// still have it in memory as removed, since RELEASEDIR comes after close, and would find
 	// nothing in it. With another generation number the kernel takes it for a new directory.
-	out.NodeId, out.Generation = n.id, 1+n.revived
+	out.NodeId = n.id
+	out.Generation = 1 + n.revived
 	v.attrLocked(n, &out.Attr)
 }
 
@@ -103,10 +104,11 @@ func (v *volume) addName(h *fuse.InHeader, name string, out *fuse.EntryOut, targ
 		return fuse.Status(unix.EEXIST)
 	}
 	n, code := target()
-	if code.Ok() {
-		v.applyLocked(change{dir: dir, name: name, after: n})
-		v.entryLocked(n, out)
+	if !code.Ok() {
+		return code
 	}
+	v.applyLocked(change{dir: dir, name: name, after: n})
+	v.entryLocked(n, out)
 	return code
 }
 
@@ -184,7 +186,7 @@ func (v *volume) Rmdir(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.St
 	})
 }
 
-func (v *volume) remove(h *fuse.InHeader, name string, may func(*node) fuse.Status) fuse.Status {
+func (v *volume) remove(h *fuse.InHeader, name string, checkRemovable func(*node) fuse.Status) fuse.Status {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	dir, code := v.dirLocked(h.NodeId)
@@ -195,7 +197,7 @@ func (v *volume) remove(h *fuse.InHeader, name string, may func(*node) fuse.Stat
 	if n == nil {
 		return fuse.ENOENT
 	}
-	if code := may(n); !code.Ok() {
+	if code := checkRemovable(n); !code.Ok() {
 		return code
 	}
 	v.applyLocked(change{dir: dir, name: name, before: n})
@@ -216,31 +218,32 @@ func (v *volume) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName s
 	if !code.Ok() {
 		return code
 	}
-	n, over := from.entries[oldName], to.entries[newName]
+	moved := from.entries[oldName]
+	replaced := to.entries[newName]
 	switch {
-	case n == nil || to.links == 0:
+	case moved == nil || to.links == 0:
 		return fuse.ENOENT
-	case over == n:
+	case replaced == moved:
 		return fuse.OK
-	case over == nil:
+	case replaced == nil:
 	case in.Flags&unix.RENAME_NOREPLACE != 0:
 		return fuse.Status(unix.EEXIST)
-	case over.dir() && !n.dir():
+	case replaced.dir() && !moved.dir():
 		return fuse.Status(unix.EISDIR)
-	case !over.dir() && n.dir():
+	case !replaced.dir() && moved.dir():
 		return fuse.ENOTDIR
-	case over.dir() && len(over.entries) > 0:
+	case replaced.dir() && len(replaced.entries) > 0:
 		return fuse.Status(unix.ENOTEMPTY)
 	}
-	put := change{dir: to, name: newName, before: over, after: n}
-	take := change{dir: from, name: oldName, before: n}
-	if from == to || n.dir() {
+	put := change{dir: to, name: newName, before: replaced, after: moved}
+	take := change{dir: from, name: oldName, before: moved}
+	if from == to || moved.dir() {
 		v.applyLocked(take, put)
 	} else {
 		v.applyLocked(put)
 		v.applyLocked(take)
 	}
-	n.parent, n.name = to, newName
+	moved.parent, moved.name = to, newName
 	return fuse.OK
 }
 

@@ -17,6 +17,9 @@ import (
 // volume is the file system without its mount. Names are in memory. The bytes of a file are in its
 // object, a file of the backing directory that is named after the node's id. So renames and unlinks
 // don't touch the object, and can be undone.
+//
+// A directory operation is visible at once, but stays in the pending list of its directory until it is committed, for
+// example by an fsync of that directory. Until then, a simulated power loss can undo it.
 type volume struct {
 	fuse.RawFileSystem // refuses all operations that volume does not have
 	backing            string
