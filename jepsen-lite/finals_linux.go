@@ -32,12 +32,15 @@ const (
 // failure in any of these steps is recorded as a violation.
 func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.History, error) {
 	const settling = "after healing all faults"
-	if nodes := e.lab.Nodes(); len(slices.DeleteFunc(nodes, (*lab.Node).Alive))*2 >= len(nodes) {
+	nodes := e.lab.Nodes()
+	down := slices.DeleteFunc(nodes, (*lab.Node).Alive)
+	if len(down)*2 >= len(nodes) {
 		e.found(settling, errors.New("too few nodes are running for a quorum"))
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, lostTime)
 		defer cancel()
 	}
+
 	c, err := lab.Connect(client.Config{}, e.lab.Nodes()...)
 	if err != nil {
 		return nil, err
@@ -51,6 +54,7 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 	e.found(settling, err)
 	archived, err := e.awaitArchive(ctx, c)
 	e.found(settling, err)
+
 	var restoring errgroup.Group // runs concurrently with the reads below
 	if archived != "" {
 		restoring.Go(func() error { return e.restoreAll(ctx, archived, position) })
@@ -68,26 +72,28 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 		Followers:   e.load.Finish(following, position),
 	}
 	cancel()
-	var looks []*look
+
+	var searches []*look
 	stop := make(map[*lab.Node]func(time.Duration) error)
 	for _, n := range e.lab.Nodes() {
 		stop[n] = n.Stop
-		last, err := readBack(ctx, n, projections, position)
+		contents, err := readBack(ctx, n, projections, position)
 		if err != nil {
 			stop[n] = n.Dump // a goroutine dump may show where the node is blocked
 			e.found("read everything back from "+n.Name(), err)
 		}
-		last.Name = n.Name()
+		contents.Name = n.Name()
 		begun := time.Now()
-		looking, err := newLook(last.Events, released)
+		search, err := newLook(contents.Events, released)
 		if err != nil {
 			return nil, errors.Join(err, restoring.Wait())
 		}
-		e.found("search the responses of "+n.Name()+" for erased data", looking.answers(ctx, n, projections))
-		e.logger.Info("searched all responses for erased data", "node", n.Name(), "events", len(looking.erased), "took", time.Since(begun).Round(time.Millisecond))
-		looks = append(looks, looking)
-		h.Nodes = append(h.Nodes, last)
+		e.found("search the responses of "+n.Name()+" for erased data", search.answers(ctx, n, projections))
+		e.logger.Info("searched all responses for erased data", "node", n.Name(), "events", len(search.erased), "took", time.Since(begun).Round(time.Millisecond))
+		searches = append(searches, search)
+		h.Nodes = append(h.Nodes, contents)
 	}
+
 	h.Heads, err = e.heads.again(ctx, e.lab.Nodes(), position)
 	e.found("fetch the signed tree heads again", err)
 	_ = sleep.For(ctx, 1500*time.Millisecond) // wait for one more metrics scrape
@@ -95,9 +101,10 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 	for i, n := range e.lab.Nodes() {
 		h.Nodes[i].Worked = e.counters.of(n.Number())
 		e.found("stop "+n.Name(), stop[n](stopTime))
-		e.found("search the files of "+n.Name()+" for erased data", looks[i].files(n.Command().Data))
-		h.Nodes[i].Traces = looks[i].found
+		e.found("search the files of "+n.Name()+" for erased data", searches[i].files(n.Command().Data))
+		h.Nodes[i].Traces = searches[i].found
 	}
+
 	if os.Getenv(builtOld) == "" && e.lab.Readable() {
 		e.found("watch the network", errors.New("stream names appeared in plaintext in network packets"))
 	}
@@ -106,17 +113,19 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 	}
 	e.found("read the segments", e.segments(h.Nodes))
 	if archived != "" {
-		e.checkArchive(ctx, archived, &h.Nodes[0], looks[0])
+		e.checkArchive(ctx, archived, &h.Nodes[0], searches[0])
 		h.Restored, err = e.repeatProcesses(ctx, e.lab.Node(1), h.Nodes[0].Events)
 		e.found("resume processes after a restore", err)
 	}
 	if e.survivor.Served > 0 {
 		e.found("recover a crashed node", e.recoverSurvivor(ctx, e.lab.Node(1), h.Nodes[0].Events))
 	}
+
 	if err := e.ends(&h); err != nil {
 		return nil, err
 	}
-	h.Finds, h.Busy = e.finds, e.others.of(e.recorder.Now())
+	h.Finds = e.finds
+	h.Busy = e.others.of(e.recorder.Now())
 	return e.recorder.Finish(h)
 }
 
@@ -124,14 +133,14 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 // position and the projection names.
 func (e *trial) awaitIdle(ctx context.Context, c *client.Client) (position uint64, projections []string, workDone bool, err error) {
 	waiting, remaining, cancel := e.others.draining(ctx, buildTime)
-	projections, unbuilt := final.AwaitLive(waiting, c)
-	workDone, unfinished := workload.FinishWork(waiting, c, remaining)
+	projections, buildErr := final.AwaitLive(waiting, c)
+	workDone, workErr := workload.FinishWork(waiting, c, remaining)
 	cancel()
-	if unfinished != nil {
-		unfinished = fmt.Errorf("finish the pending events and timers: %w", unfinished)
+	if workErr != nil {
+		workErr = fmt.Errorf("finish the pending events and timers: %w", workErr)
 	}
 	position, _, err = c.Position(ctx)
-	return position, projections, workDone, errors.Join(unbuilt, unfinished, err)
+	return position, projections, workDone, errors.Join(buildErr, workErr, err)
 }
 
 // readBack returns all of one node's data as of a position.

@@ -31,9 +31,9 @@ const othersEvery = 500 * time.Millisecond
 
 func watchOthers() *others {
 	o := &others{begun: time.Now()}
-	before, unreadable := readWork("/proc")
+	before, initialErr := readWork("/proc")
 	o.stop = repeat(othersEvery, func(context.Context) {
-		if w, err := readWork("/proc"); err == nil && unreadable == nil {
+		if w, err := readWork("/proc"); err == nil && initialErr == nil {
 			o.add(history.Busy{At: time.Since(o.begun), Others: w.others(&before)})
 			before = w
 		}
@@ -108,7 +108,9 @@ func (w *work) others(before *work) float64 {
 	if all <= 0 {
 		return 0
 	}
-	return max(0, float64(all-(w.idle-before.idle)-(w.ours-before.ours))/float64(all))
+	idle := w.idle - before.idle
+	ours := w.ours - before.ours
+	return max(0, float64(all-idle-ours)/float64(all))
 }
 
 // readWork reads CPU times from the procfs at proc, which may list the whole machine. It counts this process's children as nodes.
@@ -140,13 +142,18 @@ func readWork(proc string) (w work, err error) {
 		// parent's number and 9 other numbers, then the time of the process, in two parts, and that
 		// of its children that have ended.
 		fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-		if len(fields) < 15 {
+		const (
+			parentField    = 1
+			firstTimeField = 11
+			timeFieldsEnd  = 15
+		)
+		if len(fields) < timeFieldsEnd {
 			return w, fmt.Errorf("%s is %q", name, text)
 		}
-		if fields[1] != self && filepath.Base(filepath.Dir(name)) != self {
+		if fields[parentField] != self && filepath.Base(filepath.Dir(name)) != self {
 			continue
 		}
-		for _, field := range fields[11:15] {
+		for _, field := range fields[firstTimeField:timeFieldsEnd] {
 			ticks, err := strconv.ParseInt(field, 10, 64)
 			if err != nil {
 				return w, fmt.Errorf("%s: %w", name, err)

@@ -28,7 +28,7 @@ func (e *trial) restoredDir() string { return filepath.Join(e.out, "lab", restor
 
 // restore restores a node from the archive up to position (0 for all events), as 'cairn restore' does. It replaces any
 // previously restored node.
-func (e *trial) restore(ctx context.Context, position uint64) (made *backup.Restored, err error) {
+func (e *trial) restore(ctx context.Context, position uint64) (restored *backup.Restored, err error) {
 	if err := os.RemoveAll(e.restoredDir()); err != nil {
 		return nil, err
 	}
@@ -45,31 +45,35 @@ func (e *trial) restore(ctx context.Context, position uint64) (made *backup.Rest
 	if o.FromFS, o.From, err = backup.Open(ctx, e.archiveDir()); err != nil {
 		return nil, err
 	}
-	if made, err = backup.Restore(ctx, o); err == nil && (made.Position < position || len(made.Damaged) > 0) {
-		err = fmt.Errorf("expected position %d and no corruption: %+v", position, made)
+	restored, err = backup.Restore(ctx, o)
+	if err != nil {
+		return restored, err
 	}
-	return made, err
+	if restored.Position < position || len(restored.Damaged) > 0 {
+		return restored, fmt.Errorf("expected position %d and no corruption: %+v", position, restored)
+	}
+	return restored, nil
 }
 
 // restoreAll restores the archive's log and saved state, and verifies that the result reaches position and that its
 // state and rows match its log. The nodes must still be running, because an erasure removes the archived state and they
 // upload a new one later.
 func (e *trial) restoreAll(ctx context.Context, log string, position uint64) error {
-	made, err := e.restoreWithState(ctx, log)
+	restored, err := e.restoreWithState(ctx, log)
 	if err != nil {
 		return err
 	}
-	if made.Position < position {
-		return fmt.Errorf("expected position %d: %+v", position, made)
+	if restored.Position < position {
+		return fmt.Errorf("expected position %d: %+v", position, restored)
 	}
 	checked, err := offline.Check(ctx, offline.CheckOptions{FS: eventlog.Disk, Dir: e.restoredDir()})
 	if err != nil {
 		return err
 	}
 	if len(checked.Findings) > 0 {
-		return fmt.Errorf("%s, made with the state as of position %d, differs from its log: %+v", e.restoredDir(), made.State, checked.Findings)
+		return fmt.Errorf("%s, made with the state as of position %d, differs from its log: %+v", e.restoredDir(), restored.State, checked.Findings)
 	}
-	e.logger.Info("the archive was restored from its files and its state", "position", made.Position, "state", made.State)
+	e.logger.Info("the archive was restored from its files and its state", "position", restored.Position, "state", restored.State)
 	return os.RemoveAll(e.restoredDir())
 }
 
@@ -82,13 +86,16 @@ func (e *trial) restoreWithState(ctx context.Context, log string) (*backup.Resto
 		reason := e.archivedState(ctx, log)
 		if reason == nil {
 			before := listing(e.archiveDir())
-			made, err := e.restore(ctx, 0)
-			if err == nil && made.State > 0 || err != nil && listing(e.archiveDir()) == before {
-				return made, err
+			restored, err := e.restore(ctx, 0)
+			if err == nil && restored.State > 0 {
+				return restored, nil
+			}
+			if err != nil && listing(e.archiveDir()) == before {
+				return restored, err
 			}
 			reason = err
 			if err == nil {
-				reason = fmt.Errorf("the restore rebuilt the state from the log: %+v", made)
+				reason = fmt.Errorf("the restore rebuilt the state from the log: %+v", restored)
 			}
 			e.logger.Info("retrying the restore", "reason", reason)
 		}

@@ -45,6 +45,8 @@ func (e *trial) awaitErased(ctx context.Context, c *client.Client) error {
 }
 
 // look searches one node's responses and files for event markers.
+// A marker is a unique text that a workload puts in a payload (see workload.Text). Finding the marker of an erased event
+// shows that a copy of its payload has survived.
 type look struct {
 	erased  map[string]*history.Event // by marker
 	deleted map[string]string         // likewise, names of streams whose data must be gone
@@ -60,7 +62,8 @@ func newLook(events []history.Event, released uint64) (l *look, err error) {
 		}
 	}
 	r, err := final.ReadReleased(events, released)
-	l.deleted, l.found.Gone = r.Gone, len(r.Gone)
+	l.deleted = r.Gone
+	l.found.Gone = len(r.Gone)
 	return l, err
 }
 
@@ -120,7 +123,8 @@ func (l *look) answers(ctx context.Context, n *lab.Node, projections []string) e
 	paths := []string{"/v1/events?" + lines, "/v1/events?raw=true&" + lines}
 	single := 0
 	for _, e := range l.erased {
-		stream, name := "/v1/streams/"+url.PathEscape(e.Stream), url.PathEscape(e.Stream)
+		name := url.PathEscape(e.Stream)
+		stream := "/v1/streams/" + name
 		paths = append(paths, stream+"/events?limit=1000", stream+"/events?limit=1000&"+batch, stream+"/state", "/v1/projections/person-names/rows/"+name+"/history")
 		for _, tag := range e.Tags {
 			paths = append(paths, "/v1/projections/person-tags/rows/"+url.PathEscape(tag)+"/history")
