@@ -129,12 +129,16 @@ func (q *LeaseQueue) Lease(ctx context.Context, name string, r dispatch.Request,
 	}
 }
 
-// failure returns the error for a cancelled request, or nil if the leader responded and had no work.
+// failure returns the error for a cancelled request, or nil if the leader responded and had no work. It always
+// wraps the cause of the cancellation, so that a leader that could not be reached in time counts as a timeout.
 func (w *waiter) failure(ctx context.Context) error {
 	if w.asked {
 		return nil
 	}
-	return cmp.Or(w.err, context.Cause(ctx))
+	if w.err == nil {
+		return context.Cause(ctx)
+	}
+	return fmt.Errorf("%w; the last attempt: %w", context.Cause(ctx), w.err)
 }
 
 func (q *LeaseQueue) wake() {

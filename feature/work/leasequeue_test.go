@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"net/http"
 	"slices"
@@ -17,6 +19,8 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/feature/task"
+	"cairn/feature/work"
 	"cairn/feature/work/dispatch"
 	"cairn/internal/testutil/eventually"
 	"cairn/server/node/nodetest"
@@ -257,5 +261,34 @@ func TestLeaseQueue_GroupDeleted(t *testing.T) {
 	}
 	if status := w.Ask(t, "POST", "/v1/groups/orders/lease", `{"wait":"1m"}`, nil); status != 404 {
 		t.Errorf("asked again: %d", status)
+	}
+}
+
+// lostLeader is a cluster whose leader breaks every connection.
+type lostLeader struct {
+	work.Cluster
+	called func()
+}
+
+func (lostLeader) Leader() (id, httpURL string) { return "lost", "" }
+
+func (l lostLeader) AskServer(context.Context, string, string, []byte) ([]byte, error) {
+	l.called()
+	return nil, io.ErrUnexpectedEOF
+}
+
+// The API responds to an expired deadline with status 503, but to a bare network error with 500.
+func TestLeaseQueue_UnreachableLeaderIsTimeout(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nil)
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	cluster := lostLeader{Cluster: w.Cluster(), called: func() { cancel(context.DeadlineExceeded) }}
+	q := work.StartLeaseQueue(task.NewRunner(slog.New(slog.DiscardHandler)), w.Machine(), cluster, nil, w.Server())
+	defer q.Close()
+
+	_, err := q.Lease(ctx, "orders", dispatch.Request{Max: 1, Run: 1}, 0)
+	if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("Lease returned %v, want both the deadline and the network error", err)
 	}
 }
