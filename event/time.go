@@ -17,6 +17,7 @@ func RFC3339(s string) (t time.Time, ok bool) {
 		minuteEnd = len("2006-01-02T15:04")
 		secondEnd = len("2006-01-02T15:04:05")
 	)
+	s = strings.ToUpper(s) // this can shorten text that is not ASCII, so it precedes the check of the length
 	if len(s) <= secondEnd || s[hourEnd] != ':' || s[secondEnd] == ',' {
 		return t, false
 	}
@@ -28,7 +29,6 @@ func RFC3339(s string) (t time.Time, ok bool) {
 		return t, false
 	}
 
-	s = strings.ToUpper(s)
 	leap := s[minuteEnd:secondEnd] == ":60"
 	if leap { // time.Parse rejects second 60
 		s = s[:minuteEnd] + ":59" + s[secondEnd:]
