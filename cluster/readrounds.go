@@ -34,7 +34,7 @@ func newReadRounds(ending context.Context, start func(func()), run func(context.
 	r.pacer = pacer{slots: 1, wake: func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.startNextLocked()
+		r.startShared(r.takeNextLocked())
 	}}
 	return r
 }
@@ -46,6 +46,7 @@ func newReadRounds(ending context.Context, start func(func()), run func(context.
 func (r *readRounds) read(ctx context.Context) (uint64, error) {
 	joined := r.join()
 	if joined == nil {
+		defer func() { r.startShared(r.release()) }()
 		return r.runRound(ctx)
 	}
 	select {
@@ -56,7 +57,7 @@ func (r *readRounds) read(ctx context.Context) (uint64, error) {
 	}
 }
 
-// join returns the next round. If it returns nil, the caller holds a slot and must call runRound.
+// join returns the next round. If it returns nil, the caller holds a slot and must run a round and release it.
 func (r *readRounds) join() *readRound {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -69,9 +70,8 @@ func (r *readRounds) join() *readRound {
 	return r.next
 }
 
-// runRound runs a round and releases its slot.
+// runRound runs a round and records its latency.
 func (r *readRounds) runRound(ctx context.Context) (uint64, error) {
-	defer r.release()
 	begun := time.Now()
 	index, err := r.run(ctx)
 	if err == nil {
@@ -80,26 +80,39 @@ func (r *readRounds) runRound(ctx context.Context) (uint64, error) {
 	return index, err
 }
 
-func (r *readRounds) release() {
+// release frees the caller's slot, and returns the result of takeNextLocked.
+func (r *readRounds) release() *readRound {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.mayOverlap == nil || r.mayOverlap() {
 		r.pacer.completed(timingOf(&r.latency))
 	}
 	r.pacer.release()
-	r.startNextLocked()
+	return r.takeNextLocked()
 }
 
-// startNextLocked starts the round that has collected readers, if a slot is free.
-func (r *readRounds) startNextLocked() {
+// takeNextLocked takes a slot for the round that has collected readers, which the caller must then run. It returns nil
+// if no reader waits or no slot is free.
+func (r *readRounds) takeNextLocked() *readRound {
 	round := r.next
 	if round == nil || !r.pacer.acquire(true /* mayOverlap */) {
-		return
+		return nil
 	}
 	r.next = nil
+	return round
+}
+
+// startShared runs a round in the background, unless it is nil. The same goroutine continues with the following rounds,
+// because a new one would first have to wait for a processor and grow its stack.
+func (r *readRounds) startShared(first *readRound) {
+	if first == nil {
+		return
+	}
 	r.start(func() {
-		round.index, round.err = r.runRound(r.ending)
-		close(round.done)
+		for round := first; round != nil; round = r.release() {
+			round.index, round.err = r.runRound(r.ending)
+			close(round.done)
+		}
 	})
 }
 
