@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-known=(damage sim upgrade recover amnesia all decisions releases releases-upgrade salvage erasure overstay partial slow bug)
+known=(damage sim upgrade recover amnesia all zones decisions releases releases-upgrade salvage erasure overstay partial slow bug)
 rounds=("${@:3}")
 [ ${#rounds[@]} != 0 ] || rounds=("${known[@]}")
 for round in "${rounds[@]}"; do
@@ -26,6 +26,7 @@ plan() {
     upgrade) command=("${real[@]}" -nemesis 'upgrade,kill,partition' -upgrade-from "$release" -time 1m) ;;
     recover) command=("${real[@]}" -nemesis 'recover,power,partition' -standby -time 45s) ;;
     all) command=("${real[@]}" -nemesis all -time 3m) ;;
+    zones) command=("${real[@]}" -nodes 3 -round-trip 40ms -workload 'append,retry,readback,erasure,session' -nemesis 'full,partition,pause' -time 75s) ;;
     decisions) command=("${real[@]}" -workload 'decisions,reuse,append' -nemesis 'kill,pause,partition,usurp' -time 45s) ;;
     releases) command=(go run ./jepsen-lite/releases -seed "$2" -out "$3" -seeds 60 -releases 6) ;;
     releases-upgrade) command=(go run ./jepsen-lite/releases -seed "$2" -out "$3" -seeds 18 -upgrade-from "$release") ;;
