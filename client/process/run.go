@@ -300,7 +300,7 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 			p.follow(reply.Leave)
 			return reply
 		case client.IsUnknown(err) || client.IsUnavailable(err) || client.IsDiskFull(err):
-		// Send the same report again.
+			// Send the same report again.
 		case hasResult && isUnstorable(err):
 			// Report the reason in place of the result.
 			r.Did.Data = nil

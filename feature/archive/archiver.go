@@ -170,8 +170,10 @@ func (a *Archiver) UploadLast(ctx context.Context) (position uint64, err error) 
 	return a.upload(ctx, false)
 }
 
-// upload stores each sealed segment as a "finished" file, and the events after the last one as "recent" files. If tidy is
-// true, it also merges recent files, deletes redundant ones, and replaces segments that have shrunk.
+// upload stores each sealed segment as a "finished" file, except those inherited by a restore (see StoreOld), and the
+// events after the last one as "recent" files.
+//
+// If tidy is true, it also merges recent files, deletes redundant ones, and replaces segments that have shrunk.
 func (a *Archiver) upload(ctx context.Context, tidy bool) (position uint64, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -22,9 +22,6 @@ import (
 // takeIn is how long a node with a replaced disk may take to become a voter.
 const takeIn = time.Minute
 
-// allUnsynced is the percentage of unsynced data that survives if only the process dies.
-const allUnsynced = 100
-
 // replaced gives a node an empty disk.
 func (n *nemesis) replaced(ctx context.Context) (string, []*host, map[string]int64) {
 	return n.replace(ctx, n.w.hosts[n.rng.IntN(len(n.w.hosts))])
@@ -45,12 +42,12 @@ func (n *nemesis) replace(ctx context.Context, hosts ...*host) (string, []*host,
 	var done []*host
 	for _, h := range hosts {
 		r := h.current()
-		if r == nil || !n.whole(ctx) || !h.kill(allUnsynced, n.w.fork()) {
+		if r == nil || !n.whole(ctx) || !h.kill(keepUnsynced, n.w.fork()) {
 			break
 		}
 		server := r.node.Server()
 		h.lay(crashfs.New())
-		h.start(0)
+		h.start(noPowerLoss)
 		n.counts(h, server)
 		done = append(done, h)
 	}
@@ -65,15 +62,15 @@ func (n *nemesis) rolledBack(ctx context.Context) (string, []*host, map[string]i
 		return "", nil, nil
 	}
 	server := r.node.Server()
-	oldDisk := r.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: allUnsynced, RNG: n.w.fork()})
+	oldDisk := r.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keepUnsynced, RNG: n.w.fork()})
 	var runs struct{ Last int }
 	if b, err := final.ReadFile(oldDisk, dataDir, "runs.json"); err != nil || json.Unmarshal(b, &runs) != nil {
 		n.w.fail("%s has noted no runs: %v", h.name, err)
 	}
-	if !h.kill(allUnsynced, n.w.fork()) {
+	if !h.kill(keepUnsynced, n.w.fork()) {
 		return "", nil, nil
 	}
-	h.start(0)
+	h.start(noPowerLoss)
 
 	// Wait until the other running nodes have recorded a run (a start of the node) that the copy lacks.
 	for known := false; !known; {
@@ -87,11 +84,11 @@ func (n *nemesis) rolledBack(ctx context.Context) (string, []*host, map[string]i
 			known = known && number > runs.Last
 		}
 	}
-	if !h.kill(allUnsynced, n.w.fork()) {
+	if !h.kill(keepUnsynced, n.w.fork()) {
 		return "", nil, nil
 	}
 	h.lay(oldDisk)
-	h.start(0)
+	h.start(noPowerLoss)
 	n.counts(h, server)
 	return "the disk of " + h.name + " is rolled back", []*host{h}, map[string]int64{"rolled back": 1}
 }
