@@ -62,7 +62,7 @@ func TestSalvage_TemporaryDirectory(t *testing.T) {
 	wantExit(t, 0, "they are kept", "backup", saved, "--data", data) // a single node may extend a backup
 	var stderr bytes.Buffer
 	code := cli.Report(run(t.Context(), []string{"export", "--data", data}, nil, brokenStdout{}, &stderr), &stderr)
-	if code != 141 || !strings.Contains(stderr.String(), filepath.Join(tmp, "cairn-salvage-")) {
+	if code != 141 || !strings.Contains(stderr.String(), filepath.Join(tmp, "cairn-scratch-")) {
 		t.Errorf("got exit %d and %q, want 141 and the temporary directory", code, &stderr)
 	}
 	if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {

@@ -12,7 +12,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"cairn/event"
 	"cairn/fsm"
 	"cairn/internal/nodeid"
 	eventlog "cairn/log"
@@ -128,6 +127,7 @@ type check struct {
 	o       *CheckOptions
 	dir     *datadir.Dir
 	found   snapshot.Found
+	scratch *scratchFS                      // for rebuilt rows; set when the state is opened
 	whole   map[string]eventlog.SegmentInfo // intact sealed segments, by name
 	tail    uint64                          // Raft index of the last events written after the durable checkpoint; 0 if none or unknown
 }
@@ -233,7 +233,8 @@ func (k *check) image() error {
 // finding, or does not exist yet.
 func (k *check) openState() (*fsm.StateCheck, error) {
 	k.o.Progress(Progress{Stage: "opening the state"})
-	state, err := fsm.OpenState(k.o.FS, k.found.StateDir)
+	k.scratch = newScratchFS(k.o.FS)
+	state, err := fsm.OpenState(eventlog.Unpacked(k.scratch), k.found.StateDir)
 	if err == nil {
 		return state, nil
 	}
@@ -321,10 +322,10 @@ func (k *check) state(state *fsm.StateCheck) error {
 	}
 
 	if len(differences) == 0 {
-		scratch := k.o.FS.PathJoin(os.TempDir(), "cairn-check-"+event.NewID())
-		differences, err = state.CompareRows(k.ctx, k.found.LogDir, scratch, progress)
+		differences, err = state.CompareRows(k.ctx, k.found.LogDir, k.scratch.dir, progress)
+		err = errors.Join(err, k.scratch.Close())
 		if err != nil {
-			return fmt.Errorf("rebuild the projections in %s (set TMPDIR to use another directory): %w", scratch, err)
+			return fmt.Errorf("rebuild the projections in %s (set TMPDIR to use another directory): %w", k.scratch.dir, err)
 		}
 	}
 	for _, what := range differences {

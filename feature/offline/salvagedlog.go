@@ -28,7 +28,7 @@ type Salvaged struct {
 	ReplayErr error
 
 	salvage *salvage
-	scratch string // the temporary directory, or ""
+	scratch *scratchFS
 }
 
 // Salvage reads a stopped node's log, however damaged its directory is, and adds the events that are only in its Raft log.
@@ -47,7 +47,7 @@ func Salvage(ctx context.Context, fs vfs.FS, dir string, progress func(Progress)
 	if err != nil {
 		return nil, errors.Join(err, in.dir.Close())
 	}
-	l := &Salvaged{Valid: &Log{fs: in.fs, dir: in.dir, segments: s.found.LogDir}, Alone: s.alone(), salvage: s}
+	l := &Salvaged{Valid: &Log{fs: in.fs, dir: in.dir, segments: s.found.LogDir}, Alone: s.alone(), salvage: s, scratch: newScratchFS(s.fs)}
 	if err := l.open(ctx); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
@@ -103,24 +103,23 @@ func (l *Salvaged) skipReplay(ctx context.Context, next continuation, cause erro
 	if err != nil {
 		return errors.Join(cause, err)
 	}
-	return l.removeScratch() // it may have filled the disk
+	return l.scratch.Close() // it may have filled the disk
 }
 
 // buildScratch assembles the valid log in a temporary directory. It needs a state only if it replays entries.
 func (l *Salvaged) buildScratch(ctx context.Context, replays bool) error {
 	s := l.salvage
-	fs := eventlog.Unpacked(scratchFS{s.fs.Unwrap()})
-	scratch := fs.PathJoin(os.TempDir(), "cairn-salvage-"+event.NewID())
-	if err := fs.MkdirAll(scratch, 0o700); err != nil {
+	fs := eventlog.Unpacked(l.scratch)
+	dir := l.scratch.dir
+	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	l.scratch = scratch
-	s.progress(Progress{Stage: "assembling the log", Scratch: scratch})
+	s.progress(Progress{Stage: "assembling the log", Scratch: dir})
 
-	if err := snapshot.CreateImages(fs, l.scratch); err != nil {
+	if err := snapshot.CreateImages(fs, dir); err != nil {
 		return err
 	}
-	images, err := snapshot.OpenImages(fs, l.scratch, fs.PathJoin(l.scratch, "snapshots"))
+	images, err := snapshot.OpenImages(fs, dir, fs.PathJoin(dir, "snapshots"))
 	if err != nil {
 		return err
 	}
@@ -182,12 +181,5 @@ func (l *Salvaged) Close() (err error) {
 	if l.Valid.log != nil {
 		err = l.Valid.log.Close()
 	}
-	return errors.Join(err, l.removeScratch(), l.salvage.dir.Close())
-}
-
-func (l *Salvaged) removeScratch() error {
-	if l.scratch == "" {
-		return nil
-	}
-	return l.salvage.fs.RemoveAll(l.scratch)
+	return errors.Join(err, l.scratch.Close(), l.salvage.dir.Close())
 }

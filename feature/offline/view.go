@@ -3,8 +3,6 @@ package offline
 import (
 	"errors"
 	"io"
-	"math"
-	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -51,30 +49,4 @@ func (v *view) Lock(path string) (io.Closer, error) {
 		return io.NopCloser(nil), nil
 	}
 	return v.FS.Lock(path)
-}
-
-// scratchFS builds a temporary image that shares files with a node on another disk, and never changes them.
-type scratchFS struct{ vfs.FS }
-
-func (s scratchFS) Unwrap() vfs.FS { return s.FS }
-
-// Link creates a symbolic link. If that is unsupported, snapshot.LinkOrCopy copies the file.
-func (s scratchFS) Link(from, to string) error {
-	if vfs.Root(s.FS) != vfs.Default {
-		return errors.ErrUnsupported
-	}
-	return os.Symlink(from, to)
-}
-
-// OpenReadWrite first replaces a symbolic link by a copy.
-func (s scratchFS) OpenReadWrite(path string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	if target, err := os.Readlink(path); err == nil {
-		if err := s.Remove(path); err != nil {
-			return nil, err
-		}
-		if err := snapshot.CopyPrefix(s.FS, target, path, math.MaxInt64); err != nil {
-			return nil, err
-		}
-	}
-	return s.FS.OpenReadWrite(path, category, opts...)
 }

@@ -6,6 +6,7 @@
 package scratch
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -26,6 +27,20 @@ func With(use func(dir string) error) error {
 	}
 	defer lock(dir)()
 	return errors.Join(use(dir), os.RemoveAll(dir))
+}
+
+// NewPath returns an unused path in TMPDIR for Create.
+func NewPath() string { return filepath.Join(os.TempDir(), prefix+rand.Text()) }
+
+// Create is like With for a directory that outlives a call. The caller removes the directory, and then calls release.
+func Create(dir string) (release func(), err error) {
+	if err := Sweep(); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	return lock(dir), nil
 }
 
 // Sweep removes the directories that killed processes of this user have left in TMPDIR.

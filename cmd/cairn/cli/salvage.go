@@ -29,7 +29,7 @@ func (a *App) Salvage(ctx context.Context, dir string) (*offline.Salvaged, error
 	defer bar.Clear()
 	log, err := offline.Salvage(ctx, eventlog.Disk, dir, func(p offline.Progress) {
 		if p.Scratch != "" {
-			bar.Printf("temporary copies of events are in %s; delete it if this command is killed", words.Printable(p.Scratch))
+			bar.Printf("temporary copies of events are in %s", words.Printable(p.Scratch))
 		}
 		bar.Stage(p)
 	})
