@@ -17,26 +17,35 @@ type install struct {
 	image    string
 	dir      string
 
-	reused int // number of segments that did not have to be written from the stream
+	earlier map[string]string // paths of verified segments from before a rejoin, by name
+	reused  int               // number of segments that did not have to be written from the stream
 }
 
 // beginInstall creates the image directory for a received snapshot, after checking that the missing files fit on the
 // disk. sent must already be validated.
 func (s *Store) beginInstall(sent *Manifest) (*install, error) {
 	needed, own := sent.contentSize(), s.ownSegments()
-	for _, seg := range sent.Segments {
-		if own[seg.Name] == seg.Hash {
-			needed -= seg.Size
+	dirs := s.earlierDirs()
+	earlier := make(map[string]string)
+	for _, f := range sent.files(s.fs, "", "")[:len(sent.Segments)] {
+		name := s.fs.PathBase(f.path)
+		if own[name] == f.hash {
+			needed -= f.size
+		} else if from := s.findEarlier(f, dirs, sent.LogID); from != "" {
+			earlier[name] = from
+			needed -= f.size
 		}
 	}
-	if err := CheckSpace(s.fs, s.images.Dir(), needed); err != nil {
+	if err := s.needSpace(needed); err != nil {
 		return nil, err
 	}
 	image, err := s.images.Stage()
 	if err != nil {
 		return nil, err
 	}
-	return s.newInstall(*sent, image), nil
+	in := s.newInstall(*sent, image)
+	in.earlier = earlier
+	return in, nil
 }
 
 // newInstall starts installing a snapshot into the staged image.
@@ -86,21 +95,30 @@ func (in *install) receiveFile(r io.Reader, p part) error {
 // linkSegment hard-links the local copy of a sealed segment if it is intact and has the expected hash. That avoids
 // writing the copy in the stream.
 func (in *install) linkSegment(p part) (bool, error) {
-	have := in.fs.PathJoin(in.store.images.LogDir(), in.fs.PathBase(p.path))
 	if p.kind != segmentPart {
 		return false, nil
 	}
-	if st, err := in.fs.Stat(have); err != nil || st.Size() != p.size {
+	name := in.fs.PathBase(p.path)
+	own := p
+	own.path = in.fs.PathJoin(in.store.images.LogDir(), name)
+	have := in.earlier[name]
+	if in.store.verify(own) == nil {
+		have = own.path
+	}
+	if have == "" {
 		return false, nil
 	}
-	if hash, err := in.store.o.VerifySegment(have); err != nil || hash != p.hash {
-		return false, nil
+	err := LinkOrCopy(in.fs, have, p.path)
+	if err == nil {
+		err = syncFile(in.fs, p.path) // the local segment may not have been synced yet
 	}
-	if err := LinkOrCopy(in.fs, have, p.path); err != nil {
+	switch {
+	case err == nil:
+		return true, nil
+	case have == own.path || isSyncError(err):
 		return false, fmt.Errorf("link %s: %w", have, err)
 	}
-	// The local segment may not have been synced yet.
-	return true, syncFile(in.fs, p.path)
+	return false, in.fs.RemoveAll(p.path) // the operator may have deleted the earlier data meanwhile
 }
 
 // finishInstall makes a fully received snapshot durable, in the order given in DESIGN.md. It persists the image and its

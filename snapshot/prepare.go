@@ -143,10 +143,7 @@ func (p *preparation) checkSpace(ctx context.Context, missing []part) error {
 	if CheckSpace(p.store.fs, p.dir, log+state) != nil {
 		log = p.packedSize(ctx, log)
 	}
-	if p.store.o.MakeRoom != nil {
-		p.store.o.MakeRoom(log + state)
-	}
-	return CheckSpace(p.store.fs, p.dir, log+state)
+	return p.store.needSpace(log + state)
 }
 
 // packedSize estimates how much space the missing bytes of the log take after compression.
@@ -168,10 +165,7 @@ func (p *preparation) linkSegments(ctx context.Context) (missing []part, err err
 	fs := p.store.fs
 	files, parts := make(map[string]bool), map[string]bool{logName: true}
 	own := p.store.ownSegments()
-	var earlier []string
-	if p.store.o.Earlier != nil {
-		earlier = p.store.o.Earlier()
-	}
+	earlier := p.store.earlierDirs()
 	for _, f := range p.manifest.files(fs, p.path(logName), "")[:p.manifest.logFiles()] {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -201,32 +195,30 @@ func (p *preparation) linkSegments(ctx context.Context) (missing []part, err err
 	return missing, errors.Join(keepOnly(fs, p.path(logName), files), keepOnly(fs, p.dir, parts))
 }
 
-// reuse takes a segment from the first of dirs in which it is intact and has the manifest's hash. It links a sealed segment, and
-// copies the active one, which will be appended to.
+// reuse takes a segment from one of dirs, if possible. It links a sealed segment, and copies the active one, which will be
+// appended to.
 func (p *preparation) reuse(f part, dirs []string) (bool, error) {
 	fs := p.store.fs
-	for _, dir := range dirs {
-		err := fs.RemoveAll(f.path)
-		if err != nil {
-			return false, fmt.Errorf("remove %s: %w", f.path, err)
-		}
-		from := fs.PathJoin(dir, fs.PathBase(f.path))
-		if f.kind == segmentPart {
-			if !p.store.o.MayReuse(from, p.manifest.LogID) {
-				continue
-			}
-			err = LinkOrCopy(fs, from, f.path)
-		} else {
-			err = CopyPrefix(fs, from, f.path, f.size)
-		}
-		if isSyncError(err) {
-			return false, err
-		}
-		if err == nil && p.store.verify(f) == nil {
-			return true, syncFile(fs, f.path) // the segment may have been newer than its savepoint
-		}
+	from := p.store.findEarlier(f, dirs, p.manifest.LogID)
+	if from == "" {
+		return false, nil
 	}
-	return false, nil
+	err := fs.RemoveAll(f.path)
+	if err != nil {
+		return false, fmt.Errorf("remove %s: %w", f.path, err)
+	}
+	if f.kind == segmentPart {
+		err = LinkOrCopy(fs, from, f.path)
+	} else if err = p.store.needSpace(f.size); err == nil {
+		err = CopyPrefix(fs, from, f.path, f.size)
+	}
+	if err == nil {
+		err = syncFile(fs, f.path) // the segment may have been newer than its savepoint
+	}
+	if isSyncError(err) {
+		return false, err
+	}
+	return err == nil, nil // after any other error, the segment is downloaded
 }
 
 // keepOnly removes everything from dir that is not in keep.

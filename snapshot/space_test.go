@@ -113,3 +113,32 @@ func TestPrepare_NoMergeOnFullDisk(t *testing.T) {
 		t.Errorf("Prepare = %v, want %v", err, syscall.ENOSPC)
 	}
 }
+
+// A streamed snapshot needs no space for the segments from before a rejoin, unless they are corrupt or may lack payloads.
+func TestInstall_ReusesEarlierSegments(t *testing.T) {
+	mem, sent := vfs.NewMem(), bigModel(30)
+	n := newNode(t, mem, smallModel(10))
+	var needed int64
+	n.store.o.MakeRoom = func(size int64) { needed = size }
+	receive := func() error { return n.receive(sent, sent.stream("gen-000004"), 777) }
+	setFree(mem, 1)
+	if err := receive(); !errors.As(err, new(*SpaceError)) {
+		t.Fatalf("a stream to a full disk: got %v, want a lack of space", err)
+	}
+
+	name := segmentName(21)
+	intact := string(newSender(sent).files[name])
+	for dir, contents := range map[string]string{"corrupt": string([]byte{^intact[0]}) + intact[1:], "wiped": intact, "intact": intact} {
+		must(t, mem.MkdirAll(dir, 0o700))
+		_, err := createFile(mem, mem.PathJoin(dir, name), strings.NewReader(contents))
+		must(t, err)
+	}
+	dirs := []string{"corrupt", "wiped"}
+	n.store.o.Earlier = func() []string { return dirs }
+	n.store.o.MayReuse = func(path, _ string) bool { return mem.PathDir(path) != "wiped" }
+	setFree(mem, needed-1)
+	noRoom(t, "a stream without a usable copy", receive())
+	dirs = append(dirs, "intact")
+	setFree(mem, needed-int64(len(intact)))
+	must(t, receive())
+}

@@ -34,7 +34,7 @@ type StoreOptions struct {
 	// MayReuse reports whether a sealed segment in one of those directories has the payloads that a log needs. Its hash does not
 	// cover them. It must be set if Earlier is.
 	MayReuse func(path, log string) bool
-	// MakeRoom, if not nil, tries to make the given number of bytes available before a snapshot is fetched.
+	// MakeRoom, if not nil, tries to make the given number of bytes available before a snapshot is received.
 	MakeRoom func(size int64)
 	// Merge, if not nil, assembles and syncs a log's sealed segment at path, after no node has sent an intact copy.
 	Merge func(ctx context.Context, path, log string) error
