@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/hashicorp/raft"
 	raftwal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/types"
 )
@@ -13,6 +14,21 @@ import (
 type WAL struct {
 	*raftwal.WAL
 	files *files
+}
+
+// GetLog reads an entry. raft-wal serves compacted entries until their file is sealed, which spares a lagging follower a
+// snapshot. An empty follower must get the snapshot, however, because only then can it reuse its segments after a rejoin.
+func (w *WAL) GetLog(index uint64, l *raft.Log) error {
+	if index == 1 {
+		first, err := w.FirstIndex()
+		if err != nil {
+			return err
+		}
+		if first > index {
+			return raft.ErrLogNotFound
+		}
+	}
+	return w.WAL.GetLog(index, l)
 }
 
 // Rotate seals the current file after the next write.

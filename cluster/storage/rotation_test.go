@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"os"
 	"testing"
@@ -113,5 +114,18 @@ func TestWAL_RotateTorn(t *testing.T) {
 		if err := wal.Close(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// Raft sends a snapshot to an empty follower only if it cannot read the first entry.
+func TestWAL_HidesCompactedFirstEntry(t *testing.T) {
+	wal := openWithRotate(t, t.TempDir(), &memMeta{})
+	defer wal.Close()
+	store(t, wal, 1, 5)
+	if err := errors.Join(wal.GetLog(1, new(raft.Log)), wal.DeleteRange(1, 2)); err != nil {
+		t.Fatal(err)
+	}
+	if err := wal.GetLog(1, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Errorf("GetLog(1) after compaction = %v, want %v", err, raft.ErrLogNotFound)
 	}
 }

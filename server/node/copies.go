@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -77,11 +79,14 @@ func (n *Node) serveCopy(w http.ResponseWriter, r *http.Request) bool {
 // copiesOf returns one copy of a segment for each peer. It is empty if the peer lacks it.
 func copiesOf(ctx context.Context, peers []peer, name string, number int) (copies []eventlog.Copy) {
 	for _, p := range peers {
-		copies = append(copies, func(w io.Writer) error { return p.download(ctx, w, fmt.Sprintf("/copies/%d/%s", number, name)) })
+		copies = append(copies, func(w io.Writer) error {
+			return p.download(ctx, w, fmt.Sprintf("/copies/%d/%s", number, name))
+		})
 	}
 	return copies
 }
 
+// download writes the body of a response to w. It writes nothing if the peer does not know the path.
 func (p peer) download(ctx context.Context, w io.Writer, path string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url+path, nil)
 	if err != nil {
@@ -112,6 +117,11 @@ func (n *Node) mergeSealed(ctx context.Context, path, log string) error {
 	fs := n.options.FS
 	name := fs.PathBase(path)
 	peers := peersAt(c.OtherServers(), c.DialServer)
+	if len(peers) == 0 { // a joining node receives Raft's configuration only with the snapshot
+		for _, url := range slices.Sorted(maps.Values(c.Peers())) {
+			peers = append(peers, peer{url, n.catchUp.http})
+		}
+	}
 	if len(peers) == 0 {
 		return task.ErrNoPeers
 	}
@@ -132,32 +142,4 @@ func (n *Node) mergeSealed(ctx context.Context, path, log string) error {
 		foreign = append(foreign, copiesOf(ctx, peers, name, number)...)
 	}
 	return eventlog.Merge(fs, path, math.MaxUint64, copies, foreign...)
-}
-
-// mayReuse reports whether a sealed segment that was moved aside lacks no payload that a log may still need.
-func (n *Node) mayReuse(path, log string) bool {
-	if n.dir.SharesHistory(path, log) {
-		return true
-	}
-	_, wiped, err := eventlog.VerifyWiped(n.options.FS, path, 0, true)
-	return err == nil && len(wiped) == 0
-}
-
-// makeRoom frees space for a snapshot of the given size, and for the reserve that the node needs afterwards.
-func (n *Node) makeRoom(size int64) {
-	n.warnNoRoom(n.dir.MakeRoom(size + n.disk.Room().Reserve))
-}
-
-func (n *Node) warnNoRoom(err error) {
-	if err != nil {
-		n.options.Logger.Warn("cannot free space in the data that was moved aside", "error", err, "hint", "if the node does not catch up, free some space")
-	}
-}
-
-// adoptLog records the ID of the log that the state machine has. That ends a rejoin.
-func (n *Node) adoptLog(id string) error {
-	if err := n.dir.SetLogID(id); err != nil {
-		return err
-	}
-	return n.dir.EndRejoin()
 }

@@ -133,7 +133,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		o.FS = vfs.Default
 	}
 	if o.Stores == nil {
-		o.Stores = files{}
+		o.Stores = files{rejoins: len(datadir.EarlierLogDirs(o.FS, o.Dir)) > 0}
 	}
 
 	disk := space.Open(space.Options{FS: o.FS, Dir: o.Dir, Reserve: o.DiskReserve, Logger: o.Logger})
@@ -176,7 +176,7 @@ func (n *Node) start(ctx context.Context) error {
 // openData locks the data directory before anything in it is read.
 func (n *Node) openData(context.Context) (err error) {
 	o := n.options
-	n.warnNoRoom(datadir.DropEarlierBallast(o.FS, o.Dir))
+	n.warnNoRoom(datadir.ReleaseEarlierSpace(o.FS, o.Dir))
 	n.dir, err = datadir.Open(o.FS, o.Dir, datadir.Options{ID: o.ID, Version: fsm.SupportedVersion, Build: o.Stores.Build})
 	if err != nil {
 		return err
@@ -237,6 +237,9 @@ func (n *Node) openMachine(context.Context) error {
 	}
 
 	_, position := n.machine.Durable()
+	if position == 0 && n.disk.Room().Full { // the node would reject the leader's snapshot
+		n.makeRoom(0)
+	}
 	o.Logger.Info("cairn-node", "version", o.Version, "id", n.ID(), "server", n.dir.Server(),
 		"data", o.Dir, "log", n.machine.LogID(), "position", position)
 	return nil
@@ -404,7 +407,9 @@ func (n *Node) dialPeer(ctx context.Context, network, addr string) (net.Conn, er
 // the cluster, is available.
 func (n *Node) answerPeer(w http.ResponseWriter, r *http.Request) {
 	if s := n.answers.Load(); s != nil {
-		if !n.serveCopy(w, r) {
+		if r.URL.Path == snapshotPath {
+			n.serveSnapshot(w, r)
+		} else if !n.serveCopy(w, r) {
 			s.ServeNode(w, r)
 		}
 		return

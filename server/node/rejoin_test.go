@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"cairn/client/api"
@@ -35,25 +36,44 @@ func (v *victim) everyNode() (all []*victim) {
 	return all
 }
 
+// startAndRestart repeats a start while the node asks for that, as it does whenever its peers are slow.
+func (v *victim) startAndRestart() (err error) {
+	for range 10 {
+		err = v.TryStart()
+		if !errors.As(err, new(*node.RestartError)) {
+			break
+		}
+	}
+	return err
+}
+
 func TestRepair_WaitingNodeReports(t *testing.T) {
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	v.Stop()
 	v.peers[1].Stop()
 	noError(t, os.Truncate(filepath.Join(v.Options.Dir, "raft", "stable.db"), 0))
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
-	o := v.Options
-	o.Listener = l
+	var address atomic.Value
 	var starting sync.WaitGroup
 	defer starting.Wait()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	starting.Go(func() {
-		if _, err := node.Start(ctx, o); !errors.Is(err, node.ErrNoQuorum) {
-			t.Errorf("the start returned %v, want %v", err, node.ErrNoQuorum)
+		for ctx.Err() == nil { // a start waits only for a limited time
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err == nil {
+				address.Store(l.Addr())
+				o := v.Options
+				o.Listener = l
+				_, err = node.Start(ctx, o)
+			}
+			if !errors.Is(err, node.ErrNoQuorum) && !errors.Is(err, context.Canceled) {
+				t.Errorf("the start returned %v, want %v", err, node.ErrNoQuorum)
+				return
+			}
 		}
 	})
+	eventually.True(t, "a listener", func() bool { return address.Load() != nil })
 	explains := func(what, text string) error {
 		for _, want := range []string{"raft/stable.db", "a quorum to rejoin", "cairn recover"} {
 			if !strings.Contains(text, want) {
@@ -63,10 +83,14 @@ func TestRepair_WaitingNodeReports(t *testing.T) {
 		return nil
 	}
 	for _, path := range []string{"/metrics", "/v1/cluster"} {
-		response, err := http.Get("http://" + l.Addr().String() + path)
-		noError(t, err)
-		body, err := io.ReadAll(response.Body)
-		noError(t, errors.Join(err, response.Body.Close(), explains(path, string(body))))
+		eventually.Succeeds(t, func() error {
+			response, err := http.Get(fmt.Sprintf("http://%s%s", address.Load(), path))
+			if err != nil {
+				return err
+			}
+			body, err := io.ReadAll(response.Body)
+			return errors.Join(err, response.Body.Close(), explains(path, string(body)))
+		})
 	}
 	eventually.Succeeds(t, func() error {
 		var s api.Cluster
@@ -97,12 +121,7 @@ func TestRepair_DifferentBlocksOnEveryNode(t *testing.T) {
 	var starting sync.WaitGroup
 	errs := make([]error, len(all))
 	for i, w := range all {
-		starting.Go(func() {
-			errs[i] = w.TryStart()
-			if errors.As(errs[i], new(*node.RestartError)) {
-				errs[i] = w.TryStart()
-			}
-		})
+		starting.Go(func() { errs[i] = w.startAndRestart() })
 	}
 	starting.Wait()
 	noError(t, errors.Join(errs...))
@@ -129,7 +148,7 @@ func TestRejoin_KeepsSegments(t *testing.T) {
 		noError(t, err)
 	}
 	noError(t, os.Truncate(filepath.Join(v.Options.Dir, "raft", "stable.db"), 0))
-	err := v.TryStart()
+	err := v.startAndRestart()
 	if !errors.As(err, new(*node.RejoinError)) {
 		t.Fatalf("the start returned %v, want a rejoin", err)
 	}
@@ -152,10 +171,38 @@ func TestRejoin_KeepsSegments(t *testing.T) {
 	}
 	noError(t, os.RemoveAll(aside))
 	for _, w := range all {
-		_ = w.Machine().Storage().VerifySegment(eventlog.Disk, onlyCopy) // finds the damage, as the scrubber would
+		for _, name := range []string{onlyCopy, nowhereIntact} {
+			_ = w.Machine().Storage().VerifySegment(eventlog.Disk, name) // finds the damage, as the scrubber would
+		}
 		w.awaitIntact()
 		eventually.True(t, "all events", func() bool { return w.read() == v.answer })
 		w.awaitWiped()
+	}
+}
+
+// A node whose downloads fail receives the snapshot through Raft, and still links the segments that it has.
+func TestRejoin_StreamKeepsSegments(t *testing.T) {
+	t.Parallel()
+	leader := nodetest.Start(t, "n1", nil)
+	leader.RefusePeers()
+	leader.Append(100)
+	leader.Compact()
+	leader.AwaitPacked()
+	name := eventlog.SegmentName(1)
+	packed, err := os.ReadFile(leader.Path(name))
+	noError(t, err)
+	var earlier string
+	w := nodetest.Start(t, "n2", func(o *node.Options) {
+		earlier = filepath.Join(o.Dir+datadir.DivergedSuffix, "logs", "main", "gen-000001", "log", name)
+		noError(t, errors.Join(os.MkdirAll(filepath.Dir(earlier), 0o700), os.WriteFile(earlier, packed, 0o600)))
+	}, leader.Gossip)
+	w.GiveUpFetchesAtOnce()
+	w.Await(leader)
+	w.Expect("snapshot fetched", 0)
+	old, err := os.Stat(earlier)
+	noError(t, err)
+	if now, err := os.Stat(w.Path(name)); err != nil || !os.SameFile(old, now) {
+		t.Errorf("%s is another file after the rejoin (%v), want the node's own", name, err)
 	}
 }
 

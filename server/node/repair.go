@@ -17,7 +17,6 @@ import (
 	"cairn/internal/sleep"
 	"cairn/internal/space"
 	eventlog "cairn/log"
-	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
 
@@ -152,9 +151,7 @@ func (r *repair) run(ctx context.Context) (err error) {
 		case actStop:
 			return errors.Join(r.cause, r.failure, r.unasked)
 		case actRejoin:
-			// Without the note, the node only has to download the segments that have wiped payloads.
-			note := r.node.note(datadir.RejoinNote)
-			_ = snapshot.ReplaceFile(note.FS, note.Path, []byte(r.identity.Log))
+			r.prepareRejoin(ctx)
 			return errors.Join(r.cause, r.failure, &RejoinError{r.identity.Node})
 		case actRestart:
 			if r.remedy() == "" {

@@ -20,10 +20,17 @@ type Stores interface {
 
 // files is the default Stores: raft-boltdb and raft-wal on the operating system's file system. It leaves opening them
 // to package cluster, which checks them first.
-type files struct{}
+type files struct {
+	rejoins bool // data that was moved aside shares the disk
+}
 
 // Build creates an empty stable store and an empty log.
-func (files) Build(dir string) error { return datadir.BuildRaft(dir) }
+func (f files) Build(dir string) error {
+	if f.rejoins {
+		return datadir.BuildSmallRaft(dir)
+	}
+	return datadir.BuildRaft(dir)
+}
 
 // Open returns nil stores, so that package cluster opens the files itself.
 func (files) Open(string) (*cluster.Stores, func() error, error) { return nil, nil, nil }

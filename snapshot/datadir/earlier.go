@@ -84,17 +84,36 @@ func (d *Dir) rejoined() []string {
 	})
 }
 
-// DropEarlierBallast releases the reserved space in the data that the node has moved aside.
+// ReleaseEarlierSpace releases the ballast and the preallocated space in the data that the node has moved aside.
 // It must precede Open, which needs space to create Raft's log.
-func DropEarlierBallast(fs vfs.FS, path string) (err error) {
+func ReleaseEarlierSpace(fs vfs.FS, path string) (err error) {
 	d := &Dir{fs: fs, path: path}
 	if canonical, err := Canonical(fs, path); err == nil { // Open reports an error
 		d.path = canonical
 	}
 	for _, dir := range d.rejoined() {
-		err = errors.Join(err, d.fs.RemoveAll(d.fs.PathJoin(dir, "ballast")))
+		err = errors.Join(err, d.fs.RemoveAll(d.fs.PathJoin(dir, "ballast")), trimRaftLog(fs, dir))
 	}
 	return err
+}
+
+// trimRaftLog deallocates the unused end of a data directory's Raft log. It keeps all entries, which may be the last copy of
+// events. It skips a directory that it cannot lock, because another process may be writing to it.
+func trimRaftLog(fs vfs.FS, dir string) error {
+	files := slices.DeleteFunc(inEach(fs, fs.PathJoin(dir, "raft", "wal"), "", ""), func(path string) bool {
+		return !strings.HasSuffix(path, ".wal")
+	})
+	if len(files) == 0 || vfs.Root(fs) != vfs.Default {
+		return nil
+	}
+	lock, err := fs.Lock(fs.PathJoin(dir, lockFile))
+	if err != nil {
+		return nil //nolint:nilerr // the next start tries again
+	}
+	for _, path := range files {
+		err = errors.Join(err, deallocateZeros(path))
+	}
+	return errors.Join(err, lock.Close())
 }
 
 // MakeRoom deletes states from the data that the node has moved aside, oldest first, until needed bytes are free. Events can be

@@ -45,7 +45,7 @@ func TestMakeRoom(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := errors.Join(DropEarlierBallast(d.fs, d.path), d.MakeRoom(int64(needed))); err != nil {
+		if err := errors.Join(ReleaseEarlierSpace(d.fs, d.path), d.MakeRoom(int64(needed))); err != nil {
 			t.Fatal(err)
 		}
 		for i, name := range files {

@@ -11,7 +11,13 @@ import (
 
 // BuildRaft implements Options.Build for the OS file system. It creates an empty Raft stable store and an empty Raft
 // log in dir.
-func BuildRaft(dir string) error {
+func BuildRaft(dir string) error { return buildRaft(dir, raftwal.DefaultSegmentSize) }
+
+// BuildSmallRaft is like BuildRaft, but preallocates little space for the log's first file. It suits a node that expects a
+// snapshot, because installing one discards that file.
+func BuildSmallRaft(dir string) error { return buildRaft(dir, 1<<20) }
+
+func buildRaft(dir string, firstFileSize int) error {
 	stable, err := raftboltdb.NewBoltStore(filepath.Join(dir, "raft", "stable.db"))
 	if err != nil {
 		return fmt.Errorf("make stable.db: %w", err)
@@ -19,7 +25,7 @@ func BuildRaft(dir string) error {
 	if err := stable.Close(); err != nil {
 		return fmt.Errorf("close stable.db: %w", err)
 	}
-	wal, err := raftwal.Open(filepath.Join(dir, "raft", "wal"))
+	wal, err := raftwal.Open(filepath.Join(dir, "raft", "wal"), raftwal.WithSegmentSize(firstFileSize))
 	if err != nil {
 		return fmt.Errorf("make the Raft log: %w", err)
 	}
