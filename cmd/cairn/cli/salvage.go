@@ -54,6 +54,7 @@ func PrintLoss(w io.Writer, x *offline.Extent) {
 	}
 	if x.Remnants > 0 {
 		fmt.Fprintf(w, "intact after the damage: %s, which only 'cairn export --data' includes\n", words.Counted(x.Remnants, "event"))
+		fmt.Fprintln(w, "the events next to missing ones may be only a part of an atomic append, so review them before you import them")
 	}
 	if x.Undecided > 0 {
 		fmt.Fprintf(w, "accepted or rejected: %s in the Raft log, which only 'cairn export --undecided --data' writes\n", words.Counted(x.Undecided, "event"))

@@ -79,7 +79,7 @@ func check(a *cli.App, cmd *cobra.Command, dir string) error {
 		return &cli.NotCheckedError{Err: err}
 	}
 	if len(c.Findings) == 0 {
-		return a.Print(&c, "node %s is intact: log %s up to position %s, %s of segments, state, snapshot and Raft's log\n",
+		return a.Print(&c, "node %s is intact: log %s up to position %s, %s of segments, state, snapshot and Raft's log (the position is that of the last savepoint)\n",
 			words.Printable(c.NodeID), words.Printable(c.LogID), words.Thousands(c.Position), words.Counted(c.Bytes, "byte"))
 	}
 	log, err := a.Salvage(cmd.Context(), dir)

@@ -108,6 +108,9 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	})
 	bar.Clear()
 	if alone, ok := errors.AsType[*offline.AloneError](err); ok { // the node has already been recovered
+		if f.archive != "" {
+			bar.Printf("the archive was not read; if it has later events than this node, use 'cairn restore' instead (docs/recovery.md#the-archive-is-ahead)")
+		}
 		return a.Print(map[string]string{"node": alone.NodeID, "log": alone.LogID}, "%s\n", words.Printable(alone.Error()))
 	}
 	if err != nil {
