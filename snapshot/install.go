@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -17,23 +18,23 @@ type install struct {
 	image    string
 	dir      string
 
-	earlier map[string]string // paths of verified segments from before a rejoin, by name
-	reused  int               // number of segments that did not have to be written from the stream
+	earlier []string // directories with segments from before a rejoin
+	reused  int      // number of segments that did not have to be written from the stream
 }
 
 // beginInstall creates the image directory for a received snapshot, after checking that the missing files fit on the
 // disk. sent must already be validated.
 func (s *Store) beginInstall(sent *Manifest) (*install, error) {
 	needed, own := sent.contentSize(), s.ownSegments()
-	dirs := s.earlierDirs()
-	earlier := make(map[string]string)
-	for _, f := range sent.files(s.fs, "", "")[:len(sent.Segments)] {
-		name := s.fs.PathBase(f.path)
-		if own[name] == f.hash {
-			needed -= f.size
-		} else if from := s.findEarlier(f, dirs, sent.LogID); from != "" {
-			earlier[name] = from
-			needed -= f.size
+	earlier := s.earlierDirs()
+	for _, seg := range sent.Segments {
+		// Verifying all segments here would take so long that the stream times out.
+		present := func(dir string) bool {
+			info, err := s.fs.Stat(s.fs.PathJoin(dir, seg.Name))
+			return err == nil && info.Size() == seg.Size
+		}
+		if own[seg.Name] == seg.Hash || slices.ContainsFunc(earlier, present) {
+			needed -= seg.Size
 		}
 	}
 	if err := s.needSpace(needed); err != nil {
@@ -98,27 +99,27 @@ func (in *install) linkSegment(p part) (bool, error) {
 	if p.kind != segmentPart {
 		return false, nil
 	}
-	name := in.fs.PathBase(p.path)
 	own := p
-	own.path = in.fs.PathJoin(in.store.images.LogDir(), name)
-	have := in.earlier[name]
-	if in.store.verify(own) == nil {
-		have = own.path
+	own.path = in.fs.PathJoin(in.store.images.LogDir(), in.fs.PathBase(p.path))
+	if in.store.verify(own) != nil {
+		return in.linkEarlier(p)
 	}
-	if have == "" {
-		return false, nil
+	if err := LinkOrCopy(in.fs, own.path, p.path); err != nil {
+		return false, fmt.Errorf("link %s: %w", own.path, err)
 	}
-	err := LinkOrCopy(in.fs, have, p.path)
-	if err == nil {
-		err = syncFile(in.fs, p.path) // the local segment may not have been synced yet
+	// The local segment may not have been synced yet.
+	return true, syncFile(in.fs, p.path)
+}
+
+// linkEarlier is linkSegment for the segments from before a rejoin.
+func (in *install) linkEarlier(p part) (bool, error) {
+	from := in.store.findEarlier(p, in.earlier, in.manifest.LogID)
+	if from != "" {
+		if err := in.fs.Link(from, p.path); err == nil {
+			return true, syncFile(in.fs, p.path)
+		}
 	}
-	switch {
-	case err == nil:
-		return true, nil
-	case have == own.path || isSyncError(err):
-		return false, fmt.Errorf("link %s: %w", have, err)
-	}
-	return false, in.fs.RemoveAll(p.path) // the operator may have deleted the earlier data meanwhile
+	return false, in.store.needSpace(p.size) // beginInstall may have counted on a link
 }
 
 // finishInstall makes a fully received snapshot durable, in the order given in DESIGN.md. It persists the image and its

@@ -213,6 +213,9 @@ func (p *preparation) reuse(f part, dirs []string) (bool, error) {
 		err = CopyPrefix(fs, from, f.path, f.size)
 	}
 	if err == nil {
+		err = p.store.verify(f) // a failing disk may have returned other bytes for the copy
+	}
+	if err == nil {
 		err = syncFile(fs, f.path) // the segment may have been newer than its savepoint
 	}
 	if isSyncError(err) {

@@ -136,9 +136,14 @@ func TestInstall_ReusesEarlierSegments(t *testing.T) {
 	dirs := []string{"corrupt", "wiped"}
 	n.store.o.Earlier = func() []string { return dirs }
 	n.store.o.MayReuse = func(path, _ string) bool { return mem.PathDir(path) != "wiped" }
-	setFree(mem, needed-1)
+	rest := needed - int64(len(intact))
+	n.store.o.MakeRoom = func(size int64) { // there is room for anything but this segment
+		setFree(mem, rest)
+		if size == int64(len(intact)) {
+			setFree(mem, size-1)
+		}
+	}
 	noRoom(t, "a stream without a usable copy", receive())
 	dirs = append(dirs, "intact")
-	setFree(mem, needed-int64(len(intact)))
 	must(t, receive())
 }

@@ -34,9 +34,7 @@ func NewPath() string { return filepath.Join(os.TempDir(), prefix+rand.Text()) }
 
 // Create is like With for a directory that outlives a call. The caller removes the directory, and then calls release.
 func Create(dir string) (release func(), err error) {
-	if err := Sweep(); err != nil {
-		return nil, err
-	}
+	_ = Sweep() // another command's files must not block a rescue; With and a node's start report them
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}

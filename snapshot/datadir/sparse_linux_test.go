@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/sys/unix"
 )
 
 func TestReleaseEarlierSpace_KeepsEntries(t *testing.T) {
@@ -20,8 +21,14 @@ func TestReleaseEarlierSpace_KeepsEntries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	probe, err := os.Create(filepath.Join(dir, "probe"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer probe.Close()
+	supported := unix.Fallocate(int(probe.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 0, 4096) == nil
 	var stat syscall.Stat_t
-	if err := syscall.Stat(path, &stat); err != nil || stat.Blocks*512 > 2<<20 {
+	if err := syscall.Stat(path, &stat); err != nil || supported && stat.Blocks*512 > 2<<20 {
 		t.Errorf("the file occupies %d bytes (%v), want at most 2 MiB", stat.Blocks*512, err)
 	}
 	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
