@@ -233,6 +233,9 @@ const (
 	// During a deployment, new code may repeat a command that old code has completed.
 	ClusterVersionRenamedRetries = 10
 
+	// ClusterVersionValidUpcasts rejects a new event of an older schema version whose upcast violates the latest version.
+	ClusterVersionValidUpcasts = 10
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 10

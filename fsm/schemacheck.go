@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -46,7 +47,9 @@ func (v *View) checkCompensates(a *event.Append) (*event.Outcome, error) {
 }
 
 // Check validates the data of an append's events against the schemas of their types. Unless it rejects the append, it
-// sets each event's schema version to the one that the client specified or that schema.Registry.Choose selects.
+// sets each event's schema version to the one that the client specified or that schema.Registry.Choose selects. Data
+// of an older version must also be valid once it is upcast. A timer had to meet that rule when it was set, and so is
+// exempt when it fires.
 //
 // The node's schemas may be out of date. Apply verifies that every event of a type with schemas has a schema version or
 // is marked event.BeforeSchemas, and that no version was selected from outdated schemas. An append with an existing
@@ -55,6 +58,17 @@ func (v *View) checkCompensates(a *event.Append) (*event.Outcome, error) {
 // For older cluster versions, Check also generates missing event IDs and removes fields that older nodes cannot decode,
 // such as the append's key.
 func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
+	checksUpcasts := m.ClusterVersion() >= event.ClusterVersionValidUpcasts && !firesTimer(a)
+	return m.checkAppend(a, checksUpcasts)
+}
+
+// CheckHistory is like Check for events that another log has accepted. It does not validate their upcasts, which a later
+// schema in that history may correct.
+func (m *Machine) CheckHistory(a *event.Append) (*event.Outcome, error) {
+	return m.checkAppend(a, false)
+}
+
+func (m *Machine) checkAppend(a *event.Append, checksUpcasts bool) (*event.Outcome, error) {
 	catalog := m.Catalog()
 	version := m.ClusterVersion()
 	if refusal := unsupported(a.Conditions, version); refusal != nil {
@@ -80,12 +94,18 @@ func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 			a.Unnamed = append(a.Unnamed, i)
 			a.Schemas = types.Count()
 		}
+		if checksUpcasts && e.Schema != 0 { // a version that this node has not applied yet may reject the upcast
+			a.Schemas = types.Count()
+		}
 	}
 
 	for i := range a.Events {
 		refusal, err := m.conforms(catalog, &a.Events[i], i)
 		if err != nil {
 			return nil, err
+		}
+		if refusal == nil && checksUpcasts {
+			refusal = m.upcastConforms(types, &a.Events[i], i)
 		}
 		if refusal == nil {
 			continue
@@ -159,6 +179,37 @@ func (m *Machine) conforms(c *projection.Catalog, e *event.Event, place int) (*e
 		return violated(place, v.Type, v.Schema, v.Errors), nil
 	}
 	return nil, err
+}
+
+// placeholderID has the format of a generated event ID.
+const placeholderID = "00000000-0000-7000-8000-000000000000"
+
+// upcastConforms rejects an event that readers of the latest schema version would receive with invalid data. An event that
+// already has that version costs one map lookup.
+func (m *Machine) upcastConforms(types *schema.Registry, e *event.Event, place int) *event.Outcome {
+	number := e.Schema
+	if number == event.BeforeSchemas {
+		number = 0
+	}
+	if e.Erased || !types.NeedsUpcast(e.Type, number) {
+		return nil
+	}
+
+	// An upcast may read the fields that only Apply assigns, so they get plausible values.
+	_, last := m.Applied()
+	stored := *e
+	stored.Schema = number
+	stored.Position = last + 1
+	stored.Version = 1
+	stored.Time = m.Time()
+	stored.ID = cmp.Or(e.ID, placeholderID)
+	v := types.UpcastViolation(stored)
+	if v == nil {
+		return nil
+	}
+	v.Errors[0].Message += fmt.Sprintf(` after the upcast from schema %d of type %s: change the data, `+
+		`or register a version whose "from" upcast converts it`, number, e.Type)
+	return violated(place, v.Type, v.Schema, v.Errors)
 }
 
 // fromBefore validates an event whose data format predates the first schema of its type. It rejects the event if the

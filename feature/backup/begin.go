@@ -176,7 +176,7 @@ func (b *begin) check(a *event.Append, line int) error {
 	if newest := b.machine.Catalog().Types().Newest(e.Type); e.Schema > newest && e.Schema != event.BeforeSchemas {
 		return &PastError{line, fmt.Sprintf("it has schema %d of type %s, which is not registered before it: 'cairn read --all --raw -o json' and 'cairn export --full' of a whole log include its schemas", e.Schema, e.Type)}
 	}
-	refused, err := b.machine.Check(a)
+	refused, err := b.machine.CheckHistory(a)
 	if refused == nil || err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"errors"
 	"fmt"
 
 	"cairn/event"
@@ -41,4 +42,21 @@ func (g *Registry) Check(e *event.Event) error {
 		return &Violation{brought.Type, newest, found}
 	}
 	return nil
+}
+
+// UpcastViolation returns how the result of upcasting e violates the latest schema of its type, or nil. An upcast that
+// fails is no violation, because readers then get the stored event with an error.
+func (g *Registry) UpcastViolation(e event.Event) *Violation {
+	typ, number := e.Type, e.Schema
+	if g.Upcast(&e, 0) != nil {
+		return nil
+	}
+	isUnconverted := e.Type == typ && e.Schema == number
+	// Data that predates the first schema can follow a rename without gaining a version.
+	isUnversioned := e.Schema == 0 && (number == 0 || g.Newest(e.Type) > 0)
+	if isUnconverted || isUnversioned {
+		return nil
+	}
+	violation, _ := errors.AsType[*Violation](g.Validate(e.Type, 0, e.Data))
+	return violation
 }
