@@ -97,7 +97,7 @@ func TestTeams_ErasedTimerOfRecreatedToken(t *testing.T) {
 	ts.setTimer(first, "k", "acme.task-1").Check(t, 202)
 	ts.must(first, "POST /v1/append", apitest.One("acme.task-1"))
 	ts.must(ts.admin, "POST /v1/erasures", `{"stream":"acme.task-1","reason":"request 1"}`)
-	ts.setTimer(first, "k", "acme.task-1").Check(t, 202)
+	ts.setTimer(first, "k", "acme.task-2").Check(t, 409, "already-settled", "erased")
 	ts.must(ts.admin, "DELETE /v1/tokens/acme", "")
 	ts.setTimer(ts.Token(t, "acme", rights), "k", "acme.task-2").Check(t, 409, "id-reused", "erased")
 }

@@ -97,6 +97,12 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) 
 	if o.Code == event.Duplicate && t.Append == nil && isOthers {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "another token used this Idempotency-Key for a timer that was erased: nothing was written. A new timer needs another key")
 	}
+	// An erased timer cannot be compared with the request and will append nothing, so a success would mislead.
+	isErased := o.Code == event.Duplicate && t.Append == nil
+	if isErased && !work.WakesWorkflow(a) && s.hasTimeouts() {
+		return api.TimerSet{}, request.Problemf(api.CodeAlreadySettled, "the timer of this Idempotency-Key was erased: nothing was written. "+
+			"If this repeats a request, there is nothing to do; another timer needs another key")
+	}
 	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, s.sameWaiting) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "the same Idempotency-Key has set a timer with other events, %s: nothing was written", t.ID)
 	}
