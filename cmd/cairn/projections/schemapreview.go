@@ -123,6 +123,8 @@ func unnamedAdvice(u *api.UnnamedRead, now client.TypeSchemas) string {
 		return `the schema needs a "downcast" that can convert this event`
 	case now.Newest == 0, now.ReadAs != "" && now.ReadAs != now.Type:
 		return `keep them on the version in 'cairn schema list', with a "downcast" that restores the data`
+	case u.Schema == cmp.Or(now.Unnamed, now.Newest): // they stay on their version
+		return `correct the "downcast", because it does not restore the data`
 	case now.Unnamed != 0:
 		return fmt.Sprintf(`keep "unnamed": %d, which they read today, with a "downcast" that restores the data`, now.Unnamed)
 	}

@@ -173,11 +173,13 @@ func (t *SchemaPreview) readUnnamed(active, next *schema.Registry, e *event.Even
 			Stream:   e.Stream,
 			Position: e.Position,
 			Type:     after.Type,
+			Schema:   after.Schema,
 			Before:   slices.Clone(before.Data),
 			After:    slices.Clone(after.Data),
 		}
 		if err != nil {
 			read.After = nil
+			read.Schema = 0
 			read.Reason = err.Error()
 			if stored != e {
 				read.Reason = "if it were appended with the new schema: " + read.Reason
