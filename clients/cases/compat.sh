@@ -1,0 +1,57 @@
+#!/usr/bin/env bash
+# Runs the conformance cases of an earlier release across releases: its clients against the node of HEAD, and the clients
+# of HEAD against its node. The runners are always those of the earlier release, so they also act as unchanged applications.
+#
+# Usage: clients/cases/compat.sh COMMIT
+set -euo pipefail
+release=${1:?name the commit of the earlier release}
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+export CGO_ENABLED=0 GOFLAGS=${GOFLAGS:--trimpath}
+modules=$PWD/clients/typescript/node_modules
+[ -d "$modules" ] || (cd clients/typescript && npm ci --no-audit --no-fund)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# extract COMMIT DIRECTORY [PATH...] copies files of a commit, and replaces the paths if they exist.
+extract() {
+  local commit=$1 directory=$2 path
+  shift 2
+  mkdir -p "$directory"
+  for path; do rm -rf "${directory:?}/$path"; done
+  git archive "$commit" "$@" | tar -x -C "$directory"
+}
+
+failed=0
+
+# check NAME CLIENTS NODE runs the clients of one commit against the node of another.
+check() {
+  local tree=$work/$1 scripted=$work/$1-scripted clients=$2 node=$3
+  echo "== clients of $clients, node of $node"
+  extract "$node" "$tree"
+  extract "$release" "$tree" clients/cases
+  if ! grep -q '/v1/timers/-' "$tree/httpapi/timers/timer.go"; then
+    # Later clients need a second request to read a timer from a 0.7 node. One case counts requests to place its fault.
+    perl -pi -e 's/"skip": 1(?=.*already-settled)/"skip": 2/' "$tree/clients/cases/timer.json"
+  fi
+
+  # The Go runner links the node, so the client and its dependencies get other import paths.
+  extract "$clients" "$tree/other" client event feature/process internal
+  find "$tree/other" "$tree"/clients/cases/proxy/*_test.go -name '*.go' \
+    -exec perl -pi -e 's{"cairn/(client|event|feature/process|internal(?!/testutil))\b}{"cairn/other/$1}' {} +
+  go -C "$tree" test -vet=off -count=1 ./clients/cases/proxy || failed=1
+
+  export CASES_PROXY=$tree/cases-proxy CAIRN_BIN=$tree/cairn
+  go -C "$tree" build -o "$CASES_PROXY" ./clients/cases/proxy
+  go -C "$tree" build -o "$CAIRN_BIN" ./cmd/cairn
+  extract "$clients" "$scripted" clients
+  extract "$release" "$scripted" clients/cases clients/python/tests clients/typescript/test
+  cp "$tree/clients/cases/timer.json" "$scripted/clients/cases"
+  (cd "$scripted/clients/python" && python3 -m unittest tests.test_cases) || failed=1
+  ln -s "$modules" "$scripted/clients/typescript/node_modules"
+  echo '{"extends": "./tsconfig.json", "include": ["cases.test.ts"]}' > "$scripted/clients/typescript/test/cases.json"
+  (cd "$scripted/clients/typescript" && npx tsc -p test/cases.json && node --test --test-reporter=spec .test/cases.test.js) || failed=1
+}
+
+check old-clients "$release" HEAD
+check new-clients HEAD "$release"
+exit "$failed"
