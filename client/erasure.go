@@ -36,7 +36,7 @@ func (c *Client) PlanErasure(ctx context.Context, r ErasureRequest) (ErasurePlan
 // explainEndProcesses adds the next step to an older node's rejection of the end_processes field.
 func explainEndProcesses(err error) error {
 	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeInvalidRequest && strings.Contains(p.Detail, "end_processes") {
-		p.Detail += "; nodes up to release 0.5 cannot end processes in an erasure, so upgrade all nodes, or end the processes first"
+		p.Detail += "; nodes up to release 0.5 cannot end workflows in an erasure, so upgrade all nodes, or end the workflows first"
 	}
 	return err
 }

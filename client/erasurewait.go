@@ -98,7 +98,7 @@ func (c *Client) verifyErasure(ctx context.Context, r ErasureRequest, e *Erasure
 		}
 	}
 	if running > 0 {
-		remains = append(remains, fmt.Sprintf("processes that the events started are unfinished (%d), so end them", running))
+		remains = append(remains, fmt.Sprintf("workflows that the events started are unfinished (%d), so end them", running))
 	}
 	if !e.Gone {
 		remains = append(remains, "a retention lock keeps the data in the archive until "+lockedUntil(e).UTC().Format(time.RFC3339))

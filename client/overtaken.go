@@ -169,5 +169,5 @@ func overtaken(line *queuedLine) error {
 		code = CodeConditionFailed
 	}
 	return &Problem{Type: CodePrefix + code, Code: code, Status: http.StatusConflict, Stream: line.first.Stream,
-		Detail: "the append was refused, and the reason was lost with the connection; a later append to its stream succeeded"}
+		Detail: "the append was rejected, and the reason was lost with the connection; a later append to its stream succeeded"}
 }

@@ -170,7 +170,7 @@ func (p *pipeline) run(ctx context.Context) error {
 	for p.queue.wait() {
 		if p.refused {
 			line, _ := p.queue.drop(uint64(p.answered))
-			notAttempted := &Problem{Code: CodeNotAttempted, Status: http.StatusFailedDependency, Detail: "an earlier append was refused"}
+			notAttempted := &Problem{Code: CodeNotAttempted, Status: http.StatusFailedDependency, Detail: "an earlier append was rejected"}
 			if !p.deliver(LineOutcome{Err: cmp.Or(line.err, error(notAttempted)), Result: Result{IDs: line.ids}}) {
 				return nil
 			}

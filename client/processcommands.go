@@ -46,5 +46,5 @@ func (c *Client) ProcessCancellations(ctx context.Context, name string) ([]api.P
 func (c *Client) TellProcess(ctx context.Context, name, to string, command api.ProcessCommand) (api.ProcessAnswer, error) {
 	command.ID = cmp.Or(command.ID, event.NewID())
 	answer, err := fetch[api.ProcessAnswer](ctx, c, change(http.MethodPost, processesPath(name)+"/"+to, command))
-	return answer, explainUnknown(err, "the process received the command; check its state before you retry")
+	return answer, explainUnknown(err, "the workflow received the command; check its state before you retry")
 }

@@ -16,7 +16,7 @@ func processesPath(name string) string { return "/v1/processes/" + url.PathEscap
 // types to the existing group. Applications use it through package [cairn/client/process].
 func (c *Client) DefineProcesses(ctx context.Context, name string, d api.ProcessDefinition) error {
 	_, err := c.do(ctx, change(http.MethodPut, processesPath(name), d))
-	return explainUnknown(err, "the processes were defined; it is safe to retry")
+	return explainUnknown(err, "the workflow was defined; it is safe to retry")
 }
 
 // ReportProcess reports the step or wait that a workflow function has reached, and returns the node's instructions.

@@ -27,7 +27,7 @@ func (c *Client) ProcessStatus(ctx context.Context, name, tag string) (ProcessSt
 	prefix, paused := strings.TrimPrefix(g.Key, "tag:")+":", g.Paused || g.Held
 	id, ok := strings.CutPrefix(tag, prefix)
 	if !ok {
-		return ProcessStatus{}, fmt.Errorf("processes of %s have tags such as %s7, not %q", name, prefix, tag)
+		return ProcessStatus{}, fmt.Errorf("workflows of %s have tags such as %s7, not %q", name, prefix, tag)
 	}
 	for e, err := range c.Parked(ctx, name) {
 		if err != nil {
@@ -51,7 +51,7 @@ func (c *Client) ProcessStatus(ctx context.Context, name, tag string) (ProcessSt
 	}
 	var state map[string]any
 	if err := json.Unmarshal(row.State, &state); err != nil {
-		return ProcessStatus{}, fmt.Errorf("decode the row of process %s: %w", tag, err)
+		return ProcessStatus{}, fmt.Errorf("decode the row of workflow %s: %w", tag, err)
 	}
 	if state["waiting"] != nil {
 		return ProcessStatus{State: "sleeping", Paused: paused}, nil

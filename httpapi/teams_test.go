@@ -176,7 +176,7 @@ func TestTeams_Definitions(t *testing.T) {
 		{ts.billing, "PUT /v1/groups/billing-g", `{}`, "read *", "within"},
 		{ts.billing, "PUT /v1/groups/billing-h", `{"match":{"category":"public"}}`, "delete public-*", "expire"},
 		{ts.billing, "PUT /v1/groups/billing_p", `{"key":"tag:o","match":{"category":"billing","types":["billing_p.Woken","T"]}}`, "read *", "within"},
-		{typed, "PUT /v1/processes/billing_p", `{"key":"o","begins":"T"}`, "append billing_p-*", "Processes keep"},
+		{typed, "PUT /v1/processes/billing_p", `{"key":"o","begins":"T"}`, "append billing_p-*", "Workflows keep"},
 		{ts.billing, "PUT /v1/types/billing.Paid/schemas/1", schema, "", ""},
 		{typed, "PUT /v1/types/billing.Sent/schemas/1", schema, "admin", "every stream"},
 		{ts.billing, "PUT /v1/types/billing.Taken/schemas/1?dry_run=true", schema, "admin", "every stream"},

@@ -120,7 +120,7 @@ var hints = map[string]string{
 	"not activated, although it is ready on this node":                                              "a projection or schema is waiting for the node named in this message; check that node",
 	"not activated: one event would make its guards reject every append":                            badDefinition,
 	"a blocked definition is withdrawn, because an erasure waits for the old one to be built again": badDefinition,
-	"processes that lack removed events were not woken":                                             "they stay suspended until their next event; use 'cairn workflow wake' or 'cairn workflow end' to resolve them",
+	"workflows that lack removed events were not woken":                                             "they stay suspended until their next event; use 'cairn workflow wake' or 'cairn workflow end' to resolve them",
 	"a timer's append was refused":                                                                  "'cairn timer list --refused' shows the reason",
 	"workflow start ignored because its tag was already used":                                       "each tag runs once; use a new tag for each run",
 

@@ -67,10 +67,10 @@ func (d Definition) Define(ctx context.Context, c *client.Client) error {
 	}
 	err = c.DefineProcesses(ctx, d.Name, *d.form())
 	if err == nil && d.Run != nil && len(added) > 0 {
-		c.Logger().Warn("cairn worker changed a process definition; update your definitions folder, if any", "process", d.Name, "added_types", added)
+		c.Logger().Warn("cairn worker changed a workflow definition; update your definitions folder, if any", "process", d.Name, "added_types", added)
 	}
 	if client.IsNotFound(err) {
-		return fmt.Errorf("the nodes are older than this client and do not support processes yet: upgrade them first: %w", err)
+		return fmt.Errorf("the nodes are older than this client and do not support workflows yet: upgrade them first: %w", err)
 	}
 	return err
 }
@@ -104,7 +104,7 @@ func (d *Definition) check(runs bool) error {
 		err = errors.Join(err, errors.New("there is no Run"))
 	}
 	if err != nil {
-		return fmt.Errorf("definition of process %s: %w", d.Name, err)
+		return fmt.Errorf("definition of workflow %s: %w", d.Name, err)
 	}
 	return nil
 }

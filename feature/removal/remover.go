@@ -91,7 +91,7 @@ func (s *Remover) wake(ctx context.Context, all []NeedingProcess) {
 			err = fmt.Errorf("the append was refused: %s", reason)
 		}
 		if err != nil {
-			s.Logger.Warn("processes that lack removed events were not woken", "processes", len(part), "error", err)
+			s.Logger.Warn("workflows that lack removed events were not woken", "processes", len(part), "error", err)
 		}
 	}
 }

@@ -103,7 +103,7 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 	}
 	if right := request.MissingForGroup(x.Caller, name, d); right != "" {
 		if right == request.MissingForProcesses(x.Caller, name) {
-			return x.Access.Lacks(right, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
+			return x.Access.Lacks(right, "Workflows keep their events in these streams. Give them a name whose streams the token may read and append to")
 		}
 		return x.Access.Unreadable(right)
 	}

@@ -86,7 +86,7 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 	} else {
 		missingRight := request.MissingForProcesses(x.Caller, name)
 		if missingRight != "" && x.Caller.MayDefine(name) {
-			return x.Access.Lacks(missingRight, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
+			return x.Access.Lacks(missingRight, "Workflows keep their events in these streams. Give them a name whose streams the token may read and append to")
 		}
 		if err := s.checkName(ctx, name); err != nil {
 			return err

@@ -290,11 +290,11 @@ class Cairn:
         The group that hands out the events is defined, or gets the types that it lacks. If the token may not do that, Forbidden
         has the command for an admin. Earlier events begin nothing: see define_process. parallel, worker and stop are those of work.
         """
-        self._io.check_callable("the process function", function)
+        self._io.check_callable("the workflow function", function)
 
         async def call(process: AsyncProcess) -> Any:
             returning: Callable[[Process], object] = function  # against its type it may return a coroutine, which is refused
-            return await self._io.result("the process function", returning(Process(process)))
+            return await self._io.result("the workflow function", returning(Process(process)))
 
         run(self._client.process(name, call, key=key, begins=begins, hears=hears, parallel=parallel, worker=worker, stop=stop))
 

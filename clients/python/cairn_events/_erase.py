@@ -83,11 +83,11 @@ class Erases(Endpoints):
                 remains.append(f"events or timers still have data ({plan['events']}, from position {plan.get('first')}), so stop their writer and erase them")
                 break
         if running:
-            remains.append(f"processes that the events started are unfinished ({running}), so end them")
+            remains.append(f"workflows that the events started are unfinished ({running}), so end them")
         if not erasure.get("gone"):
             remains.append(f"a retention lock keeps the data in the archive until {_locked_until(erasure)}")
         if selection["row"] and ("started" not in erasure or len(erasure.get("whole", [])) >= _MAX_WHOLE):
-            remains.append("the node did not list all streams and processes of the row, so verify them with a plan by stream")
+            remains.append("the node did not list all streams and workflows of the row, so verify them with a plan by stream")
         if remains:
             raise ErasureIncomplete(erasure, "; ".join(remains))
 
@@ -98,7 +98,7 @@ class Erases(Endpoints):
         except InvalidRequest as refused:
             if "end_processes" not in refused.detail:
                 raise
-            detail = f"{refused.detail}; nodes up to release 0.5 cannot end processes in an erasure, so upgrade all nodes, or end the processes first"
+            detail = f"{refused.detail}; nodes up to release 0.5 cannot end workflows in an erasure, so upgrade all nodes, or end the workflows first"
             raise InvalidRequest({**refused.document, "detail": detail}, refused.node, refused.as_of) from None
 
     async def plan_erasure(

@@ -35,7 +35,7 @@ class Steps(Saves):
             return input, marked
         if own[-1].position < seen:
             error = CairnError(f"the step cannot be retried, because another run has modified thread {thread.id} since. "
-                               "Give each process a thread of its own")
+                               "Give each workflow a thread of its own")
             error.code = "thread-shared"
             raise error
         # A checkpoint of the outermost graph has the input, or all that the answers have led to.

@@ -252,10 +252,10 @@ class Processes(Works, Decides):
         except InvalidRequest as refused:
             raise ValueError(refused.detail) from None
         except NotFound as refused:
-            detail = f"node {refused.node} is too old to run the processes of this client: upgrade the nodes first"
+            detail = f"node {refused.node} is too old to run the workflows of this client: upgrade the nodes first"
             raise NotFound({**refused.document, "detail": detail}, refused.node, refused.as_of) from None
         if known and (added := sorted({begins, f"{name}.Woken", *hears}.difference(known))):
-            log.warning("this worker added %s to the definition of process %s; update your definitions folder, if any", ", ".join(added), name)
+            log.warning("this worker added %s to the definition of workflow %s; update your definitions folder, if any", ", ".join(added), name)
 
     async def process(
         self, name: str, function: Callable[[AsyncProcess], Awaitable[None]], *, key: str, begins: str, hears: str | Iterable[str] = (),

@@ -30,7 +30,7 @@ class ProcessStatuses(Groups, Rows):
         group = await self.group(name)
         prefix, paused = group["key"].removeprefix("tag:") + ":", bool(group.get("paused") or group.get("held"))
         if not tag.startswith(prefix):
-            raise ValueError(f"processes of {name} have tags such as {prefix}7, not {tag!r}")
+            raise ValueError(f"workflows of {name} have tags such as {prefix}7, not {tag!r}")
         async with aclosing(self.parked(name)) as parked:
             async for event in parked:
                 if event.get("key") == tag:

@@ -196,7 +196,7 @@ class AsyncFunctions(WithNode):
             "fold": lambda f: client.decide("a", begin=0, fold=f, decide=lambda state: []),
             "decide": lambda f: client.decide("a", begin=0, fold=lambda state, event: state, decide=f),
             "the handler": lambda f: client.work("g", f),
-            "the process function": lambda f: client.process("p", f, key="a", begins="A"),
+            "the workflow function": lambda f: client.process("p", f, key="a", begins="A"),
             "checkpoint.save": lambda f: next(client.follow(checkpoint=mock.Mock(save=f))),
         }
         with mock.patch("cairn_events._calls.Caller.learn_if_due", no_request):

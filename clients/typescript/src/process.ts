@@ -57,13 +57,13 @@ export async function define<B extends AnyEvent, H extends AnyEvent>(
   });
   await cairn.request("PUT", pathOf(name), definition).catch((cause: unknown) => {
     if (!(cause instanceof NotFound)) throw cause;
-    throw new Error(`process ${name}: the nodes are older than this client: upgrade them first`, { cause });
+    throw new Error(`workflow ${name}: the nodes are older than this client: upgrade them first`, { cause });
   });
   const needed = new Set([definition.begins, `${name}.Woken`, ...(definition.hears ?? [])]);
   const added = [...needed].filter((type) => !before?.match.types?.includes(type));
   if (before && added.length > 0)
     console.warn(
-      `cairn: this worker added ${added.join(", ")} to the definition of process ${name}; update your definitions folder, if any`,
+      `cairn: this worker added ${added.join(", ")} to the definition of workflow ${name}; update your definitions folder, if any`,
     );
 }
 
@@ -103,8 +103,8 @@ function definitionOf<B extends AnyEvent, H extends AnyEvent>(
   checkOptions("process", options, ["key", "begins", "hears", "absoluteDates", ...workerOptionNames]);
   const { key, begins, hears = [] } = options;
   for (const [what, text] of Object.entries({ name, key, begins }))
-    if (!text) throw new TypeError(`process ${name}: ${what} is missing`);
-  if (name.includes("-")) throw new TypeError(`process ${name}: a name can't have a "-"`);
+    if (!text) throw new TypeError(`workflow ${name}: ${what} is missing`);
+  if (name.includes("-")) throw new TypeError(`workflow ${name}: a name can't have a "-"`);
   return { key, begins, hears: [...hears] };
 }
 

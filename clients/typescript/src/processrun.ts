@@ -226,7 +226,7 @@ export class Run implements Process {
   #refuse(): Promise<never> {
     if (this.#refusals-- > 0)
       return Promise.reject(
-        new Error("this run of the process was suspended; the function is replayed when the process resumes"),
+        new Error("this run of the workflow was suspended; the function is replayed when the workflow resumes"),
       );
     this.#letGo();
     return new Promise(() => undefined);

@@ -120,7 +120,7 @@ func (s *Set) addFolder(read Reader, dir string) error {
 		case "groups":
 			err = s.addNamed(read, file, "group", s.addGroup)
 		case "processes":
-			err = s.addNamed(read, file, "process", s.addProcess)
+			err = s.addNamed(read, file, "workflow", s.addProcess)
 		default:
 			err = fmt.Errorf("%s: its place in %s does not identify its kind; %s", file, dir, layout)
 		}
@@ -142,7 +142,7 @@ func (s *Set) claim(kind string, d Document) error {
 }
 
 // HasProcess reports whether the set defines a process, which owns the group and the projection of the same name.
-func (s *Set) HasProcess(name string) bool { return s.sources["process "+name] != "" }
+func (s *Set) HasProcess(name string) bool { return s.sources["workflow "+name] != "" }
 
 func (s *Set) addSchema(read Reader, file, typ string) error {
 	number, err := strconv.ParseUint(Stem(file), 10, 32)

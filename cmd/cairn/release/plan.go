@@ -64,7 +64,12 @@ type Step struct {
 // planFunc fills in a step from the current state of the cluster.
 type planFunc func(context.Context, *planner, *Step) error
 
-func (s *Step) String() string { return s.Kind + " " + s.Name }
+func (s *Step) String() string {
+	if s.Kind == "process" {
+		return "workflow " + s.Name
+	}
+	return s.Kind + " " + s.Name
+}
 
 // Pending reports whether the step has work left.
 func (s *Step) Pending() bool {

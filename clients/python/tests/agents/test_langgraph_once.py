@@ -133,7 +133,7 @@ class Once(unittest.TestCase):
         saver = CairnSaver(self.cairn)
         desk(saver).invoke(*saver.once(HELLO, thread("t"), "key"))
         desk(CairnSaver(self.cairn)).invoke(HELLO, thread("t"))
-        with self.assertRaisesRegex(CairnError, "another run has modified thread t since. Give each process a thread of its own"):
+        with self.assertRaisesRegex(CairnError, "another run has modified thread t since. Give each workflow a thread of its own"):
             saver.once(HELLO, thread("t"), "key")
 
 
