@@ -33,7 +33,7 @@ func TestMemory_NestedLists(t *testing.T) {
 	timers := func(member, list string) string {
 		return `{"timers":` + listOf(fmt.Sprintf(`{"in":"1h",%q:%s}`, member, list), event.MaxAppendTimers) + `}`
 	}
-	w.Post("/v1/append", timers("events", events)).Check(t, 413, "events of the whole request")
+	w.Post("/v1/append", timers("events", events)).Check(t, 413, "events of a timer")
 
 	budget, all := w.RequestNode().Budget.Sem, w.RequestNode().MaxHeldBytes
 	admin := w.Token(t, "admin", event.Rights{Admin: true})
@@ -45,7 +45,7 @@ func TestMemory_NestedLists(t *testing.T) {
 	nested := listOf(strings.Repeat("[", 30)+strings.Repeat("]", 30), 1000)
 	untested := routesWithLists(t)
 	for _, c := range []struct{ route, media, body string }{
-		{"POST /v1/append", "json", timers("events", events)},
+		{"POST /v1/append", "json", timers("events", listOf("{}", 4000))}, // each timer is within its own limit
 		{"POST /v1/append", "json", timers("conditions", conditions)},
 		{"POST /v1/append", "json", `{"events":` + listOf(`{"tags":`+listOf(`""`, event.MaxTags)+`}`, 3000) + `}`},
 		{"POST /v1/append", "x-ndjson", `{"events":` + events + "}\n"},

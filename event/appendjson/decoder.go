@@ -7,8 +7,8 @@ import (
 	"cairn/event"
 )
 
-// Decoder decodes everything that one request writes. Its limits cover the whole request, so nesting lists does not
-// multiply them. The zero Decoder is ready for use.
+// Decoder decodes everything that one request writes. Hold is charged for the whole request, so nesting lists does
+// not escape the memory budget. The zero Decoder is ready for use.
 type Decoder struct {
 	// Hold is optional. It is called with the memory of each decoded value, which can be a hundred times its JSON size. An
 	// error stops the decoding.
@@ -16,7 +16,8 @@ type Decoder struct {
 	// Format decodes one event. The default is event.DecodeNew.
 	Format func(raw []byte) (event.Event, error)
 
-	events int // number of events decoded so far
+	events  int  // number of events decoded so far
+	isTimer bool // the events are those of an attached timer
 }
 
 // These are the sizes of decoded values in bytes, without their strings and payloads.
@@ -27,6 +28,11 @@ const (
 	settlementSize = int(unsafe.Sizeof(event.Settlement{}))
 	textSize       = int(unsafe.Sizeof(""))
 )
+
+// maxTimerEvents is the most events that fit into the 64 KiB of a timer, because an encoded event has at least 14 bytes.
+const maxTimerEvents = (64 << 10) / 14
+
+var errLongTimer = &event.TooLargeError{Field: "events of a timer", Size: maxTimerEvents + 1, Limit: maxTimerEvents}
 
 var errTooManyEvents = &event.TooLargeError{Field: "events of the whole request", Size: event.MaxAppendEvents + 1, Limit: event.MaxAppendEvents}
 
@@ -46,6 +52,9 @@ func (d *Decoder) hold(bytes int) error {
 // Event decodes one event.
 func (d *Decoder) Event(raw []byte) (event.Event, error) {
 	d.events++
+	if d.isTimer && d.events > maxTimerEvents {
+		return event.Event{}, errLongTimer
+	}
 	if d.events > event.MaxAppendEvents {
 		return event.Event{}, errTooManyEvents
 	}

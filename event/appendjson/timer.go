@@ -82,7 +82,8 @@ func (d *Decoder) Timers(field string, array []byte) ([]Timer, error) {
 
 func (d *Decoder) timer(body []byte) (t Timer, err error) {
 	var due Due
-	t.Append, err = d.Append(body, func(name string, raw []byte) error {
+	own := Decoder{Hold: d.Hold, Format: d.Format, isTimer: true} // its events do not count towards the limit of the append
+	t.Append, err = own.Append(body, func(name string, raw []byte) error {
 		switch name {
 		case "at", "in":
 			return due.Decode(name, raw)

@@ -132,3 +132,10 @@ func TestReplace(t *testing.T) {
 	ts.Post("/v1/erasures", `{"tag":"person:1","reason":"requested"}`)
 	postUnwritten(t, ts, moveK).Check(t, 409, "already-settled")
 }
+
+func TestAttach_ToLargestAppend(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	const one = `{"stream":"a-1","type":"T"}`
+	events := strings.Repeat(one+",", event.MaxAppendEvents-1) + one
+	ts.Post("/v1/append", `{"events":[`+events+`],"timers":[`+inHour+`]}`).Check(t, 201)
+}
