@@ -197,6 +197,9 @@ func (a *appendCall) toStreams() *event.Append {
 // differently in an NDJSON line than in a header: HTTP trims white space from header values and forbids some
 // characters, and the server rejects some keys.
 func (a *appendCall) mayShare() bool {
+	if slices.ContainsFunc(a.Conditions, mayCauseWarning) { // a response line cannot carry a warning
+		return false
+	}
 	key := a.Key
 	if a.options != nil && a.options.hasKey {
 		key = a.options.key

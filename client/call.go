@@ -258,6 +258,7 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *respons
 	if err != nil {
 		return nil, err
 	}
+	c.noteWarning(ctx, resp.Header)
 	if r.pages > 1 && resp.StatusCode == http.StatusOK && resp.Header.Get("Content-Type") == frames.MediaType {
 		more = newPageStream(w, resp, limit)
 		return more.next(r.buffer)

@@ -136,7 +136,7 @@ type Config struct {
 
 	// Logger receives warnings about outages of subscriptions and workers that have no Interrupted callback: after 10 s
 	// (for workers and FollowRows, after RetryFor), then every minute, and on recovery. It also receives a warning if a
-	// worker changes a workflow definition. Nil means slog.Default().
+	// worker changes a workflow definition, and the warnings of nodes (see [WithWarnings]). Nil means slog.Default().
 	Logger *slog.Logger
 
 	// Tracing propagates trace context from appends to the handlers of their events.
@@ -200,6 +200,8 @@ type Client struct {
 
 	hasBasis   atomic.Bool // the last read of a decision returned a basis, so the next one may be local
 	rowSources sync.Map    // *rowSource by projection name and log ID
+
+	lastWarning atomic.Value // the text that noteWarning logged last
 }
 
 // New returns a client for the cluster at cfg.Nodes, or an error if cfg is invalid. It does not connect; use

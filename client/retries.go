@@ -124,6 +124,7 @@ func (t *retries) open(ctx context.Context, w *wire, via http.RoundTripper, req 
 	}
 	if err == nil {
 		t.c.noteResponse(t.node, resp.Header)
+		t.c.noteWarning(ctx, resp.Header)
 		t.tokenRefused = false
 		return resp, nil
 	}

@@ -14,7 +14,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A pattern in place of a name is rejected, until an event literally has that name.
+// A pattern in place of a name gets a warning or is rejected, until an event literally has that name.
 func TestNames_Patterns(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	conditional := func(condition string) string {
@@ -34,25 +34,37 @@ func TestNames_Patterns(t *testing.T) {
 		{"POST", "/v1/query", `{"query":{"streams":["a.b-1","a.*"]}}`},
 		{"POST", "/v1/query", `{"query":{"stream_prefix":"a.*"}}`},
 		{"POST", "/v1/append", conditional(`{"query":{"streams":["a.*"],"items":[{"types":["U"]}]}}`)},
-		{"POST", "/v1/append", conditional(`{"stream":"a.*","version":1}`)},
+		{"POST", "/v1/append", conditional(`{"query":{"items":[{"types":["U"],"tags":["t:*"]}]}}`)},
 		{"POST", "/v1/erasures?dry_run=true", `{"stream":"a.*"}`},
-		{"POST", "/v1/erasures?dry_run=true", `{"stream_prefix":"a.*"}`},
-		{"DELETE", "/v1/streams?dry_run=true&prefix=a.*"},
 		{"PUT", "/v1/expiry/a.*?dry_run=true", `{"after":"1d"}`},
 	}
-	more := [][3]string{{"GET", "/v1/streams/a.*/events?follow=true"}, {"GET", "/v1/events?category=*.b"}, {"GET", "/v1/refusals?stream=b.*"}}
+	more := [][3]string{
+		{"GET", "/v1/events?category=*.b"},
+		{"GET", "/v1/refusals?stream=b.*"},
+		{"GET", "/v1/projections/counts/rows?prefix=acme*"},
+		{"GET", "/v1/events?tag=user:ann*"},
+		{"POST", "/v1/query", `{"query":{"streams":["acme*"]}}`},
+		{"POST", "/v1/append", conditional(`{"stream":"acme*","version":0}`)},
+	}
 	for _, r := range slices.Concat(requests, more) {
-		t.Log(r)
+		a := ts.Do(r[0], r[1], r[2], apitest.IsJSON)
+		if warning := a.Header.Get("Cairn-Warning"); a.Status >= 300 || !strings.Contains(warning, "is not a pattern") {
+			t.Errorf("%v: got %d %s and the warning %q, want a success with a warning", r, a.Status, a.Body, warning)
+		}
+	}
+	rejected := [][3]string{
+		{"POST", "/v1/append", conditional(`{"query":{"stream_prefix":"a.*","items":[{"types":["U"]}]}}`)},
+		{"POST", "/v1/erasures?dry_run=true", `{"stream_prefix":"a.*"}`},
+		{"DELETE", "/v1/streams?dry_run=true&prefix=a.*"},
+	}
+	for _, r := range rejected {
 		ts.Do(r[0], r[1], r[2], apitest.IsJSON).CheckProblem(t, 400, "invalid-request", "is not a pattern")
 	}
-	ts.Get("/v1/projections/counts/rows?prefix=ann*").Check(t, 200)
-	ts.Do("POST", "/v1/query", `{"query":{"streams":["user-ann*"]}}`, apitest.IsJSON).Check(t, 200)
-	ts.Get("/v1/events?tag=user:ann*").Check(t, 200)
 	ts.Get("/v1/streams/a.*/events").Check(t, 404)
 	ts.Do("POST", "/v1/streams/a.*/events", `{"type":"T*","tags":["t:*"]}`, apitest.IsJSON, "If-None-Match: *").Check(t, 201)
-	for _, r := range requests {
-		if a := ts.Do(r[0], r[1], r[2], apitest.IsJSON); a.Status >= 300 {
-			t.Errorf("%v: got %d %s, want the literal name to be accepted", r, a.Status, a.Body)
+	for _, r := range slices.Concat(requests, rejected) {
+		if a := ts.Do(r[0], r[1], r[2], apitest.IsJSON); a.Status >= 300 || a.Header.Get("Cairn-Warning") != "" {
+			t.Errorf("%v: got %d %s, want the literal name to be accepted without a warning", r, a.Status, a.Body)
 		}
 	}
 }

@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"cairn/client"
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
 )
 
 // execute runs one command line.
@@ -21,7 +25,18 @@ func execute(ctx context.Context, a *cli.App, args []string, in io.Reader, stdou
 	root.SetIn(a.Stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	return root.ExecuteContext(ctx)
+	return root.ExecuteContext(client.WithWarnings(ctx, warningPrinter(a.Stderr)))
+}
+
+// warningPrinter returns a function that prints the warnings of nodes. It skips repetitions, which each page of a read causes.
+func warningPrinter(w io.Writer) func(string) {
+	var last atomic.Value
+	return func(warning string) {
+		previous := last.Swap(warning)
+		if previous != warning {
+			fmt.Fprintf(w, "cairn: warning: %s\n", words.Printable(warning))
+		}
+	}
 }
 
 func newRoot(a *cli.App) *cobra.Command {

@@ -30,6 +30,8 @@ func TestWarnings_Shown(t *testing.T) {
 		{"group put g --prefix a-*", "g" + pattern},
 		{"group list", "g" + pattern},
 		{"group show g", "g" + pattern},
+		{"read --all --tag acme*", `the tag "acme*" is not a pattern`},
+		{"projection rows p --prefix acme*", `the prefix "acme*" is not a pattern`},
 		{"token list", "old: work[0]: can never match"},
 		{"token whoami", "old: work[0]: can never match"},
 	} {

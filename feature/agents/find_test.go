@@ -54,3 +54,10 @@ func TestFind_RenamedType(t *testing.T) {
 		}
 	}
 }
+
+func TestFind_WarnsOfPattern(t *testing.T) {
+	got := overHTTP(t, node(t), "").ask("find_events", arguments{"tags": []string{"acme*"}})
+	if want := `the tag "acme*" is not a pattern`; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	_ "embed"
 	"encoding/json"
+	"sync/atomic"
 
 	jsonv2 "github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -99,9 +100,14 @@ func (b *toolset) server(version string) *mcp.Server {
 			continue
 		}
 		s.AddTool(&t.Tool, func(ctx context.Context, r *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
+			var warning atomic.Pointer[string]
+			ctx = client.WithWarnings(ctx, func(text string) { warning.Store(&text) })
 			a, err := t.answer(b, ctx, jsontext.Value(r.Params.Arguments))
 			if err != nil {
 				a = explain(err)
+			}
+			if text := warning.Load(); text != nil {
+				a.printf("Warning: %s.", plain(*text))
 			}
 			return &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: a.text()}}, IsError: err != nil}, nil
 		})

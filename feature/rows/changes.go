@@ -34,6 +34,8 @@ type Changes struct {
 	// while the log grows quickly, the caller can set At of the later queries to the AsOf of the first.
 	Through, AsOf uint64
 	Generation    uint64
+
+	UnmatchedPattern bool // as in Page
 }
 
 // CompareReason explains why a client's copy of the rows cannot be updated incrementally and needs a full
@@ -63,10 +65,13 @@ const (
 // RowChanges returns the rows that changed after a position. The errors are those of Row.
 func (rd *Reader) RowChanges(ctx context.Context, name string, q ChangesQuery, least uint64) (Changes, error) {
 	return readRows(ctx, rd, name, "", Moment{Position: q.At}, least, func(r *generationReader) (Changes, error) {
-		if err := r.checkPrefix(q.Prefix); err != nil {
+		unmatched, err := r.isUnmatchedPattern(q.Prefix)
+		if err != nil {
 			return Changes{}, err
 		}
-		return r.changes(ctx, &q)
+		changes, err := r.changes(ctx, &q)
+		changes.UnmatchedPattern = unmatched
+		return changes, err
 	})
 }
 

@@ -3,7 +3,6 @@ package rows
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -39,6 +38,8 @@ type Page struct {
 	Generation uint64      // projection generation that served the read
 	Count      Count       // set if Query.Count is true
 
+	UnmatchedPattern bool // Query.Prefix resembles a pattern, and no key begins with it
+
 	matched int // number of rows on the page, even if it only counts them
 }
 
@@ -46,10 +47,12 @@ type Page struct {
 // *projection.QueryError.
 func (rd *Reader) Rows(ctx context.Context, name string, q Query, least uint64) (Page, error) {
 	return readRows(ctx, rd, name, "", q.At, least, func(r *generationReader) (Page, error) {
-		if err := r.checkPrefix(q.Prefix); err != nil {
+		unmatched, err := r.isUnmatchedPattern(q.Prefix)
+		if err != nil {
 			return Page{}, err
 		}
 		page, err := rd.list(ctx, r, q)
+		page.UnmatchedPattern = unmatched
 		if err != nil || !q.Count {
 			return page, err
 		}
@@ -58,16 +61,13 @@ func (rd *Reader) Rows(ctx context.Context, name string, q Query, least uint64) 
 	})
 }
 
-// checkPrefix rejects a key prefix that resembles a pattern, unless a row literally has it.
-func (r *generationReader) checkPrefix(prefix string) error {
-	if !pattern.HasStarPart(prefix) {
-		return nil
+// isUnmatchedPattern reports whether a key prefix resembles a pattern, and no row literally has it.
+func (r *generationReader) isUnmatchedPattern(prefix string) (bool, error) {
+	if !pattern.Resembles(prefix) {
+		return false, nil
 	}
 	found, _, err := r.stored.List(prefix, "", 1)
-	if err != nil || len(found) > 0 {
-		return err
-	}
-	return &projection.QueryError{Parameter: "prefix", Reason: fmt.Sprintf("%q is not a pattern, and no key begins with it: leave out the '*'", prefix)}
+	return len(found) == 0, err
 }
 
 // list returns one page of a generation's rows.

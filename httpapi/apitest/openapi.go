@@ -178,7 +178,7 @@ func (d Document) Fits(method, path string, a Answer) error {
 
 // HasHeaders returns an error if a successful response lacks a documented header.
 func (d Document) HasHeaders(method, path string, a Answer) error {
-	conditional := []string{"ETag", "Location", "Link", "Cairn-System-Versions", "Cairn-Applied"}
+	conditional := []string{"ETag", "Location", "Link", "Cairn-System-Versions", "Cairn-Applied", "Cairn-Warning"}
 	described, _ := d.At(d.response(method, path, a), "headers").(map[string]any)
 	for name := range described {
 		if a.Status < 300 && !slices.Contains(conditional, name) && a.Header.Get(name) == "" {

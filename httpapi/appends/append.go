@@ -227,9 +227,17 @@ func (s *Service) appendOne(x *request.Exchange, w *appendjson.Write, key string
 	return x.Answer(status, body.B)
 }
 
-// prepare fills in event IDs, schema versions and trace context from the request, and then validates and authorizes the
-// append.
+// prepare is prepareLine for an append that has a response of its own, whose headers can carry a warning.
 func prepare(x *request.Exchange, a *event.Append, key string) error {
+	if err := prepareLine(x, a, key); err != nil {
+		return err
+	}
+	return checkLiteral(x, a)
+}
+
+// prepareLine fills in event IDs, schema versions and trace context from the request, and then validates and authorizes the
+// append.
+func prepareLine(x *request.Exchange, a *event.Append, key string) error {
 	keyIDs(a, key)
 	x.Schemas.Stamp(x.Node.Reads, a.Events)
 	addTrace(x, a.Events)

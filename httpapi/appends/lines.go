@@ -311,7 +311,7 @@ func (l *lineAppends) parse(line []byte, p *pending) {
 		checkedKey, err = l.s.CheckedKey(keyMember, *key)
 	}
 	if err == nil {
-		err = prepare(l.lines.x, &p.append, checkedKey)
+		err = prepareLine(l.lines.x, &p.append, checkedKey)
 	}
 	if err != nil {
 		p.append, p.fault = event.Append{}, l.s.ProblemOf(err)

@@ -62,16 +62,21 @@ func authorizeAppend(x *request.Exchange, a *event.Append) error {
 			return x.Access.Missing("work " + name)
 		}
 	}
-	return checkLiteral(x, a)
+	for i := range a.Conditions { // this consults the log, so it must follow the authorization
+		if err := x.RequireLiteralPrefix(a.Conditions[i].Query, a.Events); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// checkLiteral rejects a condition that could never fail because it names a pattern. It consults the log, so it must
+// checkLiteral warns about a condition that could never fail because it names a pattern. It consults the log, so it must
 // follow the authorization.
 func checkLiteral(x *request.Exchange, a *event.Append) error {
 	for i := range a.Conditions {
 		on := &a.Conditions[i]
 		selection := on.Query
-		if pattern.HasStarPart(on.Stream) {
+		if pattern.Resembles(on.Stream) {
 			selection = event.Query{Streams: []string{on.Stream}}
 		}
 		if err := x.CheckLiteral(selection, a.Events); err != nil {

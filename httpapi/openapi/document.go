@@ -127,7 +127,7 @@ func (d *describer) answer(g *request.Response, write bool) (o Object) {
 	names, only := strings.CutPrefix(g.Headers, "-")
 	headers := strings.Fields(names)
 	if !only && g.Status != http.StatusNoContent {
-		headers = append(headers, "Cairn-Position", "Cairn-Log", "Cairn-Node")
+		headers = append(headers, "Cairn-Position", "Cairn-Log", "Cairn-Node", request.HeaderWarning)
 		if write {
 			headers = append(headers, "Cairn-Leader")
 		} else {

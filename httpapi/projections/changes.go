@@ -52,6 +52,9 @@ func (s *Service) readRowChanges(x *request.Exchange, name string) error {
 	if !known && c.Compare != "" {
 		c.Compare = rows.CompareHistory
 	}
+	if c.UnmatchedPattern {
+		x.WarnOfPrefix(q.Prefix)
+	}
 	return s.answerChanges(x, &c)
 }
 

@@ -94,7 +94,6 @@ func TestRows_Index(t *testing.T) {
 		`order=desc`:                                             "index: is required",
 		`match={}`:                                               "index: is required",
 		`params={"a":1}`:                                         "only by where",
-		`index=kg&prefix=a.*`:                                    "is not a pattern",
 		`index=kg&at_position=2`:                                 "only the current rows",
 		`index=kg&after=a`:                                       "after: is not the next value",
 		`index=to&after=` + cursor:                               "after: is not the next value",

@@ -89,6 +89,9 @@ func (s *Service) readRows(x *request.Exchange, name string) error {
 	if err != nil {
 		return s.projectionError(err, name)
 	}
+	if page.UnmatchedPattern {
+		x.WarnOfPrefix(q.Prefix)
+	}
 	x.SetPosition(page.AsOf)
 	answer := RowPage{Rows: rowsOf(page.Rows), AsOf: AsOf(page.AsOf), Generation: Generation(page.Generation)}
 	if page.More {

@@ -11,7 +11,6 @@ import (
 	"cairn/feature/rows/trial"
 	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
-	"cairn/internal/pattern"
 )
 
 const (
@@ -77,8 +76,8 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 
 func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, prefix string, limit int) error {
 	rows, more := a.Rows(prefix, limit, request.PageBytes)
-	if len(rows) == 0 && pattern.HasStarPart(prefix) {
-		return request.NotPattern("the prefix", prefix, "leave out the '*'")
+	if len(rows) == 0 {
+		x.WarnOfPrefix(prefix)
 	}
 	return x.AnswerJSON(http.StatusOK, struct {
 		Rows []Row `json:"rows"`

@@ -9,7 +9,6 @@ import (
 	"cairn/fsm"
 	"cairn/fsm/access"
 	"cairn/httpapi/request"
-	"cairn/internal/pattern"
 )
 
 const (
@@ -118,8 +117,8 @@ func (s *Service) listNames(x *request.Exchange) error {
 	}
 
 	isEmpty := query.After == "" && page.Next == "" && len(page.Names) == 0
-	if isEmpty && pattern.Resembles(query.Prefix) {
-		return request.NotPattern("the prefix", query.Prefix, "leave out the '*'")
+	if isEmpty {
+		x.WarnOfPrefix(query.Prefix)
 	}
 	answer := struct {
 		Names []api.Name `json:"names"`

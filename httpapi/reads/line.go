@@ -126,6 +126,9 @@ func (r *lineRead) Write(b []byte) (int, error) {
 
 // end wraps the JSON of the body in a response line.
 func (r *lineRead) end() {
+	if len(r.header[request.HeaderWarning]) > 0 { // only a plain GET can carry the warning
+		r.WriteHeader(http.StatusSeeOther)
+	}
 	b := make([]byte, 0, maxEnvelope)
 	b = strconv.AppendUint(append(b, `{"request":`...), *r.asked.Request, 10)
 	b = strconv.AppendInt(append(b, `,"status":`...), int64(r.status), 10)

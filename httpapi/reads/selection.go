@@ -6,7 +6,6 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi/request"
-	"cairn/internal/pattern"
 )
 
 // readEvents handles GET /v1/events.
@@ -56,12 +55,8 @@ type selection struct {
 	search *textSearch
 }
 
-// checkLiteral rejects patterns. A plain read of one stream is exempt, because it reports a missing stream as not
-// found, which a client needs before it creates one.
-func (from *selection) checkLiteral(x *request.Exchange, subscribes bool) error {
-	if !subscribes && pattern.HasStarPart(from.stream) {
-		return nil
-	}
+// checkLiteral warns about names that resemble patterns.
+func (from *selection) checkLiteral(x *request.Exchange) error {
 	f := from.filter
 	f.Stream = from.stream
 	return x.CheckFilter(&f)
@@ -78,7 +73,7 @@ func (s *Service) events(x *request.Exchange, p *request.Params, from selection)
 	p.Previews(as)
 	subscribes := follows(p, as)
 	if p.Err == nil {
-		p.Err = from.checkLiteral(x, subscribes)
+		p.Err = from.checkLiteral(x)
 	}
 	if subscribes {
 		if from.limit > 0 {

@@ -29,7 +29,7 @@ func (s *Service) deleteStreams(x *request.Exchange) error {
 		sum := sha256.Sum256([]byte(r.Prefix + "\x00*\x00" + key))
 		r.ID = hex.EncodeToString(sum[:])
 	}
-	if err := x.CheckLiteral(event.Query{StreamPrefix: r.Prefix}, nil); err != nil {
+	if err := x.RequireLiteralPrefix(event.Query{StreamPrefix: r.Prefix}, nil); err != nil {
 		return err
 	}
 	ctx := x.Within(request.RemovalTimeout)

@@ -56,6 +56,9 @@ func (s *Service) erase(x *request.Exchange) error {
 		Streams: removal.AskedFor(req.Stream, req.Streams), StreamPrefix: req.StreamPrefix,
 		Items: []event.QueryItem{{Tags: removal.AskedFor(req.Tag, req.Tags)}},
 	}
+	if err := x.RequireLiteralPrefix(names, nil); err != nil {
+		return err
+	}
 	if err := x.CheckLiteral(names, nil); err != nil {
 		return err
 	}

@@ -38,14 +38,11 @@ const separators = "-._:/@"
 
 // Resembles reports whether a name was probably meant as a pattern: it has a '*' at either end, or between separators.
 func Resembles(name string) bool {
-	return strings.HasPrefix(name, "*") || strings.HasSuffix(name, "*") || HasStarPart(name)
-}
-
-// HasStarPart is like Resembles, but requires that a whole part of the name is a '*', as in 'acme.*'. Use it for stream
-// names, tags and row keys, which often contain user input such as 'user-bob*'.
-func HasStarPart(name string) bool {
 	if !strings.Contains(name, "*") {
 		return false
+	}
+	if strings.HasPrefix(name, "*") || strings.HasSuffix(name, "*") {
+		return true
 	}
 	parts := strings.FieldsFunc(name, func(r rune) bool { return strings.ContainsRune(separators, r) })
 	return slices.Contains(parts, "*")

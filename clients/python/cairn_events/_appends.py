@@ -126,7 +126,8 @@ class Appends(Reads):
             if writes.cancel_timers:
                 members += b',"cancel_timers":' + encode(writes.cancel_timers).encode()
             request = self._request(members, [*conditions, *(c for timer in timers for c in timer["conditions"])], settles, log, position)
-            request.alone = bool(timers or writes.cancel_timers)
+            may_warn = b"*" in members and "*" in repr(conditions)  # a shared connection cannot carry the warning about a pattern
+            request.alone = bool(timers or writes.cancel_timers or may_warn)
             if key and all(event.id for event in events):  # then it tells a repeated append from that of another program
                 request.header["Idempotency-Key"] = key
             request.is_final = is_final

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Protocol
 
 from ._address import Address
+from ._warnings import warn_once
 
 RECEIVE_BYTES = 64 << 10
 """How much is read from a socket at once. For more, the C library would ask the system for memory each time."""
@@ -108,6 +109,8 @@ class Exchange:
                 break
         if header.get("cairn-request", self._name) != self._name:
             raise BrokenResponse(f"{self.node.text} sent the response to another request")
+        if "cairn-warning" in header:
+            warn_once(header["cairn-warning"])
         close = "close" in header.get("connection", "").lower()
         if method == "HEAD" or status in (204, 304):
             self._left = 0

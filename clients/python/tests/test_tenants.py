@@ -30,3 +30,6 @@ class Tenants(unittest.TestCase):
             self.assertEqual([3, 3, 0], [cairn.delete_streams("a.", dry_run=dry)["streams"] for dry in (True, False, False)])
             with self.assertRaises(InvalidRequest):
                 cairn.delete_streams("")
+            with self.assertLogs("cairn_events") as logs:
+                self.assertEqual([], cairn.rows_page("tasks", prefix="b*")["rows"])
+            self.assertIn("is not a pattern", logs.output[0])

@@ -31,6 +31,7 @@ export class Cluster {
   readonly transport: Transport;
   readonly turns: Turns = new Map();
   readonly reads: SharedReads = new SharedReads(this);
+  #lastWarning = "";
   /** A random ID for cache keys, so that clients that share an `Aggregate` do not get each other's states. */
   readonly id: string = crypto.getRandomValues(new Uint32Array(3)).join();
   /** Caches the definitions of the projections whose rows `decide` has read, by name and log ID. */
@@ -156,6 +157,11 @@ export class Cluster {
     // A faulty proxy may deliver the response to a different request.
     const other = response.header("cairn-request");
     if (other !== undefined && other !== name) throw new BadResponse(`${node} sent the response to another request`);
+    const warning = response.header("cairn-warning");
+    if (warning && warning !== this.#lastWarning) {
+      this.#lastWarning = warning;
+      console.warn(`cairn: ${warning}`);
+    }
     return response;
   }
 

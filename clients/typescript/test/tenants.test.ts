@@ -29,4 +29,7 @@ test("a tenant's prefix", async (t) => {
   assert.equal((await cairn.deleteStreams("a.", { dryRun: true })).streams, 3);
   assert.equal((await cairn.deleteStreams("a.")).streams, 3);
   assert.equal((await cairn.deleteStreams("a.")).streams, 0);
+  const warn = t.mock.method(console, "warn", () => {});
+  assert.deepEqual((await cairn.rowsPage("tasks", { prefix: "b*" })).rows, []);
+  assert.match(warn.mock.calls[0]?.arguments[0], /is not a pattern/);
 });

@@ -219,8 +219,8 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 	case found:
 	case x.filter.Stream != "":
 		return fmt.Errorf("there is no stream %q in %s", x.filter.Stream, dir)
-	case pattern.Resembles(x.filter.StreamPrefix) || slices.ContainsFunc(x.tags, pattern.HasStarPart):
-		return errors.New("no event matches, because --prefix and --tag do not take patterns: leave out the '*'")
+	case pattern.Resembles(x.filter.StreamPrefix) || slices.ContainsFunc(x.tags, pattern.Resembles):
+		fmt.Fprintln(x.a.Stderr, "cairn: warning: no event matches, and --prefix and --tag do not take patterns: leave out the '*'")
 	}
 	return nil
 }

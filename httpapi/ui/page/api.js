@@ -1,5 +1,6 @@
 // Requests to the public API of the node that served the page.
 
+import { report } from "./announce.js";
 import { parse } from "./json.js";
 import { reach } from "./reach.js";
 import { token } from "./token.js";
@@ -88,6 +89,8 @@ async function attempt(
     return null;
   }
   reach.node = response.headers.get("Cairn-Node") ?? reach.node;
+  const warning = response.headers.get("Cairn-Warning");
+  if (warning) report(`Warning: ${warning}.`);
   if (response.ok) return { headers: response.headers, text };
   /** @type {Record<string, any>} */
   let problem = {};

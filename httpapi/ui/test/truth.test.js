@@ -223,3 +223,8 @@ test("what a node warns of is shown with its projection and its group", async ()
   await page.goto(`${ui.node}/ui/#/work/warned`);
   await page.getByRole("complementary").getByText("It can never match.").waitFor();
 });
+
+test("a pattern that matches nothing is pointed out", async () => {
+  const page = await ui.open("#/log?tag=acme*");
+  await page.getByText('the tag "acme*" is not a pattern').waitFor();
+});
