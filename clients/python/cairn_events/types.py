@@ -1052,7 +1052,7 @@ class Identity(_Identity, total=False):
     """The token has all permissions."""
     define: list[str]
     """Name patterns, such as `billing-*`, under which the token may define projections, consumer groups,
-    processes and schemas. Requires cluster version 7."""
+    workflows and schemas. Requires cluster version 7."""
     metrics: bool
     """The token may read metrics. Requires cluster version 7."""
     rate: int
@@ -1589,6 +1589,8 @@ class SchemaTrialUnnamed(_SchemaTrialUnnamed, total=False):
     """The data that such clients would read. Omitted if their reads would fail."""
     reason: str
     """Why their reads would fail."""
+    schema: int
+    """The schema version that such clients would read."""
 
 
 class SchemaTrialReaders(TypedDict):

@@ -86,7 +86,10 @@ export class Appends {
         try {
             const log = this.#cluster.history.logFor(place ?? { position: 0, log: "" }, true);
             const node = this.#cluster.nodes.pick(true);
-            const shared = key === undefined && body.length <= largestShared ? this.#shared(node, log, append) : undefined;
+            // A shared connection cannot carry the warning about a pattern.
+            const mayWarn = body.includes("*") && JSON.stringify(append.conditions ?? []).includes("*");
+            const mayShare = key === undefined && body.length <= largestShared && !mayWarn;
+            const shared = mayShare ? this.#shared(node, log, append) : undefined;
             let first;
             try {
                 const appended = shared && (await abortable(shared.send(body), signal));

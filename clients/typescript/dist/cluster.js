@@ -23,6 +23,7 @@ export class Cluster {
     transport;
     turns = new Map();
     reads = new SharedReads(this);
+    #lastWarning = "";
     /** A random ID for cache keys, so that clients that share an `Aggregate` do not get each other's states. */
     id = crypto.getRandomValues(new Uint32Array(3)).join();
     /** Caches the definitions of the projections whose rows `decide` has read, by name and log ID. */
@@ -154,6 +155,11 @@ export class Cluster {
         const other = response.header("cairn-request");
         if (other !== undefined && other !== name)
             throw new BadResponse(`${node} sent the response to another request`);
+        const warning = response.header("cairn-warning");
+        if (warning && warning !== this.#lastWarning) {
+            this.#lastWarning = warning;
+            console.warn(`cairn: ${warning}`);
+        }
         return response;
     }
     /** Returns the request headers. An empty `log` omits Cairn-Log. */

@@ -29,11 +29,11 @@ export async function awaitErasure(client, request, first, signal) {
         }
     }
     if (running > 0)
-        remains.push(`processes that the events started are unfinished (${running}), so end them`);
+        remains.push(`workflows that the events started are unfinished (${running}), so end them`);
     if (!last.gone)
         remains.push(`a retention lock keeps the data in the archive until ${lockedUntil(last)}`);
     if (request.row && (!first.started || (first.whole?.length ?? 0) >= maxWhole))
-        remains.push("the node did not list all streams and processes of the row, so verify them with a plan by stream");
+        remains.push("the node did not list all streams and workflows of the row, so verify them with a plan by stream");
     if (remains.length > 0)
         throw new ErasureIncomplete(erasure, remains.join("; "));
     return erasure;

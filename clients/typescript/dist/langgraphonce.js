@@ -15,7 +15,7 @@ export async function once(stream, input, config, key) {
     if (own.length === 0)
         return [input, marked];
     if ((own.at(-1)?.position ?? 0) < (attempt.seen ?? 0))
-        throw new CairnError("thread-shared", `the step cannot be retried, because another run has modified thread ${stream.thread} since. Give each process a thread of its own`);
+        throw new CairnError("thread-shared", `the step cannot be retried, because another run has modified thread ${stream.thread} since. Give each workflow a thread of its own`);
     // If an earlier attempt saved a checkpoint of the root graph, it has consumed the input, so continue without any.
     if (own.some(({ type, tags }) => type === saved && tags?.includes(tagOf("namespace", ""))))
         return [null, marked];

@@ -25,12 +25,12 @@ export async function define(cairn, name, options) {
     await cairn.request("PUT", pathOf(name), definition).catch((cause) => {
         if (!(cause instanceof NotFound))
             throw cause;
-        throw new Error(`process ${name}: the nodes are older than this client: upgrade them first`, { cause });
+        throw new Error(`workflow ${name}: the nodes are older than this client: upgrade them first`, { cause });
     });
     const needed = new Set([definition.begins, `${name}.Woken`, ...(definition.hears ?? [])]);
     const added = [...needed].filter((type) => !before?.match.types?.includes(type));
     if (before && added.length > 0)
-        console.warn(`cairn: this worker added ${added.join(", ")} to the definition of process ${name}; update your definitions folder, if any`);
+        console.warn(`cairn: this worker added ${added.join(", ")} to the definition of workflow ${name}; update your definitions folder, if any`);
 }
 export async function work(cairn, cluster, name, run, options) {
     const worker = workerOf(name, run, options);
@@ -55,9 +55,9 @@ function definitionOf(name, options) {
     const { key, begins, hears = [] } = options;
     for (const [what, text] of Object.entries({ name, key, begins }))
         if (!text)
-            throw new TypeError(`process ${name}: ${what} is missing`);
+            throw new TypeError(`workflow ${name}: ${what} is missing`);
     if (name.includes("-"))
-        throw new TypeError(`process ${name}: a name can't have a "-"`);
+        throw new TypeError(`workflow ${name}: a name can't have a "-"`);
     return { key, begins, hears: [...hears] };
 }
 /** Reports a workflow's progress to a node. It retries through outages, because a step whose result is lost would run again. */

@@ -198,7 +198,7 @@ export class Run {
     /** Rejects a step or wait that is called after the workflow was suspended. After too many such calls, it never returns. */
     #refuse() {
         if (this.#refusals-- > 0)
-            return Promise.reject(new Error("this run of the process was suspended; the function is replayed when the process resumes"));
+            return Promise.reject(new Error("this run of the workflow was suspended; the function is replayed when the workflow resumes"));
         this.#letGo();
         return new Promise(() => undefined);
     }

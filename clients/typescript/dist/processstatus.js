@@ -3,7 +3,7 @@ export async function processStatus(client, name, tag, options) {
     const group = await client.group(name, options);
     const prefix = `${group.key.replace(/^tag:/, "")}:`;
     if (!tag.startsWith(prefix))
-        throw new TypeError(`processes of ${name} have tags such as ${prefix}7, not "${tag}"`);
+        throw new TypeError(`workflows of ${name} have tags such as ${prefix}7, not "${tag}"`);
     const paused = Boolean(group.paused || group.held);
     for await (const { key, reason = "" } of client.parked(name, options))
         if (key === tag)

@@ -42,7 +42,7 @@ export function erasureBody({ end_processes, ...rest }, options) {
 export function explainEndProcesses(error) {
     if (error instanceof InvalidRequest && error.message.includes("end_processes"))
         error.message +=
-            "; nodes up to release 0.5 cannot end processes in an erasure, so upgrade all nodes, or end the processes first";
+            "; nodes up to release 0.5 cannot end workflows in an erasure, so upgrade all nodes, or end the workflows first";
     throw error;
 }
 export function deleteCall(stream, options, dryRun) {

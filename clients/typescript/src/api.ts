@@ -806,7 +806,7 @@ export type Identity = {
   admin?: boolean;
   /**
    * Name patterns, such as `billing-*`, under which the token may define projections, consumer groups,
-   * processes and schemas. Requires cluster version 7.
+   * workflows and schemas. Requires cluster version 7.
    */
   define?: string[];
   /** The token may read metrics. Requires cluster version 7. */
@@ -1720,6 +1720,8 @@ export type SchemaTrial = {
     after?: unknown;
     /** Why their reads would fail. */
     reason?: string;
+    /** The schema version that such clients would read. */
+    schema?: number;
   };
   /**
    * Callers that have read events of this type from this node in the last day, or since it started. Reads
