@@ -178,11 +178,12 @@ class ClusterProblem(TypedDict):
     """A fault of a node or of the network between nodes."""
     kind: str
     """`unreachable`: several nodes cannot call this one. `link`: calls between nodes fail. `large-packets`:
-    only small calls succeed. `gossip`: a gossip port is blocked. `slow-disk`: a disk hangs, or is much slower
-    than another. `stalled`: a voter applies no entries. `no-leader`: no leader is known. `leader-critical`:
-    the cluster would not survive losing its leader. `disk-error`: a node cannot write a file. `new-
-    connections`: only established connections between nodes work. `slow-node`: a voter responds, or stores
-    and applies entries, much more slowly than the others. Later releases may add kinds."""
+    only small calls succeed. `gossip`: a gossip port is blocked, or a node has another log. `slow-disk`: a
+    disk hangs, or is much slower than another. `stalled`: a voter applies no entries. `no-leader`: no leader
+    is known. `leader-critical`: the cluster would not survive losing its leader. `disk-error`: a node cannot
+    write a file. `new-connections`: only established connections between nodes work. `slow-node`: a voter
+    responds, or stores and applies entries, much more slowly than the others. Later releases may add
+    kinds."""
     nodes: list[str]
     """ID of the suspected node, or of the nodes at the ends of the suspected links."""
     detail: str
