@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -236,5 +237,18 @@ func TestRaftLogs_CorruptEntryIsFatal(t *testing.T) {
 	l := raftLogs{Cache: NewCache(&Log{under: store}, 0), stable: &Stable{Fatal: fatal}}
 	if err := l.GetLog(1, new(raft.Log)); !asksToRejoin(err) || fatal.Check() == nil {
 		t.Errorf("got %v, want a fatal error", err)
+	}
+}
+
+func TestOpen_NamesEmptyFileList(t *testing.T) {
+	o := optionsIn(t, t.TempDir())
+	s, err := Open(o)
+	succeed(t, err)
+	succeed(t, s.Close(), os.Truncate(filepath.Join(o.WAL, "wal-meta.db"), 0))
+
+	_, err = Open(o)
+	const want = "wal-meta.db is corrupt: the file is empty"
+	if !asksToRejoin(err) || !strings.Contains(err.Error(), want) {
+		t.Errorf("Open returned %v, want a rejoin because %q", err, want)
 	}
 }

@@ -130,7 +130,11 @@ func (o *Options) openFiles(tail *tailFS, disk *diskSpace) (closeAll func() erro
 		return nil, err
 	}
 	reading = fileWAL
-	if err := CheckPages(filepath.Join(o.WAL, metadb.FileName)); err != nil {
+	fileList := filepath.Join(o.WAL, metadb.FileName)
+	if info, err := o.FS.Stat(fileList); err == nil && info.Size() == 0 { // raft-wal creates the file atomically, and would panic
+		return nil, fmt.Errorf("%s is corrupt: the file is empty", fileList)
+	}
+	if err := CheckPages(fileList); err != nil {
 		return nil, err
 	}
 
