@@ -42,6 +42,9 @@ func (b *addressBook) get(id raft.ServerID) (raft.ServerAddress, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a, ok := b.addrs[id]
+	if !ok {
+		return wire.NoAddress, false
+	}
 	return a, ok
 }
 

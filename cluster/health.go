@@ -29,11 +29,11 @@ func (n *Node) newMonitor() *health.Monitor {
 			return s
 		},
 		Call: func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) {
-			return n.network.Call(ctx, n.peerAddress(to.ID, to.Address), callHealth, body)
+			return n.network.Call(ctx, n.peerAddress(to.ID), callHealth, body)
 		},
 		Reach: func(ctx context.Context, to raft.Server) bool {
 			d, hasConnections := n.network.(wire.Dialer)
-			return !hasConnections || d.Reach(ctx, n.peerAddress(to.ID, to.Address)) == nil
+			return !hasConnections || d.Reach(ctx, n.peerAddress(to.ID)) == nil
 		},
 		Ping: func(server string) bool { return n.members.Ping(server) },
 	})

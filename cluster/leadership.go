@@ -47,7 +47,7 @@ func (l *leadership) bound(ctx context.Context, running *sync.WaitGroup) (contex
 // read it.
 type leaderTracker struct {
 	self         raft.ServerID
-	newForwarder func(addr raft.ServerAddress, id raft.ServerID) *forwarder
+	newForwarder func(id raft.ServerID) *forwarder
 	ending       <-chan struct{} // closed when the node shuts down
 
 	mu      sync.Mutex    // serializes updates
@@ -56,7 +56,7 @@ type leaderTracker struct {
 	current atomic.Pointer[leadership]
 }
 
-func newLeaderTracker(self raft.ServerID, newForwarder func(raft.ServerAddress, raft.ServerID) *forwarder,
+func newLeaderTracker(self raft.ServerID, newForwarder func(raft.ServerID) *forwarder,
 	ending <-chan struct{},
 ) *leaderTracker {
 	t := &leaderTracker{self: self, newForwarder: newForwarder, ending: ending}
@@ -84,7 +84,7 @@ func (t *leaderTracker) refresh(leader func() (raft.ServerAddress, raft.ServerID
 	case id == t.self:
 		next.won, next.term = old.won, old.term
 	case id != "":
-		next.forward = t.newForwarder(addr, id)
+		next.forward = t.newForwarder(id)
 	}
 	t.replaceLocked(old, next)
 }

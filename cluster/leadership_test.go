@@ -18,7 +18,7 @@ func TestLeaderTracker_AbandonsFormerLeader(t *testing.T) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
-		v := newLeaderTracker("self", func(raft.ServerAddress, raft.ServerID) *forwarder {
+		v := newLeaderTracker("self", func(raft.ServerID) *forwarder {
 			f := newTestForwarder(hangs)
 			f.timeout = time.Minute
 			return f
@@ -54,7 +54,7 @@ func TestLeaderTracker_AbandonsFormerLeader(t *testing.T) {
 func TestLeaderTracker_Since(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
-		v := newLeaderTracker("self", func(raft.ServerAddress, raft.ServerID) *forwarder { return newTestForwarder(nil) }, nil)
+		v := newLeaderTracker("self", func(raft.ServerID) *forwarder { return newTestForwarder(nil) }, nil)
 		for i, leader := range []raft.ServerID{"", "a", "a", "", ""} {
 			time.Sleep(time.Second)
 			v.refresh(func() (raft.ServerAddress, raft.ServerID) { return raft.ServerAddress(fmt.Sprint(i)), leader })
@@ -68,7 +68,7 @@ func TestLeaderTracker_Since(t *testing.T) {
 
 // Losing and regaining leadership counts as a new election.
 func TestLeaderTracker_CountsElections(t *testing.T) {
-	tr := newLeaderTracker("self", func(raft.ServerAddress, raft.ServerID) *forwarder { return newTestForwarder(nil) }, nil)
+	tr := newLeaderTracker("self", func(raft.ServerID) *forwarder { return newTestForwarder(nil) }, nil)
 	leads := func(id raft.ServerID, addr raft.ServerAddress) uint64 {
 		tr.refresh(func() (raft.ServerAddress, raft.ServerID) { return addr, id })
 		return tr.load().won

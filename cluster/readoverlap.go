@@ -39,7 +39,7 @@ func (n *Node) BeginRead() (confirmed func() bool) {
 	}
 	var calls []func() []byte
 	for _, s := range voters {
-		if wait := n.peers.Begin(n.peerAddress(s.ID, s.Address), callTerm, []byte(s.ID), patience); wait != nil {
+		if wait := n.peers.Begin(n.peerAddress(s.ID), callTerm, []byte(s.ID), patience); wait != nil {
 			calls = append(calls, wait)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // such as a damaged node that waits for a repair.
 func (n *Node) OtherServers() (others []raft.Server) {
 	for _, s := range membership.Servers(n.raft) {
-		s.Address = raft.ServerAddress(n.peerAddress(s.ID, s.Address))
+		s.Address = raft.ServerAddress(n.peerAddress(s.ID))
 		if string(s.ID) != n.cfg.NodeID && s.Address != wire.NoAddress {
 			others = append(others, s)
 		}

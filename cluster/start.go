@@ -137,7 +137,7 @@ func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
 			if !exists() {
 				return wire.NoAddress, true
 			}
-			return raft.ServerAddress(n.peerAddress(id, wire.NoAddress)), true
+			return raft.ServerAddress(n.peerAddress(id)), true
 		},
 		ByGossip: func(addr string) (server, direct string) {
 			if !exists() {
