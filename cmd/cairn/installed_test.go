@@ -3,10 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -76,37 +77,50 @@ func TestInstalledNode(t *testing.T) {
 	}
 }
 
-// 'cairn cluster drill' opens its own connections, which must also go to the node's listen address.
-func TestInstalledNode_Redirect(t *testing.T) {
+// The certificate of a pod may name neither localhost nor the pod. The node rejects the certified name as Host, and
+// 'cairn cluster drill' opens its own connections.
+func TestInstalledNode_ForeignCertificate(t *testing.T) {
 	n := newTestNode(t)
+	preparing(t)
+	must(t, "cluster", "prepare", "db1.invalid")
+	t.Chdir("prod/db1.invalid")
+	pair, err := tls.LoadX509KeyPair("node.crt", "node.key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf := &x509.Certificate{DNSNames: []string{"service.invalid"}, NotAfter: pair.Leaf.NotAfter}
+	der, err := x509.CreateCertificate(rand.Reader, leaf, leaf, pair.Leaf.PublicKey, pair.PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile("pod.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	listening := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if len(n.events()) > 100 {
 			interrupt()
 		}
 		n.ServeHTTP(w, r)
 	}))
-	listening.EnableHTTP2 = true
-	listening.StartTLS()
-	defer listening.Close()
-	named := httptest.NewUnstartedServer(http.NotFoundHandler())
-	named.Config.ConnState = func(_ net.Conn, state http.ConnState) {
-		if state == http.StateNew {
-			t.Error("a connection was not redirected")
-			interrupt()
-		}
-	}
-	named.StartTLS()
-	defer named.Close()
-	to := &cli.Target{
-		Nodes: []string{named.URL}, Explicit: true,
-		CA: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: listening.Certificate().Raw}),
-	}
-	to.Redirect(named.Listener.Addr().String(), listening.Listener.Addr().String())
+	s.EnableHTTP2 = true
+	s.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: pair.PrivateKey}}}
+	s.StartTLS()
+	defer s.Close()
+	t.Setenv("CAIRN_NODE", "")
+	t.Setenv("CAIRN_HTTP", s.Listener.Addr().String())
+	t.Setenv("CAIRN_ADVERTISE", "pod-0.invalid")
+	t.Setenv("CAIRN_TLS_CERT", "pod.crt")
+	t.Setenv("CAIRN_TLS_KEY", "node.key")
+
+	app := &cli.App{SettingsFile: "missing.env"}
 	var out lockedText
 	args := []string{"cluster", "drill", "--pin", "--rate", "400", "--time", "1m", "--report", filepath.Join(t.TempDir(), "report.html")}
-	if err := execute(ctx, &cli.App{Resolved: to}, args, strings.NewReader(""), &out, &out); err != nil {
-		t.Errorf("drill: %v\n%s", err, &out.text)
+	if err := execute(ctx, app, args, strings.NewReader(""), &out, &out); err != nil {
+		t.Fatalf("drill: %v\n%s", err, &out.text)
+	}
+	if _, got := app.Resolved.Route("pod-1.invalid:7070"); got != "service.invalid" {
+		t.Errorf("another member is verified as %s, want service.invalid", got)
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -128,43 +127,20 @@ func (n localNode) secure(t *Target, listen string) error {
 			t.CA = append(t.CA, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 		}
 	}
-	host, port, err := net.SplitHostPort(listen)
+	host, _, err := net.SplitHostPort(listen)
 	if err != nil {
 		return err
 	}
-	name := certifiedName(pair.Leaf, host, n.get("CAIRN_ADVERTISE"))
-	address := net.JoinHostPort(name, port)
-	if address != listen {
-		t.Redirect(address, listen)
+	advertised := n.get("CAIRN_ADVERTISE")
+	name := certifiedName(pair.Leaf, host, advertised)
+	if name != host {
+		// If the certificate lacks the advertised name, it names a service, and the other members present that name too.
+		namesService := advertised != "" && name != advertised && name != "localhost" && n.get("CAIRN_ADVERTISE_HTTP") == ""
+		t.Certify(CertifiedNode{Listen: listen, Name: name, Shared: namesService})
 	}
-	if isLoopbackHost(host) && !n.accepts(name) {
-		t.transport = hostRewriter{next: t.transport, certified: address, listen: listen}
-	}
-	t.Nodes = []string{"https://" + address}
+	t.Nodes = []string{"https://" + listen} // on loopback, a node rejects a Host that only its certificate has
 	t.secretFile = n.get("CAIRN_SECRET_FILE")
 	return nil
-}
-
-// accepts reports whether the node accepts name as Host on loopback.
-func (n localNode) accepts(name string) bool {
-	hosts := strings.Fields(strings.ReplaceAll(n.get("CAIRN_HOSTS"), ",", " "))
-	return isLoopbackHost(name) || name == n.get("CAIRN_ADVERTISE") || slices.Contains(hosts, name)
-}
-
-func isLoopbackHost(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
-
-// hostRewriter sends the listen address as Host, because on loopback a node rejects names that only its certificate has.
-type hostRewriter struct {
-	next              http.RoundTripper
-	certified, listen string
-}
-
-func (h hostRewriter) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Host == h.certified {
-		r = r.Clone(r.Context())
-		r.Host = h.listen
-	}
-	return h.next.RoundTrip(r)
 }
 
 func caBeside(file string) string { return filepath.Join(filepath.Dir(file), "ca.crt") }
@@ -184,20 +160,40 @@ func certifiedName(c *x509.Certificate, listenHost, advertised string) string {
 	return listenHost
 }
 
-// DialAddress returns the host and port to dial in order to reach address.
-func (t *Target) DialAddress(address string) string { return cmp.Or(t.redirects[address], address) }
+// CertifiedNode describes a local node whose certificate does not cover its listen address.
+type CertifiedNode struct {
+	Listen string // host and port
+	Name   string // a host name that the certificate covers
+	Shared bool   // the certificates of all members must cover Name
+}
 
-// Redirect makes clients dial actual in place of address. They still verify certificates for address, against t.CA.
-func (t *Target) Redirect(address, actual string) {
-	t.redirects = map[string]string{address: actual}
+// Route returns the host and port to dial in order to reach address, and the name that the certificate there must cover.
+func (t *Target) Route(address string) (dial, serverName string) {
+	host, _, _ := net.SplitHostPort(address) // dialing reports a malformed address
+	_, port, _ := net.SplitHostPort(t.local.Listen)
+	switch {
+	case address == t.local.Listen, address == net.JoinHostPort(t.local.Name, port):
+		return t.local.Listen, t.local.Name
+	case t.local.Shared:
+		return address, t.local.Name
+	}
+	return address, host
+}
+
+// Certify makes clients connect as Route says for the local node. They verify certificates against t.CA.
+func (t *Target) Certify(local CertifiedNode) {
+	t.local = local
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(t.CA) // with an invalid CA, every connection fails verification
-	dialer := &net.Dialer{Timeout: 2 * time.Second}
 	t.transport = &http.Transport{
-		TLSClientConfig:   &tls.Config{RootCAs: roots},
 		ForceAttemptHTTP2: true,
-		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			return dialer.DialContext(ctx, network, t.DialAddress(address))
+		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			dial, name := t.Route(address)
+			dialer := tls.Dialer{
+				NetDialer: &net.Dialer{Timeout: 5 * time.Second}, // includes the TLS handshake
+				Config:    &tls.Config{RootCAs: roots, ServerName: name, NextProtos: []string{"h2", "http/1.1"}},
+			}
+			return dialer.DialContext(ctx, network, dial)
 		},
 	}
 }

@@ -28,7 +28,7 @@ type Target struct {
 	// useLocalNode sets the remaining fields.
 	secretFile string            // the cluster secret on this machine
 	transport  http.RoundTripper // nil means the client's own
-	redirects  map[string]string // addresses to dial in place of others; transport applies them
+	local      CertifiedNode     // applied by transport
 	needsSudo  bool              // a node is installed, but this user cannot read its settings
 }
 

@@ -51,11 +51,26 @@ func TestBenchRequest(t *testing.T) {
 	}
 }
 
-// The benchmark opens its own connections, which must also go to the node's listen address.
-func TestBenchServer_Redirect(t *testing.T) {
-	to := &cli.Target{Nodes: []string{"https://localhost:7070"}}
-	to.Redirect("localhost:7070", "127.0.0.2:7070")
-	if s, err := benchServer(to.Nodes[0], to); err != nil || s.Address != "127.0.0.2:7070" {
-		t.Errorf("got %+v, %v; want the address 127.0.0.2:7070", s, err)
+// The benchmark opens its own connections, which must follow the same routes as the client's.
+func TestBenchServer_Route(t *testing.T) {
+	for _, c := range []struct {
+		advertised string
+		shared     bool
+		want       string
+	}{
+		{"db1:7070", false, "127.0.0.2:7070 as db1"},
+		{"127.0.0.2:7070", false, "127.0.0.2:7070 as db1"},
+		{"db2:7070", false, "db2:7070 as db2"},
+		{"db2:7070", true, "db2:7070 as db1"},
+	} {
+		to := &cli.Target{}
+		to.Certify(cli.CertifiedNode{Listen: "127.0.0.2:7070", Name: "db1", Shared: c.shared})
+		s, err := benchServer("https://"+c.advertised, to)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Address + " as " + s.TLS.ServerName; got != c.want {
+			t.Errorf("%s: got %s, want %s", c.advertised, got, c.want)
+		}
 	}
 }

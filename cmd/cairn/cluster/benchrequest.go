@@ -91,9 +91,10 @@ func benchServer(node string, t *cli.Target) (*measure.Server, error) {
 	if u.Port() == "" {
 		s.Address = net.JoinHostPort(u.Hostname(), u.Scheme)
 	}
-	s.Address = t.DialAddress(s.Address)
+	var serverName string
+	s.Address, serverName = t.Route(s.Address)
 	if u.Scheme == "https" {
-		s.TLS = &tls.Config{ServerName: u.Hostname()}
+		s.TLS = &tls.Config{ServerName: serverName}
 		if t.CA != nil {
 			s.TLS.RootCAs = x509.NewCertPool()
 			s.TLS.RootCAs.AppendCertsFromPEM(t.CA)
