@@ -53,9 +53,9 @@ type Config struct {
 	MayAppend func(leads bool) error
 	// JustRestored reports whether the log was restored from a backup and no client has appended since. It may be nil.
 	JustRestored func() (bool, error)
-	// Rivals returns this node's peers in oldLog that were recovered separately. It does not call those that have
-	// rejoined. It may be nil.
-	Rivals func(ctx context.Context, oldLog string, rejoined func(raft.ServerAddress) bool) ([]Rival, error)
+	// Rivals returns this node's peers in oldLog that were recovered separately. It does not call those that skip
+	// selects. It may be nil.
+	Rivals func(ctx context.Context, oldLog string, skip func(raft.Server) bool) ([]Rival, error)
 
 	// GossipNet and ClockOffset replace the network and skew the clock in simulations. Both may be nil.
 	GossipNet   func() (memberlist.NodeAwareTransport, error)

@@ -1,10 +1,15 @@
 package membership
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
+
+	"github.com/hashicorp/memberlist"
 )
 
 // Detecting cloned data directories. Two processes that run from copies of one data directory have the same server ID.
@@ -18,8 +23,8 @@ import (
 // ErrCopied is the fatal error of a node whose data directory is a clone of a running node's.
 var ErrCopied = errors.New("another node runs with a copy of this data directory, and started earlier: keep that one running, move the contents of this directory into a new subdirectory .old-N (such as .old-1), and start this node again")
 
-// otherRun detects whether the sender of h is a clone. If the previously recorded run of that server is still alive at
-// another address, it returns that address. Otherwise it returns "".
+// otherRun detects whether the sender of h is a clone. If the previously recorded run of that server is still alive,
+// it returns that run's address. Otherwise it returns "".
 func (m *Membership) otherRun(ctx context.Context, h *handshake) string {
 	m.handshakes.mu.Lock()
 	before := m.metLocked(h.Server)
@@ -31,17 +36,20 @@ func (m *Membership) otherRun(ctx context.Context, h *handshake) string {
 	if m.trusts(before) {
 		at = append(at, before.Raft)
 	}
-	for _, i := range m.roster.duplicates()[h.Server] {
+	// The sender's own address normally leads to the sender, but a clone on another machine can have its original's host name.
+	otherMachine := false
+	chosen, _ := m.roster.get(h.Server)
+	for _, i := range append([]instance{chosen}, m.roster.duplicates()[h.Server]...) {
 		at = append(at, i.Raft)
-	}
-	if i, ok := m.roster.get(h.Server); ok {
-		at = append(at, i.Raft)
+		if i.alive && i.Run == before.Run {
+			otherMachine = h.Gossip != "" && h.Gossip != i.gossip
+		}
 	}
 	slices.Sort(at)
 	ctx, cancel := context.WithTimeout(ctx, m.tune.call)
 	defer cancel()
 	for _, addr := range slices.Compact(at) {
-		if addr == "" || addr == h.Raft {
+		if addr == "" || addr == h.Raft && !otherMachine {
 			continue
 		}
 		if s, err := m.askStatus(ctx, addr); err == nil && s.ID == h.Server && s.Run == before.Run {
@@ -99,4 +107,56 @@ func (m *Membership) startedEarlier(other *handshake) bool {
 		m.handshakes.earlier[other.Run] = earlier
 	}
 	return earlier
+}
+
+// outdatedCopyError is the fatal error of a copy whose original has run since, even if it does not respond now. It matches ErrCopied.
+type outdatedCopyError struct{ why, original string }
+
+func (e *outdatedCopyError) Error() string {
+	return fmt.Sprintf("this data directory is an outdated copy of the node at %s: %s. To run a separate copy, list only the other copies in -join. "+
+		"To replace that node, move the contents of this directory into a new subdirectory .old-N (such as .old-1), and start this node again", e.original, e.why)
+}
+
+func (e *outdatedCopyError) Unwrap() error { return ErrCopied }
+
+// outdated shuts this node down because its server has run at the Raft address ranAt with newer data. Only a node at that
+// address was rolled back and may rejoin. Peers of release 0.7 report no address, so this node's own record is then used.
+func (m *Membership) outdated(why, ranAt string) {
+	ranAt = cmp.Or(ranAt, raftOf(m.cfg.Memory.Met(m.cfg.NodeID).From), m.raftAddress())
+	if ranAt == m.raftAddress() {
+		_ = m.rolledBack(why) // Expel has reported it
+		return
+	}
+	m.handshakes.rolledBack.Store(true)
+	m.handshakes.ended.Do(func() { m.deps.Expel(&outdatedCopyError{why, ranAt}) })
+}
+
+var errCopiedCluster = errors.New("the nodes there are a copy of this cluster, or its original: list only this cluster's nodes in -join")
+
+// NotifyMerge runs on both sides of a join. It keeps two separate gossip groups apart if one server is alive in both, on
+// different machines. If that server has merely restarted, a later join succeeds, once its old run is known to be dead. A lone
+// node is admitted, because that is the usual restart, and the handshake detects a lone clone.
+func (e *gossipEvents) NotifyMerge(remote []*memberlist.Node) error {
+	r := (*roster)(e)
+	own := r.alive()
+	alive, twins := 0, false
+	for _, n := range remote {
+		var p profile
+		if n.State != memberlist.StateAlive || json.Unmarshal(n.Meta, &p) != nil {
+			continue
+		}
+		alive++
+		i, _ := r.get(p.ID)
+		if !i.alive || i.LogID != p.LogID {
+			continue
+		}
+		if i.Run == p.Run {
+			return nil // the groups overlap
+		}
+		twins = twins || i.gossip != n.Address()
+	}
+	if twins && alive > 1 && len(own) > 1 {
+		return errCopiedCluster
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package membership
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,5 +71,57 @@ func TestCopies_OneExits(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// A clone exits even if it has its original's host name, and thus cannot call the original.
+func TestCopies_SameHostName(t *testing.T) {
+	t.Parallel()
+	board := newSwitchboard()
+	original := startMember(t, board, memberOptions{id: "a", tune: patientCalls})
+	peer := startMember(t, board, memberOptions{id: "b", tune: patientCalls})
+	peer.roster.seen("a", original.GossipAddress(), original.profile().encode())
+	original.handshakeWith(t.Context(), "b", peer.raftAddr)
+	clone := startMember(t, board, memberOptions{id: "a", raftAddr: "unused", tune: patientCalls, change: func(m *Membership) {
+		m.cfg.Raft.Advertise = original.raftAddr
+	}})
+	clone.handshakeWith(t.Context(), "b", peer.raftAddr)
+	if got := peer.cfg.Memory.Met("a").Run; got != original.run {
+		t.Fatalf("the peer recorded run %s, want the original's, %s", got, original.run)
+	}
+	expectFatal(t, clone, ErrCopied)
+}
+
+// A copy that advertises its original's host name does not lead the other copies into the original cluster.
+func TestCopies_NameLeadsToOriginal(t *testing.T) {
+	t.Parallel()
+	board := newSwitchboard()
+	original := startMember(t, board, memberOptions{id: "b"})
+	clone := startMember(t, board, memberOptions{id: "a", tune: patientCalls})
+	clone.roster.seen("b", "elsewhere", profile{ID: "b", Run: "copy", Raft: original.raftAddr}.encode())
+	clone.handshakeWith(t.Context(), "b", original.raftAddr)
+	if got := original.cfg.Memory.Met("a").Run; got != "" {
+		t.Errorf("the original recorded run %s, want none", got)
+	}
+}
+
+// A reused IP address can make a node join a running copy of its cluster.
+func TestCopies_GroupsStayApart(t *testing.T) {
+	t.Parallel()
+	pair := func(first, second string) *member {
+		board := newSwitchboard()
+		steady := func(tune *tuning) { tune.probeInterval, tune.stream = time.Hour, time.Minute }
+		n := startMember(t, board, memberOptions{id: first, tune: steady})
+		startMember(t, board, memberOptions{id: second, join: n.seeds(), tune: steady})
+		eventually.True(t, "a pair", func() bool { return len(n.roster.alive()) == 2 })
+		return n
+	}
+	original := pair("a", "b")
+	err := pair("c", "b").join(t.Context(), original.GossipAddress())
+	if err == nil || !strings.Contains(err.Error(), errCopiedCluster.Error()) {
+		t.Errorf("a copy's join returned %v, want %v", err, errCopiedCluster)
+	}
+	if err := pair("d", "e").join(t.Context(), original.GossipAddress()); err != nil {
+		t.Errorf("the join of other servers returned %v, want nil", err)
 	}
 }

@@ -48,9 +48,9 @@
 //     the next version. A standby that has long been unreachable is exempt (clusterversion.go, upgrade.go).
 //  8. The clock that stamps entries stays within one second of the median of the voters' clocks. If the log's time is
 //     already further ahead, it advances at half speed instead of going back (clock.go).
-//  9. A node dials a stored address only if it has met that server from its own present addresses, or if -join still
-//     means the same nodes, so a copied cluster stays apart from its original (place.go). Only the search for rivals
-//     after a recovery is exempt, because it must work after a move. It exchanges nothing but log IDs (rivals.go).
+//  9. A node uses a stored address only if it has met that server from its own present addresses (place.go), or if its
+//     former peers confirm that it has moved (moved.go), so a copied cluster stays apart from its original. The search for
+//     rivals after a recovery needs only the same Raft address. It exchanges nothing but log IDs (rivals.go).
 //
 // # Concurrency
 //

@@ -114,6 +114,7 @@ func (m *Membership) gossipConfig() *memberlist.Config {
 	c.AdvertisePort = 0
 	c.Delegate = &gossipDelegate{m}
 	c.Events = (*gossipEvents)(m.roster)
+	c.Merge = (*gossipEvents)(m.roster)
 	// Log memberlist's messages at debug level, because this package logs the important events itself.
 	c.Logger = slog.NewLogLogger(m.log.With("source", "memberlist").Handler(), slog.LevelDebug)
 	c.ProbeInterval = m.tune.probeInterval

@@ -25,7 +25,7 @@ import (
 // indexes in a handshake, after each start and then every second, initiated by either side. Each server stores the
 // latest run ID and highest applied index of every peer. A node has been rolled back if its disk lacks the run ID that
 // a peer recorded for it, or if its log ends before the index that a peer recorded. It then rejoins as a non-voter with
-// a new server ID (RolledBackError).
+// a new server ID (RolledBackError), unless it is at another address and thus probably a copy (copies.go).
 //
 // Two servers exchange votes only after a handshake in the current run of both. The same applies to entries, if the
 // receiver has applied any. A server stores a peer's new run ID only after the peer has confirmed the previously stored
@@ -42,6 +42,9 @@ type handshake struct {
 	Since   int64  `json:"since"`   // the sender's uptime in nanoseconds
 	Standby bool   `json:"standby,omitzero"`
 	Zone    string `json:"zone,omitzero"`
+
+	ToRun  string `json:"to_run,omitzero"` // the intended receiver's run ID; "" for any
+	Gossip string `json:"gossip,omitzero"` // the sender's gossip address
 
 	Last     Entry `json:"last"`   // the last command that both have applied, as far as the sender knows
 	Diverged bool  `json:"parted"` // sender and receiver have applied different entries
@@ -147,9 +150,14 @@ func (m *Membership) handshakeWith(ctx context.Context, server, addr string) {
 	defer cancel()
 	for range 2 {
 		own, reply := m.newHandshake(server), handshake{}
+		own.ToRun = m.expectedRun(server)
 		err := m.deps.Peers.Ask(ctx, addr, "meet", own, &reply)
 		if refused, ok := errors.AsType[*wire.PeerError](err); ok && refused.Code == wire.CodeNoHandler {
 			reply, err = handshake{Server: server, Told: true}, nil // the peer runs an older release without handshakes
+		}
+		if reply.Rival == m.raftAddress() && !m.accepted() {
+			m.deps.Expel(ErrCopied) // for the peer, this node's host name leads to the original
+			return
 		}
 		if reply.Rival != "" {
 			m.handshakeWithCopy(ctx, reply.Rival)
@@ -182,6 +190,9 @@ func (m *Membership) handshakeWith(ctx context.Context, server, addr string) {
 func (m *Membership) serveHandshake(ctx context.Context, h handshake) (reply handshake, err error) {
 	if h.Server == m.cfg.NodeID {
 		return m.serveCopy(&h), nil
+	}
+	if h.ToRun != "" && h.ToRun != m.run {
+		return reply, fmt.Errorf("meant for run %s of this server, this is run %s", h.ToRun, m.run)
 	}
 	if rival := m.otherRun(ctx, &h); rival != "" {
 		return handshake{To: h.Server, Server: m.cfg.NodeID, Rival: rival}, nil
@@ -221,6 +232,7 @@ func (m *Membership) newHandshake(server string) handshake {
 		To: server, Server: m.cfg.NodeID, Run: m.run, Raft: m.raftAddress(), Applied: m.appliedIndex(),
 		Since: int64(time.Since(m.handshakes.begun)), Knows: m.handshakes.known[server],
 		Diverged: m.handshakes.diverged[server], Leads: m.deps.Raft().State() == raft.Leader, Standby: m.cfg.Standby, Zone: m.cfg.Zone,
+		Gossip: m.GossipAddress(),
 	}
 	through := h.Applied
 	applied, heard := m.handshakes.applied[server]
@@ -242,15 +254,23 @@ func (m *Membership) metLocked(server string) nodeid.Meeting {
 	return m.cfg.Memory.Met(server)
 }
 
+// contradiction describes what a server's record of this node has that the data directory lacks, or returns "".
+func (m *Membership) contradiction(server string, met nodeid.Meeting) string {
+	last := max(m.deps.Raft().LastIndex(), m.appliedIndex())
+	switch {
+	case met.Run != "" && !m.cfg.Memory.Knows(met.Run):
+		return fmt.Sprintf("%s recorded a start of this node (%s) that the directory lacks", nodeid.Of(server), met.Run)
+	case met.Reached > last:
+		return fmt.Sprintf("%s knows that this node had applied entry %d, and its log ends at %d", nodeid.Of(server), met.Reached, last)
+	}
+	return ""
+}
+
 // receive checks a handshake for evidence that this node was rolled back, and then records the sender's run ID and
 // applied index.
 func (m *Membership) receive(h *handshake) error {
-	switch last := max(m.deps.Raft().LastIndex(), m.appliedIndex()); {
-	case !h.Told:
-	case h.Met.Run != "" && !m.cfg.Memory.Knows(h.Met.Run):
-		return m.suspectRollback(h.Server, fmt.Sprintf("%s recorded a start of this node (%s) that the directory lacks", nodeid.Of(h.Server), h.Met.Run))
-	case h.Met.Reached > last:
-		return m.suspectRollback(h.Server, fmt.Sprintf("%s knows that this node had applied entry %d, and its log ends at %d", nodeid.Of(h.Server), h.Met.Reached, last))
+	if why := m.contradiction(h.Server, h.Met); h.Told && why != "" {
+		return m.suspectRollback(h.Server, why, h.Met.Raft)
 	}
 	m.handshakes.mu.Lock()
 	if h.Told {
@@ -295,8 +315,8 @@ var errSuspected = errors.New("this node may have been rolled back, and does not
 
 // suspectRollback records that a peer's record contradicts this node's disk, and shuts this node down if the suspicion
 // remains after two handshake intervals. The delay lets diverges clear the suspicion if the peer belongs to a diverged
-// history.
-func (m *Membership) suspectRollback(server, why string) error {
+// history. ranAt is the Raft address in that record.
+func (m *Membership) suspectRollback(server, why, ranAt string) error {
 	m.handshakes.mu.Lock()
 	defer m.handshakes.mu.Unlock()
 	if _, doubted := m.handshakes.suspicions[server]; !doubted {
@@ -306,7 +326,7 @@ func (m *Membership) suspectRollback(server, why string) error {
 			_, still := m.handshakes.suspicions[server]
 			m.handshakes.mu.Unlock()
 			if still && !m.closed.Load() {
-				_ = m.rolledBack(why)
+				m.outdated(why, ranAt)
 			}
 		})
 	}

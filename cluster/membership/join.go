@@ -134,6 +134,9 @@ func (m *Membership) confirmed(ctx context.Context, missing map[raft.ServerID]st
 		if nodeid.Of(s.ID) != nodeid.Of(string(id)) && s.Gossip != missing[id] {
 			return nil // an unrelated node has the Raft address now
 		}
+		if run := m.expectedRun(string(id)); run != "" && run != s.Run && s.Gossip != missing[id] {
+			return nil // the missing server may be a copy that advertised its original's host name
+		}
 		return []string{s.Gossip}
 	})...)
 }

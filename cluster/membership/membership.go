@@ -66,7 +66,7 @@ type Membership struct {
 	reported  atomic.Pointer[[]string]   // the same, according to all members in the last poll
 
 	joinTried   chan struct{}          // closed when each address of -join was tried once
-	formerPlace atomic.Pointer[string] // the previous run's place, if its peers may be dialed (place.go)
+	formerPlace atomic.Pointer[string] // the previous run's place, if its peers may be dialed (moved.go)
 
 	removed  atomic.Bool                   // a peer reported that this node was permanently removed
 	joinedUp atomic.Bool                   // set permanently once this node need not wait for others to join after a restore

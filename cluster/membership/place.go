@@ -2,10 +2,8 @@ package membership
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -13,7 +11,6 @@ import (
 
 	"cairn/cluster/wire"
 	"cairn/internal/nodeid"
-	"cairn/internal/parallel"
 )
 
 // Keeping a copy away from its original. A copied data directory has the log ID, the keys and the Raft configuration of
@@ -24,12 +21,13 @@ import (
 // reports, or else the one at which it has met the server from its present place. A node's place is the pair of its own Raft
 // and gossip addresses. A copy runs at another place, so it reaches only the nodes to which its -join leads.
 //
-// A node that was moved also finds its peers through -join. If -join still names everything that it named at the former
-// place, it means the same cluster, and the node may also dial the servers that it met from there. The last node of a
-// cluster that moves one node at a time needs that, because all the addresses in its -join are dead.
+// A clone can keep its original's host names, so a node whose -join was replaced also counts as having left its place.
+//
+// A node that was moved may be unable to find its peers through -join, because it has none or because all its addresses are
+// dead. moved.go decides when it may return to the servers that it met from its former place.
 //
 // Memory holds each peer's address and the place from which it was met. The record under this node's own server ID holds the
-// place and the -join addresses with which it last took part in the cluster.
+// place, the gossip IP address and the -join addresses with which it last took part in the cluster.
 
 // place identifies where this node runs. It includes the gossip address, because a relative host name can be the same for a
 // copy and its original.
@@ -60,78 +58,73 @@ func (c *Config) MayDial(own, peer nodeid.Meeting, address string) bool {
 	return own.From == "" || peer.From == c.place() && peer.Raft == address
 }
 
+// raftOf returns the Raft address in a place.
+func raftOf(place string) string {
+	address, _, _ := strings.Cut(place, " ")
+	return address
+}
+
+// leftSuffix marks a recorded place that must not equal the present one.
+const leftSuffix = " left"
+
 // notePlace returns this node's record of itself, and creates it if there is none. Releases before 0.8 kept none, so the
-// addresses in the Raft configuration are then adopted, provided that it lists this node at its present address.
-func (m *Membership) notePlace() (previous nodeid.Meeting, err error) {
+// addresses in the Raft configuration then count as met from the address at which it lists this node.
+func (m *Membership) notePlace() (nodeid.Meeting, error) {
 	here := m.cfg.place()
-	previous = m.cfg.Memory.Met(m.cfg.NodeID)
-	if previous.From != "" {
-		return previous, nil
-	}
+	stored := m.cfg.Memory.Met(m.cfg.NodeID)
+	own := stored
 	list := Servers(m.deps.Raft())
-	listed, _ := FindServer(list, m.cfg.NodeID)
-	adopts := !m.cfg.Fresh && string(listed.Address) == m.raftAddress()
+	listed, isListed := FindServer(list, m.cfg.NodeID)
+	adopts := stored.From == "" && !m.cfg.Fresh && isListed
+	switch {
+	case adopts && string(listed.Address) != m.raftAddress():
+		own.From = string(listed.Address) + leftSuffix
+	case stored.From == "":
+		own = nodeid.Meeting{From: here, Join: strings.Join(m.cfg.Join, " ")}
+	case stored.From == here && m.replacedJoin(stored):
+		own.From = here + leftSuffix
+	default:
+		return own, nil
+	}
 	m.handshakes.mu.Lock()
 	for _, s := range list {
-		if met := m.metLocked(string(s.ID)); adopts && met.From == "" {
-			met.Raft, met.From = string(s.Address), here
-			m.handshakes.unsaved[string(s.ID)] = met
+		met := m.metLocked(string(s.ID))
+		if met.From != stored.From {
+			continue
 		}
+		if adopts {
+			met.Raft = string(s.Address)
+		}
+		met.From = own.From
+		m.handshakes.unsaved[string(s.ID)] = met
 	}
-	m.handshakes.unsaved[m.cfg.NodeID] = nodeid.Meeting{From: here}
+	m.handshakes.unsaved[m.cfg.NodeID] = own
 	m.handshakes.mu.Unlock()
 	if err := m.saveRuns(); err != nil {
-		return previous, fmt.Errorf("store this node's addresses: %w", err)
+		return own, fmt.Errorf("store this node's addresses: %w", err)
 	}
-	return m.cfg.Memory.Met(m.cfg.NodeID), nil
+	return own, nil
 }
 
-// placeLoop repeats compareJoin until this run's place and -join are recorded.
-func (m *Membership) placeLoop(ctx context.Context, previous nodeid.Meeting) {
-	for !m.compareJoin(ctx, previous) {
-		if !Pause(ctx, m.tune.joinMax, nil) {
-			return
+// replacedJoin reports whether this node has a -join that shares no address with the recorded one.
+func (m *Membership) replacedJoin(own nodeid.Meeting) bool {
+	for entry := range strings.FieldsSeq(own.Join) {
+		target, _, _ := strings.Cut(entry, "=")
+		if slices.Contains(m.cfg.Join, target) {
+			return false
 		}
 	}
+	return len(m.cfg.Join) > 0
 }
 
-// compareJoin trusts the former place's peers for this run if -join still means the same nodes. A clone that boots with its
-// original's settings is rejected while the original runs, and keeps no trust. If the original is down, the clone takes its
-// role like any moved node. The former record is replaced only when a peer has been met from here, so a move can be retried.
-func (m *Membership) compareJoin(ctx context.Context, previous nodeid.Meeting) (recorded bool) {
-	now := parallel.Map(m.cfg.Join, func(target string) string { return m.resolved(ctx, target) })
-	before := strings.Fields(previous.Join)
-	dropped := slices.ContainsFunc(before, func(entry string) bool { return !slices.Contains(now, entry) })
-	if len(before) > 0 && !dropped {
-		m.formerPlace.Store(&previous.From)
-		m.handshakeSignal.notify()
-		m.pollSignal.notify()
-	}
-	if slices.Contains(now, "") {
-		return false // an incomplete list would match too easily
-	}
-	metFromHere := func(s raft.Server) bool { return m.cfg.Memory.Met(string(s.ID)).From == m.cfg.place() }
-	if previous.From != m.cfg.place() && !slices.ContainsFunc(Servers(m.deps.Raft()), metFromHere) {
-		return false
-	}
-	m.handshakes.mu.Lock()
-	defer m.handshakes.mu.Unlock()
-	m.handshakes.unsaved[m.cfg.NodeID] = nodeid.Meeting{From: m.cfg.place(), Join: strings.Join(now, " ")}
-	return true
-}
-
-// resolved returns a -join address together with its IP addresses, because a name can mean other machines in another network
-// or namespace. It returns "" if the lookup fails, which joinLoop reports.
-func (m *Membership) resolved(ctx context.Context, target string) string {
-	addrs, err := m.lookupAll(ctx, target, netip.Addr{})
-	if err != nil {
+// expectedRun returns the run that must respond at a server's address, or "" if any may. A copy can advertise a host name
+// that leads to its original, so an address from gossip is valid only for the run that advertised it.
+func (m *Membership) expectedRun(server string) string {
+	i, _ := m.roster.get(server)
+	if !i.alive && m.trusts(m.cfg.Memory.Met(server)) {
 		return ""
 	}
-	slices.SortFunc(addrs, netip.AddrPort.Compare)
-	for _, a := range addrs {
-		target += "=" + a.Addr().String()
-	}
-	return target
+	return i.Run
 }
 
 // ByGossip returns the live server whose Raft address is the given host name and port, and that address with the server's

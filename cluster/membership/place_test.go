@@ -1,12 +1,15 @@
 package membership
 
 import (
+	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
+	"cairn/internal/nodeid"
 )
 
 // Each case is a series of starts on a data directory of release 0.7, whose configuration lists a at "ra" and b at "rb".
@@ -23,23 +26,19 @@ func TestPlace_StoredAddresses(t *testing.T) {
 		"copy of release 0.7":       {{"rx", "gx", theirs, false}, {"rx", "gx", theirs, false}},
 		"copy in another namespace": {home, {"rx", "gx", theirs, false}, {"rx", "gx", theirs, false}, {"ry", "gy", theirs, false}},
 		"copy with a relative name": {home, {"ra", "gx", theirs, false}},
-		"copy without -join":        {{"ra", "ga", "", true}, {"rx", "gx", "", false}},
+		"move without -join":        {{"ra", "ga", "", true}, {"rx", "gx", "", true}},
+		"move during an upgrade":    {{"rx", "gx", "", true}},
+		"copy that gets a -join":    {{"ra", "ga", "", true}, {"rx", "gx", theirs, false}},
 		"move with the same -join":  {home, {"rx", "gx", ours, true}, {"rx", "gx", ours, true}},
 		"clone that met no peer":    {home, {"rx", "gx", ours, true}, {"rx", "gx", theirs, false}},
 		"move that is undone":       {home, {"rx", "gx", theirs, false}, home},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := &member{id: "a", raftAddr: "ra", disk: newDisk(), state: &memberSM{}}
-			n.startRaft(t)
-			defer func() { _ = n.rf.Shutdown().Error() }()
-			if err := n.rf.BootstrapCluster(raft.Configuration{Servers: listOf("AB")}).Error(); err != nil {
-				t.Fatal(err)
-			}
+			n := listedMember(t)
 			memory := &forgetful{}
 			for i, s := range starts {
 				cfg := &Config{NodeID: "a", Memory: memory, Raft: wire.Endpoint{Advertise: s.raft}, Gossip: wire.Endpoint{Advertise: s.gossip}}
-				m := bareMembership(t, n.state, cfg)
-				m.deps.Raft = func() *Raft { return n.rf }
+				m := n.restarted(t, cfg, map[string]peerStatus{"rb": {ID: "b"}})
 				if s.join != "" {
 					dns := &names{}
 					dns.set("peer", s.join)
@@ -50,10 +49,12 @@ func TestPlace_StoredAddresses(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				m.compareJoin(t.Context(), previous)
-				if err := m.saveRuns(); err != nil {
-					t.Fatal(err)
+				m.gossip.Store(&s.gossip)
+				join := m.resolvedJoin(t.Context())
+				if m.mayAskFormer(previous, join, true) {
+					m.claimSeat(t.Context(), previous.From)
 				}
+				m.recordPlace(previous, join)
 				if got := m.addresses(listOf("B"))["b"]; (got == "rb") != s.dials {
 					t.Errorf("start %d dials b at %s; want the stored address: %t", i+1, got, s.dials)
 				}
@@ -80,7 +81,7 @@ func TestByGossip(t *testing.T) {
 // The last gossip address of a missing server may have passed to a copy, so only an address that it reports now is joined.
 func TestJoin_ConfirmsRememberedAddress(t *testing.T) {
 	board := newSwitchboard()
-	a := startMember(t, board, memberOptions{id: "a", expect: 3})
+	a := startMember(t, board, memberOptions{id: "a", expect: 3, tune: patientCalls})
 	b := startMember(t, board, memberOptions{id: "b", expect: 3})
 	missing := map[raft.ServerID]string{"b": "reused", "c": "reused"}
 	for _, id := range []string{"b", "c"} {
@@ -88,5 +89,105 @@ func TestJoin_ConfirmsRememberedAddress(t *testing.T) {
 	}
 	if got := a.confirmed(t.Context(), missing); !slices.Equal(got, b.seeds()) {
 		t.Errorf("addresses to join = %v, want %v", got, b.seeds())
+	}
+	a.roster.seen("b", "reused", profile{ID: "b", Run: "copy", Raft: "raft-b"}.encode())
+	if got := a.confirmed(t.Context(), missing); len(got) > 0 {
+		t.Errorf("addresses to join for a copy with its original's name = %v, want none", got)
+	}
+}
+
+func patientCalls(tune *tuning) { tune.call = time.Minute }
+
+// listedMember returns the Raft of server a, whose configuration lists a at "ra" and b at "rb".
+func listedMember(t *testing.T) *member {
+	n := &member{id: "a", raftAddr: "ra", disk: newDisk(), state: &memberSM{}}
+	n.startRaft(t)
+	t.Cleanup(func() { _ = n.rf.Shutdown().Error() })
+	if err := n.rf.BootstrapCluster(raft.Configuration{Servers: listOf("AB")}).Error(); err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+// restarted returns a Membership without loops on n's Raft. peers holds the status responses by address.
+func (n *member) restarted(t *testing.T, cfg *Config, peers map[string]peerStatus) *Membership {
+	board := newSwitchboard()
+	for address, status := range peers {
+		server := wire.Server{}
+		wire.HandleJSON(server, "status", func(context.Context, statusRequest) (peerStatus, error) { return status, nil })
+		board.plug(address, server, nil)
+	}
+	m := bareMembership(t, n.state, cfg)
+	m.deps.Raft = func() *Raft { return n.rf }
+	m.deps.Peers = wire.NewClient(board)
+	return m
+}
+
+func TestPlace_ClaimsOnlyVacantSeat(t *testing.T) {
+	n := listedMember(t)
+	for name, c := range map[string]struct {
+		peers map[string]peerStatus
+		want  seat
+	}{
+		"no response":               {nil, seatUnknown},
+		"another server":            {map[string]peerStatus{"rb": {ID: "x"}}, seatUnknown},
+		"moved":                     {map[string]peerStatus{"rb": {ID: "b", Met: nodeid.Meeting{Run: "1-a"}}}, seatVacant},
+		"the original runs":         {map[string]peerStatus{"rb": {ID: "b"}, "ra": {ID: "a"}}, seatTaken},
+		"the original restarted":    {map[string]peerStatus{"rb": {ID: "b", Met: nodeid.Meeting{Run: "2-a"}}}, seatTaken},
+		"the original continued":    {map[string]peerStatus{"rb": {ID: "b", Met: nodeid.Meeting{Run: "1-a", Reached: 99}}}, seatTaken},
+		"the original was replaced": {map[string]peerStatus{"rb": {ID: "b", Servers: []string{"a~2", "b"}}}, seatTaken},
+	} {
+		m := n.restarted(t, &Config{NodeID: "a", Memory: &diskMemory{runs: []string{"1-a"}}, Raft: wire.Endpoint{Advertise: "rx"}}, c.peers)
+		previous, err := m.notePlace()
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := m.claimSeat(t.Context(), previous.From)
+		if _, dials := m.Address("b"); got != c.want || dials != (c.want == seatVacant) {
+			t.Errorf("%s: seat %d and dials b: %t, want seat %d", name, got, dials, c.want)
+		}
+		if !m.skipsFormer(listOf("B")[0]) {
+			t.Errorf("%s: the search for rivals includes b, want it skipped at a new address", name)
+		}
+		m.roster.seen("b", "gb", profile{ID: "b", Raft: "rb", HTTP: "http://b"}.encode())
+		if got := m.member(listOf("B")[0], "", 0, freshness).HTTP; got != "" {
+			t.Errorf("%s: clients get the URL %s before a handshake, want none", name, got)
+		}
+	}
+}
+
+// A node that keeps its host names but gets another -join asks its former peers only as a last resort, and never from a clone.
+func TestPlace_ReplacedJoin(t *testing.T) {
+	n := listedMember(t)
+	for name, c := range map[string]struct {
+		ip                  string
+		waited, found, asks bool
+	}{
+		"clone":                    {ip: "other", waited: true},
+		"same machine, at once":    {ip: "own"},
+		"same machine, in company": {ip: "own", waited: true, found: true},
+		"same machine, left alone": {ip: "own", waited: true, asks: true},
+	} {
+		cfg := &Config{NodeID: "a", Raft: wire.Endpoint{Advertise: "ra"}, Join: []string{"127.0.0.3:1"}}
+		cfg.Memory = &forgetful{met: map[string]nodeid.Meeting{
+			"a": {From: cfg.place(), Gossip: "own", Join: "db2:1=127.0.0.2"},
+			"b": {From: cfg.place(), Raft: "rb"},
+		}}
+		m := n.restarted(t, cfg, nil)
+		previous, err := m.notePlace()
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.gossip.Store(&c.ip)
+		m.roster.seen("a", c.ip, m.profile().encode())
+		if c.found {
+			m.roster.seen("c", "gc", profile{ID: "c", Raft: "rc"}.encode())
+		}
+		if got, ok := m.Address("b"); ok {
+			t.Errorf("%s: dials b at %s, want no address", name, got)
+		}
+		if got := m.mayAskFormer(previous, m.resolvedJoin(t.Context()), c.waited); got != c.asks {
+			t.Errorf("%s: asks the former peers: %t, want %t", name, got, c.asks)
+		}
 	}
 }

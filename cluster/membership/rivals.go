@@ -112,7 +112,7 @@ func (m *Membership) rivalsLoop(ctx context.Context) {
 	warned := false
 	for {
 		round, cancel := context.WithTimeout(ctx, m.tune.call)
-		found, err := m.cfg.Rivals(round, ancestors[len(ancestors)-1].Log, m.servesAt)
+		found, err := m.cfg.Rivals(round, ancestors[len(ancestors)-1].Log, m.skipsFormer)
 		cancel()
 		if err != nil && !warned {
 			m.log.Warn("cannot contact the former peers", "error", err, "hint", "make sure that none of them was recovered too")
@@ -134,6 +134,13 @@ func (m *Membership) rivalsLoop(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// skipsFormer reports whether the search for rivals omits a former peer: it has rejoined, or this node met it from another Raft
+// address and may be a copy. The gossip address is ignored, because a recovered pod has a new one.
+func (m *Membership) skipsFormer(s raft.Server) bool {
+	from := raftOf(m.cfg.Memory.Met(string(s.ID)).From)
+	return m.servesAt(s.Address) || from != "" && from != m.raftAddress()
 }
 
 // servesAt reports whether a live node of this log has the given Raft address, as a former peer does once it has rejoined.

@@ -51,7 +51,7 @@ type Rise struct {
 // Member describes one server in a Status. For an unresponsive server, Applied is the last known value.
 type Member struct {
 	ID      string `json:"id"`
-	HTTP    string `json:"http"` // client URL; "" if another server now uses the address
+	HTTP    string `json:"http"` // client URL; "" if another server now uses the address, or while this node may be a copy
 	Role    Role   `json:"role"`
 	Standby bool   `json:"standby,omitzero"` // the member is never promoted to voter
 	Alive   bool   `json:"alive"`            // the member responded recently
@@ -259,6 +259,9 @@ func (m *Membership) member(s raft.Server, leader string, first uint64, lately t
 
 		CertificateExpires: last.CertificateExpires,
 		FailingTasks:       last.FailingTasks,
+	}
+	if id != m.cfg.NodeID && m.mayBeCopy() {
+		one.HTTP = "" // clients of a copy would follow the URL to the original
 	}
 	if !one.Alive && last.why != nil {
 		one.Repair = wire.Repairing(last.why)

@@ -50,6 +50,8 @@ type peerStatus struct {
 	Voter   bool `json:"voter"`   // the requester is a voter in the responder's configuration
 	Unmet   bool `json:"unmet"`   // the responder has no handshake with the requester, so it rejects its votes and entries
 
+	Met nodeid.Meeting `json:"met,omitzero"` // the responder's record of the requester
+
 	Zone       string `json:"zone,omitzero"`
 	LeaderZone string `json:"leader_zone,omitzero"`
 	ZoneNotice string `json:"zone_notice,omitzero"` // why the responder leads although it is outside the leader zone
@@ -70,6 +72,8 @@ type peerStatus struct {
 func (m *Membership) serveStatus(q statusRequest) (peerStatus, error) {
 	s, err := m.ownStatus(q.ID)
 	s.Unmet = s.Unmet || s.Standby && !q.Standbys // keeps older releases from promoting a standby; see standby.go
+	met := m.cfg.Memory.Met(q.ID)
+	s.Met = nodeid.Meeting{Run: met.Run, Reached: met.Reached}
 	return s, err
 }
 

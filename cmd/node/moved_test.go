@@ -3,6 +3,9 @@ package main
 import (
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -10,6 +13,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/sample"
 	"cairn/internal/testutil/testnode"
 )
@@ -96,6 +100,11 @@ func TestProcess_StaleFlags(t *testing.T) {
 	c := newCluster(t, 3)
 	c.up()
 	appendUntil(t, c.nodes, "s", "before")
+	for _, p := range c.nodes {
+		for _, peer := range c.others(p) {
+			p.awaitMeeting(peer, 1)
+		}
+	}
 	nobody := testnode.FreeAddress(t)
 	for _, p := range c.nodes {
 		p.kill()
@@ -150,4 +159,45 @@ func TestProcess_CopyStaysApart(t *testing.T) {
 	if got := dials.Load(); got != 0 {
 		t.Errorf("the copies dialed the original addresses %d times, want 0", got)
 	}
+}
+
+// A clone with its original's -join stays out even while the original is down. The original, which has no -join, can move.
+func TestProcess_CloneExitsAndOriginalMoves(t *testing.T) {
+	sample.Scenario(t, 1)
+	t.Parallel()
+	c := newCluster(t, 3)
+	first := c.nodes[0]
+	first.start("-join", "")
+	c.nodes[1].start()
+	c.nodes[2].start()
+	c.ready()
+	appendUntil(t, c.nodes[:1], "s", "before")
+	first.stop()
+	clone := c.add()
+	must(t, copyData(clone.dir, first.dir))
+	first.start("-join", "")
+	first.waitReady()
+	for _, p := range c.nodes[1:3] {
+		p.awaitMeeting(first, 2)
+	}
+	first.stop()
+
+	clone.start()
+	clone.waitLine("is an outdated copy of the node at " + first.raft)
+	if got := clone.waitExit(); got != 10 {
+		t.Errorf("the clone's exit code is %d, want 10, which prevents a restart", got)
+	}
+
+	first.moveTo(testnode.FreeAddress(t), testnode.FreeAddress(t), testnode.FreeAddress(t))
+	first.start("-join", "")
+	first.waitReady()
+	appendUntil(t, c.nodes[:1], "s", "moved")
+}
+
+// awaitMeeting waits until p has stored a handshake with the given start of a peer. A ready node may have met only the leader.
+func (p *process) awaitMeeting(peer *process, start int) {
+	eventually.True(p.t, p.name+" to meet "+peer.name, func() bool {
+		text, _ := os.ReadFile(filepath.Join(p.dir, "met.json")) // it may not exist yet
+		return regexp.MustCompile(fmt.Sprintf(`"%s[^"]*":\{"run":"%d-`, peer.name, start)).Match(text)
+	})
 }

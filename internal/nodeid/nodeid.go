@@ -50,9 +50,10 @@ type Meeting struct {
 	Zone    string `json:"zone,omitzero"`    // the peer's zone in that run
 
 	// These fields keep a copied data directory away from its original (cluster/membership/place.go).
-	Raft string `json:"raft,omitzero"` // the peer's Raft address
-	From string `json:"from,omitzero"` // the recording server's own addresses at that time
-	Join string `json:"join,omitzero"` // only in a server's record of itself: its resolved -join addresses
+	Raft   string `json:"raft,omitzero"`   // the peer's Raft address
+	From   string `json:"from,omitzero"`   // the recording server's own addresses at that time
+	Join   string `json:"join,omitzero"`   // only in a server's record of itself: its resolved -join addresses
+	Gossip string `json:"gossip,omitzero"` // only in that record too: its resolved gossip address
 }
 
 func random() string {

@@ -40,7 +40,7 @@ func (n *Node) justRestored() (just bool, err error) {
 // recoveredPeers returns the former peers of a recovered node that continue the old log as yet another log. It calls them in
 // the old log's name, and they reject the handshake with their log's ID. An emptied node has a new server ID, so it cannot
 // adopt the old log from such a call. recoveredPeers implements membership.Config.Rivals.
-func (n *Node) recoveredPeers(ctx context.Context, oldLog string, rejoined func(raft.ServerAddress) bool) ([]membership.Rival, error) {
+func (n *Node) recoveredPeers(ctx context.Context, oldLog string, skip func(raft.Server) bool) ([]membership.Rival, error) {
 	b, err := n.note(offline.FormerPeersFile).Load()
 	if b == nil {
 		return nil, err
@@ -50,7 +50,7 @@ func (n *Node) recoveredPeers(ctx context.Context, oldLog string, rejoined func(
 	if err = errors.Join(err, json.Unmarshal(b, &former)); err != nil {
 		return nil, err
 	}
-	absent := slices.DeleteFunc(former.Servers, func(s raft.Server) bool { return rejoined(s.Address) })
+	absent := slices.DeleteFunc(former.Servers, skip)
 	return slices.Concat(parallel.Map(absent, func(s raft.Server) []membership.Rival {
 		conn, err := dialer.Dial(ctx, string(s.Address), string(s.ID))
 		if err == nil {
