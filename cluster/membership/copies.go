@@ -124,7 +124,7 @@ func (e *outdatedCopyError) Unwrap() error { return ErrCopied }
 func (m *Membership) outdated(why, ranAt string) {
 	ranAt = cmp.Or(ranAt, raftOf(m.cfg.Memory.Met(m.cfg.NodeID).From), m.raftAddress())
 	if ranAt == m.raftAddress() {
-		_ = m.rolledBack(why) // Expel has reported it
+		m.rolledBack(why)
 		return
 	}
 	m.handshakes.rolledBack.Store(true)

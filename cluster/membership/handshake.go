@@ -334,7 +334,7 @@ func (m *Membership) suspectRollback(server, why, ranAt string) error {
 }
 
 // rolledBack stores a new server ID for the next start and shuts this node down.
-func (m *Membership) rolledBack(why string) error {
+func (m *Membership) rolledBack(why string) {
 	err := &RolledBackError{Why: why, Server: nodeid.NewServer(m.cfg.NodeID)}
 	m.handshakes.rolledBack.Store(true)
 	m.handshakes.ended.Do(func() {
@@ -344,5 +344,4 @@ func (m *Membership) rolledBack(why string) error {
 		}
 		m.deps.Expel(err)
 	})
-	return err
 }
