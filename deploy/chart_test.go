@@ -104,10 +104,26 @@ func TestChart_SingleMachine(t *testing.T) {
 	}
 }
 
+func TestChart_PlatformAssignsIDs(t *testing.T) {
+	got := render(t, "--set", "platformAssignsIDs=true").set.Spec.Template.Spec.SecurityContext
+	if got.RunAsUser != nil || got.RunAsGroup != nil || got.FSGroup != nil {
+		t.Errorf("security context = %v, want no IDs", got)
+	}
+}
+
+func TestChart_PrometheusLabels(t *testing.T) {
+	got, messages, err := template(t, "--values", "testdata/values.yaml", "--set", "prometheus.labels.app=kp", "--show-only", "templates/prometheus.yaml")
+	if err != nil || !strings.Contains(string(got), `"app":"kp"`) {
+		t.Errorf("got %s (%v, %q), want the label app=kp", got, err, messages)
+	}
+}
+
 func TestChart_BadValues(t *testing.T) {
 	for setting, want := range map[string]string{
 		"env.A=$(B),env.B=$(A)":         "circular",
 		"resources.requests.memory=3Gi": "resources.limits.memory",
+		"image.tag=sha256:ab":           "VERSION@sha256",
+		"image.repository=r@sha256:ab":  "VERSION@sha256",
 		"replicas=2":                    "replicas",
 		"archive.ulr=s3://a":            "ulr",
 		"archive.url=gs://a":            "url",

@@ -2,7 +2,7 @@
 
 image:
   repository: cairn # The image is not published. Build it with 'make image', and push it to your registry.
-  tag: "" # The default is the chart's appVersion.
+  tag: "" # The default is the chart's appVersion. VERSION@sha256:DIGEST pins a digest.
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets
 
@@ -53,7 +53,7 @@ prometheus:
   tokenSecret: "" # a Secret whose key "token" holds the output of 'cairn token create prometheus --metrics'
   caKey: "" # the key of the TLS Secret to trust. The default is ca.crt if Helm finds it, and otherwise tls.crt.
   labels: {} # the labels by which your Prometheus selects PodMonitors and PrometheusRules
-  rules: "" # --set-file prometheus.rules=deploy/monitoring/alerts.yaml
+  rules: "" # --set-file prometheus.rules=deploy/monitoring/alerts.yaml, in only one release per Prometheus
 
 env: {} # more settings of cairn-node, as strings, such as CAIRN_LOG_FORMAT: json. They replace built-in ones, and may use $(NAME).
 podLabels: {}
@@ -61,7 +61,7 @@ podAnnotations: {}
 extraVolumes: []
 extraVolumeMounts: []
 
-# On platforms that assign user IDs, set the three IDs to null.
+platformAssignsIDs: false # Omits the three IDs below, for platforms that assign their own.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

@@ -1,6 +1,6 @@
 {{- if .Values.prometheus.enabled }}
 {{- $name := include "cairn.name" . }}
-{{- $labels := merge (dict "app" $name) .Values.prometheus.labels }}
+{{- $labels := merge (dict) .Values.prometheus.labels (dict "app" $name) }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata: {name: {{ $name }}, namespace: {{ quote $.Release.Namespace }}, labels: {{ toJson $labels }}}

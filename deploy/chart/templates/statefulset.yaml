@@ -36,7 +36,11 @@ spec:
       enableServiceLinks: false # service link variables would clash with the CAIRN_ settings
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 90 # after SIGTERM the node drains for 5 s (CAIRN_DRAIN), transfers leadership and saves its state
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- $security := .Values.podSecurityContext }}
+      {{- if .Values.platformAssignsIDs }}
+      {{- $security = omit $security "runAsUser" "runAsGroup" "fsGroup" }}
+      {{- end }}
+      securityContext: {{- toYaml $security | nindent 8 }}
       {{- range $key, $value := pick .Values "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
       {{- if $value }}
       {{ $key }}: {{ toJson $value }}
@@ -62,6 +66,9 @@ spec:
       {{- end }}
       containers:
         - name: cairn
+          {{- if or (contains "@" .Values.image.repository) (hasPrefix "sha256:" (.Values.image.tag | default "")) }}
+          {{- fail "to pin a digest, set image.tag=VERSION@sha256:DIGEST" }}
+          {{- end }}
           image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
