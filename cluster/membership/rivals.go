@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/health"
 	"cairn/cluster/wire"
 	"cairn/internal/nodeid"
 )
@@ -179,6 +180,17 @@ func (m *Membership) siblings() []string {
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
+}
+
+// otherLogs returns a problem for each gossip member that has another log. That log may be the real one, if a majority of the
+// nodes lost their disks and formed a new cluster.
+func (m *Membership) otherLogs() (problems []health.Problem) {
+	for _, i := range m.roster.state.Load().strangers {
+		node := nodeid.Of(i.ID)
+		detail := fmt.Sprintf("%s has another log, %s: delete no data, and see docs/recovery.md#two-clusters-met", node, i.LogID)
+		problems = append(problems, health.Problem{Kind: "gossip", Nodes: []string{node}, Detail: detail})
+	}
+	return problems
 }
 
 // parent returns the ID of the log from which this one was restored or recovered, or "" if there is none. It keeps only

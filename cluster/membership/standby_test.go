@@ -133,6 +133,9 @@ func TestRivals_RejoinedPeer(t *testing.T) {
 		m.roster.seen(id, id+":7072", profile{ID: id, Raft: id + ":7071", LogID: log}.encode())
 	}
 	m.roster.gone("stopped")
+	if got := m.otherLogs(); len(got) != 1 || got[0].Nodes[0] != "rival" {
+		t.Errorf("problems = %v, want one for rival", got)
+	}
 	for address, want := range map[raft.ServerAddress]bool{"rejoined:7071": true, "stopped:7071": false, "rival:7071": false, "unknown:7071": false} {
 		if got := m.servesAt(address); got != want {
 			t.Errorf("%s: got %t, want %t", address, got, want)

@@ -171,7 +171,7 @@ func (s *Status) describe(m *Membership, list []raft.Server, lately time.Duratio
 	}
 	s.arrange()
 	evidence := m.deps.Health()
-	s.Problems = evidence.Problems()
+	s.Problems = append(evidence.Problems(), m.otherLogs()...)
 	if len(voters(list)) == 0 {
 		return
 	}
