@@ -7,12 +7,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/internal/launch"
 	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/sample"
 	"cairn/internal/testutil/testnode"
@@ -20,6 +20,12 @@ import (
 
 // moveTo changes the addresses of a stopped node.
 func (p *process) moveTo(http, raft, gossip string) { p.http, p.raft, p.gossip = http, raft, gossip }
+
+// startWith starts p with exactly these addresses in -join, whereas start always lists all nodes.
+func (p *process) startWith(expect int, join ...string) {
+	n := launch.Node{ID: p.name, Data: p.dir, HTTP: p.http, Raft: p.raft, Gossip: p.gossip}
+	p.exec(append(n.Args(expect, join), p.cluster.flags...)...)
+}
 
 // Nodes keep their identities when they restart at each other's addresses, as can happen after a power failure.
 func TestProcess_SwappedAddresses(t *testing.T) {
@@ -73,12 +79,15 @@ func TestProcess_AllMove(t *testing.T) {
 	defer log.Close()
 	o := newOperator(t, "recovery.md", "Moved to new machines")
 	whole := o.next("cairn cluster status")
-	for _, p := range c.nodes {
+	for i, p := range c.nodes {
 		_, err := log.Append(within(t), "a-1", []event.Event{{Type: "T"}})
 		must(t, err)
+		for _, peer := range c.nodes[:i] {
+			p.awaitMeeting(peer, 2)
+		}
 		p.stop()
 		p.moveTo(testnode.FreeAddress(t), testnode.FreeAddress(t), testnode.FreeAddress(t))
-		p.start("-join", strings.Join(first, ","))
+		p.startWith(3, first...)
 		p.waitReady()
 		o.sees(p, whole, "3 of 3 voters alive")
 	}
@@ -110,7 +119,7 @@ func TestProcess_StaleFlags(t *testing.T) {
 		p.kill()
 	}
 	for _, p := range c.nodes {
-		p.start("-expect", "1", "-join", nobody)
+		p.startWith(1, nobody)
 	}
 	c.ready()
 	appendUntil(t, c.nodes, "s", "after")
@@ -167,7 +176,7 @@ func TestProcess_CloneExitsAndOriginalMoves(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	first := c.nodes[0]
-	first.start("-join", "")
+	first.startWith(3)
 	c.nodes[1].start()
 	c.nodes[2].start()
 	c.ready()
@@ -175,7 +184,7 @@ func TestProcess_CloneExitsAndOriginalMoves(t *testing.T) {
 	first.stop()
 	clone := c.add()
 	must(t, copyData(clone.dir, first.dir))
-	first.start("-join", "")
+	first.startWith(3)
 	first.waitReady()
 	for _, p := range c.nodes[1:3] {
 		p.awaitMeeting(first, 2)
@@ -189,7 +198,7 @@ func TestProcess_CloneExitsAndOriginalMoves(t *testing.T) {
 	}
 
 	first.moveTo(testnode.FreeAddress(t), testnode.FreeAddress(t), testnode.FreeAddress(t))
-	first.start("-join", "")
+	first.startWith(3)
 	first.waitReady()
 	appendUntil(t, c.nodes[:1], "s", "moved")
 }
