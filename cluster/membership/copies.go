@@ -46,7 +46,11 @@ func (m *Membership) otherRun(ctx context.Context, h *handshake) string {
 		}
 	}
 	slices.Sort(at)
-	ctx, cancel := context.WithTimeout(ctx, m.tune.call)
+	limit := m.tune.call
+	if otherMachine && before.Raft == h.Raft {
+		limit /= 3 // a restarted pod's name may still lead to its dead IP address, and both rounds of its handshake must finish
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for _, addr := range slices.Compact(at) {
 		if addr == "" || addr == h.Raft && !otherMachine {

@@ -50,7 +50,7 @@
 //     already further ahead, it advances at half speed instead of going back (clock.go).
 //  9. A node uses a stored address only if it has met that server from its own present addresses (place.go), or if its
 //     former peers confirm that it has moved (moved.go), so a copied cluster stays apart from its original. The search for
-//     rivals after a recovery needs only the same Raft address. It exchanges nothing but log IDs (rivals.go).
+//     rivals after a recovery also continues after a move. It exchanges nothing but log IDs (rivals.go).
 //
 // # Concurrency
 //

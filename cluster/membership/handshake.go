@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -282,7 +283,10 @@ func (m *Membership) receive(h *handshake) error {
 		m.handshakes.mu.Unlock()
 		return nil
 	}
-	now := nodeid.Meeting{Run: h.Run, Reached: max(before.Reached, h.Applied), Standby: h.Standby, Zone: h.Zone, Raft: h.Raft, From: m.cfg.place()}
+	now := nodeid.Meeting{
+		Run: h.Run, Reached: max(before.Reached, h.Applied), Standby: h.Standby, Zone: h.Zone, Raft: h.Raft, From: m.cfg.place(),
+		Join: strings.Join(m.cfg.Join, " "),
+	}
 	m.handshakes.unsaved[h.Server] = now
 	m.handshakes.mu.Unlock()
 	if before.Run == now.Run && before.From == now.From {

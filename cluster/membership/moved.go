@@ -102,7 +102,8 @@ func (m *Membership) askSeat(ctx context.Context, server, former string) seat {
 	if err != nil || s.ID != server || s.Run == m.run {
 		return seatUnknown
 	}
-	replaced := len(s.Servers) > 0 && !slices.Contains(s.Servers, m.cfg.NodeID)
+	hasSuccessor := slices.ContainsFunc(s.Servers, func(id string) bool { return sameNode(id, m.cfg.NodeID) })
+	replaced := hasSuccessor && !slices.Contains(s.Servers, m.cfg.NodeID)
 	if isSelf || replaced || m.contradiction(server, s.Met) != "" {
 		return seatTaken
 	}

@@ -83,6 +83,7 @@ func (m *Membership) notePlace() (nodeid.Meeting, error) {
 		own = nodeid.Meeting{From: here, Join: strings.Join(m.cfg.Join, " ")}
 	case stored.From == here && m.replacedJoin(stored):
 		own.From = here + leftSuffix
+		m.log.Info("-join was replaced, so this node looks for its peers there instead of at their stored addresses")
 	default:
 		return own, nil
 	}

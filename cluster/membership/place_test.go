@@ -146,8 +146,11 @@ func TestPlace_ClaimsOnlyVacantSeat(t *testing.T) {
 		if _, dials := m.Address("b"); got != c.want || dials != (c.want == seatVacant) {
 			t.Errorf("%s: seat %d and dials b: %t, want seat %d", name, got, dials, c.want)
 		}
-		if !m.skipsFormer(listOf("B")[0]) {
-			t.Errorf("%s: the search for rivals includes b, want it skipped at a new address", name)
+		for want, join := range map[bool][]string{false: nil, true: {"copy:1"}} {
+			m.cfg.Join = join
+			if got := m.skipsFormer(listOf("B")[0]); got != want {
+				t.Errorf("%s: with -join %v, the search for rivals skips b: %t, want %t", name, join, got, want)
+			}
 		}
 		m.roster.seen("b", "gb", profile{ID: "b", Raft: "rb", HTTP: "http://b"}.encode())
 		if got := m.member(listOf("B")[0], "", 0, freshness).HTTP; got != "" {

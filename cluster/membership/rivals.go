@@ -137,11 +137,12 @@ func (m *Membership) rivalsLoop(ctx context.Context) {
 	}
 }
 
-// skipsFormer reports whether the search for rivals omits a former peer: it has rejoined, or this node met it from another Raft
-// address and may be a copy. The gossip address is ignored, because a recovered pod has a new one.
+// skipsFormer reports whether the search for rivals omits a former peer: it has rejoined, or this node is set up as a copy, with
+// another Raft address and another -join than when they met. A node that has merely moved must still find its rivals.
 func (m *Membership) skipsFormer(s raft.Server) bool {
-	from := raftOf(m.cfg.Memory.Met(string(s.ID)).From)
-	return m.servesAt(s.Address) || from != "" && from != m.raftAddress()
+	met := m.cfg.Memory.Met(string(s.ID))
+	moved := met.From != "" && raftOf(met.From) != m.raftAddress()
+	return m.servesAt(s.Address) || moved && m.replacedJoin(met)
 }
 
 // servesAt reports whether a live node of this log has the given Raft address, as a former peer does once it has rejoined.

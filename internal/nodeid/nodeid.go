@@ -52,8 +52,8 @@ type Meeting struct {
 	// These fields keep a copied data directory away from its original (cluster/membership/place.go).
 	Raft   string `json:"raft,omitzero"`   // the peer's Raft address
 	From   string `json:"from,omitzero"`   // the recording server's own addresses at that time
-	Join   string `json:"join,omitzero"`   // only in a server's record of itself: its resolved -join addresses
-	Gossip string `json:"gossip,omitzero"` // only in that record too: its resolved gossip address
+	Join   string `json:"join,omitzero"`   // its -join addresses at that time; resolved in its record of itself
+	Gossip string `json:"gossip,omitzero"` // only in that record: its resolved gossip address
 }
 
 func random() string {
