@@ -84,7 +84,7 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 		var feeder sync.WaitGroup
 		feedResult := make(chan error, 1) // receives nil if lines returned normally, and an error if it panicked or exited
 		feeder.Go(func() {
-			caught.Run(func() error { p.feed(lines); return nil }, func(err error) {
+			caught.Run(func() error { p.feed(c.warnOfStars(ctx, lines)); return nil }, func(err error) {
 				feedResult <- err
 				p.queue.end()
 			})

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"iter"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,6 +34,20 @@ func (c *Client) noteWarning(ctx context.Context, header http.Header) {
 	previous := c.lastWarning.Swap(warning)
 	if previous != warning {
 		c.Logger().Warn("cairn request may be mistaken", "warning", warning)
+	}
+}
+
+// warnOfStars yields the appends of a pipeline, and warns about conditions with a '*'. The node cannot, because its
+// response lines have no headers.
+func (c *Client) warnOfStars(ctx context.Context, lines iter.Seq[event.Append]) iter.Seq[event.Append] {
+	header := http.Header{headerWarning: {"a '*' in a condition is not a pattern: it matches only names that really have it"}}
+	return func(yield func(event.Append) bool) {
+		lines(func(a event.Append) bool {
+			if slices.ContainsFunc(a.Conditions, mayCauseWarning) {
+				c.noteWarning(ctx, header)
+			}
+			return yield(a)
+		})
 	}
 }
 

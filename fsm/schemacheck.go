@@ -48,8 +48,8 @@ func (v *View) checkCompensates(a *event.Append) (*event.Outcome, error) {
 
 // Check validates the data of an append's events against the schemas of their types. Unless it rejects the append, it
 // sets each event's schema version to the one that the client specified or that schema.Registry.Choose selects. Data
-// of an older version must also be valid once it is upcast. A timer had to meet that rule when it was set, and so is
-// exempt when it fires.
+// of an older version must also be valid once it is upcast. A timer is exempt when it fires, because an accepted timer
+// must fire.
 //
 // The node's schemas may be out of date. Apply verifies that every event of a type with schemas has a schema version or
 // is marked event.BeforeSchemas, and that no version was selected from outdated schemas. An append with an existing

@@ -60,7 +60,9 @@ func TestNames_Patterns(t *testing.T) {
 	for _, r := range rejected {
 		ts.Do(r[0], r[1], r[2], apitest.IsJSON).CheckProblem(t, 400, "invalid-request", "is not a pattern")
 	}
-	ts.Get("/v1/streams/a.*/events").Check(t, 404)
+	if a := ts.Get("/v1/streams/a.*/events"); a.Status != 404 || a.Header.Get("Cairn-Warning") == "" {
+		t.Errorf("got %d and the headers %v, want 404 with a warning", a.Status, a.Header)
+	}
 	ts.Do("POST", "/v1/streams/a.*/events", `{"type":"T*","tags":["t:*"]}`, apitest.IsJSON, "If-None-Match: *").Check(t, 201)
 	for _, r := range slices.Concat(requests, rejected) {
 		if a := ts.Do(r[0], r[1], r[2], apitest.IsJSON); a.Status >= 300 || a.Header.Get("Cairn-Warning") != "" {

@@ -198,7 +198,7 @@ func (w *tenantWorld) normal(text string) string {
 func (w *tenantWorld) pages(r tenantRequest) (all string) {
 	for first := r.path; ; {
 		a := w.send("acme", r)
-		all += fmt.Sprintln(a.Status, a.Header.Get("Etag"), w.normal(a.Body))
+		all += fmt.Sprintln(a.Status, a.Header.Get("Etag"), a.Header.Get("Cairn-Warning"), w.normal(a.Body))
 		var page struct{ Next string }
 		if json.Unmarshal([]byte(a.Body), &page) != nil || page.Next == "" {
 			return all

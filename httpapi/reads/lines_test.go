@@ -165,7 +165,7 @@ func TestReadLines_NoneDelaysAnother(t *testing.T) {
 	c := openReads(ts, t, ts.HTTP2, "")
 	for target, want := range map[string]int{
 		"large/events": 303, "large/events?preview=10": 200, "many/events?limit=1000": 303, "many/events?limit=1000&order=desc": 303,
-		"many/events?limit=256": 200, "many/events?limit=1000&from=2": 200,
+		"many/events?limit=256": 200, "many/events?limit=1000&from=2": 200, "a.*/events": 303,
 	} {
 		if a := c.ask("/v1/streams/" + target); a.Status != want || (a.Body == nil) != (want == 303) {
 			t.Errorf("%s: %d %.100s, want %d", target, a.Status, a.Body, want)
