@@ -159,10 +159,6 @@ func handle[In addressed, Out any](m *Membership, name string, serve func(contex
 func (m *Membership) Start(ctx context.Context) error {
 	m.roster.setLogID(m.LogID())
 	m.upgrade.begin(m.deps.Raft().CurrentTerm())
-	previous, err := m.notePlace()
-	if err != nil {
-		return err
-	}
 	// Detach from the context of Start, so that only Close stops the loops.
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	if err := m.enterGossip(ctx, lifetime); err != nil {
@@ -170,6 +166,10 @@ func (m *Membership) Start(ctx context.Context) error {
 		return err
 	}
 	m.cancel = cancel
+	previous, err := m.notePlace()
+	if err != nil {
+		return errors.Join(err, m.Close())
+	}
 	m.loops.Go(func() { m.placeLoop(lifetime, previous) })
 	for _, loop := range []func(context.Context){m.duplicatesLoop, m.joinLoop, m.bootstrapLoop, m.pollLoop, m.selfLoop, m.handshakeLoop, m.secretLoop, m.rivalsLoop} {
 		m.loops.Go(func() { loop(lifetime) })

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/wire"
 	"cairn/internal/nodeid"
 	"cairn/internal/parallel"
 )
@@ -17,7 +19,7 @@ import (
 // settings show which the operator meant:
 //
 //   - If -join still means the same machines, it means the same cluster.
-//   - If the node never had a -join, or has a new one on the same machine, the settings leave it open. The node first
+//   - If the node never had a -join, the settings leave it open. The node first
 //     waits for other copies to find it, and continues only while it is alone.
 //   - Any other node reaches only the nodes to which its -join leads.
 //
@@ -64,8 +66,7 @@ func (m *Membership) mayAskFormer(previous nodeid.Meeting, join []string, waited
 		return true
 	}
 	neverJoined := len(before) == 0 && len(join) == 0
-	sameMachine := previous.Gossip == m.GossipAddress()
-	return (neverJoined || sameMachine) && waited && len(m.roster.alive()) <= 1
+	return neverJoined && waited && len(m.roster.alive()) <= 1
 }
 
 // claimSeat queries this node's former address and the peers that it met from there. If its seat is vacant, it trusts their
@@ -99,6 +100,9 @@ func (m *Membership) askSeat(ctx context.Context, server, former string) seat {
 		met.Raft = raftOf(former)
 	}
 	s, err := m.askStatus(ctx, met.Raft)
+	if errors.As(err, new(*wire.PastError)) {
+		return seatVacant // the polls must reach that server, to learn that this log is superseded
+	}
 	if err != nil || s.ID != server || s.Run == m.run {
 		return seatUnknown
 	}

@@ -21,7 +21,7 @@ import (
 // reports, or else the one at which it has met the server from its present place. A node's place is the pair of its own Raft
 // and gossip addresses. A copy runs at another place, so it reaches only the nodes to which its -join leads.
 //
-// A clone can keep its original's host names, so a node whose -join was replaced also counts as having left its place.
+// A clone can keep its original's host names, so a node with a new IP address and a replaced -join has also left its place.
 //
 // A node that was moved may be unable to find its peers through -join, because it has none or because all its addresses are
 // dead. moved.go decides when it may return to the servers that it met from its former place.
@@ -76,12 +76,13 @@ func (m *Membership) notePlace() (nodeid.Meeting, error) {
 	list := Servers(m.deps.Raft())
 	listed, isListed := FindServer(list, m.cfg.NodeID)
 	adopts := stored.From == "" && !m.cfg.Fresh && isListed
+	otherMachine := stored.Gossip != "" && stored.Gossip != m.GossipAddress()
 	switch {
 	case adopts && string(listed.Address) != m.raftAddress():
 		own.From = string(listed.Address) + leftSuffix
 	case stored.From == "":
 		own = nodeid.Meeting{From: here, Join: strings.Join(m.cfg.Join, " ")}
-	case stored.From == here && m.replacedJoin(stored):
+	case stored.From == here && otherMachine && m.replacedJoin(stored):
 		own.From = here + leftSuffix
 		m.log.Info("-join was replaced, so this node looks for its peers there instead of at their stored addresses")
 	default:

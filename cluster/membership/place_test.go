@@ -159,38 +159,26 @@ func TestPlace_ClaimsOnlyVacantSeat(t *testing.T) {
 	}
 }
 
-// A node that keeps its host names but gets another -join asks its former peers only as a last resort, and never from a clone.
+// A node that keeps its host names but gets another -join keeps its stored peers only on the same machine.
 func TestPlace_ReplacedJoin(t *testing.T) {
 	n := listedMember(t)
-	for name, c := range map[string]struct {
-		ip                  string
-		waited, found, asks bool
-	}{
-		"clone":                    {ip: "other", waited: true},
-		"same machine, at once":    {ip: "own"},
-		"same machine, in company": {ip: "own", waited: true, found: true},
-		"same machine, left alone": {ip: "own", waited: true, asks: true},
-	} {
+	for ip, want := range map[string]bool{"own": true, "clone": false} {
 		cfg := &Config{NodeID: "a", Raft: wire.Endpoint{Advertise: "ra"}, Join: []string{"127.0.0.3:1"}}
 		cfg.Memory = &forgetful{met: map[string]nodeid.Meeting{
 			"a": {From: cfg.place(), Gossip: "own", Join: "db2:1=127.0.0.2"},
 			"b": {From: cfg.place(), Raft: "rb"},
 		}}
 		m := n.restarted(t, cfg, nil)
+		m.gossip.Store(&ip)
 		previous, err := m.notePlace()
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.gossip.Store(&c.ip)
-		m.roster.seen("a", c.ip, m.profile().encode())
-		if c.found {
-			m.roster.seen("c", "gc", profile{ID: "c", Raft: "rc"}.encode())
+		if _, got := m.Address("b"); got != want {
+			t.Errorf("%s: dials b: %t, want %t", ip, got, want)
 		}
-		if got, ok := m.Address("b"); ok {
-			t.Errorf("%s: dials b at %s, want no address", name, got)
-		}
-		if got := m.mayAskFormer(previous, m.resolvedJoin(t.Context()), c.waited); got != c.asks {
-			t.Errorf("%s: asks the former peers: %t, want %t", name, got, c.asks)
+		if m.mayAskFormer(previous, m.resolvedJoin(t.Context()), true) {
+			t.Errorf("%s: asks the former peers, want no question", ip)
 		}
 	}
 }
