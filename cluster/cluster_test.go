@@ -69,6 +69,7 @@ func (m *fixedMembers) Start(context.Context) error {
 	m.list.set(raft.ServerID(m.cfg.NodeID), raft.ServerAddress(m.cfg.Raft.Advertise))
 	return nil
 }
+func (m *fixedMembers) Pinned(_, name string) string     { return name }
 func (m *fixedMembers) ByGossip(string) (string, string) { return "", "" }
 func (m *fixedMembers) Preferred() []string {
 	ids, _ := m.list.preferred.Load().([]string)

@@ -87,7 +87,8 @@ func (f *fakePeers) Call(ctx context.Context, _, name string, body []byte) ([]by
 
 func newTestForwarder(answer func(ctx context.Context, name string, body []byte) ([]byte, error)) *forwarder {
 	f := &forwarder{
-		queue: newTestQueue(1000, 1<<20, 1, entryBytes), peers: wire.NewClient(&fakePeers{answer: answer}),
+		pinned: func(call string) string { return call + "/run" },
+		queue:  newTestQueue(1000, 1<<20, 1, entryBytes), peers: wire.NewClient(&fakePeers{answer: answer}),
 		addr: func() string { return "leader" }, timeout: 5 * time.Second, stats: newMetrics(),
 	}
 	f.start(&sync.WaitGroup{})
@@ -101,7 +102,7 @@ func TestForwarder_Batches(t *testing.T) {
 		release := make(chan struct{})
 		f := newTestForwarder(func(_ context.Context, name string, body []byte) ([]byte, error) {
 			commands, err := decodeForward(body)
-			if err != nil || name != callForward {
+			if err != nil || name != callForward+"/run" {
 				t.Errorf("call %s: %v", name, err)
 			}
 			sizes = append(sizes, len(commands))

@@ -22,6 +22,8 @@ type memberships interface {
 	Address(id raft.ServerID) (raft.ServerAddress, bool)
 	// ByGossip implements wire.Options.ByGossip.
 	ByGossip(addr string) (server, direct string)
+	// Pinned returns the form of an RPC name or server ID that only the known run of a server accepts. It does not block.
+	Pinned(server, name string) string
 	// Answers reports whether a server has responded to an RPC in the last few seconds.
 	Answers(id raft.ServerID) bool
 	// Ping blocks briefly and reports whether a server responds on its gossip port.

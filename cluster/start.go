@@ -145,6 +145,12 @@ func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
 			}
 			return n.members.ByGossip(addr)
 		},
+		Pinned: func(server string) string {
+			if !exists() {
+				return server
+			}
+			return n.members.Pinned(server, server)
+		},
 		Answers: func(id raft.ServerID) bool { return exists() && n.members.Answers(id) },
 	}
 	if n.cfg.Network != nil {

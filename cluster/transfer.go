@@ -45,7 +45,10 @@ func (n *Node) requestTransfer(ctx context.Context, to string) (err error) {
 	if l.forward == nil {
 		err = n.transferFrom(ctx, to)
 	} else {
-		_, err = n.peers.Call(ctx, l.forward.addr(), callTransfer, []byte(to))
+		_, err = n.peers.Call(ctx, l.forward.addr(), l.forward.pinned(callTransfer), []byte(to))
+		if refused, ok := errors.AsType[*wire.PeerError](err); ok && refused.Code == wire.CodeNoHandler {
+			return ErrNoLeader // another process is at the leader's address
+		}
 		err = wire.Decoded(err)
 	}
 	for _, refusal := range []error{ErrNoLeader, ErrTimeout, ErrUnknownMember, ErrLastVoter, ErrNoQuorum, ErrNotPossible} {

@@ -125,3 +125,25 @@ func TestCopies_GroupsStayApart(t *testing.T) {
 		t.Errorf("the join of other servers returned %v, want nil", err)
 	}
 }
+
+func TestCopies_PinnedCalls(t *testing.T) {
+	t.Parallel()
+	board := newSwitchboard()
+	a := startMember(t, board, memberOptions{id: "a", tune: patientCalls})
+	b := startMember(t, board, memberOptions{id: "b"})
+	twin := startMember(t, board, memberOptions{id: "b", raftAddr: "twin"})
+	a.handshakeWith(t.Context(), "b", b.raftAddr)
+	a.roster.seen("twin", "elsewhere", twin.profile().encode())
+	for n, want := range map[*member]bool{b: true, twin: false} {
+		err := a.deps.Peers.Ask(t.Context(), n.raftAddr, a.Pinned("b", "status"), statusRequest{}, new(peerStatus))
+		if (err == nil) != want {
+			t.Errorf("call at %s returned %v, want success: %t", n.raftAddr, err, want)
+		}
+	}
+	if err := a.receive(&handshake{Server: "b", Run: "of release 0.7", Knows: b.run}); err != nil {
+		t.Fatal(err)
+	}
+	if got := a.Pinned("b", "status"); got != "status" {
+		t.Errorf("call name after a downgrade = %s, want status", got)
+	}
+}

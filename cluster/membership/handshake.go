@@ -46,6 +46,7 @@ type handshake struct {
 
 	ToRun  string `json:"to_run,omitzero"` // the intended receiver's run ID; "" for any
 	Gossip string `json:"gossip,omitzero"` // the sender's gossip address
+	Pin    string `json:"pin,omitzero"`    // equals Run if the sender accepts pinned names (pinned.go)
 
 	Last     Entry `json:"last"`   // the last command that both have applied, as far as the sender knows
 	Diverged bool  `json:"parted"` // sender and receiver have applied different entries
@@ -84,6 +85,7 @@ type handshakes struct {
 	applied    map[string]uint64         // per peer: the applied Raft index from its last handshake; guarded by mu
 	unsaved    map[string]nodeid.Meeting // per peer: the run ID and applied index not yet persisted; guarded by mu
 	earlier    map[string]bool           // per run ID of a clone: whether it started before this node; guarded by mu
+	pins       map[string]string         // per peer: the Pin of its last accepted handshake; guarded by mu
 	begun      time.Time
 	rolledBack atomic.Bool // this node's disk was rolled back, so it no longer votes
 	ended      sync.Once   // ensures that a rollback triggers only one shutdown
@@ -92,7 +94,7 @@ type handshakes struct {
 func newHandshakes() handshakes {
 	return handshakes{
 		known: map[string]string{}, last: map[string]time.Time{}, suspicions: map[string]struct{}{},
-		diverged: map[string]bool{}, applied: map[string]uint64{},
+		diverged: map[string]bool{}, applied: map[string]uint64{}, pins: map[string]string{},
 		unsaved: map[string]nodeid.Meeting{}, earlier: map[string]bool{}, begun: time.Now(),
 	}
 }
@@ -233,7 +235,7 @@ func (m *Membership) newHandshake(server string) handshake {
 		To: server, Server: m.cfg.NodeID, Run: m.run, Raft: m.raftAddress(), Applied: m.appliedIndex(),
 		Since: int64(time.Since(m.handshakes.begun)), Knows: m.handshakes.known[server],
 		Diverged: m.handshakes.diverged[server], Leads: m.deps.Raft().State() == raft.Leader, Standby: m.cfg.Standby, Zone: m.cfg.Zone,
-		Gossip: m.GossipAddress(),
+		Gossip: m.GossipAddress(), Pin: m.run,
 	}
 	through := h.Applied
 	applied, heard := m.handshakes.applied[server]
@@ -288,6 +290,7 @@ func (m *Membership) receive(h *handshake) error {
 		Join: strings.Join(m.cfg.Join, " "),
 	}
 	m.handshakes.unsaved[h.Server] = now
+	m.handshakes.pins[h.Server] = h.Pin
 	m.handshakes.mu.Unlock()
 	if before.Run == now.Run && before.From == now.From {
 		return nil // only the applied index changed, and handshakeLoop persists that later

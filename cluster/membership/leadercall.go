@@ -67,10 +67,14 @@ func atLeader[In request](ctx context.Context, m *Membership, name string, call 
 	}
 	at := m.addresses([]raft.Server{{ID: leader, Address: addr}})[string(leader)]
 	var done struct{}
-	err := m.deps.Peers.Ask(ctx, at, name, call, &done)
+	pinned := m.Pinned(string(leader), name)
+	err := m.deps.Peers.Ask(ctx, at, pinned, call, &done)
 	refused, unsent := (*wire.PeerError)(nil), (*wire.NotSentError)(nil)
 	switch {
 	case errors.As(err, &refused) && refused.Code == wire.CodeNoHandler:
+		if pinned != name {
+			return fmt.Errorf("%w: another process is at its address", wire.ErrNotLeader)
+		}
 		return wire.NotPossible("the leader, %s, runs an older release: upgrade it first", nodeid.Of(string(leader)))
 	case err == nil || errors.As(err, &refused):
 		return wire.Decoded(err)

@@ -135,6 +135,7 @@ func New(cfg *Config, deps Deps) (*Membership, error) {
 	handleRequest(m, "remove", m.removeHere)
 	handleRequest(m, "resize", m.resizeHere)
 	handleRequest(m, "upgrade", m.upgradeHere)
+	m.handlePinned()
 	return m, nil
 }
 

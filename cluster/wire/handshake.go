@@ -92,6 +92,7 @@ type identity struct {
 	joined func() bool // see PastError.Joined; may be nil
 	secret []byte
 	node   string // the acceptor's own ID, or the ID that the dialer expects to reach
+	pinned string // the acceptor's ID according to Options.Pinned, which it also accepts
 	// bind assigns the dialer's log ID to an acceptor that has none.
 	bind func(logID string) error
 	// encrypted means that an acceptor with a secret accepts only encrypted connections.
@@ -212,7 +213,7 @@ func acceptHello(conn io.ReadWriter, id identity) (connKind, error) {
 		return 0, refuse(conn, id.logID+continues)
 	case isOtherLog:
 		return 0, refuse(conn, fmt.Sprintf("it belongs to log %s, you belong to log %s", id.logID, logID))
-	case node != "" && node != id.node:
+	case node != "" && node != id.node && node != id.pinned:
 		return 0, refuse(conn, fmt.Sprintf("it is node %s, you expect %s", id.node, node))
 	case dialerHasSecret && len(id.secret) == 0:
 		return 0, refuse(conn, "it has no cluster secret")

@@ -109,6 +109,8 @@ type Options struct {
 	// ByGossip returns the server at a Raft address, and an IP address and port to try if the host name does not connect. It
 	// returns empty strings if it knows none, and may be nil.
 	ByGossip func(addr string) (server, direct string)
+	// Pinned returns a server's ID in a form that only its known process accepts, for Raft connections. It may be nil.
+	Pinned func(server string) string
 	// Answers reports whether a server has responded to an RPC in the last few seconds. It may be nil.
 	Answers func(id raft.ServerID) bool
 	// Offer asks the server at addr to download the snapshot files listed in manifest. It returns true when the server

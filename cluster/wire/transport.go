@@ -356,6 +356,9 @@ func (n *tcpNetwork) greet(ctx context.Context, raw net.Conn, addr, node string,
 // establish sets up TLS on an outgoing connection and performs the handshake. Whether to encrypt depends only on
 // membership information. A failed TLS attempt never causes a fallback to plaintext.
 func (n *tcpNetwork) establish(ctx context.Context, conn *trackedConn, kind connKind, addr, node string) (net.Conn, error) {
+	if kind == connRaft && n.opts.Pinned != nil {
+		node = n.opts.Pinned(node)
+	}
 	id := n.identity(node)
 	k := n.opts.Keys.current()
 	if k == nil {
@@ -447,6 +450,9 @@ func (n *tcpNetwork) acceptHello(conn *trackedConn) (net.Conn, connKind, error) 
 	}
 	begun := &begunConn{conn, io.MultiReader(bytes.NewReader(first), conn)}
 	id := n.identity(n.opts.NodeID)
+	if n.opts.Pinned != nil {
+		id.pinned = n.opts.Pinned(id.node)
+	}
 	k := n.opts.Keys.current()
 	open := net.Conn(begun)
 	var plain *string

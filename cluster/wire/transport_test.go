@@ -126,6 +126,24 @@ func TestTransport_OtherNodeAtTheAddress(t *testing.T) {
 	}
 }
 
+// A copy has its original's server ID, so a Raft connection also names the process.
+func TestTransport_OtherRunAtTheAddress(t *testing.T) {
+	knowing := func(run string) func(*Options) {
+		return func(o *Options) { o.Pinned = func(server string) string { return server + run } }
+	}
+	server := newTestNetwork(t, knowing("/original"))
+	server.Serve(Server{}.Serve)
+	for run, want := range map[string]error{"/original": nil, "": nil, "/copy": errRefused} {
+		conn, err := newTestNetwork(t, knowing(run)).dial(t.Context(), addrOf(server), "me", connRaft, time.Minute)
+		if !errors.Is(err, want) {
+			t.Errorf("connection to me%s: got %v, want %v", run, err, want)
+		}
+		if err == nil {
+			_ = conn.Close()
+		}
+	}
+}
+
 func TestCall(t *testing.T) {
 	server, client := newTestNetwork(t, nil), newTestNetwork(t, nil)
 	handlers := Server{}
