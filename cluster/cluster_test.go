@@ -26,6 +26,8 @@ type fixedMembers struct {
 	cfg  *membership.Config
 	deps membership.Deps
 	list *addressBook
+
+	expectsOtherRuns atomic.Bool // the addresses lead to copies of the peers
 }
 
 // addressBook has the addresses of a test's nodes. All fixedMembers of the test share it.
@@ -69,7 +71,14 @@ func (m *fixedMembers) Start(context.Context) error {
 	m.list.set(raft.ServerID(m.cfg.NodeID), raft.ServerAddress(m.cfg.Raft.Advertise))
 	return nil
 }
-func (m *fixedMembers) Pinned(_, name string) string     { return name }
+
+func (m *fixedMembers) Pinned(_, name string) string {
+	if m.expectsOtherRuns.Load() {
+		return name + "/other"
+	}
+	return name
+}
+
 func (m *fixedMembers) ByGossip(string) (string, string) { return "", "" }
 func (m *fixedMembers) Preferred() []string {
 	ids, _ := m.list.preferred.Load().([]string)

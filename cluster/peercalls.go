@@ -56,5 +56,5 @@ func (n *Node) ask(ctx context.Context, s raft.Server, name string, body []byte)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(n.ending, cancel)()
-	return n.peers.Call(ctx, n.peerAddress(s.ID), name, body)
+	return n.peers.Call(ctx, n.peerAddress(s.ID), n.members.Pinned(string(s.ID), name), body)
 }

@@ -103,7 +103,7 @@ func (n *Node) readRemote(ctx context.Context) (uint64, error) {
 	defer cancel()
 	ctx, cancel = context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	b, err := n.peers.Call(ctx, v.forward.addr(), callReadIndex, n.ownTerm())
+	b, err := n.peers.Call(ctx, v.forward.addr(), v.forward.pinned(callReadIndex), n.ownTerm())
 	if err != nil {
 		return 0, err
 	}

@@ -208,3 +208,21 @@ func TestLastCommand(t *testing.T) {
 	applied = 8
 	check(10, 8)
 }
+
+// A copy of a peer has the same server ID, and may have the same term, but knows nothing about this cluster's commits.
+func TestReadIndex_IgnoresCopies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3, nil)
+		defer c.closeAll()
+		c.propose(c.leader(), "before")
+		for i, n := range c.nodes {
+			for _, copies := range []bool{true, false} {
+				n.members.(*fixedMembers).expectsOtherRuns.Store(copies)
+				err := n.ReadIndex(t.Context())
+				if failed := err != nil; failed != copies {
+					t.Errorf("read on node %d returned %v, want an error: %t", i, err, copies)
+				}
+			}
+		}
+	})
+}

@@ -39,7 +39,8 @@ func (n *Node) BeginRead() (confirmed func() bool) {
 	}
 	var calls []func() []byte
 	for _, s := range voters {
-		if wait := n.peers.Begin(n.peerAddress(s.ID), callTerm, []byte(s.ID), patience); wait != nil {
+		call := n.members.Pinned(string(s.ID), callTerm)
+		if wait := n.peers.Begin(n.peerAddress(s.ID), call, []byte(s.ID), patience); wait != nil {
 			calls = append(calls, wait)
 		}
 	}

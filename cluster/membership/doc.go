@@ -51,8 +51,7 @@
 //  9. A node uses a stored address only if it has met that server from its own present addresses (place.go), or if its
 //     former peers confirm that it has moved (moved.go), so a copied cluster stays apart from its original. The search for
 //     rivals after a recovery also continues after a move. It exchanges nothing but log IDs (rivals.go).
-//  10. Raft messages and forwarded writes reach only the run of a server that their sender knows (pinned.go).
-//     The RPCs of linearizable reads name only the server.
+//  10. Raft messages, forwarded writes and read index rounds reach only the run of a server that their sender knows (pinned.go).
 //
 // # Concurrency
 //

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,7 +34,16 @@ const (
 )
 
 // isQuick reports whether the named RPC uses the compact binary protocol instead of HTTP.
-func isQuick(name string) bool { return name == CallTerm || name == CallReadIndex }
+func isQuick(name string) bool {
+	kind := callKind(name)
+	return kind == CallTerm || kind == CallReadIndex
+}
+
+// callKind returns the name of an RPC without the "/RUN" that addresses it to one process.
+func callKind(name string) string {
+	kind, _, _ := strings.Cut(name, "/")
+	return kind
+}
 
 var errNotQuick = errors.New("the other node accepts calls only over HTTP")
 

@@ -55,7 +55,7 @@ func newQuickClient(dial func(ctx context.Context, addr string) (net.Conn, error
 // call is like callClient.call. If it returns errNotQuick, the caller must fall back to HTTP.
 func (q *quickClient) call(ctx context.Context, addr, name string, body []byte) ([]byte, error) {
 	for retried := false; ; retried = true {
-		line := q.line(quickTarget{addr, name})
+		line := q.line(quickTarget{addr, callKind(name)})
 		if line == nil {
 			return nil, errNotQuick
 		}
@@ -248,7 +248,7 @@ func (p *Client) Begin(addr, name string, body []byte, limit time.Duration) (wai
 			return response
 		}
 	}
-	line := network.client.quick.Load().line(quickTarget{addr, name})
+	line := network.client.quick.Load().line(quickTarget{addr, callKind(name)})
 	if line == nil || !line.isOpen() {
 		return nil
 	}
