@@ -37,6 +37,7 @@ type callServer struct {
 	service  Service
 	requests http.Handler // handles GET requests; may be nil
 	http     *http.Server
+	address  string // this node's advertised Raft address
 }
 
 func newCallServer(s Service, requests http.Handler) *callServer {
@@ -73,7 +74,11 @@ func (c *callServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	answer, err := c.service(ctx, strings.TrimPrefix(r.URL.Path, "/"), body)
+	name := strings.TrimPrefix(r.URL.Path, "/")
+	answer, err := c.service(ctx, name, body)
+	if c.isOtherHostName(r.Host) || isForOtherRun(name, err) {
+		w.Header().Set("Connection", "close") // see misdirected.go
+	}
 	if err != nil {
 		writeCallError(w, err)
 		return

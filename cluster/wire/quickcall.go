@@ -137,6 +137,9 @@ func (c *callServer) respondQuick(ctx context.Context, q *quickConn, name string
 	if q.send(code, response) != nil {
 		_ = q.Close() // the caller would take the next response for this one
 	}
+	if isForOtherRun(name, err) {
+		_ = q.Close() // see misdirected.go
+	}
 }
 
 // leaveHTTP upgrades the connection from HTTP to the compact protocol.

@@ -209,6 +209,7 @@ func (n *tcpNetwork) Serve(s Service) {
 		n.running.Go(n.watchPlain)
 	}
 	n.calls = newCallServer(s, n.opts.Requests)
+	n.calls.address = n.peerConns.Addr().String()
 	n.running.Go(func() {
 		if err := n.calls.http.Serve(n.peerConns); !errors.Is(err, http.ErrServerClosed) {
 			n.opts.Logger.Error("stopped serving calls from other nodes", "error", err)
