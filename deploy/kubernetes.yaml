@@ -79,7 +79,7 @@ spec:
             - {name: CAIRN_ADVERTISE_RAFT, value: "$(POD).cairn-nodes:7071"} # stored without the namespace, so that a copy finds only other copies
             - {name: CAIRN_ADVERTISE_GOSSIP, value: "[$(POD_IP)]:7072"} # the name of a new pod may not resolve yet, even in the pod itself; brackets also work for IPv4
             - {name: CAIRN_EXPECT, value: "3"}
-            - {name: CAIRN_JOIN, value: "cairn-0.cairn-nodes:7072,cairn-1.cairn-nodes:7072,cairn-2.cairn-nodes:7072"}
+            - {name: CAIRN_JOIN, value: "cairn-0.cairn-nodes:7072,cairn-1.cairn-nodes:7072,cairn-2.cairn-nodes:7072,cairn-nodes:7072"} # the last name finds any further pods
             - {name: CAIRN_SECRET_FILE, value: /run/secrets/cairn/secret}
             - {name: CAIRN_DATA, value: /data/node}
           ports:

@@ -34,6 +34,7 @@ archive:
   existingSecret: "" # a Secret whose keys are variables such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL
 serviceAccountName: "" # an existing service account, for example one with a role for the bucket
 
+# Never share a cluster secret between installations: a new pod that gets a dead pod's IP address could join the wrong one.
 clusterSecret:
   existingSecret: "" # a Secret with the key "secret". By default, the installation generates one.
 

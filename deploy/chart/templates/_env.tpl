@@ -10,7 +10,7 @@
 - {name: CAIRN_ADVERTISE_RAFT, value: "$(POD).{{ $name }}-nodes:7071"} # stored without the namespace, so that a copy finds only other copies
 - {name: CAIRN_ADVERTISE_GOSSIP, value: "[$(POD_IP)]:7072"} # the name of a new pod may not resolve yet, even in the pod itself; brackets also work for IPv4
 - {name: CAIRN_EXPECT, value: "3"}
-- {name: CAIRN_JOIN, value: "{{ $name }}-0.{{ $name }}-nodes:7072,{{ $name }}-1.{{ $name }}-nodes:7072,{{ $name }}-2.{{ $name }}-nodes:7072"}
+- {name: CAIRN_JOIN, value: "{{ $name }}-0.{{ $name }}-nodes:7072,{{ $name }}-1.{{ $name }}-nodes:7072,{{ $name }}-2.{{ $name }}-nodes:7072,{{ $name }}-nodes:7072"} # the last name finds any further pods
 - {name: CAIRN_SECRET_FILE, value: /run/secrets/cairn/secret}
 - {name: CAIRN_DATA, value: /data/node}
 {{- if .Values.tls.enabled }}
