@@ -320,7 +320,8 @@ func (m *Membership) bootstrapList() ([]listedServer, error) {
 	former, file := m.cfg.Memory.Former() // reread on every call, because an operator may have just emptied the file
 	switch {
 	case m.LogID() != "":
-		return nil, fmt.Errorf("this node belongs to log %s and waits until that cluster adds it", m.LogID())
+		return nil, fmt.Errorf("this node belongs to log %s and waits until that cluster adds it; "+
+			"if this lasts, run 'cairn cluster status' at a node that has data, because the cluster may lack a majority", m.LogID())
 	case m.cfg.Standby:
 		return nil, errors.New("this standby waits for a cluster to add it, and does not count for -expect")
 	case expect == 0 && m.cfg.Expect == 1:

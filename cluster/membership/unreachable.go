@@ -60,8 +60,11 @@ func (m *Membership) lostMajority(voters, missing []string) string {
 		}
 	}
 	if renewed := m.otherServers(voters, missing); len(renewed) > 0 {
-		return strings.Join(renewed, ", ") +
-			" runs with a disk that was emptied or rolled back, which has no vote: start it with the disk it had, or see docs/recovery.md, 'No healthy majority'"
+		subject := strings.Join(renewed, ", ")
+		if len(renewed) > 1 {
+			subject = "each of " + subject
+		}
+		return subject + " runs with a disk that was emptied or rolled back, which has no vote: start it with the disk it had, or see docs/recovery.md, 'No healthy majority'"
 	}
 	return m.repairs(voters...)
 }

@@ -66,7 +66,7 @@ func TestProcess_TwoDisksLost(t *testing.T) {
 	said := ""
 	eventually.TrueOr(t, func() bool {
 		said, _ = c.nodes[0].cairn("cluster", "status", "-o", "text")
-		return strings.Contains(said, "1 of 3 voters alive: node-2, node-3 runs with a disk that was emptied or rolled back, which has no vote") &&
+		return strings.Contains(said, "1 of 3 voters alive: each of node-2, node-3 runs with a disk that was emptied or rolled back, which has no vote") &&
 			strings.Contains(said, "node-2 does not respond: its disk was emptied or rolled back")
 	}, func() string { return said })
 }
