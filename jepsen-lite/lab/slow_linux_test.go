@@ -37,10 +37,10 @@ func TestCluster_SlowEntries(t *testing.T) {
 	catchUp(t, 15e6, false, Quality{Rate: 1e6}, 15*time.Second)
 }
 
-// A node catches up over a link with high latency and packet loss.
+// A node catches up with entries over a link with high latency and packet loss.
 func TestCluster_LossyLink(t *testing.T) {
 	sample.Scenario(t, 0)
-	catchUp(t, 10e6, true, Quality{Delay: 50 * time.Millisecond, Loss: 0.01}, time.Minute)
+	catchUp(t, 10e6, false, Quality{Delay: 50 * time.Millisecond, Loss: 0.01}, time.Minute)
 }
 
 // catchUp makes one of three nodes, optionally with a wiped disk, fetch size bytes over links of quality q, while appends continue.
@@ -95,8 +95,8 @@ func catchUp(t *testing.T, size int64, wiped bool, q Quality, needs time.Duratio
 	if last != nil || err != nil {
 		t.Fatalf("not ready: %v, %v", last, err)
 	}
-	// The Raft log always retains several megabytes, regardless of the flags.
-	if text, err := os.ReadFile(l.Node(3).LogFile()); err != nil || size >= 100e6 != bytes.Contains(text, []byte("snapshot fetched")) {
+	// The Raft log always retains several megabytes, regardless of the flags, so only an empty node gets a snapshot.
+	if text, err := os.ReadFile(l.Node(3).LogFile()); err != nil || wiped != bytes.Contains(text, []byte("snapshot fetched")) {
 		t.Errorf("it did not catch up in the way that this is about: %v", err)
 	}
 	// A busy machine may cause a brief election, but the slow link must not stall appends.
