@@ -55,6 +55,9 @@ func (r *Recovery) readMembers() {
 	}
 	members := s.members()
 	configured := len(members) > 0
+	if book.Node == "" && len(members) == 1 { // a node without peers has no address book
+		book.Node = nodeid.Of(string(members[0].ID))
+	}
 	server := cmp.Or(r.dir.Server(), nodeid.NewServer(book.Node))
 	r.NodeID = nodeid.Of(server)
 	if s.raft.LogDamaged || !configured { // the latest configuration may be lost
