@@ -57,6 +57,9 @@ type Config struct {
 
 	Preparer Preparer // downloads snapshots before they are installed; if nil, Raft streams them
 
+	// DamagedThrough returns the highest Raft index whose events may be damaged in the state machine's files, or 0. It may be nil.
+	DamagedThrough func() uint64
+
 	OnFatal    func(error)           // called once, when the process must exit immediately; see the package comment
 	Registerer prometheus.Registerer // nil = no metrics
 

@@ -12,7 +12,8 @@ import (
 // deleted. If not, call it again after the next entry is written. Only one goroutine may call it.
 //
 // The leader keeps the entries that a live follower lacks, and reports them as needed. Otherwise frequent calls would
-// make a slow follower install one snapshot after another.
+// make a slow follower install one snapshot after another. Entries are also needed until the events that they
+// have written are repaired.
 func (n *Node) Forget(ctx context.Context, index uint64) (done, needed bool, err error) {
 	if !n.gate.enter() {
 		return false, false, wire.ErrClosed
@@ -22,6 +23,9 @@ func (n *Node) Forget(ctx context.Context, index uint64) (done, needed bool, err
 	drop := func() error { return n.dropEntries(max(lacked-1, 1)) } // Raft also sends the term of the preceding entry
 	if err := drop(); err != nil || n.log.Oldest() > index {
 		return err == nil, false, err
+	}
+	if n.backsDamagedEvents() {
+		return false, true, nil
 	}
 	last, err := n.cache.LastIndex()
 	if needed = lacked <= min(last, n.forgotten); err != nil || needed || last == n.forgotten {

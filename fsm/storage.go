@@ -124,6 +124,13 @@ func (s *Storage) Suspects() []string {
 	return s.core.image.log.Suspects()
 }
 
+// SuspectThrough returns the highest Raft index of a frame in any of the Suspects, or 0 if there are none.
+func (s *Storage) SuspectThrough() uint64 {
+	s.core.imageMu.RLock()
+	defer s.core.imageMu.RUnlock()
+	return s.core.image.log.SuspectThrough()
+}
+
 // CorrectSegment is like VerifySegment, but first restores a single flipped bit.
 func (s *Storage) CorrectSegment(fs vfs.FS, name string) error {
 	img, err := s.core.acquireImage()

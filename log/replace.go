@@ -3,6 +3,7 @@ package eventlog
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -25,6 +26,22 @@ func (l *Log) Suspects() (names []string) {
 		names = append(names, name.(string))
 	}
 	return names
+}
+
+// SuspectThrough returns the highest Raft index of a frame in any of the Suspects, or 0 if there are none.
+func (l *Log) SuspectThrough() (index uint64) {
+	names := l.Suspects()
+	if len(names) == 0 {
+		return 0
+	}
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for _, s := range l.segments {
+		if slices.Contains(names, SegmentName(s.base)) {
+			index = max(index, s.lastIndex)
+		}
+	}
+	return index
 }
 
 // Verify is VerifySealed for a sealed and durable segment, and verifies the frames of any other. It updates Suspects.

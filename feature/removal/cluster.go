@@ -34,7 +34,7 @@ type RaftLog interface {
 	// Snapshot takes a savepoint (a local durable checkpoint) and creates a Raft snapshot from it.
 	Snapshot(ctx context.Context) error
 	// Forget compacts the entries up to index. done is true once no file contains them, and needed while a
-	// follower lacks them.
+	// follower lacks them or a damaged segment may depend on them.
 	Forget(ctx context.Context, index uint64) (done, needed bool, err error)
 	// Writes returns the current write latency and throughput.
 	Writes() (took time.Duration, bytesPerSecond int64)

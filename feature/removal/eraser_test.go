@@ -173,10 +173,24 @@ func TestErase_AfterCatchingUp(t *testing.T) {
 // A corrupt segment keeps only its own payloads. The erasure names it, and completes once the segment is intact.
 func TestErase_PastACorruptSegment(t *testing.T) {
 	t.Parallel()
+	eraseWithCorruptSegment(t, false)
+}
+
+// An erasure does not purge a Raft log that has the last intact copy of other events.
+func TestErase_KeepsEntriesOfCorruptSegment(t *testing.T) {
+	t.Parallel()
+	eraseWithCorruptSegment(t, true)
+}
+
+func eraseWithCorruptSegment(t *testing.T, inRaftLog bool) {
 	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); o.ScrubRate = -1 })
 	w.Parts().Packer.Close()
 	w.Name("Corrupta", "customer:9", 1)
 	w.Append(200)
+	if !inRaftLog { // an earlier erasure purges it
+		w.Name("Priora", "customer:8", 3)
+		w.AwaitGone(w.Erase("customer:8").ID, 1)
+	}
 	w.Name("Secretia", "customer:9", 2)
 	w.Stop()
 
@@ -205,14 +219,25 @@ func TestErase_PastACorruptSegment(t *testing.T) {
 	progress := func() api.ErasureNode { return w.Parts().Eraser.Progress(e.Position) }
 	eventually.True(t, "the erasure to name the segment, and wait for nothing else", func() bool {
 		failure := progress().Failure
+		if inRaftLog {
+			return strings.Contains(failure, name) && strings.Contains(failure, "still needs entries of the Raft log")
+		}
 		return strings.Contains(failure, name) && !strings.Contains(failure, "\n")
 	})
 	if p := progress(); p.Gone || p.Segments {
 		t.Errorf("progress with a corrupt segment: %+v", p)
 	}
-	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
+	if inRaftLog {
+		files, err := filepath.Glob(filepath.Join(w.Options.Dir, "raft", "wal", "00000000000000000001-*.wal"))
+		if len(files) != 1 {
+			t.Errorf("files with the first Raft entry = %q, %v; want one", files, err)
+		}
+	} else {
+		nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
+	}
 
 	w.Overwrite(name, intact)
 	w.AwaitGone(e.ID, 1)
+	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Corrupta")
 }

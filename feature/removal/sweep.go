@@ -120,7 +120,7 @@ func (r *Eraser) purgeRaftLog(ctx context.Context, index uint64) error {
 	done, needed, err := r.cluster.Forget(ctx, index)
 	switch {
 	case needed:
-		return task.Waiting("a follower still needs entries of the Raft log")
+		return task.Waiting("a follower, or the repair of a damaged segment, still needs entries of the Raft log")
 	case err != nil || !done:
 		return errors.Join(task.Waiting("a Raft log file still contains the payloads"), err, r.write(ctx))
 	}
