@@ -57,8 +57,9 @@ type Config struct {
 
 	Preparer Preparer // downloads snapshots before they are installed; if nil, Raft streams them
 
-	// DamagedThrough returns the highest Raft index whose events may be damaged in the state machine's files, or 0. It may be nil.
-	DamagedThrough func() uint64
+	// DamagedSince reports whether the state machine's files may have lost events of the given Raft index or a later one.
+	// It may read those files, and may be nil.
+	DamagedSince func(index uint64) bool
 
 	OnFatal    func(error)           // called once, when the process must exit immediately; see the package comment
 	Registerer prometheus.Registerer // nil = no metrics

@@ -101,11 +101,7 @@ func (n *Node) firstNeeded() uint64 {
 // backsDamagedEvents reports whether the Raft log may have the last intact copy of some events. It is then not compacted,
 // so that 'cairn recover' can replay them if no other repair succeeds.
 func (n *Node) backsDamagedEvents() bool {
-	if n.cfg.DamagedThrough == nil {
-		return false
-	}
-	damaged := n.cfg.DamagedThrough()
-	return damaged > 0 && n.log.Oldest() <= damaged
+	return n.cfg.DamagedSince != nil && n.cfg.DamagedSince(n.log.Oldest())
 }
 
 // dropEntries deletes the Raft entries that precede both keep and the index of the newest snapshot.

@@ -124,11 +124,11 @@ func (s *Storage) Suspects() []string {
 	return s.core.image.log.Suspects()
 }
 
-// SuspectThrough returns the highest Raft index of a frame in any of the Suspects, or 0 if there are none.
-func (s *Storage) SuspectThrough() uint64 {
+// SegmentsSince returns the names of the segments that have events of the given Raft index or a later one.
+func (s *Storage) SegmentsSince(index uint64) []string {
 	s.core.imageMu.RLock()
 	defer s.core.imageMu.RUnlock()
-	return s.core.image.log.SuspectThrough()
+	return s.core.image.log.SegmentsSince(index)
 }
 
 // CorrectSegment is like VerifySegment, but first restores a single flipped bit.

@@ -3,7 +3,6 @@ package eventlog
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -28,20 +27,16 @@ func (l *Log) Suspects() (names []string) {
 	return names
 }
 
-// SuspectThrough returns the highest Raft index of a frame in any of the Suspects, or 0 if there are none.
-func (l *Log) SuspectThrough() (index uint64) {
-	names := l.Suspects()
-	if len(names) == 0 {
-		return 0
-	}
+// SegmentsSince returns the names of the segments that have a frame with the given Raft index or a later one.
+func (l *Log) SegmentsSince(index uint64) (names []string) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	for _, s := range l.segments {
-		if slices.Contains(names, SegmentName(s.base)) {
-			index = max(index, s.lastIndex)
+		if s.lastIndex >= index {
+			names = append(names, SegmentName(s.base))
 		}
 	}
-	return index
+	return names
 }
 
 // Verify is VerifySealed for a sealed and durable segment, and verifies the frames of any other. It updates Suspects.

@@ -275,7 +275,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	n.catchUp = newCatchUp(n.store, n.peers, n.dialPeer, o.Logger)
 	n.background = append(n.background, n.catchUp) // must stop before the state machine, whose files it uses
 	c.Preparer = n.catchUp
-	c.DamagedThrough = n.machine.Storage().SuspectThrough
+	c.DamagedSince = newRecentDamage(n.machine.Storage(), o.FS).since
 	c.Requests = http.HandlerFunc(n.answerPeer)
 	dispatcher := work.NewDispatcher(n.machine, n.dir.Server())
 	saves := removal.NewSaves(n.store)
