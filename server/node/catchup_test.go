@@ -83,7 +83,7 @@ func TestCatchUp_JoinAndReturn(t *testing.T) {
 
 // If the leader serves no files, the node requests a full Raft snapshot after three failed fetches.
 func TestCatchUp_StreamInstead(t *testing.T) {
-	t.Parallel()
+	// This test is not parallel, because it counts transfers, which a starved process may have to repeat.
 	first := nodetest.Start(t, "n1", nil)
 	first.RefusePeers()
 	first.Append(100)

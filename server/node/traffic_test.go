@@ -16,7 +16,7 @@ import (
 // With a cluster secret, no event data is readable in peer traffic, including replication, file transfers and Raft snapshots.
 // Nodes never contact each other's client ports.
 func TestTraffic_CannotBeRead(t *testing.T) {
-	t.Parallel()
+	// This test is not parallel, because it counts transfers, which a starved process may have to repeat.
 	for _, secret := range []string{"a secret of the cluster", ""} {
 		var taps []*clustertest.Tap
 		var asked atomic.Int32
