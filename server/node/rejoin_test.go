@@ -141,6 +141,7 @@ func TestRejoin_KeepsSegments(t *testing.T) {
 	segments := v.Machine().Storage().DurableSegments()
 	onlyCopy, nowhereIntact := segments[1].Name, segments[2].Name
 	v.Stop()
+	v.breakPipeline()
 	before := map[string]os.FileInfo{}
 	for _, s := range segments[:2] {
 		var err error
@@ -213,6 +214,7 @@ func TestRejoin_IgnoresForeignWipes(t *testing.T) {
 	v.everyNode()
 	name := v.Machine().Storage().DurableSegments()[2].Name
 	v.Stop()
+	v.breakPipeline()
 	want := v.Read(name)
 	wiped := slices.Clone(want)
 	_, err := eventlog.WipeCopy(name, wiped, true, func(uint64, []byte) bool { return true })

@@ -111,6 +111,17 @@ func (v *victim) read() string {
 	return string(all)
 }
 
+// breakPipeline makes an idle leader notice that the victim has stopped. Otherwise its pipeline would fail just when a rejoin
+// changes the old server's address, which hashicorp/raft v1.7.3 then reads for a log message without its lock.
+func (v *victim) breakPipeline() {
+	if len(v.peers) == 0 {
+		return
+	}
+	for range 3 { // the first write to a closed connection succeeds
+		v.peers[0].Propose("tick", "T", 0)
+	}
+}
+
 // revive starts the node until it serves what it served before, or returns why it refuses to start.
 func (v *victim) revive() (rejoined bool, err error) {
 	t := v.T
@@ -119,6 +130,7 @@ func (v *victim) revive() (rejoined bool, err error) {
 		moved := filepath.Join(t.TempDir(), "data")
 		if errors.As(err, new(*node.RejoinError)) {
 			rejoined = true
+			v.breakPipeline()
 		} else {
 			noError(t, os.Rename(v.Options.Dir, moved))
 		}
