@@ -560,7 +560,10 @@ test("an active thread is not evicted by a thousand others", async () => {
   const graph = new StateGraph(MessagesAnnotation)
     .addNode("quick", () => ({ messages: [new AIMessage("quick")] }))
     .addNode("slow", async () => {
-      await Promise.all(others.map((other) => saver.list(other, { limit: 1 }).next()));
+      for (let first = 0; first < others.length; first += 20) {
+        const batch = others.slice(first, first + 20);
+        await Promise.all(batch.map((other) => saver.list(other, { limit: 1 }).next()));
+      }
       gc();
       return { messages: [new AIMessage("slow")] };
     })
