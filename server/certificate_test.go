@@ -18,6 +18,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cairn/internal/testutil/socketdir"
 )
 
 // pair is a certificate of 127.0.0.1 with its key, as PEM.
@@ -116,7 +118,7 @@ func TestCertificate_Expires(t *testing.T) {
 
 // A stale socket is replaced, but a socket in use or a regular file is not.
 func TestSocket(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "http.sock")
+	path := filepath.Join(socketdir.New(t), "http.sock")
 	l, err := listenHTTP("unix://" + path)
 	if err != nil {
 		t.Fatal(err)
@@ -147,7 +149,7 @@ func TestSocket(t *testing.T) {
 
 // A long-held lock on the socket's directory does not prevent startup.
 func TestSocket_DirIsHeld(t *testing.T) {
-	dir := t.TempDir()
+	dir := socketdir.New(t)
 	defer lockDir(dir)()
 	l, err := listenSocket(filepath.Join(dir, "http.sock"))
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"cairn/internal/testutil/socketdir"
 	"cairn/internal/testutil/testnode"
 )
 
@@ -24,7 +25,7 @@ func TestCheck(t *testing.T) {
 		}
 	})
 	plain, secure, socket := httptest.NewServer(handler), httptest.NewTLSServer(handler), httptest.NewUnstartedServer(handler)
-	path := filepath.Join(t.TempDir(), "http.sock")
+	path := filepath.Join(socketdir.New(t), "http.sock")
 	l, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/socketdir"
 )
 
 // A node can serve and advertise HTTPS. It can also serve on a Unix socket, even one left behind by a killed process.
@@ -30,7 +31,7 @@ func TestProcess_TLSAndUnixSocket(t *testing.T) {
 	must(t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(authority)
-	path := filepath.Join(dir, "s")
+	path := filepath.Join(socketdir.New(t), "s")
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}
 	local := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", path)

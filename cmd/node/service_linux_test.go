@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/socketdir"
 )
 
 // A node notifies systemd when it starts serving, even before its peers are up. It also reports readiness, watchdog pings,
 // shutdown and startup errors.
 func TestProcess_NotifiesSystemd(t *testing.T) {
 	t.Parallel()
-	socket := filepath.Join(t.TempDir(), "notify")
+	socket := filepath.Join(socketdir.New(t), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	must(t, err)
 	defer manager.Close()
@@ -67,7 +68,7 @@ func TestProcess_LongRepairSatisfiesSupervisors(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	c.up()
-	p, socket := c.nodes[0], filepath.Join(t.TempDir(), "notify")
+	p, socket := c.nodes[0], filepath.Join(socketdir.New(t), "notify")
 	appendUntil(t, c.nodes, "a-1", "before the repair")
 	p.stop()
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})

@@ -26,6 +26,7 @@ import (
 	"cairn/event"
 	"cairn/httpapi"
 	"cairn/httpapi/memserver"
+	"cairn/internal/testutil/socketdir"
 )
 
 // guardedNode is a node that requires tokens. It records all requests.
@@ -156,7 +157,7 @@ func TestClient_TokenAndAuthority(t *testing.T) {
 
 func serveSocket(t *testing.T, handler http.Handler) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "a b:1.sock")
+	path := filepath.Join(socketdir.New(t), "a b:1.sock")
 	l, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 
 	"cairn/client"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/socketdir"
 )
 
 // line is a proxy to Postgres that injects delays and connection failures.
@@ -40,7 +41,7 @@ const (
 
 func openLine(t *testing.T, p *postgresServer) *line {
 	t.Helper()
-	l := &line{dir: t.TempDir()}
+	l := &line{dir: socketdir.New(t)}
 	const socket = ".s.PGSQL.5432"
 	listener, err := net.Listen("unix", filepath.Join(l.dir, socket))
 	if err != nil {
