@@ -50,13 +50,9 @@ func TestFirstProgram(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if built := os.Getenv("TEST_CAIRN"); built == "" {
-		run("go", "build", "-C", here, "-ldflags=-s", "-o", dir, "./cmd/cairn")
-	} else if err := os.Symlink(built, filepath.Join(dir, "cairn")); err != nil {
-		t.Fatal(err)
-	}
+	provide(t, dir, "cairn")
 
-	lines := `sed -i "s|http://127.0.0.1:7010|$CAIRN_NODE|" main.go` + "\n" + block(rule, "sh", 1) +
+	lines := `sed -i.orig "s|http://127.0.0.1:7010|$CAIRN_NODE|" main.go` + "\n" + block(rule, "sh", 1) +
 		strings.Replace(block(section, "sh", 0), "cairn=..", "cairn='"+here+"'", 1)
 	if got, want := run(filepath.Join(dir, "cairn"), "dev", "--single", "--", "bash", "-ec", lines), block(section, "text", 0); !strings.Contains(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

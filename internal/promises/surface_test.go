@@ -54,11 +54,8 @@ var (
 func flags(t *testing.T) []string {
 	t.Helper()
 	bin := t.TempDir()
-	build := exec.Command("go", "build", "-ldflags=-s", "-o", bin, "./cmd/cairn", "./cmd/node")
-	build.Dir = "../.."
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	provide(t, bin, "cairn")
+	provide(t, bin, "node")
 	var all []string
 	var walk func(program string, command ...string)
 	walk = func(program string, command ...string) {
@@ -166,4 +163,19 @@ func routes(t *testing.T) []string {
 		}
 	}
 	return all
+}
+
+// provide puts the program in cmd/name into dir. `make modules` has already built it, and names it in TEST_CAIRN or TEST_NODE.
+func provide(t *testing.T, dir, name string) {
+	t.Helper()
+	if built := os.Getenv("TEST_" + strings.ToUpper(name)); built != "" {
+		if err := os.Symlink(built, filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-ldflags=-s", "-o", dir, "./cmd/"+name)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
+	}
 }
