@@ -63,8 +63,10 @@ export async function begin(settings = {}) {
     await once(node, "exit");
     await rm(folder, { recursive: true, force: true, maxRetries: 20 }); // its processes may still write
   });
+  // The first tab keeps the window open, because each new window spends about a CPU second on Chromium's own interface.
+  const [blank] = browser.pages();
   afterEach(async () => {
-    for (const page of browser.pages()) await page.close();
+    for (const page of browser.pages()) if (page !== blank) await page.close();
     assert.deepEqual(ui.said.splice(0), [], "the browser's console");
   });
   return ui;
