@@ -3,11 +3,12 @@
 # it regenerates that file instead. helm is taken from the PATH, or else installed into bin/ from conda-forge.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source scripts/tools.bash
 
 PATH=$PATH:$PWD/bin/helm/bin
 if ! command -v helm >/dev/null; then
   command -v micromamba >/dev/null || { echo "chart: install helm, or micromamba, with which this script installs it" >&2 && exit 1; }
-  micromamba create --quiet --yes --prefix "$PWD/bin/helm" --override-channels --channel conda-forge kubernetes-helm=4.2.0
+  make_environment bin/helm kubernetes-helm=4.2.0
 fi
 
 manifest() {
@@ -26,4 +27,5 @@ fi
 diff -u deploy/kubernetes.yaml - <<<"$generated" || { echo "chart: deploy/kubernetes.yaml is outdated: run 'scripts/chart.sh write'" >&2 && exit 1; }
 helm lint --strict --quiet --kube-version 1.34.0 deploy/chart
 cd deploy
-go test -vet=off -count=1 -run '^TestChart'
+# These are the Makefile's settings, so nothing is compiled twice.
+CGO_ENABLED=0 go test -trimpath -vet=off -ldflags=-s -count=1 -run '^TestChart'

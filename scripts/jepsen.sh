@@ -5,6 +5,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 mkdir -p bin
+export GOFLAGS="-ldflags=-s ${GOFLAGS:-}" # also for the node; stack traces need no debug symbols, which are slow to link
 go build -o bin/jepsen-lite ./jepsen-lite
 status=0
 bin/jepsen-lite -nodes 5 -nemesis kill,pause,partition,power,membership,install,archive,corrupt -time 2m -partial leader-mtu-4000 "$@" || status=$?

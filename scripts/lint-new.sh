@@ -3,6 +3,7 @@
 # ruff is taken from the PATH, or else installed into bin/ from conda-forge.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source scripts/tools.bash
 
 # new PATTERN… prints the files to check, also those that are not committed yet.
 new() {
@@ -14,7 +15,7 @@ mapfile -t shell < <(new '*.sh' '*.bash' '.ci/*')
 
 PATH=$PATH:$PWD/bin/ruff/bin
 if ! command -v ruff >/dev/null && command -v micromamba >/dev/null; then
-  micromamba create --quiet --yes --prefix "$PWD/bin/ruff" --override-channels --channel conda-forge ruff=0.16.9
+  make_environment bin/ruff ruff=0.16.9
 fi
 
 failed=0

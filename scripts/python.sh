@@ -3,6 +3,7 @@
 # example, and the packages.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source scripts/tools.bash
 export CGO_ENABLED=0 GOFLAGS=-trimpath # as in the Makefile, so that nothing is compiled twice
 test=$PWD/bin/test
 mkdir -p "$test"
@@ -13,21 +14,11 @@ export CAIRN_BIN=$test/cairn # ProcessTest starts it
 
 python=/usr/bin/python3 # Debian's
 cd clients/python
-mypy cairn_events tests make_types.py
-MYPYPATH=. mypy --strict ../../bench/faults ../../jepsen-lite/apps/app.py ../../jepsen-lite/releases/app/bank.py
+unset PYTHONDONTWRITEBYTECODE # or each process would compile the frameworks again
+mypy --cache-dir "$tools/mypy" cairn_events tests make_types.py
+MYPYPATH=. mypy --cache-dir "$tools/mypy" --strict ../../bench/faults ../../jepsen-lite/apps/app.py ../../jepsen-lite/releases/app/bank.py
 npx --yes pyright@1.1.414
 "$python" -m unittest
-
-# Makes an environment with packages of conda-forge, once for these packages.
-make_environment() {
-	local environment=$1
-	shift
-	if [ "$(cat "$environment/made-for" 2> /dev/null)" != "$*" ]; then
-		rm -rf "$environment"
-		micromamba create --quiet --yes --prefix "$environment" --override-channels --channel conda-forge "$@"
-		echo "$*" > "$environment/made-for"
-	fi
-}
 
 # asyncio and reference counts change from version to version. So their tests also run on the oldest Python that the client names, and on the newest.
 if command -v micromamba > /dev/null; then
@@ -39,6 +30,9 @@ else
 	echo "SKIPPED: other versions of Python, because micromamba is missing, which installs them"
 fi
 
+# Runs the mypy of an environment. Its cache stays there, because analyzing the frameworks takes most of the time.
+mypy_in() { "$1/bin/mypy" --cache-dir "$1/mypy-cache" "${@:2}"; }
+
 # Checks the adapter for a framework, with the packages of conda-forge that it needs.
 adapter() {
 	local name=$1 environment=$test/$1
@@ -48,7 +42,7 @@ adapter() {
 		return
 	fi
 	make_environment "$environment" python=3.12 mypy=1.20.0 "$@"
-	"$environment/bin/mypy" cairn_events/*"$name"*.py tests/agents/test_"$name"*.py
+	mypy_in "$environment" cairn_events/*"$name"*.py tests/agents/test_"$name"*.py
 	cat > "$test/pyright-$name.json" <<-END
 		{"include": ["../../clients/python/cairn_events/*$name*"], "typeCheckingMode": "strict", "pythonVersion": "3.10"}
 	END
@@ -61,7 +55,7 @@ adapter openai_agents openai-agents=0.10.5 cryptography # for the SDK's Encrypte
 # Web applications run the client under uvicorn and uvloop, with Pydantic models, and beside Postgres.
 if command -v micromamba > /dev/null; then
 	make_environment "$test/web" python=3.12 mypy=1.20.0 fastapi-core=0.136.3 uvicorn=0.54.0 uvloop=0.22.1 pydantic=2.14.1 psycopg=3.3.3
-	"$test/web/bin/mypy" --python-version 3.12 --follow-imports silent tests/web/*.py ../../examples/postgres/*.py
+	mypy_in "$test/web" --python-version 3.12 --follow-imports silent tests/web/*.py ../../examples/postgres/*.py
 	"$test/web/bin/python" -m unittest tests/web/test_*.py
 	PYTHONPATH=$PWD "$test/web/bin/python" ../../examples/postgres/test_crashes.py
 else
@@ -69,9 +63,9 @@ else
 fi
 
 # The desk of agents has workers in both languages, and a real node.
-if [ -e "$test/langgraph/made-for" ]; then
-	[ -d ../typescript/node_modules ] || (cd ../typescript && npm ci --no-audit --no-fund)
-	"$test/langgraph/bin/mypy" ../../examples/desk/*.py
+if [ -e "$test/langgraph/bin/python" ]; then
+	[ -d ../typescript/node_modules ] || (cd ../typescript && npm_ci)
+	mypy_in "$test/langgraph" ../../examples/desk/*.py
 	PYTHONPATH=$PWD TEST_CAIRN=$test/cairn "$test/cairn" dev --single -- "$test/langgraph/bin/python" ../../examples/desk/test_story.py
 else
 	echo "SKIPPED: examples/desk, because LangGraph for Python is missing"
@@ -81,4 +75,4 @@ fi
 rm -rf "$test/pip"
 "$python" -m pip wheel --quiet --no-index --no-deps --no-build-isolation --wheel-dir "$test/pip" .
 cd ../..
-PIP_WHEELS=$test/pip go test -vet=off -count=1 -run TestForPip ./clients
+PIP_WHEELS=$test/pip go test -vet=off -ldflags=-s -count=1 -run TestForPip ./clients

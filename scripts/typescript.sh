@@ -4,6 +4,7 @@
 # and TypeScript 5, and the adapter for Emmett.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source scripts/tools.bash
 export CGO_ENABLED=0 GOFLAGS=-trimpath # as in the Makefile, so that nothing is compiled twice
 bin=$PWD/bin/test
 make --no-print-directory test-programs
@@ -11,7 +12,7 @@ go build -ldflags=-s -o "$bin/cases-proxy" ./clients/cases/proxy
 npm install --prefix "$bin/runtimes" --no-audit --no-fund deno@2 bun@1 jest@30 typescript@5.9
 
 cd clients/typescript
-npm ci --no-audit --no-fund
+npm_ci
 npm run types -- --check
 npm run lint
 npx tsc -p ../../jepsen-lite/apps
@@ -25,5 +26,5 @@ changed=$(git status --porcelain dist)
 }
 
 cd ../../examples/emmett
-npm ci --no-audit --no-fund
+npm ci --prefer-offline --no-audit --no-fund
 "$bin/cairn" dev --single -- npm test

@@ -1,0 +1,39 @@
+# shellcheck shell=bash
+# Installs test tools into a cache that all clones share, like Go's build cache. It can be deleted between runs.
+tools=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tools
+
+# install_once KEY COMMAND… sets $installed to a directory that COMMAND has created, and calls COMMAND only for a new KEY.
+# The directory is its last argument. The link appears last, so interrupted and concurrent runs never see a partial one.
+install_once() {
+  local link fresh
+  link=$tools/$(git hash-object --stdin <<<"$(uname -sm) $1")
+  if [ ! -d "$link" ]; then
+    mkdir -p "$tools"
+    fresh=$(mktemp -d "$tools/files.XXXXXX")
+    if ! "${@:2}" "$fresh/root"; then
+      rm -rf "$fresh"
+      return 1
+    fi
+    ln -sfn "$fresh/root" "$link"
+  fi
+  installed=$(readlink "$link")
+}
+
+# make_environment PATH PACKAGE… makes PATH a link to an environment with these packages from conda-forge.
+# Python compiles the modules that it imports, which are far fewer than those installed.
+make_environment() {
+  install_once "${*:2}" micromamba create --quiet --yes --no-pyc "${@:2}" --override-channels --channel conda-forge --prefix
+  mkdir -p "$(dirname "$1")"
+  rm -rf "$1"
+  ln -s "$installed" "$1"
+}
+
+# npm_ci has the effect of `npm ci`, for a package without local dependencies. The lock files name no registry, so npm
+# itself would fetch and parse the metadata of every release of every dependency.
+npm_ci() {
+  install_once "$(node --version && cat package.json package-lock.json)" npm_ci_into
+  rm -rf node_modules
+  cp -a "$installed" node_modules
+}
+
+npm_ci_into() { npm ci --no-audit --no-fund && mv node_modules "$1"; }
