@@ -101,14 +101,23 @@ compiled() {
   grep -rlF --include='*-a' -f <(sed 's|.*/||; s|-d$||' <<<"$packages") "$cache"
 }
 
+# downloaded prints the files of the modules in go.mod. Go's cache also has those of all other projects.
+downloaded() {
+  (cd "$repo" && go mod download -json) | sed -nE 's/^\t"(Info|Zip)": "(.*)",$/\2/p'
+  find "$modules" -name '*.mod'
+}
+
 # The commands that Dockerfile and compose.yaml use, with their libraries, and Go with the modules and its cache.
+# Go unpacks the modules into a volume, so that Docker does not store them in a layer.
 mapfile -t tools < <(echo /bin/sh && type -P mkdir mv head base64 chown chmod)
 mapfile -t libraries < <(ldd "${tools[@]}" | grep -o '/[^ :]*\.so[^ :]*' | sort -u)
 goroot=$(go env GOROOT) modules=$(go env GOMODCACHE)/cache/download cache=$(go env GOCACHE)
-mapfile -t cached < <(compiled)
-tar -C / -ch --exclude="${goroot#/}/test" --transform "s|^${goroot#/}|usr/local/go|;s|^${modules#/}|modules|;s|^${cache#/}|cache|" \
-  "${tools[@]#/}" "${libraries[@]#/}" "${goroot#/}" "${modules#/}" "${cached[@]#/}" |
-  docker import --change 'ENV PATH=/usr/local/go/bin:/usr/bin:/bin GOPROXY=file:///modules GOTOOLCHAIN=local TMPDIR=/modules GOCACHE=/cache' \
+mapfile -t cached < <(compiled && downloaded)
+tar -C / -ch --exclude="${goroot#/}"/{test,api,src/cmd,'*/testdata','*_test.go'} \
+  --transform "s|^${goroot#/}|usr/local/go|;s|^${modules#/}|modules|;s|^${cache#/}|cache|" \
+  "${tools[@]#/}" "${libraries[@]#/}" "${goroot#/}" "${cached[@]#/}" |
+  docker import --change 'ENV PATH=/usr/local/go/bin:/usr/bin:/bin GOPROXY=file:///modules GOTOOLCHAIN=local GOCACHE=/cache GOGC=400' \
+    --change 'VOLUME /scratch' --change 'ENV TMPDIR=/scratch GOMODCACHE=/scratch/modules' \
     - "$(sed -n 's/^FROM \(golang.*\) AS.*/\1/p' "$repo/Dockerfile")" >/dev/null
 docker tag "$(docker images -q golang)" busybox
 say "there are images to build with"
