@@ -13,7 +13,7 @@ import (
 var paramPins = request.Param{Name: "Cairn-Schemas", Form: "string min=1", Text: "All schema versions that the client pins, such as " +
 	"`OrderPlaced:1,Paid:2` with percent-encoded types, or `none`. Works like `schema`, which overrides it, but a version that is not " +
 	"registered affects only events of its type. With either, a decision fails with `schema-violation` if the client would read one of " +
-	"its events under another type name."}
+	"its events under another type name, unless its query lists that name."}
 
 // readPins sets x.Schemas from the "schema" parameter, or else from the Cairn-Schemas header. It returns any error in p.
 func readPins(x *request.Exchange, p *request.Params) (err error) {

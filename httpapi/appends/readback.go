@@ -11,9 +11,10 @@ import (
 
 // A decision folds the events that it selects, and appends on the condition that they are unchanged. If it appended one
 // name of a renamed type and read another, its fold would ignore its own event, and the command could succeed repeatedly.
+// A fold is opaque, so only a query that asks for the other name shows that the decision handles it.
 
-// checkReadBack rejects a decision with an event that its client would read back under another type name. It accepts plain
-// appends, decisions from a row, events that the decision does not select, and requests that do not declare their pins.
+// checkReadBack rejects a decision with an event that its client would read back under an unexpected type name. It accepts
+// plain appends, decisions from a row, events that the decision does not select, and requests that do not declare their pins.
 func checkReadBack(ctx context.Context, x *request.Exchange, a *event.Append) error {
 	if !x.PinsKnown || len(a.Conditions) == 0 || !x.Node.Reads.Catalog().Types().Any() {
 		return nil
@@ -96,18 +97,38 @@ func withScheduled(a *event.Append) ([]event.Event, error) {
 	return events, nil
 }
 
-// misread describes the first event that one of the selections would return under another name. It returns nil if there is none.
+// misread describes the first event that one of the selections would return under an unexpected name, or returns nil.
 func misread(reader *schema.Reader, folded []event.Query, events []event.Event) *event.Violation {
 	types := reader.Registry()
 	for i := range events {
 		e := &events[i]
-		selects := func(q event.Query) bool { return types.Widen(q).Matches(e) }
 		v := reader.CheckName(e.Type)
-		if v != nil && slices.ContainsFunc(folded, selects) {
+		if v == nil {
+			continue
+		}
+		selecting := slices.DeleteFunc(slices.Clone(folded), func(q event.Query) bool { return !types.Widen(q).Matches(e) })
+		read := *e
+		read.Type = reader.Name(e.Type)
+		if len(selecting) > 0 && !expects(selecting, &read) {
 			return &event.Violation{Event: i, Type: v.Type, Schema: v.Schema, Errors: v.Errors}
 		}
 	}
 	return nil
+}
+
+// expects reports whether one of the selections asks for e by its type name, and none knows it only under another name.
+func expects(selections []event.Query, e *event.Event) bool {
+	isListed := false
+	for _, q := range selections {
+		if !q.Matches(e) {
+			return false
+		}
+		q.Items = slices.DeleteFunc(slices.Clone(q.Items), func(item event.QueryItem) bool { return len(item.Types) == 0 })
+		if len(q.Items) > 0 && q.Matches(e) {
+			isListed = true
+		}
+	}
+	return isListed
 }
 
 func hasStoredID(x *request.Exchange, a *event.Append) (bool, error) {

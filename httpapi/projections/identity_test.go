@@ -30,6 +30,8 @@ func decision(ts *apitest.Server, typ, conditions string) string {
 
 func TestIdentity_DecisionReadsItsEventsBack(t *testing.T) {
 	const onStream = `{"stream":"task-1",BASIS}`
+	const onBoth = `{"query":{"items":[{"types":["Done","Completed"]}]},BASIS}`
+	onType := func(name string) string { return `{"query":{"items":[{"types":["` + name + `"]}]},BASIS}` }
 	for _, c := range []struct{ more, read, other, pin string }{{keepsOldName, "Done", "Completed", "Done:2"}, {"", "Completed", "Done", "Done:1"}} {
 		ts := apitest.Serve(t, apitest.NewNode())
 		early := decision(ts, "Done", onStream)
@@ -42,11 +44,16 @@ func TestIdentity_DecisionReadsItsEventsBack(t *testing.T) {
 		for _, folded := range []string{
 			`{"stream":"task-1","version":1},{"stream":"$types","version":2}`,
 			onStream,
-			`{"query":{"items":[{"types":["Done"]}]},BASIS}`,
-			`{"query":{"items":[{"types":["Completed"]}]},BASIS}`,
+			onType(c.other),
+			onType(c.other) + "," + onBoth,
+			`{"query":{"items":[{"types":["` + c.other + `"]},{"types":["` + c.read + `"],"tags":["unrelated"]}]},BASIS}`,
+			onStream + `,{"query":{"streams":["task-2"],"items":[{"types":["Done","Completed"]}]},BASIS}`,
 		} {
-			ts.Post("/v1/append", decision(ts, c.other, folded), noPins).Check(t, 422, "append "+c.read, "pin "+c.pin)
+			ts.Post("/v1/append", decision(ts, c.other, folded), noPins).Check(t, 422, "append "+c.read, "pin "+c.pin, "list both")
 			ts.Post("/v1/append", decision(ts, c.read, folded), noPins).Check(t, 201)
+		}
+		for _, listsReadName := range []string{onBoth, onType(c.read), onStream + "," + onBoth} {
+			ts.Post("/v1/append", decision(ts, c.other, listsReadName), noPins).Check(t, 201)
 		}
 		ts.Post("/v1/append", decision(ts, c.other, onStream)).Check(t, 201) // an older client does not send its pins
 		ts.Post("/v1/append", decision(ts, c.other, onStream), "Cairn-Schemas: "+c.pin).Check(t, 201)

@@ -102,11 +102,12 @@ func (r *Reader) CheckName(name string) *Violation {
 	if readName == name {
 		return nil
 	}
-	message := fmt.Sprintf("this client reads %s events under the name %s, so the decision would not recognize its own event: append %[2]s", name, readName)
+	message := fmt.Sprintf("this client reads %s events under the name %s, so the decision might not recognize its own event: append %[2]s", name, readName)
 	pin := g.describing(name, g.defaultVersion(name))
 	if pin != nil {
 		message += fmt.Sprintf(", or pin %s:%d with the client's schemas option", pin.Type, pin.Number)
 	}
+	message += "; a decision that queries by type may instead list both names, if its fold handles both"
 	placedName, number := r.place(name)
 	if placedName == "" {
 		number = g.Newest(readName)
