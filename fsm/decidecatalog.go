@@ -41,6 +41,10 @@ func (d *decider) decideCatalog(c *event.Command, now int64) (event.Outcome, err
 	if reason != "" || err != nil {
 		return refused(reason), err
 	}
+	reason, err = d.checkConverts(e, built)
+	if reason != "" || err != nil {
+		return refused(reason), err
+	}
 	for i := range events {
 		reason, err := d.checkContinues(&events[i])
 		if reason != "" || err != nil {
@@ -101,33 +105,39 @@ func (d *decider) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 		}
 	}
 
-	isAffected := func(e *event.Event) bool {
+	affected, err := d.anyAfter(built, func(e *event.Event) (bool, error) {
 		for g, types := range types {
 			if slices.Contains(types, e.Type) && g.Matches(e) {
-				return true
+				return true, nil
 			}
 		}
-		return false
+		return false, nil
+	})
+	if !affected || err != nil {
+		return "", err
 	}
+	return "an event was appended since that the upcast of the schema changes", nil
+}
 
-	const appendedSince = "an event was appended since that the upcast of the schema changes"
-	events := d.core.image.log.Scan(built + 1)
+// anyAfter reports whether an event after a position matches, including the events of the current entry.
+func (d *decider) anyAfter(position uint64, matches func(*event.Event) (bool, error)) (bool, error) {
+	events := d.core.image.log.Scan(position + 1)
 	defer events.Close()
-	for at := built; at < d.state.position && events.Next(); at++ {
-		if isAffected(events.Event()) {
-			return appendedSince, nil
+	for at := position; at < d.state.position && events.Next(); at++ {
+		if found, err := matches(events.Event()); found || err != nil {
+			return found, err
 		}
 	}
 	if err := events.Err(); err != nil {
-		return "", err
+		return false, err
 	}
 
 	for i := range d.frame.events {
-		if isAffected(&d.frame.events[i]) {
-			return appendedSince, nil
+		if found, err := matches(&d.frame.events[i]); found || err != nil {
+			return found, err
 		}
 	}
-	return "", nil
+	return false, nil
 }
 
 // checkContinues validates a schema registration that renames an event type and asserts that no event uses the new name

@@ -195,7 +195,11 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 		return err
 	}
 	return l.enforce(ctx, ready, func(built uint64) (event.Command, error) {
-		return SchemaLiveCommand(pending, min(built, checked), lacking, later)
+		converted := l.release.Limit(c, built)
+		if built-converted > liveLag {
+			return event.Command{}, task.Waiting("its upcasts are checked to position %d of %d", converted, built)
+		}
+		return SchemaLiveCommand(pending, min(converted, checked), lacking, later)
 	})
 }
 

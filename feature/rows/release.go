@@ -72,6 +72,15 @@ func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Cata
 	return "", nil
 }
 
+// Limit lowers the position that an activation reports as built to the one that Run has reached, because Apply checks
+// only the events after it.
+func (k *ReleaseCheck) Limit(c *projection.Catalog, built uint64) uint64 {
+	if !c.MustConvert() {
+		return built
+	}
+	return min(built, k.converted)
+}
+
 // areBuilt reports whether the generations have reached the position at which the previous call found the log. Under
 // constant appends they never reach the current one.
 func (k *ReleaseCheck) areBuilt(m fsm.Reader, all []*projection.Generation, head uint64) bool {

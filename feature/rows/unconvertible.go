@@ -25,7 +25,7 @@ func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog,
 	through = after
 	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types}}}}
 	err = v.Each(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
-		if missesUpcast(c.Types(), c.Coming(), e) {
+		if c.Coming().MissesUpcast(c.Types(), e) {
 			why = unconvertibleText(c.Coming(), e)
 			return false, nil
 		}
@@ -88,17 +88,13 @@ func UnconvertibleTimer(ctx context.Context, v *fsm.View, before, after *schema.
 			if e.Schema == event.BeforeSchemas {
 				e.Schema = 0
 			}
-			if why == "" && after.NeedsUpcast(e.Type, e.Schema) && missesUpcast(before, after, &e) {
+			if why == "" && after.NeedsUpcast(e.Type, e.Schema) && after.MissesUpcast(before, &e) {
 				why = fmt.Sprintf("pending timer %s has an event that cannot be converted: %s, or cancel the timer", id, remedy(after, &e))
 			}
 		}
 		return ctx.Err()
 	})
 	return why, err
-}
-
-func missesUpcast(before, after *schema.Registry, e *event.Event) bool {
-	return !e.Erased && !after.Converts(e) && before.Converts(e)
 }
 
 func remedy(types *schema.Registry, e *event.Event) string {

@@ -58,6 +58,11 @@ func (c *Catalog) Staged() *Pending {
 	return c.pending
 }
 
+// MustConvert reports whether a release is staged that has upcasts, and that may be activated only if they convert every event.
+func (c *Catalog) MustConvert() bool {
+	return c.release() != nil && !c.release().StopRows && len(c.ConvertedTypes()) > 0
+}
+
 func (c *Catalog) release() *Release {
 	if c.pending == nil {
 		return nil

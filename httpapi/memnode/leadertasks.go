@@ -129,8 +129,9 @@ func (n *Node) enforceBuilt() (more bool) {
 
 // endOf returns the command that activates a built schema or release, or that abandons a faulty release.
 func (n *Node) endOf(catalog *projection.Catalog, pending *projection.Pending) (event.Command, error) {
+	var check rows.ReleaseCheck
 	if pending.Release != nil {
-		fault, err := new(rows.ReleaseCheck).Run(context.Background(), n.Machine, catalog)
+		fault, err := check.Run(context.Background(), n.Machine, catalog)
 		if err != nil {
 			return event.Command{}, err
 		}
@@ -138,5 +139,5 @@ func (n *Node) endOf(catalog *projection.Catalog, pending *projection.Pending) (
 			return rows.AbandonCommand(pending.ID, fault)
 		}
 	}
-	return rows.SchemaLiveCommand(pending, n.Machine.Folds().Folded(0).Head, nil, nil)
+	return rows.SchemaLiveCommand(pending, check.Limit(catalog, n.Machine.Folds().Folded(0).Head), nil, nil)
 }

@@ -227,6 +227,11 @@ func (g *Registry) Converts(e *event.Event) bool {
 	return missed.KeepsData()
 }
 
+// MissesUpcast reports whether the earlier schemas before convert the stored event e, but g does not.
+func (g *Registry) MissesUpcast(before *Registry, e *event.Event) bool {
+	return !e.Erased && !g.Converts(e) && before.Converts(e)
+}
+
 // Misreads reports whether readers of the latest version receive the stored event e without any error, although it misses
 // an upcast that would change or move one of its fields.
 func (g *Registry) Misreads(e *event.Event) bool {
