@@ -19,6 +19,8 @@ const releaseCheckTime = 10 * time.Minute
 func (c *Client) TryRelease(ctx context.Context, release api.Release) (api.ReleaseTrial, error) {
 	r := change(http.MethodPost, "/v1/releases/try", release)
 	r.write = false
+	// With Go's default, a node would assume the CLI of release 0.7, which asks for consent to drop deleted events itself.
+	r.header = map[string]string{"User-Agent": "cairn-go"}
 	r.limit = releaseCheckTime + c.cfg.AttemptTimeout
 	return fetch[api.ReleaseTrial](ctx, c, r)
 }

@@ -44,6 +44,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	if err := s.checkDefinition(ctx, x, name, body.B); err != nil { // authorize before the dry run, whose errors quote event data
 		return err
 	}
+	accepts.dropDeleted = accepts.dropDeleted || impliesConsent(x, name, body.B)
 	tried, err := s.tryDefinition(ctx, x, name, body.B, accepts)
 	if err != nil {
 		return err

@@ -13,11 +13,18 @@ func (s *Service) ReleaseProjection(ctx context.Context, x *request.Exchange, st
 	if err := s.checkDefinition(ctx, x, step.Name, step.Definition); err != nil {
 		return result, err
 	}
-	result, err = s.tryDefinition(ctx, x, step.Name, step.Definition, consent{})
+	reported := reportedDropsOf(x)
+	accepts := consent{dropDeleted: reported != nil} // such a client judges the reported loss itself
+	result, err = s.tryDefinition(ctx, x, step.Name, step.Definition, accepts)
 	if err != nil {
 		return result, err
 	}
-	_, err = s.DefineFor(ctx, x, step.Name, step.Definition)
+	if _, err := s.defineFor(ctx, x, step.Name, step.Definition, accepts); err != nil {
+		return result, err
+	}
+	if reported != nil && result.Trial != nil && result.Trial.DropsDeleted {
+		err = reported.add(x, step.Name, step.Definition)
+	}
 	return result, err
 }
 

@@ -7,8 +7,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"cairn/client"
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/feature/rows"
 	"cairn/httpapi/apitest"
 )
 
@@ -321,4 +323,91 @@ func TestRelease_StoredTypeNameSurvivesRedefinition(t *testing.T) {
 		b.append("Debited", 1).Check(t, 201)
 		b.append("Deposited", 1).Check(t, 409, "guard")
 	})
+}
+
+// The CLI of release 0.7 sends no consent, but continues after its simulation only if it has that consent.
+func TestDefinition_ImpliedConsent(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		const path = "/v1/projections/deposits"
+		changed := strings.Replace(deposits, `"when":{`, `"when":{"Other":"{}",`, 1)
+		simulation := `{"steps":[` + step("projection", "deposits", changed) + `]}`
+		simulate := func(headers ...string) {
+			t.Helper()
+			got := b.Post("/v1/releases/try", simulation, headers...)
+			if got.Status != 200 || strings.Contains(got.Body, `"refusal"`) {
+				t.Fatalf("simulation: got %d %s, want no refusal", got.Status, got.Body)
+			}
+		}
+		b.define("deposits", deposits)
+		simulate() // reports no loss yet
+		b.Do("DELETE", "/v1/streams/account-1", "").Check(t, 200)
+		b.put(path, changed).Check(t, 409, "drops-deleted")
+
+		b.Post("/v1/releases/try", simulation, "User-Agent: curl/8").Check(t, 200, `"refusal"`)
+		b.put(path, changed).Check(t, 409, "drops-deleted")
+
+		current, err := client.New(client.Config{Nodes: []string{b.URL}, Fixed: true, Transport: b.HTTP1.Transport})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer current.Close()
+		steps := []api.ReleaseStep{{Kind: "projection", Name: "deposits", Definition: []byte(changed)}}
+		trial, err := current.TryRelease(t.Context(), api.Release{Steps: steps})
+		if err != nil || trial.Steps[0].Refusal == "" {
+			t.Errorf("simulation by the current client: got %+v, %v; want a refusal", trial, err)
+		}
+
+		simulate()
+		b.HTTP1.CloseIdleConnections() // the command was a dry run
+		b.put(path, changed).Check(t, 409, "drops-deleted")
+
+		simulate()
+		b.put(path, strings.Replace(changed, "Other", "Third", 1)).Check(t, 409, "drops-deleted")
+
+		deployer := b.Token(t, "deployer", event.Rights{Admin: true})
+		other := b.Token(t, "other", event.Rights{Admin: true})
+		b.Require()
+		simulate(deployer)
+		b.Do("PUT", path, changed, apitest.IsJSON, other).Check(t, 409, "drops-deleted")
+		b.Do("PUT", path, " "+changed, apitest.IsJSON, deployer).Check(t, 202)
+	})
+}
+
+// Clients can write between the leader's last check and the activation that it proposes.
+func TestRelease_AppendAfterLastCheck(t *testing.T) {
+	wholeCents := strings.Replace(scaled, `"schema":{}`, `"schema":{"properties":{"amount":{"type":"integer"}}}`, 1)
+	const later = `,"at":"2090-01-01T00:00:00Z"`
+	for _, c := range []struct{ amount, due, options, want string }{
+		{"1.005", "", "", "abandoned"},
+		{"1.005", later, "", "abandoned"},
+		{"1.01", "", "", "live"},
+		{"1.01", later, "", "live"},
+		{"1.005", "", `"stop_rows":true,`, "live"},
+	} {
+		withBank(t, func(t *testing.T, b bank) {
+			path := b.stage(`{` + c.options + `"steps":[` + second("Deposited", wholeCents) + `]}`)
+			catalog := b.Store.Machine.Catalog()
+			var check rows.ReleaseCheck
+			if why, err := check.Run(t.Context(), b.Store.Machine, catalog); why != "" || err != nil {
+				t.Fatalf("check: got %q, %v; want no fault", why, err)
+			}
+			request := `{"events":[{"stream":"a-1","type":"Deposited","data":{"amount":` + c.amount + `}}]` + c.due + `}`
+			if got := b.Post("/v1/append", request); got.Status >= 300 {
+				t.Fatalf("append after the check: got %s, want success", got.Body)
+			}
+			activation, err := rows.SchemaLiveCommand(catalog.Staged(), check.Limit(catalog, b.Store.Last()), nil, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := b.Store.Apply(b.Store.Now(), activation); err != nil {
+				t.Fatal(err)
+			}
+			isLive := b.Store.Machine.Catalog().Staged() == nil
+			if isLive != (c.want == "live") {
+				t.Errorf("%+v: got activated = %t, want %t", c, isLive, !isLive)
+			}
+			b.finish()
+			b.Get(path).Check(t, 200, `"`+c.want+`"`)
+		})
+	}
 }
