@@ -197,7 +197,7 @@ func (a *appendCall) toStreams() *event.Append {
 // differently in an NDJSON line than in a header: HTTP trims white space from header values and forbids some
 // characters, and the server rejects some keys.
 func (a *appendCall) mayShare() bool {
-	if slices.ContainsFunc(a.Conditions, mayCauseWarning) { // a response line cannot carry a warning
+	if slices.ContainsFunc(a.Conditions, mayCauseWarning) { // the client reads warnings only from headers
 		return false
 	}
 	key := a.Key

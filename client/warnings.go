@@ -37,8 +37,8 @@ func (c *Client) noteWarning(ctx context.Context, header http.Header) {
 	}
 }
 
-// warnOfStars yields the appends of a pipeline, and warns about conditions with a '*'. The node cannot, because its
-// response lines have no headers.
+// warnOfStars yields the appends of a pipeline, and warns about conditions with a '*'. The client does not decode the
+// warnings in response lines.
 func (c *Client) warnOfStars(ctx context.Context, lines iter.Seq[event.Append]) iter.Seq[event.Append] {
 	header := http.Header{headerWarning: {"a '*' in a condition is not a pattern: it matches only names that really have it"}}
 	return func(yield func(event.Append) bool) {

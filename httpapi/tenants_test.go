@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/url"
 	"slices"
@@ -67,6 +68,31 @@ func TestNames_Patterns(t *testing.T) {
 	for _, r := range slices.Concat(requests, rejected) {
 		if a := ts.Do(r[0], r[1], r[2], apitest.IsJSON); a.Status >= 300 || a.Header.Get("Cairn-Warning") != "" {
 			t.Errorf("%v: got %d %s, want the literal name to be accepted without a warning", r, a.Status, a.Body)
+		}
+	}
+}
+
+func TestNames_PatternsInLines(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	for _, c := range []struct {
+		members string
+		status  int
+		warns   bool
+	}{
+		{`"conditions":[{"stream":"acme*","version":0}]`, 201, true},
+		{`"conditions":[{"stream":"acme*","version":1}]`, 409, true},
+		{`"request":7,"conditions":[{"query":{"items":[{"tags":["t:*"]}]}}]`, 201, true},
+		{`"conditions":[{"stream":"acme","version":0}]`, 201, false},
+	} {
+		line := `{"events":[{"stream":"a-1","type":"T"}],` + c.members + "}\n"
+		body := ts.Do("POST", "/v1/append?on_error=continue", line, apitest.IsLines).Body
+		var got struct {
+			Status  int    `json:"status"`
+			Warning string `json:"warning"`
+		}
+		err := json.Unmarshal([]byte(body), &got)
+		if err != nil || got.Status != c.status || strings.Contains(got.Warning, "is not a pattern") != c.warns {
+			t.Errorf("%s: got %s, %v; want status %d, with a warning = %t", c.members, body, err, c.status, c.warns)
 		}
 	}
 }

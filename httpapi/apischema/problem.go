@@ -64,8 +64,9 @@ type Problem struct {
 	Request  LineRequest `json:"request,omitzero"`
 	// The leader's URL, if it has changed since it was last reported. Only in responses to lines that have a `request`
 	// ID.
-	Leader string `json:"leader,omitzero"`
-	Group  string `json:"group,omitzero"` // For `already-settled` and `lease-lost`: the consumer group. `position` identifies the event.
+	Leader  string `json:"leader,omitzero"`
+	Warning string `json:"warning,omitzero"` // Replaces the `Cairn-Warning` header in the response to an NDJSON append.
+	Group   string `json:"group,omitzero"`   // For `already-settled` and `lease-lost`: the consumer group. `position` identifies the event.
 }
 
 // A client-supplied ID for an NDJSON line, up to 64 bytes of JSON, which the response echoes. In a full-duplex request

@@ -232,7 +232,11 @@ func prepare(x *request.Exchange, a *event.Append, key string) error {
 	if err := prepareLine(x, a, key); err != nil {
 		return err
 	}
-	return checkLiteral(x, a)
+	warning, err := literalWarning(x, a)
+	if warning != "" {
+		x.Header().Set(request.HeaderWarning, warning)
+	}
+	return err
 }
 
 // prepareLine fills in event IDs, schema versions and trace context from the request, and then validates and authorizes the

@@ -130,6 +130,7 @@ type pending struct {
 
 	request []byte        // client-supplied request ID as raw JSON; nil if absent
 	outcome event.Outcome // the append's result; valid if fault is nil
+	warning string        // what a single append would get in its Cairn-Warning header
 }
 
 // compensates reports whether any event of a compensates an earlier event. Such an append is not batched, because the
@@ -312,6 +313,9 @@ func (l *lineAppends) parse(line []byte, p *pending) {
 	}
 	if err == nil {
 		err = prepareLine(l.lines.x, &p.append, checkedKey)
+	}
+	if err == nil {
+		p.warning, err = literalWarning(l.lines.x, &p.append)
 	}
 	if err != nil {
 		p.append, p.fault = event.Append{}, l.s.ProblemOf(err)

@@ -196,5 +196,9 @@ func (p *pending) appendAnswer(dst []byte) []byte {
 	if p.request != nil {
 		dst[begin] = ',' // replace the opening brace to merge the response into the object that has "request"
 	}
+	if p.warning != "" {
+		dst = append(dst[:len(dst)-1], `,"warning":`...) // reopen the object
+		dst = append(request.AppendText(dst, p.warning), '}')
+	}
 	return append(dst, '\n')
 }

@@ -70,18 +70,18 @@ func authorizeAppend(x *request.Exchange, a *event.Append) error {
 	return nil
 }
 
-// checkLiteral warns about a condition that could never fail because it names a pattern. It consults the log, so it must
-// follow the authorization.
-func checkLiteral(x *request.Exchange, a *event.Append) error {
+// literalWarning describes a condition that could never fail because it names a pattern, or returns "". It consults the log,
+// so it must follow the authorization.
+func literalWarning(x *request.Exchange, a *event.Append) (string, error) {
 	for i := range a.Conditions {
 		on := &a.Conditions[i]
 		selection := on.Query
 		if pattern.Resembles(on.Stream) {
 			selection = event.Query{Streams: []string{on.Stream}}
 		}
-		if err := x.CheckLiteral(selection, a.Events); err != nil {
-			return err
+		if warning, err := x.LiteralWarning(selection, a.Events); warning != "" || err != nil {
+			return warning, err
 		}
 	}
-	return nil
+	return "", nil
 }

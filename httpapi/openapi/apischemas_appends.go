@@ -144,6 +144,7 @@ type LineAnswer struct {
 		// `request` ID.
 		Leader   string `json:"leader,omitzero"`
 		Status   uint   `json:"status" api:"enum=200|201"`
+		Warning  string `json:"warning,omitzero"` // Replaces the `Cairn-Warning` header.
 		Appended `api:"-receipts -timers -cancelled_timers"`
 	}
 	Kind2 apischema.Problem

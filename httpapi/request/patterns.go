@@ -56,11 +56,20 @@ func (x *Exchange) CheckFilter(f *event.Filter) error {
 // CheckLiteral adds a warning to the response if a name in q resembles a pattern, unless one of the appended events or a
 // stored one has it. It uses local state, so that it never needs a quorum. The caller must already be authorized for q.
 func (x *Exchange) CheckLiteral(q event.Query, appended []event.Event) error {
-	s, err := x.unmatched(q, appended)
-	if s != nil {
-		x.WarnOfPattern(s.what, s.name, s.advice)
+	warning, err := x.LiteralWarning(q, appended)
+	if warning != "" {
+		x.Header().Set(HeaderWarning, warning)
 	}
 	return err
+}
+
+// LiteralWarning is like CheckLiteral, but returns the warning, or "", and leaves the response unchanged.
+func (x *Exchange) LiteralWarning(q event.Query, appended []event.Event) (string, error) {
+	s, err := x.unmatched(q, appended)
+	if s == nil {
+		return "", err
+	}
+	return notPattern(s.what, s.name, s.advice), nil
 }
 
 // RequireLiteralPrefix is like CheckLiteral for the stream prefix of a condition or a removal, but rejects the request.

@@ -1184,6 +1184,8 @@ export type Problem = {
    * `request` ID.
    */
   leader?: string;
+  /** Replaces the `Cairn-Warning` header in the response to an NDJSON append. */
+  warning?: string;
   /** For `already-settled` and `lease-lost`: the consumer group. `position` identifies the event. */
   group?: string;
 };
