@@ -9,7 +9,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -356,101 +355,6 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	activator := rows.StartActivator(n.tasks, n.machine, n.cluster, n.dir.Server(), n.peerClient, o.Logger)
 	n.background = append(n.background,
 		n.tidying, n.comparer, n.scrubber, n.peerClient, n.eraser, n.leases, n.packer, n.scheduler, expirer, activator)
-	return nil
-}
-
-// While Raft log writes take longer than slowWrite, appends are disk-bound, so background work is slowed by a factor of
-// task.BusyShare. File transfers still run at least catchUpShare times as fast as appends, because a lagging node could
-// otherwise never catch up.
-const (
-	slowWrite    = 5 * time.Millisecond
-	catchUpShare = 4
-)
-
-// busy reports whether slow Raft log writes are delaying appends.
-func (n *Node) busy() bool {
-	took, _ := n.cluster.Writes()
-	return took > slowWrite
-}
-
-// filePatience returns the factor by which file transfers are currently throttled. It implements
-// httpapi.Options.Patience.
-func (n *Node) filePatience() int {
-	took, appended := n.cluster.Writes()
-	return patience(took, appended, cmp.Or(n.options.API.FileRate, httpapi.DefaultFileRate))
-}
-
-// patience returns the factor by which to throttle file transfers below fileRate, given the Raft log's write latency
-// and the bytes appended per second.
-func patience(took time.Duration, appended, fileRate int64) int {
-	if took <= slowWrite {
-		return 1
-	}
-	return int(max(1, min(task.BusyShare, fileRate/max(1, catchUpShare*appended))))
-}
-
-// peers returns the URLs of the other live nodes by ID, or nil until the cluster component has started.
-func (n *Node) peers() map[string]string {
-	if members := n.started.Load(); members != nil {
-		return members.Peers()
-	}
-	return nil
-}
-
-func (n *Node) dialPeer(ctx context.Context, network, addr string) (net.Conn, error) {
-	if members := n.started.Load(); members != nil {
-		return members.DialPeer(ctx, network, addr)
-	}
-	return nil, task.ErrNoPeers
-}
-
-// answerPeer handles an HTTP request from another node. It responds with 503 until the HTTP server, which starts after
-// the cluster, is available.
-func (n *Node) answerPeer(w http.ResponseWriter, r *http.Request) {
-	if s := n.answers.Load(); s != nil {
-		if r.URL.Path == snapshotPath {
-			n.serveSnapshot(w, r)
-		} else if !n.serveCopy(w, r) {
-			s.ServeNode(w, r)
-		}
-		return
-	}
-	http.Error(w, "the node is starting, or serves no HTTP", http.StatusServiceUnavailable)
-}
-
-// tidy performs periodic housekeeping. It fails the node if the data directory or part of it has vanished. While the
-// node is ready, it also removes leftover snapshot downloads, enables authentication, and records the log ID next to
-// the data directory.
-func (n *Node) tidy(context.Context) error {
-	if err := n.present(); err != nil {
-		if gone, ok := errors.AsType[*datadir.VanishedError](err); ok && gone.Part != "" && len(n.addresses) > 0 {
-			err = &RestartError{err} // the next start gets the part from the peers, or rejoins
-		}
-		n.options.OnFatal(err)
-		return task.ErrDone
-	}
-	if n.cluster.Ready() != nil {
-		return n.catchUp.lackOfSpace() // the cluster status shows the error
-	}
-	n.catchUp.forget()
-	err := errors.Join(n.requireAuth(), n.noteAddresses())
-	n.warned.Do(n.logWarnings)
-	n.accessMessage = n.logAccess(n.accessMessage)
-	if err := n.dir.NoteBeside(); err != nil { // not a failure, because the parent directory is often read-only
-		n.options.Logger.Debug("could not record the log id next to the data directory", "error", err)
-	}
-	return err
-}
-
-// present returns a *datadir.VanishedError if the data directory or a file being written was deleted or replaced, so
-// that writes would be lost.
-func (n *Node) present() error {
-	if err := n.dir.Present(); err != nil {
-		return err
-	}
-	if path := cmp.Or(n.cluster.LostFile(), n.machine.LostFile()); path != "" {
-		return &datadir.VanishedError{Dir: n.dir.Path(), Part: path}
-	}
 	return nil
 }
 
