@@ -26,7 +26,8 @@ import (
 // temporarily see different members. The protocol is an atomic commit with a single writer:
 //
 //  1. Gossip shows at least N live nodes with -expect N, and none has a log. The N lowest IDs
-//     are the founding members, and the lowest is the coordinator.
+//     are the founding members, and the lowest is the coordinator. Each must have tried all of its
+//     -join addresses once, successfully or not.
 //  2. probe: the coordinator queries each member. None may have Raft state, and each must see
 //     the same ordered list of IDs and addresses.
 //  3. promise: each member repeats that check and durably commits to this coordinator. From
@@ -313,8 +314,10 @@ func (m *Membership) mayBootstrap() error {
 	return m.cfg.MayBootstrap()
 }
 
+var errJoinUntried = errors.New("this node has not tried every address of -join yet, and one may belong to an existing cluster")
+
 // bootstrapList returns the nodes that would bootstrap a cluster now, sorted by ID, or an error that explains why they
-// cannot.
+// cannot. After startup it may wait briefly; see joinLogs.
 func (m *Membership) bootstrapList() ([]listedServer, error) {
 	expect := m.expect()
 	former, file := m.cfg.Memory.Former() // reread on every call, because an operator may have just emptied the file
@@ -332,6 +335,13 @@ func (m *Membership) bootstrapList() ([]listedServer, error) {
 	case expect > 1 && former != "":
 		return nil, fmt.Errorf("this data directory is empty, but it previously held log %s: start the nodes that have it, "+
 			"or restore a backup; to begin a new log, empty %s on all nodes", former, file)
+	}
+	// Empty nodes may find each other before any of them reaches a node with data. This check precedes the reading of the
+	// roster, so that the roster has every node that the attempts have found.
+	if expect > 1 && len(m.cfg.Join) > 0 {
+		if _, known := m.joinLogs(); !known {
+			return nil, errJoinUntried
+		}
 	}
 	var list []listedServer
 	for _, i := range m.roster.alive() {

@@ -202,6 +202,32 @@ func TestForm_ExactlyAsManyAsExpected(t *testing.T) {
 	}
 }
 
+// No cluster forms while a founder is still trying a -join address, but an address that is down does not prevent it.
+func TestForm_AfterJoinIsTried(t *testing.T) {
+	t.Parallel()
+	for role, other := range map[string]string{"coordinator": "b", "member": "0"} {
+		t.Run(role, func(t *testing.T) {
+			t.Parallel()
+			late, tried := lateJoiner(t)
+			nodes := []*member{late}
+			for _, id := range []string{other, "c"} {
+				nodes = append(nodes, startMember(t, late.board, memberOptions{id: id, expect: 3, join: late.seeds()}))
+			}
+			eventually.True(t, "all see each other", func() bool {
+				return !slices.ContainsFunc(nodes, func(n *member) bool { return len(n.roster.alive()) != 3 })
+			})
+			if _, err := late.bootstrapList(); !errors.Is(err, errJoinUntried) {
+				t.Errorf("got %v, want %v", err, errJoinUntried)
+			}
+			if slices.ContainsFunc(nodes, (*member).formed) {
+				t.Error("a cluster formed before the address was tried")
+			}
+			tried()
+			eventually.True(t, "one cluster", func() bool { return oneCluster(nodes) })
+		})
+	}
+}
+
 func TestForm_SingleNode(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1})
