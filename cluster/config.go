@@ -57,9 +57,9 @@ type Config struct {
 
 	Preparer Preparer // downloads snapshots before they are installed; if nil, Raft streams them
 
-	// DamagedSince reports whether the state machine's files may have lost events of the given Raft index or a later one.
-	// It may read those files, and may be nil.
-	DamagedSince func(index uint64) bool
+	// DamagedSince returns an error if the state machine's files may have lost events that a replay from the given Raft
+	// index would restore. That suspends compaction. It may read those files, is never called concurrently, and may be nil.
+	DamagedSince func(index uint64) error
 
 	OnFatal    func(error)           // called once, when the process must exit immediately; see the package comment
 	Registerer prometheus.Registerer // nil = no metrics

@@ -31,6 +31,7 @@
 //	readindex.go                  linearizable reads
 //	replica.go, replay.go         delivery of entries to the state machine
 //	snapshotpolicy.go, forget.go  snapshots and Raft log compaction
+//	hold.go                       suspends compaction while a recent segment is damaged
 //	health.go, health/            detection of partial faults, and the reaction to them
 //	membership/                   which nodes belong to the cluster, and which ones vote
 //	storage/                      the Raft log, term and vote on disk

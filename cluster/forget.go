@@ -12,8 +12,7 @@ import (
 // deleted. If not, call it again after the next entry is written. Only one goroutine may call it.
 //
 // The leader keeps the entries that a live follower lacks, and reports them as needed. Otherwise frequent calls would
-// make a slow follower install one snapshot after another. Entries are also needed until the events that they
-// have written are repaired.
+// make a slow follower install one snapshot after another. Entries are also needed during a hold (hold.go).
 func (n *Node) Forget(ctx context.Context, index uint64) (done, needed bool, err error) {
 	if !n.gate.enter() {
 		return false, false, wire.ErrClosed
@@ -24,7 +23,7 @@ func (n *Node) Forget(ctx context.Context, index uint64) (done, needed bool, err
 	if err := drop(); err != nil || n.log.Oldest() > index {
 		return err == nil, false, err
 	}
-	if n.backsDamagedEvents() {
+	if n.checkHold() != nil {
 		return false, true, nil
 	}
 	last, err := n.cache.LastIndex()

@@ -98,16 +98,10 @@ func (n *Node) firstNeeded() uint64 {
 	return n.log.Sizes.KeepFrom(n.cfg.TrailingBytes, n.members.Slowest())
 }
 
-// backsDamagedEvents reports whether the Raft log may have the last intact copy of some events. It is then not compacted,
-// so that 'cairn recover' can replay them if no other repair succeeds.
-func (n *Node) backsDamagedEvents() bool {
-	return n.cfg.DamagedSince != nil && n.cfg.DamagedSince(n.log.Oldest())
-}
-
 // dropEntries deletes the Raft entries that precede both keep and the index of the newest snapshot.
 func (n *Node) dropEntries(keep uint64) error {
-	if n.backsDamagedEvents() {
-		return nil
+	if n.checkHold() != nil {
+		return nil // ResumeCompaction reports the reason
 	}
 	list, err := n.snaps.List()
 	if err != nil || len(list) == 0 {

@@ -33,6 +33,7 @@ func Start(ctx context.Context, cfg Config, sm StateMachine, snaps storage.Snaps
 	n := &Node{
 		cfg: cfg, sm: sm, logger: cfg.Logger, stats: newMetrics(), fatal: newFatal(cfg.OnFatal),
 		server: wire.Server{}, stopped: make(chan struct{}), transfers: semaphore.NewWeighted(1), snapshots: semaphore.NewWeighted(1),
+		hold: hold{lock: make(chan struct{}, 1)},
 	}
 	n.ending, n.end = context.WithCancel(context.Background())
 	n.leadership = newLeaderTracker(raft.ServerID(cfg.NodeID), n.newForwarder, n.ending.Done())

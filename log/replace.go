@@ -55,7 +55,7 @@ func (l *Log) Verify(fs vfs.FS, name string) error {
 			err = l.VerifyPrefix(name, end)
 		}
 	}
-	if suspect && !Lost(err) {
+	if suspect && (err == nil || errors.Is(err, ErrNotFound)) { // a failed read does not disprove the damage
 		l.handles.drop(base) // an open file caches its header and tables
 		l.suspects.Delete(name)
 	}

@@ -320,6 +320,13 @@ func (s *Sizes) KeepFrom(most int64, needed uint64) uint64 {
 	return s.marks[keep].index
 }
 
+// Total returns the size of the entries that the log had at startup or has received since.
+func (s *Sizes) Total() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.total
+}
+
 // Due reports whether enough bytes have been written for the next snapshot.
 func (s *Sizes) Due() bool {
 	limit := s.Limit.Load()

@@ -20,7 +20,7 @@ import (
 // SalvageEntries returns the entries in the Raft log directory dir that pass their checksums, in ascending order and possibly
 // with gaps. It needs neither raft-wal's list of files nor their headers and indexes, and changes nothing. The result may
 // include entries that were compacted, or whose write was never acknowledged. It holds the Raft log in memory, whose size
-// snapshots limit until a node finds damage in a recent segment.
+// compaction limits.
 //
 // torn reports that the last entry is followed by the remains of another one.
 func SalvageEntries(disk vfs.FS, dir string) (entries []*raft.Log, torn bool, err error) {

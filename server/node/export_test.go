@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"cairn/cluster"
 	"cairn/fsm/access"
 	"cairn/internal/space"
@@ -34,4 +36,9 @@ func (n *Node) GiveUpFetchesAtOnce() {
 // StoredBy asks the leader for the size of its log on disk, as a node does before catching up.
 func (n *Node) StoredBy(ctx context.Context, leader string) (int64, error) {
 	return (&source{n.catchUp, cluster.Offer{Leader: leader}}).Stored(ctx)
+}
+
+// DamagedSince returns the cluster.Config.DamagedSince of a node that has just started and reads through fs.
+func (n *Node) DamagedSince(fs vfs.FS) func(uint64) error {
+	return newRecentDamage(n.machine.Storage(), fs).since
 }

@@ -310,6 +310,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		n.background = append(n.background, n.archiver)
 	}
 
+	n.background = append(n.background, n.tasks.Start(task.Task{Name: "compaction", Step: n.cluster.ResumeCompaction, Every: time.Second}))
 	n.tidying = n.tasks.Start(task.Task{Name: "housekeeping", Step: n.tidy, Every: time.Second})
 	n.comparer = integrity.StartComparer(n.tasks, n.heads, o.OnFatal)
 	n.scrubber = integrity.StartScrubber(integrity.ScrubberOptions{
