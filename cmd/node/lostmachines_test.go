@@ -91,6 +91,44 @@ func TestRecover_FromTheArchive(t *testing.T) {
 	}
 }
 
+// A single node was reverted to an older copy. It is intact, but --archive adds the events that it lacks.
+func TestRecover_SingleNodeFromTheArchive(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	c := newCluster(t, 1, "-archive", place)
+	c.up()
+	p := c.nodes[0]
+	appendUntil(t, c.nodes, "s", "before")
+	p.stop()
+	old := filepath.Join(t.TempDir(), "old")
+	must(t, copyData(old, p.dir))
+	c.up()
+	appendUntil(t, c.nodes, "s", "after")
+	head := p.head()
+	p.stop()
+	archived(t, place, head)
+
+	expect := func(location string, wantOK bool, want string) {
+		t.Helper()
+		out, ok := p.cairn("recover", "--data", p.dir, "--archive", location, "--yes", "-o", "text")
+		if ok != wantOK || !strings.Contains(out, want) {
+			t.Fatalf("--archive %s: success is %t, want %t and %q:\n%s", location, ok, wantOK, want, out)
+		}
+	}
+	expect(place, true, "is already the only member")
+	must(t, os.RemoveAll(p.dir))
+	must(t, copyData(p.dir, old))
+	expect("none", true, "is already the only member")
+	expect(t.TempDir(), false, "nothing was changed")
+	expect(place, true, "is now a new cluster")
+	expect(place, true, "is already the only member")
+	c.up()
+	appendUntil(t, c.nodes, "s", "recovered")
+	if got, want := p.ids("s", p.head()), []string{"before", "after", "recovered"}; !slices.Equal(got, want) {
+		t.Errorf("events = %v, want %v", got, want)
+	}
+}
+
 // The documented procedure restores the cluster from the archive after all disks are lost.
 func TestRestore_AllMachines(t *testing.T) {
 	sample.Scenario(t, 2)

@@ -38,6 +38,8 @@ type RecoverOptions struct {
 	Raft     RaftFiles
 	Now      func() time.Time
 	Progress func(Progress) // called regularly on the caller's goroutine; may be nil
+	// EvenAlone makes BeginRecovery set Recovery.Alone instead of failing with it, so that the caller can try Extend.
+	EvenAlone bool
 }
 
 // Recovery turns a stopped node into a new single-node cluster. It applies the node's Raft entries to a staged copy of
@@ -54,6 +56,8 @@ type Recovery struct {
 	Archive  datadir.Archive // the archive that the node last used
 	// PeersUnknown is true if damage hides whether the cluster has other members, so that none could be asked.
 	PeersUnknown bool
+	// Alone is not nil if the node needs no recovery unless Extend adds events.
+	Alone *AloneError
 
 	o       RecoverOptions
 	dir     *datadir.Dir
@@ -122,6 +126,9 @@ func BeginRecovery(ctx context.Context, o RecoverOptions) (*Recovery, error) {
 	}
 	return r, nil
 }
+
+// Ancestors returns the logs from which the old log was restored or recovered, oldest first. Call it before Extend.
+func (r *Recovery) Ancestors() []event.Ancestor { return r.machine.Ancestors() }
 
 // Finish makes the node the only member of a new cluster. The log gets a new ID and an event that records the recovery,
 // and Raft restarts in a later term. The change is atomic with respect to crashes, but a damaged node may need another recovery

@@ -112,7 +112,7 @@ func (r *Recovery) build(ctx context.Context) (err error) {
 	return err
 }
 
-// checkAlone returns an *AloneError if the node has no peers and can continue its log.
+// checkAlone returns an *AloneError if the node has no peers and can continue its log, except with EvenAlone.
 func (r *Recovery) checkAlone(context.Context) error {
 	damaged := r.salvage.damaged || r.salvage.raft.LogDamaged || r.Incomplete()
 	if len(r.Others) > 0 || r.PeersUnknown || damaged {
@@ -128,7 +128,11 @@ func (r *Recovery) checkAlone(context.Context) error {
 			return err
 		}
 	}
-	return &AloneError{r.NodeID, r.LogID}
+	r.Alone = &AloneError{r.NodeID, r.LogID}
+	if r.o.EvenAlone {
+		return nil
+	}
+	return r.Alone
 }
 
 // dropWatermark deletes the record of the Raft entries and the vote that the node acknowledged.

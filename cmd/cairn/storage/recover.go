@@ -45,6 +45,8 @@ missing events are read from the archive. If several data directories survive, r
 one with the highest term and, among those, the highest index. The command prints both
 before it asks for confirmation.
 
+An intact single node is recovered only if you pass --archive and that archive has later events.
+
 If damage has destroyed events, the command names the gaps and changes nothing. With
 --accept-loss, the new log ends before the first gap, the old files are kept in a
 subdirectory .old-N for 'cairn export --data', and the exit code is 4.
@@ -105,19 +107,24 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	bar := cli.NewProgress(a.Stderr)
 	r, err := offline.BeginRecovery(ctx, offline.RecoverOptions{
 		FS: eventlog.Disk, Dir: f.dir, Now: time.Now, Progress: bar.Stage, Ask: others.ask,
+		EvenAlone: f.archive != "" && f.archive != noArchive,
 	})
 	bar.Clear()
 	if alone, ok := errors.AsType[*offline.AloneError](err); ok { // the node has already been recovered
-		if f.archive != "" {
-			bar.Printf("the archive was not read; if it has later events than this node, use 'cairn restore' instead (docs/recovery.md#the-archive-is-ahead)")
-		}
-		return a.Print(map[string]string{"node": alone.NodeID, "log": alone.LogID}, "%s\n", words.Printable(alone.Error()))
+		return printAlone(a, alone)
 	}
 	if err != nil {
 		return err
 	}
 	err = extend(ctx, a, r, f)
 	bar.Clear()
+	if err == nil && r.Alone != nil && r.Archived == 0 {
+		if err := r.Close(); err != nil {
+			return err
+		}
+		fmt.Fprintln(a.Stderr, "the archive adds no events")
+		return printAlone(a, r.Alone)
+	}
 	if err == nil {
 		where := "data directory " + words.Printable(f.dir)
 		fmt.Fprintf(a.Stderr, "On %s:\n", where)
@@ -156,6 +163,11 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	fmt.Fprintf(a.Stderr, "the old files are kept; save the events that the new log lacks with 'cairn export --data %s --after %d'\n",
 		words.Printable(words.ShellQuote(done.Kept)), done.Position)
 	return cli.ErrIncomplete
+}
+
+// printAlone reports that the node needs no recovery.
+func printAlone(a *cli.App, alone *offline.AloneError) error {
+	return a.Print(map[string]string{"node": alone.NodeID, "log": alone.LogID}, "%s\n", words.Printable(alone.Error()))
 }
 
 // checkConsent rejects a recovery that may lose events or split the cluster, unless the operator has accepted that.

@@ -22,6 +22,9 @@ import (
 // noArchive is the --archive value that disables use of an archive.
 const noArchive = "none"
 
+// errNoEvents means that a location is readable, but does not have the requested log.
+var errNoEvents = errors.New("no events")
+
 // archivedLog is an archive or a backup of the node's log.
 type archivedLog struct {
 	offline.Archived
@@ -42,6 +45,9 @@ func extend(ctx context.Context, a *cli.App, r *offline.Recovery, f *recoverFlag
 		return err
 	}
 	found, err := findArchived(ctx, a, location, r.LogID)
+	if errors.Is(err, errNoEvents) && r.Alone != nil && recoveredFrom(ctx, a, location, r.Ancestors()) {
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("nothing was changed, because the archive may have events that this node lacks: %w; specify another location with --archive, or recover without one: --archive none", err)
 	}
@@ -63,6 +69,17 @@ func extend(ctx context.Context, a *cli.App, r *offline.Recovery, f *recoverFlag
 		return nil
 	}
 	return err
+}
+
+// recoveredFrom reports whether a log has inherited all events that location has of its parent. That is the case if a
+// successful recovery is repeated before the new log was archived.
+func recoveredFrom(ctx context.Context, a *cli.App, location string, ancestors []event.Ancestor) bool {
+	if len(ancestors) == 0 {
+		return false
+	}
+	parent := ancestors[len(ancestors)-1]
+	found, err := findArchived(ctx, a, location, parent.Log)
+	return err == nil && !slices.ContainsFunc(found, func(one archivedLog) bool { return one.Position > parent.Position })
 }
 
 // findArchived opens the archives or the backup of a log at location. There are several archives if a cloned machine
@@ -93,7 +110,7 @@ func findArchived(ctx context.Context, a *cli.App, location, log string) (found 
 		}
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("%s has no events of log %s", location, log)
+		return nil, fmt.Errorf("%s has %w of log %s", location, errNoEvents, log)
 	}
 	return found, nil
 }
