@@ -279,12 +279,24 @@ func (k *schemaCheck) read(ctx context.Context, c *client.Client, filter event.F
 		k.count++
 		fraction := (done + cli.FractionOf(e.Position, k.head)) / passes
 		k.bar.Report(cli.ProgressState{Progress: offline.Progress{Done: uint64(k.count), Unit: "events"}, Fraction: fraction})
-		if checkErr := k.types.Check(&e); checkErr != nil {
+		if checkErr := checkStored(k.types, &e); checkErr != nil {
 			k.found++
 			if err := k.report(&e, checkErr.Error()); err != nil {
 				return err
 			}
 		}
+	}
+	return nil
+}
+
+// checkStored returns an error if readers of the latest version cannot rely on e. Valid data is not enough, because an
+// amount that misses its upcast is still a number.
+func checkStored(types *schema.Registry, e *event.Event) error {
+	if err := types.Check(e); err != nil {
+		return err
+	}
+	if e.Schema == 0 && !event.IsSystem(e.Stream) && !types.Converts(e) && types.Misreads(e) {
+		return errors.New(`is older than schema 1 and misses an upcast that would change it: give a new version a "from" upcast for version 0`)
 	}
 	return nil
 }

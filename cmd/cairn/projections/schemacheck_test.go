@@ -1,0 +1,43 @@
+package projections
+
+import (
+	"testing"
+
+	"cairn/event"
+	"cairn/fsm/projection"
+	"cairn/fsm/projection/schema"
+)
+
+func TestCheckStored_EventBeforeSchemas(t *testing.T) {
+	const first = `{"schema":{"type":"object","required":["currency"]}}`
+	const cents = `{"schema":{},"upcast":"{'amount': data.amount * 100}","examples":[{"old":{"amount":1,"currency":"E"},"new":{"amount":100}}]}`
+	const same = `{"schema":{},"upcast":"data","examples":[{"old":{"currency":"E"},"new":{"currency":"E"}}]}`
+	for _, c := range []struct {
+		name, second, data string
+		wantListed         bool
+	}{
+		{"missed upcast", cents, `{"amount":5}`, true},
+		{"fits the first schema", cents, `{"amount":5,"currency":"E"}`, false},
+		{"unchanged value", cents, `{"amount":0}`, false},
+		{"upcast keeps the data", same, `{"amount":5}`, false},
+		{"upcast keeps a scalar", same, `5`, false},
+	} {
+		types := schema.Empty()
+		for i, body := range []string{first, c.second} {
+			r, err := schema.Parse("Paid", uint32(i+1), []byte(body))
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Engine = projection.Engine
+			r.Version = projection.SchemaVersionAt(event.ClusterVersionNewest)
+			types, err = types.With(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := checkStored(types, &event.Event{Stream: "order-1", Type: "Paid", Data: []byte(c.data)})
+		if (err != nil) != c.wantListed {
+			t.Errorf("%s: got %v, want an error: %v", c.name, err, c.wantListed)
+		}
+	}
+}
