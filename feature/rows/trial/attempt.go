@@ -3,6 +3,7 @@ package trial
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -50,8 +51,14 @@ func Begin(m fsm.Reader, body []byte, after, at uint64) (*Attempt, error) {
 	return a, nil
 }
 
-// Warnings returns the likely mistakes in the definition.
-func (a *Attempt) Warnings() []string { return append(a.catalog.Warnings(a.gen), a.indexWarnings()...) }
+// Warnings returns the likely mistakes in the definition, and the number of rejected events if GuardRefusals omits some.
+func (a *Attempt) Warnings() []string {
+	warnings := append(a.catalog.Warnings(a.gen), a.indexWarnings()...)
+	if a.refusals > ShownFailures {
+		warnings = append(warnings, fmt.Sprintf("guards would reject %d of the tested events; only the newest %d are listed", a.refusals, ShownFailures))
+	}
+	return warnings
+}
 
 // Fold processes events for roughly the duration most. It returns false at the end of the range or when the rows exceed
 // the memory limit.

@@ -42,6 +42,7 @@ func (t *trial) refuse(e *event.Event, f *folded) {
 	if n > 0 && t.Refused[n-1].Position == e.Position {
 		return // already recorded for another part of this event
 	}
+	t.refusals++
 	if len(t.Refused) >= 2*trialStops {
 		t.Refused = append(t.Refused[:0], t.Refused[trialStops:]...)
 	}

@@ -64,6 +64,7 @@ type trial struct {
 	redefined bool                   // the two runs have different rules
 	tried     uint64                 // position of the last event counted in Result.Tried
 	failed    uint64                 // position of the last event counted in Result.Failed
+	refusals  int                    // number of events that guards would reject, including those dropped from Result.Refused
 }
 
 type trialRow struct {
