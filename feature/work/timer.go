@@ -167,7 +167,9 @@ func (t *Timer) readEnd(v *fsm.View, position uint64) error {
 	case end.AppendPlace+1 >= end.AppendSize: // no reason follows in the same append
 		return nil
 	}
-	return t.readReason(v, position+1)
+	err = t.readReason(v, position+1)
+	t.Unexpected = t.Unexpected || t.hasUnexpectedReason()
+	return err
 }
 
 // readReason sets t.Reason if the event at position holds a failure reason.

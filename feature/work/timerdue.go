@@ -95,6 +95,9 @@ func endCommand(ended event.TimerEnded, reason string) (event.Command, error) {
 	return c, err
 }
 
+// idReusedText ends the reason for a reused ID. Stored refusals are recognized by it, so it must not change.
+const idReusedText = " was appended before with other events"
+
 // FinalRefusal returns the reason if a scheduled append was permanently rejected, and "" otherwise. again is true if
 // the append should be retried later.
 func FinalRefusal(o *event.Outcome) (reason string, again bool) {
@@ -110,7 +113,7 @@ func FinalRefusal(o *event.Outcome) (reason string, again bool) {
 	case event.GuardFailed, event.FoldFailed:
 		return fmt.Sprintf("projection %s refuses event %d: %s", o.Guard.Projection, o.Guard.Event, o.Guard.Message), false
 	case event.IDReused:
-		return o.ReusedID() + " was appended before with other events", false
+		return o.ReusedID() + idReusedText, false
 	case event.SchemaViolation:
 		v := o.Violation
 		return fmt.Sprintf("event %d does not conform to schema %d of type %s", v.Event, v.Schema, v.Type), false

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
+	"strings"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -38,18 +40,44 @@ func RefusedTimers(ctx context.Context, m fsm.Reader, page RefusalPage) (all []T
 		if err := json.Unmarshal(e.Data, &ended); err != nil {
 			return false, fmt.Errorf("end of a timer at position %d: %w", e.Position, err)
 		}
-		isSelected := ended.Result == event.TimerRefused && (ended.Unexpected || !page.OnlyUnexpected)
-		if !isSelected {
+		if ended.Result != event.TimerRefused {
 			return true, nil
+		}
+		if page.OnlyUnexpected && !ended.Unexpected { // most refusals can be ruled out without loading their appends
+			var end Timer
+			err := end.readEnd(v, e.Position)
+			if err != nil || !isOtherThanCondition(end.Reason) {
+				return true, err
+			}
 		}
 		set, err := v.Stored(ended.Position)
 		if err != nil {
 			return false, err
 		}
 		t, err := timerOf(v, &set)
-		all = append(all, t)
+		if t.Unexpected || !page.OnlyUnexpected {
+			all = append(all, t)
+		}
 		size += t.size + len(t.Reason)
 		return true, err
 	})
 	return all, next, err
+}
+
+// conditionReason matches the stored texts of event.Conflict.
+var conditionReason = regexp.MustCompile(`^(stream ".*" (is at version|does not exist|already exists|received an event)|` +
+	`events .* after the read|the (log was restored|projection was redefined|query matches))`)
+
+// isOtherThanCondition reports whether the reason for a refusal is known and is not a failed condition.
+func isOtherThanCondition(reason string) bool {
+	return reason != "" && !conditionReason.MatchString(reason)
+}
+
+// hasUnexpectedReason classifies a refusal by its text, because releases before 0.8 stored nothing else. It agrees with
+// DueTimer.After, and returns false if an erasure has removed the evidence.
+func (t *Timer) hasUnexpectedReason() bool {
+	if strings.HasSuffix(t.Reason, idReusedText) {
+		return t.Append != nil && !WakesWorkflow(t.Append)
+	}
+	return t.Result == event.TimerRefused && isOtherThanCondition(t.Reason)
 }
