@@ -67,8 +67,9 @@ type schemaCheck struct {
 	next   []byte // candidate schema from --file, or nil
 	number uint32 // version number of the candidate schema
 	types  *schema.Registry
-	isTeam bool     // the token has the define permission but is not an admin
-	within []string // patterns of the streams to check; empty means all
+	strict *schema.Registry // see strictSchemas
+	isTeam bool             // the token has the define permission but is not an admin
+	within []string         // patterns of the streams to check; empty means all
 
 	out   *cli.Table // nil when the output is NDJSON
 	bar   *cli.Progress
@@ -92,6 +93,10 @@ func (k *schemaCheck) run(ctx context.Context) error {
 	names := k.names()
 	if len(names) == 0 {
 		return noSchemas(k.typ)
+	}
+	k.strict, err = strictSchemas(ctx, c)
+	if err != nil {
+		return err
 	}
 	if err := k.narrow(ctx, c); err != nil {
 		return err
@@ -279,24 +284,12 @@ func (k *schemaCheck) read(ctx context.Context, c *client.Client, filter event.F
 		k.count++
 		fraction := (done + cli.FractionOf(e.Position, k.head)) / passes
 		k.bar.Report(cli.ProgressState{Progress: offline.Progress{Done: uint64(k.count), Unit: "events"}, Fraction: fraction})
-		if checkErr := checkStored(k.types, &e); checkErr != nil {
+		if checkErr := checkStored(k.types, k.strict, &e); checkErr != nil {
 			k.found++
 			if err := k.report(&e, checkErr.Error()); err != nil {
 				return err
 			}
 		}
-	}
-	return nil
-}
-
-// checkStored returns an error if readers of the latest version cannot rely on e. Valid data is not enough, because an
-// amount that misses its upcast is still a number.
-func checkStored(types *schema.Registry, e *event.Event) error {
-	if err := types.Check(e); err != nil {
-		return err
-	}
-	if e.Schema == 0 && !event.IsSystem(e.Stream) && !types.Converts(e) && types.Misreads(e) {
-		return errors.New(`is older than schema 1 and misses an upcast that would change it: give a new version a "from" upcast for version 0`)
 	}
 	return nil
 }

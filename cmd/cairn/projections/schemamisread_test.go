@@ -22,20 +22,25 @@ func TestCheckStored_EventBeforeSchemas(t *testing.T) {
 		{"upcast keeps the data", same, `{"amount":5}`, false},
 		{"upcast keeps a scalar", same, `5`, false},
 	} {
-		types := schema.Empty()
+		types, strict := schema.Empty(), schema.Empty()
 		for i, body := range []string{first, c.second} {
-			r, err := schema.Parse("Paid", uint32(i+1), []byte(body))
+			stored := event.SchemaRegistered{
+				Type: "Paid", Number: uint32(i + 1), Body: []byte(body), Engine: projection.Engine, Version: event.ClusterVersionReleases - 1,
+			}
+			r, err := schema.Restored(&stored)
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.Engine = projection.Engine
-			r.Version = projection.SchemaVersionAt(event.ClusterVersionNewest)
+			strict, err = withStrict(strict, &stored)
+			if err != nil {
+				t.Fatal(err)
+			}
 			types, err = types.With(r)
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		err := checkStored(types, &event.Event{Stream: "order-1", Type: "Paid", Data: []byte(c.data)})
+		err := checkStored(types, strict, &event.Event{Stream: "order-1", Type: "Paid", Data: []byte(c.data)})
 		if (err != nil) != c.wantListed {
 			t.Errorf("%s: got %v, want an error: %v", c.name, err, c.wantListed)
 		}
