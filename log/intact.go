@@ -5,7 +5,6 @@ import (
 	"io"
 	"io/fs"
 	"math"
-	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -81,20 +80,6 @@ func FindIntact(o IntactOptions) (*Intact, error) {
 		intact.identity = best.identity
 	}
 	return intact, nil
-}
-
-// LastIntactIndex returns the Raft index of the last frame that FindIntact would take from the segment at path, or 0 if
-// there is none. Unlike FindIntact, it fails after any read error, because that may be transient.
-func LastIntactIndex(fs vfs.FS, path string) (index uint64, err error) {
-	for _, corrected := range []bool{false, true} {
-		part := intactPart{fs: fs, path: path, corrected: corrected}
-		err := part.verify(nil, 0)
-		if err != nil && (!Lost(err) || errors.Is(err, syscall.EIO)) {
-			return 0, err
-		}
-		index = max(index, part.last.Index)
-	}
-	return index, nil
 }
 
 // longest returns the source that continues the log furthest.

@@ -1,9 +1,7 @@
 package node
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -21,7 +19,6 @@ type recentDamage struct {
 	// what an earlier run knew about their damage was not stored.
 	lastSealed string
 	verified   map[string]bool // the segments up to lastSealed that were found intact, or added to the suspects
-	reaching   uint64          // the last index that was found to reach back to damage; saves reads during a hold
 }
 
 func newRecentDamage(storage *fsm.Storage, fs vfs.FS) *recentDamage {
@@ -33,6 +30,9 @@ func newRecentDamage(storage *fsm.Storage, fs vfs.FS) *recentDamage {
 }
 
 // since implements cluster.Config.DamagedSince. The first call reads about as many bytes as the Raft log had at startup.
+//
+// It reports damage anywhere in such a segment. A gap between the last intact frame and index does not rule out a replay,
+// because the entries in between may have had no events.
 func (d *recentDamage) since(index uint64) error {
 	for _, name := range d.storage.SegmentsSince(index) {
 		if name <= d.lastSealed && !d.verified[name] { // names sort by position
@@ -42,33 +42,9 @@ func (d *recentDamage) since(index uint64) error {
 			}
 			d.verified[name] = true
 		}
-		if slices.Contains(d.storage.Suspects(), name) && d.reaches(index, name) {
+		if slices.Contains(d.storage.Suspects(), name) {
 			return fmt.Errorf("segment %s is damaged", name)
 		}
 	}
-	d.reaching = 0
 	return nil
-}
-
-// reaches reports whether a Raft log that begins at index continues the intact frames of a damaged segment, which a recovery
-// requires for a replay. If in doubt, it returns true.
-func (d *recentDamage) reaches(index uint64, name string) bool {
-	if index <= 1 || index == d.reaching {
-		return true
-	}
-	if slices.Index(d.storage.SegmentsSince(index-1), name) > 0 { // the Raft log continues an earlier segment
-		return true
-	}
-	err := d.storage.VerifySegment(d.fs, name)
-	if err == nil || errors.Is(err, os.ErrNotExist) { // there is no damage, or no intact frame
-		return false
-	}
-	if damage, ok := errors.AsType[*eventlog.CorruptError](err); ok {
-		intact, err := eventlog.LastIntactIndex(d.fs, damage.File)
-		if err == nil && intact+1 < index {
-			return false
-		}
-	}
-	d.reaching = index
-	return true
 }

@@ -103,7 +103,7 @@ func TestCompaction_TransientReadError(t *testing.T) {
 	}
 }
 
-// A Raft log is kept only if it has the entry of the first damaged frame.
+// A Raft log is kept while it overlaps a damaged segment, because the index of the first damaged frame is unknown.
 func TestCompaction_DamageOutOfReach(t *testing.T) {
 	t.Parallel()
 	w := startRecentlyDamaged(t)
@@ -114,14 +114,10 @@ func TestCompaction_DamageOutOfReach(t *testing.T) {
 			t.Errorf("Raft log from %d, segment from %d to %d: got %v, want damage = %t", index, w.first, w.last, err, want)
 		}
 	}
-	intact, err := eventlog.LastIntactIndex(eventlog.Disk, w.Path(w.segment))
-	if err != nil || intact <= w.first || intact+2 > w.last {
-		t.Fatalf("last intact index = %d, %v; want one in the middle of %d to %d", intact, err, w.first, w.last)
-	}
-	expect(intact+1, true)
-	expect(intact+2, false)
+	expect(w.last, true)
+	expect(w.last+1, false)
 
 	noError(t, os.Remove(w.Path(w.segment)))
-	expect(w.first, true)
-	expect(w.first+1, false)
+	expect(w.first+1, true)
+	expect(w.last+1, false)
 }
