@@ -9,37 +9,65 @@ import (
 	"cairn/fsm/projection"
 )
 
+// maxConvertedBytes limits the payloads that Apply converts for one activation. It decides outcomes, so a change needs a
+// new cluster version.
+const maxConvertedBytes = 8 << 20
+
 // checkConverts validates the activation of a release, whose schemas must convert all stored and scheduled events. The
 // proposing node has checked those up to position built, and checkConverts checks the later ones. It returns the reason
-// for a rejection, or "". The leader's next check then finds the event, and abandons the release.
+// for a rejection, or "". The leader's next check then finds the event, and abandons the release, or reaches a later position.
 func (d *decider) checkConverts(activation *event.Event, built uint64) (refusal string, err error) {
 	c := d.state.catalog
 	if activation.Type != event.TypeReleaseLive || !c.MustConvert() {
 		return "", nil
 	}
 	types := c.ConvertedTypes()
+	size := 0
 	found, err := d.anyAfter(built, func(e *event.Event) (bool, error) {
-		switch {
-		case d.state.Erasures.Erased(e.Position), d.state.Deletions.Deleted(e.Position):
-			return false, nil // nodes wipe these payloads at different times
-		case e.Stream == event.StreamTimers && e.Type == event.TypeTimerAppend:
-			return d.timerMissesUpcast(c, e)
+		needed, err := d.needsConversion(types, e)
+		if !needed || err != nil {
+			return false, err
 		}
-		return slices.Contains(types, e.Type) && c.Coming().MissesUpcast(c.Types(), e), nil
+		if e.Erased { // wiped for a removal that this node has not applied yet
+			return false, errMissingPayload(e.Position, "checked a release")
+		}
+		size += len(e.Data) + len(e.Meta)
+		switch {
+		case size > maxConvertedBytes:
+			return true, nil
+		case isTimerAppend(e):
+			return timerMissesUpcast(c, e)
+		}
+		return c.Coming().MissesUpcast(c.Types(), e), nil
 	})
-	if !found || err != nil {
+	switch {
+	case !found || err != nil:
 		return "", err
+	case size > maxConvertedBytes:
+		return fmt.Sprintf("more than %d bytes were appended or scheduled since the release was checked", maxConvertedBytes), nil
 	}
 	return "an event was appended or scheduled since that the release cannot convert", nil
 }
 
-// timerMissesUpcast reports whether a timer-append event belongs to a pending timer with an event that the pending schemas
-// of c cannot convert.
-func (d *decider) timerMissesUpcast(c *projection.Catalog, e *event.Event) (bool, error) {
-	due, _, err := group.TimerState(d.core.image.index, e.Position-1)
-	if err != nil || due == 0 || e.Erased {
-		return false, err
+// needsConversion reports whether e has one of the types or belongs to a pending timer, and has not been removed. The result
+// must not depend on the payload, because nodes wipe payloads at different times.
+func (d *decider) needsConversion(types []string, e *event.Event) (bool, error) {
+	switch {
+	case e.ErasedCopy, d.state.Hidden(e.Position), d.state.Deletions.Deleted(e.Position):
+		return false, nil
+	case isTimerAppend(e):
+		due, _, err := group.TimerState(d.core.image.index, e.Position-1)
+		return due != 0, err
 	}
+	return slices.Contains(types, e.Type), nil
+}
+
+func isTimerAppend(e *event.Event) bool {
+	return e.Stream == event.StreamTimers && e.Type == event.TypeTimerAppend
+}
+
+// timerMissesUpcast reports whether a timer-append event schedules an event that the pending schemas of c cannot convert.
+func timerMissesUpcast(c *projection.Catalog, e *event.Event) (bool, error) {
 	scheduled, err := event.DecodeCommand(e.Data)
 	if err != nil {
 		return false, fmt.Errorf("the append of the timer at position %d: %w", e.Position-1, err)

@@ -56,7 +56,7 @@ func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]i
 		Extracts:   d.core.image.index,
 		Removals:   d.state.Removals,
 		Stop:       d.core.ended,
-		Missing:    func(position uint64) error { return errMissingPayload(position, g) },
+		Missing:    func(position uint64) error { return errCannotFold(position, g) },
 	}
 	if g.Refolds > 0 {
 		d.folds.noteRefolding(g)
@@ -122,12 +122,17 @@ func (d *decider) takeOverProgress(g *projection.Generation) func(position uint6
 	}
 }
 
-// errMissingPayload returns the error for a node that cannot build the same rows as its peers, because a payload that
-// they used has been overwritten.
-func errMissingPayload(position uint64, g *projection.Generation) error {
-	return fmt.Errorf("the payload at position %d is erased from this node's disk, "+
-		"but other nodes folded generation %d of projection %s with it. "+
-		"This node is too far behind to continue: start it with an empty data directory", position, g.ID, g.Name)
+// ErrTooFarBehind is the fatal error of a node that cannot reach the same state as its peers, because a payload that they
+// used has been overwritten. The node needs a later snapshot.
+var ErrTooFarBehind = fmt.Errorf("%w, so this node is too far behind to continue, and must rejoin with an empty data directory", ErrOverwritten)
+
+// errMissingPayload wraps ErrTooFarBehind. use says what the other nodes did with the payload.
+func errMissingPayload(position uint64, use string) error {
+	return fmt.Errorf("other nodes %s with the payload at position %d, but %w", use, position, ErrTooFarBehind)
+}
+
+func errCannotFold(position uint64, g *projection.Generation) error {
+	return errMissingPayload(position, fmt.Sprintf("folded generation %d of projection %s", g.ID, g.Name))
 }
 
 // firstBlocked returns the first generation that must not go live (see fold.IsBlocked), or nil. pairs holds the row

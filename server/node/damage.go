@@ -25,7 +25,8 @@ const (
 	damagedSegment  damageKind = "segment"
 	damagedErased   damageKind = eventlog.ErasedName
 	damagedState    damageKind = "state"
-	damagedMetadata damageKind = "metadata" // Raft's files, and small files that could not be restored
+	damagedMetadata damageKind = "metadata"       // Raft's files, and small files that could not be restored
+	outdatedState   damageKind = "outdated state" // the next entries need payloads that have been overwritten
 )
 
 // damage identifies a corrupt or missing file.
@@ -40,6 +41,9 @@ var stateDamage = damage{damagedState, "state"}
 func classify(err error) damage {
 	if e, ok := errors.AsType[*eventlog.CorruptError](err); ok {
 		return logDamage(e.File)
+	}
+	if errors.Is(err, fsm.ErrTooFarBehind) {
+		return damage{outdatedState, string(outdatedState)}
 	}
 	if errors.Is(err, fsm.ErrStateCorrupt) || pebble.IsCorruptionError(err) {
 		return stateDamage
@@ -89,7 +93,7 @@ func encodeDamage(d damage, cause error) []byte {
 
 func decodeDamage(b []byte) (d damage, cause error) {
 	name, text, _ := strings.Cut(string(b), "\n")
-	if kind := damageKind(name); kind == damagedState || kind == damagedMetadata {
+	if kind := damageKind(name); kind == damagedState || kind == damagedMetadata || kind == outdatedState {
 		return damage{kind, name}, errors.New(text)
 	}
 	return logDamage(name), errors.New(text)

@@ -42,3 +42,6 @@ func (n *Node) StoredBy(ctx context.Context, leader string) (int64, error) {
 func (n *Node) DamagedSince(fs vfs.FS) func(uint64) error {
 	return newRecentDamage(n.machine.Storage(), fs).since
 }
+
+// NoteFatal handles a fatal error, and returns what Options.OnFatal would receive.
+func (n *Node) NoteFatal(err error) error { return n.repair.noteDamage(err) }

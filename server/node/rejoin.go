@@ -27,7 +27,7 @@ const smallLog = 16 << 20
 func (r *repair) prepareRejoin(ctx context.Context) {
 	note := r.node.note(datadir.RejoinNote)
 	_ = snapshot.ReplaceFile(note.FS, note.Path, []byte(r.identity.Log))
-	if r.node.hasSmallLog() {
+	if r.kind != outdatedState && r.node.hasSmallLog() { // an outdated state may have come from the peers' current snapshot
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerPatience)

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"cairn/client/api"
+	"cairn/fsm"
 	"cairn/internal/testutil/eventually"
 	eventlog "cairn/log"
 	"cairn/server/node"
@@ -225,5 +226,19 @@ func TestRejoin_IgnoresForeignWipes(t *testing.T) {
 	v.Await(v.peers[0])
 	if got := v.Read(name); !slices.Equal(got, want) {
 		t.Errorf("%s has changed (wiped: %t), want the cluster's payloads", name, slices.Equal(got, wiped))
+	}
+}
+
+// No file is corrupt, but the node cannot apply its next entry without a payload that has been overwritten.
+func TestRejoin_TooFarBehind(t *testing.T) {
+	t.Parallel()
+	v := newVictim(t, 3, nodetest.OnFiles)
+	err := v.NoteFatal(fmt.Errorf("apply entry 7: %w", fsm.ErrTooFarBehind))
+	if !errors.As(err, new(*node.RestartError)) {
+		t.Fatalf("fatal error = %v, want a *RestartError", err)
+	}
+	v.Stop()
+	if rejoined, err := v.revive(); !rejoined || err != nil {
+		t.Errorf("got rejoined = %t and error %v, want a rejoin", rejoined, err)
 	}
 }

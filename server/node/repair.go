@@ -133,6 +133,7 @@ func (r *repair) restart(d damage, cause error) error {
 
 func (r *repair) begin(d damage, cause error) {
 	r.kind, r.file = d.kind, d.file
+	r.needed = r.needed || d.kind == outdatedState // the data would open, but Apply would fail again
 	r.cause = cause
 	r.tried = nil
 	r.allSent = false
