@@ -54,6 +54,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	if err != nil {
 		return s.ChangeError(err)
 	}
+	consumeConsent(x, name)
 	status := http.StatusOK
 	if outcome.Code == event.Accepted {
 		status = http.StatusAccepted

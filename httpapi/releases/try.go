@@ -11,6 +11,7 @@ import (
 
 // try handles POST /v1/releases/try.
 func (s *Service) try(x *request.Exchange) error {
+	projections.BeginSimulation(x)
 	release, err := readRelease(x)
 	if err != nil {
 		return err
