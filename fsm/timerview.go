@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"context"
 	"fmt"
 
 	"cairn/event"
@@ -15,20 +16,42 @@ func (v *View) EachPendingTimer(visit func(id string, a *event.Append) error) er
 		if position >= v.position { // the timer was set after the view was opened
 			return true, nil
 		}
-		set, err := v.Stored(position)
-		if err != nil {
-			return false, err
+		return true, v.visitTimer(position, visit)
+	})
+}
+
+// EachPendingTimerAfter is like EachPendingTimer, but reads only the timers that were set after a position, in any order.
+func (v *View) EachPendingTimerAfter(ctx context.Context, after uint64, visit func(id string, a *event.Append) error) error {
+	if after == 0 {
+		return v.EachPendingTimer(visit) // does not read the timers that have ended
+	}
+	return v.Each(ctx, Selection{Filter: event.Filter{Stream: event.StreamTimers}, After: after}, func(e *event.Event) (bool, error) {
+		if !isTimerAppend(e) {
+			return true, nil
 		}
-		scheduled, err := v.Stored(position + 1)
-		if err != nil || scheduled.Erased {
+		due, _, err := group.TimerState(v.State(), e.Position-1)
+		if due == 0 || err != nil {
 			return true, err
 		}
-		c, err := event.DecodeCommand(scheduled.Data)
-		if err != nil {
-			return false, fmt.Errorf("the append of the timer at position %d: %w", position, err)
-		}
-		return true, visit(set.ID, &c.Append)
+		return true, v.visitTimer(e.Position-1, visit)
 	})
+}
+
+// visitTimer calls visit for the timer that was set at a position, unless it is erased.
+func (v *View) visitTimer(position uint64, visit func(id string, a *event.Append) error) error {
+	set, err := v.Stored(position)
+	if err != nil {
+		return err
+	}
+	scheduled, err := v.Stored(position + 1)
+	if err != nil || scheduled.Erased {
+		return err
+	}
+	c, err := event.DecodeCommand(scheduled.Data)
+	if err != nil {
+		return fmt.Errorf("the append of the timer at position %d: %w", position, err)
+	}
+	return visit(set.ID, &c.Append)
 }
 
 // Repeated returns the Duplicate or IDReused outcome that the event IDs of a would cause, or nil if none of them is in

@@ -21,6 +21,7 @@ const releaseSlice = 500 * time.Millisecond
 type ReleaseCheck struct {
 	release   uint64 // the release to which the other fields refer
 	converted uint64 // all events up to this position can be converted
+	timers    uint64 // the same for the pending timers that were set up to this position
 	head      uint64 // see areBuilt
 	keeps     bool   // no projection drops deleted events without consent
 }
@@ -58,10 +59,11 @@ func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Cata
 		return "", errNotBuilt
 	}
 	if !pending.Release.StopRows {
-		if why, err := UnconvertibleTimer(ctx, v, c.Types(), c.Coming()); why != "" || err != nil {
+		if why, err := UnconvertibleTimer(ctx, v, c.Types(), c.Coming(), k.timers); why != "" || err != nil {
 			// All teams can read this reason, so it omits the timer's ID.
 			return "a pending timer has an event that cannot be converted: a dry run of the release names it", err
 		}
+		k.timers = v.Position()
 	}
 
 	for _, g := range generations {

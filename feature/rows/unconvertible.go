@@ -79,11 +79,12 @@ func unconvertibleText(types *schema.Registry, e *event.Event) string {
 }
 
 // UnconvertibleTimer describes a pending timer with an event that only the schemas before can convert, or returns "".
-func UnconvertibleTimer(ctx context.Context, v *fsm.View, before, after *schema.Registry) (why string, err error) {
+// It skips the timers that were set up to position checked.
+func UnconvertibleTimer(ctx context.Context, v *fsm.View, before, after *schema.Registry, checked uint64) (why string, err error) {
 	if after == before || !after.Upcasting() {
 		return "", nil
 	}
-	err = v.EachPendingTimer(func(id string, a *event.Append) error {
+	err = v.EachPendingTimerAfter(ctx, checked, func(id string, a *event.Append) error {
 		for _, e := range a.Events {
 			if e.Schema == event.BeforeSchemas {
 				e.Schema = 0

@@ -1,6 +1,7 @@
 package releases_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -364,6 +365,16 @@ func TestDefinition_ImpliedConsent(t *testing.T) {
 		simulate()
 		b.put(path, strings.Replace(changed, "Other", "Third", 1)).Check(t, 409, "drops-deleted")
 
+		b.Post("/v1/releases/try", `{"steps":[`+step("projection", "account", account)+`]}`).Check(t, 200)
+		b.put(path, changed).Check(t, 409, "drops-deleted") // only the latest simulation counts
+
+		simulate()
+		b.put(path, changed).Check(t, 202)
+		b.define("deposits", deposits)
+		b.Post("/v1/streams/account-2/events", `{"type":"Deposited","data":{"amount":1}}`).Check(t, 201)
+		b.Do("DELETE", "/v1/streams/account-2", "").Check(t, 200)
+		b.put(path, changed).Check(t, 409, "drops-deleted") // the consent has been used
+
 		deployer := b.Token(t, "deployer", event.Rights{Admin: true})
 		other := b.Token(t, "other", event.Rights{Admin: true})
 		b.Require()
@@ -410,4 +421,33 @@ func TestRelease_AppendAfterLastCheck(t *testing.T) {
 			b.Get(path).Check(t, 200, `"`+c.want+`"`)
 		})
 	}
+}
+
+// A check that read all timers on each attempt would never catch up with a busy log.
+func TestRelease_ChecksEachTimerOnce(t *testing.T) {
+	wholeCents := strings.Replace(scaled, `"schema":{}`, `"schema":{"properties":{"amount":{"type":"integer"}}}`, 1)
+	withBank(t, func(t *testing.T, b bank) {
+		b.stage(releaseOf(second("Deposited", wholeCents)))
+		schedule := func(amount string) {
+			t.Helper()
+			b.Post("/v1/append", `{"events":[{"stream":"a-1","type":"Deposited","data":{"amount":`+amount+`}}],"at":"2090-01-01T00:00:00Z"}`).Check(t, 202)
+		}
+		var check rows.ReleaseCheck
+		expect := func(ctx context.Context, wantFault bool) {
+			t.Helper()
+			why, err := check.Run(ctx, b.Store.Machine, b.Store.Machine.Catalog())
+			if err != nil || (why != "") != wantFault {
+				t.Fatalf("check: got %q, %v; want fault = %t", why, err, wantFault)
+			}
+		}
+		schedule("1.01")
+		expect(t.Context(), false)
+
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		expect(canceled, false) // reading a timer would fail
+
+		schedule("1.005")
+		expect(t.Context(), true)
+	})
 }

@@ -33,7 +33,7 @@ func findHazards(ctx context.Context, m fsm.Reader, c, next *projection.Catalog,
 		func(ctx context.Context) ([]Hazard, error) { return unconvertedInRows(ctx, m, v, c, next) },
 		func(ctx context.Context) ([]Hazard, error) { return hazardOf(rejectedBinary(ctx, v, c, next)) },
 		func(ctx context.Context) ([]Hazard, error) {
-			return hazardOf(rows.UnconvertibleTimer(ctx, v, c.Types(), next.Coming()))
+			return hazardOf(rows.UnconvertibleTimer(ctx, v, c.Types(), next.Coming(), 0))
 		},
 		func(ctx context.Context) ([]Hazard, error) {
 			if next.Staged() == nil {
