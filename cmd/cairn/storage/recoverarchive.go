@@ -62,13 +62,23 @@ func extend(ctx context.Context, a *cli.App, r *offline.Recovery, f *recoverFlag
 		printDiverged(a, r, parted, &found[0], f)
 		return errors.New("nothing was changed: choose one of the two")
 	}
-	if damage, ok := errors.AsType[*eventlog.CorruptError](err); ok && f.yes { // with --yes the run may be unattended, so fail instead of warning
-		return fmt.Errorf("nothing was changed, because the archive is corrupt, and its later events can't be read: %w; to continue with the readable events, run the command without --yes; to continue without the archive, add --archive none", damage)
-	} else if ok {
-		fmt.Fprintf(a.Stderr, "the archive is corrupt, and its later events can't be read: %s\n", words.Printable(damage.Error()))
-		return nil
+	if damage, ok := errors.AsType[*eventlog.CorruptError](err); ok {
+		return reportCorruptArchive(a, r, f, damage)
 	}
 	return err
+}
+
+// reportCorruptArchive prints a warning if the user will be asked to confirm the recovery, and otherwise returns an error.
+func reportCorruptArchive(a *cli.App, r *offline.Recovery, f *recoverFlags, damage error) error {
+	const corrupt = "the archive is corrupt, and its later events can't be read"
+	switch {
+	case r.Alone != nil && r.Archived == 0:
+		return fmt.Errorf("nothing was changed, because %s: %w; specify an intact copy with --archive", corrupt, damage)
+	case f.yes:
+		return fmt.Errorf("nothing was changed, because %s: %w; to continue with the readable events, run the command without --yes; to continue without the archive, add --archive none", corrupt, damage)
+	}
+	fmt.Fprintf(a.Stderr, "%s: %s\n", corrupt, words.Printable(damage.Error()))
+	return nil
 }
 
 // recoveredFrom reports whether a log has inherited all events that location has of its parent. That is the case if a

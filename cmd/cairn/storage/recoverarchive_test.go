@@ -89,3 +89,15 @@ func TestRecover_DivergedArchive(t *testing.T) {
 		}
 	}
 }
+
+func TestRecover_CorruptArchiveOfSingleNode(t *testing.T) {
+	damage := errors.New("damage")
+	for archived, want := range []error{damage, nil} {
+		r := &offline.Recovery{Alone: &offline.AloneError{}}
+		r.Archived = uint64(archived)
+		got := reportCorruptArchive(&cli.App{Stderr: new(bytes.Buffer)}, r, &recoverFlags{}, damage)
+		if !errors.Is(got, want) {
+			t.Errorf("with %d readable later events: got %v, want %v", archived, got, want)
+		}
+	}
+}
