@@ -3,8 +3,6 @@ package main
 import (
 	"fmt"
 	"strings"
-
-	"cairn/bench/measure"
 )
 
 // Sizes in pixels.
@@ -17,7 +15,9 @@ const (
 	gap        = 10
 )
 
-var colours = map[string]string{"Cairn, Go": "#1f6f5c", "Cairn, HTTP": "#7db8a8", "Postgres": "#a9b0b8", "JetStream": "#a9b0b8"}
+const panelsPerRow = 2
+
+var colours = map[string]string{"Cairn, Go": "#1f6f5c", "Cairn, HTTP": "#7db8a8", "Postgres": "#a9b0b8", "JetStream": "#a9b0b8", "etcd": "#cfd4da"}
 
 const caption = "Three servers and their clients on two cores, events of 256 bytes, each synced by two servers before it is acknowledged."
 
@@ -27,30 +27,34 @@ func draw(panels []panel) string {
 	text := func(x, y int, attributes, words string) {
 		fmt.Fprintf(&body, "<text x=\"%d\" y=\"%d\"%s>%s</text>\n", x, y, attributes, words)
 	}
-	bottom := 0
+	var top, bottom int
 	for i, p := range panels {
-		x, y := margin+i*panelWidth, margin+12
+		column := i % panelsPerRow
+		if column == 0 {
+			top = bottom + margin + lineHeight
+		}
+		x, y := margin+column*panelWidth, top
 		text(x, y, ` font-size="15" font-weight="600"`, p.title)
 		for _, j := range p.jobs {
 			y += gap + lineHeight
 			text(x, y, ` fill="#57606a"`, j.title)
-			most := 0
+			most := 0.0
 			for _, b := range j.bars {
-				most = max(most, b.rate)
+				most = max(most, b.value)
 			}
 			for _, b := range j.bars {
 				y += lineHeight
-				width := max(1, longestBar*b.rate/most)
+				width := max(1, int(longestBar*b.value/most))
 				text(x, y, "", b.store)
 				fmt.Fprintf(&body, "<rect x=\"%d\" y=\"%d\" width=\"%d\" height=\"14\" rx=\"2\" fill=%q/>\n", x+nameWidth, y-11, width, colours[b.store])
-				text(x+nameWidth+width+6, y, "", measure.Count(b.rate))
+				text(x+nameWidth+width+6, y, "", b.label)
 			}
 		}
 		bottom = max(bottom, y)
 	}
 	bottom += gap + lineHeight
 	text(margin, bottom, ` fill="#57606a" font-size="12"`, caption)
-	width, height := 2*margin+len(panels)*panelWidth, bottom+margin
+	width, height := 2*margin+panelsPerRow*panelWidth, bottom+margin
 	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-family="system-ui, sans-serif" font-size="13" fill="#1f2328">
 <rect width="100%%" height="100%%" rx="8" fill="#fff"/>
 %s</svg>

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"cairn/bench/measure"
 )
 
-// panel is one half of the chart. The bars of a job share a scale.
+// panel is one quarter of the chart. The bars of a job share a scale.
 type panel struct {
 	title string
 	jobs  []job
@@ -22,7 +24,8 @@ type job struct {
 
 type bar struct {
 	store string
-	rate  int
+	value float64
+	label string
 }
 
 // table holds the cells of a Markdown table, including the header row.
@@ -47,34 +50,83 @@ func findTable(text, first string) (t table) {
 	return t
 }
 
-// rate returns the leading number of the cell whose headings match the patterns row and column.
-func (t table) rate(row, column string) (int, error) {
+// cell returns the cell whose headings match the patterns row and column.
+func (t table) cell(row, column string) (string, error) {
 	r := slices.IndexFunc(t, func(cells []string) bool { return regexp.MustCompile(row).MatchString(cells[0]) })
 	if r < 0 {
-		return 0, fmt.Errorf("no table of bench/peers has a row like %q", row)
+		return "", fmt.Errorf("no table of bench/peers has a row like %q", row)
 	}
 	c := slices.IndexFunc(t[0], regexp.MustCompile(column).MatchString)
 	if c < 0 || c >= len(t[r]) {
-		return 0, fmt.Errorf("the row %q has no column like %q", t[r][0], column)
+		return "", fmt.Errorf("the row %q has no column like %q", t[r][0], column)
 	}
-	number, _, _ := strings.Cut(t[r][c], " ")
+	return t[r][c], nil
+}
+
+// rate returns the leading number of a cell.
+func (t table) rate(row, column string) (int, error) {
+	cell, err := t.cell(row, column)
+	if err != nil {
+		return 0, err
+	}
+	number, _, _ := strings.Cut(cell, " ")
 	rate, err := strconv.Atoi(strings.ReplaceAll(number, ",", ""))
 	if err != nil || rate <= 0 {
-		return 0, fmt.Errorf("the row %q has %q instead of a rate", t[r][0], t[r][c])
+		return 0, fmt.Errorf("the row like %q has %q instead of a rate", row, cell)
 	}
 	return rate, nil
 }
 
+// median returns the first latency of a cell such as "(3.85 ms, 20.3 ms)", in milliseconds.
+func (t table) median(row, column string) (float64, error) {
+	cell, err := t.cell(row, column)
+	if err != nil {
+		return 0, err
+	}
+	var median float64
+	_, err = fmt.Sscanf(cell, "(%f ms,", &median)
+	if err != nil || median <= 0 {
+		return 0, fmt.Errorf("the row like %q has %q instead of a latency", row, cell)
+	}
+	return median, nil
+}
+
 // readPanels takes the figures of the picture from the output of bench/peers.
 func readPanels(text string) ([]panel, error) {
+	near, nearErr := readZones(text, "2 ms")
+	far, farErr := readZones(text, "20 ms")
+	rates, ratesErr := readRates(text)
+	return append([]panel{near, far}, rates...), errors.Join(nearErr, farErr, ratesErr)
+}
+
+// readZones returns the latencies with servers that are a round trip apart.
+func readZones(text, roundTrip string) (panel, error) {
+	zones := findTable(text, "Round trip of "+roundTrip)
+	latencies := panel{title: "Zones " + roundTrip + " apart (shorter is better)"}
+	for _, row := range []string{"append", "decide", "linearizable load in a follower's zone"} {
+		measured := job{title: row + ", median"}
+		for _, store := range []string{"Cairn, Go", "Postgres", "etcd"} {
+			median, err := zones.median("^"+row+"$", "^"+strings.TrimSuffix(store, ", Go"))
+			if err != nil {
+				return panel{}, err
+			}
+			measured.bars = append(measured.bars, bar{store, median, fmt.Sprintf("%.1f ms", median)})
+		}
+		latencies.jobs = append(latencies.jobs, measured)
+	}
+	return latencies, nil
+}
+
+// readRates returns the throughput without distance between the servers.
+func readRates(text string) ([]panel, error) {
 	var failed error
 	read := func(store string, t table, row, column string) bar {
 		rate, err := t.rate(row, column)
 		failed = errors.Join(failed, err)
-		return bar{store, rate}
+		return bar{store, float64(rate), measure.Count(rate)}
 	}
 	aged := findTable(text, "Go, vs. pgx")
-	postgres := panel{title: "Compared with a Postgres table"}
+	postgres := panel{title: "Loopback: Postgres (longer is better)"}
 	for _, j := range [][2]string{
 		{"appends per second, 64 callers", "^append without a condition, 64 callers$"},
 		{"decisions per second (load and append), 64 callers", "^decide, 64 callers$"},
@@ -84,7 +136,7 @@ func readPanels(text string) ([]panel, error) {
 		postgres.jobs = append(postgres.jobs, job{j[0], []bar{read("Cairn, Go", aged, j[1], "^Cairn,"), read("Postgres", aged, j[1], "^Postgres")}})
 	}
 	fresh := findTable(text, "events/s (median")
-	jetStream := panel{title: "Compared with NATS JetStream with fsync"}
+	jetStream := panel{title: "Loopback: JetStream (longer is better)"}
 	for _, writers := range []string{"1 writer", "64 writers", "256 writers"} {
 		column := "^" + writers + "$"
 		jetStream.jobs = append(jetStream.jobs, job{"appends per second, " + writers, []bar{

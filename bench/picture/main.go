@@ -1,4 +1,4 @@
-// Picture charts Cairn against Postgres and JetStream. It reads the tables that bench/peers prints, and writes an SVG.
+// Picture charts Cairn against Postgres, etcd and JetStream. It reads the tables that bench/peers prints, and writes an SVG.
 //
 //	go run ./bench/picture <bench/README.md >docs/speed.svg
 package main

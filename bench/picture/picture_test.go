@@ -29,7 +29,7 @@ func TestPicture_MatchesBenchmarkResults(t *testing.T) {
 }
 
 func TestPicture_NamesWhatIsMissing(t *testing.T) {
-	for _, missing := range []string{"decide, 1 caller", "256 writers", "fsync always"} {
+	for _, missing := range []string{"decide, 1 caller", "256 writers", "fsync always", "linearizable load"} {
 		err := run(strings.NewReader(strings.ReplaceAll(benchmarks(t), missing, "other")), io.Discard)
 		if err == nil || !strings.Contains(err.Error(), missing) {
 			t.Errorf("without %q: %v", missing, err)
@@ -46,6 +46,20 @@ func TestTable_Rate(t *testing.T) {
 	for _, row := range []string{"^y$", "^z$"} {
 		if rate, err := found.rate(row, "^1 "); err == nil {
 			t.Errorf("%s has %d", row, rate)
+		}
+	}
+}
+
+func TestTable_Median(t *testing.T) {
+	found := findTable("| first | a | b | c |\n| x | (3.85 ms, 20.3 ms) **0.99** | (1.20 s, 2 s) | |\n", "first")
+	median, err := found.median("^x$", "^a$")
+	if median != 3.85 || err != nil {
+		t.Errorf("got %v, %v; want 3.85", median, err)
+	}
+	for _, column := range []string{"^b$", "^c$"} {
+		median, err := found.median("^x$", column)
+		if err == nil {
+			t.Errorf("column %s: got %v, want an error", column, median)
 		}
 	}
 }
