@@ -11,7 +11,7 @@ func TestProcess_DescriptorLimit(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	node := c.nodes[0]
-	node.wrap = []string{"prlimit", "--nofile=400:400"}
+	node.wrap = []string{"sh", "-c", `ulimit -n 400 && exec "$0" "$@"`}
 	c.up()
 	followers := &http.Client{Transport: &http.Transport{}}
 	defer followers.CloseIdleConnections()
