@@ -28,7 +28,19 @@ func testMain(m *testing.M) int {
 		os.Unsetenv(name)
 	}
 	os.Setenv("XDG_CONFIG_HOME", dir)
+	os.Setenv("GOMEMLIMIT", "off") // otherwise a test that starts a node would apply its memory limit to all later tests
 	return m.Run()
+}
+
+func TestContext_FlagCompletes(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	must(t, "context", "add", "prod", "--node", "a:1")
+	for _, request := range []string{"__complete", "__completeNoDesc"} {
+		got := must(t, request, "read", "--context", "pr")
+		if !strings.HasPrefix(got, "prod") {
+			t.Errorf("%s: got %q, want prod", request, got)
+		}
+	}
 }
 
 func TestContext(t *testing.T) {

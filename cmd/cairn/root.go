@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -21,11 +22,25 @@ import (
 func execute(ctx context.Context, a *cli.App, args []string, in io.Reader, stdout, stderr io.Writer) error {
 	a.SetStreams(ctx, in, stdout, stderr)
 	root := newRoot(a)
+	if err := registerCompletions(root, args); err != nil {
+		return err
+	}
 	root.SetArgs(args)
 	root.SetIn(a.Stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	return root.ExecuteContext(client.WithWarnings(ctx, warningPrinter(a.Stderr)))
+}
+
+// registerCompletions adds the completion of flag values if a shell asks for completions. Cobra keeps each registration,
+// and with it the command's state, in a global map, so a process that executes many command lines would never free them.
+func registerCompletions(root *cobra.Command, args []string) error {
+	if !slices.Contains(args, cobra.ShellCompRequestCmd) && !slices.Contains(args, cobra.ShellCompNoDescRequestCmd) {
+		return nil
+	}
+	return root.RegisterFlagCompletionFunc("context", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+		return cli.CompleteContext(cmd, nil, typed)
+	})
 }
 
 // warningPrinter returns a function that prints the warnings of nodes. It skips repetitions, which each page of a read causes.

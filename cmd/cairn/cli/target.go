@@ -59,12 +59,6 @@ func (f *TargetFlags) add(root *cobra.Command) {
 	flags.StringVar(&f.CA, "ca", "", "file with the CA certificate of the nodes (env CAIRN_CA)")
 	flags.StringVar(&f.TokenFile, "token-file", "", "file with your token, reloaded when it changes; '-' is stdin (or set CAIRN_TOKEN to the token)")
 	flags.StringVar(&f.Token, "token", "", "your token; visible to other users of this machine")
-	complete := func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-		return CompleteContext(cmd, nil, typed)
-	}
-	if err := root.RegisterFlagCompletionFunc("context", complete); err != nil {
-		panic(err) // there is no such flag
-	}
 	RequireValues(flags, "node", "context", "ca", "token-file", "token")
 }
 
