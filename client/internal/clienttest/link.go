@@ -34,6 +34,16 @@ func Connect(t *testing.T, c interface{ Close() }, handler http.HandlerFunc) *Li
 	s := &http.Server{Handler: handler, Protocols: new(http.Protocols)}
 	s.Protocols.SetHTTP1(true)
 	s.Protocols.SetUnencryptedHTTP2(true)
+	// Close does not wait for the connections' goroutines, which linger after an unread request body. A bubble must outlast them.
+	var open sync.WaitGroup
+	s.ConnState = func(_ net.Conn, state http.ConnState) {
+		switch state {
+		case http.StateNew:
+			open.Add(1)
+		case http.StateClosed, http.StateHijacked:
+			open.Done()
+		}
+	}
 	served := make(chan error)
 	go func() { served <- s.Serve(l) }()
 	testhook.Of(c).SetDialer(l.dial)
@@ -41,6 +51,7 @@ func Connect(t *testing.T, c interface{ Close() }, handler http.HandlerFunc) *Li
 		c.Close()
 		_ = s.Close()
 		<-served
+		open.Wait()
 	})
 	return l
 }
