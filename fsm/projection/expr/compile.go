@@ -263,7 +263,7 @@ func (c *compiler) member(operand ast.Expr, name string, at sourcePos, optional 
 		if i := v.node.find(name); i >= 0 {
 			return v.node.values[i], nil
 		}
-		return Value{}, at.fail("%s has no member %q", orPart(receiver.path), clip(name))
+		return Value{}, at.fail("%s has no member %s", orPart(receiver.path), quote(name))
 	}
 	return out, nil
 }
@@ -300,7 +300,7 @@ func (f *frame) optionalMember(v Value, name, path string, at sourcePos) (Value,
 }
 
 func notMap(v Value, name, path string, at sourcePos) error {
-	return at.fail("%s is a %s, it has no member %q", orPart(path), v.kind, clip(name))
+	return at.fail("%s is a %s, it has no member %s", orPart(path), v.kind, quote(name))
 }
 
 // present returns the value to which an optional access applies. It is false if there is none: for an

@@ -3,7 +3,6 @@ package expr
 import (
 	"fmt"
 	"maps"
-	"strconv"
 	"time"
 
 	"cel.dev/cel-go/common/ast"
@@ -322,7 +321,7 @@ func toNumber(f *frame, how change, v Value) (Value, error) {
 			v, err = r.number()
 		}
 		if err != nil || r.at < len(r.text) {
-			return Value{}, fmt.Errorf("%s is not a number", strconv.Quote(clip(r.text)))
+			return Value{}, fmt.Errorf("%s is not a number", quote(r.text))
 		}
 	}
 	return f.program.change(f, how, v)

@@ -35,7 +35,7 @@ func (c *compiler) mapping(m ast.MapExpr, at sourcePos) (compiled, error) {
 		if entry.Key().Kind() == ast.LiteralKind && !isOptional[i] {
 			v, _ := c.literal(entry.Key())
 			if slices.Contains(names, v.text) {
-				return compiled{}, c.pos(entry.Key().ID()).fail("the key %q is there twice", clip(v.text))
+				return compiled{}, c.pos(entry.Key().ID()).fail("the key %s is there twice", quote(v.text))
 			}
 			names = append(names, v.text)
 		}
@@ -110,7 +110,7 @@ func computedMap(keys, values []compiled, isOptional []bool, at sourcePos) eval 
 // asMap sorts n's members and returns them as a Map. A duplicate key is an error.
 func (n *node) asMap(at sourcePos) (Value, error) {
 	if duplicate, ok := n.order(); !ok {
-		return Value{}, at.fail("the key %q is there twice", clip(duplicate))
+		return Value{}, at.fail("the key %s is there twice", quote(duplicate))
 	}
 	return Value{kind: Map, node: n}, nil
 }

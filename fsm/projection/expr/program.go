@@ -228,7 +228,7 @@ func (p *Program) CheckMembers(variable string, known []string) error {
 	for name, at := range r.members {
 		if !slices.Contains(known, name) && (first == nil || at.before(*first)) {
 			first = &at
-			message = fmt.Sprintf("%s has no member %q; it has %s", variable, clip(name), strings.Join(known, ", "))
+			message = fmt.Sprintf("%s has no member %s; it has %s", variable, quote(name), strings.Join(known, ", "))
 		}
 	}
 	if first == nil {

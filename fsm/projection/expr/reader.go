@@ -166,7 +166,7 @@ func (r *reader) object(depth int) (Value, error) {
 	clear(r.names[firstName:])
 	r.names = r.names[:firstName]
 	if duplicate, ok := n.order(); !ok {
-		return Value{}, fmt.Errorf("the name %q is there twice", clip(duplicate))
+		return Value{}, fmt.Errorf("the name %s is there twice", quote(duplicate))
 	}
 	return Value{kind: Map, node: n}, nil
 }

@@ -5,20 +5,13 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
-
-	"golang.org/x/text/unicode/rangetable"
 )
 
 // Patterns in a JSON Schema are regular expressions of ECMA-262. They are matched with RE2, whose
 // time is bounded. fromECMA translates a pattern to the syntax of RE2.
-
-// unicodeVersion is the version of Unicode for \p classes. A class must have the same characters on
-// every node, whatever version of Go built the program.
-const unicodeVersion = "15.0.0"
 
 // errOnlyRE2 signals that a pattern uses RE2-only syntax, such as (?i). The whole pattern is then compiled as RE2.
 var errOnlyRE2 = errors.New("this is not syntax of ECMA-262")
@@ -255,89 +248,19 @@ func (t *translation) property(negated, inClass bool) error {
 	}
 
 	t.rest = rest
-	table := tableOf(name)
-	if table == nil {
-		return fmt.Errorf(`\p{%s} is unknown: use a general category, such as \p{L} or \p{Lu}, or a script, such as \p{Script=Greek}`, clip(name))
-	}
 	t.classes++
-	key := name
-	if negated {
-		key = "^" + name
-	}
+	key := property{name, negated}
 	if cached, ok := properties.Load(key); ok {
 		t.set(cached.(string), inClass)
 		return nil
 	}
 
+	table := tableOf(name)
+	if table == nil {
+		return fmt.Errorf(`\p{%s} is unknown: use a general category, such as \p{L} or \p{Lu}, or a script, such as \p{Script=Greek}`, clip(name))
+	}
 	ranges := classRanges(table, negated)
 	properties.Store(key, ranges)
 	t.set(ranges, inClass)
 	return nil
-}
-
-// classRanges returns the characters of a table, or all others if negated is true, as the ranges of an RE2 class.
-func classRanges(table *unicode.RangeTable, negated bool) string {
-	var ranges strings.Builder
-	next := rune(0) // first code point after the previous range
-	each(table, func(from, to rune) {
-		if !negated {
-			fmt.Fprintf(&ranges, `\x{%x}-\x{%x}`, from, to)
-		} else if from > next {
-			fmt.Fprintf(&ranges, `\x{%x}-\x{%x}`, next, from-1)
-		}
-		next = to + 1
-	})
-	if negated && next <= unicode.MaxRune {
-		fmt.Fprintf(&ranges, `\x{%x}-\x{%x}`, next, unicode.MaxRune)
-	}
-
-	return ranges.String()
-}
-
-// properties caches the ranges of \p classes by name, because computing them takes milliseconds.
-// Those of \P have the prefix '^'.
-var properties sync.Map
-
-// tableOf returns the characters of a class, or nil if it is unknown.
-func tableOf(name string) *unicode.RangeTable {
-	key, value, hasKey := strings.Cut(name, "=")
-	if hasKey && (key == "Script" || key == "sc") {
-		return unicode.Scripts[value]
-	}
-	if hasKey && key != "General_Category" && key != "gc" {
-		return nil
-	}
-	if hasKey {
-		name = value
-	}
-	if short, ok := unicode.CategoryAliases[name]; ok {
-		name = short
-	}
-	if name == "C" || name == "Cn" { // these categories include unassigned code points, which vary by Unicode version
-		return nil
-	}
-	return unicode.Categories[name]
-}
-
-// each calls do with the ranges of a table, in order. It leaves out characters that unicodeVersion
-// does not have.
-func each(table *unicode.RangeTable, do func(from, to rune)) {
-	assigned := rangetable.Assigned(unicodeVersion)
-	from, to := rune(-1), rune(-1)
-	rangetable.Visit(table, func(r rune) {
-		if !unicode.Is(assigned, r) {
-			return
-		}
-		if from >= 0 && r == to+1 {
-			to = r
-			return
-		}
-		if from >= 0 {
-			do(from, to)
-		}
-		from, to = r, r
-	})
-	if from >= 0 {
-		do(from, to)
-	}
 }

@@ -82,4 +82,7 @@ func TestProperties_AreStable(t *testing.T) {
 	if got, want := h.Sum64(), uint64(0x802d0165cd721e16); got != want {
 		t.Errorf("the classes come to %#x, want %#x", got, want)
 	}
+	if _, _, err := fromECMA(`\p{Script=Garay}`); err == nil {
+		t.Error("got no error for a script of Unicode 16, want one")
+	}
 }
