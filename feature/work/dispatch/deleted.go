@@ -76,7 +76,7 @@ func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 		if gone {
 			s.expired = append(s.expired, event.Result{Key: d.ID.Key, Position: row.Done + 1, Result: event.ResultRedo})
 		}
-		return len(s.expired) < maxBusy, cmp.Or(err, s.ctx.Err())
+		return len(s.expired) < MaxBusy, cmp.Or(err, s.ctx.Err())
 	})
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 		if s.view.Deleted(p.Position) {
 			s.expired = append(s.expired, event.Result{Key: p.ID.Key, Position: p.Position, Result: event.ResultDrop})
 		}
-		return len(s.expired) < maxBusy, s.ctx.Err()
+		return len(s.expired) < MaxBusy, s.ctx.Err()
 	})
 	if err != nil {
 		return err

@@ -16,8 +16,8 @@ const (
 	// lastAhead. It starts small because recent activity leaves obsolete records that a longer scan would have to skip.
 	firstAhead = 250 * time.Millisecond
 	lastAhead  = 1000 * time.Hour
-	// skipEvents is the most events that SkipIdle scans. Beyond that, searching each group separately is cheaper.
-	skipEvents = 1_000
+	// SkipEvents is the most events that SkipIdle scans. Beyond that, searching each group separately is cheaper.
+	SkipEvents = 1_000
 )
 
 // HasWork reports whether a consumer group may have deliverable events as of an applied position. now is the current
@@ -61,7 +61,7 @@ func HasWork(ctx context.Context, m *fsm.Machine, g *group.Group, position uint6
 // SkipIdle advances the cached idle position of the groups unaffected by the events in (after, through], so that
 // HasWork need not search them. A group is affected if it matches one of the events or its delivery state changed.
 func SkipIdle(ctx context.Context, m *fsm.Machine, groups []*group.Group, after, through uint64) error {
-	if through-min(after, through) > skipEvents {
+	if through-min(after, through) > SkipEvents {
 		return nil
 	}
 

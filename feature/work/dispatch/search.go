@@ -40,12 +40,12 @@ type Found struct {
 }
 
 const (
-	// searchWindow limits the log positions that one search scans, and searchEvents the matching events.
-	searchWindow = 1 << 16
+	// SearchWindow limits the log positions that one search scans, and searchEvents the matching events.
+	SearchWindow = 1 << 16
 	searchEvents = 10_000
-	// maxBusy limits the keys that one search skips because they have an unfinished event. The lease event must list
+	// MaxBusy limits the keys that one search skips because they have an unfinished event. The lease event must list
 	// them all.
-	maxBusy = 500
+	MaxBusy = 500
 	// maxKeys limits the due ordering keys that one search leases.
 	maxKeys = 5_000
 	// cursorEvents is the number of skipped events after which the cursor is stored even though nothing was leased. A
@@ -97,7 +97,7 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 	}
 
 	seen := max(cursor, idle.Through)
-	s.end = min(seen+searchWindow, v.Position())
+	s.end = min(seen+SearchWindow, v.Position())
 	if err := s.findNew(seen); err != nil {
 		return Found{}, err
 	}
@@ -183,7 +183,7 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 			s.next = d.At
 			return false, nil
 		}
-		if s.full() || len(s.expired) == maxBusy || len(s.keys) == maxKeys {
+		if s.full() || len(s.expired) == MaxBusy || len(s.keys) == maxKeys {
 			return false, s.ctx.Err()
 		}
 
@@ -287,7 +287,7 @@ func (s *search) findNew(seen uint64) error {
 			return true, nil
 		}
 		s.visited++
-		if s.visited > searchEvents || len(busy) == maxBusy {
+		if s.visited > searchEvents || len(busy) == MaxBusy {
 			stopped = true
 			return false, nil
 		}

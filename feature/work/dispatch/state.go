@@ -146,7 +146,7 @@ func (c *groupCount) fresh(m fsm.Reader, g *group.Group, searched uint64) error 
 		if err := c.ctx.Err(); err != nil {
 			return err
 		}
-		end := min(after+searchWindow, c.view.Position())
+		end := min(after+SearchWindow, c.view.Position())
 		window := fsm.Selection{Filter: c.def.Filter(), After: after, Before: end + 1}
 		foundOlder := c.Waiting > before
 		if err := c.count(window, "", foundOlder); err != nil {

@@ -1,4 +1,4 @@
-package rows_test
+package e2e
 
 import (
 	"cmp"
@@ -204,7 +204,8 @@ func (h *indexHistory) check(name string, between func()) {
 		begun := time.Now()
 		h.ask("GET", "/v1/projections/"+name+"/rows?"+query.Encode(), "", &page)
 		n := min(2, len(want))
-		if len(page.Rows) == 1 && ranOutOfTime(page.Next != "", begun) {
+		ranOutOfTime := page.Next != "" && time.Since(begun) >= 2*time.Second // the time limit of a page is longer
+		if len(page.Rows) == 1 && ranOutOfTime {
 			n = min(n, 1)
 		}
 		if more = page.Next != ""; !slices.Equal(page.Rows, want[:n]) || more != (n < len(want)) {

@@ -1,4 +1,4 @@
-package rows_test
+package e2e
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node/nodetest"
 )
 
@@ -20,6 +21,7 @@ import (
 //  3. The node withdraws the blocked definition and rebuilds the active one instead, so the erasure completes.
 //  4. The projection's status reports the withdrawal until a user applies another definition.
 func TestErase_CompletesDespiteBlockedDefinition(t *testing.T) {
+	sample.Scenario(t, 2)
 	t.Parallel()
 	const guarded = `{"match":{"category":"%s"},"key":"%s","when":{"Named":"{'name': event.data.name}"},"guards":{"Named":[{"rule":"event.data.name != ''"}]}}`
 	for name, category := range map[string]string{"of the same projection": "person", "of another, through a schema": "company"} {

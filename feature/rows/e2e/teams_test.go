@@ -1,4 +1,4 @@
-package rows_test
+package e2e
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm/access"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node/nodetest"
 )
 
@@ -14,6 +15,7 @@ import (
 // definition could thus delay the schemas of all teams. Once a team owns the projection, the node must withdraw that definition and
 // activate the schema.
 func TestSchema_ActivatesDespiteBlockedTeamChange(t *testing.T) {
+	sample.Scenario(t, 3)
 	t.Parallel()
 	const guarded = `{"match":{"category":"person"},"key":"%s","when":{"Named":"{'name': event.data.name}"},"guards":{"Named":[{"rule":"event.data.name != ''"}]}}`
 	w := nodetest.Start(t, "n1", nil)

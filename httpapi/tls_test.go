@@ -1,4 +1,4 @@
-package listener_test
+package httpapi_test
 
 import (
 	"bufio"

@@ -1,4 +1,4 @@
-package rows_test
+package e2e
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package request_test
+package httpapi_test
 
 import (
 	"encoding/json"
