@@ -82,9 +82,12 @@ test-programs:
 	go build -buildvcs=false -ldflags '-s -X main.version=v0.0.0-test' -o '$(TEST_CAIRN)' ./cmd/cairn
 
 # The slowest packages start first, so that none runs alone at the end. Packages that mostly wait alternate with CPU-bound ones.
-LONGEST := ./cmd/node ./jepsen-lite/lab ./fsm ./cmd/cairn ./server/node ./feature/removal ./cluster ./feature/rows ./clients/cases/proxy \
+LONGEST := ./cmd/node ./jepsen-lite/lab ./fsm ./cmd/cairn ./server/node ./feature/removal ./cluster ./feature/rows/e2e ./clients/cases/proxy \
 	./jepsen-lite/sim ./feature/archive/archiver ./cluster/membership ./log ./cmd/cairn/mirror ./httpapi/projections ./httpapi ./client/... \
-	./fsm/index ./feature/backup
+	./fsm/index ./feature/backup ./feature/offline ./feature/archive ./httpapi/reads
+# The self-tests of the benchmarks and the fault injector run only with TEST_PART=all. The simulation tests the product.
+PRODUCT = $$(go list -e -find $(LONGEST) ./... | awk '!/^cairn\/(bench|jepsen-lite)/ || /\/sim$$/')
+TESTED = $(if $(filter all,$(TEST_PART)),$(LONGEST) ./...,$(PRODUCT))
 
 # The compiler, the linters and the tests use little memory, and run faster with fewer garbage collections.
 test race modules test-programs lint fuzz generate: export GOGC := 400
@@ -92,7 +95,7 @@ test race modules test-programs lint fuzz generate: export GOGC := 400
 # Reuses the test binaries whose code has not changed. 'make test LINK_CACHE=' links all of them, and stores none.
 LINK_CACHE ?= $(shell go env GOCACHE)/cairn-tests
 test: test-programs ## run the tests, with a fixed sample of the long ones (TEST_SEED=N selects another; TEST_PART=all as in CI)
-	@scripts/test.sh $(if $(LINK_CACHE),-toolexec "'$(CURDIR)/scripts/link-cache.sh' '$(LINK_CACHE)'") $(TESTFLAGS) $(LONGEST) ./...
+	@scripts/test.sh $(if $(LINK_CACHE),-toolexec "'$(CURDIR)/scripts/link-cache.sh' '$(LINK_CACHE)'") $(TESTFLAGS) $(TESTED)
 
 # The CLI's sweeps and TestRepair_EveryKindOfFile take too long under the race detector, so they run in full only without it.
 # The detector gets a sample of the former here, and of the latter in 'make race'.
@@ -169,7 +172,7 @@ releases: build ## check that random schema releases change no business result (
 	go run ./jepsen-lite/releases $(RELEASESFLAGS)
 
 sim: ## simulate failures of SEEDS clusters in virtual time, starting at seed SEED
-	go test -vet=off -c -o bin/sim.test ./jepsen-lite/sim
+	go test -vet=off -ldflags=-s -c -o bin/sim.test ./jepsen-lite/sim
 	cd jepsen-lite/sim && GOGC=400 GOMEMLIMIT=2GiB ../../bin/sim.test -test.run '^Test(Sim|Liveness)$$' -test.timeout $$((10 + $(SEEDS) / 4))m -seed $(SEED) -seeds $(SEEDS) $(SIMFLAGS)
 
 torture: build ## run all fault tests with fresh seeds for MINUTES (default 60), and print how to repeat each failure

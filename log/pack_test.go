@@ -380,6 +380,7 @@ func TestWipeSlowly(t *testing.T) {
 // After a power failure at any point in compressing or wiping, each segment is either unchanged or replaced, and startup leaves
 // no temporary files.
 func TestCrash_Pack(t *testing.T) {
+	sample.Scenario(t, 2)
 	sampled := sample.OneIn(t, 7)
 	mem := crashfs.New()
 	n, crashes, old, packed := 0, 0, 0, 0
@@ -526,6 +527,7 @@ func packedSegment(t testing.TB, c codec) (name string, packed, unpacked []byte)
 
 // With any bit flipped, or truncated to any length, a compressed segment either reads correctly or reports corruption.
 func TestPack_EveryBit(t *testing.T) {
+	sample.Scenario(t, 0)
 	t.Run("large blocks", func(t *testing.T) { everyBitOfPacked(t, codecLarge) })
 	t.Run("small blocks", func(t *testing.T) { everyBitOfPacked(t, codecSmall) })
 	t.Run("LZ4", func(t *testing.T) { everyBitOfPacked(t, codecLZ4) })

@@ -180,6 +180,7 @@ func (k *keepCheckpoint) RemoveAll(path string) error {
 }
 
 func TestCrash_Install(t *testing.T) {
+	sample.Scenario(t, 3)
 	seed := sample.Seed(t)
 	mem, old := oldNode(t)
 	sent := bigModel(30)

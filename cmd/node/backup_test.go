@@ -106,6 +106,7 @@ func wantPrivate(t *testing.T, dir string) {
 
 // The data directory may be a symlink to an empty or missing directory. The link is preserved, and its target is private.
 func TestData_Symlink(t *testing.T) {
+	sample.Scenario(t, 1)
 	t.Parallel()
 	p := newCluster(t, 1).nodes[0]
 	disk := t.TempDir()

@@ -227,6 +227,7 @@ func changeRow(t *testing.T, p *process, generation uint64, key, is, becomes str
 // A node that cannot repair a file moves its data aside and rejoins as soon as the others have a quorum, even if it has
 // done so before. It passes liveness probes while it waits.
 func TestCorrupt_Rejoins(t *testing.T) {
+	sample.Scenario(t, 2)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.up()

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cairn/internal/testutil/sample"
 )
 
 // addMacFiles adds the files that a copy through macOS leaves in a directory tree.
@@ -24,6 +26,7 @@ func addMacFiles(t *testing.T, root string) {
 }
 
 func TestHiddenFiles(t *testing.T) {
+	sample.Scenario(t, 1)
 	t.Parallel()
 	c := newCluster(t, 1)
 	p, cli, archive, backup := c.nodes[0], &auditor{t: t}, t.TempDir(), t.TempDir()

@@ -134,6 +134,7 @@ func TestProcess_StaleFlags(t *testing.T) {
 // Copies of two of three nodes form their own cluster, which is also how a whole cluster moves. They never dial the original
 // addresses: not for the missing third node, not after a restart, and not from an empty node that joins them.
 func TestProcess_CopyStaysApart(t *testing.T) {
+	sample.Scenario(t, 1)
 	t.Parallel()
 	original, copied := newCluster(t, 3), newCluster(t, 2)
 	original.up()

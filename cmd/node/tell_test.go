@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/internal/testutil/testnode"
 )
 
@@ -66,6 +67,7 @@ func secretFile(t *testing.T, secret string) string {
 
 // Each problem that keeps a node from joining, or a cluster from working, is logged as one rate-limited line with a remedy.
 func TestProcess_LogsClusterProblems(t *testing.T) {
+	sample.Scenario(t, 2)
 	t.Parallel()
 	t.Run("a node is away, and a majority", func(t *testing.T) {
 		t.Parallel()

@@ -5,10 +5,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cairn/internal/testutil/sample"
 )
 
 // The documented procedure restores an accidentally deleted stream.
 func TestUndoDeletion(t *testing.T) {
+	sample.Scenario(t, 3)
 	t.Parallel()
 	place, work := t.TempDir(), t.TempDir()
 	c := newCluster(t, 1, "-archive", place)

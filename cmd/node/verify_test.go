@@ -96,6 +96,7 @@ func forge(t *testing.T, data string, position uint64, change func(*event.Event)
 // 'cairn verify' accepts a running cluster before and after more appends, and verifies receipts and backups offline. It detects a
 // modified event even if all checksums are valid.
 func TestVerify(t *testing.T) {
+	sample.Scenario(t, 2)
 	t.Parallel()
 	archive := t.TempDir()
 	c := newCluster(t, 3, append(slices.Clone(small), "-archive", archive)...)

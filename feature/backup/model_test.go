@@ -46,6 +46,7 @@ type era struct {
 //
 // For a longer run, use 'go test ./feature/backup -run TestModel -histories 2000'.
 func TestModel(t *testing.T) {
+	sample.Scenario(t, 3)
 	first := sample.Seed(t)
 	for seed := first; seed < first+*histories; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

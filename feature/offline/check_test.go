@@ -17,6 +17,7 @@ import (
 	"cairn/feature/rows"
 	"cairn/fsm/index"
 	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
@@ -97,6 +98,7 @@ func TestCheck_NewNode(t *testing.T) {
 // Each file is removed, and corrupted at several offsets. Pebble ignores some bytes, such as end markers and recorded options, so
 // if Check finds nothing in the state, the node must start and return correct results.
 func TestCheck_FindsDamageAnywhere(t *testing.T) {
+	sample.Scenario(t, 3)
 	mem := crashfs.New()
 	madeNode(t, mem)
 	want, err := answers(clone(mem, 100, 1))

@@ -13,6 +13,7 @@ import (
 	"cairn/feature/rows"
 	"cairn/feature/task"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
@@ -74,6 +75,7 @@ func TestErase_NoByteIsLeft(t *testing.T) {
 // A node that was down during an erasure, or joins after it, reports completion only when none of its files contains the
 // payloads.
 func TestErase_OfflineAndNewNodes(t *testing.T) {
+	sample.Scenario(t, 1)
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
 	second, third := nodetest.Start(t, "n2", nodetest.OnFiles, first.Gossip), nodetest.Start(t, "n3", nodetest.OnFiles, first.Gossip)
@@ -172,12 +174,14 @@ func TestErase_AfterCatchingUp(t *testing.T) {
 
 // A corrupt segment keeps only its own payloads. The erasure names it, and completes once the segment is intact.
 func TestErase_PastACorruptSegment(t *testing.T) {
+	sample.Scenario(t, 0)
 	t.Parallel()
 	eraseWithCorruptSegment(t, false)
 }
 
 // An erasure does not purge a Raft log that has the last intact copy of other events.
 func TestErase_KeepsEntriesOfCorruptSegment(t *testing.T) {
+	sample.Scenario(t, 0)
 	t.Parallel()
 	eraseWithCorruptSegment(t, true)
 }

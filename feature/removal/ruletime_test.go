@@ -8,6 +8,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/removed"
+	"cairn/internal/testutil/sample"
 )
 
 // steadyLog simulates a log with an expiry rule, a leader and a follower.
@@ -118,6 +119,7 @@ func TestRuleTime(t *testing.T) {
 
 // Streams never expire early if clocks are wrong for less than a day at a time, even across restarts.
 func TestRuleTime_NeverEarly(t *testing.T) {
+	sample.Scenario(t, 2)
 	t.Parallel()
 	for seed := range uint64(100) {
 		synctest.Test(t, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/internal/testutil/sample"
 )
 
 // Older releases use Pebble's default merger. Their stores can be opened and extended with MERGE records. Until a store has
@@ -288,6 +289,7 @@ func TestMerge_IndependentOfCommitBoundaries(t *testing.T) {
 // A commit appends postings to a term's head record without reading it. The record must still stay short if the term gains one
 // posting per commit.
 func TestMerge_TailsStayShort(t *testing.T) {
+	sample.Scenario(t, 3)
 	const n = 3000
 	lim := limits{spill: 32, block: 128, readNew: 8, readShare: 8, memTable: 1 << 20, versionSets: 8}
 	x, _, err := open(Options{FS: vfs.NewMem(), Dir: "state"}, lim)

@@ -34,7 +34,7 @@ func TestSim(t *testing.T) {
 	}
 	var runs []Options
 	for i, seed := range chosenSeeds(t) {
-		if i == 0 || sample.InPart(i) {
+		if sample.InPart(i) || i == 0 && sample.InPart(3) { // there are three seeds for four parts
 			runs = append(runs, options(seed, *only))
 		}
 	}

@@ -58,6 +58,7 @@ var nextStep = regexp.MustCompile(`docs/recovery.md|cairn check|put back a good 
 
 // Each kind of file suffers each kind of damage. The node must serve what it served before, or refuse to start if it is alone.
 func TestRepair_EveryKindOfFile(t *testing.T) {
+	sample.Scenario(t, 0)
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		sampled := sample.OneIn(t, 20*nodes)

@@ -18,6 +18,7 @@ import (
 	"cairn/client/api"
 	"cairn/fsm"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
@@ -49,6 +50,7 @@ func (v *victim) startAndRestart() (err error) {
 }
 
 func TestRepair_WaitingNodeReports(t *testing.T) {
+	sample.Scenario(t, 2)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	v.Stop()
@@ -136,6 +138,7 @@ func TestRepair_DifferentBlocksOnEveryNode(t *testing.T) {
 
 // The rejoining node has the only good copy of one segment, and the only good copy of a block of another.
 func TestRejoin_KeepsSegments(t *testing.T) {
+	sample.Scenario(t, 0)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	all := v.everyNode()
@@ -210,6 +213,7 @@ func TestRejoin_StreamKeepsSegments(t *testing.T) {
 
 // The data that was moved aside has the cluster's segments, but another history has wiped their payloads.
 func TestRejoin_IgnoresForeignWipes(t *testing.T) {
+	sample.Scenario(t, 2)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	v.everyNode()

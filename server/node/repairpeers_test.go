@@ -11,12 +11,14 @@ import (
 
 	"cairn/cluster/membership"
 	"cairn/cluster/wire"
+	"cairn/internal/testutil/sample"
 	"cairn/internal/testutil/testnode"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
 
 func TestRepair_FindsPeersThroughJoin(t *testing.T) {
+	sample.Scenario(t, 0)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	logID := v.Machine().LogID()

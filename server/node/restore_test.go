@@ -19,6 +19,7 @@ import (
 	"cairn/event"
 	"cairn/feature/backup"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 	"cairn/snapshot/datadir"
@@ -27,6 +28,7 @@ import (
 // A restored node starts alone, even at a different address, and an empty node can join it. A client that read beyond the restore
 // point gets the error log-changed.
 func TestRestore_StartsServesAndIsJoined(t *testing.T) {
+	sample.Scenario(t, 0)
 	t.Parallel()
 	old := nodetest.Start(t, "n1", nil)
 	old.Append(300)
@@ -104,6 +106,7 @@ func (m *moving) RoundTrip(r *http.Request) (*http.Response, error) {
 // A cluster is restored twice at the same address. Clients that saw only restored events continue normally. Clients that saw more
 // get an error with the last common position.
 func TestRestore_ClientsContinue(t *testing.T) {
+	sample.Scenario(t, 1)
 	t.Parallel()
 	current := nodetest.Start(t, "n1", nil)
 	address := &moving{}
@@ -225,6 +228,7 @@ func TestNode_DirectoryVanishes(t *testing.T) {
 // If a backup is restored on two of three machines, both reject appends and report the remedy. Only the log that the third, empty
 // node joins starts accepting them.
 func TestRestore_OnSeveralMachines(t *testing.T) {
+	sample.Scenario(t, 3)
 	t.Parallel()
 	old := nodetest.Start(t, "n1", nil)
 	old.Append(10)

@@ -13,12 +13,14 @@ import (
 	"cairn/client/api"
 	"cairn/feature/task"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
 
 // A failing background task is reported in the node's log and metrics, and in the cluster status at other nodes.
 func TestTasks_EachFailureIsReported(t *testing.T) {
+	sample.Scenario(t, 2)
 	t.Parallel()
 	var names []string
 	var fixed atomic.Bool

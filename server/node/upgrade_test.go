@@ -12,6 +12,7 @@ import (
 
 	"cairn/event"
 	"cairn/feature/backup"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -19,6 +20,7 @@ import (
 // A node of release 0.2 is upgraded and starts archiving. The archive can be restored both before and after the cluster version
 // advances.
 func TestArchive_Upgrade(t *testing.T) {
+	sample.Scenario(t, 3)
 	t.Parallel()
 	const fixture = "testdata/fixture-5"
 	golden, err := os.ReadFile(fixture + ".ndjson")
@@ -56,6 +58,7 @@ func TestArchive_Upgrade(t *testing.T) {
 
 // The term and the vote get their checksums when the cluster version advances, without an election, and not before.
 func TestUpgrade_ChecksumsTermAndVote(t *testing.T) {
+	sample.Scenario(t, 1)
 	t.Parallel()
 	for _, upgraded := range []bool{false, true} {
 		data := filepath.Join(t.TempDir(), "data")

@@ -9,10 +9,12 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/internal/testutil/sample"
 )
 
 // TestGeneratedCases runs the generated cases with the Go client.
 func TestGeneratedCases(t *testing.T) {
+	sample.Scenario(t, 2)
 	var cases []oneCase
 	content, err := json.Marshal(generatedCases())
 	if err = errors.Join(err, decode(content, &cases)); err != nil {

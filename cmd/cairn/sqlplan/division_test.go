@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"cairn/internal/testutil/sample"
 )
 
 var (
@@ -119,6 +121,7 @@ func (s *speller) spell(e *expression) string {
 
 // Every equivalent form of an expression has the same result, and a warning if and only if it contains an integer division.
 func TestMake_AnySpelling(t *testing.T) {
+	sample.Scenario(t, 2)
 	s, r := openShop(t), rand.New(rand.NewPCG(*seed, 0))
 	for range *expressions {
 		e := randomExpression(r, 3)

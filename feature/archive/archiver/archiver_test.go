@@ -15,6 +15,7 @@ import (
 	"cairn/event"
 	"cairn/feature/archive"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -168,6 +169,7 @@ func TestArchive_InactiveNodeReportsError(t *testing.T) {
 // After a disk rollback, the archive has the only copy of the lost events. The node accepts no appends until the operator has chosen
 // a history, and never overwrites the archive.
 func TestArchive_RolledBack(t *testing.T) {
+	sample.Scenario(t, 0)
 	t.Parallel()
 	dir := t.TempDir()
 	w, last := revertedNode(t, dir)

@@ -12,6 +12,7 @@ import (
 
 	"cairn/feature/archive"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -54,6 +55,7 @@ func readTree(t *testing.T, dir string) map[string]string {
 // A node that runs from a copied data directory does not modify the archive until an operator runs adopt-archive. A node
 // whose directory was only moved continues without that command.
 func TestClaim_CopyDoesNotWrite(t *testing.T) {
+	sample.Scenario(t, 0)
 	for name, tt := range map[string]struct{ originalRan, originalStays bool }{
 		"the original has run since": {originalRan: true}, "the original is on this machine": {originalStays: true}, "moved": {},
 	} {

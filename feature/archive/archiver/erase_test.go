@@ -12,6 +12,7 @@ import (
 
 	"cairn/feature/archive"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -19,6 +20,7 @@ import (
 // An erasure after a restore also cleans the ancestor log's archive, and reports the position up to which the two logs share
 // events.
 func TestErase_ReachesEarlierArchives(t *testing.T) {
+	sample.Scenario(t, 3)
 	t.Parallel()
 	dir := t.TempDir()
 	old := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
@@ -53,6 +55,7 @@ func TestErase_ReachesEarlierArchives(t *testing.T) {
 // Deleted payloads are removed from the archive's compressed segments, uncompressed segments and recent files. Restores to points
 // before and after the deletion both succeed.
 func TestArchive_Deletion(t *testing.T) {
+	sample.Scenario(t, 1)
 	t.Parallel()
 	dir := t.TempDir()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
@@ -137,6 +140,7 @@ func TestErase_ProceedsIfUploadsFail(t *testing.T) {
 
 // The cluster is lost right after an erasure, long before the next regular upload. The archive must explain the missing payloads.
 func TestErase_ArchiveStaysRestorable(t *testing.T) {
+	sample.Scenario(t, 2)
 	t.Parallel()
 	dir, left := t.TempDir(), t.TempDir()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
@@ -161,6 +165,7 @@ func TestErase_ArchiveStaysRestorable(t *testing.T) {
 
 // Erasures arrive faster than a node can remove their payloads. The first one must complete nevertheless, and so must a deletion.
 func TestErase_CompletesDuringLaterErasures(t *testing.T) {
+	sample.Scenario(t, 2)
 	t.Parallel()
 	dir := t.TempDir()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o); o.ArchiveEvery = time.Hour })
