@@ -235,6 +235,7 @@ func TestRejoin_IgnoresForeignWipes(t *testing.T) {
 
 // No file is corrupt, but the node cannot apply its next entry without a payload that has been overwritten.
 func TestRejoin_TooFarBehind(t *testing.T) {
+	sample.Scenario(t, 3)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	err := v.NoteFatal(fmt.Errorf("apply entry 7: %w", fsm.ErrTooFarBehind))
