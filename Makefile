@@ -94,7 +94,7 @@ test race modules test-programs lint fuzz generate: export GOGC := 400
 
 # Reuses the test binaries whose code has not changed. 'make test LINK_CACHE=' links all of them, and stores none.
 LINK_CACHE ?= $(shell go env GOCACHE)/cairn-tests
-test: test-programs ## run the tests, with a fixed sample of the long ones (TEST_SEED=N selects another; TEST_PART=all as in CI)
+test: test-programs ## run the tests, except for the long ones (TEST_PART=all includes them, as in CI; TEST_SEED=N varies the cases)
 	@scripts/test.sh $(if $(LINK_CACHE),-toolexec "'$(CURDIR)/scripts/link-cache.sh' '$(LINK_CACHE)'") $(TESTFLAGS) $(TESTED)
 
 # The CLI's sweeps and TestRepair_EveryKindOfFile take too long under the race detector, so they run in full only without it.

@@ -16,6 +16,7 @@ import (
 	"cairn/fsm"
 	"cairn/fsm/fold"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/testutil/sample"
 )
 
 // A row read waits only for its own projection, however many others are active or being built.
@@ -302,6 +303,7 @@ func TestTakeOver_StopsWhenMachineFails(t *testing.T) {
 // To activate a projection with guards, a lagging node must finish building it inside Apply, which may take hours. The node can
 // be stopped in the middle of that entry, and resumes after a restart.
 func TestTakeOver_InterruptedByShutdown(t *testing.T) {
+	sample.Long(t)
 	fs := vfs.NewMem()
 	sound := func(o *fsm.Options) {
 		o.SavepointEvents, o.OnFatal = 1000, func(err error) { t.Errorf("fatal: %v", err) }

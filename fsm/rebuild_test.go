@@ -72,7 +72,7 @@ func expectSame(t Failer, got, want *Node, more []*raft.Log) {
 
 // Rebuilds the state from random logs, from scratch or from a partial rebuild, and substitutes it for the state that Apply produced.
 func TestFold_MatchesApply(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	var resumed, retries, saved, subtrees int
 	sample.Checks(t, 25)
 	sample.CheckUntil(t, func(t *rapid.T) {
@@ -315,7 +315,7 @@ func appendTo(t *testing.T, l *eventlog.Log, index, position uint64, events ...e
 
 // Crashes before each file operation of a rebuild, keeping part of the unsynced data. A second rebuild resumes and reaches the same state.
 func TestFold_ResumesAfterCrash(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	sampled := sample.OneIn(t, 5)
 	logs, _ := script()
 	mem := crashfs.New()

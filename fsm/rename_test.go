@@ -87,7 +87,7 @@ func sumOf(typ string, variant int) string {
 
 // Whichever name a projection lists, it has the rows and guards of a model that ignores names.
 func TestRename_ProjectionsMatchModel(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	rng := rand.New(rand.NewPCG(sample.Seed(t), 0))
 	for i := range sample.Size(12, 100) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) { renameHistory(t, rng) })

@@ -253,7 +253,7 @@ func TestMemory_EveryRead(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector changes memory use")
 	}
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	// A concurrent garbage collection counts objects allocated meanwhile as live. Stop-the-world collection avoids that, but can
 	// be enabled only at process start.
 	const exact = "gcstoptheworld=1"

@@ -267,7 +267,7 @@ func (w *tenantWorld) disturb(d dice) {
 // The model is a node with only one tenant. On every route, that tenant's token gets the same responses from a node that
 // it shares with others, apart from positions and times.
 func TestTenants_Model(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	d := dice{rand.New(rand.NewPCG(sample.Seed(t), 0))}
 	routes := slices.Sorted(maps.Keys(d.tenantRequests()))
 	frequent := slices.Repeat([]string{"POST /v1/streams/{stream}/events", "POST /v1/append", "GET /v1/projections/{name}/rows", "GET /v1/streams/{stream}/ids/{id}"}, 3)

@@ -25,6 +25,7 @@ func checkAll(t *testing.T, all map[string][]byte, through uint64) (found []stri
 
 // Check detects a flipped bit anywhere up to the last durable checkpoint (savepoint), and ignores the bytes after it.
 func TestCheck_EveryBit(t *testing.T) {
+	sample.Long(t)
 	sampled := sample.OneIn(t, 4)
 	frames := testScript(5, 16, 3)
 	all := testFiles(t, 900, frames)

@@ -16,6 +16,7 @@ import (
 
 // Any one flipped bit is restored. With a second one in the same byte, the file is left as it is.
 func TestCorrect_EveryBit(t *testing.T) {
+	sample.Long(t)
 	large, largeFile, plain := packedSegment(t, codecLarge)
 	small, smallFile, _ := packedSegment(t, codecSmall)
 	for kind, tt := range map[string]struct {

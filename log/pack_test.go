@@ -380,7 +380,7 @@ func TestWipeSlowly(t *testing.T) {
 // After a power failure at any point in compressing or wiping, each segment is either unchanged or replaced, and startup leaves
 // no temporary files.
 func TestCrash_Pack(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	sampled := sample.OneIn(t, 7)
 	mem := crashfs.New()
 	n, crashes, old, packed := 0, 0, 0, 0
@@ -462,7 +462,7 @@ func TestCrash_Pack(t *testing.T) {
 // Each file operation fails once while segments are compressed and payloads are overwritten. Nothing is lost, and a retry or a
 // restart succeeds.
 func TestError_Pack(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	run := func(at int32) (failed, poisoned bool, operations int) {
 		count := errorfs.OnIndex(-1)
 		fs := errorfs.Wrap(vfs.NewMem(), count)
@@ -527,7 +527,7 @@ func packedSegment(t testing.TB, c codec) (name string, packed, unpacked []byte)
 
 // With any bit flipped, or truncated to any length, a compressed segment either reads correctly or reports corruption.
 func TestPack_EveryBit(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Run("large blocks", func(t *testing.T) { everyBitOfPacked(t, codecLarge) })
 	t.Run("small blocks", func(t *testing.T) { everyBitOfPacked(t, codecSmall) })
 	t.Run("LZ4", func(t *testing.T) { everyBitOfPacked(t, codecLZ4) })

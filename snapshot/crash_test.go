@@ -180,7 +180,7 @@ func (k *keepCheckpoint) RemoveAll(path string) error {
 }
 
 func TestCrash_Install(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	seed := sample.Seed(t)
 	mem, old := oldNode(t)
 	sent := bigModel(30)

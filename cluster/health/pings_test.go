@@ -68,7 +68,7 @@ func TestLags_FlappingAmidNoise(t *testing.T) {
 
 // A link's round trip can grow for good, for example after a route change. That is distance, whatever the link was before.
 func TestMonitor_LastingDelayBecomesDistance(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	always := func() bool { return true }
 	for name, c := range map[string]struct {
 		scenario

@@ -77,7 +77,7 @@ func randomFolder(rng *rand.Rand, base map[string]string) map[string]string {
 
 // A dry run passes exactly if the release succeeds, and reports every edited file.
 func TestApply_DryRunPredictsRelease(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	seed := sample.Seed(t)
 	for i := range uint64(sample.Size(20, 200)) {

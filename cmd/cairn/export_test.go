@@ -119,7 +119,7 @@ func (n *testNode) rowStates(t *testing.T, projection string) (states string) {
 }
 
 func TestExport_RoundTrip(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	r := rand.New(rand.NewPCG(sample.Seed(t), 0))
 	for i := range sample.Size(2, 20) {

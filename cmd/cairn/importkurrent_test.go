@@ -165,7 +165,7 @@ func (m *kurrentModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestImport_RandomKurrentDB(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	r := rand.New(rand.NewPCG(sample.Seed(t), 0))
 	for range sample.Size(5, 100) {

@@ -32,7 +32,7 @@ func (p *process) with(token, method, path, body string) answer {
 // Starting one node with -auth enables authentication on all nodes, including those that join or restart without the flag.
 // Requests between nodes keep working.
 func TestProcess_Auth(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte("a secret for tests alone"), 0o600); err != nil {

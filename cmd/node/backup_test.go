@@ -45,7 +45,7 @@ func (p *process) backUp(dir string) int {
 // After a disk rollback, different events of the same size reuse backed-up positions. The backup has the only copy of the
 // originals, so it must not be overwritten.
 func TestBackup_DiskRolledBack(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	p := newCluster(t, 1).nodes[0]
 	p.start()
@@ -106,7 +106,7 @@ func wantPrivate(t *testing.T, dir string) {
 
 // The data directory may be a symlink to an empty or missing directory. The link is preserved, and its target is private.
 func TestData_Symlink(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	p := newCluster(t, 1).nodes[0]
 	disk := t.TempDir()

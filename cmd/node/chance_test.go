@@ -16,7 +16,7 @@ import (
 // A node with a bug in Apply detects that it has diverged, and rejoins with its peers' data. It exits permanently when it
 // diverges a second time.
 func TestDiverged_WrongProgram(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	overlay, err := mistakes.Overlay(t.TempDir()) // building with it also checks that every injectable bug compiles
 	if err != nil {

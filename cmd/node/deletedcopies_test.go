@@ -17,7 +17,7 @@ import (
 // After deletions and erasures in compressed segments, this test exercises everything that copies the log: archive, backup,
 // catch-up, repair, recovery, checks, and full and point-in-time restores.
 func TestCopies_DeletedErasedPacked(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	place, dir := t.TempDir(), filepath.Join(t.TempDir(), "backup")
 	c := newCluster(t, 3, append([]string{"-archive", place, "-keep-deleted", "0"}, small...)...)

@@ -98,7 +98,7 @@ sees 'the certificate of db2 has expired at 2000-' cairn cluster status -o text 
 
 // All blocks of docs/deploy.md work, from top to bottom, and at most twelve commands lead to the first append.
 func TestDeploy(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("SKIPPED: no curl")

@@ -49,7 +49,7 @@ func (p *process) awaitPosition(position uint64) {
 
 // One full disk does not stop the cluster. That node serves local reads, can restart, and catches up once it has space.
 func TestProcess_DiskFull(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	disk := newSmallDisk(t, "400m")
 	c := newCluster(t, 3, small...)
@@ -80,7 +80,7 @@ func TestProcess_DiskFull(t *testing.T) {
 // When all disks are full, appends are rejected. Reads, subscriptions, backups to another disk, restarts and member removal still
 // work. Appends resume automatically once there is space.
 func TestProcess_DisksFull(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	// On a busy machine, an election can take long enough for subscribers to be disconnected.
 	c := newCluster(t, 4, append([]string{"-savepoint-bytes", "4MiB", "-leaderless-after", "1m"}, small...)...)
@@ -192,7 +192,7 @@ func (p *process) wantRestored(dir, stream string) {
 // Without reserved disk space, and with another process taking all free space, nodes still restart and serve linearizable reads.
 // They lose no acknowledged append, and accept more once there is space.
 func TestProcess_NoReserve(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, append([]string{"-disk-reserve", "0"}, small...)...)
 	var disks []*disk
@@ -239,7 +239,7 @@ func TestProcess_NoReserve(t *testing.T) {
 
 // A joining node whose disk is too small for the log reports this and keeps running. It joins once it has enough space.
 func TestProcess_NoSpaceToJoin(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	disk := newSmallDisk(t, "100m") // an empty node needs more than half of this
 	c := newCluster(t, 1, append([]string{"-trailing-bytes", "4KiB"}, small...)...)

@@ -25,7 +25,7 @@ import (
 // data from its peers. Comparing Merkle roots finds a recent event, and the background scrubber finds an old one, in a sealed or
 // the active segment. The old data moves to a sibling directory, or to a subdirectory if the data directory cannot be renamed.
 func TestDiverged_RepairedFromOthers(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	for name, flags := range map[string][]string{"small segments": small, "one segment": nil} {
 		t.Run(name, func(t *testing.T) {
@@ -90,7 +90,7 @@ func repairsFromOthers(t *testing.T, flags []string) {
 
 // A diverged node that originally bootstrapped alone rejoins its cluster instead of creating a new one.
 func TestDiverged_Founder(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	founder := c.nodes[0]
@@ -164,7 +164,7 @@ func TestDiverged_SignsNoChangedRecords(t *testing.T) {
 // A projection row that validates appends is modified on a stopped node, while its events stay intact. The node detects this at
 // the next append to that row, logs the position, and replaces its data from its peers.
 func TestDiverged_Rows(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, small...)
 	c.up()
@@ -227,7 +227,7 @@ func changeRow(t *testing.T, p *process, generation uint64, key, is, becomes str
 // A node that cannot repair a file moves its data aside and rejoins as soon as the others have a quorum, even if it has
 // done so before. It passes liveness probes while it waits.
 func TestCorrupt_Rejoins(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.up()

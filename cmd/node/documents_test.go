@@ -52,12 +52,12 @@ var before = map[string]string{
 	"cairn-node -auth -secret-file":    `head -c 32 /dev/urandom | base64 >/etc/cairn/secret`,
 }
 
-// slowPages assigns the pages that install packages or run many commands to the parts of `make test`.
-var slowPages = map[string]int{
-	"start.md":       0,
-	"projections.md": 1, "backup.md": 1,
-	"personal-data.md": 2, "testing.md": 2,
-	"security.md": 3, "examples-account-README.md": 3,
+// slowPages take several seconds each.
+var slowPages = []string{
+	"start.md",
+	"projections.md", "backup.md",
+	"personal-data.md", "testing.md",
+	"security.md", "examples-account-README.md",
 }
 
 // typing is the shell prelude for a page's commands. Nodes run in the background. A node without -http uses the CLI's default
@@ -116,8 +116,8 @@ func TestDocuments(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			if part, slow := slowPages[name]; slow {
-				sample.Scenario(t, part)
+			if slices.Contains(slowPages, name) {
+				sample.Long(t)
 			}
 			p.run(t, c)
 		})

@@ -47,7 +47,7 @@ func (c *group) others(p *process) []*process {
 // Appends resume after the leader is killed. The delay depends on the machine, so it is only logged; TestFailover_KilledLeader in
 // package cluster checks it in virtual time.
 func TestProcess_Failover(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	rounds := sample.Size(3, 10)
 	c := newCluster(t, 3)
@@ -68,7 +68,7 @@ func TestProcess_Failover(t *testing.T) {
 // A leader transfers leadership before it shuts down, so appends continue. TestClose_HandsOver in package cluster checks the
 // length of the gap.
 func TestProcess_StopHandsOver(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	rounds := sample.Size(2, 5)
 	c := newCluster(t, 3, "-log-level", "debug")

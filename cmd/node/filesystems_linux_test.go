@@ -14,7 +14,7 @@ import (
 // exFAT has no hard links, owners, modes or preallocation. Snapshots, crash recovery, catch-up, incremental backups and restores
 // must still work on it.
 func TestProcess_FileSystemWithoutLinks(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	disk := newDisk(t, `truncate -s 1G $IMAGE
 		mkfs.exfat $IMAGE
@@ -61,7 +61,7 @@ func TestProcess_FileSystemWithoutLinks(t *testing.T) {
 
 // An exhausted quota is treated as a full disk, even though the file system reports free space.
 func TestProcess_Quota(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	disk := newDisk(t, `truncate -s 1G $IMAGE
 		mkfs.btrfs -q $IMAGE
@@ -100,7 +100,7 @@ func TestProcess_Quota(t *testing.T) {
 }
 
 func TestProcess_NoInodes(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	disk := newSmallDisk(t, "400m,nr_inodes=300")
 	c := newCluster(t, 1, small...)

@@ -26,7 +26,7 @@ func addMacFiles(t *testing.T, root string) {
 }
 
 func TestHiddenFiles(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	p, cli, archive, backup := c.nodes[0], &auditor{t: t}, t.TempDir(), t.TempDir()

@@ -27,7 +27,7 @@ func archived(t *testing.T, place string, position uint64) {
 // The only surviving node was down while the others accepted appends. The recovery fetches those events from the archive recorded
 // in its data directory.
 func TestRecover_FromTheArchive(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	place := t.TempDir()
 	c := newCluster(t, 3, "-archive", place)
@@ -93,6 +93,7 @@ func TestRecover_FromTheArchive(t *testing.T) {
 
 // A single node was reverted to an older copy. It is intact, but --archive adds the events that it lacks.
 func TestRecover_SingleNodeFromTheArchive(t *testing.T) {
+	sample.Long(t)
 	t.Parallel()
 	place := t.TempDir()
 	c := newCluster(t, 1, "-archive", place)
@@ -131,7 +132,7 @@ func TestRecover_SingleNodeFromTheArchive(t *testing.T) {
 
 // The documented procedure restores the cluster from the archive after all disks are lost.
 func TestRestore_AllMachines(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	place := t.TempDir()
 	c := newCluster(t, 3, "-archive", place)

@@ -26,7 +26,7 @@ func roleOf(by, p *process) string {
 // All three nodes are replaced with empty ones, each as soon as the previous one is ready, as in a Kubernetes rollout. Each
 // rejoins as a new server with its old name and address. Neither the quorum nor any event is lost.
 func TestProcess_ReplacedInTurn(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, small...)
 	c.up()
@@ -101,7 +101,7 @@ func (c *group) awaitVoters(voters, servers int) {
 // A fourth node is a spare. It is promoted when the cluster is resized or a voter stays dead. A replaced voter returns as a
 // spare.
 func TestProcess_Spare(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, append(slices.Clone(small), "-replace-after", "5s")...)
 	c.up()

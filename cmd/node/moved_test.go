@@ -66,7 +66,7 @@ func (p *process) servers() []string {
 // The nodes move to new addresses one at a time, with only the old addresses in -join. A Go client configured with one old
 // address keeps working.
 func TestProcess_AllMove(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.up()
@@ -134,7 +134,7 @@ func TestProcess_StaleFlags(t *testing.T) {
 // Copies of two of three nodes form their own cluster, which is also how a whole cluster moves. They never dial the original
 // addresses: not for the missing third node, not after a restart, and not from an empty node that joins them.
 func TestProcess_CopyStaysApart(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	original, copied := newCluster(t, 3), newCluster(t, 2)
 	original.up()
@@ -173,7 +173,7 @@ func TestProcess_CopyStaysApart(t *testing.T) {
 
 // A clone with its original's -join stays out even while the original is down. The original, which has no -join, can move.
 func TestProcess_CloneExitsAndOriginalMoves(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	first := c.nodes[0]

@@ -51,7 +51,7 @@ func (s clusterState) applied(p *process) uint64 {
 // A rolled-back node must not form a quorum with a lagging node, because they would lose acknowledged events. A clone of a
 // running node exits. If no peer can detect the rollback, the diverged data is kept for the operator to merge.
 func TestOperator_DiskRolledBack(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.up()
@@ -155,7 +155,7 @@ func TestOperator_DiskRolledBack(t *testing.T) {
 // A node with a replaced disk rejoins with its old name and flags. If all disks are replaced, the nodes do not create a new
 // cluster without the operator's consent, and restoring the directories brings the old one back.
 func TestOperator_DiskReplaced(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.up()

@@ -59,7 +59,7 @@ func goOn(t *testing.T, clusters ...*group) {
 
 // An empty node whose -join lists two clusters joins at most one. The documented procedure moves it to the other.
 func TestOperator_EmptyNodeJoinsTwoClusters(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	ours, theirs := neighbours(t, 1)
 	stray := newCluster(t, 1).nodes[0]
@@ -94,7 +94,7 @@ func TestOperator_EmptyNodeJoinsTwoClusters(t *testing.T) {
 // Two clusters that are accidentally joined stay separate and keep working, even if a node contacts the other cluster before its
 // own.
 func TestOperator_TwoClustersJoined(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	ours, theirs := neighbours(t, 2)
 	for _, p := range theirs.nodes {

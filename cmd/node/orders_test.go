@@ -50,7 +50,7 @@ func (p *provider) asked(what string) (n int) {
 // Nodes and the workers of examples/shop are killed while they fulfil orders. Every workflow finishes, with each side effect
 // applied once.
 func TestOrders_SurviveKills(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	cluster := newCluster(t, 3)
 	cluster.up()

@@ -15,7 +15,7 @@ import (
 // Two of three disks are lost. The survivor is recovered as a single-node cluster while clients keep retrying, without losing or
 // duplicating acknowledged events. Two empty nodes then join with their original flags.
 func TestRecover_LostMajority(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	secret := writeFile(t, "a secret that only this cluster knows")
 	c := newCluster(t, 3, append([]string{"-secret-file", secret}, small...)...)

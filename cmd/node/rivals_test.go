@@ -42,7 +42,7 @@ func (p *process) awaitYielding(to *process) {
 // Two recoveries create competing clusters. Both must reject appends until one stops, even though they cannot find each
 // other by gossip, because -join names only the third node, which is down.
 func TestRecover_TwiceWithoutGossip(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	c := recoverTwice(t)
 	first, second := c.nodes[0], c.nodes[1]
@@ -56,7 +56,7 @@ func TestRecover_TwiceWithoutGossip(t *testing.T) {
 
 // If both recovered logs have grown to a majority before they can reach each other, only the earlier one keeps serving.
 func TestRecover_TwiceWithMajorities(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	c := recoverTwice(t)
 	earlier, later := []*process{c.nodes[0], c.add()}, []*process{c.nodes[1], c.add()}

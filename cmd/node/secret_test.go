@@ -18,7 +18,7 @@ import (
 // The cluster secret is rotated by replacing each node's file, whether the node is running, restarting or down. Clients are
 // unaffected, and the status reports the progress.
 func TestProcess_SecretRotation(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, small...)
 	file := func(p *process) string { return filepath.Join(filepath.Dir(p.dir), p.name+".secret") }

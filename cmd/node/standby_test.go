@@ -13,7 +13,7 @@ import (
 // The only voter is lost with an event that the standby (a permanent non-voter) lacks. The standby is recovered, and the old
 // voter later returns.
 func TestStandby_LostRegion(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	c.up()

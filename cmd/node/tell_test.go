@@ -67,7 +67,7 @@ func secretFile(t *testing.T, secret string) string {
 
 // Each problem that keeps a node from joining, or a cluster from working, is logged as one rate-limited line with a remedy.
 func TestProcess_LogsClusterProblems(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	t.Run("a node is away, and a majority", func(t *testing.T) {
 		t.Parallel()

@@ -11,7 +11,7 @@ import (
 
 // The documented procedure restores an accidentally deleted stream.
 func TestUndoDeletion(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	place, work := t.TempDir(), t.TempDir()
 	c := newCluster(t, 1, "-archive", place)

@@ -96,7 +96,7 @@ func forge(t *testing.T, data string, position uint64, change func(*event.Event)
 // 'cairn verify' accepts a running cluster before and after more appends, and verifies receipts and backups offline. It detects a
 // modified event even if all checksums are valid.
 func TestVerify(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	archive := t.TempDir()
 	c := newCluster(t, 3, append(slices.Clone(small), "-archive", archive)...)
@@ -169,7 +169,7 @@ func TestVerify(t *testing.T) {
 // For a backup or data directory, 'cairn verify' reports how many events a signed head covers, or that a head or trusted key is
 // missing.
 func TestVerify_Dirs(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, small...)
 	c.up()

@@ -14,7 +14,7 @@ import (
 
 // A node in a third zone takes the vote of a node in a crowded one, and then leadership, because its zone is preferred.
 func TestProcess_Zones(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, "-leader-zone", "z")
 	for i, zone := range []string{"x", "x", "y"} {

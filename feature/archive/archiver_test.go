@@ -84,7 +84,7 @@ func newArchiver(log archive.Log, store archive.Store) *archive.Archiver {
 
 // After each successful upload, the archive contains all events, despite lost, delayed and repeated requests from several nodes.
 func TestArchiver_StoresEverything(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	seed := sample.Seed(t)
 	for round := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, round))

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
@@ -67,6 +68,7 @@ func TestCrash_Run(t *testing.T) {
 // If any single operation fails, the run returns an error or completes. The previous or the new backup is intact, and the next
 // run succeeds.
 func TestError_Run(t *testing.T) {
+	sample.Long(t)
 	mem, n, old := oldBackup(t)
 	failEverywhere(t, mem, func(fs vfs.FS, below *crashfs.MemFS, at string) error {
 		_, err := runBackup(fs, n)

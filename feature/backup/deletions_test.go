@@ -152,7 +152,7 @@ func rowsOf(t *testing.T, s *source, at rows.Moment) map[string]string {
 // definitions. It reports when this is impossible because a changed projection needs removed payloads. Later deletions are undone
 // if their payloads still exist.
 func TestRestore_RowsAtRestorePoint(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	counts := map[string]int{}
 	for seed := range uint64(40) {
 		random := rand.New(rand.NewPCG(seed, 1))

@@ -46,7 +46,7 @@ type era struct {
 //
 // For a longer run, use 'go test ./feature/backup -run TestModel -histories 2000'.
 func TestModel(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	first := sample.Seed(t)
 	for seed := first; seed < first+*histories; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -110,7 +110,7 @@ func TestOpen_ArchiveWithoutMark(t *testing.T) {
 
 // A check detects each missing or corrupt file, and a restore can stop before it.
 func TestOpen_DamagedArchive(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	n := newSource(t, testLogID)
 	n.fill(t, 1, 100)
 	place, upload := archived(t, n)

@@ -287,7 +287,7 @@ func TestRestore_DamagedBackup(t *testing.T) {
 // The events before a corrupt byte can be restored, and the result names the corrupt file. A restore beyond it fails and suggests
 // a position that works.
 func TestRestore_BeforeDamage(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	mem := crashfs.New()
 	_, records := backedUpNode(t, mem)
 	m, err := Read(mem, testDir)

@@ -12,6 +12,7 @@ import (
 	"cairn/feature/removal"
 	"cairn/fsm"
 	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -172,6 +173,7 @@ func hasSecretUnpacked(t *testing.T, fs vfs.FS) bool {
 
 // A crash while a backup removes deleted data and compresses segments leaves it readable. The next backup finishes the removal.
 func TestCrash_Tidy(t *testing.T) {
+	sample.Long(t)
 	mem, n := crashfs.New(), newSource(t, testLogID)
 	must(t, snapshot.MakeDir(mem, "/mnt", 0o755))
 	n.upgrade(t)

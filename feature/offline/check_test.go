@@ -98,7 +98,7 @@ func TestCheck_NewNode(t *testing.T) {
 // Each file is removed, and corrupted at several offsets. Pebble ignores some bytes, such as end markers and recorded options, so
 // if Check finds nothing in the state, the node must start and return correct results.
 func TestCheck_FindsDamageAnywhere(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	mem := crashfs.New()
 	madeNode(t, mem)
 	want, err := answers(clone(mem, 100, 1))

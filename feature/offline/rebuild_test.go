@@ -183,7 +183,7 @@ func flip(t testing.TB, fs vfs.FS, path string, at int64) {
 // TestCrash_Rebuild crashes before each write of a rebuild, keeping some unsynced data. If the old state was intact, the node
 // must start. If it was lost, the node may need another rebuild. In both cases, its results must be unchanged.
 func TestCrash_Rebuild(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprintf("state lost %v", lost), func(t *testing.T) {
 			base := crashfs.New()

@@ -312,7 +312,7 @@ func TestRecover_Refuses(t *testing.T) {
 
 // A crash leaves the node either unchanged or recovered, and the recovery can be repeated.
 func TestCrash_Recover(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	sampled := sample.OneIn(t, 4)
 	for _, version := range []uint32{0, event.ClusterVersionRecovery} {
 		s := newSurvivor(t, version)
@@ -362,7 +362,7 @@ func TestCrash_Recover(t *testing.T) {
 
 // If any single operation fails, the recovery returns an error or completes. The node is either unchanged or recovered.
 func TestError_Recover(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	sampled := sample.OneIn(t, 6)
 	s := newSurvivor(t, event.ClusterVersionRecovery)
 	injected, failed := errors.New("injected failure"), 0

@@ -83,7 +83,7 @@ func TestErase_UnlistableParent(t *testing.T) {
 // Retrying an append or a timer whose events were erased has the same outcome as any retry, however the events are
 // grouped, and does not store the payloads again.
 func TestErase_RetriesStoreNothing(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
 	eventually.Succeeds(t, w.Cluster().Ready)
@@ -197,7 +197,7 @@ func TestDelete_RetriesStoreNothing(t *testing.T) {
 }
 
 func TestDelete_WipesCopyInFiredTimer(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
 	w.Append(1)

@@ -75,7 +75,7 @@ func TestErase_NoByteIsLeft(t *testing.T) {
 // A node that was down during an erasure, or joins after it, reports completion only when none of its files contains the
 // payloads.
 func TestErase_OfflineAndNewNodes(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
 	second, third := nodetest.Start(t, "n2", nodetest.OnFiles, first.Gossip), nodetest.Start(t, "n3", nodetest.OnFiles, first.Gossip)
@@ -147,6 +147,7 @@ func TestErase_WhileASnapshotIsSent(t *testing.T) {
 
 // A restarted node does not work on erasures until it has caught up, because its local state may be incomplete.
 func TestErase_AfterCatchingUp(t *testing.T) {
+	sample.Long(t)
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
 	second := nodetest.Start(t, "n2", nodetest.OnFiles, first.Gossip)
@@ -174,14 +175,14 @@ func TestErase_AfterCatchingUp(t *testing.T) {
 
 // A corrupt segment keeps only its own payloads. The erasure names it, and completes once the segment is intact.
 func TestErase_PastACorruptSegment(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	eraseWithCorruptSegment(t, false)
 }
 
 // An erasure does not purge a Raft log that has the last intact copy of other events.
 func TestErase_KeepsEntriesOfCorruptSegment(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	eraseWithCorruptSegment(t, true)
 }

@@ -121,7 +121,7 @@ func expectSimple(t Failer, what string, m *Node, all []event.Event) (gone int) 
 // Rows count each deleted event exactly once after its payload is removed, across restarts, crashes, rebuilds, snapshots,
 // erasures and projection rebuilds.
 func TestExtracts_EqualTheSimpleFold(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	sample.Checks(t, 25)
 	releases, wipes, again, gone := 0, 0, 0, 0
 	check := func(t *rapid.T) {

@@ -97,7 +97,7 @@ func expectNoOrphans(t *rapid.T, m *Node) {
 // Indexes agree with the rows while they are added and changed, at each step of erasures and deletions, and on nodes
 // that crash, wipe payloads, install snapshots and rebuild their state.
 func TestIndexes_EqualSortedRows(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	sample.Checks(t, 15)
 	compared, refolds := 0, 0
 	definitions := maps.Clone(refoldDefinitions)

@@ -156,6 +156,7 @@ func (w *twins) eraseAny(t *rapid.T) {
 // Recomputing only the rows that an erasure affects (refolding) gives the same outcomes and records as a full rebuild,
 // also on nodes that lag, crash, wipe payloads, install snapshots and rebuild their state from the log.
 func TestRefold_EqualsRebuild(t *testing.T) {
+	sample.Long(t)
 	sample.Checks(t, 15)
 	refolds, wipes := 0, 0
 	check := func(t *rapid.T) {

@@ -28,7 +28,7 @@ import (
 // Deleted payloads are eventually removed from every node's segments, state, Raft log and snapshots. Other data remains, and the
 // nodes' logs stay identical.
 func TestDelete_NoByteIsLeft(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
 	nodes := []*nodetest.Node{first, nodetest.Start(t, "n2", nodetest.OnFiles, first.Gossip), nodetest.Start(t, "n3", nodetest.OnFiles, first.Gossip)}
@@ -71,7 +71,7 @@ func TestDelete_NoByteIsLeft(t *testing.T) {
 
 // A node that was down during a deletion, or joins after it, eventually removes the payloads from all its files.
 func TestDelete_OfflineAndNewNodes(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
 	second, third := nodetest.Start(t, "n2", nodetest.OnFiles, first.Gossip), nodetest.Start(t, "n3", nodetest.OnFiles, first.Gossip)
@@ -108,7 +108,7 @@ func TestDelete_OfflineAndNewNodes(t *testing.T) {
 // Offline tools and restores omit deleted events and do not report their missing payloads as corruption. The events stay deleted
 // even in a restore to an earlier point, because the payloads no longer exist.
 func TestDelete_StoppedNode(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
 	w.Define("names", nodetest.Names)
@@ -279,6 +279,7 @@ func TestReleaser_FollowerLagsBehindErasures(t *testing.T) {
 // An archive that forbids removing files keeps a deletion incomplete for a long time. Erasures during that time must not delay
 // later deletions.
 func TestReleaser_LockedArchive(t *testing.T) {
+	sample.Long(t)
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
 	w.Name("Deleta", "customer:8", 1)

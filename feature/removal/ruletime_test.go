@@ -119,7 +119,7 @@ func TestRuleTime(t *testing.T) {
 
 // Streams never expire early if clocks are wrong for less than a day at a time, even across restarts.
 func TestRuleTime_NeverEarly(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	for seed := range uint64(100) {
 		synctest.Test(t, func(t *testing.T) {

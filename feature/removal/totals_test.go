@@ -51,7 +51,7 @@ func expectCounts(w *nodetest.Node, all int, byName map[string]int) {
 // Deleted payloads are removed from all nodes even if totals include them. The totals stay correct when they are rebuilt on a new
 // node, after a restore, after an erasure, and offline.
 func TestDelete_KeepsTotals(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
 	nodes := []*nodetest.Node{first, nodetest.Start(t, "n2", nodetest.OnFiles, first.Gossip), nodetest.Start(t, "n3", nodetest.OnFiles, first.Gossip)}

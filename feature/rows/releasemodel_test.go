@@ -141,7 +141,7 @@ func (r *releaseModel) step() {
 }
 
 func TestRelease_TotalsFollowTheModel(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	sample.Checks(t, 25)
 	rapid.Check(t, func(t *rapid.T) {
 		r := &releaseModel{t: t, l: NewLedger(t), m: OpenMachine(t, vfs.NewMem(), nil), active: unit{"Paid", 1}}

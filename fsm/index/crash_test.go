@@ -372,7 +372,7 @@ func TestCrash_Open(t *testing.T) {
 }
 
 func TestError_Commit(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	sampled := sample.OneIn(t, 3)
 	s := newScript(8)
 	failures, refused := 0, 0

@@ -117,7 +117,7 @@ func TestIndex_MatchesModel(t *testing.T) {
 
 // Unlike the property test, these fixed steps are guaranteed to cover every kind of result and every commit path.
 func TestIndex_CoversEveryPath(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	var n tally
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 2))

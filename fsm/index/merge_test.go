@@ -289,7 +289,7 @@ func TestMerge_IndependentOfCommitBoundaries(t *testing.T) {
 // A commit appends postings to a term's head record without reading it. The record must still stay short if the term gains one
 // posting per commit.
 func TestMerge_TailsStayShort(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	const n = 3000
 	lim := limits{spill: 32, block: 128, readNew: 8, readShare: 8, memTable: 1 << 20, versionSets: 8}
 	x, _, err := open(Options{FS: vfs.NewMem(), Dir: "state"}, lim)

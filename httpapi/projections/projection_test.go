@@ -13,6 +13,7 @@ import (
 	"cairn/event"
 	"cairn/httpapi/apitest"
 	"cairn/httpapi/request"
+	"cairn/internal/testutil/sample"
 )
 
 func TestProjection_Define(t *testing.T) {
@@ -108,6 +109,7 @@ func TestProjection_OldPositionNewDefinition(t *testing.T) {
 // A projection is unreadable until its first build (generation) is active. During a rebuild it stays readable, and its status
 // shows both builds.
 func TestProjection_Building(t *testing.T) {
+	sample.Long(t)
 	ts := apitest.ServeProjections(t)
 	ts.Store.Paused.Store(true)
 	ts.Do("PUT", "/v1/projections/more", apitest.Counting, apitest.IsJSON).Check(t, http.StatusAccepted, `"generation":64,"state":"building"`)

@@ -149,7 +149,7 @@ func (h *cacheHistory) read(w twins) {
 }
 
 func TestLoad_CachedEqualsUncached(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	first := sample.Seed(t)
 	for n := range sample.Size(3, 30) {
 		seed := first + uint64(n)

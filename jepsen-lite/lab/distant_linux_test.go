@@ -27,7 +27,7 @@ var (
 // Each node is in a separate data centre, and clients are next to one of them. Leadership is stable, and an append takes one
 // round trip, or two through a follower.
 func TestCluster_Distant(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	l := newCluster(t)
 	for _, text := range strings.Split(*distances, ",") {
 		trip, err := time.ParseDuration(text)

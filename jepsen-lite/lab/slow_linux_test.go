@@ -27,19 +27,19 @@ var (
 
 // A node that lost its disk gets the whole log over a slow link.
 func TestCluster_SlowLink(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	catchUp(t, *slowBytes, true, Quality{Rate: *slowRate}, time.Duration(*slowBytes / *slowRate)*time.Second)
 }
 
 // After an outage, a node catches up with large entries over a slow link.
 func TestCluster_SlowEntries(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	catchUp(t, 15e6, false, Quality{Rate: 1e6}, 15*time.Second)
 }
 
 // A node catches up with entries over a link with high latency and packet loss.
 func TestCluster_LossyLink(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	catchUp(t, 10e6, false, Quality{Delay: 50 * time.Millisecond, Loss: 0.01}, time.Minute)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"cairn/client"
 	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 	"cairn/jepsen-lite/history"
 	"cairn/server/node"
 	"cairn/snapshot"
@@ -52,6 +53,7 @@ type erasureRun struct {
 // TestErasure checks that no file has a payload once its erasure is reported complete, and that erasures complete
 // within erasureBound while the load continues.
 func TestErasure(t *testing.T) {
+	sample.Long(t)
 	var mu sync.Mutex
 	counts, slowest := map[string]int{}, time.Duration(0)
 	t.Cleanup(func() { fmt.Printf("slowest erasure %s, %v\n", slowest.Round(time.Second), counts) })

@@ -58,7 +58,7 @@ var nextStep = regexp.MustCompile(`docs/recovery.md|cairn check|put back a good 
 
 // Each kind of file suffers each kind of damage. The node must serve what it served before, or refuse to start if it is alone.
 func TestRepair_EveryKindOfFile(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		sampled := sample.OneIn(t, 20*nodes)
@@ -164,6 +164,7 @@ func (v *victim) servesCorrupt() bool {
 
 // A damaged node keeps its data and asks for a restart for as long as the others have no quorum. Then it rejoins.
 func TestRepair_WaitsForQuorum(t *testing.T) {
+	sample.Long(t)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	v.Stop()

@@ -13,12 +13,14 @@ import (
 
 	"cairn/feature/backup"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
 
 // Restores, snapshots, restarts and catch-up work without hard links, with the errors of both FAT and network shares.
 func TestNode_NoHardLinks(t *testing.T) {
+	sample.Long(t)
 	t.Parallel()
 	old := nodetest.Start(t, "n1", nil)
 	old.Append(300)

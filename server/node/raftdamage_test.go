@@ -22,7 +22,7 @@ import (
 // 'cairn check' and 'cairn recover' must find the same damage in Raft's files as a start does. A single node keeps all its
 // events, and also its log ID if it has lost only its vote.
 func TestOffline_DamagedRaftFiles(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	source := newVictim(t, 1, nodetest.OnFiles)
 	source.Propose("tick", "T", 0) // the previous write may have sealed its file

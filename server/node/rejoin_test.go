@@ -50,7 +50,7 @@ func (v *victim) startAndRestart() (err error) {
 }
 
 func TestRepair_WaitingNodeReports(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	v.Stop()
@@ -111,6 +111,7 @@ func TestRepair_WaitingNodeReports(t *testing.T) {
 
 // No node has an intact copy of the first segment, which has an erased payload and which startup needs.
 func TestRepair_DifferentBlocksOnEveryNode(t *testing.T) {
+	sample.Long(t)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	all, name := v.everyNode(), eventlog.SegmentName(1)
@@ -138,7 +139,7 @@ func TestRepair_DifferentBlocksOnEveryNode(t *testing.T) {
 
 // The rejoining node has the only good copy of one segment, and the only good copy of a block of another.
 func TestRejoin_KeepsSegments(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	all := v.everyNode()
@@ -213,7 +214,7 @@ func TestRejoin_StreamKeepsSegments(t *testing.T) {
 
 // The data that was moved aside has the cluster's segments, but another history has wiped their payloads.
 func TestRejoin_IgnoresForeignWipes(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	v.everyNode()
@@ -235,7 +236,7 @@ func TestRejoin_IgnoresForeignWipes(t *testing.T) {
 
 // No file is corrupt, but the node cannot apply its next entry without a payload that has been overwritten.
 func TestRejoin_TooFarBehind(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	err := v.NoteFatal(fmt.Errorf("apply entry 7: %w", fsm.ErrTooFarBehind))

@@ -241,7 +241,7 @@ func (v *victim) expectRepair(nth int) {
 }
 
 func TestRepair_CorrectionsAreReported(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	v := newVictim(t, 1, nodetest.OnFiles)
 	for i, name := range []string{"runs.json", "raft/stable.db", "raft/wal/wal-meta.db"} {
@@ -270,7 +270,7 @@ func TestRepair_NewStateTable(t *testing.T) {
 // Corrupts the first segment, whose system events are read at startup. A single node can correct one flipped bit, and a node with
 // peers survives worse corruption.
 func TestRepair_PartsOfASegment(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	for nodes, mask := range map[int]byte{1: 0x10, 3: 0xff} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
@@ -293,7 +293,7 @@ func TestRepair_PartsOfASegment(t *testing.T) {
 // With background scrubbing off, a request or a projection that reads a corrupt segment triggers its repair. Until then, a client
 // reads from another node.
 func TestRepair_OnDemand(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	var paused atomic.Bool
 	v := newVictim(t, 3, func(o *node.Options) {
@@ -338,7 +338,7 @@ func TestRepair_OnDemand(t *testing.T) {
 // A missing segment is fetched from the archive, whose copy still contains an erased payload. The repair must not bring that
 // payload back.
 func TestRepair_FromArchive(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	archive, name := t.TempDir(), eventlog.SegmentName(1)
 	v := &victim{Node: nodetest.Start(t, "n1", nodetest.Archiving(archive))}
@@ -361,7 +361,7 @@ func TestRepair_FromArchive(t *testing.T) {
 // Apply must compare a retried append with the stored event. If that event is unreadable, the node stops instead of guessing the
 // outcome.
 func TestRepair_Apply(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	fatal := make(chan error, 16)
 	w := nodetest.Start(t, "n1", func(o *node.Options) { o.OnFatal = func(err error) { fatal <- err } })
@@ -392,7 +392,7 @@ func TestRepair_Apply(t *testing.T) {
 
 // A node whose Raft log has lost entries must not vote under its old identity. It keeps its data if the damage is gone.
 func TestRepair_RaftLog(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	server := v.Server()

@@ -18,7 +18,7 @@ import (
 )
 
 func TestRepair_FindsPeersThroughJoin(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	v := newVictim(t, 3, nodetest.OnFiles)
 	logID := v.Machine().LogID()

@@ -28,7 +28,7 @@ import (
 // A restored node starts alone, even at a different address, and an empty node can join it. A client that read beyond the restore
 // point gets the error log-changed.
 func TestRestore_StartsServesAndIsJoined(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	old := nodetest.Start(t, "n1", nil)
 	old.Append(300)
@@ -106,7 +106,7 @@ func (m *moving) RoundTrip(r *http.Request) (*http.Response, error) {
 // A cluster is restored twice at the same address. Clients that saw only restored events continue normally. Clients that saw more
 // get an error with the last common position.
 func TestRestore_ClientsContinue(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	current := nodetest.Start(t, "n1", nil)
 	address := &moving{}
@@ -228,7 +228,7 @@ func TestNode_DirectoryVanishes(t *testing.T) {
 // If a backup is restored on two of three machines, both reject appends and report the remedy. Only the log that the third, empty
 // node joins starts accepting them.
 func TestRestore_OnSeveralMachines(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	old := nodetest.Start(t, "n1", nil)
 	old.Append(10)

@@ -20,7 +20,7 @@ import (
 
 // A failing background task is reported in the node's log and metrics, and in the cluster status at other nodes.
 func TestTasks_EachFailureIsReported(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	var names []string
 	var fixed atomic.Bool

@@ -17,7 +17,7 @@ import (
 // With a cluster secret, no event data is readable in peer traffic, including replication, file transfers and Raft snapshots.
 // Nodes never contact each other's client ports.
 func TestTraffic_CannotBeRead(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	// This test is not parallel, because it counts transfers, which a starved process may have to repeat.
 	for _, secret := range []string{"a secret of the cluster", ""} {
 		var taps []*clustertest.Tap

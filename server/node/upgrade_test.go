@@ -20,7 +20,7 @@ import (
 // A node of release 0.2 is upgraded and starts archiving. The archive can be restored both before and after the cluster version
 // advances.
 func TestArchive_Upgrade(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	const fixture = "testdata/fixture-5"
 	golden, err := os.ReadFile(fixture + ".ndjson")
@@ -58,7 +58,7 @@ func TestArchive_Upgrade(t *testing.T) {
 
 // The term and the vote get their checksums when the cluster version advances, without an election, and not before.
 func TestUpgrade_ChecksumsTermAndVote(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	for _, upgraded := range []bool{false, true} {
 		data := filepath.Join(t.TempDir(), "data")

@@ -14,7 +14,7 @@ import (
 
 // TestGeneratedCases runs the generated cases with the Go client.
 func TestGeneratedCases(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	var cases []oneCase
 	content, err := json.Marshal(generatedCases())
 	if err = errors.Join(err, decode(content, &cases)); err != nil {

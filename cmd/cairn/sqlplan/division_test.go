@@ -121,7 +121,7 @@ func (s *speller) spell(e *expression) string {
 
 // Every equivalent form of an expression has the same result, and a warning if and only if it contains an integer division.
 func TestMake_AnySpelling(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	s, r := openShop(t), rand.New(rand.NewPCG(*seed, 0))
 	for range *expressions {
 		e := randomExpression(r, 3)

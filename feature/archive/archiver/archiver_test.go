@@ -169,7 +169,7 @@ func TestArchive_InactiveNodeReportsError(t *testing.T) {
 // After a disk rollback, the archive has the only copy of the lost events. The node accepts no appends until the operator has chosen
 // a history, and never overwrites the archive.
 func TestArchive_RolledBack(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	w, last := revertedNode(t, dir)

@@ -41,7 +41,7 @@ func withState(t *testing.T) (w *nodetest.Node, dir string, s *archive.State) {
 // A restore uses the archived state, including projection rows. It rebuilds the state instead if the archived one is newer than
 // the restore point, corrupt, or from a different history.
 func TestArchive_State(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	w, dir, s := withState(t)
 	w.Name("Later", "customer:7", 5)
@@ -138,7 +138,7 @@ func TestArchive_State(t *testing.T) {
 // After an erasure or deletion, the archiver replaces the state that contains the data. If the old state reappears, a restored
 // node does not serve the removed rows.
 func TestArchive_StateLosesRemovedData(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	for name, remove := range map[string]func(*nodetest.Node){
 		"erased": func(w *nodetest.Node) { w.AwaitGone(w.Erase("customer:9").ID, 1) },
@@ -181,7 +181,7 @@ func TestArchive_StateLosesRemovedData(t *testing.T) {
 // After a restore, the archiver uploads new events before old segments, even if the restore rewrote the events. The new events
 // are restorable before all old segments are uploaded.
 func TestArchive_AfterRestore(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	for name, rewrites := range map[string]bool{"files are kept": false, "events are written anew": true} {
 		t.Run(name, func(t *testing.T) {
@@ -246,7 +246,7 @@ func TestArchive_AfterRestore(t *testing.T) {
 // The status reports a failing upload of an old segment even while uploads of new events succeed. If the ancestor log's directory
 // is also deleted, it reports nothing as restorable.
 func TestArchive_OldSegmentFails(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	old := nodetest.Start(t, "n1", nodetest.Archiving(dir))

@@ -93,7 +93,7 @@ func afterRecovery(t *testing.T, dir string) (data, log string, position uint64)
 // After a restore or recovery, a stalled upload of an old segment or of the state does not block uploads of new events. These are
 // restorable once each old segment is either uploaded or available in the ancestor log's directory.
 func TestArchive_NewEventsDontWait(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	for name, after := range map[string]func(*testing.T, string) (string, string, uint64){"restore": afterRestore, "recovery": afterRecovery} {
 		t.Run(name, func(t *testing.T) {

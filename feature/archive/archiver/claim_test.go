@@ -55,7 +55,7 @@ func readTree(t *testing.T, dir string) map[string]string {
 // A node that runs from a copied data directory does not modify the archive until an operator runs adopt-archive. A node
 // whose directory was only moved continues without that command.
 func TestClaim_CopyDoesNotWrite(t *testing.T) {
-	sample.Scenario(t, 0)
+	sample.Long(t)
 	for name, tt := range map[string]struct{ originalRan, originalStays bool }{
 		"the original has run since": {originalRan: true}, "the original is on this machine": {originalStays: true}, "moved": {},
 	} {

@@ -63,7 +63,7 @@ func TestArchive_LastUpload(t *testing.T) {
 // During the KeepDeleted period, a point-in-time restore recovers a deleted stream, although erased payloads are removed from the
 // same files. After that period, the deleted data is removed too.
 func TestArchive_KeepsDeleted(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o); o.KeepDeleted = time.Hour })

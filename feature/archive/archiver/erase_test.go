@@ -20,7 +20,7 @@ import (
 // An erasure after a restore also cleans the ancestor log's archive, and reports the position up to which the two logs share
 // events.
 func TestErase_ReachesEarlierArchives(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	old := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
@@ -55,7 +55,7 @@ func TestErase_ReachesEarlierArchives(t *testing.T) {
 // Deleted payloads are removed from the archive's compressed segments, uncompressed segments and recent files. Restores to points
 // before and after the deletion both succeed.
 func TestArchive_Deletion(t *testing.T) {
-	sample.Scenario(t, 1)
+	sample.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
@@ -140,7 +140,7 @@ func TestErase_ProceedsIfUploadsFail(t *testing.T) {
 
 // The cluster is lost right after an erasure, long before the next regular upload. The archive must explain the missing payloads.
 func TestErase_ArchiveStaysRestorable(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	dir, left := t.TempDir(), t.TempDir()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
@@ -165,7 +165,7 @@ func TestErase_ArchiveStaysRestorable(t *testing.T) {
 
 // Erasures arrive faster than a node can remove their payloads. The first one must complete nevertheless, and so must a deletion.
 func TestErase_CompletesDuringLaterErasures(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o); o.ArchiveEvery = time.Hour })

@@ -224,7 +224,7 @@ func (h *indexHistory) check(name string, between func()) {
 // Indexed pages match a model after each operation of a random history, while rebuilds and removals continue in the
 // background. Operations that change no row happen between two pages, so cursors must survive them.
 func TestIndex_ClusterMatchesModel(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	h := &indexHistory{t: t, rng: rand.New(rand.NewPCG(sample.Seed(t), 0)), typ: "Paid"}
 	h.grow(nodetest.Start(t, "n1", nil))

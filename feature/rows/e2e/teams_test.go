@@ -15,7 +15,7 @@ import (
 // definition could thus delay the schemas of all teams. Once a team owns the projection, the node must withdraw that definition and
 // activate the schema.
 func TestSchema_ActivatesDespiteBlockedTeamChange(t *testing.T) {
-	sample.Scenario(t, 3)
+	sample.Long(t)
 	t.Parallel()
 	const guarded = `{"match":{"category":"person"},"key":"%s","when":{"Named":"{'name': event.data.name}"},"guards":{"Named":[{"rule":"event.data.name != ''"}]}}`
 	w := nodetest.Start(t, "n1", nil)

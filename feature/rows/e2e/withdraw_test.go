@@ -21,7 +21,7 @@ import (
 //  3. The node withdraws the blocked definition and rebuilds the active one instead, so the erasure completes.
 //  4. The projection's status reports the withdrawal until a user applies another definition.
 func TestErase_CompletesDespiteBlockedDefinition(t *testing.T) {
-	sample.Scenario(t, 2)
+	sample.Long(t)
 	t.Parallel()
 	const guarded = `{"match":{"category":"%s"},"key":"%s","when":{"Named":"{'name': event.data.name}"},"guards":{"Named":[{"rule":"event.data.name != ''"}]}}`
 	for name, category := range map[string]string{"of the same projection": "person", "of another, through a schema": "company"} {

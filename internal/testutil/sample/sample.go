@@ -56,18 +56,24 @@ func OneIn(t testing.TB, n int) func() bool {
 	}
 }
 
-// InPart reports whether to run case i of a test whose cases all run in CI. `make test` runs every fourth case: it sets
-// TEST_PART to a number from 0 to 3. Any other value, or none, selects all cases.
-func InPart(i int) bool {
-	part, err := strconv.ParseUint(os.Getenv("TEST_PART"), 10, 2)
-	return Full() || err != nil || i%4 == int(part)
+// chosenPart returns the part that `make test` has selected by setting TEST_PART to a number from 0 to 3. With any other
+// value, or none, ok is false and all tests run.
+func chosenPart() (part int, ok bool) {
+	number, err := strconv.ParseUint(os.Getenv("TEST_PART"), 10, 2)
+	return int(number), err == nil && !Full()
 }
 
-// Scenario skips a long test unless this run includes its part. Give the variants of a scenario different parts.
-func Scenario(t testing.TB, part int) {
+// InPart reports whether to run case i of a test whose cases all run in CI. `make test` runs every fourth case.
+func InPart(i int) bool {
+	part, ok := chosenPart()
+	return !ok || i%4 == part
+}
+
+// Long skips a test that takes several CPU seconds, unless this run includes all parts, as CI does.
+func Long(t testing.TB) {
 	t.Helper()
-	if !InPart(part) {
-		t.Skipf("runs with TEST_PART=%d or TEST_PART=all", part)
+	if _, ok := chosenPart(); ok {
+		t.Skip("a long test, which runs with TEST_PART=all")
 	}
 }
 

@@ -36,7 +36,7 @@ func TestOneIn(t *testing.T) {
 	}
 }
 
-func TestScenario(t *testing.T) {
+func TestParts(t *testing.T) {
 	all := []int{0, 1, 2, 3, 4}
 	for _, c := range []struct {
 		full, part string
@@ -49,10 +49,17 @@ func TestScenario(t *testing.T) {
 		t.Setenv("TEST_PART", c.part)
 		var ran []int
 		for _, i := range all {
-			t.Run("", func(t *testing.T) {
-				Scenario(t, i)
+			if InPart(i) {
 				ran = append(ran, i)
-			})
+			}
+		}
+		ranLong := false
+		t.Run("", func(t *testing.T) {
+			Long(t)
+			ranLong = true
+		})
+		if want := slices.Equal(c.want, all); ranLong != want {
+			t.Errorf("TEST_FULL=%s TEST_PART=%s ran the long test: %t, want %t", c.full, c.part, ranLong, want)
 		}
 		if !slices.Equal(ran, c.want) {
 			t.Errorf("TEST_FULL=%s TEST_PART=%s ran %v, want %v", c.full, c.part, ran, c.want)
