@@ -232,6 +232,7 @@ func New(cfg Config) (*Client, error) {
 			c.nodes.noteReady(readyNode{address: base}, true)
 		}
 	}
+	c.nodes.logID = c.history.newest
 	c.nodes.secure = !slices.ContainsFunc(c.nodes.seeds, func(node string) bool { return !strings.HasPrefix(node, "https:") })
 	var roots *x509.CertPool
 	if cfg.CA != nil {

@@ -39,6 +39,9 @@ func (c *Client) decodeCluster(a *response) (Cluster, error) {
 	if c.cfg.Fixed {
 		return s, nil
 	}
+	if s.Log != "" { // the header lacks the ID if the log was created during the request
+		c.history.move("", s.Log)
+	}
 	var members []string
 	for _, m := range s.Members {
 		if base, err := nodeURL(m.HTTP); err == nil && !slices.Contains(members, base) {

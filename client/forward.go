@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httputil"
+	"slices"
 )
 
 // Forward acts as a reverse proxy: it sends r to a node, adding the client's token if there is one, and copies the
@@ -51,7 +52,7 @@ func (f forwarding) RoundTrip(r *http.Request) (*http.Response, error) {
 			}
 		}
 		var resp *http.Response
-		if resp, err = c.plain.RoundTrip(out); err == nil {
+		if resp, err = f.send(node, out); err == nil {
 			c.noteResponse(node, resp.Header)
 			return resp, nil
 		}
@@ -62,4 +63,25 @@ func (f forwarding) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
+}
+
+// send makes one attempt. An advertised address may reach another cluster, so its node must have the known log. A
+// configured address may serve any log, because the proxy can outlive a cluster.
+func (f forwarding) send(node string, r *http.Request) (*http.Response, error) {
+	c := f.c
+	if slices.Contains(c.nodes.seeds, node) {
+		return c.plain.RoundTrip(r)
+	}
+
+	if r.Header.Get(headerLog) == "" {
+		r.Header.Set(headerLog, c.history.newest())
+	}
+	resp, err := c.plain.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkLog(r.Context(), node, "", resp.Header, nil); err != nil {
+		return nil, errors.Join(err, resp.Body.Close())
+	}
+	return resp, nil
 }

@@ -29,6 +29,8 @@ type nodes struct {
 	// secure restricts the client to nodes with TLS. Otherwise a request and its token could be sent in plain text just
 	// because the cluster advertises a node that does not use TLS yet.
 	secure bool
+	// logID, if non-nil, returns the ID of the cluster's log, or "" while the client does not know it.
+	logID func() string
 
 	mu      sync.Mutex
 	members []string             // advertised member addresses, deduplicated; mu guards this and all following fields
@@ -135,7 +137,7 @@ func (n *nodes) answered(node, leader string, fixed bool) {
 		return
 	}
 	n.current = node
-	if leader != "" && leader != n.leader && n.mayAsk(leader) {
+	if leader != "" && leader != n.leader && n.mayAsk(leader) && !n.lacksLogID() {
 		n.leader = leader
 		n.changed = true
 	}
@@ -174,6 +176,11 @@ func (n *nodes) failed(node string) {
 func (n *nodes) learn(members []string, leader string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.lacksLogID() {
+		n.changed = true // ask again soon
+		return
+	}
+
 	members = slices.DeleteFunc(members, func(node string) bool { return !n.mayAsk(node) })
 	if !n.mayAsk(leader) {
 		leader = ""
@@ -207,6 +214,10 @@ func (n *nodes) mayAsk(node string) bool {
 	}
 	return !n.secure || strings.HasPrefix(node, "https:")
 }
+
+// lacksLogID reports whether the client must keep to its configured addresses. From this host, an advertised address may
+// reach another cluster, which rejects a request only if the request names the log.
+func (n *nodes) lacksLogID() bool { return n.logID != nil && n.logID() == "" }
 
 // due reports whether the caller should refresh the member list now. It returns true to only one caller per interval.
 func (n *nodes) due() bool {

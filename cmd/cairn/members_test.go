@@ -60,10 +60,6 @@ func TestMembers_WrongAdvertisedAddress(t *testing.T) {
 	for name, advertised := range map[string]string{"another cluster": other, "nobody": "http://" + testnode.FreeAddress(t)} {
 		t.Run(name, func(t *testing.T) {
 			here := startNode(t, advertised)
-			// Clients tell clusters apart by their log IDs, so wait until this one has its log.
-			if code, _, errs := runAt(t, here, "", "append", "orders", "--type", "Placed", "--pin"); code != 0 {
-				t.Fatal(errs)
-			}
 			if code, _, errs := runAt(t, here, "", "append", "orders", "--type", "Placed"); code != 0 {
 				t.Fatal(errs)
 			}

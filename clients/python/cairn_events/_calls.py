@@ -45,11 +45,11 @@ class Caller:
         self.options = options
         self.decode = decoder(options.decimals)
         self._pins = ",".join(quote(pin, safe=":") for pin in self.schemas()) or "none"
-        self.nodes = Nodes(options.nodes, options.fixed)
+        self.history = History()
+        self.nodes = Nodes(options.nodes, options.fixed, self.history)
         if options.fixed and options.session_reads:  # keep the order while the first measurements arrive
             for node in options.nodes:
                 self.nodes.note_ready(node, 0)
-        self.history = History()
         self.session = Session(self)
         self.turns = Turns(io)
         self.has_basis = False
@@ -123,6 +123,8 @@ class Caller:
 
     async def attempt(self, node: Address, request: Request) -> Response:
         """Send a request to one node. A response about another log than the client's is an error."""
+        if not request.log:  # the client may have learned the log ID, and the node's address, since the call began
+            request = request.in_log(self.history.log)
         try:
             response = await self.exchange(node, request)
         except Refusal as refusal:

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
 from ._address import Address
+from ._history import History
 
 # How old the known members may get, and how old after a node has failed or the leader has changed.
 _LEARN_EVERY = 5.0
@@ -29,10 +30,11 @@ class _Cooldown:
 class Nodes:
     """The nodes, and the leader. Any thread may call all methods."""
 
-    def __init__(self, seeds: list[Address], fixed: bool) -> None:
+    def __init__(self, seeds: list[Address], fixed: bool, history: History) -> None:
         self.lock = threading.Lock()
         self._seeds = seeds
         self._fixed = fixed
+        self._history = history
         # With these the client uses neither plain text nor sockets just because the cluster names such nodes.
         self._secure = all(node.secure for node in seeds)
         self._sockets = any(node.socket for node in seeds)
@@ -116,9 +118,12 @@ class Nodes:
                 self._measured = float("-inf")  # a new member may be nearer
             self._members = members
             self._leader = leader if leader and self._may_ask(leader) else None
-            self._learned, self._changed = time.monotonic(), False
+            self._learned, self._changed = time.monotonic(), not self._history.log
 
     def _may_ask(self, node: Address) -> bool:
+        # An advertised address may reach another cluster, which rejects a request only if the request names the log.
+        if not self._history.log:
+            return False
         return self._sockets if node.socket else node.secure or not self._secure
 
     def due(self) -> bool:

@@ -38,7 +38,7 @@ export class Cluster {
     constructor(settings, transport) {
         this.settings = settings;
         this.transport = transport;
-        this.nodes = new Nodes(settings.nodes, settings.fixed);
+        this.nodes = new Nodes(settings.nodes, settings.fixed, this.history);
         if (settings.fixed && settings.sessionReads) {
             for (const node of settings.nodes)
                 this.nodes.noteReady(node, 0); // keep the order while the first measurements arrive
@@ -74,7 +74,8 @@ export class Cluster {
             try {
                 if (failed)
                     throw failed.error;
-                const answer = await this.attempt(node, call, log);
+                // The client may have learned the log ID, and the node's address, since the call began.
+                const answer = await this.attempt(node, call, log || this.history.newest);
                 this.history.see(answer.log, answer.position);
                 return answer;
             }
@@ -182,7 +183,7 @@ export class Cluster {
     /** Refreshes the membership, probes failed nodes and measures distances in the background. */
     tend() {
         for (const node of this.nodes.due()) {
-            this.#state(node).catch(() => this.nodes.failed(node));
+            this.#learn(node).catch(() => this.nodes.failed(node));
         }
         if (!this.settings.sessionReads)
             return;
@@ -203,15 +204,19 @@ export class Cluster {
         }
         this.nodes.noteReady(node, fastest);
     }
+    /** Refreshes the membership from a node, or throws if that node belongs to another cluster. */
+    async #learn(node) {
+        const state = await this.#state(node);
+        await this.history.meet(node, state.log);
+        this.nodes.answered(node);
+        this.nodes.learn(state);
+    }
     async #state(node) {
         const limit = Math.min(this.settings.attemptTimeout, statusLimit);
         const answer = await this.#exchange(node, { path: "/v1/cluster", limit }, "", true);
         if (answer.refusal)
             throw answer.refusal;
-        const state = parse(answer.text);
-        this.nodes.answered(node);
-        this.nodes.learn(state);
-        return state;
+        return parse(answer.text);
     }
 }
 /** Calls the token callback. Its errors are reported as a 401 `Refusal`, so that no node is marked as failed. */

@@ -1,11 +1,12 @@
 import type * as api from "./api.js";
+import type { History } from "./history.js";
 /** Tracks the addresses and the health of the nodes, and the leader. */
 export declare class Nodes {
     #private;
     /** The active cluster version, or 0 until it is known. */
     clusterVersion: number;
     /** With `fixed`, only the seeds are used, in the given order. */
-    constructor(seeds: readonly string[], fixed: boolean);
+    constructor(seeds: readonly string[], fixed: boolean, history: History);
     /** Returns all known nodes in order of preference. */
     all(leaderFirst?: boolean): string[];
     /**

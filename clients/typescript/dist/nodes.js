@@ -11,6 +11,7 @@ export class Nodes {
     clusterVersion = 0;
     #seeds;
     #fixed;
+    #history;
     #members = [];
     #leader = "";
     /** The node that responded last. Reads prefer it. */
@@ -22,9 +23,10 @@ export class Nodes {
     #ready = new Map();
     #measured = 0;
     /** With `fixed`, only the seeds are used, in the given order. */
-    constructor(seeds, fixed) {
+    constructor(seeds, fixed, history) {
         this.#seeds = seeds;
         this.#fixed = fixed;
+        this.#history = history;
     }
     /** Returns all known nodes in order of preference. */
     all(leaderFirst = false) {
@@ -66,6 +68,7 @@ export class Nodes {
     /** Updates the members and the leader from a cluster status. */
     learn(cluster) {
         this.clusterVersion = cluster.cluster_version;
+        this.#changed ||= !this.#history.newest;
         const http = (member) => address(member.http);
         const usable = (node) => node !== undefined && this.#mayAsk(node);
         const members = cluster.members.map(http).filter(usable);
@@ -126,6 +129,9 @@ export class Nodes {
      * Unix socket is used only if a seed is one, because its path may refer to another machine.
      */
     #mayAsk(node) {
+        // An advertised address may reach another cluster, which rejects a request only if the request names the log.
+        if (!this.#history.newest)
+            return false;
         if (node.startsWith("unix:"))
             return this.#seeds.some((seed) => seed.startsWith("unix:"));
         return node.startsWith("https:") || !this.#seeds.every((seed) => seed.startsWith("https:"));

@@ -1,4 +1,5 @@
 import type * as api from "./api.js";
+import type { History } from "./history.js";
 
 /** A failed node is avoided for a period that doubles with each failure, and is then probed. */
 interface Cooldown {
@@ -23,6 +24,7 @@ export class Nodes {
   clusterVersion = 0;
   readonly #seeds: readonly string[];
   readonly #fixed: boolean;
+  readonly #history: History;
   #members: string[] = [];
   #leader = "";
   /** The node that responded last. Reads prefer it. */
@@ -35,9 +37,10 @@ export class Nodes {
   #measured = 0;
 
   /** With `fixed`, only the seeds are used, in the given order. */
-  constructor(seeds: readonly string[], fixed: boolean) {
+  constructor(seeds: readonly string[], fixed: boolean, history: History) {
     this.#seeds = seeds;
     this.#fixed = fixed;
+    this.#history = history;
   }
 
   /** Returns all known nodes in order of preference. */
@@ -84,6 +87,7 @@ export class Nodes {
   /** Updates the members and the leader from a cluster status. */
   learn(cluster: api.Cluster): void {
     this.clusterVersion = cluster.cluster_version;
+    this.#changed ||= !this.#history.newest;
     const http = (member: api.Member) => address(member.http);
     const usable = (node: string | undefined): node is string => node !== undefined && this.#mayAsk(node);
     const members = cluster.members.map(http).filter(usable);
@@ -144,6 +148,8 @@ export class Nodes {
    * Unix socket is used only if a seed is one, because its path may refer to another machine.
    */
   #mayAsk(node: string): boolean {
+    // An advertised address may reach another cluster, which rejects a request only if the request names the log.
+    if (!this.#history.newest) return false;
     if (node.startsWith("unix:")) return this.#seeds.some((seed) => seed.startsWith("unix:"));
     return node.startsWith("https:") || !this.#seeds.every((seed) => seed.startsWith("https:"));
   }

@@ -170,7 +170,7 @@ func (f *benchFlags) servers(status *client.Cluster, t *cli.Target) ([]*measure.
 			servers = append(servers, server)
 		}
 	}
-	if len(servers) == 0 {
+	if len(servers) == 0 || status.Log == "" {
 		return nil, errors.New("the cluster has no leader; see 'cairn cluster status'")
 	}
 	return servers, nil
