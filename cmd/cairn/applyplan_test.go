@@ -49,6 +49,20 @@ func TestApply_EditedStart(t *testing.T) {
 	n.apply(t, dir, "--dry-run", 0, "kept group mail", "cairn group seek")
 }
 
+func TestApply_StoppedRowsWithoutSimulation(t *testing.T) {
+	t.Parallel()
+	n, dir := newTestNode(t), t.TempDir()
+	putFiles(t, dir, "schemas/Paid/1.yaml", "schema: {type: object}")
+	putFiles(t, dir, "projections/a.yaml", "name: a\nmatch: {category: till}\nwhen: {Paid: \"{'n': event.data.amount}\"}")
+	n.apply(t, dir, "--yes", 0)
+	n.ok(t, "", "append", "till-1", "--type", "Paid", "--data", `{"amount":2}`)
+
+	n.withoutSimulation()
+	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents)
+	n.apply(t, dir, "--yes", 1, "nothing was changed", "it would stop rows of projection a")
+	n.ok(t, "", "apply", "-f", dir, "--yes", "--stop-rows")
+}
+
 // randomFolder returns file contents by name. It edits about half of the files in base, and may add schema versions.
 func randomFolder(rng *rand.Rand, base map[string]string) map[string]string {
 	of := func(all ...string) string { return all[rng.IntN(len(all))] }

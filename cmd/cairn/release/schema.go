@@ -154,8 +154,13 @@ func (p *planner) trySchema(ctx context.Context, s *Step, d *definitions.Schema)
 	if trial.Found() {
 		s.SchemaTrial = &trial
 	}
-	if trial.Refusal != "" && !p.StopRows {
-		return s.judge(trial.Refusal)
+	if p.StopRows {
+		return nil
 	}
-	return nil
+	// A node rejects stopped rows in an atomic release, but accepts them in a single step unless the projection has guards.
+	if trial.Refusal == "" && len(trial.Stops) > 0 && p.hasReleases() {
+		return s.judge(fmt.Sprintf("it would stop rows of projection %s. Change the projection first so that it handles both versions, "+
+			"or fix the upcast; with --stop-rows it is registered anyway", trial.Stops[0].Projection))
+	}
+	return s.judge(trial.Refusal)
 }
