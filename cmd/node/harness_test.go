@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -180,7 +181,12 @@ func (p *process) waitExit() int {
 }
 
 // out is what the last run printed.
-func (p *process) out() string { return p.last.Load().output.String() }
+func (p *process) out() string {
+	return hostDiskWarning.ReplaceAllString(p.last.Load().output.String(), "")
+}
+
+// hostDiskWarning matches the early warning about free space, which depends on the host instead of on the test.
+var hostDiskWarning = regexp.MustCompile(`(?m)^time=\S+ level=WARN msg="the disk is filling up".*\n`)
 
 // waitReady waits until /readyz succeeds.
 func (p *process) waitReady() {
