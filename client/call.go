@@ -170,7 +170,11 @@ func (c *Client) retry(ctx context.Context, r *call, first *failedAttempt) (*res
 			attempts.begin(first.node)
 			first = nil
 		} else {
-			resp, err = c.attempt(ctx, attempts.next(), r)
+			node := attempts.next()
+			if r.log == "" { // the client may have learned the log ID, and the node's address, since the call began
+				r.log = c.history.newest()
+			}
+			resp, err = c.attempt(ctx, node, r)
 		}
 		r.shares = false // retries bypass the shared connection, which may have caused the failure
 		if err == nil {
@@ -197,12 +201,6 @@ func (c *Client) retry(ctx context.Context, r *call, first *failedAttempt) (*res
 // attempt sends r to one node and reads the response. It returns an error if the node's log is neither the one that the
 // client knows nor a continuation of it.
 func (c *Client) attempt(ctx context.Context, node string, r *call) (*response, error) {
-	if r.log == "" { // the client may have learned the log ID, and the node's address, since the call began
-		named := *r
-		named.log = c.history.newest()
-		r = &named
-	}
-
 	exchange := c.exchange
 	if r.shares {
 		exchange = c.exchangeShared

@@ -185,7 +185,9 @@ func (c *Client) Upgrade(ctx context.Context) error {
 func (c *Client) HoldUpgrade(ctx context.Context) error {
 	var refused, failed error // a rejection is more informative than a connection error, so it takes precedence
 	for _, node := range c.nodes.all() {
-		_, err := c.attempt(ctx, node, upgradeCall(`{"hold":true}`))
+		r := upgradeCall(`{"hold":true}`)
+		r.log = c.history.newest()
+		_, err := c.attempt(ctx, node, r)
 		switch {
 		case err == nil:
 			return nil

@@ -172,11 +172,11 @@ func (f *subscription) setTarget() error {
 
 // connect delivers events over one connection until it breaks.
 func (f *subscription) connect(ctx context.Context, attempts *retries) error {
+	node := attempts.next() // first, because an advertised address implies a known log ID
 	log, err := f.c.history.logFor(f.log, f.position, false /* write */)
 	if err != nil {
 		return err
 	}
-	node := attempts.next()
 	w := newWire(ctx, node, f.c.cfg.AttemptTimeout)
 	defer w.end()
 

@@ -37,6 +37,7 @@ func (p *pipeline) noteBegun(ctx context.Context) {
 		if node == "" {
 			return
 		}
+		r.log = p.c.history.newest()
 		// Use exchange rather than do, which could switch the client to a newer log. The conditions of the first lines
 		// may have been read from the older log.
 		if resp, err := p.c.exchange(ctx, node, r); err == nil {

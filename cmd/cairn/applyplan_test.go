@@ -60,7 +60,9 @@ func TestApply_StoppedRowsWithoutSimulation(t *testing.T) {
 	n.withoutSimulation()
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents)
 	n.apply(t, dir, "--yes", 1, "nothing was changed", "it would stop rows of projection a")
-	n.ok(t, "", "apply", "-f", dir, "--yes", "--stop-rows")
+	if code, _, errs := n.run(t, "", "apply", "-f", dir, "--yes", "--stop-rows"); code != 0 {
+		t.Errorf("with --stop-rows: exit %d, %s", code, errs)
+	}
 }
 
 // randomFolder returns file contents by name. It edits about half of the files in base, and may add schema versions.

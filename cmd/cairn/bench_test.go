@@ -83,7 +83,7 @@ func TestBench_NothingSucceeds(t *testing.T) {
 	var url string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
-			fmt.Fprintf(w, `{"leader":"n","members":[{"id":"n","http":%q}]}`, url)
+			fmt.Fprintf(w, `{"log":"l","leader":"n","members":[{"id":"n","http":%q}]}`, url)
 			return
 		}
 		fail(w, http.StatusServiceUnavailable, "overloaded", "too much to do", "")

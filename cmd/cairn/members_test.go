@@ -1,7 +1,9 @@
 package main
 
 import (
+	"archive/zip"
 	"encoding/json"
+	"io/fs"
 	"log/slog"
 	"net"
 	"path/filepath"
@@ -18,6 +20,12 @@ import (
 // startNode starts a single-node cluster that advertises the given address, or its own if that is empty.
 func startNode(t *testing.T, advertise string) (url string) {
 	t.Helper()
+	return startFirstOf(t, 1, advertise)
+}
+
+// startFirstOf starts one node of a cluster that forms once it has the expected number of nodes.
+func startFirstOf(t *testing.T, expect int, advertise string) (url string) {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -29,7 +37,7 @@ func startNode(t *testing.T, advertise string) (url string) {
 	n, err := node.Start(t.Context(), node.Options{
 		Dir: filepath.Join(t.TempDir(), "data"), ID: "n1", Logger: slog.New(slog.DiscardHandler), OnFatal: func(err error) { t.Error(err) }, Listener: l,
 		Cluster: cluster.Config{Members: cluster.Members{
-			HTTP: advertise, Raft: cluster.Endpoint{Bind: "127.0.0.1:0"}, Gossip: cluster.Endpoint{Bind: "127.0.0.1:0"}, Expect: 1,
+			HTTP: advertise, Raft: cluster.Endpoint{Bind: "127.0.0.1:0"}, Gossip: cluster.Endpoint{Bind: "127.0.0.1:0"}, Expect: expect,
 		}},
 	})
 	if err != nil {
@@ -83,5 +91,34 @@ func TestMembers_WrongAdvertisedAddress(t *testing.T) {
 				t.Errorf("bench appended to the other cluster: it was at position %d, and is at %d", before.Members[0].Applied, now.Members[0].Applied)
 			}
 		})
+	}
+}
+
+// Before a cluster has a log, its ID cannot tell the clusters apart.
+func TestMembers_WrongAdvertisedAddressWithoutLog(t *testing.T) {
+	other := startNode(t, "")
+	if code, _, errs := runAt(t, other, "", "append", "theirs", "--type", "Placed"); code != 0 {
+		t.Fatal(errs)
+	}
+	here := startFirstOf(t, 3, other)
+
+	if code, out, _ := runAt(t, here, "", "append", "ours", "--type", "Placed", "--timeout", "1s"); code == 0 {
+		t.Errorf("the append succeeded: %s", out)
+	}
+	if _, out, errs := runAt(t, other, "", "read", "--all"); !strings.Contains(out, "theirs") || strings.Contains(out, "ours") {
+		t.Errorf("the other cluster has: %s%s", out, errs)
+	}
+
+	file := filepath.Join(t.TempDir(), "report.zip")
+	runAt(t, here, "", "cluster", "report", file, "--seconds", "1")
+	report, err := zip.OpenReader(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer report.Close()
+	var status client.Cluster
+	content, err := fs.ReadFile(report, "n1/status.json")
+	if err != nil || json.Unmarshal(content, &status) != nil || status.Log != "" {
+		t.Errorf("the report describes another node: %s, %v", content, err)
 	}
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -16,6 +17,9 @@ func (a *App) MemberClient(address string, retryFor time.Duration) (*client.Clie
 // CheckLog returns an error if c's node has a different log ID. From this host, a member's advertised address may reach
 // another cluster, for example through a tunnel.
 func CheckLog(ctx context.Context, c *client.Client, log string) error {
+	if log == "" {
+		return errors.New("the cluster has no log yet; see 'cairn cluster status'")
+	}
 	s, err := c.Cluster(ctx)
 	if err == nil && s.Log != log {
 		err = fmt.Errorf("a node of another cluster responds at its address, with log %s", s.Log)

@@ -94,6 +94,7 @@ type reported struct {
 }
 
 type nodeReport struct {
+	server        string // server ID; empty unless the address is an advertised one
 	name, address string
 	files         map[string][]byte // contents, keyed by reportPart.name
 	missing       []string
@@ -187,7 +188,7 @@ func reportNodes(a *cli.App, s *client.Cluster) (nodes []*nodeReport) {
 		return nodes
 	}
 	for _, m := range s.Members {
-		nodes = append(nodes, &nodeReport{name: cli.MemberName(s, m), address: cmp.Or(m.HTTP, m.StandbyHTTP)})
+		nodes = append(nodes, &nodeReport{name: cli.MemberName(s, m), server: m.Server, address: cmp.Or(m.HTTP, m.StandbyHTTP)})
 	}
 	return nodes
 }
@@ -223,8 +224,11 @@ func (n *nodeReport) collect(ctx context.Context, c *client.Client, log string, 
 		var s client.Cluster
 		status.err = json.Unmarshal(status.body, &s)
 		isOtherLog := s.Log != "" && log != "" && s.Log != log
+		if log == "" && n.server != "" { // before there is a log, only server IDs tell clusters apart
+			isOtherLog = !slices.ContainsFunc(s.Members, func(m client.Member) bool { return m.Server == n.server })
+		}
 		if status.err == nil && isOtherLog {
-			addMissing("", fmt.Errorf("a node of another cluster responds at its address, with log %s", s.Log))
+			addMissing("", fmt.Errorf("a node of another cluster responds at its address, with log %s", cmp.Or(s.Log, "(none)")))
 			return
 		}
 		if status.err == nil {

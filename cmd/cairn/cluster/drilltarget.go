@@ -95,7 +95,7 @@ func responds(ctx context.Context, config client.Config, address, log string) bo
 	}
 	defer c.Close()
 	s, err := c.Discover(ctx)
-	return err == nil && s.Log == log
+	return err == nil && log != "" && s.Log == log
 }
 
 // drillToken creates a token restricted to drill streams if the caller is an admin. Otherwise it returns a zero token,
