@@ -146,6 +146,27 @@ func TestProcesses(t *testing.T) {
 	}
 }
 
+// Holding up a write explains only the exit for a stalled disk, and only after the node's limit.
+func TestProcesses_StalledWrite(t *testing.T) {
+	const stalls = "cairn-node: writing Raft's log has taken more than 15s: the disk stalls"
+	for _, tt := range []struct {
+		held  time.Duration
+		line  string
+		valid bool
+	}{
+		{16 * time.Second, stalls, true},
+		{12 * time.Second, stalls, false},
+		{16 * time.Second, "cairn-node: apply entry 7: no", false},
+	} {
+		h := good()
+		h.Faults = append(h.Faults, history.Fault{Nemesis: "usurp", Nodes: []string{"n2"}, End: tt.held})
+		h.Exits = append(h.Exits, history.Exit{Node: "n2", At: 15 * time.Second, How: history.Itself, Code: 1, LastLine: tt.line})
+		if v := processes.alone(h); v.Valid != tt.valid {
+			t.Errorf("%+v: %q", tt, v.Problems)
+		}
+	}
+}
+
 func TestMeaning(t *testing.T) {
 	testBad(t, func(h *history.History) Verdict { return meaning.run(newEvidence(h), Options{Rate: 7}) }, []bad{
 		{"too slow", func(h *history.History) { h.Ops[8].Outcome = history.Unknown }, "6.0 operations a second were acknowledged, fewer than 7"},

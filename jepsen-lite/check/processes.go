@@ -18,6 +18,9 @@ var processes = checker{
 // excuse is how long after a fault a node's exit is still attributed to that fault.
 const excuse = 5 * time.Second
 
+// stallLimit is the 15 seconds for which a node waits for a write, less one because a fault begins before it is recorded.
+const stallLimit = 14 * time.Second
+
 // ended lists the statuses with which a node may exit on its own. Status 10 means that it cannot restart without
 // intervention, for example because it was removed.
 var ended = []int{1, 10}
@@ -58,6 +61,8 @@ func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
 func (v *evidence) excused(e *history.Exit) bool {
 	return slices.ContainsFunc(v.h.Faults, func(f history.Fault) bool {
 		duringFault := f.Start <= e.At && e.At <= f.End+excuse
-		return slices.Contains(mayEnd(), f.Nemesis) && slices.Contains(f.Nodes, e.Node) && duringFault
+		// On a busy machine, "usurp" can hold up a write for so long that the node must exit.
+		stalled := f.Nemesis == "usurp" && min(e.At, f.End)-f.Start >= stallLimit && strings.HasSuffix(e.LastLine, "the disk stalls")
+		return (stalled || slices.Contains(mayEnd(), f.Nemesis)) && slices.Contains(f.Nodes, e.Node) && duringFault
 	})
 }
