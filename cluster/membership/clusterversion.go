@@ -37,7 +37,7 @@ func (m *Membership) nextRise(seen poll) rise {
 	}
 
 	own := m.upgrade.report()
-	next := rise{to: from + 1, held: own.Held >= from}
+	next := rise{to: from + 1, held: own.merged(seen).blocks(from)}
 	lasts := own.lasts(next.to)
 	for _, s := range seen.servers {
 		id := string(s.ID)
@@ -54,9 +54,6 @@ func (m *Membership) nextRise(seen poll) rise {
 		lasts = min(lasts, a.Upgrade.lasts(next.to))
 	}
 
-	for _, a := range seen.answers {
-		next.held = next.held || a.Upgrade.Held >= from
-	}
 	next.in = max(0, m.cfg.UpgradeAfter-lasts)
 	return next
 }

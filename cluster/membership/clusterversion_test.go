@@ -47,9 +47,9 @@ func TestClusterVersion_Next(t *testing.T) {
 		{"a stranger does not matter", from, map[string][2]uint32{"a": knows, "b": knows, "c": knows, "d": older}, "",
 			map[string]upgradeReport{"a": hour, "b": hour, "c": hour}, rise{to: from + 1}},
 		{"held", from, map[string][2]uint32{"a": knows, "b": knows, "c": knows}, "",
-			map[string]upgradeReport{"a": hour, "b": {Knows: from + 1, For: time.Hour, Held: from}, "c": hour}, rise{to: from + 1, held: true}},
+			map[string]upgradeReport{"a": hour, "b": {Knows: from + 1, For: time.Hour, upgradeHold: upgradeHold{Held: from}}, "c": hour}, rise{to: from + 1, held: true}},
 		{"an earlier one was held", from, map[string][2]uint32{"a": knows, "b": knows, "c": knows}, "",
-			map[string]upgradeReport{"a": hour, "b": {Knows: from + 1, For: time.Hour, Held: from - 1}, "c": hour}, rise{to: from + 1}},
+			map[string]upgradeReport{"a": hour, "b": {Knows: from + 1, For: time.Hour, upgradeHold: upgradeHold{Held: from - 1}}, "c": hour}, rise{to: from + 1}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			m := bareMembership(t, &memberSM{version: test.from}, &Config{NodeID: "a", UpgradeAfter: time.Hour})

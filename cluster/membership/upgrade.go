@@ -25,14 +25,14 @@ type upgradeNote struct {
 	// Term is the Raft term when the note was last updated. A different term at startup suggests that the node ran an
 	// older release meanwhile, which a single node cannot otherwise detect, so the upgrade delay restarts.
 	Term uint64 `json:"term,omitempty"`
-	Held uint32 `json:"held,omitempty"` // cluster version at which an operator suspended upgrades
+	upgradeHold
 }
 
 // upgradeReport is the form of upgradeNote that a node sends in status responses.
 type upgradeReport struct {
 	Knows uint32        `json:"knows"`
 	For   time.Duration `json:"known_for"`
-	Held  uint32        `json:"held"`
+	upgradeHold
 }
 
 // lasts returns how long all servers have supported the given cluster version.
@@ -61,21 +61,21 @@ func (u *upgrade) begin(term uint64) {
 		u.note = upgradeNote{}
 	}
 	if u.note.Term != term {
-		u.note = upgradeNote{Held: u.note.Held, Term: term}
+		u.note = upgradeNote{upgradeHold: u.note.upgradeHold, Term: term}
 	}
 }
 
 func (u *upgrade) report() upgradeReport {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	n := upgradeReport{Knows: u.note.Knows, Held: u.note.Held}
+	n := upgradeReport{Knows: u.note.Knows, upgradeHold: u.note.upgradeHold}
 	if n.Knows > 0 {
 		n.For = max(0, u.now().Sub(u.note.Since))
 	}
 	return n
 }
 
-// change applies f to the upgrade state, and persists the result if durable is set.
+// change applies f to the upgrade state, and persists the result if durable is set or the hold has changed.
 func (u *upgrade) change(durable bool, f func(n *upgradeNote)) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -84,7 +84,7 @@ func (u *upgrade) change(durable bool, f func(n *upgradeNote)) error {
 	if next == u.note {
 		return nil
 	}
-	if durable {
+	if durable || next.upgradeHold != u.note.upgradeHold {
 		b, err := json.Marshal(next)
 		if err == nil {
 			err = u.memory.SetUpgrade(b)
@@ -112,11 +112,9 @@ func (m *Membership) followUpgrade(seen poll) {
 		}
 		knows = min(knows, i.Forms[1])
 	}
-	bound := uint32(0)
 	since := m.clock.mono()
 	reported := false
 	for id, a := range seen.answers {
-		bound = max(bound, a.Upgrade.Held)
 		if id != m.cfg.NodeID && a.Upgrade.Knows == knows {
 			if begun := a.at.Add(-a.Upgrade.For); !reported || begun.After(since) {
 				since, reported = begun, true
@@ -125,7 +123,8 @@ func (m *Membership) followUpgrade(seen poll) {
 	}
 	pending := m.deps.Log.ClusterVersion() < newestClusterVersion
 	if err := m.upgrade.change(pending, func(n *upgradeNote) {
-		n.Term, n.Held = m.deps.Raft().CurrentTerm(), max(n.Held, bound)
+		n.Term = m.deps.Raft().CurrentTerm()
+		n.upgradeHold = n.merged(seen)
 		switch {
 		case n.Knows == 0:
 			n.Knows, n.Since = knows, since
@@ -168,14 +167,6 @@ func (m *Membership) Upgrade(ctx context.Context, hold bool) error {
 	})
 }
 
-// holdHere durably records on this node that the cluster version must not be raised.
-func (m *Membership) holdHere() error {
-	m.upgrade.raising.Lock()
-	defer m.upgrade.raising.Unlock()
-	v := m.deps.Log.ClusterVersion()
-	return m.upgrade.change(true, func(n *upgradeNote) { n.Held = max(n.Held, v) })
-}
-
 // upgradeHere executes an upgrade request on the leader. It records a hold, or raises the cluster version to the newest
 // that this binary supports.
 func (m *Membership) upgradeHere(ctx context.Context, call upgradeCall) error {
@@ -185,9 +176,10 @@ func (m *Membership) upgradeHere(ctx context.Context, call upgradeCall) error {
 	m.upgrade.raising.Lock()
 	defer m.upgrade.raising.Unlock()
 	for begun := time.Now(); ; {
-		next := m.nextRise(m.pollAll(ctx))
+		seen := m.pollAll(ctx)
+		next := m.nextRise(seen)
 		if next.to == 0 {
-			return nil
+			return m.liftHold(seen)
 		}
 		if next.busy && time.Since(begun) < m.tune.change && Pause(ctx, m.tune.busyTick, nil) {
 			continue
