@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/cluster/storage"
 	"cairn/jepsen-lite/damage"
 	eventlog "cairn/log"
 )
@@ -84,7 +85,7 @@ type disk struct {
 	dir              string
 	files, earlier   map[string]file
 	records, entries []extent
-	had              marks            // everything in records and entries
+	had              marks            // everything in records, and in the entries that the node may have acknowledged
 	synced           map[string]int64 // for segments with frames after the savepoint, the offset of the first
 }
 
@@ -102,13 +103,26 @@ func (d *disk) record() (err error) {
 			err = errors.Join(err, d.findRecords(path))
 		}
 	}
-	d.had = surviving(slices.Concat(d.records, d.entries))
-	return err
+	acknowledged, markErr := d.acknowledgedEntries()
+	d.had = surviving(slices.Concat(d.records, acknowledged))
+	return errors.Join(err, markErr)
 }
+
+// acknowledgedEntries omits the entries that the node was still writing when it was killed. Damage to those is
+// indistinguishable from a torn write, and no quorum has counted this node's copy.
+func (d *disk) acknowledgedEntries() ([]extent, error) {
+	mark, err := storage.ReadMark(eventlog.Disk, filepath.Join(d.dir, "raft", storage.AcknowledgedFile))
+	return slices.DeleteFunc(slices.Clone(d.entries), func(e extent) bool {
+		index, _ := binary.Uvarint(e.bytes[frameHeader:])
+		return index > mark.Last.Index
+	}), err
+}
+
+const frameHeader = 8
 
 // findEntries parses an intact file of raft-wal. Each frame has its type in byte 0 and its length in bytes 4 to 7.
 func (d *disk) findEntries(path string, b []byte) {
-	const fileHeader, frameHeader, entryFrame, commitFrame = 32, 8, 1, 3
+	const fileHeader, entryFrame, commitFrame = 32, 1, 3
 	for off := fileHeader; off+frameHeader <= len(b) && b[off] != 0; {
 		size := frameHeader
 		if b[off] != commitFrame {
