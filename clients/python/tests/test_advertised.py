@@ -34,7 +34,7 @@ class Advertised(unittest.TestCase):
                 self.end_headers()
                 self.wfile.write(content)
 
-            do_GET = do_POST = respond  # noqa: N815
+            do_GET = do_POST = respond
 
             def log_message(self, *_: object, **__: object) -> None:
                 pass
