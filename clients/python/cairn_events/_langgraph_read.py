@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import AsyncGenerator, Collection, Mapping, Sequence
+from concurrent.futures import Future
 from contextlib import aclosing
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, CheckpointTuple
 from langgraph.checkpoint.serde.base import SerializerProtocol
-from langgraph.checkpoint.serde.types import INTERRUPT, RESUME
+from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
 
 from ._agents import PART, collect
 from ._client import Client
 from ._erasures import SinceRead
 from ._event import Event, new_id
-from ._langgraph_thread import ATTEMPT, RUN, SAVED, WRITTEN, Known, Thread, is_foreign, place_of, remember, stream_of, tag
+from ._langgraph_thread import ATTEMPT, RUN, SAVED, WRITTEN, Known, Tasks, Thread, is_foreign, place_of, remember, stream_of, tag
 from ._langgraph_turn import Way
 from ._langgraph_value import lost_classes, unpack
 from .errors import NotFound
@@ -140,6 +141,8 @@ class Reads(BaseCheckpointSaver[int]):
         pending = self._pending(thread, events, tag("writes", id, graph))
         for task, channel, one in pending:
             thread.heard.questions([(channel, one)], task)
+        if run and (tasks := _interrupted(pending)):
+            remember(thread.interrupted, (run, graph, id), tasks)
         place = {"thread_id": thread.id, "checkpoint_ns": graph} | ({RUN: run} if run else {})
         return CheckpointTuple(
             config={"configurable": place | {"checkpoint_id": id}},
@@ -244,3 +247,9 @@ class Reads(BaseCheckpointSaver[int]):
             left -= 1
             if not left:
                 return
+
+
+def _interrupted(pending: Sequence[tuple[str, str, Any]]) -> Tasks:
+    """Return the tasks that have asked a question and have not finished since."""
+    finished = {task for task, channel, _ in pending if channel not in (ERROR, INTERRUPT, RESUME)}
+    return {task: Future() for task, channel, _ in pending if channel == INTERRUPT and task not in finished}

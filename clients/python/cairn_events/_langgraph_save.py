@@ -24,6 +24,8 @@ from .types import Condition
 
 # How long a graph waits for the checkpoint of the graph around it. A run that was cancelled never saves it.
 _PATIENCE = 30.0
+# How long a checkpoint waits for the writes of resumed tasks. A task never writes if its node was removed from the graph.
+_ANSWER_TIMEOUT = 2.0
 
 
 class Saves(Reads):
@@ -43,6 +45,7 @@ class Saves(Reads):
             for (other, _), saving in [*thread.awaited.items()]:
                 if other in around:  # the graph around this one begins the thread
                     await way.wait(saving, _PATIENCE)
+            await _wait_for_answers(way, thread, place, metadata)
             async with self._saving(way, thread, place):
                 await self._save(way, thread, place, changed, metadata, sources, value)
                 for early in thread.early.pop((graph, id), ()):
@@ -77,6 +80,7 @@ class Saves(Reads):
         numbered = [[channel, WRITES_IDX_MAP.get(channel, i), one] for i, (channel, one) in enumerate(writes)]
         value = snapshot(self.serde, {"task": task, "path": path, "writes": numbered})
         async with self._saving(way, thread, place):
+            thread.wrote(place, task)  # the checkpoint that waits gets its turn after this one
             if checkpoint := await self._find(way, thread, graph, id):
                 await self._write(way, thread, checkpoint, place, writes, task, value)
             elif RUN in place:
@@ -163,6 +167,16 @@ class Saves(Reads):
         with contextlib.suppress(NotFound):
             await way.client.delete(thread.stream)
         thread.forget()
+
+
+async def _wait_for_answers(way: Way, thread: Thread, place: Mapping[str, Any], metadata: CheckpointMetadata) -> None:
+    """Let the writes of resumed tasks precede the next checkpoint, so that the transcript has each answer before its reply.
+    LangGraph submits both to a thread pool, so they arrive in either order."""
+    if metadata.get("source") != "loop" or place.get("__pregel_durability") == "exit":
+        return  # no task has run, or LangGraph does not save its writes
+    deadline = time.monotonic() + _ANSWER_TIMEOUT
+    for writes in [*thread.interrupted_at(place).values()]:
+        await way.wait(writes, max(0.0, deadline - time.monotonic()))
 
 
 def _source(channel: str, checkpoint: Checkpoint, new_versions: ChannelVersions, again: Known | None, last: Known | None) -> str:

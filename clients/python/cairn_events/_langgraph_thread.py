@@ -28,6 +28,9 @@ V = TypeVar("V")
 Early = tuple[Mapping[str, Any], Sequence[tuple[str, Any]], str, Snapshot]
 """The place of some writes, the writes, the id of their task, and the value of their event."""
 
+Tasks = dict[str, Future[None]]
+"""Tasks by ID. A future is done when the saver starts to save the task's next writes."""
+
 SAVED = "CheckpointSaved"
 """A checkpoint with the values that it changed."""
 WRITTEN = "WritesSaved"
@@ -92,6 +95,8 @@ class Thread:
     """Writes that came before their checkpoint. They are saved right after it."""
     saving: dict[Future[None], tuple[str, str]] = field(default_factory=dict[Future[None], tuple[str, str]])
     """What is being saved, with its run and graph."""
+    interrupted: dict[tuple[str, str, str], Tasks] = field(default_factory=dict[tuple[str, str, str], Tasks])
+    """By run, graph and checkpoint, the tasks that were waiting for an answer when the run loaded the checkpoint."""
     heard: Heard = field(default_factory=Heard)
     turn: Turn = field(default_factory=Turn)
 
@@ -149,6 +154,15 @@ class Thread:
         waiting = self.awaited.pop((graph, checkpoint), None)
         if waiting and not waiting.done():
             waiting.set_result(None)
+
+    def wrote(self, place: Mapping[str, Any], task: str) -> None:
+        """Wake a checkpoint that waits for the writes of an interrupted task."""
+        waiting = self.interrupted_at(place).pop(task, None)
+        if waiting and not waiting.done():
+            waiting.set_result(None)
+
+    def interrupted_at(self, place: Mapping[str, Any]) -> Tasks:
+        return self.interrupted.get((place.get(RUN, ""), place.get("checkpoint_ns") or "", place.get("checkpoint_id") or ""), {})
 
     def overtaken(self, refusal: ConditionFailed | None = None) -> ConditionFailed:
         return overtaken(f"thread {self.id}", "invoke the graph again", refusal)

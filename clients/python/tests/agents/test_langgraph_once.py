@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+import time
 import unittest
 from collections.abc import Callable
 from typing import Any
@@ -13,6 +14,7 @@ from langgraph.types import Command, interrupt
 
 from cairn_events import Cairn, CairnError
 from cairn_events._erasures import SinceRead
+from cairn_events._langgraph_turn import Way
 from cairn_events.errors import ConditionFailed
 from cairn_events.langgraph import CairnSaver, thread
 from tests.proxy import Proxy
@@ -110,6 +112,34 @@ class Once(unittest.TestCase):
             if not crashed:
                 break
         self.assertGreater(crash, 7)
+
+    def test_an_answer_precedes_its_reply_when_its_thread_starts_late(self) -> None:
+        put_writes = CairnSaver.put_writes
+
+        def late(saver: CairnSaver, config: Any, writes: Any, task_id: str, task_path: str = "") -> None:
+            time.sleep(0.05)
+            put_writes(saver, config, writes, task_id, task_path)
+
+        with mock.patch.object(CairnSaver, "put_writes", late):
+            self.converse(desk, "t", -1)
+        self.assertEqual(self.said("t"), ["Hello", "Welcome", "Who?", "Ann", "Why?", "broken", "Ann broken", "Sure?", "yes", "yes!", "Paid"])
+
+    def test_no_checkpoint_waits_for_writes_that_never_arrive(self) -> None:
+        wait = Way.wait
+
+        async def checked(way: Way, future: Any, timeout: float | None = None) -> None:
+            await wait(way, future, 30)
+            self.assertTrue(future.done())
+
+        with mock.patch.object(Way, "wait", checked):
+            for build, durability in itertools.product((desk, pair), ("sync", "async", "exit")):
+                graph, config = build(CairnSaver(self.cairn)), thread(build.__name__ + durability)
+                graph.invoke(HELLO, config, durability=durability)
+                state = graph.invoke(HELLO, config, durability=durability)  # new input abandons the questions
+                for _ in ANSWERS:
+                    question = state["__interrupt__"][-1]
+                    state = graph.invoke(Command(resume={question.id: ANSWERS[question.value]}), config, durability=durability)
+                self.assertNotIn("__interrupt__", state)
 
     def test_an_answer_must_name_its_question(self) -> None:
         commands: list[Command[str]] = [Command(resume="yes"), Command(resume={"ok": True}), Command(resume={"0" * 32: "yes"}, goto="pay")]
