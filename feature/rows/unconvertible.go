@@ -2,6 +2,7 @@ package rows
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"cairn/event"
@@ -24,7 +25,7 @@ func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog,
 
 	through = after
 	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types}}}}
-	err = v.Each(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
+	err = v.Sample(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
 		if c.Coming().MissesUpcast(c.Types(), e) {
 			why = unconvertibleText(c.Coming(), e)
 			return false, nil
@@ -42,7 +43,7 @@ func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog,
 }
 
 // MisreadEvent describes an event that readers would receive in the wrong format, and without an error,
-// because of the schemas that after adds to before, or returns "".
+// because of the schemas that after adds to before, or returns "". After the deadline of ctx, it only samples each type.
 func MisreadEvent(ctx context.Context, v *fsm.View, before, after *schema.Registry) (why string, err error) {
 	for _, typ := range after.Types() {
 		name := before.Current(typ)
@@ -50,13 +51,13 @@ func MisreadEvent(ctx context.Context, v *fsm.View, before, after *schema.Regist
 			continue
 		}
 		filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}}
-		err := v.Each(ctx, fsm.Selection{Filter: filter}, func(e *event.Event) (bool, error) {
+		err := v.Sample(ctx, fsm.Selection{Filter: filter}, func(e *event.Event) (bool, error) {
 			if !e.Erased && isMisread(after, e) && !isMisread(before, e) {
 				why = unconvertibleText(after, e)
 			}
 			return why == "", nil
 		})
-		if why != "" || err != nil {
+		if why != "" || err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return why, err
 		}
 	}

@@ -52,7 +52,7 @@ func eachFolded(
 	}
 	filter := g.Filter()
 	filter.Query.Items = []event.QueryItem{{Types: types, Tags: g.Definition().Match.Tags}}
-	return v.SeenBy(g).Each(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
+	return v.SeenBy(g).Sample(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
 		if !g.Matches(e) {
 			return true, nil
 		}

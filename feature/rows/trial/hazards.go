@@ -79,6 +79,7 @@ func unconvertedInRows(ctx context.Context, m fsm.Reader, v *fsm.View, c, next *
 	for _, name := range c.Names() {
 		position, err := rows.UnconvertibleFor(ctx, v, c, next, c.Newest(name), successor(m, next, name))
 		switch {
+		case errors.Is(err, context.DeadlineExceeded): // the other projections are still sampled
 		case err != nil:
 			return all, err
 		case position == 0:
@@ -102,7 +103,7 @@ func rejectedBinary(ctx context.Context, v *fsm.View, c, next *projection.Catalo
 		}
 		visited := 0
 		filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: after.Names(typ)}}}}
-		err := v.Each(ctx, fsm.Selection{Filter: filter, Backward: true}, func(e *event.Event) (bool, error) {
+		err := v.Sample(ctx, fsm.Selection{Filter: filter, Backward: true}, func(e *event.Event) (bool, error) {
 			visited++
 			if e.ContentType != "" && before.CheckBinary(e) == nil {
 				rejection := after.CheckBinary(e)
@@ -112,7 +113,7 @@ func rejectedBinary(ctx context.Context, v *fsm.View, c, next *projection.Catalo
 			}
 			return why == "" && visited < trialNewest, nil
 		})
-		if why != "" || err != nil {
+		if why != "" || err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return why, err
 		}
 	}

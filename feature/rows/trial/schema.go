@@ -115,7 +115,7 @@ func tryWriters(ctx context.Context, m fsm.Reader, active, next *schema.Registry
 	names := m.Access()
 	writers := map[api.SchemaWriter]*api.SchemaWriter{}
 	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}}
-	err := v.Each(ctx, fsm.Selection{Filter: filter, Backward: true}, func(e *event.Event) (bool, error) {
+	err := v.Sample(ctx, fsm.Selection{Filter: filter, Backward: true}, func(e *event.Event) (bool, error) {
 		if e.Erased || e.ContentType != "" {
 			return true, nil
 		}

@@ -7,6 +7,7 @@ package trial
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -153,27 +154,32 @@ func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, most time.Duration) (reached uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	events, err := v.Select(fsm.Selection{Filter: t.gen.Filter(), After: after})
-	if err != nil {
-		return after, err
-	}
-	defer events.Close()
-
 	t.view = v
 	if t.now != nil {
 		t.now.view = v
 	}
-	for events.Next() {
-		e := events.Event()
-		if ctx.Err() != nil || t.full() {
-			return e.Position - 1, nil
+
+	reached = after
+	stopped := false
+	err = v.Sample(ctx, fsm.Selection{Filter: t.gen.Filter(), After: after}, func(e *event.Event) (bool, error) {
+		stopped = t.full()
+		if stopped {
+			return false, nil
 		}
 		if t.gen.Matches(e) && !e.Erased {
 			startsRow := t.gen.ByStream() && e.Version == 1
 			t.take(e, past && !startsRow)
 		}
+		reached = e.Position
+		return true, nil
+	})
+	if stopped || err != nil && errors.Is(err, ctx.Err()) {
+		return reached, nil
 	}
-	return v.Position(), events.Err()
+	if err != nil {
+		return reached, err
+	}
+	return v.Position(), nil
 }
 
 // take tests one event, and compares the results with the baseline run, if any. unknown means that its rows may have skipped events.
