@@ -48,6 +48,12 @@ func TestClusterVersion_Next(t *testing.T) {
 			map[string]upgradeReport{"a": hour, "b": hour, "c": hour}, rise{to: from + 1}},
 		{"held", from, map[string][2]uint32{"a": knows, "b": knows, "c": knows}, "",
 			map[string]upgradeReport{"a": hour, "b": {Knows: from + 1, For: time.Hour, upgradeHold: upgradeHold{Held: from}}, "c": hour}, rise{to: from + 1, held: true}},
+		{"a node has missed the lifting", from, map[string][2]uint32{"a": knows, "b": knows, "c": knows}, "",
+			map[string]upgradeReport{
+				"a": hour,
+				"b": {Knows: from + 1, For: time.Hour, upgradeHold: upgradeHold{Held: from, Revision: 2}},
+				"c": {Knows: from + 1, For: time.Hour, upgradeHold: upgradeHold{Held: from, Revision: 3}},
+			}, rise{to: from + 1}},
 		{"an earlier one was held", from, map[string][2]uint32{"a": knows, "b": knows, "c": knows}, "",
 			map[string]upgradeReport{"a": hour, "b": {Knows: from + 1, For: time.Hour, upgradeHold: upgradeHold{Held: from - 1}}, "c": hour}, rise{to: from + 1}},
 	} {

@@ -179,7 +179,7 @@ func (m *Membership) upgradeHere(ctx context.Context, call upgradeCall) error {
 		seen := m.pollAll(ctx)
 		next := m.nextRise(seen)
 		if next.to == 0 {
-			return m.liftHold(seen)
+			return m.liftHold(ctx, seen)
 		}
 		if next.busy && time.Since(begun) < m.tune.change && Pause(ctx, m.tune.busyTick, nil) {
 			continue

@@ -1,5 +1,15 @@
 package membership
 
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/cluster/wire"
+	"cairn/internal/nodeid"
+)
+
 // upgradeHold records whether an operator has suspended upgrades. Nodes exchange it in status polls and keep the latest.
 // Raising the cluster version ends a hold. If there is no higher version, as after a patch release, the leader lifts the
 // hold instead, so that it does not block a later upgrade.
@@ -23,12 +33,15 @@ func (h upgradeHold) lifted() upgradeHold {
 	return h
 }
 
+func (h upgradeHold) precedes(other upgradeHold) bool {
+	return h.Held < other.Held || h.Held == other.Held && h.Revision < other.Revision
+}
+
 // merged returns the latest of h and the holds that a poll has reported.
 func (h upgradeHold) merged(seen poll) upgradeHold {
 	for _, a := range seen.answers {
-		other := a.Upgrade.upgradeHold
-		if other.Held > h.Held || other.Held == h.Held && other.Revision > h.Revision {
-			h = other
+		if h.precedes(a.Upgrade.upgradeHold) {
+			h = a.Upgrade.upgradeHold
 		}
 	}
 	return h
@@ -42,12 +55,51 @@ func (m *Membership) holdHere() error {
 	return m.upgrade.change(true, func(n *upgradeNote) { n.upgradeHold = n.placed(version) })
 }
 
-// liftHold durably lifts any hold on the active cluster version. The caller holds m.upgrade.raising.
-func (m *Membership) liftHold(seen poll) error {
+// liftHold durably lifts any hold on the active cluster version. Every server must have stored the hold first. Otherwise
+// a later hold on that server would get a lower revision than the lifting, and be lost. The caller holds m.upgrade.raising.
+func (m *Membership) liftHold(ctx context.Context, seen poll) error {
 	version := m.deps.Log.ClusterVersion()
+	hold := m.upgrade.report().merged(seen)
+	if version == 0 || !hold.blocks(version) {
+		return nil
+	}
+
+	deadline := time.Now().Add(m.tune.idleTick + m.tune.change) // followers learn of the hold with their next poll
+	for {
+		unaware, down := m.unawareOf(hold, seen)
+		if len(unaware) == 0 {
+			break
+		}
+		if len(down) > 0 {
+			return wire.NotPossible("lifting the hold needs all nodes: %s must run", strings.Join(down, ", "))
+		}
+		if time.Now().After(deadline) || !Pause(ctx, m.tune.busyTick, nil) {
+			return wire.NotPossible("lifting the hold needs all nodes: %s must run and reach the others", strings.Join(unaware, ", "))
+		}
+		seen = m.pollAll(ctx)
+	}
 	return m.upgrade.change(true, func(n *upgradeNote) {
-		if hold := n.merged(seen); version > 0 && hold.blocks(version) {
+		if n.precedes(hold.lifted()) { // a hold that was placed meanwhile stays
 			n.upgradeHold = hold.lifted()
 		}
 	})
+}
+
+// unawareOf returns the nodes that have not reported hold or a later change, and those of them that are known to be down.
+func (m *Membership) unawareOf(hold upgradeHold, seen poll) (nodes, down []string) {
+	for _, s := range seen.servers {
+		id := string(s.ID)
+		a, answers := seen.answers[id]
+		if m.longAway(s) || answers && !a.Upgrade.precedes(hold) {
+			continue
+		}
+		i, _ := m.roster.get(id)
+		nodes = append(nodes, nodeid.Of(id))
+		if !answers && (!i.alive || m.lastAnswer(id).gone) {
+			down = append(down, nodeid.Of(id))
+		}
+	}
+	slices.Sort(nodes)
+	slices.Sort(down)
+	return nodes, down
 }

@@ -2,9 +2,12 @@ package membership
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 
+	"cairn/cluster/wire"
 	"cairn/internal/testutil/eventually"
 )
 
@@ -35,6 +38,29 @@ func TestUpgradeHold_WithoutNewVersion(t *testing.T) {
 				return json.Unmarshal(n.upgrade.memory.Upgrade(), &stored) != nil || stored.upgradeHold != want
 			})
 		})
+	}
+
+	// A node that missed both a hold and its lifting would number its next hold too low.
+	gone := followerOf(t, nodes)
+	gone.stop(t, false)
+	rest := without(nodes, gone)
+	if err := rest[0].Upgrade(t.Context(), true); err != nil {
+		t.Fatal(err)
+	}
+	if err := rest[0].Upgrade(t.Context(), false); !errors.Is(err, wire.ErrNotPossible) || !strings.Contains(err.Error(), gone.id+" must run") {
+		t.Errorf("lifting while %s is down: %v", gone.id, err)
+	}
+}
+
+func TestUpgradeHold_StaysLiftedAfterRestart(t *testing.T) {
+	before := upgrade{memory: &forgetful{}}
+	if err := before.change(true, func(n *upgradeNote) { n.upgradeHold = n.placed(10).lifted() }); err != nil {
+		t.Fatal(err)
+	}
+	after := upgrade{memory: before.memory}
+	after.begin(7)
+	if got, want := after.report().upgradeHold, before.report().upgradeHold; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
