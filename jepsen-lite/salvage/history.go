@@ -85,20 +85,21 @@ func record(ctx context.Context, c *cluster, seed uint64) (*history, error) {
 		}
 	}
 	for _, e := range h.events {
-		if !h.stored(e.mark) {
-			return nil, fmt.Errorf("position %d is in no file", e.position)
+		if copies := h.copies(e.mark); copies <= len(h.disks)/2 {
+			return nil, fmt.Errorf("position %d was acknowledged, but only %d of %d nodes have a durable copy", e.position, copies, len(h.disks))
 		}
 	}
 	return h, nil
 }
 
-func (h *history) stored(mark string) bool {
+// copies counts the nodes that have a mark in a segment, or in an entry up to their watermark.
+func (h *history) copies(mark string) (n int) {
 	for _, d := range h.disks {
 		if d.had[mark] {
-			return true
+			n++
 		}
 	}
-	return false
+	return n
 }
 
 type workload struct {
