@@ -3,30 +3,33 @@ package fsm
 import (
 	"context"
 	"errors"
+	"time"
 
 	"cairn/event"
 )
 
-// A sample is large enough once it reaches either size.
+// After its deadline, a search continues until it reaches either limit.
 const (
-	sampleEvents = 100
-	sampleBytes  = 256 << 10
+	sampleEvents = 100                   // events visited in total
+	sampleGrace  = 25 * time.Millisecond // time since the search noticed the deadline
 )
 
 // Sample is like Each, for a search with a time limit. It visits the first events even if the deadline of ctx has
-// passed, so that a check never passes merely because a stall or an earlier search used up the time.
-// Cancellation ends it at once.
+// passed, so that a check does not pass untested because a stall or an earlier search used up the time.
 func (v *View) Sample(ctx context.Context, s Selection, visit func(*event.Event) (more bool, err error)) error {
 	events := 0
-	bytes := 0
+	var graceEnds time.Time
 	return v.Each(context.WithoutCancel(ctx), s, func(e *event.Event) (bool, error) {
-		enough := events >= sampleEvents || bytes >= sampleBytes
-		err := ctx.Err()
-		if err != nil && (enough || !errors.Is(err, context.DeadlineExceeded)) {
+		switch err := ctx.Err(); {
+		case err == nil:
+		case events >= sampleEvents || !errors.Is(err, context.DeadlineExceeded):
+			return false, err
+		case graceEnds.IsZero():
+			graceEnds = time.Now().Add(sampleGrace)
+		case time.Now().After(graceEnds):
 			return false, err
 		}
 		events++
-		bytes += len(e.Data)
 		return visit(e)
 	})
 }

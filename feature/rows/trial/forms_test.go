@@ -60,8 +60,8 @@ func TestSchema_SamplesEachProjectionAfterTheDeadline(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Refused) == 0 || got.Refused[0].Position == 0 {
-		t.Errorf("the guard of projection a rejects no stored event: %+v", got.Refused)
+	if len(got.Refused) == 0 || got.Refused[0].Position <= events/2 {
+		t.Errorf("the guard of projection a rejects no recent event: %+v", got.Refused)
 	}
 	found := false
 	for _, hazard := range got.Faults.Hazards {

@@ -136,12 +136,12 @@ func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 	// The time or memory ran out, so skip ahead to the newest events.
 	newest := 0
 	from := v.Position()
-	err = v.Each(context.Background(), fsm.Selection{Filter: t.gen.Filter(), After: reached, Backward: true}, func(e *event.Event) (bool, error) {
+	err = v.Sample(ctx, fsm.Selection{Filter: t.gen.Filter(), After: reached, Backward: true}, func(e *event.Event) (bool, error) {
 		newest++
 		from = e.Position
 		return newest < trialNewest, nil
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, ctx.Err()) {
 		return t.Result, err
 	}
 	t.forget()
