@@ -64,7 +64,8 @@ func (m *Membership) liftHold(ctx context.Context, seen poll) error {
 		return nil
 	}
 
-	deadline := time.Now().Add(m.tune.idleTick + m.tune.change) // followers learn of the hold with their next poll
+	// Followers learn of the hold with their next poll. The wait ends before the CLI's default timeout.
+	deadline := time.Now().Add(m.tune.idleTick + m.tune.change/2)
 	for {
 		unaware, down := m.unawareOf(hold, seen)
 		if len(unaware) == 0 {
