@@ -24,7 +24,7 @@ from .types import Condition
 
 # How long a graph waits for the checkpoint of the graph around it. A run that was cancelled never saves it.
 _PATIENCE = 30.0
-# How long a checkpoint waits for the writes of resumed tasks. A task never writes if its node was removed from the graph.
+# How long a checkpoint waits for the writes of resumed tasks. A task never writes if its node was removed, or its result is cached.
 _ANSWER_TIMEOUT = 2.0
 
 
