@@ -22,6 +22,7 @@ import (
 
 const (
 	buildTime  = 30 * time.Second // timeout for building all projections, and for any progress on pending work
+	resendTime = 30 * time.Second // timeout for TCP to deliver data that a fault has dropped
 	followTime = 30 * time.Second // timeout for subscribers to catch up
 	readTime   = 2 * time.Minute  // timeout for reading all data from one node
 	stopTime   = 20 * time.Second // timeout for stopping a node
@@ -46,6 +47,9 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 		return nil, err
 	}
 	defer c.Close()
+	if err := e.awaitRetransmissions(ctx); err != nil {
+		return nil, err
+	}
 	e.found(settling, e.endDecisions(ctx, c))
 	e.found(settling, e.awaitErased(ctx, c))
 	released, err := e.awaitRemoved(ctx, c)
@@ -127,6 +131,28 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 	h.Finds = e.finds
 	h.Busy = e.others.of(e.recorder.Now())
 	return e.recorder.Finish(h)
+}
+
+// awaitRetransmissions waits until TCP has delivered what the faults have dropped. Because of its backoff, an append with an
+// unknown outcome can arrive many seconds after healing, and would extend the log while the nodes are compared.
+func (e *trial) awaitRetransmissions(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, resendTime)
+	defer cancel()
+	connections, err := e.lab.Retransmitting()
+	if connections > 0 {
+		e.logger.Info("waiting for TCP retransmissions", "connections", connections)
+	}
+	for err == nil && connections > 0 {
+		if sleep.For(ctx, 200*time.Millisecond) != nil {
+			e.logger.Warn("comparing the nodes although TCP is still retransmitting", "connections", connections)
+			return nil
+		}
+		connections, err = e.lab.Retransmitting()
+		if connections == 0 {
+			_ = sleep.For(ctx, time.Second) // lets a delivered append commit
+		}
+	}
+	return err
 }
 
 // awaitIdle waits until all projections are built and no event is waiting for a worker. It returns the last log
