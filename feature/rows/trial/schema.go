@@ -134,7 +134,7 @@ func tryWriters(ctx context.Context, m fsm.Reader, active, next *schema.Registry
 		again(w, active, next, e, refused[e.Position])
 		return t.Tried < trialNewest, nil
 	})
-	if ctx.Err() != nil {
+	if errors.Is(err, ctx.Err()) {
 		err = nil // the time is limited, so a partial result is expected
 	}
 
