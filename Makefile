@@ -28,7 +28,7 @@ BEFORE    ?=
 MINUTES   ?= 60
 ROUNDS    ?=
 # The previous release, from which 'make torture' and 'make kubernetes' upgrade: a commit or, for the former, the path of its cairn-node.
-RELEASE   ?= d1d68e26
+RELEASE   ?= 5fb0ddec
 
 # staticcheck must support the Go version in go.mod.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
