@@ -236,9 +236,24 @@ const (
 	// ClusterVersionValidUpcasts rejects a new event of an older schema version whose upcast violates the latest version.
 	ClusterVersionValidUpcasts = 10
 
+	// ClusterVersionPinnedProjections lets a projection record the schema versions that it was written for.
+	ClusterVersionPinnedProjections = 11
+
+	// ClusterVersionRetainedFields lets a redefined projection keep the effects of deleted events.
+	ClusterVersionRetainedFields = 11
+
+	// ClusterVersionSingleReleases stages a single schema or redefinition as a release, which can be abandoned.
+	ClusterVersionSingleReleases = 11
+
+	// ClusterVersionRemovedRetries changes the outcome of a retry whose original was deleted or erased.
+	ClusterVersionRemovedRetries = 11
+
+	// ClusterVersionStrictReplay guarantees that all nodes support workflows with strict replay.
+	ClusterVersionStrictReplay = 11
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
-	ClusterVersionNewest = 10
+	ClusterVersionNewest = 11
 )
 
 // LogCreated is the first event of a log, at position 1. A second one has no effect. Its encoding
