@@ -501,7 +501,7 @@ func TestProcess_DetectsNondeterminism(t *testing.T) {
 				clienttest.ErrorContains(t, orders.Retry(), test.want)
 			}
 			before = true
-			orders.replace(func(p *Process) error { return nil }) // after a deploy, different steps are allowed
+			orders.replace(func(p *Process) error { p.Wait("PaymentReceived"); return nil }) // after a deploy, different steps are allowed
 			clienttest.NoError(t, orders.Retry())
 		})
 	}

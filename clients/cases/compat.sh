@@ -33,6 +33,8 @@ check() {
     # Later clients need a second request to read a timer from a 0.7 node. One case counts requests to place its fault.
     perl -pi -e 's/"skip": 1(?=.*already-settled)/"skip": 2/' "$tree/clients/cases/timer.json"
   fi
+  # From release 0.9, nodes retry a mismatched replay for an hour before they park it. One case awaits the parking.
+  perl -0pi -e 's/removes a reminder.*?"type": "Collected".*?\n\K/{"do": {"advance": "1h"}},\n/s' "$tree/clients/cases/process.json"
 
   # The Go runner links the node, so the client and its dependencies get other import paths.
   extract "$clients" "$tree/other" client event feature/process internal

@@ -22,13 +22,13 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 	}
 	for _, o := range slices.Backward(t.ahead()) {
 		if o.step != "" && o.failure == nil && !t.isAmong(o.step, f.Undo...) {
-			return t.otherVersion(o, "the function fails before %s, which the workflow has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand(t.tag))
+			return t.otherVersion("the function fails before %s, which the workflow has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand(t.tag))
 		}
 	}
-	return nil
+	return t.refuse("fails", t.unreached())
 }
 
-// forgetsNothing is called before the workflow fails, ends or restarts. It parks the workflow in two cases:
+// forgetsNothing is called before the workflow fails, ends or restarts. It returns an error in two cases:
 //   - A wait consumed an event in an earlier run, and this run has not reached that wait. The event would go unhandled.
 //   - A step was started but has no outcome, and this run will not repeat it. Its effect would go unrecorded.
 //
@@ -43,7 +43,7 @@ func (t *turn) forgetsNothing(verb string, next []string) error {
 		if e := t.returned(o); e != nil {
 			eventType = e.Type
 		}
-		return park("the function %s before it comes to the %s at position %d, which a wait of the workflow has returned. Nothing was undone: correct the program, and type %s",
+		return t.otherVersion("the function %s before it comes to the %s at position %d, which a wait of the workflow has returned. Nothing was undone: correct the program, and type %s",
 			verb, eventType, o.Heard, t.retryCommand(t.tag))
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.started)) {
@@ -63,6 +63,11 @@ func (t *turn) end(e *api.ProcessEnd) error {
 	if err := t.forgetsNothing("ends", nil); err != nil {
 		return err
 	}
+	if e.Failure == nil { // mayFail has checked a failure
+		if err := t.refuse("ends", t.unreached()); err != nil {
+			return err
+		}
+	}
 	return t.finish(t.event(TypeEnded, "", endedData{e.Failure}, notes{}))
 }
 
@@ -72,7 +77,7 @@ func (t *turn) restart(r *api.ProcessRestart) error {
 	if t.cancelled != nil { // after a restart the function would not know which steps to compensate
 		return t.cancelled.undo()
 	}
-	if err := cmp.Or(t.keepsWay(), t.forgetsNothing("restarts", nil)); err != nil {
+	if err := cmp.Or(t.keepsWay(), t.forgetsNothing("restarts", nil), t.refuse("restarts", t.unreached())); err != nil {
 		return err
 	}
 	b := begunData{After: t.after, State: json.RawMessage(r.State)}

@@ -184,9 +184,10 @@ type turn struct {
 	delivered *event.Event
 	now       time.Time // timestamp of the latest event, taken before reading the history
 	clock     time.Time
-	left      []*outcome // stored results of steps and waits that the workflow function has not replayed, in log order
-	place     uint64     // replay position; see place.go
-	stored    uint64     // position of the last event that this report has added to the stream
+	left      []*outcome  // stored results of steps and waits that the workflow function has not replayed, in log order
+	place     uint64      // replay position; see place.go
+	stored    uint64      // position of the last event that this report has added to the stream
+	dryRun    *dryRunNote // the request, if this report belongs to a dry run
 }
 
 // Report handles a worker's progress report and returns the worker's next action. After an error, the worker resends
@@ -201,6 +202,9 @@ func Report(ctx context.Context, log Log, g *Group, r *api.ProcessReport, cache 
 	if t.history != nil {
 		reply.Last = max(t.last, t.stored)
 		cache.put(t.history)
+	}
+	if t.dryRun != nil {
+		reply.Last = t.dryRun.position
 	}
 	return reply, err
 }
@@ -301,18 +305,21 @@ func (t *turn) hears(g *Group, typ string) bool {
 // follow passes the report to the handler for its kind, provided that the worker knows the whole history.
 func (t *turn) follow() (api.ProcessReply, error) {
 	report := t.report
+	t.dryRun = t.findDryRun()
 	if report.Opens {
 		return t.open()
 	}
 	if t.last == 0 && report.Last > 0 {
 		return api.ProcessReply{}, done // the stream was deleted, which ends the workflow
 	}
-	if t.last != report.Last {
+	if t.last != report.Last && t.dryRun == nil {
 		return t.overtaken()
 	}
 
 	t.locate()
 	switch {
+	case t.dryRun != nil:
+		return t.followDryRun()
 	case report.Starts != nil:
 		return t.start(report.Starts)
 	case report.Did != nil:
@@ -345,8 +352,9 @@ func (t *turn) open() (api.ProcessReply, error) {
 	}
 
 	wakesPastWait := e.Type == t.Own(TypeWoken) && t.byID[e.ID] != nil
+	isDryRunNote := e.Type == t.Own(TypeWoken) && notesOf(e).DryRun != nil
 	tooEarly := e.Position < t.after && !hasPosition(t.early, e.Position)
-	alreadyHandled := t.taken[e.Position] || wakesPastWait || tooEarly
+	alreadyHandled := t.taken[e.Position] || wakesPastWait || tooEarly || isDryRunNote
 	if alreadyHandled && t.sleeps != nil {
 		return api.ProcessReply{}, done
 	}
@@ -367,13 +375,16 @@ func (t *turn) open() (api.ProcessReply, error) {
 			continue
 		}
 		result := t.form(o)
-		if isInserted(o) || i > 0 && isInserted(t.outcomes[i-1]) { // a deploy inserted a call here, so only the node can match waits to results
+		if t.dryRun != nil || isInserted(o) || i > 0 && isInserted(t.outcomes[i-1]) { // a deploy inserted a call here, so only the node can match waits to results
 			result.For = nil
 			result.Limit = ""
 			result.Name = ""
 			result.Event = nil
 		}
 		reply.Past = append(reply.Past, result)
+	}
+	if t.dryRun != nil {
+		return t.openDryRun(reply)
 	}
 	return reply, nil
 }
@@ -424,15 +435,6 @@ func (t *turn) later(e *event.Event, format string, args ...any) error {
 	age := t.clock.Sub(timeOf(e))
 	delay := min(max(age, shortestPause), longestPause)
 	return retry(delay.Round(time.Millisecond), fmt.Sprintf(format, args...))
-}
-
-// otherVersion handles a stored outcome o that does not fit this worker's code. It requests redelivery, because during a deploy a worker
-// with the matching code may still be running. Once o is older than longestDeploy, it parks the event instead.
-func (t *turn) otherVersion(o *outcome, format string, args ...any) error {
-	if t.clock.Sub(timeOf(&o.Event)) < longestDeploy {
-		return t.later(&o.Event, format, args...)
-	}
-	return park(format, args...)
 }
 
 func timeOf(e *event.Event) time.Time { return time.Unix(0, e.Time).UTC() }

@@ -88,6 +88,10 @@ type notes struct {
 	Ran        bool   `json:"ran,omitempty"`        // the step is known to have run, but its result was rejected
 	Doubt      bool   `json:"doubt,omitempty"`      // the step has not run, and an operator must decide whether it should
 
+	// The following fields are set on Woken events. They apply to the history before that event.
+	DryRun   *dryRunNote `json:"dry_run,omitempty"`
+	Inserted []string    `json:"inserted,omitempty"` // IDs or names of the calls that may precede that history
+
 	Told *told `json:"told,omitempty"` // the operator command that appended this event
 }
 

@@ -34,21 +34,25 @@ type history struct {
 	after uint64      // the workflow receives events after this position
 	early []uint64    // positions of events that were still unconsumed at the last restart, ascending
 
-	outcomes []*outcome // in log order
-	byID     map[string]*outcome
-	counts   map[eventtype.ID]uint32 // number of step outcomes, by step type
-	used     map[string]uint32       // where the search for an unused wait ID starts, by question.idName
-	waits    map[string]*waiting     // the latest suspension at each wait, by wait ID
-	pending  *waiting                // the latest suspension, if its wait has not completed
-	sleeps   *waiting                // the latest suspension, if it is the stream's last event
-	started  map[string]*started     // steps that have started and whose outcome is unknown, by step ID
-	allowed  map[string]bool         // steps that may run because they were confirmed as not done, by step ID
-	changes  map[string]uint32
+	outcomes   []*outcome // in log order
+	byID       map[string]*outcome
+	counts     map[eventtype.ID]uint32 // number of step outcomes, by step type
+	used       map[string]uint32       // where the search for an unused wait ID starts, by question.idName
+	waits      map[string]*waiting     // the latest suspension at each wait, by wait ID
+	unfinished map[string]*waiting     // those of waits that have no outcome
+	pending    *waiting                // the latest suspension, if its wait has not completed
+	sleeps     *waiting                // the latest suspension, if it is the stream's last event
+	started    map[string]*started     // steps that have started and whose outcome is unknown, by step ID
+	allowed    map[string]bool         // steps that may run because they were confirmed as not done, by step ID
+	changes    map[string]uint32
 
 	heard   []incoming      // events sent to the workflow, in log order, including those that waits have consumed
 	through uint64          // position up to which incoming events have been read
 	taken   map[uint64]bool // positions of the events that waits have consumed
 	lost    uint64          // position of the latest event that records a worker's expired lease
+
+	dryRuns  []*dryRunNote     // in log order
+	inserted map[string]uint64 // position of the latest event that lists a call in notes.Inserted
 
 	cancelled *cancellation // first cancellation received, or nil
 }
@@ -86,17 +90,19 @@ type started struct {
 
 func newHistory(g *Group, tag string) *history {
 	return &history{
-		Group:   g,
-		tag:     tag,
-		stream:  g.Stream(tag),
-		byID:    map[string]*outcome{},
-		counts:  map[eventtype.ID]uint32{},
-		used:    map[string]uint32{},
-		waits:   map[string]*waiting{},
-		started: map[string]*started{},
-		allowed: map[string]bool{},
-		changes: map[string]uint32{},
-		taken:   map[uint64]bool{},
+		Group:      g,
+		tag:        tag,
+		stream:     g.Stream(tag),
+		byID:       map[string]*outcome{},
+		counts:     map[eventtype.ID]uint32{},
+		used:       map[string]uint32{},
+		waits:      map[string]*waiting{},
+		unfinished: map[string]*waiting{},
+		inserted:   map[string]uint64{},
+		started:    map[string]*started{},
+		allowed:    map[string]bool{},
+		changes:    map[string]uint32{},
+		taken:      map[uint64]bool{},
 	}
 }
 
@@ -255,6 +261,7 @@ func (h *history) take(e *event.Event) error {
 		}
 		w.For = w.wait.For
 		h.waits[w.wait.ID] = w
+		h.unfinished[w.wait.ID] = w
 		h.pending = w
 		h.sleeps = w
 		return err
@@ -330,6 +337,7 @@ func (h *history) addWait(o *outcome) {
 		}
 	}
 	h.taken[o.Heard] = o.Heard > 0
+	delete(h.unfinished, o.ID)
 
 	if h.pending != nil {
 		if h.pending.wait.ID == o.ID {

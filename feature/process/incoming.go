@@ -37,19 +37,33 @@ func (h *history) hear(ctx context.Context, log Reader) error {
 		}
 
 		in := incoming{position: e.Position, time: e.Time, typ: h.Identity(strings.Clone(e.Type))}
+		size := incomingSize + len(e.Type)
 		if e.Type == h.Own(TypeWoken) {
 			in.wakes = strings.Clone(e.ID)
+			size += len(e.ID) + len(e.Meta)
+			h.takeWoken(e)
 		}
 		if strings.HasPrefix(e.ID, lostPrefix) {
 			h.lost = e.Position
 		}
 
-		size := incomingSize + len(e.Type) + len(in.wakes)
 		h.heard = append(h.heard, in)
 		h.size += size
 		h.cancelled = cmp.Or(h.cancelled, h.cancellationOf(e))
 		return true, log.Hold(size)
 	})
+}
+
+// takeWoken applies the metadata of a Woken event to h.
+func (h *history) takeWoken(e *event.Event) {
+	meta := notesOf(e)
+	if meta.DryRun != nil {
+		meta.DryRun.position = e.Position
+		h.dryRuns = append(h.dryRuns, meta.DryRun)
+	}
+	for _, call := range meta.Inserted {
+		h.inserted[call] = e.Position
+	}
 }
 
 // cancelsAhead reports whether e cancelled the workflow before its start event was appended.

@@ -27,12 +27,12 @@ func (t *turn) locate() {
 	t.place = t.begun.Position
 	at, found := t.find(t.report.At)
 	switch {
-	case !found:
-	case !t.outcomes[at].late:
+	case !found && t.dryRun == nil:
+	case found && !t.outcomes[at].late:
 		t.place = t.report.At
-	case t.outcomes[at].Late > 0:
+	case found && t.outcomes[at].Late > 0:
 		t.place = t.outcomes[at].Late
-	default: // an older worker stored this inserted call without its replay position, so use the last regular outcome that was replayed
+	default: // a placeholder or an older worker's inserted call has no replay position, so use the last regular outcome that was replayed
 		for _, o := range t.outcomes {
 			if !o.late && !t.isLeft(o) {
 				t.place = o.Position

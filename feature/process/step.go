@@ -44,6 +44,10 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		return none, park("the workflow has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the workflow", undone.step, s.Type)
 	}
 
+	if err := t.checkStep(s); err != nil {
+		return none, err
+	}
+
 	doubt := t.doubt(s)
 	if doubt != "" && !t.allowed[id] {
 		reason := fmt.Sprintf("%s. Correct the program, and type %s. To have the step done as it is, add --not-done", doubt, t.retryCommand(t.tag))
@@ -178,7 +182,7 @@ func (t *turn) storeStep(a event.Append, o api.ProcessOutcome) (api.ProcessReply
 		a.Events = append(a.Events, t.Woken(t.tag, ""))
 	}
 
-	ahead := t.isAhead() && !t.isBehind()
+	ahead := t.isAhead("") && !t.isBehind()
 	late := t.lateness()
 	e, err := t.store(extras{settles: wasRetried, conditions: a.Conditions}, a.Events...)
 	if err == nil && wasRetried {
@@ -192,8 +196,14 @@ func (t *turn) storeStep(a event.Append, o api.ProcessOutcome) (api.ProcessReply
 	return api.ProcessReply{Outcome: &o, Ahead: ahead}, err
 }
 
-// isAhead reports whether a function that has finished replaying may run its next step without asking the node.
-func (t *turn) isAhead() bool {
+// isAhead reports whether a function that has finished replaying may run its next step without asking the node. completedWait is the
+// ID of the wait that this report has completed, if any.
+func (t *turn) isAhead(completedWait string) bool {
+	for id := range t.unfinished {
+		if id != completedWait {
+			return false
+		}
+	}
 	return len(t.started) == 0 && len(t.left) == 0 && t.cancelled == nil
 }
 

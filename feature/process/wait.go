@@ -18,18 +18,10 @@ import (
 
 // wait returns the outcome of a wait, or suspends the workflow if there is none yet.
 func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
-	timeout, ok := parseLimit(w.Limit)
-	if !timeout.date.IsZero() {
-		timeout.in = offsetOf(timeout.date, t.report.Now)
+	q, err := t.questionOf(w)
+	if err != nil {
+		return none, err
 	}
-	q := &question{ProcessWait: w, limit: timeout, group: t.Group}
-	switch {
-	case !ok:
-		return none, park("the limit of a wait must be a duration such as 15m, or a date such as 2027-01-31T09:30:00Z, and not %q", w.Limit)
-	case q.isSleep() && !q.given:
-		return none, park("the function waits for no event, and without a limit")
-	}
-
 	replayed, err := t.past(q)
 	if replayed != nil || err != nil {
 		return api.ProcessReply{Outcome: replayed}, err
@@ -57,6 +49,22 @@ func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 		return t.note(c, data)
 	}
 	return none, t.sleep(c)
+}
+
+// questionOf parses and validates a wait.
+func (t *turn) questionOf(w *api.ProcessWait) (*question, error) {
+	timeout, ok := parseLimit(w.Limit)
+	if !timeout.date.IsZero() {
+		timeout.in = offsetOf(timeout.date, t.report.Now)
+	}
+	q := &question{ProcessWait: w, limit: timeout, group: t.Group}
+	switch {
+	case !ok:
+		return nil, park("the limit of a wait must be a duration such as 15m, or a date such as 2027-01-31T09:30:00Z, and not %q", w.Limit)
+	case q.isSleep() && !q.given:
+		return nil, park("the function waits for no event, and without a limit")
+	}
+	return q, nil
 }
 
 // current is the wait that the workflow function has just reached, and that has no stored result yet.
@@ -266,7 +274,7 @@ func (t *turn) note(c *current, data waitedData) (none api.ProcessReply, err err
 
 	result := t.form(&outcome{Event: e, notes: meta, waitedData: data})
 	result.Event = heard
-	return api.ProcessReply{Outcome: &result, Ahead: meta.Late == 0 && t.isAhead() && t.staysAhead()}, nil
+	return api.ProcessReply{Outcome: &result, Ahead: meta.Late == 0 && t.isAhead(c.id) && t.staysAhead()}, nil
 }
 
 // cancelTimer returns the change that cancels the timer of w, if it has one. w may be nil.

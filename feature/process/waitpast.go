@@ -36,7 +36,7 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 		f.Event = heard
 		return &f, err
 	}
-	return nil, t.otherVersion(o, "a wait for %q has returned the %s at position %d, and now it lacks its type", q.For, e.Type, o.Heard)
+	return nil, t.otherVersion("a wait for %q has returned the %s at position %d, and now it lacks its type", q.For, e.Type, o.Heard)
 }
 
 // pastFirst returns the first unreplayed result that fits wait q, even if it precedes the replay position. In a loop, such a result

@@ -129,7 +129,7 @@ const Crashed = "crashed"
 func (c *Cluster) Report(r *api.ProcessReport) (api.ProcessReply, error) {
 	before := len(c.Log)
 	reply, err := process.Report(context.Background(), c, &c.group, r, c.cache)
-	storedOutcome := reply.Outcome != nil && reply.Outcome.At > uint64(before)
+	storedOutcome := reply.Outcome != nil && len(c.Log) > before && reply.Outcome.At > uint64(before)
 	if storedOutcome && c.Log[reply.Outcome.At-1].Version <= crashUpTo {
 		reply = api.ProcessReply{Leave: &api.ProcessLeave{How: api.LeaveRetry, In: "0s", Reason: Crashed}}
 	}
