@@ -1,7 +1,8 @@
 """Converts Pydantic models to JSON values, and reports the fields that would not read back.
 
-Pydantic's serialization is not reversible, and stored events cannot be corrected. A value that the JSON form lacks is therefore an
-error. A value that is stored, but that its own model would misread, causes a warning, because another program may be its reader.
+Pydantic's serialization is not reversible, and stored events cannot be corrected. The client therefore warns about a value that the JSON
+form lacks, or that its own model would misread. Neither is an error: masks and base classes are how Pydantic keeps secrets out of its
+output, and another program may be the reader.
 The messages never contain values, which may be secret. Pydantic is an optional dependency, so this module does not import it."""
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from typing import Any
 
 from ._json import encode
 from ._warn import warn
+from .errors import LostValueWarning
 
 _MASK = "**********"
 
@@ -25,7 +27,7 @@ def is_model(kind: type) -> bool:
 
 
 def model_payload(model: Any) -> Any:
-    """Return the JSON form of a model. Raise ValueError if it lacks one of the model's values."""
+    """Return the JSON form of a model. Warn if it lacks one of the model's values."""
     stored = _dump(model)
     _check_fields(model, stored, model.__class__.__name__)
     warn_if_misread(model, stored, _dump)
@@ -50,12 +52,20 @@ def _keys(kind: Any) -> dict[str, str]:
     return {}
 
 
+def _has_serializer(kind: Any, name: str) -> bool:
+    """Report whether the application has chosen the JSON form of a field with a field_serializer that replaces Pydantic's."""
+    decorators = getattr(kind, "__pydantic_decorators__", None)
+    if decorators is None:
+        return False
+    return any(name in serializer.info.fields and serializer.info.mode == "plain" for serializer in decorators.field_serializers.values())
+
+
 def _check_fields(model: Any, stored: Any, path: str) -> None:
     if getattr(model.__class__, "__pydantic_root_model__", False):
         _check_value(model.root, stored, path)
     elif stored.__class__ is dict:
         for name, key in _keys(model.__class__).items():
-            if key in stored:
+            if key in stored and not _has_serializer(model.__class__, name):
                 _check_value(getattr(model, name, None), stored[key], f"{path}.{name}")
         extra: dict[str, Any] = getattr(model, "__pydantic_extra__", None) or {}
         for name in extra.keys() & stored.keys():
@@ -63,7 +73,7 @@ def _check_fields(model: Any, stored: Any, path: str) -> None:
 
 
 def _check_value(value: Any, stored: Any, path: str) -> None:
-    """Raise ValueError if stored, the JSON form of value, has lost a part of it."""
+    """Warn if stored, the JSON form of value, has lost a part of it."""
     kind: type[Any] = value.__class__
     _check_scalar(value, stored, path)
     if issubclass(kind, Mapping) and stored.__class__ is dict:
@@ -80,13 +90,14 @@ def _check_value(value: Any, stored: Any, path: str) -> None:
 def _check_scalar(value: Any, stored: object, path: str) -> None:
     kind: type[Any] = value.__class__
     if hasattr(kind, "get_secret_value") and stored in (_MASK, str(value)) and stored not in ("", value.get_secret_value()):
-        raise ValueError(f"{path}: a {kind.__name__} would be stored as its mask; use a plain type or a field serializer, or exclude the field")
+        warn(f"{path}: only the mask of a {kind.__name__} is stored. To keep a secret out of the log, declare it with Field(exclude=True); "
+             "use a plain type only if every reader may see the value", LostValueWarning)
     if kind is float and stored is None and not math.isfinite(value):
-        raise ValueError(f"{path}: {value} is not JSON, and would be stored as null")
+        warn(f"{path}: {value} is not JSON, and is stored as null; replace it with None or a number", LostValueWarning)
 
 
 def _check_subclass(value: Any, stored: Any, path: str) -> None:
-    """Raise ValueError if value was serialized as one of its base classes, which Pydantic does if a field declares that class."""
+    """Warn if value was serialized as one of its base classes, which Pydantic does if a field declares that class."""
     if stored.__class__ is not dict:
         return
     keys = _keys(value.__class__)
@@ -97,8 +108,11 @@ def _check_subclass(value: Any, stored: Any, path: str) -> None:
         return
     for base in value.__class__.__mro__[1:]:
         if set(_keys(base)) == present:
-            raise ValueError(f"{path}.{missing[0]}: would not be stored, because the field is declared as {base.__name__}; "
-                             f"declare it as {value.__class__.__name__}, or as a union that includes this class")
+            for name in missing:
+                warn(f"{path}.{name}: is not stored, because {path} is declared as {base.__name__}. To keep a secret out of the log, "
+                     f"declare it with Field(exclude=True), or pass a {base.__name__}; "
+                     f"declare {value.__class__.__name__} only if every reader may see all of its fields", LostValueWarning)
+            return
 
 
 def warn_if_misread(value: Any, stored: Any, dump: Callable[[Any], Any]) -> None:

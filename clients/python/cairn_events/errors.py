@@ -27,6 +27,12 @@ def reduced(error: Exception) -> tuple[Any, ...]:
     return copyreg.__newobj__, (type(error), *error.args), error.__dict__  # type: ignore[attr-defined]
 
 
+class LostValueWarning(UserWarning, ValueError):
+    """A Pydantic model masks or omits one of its values, so the event lacks it. That may be deliberate, as for a password.
+
+    After warnings.simplefilter("error", LostValueWarning), the call raises this warning and writes nothing."""
+
+
 class Closed(CairnError):
     """The client was closed while it followed or worked."""
 

@@ -6,6 +6,7 @@ from datetime import datetime, timezone
 from typing import Any
 
 from cairn_events._payload import payload
+from cairn_events.errors import LostValueWarning
 from pydantic import BaseModel, ConfigDict, Field, Json, RootModel, SecretStr, computed_field, field_serializer, v1
 from pydantic.dataclasses import dataclass
 
@@ -69,8 +70,18 @@ class Deliberate(BaseModel):
         return iban.get_secret_value()
 
 
+class HiddenCard(Payment):
+    number: str = Field(exclude=True)
+
+
+class MaskedAccount(Account):
+    @field_serializer("iban")
+    def mask(self, iban: SecretStr) -> str:
+        return str(iban)
+
+
 class ReadBack(unittest.TestCase):
-    def test_a_lost_value_is_an_error(self) -> None:
+    def test_a_lost_value_causes_a_warning_that_can_be_an_error(self) -> None:
         secret = SecretStr("DE02")
         for field, value in {
             "Account.iban": Account(iban=secret),
@@ -81,7 +92,10 @@ class ReadBack(unittest.TestCase):
             "RootModel[SecretStr]": RootModel[SecretStr](secret),
         }.items():
             with self.subTest(field):
-                with self.assertRaises(ValueError) as raised:
+                with self.assertWarns(LostValueWarning):
+                    self.assertNotIn("DE02", str(payload(value)))
+                with warnings.catch_warnings(), self.assertRaises(ValueError) as raised:
+                    warnings.simplefilter("error", LostValueWarning)
                     payload(value)
                 self.assertEqual(field, str(raised.exception).partition(":")[0])
                 self.assertNotIn("DE02", str(raised.exception))
@@ -104,5 +118,7 @@ class ReadBack(unittest.TestCase):
         with warnings.catch_warnings():
             warnings.simplefilter("error")
             self.assertEqual({"at": "2030-01-02T00:00:00Z", "iban": "DE02", "payment": {"amount": 1, "number": "4"}}, payload(deliberate))
+            self.assertEqual({"iban": "**********"}, payload(MaskedAccount(iban=SecretStr("DE02"))))
+            self.assertEqual({"amount": 1}, payload(Order(payment=HiddenCard(amount=1, number="4")))["payment"])
             self.assertEqual({"net": 1, "gross": 2}, payload(Total(net=1)))
             self.assertEqual({"at": "2030-01-02T00:00:00Z", "pair": [1, 2]}, payload(Order(notes={"at": at, "pair": (1, 2)}))["notes"])
