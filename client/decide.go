@@ -98,6 +98,10 @@ func (d Decision[S]) MinPosition() uint64 { return max(d.Position, d.Result.Last
 // client appends the same event first, Decide reads it and decides again. If the outcome of an append is unknown,
 // Decide retries the append to find out.
 //
+// A decision that repeats an earlier append with the same IDs writes nothing and sets Result.Duplicate, so a handler can
+// acknowledge a redelivered message. If Result.Deleted or Result.Erased is also set, the original was removed, and its
+// payload may not have been compared.
+//
 // Errors:
 //   - Errors from d.Fold and d.Decide are returned unchanged.
 //   - *[ErasedError]: see d.FailOnErased.
@@ -257,11 +261,6 @@ func (d *deciding[S]) append(ctx context.Context, writes Writes) error {
 	result, err := d.c.append(ctx, &a)
 	if err != nil {
 		return err
-	}
-	// Before cluster version 10, nodes take a new decision for a retry if it reuses the IDs of deleted events.
-	if result.Deleted && result.Last <= d.model.position {
-		return &Problem{Type: CodePrefix + CodeIDReused, Code: CodeIDReused, Status: http.StatusConflict,
-			Detail: "the decision reuses the ID of a deleted event, so nothing was written: use a new ID"}
 	}
 	d.made.Result = result
 	d.made.Events = events

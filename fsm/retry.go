@@ -55,7 +55,7 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 
 	key := earlier[0].AppendKey
 	sameKey := key == "" || a.Key == "" || key == a.Key
-	if version >= event.ClusterVersionTimeouts && replacesRemoved(a, &o, sameKey) {
+	if replacesRemoved(a, &o, sameKey, version) {
 		o, err := s.reused(a, version)
 		return &repetition{outcome: o}, err
 	}
@@ -90,10 +90,20 @@ func (d *decider) repetition(a *event.Append, attached []byte) (*repetition, err
 	return again, err
 }
 
-// replacesRemoved reports whether a is a new decision that has the IDs of the deleted or erased events in original. To
-// call it a duplicate would report success for values that are not stored. An append without conditions is no decision:
-// it stays a duplicate, so that a redelivered message or a repeated import does not fail after a removal.
-func replacesRemoved(a *event.Append, original *event.Outcome, sameKey bool) bool {
+// replacesRemoved reports whether a must be rejected although it matches all that remains of the deleted or erased events in
+// original, because its sender expects new events.
+//
+// A redelivered message is decided again on a state that lacks the removed events, so neither a later read nor another key
+// shows that an append is new. Cluster version 10 assumed that they do.
+func replacesRemoved(a *event.Append, original *event.Outcome, sameKey bool, version uint32) bool {
+	if version < event.ClusterVersionTimeouts {
+		return false
+	}
+	// A timer has no client that could read the outcome's flags, so only a rejection shows that it has stored nothing.
+	if version >= event.ClusterVersionRemovedRetries && !firesTimer(a) {
+		return original.Deleted && !sameKey && createsStream(a)
+	}
+
 	// A retry repeats the conditions of the first attempt, which were read before that attempt's events existed.
 	readLater := slices.ContainsFunc(a.Conditions, func(c event.Condition) bool { return c.After >= original.First })
 	switch {
@@ -103,6 +113,15 @@ func replacesRemoved(a *event.Append, original *event.Outcome, sameKey bool) boo
 		return original.Deleted
 	}
 	return original.Deleted && !sameKey && len(a.Conditions) > 0
+}
+
+// createsStream reports whether a requires that one of the streams to which it appends does not exist. Of two such
+// requests with different keys, only one may report success for the same events.
+func createsStream(a *event.Append) bool {
+	return slices.ContainsFunc(a.Conditions, func(c event.Condition) bool {
+		mustBeMissing := c.Kind == event.StreamMissing || c.Kind == event.StreamAtVersion && c.Version == 0
+		return mustBeMissing && slices.ContainsFunc(a.Events, func(e event.Event) bool { return e.Stream == c.Stream })
+	})
 }
 
 // firstOf reports whether any client-supplied event ID in a is already in use. If so, first is the position at which

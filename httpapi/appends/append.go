@@ -353,7 +353,11 @@ func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *eve
 	case o.Code == event.CallerUnknown:
 		p = cmp.Or(request.CallerChanged(access.Of(ctx)), request.OutcomeProblem(o, len(a.Events), conflictStatus))
 	case timers.Obstacle(o) > 0:
-		p = request.Problemf(api.CodeIDReused, "timer %s already exists, so nothing was written: use another key for the new timer, or none", o.Reused[0].ID)
+		p = request.Problemf(api.CodeIDReused, "timer %s already exists, so nothing was written. "+
+			"If this repeats a request, there is nothing to do; another timer needs another key", o.Reused[0].ID)
+	case o.Code == event.IDReused && s.reusesRemoved(o):
+		p = request.Problemf(api.CodeIDReused, "%s belongs to an append that was since deleted or erased, so nothing was written. "+
+			"If this repeats a message, acknowledge it, because another ID would store it twice; only a new event needs another ID", o.ReusedID()).IDs(o.Reused)
 	case !o.OK():
 		mayRead := o.Conflict != nil && access.Of(ctx).MissingQuery(&a.Conditions[o.Conflict.Condition].Query) == ""
 		if c := o.Conflict; c != nil && c.IsMatch() && !mayRead {
@@ -384,6 +388,16 @@ func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *eve
 		x.Meter.CountAppended(len(a.Events))
 	}
 	return p
+}
+
+// reusesRemoved reports whether this node knows that the first ID in use, which o.ReusedID names, belongs to a deleted or erased event.
+func (s *Service) reusesRemoved(o *event.Outcome) bool {
+	for _, id := range o.Reused {
+		if id.Position > 0 {
+			return s.Reads.Deletions().Deleted(id.Position) || s.Reads.Erasures().Erased(id.Position)
+		}
+	}
+	return false
 }
 
 // appendProblem converts a proposal error to a problem. It reports outcome-unknown unless the error guarantees that

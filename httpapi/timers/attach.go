@@ -86,7 +86,8 @@ func checkOwnIDs(t *Scheduled, a *event.Append) error {
 }
 
 func errIDTaken(id event.IDAt) error {
-	return request.Problemf(api.CodeIDReused, "another event of stream %q has the ID %q, so the timer would never fire: use another ID, or none", id.Stream, id.ID)
+	return request.Problemf(api.CodeIDReused, "another event of stream %q has the ID %q, so the timer would never fire. "+
+		"If this repeats a request, there is nothing to do; only a new event needs another ID", id.Stream, id.ID)
 }
 
 // command returns the command that sets the timer t. body has the properties other than the due time. If isRetry is true,

@@ -8,7 +8,6 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm"
-	"cairn/httpapi/apitest"
 )
 
 func TestTimeout_DeletedLaterEventCounts(t *testing.T) {
@@ -99,13 +98,9 @@ func TestTimer_KeyOfWipedTimer(t *testing.T) {
 	h.move("moved/0", "")
 	h.expect(api.TimerFired)
 	h.delete()
-	release := apitest.Command(t, event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{Deletions: []uint64{h.Store.Last()}})
-	o, err := h.Store.ProposeSystem(t.Context(), release)
-	if err != nil || !o.OK() {
-		t.Fatalf("release: got %+v, %v, want success", o, err)
-	}
+	h.wipe()
 	other := strings.Replace(expired, "5", "6", 1)
-	postUnwritten(t, h.Server, `{"in":"1m",`+other+`}`, "Idempotency-Key: k").Check(t, 409, "already-settled")
+	postUnwritten(t, h.Server, `{"in":"2m",`+other+`}`, "Idempotency-Key: k").Check(t, 409, "already-settled")
 	postUnwritten(t, h.Server, `{"replaces":"moved/0","in":"2m",`+other+`}`).Check(t, 409, "already-settled")
 }
 

@@ -322,7 +322,7 @@ func TestDeletedID(t *testing.T) {
 	h.delete()
 	h.Post("/v1/append", first, "Idempotency-Key: first").Check(t, 200, `"deleted":true`)
 	h.Post("/v1/append", open(""), "Idempotency-Key: second").Check(t, 200, `"deleted":true`)
-	h.Post("/v1/append", open(h.basis())).Check(t, 409, "id-reused")
+	h.Post("/v1/append", open(h.basis())).Check(t, 200, `"deleted":true`)
 	h.Post("/v1/append", open(`{"stream":"hold-1","version":0}`), "Idempotency-Key: second").Check(t, 409, "id-reused")
 	h.expect(api.TimerRefused)
 }

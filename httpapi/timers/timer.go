@@ -52,8 +52,6 @@ func (m *Moment) Due(now time.Time) (time.Time, error) {
 // Set sets the timer r, which must already be validated and authorized. A second call with the same key returns the
 // first call's timer, unless that timer belongs to another team.
 func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) (api.TimerSet, error) {
-	a := &r.Append
-	when := r.When
 	key := r.Key
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return api.TimerSet{}, err
@@ -91,31 +89,12 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) 
 	if o.Code == event.Duplicate && t.IsForeign(caller.MayAppend) { // another team took the ID concurrently
 		return s.Set(ctx, caller, r)
 	}
-	// A new token may have the name of a revoked one. Only a workflow's replay is then known to be a retry.
-	isNewToken := t.ByNumber != caller.Number && !work.WakesWorkflow(a) && s.hasTimeouts()
-	isOthers := t.ByNumber != 0 && (t.By != caller.Name || isNewToken)
-	if o.Code == event.Duplicate && t.Append == nil && isOthers {
-		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "another token used this Idempotency-Key for a timer that was erased: nothing was written. A new timer needs another key")
+	if o.Code == event.Duplicate {
+		if err := s.checkRetry(caller, r, &t, &e); err != nil {
+			return api.TimerSet{}, err
+		}
 	}
-	// An erased timer cannot be compared with the request and will append nothing, so a success would mislead.
-	isErased := o.Code == event.Duplicate && t.Append == nil
-	if isErased && !work.WakesWorkflow(a) && s.hasTimeouts() {
-		return api.TimerSet{}, request.Problemf(api.CodeAlreadySettled, "the timer of this Idempotency-Key was erased: nothing was written. "+
-			"If this repeats a request, there is nothing to do; another timer needs another key")
-	}
-	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, s.sameWaiting) {
-		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "the same Idempotency-Key has set a timer with other events, %s: nothing was written", t.ID)
-	}
-	// Nodes, and workers of earlier releases, recompute a workflow's timeout on replay and rely on getting the first one back.
-	if o.Code == event.Duplicate && when.moves(&t, &e, s.Now()) && !work.WakesWorkflow(a) {
-		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "this Idempotency-Key belongs to timer %s, which is due at %s: nothing was written. "+
-			"To reschedule, send its ID in replaces", t.ID, time.Unix(0, t.Due).UTC().Format(time.RFC3339Nano))
-	}
-	isUnverifiable := t.IsWiped() && !work.WakesWorkflow(a)
-	if o.Code == event.Duplicate && (isUnverifiable || !when.meant(&t, &e, s.Now())) {
-		return api.TimerSet{}, request.Problemf(api.CodeAlreadySettled, "the timer of this Idempotency-Key has ended already: it was %s. If this repeats a request, there is nothing to do; another timer needs another key", t.Result)
-	}
-	return api.TimerSet{Timer: t.ID, At: time.Unix(0, t.Due).UTC()}, nil
+	return api.TimerSet{Timer: t.ID, At: time.Unix(0, t.Due).UTC(), Erased: t.Append == nil, Deleted: t.Deleted}, nil
 }
 
 // RepeatTime is how long after a relative timer was set an identical request still counts as a retry, even if the timer

@@ -252,10 +252,13 @@ func testKitSteps(inDefaultStream object) []object {
 	}
 }
 
-// deletedIDCase decides again with the ID of a deleted event.
+// deletedIDCase decides again with the ID of a deleted event: first on the same event, and then on another one.
 func deletedIDCase() object {
-	opened := held.with(object{"id": "own"})
-	return object{"name": "writes: a decision cannot reuse the ID of a deleted event", "steps": []object{
-		appending(opened, nil), perform(call("DELETE", "/v1/streams/hold-1", nil)), deciding(ofHold, opened, nil).fails("id-reused"),
+	own := object{"id": "own"}
+	return object{"name": "writes: only a redelivery can repeat the ID of a deleted event", "steps": []object{
+		appending(held.with(own), nil),
+		perform(call("DELETE", "/v1/streams/hold-1", nil)),
+		deciding(ofHold, held.with(own), nil),
+		deciding(ofHold, paid.with(own), nil).fails("id-reused"), // it would append nothing if the stream had an event
 	}}
 }

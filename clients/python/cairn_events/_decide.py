@@ -22,7 +22,7 @@ from ._sources import Folded, RowSource, Source
 from ._state import preserving
 from ._turns import Place
 from ._writes import Write, Writes, writes_of
-from .errors import ConditionFailed, IdReused, Problem
+from .errors import ConditionFailed, Problem
 from .types import Appended, Query, QueryItem
 
 S = TypeVar("S")
@@ -44,7 +44,8 @@ class Decision(Generic[S]):
     events: Sequence[Event] = ()
     """The events as sent; empty if there was nothing to do. Their positions, versions and time are only in appended."""
     appended: Appended | None = None
-    """The response to the append."""
+    """The response to the append. It has duplicate if the events repeat an earlier append with the same IDs. If it also has deleted or
+    erased, the original was removed, and its payload may not have been compared."""
     tries: int = 0
     """How often the decision was made."""
     position: int = 0
@@ -211,10 +212,6 @@ class Decides(Appends):
                     if not await place.take_turn(queue) and conflicts > 1:
                         await self._spread_out(conflicts, took)
                     continue
-                # Before cluster version 10, nodes take a new decision for a retry if it reuses the IDs of deleted events.
-                if made.appended.get("deleted") and made.appended["last_position"] <= model.position:
-                    detail = "the decision reuses the ID of a deleted event, so nothing was written: use a new ID"
-                    raise IdReused({"type": "urn:cairn:error:id-reused", "status": 409, "detail": detail})
                 made.events, made.position = events, max(model.position, made.appended["last_position"])
                 return made
         finally:

@@ -3,12 +3,21 @@
 from typing import Any, Literal, TypeAlias, TypedDict
 
 
-class TimerSet(TypedDict):
-    """The response to scheduling an append."""
+class _TimerSet(TypedDict):
     timer: str
     """ID of the timer."""
     at: str
     """When the append is due."""
+
+
+class TimerSet(_TimerSet, total=False):
+    """The response to scheduling an append."""
+    erased: bool
+    """Set if the request repeats one whose timer was erased. Nothing was stored, and the timer will append
+    nothing."""
+    deleted: bool
+    """Set if the request repeats one whose timer has fired, and whose events were deleted since. Nothing was
+    stored."""
 
 
 class _Appended(TypedDict):

@@ -1793,6 +1793,16 @@ export type TimerSet = {
     timer: string;
     /** When the append is due. */
     at: string;
+    /**
+     * Set if the request repeats one whose timer was erased. Nothing was stored, and the timer will append
+     * nothing.
+     */
+    erased?: boolean;
+    /**
+     * Set if the request repeats one whose timer has fired, and whose events were deleted since. Nothing was
+     * stored.
+     */
+    deleted?: boolean;
 };
 export type Types = {
     types: Array<{

@@ -2,7 +2,7 @@ import { Aggregate } from "./aggregate.js";
 import { appendBody } from "./appendbody.js";
 import { pause } from "./attempt.js";
 import { RowSource } from "./deciderow.js";
-import { ConditionFailed, IdReused, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
+import { ConditionFailed, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
 import { runCommand } from "./fold.js";
 import { Folded } from "./folded.js";
 import { newId } from "./ids.js";
@@ -117,8 +117,6 @@ export async function decide(cluster, appends, decider) {
                 const circumstances = { stream: model.first, conditions: source.conditions(), settles, read: model.place };
                 const { append, place } = appendBody(cluster, outcome, circumstances);
                 const appended = await appends.untilKnown(append, { key, place, signal, settles }, model.conflictIsFinal);
-                if (appended.deleted && appended.last_position <= model.place.position)
-                    throw deletedIdReused();
                 return { state, appended, position: Math.max(model.place.position, appended.last_position) };
             }
             catch (error) {
@@ -145,11 +143,6 @@ export async function decide(cluster, appends, decider) {
     finally {
         queued.leave();
     }
-}
-/** Before cluster version 10, nodes take a new decision for a retry if it reuses the IDs of events that were deleted before its read. */
-function deletedIdReused() {
-    const detail = "the decision reuses the ID of a deleted event, so nothing was written: use a new ID";
-    return new IdReused({ type: "urn:cairn:error:id-reused", title: "ID reused", status: 409, detail });
 }
 /** The longest backoff, as a multiple of the duration of an attempt. */
 const crowd = 16;

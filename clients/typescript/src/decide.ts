@@ -5,7 +5,7 @@ import { pause } from "./attempt.js";
 import type { Cluster } from "./cluster.js";
 import type { AggregateDecider, AnyDecider, Decider, Decision, LoadOptions, RowDecider } from "./decider.js";
 import { RowSource } from "./deciderow.js";
-import { ConditionFailed, IdReused, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
+import { ConditionFailed, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
 import type { AnyEvent, NewEvent } from "./events.js";
 import { runCommand } from "./fold.js";
 import { Folded, type StateSource } from "./folded.js";
@@ -142,7 +142,6 @@ export async function decide<E extends AnyEvent, S>(
         const circumstances = { stream: model.first, conditions: source.conditions(), settles, read: model.place };
         const { append, place } = appendBody(cluster, outcome, circumstances);
         const appended = await appends.untilKnown(append, { key, place, signal, settles }, model.conflictIsFinal);
-        if (appended.deleted && appended.last_position <= model.place.position) throw deletedIdReused();
         return { state, appended, position: Math.max(model.place.position, appended.last_position) };
       } catch (error) {
         if (error instanceof OutcomeUnknown || error instanceof Unavailable || signal?.aborted) throw error;
@@ -164,12 +163,6 @@ export async function decide<E extends AnyEvent, S>(
   } finally {
     queued.leave();
   }
-}
-
-/** Before cluster version 10, nodes take a new decision for a retry if it reuses the IDs of events that were deleted before its read. */
-function deletedIdReused(): IdReused {
-  const detail = "the decision reuses the ID of a deleted event, so nothing was written: use a new ID";
-  return new IdReused({ type: "urn:cairn:error:id-reused", title: "ID reused", status: 409, detail });
 }
 
 /** The longest backoff, as a multiple of the duration of an attempt. */

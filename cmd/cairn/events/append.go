@@ -279,5 +279,8 @@ func appendAt(ctx context.Context, a *cli.App, c *client.Client, when cli.Future
 	if err != nil {
 		return err
 	}
+	if timer.Erased || timer.Deleted {
+		return a.PrintDone(&timer, "nothing was scheduled: this repeats timer %s, whose events were since erased or deleted\n", timer.Timer)
+	}
 	return a.PrintDone(&timer, "%s will be appended at %s; to stop that: cairn timer cancel %s\n", words.Counted(len(events), "event"), timer.At.UTC().Format(time.RFC3339), timer.Timer)
 }
