@@ -28,7 +28,7 @@ func (c *Client) ApplyProjection(ctx context.Context, name string, definition []
 
 // DefineOptions lists the risks that [Client.DefineProjectionWith] accepts.
 type DefineOptions struct {
-	// Force accepts a definition that fails for all existing events.
+	// Force accepts a definition that fails for all existing events, or that has guards and stops rows.
 	Force bool
 	// DropDeleted accepts that the rows permanently lose the effects of deleted events. From cluster version 10 on, such
 	// a change otherwise fails with [CodeDropsDeleted].
@@ -118,7 +118,7 @@ const (
 // enforced. A generation is one build of the projection; [Client.DefineProjection] returns its number. WaitLive polls
 // the status and passes it to the callback each, if that is non-nil. It fails if the projection is deleted or
 // redefined, or if an event prevents it from going live (Projection.Blocked). A rebuild of the same definition, as
-// after an erasure, counts as the same generation.
+// after an erasure, counts as the same generation. If nodes discard the definition, the error is [ErrReleaseAbandoned].
 func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, each func(*Projection)) error {
 	for wait := waitLiveMin; ; wait = min(2*wait, waitLiveMax) {
 		p, err := c.Projection(ctx, name)
@@ -134,6 +134,9 @@ func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, e
 				"change the definition so that the event has a key, or null if it belongs to no row", name, w.BlockedBy)
 		}
 		if !continues(found, generation) {
+			if a := p.Abandoned; a != nil && a.Generation <= generation {
+				return fmt.Errorf("projection %q keeps its old definition, because %w: %s", name, ErrReleaseAbandoned, a.Reason)
+			}
 			return fmt.Errorf("projection %q has a new definition: its generation is %d now, not %d", name, found.Generation, generation)
 		}
 		if each != nil {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/client/api"
 )
 
 // RegisterSchema registers the next schema version of an event type and waits until it is active. registration is a
@@ -20,7 +23,8 @@ import (
 //   - [IsBadDefinition]: the schema is invalid, and the *[Problem] locates the error. This includes a schema that would
 //     make rows of projections with guards fail; [Client.ForceSchema] overrides that check.
 //   - [IsSchemaConflict]: number is not the next version. [Problem].Newest is the latest version.
-//   - *[SchemaPendingError]: the schema is registered, but ctx was done before it became active.
+//   - [ErrReleaseAbandoned]: the check of the whole log found a fault after the request had returned. Nothing was changed.
+//   - *[SchemaPendingError]: the schema is submitted, but ctx was done before it became active.
 func (c *Client) RegisterSchema(ctx context.Context, typ string, number uint32, registration []byte) (created bool, err error) {
 	return c.RegisterSchemaWith(ctx, typ, number, registration, SchemaOptions{})
 }
@@ -62,17 +66,18 @@ func (c *Client) RegisterSchemaWith(ctx context.Context, typ string, number uint
 		return false, explainUnknown(err, "the schema was registered; it is safe to retry")
 	}
 	var form struct {
-		Created bool `json:"created"`
+		Created bool   `json:"created"`
+		Release uint64 `json:"release"`
 	}
 	err = a.decode(&form)
 	if err == nil && a.status == http.StatusAccepted {
-		err = c.waitSchema(ctx, typ, number)
+		err = c.waitSchema(ctx, typ, number, form.Release)
 	}
 	return form.Created, err
 }
 
-// SchemaPendingError reports that a schema was registered but the caller stopped waiting before it became active. There
-// is no need to retry.
+// SchemaPendingError reports that a schema was registered but the caller stopped waiting before it became active. Nodes
+// continue, and may still abandon it. Repeat the call to learn the outcome.
 type SchemaPendingError struct {
 	Type   string
 	Number uint32
@@ -86,8 +91,16 @@ func (e *SchemaPendingError) Error() string {
 
 func (e *SchemaPendingError) Unwrap() error { return e.Err }
 
-// waitSchema polls until a schema version is active, which may require projections to be rebuilt first.
-func (c *Client) waitSchema(ctx context.Context, typ string, number uint32) error {
+// waitSchema polls until a schema version is active, which may require projections to be rebuilt first. release is 0 if
+// the node has named none.
+func (c *Client) waitSchema(ctx context.Context, typ string, number uint32, release uint64) error {
+	if release > 0 {
+		_, err := c.WaitRelease(ctx, api.ReleaseStatus{ID: release, State: api.StateBuilding})
+		if err != nil && !errors.Is(err, ErrReleaseAbandoned) {
+			return &SchemaPendingError{typ, number, err}
+		}
+		return err
+	}
 	for wait := waitLiveMin; ; wait = min(2*wait, waitLiveMax) {
 		types, err := c.Types(ctx)
 		if err != nil {
@@ -97,7 +110,7 @@ func (c *Client) waitSchema(ctx context.Context, typ string, number uint32) erro
 			return nil
 		}
 		if !slices.ContainsFunc(types, func(t TypeSchemas) bool { return t.Type == typ && t.Pending >= number }) {
-			return fmt.Errorf("schema %d of type %q is not registered, because its release was abandoned: stream $types has the reason", number, typ)
+			return fmt.Errorf("schema %d of type %q is not registered, because %w: stream $types has the reason", number, typ, ErrReleaseAbandoned)
 		}
 		if sleep(ctx, wait) != nil {
 			return &SchemaPendingError{typ, number, ctx.Err()}

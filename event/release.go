@@ -7,7 +7,8 @@ package event
 //	activation   a schema-registered for each schema, release-live
 //	abandonment  release-abandoned, a projection-defined for each build that the release had taken over
 //
-// A schema-registered event is thus always permanent, and readers that only collect schemas can ignore releases.
+// A schema-registered event is thus permanent, with one exception: a schema that was registered without a release, as before
+// ClusterVersionSingleReleases, is abandoned if it can never become active. A release-abandoned event then has its position.
 const (
 	TypeReleaseStaged    = "release-staged"
 	TypeSchemaStaged     = "schema-staged" // its payload is a SchemaRegistered
@@ -24,6 +25,16 @@ type ReleaseStaged struct {
 	// DropDeleted lists the projections whose rows may lose the effects of deleted events.
 	DropDeleted []string `json:"drop_deleted,omitempty"`
 
+	// The next three fields require ClusterVersionSingleReleases.
+
+	// Single marks a schema that was registered alone. It may stop rows of projections without guards, and its upcast may
+	// fail for readers, because both are visible. Checked is ignored.
+	Single bool `json:"single,omitempty"`
+	// AllowsNarrowing accepts existing events whose values a schema forbids from now on.
+	AllowsNarrowing bool `json:"allows_narrowing,omitempty"`
+	// Protected lists other teams' projections whose rows must not stop, despite StopRows and Single.
+	Protected []string `json:"protected,omitempty"`
+
 	// Only the proposed command has the definitions. The log stores each as an event of its own.
 	Schemas     []SchemaRegistered  `json:"schemas,omitempty"`
 	Projections []ProjectionDefined `json:"projections,omitempty"`
@@ -35,9 +46,25 @@ type ReleaseLive struct {
 	Built   uint64   `json:"built"`
 	Keeps   []string `json:"keeps,omitempty"`
 	Later   []string `json:"later,omitempty"`
+	CheckedRows
 }
 
-// ReleaseAbandoned discards a release that is not active yet.
+// CheckedRows is part of the payloads of release-live and projection-live events from ClusterVersionSingleReleases on.
+type CheckedRows struct {
+	// CheckedThrough maps projections with guards to the position up to which the leader has compared their stopped rows.
+	// Nodes reject the activation if a later event stops a row.
+	CheckedThrough map[string]uint64 `json:"checked_through,omitempty"`
+}
+
+// CheckedDefinition is the payload of a client's projection-defined event from ClusterVersionSingleReleases on.
+type CheckedDefinition struct {
+	ProjectionDefined
+	// Abandonable tells the leader to abandon a redefinition with guards if it stops a row that the live one does not.
+	Abandonable bool `json:"abandonable,omitempty"`
+}
+
+// ReleaseAbandoned discards a release that is not active yet. From ClusterVersionSingleReleases on, Release may also be
+// the position of a pending schema's registration, or of a projection's redefinition that is being built.
 type ReleaseAbandoned struct {
 	Release uint64 `json:"release"`
 	Reason  string `json:"reason"` // cannot be erased, so it quotes neither payloads nor row keys

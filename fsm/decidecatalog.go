@@ -56,7 +56,7 @@ func (d *decider) decideCatalog(c *event.Command, now int64) (event.Outcome, err
 	if reason != "" || err != nil {
 		return notNow(reason), err
 	}
-	pairs, reason, err := d.takeOverAll(next, wentLive)
+	pairs, reason, err := d.takeOverAll(e, next, wentLive)
 	if reason != "" || err != nil {
 		return refused(reason), err
 	}

@@ -1,11 +1,14 @@
 package fsm
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 
 	"cairn/event"
+	"cairn/fsm/fold"
 	"cairn/fsm/group"
+	"cairn/fsm/index"
 	"cairn/fsm/projection"
 )
 
@@ -38,7 +41,7 @@ func (d *decider) checkConverts(activation *event.Event, built uint64) (refusal 
 		case isTimerAppend(e):
 			return timerMissesUpcast(c, e)
 		}
-		return c.Coming().MissesUpcast(c.Types(), e), nil
+		return c.Tolerance().RejectsStored(c.Types(), c.Coming(), e), nil
 	})
 	switch {
 	case !found || err != nil:
@@ -73,9 +76,41 @@ func timerMissesUpcast(c *projection.Catalog, e *event.Event) (bool, error) {
 		return false, fmt.Errorf("the append of the timer at position %d: %w", e.Position-1, err)
 	}
 	return slices.ContainsFunc(scheduled.Append.Events, func(e event.Event) bool {
-		if e.Schema == event.BeforeSchemas {
-			e.Schema = 0
-		}
-		return c.Coming().NeedsUpcast(e.Type, e.Schema) && c.Coming().MissesUpcast(c.Types(), &e)
+		return c.Tolerance().RejectsScheduled(c.Types(), c.Coming(), e)
 	}), nil
+}
+
+// checkTakenOver validates the rows of the generations with guards that an activation makes live. changes are those of the
+// current entry. It returns the reason for a rejection, or "". The leader's next check then judges the stopped row.
+func (d *decider) checkTakenOver(activation *event.Event, all []*projection.Generation, changes []index.Pair) (refusal string, err error) {
+	blocked, err := d.firstBlocked(all, changes)
+	if err != nil {
+		return "", err
+	}
+	if blocked != nil {
+		return fmt.Sprintf("projection %s has an event that may belong to any row, so its guards would refuse every append", blocked.Name), nil
+	}
+	if len(all) == 0 || d.state.version < event.ClusterVersionSingleReleases {
+		return "", nil
+	}
+
+	var body event.CheckedRows
+	if err := json.Unmarshal(activation.Data, &body); err != nil {
+		return "", err
+	}
+	isApplied := func(f fold.Failure) (bool, error) { return f.Position <= d.state.position, nil } // a replay may find later records
+	for _, g := range all {
+		checkedPosition, isChecked := body.CheckedThrough[g.Name]
+		if !isChecked {
+			continue
+		}
+		position, err := fold.FindFailure(d.core.image.index, g, checkedPosition, isApplied)
+		if err != nil {
+			return "", err
+		}
+		if position > 0 || fold.AddsFailure(g, changes) {
+			return fmt.Sprintf("an event was appended since that stops a row of projection %s", g.Name), nil
+		}
+	}
+	return "", nil
 }

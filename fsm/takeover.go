@@ -18,9 +18,9 @@ import (
 const maxTakeOver = 10_000
 
 // takeOverAll calls takeOver for the generations with guards that one event makes live, and returns the row changes to
-// store with that event. If any of them is blocked (see fold.IsBlocked), it returns a rejection and hands all of them
+// store with that event. If any of them fails checkTakenOver, it returns a rejection and hands all of them
 // back to the background goroutine.
-func (d *decider) takeOverAll(c *projection.Catalog, all []*projection.Generation) (pairs []index.Pair, refusal string, err error) {
+func (d *decider) takeOverAll(activation *event.Event, c *projection.Catalog, all []*projection.Generation) (pairs []index.Pair, refusal string, err error) {
 	for _, g := range all {
 		changes, err := d.takeOver(c, g)
 		if err != nil {
@@ -28,15 +28,14 @@ func (d *decider) takeOverAll(c *projection.Catalog, all []*projection.Generatio
 		}
 		pairs = append(pairs, changes...)
 	}
-	g, err := d.firstBlocked(all, pairs)
-	if g == nil || err != nil {
+	refusal, err = d.checkTakenOver(activation, all, pairs)
+	if refusal == "" || err != nil {
 		return pairs, "", err
 	}
 	for _, taken := range all {
 		d.folds.report(d.core.image, d.state.position, taken)
 		d.folds.giveBack(taken.ID)
 	}
-	refusal = fmt.Sprintf("projection %s has an event that may belong to any row, so its guards would refuse every append", g.Name)
 	return nil, refusal, nil
 }
 

@@ -57,7 +57,8 @@ type Projection struct {
 	// field of null as a missing field. Reapplying an unchanged definition upgrades it to the latest engine.
 	Engine     int            `json:"engine,omitzero" api:"min=1"`
 	Definition jsontext.Value `json:"definition" api:"Definition"`
-	// The first generation with this definition, if a rebuild has replaced that generation.
+	// The first generation with this definition, if a rebuild has replaced that generation. If another definition was
+	// abandoned before the rebuild, it is the position of that abandonment.
 	Defined uint64      `json:"defined,omitzero"`
 	Next    *Projection `json:"next,omitzero"`
 	// The event that prevents this generation from going live. Its key cannot be computed, so it could belong to any
@@ -67,9 +68,17 @@ type Projection struct {
 	// A newer definition that was withdrawn, because it was blocked and an erasure or schema change could not wait for
 	// it. Correct and reapply it, or reapply the active definition to clear this field.
 	Withdrawn *WithdrawnDefinition `json:"withdrawn,omitzero" api:"inline"`
+	// The latest newer definition that nodes discarded before it went live.
+	Abandoned *AbandonedDefinition `json:"abandoned,omitzero" api:"inline"`
 	// One warning for each name in the definition that can never match or that looks like a pattern. Omitted if there
 	// are none.
 	Warnings []string `json:"warnings,omitempty"`
+}
+
+// AbandonedDefinition is a projection definition that was discarded, because it or its release failed a check of the log.
+type AbandonedDefinition struct {
+	Generation uint64 `json:"generation" api:"Position"`
+	Reason     string `json:"reason"` // The cause and the remedy.
 }
 
 // WithdrawnDefinition is a projection definition that was withdrawn, because it could not go live and an erasure or

@@ -10,7 +10,7 @@ type Release struct {
 	Atomic bool `json:"atomic,omitzero"`
 	// Projections whose rows may permanently lose the effects of deleted events.
 	DropDeleted []string `json:"drop_deleted,omitempty"`
-	// Accept schemas that stop rows, change the verdicts of guards, or cannot convert some events.
+	// Accept definitions that stop rows, and schemas that change the verdicts of guards or cannot convert some events.
 	StopRows bool `json:"stop_rows,omitzero"`
 }
 

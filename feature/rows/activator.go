@@ -146,8 +146,15 @@ func (l *Activator) putInForce(ctx context.Context) error {
 		if g.Live > 0 || slices.Contains(builtForPending, g) {
 			continue
 		}
+		check, err := CheckBuild(l.machine, catalog, g) // called outside of try, because it may exceed try's timeout
 		try("projection "+g.Name, g.ID, func(ctx context.Context) error {
-			return l.enforce(ctx, []*projection.Generation{g}, func(built uint64) (event.Command, error) { return LiveCommand(g, built) })
+			switch {
+			case err != nil:
+				return err
+			case check.Fault != "":
+				return l.abandon(ctx, g.Defined, check.Fault)
+			}
+			return l.enforce(ctx, []*projection.Generation{g}, func(built uint64) (event.Command, error) { return check.LiveCommand(g, built) })
 		})
 	}
 
@@ -174,7 +181,7 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 		return err
 	}
 	var fault string
-	if pending.Release != nil {
+	if pending.Release != nil || l.machine.ClusterVersion() >= event.ClusterVersionSingleReleases {
 		fault, err = l.faultOfRelease(ctx, c, reformed)
 		if err != nil {
 			return err
@@ -199,12 +206,13 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 		if built-converted > liveLag {
 			return event.Command{}, task.Waiting("its upcasts are checked to position %d of %d", converted, built)
 		}
-		return SchemaLiveCommand(pending, min(converted, checked), lacking, later)
+		return l.release.LiveCommand(pending, min(converted, checked), lacking, later)
 	})
 }
 
 // faultOfRelease returns the reason to abandon the staged release, or "". reformed lists the projections that still need a
-// generation for it.
+// generation for it. A schema that an earlier cluster version left pending has not recorded what its author accepted, so
+// it is abandoned only if it can never become active.
 func (l *Activator) faultOfRelease(ctx context.Context, c *projection.Catalog, reformed []string) (string, error) {
 	pending, _, builtForPending := c.Pending()
 	for _, name := range c.Names() {
@@ -227,7 +235,7 @@ func (l *Activator) faultOfRelease(ctx context.Context, c *projection.Catalog, r
 			return "", err
 		}
 	}
-	if len(reformed) > 0 {
+	if len(reformed) > 0 || pending.Release == nil {
 		return "", nil
 	}
 	return l.release.Run(ctx, l.machine, c)

@@ -3,10 +3,12 @@ package rows
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/fold"
@@ -24,6 +26,9 @@ type ReleaseCheck struct {
 	timers    uint64 // the same for the pending timers that were set up to this position
 	head      uint64 // see areBuilt
 	keeps     bool   // no projection drops deleted events without consent
+
+	compared map[string]uint64 // see event.CheckedRows
+	searched map[uint64]bool   // the generations in which missedUpcast has found nothing
 }
 
 // Run continues the check of the staged release of c, all of whose generations must be defined. It returns the reason to
@@ -33,7 +38,7 @@ func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Cata
 	v := m.View(0)
 	defer v.Close()
 	if k.release != pending.ID {
-		*k = ReleaseCheck{release: pending.ID}
+		*k = ReleaseCheck{release: pending.ID, searched: map[uint64]bool{}}
 	}
 
 	if !k.keeps {
@@ -59,15 +64,16 @@ func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Cata
 		return "", errNotBuilt
 	}
 	if !pending.Release.StopRows {
-		if why, err := UnconvertibleTimer(ctx, v, c.Types(), c.Coming(), k.timers); why != "" || err != nil {
+		if why, err := UnconvertibleTimer(ctx, v, c.Types(), c, k.timers); why != "" || err != nil {
 			// All teams can read this reason, so it omits the timer's ID.
 			return "a pending timer has an event that cannot be converted: a dry run of the release names it", err
 		}
 		k.timers = v.Position()
 	}
 
+	k.compared = map[string]uint64{}
 	for _, g := range generations {
-		if why, err := faultOfBuild(m, v, c, g); why != "" || err != nil {
+		if why, err := k.faultOfBuild(ctx, m, v, c, g); why != "" || err != nil {
 			return why, err
 		}
 	}
@@ -81,6 +87,16 @@ func (k *ReleaseCheck) Limit(c *projection.Catalog, built uint64) uint64 {
 		return built
 	}
 	return min(built, k.converted)
+}
+
+// LiveCommand is like SchemaLiveCommand, and makes Apply continue the comparison of stopped rows where Run has ended it.
+func (k *ReleaseCheck) LiveCommand(p *projection.Pending, built uint64, keeps, later []string) (event.Command, error) {
+	if p.Release == nil {
+		return SchemaLiveCommand(p, built, keeps, later)
+	}
+	body := event.ReleaseLive{Release: p.ID, Built: built, Keeps: keeps, Later: later}
+	body.CheckedThrough = k.compared
+	return event.SystemCommand(event.StreamTypes, event.TypeReleaseLive, body)
 }
 
 // areBuilt reports whether the generations have reached the position at which the previous call found the log. Under
@@ -110,7 +126,7 @@ func droppedWithoutConsent(ctx context.Context, v *fsm.View, c *projection.Catal
 }
 
 // faultOfBuild returns why the rows of g must not replace the live ones, or "".
-func faultOfBuild(m fsm.Reader, v *fsm.View, c *projection.Catalog, g *projection.Generation) (string, error) {
+func (k *ReleaseCheck) faultOfBuild(ctx context.Context, m fsm.Reader, v *fsm.View, c *projection.Catalog, g *projection.Generation) (string, error) {
 	pending := c.Staged()
 	live, _ := c.Find(g.Name)
 	if live == nil && !pending.Release.Defines(g.Name) {
@@ -125,17 +141,111 @@ func faultOfBuild(m fsm.Reader, v *fsm.View, c *projection.Catalog, g *projectio
 		return blockedText(g, blocked), nil
 	}
 
-	if live == nil || pending.Release.StopRows || !pending.Converts(g) {
+	isProtected := slices.Contains(pending.Release.Protected, g.Name)
+	if live == nil || pending.Release.StopRows && !isProtected {
 		return "", nil
 	}
-	position, err := newFailure(m, v, live, g)
-	if position == 0 || err != nil {
-		return "", err
+	checksGuarded := g.Guarding() && m.ClusterVersion() >= event.ClusterVersionSingleReleases
+	if !pending.Converts(g) {
+		abandonable, err := isAbandonable(v, g)
+		isForced := !abandonable && !pending.Release.Defines(g.Name)
+		if !checksGuarded || isForced || err != nil {
+			return "", err
+		}
 	}
-	if v.Deletions.Deleted(position) {
+	if checksGuarded {
+		k.compared[g.Name] = m.Folds().Folded(g.ID).Position
+	}
+
+	position, err := newFailure(m, v, live, g)
+	mayStop := pending.Release.Single && !g.Guarding() && !isProtected
+	if position > 0 && err == nil && mayStop {
+		position, err = k.missedUpcast(ctx, v, c, live, g)
+	}
+	switch {
+	case position == 0 || err != nil:
+		return "", err
+	case !pending.Converts(g):
+		return stoppedText(g, position), nil
+	case v.Deletions.Deleted(position):
 		return UnconvertibleDeletedText(g.Name, position), nil
 	}
 	return fmt.Sprintf("the event at position %d would stop a row of projection %s: correct the upcast or the projection", position, g.Name), nil
+}
+
+// missedUpcast is UnconvertibleFor, but searches only once for each generation. A single schema may stop the rows of a
+// projection without guards, but not for these events, because no change of its rules would recover them.
+func (k *ReleaseCheck) missedUpcast(ctx context.Context, v *fsm.View, c *projection.Catalog, live, g *projection.Generation) (uint64, error) {
+	if k.searched[g.ID] {
+		return 0, nil
+	}
+	position, err := UnconvertibleFor(ctx, v, c, c, live, g)
+	k.searched[g.ID] = position == 0 && err == nil
+	return position, err
+}
+
+// BuildCheck is the verdict on a generation that goes live independently of a release.
+type BuildCheck struct {
+	Fault string // the reason to abandon the definition, or ""
+	rows  event.CheckedRows
+}
+
+// CheckBuild compares the stopped rows of a redefinition with guards to the live ones. An error means that the check is
+// not finished.
+func CheckBuild(m fsm.Reader, c *projection.Catalog, g *projection.Generation) (none BuildCheck, err error) {
+	live, _ := c.Find(g.Name)
+	if live == nil || live.Defined == g.Defined || !g.Guarding() {
+		return none, nil
+	}
+	builtPosition := m.Folds().Folded(g.ID).Position
+	v := m.View(0)
+	defer v.Close()
+	if abandonable, err := isAbandonable(v, g); !abandonable || err != nil {
+		return none, err
+	}
+
+	blocked, err := Blocked(m, g)
+	switch {
+	case err != nil:
+		return none, err
+	case blocked != nil && !m.Erasures().Erased(blocked.Position): // the Activator rebuilds g without an erased event
+		return BuildCheck{Fault: blockedText(g, blocked)}, nil
+	case builtPosition < g.ID: // a later deletion may still remove a stopped row
+		return none, errNotBuilt
+	}
+
+	position, err := newFailure(m, v, live, g)
+	if err != nil {
+		return none, err
+	}
+	if position > 0 {
+		return BuildCheck{Fault: stoppedText(g, position)}, nil
+	}
+	return BuildCheck{rows: event.CheckedRows{CheckedThrough: map[string]uint64{g.Name: builtPosition}}}, nil
+}
+
+// LiveCommand returns the command that activates g, unless an event that the check has not covered stops a row.
+func (k BuildCheck) LiveCommand(g *projection.Generation, built uint64) (event.Command, error) {
+	return event.SystemCommand(event.StreamProjections, event.TypeProjectionLive, struct {
+		event.ProjectionLive
+		event.CheckedRows
+	}{event.ProjectionLive{Name: g.Name, Generation: g.ID, Built: built}, k.rows})
+}
+
+// isAbandonable reads event.CheckedDefinition.Abandonable from the client's definition, so rebuilds inherit it.
+func isAbandonable(v *fsm.View, g *projection.Generation) (bool, error) {
+	e, err := v.Stored(g.Defined)
+	if err != nil {
+		return false, fmt.Errorf("read the definition at position %d: %w", g.Defined, err)
+	}
+	var body event.CheckedDefinition
+	err = json.Unmarshal(e.Data, &body)
+	return body.Abandonable, err
+}
+
+func stoppedText(g *projection.Generation, position uint64) string {
+	return fmt.Sprintf("the event at position %d would stop a row of projection %s, whose guards would then refuse appends to that row: "+
+		"make the rules handle the event, or accept that with 'cairn projection apply --force' (force in the API)", position, g.Name)
 }
 
 func blockedText(g *projection.Generation, blocked *fold.BlockedError) string {
@@ -146,27 +256,23 @@ func blockedText(g *projection.Generation, blocked *fold.BlockedError) string {
 // newFailure returns the position of the first event that has stopped a row of g but not of live, or 0.
 func newFailure(m fsm.Reader, v *fsm.View, live, g *projection.Generation) (uint64, error) {
 	reached := m.Folds().Folded(live.ID).Position
-	failures, _, _, err := Failures(m, g, fold.MaxFailures)
-	if err != nil {
-		return 0, err
-	}
-	for _, f := range failures {
+	erasures := m.Erasures()
+	position, err := fold.FindFailure(v.State(), g, 0, func(f fold.Failure) (bool, error) {
+		if erasures.Erased(f.Position) {
+			return false, nil
+		}
 		if !live.Guarding() && f.Position > reached {
-			return 0, errNotBuilt // the event may stop the live row too
+			return false, errNotBuilt // the event may stop the live row too
 		}
-		stopped, err := HasFailed(v, g, &f) // false if the row has been removed since
+		row := &api.FailedRow{Key: f.Key, Position: f.Position}
+		stopped, err := HasFailed(v, g, row) // false if the row has been removed since
 		if err != nil {
-			return 0, err
+			return false, err
 		}
-		stoppedInLive, err := HasFailed(v, live, &f)
-		if err != nil {
-			return 0, err
-		}
-		if stopped && !stoppedInLive {
-			return f.Position, nil
-		}
-	}
-	return 0, nil
+		stoppedInLive, err := HasFailed(v, live, row)
+		return stopped && !stoppedInLive, err
+	})
+	return position, asMachineError(err)
 }
 
 // AbandonCommand returns the command that abandons a release.

@@ -26,7 +26,7 @@ func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog,
 	through = after
 	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types}}}}
 	err = v.Sample(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
-		if c.Coming().MissesUpcast(c.Types(), e) {
+		if c.Tolerance().RejectsStored(c.Types(), c.Coming(), e) {
 			why = unconvertibleText(c.Coming(), e)
 			return false, nil
 		}
@@ -43,8 +43,9 @@ func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog,
 }
 
 // MisreadEvent describes an event that readers would receive in the wrong format, and without an error,
-// because of the schemas that after adds to before, or returns "". After the deadline of ctx, it only samples each type.
-func MisreadEvent(ctx context.Context, v *fsm.View, before, after *schema.Registry) (why string, err error) {
+// because of the schemas that next adds to before, or returns "". After the deadline of ctx, it only samples each type.
+func MisreadEvent(ctx context.Context, v *fsm.View, before *schema.Registry, next *projection.Catalog) (why string, err error) {
+	after := next.Coming()
 	for _, typ := range after.Types() {
 		name := before.Current(typ)
 		if after.Newest(name) == before.Newest(name) || !after.NeedsUpcast(typ, 0) {
@@ -52,7 +53,7 @@ func MisreadEvent(ctx context.Context, v *fsm.View, before, after *schema.Regist
 		}
 		filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}}
 		err := v.Sample(ctx, fsm.Selection{Filter: filter}, func(e *event.Event) (bool, error) {
-			if !e.Erased && isMisread(after, e) && !isMisread(before, e) {
+			if next.Tolerance().RejectsStored(before, after, e) {
 				why = unconvertibleText(after, e)
 			}
 			return why == "", nil
@@ -64,24 +65,14 @@ func MisreadEvent(ctx context.Context, v *fsm.View, before, after *schema.Regist
 	return "", nil
 }
 
-func isMisread(types *schema.Registry, e *event.Event) bool {
-	converted := *e
-	if types.Upcast(&converted, 0) != nil {
-		return false
-	}
-	if converted.Schema == 0 && e.Schema == 0 {
-		return types.Misreads(e)
-	}
-	return !types.Converts(e)
-}
-
 func unconvertibleText(types *schema.Registry, e *event.Event) string {
 	return fmt.Sprintf("the event at position %d cannot be converted: %s", e.Position, remedy(types, e))
 }
 
 // UnconvertibleTimer describes a pending timer with an event that only the schemas before can convert, or returns "".
 // It skips the timers that were set up to position checked.
-func UnconvertibleTimer(ctx context.Context, v *fsm.View, before, after *schema.Registry, checked uint64) (why string, err error) {
+func UnconvertibleTimer(ctx context.Context, v *fsm.View, before *schema.Registry, next *projection.Catalog, checked uint64) (why string, err error) {
+	after := next.Coming()
 	if after == before || !after.Upcasting() {
 		return "", nil
 	}
@@ -90,7 +81,7 @@ func UnconvertibleTimer(ctx context.Context, v *fsm.View, before, after *schema.
 			if e.Schema == event.BeforeSchemas {
 				e.Schema = 0
 			}
-			if why == "" && after.NeedsUpcast(e.Type, e.Schema) && after.MissesUpcast(before, &e) {
+			if why == "" && next.Tolerance().RejectsScheduled(before, after, e) {
 				why = fmt.Sprintf("pending timer %s has an event that cannot be converted: %s, or cancel the timer", id, remedy(after, &e))
 			}
 		}

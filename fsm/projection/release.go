@@ -11,9 +11,13 @@ import (
 // A release is a Pending that has any number of schemas and projections, and that can be abandoned. Its generations are
 // built beside the live ones, which decide everything until one event activates the whole release. This file applies the
 // events of a release; releasecommands.go derives them from commands.
+//
+// A single redefinition is abandoned by the same event. It is no Pending, so any number of them can be built at once.
 
 // Release is the part of a Pending that only a release has.
 type Release struct {
+	Tolerance
+	Protected   []string // see event.ReleaseStaged
 	StopRows    bool     // see event.ReleaseStaged
 	DropDeleted []string // see event.ReleaseStaged
 	// members holds the projections that the release defines, each with the unfinished build that it replaced, or nil.
@@ -38,7 +42,21 @@ type EndedRelease struct {
 	Position  uint64 // position of the event that ended the release
 	Abandoned bool
 	Reason    string // why the release was abandoned
+	// Discarded maps projections to the Generation.Defined of the definition that the abandonment has discarded. It omits
+	// those whose build restarts.
+	Discarded map[string]uint64
 	older     *EndedRelease
+}
+
+// Abandoned returns the latest abandonment before a position that has discarded a definition of the projection of g, or nil
+// if there is none since g was defined.
+func (c *Catalog) Abandoned(g *Generation, before uint64) *EndedRelease {
+	for r := c.ended; r != nil && r.Position > g.Defined; r = r.older {
+		if r.Position < before && r.Discarded[g.Name] > g.Defined {
+			return r
+		}
+	}
+	return nil
 }
 
 // Ended returns the outcome of a release, or nil if it is pending or does not exist.
@@ -71,16 +89,16 @@ func (c *Catalog) release() *Release {
 }
 
 // Borrowed returns the builds that do not belong to the staged release, but that it has replaced or that wait for it. They
-// are restarted if the release is abandoned, and must then skip the same deleted events.
+// are restarted if the release is abandoned, and must then skip the same deleted events. A definition that was written
+// for a pending single schema is discarded with it instead.
 func (c *Catalog) Borrowed() (all []*Generation) {
 	release := c.release()
-	if release == nil {
-		return nil
-	}
 	_, _, waiting := c.Pending()
 	for _, g := range waiting {
 		if release.Defines(g.Name) {
 			g = release.members[g.Name]
+		} else if c.Tolerance().Single && g.Defined > c.pending.ID && c.readsConverted(g) {
+			continue
 		}
 		if g != nil {
 			all = append(all, g)
@@ -89,10 +107,16 @@ func (c *Catalog) Borrowed() (all []*Generation) {
 	return all
 }
 
-// dependsOnRelease reports whether the rules of g can be right for only one outcome of the staged release. The "*" rules
-// of a projection without guards do not count, because the type may never occur in its streams.
+// dependsOnRelease reports whether g cannot be defined until the staged release has ended. A single schema delays no
+// definition, because applications submit theirs at startup, during its build.
 func (c *Catalog) dependsOnRelease(g *Generation) bool {
-	if c.release() == nil || c.pending.KeepsData() {
+	return !c.Tolerance().Single && c.readsConverted(g)
+}
+
+// readsConverted reports whether the rules of g can be right for only one outcome of the pending schemas. The "*" rules
+// of a projection without guards do not count, because the type may never occur in its streams.
+func (c *Catalog) readsConverted(g *Generation) bool {
+	if c.pending.KeepsData() {
 		return false
 	}
 	return slices.ContainsFunc(c.ConvertedTypes(), func(typ string) bool {
@@ -113,7 +137,13 @@ func (c *Catalog) stage(body *event.ReleaseStaged, position uint64) (*Catalog, e
 		return nil, event.RefuseForNow("%s is not active yet", c.pending)
 	}
 	next := *c
-	release := &Release{StopRows: body.StopRows, DropDeleted: body.DropDeleted, members: map[string]*Generation{}}
+	release := &Release{
+		Tolerance:   Tolerance{Single: body.Single, AllowsNarrowing: body.AllowsNarrowing},
+		Protected:   body.Protected,
+		StopRows:    body.StopRows,
+		DropDeleted: body.DropDeleted,
+		members:     map[string]*Generation{},
+	}
 	next.pending = &Pending{ID: position, Release: release}
 	return &next, nil
 }
@@ -174,27 +204,50 @@ func (c *Catalog) enforceRelease(body *event.ReleaseLive, position uint64) (*Cat
 	return next, nil
 }
 
-// abandon discards the staged schemas and every generation that was defined for them.
+// abandon discards the pending schemas and every generation that was defined for them, or else a single redefinition.
 func (c *Catalog) abandon(body *event.ReleaseAbandoned, position uint64) (*Catalog, error) {
-	if err := c.checkEnd(body.Release, true /* abandons */); err != nil {
-		return nil, err
-	}
 	next := new(*c)
-	_, _, waiting := c.Pending()
-	for _, g := range waiting {
-		next = next.with(g.Name, named{live: c.names[g.Name].live})
+	next.resumable = nil
+	var builds []*Generation
+	if c.pending != nil && c.pending.ID == body.Release {
+		_, _, builds = c.Pending()
+		next.resumable = c.Borrowed()
+		next.coming = c.types
+		next.pending = nil
+		next.schemas -= len(c.pending.Schemas)
+	} else if g := c.redefinition(body.Release); g != nil {
+		builds = []*Generation{g}
+	} else {
+		return nil, c.checkEnd(body.Release, true /* abandons */)
 	}
-	next.resumable = c.Borrowed()
-	next.coming = c.types
-	next.pending = nil
-	next.schemas -= len(c.pending.Schemas)
+
+	discarded := map[string]uint64{}
+	for _, g := range builds {
+		next = next.with(g.Name, named{live: c.names[g.Name].live})
+		resumes := slices.ContainsFunc(next.resumable, func(borrowed *Generation) bool { return borrowed.Name == g.Name })
+		if !resumes {
+			discarded[g.Name] = g.Defined
+		}
+	}
 	next.edited = position
-	next.ended = &EndedRelease{ID: body.Release, Position: position, Abandoned: true, Reason: body.Reason, older: c.ended}
+	next.ended = &EndedRelease{ID: body.Release, Position: position, Abandoned: true, Reason: body.Reason, Discarded: discarded, older: c.ended}
 	return next, nil
 }
 
+// redefinition returns the build of the definition at a position, if it would replace another one independently of a release.
+func (c *Catalog) redefinition(position uint64) *Generation {
+	for _, g := range c.Generations() {
+		live := c.names[g.Name].live
+		replacesOther := live != nil && live.Defined != g.Defined
+		if g.Defined == position && replacesOther && !c.waits(g) {
+			return g
+		}
+	}
+	return nil
+}
+
 func (p *Pending) String() string {
-	if p.Release != nil {
+	if p.Release != nil && !p.Release.Single {
 		return fmt.Sprintf("release %d", p.ID)
 	}
 	return fmt.Sprintf("schema %d of type %s", p.Schemas[0].Number, p.Schemas[0].Type)

@@ -20,7 +20,7 @@ func (c *Catalog) Decide(e *event.Event, version uint32) (*Catalog, []event.Even
 	case event.TypeReleaseLive:
 		err = s.activate(e)
 	case event.TypeReleaseAbandoned:
-		if err := s.abandon(e); err != nil {
+		if err := s.abandon(e, version); err != nil {
 			return nil, nil, err
 		}
 		return s.catalog, s.events, nil // no check may keep a release from being abandoned
@@ -93,7 +93,11 @@ func (s *sequence) stage(e *event.Event) error {
 	if err := json.Unmarshal(e.Data, &body); err != nil {
 		return fmt.Errorf("%s: %w", e.Type, err)
 	}
-	if body.Checked != s.catalog.edited {
+	if body.Single {
+		if err := s.checkSingle(&body); err != nil {
+			return err
+		}
+	} else if body.Checked != s.catalog.edited {
 		return event.RefuseForNow("definitions were changed at the same time")
 	}
 
@@ -118,6 +122,18 @@ func (s *sequence) stage(e *event.Event) error {
 	return nil
 }
 
+// checkSingle applies the rules of a registration to a single schema. Of several identical commands, only the first stages a release.
+func (s *sequence) checkSingle(body *event.ReleaseStaged) error {
+	if len(body.Schemas) != 1 || len(body.Projections) > 0 {
+		return event.Refuse("a single release must consist of one schema")
+	}
+	if _, err := s.catalog.withSchema(&body.Schemas[0], s.first); err != nil {
+		return err
+	}
+	_, err := s.catalog.register(&body.Schemas[0], s.first)
+	return err
+}
+
 // activate registers the staged schemas, and then adds e, which makes the release live.
 func (s *sequence) activate(e *event.Event) error {
 	if staged := s.catalog.Staged(); staged != nil {
@@ -131,7 +147,16 @@ func (s *sequence) activate(e *event.Event) error {
 }
 
 // abandon also restarts the builds that the release has borrowed.
-func (s *sequence) abandon(e *event.Event) error {
+func (s *sequence) abandon(e *event.Event, version uint32) error {
+	var abandoned event.ReleaseAbandoned
+	if err := json.Unmarshal(e.Data, &abandoned); err != nil {
+		return fmt.Errorf("%s: %w", e.Type, err)
+	}
+	if version < event.ClusterVersionSingleReleases { // only a staged release can be abandoned
+		if err := s.catalog.checkEnd(abandoned.Release, true /* abandons */); err != nil {
+			return err
+		}
+	}
 	if err := s.add(*e); err != nil {
 		return err
 	}

@@ -121,7 +121,7 @@ func (n *Node) enforceBuilt() (more bool) {
 		}
 		more = true
 		if isBuilt(g) {
-			propose(rows.LiveCommand(g, n.Machine.Folds().Folded(g.ID).Position))
+			propose(n.endOfBuild(catalog, g))
 		}
 	}
 	return more
@@ -139,5 +139,17 @@ func (n *Node) endOf(catalog *projection.Catalog, pending *projection.Pending) (
 			return rows.AbandonCommand(pending.ID, fault)
 		}
 	}
-	return rows.SchemaLiveCommand(pending, check.Limit(catalog, n.Machine.Folds().Folded(0).Head), nil, nil)
+	return check.LiveCommand(pending, check.Limit(catalog, n.Machine.Folds().Folded(0).Head), nil, nil)
+}
+
+// endOfBuild is like endOf for a generation that belongs to no release.
+func (n *Node) endOfBuild(catalog *projection.Catalog, g *projection.Generation) (event.Command, error) {
+	check, err := rows.CheckBuild(n.Machine, catalog, g)
+	if err != nil {
+		return event.Command{}, err
+	}
+	if check.Fault != "" {
+		return rows.AbandonCommand(g.Defined, check.Fault)
+	}
+	return check.LiveCommand(g, n.Machine.Folds().Folded(g.ID).Position)
 }

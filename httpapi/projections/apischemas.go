@@ -225,6 +225,7 @@ type Registered struct {
 	Number  SchemaNumber `json:"number"`
 	Created bool         `json:"created"`          // False if an identical schema was already registered.
 	Pending bool         `json:"pending,omitzero"` // The schema is not active yet.
+	Release uint64       `json:"release,omitzero"` // The release of a pending schema, whose status reports the outcome.
 }
 
 type Types struct {

@@ -106,6 +106,7 @@ func (d *Draft) addSchema(i int, step *api.ReleaseStep) error {
 	}
 	d.Trials[i].Merges = r.Renamed != "" && !r.Continues
 	d.schemas = append(d.schemas, draftSchema{i, own})
+	d.Protect(own.protected(d.release.StopRows))
 	return d.AddSchema(r)
 }
 

@@ -223,6 +223,20 @@ func (o *ownSchema) harmToOthers(preview *trial.SchemaPreview) string {
 		"or keep the fields that they read; with stop_rows it is registered anyway"
 }
 
+// protected lists the projections whose rows sift and harmToOthers keep the schema from stopping, so that the check of the
+// whole log applies the same rules.
+func (o *ownSchema) protected(stopRows bool) []string {
+	if o == nil || o.Reads.ClusterVersion() < event.ClusterVersionSingleReleases {
+		return nil
+	}
+	catalog := o.Reads.Catalog()
+	return slices.DeleteFunc(catalog.Names(), func(name string) bool {
+		g := catalog.Newest(name)
+		mayStop := stopRows || !o.x.Caller.MayAppendToSome(g.Definition().Match.Reach())
+		return owns(o.x, catalog, name) || mayStop && !g.Guarding()
+	})
+}
+
 // checkUnblocked returns an error if one of the caller's projections has a pending redefinition that cannot go live.
 // Activating the schema could withdraw that redefinition, and the schema was not tested against the old definition.
 // First definitions are exempt, because schemas never wait for them.

@@ -16,6 +16,7 @@ import (
 	"cairn/feature/rows/trial"
 	"cairn/fsm"
 	"cairn/fsm/projection"
+	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
 )
 
@@ -31,6 +32,7 @@ const (
 func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	p := x.Params()
 	accepts := consent{force: p.Flag("force"), dropDeleted: p.Flag("drop_deleted")}
+	accepts.abandonable = !accepts.force
 	if p.Err != nil {
 		return p.Err
 	}
@@ -59,8 +61,11 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	if outcome.Code == event.Accepted {
 		status = http.StatusAccepted
 	}
-	x.Header()["Location"] = []string{x.Prefixed("/v1/projections/" + name)}
 	state := s.AwaitLive(ctx, name, outcome.First)
+	if ended := abandonmentOf(s.Reads.Catalog(), name, outcome.First); ended != nil {
+		return &schema.Error{Path: "definition", Message: ended.Reason}
+	}
+	x.Header()["Location"] = []string{x.Prefixed("/v1/projections/" + name)}
 	x.SetPosition(max(s.Applied(), outcome.First))
 	warnings := tried.Warnings
 	newest := s.Reads.Catalog().Newest(name)
@@ -115,7 +120,9 @@ func (s *Service) defineCommand(ctx context.Context, name string, body []byte, a
 			return none, request.Problemf(api.CodeDropsDeleted, "%s", rows.DropsDeletedText(name))
 		}
 	}
-	return event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, defined)
+	checked := event.CheckedDefinition{ProjectionDefined: defined}
+	checked.Abandonable = accepts.abandonable && s.Reads.ClusterVersion() >= event.ClusterVersionSingleReleases
+	return event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, checked)
 }
 
 // LiveWait is how long a define request waits for the projection to go live, so that with a short log its rows are
@@ -128,13 +135,30 @@ func (s *Service) AwaitLive(ctx context.Context, name string, generation uint64)
 	defer cancel()
 	state := api.StateBuilding
 	s.WaitUntil(ctx, func() bool {
-		live, next := s.Reads.Catalog().Find(name)
+		catalog := s.Reads.Catalog()
+		if abandonmentOf(catalog, name, generation) != nil {
+			return true
+		}
+		live, next := catalog.Find(name)
 		if live != nil && live.Defined <= generation && generation <= live.ID {
 			state = api.StateLive
 		}
 		return state == api.StateLive || live == nil && next == nil // stop waiting if the projection has been deleted
 	})
 	return state
+}
+
+// abandonmentOf returns the latest abandonment of a projection's redefinition if it has discarded generation, or nil.
+func abandonmentOf(c *projection.Catalog, name string, generation uint64) *projection.EndedRelease {
+	live, _ := c.Find(name)
+	if live == nil {
+		return nil
+	}
+	ended := c.Abandoned(live, math.MaxUint64)
+	if ended == nil || generation < ended.Discarded[name] || generation > ended.Position {
+		return nil
+	}
+	return ended
 }
 
 // deleteProjection handles DELETE /v1/projections/{name}.
@@ -246,6 +270,7 @@ type ProjectionStatus struct {
 	Blocked *api.BlockingEvent `json:"blocked,omitzero"` // the event that prevents this build from going live
 
 	Withdrawn *api.WithdrawnDefinition `json:"withdrawn,omitzero"` // a later definition that could not go live
+	Abandoned *api.AbandonedDefinition `json:"abandoned,omitzero"` // a later definition that failed a check
 	Warnings  []string                 `json:"warnings,omitempty"`
 }
 
@@ -278,6 +303,13 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	}
 	if g.Defined != g.ID {
 		status.Defined = g.Defined
+	}
+	// Clients take every generation from Defined to ID for this definition, so that range must exclude a discarded one.
+	if ended := s.Reads.Catalog().Abandoned(g, g.ID); ended != nil {
+		status.Defined = ended.Position
+	}
+	if ended := s.Reads.Catalog().Abandoned(g, math.MaxUint64); ended != nil {
+		status.Abandoned = &api.AbandonedDefinition{Generation: ended.Discarded[g.Name], Reason: ended.Reason}
 	}
 
 	w := g.Withdrawn

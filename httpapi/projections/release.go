@@ -42,7 +42,7 @@ func (s *Service) ReleaseSchema(ctx context.Context, x *request.Exchange, step *
 	if result.Refusal != "" {
 		return result, nil
 	}
-	_, _, err = s.register(ctx, step.Name, step.Number, step.Definition)
+	_, err = s.register(ctx, authorizer, step.Name, step.Number, step.Definition, false /* stopRows */)
 	r := s.Reads.Catalog().Coming().Registration(step.Name, step.Number)
 	result.Merges = r != nil && r.Renamed != "" && !r.Continues
 	return result, err

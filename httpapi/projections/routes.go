@@ -111,7 +111,8 @@ func (s *Service) Routes() []request.Route {
 			ID: "defineProjection", Summary: "Define a projection, or replace its definition",
 			Params: []request.Param{
 				{Name: "force", Form: "Flag", Text: "If `true`, accept a definition that would otherwise get 422 because it fails for every tested event, or because it has " +
-					"guards and an event's row key cannot be computed. In the latter case it does not go live."},
+					"guards and an event's row key cannot be computed. In the latter case it does not go live. Also accept a redefinition with guards " +
+					"that stops rows, which nodes otherwise abandon."},
 				{Name: "drop_deleted", Form: "Flag", Text: "If `true`, accept that the rows permanently lose the effects of deleted events. Otherwise such a change gets 409 `drops-deleted`."},
 			},
 			Body:     "Definition application/yaml=DefinitionYaml",
@@ -149,14 +150,14 @@ func (s *Service) Routes() []request.Route {
 				{Name: "stop_rows", Form: "Flag", Text: "If `true`, register the schema even if rows of projections with guards, or of other teams' projections without guards, fail on the upcast events, " +
 					"if guards would decide differently, or if events would miss the upcast. Otherwise that is rejected with 422."},
 				{Name: "drop_deleted", Form: "string", Text: "Projections, separated by commas, that may lose the effects of deleted events that the schema cannot convert. " +
-					"Otherwise such a schema gets 409 `drops-deleted`. The schema is then submitted as a release, which nodes may still abandon."},
+					"Otherwise such a schema gets 409 `drops-deleted`."},
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the effect on events, projections and clients without registering anything."},
 			},
 			Body:     "Registration",
 			BodyText: "The schema. A registered version is immutable.",
 			Responses: []request.Response{
-				{Status: 202, Form: "Registered", Text: "The schema is registered but not yet active, because the projections that use the type are being rebuilt. `GET /v1/types` " +
-					"shows when it is active.", Headers: "Location"},
+				{Status: 202, Form: "Registered", Text: "The schema is not active yet, because nodes are checking the log or rebuilding projections. They may still abandon it. " +
+					"Poll the status of its `release`, or else `GET /v1/types`.", Headers: "Location"},
 				{Status: 201, Form: "Registered", Text: "The schema is active: appends are validated against it, and reads upcast events to it.", Headers: "Location"},
 				{Status: 200, Form: "Registered|SchemaTrial", Text: "An identical schema was already registered or, with `dry_run`, the effect of registering it.", Headers: "Location"},
 			},

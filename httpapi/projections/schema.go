@@ -21,28 +21,72 @@ import (
 // stay below the clients' three-second timeout.
 const enforceWait = time.Second
 
-// register commits a schema version and waits briefly for it to become active on this node. pending is true if it is
-// still waiting for projections to be rebuilt. created is false if an identical schema was already registered.
-func (s *Service) register(ctx context.Context, typ string, number uint32, body []byte) (created, pending bool, err error) {
+// registered is the outcome of a registration.
+type registered struct {
+	created bool   // false if an identical schema was already submitted
+	pending bool   // the schema still waits for the check of the log, or for projections to be rebuilt
+	release uint64 // the release that has staged the schema, or 0
+}
+
+// register commits a schema version and waits briefly for it to become active on this node. A schema with an upcast is
+// staged as a release, so that nodes can abandon it.
+func (s *Service) register(ctx context.Context, own *ownSchema, typ string, number uint32, body []byte, stopRows bool) (result registered, err error) {
 	r, command, err := s.registration(ctx, typ, number, body)
 	if err != nil {
-		return false, false, err
+		return result, err
 	}
-	waitCtx, cancel := context.WithTimeout(ctx, enforceWait)
-	defer cancel()
 	exists, err := s.checkRegistration(r)
 	if err != nil {
-		return false, false, err
+		return result, err
 	}
-	isActive := func() bool { return s.Reads.Catalog().Types().Newest(typ) >= number }
 	if exists {
-		return false, !s.WaitUntil(waitCtx, isActive), nil
+		return s.awaitSchema(ctx, r, result)
+	}
+
+	isRelease := r.Converts() && s.Reads.ClusterVersion() >= event.ClusterVersionSingleReleases
+	if isRelease {
+		command, err = event.SystemCommand(event.StreamTypes, event.TypeReleaseStaged, event.ReleaseStaged{
+			Single:          true,
+			AllowsNarrowing: true,
+			StopRows:        stopRows,
+			Protected:       own.protected(stopRows),
+			Schemas:         []event.SchemaRegistered{r.Event()},
+		})
+		if err != nil {
+			return result, err
+		}
 	}
 	o, err := s.Commit(ctx, command)
 	if err != nil {
-		return false, false, err
+		return result, err
 	}
-	return o.Code == event.Accepted, !s.WaitUntil(waitCtx, isActive), nil
+	result.created = o.Code == event.Accepted
+	if isRelease && result.created {
+		result.release = o.First
+	}
+	return s.awaitSchema(ctx, r, result)
+}
+
+// awaitSchema waits briefly for the outcome of a schema that this request or an identical one has committed, and completes result.
+func (s *Service) awaitSchema(ctx context.Context, r *schema.Registration, result registered) (registered, error) {
+	ctx, cancel := context.WithTimeout(ctx, enforceWait)
+	defer cancel()
+	c := s.Reads.Catalog()
+	if result.release == 0 && c.Staged().Has(r.Type, r.Number) {
+		result.release = c.Staged().ID
+	}
+	result.pending = !s.WaitUntil(ctx, func() bool {
+		c = s.Reads.Catalog()
+		pending, _, _ := c.Pending()
+		return !pending.Has(r.Type, r.Number) || c.Ended(result.release) != nil
+	})
+	if ended := c.Ended(result.release); ended != nil && ended.Abandoned {
+		return result, &schema.Error{Path: "upcast", Message: ended.Reason}
+	}
+	if _, err := c.Coming().Restore(r); !errors.Is(err, schema.ErrUnchanged) {
+		return result, request.Problemf(api.CodeOverloaded, "an identical schema was abandoned at the same time; nothing was written, so try again")
+	}
+	return result, nil
 }
 
 // registration parses and prepares a schema against the current state, and returns the command that would register it.
@@ -89,7 +133,7 @@ func (s *Service) awaitTurn(ctx context.Context, typ string, number uint32) erro
 	mayProceed := func() bool {
 		c := s.Reads.Catalog()
 		pending, _, _ = c.Pending()
-		return pending == nil || c.Types().Newest(typ) >= number || pending.Release == nil && pending.Has(typ, number)
+		return pending == nil || c.Types().Newest(typ) >= number || c.Tolerance().Single && pending.Has(typ, number)
 	}
 	if !s.WaitUntil(ctx, mayProceed) {
 		return request.Problemf(api.CodeOverloaded, "%s is not active yet; nothing was written, so try again", pending)
@@ -98,17 +142,17 @@ func (s *Service) awaitTurn(ctx context.Context, typ string, number uint32) erro
 }
 
 // registerChecked is register after the dry run.
-func (s *Service) registerChecked(ctx context.Context, own *ownSchema, typ string, number uint32, body []byte, stopRows bool) (created, pending bool, err error) {
+func (s *Service) registerChecked(ctx context.Context, own *ownSchema, typ string, number uint32, body []byte, stopRows bool) (result registered, err error) {
 	if !stopRows || own != nil {
 		if err := s.trySchema(ctx, own, typ, number, body, stopRows); err != nil {
-			return false, false, err
+			return result, err
 		}
 	}
-	created, pending, err = s.register(ctx, typ, number, body)
+	result, err = s.register(ctx, own, typ, number, body, stopRows)
 	if err != nil {
-		return false, false, s.ChangeError(err)
+		return result, s.ChangeError(err)
 	}
-	return created, pending, nil
+	return result, nil
 }
 
 // typesOf lists the types that have schemas, in the order of their names.
@@ -196,30 +240,33 @@ func (s *Service) registerSchema(x *request.Exchange) error {
 		}
 		return x.AnswerApplied(http.StatusOK, t)
 	}
-	var created, pending bool
+	var result registered
 	if dropDeleted == "" {
-		created, pending, err = s.registerChecked(ctx, own, typ, number, body.B, stopRows)
+		result, err = s.registerChecked(ctx, own, typ, number, body.B, stopRows)
 	} else {
 		steps := []api.ReleaseStep{{Kind: "schema", Name: typ, Number: number, Definition: body.B}}
-		created, pending, err = s.stageSchema(x, &api.Release{Steps: steps, StopRows: stopRows, DropDeleted: strings.Split(dropDeleted, ",")})
+		result, err = s.stageSchema(x, &api.Release{Steps: steps, StopRows: stopRows, DropDeleted: strings.Split(dropDeleted, ",")})
 	}
 	if err != nil {
 		return err
 	}
 	status := http.StatusOK
 	switch {
-	case pending:
+	case result.pending:
 		status = http.StatusAccepted
-	case created:
+	case result.created:
 		status = http.StatusCreated
 	}
 	x.Header()["Location"] = []string{x.Prefixed(x.Request.URL.EscapedPath())}
 	x.SetPosition(s.Applied())
 	out := request.AppendText([]byte(`{"type":`), typ)
 	out = strconv.AppendUint(append(out, `,"number":`...), uint64(number), 10)
-	out = strconv.AppendBool(append(out, `,"created":`...), created)
-	if pending {
+	out = strconv.AppendBool(append(out, `,"created":`...), result.created)
+	if result.pending {
 		out = append(out, `,"pending":true`...)
+	}
+	if result.pending && result.release > 0 {
+		out = strconv.AppendUint(append(out, `,"release":`...), result.release, 10)
 	}
 	return x.Answer(status, append(out, '}'))
 }

@@ -10,8 +10,8 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Projection definitions and schemas are tested against existing events before they are committed, because a commit
-// cannot be undone.
+// Projection definitions and schemas are tested against existing events before they are committed, to report faults
+// early. The dry run has a time limit, so the leader checks the whole log afterwards (rows.ReleaseCheck).
 
 // trySchema dry-runs a schema. Unless stopRows is set, it rejects a schema whose events a projection with guards could
 // not apply, because that projection would then block appends. The same applies if a team's schema would stop rows of

@@ -109,19 +109,16 @@ func checkSize(draft *trial.Draft) error {
 
 // stageSchema is like register, but lets the named projections drop deleted events that the schema cannot convert. That
 // needs a release, so that the rows and the schema change at the same position.
-func (s *Service) stageSchema(x *request.Exchange, release *api.Release) (created, pending bool, err error) {
+func (s *Service) stageSchema(x *request.Exchange, release *api.Release) (none registered, err error) {
 	id, err := Stage(x, release)
-	if err != nil {
-		return false, false, err
-	}
-	if id == 0 {
-		return false, false, nil
+	if id == 0 || err != nil {
+		return none, err
 	}
 	ended := s.Reads.Catalog().Ended(id)
 	if ended != nil && ended.Abandoned {
-		return false, false, &schema.Error{Path: "upcast", Message: ended.Reason}
+		return none, &schema.Error{Path: "upcast", Message: ended.Reason}
 	}
-	return true, ended == nil, nil
+	return registered{created: true, pending: ended == nil, release: id}, nil
 }
 
 // MayAbandon reports whether the caller may change every definition of the staged release of c.

@@ -110,6 +110,7 @@ func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, duration ti
 // consent lists the findings of a dry run that the caller accepts.
 type consent struct {
 	force       bool // the definition fails for all events, or its guards would reject every append
+	abandonable bool // nodes may discard the definition if its build stops a row; the caller must report that
 	dropDeleted bool // the rows lose the effects of deleted events
 }
 

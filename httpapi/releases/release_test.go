@@ -311,9 +311,13 @@ func TestRelease_OtherTeams(t *testing.T) {
 
 func TestRelease_RefusesInvalidUpcastResult(t *testing.T) {
 	withBank(t, func(t *testing.T, b bank) {
-		const narrower = `{"schema":{"properties":{"amount":{"maximum":50}}},"upcast":"data","examples":[{"old":{"amount":5},"new":{"amount":5}}]}`
-		b.expectRefused(releaseOf(second("Deposited", narrower)), 422, "violates the new schema")
-		b.put("/v1/types/Deposited/schemas/2", narrower).Check(t, 422, "violates the new schema")
+		for _, invalid := range []string{
+			`{"schema":{"properties":{"amount":{"maximum":150}}},"upcast":"{'amount': data.amount * 2}","examples":[{"old":{"amount":5},"new":{"amount":10}}]}`,
+			`{"schema":{"required":["to"],"properties":{"amount":{"maximum":50}}},"upcast":"data","examples":[{"old":{"amount":5,"to":1},"new":{"amount":5,"to":1}}]}`,
+		} {
+			b.expectRefused(releaseOf(second("Deposited", invalid)), 422, "violates the new schema")
+			b.put("/v1/types/Deposited/schemas/2", invalid).Check(t, 422, "violates the new schema")
+		}
 	})
 }
 

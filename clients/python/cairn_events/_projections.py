@@ -19,7 +19,7 @@ class Projections(Endpoints):
     ) -> Defined:
         """Create or update a projection, and by default wait until it is live. The call is idempotent.
 
-        An invalid definition raises BadDefinition. force accepts one that fails for every event tried.
+        An invalid definition raises BadDefinition. force accepts one that fails for every event tried, or that has guards and stops rows.
 
         Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. If totals would
         lose their contribution, the call raises DropsDeleted. drop_deleted accepts that loss, which
@@ -72,6 +72,8 @@ def _is_live(status: Projection, generation: int) -> bool:
     if "withdrawn" in build and build["withdrawn"]["generation"] == generation:
         position = build["withdrawn"]["blocked_by"]
     elif not _continues(build, generation):
+        if "abandoned" in status and status["abandoned"]["generation"] <= generation:
+            raise NotLive(f"{failure}: {status['abandoned']['reason']}")
         raise NotLive(f"{failure}: generation {generation} was replaced by {build['generation']}")
     elif build["state"] != "live" and "blocked" in build:
         position = build["blocked"]["position"]

@@ -8,7 +8,7 @@ from typing import Any
 from ._endpoints import Endpoints, write_request
 from ._requests import Request, path, with_query
 from .errors import NotLive
-from .types import Registered, SchemaTrial, TypesTypes
+from .types import Registered, ReleaseStatus, SchemaTrial, TypesTypes
 
 
 def _schema_path(type: str, version: int) -> str:
@@ -23,6 +23,7 @@ class Schemas(Endpoints):
     ) -> Registered:
         """Register the next schema version of an event type permanently, and by default wait until it is active, which may require
         rebuilding projections. The call is idempotent. force accepts a schema that stops rows of projections with guards.
+        Otherwise that raises BadDefinition, or NotLive if nodes find the event after the request has returned.
 
         If rebuilt projections would lose the contribution of deleted events, the call raises DropsDeleted.
         drop_deleted names the projections that may lose it permanently."""
@@ -32,11 +33,20 @@ class Schemas(Endpoints):
                 raise NotLive(f"schema {version} of type {type} is not registered, because its release was abandoned: stream $types has the reason")
             return any(one["type"] == type and one["newest"] >= version for one in types)
 
+        def is_released(status: ReleaseStatus) -> bool:
+            if status["state"] == "abandoned":
+                raise NotLive(f"schema {version} of type {type} is not registered, because its release was abandoned: {status.get('reason')}")
+            return status["state"] == "live"
+
         dropped = drop_deleted if isinstance(drop_deleted, str) else ",".join(drop_deleted)
         target = with_query(_schema_path(type, version), {"stop_rows": force, "drop_deleted": dropped})
         registered: Registered = await self._caller.fetch(write_request("PUT", target, dict(registration)))
         if wait and registered.get("pending"):
-            await self._poll(self.types, is_active)
+            if "release" in registered:
+                release = path("releases", str(registered["release"]))
+                await self._poll(lambda: self._caller.fetch(Request(release)), is_released)
+            else:
+                await self._poll(self.types, is_active)
             registered["pending"] = False
         return registered
 

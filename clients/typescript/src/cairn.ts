@@ -67,6 +67,7 @@ import {
   type DefineProjectionOptions,
   isActive,
   isLive,
+  isReleased,
   type RegisterSchemaOptions,
   type TryOptions,
   tryProjection,
@@ -760,11 +761,16 @@ export abstract class Client {
     });
     const registered = await send<api.Registered>(this.#cluster, writeCall("PUT", path, registration, signal));
     if (!wait || !registered.pending) return registered;
-    await poll(
-      () => this.types({ signal }),
-      (types) => isActive(types, type, version),
-      signal,
-    );
+    if (registered.release) {
+      const call = { path: apiPath("releases", registered.release), signal };
+      await poll(() => send<api.ReleaseStatus>(this.#cluster, call), isReleased, signal);
+    } else {
+      await poll(
+        () => this.types({ signal }),
+        (types) => isActive(types, type, version),
+        signal,
+      );
+    }
     return { ...registered, pending: false };
   }
 

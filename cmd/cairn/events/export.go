@@ -123,6 +123,13 @@ func (x *exporter) fromCluster(ctx context.Context) error {
 	for _, t := range types {
 		x.types[t.Type] = true
 	}
+	if x.full {
+		x.abandoned, err = release.Abandoned(c.AllOfStream(ctx, event.StreamTypes, options))
+		seesNoSchemas := client.IsNotFound(err) || client.IsForbidden(err)
+		if err != nil && !seesNoSchemas {
+			return err
+		}
+	}
 	x.head = x.bar.HeadOf(ctx, c)
 
 	if x.follows {
@@ -194,6 +201,12 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
+	if x.full {
+		x.abandoned, err = release.Abandoned(log.Events(event.Filter{Stream: event.StreamTypes}))
+		if err != nil {
+			return err
+		}
+	}
 
 	found := false
 	x.head = log.Position + log.Remnants
@@ -257,13 +270,14 @@ func (x *exporter) writeUndecided(events []event.Event) error {
 
 // exporter writes events to stdout as NDJSON.
 type exporter struct {
-	a     *cli.App
-	log   string          // ID of the source log
-	types map[string]bool // event types that have a schema; their unversioned events predate the first schema
-	head  uint64          // approximate last position, for the progress bar; zero if unknown
-	bar   *cli.Progress
-	w     *bufio.Writer // buffers stdout
-	live  bool          // the subscription has caught up, so flush after each event
+	a         *cli.App
+	log       string          // ID of the source log
+	types     map[string]bool // event types that have a schema; their unversioned events predate the first schema
+	abandoned []uint64        // see release.Abandoned
+	head      uint64          // approximate last position, for the progress bar; zero if unknown
+	bar       *cli.Progress
+	w         *bufio.Writer // buffers stdout
+	live      bool          // the subscription has caught up, so flush after each event
 
 	// The remaining fields hold the arguments and flags.
 	filter                event.Filter
@@ -334,7 +348,8 @@ func (x *exporter) write(events iter.Seq2[event.Event, error]) error {
 				Next: fmt.Sprintf("continue with --after %s, and append the output to this one", last),
 			}
 		}
-		isWanted := !event.IsSystem(e.Stream) || x.full && backup.IsSchema(&e)
+		isSchema := backup.IsSchema(&e) && !slices.Contains(x.abandoned, e.Position)
+		isWanted := !event.IsSystem(e.Stream) || x.full && isSchema
 		if !isWanted || e.Position <= x.after.Position {
 			continue
 		}

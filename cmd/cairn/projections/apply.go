@@ -64,7 +64,7 @@ edit that a release does not apply, such as an existing group's start, is listed
 	flags.BoolVar(&f.exitCode, "exit-code", false, "with --dry-run, exit with 4 if there are changes")
 	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
 	flags.StringSliceVar(&f.consent.DropDeleted, "drop-deleted", nil, "let a change drop deleted events from the totals of this `projection`; repeatable")
-	flags.BoolVar(&f.consent.StopRows, "stop-rows", false, "accept schemas that stop rows, change the verdicts of guards, or cannot convert some events")
+	flags.BoolVar(&f.consent.StopRows, "stop-rows", false, "accept definitions that stop rows, and schemas that change the verdicts of guards or cannot convert some events")
 	flags.BoolVar(&f.abandon, "abandon", false, "discard the release that is being built, instead of applying a folder")
 	cli.RequireValues(flags, "file")
 	return cmd

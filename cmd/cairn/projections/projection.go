@@ -189,9 +189,12 @@ func failedText(n client.RowCounts) string {
 	return stopped + ", and " + lost
 }
 
-// showBlocked prints why the latest generation of a projection cannot go live, if it is blocked or was withdrawn.
+// showBlocked prints why the latest generation of a projection cannot go live, if it is blocked, or was withdrawn or abandoned.
 func showBlocked(a *cli.App, p *client.Projection) {
 	p = cmp.Or(p.Next, p)
+	if d := p.Abandoned; d != nil {
+		fmt.Fprintf(a.Stdout, "the definition at position %d was abandoned: %s\n", d.Generation, words.Printable(d.Reason))
+	}
 	if b := p.Blocked; b != nil {
 		fmt.Fprintf(a.Stdout, "generation %d does not go live: the event at position %d may belong to any row, so its guards would reject every append:\n  %s\n"+
 			"change the definition so that the event has a key, or null if it belongs to no row\n", p.Generation, b.Position, words.Printable(b.Reason))

@@ -39,6 +39,9 @@ New and changed definitions are tested against existing events, and failures are
 every event fails, the definition is rejected unless you use --force. A change that would remove
 the effects of deleted events from the rows is rejected unless you use --drop-deleted.
 
+The build covers the whole log. If a changed definition has guards, and stops a row that the
+live one does not, nodes abandon it unless you use --force.
+
 The command waits until all projections are live. Ctrl-C stops waiting; the build continues.`,
 		Example: `  cairn projection apply -f account.yaml
   cairn projection apply -f account.yaml -f cart.json --no-wait
@@ -49,7 +52,7 @@ The command waits until all projections are live. Ctrl-C stops waiting; the buil
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.files, "file", "f", nil, "file with definitions, '-' is stdin; repeatable")
 	flags.BoolVar(&f.noWait, "no-wait", false, "don't wait until the projections are live")
-	flags.BoolVar(&f.force, "force", false, "accept a definition that fails for every existing event")
+	flags.BoolVar(&f.force, "force", false, "accept a definition that fails for every existing event, or that stops rows with guards")
 	flags.StringSliceVar(&f.dropDeleted, "drop-deleted", nil, "let a change drop deleted events from the totals of this `projection`; repeatable")
 	return cmd
 }

@@ -69,8 +69,9 @@ accepts, or miss an event that a row or a pending timer includes. Use 'cairn app
 it together with the projections that it affects. --stop-rows registers it anyway.
 A team also needs that flag to stop rows of another team's projection without guards.
 
-The command waits until the projections that use the type are rebuilt, indefinitely unless
-you set --timeout. Ctrl-C stops waiting; the rebuild continues.
+Nodes then check the whole log and rebuild the affected projections. If they find such a fault,
+they abandon the schema, and the command fails. It waits indefinitely unless you set --timeout.
+Ctrl-C stops waiting; the nodes continue.
 
 A registered schema is immutable. Registering the same schema again is not an error. Use
 'cairn schema check' beforehand to test a schema against existing events.`,

@@ -15,7 +15,7 @@ import (
 func strictSchemas(ctx context.Context, c *client.Client) (*schema.Registry, error) {
 	strict := schema.Empty()
 	events := c.AllOfStream(ctx, event.StreamTypes, client.ReadOptions{Raw: true})
-	err := release.EachSchema(events, func(s *event.SchemaRegistered) (err error) {
+	err := release.EachSchema(release.WithoutAbandoned(events), func(s *event.SchemaRegistered) (err error) {
 		strict, err = withStrict(strict, s)
 		return err
 	})

@@ -22,10 +22,10 @@ func (t *target) hasReleases() bool { return t.version >= event.ClusterVersionRe
 func (s *Step) isSchemaOrProjection() bool { return s.Kind == "schema" || s.Kind == "projection" }
 
 // atomicSteps returns the pending steps that must be submitted as one release. A lone projection needs none, because it
-// takes effect at one position anyway, and so it does not wait for other releases.
+// takes effect at one position anyway, and so it does not wait for other releases. Only a release can carry StopRows.
 func (p *Plan) atomicSteps() []*Step {
 	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool { return !s.Pending() || !s.isSchemaOrProjection() })
-	isLoneProjection := len(steps) == 1 && steps[0].Kind == "projection"
+	isLoneProjection := len(steps) == 1 && steps[0].Kind == "projection" && !p.StopRows
 	if !p.atomic || isLoneProjection {
 		return nil
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"cairn/client/api"
+	"cairn/event"
+	"cairn/fsm/projection/schema"
 	"cairn/internal/testutil/eventually"
 	"cairn/server/node/nodetest"
 )
@@ -55,5 +57,48 @@ func TestRelease_RenameWithoutRebuild(t *testing.T) {
 	}
 	if got := w.Ask(t, "POST", "/v1/streams/a-1/events", `{"type":"New","data":{}}`, nil); got != 409 {
 		t.Errorf("status of a forbidden append = %d, want 409", got)
+	}
+}
+
+// Cluster version 10 registered a schema without a release, so one that left an event without a key was pending for ever.
+func TestSchema_PendingWithoutReleaseIsAbandoned(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nil)
+	const guarded = `{"key":"string(event.data.amount)","when":{"A":"{}"},"guards":{"A":[{"rule":"true"}]}}`
+	w.Define("amounts", guarded)
+	w.Propose("a-1", "A", 1)
+	for wantNewest, upcast := range []string{"{}", "data"} {
+		r, err := schema.Parse("A", 1, fmt.Appendf(nil, `{"schema":{},"upcast":%q,"examples":[{"old":{},"new":{}}]}`, upcast))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := event.SystemCommand(event.StreamTypes, event.TypeSchemaRegistered, r.Event())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if out, err := w.Cluster().ProposeSystem(t.Context(), c); err != nil || !out.OK() {
+			t.Fatalf("register the upcast %s: got %+v, %v; want success", upcast, out, err)
+		}
+		eventually.True(t, "nothing to be pending", func() bool { return w.Machine().Catalog().Complete() })
+		if got := w.Machine().Catalog().Types().Newest("A"); int(got) != wantNewest {
+			t.Errorf("newest version after the upcast %s = %d, want %d", upcast, got, wantNewest)
+		}
+	}
+}
+
+func TestRedefinition_IsAbandoned(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nil)
+	w.Define("account", nodetest.Accounts)
+	w.Propose("account-1", "Deposited", 1)
+	w.Propose("account-2", "Deposited", 0)
+	w.Ask(t, "PUT", "/v1/projections/account", strings.Replace(nodetest.Accounts, "+ event", "+ 1 / event", 1), nil)
+	eventually.True(t, "the redefinition to be abandoned", func() bool {
+		var status api.Projection
+		w.Ask(t, "GET", "/v1/projections/account", "", &status)
+		return status.Abandoned != nil
+	})
+	if got := w.Propose("account-2", "Deposited", 1); !got.OK() {
+		t.Errorf("deposit after the abandonment: got %+v, want success", got)
 	}
 }

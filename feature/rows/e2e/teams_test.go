@@ -7,6 +7,8 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm/access"
+	"cairn/fsm/projection"
+	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/sample"
 	"cairn/server/node/nodetest"
 )
@@ -39,12 +41,16 @@ func TestSchema_ActivatesDespiteBlockedTeamChange(t *testing.T) {
 	w.Name("Publica", "customer:8", 1)
 	propose(rows.DefineCommand(w.Machine(), "persons", fmt.Appendf(nil, guarded, "event.data.nowhere"))) // the API would reject this definition
 	const schema = `{"schema":{"required":["name"]},"upcast":"data","examples":[{"old":{"name":"a"},"new":{"name":"a"}}]}`
-	if code := w.Ask(t, "PUT", "/v1/types/Named/schemas/1?stop_rows=true", schema, nil); code != 202 {
-		t.Fatalf("the projection is no team's yet, but the schema has status %d", code)
-	}
+	w.Ask(t, "PUT", "/v1/types/Named/schemas/1?stop_rows=true", schema, nil)
+	eventually.True(t, "the schema to be abandoned, because the projection is no team's yet", func() bool {
+		return w.Machine().Catalog().Coming().Newest("Named") == 0
+	})
 
 	propose(event.SystemCommand(event.StreamAccess, event.TypeAuthRequired, event.AuthRequired{}))
 	token("team", event.Rights{Define: own, Read: own, Append: own})
+	version := w.Machine().ClusterVersion()
+	registered := event.SchemaRegistered{Type: "Named", Number: 1, Engine: projection.EngineAt(version), Body: []byte(schema)}
+	propose(event.SystemCommand(event.StreamTypes, event.TypeReleaseStaged, event.ReleaseStaged{Single: true, Schemas: []event.SchemaRegistered{registered}}))
 	if w.AwaitIdle(); w.Machine().Catalog().Types().Newest("Named") != 1 {
 		t.Fatal("the schema is not active")
 	}

@@ -26,6 +26,7 @@ type Draft struct {
 func NewDraft(s *Sandbox, stopRows bool, dropDeleted []string) (*Draft, error) {
 	d := &Draft{Sandbox: new(*s), before: s}
 	d.release = event.ReleaseStaged{Checked: s.catalog.Edited(), StopRows: stopRows, DropDeleted: dropDeleted}
+	d.release.AllowsNarrowing = s.ClusterVersion() >= event.ClusterVersionSingleReleases
 	return d, d.add(event.StreamTypes, event.TypeReleaseStaged, d.release)
 }
 
@@ -106,6 +107,9 @@ func (d *Draft) define(body event.ProjectionDefined) error {
 	d.release.Projections = append(d.release.Projections, body)
 	return err
 }
+
+// Protect names the projections whose rows the release must not stop, even with consent.
+func (d *Draft) Protect(names []string) { d.release.Protected = names }
 
 // IsEmpty reports whether the release would change nothing.
 func (d *Draft) IsEmpty() bool { return len(d.release.Schemas)+len(d.release.Projections) == 0 }

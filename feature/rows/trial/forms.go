@@ -96,7 +96,7 @@ func Schema(ctx context.Context, m fsm.Reader, registration *event.Event, r *sch
 	if refusal, ok := errors.AsType[*event.Refusal](err); ok && refusal.NotNow {
 		return SchemaFaults{}, fsm.Refusal(&event.Outcome{Code: event.NotNow, Reason: refusal.Reason}) // Apply might accept it unchecked
 	}
-	if err != nil {
+	if err != nil || next == c {
 		return SchemaFaults{}, nil // Apply will reject the registration, or has already applied it
 	}
 
@@ -163,9 +163,31 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 		if err != nil {
 			return nil, err
 		}
+		if onlyCorrects(pending, proposed) {
+			result.Verdict = ""
+		}
 		tried[name] = result
 	}
 	return tried, nil
+}
+
+// onlyCorrects reports whether the pending schemas change the events of g only by replacing the upcasts of older versions.
+// The latest version then keeps its meaning, and other verdicts on older events are the purpose of the change.
+func onlyCorrects(pending *projection.Pending, g *projection.Generation) bool {
+	corrects := false
+	for _, r := range pending.Schemas {
+		alone := projection.Pending{Schemas: []*schema.Registration{r}}
+		switch {
+		case !alone.Converts(g):
+		case r.Renamed != "":
+			return false
+		case r.Corrects():
+			corrects = true
+		case !r.KeepsData():
+			return false
+		}
+	}
+	return corrects
 }
 
 // tryForm dry-runs a projection with the proposed schema and the active schema side by side.

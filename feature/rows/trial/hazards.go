@@ -33,11 +33,11 @@ func findHazards(ctx context.Context, m fsm.Reader, c, next *projection.Catalog,
 		func(ctx context.Context) ([]Hazard, error) { return unconvertedInRows(ctx, m, v, c, next) },
 		func(ctx context.Context) ([]Hazard, error) { return hazardOf(rejectedBinary(ctx, v, c, next)) },
 		func(ctx context.Context) ([]Hazard, error) {
-			return hazardOf(rows.UnconvertibleTimer(ctx, v, c.Types(), next.Coming(), 0))
+			return hazardOf(rows.UnconvertibleTimer(ctx, v, c.Types(), next, 0))
 		},
 		func(ctx context.Context) ([]Hazard, error) {
 			if next.Staged() == nil {
-				return hazardOf(rows.MisreadEvent(ctx, v, c.Types(), next.Coming()))
+				return hazardOf(rows.MisreadEvent(ctx, v, c.Types(), next))
 			}
 			why, _, err := rows.UnconvertibleEvent(ctx, v, next, 0)
 			return hazardOf(why, err)

@@ -1,5 +1,5 @@
-// Package trial dry-runs projection definitions and schemas against existing events before they are proposed, because a
-// committed change cannot be undone. It stores nothing, and Apply does not depend on its results.
+// Package trial dry-runs projection definitions and schemas against existing events before they are proposed, to
+// report faults early. It stores nothing, and Apply does not depend on its results.
 //
 // Package httpapi calls it. All functions are safe for concurrent use.
 package trial
