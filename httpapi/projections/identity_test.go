@@ -42,7 +42,7 @@ func TestIdentity_DecisionReadsItsEventsBack(t *testing.T) {
 		ts.Post("/v1/append", early, noPins).Check(t, 200, `"duplicate":true`)
 
 		for _, folded := range []string{
-			`{"stream":"task-1","version":1},{"stream":"$types","version":2}`,
+			`{"stream":"task-1","version":1},{"stream":"$types","version":5}`,
 			onStream,
 			onType(c.other),
 			onType(c.other) + "," + onBoth,

@@ -90,7 +90,7 @@ func TestRegisterSchema_Pending(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	ts.Store.Paused.Store(true)
 	const body = `{"schema":{},"upcast":"{'n': 1}","examples":[{"old":1,"new":{"n":1}}]}`
-	ts.Do("PUT", "/v1/types/T0/schemas/1", body, apitest.IsJSON).Check(t, 202, `{"type":"T0","number":1,"created":true,"pending":true}`)
+	ts.Do("PUT", "/v1/types/T0/schemas/1", body, apitest.IsJSON).Check(t, 202, `{"type":"T0","number":1,"created":true,"pending":true,"release":64}`)
 	ts.Get("/v1/types").Check(t, 200, `{"types":[{"type":"T0","newest":0,"schemas":[],"pending":1}]}`)
 }
 

@@ -69,8 +69,8 @@ func TestSchemas_UnconvertibleEvent(t *testing.T) {
 		}
 		ts.Post(stream, fmt.Sprintf(`{"type":"Paid","schema":3,"data":{"amount":500,"method":%q}}`, method)).Check(t, 201)
 	}
-	const which = `"event_type":"Paid","schema":3,"position":8`
-	for _, path := range []string{stream + "?schema=Paid:2", "/v1/events?schema=Paid:2&after=1", "/v1/events/8?schema=Paid:2", "/v1/streams/order-1/state?schema=Paid:2", stream + "?schema=Paid:2&order=desc"} {
+	const which = `"event_type":"Paid","schema":3,"position":14`
+	for _, path := range []string{stream + "?schema=Paid:2", "/v1/events?schema=Paid:2&after=1", "/v1/events/14?schema=Paid:2", "/v1/streams/order-1/state?schema=Paid:2", stream + "?schema=Paid:2&order=desc"} {
 		ts.Get(path).Check(t, 409, "schema-unknown", which)
 	}
 	ts.Get(stream+"?schema=Paid:2", apitest.AsksBatch).Check(t, 409, which)
@@ -81,14 +81,14 @@ func TestSchemas_UnconvertibleEvent(t *testing.T) {
 
 	// A subscriber receives the preceding events and then the error. On reconnection, it gets an error status.
 	f := ts.Follow(ts.HTTP1, stream+"?follow=true&schema=Paid:2")
-	for _, want := range []string{`"position":5`, `"position":6`, `"position":7`, `"heartbeat":{"position":7}`, "schema-unknown"} {
+	for _, want := range []string{`"position":11`, `"position":12`, `"position":13`, `"heartbeat":{"position":13}`, "schema-unknown"} {
 		if got := line(f); !strings.Contains(got, want) {
 			t.Fatalf("got %s, want %s", got, want)
 		}
 	}
-	ts.Get(stream+"?schema=Paid:2", "Accept: text/event-stream", "Last-Event-ID: 7", "User-Agent: Go-http-client/1.1").Check(t, 409, which)
-	ts.Get(stream+"?schema=Paid:2", "Accept: text/event-stream", "Last-Event-ID: 7", "Cache-Control: no-cache").Check(t, 200, "event: problem", which)
-	ts.Get("/v1/events?follow=true&type=Paid&schema=Paid:2&after=7").Check(t, 409, which)
+	ts.Get(stream+"?schema=Paid:2", "Accept: text/event-stream", "Last-Event-ID: 13", "User-Agent: Go-http-client/1.1").Check(t, 409, which)
+	ts.Get(stream+"?schema=Paid:2", "Accept: text/event-stream", "Last-Event-ID: 13", "Cache-Control: no-cache").Check(t, 200, "event: problem", which)
+	ts.Get("/v1/events?follow=true&type=Paid&schema=Paid:2&after=13").Check(t, 409, which)
 }
 
 // A live subscription also stops, after delivering all preceding events.
@@ -100,7 +100,7 @@ func TestSchemas_UnconvertibleLiveEvent(t *testing.T) {
 		t.Fatal(got)
 	}
 	ts.Post("/v1/append", `{"events":[{"stream":"order-1","type":"Paid","schema":1,"data":{"amount":5}},{"stream":"order-1","type":"Paid","schema":3,"data":{"amount":5,"method":"cash"}}]}`).Check(t, 201)
-	for _, want := range []string{`"data":{"amount":500}`, `"heartbeat":{"position":5}`, "schema-unknown"} {
+	for _, want := range []string{`"data":{"amount":500}`, `"heartbeat":{"position":11}`, "schema-unknown"} {
 		if got := line(f); !strings.Contains(got, want) {
 			t.Fatalf("got %s, want %s", got, want)
 		}

@@ -216,5 +216,5 @@ func TestLoad_EvictsOnlyAffectedStreams(t *testing.T) {
 	defer ts.Store.Fail(nil)
 	a := ts.Get("/v1/streams/b/events?consistency=local")
 	a.Check(t, 200, want)
-	a.CheckHeader(t, "Cairn-System-Versions", "1,1,1")
+	a.CheckHeader(t, "Cairn-System-Versions", "1,4,1")
 }

@@ -46,7 +46,7 @@ func TestRegisterSchema(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(clienttest.Context(t))
-		f.Replace("GET /v1/types", func(w http.ResponseWriter, r *http.Request) {
+		f.Replace("GET /v1/releases/{release}", func(w http.ResponseWriter, r *http.Request) {
 			f.API.ServeHTTP(w, r)
 			if ctx.Err() != nil {
 				f.Paused.Store(false)

@@ -125,7 +125,7 @@ func (x *exporter) fromCluster(ctx context.Context) error {
 	}
 	if x.full {
 		x.abandoned, err = release.Abandoned(c.AllOfStream(ctx, event.StreamTypes, options))
-		seesNoSchemas := client.IsNotFound(err) || client.IsForbidden(err)
+		seesNoSchemas := client.IsNotFound(err) || cli.IsForbidden(err)
 		if err != nil && !seesNoSchemas {
 			return err
 		}

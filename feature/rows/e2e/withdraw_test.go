@@ -16,10 +16,12 @@ import (
 // must not delay that forever:
 //  1. A projection gets a new definition that cannot compute the row keys of existing events. Its guards would reject every append, so
 //     the definition is blocked: it is never activated.
-//  2. An erasure affects that projection. In the second case, it affects only another one, but a pending schema requires both to be
-//     activated together.
+//  2. An erasure affects that projection.
 //  3. The node withdraws the blocked definition and rebuilds the active one instead, so the erasure completes.
 //  4. The projection's status reports the withdrawal until a user applies another definition.
+//
+// In the second case, the erasure affects only another projection, which a schema would activate together with the blocked one. The
+// node abandons that schema instead.
 func TestErase_CompletesDespiteBlockedDefinition(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
@@ -55,13 +57,14 @@ func TestErase_CompletesDespiteBlockedDefinition(t *testing.T) {
 			eventually.True(t, "the definition to be blocked", blocked)
 			if category == "company" {
 				const schema = `{"schema":{"required":["name"]},"upcast":"data","examples":[{"old":{"name":"a"},"new":{"name":"a"}}]}`
-				if code := w.Ask(t, "PUT", "/v1/types/Named/schemas/1?stop_rows=true", schema, nil); code >= 300 {
-					t.Fatalf("schema: status %d", code)
+				if code := w.Ask(t, "PUT", "/v1/types/Named/schemas/1?stop_rows=true", schema, nil); code != 202 && code != 422 {
+					t.Fatalf("status of the schema = %d, want 202 or 422", code)
 				}
-				eventually.True(t, "the schema to wait for the definition", func() bool {
-					pending, lacking, with := w.Machine().Catalog().Pending()
-					return pending != nil && len(lacking) == 0 && len(with) == 2 && blocked()
-				})
+				eventually.True(t, "the schema to be abandoned", func() bool { return w.Machine().Catalog().Coming().Newest("Named") == 0 })
+				w.AwaitGone(w.Erase("customer:9").ID, 1)
+				nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
+				eventually.True(t, "the definition to be blocked still", blocked)
+				return
 			}
 			by := status.Next.Blocked.Position
 
