@@ -234,7 +234,7 @@ func TestSchema_Docs(t *testing.T) {
 		t.Fatal(err)
 	}
 	types := schema.Empty()
-	for typ, body := range map[string]string{"Paid": `{"schema":{"properties":{"amount":{"type":"number"}}}}`, "ParcelPickedUp": `{"schema":{"type":"object"}}`} {
+	for typ, body := range map[string]string{"Paid": `{"schema":{"properties":{"amount":{"type":"number"}}}}`, "ParcelPickedUp": `{"schema":{"type":"object"}}`, "Charged": `{"schema":{}}`} {
 		first, err := schema.Parse(typ, 1, []byte(body))
 		if err == nil {
 			types, err = types.With(first)
@@ -246,7 +246,7 @@ func TestSchema_Docs(t *testing.T) {
 	for i, document := range []struct {
 		typ    string
 		number uint32
-	}{{"ProductAdded", 1}, {"ProductAdded", 2}, {"Paid", 2}, {"ParcelPickedUp", 2}, {"ProductAdded", 3}} {
+	}{{"ProductAdded", 1}, {"ProductAdded", 2}, {"Paid", 2}, {"Charged", 2}, {"Paid", 3}, {"ParcelPickedUp", 2}, {"ProductAdded", 3}} {
 		_, after, begun := bytes.Cut(rest, []byte("```yaml\n"))
 		text, after, ended := bytes.Cut(after, []byte("```"))
 		rest = after
@@ -262,7 +262,7 @@ func TestSchema_Docs(t *testing.T) {
 			t.Fatalf("document %d: %v", i+1, err)
 		}
 	}
-	back, err := schema.Parse("Paid", 3, []byte(`{"schema":{"properties":{"amount":{"type":"number"}}},"upcast":"{'amount': data.amount / 100}","from":{"1":"data"},"downcast":"data","unnamed":2,
+	back, err := schema.Parse("Paid", 4, []byte(`{"schema":{"properties":{"amount":{"type":"number"}}},"upcast":"{'amount': data.amount / 100}","from":{"1":"data"},"downcast":"data","unnamed":2,
 		"examples":[{"old":{"amount":500},"new":{"amount":5}},{"schema":1,"old":{"amount":5.5},"new":{"amount":5.5}}]}`))
 	if err == nil {
 		_, err = types.With(back)

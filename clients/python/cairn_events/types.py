@@ -1258,6 +1258,13 @@ class ProjectionWithdrawn(TypedDict):
     blocked_by: int
 
 
+class ProjectionAbandoned(TypedDict):
+    """The latest newer definition that nodes discarded before it went live."""
+    generation: int
+    reason: str
+    """The cause and the remedy."""
+
+
 class _Projection(TypedDict):
     name: str
     generation: int
@@ -1287,7 +1294,8 @@ class Projection(_Projection, total=False):
     access to a field of null as a missing field. Reapplying an unchanged definition upgrades it to the latest
     engine."""
     defined: int
-    """The first generation with this definition, if a rebuild has replaced that generation."""
+    """The first generation with this definition, if a rebuild has replaced that generation. If another
+    definition was abandoned before the rebuild, it is the position of that abandonment."""
     next: "Projection"
     blocked: ProjectionBlocked
     """The event that prevents this generation from going live. Its key cannot be computed, so it could belong
@@ -1296,6 +1304,8 @@ class Projection(_Projection, total=False):
     withdrawn: ProjectionWithdrawn
     """A newer definition that was withdrawn, because it was blocked and an erasure or schema change could not
     wait for it. Correct and reapply it, or reapply the active definition to clear this field."""
+    abandoned: ProjectionAbandoned
+    """The latest newer definition that nodes discarded before it went live."""
     warnings: list[str]
     """One warning for each name in the definition that can never match or that looks like a pattern. Omitted
     if there are none."""
@@ -1311,6 +1321,22 @@ class _Registered(TypedDict):
 class Registered(_Registered, total=False):
     pending: bool
     """The schema is not active yet."""
+    release: int
+    """The release of a pending schema, whose status reports the outcome."""
+
+
+class _ReleaseStatus(TypedDict):
+    state: Literal["building", "live", "abandoned"]
+
+
+class ReleaseStatus(_ReleaseStatus, total=False):
+    """The state of a release."""
+    id: int
+    """Position at which the release was staged. Omitted if there was nothing to change."""
+    position: int
+    """Position at which the release took effect or was abandoned."""
+    reason: str
+    """Why the release was abandoned, and the remedy."""
 
 
 class _RowChanges(TypedDict):

@@ -1367,7 +1367,10 @@ export type Projection = {
      */
     engine?: number;
     definition: Definition;
-    /** The first generation with this definition, if a rebuild has replaced that generation. */
+    /**
+     * The first generation with this definition, if a rebuild has replaced that generation. If another
+     * definition was abandoned before the rebuild, it is the position of that abandonment.
+     */
     defined?: number;
     next?: Projection;
     /**
@@ -1386,6 +1389,12 @@ export type Projection = {
     withdrawn?: {
         generation: Position;
         blocked_by: Position;
+    };
+    /** The latest newer definition that nodes discarded before it went live. */
+    abandoned?: {
+        generation: Position;
+        /** The cause and the remedy. */
+        reason: string;
     };
     /**
      * One warning for each name in the definition that can never match or that looks like a pattern. Omitted
@@ -1427,6 +1436,8 @@ export type Registered = {
     created: boolean;
     /** The schema is not active yet. */
     pending?: boolean;
+    /** The release of a pending schema, whose status reports the outcome. */
+    release?: number;
 };
 /** A schema version of an event type, with the upcast from the previous version. */
 export type Registration = {
@@ -1471,6 +1482,16 @@ export type Registration = {
      * means events that predate all schemas.
      */
     from?: Record<string, string>;
+};
+/** The state of a release. */
+export type ReleaseStatus = {
+    /** Position at which the release was staged. Omitted if there was nothing to change. */
+    id?: number;
+    state: "building" | "live" | "abandoned";
+    /** Position at which the release took effect or was abandoned. */
+    position?: number;
+    /** Why the release was abandoned, and the remedy. */
+    reason?: string;
 };
 export type Row = {
     key: RowKey;

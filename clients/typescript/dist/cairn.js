@@ -19,7 +19,7 @@ import { checkOptions } from "./options.js";
 import { define, work } from "./process.js";
 import { processCommand } from "./processcommands.js";
 import { processStatus } from "./processstatus.js";
-import { isActive, isLive, tryProjection, } from "./projections.js";
+import { isActive, isLive, isReleased, tryProjection, } from "./projections.js";
 import { rawCall } from "./rawcall.js";
 import { Found, FoundInStream, pageSize, withQuery } from "./reading.js";
 import { deleteCall, deleteStream, deleteStreams, erasureBody, explainEndProcesses, planErasure, truncate, } from "./removals.js";
@@ -405,7 +405,13 @@ export class Client {
         const registered = await send(this.#cluster, writeCall("PUT", path, registration, signal));
         if (!wait || !registered.pending)
             return registered;
-        await poll(() => this.types({ signal }), (types) => isActive(types, type, version), signal);
+        if (registered.release) {
+            const call = { path: apiPath("releases", registered.release), signal };
+            await poll(() => send(this.#cluster, call), isReleased, signal);
+        }
+        else {
+            await poll(() => this.types({ signal }), (types) => isActive(types, type, version), signal);
+        }
         return { ...registered, pending: false };
     }
     /** Reports how a schema would affect stored events, projections and writers. It registers nothing. */

@@ -35,5 +35,7 @@ export interface TryOptions extends CallOptions {
 export declare function tryProjection(cluster: Cluster, definition: api.Definition, options: TryOptions): Promise<api.Attempt>;
 /** Reports whether a schema version is active, and throws if it never will be. */
 export declare function isActive(types: api.Types["types"], type: string, version: number): boolean;
+/** Reports whether a release is active, and throws if it was abandoned. */
+export declare function isReleased(status: api.ReleaseStatus): boolean;
 /** Reports whether a generation is live, and throws if it never will be. */
 export declare function isLive(status: api.Projection, generation: number): boolean;

@@ -17,6 +17,12 @@ export function isActive(types, type, version) {
         return newest >= version;
     throw new CairnError("not-live", `schema ${version} of type ${type} is not registered, because its release was abandoned: stream $types has the reason`);
 }
+/** Reports whether a release is active, and throws if it was abandoned. */
+export function isReleased(status) {
+    if (status.state !== "abandoned")
+        return status.state === "live";
+    throw new CairnError("not-live", `nothing was changed, because the release was abandoned: ${status.reason}`);
+}
 /** Reports whether a build is the given generation, or a successor with the same definition. */
 function continues(build, generation) {
     return (build.defined || build.generation) <= generation && generation <= build.generation;
@@ -28,8 +34,11 @@ export function isLive(status, generation) {
     const blocked = (position) => notLive(`no key can be computed for the event at position ${position}, so the guards would reject every append`);
     if (build.withdrawn?.generation === generation)
         throw blocked(build.withdrawn.blocked_by);
-    if (!continues(build, generation))
+    if (!continues(build, generation)) {
+        if (status.abandoned && status.abandoned.generation <= generation)
+            throw notLive(status.abandoned.reason);
         throw notLive(`generation ${generation} was replaced by ${build.generation}`);
+    }
     if (build.state !== "live" && build.blocked)
         throw blocked(build.blocked.position);
     return build.state === "live";
