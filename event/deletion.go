@@ -100,7 +100,8 @@ const TypeDeletionsReleased = "deletions-released"
 type DeletionsReleased struct {
 	Deletions []uint64 `json:"deletions"` // positions of the StreamsDeleted events, ascending
 	// Through is the position at which the fields that projections still need were extracted from the deleted events
-	// (see Extract). The release is rejected if a schema has been registered since then.
+	// (see Extract). The release is rejected if a schema has been registered since then, and from
+	// ClusterVersionRetainedFields on also if a projection has been redefined.
 	Through uint64 `json:"through,omitzero"`
 }
 

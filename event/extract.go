@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"slices"
 )
 
 // The system stream that preserves the fields of deleted events that projections need, so that the payloads can be
@@ -21,15 +22,24 @@ type EventsExtracted struct {
 // Extract holds those fields of a deleted event's data and metadata that projections read. It lets them rebuild the
 // same rows after the payload is gone.
 type Extract struct {
-	Position uint64          `json:"position"`
+	Position uint64          `json:"position,omitzero"`
 	Data     json.RawMessage `json:"data,omitempty"` // in the schema version that the projections applied; empty if they read no data
 	Meta     json.RawMessage `json:"meta,omitempty"`
 	Size     int             `json:"size"`           // original data size in bytes, which rows keep track of
 	Type     string          `json:"type,omitempty"` // type name after upcasting; empty if unchanged
 	// OfRow is true if the extract also applies to the projection row that is keyed by the event's own stream.
 	OfRow bool `json:"of_row,omitzero"`
-	// Schema is the schema version of Data. It is 0 unless that version was registered from ClusterVersionReleases on.
+	// Schema is the schema version of Data. Unless Described is set, it is 0 for versions from before ClusterVersionReleases.
 	Schema uint32 `json:"schema,omitzero"`
+
+	// The remaining fields require ClusterVersionRetainedFields, from which on Described is always set.
+	Described bool `json:"described,omitzero"`
+	// AbsentData and AbsentMeta list the fields that projections read, but that the event did not have.
+	AbsentData []string `json:"absent_data,omitempty"`
+	AbsentMeta []string `json:"absent_meta,omitempty"`
+	// OtherForms holds the fields for projections that receive other schema versions. Its elements omit Position, Size, OfRow
+	// and Described.
+	OtherForms []Extract `json:"other_forms,omitempty"`
 }
 
 // IsExtraction reports whether e is an EventsExtracted system event.
@@ -73,4 +83,13 @@ const (
 )
 
 // Bytes returns the approximate encoded size of the extract.
-func (x *Extract) Bytes() int { return extractOverhead + len(x.Type) + len(x.Data) + len(x.Meta) }
+func (x *Extract) Bytes() int {
+	size := extractOverhead + len(x.Type) + len(x.Data) + len(x.Meta)
+	for _, name := range slices.Concat(x.AbsentData, x.AbsentMeta) {
+		size += len(name)
+	}
+	for i := range x.OtherForms {
+		size += x.OtherForms[i].Bytes()
+	}
+	return size
+}

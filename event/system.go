@@ -325,6 +325,10 @@ type ProjectionDefined struct {
 	DeletionsBefore uint64 `json:"deletions_before,omitempty"`
 	// Resumes is set if an abandoned release had taken over a build. It is the first generation of that definition.
 	Resumes uint64 `json:"resumes,omitempty"`
+
+	// KeepsDeleted makes the generation apply the deleted events that the live one applies, although its rules differ. The
+	// leader activates it only if their retained fields suffice. It requires ClusterVersionRetainedFields.
+	KeepsDeleted bool `json:"keeps_deleted,omitempty"`
 }
 
 // ProjectionLive activates a generation (build) of a projection. From this event on, reads use it and its guards check

@@ -191,6 +191,10 @@ func (d *decider) decideRelease(c *event.Command, now int64) (event.Outcome, err
 	if err != nil || schemas.Last > body.Through && body.Through > 0 { // under a newer schema, the extracts may lack fields that projections read
 		return notNow("a schema was registered at the same time"), err
 	}
+	isRedefined := body.Through > 0 && d.state.catalog.Edited() > body.Through
+	if isRedefined && d.state.version >= event.ClusterVersionRetainedFields { // the same holds for new rules that keep deleted events
+		return notNow("a projection was defined at the same time"), nil
+	}
 	known := true
 	for _, position := range body.Deletions {
 		if position > d.state.position || !d.state.Deletions.IsDeletion(position) {

@@ -51,8 +51,15 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 	}
 	var extracts []event.Extract
 	for _, position := range slices.Sorted(maps.Keys(lacking)) {
-		if removals.Deletions.Gone(position) {
-			extracts = append(extracts, lacking[position])
+		if !removals.Deletions.Gone(position) {
+			continue
+		}
+		deleted, err := c.to.Read(position)
+		if err != nil {
+			return err
+		}
+		if extract, ok := c.removed.then.KnownForms(lacking[position], deleted.Type); ok {
+			extracts = append(extracts, extract)
 		}
 	}
 

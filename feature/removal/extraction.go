@@ -34,6 +34,7 @@ type extraction struct {
 	catalog     *projection.Catalog
 	generations []*projection.Generation
 	reads       map[string]*projection.Reads // caches which fields are read, by event type and set of projections
+	describes   bool                         // the cluster version allows event.Extract.Described
 
 	found []event.Extract
 	bytes int             // total size of the copied fields in found
@@ -117,8 +118,8 @@ func (x *extraction) counting(d *event.DeletedStream) (all []*projection.Generat
 	return all, nil
 }
 
-// add copies from the deleted event e the fields that the given projections read, so that its payload can be wiped. If one copy cannot
-// serve them all, for example because they read different schema versions, it lists them in x.held, and the payload stays on disk.
+// add copies from the deleted event e the fields that the given projections read, so that its payload can be wiped. If no extract can
+// serve them all, it lists them in x.held, and the payload stays on disk.
 func (x *extraction) add(e *event.Event, generations []*projection.Generation) {
 	var dependents []*projection.Generation
 	var folded *event.Event
@@ -144,6 +145,10 @@ func (x *extraction) add(e *event.Event, generations []*projection.Generation) {
 
 	complete := x.catalog.Complete() // if false, a projection awaiting its rebuild may still depend on an erased event
 	if len(dependents) == 0 || e.Erased && complete {
+		return
+	}
+	if complete && x.describes {
+		x.addDescribed(e, dependents)
 		return
 	}
 	if !allSameForm || !complete {
@@ -172,6 +177,17 @@ func (x *extraction) add(e *event.Event, generations []*projection.Generation) {
 	isFormerName := func(g *projection.Generation) bool { return g.IsFormerName(e.Type) } // e's type has since been renamed
 	if folded.Type != e.Type || slices.ContainsFunc(dependents, isFormerName) {
 		extract.Type = folded.Type
+	}
+	x.found = append(x.found, extract)
+	x.bytes += extract.Bytes()
+}
+
+// addDescribed is the part of add that makes the extract, from event.ClusterVersionRetainedFields on.
+func (x *extraction) addDescribed(e *event.Event, dependents []*projection.Generation) {
+	extract, ok := x.catalog.Extract(e, dependents)
+	if !ok {
+		x.hold(dependents)
+		return
 	}
 	x.found = append(x.found, extract)
 	x.bytes += extract.Bytes()

@@ -118,6 +118,7 @@ func FindUnreleased(ctx context.Context, m fsm.Reader, after, through uint64, pa
 	defer v.Close()
 	catalog := m.Catalog()
 	extractor := extraction{view: v, catalog: catalog, generations: catalog.Generations(), reads: map[string]*projection.Reads{}}
+	extractor.describes = m.ClusterVersion() >= event.ClusterVersionRetainedFields
 	found.Held = map[string]int{}
 	found.Through = v.Position()
 

@@ -16,9 +16,10 @@ import (
 //
 // The value of an extract's record is
 //
-//	flags │ (length, type) │ (schema version) │ size of the original data │ length, data │ metadata
+//	flags │ (length, type) │ (schema version) │ (length, details) │ size of the original data │ length, data │ metadata
 //
-// The flags say whether the fields in parentheses are present. Lengths and the size are uvarints.
+// The flags say whether the fields in parentheses are present. Lengths and the size are uvarints. The details are a
+// sequence of entries, each with a kind byte, a length and its content.
 
 // extractVersionBytes is the size of the schema version, which is little-endian.
 const extractVersionBytes = 4
@@ -28,6 +29,15 @@ const (
 	extractOfRow     = 1 << iota // the extract also applies to projections keyed by stream
 	extractRenamed               // the record includes the new name of a renamed event type
 	extractVersioned             // the record includes the schema version of the data
+	extractDescribed             // see event.Extract.Described
+	extractDetailed              // the record includes details
+)
+
+// Kinds of the details of an extract.
+const (
+	detailAbsentData = iota + 1 // the name of a field
+	detailAbsentMeta            // the name of a field
+	detailOtherForm             // a nested record
 )
 
 // extractKey returns the index key for the extract (the retained fields) of the deleted event at position. Extracts are
@@ -39,27 +49,48 @@ func extractKey(position uint64) []byte {
 // ExtractPairs encodes extracts of deleted events as index records.
 func ExtractPairs(all []event.Extract) []index.Pair {
 	pairs := make([]index.Pair, len(all))
-	for i, x := range all {
-		value := []byte{0}
-		if x.OfRow {
-			value[0] = extractOfRow
-		}
-		if x.Type != "" {
-			value[0] |= extractRenamed
-			value = binary.AppendUvarint(value, uint64(len(x.Type)))
-			value = append(value, x.Type...)
-		}
-		if x.Schema > 0 {
-			value[0] |= extractVersioned
-			value = binary.LittleEndian.AppendUint32(value, x.Schema)
-		}
-		value = binary.AppendUvarint(value, uint64(x.Size))
-		value = binary.AppendUvarint(value, uint64(len(x.Data)))
-		value = append(value, x.Data...)
-		value = append(value, x.Meta...)
-		pairs[i] = index.Pair{Key: extractKey(x.Position), Value: value}
+	for i := range all {
+		pairs[i] = index.Pair{Key: extractKey(all[i].Position), Value: encodeExtract(&all[i])}
 	}
 	return pairs
+}
+
+func encodeExtract(x *event.Extract) []byte {
+	value := []byte{0}
+	if x.OfRow {
+		value[0] |= extractOfRow
+	}
+	if x.Described {
+		value[0] |= extractDescribed
+	}
+	if x.Type != "" {
+		value[0] |= extractRenamed
+		value = appendPart(value, []byte(x.Type))
+	}
+	if x.Schema > 0 {
+		value[0] |= extractVersioned
+		value = binary.LittleEndian.AppendUint32(value, x.Schema)
+	}
+	if details := encodeDetails(x); len(details) > 0 {
+		value[0] |= extractDetailed
+		value = appendPart(value, details)
+	}
+	value = binary.AppendUvarint(value, uint64(x.Size))
+	value = appendPart(value, x.Data)
+	return append(value, x.Meta...)
+}
+
+func encodeDetails(x *event.Extract) (details []byte) {
+	for _, name := range x.AbsentData {
+		details = appendPart(append(details, detailAbsentData), []byte(name))
+	}
+	for _, name := range x.AbsentMeta {
+		details = appendPart(append(details, detailAbsentMeta), []byte(name))
+	}
+	for i := range x.OtherForms {
+		details = appendPart(append(details, detailOtherForm), encodeExtract(&x.OtherForms[i]))
+	}
+	return details
 }
 
 // ExtractSize returns the stored size of the extract of the deleted event at position, or 0 if it has none.
@@ -104,52 +135,79 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 	if err != nil {
 		return nil, err
 	}
-	reduced := *e
-	reduced.Erased = true
-	reduced.Data = nil
-	reduced.Meta = nil
-	if value == nil || g.ByStream() && value[0]&extractOfRow == 0 {
-		return &reduced, nil
+	if value == nil {
+		return g.FromExtract(e, nil), nil
 	}
+	x, ok := decodeExtract(value)
+	if !ok {
+		return nil, &index.CorruptError{Key: extractKey(e.Position), Reason: "malformed extract"}
+	}
+	return g.FromExtract(e, &x), nil
+}
 
+// decodeExtract decodes the value of an extract's record.
+func decodeExtract(value []byte) (x event.Extract, ok bool) {
+	if len(value) == 0 {
+		return x, false
+	}
 	flags := value[0]
 	rest := value[1:]
-	wellFormed := true
+	x.OfRow = flags&extractOfRow != 0
+	x.Described = flags&extractDescribed != 0
 	if flags&extractRenamed != 0 {
 		var name []byte
-		name, rest, wellFormed = cutPart(rest)
-		reduced.Type = string(name)
+		if name, rest, ok = cutPart(rest); !ok {
+			return x, false
+		}
+		x.Type = string(name)
 	}
-
-	var version uint32
 	if flags&extractVersioned != 0 {
-		wellFormed = wellFormed && len(rest) >= extractVersionBytes
-		if wellFormed {
-			version = binary.LittleEndian.Uint32(rest)
-			rest = rest[extractVersionBytes:]
+		if len(rest) < extractVersionBytes {
+			return x, false
+		}
+		x.Schema = binary.LittleEndian.Uint32(rest)
+		rest = rest[extractVersionBytes:]
+	}
+	if flags&extractDetailed != 0 {
+		var details []byte
+		if details, rest, ok = cutPart(rest); !ok || !decodeDetails(details, &x) {
+			return x, false
 		}
 	}
 
 	size, n := binary.Uvarint(rest)
-	data, meta, ok := cutPart(rest[max(n, 0):])
-	if !wellFormed || n <= 0 || !ok {
-		return nil, &index.CorruptError{Key: extractKey(e.Position), Reason: "malformed extract"}
-	}
+	x.Size = int(size)
+	x.Data, x.Meta, ok = cutPart(rest[max(n, 0):])
+	return x, ok && n > 0
+}
 
-	// An extract from before a rename lacks the fields that rules for the new name read. A later one has the new name,
-	// or repeats the stored name if no upcast converts the event.
-	repeatsName := flags&extractRenamed != 0 && reduced.Type == e.Type
-	if g.IsFormerName(reduced.Type) && !repeatsName && !g.WasOther(reduced.Type) {
-		reduced.Type = e.Type
-		return &reduced, nil
+func decodeDetails(details []byte, x *event.Extract) (ok bool) {
+	for len(details) > 0 {
+		kind := details[0]
+		var part []byte
+		if part, details, ok = cutPart(details[1:]); !ok {
+			return false
+		}
+		switch kind {
+		case detailAbsentData:
+			x.AbsentData = append(x.AbsentData, string(part))
+		case detailAbsentMeta:
+			x.AbsentMeta = append(x.AbsentMeta, string(part))
+		case detailOtherForm:
+			form, ok := decodeExtract(part)
+			if !ok {
+				return false
+			}
+			x.OtherForms = append(x.OtherForms, form)
+		default:
+			return false
+		}
 	}
+	return true
+}
 
-	reduced.Erased = false
-	reduced.DataSize = uint32(size)
-	reduced.Data = data
-	reduced.Meta = meta
-	reduced.Schema = projection.ExtractSchema(version)
-	return &reduced, nil
+func appendPart(b, part []byte) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(part))), part...)
 }
 
 // cutPart splits a uvarint-length-prefixed byte string off the front of b.
@@ -194,14 +252,11 @@ func Uncovered(then, later *projection.Catalog, e *event.Event, ended bool) stri
 			continue
 		}
 		coversEvent := func(candidate *projection.Generation) bool {
-			seesSameForm := !candidate.Unseen.Has(e.Position)
-			for name := e.Type; name != ""; name, _ = later.Types().Renamed(name) {
-				seesSameForm = seesSameForm && candidate.Schemas[name] == g.Schemas[name]
-			}
+			seesSameForm := !candidate.Unseen.Has(e.Position) && candidate.Receives(e.Type) == g.Receives(e.Type)
 			if candidate.Name != g.Name || !seesSameForm {
 				return false
 			}
-			return candidate.ID == g.ID || candidate.Definition().SameRows(g.Definition())
+			return candidate.ID == g.ID || candidate.Definition().SameFold(g.Definition())
 		}
 		if !slices.ContainsFunc(later.Generations(), coversEvent) {
 			return g.Name

@@ -12,7 +12,8 @@ import (
 // A projection that lists one name of a renamed event type also selects the other names. An event with a name that the
 // definition omits is applied as if it had the listed name, so the rename leaves the rows unchanged. The exception is a
 // rename that converts the data: rules for the old name were not written for the result, so Catalog.Decide requires
-// rules for the new name. Likewise, an event that no upcast converts fails instead of reaching the rules for that name.
+// rules for the new name, or a pin of an earlier version.
+// Likewise, an event that no upcast converts fails instead of reaching the rules for that name.
 //
 // For example, after Bought is renamed to Ordered with the same data, a rule for Bought also receives Ordered events.
 // Ordered is then an alias, and Bought is its listed name.
@@ -38,7 +39,7 @@ func (d *Definition) aliases(types *schema.Registry) (match Match, listed map[st
 		for i, name := range names {
 			if isListed(name) {
 				older = name
-			} else if older != "" && types.Renaming(name).KeepsData() {
+			} else if older != "" && (types.Renaming(name).KeepsData() || d.pinsBefore(types, name)) {
 				listed[name] = older
 			} else {
 				older = ""
@@ -84,6 +85,8 @@ func (c *Catalog) WithAliases(p *Projection) *Projection {
 	next := *p
 	next.match = match
 	next.listed = listed
+	next.types = c.coming
+	next.pins = p.def.pinsByName(c.coming)
 	if p.written == nil {
 		next.written = c.coming
 		if same := c.names[p.def.Name].withSameRows(p.def); same != nil {
@@ -147,6 +150,9 @@ func (c *Catalog) Warnings(g *Generation) []string {
 	warnings := d.Warnings()
 	if why := g.deadName(types, 0); why != "" {
 		warnings = append(warnings, "The definition "+why+".")
+	}
+	if why := c.MissingDowncast(g); why != "" {
+		warnings = append(warnings, "The "+why+".")
 	}
 	match, _ := d.aliases(c.coming)
 	for _, typ := range d.Match.Types {

@@ -49,8 +49,9 @@ type Catalog struct {
 // named is the catalog entry of one projection. It has a live generation, one that is being built (next), or both.
 type named struct {
 	live, next *Generation
-	erased     uint64 // position of the latest erasure that may affect the projection's rows
-	redefined  uint64 // position at which the live rules took effect
+	erased     uint64          // position of the latest erasure that may affect the projection's rows
+	redefined  uint64          // position at which the live rules took effect
+	retired    *[]retiredRules // the definitions that were live before, newest first; Apply does not depend on them
 }
 
 // newest returns the generation that was defined last, or nil.
@@ -69,14 +70,15 @@ type Generation struct {
 	Defined uint64            // ID of the first generation with this definition; differs from ID after a rebuild
 	Name    string            // name of the projection
 	Engine  int               // version of the expression engine
-	Schemas map[string]uint32 // schema version, by event type, to which events are upcast before they are applied
+	Schemas map[string]uint32 // schema version, by event type, to which events are upcast unless the definition pins one
 	Live    uint64            // position of the event that made the generation live; 0 while it is being built
 	Version uint32            // cluster version that fixes the evaluation rules; 0 before event.ClusterVersionStranded
 
 	// Unseen holds the events that were deleted before the generation was defined, which it skips. A rebuild of an
 	// unchanged definition, or one with other indexes, inherits the previous generation's set, so that totals still
-	// include events deleted in between.
+	// include events deleted in between. So does a definition with event.ProjectionDefined.KeepsDeleted.
 	deletedEvents
+	firstSchemas map[string]uint32 // Schemas of the first generation in a row that computed its rows with these rules
 
 	Withdrawn *Withdrawn // a later definition that was rolled back, or nil
 
@@ -165,10 +167,9 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 		return nil, event.Refuse("projection %s: %v", body.Name, err)
 	}
 
-	g.Projection = c.WithAliases(g.Projection)
+	c.Inherit(g, body.KeepsDeleted)
 	entry, known := c.names[body.Name]
 	g.ID = position
-	g.deletedEvents = entry.unseen(g.Definition(), c.deleted)
 	newest := entry.newest()
 	sameDefinition := c.Defines(g.Definition())
 	g.Defined = cmp.Or(body.Resumes, position)
@@ -193,6 +194,11 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 		return nil, event.RefuseForNow("projection %s belongs to %s, which is not active yet", body.Name, c.pending)
 	}
 
+	if !sameDefinition && body.Replaces == 0 && body.Resumes == 0 {
+		if err := c.checkPinsOf(g.def, body.Release > 0); err != nil {
+			return nil, err
+		}
+	}
 	isFromClient := !sameDefinition && body.Release == 0 && body.Replaces == 0
 	if isFromClient && c.dependsOnRelease(g) {
 		return nil, event.RefuseForNow("projection %s reads data that %s converts, which is not active yet", body.Name, c.pending)
@@ -361,6 +367,7 @@ func (c *Catalog) with(name string, n named) *Catalog {
 	if n != (named{}) {
 		n.erased = max(n.erased, c.names[name].erased)
 		n.redefined = c.names[name].redefinedWith(n.live)
+		n.retired = c.names[name].retiredWith(n.live)
 	}
 	next := new(*c)
 	next.names = maps.Clone(c.names)

@@ -41,8 +41,10 @@ type Definition struct {
 	Key     string              `json:"key"`              // CEL expression for the row key
 	Match   Match               `json:"match"`
 	Name    string              `json:"name"`
-	Parts   map[string]string   `json:"parts,omitzero"` // CEL list that splits an event across rows, by event type; defaults to [event.data]
-	When    map[string]string   `json:"when"`           // CEL merge patch for the row, by event type; "*" is the fallback
+	Parts   map[string]string   `json:"parts,omitzero"`   // CEL list that splits an event across rows, by event type; defaults to [event.data]
+	Readers map[string][]uint32 `json:"readers,omitzero"` // further schema versions whose clients may decide on the rows, by event type
+	Schemas map[string]uint32   `json:"schemas,omitzero"` // schema version that the rules were written for, by event type; see pins.go
+	When    map[string]string   `json:"when"`             // CEL merge patch for the row, by event type; "*" is the fallback
 }
 
 // Guard is a rule that must be true for an event to be accepted.
@@ -102,6 +104,10 @@ func (d *Definition) member(name string, dec *event.Decoder) error {
 		return byType(dec, &d.Parts)
 	case "indexes":
 		return d.decodeIndexes(dec)
+	case "schemas":
+		return d.decodeSchemas(dec)
+	case "readers":
+		return d.decodeReaders(dec)
 	case "guards":
 		d.Guards = map[string][]Guard{}
 		return object(dec, func(typ string, dec *event.Decoder) error {
@@ -278,6 +284,12 @@ func (d *Definition) CheckVersion(clusterVersion uint32) error {
 	}
 	if d.Indexes != nil && clusterVersion < event.ClusterVersionIndexes {
 		return wrong("indexes", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionIndexes, clusterVersion)
+	}
+	if d.Schemas != nil && clusterVersion < event.ClusterVersionPinnedProjections {
+		return wrong("schemas", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionPinnedProjections, clusterVersion)
+	}
+	if d.Readers != nil && clusterVersion < event.ClusterVersionPinnedProjections {
+		return wrong("readers", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionPinnedProjections, clusterVersion)
 	}
 	if d.Parts != nil && clusterVersion < event.ClusterVersionParts {
 		return wrong("parts", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionParts, clusterVersion)

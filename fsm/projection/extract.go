@@ -2,11 +2,13 @@ package projection
 
 import (
 	"bytes"
+	"maps"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 	"cairn/fsm/projection/expr"
+	"cairn/fsm/projection/schema"
 )
 
 // Reads is the set of payload fields that projections read from events of one type.
@@ -20,16 +22,64 @@ type Reads struct {
 
 // ReadsOf returns the payload fields that the given generations read from events of a type.
 func ReadsOf(typ string, all []*Generation) *Reads {
-	r := &Reads{data: map[string]bool{}, meta: map[string]bool{}}
+	r := newReads()
 	for _, g := range all {
-		rules := g.rulesOf(typ)
-		for _, p := range g.programs(rules) {
-			r.all = p.AddReads(r.data, "event", "data") || p.AddReads(r.meta, "event", "meta") || r.all
-		}
-		r.all = r.all || g.Parted() && rules.parts == nil // without a parts rule, the part variable exposes all of event.data
+		r.add(g.reads(g.rulesOf(typ)))
 	}
 	return r
 }
+
+func newReads() *Reads { return &Reads{data: map[string]bool{}, meta: map[string]bool{}} }
+
+// reads returns the payload fields that the key and the given rules read.
+func (p *Projection) reads(rules *rules) *Reads {
+	r := newReads()
+	for _, program := range p.programs(rules) {
+		r.all = program.AddReads(r.data, "event", "data") || program.AddReads(r.meta, "event", "meta") || r.all
+	}
+	r.all = r.all || p.Parted() && rules.parts == nil // without a parts rule, the part variable exposes all of event.data
+	return r
+}
+
+// fieldsRead returns the data fields on which the rules and guards for a type depend.
+func (p *Projection) fieldsRead(typ string) schema.Fields {
+	if folds, guarded := p.Concerns(typ); !folds && !guarded {
+		return schema.Fields{}
+	}
+	return p.reads(p.rulesOf(typ)).fields()
+}
+
+// foldReads returns the payload fields that g needs to apply an accepted event of a type, for which no guard runs.
+func (g *Generation) foldReads(typ string) *Reads {
+	rules := *g.rulesOf(typ)
+	if !rules.folds() && g.Version >= event.ClusterVersionStranded {
+		return newReads()
+	}
+	rules.guards = nil
+	return g.reads(&rules)
+}
+
+func (r *Reads) add(other *Reads) {
+	maps.Copy(r.data, other.data)
+	maps.Copy(r.meta, other.meta)
+	r.all = r.all || other.all
+}
+
+// covers reports whether r includes all fields of other.
+func (r *Reads) covers(other *Reads) bool {
+	return r.all || !other.all && isSubset(other.data, r.data) && isSubset(other.meta, r.meta)
+}
+
+func isSubset(part, whole map[string]bool) bool {
+	for name := range part {
+		if !whole[name] {
+			return false
+		}
+	}
+	return true
+}
+
+func (r *Reads) fields() schema.Fields { return schema.Fields{Names: r.dataFields(), All: r.all} }
 
 // Extract returns an event's data and metadata reduced to the fields in r. Every rule gives the same result for them as
 // for the full payload. ok is false if the full payload is needed.

@@ -65,6 +65,16 @@ func (d *Definition) SameRows(other *Definition) bool {
 	return bytes.Equal(a.Canonical(), b.Canonical())
 }
 
+// SameFold reports whether two definitions compute the same rows if they receive the same data. Unlike SameRows, on which
+// stored events depend, it ignores guards and schema versions.
+func (d *Definition) SameFold(other *Definition) bool {
+	rest := *d
+	rest.Guards = other.Guards
+	rest.Schemas = other.Schemas
+	rest.Readers = other.Readers
+	return rest.SameRows(other)
+}
+
 // reindexes returns the generation from whose definition d differs in its indexes and nothing else, or nil.
 func (c *Catalog) reindexes(d *Definition) *Generation {
 	g := c.names[d.Name].withSameRows(d)

@@ -26,7 +26,7 @@ func (c *Catalog) ConvertedTypes() (types []string) {
 	return types
 }
 
-// AffectedTypes returns those of ConvertedTypes that g may have applied to its rows.
+// AffectedTypes returns those of ConvertedTypes that g may have applied to its rows, and that it does not pin.
 func (c *Catalog) AffectedTypes(g *Generation) (types []string) {
 	for _, stored := range c.ConvertedTypes() {
 		folds := g.Version < event.ClusterVersionStranded
@@ -34,7 +34,7 @@ func (c *Catalog) AffectedTypes(g *Generation) (types []string) {
 			changes, _ := g.Concerns(t)
 			folds = folds || changes
 		}
-		if folds && g.MayMatchType(stored) {
+		if folds && g.MayMatchType(stored) && !g.IsPinned(stored) {
 			types = append(types, stored)
 		}
 	}

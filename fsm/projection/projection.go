@@ -30,6 +30,9 @@ type Projection struct {
 	wasOther map[string]bool   // see WasOther
 	shown    map[string]string // the value of event.type, by name, where it is not the listed name
 	written  *schema.Registry  // the schemas when these rules were first defined; nil until Catalog.WithAliases
+
+	types *schema.Registry          // the schemas at the last call of Catalog.WithAliases
+	pins  map[string]schema.Version // the pinned version, by each name of its type
 }
 
 // rules are the rules for the events of one type.
@@ -62,7 +65,7 @@ type program struct {
 // Compile compiles a definition for an expression engine. d must come from ParseDefinition, and
 // must not be changed afterwards. The error is an *Error.
 func Compile(d *Definition, engine int) (*Projection, error) {
-	p := &Projection{def: d, match: d.Match, byStream: d.byStream(), rules: map[string]*rules{}}
+	p := &Projection{def: d, match: d.Match, byStream: d.byStream(), rules: map[string]*rules{}, types: schema.Empty()}
 	var err error
 	if p.init, err = expr.Parse(d.Init); err != nil {
 		return nil, wrong("init", "%v", err)

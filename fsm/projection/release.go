@@ -125,7 +125,7 @@ func (c *Catalog) readsConverted(g *Generation) bool {
 		reads := ReadsOf(typ, []*Generation{g})
 		readsData := reads.all || len(reads.data) > 0
 		matters := guarded || folds && isNamed
-		return g.MayMatchType(typ) && readsData && matters
+		return g.MayMatchType(typ) && !g.IsPinned(typ) && readsData && matters
 	})
 }
 

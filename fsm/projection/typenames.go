@@ -37,7 +37,7 @@ func (p *Projection) shownNames(types *schema.Registry) map[string]string {
 		if first < 0 || slices.ContainsFunc(names, p.def.Rules) || !p.MayMatchType(names[0]) {
 			continue
 		}
-		names = names[first:]
+		names = slices.DeleteFunc(names[first:], func(name string) bool { return p.def.pinsBefore(types, name) })
 		for i, name := range names {
 			shownName := p.nameWhenWritten(names)
 			if slices.ContainsFunc(names, isMentioned) {
@@ -110,6 +110,9 @@ func (p *program) mentions(name string) bool { return slices.Contains(p.Constant
 func (p *Projection) deadName(types *schema.Registry, since uint32) string {
 	for _, old := range types.Types() {
 		current := types.Current(old)
+		if pin, ok := p.pins[old]; ok {
+			current = pin.Type
+		}
 		if current == old || !p.MayMatchType(old) || types.Registration(old, types.Newest(old)).Version < since {
 			continue
 		}

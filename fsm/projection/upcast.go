@@ -63,13 +63,14 @@ func (c *Catalog) Upcast(g *Generation, e *event.Event) (*event.Event, error) {
 
 // UpcastWithin is Upcast with a budget. When it is used up, UpcastWithin fails with ErrBudget.
 func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (_ *event.Event, err error) {
-	isExtract := e.Schema >= ExtractSchema(maxSchemas)
-	if isExtract {
+	switch {
+	case e.Schema == sufficientExtract:
+	case e.Schema == insufficientExtract:
+		err = &UnconvertedError{Type: e.Type, Wiped: true}
+	case e.Schema >= ExtractSchema(maxSchemas):
 		e, err = c.upcastExtract(g, e)
-	} else if c.coming.NeedsUpcast(e.Type, e.Schema) {
-		e = new(*e)
-		took, upcastErr := c.coming.UpcastTo(e, g.Schemas, b.most())
-		err = cmp.Or(b.spend(took), upcastErr)
+	default:
+		e, err = c.convertPayload(g, e, b)
 	}
 	if err != nil {
 		return nil, err
@@ -77,7 +78,7 @@ func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (_ *eve
 	if g.former[e.Type] {
 		return nil, &UnconvertedError{Type: e.Type, Renamed: g.Listed(e.Type)}
 	}
-	if e.Schema == 0 && e.ContentType == "" && g.Schemas[e.Type] > 1 {
+	if e.Schema == 0 && e.ContentType == "" && g.goal(e.Type) > 1 {
 		if err := c.checkUnconverted(g, e, b); err != nil {
 			return nil, err
 		}
@@ -85,11 +86,21 @@ func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (_ *eve
 	return e, nil
 }
 
-func (g *Generation) pinned(typ string) uint32 { return g.Schemas[typ] }
+// convertPayload upcasts or downcasts an event that has its payload.
+func (c *Catalog) convertPayload(g *Generation, e *event.Event, b *Budget) (*event.Event, error) {
+	if c.coming.NeedsUpcast(e.Type, e.Schema) {
+		e = new(*e)
+		took, upcastErr := c.coming.UpcastTo(e, g.goal, b.most())
+		if err := cmp.Or(b.spend(took), upcastErr); err != nil {
+			return nil, err
+		}
+	}
+	return c.downcast(g, e, b)
+}
 
 // checkUnconverted returns an error if the upcasts that skipped e would have changed a field that the rules of g read.
 func (c *Catalog) checkUnconverted(g *Generation, e *event.Event, b *Budget) error {
-	missed := c.coming.Conversion(e.Type, 0, true /* conforms */, g.pinned)
+	missed := c.coming.Conversion(e.Type, 0, true /* conforms */, g.goal)
 	folds, guarded := g.Concerns(e.Type)
 	if missed.KeepsData() || !folds && !guarded {
 		return nil
@@ -109,13 +120,13 @@ func (c *Catalog) checkUnconverted(g *Generation, e *event.Event, b *Budget) err
 	return nil
 }
 
-// upcastExtract converts the retained fields of a wiped event. They include all that the rules of g read from that type,
-// because a generation with other rules skips the event.
+// upcastExtract converts an extract from before event.ClusterVersionRetainedFields that was made for the rules of g, and so
+// includes all that they read from its type.
 func (c *Catalog) upcastExtract(g *Generation, e *event.Event) (*event.Event, error) {
 	version := event.BeforeSchemas - e.Schema
 	// The payload that would show whether the event conformed to a first schema is gone, so both cases must agree.
-	conversion := c.coming.Conversion(e.Type, version, true /* conforms */, g.pinned)
-	alternative := c.coming.Conversion(e.Type, version, false /* conforms */, g.pinned)
+	conversion := c.coming.Conversion(e.Type, version, true /* conforms */, g.goal)
+	alternative := c.coming.Conversion(e.Type, version, false /* conforms */, g.goal)
 	keepsData := conversion.KeepsData() && alternative.KeepsData()
 	extractedAs := e.Type // the type whose rules determined the retained fields
 	if g.WasOther(e.Type) && conversion.Type != e.Type {
@@ -153,7 +164,7 @@ func (c *Catalog) Stranded(g *Generation, e *event.Event) (keys []string) {
 	}
 	typ := e.Type
 	for {
-		r := c.coming.Registration(typ, g.Schemas[typ])
+		r := c.coming.Registration(typ, g.goal(typ))
 		if r == nil || r.Renamed == "" {
 			break
 		}

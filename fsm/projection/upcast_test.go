@@ -98,7 +98,7 @@ func TestStep_AfterUpcast(t *testing.T) {
 			d := deposit{rapid.IntRange(0, 60).Draw(t, "quarters"), rapid.SampledFrom([]string{"ada", "bob", "nobody"}).Draw(t, "who"), uint64(i + 1)}
 			e := d.as(rapid.IntRange(0, 3).Draw(t, "form"))
 			before := e.Type + string(e.Data)
-			if _, err := g.UpcastTo(e, newest, math.MaxInt); err != nil {
+			if _, err := g.UpcastTo(e, func(typ string) uint32 { return newest[typ] }, math.MaxInt); err != nil {
 				t.Fatal(err)
 			}
 			if got, want := fold(stored, e), fold(made, d.as(3)); got != want {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cel.dev/cel-go/common/ast"
+	"cel.dev/cel-go/common/operators"
 	"cel.dev/cel-go/common/types"
 )
 
@@ -15,6 +16,52 @@ import (
 type Field struct {
 	Name string
 	*Program
+	value ast.Expr
+}
+
+// CopyOf returns the member of a variable that the entry copies unchanged, as in data.a or data.?a, or "".
+func (f Field) CopyOf(variable string) string {
+	operand, member, ok := selection(f.value)
+	if !ok || operand.Kind() != ast.IdentKind || operand.AsIdent() != variable {
+		return ""
+	}
+	return member
+}
+
+// Computes reports whether the entry does more than select values, supply defaults, and arrange them in maps and lists.
+func (f Field) Computes() bool { return computes(f.value) }
+
+func computes(e ast.Expr) bool {
+	if operand, _, ok := selection(e); ok {
+		return computes(operand)
+	}
+	switch e.Kind() {
+	case ast.IdentKind, ast.LiteralKind:
+		return false
+	case ast.ListKind:
+		return slices.ContainsFunc(e.AsList().Elements(), computes)
+	case ast.MapKind:
+		return slices.ContainsFunc(e.AsMap().Entries(), func(entry ast.EntryExpr) bool { return computes(entry.AsMapEntry().Value()) })
+	case ast.CallKind:
+		call := e.AsCall()
+		isDefault := call.FunctionName() == "orValue" && call.IsMemberFunction()
+		return !isDefault || computes(call.Target()) || slices.ContainsFunc(call.Args(), computes)
+	}
+	return true
+}
+
+// selection splits a.b, a.?b, a['b'] or a[?'b'] into a and b.
+func selection(e ast.Expr) (operand ast.Expr, member string, ok bool) {
+	if e.Kind() == ast.SelectKind {
+		return e.AsSelect().Operand(), e.AsSelect().FieldName(), !e.AsSelect().IsTestOnly()
+	}
+	selects := []string{operators.OptSelect, operators.Index, operators.OptIndex}
+	if e.Kind() != ast.CallKind || !slices.Contains(selects, e.AsCall().FunctionName()) {
+		return nil, "", false
+	}
+	args := e.AsCall().Args()
+	name, ok := args[1].AsLiteral().(types.String)
+	return args[0], string(name), ok
 }
 
 // Fields splits an expression that is a map literal with constant keys into its entries. It returns nil for any other
@@ -37,7 +84,7 @@ func (p *Program) splitFields(variables []string) []Field {
 		if err != nil {
 			return nil
 		}
-		fields = append(fields, Field{string(name), program})
+		fields = append(fields, Field{string(name), program, entry.AsMapEntry().Value()})
 	}
 	return fields
 }

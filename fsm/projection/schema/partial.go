@@ -16,32 +16,55 @@ import (
 //
 // For example, if only the field a is known, the upcast {"x": data.a, "y": data.b} yields a known x and an unknown y.
 //
-// It considers only schemas from event.ClusterVersionReleases on. Earlier ones never applied to such events, and
-// applying them now would change existing rows.
+// Projections that pin an earlier version use the same evaluation for downcasts, because they too need only some fields.
 
 // maxPartialSteps limits the evaluation steps of one upcast, for all its fields together.
 const maxPartialSteps = 1 << 19
 
-// Conversion is the sequence of upcasts from one schema version to a later one.
+// Conversion is the sequence of upcasts and downcasts from one schema version to another.
 type Conversion struct {
-	Type string // name of the type after the conversion
+	Type string  // name of the type after the conversion
+	End  Version // version of the data after the conversion
 	// OnlyRenames is true if no upcast changes the data, except possibly the one that gives the type its next name.
 	OnlyRenames bool
-	upcasts     []*lazy[*upcast] // omits those that return their input
+	steps       []conversionStep // omits those that return their input
+	impossible  bool             // one of the versions is unknown
 }
 
-// KeepsData reports whether every upcast of the conversion returns its input.
-func (c *Conversion) KeepsData() bool { return len(c.upcasts) == 0 }
+// conversionStep is one upcast or downcast of a Conversion.
+type conversionStep struct {
+	expression *lazy[*upcast]
+	reversed   bool // the expression is an upcast that stands in for a missing downcast; see partialRun.reverse
+}
 
-// Conversion returns the upcasts from a version of typ to the versions that goal returns for each name. Data that
-// predates a first schema without an upcast may or may not conform to it. If conforms is false, the conversion prefers an
-// upcast from version 0 to those for version 1.
+// KeepsData reports whether every step of the conversion returns its input.
+func (c Conversion) KeepsData() bool { return len(c.steps) == 0 && !c.impossible }
+
+// Then returns the conversion that applies c and then next.
+func (c Conversion) Then(next Conversion) Conversion {
+	return Conversion{Type: next.Type, End: next.End, steps: slices.Concat(c.steps, next.steps), impossible: c.impossible || next.impossible}
+}
+
+// FullConversion returns the upcasts from a version to those that goal returns for each name. Data that predates a first
+// schema without an upcast may or may not conform to it. If conforms is false, the conversion prefers an upcast from
+// version 0 to those for version 1.
+func (g *Registry) FullConversion(from Version, conforms bool, goal func(typ string) uint32) Conversion {
+	return g.conversion(from.Type, from.Number, conforms, goal, func(*chain) uint32 { return 0 })
+}
+
+// Conversion is like FullConversion, but omits the schemas from before event.ClusterVersionReleases. Those never applied to
+// the wiped or nonconforming events of their time, and applying them now would change existing rows.
 func (g *Registry) Conversion(typ string, version uint32, conforms bool, goal func(typ string) uint32) Conversion {
+	return g.conversion(typ, version, conforms, goal, (*chain).newestBeforeReleases)
+}
+
+func (g *Registry) conversion(typ string, version uint32, conforms bool, goal func(typ string) uint32, omitted func(*chain) uint32) Conversion {
 	result := Conversion{Type: typ, OnlyRenames: true}
-	for name := typ; g.types[name] != nil; {
+	name := typ
+	for g.types[name] != nil {
 		versions := g.types[name]
 		last := min(goal(name), versions.newest())
-		version = max(version, versions.newestBeforeReleases())
+		version = max(version, omitted(versions))
 		if version == 0 && versions.steps[0].upcasts[0] == nil && (conforms || versions.next(0, last) == nil) {
 			version = 1
 		}
@@ -49,7 +72,7 @@ func (g *Registry) Conversion(typ string, version uint32, conforms bool, goal fu
 		for next := versions.next(version, last); next != nil; next = versions.next(version, last) {
 			_, source := next.upcastFrom(version)
 			if strings.TrimSpace(source) != "data" {
-				result.upcasts = append(result.upcasts, next.upcasts[version])
+				result.steps = append(result.steps, conversionStep{expression: next.upcasts[version]})
 				result.OnlyRenames = result.OnlyRenames && name == typ && next.Renamed != ""
 			}
 			version = next.Number
@@ -67,6 +90,7 @@ func (g *Registry) Conversion(typ string, version uint32, conforms bool, goal fu
 		name = versions.renamed
 		version = versions.entry
 	}
+	result.End = g.VersionOf(name, version)
 	return result
 }
 
@@ -144,6 +168,16 @@ func (p Partial) Agrees(other Partial, names []string, all bool) bool {
 	return data != nil && bytes.Equal(data, other.Select(names, all))
 }
 
+// Contradicts reports whether a field of other has a different value in p, as far as p is known.
+func (p Partial) Contradicts(other Partial) bool {
+	for name := range other.value.Members() {
+		if field := []string{name}; p.knows(field, false /* all */) && !p.Agrees(other, field, false /* all */) {
+			return true
+		}
+	}
+	return false
+}
+
 func mapOf(fields map[string]expr.Value) expr.Value {
 	names := slices.Sorted(maps.Keys(fields))
 	values := make([]expr.Value, len(names))
@@ -155,17 +189,48 @@ func mapOf(fields map[string]expr.Value) expr.Value {
 
 // Apply converts data, which belongs to e, and returns the evaluation steps that it took. A field of the result is unknown
 // if its expression fails, or if it reads an unknown field.
-func (c *Conversion) Apply(e *event.Event, data Partial) (_ Partial, took int) {
-	for _, compiled := range c.upcasts {
-		u, err := compiled.get()
+func (c Conversion) Apply(e *event.Event, data Partial) (_ Partial, took int) {
+	if c.impossible {
+		return Partial{}, 0
+	}
+	for _, s := range c.steps {
+		u, err := s.expression.get()
 		if err != nil {
 			return Partial{}, took
 		}
 		run := partialRun{event: e, data: data}
-		data = run.upcast(u.program)
+		if s.reversed {
+			data = run.reverse(u.program)
+		} else {
+			data = run.upcast(u.program)
+		}
 		took += run.took
 	}
 	return data, took
+}
+
+// Convert is Apply for an event that has its payload. It returns data with at least the given fields, or nil if one of them
+// is unknown.
+func (c Conversion) Convert(e *event.Event, fields Fields) (data []byte, took int) {
+	current := *e
+	for len(c.steps) > 0 && !c.steps[0].reversed {
+		u, err := c.steps[0].expression.get()
+		if err != nil {
+			return nil, took
+		}
+		converted, spent, err := u.run(&current, maxPartialSteps)
+		took += spent
+		if err != nil {
+			break // the failing entry may be one that is not needed
+		}
+		current.Data = converted
+		c.steps = c.steps[1:]
+	}
+	if c.KeepsData() {
+		return current.Data, took
+	}
+	converted, spent := c.Apply(e, Whole(current.Data))
+	return converted.Select(fields.Names, fields.All), took + spent + len(current.Data)>>4
 }
 
 // partialRun evaluates one upcast for partly known data.
@@ -187,6 +252,39 @@ func (r *partialRun) upcast(p *expr.Program) Partial {
 		maps.Insert(values, result.value.Members())
 	}
 	return Partial{value: mapOf(values), known: known, rest: true}
+}
+
+// reverse undoes the upcast p. A field that p copies is restored from its copy, and any other field that p reads is unknown.
+// The remaining fields stay as they are.
+func (r *partialRun) reverse(p *expr.Program) Partial {
+	inputs, readsAll := p.MembersRead("data")
+	if p.Fields() == nil || readsAll || p.Reads("event", "data") || r.data.value.Kind() != expr.Map {
+		return Partial{}
+	}
+	values := maps.Collect(r.data.value.Members())
+	known := map[string]bool{}
+	maps.Copy(known, r.data.known)
+	for _, name := range inputs {
+		known[name] = false
+		delete(values, name)
+	}
+	for _, field := range p.Fields() {
+		if field.CopyOf("data") != "" {
+			delete(values, field.Name)
+		}
+	}
+	for _, field := range p.Fields() {
+		source := field.CopyOf("data")
+		if source == "" || known[source] && field.Name != source { // of several copies, the one with the same name counts
+			continue
+		}
+		known[source] = r.data.knows([]string{field.Name}, false /* all */)
+		if value, ok := r.data.value.Member(field.Name); ok {
+			values[source] = value
+		}
+	}
+	r.took += len(values) + len(p.Fields())
+	return Partial{value: mapOf(values), known: known, rest: r.data.rest}
 }
 
 // eval returns the result of p, which is either entirely known or entirely unknown.
@@ -252,9 +350,9 @@ func (g *Registry) Misreads(e *event.Event) bool {
 }
 
 // reads reports whether one of the upcasts may read a field.
-func (c *Conversion) reads(field string) bool {
-	return slices.ContainsFunc(c.upcasts, func(compiled *lazy[*upcast]) bool {
-		u, err := compiled.get()
+func (c Conversion) reads(field string) bool {
+	return slices.ContainsFunc(c.steps, func(s conversionStep) bool {
+		u, err := s.expression.get()
 		return err != nil || u.program.Reads("data", field)
 	})
 }

@@ -189,7 +189,7 @@ func TestRegistry_Empty(t *testing.T) {
 	if g.Any() || g.NeedsUpcast("T", 0) || g.Upcasting() || g.Newest("T") != 0 || g.Types() != nil || g.Registration("T", 1) != nil {
 		t.Error("an empty registry has something")
 	}
-	_, err := g.UpcastTo(&e, nil, 0)
+	_, err := g.UpcastTo(&e, func(string) uint32 { return 0 }, 0)
 	if err := errors.Join(err, g.Upcast(&e, 0), g.Validate("T", 3, nil)); err != nil {
 		t.Error(err)
 	}

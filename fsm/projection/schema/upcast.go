@@ -46,10 +46,10 @@ func (g *Registry) Upcast(e *event.Event, to uint32) error {
 	return err
 }
 
-// UpcastTo is Upcast to a given schema for each type. Types that are not in numbers are left
-// unchanged. steps is the limit, and took how many steps it took, as in expr.Program.EvalWithin.
-func (g *Registry) UpcastTo(e *event.Event, numbers map[string]uint32, steps int) (took int, err error) {
-	return g.upcastThrough(e, steps, func(typ string, newest uint32) uint32 { return min(numbers[typ], newest) })
+// UpcastTo is Upcast to the version that goal returns for each type, where 0 leaves the event unchanged. steps is the
+// limit, and took how many steps it took, as in expr.Program.EvalWithin.
+func (g *Registry) UpcastTo(e *event.Event, goal func(typ string) uint32, steps int) (took int, err error) {
+	return g.upcastThrough(e, steps, func(typ string, newest uint32) uint32 { return min(goal(typ), newest) })
 }
 
 // upcastThrough upcasts e, following renames. goal returns the target version for each type.

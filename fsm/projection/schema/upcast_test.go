@@ -123,7 +123,7 @@ func TestUpcastTo(t *testing.T) {
 		{map[string]uint32{"ItemAdded": 9, "ItemPut": 9}, `ItemPut 2 `},
 	} {
 		e := stored("ItemAdded", 1, `{"sku":"a","amount":3}`)
-		if _, err := g.UpcastTo(&e, c.numbers, math.MaxInt); err != nil || !strings.HasPrefix(describe(&e), c.want) {
+		if _, err := g.UpcastTo(&e, func(typ string) uint32 { return c.numbers[typ] }, math.MaxInt); err != nil || !strings.HasPrefix(describe(&e), c.want) {
 			t.Errorf("%v: got %s, %v; want %s", c.numbers, describe(&e), err, c.want)
 		}
 	}
