@@ -12,13 +12,13 @@ import (
 	"cairn/internal/testutil/sample"
 )
 
-// countOf returns a projection that counts payments. Its revision changes the rules, but not their results.
+// countOf returns a projection that counts payments. Each revision reads another field, which no event has.
 func countOf(key string, revision int) string {
 	return fmt.Sprintf(`name: count
 match: {category: till}
 key: %q
 init: {sum: 0}
-when: {Paid: "{'sum': state.sum + 1 + 0 * %d}"}
+when: {Paid: "{'sum': state.sum + 1 + event.data.?field%d.orValue(0)}"}
 guards: {Paid: [{rule: state.sum + 1 > 0}]}
 `, key, revision)
 }

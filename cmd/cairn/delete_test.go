@@ -37,8 +37,8 @@ func TestDelete(t *testing.T) {
 	if code, _, errs := f.run(t, "", "delete", "session-7", "--yes"); code != 0 || !strings.Contains(errs, "nothing left to delete") {
 		t.Errorf("again: %d %s", code, errs)
 	}
-	// A changed definition is rebuilt without the deleted events that the old one had counted, so it needs consent.
-	const changed = `{"name":"types","key":"event.type","when":{"Said":"{'n': 1}"}}`
+	// A definition that reads another field is rebuilt without the deleted events that the old one had counted, so it needs consent.
+	const changed = `{"name":"types","key":"event.type","when":{"Said":"{'n': event.meta.?n.orValue(1)}"}}`
 	if code, _, errs := f.run(t, changed, "projection", "apply", "-f", "-"); code != 1 || !strings.Contains(errs, "--drop-deleted types") {
 		t.Errorf("apply without consent: got exit code %d and %q, want 1 and the flag to use", code, errs)
 	}

@@ -50,9 +50,10 @@ type Activator struct {
 	id        string
 	peers     *task.PeerClient
 	logger    *slog.Logger
-	delays    delays       // accessed only by the loop goroutine
-	unchanged unchanged    // accessed only by the loop goroutine
-	release   ReleaseCheck // accessed only by the loop goroutine
+	delays    delays        // accessed only by the loop goroutine
+	unchanged unchanged     // accessed only by the loop goroutine
+	release   ReleaseCheck  // accessed only by the loop goroutine
+	retained  RetainedCheck // accessed only by the loop goroutine
 	*task.Loop
 }
 
@@ -147,6 +148,9 @@ func (l *Activator) putInForce(ctx context.Context) error {
 			continue
 		}
 		check, err := CheckBuild(l.machine, catalog, g) // called outside of try, because it may exceed try's timeout
+		if err == nil && check.Fault == "" {
+			check.Fault, err = l.retained.Fault(ctx, l.machine, catalog, g)
+		}
 		try("projection "+g.Name, g.ID, func(ctx context.Context) error {
 			switch {
 			case err != nil:

@@ -26,6 +26,7 @@ type ReleaseCheck struct {
 	timers    uint64 // the same for the pending timers that were set up to this position
 	head      uint64 // see areBuilt
 	keeps     bool   // no projection drops deleted events without consent
+	retained  RetainedCheck
 
 	compared map[string]uint64 // see event.CheckedRows
 	searched map[uint64]bool   // the generations in which missedUpcast has found nothing
@@ -46,6 +47,11 @@ func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Cata
 			return why, err
 		}
 		k.keeps = true
+	}
+	for _, g := range generations {
+		if why, err := k.retained.Fault(ctx, m, c, g); why != "" || err != nil {
+			return why, err
+		}
 	}
 
 	if !pending.Release.StopRows {

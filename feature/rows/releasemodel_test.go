@@ -176,10 +176,11 @@ func TestRelease_TotalsFollowTheModel(t *testing.T) {
 	})
 }
 
-// A deletion between the check of a definition and its commit must not drop an event from a total unnoticed.
+// A deletion between the check of a definition and its commit must not drop an event from a total unnoticed. Later
+// cluster versions keep the event instead, as TestRetained_RaceWithWiping shows.
 func TestKeepDeleted_ConcurrentDeletion(t *testing.T) {
 	for stream, want := range map[string]event.OutcomeCode{"a-1": event.NotNow, "other-1": event.Accepted} {
-		l, m := NewLedger(t), OpenMachine(t, vfs.NewMem(), nil)
+		l, m := NewLedgerAt(t, event.ClusterVersionReleases), OpenMachine(t, vfs.NewMem(), nil)
 		defer func() { _ = m.Close() }()
 		Outcomes(t, m, l.Logs)
 		Define(t, l, m, "total", `{"match":{"category":"a"},"key":"'old'"}`)
@@ -188,7 +189,7 @@ func TestKeepDeleted_ConcurrentDeletion(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if ok, err := rows.KeepDeleted(t.Context(), m.Machine, &body); !ok || err != nil {
+		if ok, err := rows.KeepDeleted(t.Context(), m.Machine, &body, false /* mayDrop */); !ok || err != nil {
 			t.Fatalf("KeepDeleted before any deletion = %t, %v; want true", ok, err)
 		}
 		Deleted(t, l, m, removal.DeleteTarget{Stream: stream})

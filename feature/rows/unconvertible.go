@@ -120,7 +120,11 @@ func UnconvertibleFor(ctx context.Context, v *fsm.View, c, next *projection.Cata
 		if newErr == nil || !missed && !deleted {
 			return true, nil
 		}
-		_, currentErr := c.Upcast(active, folded)
+		current, err := fold.WithExtract(v.State(), v.Deletions, active, e)
+		if err != nil {
+			return false, err
+		}
+		_, currentErr := c.Upcast(active, current)
 		if currentErr != nil || len(next.Stranded(successor, folded)) == 0 {
 			return true, nil
 		}

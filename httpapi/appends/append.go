@@ -312,6 +312,9 @@ func (s *Service) complete(ctx context.Context, x *request.Exchange, a *event.Ap
 	if err := checkImmediate(x, ctx, a.Conditions); err != nil {
 		return err
 	}
+	if err := checkRowUnits(ctx, x, a); err != nil {
+		return err
+	}
 	if err := checkReadBack(ctx, x, a); err != nil || len(a.Settles) == 0 {
 		return err
 	}

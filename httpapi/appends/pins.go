@@ -1,16 +1,10 @@
 package appends
 
-import (
-	"net/url"
-	"strings"
-
-	"cairn/client/api"
-	"cairn/httpapi/request"
-)
+import "cairn/httpapi/request"
 
 // Clients send their pins in a header, because older nodes ignore it. The "schema" parameter would fail every append while
 // one pinned version is not registered, and it cannot declare that a client has no pins.
-var paramPins = request.Param{Name: "Cairn-Schemas", Form: "string min=1", Text: "All schema versions that the client pins, such as " +
+var paramPins = request.Param{Name: request.HeaderPins, Form: "string min=1", Text: "All schema versions that the client pins, such as " +
 	"`OrderPlaced:1,Paid:2` with percent-encoded types, or `none`. Works like `schema`, which overrides it, but a version that is not " +
 	"registered affects only events of its type. With either, a decision fails with `schema-violation` if the client would read one of " +
 	"its events under another type name, unless its query lists that name."}
@@ -28,7 +22,7 @@ func readPins(x *request.Exchange, p *request.Params) (err error) {
 		_, err = x.Node.SchemaReader(ctx, x.Schemas)
 		return err
 	}
-	x.Schemas, err = parsePins(header)
+	x.Schemas, err = x.HeaderPins()
 	if err != nil {
 		return err
 	}
@@ -38,23 +32,4 @@ func readPins(x *request.Exchange, p *request.Params) (err error) {
 		}
 	}
 	return nil
-}
-
-// parsePins parses the values of the Cairn-Schemas header.
-func parsePins(header []string) (request.SchemaNumbers, error) {
-	list := strings.Join(header, ",")
-	if len(header) == 0 || list == "none" {
-		return nil, nil
-	}
-	pins := request.SchemaNumbers{}
-	for item := range strings.SplitSeq(list, ",") {
-		pin, err := url.PathUnescape(strings.TrimSpace(item))
-		if err == nil {
-			err = pins.Add(pin)
-		}
-		if err != nil {
-			return nil, request.Problemf(api.CodeInvalidRequest, "%s: %v", paramPins.Name, err)
-		}
-	}
-	return pins, nil
 }

@@ -145,6 +145,9 @@ func (n *Node) endOf(catalog *projection.Catalog, pending *projection.Pending) (
 // endOfBuild is like endOf for a generation that belongs to no release.
 func (n *Node) endOfBuild(catalog *projection.Catalog, g *projection.Generation) (event.Command, error) {
 	check, err := rows.CheckBuild(n.Machine, catalog, g)
+	if err == nil && check.Fault == "" {
+		check.Fault, err = new(rows.RetainedCheck).Fault(context.Background(), n.Machine, catalog, g)
+	}
 	if err != nil {
 		return event.Command{}, err
 	}

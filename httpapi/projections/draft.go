@@ -120,11 +120,15 @@ func (d *Draft) addProjection(i int, step *api.ReleaseStep) (err error) {
 		return err
 	}
 	accepts := consent{dropDeleted: slices.Contains(d.release.DropDeleted, step.Name)}
-	d.Trials[i], err = d.service.tryDefinition(ctx, d.x, step.Name, step.Definition, accepts)
+	definition, err := pinnedIn(d.Catalog(), d.x, step.Name, step.Definition)
 	if err != nil {
 		return err
 	}
-	return d.AddProjection(step.Name, step.Definition)
+	d.Trials[i], err = d.service.tryDefinition(ctx, d.x, step.Name, definition, accepts)
+	if err != nil {
+		return err
+	}
+	return d.AddProjection(d.x.Request.Context(), step.Name, definition)
 }
 
 // preview dry-runs the whole release. A projection that may drop its deleted events does so only if they cannot be

@@ -43,16 +43,23 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	defer body.Release()
 
 	ctx := x.Within(request.AppendTimeout)
-	if err := s.checkDefinition(ctx, x, name, body.B); err != nil { // authorize before the dry run, whose errors quote event data
+	if err := s.checkOwn(ctx, x, name); err != nil {
 		return err
 	}
 	accepts.dropDeleted = accepts.dropDeleted || impliesConsent(x, name, body.B)
-	tried, err := s.tryDefinition(ctx, x, name, body.B, accepts)
+	definition, err := s.pinned(ctx, x, name, body.B)
+	if err != nil {
+		return err
+	}
+	if err := s.checkDefinition(ctx, x, name, definition); err != nil { // authorize before the dry run, whose errors quote event data
+		return err
+	}
+	tried, err := s.tryDefinition(ctx, x, name, definition, accepts)
 	if err != nil {
 		return err
 	}
 
-	outcome, err := s.defineFor(ctx, x, name, body.B, accepts)
+	outcome, err := s.defineFor(ctx, x, name, definition, accepts)
 	if err != nil {
 		return s.ChangeError(err)
 	}
@@ -105,20 +112,23 @@ func (s *Service) define(ctx context.Context, name string, body []byte, accepts 
 	}
 }
 
+// deletedSearchTime limits the search in defineCommand, to leave time for the commit.
+const deletedSearchTime = 2 * time.Second
+
 // defineCommand repeats the dry run's search for deleted events, so that it also covers those deleted since.
 func (s *Service) defineCommand(ctx context.Context, name string, body []byte, accepts consent) (none event.Command, err error) {
 	defined, err := rows.Definition(s.Reads, name, body)
 	if err != nil {
 		return none, err
 	}
-	if s.mustKeepDeleted(accepts) {
-		keeps, err := rows.KeepDeleted(ctx, s.Reads, &defined)
-		if err != nil {
-			return none, err
-		}
-		if !keeps {
-			return none, request.Problemf(api.CodeDropsDeleted, "%s", rows.DropsDeletedText(name))
-		}
+	limited, cancel := context.WithTimeout(ctx, deletedSearchTime)
+	defer cancel()
+	ok, err := rows.KeepDeleted(limited, s.Reads, &defined, !s.mustKeepDeleted(accepts))
+	if err != nil {
+		return none, err
+	}
+	if !ok {
+		return none, request.Problemf(api.CodeDropsDeleted, "%s", rows.DropsDeletedText(name))
 	}
 	checked := event.CheckedDefinition{ProjectionDefined: defined}
 	checked.Abandonable = accepts.abandonable && s.Reads.ClusterVersion() >= event.ClusterVersionSingleReleases

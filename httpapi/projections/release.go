@@ -13,13 +13,17 @@ func (s *Service) ReleaseProjection(ctx context.Context, x *request.Exchange, st
 	if err := s.checkDefinition(ctx, x, step.Name, step.Definition); err != nil {
 		return result, err
 	}
-	reported := reportedDropsOf(x)
-	accepts := consent{dropDeleted: reported != nil} // such a client judges the reported loss itself
-	result, err = s.tryDefinition(ctx, x, step.Name, step.Definition, accepts)
+	definition, err := pinnedIn(s.Reads.Catalog(), x, step.Name, step.Definition)
 	if err != nil {
 		return result, err
 	}
-	if _, err := s.defineFor(ctx, x, step.Name, step.Definition, accepts); err != nil {
+	reported := reportedDropsOf(x)
+	accepts := consent{dropDeleted: reported != nil} // such a client judges the reported loss itself
+	result, err = s.tryDefinition(ctx, x, step.Name, definition, accepts)
+	if err != nil {
+		return result, err
+	}
+	if _, err := s.defineFor(ctx, x, step.Name, definition, accepts); err != nil {
 		return result, err
 	}
 	if reported != nil && result.Trial != nil && result.Trial.DropsDeleted {

@@ -42,6 +42,7 @@ func (s *Service) Routes() []request.Route {
 				request.ParamMinPosition,
 				request.ParamTimeout,
 				request.ParamOrigins,
+				paramDeciderPins,
 			},
 			Responses: []request.Response{{Status: 200, Form: "RowState", Text: "The row."}},
 		},
@@ -102,6 +103,7 @@ func (s *Service) Routes() []request.Route {
 				{Name: "prefix", Form: "string", Text: "Return only rows whose keys have this prefix."},
 				{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of rows to return."},
 				{Name: "timeout", Form: "string default=500ms", Text: "How long to process events, up to 10s."},
+				paramDefinerPins,
 			},
 			Body:      "Definition application/yaml=DefinitionYaml",
 			Responses: []request.Response{{Status: 200, Form: "Attempt", Text: "The rows and errors for the events processed in that time. Nothing is stored."}},
@@ -114,6 +116,7 @@ func (s *Service) Routes() []request.Route {
 					"guards and an event's row key cannot be computed. In the latter case it does not go live. Also accept a redefinition with guards " +
 					"that stops rows, which nodes otherwise abandon."},
 				{Name: "drop_deleted", Form: "Flag", Text: "If `true`, accept that the rows permanently lose the effects of deleted events. Otherwise such a change gets 409 `drops-deleted`."},
+				paramDefinerPins,
 			},
 			Body:     "Definition application/yaml=DefinitionYaml",
 			BodyText: "The definition. A replacement is built in the background as a new generation, and the live one keeps serving until the switch.",

@@ -1,6 +1,7 @@
 package projections
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -35,12 +36,20 @@ func (s *Service) readRow(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
+	pins, err := x.HeaderPins()
+	if err != nil {
+		return err
+	}
+	mismatch := s.CheckRowUnits(name, pins)
 	var row rows.State
 	var set rows.Origins
 	if origins {
 		row, set, err = s.Rows.RowOrigins(ctx, name, key, a.moment, a.least)
 	} else {
 		row, err = s.Rows.Row(ctx, name, key, a.moment, a.least)
+	}
+	if mismatch := cmp.Or(mismatch, s.CheckRowUnits(name, pins)); mismatch != nil { // a new definition may go live during the read
+		return mismatch
 	}
 	if err != nil && a.moment.Version > 0 {
 		v := s.Reads.View(0)

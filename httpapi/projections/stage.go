@@ -67,7 +67,11 @@ func Stage(x *request.Exchange, release *api.Release) (id uint64, err error) {
 func repeatedID(x *request.Exchange, c *projection.Catalog, pending *projection.Pending, release *api.Release) (uint64, error) {
 	isMissing := func(step api.ReleaseStep) bool {
 		if step.Kind == "projection" {
-			d, err := c.Parse(step.Name, step.Definition)
+			definition, err := pinnedIn(c, x, step.Name, step.Definition)
+			if err != nil {
+				return true
+			}
+			d, err := c.Parse(step.Name, definition)
 			if err != nil || !c.Defines(d) {
 				return true
 			}

@@ -56,7 +56,11 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	}
 	defer s.attempts.Release(1)
 
-	attempt, err := trial.Begin(s.Reads, body.B, after.N, at)
+	definition, err := pinnedIn(s.Reads.Catalog(), x, trial.NameOf(body.B), body.B)
+	if err != nil {
+		return err
+	}
+	attempt, err := trial.Begin(s.Reads, definition, after.N, at)
 	if err != nil {
 		return err
 	}
@@ -64,7 +68,7 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 		return err
 	}
 
-	tried, err := trial.Definition(x.Request.Context(), s.Reads, trial.NameOf(body.B), body.B) // also run the check that defining would run, which covers the newest events
+	tried, err := trial.Definition(x.Request.Context(), s.Reads, trial.NameOf(definition), definition) // also run the check that defining would run, which covers the newest events
 	if err != nil {
 		return err
 	}
@@ -130,11 +134,12 @@ func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name s
 		return api.StepTrial{Warnings: dryRun.Warnings}, err
 	}
 	seesAll := dryRun.Unseen == 0 && !dryRun.Drops
-	if dryRun.Tried == 0 && len(dryRun.Examples) == 0 && seesAll {
+	path, reason := dryRun.Refusal()
+	hasFindings := dryRun.Tried > 0 || len(dryRun.Examples) > 0 || reason != ""
+	if !hasFindings && seesAll {
 		return api.StepTrial{Warnings: dryRun.Warnings}, nil
 	}
 
-	path, reason := dryRun.Refusal()
 	if reason != "" && !accepts.force {
 		return none, &schema.Error{Path: path, Message: reason}
 	}

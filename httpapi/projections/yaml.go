@@ -14,7 +14,7 @@ import (
 var mediaYAML = []string{"application/yaml"}
 
 // definitionOrder is the order in which a definition's fields are written as YAML.
-var definitionOrder = []string{"name", "match", "parts", "key", "init", "when", "ends", "guards", "indexes"}
+var definitionOrder = []string{"name", "match", "schemas", "readers", "parts", "key", "init", "when", "ends", "guards", "indexes"}
 
 // readDefinition reads a definition as JSON, or as YAML with one document.
 func readDefinition(x *request.Exchange) (*request.Buffer, error) {

@@ -267,7 +267,7 @@ func TestDefinition_NeedsConsentToDropDeleted(t *testing.T) {
 		b.define("account", account)
 		b.Post("/v1/streams/account-2/events", `{"type":"Deposited","data":{"amount":5}}`).Check(t, 201)
 		b.Do("DELETE", "/v1/streams/account-1", "").Check(t, 200)
-		extend := strings.NewReplacer(`"when":{`, `"when":{"Other":"{}",`).Replace
+		extend := strings.NewReplacer("+ event.data.amount", "+ event.data.amount + event.data.?fee.orValue(0)").Replace
 		b.define("account", extend(account)) // its row went with the stream
 		b.put("/v1/projections/deposits?force=true", extend(deposits)).Check(t, 409, "drops-deleted")
 		b.expectRefused(releaseOf(step("projection", "deposits", extend(deposits))), 409, "--drop-deleted deposits")
@@ -334,7 +334,7 @@ func TestRelease_StoredTypeNameSurvivesRedefinition(t *testing.T) {
 func TestDefinition_ImpliedConsent(t *testing.T) {
 	withBank(t, func(t *testing.T, b bank) {
 		const path = "/v1/projections/deposits"
-		changed := strings.Replace(deposits, `"when":{`, `"when":{"Other":"{}",`, 1)
+		changed := strings.Replace(deposits, "event.data.amount", "event.data.?Other.orValue(0)", 1)
 		simulation := `{"steps":[` + step("projection", "deposits", changed) + `]}`
 		simulate := func(headers ...string) {
 			t.Helper()

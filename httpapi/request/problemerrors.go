@@ -34,6 +34,7 @@ func NodeProblem(err error) *Problem {
 	var numberErr *schema.NumberError
 	var beyondErr *schema.BeyondError
 	var missingErr *schema.MissingError
+	var unitErr *projection.UnitError
 	var deleted *fsm.DeletedError
 	var rejected *task.RejectedError
 	withCode := func(code Code) *Problem { return Problemf(code, "%v", err) }
@@ -86,6 +87,8 @@ func NodeProblem(err error) *Problem {
 		return withCode(api.CodeInvalidRequest)
 	case errors.As(err, &missingErr):
 		return withCode(api.CodeSchemaUnknown).Text("event_type", missingErr.Type).Number("schema", uint64(missingErr.Schema))
+	case errors.As(err, &unitErr):
+		return withCode(api.CodeSchemaUnknown).Text("event_type", unitErr.Client.Type).Number("schema", uint64(unitErr.Client.Number))
 	case errors.Is(err, cluster.ErrSeveralServers):
 		return withCode(api.CodeInvalidRequest)
 	case errors.Is(err, cluster.ErrLastVoter):

@@ -103,6 +103,7 @@ func TestFixture_New(t *testing.T) {
 			deleteInFixture(t, n)
 		case 34:
 			releaseInFixture(t, n)
+			pinInFixture(t, n)
 		case 35:
 			eraseInFixture(t, n, "order-20")
 		case 37: // makes a projection with guards recompute some rows

@@ -59,11 +59,15 @@ func (d *Draft) AddSchema(r *schema.Registration) error {
 }
 
 // AddProjection adds a projection, unless it needs no new generation.
-func (d *Draft) AddProjection(name string, definition []byte) error {
+func (d *Draft) AddProjection(ctx context.Context, name string, definition []byte) error {
 	body, err := rows.Definition(d, name, definition)
 	if err != nil {
 		return err
 	}
+	if _, err := rows.KeepDeleted(ctx, d, &body, slices.Contains(d.release.DropDeleted, name)); err != nil {
+		return err
+	}
+	body.DeletionsBefore = 0 // rows.ReleaseCheck judges any loss once the release is staged
 	return d.define(body)
 }
 

@@ -55,7 +55,11 @@ func findHazards(ctx context.Context, m fsm.Reader, c, next *projection.Catalog,
 
 	for _, name := range slices.Sorted(maps.Keys(tried)) {
 		result := tried[name]
+		missing := next.MissingDowncast(successor(m, next, name))
+		mayStop := next.Tolerance().Single && !next.Newest(name).Guarding()
 		switch {
+		case missing != "" && !mayStop && c.MissingDowncast(c.Newest(name)) == "":
+			all = append(all, Hazard{Projection: name, Reason: missing})
 		case result.Verdict != "":
 			all = append(all, Hazard{Projection: name, Reason: fmt.Sprintf("the guards of projection %s would decide differently: %s. "+
 				"Write the projection for the new version, and release both together with 'cairn apply'", name, result.Verdict)})

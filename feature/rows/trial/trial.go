@@ -32,12 +32,13 @@ const (
 
 // Result is the result of testing a definition with existing events.
 type Result struct {
-	Tried    int             // number of tested events that the definition has rules for
-	Guarding bool            // the definition has guards
-	Failed   int             // number of tested events on which a rule or guard failed
-	Unseen   uint64          // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
-	Drops    bool            // the live rows include deleted events that the new ones would skip
-	Stops    []api.FailedRow // the first failed event of each row; Key is "" if the event has no row
+	Tried           int             // number of tested events that the definition has rules for
+	Guarding        bool            // the definition has guards
+	Failed          int             // number of tested events on which a rule or guard failed
+	MissingDowncast string          // see projection.Catalog.MissingDowncast
+	Unseen          uint64          // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
+	Drops           bool            // the live rows include deleted events that the new ones would skip
+	Stops           []api.FailedRow // the first failed event of each row; Key is "" if the event has no row
 	// Examples lists the event types (in Key) whose latest schema has an example that the definition fails on.
 	Examples []api.FailedRow
 	// Refused lists the latest events that guards would reject, and Changed is the first event that produces a
@@ -347,21 +348,26 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 		return result, err
 	}
 
+	if live, _ := catalog.Find(name); live == nil || catalog.Staged() != nil || catalog.MissingDowncast(live) == "" { // an accepted fault blocks no edit
+		result.MissingDowncast = catalog.MissingDowncast(g)
+	}
 	result.Guarding = g.Guarding()
 	result.Examples = tryExamples(m, catalog, g)
 	result.Warnings = append(catalog.Warnings(g), run.indexWarnings()...)
-	v := m.View(0)
-	defer v.Close()
-
-	g.Unseen = m.Catalog().Unseen(definition) // includes the deletions during the dry run
-	result.Unseen, err = v.CountUnseen(g)
-	if err != nil {
-		return result, err
-	}
 
 	ctx, cancel := context.WithTimeout(ctx, 2*trialTime)
 	defer cancel()
-	result.Drops, err = rows.DropsDeleted(ctx, v, catalog, g)
+	proposal := event.ProjectionDefined{Name: name, Definition: definition.Canonical(), Engine: g.Engine, Schemas: g.Schemas, Version: g.Version}
+	isLossless, err := rows.KeepDeleted(ctx, m, &proposal, false /* mayDrop */)
+	if err != nil {
+		return result, err
+	}
+	result.Drops = !isLossless
+
+	v := m.View(0)
+	defer v.Close()
+	m.Catalog().Inherit(g, proposal.KeepsDeleted) // includes the deletions during the dry run
+	result.Unseen, err = v.CountUnseen(g)
 	return result, err
 }
 
@@ -405,7 +411,7 @@ func generation(m fsm.Reader, c *projection.Catalog, name string, p *projection.
 func successor(m fsm.Reader, c *projection.Catalog, name string) *projection.Generation {
 	newest := c.Newest(name)
 	g := generation(m, c, name, newest.Projection, newest.Engine)
-	g.Unseen = newest.Unseen
+	c.Inherit(g, false /* keepsDeleted */)
 	return g
 }
 
