@@ -73,6 +73,7 @@ func (d *deciding[S]) readRow(ctx context.Context) error {
 	name, key := d.Row.Projection, d.Row.Key
 	var row rowForm
 	request := d.c.read(rowPath(name, key), &ReadOptions{}, nil)
+	request.header = map[string]string{headerSchemas: d.c.pins} // the node rejects a row in another unit
 	resp, err := d.c.fetchInto(ctx, request, &row)
 	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeNotFound && p.Position > 0 {
 		// A missing row is a valid state. The problem says as of which position it was missing.

@@ -13,6 +13,8 @@ import (
 // document, described in docs/projections.md. The call is idempotent and returns once the definition is committed. Use
 // [Client.WaitLive] to wait until the rows can be read and the guards are enforced.
 //
+// The rules receive the schema versions in Config.Schemas, unless the definition states others in "schemas".
+//
 // If the error satisfies [IsBadDefinition], the definition is invalid or failed for every existing event that it was
 // tested against. The *[Problem] locates the error.
 func (c *Client) DefineProjection(ctx context.Context, name string, definition []byte) (Defined, error) {

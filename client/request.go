@@ -70,7 +70,7 @@ func invalidRequest(format string, args ...any) error {
 		Detail: fmt.Sprintf(format, args...)}
 }
 
-// request builds an HTTP request to a node and adds the client's token. An append also gets the schema pins.
+// request builds an HTTP request to a node and adds the client's token. Appends and definitions also get the schema pins.
 func (c *Client) request(ctx context.Context, method, node, target string, body io.Reader) (*http.Request, error) {
 	path, isSocket := strings.CutPrefix(node, schemeSocket)
 	if isSocket {
@@ -84,7 +84,8 @@ func (c *Client) request(ctx context.Context, method, node, target string, body 
 		req.Host = "localhost"
 	}
 	isAppendTarget := strings.HasPrefix(target, "/v1/append") || strings.HasSuffix(target, "/events")
-	if method == http.MethodPost && isAppendTarget {
+	isDefinitionTarget := strings.HasPrefix(target, "/v1/projections/")
+	if method != http.MethodGet && (isAppendTarget || isDefinitionTarget) {
 		req.Header.Set(headerSchemas, c.pins)
 	}
 

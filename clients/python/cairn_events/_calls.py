@@ -44,7 +44,7 @@ class Caller:
         self.io = io
         self.options = options
         self.decode = decoder(options.decimals)
-        self._pins = ",".join(quote(pin, safe=":") for pin in self.schemas()) or "none"
+        self.pins = ",".join(quote(pin, safe=":") for pin in self.schemas()) or "none"
         self.history = History()
         self.nodes = Nodes(options.nodes, options.fixed, self.history)
         if options.fixed and options.session_reads:  # keep the order while the first measurements arrive
@@ -177,8 +177,8 @@ class Caller:
         header = ({"Authorization": f"Bearer {token}"} if token else {}) | request.header
         if request.log:
             header["Cairn-Log"] = request.log
-        if request.target.startswith("/v1/append"):
-            header["Cairn-Schemas"] = self._pins
+        if request.method != "GET" and request.target.startswith(("/v1/append", "/v1/projections/")):
+            header["Cairn-Schemas"] = self.pins
         if request.body is None:
             return x.head(request.method, request.target, header)
         header.setdefault("Content-Type", "application/json")

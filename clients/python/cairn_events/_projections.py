@@ -21,9 +21,10 @@ class Projections(Endpoints):
 
         An invalid definition raises BadDefinition. force accepts one that fails for every event tried, or that has guards and stops rows.
 
-        Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. If totals would
-        lose their contribution, the call raises DropsDeleted. drop_deleted accepts that loss, which
-        reverting does not undo. Nodes before 0.8 do not ask."""
+        The rules receive the schema versions that this client pins, unless the definition states others in "schemas".
+
+        If new rules need more of deleted events than was retained, and totals would lose their contribution, the call raises
+        DropsDeleted. drop_deleted accepts that loss, which reverting does not undo. Nodes before 0.8 do not ask."""
         target = with_query(path("projections", name), {"force": force, "drop_deleted": drop_deleted})
         defined: Defined = await self._caller.fetch(write_request("PUT", target, dict(definition)))
         if wait and defined["state"] != "live":

@@ -167,7 +167,9 @@ class RowSource(Source):
 
     async def _read(self, needed: bool) -> bool:
         model = self.model
-        response = await model.caller.do(Request(path("projections", self._name, "rows", self._key), may_be_missing=True, outside_session=True))
+        pins = {"Cairn-Schemas": model.caller.pins}  # the node rejects a row in another unit
+        target = path("projections", self._name, "rows", self._key)
+        response = await model.caller.do(Request(target, header=pins, may_be_missing=True, outside_session=True))
         body = model.caller.decode(response.body)
         if body.get("stale"):
             raise Stale

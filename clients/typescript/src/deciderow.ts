@@ -81,7 +81,8 @@ export class RowSource<S> implements StateSource<S> {
   #get(...parts: string[]) {
     const path = apiPath("projections", this.#row.projection, ...parts);
     const call = readCall(this.#cluster, path, { signal: this.model.signal }, {});
-    return this.#cluster.request({ ...call, outsideSession: true });
+    const headers = { ...call.headers, "cairn-schemas": this.#cluster.pins }; // the node rejects a row in another unit
+    return this.#cluster.request({ ...call, headers, outsideSession: true });
   }
 }
 

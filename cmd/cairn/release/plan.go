@@ -52,11 +52,12 @@ type Step struct {
 	Provisional bool `json:"provisional,omitzero"` // earlier steps may change this step's differences or trial
 	Done        bool `json:"done,omitzero"`        // Apply has completed the step
 
-	request     api.ReleaseStep // the step as a node simulates it
-	converts    bool            // the step adds a schema with an upcast
-	ofProcess   bool            // the step adjusts a group that an earlier step creates
-	mayDrop     bool            // the user accepts that the rows lose the effects of deleted events
-	keepsEngine bool            // the projection keeps an outdated expression engine
+	request     api.ReleaseStep         // the step as a node simulates it
+	converts    bool                    // the step adds a schema with an upcast
+	ofProcess   bool                    // the step adjusts a group that an earlier step creates
+	mayDrop     bool                    // the user accepts that the rows lose the effects of deleted events
+	keepsEngine bool                    // the projection keeps an outdated expression engine
+	pinned      *definitions.Projection // the result of planner.pin, or nil
 	plan        planFunc
 	run         func(context.Context) error // performs the step and waits until it takes effect
 }
@@ -130,7 +131,7 @@ type planner struct {
 
 // step plans the definition that base identifies.
 func (p *planner) step(ctx context.Context, base *Step) (*Step, error) {
-	s := &Step{Kind: base.Kind, Name: base.Name, Source: base.Source, Action: Unchanged, plan: base.plan, keepsEngine: base.keepsEngine}
+	s := &Step{Kind: base.Kind, Name: base.Name, Source: base.Source, Action: Unchanged, plan: base.plan, keepsEngine: base.keepsEngine, pinned: base.pinned}
 	err := s.plan(ctx, p, s)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && (client.IsBadDefinition(err) || client.IsSchemaConflict(err)) {
 		err = refusal{errors.New(cmp.Or(problem.Detail, problem.Error()))}
@@ -238,8 +239,9 @@ func stepsOf(set *definitions.Set) (steps []*Step) {
 	for _, d := range set.Schemas {
 		add("schema", d.Document, planSchema(d))
 	}
+	folderVersions := latestVersions(set)
 	for _, d := range set.Projections {
-		add("projection", d.Document, planProjection(d))
+		add("projection", d.Document, planProjection(d, folderVersions))
 	}
 	for _, d := range set.Processes {
 		add("process", d.Document, planProcess(d))

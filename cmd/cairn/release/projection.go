@@ -17,8 +17,16 @@ import (
 
 // planProjection plans to create a projection, to change it, or to wait for it. A change creates a new generation: a
 // version of the projection whose rows are built before it goes live.
-func planProjection(d definitions.Projection) planFunc {
+func planProjection(file definitions.Projection, folderVersions map[string]uint32) planFunc {
 	return func(ctx context.Context, p *planner, s *Step) error {
+		current, old, err := p.currentProjection(ctx, file.Name)
+		if err != nil {
+			return err
+		}
+		d, err := p.pin(ctx, s, file, old, folderVersions)
+		if err != nil {
+			return err
+		}
 		s.request = api.ReleaseStep{Kind: s.Kind, Name: d.Name, Definition: d.JSON}
 		s.mayDrop = slices.Contains(p.DropDeleted, d.Name)
 		s.run = func(ctx context.Context) error {
@@ -29,22 +37,9 @@ func planProjection(d definitions.Projection) planFunc {
 			return p.c.WaitLive(ctx, d.Name, defined.Generation, nil)
 		}
 
-		current, err := p.c.Projection(ctx, d.Name)
-		if client.IsNotFound(err) {
+		if old == nil {
 			s.Action = Create
-			s.Provisional = p.converts
 			return p.tryProjection(ctx, s, &d)
-		}
-		if err != nil {
-			return err
-		}
-		if current.Next != nil { // compare with the newest generation, even if it is not live yet
-			current = *current.Next
-		}
-
-		old, err := projection.ParseDefinition(d.Name, current.Definition)
-		if err != nil {
-			return fmt.Errorf("this release of cairn can't read the cluster's definition: %w", err)
 		}
 		if err := s.compare(old.Canonical(), d.Definition.Canonical()); err != nil {
 			return err
@@ -55,10 +50,28 @@ func planProjection(d definitions.Projection) planFunc {
 		}
 
 		s.Action = Change
-		s.Provisional = p.converts
 		s.notef("all rows are rebuilt")
 		return p.tryProjection(ctx, s, &d)
 	}
+}
+
+// currentProjection returns the newest generation of a projection, even if it is not live yet. The definition is nil if there is none.
+func (p *planner) currentProjection(ctx context.Context, name string) (client.Projection, *projection.Definition, error) {
+	current, err := p.c.Projection(ctx, name)
+	if client.IsNotFound(err) {
+		return current, nil, nil
+	}
+	if err != nil {
+		return current, nil, err
+	}
+	if current.Next != nil {
+		current = *current.Next
+	}
+	d, err := projection.ParseDefinition(name, current.Definition)
+	if err != nil {
+		return current, nil, fmt.Errorf("this release of cairn can't read the cluster's definition: %w", err)
+	}
+	return current, d, nil
 }
 
 // planEngineUpgrade adds a change to s if the projection uses an older expression engine than the cluster offers.
@@ -94,7 +107,9 @@ func (p *planner) awaitProjection(s *Step, current *client.Projection) error {
 // findings to s.
 func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Projection) error {
 	s.Notes = append(s.Notes, d.Definition.Warnings()...)
-	if s.Provisional && p.simulates {
+	awaitsSchema := p.pinsUnregistered(d.Definition)
+	s.Provisional = p.converts || awaitsSchema
+	if awaitsSchema || s.Provisional && p.simulates {
 		return nil
 	}
 	_, trial, err := p.c.TryProjection(ctx, d.JSON, client.TryOptions{Limit: 1})

@@ -57,15 +57,21 @@ func EachSchema(events iter.Seq2[event.Event, error], visit func(*event.SchemaRe
 	return nil
 }
 
+// loadSchemas sets p.registered and p.coming, once.
+func (p *planner) loadSchemas(ctx context.Context) (err error) {
+	if p.registered == nil {
+		p.registered, err = RegisteredSchemas(ctx, p.c)
+		p.coming = p.registered
+	}
+	return err
+}
+
 // planSchema plans to register one schema version. It checks the schema against p.coming, the registry as it will be
 // after the steps planned so far, and adds it there.
 func planSchema(d definitions.Schema) planFunc {
 	return func(ctx context.Context, p *planner, s *Step) (err error) {
-		if p.registered == nil {
-			if p.registered, err = RegisteredSchemas(ctx, p.c); err != nil {
-				return err
-			}
-			p.coming = p.registered
+		if err := p.loadSchemas(ctx); err != nil {
+			return err
 		}
 
 		registration := d.Registration

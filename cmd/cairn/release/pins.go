@@ -1,0 +1,56 @@
+package release
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"cairn/cmd/cairn/definitions"
+	"cairn/event"
+	"cairn/fsm/projection"
+)
+
+// latestVersions returns the latest schema version of each type in a set.
+func latestVersions(set *definitions.Set) map[string]uint32 {
+	versions := map[string]uint32{}
+	for _, d := range set.Schemas {
+		r := &d.Registration
+		versions[r.Type] = max(versions[r.Type], r.Number)
+	}
+	return versions
+}
+
+// pin returns d with the schema versions that it was written for: those of its folder, unless its file states others or its
+// rules are still those of current, which may be nil.
+//
+// The first plan of a step chooses the versions. Later plans keep them, because the user has approved that choice.
+func (p *planner) pin(ctx context.Context, s *Step, d definitions.Projection, current *projection.Definition, folder map[string]uint32) (definitions.Projection, error) {
+	isPinned := current != nil && current.Schemas != nil
+	switch {
+	case p.version < event.ClusterVersionPinnedProjections || len(folder) == 0 && !isPinned:
+		return d, nil
+	case s.pinned != nil:
+		d = *s.pinned
+		folder = nil // only the node can have added a version since
+	}
+	if err := p.loadSchemas(ctx); err != nil {
+		return d, err
+	}
+
+	sources := projection.PinSources{Types: p.coming, Offered: folder, FromFolder: true, Current: current, CurrentTypes: p.registered}
+	completed, err := sources.Complete(d.Definition)
+	if err != nil {
+		return d, refusal{err}
+	}
+	d.Definition = completed
+	d.JSON = completed.Canonical()
+	s.pinned = &d
+	return d, nil
+}
+
+// pinsUnregistered reports whether d is written for a schema that an earlier step of the plan adds.
+func (p *planner) pinsUnregistered(d *projection.Definition) bool {
+	return p.registered != nil && slices.ContainsFunc(slices.Collect(maps.Keys(d.Schemas)), func(typ string) bool {
+		return p.registered.Newest(typ) < d.Schemas[typ] && d.Schemas[typ] <= p.coming.Newest(typ)
+	})
+}
