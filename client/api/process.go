@@ -30,6 +30,13 @@ type ProcessReport struct {
 	// Without it, the date is absolute and the node never moves it.
 	NowAt uint64 `json:"now_at,omitzero"`
 
+	// The function must replay its whole history before it does anything new. Requires cluster version 11.
+	Strict bool `json:"strict,omitzero"`
+	// Steps, waits and compensations that the function may skip. Requires cluster version 11.
+	Removed []string `json:"removed,omitempty"`
+	// Distinct types of the compensations registered so far. If omitted, they are unknown. Requires cluster version 11.
+	Compensations []string `json:"compensations,omitzero"`
+
 	Opens    bool            `json:"opens,omitzero"` // The worker is about to run the workflow function and requests its history.
 	Starts   *ProcessStep    `json:"starts,omitzero"`
 	Did      *ProcessStep    `json:"did,omitzero"`
@@ -179,6 +186,9 @@ type ProcessCommand struct {
 	Reason  string         `json:"reason,omitzero"`   // Reason for `cancel` (required) or `end` (optional).
 	Result  jsontext.Value `json:"result,omitzero"`   // For `retry`: declares that the step with an unknown outcome succeeded, with this result.
 	NotDone bool           `json:"not_done,omitzero"` // For `retry`: declares that the step with an unknown outcome did not happen.
+
+	Removed  []string `json:"removed,omitempty"`  // For `retry`: recorded steps, waits and compensations that the code may skip.
+	Inserted []string `json:"inserted,omitempty"` // For `retry`: new steps and waits that may run before the recorded history is replayed.
 }
 
 // ProcessAnswer is the response to a workflow command.

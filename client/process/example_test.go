@@ -30,7 +30,7 @@ func book(p *process.Process) error {
 }
 
 func ExampleTest() {
-	flights, err := process.NewTest(process.Definition{Name: "book", Key: "flight", Begins: "FlightChosen", Run: book})
+	flights, err := process.NewTest(process.Definition{Name: "book", Key: "flight", Begins: "FlightChosen", Run: book, Strict: true})
 	if err == nil {
 		err = flights.Append(event.Event{Type: "FlightChosen", Tags: []string{"flight:7"}})
 	}
@@ -68,7 +68,7 @@ func expire(p *process.Process) error {
 }
 
 func ExampleDecide() {
-	holds, err := process.NewTest(process.Definition{Name: "expire", Key: "hold", Begins: "HoldPlaced", Hears: []string{"HoldPaid"}, Run: expire})
+	holds, err := process.NewTest(process.Definition{Name: "expire", Key: "hold", Begins: "HoldPlaced", Hears: []string{"HoldPaid"}, Run: expire, Strict: true})
 	if err != nil {
 		fmt.Println(err)
 		return

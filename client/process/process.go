@@ -48,6 +48,15 @@ type Definition struct {
 	// [OnFailure] run and the instance ends. After any other error or a panic it is retried with increasing backoff,
 	// and is eventually parked for manual intervention. Use 'cairn group parked NAME' to find parked instances.
 	Run func(p *Process) error
+	// Strict requires the function to replay all recorded steps and waits before it does anything new. Otherwise the
+	// instance is retried for an hour, so that a worker with matching code can continue it, and is then parked. Declare
+	// changes with [Process.FromNowOn] or Removed. An instance stays strict if code without the option resumes it.
+	// Set it in all new workflows. It requires cluster version 11.
+	Strict bool
+	// Removed lists what the function may skip in recorded histories, even if an awaited event has arrived: steps and
+	// compensations by type, and waits by name. An unnamed wait is listed by its first event type, by its projection,
+	// or as "sleep". It requires cluster version 11.
+	Removed []string
 }
 
 // Failure is a non-retryable error, such as a blocked card. When a step returns one, it is stored as the step's outcome

@@ -38,7 +38,7 @@ type run struct {
 	changes map[string]uint32
 
 	keyNames       map[string]string // for each renamed step type, the name from which its idempotency keys derive
-	clusterVersion uint32            // from the node's last reply; 0 if the node is older than release 0.8
+	clusterVersion uint32            // the highest in any reply; 0 if the nodes are older than release 0.8
 	position       uint64            // includes everything that the workflow has appended or received
 
 	counts  map[string]uint32 // number of steps reached so far, by event type
@@ -140,6 +140,10 @@ func (p *Process) open() {
 	var err error
 	if p.Begun, err = event.DecodeEvent(reply.Begun); err != nil {
 		p.leave(err)
+	}
+	needsNewNodes := p.w.def.Strict || len(p.w.def.Removed) > 0
+	if needsNewNodes && p.clusterVersion < event.ClusterVersionStrictReplay {
+		p.leave(client.RetryIn(time.Minute, "Strict and Removed require cluster version 11: upgrade all nodes, then run 'cairn cluster upgrade'"))
 	}
 	p.past = reply.Past
 	p.changes = reply.Changes
@@ -284,6 +288,11 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 	r.At = common.At
 	r.Now = common.Now
 	r.Left = slices.Collect(maps.Keys(p.left))
+	if p.clusterVersion >= event.ClusterVersionStrictReplay {
+		r.Strict = p.w.def.Strict
+		r.Removed = p.w.def.Removed
+		r.Compensations = append([]string{}, common.Compensations...) // nil would mean unknown
+	}
 
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		reply, err := p.send(&r)
@@ -292,7 +301,7 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 		case err == nil:
 			common.Last = reply.Last
 			p.ahead = reply.Ahead
-			p.clusterVersion = reply.ClusterVersion
+			p.clusterVersion = max(p.clusterVersion, reply.ClusterVersion) // a lagging node must not switch options off
 			p.position = max(p.position, reply.Position, reply.Last, r.Fence)
 			if p.unconfirmed && reply.Leave != nil && reply.Leave.How == api.LeavePark {
 				return api.ProcessReply{Conflict: true}

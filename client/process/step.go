@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,6 +63,9 @@ func OnFailure[T any](p *Process, typ string, do func(ctx context.Context, s *St
 		p.park("compensation %s was registered inside step %s and would be lost on replay: register it after the step", typ, *step)
 	}
 	p.undo = append(p.undo, undoStep{typ, untyped(do)})
+	if !slices.Contains(p.report.Compensations, typ) {
+		p.report.Compensations = append(p.report.Compensations, typ)
+	}
 }
 
 func untyped[T any](do func(context.Context, *Step) (T, error)) func(context.Context, *Step) (any, error) {

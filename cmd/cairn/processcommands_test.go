@@ -62,6 +62,51 @@ func TestProcessTell_WhileRetrying(t *testing.T) {
 	}
 }
 
+// After a rollback, two orders are refused for one reason and a third for another. One command resolves the first two.
+func TestProcessRetry_Matching(t *testing.T) {
+	t.Parallel()
+	for _, strict := range []bool{false, true} {
+		n := newProcessNode(t)
+		var skipped atomic.Int64
+		n.Now = func() int64 { return time.Now().UnixNano() + skipped.Load() }
+		d := n.fulfil()
+		d.Strict = strict
+		stop := n.work(d)
+		for order := 7; order <= 9; order++ {
+			n.place(order)
+		}
+		stop()
+		for _, order := range []string{"7", "8", "9"} {
+			n.add("order-"+order, "Paid", "order:"+order)
+		}
+		skipped.Store(int64(time.Hour)) // so that a refusal parks the workflow
+		d.Strict = false
+		d.Run = func(p *process.Process) error {
+			if p.Begun.Stream == "order-9" {
+				return client.Park("no van")
+			}
+			_, err := process.Do(p, "Shipped", nothing)
+			return err
+		}
+		n.work(d)
+		reason := "runs Shipped without the wait Paid (answered by Paid)"
+		if strict {
+			reason = "runs Shipped without the step Reserved and the wait Paid (answered by Paid) and the compensation Released"
+		}
+		for order, want := range map[string]string{"7": reason, "8": reason, "9": "no van"} {
+			n.soon("process list fulfil", "order:"+order, want)
+		}
+		n.expectNo(n.says("read fulfil-7"), "Shipped")
+
+		n.expectNo(n.says("workflow retry fulfil --removed Paid --removed Reserved --removed Released --matching", reason), "order:9")
+		n.soon("read fulfil-7", "fulfil.Ended")
+		n.soon("read fulfil-8", "fulfil.Ended")
+		if code, _, errs := n.run(t, "", "workflow", "end", "fulfil", "--matching", reason); code != 1 {
+			t.Errorf("exit code without a match = %d, want 1: %s", code, errs)
+		}
+	}
+}
+
 func TestProcess_DroppedEvent(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)

@@ -9,6 +9,7 @@ const options: ProcessOptions<TripWanted, Heard> = {
   key: "trip",
   begins: "TripWanted",
   hears: ["TaskDone", "PaymentApproved", "PaymentRefused"],
+  strict: true,
 };
 
 /** Defines the workflow. Every trip requested afterwards is planned, even if no planner is running yet. */

@@ -49,7 +49,14 @@ async function book(p: Process<TaskAdded>, step: Step, rooms: readonly string[])
 const stop = new AbortController();
 process.once("SIGTERM", () => stop.abort());
 await cairn
-  .process("worker", work, { key: "task", begins: "TaskAdded", parallel: 2, worker: name, signal: stop.signal })
+  .process("worker", work, {
+    key: "task",
+    begins: "TaskAdded",
+    strict: true,
+    parallel: 2,
+    worker: name,
+    signal: stop.signal,
+  })
   .catch((error) => {
     if (!stop.signal.aborted) throw error;
   });

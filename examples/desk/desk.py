@@ -75,4 +75,4 @@ def handle(p: Process) -> None:
 
 
 if __name__ == "__main__":
-    cairn.process("mail", handle, key="mail", begins="TicketOpened", hears=["RefundDecided"])
+    cairn.process("mail", handle, key="mail", begins="TicketOpened", hears=["RefundDecided"], strict=True)

@@ -80,4 +80,4 @@ async function handle(p: Process<TicketOpened, RefundDecided>): Promise<void> {
   });
 }
 
-await cairn.process("chat", handle, { key: "chat", begins: "TicketOpened", hears: ["RefundDecided"] });
+await cairn.process("chat", handle, { key: "chat", begins: "TicketOpened", hears: ["RefundDecided"], strict: true });

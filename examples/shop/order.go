@@ -24,6 +24,7 @@ type shop struct {
 func (s *shop) orders() process.Definition {
 	return process.Definition{
 		Name: "fulfil", Key: "order", Begins: "OrderPlaced", Hears: []string{"PaymentReceived", "OrderCancelled"}, Run: s.fulfil,
+		Strict: true,
 	}
 }
 

@@ -108,6 +108,8 @@ func checkCommand(g *Group, to string, c *api.ProcessCommand) error {
 		return invalid("reason", "only cancel and end have one")
 	case to != api.CommandRetry && (len(c.Result) > 0 || c.NotDone):
 		return invalid("body", "only retry has result and not_done")
+	case to != api.CommandRetry && declaresChange(c):
+		return invalid("body", "only retry has removed and inserted")
 	case len(c.Result) > 0 && c.NotDone:
 		return invalid("not_done", "a step was done with a result, or it is not done")
 	case len(c.Result) > 0 && c.Result.Compact() != nil:
@@ -115,6 +117,8 @@ func checkCommand(g *Group, to string, c *api.ProcessCommand) error {
 	}
 	return nil
 }
+
+func declaresChange(c *api.ProcessCommand) bool { return len(c.Removed) > 0 || len(c.Inserted) > 0 }
 
 // decide applies the rule for the command in the workflow's state. It stores nothing.
 func (c *command) decide() error {
@@ -197,7 +201,7 @@ func (c *command) store(ctx context.Context, log Log) (position uint64, err erro
 
 	last := &a.Events[len(a.Events)-1]
 	last.Tags = append(last.Tags, ToldTag)
-	last.Meta = encode(notes{Told: &told{To: c.to, Process: c.tag, ID: c.ID, State: c.state, Done: c.done}})
+	last.Meta = encode(notes{Removed: c.Removed, Inserted: c.Inserted, Told: &told{To: c.to, Process: c.tag, ID: c.ID, State: c.state, Done: c.done}})
 
 	stream := c.Stream(c.tag)
 	switch {
@@ -353,6 +357,9 @@ func retryHeld(c *command) error {
 
 	if c.Lost && !c.Delayed && len(c.appends) == 0 { // record the expired lease now, because the retry makes the group forget it
 		c.addWoken(lostPrefix+event.NewID(), []byte("null"))
+	}
+	if declaresChange(c.ProcessCommand) { // store records the declaration in this event
+		c.addWoken("", []byte("null"))
 	}
 	c.done = "goes on"
 	return nil

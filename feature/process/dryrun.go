@@ -17,6 +17,8 @@ import (
 // Only the rest of the function distinguishes them, so the node has it replayed in a dry run. The history of a dry run includes a
 // placeholder result for the new step. No step runs, and no outcome is stored. If the function reaches the wait, the step was inserted.
 //
+// Strict replay needs no dry run, because its insertions are declared.
+//
 // Workers need no support for this. The request and the verdict are stored in Woken events. In a dry run, the value of `last` is the
 // position of the request, so a node that does not know the request rejects the worker's reports as stale.
 
@@ -135,6 +137,8 @@ func (t *turn) followDryRun() (none api.ProcessReply, err error) {
 	r := t.report
 	missing := t.unreached()
 	switch {
+	case len(missing) == 0 && r.Fails != nil: // the function has reached the recorded compensations
+		return none, t.passDryRun()
 	case len(missing) == 0: // a command has made the dry run unnecessary
 		return none, t.storeDryRun(dryRunNote{}, nil)
 	case r.Reaches != nil:

@@ -21,7 +21,8 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 		return err
 	}
 	for _, o := range slices.Backward(t.ahead()) {
-		if o.step != "" && o.failure == nil && !t.isAmong(o.step, f.Undo...) {
+		isCompleted := o.step != "" && o.failure == nil
+		if isCompleted && !t.isAmong(o.step, f.Undo...) && !t.isRemoved(skipped{position: o.Position, name: o.step}) {
 			return t.otherVersion("the function fails before %s, which the workflow has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand(t.tag))
 		}
 	}
@@ -36,7 +37,7 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 func (t *turn) forgetsNothing(verb string, next []string) error {
 	t.place = t.firmPlace()
 	for _, o := range t.ahead() {
-		if o.Heard == 0 {
+		if o.Heard == 0 || t.isRemoved(t.skippedWait(o.Position, &o.notes, nil)) {
 			continue
 		}
 		eventType := "event"

@@ -359,6 +359,9 @@ func (t *turn) open() (api.ProcessReply, error) {
 		return api.ProcessReply{}, done
 	}
 
+	if err := t.revokeMarkers(); err != nil {
+		return api.ProcessReply{}, err
+	}
 	begun, err := t.present(&t.begun, t.report.Begins)
 	if err != nil {
 		return api.ProcessReply{}, err

@@ -81,6 +81,17 @@ type notes struct {
 	From   uint64 `json:"from,omitempty"`
 	Undoes bool   `json:"undoes,omitempty"`
 
+	// Strict records that the workflow requires strict replay from now on.
+	Strict bool `json:"strict,omitempty"`
+	// Compensations lists the registered compensation types that no earlier event lists.
+	Compensations []string `json:"compensations,omitempty"`
+	// AllCompensations states that these lists are complete for all earlier steps. Workers before release 0.9 report none.
+	AllCompensations bool `json:"all_compensations,omitempty"`
+
+	// The following two fields are set on the Reached events of strict workflows; see turn.revokeMarkers.
+	StoredBy string `json:"stored_by,omitempty"`
+	Revokes  bool   `json:"revokes,omitempty"`
+
 	// The following five fields are set on Started events, which record a step whose outcome is not known yet.
 	Fence      uint64 `json:"fence,omitempty"`
 	Reason     string `json:"reason,omitempty"`     // why an operator must intervene; empty if the step is about to run
@@ -91,6 +102,7 @@ type notes struct {
 	// The following fields are set on Woken events. They apply to the history before that event.
 	DryRun   *dryRunNote `json:"dry_run,omitempty"`
 	Inserted []string    `json:"inserted,omitempty"` // IDs or names of the calls that may precede that history
+	Removed  []string    `json:"removed,omitempty"`  // names of its parts that the function may skip
 
 	Told *told `json:"told,omitempty"` // the operator command that appended this event
 }

@@ -46,6 +46,11 @@ type history struct {
 	allowed    map[string]bool         // steps that may run because they were confirmed as not done, by step ID
 	changes    map[string]uint32
 
+	strictSince          uint64            // position of the event that made the workflow strict, or 0
+	unusedMarkers        map[string]string // the worker that stored each version marker at the end of the stream, by marker name
+	compensations        []skipped         // the compensation types that any run has registered
+	compensationsThrough uint64            // position up to which compensations is known to be complete
+
 	heard   []incoming      // events sent to the workflow, in log order, including those that waits have consumed
 	through uint64          // position up to which incoming events have been read
 	taken   map[uint64]bool // positions of the events that waits have consumed
@@ -53,6 +58,7 @@ type history struct {
 
 	dryRuns  []*dryRunNote     // in log order
 	inserted map[string]uint64 // position of the latest event that lists a call in notes.Inserted
+	removed  map[string]uint64 // the same for notes.Removed
 
 	cancelled *cancellation // first cancellation received, or nil
 }
@@ -90,19 +96,21 @@ type started struct {
 
 func newHistory(g *Group, tag string) *history {
 	return &history{
-		Group:      g,
-		tag:        tag,
-		stream:     g.Stream(tag),
-		byID:       map[string]*outcome{},
-		counts:     map[eventtype.ID]uint32{},
-		used:       map[string]uint32{},
-		waits:      map[string]*waiting{},
-		unfinished: map[string]*waiting{},
-		inserted:   map[string]uint64{},
-		started:    map[string]*started{},
-		allowed:    map[string]bool{},
-		changes:    map[string]uint32{},
-		taken:      map[uint64]bool{},
+		Group:         g,
+		tag:           tag,
+		stream:        g.Stream(tag),
+		byID:          map[string]*outcome{},
+		counts:        map[eventtype.ID]uint32{},
+		used:          map[string]uint32{},
+		waits:         map[string]*waiting{},
+		unfinished:    map[string]*waiting{},
+		inserted:      map[string]uint64{},
+		removed:       map[string]uint64{},
+		unusedMarkers: map[string]string{},
+		started:       map[string]*started{},
+		allowed:       map[string]bool{},
+		changes:       map[string]uint32{},
+		taken:         map[uint64]bool{},
 	}
 }
 
@@ -242,6 +250,10 @@ func (h *history) take(e *event.Event) error {
 
 	meta := notesOf(e)
 	internalType, isInternal := strings.CutPrefix(e.Type, h.Own(""))
+	h.takeRequirements(e.Position, &meta)
+	if internalType != TypeReached {
+		clear(h.unusedMarkers)
+	}
 	if !isInternal {
 		h.addStep(&outcome{Event: *e, notes: meta, step: e.Type})
 		return nil
@@ -283,7 +295,13 @@ func (h *history) take(e *event.Event) error {
 	case TypeReached:
 		var c api.ProcessChange
 		err := decode(e, &c)
+		if meta.Revokes {
+			delete(h.changes, c.Name)
+			delete(h.unusedMarkers, c.Name)
+			return err
+		}
 		h.changes[c.Name] = c.N
+		h.unusedMarkers[c.Name] = meta.StoredBy
 		return err
 	}
 	return nil

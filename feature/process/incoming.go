@@ -61,6 +61,9 @@ func (h *history) takeWoken(e *event.Event) {
 		meta.DryRun.position = e.Position
 		h.dryRuns = append(h.dryRuns, meta.DryRun)
 	}
+	for _, name := range meta.Removed {
+		h.removed[name] = e.Position
+	}
 	for _, call := range meta.Inserted {
 		h.inserted[call] = e.Position
 	}

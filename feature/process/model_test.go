@@ -149,6 +149,8 @@ func newModel(t *testing.T, seed uint64) *model {
 	lines := randomProgram(rng, new(int), 0)
 	function := func(p calls) { lines(p, p.now(), new(string)) }
 	m := &model{world: newWorld(t, function), rng: rng, lines: lines, met: map[string]bool{}, stopsAt: rng.IntN(35)}
+	m.strict = seed%4 == 0 // unchanged code must never be refused
+	m.reportsCompensations = m.strict
 	m.truth = truth{begun: m.Clock, late: map[string][]string{}}
 	for range 100 {
 		m.truth.fates = append(m.truth.fates, fate(rng.IntN(4)%3))
@@ -192,7 +194,7 @@ func (m *model) play() string {
 		if m.chance(4) {
 			m.idle(time.Duration(m.rng.IntN(100)) * time.Hour)
 		}
-		if m.deploys == 0 && m.last().Type == "fulfil.Waiting" && m.chance(5) {
+		if m.deploys == 0 && !m.strict && m.last().Type == "fulfil.Waiting" && m.chance(5) {
 			m.deployNew()
 		}
 		m.disturb()

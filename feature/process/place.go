@@ -2,10 +2,12 @@ package process
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
 	"cairn/client/api"
+	"cairn/event"
 )
 
 // After a deploy, a workflow function may reach steps and waits that differ from its stored history. This file
@@ -176,8 +178,35 @@ func (t *turn) reach(c *api.ProcessChange) (api.ProcessReply, error) {
 		return reply, nil
 	}
 	reply.Changes[c.Name] = c.N
-	_, err := t.mustStore(extras{}, t.event(TypeReached, "", c, notes{}))
+	var meta notes
+	if t.isStrict() {
+		meta.StoredBy = t.report.Worker
+	}
+	_, err := t.mustStore(extras{}, t.event(TypeReached, "", c, meta))
 	return reply, err
+}
+
+// revokeMarkers withdraws the version markers after which another worker has stored nothing. This worker may have code without them, and
+// would then record a history that strict code with those markers cannot replay. If its code has them, it stores them again.
+//
+// A cancelled workflow keeps its markers, because it must find the step that may have been running.
+func (t *turn) revokeMarkers() error {
+	if t.strictSince == 0 || t.cancelled != nil {
+		return nil
+	}
+	var revocations []event.Event
+	for _, name := range slices.Sorted(maps.Keys(t.unusedMarkers)) {
+		if t.unusedMarkers[name] != t.report.Worker {
+			revocations = append(revocations, t.event(TypeReached, "", api.ProcessChange{Name: name}, notes{Revokes: true}))
+		}
+	}
+	if len(revocations) == 0 {
+		return nil
+	}
+	if _, err := t.mustStore(extras{}, revocations...); err != nil {
+		return err
+	}
+	return t.read()
 }
 
 // undoing returns a stored result of a compensation that this run has not replayed, or nil. If there is one, rollback has begun.

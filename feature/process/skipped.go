@@ -16,32 +16,143 @@ import (
 
 // skipped is a part of the history that the function must reach, and has not reached yet.
 type skipped struct {
-	position    uint64 // of the outcome, or of the wait's first suspension
-	description string
+	position uint64 // of the event that first recorded it
+	kind     string // "step", "wait", "event" or "compensation"
+	name     string // by which a removal is declared
+	answer   string // type of the event that has answered a wait, if any
 }
 
-// unreached returns what the function must reach before it does anything new, in log order.
-func (t *turn) unreached() (all []skipped) {
-	if t.damage != nil || t.cancelled != nil {
+func (s skipped) String() string {
+	if s.answer != "" {
+		return fmt.Sprintf("the wait %s (answered by %s)", Quote(s.name), s.answer)
+	}
+	return "the " + s.kind + " " + Quote(s.name)
+}
+
+// isStrict reports whether the function must replay its whole history. Once that is recorded, it applies to every worker.
+func (t *turn) isStrict() bool { return t.report.Strict || t.strictSince > 0 }
+
+// unreached returns what the function had to reach before the call that it reports, in log order.
+func (t *turn) unreached() []skipped {
+	if t.damage != nil {
 		return nil
 	}
-	for _, o := range t.left {
-		if o.step == "" && !o.wasUp() {
-			all = append(all, skipped{o.Position, t.describeWait(&o.notes, t.heardAt(o.Heard))})
-		}
-	}
-	for _, w := range t.unfinished {
-		if answer := t.answerTo(w); answer != nil {
-			all = append(all, skipped{w.since, t.describeWait(&w.notes, answer)})
-		}
-	}
-	slices.SortFunc(all, func(a, b skipped) int { return cmp.Compare(a.position, b.position) })
+	all := slices.Concat(t.unreachedSteps(), t.unreachedWaits(), t.unregistered())
+	all = slices.DeleteFunc(all, t.isRemoved)
+	slices.SortStableFunc(all, func(a, b skipped) int { return cmp.Compare(a.position, b.position) })
 	return all
 }
 
-// without removes the part at a position from all.
+// isRemoved reports whether the worker's code or an operator has declared that the function may skip part.
+func (t *turn) isRemoved(part skipped) bool {
+	byOperator := func(name string) bool { return part.position < t.removed[name] }
+	return t.isAmong(part.name, t.report.Removed...) || slices.ContainsFunc(t.namesOf(part.name), byOperator)
+}
+
+func (t *turn) unreachedSteps() (all []skipped) {
+	fails := t.report.Fails
+	for _, o := range t.left {
+		switch {
+		case o.step == "", fails != nil && t.isAmong(o.step, fails.Undo...):
+		case o.Undoes:
+			if fails == nil && (t.cancelled == nil || t.report.Ends != nil) { // the function continues although compensation has begun
+				all = append(all, skipped{position: o.Position, kind: "compensation", name: o.step})
+			}
+		case t.isStrict(), fails != nil && t.hasUnknownCompensation(o):
+			all = append(all, skipped{position: o.Position, kind: "step", name: o.step})
+		}
+	}
+	if !t.isStrict() || fails != nil {
+		return all
+	}
+	for id, s := range t.started {
+		isReported := t.report.Starts != nil && t.stepID(t.report.Starts) == id
+		if !s.Doubt && !isReported {
+			all = append(all, skipped{position: s.Position, kind: "step", name: s.step})
+		}
+	}
+	return all
+}
+
+// hasUnknownCompensation reports whether o is a completed step that may have a compensation which is not in t.compensations.
+func (t *turn) hasUnknownCompensation(o *outcome) bool {
+	return o.step != "" && o.failure == nil && o.Position > t.compensationsThrough
+}
+
+func (t *turn) unreachedWaits() (all []skipped) {
+	// A cancellation takes precedence over answers. But code that ends early must not evade it, and a strict workflow runs no inserted step.
+	evadesCancellation := t.cancelled != nil && (t.report.Ends != nil || t.report.Starts != nil && t.isStrict())
+	if t.cancelled != nil && !evadesCancellation {
+		return nil
+	}
+	for _, o := range t.left {
+		if o.step == "" && (t.isStrict() || !o.wasUp()) {
+			all = append(all, t.skippedWait(o.Position, &o.notes, t.heardAt(o.Heard)))
+		}
+	}
+	for _, w := range t.unfinished {
+		answer := t.answerTo(w)
+		wasAbandoned := w != t.pending && (t.strictSince == 0 || w.Position < t.strictSince) // before the workflow became strict
+		isStrict := t.isStrict() && !wasAbandoned && !w.passed
+		if answer != nil || isStrict || evadesCancellation && w == t.sleeps {
+			all = append(all, t.skippedWait(w.since, &w.notes, answer))
+		}
+	}
+	return all
+}
+
+// unregistered returns the recorded compensations that the function lacks. Without strict replay, only a failure requires them.
+func (t *turn) unregistered() (all []skipped) {
+	registered := t.report.Compensations
+	if t.report.Fails != nil {
+		registered = t.report.Fails.Undo
+	} else if !t.isStrict() || registered == nil {
+		return nil
+	}
+	for _, c := range t.compensations {
+		if !t.isAmong(c.name, registered...) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// addRequirements adds what later replays must satisfy to the metadata of a new event of type typ, unless it is already recorded.
+func (t *turn) addRequirements(typ string, n *notes) {
+	switch typ {
+	case t.Own(TypeBegun):
+		n.Strict = t.isStrict()
+		return
+	case t.Own(TypeEnded):
+		return
+	}
+	n.Strict = t.report.Strict && t.strictSince == 0 && t.version > 0
+	for _, name := range t.report.Compensations {
+		if !slices.ContainsFunc(t.compensations, func(c skipped) bool { return c.name == name }) {
+			n.Compensations = append(n.Compensations, name)
+		}
+	}
+	if typ == t.Own(TypeWaiting) && t.report.Compensations != nil {
+		n.AllCompensations = slices.ContainsFunc(t.outcomes, t.hasUnknownCompensation) && !slices.ContainsFunc(t.left, t.hasUnknownCompensation)
+	}
+}
+
+// takeRequirements applies what addRequirements has recorded in the event at position.
+func (h *history) takeRequirements(position uint64, n *notes) {
+	if n.Strict && h.strictSince == 0 {
+		h.strictSince = position
+	}
+	for _, name := range n.Compensations {
+		h.compensations = append(h.compensations, skipped{position: position, kind: "compensation", name: name})
+	}
+	if n.AllCompensations {
+		h.compensationsThrough = position
+	}
+}
+
+// without removes the wait at a position from all.
 func without(all []skipped, position uint64) []skipped {
-	return slices.DeleteFunc(all, func(s skipped) bool { return s.position == position })
+	return slices.DeleteFunc(all, func(s skipped) bool { return s.kind == "wait" && s.position == position })
 }
 
 // answerTo returns the event that completes the unfinished wait w before its timeout, or nil. For a row, that is the Woken event.
@@ -77,12 +188,19 @@ func waitName(n *notes) string {
 	return "sleep"
 }
 
-func (t *turn) describeWait(n *notes, answer *incoming) string {
-	description := "the wait " + Quote(waitName(n))
-	if answer != nil && len(n.For) > 0 {
-		description += " (answered by " + cmp.Or(t.nameAmong(answer.typ, n.For), "an event") + ")"
+func (t *turn) skippedWait(position uint64, n *notes, answer *incoming) skipped {
+	part := skipped{position: position, kind: "wait", name: waitName(n)}
+	if answer != nil {
+		part.answer = t.nameAmong(answer.typ, n.For)
 	}
-	return description
+	return part
+}
+
+// unreachedBy returns what the function had to reach before a new call with the given names or IDs, unless that is known to be inserted.
+func (t *turn) unreachedBy(call ...string) []skipped {
+	return slices.DeleteFunc(t.unreached(), func(part skipped) bool {
+		return slices.ContainsFunc(call, func(name string) bool { return part.position < t.inserted[name] })
+	})
 }
 
 // checkStep returns an error if the new step s may be the result of skipping a part of the history.
@@ -90,12 +208,32 @@ func (t *turn) checkStep(s *api.ProcessStep) error {
 	if s.Undoes {
 		return nil
 	}
-	insertedAt := t.inserted[t.id(s.Type, s.N)]
-	missing := slices.DeleteFunc(t.unreached(), func(part skipped) bool { return part.position < insertedAt })
-	if len(missing) > 0 && t.mayRequestDryRun() {
+	missing := t.unreachedBy(s.Type, t.id(s.Type, s.N))
+	if len(missing) > 0 && !t.isStrict() && t.mayRequestDryRun() {
 		return t.requestDryRun(s)
 	}
 	return t.refuse("runs "+s.Type, missing)
+}
+
+// checkWait does the same for a wait without a stored outcome. A wait has no side effect, so without strict replay it only must not ignore
+// an event that it awaited when the workflow was suspended.
+func (t *turn) checkWait(c *current) error {
+	if t.cancelled != nil { // mayFail checks the history
+		return nil
+	}
+	name := waitName(new(c.notes()))
+	var missing []skipped
+	if t.isStrict() {
+		missing = t.unreachedBy(name)
+	}
+	if w := c.slept; w != nil {
+		missing = without(missing, w.since)
+		answer := skipped{position: w.since, kind: "event", name: t.skippedWait(w.since, &w.notes, t.answerTo(w)).answer}
+		if answer.name != "" && !t.isAmong(answer.name, c.For...) && !t.isRemoved(answer) {
+			missing = append(missing, answer)
+		}
+	}
+	return t.refuse("waits at "+Quote(name), missing)
 }
 
 // refuse gives the delivery back if anything is missing. The reason is the same for all workflows with the same cause.
@@ -103,11 +241,15 @@ func (t *turn) refuse(action string, missing []skipped) error {
 	if len(missing) == 0 {
 		return nil
 	}
+	const maxListed = 10
 	var descriptions []string
 	for _, part := range missing {
-		descriptions = appendNew(descriptions, part.description)
+		if len(descriptions) < maxListed {
+			descriptions = appendNew(descriptions, part.String())
+		}
 	}
-	return t.otherVersion("the function %s without %s. Deploy code that matches the history", action, strings.Join(descriptions, " and "))
+	return t.otherVersion("the function %s without %s, which the workflow has recorded. Run matching code, or declare the change: see 'cairn workflow retry --help'",
+		action, strings.Join(descriptions, " and "))
 }
 
 func appendNew(list []string, s string) []string {

@@ -41,7 +41,7 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	goesOn := !s.Undoes && t.cancelled == nil
 	undone := t.undoing()
 	if undone != nil && goesOn && len(t.ahead()) == 0 {
-		return none, park("the workflow has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the workflow", undone.step, s.Type)
+		return none, t.otherVersion("the workflow has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the workflow", undone.step, s.Type)
 	}
 
 	if err := t.checkStep(s); err != nil {

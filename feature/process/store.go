@@ -16,6 +16,7 @@ func (t *turn) event(what, id string, data any, n notes) event.Event {
 
 func (t *turn) eventOf(typ, id string, data []byte, n notes) event.Event {
 	e := event.Event{Stream: t.stream, Type: typ, ID: id, Data: data, Tags: slices.Clone(t.begun.Tags)}
+	t.addRequirements(typ, &n)
 	meta := encode(n)
 	if len(meta) > len("{}") {
 		e.Meta = meta

@@ -41,6 +41,9 @@ func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 	if err != nil {
 		return none, err
 	}
+	if err := t.checkWait(c); err != nil {
+		return none, err
+	}
 	data, isOver, err := t.isOver(c)
 	switch {
 	case err != nil:

@@ -48,6 +48,9 @@ type world struct {
 	cache    process.Cache
 	function func(calls)
 	deploys  int
+	// These are the worker's options. A worker of release 0.8 has neither, and does not report its compensations in advance.
+	strict, reportsCompensations bool
+	removed                      []string
 
 	effects []string        // in order, deduplicated by idempotency key
 	keys    map[string]bool // the idempotency keys of effects
@@ -264,6 +267,14 @@ func (r *run) send(what api.ProcessReport) api.ProcessReply {
 	all := r.report
 	all.Left = slices.Collect(maps.Keys(r.left))
 	all.Opens, all.Starts, all.Did, all.Waits, all.Restarts, all.Fails, all.Ends = what.Opens, what.Starts, what.Did, what.Waits, what.Restarts, what.Fails, what.Ends
+	all.Reaches = what.Reaches
+	if !what.Opens {
+		all.Strict = r.strict
+		all.Removed = r.removed
+		if r.reportsCompensations {
+			all.Compensations = append([]string{}, r.undo...)
+		}
+	}
 	if what.Did != nil || what.Waits != nil {
 		r.meanwhile = r.beforeOutcome
 	}

@@ -274,7 +274,7 @@ class Cairn:
 
     def process(
         self, name: str, function: Callable[[Process], None], *, key: str, begins: str, hears: str | Iterable[str] = (),
-        parallel: int = 1, worker: str = "", stop: Stop | None = None,
+        parallel: int = 1, worker: str = "", stop: Stop | None = None, strict: bool = False, removed: str | Iterable[str] = (),
     ) -> None:
         """Run processes, together with all other workers that name them so.
 
@@ -287,6 +287,11 @@ class Cairn:
         If function raises a Failure, the steps are done that on_failure names, and the process has ended. After any other
         error it runs again, later each time, and at last waits for a person.
 
+        Set strict in all new workflows. function must then replay all recorded steps and waits before it does anything new. Otherwise
+        the workflow is retried for an hour, so that a worker with matching code can continue it, and is then parked. Declare changes
+        with Process.from_now_on, or list what function may skip in removed: steps and compensations by type, and waits by name. Both
+        options require cluster version 11.
+
         The group that hands out the events is defined, or gets the types that it lacks. If the token may not do that, Forbidden
         has the command for an admin. Earlier events begin nothing: see define_process. parallel, worker and stop are those of work.
         """
@@ -296,7 +301,8 @@ class Cairn:
             returning: Callable[[Process], object] = function  # against its type it may return a coroutine, which is refused
             return await self._io.result("the workflow function", returning(Process(process)))
 
-        run(self._client.process(name, call, key=key, begins=begins, hears=hears, parallel=parallel, worker=worker, stop=stop))
+        run(self._client.process(name, call, key=key, begins=begins, hears=hears, parallel=parallel, worker=worker, stop=stop,
+                                 strict=strict, removed=removed))
 
     def close(self) -> None:
         """Close all connections. What still follows or works in other threads ends with Closed."""

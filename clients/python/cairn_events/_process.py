@@ -259,11 +259,11 @@ class Processes(Works, Decides):
 
     async def process(
         self, name: str, function: Callable[[AsyncProcess], Awaitable[None]], *, key: str, begins: str, hears: str | Iterable[str] = (),
-        parallel: int = 1, worker: str = "", stop: Stop | None = None,
+        parallel: int = 1, worker: str = "", stop: Stop | None = None, strict: bool = False, removed: str | Iterable[str] = (),
     ) -> None:
         """Run processes, as Cairn.process does. function is an async function, and gets an AsyncProcess."""
         itself = Worker(name, begins, texts(hears), lambda run: function(AsyncProcess(run)), self._caller.io, self._caller.options.schemas,
-                        self._evaluate)
+                        self._evaluate, strict, texts(removed))
         await self.define_process(name, key=key, begins=begins, hears=itself.hears)
 
         async def handle(event: Delivery) -> None:

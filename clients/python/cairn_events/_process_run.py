@@ -46,6 +46,9 @@ Effect = Callable[[Step], Any]
 # From this cluster version on, steps can have conditions, and all nodes mark the timeout of a wait.
 _STEPS_VERSION = 10
 
+# From this cluster version on, reports can have strict, removed and compensations.
+_STRICT_VERSION = 11
+
 # The same report would always get one of these: it has no JSON form, or no node can read it.
 _WRONG = (TypeError, ValueError, RecursionError, InvalidRequest, InvalidEvent, TooLarge)
 
@@ -61,6 +64,8 @@ class Worker:
     io: IO
     schemas: Mapping[str, int]
     evaluate: Evaluate
+    strict: bool = False
+    removed: Sequence[str] = ()
     id: str = field(default_factory=new_id)
     ways: Ways = field(default_factory=Ways)
 
@@ -146,6 +151,8 @@ class Run:
 
     async def _open(self) -> None:
         reply = await self._report({"opens": True})
+        if (self._worker.strict or self._worker.removed) and reply.get("cluster_version", 0) < _STRICT_VERSION:
+            self._leave(RetryIn(60, "strict and removed require cluster version 11: upgrade all nodes, then run 'cairn cluster upgrade'"))
         self.begun = read_event(reply["begun"], reply["log"], Event)
         self.now = self.begun.time
         self._past, self._changes = reply.get("past", []), reply.get("changes", {})
@@ -403,6 +410,8 @@ class Run:
                             "fence": delivery.fence, "attempt": delivery.attempt}
         if self._reply:
             report |= {"last": self._reply["last"], "left": [*self._pending], "at": self._at, "now": self.now}
+        if self._reply.get("cluster_version", 0) >= _STRICT_VERSION or (self._reply and worker.strict):
+            report |= {"strict": worker.strict, "removed": worker.removed, "compensations": [*dict(self._undo)]}
         self._reply = await self._send(report | what)
         if leave := self._reply.get("leave"):
             if unconfirmed and leave["how"] == "park":  # invalid events are rejected before the conditions can show a stale read

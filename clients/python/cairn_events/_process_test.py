@@ -45,7 +45,7 @@ class _Test:
 
     def __init__(
         self, name: str, function: Function, *, key: str, begins: str, hears: str | Iterable[str] = (),
-        crash: Callable[[str], bool] = lambda step: False,
+        crash: Callable[[str], bool] = lambda step: False, strict: bool = False, removed: str | Iterable[str] = (),
     ) -> None:
         self._name, self._key, self._crash = name, key, crash
         self._rules = _Rules()
@@ -57,21 +57,26 @@ class _Test:
         """How many attempts have failed, by the position of the event."""
         self._handling = False
         """Whether a workflow function is running."""
-        self.deploy(function, begins=begins, hears=hears)
+        self.deploy(function, begins=begins, hears=hears, strict=strict, removed=removed)
 
-    def deploy(self, function: Function, *, begins: str | None = None, hears: str | Iterable[str] | None = None) -> None:
+    def deploy(
+        self, function: Function, *, begins: str | None = None, hears: str | Iterable[str] | None = None,
+        strict: bool | None = None, removed: str | Iterable[str] | None = None,
+    ) -> None:
         """Replace the program by a new version. Processes go on with it when they wake next. What is left out stays as it was."""
         begins = self._worker.begins if begins is None else begins
         hears = self._worker.hears if hears is None else texts(hears)
+        strict = self._worker.strict if strict is None else strict
+        removed = self._worker.removed if removed is None else texts(removed)
         self._rules.ask({"define": {"name": self._name, "key": self._key, "begins": begins, "hears": hears}})
         call = cast("Callable[[Any], object]", function)
         self._worker: Worker
         io: AsyncIO | BlockingIO = AsyncIO() if inspect.iscoroutinefunction(function) else BlockingIO()
         evaluate = functools.partial(evaluate_in_test, self._rules.ask, io)
         if isinstance(io, AsyncIO):
-            self._worker = Worker(self._name, begins, hears, lambda run: call(AsyncProcess(run)), io, {}, evaluate)
+            self._worker = Worker(self._name, begins, hears, lambda run: call(AsyncProcess(run)), io, {}, evaluate, strict, removed)
         else:
-            self._worker = Worker(self._name, begins, hears, lambda run: call(Process(AsyncProcess(run))), io, {}, evaluate)
+            self._worker = Worker(self._name, begins, hears, lambda run: call(Process(AsyncProcess(run))), io, {}, evaluate, strict, removed)
 
     def now(self) -> datetime:
         """Return the time of the test's clock."""

@@ -320,6 +320,39 @@ class Tests(unittest.TestCase):
         orders.advance(DAY)
         self.assertEqual([None], results(orders, "Reminded"))
 
+    def test_strict_replay_requires_declared_removals(self) -> None:
+        def ship(p: Process) -> None:
+            p.do("Shipped", lambda step: None)
+
+        def original(p: Process) -> None:
+            p.on_failure("Released", lambda step: None)
+            p.named("grace").sleep(DAY)
+
+        orders = ProcessTest("fulfil", original, key="order", begins="OrderPlaced", strict=True)
+        orders.append(about("OrderPlaced"))
+        orders.deploy(ship)
+        with self.assertRaisesRegex(Park, "runs Shipped without the wait grace and the compensation Released"):
+            orders.advance(2 * DAY)
+        orders.deploy(ship, removed=["grace", "Released"])
+        orders.retry()
+        self.assertEqual([None], results(orders, "Shipped"))
+
+    def test_dry_run_may_take_another_path(self) -> None:
+        def original(p: Process) -> None:
+            p.wait("PaymentReceived")
+
+        def inserted(p: Process) -> None:
+            if p.do("Checked", lambda step: True):
+                p.do("Flagged", lambda step: None)
+            original(p)
+
+        orders = new_test(original)
+        orders.append(about("OrderPlaced"))
+        orders.deploy(inserted)
+        orders.append(about("PaymentReceived"))
+        self.assertEqual([None], results(orders, "Flagged"))
+        self.assertEqual([{}], results(orders, "fulfil.Ended"))
+
     def test_a_deploy_adds_a_step_to_a_loop(self) -> None:
         def version(bonus: Callable[[Process], bool]) -> Callable[[Process], None]:
             def function(p: Process) -> None:

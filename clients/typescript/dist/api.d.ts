@@ -1184,6 +1184,10 @@ export type ProcessCommand = {
     result?: unknown;
     /** For `retry`: declares that the step with an unknown outcome did not happen. */
     not_done?: boolean;
+    /** For `retry`: recorded steps, waits and compensations that the code may skip. */
+    removed?: string[];
+    /** For `retry`: new steps and waits that may run before the recorded history is replayed. */
+    inserted?: string[];
 };
 /** The definition of a durable workflow (process): which events start and wake its instances. */
 export type ProcessDefinition = {
@@ -1279,6 +1283,15 @@ export type ProcessReport = {
      * that date. Without it, the date is absolute and the node never moves it.
      */
     now_at?: number;
+    /** The function must replay its whole history before it does anything new. Requires cluster version 11. */
+    strict?: boolean;
+    /** Steps, waits and compensations that the function may skip. Requires cluster version 11. */
+    removed?: string[];
+    /**
+     * Distinct types of the compensations registered so far. If omitted, they are unknown. Requires cluster
+     * version 11.
+     */
+    compensations?: string[];
     /** The worker is about to run the workflow function and requests its history. */
     opens?: boolean;
     starts?: ProcessStep;

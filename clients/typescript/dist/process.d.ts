@@ -16,6 +16,17 @@ export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEven
      * deadlines as durations. It is off by default, because existing workflows compute relative deadlines from `now`.
      */
     absoluteDates?: boolean;
+    /**
+     * Requires the function to replay all recorded steps and waits before it does anything new. Otherwise the workflow is retried for
+     * an hour, so that a worker with matching code can continue it, and is then parked. Declare changes with `fromNowOn` or `removed`.
+     * Use it in all new workflows. It requires cluster version 11.
+     */
+    strict?: boolean;
+    /**
+     * What the function may skip in recorded histories, even if an awaited event has arrived: steps and compensations by type, and
+     * waits by name. It requires cluster version 11.
+     */
+    removed?: readonly string[];
 }
 /** The methods of the client that processes use. */
 interface Client {

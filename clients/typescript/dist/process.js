@@ -42,16 +42,17 @@ export async function work(cairn, cluster, name, run, options) {
         if (how === "settled")
             noteSettled(delivery);
     };
-    const { key: _key, begins: _begins, hears: _hears, absoluteDates: _absoluteDates, ...workOptions } = options;
+    const { key: _key, begins: _begins, hears: _hears, absoluteDates: _absoluteDates, strict: _strict, removed: _removed, ...workOptions } = options;
     return cairn.work(name, handle, { ...workOptions, erased: true });
 }
 export function workerOf(name, run, options) {
     const definition = definitionOf(name, options);
-    const { absoluteDates = false } = options;
-    return { name, definition, absoluteDates, run: run, id: newId(), ways: new Ways() };
+    const { absoluteDates = false, strict = false, removed = [] } = options;
+    return { name, definition, absoluteDates, strict, removed, run: run, id: newId(), ways: new Ways() };
 }
 function definitionOf(name, options) {
-    checkOptions("process", options, ["key", "begins", "hears", "absoluteDates", ...workerOptionNames]);
+    const ownOptionNames = ["key", "begins", "hears", "absoluteDates", "strict", "removed"];
+    checkOptions("process", options, [...ownOptionNames, ...workerOptionNames]);
     const { key, begins, hears = [] } = options;
     for (const [what, text] of Object.entries({ name, key, begins }))
         if (!text)

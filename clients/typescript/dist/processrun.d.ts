@@ -10,6 +10,8 @@ export interface Worker {
     readonly name: string;
     readonly definition: api.ProcessDefinition;
     readonly absoluteDates: boolean;
+    readonly strict: boolean;
+    readonly removed: readonly string[];
     readonly run: (p: Process) => unknown;
     /** A random ID, by which nodes track what this worker has seen. */
     readonly id: string;

@@ -7,6 +7,8 @@ import { Park, RetryIn, reasonOf, textOf } from "./settling.js";
 import { parseTime, timeFormats } from "./times.js";
 /** From this cluster version on, steps can have conditions, and all nodes mark the timeout of a wait. */
 const stepsVersion = 10;
+/** From this cluster version on, reports can have `strict`, `removed` and `compensations`. */
+const strictVersion = 11;
 /** The node's instruction to stop running the function. It does not indicate an error. */
 class Leave extends Error {
     how;
@@ -112,7 +114,9 @@ export class Run {
         return this.#left.why;
     }
     async #open() {
-        const { begun, past = [], key_names = {} } = await this.#report({ opens: true });
+        const { begun, past = [], key_names = {}, cluster_version = 0 } = await this.#report({ opens: true });
+        if ((this.#worker.strict || this.#worker.removed.length > 0) && cluster_version < strictVersion)
+            throw new RetryIn("1m", "strict and removed require cluster version 11: upgrade all nodes, then run 'cairn cluster upgrade'");
         this.#keyNames = new Map(Object.entries(key_names));
         this.begun = begun;
         this.#time = this.begun.time;
@@ -141,7 +145,13 @@ export class Run {
             at: this.#at,
             now: this.#time,
         };
-        this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...what });
+        const isSupported = (this.#reply.cluster_version ?? 0) >= strictVersion || (!what.opens && this.#worker.strict);
+        const declared = isSupported && {
+            strict: this.#worker.strict,
+            removed: [...this.#worker.removed],
+            compensations: [...new Set(this.#undo.map(({ type }) => type))],
+        };
+        this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...declared, ...what });
         const { leave, changes = {} } = this.#reply;
         for (const [name, from] of Object.entries(changes))
             this.#changes.set(name, from);

@@ -46,8 +46,9 @@ export class ProcessTest {
      * unchanged.
      */
     async deploy(run, options) {
-        const { name, definition, absoluteDates } = this.#worker;
-        const worker = workerOf(name, run, options ?? { ...definition, absoluteDates });
+        const { name, definition, absoluteDates, strict, removed } = this.#worker;
+        const unchanged = { ...definition, absoluteDates, strict, removed };
+        const worker = workerOf(name, run, options ?? unchanged);
         await this.#ask({ define: { name, ...worker.definition } });
         this.#worker = worker;
     }

@@ -32,6 +32,17 @@ export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEven
    * deadlines as durations. It is off by default, because existing workflows compute relative deadlines from `now`.
    */
   absoluteDates?: boolean;
+  /**
+   * Requires the function to replay all recorded steps and waits before it does anything new. Otherwise the workflow is retried for
+   * an hour, so that a worker with matching code can continue it, and is then parked. Declare changes with `fromNowOn` or `removed`.
+   * Use it in all new workflows. It requires cluster version 11.
+   */
+  strict?: boolean;
+  /**
+   * What the function may skip in recorded histories, even if an awaited event has arrived: steps and compensations by type, and
+   * waits by name. It requires cluster version 11.
+   */
+  removed?: readonly string[];
 }
 
 /** The methods of the client that processes use. */
@@ -82,7 +93,15 @@ export async function work<B extends AnyEvent, H extends AnyEvent>(
     const how = await new Run(worker, delivery, report, evaluateIn(cluster)).run();
     if (how === "settled") noteSettled(delivery);
   };
-  const { key: _key, begins: _begins, hears: _hears, absoluteDates: _absoluteDates, ...workOptions } = options;
+  const {
+    key: _key,
+    begins: _begins,
+    hears: _hears,
+    absoluteDates: _absoluteDates,
+    strict: _strict,
+    removed: _removed,
+    ...workOptions
+  } = options;
   return cairn.work<B | H>(name, handle, { ...workOptions, erased: true });
 }
 
@@ -92,15 +111,16 @@ export function workerOf<B extends AnyEvent, H extends AnyEvent>(
   options: ProcessOptions<B, H>,
 ): Worker {
   const definition = definitionOf(name, options);
-  const { absoluteDates = false } = options;
-  return { name, definition, absoluteDates, run: run as Worker["run"], id: newId(), ways: new Ways() };
+  const { absoluteDates = false, strict = false, removed = [] } = options;
+  return { name, definition, absoluteDates, strict, removed, run: run as Worker["run"], id: newId(), ways: new Ways() };
 }
 
 function definitionOf<B extends AnyEvent, H extends AnyEvent>(
   name: string,
   options: ProcessOptions<B, H>,
 ): api.ProcessDefinition {
-  checkOptions("process", options, ["key", "begins", "hears", "absoluteDates", ...workerOptionNames]);
+  const ownOptionNames = ["key", "begins", "hears", "absoluteDates", "strict", "removed"] as const;
+  checkOptions("process", options, [...ownOptionNames, ...workerOptionNames]);
   const { key, begins, hears = [] } = options;
   for (const [what, text] of Object.entries({ name, key, begins }))
     if (!text) throw new TypeError(`workflow ${name}: ${what} is missing`);

@@ -16,6 +16,8 @@ export interface Worker {
   readonly name: string;
   readonly definition: api.ProcessDefinition;
   readonly absoluteDates: boolean;
+  readonly strict: boolean;
+  readonly removed: readonly string[];
   readonly run: (p: Process) => unknown;
   /** A random ID, by which nodes track what this worker has seen. */
   readonly id: string;
@@ -27,6 +29,8 @@ type Effect = (step: Step) => unknown;
 
 /** From this cluster version on, steps can have conditions, and all nodes mark the timeout of a wait. */
 const stepsVersion = 10;
+/** From this cluster version on, reports can have `strict`, `removed` and `compensations`. */
+const strictVersion = 11;
 
 // biome-ignore lint/suspicious/noExplicitAny: the interface has the types of results and events
 type Result = Promise<any>;
@@ -141,7 +145,12 @@ export class Run implements Process {
   }
 
   async #open(): Promise<void> {
-    const { begun, past = [], key_names = {} } = await this.#report({ opens: true });
+    const { begun, past = [], key_names = {}, cluster_version = 0 } = await this.#report({ opens: true });
+    if ((this.#worker.strict || this.#worker.removed.length > 0) && cluster_version < strictVersion)
+      throw new RetryIn(
+        "1m",
+        "strict and removed require cluster version 11: upgrade all nodes, then run 'cairn cluster upgrade'",
+      );
     this.#keyNames = new Map(Object.entries(key_names));
     this.begun = begun as Recorded;
     this.#time = this.begun.time;
@@ -170,7 +179,13 @@ export class Run implements Process {
       at: this.#at,
       now: this.#time,
     };
-    this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...what });
+    const isSupported = (this.#reply.cluster_version ?? 0) >= strictVersion || (!what.opens && this.#worker.strict);
+    const declared = isSupported && {
+      strict: this.#worker.strict,
+      removed: [...this.#worker.removed],
+      compensations: [...new Set(this.#undo.map(({ type }) => type))],
+    };
+    this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...declared, ...what });
     const { leave, changes = {} } = this.#reply;
     for (const [name, from] of Object.entries(changes)) this.#changes.set(name, from);
     if (!leave) return this.#reply;

@@ -70,8 +70,9 @@ export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     run: (p: Process<B2, H2>) => Promise<unknown>,
     options?: ProcessOptions<B2, H2>,
   ): Promise<void> {
-    const { name, definition, absoluteDates } = this.#worker;
-    const worker = workerOf(name, run, options ?? ({ ...definition, absoluteDates } as ProcessOptions<B2, H2>));
+    const { name, definition, absoluteDates, strict, removed } = this.#worker;
+    const unchanged = { ...definition, absoluteDates, strict, removed } as ProcessOptions<B2, H2>;
+    const worker = workerOf(name, run, options ?? unchanged);
     await this.#ask({ define: { name, ...worker.definition } });
     this.#worker = worker;
   }

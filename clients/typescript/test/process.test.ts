@@ -412,6 +412,32 @@ test("a deadline after an inserted wait is not early", async () => {
   assert.deepEqual(stepsOf(orders), ["Reminded"]);
 });
 
+test("strict replay requires declared removals", async () => {
+  const ship = (p: Process) => p.do("Shipped", () => null);
+  const original = async (p: Process) => {
+    p.onFailure("Released", () => null);
+    await p.named("grace").sleep("1h");
+  };
+  const orders = new ProcessTest("fulfil", original, { ...order, strict: true });
+  await orders.append(about("OrderPlaced"));
+  await orders.deploy(ship);
+  await assert.rejects(orders.advance("3h"), /runs Shipped without the wait grace and the compensation Released/);
+  await orders.deploy(ship, { ...order, strict: true, removed: ["grace", "Released"] });
+  await orders.retry();
+  assert.deepEqual(stepsOf(orders), ["Shipped"]);
+});
+
+test("a dry run may take another path than the real result", async () => {
+  const orders = new ProcessTest("fulfil", (p: Process) => p.wait("PaymentReceived"), order);
+  await orders.append(about("OrderPlaced"));
+  await orders.deploy(async (p) => {
+    if (await p.do("Checked", () => true)) await p.do("Flagged", () => null);
+    await p.wait("PaymentReceived");
+  });
+  await orders.append(about("PaymentReceived"));
+  assert.deepEqual(stepsOf(orders), ["Checked", "Flagged"]);
+});
+
 test("a parked process resumes after a fix is deployed", async () => {
   const orders = new ProcessTest("fulfil", (p: Process) => p.do("Charged", () => Number.NaN), order);
   await assert.rejects(orders.append(about("OrderPlaced")), /JSON cannot represent NaN/);

@@ -1,9 +1,12 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,31 +14,90 @@ import (
 	"cairn/client/api"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
+	rules "cairn/feature/process"
 )
 
-// onProcess sets Args and RunE so that cmd sends command to one workflow instance. The flags of cmd fill in command.
+// onProcess sets Args and RunE so that cmd sends command to one workflow instance, or to all that --matching selects. The flags of cmd
+// fill in command.
 func onProcess(a *cli.App, cmd *cobra.Command, command *api.ProcessCommand) *cobra.Command {
-	cmd.Args = cli.ExactArgs(2, "a workflow name and an instance tag, such as fulfil order:71; 'cairn workflow list' lists them")
-	cmd.RunE = a.Request(func(ctx context.Context, c *client.Client, args []string) error {
+	matching := ""
+	if cmd.Name() != api.CommandWake {
+		cmd.Flags().StringVar(&matching, "matching", "", "instead of one workflow, select all that are parked or retried for a reason that contains this text")
+		cli.RequireValues(cmd.Flags(), "matching")
+	}
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if matching != "" {
+			return cli.ExactArgs(1, "only a workflow name, because --matching selects the instances")(cmd, args)
+		}
+		return cli.ExactArgs(2, "a workflow name and an instance tag, such as fulfil order:71; 'cairn workflow list' lists them")(cmd, args)
+	}
+	tellOne := a.Request(func(ctx context.Context, c *client.Client, args []string) error {
 		command.Process = args[1]
-		answer, err := c.TellProcess(ctx, args[0], cmd.Name(), *command)
-		if client.IsNotFound(err) { // the node predates the route, or the group is missing; tellEarlier handles both
-			answer.Process = command.Process
-			answer.Done, err = tellEarlier(ctx, c, args[0], cmd.Name(), command)
-		}
-		if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed {
-			return errors.New(words.OneLine(p.Detail)) // drop the problem type to avoid the exit code and advice for append conflicts
-		}
+		return tellProcess(ctx, a, c, args[0], cmd.Name(), command)
+	})
+	tellMatching := a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+		tags, err := matchingProcesses(ctx, c, args[0], matching)
 		if err != nil {
 			return err
 		}
-		done := map[string]string{"process": answer.Process, "done": answer.Done}
-		if answer.State != "" {
-			done["state"] = answer.State
+		var rejections []error // a workflow in the wrong state does not hold up the others
+		for _, tag := range tags {
+			command.Process = tag
+			err := tellProcess(ctx, a, c, args[0], cmd.Name(), command)
+			if err != nil && !errors.As(err, new(*rules.Unfit)) {
+				return err
+			}
+			rejections = append(rejections, err)
 		}
-		return a.PrintDone(done, "%s %s\n", words.Printable(answer.Process), words.OneLine(answer.Done))
+		return errors.Join(rejections...)
 	})
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if matching != "" {
+			return tellMatching(cmd, args)
+		}
+		return tellOne(cmd, args)
+	}
 	return cmd
+}
+
+// matchingProcesses returns the sorted tags of the instances that are parked or retried for a reason that contains text.
+func matchingProcesses(ctx context.Context, c *client.Client, name, text string) ([]string, error) {
+	p, err := processesOf(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	var tags []string
+	for tag := range p.events {
+		reason := cmp.Or(p.parked[tag].Reason, p.delays[tag].Reason)
+		if strings.HasPrefix(tag, p.key) && strings.Contains(reason, text) {
+			tags = append(tags, tag)
+		}
+	}
+	if len(tags) == 0 {
+		return nil, fmt.Errorf("no workflow is parked or retried for a reason that contains %q; 'cairn workflow list %s' shows the reasons", text, name)
+	}
+	slices.Sort(tags)
+	return tags, nil
+}
+
+// tellProcess sends a command to one instance, and prints the response.
+func tellProcess(ctx context.Context, a *cli.App, c *client.Client, name, to string, command *api.ProcessCommand) error {
+	answer, err := c.TellProcess(ctx, name, to, *command)
+	if client.IsNotFound(err) { // the node predates the route, or the group is missing; tellEarlier handles both
+		answer.Process = command.Process
+		answer.Done, err = tellEarlier(ctx, c, name, to, command)
+	}
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed {
+		return &rules.Unfit{Reason: words.OneLine(p.Detail)} // drop the problem type to avoid the exit code and advice for append conflicts
+	}
+	if err != nil {
+		return err
+	}
+	done := map[string]string{"process": answer.Process, "done": answer.Done}
+	if answer.State != "" {
+		done["state"] = answer.State
+	}
+	return a.PrintDone(done, "%s %s\n", words.Printable(answer.Process), words.OneLine(answer.Done))
 }
 
 func newProcessWake(a *cli.App) *cobra.Command {
@@ -52,7 +114,7 @@ version of the application take a different path.`,
 func newProcessCancel(a *cli.App) *cobra.Command {
 	var command api.ProcessCommand
 	cmd := onProcess(a, &cobra.Command{
-		Use:   "cancel NAME WORKFLOW",
+		Use:   "cancel NAME [WORKFLOW]",
 		Short: "Cancel a workflow and compensate its completed steps",
 		Long: `Fail a workflow with the given reason, so that its steps are compensated (undone). No new
 step starts. A step in progress finishes and is also compensated, but if it was the last
@@ -75,7 +137,7 @@ A parked workflow stays parked, and compensation does not start until 'cairn wor
 func newProcessEnd(a *cli.App) *cobra.Command {
 	var command api.ProcessCommand
 	cmd := onProcess(a, &cobra.Command{
-		Use:   "end NAME WORKFLOW",
+		Use:   "end NAME [WORKFLOW]",
 		Short: "Terminate a workflow without compensation",
 		Long: `Permanently terminate a workflow in any state. Its completed steps are not compensated. A step
 in progress runs to completion, but its result is not stored.`,
@@ -89,7 +151,7 @@ func newProcessRetry(a *cli.App) *cobra.Command {
 	var command api.ProcessCommand
 	result := ""
 	cmd := onProcess(a, &cobra.Command{
-		Use:   "retry NAME WORKFLOW",
+		Use:   "retry NAME [WORKFLOW]",
 		Short: "Resume a workflow that is parked or waiting for a retry",
 		Long: `Immediately resume a workflow that is parked or waiting for a retry. If the outcome of a
 non-repeatable step is unknown, first find out whether it ran. If it did, pass its result with
@@ -98,10 +160,16 @@ not, pass --not-done to run it again.
 
 A repeatable step needs neither flag, for example if its event was rejected and you have
 since fixed the application. If a deployment added a step that was flagged as a likely
-mistake, --not-done runs the step and --result skips it.`,
+mistake, --not-done runs the step and --result skips it.
+
+If the code does not match a workflow's history, start a worker with matching code before you
+retry, or declare the change with the names in the reason. --removed lets the code skip a
+recorded step, wait, event or compensation, even if that discards a rejection. --inserted
+lets a new step or wait run first. Both apply only to the history recorded so far.`,
 		Example: `  cairn workflow retry fulfil order:71
   cairn workflow retry book flight:7 --result '"14A"'
-  cairn workflow retry book flight:7 --not-done`,
+  cairn workflow retry book flight:7 --not-done
+  cairn workflow retry refund --matching 'answered by Approved' --removed approval`,
 		PreRunE: func(*cobra.Command, []string) error {
 			switch command.Result = []byte(result); {
 			case result == "":
@@ -116,5 +184,8 @@ mistake, --not-done runs the step and --result skips it.`,
 	}, &command)
 	cmd.Flags().StringVar(&result, "result", "", "record that the step ran, with this JSON result")
 	cmd.Flags().BoolVar(&command.NotDone, "not-done", false, "record that the step did not run, so that it is retried")
+	cmd.Flags().StringArrayVar(&command.Removed, "removed", nil, "recorded step, wait, event or compensation that the code may skip; repeatable")
+	cmd.Flags().StringArrayVar(&command.Inserted, "inserted", nil, "new step or wait that may run before the history is replayed; repeatable")
+	cli.RequireValues(cmd.Flags(), "removed", "inserted")
 	return cmd
 }
