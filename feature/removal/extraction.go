@@ -78,7 +78,12 @@ func (x *extraction) addDeletion(ctx context.Context, body *event.StreamsDeleted
 		}
 	}
 
-	if 2*(x.bytes-bytesBefore) > payloadBytes { // keep the payloads, because replacing them with the copied fields would save less than half
+	copiedBytes := 0
+	for _, extract := range x.found[countBefore:] {
+		extract.OtherForms = nil // a further schema version must not keep a payload on disk
+		copiedBytes += extract.Bytes()
+	}
+	if 2*copiedBytes > payloadBytes { // keep the payloads, because replacing them with the copied fields would save less than half
 		x.hold(allDependents)
 	}
 	if len(x.held) > 0 {

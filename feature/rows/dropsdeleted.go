@@ -49,7 +49,7 @@ func KeepDeleted(ctx context.Context, m fsm.Reader, body *event.ProjectionDefine
 		if mayDrop {
 			limited = ctx
 		}
-		position, err := firstInsufficient(limited, v, c, &keeping, true /* asIfWiped */)
+		position, err := firstInsufficient(limited, v, c, &keeping, v.Position())
 		isUnfinished := errors.Is(err, context.DeadlineExceeded)
 		if err != nil && !isUnfinished {
 			return false, err
@@ -84,7 +84,7 @@ func (k *RetainedCheck) Fault(ctx context.Context, m fsm.Reader, c *projection.C
 	}
 	v := m.View(0)
 	defer v.Close()
-	position, err := firstInsufficient(ctx, v, c, next, false /* asIfWiped */)
+	position, err := firstInsufficient(ctx, v, c, next, next.Defined)
 	switch {
 	case err != nil:
 		return "", err
@@ -95,24 +95,30 @@ func (k *RetainedCheck) Fault(ctx context.Context, m fsm.Reader, c *projection.C
 	return "", nil
 }
 
-// firstInsufficient returns the position of a deleted event that next cannot apply from what remains of it, or 0. With
-// asIfWiped, only the fields that will outlive a payload count.
-func firstInsufficient(ctx context.Context, v *fsm.View, c *projection.Catalog, next *projection.Generation, asIfWiped bool) (position uint64, err error) {
+// firstInsufficient returns the position of a deleted event that next cannot apply from what remains of it, or 0. It covers
+// the deletions up to position through; next is entitled to the payloads of later ones.
+func firstInsufficient(ctx context.Context, v *fsm.View, c *projection.Catalog, next *projection.Generation, through uint64) (position uint64, err error) {
 	live, _ := c.Find(next.Name)
 	types, all := next.TypesNeedingMore(live)
 	if len(types) == 0 && !all {
 		return 0, nil
 	}
 	generations := c.Generations()
-	err = eachDeleted(ctx, v, next, func(e *event.Event, isStreamEnded bool) (bool, error) {
+	liveStreams := live.Definition().Match
+	liveStreams.Types = nil
+	err = eachDeleted(ctx, v, next, through, func(e *event.Event, isStreamEnded bool) (bool, error) {
 		if !all && !slices.Contains(types, e.Type) {
 			return true, nil
+		}
+		if !liveStreams.Matches(e) || live.ByStream() && isStreamEnded { // what remains for other projections must not bring back a stream
+			position = e.Position
+			return false, nil
 		}
 		remains, err := fold.WithExtract(v.State(), v.Deletions, next, e)
 		if err != nil {
 			return false, err
 		}
-		if remains == e && asIfWiped {
+		if remains == e {
 			remains = afterWiping(c, generations, next, e, isStreamEnded)
 		}
 		if _, err := c.Upcast(next, remains); err != nil || remains.Erased {
@@ -128,6 +134,9 @@ func afterWiping(c *projection.Catalog, all []*projection.Generation, next *proj
 	dependents := slices.DeleteFunc(slices.Clone(all), func(g *projection.Generation) bool {
 		return g.Live == 0 || !applies(g, e) || g.ByStream() && isStreamEnded
 	})
+	if len(dependents) == 0 && next.NeedsNoExtract(e.Type) {
+		return e
+	}
 	if len(dependents) == 0 {
 		return next.FromExtract(e, nil)
 	}
@@ -143,8 +152,10 @@ func applies(g *projection.Generation, e *event.Event) bool {
 	return hasRule && g.Matches(e) && !g.Unseen.Has(e.Position)
 }
 
-// eachDeleted visits the deleted events that may count in the rows of g, newest deletion first.
-func eachDeleted(ctx context.Context, v *fsm.View, g *projection.Generation, visit func(e *event.Event, isStreamEnded bool) (more bool, err error)) error {
+// eachDeleted visits the events that were deleted up to a position and may count in the rows of g, newest deletion first.
+func eachDeleted(
+	ctx context.Context, v *fsm.View, g *projection.Generation, through uint64, visit func(e *event.Event, isStreamEnded bool) (more bool, err error),
+) error {
 	streamFilter := g.Filter()
 	streamFilter.Query = event.Query{}
 	ended := map[string]bool{} // streams that were deleted entirely
@@ -168,6 +179,9 @@ func eachDeleted(ctx context.Context, v *fsm.View, g *projection.Generation, vis
 			ended[d.Stream] = ended[d.Stream] || d.Whole
 			if ended[d.Stream] && g.ByStream() {
 				continue // the row was removed with its stream
+			}
+			if e.Position > through {
+				continue
 			}
 
 			for _, position := range positions {
@@ -207,7 +221,7 @@ func DropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next 
 	defer v.Index().Hide(v.Index().Hidden())
 	r := &generationReader{view: v.SeenBy(live), gen: live, catalog: c, stored: fold.NewReader(v.State(), live)}
 	compared := map[string]bool{}
-	err = eachDeleted(ctx, v, live, func(e *event.Event, _ bool) (bool, error) {
+	err = eachDeleted(ctx, v, live, v.Position(), func(e *event.Event, _ bool) (bool, error) {
 		folded, err := fold.WithExtract(v.State(), v.Deletions, live, e)
 		if err != nil || folded.Erased || !next.Unseen.Has(e.Position) {
 			return true, err

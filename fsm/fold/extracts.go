@@ -135,6 +135,9 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 	if err != nil {
 		return nil, err
 	}
+	if value == nil && deletions.Gone(e.Position) && !ChangesNoRow(g, e.Type) && g.NeedsNoExtract(e.Type) {
+		return g.FromExtract(e, &event.Extract{Described: true, Schema: e.Schema}), nil
+	}
 	if value == nil {
 		return g.FromExtract(e, nil), nil
 	}

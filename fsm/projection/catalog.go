@@ -78,7 +78,8 @@ type Generation struct {
 	// unchanged definition, or one with other indexes, inherits the previous generation's set, so that totals still
 	// include events deleted in between. So does a definition with event.ProjectionDefined.KeepsDeleted.
 	deletedEvents
-	firstSchemas map[string]uint32 // Schemas of the first generation in a row that computed its rows with these rules
+	firstSchemas map[string]uint32 // Schemas of the first of the consecutive generations with these rules
+	firstVersion uint32            // Version of that generation
 
 	Withdrawn *Withdrawn // a later definition that was rolled back, or nil
 

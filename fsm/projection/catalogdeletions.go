@@ -35,10 +35,10 @@ func (c *Catalog) Inherit(g *Generation, keepsDeleted bool) {
 	entry := c.names[g.Name]
 	live := entry.live
 	g.deletedEvents = entry.unseen(g.def, c.deleted)
-	g.firstSchemas = g.Schemas
+	g.firstSchemas, g.firstVersion = g.Schemas, g.Version
 	sameFold := live != nil && live.def.SameFold(g.def)
 	if sameFold {
-		g.firstSchemas = live.firstSchemas
+		g.firstSchemas, g.firstVersion = live.firstSchemas, live.firstVersion
 	}
 	if keepsDeleted && live != nil {
 		g.deletedEvents = live.deletedEvents

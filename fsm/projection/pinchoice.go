@@ -1,7 +1,6 @@
 package projection
 
 import (
-	"crypto/sha256"
 	"maps"
 	"slices"
 
@@ -22,16 +21,24 @@ type PinSources struct {
 
 	Current      *Definition      // the definition that is replaced, or nil
 	CurrentTypes *schema.Registry // the schemas whose latest versions Current receives for the types that it does not pin
+
+	retired []retiredRules // the earlier definitions of the projection that had the submitted rules
 }
 
 // typeChoice is the input for choosing the pin of one event type.
 type typeChoice struct {
 	offered   schema.Version
 	isOffered bool
-	current   schema.Version // the version that the replaced definition receives
-	wasPinned bool
-	sameRules bool          // the replaced definition has the same expressions for the type
-	fields    schema.Fields // the fields that the submitted rules read
+	fields    schema.Fields // the fields that the submitted rules and guards read
+	guarded   schema.Fields // the fields that the guards read
+
+	// The remaining fields are set only if the replaced definition depends on the type too.
+	replaces    bool
+	current     schema.Version // the version that it receives
+	wasPinned   bool
+	sameRules   bool // it has the same expressions for the type
+	sameGuards  bool
+	readsNoMore bool // it reads all of fields too
 }
 
 // Complete returns d with the pins that follow from s. The error is an *Error.
@@ -40,28 +47,26 @@ func (s *PinSources) Complete(d *Definition) (*Definition, error) {
 	if err != nil || len(choices) == 0 {
 		return d, err
 	}
-	// An author who has rewritten the rules for one converted type has written the whole definition for the offered versions.
-	isRewritten := slices.ContainsFunc(choices, func(c typeChoice) bool {
-		return !c.sameRules && c.isOffered && !s.Types.SameUnits(c.fields, c.offered, c.current)
-	})
-
+	isRewritten := s.isRewritten(choices)
 	completed := *d
 	completed.Schemas = maps.Clone(d.Schemas)
 	for _, c := range choices {
-		pin := c.offered
+		pin, ok := c.offered, true
 		switch {
-		case !c.isOffered && c.sameRules && c.wasPinned:
-			pin = c.current
 		case !c.isOffered:
-			continue
-		case c.sameRules && !c.wasPinned && !s.FromFolder && s.Types.Precedes(c.offered, c.current):
-			continue // before projections had pins, clients wrote them for the latest version, whatever their own
-		case c.sameRules && !isRewritten:
-			if pin, err = s.pinOfSameRules(c); err != nil {
-				return nil, err
-			}
+			pin, ok = c.current, c.sameRules && c.wasPinned
+		case !c.replaces || c.offered == c.current:
+		case s.Types.Precedes(c.offered, c.current):
+			pin, ok, err = s.pinForRollback(c)
+		case d.unreachableName(s.Types, c.current) != "" && s.Types.SameUnits(c.fields, c.offered, c.current):
+			// The rules have moved to the type's new name.
+		default:
+			pin, err = s.pinForUpgrade(c, isRewritten)
 		}
-		if d.unreachableName(s.Types, pin) == "" {
+		if err != nil {
+			return nil, err
+		}
+		if ok && d.unreachableName(s.Types, pin) == "" {
 			completed.setPin(s.Types.AsPin(pin))
 		}
 	}
@@ -77,43 +82,110 @@ func (s *PinSources) choices(d *Definition) (all []typeChoice, err error) {
 	if err != nil {
 		return nil, err
 	}
+	var replaced *Projection
+	if s.Current != nil {
+		replaced, _ = Compile(s.Current, expr.Newest) // rules that need an older engine must have been rewritten
+	}
+
 	for _, typ := range submitted.unstatedTypes(s.Types) {
 		names := s.Types.Names(typ)
-		c := typeChoice{fields: submitted.fieldsUnder(names)}
+		rules := submitted.rulesOf(d.ruleName(names))
+		c := typeChoice{fields: submitted.fieldsUnder(names), guarded: submitted.guardedFields(rules)}
 		c.offered, c.isOffered = s.Types.PinOf(s.Offered, typ)
-		c.isOffered = c.isOffered && s.Types.CheckPin(c.offered) == nil
-		c.current = c.offered
-		if s.Current != nil && s.Current.dependsOn(names) {
+		c.replaces = replaced != nil && s.Current.dependsOn(names)
+		if c.replaces {
+			old := replaced.rulesOf(s.Current.ruleName(names))
 			c.sameRules = slices.EqualFunc(d.expressionsFor(names), s.Current.expressionsFor(names), isSameExpression)
+			c.sameGuards = slices.EqualFunc(rules.guards, old.guards, func(a, b guard) bool { return isSameExpression(a.Rule, b.Rule) })
+			c.readsNoMore = replaced.reads(old).covers(submitted.reads(rules))
 			c.current, c.wasPinned = s.Types.PinOf(s.Current.Schemas, typ)
 			if !c.wasPinned {
 				c.current = s.CurrentTypes.Latest(typ)
 			}
-			// Rules that have moved to a new name were written for a version with that name.
-			c.sameRules = c.sameRules && (!c.isOffered || d.unreachableName(s.Types, c.current) == "" || !s.Types.SameUnits(c.fields, c.offered, c.current))
+		}
+
+		// Rows without a pin are rebuilt once the version exists, but new guards would misjudge appends until then.
+		if missing := s.Types.CheckPin(c.offered); missing != nil {
+			if c.replaces && !c.sameGuards && !c.guarded.IsEmpty() {
+				return nil, wrong("schemas", "the client pins {%s}, but %v: register that version before the projection, or state another in \"schemas\"", c.offered, missing)
+			}
+			c.isOffered = false
 		}
 		all = append(all, c)
 	}
 	return all, nil
 }
 
-// pinOfSameRules chooses between the current and the offered version for rules that are submitted unchanged.
-func (s *PinSources) pinOfSameRules(c typeChoice) (schema.Version, error) {
+// guardedFields returns the data fields on which the guards of r depend, apart from the key.
+func (p *Projection) guardedFields(r *rules) schema.Fields {
+	if len(r.guards) == 0 {
+		return schema.Fields{}
+	}
+	withoutKey := *p
+	withoutKey.key = nil
+	return withoutKey.reads(&rules{guards: r.guards, parts: r.parts}).fields()
+}
+
+// isRewritten reports whether the author has edited the expressions whose values the offered versions change. If some of
+// them are guards, only those count.
+func (s *PinSources) isRewritten(choices []typeChoice) bool {
+	var editsRules, affectsGuards, editsGuards bool
+	for _, c := range choices {
+		if !c.isOffered || !c.replaces || s.Types.SameUnits(c.fields, c.offered, c.current) {
+			continue
+		}
+		editsRules = editsRules || !c.sameRules
+		editsGuards = editsGuards || !c.sameGuards
+		affectsGuards = affectsGuards || !s.Types.SameUnits(c.guarded, c.offered, c.current)
+	}
+	return editsGuards || editsRules && !affectsGuards
+}
+
+// isEquivalent reports whether the rules read the same from the current and from the offered version.
+func (s *PinSources) isEquivalent(c typeChoice) bool {
+	return s.Types.Between(c.current, c.offered).Keeps(c.fields) && s.Types.Between(c.offered, c.current).Keeps(c.fields)
+}
+
+// pinForUpgrade chooses between the current version and a later one.
+func (s *PinSources) pinForUpgrade(c typeChoice, isRewritten bool) (schema.Version, error) {
 	types := s.Types
 	forward := types.Between(c.current, c.offered)
-	backward := types.Between(c.offered, c.current)
-	isEquivalent := forward.Keeps(c.fields) && backward.Keeps(c.fields) && !types.ReplacesUpcast(c.current, c.offered)
+	sameUnits := types.SameUnits(c.fields, c.offered, c.current)
+	isUnaffected := s.isEquivalent(c) && !types.ReplacesUpcast(c.current, c.offered, 0)
+	// The rules still read a field that only the current version has.
+	needsCurrent := forward.Lacks(c.fields) && c.readsNoMore && types.CanDowncast(c.fields, c.offered, c.current)
 	switch {
-	case isEquivalent && c.wasPinned:
+	case c.sameRules && c.wasPinned && isUnaffected:
 		return c.current, nil // this avoids a rebuild
-	case !types.Precedes(c.current, c.offered), forward.Keeps(c.fields):
+	case needsCurrent && (sameUnits || c.sameRules && !isRewritten):
+		return c.current, nil
+	case needsCurrent:
+		return c.current, askForVersion(types, c.current, c.offered, "the edited rules read a field that the new version does not have")
+	case forward.Keeps(c.fields), isRewritten, sameUnits && (!c.sameRules || forward.Lacks(c.fields)):
 		return c.offered, nil
-	case !forward.Lacks(c.fields):
-		return schema.Version{}, askForVersion(types, c.current, c.offered, "the rules are unchanged, but the new version changes the values that they read")
-	case types.CanDowncast(c.fields, c.offered, c.current):
-		return c.current, nil // the rules read a field that the offered version does not have
 	}
-	return c.offered, nil
+	return c.current, askForVersion(types, c.current, c.offered, "the new version changes values that unchanged rules or guards read")
+}
+
+// pinForRollback chooses between the current version and an earlier one. ok is false if the type gets no pin.
+//
+// Before projections had pins, a client wrote them for the latest version, whatever its own. Its pin is therefore not enough
+// to give rules an earlier version than they have ever had.
+func (s *PinSources) pinForRollback(c typeChoice) (pin schema.Version, ok bool, err error) {
+	types := s.Types
+	hadOffered := slices.ContainsFunc(s.retired, func(r retiredRules) bool {
+		return types.Between(r.version(types, types.Identity(c.offered.Type).Original()), c.offered).Keeps(c.fields)
+	})
+	switch {
+	case c.sameRules && c.wasPinned && s.isEquivalent(c):
+		return c.current, true, nil // this avoids a rebuild, and keeps corrected upcasts
+	case s.FromFolder || hadOffered:
+	case c.sameRules:
+		return c.current, c.wasPinned, nil
+	case !c.wasPinned && !types.SameUnits(c.fields, c.current, c.offered):
+		return pin, false, askForVersion(types, c.offered, c.current, "it replaces one that receives other values than its client")
+	}
+	return c.offered, true, nil
 }
 
 func askForVersion(types *schema.Registry, earlier, later schema.Version, reason string) error {
@@ -175,109 +247,3 @@ func (d *Definition) expressionsFor(names []string) []string {
 }
 
 func isSameExpression(a, b string) bool { return a == b || expr.Equivalent(a, b) }
-
-// maxRetired is the number of replaced definitions that the catalog remembers for each projection.
-const maxRetired = 64
-
-// retiredRules records the schema versions that a definition received when it was replaced.
-type retiredRules struct {
-	digest       [sha256.Size]byte
-	pins, latest map[string]uint32 // Definition.Schemas and Generation.Schemas
-}
-
-// rulesDigest identifies a definition regardless of its pins, readers and indexes.
-func (d *Definition) rulesDigest() [sha256.Size]byte {
-	rules := *d
-	rules.Schemas = nil
-	rules.Readers = nil
-	rules.Indexes = nil
-	return sha256.Sum256(rules.Canonical())
-}
-
-// retiredWith returns the value of n.retired once live has replaced n.live.
-func (n named) retiredWith(live *Generation) *[]retiredRules {
-	if n.live == nil || live == nil || n.live.Defined == live.Defined {
-		return n.retired
-	}
-	all := []retiredRules{{n.live.def.rulesDigest(), n.live.def.Schemas, n.live.Schemas}}
-	if n.retired != nil {
-		all = append(all, (*n.retired)[:min(len(*n.retired), maxRetired-1)]...)
-	}
-	return &all
-}
-
-// retiredAs returns the latest record of a replaced definition with the rules of d, or nil.
-func (n named) retiredAs(d *Definition) *retiredRules {
-	digest := d.rulesDigest()
-	if n.retired == nil || n.newest().def.rulesDigest() == digest {
-		return nil
-	}
-	for i := range *n.retired {
-		if rules := &(*n.retired)[i]; rules.digest == digest {
-			return rules
-		}
-	}
-	return nil
-}
-
-// completePins returns d with the pins that follow from those of its client and from the projection's history.
-func (c *Catalog) completePins(d *Definition, clientPins map[string]uint32) (*Definition, error) {
-	if err := d.checkPins(c.coming); err != nil {
-		return nil, err
-	}
-	sources := PinSources{Types: c.coming, Offered: clientPins, CurrentTypes: c.types}
-	current := c.Newest(d.Name)
-	if current == nil {
-		return sources.Complete(d)
-	}
-	sources.Current = current.def
-	d, err := sources.Complete(d)
-	if err != nil {
-		return nil, err
-	}
-	retired := c.names[d.Name].retiredAs(d)
-	if retired == nil && current.def.Schemas == nil || !c.coming.Upcasting() {
-		return d, nil
-	}
-	return d, c.checkUnpinned(d, current, retired)
-}
-
-// checkUnpinned covers the types for which d has no pin from any source. Their rules would receive the latest version, which
-// is wrong if they were written for an earlier one. It adds a pin to d if the records agree on one.
-func (c *Catalog) checkUnpinned(d *Definition, current *Generation, retired *retiredRules) error {
-	types := c.coming
-	submitted, err := Compile(d, expr.Newest)
-	if err != nil {
-		return err
-	}
-	for _, typ := range submitted.unstatedTypes(types) {
-		fields := submitted.fieldsUnder(types.Names(typ))
-		latest := types.Latest(typ)
-		if retired != nil {
-			earlier := retired.version(types, typ)
-			switch {
-			case types.Between(earlier, latest).Keeps(fields), d.unreachableName(types, earlier) != "":
-			case earlier == types.Default(typ): // the rules are back, from a client that still uses their version
-				d.setPin(types.AsPin(earlier))
-			case !types.SameUnits(fields, earlier, latest):
-				return askForVersion(types, earlier, latest, "the projection had these rules before an upcast changed the values that they read")
-			}
-		} else if pin, ok := current.pins[typ]; ok && !types.SameUnits(fields.Intersect(current.fieldsRead(pin.Type)), pin, latest) {
-			return askForVersion(types, pin, latest, "it replaces one that is written for an earlier version with other values")
-		}
-	}
-	return nil
-}
-
-// version returns the version of a type, given by its first name, that the rules received.
-func (r *retiredRules) version(types *schema.Registry, typ string) schema.Version {
-	for _, pins := range []map[string]uint32{r.pins, r.latest} {
-		if version, ok := types.PinOf(pins, typ); ok {
-			return version
-		}
-	}
-	if types.Registration(typ, 1).Converts() {
-		return schema.Version{Type: typ}
-	}
-	return schema.Version{Type: typ, Number: 1}
-}

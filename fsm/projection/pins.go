@@ -201,12 +201,12 @@ func (c *Catalog) CheckUnits(name string, pins map[string]uint32) error {
 			continue
 		}
 		fields := g.foldReads(rows.Type).fields()
-		// Rules without a pin may have been written to keep the unit of older clients, unless they predate the upcast.
+		// Rules from before pins and readers existed may keep the unit of older clients, unless they predate the upcast.
 		first, ok := c.types.PinOf(g.firstSchemas, typ)
 		if !ok {
 			first = schema.Version{Type: c.types.Identity(typ).Original()}
 		}
-		isUnitKnown := g.IsPinned(typ) || !c.types.SameUnits(fields, rows, first)
+		isUnitKnown := g.IsPinned(typ) || g.firstVersion >= event.ClusterVersionPinnedProjections || !c.types.SameUnits(fields, rows, first)
 		if isUnitKnown && !c.types.SameUnits(fields, rows, client) && !g.def.listsReader(c.types, client) {
 			return &UnitError{Projection: name, Rows: c.types.AsPin(rows), Client: c.types.AsPin(client)}
 		}

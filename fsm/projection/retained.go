@@ -13,7 +13,8 @@ import (
 
 // From event.ClusterVersionRetainedFields on, an extract describes itself: it records its schema version, and which of the
 // fields that projections read were absent. Any later rules can therefore tell whether it has what they need. If projections
-// receive different versions of the event, the extract has one form for each.
+// receive different versions of the event, the extract has one form for each. A conversion may lose precision or supply
+// defaults, so one more form holds the stored values from which the others were converted.
 //
 // An earlier extract records only the fields that were present. The others follow from the rules for which it was made.
 
@@ -23,15 +24,48 @@ const (
 	insufficientExtract = event.BeforeSchemas - maxSchemas - 2
 )
 
+// plannedForm is an event in one schema version, with the fields that are retained of it.
+type plannedForm struct {
+	version  schema.Version
+	received *event.Event
+	reads    *Reads
+}
+
+// withForm adds f to forms, or its fields to an equal form.
+func withForm(forms []plannedForm, f plannedForm) []plannedForm {
+	for _, other := range forms {
+		if other.version == f.version && bytes.Equal(other.received.Data, f.received.Data) {
+			other.reads.add(f.reads)
+			return forms
+		}
+	}
+	return append(forms, f)
+}
+
+// withStoredForm adds to forms the stored fields of e from which they were converted.
+func (c *Catalog) withStoredForm(forms []plannedForm, e *event.Event) []plannedForm {
+	stored := plannedForm{schema.Version{Type: e.Type, Number: e.Schema}, e, newReads()}
+	for _, f := range forms {
+		version := c.coming.VersionOf(f.version.Type, f.version.Number)
+		data, _, ok := f.reads.Extract(f.received)
+		if !ok || e.ContentType != "" || c.coming.Between(stored.version, version).KeepsData() {
+			continue
+		}
+		maps.Copy(stored.reads.meta, f.reads.meta)
+		for _, name := range c.coming.Origins(e, version, f.reads.fields(), schema.Retained(data, f.reads.data)) {
+			stored.reads.data[name] = true
+		}
+	}
+	if len(stored.reads.data) == 0 {
+		return forms
+	}
+	return withForm(forms, stored)
+}
+
 // Extract returns the fields of the deleted event e that the given generations need to apply it again. ok is false if they
 // need the whole payload.
 func (c *Catalog) Extract(e *event.Event, dependents []*Generation) (_ event.Extract, ok bool) {
-	type form struct {
-		version  schema.Version
-		received *event.Event
-		reads    *Reads
-	}
-	var forms []form
+	var forms []plannedForm
 	received := make([]*event.Event, len(dependents))
 	for i, g := range dependents {
 		var err error
@@ -39,14 +73,9 @@ func (c *Catalog) Extract(e *event.Event, dependents []*Generation) (_ event.Ext
 			return event.Extract{}, false
 		}
 		version := g.versionOf(received[i])
-		reads := g.foldReads(version.Type)
-		same := slices.IndexFunc(forms, func(f form) bool { return f.version == version && bytes.Equal(f.received.Data, received[i].Data) })
-		if same < 0 {
-			forms = append(forms, form{version, received[i], reads})
-		} else {
-			forms[same].reads.add(reads)
-		}
+		forms = withForm(forms, plannedForm{version, received[i], g.foldReads(version.Type)})
 	}
+	forms = c.withStoredForm(forms, e)
 
 	all := make([]event.Extract, len(forms))
 	for i, f := range forms {
@@ -152,7 +181,7 @@ func (g *Generation) FromExtract(e *event.Event, x *event.Extract) *event.Event 
 	reduced.Type = cmp.Or(x.Type, e.Type)
 	reduced.DataSize = uint32(x.Size)
 	reduced.Data, reduced.Meta = x.Data, x.Meta
-	if !x.Described && g.firstRules == nil {
+	if !x.Described && g.firstRules == nil && !g.isCorrectedSince(e, x) {
 		reduced.Schema = ExtractSchema(x.Schema) // see upcastExtract
 		return &reduced
 	}
@@ -166,6 +195,9 @@ func (g *Generation) FromExtract(e *event.Event, x *event.Extract) *event.Event 
 			if isOwnVersion != (g.Receives(form.Type) == g.types.VersionOf(form.Type, form.Schema)) {
 				continue
 			}
+			if x.Described && !isOwnVersion && !g.startFrom(e, &form) {
+				continue
+			}
 			if typ, data, ok := g.convertForm(e, &form); ok {
 				reduced.Type, reduced.Schema = typ, sufficientExtract
 				reduced.Data, reduced.Meta = data, form.Meta
@@ -175,6 +207,48 @@ func (g *Generation) FromExtract(e *event.Event, x *event.Extract) *event.Event 
 	}
 	reduced.Schema = insufficientExtract
 	return &reduced
+}
+
+// NeedsNoExtract reports whether g applies the wiped events of a type even if no projection had a rule for them, because the
+// rule was added later and reads no payload. Rows that are keyed by stream are exempt, because they may have ended with it.
+func (g *Generation) NeedsNoExtract(typ string) bool {
+	return g.firstRules != nil && !g.ByStream() && newReads().covers(g.foldReads(g.Receives(typ).Type))
+}
+
+// startFrom reports whether converting a form gives g the same values as converting the stored event e would. If the form has
+// the stored data, startFrom labels it with the stored version, to which a corrected upcast may apply.
+func (g *Generation) startFrom(e *event.Event, form *event.Extract) bool {
+	types := g.types
+	stored := schema.Version{Type: e.Type, Number: e.Schema}
+	extracted := types.VersionOf(form.Type, form.Schema)
+	target := g.Receives(form.Type)
+	isOnTheWayUp := types.Precedes(stored, extracted) && types.Precedes(extracted, target) && !types.ReplacesUpcast(extracted, target, 0)
+	isOnTheWayDown := types.Precedes(extracted, stored) && types.Precedes(target, extracted)
+	readsNoData := e.ContentType != "" || g.foldReads(target.Type).fields().IsEmpty()
+	if isOnTheWayUp || isOnTheWayDown || readsNoData {
+		return true
+	}
+	if !types.Between(stored, extracted).KeepsData() {
+		return false
+	}
+	form.Type, form.Schema = stored.Type, stored.Number
+	if stored.Number == 0 && extracted.Type == stored.Type {
+		form.Schema = min(extracted.Number, 1) // the event conformed to the first schema
+	}
+	return true
+}
+
+// earlierVersion returns the version of an extract of e that does not describe itself.
+func (g *Generation) earlierVersion(e *event.Event, x *event.Extract) schema.Version {
+	return g.types.Conversion(cmp.Or(x.Type, e.Type), x.Schema, true /* conforms */, func(string) uint32 { return 0 }).End
+}
+
+// isCorrectedSince reports whether an extract that does not describe itself may be the result of an upcast that was replaced
+// since. Schemas of earlier cluster versions do not count, because that would change existing rows.
+func (g *Generation) isCorrectedSince(e *event.Event, x *event.Extract) bool {
+	extracted := g.earlierVersion(e, x)
+	isConverted := g.types.Precedes(schema.Version{Type: e.Type, Number: max(e.Schema, 1)}, extracted)
+	return isConverted && g.types.ReplacesUpcast(extracted, g.Receives(e.Type), event.ClusterVersionRetainedFields)
 }
 
 // predatesRules reports whether x was made for other projections, before a rename gave its type the name for which g has
@@ -204,16 +278,15 @@ func (g *Generation) convertForm(e *event.Event, form *event.Extract) (typ strin
 	}
 
 	retained := schema.Retained(form.Data, known.data)
-	stored := schema.Version{Type: e.Type, Number: e.Schema}
-	extracted := g.types.VersionOf(form.Type, form.Schema)
-	target := g.Receives(form.Type)
 	switch {
-	case form.Described && e.Schema > 0 && stored != extracted && g.types.ReplacesUpcast(extracted, target):
-		// The form may be the result of an upcast that was corrected since, so start again from the stored version.
+	case !form.Described && g.isCorrectedSince(e, form):
+		// Such an extract lacks the stored values, so a downcast must restore them.
+		stored := schema.Version{Type: e.Type, Number: e.Schema}
+		extracted := g.earlierVersion(e, form)
 		original, _ := g.types.Between(extracted, stored).Apply(e, retained)
 		again, _ := g.types.Between(stored, extracted).Apply(e, original)
 		if !again.Contradicts(retained) {
-			converted, _ := g.types.Between(stored, target).Apply(e, original)
+			converted, _ := g.types.Between(stored, g.Receives(form.Type)).Apply(e, original)
 			data = converted.Select(needed.dataFields(), false /* all */)
 		}
 	case conversion.KeepsData() && alternative.KeepsData() && known.covers(needed):
@@ -236,7 +309,7 @@ func (g *Generation) convertForm(e *event.Event, form *event.Extract) (typ strin
 // knownFields returns the fields that a form of an extract of e has, or that the event is known to have lacked.
 func (g *Generation) knownFields(e *event.Event, form *event.Extract) *Reads {
 	known := &Reads{data: memberNames(form.Data, form.AbsentData), meta: memberNames(form.Meta, form.AbsentMeta)}
-	if rules := g.firstRules; !form.Described && rules.Matches(e) {
+	if rules := cmp.Or(g.firstRules, g.Projection); !form.Described && rules.Matches(e) {
 		typ := form.Type
 		if rules.WasOther(typ) {
 			typ = "*"

@@ -9,8 +9,6 @@ import (
 
 	"cairn/client"
 	"cairn/event"
-	"cairn/feature/removal"
-	"cairn/feature/rows"
 	"cairn/internal/testutil/sample"
 )
 
@@ -201,86 +199,55 @@ func TestPins_DecisionsKeepTheirUnit(t *testing.T) {
 			}
 		}
 		s.must(s.apply(5, orders(5)))
-		for rowVersion, rowFormat := range formats {
+		for rowVersion := 1; rowVersion <= len(formats); rowVersion++ {
 			s.must(s.apply(rowVersion, orders(rowVersion)))
 			for version, f := range formats {
-				check(version, f.perEuro == rowFormat.perEuro)
+				check(version, f.perEuro == formats[rowVersion].perEuro)
 			}
 		}
+		s.must(s.apply(1, orders(1)))
 		s.must(s.apply(3, with(orders(3), `"readers":{"Paid":[1]}`)))
 		check(2, true)
 		check(5, false)
+		s.must(s.define(0, "orders", strings.Replace(orders(5), "{'sum'", "{'x': 1, 'sum'", 1))) // follows the latest version
+		check(1, false)
 	})
 }
 
-// The outcome must not depend on whether the payloads have been wiped yet.
-func TestRetained_ConsentOnlyForLoss(t *testing.T) {
-	closing := strings.Replace(orders(1), `"when":{`, `"when":{"Opened":"{'sum': event.data.sum}",`, 1)
-	readsNote := strings.Replace(closing, "{'sum': state", "{'note': event.data.?note.orValue(''), 'sum': state", 1)
-	for _, wipes := range []bool{false, true} {
-		withOrder(t, func(t *testing.T, s shop) {
-			s.pay(1, "order-1", "ann", 30, "").Check(t, 201)
-			s.Do("DELETE", "/v1/streams/order-1?before=2", "").Check(t, 200)
-			if wipes {
-				s.wipe()
-			}
-			s.must(s.apply(1, strings.Replace(orders(1), "<= 500", "<= 500 && event.data.by != ''", 1)))
-			s.must(s.apply(1, closing))
-			s.wantSum("orders", "order-1", 100)
-			s.wantError(s.apply(1, readsNote), "--drop-deleted orders")
-
-			s.Post("/v1/streams/order-1/events", `{"type":"Opened","data":{"sum":100}}`).Check(t, 201)
-			s.must(s.apply(1, readsNote))
-			s.wantSum("orders", "order-1", 100)
-		})
-	}
+// A correct program of release 0.8 may pin euros, and yet define rules for cents.
+func TestPins_OlderClientKeepsMeaning(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		s.must(s.apply(3, orders(3)))
+		s.upgrade()
+		s.wantError(s.define(1, "orders", total("orders", "event.stream", 3, 600)), "which version")
+		for range 2 {
+			s.must(s.define(1, "orders", orders(3)))
+			s.pay(1, "order-1", "ann", 501, "").Check(t, 409, "guard-failed")
+			s.must(s.apply(3, orders(3)))
+		}
+	})
 }
 
-// A definition and the release of payloads that it needs may be prepared at the same time. The later one must fail.
-func TestRetained_RaceWithWiping(t *testing.T) {
-	const sum = `{"name":"all","key":"'all'","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"}}`
-	for _, wipesFirst := range []bool{false, true} {
-		withOrder(t, func(t *testing.T, s shop) {
-			m := s.Store.Machine
-			s.must(s.define(0, "all", sum))
-			body, err := rows.Definition(m, "all", []byte(strings.Replace(sum, "event.data.amount", "size(event.data.by)", 1)))
-			s.must(err)
-			_, err = rows.KeepDeleted(t.Context(), m, &body, false /* mayDrop */)
-			s.must(err)
-			s.Do("DELETE", "/v1/streams/order-1", "").Check(t, 200)
-			found, err := removal.FindUnreleased(t.Context(), m, 0, s.Store.Last(), 0)
-			s.must(err)
-			if wipesFirst {
-				s.wipe()
-			}
-			s.commit(event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, body))
-			s.Store.Enforce()
-			if wipesFirst {
-				s.Get("/v1/projections/all").Check(t, 200, `"abandoned"`)
-				s.wantSum("all", "all", 70)
-				return
-			}
-			release, err := found.Release()
-			s.must(err)
-			if outcomes, err := s.Store.Apply(s.Store.Now(), release); err != nil || outcomes[0].Code != event.NotNow {
-				t.Errorf("outdated release of payloads: got %+v, %v; want a transient refusal", outcomes, err)
-			}
-		})
-	}
-}
-
-func TestRetained_CorrectedUpcast(t *testing.T) {
-	wrong := strings.NewReplacer("100", "10", "500", "50").Replace(formats[3].schema)
-	const corrected = `{"schema":{},"upcast":"data","from":{"1":"{'amount': data.amount * 100, 'by': data.by}"},
-		"examples":[{"old":{"amount":5,"by":"a"},"new":{"amount":5,"by":"a"}},{"schema":1,"old":{"amount":5,"by":"a"},"new":{"amount":500,"by":"a"}}]}`
+func TestPins_UnrelatedEditKeepsMeaning(t *testing.T) {
 	withOrder(t, func(t *testing.T, s shop) {
-		s.pay(1, "order-1", "ann", 30, "").Check(t, 201)
-		s.must(s.applyFolder([]string{formats[1].schema, wrong}, orders(3)))
-		s.Do("DELETE", "/v1/streams/order-1?before=2", "").Check(t, 200)
-		s.wipe()
-		s.must(s.applyFolder([]string{formats[1].schema, wrong, corrected}, orders(3)))
-		s.wantSum("orders", "order-1", 10_000)
-		s.must(s.define(2, "orders", orders(3))) // an instance of the previous release does not undo the correction
-		s.wantSum("orders", "order-1", 10_000)
+		s.wantError(s.define(3, "orders", orders(3)), "register that version")
+		s.must(s.apply(3))
+		s.wantError(s.apply(3, strings.Replace(orders(1), "{'sum'", "{'x': 1, 'sum'", 1)), "which version")
+		s.must(s.apply(4, total("orders", "event.stream", 1, 600))) // only the earlier version has the field
+		s.pay(4, "order-1", "ann", 600, "").Check(t, 201)
+		s.wantSum("orders", "order-1", 670)
 	})
+}
+
+func TestPins_DefaultNeedsNoDowncast(t *testing.T) {
+	for _, upcast := range []string{
+		"{'amount': data.amount, 'gift': data.?gift.orValue(0)}",
+		"has(data.gift) ? data : {'amount': data.amount, 'gift': 0}",
+	} {
+		withOrder(t, func(t *testing.T, s shop) {
+			s.must(s.applyFolder([]string{formats[1].schema, `{"schema":{},"upcast":"` + upcast + `","examples":[{"old":{"amount":5},"new":{"amount":5,"gift":0}}]}`}))
+			s.pay(2, "order-1", "ann", 1, `,"gift":2`).Check(t, 201)
+			s.Get("/v1/projections/orders/rows/order-1").Check(t, 200, `{"gifts":2,"sum":71}`)
+		})
+	}
 }

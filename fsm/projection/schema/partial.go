@@ -254,23 +254,31 @@ func (r *partialRun) upcast(p *expr.Program) Partial {
 	return Partial{value: mapOf(values), known: known, rest: true}
 }
 
-// reverse undoes the upcast p. A field that p copies is restored from its copy, and any other field that p reads is unknown.
-// The remaining fields stay as they are.
+// reverse undoes the upcast p. A field that p copies is restored from its copy. Any other field that p reads is known only if
+// p reproduces the data from it, as when it supplies a default. The remaining fields stay as they are.
 func (r *partialRun) reverse(p *expr.Program) Partial {
-	inputs, readsAll := p.MembersRead("data")
-	if p.Fields() == nil || readsAll || p.Reads("event", "data") || r.data.value.Kind() != expr.Map {
+	again := r.upcast(p)
+	_, readsAll := p.MembersRead("data")
+	isOpaque := p.Fields() == nil || readsAll || p.Reads("event", "data")
+	if isOpaque || r.data.value.Kind() != expr.Map {
+		if again.Agrees(r.data, nil, true /* all */) {
+			return r.data
+		}
 		return Partial{}
 	}
+
 	values := maps.Collect(r.data.value.Members())
 	known := map[string]bool{}
 	maps.Copy(known, r.data.known)
-	for _, name := range inputs {
-		known[name] = false
-		delete(values, name)
-	}
 	for _, field := range p.Fields() {
 		if field.CopyOf("data") != "" {
 			delete(values, field.Name)
+		} else if again.Agrees(r.data, []string{field.Name}, false /* all */) {
+			continue
+		}
+		for _, name := range inputsOf(field).Names {
+			known[name] = false
+			delete(values, name)
 		}
 	}
 	for _, field := range p.Fields() {
@@ -283,7 +291,7 @@ func (r *partialRun) reverse(p *expr.Program) Partial {
 			values[source] = value
 		}
 	}
-	r.took += len(values) + len(p.Fields())
+	r.took += (1 + len(values)) * len(p.Fields())
 	return Partial{value: mapOf(values), known: known, rest: r.data.rest}
 }
 

@@ -127,12 +127,14 @@ func (g *Registry) addStepDown(c *Conversion, to Version) {
 }
 
 // ReplacesUpcast reports whether a version after from, up to and including to, has an upcast in "from". Older events may
-// then reach version to without passing through version from.
-func (g *Registry) ReplacesUpcast(from, to Version) bool {
+// then reach version to without passing through version from. It ignores schemas from before a cluster version.
+func (g *Registry) ReplacesUpcast(from, to Version, sinceClusterVersion uint32) bool {
 	for _, name := range g.Names(to.Type) {
 		for number := uint32(1); number <= g.Newest(name); number++ {
 			v := g.VersionOf(name, number)
-			if len(g.Registration(name, number).From) > 0 && g.Precedes(from, v) && !g.Precedes(to, v) {
+			r := g.Registration(name, number)
+			isBetween := g.Precedes(from, v) && !g.Precedes(to, v)
+			if isBetween && len(r.From) > 0 && r.Version >= sinceClusterVersion {
 				return true
 			}
 		}
