@@ -98,17 +98,23 @@ func (d *decider) checkTakenOver(activation *event.Event, all []*projection.Gene
 	if err := json.Unmarshal(activation.Data, &body); err != nil {
 		return "", err
 	}
-	isApplied := func(f fold.Failure) (bool, error) { return f.Position <= d.state.position, nil } // a replay may find later records
 	for _, g := range all {
 		checkedPosition, isChecked := body.CheckedThrough[g.Name]
 		if !isChecked {
 			continue
 		}
-		position, err := fold.FindFailure(d.core.image.index, g, checkedPosition, isApplied)
+		// A build continues past this entry only if the entry was rejected. A replay must then reject it too, although a later
+		// deletion may have removed the stopped row.
+		cursor, err := fold.StoredCursor(d.core.image.index, g)
 		if err != nil {
 			return "", err
 		}
-		if position > 0 || fold.AddsFailure(g, changes) {
+		wasRejected := g.Refolds == 0 && cursor > d.state.position
+		position, err := fold.FindFailure(d.core.image.index, g, checkedPosition, func(fold.Failure) (bool, error) { return true, nil })
+		if err != nil {
+			return "", err
+		}
+		if wasRejected || position > 0 || fold.AddsFailure(g, changes) {
 			return fmt.Sprintf("an event was appended since that stops a row of projection %s", g.Name), nil
 		}
 	}
