@@ -1241,6 +1241,13 @@ class Definition(TypedDict, total=False):
     indexes: dict[str, list[str]]
     """Up to 8 secondary indexes by name, each with up to 6 fields of the state, such as `total`,
     `address.city`, `number(price)`, `time(placed)` or `nocase(name)`. Requires cluster version 9."""
+    schemas: dict[str, int]
+    """The schema version that the rules are written for, by event type. They receive all events of that type
+    in this version. Defaults to the client's pins; other types follow their latest version. Requires cluster
+    version 11."""
+    readers: dict[str, list[int]]
+    """Further schema versions whose clients may decide on the rows, by event type, although an upcast changes
+    the values that the rules read. Requires cluster version 11."""
 
 
 class ProjectionBlocked(TypedDict):

@@ -254,6 +254,17 @@ export type Definition = {
      * `address.city`, `number(price)`, `time(placed)` or `nocase(name)`. Requires cluster version 9.
      */
     indexes?: Record<string, string[]>;
+    /**
+     * The schema version that the rules are written for, by event type. They receive all events of that type
+     * in this version. Defaults to the client's pins; other types follow their latest version. Requires
+     * cluster version 11.
+     */
+    schemas?: Record<string, number>;
+    /**
+     * Further schema versions whose clients may decide on the rows, by event type, although an upcast changes
+     * the values that the rules read. Requires cluster version 11.
+     */
+    readers?: Record<string, number[]>;
 };
 /** An event that a worker has returned for redelivery at a later time. */
 export type DelayedEvent = {

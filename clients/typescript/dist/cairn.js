@@ -347,9 +347,10 @@ export class Client {
     /**
      * Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`.
      *
-     * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. If totals would
-     * lose their contribution, the node rejects the change with the code `drops-deleted`, unless `dropDeleted` is set. Nodes
-     * before 0.8 do not ask.
+     * The rules receive the schema versions that this client pins, unless the definition states others in `schemas`.
+     *
+     * If new rules need more of deleted events than was retained, and totals would lose their contribution, the node rejects
+     * the change with the code `drops-deleted`, unless `dropDeleted` is set. Nodes before 0.8 do not ask.
      */
     async defineProjection(name, definition, options = {}) {
         checkOptions("defineProjection", options, ["wait", "force", "dropDeleted", "signal"]);

@@ -25,6 +25,8 @@ export declare class Cluster {
      * current. If so, the next decision can start with a local read, which may be stale.
      */
     hasBasis: boolean;
+    /** The Cairn-Schemas header. Nodes need all pins, because a renamed type may be pinned under another name. */
+    readonly pins: string;
     constructor(settings: Settings, transport: Transport);
     /** Sends a request, with retries and failover. `first` is a failed attempt that the caller has already made. */
     request(call: Call, first?: {

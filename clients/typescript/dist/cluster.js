@@ -33,8 +33,8 @@ export class Cluster {
      * current. If so, the next decision can start with a local read, which may be stale.
      */
     hasBasis = false;
-    /** The Cairn-Schemas header of appends. Nodes need all pins, because a renamed type may be pinned under another name. */
-    #pins;
+    /** The Cairn-Schemas header. Nodes need all pins, because a renamed type may be pinned under another name. */
+    pins;
     constructor(settings, transport) {
         this.settings = settings;
         this.transport = transport;
@@ -44,7 +44,7 @@ export class Cluster {
                 this.nodes.noteReady(node, 0); // keep the order while the first measurements arrive
         }
         const pins = Object.entries(settings.schemas).map(([type, number]) => `${encodeURIComponent(type)}:${number}`);
-        this.#pins = pins.join() || "none";
+        this.pins = pins.join() || "none";
     }
     /** Sends a request, with retries and failover. `first` is a failed attempt that the caller has already made. */
     async request(call, first) {
@@ -174,8 +174,9 @@ export class Cluster {
             headers["authorization"] = `Bearer ${token}`;
         if (log)
             headers["cairn-log"] = log;
-        if (call.path?.startsWith("/v1/append"))
-            headers["cairn-schemas"] = this.#pins;
+        const defines = call.body !== undefined && call.path?.startsWith("/v1/projections/");
+        if (defines || call.path?.startsWith("/v1/append"))
+            headers["cairn-schemas"] = this.pins;
         for (const [name, value] of Object.entries(headers))
             headers[name] = checkedHeader(name, value);
         return headers;

@@ -77,7 +77,8 @@ export class RowSource {
     #get(...parts) {
         const path = apiPath("projections", this.#row.projection, ...parts);
         const call = readCall(this.#cluster, path, { signal: this.model.signal }, {});
-        return this.#cluster.request({ ...call, outsideSession: true });
+        const headers = { ...call.headers, "cairn-schemas": this.#cluster.pins }; // the node rejects a row in another unit
+        return this.#cluster.request({ ...call, headers, outsideSession: true });
     }
 }
 /** Reports whether a projection applies a stream's events to a row whose key is the stream's name. */

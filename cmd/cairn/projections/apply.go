@@ -43,9 +43,11 @@ after confirmation. Hidden files and *.test.yaml are ignored.
   groups/*.yaml             as for 'cairn group put'; omitted settings keep their values
   processes/*.yaml          name, key, begins and hears, as for 'cairn workflow define'
 
-All schemas and projections take effect at one position, so write the projections for the
-latest schema versions only. Until then, the old definitions decide everything. Workflows and
-groups follow. The command waits until all are active, indefinitely unless you set --timeout.
+All schemas and projections take effect at one position. Workflows and groups follow. The
+command waits until all are active, indefinitely unless you set --timeout.
+
+A projection receives the latest schema versions in the folder, unless its file states others,
+as in "schemas: {Paid: 1}". To roll back, apply the previous folder.
 
 A node simulates the release, and nothing is written if it rejects a step. If the build finds
 a fault later, the nodes abandon the release, which then has changed nothing. After Ctrl-C the
