@@ -90,10 +90,10 @@ func TestProcess_Auth(t *testing.T) {
 		types := c.nodes[0].asOperator(operator, "GET", "/v1/types", "").String()
 		return strings.Contains(types, `"newest":1`) && !strings.Contains(types, "pending")
 	})
-	for _, stream := range []string{"$projections", "$types"} {
+	for stream, requested := range map[string]int{"$projections": 1, "$types": 2} { // staging a schema takes two events
 		a := c.nodes[0].asOperator(operator, "GET", "/v1/streams/"+stream+"/events", "")
-		if events := strings.Count(a.String(), `"position":`); events < 2 || strings.Count(a.String(), `"by":"operator"`) != 1 {
-			t.Errorf("%s: the operator asked for one of these events, the nodes appended the others: %s", stream, a)
+		if events := strings.Count(a.String(), `"position":`); events <= requested || strings.Count(a.String(), `"by":"operator"`) != requested {
+			t.Errorf("%s: the operator asked for %d of these events, the nodes appended the others: %s", stream, requested, a)
 		}
 	}
 
