@@ -53,7 +53,11 @@ func (s *script) rows(ctx context.Context, c *client.Client, projections ...stri
 				return "", err
 			}
 			if balance, ok := state["balance"].(float64); ok && name == "ledger" && c != s.reference.client {
-				state["balance"] = balance / float64(s.definitions.Form(bank.Booked).Scale)
+				ledger, err := s.activeProjection(ctx, name)
+				if err != nil {
+					return "", err
+				}
+				state["balance"] = balance / float64(s.definitions.LedgerScale(ledger.Schemas))
 			}
 			if row.Failed != nil {
 				state["stopped"] = row.Failed.Reason

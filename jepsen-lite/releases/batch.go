@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -25,6 +26,8 @@ const (
 	concurrentReleases = 2
 	// atomicReleases is the cluster version from which 'cairn apply' activates a folder at one position.
 	atomicReleases = 10
+	// pinnedProjections is the cluster version from which projections record their schema versions.
+	pinnedProjections = 11
 )
 
 // batch runs several seeds concurrently on one pair of clusters.
@@ -39,6 +42,8 @@ type batch struct {
 	upgraded  bool     // likewise
 	evidence  string   // directory that is saved after a violation
 	scripts   []*script
+	modelled  []scenario    // the other scenarios, which need no reference
+	journals  []*journal    // of all scenarios
 	turns     chan struct{} // holds one value per running release
 	lastTook  atomic.Int64  // duration of the latest release, from which interruptions are timed
 }
@@ -56,31 +61,32 @@ func (b *batch) run(ctx context.Context, dir string, first, seeds int) error {
 		b.subject.programs = b.old
 	}
 	for i := range seeds {
-		b.scripts = append(b.scripts, newScript(b, first+i, false /* relic */))
-		if b.upgradeFrom != "" && (first+i)%2 == 0 {
-			b.scripts = append(b.scripts, newScript(b, first+i, true /* relic */))
-		}
+		b.addSeed(first + i)
 	}
 	failure := b.play(ctx, dir)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	saved := filepath.Join(b.out, name)
-	keep := failure != nil
-	for _, s := range b.scripts {
-		failure = errors.Join(failure, os.WriteFile(filepath.Join(b.evidence, s.prefix+"trace.txt"), s.trace.Bytes(), 0o644))
-		if s.violation != "" {
-			keep = true
+	invalid := map[int]bool{}
+	for _, j := range b.journals {
+		failure = errors.Join(failure, os.WriteFile(filepath.Join(b.evidence, j.prefix+"trace.txt"), j.trace.Bytes(), 0o644))
+		if j.failed() {
+			invalid[j.seed] = true
+			b.report.printf("seed %d: %s\n    see  %s", j.seed, j.violation, filepath.Join(saved, j.prefix+"trace.txt"))
+		}
+	}
+	for i := range seeds {
+		if invalid[first+i] {
 			b.report.count(countInvalid)
-			b.report.printf("seed %d: %s\n    see  %s", s.seed, s.violation, filepath.Join(saved, s.prefix+"trace.txt"))
-		} else if !s.relic {
+		} else {
 			b.report.count("seeds valid")
 		}
 	}
 	if failure != nil {
 		failure = fmt.Errorf("%w (see %s)", failure, saved)
 	}
-	if keep {
+	if failure != nil || len(invalid) > 0 {
 		failure = errors.Join(failure, os.RemoveAll(saved), os.CopyFS(saved, os.DirFS(b.evidence)))
 	}
 	return errors.Join(failure, os.RemoveAll(dir))
@@ -91,14 +97,19 @@ func (b *batch) play(ctx context.Context, dir string) error {
 	defer ports.Close()
 	defer b.subject.stop()
 	defer b.reference.stop()
-	if err := errors.Join(b.subject.start(ctx, ports, dir, b.nodes), b.reference.start(ctx, ports, dir, 1)); err != nil {
+	if err := b.subject.start(ctx, ports, dir, b.nodes); err != nil {
 		return err
 	}
-	defer b.each(func(s *script) { s.retire(ctx, s.deployments...) })
+	if b.runs(scenarioSchemas) {
+		if err := b.reference.start(ctx, ports, dir, 1); err != nil {
+			return err
+		}
+	}
+	defer b.all(ctx, scenario.stop)
 	if err := b.readVersion(ctx); err != nil {
 		return err
 	}
-	b.each(func(s *script) { s.begin(ctx) })
+	b.all(ctx, scenario.begin)
 	if err := b.wipeHistories(ctx); err != nil {
 		return err
 	}
@@ -107,26 +118,30 @@ func (b *batch) play(ctx context.Context, dir string) error {
 			return err
 		}
 	}
-	b.each(func(s *script) {
-		if s.relic {
-			s.refold(ctx)
-			return
-		}
-		for range b.releases {
-			s.round(ctx, s.releaseOptions())
-		}
-		s.finish(ctx)
-	})
+	// Only scripts change the leader. They run last, because the models do not allow for lost leases and unknown outcomes.
+	concurrently(b.modelled, func(s scenario) { s.play(ctx) })
+	b.each(func(s *script) { s.play(ctx) })
 	return b.subject.awaitReady(ctx) // no node may have crashed
 }
 
 // each runs one phase of all scripts concurrently.
-func (b *batch) each(phase func(*script)) {
-	var scripts sync.WaitGroup
+func (b *batch) each(phase func(*script)) { concurrently(b.scripts, phase) }
+
+// all runs one phase of all scenarios concurrently.
+func (b *batch) all(ctx context.Context, phase func(scenario, context.Context)) {
+	scenarios := slices.Clone(b.modelled)
 	for _, s := range b.scripts {
-		scripts.Go(func() { phase(s) })
+		scenarios = append(scenarios, s)
 	}
-	scripts.Wait()
+	concurrently(scenarios, func(s scenario) { phase(s, ctx) })
+}
+
+func concurrently[T any](items []T, do func(T)) {
+	var running sync.WaitGroup
+	for _, item := range items {
+		running.Go(func() { do(item) })
+	}
+	running.Wait()
 }
 
 func (b *batch) readVersion(ctx context.Context) error {
@@ -137,7 +152,7 @@ func (b *batch) readVersion(ctx context.Context) error {
 	})
 }
 
-// wipeHistories makes the first deletions of all scripts, and waits until they are wiped. The leader pauses for up to
+// wipeHistories makes the first deletions of all scenarios, and waits until they are wiped. The leader pauses for up to
 // minutes after each round of wiping, so a projection that reads whole payloads holds the deletions back for a single round.
 func (b *batch) wipeHistories(ctx context.Context) error {
 	c := b.subject.client
@@ -148,7 +163,7 @@ func (b *batch) wipeHistories(ctx context.Context) error {
 	if err := c.WaitLive(ctx, "hold", defined.Generation, nil); err != nil {
 		return err
 	}
-	b.each(func(s *script) { s.deleteHistory(ctx) })
+	b.all(ctx, scenario.deleteHistory)
 	if err := c.DeleteProjection(ctx, "hold"); err != nil && !client.IsNotFound(err) {
 		return err
 	}

@@ -48,15 +48,20 @@ func (s *script) catalog(ctx context.Context) (bank.Catalog, error) {
 		}
 	}
 	for _, name := range bank.Projections {
-		status, err := s.subject.client.Projection(ctx, s.prefix+name)
+		definition, err := s.activeProjection(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		var definition bank.Projection
-		if err := json.Unmarshal(status.Definition, &definition); err != nil {
-			return nil, err
-		}
-		catalog[status.Name] = definition.String()
+		catalog[s.prefix+name] = definition.String()
 	}
 	return catalog, nil
+}
+
+func (s *script) activeProjection(ctx context.Context, name string) (definition bank.Projection, err error) {
+	status, err := s.subject.client.Projection(ctx, s.prefix+name)
+	if err != nil {
+		return definition, err
+	}
+	err = json.Unmarshal(status.Definition, &definition)
+	return definition, err
 }

@@ -36,7 +36,7 @@ func (s *script) begin(ctx context.Context) {
 		}
 	}
 	s.definitions = bank.New(s.prefix, s.random, withSchema)
-	folder := s.write(s.definitions)
+	folder := s.write(s.definitions.Files())
 	s.compare("release the first definitions", func(c *cluster) (string, error) {
 		_, err := c.cli(ctx, folder, s.definitions.Apply().Args...)
 		return app.OK, err

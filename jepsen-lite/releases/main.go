@@ -1,6 +1,6 @@
-// Command releases checks that releasing a schema never changes what an application does. It runs a seeded script of
-// business commands on two clusters, one undisturbed and one with random releases, and compares every result. It uses
-// real binaries, and only the calls that users make. See the section "Releases" in ../README.md.
+// Command releases checks that releases, rolling deployments and rollbacks never change a business result, and that
+// ordinary releases are accepted. Seeded scenarios compare every result with an undisturbed cluster or with a model. They
+// use real binaries, and only the calls that users make. See the section "Releases" in ../README.md.
 package main
 
 import (
@@ -19,6 +19,8 @@ import (
 
 	"cairn/jepsen-lite/releases/app"
 	"cairn/jepsen-lite/releases/bank"
+	"cairn/jepsen-lite/releases/refund"
+	"cairn/jepsen-lite/releases/shop"
 )
 
 // The exit statuses are those of jepsen-lite.
@@ -38,9 +40,18 @@ type settings struct {
 	changes         []bank.Change
 	kinds           []bank.Kind
 	interruptions   []interruption
+	scenarios       []string
+	edits           []shop.Edit
+	routes          []route
+	removals        []removal
+	differences     []refund.Difference
+	skipDecisions   bool
+	largeLog        bool
 	out             string
 	verbose         bool
 }
+
+func (s *settings) runs(scenario string) bool { return slices.Contains(s.scenarios, scenario) }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -53,7 +64,16 @@ func main() {
 }
 
 func parse(args []string, stderr io.Writer) (*settings, error) {
-	s := &settings{changes: bank.Changes, kinds: weightedKinds, interruptions: interruptions}
+	s := &settings{
+		changes:       bank.Changes,
+		kinds:         weightedKinds,
+		interruptions: interruptions,
+		scenarios:     []string{scenarioSchemas, scenarioRollbacks, scenarioWorkflows},
+		edits:         shop.Edits,
+		routes:        routes,
+		removals:      removals,
+		differences:   refund.Differences,
+	}
 	f := flag.NewFlagSet("releases", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.StringVar(&s.current.node, "node", "bin/cairn-node", "`path` of the node")
@@ -63,12 +83,19 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.IntVar(&s.seeds, "seeds", 12, "number of consecutive seeds")
 	f.IntVar(&s.nodes, "nodes", 3, "nodes per cluster; a single node restarts instead of changing the leader")
 	f.IntVar(&s.clusters, "clusters", 4, "number of clusters that are tested concurrently")
-	f.IntVar(&s.releases, "releases", 3, "releases per seed, not counting those before an upgrade")
+	f.IntVar(&s.releases, "releases", 3, "releases per seed and scenario, not counting rollbacks and those before an upgrade")
 	f.StringVar(&s.out, "out", "jepsen-report", "`directory` for the evidence of violations")
 	f.BoolVar(&s.verbose, "v", false, "also print the reason for each refusal")
-	subset(f, &s.changes, "changes", "what releases change")
-	subset(f, &s.kinds, "types", "the event types that releases change")
-	subset(f, &s.interruptions, "interruptions", "what happens during a release")
+	f.BoolVar(&s.largeLog, "large-log", false, "with the first seed, also register a faulty upcast on 300,000 events")
+	f.BoolVar(&s.skipDecisions, "skip-decisions", false, "in rollbacks, make no decisions from rows")
+	subset(f, &s.scenarios, "scenarios", "what each seed runs")
+	subset(f, &s.changes, "changes", "in schemas, what releases change")
+	subset(f, &s.kinds, "types", "in schemas, the event types that releases change")
+	subset(f, &s.interruptions, "interruptions", "in schemas, what happens during a release")
+	subset(f, &s.edits, "edits", "in rollbacks, what releases change")
+	subset(f, &s.routes, "routes", "in rollbacks, how definitions are released")
+	subset(f, &s.removals, "removals", "in rollbacks, how events are removed")
+	subset(f, &s.differences, "differences", "in workflows, how the versions differ")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
@@ -123,7 +150,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (status i
 		}
 		defer apps[language].Close()
 	}
-	report := &report{out: stdout, counts: map[string]int{}}
+	report := &report{out: stdout, counts: map[string]int{}, skipsSchemas: !s.runs(scenarioSchemas)}
 	report.printf("seeds %d to %d", s.seed, s.seed+s.seeds-1)
 	if err := runBatches(ctx, s, apps, report, dir); err != nil {
 		return exitFailed, err

@@ -43,6 +43,7 @@ func (s *script) releaseOptions() bank.Options {
 		Kinds:    slices.Concat(s.kinds, changed, changed),
 		Stepwise: s.oneIn(4),
 		Atomic:   s.version >= atomicReleases,
+		Pinned:   s.version >= pinnedProjections,
 	}
 }
 
@@ -84,13 +85,6 @@ func (s *script) round(ctx context.Context, o bank.Options) {
 	}
 }
 
-// write creates a folder with definitions, and returns its path.
-func (s *script) write(d *bank.Definitions) string {
-	folder := filepath.Join(s.evidence, s.fresh("definitions"))
-	s.must("write the definitions", d.Write(folder))
-	return folder
-}
-
 // rollout is one release in progress.
 type rollout struct {
 	*script
@@ -114,13 +108,12 @@ func (r *rollout) perform(ctx context.Context, release bank.Release) string {
 	// Name all folders first, so that the names that commands use do not depend on timing.
 	var folders []string
 	for _, step := range release.Steps {
-		folders = append(folders, r.write(step.After))
+		folders = append(folders, r.write(step.After.Files()))
 	}
 	r.turns <- struct{}{}
 	defer func() { <-r.turns }()
 	r.schedule(ctx)
-	r.released = append(r.released, fmt.Sprintf("%s (%s, %s)", release.Summary, release.Steps[0].Args[0], interrupt))
-	r.tracef("release: %s", r.released[len(r.released)-1])
+	r.announce("%s (%s, %s)", release.Summary, release.Steps[0].Args[0], interrupt)
 	for i, step := range release.Steps {
 		err := r.step(ctx, step, folders[i], planned[i])
 		if err != nil && planned[i] == erasure {

@@ -1,14 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
-	"time"
 
 	"cairn/jepsen-lite/releases/app"
 	"cairn/jepsen-lite/releases/bank"
@@ -17,77 +14,46 @@ import (
 // weightedKinds favours the types on which most rules depend.
 var weightedKinds = slices.Concat(bank.Kinds, []bank.Kind{bank.Deposited, bank.Deposited, bank.Withdrawn, bank.Booked, bank.Refunded, bank.Paid})
 
-// script runs the commands of one seed on both clusters in lockstep. After its first violation, it skips all further
-// commands. One goroutine at a time owns it.
+// script is the scenario that changes only the representation of events. It runs its commands on both clusters in lockstep.
 type script struct {
-	*batch
-	seed   int
-	prefix string
+	*journal
 	// A relic is an additional script that provokes the faults of the older release before an upgrade. Its results may be
 	// wrong, but the upgrade must keep its rows.
 	relic bool
 
-	random *rand.Rand // determines the history, the commands and the releases
 	jitter *rand.Rand // makes the choices whose number depends on timing
 
 	history     history
 	definitions *bank.Definitions // active in the subject
 	deployments []*deployment     // the first one is the reference's, and the second the subject's original code
-	serial      int               // the last number used in a name
 	appends     int               // the last idempotency key
 
 	orders   []order  // workflows whose outcome has not been compared yet
 	timers   []string // IDs of timers, likewise
 	rewards  uint64   // number of accepted withdrawals
 	keptRows string   // the rows before the upgrade
-
-	released  []string // summaries of the releases so far
-	releasing bool     // the CLI is running
-	trace     bytes.Buffer
-	violation string
 }
 
 func newScript(b *batch, seed int, relic bool) *script {
-	s := &script{batch: b, seed: seed, prefix: fmt.Sprintf("s%d_", seed), relic: relic}
-	s.random = rand.New(rand.NewPCG(uint64(seed), 1))
-	s.jitter = rand.New(rand.NewPCG(uint64(seed), 2))
+	name := "s"
 	if relic {
-		s.prefix = fmt.Sprintf("relic%d_", seed)
+		name = "relic"
 	}
-	return s
+	return &script{journal: b.newJournal(name, seed, 1), relic: relic, jitter: rand.New(rand.NewPCG(uint64(seed), 2))}
 }
 
-func (s *script) oneIn(n int) bool { return s.random.IntN(n) == 0 }
-
-// fresh returns a name that the script has not used yet.
-func (s *script) fresh(base string) string {
-	s.serial++
-	return fmt.Sprint(s.prefix, base, s.serial)
-}
-
-func (s *script) tracef(format string, args ...any) {
-	fmt.Fprintf(&s.trace, "%s %s\n", time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
-}
-
-func (s *script) failed() bool { return s.violation != "" }
-
-func (s *script) failf(format string, args ...any) {
-	if s.failed() {
+func (s *script) play(ctx context.Context) {
+	if s.relic {
+		s.refold(ctx)
 		return
 	}
-	when := "after"
-	if s.releasing {
-		when = "during the last of"
+	for range s.releases {
+		s.round(ctx, s.releaseOptions())
 	}
-	s.violation = fmt.Sprintf("%s\n    %s these releases: %s", fmt.Sprintf(format, args...), when, strings.Join(s.released, "; "))
-	s.tracef("VIOLATION: %s", s.violation)
+	s.finish(ctx)
 }
 
-func (s *script) must(what string, err error) {
-	if err != nil {
-		s.failf("%s: %v", what, err)
-	}
-}
+func (s *script) stop(ctx context.Context) { s.retire(ctx, s.deployments...) }
 
 // judge compares a result of the subject with that of the reference.
 func (s *script) judge(what, got, want string) {

@@ -20,7 +20,7 @@ func (b *batch) upgrade(ctx context.Context) error {
 	b.upgraded = true
 	for i := range b.nodes {
 		// A killed node replays its log with the new code, whereas a stopped one loads its saved state.
-		signal := []os.Signal{os.Kill, syscall.SIGTERM}[(i+b.scripts[0].seed/batchSize)%2]
+		signal := []os.Signal{os.Kill, syscall.SIGTERM}[(i+b.journals[0].seed/batchSize)%2]
 		if err := b.subject.restart(ctx, i, signal); err != nil {
 			return err
 		}

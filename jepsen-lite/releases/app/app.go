@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cairn/jepsen-lite/releases/bank"
+	"cairn/jepsen-lite/releases/refund"
 )
 
 // Languages lists the clients.
@@ -37,8 +38,11 @@ const (
 	Refund   Op = "refund"   // decides to refund an amount, unless the account has had that refund
 	Read     Op = "read"     // describes the events of a stream
 	List     Op = "list"     // pages through the accounts by balance
+	Define   Op = "define"   // defines a projection, and waits until it is live
+	Spend    Op = "spend"    // decides to withdraw an amount, if the balance in the stream's row covers it
+	Review   Op = "review"   // starts a worker of the workflow that pays refunds
 	Work     Op = "work"     // starts the workers of the consumer group and the workflow
-	Retire   Op = "retire"   // stops them, closes the client, and returns the error of a worker that had ended early
+	Retire   Op = "retire"   // stops all workers, closes the client, and returns the error of a worker that had ended early
 )
 
 // Command is a request to the application.
@@ -46,13 +50,19 @@ type Command struct {
 	Op     Op        `json:"op"`
 	Stream string    `json:"stream,omitempty"`
 	Kind   bank.Kind `json:"kind,omitempty"`
-	Amount int       `json:"amount,omitempty"` // in euros
+	Amount int       `json:"amount"`           // in euros
 	Note   int       `json:"note,omitempty"`   // length of a text that no rule reads
 	Omit   string    `json:"omit,omitempty"`   // a field that the event lacks
 	Delay  int       `json:"delay,omitempty"`  // of a timer, in milliseconds
 	Key    string    `json:"key,omitempty"`    // idempotency key of an append or a timer
 	Query  bool      `json:"query,omitempty"`  // the decision selects by type and tag instead of by stream
 	Cached bool      `json:"cached,omitempty"` // the decision uses the cached aggregate
+
+	Fields     map[string]string `json:"fields,omitempty"`     // further data of the event
+	Projection string            `json:"projection,omitempty"` // to define, or to decide from
+	Definition map[string]any    `json:"definition,omitempty"`
+	RowScale   int               `json:"row_scale,omitempty"` // units per euro that the code expects in the row
+	Workflow   *refund.Version   `json:"workflow,omitempty"`
 }
 
 // The end of an order's stream name selects the course of its workflow.
@@ -69,6 +79,12 @@ const OK = "ok"
 
 // Unknown is the result of a command that may or may not have committed.
 const Unknown = "error: the outcome is unknown"
+
+// These start the result of a command that the cluster has rejected with that error code.
+const (
+	SchemaUnknown   = "error: schema-unknown"
+	SchemaViolation = "error: schema-violation"
+)
 
 // Failure returns the result for an error that is not a business rule's rejection.
 func Failure(err error) string { return "error: " + err.Error() }

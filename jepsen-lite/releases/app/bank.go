@@ -60,10 +60,13 @@ func (a *goApp) Do(ctx context.Context, d *Deployment, c Command) string {
 	if client.IsUnknown(err) {
 		return Unknown
 	}
-	if problem, ok := errors.AsType[*client.Problem](err); ok && client.IsGuardFailed(err) {
+	problem, isProblem := errors.AsType[*client.Problem](err)
+	switch {
+	case isProblem && client.IsGuardFailed(err):
 		return "rejected: " + problem.Message
-	}
-	if err != nil {
+	case isProblem:
+		return Failure(fmt.Errorf("%s: %w", problem.Code, err))
+	case err != nil:
 		return Failure(err)
 	}
 	return result
@@ -99,6 +102,12 @@ func (in *instance) do(ctx context.Context, c Command) (string, error) {
 		return in.read(ctx, c.Stream)
 	case List:
 		return in.list(ctx)
+	case Define:
+		return OK, in.define(ctx, c)
+	case Spend:
+		return in.spend(ctx, c)
+	case Review:
+		return OK, in.review(ctx, *c.Workflow)
 	case Work:
 		return OK, in.work(ctx)
 	}
@@ -115,6 +124,9 @@ func (in *instance) encode(c Command) (events []event.Event, err error) {
 	}
 	data := form.Data(c.Amount, strings.Repeat("n", c.Note))
 	delete(data, c.Omit)
+	for field, value := range c.Fields {
+		data[field] = value
+	}
 	e.Data, err = json.Marshal(data)
 	return []event.Event{e}, err
 }

@@ -1,17 +1,20 @@
-// The application of the release checker for the TypeScript client. It mirrors bank.go, and child.go describes its input
+// The application of the release checker for the TypeScript client. It mirrors the Go files, and child.go describes its input
 // and output. Its types are in comments, so that Node.js runs it without a compiler.
 import { createInterface } from "node:readline";
-import { aggregate, Cairn, GuardFailed, OutcomeUnknown, Park } from "../../../clients/typescript/dist/index.js";
+import { aggregate, Cairn, Failure, GuardFailed, OutcomeUnknown, Park, Problem } from "../../../clients/typescript/dist/index.js";
 
 /**
- * @import { NewEvent, Process, Recorded } from "../../../clients/typescript/dist/index.js"
+ * @import { NewEvent, Process, Recorded, Step } from "../../../clients/typescript/dist/index.js"
  * @typedef {"Deposited" | "Refunded" | "Scanned" | "Placed" | "Charged" | "Paid"} Kind The kinds that this file names.
  * @typedef {Record<Kind, { type: string, path: string[], scale: number }>} Forms
  * @typedef {{ prefix: string, forms: Forms, pins: Record<string, number>, hears: string[], index: string }} Code
  * @typedef {Code & { id: string, nodes: string[] }} Deployment
- * @typedef {"append" | "schedule" | "refund" | "read" | "list" | "work" | "retire"} Op
+ * @typedef {"append" | "schedule" | "refund" | "read" | "list" | "define" | "spend" | "review" | "work" | "retire"} Op
  * @typedef {{ note?: number, omit?: string, delay?: number, key?: string, query?: boolean, cached?: boolean }} Options
- * @typedef {Options & { op: Op, stream: string, kind: Kind, amount: number }} Command
+ * @typedef {{ threshold: number, former_threshold: number } & Record<"releases" | "authorises" | "notifies" | "marked" | "removes" | "strict", boolean>} Version
+ * @typedef {Parameters<Cairn["defineProjection"]>[1]} Definition
+ * @typedef {{ fields?: Record<string, string>, projection: string, definition: Definition, row_scale: number, workflow: Version }} Arguments
+ * @typedef {Options & Arguments & { op: Op, stream: string, kind: Kind, amount: number }} Command
  * @typedef {Record<Op, (command: Command) => Promise<string>>} Operations
  */
 
@@ -39,14 +42,14 @@ class Instance {
   }
 
   /** @param {Command} command @returns {NewEvent} */
-  encode({ kind, stream, amount, note = 0, omit = "" }) {
+  encode({ kind, stream, amount, note = 0, omit = "", fields }) {
     const event = { stream, type: this.forms[kind].type, tags: [`of:${stream}`] };
     if (kind === "Scanned") {
       return { ...event, content_type: "application/octet-stream", data_base64: Buffer.of(0xff, amount).toString("base64") };
     }
     const data = this.data(kind, amount, "n".repeat(note));
     delete data[omit];
-    return { ...event, data };
+    return { ...event, data: { ...data, ...fields } };
   }
 
   /** @param {Kind} kind @param {unknown} data */
@@ -109,6 +112,32 @@ class Instance {
     }
   }
 
+  /** @param {Command} command */
+  async define(command) {
+    await this.cairn.defineProjection(command.projection, command.definition);
+    return "ok";
+  }
+
+  /** @param {Command} command */
+  async spend(command) {
+    /** @type {(wallet: { balance: number }) => NewEvent[]} */
+    const decide = (wallet) => (wallet.balance < command.amount * command.row_scale ? [] : [this.encode(command)]);
+    const { state, appended } = await this.cairn.decide({ row: { projection: command.projection, key: command.stream }, decide });
+    return `${appended ? 1 : 0} withdrawals from ${state.balance / command.row_scale}`;
+  }
+
+  /** @param {Command} command */
+  async review({ workflow }) {
+    const { prefix } = this.code;
+    const hears = ["Approved", "Rejected", "Settled", "Bounced"].map((answer) => prefix + answer);
+    const refunds = { key: "refund", begins: `${prefix}Requested`, hears };
+    await this.cairn.defineProcess(`${prefix}refunds`, refunds);
+    const removed = workflow.removes ? ["Authorised", "Voided"] : [];
+    const options = { ...refunds, strict: workflow.strict, removed, signal: this.stop.signal, interrupted: () => {}, failed: () => {} };
+    this.workers = [this.cairn.process(`${prefix}refunds`, (p) => this.payOut(p, workflow), options).catch((error) => error)];
+    return "ok";
+  }
+
   async work() {
     const { prefix, hears } = this.code;
     const orders = { key: "of", begins: this.forms.Placed.type, hears };
@@ -145,6 +174,31 @@ class Instance {
     const text = `${this.describe(p.begun)}, Charged ${this.amount("Charged", charged)}, ${outcome}`;
     await p.do("Closed", () => ({ text }));
   }
+
+  /** @param {Process} p @param {Version} version */
+  async payOut(p, version) {
+    const { prefix } = this.code;
+    /** @type {(type: string) => (step: Step) => Promise<boolean>} */
+    const effect = (type) => async (step) => {
+      await this.cairn.append(p.begun.stream, { type, data: {} }, { key: step.key });
+      return true;
+    };
+    await p.do("Reserved", effect("Reserved"));
+    if (version.releases) p.onFailure("Released", effect("Released"));
+    if (version.authorises && (!version.marked || (await p.fromNowOn("authorise")))) {
+      await p.do("Authorised", effect("Authorised"));
+      p.onFailure("Voided", effect("Voided"));
+    }
+    const keepsFormer = version.former_threshold && !(await p.fromNowOn("threshold"));
+    if (Object(p.begun.data).amount > (keepsFormer ? version.former_threshold : version.threshold)) {
+      const answer = await p.named("approval").wait([`${prefix}Approved`, `${prefix}Rejected`], "1h");
+      if (!answer || answer.type === `${prefix}Rejected`) throw new Failure("not approved");
+    }
+    await p.do("Paid", effect("Paid"));
+    if (version.notifies) await p.do("Notified", effect("Notified"));
+    const settlement = await p.named("settlement").wait([`${prefix}Settled`, `${prefix}Bounced`]);
+    if (settlement.type === `${prefix}Bounced`) throw new Failure("bounced");
+  }
 }
 
 /** @type {Map<string, Instance>} */
@@ -161,7 +215,8 @@ const perform = async (deployment, command) => {
 /** @type {(error: unknown) => string} */
 const failure = (error) => {
   if (error instanceof OutcomeUnknown) return "error: the outcome is unknown";
-  return error instanceof GuardFailed ? `rejected: ${error.document.message}` : `error: ${error}`;
+  if (error instanceof GuardFailed) return `rejected: ${error.document.message}`;
+  return error instanceof Problem ? `error: ${error.code}: ${error}` : `error: ${error}`;
 };
 
 console.warn = () => {}; // workers are expected to add type names to the workflow

@@ -1,4 +1,4 @@
-"""The application of the release checker for the Python client. It mirrors bank.go, and child.go describes its input and output."""
+"""The application of the release checker for the Python client. It mirrors the Go files, and child.go describes its input and output."""
 
 from __future__ import annotations
 
@@ -9,10 +9,11 @@ import sys
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
 from datetime import timedelta
+from functools import partial
 from typing import Any
 
-from cairn_events import Aggregate, Cairn, Delivery, Event, Park, Process, Step
-from cairn_events.errors import GuardFailed, OutcomeUnknown
+from cairn_events import Aggregate, Cairn, Delivery, Event, Failure, Park, Process, Step
+from cairn_events.errors import GuardFailed, OutcomeUnknown, Problem
 
 Message = dict[str, Any]
 
@@ -43,7 +44,7 @@ class Instance:
             return Event(name, bytes([0xFF, command["amount"]]), stream=stream, tags=tags, content_type="application/octet-stream")
         data = self.data(kind, command["amount"], "n" * command.get("note", 0))
         data.pop(command.get("omit", ""), None)
-        return Event(name, data, stream=stream, tags=tags)
+        return Event(name, data | command.get("fields", {}), stream=stream, tags=tags)
 
     def amount(self, kind: str, value: object) -> float:
         for field in self.forms[kind]["path"]:
@@ -96,6 +97,26 @@ class Instance:
             if not after:
                 return ", ".join(lines)
 
+    def do_define(self, command: Message) -> str:
+        self.cairn.define_projection(command["projection"], command["definition"])
+        return "ok"
+
+    def do_spend(self, command: Message) -> str:
+        def decide(wallet: Message) -> list[Event]:
+            return [] if wallet["balance"] < command["amount"] * command["row_scale"] else [self.encode(command)]
+
+        made = self.cairn.decide(row=(command["projection"], command["stream"]), decide=decide)
+        return f"{len(made.events)} withdrawals from {made.state['balance'] / command['row_scale']:.15g}"
+
+    def do_review(self, command: Message) -> str:
+        name, version = self.prefix + "refunds", command["workflow"]
+        hears = [self.prefix + answer for answer in ("Approved", "Rejected", "Settled", "Bounced")]
+        refunds: Message = {"key": "refund", "begins": self.prefix + "Requested", "hears": hears}
+        self.cairn.define_process(name, **refunds)
+        refunds |= {"strict": version["strict"], "removed": ["Authorised", "Voided"] if version["removes"] else []}
+        self.workers = [self.threads.submit(lambda: self.cairn.process(name, lambda p: self.pay_out(p, version), stop=self.stop, **refunds))]
+        return "ok"
+
     def do_work(self, _: Message) -> str:
         orders: Message = {"key": "of", "begins": self.forms["Placed"]["type"], "hears": self.code["hears"]}
         self.cairn.define_process(self.prefix + "fulfil", **orders)
@@ -131,6 +152,31 @@ class Instance:
         text = f"{self.describe(p.begun)}, Charged {self.amount('Charged', charged):.15g}, {outcome}"
         p.do("Closed", lambda _: {"text": text})
 
+    def pay_out(self, p: Process, version: Message) -> None:
+        def effect(name: str, step: Step) -> bool:
+            self.cairn.append(p.begun.stream, Event(name, {}), key=step.key)
+            return True
+
+        p.do("Reserved", partial(effect, "Reserved"))
+        if version["releases"]:
+            p.on_failure("Released", partial(effect, "Released"))
+        if version["authorises"] and (not version["marked"] or p.from_now_on("authorise")):
+            p.do("Authorised", partial(effect, "Authorised"))
+            p.on_failure("Voided", partial(effect, "Voided"))
+        threshold = version["threshold"]
+        if version["former_threshold"] and not p.from_now_on("threshold"):
+            threshold = version["former_threshold"]
+        if p.begun.data["amount"] > threshold:
+            answer = p.named("approval").wait(self.prefix + "Approved", self.prefix + "Rejected", within="1h")
+            if not answer or answer.type == self.prefix + "Rejected":
+                raise Failure("not approved")
+        p.do("Paid", partial(effect, "Paid"))
+        if version["notifies"]:
+            p.do("Notified", partial(effect, "Notified"))
+        settlement = p.named("settlement").wait(self.prefix + "Settled", self.prefix + "Bounced")
+        if settlement.type == self.prefix + "Bounced":
+            raise Failure("bounced")
+
 
 def serve() -> None:
     instances: dict[str, Instance] = {}
@@ -149,6 +195,8 @@ def serve() -> None:
             result = "error: the outcome is unknown"
         except GuardFailed as error:
             result = f"rejected: {error.message}"
+        except Problem as error:
+            result = f"error: {error.code}: {error}"
         except Exception as error:  # noqa: BLE001 - the checker reports it
             result = f"error: {type(error).__name__}: {error}"
         with output:

@@ -21,7 +21,7 @@ const (
 	Thawed    Kind = "Thawed"
 	Refunded  Kind = "Refunded" // is appended by a decision
 	Scanned   Kind = "Scanned"  // has a binary payload
-	Booked    Kind = "Booked"   // is summed in whichever unit is the latest
+	Booked    Kind = "Booked"   // is summed in whichever unit the projection receives
 	FeeDue    Kind = "FeeDue"   // is appended by a timer
 	Placed    Kind = "Placed"   // starts a workflow
 	Charged   Kind = "Charged"  // is the result of a workflow step

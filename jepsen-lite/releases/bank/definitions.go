@@ -92,10 +92,10 @@ func (d *Definitions) Catalog() Catalog {
 	return c
 }
 
-// Write creates a definitions folder.
-func (d *Definitions) Write(folder string) error {
+// Files returns the content of the definitions folder.
+func (d *Definitions) Files() Files {
 	// The leases are short, because a delivery can be lost with a leader.
-	files := object{
+	files := Files{
 		"groups/rewards.json":   object{"name": d.Prefix + "rewards", "lease": "3s", "match": object{"types": []string{d.work[Withdrawn].Type}}},
 		"groups/fulfil.json":    object{"name": d.Prefix + "fulfil", "lease": "3s"},
 		"processes/fulfil.json": object{"name": d.Prefix + "fulfil", "key": "of", "begins": d.work[Placed].Type, "hears": []string{d.work[Paid].Type}},
@@ -108,6 +108,14 @@ func (d *Definitions) Write(folder string) error {
 	for _, name := range Projections {
 		files[projectionFile(name)] = d.projection(name)
 	}
+	return files
+}
+
+// Files maps the paths in a definitions folder to values that are stored as JSON.
+type Files map[string]any
+
+// Write creates the folder.
+func (files Files) Write(folder string) error {
 	for name, content := range files {
 		path := filepath.Join(folder, name)
 		text, err := json.MarshalIndent(content, "", "  ")

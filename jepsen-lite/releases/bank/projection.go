@@ -27,6 +27,7 @@ type Projection struct {
 	When    map[string]string   `json:"when"`
 	Guards  map[string][]guard  `json:"guards,omitempty"`
 	Indexes map[string][]string `json:"indexes,omitempty"`
+	Schemas map[string]uint32   `json:"schemas,omitempty"`
 }
 
 type guard struct {
@@ -42,8 +43,9 @@ func (p Projection) String() string {
 // source is what the author of a projection knew at its last edit.
 type source struct {
 	forms   map[Kind]Form
-	earlier map[Kind][]Form // forms that the rules also accept, because the schemas are released separately
-	unused  int             // number of rules for types that never occur
+	earlier map[Kind][]Form   // forms that the rules also accept, because the schemas are released separately
+	unused  int               // number of rules for types that never occur
+	stated  map[string]uint32 // schema versions that the file states
 }
 
 // amount returns the expression for an event's amount. It is in euros, except that the ledger keeps the event's unit.
@@ -53,7 +55,7 @@ func (s source) amount(kind Kind) string {
 		if kind == Booked {
 			return value
 		}
-		return scaled(value, f.Scale, 1)
+		return Scaled(value, f.Scale, 1)
 	}
 	expression := read(s.forms[kind])
 	for _, f := range s.earlier[kind] {
@@ -64,6 +66,24 @@ func (s source) amount(kind Kind) string {
 	return expression
 }
 
+// LedgerScale returns the units per euro in the ledger's rows. They are those of the schema version that its file states,
+// or else of the one that the cluster has recorded for it, or else of the latest.
+func (d *Definitions) LedgerScale(recorded map[string]uint32) int {
+	pins := d.sources["ledger"].stated
+	if pins == nil {
+		pins = recorded
+	}
+	if len(pins) == 0 {
+		return d.Form(Booked).Scale
+	}
+	for _, v := range slices.Backward(d.schemas[Booked]) {
+		if pins[v.Type] == v.Number {
+			return v.form.Scale
+		}
+	}
+	return 1 // the version before the first schema
+}
+
 func projectionFile(name string) string { return "projections/" + name + ".json" }
 
 func indexName(n int) string { return fmt.Sprint("by_balance_", n) }
@@ -71,7 +91,7 @@ func indexName(n int) string { return fmt.Sprint("by_balance_", n) }
 func (d *Definitions) projection(name string) Projection {
 	s := d.sources[name]
 	typ := func(kind Kind) string { return s.forms[kind].Type }
-	p := Projection{Name: d.Prefix + name, Init: object{"balance": 0}, When: map[string]string{}}
+	p := Projection{Name: d.Prefix + name, Init: object{"balance": 0}, When: map[string]string{}, Schemas: s.stated}
 	for _, kind := range summed[name] {
 		p.When[typ(kind)] = "{'balance': state.balance + " + s.amount(kind) + "}"
 	}

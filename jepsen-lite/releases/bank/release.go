@@ -39,6 +39,8 @@ type Options struct {
 	Stepwise bool
 	// Atomic means that 'apply' activates a folder at one position, so projections need only the latest versions.
 	Atomic bool
+	// Pinned means that projections record their schema versions, so unchanged rules adopt a new unit only if their file states it.
+	Pinned bool
 }
 
 // Step is one CLI command. Neither its success nor its refusal may change a business result.
@@ -62,11 +64,12 @@ type draft struct {
 	before, next *Definitions
 	separate     bool // schemas and projections take effect at different positions
 	forgotten    bool // the projections stay as they are
+	pinned       bool // see Options.Pinned
 }
 
 // Release returns a random release that follows d.
 func (d *Definitions) Release(random *rand.Rand, o Options) Release {
-	r := draft{random: random, before: d, next: d.clone(), separate: o.Stepwise || !o.Atomic}
+	r := draft{random: random, before: d, next: d.clone(), separate: o.Stepwise || !o.Atomic, pinned: o.Pinned}
 	count := 1 + random.IntN(4)
 	if o.Stepwise {
 		count = 1
@@ -146,6 +149,9 @@ func (r *draft) change(change Change, kind Kind) string {
 func (r *draft) editProjections() {
 	for _, name := range Projections {
 		old := r.next.sources[name]
+		if old.stated != nil && r.separate {
+			continue // it keeps receiving the stated version
+		}
 		edited := source{forms: r.next.Code().Forms, earlier: map[Kind][]Form{}, unused: old.unused}
 		needed := false
 		for _, kind := range summed[name] {
@@ -154,10 +160,21 @@ func (r *draft) editProjections() {
 				edited.earlier[kind] = r.passedForms(kind)
 			}
 		}
+		if name == "ledger" && (old.stated != nil || r.statesUnit()) {
+			latest := r.next.latest(Booked)
+			edited.stated = map[string]uint32{latest.Type: latest.Number}
+			needed = needed || old.stated == nil
+		}
 		if needed || r.random.IntN(2) == 0 {
 			r.next.sources[name] = edited
 		}
 	}
+}
+
+// statesUnit decides whether the ledger starts to state its schema version. Most authors do that once the unit has changed.
+func (r *draft) statesUnit() bool {
+	hasLeftEuros := r.next.Form(Booked).Scale != 1
+	return r.pinned && !r.separate && hasLeftEuros && r.random.IntN(4) > 0
 }
 
 // added returns the schema versions of a kind that the release adds.

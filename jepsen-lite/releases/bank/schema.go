@@ -60,7 +60,7 @@ func jsonSchema(kind Kind, form Form) object {
 // conversion returns an upcast or a downcast. If copies is set, it reads the fields that no business rule needs, and so
 // fails for an event that lacks one.
 func conversion(from, to Form, copies bool) string {
-	value := scaled("data."+strings.Join(from.Path, "."), from.Scale, to.Scale)
+	value := Scaled("data."+strings.Join(from.Path, "."), from.Scale, to.Scale)
 	for _, field := range slices.Backward(to.Path[1:]) {
 		value = fmt.Sprintf("{'%s': %s}", field, value)
 	}
@@ -70,7 +70,8 @@ func conversion(from, to Form, copies bool) string {
 	return fmt.Sprintf("{'%s': %s, 'currency': 'EUR', 'note': ''}", to.Path[0], value)
 }
 
-func scaled(value string, from, to int) string {
+// Scaled returns an expression that converts a value between two scales.
+func Scaled(value string, from, to int) string {
 	switch {
 	case to > from:
 		return fmt.Sprintf("%s * %d", value, to/from)
