@@ -32,10 +32,12 @@ type ProcessReport struct {
 
 	// The function must replay its whole history before it does anything new. Requires cluster version 11.
 	Strict bool `json:"strict,omitzero"`
-	// Steps, waits and compensations that the function may skip. Requires cluster version 11.
+	// Steps, waits, version markers and compensations that the function may skip. Requires cluster version 11.
 	Removed []string `json:"removed,omitempty"`
 	// Distinct types of the compensations registered so far. If omitted, they are unknown. Requires cluster version 11.
 	Compensations []string `json:"compensations,omitzero"`
+	// Number of version checks so far, by name. If omitted, they are unknown. Requires cluster version 11.
+	Markers map[string]uint32 `json:"markers,omitzero"`
 
 	Opens    bool            `json:"opens,omitzero"` // The worker is about to run the workflow function and requests its history.
 	Starts   *ProcessStep    `json:"starts,omitzero"`
@@ -187,7 +189,7 @@ type ProcessCommand struct {
 	Result  jsontext.Value `json:"result,omitzero"`   // For `retry`: declares that the step with an unknown outcome succeeded, with this result.
 	NotDone bool           `json:"not_done,omitzero"` // For `retry`: declares that the step with an unknown outcome did not happen.
 
-	Removed  []string `json:"removed,omitempty"`  // For `retry`: recorded steps, waits and compensations that the code may skip.
+	Removed  []string `json:"removed,omitempty"`  // For `retry`: recorded steps, waits, version markers and compensations that the code may skip.
 	Inserted []string `json:"inserted,omitempty"` // For `retry`: new steps and waits that may run before the recorded history is replayed.
 }
 

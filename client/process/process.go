@@ -48,13 +48,13 @@ type Definition struct {
 	// [OnFailure] run and the instance ends. After any other error or a panic it is retried with increasing backoff,
 	// and is eventually parked for manual intervention. Use 'cairn group parked NAME' to find parked instances.
 	Run func(p *Process) error
-	// Strict requires the function to replay all recorded steps and waits before it does anything new. Otherwise the
+	// Strict requires the function to replay all recorded steps, waits and markers before it does anything new. Otherwise the
 	// instance is retried for an hour, so that a worker with matching code can continue it, and is then parked. Declare
 	// changes with [Process.FromNowOn] or Removed. An instance stays strict if code without the option resumes it.
 	// Set it in all new workflows. It requires cluster version 11.
 	Strict bool
 	// Removed lists what the function may skip in recorded histories, even if an awaited event has arrived: steps and
-	// compensations by type, and waits by name. An unnamed wait is listed by its first event type, by its projection,
+	// compensations by type, and waits and markers by name. An unnamed wait is listed by its first event type, by its projection,
 	// or as "sleep". It requires cluster version 11.
 	Removed []string
 }
@@ -79,7 +79,7 @@ func (p *Process) Now() time.Time { return p.origins.mark(p.report.Now, p.lateAt
 
 // FromNowOn gates a code change for instances that are already running. It returns false while replaying history from
 // before the change was deployed, and true from then on. For example, a bonus added to a monthly loop is not paid for
-// past months. Use a unique name for each change.
+// past months. Use a unique name for each change. If a change affects two places, call it once and keep the result.
 func (p *Process) FromNowOn(name string) bool {
 	defer p.call("from now on: " + name)()
 	n := p.asked[name]

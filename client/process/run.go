@@ -292,6 +292,7 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 		r.Strict = p.w.def.Strict
 		r.Removed = p.w.def.Removed
 		r.Compensations = append([]string{}, common.Compensations...) // nil would mean unknown
+		r.Markers = p.asked
 	}
 
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {

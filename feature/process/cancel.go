@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"cairn/client/api"
@@ -68,10 +69,10 @@ func (c *cancellation) undo() error {
 	return &leave{api.ProcessLeave{How: api.LeaveUndo, Reason: c.reason}}
 }
 
-// obeyCancellation returns an error if step s must not start because the workflow is cancelled. It does not check a step that a deploy has
-// inserted into the recorded history; turn.doubt does.
+// obeyCancellation returns an error if step s must not start because the workflow is cancelled. It leaves a step that precedes
+// recorded steps or compensations to turn.doubt.
 func (t *turn) obeyCancellation(s *api.ProcessStep) error {
-	if t.cancelled == nil || s.Undoes || t.isBehind() {
+	if t.cancelled == nil || s.Undoes || t.isBehind() && !t.canCompensate() {
 		return nil
 	}
 	id := t.stepID(s)
@@ -100,6 +101,20 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 		}
 	}
 	return t.cancelled.undo()
+}
+
+// canCompensate reports whether a function that has not reached the workflow's suspension can already compensate all its steps.
+func (t *turn) canCompensate() bool {
+	mustReplay := func(o *outcome) bool { return o.step != "" || !o.wasUp() }
+	isUnknown := func(o *outcome) bool { return !o.Undoes && t.hasUnknownCompensation(o) }
+	if t.asleep() == nil || slices.ContainsFunc(t.ahead(), mustReplay) || slices.ContainsFunc(t.outcomes, isUnknown) {
+		return false
+	}
+	if t.report.Compensations == nil { // mayFail compares them, provided that another worker has recorded its own
+		return t.compensationsThrough > 0
+	}
+	isMissing := func(c skipped) bool { return !t.isAmong(c.name, t.report.Compensations...) && !t.isRemoved(c) }
+	return !slices.ContainsFunc(t.compensations, isMissing)
 }
 
 // EarlierWarning is appended to the response to a cancel command if old workers might ignore the cancellation.

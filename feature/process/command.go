@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,7 +55,7 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 	var refusal *Refusal
 	lastProgress := ""
 	for {
-		s := &standing{Group: g, tag: form.Process, to: to, id: form.ID}
+		s := &standing{Group: g, tag: form.Process, to: to, id: form.ID, unmatched: slices.Clone(form.Removed)}
 		if s.Backlog, err = log.Backlog(ctx, s.tag); err != nil {
 			return none, err
 		}
@@ -126,7 +127,16 @@ func (c *command) decide() error {
 	if apply == nil {
 		return c.unfit()
 	}
-	return apply(c)
+	if err := apply(c); err != nil || len(c.unmatched) == 0 {
+		return err
+	}
+	// One declaration may serve workflows that have recorded different parts of it.
+	problem := "has recorded nothing named " + strings.Join(c.unmatched, " or ")
+	if len(c.unmatched) == len(c.Removed) && len(c.Inserted) == 0 {
+		return c.refuse("%s: use the names that 'cairn workflow list %s' shows", problem, c.Name)
+	}
+	c.done += ", but " + problem
+	return nil
 }
 
 func (c *command) unfit() error {

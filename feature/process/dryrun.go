@@ -17,6 +17,8 @@ import (
 // Only the rest of the function distinguishes them, so the node has it replayed in a dry run. The history of a dry run includes a
 // placeholder result for the new step. No step runs, and no outcome is stored. If the function reaches the wait, the step was inserted.
 //
+// A new wait that would suspend the workflow before an answered one is checked in the same way.
+//
 // Strict replay needs no dry run, because its insertions are declared.
 //
 // Workers need no support for this. The request and the verdict are stored in Woken events. In a dry run, the value of `last` is the
@@ -38,16 +40,18 @@ type dryRunNote struct {
 	position uint64
 	Worker   string `json:"worker"`
 
-	// A request names the step that needs a placeholder, the workflow time at that step, and the attempt of the delivery.
+	// A request names the step that needs a placeholder or the ID of the new wait, the workflow time, and the attempt of the delivery.
+	Wait    string    `json:"wait,omitempty"`
 	Step    string    `json:"step,omitempty"`
 	N       uint32    `json:"n,omitempty"`
 	Now     time.Time `json:"now,omitzero"`
 	Attempt uint32    `json:"attempt,omitempty"`
 
 	Skips bool `json:"skips,omitempty"` // the verdict is that the function does not reach the history
+	Threw bool `json:"threw,omitempty"` // the verdict is that the request has lapsed
 }
 
-func (n *dryRunNote) isRequest() bool { return n.Step != "" }
+func (n *dryRunNote) isRequest() bool { return n.Step != "" || n.Wait != "" }
 
 // currentDryRuns returns the requests and verdicts since the workflow last made progress.
 func (t *turn) currentDryRuns() []*dryRunNote {
@@ -86,17 +90,45 @@ func (t *turn) findDryRun() *dryRunNote {
 	return request
 }
 
-func (t *turn) mayRequestDryRun() bool {
+// verifyInsertion refuses a new call that precedes the missing parts, unless a dry run may still show that it was inserted.
+func (t *turn) verifyInsertion(call dryRunNote, action string, missing []skipped) error {
+	if len(missing) == 0 || t.isStrict() {
+		return t.refuse(action, missing)
+	}
 	own := t.ownDryRuns()
 	request := openRequest(t.currentDryRuns())
-	if len(own) > 0 && request != nil && t.hasLapsed(request) {
-		return false
+	threw := func(n *dryRunNote) bool { return n.Threw && n.position > own[0].position }
+	switch {
+	case len(own) > 0 && request != nil && t.hasLapsed(request):
+		return t.storeDryRun(dryRunNote{Threw: true}, t.requestedWaits())
+	case len(own) > 0 && call.Step != "" && slices.ContainsFunc(t.currentDryRuns(), threw):
+		return t.otherVersion("%s. It threw an error in a dry run, in which new steps return null. If the step was inserted, "+
+			"put it behind a version marker or use 'cairn workflow retry' with --inserted %s. Otherwise run matching code", mismatch(action, missing), Quote(call.Step))
+	case t.mayRequestDryRun():
+		return t.requestDryRun(call)
 	}
+	return t.refuse(action, missing)
+}
+
+func (t *turn) mayRequestDryRun() bool {
+	own := t.ownDryRuns()
 	return len(own) < maxPlaceholders && !slices.ContainsFunc(own, func(n *dryRunNote) bool { return n.Skips })
 }
 
-func (t *turn) requestDryRun(s *api.ProcessStep) error {
-	return t.storeDryRun(dryRunNote{Step: s.Type, N: s.N, Now: t.report.Now, Attempt: t.report.Attempt}, nil)
+func (t *turn) requestDryRun(call dryRunNote) error {
+	call.Now = t.report.Now
+	call.Attempt = t.report.Attempt
+	return t.storeDryRun(call, nil)
+}
+
+// requestedWaits returns the IDs of the new waits in this worker's code. Another worker's verdict proves nothing about them.
+func (t *turn) requestedWaits() (ids []string) {
+	for _, n := range t.ownDryRuns() {
+		if n.Wait != "" {
+			ids = appendNew(ids, n.Wait)
+		}
+	}
+	return ids
 }
 
 // storeDryRun appends a request or verdict, and has the function replayed.
@@ -112,7 +144,7 @@ func (t *turn) storeDryRun(n dryRunNote, inserted []string) error {
 func (t *turn) placeholders() (all []api.ProcessOutcome) {
 	for _, n := range t.currentDryRuns() {
 		isSame := func(o api.ProcessOutcome) bool { return o.Step == n.Step && o.N == n.N }
-		if n.isRequest() && !slices.ContainsFunc(all, isSame) {
+		if n.Step != "" && !slices.ContainsFunc(all, isSame) {
 			all = append(all, api.ProcessOutcome{At: firstStepPlaceholder + uint64(len(all)), Time: n.Now, Step: n.Step, N: n.N, Data: []byte("null")})
 		}
 	}
@@ -137,21 +169,23 @@ func (t *turn) followDryRun() (none api.ProcessReply, err error) {
 	r := t.report
 	missing := t.unreached()
 	switch {
-	case len(missing) == 0 && r.Fails != nil: // the function has reached the recorded compensations
-		return none, t.passDryRun()
-	case len(missing) == 0: // a command has made the dry run unnecessary
+	case len(missing) == 0 && t.cancelled != nil: // the cancellation has made the dry run unnecessary
 		return none, t.storeDryRun(dryRunNote{}, nil)
+	case len(missing) == 0:
+		return none, t.passDryRun()
+	case r.Fails != nil: // a placeholder may be the cause, so waits, which have no side effect, are accepted
+		return none, t.storeDryRun(dryRunNote{Skips: true}, t.requestedWaits())
 	case r.Reaches != nil:
 		return api.ProcessReply{Changes: t.inForce()}, nil
 	case r.Starts != nil && t.mayRequestDryRun():
-		return none, t.requestDryRun(r.Starts)
+		return none, t.requestDryRun(dryRunNote{Step: r.Starts.Type, N: r.Starts.N})
 	case r.Waits != nil && r.At < firstWaitPlaceholder+maxPlaceholders:
-		return t.waitInDryRun(missing)
+		return t.waitInDryRun()
 	}
 	return none, t.failDryRun()
 }
 
-func (t *turn) waitInDryRun(missing []skipped) (none api.ProcessReply, err error) {
+func (t *turn) waitInDryRun() (none api.ProcessReply, err error) {
 	q, err := t.questionOf(t.report.Waits)
 	var replayed *api.ProcessOutcome
 	if err == nil {
@@ -164,11 +198,18 @@ func (t *turn) waitInDryRun(missing []skipped) (none api.ProcessReply, err error
 		return none, err
 	}
 
+	if replayed == nil && t.pending != nil && q.resembles(&t.pending.notes) {
+		t.resumed = t.pending
+	}
+	missing := t.unreached()
 	if replayed != nil {
+		if at, found := t.find(replayed.At); found && q.replacesTypes(&t.outcomes[at].notes) {
+			return none, t.failDryRun()
+		}
 		missing = without(missing, replayed.At)
 	}
 	for _, w := range t.unfinished {
-		if replayed == nil && q.resembles(&w.notes) {
+		if replayed == nil && q.resembles(&w.notes) && !q.replacesTypes(&w.notes) && len(t.ignoredAnswer(q, w)) == 0 {
 			missing = without(missing, w.since)
 		}
 	}
@@ -196,9 +237,9 @@ func (t *turn) waitPlaceholder(q *question) *api.ProcessOutcome {
 	return o
 }
 
-// passDryRun records that the steps whose placeholders the function has received were inserted.
+// passDryRun records that the calls whose placeholders the function has received were inserted.
 func (t *turn) passDryRun() error {
-	var inserted []string
+	inserted := t.requestedWaits()
 	for _, o := range t.placeholders() {
 		if !slices.Contains(t.report.Left, o.At) {
 			inserted = append(inserted, t.id(o.Step, o.N))
@@ -207,5 +248,5 @@ func (t *turn) passDryRun() error {
 	return t.storeDryRun(dryRunNote{}, inserted)
 }
 
-// failDryRun records that this worker's code skips the history. Its next replay is refused at the first new step.
+// failDryRun records that this worker's code skips the history. Its next replay is refused at the first new step or suspension.
 func (t *turn) failDryRun() error { return t.storeDryRun(dryRunNote{Skips: true}, nil) }

@@ -188,6 +188,7 @@ type turn struct {
 	place     uint64      // replay position; see place.go
 	stored    uint64      // position of the last event that this report has added to the stream
 	dryRun    *dryRunNote // the request, if this report belongs to a dry run
+	resumed   *waiting    // the earlier suspension at the reported wait, if any
 }
 
 // Report handles a worker's progress report and returns the worker's next action. After an error, the worker resends
@@ -359,9 +360,6 @@ func (t *turn) open() (api.ProcessReply, error) {
 		return api.ProcessReply{}, done
 	}
 
-	if err := t.revokeMarkers(); err != nil {
-		return api.ProcessReply{}, err
-	}
 	begun, err := t.present(&t.begun, t.report.Begins)
 	if err != nil {
 		return api.ProcessReply{}, err
@@ -430,13 +428,18 @@ const (
 	shortestPause = time.Second
 	longestPause  = 10 * time.Minute
 	longestDeploy = time.Hour
+	// longestDeployPause allows about 125 deliveries during a deploy, so that a single matching worker among many receives one.
+	longestDeployPause = 30 * time.Second
 )
 
 // later requests redelivery of an event that only a newer application version can handle. To back off, the delay equals the age of e,
-// clamped to [shortestPause, longestPause].
+// clamped to [shortestPause, longestPause], and during a deploy to longestDeployPause.
 func (t *turn) later(e *event.Event, format string, args ...any) error {
 	age := t.clock.Sub(timeOf(e))
 	delay := min(max(age, shortestPause), longestPause)
+	if age < longestDeploy {
+		delay = min(delay, longestDeployPause)
+	}
 	return retry(delay.Round(time.Millisecond), fmt.Sprintf(format, args...))
 }
 

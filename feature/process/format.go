@@ -88,9 +88,8 @@ type notes struct {
 	// AllCompensations states that these lists are complete for all earlier steps. Workers before release 0.9 report none.
 	AllCompensations bool `json:"all_compensations,omitempty"`
 
-	// The following two fields are set on the Reached events of strict workflows; see turn.revokeMarkers.
-	StoredBy string `json:"stored_by,omitempty"`
-	Revokes  bool   `json:"revokes,omitempty"`
+	// Required is set on the Reached event of a strict workflow, if the worker reports its version markers.
+	Required bool `json:"required,omitempty"`
 
 	// The following five fields are set on Started events, which record a step whose outcome is not known yet.
 	Fence      uint64 `json:"fence,omitempty"`

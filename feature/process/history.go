@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
@@ -44,12 +43,11 @@ type history struct {
 	sleeps     *waiting                // the latest suspension, if it is the stream's last event
 	started    map[string]*started     // steps that have started and whose outcome is unknown, by step ID
 	allowed    map[string]bool         // steps that may run because they were confirmed as not done, by step ID
-	changes    map[string]uint32
+	markers    map[string]marker       // by name
 
-	strictSince          uint64            // position of the event that made the workflow strict, or 0
-	unusedMarkers        map[string]string // the worker that stored each version marker at the end of the stream, by marker name
-	compensations        []skipped         // the compensation types that any run has registered
-	compensationsThrough uint64            // position up to which compensations is known to be complete
+	strictSince          uint64    // position of the event that made the workflow strict, or 0
+	compensations        []skipped // the compensation types that any run has registered
+	compensationsThrough uint64    // position up to which compensations is known to be complete
 
 	heard   []incoming      // events sent to the workflow, in log order, including those that waits have consumed
 	through uint64          // position up to which incoming events have been read
@@ -96,21 +94,20 @@ type started struct {
 
 func newHistory(g *Group, tag string) *history {
 	return &history{
-		Group:         g,
-		tag:           tag,
-		stream:        g.Stream(tag),
-		byID:          map[string]*outcome{},
-		counts:        map[eventtype.ID]uint32{},
-		used:          map[string]uint32{},
-		waits:         map[string]*waiting{},
-		unfinished:    map[string]*waiting{},
-		inserted:      map[string]uint64{},
-		removed:       map[string]uint64{},
-		unusedMarkers: map[string]string{},
-		started:       map[string]*started{},
-		allowed:       map[string]bool{},
-		changes:       map[string]uint32{},
-		taken:         map[uint64]bool{},
+		Group:      g,
+		tag:        tag,
+		stream:     g.Stream(tag),
+		byID:       map[string]*outcome{},
+		counts:     map[eventtype.ID]uint32{},
+		used:       map[string]uint32{},
+		waits:      map[string]*waiting{},
+		unfinished: map[string]*waiting{},
+		inserted:   map[string]uint64{},
+		removed:    map[string]uint64{},
+		started:    map[string]*started{},
+		allowed:    map[string]bool{},
+		markers:    map[string]marker{},
+		taken:      map[uint64]bool{},
 	}
 }
 
@@ -251,9 +248,6 @@ func (h *history) take(e *event.Event) error {
 	meta := notesOf(e)
 	internalType, isInternal := strings.CutPrefix(e.Type, h.Own(""))
 	h.takeRequirements(e.Position, &meta)
-	if internalType != TypeReached {
-		clear(h.unusedMarkers)
-	}
 	if !isInternal {
 		h.addStep(&outcome{Event: *e, notes: meta, step: e.Type})
 		return nil
@@ -295,13 +289,7 @@ func (h *history) take(e *event.Event) error {
 	case TypeReached:
 		var c api.ProcessChange
 		err := decode(e, &c)
-		if meta.Revokes {
-			delete(h.changes, c.Name)
-			delete(h.unusedMarkers, c.Name)
-			return err
-		}
-		h.changes[c.Name] = c.N
-		h.unusedMarkers[c.Name] = meta.StoredBy
+		h.markers[c.Name] = marker{position: e.Position, firstCall: c.N, required: meta.Required}
 		return err
 	}
 	return nil
@@ -427,9 +415,6 @@ func (h *history) freeID(key string) string {
 		h.used[key]++
 	}
 }
-
-// inForce returns a copy of the version markers that the workflow has stored; see turn.reach.
-func (h *history) inForce() map[string]uint32 { return maps.Clone(h.changes) }
 
 // form converts o to its API representation. If the worker cannot safely replay a wait by itself, form omits the wait's
 // arguments, which forces the worker to ask the node. A reply to a wait gets its event from turn.present.

@@ -61,6 +61,9 @@ func (h *history) takeWoken(e *event.Event) {
 		meta.DryRun.position = e.Position
 		h.dryRuns = append(h.dryRuns, meta.DryRun)
 	}
+	if meta.DryRun == nil && len(meta.Removed)+len(meta.Inserted) > 0 { // an operator's declaration supersedes requests and verdicts
+		h.dryRuns = nil
+	}
 	for _, name := range meta.Removed {
 		h.removed[name] = e.Position
 	}

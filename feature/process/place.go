@@ -2,12 +2,8 @@ package process
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
-
-	"cairn/client/api"
-	"cairn/event"
 )
 
 // After a deploy, a workflow function may reach steps and waits that differ from its stored history. This file
@@ -168,45 +164,6 @@ func (t *turn) keepsWay() error {
 		return park("the function took another way than before: it doesn't come to the wait for %q again. %s", w.For, advice)
 	}
 	return nil
-}
-
-// reach handles a version marker (FromNowOn), which enables new code only once the recorded history is replayed. It stores that point.
-func (t *turn) reach(c *api.ProcessChange) (api.ProcessReply, error) {
-	reply := api.ProcessReply{Changes: t.inForce()}
-	_, isStored := t.changes[c.Name]
-	if isStored || t.isBehind() || t.undoing() != nil {
-		return reply, nil
-	}
-	reply.Changes[c.Name] = c.N
-	var meta notes
-	if t.isStrict() {
-		meta.StoredBy = t.report.Worker
-	}
-	_, err := t.mustStore(extras{}, t.event(TypeReached, "", c, meta))
-	return reply, err
-}
-
-// revokeMarkers withdraws the version markers after which another worker has stored nothing. This worker may have code without them, and
-// would then record a history that strict code with those markers cannot replay. If its code has them, it stores them again.
-//
-// A cancelled workflow keeps its markers, because it must find the step that may have been running.
-func (t *turn) revokeMarkers() error {
-	if t.strictSince == 0 || t.cancelled != nil {
-		return nil
-	}
-	var revocations []event.Event
-	for _, name := range slices.Sorted(maps.Keys(t.unusedMarkers)) {
-		if t.unusedMarkers[name] != t.report.Worker {
-			revocations = append(revocations, t.event(TypeReached, "", api.ProcessChange{Name: name}, notes{Revokes: true}))
-		}
-	}
-	if len(revocations) == 0 {
-		return nil
-	}
-	if _, err := t.mustStore(extras{}, revocations...); err != nil {
-		return err
-	}
-	return t.read()
 }
 
 // undoing returns a stored result of a compensation that this run has not replayed, or nil. If there is one, rollback has begun.

@@ -121,3 +121,13 @@ func (q *question) resembles(n *notes) bool {
 	}
 	return slices.ContainsFunc(q.For, func(typ string) bool { return q.group.isAmong(typ, n.For...) })
 }
+
+// replacesTypes reports whether q and the stored wait n each await a type that the other lacks, and no name identifies them. They may
+// then be different waits that share a type, such as a cancellation.
+func (q *question) replacesTypes(n *notes) bool {
+	exceeds := func(a, b []string) bool {
+		return slices.ContainsFunc(a, func(typ string) bool { return !q.group.isAmong(typ, b...) })
+	}
+	sameName := q.Name != "" && q.Name == n.Name
+	return !sameName && exceeds(q.For, n.For) && exceeds(n.For, q.For)
+}

@@ -17,7 +17,7 @@ import (
 // skipped is a part of the history that the function must reach, and has not reached yet.
 type skipped struct {
 	position uint64 // of the event that first recorded it
-	kind     string // "step", "wait", "event" or "compensation"
+	kind     string // "step", "wait", "event", "marker" or "compensation"
 	name     string // by which a removal is declared
 	answer   string // type of the event that has answered a wait, if any
 }
@@ -37,7 +37,11 @@ func (t *turn) unreached() []skipped {
 	if t.damage != nil {
 		return nil
 	}
-	all := slices.Concat(t.unreachedSteps(), t.unreachedWaits(), t.unregistered())
+	return t.required(slices.Concat(t.unreachedSteps(), t.unreachedWaits(), t.unreachedMarkers(), t.unregistered()))
+}
+
+// required sorts parts in log order, and omits those that were declared as removed.
+func (t *turn) required(all []skipped) []skipped {
 	all = slices.DeleteFunc(all, t.isRemoved)
 	slices.SortStableFunc(all, func(a, b skipped) int { return cmp.Compare(a.position, b.position) })
 	return all
@@ -79,12 +83,21 @@ func (t *turn) hasUnknownCompensation(o *outcome) bool {
 	return o.step != "" && o.failure == nil && o.Position > t.compensationsThrough
 }
 
-func (t *turn) unreachedWaits() (all []skipped) {
+func (t *turn) unreachedWaits() []skipped {
 	// A cancellation takes precedence over answers. But code that ends early must not evade it, and a strict workflow runs no inserted step.
 	evadesCancellation := t.cancelled != nil && (t.report.Ends != nil || t.report.Starts != nil && t.isStrict())
 	if t.cancelled != nil && !evadesCancellation {
 		return nil
 	}
+	return t.skippedWaits(evadesCancellation)
+}
+
+// skippedAnswers returns the unreached waits that an event has answered, even if the workflow is cancelled.
+func (t *turn) skippedAnswers() []skipped {
+	return slices.DeleteFunc(t.required(t.skippedWaits(false)), func(part skipped) bool { return part.answer == "" })
+}
+
+func (t *turn) skippedWaits(evadesCancellation bool) (all []skipped) {
 	for _, o := range t.left {
 		if o.step == "" && (t.isStrict() || !o.wasUp()) {
 			all = append(all, t.skippedWait(o.Position, &o.notes, t.heardAt(o.Heard)))
@@ -94,11 +107,22 @@ func (t *turn) unreachedWaits() (all []skipped) {
 		answer := t.answerTo(w)
 		wasAbandoned := w != t.pending && (t.strictSince == 0 || w.Position < t.strictSince) // before the workflow became strict
 		isStrict := t.isStrict() && !wasAbandoned && !w.passed
-		if answer != nil || isStrict || evadesCancellation && w == t.sleeps {
+		if answer != nil && !t.movedOnBefore(w, answer) || isStrict || evadesCancellation && w == t.sleeps {
 			all = append(all, t.skippedWait(w.since, &w.notes, answer))
 		}
 	}
 	return all
+}
+
+// movedOnBefore reports whether the workflow had left w for another wait when the answer arrived, and the function has reached that wait.
+func (t *turn) movedOnBefore(w *waiting, answer *incoming) bool {
+	for id, next := range t.waits {
+		isReached := next == t.resumed || t.byID[id] != nil && !t.isLeft(t.byID[id])
+		if isReached && w.Position < next.since && next.since < answer.position {
+			return true
+		}
+	}
+	return false
 }
 
 // unregistered returns the recorded compensations that the function lacks. Without strict replay, only a failure requires them.
@@ -209,10 +233,22 @@ func (t *turn) checkStep(s *api.ProcessStep) error {
 		return nil
 	}
 	missing := t.unreachedBy(s.Type, t.id(s.Type, s.N))
-	if len(missing) > 0 && !t.isStrict() && t.mayRequestDryRun() {
-		return t.requestDryRun(s)
+	return t.verifyInsertion(dryRunNote{Step: s.Type, N: s.N}, "runs "+s.Type, missing)
+}
+
+// checkSuspension returns an error if suspending the workflow at c would hide an answer. A suspension acknowledges the delivery, so
+// nothing would wake the code that handles that answer.
+func (t *turn) checkSuspension(c *current) error {
+	if t.isStrict() { // checkWait has required the whole history
+		return nil
 	}
-	return t.refuse("runs "+s.Type, missing)
+	name := waitName(new(c.notes()))
+	missing := slices.DeleteFunc(t.unreachedBy(name, c.id), func(part skipped) bool {
+		_, isConsumed := t.find(part.position)
+		wasHandled := isConsumed && t.pending != nil && t.pending.Position > part.position
+		return part.kind != "wait" || wasHandled || c.slept != nil && part.position == c.slept.since
+	})
+	return t.verifyInsertion(dryRunNote{Wait: c.id}, "waits at "+Quote(name), missing)
 }
 
 // checkWait does the same for a wait without a stored outcome. A wait has no side effect, so without strict replay it only must not ignore
@@ -227,13 +263,18 @@ func (t *turn) checkWait(c *current) error {
 		missing = t.unreachedBy(name)
 	}
 	if w := c.slept; w != nil {
-		missing = without(missing, w.since)
-		answer := skipped{position: w.since, kind: "event", name: t.skippedWait(w.since, &w.notes, t.answerTo(w)).answer}
-		if answer.name != "" && !t.isAmong(answer.name, c.For...) && !t.isRemoved(answer) {
-			missing = append(missing, answer)
-		}
+		missing = append(without(missing, w.since), t.ignoredAnswer(c.question, w)...)
 	}
 	return t.refuse("waits at "+Quote(name), missing)
+}
+
+// ignoredAnswer returns the event that has answered w, if q does not await its type.
+func (t *turn) ignoredAnswer(q *question, w *waiting) []skipped {
+	typ := t.skippedWait(w.since, &w.notes, t.answerTo(w)).answer
+	if typ == "" || t.isAmong(typ, q.For...) {
+		return nil
+	}
+	return t.required([]skipped{{position: w.since, kind: "event", name: typ}})
 }
 
 // refuse gives the delivery back if anything is missing. The reason is the same for all workflows with the same cause.
@@ -241,6 +282,11 @@ func (t *turn) refuse(action string, missing []skipped) error {
 	if len(missing) == 0 {
 		return nil
 	}
+	return t.otherVersion("%s. Run matching code, or declare the change: see 'cairn workflow retry --help'", mismatch(action, missing))
+}
+
+// mismatch describes an action of the function that skips parts of the history.
+func mismatch(action string, missing []skipped) string {
 	const maxListed = 10
 	var descriptions []string
 	for _, part := range missing {
@@ -248,8 +294,7 @@ func (t *turn) refuse(action string, missing []skipped) error {
 			descriptions = appendNew(descriptions, part.String())
 		}
 	}
-	return t.otherVersion("the function %s without %s, which the workflow has recorded. Run matching code, or declare the change: see 'cairn workflow retry --help'",
-		action, strings.Join(descriptions, " and "))
+	return fmt.Sprintf("the function %s without %s, which the workflow has recorded", action, strings.Join(descriptions, " and "))
 }
 
 func appendNew(list []string, s string) []string {

@@ -39,10 +39,11 @@ func TestSkipped_Rejection(t *testing.T) {
 	for name, old := range map[string]func(calls){
 		"pays":            refundAtOnce,
 		"pays and waits":  func(p calls) { refundAtOnce(p); p.wait(payment) },
+		"waits and pays":  func(p calls) { p.wait(payment); refundAtOnce(p) },
 		"ends":            func(calls) {},
 		"fails":           func(p calls) { p.fail("no funds") },
 		"restarts":        restartOnce,
-		"throws on null":  func(p calls) { refundAtOnce(p); panic(leaving{How: api.LeaveRetry, Reason: "TypeError"}) },
+		"throws on null":  func(p calls) { refundAtOnce(p); throw() },
 		"pays for ever":   func(p calls) { forever(func() { refundAtOnce(p) }) },
 		"sleeps for ever": func(p calls) { refundAtOnce(p); forever(func() { sleep(p, day) }) },
 	} {
@@ -98,8 +99,14 @@ func TestSkipped_InsertedStepsRun(t *testing.T) {
 func doFinal(p calls, typ string) { p.(*run).step(api.ProcessStep{Type: typ}, typ) }
 
 func fromNowOn(p calls, name string) bool {
-	_, applies := p.(*run).send(api.ProcessReport{Reaches: &api.ProcessChange{Name: name}}).Changes[name]
-	return applies
+	r := p.(*run)
+	n := r.asked[name]
+	r.asked[name]++
+	if _, known := r.changes[name]; !known {
+		r.changes = r.send(api.ProcessReport{Reaches: &api.ProcessChange{Name: name, N: n}}).Changes
+	}
+	first, known := r.changes[name]
+	return known && n >= first
 }
 
 func TestSkipped_Compensation(t *testing.T) {
@@ -196,21 +203,178 @@ func TestSkipped_EarlyEndAfterCancellation(t *testing.T) {
 	w.wantRefused("ends without the wait Paid")
 }
 
-// New code stores a version marker and crashes. Old code continues, and new code must then follow its path.
-func TestStrict_MarkerOvertakenByOldCode(t *testing.T) {
-	next := func(p calls) {
-		if fromNowOn(p, "check") {
-			panic(crash)
-		}
-		refund(p)
+func waitFor(p calls, types ...string) string { return p.wait(api.ProcessWait{For: types}) }
+
+func TestStrict_RequiresMarker(t *testing.T) {
+	sell := func(p calls, isSale bool) { p.do("Quoted", isSale); p.wait(payment); p.do("Charged", isSale) }
+	sale := func(p calls) { sell(p, fromNowOn(p, "sale")) }
+	for _, reports := range []bool{false, true} {
+		w := newWorld(t, sale)
+		w.strict = true
+		w.reportsCompensations = true
+		w.work(0)
+		w.strict = false
+		w.reportsCompensations = reports
+		w.deploy(func(p calls) { sell(p, false) })
+		w.add("Paid", "1")
+		w.wantRefused("without the marker sale")
+		w.deploy(func(p calls) { sell(p, true) })
+		w.mustTell(api.CommandRetry, api.ProcessCommand{Removed: []string{"sale"}})
+		w.work(0)
+		w.want("Quoted(true) Charged(true)", "{}")
 	}
-	w := newWorld(t, next)
+}
+
+func TestStrict_MarkerOfEarlierClient(t *testing.T) {
+	w := newWorld(t, func(p calls) { p.wait(payment); p.do("Charged", fromNowOn(p, "sale")) })
 	w.strict = true
-	w.turn(w.Clock)
-	w.deploy(refund)
 	w.work(0)
-	w.deploy(next)
+	w.strict = false
+	w.add("Paid", "1")
+	w.work(0)
+	w.want("Charged(true)", "{}")
+}
+
+func TestMarker_AfterStartedStep(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		w := newWorld(t, func(p calls) { p.do("OnceBank", nil) })
+		w.strict = strict
+		w.reportsCompensations = true
+		w.afterEffect = at("OnceBank", func() { panic(crash) })
+		w.turn(w.Clock)
+		w.deploy(func(p calls) {
+			if fromNowOn(p, "card") {
+				p.do("Card", nil)
+			} else {
+				p.do("OnceBank", nil)
+			}
+		})
+		w.work(0)
+		w.mustTell(api.CommandRetry, api.ProcessCommand{Result: []byte("null")})
+		w.work(0)
+		w.want("OnceBank", "{}")
+	}
+}
+
+func TestSkipped_LaterWaitSharesType(t *testing.T) {
+	for _, test := range []struct{ answer, types, effects, end string }{
+		{"Approved", "Signed", "", ""},
+		{"Approved", "Paid Signed", "", ""},
+		{"Signed", "Paid Signed", "", ""},
+		{"Approved", "Approved", "New", "{}"},
+		{"Approved", "Paid Signed Approved", "New", "{}"},
+	} {
+		w := newWorld(t, func(p calls) { waitFor(p, "Approved", "Signed") })
+		w.work(0)
+		w.deploy(func(p calls) { p.do("New", nil); waitFor(p, strings.Fields(test.types)...) })
+		w.add(test.answer, "false")
+		w.work(0)
+		w.want(test.effects, test.end)
+	}
+}
+
+// throw exits the function like an exception.
+func throw() { panic(leaving{How: api.LeaveRetry, Reason: "TypeError"}) }
+
+func TestSkipped_InsertedWaitSuspends(t *testing.T) {
+	for _, onPlaceholder := range []func(calls){func(calls) {}, func(p calls) { p.fail("unsigned") }, func(calls) { throw() }} {
+		w := newWorld(t, refund)
+		w.work(0)
+		w.deploy(func(p calls) {
+			if waitFor(p, "Signed") != "true" {
+				onPlaceholder(p)
+			}
+			refund(p)
+		})
+		w.add("Approved", "true")
+		w.work(2 * time.Hour)
+		w.add("Signed", "true")
+		w.work(0)
+		w.want("Refunded", "{}")
+	}
+}
+
+func TestSkipped_AnswerToAbandonedWait(t *testing.T) {
+	ship := func(p calls) { p.do("Shipped", nil); p.wait(payment); p.do("Invoiced", nil) }
+	w := newWorld(t, func(p calls) { p.wait(approval); ship(p) })
+	w.work(0)
+	w.deploy(ship)
+	for _, typ := range []string{"Signed", "Approved", "Paid"} {
+		w.add(typ, "true")
+		w.work(0)
+	}
+	w.want("Shipped Invoiced", "{}")
+}
+
+// Replaying later steps and waits does not prove that an answer is irrelevant, because the function may not have evaluated it yet.
+func TestSkipped_AnswerEvaluatedLater(t *testing.T) {
+	sign := func(p calls) { doFinal(p, "Asked"); waitFor(p, "Signed") }
+	w := newWorld(t, func(p calls) {
+		answer := p.wait(approval)
+		if sign(p); answer == "true" {
+			refundAtOnce(p)
+		}
+	})
+	w.add("Approved", "false")
+	w.work(0)
+	w.deploy(func(p calls) { sign(p); refundAtOnce(p) })
+	w.add("Signed", "true")
+	w.wantRefused("without the wait approval")
+}
+
+func TestSkipped_CancelWithOldCode(t *testing.T) {
+	for _, test := range []struct{ strict, reports bool }{{true, true}, {false, true}, {false, false}} {
+		w := newWorld(t, func(p calls) { p.do("Opened", nil); fromNowOn(p, "check"); refund(p) })
+		w.strict = test.strict
+		w.reportsCompensations = test.reports
+		w.work(0)
+		w.deploy(func(p calls) { p.do("Opened", nil); refundAtOnce(p) })
+		w.add("Approved", "false")
+		w.work(time.Minute)
+		w.cancel()
+		w.work(0)
+		if test.reports {
+			w.want("Opened UnOpened", cancelled)
+		} else if why := w.backlog().Why; !strings.Contains(why, "the wait approval") || strings.Contains(why, "--not-done") {
+			t.Errorf("parked for %q, want the skipped wait and no advice to run the step", why)
+		}
+	}
+}
+
+func TestDryRun_Throws(t *testing.T) {
+	for _, lapses := range []bool{false, true} {
+		w := newWorld(t, refund)
+		w.work(0)
+		w.deploy(func(p calls) {
+			if p.do("Checked", nil); len(w.effects) == 0 {
+				throw()
+			}
+			refund(p)
+		})
+		w.add("Approved", "true")
+		if w.work(0); lapses {
+			w.wantRefused("threw an error in a dry run")
+		}
+		w.mustTell(api.CommandRetry, api.ProcessCommand{Inserted: []string{"Checked"}})
+		w.work(0)
+		w.want("Checked Refunded", "{}")
+	}
+}
+
+func TestSkipped_RetriesAndMisspeltRemoval(t *testing.T) {
+	w := newWorld(t, refund)
+	w.work(0)
+	replays := 0
+	w.deploy(func(p calls) { replays++; refundAtOnce(p) })
 	w.add("Approved", "true")
-	w.turn(w.Clock)
-	w.want("Refunded", "{}")
+	if w.wantRefused("approval"); replays < 100 || replays > 150 {
+		t.Errorf("%d replays before parking, want 100 to 150", replays)
+	}
+	if _, err := w.tell(api.CommandRetry, api.ProcessCommand{Removed: []string{"typo"}}); err == nil {
+		t.Error("a removal that matches nothing was accepted")
+	}
+	answer := w.mustTell(api.CommandRetry, api.ProcessCommand{Removed: []string{"typo", "approval"}})
+	if !strings.HasSuffix(answer.Done, "nothing named typo") {
+		t.Errorf("response = %q, want the unmatched name", answer.Done)
+	}
 }

@@ -51,6 +51,9 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	doubt := t.doubt(s)
 	if doubt != "" && !t.allowed[id] {
 		reason := fmt.Sprintf("%s. Correct the program, and type %s. To have the step done as it is, add --not-done", doubt, t.retryCommand(t.tag))
+		if answered := t.skippedAnswers(); t.cancelled != nil && len(answered) > 0 { // the step may be what the answer has rejected
+			reason = fmt.Sprintf("%s. It has not reached %s. Run matching code, and type %s", doubt, answered[0], t.retryCommand(t.tag))
+		}
 		return none, t.leaveToPerson(s, notes{Reason: reason, Repeatable: true, Doubt: true})
 	}
 
@@ -204,7 +207,7 @@ func (t *turn) isAhead(completedWait string) bool {
 			return false
 		}
 	}
-	return len(t.started) == 0 && len(t.left) == 0 && t.cancelled == nil
+	return len(t.started) == 0 && len(t.left) == 0 && len(t.unreachedMarkers()) == 0 && t.cancelled == nil
 }
 
 // staysAhead reports whether the worker may start its next step without asking, because the workflow is still not cancelled. It rereads the

@@ -193,3 +193,48 @@ func (v *versions) judge() string {
 	}
 	return "no version has these effects"
 }
+
+// Each version has a random subset of three markers. A marker selects a payment step, and the price before and after a wait. Workers crash
+// around effects. The workflow must finish with one payment and one price for each marker.
+func TestModel_MixedMarkers(t *testing.T) {
+	for seed := *modelSeed; seed < *modelSeed+*modelRuns; seed++ {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		w := newWorld(t, nil)
+		w.strict = true
+		w.reportsCompensations = true
+		subsets := rng.Perm(8)[:versionCount]
+		changesPayment := rng.IntN(2) == 0
+		w.function = func(p calls) {
+			for i, name := range []string{"A", "B", "C"} {
+				isNew := subsets[w.deploys]&(1<<i) != 0 && fromNowOn(p, name)
+				if isNew && changesPayment {
+					p.do("Card"+name, isNew)
+				} else {
+					p.do("OnceBank"+name, isNew) // an ordinary step in progress leaves no trace for a later marker
+				}
+				sleep(p, time.Hour)
+				p.do("Billed"+name, isNew)
+			}
+		}
+		w.afterEffect = func(_, _ string) {
+			if rng.IntN(3) == 0 {
+				panic(crash)
+			}
+		}
+		w.beforeEffect = w.afterEffect
+		for round := 0; round < 500 && w.ending() == ""; round++ {
+			if len(w.backlog().Parked) > 0 {
+				(&model{world: w}).help()
+			}
+			w.deploys = rng.IntN(versionCount)
+			w.turn(w.Clock.Add(day))
+		}
+		isConsistent := w.ending() == "{}" && len(w.effects) == 6
+		for pair := range slices.Chunk(w.effects, 2) {
+			isConsistent = isConsistent && strings.Contains(pair[0], "true") == strings.Contains(pair[1], "true")
+		}
+		if !isConsistent {
+			t.Fatalf("-model-seed %d: effects %v, end %q\n%v", seed, w.effects, w.ending(), w.Problems())
+		}
+	}
+}

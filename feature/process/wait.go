@@ -41,6 +41,7 @@ func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 	if err != nil {
 		return none, err
 	}
+	t.resumed = c.slept
 	if err := t.checkWait(c); err != nil {
 		return none, err
 	}
@@ -50,6 +51,9 @@ func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 		return none, err
 	case isOver:
 		return t.note(c, data)
+	}
+	if err := t.checkSuspension(c); err != nil {
+		return none, err
 	}
 	return none, t.sleep(c)
 }

@@ -48,7 +48,7 @@ type world struct {
 	cache    process.Cache
 	function func(calls)
 	deploys  int
-	// These are the worker's options. A worker of release 0.8 has neither, and does not report its compensations in advance.
+	// These are the worker's options. A worker of release 0.8 has neither, and does not report its markers, or its compensations in advance.
 	strict, reportsCompensations bool
 	removed                      []string
 
@@ -218,19 +218,20 @@ func until(f func()) (l leaving) {
 // run is one execution of the workflow function. It follows the worker protocol in DESIGN.md.
 type run struct {
 	*world
-	report api.ProcessReport
-	past   []api.ProcessOutcome
-	left   map[uint64]bool
-	next   int
-	ahead  bool
-	lateAt uint64
-	begun  event.Event
-	counts map[string]uint32
-	undo   []string
+	report         api.ProcessReport
+	past           []api.ProcessOutcome
+	left           map[uint64]bool
+	next           int
+	ahead          bool
+	lateAt         uint64
+	begun          event.Event
+	counts         map[string]uint32
+	undo           []string
+	asked, changes map[string]uint32
 }
 
 func (w *world) handle(d *memory.Delivery) {
-	r := &run{world: w, left: map[uint64]bool{}, counts: map[string]uint32{}}
+	r := &run{world: w, left: map[uint64]bool{}, counts: map[string]uint32{}, asked: map[string]uint32{}}
 	r.report = api.ProcessReport{Begins: definition.Begins, Hears: definition.Hears, Worker: fmt.Sprint(w.deploys), Position: d.Position, Fence: d.Fence, Attempt: uint32(d.Attempt)}
 	l := until(func() {
 		r.open()
@@ -258,6 +259,7 @@ func (r *run) open() {
 	begun, err := event.DecodeEvent(reply.Begun)
 	r.must(err)
 	r.begun, r.past, r.report.Now = begun, reply.Past, time.Unix(0, begun.Time).UTC()
+	r.changes = reply.Changes
 	for _, o := range r.past {
 		r.left[o.At] = true
 	}
@@ -273,6 +275,7 @@ func (r *run) send(what api.ProcessReport) api.ProcessReply {
 		all.Removed = r.removed
 		if r.reportsCompensations {
 			all.Compensations = append([]string{}, r.undo...)
+			all.Markers = r.asked
 		}
 	}
 	if what.Did != nil || what.Waits != nil {

@@ -289,7 +289,7 @@ class Cairn:
 
         Set strict in all new workflows. function must then replay all recorded steps and waits before it does anything new. Otherwise
         the workflow is retried for an hour, so that a worker with matching code can continue it, and is then parked. Declare changes
-        with Process.from_now_on, or list what function may skip in removed: steps and compensations by type, and waits by name. Both
+        with Process.from_now_on, or list what function may skip in removed: steps and compensations by type, and markers and waits by name. Both
         options require cluster version 11.
 
         The group that hands out the events is defined, or gets the types that it lacks. If the token may not do that, Forbidden

@@ -46,7 +46,7 @@ Effect = Callable[[Step], Any]
 # From this cluster version on, steps can have conditions, and all nodes mark the timeout of a wait.
 _STEPS_VERSION = 10
 
-# From this cluster version on, reports can have strict, removed and compensations.
+# From this cluster version on, reports can have strict, removed, compensations and markers.
 _STRICT_VERSION = 11
 
 # The same report would always get one of these: it has no JSON form, or no node can read it.
@@ -412,6 +412,7 @@ class Run:
             report |= {"last": self._reply["last"], "left": [*self._pending], "at": self._at, "now": self.now}
         if self._reply.get("cluster_version", 0) >= _STRICT_VERSION or (self._reply and worker.strict):
             report |= {"strict": worker.strict, "removed": worker.removed, "compensations": [*dict(self._undo)]}
+            report["markers"] = {name: count for (kind, name), count in self._counts.items() if kind == "change"}
         self._reply = await self._send(report | what)
         if leave := self._reply.get("leave"):
             if unconfirmed and leave["how"] == "park":  # invalid events are rejected before the conditions can show a stale read

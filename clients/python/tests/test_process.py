@@ -326,14 +326,15 @@ class Tests(unittest.TestCase):
 
         def original(p: Process) -> None:
             p.on_failure("Released", lambda step: None)
+            p.from_now_on("delay")
             p.named("grace").sleep(DAY)
 
         orders = ProcessTest("fulfil", original, key="order", begins="OrderPlaced", strict=True)
         orders.append(about("OrderPlaced"))
         orders.deploy(ship)
-        with self.assertRaisesRegex(Park, "runs Shipped without the wait grace and the compensation Released"):
+        with self.assertRaisesRegex(Park, "runs Shipped without the marker delay and the compensation Released and the wait grace"):
             orders.advance(2 * DAY)
-        orders.deploy(ship, removed=["grace", "Released"])
+        orders.deploy(ship, removed=["delay", "grace", "Released"])
         orders.retry()
         self.assertEqual([None], results(orders, "Shipped"))
 

@@ -29,7 +29,7 @@ type Effect = (step: Step) => unknown;
 
 /** From this cluster version on, steps can have conditions, and all nodes mark the timeout of a wait. */
 const stepsVersion = 10;
-/** From this cluster version on, reports can have `strict`, `removed` and `compensations`. */
+/** From this cluster version on, reports can have `strict`, `removed`, `compensations` and `markers`. */
 const strictVersion = 11;
 
 // biome-ignore lint/suspicious/noExplicitAny: the interface has the types of results and events
@@ -81,6 +81,8 @@ export class Run implements Process {
   /** The name of the next wait. */
   #name = "";
   readonly #changes = new Map<string, number>();
+  /** The number of calls to `fromNowOn`, by name. */
+  readonly #markers = new Map<string, number>();
   readonly #counts = new Map<string, number>();
   readonly #undo: { type: string; effect: Effect }[] = [];
 
@@ -184,6 +186,7 @@ export class Run implements Process {
       strict: this.#worker.strict,
       removed: [...this.#worker.removed],
       compensations: [...new Set(this.#undo.map(({ type }) => type))],
+      markers: Object.fromEntries(this.#markers),
     };
     this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...declared, ...what });
     const { leave, changes = {} } = this.#reply;
@@ -396,7 +399,8 @@ export class Run implements Process {
 
   fromNowOn(name: string): Promise<boolean> {
     return this.#call(`the change ${name}`, async () => {
-      const n = this.#count(`change ${name}`);
+      const n = this.#markers.get(name) ?? 0;
+      this.#markers.set(name, n + 1);
       if (!this.#changes.has(name)) await this.#report({ reaches: { name, n } });
       return n >= (this.#changes.get(name) ?? Number.POSITIVE_INFINITY);
     });

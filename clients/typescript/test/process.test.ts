@@ -416,13 +416,14 @@ test("strict replay requires declared removals", async () => {
   const ship = (p: Process) => p.do("Shipped", () => null);
   const original = async (p: Process) => {
     p.onFailure("Released", () => null);
+    await p.fromNowOn("delay");
     await p.named("grace").sleep("1h");
   };
   const orders = new ProcessTest("fulfil", original, { ...order, strict: true });
   await orders.append(about("OrderPlaced"));
   await orders.deploy(ship);
-  await assert.rejects(orders.advance("3h"), /runs Shipped without the wait grace and the compensation Released/);
-  await orders.deploy(ship, { ...order, strict: true, removed: ["grace", "Released"] });
+  await assert.rejects(orders.advance("3h"), /the marker delay and the compensation Released and the wait grace/);
+  await orders.deploy(ship, { ...order, strict: true, removed: ["delay", "grace", "Released"] });
   await orders.retry();
   assert.deepEqual(stepsOf(orders), ["Shipped"]);
 });

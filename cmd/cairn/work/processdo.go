@@ -164,7 +164,7 @@ mistake, --not-done runs the step and --result skips it.
 
 If the code does not match a workflow's history, start a worker with matching code before you
 retry, or declare the change with the names in the reason. --removed lets the code skip a
-recorded step, wait, event or compensation, even if that discards a rejection. --inserted
+recorded step, wait, marker, event or compensation, even if that discards a rejection. --inserted
 lets a new step or wait run first. Both apply only to the history recorded so far.`,
 		Example: `  cairn workflow retry fulfil order:71
   cairn workflow retry book flight:7 --result '"14A"'
@@ -184,7 +184,7 @@ lets a new step or wait run first. Both apply only to the history recorded so fa
 	}, &command)
 	cmd.Flags().StringVar(&result, "result", "", "record that the step ran, with this JSON result")
 	cmd.Flags().BoolVar(&command.NotDone, "not-done", false, "record that the step did not run, so that it is retried")
-	cmd.Flags().StringArrayVar(&command.Removed, "removed", nil, "recorded step, wait, event or compensation that the code may skip; repeatable")
+	cmd.Flags().StringArrayVar(&command.Removed, "removed", nil, "recorded step, wait, marker, event or compensation that the code may skip; repeatable")
 	cmd.Flags().StringArrayVar(&command.Inserted, "inserted", nil, "new step or wait that may run before the history is replayed; repeatable")
 	cli.RequireValues(cmd.Flags(), "removed", "inserted")
 	return cmd
