@@ -1195,7 +1195,7 @@ export type ProcessCommand = {
     result?: unknown;
     /** For `retry`: declares that the step with an unknown outcome did not happen. */
     not_done?: boolean;
-    /** For `retry`: recorded steps, waits and compensations that the code may skip. */
+    /** For `retry`: recorded steps, waits, version markers and compensations that the code may skip. */
     removed?: string[];
     /** For `retry`: new steps and waits that may run before the recorded history is replayed. */
     inserted?: string[];
@@ -1296,13 +1296,15 @@ export type ProcessReport = {
     now_at?: number;
     /** The function must replay its whole history before it does anything new. Requires cluster version 11. */
     strict?: boolean;
-    /** Steps, waits and compensations that the function may skip. Requires cluster version 11. */
+    /** Steps, waits, version markers and compensations that the function may skip. Requires cluster version 11. */
     removed?: string[];
     /**
      * Distinct types of the compensations registered so far. If omitted, they are unknown. Requires cluster
      * version 11.
      */
     compensations?: string[];
+    /** Number of version checks so far, by name. If omitted, they are unknown. Requires cluster version 11. */
+    markers?: Record<string, number>;
     /** The worker is about to run the workflow function and requests its history. */
     opens?: boolean;
     starts?: ProcessStep;

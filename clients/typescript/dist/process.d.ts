@@ -24,7 +24,7 @@ export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEven
     strict?: boolean;
     /**
      * What the function may skip in recorded histories, even if an awaited event has arrived: steps and compensations by type, and
-     * waits by name. It requires cluster version 11.
+     * waits and `fromNowOn` markers by name. It requires cluster version 11.
      */
     removed?: readonly string[];
 }

@@ -7,7 +7,7 @@ import { Park, RetryIn, reasonOf, textOf } from "./settling.js";
 import { parseTime, timeFormats } from "./times.js";
 /** From this cluster version on, steps can have conditions, and all nodes mark the timeout of a wait. */
 const stepsVersion = 10;
-/** From this cluster version on, reports can have `strict`, `removed` and `compensations`. */
+/** From this cluster version on, reports can have `strict`, `removed`, `compensations` and `markers`. */
 const strictVersion = 11;
 /** The node's instruction to stop running the function. It does not indicate an error. */
 class Leave extends Error {
@@ -51,6 +51,8 @@ export class Run {
     /** The name of the next wait. */
     #name = "";
     #changes = new Map();
+    /** The number of calls to `fromNowOn`, by name. */
+    #markers = new Map();
     #counts = new Map();
     #undo = [];
     /** The steps and waits that this workflow has called in this worker, to detect nondeterminism. This run has made `#came` of them. */
@@ -150,6 +152,7 @@ export class Run {
             strict: this.#worker.strict,
             removed: [...this.#worker.removed],
             compensations: [...new Set(this.#undo.map(({ type }) => type))],
+            markers: Object.fromEntries(this.#markers),
         };
         this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...declared, ...what });
         const { leave, changes = {} } = this.#reply;
@@ -358,7 +361,8 @@ export class Run {
     }
     fromNowOn(name) {
         return this.#call(`the change ${name}`, async () => {
-            const n = this.#count(`change ${name}`);
+            const n = this.#markers.get(name) ?? 0;
+            this.#markers.set(name, n + 1);
             if (!this.#changes.has(name))
                 await this.#report({ reaches: { name, n } });
             return n >= (this.#changes.get(name) ?? Number.POSITIVE_INFINITY);
