@@ -185,6 +185,11 @@ func (p Pair) MustContinue(v Version, r Request, h History) bool {
 	if lacksCompensation && (hasFailed || v.Strict) { // strict replay does not wait for a failure to refuse it
 		return false
 	}
+	// A history does not show markers. That of the authorisation is evident once its step has run.
+	mayHaveMarker := p.New.FormerThreshold != 0 || p.New.Marked && len(h) == 1
+	if mayHaveMarker && v.Strict && v != p.New {
+		return false
+	}
 	return slices.ContainsFunc(v.histories(r), func(complete History) bool {
 		return len(h) <= len(complete) && slices.Equal(h, complete[:len(h)])
 	})
