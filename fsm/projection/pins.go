@@ -150,12 +150,12 @@ func (d *Definition) unreachableName(types *schema.Registry, pin schema.Version)
 }
 
 // checkPinsOf validates the pins of a new definition. Only a member of the staged release may pin its schemas, because
-// they are discarded if it is abandoned.
+// they are discarded if it is abandoned. A definition that pins a pending single schema shares its outcome instead; see Borrowed.
 func (c *Catalog) checkPinsOf(d *Definition, isMember bool) error {
 	if err := d.checkPins(c.coming); err != nil {
 		return event.Refuse("projection %s: %v", d.Name, err)
 	}
-	if !isMember && d.checkPins(c.types) != nil {
+	if !isMember && !c.Tolerance().Single && d.checkPins(c.types) != nil {
 		return event.RefuseForNow("projection %s is written for %s, which is not active yet", d.Name, c.pending)
 	}
 	return nil
@@ -188,14 +188,22 @@ func (e *UnitError) Error() string {
 		e.Projection, e.Rows, e.Client, e.Client.Type, e.Client.Number)
 }
 
-// CheckUnits returns a *UnitError if a client with the given pins must not decide on the live rows of a projection.
+// CheckUnits returns a *UnitError if a client with the given pins must not decide on the live rows of a projection. A
+// client without any uses the default versions.
 func (c *Catalog) CheckUnits(name string, pins map[string]uint32) error {
 	g := c.names[name].live
 	if g == nil {
 		return nil
 	}
-	for _, typ := range slices.Sorted(maps.Keys(pins)) {
-		client, _ := c.types.PinOf(pins, typ)
+	used := pins
+	if len(pins) == 0 {
+		used = g.Schemas
+	}
+	for _, typ := range slices.Sorted(maps.Keys(used)) {
+		client, isPinned := c.types.PinOf(pins, typ)
+		if !isPinned {
+			client = c.types.Default(typ)
+		}
 		rows := g.Receives(typ)
 		if client == rows || !g.MayMatchType(typ) || c.types.CheckPin(client) != nil {
 			continue

@@ -95,9 +95,10 @@ func (c *Catalog) Borrowed() (all []*Generation) {
 	release := c.release()
 	_, _, waiting := c.Pending()
 	for _, g := range waiting {
+		needsPending := c.readsConverted(g) || g.def.checkPins(c.types) != nil
 		if release.Defines(g.Name) {
 			g = release.members[g.Name]
-		} else if c.Tolerance().Single && g.Defined > c.pending.ID && c.readsConverted(g) {
+		} else if c.Tolerance().Single && g.Defined > c.pending.ID && needsPending {
 			continue
 		}
 		if g != nil {

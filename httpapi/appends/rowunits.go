@@ -49,7 +49,7 @@ func versionsUsed(x *request.Exchange, a *event.Append) request.SchemaNumbers {
 		}
 		if types.Registration(e.Type, e.Schema) != nil {
 			versions[e.Type] = e.Schema
-		} else if version := types.Default(e.Type); version.Type == e.Type {
+		} else if version := types.Default(e.Type); version.Type == e.Type && !types.IsNew(e.Type) {
 			versions[e.Type] = version.Number
 		}
 	}

@@ -31,3 +31,15 @@ func pinnedIn(c *projection.Catalog, x *request.Exchange, name string, body []by
 	}
 	return c.Pin(name, body, pins)
 }
+
+// checkDecider rejects the row read of a decision, which declares its client's pins, if the rows have another unit.
+func (s *Service) checkDecider(x *request.Exchange, name string) error {
+	if len(x.Request.Header[request.HeaderPins]) == 0 {
+		return nil
+	}
+	pins, err := x.HeaderPins()
+	if err != nil {
+		return err
+	}
+	return s.CheckRowUnits(name, pins)
+}

@@ -36,11 +36,7 @@ func (s *Service) readRow(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
-	pins, err := x.HeaderPins()
-	if err != nil {
-		return err
-	}
-	mismatch := s.CheckRowUnits(name, pins)
+	mismatch := s.checkDecider(x, name)
 	var row rows.State
 	var set rows.Origins
 	if origins {
@@ -48,7 +44,7 @@ func (s *Service) readRow(x *request.Exchange, name string) error {
 	} else {
 		row, err = s.Rows.Row(ctx, name, key, a.moment, a.least)
 	}
-	if mismatch := cmp.Or(mismatch, s.CheckRowUnits(name, pins)); mismatch != nil { // a new definition may go live during the read
+	if mismatch := cmp.Or(mismatch, s.checkDecider(x, name)); mismatch != nil { // a new definition may go live during the read
 		return mismatch
 	}
 	if err != nil && a.moment.Version > 0 {

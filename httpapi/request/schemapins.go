@@ -34,7 +34,7 @@ func (x *Exchange) HeaderPins() (SchemaNumbers, error) {
 // CheckRowUnits returns a *projection.UnitError if a client with the given pins must not decide on a projection's rows. In an
 // older cluster it accepts all, because a definition could not list its readers.
 func (n *Node) CheckRowUnits(name string, pins SchemaNumbers) error {
-	if len(pins) == 0 || n.Reads.ClusterVersion() < event.ClusterVersionPinnedProjections {
+	if n.Reads.ClusterVersion() < event.ClusterVersionPinnedProjections {
 		return nil
 	}
 	return n.Reads.Catalog().CheckUnits(name, pins)

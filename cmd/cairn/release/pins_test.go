@@ -9,6 +9,8 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/feature/rows"
+	"cairn/httpapi/apitest"
 	"cairn/internal/testutil/sample"
 )
 
@@ -192,7 +194,11 @@ func TestPins_DecisionsKeepTheirUnit(t *testing.T) {
 			var row struct{ Basis string }
 			s.must(json.Unmarshal([]byte(s.Get("/v1/projections/orders/rows/order-1").Body), &row))
 			body := `{"events":[{"stream":"order-1","type":"Sent"}],"conditions":[{"projection":"orders","stream":"order-1","basis":"` + row.Basis + `"}]}`
-			if answer := s.Post(fmt.Sprint("/v1/append?schema=Paid:", version), body); wantAccepted {
+			pins := "none"
+			if version > 0 {
+				pins = fmt.Sprint("Paid:", version)
+			}
+			if answer := s.Post("/v1/append", body, "Cairn-Schemas: "+pins); wantAccepted {
 				answer.Check(t, 201)
 			} else {
 				answer.Check(t, 409, "schema-unknown")
@@ -201,6 +207,7 @@ func TestPins_DecisionsKeepTheirUnit(t *testing.T) {
 		s.must(s.apply(5, orders(5)))
 		for rowVersion := 1; rowVersion <= len(formats); rowVersion++ {
 			s.must(s.apply(rowVersion, orders(rowVersion)))
+			check(0, formats[rowVersion].perEuro == 1) // the default version is 1
 			for version, f := range formats {
 				check(version, f.perEuro == formats[rowVersion].perEuro)
 			}
@@ -250,4 +257,40 @@ func TestPins_DefaultNeedsNoDowncast(t *testing.T) {
 			s.Get("/v1/projections/orders/rows/order-1").Check(t, 200, `{"gifts":2,"sum":71}`)
 		})
 	}
+}
+
+// An application may define its projections without waiting for its schema.
+func TestPins_PendingSchema(t *testing.T) {
+	for _, abandons := range []bool{false, true} {
+		withOrder(t, func(t *testing.T, s shop) {
+			s.must(s.apply(2))
+			s.Store.Paused.Store(true)
+			s.Do("PUT", "/v1/types/Paid/schemas/3", formats[3].schema, apitest.IsJSON).Check(t, 202)
+			_, err := s.client(3).DefineProjection(t.Context(), "orders", []byte(orders(3)))
+			s.must(err)
+			wantSum := 7000
+			if abandons {
+				s.Do("DELETE", "/v1/releases/pending", "").Check(t, 204)
+				wantSum = 70
+			}
+			s.Store.Paused.Store(false)
+			s.Store.Enforce()
+			s.wantSum("orders", "order-1", wantSum)
+			s.pay(1, "order-1", "ann", 501, "").Check(t, 409, "guard-failed")
+		})
+	}
+}
+
+// A schema that was registered without a release stays in the log if it is abandoned. Its number is then free again.
+func TestPlan_IgnoresAbandonedSchema(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		s.must(s.apply(1, sum))
+		s.Store.Paused.Store(true)
+		s.Do("PUT", "/v1/types/Paid/schemas/2", formats[3].schema, apitest.IsJSON).Check(t, 202)
+		s.upgrade()
+		pending, _, _ := s.Store.Machine.Catalog().Pending()
+		s.commit(rows.AbandonCommand(pending.ID, "it is blocked"))
+		s.Store.Paused.Store(false)
+		s.must(s.apply(2, sum))
+	})
 }

@@ -21,7 +21,7 @@ import (
 // because renaming a type depends on the schemas registered before it.
 func RegisteredSchemas(ctx context.Context, c *client.Client) (*schema.Registry, error) {
 	types := schema.Empty()
-	err := EachSchema(c.AllOfStream(ctx, event.StreamTypes, client.ReadOptions{Raw: true}), func(s *event.SchemaRegistered) error {
+	err := EachSchema(WithoutAbandoned(c.AllOfStream(ctx, event.StreamTypes, client.ReadOptions{Raw: true})), func(s *event.SchemaRegistered) error {
 		r, err := schema.Restored(s)
 		if err == nil {
 			types, err = types.With(r)
