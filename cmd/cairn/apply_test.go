@@ -173,6 +173,8 @@ func TestApply_Resumes(t *testing.T) {
 func TestApply_WaitsForEarlierBuild(t *testing.T) {
 	t.Parallel()
 	n, dir := newTestNode(t), shopFolder(t)
+	n.ok(t, "", "schema", "put", "Paid", "1", "-f", dir+"/schemas/Paid/1.yml")
+	putFiles(t, dir, "projections/till.yaml", tillOfBoth+"\nschemas: {Paid: 1}")
 	n.Paused.Store(true)
 	n.ok(t, "", "projection", "apply", "--no-wait", "-f", dir+"/projections/till.yaml")
 	n.apply(t, dir, "--dry-run --exit-code", projections.ExitChanges, "wait projection till")

@@ -59,7 +59,7 @@ func TestApply_StoppedRowsWithoutSimulation(t *testing.T) {
 
 	n.withoutSimulation()
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents)
-	n.apply(t, dir, "--yes", 1, "nothing was changed", "it would stop rows of projection a")
+	n.apply(t, dir, "--yes", 1, "nothing was changed", "projection a is rejected", "would stop its rows")
 	if code, _, errs := n.run(t, "", "apply", "-f", dir, "--yes", "--stop-rows"); code != 0 {
 		t.Errorf("with --stop-rows: exit %d, %s", code, errs)
 	}

@@ -151,7 +151,7 @@ func (c *Catalog) Warnings(g *Generation) []string {
 	if why := g.deadName(types, 0); why != "" {
 		warnings = append(warnings, "The definition "+why+".")
 	}
-	if why := c.MissingDowncast(g); why != "" {
+	if why := g.MissingDowncast(types); why != "" {
 		warnings = append(warnings, "The "+why+".")
 	}
 	match, _ := d.aliases(c.coming)

@@ -152,8 +152,9 @@ func (s *PinSources) pinForUpgrade(c typeChoice, isRewritten bool) (schema.Versi
 	forward := types.Between(c.current, c.offered)
 	sameUnits := types.SameUnits(c.fields, c.offered, c.current)
 	isUnaffected := s.isEquivalent(c) && !types.ReplacesUpcast(c.current, c.offered, 0)
-	// The rules still read a field that only the current version has.
-	needsCurrent := forward.Lacks(c.fields) && c.readsNoMore && types.CanDowncast(c.fields, c.offered, c.current)
+	// The rules still read a field that only the current version has. If they handle both versions, they can do without a downcast.
+	needsOffered := forward.Adds(c.fields) && !types.CanDowncast(c.fields, c.offered, c.current)
+	needsCurrent := forward.Lacks(c.fields) && c.readsNoMore && !needsOffered
 	switch {
 	case c.sameRules && c.wasPinned && isUnaffected:
 		return c.current, nil // this avoids a rebuild
@@ -161,7 +162,7 @@ func (s *PinSources) pinForUpgrade(c typeChoice, isRewritten bool) (schema.Versi
 		return c.current, nil
 	case needsCurrent:
 		return c.current, askForVersion(types, c.current, c.offered, "the edited rules read a field that the new version does not have")
-	case forward.Keeps(c.fields), isRewritten, sameUnits && (!c.sameRules || forward.Lacks(c.fields)):
+	case forward.Keeps(c.fields), isRewritten, sameUnits && !c.sameRules, forward.Lacks(c.fields) && needsOffered:
 		return c.offered, nil
 	}
 	return c.current, askForVersion(types, c.current, c.offered, "the new version changes values that unchanged rules or guards read")

@@ -161,15 +161,17 @@ func (c *Catalog) checkPinsOf(d *Definition, isMember bool) error {
 	return nil
 }
 
-// MissingDowncast describes a pinned type whose latest version g cannot receive, or returns "".
-func (c *Catalog) MissingDowncast(g *Generation) string {
-	for _, typ := range slices.Sorted(maps.Keys(g.def.Schemas)) {
-		pin, latest := g.pins[typ], c.coming.Latest(typ)
-		fields := g.fieldsRead(pin.Type)
-		isBehind := g.IsPinned(typ) && c.coming.Precedes(pin, latest)
-		if isBehind && !fields.IsEmpty() && !c.coming.CanDowncast(fields, latest, pin) {
-			return fmt.Sprintf("projection %s is written for schema {%s}, and no downcast from {%s} yields the fields that it reads: "+
-				"the later version needs a downcast, or the projection must be written for it", g.Name, c.coming.AsPin(pin), c.coming.AsPin(latest))
+// MissingDowncast describes a pinned type whose latest version p cannot receive, or returns "".
+func (p *Projection) MissingDowncast(types *schema.Registry) string {
+	pins := p.def.pinsByName(types)
+	for _, typ := range slices.Sorted(maps.Keys(p.def.Schemas)) {
+		pin, isPinned := pins[typ]
+		latest := types.Latest(typ)
+		fields := p.fieldsUnder(types.Names(typ))
+		isBehind := isPinned && types.Precedes(pin, latest)
+		if isBehind && !fields.IsEmpty() && !types.CanDowncast(fields, latest, pin) {
+			return fmt.Sprintf("projection %s is written for schema {%s}, and no downcast from {%s} yields the fields that it reads, so such events would stop its rows: "+
+				"the later version needs a downcast, or the projection must be written for it", p.def.Name, types.AsPin(pin), types.AsPin(latest))
 		}
 	}
 	return ""

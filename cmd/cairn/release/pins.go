@@ -2,10 +2,13 @@ package release
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 	"cairn/fsm/projection"
 )
@@ -45,7 +48,28 @@ func (p *planner) pin(ctx context.Context, s *Step, d definitions.Projection, cu
 	d.Definition = completed
 	d.JSON = completed.Canonical()
 	s.pinned = &d
-	return d, nil
+	return d, p.checkDowncasts(completed)
+}
+
+// checkDowncasts refuses a definition that cannot receive the planned schemas. It runs before the node's own check, which
+// needs a simulation.
+func (p *planner) checkDowncasts(d *projection.Definition) error {
+	if p.StopRows || !p.converts {
+		return nil
+	}
+	compiled, err := projection.Compile(d, projection.EngineAt(p.version))
+	if err != nil {
+		return refusal{err}
+	}
+	if why := compiled.MissingDowncast(p.coming); why != "" && compiled.MissingDowncast(p.registered) == "" {
+		return refusal{errors.New(why)}
+	}
+	return nil
+}
+
+// changesOnlyPins reports whether a projection keeps its rules.
+func (s *Step) changesOnlyPins() bool {
+	return !slices.ContainsFunc(s.Changes, func(c jsondiff.Change) bool { return !strings.HasPrefix(c.Path, "/schemas") })
 }
 
 // pinsUnregistered reports whether d is written for a schema that an earlier step of the plan adds.

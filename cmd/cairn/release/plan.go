@@ -209,7 +209,8 @@ func (p *Plan) refuseUnordered(why string) {
 		return
 	}
 	for _, s := range p.Steps[first+1:] {
-		if s.converts || s.Kind == "projection" && s.Action == Change {
+		changesRules := s.Kind == "projection" && s.Action == Change && !s.changesOnlyPins()
+		if s.converts || changesRules {
 			s.Action = Refused
 			s.Reason = fmt.Sprintf("it must take effect together with %s, but %s. "+
 				"If the projections handle every version, use 'cairn projection apply' and then 'cairn schema put'", p.Steps[first], why)

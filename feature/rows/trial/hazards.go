@@ -55,10 +55,10 @@ func findHazards(ctx context.Context, m fsm.Reader, c, next *projection.Catalog,
 
 	for _, name := range slices.Sorted(maps.Keys(tried)) {
 		result := tried[name]
-		missing := next.MissingDowncast(successor(m, next, name))
+		missing := next.Newest(name).MissingDowncast(next.Coming())
 		mayStop := next.Tolerance().Single && !next.Newest(name).Guarding()
 		switch {
-		case missing != "" && !mayStop && c.MissingDowncast(c.Newest(name)) == "":
+		case missing != "" && !mayStop && c.Newest(name).MissingDowncast(c.Coming()) == "":
 			all = append(all, Hazard{Projection: name, Reason: missing})
 		case result.Verdict != "":
 			all = append(all, Hazard{Projection: name, Reason: fmt.Sprintf("the guards of projection %s would decide differently: %s. "+

@@ -35,7 +35,7 @@ type Result struct {
 	Tried           int             // number of tested events that the definition has rules for
 	Guarding        bool            // the definition has guards
 	Failed          int             // number of tested events on which a rule or guard failed
-	MissingDowncast string          // see projection.Catalog.MissingDowncast
+	MissingDowncast string          // see projection.Projection.MissingDowncast
 	Unseen          uint64          // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
 	Drops           bool            // the live rows include deleted events that the new ones would skip
 	Stops           []api.FailedRow // the first failed event of each row; Key is "" if the event has no row
@@ -348,8 +348,8 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 		return result, err
 	}
 
-	if live, _ := catalog.Find(name); live == nil || catalog.Staged() != nil || catalog.MissingDowncast(live) == "" { // an accepted fault blocks no edit
-		result.MissingDowncast = catalog.MissingDowncast(g)
+	if live, _ := catalog.Find(name); live == nil || live.MissingDowncast(catalog.Types()) == "" { // an accepted fault blocks no edit
+		result.MissingDowncast = g.MissingDowncast(catalog.Coming())
 	}
 	result.Guarding = g.Guarding()
 	result.Examples = tryExamples(m, catalog, g)

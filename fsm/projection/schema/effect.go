@@ -70,6 +70,12 @@ func (c Conversion) Lacks(fields Fields) bool {
 	})
 }
 
+// Adds reports whether one of a sequence of upcasts introduces one of the fields.
+func (c Conversion) Adds(fields Fields) bool {
+	isNew := func(entry expr.Field) bool { return fields.has(entry.Name) && !inputsOf(entry).has(entry.Name) }
+	return slices.ContainsFunc(c.steps, func(s conversionStep) bool { return slices.ContainsFunc(s.entries(), isNew) })
+}
+
 // SameUnits reports whether the given fields of version v have the same values in version other, possibly under other
 // names. Fields that only one of the versions has do not count.
 func (g *Registry) SameUnits(fields Fields, v, other Version) bool {
