@@ -29,7 +29,7 @@ func TestApply_ProjectionFollowsRename(t *testing.T) {
 	n.apply(t, dir, "--yes", 0)
 	n.ok(t, "", "append", "till-1", "--type", "Paid", "--data", `{"amount":2}`)
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents+"\nrenamed: Charged")
-	n.apply(t, dir, "--dry-run", 1, "write the rules for the new name")
+	n.apply(t, dir, "--dry-run", 1, "the projection must be written for it")
 	putFiles(t, dir, "projections/till.yaml", strings.ReplaceAll(tillOfBoth, "Paid", "Charged"))
 	n.apply(t, dir, "--dry-run", 0, "2 steps to apply")
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidToCharged)

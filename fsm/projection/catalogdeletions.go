@@ -2,6 +2,7 @@ package projection
 
 import (
 	"cmp"
+	"slices"
 
 	"cairn/internal/positions"
 )
@@ -43,7 +44,7 @@ func (c *Catalog) Inherit(g *Generation, keepsDeleted bool) {
 	if keepsDeleted && live != nil {
 		g.deletedEvents = live.deletedEvents
 		g.firstRules = cmp.Or(live.firstRules, live.Projection)
-		if sameFold {
+		if sameFold && slices.Equal(g.typeGuards(), live.typeGuards()) { // no expression was written for a later name
 			g.Projection = new(*g.Projection)
 			g.written = live.written
 		}

@@ -152,8 +152,9 @@ func (s *PinSources) pinForUpgrade(c typeChoice, isRewritten bool) (schema.Versi
 	forward := types.Between(c.current, c.offered)
 	sameUnits := types.SameUnits(c.fields, c.offered, c.current)
 	isUnaffected := s.isEquivalent(c) && !types.ReplacesUpcast(c.current, c.offered, 0)
-	// The rules still read a field that only the current version has. If they handle both versions, they can do without a downcast.
-	needsOffered := forward.Adds(c.fields) && !types.CanDowncast(c.fields, c.offered, c.current)
+	// The rules still read a field that only the current version has. Without a downcast, that version is no option for
+	// rules that also handle the offered one.
+	needsOffered := (isRewritten || forward.Adds(c.fields)) && !types.CanDowncast(c.fields, c.offered, c.current)
 	needsCurrent := forward.Lacks(c.fields) && c.readsNoMore && !needsOffered
 	switch {
 	case c.sameRules && c.wasPinned && isUnaffected:
@@ -203,7 +204,8 @@ func (p *Projection) unstatedTypes(types *schema.Registry) (all []string) {
 		if names[0] != typ || isStated || !p.def.dependsOn(names) {
 			continue
 		}
-		if slices.ContainsFunc(names, p.def.Rules) || !p.fieldsUnder(names).IsEmpty() {
+		readsName := len(p.typeReaders(p.others)) > 0
+		if readsName || slices.ContainsFunc(names, p.def.Rules) || !p.fieldsUnder(names).IsEmpty() {
 			all = append(all, typ)
 		}
 	}

@@ -15,7 +15,8 @@ import (
 //
 //  1. The name for which the definition has rules (see aliases.go).
 //  2. The name that its expressions mention.
-//  3. The name that match.types lists, or else the name that the type had when the rules were first defined.
+//  3. The name that match.types lists, or else the name that the type had when the rules were first defined, but none
+//     that is later than the pinned version.
 //
 // A definition whose expressions would never see the name that they mention is refused.
 
@@ -37,7 +38,7 @@ func (p *Projection) shownNames(types *schema.Registry) map[string]string {
 		if first < 0 || slices.ContainsFunc(names, p.def.Rules) || !p.MayMatchType(names[0]) {
 			continue
 		}
-		names = slices.DeleteFunc(names[first:], func(name string) bool { return p.def.pinsBefore(types, name) })
+		names = names[first:]
 		for i, name := range names {
 			shownName := p.nameWhenWritten(names)
 			if slices.ContainsFunc(names, isMentioned) {
@@ -65,6 +66,9 @@ func (p *Projection) nameWhenWritten(names []string) string {
 	}
 	known := names[0]
 	for _, name := range names[1:] {
+		if p.def.pinsBefore(p.types, name) {
+			break
+		}
 		if p.written.Renaming(name) != nil || slices.Contains(p.def.Match.Types, name) {
 			known = name
 		}
@@ -103,6 +107,16 @@ func (p *Projection) typeReaders(r *rules) []*program {
 	return slices.DeleteFunc(p.programs(r), func(expression *program) bool { return !expression.Reads("event", "type") })
 }
 
+// typeGuards returns the rules of the guards for all types that read event.type.
+func (p *Projection) typeGuards() (rules []string) {
+	for _, g := range p.others.guards {
+		if g.holds.Reads("event", "type") {
+			rules = append(rules, g.Rule)
+		}
+	}
+	return rules
+}
+
 func (p *program) mentions(name string) bool { return slices.Contains(p.Constants(), any(name)) }
 
 // deadName describes an expression that mentions a renamed type only under a name that event.type never has, or returns
@@ -110,14 +124,15 @@ func (p *program) mentions(name string) bool { return slices.Contains(p.Constant
 func (p *Projection) deadName(types *schema.Registry, since uint32) string {
 	for _, old := range types.Types() {
 		current := types.Current(old)
-		if pin, ok := p.pins[old]; ok {
-			current = pin.Type
-		}
 		if current == old || !p.MayMatchType(old) || types.Registration(old, types.Newest(old)).Version < since {
 			continue
 		}
-		shownName := p.nameOf(current)
-		for _, r := range p.typeReaders(p.rulesOf(current)) {
+		received := current
+		if pin, ok := p.pins[old]; ok {
+			received = pin.Type
+		}
+		shownName := p.nameOf(received)
+		for _, r := range p.typeReaders(p.rulesOf(received)) {
 			for _, name := range []string{old, current} {
 				if r.mentions(name) && !r.mentions(shownName) {
 					return fmt.Sprintf("mentions type %s in %s, but event.type is %s for those events: use that name there", name, r.path, shownName)

@@ -266,8 +266,7 @@ func TestPins_PendingSchema(t *testing.T) {
 			s.must(s.apply(2))
 			s.Store.Paused.Store(true)
 			s.Do("PUT", "/v1/types/Paid/schemas/3", formats[3].schema, apitest.IsJSON).Check(t, 202)
-			_, err := s.client(3).DefineProjection(t.Context(), "orders", []byte(orders(3)))
-			s.must(err)
+			s.Do("PUT", "/v1/projections/orders", orders(3), apitest.IsJSON, "Cairn-Schemas: Paid:3").Check(t, 202)
 			wantSum := 7000
 			if abandons {
 				s.Do("DELETE", "/v1/releases/pending", "").Check(t, 204)
@@ -292,5 +291,23 @@ func TestPlan_IgnoresAbandonedSchema(t *testing.T) {
 		s.commit(rows.AbandonCommand(pending.ID, "it is blocked"))
 		s.Store.Paused.Store(false)
 		s.must(s.apply(2, sum))
+	})
+}
+
+// A guard may test event.type without spelling out the name, so it must see the name that it was written for.
+func TestPins_GuardSeesItsTypeName(t *testing.T) {
+	closed := func(rule string) string {
+		return `{"name":"closed","when":{"Closed":"{}"},"guards":{"*":[{"rule":"` + rule + `"}]}}`
+	}
+	earlier, later := closed("!event.type.endsWith('aid')"), closed("!event.type.endsWith('ettled')")
+	withShop(t, newest, func(t *testing.T, s shop) {
+		for _, release := range []struct {
+			version    int
+			definition string
+		}{{1, earlier}, {5, later}, {1, earlier}, {5, earlier}, {5, later}, {1, closed("event.type != 'Paid'")}} {
+			s.must(s.apply(release.version, release.definition))
+			s.pay(1, "order-1", "ann", 1, "").Check(t, 409, "guard-failed")
+			s.pay(release.version, "order-1", "ann", 1, "").Check(t, 409, "guard-failed")
+		}
 	})
 }
