@@ -106,7 +106,7 @@ func welcome(p *process.Process) error {
 }
 
 func runWelcome(ctx context.Context, c *client.Client) error {
-	d := process.Definition{Name: "welcome", Key: "wallet", Begins: "WalletOpened", Run: welcome}
+	d := process.Definition{Name: "welcome", Key: "wallet", Begins: "WalletOpened", Run: welcome, Strict: true}
 	return d.Work(ctx, c, client.WorkOptions{})
 }
 
