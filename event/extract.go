@@ -34,6 +34,9 @@ type Extract struct {
 
 	// The remaining fields require ClusterVersionRetainedFields, from which on Described is always set.
 	Described bool `json:"described,omitzero"`
+	// Correction is 0 unless Data was converted by way of a schema that corrects an earlier conversion. It then counts
+	// such schemas in log order.
+	Correction uint32 `json:"correction,omitzero"`
 	// AbsentData and AbsentMeta list the fields that projections read, but that the event did not have.
 	AbsentData []string `json:"absent_data,omitempty"`
 	AbsentMeta []string `json:"absent_meta,omitempty"`

@@ -9,7 +9,7 @@ import (
 )
 
 // UpcastAffects searches the events that a projection has folded after a position for one that the
-// pending schema's upcast changes. If there is none and the schema adds no alias, the projection need not be
+// pending schema's upcast changes. If there is none and the schema requires no new alias, the projection need not be
 // rebuilt. through is the position up to which that is certain. It may read the whole log, until ctx is done.
 func UpcastAffects(ctx context.Context, m fsm.Reader, name string, after uint64) (found bool, through uint64, err error) {
 	v := m.View(0)

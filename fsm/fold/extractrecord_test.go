@@ -7,12 +7,12 @@ import (
 	"cairn/event"
 )
 
-const goldenExtract = "\x1d\x02\x00\x00\x00" + "\x0f" + "\x01\x01a" + "\x02\x01b" + "\x03\x07\x02\x01T\x00\x02{}" + "\x09\x02{}{}"
+const goldenExtract = "\x1d\x02\x00\x00\x00" + "\x12" + "\x01\x01a" + "\x02\x01b" + "\x03\x07\x02\x01T\x00\x02{}" + "\x04\x01\x03" + "\x09\x02{}{}"
 
 func TestExtractRecord_Golden(t *testing.T) {
 	empty := []byte("{}")
 	x := event.Extract{
-		Data: empty, Meta: empty, Size: 9, OfRow: true, Schema: 2, Described: true,
+		Data: empty, Meta: empty, Size: 9, OfRow: true, Schema: 2, Described: true, Correction: 3,
 		AbsentData: []string{"a"}, AbsentMeta: []string{"b"}, OtherForms: []event.Extract{{Type: "T", Data: empty}},
 	}
 	if got := string(encodeExtract(&x)); got != goldenExtract {

@@ -38,6 +38,7 @@ const (
 	detailAbsentData = iota + 1 // the name of a field
 	detailAbsentMeta            // the name of a field
 	detailOtherForm             // a nested record
+	detailCorrection            // a uvarint
 )
 
 // extractKey returns the index key for the extract (the retained fields) of the deleted event at position. Extracts are
@@ -89,6 +90,9 @@ func encodeDetails(x *event.Extract) (details []byte) {
 	}
 	for i := range x.OtherForms {
 		details = appendPart(append(details, detailOtherForm), encodeExtract(&x.OtherForms[i]))
+	}
+	if x.Correction > 0 {
+		details = appendPart(append(details, detailCorrection), binary.AppendUvarint(nil, uint64(x.Correction)))
 	}
 	return details
 }
@@ -202,6 +206,12 @@ func decodeDetails(details []byte, x *event.Extract) (ok bool) {
 				return false
 			}
 			x.OtherForms = append(x.OtherForms, form)
+		case detailCorrection:
+			ordinal, n := binary.Uvarint(part)
+			if n <= 0 {
+				return false
+			}
+			x.Correction = uint32(ordinal)
 		default:
 			return false
 		}
@@ -255,7 +265,8 @@ func Uncovered(then, later *projection.Catalog, e *event.Event, ended bool) stri
 			continue
 		}
 		coversEvent := func(candidate *projection.Generation) bool {
-			seesSameForm := !candidate.Unseen.Has(e.Position) && candidate.Receives(e.Type) == g.Receives(e.Type)
+			convertsAlike := candidate.Receives(e.Type) == g.Receives(e.Type) && candidate.CorrectionFor(e) == g.CorrectionFor(e)
+			seesSameForm := !candidate.Unseen.Has(e.Position) && convertsAlike
 			if candidate.Name != g.Name || !seesSameForm {
 				return false
 			}

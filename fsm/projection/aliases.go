@@ -18,7 +18,7 @@ import (
 // For example, after Bought is renamed to Ordered with the same data, a rule for Bought also receives Ordered events.
 // Ordered is then an alias, and Bought is its listed name.
 //
-// A generation's aliases never change. A rename that adds one rebuilds the projection.
+// A rename that adds an alias rebuilds the projection, unless that pins the type.
 
 // aliases returns the filter of d extended to all names of its types, and the listed name for each omitted one.
 func (d *Definition) aliases(types *schema.Registry) (match Match, listed map[string]string) {
@@ -109,13 +109,20 @@ func (c *Catalog) WithAliases(p *Projection) *Projection {
 	return &next
 }
 
-// LacksAliases reports whether the pending schema gives the named projection a new alias.
+// LacksAliases reports whether the pending schema gives the named projection an alias for which it must be rebuilt. The new
+// name of a pinned type does not count: no event has it yet, and the rules continue to receive the earlier name.
 func (c *Catalog) LacksAliases(name string) bool {
 	lacks := func(g *Generation) bool {
 		if g == nil {
 			return false
 		}
 		match, listed := g.def.aliases(c.coming)
+		isExempt := func(alias string) bool {
+			isSelected := slices.Contains(g.match.Types, alias)
+			return c.Awaits(alias) != nil && g.def.pinsBefore(c.coming, alias) && !isSelected
+		}
+		match.Types = slices.DeleteFunc(slices.Clone(match.Types), isExempt)
+		maps.DeleteFunc(listed, func(alias, _ string) bool { return isExempt(alias) })
 		return !slices.Equal(match.Types, g.match.Types) || !maps.Equal(listed, g.listed)
 	}
 	return lacks(c.names[name].live) || lacks(c.names[name].next)
@@ -147,7 +154,7 @@ func (c *Catalog) Warnings(g *Generation) []string {
 	if g.Live > 0 {
 		types = c.types
 	}
-	warnings := d.Warnings()
+	warnings := append(d.Warnings(), d.idleVersions(types)...)
 	if why := g.deadName(types, 0); why != "" {
 		warnings = append(warnings, "The definition "+why+".")
 	}

@@ -1,6 +1,11 @@
 package projection
 
-import "cairn/event"
+import (
+	"slices"
+
+	"cairn/event"
+	"cairn/fsm/projection/schema"
+)
 
 // A schema with an upcast changes how the events of a type are read. A projection that has folded
 // no such event would get the same rows if it were rebuilt. So it keeps its rows, and uses the new
@@ -26,7 +31,7 @@ func (c *Catalog) ConvertedTypes() (types []string) {
 	return types
 }
 
-// AffectedTypes returns those of ConvertedTypes that g may have applied to its rows, and that it does not pin.
+// AffectedTypes returns those of ConvertedTypes that g may have applied to its rows, and that it would receive with other values.
 func (c *Catalog) AffectedTypes(g *Generation) (types []string) {
 	for _, stored := range c.ConvertedTypes() {
 		folds := g.Version < event.ClusterVersionStranded
@@ -34,11 +39,17 @@ func (c *Catalog) AffectedTypes(g *Generation) (types []string) {
 			changes, _ := g.Concerns(t)
 			folds = folds || changes
 		}
-		if folds && g.MayMatchType(stored) && !g.IsPinned(stored) {
+		if folds && g.MayMatchType(stored) && c.mayChangeValues(g, stored) {
 			types = append(types, stored)
 		}
 	}
 	return types
+}
+
+// mayChangeValues reports whether the pending schemas can reach the rules of g for a stored type. A pin admits only corrections.
+func (c *Catalog) mayChangeValues(g *Generation, stored string) bool {
+	pin, isPinned := g.pins[stored]
+	return !isPinned || slices.ContainsFunc(c.pending.Schemas, func(r *schema.Registration) bool { return c.coming.MayCorrect(r, pin) })
 }
 
 // keepingRows returns a projection that uses the pending schemas from now on, and keeps its rows.
@@ -52,7 +63,7 @@ func (c *Catalog) keepRows(g *Generation) *Generation {
 		return nil
 	}
 	next := *g
-	next.Projection = c.WithAliases(g.Projection) // the aliases stay, but event.type must cover the new names
+	next.Projection = c.WithAliases(g.Projection) // adds the new names; see LacksAliases
 	next.Schemas = c.Pins(g.Projection)
 	for typ, number := range g.Schemas {
 		if c.types.Newest(typ) == c.coming.Newest(typ) {

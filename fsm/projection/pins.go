@@ -11,6 +11,7 @@ import (
 
 // A definition pins a type by recording in Definition.Schemas the version that its rules were written for. The rules then
 // receive every event of that type in this version, as a pinned client does, and later schemas do not change the rows.
+// Only a correction does, because it declares that the conversion to this version was wrong (see schema.Correction).
 // The rules for any other type follow the latest version.
 //
 // Generation.Schemas still lists the latest versions, because it tells the catalog which schemas a generation knows.
@@ -66,7 +67,7 @@ func (d *Definition) pinsBefore(types *schema.Registry, name string) bool {
 	return ok && types.Precedes(version, schema.Version{Type: name})
 }
 
-// IsPinned reports whether the rules receive the events of a stored type in a version that no later schema changes.
+// IsPinned reports whether the rules receive the events of a stored type in a fixed version.
 func (p *Projection) IsPinned(typ string) bool {
 	_, ok := p.pins[typ]
 	return ok
@@ -96,6 +97,16 @@ func (g *Generation) Receives(typ string) schema.Version {
 		}
 		typ = r.Renamed
 	}
+}
+
+// CorrectionFor returns the correction through which g converts the stored event e to the version that it pins. g knows only
+// the corrections for which it was built, so its rows do not depend on when a node computes them.
+func (g *Generation) CorrectionFor(e *event.Event) schema.Correction {
+	pin, ok := g.pins[e.Type]
+	if !ok {
+		return schema.Correction{}
+	}
+	return g.types.CorrectionOf(schema.Version{Type: e.Type, Number: e.Schema}, pin)
 }
 
 // downcast returns e in the version that g pins, if e has a later one. Only the fields that the rules read must convert.
@@ -159,6 +170,27 @@ func (c *Catalog) checkPinsOf(d *Definition, isMember bool) error {
 		return event.RefuseForNow("projection %s is written for %s, which is not active yet", d.Name, c.pending)
 	}
 	return nil
+}
+
+// idleVersions returns a warning for each entry of d.Schemas and d.Readers that has no effect.
+func (d *Definition) idleVersions(types *schema.Registry) (warnings []string) {
+	for _, typ := range slices.Sorted(maps.Keys(d.Schemas)) {
+		if !d.dependsOn(types.Names(typ)) {
+			warnings = append(warnings, fmt.Sprintf("schemas.%s: has no effect, because no rule or guard receives that type.", typ))
+		}
+	}
+	for _, typ := range slices.Sorted(maps.Keys(d.Readers)) {
+		if !d.dependsOn(types.Names(typ)) {
+			warnings = append(warnings, fmt.Sprintf("readers.%s: has no effect, because no rule or guard receives that type.", typ))
+			continue
+		}
+		for _, number := range d.Readers[typ] {
+			if err := types.CheckPin(schema.Version{Type: typ, Number: number}); err != nil {
+				warnings = append(warnings, fmt.Sprintf("readers.%s: has no effect yet, because %v.", typ, err))
+			}
+		}
+	}
+	return warnings
 }
 
 // MissingDowncast describes a pinned type whose latest version p cannot receive, or returns "".

@@ -26,15 +26,16 @@ const (
 
 // plannedForm is an event in one schema version, with the fields that are retained of it.
 type plannedForm struct {
-	version  schema.Version
-	received *event.Event
-	reads    *Reads
+	version    schema.Version
+	correction uint32 // see event.Extract.Correction
+	received   *event.Event
+	reads      *Reads
 }
 
 // withForm adds f to forms, or its fields to an equal form.
 func withForm(forms []plannedForm, f plannedForm) []plannedForm {
 	for _, other := range forms {
-		if other.version == f.version && bytes.Equal(other.received.Data, f.received.Data) {
+		if other.version == f.version && other.correction == f.correction && bytes.Equal(other.received.Data, f.received.Data) {
 			other.reads.add(f.reads)
 			return forms
 		}
@@ -44,11 +45,12 @@ func withForm(forms []plannedForm, f plannedForm) []plannedForm {
 
 // withStoredForm adds to forms the stored fields of e from which they were converted.
 func (c *Catalog) withStoredForm(forms []plannedForm, e *event.Event) []plannedForm {
-	stored := plannedForm{schema.Version{Type: e.Type, Number: e.Schema}, e, newReads()}
+	stored := plannedForm{version: schema.Version{Type: e.Type, Number: e.Schema}, received: e, reads: newReads()}
 	for _, f := range forms {
 		version := c.coming.VersionOf(f.version.Type, f.version.Number)
 		data, _, ok := f.reads.Extract(f.received)
-		if !ok || e.ContentType != "" || c.coming.Between(stored.version, version).KeepsData() {
+		hasStoredData := f.correction == 0 && c.coming.Between(stored.version, version).KeepsData()
+		if !ok || e.ContentType != "" || hasStoredData {
 			continue
 		}
 		maps.Copy(stored.reads.meta, f.reads.meta)
@@ -73,7 +75,7 @@ func (c *Catalog) Extract(e *event.Event, dependents []*Generation) (_ event.Ext
 			return event.Extract{}, false
 		}
 		version := g.versionOf(received[i])
-		forms = withForm(forms, plannedForm{version, received[i], g.foldReads(version.Type)})
+		forms = withForm(forms, plannedForm{version, g.CorrectionFor(e).Ordinal, received[i], g.foldReads(version.Type)})
 	}
 	forms = c.withStoredForm(forms, e)
 
@@ -84,6 +86,7 @@ func (c *Catalog) Extract(e *event.Event, dependents []*Generation) (_ event.Ext
 			return event.Extract{}, false
 		}
 		x.Schema = f.version.Number
+		x.Correction = f.correction
 		x.AbsentData = absentMembers(x.Data, f.reads.data)
 		x.AbsentMeta = absentMembers(x.Meta, f.reads.meta)
 		if f.version.Type != e.Type || slices.ContainsFunc(dependents, func(g *Generation) bool { return g.IsFormerName(e.Type) }) {
@@ -112,15 +115,16 @@ func withForms(x *event.Extract, forms []event.Extract) event.Extract {
 	return result
 }
 
-// KnownForms returns an extract without the forms in schema versions that c lacks, because a log that is restored to c may
-// give those versions another meaning. ok is false if no form remains.
+// KnownForms returns an extract without the forms that depend on schema versions that c lacks, because a log that is restored to
+// c may give those versions another meaning. ok is false if no form remains.
 func (c *Catalog) KnownForms(x event.Extract, storedType string) (_ event.Extract, ok bool) {
 	if !x.Described {
 		return x, true
 	}
 	forms := slices.DeleteFunc(append([]event.Extract{x}, x.OtherForms...), func(form event.Extract) bool {
 		typ := cmp.Or(form.Type, storedType)
-		return form.Schema > c.coming.Newest(typ) || c.coming.Current(typ) != c.coming.Current(storedType)
+		isLater := form.Schema > c.coming.Newest(typ) || form.Correction > c.coming.Corrections()
+		return isLater || c.coming.Current(typ) != c.coming.Current(storedType)
 	})
 	if len(forms) == 0 {
 		return x, false
@@ -181,7 +185,8 @@ func (g *Generation) FromExtract(e *event.Event, x *event.Extract) *event.Event 
 	reduced.Type = cmp.Or(x.Type, e.Type)
 	reduced.DataSize = uint32(x.Size)
 	reduced.Data, reduced.Meta = x.Data, x.Meta
-	if !x.Described && g.firstRules == nil && !g.isCorrectedSince(e, x) {
+	correction := g.CorrectionFor(e).Ordinal
+	if !x.Described && g.firstRules == nil && correction == 0 && !g.isCorrectedSince(e, x) {
 		reduced.Schema = ExtractSchema(x.Schema) // see upcastExtract
 		return &reduced
 	}
@@ -192,7 +197,8 @@ func (g *Generation) FromExtract(e *event.Event, x *event.Extract) *event.Event 
 		for _, form := range forms {
 			form.Type = cmp.Or(form.Type, e.Type)
 			form.Described = x.Described
-			if isOwnVersion != (g.Receives(form.Type) == g.types.VersionOf(form.Type, form.Schema)) {
+			isAsReceived := g.Receives(form.Type) == g.types.VersionOf(form.Type, form.Schema) && form.Correction == correction
+			if isOwnVersion != isAsReceived {
 				continue
 			}
 			if x.Described && !isOwnVersion && !g.startFrom(e, &form) {
@@ -224,11 +230,12 @@ func (g *Generation) startFrom(e *event.Event, form *event.Extract) bool {
 	target := g.Receives(form.Type)
 	isOnTheWayUp := types.Precedes(stored, extracted) && types.Precedes(extracted, target) && !types.ReplacesUpcast(extracted, target, 0)
 	isOnTheWayDown := types.Precedes(extracted, stored) && types.Precedes(target, extracted)
+	isOnTheWay := (isOnTheWayUp || isOnTheWayDown) && g.CorrectionFor(e).Ordinal == 0
 	readsNoData := e.ContentType != "" || g.foldReads(target.Type).fields().IsEmpty()
-	if isOnTheWayUp || isOnTheWayDown || readsNoData {
+	if isOnTheWay || readsNoData {
 		return true
 	}
-	if !types.Between(stored, extracted).KeepsData() {
+	if form.Correction > 0 || !types.Between(stored, extracted).KeepsData() {
 		return false
 	}
 	form.Type, form.Schema = stored.Type, stored.Number
@@ -247,8 +254,10 @@ func (g *Generation) earlierVersion(e *event.Event, x *event.Extract) schema.Ver
 // since. Schemas of earlier cluster versions do not count, because that would change existing rows.
 func (g *Generation) isCorrectedSince(e *event.Event, x *event.Extract) bool {
 	extracted := g.earlierVersion(e, x)
-	isConverted := g.types.Precedes(schema.Version{Type: e.Type, Number: max(e.Schema, 1)}, extracted)
-	return isConverted && g.types.ReplacesUpcast(extracted, g.Receives(e.Type), event.ClusterVersionRetainedFields)
+	stored := schema.Version{Type: e.Type, Number: max(e.Schema, 1)}
+	isReplaced := g.types.CorrectionOf(stored, extracted).Ordinal > 0 ||
+		g.types.ReplacesUpcast(extracted, g.Receives(e.Type), event.ClusterVersionRetainedFields)
+	return g.types.Precedes(stored, extracted) && isReplaced
 }
 
 // predatesRules reports whether x was made for other projections, before a rename gave its type the name for which g has
@@ -286,7 +295,7 @@ func (g *Generation) convertForm(e *event.Event, form *event.Extract) (typ strin
 		original, _ := g.types.Between(extracted, stored).Apply(e, retained)
 		again, _ := g.types.Between(stored, extracted).Apply(e, original)
 		if !again.Contradicts(retained) {
-			converted, _ := g.types.Between(stored, g.Receives(form.Type)).Apply(e, original)
+			converted, _ := g.types.Through(stored, g.CorrectionFor(e), g.Receives(form.Type)).Apply(e, original)
 			data = converted.Select(needed.dataFields(), false /* all */)
 		}
 	case conversion.KeepsData() && alternative.KeepsData() && known.covers(needed):
@@ -324,6 +333,13 @@ func (g *Generation) knownFields(e *event.Event, form *event.Extract) *Reads {
 // conversionOf returns the conversion from a form of an extract to the version that g receives.
 func (g *Generation) conversionOf(form *event.Extract, conforms bool) schema.Conversion {
 	var conversion schema.Conversion
+	version := g.types.VersionOf(form.Type, form.Schema)
+	if !form.Described {
+		version = g.types.Conversion(form.Type, form.Schema, conforms, func(string) uint32 { return 0 }).End
+	}
+	if pin, ok := g.pins[form.Type]; ok && g.types.CorrectionOf(version, pin).Ordinal > 0 {
+		return g.types.Corrected(version, pin)
+	}
 	if form.Described {
 		conversion = g.types.FullConversion(schema.Version{Type: form.Type, Number: form.Schema}, conforms, g.goal)
 	} else {

@@ -89,8 +89,12 @@ func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (_ *eve
 // convertPayload upcasts or downcasts an event that has its payload.
 func (c *Catalog) convertPayload(g *Generation, e *event.Event, b *Budget) (*event.Event, error) {
 	if c.coming.NeedsUpcast(e.Type, e.Schema) {
+		goal := g.goal
+		if correction := g.CorrectionFor(e); correction.Ordinal > 0 {
+			goal = c.coming.Goal(correction.Version)
+		}
 		e = new(*e)
-		took, upcastErr := c.coming.UpcastTo(e, g.goal, b.most())
+		took, upcastErr := c.coming.UpcastTo(e, goal, b.most())
 		if err := cmp.Or(b.spend(took), upcastErr); err != nil {
 			return nil, err
 		}

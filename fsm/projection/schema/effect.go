@@ -130,6 +130,14 @@ func (s conversionStep) destinations(fields Fields) (destinations Fields, ok boo
 
 // CanDowncast reports whether the given fields of version to can be derived from the examples of the later version from.
 func (g *Registry) CanDowncast(fields Fields, from, to Version) bool {
+	// A version that keeps the data may have examples that show only its new fields. Those of the version that converts it count.
+	for from.Number > 1 && g.Precedes(to, from) {
+		r := g.Registration(from.Type, from.Number)
+		if r == nil || !r.KeepsData() || r.Downcast != "" {
+			break
+		}
+		from.Number--
+	}
 	conversion := g.Between(from, to)
 	r := g.describing(from.Type, from.Number)
 	if r != nil && !r.Converts() {

@@ -3,7 +3,6 @@ package schema
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
@@ -64,9 +63,4 @@ func concernsOnlyValues(e *jsonschema.ValidationError) bool {
 	}
 	concernsStructure := func(cause *jsonschema.ValidationError) bool { return !concernsOnlyValues(cause) }
 	return len(e.Causes) > 0 && !slices.ContainsFunc(e.Causes, concernsStructure)
-}
-
-// Corrects reports whether r keeps the data of the previous version, and replaces the upcasts of older ones with From.
-func (r *Registration) Corrects() bool {
-	return strings.TrimSpace(r.Upcast) == "data" && len(r.From) > 0
 }

@@ -12,11 +12,11 @@ import (
 // may reduce an address to its country, but may also round an amount.
 func (g *Registry) Origins(e *event.Event, to Version, fields Fields, retained Partial) []string {
 	stored := Version{e.Type, e.Schema}
-	for _, s := range slices.Backward(g.Between(stored, to).steps) {
+	for _, s := range slices.Backward(g.Corrected(stored, to).steps) {
 		fields = Fields{Names: s.inputs(fields)}
 	}
 	whole := Whole(e.Data)
-	recovered, _ := g.Between(to, stored).Apply(e, retained)
+	recovered, _ := g.Corrected(to, stored).Apply(e, retained)
 	return slices.DeleteFunc(slices.Clone(fields.Names), func(name string) bool {
 		value, isPresent := whole.value.Member(name)
 		return isPresent && value.Kind() != expr.Number && !whole.Agrees(recovered, []string{name}, false /* all */)

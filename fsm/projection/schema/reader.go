@@ -21,7 +21,8 @@ import (
 // An older event is upcast. A newer event is converted down one version at a time, by a downcast, or unchanged if
 // upcasting its data reproduces it. If that fails, the conversion is retried by way of the latest version, which may
 // repair earlier ones. If that fails too, the read ends with a *BeyondError, because skipping the event would give the
-// client an incomplete history that looks complete.
+// client an incomplete history that looks complete. An event whose conversion has been corrected is first upcast to the
+// correction (see correction.go).
 
 // Reader converts events to the schema versions that one client expects. It is immutable and safe for concurrent use.
 type Reader struct {
@@ -143,16 +144,11 @@ func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 	}
 
 	converted := *e
-	_, err := g.upcastThrough(&converted, math.MaxInt, func(typ string, newest uint32) uint32 {
-		switch {
-		case typ == targetType:
-			return targetVersion
-		case g.leads(typ, targetType):
-			return newest
-		}
-		return 0
-	})
-	if err != nil {
+	goal := Version{targetType, targetVersion}
+	if correction := g.CorrectionOf(Version{e.Type, e.Schema}, goal); correction.Ordinal > 0 {
+		goal = correction.Version
+	}
+	if _, err := g.UpcastTo(&converted, g.Goal(goal), math.MaxInt); err != nil {
 		return err
 	}
 	if g.leads(converted.Type, targetType) && converted.Type != targetType {

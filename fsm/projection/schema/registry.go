@@ -20,6 +20,8 @@ type Registry struct {
 	unaware *Reader // reader for clients that specify no schema version; see Unaware
 	count   uint32  // total number of schemas
 	cache   *cache
+	// corrections holds the versions that replace conversions between earlier ones, in log order; see correction.go.
+	corrections []*Registration
 }
 
 // chain holds the schema versions of one event type.
@@ -139,8 +141,11 @@ func (g *Registry) Restore(r *Registration) (*Registry, error) {
 	if r.Renamed != "" {
 		next.entry = g.Newest(r.Renamed)
 	}
-	result := &Registry{types: maps.Clone(g.types), older: g.older, count: g.count + 1, cache: g.cache}
+	result := &Registry{types: maps.Clone(g.types), older: g.older, count: g.count + 1, cache: g.cache, corrections: g.corrections}
 	result.types[r.Type] = next
+	if r.correctsEarlierVersions() {
+		result.corrections = append(slices.Clip(g.corrections), r)
+	}
 	if g.unaware != nil || r.Unnamed != 0 {
 		result.unaware = &Reader{registry: result}
 	}

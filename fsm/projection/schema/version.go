@@ -80,7 +80,12 @@ func (g *Registry) Between(from, to Version) Conversion {
 	for g.Precedes(to, result.End) && !result.impossible {
 		g.addStepDown(&result, to)
 	}
-	goal := func(name string) uint32 {
+	return result.Then(g.FullConversion(result.End, true /* conforms */, g.Goal(to)))
+}
+
+// Goal returns a function that yields, for each name of a type, the version up to which its events are upcast to reach version to.
+func (g *Registry) Goal(to Version) func(name string) uint32 {
+	return func(name string) uint32 {
 		switch {
 		case name == to.Type:
 			return to.Number
@@ -89,7 +94,6 @@ func (g *Registry) Between(from, to Version) Conversion {
 		}
 		return 0
 	}
-	return result.Then(g.FullConversion(result.End, true /* conforms */, goal))
 }
 
 // addStepDown extends c by one step towards the earlier version to. A downcast may lead to an even earlier one.
