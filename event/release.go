@@ -61,6 +61,8 @@ type CheckedDefinition struct {
 	ProjectionDefined
 	// Abandonable tells the leader to abandon a redefinition with guards if it stops a row that the live one does not.
 	Abandonable bool `json:"abandonable,omitempty"`
+	// MayDropDeleted tells the leader to rebuild without the deleted events if their retained fields turn out not to suffice.
+	MayDropDeleted bool `json:"may_drop_deleted,omitempty"`
 }
 
 // ReleaseAbandoned discards a release that is not active yet. From ClusterVersionSingleReleases on, Release may also be

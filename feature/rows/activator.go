@@ -147,14 +147,13 @@ func (l *Activator) putInForce(ctx context.Context) error {
 		if g.Live > 0 || slices.Contains(builtForPending, g) {
 			continue
 		}
-		check, err := CheckBuild(l.machine, catalog, g) // called outside of try, because it may exceed try's timeout
-		if err == nil && check.Fault == "" {
-			check.Fault, err = l.retained.Fault(ctx, l.machine, catalog, g)
-		}
+		check, err := CheckBuild(ctx, l.machine, catalog, g, &l.retained) // called outside of try, because it may exceed try's timeout
 		try("projection "+g.Name, g.ID, func(ctx context.Context) error {
 			switch {
 			case err != nil:
 				return err
+			case check.DropsDeleted:
+				return l.dropDeleted(ctx, g)
 			case check.Fault != "":
 				return l.abandon(ctx, g.Defined, check.Fault)
 			}
@@ -255,6 +254,14 @@ func (l *Activator) abandon(ctx context.Context, release uint64, reason string) 
 	}
 	l.logger.Info("release is abandoned", "release", release, "reason", reason)
 	return nil
+}
+
+func (l *Activator) dropDeleted(ctx context.Context, g *projection.Generation) error {
+	command, err := DropDeletedCommand(l.machine, g)
+	if err != nil {
+		return err
+	}
+	return l.define(ctx, command)
 }
 
 // again resubmits the unchanged definitions of the named projections, to rebuild them for the pending schema or without

@@ -27,7 +27,7 @@ const searchTime = 500 * time.Millisecond
 // would lose their effects, and mayDrop does not accept that.
 //
 // If the search takes too long, the definition keeps the events, and a RetainedCheck finishes it before the definition goes
-// live. With mayDrop, only ctx limits the search, and the definition then skips them, so that consent always has an effect.
+// live. With mayDrop, only ctx limits the search. A caller that sets a deadline must then record the consent in the definition.
 func KeepDeleted(ctx context.Context, m fsm.Reader, body *event.ProjectionDefined, mayDrop bool) (ok bool, err error) {
 	g, err := projection.NewGeneration(body)
 	if err != nil {
@@ -50,11 +50,10 @@ func KeepDeleted(ctx context.Context, m fsm.Reader, body *event.ProjectionDefine
 			limited = ctx
 		}
 		position, err := firstInsufficient(limited, v, c, &keeping, v.Position())
-		isUnfinished := errors.Is(err, context.DeadlineExceeded)
-		if err != nil && !isUnfinished {
+		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return false, err
 		}
-		body.KeepsDeleted = position == 0 && !(isUnfinished && mayDrop)
+		body.KeepsDeleted = position == 0
 		if body.KeepsDeleted {
 			return true, nil
 		}

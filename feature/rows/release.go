@@ -3,7 +3,6 @@ package rows
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -153,8 +152,8 @@ func (k *ReleaseCheck) faultOfBuild(ctx context.Context, m fsm.Reader, v *fsm.Vi
 	}
 	checksGuarded := g.Guarding() && m.ClusterVersion() >= event.ClusterVersionSingleReleases
 	if !pending.Converts(g) {
-		abandonable, err := isAbandonable(v, g)
-		isForced := !abandonable && !pending.Release.Defines(g.Name)
+		submitted, err := submittedAs(v, g)
+		isForced := !submitted.Abandonable && !pending.Release.Defines(g.Name)
 		if !checksGuarded || isForced || err != nil {
 			return "", err
 		}
@@ -188,65 +187,6 @@ func (k *ReleaseCheck) missedUpcast(ctx context.Context, v *fsm.View, c *project
 	position, err := UnconvertibleFor(ctx, v, c, c, live, g)
 	k.searched[g.ID] = position == 0 && err == nil
 	return position, err
-}
-
-// BuildCheck is the verdict on a generation that goes live independently of a release.
-type BuildCheck struct {
-	Fault string // the reason to abandon the definition, or ""
-	rows  event.CheckedRows
-}
-
-// CheckBuild compares the stopped rows of a redefinition with guards to the live ones. An error means that the check is
-// not finished.
-func CheckBuild(m fsm.Reader, c *projection.Catalog, g *projection.Generation) (none BuildCheck, err error) {
-	live, _ := c.Find(g.Name)
-	if live == nil || live.Defined == g.Defined || !g.Guarding() {
-		return none, nil
-	}
-	builtPosition := m.Folds().Folded(g.ID).Position
-	v := m.View(0)
-	defer v.Close()
-	if abandonable, err := isAbandonable(v, g); !abandonable || err != nil {
-		return none, err
-	}
-
-	blocked, err := Blocked(m, g)
-	switch {
-	case err != nil:
-		return none, err
-	case blocked != nil && !m.Erasures().Erased(blocked.Position): // the Activator rebuilds g without an erased event
-		return BuildCheck{Fault: blockedText(g, blocked)}, nil
-	case builtPosition < g.ID: // a later deletion may still remove a stopped row
-		return none, errNotBuilt
-	}
-
-	position, err := newFailure(m, v, live, g)
-	if err != nil {
-		return none, err
-	}
-	if position > 0 {
-		return BuildCheck{Fault: stoppedText(g, position)}, nil
-	}
-	return BuildCheck{rows: event.CheckedRows{CheckedThrough: map[string]uint64{g.Name: builtPosition}}}, nil
-}
-
-// LiveCommand returns the command that activates g, unless an event that the check has not covered stops a row.
-func (k BuildCheck) LiveCommand(g *projection.Generation, built uint64) (event.Command, error) {
-	return event.SystemCommand(event.StreamProjections, event.TypeProjectionLive, struct {
-		event.ProjectionLive
-		event.CheckedRows
-	}{event.ProjectionLive{Name: g.Name, Generation: g.ID, Built: built}, k.rows})
-}
-
-// isAbandonable reads event.CheckedDefinition.Abandonable from the client's definition, so rebuilds inherit it.
-func isAbandonable(v *fsm.View, g *projection.Generation) (bool, error) {
-	e, err := v.Stored(g.Defined)
-	if err != nil {
-		return false, fmt.Errorf("read the definition at position %d: %w", g.Defined, err)
-	}
-	var body event.CheckedDefinition
-	err = json.Unmarshal(e.Data, &body)
-	return body.Abandonable, err
 }
 
 func stoppedText(g *projection.Generation, position uint64) string {

@@ -144,14 +144,13 @@ func (n *Node) endOf(catalog *projection.Catalog, pending *projection.Pending) (
 
 // endOfBuild is like endOf for a generation that belongs to no release.
 func (n *Node) endOfBuild(catalog *projection.Catalog, g *projection.Generation) (event.Command, error) {
-	check, err := rows.CheckBuild(n.Machine, catalog, g)
-	if err == nil && check.Fault == "" {
-		check.Fault, err = new(rows.RetainedCheck).Fault(context.Background(), n.Machine, catalog, g)
-	}
-	if err != nil {
+	check, err := rows.CheckBuild(context.Background(), n.Machine, catalog, g, new(rows.RetainedCheck))
+	switch {
+	case err != nil:
 		return event.Command{}, err
-	}
-	if check.Fault != "" {
+	case check.DropsDeleted:
+		return rows.DropDeletedCommand(n.Machine, g)
+	case check.Fault != "":
 		return rows.AbandonCommand(g.Defined, check.Fault)
 	}
 	return check.LiveCommand(g, n.Machine.Folds().Folded(g.ID).Position)

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -62,6 +63,31 @@ func TestRetained_RaceWithWiping(t *testing.T) {
 			if outcomes, err := s.Store.Apply(s.Store.Now(), release); err != nil || outcomes[0].Code != event.NotNow {
 				t.Errorf("outdated release of payloads: got %+v, %v; want a transient refusal", outcomes, err)
 			}
+		})
+	}
+}
+
+// A search of the deleted events that runs out of time must not decide the outcome, even if their loss is accepted.
+func TestRetained_LeaderFinishesSearch(t *testing.T) {
+	for rule, wantSum := range map[string]int{"2 * event.data.amount": 142, "size(event.data.by)": 3} {
+		withOrder(t, func(t *testing.T, s shop) {
+			s.must(s.define(0, "all", sum))
+			s.Do("DELETE", "/v1/streams/order-1", "").Check(t, 200)
+			s.wipe()
+			s.pay(1, "order-2", "ann", 1, "").Check(t, 201)
+			s.must(s.apply(2))
+
+			m := s.Store.Machine
+			edited := with(strings.Replace(sum, "event.data.amount", rule, 1), `"schemas":{"Paid":1}`)
+			body, err := rows.Definition(m, "all", []byte(edited))
+			s.must(err)
+			expired, cancel := context.WithTimeout(t.Context(), 0)
+			defer cancel()
+			_, err = rows.KeepDeleted(expired, m, &body, true /* mayDrop */)
+			s.must(err)
+			s.commit(event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, event.CheckedDefinition{ProjectionDefined: body, MayDropDeleted: true}))
+			s.Store.Enforce()
+			s.wantSum("all", "all", wantSum)
 		})
 	}
 }
