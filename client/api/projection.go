@@ -1,6 +1,9 @@
 package api
 
 import (
+	"fmt"
+
+	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 )
 
@@ -57,6 +60,9 @@ type Projection struct {
 	// field of null as a missing field. Reapplying an unchanged definition upgrades it to the latest engine.
 	Engine     int            `json:"engine,omitzero" api:"min=1"`
 	Definition jsontext.Value `json:"definition" api:"Definition"`
+	// The schema version in which the rules receive each event type. `definition` omits this member, so that programs which
+	// predate it can still read that. Omitted if the projection follows the latest versions.
+	Schemas map[string]uint32 `json:"schemas,omitempty"`
 	// The first generation with this definition, if a rebuild has replaced that generation. If another definition was
 	// abandoned before the rebuild, it is the position of that abandonment.
 	Defined uint64      `json:"defined,omitzero"`
@@ -73,6 +79,23 @@ type Projection struct {
 	// One warning for each name in the definition that can never match or that looks like a pattern. Omitted if there
 	// are none.
 	Warnings []string `json:"warnings,omitempty"`
+}
+
+// FullDefinition returns Definition together with Schemas, as a definition file states them.
+func (p *Projection) FullDefinition() (jsontext.Value, error) {
+	if len(p.Schemas) == 0 {
+		return p.Definition.Clone(), nil
+	}
+	var members map[string]jsontext.Value
+	if err := json.Unmarshal(p.Definition, &members); err != nil {
+		return nil, fmt.Errorf("definition of projection %s: %w", p.Name, err)
+	}
+	schemas, err := json.Marshal(p.Schemas, json.Deterministic(true))
+	if err != nil {
+		return nil, err
+	}
+	members["schemas"] = schemas
+	return json.Marshal(members, json.Deterministic(true))
 }
 
 // AbandonedDefinition is a projection definition that was discarded, because it or its release failed a check of the log.

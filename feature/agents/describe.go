@@ -257,8 +257,12 @@ func (b *toolset) about(ctx context.Context, name string) (*answer, error) {
 	}
 
 	if p, err := b.c.Projection(ctx, name); err == nil {
+		definition, err := p.FullDefinition()
+		if err != nil {
+			return nil, err
+		}
 		out.printf("Projection, which is %s:", p.State)
-		out.quoteText("", string(p.Definition), 0, maxAnswer/2)
+		out.quoteText("", string(definition), 0, maxAnswer/2)
 	}
 	if g, err := b.c.Group(ctx, name); err == nil {
 		out.printf("Group: %d waiting, %d in flight, %d parked. It delivers events that match:", g.Waiting, g.UnderWay, g.Parked)

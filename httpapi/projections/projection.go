@@ -132,6 +132,7 @@ func (s *Service) defineCommand(ctx context.Context, name string, body []byte, a
 	}
 	checked := event.CheckedDefinition{ProjectionDefined: defined}
 	checked.Abandonable = accepts.abandonable && s.Reads.ClusterVersion() >= event.ClusterVersionSingleReleases
+	checked.MayDropDeleted = accepts.dropDeleted && defined.KeepsDeleted
 	return event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, checked)
 }
 
@@ -262,19 +263,20 @@ func (s *Service) statusFor(x *request.Exchange, c *projection.Catalog, name str
 // ProjectionStatus is the server-side encoding of api.Projection. It describes the live build (generation) of a
 // projection, or the first build while that is in progress.
 type ProjectionStatus struct {
-	Name       string          `json:"name"`
-	Generation uint64          `json:"generation"`
-	Defined    uint64          `json:"defined,omitzero"`
-	State      string          `json:"state"`
-	Guarding   bool            `json:"guarding"`
-	Since      uint64          `json:"since,omitzero"`
-	Position   uint64          `json:"position"`
-	Head       uint64          `json:"head"`
-	Progress   float64         `json:"progress"`
-	Rows       *api.RowCounts  `json:"rows,omitzero"` // counts of failed rows; nil if they were not requested
-	Failures   []api.FailedRow `json:"failures,omitzero"`
-	Engine     int             `json:"engine,omitzero"`
-	Definition jsontext.Value  `json:"definition"`
+	Name       string            `json:"name"`
+	Generation uint64            `json:"generation"`
+	Defined    uint64            `json:"defined,omitzero"`
+	State      string            `json:"state"`
+	Guarding   bool              `json:"guarding"`
+	Since      uint64            `json:"since,omitzero"`
+	Position   uint64            `json:"position"`
+	Head       uint64            `json:"head"`
+	Progress   float64           `json:"progress"`
+	Rows       *api.RowCounts    `json:"rows,omitzero"` // counts of failed rows; nil if they were not requested
+	Failures   []api.FailedRow   `json:"failures,omitzero"`
+	Engine     int               `json:"engine,omitzero"`
+	Definition jsontext.Value    `json:"definition"`
+	Schemas    map[string]uint32 `json:"schemas,omitempty"`
 
 	Next    *ProjectionStatus  `json:"next,omitzero"`    // the build in progress that will replace this one
 	Blocked *api.BlockingEvent `json:"blocked,omitzero"` // the event that prevents this build from going live
@@ -306,10 +308,12 @@ func (s *Service) statusOf(c *projection.Catalog, name string, failures int) (Pr
 // skips the slow search for them.
 func (s *Service) generationStatus(g *projection.Generation, failures int) (ProjectionStatus, error) {
 	folded := s.Reads.Folds().Folded(g.ID)
+	rules := *g.Definition()
+	rules.Schemas = nil // the CLI of release 0.8 rejects a definition with this member
 	status := ProjectionStatus{
 		Name: g.Name, Generation: g.ID, State: api.StateBuilding, Guarding: g.Guarding(), Since: g.Live,
 		Position: folded.Position, Head: folded.Head, Progress: math.Floor(folded.Progress()*10_000) / 10_000,
-		Engine: g.Engine, Definition: jsontext.Value(g.Definition().Canonical()), Warnings: s.Reads.Catalog().Warnings(g),
+		Engine: g.Engine, Definition: jsontext.Value(rules.Canonical()), Schemas: g.Definition().Schemas, Warnings: s.Reads.Catalog().Warnings(g),
 	}
 	if g.Defined != g.ID {
 		status.Defined = g.Defined

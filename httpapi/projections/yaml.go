@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/client/api"
 	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
 	"cairn/internal/yamljson"
@@ -71,7 +72,11 @@ func (s *Service) answerDefinition(x *request.Exchange, status *ProjectionStatus
 	if status.Next != nil {
 		status = status.Next
 	}
-	text, err := yamljson.Write(status.Definition, definitionOrder...)
+	definition, err := (&api.Projection{Definition: status.Definition, Schemas: status.Schemas}).FullDefinition()
+	if err != nil {
+		return err
+	}
+	text, err := yamljson.Write(definition, definitionOrder...)
 	if err != nil {
 		return err
 	}

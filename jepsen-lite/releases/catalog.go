@@ -62,6 +62,10 @@ func (s *script) activeProjection(ctx context.Context, name string) (definition 
 	if err != nil {
 		return definition, err
 	}
-	err = json.Unmarshal(status.Definition, &definition)
+	text, err := status.FullDefinition()
+	if err != nil {
+		return definition, err
+	}
+	err = json.Unmarshal(text, &definition)
 	return definition, err
 }

@@ -154,7 +154,10 @@ func showProjection(a *cli.App, p *client.Projection) error {
 	if p.Engine == inDoubles && p.Next == nil {
 		fmt.Fprintln(a.Stdout, "it calculates with floating-point numbers; apply the same definition again to switch to decimals")
 	}
-	definition := p.Definition.Clone()
+	definition, err := p.FullDefinition()
+	if err != nil {
+		return err
+	}
 	if err := definition.Indent(jsontext.WithIndent("  ")); err != nil {
 		return fmt.Errorf("definition: %w", err)
 	}
@@ -172,7 +175,7 @@ func showProjection(a *cli.App, p *client.Projection) error {
 	if err := t.Flush(); err != nil || !hasUnkeyed || !p.Guarding || p.Engine == inDoubles {
 		return err
 	}
-	_, err := fmt.Fprintln(a.Stdout, "\nfor some events the row is unknown, and they could belong to any: all appends that need a guard of this projection are rejected")
+	_, err = fmt.Fprintln(a.Stdout, "\nfor some events the row is unknown, and they could belong to any: all appends that need a guard of this projection are rejected")
 	return err
 }
 
@@ -230,7 +233,11 @@ at any time, but its new rows don't include deleted events.`,
 		RunE: a.Request(func(ctx context.Context, c *client.Client, args []string) error {
 			undo := ""
 			if p, err := c.Projection(ctx, args[0]); err == nil { // skip the undo hint if the token may delete the projection but not read it
-				undo = undoDeleteProjection(&p)
+				definition, err := p.FullDefinition()
+				if err != nil {
+					return err
+				}
+				undo = undoDeleteProjection(definition)
 			}
 			if err := c.DeleteProjection(ctx, args[0]); err != nil {
 				return cli.ExplainProjection(args[0], err)
@@ -242,6 +249,6 @@ at any time, but its new rows don't include deleted events.`,
 
 // undoDeleteProjection returns instructions for recreating a deleted projection. The definition is a single line, so it
 // cannot end the here-document early.
-func undoDeleteProjection(p *client.Projection) string {
-	return fmt.Sprintf("to recreate it, without deleted events:\n\n  cairn projection apply -f - <<'END'\n%s\nEND\n", words.Printable(string(p.Definition)))
+func undoDeleteProjection(definition jsontext.Value) string {
+	return fmt.Sprintf("to recreate it, without deleted events:\n\n  cairn projection apply -f - <<'END'\n%s\nEND\n", words.Printable(string(definition)))
 }

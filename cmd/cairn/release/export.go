@@ -52,7 +52,11 @@ func export(ctx context.Context, c *client.Client, dir string, s *Step) error {
 		if err != nil {
 			return err
 		}
-		return writeDefinition(dir, "projections/"+s.Name, cmp.Or(p.Next, &p).Definition)
+		definition, err := cmp.Or(p.Next, &p).FullDefinition()
+		if err != nil {
+			return err
+		}
+		return writeDefinition(dir, "projections/"+s.Name, definition)
 	}
 	g, status, err := (&planner{target: target{c: c}}).currentGroup(ctx, s.Name)
 	if g == nil {

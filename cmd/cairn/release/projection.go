@@ -71,6 +71,7 @@ func (p *planner) currentProjection(ctx context.Context, name string) (client.Pr
 	if err != nil {
 		return current, nil, fmt.Errorf("this release of cairn can't read the cluster's definition: %w", err)
 	}
+	d.Schemas = current.Schemas
 	return current, d, nil
 }
 
