@@ -46,6 +46,17 @@ func unmanaged(existing, planned []*Step) []*Step {
 	})
 }
 
+// noteLaterSchemas explains what a rollback leaves in place. folder holds the latest schema version of each type in the folder.
+func noteLaterSchemas(unmanaged []*Step, folder map[string]uint32) {
+	for typ, number := range folder {
+		for _, s := range unmanaged {
+			if s.Kind == "schema" && s.Name == fmt.Sprintf("%s/%d", typ, number+1) {
+				s.notef("later versions stay in force: an append in version %d is rejected if its upcast violates the latest one", number)
+			}
+		}
+	}
+}
+
 func contains(steps []*Step, kind, name string) bool {
 	return slices.ContainsFunc(steps, func(s *Step) bool { return s.Kind == kind && s.Name == name })
 }

@@ -170,7 +170,9 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 	if err := plan.fill(ctx, stepsOf(set)); err != nil {
 		return nil, err
 	}
-	plan.Steps = append(plan.Steps, unmanaged(existing, plan.Steps)...)
+	others := unmanaged(existing, plan.Steps)
+	noteLaterSchemas(others, latestVersions(set))
+	plan.Steps = append(plan.Steps, others...)
 	return plan, nil
 }
 

@@ -98,6 +98,10 @@ func (s shop) apply(version int, projections ...string) error {
 }
 
 func (s shop) applyFolder(schemas []string, projections ...string) error {
+	return s.plan(schemas, projections...).Apply(s.t.Context(), Progress{Before: func(*Step, bool) error { return nil }, Waiting: func(string) {}})
+}
+
+func (s shop) plan(schemas []string, projections ...string) *Plan {
 	dir := s.t.TempDir()
 	for folder, files := range map[string][]string{"schemas/Paid": schemas, "projections": projections} {
 		s.must(os.MkdirAll(filepath.Join(dir, folder), 0o700))
@@ -112,7 +116,7 @@ func (s shop) applyFolder(schemas []string, projections ...string) error {
 	s.must(err)
 	plan, err := NewPlan(s.t.Context(), s.client(0), s.Store.Machine.ClusterVersion(), set, Consent{})
 	s.must(err)
-	return plan.Apply(s.t.Context(), Progress{Before: func(*Step, bool) error { return nil }, Waiting: func(string) {}})
+	return plan
 }
 
 // define submits a definition as an application does at startup.

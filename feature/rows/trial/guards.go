@@ -70,8 +70,12 @@ func (t *trial) noteVerdict(e *event.Event, active, proposed folded) {
 }
 
 // isUnintended reports whether a changed verdict on e is due to the schemas. A new definition may intend it, unless it
-// keeps the guard although the data of e changes.
+// keeps the guard although the data of e changes. Unchanged rules get other values for a pinned type only if the author has
+// stated the new version, or has corrected a conversion, and both record the intent.
 func (t *trial) isUnintended(e *event.Event, v *projection.Violation) bool {
+	if t.gen.IsPinned(e.Type) && t.gen.Definition().SameExceptPins(t.now.gen.Definition()) {
+		return false
+	}
 	if !t.redefined {
 		return true
 	}

@@ -36,6 +36,7 @@ type Result struct {
 	Guarding        bool            // the definition has guards
 	Failed          int             // number of tested events on which a rule or guard failed
 	MissingDowncast string          // see projection.Projection.MissingDowncast
+	Forgotten       string          // see rows.ForgottenEvents
 	Unseen          uint64          // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
 	Drops           bool            // the live rows include deleted events that the new ones would skip
 	Stops           []api.FailedRow // the first failed event of each row; Key is "" if the event has no row
@@ -355,6 +356,12 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 	result.Examples = tryExamples(m, catalog, g)
 	result.Warnings = append(catalog.Warnings(g), run.indexWarnings()...)
 
+	v := m.View(0)
+	defer v.Close()
+	if result.Forgotten, err = rows.ForgottenEvents(ctx, v, catalog, g); err != nil {
+		return result, err
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*trialTime)
 	defer cancel()
 	proposal := event.ProjectionDefined{Name: name, Definition: definition.Canonical(), Engine: g.Engine, Schemas: g.Schemas, Version: g.Version}
@@ -364,10 +371,10 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 	}
 	result.Drops = !isLossless
 
-	v := m.View(0)
-	defer v.Close()
+	latest := m.View(0)
+	defer latest.Close()
 	m.Catalog().Inherit(g, proposal.KeepsDeleted) // includes the deletions during the dry run
-	result.Unseen, err = v.CountUnseen(g)
+	result.Unseen, err = latest.CountUnseen(g)
 	return result, err
 }
 

@@ -1,0 +1,124 @@
+package release
+
+import (
+	"strings"
+	"testing"
+
+	"cairn/fsm/projection"
+)
+
+const budget = `{"name":"budget","key":"'all'","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"},
+	"guards":{"Paid":[{"rule":"state.sum + event.data.amount <= 100"}]}}`
+
+// withRule adds a rule for the type Fee to a definition.
+func withRule(definition, rule string) string {
+	return strings.Replace(definition, `"when":{`, `"when":{"Fee":"`+rule+`",`, 1)
+}
+
+const countFee = "{'sum': state.sum + event.data.amount}"
+
+func (s shop) chargeFee() {
+	s.Post("/v1/streams/order-2/events", `{"type":"Fee","data":{"amount":30,"note":"`+strings.Repeat("n", 600)+`"}}`).Check(s.t, 201)
+}
+
+func TestRollback_KeepsNewerTypeInGuardedTotal(t *testing.T) {
+	for _, wipes := range []bool{false, true} {
+		withOrder(t, func(t *testing.T, s shop) {
+			s.must(s.apply(1, budget))
+			s.must(s.apply(1, withRule(budget, countFee)))
+			s.chargeFee()
+			if wipes {
+				s.Do("DELETE", "/v1/streams/order-2", "").Check(t, 200)
+				s.wipe()
+			}
+			s.wantError(s.apply(1, budget), "first event of type Fee")
+			s.wantError(s.define(1, "budget", budget), "first event of type Fee")
+			s.pay(1, "order-1", "ann", 1, "").Check(t, 409, "guard-failed")
+
+			s.must(s.apply(1, withRule(budget, "{}")))
+			s.must(s.define(1, "budget", budget)) // the previous application starts once the loss is accepted
+			s.wantSum("budget", "all", 70)
+		})
+	}
+}
+
+// These changes also drop a rule, but nothing suggests that a guard would then miss an event by accident.
+func TestRollback_AcceptsHarmlessLossOfRule(t *testing.T) {
+	stateless := strings.Replace(budget, "state.sum + event.data.amount <=", "event.data.amount <=", 1)
+	for name, c := range map[string]struct {
+		first, last          string
+		feeBefore, feeDuring bool
+		erasesFee            bool
+	}{
+		"no such event":           {first: budget, last: budget},
+		"ignored before":          {first: budget, last: budget, feeBefore: true, feeDuring: true},
+		"erased":                  {first: budget, last: budget, feeDuring: true, erasesFee: true},
+		"guards ignore the rows":  {first: stateless, last: stateless, feeDuring: true},
+		"an edit, not a rollback": {first: budget, last: strings.Replace(budget, "100", "200", 1), feeDuring: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withOrder(t, func(t *testing.T, s shop) {
+				s.must(s.apply(1, c.first))
+				if c.feeBefore {
+					s.chargeFee()
+				}
+				s.must(s.apply(1, withRule(c.first, countFee)))
+				if c.feeDuring {
+					s.chargeFee()
+				}
+				if c.erasesFee {
+					s.erase(s.Store.Last())
+				}
+				s.must(s.apply(1, c.last))
+				s.wantSum("budget", "all", 70)
+			})
+		})
+	}
+}
+
+func TestRollback_NotesLaterSchemas(t *testing.T) {
+	withOrder(t, func(t *testing.T, s shop) {
+		s.must(s.apply(2))
+		steps := s.plan([]string{formats[1].schema}).Steps
+		if got := steps[1]; got.Name != "Paid/2" || !strings.Contains(strings.Join(got.Notes, ""), "stay in force") {
+			t.Errorf("second step = %+v, want Paid/2 with a note that it stays in force", got)
+		}
+	})
+}
+
+// The CLI's question offers this answer, so nodes must accept it although the guards then decide differently.
+func TestPins_StatedVersionGivesGuardsNewValues(t *testing.T) {
+	withOrder(t, func(t *testing.T, s shop) {
+		s.wantError(s.apply(3, orders(1)), `"schemas: {Paid: 3}"`)
+		s.must(s.apply(3, with(orders(1), `"schemas":{"Paid":3}`)))
+		s.pay(3, "order-1", "ann", 6, "").Check(t, 409, "guard-failed")
+	})
+}
+
+func TestPins_WarnsOfIdleVersions(t *testing.T) {
+	withOrder(t, func(t *testing.T, s shop) {
+		s.must(s.define(0, "idle", `{"schemas":{"Paid":1},"readers":{"Piad":[1]},"when":{"Sent":"{}"}}`))
+		s.Get("/v1/projections/idle").Check(t, 200, "schemas.Paid: has no effect", "readers.Piad: has no effect")
+		s.must(s.apply(1, with(orders(1), `"readers":{"Paid":[7]}`)))
+		s.Get("/v1/projections/orders").Check(t, 200, "has no schema 7")
+	})
+}
+
+// The CLI of release 0.8 rejects a definition with an unknown member, and pipelines that roll back may still use it.
+func TestPins_StatusKeepsEarlierDefinitionFormat(t *testing.T) {
+	withOrder(t, func(t *testing.T, s shop) {
+		status, err := s.client(0).Projection(t.Context(), "orders")
+		s.must(err)
+		if strings.Contains(string(status.Definition), "schemas") {
+			t.Errorf("definition = %s, want no member schemas", status.Definition)
+		}
+		full, err := status.FullDefinition()
+		s.must(err)
+		d, err := projection.ParseDefinition("orders", full)
+		s.must(err)
+		if !s.Store.Machine.Catalog().Defines(d) {
+			t.Errorf("full definition = %s, want the stored one", full)
+		}
+		s.Get("/v1/projections/orders?accept=application/yaml").Check(t, 200, "schemas:")
+	})
+}
