@@ -152,22 +152,26 @@ func (r *rollbacks) cycle(ctx context.Context, edit shop.Edit) {
 	old := r.model.Active
 	next := old.Edit(edit)
 	if edit == shop.Upcast {
-		// Results are wrong until the correction, so the faulty version is not audited, and is no target for a rollback.
+		// Results are wrong until the correction, so the faulty version is audited only as the target of a rollback.
 		r.release(ctx, "a wrong upcast", next)
 		r.keepNewest(ctx)
 		if r.failed() {
 			return
 		}
 		r.pay(ctx, r.instances[0], r.payment(r.prefix+"wallet-1", bank.Deposited, 7))
-		r.release(ctx, "its correction", next.Corrected())
-		r.keepNewest(ctx)
-		r.audit(ctx)
+		r.rollOut(ctx, "its correction", next.Corrected())
+		r.rollOut(ctx, "the rollback to the wrong upcast", next)
+		r.rollOut(ctx, "the rollback to euros", old)
+		r.rollOut(ctx, "the correction again", next.Corrected())
 		return
 	}
 	if edit == shop.Stated && r.route != atStartup {
 		r.omitStatement(ctx, old, next)
 	}
 	r.rollOut(ctx, string(edit), next)
+	if edit == shop.Rule {
+		r.forgetRefunds(ctx, old)
+	}
 	r.rollOut(ctx, "the rollback", old)
 	r.rollOut(ctx, string(edit)+" again", next)
 }
@@ -180,6 +184,20 @@ func (r *rollbacks) omitStatement(ctx context.Context, old, next shop.Version) {
 	if err == nil || !strings.Contains(err.Error(), "schemas:") {
 		r.failf("a new unit with unchanged projections ended with error %v, want a request for 'schemas:'", err)
 	}
+}
+
+// forgetRefunds applies rules that predate the refunds, which the cluster must refuse because a guard checks their total. It
+// then states that they are to be ignored, after which the rollback must be accepted.
+func (r *rollbacks) forgetRefunds(ctx context.Context, old shop.Version) {
+	if r.failed() {
+		return
+	}
+	err := r.cli(ctx, r.write(old.Files()), "apply", "--yes", "-f", ".")
+	if err == nil || !strings.Contains(err.Error(), "stop counting") {
+		r.failf("a rollback that drops the refunds from a guarded total ended with error %v, want a refusal", err)
+		return
+	}
+	r.must("ignore the refunds", r.cli(ctx, r.write(old.IgnoringRefunds().Files()), "apply", "--yes", "-f", "."))
 }
 
 func (r *rollbacks) rollOut(ctx context.Context, summary string, v shop.Version) {

@@ -73,7 +73,7 @@ func (v Version) registration(number int) object {
 	if s.edit == correction {
 		euros := v.schemas[number-3]
 		r["from"] = object{fmt.Sprint(number - 2): conversion(euros, s)}
-		r["downcast"] = "data"
+		r["downcast"] = conversion(s, euros)
 		examples = append(examples, object{"schema": number - 2, "old": euros.example(), "new": s.example()})
 	}
 	r["examples"] = examples

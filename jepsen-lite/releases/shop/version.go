@@ -49,9 +49,10 @@ type Version struct {
 	// SingleLimit and TotalLimit are the limits of the guards, in euros.
 	SingleLimit, TotalLimit int
 
-	schemas      []schema
-	statedSchema int // the schema version that the projections state; zero means that they are written for the latest
-	edits        []Edit
+	schemas        []schema
+	statedSchema   int // the schema version that the projections state; zero means that they are written for the latest
+	edits          []Edit
+	ignoresRefunds bool
 }
 
 // New returns the first version.
@@ -109,6 +110,12 @@ const correction Edit = "correction"
 
 // Corrected returns the version that corrects the factor of the edit [Upcast], which must be the last one.
 func (v Version) Corrected() Version { return v.Edit(correction) }
+
+// IgnoringRefunds returns v with a rule that ignores refunds explicitly, which must precede a rollback of the edit [Rule].
+func (v Version) IgnoringRefunds() Version {
+	v.ignoresRefunds = true
+	return v
+}
 
 // Schema returns the number of the latest schema version.
 func (v Version) Schema() int { return len(v.schemas) }
@@ -188,6 +195,10 @@ func (v Version) Projection(name string) map[string]any {
 	types := []string{v.Type(bank.Withdrawn)}
 	if v.Has(Rule) {
 		when[v.Type(bank.Refunded)] = "{'balance': state.balance + " + refund + "}"
+		types = append(types, v.Type(bank.Refunded))
+	}
+	if v.ignoresRefunds {
+		when[v.Type(bank.Refunded)] = "{}"
 		types = append(types, v.Type(bank.Refunded))
 	}
 
