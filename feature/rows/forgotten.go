@@ -3,6 +3,7 @@ package rows
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -16,17 +17,22 @@ func ForgottenEvents(ctx context.Context, v *fsm.View, c *projection.Catalog, ne
 	live, _ := c.Find(next.Name)
 	types, replacedPosition := c.ForgottenTypes(next)
 	defer v.Index().Hide(v.Index().Hidden())
+	var forgotten []string
 	for _, typ := range types {
 		position, err := firstCounted(ctx, v, live, c.Coming().Names(typ))
 		if err != nil {
 			return "", err
 		}
 		if position > replacedPosition {
-			return fmt.Sprintf("it restores rules from before the first event of type %s (position %d), so such events would stop counting in the rows "+
-				"that its guards check. Copy the current rule for %[1]s into this definition, or ignore those events with the rule \"%[1]s: '{}'\"", typ, position), nil
+			forgotten = append(forgotten, typ)
 		}
 	}
-	return "", nil
+	if len(forgotten) == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("it restores rules from before the first event of type %s, so those events would stop counting in the rows that its "+
+		"guards check. For each type, copy the current rule into this definition, or ignore its events with a rule such as \"%s: '{}'\"",
+		strings.Join(forgotten, " and of type "), forgotten[0]), nil
 }
 
 // firstCounted returns the position of the first event of the given types that counts in a row of g, or 0.

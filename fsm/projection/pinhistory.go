@@ -1,9 +1,7 @@
 package projection
 
 import (
-	"cmp"
 	"crypto/sha256"
-	"maps"
 	"slices"
 
 	"cairn/fsm/projection/expr"
@@ -20,7 +18,7 @@ const maxRetired = 64
 type retiredRules struct {
 	digest           [sha256.Size]byte
 	pins, latest     map[string]uint32 // Definition.Schemas and Generation.Schemas
-	replacedPosition uint64            // the position at which its successor went live
+	replacedPosition uint64            // the position at which its successor was submitted
 }
 
 // rulesDigest identifies a definition regardless of its pins, readers and indexes.
@@ -42,7 +40,7 @@ func (n named) retiredWith(live *Generation) *[]retiredRules {
 	if n.live == nil || live == nil || n.live.Defined == live.Defined {
 		return n.retired
 	}
-	all := []retiredRules{{n.live.def.rulesDigest(), n.live.def.Schemas, n.live.Schemas, live.Live}}
+	all := []retiredRules{{n.live.def.rulesDigest(), n.live.def.Schemas, n.live.Schemas, live.Defined}}
 	if n.retired != nil {
 		all = append(all, (*n.retired)[:min(len(*n.retired), maxRetired-1)]...)
 	}
@@ -56,35 +54,6 @@ func (n named) retiredAs(d *Definition) []retiredRules {
 	}
 	digest := d.rulesDigest()
 	return slices.DeleteFunc(slices.Clone(*n.retired), func(r retiredRules) bool { return r.digest != digest })
-}
-
-// ForgottenTypes applies to a generation that restores earlier rules with guards that read the rows. It returns the types that
-// change the live rows, but that next would ignore, and the position at which the earlier rules were last replaced.
-func (c *Catalog) ForgottenTypes(next *Generation) (types []string, replacedPosition uint64) {
-	entry := c.names[next.Name]
-	retired := entry.retiredAs(next.def)
-	if entry.live == nil || len(retired) == 0 || !next.guardsReadState() {
-		return nil, 0
-	}
-	for _, typ := range slices.Sorted(maps.Keys(entry.live.rules)) {
-		live := entry.live.rules[typ]
-		patch := cmp.Or(entry.live.def.When[typ], entry.live.def.When["*"], "{}")
-		changesRows := entry.live.MayMatchType(typ) && (live.ends != nil || !isSameExpression(patch, "{}"))
-		isFolded := next.MayMatchType(typ) && next.rulesOf(typ).folds()
-		if changesRows && !isFolded {
-			types = append(types, typ)
-		}
-	}
-	return types, retired[0].replacedPosition
-}
-
-func (p *Projection) guardsReadState() bool {
-	for _, r := range append(slices.Collect(maps.Values(p.rules)), p.others) {
-		if slices.ContainsFunc(r.guards, func(g guard) bool { return g.holds.readsState() }) {
-			return true
-		}
-	}
-	return false
 }
 
 // completePins returns d with the pins that follow from those of its client and from the projection's history.

@@ -74,6 +74,9 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	}
 	attempt.Unseen = tried.Unseen
 	attempt.Drops = tried.Drops
+	if !rows.MayRead(s.Reads.Catalog(), x.Caller, trial.NameOf(definition)) {
+		tried.Forgotten = "" // it describes the live definition
+	}
 	_, refusal := tried.Refusal()
 	return s.answerAttempt(x, attempt, refusal, prefix, limit)
 }

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -42,11 +43,24 @@ func TestRollback_KeepsNewerTypeInGuardedTotal(t *testing.T) {
 	}
 }
 
+// Any edit ends the check, so one message must name all types. The guard depends on the fee only by way of another field.
+func TestRollback_NamesEveryForgottenType(t *testing.T) {
+	const first = `{"name":"budget","key":"'all'","init":{"sum":0,"fees":0},"when":{"Paid":"{'sum': state.sum + state.fees}"},
+		"guards":{"Paid":[{"rule":"state.sum <= 100"}]}}`
+	withOrder(t, func(t *testing.T, s shop) {
+		s.must(s.apply(1, first))
+		s.must(s.apply(1, withRule(first, `{'fees': state.fees + 1}","Tax":"{'sum': state.sum + 1}`)))
+		s.chargeFee()
+		s.Post("/v1/streams/order-2/events", `{"type":"Tax","data":{}}`).Check(t, 201)
+		s.wantError(s.apply(1, first), "type Fee and of type Tax")
+	})
+}
+
 // These changes also drop a rule, but nothing suggests that a guard would then miss an event by accident.
 func TestRollback_AcceptsHarmlessLossOfRule(t *testing.T) {
 	stateless := strings.Replace(budget, "state.sum + event.data.amount <=", "event.data.amount <=", 1)
 	for name, c := range map[string]struct {
-		first, last          string
+		first, last, rule    string
 		feeBefore, feeDuring bool
 		erasesFee            bool
 	}{
@@ -54,6 +68,7 @@ func TestRollback_AcceptsHarmlessLossOfRule(t *testing.T) {
 		"ignored before":          {first: budget, last: budget, feeBefore: true, feeDuring: true},
 		"erased":                  {first: budget, last: budget, feeDuring: true, erasesFee: true},
 		"guards ignore the rows":  {first: stateless, last: stateless, feeDuring: true},
+		"an unguarded field":      {first: budget, last: budget, rule: "{'fees': 1}", feeDuring: true},
 		"an edit, not a rollback": {first: budget, last: strings.Replace(budget, "100", "200", 1), feeDuring: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -62,7 +77,7 @@ func TestRollback_AcceptsHarmlessLossOfRule(t *testing.T) {
 				if c.feeBefore {
 					s.chargeFee()
 				}
-				s.must(s.apply(1, withRule(c.first, countFee)))
+				s.must(s.apply(1, withRule(c.first, cmp.Or(c.rule, countFee))))
 				if c.feeDuring {
 					s.chargeFee()
 				}
