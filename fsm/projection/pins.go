@@ -102,11 +102,14 @@ func (g *Generation) Receives(typ string) schema.Version {
 // CorrectionFor returns the correction through which g converts the stored event e to the version that it pins. g knows only
 // the corrections for which it was built, so its rows do not depend on when a node computes them.
 func (g *Generation) CorrectionFor(e *event.Event) schema.Correction {
-	pin, ok := g.pins[e.Type]
-	if !ok {
+	return g.correctionFrom(schema.Version{Type: e.Type, Number: e.Schema})
+}
+
+func (g *Generation) correctionFrom(v schema.Version) schema.Correction {
+	if len(g.pins) == 0 || g.types.Corrections() == 0 {
 		return schema.Correction{}
 	}
-	return g.types.CorrectionOf(schema.Version{Type: e.Type, Number: e.Schema}, pin)
+	return g.types.CorrectionOf(v, g.Receives(v.Type)) // no correction is later than the version of an unpinned type
 }
 
 // downcast returns e in the version that g pins, if e has a later one. Only the fields that the rules read must convert.
@@ -193,15 +196,22 @@ func (d *Definition) idleVersions(types *schema.Registry) (warnings []string) {
 	return warnings
 }
 
-// MissingDowncast describes a pinned type whose latest version p cannot receive, or returns "".
+// MissingDowncast describes a pinned type whose latest version p cannot receive correctly, or returns "".
 func (p *Projection) MissingDowncast(types *schema.Registry) string {
 	pins := p.def.pinsByName(types)
 	for _, typ := range slices.Sorted(maps.Keys(p.def.Schemas)) {
 		pin, isPinned := pins[typ]
 		latest := types.Latest(typ)
 		fields := p.fieldsUnder(types.Names(typ))
-		isBehind := isPinned && types.Precedes(pin, latest)
-		if isBehind && !fields.IsEmpty() && !types.CanDowncast(fields, latest, pin) {
+		if !isPinned || !types.Precedes(pin, latest) || fields.IsEmpty() {
+			continue
+		}
+		if r := types.UncorrectedDowncast(fields, pin); r != nil {
+			return fmt.Sprintf("projection %s is written for schema {%s}, but {%s: %d} corrects the upcast from that version and no downcast undoes "+
+				"the corrected one, so its rows would be wrong: the correction needs a downcast to the oldest version in \"from\"",
+				p.def.Name, types.AsPin(pin), r.Type, r.Number)
+		}
+		if !types.CanDowncast(fields, latest, pin) {
 			return fmt.Sprintf("projection %s is written for schema {%s}, and no downcast from {%s} yields the fields that it reads, so such events would stop its rows: "+
 				"the later version needs a downcast, or the projection must be written for it", p.def.Name, types.AsPin(pin), types.AsPin(latest))
 		}

@@ -337,8 +337,8 @@ func (g *Generation) conversionOf(form *event.Extract, conforms bool) schema.Con
 	if !form.Described {
 		version = g.types.Conversion(form.Type, form.Schema, conforms, func(string) uint32 { return 0 }).End
 	}
-	if pin, ok := g.pins[form.Type]; ok && g.types.CorrectionOf(version, pin).Ordinal > 0 {
-		return g.types.Corrected(version, pin)
+	if correction := g.correctionFrom(version); correction.Ordinal > 0 {
+		return g.types.Through(version, correction, g.Receives(form.Type))
 	}
 	if form.Described {
 		conversion = g.types.FullConversion(schema.Version{Type: form.Type, Number: form.Schema}, conforms, g.goal)

@@ -85,9 +85,12 @@ A registered schema is immutable. Registering the same schema again is not an er
 			if err != nil {
 				return err
 			}
-			body, err := readRegistration(a, cmd, args[0], file)
+			body, err := readRegistration(a, cmd, file)
 			if err != nil {
 				return err
+			}
+			if r, err := schema.Parse(args[0], number, body); err == nil { // the node reports an invalid schema
+				a.PrintWarnings(cli.InputName(file), r.Warnings())
 			}
 			ctx := cmd.Context()
 			if cmd.Flags().Changed("timeout") {
@@ -128,7 +131,7 @@ func schemaNumber(cmd *cobra.Command, text string) (uint32, error) {
 }
 
 // readRegistration reads a schema file, which must contain exactly one document, and returns it as JSON.
-func readRegistration(a *cli.App, cmd *cobra.Command, typ, file string) ([]byte, error) {
+func readRegistration(a *cli.App, cmd *cobra.Command, file string) ([]byte, error) {
 	if file == "" {
 		return nil, cli.Usagef(cmd, "name a file with --file")
 	}
@@ -138,9 +141,6 @@ func readRegistration(a *cli.App, cmd *cobra.Command, typ, file string) ([]byte,
 	}
 	if len(documents) != 1 {
 		return nil, fmt.Errorf("%s: must hold one schema, not %d documents", file, len(documents))
-	}
-	if r, err := schema.Parse(typ, 1, documents[0]); err == nil { // the caller reports an invalid schema
-		a.PrintWarnings(cli.InputName(file), r.Warnings())
 	}
 	return documents[0], nil
 }

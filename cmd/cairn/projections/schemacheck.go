@@ -42,13 +42,13 @@ The exit code is also 1 if 'cairn schema put' would reject the schema.`,
 			if len(args) > 1 || len(args) == 0 && file != "" {
 				return cli.Usagef(cmd, "check takes one type")
 			}
-			k := &schemaCheck{app: a}
+			k := &schemaCheck{app: a, file: file}
 			if len(args) == 1 {
 				k.typ = args[0]
 			}
 			if file != "" {
 				var err error
-				if k.next, err = readRegistration(a, cmd, k.typ, file); err != nil {
+				if k.next, err = readRegistration(a, cmd, file); err != nil {
 					return err
 				}
 			}
@@ -63,6 +63,7 @@ The exit code is also 1 if 'cairn schema put' would reject the schema.`,
 // candidate schema, and validates the stored events against that copy, so nothing has to be registered.
 type schemaCheck struct {
 	app    *cli.App
+	file   string // the source of next
 	typ    string // event type to check; empty means all types that have schemas
 	next   []byte // candidate schema from --file, or nil
 	number uint32 // version number of the candidate schema
@@ -235,6 +236,7 @@ func (k *schemaCheck) load(ctx context.Context, c *client.Client) (err error) {
 		if err != nil && !errors.Is(err, schema.ErrUnchanged) {
 			return err
 		}
+		k.app.PrintWarnings(cli.InputName(k.file), r.Warnings())
 		k.types = types
 		return nil
 	}

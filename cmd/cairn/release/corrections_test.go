@@ -159,13 +159,21 @@ func TestCorrection_RetainsNoStoredText(t *testing.T) {
 	})
 }
 
-func TestCorrection_WarnsOfDowncastToPreviousVersion(t *testing.T) {
-	for downcast, wantWarning := range map[string]bool{"data": true, scaled("/ 100"): false} {
+// A downcast that does not undo the corrected upcast would give version 1 the wrong unit. Only projections record that they use it.
+func TestCorrection_NeedsMatchingDowncast(t *testing.T) {
+	withoutDowncast := strings.Replace(correction(3, "data"), `,"downcast":"data"`, "", 1)
+	for fix, isFaulty := range map[string]bool{correction(3, "data"): true, withoutDowncast: true, correction(3, scaled("/ 100")): false} {
 		withShop(t, newest, func(t *testing.T, s shop) {
-			plan := s.plan([]string{correctedSchemas[0], correctedSchemas[1], correction(3, downcast)})
-			notes := strings.Join(plan.Steps[2].Notes, "\n")
-			if strings.Contains(notes, "must produce schema 1") != wantWarning {
-				t.Errorf("notes for the downcast %s = %q, want a warning: %t", downcast, notes, wantWarning)
+			schemas := []string{correctedSchemas[0], correctedSchemas[1], fix}
+			notes := strings.Join(s.plan(schemas).Steps[2].Notes, "\n")
+			if strings.Contains(notes, "downcast") != isFaulty {
+				t.Errorf("notes for %s = %q, want a warning: %t", fix, notes, isFaulty)
+			}
+			s.must(s.applyFolder(schemas[:2], with(sum, `"schemas":{"Paid":1}`)))
+			if err := s.applyFolder(schemas); isFaulty {
+				s.wantError(err, "no downcast undoes")
+			} else {
+				s.must(err)
 			}
 		})
 	}

@@ -43,8 +43,13 @@ func (g *Registry) stepDown(e *event.Event, least uint32) bool {
 	versions := g.types[e.Type]
 	current := versions.steps[e.Schema-1]
 	if current.downTo() < least && current.Corrects() && versions.steps[e.Schema-2].plain(e.Data) == nil {
-		e.Schema-- // the downcast would lead past the target, and back through the upcast that this version replaces
-		return true
+		// The downcast would lead past the target, and back through the upcast that this version replaces.
+		direct := *e
+		direct.Schema--
+		if g.down(&direct, e.Type, least) {
+			*e = direct
+			return true
+		}
 	}
 	if current.downcast != nil {
 		downcast, err := current.downcast.get()

@@ -21,7 +21,7 @@ type Registry struct {
 	count   uint32  // total number of schemas
 	cache   *cache
 	// corrections holds the versions that replace conversions between earlier ones, in log order; see correction.go.
-	corrections []*Registration
+	corrections []correction
 }
 
 // chain holds the schema versions of one event type.
@@ -141,11 +141,9 @@ func (g *Registry) Restore(r *Registration) (*Registry, error) {
 	if r.Renamed != "" {
 		next.entry = g.Newest(r.Renamed)
 	}
-	result := &Registry{types: maps.Clone(g.types), older: g.older, count: g.count + 1, cache: g.cache, corrections: g.corrections}
+	result := &Registry{types: maps.Clone(g.types), older: g.older, count: g.count + 1, cache: g.cache}
 	result.types[r.Type] = next
-	if r.correctsEarlierVersions() {
-		result.corrections = append(slices.Clip(g.corrections), r)
-	}
+	result.corrections = withCorrection(g.corrections, next)
 	if g.unaware != nil || r.Unnamed != 0 {
 		result.unaware = &Reader{registry: result}
 	}
