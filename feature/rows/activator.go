@@ -183,6 +183,20 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 	if err != nil {
 		return err
 	}
+	// A single definition that waits for the schemas has its own consent, which must not make their check fail.
+	for _, g := range builtForPending {
+		if pending.Release.Defines(g.Name) {
+			continue
+		}
+		check, err := checkRetained(ctx, l.machine, c, g, &l.release.retained)
+		if err != nil {
+			return err
+		}
+		if check.DropsDeleted {
+			return l.dropDeleted(ctx, g)
+		}
+	}
+
 	var fault string
 	if pending.Release != nil || l.machine.ClusterVersion() >= event.ClusterVersionSingleReleases {
 		fault, err = l.faultOfRelease(ctx, c, reformed)
@@ -257,6 +271,8 @@ func (l *Activator) abandon(ctx context.Context, release uint64, reason string) 
 }
 
 func (l *Activator) dropDeleted(ctx context.Context, g *projection.Generation) error {
+	ctx, cancel := context.WithTimeout(ctx, liveTimeout)
+	defer cancel()
 	command, err := DropDeletedCommand(l.machine, g)
 	if err != nil {
 		return err

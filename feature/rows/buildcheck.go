@@ -28,15 +28,11 @@ func CheckBuild(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *pro
 	builtPosition := m.Folds().Folded(g.ID).Position
 	v := m.View(0)
 	defer v.Close()
-	submitted, err := submittedAs(v, g)
-	if err != nil {
+	if check, err := checkRetained(ctx, m, c, g, retained); check.Fault != "" || err != nil {
+		return check, err
+	}
+	if submitted, err := submittedAs(v, g); !submitted.Abandonable || !g.Guarding() || err != nil {
 		return none, err
-	}
-	if fault, err := retained.Fault(ctx, m, c, g); fault != "" || err != nil {
-		return BuildCheck{Fault: fault, DropsDeleted: submitted.MayDropDeleted}, err
-	}
-	if !submitted.Abandonable || !g.Guarding() {
-		return none, nil
 	}
 
 	blocked, err := Blocked(m, g)
@@ -57,6 +53,18 @@ func CheckBuild(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *pro
 		return BuildCheck{Fault: stoppedText(g, position)}, nil
 	}
 	return BuildCheck{rows: event.CheckedRows{CheckedThrough: map[string]uint64{g.Name: builtPosition}}}, nil
+}
+
+// checkRetained is the part of CheckBuild that concerns deleted events. It does not wait for the build.
+func checkRetained(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *projection.Generation, retained *RetainedCheck) (none BuildCheck, err error) {
+	fault, err := retained.Fault(ctx, m, c, g)
+	if fault == "" || err != nil {
+		return none, err
+	}
+	v := m.View(0)
+	defer v.Close()
+	submitted, err := submittedAs(v, g)
+	return BuildCheck{Fault: fault, DropsDeleted: submitted.MayDropDeleted}, err
 }
 
 // LiveCommand returns the command that activates g, unless an event that the check has not covered stops a row.

@@ -1,8 +1,11 @@
 package e2e
 
 import (
+	"strings"
 	"testing"
 
+	"cairn/event"
+	"cairn/feature/rows"
 	"cairn/internal/testutil/eventually"
 	"cairn/server/node/nodetest"
 )
@@ -55,5 +58,43 @@ func TestPins_CorrectionRebuildsRows(t *testing.T) {
 	w.Ask(t, "GET", "/v1/projections/sums/rows/a-1", "", &row)
 	if row.State.Sum != 12 {
 		t.Errorf("sum after the correction = %d, want 12", row.State.Sum)
+	}
+}
+
+// A node may run out of time before it finds a deleted event whose retained fields do not suffice. The leader then applies the consent.
+func TestRedefinition_LeaderDropsDeletedWithConsent(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nil)
+	const count = `{"key":"'all'","init":{"sum":0},"when":{"A":"{'sum': state.sum + 1}"}}`
+	w.Define("all", count)
+	w.Propose("a-1", "A", 5)
+	w.Propose("a-2", "A", 7)
+	w.Ask(t, "DELETE", "/v1/streams/a-1", "", nil)
+
+	w.Ask(t, "PUT", "/v1/projections/all?drop_deleted=true", strings.Replace(count, "+ 1", "+ 2", 1), nil)
+	v := w.Machine().View(0)
+	defer v.Close()
+	submitted, err := v.Stored(w.Machine().Catalog().Newest("all").Defined)
+	if err != nil || !strings.Contains(string(submitted.Data), `"may_drop_deleted":true`) {
+		t.Errorf("stored definition = %s, %v; want it to record the consent", submitted.Data, err)
+	}
+
+	body, err := rows.Definition(w.Machine(), "all", []byte(strings.Replace(count, "+ 1", "+ event.data.amount", 1)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	body.KeepsDeleted = true
+	c, err := event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, event.CheckedDefinition{ProjectionDefined: body, MayDropDeleted: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out, err := w.Cluster().ProposeSystem(t.Context(), c); err != nil || !out.OK() {
+		t.Fatalf("define: got %+v, %v; want success", out, err)
+	}
+	eventually.True(t, "the build to end", func() bool { return w.Machine().Catalog().Complete() })
+	var row struct{ State struct{ Sum int } }
+	w.Ask(t, "GET", "/v1/projections/all/rows/all", "", &row)
+	if row.State.Sum != 7 {
+		t.Errorf("sum without the deleted event = %d, want 7", row.State.Sum)
 	}
 }
