@@ -76,31 +76,38 @@ func (rd *Reader) RowChanges(ctx context.Context, name string, q ChangesQuery, l
 }
 
 // AwaitChanges is like RowChanges, but if no row has changed it waits for a change until polling is done. It repeats
-// the query only after events that may concern the projection. q.At must be 0.
+// the query only after events that may concern the rows with q.Prefix. q.At must be 0.
 func (rd *Reader) AwaitChanges(ctx, polling context.Context, name string, q ChangesQuery, least uint64) (Changes, error) {
 	for rd.m.Catalog().Newest(name) != nil {
-		watch := rd.m.Watch(fsm.Topic{Projection: name})
-		_, applied := rd.m.Applied() // the query covers the events up to here, and the watch all later ones
-		changes, err := rd.RowChanges(ctx, name, q, max(least, applied))
-		if err != nil || changes.Compare != "" || changes.Through < changes.AsOf || len(changes.Rows)+len(changes.Ended) > 0 {
+		changes, isFinal, err := rd.pollOnce(ctx, polling, name, q, least)
+		if isFinal || err != nil {
 			return changes, err
 		}
-
-		_ = sleep.For(polling, changesPause)
-		if changes.AsOf >= applied { // false only if a snapshot was installed during the query
-			select {
-			case <-watch.Done():
-			case <-polling.Done():
-			}
-			changes.AsOf = max(changes.AsOf, watch.Quiet())
-		}
 		q.After = changes.AsOf
-		changes.Through = changes.AsOf
-		if polling.Err() != nil || rd.m.Err() != nil {
-			return changes, nil
-		}
 	}
 	return Changes{}, ErrNoProjection
+}
+
+// pollOnce runs the query, and waits if it finds no change. Unless isFinal is true, the caller must repeat it after changes.AsOf.
+func (rd *Reader) pollOnce(ctx, polling context.Context, name string, q ChangesQuery, least uint64) (changes Changes, isFinal bool, err error) {
+	watch, release := rd.watchChanges(name, q.Prefix)
+	defer release()
+	_, applied := rd.m.Applied() // the query covers the events up to here, and the watch all later ones
+	changes, err = rd.RowChanges(ctx, name, q, max(least, applied))
+	if err != nil || changes.Compare != "" || changes.Through < changes.AsOf || len(changes.Rows)+len(changes.Ended) > 0 {
+		return changes, true, err
+	}
+
+	_ = sleep.For(polling, changesPause)
+	if changes.AsOf >= applied { // false only if a snapshot was installed during the query
+		select {
+		case <-watch.Done():
+		case <-polling.Done():
+		}
+		changes.AsOf = max(changes.AsOf, watch.Quiet())
+	}
+	changes.Through = changes.AsOf
+	return changes, polling.Err() != nil || rd.m.Err() != nil, nil
 }
 
 // ChangedKeys returns the keys of the rows that may have changed in (after, through], without reading the rows. ok is

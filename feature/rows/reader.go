@@ -25,6 +25,7 @@ type Reader struct {
 	stale   staleRowCache
 	pages   *semaphore.Weighted // limits how many pages are built concurrently
 	cursors atomic.Pointer[cursors]
+	watches prefixWatches
 }
 
 // NewReader returns a Reader. A Reader caches what it has computed, so a node should have only one.

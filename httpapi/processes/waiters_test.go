@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -189,13 +190,18 @@ func rowsOf(t *testing.T, n *fsmtest.Node, at uint64) map[string]string {
 	return states
 }
 
-// follow keeps a copy of the rows with long polls of the given duration, until the test ends.
-func (m *waitersModel) follow(wait time.Duration) *atomic.Pointer[map[string]string] {
+func withPrefix(states map[string]string, prefix string) map[string]string {
+	maps.DeleteFunc(states, func(key, _ string) bool { return !strings.HasPrefix(key, prefix) })
+	return states
+}
+
+// follow keeps a copy of the rows that have a key prefix, with long polls of the given duration, until the test ends.
+func (m *waitersModel) follow(prefix string, wait time.Duration) *atomic.Pointer[map[string]string] {
 	copied := new(atomic.Pointer[map[string]string])
 	var polls sync.WaitGroup
 	m.t.Cleanup(polls.Wait)
 	polls.Go(func() {
-		states, q := map[string]string{}, rows.ChangesQuery{Limit: 2, Bytes: 1 << 20}
+		states, q := map[string]string{}, rows.ChangesQuery{Limit: 2, Bytes: 1 << 20, Prefix: prefix}
 		for m.t.Context().Err() == nil {
 			copied.Store(new(maps.Clone(states)))
 			polling, stop := context.WithTimeout(m.t.Context(), wait)
@@ -209,7 +215,7 @@ func (m *waitersModel) follow(wait time.Duration) *atomic.Pointer[map[string]str
 				m.t.Error(err)
 				return
 			case c.Compare != "":
-				states = rowsOf(m.t, m.follower, c.AsOf)
+				states = withPrefix(rowsOf(m.t, m.follower, c.AsOf), prefix)
 			}
 			for _, r := range c.Rows {
 				states[r.Key] = string(r.Row.State)
@@ -230,7 +236,11 @@ func TestWaiters_Model(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := newWaitersModel(t, rand.New(rand.NewPCG(seed, uint64(history))))
 			from, to := fsmtest.OpenStore(t, m.leader.FS, m.leader), fsmtest.OpenStore(t, m.follower.FS, m.follower)
-			long, short := m.follow(time.Hour), m.follow(300*time.Millisecond)
+			prefixes := []string{"", "a-", "a-1", "b"}
+			var copies []*atomic.Pointer[map[string]string]
+			for _, prefix := range prefixes {
+				copies = append(copies, m.follow(prefix, time.Hour), m.follow(prefix, 300*time.Millisecond))
+			}
 			for range 150 { // enough rounds for the waker's periodic cleanup
 				for range 1 + m.rng.IntN(5) {
 					m.step()
@@ -247,8 +257,12 @@ func TestWaiters_Model(t *testing.T) {
 				time.Sleep(time.Second)
 				synctest.Wait()
 				woken += m.checkWaits()
-				if want := rowsOf(t, m.leader, m.leader.Position()); !maps.Equal(*long.Load(), want) || !maps.Equal(*short.Load(), want) {
-					t.Fatalf("history %d: the long polls have %v and %v, want %v", history, *long.Load(), *short.Load(), want)
+				all := rowsOf(t, m.leader, m.leader.Position())
+				for i, copied := range copies {
+					prefix := prefixes[i/2]
+					if want := withPrefix(maps.Clone(all), prefix); !maps.Equal(*copied.Load(), want) {
+						t.Fatalf("history %d: a long poll for the prefix %q has %v, want %v", history, prefix, *copied.Load(), want)
+					}
 				}
 			}
 		})
