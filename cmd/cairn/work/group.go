@@ -55,11 +55,11 @@ time of the oldest unacknowledged event.`,
 		Example: `  cairn group list
   cairn group list --output json | jq -r 'select(.parked > 0) | .name'`,
 		Args: cli.NoArgs,
-		RunE: a.Handler(groupList),
+		RunE: a.Connected(func(ctx context.Context, c *client.Client, _ []string) error { return groupList(ctx, a, c) }),
 	}
 }
 
-func groupList(ctx context.Context, a *cli.App, c *client.Client, _ []string) error {
+func groupList(ctx context.Context, a *cli.App, c *client.Client) error {
 	t := a.NewTable("GROUP", "STATE", "UNDER WAY", "WAITING", "PARKED", "OLDEST")
 	var warned []client.Group
 	err := cli.AddAll(t, c.Groups(ctx), func(g client.Group) {

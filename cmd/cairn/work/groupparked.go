@@ -25,15 +25,17 @@ with 'cairn group retry' or 'cairn group drop'.`,
 		Args: oneGroup,
 	}
 	a.FullFlag(cmd)
-	cmd.RunE = onGroup(a, func(ctx context.Context, c *client.Client, name string) error {
+	cmd.RunE = a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+		name := args[0]
 		if g, err := c.Group(ctx, name); err == nil && g.Delayed > 0 { // ignore errors: the token may only be allowed to list parked events
 			fmt.Fprintf(a.Stderr, "cairn: %s for a retry: 'cairn group show %s' lists them\n", words.Plural(g.Delayed, "other event waits", "other events wait"), words.Printable(name))
 		}
 		t := a.NewTable("POSITION", "STREAM", "TYPE", "ATTEMPTS", "SINCE", "HOLDS", "REASON")
-		return cli.AddAll(t, c.Parked(ctx, name), func(p client.ParkedEvent) {
+		err := cli.AddAll(t, c.Parked(ctx, name), func(p client.ParkedEvent) {
 			t.Add(&p, p.Position, cli.Styled(p.Stream, cli.Cyan), cli.Styled(p.Type, cli.Bold), p.Attempts, cli.Styled(p.Time.UTC().Format(time.RFC3339), cli.Dim),
 				words.YesNo(p.Holds), cli.Styled(parkedReason(&p), cli.Red))
 		})
+		return explainGroup(name, err)
 	})
 	return cmd
 }

@@ -58,7 +58,7 @@ conditions has failed, and unexpected otherwise, for example if a guard rejects 
 		Example: `  cairn timer list
   cairn timer list --unexpected`,
 		Args: cli.NoArgs,
-		RunE: a.Handler(func(ctx context.Context, a *cli.App, c *client.Client, _ []string) error {
+		RunE: a.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
 			if refused || unexpected {
 				return listRefused(ctx, a, c, unexpected)
 			}
