@@ -258,25 +258,28 @@ func proposedEvents(l *raft.Log) (events []event.Event, err error) {
 	return events, err
 }
 
-// dropStored removes the undecided events whose IDs the segments have. They are retries, or intact parts of a damaged frame.
+// dropStored removes the undecided events whose IDs the segments have in the same stream. They are retries, or intact parts of
+// a damaged frame.
 func (a *assessment) dropStored() error {
 	if len(a.undecided) == 0 {
 		return nil
 	}
-	unseen := map[string]bool{}
+	type key struct{ stream, id string }
+	keyOf := func(e *event.Event) key { return key{e.Stream, e.ID} }
+	unseen := map[key]bool{}
 	for _, e := range a.undecided {
-		unseen[e.ID] = true
+		unseen[keyOf(&e)] = true
 	}
 	scan := a.log.Scan(1)
 	defer scan.Close()
 	for scan.Next() {
-		delete(unseen, scan.Event().ID)
+		delete(unseen, keyOf(scan.Event()))
 	}
 	err := eventlog.Remnants(a.fs, a.found.LogDir, a.log.Last(), nil, func(r *eventlog.Remnant) error {
-		delete(unseen, r.Event.ID)
+		delete(unseen, keyOf(&r.Event))
 		return nil
 	})
-	a.undecided = slices.DeleteFunc(a.undecided, func(e event.Event) bool { return e.ID != "" && !unseen[e.ID] })
+	a.undecided = slices.DeleteFunc(a.undecided, func(e event.Event) bool { return e.ID != "" && !unseen[keyOf(&e)] })
 	a.Undecided = len(a.undecided)
 	return errors.Join(scan.Err(), err)
 }
