@@ -150,3 +150,15 @@ func TestMerge_IgnoresForeignWipes(t *testing.T) {
 		t.Errorf("got %d other bytes, want the segment with its payloads", len(got))
 	}
 }
+
+// Only the frame's checksum reveals damage to its Raft index or term.
+func TestMerge_DamagedFrameHeader(t *testing.T) {
+	name, frames := SegmentName(1), testScript(4, 3, 2)
+	want := testFiles(t, 1<<20, frames)[name]
+	for at := segmentHeaderSize; at < segmentHeaderSize+frameHeaderSize; at++ {
+		got, err := mergeBytes(t, name, frames[2].last(), inverted(want, at, at+1), want)
+		if !bytes.Equal(got, want) {
+			t.Errorf("byte %d: got %d other bytes and %v, want the peer's copy", at, len(got), err)
+		}
+	}
+}
