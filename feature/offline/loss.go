@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/storage"
 	"cairn/event"
 	"cairn/fsm/removed"
 	"cairn/internal/positions"
@@ -40,6 +41,9 @@ type Loss struct {
 	Undecided int `json:"undecided,omitzero"`
 	// Resurrects is true if the valid log has data that was erased or deleted after its end. It must not be restored then.
 	Resurrects bool `json:"resurrects,omitzero"`
+	// KnownTerm and KnownIndex identify the newest Raft entry of which any file has a trace, even if its events are lost.
+	KnownTerm  uint64 `json:"known_term,omitzero"`
+	KnownIndex uint64 `json:"known_index,omitzero"`
 
 	undecided       []event.Event
 	erased, deleted *positions.Set // by removals that the valid log lacks
@@ -139,6 +143,14 @@ func (a *assessment) findGaps(ctx context.Context, whole eventlog.Frame) error {
 	if endsInFrame || !next.complete || slices.ContainsFunc(next.entries, isCommand) {
 		a.Gaps = append(a.Gaps, Gap{First: last + 1})
 	}
+
+	applied := storage.EntryID{Term: next.start.Term, Index: max(next.start.Index, a.applied())}
+	if endsInFrame {
+		applied.Index++
+	}
+	known := newest(applied, a.raftEnd(), a.raft.Acknowledged)
+	a.KnownTerm, a.KnownIndex = known.Term, known.Index
+
 	whole.Index = a.after(whole).start.Index
 	a.spans = append(a.spans, span{whole, eventlog.Frame{Index: math.MaxUint64, First: math.MaxUint64}})
 	return nil

@@ -367,3 +367,58 @@ func TestRecover_AsksPeersOfAddressBook(t *testing.T) {
 		t.Errorf("BeginRecovery = %v, want a refusal because n4 is alive", err)
 	}
 }
+
+// Nodes are ranked by the newest entry that they had. Otherwise a node that was merely behind would outrank a damaged one.
+func TestExtent_LastEntry(t *testing.T) {
+	for trace, damage := range map[string]func(*script){
+		"an intact frame": func(s *script) {
+			s.kill()
+			s.raft.Entries = nil
+		},
+		"a part of a frame": func(s *script) {
+			s.kill()
+			s.destroy("the last event")
+		},
+		"the savepoint": func(s *script) {
+			s.stop()
+			s.destroy("the last event")
+			s.destroy("next to the last")
+		},
+		"Raft's log": func(s *script) {
+			s.stop()
+			s.store(appendOf("d", "not applied"))
+		},
+		"the watermark": func(s *script) {
+			s.stop()
+			s.last += 10
+			s.raft.Acknowledged = storage.EntryID{Term: scriptTerm, Index: s.last}
+		},
+	} {
+		s := newScript(t)
+		s.append("a", "before the gap")
+		usable := s.last
+		s.append("b", "in the gap")
+		s.append("e", "after the gap")
+		s.append("c", "next to the last", "the last event")
+		damage(s)
+		s.destroy("in the gap")
+
+		r := s.beginRecovery()
+		if got, want := r.LastEntry(), (storage.EntryID{Term: scriptTerm, Index: s.last}); got != want || r.Index != usable {
+			t.Errorf("with %s: got last entry %+v and a log up to index %d, want %+v and %d", trace, got, r.Index, want, usable)
+		}
+	}
+}
+
+// A node that cannot be recovered as it is must still take part in the ranking.
+func TestRecover_LostBeginningNamesLastEntry(t *testing.T) {
+	s := newScript(t)
+	s.append("a", "a remnant")
+	s.stop()
+	s.destroy(testLogID)
+
+	_, err := BeginRecovery(t.Context(), s.options())
+	if want := fmt.Sprintf("term %d, index %d", scriptTerm, s.last); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("BeginRecovery = %v, want a refusal with %q", err, want)
+	}
+}

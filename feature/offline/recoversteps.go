@@ -155,8 +155,10 @@ func (r *Recovery) findLast() error {
 	_, r.Position = r.machine.Applied()
 	switch {
 	case r.Position == 0 && r.Incomplete():
-		return errors.New("nothing was changed, because the beginning of the log is lost: recover another node or restore a backup, " +
-			"and save this node's readable events with 'cairn export --data'")
+		last := r.LastEntry()
+		return fmt.Errorf("nothing was changed, because the beginning of the log is lost (last Raft entry: term %d, index %d): "+
+			"put intact copies in place of the segments that 'cairn check' names; otherwise recover another node or restore a backup, "+
+			"and save this node's readable events with 'cairn export --data'", last.Term, last.Index)
 	case r.Position == 0:
 		return errors.New("this node has no events: there is nothing to recover")
 	case r.machine.Removed(r.dir.Server()):

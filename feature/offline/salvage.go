@@ -44,11 +44,26 @@ type salvage struct {
 type Extent struct {
 	Position uint64 `json:"position"`  // of the last event, including those that were only in the Raft log
 	Applied  uint64 `json:"committed"` // last position known to be committed
-	// Term and Index identify the last Raft entry. Of several nodes, the one with the highest term, and then the highest
-	// index, has every acknowledged event that the others have.
+	// Term and Index identify the last Raft entry of the valid log.
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
 	Loss
+}
+
+// LastEntry returns the newest Raft entry that the node is known to have had, which damage may have cut off from the valid log.
+// Of several nodes, the one with the highest term, and then the highest index, had every acknowledged event that the others have.
+func (x *Extent) LastEntry() storage.EntryID {
+	return newest(storage.EntryID{Term: x.Term, Index: x.Index}, storage.EntryID{Term: x.KnownTerm, Index: x.KnownIndex})
+}
+
+// newest returns the most up to date of the entries.
+func newest(entries ...storage.EntryID) (last storage.EntryID) {
+	for _, e := range entries {
+		if last.Before(e) {
+			last = e
+		}
+	}
+	return last
 }
 
 // newSalvage reads the hints and verifies the segments.

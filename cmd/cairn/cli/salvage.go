@@ -41,7 +41,11 @@ func (a *App) Salvage(ctx context.Context, dir string) (*offline.Salvaged, error
 
 // PrintLastEntry prints what an operator needs to choose between nodes.
 func PrintLastEntry(w io.Writer, x *offline.Extent) {
-	fmt.Fprintf(w, "last Raft entry: term %d, index %d; of several nodes, choose the highest term, and then the highest index\n", x.Term, x.Index)
+	last := x.LastEntry()
+	fmt.Fprintf(w, "last Raft entry: term %d, index %d; of several nodes, choose the highest term, and then the highest index\n", last.Term, last.Index)
+	if last.Term != x.Term || last.Index != x.Index {
+		fmt.Fprintf(w, "because of the damage, the usable log ends at term %d, index %d\n", x.Term, x.Index)
+	}
 }
 
 // PrintLoss prints which events of a salvaged log are uncertain or missing, if any.

@@ -172,7 +172,8 @@ func printAlone(a *cli.App, alone *offline.AloneError) error {
 
 // checkConsent rejects a recovery that may lose events or split the cluster, unless the operator has accepted that.
 func checkConsent(r *offline.Recovery, f *recoverFlags) error {
-	const better = "prefer a node without gaps, or put intact copies in place of the segments that 'cairn check' names"
+	const better = "put intact copies from other nodes or backups in place of the segments that 'cairn check' names " +
+		"(a node with a lower term or index may lack events and erasures, although it reports no gap)"
 	switch {
 	case r.Resurrects:
 		return fmt.Errorf("nothing was changed, because %w: %s; otherwise save the events with 'cairn export --data', and import them into a new cluster",
