@@ -61,7 +61,7 @@ func record(ctx context.Context, c *cluster, seed uint64) (*history, error) {
 	if err := errors.Join(c.reset(), c.start(c.nodes...)); err != nil {
 		return nil, err
 	}
-	w := workload{c, h, rng}
+	w := workload{c, h, rng, map[string]int{}}
 	steps := []func(context.Context) error{w.appendSome, w.appendSecrets, w.remove, w.appendSome, w.snapshot, w.appendSome}
 	switch rng.IntN(3) {
 	case 0: // the removed payloads are still in the files
@@ -105,15 +105,17 @@ func (h *history) copies(mark string) (n int) {
 type workload struct {
 	*cluster
 	*history
-	rng *rand.Rand
+	rng      *rand.Rand
+	appended map[string]int // the number of events sent to each stream
 }
 
-// append appends one event for each mark, and returns the first position.
+// append appends one event for each mark, and returns the first position. Each stream uses the same event IDs.
 func (w workload) append(ctx context.Context, stream, conditions string, marks ...string) (first uint64, err error) {
 	var events []string
 	for _, mark := range marks {
-		events = append(events, fmt.Sprintf(`{"stream":%q,"type":"Marked","id":"%x","data":{"mark":%q,"pad":%q}}`,
-			stream, w.rng.Uint64(), mark, strings.Repeat("x", w.rng.IntN(200))))
+		w.appended[stream]++
+		events = append(events, fmt.Sprintf(`{"stream":%q,"type":"Marked","id":"event-%d","data":{"mark":%q,"pad":%q}}`,
+			stream, w.appended[stream], mark, strings.Repeat("x", w.rng.IntN(200))))
 	}
 	body := fmt.Sprintf(`{"events":[%s],"conditions":[%s]}`, strings.Join(events, ","), conditions)
 	var appended struct {

@@ -7,6 +7,7 @@
 //     one was recovered.
 //   - Every missing event is in a named gap, and an incomplete result never exits with 0.
 //   - A node that still has the record of an erasure or deletion never returns that data.
+//   - If the node that the messages rank first is recovered without a gap, that also holds for the events and removals of all others.
 //   - Damage to small files alone needs no operator. Nor does a segment that has different damaged blocks on every node, or whose
 //     only good copy is on a node that must rejoin.
 //   - A node that waits names its damaged file and the next command, in its metrics and in its peers' status.

@@ -267,38 +267,61 @@ func (t *trial) checkHealed(served string) error {
 
 var entryPattern = regexp.MustCompile(`term (\d+), index (\d+)`)
 
-// choose returns the node that the messages of an unconfirmed recovery prefer. ok is false if each of them advises an export.
-func (t *trial) choose(ctx context.Context) (best launch.Node, ok bool, err error) {
-	var highest []uint64
+// candidate is a node that can be recovered.
+type candidate struct {
+	launch.Node
+	last, usable []uint64 // the term and index of its last Raft entry, and of the end of its usable log
+	first        bool     // every other node has reported a last entry that is not newer
+}
+
+// choose returns the node with the longest usable log, as the messages of an unconfirmed recovery report it. It returns nil if each
+// of them advises an export.
+func (t *trial) choose(ctx context.Context) (best *candidate, err error) {
+	var newest []uint64
+	ranked := 0
 	for _, n := range t.nodes {
 		r := t.cairn(ctx, "recover", "--data", n.Data)
-		entry := entryPattern.FindStringSubmatch(r.stderr)
+		c := &candidate{Node: n}
+		if entries := entryPattern.FindAllStringSubmatch(r.stderr, -1); entries != nil {
+			last, usable := entries[0], entries[len(entries)-1]
+			c.last = []uint64{number(last[1]), number(last[2])}
+			c.usable = []uint64{number(usable[1]), number(usable[2])}
+			ranked++
+		}
+		if slices.Compare(c.last, newest) > 0 {
+			newest = c.last
+		}
+
 		_, refusal, _ := strings.Cut(r.stderr, "nothing was changed")
 		asides, _ := filepath.Glob(n.Data + ".diverged*") // the pattern is valid
 		switch {
 		case r.code == 0 && len(t.nodes) == 1: // it only needs to be started
-			return n, true, nil
+			return c, nil
 		case strings.Contains(refusal, "'cairn export"):
-		case entry != nil:
-			if id := []uint64{number(entry[1]), number(entry[2])}; slices.Compare(id, highest) > 0 {
-				best, highest = n, id
+		case c.usable != nil:
+			if best == nil || slices.Compare(c.usable, best.usable) > 0 {
+				best = c
 			}
 		case len(asides) == 0: // a node that was stopped while it rejoined has nothing to recover
-			return n, false, errors.New(r.String())
+			return nil, errors.New(r.String())
 		}
 	}
-	return best, highest != nil, nil
+	if best != nil {
+		best.first = ranked == len(t.nodes) && slices.Equal(best.last, newest)
+	}
+	return best, nil
 }
 
 // recover recovers and starts the best node, and returns what it serves.
 func (t *trial) recover(ctx context.Context) (outcome, served string, err error) {
-	n, ok, err := t.choose(ctx)
+	chosen, err := t.choose(ctx)
 	if err != nil {
 		return "", "", err
 	}
-	if !ok {
+	if chosen == nil {
 		return "exported", "", t.requireAll("a cluster that cannot be recovered", t.complete, "")
 	}
+	n := chosen.Node
 	outcome = "recovered"
 	args := []string{"recover", "--data", n.Data, "--yes"}
 	r := t.cairn(ctx, args...)
@@ -323,8 +346,12 @@ func (t *trial) recover(ctx context.Context) (outcome, served string, err error)
 	if r.code == 0 {
 		maps.Copy(t.complete, t.disks[n.ID].had)
 	}
-	return outcome, served, errors.Join(
-		t.requireAll("the recovered "+n.ID, t.complete, served), checkRemoved(t.survived[n.ID], served), t.checkOrder(served))
+	known := t.survived[n.ID]
+	if r.code == 0 && chosen.first { // nothing has warned the operator that another node has more
+		known = t.anywhere()
+		maps.Copy(t.complete, known)
+	}
+	return outcome, served, errors.Join(t.requireAll("the recovered "+n.ID, t.complete, served), checkRemoved(known, served), t.checkOrder(served))
 }
 
 // checkNothingDestroyed checks that the surviving events which are not served can still be exported from some directory.
