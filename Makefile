@@ -22,6 +22,7 @@ SEEDS     ?= 1000
 SIMFLAGS  ?=
 JEPSENFLAGS ?=
 RELEASESFLAGS ?=
+SALVAGEFLAGS ?=
 SCALEFLAGS ?=
 PEERSFLAGS ?=
 BEFORE    ?=
@@ -45,7 +46,7 @@ RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/
 	./jepsen-lite/disk ./jepsen-lite/workload
 
 .DEFAULT_GOAL := help
-.PHONY: help build install dist image run test soak modules race generate lint fuzz bench bench-peers bench-scale jepsen releases sim torture kubernetes check clean
+.PHONY: help build install dist image run test soak modules race generate lint lint-source lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage sim torture kubernetes check clean
 
 help: ## show this list
 	@echo 'make TARGET'
@@ -74,8 +75,8 @@ run: ## start three nodes on this machine, until Ctrl-C
 
 # Build the binaries that many tests start only once. Under a plain 'go test', internal/testutil/testbin builds them instead.
 # -s omits symbols that only debuggers need.
-test race modules test-programs: export TEST_NODE = $(CURDIR)/bin/test/cairn-node
-test race modules test-programs: export TEST_CAIRN = $(CURDIR)/bin/test/cairn
+test race modules consistency test-programs: export TEST_NODE = $(CURDIR)/bin/test/cairn-node
+test race modules consistency test-programs: export TEST_CAIRN = $(CURDIR)/bin/test/cairn
 .PHONY: test-programs
 test-programs:
 	go build -buildvcs=false -ldflags '-s -X main.version=v0.0.0-test' -o '$(TEST_NODE)' ./cmd/node
@@ -90,7 +91,7 @@ PRODUCT = $$(go list -e -find $(LONGEST) ./... | awk '!/^cairn\/(bench|jepsen-li
 TESTED = $(if $(filter all,$(TEST_PART)),$(LONGEST) ./...,$(PRODUCT))
 
 # The compiler, the linters and the tests use little memory, and run faster with fewer garbage collections.
-test race modules test-programs lint fuzz generate: export GOGC := 400
+test race modules consistency test-programs lint-analysis fuzz generate: export GOGC := 400
 
 # Reuses the test binaries whose code has not changed. 'make test LINK_CACHE=' links all of them, and stores none.
 LINK_CACHE ?= $(shell go env GOCACHE)/cairn-tests
@@ -105,9 +106,19 @@ soak: ## run the exhaustive tests, and the race detector on all concurrent packa
 	$(MAKE) race TESTFLAGS='-count=1 -timeout 40m $(TESTFLAGS)' RACE=./cmd/cairn/...
 
 # Two modules run at a time, because they mostly wait for nodes and for npm.
+MODULES = $(dir $(wildcard feature/archive/*/go.mod examples/*/go.mod internal/promises/go.mod bench/peers/go.mod deploy/go.mod deploy/*/go.mod))
 modules: test-programs ## test the separate Go modules, including the examples and the compatibility checks
-	@printf '%s\n' feature/archive/*/go.mod examples/*/go.mod internal/promises/go.mod bench/peers/go.mod deploy/go.mod deploy/*/go.mod | \
-		xargs -P 2 -I {} sh -c 'cd "$$(dirname {})" && go vet && go test -vet=off -ldflags=-s -count=1 -timeout 20m $(TESTFLAGS)'
+	@printf '%s\n' $(MODULES) | \
+		xargs -P 2 -I {} sh -c 'cd {} && go vet && "$$0" -vet=off -ldflags=-s -count=1 -timeout 20m $(TESTFLAGS)' '$(CURDIR)/scripts/go-test.sh'
+
+# These tests compare files and start no node. They also belong to 'make test' or 'make modules', which reuse what is compiled here.
+CONSISTENCY := ^Test(OpenAPI_Made|Reference.*|Documents_.*|Walk|Version|EarlierWheels|Picture_Matches.*|Overlay_AllPatchesFit)$$
+consistency: test-programs ## check generated files, references in the documents, versions and released interfaces
+	@status=0; \
+	go test -vet=off -ldflags=-s -run '$(CONSISTENCY)' ./clients ./bench/picture ./jepsen-lite/mistakes ./httpapi ./cmd/cairn ./cmd/node || status=1; \
+	go test -C internal/promises -vet=off -ldflags=-s -count=1 -skip '^TestFirstProgram$$' || status=1; \
+	(cd clients/python && python3 make_types.py ../../httpapi/openapi.json | diff -u cairn_events/types.py -) || status=1; \
+	exit $$status
 
 # The race detector clears the shadow memory of a large allocation by remapping it, which is slower than overwriting it.
 race soak: export TEST_PART := all
@@ -125,8 +136,13 @@ generate: ## regenerate openapi.json, docs/reference.md, docs/watch.md, docs/spe
 	cd clients/python && python3 make_types.py ../../httpapi/openapi.json >types.new && mv types.new cairn_events/types.py
 	cd clients/typescript && { [ -d node_modules ] || npm ci --no-audit --no-fund; } && npm run types && rm -rf dist && npm run build
 
-lint: ## run gofmt, go vet and staticcheck, and check import rules and scripts
-	@scripts/lint.sh '$(STATICCHECK)'
+lint: lint-source lint-analysis ## run gofmt, go vet and staticcheck, and check import rules and scripts
+
+lint-source:
+	@scripts/lint.sh source
+
+lint-analysis:
+	@scripts/lint.sh analysis '$(STATICCHECK)'
 
 fuzz: ## run every fuzz target for FUZZTIME each: a time (default 10s), or a number of inputs (10000x)
 	@scripts/fuzz.sh '$(FUZZTIME)'
@@ -170,6 +186,9 @@ jepsen: ## inject faults into five real nodes for two minutes and check the hist
 
 releases: build ## check that random schema releases change no business result (options in RELEASESFLAGS)
 	go run ./jepsen-lite/releases $(RELEASESFLAGS)
+
+salvage: build ## damage the files of real nodes, and check that intact events can be recovered (options in SALVAGEFLAGS)
+	go run ./jepsen-lite/salvage $(SALVAGEFLAGS)
 
 sim: ## simulate failures of SEEDS clusters in virtual time, starting at seed SEED
 	go test -vet=off -ldflags=-s -c -o bin/sim.test ./jepsen-lite/sim

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Checks how the code reads and hangs together. Usage: scripts/lint.sh STATICCHECK
-# where STATICCHECK is package@version; `make lint` gives it.
+# Checks how the code reads and hangs together. Usage: scripts/lint.sh source | analysis STATICCHECK
+# The source checks take seconds, and the analysis minutes. STATICCHECK is package@version; `make lint` gives it.
 # All checks run; the exit status says whether one of them complained.
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
@@ -53,12 +53,22 @@ modules() { # STATICCHECK
   return $bad
 }
 
-step gofmt formatted
-step vet go vet ./...
-step staticcheck go run "$1" ./...
-step modules modules "$1"
-step arrows scripts/arrows.sh
-step crashfs crashable
-step client-deps scripts/client-deps.sh
-step scripts scripts_parse
+case ${1:-} in
+  source)
+    step gofmt formatted
+    step arrows scripts/arrows.sh
+    step crashfs crashable
+    step client-deps scripts/client-deps.sh
+    step scripts scripts_parse
+    ;;
+  analysis)
+    step vet go vet ./...
+    step staticcheck go run "$2" ./...
+    step modules modules "$2"
+    ;;
+  *)
+    echo "usage: scripts/lint.sh source | analysis STATICCHECK" >&2
+    exit 2
+    ;;
+esac
 exit $failed

@@ -3,6 +3,7 @@
 # TEST_SEED selects the sample of exhaustive tests and the cases of property tests.
 # It defaults to 1, or to a random number with TEST_FULL=1, which `make soak` sets.
 # TEST_PART selects a quarter of the cases of sweeps (0 to 3), by default from the seed. With "all", the long tests run too.
+# LIST_SKIPS=1 prints each skipped test with its reason.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -19,7 +20,7 @@ trap 'rm -f "$output"' EXIT
 echo "Testing with TEST_SEED=$TEST_SEED TEST_PART=$TEST_PART. The slowest package reports first, which can take a few minutes."
 # Many tests mostly wait, so two packages share each core. `make lint` runs vet.
 status=0
-go test -vet=off -ldflags=-s -p $((2 * $(getconf _NPROCESSORS_ONLN))) -timeout 20m "$@" | tee "$output" || status=$?
+scripts/go-test.sh -vet=off -ldflags=-s -p $((2 * $(getconf _NPROCESSORS_ONLN))) -timeout 20m "$@" | tee "$output" || status=$?
 
 printf '\nSlowest packages (%d s in total):\n' "$SECONDS"
 LC_ALL=C awk '($1 == "ok" || $1 == "FAIL") && $3 ~ /^[0-9.]+s$/ { printf "%6.0f s  %s\n", $3, $2 }' "$output" | sort -rn | sed -n 1,10p
