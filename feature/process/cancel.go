@@ -90,7 +90,7 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 		if err != nil {
 			return err
 		}
-		last := max(t.last, t.begun.Position)
+		last := max(t.lastWork, t.begun.Position)
 		if t.delivered.Position >= t.cancelled.position { // a worker that crashed on this delivery knew of the cancellation and started no step
 			backlog.Lost = false
 		}

@@ -47,21 +47,31 @@ type dryRunNote struct {
 	Now     time.Time `json:"now,omitzero"`
 	Attempt uint32    `json:"attempt,omitempty"`
 
+	// These are sorted names of markers; see branch.go. One note may refute a set and request the next.
+	Assumes []string `json:"assumes,omitempty"` // the request is to replay the function with these being true
+	Replays []string `json:"replays,omitempty"` // the verdict is that it then replays the whole history
+	Refutes []string `json:"refutes,omitempty"` // the verdict is that it does not
+	Called  []string `json:"called,omitempty"`  // the undecided markers that the refuted run has called
+
 	Skips bool `json:"skips,omitempty"` // the verdict is that the function does not reach the history
 	Threw bool `json:"threw,omitempty"` // the verdict is that the request has lapsed
 }
 
-func (n *dryRunNote) isRequest() bool { return n.Step != "" || n.Wait != "" }
+func (n *dryRunNote) isRequest() bool { return n.Step != "" || n.Wait != "" || n.Assumes != nil }
 
-// currentDryRuns returns the requests and verdicts since the workflow last made progress.
+func (n *dryRunNote) isAboutAssumption() bool { return n.Assumes != nil || n.Refutes != nil }
+
+// currentDryRuns returns the requests and verdicts since the workflow last made progress. It omits the assumptions of other workers,
+// because only the code that has failed to replay the history can show that a marker was the cause.
 func (t *turn) currentDryRuns() []*dryRunNote {
 	first, _ := slices.BinarySearchFunc(t.dryRuns, t.last, func(n *dryRunNote, position uint64) int { return cmp.Compare(n.position, position) })
-	return t.dryRuns[first:]
+	isForeignAssumption := func(n *dryRunNote) bool { return n.isAboutAssumption() && n.Worker != t.report.Worker }
+	return slices.DeleteFunc(slices.Clone(t.dryRuns[first:]), isForeignAssumption)
 }
 
 // ownDryRuns returns those of the reporting worker.
 func (t *turn) ownDryRuns() []*dryRunNote {
-	return slices.DeleteFunc(slices.Clone(t.currentDryRuns()), func(n *dryRunNote) bool { return n.Worker != t.report.Worker })
+	return slices.DeleteFunc(t.currentDryRuns(), func(n *dryRunNote) bool { return n.Worker != t.report.Worker })
 }
 
 // openRequest returns the last of all if it is a request, and otherwise nil.
@@ -99,7 +109,7 @@ func (t *turn) verifyInsertion(call dryRunNote, action string, missing []skipped
 	request := openRequest(t.currentDryRuns())
 	threw := func(n *dryRunNote) bool { return n.Threw && n.position > own[0].position }
 	switch {
-	case len(own) > 0 && request != nil && t.hasLapsed(request):
+	case len(own) > 0 && request != nil && request.Assumes == nil && t.hasLapsed(request):
 		return t.storeDryRun(dryRunNote{Threw: true}, t.requestedWaits())
 	case len(own) > 0 && call.Step != "" && slices.ContainsFunc(t.currentDryRuns(), threw):
 		return t.otherVersion("%s. It threw an error in a dry run, in which new steps return null. If the step was inserted, "+
@@ -111,7 +121,7 @@ func (t *turn) verifyInsertion(call dryRunNote, action string, missing []skipped
 }
 
 func (t *turn) mayRequestDryRun() bool {
-	own := t.ownDryRuns()
+	own := slices.DeleteFunc(t.ownDryRuns(), (*dryRunNote).isAboutAssumption)
 	return len(own) < maxPlaceholders && !slices.ContainsFunc(own, func(n *dryRunNote) bool { return n.Skips })
 }
 
@@ -160,7 +170,9 @@ func (t *turn) openDryRun(reply api.ProcessReply) (api.ProcessReply, error) {
 	}
 	begun.Position = t.dryRun.position
 	reply.Begun = event.AppendJSON(nil, &begun)
-	reply.Past = append(reply.Past, t.placeholders()...)
+	if t.dryRun.Assumes == nil {
+		reply.Past = append(reply.Past, t.placeholders()...)
+	}
 	return reply, nil
 }
 
@@ -191,7 +203,7 @@ func (t *turn) waitInDryRun() (none api.ProcessReply, err error) {
 	if err == nil {
 		replayed, err = t.past(q)
 	}
-	if _, leaves := err.(*leave); leaves {
+	if isLeave(err) {
 		return none, t.failDryRun()
 	}
 	if err != nil {

@@ -12,6 +12,9 @@ import (
 
 // mayFail returns an error if it is unsafe to run the compensations of a failed workflow function.
 func (t *turn) mayFail(f *api.ProcessFailure) error {
+	if err := t.checkBranch(nil); err != nil {
+		return err
+	}
 	if t.cancelled == nil {
 		if err := t.keepsWay(); err != nil {
 			return err
@@ -57,7 +60,7 @@ func (t *turn) forgetsNothing(verb string, next []string) error {
 
 func (t *turn) end(e *api.ProcessEnd) error {
 	if e.Failure == nil {
-		if err := t.keepsWay(); err != nil {
+		if err := t.checkPath(); err != nil {
 			return err
 		}
 	}
@@ -78,7 +81,7 @@ func (t *turn) restart(r *api.ProcessRestart) error {
 	if t.cancelled != nil { // after a restart the function would not know which steps to compensate
 		return t.cancelled.undo()
 	}
-	if err := cmp.Or(t.keepsWay(), t.forgetsNothing("restarts", nil), t.refuse("restarts", t.unreached())); err != nil {
+	if err := cmp.Or(t.checkPath(), t.forgetsNothing("restarts", nil), t.refuse("restarts", t.unreached())); err != nil {
 		return err
 	}
 	b := begunData{After: t.after, State: json.RawMessage(r.State)}

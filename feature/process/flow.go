@@ -319,6 +319,8 @@ func (t *turn) follow() (api.ProcessReply, error) {
 
 	t.locate()
 	switch {
+	case t.dryRun != nil && t.dryRun.Assumes != nil:
+		return t.followAssumption()
 	case t.dryRun != nil:
 		return t.followDryRun()
 	case report.Starts != nil:
@@ -353,9 +355,10 @@ func (t *turn) open() (api.ProcessReply, error) {
 	}
 
 	wakesPastWait := e.Type == t.Own(TypeWoken) && t.byID[e.ID] != nil
-	isDryRunNote := e.Type == t.Own(TypeWoken) && notesOf(e).DryRun != nil
+	meta := notesOf(e)
+	isNote := e.Type == t.Own(TypeWoken) && (meta.DryRun != nil || meta.Attempts != "")
 	tooEarly := e.Position < t.after && !hasPosition(t.early, e.Position)
-	alreadyHandled := t.taken[e.Position] || wakesPastWait || tooEarly || isDryRunNote
+	alreadyHandled := t.taken[e.Position] || wakesPastWait || tooEarly || isNote
 	if alreadyHandled && t.sleeps != nil {
 		return api.ProcessReply{}, done
 	}
@@ -407,6 +410,11 @@ func (t *turn) overtaken() (api.ProcessReply, error) {
 type leave struct{ api.ProcessLeave }
 
 func (l *leave) Error() string { return l.How + ": " + l.Reason }
+
+func isLeave(err error) bool {
+	_, ok := errors.AsType[*leave](err)
+	return ok
+}
 
 var (
 	done    = &leave{api.ProcessLeave{How: api.LeaveDone}}

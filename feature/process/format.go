@@ -90,6 +90,10 @@ type notes struct {
 
 	// Required is set on the Reached event of a strict workflow, if the worker reports its version markers.
 	Required bool `json:"required,omitempty"`
+	// Adopted is set on a Reached event if code without the marker has recorded its new branch. Such code may still continue.
+	Adopted bool `json:"adopted,omitempty"`
+	// Declined lists the markers that have returned false, and that no earlier event lists. They are never adopted.
+	Declined []string `json:"declined,omitempty"`
 
 	// The following five fields are set on Started events, which record a step whose outcome is not known yet.
 	Fence      uint64 `json:"fence,omitempty"`
@@ -102,6 +106,9 @@ type notes struct {
 	DryRun   *dryRunNote `json:"dry_run,omitempty"`
 	Inserted []string    `json:"inserted,omitempty"` // IDs or names of the calls that may precede that history
 	Removed  []string    `json:"removed,omitempty"`  // names of its parts that the function may skip
+
+	// Attempts is set on a Woken event. It is the type of a step that directly follows a marker, and that is about to run.
+	Attempts string `json:"attempts,omitempty"`
 
 	Told *told `json:"told,omitempty"` // the operator command that appended this event
 }

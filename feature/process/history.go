@@ -23,6 +23,7 @@ type history struct {
 	tag, stream string
 	version     uint64 // stream version; 0 if the stream is empty
 	last        uint64 // position of the stream's last event
+	lastWork    uint64 // the same, except for adopted markers, which precede no step
 	size        int    // approximate size of the events in bytes
 
 	// damage is set if the function cannot be replayed because data it needs was erased or deleted. A run in progress
@@ -43,7 +44,10 @@ type history struct {
 	sleeps     *waiting                // the latest suspension, if it is the stream's last event
 	started    map[string]*started     // steps that have started and whose outcome is unknown, by step ID
 	allowed    map[string]bool         // steps that may run because they were confirmed as not done, by step ID
-	markers    map[string]marker       // by name
+
+	markers   map[string]marker // by name
+	declined  map[string]bool   // see notes.Declined
+	attempted skipped           // the latest step in notes.Attempts
 
 	strictSince          uint64    // position of the event that made the workflow strict, or 0
 	compensations        []skipped // the compensation types that any run has registered
@@ -107,6 +111,7 @@ func newHistory(g *Group, tag string) *history {
 		started:    map[string]*started{},
 		allowed:    map[string]bool{},
 		markers:    map[string]marker{},
+		declined:   map[string]bool{},
 		taken:      map[uint64]bool{},
 	}
 }
@@ -240,12 +245,15 @@ func (h *history) take(e *event.Event) error {
 	h.last = e.Position
 	h.size += e.JSONSize()
 	h.sleeps = nil
+	meta := notesOf(e)
+	if !meta.Adopted {
+		h.lastWork = e.Position
+	}
 	if e.Erased {
 		h.damage = cmp.Or(h.damage, erased(e))
 		return nil
 	}
 
-	meta := notesOf(e)
 	internalType, isInternal := strings.CutPrefix(e.Type, h.Own(""))
 	h.takeRequirements(e.Position, &meta)
 	if !isInternal {
@@ -289,7 +297,7 @@ func (h *history) take(e *event.Event) error {
 	case TypeReached:
 		var c api.ProcessChange
 		err := decode(e, &c)
-		h.markers[c.Name] = marker{position: e.Position, firstCall: c.N, required: meta.Required}
+		h.markers[c.Name] = marker{position: e.Position, firstCall: c.N, required: meta.Required, adopted: meta.Adopted}
 		return err
 	}
 	return nil

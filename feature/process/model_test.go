@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cairn/client/api"
+	"cairn/event"
 )
 
 var (
@@ -285,7 +286,9 @@ func (m *model) help() {
 		return
 	}
 	var command api.ProcessCommand
-	if e := m.last(); e.Type == "fulfil.Started" {
+	events := slices.DeleteFunc(slices.Clone(m.Events("fulfil-7")), func(e event.Event) bool { return e.Type == "fulfil.Reached" })
+	if last := len(events) - 1; last >= 0 && events[last].Type == "fulfil.Started" {
+		e := events[last]
 		var started struct{ ID, Step string }
 		m.must(json.Unmarshal(e.Data, &started))
 		if command.NotDone = !m.keys[started.ID] && started.Step != "New"; !command.NotDone {

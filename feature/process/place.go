@@ -166,6 +166,14 @@ func (t *turn) keepsWay() error {
 	return nil
 }
 
+// checkPath is called before a new step, an end or a restart. It returns an error if the function may have left its recorded path.
+func (t *turn) checkPath() error {
+	if err := t.checkBranch(nil); err != nil {
+		return err
+	}
+	return t.keepsWay()
+}
+
 // undoing returns a stored result of a compensation that this run has not replayed, or nil. If there is one, rollback has begun.
 func (t *turn) undoing() *outcome {
 	at := slices.IndexFunc(t.left, func(o *outcome) bool { return o.Undoes })

@@ -20,11 +20,15 @@ type skipped struct {
 	kind     string // "step", "wait", "event", "marker" or "compensation"
 	name     string // by which a removal is declared
 	answer   string // type of the event that has answered a wait, if any
+	marker   string // the skipped marker that makes a step required, if any
 }
 
 func (s skipped) String() string {
 	if s.answer != "" {
 		return fmt.Sprintf("the wait %s (answered by %s)", Quote(s.name), s.answer)
+	}
+	if s.marker != "" {
+		return fmt.Sprintf("the step %s (after the marker %s)", Quote(s.name), Quote(s.marker))
 	}
 	return "the " + s.kind + " " + Quote(s.name)
 }
@@ -36,6 +40,9 @@ func (t *turn) isStrict() bool { return t.report.Strict || t.strictSince > 0 }
 func (t *turn) unreached() []skipped {
 	if t.damage != nil {
 		return nil
+	}
+	if !t.isStrict() && t.foundBranch() != nil { // the old branch must replay as much as the new one
+		return t.unreplayed(nil)
 	}
 	return t.required(slices.Concat(t.unreachedSteps(), t.unreachedWaits(), t.unreachedMarkers(), t.unregistered()))
 }
@@ -99,7 +106,7 @@ func (t *turn) skippedAnswers() []skipped {
 
 func (t *turn) skippedWaits(evadesCancellation bool) (all []skipped) {
 	for _, o := range t.left {
-		if o.step == "" && (t.isStrict() || !o.wasUp()) {
+		if o.step == "" && (t.isStrict() || !o.wasUp() && !t.isPastSignal(o)) {
 			all = append(all, t.skippedWait(o.Position, &o.notes, t.heardAt(o.Heard)))
 		}
 	}
@@ -112,6 +119,18 @@ func (t *turn) skippedWaits(evadesCancellation bool) (all []skipped) {
 		}
 	}
 	return all
+}
+
+// isPastSignal reports whether the wait o could have had no other result, and the function has replayed a later step. Any other answer
+// may still decide something, because the function can evaluate it at any later point.
+func (t *turn) isPastSignal(o *outcome) bool {
+	e := t.returned(o)
+	if e == nil || e.Erased || o.old || len(o.For) != 1 || o.Limit != "" {
+		return false
+	}
+	isEmpty := func(payload []byte) bool { return slices.Contains([]string{"", "null", "{}"}, string(payload)) }
+	isLaterStep := func(s *outcome) bool { return s.step != "" && !s.late && s.Position > o.Position && !t.isLeft(s) }
+	return isEmpty(e.Data) && isEmpty(e.Meta) && slices.ContainsFunc(t.outcomes, isLaterStep)
 }
 
 // movedOnBefore reports whether the workflow had left w for another wait when the answer arrived, and the function has reached that wait.
@@ -156,6 +175,9 @@ func (t *turn) addRequirements(typ string, n *notes) {
 			n.Compensations = append(n.Compensations, name)
 		}
 	}
+	if typ != t.Own(TypeReached) {
+		n.Declined = t.undecidedMarkers()
+	}
 	if typ == t.Own(TypeWaiting) && t.report.Compensations != nil {
 		n.AllCompensations = slices.ContainsFunc(t.outcomes, t.hasUnknownCompensation) && !slices.ContainsFunc(t.left, t.hasUnknownCompensation)
 	}
@@ -168,6 +190,9 @@ func (h *history) takeRequirements(position uint64, n *notes) {
 	}
 	for _, name := range n.Compensations {
 		h.compensations = append(h.compensations, skipped{position: position, kind: "compensation", name: name})
+	}
+	for _, name := range n.Declined {
+		h.declined[name] = true
 	}
 	if n.AllCompensations {
 		h.compensationsThrough = position

@@ -30,6 +30,11 @@ func (w *world) wantRefused(reason string) {
 		w.t.Fatalf("backlog after a minute = %+v, want a retry; effects %v, end %q", b, w.effects, w.ending())
 	}
 	w.work(2 * time.Hour)
+	w.wantParked(reason)
+}
+
+func (w *world) wantParked(reason string) {
+	w.t.Helper()
 	if got := w.backlog().Why; !strings.Contains(got, reason) {
 		w.t.Fatalf("parked for %q, want %q", got, reason)
 	}
@@ -320,6 +325,40 @@ func TestSkipped_AnswerEvaluatedLater(t *testing.T) {
 	w.deploy(func(p calls) { sign(p); refundAtOnce(p) })
 	w.add("Signed", "true")
 	w.wantRefused("without the wait approval")
+}
+
+// A wait with a single possible result has decided nothing, so a deploy may delete it once the workflow has continued.
+func TestSkipped_PastSignal(t *testing.T) {
+	ship := func(p calls) { p.do("Packed", nil); p.wait(payment); p.do("Shipped", nil) }
+	signal := api.ProcessWait{For: []string{"Signed"}}
+	for name, test := range map[string]struct {
+		wait        api.ProcessWait
+		data        string
+		then        func(calls)
+		strict, end bool
+	}{
+		"signal":        {signal, "{}", ship, false, true},
+		"strict":        {signal, "{}", ship, true, false},
+		"payload":       {signal, `{"ok":false}`, ship, false, false},
+		"timeout":       {api.ProcessWait{For: []string{"Signed"}, Limit: "1h"}, "{}", ship, false, false},
+		"two types":     {api.ProcessWait{For: []string{"Signed", "Approved"}}, "{}", ship, false, false},
+		"no later step": {signal, "{}", func(p calls) { p.wait(payment); p.do("Shipped", nil) }, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, func(p calls) { p.wait(test.wait); test.then(p) })
+			w.strict = test.strict
+			w.add("Signed", test.data)
+			w.work(0)
+			w.deploy(test.then)
+			w.add("Paid", "1")
+			if !test.end {
+				w.wantRefused("without the wait Signed")
+				return
+			}
+			w.work(0)
+			w.want("Packed Shipped", "{}")
+		})
+	}
 }
 
 func TestSkipped_CancelWithOldCode(t *testing.T) {

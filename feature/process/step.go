@@ -18,8 +18,10 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	if err := cmp.Or(t.checkType(s), t.checkRenamed(s)); err != nil {
 		return none, err
 	}
-	if err := t.keepsWay(); err != nil && !s.Undoes {
-		return none, err
+	if !s.Undoes {
+		if err := t.checkPath(); err != nil {
+			return none, err
+		}
 	}
 
 	// An earlier attempt may have had its effect. Repeating the step is safe only with the same idempotency key.
@@ -59,8 +61,9 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 
 	if s.Once { // record the attempt first, so that a crash cannot make the step run twice
 		_, err = t.mustStore(extras{}, t.startedEvent(s, notes{}))
+		return none, err
 	}
-	return none, err
+	return none, t.noteAttempt(s)
 }
 
 func (t *turn) checkType(s *api.ProcessStep) error {

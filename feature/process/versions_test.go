@@ -238,3 +238,59 @@ func TestModel_MixedMarkers(t *testing.T) {
 		}
 	}
 }
+
+// Each version pays three times, with the old step, the new step behind a marker, or the new step without one. Workers crash around
+// effects. No payment may be made in both ways, and the version with all markers must be able to finish the workflow.
+func TestModel_MixedBranches(t *testing.T) {
+	const old, marked, unmarked = 0, 1, 2
+	for seed := *modelSeed; seed < *modelSeed+*modelRuns; seed++ {
+		rng := rand.New(rand.NewPCG(seed, 2))
+		w := newWorld(t, nil)
+		w.strict = seed%2 == 0
+		w.reportsCompensations = true
+		forms := 2
+		if w.strict { // otherwise an unmarked step may replace any other
+			forms = 3
+		}
+		var code [versionCount][3]int
+		for version := range code {
+			code[version] = [3]int{rng.IntN(forms), rng.IntN(forms), rng.IntN(forms)}
+		}
+		code[0] = [3]int{marked, marked, marked}
+		w.function = func(p calls) {
+			for i, name := range []string{"A", "B", "C"} {
+				switch form := code[w.deploys][i]; {
+				case form == unmarked:
+					p.do("OnceCard"+name, nil)
+				case form == old || !fromNowOn(p, name):
+					p.do("OnceBank"+name, nil)
+				case w.strict:
+					p.do("OnceCard"+name, nil)
+				default:
+					p.do("Card"+name, nil)
+				}
+				p.wait(api.ProcessWait{Name: name, Limit: "1h"})
+			}
+		}
+		w.afterEffect = func(_, _ string) {
+			if rng.IntN(3) == 0 {
+				panic(crash)
+			}
+		}
+		w.beforeEffect = w.afterEffect
+		mixedRounds := rng.IntN(20)
+		for round := 0; round < 500 && w.ending() == ""; round++ {
+			if len(w.backlog().Parked) > 0 {
+				(&model{world: w}).help()
+			}
+			w.deploys = 0
+			if round < mixedRounds {
+				w.deploys = rng.IntN(versionCount)
+			}
+			w.turn(w.Clock.Add(day))
+		}
+		if w.ending() != "{}" || len(w.effects) != 3 {
+			t.Fatalf("-model-seed %d: code %v, effects %v, end %q\n%v", seed, code, w.effects, w.ending(), w.Problems())
+		}
+	}
+}

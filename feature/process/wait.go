@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"time"
@@ -18,30 +19,17 @@ import (
 
 // wait returns the outcome of a wait, or suspends the workflow if there is none yet.
 func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
-	q, err := t.questionOf(w)
-	if err != nil {
-		return none, err
+	replayed, c, err := t.match(w)
+	if isLeave(err) { // the wait in the other branch may fit the history
+		return none, cmp.Or(t.checkBranch(nil), err)
 	}
-	replayed, err := t.past(q)
 	if replayed != nil || err != nil {
 		return api.ProcessReply{Outcome: replayed}, err
 	}
 
-	for _, typ := range q.For {
-		if !t.hears(t.Group, typ) {
-			return none, park("the function waits for %s, which is not among the types that %s hears", typ, t.Name)
-		}
-	}
-	undelivered := t.lacks(q.For)
-	if undelivered != "" {
-		return none, park("the function waits for %s, which somebody has taken out of group %s: start a worker again, which adds it, and type %s", undelivered, t.Name, t.retryCommand(t.tag))
-	}
-
-	c, err := t.current(q)
-	if err != nil {
+	if err := t.checkBranch(c); err != nil {
 		return none, err
 	}
-	t.resumed = c.slept
 	if err := t.checkWait(c); err != nil {
 		return none, err
 	}
@@ -56,6 +44,34 @@ func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 		return none, err
 	}
 	return none, t.sleep(c)
+}
+
+// match returns the stored outcome of a wait, or else the wait itself.
+func (t *turn) match(w *api.ProcessWait) (*api.ProcessOutcome, *current, error) {
+	q, err := t.questionOf(w)
+	if err != nil {
+		return nil, nil, err
+	}
+	replayed, err := t.past(q)
+	if replayed != nil || err != nil {
+		return replayed, nil, err
+	}
+
+	for _, typ := range q.For {
+		if !t.hears(t.Group, typ) {
+			return nil, nil, park("the function waits for %s, which is not among the types that %s hears", typ, t.Name)
+		}
+	}
+	undelivered := t.lacks(q.For)
+	if undelivered != "" {
+		return nil, nil, park("the function waits for %s, which somebody has taken out of group %s: start a worker again, which adds it, and type %s", undelivered, t.Name, t.retryCommand(t.tag))
+	}
+
+	c, err := t.current(q)
+	if err == nil {
+		t.resumed = c.slept
+	}
+	return nil, c, err
 }
 
 // questionOf parses and validates a wait.
