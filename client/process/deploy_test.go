@@ -118,6 +118,39 @@ func TestDeploy_RemovedStep(t *testing.T) {
 	d.want(t, "C@0 Old@0 C@30 Old@30 C@60 Bonus@60 C@90 Bonus@90")
 }
 
+// A deploy moves a step behind the sleep, with a call to the marker in each place. A loop switches between two iterations.
+func TestDeploy_MarkerInTwoPlaces(t *testing.T) {
+	for rounds, want := range map[int]string{1: "C@0", 3: "C@0 C@60 C@90"} {
+		d := newDiary(t, every(30, "C"))
+		d.deploy(func(d *diary, p *Process) error {
+			for range rounds {
+				if !p.FromNowOn("later") {
+					d.do(p, "C")
+				}
+				p.Sleep(30 * day)
+				if p.FromNowOn("later") {
+					d.do(p, "C")
+				}
+			}
+			return nil
+		})
+		clienttest.NoError(t, d.test.Advance(100*day))
+		d.want(t, want)
+	}
+}
+
+// The worker first takes the old branch of a marker that was added too late, which must not count as nondeterminism.
+func TestDeploy_ForgottenMarker(t *testing.T) {
+	d := newDiary(t, every(30, "C", "Bonus"))
+	clienttest.NoError(t, d.test.Advance(40*day))
+	d.deploy(every(30, "C", "new Bonus"))
+	clienttest.NoError(t, d.test.Advance(30*day))
+	d.want(t, "C@0 Bonus@0 C@30 Bonus@30 C@60 Bonus@60")
+	if types := clienttest.EventTypes(d.test.Events("fulfil-7")); !strings.Contains(types, "Waiting Reached") {
+		t.Errorf("events = %s, want the marker before the pending sleep completes", types)
+	}
+}
+
 // After a deploy, a workflow is parked (suspended) at a step that looks like a mistake. An operator can approve the step.
 func TestDeploy_OperatorApprovesStep(t *testing.T) {
 	d := newDiary(t, every(30, "C"))

@@ -24,6 +24,9 @@ package process
 
 import (
 	"encoding/json"
+	"fmt"
+	"runtime"
+	"slices"
 	"time"
 
 	"cairn/client/api"
@@ -79,16 +82,39 @@ func (p *Process) Now() time.Time { return p.origins.mark(p.report.Now, p.lateAt
 
 // FromNowOn gates a code change for instances that are already running. It returns false while replaying history from
 // before the change was deployed, and true from then on. For example, a bonus added to a monthly loop is not paid for
-// past months. Use a unique name for each change. If a change affects two places, call it once and keep the result.
+// past months. Use a unique name for each change.
+//
+// If a change calls it from several places, they agree: the result changes to true only when a loop returns to an earlier place.
+// A place is the line of the call, so a helper function that wraps FromNowOn counts as one place, like a loop.
 func (p *Process) FromNowOn(name string) bool {
 	defer p.call("from now on: " + name)()
 	n := p.asked[name]
 	p.asked[name]++
 	if _, known := p.changes[name]; !known {
-		p.changes = p.tell(api.ProcessReport{Reaches: &api.ProcessChange{Name: name, N: n}}).Changes
+		_, file, line, _ := runtime.Caller(1)
+		if p.beginsIteration(name, fmt.Sprint(file, ":", line)) {
+			p.changes = p.tell(api.ProcessReport{Reaches: &api.ProcessChange{Name: name, N: n}}).Changes
+		}
 	}
 	from, known := p.changes[name]
 	return known && n >= from
+}
+
+// markerSites are the places from which one execution has called a marker.
+type markerSites struct {
+	all  []string // in the order of their first calls
+	last int      // index of the latest call's place
+}
+
+// beginsIteration records a call to a marker. It reports whether the call is the first, or returns to the previous place or an earlier one.
+func (p *Process) beginsIteration(name, site string) bool {
+	s := p.sites[name]
+	if !slices.Contains(s.all, site) {
+		s.all = append(s.all, site)
+	}
+	at := slices.Index(s.all, site)
+	p.sites[name] = markerSites{s.all, at}
+	return at <= s.last
 }
 
 // Restart runs the workflow function again with an empty step history and with state as the data of Begun, like

@@ -41,8 +41,9 @@ type run struct {
 	clusterVersion uint32            // the highest in any reply; 0 if the nodes are older than release 0.8
 	position       uint64            // includes everything that the workflow has appended or received
 
-	counts  map[string]uint32 // number of steps reached so far, by event type
-	asked   map[string]uint32 // number of calls to FromNowOn, by name
+	counts  map[string]uint32      // number of steps reached so far, by event type
+	asked   map[string]uint32      // number of calls to FromNowOn, by name
+	sites   map[string]markerSites // by the marker's name
 	undo    []undoStep
 	undoing bool // the workflow has failed and is running its compensations
 	// unconfirmed is set while a decision on a local read is reported. A node rejects invalid events before it evaluates their
@@ -153,6 +154,7 @@ func (p *Process) open() {
 	p.left = map[uint64]bool{}
 	p.counts = map[string]uint32{}
 	p.asked = map[string]uint32{}
+	p.sites = map[string]markerSites{}
 	for i := range p.past {
 		o := &p.past[i]
 		p.left[o.At] = true
@@ -161,6 +163,13 @@ func (p *Process) open() {
 		}
 	}
 	p.sequence = p.w.callSequences.find(instanceID{p.delivery.Log, p.Begun.Position})
+
+	// The node may have stored a marker that returned false in an earlier replay, so a sequence is valid only for the same markers.
+	markers := fmt.Sprint(len(p.changes), " markers")
+	if len(p.sequence) == 0 || p.sequence[0] != markers {
+		p.sequence = []string{markers}
+	}
+	p.came = 1
 }
 
 // end runs the compensations if failure is non-nil, and then reports that the workflow has finished.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import inspect
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from datetime import datetime
 from typing import Any, NoReturn, TypeVar, overload
@@ -27,6 +28,14 @@ from .types import Condition, Query, QueryItem
 
 S = TypeVar("S")
 T = TypeVar("T")
+
+
+def _call_site() -> str:
+    """Return the file and line from which the application has called into this module."""
+    frame = inspect.currentframe()
+    while frame and frame.f_globals is globals():
+        frame = frame.f_back
+    return f"{frame.f_code.co_filename}:{frame.f_lineno}" if frame else ""
 
 
 class AsyncProcess:
@@ -100,7 +109,8 @@ class AsyncProcess:
         return self._run.turn("a wait", lambda: self._run.sleep(rfc3339(date), date))
 
     def from_now_on(self, name: str) -> Coroutine[Any, Any, bool]:
-        return self._run.turn("from_now_on", lambda: self._run.from_now_on(name))
+        site = _call_site()
+        return self._run.turn("from_now_on", lambda: self._run.from_now_on(name, site))
 
     def restart(self, state: object) -> Coroutine[Any, Any, NoReturn]:
         return self._run.turn("a restart", lambda: self._run.restart(state))
@@ -212,7 +222,10 @@ class Process:
 
     def from_now_on(self, name: str) -> bool:
         """Tell whether a change of the program is in force. It is not in the part of the function that the process had passed
-        before the change. So a step that is added to a monthly loop under this condition isn't done for the months that are past."""
+        before the change. So a step that is added to a monthly loop under this condition isn't done for the months that are past.
+
+        If a change calls it from several places, they agree: the result changes to true only when a loop returns to an earlier place.
+        A place is the line of the call, so a helper function that wraps it counts as one place, like a loop."""
         return run(self._process.from_now_on(name))
 
     def restart(self, state: object) -> NoReturn:

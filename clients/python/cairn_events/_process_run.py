@@ -109,6 +109,8 @@ class Run:
         self._key_names: dict[str, str] = {}
         """For each renamed step type, the name from which its idempotency keys derive."""
         self._changes: dict[str, int] = {}
+        self._sites: dict[str, tuple[list[str], int]] = {}
+        """For each marker, the places that have called it in the order of their first calls, and the index of the latest call's place."""
         self._counts: Counter[tuple[str, str]] = Counter()
         self._undo: list[tuple[str, Effect]] = []
         self._way: list[str] = []
@@ -160,6 +162,11 @@ class Run:
         self._steps = {(outcome["step"], outcome.get("n", 0)): outcome for outcome in self._past if "step" in outcome}
         self._pending = {outcome["at"]: i for i, outcome in enumerate(self._past)}
         self._way = self._worker.ways.find(self.begun)
+        # The node may have stored a marker that returned false in an earlier run, so a way is valid only for the same markers.
+        markers = [f"{len(self._changes)} markers"]
+        if self._way[:1] != markers:
+            self._way[:] = markers
+        self._gone = 1
 
     async def _call(self) -> Document:
         """Call the function, and return how it has ended. Once it was left, it makes no difference what it returns or raises."""
@@ -314,9 +321,17 @@ class Run:
                 report["now_at"] = late_at
         return self._got((await self._tell(report))["outcome"])
 
-    async def from_now_on(self, name: str) -> bool:
+    def _begins_iteration(self, name: str, site: str) -> bool:
+        """Record a call to a marker. Return whether it is the first, or returns to the previous place or an earlier one."""
+        sites, last = self._sites.get(name, ([], 0))
+        if site not in sites:
+            sites.append(site)
+        self._sites[name] = sites, sites.index(site)
+        return sites.index(site) <= last
+
+    async def from_now_on(self, name: str, site: str) -> bool:
         n = self._count("change", name)
-        if name not in self._changes:
+        if name not in self._changes and self._begins_iteration(name, site):
             self._changes |= (await self._tell({"reaches": {"name": name, "n": n}})).get("changes", {})
         return name in self._changes and n >= self._changes[name]
 

@@ -354,6 +354,40 @@ class Tests(unittest.TestCase):
         self.assertEqual([None], results(orders, "Flagged"))
         self.assertEqual([{}], results(orders, "fulfil.Ended"))
 
+    def test_marker_in_two_places_switches_between_iterations(self) -> None:
+        def original(p: Process) -> None:
+            p.do("Charged", lambda step: "before")
+            p.sleep(DAY)
+
+        def moved(p: Process) -> None:
+            for _ in range(2):
+                if not p.from_now_on("later"):
+                    p.do("Charged", lambda step: "before")
+                p.sleep(DAY)
+                if p.from_now_on("later"):
+                    p.do("Charged", lambda step: "after")
+
+        orders = new_test(original)
+        orders.append(about("OrderPlaced"))
+        orders.deploy(moved)
+        orders.advance(3 * DAY)
+        self.assertEqual(["before", "after"], results(orders, "Charged"))
+
+    def test_forgotten_marker_takes_the_recorded_branch(self) -> None:
+        def version(bonus: Callable[[Process], bool]) -> Callable[[Process], None]:
+            def function(p: Process) -> None:
+                p.do("BonusPaid" if bonus(p) else "Thanked", lambda step: None)
+                p.sleep(DAY)
+
+            return function
+
+        orders = ProcessTest("fulfil", version(lambda p: True), key="order", begins="OrderPlaced", strict=True)
+        orders.append(about("OrderPlaced"))
+        orders.deploy(version(lambda p: p.from_now_on("bonus")))
+        orders.advance(2 * DAY)
+        self.assertEqual([], results(orders, "Thanked"))
+        self.assertEqual([{}], results(orders, "fulfil.Ended"))
+
     def test_a_deploy_adds_a_step_to_a_loop(self) -> None:
         def version(bonus: Callable[[Process], bool]) -> Callable[[Process], None]:
             def function(p: Process) -> None:

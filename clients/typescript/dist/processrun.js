@@ -23,6 +23,11 @@ class Leave extends Error {
  */
 const patience = 1_000;
 const refusals = 100;
+/** Returns the file, line and column from which its caller was called, or "" if the runtime does not provide them. */
+function callSite() {
+    const frames = new Error().stack?.match(/[^\s(@]+:\d+:\d+/g);
+    return frames?.[2] ?? "";
+}
 /** One execution of a workflow function, triggered by one delivered event. It replays the stored results and then continues. */
 export class Run {
     begun;
@@ -53,6 +58,8 @@ export class Run {
     #changes = new Map();
     /** The number of calls to `fromNowOn`, by name. */
     #markers = new Map();
+    /** For each marker, the places that have called it in the order of their first calls, and the index of the latest call's place. */
+    #sites = new Map();
     #counts = new Map();
     #undo = [];
     /** The steps and waits that this workflow has called in this worker, to detect nondeterminism. This run has made `#came` of them. */
@@ -129,6 +136,11 @@ export class Run {
                 this.#steps.set(`${n} ${step}`, i);
         }
         this.#way = this.#worker.ways.find(this.#place);
+        // The node may have stored a marker that returned false in an earlier run, so a sequence is valid only for the same markers.
+        const markers = `${this.#changes.size} markers`;
+        if (this.#way[0] !== markers)
+            this.#way.splice(0, this.#way.length, markers);
+        this.#came = 1;
     }
     /** Identifies the process by the position of its start event. */
     get #place() {
@@ -360,13 +372,22 @@ export class Run {
         return outcome;
     }
     fromNowOn(name) {
+        const site = this.#changes.has(name) ? "" : callSite();
         return this.#call(`the change ${name}`, async () => {
             const n = this.#markers.get(name) ?? 0;
             this.#markers.set(name, n + 1);
-            if (!this.#changes.has(name))
+            if (!this.#changes.has(name) && this.#beginsIteration(name, site))
                 await this.#report({ reaches: { name, n } });
             return n >= (this.#changes.get(name) ?? Number.POSITIVE_INFINITY);
         });
+    }
+    /** Records a call to a marker. Returns whether it is the first, or returns to the previous place or an earlier one. */
+    #beginsIteration(name, site) {
+        const { all, last } = this.#sites.get(name) ?? { all: [], last: 0 };
+        if (!all.includes(site))
+            all.push(site);
+        this.#sites.set(name, { all, last: all.indexOf(site) });
+        return all.indexOf(site) <= last;
     }
     restart(state) {
         return this.#call("a restart", () => {

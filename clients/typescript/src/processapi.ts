@@ -97,6 +97,9 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
   /**
    * Versions a code change. It returns false where the process had already passed before the deployment, and true
    * afterwards, so a step that is added to a loop does not run for past iterations.
+   *
+   * If a change calls it from several places, they agree: the result changes to true only when a loop returns to an
+   * earlier place. A helper function that wraps the call counts as one place, like a loop.
    */
   fromNowOn(name: string): Promise<boolean>;
   /**

@@ -52,6 +52,12 @@ class Leave extends Error {
 const patience = 1_000;
 const refusals = 100;
 
+/** Returns the file, line and column from which its caller was called, or "" if the runtime does not provide them. */
+function callSite(): string {
+  const frames = new Error().stack?.match(/[^\s(@]+:\d+:\d+/g);
+  return frames?.[2] ?? "";
+}
+
 /** One execution of a workflow function, triggered by one delivered event. It replays the stored results and then continues. */
 export class Run implements Process {
   begun!: Recorded;
@@ -83,6 +89,8 @@ export class Run implements Process {
   readonly #changes = new Map<string, number>();
   /** The number of calls to `fromNowOn`, by name. */
   readonly #markers = new Map<string, number>();
+  /** For each marker, the places that have called it in the order of their first calls, and the index of the latest call's place. */
+  readonly #sites = new Map<string, { all: string[]; last: number }>();
   readonly #counts = new Map<string, number>();
   readonly #undo: { type: string; effect: Effect }[] = [];
 
@@ -162,6 +170,10 @@ export class Run implements Process {
       if (step) this.#steps.set(`${n} ${step}`, i);
     }
     this.#way = this.#worker.ways.find(this.#place);
+    // The node may have stored a marker that returned false in an earlier run, so a sequence is valid only for the same markers.
+    const markers = `${this.#changes.size} markers`;
+    if (this.#way[0] !== markers) this.#way.splice(0, this.#way.length, markers);
+    this.#came = 1;
   }
 
   /** Identifies the process by the position of its start event. */
@@ -398,12 +410,21 @@ export class Run implements Process {
   }
 
   fromNowOn(name: string): Promise<boolean> {
+    const site = this.#changes.has(name) ? "" : callSite();
     return this.#call(`the change ${name}`, async () => {
       const n = this.#markers.get(name) ?? 0;
       this.#markers.set(name, n + 1);
-      if (!this.#changes.has(name)) await this.#report({ reaches: { name, n } });
+      if (!this.#changes.has(name) && this.#beginsIteration(name, site)) await this.#report({ reaches: { name, n } });
       return n >= (this.#changes.get(name) ?? Number.POSITIVE_INFINITY);
     });
+  }
+
+  /** Records a call to a marker. Returns whether it is the first, or returns to the previous place or an earlier one. */
+  #beginsIteration(name: string, site: string): boolean {
+    const { all, last } = this.#sites.get(name) ?? { all: [] as string[], last: 0 };
+    if (!all.includes(site)) all.push(site);
+    this.#sites.set(name, { all, last: all.indexOf(site) });
+    return all.indexOf(site) <= last;
   }
 
   restart(state: unknown): Promise<never> {

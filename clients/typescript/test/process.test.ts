@@ -504,6 +504,39 @@ test("fromNowOn adds a step only to later iterations of 80 long-running processe
   assert.equal(Math.round(((await customers.now()).getTime() - begun.getTime()) / day), 182);
 });
 
+test("a marker in two places switches between iterations", async () => {
+  const original = async (p: Process) => {
+    await p.do("Charged", () => "before");
+    await p.sleep("1d");
+  };
+  using orders = new ProcessTest("fulfil", original, order);
+  await orders.append(about("OrderPlaced"));
+  await orders.deploy(async (p: Process) => {
+    for (let round = 0; round < 2; round++) {
+      if (!(await p.fromNowOn("later"))) await p.do("Charged", () => "before");
+      await p.sleep("1d");
+      if (await p.fromNowOn("later")) await p.do("Charged", () => "after");
+    }
+  });
+  await orders.advance("3d");
+  const charges = orders.events("fulfil-7").flatMap((e) => (e.type === "Charged" ? e.data : []));
+  assert.deepEqual(charges, ["before", "after"]);
+});
+
+test("a forgotten marker takes the recorded branch", async () => {
+  const version = (marked: boolean) => async (p: Process) => {
+    await p.do(!marked || (await p.fromNowOn("bonus")) ? "BonusPaid" : "Thanked", () => null);
+    await p.sleep("1d");
+  };
+  using orders = new ProcessTest("fulfil", version(false), { ...order, strict: true });
+  await orders.append(about("OrderPlaced"));
+  await orders.deploy(version(true));
+  await orders.advance("2d");
+  const types = orders.events("fulfil-7").map((e) => e.type);
+  assert.ok(!types.includes("Thanked"), `${types}`);
+  assert.equal(types.at(-1), "fulfil.Ended");
+});
+
 // RUNTIMES lists the installed runtimes, such as node,deno,bun.
 for (const runtime of (process.env["RUNTIMES"] ?? "node").split(",")) {
   test(`ProcessTest explains a missing binary, and lets ${runtime} exit`, { timeout: 60_000 }, async () => {
