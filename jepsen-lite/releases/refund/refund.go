@@ -50,12 +50,13 @@ const (
 	Compensated  Difference = "compensated"  // only one version authorises
 	Compensation Difference = "compensation" // only one version compensates the reservation
 	Marker       Difference = "marker"       // the new version authorises behind a version marker
+	Forgotten    Difference = "forgotten"    // both versions authorise, but only the new one does so behind a version marker
 	Limit        Difference = "limit"        // the new threshold is behind a version marker
 	Removal      Difference = "removal"      // the new version declares that it no longer authorises
 )
 
 // Differences lists all differences. The most dangerous ones are repeated, so that they are drawn more often.
-var Differences = []Difference{Threshold, Threshold, Threshold, Step, Compensated, Compensated, Compensation, Marker, Limit, Removal}
+var Differences = []Difference{Threshold, Threshold, Threshold, Step, Compensated, Compensated, Compensation, Marker, Forgotten, Limit, Removal}
 
 // Pair is the old and the new version of a deployment.
 type Pair struct{ Old, New Version }
@@ -76,7 +77,7 @@ func NewPair(random *rand.Rand, among []Difference, hasOptions bool) Pair {
 		count += random.IntN(3)
 	}
 	for range count {
-		switch bank.Pick(random, among...) {
+		switch difference := bank.Pick(random, among...); difference {
 		case Threshold:
 			p.New.Threshold = thresholds[1]
 		case Step:
@@ -85,8 +86,8 @@ func NewPair(random *rand.Rand, among []Difference, hasOptions bool) Pair {
 			p.New.Authorises = !p.Old.Authorises
 		case Compensation:
 			p.New.Releases = !p.Old.Releases
-		case Marker:
-			p.Old.Authorises = false
+		case Marker, Forgotten:
+			p.Old.Authorises = difference == Forgotten
 			p.New.Authorises = true
 			p.New.Marked = true
 			p.New.Removes = false
@@ -185,8 +186,8 @@ func (p Pair) MustContinue(v Version, r Request, h History) bool {
 	if lacksCompensation && (hasFailed || v.Strict) { // strict replay does not wait for a failure to refuse it
 		return false
 	}
-	// A history does not show markers. That of the authorisation is evident once its step has run.
-	mayHaveMarker := p.New.FormerThreshold != 0 || p.New.Marked && len(h) == 1
+	// A history does not show markers. That of the authorisation is evident once its step has run, unless both versions have the step.
+	mayHaveMarker := p.New.FormerThreshold != 0 || p.New.Marked && (len(h) == 1 || p.Old.Authorises)
 	if mayHaveMarker && v.Strict && v != p.New {
 		return false
 	}
