@@ -23,10 +23,10 @@ class Leave extends Error {
  */
 const patience = 1_000;
 const refusals = 100;
-/** Returns the file, line and column from which its caller was called, or "" if the runtime does not provide them. */
-function callSite() {
-    const frames = new Error().stack?.match(/[^\s(@]+:\d+:\d+/g);
-    return frames?.[2] ?? "";
+/** Returns the file, line and column of the call to the function that created `error`, or "" if the runtime omits them. */
+function callSite(error) {
+    const frames = error.stack?.match(/[^\s(@]+:\d+:\d+/g);
+    return frames?.[1] ?? "";
 }
 /** One execution of a workflow function, triggered by one delivered event. It replays the stored results and then continues. */
 export class Run {
@@ -372,7 +372,7 @@ export class Run {
         return outcome;
     }
     fromNowOn(name) {
-        const site = this.#changes.has(name) ? "" : callSite();
+        const site = this.#changes.has(name) ? "" : callSite(new Error());
         return this.#call(`the change ${name}`, async () => {
             const n = this.#markers.get(name) ?? 0;
             this.#markers.set(name, n + 1);

@@ -52,10 +52,10 @@ class Leave extends Error {
 const patience = 1_000;
 const refusals = 100;
 
-/** Returns the file, line and column from which its caller was called, or "" if the runtime does not provide them. */
-function callSite(): string {
-  const frames = new Error().stack?.match(/[^\s(@]+:\d+:\d+/g);
-  return frames?.[2] ?? "";
+/** Returns the file, line and column of the call to the function that created `error`, or "" if the runtime omits them. */
+function callSite(error: Error): string {
+  const frames = error.stack?.match(/[^\s(@]+:\d+:\d+/g);
+  return frames?.[1] ?? "";
 }
 
 /** One execution of a workflow function, triggered by one delivered event. It replays the stored results and then continues. */
@@ -410,7 +410,7 @@ export class Run implements Process {
   }
 
   fromNowOn(name: string): Promise<boolean> {
-    const site = this.#changes.has(name) ? "" : callSite();
+    const site = this.#changes.has(name) ? "" : callSite(new Error());
     return this.#call(`the change ${name}`, async () => {
       const n = this.#markers.get(name) ?? 0;
       this.#markers.set(name, n + 1);
