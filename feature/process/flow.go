@@ -355,10 +355,9 @@ func (t *turn) open() (api.ProcessReply, error) {
 	}
 
 	wakesPastWait := e.Type == t.Own(TypeWoken) && t.byID[e.ID] != nil
-	meta := notesOf(e)
-	isNote := e.Type == t.Own(TypeWoken) && (meta.DryRun != nil || meta.Attempts != "")
+	isDryRunNote := e.Type == t.Own(TypeWoken) && notesOf(e).DryRun != nil
 	tooEarly := e.Position < t.after && !hasPosition(t.early, e.Position)
-	alreadyHandled := t.taken[e.Position] || wakesPastWait || tooEarly || isNote
+	alreadyHandled := t.taken[e.Position] || wakesPastWait || tooEarly || isDryRunNote
 	if alreadyHandled && t.sleeps != nil {
 		return api.ProcessReply{}, done
 	}

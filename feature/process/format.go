@@ -107,9 +107,6 @@ type notes struct {
 	Inserted []string    `json:"inserted,omitempty"` // IDs or names of the calls that may precede that history
 	Removed  []string    `json:"removed,omitempty"`  // names of its parts that the function may skip
 
-	// Attempts is set on a Woken event. It is the type of a step that directly follows a marker, and that is about to run.
-	Attempts string `json:"attempts,omitempty"`
-
 	Told *told `json:"told,omitempty"` // the operator command that appended this event
 }
 

@@ -45,9 +45,8 @@ type history struct {
 	started    map[string]*started     // steps that have started and whose outcome is unknown, by step ID
 	allowed    map[string]bool         // steps that may run because they were confirmed as not done, by step ID
 
-	markers   map[string]marker // by name
-	declined  map[string]bool   // see notes.Declined
-	attempted skipped           // the latest step in notes.Attempts
+	markers  map[string]marker // by name
+	declined map[string]bool   // see notes.Declined
 
 	strictSince          uint64    // position of the event that made the workflow strict, or 0
 	compensations        []skipped // the compensation types that any run has registered

@@ -64,9 +64,6 @@ func (h *history) takeWoken(e *event.Event) {
 	if meta.DryRun == nil && len(meta.Removed)+len(meta.Inserted) > 0 { // an operator's declaration supersedes requests and verdicts
 		h.dryRuns = nil
 	}
-	if meta.Attempts != "" {
-		h.attempted = skipped{position: e.Position, name: meta.Attempts}
-	}
 	for _, name := range meta.Removed {
 		h.removed[name] = e.Position
 	}

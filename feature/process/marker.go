@@ -57,74 +57,21 @@ func (t *turn) precedesStartedStep() bool {
 	return false
 }
 
-// unreachedMarkers returns what the function must reach because of the stored markers that have not returned true in this run. Strict
-// replay requires those markers. Otherwise the code may have dropped one together with its old branch, so the steps after it suffice.
+// unreachedMarkers returns the stored markers that have not returned true in this run, if replay is strict. Otherwise the code
+// may have dropped one deliberately, which its reports cannot distinguish from a rollback.
 func (t *turn) unreachedMarkers() (all []skipped) {
+	if !t.isStrict() {
+		return nil
+	}
 	for _, name := range slices.Sorted(maps.Keys(t.markers)) {
 		m := t.markers[name]
-		part := skipped{position: m.position, kind: "marker", name: name}
+		isReached := t.report.Markers[name] > m.firstCall
 		mayBeOwn := t.report.Markers == nil && !m.required // workers before release 0.9 report none
-		switch {
-		case t.report.Markers[name] > m.firstCall, m.adopted, t.isRemoved(part):
-		case !t.isStrict():
-			all = append(all, t.stepsAfter(part)...)
-		case !mayBeOwn && !t.cancelsBeforeEffect(m):
-			all = append(all, part)
+		if !isReached && !m.adopted && !mayBeOwn && !t.cancelsBeforeEffect(m) {
+			all = append(all, skipped{position: m.position, kind: "marker", name: name})
 		}
 	}
 	return slices.DeleteFunc(all, t.isRemoved)
-}
-
-// stepsAfter returns the unreached steps that were recorded after a marker, once the function has passed the marker's place. A worker
-// that reports no markers may have called this one, so it needs only a step that directly follows it.
-func (t *turn) stepsAfter(m skipped) (all []skipped) {
-	ahead := t.ahead()
-	if t.report.Fails != nil || len(ahead) > 0 && ahead[0].Position < m.position { // a failure needs only the compensations
-		return nil
-	}
-	add := func(position uint64, step string) {
-		isReported := t.report.Starts != nil && t.isAmong(step, t.report.Starts.Type)
-		if position > m.position && !isReported {
-			all = append(all, skipped{position: position, kind: "step", name: step, marker: m.name})
-		}
-	}
-
-	first, _ := t.find(m.position)
-	later := t.outcomes[first:]
-	if t.report.Markers == nil {
-		later = later[:min(len(later), 1)]
-	}
-	for _, o := range later {
-		if o.step != "" && !o.Undoes && t.isLeft(o) {
-			add(o.Position, o.step)
-		}
-	}
-	if t.report.Markers != nil || len(later) == 0 {
-		for _, s := range t.started {
-			if !s.Doubt && !s.Undoes {
-				add(s.Position, s.step)
-			}
-		}
-	}
-	next, _ := t.find(t.attempted.position)
-	if !slices.ContainsFunc(t.outcomes[next:], func(o *outcome) bool { return o.step != "" }) {
-		add(t.attempted.position, t.attempted.name)
-	}
-	return all
-}
-
-// noteAttempt records an ordinary step that directly follows a marker, unless the workflow is strict. If the worker crashes, nothing else
-// shows whether code without the marker takes the same branch. A Woken event holds the note, so that the workflow's stream is unchanged.
-func (t *turn) noteAttempt(s *api.ProcessStep) error {
-	followsMarker := slices.ContainsFunc(slices.Collect(maps.Values(t.markers)), func(m marker) bool { return m.position == t.last && !m.adopted })
-	isNoted := t.attempted.position > t.last && t.attempted.name == s.Type
-	if !followsMarker || isNoted || t.isStrict() || s.Decides || s.Undoes {
-		return nil
-	}
-	woken := t.Woken(t.tag, "")
-	woken.Meta = encode(notes{Attempts: s.Type})
-	_, err := t.mustStore(extras{}, woken)
-	return err
 }
 
 // cancelsBeforeEffect reports whether the function fails because of a cancellation, and the workflow has only waited since m.

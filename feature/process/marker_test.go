@@ -3,8 +3,6 @@ package process_test
 import (
 	"testing"
 	"time"
-
-	"cairn/client/api"
 )
 
 // payBy returns a function that pays by card or by bank, and then ships once the payment is confirmed.
@@ -159,57 +157,20 @@ func TestMarker_ExplainsNothing(t *testing.T) {
 	}
 }
 
-// Without strict replay, code that lacks a recorded marker continues only if it takes the marker's new branch.
+// Code that lacks a recorded marker and its step may be a rollback. Without strict replay, it may also have dropped them deliberately.
 func TestMarker_MissingFromCode(t *testing.T) {
-	for client, reports := range map[string]bool{"0.8": false, "0.9": true} {
-		for state, crashes := range map[string]bool{"completed": false, "interrupted": true} {
-			for _, next := range []string{"rollback", "cleanup", "cleanup and insertion"} {
-				t.Run(client+"/"+state+"/"+next, func(t *testing.T) {
-					w := newWorld(t, byMarker)
-					w.reportsCompensations = reports
-					if crashes {
-						w.afterEffect = at("Card", func() { panic(busy) })
-					}
-					w.work(0)
-					w.afterEffect = func(_, _ string) {}
-					w.idle(time.Hour)
-					w.add("Paid", "1")
-
-					effects := "Opened Card Shipped"
-					switch next {
-					case "rollback":
-						w.deploy(byBank)
-						w.work(2 * time.Hour)
-						w.wantParked("runs Bank without the step Card (after the marker card)")
-						w.deploy(byMarker)
-						w.mustTell(api.CommandRetry, api.ProcessCommand{})
-					case "cleanup":
-						w.deploy(byCard)
-					default:
-						w.deploy(payBy(func(p calls) bool { p.do("Checked", nil); return true }))
-						effects = "Opened Card Checked Shipped"
-					}
-					w.work(0)
-					w.want(effects, "{}")
-				})
-			}
-		}
-	}
-}
-
-func TestMarker_RolledBackAfterMove(t *testing.T) {
-	old := func(p calls) { p.wait(payment); p.do("Bank", nil) }
-	for _, removed := range []string{"early", "Card"} {
-		w := newWorld(t, func(p calls) { fromNowOn(p, "early"); p.do("Card", nil); p.wait(payment) })
-		w.reportsCompensations = true
+	withoutPayment := func(p calls) { p.do("Opened", nil); p.wait(payment); p.do("Shipped", nil) }
+	forBothModes(t, "", byMarker, func(w *world) {
 		w.work(0)
-		w.deploy(old)
+		w.deploy(withoutPayment)
 		w.add("Paid", "1")
-		w.wantRefused("without the step Card")
-		w.mustTell(api.CommandRetry, api.ProcessCommand{Removed: []string{removed}})
+		if w.strict {
+			w.wantRefused("the marker card")
+			return
+		}
 		w.work(0)
-		w.want("Card Bank", "{}")
-	}
+		w.want("Opened Card Shipped", "{}")
+	})
 }
 
 // A step that is inserted well before a marker needs no dry run, so the function may depend on its result.

@@ -20,15 +20,11 @@ type skipped struct {
 	kind     string // "step", "wait", "event", "marker" or "compensation"
 	name     string // by which a removal is declared
 	answer   string // type of the event that has answered a wait, if any
-	marker   string // the skipped marker that makes a step required, if any
 }
 
 func (s skipped) String() string {
 	if s.answer != "" {
 		return fmt.Sprintf("the wait %s (answered by %s)", Quote(s.name), s.answer)
-	}
-	if s.marker != "" {
-		return fmt.Sprintf("the step %s (after the marker %s)", Quote(s.name), Quote(s.marker))
 	}
 	return "the " + s.kind + " " + Quote(s.name)
 }

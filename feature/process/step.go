@@ -61,9 +61,8 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 
 	if s.Once { // record the attempt first, so that a crash cannot make the step run twice
 		_, err = t.mustStore(extras{}, t.startedEvent(s, notes{}))
-		return none, err
 	}
-	return none, t.noteAttempt(s)
+	return none, err
 }
 
 func (t *turn) checkType(s *api.ProcessStep) error {

@@ -246,12 +246,9 @@ func TestModel_MixedBranches(t *testing.T) {
 	for seed := *modelSeed; seed < *modelSeed+*modelRuns; seed++ {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		w := newWorld(t, nil)
-		w.strict = seed%2 == 0
+		w.strict = true
 		w.reportsCompensations = true
-		forms := 2
-		if w.strict { // otherwise an unmarked step may replace any other
-			forms = 3
-		}
+		const forms = 3
 		var code [versionCount][3]int
 		for version := range code {
 			code[version] = [3]int{rng.IntN(forms), rng.IntN(forms), rng.IntN(forms)}
@@ -264,10 +261,8 @@ func TestModel_MixedBranches(t *testing.T) {
 					p.do("OnceCard"+name, nil)
 				case form == old || !fromNowOn(p, name):
 					p.do("OnceBank"+name, nil)
-				case w.strict:
-					p.do("OnceCard"+name, nil)
 				default:
-					p.do("Card"+name, nil)
+					p.do("OnceCard"+name, nil)
 				}
 				p.wait(api.ProcessWait{Name: name, Limit: "1h"})
 			}
