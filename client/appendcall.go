@@ -183,7 +183,7 @@ func (a *appendCall) toStreams() *event.Append {
 		e := &converted.Events[i]
 		e.Stream = a.stream
 		if e.ID == "" {
-			e.ID = a.options.key + "/" + strconv.Itoa(i) // the ID that the server would derive from the key
+			e.ID = keyedID(a.options.key, i)
 		}
 	}
 	if c := a.options.condition; c.Kind != 0 {
@@ -192,6 +192,9 @@ func (a *appendCall) toStreams() *event.Append {
 	}
 	return &converted
 }
+
+// keyedID returns the ID that the server would derive from an idempotency key for the i-th event.
+func keyedID(key string, i int) string { return key + "/" + strconv.Itoa(i) }
 
 // mayShare reports whether the append may use a shared connection. It may unless its idempotency key would behave
 // differently in an NDJSON line than in a header: HTTP trims white space from header values and forbids some

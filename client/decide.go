@@ -234,31 +234,25 @@ func (d *deciding[S]) mayTryAgain() bool {
 
 // append commits the writes of a decision, on the condition that the state has not changed since the last read.
 func (d *deciding[S]) append(ctx context.Context, writes Writes) error {
+	writes = writes.answering(d.Settles)
 	events, err := d.Record(d.c, writes.Events)
 	if err != nil {
 		return err
 	}
-	a := appendCall{
-		Append:   event.Append{Conditions: d.model.conditions()},
-		log:      d.model.log,
-		position: d.model.position,
-		final:    d.model.isFinal,
-	}
-	a.resolveFor = d.c.cfg.RetryFor
-	if a.resolveFor < 0 { // a negative RetryFor disables only the retries of each request
-		a.resolveFor = defaultRetryFor
-	}
+	a := d.model.appendCall()
+	a.log = d.model.log
+	a.position = d.model.position
 	if d.Settles != nil {
 		a.Settles = []event.Settlement{d.Settles.Settlement()}
 	}
 	if haveIDs(events) { // use a unique key, so that another client's identical append is not mistaken for a retry of this one
 		a.Key = event.NewID()
 	}
-	events, a.ids = withIDs(answering(d.Settles, events))
+	events, a.ids = withIDs(events)
 	a.Events = events
 	a.changeTimers(writes.Timers, writes.CancelTimers)
 
-	result, err := d.c.append(ctx, &a)
+	result, err := d.c.append(ctx, a)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,11 @@ func (d Decider[S]) Record(c *Client, events []event.Event) ([]event.Event, erro
 	if c == nil || !c.cfg.RecordDecisions {
 		return events, nil
 	}
+	return d.record(events)
+}
+
+// record returns a copy of events with d's selection in their metadata.
+func (d Decider[S]) record(events []event.Event) ([]event.Event, error) {
 	record, err := d.selection()
 	if err != nil {
 		return nil, fmt.Errorf("record the decision: %w", err)
@@ -40,15 +45,24 @@ func (d Decider[S]) selection() (jsontext.Value, error) {
 	} else if len(d.Streams) > 0 {
 		fields["streams"] = d.Streams
 	}
-	if !d.Query.IsZero() {
-		var w appendjson.Encoder
-		w.Query(d.Query)
-		if w.Err != nil {
-			return nil, w.Err
-		}
-		fields["query"] = jsontext.Value(w.B)
+	query, err := encodeQuery(d.Query)
+	if err != nil {
+		return nil, err
+	}
+	if query != nil {
+		fields["query"] = query
 	}
 	return json.Marshal(fields, json.Deterministic(true))
+}
+
+// encodeQuery returns nil for the zero query.
+func encodeQuery(q event.Query) (jsontext.Value, error) {
+	if q.IsZero() {
+		return nil, nil
+	}
+	var w appendjson.Encoder
+	w.Query(q)
+	return w.B, w.Err
 }
 
 // withRecord adds a record to metadata. It replaces one that was copied from another event.
@@ -63,7 +77,7 @@ func withRecord(meta []byte, record jsontext.Value) ([]byte, error) {
 		fields = map[string]jsontext.Value{}
 	}
 	if existing, ok := fields[event.MetaDecidedOn]; ok && !isRecord(existing) {
-		return nil, fmt.Errorf("RecordDecisions would overwrite its field %q: rename the field, or turn the option off", event.MetaDecidedOn)
+		return nil, fmt.Errorf("RecordDecisions and AppendOn would overwrite its field %q: rename the field", event.MetaDecidedOn)
 	}
 	fields[event.MetaDecidedOn] = record
 	return json.Marshal(fields, json.Deterministic(true))

@@ -2,7 +2,6 @@ package client
 
 import (
 	"errors"
-	"net/http"
 	"slices"
 
 	"cairn/event"
@@ -34,14 +33,32 @@ func (d Decider[S]) Writes(state *S) (Writes, error) {
 	if err != nil {
 		return Writes{}, err
 	}
+	return w.addressed(d.Streams)
+}
+
+// addressed validates w, and returns a copy in which events without a stream are assigned to streams[0].
+func (w Writes) addressed(streams []string) (Writes, error) {
 	if len(w.Events) == 0 && len(w.Timers)+len(w.CancelTimers) > 0 {
-		return Writes{}, &Problem{Type: CodePrefix + CodeInvalidRequest, Code: CodeInvalidRequest, Status: http.StatusBadRequest,
-			Detail: "setting or cancelling a timer requires an event, by which retries are recognized: return one too, or call AppendAt or CancelTimer"}
+		return Writes{}, invalidRequest("setting or cancelling a timer requires an event, by which retries are recognized: return one too, or call AppendAt or CancelTimer")
 	}
-	w.Events = withStream(w.Events, d.Streams)
+	w.Events = withStream(w.Events, streams)
 	w.Timers = slices.Clone(w.Timers)
 	for i := range w.Timers {
-		w.Timers[i].Events = withStream(w.Timers[i].Events, d.Streams)
+		w.Timers[i].Events = withStream(w.Timers[i].Events, streams)
 	}
 	return w, nil
+}
+
+// answering returns a copy of w whose events, including those of its timers, are caused by the delivery d. If all events
+// have IDs, w may repeat an append that had another cause, so its timers stay unchanged too.
+func (w Writes) answering(d *Delivery) Writes {
+	if d == nil || haveIDs(w.Events) {
+		return w
+	}
+	w.Events = answering(d, w.Events)
+	w.Timers = slices.Clone(w.Timers)
+	for i := range w.Timers {
+		w.Timers[i].Events = answering(d, w.Timers[i].Events)
+	}
+	return w
 }

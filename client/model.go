@@ -94,6 +94,15 @@ func (m *model) conditions() []event.Condition {
 	return list
 }
 
+// appendCall returns an append with those conditions, which is repeated while its outcome is unknown.
+func (m *model) appendCall() *appendCall {
+	a := &appendCall{Append: event.Append{Conditions: m.conditions()}, final: m.isFinal, resolveFor: m.c.cfg.RetryFor}
+	if a.resolveFor < 0 { // a negative RetryFor disables only the retries of each request
+		a.resolveFor = defaultRetryFor
+	}
+	return a
+}
+
 // isFinal reports whether p, the rejection of an append with these conditions, proves that no other attempt of that
 // append has committed or will commit.
 func (m *model) isFinal(p *Problem) bool {

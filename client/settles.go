@@ -15,7 +15,9 @@ import (
 // error satisfies [IsLeaseLost] or [IsAlreadySettled].
 //
 // New events without an ID get the delivered event's ID as their causation ID and inherit its correlation ID, unless
-// those fields are already set. Inside a [Client.Work] handler, the append is retried until the handler's context is
+// those fields are already set. So do the events of timers that are set with them.
+//
+// Inside a [Client.Work] handler, the append is retried until the handler's context is
 // done, and the events can also inherit tags (see WorkOptions.InheritTags).
 //
 // The Settles fields of [Decider] and [event.Append] have the same effect.

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -76,6 +77,7 @@ type step struct {
 	Rows         *rowArguments
 	StreamState  *arguments `json:"stream_state"`
 	Decide, Load *decision
+	Missed       *struct{}
 	Truncate     *arguments
 	Delete       *arguments
 	Expire       *struct {
@@ -131,6 +133,7 @@ type arguments struct {
 	AtVersion            uint64 `json:"at_version"`
 	AtPosition           uint64 `json:"at_position"`
 	Decide               *decision
+	DecidedOn            any  `json:"decided_on"`
 	NoLaterEvents        bool `json:"no_later_events"`
 	Take, Fail, Parallel int
 	Does                 map[string]deed // by event type
@@ -160,6 +163,7 @@ type program struct {
 	other   *client.Client // takes over at hand_over
 	folder  string         // checkpoint directory
 	sums    *client.Aggregate[sum]
+	last    atomic.Value // the read of the last load or missed
 }
 
 func (one *oneCase) run(t *testing.T) {
@@ -348,6 +352,8 @@ func (p *program) call(ctx context.Context, s *step) (any, error) {
 		return p.decide(ctx, s.Decide, nil)
 	case s.Load != nil:
 		return p.load(ctx, s.Load)
+	case s.Missed != nil:
+		return p.missed(ctx)
 	case s.Truncate != nil:
 		return p.client.Truncate(ctx, *s.Truncate.Stream, s.Truncate.Before)
 	case s.Delete != nil:
@@ -432,7 +438,9 @@ func (p *program) append(ctx context.Context, a *arguments) (any, error) {
 		options = append(options, client.IdempotencyKey(a.Key))
 	}
 	var done client.Result
-	if a.changesTimers() {
+	if a.DecidedOn != nil {
+		done, err = p.appendOnRead(ctx, a, events, options)
+	} else if a.changesTimers() {
 		if a.Version != nil {
 			request.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: *a.Stream, Version: *a.Version}}
 		}

@@ -64,8 +64,34 @@ func newSums() *client.Aggregate[sum] {
 }
 
 func (p *program) load(ctx context.Context, a *decision) (any, error) {
-	state, _, err := client.Load(ctx, p.client, client.Decider[sum]{Streams: a.Streams, Query: event.Query{Items: a.Query}, Aggregate: p.sums})
-	return map[string]int{"state": state.N}, err
+	state, read, err := client.LoadRead(ctx, p.client, client.Decider[sum]{Streams: a.Streams, Query: event.Query{Items: a.Query}, Aggregate: p.sums})
+	if err != nil {
+		return nil, err
+	}
+	p.last.Store(read)
+	return object{"state": state.N, "read": json.RawMessage(read)}, nil
+}
+
+func (p *program) missed(ctx context.Context) (any, error) {
+	events, read, err := p.client.Missed(ctx, p.last.Load().(string))
+	if err != nil {
+		return nil, err
+	}
+	p.last.Store(read)
+	return object{"events": forms(events)}, nil
+}
+
+func (p *program) appendOnRead(ctx context.Context, a *arguments, events []event.Event, options []client.AppendOption) (client.Result, error) {
+	w, err := a.decode()
+	if err != nil {
+		return client.Result{}, err
+	}
+	w.Events = events
+	read, isText := a.DecidedOn.(string)
+	if !isText {
+		read = p.last.Load().(string)
+	}
+	return p.client.AppendOn(ctx, read, w, options...)
 }
 
 func (p *program) decide(ctx context.Context, a *decision, settles *client.Delivery) (any, error) {

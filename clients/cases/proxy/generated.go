@@ -22,7 +22,7 @@ const versionWithoutBasis = 8
 
 // generatedCases returns the cases that are too many to list in a file.
 func generatedCases() []object {
-	cases := slices.Concat(unknownOutcomeCases(), writeTableCases())
+	cases := slices.Concat(unknownOutcomeCases(), writeTableCases(), slowDecisionCases(), timeoutCases())
 	for _, version := range []uint32{event.ClusterVersionNewest, versionWithoutBasis} {
 		for _, c := range slices.Concat(changeCases(), tornReadCases(), []object{deletedIDCase()}) {
 			cases = append(cases, c.with(object{"name": fmt.Sprintf("%s, at cluster version %d", c["name"], version), "cluster_version": version}))

@@ -33,6 +33,7 @@ var (
 		"match": object{"category": "hold"}, "init": object{"n": 0}, "when": object{"*": "{'n': state.n + 1}"},
 	}))
 
+	loadHold   = object{"load": object{"streams": []string{"hold-1"}}}
 	pay        = perform(appendOf(paid))
 	payFirst   = inject(racing("append", "precede", appendOf(paid)))
 	passAnHour = object{"do": object{"advance": "1h"}}
@@ -108,6 +109,11 @@ var ways = []way{{
 	write:      func(e, more object) []object { return []object{defineHolds, deciding(ofHoldRow, e, more)} },
 	conditions: []object{defineHolds, payFirst, deciding(ofHoldRow, held, expires)},
 	position:   []object{defineHolds, deciding(ofHoldRow, held, nil).sees(object{"position": 4}), heldAt(4)},
+}, {
+	name:       "an append on a read",
+	write:      func(e, more object) []object { return []object{loadHold, appending(e, onRead.with(more))} },
+	conditions: []object{loadHold, pay, appending(held, onRead.with(expires)).fails("condition-failed")},
+	position:   []object{loadHold, appending(held, onRead).sees(object{"last_position": 2})},
 }, {
 	name:       "a worker's answer",
 	write:      func(e, more object) []object { return ordered(working(object{"add": e}.with(more))) },

@@ -6,6 +6,7 @@ from ._client import AsyncCairn, Cairn
 from ._decide import Decision
 from ._event import Delivery, Event, reaction_id
 from ._follow_rows import RowBatch
+from ._loaded import Loaded, Missed
 from ._process import AsyncProcess, Process
 from ._process_failure import Failure
 from ._process_run import Step
@@ -17,6 +18,6 @@ from .errors import CairnError, Closed, Conflict, OutcomeUnknown, Problem, Unava
 
 __all__ = [
     "Aggregate", "AsyncCairn", "AsyncCheckpoint", "AsyncProcess", "AsyncProcessTest", "Cairn", "CairnError", "CancelTimer", "Checkpoint",
-    "CheckpointFile", "Closed", "Conflict", "Decision", "Delivery", "Event", "Failure", "NewTimer", "OutcomeUnknown", "Park", "Problem", "Process",
-    "ProcessStatus", "ProcessTest", "RetryIn", "RowBatch", "Step", "Unavailable", "reaction_id",
+    "CheckpointFile", "Closed", "Conflict", "Decision", "Delivery", "Event", "Failure", "Loaded", "Missed", "NewTimer", "OutcomeUnknown", "Park",
+    "Problem", "Process", "ProcessStatus", "ProcessTest", "RetryIn", "RowBatch", "Step", "Unavailable", "reaction_id",
 ]

@@ -5,24 +5,33 @@ from __future__ import annotations
 import base64
 import random
 import time
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from ._event import Delivery, Event, new_id
 from ._json import encode
+from ._model import Model
 from ._payload import payload
 from ._reads import Reads, texts
+from ._record import recorded
 from ._requests import Request, may_hold_later
 from ._shared import FailedLine, Sharing
 from ._times import parse_time
 from ._trace import current_trace
-from ._writes import NewTimer, Writes, no_later_events_in
+from ._warn import warn
+from ._writes import NewTimer, Writes
 from .errors import CairnError, DiskFull, LogChanged, OutcomeUnknown, Problem, ProjectionBuilding, Unavailable
 from .types import Appended, Condition
 
 _OPTIONAL = ("id", "correlation_id", "causation_id", "traceparent", "tracestate", "compensates", "meta", "schema")
 
+
+_NO_READ: Any = object()
+"""The default of decided_on. None and "" are rejected, because a read that was lost must not make the append unconditional."""
+
+_AMBIGUOUS_WATCH = ("no_later_events watches several streams, or one that the append neither reads nor writes, and any event there stops the timer: "
+                    'name the streams in conditions instead, such as {"stream": "hold-7", "no_later_events": True}')
 
 MIN_PAUSE = 0.02
 MAX_PAUSE = 1.0
@@ -72,7 +81,7 @@ class Appends(Reads):
     async def append(
         self, stream: str | None, events: Event | Iterable[Event], *, version: int | Event | None = None,
         exists: bool | None = None, conditions: Iterable[Condition] = (), key: str = "", settles: Delivery | None = None,
-        timers: Iterable[NewTimer] = (), cancel_timers: str | Iterable[str] = (),
+        timers: Iterable[NewTimer] = (), cancel_timers: str | Iterable[str] = (), decided_on: str = _NO_READ,
     ) -> Appended:
         """Append events, all or none. When it returns, they are on the disks of a majority.
 
@@ -87,6 +96,10 @@ class Appends(Reads):
         once, however often it is made. settles is an event of a group that the append answers, in one step. It is the
         cause of the new events, unless they name another one, or the program gives ids or a key.
 
+        decided_on is the read of an earlier load or missed. The append then commits only if no event that it selects has been appended,
+        erased, deleted or upcast since, and the new events record the selection in their meta. After ConditionFailed, missed returns
+        the new events. It requires cluster version 9.
+
         timers are set if and only if the append commits, and are listed in ["timers"] of the result. They require cluster version 9.
         cancel_timers are the IDs of timers to cancel in the same step. Finished and unknown ones are skipped, and ["cancelled_timers"]
         lists the others. That requires cluster version 10.
@@ -96,8 +109,14 @@ class Appends(Reads):
         batch = as_list(events)
         if settles and last.log:  # both are checked: here the event, and by the request what it settles
             self._caller.history.log_for(last.log, last.position, True)
-        return await self._append([stream_for(event, stream) for event in batch], Writes(batch, list(timers), texts(cancel_timers)), stream,
-                                  required, key, settles, last.log, last.position)
+        streams, is_final = [stream_for(event, stream) for event in batch], None
+        if decided_on is not _NO_READ:
+            model = Model.continuing(self._caller, decided_on)
+            batch = [recorded(event, model.selection()) for event in batch]
+            is_final = None if required else model.is_final  # other conditions may hold again after they have failed
+            required += model.conditions()  # they name their log, so the request need not
+        return await self._append(streams, Writes(batch, list(timers), texts(cancel_timers)), stream,
+                                  required, key, settles, last.log, last.position, is_final)
 
     async def _append(
         self, streams: Sequence[str], writes: Writes, stream: str | None, conditions: Sequence[Condition], key: str = "",
@@ -113,8 +132,10 @@ class Appends(Reads):
             if held and held.settle_earlier:
                 await held.settle_earlier()
             writes.check()
-            events = writes.events if key else answers(settles, writes.events)
-            timers = [timer_form(timer, stream, self._traced_form) for timer in writes.timers]
+            writes = writes if key else answers(settles, writes)
+            events = writes.events
+            own = _own_streams([*streams, stream or ""], conditions) if writes.timers else ()
+            timers = [timer_form(timer, stream, self._traced_form, own) for timer in writes.timers]
             if held and held.tags:
                 events = [replace(event, tags=[*dict.fromkeys([*texts(event.tags), *held.tags])]) for event in events]
                 for form in (form for timer in timers for form in timer["events"]):
@@ -226,13 +247,26 @@ def conditions_of(stream: str | None, version: int | None, exists: bool | None, 
     return required
 
 
-def timer_form(timer: NewTimer, stream: str | None, event_form: Callable[[Event, str], dict[str, Any]]) -> dict[str, Any]:
-    """Return a timer as a request has it. stream is the stream of the append."""
+def _own_streams(written: Iterable[str], conditions: Iterable[Mapping[str, Any]]) -> Collection[str]:
+    """Return the streams that an append reads or writes, or none if a query makes them unknown."""
+    read = [condition.get("stream") for condition in conditions]
+    return () if None in read else {stream for stream in (*written, *read) if stream}
+
+
+def timer_form(
+    timer: NewTimer, stream: str | None, event_form: Callable[[Event, str], dict[str, Any]], own: Collection[str] = (), *, warns: bool = True,
+) -> dict[str, Any]:
+    """Return a timer as a request has it. stream is the stream of the append, and own has all streams that it reads or writes."""
     member, due = parse_time(timer.when)
     events = [event_form(event, event.stream or stream or "") for event in as_list(timer.events)]
     conditions = conditions_of(stream, timer.version, None, timer.conditions)
     if timer.no_later_events:
-        conditions += no_later_events_in(event["stream"] for event in events)
+        written: list[str] = list(dict.fromkeys(event["stream"] for event in events))
+        shared = [name for name in written if name in own]
+        watched = shared or written
+        if warns and (len(watched) > 1 or (own and not shared)):
+            warn(_AMBIGUOUS_WATCH)
+        conditions.extend({"stream": name, "no_later_events": True} for name in watched)
     form: dict[str, Any] = {member: due, "events": events, "conditions": conditions}
     if timer.key:
         form["key"] = timer.key
@@ -268,14 +302,18 @@ def as_list(events: Event | Iterable[Event]) -> list[Event]:
     return [events] if isinstance(events, Event) else list(events)
 
 
-def answers(delivery: Delivery | None, events: Sequence[Event]) -> Sequence[Event]:
-    """Return events with the cause and the correlation of answers to a delivery. Events with an id stay as they are:
-    they may be in the log already, and the same id with another cause is refused."""
-    if not delivery:
-        return events
-    return [event if event.id else replace(event, causation_id=event.causation_id or delivery.id,
-                                           correlation_id=event.correlation_id or delivery.correlation_id or delivery.id)
-            for event in events]
+def answers(delivery: Delivery | None, writes: Writes) -> Writes:
+    """Return writes with the cause and the correlation of answers to a delivery. Events with an id stay as they are:
+    they may be in the log already, and the same id with another cause is refused. If all have one, so do their timers."""
+    if not delivery or all(event.id for event in writes.events):
+        return writes
+    cause, correlation = delivery.id, delivery.correlation_id or delivery.id
+
+    def caused(events: Iterable[Event]) -> list[Event]:
+        return [event if event.id else replace(event, causation_id=event.causation_id or cause, correlation_id=event.correlation_id or correlation)
+                for event in events]
+
+    return replace(writes, events=caused(writes.events), timers=[replace(timer, events=caused(as_list(timer.events))) for timer in writes.timers])
 
 
 def highest(conditions: Iterable[Condition]) -> int:

@@ -23,6 +23,7 @@ from ._follow import Follows
 from ._follow_rows import FollowsRows
 from ._groups import Groups
 from ._io import IO
+from ._loaded import Loaded
 from ._lookups import Lookups
 from ._process import AsyncProcess, Process, Processes
 from ._process_commands import ProcessCommands
@@ -130,6 +131,7 @@ class Cairn:
         return call
 
     append = _blocking(Client.append)
+    missed = _blocking(Client.missed)
     append_at = _blocking(Client.append_at)
     reschedule_timer = _blocking(Client.reschedule_timer)
     timers = _blocking(Client.timers)
@@ -230,7 +232,7 @@ class Cairn:
 
     def load(
         self, aggregate: Aggregate[S], streams: str | Iterable[str] = (), *, query: Iterable[QueryItem] | Query = (), fail_on_erased: bool = False,
-    ) -> tuple[S, int]:
+    ) -> Loaded[S]:
         return run(self._client.load(aggregate, streams, query=query, fail_on_erased=fail_on_erased))
 
     load.__doc__ = Client.load.__doc__

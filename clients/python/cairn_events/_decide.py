@@ -2,27 +2,27 @@
 
 from __future__ import annotations
 
-import json
 import math
 import random
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
-from decimal import Decimal
-from typing import Any, Generic, TypeVar, cast, overload
+from typing import Any, Generic, TypeVar, overload
 
 from ._aggregate import Aggregate
 from ._appends import MAX_PAUSE, Appends, answers
 from ._event import Delivery, Event, new_id
-from ._json import encode
+from ._fallback import Stale
+from ._loaded import Loaded, Missed
 from ._model import Model
 from ._objects import watch
 from ._reads import query_of, texts
+from ._record import recorded
 from ._sources import Folded, RowSource, Source
 from ._state import preserving
 from ._turns import Place
 from ._writes import Write, Writes, writes_of
-from .errors import ConditionFailed, Problem
+from .errors import ConditionFailed, Deleted, Problem
 from .types import Appended, Query, QueryItem
 
 S = TypeVar("S")
@@ -61,39 +61,34 @@ def decided_writes(returned: Write | Iterable[Write] | None) -> Writes:
     return writes
 
 
-def _is_record(value: object) -> bool:
-    """Distinguish a record that was copied from another event from an application's own decided_on, such as a date."""
-    if not isinstance(value, dict) or not value:
-        return False
-    record = cast("dict[str, Any]", value)
-    kinds: dict[str, type] = {"streams": list, "query": dict, "row": dict}
-    if not all(name in kinds and isinstance(part, kinds[name]) for name, part in record.items()):
-        return False
-    return all(isinstance(stream, str) for stream in record.get("streams", ()))
-
-
-def _recorded(event: Event, source: Source) -> Event:
-    """Return a copy of an event with the selection of its decision."""
-    given: Any = event.meta or {}
-    meta: dict[str, Any] = given
-    if not isinstance(given, dict):  # such as a dataclass, which an append converts
-        meta = json.loads(encode(given), parse_float=Decimal)
-    if "decided_on" in meta and not _is_record(meta["decided_on"]):
-        raise ValueError('record_decisions would overwrite meta["decided_on"]: rename the field, or turn the option off')
-    return replace(event, meta={**meta, "decided_on": source.selection()})
-
-
 class Decides(Appends):
     """The methods that load and decide."""
 
     async def load(
         self, aggregate: Aggregate[S], streams: str | Iterable[str] = (), *, query: Iterable[QueryItem] | Query = (), fail_on_erased: bool = False,
-    ) -> tuple[S, int]:
-        """Return the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read."""
+    ) -> Loaded[S]:
+        """Return the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read.
+
+        If deciding is slow or has side effects, as a call to a language model does, pass the result's read to append as decided_on."""
         model = Model(self._caller, texts(streams), query_of(query), in_session=True)
         source = Folded(model, None, aggregate.fold, aggregate, fail_on_erased=fail_on_erased, local=False)
         await source.refresh(True)
-        return source.state, model.position
+        loaded: Loaded[S] = Loaded((source.state, model.position))
+        loaded.read = model.encode()
+        return loaded
+
+    async def missed(self, read: str) -> Missed:
+        """Return the selected events that were appended since a read, and a new read that includes them.
+
+        If selected events were erased, deleted or upcast, or the log was restored, new events do not describe the change. Then
+        ConditionFailed or LogChanged is raised, and you must load the state again."""
+        model = Model.continuing(self._caller, read)
+        try:
+            events = await model.read()
+        except (Stale, Deleted):
+            detail = "the selected events were erased, deleted or upcast since the read, or the log was restored: load the state again"
+            raise Problem.of({"type": "urn:cairn:error:condition-failed", "status": 409, "detail": detail}) from None
+        return Missed(events, model.encode())
 
     @overload  # mypy cannot infer the state from a union of both forms of begin
     async def decide(
@@ -193,12 +188,13 @@ class Decides(Appends):
                     return made
                 # Another program may append exactly the same. With ids of its own, only a key tells them apart.
                 key = new_id() if all(event.id for event in decided.events) else ""
-                events = [replace(event, id=event.id or new_id(), stream=event.stream or model.first) for event in answers(settles, decided.events)]
+                writes = answers(settles, decided)
+                events = [replace(event, id=event.id or new_id(), stream=event.stream or model.first) for event in writes.events]
                 if not place.has_queued and may_try_again() and (queue := model.contested(events)):
                     await place.take_turn(queue)  # it must not overtake those that wait
                     continue
                 try:
-                    made.appended = await self._append([event.stream for event in events], replace(decided, events=events), model.first,
+                    made.appended = await self._append([event.stream for event in events], replace(writes, events=events), model.first,
                                                        source.conditions(), key, settles, model.log, model.position, model.is_final)
                 except Problem as problem:
                     local, model.local = model.local, False
@@ -233,7 +229,7 @@ class Decides(Appends):
         writes: Writes
         source.state, writes = outcome.value
         if self._caller.options.record_decisions:
-            return replace(writes, events=[_recorded(event, source) for event in writes.events])
+            return replace(writes, events=[recorded(event, source.selection()) for event in writes.events])
         return writes
 
     async def _spread_out(self, conflicts: int, took: float) -> None:

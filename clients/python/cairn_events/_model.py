@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
@@ -65,6 +67,32 @@ class Model:
         if not self.streams and not self.query:
             raise ValueError("decide requires streams or a query")
         self.reset(None)
+
+    @staticmethod
+    def continuing(caller: Caller, read: str) -> Model:
+        """Return a model that continues the result of encode. Raise ValueError for anything else."""
+        try:
+            form = json.loads(read)
+            basis, query = form.pop("basis"), form.pop("query", {})
+            versions = dict(zip(form.pop("streams"), form.pop("versions"), strict=True))
+            place = re.fullmatch(r"([1-9]\d*)@(.+)", basis)
+            if place and not form and all(stream and isinstance(version, int) for stream, version in versions.items()):
+                model = Model(caller, list(versions), query)
+                model.reset(Cursor(int(place[1]), place[2], basis, versions))
+                return model
+        except (AttributeError, KeyError, TypeError, ValueError):
+            pass
+        raise ValueError(f"{read!r:.40} is not a read: pass the attribute read of the result of load or missed unchanged")
+
+    def encode(self) -> str:
+        """Return the last read, in the format that all clients share."""
+        form = {"basis": f"{self.position}@{self.log}", "streams": list(self._versions), "versions": list(self._versions.values())}
+        return encode({**form, "query": self.query} if self.query else form)
+
+    def selection(self) -> dict[str, object]:
+        """Return the value of meta["decided_on"]."""
+        parts: dict[str, object] = {"streams": list(self._versions), "query": self.query}
+        return {name: part for name, part in parts.items() if part}
 
     def reset(self, cached: Cursor | None) -> None:
         """Make the next read linearizable, and start it at a cached cursor or at the first event."""

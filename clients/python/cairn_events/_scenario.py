@@ -172,7 +172,7 @@ class Scenario:
         return compared + [{"cancel_timer": timer_id} for timer_id in writes.cancel_timers]
 
     def _compared_timer(self, timer: NewTimer, pattern: NewTimer) -> dict[str, Any]:
-        form = timer_form(timer, self._stream, lambda _, stream: {"stream": stream})
+        form = timer_form(timer, self._stream, lambda _, stream: {"stream": stream}, warns=False)
         if "in" in form:
             form["in"] = 0 if form["in"].startswith("-") else seconds(form["in"])
         form["events"] = self._compared_events(as_list(timer.events), as_list(pattern.events))

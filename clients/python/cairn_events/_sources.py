@@ -56,8 +56,7 @@ class Source(ABC):
 
     def selection(self) -> dict[str, object]:
         """Return the value of meta["decided_on"]. It has no position, so every attempt of a decision records the same."""
-        parts: dict[str, object] = {"streams": list(dict.fromkeys(self.model.streams)), "query": self.model.query}
-        return {name: part for name, part in parts.items() if part}
+        return self.model.selection()
 
     def shared(self) -> object:
         """Return what must be protected while decide runs, if anything."""

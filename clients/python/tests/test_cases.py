@@ -102,10 +102,6 @@ class Rejected(CairnError):
     code = "rejected"
 
 
-def result(name: str, got: Any) -> Any:
-    return {"state": got.state["n"], "position": got.position} if name == "decide" else {"state": got[0]["n"]} if name == "load" else got
-
-
 class Stop(Exception):
     pass
 
@@ -176,6 +172,7 @@ class Runner:
         self.case = case
         self.folder = folder
         self.begin = {"n": 0}
+        self.read = ""
         self.aggregate: Aggregate[dict[str, int]] = Aggregate(
             begin=lambda: {"n": 0}, fold=lambda state, event: {"n": 0} if event.type == "Reset" else fold_in_place(state, event))
         self.options = proxy.begin(case)
@@ -185,6 +182,18 @@ class Runner:
             self.options["ca"] = authority
         for name, value in case.get("client", {}).items():
             self.options[name] = seconds(value) if name in ("attempt_timeout", "retry_for") else value
+
+    def result(self, name: str, got: Any) -> Any:
+        if name == "decide":
+            return {"state": got.state["n"], "position": got.position}
+        if name == "load":
+            state, _ = got
+            self.read = got.read
+            return {"state": state["n"], "read": decode(got.read)}
+        if name == "missed":
+            self.read = got.read
+            return {"events": got.events}
+        return got
 
     def step(self, step: dict[str, Any]) -> tuple[str, Any]:
         return next((name, step[name]) for name in step if name not in ("see", "error", "within", "soon", "times", "meanwhile"))
@@ -227,12 +236,16 @@ class Runner:
             more = {k: v for k, v in a.items() if k not in ("stream", "events", "in", "at", "id")}
             if "timers" in a:
                 more["timers"] = timers(a)
+            if a.get("decided_on") is True:
+                more["decided_on"] = self.read
             when = [timedelta(seconds=seconds(a["in"]))] if "in" in a else [a[k] for k in ("id", "at") if k in a]
             return getattr(client, name)(*when, a.get("stream"), events(a["events"]), **more)
         if name == "decide":
             return self.decide(a, client)
         if name == "load":
             return client.load(self.aggregate, **a)
+        if name == "missed":
+            return client.missed(self.read)
         if name == "tell_process":
             return getattr(client, a["to"] + "_process")(**{k: v for k, v in a.items() if k != "to"})
         return getattr(client, name)(**a)
@@ -286,7 +299,7 @@ class Blocking(Runner):
         if name == "process":
             return self.process(a, meanwhile)
         got = self.common(name, a, self.client)
-        return result(name, got)
+        return self.result(name, got)
 
     def beside(self, meanwhile: list[dict[str, Any]]) -> threading.Thread:
         thread = threading.Thread(target=self.steps, args=(meanwhile,))
@@ -337,7 +350,7 @@ class Blocking(Runner):
             if len(seen) >= a["take"]:
                 stop.set()
             if "decide" in a:
-                decided.append(result("decide", self.decide(a["decide"] | {"settles": event}, self.client)))
+                decided.append(self.result("decide", self.decide(a["decide"] | {"settles": event}, self.client)))
             return answer(a, event, len(seen))
 
         stop = threading.Event()
@@ -411,7 +424,7 @@ class Awaiting(Runner):
         if name == "process":
             return await self.process(a, meanwhile)
         got = await self.common(name, a, self.client)
-        return result(name, got)
+        return self.result(name, got)
 
     async def follow(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[Event]:
         seen: list[Event] = []
@@ -459,7 +472,7 @@ class Awaiting(Runner):
             if len(seen) >= a["take"]:
                 done.set()
             if "decide" in a:
-                decided.append(result("decide", await self.decide(a["decide"] | {"settles": event}, self.client)))
+                decided.append(self.result("decide", await self.decide(a["decide"] | {"settles": event}, self.client)))
             return answer(a, event, len(seen))
 
         working = asyncio.create_task(self.client.work(a["group"], handle, stop=done, parallel=a.get("parallel", 1),

@@ -1,9 +1,11 @@
 """Recorded decisions, against a real node."""
 
+import pickle
 import unittest
+import warnings
 from typing import Any
 
-from cairn_events import Cairn, Event
+from cairn_events import Cairn, Event, NewTimer
 from cairn_events.testing import start_node
 
 from tests.proxy import CASES, need_cairn
@@ -37,6 +39,40 @@ class Recorded(unittest.TestCase):
                 client.decide(row=("note", "note-1"), decide=count_on)
             want = [{"model": "m", "decided_on": {"streams": ["note-1"]}}, {"decided_on": {"row": {"projection": "note", "key": "note-1"}}}, None]
             self.assertEqual(want, [event.meta for event in cairn.read("note-1")])
+
+    def test_recipe_for_agents(self) -> None:
+        need_cairn()
+        page = (CASES.parents[1] / "docs/agents.md").read_text()
+        example = page[page.index("from cairn_events import Aggregate"):].partition("```")[0]
+        with start_node() as url, Cairn(url, token="") as cairn:
+            cairn.append("acme.ticket-7", Event("RefundRequested"))
+            before, marker, after = example.replace("http://127.0.0.1:7010", url).partition("while True:")
+            names: dict[str, Any] = {}
+            exec(before, names)  # noqa: S102 - the manual's code
+            self.addCleanup(names["cairn"].close)
+            cairn.append("acme.ticket-7", Event("RequestWithdrawn"))
+            exec(marker + after, names)  # noqa: S102
+            *_, closed = cairn.read("acme.ticket-7")
+            self.assertEqual(("TicketClosed", 3), (closed.type, closed.version))
+            why = cairn.request("GET", f"/v1/events/{closed.position}/decision")
+            self.assertEqual([event.position for event in reversed(names["seen"])], [event["position"] for event in why["events"]])
+
+            ticket = names["ticket"]
+            self.assertEqual((ticket.state, ticket.position), ticket)
+            self.assertEqual(ticket.read, pickle.loads(pickle.dumps(ticket)).read)  # noqa: S301 - as a job queue does
+            lost: Any = None
+            with self.assertRaisesRegex(ValueError, "is not a read"):
+                cairn.append("acme.ticket-7", Event("RefundApproved"), decided_on=lost)
+
+    def test_warns_of_ambiguous_timeouts(self) -> None:
+        need_cairn()
+        timer = NewTimer("1h", [Event("Expired", stream="hold-1"), Event("Returned", stream="stock-1")], no_later_events=True)
+        with start_node() as url, Cairn(url, token="") as cairn, warnings.catch_warnings():
+            warnings.simplefilter("error", UserWarning)
+            cairn.append("hold-1", Event("Held"), timers=[timer])
+            for streams in (["hold-1", "stock-1"], ["order-1"]):
+                with self.assertWarnsRegex(UserWarning, "no_later_events watches"):
+                    cairn.append(None, [Event("Noted", stream=stream) for stream in streams], timers=[timer])
 
     def test_replaces_only_records(self) -> None:
         need_cairn()

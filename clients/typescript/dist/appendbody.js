@@ -7,7 +7,7 @@ import { timerTime } from "./times.js";
 export function appendBody(cluster, writes, circumstances) {
     const { stream, conditions = [], settles, read = { position: 0, log: "" }, keyed = false } = circumstances;
     const events = keyed ? tagged(settles, writes.events) : answering(settles, writes.events);
-    const timers = writes.timers.map((timer) => timerBody(cluster, timer, circumstances));
+    const timers = writes.timers.map((timer) => timerBody(cluster, timer, writes.events, circumstances));
     const checked = [...conditions, ...timers.flatMap((timer) => timer.conditions ?? [])];
     const positions = checked.map((condition) => ("after" in condition ? part(condition.after).position : 0));
     return {
@@ -21,8 +21,20 @@ export function appendBody(cluster, writes, circumstances) {
         place: latest(cluster.history, { position: Math.max(read.position, ...positions), log: read.log }, settles),
     };
 }
-function timerBody(cluster, timer, { stream, settles }) {
-    const events = complete(cluster, tagged(settles, [timer.events ?? []].flat()), stream, false);
-    const conditions = timerConditions(timer, events, stream);
+/** Returns a timer that is set together with the events `beside`. */
+function timerBody(cluster, timer, beside, circumstances) {
+    const { stream, settles, keyed } = circumstances;
+    const listed = [timer.events ?? []].flat();
+    // With its own IDs, the append may repeat one that had another cause, and its timers must then be the same.
+    const mayRepeat = keyed || beside.every((event) => event.id !== undefined);
+    const events = complete(cluster, mayRepeat ? tagged(settles, listed) : answering(settles, listed), stream, false);
+    const conditions = timerConditions(timer, events, stream, ownStreams(beside, circumstances));
     return { ...timerTime(timer.when), events, conditions, ...(timer.key !== undefined && { key: timer.key }) };
+}
+/** Returns the streams that an append reads or writes, or none if a query makes them unknown. */
+function ownStreams(events, { stream, conditions = [] }) {
+    const read = conditions.flatMap((condition) => ("stream" in condition ? [condition.stream] : []));
+    if (read.length < conditions.length)
+        return new Set();
+    return new Set([...read, ...[{ stream }, ...events].flatMap((named) => named.stream ?? [])]);
 }

@@ -1,7 +1,7 @@
 import type { Aggregate } from "./aggregate.js";
 import type * as api from "./api.js";
 import type { CheckpointStore } from "./checkpoint.js";
-import type { AnyDecider, Decision, LoadOptions } from "./decider.js";
+import type { AnyDecider, Decision, Loaded, LoadOptions, Missed } from "./decider.js";
 import { type CallOptions } from "./endpoints.js";
 import { type AnyEvent, type Filter, type NewEvent, type OfRow, type ReadOptions, type Recorded } from "./events.js";
 import { type FollowOptions } from "./follow.js";
@@ -80,6 +80,12 @@ export interface AppendOptions {
     /** Further append conditions, all of which must hold. */
     conditions?: readonly api.Condition[] | undefined;
     /**
+     * The `read` of an earlier `load` or `missed`. The append then commits only if no event that it selects has been
+     * appended, erased, deleted or upcast since, and the new events record the selection in their `meta`. After
+     * `ConditionFailed`, `missed` returns the new events. Requires cluster version 9.
+     */
+    decidedOn?: string;
+    /**
      * Consumer group deliveries to acknowledge atomically with the append, which is rejected if one was redelivered to
      * another worker. A `work` handler receives its delivery.
      */
@@ -97,7 +103,7 @@ export interface AppendOptions {
     signal?: AbortSignal | undefined;
 }
 /** The conditions and options of a scheduled append. */
-export interface TimerOptions extends AppendOptions {
+export interface TimerOptions extends Omit<AppendOptions, "decidedOn"> {
     /** Fires only if the streams of the events receive no other event first, and are not deleted. Requires cluster version 10. */
     noLaterEvents?: boolean | undefined;
 }
@@ -203,11 +209,20 @@ export declare abstract class Client {
      * second, the others stop waiting for it.
      */
     decide<E extends AnyEvent, S>(decider: AnyDecider<E, S>): Promise<Decision<S>>;
-    /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read. */
-    load<E extends AnyEvent, S>(aggregate: Aggregate<E, S>, options: LoadOptions): Promise<{
-        state: S;
-        position: number;
-    }>;
+    /**
+     * Returns the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read.
+     *
+     * If deciding is slow or has side effects, as a call to a language model does, pass the result's `read` to `append` as
+     * `decidedOn`.
+     */
+    load<E extends AnyEvent, S>(aggregate: Aggregate<E, S>, options: LoadOptions): Promise<Loaded<S>>;
+    /**
+     * Returns the selected events that were appended since a read, and a new read that includes them.
+     *
+     * If selected events were erased, deleted or upcast, or the log was restored, new events do not describe the change. It
+     * then throws `ConditionFailed` or `LogChanged`, and you must load the state again.
+     */
+    missed<E extends AnyEvent = AnyEvent>(read: string, options?: CallOptions): Promise<Missed<E>>;
     /**
      * Runs a worker of a consumer group. The events that the handler returns are appended exactly once, even if a crash
      * causes a redelivery. If they are rejected permanently, the delivered event is parked (dead-lettered). If the

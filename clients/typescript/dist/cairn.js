@@ -1,7 +1,7 @@
 import { appendBody } from "./appendbody.js";
 import { Appends } from "./appends.js";
 import { Cluster } from "./cluster.js";
-import { decide, load } from "./decide.js";
+import { decide, load, missed } from "./decide.js";
 import { apiPath, list, poll, send, signalOf, slowWriteCall, wholeList, writeCall, } from "./endpoints.js";
 import { awaitErasure } from "./erasurewait.js";
 import { addressedTo, eventsOf, filterNames, filterOf, queryOf, readCall, readOptionNames, rowOf, schemasOf, streamPath, } from "./events.js";
@@ -12,6 +12,7 @@ import { highest, part } from "./history.js";
 import { newId } from "./ids.js";
 import { stringifyEvents } from "./json.js";
 import { countEvents, eventCall, eventChanges, listNames, listStreams, readEvent, streamVersion, } from "./lookups.js";
+import { Model } from "./model.js";
 import { checkNames, invalid } from "./names.js";
 import { noLaterEventsIn } from "./newtimer.js";
 import { address } from "./nodes.js";
@@ -22,6 +23,7 @@ import { processStatus } from "./processstatus.js";
 import { isActive, isLive, isReleased, tryProjection, } from "./projections.js";
 import { rawCall } from "./rawcall.js";
 import { Found, FoundInStream, pageSize, withQuery } from "./reading.js";
+import { recorded } from "./record.js";
 import { deleteCall, deleteStream, deleteStreams, erasureBody, explainEndProcesses, planErasure, truncate, } from "./removals.js";
 import { reschedule } from "./reschedule.js";
 import { listRows, readRow, rowHistory, rowsPage, streamState, } from "./rows.js";
@@ -63,8 +65,10 @@ export class Client {
         this.#appends = new Appends(this.#cluster);
     }
     async append(...given) {
-        const { append, ...context } = this.#appendOf(given);
-        return this.#appends.append(append, context);
+        const { append, decided, ...context } = this.#appendOf(given);
+        if (!decided)
+            return this.#appends.append(append, context);
+        return this.#appends.untilKnown(append, context, decided.conflictIsFinal);
     }
     #appendOf(given, defaultKey) {
         const stream = typeof given[0] === "string" ? given.shift() : undefined;
@@ -73,6 +77,7 @@ export class Client {
             "version",
             "exists",
             "conditions",
+            "decidedOn",
             "settles",
             "timers",
             "cancelTimers",
@@ -95,15 +100,20 @@ export class Client {
         }
         const listed = [events].flat();
         const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
-        const writes = { events: addressed, timers: options.timers ?? [], cancelTimers: options.cancelTimers ?? [] };
+        // An undefined read is rejected, because the append would otherwise be unconditional.
+        const model = "decidedOn" in options ? Model.continuing(this.#cluster, options.decidedOn, signal) : undefined;
+        const decided = model && { conflictIsFinal: all.length === 0 }; // other conditions may hold again after they have failed
+        all.push(...(model?.conditions() ?? [])); // they name their log, so the request need not
+        const written = model ? recorded(addressed, model.selection) : addressed;
+        const writes = { events: written, timers: options.timers ?? [], cancelTimers: options.cancelTimers ?? [] };
         const { append, place } = appendBody(this.#cluster, writes, {
             stream,
             conditions: all,
             settles,
             keyed: key !== undefined,
         });
-        const more = options.noLaterEvents && { conditions: [...all, ...noLaterEventsIn(append.events)] };
-        return { append: { ...append, ...more }, key, place, signal, settles };
+        const more = options.noLaterEvents && { conditions: [...all, ...noLaterEventsIn(append.events, new Set())] };
+        return { append: { ...append, ...more }, key, place, signal, settles, decided };
     }
     appendAt(when, ...given) {
         return this.#setTimer(when, given);
@@ -114,7 +124,9 @@ export class Client {
         return reschedule(this, id, timerTime(when), (key, replaces) => this.#setTimer(when, [...given], key, replaces));
     }
     async #setTimer(when, given, derivedKey, replaces) {
-        const { append, key = newId(), place, signal } = this.#appendOf(given, derivedKey);
+        const { append, key = newId(), place, signal, decided } = this.#appendOf(given, derivedKey);
+        if (decided)
+            throw new TypeError("a timer cannot have decidedOn: pass it to append, together with timers");
         const time = timerTime(when);
         return send(this.#cluster, {
             method: "POST",
@@ -236,9 +248,23 @@ export class Client {
     decide(decider) {
         return decide(this.#cluster, this.#appends, decider);
     }
-    /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read. */
+    /**
+     * Returns the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read.
+     *
+     * If deciding is slow or has side effects, as a call to a language model does, pass the result's `read` to `append` as
+     * `decidedOn`.
+     */
     load(aggregate, options) {
         return load(this.#cluster, aggregate, options);
+    }
+    /**
+     * Returns the selected events that were appended since a read, and a new read that includes them.
+     *
+     * If selected events were erased, deleted or upcast, or the log was restored, new events do not describe the change. It
+     * then throws `ConditionFailed` or `LogChanged`, and you must load the state again.
+     */
+    missed(read, options = {}) {
+        return missed(this.#cluster, read, options);
     }
     /**
      * Runs a worker of a consumer group. The events that the handler returns are appended exactly once, even if a crash

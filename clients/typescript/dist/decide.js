@@ -6,9 +6,11 @@ import { ConditionFailed, OutcomeUnknown, Problem, Unavailable } from "./errors.
 import { runCommand } from "./fold.js";
 import { Folded } from "./folded.js";
 import { newId } from "./ids.js";
+import { Model, Stale } from "./model.js";
 import { writesOf } from "./newtimer.js";
 import { watch } from "./objects.js";
 import { checkOptions } from "./options.js";
+import { recorded } from "./record.js";
 import { QueuePlace } from "./turns.js";
 /** Returns the current state of an aggregate, and the position at which it was read. */
 export async function load(cluster, aggregate, options) {
@@ -16,7 +18,21 @@ export async function load(cluster, aggregate, options) {
     const source = new Folded(cluster, { ...options, aggregate }, false);
     source.model.inSession = true;
     await source.refresh(true);
-    return { state: source.held.state, position: source.model.place.position };
+    return { state: source.held.state, position: source.model.place.position, read: source.model.encode() };
+}
+/** Returns the selected events that were appended since a read. */
+export async function missed(cluster, read, options) {
+    checkOptions("missed", options, ["signal"]);
+    const model = Model.continuing(cluster, read, options.signal);
+    try {
+        return { events: (await model.read()), read: model.encode() };
+    }
+    catch (error) {
+        if (!(error instanceof Stale))
+            throw error;
+        const detail = "the selected events were erased, deleted or upcast since the read, or the log was restored: load the state again";
+        throw new ConditionFailed({ type: "urn:cairn:error:condition-failed", title: "Stale read", status: 409, detail });
+    }
 }
 export function sourceOf(cluster, decider) {
     const all = decider;
@@ -45,14 +61,6 @@ export function sourceOf(cluster, decider) {
     const local = !all.linearizable && !all.settles?.length && (all.tries ?? 2) > 1;
     return new Folded(cluster, decider, local);
 }
-/** Distinguishes a record that was copied from another event from an application's own `decided_on`, such as a date. */
-function isRecord(value) {
-    const isObject = (part) => typeof part === "object" && part !== null && !Array.isArray(part);
-    const isPart = ([name, part]) => name === "streams"
-        ? Array.isArray(part) && part.every((stream) => typeof stream === "string")
-        : (name === "query" || name === "row") && isObject(part);
-    return isObject(value) && Object.keys(value).length > 0 && Object.entries(value).every(isPart);
-}
 export async function outcomeOf(decider, source) {
     const folded = source.held.state;
     const isModified = watch(folded);
@@ -60,12 +68,7 @@ export async function outcomeOf(decider, source) {
         const [state, decided] = await runCommand((given) => decider.decide(given), source.held);
         source.held.state = state;
         const writes = writesOf(decided);
-        if (!source.record)
-            return writes;
-        if (writes.events.some(({ meta }) => meta?.["decided_on"] !== undefined && !isRecord(meta["decided_on"])))
-            throw new TypeError("recordDecisions would overwrite meta.decided_on: rename the field, or turn the option off");
-        const events = writes.events.map((event) => ({ ...event, meta: { ...event.meta, decided_on: source.record } }));
-        return { ...writes, events };
+        return source.record ? { ...writes, events: recorded(writes.events, source.record) } : writes;
     }
     catch (refusal) {
         return { ...writesOf([]), refusal };

@@ -17,11 +17,7 @@ export class Folded {
         this.held = new Fold(given);
         this.#key = this.held.aggregate ? JSON.stringify([cluster.id, streams, chosen, failOnErased]) : "";
         this.model = new Model(cluster, streams, chosen, signal);
-        const selection = {
-            ...(streams.length > 0 && { streams: [...new Set(streams)] }),
-            ...(chosen && { query: chosen }),
-        };
-        this.record = cluster.settings.recordDecisions ? selection : undefined;
+        this.record = cluster.settings.recordDecisions ? this.model.selection : undefined;
         this.#start();
         this.model.local = local && cluster.hasBasis && this.held.restartable;
     }

@@ -1,7 +1,7 @@
 import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
 import { type NewEvent, type Recorded } from "./events.js";
-import type { Parted } from "./history.js";
+import { type Parted } from "./history.js";
 /** Events may have changed since they were read, so the state must be discarded. */
 export declare class Stale extends Error {
 }
@@ -28,6 +28,12 @@ export declare class Model {
     system: readonly api.Condition[];
     readonly signal: AbortSignal | undefined;
     constructor(cluster: Cluster, streams: readonly string[], query: api.Query | undefined, signal: AbortSignal | undefined);
+    /** Returns a model that continues the result of `encode`. */
+    static continuing(cluster: Cluster, read: string, signal: AbortSignal | undefined): Model;
+    /** Returns the last read as a string. */
+    encode(): string;
+    /** The value of `meta.decided_on`. */
+    get selection(): object;
     get cursor(): Cursor;
     /** The first selected stream, which is the default stream for new events. */
     get first(): string | undefined;

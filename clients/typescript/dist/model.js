@@ -1,11 +1,25 @@
 import { ConditionFailed, Deleted, NotFound } from "./errors.js";
 import { eventPages, readCall, schemasOf, streamPath } from "./events.js";
 import { systemConditions } from "./fallback.js";
+import { part } from "./history.js";
+import { invalid } from "./names.js";
 const maxConditions = 64;
 /** If erasures, deletions or schema changes invalidate its reads, `decide` tries this many times, or more within `retryFor`. */
 const minRestarts = 30;
 /** Events may have changed since they were read, so the state must be discarded. */
 export class Stale extends Error {
+}
+function decodeRead(read) {
+    try {
+        const form = JSON.parse(read);
+        const { basis, streams, versions, query, ...unknown } = form;
+        const hasVersions = streams.length === versions.length && versions.every(Number.isSafeInteger);
+        const selects = streams.length > 0 ? streams.every(Boolean) : Boolean(query);
+        if (/^[1-9]\d*@./.test(basis) && hasVersions && selects && Object.keys(unknown).length === 0)
+            return form;
+    }
+    catch { } // reported below
+    throw invalid(`${String(read).slice(0, 40)} is not a read: pass the member read of the result of load or missed unchanged`);
 }
 /** Reads the events that a `decide` call selects, and builds the append conditions that detect changes to them. */
 export class Model {
@@ -32,6 +46,28 @@ export class Model {
         this.#versions = new Map(streams.map((stream) => [stream, 0]));
         this.#query = query;
         this.signal = signal;
+    }
+    /** Returns a model that continues the result of `encode`. */
+    static continuing(cluster, read, signal) {
+        const { basis, streams, versions, query } = decodeRead(read);
+        const model = new Model(cluster, streams, query, signal);
+        model.reset({ place: part(basis), versions: new Map(streams.map((name, i) => [name, versions[i] ?? 0])), basis });
+        return model;
+    }
+    /** Returns the last read as a string. */
+    encode() {
+        const form = {
+            basis: `${this.place.position}@${this.place.log}`,
+            streams: [...this.#versions.keys()],
+            versions: [...this.#versions.values()],
+            ...(this.#query && { query: this.#query }),
+        };
+        return JSON.stringify(form);
+    }
+    /** The value of `meta.decided_on`. */
+    get selection() {
+        const streams = [...this.#versions.keys()];
+        return { ...(streams.length > 0 && { streams }), ...(this.#query && { query: this.#query }) };
     }
     get cursor() {
         return { place: this.place, versions: new Map(this.#versions), basis: this.basis };

@@ -1,5 +1,5 @@
 import { invalid } from "./names.js";
-import { checkOptions } from "./options.js";
+import { checkOptions, warnOnce } from "./options.js";
 /** Recognizes a timer change. The result of `appendAt` is none, although it also has the member `timer`. */
 export function isTimerChange(value) {
     if (typeof value !== "object" || value === null || "type" in value)
@@ -18,8 +18,11 @@ export function writesOf(all) {
         cancelTimers: changes.flatMap((change) => ("cancelTimer" in change ? [change.cancelTimer] : [])),
     };
 }
-/** Validates a timer's options, and returns all its conditions. `events` are its events, and `stream` is the append's stream. */
-export function timerConditions(timer, events, stream) {
+/**
+ * Validates a timer's options, and returns all its conditions. `events` are its events, `stream` is the append's stream,
+ * and `own` is as in `noLaterEventsIn`.
+ */
+export function timerConditions(timer, events, stream, own) {
     checkOptions("a timer", timer, ["when", "events", "noLaterEvents", "version", "conditions", "key"]);
     const conditions = [...(timer.conditions ?? [])];
     if (timer.version !== undefined) {
@@ -27,10 +30,18 @@ export function timerConditions(timer, events, stream) {
             throw new TypeError("a timer's version needs a stream; use conditions for several");
         conditions.push({ stream, version: timer.version });
     }
-    return timer.noLaterEvents ? [...conditions, ...noLaterEventsIn(events)] : conditions;
+    return timer.noLaterEvents ? [...conditions, ...noLaterEventsIn(events, own)] : conditions;
 }
-/** Returns the conditions that the streams of a timer's events remain unchanged. */
-export function noLaterEventsIn(events) {
-    const streams = new Set(events.map((event) => event.stream));
-    return Array.from(streams, (stream) => ({ stream, no_later_events: true }));
+/**
+ * Returns the conditions that the watched streams of a timer remain unchanged. `own` has the streams that the append reads
+ * or writes, if they are known. The test kit omits it, and gets no warning.
+ */
+export function noLaterEventsIn(events, own) {
+    const written = [...new Set(events.map((event) => event.stream))];
+    const shared = written.filter((stream) => own?.has(stream));
+    const watched = shared.length > 0 ? shared : written;
+    if (own && (watched.length > 1 || (own.size > 0 && shared.length === 0)))
+        warnOnce("noLaterEvents watches several streams, or one that the append neither reads nor writes, and any event there stops the timer: " +
+            'name the streams in conditions instead, such as { stream: "hold-7", no_later_events: true }');
+    return watched.map((stream) => ({ stream, no_later_events: true }));
 }

@@ -28,7 +28,7 @@ export function appendBody(
 ): { append: Append; place: Parted } {
   const { stream, conditions = [], settles, read = { position: 0, log: "" }, keyed = false } = circumstances;
   const events = keyed ? tagged(settles, writes.events) : answering(settles, writes.events);
-  const timers = writes.timers.map((timer) => timerBody(cluster, timer, circumstances));
+  const timers = writes.timers.map((timer) => timerBody(cluster, timer, writes.events, circumstances));
   const checked = [...conditions, ...timers.flatMap((timer) => timer.conditions ?? [])];
   const positions = checked.map((condition) => ("after" in condition ? part(condition.after).position : 0));
   return {
@@ -43,8 +43,25 @@ export function appendBody(
   };
 }
 
-function timerBody(cluster: Cluster, timer: NewTimer, { stream, settles }: Circumstances): api.NewTimer {
-  const events = complete(cluster, tagged(settles, [timer.events ?? []].flat() as NewEvent[]), stream, false);
-  const conditions = timerConditions(timer, events, stream);
+/** Returns a timer that is set together with the events `beside`. */
+function timerBody(
+  cluster: Cluster,
+  timer: NewTimer,
+  beside: readonly NewEvent[],
+  circumstances: Circumstances,
+): api.NewTimer {
+  const { stream, settles, keyed } = circumstances;
+  const listed = [timer.events ?? []].flat() as NewEvent[];
+  // With its own IDs, the append may repeat one that had another cause, and its timers must then be the same.
+  const mayRepeat = keyed || beside.every((event) => event.id !== undefined);
+  const events = complete(cluster, mayRepeat ? tagged(settles, listed) : answering(settles, listed), stream, false);
+  const conditions = timerConditions(timer, events, stream, ownStreams(beside, circumstances));
   return { ...timerTime(timer.when), events, conditions, ...(timer.key !== undefined && { key: timer.key }) };
+}
+
+/** Returns the streams that an append reads or writes, or none if a query makes them unknown. */
+function ownStreams(events: readonly NewEvent[], { stream, conditions = [] }: Circumstances): Set<string> {
+  const read = conditions.flatMap((condition) => ("stream" in condition ? [condition.stream] : []));
+  if (read.length < conditions.length) return new Set();
+  return new Set([...read, ...[{ stream }, ...events].flatMap((named) => named.stream ?? [])]);
 }

@@ -5,8 +5,8 @@ import { appendBody } from "./appendbody.js";
 import { Appends } from "./appends.js";
 import type { CheckpointStore } from "./checkpoint.js";
 import { Cluster } from "./cluster.js";
-import { decide, load } from "./decide.js";
-import type { AnyDecider, Decision, LoadOptions } from "./decider.js";
+import { decide, load, missed } from "./decide.js";
+import type { AnyDecider, Decision, Loaded, LoadOptions, Missed } from "./decider.js";
 import {
   apiPath,
   type CallOptions,
@@ -55,6 +55,7 @@ import {
   readEvent,
   streamVersion,
 } from "./lookups.js";
+import { Model } from "./model.js";
 import { checkNames, invalid } from "./names.js";
 import { type NewTimer, noLaterEventsIn, type TimerChange } from "./newtimer.js";
 import { address } from "./nodes.js";
@@ -74,6 +75,7 @@ import {
 } from "./projections.js";
 import { type RequestOptions, rawCall } from "./rawcall.js";
 import { Found, FoundInStream, type FoundRows, type Note, pageSize, withQuery } from "./reading.js";
+import { recorded } from "./record.js";
 import {
   type DeleteOptions,
   type DeleteStreamsOptions,
@@ -169,6 +171,12 @@ export interface AppendOptions {
   /** Further append conditions, all of which must hold. */
   conditions?: readonly api.Condition[] | undefined;
   /**
+   * The `read` of an earlier `load` or `missed`. The append then commits only if no event that it selects has been
+   * appended, erased, deleted or upcast since, and the new events record the selection in their `meta`. After
+   * `ConditionFailed`, `missed` returns the new events. Requires cluster version 9.
+   */
+  decidedOn?: string;
+  /**
    * Consumer group deliveries to acknowledge atomically with the append, which is rejected if one was redelivered to
    * another worker. A `work` handler receives its delivery.
    */
@@ -187,7 +195,7 @@ export interface AppendOptions {
 }
 
 /** The conditions and options of a scheduled append. */
-export interface TimerOptions extends AppendOptions {
+export interface TimerOptions extends Omit<AppendOptions, "decidedOn"> {
   /** Fires only if the streams of the events receive no other event first, and are not deleted. Requires cluster version 10. */
   noLaterEvents?: boolean | undefined;
 }
@@ -248,17 +256,19 @@ export abstract class Client {
     options?: AppendOptions,
   ): Promise<api.Appended>;
   async append(...given: unknown[]): Promise<api.Appended> {
-    const { append, ...context } = this.#appendOf(given);
-    return this.#appends.append(append, context);
+    const { append, decided, ...context } = this.#appendOf(given);
+    if (!decided) return this.#appends.append(append, context);
+    return this.#appends.untilKnown(append, context, decided.conflictIsFinal);
   }
 
   #appendOf(given: unknown[], defaultKey?: string) {
     const stream = typeof given[0] === "string" ? (given.shift() as string) : undefined;
-    const [events, options = {}] = given as [NewEvent | readonly NewEvent[], TimerOptions?];
+    const [events, options = {}] = given as [NewEvent | readonly NewEvent[], (AppendOptions & TimerOptions)?];
     checkOptions("append", options, [
       "version",
       "exists",
       "conditions",
+      "decidedOn",
       "settles",
       "timers",
       "cancelTimers",
@@ -277,15 +287,20 @@ export abstract class Client {
     }
     const listed = [events].flat() as NewEvent[];
     const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
-    const writes = { events: addressed, timers: options.timers ?? [], cancelTimers: options.cancelTimers ?? [] };
+    // An undefined read is rejected, because the append would otherwise be unconditional.
+    const model = "decidedOn" in options ? Model.continuing(this.#cluster, options.decidedOn, signal) : undefined;
+    const decided = model && { conflictIsFinal: all.length === 0 }; // other conditions may hold again after they have failed
+    all.push(...(model?.conditions() ?? [])); // they name their log, so the request need not
+    const written = model ? recorded(addressed, model.selection) : addressed;
+    const writes = { events: written, timers: options.timers ?? [], cancelTimers: options.cancelTimers ?? [] };
     const { append, place } = appendBody(this.#cluster, writes, {
       stream,
       conditions: all,
       settles,
       keyed: key !== undefined,
     });
-    const more = options.noLaterEvents && { conditions: [...all, ...noLaterEventsIn(append.events)] };
-    return { append: { ...append, ...more }, key, place, signal, settles };
+    const more = options.noLaterEvents && { conditions: [...all, ...noLaterEventsIn(append.events, new Set())] };
+    return { append: { ...append, ...more }, key, place, signal, settles, decided };
   }
 
   /**
@@ -345,7 +360,8 @@ export abstract class Client {
     derivedKey?: string,
     replaces?: string,
   ): Promise<api.TimerSet> {
-    const { append, key = newId(), place, signal } = this.#appendOf(given, derivedKey);
+    const { append, key = newId(), place, signal, decided } = this.#appendOf(given, derivedKey);
+    if (decided) throw new TypeError("a timer cannot have decidedOn: pass it to append, together with timers");
     const time = timerTime(when);
     return send(this.#cluster, {
       method: "POST",
@@ -516,12 +532,24 @@ export abstract class Client {
     return decide(this.#cluster, this.#appends, decider);
   }
 
-  /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read. */
-  load<E extends AnyEvent, S>(
-    aggregate: Aggregate<E, S>,
-    options: LoadOptions,
-  ): Promise<{ state: S; position: number }> {
+  /**
+   * Returns the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read.
+   *
+   * If deciding is slow or has side effects, as a call to a language model does, pass the result's `read` to `append` as
+   * `decidedOn`.
+   */
+  load<E extends AnyEvent, S>(aggregate: Aggregate<E, S>, options: LoadOptions): Promise<Loaded<S>> {
     return load(this.#cluster, aggregate, options);
+  }
+
+  /**
+   * Returns the selected events that were appended since a read, and a new read that includes them.
+   *
+   * If selected events were erased, deleted or upcast, or the log was restored, new events do not describe the change. It
+   * then throws `ConditionFailed` or `LogChanged`, and you must load the state again.
+   */
+  missed<E extends AnyEvent = AnyEvent>(read: string, options: CallOptions = {}): Promise<Missed<E>> {
+    return missed(this.#cluster, read, options);
   }
 
   /**

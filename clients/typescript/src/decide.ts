@@ -3,16 +3,28 @@ import { appendBody } from "./appendbody.js";
 import type { Appends } from "./appends.js";
 import { pause } from "./attempt.js";
 import type { Cluster } from "./cluster.js";
-import type { AggregateDecider, AnyDecider, Decider, Decision, LoadOptions, RowDecider } from "./decider.js";
+import type {
+  AggregateDecider,
+  AnyDecider,
+  Decider,
+  Decision,
+  Loaded,
+  LoadOptions,
+  Missed,
+  RowDecider,
+} from "./decider.js";
 import { RowSource } from "./deciderow.js";
+import type { CallOptions } from "./endpoints.js";
 import { ConditionFailed, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
-import type { AnyEvent, NewEvent } from "./events.js";
+import type { AnyEvent, NewEvent, Recorded } from "./events.js";
 import { runCommand } from "./fold.js";
 import { Folded, type StateSource } from "./folded.js";
 import { newId } from "./ids.js";
+import { Model, Stale } from "./model.js";
 import { type TimerChange, type Writes, writesOf } from "./newtimer.js";
 import { watch } from "./objects.js";
 import { checkOptions } from "./options.js";
+import { recorded } from "./record.js";
 import { QueuePlace } from "./turns.js";
 
 /** Returns the current state of an aggregate, and the position at which it was read. */
@@ -20,12 +32,30 @@ export async function load<E extends AnyEvent, S>(
   cluster: Cluster,
   aggregate: Aggregate<E, S>,
   options: LoadOptions,
-): Promise<{ state: S; position: number }> {
+): Promise<Loaded<S>> {
   checkOptions("load", options, ["streams", "query", "failOnErased", "signal"]);
   const source = new Folded(cluster, { ...options, aggregate }, false);
   source.model.inSession = true;
   await source.refresh(true);
-  return { state: source.held.state, position: source.model.place.position };
+  return { state: source.held.state, position: source.model.place.position, read: source.model.encode() };
+}
+
+/** Returns the selected events that were appended since a read. */
+export async function missed<E extends AnyEvent>(
+  cluster: Cluster,
+  read: string,
+  options: CallOptions,
+): Promise<Missed<E>> {
+  checkOptions("missed", options, ["signal"]);
+  const model = Model.continuing(cluster, read, options.signal);
+  try {
+    return { events: (await model.read()) as Recorded<E>[], read: model.encode() };
+  } catch (error) {
+    if (!(error instanceof Stale)) throw error;
+    const detail =
+      "the selected events were erased, deleted or upcast since the read, or the log was restored: load the state again";
+    throw new ConditionFailed({ type: "urn:cairn:error:condition-failed", title: "Stale read", status: 409, detail });
+  }
 }
 
 export function sourceOf<E extends AnyEvent, S>(cluster: Cluster, decider: AnyDecider<E, S>): StateSource<S> {
@@ -65,16 +95,6 @@ interface Outcome extends Writes {
   refusal?: unknown;
 }
 
-/** Distinguishes a record that was copied from another event from an application's own `decided_on`, such as a date. */
-function isRecord(value: unknown): boolean {
-  const isObject = (part: unknown): part is object => typeof part === "object" && part !== null && !Array.isArray(part);
-  const isPart = ([name, part]: [string, unknown]) =>
-    name === "streams"
-      ? Array.isArray(part) && part.every((stream) => typeof stream === "string")
-      : (name === "query" || name === "row") && isObject(part);
-  return isObject(value) && Object.keys(value).length > 0 && Object.entries(value).every(isPart);
-}
-
 export async function outcomeOf<E extends AnyEvent, S>(
   decider: AnyDecider<E, S>,
   source: StateSource<S>,
@@ -85,11 +105,7 @@ export async function outcomeOf<E extends AnyEvent, S>(
     const [state, decided] = await runCommand<E, S, TimerChange>((given) => decider.decide(given), source.held);
     source.held.state = state;
     const writes = writesOf(decided);
-    if (!source.record) return writes;
-    if (writes.events.some(({ meta }) => meta?.["decided_on"] !== undefined && !isRecord(meta["decided_on"])))
-      throw new TypeError("recordDecisions would overwrite meta.decided_on: rename the field, or turn the option off");
-    const events = writes.events.map((event) => ({ ...event, meta: { ...event.meta, decided_on: source.record } }));
-    return { ...writes, events };
+    return source.record ? { ...writes, events: recorded(writes.events, source.record) } : writes;
   } catch (refusal) {
     return { ...writesOf([]), refusal };
   } finally {

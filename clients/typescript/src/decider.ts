@@ -74,6 +74,26 @@ export type AnyDecider<E extends AnyEvent, S> =
 /** Selects the events that `load` folds. */
 export type LoadOptions = Pick<Decider<AnyEvent, unknown>, "streams" | "query" | "failOnErased" | "signal">;
 
+/** The result of `load`. */
+export interface Loaded<S> {
+  state: S;
+  /** The log position at which the state was read. */
+  position: number;
+  /**
+   * Identifies the selection and the moment at which it was loaded. Pass it to `append` as `decidedOn`, or to `missed`. It
+   * contains no event data and grants no permission. Any client of the cluster can use it, in any process or language.
+   */
+  read: string;
+}
+
+/** The result of `missed`. */
+export interface Missed<E extends AnyEvent = AnyEvent> {
+  /** The selected events that were appended since the earlier read, in log order. */
+  events: Recorded<E>[];
+  /** The earlier read, continued to include them. */
+  read: string;
+}
+
 /**
  * The part of a decider that selects events and folds them into a state. Several commands can share it. `B` is the type of
  * `begin`, as in `DecisionModel<E, S, () => S>`.

@@ -34,7 +34,17 @@ export type {
 export type { StateFactory } from "./begin.js";
 export type { AppendOptions, Options, TimerOptions } from "./cairn.js";
 export type { CheckpointStore } from "./checkpoint.js";
-export type { AggregateDecider, Decider, Decision, DecisionModel, LoadOptions, RowDecider, RowKey } from "./decider.js";
+export type {
+  AggregateDecider,
+  Decider,
+  Decision,
+  DecisionModel,
+  Loaded,
+  LoadOptions,
+  Missed,
+  RowDecider,
+  RowKey,
+} from "./decider.js";
 export type { CallOptions } from "./endpoints.js";
 export * from "./errors.js";
 export type { AnyEvent, Erasable, Filter, NewEvent, OfRow, ReadOptions, Recorded } from "./events.js";

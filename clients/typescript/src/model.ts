@@ -4,7 +4,8 @@ import type { Cluster } from "./cluster.js";
 import { ConditionFailed, Deleted, NotFound } from "./errors.js";
 import { eventPages, type NewEvent, type Recorded, readCall, schemasOf, streamPath, type Validity } from "./events.js";
 import { type Source, systemConditions } from "./fallback.js";
-import type { Parted } from "./history.js";
+import { type Parted, part } from "./history.js";
+import { invalid } from "./names.js";
 
 const maxConditions = 64;
 /** If erasures, deletions or schema changes invalidate its reads, `decide` tries this many times, or more within `retryFor`. */
@@ -18,6 +19,27 @@ export interface Cursor {
   readonly place: Parted;
   readonly versions: ReadonlyMap<string, number>;
   readonly basis: string | undefined;
+}
+
+/** The JSON encoding of a read, which all clients share. */
+interface ReadForm {
+  basis: string;
+  streams: string[];
+  versions: number[];
+  query?: api.Query;
+}
+
+function decodeRead(read: string): ReadForm {
+  try {
+    const form: ReadForm = JSON.parse(read);
+    const { basis, streams, versions, query, ...unknown } = form;
+    const hasVersions = streams.length === versions.length && versions.every(Number.isSafeInteger);
+    const selects = streams.length > 0 ? streams.every(Boolean) : Boolean(query);
+    if (/^[1-9]\d*@./.test(basis) && hasVersions && selects && Object.keys(unknown).length === 0) return form;
+  } catch {} // reported below
+  throw invalid(
+    `${String(read).slice(0, 40)} is not a read: pass the member read of the result of load or missed unchanged`,
+  );
 }
 
 /** Reads the events that a `decide` call selects, and builds the append conditions that detect changes to them. */
@@ -51,6 +73,31 @@ export class Model {
     this.#versions = new Map(streams.map((stream) => [stream, 0]));
     this.#query = query;
     this.signal = signal;
+  }
+
+  /** Returns a model that continues the result of `encode`. */
+  static continuing(cluster: Cluster, read: string, signal: AbortSignal | undefined): Model {
+    const { basis, streams, versions, query } = decodeRead(read);
+    const model = new Model(cluster, streams, query, signal);
+    model.reset({ place: part(basis), versions: new Map(streams.map((name, i) => [name, versions[i] ?? 0])), basis });
+    return model;
+  }
+
+  /** Returns the last read as a string. */
+  encode(): string {
+    const form: ReadForm = {
+      basis: `${this.place.position}@${this.place.log}`,
+      streams: [...this.#versions.keys()],
+      versions: [...this.#versions.values()],
+      ...(this.#query && { query: this.#query }),
+    };
+    return JSON.stringify(form);
+  }
+
+  /** The value of `meta.decided_on`. */
+  get selection(): object {
+    const streams = [...this.#versions.keys()];
+    return { ...(streams.length > 0 && { streams }), ...(this.#query && { query: this.#query }) };
   }
 
   get cursor(): Cursor {

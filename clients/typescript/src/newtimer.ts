@@ -1,7 +1,7 @@
 import type * as api from "./api.js";
 import type { AnyEvent, NewEvent } from "./events.js";
 import { invalid } from "./names.js";
-import { checkOptions } from "./options.js";
+import { checkOptions, warnOnce } from "./options.js";
 
 /** A timer to set atomically with an append. Events without a stream, and `version`, refer to the append's stream. */
 export interface NewTimer {
@@ -9,7 +9,9 @@ export interface NewTimer {
   when: Date | string;
   events: NewEvent | readonly NewEvent[];
   /**
-   * Fires only if the streams of the timer's events receive no other event after this append, and are not deleted.
+   * Fires only if the watched streams receive no other event after this append, and are not deleted. It watches the
+   * streams of the timer's events that the append itself reads or writes, or all of them if there is none or the append
+   * has a query. To watch other streams, use conditions such as `{ stream: "hold-7", no_later_events: true }` instead.
    * Requires cluster version 10.
    */
   noLaterEvents?: boolean | undefined;
@@ -58,11 +60,15 @@ export function writesOf(all: readonly Write[]): Writes {
   };
 }
 
-/** Validates a timer's options, and returns all its conditions. `events` are its events, and `stream` is the append's stream. */
+/**
+ * Validates a timer's options, and returns all its conditions. `events` are its events, `stream` is the append's stream,
+ * and `own` is as in `noLaterEventsIn`.
+ */
 export function timerConditions(
   timer: NewTimer,
   events: readonly api.NewStreamEvent[],
   stream: string | undefined,
+  own?: ReadonlySet<string>,
 ): api.Condition[] {
   checkOptions("a timer", timer, ["when", "events", "noLaterEvents", "version", "conditions", "key"]);
   const conditions = [...(timer.conditions ?? [])];
@@ -70,11 +76,21 @@ export function timerConditions(
     if (stream === undefined) throw new TypeError("a timer's version needs a stream; use conditions for several");
     conditions.push({ stream, version: timer.version });
   }
-  return timer.noLaterEvents ? [...conditions, ...noLaterEventsIn(events)] : conditions;
+  return timer.noLaterEvents ? [...conditions, ...noLaterEventsIn(events, own)] : conditions;
 }
 
-/** Returns the conditions that the streams of a timer's events remain unchanged. */
-export function noLaterEventsIn(events: readonly api.NewStreamEvent[]): api.Condition[] {
-  const streams = new Set(events.map((event) => event.stream));
-  return Array.from(streams, (stream) => ({ stream, no_later_events: true }));
+/**
+ * Returns the conditions that the watched streams of a timer remain unchanged. `own` has the streams that the append reads
+ * or writes, if they are known. The test kit omits it, and gets no warning.
+ */
+export function noLaterEventsIn(events: readonly api.NewStreamEvent[], own?: ReadonlySet<string>): api.Condition[] {
+  const written = [...new Set(events.map((event) => event.stream))];
+  const shared = written.filter((stream) => own?.has(stream));
+  const watched = shared.length > 0 ? shared : written;
+  if (own && (watched.length > 1 || (own.size > 0 && shared.length === 0)))
+    warnOnce(
+      "noLaterEvents watches several streams, or one that the append neither reads nor writes, and any event there stops the timer: " +
+        'name the streams in conditions instead, such as { stream: "hold-7", no_later_events: true }',
+    );
+  return watched.map((stream) => ({ stream, no_later_events: true }));
 }

@@ -93,6 +93,8 @@ class Program {
   #other: Cairn;
   readonly #nodes: FaultyNodes;
   readonly #folder: string;
+  /** The read of the last `load` or `missed`. */
+  #read = "";
   readonly #begin = { n: 0 };
   readonly #aggregate = aggregate({ begin: () => ({ n: 0 }), fold: summing(() => ({ n: 0 })) });
 
@@ -144,6 +146,7 @@ class Program {
     const when = given.in ?? given.at;
     const options = optionsOf(given, "stream", "events", "projection", "in", "at", "id");
     if (given.timers) options.timers = given.timers.map((timer: Arguments) => optionsOf(timer));
+    if (options.decidedOn === true) options.decidedOn = this.#read;
     switch (call) {
       case "hand_over":
         this.#cairn = this.#other;
@@ -196,8 +199,16 @@ class Program {
         return cairn.truncate(stream, options);
       case "decide":
         return this.#decide(options);
-      case "load":
-        return { state: (await cairn.load(this.#aggregate, options)).state.n };
+      case "load": {
+        const { state, read } = await cairn.load(this.#aggregate, options);
+        this.#read = read;
+        return { state: state.n, read: parse(read) };
+      }
+      case "missed": {
+        const missed = await cairn.missed(this.#read);
+        this.#read = missed.read;
+        return missed;
+      }
       case "follow":
         return this.#follow(given, step.meanwhile ?? []);
       case "follow_rows":

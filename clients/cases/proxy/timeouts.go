@@ -1,0 +1,42 @@
+package main
+
+// timeoutCases extends the hold of the manual by one step each.
+func timeoutCases() (cases []object) {
+	add := func(name string, steps ...object) {
+		cases = append(cases, object{"name": "timeouts: " + name, "steps": steps})
+	}
+	setting := func(timers ...object) object { return object{"timers": timers} }
+	expired := object{"stream": "hold-1", "type": "Expired"}
+	restocking := setting(expiry.with(object{"events": []object{{"stream": "stock-1", "type": "Returned"}, expired}}))
+	takeStock := perform(appendOf(object{"stream": "stock-1", "type": "Taken"}))
+	reminder := object{"when": "5m", "no_later_events": true, "events": []object{{"stream": "hold-1", "type": "Reminded"}}}
+
+	for _, w := range ways {
+		if w.refusesTimers != nil {
+			continue
+		}
+		then := func(more object, steps ...object) []object { return append(w.write(held, more), steps...) }
+		add(w.name+" expires a hold and returns its item, although the stock has changed",
+			then(restocking, takeStock, passAnHour, holdHas("Held", "Expired"))...)
+		add(w.name+" does not return the item of a paid hold", then(restocking, pay, passAnHour, holdHas("Held", "Paid"))...)
+		add(w.name+" expires a hold after a reminder", then(setting(reminder, expiry), passAnHour, holdHas("Held", "Reminded", "Expired"))...)
+	}
+
+	both := object{"streams": []string{"hold-1", "stock-1"}, "below": 1}
+	add("a timer watches all its streams that the decision has read", deciding(both, held, restocking), takeStock, passAnHour, holdHas("Held"))
+	elsewhere := setting(expiry.with(object{"events": []object{{"stream": "stock-1", "type": "Idle"}}}))
+	add("a timer that writes only to another stream watches that one", deciding(ofHold, held, elsewhere), takeStock, passAnHour,
+		object{"read": object{"stream": "stock-1"}, "see": []object{{"type": "Taken"}}})
+
+	group := perform(call("PUT", "/v1/groups/desk", object{"match": object{"types": []string{"Ordered"}}}))
+	order := perform(appendOf(object{"stream": "order-1", "type": "Ordered", "id": "placed", "correlation_id": "sale"}))
+	caused := object{"causation_id": "placed", "correlation_id": "sale"}
+	bothCaused := holdHas().sees([]object{caused, caused})
+	add("a worker's timer keeps the cause", group, order, working(object{"add": held}.with(expires)), passAnHour, bothCaused)
+	add("a deciding worker's timer keeps the cause", group, order, working(deciding(ofHold, held, expires)), passAnHour, bothCaused)
+	own := held.with(object{"id": "own"})
+	add("a worker with its own IDs can repeat an append that had no cause", group, appending(own, expires), order,
+		working(object{"add": own}.with(expires)), perform(call("GET", "/v1/groups/desk/parked", nil)).sees(object{"parked": []object{}}),
+		passAnHour, holdHas("Held", "Expired"))
+	return cases
+}
