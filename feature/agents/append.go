@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -32,13 +31,15 @@ type appendArguments struct {
 	As       string      `json:"as"`
 	Events   []newEvent  `json:"events"`
 	LookedAt logPosition `json:"looked_at"`
+	Streams  []string    `json:"streams"`
 	Tags     []string    `json:"tags"`
 	Because  logPosition `json:"because"`
 }
 
 // appendEvents implements the append_events tool, with optimistic concurrency control. The agent passes looked_at, the
-// log position of its last read. The append succeeds only if no event has since been added to its streams, or with the
-// given tags. Otherwise the result lists the events that the agent missed, so that it can decide again.
+// log position of its last read. The append succeeds only if its streams, the further streams and the events with the given
+// tags are unchanged since, and its events record that selection. Otherwise the result lists the events that the agent
+// missed, so that it can decide again.
 func (b *toolset) appendEvents(ctx context.Context, args appendArguments) (*answer, error) {
 	if len(args.Events) == 0 {
 		return nil, argumentErrorf("append_events needs an event in events")
@@ -57,33 +58,23 @@ func (b *toolset) appendEvents(ctx context.Context, args appendArguments) (*answ
 		return nil, err
 	}
 
-	seenVersions, err := b.versions(ctx, events, &args.LookedAt)
+	read, err := b.readOf(ctx, events, &args)
 	if err != nil {
 		return nil, err
 	}
-	request := event.Append{Events: events}
-	for _, stream := range slices.Sorted(maps.Keys(seenVersions)) {
-		c := event.Condition{Kind: event.StreamAtVersion, Stream: stream, Version: seenVersions[stream], Log: args.LookedAt.log}
-		if c.Version == 0 {
-			c = event.Condition{Kind: event.StreamMissing, Stream: stream}
-		}
-		request.Conditions = append(request.Conditions, c)
+	record, err := read.record()
+	if err != nil {
+		return nil, err
 	}
-	tagged := event.Query{Items: []event.QueryItem{{Tags: args.Tags}}}
-	if len(args.Tags) > 0 {
-		request.Conditions = append(request.Conditions, event.Condition{
-			Kind:  event.NoMatch,
-			Query: tagged,
-			After: args.LookedAt.position,
-			Log:   args.LookedAt.log,
-		})
+	for i := range events {
+		events[i].Meta = record
 	}
 
-	result, err := b.c.AppendMany(ctx, request)
+	result, err := b.c.AppendMany(ctx, event.Append{Events: events, Conditions: read.conditions()})
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed && !client.IsUnknown(err) {
-		return b.answerConflict(ctx, seenVersions, tagged, args.LookedAt)
+		return b.answerConflict(ctx, read)
 	}
-	return answerAppend(&result, events, args.LookedAt.log, err)
+	return answerAppend(&result, events, read.at.log, err)
 }
 
 // newEvents validates the drafts and converts them to events with fresh IDs. If the IDs were derived from the
@@ -154,41 +145,6 @@ func containsJSON(data jsontext.Value) bool {
 	return err == nil && (inner.Kind() == '{' || inner.Kind() == '[') && inner.IsValid()
 }
 
-// versions returns the version of each event's stream at the position of the agent's last read. It sets looked.log to
-// the current log ID if it is empty.
-func (b *toolset) versions(ctx context.Context, events []event.Event, looked *logPosition) (map[string]uint64, error) {
-	if looked.log == "" {
-		var err error
-		if _, looked.log, err = b.c.Position(ctx); err != nil {
-			return nil, err
-		}
-	}
-
-	seen := make(map[string]uint64)
-	for i := range events {
-		stream := events[i].Stream
-		if _, known := seen[stream]; known {
-			continue
-		}
-		var page client.Page
-		if looked.position > 0 { // AtPosition 0 would read the current state
-			var err error
-			page, err = b.c.ReadStream(ctx, stream, client.ReadOptions{
-				AtPosition: looked.position,
-				Log:        looked.log,
-				Descending: true,
-				Limit:      1,
-				Preview:    1,
-			})
-			if err != nil && !client.IsNotFound(err) {
-				return nil, fmt.Errorf("looked_at: %w", err)
-			}
-		}
-		seen[stream] = page.Version
-	}
-	return seen, nil
-}
-
 // answerAppend formats the outcome of an append. A rejection other than a permission error is a normal tool result,
 // because some agent runtimes abort on a tool error.
 func answerAppend(r *client.Result, events []event.Event, log string, err error) (*answer, error) {
@@ -225,12 +181,23 @@ func (out *answer) refused(p *client.Problem) {
 	}
 }
 
-// answerConflict lists the events that the agent missed and that made its append conflict: those after the stream versions in seen, and
-// those that match the query tagged and follow looked, the position of its last read.
-func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, tagged event.Query, looked logPosition) (*answer, error) {
+// answerConflict lists the events that the agent has missed since its read, and that made its append conflict.
+func (b *toolset) answerConflict(ctx context.Context, read *lastRead) (*answer, error) {
 	position, log, err := b.c.Position(ctx)
 	if err != nil {
 		return nil, err
+	}
+
+	// This check follows the position, so that the new looked_at cannot skip a change.
+	rewritten, err := b.isRewritten(ctx, read)
+	if err != nil {
+		return nil, err
+	}
+	out := new(answer)
+	if rewritten {
+		out.printf("Nothing was appended. Since your last read, events that it covers were erased, deleted or given a new schema, or the log was restored.")
+		out.printf("Read them again before you decide whether to append.")
+		return out, nil
 	}
 
 	shownThrough := logPosition{position: position, log: log}
@@ -247,16 +214,16 @@ func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, ta
 	}
 
 	options := client.ReadOptions{AtPosition: position, Log: log, Limit: maxLines, Preview: maxListed}
-	for stream, version := range seen {
+	for stream, version := range read.versions {
 		options.From = version + 1
 		if err := collect(b.c.ReadStream(ctx, stream, options)); err != nil {
 			return nil, err
 		}
 	}
 	options.From = 0
-	if len(tagged.Items[0].Tags) > 0 {
-		options.After = looked.position
-		if err := collect(b.c.Events(ctx, event.Filter{Query: tagged}, options)); err != nil {
+	if !read.tagged.IsZero() {
+		options.After = read.at.position
+		if err := collect(b.c.Events(ctx, event.Filter{Query: read.tagged}, options)); err != nil {
 			return nil, err
 		}
 	}
@@ -265,9 +232,8 @@ func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, ta
 	slices.SortFunc(missed, func(a, b event.Event) int { return cmp.Compare(a.Position, b.Position) })
 	missed = slices.CompactFunc(missed, func(a, b event.Event) bool { return a.Position == b.Position })
 
-	out := new(answer)
 	out.printf("Nothing was appended. These events were appended since your last read:")
-	lastShown := looked.position
+	lastShown := read.at.position
 	for i := range missed {
 		if missed[i].Position > shownThrough.position {
 			break
