@@ -4,7 +4,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
+	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/event"
 )
@@ -138,5 +140,34 @@ func TestTrace_CloudEvents(t *testing.T) {
 	}
 	if got := f.ok(t, "", "trace", "c", "-o", "text"); !strings.Contains(got, "└─ Answered") {
 		t.Errorf("got\n%s", got)
+	}
+}
+
+// A worker uses the ID of an event without a correlation ID as the correlation ID of its results.
+func TestTrace_IncludesStart(t *testing.T) {
+	t.Parallel()
+	f := newTestNode(t)
+	f.ok(t, "", "group", "put", "mailer", "--type", "OrderPlaced")
+	f.Add(event.Event{Stream: "order-7", Type: "OrderPlaced", ID: "placed", IDChosen: true})
+	c, err := client.New(client.Config{Nodes: []string{f.URL}, Fixed: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	leased, err := c.Lease(t.Context(), "mailer", client.LeaseOptions{Worker: "w", Wait: time.Minute})
+	if err != nil || len(leased) != 1 {
+		t.Fatalf("got %d deliveries and %v, want one", len(leased), err)
+	}
+	if _, err := c.Append(t.Context(), "mail-7", []event.Event{{Type: "MailSent"}}, client.Settles(leased[0])); err != nil {
+		t.Fatal(err)
+	}
+	f.Add(event.Event{Stream: "order-8", Type: "OrderPlaced", ID: "other", IDChosen: true},
+		event.Event{Stream: "order-8", Type: "MailSent", CorrelationID: "other", CausationID: "other"})
+
+	for _, id := range []string{"placed", "other"} {
+		lines := strings.Split(f.ok(t, "", "trace", id, "-o", "text"), "\n")
+		if !strings.HasPrefix(lines[1], "OrderPlaced ") || !strings.HasPrefix(lines[2], "└─ MailSent ") {
+			t.Errorf("got\n%s\nwant OrderPlaced above MailSent", strings.Join(lines, "\n"))
+		}
 	}
 }

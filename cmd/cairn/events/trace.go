@@ -2,9 +2,13 @@ package events
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +25,9 @@ func NewTrace(a *cli.App) *cobra.Command {
 		Short: "Show the causation tree for a correlation ID",
 		Long: `Show the events that share a correlation ID as a tree. An event's children are the events
 whose causation ID is its ID. AFTER is the time since the first event.
+
+If a worker or a workflow handles an event that has no correlation ID, it uses that event's ID
+instead. The tree then starts with that event.
 
 Compensating events are marked with the event that they compensate. If an event's cause has
 a different correlation ID or none, the event starts a new tree and is marked with its cause.
@@ -49,6 +56,14 @@ func trace(ctx context.Context, a *cli.App, c *client.Client, id string) error {
 	if len(events) == 0 {
 		return fmt.Errorf("no event has the correlation id %q", id)
 	}
+	first, err := startOf(ctx, c, id, events)
+	if err != nil {
+		return err
+	}
+	if first != nil {
+		place, _ := slices.BinarySearchFunc(events, first.Position, func(e event.Event, p uint64) int { return cmp.Compare(e.Position, p) })
+		events = slices.Insert(events, place, *first)
+	}
 	lines := traced(events)
 	if a.Text() {
 		return drawTrace(a, lines)
@@ -62,6 +77,38 @@ func trace(ctx context.Context, a *cli.App, c *client.Client, id string) error {
 		fmt.Fprintf(w, ",%s\n", event.AppendJSON(nil, line.event)[1:]) // the event's members, without its opening brace
 	}
 	return w.Flush() // returns the first write error
+}
+
+// startOf returns the event that has the correlation ID as its own ID but is not among events, or nil. Workers and workflows
+// use the ID of an event that has no correlation ID. IDs are indexed only by stream, so it looks at the deliveries that the
+// first direct effects have acknowledged, and in their streams.
+func startOf(ctx context.Context, c *client.Client, id string, events []event.Event) (*event.Event, error) {
+	if slices.ContainsFunc(events, func(e event.Event) bool { return e.ID == id }) {
+		return nil, nil
+	}
+	var lookups []func() (event.Event, error)
+	for i := range events {
+		effect := &events[i]
+		if effect.CausationID != id {
+			continue
+		}
+		for _, s := range effect.Settles {
+			lookups = append(lookups, func() (event.Event, error) { return c.Event(ctx, s.Position) })
+		}
+		lookups = append(lookups, func() (event.Event, error) { return c.EventByID(ctx, effect.Stream, id, client.ReadOptions{}) })
+	}
+
+	const maxLookups = 32
+	for _, lookup := range lookups[:min(len(lookups), maxLookups)] {
+		e, err := lookup()
+		if p, ok := errors.AsType[*client.Problem](err); ok && p.Status < http.StatusInternalServerError {
+			continue // it does not exist, was deleted, or is not readable with this token
+		}
+		if err != nil || e.ID == id {
+			return &e, err
+		}
+	}
+	return nil, nil
 }
 
 // traceLine is an event and its place in the tree.
