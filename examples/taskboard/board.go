@@ -65,6 +65,33 @@ func (b board) add(ctx context.Context, id string, cost int, title string) error
 	return err
 }
 
+// task is the state of one task.
+type task struct{ added, finished bool }
+
+func (t *task) fold(e *event.Event) error {
+	switch e.Type {
+	case "TaskAdded":
+		t.added = true
+	case "TaskDeclined", "TaskWithdrawn", "TaskCompleted":
+		t.finished = true
+	}
+	return nil
+}
+
+func (b board) withdraw(ctx context.Context, id string) error {
+	_, err := client.Decide(ctx, b.c, client.Decider[task]{
+		Streams: []string{b.prefix + "task-" + id},
+		Fold:    (*task).fold,
+		Decide: func(t *task) ([]event.Event, error) {
+			if !t.added || t.finished {
+				return nil, fmt.Errorf("task %s does not exist, or has finished", id)
+			}
+			return fact{}.as("TaskWithdrawn"), nil
+		},
+	})
+	return err
+}
+
 // search returns a page of the tasks whose titles contain text, and their total.
 func (b board) search(ctx context.Context, text, after string) (client.RowPage, error) {
 	return b.c.RowsPage(ctx, "task", client.RowsOptions{

@@ -22,6 +22,7 @@ const usage = `Usage: taskboard [FLAGS] COMMAND
   setup              define the projection and the tenant's consumer group
   fund AMOUNT        add to the budget
   add ID COST TITLE  put a task on the board
+  withdraw ID        take a task off the board, even while an agent works on it
   list [TEXT]        show the first tasks whose titles contain TEXT
   work AGENT         work on tasks until Ctrl-C
   refund AGENT       compensate all claims of an agent
@@ -79,6 +80,8 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 			return err
 		}
 		return b.add(ctx, flags.Arg(1), cost, flags.Arg(3))
+	case name == "withdraw" && n == 2:
+		return b.withdraw(ctx, flags.Arg(1))
 	case name == "list" && n <= 2:
 		return list(ctx, b, flags.Arg(1), stdout)
 	case name == "work" && n == 2:

@@ -83,6 +83,41 @@ func TestTaskboard(t *testing.T) {
 	checkLivePage(t, b, node)
 }
 
+// The task changes while its agent thinks.
+func TestTaskboard_SlowAgent(t *testing.T) {
+	ctx := t.Context()
+	c := must(client.New(client.Config{Nodes: []string{testnode.Start(t)}}))
+	defer c.Close()
+	b := must(newBoard(c, "acme"))
+	if err := errors.Join(b.setUp(ctx), b.fund(ctx, 10)); err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		id, want  string
+		meanwhile func() error
+	}{
+		{"1", "TaskCompleted", func() error { return b.refund(ctx, "ann") }},
+		{"2", "TaskWithdrawn", func() error { return b.withdraw(ctx, "2") }},
+	} {
+		if err := b.add(ctx, test.id, 1, "Think"); err != nil {
+			t.Fatal(err)
+		}
+		var leased []*client.Delivery
+		eventually.True(t, "the task is delivered", func() bool {
+			leased = must(c.Lease(ctx, b.group, client.LeaseOptions{Worker: "ann"}))
+			return len(leased) > 0
+		})
+		d := leased[0]
+		must(b.claim(ctx, d.Event.Stream, "ann"))
+		if err := b.complete(ctx, d, "ann", test.meanwhile); err != nil {
+			t.Fatal(err)
+		}
+		if got := must(c.ReadStream(ctx, d.Event.Stream, client.ReadOptions{Descending: true})).Events[0].Type; got != test.want {
+			t.Errorf("the task ends with %s, want %s", got, test.want)
+		}
+	}
+}
+
 func checkLivePage(t *testing.T, b board, node string) {
 	server := httptest.NewServer(routes(b.c, node))
 	defer server.Close()
