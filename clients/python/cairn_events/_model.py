@@ -86,8 +86,10 @@ class Model:
 
     def encode(self) -> str:
         """Return the last read, in the format that all clients share."""
-        form = {"basis": f"{self.position}@{self.log}", "streams": list(self._versions), "versions": list(self._versions.values())}
-        return encode({**form, "query": self.query} if self.query else form)
+        form: dict[str, object] = {"basis": f"{self.position}@{self.log}", "streams": list(self._versions), "versions": list(self._versions.values())}
+        if self.query:
+            form["query"] = self.query
+        return encode(form)
 
     def selection(self) -> dict[str, object]:
         """Return the value of meta["decided_on"]."""

@@ -59,7 +59,7 @@ class Recorded(unittest.TestCase):
 
             ticket = names["ticket"]
             self.assertEqual((ticket.state, ticket.position), ticket)
-            self.assertEqual(ticket.read, pickle.loads(pickle.dumps(ticket)).read)  # noqa: S301 - as a job queue does
+            self.assertEqual(ticket.read, pickle.loads(pickle.dumps(ticket)).read)
             lost: Any = None
             with self.assertRaisesRegex(ValueError, "is not a read"):
                 cairn.append("acme.ticket-7", Event("RefundApproved"), decided_on=lost)
