@@ -82,7 +82,7 @@ export interface AppendOptions {
     /**
      * The `read` of an earlier `load` or `missed`. The append then commits only if no event that it selects has been
      * appended, erased, deleted or upcast since, and the new events record the selection in their `meta`. After
-     * `ConditionFailed`, `missed` returns the new events. Requires cluster version 9.
+     * `ConditionFailed`, `missed` returns the new events. Requires cluster version 9, and is not valid in `appendAt`.
      */
     decidedOn?: string;
     /**
@@ -103,7 +103,7 @@ export interface AppendOptions {
     signal?: AbortSignal | undefined;
 }
 /** The conditions and options of a scheduled append. */
-export interface TimerOptions extends Omit<AppendOptions, "decidedOn"> {
+export interface TimerOptions extends AppendOptions {
     /** Fires only if the streams of the events receive no other event first, and are not deleted. Requires cluster version 10. */
     noLaterEvents?: boolean | undefined;
 }

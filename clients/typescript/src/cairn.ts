@@ -173,7 +173,7 @@ export interface AppendOptions {
   /**
    * The `read` of an earlier `load` or `missed`. The append then commits only if no event that it selects has been
    * appended, erased, deleted or upcast since, and the new events record the selection in their `meta`. After
-   * `ConditionFailed`, `missed` returns the new events. Requires cluster version 9.
+   * `ConditionFailed`, `missed` returns the new events. Requires cluster version 9, and is not valid in `appendAt`.
    */
   decidedOn?: string;
   /**
@@ -195,7 +195,7 @@ export interface AppendOptions {
 }
 
 /** The conditions and options of a scheduled append. */
-export interface TimerOptions extends Omit<AppendOptions, "decidedOn"> {
+export interface TimerOptions extends AppendOptions {
   /** Fires only if the streams of the events receive no other event first, and are not deleted. Requires cluster version 10. */
   noLaterEvents?: boolean | undefined;
 }
@@ -263,7 +263,7 @@ export abstract class Client {
 
   #appendOf(given: unknown[], defaultKey?: string) {
     const stream = typeof given[0] === "string" ? (given.shift() as string) : undefined;
-    const [events, options = {}] = given as [NewEvent | readonly NewEvent[], (AppendOptions & TimerOptions)?];
+    const [events, options = {}] = given as [NewEvent | readonly NewEvent[], TimerOptions?];
     checkOptions("append", options, [
       "version",
       "exists",
