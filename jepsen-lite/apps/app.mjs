@@ -2,14 +2,14 @@
 // Its types are in comments, so that Node.js runs it without a compiler.
 import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
-import { aggregate, Cairn, CairnError, Erased, OutcomeUnknown } from "../../clients/typescript/dist/index.js";
+import { aggregate, Cairn, CairnError, ConditionFailed, Erased, OutcomeUnknown } from "../../clients/typescript/dist/index.js";
 
 /**
- * @import { Delivery, NewEvent, Process, Recorded, TimerChange } from "../../clients/typescript/dist/index.js"
+ * @import { Delivery, Loaded, NewEvent, Process, Recorded, TimerChange } from "../../clients/typescript/dist/index.js"
  * @typedef {{ type: string, data: { note: string } }} Entry
  * @typedef {{ notes: string[] }} State
  * @typedef {{ events?: NewEvent<Entry>[], reject?: boolean }} Choice
- * @typedef {Partial<Record<"load" | "cached" | "linearizable" | "fail_on_erased", boolean>>} Flags
+ * @typedef {Partial<Record<"load" | "thinks" | "cached" | "linearizable" | "fail_on_erased", boolean>>} Flags
  * @typedef {{ stream: string, after: number, type: string, tag: string, timer: string, cancels_timer: boolean }} HoldCommand
  * @typedef {Flags & { streams?: string[], tag?: string, types?: string[], row?: string, hold?: HoldCommand }} Call
  * @typedef {{ id: number, call: Call }} Request
@@ -82,6 +82,34 @@ const timeout = async (p) => {
   else await p.decide("HoldChecked", { ...counting, streams: [stream], decide: expire });
 };
 
+const thinkerTries = 30;
+
+/**
+ * Follows the manual's recipe for agents.
+ * @type {(load: () => Promise<Loaded<State>>, decide: (state: State) => Promise<NewEvent<Entry>[]>, settles: Delivery[]) => Promise<Returned>}
+ */
+const think = async (load, decide, settles) => {
+  let { state, read } = await load();
+  for (let tries = 1; ; tries++) {
+    const events = await decide(state);
+    if (events.length === 0) return { result: "empty", state: state.notes };
+    try {
+      const appended = await cairn.append(events, { decidedOn: read, settles });
+      return { result: "committed", state: state.notes, position: appended.last_position };
+    } catch (error) {
+      if (!(error instanceof ConditionFailed) || tries === thinkerTries) throw error;
+    }
+    try {
+      const missed = await cairn.missed(read);
+      for (const event of missed.events) state = fold(state, /** @type {Recorded<Entry>} */ (event));
+      read = missed.read;
+    } catch (error) {
+      if (!(error instanceof ConditionFailed)) throw error;
+      ({ state, read } = await load());
+    }
+  }
+};
+
 /** @type {(request: Request, settles: Delivery[]) => Promise<Returned>} */
 const perform = async ({ id, call }, settles) => {
   if (call.hold) return command(call.hold);
@@ -99,8 +127,10 @@ const perform = async ({ id, call }, settles) => {
     ...(call.tag && { query: [{ tags: [call.tag], ...(call.types && { types: call.types }) }] }),
     failOnErased: call.fail_on_erased ?? false,
   };
+  const load = () => cairn.load(call.cached ? cached : aggregate({ begin, fold }), selection);
+  if (call.thinks) return think(load, decide, settles);
   if (call.load) {
-    const { state, position } = await cairn.load(call.cached ? cached : aggregate({ begin, fold }), selection);
+    const { state, position } = await load();
     return { result: "loaded", state: state.notes, position };
   }
   const source = call.row

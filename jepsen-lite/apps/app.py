@@ -11,14 +11,17 @@ import time
 import traceback
 from collections.abc import Callable
 from datetime import timedelta
+from functools import reduce
 from queue import Empty, SimpleQueue
 from typing import Any
 
-from cairn_events import Aggregate, Cairn, CancelTimer, Delivery, Event, NewTimer, Process, Step
-from cairn_events.errors import CairnError, Erased, OutcomeUnknown
+from cairn_events import Aggregate, Cairn, CancelTimer, Delivery, Event, Loaded, NewTimer, Process, Step
+from cairn_events.errors import CairnError, ConditionFailed, Erased, OutcomeUnknown
 
 Message = dict[str, Any]
 State = dict[str, list[str]]
+
+THINKER_TRIES = 30
 
 
 class Rejected(Exception):
@@ -149,9 +152,15 @@ class App:
         source = {name: call[name] for name in ("streams", "fail_on_erased") if name in call}
         if "tag" in call:
             source["query"] = [{"tags": [call["tag"]]} | ({"types": call["types"]} if "types" in call else {})]
+
+        def load() -> Loaded[State]:
+            return self.cairn.load(self.aggregate if call.get("cached") else Aggregate(begin=begin, fold=fold, entries=0), **source)
+
         if call.get("load"):
-            state, position = self.cairn.load(self.aggregate if call.get("cached") else Aggregate(begin=begin, fold=fold, entries=0), **source)
+            state, position = load()
             return {"result": "loaded", "state": state["notes"], "position": position}
+        if call.get("thinks"):
+            return self.think(load, decide, delivery)
         if "row" in call:
             source = {"row": (call["row"], call["streams"][0])}
         elif call.get("cached"):
@@ -162,6 +171,26 @@ class App:
         if made.appended is None:
             return {"result": "empty", "state": made.state["notes"]}
         return {"result": "committed", "state": made.state["notes"], "position": made.appended["last_position"]}
+
+    def think(self, load: Callable[[], Loaded[State]], decide: Callable[[State], list[Event]], delivery: Delivery | None) -> Message:
+        """Follow the manual's recipe for agents."""
+        loaded = load()
+        state, read, tries = loaded.state, loaded.read, 0
+        while events := decide(state):
+            tries += 1
+            try:
+                appended = self.cairn.append(None, events, decided_on=read, settles=delivery)
+                return {"result": "committed", "state": state["notes"], "position": appended["last_position"]}
+            except ConditionFailed:
+                if tries == THINKER_TRIES:
+                    raise
+            try:
+                missed, read = self.cairn.missed(read)
+                state = reduce(fold, missed, state)
+            except ConditionFailed:
+                loaded = load()
+                state, read = loaded.state, loaded.read
+        return {"result": "empty", "state": state["notes"]}
 
 
 if __name__ == "__main__":

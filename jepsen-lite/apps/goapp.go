@@ -77,13 +77,13 @@ func (a *goApp) Call(ctx context.Context, call history.Call, decide Callback) hi
 	}
 	d := a.decider(call, decide)
 	if !call.Settles {
-		return a.run(ctx, d, call.Load)
+		return a.run(ctx, d, &call)
 	}
 	returned := make(chan history.Return)
 	select {
 	case a.waiting <- func(delivery *client.Delivery) {
 		d.Settles = delivery
-		returned <- a.run(ctx, d, false)
+		returned <- a.run(ctx, d, &call)
 	}:
 		return <-returned
 	case <-ctx.Done():
@@ -119,8 +119,11 @@ func (a *goApp) decider(call history.Call, decide Callback) client.Decider[state
 	return d
 }
 
-func (a *goApp) run(ctx context.Context, d client.Decider[state], load bool) history.Return {
-	if load {
+func (a *goApp) run(ctx context.Context, d client.Decider[state], call *history.Call) history.Return {
+	if call.Thinks {
+		return a.think(ctx, d)
+	}
+	if call.Load {
 		s, position, err := client.Load(ctx, a.client, d)
 		if err != nil {
 			return failure(ctx, err)
@@ -135,6 +138,47 @@ func (a *goApp) run(ctx context.Context, d client.Decider[state], load bool) his
 		return history.Return{Result: history.Empty, State: made.State.Notes}
 	}
 	return history.Return{Result: history.Committed, State: made.State.Notes, Position: made.Result.Last}
+}
+
+// thinkerTries limits the conflicts of a call that appends on its read. The other applications use the same number.
+const thinkerTries = 30
+
+// think follows the manual's recipe for agents.
+func (a *goApp) think(ctx context.Context, d client.Decider[state]) history.Return {
+	var options []client.AppendOption
+	if d.Settles != nil {
+		options = append(options, client.Settles(d.Settles))
+	}
+	isConflict := func(err error) bool {
+		p, ok := errors.AsType[*client.Problem](err)
+		return ok && p.Code == client.CodeConditionFailed && !client.IsUnknown(err)
+	}
+	s, read, err := client.LoadRead(ctx, a.client, d)
+	for tries := 1; err == nil; tries++ {
+		var w client.Writes
+		if w, err = d.Writes(&s); err != nil {
+			break
+		}
+		if len(w.Events) == 0 {
+			return history.Return{Result: history.Empty, State: s.Notes}
+		}
+		var result client.Result
+		if result, err = a.client.AppendOn(ctx, read, w, options...); err == nil {
+			return history.Return{Result: history.Committed, State: s.Notes, Position: result.Last}
+		}
+		if !isConflict(err) || tries == thinkerTries {
+			break
+		}
+
+		var missed []event.Event
+		if missed, read, err = a.client.Missed(ctx, read); isConflict(err) {
+			s, read, err = client.LoadRead(ctx, a.client, d)
+		}
+		for i := 0; i < len(missed) && err == nil; i++ {
+			err = fold(&s, &missed[i])
+		}
+	}
+	return failure(ctx, err)
 }
 
 func failure(ctx context.Context, err error) history.Return {

@@ -231,6 +231,7 @@ func (v *evidence) exercised(op *history.Op) map[string]bool {
 		"generated IDs":     committed && !explicit,
 		"settles":           committed && d.Settles,
 		"linearizable read": committed && d.Linearizable,
+		"slow thinker":      committed && d.Thinks && len(d.Tries) > 1,
 		"load":              d.Result == history.Loaded,
 		"rejection":         d.Result == history.Rejected,
 		"empty decision":    d.Result == history.Empty,

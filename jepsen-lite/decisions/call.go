@@ -92,6 +92,11 @@ func (d *Workload) newCall(caller *workload.Actor, number int, b *book) *call {
 		args.Tag = c.ledger
 	}
 
+	args.Thinks = !args.Load && args.Row == "" && oneIn(3)
+	if args.Thinks && c.name == contention {
+		c.inCallback = (*call).think
+	}
+
 	// A handler retries for as long as it has its lease, so a gate or an outage that outlasts the call could block it forever.
 	args.Settles = !args.Load && !c.gated && oneIn(5)
 	c.record.Call = args
@@ -154,6 +159,7 @@ func (c *call) warmCache(ctx context.Context) {
 	recorder := c.of.run.Options().Recorder
 	load.Load = true
 	load.Settles = false
+	load.Thinks = false
 	op := history.Op{Start: recorder.Now()}
 	load.Return = c.app().Call(ctx, load.Call, nil)
 	op.End = recorder.Now()

@@ -38,6 +38,9 @@ type scenario struct {
 
 func (s *scenario) mustAppend() bool { return s.lose || s.delay || s.inCallback != nil }
 
+// contention names the scenario without steps.
+const contention = "contention"
+
 // longEvery is the number of a client's calls per long ledger.
 const longEvery = 1500
 
@@ -50,7 +53,7 @@ func scenarioOf(n int, rng *rand.Rand) scenario {
 		return scenario{name: "erasure during a long read", private: true, long: true, before: fill, during: (*call).erase}
 	}
 	if n%2 == 1 {
-		return scenario{name: "contention"}
+		return scenario{name: contention}
 	}
 	changes := []step{(*call).erase, (*call).delete, (*call).truncate, (*call).upcast}
 	change := changes[rng.IntN(len(changes))]
@@ -98,6 +101,12 @@ func (c *call) sendCommand(ctx context.Context) {
 }
 
 func (c *call) rival(ctx context.Context) { c.append(ctx, c.entries(c.unique(), 1)...) }
+
+// think delays a decision like a call to a language model. The application misses at least one event meanwhile.
+func (c *call) think(ctx context.Context) {
+	c.rival(ctx)
+	_ = sleep.For(ctx, time.Duration(c.rng.Int64N(int64(time.Second)))) // a shorter delay is as valid
+}
 
 func (c *call) fill(ctx context.Context) {
 	if !c.long {

@@ -51,6 +51,7 @@ type Call struct {
 	Row     string   `json:"row,omitempty"`   // the projection whose row of Streams[0] is the state
 
 	Load         bool `json:"load,omitempty"`
+	Thinks       bool `json:"thinks,omitempty"` // the call loads, runs the callback, and appends on that read instead of using decide
 	Cached       bool `json:"cached,omitempty"`
 	Linearizable bool `json:"linearizable,omitempty"`
 	FailOnErased bool `json:"fail_on_erased,omitempty"`
