@@ -22,39 +22,36 @@ type NewTimer struct {
 	// Key is optional, and determines the timer's ID as in [Client.AppendAt]. If another timer has this key, the append
 	// fails with [CodeIDReused].
 	Key string
-	// NoLaterEvents lets the timer fire only if the watched streams receive no other event after this append, and are not
-	// deleted. It watches the streams of the timer's events that the append itself reads or writes, or all of them if
-	// there is none or the append has a query. To watch other streams, use [event.NoLaterEvents] conditions instead. It
-	// requires cluster version 10.
+	// NoLaterEvents lets the timer fire only if the streams of its events receive no other event after this append, and
+	// are not deleted. It adds an [event.NoLaterEvents] condition for each stream, and requires cluster version 10. If the
+	// timer writes to other streams than the one to watch, add that condition yourself.
 	NoLaterEvents bool
 }
 
-// AllConditions returns t.Conditions, followed by those that t.NoLaterEvents adds if it watches all streams of t.Events.
+// AllConditions returns t.Conditions, followed by those that t.NoLaterEvents adds.
 func (t NewTimer) AllConditions() []event.Condition {
-	conditions, _ := t.conditionsIn(nil)
-	return conditions
-}
-
-// conditionsIn returns the conditions of t in an append that reads or writes the streams in own. isAmbiguous reports that
-// t.NoLaterEvents watches several streams, or one that is not in own, which is probably unintended.
-func (t NewTimer) conditionsIn(own map[string]bool) (all []event.Condition, isAmbiguous bool) {
-	all = slices.Clone(t.Conditions)
+	all := slices.Clone(t.Conditions)
 	if !t.NoLaterEvents {
-		return all, false
+		return all
 	}
-	hasOwn := slices.ContainsFunc(t.Events, func(e event.Event) bool { return own[e.Stream] })
-	watched := map[string]bool{}
+	seen := map[string]bool{}
 	for i := range t.Events {
-		if stream := t.Events[i].Stream; !watched[stream] && (own[stream] || !hasOwn) {
-			watched[stream] = true
+		if stream := t.Events[i].Stream; !seen[stream] {
+			seen[stream] = true
 			all = append(all, event.Condition{Kind: event.NoLaterEvents, Stream: stream})
 		}
 	}
-	return all, len(watched) > 1 || len(own) > 0 && !hasOwn
+	return all
+}
+
+// watchesAmbiguously reports whether t.NoLaterEvents watches several streams, or one that is not among those in own.
+func (t NewTimer) watchesAmbiguously(own map[string]bool) bool {
+	watched := t.AllConditions()[len(t.Conditions):]
+	return len(watched) > 1 || len(watched) == 1 && len(own) > 0 && !own[watched[0].Stream]
 }
 
 // ownStreams returns the streams that a reads or writes, or nil if a query makes them unknown.
-func (c *Client) ownStreams(a *event.Append) map[string]bool {
+func ownStreams(a *event.Append) map[string]bool {
 	own := map[string]bool{}
 	for i := range a.Conditions {
 		if a.Conditions[i].HasQuery() {
@@ -64,9 +61,6 @@ func (c *Client) ownStreams(a *event.Append) map[string]bool {
 	}
 	for i := range a.Events {
 		own[a.Events[i].Stream] = true
-	}
-	if d := c.underWay.answered(a.Settles); d != nil {
-		own[d.Event.Stream] = true
 	}
 	return own
 }
@@ -108,14 +102,13 @@ func (c *Client) timersRequest(ctx context.Context, a *appendCall) (*call, error
 		r.header = map[string]string{headerIdempotencyKey: a.Key}
 	}
 	write := appendjson.Write{Append: a.Append, CancelTimers: a.cancelTimers}
-	own := c.ownStreams(&a.Append)
+	own := ownStreams(&a.Append)
 	for _, t := range a.timers {
-		conditions, isAmbiguous := t.conditionsIn(own)
-		if isAmbiguous {
+		if t.watchesAmbiguously(own) {
 			c.noteWarning(ctx, http.Header{headerWarning: {ambiguousWatch}})
 		}
 		events := c.underWay.tagged(&event.Append{Events: t.Events, Settles: a.Settles})
-		scheduled := event.Append{Events: c.cfg.Tracing.traced(ctx, events), Conditions: conditions}
+		scheduled := event.Append{Events: c.cfg.Tracing.traced(ctx, events), Conditions: t.AllConditions()}
 		write.Timers = append(write.Timers, appendjson.Timer{Append: scheduled, At: t.At, In: max(t.In, 0), Key: t.Key})
 	}
 	var w appendjson.Encoder

@@ -7,7 +7,10 @@ func timeoutCases() (cases []object) {
 	}
 	setting := func(timers ...object) object { return object{"timers": timers} }
 	expired := object{"stream": "hold-1", "type": "Expired"}
-	restocking := setting(expiry.with(object{"events": []object{{"stream": "stock-1", "type": "Returned"}, expired}}))
+	returning := []object{{"stream": "stock-1", "type": "Returned"}, expired}
+	restocking := setting(object{"when": "15m", "events": returning, "conditions": []object{{"stream": "hold-1", "no_later_events": true}}})
+	endings := object{"streams": []string{"hold-1"}, "items": []object{{"types": []string{"Paid"}}}}
+	unlessPaid := object{"when": "15m", "events": []object{expired}, "conditions": []object{{"query": endings, "no_later_events": true}}}
 	takeStock := perform(appendOf(object{"stream": "stock-1", "type": "Taken"}))
 	reminder := object{"when": "5m", "no_later_events": true, "events": []object{{"stream": "hold-1", "type": "Reminded"}}}
 
@@ -19,11 +22,12 @@ func timeoutCases() (cases []object) {
 		add(w.name+" expires a hold and returns its item, although the stock has changed",
 			then(restocking, takeStock, passAnHour, holdHas("Held", "Expired"))...)
 		add(w.name+" does not return the item of a paid hold", then(restocking, pay, passAnHour, holdHas("Held", "Paid"))...)
-		add(w.name+" expires a hold after a reminder", then(setting(reminder, expiry), passAnHour, holdHas("Held", "Reminded", "Expired"))...)
+		add(w.name+" expires a hold after a reminder", then(setting(reminder, unlessPaid), passAnHour, holdHas("Held", "Reminded", "Expired"))...)
+		add(w.name+" neither reminds nor expires a paid hold", then(setting(reminder, unlessPaid), pay, passAnHour, holdHas("Held", "Paid"))...)
 	}
 
-	both := object{"streams": []string{"hold-1", "stock-1"}, "below": 1}
-	add("a timer watches all its streams that the decision has read", deciding(both, held, restocking), takeStock, passAnHour, holdHas("Held"))
+	watchingBoth := setting(expiry.with(object{"events": returning}))
+	add("the option watches all streams of the timer's events", deciding(ofHold, held, watchingBoth), takeStock, passAnHour, holdHas("Held"))
 	elsewhere := setting(expiry.with(object{"events": []object{{"stream": "stock-1", "type": "Idle"}}}))
 	add("a timer that writes only to another stream watches that one", deciding(ofHold, held, elsewhere), takeStock, passAnHour,
 		object{"read": object{"stream": "stock-1"}, "see": []object{{"type": "Taken"}}})

@@ -261,10 +261,9 @@ def timer_form(
     events = [event_form(event, event.stream or stream or "") for event in as_list(timer.events)]
     conditions = conditions_of(stream, timer.version, None, timer.conditions)
     if timer.no_later_events:
-        written: list[str] = list(dict.fromkeys(event["stream"] for event in events))
-        shared = [name for name in written if name in own]
-        watched = shared or written
-        if warns and (len(watched) > 1 or (own and not shared)):
+        watched: list[str] = list(dict.fromkeys(event["stream"] for event in events))
+        is_foreign = bool(own) and any(name not in own for name in watched)
+        if warns and (len(watched) > 1 or is_foreign):
             warn(_AMBIGUOUS_WATCH)
         conditions.extend({"stream": name, "no_later_events": True} for name in watched)
     form: dict[str, Any] = {member: due, "events": events, "conditions": conditions}

@@ -16,10 +16,9 @@ class NewTimer:
     """A timer to set atomically with an append. Pass it to append, or return it beside the events of decide or of a work handler.
     Events without a stream, and version, refer to the append's stream.
 
-    With no_later_events, the timer fires only if the watched streams receive no other event after this append, and are not deleted.
-    It watches the streams of the timer's events that the append itself reads or writes, or all of them if there is none or the append
-    has a query. To watch other streams, use conditions such as {"stream": "hold-7", "no_later_events": True} instead. Both require
-    cluster version 10.
+    With no_later_events, the timer fires only if the streams of its events receive no other event after this append, and are not
+    deleted. If it writes to other streams than the one to watch, use a condition such as {"stream": "hold-7", "no_later_events": True}
+    instead. Both require cluster version 10.
 
     version and conditions are also checked when the timer fires. key determines the timer's ID as in append_at, and must be unused."""
 

@@ -1300,6 +1300,9 @@ class Projection(_Projection, total=False):
     """Version of the expression engine: 1 calculates in doubles, 2 in decimals, and 3 also treats optional
     access to a field of null as a missing field. Reapplying an unchanged definition upgrades it to the latest
     engine."""
+    schemas: dict[str, int]
+    """The schema version in which the rules receive each event type. `definition` omits this member, so that
+    programs which predate it can still read that. Omitted if the projection follows the latest versions."""
     defined: int
     """The first generation with this definition, if a rebuild has replaced that generation. If another
     definition was abandoned before the rebuild, it is the position of that abandonment."""

@@ -66,13 +66,14 @@ class Recorded(unittest.TestCase):
 
     def test_warns_of_ambiguous_timeouts(self) -> None:
         need_cairn()
-        timer = NewTimer("1h", [Event("Expired", stream="hold-1"), Event("Returned", stream="stock-1")], no_later_events=True)
+        expiry = NewTimer("1h", Event("Expired", stream="hold-1"), no_later_events=True)
+        restocking = NewTimer("1h", [Event("Expired", stream="hold-1"), Event("Returned", stream="stock-1")], no_later_events=True)
         with start_node() as url, Cairn(url, token="") as cairn, warnings.catch_warnings():
             warnings.simplefilter("error", UserWarning)
-            cairn.append("hold-1", Event("Held"), timers=[timer])
-            for streams in (["hold-1", "stock-1"], ["order-1"]):
+            cairn.append("hold-1", Event("Held"), timers=[expiry])
+            for stream, timer in (("hold-1", restocking), ("order-1", expiry)):
                 with self.assertWarnsRegex(UserWarning, "no_later_events watches"):
-                    cairn.append(None, [Event("Noted", stream=stream) for stream in streams], timers=[timer])
+                    cairn.append(stream, Event("Noted"), timers=[timer])
 
     def test_replaces_only_records(self) -> None:
         need_cairn()

@@ -6,9 +6,8 @@ export interface NewTimer {
     when: Date | string;
     events: NewEvent | readonly NewEvent[];
     /**
-     * Fires only if the watched streams receive no other event after this append, and are not deleted. It watches the
-     * streams of the timer's events that the append itself reads or writes, or all of them if there is none or the append
-     * has a query. To watch other streams, use conditions such as `{ stream: "hold-7", no_later_events: true }` instead.
+     * Fires only if the streams of the timer's events receive no other event after this append, and are not deleted.
+     * If it writes to other streams than the one to watch, use `{ stream: "hold-7", no_later_events: true }` in `conditions`.
      * Requires cluster version 10.
      */
     noLaterEvents?: boolean | undefined;
@@ -46,7 +45,7 @@ export declare function writesOf(all: readonly Write[]): Writes;
  */
 export declare function timerConditions(timer: NewTimer, events: readonly api.NewStreamEvent[], stream: string | undefined, own?: ReadonlySet<string>): api.Condition[];
 /**
- * Returns the conditions that the watched streams of a timer remain unchanged. `own` has the streams that the append reads
+ * Returns the conditions that the streams of a timer's events remain unchanged. `own` has the streams that the append reads
  * or writes, if they are known. The test kit omits it, and gets no warning.
  */
 export declare function noLaterEventsIn(events: readonly api.NewStreamEvent[], own?: ReadonlySet<string>): api.Condition[];

@@ -33,14 +33,12 @@ export function timerConditions(timer, events, stream, own) {
     return timer.noLaterEvents ? [...conditions, ...noLaterEventsIn(events, own)] : conditions;
 }
 /**
- * Returns the conditions that the watched streams of a timer remain unchanged. `own` has the streams that the append reads
+ * Returns the conditions that the streams of a timer's events remain unchanged. `own` has the streams that the append reads
  * or writes, if they are known. The test kit omits it, and gets no warning.
  */
 export function noLaterEventsIn(events, own) {
-    const written = [...new Set(events.map((event) => event.stream))];
-    const shared = written.filter((stream) => own?.has(stream));
-    const watched = shared.length > 0 ? shared : written;
-    if (own && (watched.length > 1 || (own.size > 0 && shared.length === 0)))
+    const watched = [...new Set(events.map((event) => event.stream))];
+    if (own && (watched.length > 1 || (own.size > 0 && watched.some((stream) => !own.has(stream)))))
         warnOnce("noLaterEvents watches several streams, or one that the append neither reads nor writes, and any event there stops the timer: " +
             'name the streams in conditions instead, such as { stream: "hold-7", no_later_events: true }');
     return watched.map((stream) => ({ stream, no_later_events: true }));

@@ -1437,6 +1437,11 @@ export type Projection = {
   engine?: number;
   definition: Definition;
   /**
+   * The schema version in which the rules receive each event type. `definition` omits this member, so that
+   * programs which predate it can still read that. Omitted if the projection follows the latest versions.
+   */
+  schemas?: Record<string, number>;
+  /**
    * The first generation with this definition, if a rebuild has replaced that generation. If another
    * definition was abandoned before the rebuild, it is the position of that abandonment.
    */
