@@ -247,6 +247,8 @@ const (
 
 	// ClusterVersionRemovedRetries changes the outcome of a retry whose original was deleted or erased.
 	ClusterVersionRemovedRetries = 11
+	// ClusterVersionConvertedRetries recognizes a retry that has another schema version than its original.
+	ClusterVersionConvertedRetries = 11
 
 	// ClusterVersionStrictReplay guarantees that all nodes support workflows with strict replay.
 	ClusterVersionStrictReplay = 11

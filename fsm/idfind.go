@@ -28,10 +28,11 @@ type ids struct {
 	read      func(position uint64) (event.Event, error) // also returns deleted events
 	deletions *removed.Deletions
 	types     eventtype.Resolver
+	versions  *versionComparer // nil before event.ClusterVersionConvertedRetries
 }
 
 func (v *View) ids() ids {
-	return ids{v.lineage, v.index, v.Stored, v.Deletions, retryTypes(v.catalog, v.version)}
+	return ids{v.lineage, v.index, v.Stored, v.Deletions, retryTypes(v.catalog, v.version), newVersionComparer(v.catalog, v.version)}
 }
 
 // ids returns the ID lookup for use in Apply. IDs generated before event.ClusterVersionPlaceIDs contain no position, so
@@ -43,6 +44,7 @@ func (d *decider) ids() ids {
 		read:      d.stored,
 		deletions: d.state.Deletions,
 		types:     retryTypes(d.state.catalog, d.state.version),
+		versions:  newVersionComparer(d.state.catalog, d.state.version),
 	}
 }
 

@@ -194,7 +194,7 @@ func (d *decider) stored(position uint64) (event.Event, error) {
 
 // repeats reports whether sent is a retry of stored. If the client supplied no ID, only the content is compared,
 // because each attempt may get a new ID. A client may also resend an event with the ID that the server generated for
-// it. The schema version is ignored, because a retry gets the latest one. For an erased event, the fields that survive
+// it. The schema version may differ, because a retry may get the latest one. For an erased event, the fields that survive
 // erasure must match.
 func (s ids) repeats(stored, sent *event.Event, version uint32) bool {
 	clientKnowsID := stored.IDChosen || sent.IDChosen && s.positionIn(stored.ID) == stored.Position

@@ -123,7 +123,7 @@ func (m *Machine) checkAppend(a *event.Append, checksUpcasts bool) (*event.Outco
 	for i := range a.Events {
 		e := &a.Events[i]
 		if e.Schema == 0 {
-			e.Schema = types.Unnamed(e.Type) // only a retry can still lack its version, and deduplication ignores it
+			e.Schema = types.Unnamed(e.Type) // only a retry can still lack its version, and deduplication tolerates another
 		}
 		switch {
 		case e.ID != "" || version >= event.ClusterVersionPlaceIDs:
