@@ -75,13 +75,13 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	attempt.Unseen = tried.Unseen
 	attempt.Drops = tried.Drops
 	if !rows.MayRead(s.Reads.Catalog(), x.Caller, trial.NameOf(definition)) {
-		tried.Forgotten = "" // it describes the live definition
+		tried.RollbackFault, tried.RollbackWarnings = "", nil // they describe the live definition
 	}
-	_, refusal := tried.Refusal()
-	return s.answerAttempt(x, attempt, refusal, prefix, limit)
+	return s.answerAttempt(x, attempt, &tried, prefix, limit)
 }
 
-func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, prefix string, limit int) error {
+func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, tried *trial.Result, prefix string, limit int) error {
+	_, refusal := tried.Refusal()
 	rows, more := a.Rows(prefix, limit, request.PageBytes)
 	if len(rows) == 0 {
 		x.WarnOfPrefix(prefix)
@@ -91,7 +91,7 @@ func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, 
 		api.Attempt
 	}{rowsOf(rows), api.Attempt{
 		Trial: a.Summary(), More: more, Refusal: refusal, Refusals: a.GuardRefusals(), Through: a.Through, Complete: a.Complete(),
-		Warnings: a.Warnings(),
+		Warnings: append(a.Warnings(), tried.RollbackWarnings...),
 	}})
 }
 

@@ -2,10 +2,12 @@ package release
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 
 	"cairn/fsm/projection"
+	"cairn/httpapi/apitest"
 )
 
 const budget = `{"name":"budget","key":"'all'","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"},
@@ -135,5 +137,61 @@ func TestPins_StatusKeepsEarlierDefinitionFormat(t *testing.T) {
 			t.Errorf("full definition = %s, want the stored one", full)
 		}
 		s.Get("/v1/projections/orders?accept=application/yaml").Check(t, 200, "schemas:")
+	})
+}
+
+func TestRollback_WarnsOfTypeWithoutEvents(t *testing.T) {
+	withOrder(t, func(t *testing.T, s shop) {
+		s.must(s.apply(1, budget))
+		s.must(s.apply(1, withRule(budget, countFee)))
+		notes := s.plan([]string{formats[1].schema}, budget).Steps[1].Notes
+		if !strings.Contains(strings.Join(notes, ""), "Fee no longer count") {
+			t.Errorf("notes = %q, want one about Fee", notes)
+		}
+	})
+}
+
+// The earlier rule takes every kind except a credit for a debit, so it would turn a bonus into one.
+func TestRollback_WidenedEnum(t *testing.T) {
+	const example = `"examples":[{"old":{"kind":"credit","amount":1},"new":{"kind":"credit","amount":1}}]`
+	schemas := []string{
+		`{"schema":{"properties":{"kind":{"enum":["credit","debit"]}}}}`,
+		`{"schema":{},"upcast":"data",` + example + `}`,
+		`{"schema":{},"upcast":"data","downcast":"{'kind': data.kind == 'bonus' ? 'credit' : data.kind, 'amount': data.amount}","from":{"1":"data"},` + example + `}`,
+	}
+	earlier := strings.Replace(budget, "+ event.data.amount}", "+ (event.data.kind == 'credit' ? 1 : -1) * event.data.amount}", 1)
+	later := strings.Replace(earlier, "== 'credit'", "!= 'debit'", 1)
+	for _, kind := range []string{"credit", "bonus"} {
+		withShop(t, newest, func(t *testing.T, s shop) {
+			s.must(s.applyFolder(schemas[:1], earlier))
+			s.must(s.applyFolder(schemas[:2], later))
+			s.Post("/v1/streams/order-1/events", `{"type":"Paid","data":{"kind":"`+kind+`","amount":30}}`).Check(t, 201)
+			if kind == "bonus" {
+				s.wantError(s.applyFolder(schemas[:1], earlier), `in the field "kind"`)
+				s.must(s.applyFolder(schemas))
+			}
+			s.must(s.applyFolder(schemas[:1], earlier))
+			s.wantSum("budget", "all", 30)
+		})
+	}
+}
+
+// During a deployment, a message may be delivered to the code of one version, and again to that of another.
+func TestRedelivery_AcrossSchemaVersions(t *testing.T) {
+	withShop(t, newest, func(t *testing.T, s shop) {
+		s.must(s.apply(len(formats)))
+		send := func(id string, version, euros int) apitest.Answer {
+			f := formats[version]
+			body := fmt.Sprintf(`{"id":%q,"type":%q,"data":{%q:%d,"by":"ann"}}`, id, f.typ, f.field, euros*f.perEuro)
+			return s.Post(fmt.Sprintf("/v1/streams/order-1/events?schema=Paid:%d", version), body)
+		}
+		for first := range formats {
+			id := fmt.Sprint("message-", first)
+			send(id, first, 7).Check(t, 201)
+			for again := range formats {
+				send(id, again, 7).Check(t, 200, `"duplicate":true`)
+				send(id, again, 8).Check(t, 409, "id-reused")
+			}
+		}
 	})
 }

@@ -41,8 +41,8 @@ func (t *Result) Refusal() (path, why string) {
 	switch {
 	case t.MissingDowncast != "":
 		return "schemas", t.MissingDowncast + ". With force it is defined anyway"
-	case t.Forgotten != "":
-		return "when", t.Forgotten + ". With force it is defined anyway"
+	case t.RollbackFault != "":
+		return "when", t.RollbackFault + ". With force it is defined anyway"
 	case t.Failed < t.Tried && t.Lost != nil:
 		return "key", fmt.Sprintf("the event at position %d has no key that could be computed, so it may belong to any row, "+
 			"and the guards would refuse every append that they check: %s. "+

@@ -32,14 +32,15 @@ const (
 
 // Result is the result of testing a definition with existing events.
 type Result struct {
-	Tried           int             // number of tested events that the definition has rules for
-	Guarding        bool            // the definition has guards
-	Failed          int             // number of tested events on which a rule or guard failed
-	MissingDowncast string          // see projection.Projection.MissingDowncast
-	Forgotten       string          // see rows.ForgottenEvents
-	Unseen          uint64          // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
-	Drops           bool            // the live rows include deleted events that the new ones would skip
-	Stops           []api.FailedRow // the first failed event of each row; Key is "" if the event has no row
+	Tried            int             // number of tested events that the definition has rules for
+	Guarding         bool            // the definition has guards
+	Failed           int             // number of tested events on which a rule or guard failed
+	MissingDowncast  string          // see projection.Projection.MissingDowncast
+	RollbackFault    string          // see rows.RollbackFault
+	RollbackWarnings []string        // likewise; Warnings includes them
+	Unseen           uint64          // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
+	Drops            bool            // the live rows include deleted events that the new ones would skip
+	Stops            []api.FailedRow // the first failed event of each row; Key is "" if the event has no row
 	// Examples lists the event types (in Key) whose latest schema has an example that the definition fails on.
 	Examples []api.FailedRow
 	// Refused lists the latest events that guards would reject, and Changed is the first event that produces a
@@ -358,9 +359,10 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 
 	v := m.View(0)
 	defer v.Close()
-	if result.Forgotten, err = rows.ForgottenEvents(ctx, v, catalog, g); err != nil {
+	if result.RollbackFault, result.RollbackWarnings, err = rows.RollbackFault(ctx, v, catalog, g); err != nil {
 		return result, err
 	}
+	result.Warnings = append(result.Warnings, result.RollbackWarnings...)
 
 	ctx, cancel := context.WithTimeout(ctx, 2*trialTime)
 	defer cancel()
