@@ -23,7 +23,7 @@ func (n *Node) shutDown(ctx context.Context) error {
 	n.stopping.Store(true)
 	// During the transfer this node still accepts appends: it forwards them as soon as it knows the
 	// next leader.
-	hand, cancel := context.WithTimeout(ctx, transferTimeout)
+	hand, cancel := context.WithTimeout(ctx, transferTimeout+n.cfg.extraTimeout())
 	defer cancel()
 	if err := n.giveUpLeadership(hand); err != nil {
 		n.logger.Info("closing without a transfer of leadership", "reason", err)

@@ -207,36 +207,6 @@ func TestFailover(t *testing.T) {
 	})
 }
 
-// A leader whose process dies is replaced much sooner than after the heartbeat timeout. Afterwards
-// the followers use the normal timeout again.
-func TestFailover_KilledLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const heartbeat = 400 * time.Millisecond
-		c := newMemCluster(t, 3, func(_ int, cfg *Config) { cfg.HeartbeatTimeout = heartbeat })
-		defer c.closeAll()
-		c.propose(0, "before")
-		time.Sleep(time.Second)
-		l := c.leader()
-		c.hub.kill(nodeID(l))
-		begun := time.Now()
-		survivor := c.nodes[(l+1)%3]
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if out, err := survivor.Propose(ctx, one("after")); err != nil || !out.OK() {
-			t.Fatalf("%+v, %v", out, err)
-		}
-		if took := time.Since(begun); took > 2*heartbeat {
-			t.Errorf("the next append took %s", took)
-		}
-		time.Sleep(time.Second)
-		for i, n := range c.nodes {
-			if got := n.raft.ReloadableConfig().HeartbeatTimeout; i != l && got != heartbeat {
-				t.Errorf("%s stays impatient: %s", nodeID(i), got)
-			}
-		}
-	})
-}
-
 // Followers elect early only if the leader's address refuses connections. A partitioned leader is merely silent, so they wait for
 // the normal timeout.
 func TestFailover_CutOffLeaderIsNotDead(t *testing.T) {

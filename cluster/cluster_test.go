@@ -18,6 +18,7 @@ import (
 	"cairn/cluster/wire"
 	"cairn/event"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/testnode"
 )
 
 // fixedMembers is a membership that knows all nodes from the start. The first node of its list
@@ -135,17 +136,13 @@ type testCluster struct {
 	change   func(*Config) // applied to each node's config
 }
 
-// busyHeartbeat is the heartbeat timeout for tests in real time. With a shorter one, a cluster on a
-// busy machine sometimes loses its leader.
-const busyHeartbeat = time.Second
-
 // newTCPCluster starts nodes that use loopback TCP and real files, and waits until there is a
 // leader.
 func newTCPCluster(t testing.TB, size int, change func(*Config)) *testCluster {
 	t.Helper()
 	c := &testCluster{t: t, dir: t.TempDir(), book: &addressBook{addrs: map[raft.ServerID]raft.ServerAddress{}}}
 	c.change = func(cfg *Config) {
-		cfg.HeartbeatTimeout = busyHeartbeat
+		cfg.HeartbeatTimeout = testnode.HeartbeatTimeout
 		if change != nil {
 			change(cfg)
 		}
@@ -216,6 +213,7 @@ func (c *testCluster) form() {
 	if err := c.nodes[0].raft.BootstrapCluster(raft.Configuration{Servers: servers}).Error(); err != nil {
 		c.t.Fatalf("form the cluster: %v", err)
 	}
+	c.nodes[0].elect()
 	c.leader()
 }
 

@@ -37,11 +37,9 @@ type Config struct {
 
 	SegmentSize int64 // size of the event log's segments in bytes, if this node creates the log; 0 = 64 MiB
 
-	// HeartbeatTimeout is how long a follower waits for a heartbeat before it starts an election. The default is 1 s.
-	// Heartbeats queue behind the follower's disk writes, so the timeout must exceed the slowest write. The leader
-	// sends five to ten heartbeats per timeout, which is most of the work of an idle cluster.
+	// HeartbeatTimeout is how long the leader, or its quorum, may stall without causing an election. The default is 1 s. It does not
+	// delay the replacement of a leader whose process has exited. All other election timeouts derive from it (timeouts.go).
 	HeartbeatTimeout time.Duration
-	LeaseTimeout     time.Duration // a leader steps down after this long without quorum contact; 0 = the lesser of 500 ms and 4/5 of HeartbeatTimeout
 	CommitTimeout    time.Duration // interval at which Raft resends the commit index to idle followers (wire.Commits usually sends it sooner); 0 = 5 ms
 	StallTimeout     time.Duration // a Raft log write that takes longer than this is a fatal error; 0 = 15 s
 
@@ -74,8 +72,7 @@ type Config struct {
 
 // withDefaults sets the fields that are zero to their defaults.
 func (c Config) withDefaults() Config {
-	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, time.Second)
-	c.LeaseTimeout = cmp.Or(c.LeaseTimeout, min(500*time.Millisecond, c.HeartbeatTimeout*4/5))
+	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, DefaultHeartbeatTimeout)
 	c.CommitTimeout = cmp.Or(c.CommitTimeout, 5*time.Millisecond)
 	c.StallTimeout = cmp.Or(c.StallTimeout, 15*time.Second)
 	c.ReplaceAfter = cmp.Or(c.ReplaceAfter, 10*time.Minute)
@@ -117,9 +114,6 @@ func (c *Config) Validate() error {
 	}
 	if c.HeartbeatTimeout < 20*time.Millisecond {
 		bad("the heartbeat timeout must be at least 20ms, and more than the worst stall of an fsync")
-	}
-	if c.LeaseTimeout > c.HeartbeatTimeout || c.LeaseTimeout < 5*time.Millisecond {
-		bad("the leader's lease (%s) must be from 5ms to the heartbeat timeout (%s)", c.LeaseTimeout, c.HeartbeatTimeout)
 	}
 	if c.CommitTimeout < time.Millisecond || c.StallTimeout < time.Second {
 		bad("commit timeout (%s) or stall timeout (%s) is too short", c.CommitTimeout, c.StallTimeout)

@@ -28,6 +28,8 @@
 //	proposer.go, forwarder.go     batching on the leader, forwarding on followers
 //	pacer.go                      when entries and read rounds overlap
 //	leadership.go, leader.go      leader tracking, and the steps after winning an election
+//	leaderdeath.go, election.go   giving up on a leader, and electing the next one
+//	timeouts.go, stepdown.go      the timeouts of elections, and why a leader steps down
 //	readindex.go                  linearizable reads
 //	replica.go, replay.go         delivery of entries to the state machine
 //	snapshotpolicy.go, forget.go  snapshots and Raft log compaction
@@ -44,6 +46,8 @@
 //
 //	leader.go                     futures that never resolve
 //	transfer.go                   leadership transfers that never finish
+//	election.go, wire/campaign.go no timer can be shorter than the leader lease, and no call starts an election
+//	stepdown.go                   the heartbeat interval grows with the timeout
 //	readindex.go                  VerifyLeader is too weak for linearizable reads
 //	replay.go                     nothing is applied after a restart until a leader is found
 //	membership/change.go          configuration changes that stay queued across elections

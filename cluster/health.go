@@ -20,8 +20,9 @@ const callHealth = "health"
 
 // newMonitor connects a health monitor to this node. It must not run before Raft does.
 func (n *Node) newMonitor() *health.Monitor {
+	interval := max(time.Second, n.cfg.HeartbeatTimeout/3) // a fault takes over three intervals, so a tolerated stall is none
 	return health.NewMonitor(health.Config{
-		Server: n.cfg.NodeID, Interval: max(time.Second, n.cfg.HeartbeatTimeout), Sync: n.probeDisk, CPU: n.cpuTime, Diagnosed: n.diagnosed,
+		Server: n.cfg.NodeID, Interval: interval, Sync: n.probeDisk, CPU: n.cpuTime, Diagnosed: n.diagnosed,
 		State: func() health.State {
 			s := health.State{Servers: membership.Servers(n.raft), Term: n.raft.CurrentTerm(), Leader: string(n.leadership.load().leader)}
 			s.Applied, _ = n.sm.Applied()
@@ -81,7 +82,7 @@ func (n *Node) diagnosed(before, now *health.Diagnosis) {
 	if leader := string(v.leader); slices.Contains(now.Unfit, leader) && !slices.Contains(before.Unfit, leader) {
 		n.logger.Warn("replacing the leader: it is slow, or it lacks working links to a quorum", "leader", leader, "hint", hint)
 		if v.forward != nil {
-			n.running.Go(func() { n.shortenTimeouts(n.ending, v) })
+			n.running.Go(func() { n.forgetFailedLeader(n.ending, v) })
 		}
 	}
 	if now.Successor != "" {

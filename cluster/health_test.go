@@ -190,7 +190,7 @@ func TestTransfer_ReportsActualLeader(t *testing.T) {
 // In virtual time, the followers of an unreachable leader give up on it after the heartbeat timeout, and not before.
 func TestHealth_SilentLeaderIsReplacedPromptly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newMemCluster(t, 3, func(_ int, cfg *Config) { cfg.HeartbeatTimeout, cfg.LeaseTimeout = 0, 0 })
+		c := newMemCluster(t, 3, func(_ int, cfg *Config) { cfg.HeartbeatTimeout = 0 })
 		defer c.closeAll()
 		for range 10 {
 			time.Sleep(10 * time.Second)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/hashicorp/raft"
 
@@ -12,6 +13,18 @@ import (
 	"cairn/cluster/wire"
 	"cairn/event"
 )
+
+// noteLeader counts and logs this node's part in a change of the leader. It runs on Raft's main goroutine, before the change is published.
+func (n *Node) noteLeader(leader raft.ServerID) {
+	self := raft.ServerID(n.cfg.NodeID)
+	led := n.leadership.load().leader == self
+	switch {
+	case led && leader != self:
+		n.logStepDown()
+	case !led && leader == self && !n.voteTransport.Transferred(n.raft.CurrentTerm()):
+		n.stats.unplannedElections.Inc()
+	}
+}
 
 // followElections runs lead once for each election that this node wins, and cancels it when leadership is lost.
 func (n *Node) followElections(ctx context.Context) {
@@ -24,7 +37,7 @@ func (n *Node) followElections(ctx context.Context) {
 			stop() // even if this node was re-elected, because the Raft term has changed
 			stop = func() {}
 			won = l.won
-			n.stats.elections.Inc()
+			n.stats.leadershipChanges.Inc()
 			if won != 0 {
 				stop = n.startLeading(ctx)
 			}
@@ -36,19 +49,17 @@ func (n *Node) followElections(ctx context.Context) {
 	}
 }
 
-// startLeading runs lead on its own goroutine and returns a function that cancels it and waits for it.
+// startLeading starts the goroutines of a leader, and returns a function that cancels them and waits for them.
 func (n *Node) startLeading(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		n.lead(ctx)
-	}()
+	var leading sync.WaitGroup
+	leading.Go(func() { n.lead(ctx) })
+	leading.Go(func() { n.keepPace(ctx) })
 	return func() {
 		cancel()
 		n.leadership.accept(0)
 		n.proposer.queue.shut()
-		<-done
+		leading.Wait()
 	}
 }
 
@@ -65,7 +76,6 @@ func (n *Node) lead(ctx context.Context) {
 	n.logger.Info("leading", "term", term)
 	n.leadership.accept(term)
 	n.members.Lead(ctx)
-	n.logger.Info("no longer leading", "term", term)
 }
 
 // takeOver applies a Raft barrier and initializes the event log if it is empty. It retries until leadership is lost,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/membership"
 	"cairn/cluster/wire"
 	"cairn/internal/testutil/eventually"
 )
@@ -144,14 +145,51 @@ func TestTransfer_SingleNode(t *testing.T) {
 	})
 }
 
-// A transfer to a hung node fails, and the leader continues. If Raft never finishes a transfer (hashicorp/raft#696), the process
-// exits, because the transfer blocks all writes.
+// A transfer to a voter that lacks entries is refused however often it is repeated, and the leader continues. If the voter is far
+// behind, appends do not even pause.
+func TestTransfer_LaggingTarget(t *testing.T) {
+	for _, lag := range []int{1, 2 * membership.MaxLag} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newMemCluster(t, 3, nil)
+			defer c.closeAll()
+			l := c.leader()
+			lagging := nodeID((l + 1) % 3)
+			time.Sleep(time.Second)
+			c.hub.holdEntries(lagging)
+			release := sync.OnceFunc(func() { c.hub.holdEntries("") })
+			defer release()
+			for i := range lag {
+				c.propose(l, fmt.Sprint(i))
+			}
+			for i := range 3 {
+				before := c.nodes[l].leadership.load()
+				begun := time.Now()
+				err := c.nodes[(l+i)%3].Transfer(t.Context(), lagging)
+				if !errors.Is(err, ErrNotPossible) || !strings.Contains(err.Error(), lagging+" cannot lead yet: it lacks ") {
+					t.Fatalf("transfer %d with a lag of %d: got %v, want a refusal that names the lag", i, lag, err)
+				}
+				if took := time.Since(begun); took > pickTimeout {
+					t.Errorf("the refusal took %s, want at most %s", took, pickTimeout)
+				}
+				if lag > membership.MaxLag && c.nodes[l].leadership.load() != before {
+					t.Error("appends paused for a transfer that could not succeed")
+				}
+				c.propose(l, fmt.Sprint("after refusal ", i))
+			}
+			release()
+			if err := c.nodes[l].Transfer(t.Context(), lagging); err != nil {
+				t.Errorf("transfer to the voter that catches up: %v", err)
+			}
+		})
+	}
+}
+
+// If Raft never finishes a transfer (hashicorp/raft#696), the process exits, because the transfer blocks all writes.
 func TestTransfer_Watchdog(t *testing.T) {
 	t.Parallel()
-	// This test cannot use synctest, because the library's goroutine never exits. Long timeouts prevent elections on a busy
-	// machine.
+	// This test cannot use synctest, because the library's goroutine never exits.
 	c := newMemCluster(t, 3, func(_ int, cfg *Config) {
-		cfg.StallTimeout, cfg.HeartbeatTimeout, cfg.LeaseTimeout = time.Second, 2*time.Second, 2*time.Second
+		cfg.StallTimeout, cfg.HeartbeatTimeout = time.Second, 2*time.Second
 	})
 	defer c.testCluster.closeAll()
 	l := c.leader()
@@ -161,15 +199,22 @@ func TestTransfer_Watchdog(t *testing.T) {
 	defer c.hub.thaw(nodeID(hung))
 	c.propose(l, "not on the one that hangs")
 	ctx := context.Background()
-	if err := n.Transfer(ctx, nodeID(hung)); err == nil {
-		t.Fatal("leadership went to a node that hangs")
-	}
-	c.propose(l, "after a transfer that failed")
-	// Raft waits for the follower's goroutine. The second transfer waits forever.
-	eventually.True(t, "the end of a node in which a transfer is in progress for ever", func() bool {
-		if err := n.Transfer(ctx, nodeID(hung)); err == nil {
+	// Transfer refuses this target, so ask Raft itself. It waits for the follower's goroutine, and the second time forever.
+	timeouts := 0
+	eventually.True(t, "two transfers that time out", func() bool {
+		err := n.raft.LeadershipTransferToServer(raft.ServerID(nodeID(hung)), raft.ServerAddress(nodeID(hung))).Error()
+		if err == nil {
 			t.Fatal("leadership went to a node that hangs")
 		}
+		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+			timeouts++
+		}
+		return timeouts == 2
+	})
+	if err := n.Transfer(ctx, nodeID((l+2)%3)); err == nil {
+		t.Fatal("a transfer succeeded beside one that is in progress")
+	}
+	eventually.True(t, "the end of a node in which a transfer is in progress for ever", func() bool {
 		select {
 		case err := <-c.fatals[l]:
 			if !strings.Contains(err.Error(), "transfer has been in progress") {

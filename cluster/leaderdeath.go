@@ -3,9 +3,10 @@ package cluster
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"syscall"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"cairn/cluster/membership"
 	"cairn/cluster/wire"
@@ -13,8 +14,8 @@ import (
 
 // A follower can detect that the leader's process has died long before the heartbeat timeout. It keeps a watch RPC
 // open, to which the leader does not respond. The leader's operating system closes that connection when the process
-// exits. If the leader's port then refuses connections, no more heartbeats can come, so the follower shortens its
-// timeouts to the leader lease.
+// exits. If the leader's port then refuses connections, no more heartbeats can come, so the follower soon gives up
+// on the leader, and campaigns (election.go).
 //
 // A leader that is partitioned, paused or slow does not refuse connections, so the normal timeout applies (watchSilence).
 // Raft is safe with any timeout, and pre-vote prevents disruption if the follower is wrong.
@@ -24,11 +25,11 @@ const (
 	watchPause   = 50 * time.Millisecond
 	// refusedTimeout bounds the check whether the leader's port refuses connections.
 	refusedTimeout = 250 * time.Millisecond
-	// shortTimeoutLimit is how long a follower keeps the short timeouts without a new leader.
-	shortTimeoutLimit = 5 * time.Second
+	// lastMessagesTimeout is how long a follower waits for the messages of a failed leader to end.
+	lastMessagesTimeout = 5 * time.Second
 )
 
-// watchLeader shortens the election timeouts whenever the leader's process dies. It runs until ctx is done.
+// watchLeader gives up on the leader whenever its process dies. It runs until ctx is done.
 func (n *Node) watchLeader(ctx context.Context) {
 	for ctx.Err() == nil {
 		v := n.leadership.load()
@@ -38,7 +39,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 		}
 		if n.leaderDied(ctx, v) {
 			n.logger.Info("leader died", "leader", string(v.leader))
-			n.shortenTimeouts(ctx, v)
+			n.forgetFailedLeader(ctx, v)
 		}
 		_ = n.leadership.await(ctx, v, watchPause)
 	}
@@ -61,24 +62,30 @@ func (n *Node) leaderDied(ctx context.Context, v *leadership) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || wire.Repairing(err) != ""
 }
 
-// watchSilence starts an election as soon as the leader has been silent for the heartbeat timeout, which Raft's own timer
-// notices up to two timeouts later. The leader must also leave an RPC unanswered, because a pause or a slow write on this
-// node delays heartbeats too. Jitter keeps the followers from campaigning simultaneously. It runs until ctx is done.
+// watchSilence gives up on the leader as soon as it has been silent for Raft's timeout, which Raft's own timer notices up to two
+// timeouts later. The leader must also leave an RPC unanswered, because a pause or a slow write on this node delays heartbeats too.
+// It runs until ctx is done.
 func (n *Node) watchSilence(ctx context.Context) {
-	halfTimeout := n.cfg.HeartbeatTimeout / 2
-	for membership.Pause(ctx, max(halfTimeout/2, halfTimeout-time.Since(n.raft.LastContact())), nil) {
+	timeout := n.cfg.raftTimeout()
+	for membership.Pause(ctx, max(timeout/4, timeout/2-time.Since(n.raft.LastContact())), nil) {
 		v := n.leadership.load()
 		lastContact := n.raft.LastContact()
-		if v.forward == nil || time.Since(lastContact) < halfTimeout {
+		silence := time.Since(lastContact)
+		if v.forward == nil || silence < timeout/2 {
 			continue
 		}
-		probe, cancel := context.WithTimeout(ctx, halfTimeout+rand.N(halfTimeout/2))
+		probeTimeout := timeout - silence
+		if probeTimeout < timeout/8 { // this node has stalled too, so the silence says little about the leader
+			probeTimeout = timeout / 2
+		}
+		probe, cancel := context.WithTimeout(ctx, probeTimeout)
 		_, err := n.network.Call(probe, v.forward.addr(), callTerm, []byte(v.leader))
 		<-probe.Done()
-		if err != nil && ctx.Err() == nil && n.raft.LastContact().Equal(lastContact) {
-			n.shortenTimeouts(ctx, v)
-		}
 		cancel()
+		hasNoTimer := n.raft.State() == raft.Candidate // Raft never makes a candidate forget its leader
+		if (err != nil || hasNoTimer) && n.forgetLeader(ctx, v, lastContact) {
+			n.logger.Info("leader is silent", "leader", string(v.leader), "silence", time.Since(lastContact).Round(time.Millisecond))
+		}
 	}
 }
 
@@ -92,25 +99,24 @@ func (n *Node) serveWatch(ctx context.Context, _ []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// shortenTimeouts makes this node start an election when a dead leader's lease expires, instead of one to two heartbeat
-// timeouts after its last message. The timeouts stay short until a new leader is elected, for at most
-// shortTimeoutLimit. Jitter keeps the followers from campaigning simultaneously.
-func (n *Node) shortenTimeouts(ctx context.Context, dead *leadership) {
-	lease := n.cfg.LeaseTimeout
-	shortTimeout := min(lease+time.Millisecond+rand.N(lease/4), n.cfg.HeartbeatTimeout)
-	n.setTimeouts(shortTimeout)
-	defer n.setTimeouts(0)
-	// Raft checks the heartbeat timeout only when its timer fires or the timeout is reduced. Wait until the timeout has
-	// elapsed and then reduce it again, to force an immediate check.
-	if n.leadership.await(ctx, dead, shortTimeout-time.Since(n.raft.LastContact())) != nil {
-		return
-	}
-	n.setTimeouts(shortTimeout - time.Millisecond)
-	deadline := time.Now().Add(shortTimeoutLimit)
-	for v := n.leadership.load(); time.Now().Before(deadline); v = n.leadership.load() {
-		hasSuccessor := v.leader != "" && v.leader != dead.leader
-		if v.accepts() || hasSuccessor || n.leadership.await(ctx, v, watchPause) != nil {
+// forgetFailedLeader gives up on a leader that has died or is unfit, once two of its heartbeats are missing. If they continue, the
+// diagnosis was wrong, as when a firewall refuses only this node's connections.
+func (n *Node) forgetFailedLeader(ctx context.Context, failed *leadership) {
+	deadline := time.Now().Add(lastMessagesTimeout)
+	for n.leadership.load() == failed && time.Now().Before(deadline) {
+		lastContact := n.raft.LastContact()
+		if n.leadership.await(ctx, failed, 2*n.cfg.heartbeatInterval()-time.Since(lastContact)) != nil {
+			return
+		}
+		if n.forgetLeader(ctx, failed, lastContact) || ctx.Err() != nil {
 			return
 		}
 	}
+}
+
+// forgetLeader makes Raft forget the leader of v, so that this node campaigns and grants pre-votes. It does nothing, and returns
+// false, if the leader has changed or has made contact after lastContact.
+func (n *Node) forgetLeader(ctx context.Context, v *leadership, lastContact time.Time) bool {
+	stillSilent := func() bool { return n.leadership.load() == v && n.raft.LastContact().Equal(lastContact) }
+	return n.voteTransport.BecomeFollower(ctx, n.raft.CurrentTerm(), stillSilent)
 }

@@ -37,7 +37,7 @@ func gathered(t *testing.T, c prometheus.Collector) map[string]float64 {
 			for _, l := range m.Label {
 				name += " " + l.GetValue()
 			}
-			got[name] = m.GetGauge().GetValue()
+			got[name] = m.GetGauge().GetValue() + m.GetCounter().GetValue()
 		}
 	}
 	return got

@@ -10,23 +10,27 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/membership"
 	"cairn/cluster/wire"
 )
 
 // memHub is a network in memory for nodes that run in a synctest bubble. A node can be cut off, so
 // that no message reaches or leaves it. It can also be frozen, so that messages to it hang.
 type memHub struct {
-	mu     sync.Mutex
-	nodes  map[string]*memNetwork
-	cut    map[string]bool
-	frozen map[string]chan struct{} // closed when the node is no longer frozen
-	mute   string                   // node whose answers to Raft's entries are lost
-	calls  map[string]int           // peer calls by name
+	mu      sync.Mutex
+	nodes   map[string]*memNetwork
+	cut     map[string]bool
+	frozen  map[string]chan struct{} // closed when the node is no longer frozen
+	mute    string                   // node whose answers to Raft's entries are lost
+	unfed   string                   // node that receives heartbeats, but no entries
+	stalled map[string]time.Time     // until when the messages from and to a node are delayed
+	calls   map[string]int           // peer calls by name
 }
 
 func newMemHub() *memHub {
 	return &memHub{
 		nodes: map[string]*memNetwork{}, cut: map[string]bool{}, frozen: map[string]chan struct{}{}, calls: map[string]int{},
+		stalled: map[string]time.Time{},
 	}
 }
 
@@ -50,6 +54,10 @@ type memTransport struct {
 
 func (t *memTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	t.hub.thawed(string(target))
+	for len(args.Entries) > 0 && t.hub.holdsEntries(string(target)) {
+		time.Sleep(time.Millisecond)
+	}
+	t.hub.awaitStalls(context.Background(), string(t.LocalAddr()), string(target))
 	err := t.InmemTransport.AppendEntries(id, target, args, resp)
 	t.hub.mu.Lock()
 	defer t.hub.mu.Unlock()
@@ -57,6 +65,34 @@ func (t *memTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress
 		return errors.New("the answer was lost")
 	}
 	return err
+}
+
+// holdEntries delays the entries for a node, but not its heartbeats. An empty ID turns this off.
+func (h *memHub) holdEntries(addr string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.unfed = addr
+}
+
+func (h *memHub) holdsEntries(addr string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.unfed == addr
+}
+
+// stall delays the entries, heartbeats and calls from and to a node, as if its process were paused. Its timers keep running.
+func (h *memHub) stall(addr string, length time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stalled[addr] = time.Now().Add(length)
+}
+
+// awaitStalls waits until neither end of a link is stalled, and reports false if ctx is done first.
+func (h *memHub) awaitStalls(ctx context.Context, from, to string) bool {
+	h.mu.Lock()
+	left := max(time.Until(h.stalled[from]), time.Until(h.stalled[to]))
+	h.mu.Unlock()
+	return left <= 0 || membership.Pause(ctx, left, nil)
 }
 
 // silence drops a node's responses to AppendEntries, except for heartbeats. An empty ID turns this off.
@@ -145,6 +181,9 @@ func (n *memNetwork) Serve(s wire.Service) {
 
 func (n *memNetwork) Call(ctx context.Context, addr, name string, body []byte) ([]byte, error) {
 	h := n.hub
+	if !h.awaitStalls(ctx, n.addr, addr) {
+		return nil, ctx.Err()
+	}
 	h.mu.Lock()
 	peer, cut := h.nodes[addr], h.cut[addr] || h.cut[n.addr]
 	h.calls[name]++

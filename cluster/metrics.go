@@ -29,9 +29,11 @@ type metrics struct {
 	forwardErrors  prometheus.Counter
 
 	readRounds prometheus.Counter
-	elections  prometheus.Counter
 	snapshots  prometheus.Counter
 	installs   prometheus.Counter
+
+	leadershipChanges  prometheus.Counter
+	unplannedElections prometheus.Counter
 
 	logEntries prometheus.Counter
 	logBytes   prometheus.Counter
@@ -65,7 +67,8 @@ func newMetrics() *metrics {
 	m.forwardErrors = counter("forward_errors_total", "Batches forwarded to the leader whose call failed.")
 
 	m.readRounds = counter("read_index_rounds_total", "Read index rounds that this node ran as the leader to confirm its leadership.")
-	m.elections = counter("leadership_changes_total", "Times that this node won or lost leadership.")
+	m.leadershipChanges = counter("leadership_changes_total", "Times that this node won or lost leadership.")
+	m.unplannedElections = counter("unplanned_elections_total", "Elections that this node won, except for leadership transfers.")
 	m.snapshots = counter("raft_snapshots_total", "Raft snapshots taken here.")
 	m.installs = counter("raft_installs_total", "Raft snapshots received from the leader and installed.")
 

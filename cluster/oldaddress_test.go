@@ -2,11 +2,9 @@ package cluster
 
 import (
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
-	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/testnode"
 )
 
@@ -19,10 +17,9 @@ func TestMembership_NewNodeAtOldAddress(t *testing.T) {
 	for i := range c.nodes {
 		c.awaitReady(i)
 	}
-	eventually.True(t, "node-1 leads", func() bool {
-		_ = c.nodes[c.leader()].Transfer(t.Context(), "node-1")
-		return c.leader() == 0
-	})
+	if err := c.nodes[c.leader()].Transfer(t.Context(), "node-1"); err != nil {
+		t.Fatal(err)
+	}
 	addr := c.nodes[2].cfg.Raft.Advertise
 	c.stop(2)
 	change := c.change
@@ -31,17 +28,12 @@ func TestMembership_NewNodeAtOldAddress(t *testing.T) {
 		cfg.Raft.Bind, cfg.Join = addr, []string{testnode.FreeAddress(t)} // an address without a node
 	}
 	c.add() // node-4
-	refused := make(chan raft.Observation)
-	o := raft.NewObserver(refused, true, func(o *raft.Observation) bool {
-		f, ok := o.Data.(raft.FailedHeartbeatObservation)
-		return ok && f.PeerID == "node-3"
-	})
-	c.nodes[0].raft.RegisterObserver(o)
-	defer c.nodes[0].raft.DeregisterObserver(o)
+	leader := c.nodes[0]
+	heartbeat := raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("node-1")}, Term: leader.raft.CurrentTerm(),
+	}
 	for range 5 {
-		select {
-		case <-refused:
-		case <-time.After(patience):
+		if leader.network.Transport().AppendEntries("node-3", raft.ServerAddress(addr), &heartbeat, new(raft.AppendEntriesResponse)) == nil {
 			t.Fatal("node-1 reaches node-3, which is not there")
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // others may have committed entries since. So it must not answer reads.
 func TestReadIndex_DeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newMemCluster(t, 3, func(_ int, cfg *Config) { cfg.LeaseTimeout = cfg.HeartbeatTimeout })
+		c := newMemCluster(t, 3, nil)
 		defer c.closeAll()
 		old := c.leader()
 		c.propose(old, "before")

@@ -8,7 +8,7 @@ import (
 func TestBeginRead_NeedsQuorum(t *testing.T) {
 	for _, size := range []int{3, 5} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newMemCluster(t, size, func(_ int, cfg *Config) { cfg.LeaseTimeout = cfg.HeartbeatTimeout })
+			c := newMemCluster(t, size, nil)
 			defer c.closeAll()
 			leader := c.leader()
 			c.propose(leader, "before")

@@ -16,6 +16,7 @@ import (
 	"cairn/event"
 	"cairn/internal/nodeid"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/testnode"
 )
 
 // patience is how long a test waits for an expected change.
@@ -89,7 +90,7 @@ func gossiping(t *testing.T, size int) *testCluster {
 	c := &testCluster{t: t, dir: t.TempDir(), book: &addressBook{addrs: map[raft.ServerID]raft.ServerAddress{}}}
 	disks := map[string]*nodeMemory{}
 	c.change = func(cfg *Config) {
-		cfg.Expect, cfg.members, cfg.HeartbeatTimeout = 3, nil, busyHeartbeat
+		cfg.Expect, cfg.members, cfg.HeartbeatTimeout = 3, nil, testnode.HeartbeatTimeout
 		if disks[cfg.NodeID] == nil {
 			disks[cfg.NodeID] = &nodeMemory{met: map[string]nodeid.Meeting{}}
 		}

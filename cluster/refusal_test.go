@@ -51,7 +51,7 @@ func deposeUnnoticed(t *testing.T) (c *memCluster, old int) {
 	const slow = 0 // this node has a long leader lease, as if its process were paused
 	c = newMemCluster(t, 3, func(i int, cfg *Config) {
 		if i == slow {
-			cfg.HeartbeatTimeout, cfg.LeaseTimeout = 5*time.Second, 5*time.Second
+			cfg.HeartbeatTimeout = 5 * time.Second
 		}
 	})
 	refuseUntilDeletion(c)

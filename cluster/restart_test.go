@@ -111,14 +111,14 @@ func TestStart_Restart(t *testing.T) {
 }
 
 func TestConfig_ReportsAllErrors(t *testing.T) {
-	cfg := Config{Members: Members{Raft: wire.Endpoint{Bind: "0.0.0.0:1"}, Gossip: wire.Endpoint{Bind: "x"}, Expect: 10}, LeaseTimeout: 1, TrailingBytes: -1}
+	cfg := Config{Members: Members{Raft: wire.Endpoint{Bind: "0.0.0.0:1"}, Gossip: wire.Endpoint{Bind: "x"}, Expect: 10}, HeartbeatTimeout: 1, TrailingBytes: -1}
 	cfg = cfg.withDefaults()
 	err := cfg.Validate()
 	if err == nil {
 		t.Fatal("accepted")
 	}
 	for _, want := range []string{
-		"node id", "paths", "OnFatal", "1 to 9 nodes", "all interfaces", `gossip address "x"`, "lease", "negative",
+		"node id", "paths", "OnFatal", "1 to 9 nodes", "all interfaces", `gossip address "x"`, "heartbeat timeout", "negative",
 	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in: %v", want, err)

@@ -58,7 +58,7 @@ func TestSlowDisk(t *testing.T) {
 					t.Errorf("the leader of term %d lost leadership; now it is term %d", term, now)
 				}
 				for i, n := range c.nodes { // the next election may be on fast disks
-					if got := n.raft.ReloadableConfig().ElectionTimeout; got != n.cfg.HeartbeatTimeout {
+					if got := n.raft.ReloadableConfig().ElectionTimeout; got != n.cfg.raftTimeout() {
 						t.Errorf("%s would wait %s for votes", nodeID(i), got)
 					}
 				}

@@ -33,7 +33,7 @@ func Start(ctx context.Context, cfg Config, sm StateMachine, snaps storage.Snaps
 	n := &Node{
 		cfg: cfg, sm: sm, logger: cfg.Logger, stats: newMetrics(), fatal: newFatal(cfg.OnFatal),
 		server: wire.Server{}, stopped: make(chan struct{}), transfers: semaphore.NewWeighted(1), snapshots: semaphore.NewWeighted(1),
-		hold: hold{lock: make(chan struct{}, 1)},
+		hold: hold{lock: make(chan struct{}, 1)}, bootstrapped: make(chan struct{}, 1),
 	}
 	n.ending, n.end = context.WithCancel(context.Background())
 	n.leadership = newLeaderTracker(raft.ServerID(cfg.NodeID), n.newForwarder, n.ending.Done())
@@ -232,14 +232,16 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 	votes.Unfit = n.health.Unfit
 	transport := &wire.LeaderTransport{
 		Transport: votes, Written: n.log.Written, Replicates: n.replicates, HasSpace: n.members.HasSpace, Commits: &n.commits,
-		Log: logs, Votes: n.votes, RoundTrips: &n.distance, Unfit: n.health.Unfit,
+		Log: logs, Votes: n.votes, RoundTrips: &n.distance, Unfit: n.health.Unfit, HeartbeatRetry: n.cfg.heartbeatInterval(),
 	}
+	n.voteTransport = votes
+	n.leaderTransport = transport
 	r, err := raft.NewRaft(n.raftConfig(), n.machine, logs, stable, shown, transport)
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
 	}
 	n.raft = &membership.Raft{Raft: r, Written: n.log.Written}
-	n.running.Go(func() { votes.Guard(n.ending.Done(), r, n.cfg.LeaseTimeout/4) })
+	n.running.Go(func() { votes.Guard(n.ending.Done(), r, n.cfg.heartbeatInterval()/2) })
 	n.stores.OnVote(n.noteWrite)
 	// Use the observer's filter as a synchronous callback. It runs on Raft's main goroutine before Raft acts in its new
 	// state, so no change is missed.
@@ -253,6 +255,7 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 				n.log.Lead(state == raft.Leader)
 			}
 		case raft.LeaderObservation:
+			n.noteLeader(state.LeaderID)
 			n.leadership.refresh(n.raft.LeaderWithID)
 			n.health.Refresh()
 			if state.LeaderID != "" {
@@ -274,9 +277,9 @@ func (n *Node) raftConfig() *raft.Config {
 	return &raft.Config{
 		ProtocolVersion:          raft.ProtocolVersionMax,
 		LocalID:                  raft.ServerID(n.cfg.NodeID),
-		HeartbeatTimeout:         n.cfg.HeartbeatTimeout,
-		ElectionTimeout:          n.cfg.HeartbeatTimeout,
-		LeaderLeaseTimeout:       n.cfg.LeaseTimeout,
+		HeartbeatTimeout:         n.cfg.raftTimeout(),
+		ElectionTimeout:          n.cfg.raftTimeout(),
+		LeaderLeaseTimeout:       n.cfg.raftTimeout(),
 		CommitTimeout:            n.cfg.CommitTimeout,
 		MaxAppendEntries:         maxAppendEntries,
 		BatchApplyCh:             true,
@@ -297,6 +300,7 @@ func (n *Node) startLoops(context.Context, storage.Snapshots) error {
 	n.running.Go(func() { n.compact(n.ending) })
 	n.running.Go(func() { n.watchLeader(n.ending) })
 	n.running.Go(func() { n.watchSilence(n.ending) })
+	n.running.Go(func() { n.runElections(n.ending) })
 	n.running.Go(func() { n.catchUp(n.ending) })
 	n.running.Go(func() { n.health.Run(n.ending) })
 	n.network.Serve(n.serve)

@@ -1,12 +1,29 @@
 package cluster
 
 import (
-	"cmp"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
+
+// DefaultHeartbeatTimeout is the default of Config.HeartbeatTimeout.
+const DefaultHeartbeatTimeout = time.Second
+
+// baseTimeout scales the waits that need not outlast a stall, so that a longer heartbeat timeout does not slow down startup, or the
+// failover after a crash.
+func (c *Config) baseTimeout() time.Duration { return min(c.HeartbeatTimeout, DefaultHeartbeatTimeout) }
+
+// extraTimeout is added to fixed timeouts that must outlast a stall. It is 0 unless the heartbeat timeout exceeds its default.
+func (c *Config) extraTimeout() time.Duration { return c.HeartbeatTimeout - c.baseTimeout() }
+
+// heartbeatInterval is the longest time between two heartbeats. Heartbeats are most of the work of an idle cluster.
+func (c *Config) heartbeatInterval() time.Duration { return c.baseTimeout() / 4 }
+
+// raftTimeout is how long after their last contact a leader and its followers give up on each other. It allows for a stall that begins
+// just before a heartbeat. Raft uses it as its leader lease, heartbeat timeout and election timeout. The lease only makes an isolated
+// leader step down: no read or append relies on it.
+func (c *Config) raftTimeout() time.Duration { return c.HeartbeatTimeout + c.heartbeatInterval() }
 
 // An election requires sequential writes on several disks: the candidate stores the new term and its own vote, and then
 // each voter does the same. If these writes exceed the election timeout, every candidate times out, and the cluster has
@@ -18,27 +35,23 @@ const (
 	maxElectionTimeout = 30 * time.Second
 )
 
-// timeouts holds the inputs for adjusting Raft's heartbeat and election timeouts at runtime. The baseline is
-// Config.HeartbeatTimeout, which also determines the leader's heartbeat interval.
+// timeouts holds the inputs for extending the election timeout at runtime.
 type timeouts struct {
-	mu        sync.Mutex    // also held while Raft reloads its configuration
-	heartbeat time.Duration // guarded by mu; overrides Config.HeartbeatTimeout unless 0
-	write     time.Duration // guarded by mu; latency of the last term or vote write; reset when a leader is elected
-	vote      time.Duration // guarded by mu; latency of the slowest vote response; reset when a leader is elected
+	mu    sync.Mutex    // also held while Raft reloads its configuration
+	write time.Duration // guarded by mu; latency of the last term or vote write; reset when a leader is elected
+	vote  time.Duration // guarded by mu; latency of the slowest vote response; reset when a leader is elected
 }
 
-// setTimeouts overrides the heartbeat timeout, after which this node starts an election. Zero restores the configured
-// value.
-func (n *Node) setTimeouts(heartbeat time.Duration) {
-	n.changeTimeouts(func(t *timeouts) { t.heartbeat = heartbeat })
+// electionTime returns how long the disk writes of an election may take.
+func (t *timeouts) electionTime() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.electionTimeLocked()
 }
 
-// elect starts an election immediately in a newly bootstrapped cluster, by briefly reducing the heartbeat timeout,
-// which makes Raft check it. A restarted single node must instead wait for heartbeats, because its disk may have been
-// rolled back and the cluster may have more nodes by now.
-func (n *Node) elect() {
-	n.setTimeouts(n.cfg.LeaseTimeout)
-	n.setTimeouts(0)
+func (t *timeouts) electionTimeLocked() time.Duration {
+	slowestWrite := max(t.write, t.vote/voteWrites)
+	return min(electionWrites*slowestWrite, maxElectionTimeout)
 }
 
 // noteWrite adjusts the election timeout to the latency of a term or vote write.
@@ -49,7 +62,7 @@ func (n *Node) noteWrite(took time.Duration) {
 // noteVote adjusts the election timeout to the latency of a vote response. The voter has just responded to a pre-vote,
 // so the latency reflects its disk. Responses that arrive after the election are ignored.
 func (n *Node) noteVote(took time.Duration) {
-	if n.raft.State() == raft.Candidate {
+	if n.raft.State() == raft.Candidate && n.leadership.load().leader == "" {
 		n.changeTimeouts(func(t *timeouts) { t.vote = max(t.vote, took) })
 	}
 }
@@ -65,13 +78,9 @@ func (n *Node) changeTimeouts(change func(*timeouts)) {
 	defer t.mu.Unlock()
 	change(t)
 
-	slowestWrite := max(t.write, t.vote/voteWrites)
-	electionTime := min(electionWrites*slowestWrite, maxElectionTimeout)
-
 	before := n.raft.ReloadableConfig()
 	c := before
-	c.HeartbeatTimeout = cmp.Or(t.heartbeat, n.cfg.HeartbeatTimeout)
-	c.ElectionTimeout = max(c.HeartbeatTimeout, electionTime)
+	c.ElectionTimeout = max(c.HeartbeatTimeout, t.electionTimeLocked())
 	if c == before {
 		return
 	}

@@ -22,7 +22,8 @@ const (
 	// drainTimeout is how long a transfer waits for entries in flight. Entries
 	// that are not applied by then end with an unknown outcome.
 	drainTimeout = 2 * time.Second
-	// pickTimeout is how long a leadership transfer waits for the voters to report their last indexes.
+	// pickTimeout is how long a leadership transfer waits for the voters to report their last indexes, at the default
+	// heartbeat timeout.
 	pickTimeout = 300 * time.Millisecond
 	// probePause is the retry interval while taking over, transferring or resuming leadership.
 	probePause = 100 * time.Millisecond
@@ -127,7 +128,11 @@ func (n *Node) transferFrom(ctx context.Context, to string, excluded ...string) 
 	if err := await(drain, n.proposer.queue.idle); err != nil {
 		n.logger.Warn("transferring leadership with entries in flight", "error", err)
 	}
-	err = n.waitFuture(ctx, func() raft.Future { return n.raft.LeadershipTransferToServer(target.ID, target.Address) })
+	// Raft would send the remaining entries itself, but if that outlasts its timeout twice, the transfer never ends.
+	err = n.awaitEntries(ctx, &target, n.raft.LastIndex(), 0, n.cfg.raftTimeout())
+	if err == nil {
+		err = n.waitFuture(ctx, func() raft.Future { return n.raft.LeadershipTransferToServer(target.ID, target.Address) })
+	}
 	if err == nil {
 		err = n.awaitOtherLeader(ctx)
 	}
@@ -138,10 +143,30 @@ func (n *Node) transferFrom(ctx context.Context, to string, excluded ...string) 
 	return nil
 }
 
-// transferTarget selects the voter to transfer leadership to. The voter must respond to an RPC, because Raft would
-// otherwise wait for a dead one. If to is empty, it selects the voter that currently has the longest log, whereas Raft
+// successor is the target of a leadership transfer.
+type successor struct {
+	raft.Server
+	lastIndex uint64 // of its Raft log, as it last reported
+}
+
+// awaitEntries waits until the target lacks at most maxLag of the entries up to index. After the timeout, its error names the lag.
+func (n *Node) awaitEntries(ctx context.Context, target *successor, index, maxLag uint64, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for pause := time.Duration(0); target.lastIndex+maxLag < index; pause = min(2*pause+time.Millisecond, probePause) {
+		if !membership.Pause(ctx, pause, nil) {
+			return wire.NotPossible("%s cannot lead yet: it lacks %d of the leader's Raft entries; retry when 'cairn cluster status' shows that it has caught up",
+				nodeid.Of(string(target.ID)), index-target.lastIndex)
+		}
+		target.lastIndex = max(target.lastIndex, n.askVoter(ctx, target.Server).last)
+	}
+	return nil
+}
+
+// transferTarget selects the voter to transfer leadership to. The voter must respond to an RPC and have nearly caught up, because
+// appends pause until it has all entries. If to is empty, it selects the voter that currently has the longest log, whereas Raft
 // would choose by possibly stale replication state. Healthy voters in the leader zone come first.
-func (n *Node) transferTarget(ctx context.Context, to string, excluded []string) (raft.Server, error) {
+func (n *Node) transferTarget(ctx context.Context, to string, excluded []string) (successor, error) {
 	var others []raft.Server
 	for _, s := range membership.Servers(n.raft) {
 		if s.ID == raft.ServerID(n.cfg.NodeID) || s.Suffrage != raft.Voter || slices.Contains(excluded, string(s.ID)) {
@@ -154,30 +179,34 @@ func (n *Node) transferTarget(ctx context.Context, to string, excluded []string)
 	fit := slices.DeleteFunc(slices.Clone(others), func(s raft.Server) bool { return n.health.Unfit(string(s.ID)) })
 	switch {
 	case len(fit) > 0:
-		return n.bestResponder(ctx, fit)
+		committed := n.raft.CommitIndex() // before the RPCs, so that their duration does not count as lag
+		target, err := n.bestResponder(ctx, fit)
+		if err == nil {
+			err = n.awaitEntries(ctx, &target, committed, membership.MaxLag, pickTimeout+n.cfg.extraTimeout())
+		}
+		return target, err
 	case len(others) > 0:
-		return raft.Server{}, wire.NotPossible("%s cannot lead: it is down or slow, its latest entries were slow, or it lacks working links to a quorum", nodeid.Of(string(others[0].ID)))
+		return successor{}, wire.NotPossible("%s cannot lead: it is down or slow, its latest entries were slow, or it lacks working links to a quorum", nodeid.Of(string(others[0].ID)))
 	case to != "":
-		return raft.Server{}, fmt.Errorf("%w: no voter %s", wire.ErrUnknownMember, to)
+		return successor{}, fmt.Errorf("%w: no voter %s", wire.ErrUnknownMember, to)
 	default:
-		return raft.Server{}, wire.ErrLastVoter
+		return successor{}, wire.ErrLastVoter
 	}
 }
 
-func (n *Node) bestResponder(ctx context.Context, servers []raft.Server) (best raft.Server, err error) {
-	ctx, cancel := context.WithTimeout(ctx, pickTimeout)
+func (n *Node) bestResponder(ctx context.Context, servers []raft.Server) (best successor, err error) {
+	ctx, cancel := context.WithTimeout(ctx, pickTimeout+n.cfg.extraTimeout())
 	defer cancel()
-	longest := uint64(0)
 	preferred := n.members.Preferred()
 	for i, a := range parallel.Map(servers, func(s raft.Server) voterState { return n.askVoter(ctx, s) }) {
 		if a.last > 0 && slices.Contains(preferred, string(servers[i].ID)) {
-			return servers[i], nil // it has nearly caught up, and Raft sends it the rest
+			return successor{servers[i], a.last}, nil // it has nearly caught up, and Raft sends it the rest
 		}
-		if a.last > longest {
-			best, longest = servers[i], a.last
+		if a.last > best.lastIndex {
+			best = successor{servers[i], a.last}
 		}
 	}
-	if longest == 0 {
+	if best.lastIndex == 0 {
 		return best, fmt.Errorf("%w: no voter that could become the leader responded", wire.ErrNoQuorum)
 	}
 	return best, nil
@@ -200,11 +229,12 @@ func (n *Node) awaitOtherLeader(ctx context.Context) error {
 	}
 }
 
-// resumeLeading accepts appends again after a failed leadership transfer. If Raft does not resume within StallTimeout,
+// resumeLeading accepts appends again after a failed leadership transfer. If Raft does not resume in time,
 // it fails the node: a transfer can stay "in progress" forever (hashicorp/raft#696), which blocks all writes until the
 // process exits.
 func (n *Node) resumeLeading(term uint64) {
-	ctx, cancel := context.WithTimeout(n.ending, n.cfg.StallTimeout)
+	timeout := n.cfg.StallTimeout + 2*n.cfg.extraTimeout() // a transfer that merely fails can take two of Raft's timeouts
+	ctx, cancel := context.WithTimeout(n.ending, timeout)
 	defer cancel()
 	for {
 		err := n.waitFuture(ctx, func() raft.Future { return n.raft.Barrier(enqueueTimeout) })
@@ -222,7 +252,7 @@ func (n *Node) resumeLeading(term uint64) {
 				return
 			}
 		case ctx.Err() != nil:
-			_ = n.fatal.Fail(fmt.Errorf("a leadership transfer has been in progress for more than %s", n.cfg.StallTimeout))
+			_ = n.fatal.Fail(fmt.Errorf("a leadership transfer has been in progress for more than %s", timeout))
 			return
 		}
 		membership.Pause(ctx, probePause, nil)

@@ -17,6 +17,7 @@ import (
 
 	"cairn/internal/launch"
 	"cairn/internal/testutil/testbin"
+	"cairn/internal/testutil/testnode"
 )
 
 // patience is the timeout for each wait in these tests.
@@ -133,7 +134,7 @@ func (l *lab) startNode(t *testing.T, args ...string) (string, *launch.Process) 
 	node, err := l.ports.Node("node", t.TempDir())
 	check(t, err)
 	cmd := exec.Command(l.file("cairn-node"), append(node.Args(1, nil), append(args, "-log-level", "warn")...)...)
-	cmd.Env = launch.Environment()
+	cmd.Env = testnode.Environment()
 	running := start(t, cmd)
 	check(t, running.AwaitReady(t.Context(), patience, node.HTTP))
 	return node.HTTP, running

@@ -125,6 +125,12 @@ const minReserve = 64 << 20
 // minReplaceAfter is the smallest allowed -replace-after, so that a quick restart does not get a voter replaced.
 const minReplaceAfter = 5 * time.Second
 
+// The range of -heartbeat-timeout. A shorter one would not outlast an ordinary slow sync, and during a longer one requests time out.
+const (
+	minHeartbeatTimeout = 500 * time.Millisecond
+	maxHeartbeatTimeout = 10 * time.Second
+)
+
 // maxDrain is the largest allowed -drain. It leaves time for the rest of the shutdown within the service managers' 90 s
 // stop timeout.
 const maxDrain = time.Minute
@@ -208,6 +214,11 @@ func (c *Config) validateDelays(fault func(name, format string, args ...any)) {
 	}
 	if d := c.Cluster.ReplaceAfter; d != 0 && d < minReplaceAfter {
 		fault("replace-after", "%s is less than %s: a node that restarts would be replaced", d, minReplaceAfter)
+	}
+	if d := c.Cluster.HeartbeatTimeout; d != 0 && (d < minHeartbeatTimeout || d > maxHeartbeatTimeout) {
+		fault("heartbeat-timeout", "must be between %s and %s", minHeartbeatTimeout, maxHeartbeatTimeout)
+	} else if replace := c.Cluster.ReplaceAfter; replace >= minReplaceAfter && replace < d {
+		fault("replace-after", "%s is less than -heartbeat-timeout, %s: a node that stalls would be replaced", replace, d)
 	}
 	if d := c.Drain; d < 0 || d > maxDrain {
 		fault("drain", "%s is not between 0 and %s: service managers kill a process that takes long to stop", d, maxDrain)

@@ -68,7 +68,7 @@ func TestConfig_EverySettingFromEverySource(t *testing.T) {
 		"data": "/d", "http": "127.0.0.1:9001", "raft": "127.0.0.1:9002", "gossip": "127.0.0.1:9003", "expect": "3", "join": "h:1", "id": "n1",
 		"advertise-http": "h:1", "advertise-raft": "h:2", "advertise-gossip": "h:3", "secret-file": "/s", "witness-file": "/w", "archive": "s3://b/c", "node-cert": "/c", "node-key": "/k", "node-ca": "/a", "segment-size": "8192",
 		"savepoint-bytes": "8193", "snapshot-bytes": "8194", "trailing-bytes": "8195", "file-rate": "8196", "scrub-rate": "8197", "stream-cache": "8198", "log-level": "error", "log-format": "json",
-		"upgrade-after": "0s", "keep-deleted": "2h", "replace-after": "90s", "leaderless-after": "2s", "leaderless-tokens": "5m", "slow-after": "3s", "drain": "7s", "hosts": "events.example,other", "disk-reserve": "128MiB", "auth": "false",
+		"upgrade-after": "0s", "keep-deleted": "2h", "heartbeat-timeout": "3s", "replace-after": "90s", "leaderless-after": "2s", "leaderless-tokens": "5m", "slow-after": "3s", "drain": "7s", "hosts": "events.example,other", "disk-reserve": "128MiB", "auth": "false",
 		"tls-cert": "/c", "tls-key": "/k", "allow-origin": "https://app.example", "advertise": "cairn-1",
 		"standby": "true", "maintenance": "true", "zone": "eu-west-1a", "leader-zone": "eu-west-1b",
 	}
@@ -145,6 +145,9 @@ func TestConfig_Faults(t *testing.T) {
 		{"size too small", []string{"-segment-size", "10"}, nil, "", []string{"-segment-size: 10 bytes is not between"}},
 		{"bad time", []string{"-replace-after", "10"}, nil, "", []string{`-replace-after: "10" is not a time`}},
 		{"time before now", []string{"-upgrade-after", "-1s"}, nil, "", []string{"-upgrade-after: -1s is negative"}},
+		{"no heartbeat timeout", []string{"-heartbeat-timeout", "0"}, nil, "", []string{"-heartbeat-timeout: must be between 500ms and 10s"}},
+		{"long heartbeat timeout", []string{"-heartbeat-timeout", "11s"}, nil, "", []string{"-heartbeat-timeout: must be between 500ms and 10s"}},
+		{"replaced during a stall", []string{"-heartbeat-timeout", "8s", "-replace-after", "6s"}, nil, "", []string{"-replace-after: 6s is less than -heartbeat-timeout"}},
 		{"time too short", []string{"-replace-after", "1s"}, nil, "", []string{"-replace-after: 1s is less than 5s"}},
 		{"bad address", []string{"-http", "7070"}, nil, "", []string{`-http: "7070" is not an address`}},
 		{"port 0", []string{"-raft", "127.0.0.1:0"}, nil, "", []string{`-raft: "127.0.0.1:0" has no port`}},

@@ -40,6 +40,8 @@ func (c *Config) settings() []setting {
 		{"id", "NAME", "name of this node (default: a new one, stored in the data directory)", text(&c.ID)},
 		{"upgrade-after", "TIME", "downgrade window after the last node is upgraded (default 1h, 0 = none)",
 			duration(&c.Cluster.UpgradeAfter, 0)},
+		{"heartbeat-timeout", "TIME", "tolerate a stall of the leader for this long before electing another; a crash is detected sooner (default 1s)",
+			duration(&c.Cluster.HeartbeatTimeout, time.Nanosecond)},
 		{"replace-after", "TIME", "replace a voter with a non-voter after it is unreachable for this long (default 10m, 0 = never)",
 			duration(&c.Cluster.ReplaceAfter, never)},
 		{"leaderless-after", "TIME", "send subscribers to other nodes after this long without a leader or lagging behind it (default 5s, 0 = never)",

@@ -66,6 +66,8 @@ var hints = map[string]string{
 	"another node has applied different events: votes and entries between the two nodes are blocked": "see docs/recovery.md#a-disk-was-rolled-back",
 
 	"could not take over as leader":                            triedAgain,
+	"no longer leading":                                        "if this repeats, remove the cause or raise -heartbeat-timeout: docs/recovery.md#frequent-elections",
+	"could not start an election early":                        "the election starts after the heartbeat timeout instead; please report this, with this line",
 	"leadership not transferred":                               triedAgain,
 	"transferring leadership with entries in flight":           "clients retry their appends",
 	"raft configuration change failed":                         triedAgain,

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// caughtUp is the maximum lag, in Raft entries, at which a non-voter may be promoted.
-const caughtUp = 64
+// MaxLag is the maximum lag, in Raft entries, at which a non-voter may be promoted, or a voter may receive leadership.
+const MaxLag = 64
 
 // Lead runs the leader's maintenance loop until ctx is done. It reconciles the Raft configuration with the members,
 // checks the clock, the disk and the leader zone, and raises the cluster version.
@@ -16,8 +16,7 @@ func (m *Membership) Lead(ctx context.Context) {
 	m.leading.Store(true)
 	defer m.leading.Store(false)
 	term := m.deps.Raft().CurrentTerm()
-	elected := m.clock.mono()
-	defer func() { m.preference.lost(term, m.clock.mono().Sub(elected)) }()
+	defer m.preference.lost()
 	if m.changer.forget(ctx) != nil {
 		return
 	}
@@ -78,7 +77,7 @@ func (m *Membership) handOver(ctx context.Context, not ...string) {
 // lagging reports whether the responder was far behind. It compares against the leader's committed indexes from before the
 // RPC, so neither a slow poll nor the entries in flight count. Two indexes must be close: Raft's applied index shows that
 // entries were queued for the state machine, and the command index that they were actually applied.
-func (a answer) lagging() bool { return a.Applied+caughtUp < a.asked || a.Command+caughtUp < a.known }
+func (a answer) lagging() bool { return a.Applied+MaxLag < a.asked || a.Command+MaxLag < a.known }
 
 // countNear counts, for each non-voter, the consecutive polls in which it had nearly caught up.
 func (m *Membership) countNear(seen poll, near map[string]int) {

@@ -73,10 +73,10 @@ func TestReconcile_CaughtUp(t *testing.T) {
 		answers          bool
 		want             int
 	}{
-		{1010, 1000, true, 1}, {1010 - caughtUp, 1000 - caughtUp, true, 2},
+		{1010, 1000, true, 1}, {1010 - MaxLag, 1000 - MaxLag, true, 2},
 		{1010, 1000, false, 0}, {1010, 1000, true, 1},
-		{1010 - caughtUp - 1, 1000, true, 0}, {1010, 1000, true, 1},
-		{1010, 1000 - caughtUp - 1, true, 0}, {5000, 5000, true, 1},
+		{1010 - MaxLag - 1, 1000, true, 0}, {1010, 1000, true, 1},
+		{1010, 1000 - MaxLag - 1, true, 0}, {5000, 5000, true, 1},
 	} {
 		if got := round(s.applied, s.command, s.answers); got != s.want {
 			t.Errorf("round %d: %d, want %d", i, got, s.want)

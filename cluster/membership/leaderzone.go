@@ -16,14 +16,10 @@ import (
 //
 //   - The target must prefer its own zone, so it never passes leadership on, however the nodes disagree.
 //   - The target must have been healthy for tuning.settle. That time doubles with each attempt, because a transfer may keep
-//     failing, or the target may crash whenever it leads.
-//   - A node declines after it has lost leadership maxLosses times without a steady tenure in between. It may have a fault
-//     that shows only while it leads, so no probe can clear it.
-//   - An operator's transfer suspends the preference for that Raft term, at most for manualHold, and clears both counts.
+//     failing, or the target may have a fault that shows only while it leads.
+//   - An operator's transfer suspends the preference for that Raft term, at most for manualHold, and resets the doubling.
 const (
-	maxLosses    = 2
-	steadyTenure = time.Hour
-	manualHold   = time.Hour
+	manualHold = time.Hour
 	// Attempts are forgotten if none was needed for this long, which exceeds the restart delays of service managers.
 	attemptMemory = 10 * time.Minute
 	maxDoublings  = 13 // about a day
@@ -34,14 +30,12 @@ type candidate struct {
 	id, run          string
 	zone, leaderZone string
 	sound            bool // it shows no sign of a fault, and will remain a voter
-	declines         bool
 	behind           bool // it has not caught up, so appends would pause until it has
 }
 
 // preference is a node's memory for the leader zone. It does no I/O and reads no clock.
 type preference struct {
 	mu          sync.Mutex // guards all fields
-	losses      int        // of leadership, since the last steady tenure began
 	attempts    int
 	lastAttempt time.Time
 	manualTerm  uint64 // the term that an operator's last transfer began
@@ -51,17 +45,11 @@ type preference struct {
 }
 
 // lost records the end of this node's leadership.
-func (p *preference) lost(term uint64, tenure time.Duration) {
+func (p *preference) lost() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.soundSince = nil
 	p.notice = ""
-	if tenure >= steadyTenure {
-		p.losses = 0
-	}
-	if term >= p.manualTerm { // otherwise an operator has ended it
-		p.losses++
-	}
 }
 
 // manual records that an operator has chosen the leader of a term.
@@ -70,14 +58,14 @@ func (p *preference) manual(term uint64, now time.Time) {
 	defer p.mu.Unlock()
 	if term >= p.manualTerm {
 		p.manualTerm, p.manualAt = term, now
-		p.losses, p.attempts = 0, 0
+		p.attempts = 0
 	}
 }
 
-func (p *preference) report() (declines bool, notice string) {
+func (p *preference) report() (notice string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.losses >= maxLosses, p.notice
+	return p.notice
 }
 
 // next returns the voter to which the leader, self, should transfer leadership now, or "".
@@ -126,8 +114,6 @@ func targetsIn(zone string, voters []candidate) (targets []candidate, obstacle s
 			obstacle = name + " is down or unhealthy, or was recently a slow leader"
 		case c.leaderZone != zone:
 			obstacle = name + " does not have the same -leader-zone"
-		case c.declines:
-			obstacle = fmt.Sprintf("%[1]s has lost leadership repeatedly: find the cause in its log output, then run 'cairn cluster transfer %[1]s' or restart it", name)
 		default:
 			targets = append(targets, c)
 		}
@@ -142,7 +128,7 @@ func (m *Membership) candidates(seen poll) (list []candidate) {
 		leaving := a.Standby || a.Stopping || m.deps.Log.Removed(id)
 		list = append(list, candidate{
 			id: id, run: a.Run, zone: m.zoneOf(id), leaderZone: a.LeaderZone,
-			sound: !leaving && m.sound(id, seen), declines: a.Declines, behind: a.lagging(),
+			sound: !leaving && m.sound(id, seen), behind: a.lagging(),
 		})
 	}
 	return list

@@ -37,7 +37,7 @@ func newSites(t rapid.TB, zones ...string) *sites {
 }
 
 func (w *sites) elect(i int) {
-	w.preferences[w.leader].lost(w.term, w.now.Sub(w.elected))
+	w.preferences[w.leader].lost()
 	w.leader = i
 	w.term++
 	w.elected = w.now
@@ -80,9 +80,6 @@ func (w *sites) run(d time.Duration) int {
 }
 
 func (w *sites) poll() {
-	for i, p := range w.preferences {
-		w.nodes[i].declines, _ = p.report()
-	}
 	self := w.nodes[w.leader]
 	to := w.preferences[w.leader].next(self, w.nodes, w.term, w.now, testSettle)
 	i := slices.IndexFunc(w.nodes, func(c candidate) bool { return c.id == to })
@@ -126,8 +123,9 @@ func TestLeaderZone_Model(t *testing.T) {
 		}
 		flawed := rapid.IntRange(0, len(w.nodes)-1).Draw(t, "flawed")
 		w.flaws[flawed] = "deposed"
-		if got := w.run(2 * time.Hour); got > maxLosses+1 {
-			t.Fatalf("%d transfers while health deposes node %d, want at most %d", got, flawed, maxLosses+1)
+		maxTransfers := 10 * (len(w.nodes) - 1) // each other node doubles its wait, and ten waits exceed two hours
+		if got := w.run(2 * time.Hour); got > maxTransfers {
+			t.Fatalf("%d transfers while health deposes node %d, want at most %d", got, flawed, maxTransfers)
 		}
 		clear(w.flaws)
 		for i := range w.nodes {
@@ -149,14 +147,20 @@ func TestLeaderZone_Stories(t *testing.T) {
 			t.Fatalf("%s: %d transfers and leader %d, want %d and %d", story, got, w.leader, transfers, leader)
 		}
 	}
+	for i := range 3 {
+		w.depose()
+		expect("stalls in quick succession", 2*testSettle<<i, 1, 0)
+	}
 	for range 3 {
+		w.run(time.Hour)
 		w.depose()
 		expect("a rare fault", 2*testSettle, 1, 0)
-		w.run(steadyTenure)
 	}
+	w.run(time.Hour)
 	w.flaws[0] = "deposed"
-	expect("a fault that shows only in the leader", 6*time.Hour, 1, 1)
+	expect("a fault that shows only in the leader", 6*time.Hour, 11, 1)
 	w.flaws[0] = ""
+	expect("the end of that fault", 6*time.Hour, 1, 0)
 	w.choose(2)
 	expect("an operator's choice", manualHold, 0, 2)
 	expect("its end", time.Minute, 1, 0)

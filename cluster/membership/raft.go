@@ -26,16 +26,6 @@ func (r *Raft) CommitIndex() uint64 { return min(r.Raft.CommitIndex(), r.Written
 // node's disk.
 func (r *Raft) AppliedIndex() uint64 { return min(r.Raft.AppliedIndex(), r.Written()) }
 
-// LeaderWithID returns the current leader, or empty values if there is none. A candidate always reports none, because
-// the library may still remember a dead leader (cluster/wire/votetransport.go).
-func (r *Raft) LeaderWithID() (raft.ServerAddress, raft.ServerID) {
-	addr, id := r.Raft.LeaderWithID()
-	if r.State() == raft.Candidate {
-		return "", ""
-	}
-	return addr, id
-}
-
 // hasState reports whether Raft may have an entry, a snapshot or a vote. Term 1 without an entry does not count:
 // elections start at term 2, so only a crash during BootstrapCluster leaves that state.
 func hasState(r *Raft) bool { return r.LastIndex() > 0 || r.CurrentTerm() > 1 }

@@ -55,7 +55,6 @@ type peerStatus struct {
 	Zone       string `json:"zone,omitzero"`
 	LeaderZone string `json:"leader_zone,omitzero"`
 	ZoneNotice string `json:"zone_notice,omitzero"` // why the responder leads although it is outside the leader zone
-	Declines   bool   `json:"declines,omitzero"`    // the responder has lost leadership too often to be preferred
 	Stopping   bool   `json:"stopping,omitzero"`    // the responder has begun to shut down
 
 	Upgrade upgradeReport `json:"upgrade"`
@@ -106,7 +105,7 @@ func (m *Membership) ownStatus(asker string) (peerStatus, error) {
 		LeaderZone: m.cfg.LeaderZone,
 		Stopping:   m.deps.Stopping(),
 	}
-	s.Declines, s.ZoneNotice = m.preference.report()
+	s.ZoneNotice = m.preference.report()
 	s.Command, s.Position = m.deps.Log.Applied()
 	if m.cfg.MayAppend != nil {
 		if err := m.cfg.MayAppend(false); err != nil {

@@ -31,16 +31,17 @@ var usual = map[string]bool{
 	"appendEntries rejected, sending older logs":             true,
 	"peer has newer term, stopping replication":              true,
 
-	// Logged in every election. Package cluster logs leadership changes itself.
-	"failed to contact quorum of nodes, stepping down": true,
-	"pre-vote successful, starting election":           true,
-	"duplicate requestVote for same term":              true,
-	"election won":                                     true,
-	"entering leader state":                            true,
-	"entering follower state":                          true,
-	"added peer, starting replication":                 true,
-	"pipelining replication":                           true,
-	"aborting pipeline replication":                    true,
+	// Logged in every election. Package cluster logs leadership changes and their causes itself.
+	"failed to contact quorum of nodes, stepping down":  true,
+	"pre-vote successful, starting election":            true,
+	"rejecting pre-vote request since we have a leader": true,
+	"duplicate requestVote for same term":               true,
+	"election won":                                      true,
+	"entering leader state":                             true,
+	"entering follower state":                           true,
+	"added peer, starting replication":                  true,
+	"pipelining replication":                            true,
+	"aborting pipeline replication":                     true,
 }
 
 // raftLogger adapts a slog.Logger to hclog.Logger. It demotes errors to warnings, because Raft handles them by retrying

@@ -27,7 +27,8 @@ const contactPause = 25 * time.Millisecond
 //   - A follower does not reject entries forever after a snapshot install (afterInstall).
 //   - A failed request blocks until the server responds again. The Raft library doubles its backoff after each failure,
 //     up to ten seconds (replicateTo), so a node that returns after half a minute would otherwise wait that long for
-//     entries. Heartbeats continue meanwhile, at least once every half HeartbeatTimeout.
+//     entries.
+//   - A failed heartbeat is repeated at a constant interval. The library's backoff would grow to half its heartbeat timeout.
 type LeaderTransport struct {
 	Transport
 	Written    func() uint64            // index up to which this node's disk has all entries
@@ -38,9 +39,12 @@ type LeaderTransport struct {
 	Commits    *Commits
 	RoundTrips *RoundTrips // receives the durations of heartbeats
 	Unfit      Unfit
-	answered   sync.Map // maps raft.ServerID to the time.Time of its last response
-	installed  sync.Map // maps raft.ServerID to the last index (uint64) of the snapshot that it installed
-	reduced    sync.Map // maps raft.ServerID to a limit (int) that replaces maxMessage for its slow link
+	// HeartbeatRetry is the pause before a failed heartbeat is repeated. If it is 0, Raft repeats the heartbeat.
+	HeartbeatRetry time.Duration
+
+	answered  sync.Map // maps raft.ServerID to the time.Time of its last response
+	installed sync.Map // maps raft.ServerID to the last index (uint64) of the snapshot that it installed
+	reduced   sync.Map // maps raft.ServerID to a limit (int) that replaces maxMessage for its slow link
 }
 
 // AppendEntries sends entries or a heartbeat.
@@ -51,6 +55,10 @@ func (t *LeaderTransport) AppendEntries(id raft.ServerID, target raft.ServerAddr
 	t.shape(id, args)
 	begun := time.Now()
 	err := t.Transport.AppendEntries(id, target, args, resp)
+	for err != nil && IsHeartbeat(args) && t.awaitRetry(id) && !t.Unfit.drops(args.RPCHeader) {
+		begun = time.Now()
+		err = t.Transport.AppendEntries(id, target, args, resp)
+	}
 	t.adaptSize(id, args, time.Since(begun), err)
 	switch {
 	case err == nil:
@@ -208,6 +216,21 @@ func (t *LeaderTransport) await(id raft.ServerID, since time.Time) {
 		}
 		time.Sleep(contactPause)
 	}
+}
+
+// awaitRetry blocks until a failed heartbeat should be repeated. It returns false as soon as this node stops replicating to the server.
+func (t *LeaderTransport) awaitRetry(id raft.ServerID) bool {
+	for left := t.HeartbeatRetry; left > 0 && t.Replicates(id); left -= contactPause {
+		time.Sleep(min(left, contactPause))
+	}
+	return t.HeartbeatRetry > 0 && t.Replicates(id)
+}
+
+// Silence returns how long ago a server last responded to this node as its leader. It is very long if the server never did.
+func (t *LeaderTransport) Silence(id raft.ServerID) time.Duration {
+	stored, _ := t.answered.Load(id)
+	last, _ := stored.(time.Time)
+	return time.Since(last)
 }
 
 // IsHeartbeat reports whether an AppendEntries request is a heartbeat. All other requests carry entries, a previous

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,14 +19,16 @@ import (
 // server with an empty disk may appear later. VoteTransport therefore prefixes the candidate's address with its server
 // ID.
 //
-// Finally, it bypasses two of the library's reasons for denying a vote, which could leave a cluster leaderless forever
-// (see admit).
+// It lets this server start elections itself (campaign.go). Finally, it bypasses two of the library's reasons for denying a vote,
+// which could leave a cluster leaderless forever (see admit).
 type VoteTransport struct {
 	Transport
 	Contacts
 	Unfit Unfit
 	calls chan raft.RPC
 	voted func(took time.Duration)
+
+	transferTerm atomic.Uint64 // the term of the last election that a leader asked this server to start
 }
 
 // Unfit reports whether a server must not lead, without blocking. If it is nil, all may lead.
@@ -137,6 +140,13 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 				continue
 			}
 			rpc.Command = t.admitPre(c, r)
+		case *raft.TimeoutNowRequest:
+			electionTerm := r.CurrentTerm() + 1
+			if r.State() == raft.Candidate {
+				t.leaveCandidacy(end, r)
+				electionTerm++
+			}
+			t.transferTerm.Store(electionTerm)
 		case *raft.AppendEntriesRequest:
 			if !t.AcceptsLeader(string(c.ID)) {
 				rpc.Respond(&raft.AppendEntriesResponse{}, errNoHandshake)

@@ -71,7 +71,7 @@ func TestProcess_StopHandsOver(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
 	rounds := sample.Size(2, 5)
-	c := newCluster(t, 3, "-log-level", "debug")
+	c := newCluster(t, 3)
 	c.up()
 	var gaps []time.Duration
 	handed := 0
@@ -94,7 +94,7 @@ func TestProcess_StopHandsOver(t *testing.T) {
 			longest = max(longest, appendUntil(t, nodes[k%2:k%2+1], "handover", fmt.Sprintf("gap-%d-%d", i, k)))
 		}
 		gaps = append(gaps, longest)
-		if strings.Contains(leader.out(), "starting leadership transfer") {
+		if strings.Contains(leader.out(), `reason="it transferred leadership"`) {
 			handed++
 		}
 		leader.start()
@@ -102,12 +102,12 @@ func TestProcess_StopHandsOver(t *testing.T) {
 	}
 	slices.Sort(gaps)
 	t.Logf("longest gap of a stop: median %s, all %s", gaps[len(gaps)/2], gaps)
-	if handed == 0 { // an individual transfer may fail on a busy machine
-		t.Errorf("none of %d leaders that were stopped handed leadership over", rounds)
+	if handed != rounds {
+		t.Errorf("%d of %d leaders that were stopped handed leadership over, want all", handed, rounds)
 	}
 }
 
-// A leader that is paused and resumed must not serve stale reads.
+// A leader that is paused and resumed must not serve stale reads. It logs why it lost leadership.
 func TestProcess_PausedLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -127,4 +127,5 @@ func TestProcess_PausedLeader(t *testing.T) {
 	if v := a.header.Get("ETag"); v != `"2"` && !containsVersion(a, 2) {
 		t.Errorf("the woken leader answers from the past: %s", a)
 	}
+	leader.waitLine(`reason="its process did not run for at least `)
 }

@@ -223,8 +223,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// plainEnvironment returns the environment without the variables that configure a node.
-func plainEnvironment() []string { return launch.Environment() }
+// plainEnvironment returns the environment with only those settings of a node that every test needs.
+func plainEnvironment() []string { return testnode.Environment() }
 
 // tail is the end of a log, for a failure message.
 func tail(log string) string {

@@ -38,16 +38,10 @@ func TestProcess_Zones(t *testing.T) {
 	sees("the leader in z", func(leader string, z *api.Zones) bool {
 		return leader == preferred.name && z.SurvivesLoss && z.LeaderZone == "z" && z.Notice == ""
 	})
-	// An election ends the operator's choice, so on a busy machine the transfer may have to be repeated.
-	sees("the operator's choice", func(_ string, z *api.Zones) bool {
-		if strings.Contains(z.Notice, "an operator chose") {
-			return true
-		}
-		if _, err := preferred.request(t.Context(), http.MethodPost, "/v1/cluster/transfer", `{"to":"node-3"}`); err != nil {
-			t.Logf("transfer: %v", err)
-		}
-		return false
-	})
+	if a, err := preferred.request(t.Context(), http.MethodPost, "/v1/cluster/transfer", `{"to":"node-3"}`); err != nil || a.status != http.StatusNoContent {
+		t.Fatalf("transfer: %s, %v", a, err)
+	}
+	sees("the operator's choice", func(_ string, z *api.Zones) bool { return strings.Contains(z.Notice, "an operator chose") })
 	preferred.kill()
 	sees("two critical zones", func(_ string, z *api.Zones) bool { return slices.Equal(z.Critical, []string{"x", "y"}) })
 }

@@ -226,8 +226,7 @@ func (r *run) options() node.Options {
 			CacheBytes:       64 << 10,
 			CommitTimeout:    w.sizes.commitTimeout,
 			StallTimeout:     w.sizes.stallTimeout,
-			HeartbeatTimeout: h.lease(),
-			LeaseTimeout:     h.lease(),
+			HeartbeatTimeout: h.heartbeatTimeout(),
 			Network:          r.end.open,
 		},
 		Listener: r.web,
@@ -236,8 +235,8 @@ func (r *run) options() node.Options {
 	}
 }
 
-// lease returns how long this node remains leader after losing contact with a quorum. Zero selects the default.
-func (h *host) lease() time.Duration {
+// heartbeatTimeout returns how long this node remains leader after losing contact with a quorum. Zero selects the default.
+func (h *host) heartbeatTimeout() time.Duration {
 	if h == h.world.slow {
 		return 5 * time.Second
 	}

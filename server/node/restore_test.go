@@ -237,7 +237,7 @@ func TestRestore_OnSeveralMachines(t *testing.T) {
 	start := func(id string, join ...string) *nodetest.Node {
 		data, _ := nodetest.RestoreChecked(t, dir, backup.RestoreOptions{NodeID: id})
 		return nodetest.Start(t, id, func(o *node.Options) {
-			o.Dir, o.Stores, o.Cluster.Expect, o.Cluster.HeartbeatTimeout = data, nil, 3, 0
+			o.Dir, o.Stores, o.Cluster.Expect = data, nil, 3
 		}, join...)
 	}
 	takes := func(w *nodetest.Node) bool {

@@ -11,7 +11,7 @@ import (
 // At startup, a node logs warnings about problems in its stored definitions.
 func TestWarnings_Logged(t *testing.T) {
 	t.Parallel()
-	w := nodetest.Start(t, "n1", func(o *node.Options) { o.Cluster.HeartbeatTimeout, o.Cluster.LeaseTimeout = 100*time.Millisecond, 0 })
+	w := nodetest.Start(t, "n1", func(o *node.Options) { o.Cluster.HeartbeatTimeout = 100 * time.Millisecond })
 	w.Define("p", `{"match":{"streams":["a-*"]}}`)
 	w.Stop()
 	const message = "a stored name does not match what it was meant for"

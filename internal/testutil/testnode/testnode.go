@@ -15,6 +15,15 @@ import (
 	"cairn/internal/testutil/testbin"
 )
 
+// HeartbeatTimeout is the -heartbeat-timeout of test clusters that run in real time, so that a busy machine causes no elections. It
+// does not delay the replacement of a node that was stopped or killed.
+const HeartbeatTimeout = 5 * time.Second
+
+// Environment returns the environment for the node processes of a test cluster.
+func Environment() []string {
+	return append(launch.Environment(), "CAIRN_HEARTBEAT_TIMEOUT="+HeartbeatTimeout.String())
+}
+
 // Start runs `cairn dev --single` and returns the node's URL once it is ready. The node inherits the test's environment
 // and stops when the test ends.
 func Start(t *testing.T) string {

@@ -46,16 +46,14 @@ func Start(t *testing.T, id string, change func(*node.Options), join ...string) 
 				Gossip: cluster.Endpoint{Bind: w.Gossip},
 				Join:   join,
 			},
-			SegmentSize:   16 << 10,
-			TrailingBytes: 1,
-			LeaseTimeout:  time.Second, // with a shorter lease, leaders keep stepping down on a busy machine
+			SegmentSize:      16 << 10,
+			TrailingBytes:    1,
+			HeartbeatTimeout: testnode.HeartbeatTimeout,
 		},
 		OnFatal: func(err error) { t.Errorf("%s met a fatal error: %v", id, err) },
 	}
 	if len(join) == 0 {
 		w.Options.Cluster.Expect = 1
-	} else {
-		w.Options.Cluster.HeartbeatTimeout = 2 * time.Second
 	}
 	if change != nil {
 		change(&w.Options)
