@@ -38,6 +38,19 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})', eval_time: 4m, exp_samples: [{labels: '{alertname="CairnDegraded",job="a"}', value: 1}]}
 
+  - name: one cluster keeps electing leaders, and another has two elections and a rolling restart
+    interval: 1m
+    input_series:
+      - {series: 'cairn_unplanned_elections_total{job="a",instance="1"}', values: '1x40 2x9 3x60'}
+      - {series: 'cairn_unplanned_elections_total{job="a",instance="2"}', values: '0x45 1x65'}
+      - {series: 'cairn_unplanned_elections_total{job="b",instance="1"}', values: '1x40 2x4 3x2 0x60'}
+      - {series: 'cairn_leadership_changes_total{job="b",instance="1"}', values: '1x40 2+1x9 12x60'}
+      - {series: 'cairn_leader{job="a",instance="1"}', values: '1x110'}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 50m, exp_samples: []}
+      - {expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})', eval_time: 52m, exp_samples: [{labels: '{alertname="CairnFrequentElections",job="a"}', value: 1}]}
+      - {expr: 'ALERTS', eval_time: 75m, exp_samples: []}
+
   - name: none leads
     interval: 1m
     input_series:
