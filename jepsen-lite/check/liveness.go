@@ -11,7 +11,7 @@ import (
 
 var liveness = checker{
 	"liveness",
-	"From 10 s into a partial fault, some node serves, every ready node serves within 1 s, every status names the fault, and the leader does not change. If one node is slow, a writer gets half of its normal rate. Equally slow nodes stay ready and keep their leader.",
+	"From 10 s into a partial fault, some node serves, every ready node serves within 1 s, every status names the fault, and the leader does not change. If one node is slow, a writer gets half of its normal rate. Equally slow nodes stay ready and keep their leader. A short stall of the leader causes no election, and only delays requests.",
 	checkLiveness,
 }
 
@@ -71,7 +71,7 @@ func (e *episode) checkService() {
 		if !probe.Ready && e.Expect != history.Degraded {
 			e.problem(probe.Node, probe.At, "not ready: %s", probe.Unready)
 		}
-		serves := probe.Failed == "" && e.evidence.given(probe.At, probe.At+probe.Slowest) <= serveTime
+		serves := probe.Failed == "" && e.evidence.given(probe.At, probe.At+probe.Slowest) <= serveTime+e.Stall
 		switch {
 		case e.Expect == history.Overloaded: // any latency is acceptable
 			lapsed[probe.Node] = false

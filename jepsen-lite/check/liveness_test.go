@@ -63,6 +63,8 @@ func TestLiveness(t *testing.T) {
 		}), "election 3"},
 		{"unready under overload", with(func(e *history.Episode) { e.Expect = history.Overloaded }), "n1: not ready"},
 		{"an election under overload", with(func(e *history.Episode) { e.Expect = history.Overloaded }), "not stable"},
+		{"an election after a stall", with(func(e *history.Episode) { e.Expect = history.Stalling }), "not stable"},
+		{"a stall that costs more than its length", with(func(e *history.Episode) { e.Stall, e.Probes[2].Slowest = 800*ms, 1801*ms }), "took 1.801s"},
 		{"a stale problem", with(func(e *history.Episode) { e.Expect, e.Start = history.Healed, 0 }), "no node is faulty"},
 		{"blame under overload", with(func(e *history.Episode) { e.Expect = history.Overloaded }), "no node is faulty"},
 		{"no progress under overload", with(func(e *history.Episode) { e.Expect = history.Overloaded }), "no append"},

@@ -10,6 +10,8 @@ const (
 	Degraded Expectation = "degraded"
 	// Overloaded means that all nodes are equally slow. They must stay ready and keep their leader.
 	Overloaded Expectation = "overloaded"
+	// Stalling means that the leader pauses briefly from time to time. All nodes must serve, keep their leader and report nothing.
+	Stalling Expectation = "stalling"
 	// Healed means that a fault has just ended. Every node must serve again, and stop reporting it.
 	Healed Expectation = "healed"
 )
@@ -26,6 +28,7 @@ type Episode struct {
 	Suspects []string      `json:"suspects,omitempty"` // every status must name one of these nodes
 	Fragile  bool          `json:"fragile,omitempty"`  // one more failure can stop the cluster
 	Unsteady bool          `json:"unsteady,omitempty"` // the fault itself causes elections until it is detected
+	Stall    time.Duration `json:"stall,omitzero"`     // the length of each pause of a stalling leader, by which requests may be late
 	Normal   Pace          `json:"normal,omitzero"`    // before the fault; if it is set, Writer is measured too
 	Writer   Pace          `json:"writer,omitzero"`    // after the grace period
 	Start    time.Duration `json:"start"`

@@ -45,7 +45,7 @@ func (w *World) Partial(ctx context.Context, names []string, voters int, load *w
 		followers := slices.DeleteFunc(numbers(w.free()), func(n int) bool { return n == leader.Number() || n > voters })
 		f := partial.New(name, append([]int{leader.Number()}, followers...), w.rng)
 		episode := f.Episode(voters, 0)
-		if f.Drag.Node > 0 {
+		if f.Drag.Node > 0 && !f.Tolerated {
 			if episode.Normal, err = probe.Pace(ctx, load); err != nil {
 				return err
 			}

@@ -66,6 +66,8 @@ type Fault struct {
 	Drag  Drag
 	// Suspects are the faulty nodes, or both ends of a faulty link. The status must name one of them, if there are any.
 	Suspects []int
+	// Tolerated means that the pauses of Drag are so short and rare that the cluster must not react to them.
+	Tolerated bool
 }
 
 // Drops reports whether a rule matches the packet.
@@ -83,6 +85,11 @@ func (f Fault) Episode(voters int, start time.Duration) history.Episode {
 	e := history.Episode{Fault: f.Name, Expect: history.Degraded, Start: start}
 	if len(f.Disks) >= voters {
 		e.Expect = history.Overloaded
+		return e
+	}
+	if f.Tolerated {
+		e.Expect = history.Stalling
+		e.Stall = f.Drag.Throttle.Down
 		return e
 	}
 	for _, n := range f.Suspects {
@@ -167,6 +174,7 @@ func catalogue(nodes []int) []Fault {
 		drag("leader-loss-30", Drag{Node: leader, Loss: 30}),
 		drag("leader-flapping", Drag{Node: leader, Flap: Cycle{800 * ms, 1500 * ms}}),
 		drag("leader-throttled", Drag{Node: leader, Throttle: Cycle{96 * ms, 4 * ms}}),
+		{Name: "leader-stalls", Drag: Drag{Node: leader, Throttle: Cycle{800 * ms, 7200 * ms}}, Tolerated: true},
 		drag("follower-loss-20", Drag{Node: follower, Loss: 20}),
 		disk("all-disks-slow", slow, nodes...), // a control: no node is better than another, so nothing may change
 	}

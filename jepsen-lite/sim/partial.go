@@ -40,7 +40,7 @@ func (w *world) lasting(o Options, work *workload.Run) {
 		idle = history.Degraded.Grace()
 	}
 	episode := f.Episode(len(nodes), 0)
-	if f.Drag.Node > 0 {
+	if f.Drag.Node > 0 && !f.Tolerated {
 		var err error
 		episode.Normal, err = probe.Pace(context.Background(), work)
 		if err != nil {
