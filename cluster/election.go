@@ -110,7 +110,7 @@ func (n *Node) campaign(ctx context.Context, v *leadership, term uint64) uint64 
 			return term
 		}
 	}
-	n.voteTransport.StartElection(ctx, n.raft, term)
+	n.voteTransport.StartElection(ctx, n.raft, self.ID, term)
 	return term
 }
 

@@ -107,6 +107,27 @@ func TestElection_AfterRestart(t *testing.T) {
 	}
 }
 
+// Only one of the survivors of a crash starts an election, even if their pre-votes overlap.
+func TestElection_OverlappingPreVotes(t *testing.T) {
+	forEachTimeout(t, 3, func(t *testing.T, c *memCluster, _ time.Duration) {
+		c.hub.voteDelay.Store(int64(100 * time.Millisecond))
+		for range 8 {
+			l := c.leader()
+			time.Sleep(time.Second)
+			term := c.nodes[l].raft.CurrentTerm()
+			c.hub.kill(nodeID(l))
+			dead := c.nodes[l]
+			c.nodes[l] = nil
+			if got := c.nodes[c.leader()].raft.CurrentTerm(); got != term+1 {
+				t.Errorf("the term rose from %d to %d, want one election", term, got)
+			}
+			c.nodes[l] = dead
+			c.stop(l)
+			c.restart(l)
+		}
+	})
+}
+
 // Two candidates that split the votes retry long before Raft's election timeout.
 func TestElection_SplitVote(t *testing.T) {
 	forEachTimeout(t, 3, func(t *testing.T, c *memCluster, _ time.Duration) {
@@ -120,7 +141,7 @@ func TestElection_SplitVote(t *testing.T) {
 		for _, i := range survivors {
 			n := c.nodes[i]
 			n.forgetLeader(t.Context(), n.leadership.load(), n.raft.LastContact())
-			n.voteTransport.StartElection(t.Context(), n.raft, n.raft.CurrentTerm())
+			n.voteTransport.StartElection(t.Context(), n.raft, raft.ServerID(n.cfg.NodeID), n.raft.CurrentTerm())
 		}
 		synctest.Wait()
 		for _, i := range survivors {
@@ -146,7 +167,7 @@ func TestTransfer_ToCandidate(t *testing.T) {
 		time.Sleep(time.Second)
 		c.hub.setCut(nodeID(loser), true)
 		n.forgetLeader(t.Context(), n.leadership.load(), n.raft.LastContact())
-		n.voteTransport.StartElection(t.Context(), n.raft, n.raft.CurrentTerm())
+		n.voteTransport.StartElection(t.Context(), n.raft, raft.ServerID(n.cfg.NodeID), n.raft.CurrentTerm())
 		if err := c.nodes[l].Transfer(t.Context(), nodeID(winner)); err != nil {
 			t.Fatal(err)
 		}
@@ -215,7 +236,7 @@ func TestStepDown_Reasons(t *testing.T) {
 		"later term": {func(t *testing.T, c *memCluster, l int) {
 			n := c.nodes[(l+1)%3]
 			n.forgetLeader(t.Context(), n.leadership.load(), n.raft.LastContact())
-			n.voteTransport.StartElection(t.Context(), n.raft, n.raft.CurrentTerm())
+			n.voteTransport.StartElection(t.Context(), n.raft, raft.ServerID(n.cfg.NodeID), n.raft.CurrentTerm())
 		}, "WARN", "another voter started an election", 1},
 	} {
 		t.Run(name, func(t *testing.T) {

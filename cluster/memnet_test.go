@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -17,6 +18,8 @@ import (
 // memHub is a network in memory for nodes that run in a synctest bubble. A node can be cut off, so
 // that no message reaches or leaves it. It can also be frozen, so that messages to it hang.
 type memHub struct {
+	voteDelay atomic.Int64 // nanoseconds that a request for a vote, and the response to a pre-vote, are under way
+
 	mu      sync.Mutex
 	nodes   map[string]*memNetwork
 	cut     map[string]bool
@@ -65,6 +68,16 @@ func (t *memTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress
 		return errors.New("the answer was lost")
 	}
 	return err
+}
+
+func (t *memTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	defer time.Sleep(time.Duration(t.hub.voteDelay.Load()))
+	return t.InmemTransport.RequestPreVote(id, target, args, resp)
+}
+
+func (t *memTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	time.Sleep(time.Duration(t.hub.voteDelay.Load()))
+	return t.InmemTransport.RequestVote(id, target, args, resp)
 }
 
 // holdEntries delays the entries for a node, but not its heartbeats. An empty ID turns this off.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,15 +17,78 @@ import (
 // recheckPause is how often deliver repeats its check while Raft is busy.
 const recheckPause = time.Millisecond
 
+// contestTime is how long a pre-vote influences who starts an election. It is limited, because the chosen server may be unable to win.
+const contestTime = 500 * time.Millisecond
+
+// contest keeps two servers that have granted each other's pre-votes from both starting an election, which would split the votes.
+// A server that has started one denies further pre-votes for that term. Until then, it yields to a rival with a lower ID.
+type contest struct {
+	mu        sync.Mutex // guards all fields
+	ownTerm   uint64     // the term for which this server last won a pre-vote and did not yield
+	enteredAt time.Time
+	rival     string // the lowest ID that was recently granted a pre-vote for rivalTerm
+	rivalTerm uint64
+	grantedAt time.Time
+}
+
+// enter reports whether this server may start the election for which it has won a pre-vote.
+func (c *contest) enter(self string, term uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.hasRivalLocked(term) && c.rival < self {
+		return false
+	}
+	c.ownTerm = term
+	c.enteredAt = time.Now()
+	return true
+}
+
+func (c *contest) hasRivalLocked(term uint64) bool {
+	return c.rivalTerm == term && time.Since(c.grantedAt) < contestTime
+}
+
+// grant reports whether a pre-vote that Raft has granted may stand.
+func (c *contest) grant(rival string, term uint64, arrival time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if term == c.ownTerm && arrival.Sub(c.enteredAt) < contestTime {
+		return false
+	}
+	if !c.hasRivalLocked(term) || rival <= c.rival {
+		c.rival, c.rivalTerm = rival, term
+		c.grantedAt = time.Now()
+	}
+	return true
+}
+
+// relayPreVote passes Raft's response to a pre-vote request on to the rival, once the contest has seen it.
+func (t *VoteTransport) relayPreVote(request *raft.RequestPreVoteRequest, fromRaft <-chan raft.RPCResponse, toRival chan<- raft.RPCResponse, end <-chan struct{}) {
+	arrival := time.Now()
+	select {
+	case result := <-fromRaft:
+		if response, ok := result.Response.(*raft.RequestPreVoteResponse); ok && response.Granted {
+			response.Granted = t.contest.grant(string(request.ID), request.Term, arrival)
+		}
+		select {
+		case toRival <- result:
+		case <-end:
+		}
+	case <-end:
+	}
+}
+
 // BecomeFollower makes the local Raft a follower without a leader in the given term, unless it is in a later one. It reports false
 // if ctx is done, or wanted returns false, before Raft receives the request.
 func (t *VoteTransport) BecomeFollower(ctx context.Context, term uint64, wanted func() bool) bool {
 	return t.deliver(ctx, anonymousHeartbeat(term), wanted)
 }
 
-// StartElection makes the local Raft start an election, provided that it is still in the given term and knows no leader. Raft skips
-// the pre-vote, and voters then ignore their leader, so the caller must have won a pre-vote.
-func (t *VoteTransport) StartElection(ctx context.Context, r Follower, term uint64) {
+// StartElection makes the local Raft start an election, provided that it is still in the given term, knows no leader, and need not
+// yield to a rival. Raft skips the pre-vote, and voters then ignore their leader, so the caller must have won a pre-vote.
+func (t *VoteTransport) StartElection(ctx context.Context, r Follower, self raft.ServerID, term uint64) {
+	if !t.contest.enter(string(self), term+1) {
+		return
+	}
 	unchanged := func() bool {
 		_, leader := r.LeaderWithID()
 		return leader == "" && r.CurrentTerm() == term

@@ -28,6 +28,7 @@ type VoteTransport struct {
 	calls chan raft.RPC
 	voted func(took time.Duration)
 
+	contest      contest
 	transferTerm atomic.Uint64 // the term of the last election that a leader asked this server to start
 }
 
@@ -140,6 +141,10 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 				continue
 			}
 			rpc.Command = t.admitPre(c, r)
+			fromRaft := make(chan raft.RPCResponse, 1)
+			toRival := rpc.RespChan
+			rpc.RespChan = fromRaft
+			waiting.Go(func() { t.relayPreVote(c, fromRaft, toRival, end) })
 		case *raft.TimeoutNowRequest:
 			electionTerm := r.CurrentTerm() + 1
 			if r.State() == raft.Candidate {
