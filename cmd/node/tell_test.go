@@ -72,7 +72,8 @@ func TestProcess_LogsClusterProblems(t *testing.T) {
 	t.Run("a node is away, and a majority", func(t *testing.T) {
 		t.Parallel()
 		begun := time.Now()
-		c := newCluster(t, 3, "-log-level", "debug") // the debug level also shows suppressed repeats
+		// The debug level also shows suppressed repeats. The timeout is the default, because the test waits for several of Raft's.
+		c := newCluster(t, 3, "-log-level", "debug", "-heartbeat-timeout", "1s")
 		c.up()
 		leader := c.leader()
 		others := c.others(leader)
@@ -93,7 +94,8 @@ func TestProcess_LogsClusterProblems(t *testing.T) {
 		}
 		leader.says("Election timeout reached", 3)
 		leader.says("no majority", 3)
-		leader.tellsOnce(begun, 2)
+		leader.warned("no longer leading.* reason=.*heartbeat-timeout")
+		leader.tellsOnce(begun, 3)
 		others[0].start()
 		others[0].waitReady()
 		leader.says(`msg="node answers again" id=`+others[0].name, 1)
