@@ -3,11 +3,16 @@
 The calling process must be in new network and mount namespaces. Its namespace is the router, so it always reaches every node.
 """
 
+import os
+import signal
 import subprocess
+import threading
+import time
 from dataclasses import dataclass
 
 NODES = (1, 2, 3)
 CLIENT_PORT, RAFT_PORT, GOSSIP_PORT = 7070, 7071, 7072
+STALL_PERIOD = 8  # seconds
 
 
 @dataclass(frozen=True)
@@ -17,6 +22,8 @@ class Fault:
     drop: tuple[str, ...] = ()  # nftables matches
     disks: str = ""  # the nodes whose fsync is delayed
     fsync_seconds: float = 1.5
+    stall_seconds: float = 0  # how long L is paused in every STALL_PERIOD
+    kill: bool = False  # L is killed
 
 
 def size_limit(node: str, size: int) -> Fault:
@@ -27,7 +34,7 @@ def cut(a: str, b: str) -> Fault:
     return Fault((f"ip saddr {a} ip daddr {b}", f"ip saddr {b} ip daddr {a}"))
 
 
-# The names are those of jepsen-lite/partial.
+# The names are those of jepsen-lite/partial, except for the last one.
 FAULTS = {
     "leader-slow-disk": Fault(disks="L"),
     "leader-hung-disk": Fault(disks="L", fsync_seconds=900),
@@ -46,6 +53,8 @@ FAULTS = {
     "leader-mute": Fault(("ip saddr {L}",)),
     "leader-new-connections": Fault(("ip daddr {L} ip protocol tcp ct state new",)),
     "follower-new-connections": Fault(tuple(f"ip {end} {{F}} ip protocol tcp ct state new" for end in ("saddr", "daddr"))),
+    "leader-stalls": Fault(stall_seconds=0.8),
+    "leader-killed": Fault(kill=True),
 }
 
 
@@ -75,11 +84,23 @@ def build() -> None:
         add rule ip faults forward ct state new counter\n""")
 
 
+def stall_repeatedly(pid: int, seconds: float) -> None:
+    while True:
+        os.kill(pid, signal.SIGSTOP)
+        time.sleep(seconds)
+        os.kill(pid, signal.SIGCONT)
+        time.sleep(STALL_PERIOD - seconds)
+
+
 def inject(fault: Fault, roles: dict[str, int], pids: dict[int, int], trace: str) -> None:
     """Begins a fault, which lasts until the namespaces end. strace lists the delayed calls in the file trace."""
     addresses = {role: address(n) for role, n in roles.items()}
     for match in fault.drop:
         run("nft -f -", f"add rule ip faults forward {match.format(**addresses)} counter drop\n")
+    if fault.stall_seconds:
+        threading.Thread(target=stall_repeatedly, args=(pids[roles["L"]], fault.stall_seconds), daemon=True).start()
+    if fault.kill:
+        os.kill(pids[roles["L"]], signal.SIGKILL)
     for role in fault.disks:
         delay = f"inject=fsync,fdatasync:delay_enter={round(fault.fsync_seconds * 1e6)}"
         with open(trace, "a") as output:
@@ -87,6 +108,8 @@ def inject(fault: Fault, roles: dict[str, int], pids: dict[int, int], trace: str
 
 
 def took_effect(fault: Fault, trace: str) -> bool:
+    if fault.stall_seconds or fault.kill:
+        return True  # neither signal can be ignored
     if fault.disks:
         with open(trace) as calls:
             return "sync(" in calls.read()

@@ -54,14 +54,17 @@ class Cairn:
     def ready(self, node: int) -> None:
         request(node, "/readyz")
 
-    def write(self, node: int, size: int) -> None:
-        request(node, "/v1/append", {"events": [{"stream": f"probe-{node}", "type": "Probed", "data": secrets.token_hex(size // 2)}]})
+    def write(self, node: int, size: int, timeout: float = 1) -> None:
+        request(node, "/v1/append", {"events": [{"stream": f"probe-{node}", "type": "Probed", "data": secrets.token_hex(size // 2)}]}, timeout)
 
     def read(self, node: int) -> None:
         request(node, f"/v1/streams/probe-{node}/events?limit=1")
 
     def leads(self, node: int) -> bool:
         return bool(query(node, "/v1/cluster")["leader"] == f"n{node}")
+
+    def term(self, node: int) -> int:
+        return int(query(node, "/v1/cluster")["term"])
 
     def problems(self, node: int) -> list[str]:
         status = query(node, "/v1/cluster")
@@ -81,8 +84,8 @@ class Etcd:
     def ready(self, node: int) -> None:
         request(node, "/health")  # etcd 3.4.16 has no /readyz
 
-    def write(self, node: int, size: int) -> None:
-        request(node, "/v3/kv/put", {"key": "AA==", "value": base64.b64encode(secrets.token_bytes(size)).decode()})
+    def write(self, node: int, size: int, timeout: float = 1) -> None:
+        request(node, "/v3/kv/put", {"key": "AA==", "value": base64.b64encode(secrets.token_bytes(size)).decode()}, timeout)
 
     def read(self, node: int) -> None:
         request(node, "/v3/kv/range", {"key": "AA==", "keys_only": True})
@@ -90,6 +93,9 @@ class Etcd:
     def leads(self, node: int) -> bool:
         status = query(node, "/v3/maintenance/status", {})
         return bool(status.get("leader") == status["header"]["member_id"])
+
+    def term(self, node: int) -> int:
+        return int(query(node, "/v3/maintenance/status", {})["raftTerm"])
 
     def problems(self, node: int) -> list[str]:
         return list(query(node, "/v3/maintenance/status", {}).get("errors", []))

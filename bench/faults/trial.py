@@ -88,6 +88,23 @@ def longest_pause(output: Path, began: float, ended: float) -> str:
     return f"{max(b - a for a, b in pairwise(times)):.1f} s"
 
 
+def longest_write_pause(store: Store, node: int, until: float) -> str:
+    """Writes through one node, and returns the longest time between two successes. A short timeout keeps a lost request from prolonging it."""
+    times = [time.time()]
+    while time.time() < until:
+        if succeeds(lambda: store.write(node, 10, timeout=0.25)):
+            times.append(time.time())
+        time.sleep(0.02)
+    return f"{max(b - a for a, b in pairwise([*times, time.time()])):.2f} s"
+
+
+def election_since(store: Store, node: int, term: int) -> str:
+    try:
+        return "yes" if store.term(node) > term else "no"
+    except Failed:
+        return "unknown"
+
+
 def resumed(probes: dict[str, list[Probe]], seconds: float) -> str:
     """Returns the time from which some node served every probe. A success in only the last two seconds may be luck."""
     since = min(max((p.at + INTERVAL for p in of_node if not p.serves), default=0) for of_node in probes.values())
@@ -116,10 +133,12 @@ def measure(store: Store, binary: str, fault: network.Fault, seconds: float, cli
     outputs = start_clients(binary, leader, data) if clients else {}
     time.sleep(2)  # lets the nodes open their remaining connections
     roles = await_roles(store)
+    term = store.term(roles["G"])
     trace, began = str(data / "strace.log"), time.time()
     (data / "fault.log").write_text(f"{time.ctime(began)} {roles} {fault}\n")
     network.inject(fault, roles, pids, trace)
     with ThreadPoolExecutor(32) as pool:  # a slow probe must not delay the next one
+        write_pause = pool.submit(longest_write_pause, store, roles["G"], began + seconds)
         rounds = []
         while (at := time.time() - began) < seconds:
             rounds.append({role: pool.submit(probe, store, n, at) for role, n in roles.items()})
@@ -133,6 +152,8 @@ def measure(store: Store, binary: str, fault: network.Fault, seconds: float, cli
 
     return [
         resumed(probes, seconds),
+        write_pause.result(),
+        election_since(store, roles["G"], term),
         nodes_that(lambda p: p.ready and not p.serves),
         nodes_that(lambda p: not p.ready),
         describe_status(store, roles),
