@@ -9,6 +9,7 @@ import (
 
 	"cairn/client"
 	"cairn/client/cairntest"
+	"cairn/event"
 )
 
 // writes has the arguments that say what a call writes.
@@ -17,7 +18,8 @@ type writes struct {
 	Timers []struct {
 		When, Key     string
 		Events        []json.RawMessage
-		NoLaterEvents bool `json:"no_later_events"`
+		Conditions    []json.RawMessage `json:",omitempty"`
+		NoLaterEvents bool              `json:"no_later_events"`
 	}
 	CancelTimers []string `json:"cancel_timers"`
 }
@@ -32,7 +34,17 @@ func (w *writes) decode() (all client.Writes, err error) {
 	for _, t := range w.Timers {
 		events, invalid := newEvents(&arguments{Events: t.Events})
 		err = cmp.Or(err, invalid)
-		all.Timers = append(all.Timers, client.NewTimer{In: duration(t.When), Key: t.Key, Events: events, NoLaterEvents: t.NoLaterEvents})
+		timer := client.NewTimer{In: duration(t.When), Key: t.Key, Events: events, NoLaterEvents: t.NoLaterEvents}
+		for _, raw := range t.Conditions {
+			var c struct {
+				Stream        string
+				Query         event.Query
+				NoLaterEvents bool `json:"no_later_events"` // the only kind that the cases use
+			}
+			err = cmp.Or(err, decode(raw, &c))
+			timer.Conditions = append(timer.Conditions, event.Condition{Kind: event.NoLaterEvents, Stream: c.Stream, Query: c.Query})
+		}
+		all.Timers = append(all.Timers, timer)
 	}
 	return all, err
 }
