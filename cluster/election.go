@@ -81,7 +81,11 @@ func (n *Node) campaign(ctx context.Context, v *leadership, term uint64) uint64 
 
 	self, listed := membership.FindServer(membership.Servers(n.raft), n.cfg.NodeID)
 	if !listed || self.Suffrage != raft.Voter || v.leader != "" || n.stopping.Load() {
-		<-ctx.Done()
+		select {
+		case <-n.bootstrapped:
+			n.elect() // pass the signal on to runElections
+		case <-ctx.Done():
+		}
 		return term
 	}
 	request, err := n.voteTransport.PreVoteRequest(self.ID, term, n.raft.Stats())

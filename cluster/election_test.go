@@ -201,6 +201,60 @@ func TestElection_NeedsPreVote(t *testing.T) {
 	})
 }
 
+// Raft leaves the loser of an election a candidate. It must still deny pre-votes while it follows the winner.
+func TestElection_LoserDefendsWinner(t *testing.T) {
+	forEachTimeout(t, 3, func(t *testing.T, c *memCluster, _ time.Duration) {
+		l := c.leader()
+		loser, winner := (l+1)%3, (l+2)%3
+		n := c.nodes[loser]
+		time.Sleep(time.Second)
+		c.hub.setCut(nodeID(loser), true)
+		n.forgetLeader(t.Context(), n.leadership.load(), n.raft.LastContact())
+		n.voteTransport.StartElection(t.Context(), n.raft, raft.ServerID(n.cfg.NodeID), n.raft.CurrentTerm())
+		if err := c.nodes[l].Transfer(t.Context(), nodeID(winner)); err != nil {
+			t.Fatal(err)
+		}
+		c.hub.setCut(nodeID(loser), false)
+		if c.leader() != winner || n.raft.State() != raft.Candidate {
+			t.Fatalf("the loser is a %s: this test shows nothing", n.raft.State())
+		}
+
+		rival := c.nodes[l]
+		request, err := rival.voteTransport.PreVoteRequest(raft.ServerID(rival.cfg.NodeID), rival.raft.CurrentTerm(), rival.raft.Stats())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var response raft.RequestPreVoteResponse
+		err = rival.voteTransport.RequestPreVote(raft.ServerID(n.cfg.NodeID), n.voteTransport.LocalAddr(), request, &response)
+		if err != nil || response.Granted {
+			t.Errorf("pre-vote = %+v, %v; want a denial", response, err)
+		}
+	})
+}
+
+// Raft does not check the suffrage of a server that is told to start an election.
+func TestElection_NonVoterNeverCampaigns(t *testing.T) {
+	forEachTimeout(t, 5, func(t *testing.T, c *memCluster, _ time.Duration) {
+		l := c.leader()
+		time.Sleep(time.Second)
+		spare := c.nodes[(l+1)%5]
+		if err := c.nodes[l].raft.DemoteVoter(raft.ServerID(spare.cfg.NodeID), 0, 0).Error(); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		c.hub.kill(nodeID(l))
+		for i, n := range c.nodes {
+			if i != l {
+				n.forgetLeader(t.Context(), n.leadership.load(), n.raft.LastContact())
+			}
+		}
+		spare.campaign(t.Context(), spare.leadership.load(), spare.raft.CurrentTerm())
+		if got := spare.raft.State(); got != raft.Follower {
+			t.Errorf("the non-voter is a %s, want a follower", got)
+		}
+	})
+}
+
 // lockedBuffer collects the log output of a cluster.
 type lockedBuffer struct {
 	mu     sync.Mutex

@@ -41,6 +41,8 @@ type LeaderTransport struct {
 	Unfit      Unfit
 	// HeartbeatRetry is the pause before a failed heartbeat is repeated. If it is 0, Raft repeats the heartbeat.
 	HeartbeatRetry time.Duration
+	// Term returns the current Raft term. It is called only if HeartbeatRetry is set and Replicates has returned true.
+	Term func() uint64
 
 	answered  sync.Map // maps raft.ServerID to the time.Time of its last response
 	installed sync.Map // maps raft.ServerID to the last index (uint64) of the snapshot that it installed
@@ -55,7 +57,7 @@ func (t *LeaderTransport) AppendEntries(id raft.ServerID, target raft.ServerAddr
 	t.shape(id, args)
 	begun := time.Now()
 	err := t.Transport.AppendEntries(id, target, args, resp)
-	for err != nil && IsHeartbeat(args) && t.awaitRetry(id) && !t.Unfit.drops(args.RPCHeader) {
+	for err != nil && IsHeartbeat(args) && t.awaitRetry(id, args.Term) && !t.Unfit.drops(args.RPCHeader) {
 		begun = time.Now()
 		err = t.Transport.AppendEntries(id, target, args, resp)
 	}
@@ -219,11 +221,12 @@ func (t *LeaderTransport) await(id raft.ServerID, since time.Time) {
 }
 
 // awaitRetry blocks until a failed heartbeat should be repeated. It returns false as soon as this node stops replicating to the server.
-func (t *LeaderTransport) awaitRetry(id raft.ServerID) bool {
+// A heartbeat from an earlier term is never repeated, because Raft would take its rejection for the loss of the current leadership.
+func (t *LeaderTransport) awaitRetry(id raft.ServerID, term uint64) bool {
 	for left := t.HeartbeatRetry; left > 0 && t.Replicates(id); left -= contactPause {
 		time.Sleep(min(left, contactPause))
 	}
-	return t.HeartbeatRetry > 0 && t.Replicates(id)
+	return t.HeartbeatRetry > 0 && t.Replicates(id) && t.Term() == term
 }
 
 // Silence returns how long ago a server last responded to this node as its leader. It is very long if the server never did.

@@ -140,7 +140,7 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 				rpc.Respond(&raft.RequestPreVoteResponse{}, errUnfit)
 				continue
 			}
-			rpc.Command = t.admitPre(c, r)
+			rpc.Command = admitPre(c, r)
 			fromRaft := make(chan raft.RPCResponse, 1)
 			toRival := rpc.RespChan
 			rpc.RespChan = fromRaft
@@ -186,8 +186,8 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 //
 //   - The candidate is not a voter in this server's configuration. That may be stale after a partition. Raft does not
 //     need this check, because the candidate counts votes by its own configuration (Ongaro's thesis, 4.1).
-//   - This server knows a leader. A follower forgets a silent leader, but a candidate does not. A candidate can know a
-//     leader from a snapshot install or a leadership transfer.
+//   - This server is a candidate and knows a leader, from a snapshot install or a lost election. The requester has already
+//     won a pre-vote, so a quorum has given up on that leader.
 func admit(c *raft.RequestVoteRequest, r Follower) *raft.RequestVoteRequest {
 	named := *c
 	named.Addr = slices.Concat(c.ID, []byte("@"), c.Addr)
@@ -196,18 +196,14 @@ func admit(c *raft.RequestVoteRequest, r Follower) *raft.RequestVoteRequest {
 	return &named
 }
 
-// admitPre rewrites a pre-vote request so that a stale configuration or stale leader does not cause a denial (see
-// admit). The Raft library cannot skip these checks for pre-votes, so the request borrows a known voter's ID and, on a
-// candidate, the known leader's address.
-func (t *VoteTransport) admitPre(c *raft.RequestPreVoteRequest, r Follower) *raft.RequestPreVoteRequest {
+// admitPre rewrites a pre-vote request so that a stale configuration does not cause a denial (see admit). The Raft library
+// cannot skip that check for pre-votes, so the request borrows a known voter's ID. A server that knows a leader denies it.
+func admitPre(c *raft.RequestPreVoteRequest, r Follower) *raft.RequestPreVoteRequest {
 	named := *c
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			named.ID = []byte(s.ID)
 		}
-	}
-	if addr, leader := r.LeaderWithID(); leader != "" && r.State() == raft.Candidate {
-		named.Addr = t.EncodePeer(leader, addr)
 	}
 	return &named
 }
