@@ -22,7 +22,8 @@ func (s ids) sameContent(stored, sent *event.Event) bool {
 	if s.types.Identity(stored.Type) != s.types.Identity(sent.Type) {
 		return false
 	}
-	return event.SameContent(stored, &renamed) || s.versions.convertsTo(stored, sent) || s.versions.convertsTo(sent, stored)
+	// The sender must be able to read back what it has sent. Converting the sent event instead could drop what makes it a new one.
+	return event.SameContent(stored, &renamed) || s.versions.convertsTo(stored, sent)
 }
 
 // maxComparisonSteps limits the conversions for deduplicating one append. It decides outcomes, so a change needs a new
