@@ -12,7 +12,7 @@ import (
 )
 
 // RollbackFault explains why a rollback to the rules of next would let its guards judge wrong rows, or returns "". warnings
-// concern the events that are not in the log yet.
+// concern the events that it has not seen.
 func RollbackFault(ctx context.Context, v *fsm.View, c *projection.Catalog, next *projection.Generation) (why string, warnings []string, err error) {
 	live, _ := c.Find(next.Name)
 	rollback := c.RollbackTo(next)
@@ -40,7 +40,7 @@ func RollbackFault(ctx context.Context, v *fsm.View, c *projection.Catalog, next
 	limited, cancel := context.WithTimeout(ctx, 2*searchTime)
 	defer cancel()
 	err = eachFolded(limited, v, live, c.Coming().StoredNames(rollback.Reverted), rollback.ReplacedPosition, func(e *event.Event) (bool, error) {
-		if field := c.UnknownText(next, e); field != "" {
+		if field := rollback.UnknownText(e); field != "" {
 			why = fmt.Sprintf("it restores rules for schema {%s}, which forbids the value that the event at position %d has in the field %q, so they may "+
 				"misread it in the rows that the guards check. Register a version whose downcast maps that value to an earlier one, or keep the current rule",
 				next.Receives(e.Type), e.Position, field)
@@ -49,6 +49,7 @@ func RollbackFault(ctx context.Context, v *fsm.View, c *projection.Catalog, next
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = ctx.Err()
+		warnings = append(warnings, "The search for values that the earlier schema version forbids has reached its time limit, so the rules may misread some.")
 	}
 	return why, warnings, err
 }

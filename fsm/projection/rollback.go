@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"cairn/event"
 	"cairn/fsm/projection/expr"
 	"cairn/fsm/projection/schema"
@@ -19,6 +21,10 @@ type Rollback struct {
 	ReplacedPosition uint64   // where the successor of the earlier rules was last submitted
 	Forgotten        []string // types that only the live rules apply
 	Reverted         []string // types for which other rules, written for an earlier schema version, replace the live ones
+
+	catalog     *Catalog
+	next        *Generation
+	guardedData map[string][]string // for the earlier name of each reverted type, the data fields on which the guards depend
 }
 
 // RollbackTo returns the zero value unless next restores earlier rules.
@@ -30,6 +36,8 @@ func (c *Catalog) RollbackTo(next *Generation) (r Rollback) {
 		return r
 	}
 	r.ReplacedPosition = retired[0].replacedPosition
+	r.catalog, r.next = c, next
+	r.guardedData = map[string][]string{}
 	guarded := next.guardedState()
 	for _, typ := range slices.Sorted(maps.Keys(live.rules)) {
 		if !live.MayMatchType(typ) || !guarded.isChangedBy(live.rules[typ], live.def.When[typ]) {
@@ -41,36 +49,49 @@ func (c *Catalog) RollbackTo(next *Generation) (r Rollback) {
 			r.Forgotten = append(r.Forgotten, typ)
 		case isEdited && c.coming.Precedes(next.Receives(typ), live.Receives(typ)):
 			r.Reverted = append(r.Reverted, typ)
+			r.guardedData[next.Receives(typ).Type] = guarded.dataInputs(next.rulesOf(typ))
 		}
 	}
 	return r
 }
 
-// UnknownText returns a field that the rules of g read from the stored event e, and whose text their schema version forbids,
-// or "". Numbers do not count, because rules compute with them instead of listing them.
-func (c *Catalog) UnknownText(g *Generation, e *event.Event) (field string) {
-	pin := g.Receives(e.Type)
-	isLater := c.coming.Precedes(pin, schema.Version{Type: e.Type, Number: e.Schema})
+// UnknownText returns a field of the stored event e on which a guard depends, and that holds a text which the restored schema
+// version forbids, or "". Numbers do not count, because rules compute with them instead of listing them.
+func (r *Rollback) UnknownText(e *event.Event) (field string) {
+	types := r.catalog.coming
+	pin := r.next.Receives(e.Type)
+	isLater := types.Precedes(pin, schema.Version{Type: e.Type, Number: e.Schema})
 	if !isLater || pin.Number == 0 || e.Erased || e.ContentType != "" {
 		return ""
 	}
-	received, err := c.Upcast(g, e)
+	received, err := r.catalog.Upcast(r.next, e)
 	if err != nil {
 		return "" // the event stops its row, which other checks report
 	}
-	violation, ok := errors.AsType[*schema.Violation](c.coming.Validate(pin.Type, pin.Number, received.Data))
+	violation, ok := errors.AsType[*schema.Violation](types.Validate(pin.Type, pin.Number, received.Data))
 	data, err := expr.Parse(received.Data)
 	if !ok || err != nil {
 		return ""
 	}
-	for _, name := range g.fieldsRead(pin.Type).Names {
-		value, isPresent := data.Member(name)
-		isForbidden := slices.ContainsFunc(violation.Errors, func(v event.ViolationError) bool { return v.Path == "/"+name })
-		if isPresent && isForbidden && value.Kind() == expr.String {
-			return name
+	for _, v := range violation.Errors {
+		path := slices.Collect(jsontext.Pointer(v.Path).Tokens())
+		if len(path) > 0 && slices.Contains(r.guardedData[pin.Type], path[0]) && isText(data, path) {
+			return path[0]
 		}
 	}
 	return ""
+}
+
+// isText reports whether a path of member names leads to a string.
+func isText(value expr.Value, path []string) bool {
+	for _, name := range path {
+		member, isPresent := value.Member(name)
+		if !isPresent {
+			return false
+		}
+		value = member
+	}
+	return value.Kind() == expr.String
 }
 
 // stateFields is a set of top-level fields of a row.
@@ -146,4 +167,22 @@ func (f *stateFields) addInputsOf(r *rules) (grew bool) {
 		}
 	}
 	return grew
+}
+
+// dataInputs returns the fields of event data that rules name in order to change one of f.
+func (f *stateFields) dataInputs(r *rules) []string {
+	names := map[string]bool{}
+	if r.ends != nil {
+		r.ends.AddReads(names, "event", "data")
+	}
+	if r.when != nil && r.when.Fields() == nil {
+		r.when.AddReads(names, "event", "data")
+	} else if r.when != nil {
+		for _, entry := range r.when.Fields() {
+			if f.has(entry.Name) {
+				entry.AddReads(names, "event", "data")
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(names))
 }

@@ -195,3 +195,36 @@ func TestRedelivery_AcrossSchemaVersions(t *testing.T) {
 		}
 	})
 }
+
+// Only a text on which a guard depends prevents a rollback, however deeply it is nested.
+func TestRollback_FindsGuardedText(t *testing.T) {
+	schemas := []string{
+		`{"schema":{"properties":{"note":{"maxLength":2},"payment":{"properties":{"kind":{"enum":["credit"]}}}}}}`,
+		`{"schema":{},"upcast":"data","examples":[{"old":{"note":"","payment":{"kind":"credit"},"amount":1},"new":{"note":"","payment":{"kind":"credit"},"amount":1}}]}`,
+	}
+	earlier := strings.Replace(budget, "+ event.data.amount}", "+ (event.data.payment.kind == 'credit' ? 1 : -1), 'note': event.data.note}", 1)
+	for _, kind := range []string{"credit", "bonus"} {
+		withShop(t, newest, func(t *testing.T, s shop) {
+			s.must(s.applyFolder(schemas[:1], earlier))
+			s.must(s.applyFolder(schemas, strings.Replace(earlier, "== 'credit'", "!= 'debit'", 1)))
+			s.Post("/v1/streams/order-1/events", `{"type":"Paid","data":{"note":"long","payment":{"kind":"`+kind+`"},"amount":1}}`).Check(t, 201)
+			if err := s.applyFolder(schemas[:1], earlier); kind == "bonus" {
+				s.wantError(err, `in the field "payment"`)
+			} else {
+				s.must(err)
+			}
+		})
+	}
+}
+
+// The downcast drops the currency, so only the upcast of the original shows whether an event in the new version repeats it.
+func TestRedelivery_LossyDowncast(t *testing.T) {
+	const priced = `{"schema":{},"upcast":"{'amount': data.amount, 'currency': 'EUR'}","downcast":"{'amount': data.amount}",
+		"examples":[{"old":{"amount":3},"new":{"amount":3,"currency":"EUR"}}]}`
+	withShop(t, newest, func(t *testing.T, s shop) {
+		s.must(s.applyFolder([]string{formats[1].schema, priced}))
+		s.Post("/v1/streams/order-1/events?schema=Paid:1", `{"id":"x","type":"Paid","data":{"amount":3}}`).Check(t, 201)
+		s.Post("/v1/streams/order-1/events?schema=Paid:2", `{"id":"x","type":"Paid","data":{"amount":3,"currency":"EUR"}}`).Check(t, 200, `"duplicate":true`)
+		s.Post("/v1/streams/order-1/events?schema=Paid:2", `{"id":"x","type":"Paid","data":{"amount":3,"currency":"USD"}}`).Check(t, 409, "id-reused")
+	})
+}
