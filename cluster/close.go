@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,6 +22,14 @@ func (n *Node) Close(ctx context.Context) error {
 
 func (n *Node) shutDown(ctx context.Context) error {
 	n.stopping.Store(true)
+	if n.cfg.extraTimeout() > 0 {
+		closing, stop := context.WithCancel(context.Background())
+		var resigning sync.WaitGroup
+		resigning.Go(func() { n.resignWithoutQuorum(closing) })
+		defer resigning.Wait()
+		defer stop()
+	}
+
 	// During the transfer this node still accepts appends: it forwards them as soon as it knows the
 	// next leader.
 	hand, cancel := context.WithTimeout(ctx, transferTimeout+n.cfg.extraTimeout())

@@ -255,6 +255,31 @@ func TestElection_NonVoterNeverCampaigns(t *testing.T) {
 	})
 }
 
+// The last node of a cluster that is being stopped may lead, and have an entry that can never commit.
+func TestClose_LeaderWithoutQuorum(t *testing.T) {
+	forEachTimeout(t, 3, func(t *testing.T, c *memCluster, _ time.Duration) {
+		l := c.leader()
+		time.Sleep(time.Second)
+		for _, follower := range []int{(l + 1) % 3, (l + 2) % 3} {
+			c.hub.kill(nodeID(follower))
+		}
+		leader := c.nodes[l]
+		var proposing sync.WaitGroup
+		proposing.Go(func() {
+			if out, err := leader.Propose(t.Context(), one("lost")); err == nil {
+				t.Errorf("an append without a quorum returned %+v, want an error", out)
+			}
+		})
+		synctest.Wait()
+		begun := time.Now()
+		c.stop(l)
+		if took := time.Since(begun); took > 2*time.Second {
+			t.Errorf("closing took %s, want at most 2s", took)
+		}
+		proposing.Wait()
+	})
+}
+
 // lockedBuffer collects the log output of a cluster.
 type lockedBuffer struct {
 	mu     sync.Mutex

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"cairn/cluster/membership"
 	"cairn/internal/nodeid"
 )
@@ -72,17 +74,35 @@ func (n *Node) requestHeartbeats() {
 	}
 }
 
+// silentVoters returns the nodes of the voters that have not responded to this leader for the given time, and whether the others
+// are too few for a quorum.
+func (n *Node) silentVoters(silence time.Duration) (silent []string, lacksQuorum bool) {
+	others, needed := n.otherVoters()
+	for _, s := range others {
+		if n.leaderTransport.Silence(s.ID) >= silence {
+			silent = append(silent, nodeid.Of(string(s.ID)))
+		}
+	}
+	return silent, len(others)-len(silent) < needed
+}
+
+// resignWithoutQuorum makes a leader that is shutting down step down once it has lacked a quorum for the default timeout. Its entries
+// in flight end only then, and Close does not wait for a longer lease to expire. It runs until ctx is done.
+func (n *Node) resignWithoutQuorum(ctx context.Context) {
+	isIsolated := func() bool {
+		_, lacksQuorum := n.silentVoters(n.cfg.raftTimeout() - n.cfg.extraTimeout())
+		return lacksQuorum && n.raft.State() == raft.Leader
+	}
+	for membership.Pause(ctx, probePause, nil) {
+		n.voteTransport.BecomeFollower(ctx, n.raft.CurrentTerm(), isIsolated)
+	}
+}
+
 // logStepDown logs why this node has just stopped being the leader. Raft's main goroutine calls it before it acts in its new state.
 func (n *Node) logStepDown() {
 	term := n.raft.CurrentTerm()
 	stall := n.stalls.longest(n.cfg.raftTimeout())
-	others, needed := n.otherVoters()
-	var silent []string
-	for _, s := range others {
-		if n.leaderTransport.Silence(s.ID) >= n.cfg.HeartbeatTimeout {
-			silent = append(silent, nodeid.Of(string(s.ID)))
-		}
-	}
+	silent, lacksQuorum := n.silentVoters(n.cfg.HeartbeatTimeout)
 
 	var reason string
 	switch {
@@ -96,7 +116,7 @@ func (n *Node) logStepDown() {
 		reason = fmt.Sprintf("its process did not run for at least %s", stall.Round(10*time.Millisecond))
 	case n.health.Unfit(n.cfg.NodeID):
 		reason = "it is slow, or it lacks working links to a quorum"
-	case len(others)-len(silent) < needed:
+	case lacksQuorum:
 		reason = fmt.Sprintf("it lost its quorum: no response from %s for %s", strings.Join(silent, ", "), n.cfg.HeartbeatTimeout)
 	default:
 		reason = "another voter started an election, and may have logged why"
