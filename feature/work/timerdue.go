@@ -20,6 +20,7 @@ type DueTimer struct {
 	// examine it first.
 	bases      fsm.BasisState
 	derivedIDs bool // events have IDs that are derived from the timer's key, and were unused
+	siblings   siblings
 }
 
 // timersAhead is how far into the future DueTimers looks for the next timer.
@@ -60,7 +61,7 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 			}
 			t.Append = &c.Append
 			t.Append.Settles = []event.Settlement{{Group: event.StreamTimers, Key: event.FormatTime(at), Position: position}}
-			if err := t.prepare(v, m.ClusterVersion()); err != nil {
+			if err := t.prepare(v, at, m.ClusterVersion()); err != nil {
 				return false, fmt.Errorf("prepare the timer at position %d: %w", position, err)
 			}
 		}

@@ -9,8 +9,9 @@ import (
 	"cairn/internal/idempotency"
 )
 
-// prepare removes the obstacles to a timer's append that are no real change of its conditions.
-func (t *DueTimer) prepare(v *fsm.View, version uint32) error {
+// prepare removes the obstacles to a timer's append that are no real change of its conditions, and notes what After needs to
+// explain a rejection.
+func (t *DueTimer) prepare(v *fsm.View, due int64, version uint32) (err error) {
 	if version < event.ClusterVersionTimeouts { // the result must not depend on the leader's release
 		return nil
 	}
@@ -23,6 +24,11 @@ func (t *DueTimer) prepare(v *fsm.View, version uint32) error {
 				return err
 			}
 			t.bases = min(t.bases, state)
+		}
+	}
+	if version >= event.ClusterVersionStrictReplay {
+		if t.siblings, err = siblingsOf(v, t.Position, due, t.Append); err != nil {
+			return err
 		}
 	}
 	return t.avoidTakenIDs(v, version)
@@ -92,7 +98,7 @@ func (t *DueTimer) After(o *event.Outcome) (end *Ending, again bool) {
 	}
 	basisFailed := o.Code == event.ConditionFailed && o.Conflict.Kind == event.UnchangedSince
 	idTaken := o.Code == event.IDReused
-	isUnexamined := basisFailed && t.bases == fsm.BasisAdvanced || idTaken && t.derivedIDs
+	isUnexamined := basisFailed && t.bases == fsm.BasisAdvanced || idTaken && t.derivedIDs || t.siblings.mayExplain(o)
 	if isUnexamined {
 		return nil, true
 	}
@@ -106,6 +112,10 @@ func (t *DueTimer) After(o *event.Outcome) (end *Ending, again bool) {
 	if basisFailed && t.bases == fsm.BasisUnknown {
 		isObsolete = false
 		reason = "the basis is too old to tell whether its events were deleted before or after the read: use no_later_events"
+	}
+	if explanation := t.siblings.explanation(o); explanation != "" {
+		isObsolete = false
+		reason = explanation
 	}
 	ended := event.TimerEnded{Position: t.Position, Result: event.TimerRefused, Unexpected: !isObsolete}
 	return &Ending{TimerEnded: ended, Reason: reason}, false

@@ -139,6 +139,9 @@ func (s *Service) prepareTimers(ctx context.Context, x *request.Exchange, all []
 		}
 		x.Meter.Charge(len(t.Append.Events))
 	}
+	if warning := timers.SiblingWarning(all); warning != "" {
+		x.Header().Set(request.HeaderWarning, warning)
+	}
 	return nil
 }
 

@@ -188,6 +188,29 @@ func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Appe
 	})
 }
 
+// SiblingWarning returns a warning if one of the timers of an append would stop a later one that watches a whole stream, and
+// otherwise "". It is no error, because competing deadlines are meant to work like that.
+func SiblingWarning(timers []Scheduled) string {
+	for i := range timers {
+		for j := range timers {
+			firesFirst := timers[j].Due.Before(timers[i].Due) || j < i && timers[j].Due.Equal(timers[i].Due)
+			if firesFirst && writesWatchedStream(&timers[j].Append, &timers[i].Append) {
+				return fmt.Sprintf("timers[%d] cannot fire after timers[%d], which is due first and writes to the stream that it watches: "+
+					"name the event types that should stop it, with the option 'unless' or with a query", i, j)
+			}
+		}
+	}
+	return ""
+}
+
+// writesWatchedStream reports whether first writes to a stream in which later tolerates no further event.
+func writesWatchedStream(first, later *event.Append) bool {
+	return slices.ContainsFunc(later.Conditions, func(c event.Condition) bool {
+		isWritten := slices.ContainsFunc(first.Events, func(e event.Event) bool { return e.Stream == c.Stream })
+		return c.Kind == event.NoLaterEvents && isWritten
+	})
+}
+
 // needsBarrier reports whether a lagging node could wrongly accept t. Only checkIDs detects that an event's ID is taken.
 func (s *Service) needsBarrier(t Scheduled) bool {
 	hasOwnID := slices.ContainsFunc(work.WithoutDerivedIDs(t.Append.Events, t.Key), func(e event.Event) bool { return e.IDChosen })
