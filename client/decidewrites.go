@@ -44,7 +44,12 @@ func (w Writes) addressed(streams []string) (Writes, error) {
 	w.Events = withStream(w.Events, streams)
 	w.Timers = slices.Clone(w.Timers)
 	for i := range w.Timers {
-		w.Timers[i].Events = withStream(w.Timers[i].Events, streams)
+		t := &w.Timers[i]
+		if err := t.checkUnless(); err != nil {
+			return Writes{}, err
+		}
+		t.Events = withStream(t.Events, streams)
+		t.Unless = withStream(t.Unless, streams)
 	}
 	return w, nil
 }

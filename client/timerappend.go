@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"time"
 
@@ -23,31 +25,59 @@ type NewTimer struct {
 	// fails with [CodeIDReused].
 	Key string
 	// NoLaterEvents lets the timer fire only if the streams of its events receive no other event after this append, and
-	// are not deleted. It adds an [event.NoLaterEvents] condition for each stream, and requires cluster version 10. If the
-	// timer writes to other streams than the one to watch, add that condition yourself.
+	// are not deleted. It adds an [event.NoLaterEvents] condition for each stream, and requires cluster version 10. It suits
+	// a timeout for inactivity; other timeouts should use Unless.
 	NoLaterEvents bool
+	// Unless stops the timer if one of these events is appended after this append, even if it is deleted later. Each has
+	// only a type and a stream, with the same default as in Events. It requires cluster version 10.
+	Unless []event.Event
 }
 
-// AllConditions returns t.Conditions, followed by those that t.NoLaterEvents adds.
+// AllConditions returns t.Conditions, followed by those that t.NoLaterEvents and t.Unless add.
 func (t NewTimer) AllConditions() []event.Condition {
 	all := slices.Clone(t.Conditions)
-	if !t.NoLaterEvents {
-		return all
+	for _, stream := range t.watchedStreams() {
+		all = append(all, event.Condition{Kind: event.NoLaterEvents, Stream: stream})
 	}
-	seen := map[string]bool{}
-	for i := range t.Events {
-		if stream := t.Events[i].Stream; !seen[stream] {
-			seen[stream] = true
-			all = append(all, event.Condition{Kind: event.NoLaterEvents, Stream: stream})
-		}
+
+	// The order is canonical, because a rescheduled timer continues only an identical condition.
+	types := map[string][]string{}
+	for i := range t.Unless {
+		e := &t.Unless[i]
+		types[e.Stream] = append(types[e.Stream], e.Type)
+	}
+	for _, stream := range slices.Sorted(maps.Keys(types)) {
+		slices.Sort(types[stream])
+		stopping := event.Query{Streams: []string{stream}, Items: []event.QueryItem{{Types: slices.Compact(types[stream])}}}
+		all = append(all, event.Condition{Kind: event.NoLaterEvents, Query: stopping})
 	}
 	return all
 }
 
+// watchedStreams returns the streams in which t.NoLaterEvents tolerates no further event.
+func (t NewTimer) watchedStreams() (streams []string) {
+	for i := range t.Events {
+		if stream := t.Events[i].Stream; t.NoLaterEvents && !slices.Contains(streams, stream) {
+			streams = append(streams, stream)
+		}
+	}
+	return streams
+}
+
+// checkUnless returns an error if an event of t.Unless has a field that no condition compares, such as data.
+func (t NewTimer) checkUnless() error {
+	for _, e := range t.Unless {
+		if !reflect.DeepEqual(e, event.Event{Stream: e.Stream, Type: e.Type}) {
+			return invalidRequest("an event in Unless has only a type and a stream: use a condition with a query to match tags")
+		}
+	}
+	return nil
+}
+
 // watchesAmbiguously reports whether t.NoLaterEvents watches several streams, or one that is not among those in own.
 func (t NewTimer) watchesAmbiguously(own map[string]bool) bool {
-	watched := t.AllConditions()[len(t.Conditions):]
-	return len(watched) > 1 || len(watched) == 1 && len(own) > 0 && !own[watched[0].Stream]
+	watched := t.watchedStreams()
+	return len(watched) > 1 || len(watched) == 1 && len(own) > 0 && !own[watched[0]]
 }
 
 // ownStreams returns the streams that a reads or writes, or nil if a query makes them unknown.
@@ -66,7 +96,7 @@ func ownStreams(a *event.Append) map[string]bool {
 }
 
 const ambiguousWatch = "NoLaterEvents watches several streams, or one that the append neither reads nor writes, and any event there " +
-	"stops the timer: name the streams with event.NoLaterEvents conditions instead"
+	"stops the timer: list the events that should stop it in Unless instead"
 
 // AppendWithTimers is like [Client.AppendMany], but also sets timers, which it returns in the same order. The events and
 // the timers commit together or not at all. A retry returns the original timers. It requires cluster version 9.
@@ -104,6 +134,9 @@ func (c *Client) timersRequest(ctx context.Context, a *appendCall) (*call, error
 	write := appendjson.Write{Append: a.Append, CancelTimers: a.cancelTimers}
 	own := ownStreams(&a.Append)
 	for _, t := range a.timers {
+		if err := t.checkUnless(); err != nil {
+			return nil, err
+		}
 		if t.watchesAmbiguously(own) {
 			c.noteWarning(ctx, http.Header{headerWarning: {ambiguousWatch}})
 		}

@@ -27,6 +27,7 @@ func (s Scenario[S]) checkTimers(writes client.Writes) error {
 	request := appendjson.Write{Append: event.Append{Events: s.addressed(writes.Events)}, CancelTimers: writes.CancelTimers}
 	for i, t := range writes.Timers {
 		t.Events = s.addressed(t.Events)
+		t.Unless = s.addressed(t.Unless)
 		if err := validate(t.Events); err != nil {
 			return fmt.Errorf("timer %d: %w", i, err)
 		}
@@ -62,6 +63,7 @@ func (s Scenario[S]) describeWrites(writes, patterns client.Writes) string {
 			due = "at " + t.At.UTC().String()
 		}
 		t.Events = s.addressed(t.Events)
+		t.Unless = s.addressed(t.Unless)
 		fmt.Fprintf(&b, "\ttimer %s key=%q conditions=%+v:\n%s", due, t.Key, t.AllConditions(), s.describe(t.Events, pattern.Events))
 	}
 	for _, id := range writes.CancelTimers {

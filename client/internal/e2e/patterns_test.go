@@ -69,7 +69,7 @@ func placeHold(status *string) (client.Writes, error) {
 	if *status != "" {
 		return client.Writes{}, nil
 	}
-	expiry := client.NewTimer{In: 15 * time.Minute, Events: []event.Event{{Type: "HoldExpired"}}, NoLaterEvents: true}
+	expiry := client.NewTimer{In: 15 * time.Minute, Events: []event.Event{{Type: "HoldExpired"}}, Unless: []event.Event{{Type: "HoldPaid"}}}
 	return client.Writes{Events: []event.Event{{Type: "HoldPlaced"}}, Timers: []client.NewTimer{expiry}}, nil
 }
 
@@ -81,7 +81,7 @@ func TestPatterns_PlaceHold(t *testing.T) {
 	placed := event.Event{Type: "HoldPlaced"}
 	expiry := client.NewTimer{
 		In: 15 * time.Minute, Events: []event.Event{{Stream: "hold-7", Type: "HoldExpired"}},
-		Conditions: []event.Condition{{Kind: event.NoLaterEvents, Stream: "hold-7"}},
+		Unless: []event.Event{{Stream: "hold-7", Type: "HoldPaid"}},
 	}
 	cairntest.Given(t, hold).ThenWrites(client.Writes{Events: []event.Event{placed}, Timers: []client.NewTimer{expiry}})
 	cairntest.Given(t, hold, placed).ThenEvents()

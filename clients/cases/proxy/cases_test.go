@@ -135,6 +135,7 @@ type arguments struct {
 	Decide               *decision
 	DecidedOn            any  `json:"decided_on"`
 	NoLaterEvents        bool `json:"no_later_events"`
+	Unless               []json.RawMessage
 	Take, Fail, Parallel int
 	Does                 map[string]deed // by event type
 	Erased               bool
@@ -397,10 +398,15 @@ func (p *program) setTimer(ctx context.Context, a *arguments) (any, error) {
 	for i := range events {
 		events[i].Stream = cmp.Or(events[i].Stream, *a.Stream)
 	}
-	scheduled := event.Append{Events: events, Key: a.Key}
-	if a.NoLaterEvents {
-		scheduled.Conditions = []event.Condition{{Kind: event.NoLaterEvents, Stream: *a.Stream}}
+	unless, err := newEvents(&arguments{Events: a.Unless})
+	if err != nil {
+		return nil, err
 	}
+	for i := range unless {
+		unless[i].Stream = cmp.Or(unless[i].Stream, *a.Stream)
+	}
+	timer := client.NewTimer{Events: events, Unless: unless, NoLaterEvents: a.NoLaterEvents}
+	scheduled := event.Append{Events: events, Key: a.Key, Conditions: timer.AllConditions()}
 	switch {
 	case a.ID != "":
 		return p.client.RescheduleTimer(ctx, a.ID, a.At, scheduled)

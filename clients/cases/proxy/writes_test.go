@@ -18,6 +18,7 @@ type writes struct {
 	Timers []struct {
 		When, Key     string
 		Events        []json.RawMessage
+		Unless        []json.RawMessage `json:",omitempty"`
 		Conditions    []json.RawMessage `json:",omitempty"`
 		NoLaterEvents bool              `json:"no_later_events"`
 	}
@@ -33,8 +34,9 @@ func (w *writes) decode() (all client.Writes, err error) {
 	}
 	for _, t := range w.Timers {
 		events, invalid := newEvents(&arguments{Events: t.Events})
-		err = cmp.Or(err, invalid)
-		timer := client.NewTimer{In: duration(t.When), Key: t.Key, Events: events, NoLaterEvents: t.NoLaterEvents}
+		unless, invalidUnless := newEvents(&arguments{Events: t.Unless})
+		err = cmp.Or(err, invalid, invalidUnless)
+		timer := client.NewTimer{In: duration(t.When), Key: t.Key, Events: events, Unless: unless, NoLaterEvents: t.NoLaterEvents}
 		for _, raw := range t.Conditions {
 			var c struct {
 				Stream        string

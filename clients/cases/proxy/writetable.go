@@ -242,6 +242,8 @@ func testKitSteps(inDefaultStream object) []object {
 		return object{"given": object{"when": when, "then": then}, "see": passes}
 	}
 	empty := withTimer(object{"events": []object{}})
+	unless := func(e object) object { return withTimer(object{"unless": []object{e}}) }
+	byData := unless(object{"type": "Paid", "data": typedData})
 	sameKey := all.with(object{"timers": []object{expiry, expiry}})
 	return []object{
 		test(all, all, true),
@@ -252,6 +254,9 @@ func testKitSteps(inDefaultStream object) []object {
 		test(all, withTimer(object{"key": "other"}), false),
 		test(all, withTimer(object{"no_later_events": false}), false),
 		test(all, withTimer(object{"events": []object{paid}}), false),
+		test(unless(object{"type": "Paid"}), unless(object{"type": "Paid", "stream": "hold-1"}), true),
+		test(unless(object{"type": "Paid"}), unless(object{"type": "Extended"}), false),
+		test(byData, byData, false),
 		test(expires, expires, false),
 		test(empty, empty, false),
 		test(sameKey, sameKey, false),

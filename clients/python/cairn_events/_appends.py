@@ -31,7 +31,7 @@ _NO_READ: Any = object()
 """The default of decided_on. None and "" are rejected, because a read that was lost must not make the append unconditional."""
 
 _AMBIGUOUS_WATCH = ("no_later_events watches several streams, or one that the append neither reads nor writes, and any event there stops the timer: "
-                    'name the streams in conditions instead, such as {"stream": "hold-7", "no_later_events": True}')
+                    'list the events that should stop it instead, as in unless=Event("HoldPaid")')
 
 MIN_PAUSE = 0.02
 MAX_PAUSE = 1.0
@@ -266,10 +266,25 @@ def timer_form(
         if warns and (len(watched) > 1 or is_foreign):
             warn(_AMBIGUOUS_WATCH)
         conditions.extend({"stream": name, "no_later_events": True} for name in watched)
+    conditions.extend(_unless_conditions(as_list(timer.unless), stream))
     form: dict[str, Any] = {member: due, "events": events, "conditions": conditions}
     if timer.key:
         form["key"] = timer.key
     return form
+
+
+def _unless_conditions(events: list[Event], stream: str | None) -> list[Condition]:
+    """Return the conditions that none of the events is appended. Their order is canonical, because a rescheduled timer continues only an
+    identical condition."""
+    types: dict[str, set[str]] = {}
+    for event in events:
+        if event != Event(event.type, stream=event.stream):
+            raise ValueError("an event in unless has only a type and a stream: use a condition with a query to match tags")
+        watched = event.stream or stream
+        if not watched:
+            raise ValueError(f"the event {event.type!r} in unless has no stream")
+        types.setdefault(watched, set()).add(event.type)
+    return [{"query": {"streams": [name], "items": [{"types": sorted(types[name])}]}, "no_later_events": True} for name in sorted(types)]
 
 
 def form_of(event: Event, stream: str, schemas: Mapping[str, int]) -> dict[str, Any]:

@@ -35,9 +35,13 @@ def _is_set_for(timer: Timer, when: When) -> bool:
     return at == due or (at < due and delay < _DUE_TOLERANCE)  # a node replaces a past date with the current time
 
 
-def _timer(when: When, stream: str | None, events: Event | Iterable[Event], conditions: list[Condition], no_later_events: bool) -> NewTimer:
+def _timer(
+    when: When, stream: str | None, events: Event | Iterable[Event], conditions: list[Condition], no_later_events: bool,
+    unless: Event | Iterable[Event],
+) -> NewTimer:
     addressed = [replace(event, stream=stream_for(event, stream)) for event in as_list(events)]
-    return NewTimer(when, addressed, conditions=conditions, no_later_events=no_later_events)
+    stopping = [replace(event, stream=event.stream or stream or "") for event in as_list(unless)]
+    return NewTimer(when, addressed, conditions=conditions, no_later_events=no_later_events, unless=stopping)
 
 
 class Timers(Appends):
@@ -46,16 +50,18 @@ class Timers(Appends):
     async def append_at(
         self, when: When, stream: str | None, events: Event | Iterable[Event], *, version: int | None = None,
         exists: bool | None = None, conditions: Iterable[Condition] = (), key: str = "", no_later_events: bool = False,
+        unless: Event | Iterable[Event] = (),
     ) -> TimerSet:
         """Have an append wait until a time, or for a while. Its conditions are checked then. Return the timer.
 
-        no_later_events is as in NewTimer.
+        unless and no_later_events are as in NewTimer.
 
         If the outcome is unknown, repeat it with the same key: then there is one timer. After it has ended,
         the error is AlreadySettled. Reusing the key with a different date raises IdReused: see reschedule_timer.
         A retry that computes now + delay again is an exception: if the new date is not earlier, and the delay is within one
         minute of the first call's, the result is the existing timer with its original date."""
-        return await self._set_timer(_timer(when, stream, events, conditions_of(stream, version, exists, conditions), no_later_events), key)
+        timer = _timer(when, stream, events, conditions_of(stream, version, exists, conditions), no_later_events, unless)
+        return await self._set_timer(timer, key)
 
     async def _set_timer(self, new: NewTimer, key: str, replaces: str | None = None) -> TimerSet:
         form = timer_form(new, None, self._traced_form)
@@ -69,6 +75,7 @@ class Timers(Appends):
     async def reschedule_timer(
         self, id: str, when: When, stream: str | None, events: Event | Iterable[Event], *, version: int | None = None,
         exists: bool | None = None, conditions: Iterable[Condition] = (), key: str = "", no_later_events: bool = False,
+        unless: Event | Iterable[Event] = (),
     ) -> TimerSet:
         """Replace the timer id with a new one, and return it for the next change. The arguments are those of append_at, but key
         must be empty: it is derived from id, so a timer has at most one replacement, even with concurrent calls. Raise
@@ -79,7 +86,7 @@ class Timers(Appends):
         if key:
             raise InvalidRequest({"status": 400, "detail": "omit the key: rescheduling derives it from the ID of the old timer"})
         key = reaction_id(Event("", id=id), "reschedule")
-        timer = _timer(when, stream, events, conditions_of(stream, version, exists, conditions), no_later_events)
+        timer = _timer(when, stream, events, conditions_of(stream, version, exists, conditions), no_later_events, unless)
         try:
             return await self._set_timer(timer, key, id)
         except InvalidRequest as error:

@@ -16,9 +16,9 @@ class NewTimer:
     """A timer to set atomically with an append. Pass it to append, or return it beside the events of decide or of a work handler.
     Events without a stream, and version, refer to the append's stream.
 
-    With no_later_events, the timer fires only if the streams of its events receive no other event after this append, and are not
-    deleted. If it writes to other streams than the one to watch, use a condition such as {"stream": "hold-7", "no_later_events": True}
-    instead. Both require cluster version 10.
+    unless stops the timer if one of its events, such as Event("HoldPaid"), is appended after this append, even if that is deleted
+    later. Each has only a type and a stream. With no_later_events, which suits a timeout for inactivity, the timer fires only if the
+    streams of its events receive no other event after this append, and are not deleted. Both require cluster version 10.
 
     version and conditions are also checked when the timer fires. key determines the timer's ID as in append_at, and must be unused."""
 
@@ -29,6 +29,7 @@ class NewTimer:
     conditions: Sequence[Condition] = ()
     key: str = ""
     no_later_events: bool = False
+    unless: Event | Sequence[Event] = ()
 
 
 @dataclass(frozen=True, slots=True)

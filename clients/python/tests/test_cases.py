@@ -61,7 +61,7 @@ def events(forms: list[dict[str, Any]]) -> list[Event]:
 
 
 def timers(a: dict[str, Any]) -> list[NewTimer]:
-    return [NewTimer(**form | {"events": events(form["events"])}) for form in a.get("timers", [])]
+    return [NewTimer(**form | {"events": events(form["events"]), "unless": events(form.get("unless", []))}) for form in a.get("timers", [])]
 
 
 def timer_changes(a: dict[str, Any]) -> list[NewTimer | CancelTimer]:
@@ -236,6 +236,8 @@ class Runner:
             more = {k: v for k, v in a.items() if k not in ("stream", "events", "in", "at", "id")}
             if "timers" in a:
                 more["timers"] = timers(a)
+            if "unless" in a:
+                more["unless"] = events(a["unless"])
             if a.get("decided_on") is True:
                 more["decided_on"] = self.read
             when = [timedelta(seconds=seconds(a["in"]))] if "in" in a else [a[k] for k in ("id", "at") if k in a]

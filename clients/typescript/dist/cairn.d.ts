@@ -8,7 +8,7 @@ import { type FollowOptions } from "./follow.js";
 import { type FollowRowsOptions, type RowBatch } from "./followrows.js";
 import { type Place } from "./history.js";
 import { type CountOptions, type ListOptions, type LookupOptions } from "./lookups.js";
-import { type NewTimer, type TimerChange } from "./newtimer.js";
+import { type NewTimer, type TimerChange, type Unless } from "./newtimer.js";
 import { type ProcessOptions } from "./process.js";
 import type { Process } from "./processapi.js";
 import { type StepVerdict } from "./processcommands.js";
@@ -104,6 +104,8 @@ export interface AppendOptions {
 }
 /** The conditions and options of a scheduled append. */
 export interface TimerOptions extends AppendOptions {
+    /** Stops the timer if one of these events is appended first. Requires cluster version 10. */
+    unless?: Unless | undefined;
     /** Fires only if the streams of the events receive no other event first, and are not deleted. Requires cluster version 10. */
     noLaterEvents?: boolean | undefined;
 }

@@ -14,7 +14,7 @@ import { stringifyEvents } from "./json.js";
 import { countEvents, eventCall, eventChanges, listNames, listStreams, readEvent, streamVersion, } from "./lookups.js";
 import { Model } from "./model.js";
 import { checkNames, invalid } from "./names.js";
-import { noLaterEventsIn } from "./newtimer.js";
+import { noLaterEventsIn, unlessConditions } from "./newtimer.js";
 import { address } from "./nodes.js";
 import { checkOptions } from "./options.js";
 import { define, work } from "./process.js";
@@ -81,6 +81,7 @@ export class Client {
             "settles",
             "timers",
             "cancelTimers",
+            "unless",
             "noLaterEvents",
             "key",
             "signal",
@@ -112,7 +113,9 @@ export class Client {
             settles,
             keyed: key !== undefined,
         });
-        const more = options.noLaterEvents && { conditions: [...all, ...noLaterEventsIn(append.events, new Set())] };
+        const untouched = options.noLaterEvents ? noLaterEventsIn(append.events, new Set()) : [];
+        const ofTimer = [...untouched, ...unlessConditions(options.unless, stream)];
+        const more = ofTimer.length > 0 && { conditions: [...all, ...ofTimer] };
         return { append: { ...append, ...more }, key, place, signal, settles, decided };
     }
     appendAt(when, ...given) {

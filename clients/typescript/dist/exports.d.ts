@@ -13,7 +13,7 @@ export type { Place } from "./history.js";
 export { reactionId } from "./ids.js";
 export type { Json } from "./json.js";
 export type { CountOptions, ListOptions, LookupOptions } from "./lookups.js";
-export type { NewTimer, TimerChange } from "./newtimer.js";
+export type { NewTimer, TimerChange, Unless } from "./newtimer.js";
 export type { ProcessOptions } from "./process.js";
 export type { Process, Step } from "./processapi.js";
 export type { StepVerdict } from "./processcommands.js";

@@ -1,14 +1,20 @@
 import type * as api from "./api.js";
 import type { AnyEvent, NewEvent } from "./events.js";
+/** The events that stop a timer, such as `{ type: "HoldPaid" }`. The default stream is that of the append. */
+export type Unless = Pick<NewEvent, "type" | "stream"> | readonly Pick<NewEvent, "type" | "stream">[];
 /** A timer to set atomically with an append. Events without a stream, and `version`, refer to the append's stream. */
 export interface NewTimer {
     /** A date, or a duration such as `15m`. */
     when: Date | string;
     events: NewEvent | readonly NewEvent[];
     /**
-     * Fires only if the streams of the timer's events receive no other event after this append, and are not deleted.
-     * If it writes to other streams than the one to watch, use `{ stream: "hold-7", no_later_events: true }` in `conditions`.
-     * Requires cluster version 10.
+     * Stops the timer if one of these events is appended after this append, even if it is deleted later. Requires cluster
+     * version 10.
+     */
+    unless?: Unless | undefined;
+    /**
+     * Fires only if the streams of the timer's events receive no other event after this append, and are not deleted. This
+     * suits a timeout for inactivity. Requires cluster version 10.
      */
     noLaterEvents?: boolean | undefined;
     /** The version that the stream must have when the timer fires. */
@@ -44,6 +50,11 @@ export declare function writesOf(all: readonly Write[]): Writes;
  * and `own` is as in `noLaterEventsIn`.
  */
 export declare function timerConditions(timer: NewTimer, events: readonly api.NewStreamEvent[], stream: string | undefined, own?: ReadonlySet<string>): api.Condition[];
+/**
+ * Returns the conditions that none of the events is appended. Their order is canonical, because a rescheduled timer
+ * continues only an identical condition.
+ */
+export declare function unlessConditions(unless: Unless | undefined, defaultStream: string | undefined): api.Condition[];
 /**
  * Returns the conditions that the streams of a timer's events remain unchanged. `own` has the streams that the append reads
  * or writes, if they are known. The test kit omits it, and gets no warning.

@@ -23,14 +23,36 @@ export function writesOf(all) {
  * and `own` is as in `noLaterEventsIn`.
  */
 export function timerConditions(timer, events, stream, own) {
-    checkOptions("a timer", timer, ["when", "events", "noLaterEvents", "version", "conditions", "key"]);
+    checkOptions("a timer", timer, ["when", "events", "unless", "noLaterEvents", "version", "conditions", "key"]);
     const conditions = [...(timer.conditions ?? [])];
     if (timer.version !== undefined) {
         if (stream === undefined)
             throw new TypeError("a timer's version needs a stream; use conditions for several");
         conditions.push({ stream, version: timer.version });
     }
-    return timer.noLaterEvents ? [...conditions, ...noLaterEventsIn(events, own)] : conditions;
+    if (timer.noLaterEvents)
+        conditions.push(...noLaterEventsIn(events, own));
+    return [...conditions, ...unlessConditions(timer.unless, stream)];
+}
+/**
+ * Returns the conditions that none of the events is appended. Their order is canonical, because a rescheduled timer
+ * continues only an identical condition.
+ */
+export function unlessConditions(unless, defaultStream) {
+    const types = new Map();
+    for (const { type, stream = defaultStream, ...others } of [unless ?? []].flat()) {
+        if (typeof type !== "string" || Object.values(others).some((value) => value !== undefined))
+            throw invalid("an event in unless has only a type and a stream: use a condition with a query to match tags");
+        if (stream === undefined)
+            throw invalid(`the event ${type} in unless has no stream`);
+        types.set(stream, (types.get(stream) ?? new Set()).add(type));
+    }
+    return [...types]
+        .sort(([a], [b]) => (a < b ? -1 : 1))
+        .map(([stream, names]) => ({
+        query: { streams: [stream], items: [{ types: [...names].sort() }] },
+        no_later_events: true,
+    }));
 }
 /**
  * Returns the conditions that the streams of a timer's events remain unchanged. `own` has the streams that the append reads
@@ -40,6 +62,6 @@ export function noLaterEventsIn(events, own) {
     const watched = [...new Set(events.map((event) => event.stream))];
     if (own && (watched.length > 1 || (own.size > 0 && watched.some((stream) => !own.has(stream)))))
         warnOnce("noLaterEvents watches several streams, or one that the append neither reads nor writes, and any event there stops the timer: " +
-            'name the streams in conditions instead, such as { stream: "hold-7", no_later_events: true }');
+            'list the events that should stop it instead, as in unless: { type: "HoldPaid" }');
     return watched.map((stream) => ({ stream, no_later_events: true }));
 }

@@ -57,7 +57,7 @@ import {
 } from "./lookups.js";
 import { Model } from "./model.js";
 import { checkNames, invalid } from "./names.js";
-import { type NewTimer, noLaterEventsIn, type TimerChange } from "./newtimer.js";
+import { type NewTimer, noLaterEventsIn, type TimerChange, type Unless, unlessConditions } from "./newtimer.js";
 import { address } from "./nodes.js";
 import { checkOptions } from "./options.js";
 import { define, type ProcessOptions, work } from "./process.js";
@@ -196,6 +196,8 @@ export interface AppendOptions {
 
 /** The conditions and options of a scheduled append. */
 export interface TimerOptions extends AppendOptions {
+  /** Stops the timer if one of these events is appended first. Requires cluster version 10. */
+  unless?: Unless | undefined;
   /** Fires only if the streams of the events receive no other event first, and are not deleted. Requires cluster version 10. */
   noLaterEvents?: boolean | undefined;
 }
@@ -272,6 +274,7 @@ export abstract class Client {
       "settles",
       "timers",
       "cancelTimers",
+      "unless",
       "noLaterEvents",
       "key",
       "signal",
@@ -299,7 +302,9 @@ export abstract class Client {
       settles,
       keyed: key !== undefined,
     });
-    const more = options.noLaterEvents && { conditions: [...all, ...noLaterEventsIn(append.events, new Set())] };
+    const untouched = options.noLaterEvents ? noLaterEventsIn(append.events, new Set()) : [];
+    const ofTimer = [...untouched, ...unlessConditions(options.unless, stream)];
+    const more = ofTimer.length > 0 && { conditions: [...all, ...ofTimer] };
     return { append: { ...append, ...more }, key, place, signal, settles, decided };
   }
 

@@ -3,15 +3,22 @@ import type { AnyEvent, NewEvent } from "./events.js";
 import { invalid } from "./names.js";
 import { checkOptions, warnOnce } from "./options.js";
 
+/** The events that stop a timer, such as `{ type: "HoldPaid" }`. The default stream is that of the append. */
+export type Unless = Pick<NewEvent, "type" | "stream"> | readonly Pick<NewEvent, "type" | "stream">[];
+
 /** A timer to set atomically with an append. Events without a stream, and `version`, refer to the append's stream. */
 export interface NewTimer {
   /** A date, or a duration such as `15m`. */
   when: Date | string;
   events: NewEvent | readonly NewEvent[];
   /**
-   * Fires only if the streams of the timer's events receive no other event after this append, and are not deleted.
-   * If it writes to other streams than the one to watch, use `{ stream: "hold-7", no_later_events: true }` in `conditions`.
-   * Requires cluster version 10.
+   * Stops the timer if one of these events is appended after this append, even if it is deleted later. Requires cluster
+   * version 10.
+   */
+  unless?: Unless | undefined;
+  /**
+   * Fires only if the streams of the timer's events receive no other event after this append, and are not deleted. This
+   * suits a timeout for inactivity. Requires cluster version 10.
    */
   noLaterEvents?: boolean | undefined;
   /** The version that the stream must have when the timer fires. */
@@ -69,13 +76,34 @@ export function timerConditions(
   stream: string | undefined,
   own?: ReadonlySet<string>,
 ): api.Condition[] {
-  checkOptions("a timer", timer, ["when", "events", "noLaterEvents", "version", "conditions", "key"]);
+  checkOptions("a timer", timer, ["when", "events", "unless", "noLaterEvents", "version", "conditions", "key"]);
   const conditions = [...(timer.conditions ?? [])];
   if (timer.version !== undefined) {
     if (stream === undefined) throw new TypeError("a timer's version needs a stream; use conditions for several");
     conditions.push({ stream, version: timer.version });
   }
-  return timer.noLaterEvents ? [...conditions, ...noLaterEventsIn(events, own)] : conditions;
+  if (timer.noLaterEvents) conditions.push(...noLaterEventsIn(events, own));
+  return [...conditions, ...unlessConditions(timer.unless, stream)];
+}
+
+/**
+ * Returns the conditions that none of the events is appended. Their order is canonical, because a rescheduled timer
+ * continues only an identical condition.
+ */
+export function unlessConditions(unless: Unless | undefined, defaultStream: string | undefined): api.Condition[] {
+  const types = new Map<string, Set<string>>();
+  for (const { type, stream = defaultStream, ...others } of [unless ?? []].flat()) {
+    if (typeof type !== "string" || Object.values(others).some((value) => value !== undefined))
+      throw invalid("an event in unless has only a type and a stream: use a condition with a query to match tags");
+    if (stream === undefined) throw invalid(`the event ${type} in unless has no stream`);
+    types.set(stream, (types.get(stream) ?? new Set<string>()).add(type));
+  }
+  return [...types]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([stream, names]) => ({
+      query: { streams: [stream], items: [{ types: [...names].sort() }] },
+      no_later_events: true,
+    }));
 }
 
 /**
@@ -87,7 +115,7 @@ export function noLaterEventsIn(events: readonly api.NewStreamEvent[], own?: Rea
   if (own && (watched.length > 1 || (own.size > 0 && watched.some((stream) => !own.has(stream)))))
     warnOnce(
       "noLaterEvents watches several streams, or one that the append neither reads nor writes, and any event there stops the timer: " +
-        'name the streams in conditions instead, such as { stream: "hold-7", no_later_events: true }',
+        'list the events that should stop it instead, as in unless: { type: "HoldPaid" }',
     );
   return watched.map((stream) => ({ stream, no_later_events: true }));
 }
