@@ -43,7 +43,7 @@ type Options struct {
 	FS  vfs.FS
 	Dir string // created if missing, with its parents
 	// CacheBytes limits Pebble's block cache and memtables; the memtables use up to half of it. Zero means 128 MiB. The
-	// caches of stream versions and of recent IDs are sized from it, and need up to 60 % more.
+	// caches of stream versions, recent IDs and rows are sized from it, and need up to 70 % more.
 	CacheBytes int64
 	// LoadVersions preloads the versions of as many streams as fit into the cache in the background. Set it if
 	// many versions will be looked up.
@@ -115,6 +115,8 @@ type Index struct {
 	firstWrite sync.Once
 	janitor    sync.WaitGroup
 	counts     counters
+	rowCache   rowCache
+	rowGaps    rowGaps
 }
 
 // maxAddsLocked is the maximum number of events that AddAll adds before releasing the lock to readers.
@@ -146,6 +148,7 @@ func open(o Options, lim limits) (*Index, Savepoint, error) {
 		return nil, Savepoint{}, fmt.Errorf("open index %s: %w", o.Dir, err)
 	}
 	x.recent.size = int(x.store.cacheBytes / recentShare / recentBytes)
+	x.rowCache.limitBytes = int(x.store.cacheBytes / rowCacheShare)
 	sp, err := x.start(o.OnError)
 	if err != nil {
 		err = errors.Join(err, x.store.close())

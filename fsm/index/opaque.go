@@ -28,6 +28,11 @@ type keyIterator interface {
 	Close() error
 }
 
+// recordsRead returns how many records an iterator has passed, including tombstones and old versions.
+func recordsRead(it keyIterator) uint64 {
+	return it.(*pebble.Iterator).Stats().InternalStats.PointCount
+}
+
 // newKeyIterator opens an iterator over a database or a snapshot. On error the iterator is nil, not a nil pointer.
 func newKeyIterator(r pebble.Reader, o *pebble.IterOptions) (keyIterator, error) {
 	it, err := r.NewIter(o)

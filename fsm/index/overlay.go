@@ -229,6 +229,8 @@ func (s *span) searchAfter(p uint64) int {
 type keyOrder[E any] struct {
 	mu     sync.Mutex
 	sorted []E // sorted copy of the list's first len(sorted) entries; copy-on-write
+	// scanCount is the number of unsorted entries that listings have had to scan since the last sort.
+	scanCount int
 }
 
 // maxUnsorted is the maximum number of unsorted entries that a listing scans linearly. With more, it sorts them first.
@@ -239,12 +241,27 @@ const maxUnsorted = 4096
 func (o *keyOrder[E]) split(all []E, compare func(a, b E) int) (sorted, others []E) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(all)-len(o.sorted) > maxUnsorted {
-		merged := slices.Concat(o.sorted, all[len(o.sorted):])
-		slices.SortFunc(merged, compare)
-		o.sorted = merged
+	others = all[min(len(all), len(o.sorted)):]
+	o.scanCount += len(others)
+	// Once scanning has cost about as much as sorting would, sorting saves time.
+	sortCost := len(o.sorted)/4 + 16*len(others)
+	if len(others) > maxUnsorted || len(others) > 0 && o.scanCount > sortCost {
+		o.sorted = mergeSorted(o.sorted, slices.SortedFunc(slices.Values(others), compare), compare)
+		o.scanCount = 0
+		others = nil
 	}
-	return o.sorted, all[min(len(all), len(o.sorted)):]
+	return o.sorted, others
+}
+
+// mergeSorted merges two sorted lists into a new one. It is fastest if few is much shorter than many.
+func mergeSorted[E any](many, few []E, compare func(a, b E) int) []E {
+	merged := make([]E, 0, len(many)+len(few))
+	for _, e := range few {
+		at, _ := slices.BinarySearchFunc(many, e, compare)
+		merged = append(append(merged, many[:at]...), e)
+		many = many[at:]
+	}
+	return append(merged, many...)
 }
 
 // listNames returns the names of kind k that have the prefix, are ≥ from, and have an event at or before position at.

@@ -11,6 +11,8 @@ type counters struct {
 	reads  atomic.Uint64 // existing head records that were read and rewritten
 	blocks atomic.Uint64 // posting blocks written
 	merged atomic.Uint64 // existing blocks that were rewritten with more postings
+
+	scanned atomic.Uint64 // records that scans of rows have read, including tombstones
 }
 
 // Stats holds the index's metrics.
