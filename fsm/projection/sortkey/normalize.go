@@ -43,6 +43,32 @@ var timePattern = regexp.MustCompile(
 
 // ParseTime parses an ISO 8601 date with an optional time. The time defaults to midnight, and the offset to UTC.
 func ParseTime(text string) (t time.Time, ok bool) {
+	if isUTCTimestamp(text) {
+		t, err := time.Parse(time.RFC3339, text)
+		return t, err == nil
+	}
+	return parseAnyTime(text)
+}
+
+// isUTCTimestamp reports whether text has the most common form that timePattern accepts, such as 2026-03-05T08:00:00.5Z.
+func isUTCTimestamp(text string) bool {
+	const highest = "9999-99-99T99:99:59" // a digit stands for any digit up to itself
+	if len(text) <= len(highest) || text[len(text)-1] != 'Z' {
+		return false
+	}
+	for i, limit := range []byte(highest) {
+		isDigitInRange := '0' <= text[i] && text[i] <= limit && limit <= '9'
+		if !isDigitInRange && text[i] != limit {
+			return false
+		}
+	}
+	fraction := text[len(highest) : len(text)-1]
+	digits, hasPoint := strings.CutPrefix(fraction, ".")
+	return fraction == "" || hasPoint && digits != "" && strings.Trim(digits, "0123456789") == ""
+}
+
+// parseAnyTime is ParseTime without the shortcut.
+func parseAnyTime(text string) (t time.Time, ok bool) {
 	m := timePattern.FindStringSubmatch(text)
 	if m == nil {
 		return t, false
