@@ -187,11 +187,11 @@ func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 			return err
 		}
 		for i, s := range rows {
-			current, err := l.locate(ctx, &s, l.scan.Index)
+			isCurrent, err := l.rewindTo(ctx, &s, batch[i])
 			if err != nil {
 				return err
 			}
-			if current == nil || compareEntries(current[0], batch[i]) != 0 || l.listed[s.Key] {
+			if !isCurrent || l.listed[s.Key] {
 				continue
 			}
 			if l.page.endsBefore(&s) {
@@ -204,6 +204,18 @@ func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 		}
 	}
 	return nil
+}
+
+// rewindTo converts s to its state at the position being read, and reports whether entry is its entry in that state.
+func (l *indexListing) rewindTo(ctx context.Context, s *State, entry fold.Entry) (bool, error) {
+	// An entry is written atomically with its row, so it matches a row that has not changed since the entries were read.
+	_, isStale := l.stale.firstErased(s.Key)
+	isUnchanged := fold.Exists(&s.Row) && s.Row.Failed == nil && s.Row.Last <= l.moment.position
+	if isUnchanged && !isStale {
+		return true, cmp.Or(l.rewind(ctx, s), ctx.Err())
+	}
+	current, err := l.locate(ctx, s, l.scan.Index)
+	return current != nil && compareEntries(current[0], entry) == 0, err
 }
 
 // locate converts s to its state at the position being read, and computes its entries in the given indexes. A missing row has none.
