@@ -60,7 +60,8 @@ type call struct {
 	defaultConsistency bool // the request starts a read that does not set Local
 
 	redirects bool // follow HTTP redirects
-	shares    bool // the request reads the first page of a stream, so it may use a shared connection
+	shares    bool // the request reads rows or the first page of a stream, so it may use a shared connection
+	readsRows bool // nodes up to release 0.8 reject the request on a shared connection
 	resumes   bool // the request continues an earlier read, so its page is probably small
 	pages     int  // if positive, the response may consist of up to this many binary pages
 	pooled    bool // read the response into a pooled buffer (pageMemory)

@@ -138,18 +138,16 @@ func (c *Client) fetchRows(ctx context.Context, projection string, o *RowsOption
 		return RowPage{}, err
 	}
 
-	var form struct {
-		Rows       []rowForm   `json:"rows"`
-		Next       string      `json:"next"`
-		Count      int         `json:"count"`
-		Capped     bool        `json:"count_capped"`
-		Failed     FailedRows  `json:"failed"`
-		Deleted    DeletedRows `json:"deleted"`
-		AsOf       uint64      `json:"as_of"`
-		Generation uint64      `json:"generation"`
-	}
 	request := c.read(projectionPath(projection)+"/rows", readOptions, params)
-	resp, err := c.fetchInto(ctx, request, &form)
+	request.readsRows = true
+	request.shares = o.Limit <= maxSharedRows
+	request.pooled = true
+	resp, err := c.do(ctx, request)
+	if err != nil {
+		return RowPage{}, err
+	}
+	defer resp.release()
+	form, err := decodeRowPage(resp)
 	if err != nil {
 		return RowPage{}, err
 	}

@@ -27,7 +27,8 @@ type sharedConn struct {
 	callers atomic.Int32 // number of callers that are waiting for a response or about to queue a line
 	over    chan struct{}
 
-	received atomic.Int64 // total bytes of read responses received
+	received    atomic.Int64 // total bytes of read responses received
+	rejectsRows atomic.Bool  // the node serves only streams on this connection
 }
 
 func (c *Client) newSharedConn(h *sharing, node string) *sharedConn {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,8 @@ const (
 	// aloneAfterRedirect is the number of reads that bypass the shared connection after a node redirects one because
 	// its page is too large for a line. This limits duplicate requests in applications whose pages are all large.
 	aloneAfterRedirect = 8
+	// maxSharedRows is the highest limit of a page of rows that uses a shared connection. Larger pages rarely fit in a line.
+	maxSharedRows = 256
 
 	// On a slow link, multiplexing causes head-of-line blocking and saves nothing. A link counts as slow if a read
 	// waited for slowWait while at least slowBytes arrived at less than slowRate.
@@ -31,7 +34,7 @@ const (
 	slowRate  = 2 << 20 // bytes per second
 )
 
-// readSharing multiplexes stream reads over one connection, as sharing does for appends. The node starts each read when
+// readSharing multiplexes reads of streams and rows over one connection, as sharing does for appends. The node starts each read when
 // its line arrives, so consistency is the same as for a standalone request.
 type readSharing struct {
 	sharing
@@ -71,6 +74,9 @@ func (c *Client) exchangeShared(ctx context.Context, node string, r *call) (*res
 // read sends a read and waits for the response. It returns errNotShared if the read must be sent as a standalone
 // request.
 func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
+	if r.readsRows && s.rejectsRows.Load() {
+		return nil, errNotShared
+	}
 	line := s.sharing.newLine()
 	w := appendjson.Encoder{B: line.b[:0]}
 	w.Raw(`{"target":`)
@@ -117,6 +123,10 @@ func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
 	header.Set(headerNode, s.name)
 	err = refusal(&http.Response{StatusCode: answer.Status, Header: header, Request: &http.Request{}}, s.node, answer.Body)
 	if codeOf(err) == CodeOverloaded { // only a standalone response has a Retry-After header
+		return nil, errNotShared
+	}
+	if p, ok := errors.AsType[*Problem](err); ok && r.readsRows && strings.HasPrefix(p.Detail, "target:") {
+		s.rejectsRows.Store(true)
 		return nil, errNotShared
 	}
 	return nil, err

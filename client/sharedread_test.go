@@ -155,3 +155,25 @@ func FuzzDecodeReadAnswer(f *testing.F) {
 		}
 	})
 }
+
+// A node of release 0.8 serves only streams on the connection. The client asks it for a row once.
+func TestSharedReads_NodeWithoutRows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lineCount := 0
+		c, _ := bubble(t, readingNode(func(w http.ResponseWriter) bool {
+			lineCount++
+			const problem = `{"type":"urn:cairn:error:invalid-request","code":"invalid-request","status":400,"detail":"target: must be /v1/streams/STREAM/events"}`
+			fmt.Fprintf(w, `{"request":%d,"status":400,"body":%s}`+"\n", lineCount, problem)
+			return true
+		}))
+		clienttest.ShareReads(t, c)
+		for range 3 {
+			if _, err := c.RowsPage(t.Context(), "p", RowsOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if lineCount != 1 {
+			t.Errorf("the client sent %d lines, want 1", lineCount)
+		}
+	})
+}

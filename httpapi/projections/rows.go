@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -98,7 +99,7 @@ func (s *Service) readRows(x *request.Exchange, name string) error {
 		x.WarnOfPrefix(q.Prefix)
 	}
 	x.SetPosition(page.AsOf)
-	answer := RowPage{Rows: rowsOf(page.Rows), AsOf: AsOf(page.AsOf), Generation: Generation(page.Generation)}
+	answer := RowPage{AsOf: AsOf(page.AsOf), Generation: Generation(page.Generation)}
 	if page.More {
 		answer.Next = page.Next
 	}
@@ -114,7 +115,51 @@ func (s *Service) readRows(x *request.Exchange, name string) error {
 		answer.Failed.Key = RowKey(failed.Key)
 		answer.Failed.Reason = failed.Reason
 	}
-	return x.AnswerJSON(http.StatusOK, &answer)
+	body, err := encodeRowPage(&answer, page.Rows)
+	if err != nil {
+		return err
+	}
+	if err := x.Hold(len(body)); err != nil {
+		return err
+	}
+	return x.Answer(http.StatusOK, body)
+}
+
+// encodeRowPage encodes a page that lacks its rows. It copies their states, which are canonical JSON, whereas the general encoder
+// would parse each one again.
+func encodeRowPage(page *RowPage, states []rows.State) ([]byte, error) {
+	const begin = `{"rows":[`
+	const rowOverhead = 80
+	withoutRows, err := request.Encode(page)
+	if err != nil {
+		return nil, err
+	}
+	size := len(withoutRows) + len("\n")
+	for i := range states {
+		size += len(states[i].Key) + len(states[i].Row.State) + rowOverhead
+	}
+
+	b := append(make([]byte, 0, size), begin...)
+	for i := range states {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		s := &states[i]
+		if s.Row.State == nil || s.Row.Failed != nil {
+			encoded, err := request.Encode(rowOf(*s))
+			if err != nil {
+				return nil, err
+			}
+			b = append(b, encoded...)
+			continue
+		}
+		b = request.AppendText(append(b, `{"key":`...), s.Key)
+		b = append(append(b, `,"state":`...), s.Row.State...)
+		b = strconv.AppendUint(append(b, `,"events":`...), s.Row.Events, 10)
+		b = strconv.AppendUint(append(b, `,"position":`...), s.Row.Last, 10)
+		b = append(b, '}')
+	}
+	return append(b, withoutRows[len(begin):]...), nil
 }
 
 // rowHistory handles GET /v1/projections/{name}/rows/{key}/history.

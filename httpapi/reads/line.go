@@ -15,7 +15,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// POST /v1/reads carries many stream reads in one request. Each runs through the ordinary GET handler, and its response
+// POST /v1/reads carries many reads of streams and rows in one request. Each runs through the ordinary GET handler, and its response
 // becomes one line, such as:
 //
 //	{"request":7,"status":200,"position":42,"body":{"events":[...],"version":3}}
@@ -32,11 +32,12 @@ var errNoLine = errors.New("the page is too long for a line")
 // lineRead is one read within POST /v1/reads. It acts as the read's http.ResponseWriter and encodes the response as an
 // NDJSON line, which follows the frames of its events if the client accepts those.
 type lineRead struct {
-	asked   ReadLine
-	header  http.Header
-	line    *request.Buffer
-	status  int
-	hasRoom bool // the read holds a slot in the semaphore lineReads.room
+	asked     ReadLine
+	header    http.Header
+	line      *request.Buffer
+	status    int
+	readsRows bool
+	hasRoom   bool // the read holds a slot in the semaphore lineReads.room
 }
 
 // inLine reports whether x is a read multiplexed within POST /v1/reads.
@@ -56,12 +57,14 @@ func (l *lineReads) serve(r *lineRead) {
 	asked := &r.asked
 	defer r.end()
 	target, err := url.ParseRequestURI(asked.Target)
-	if err != nil || !isStreamPage(target) {
-		p := request.Problemf(api.CodeInvalidRequest, "target: must be /v1/streams/STREAM/events, with any of its parameters except follow and accept")
+	if err != nil || !isStreamPage(target) && !isRowRead(target) {
+		p := request.Problemf(api.CodeInvalidRequest, "target: must be /v1/streams/STREAM/events, with any of its parameters except follow and accept, "+
+			"or /v1/projections/NAME/rows with an optional /KEY")
 		r.WriteHeader(p.StatusCode())
 		_, _ = r.Write(p.AppendJSON(nil)) // cannot fail: a write this small does not use the memory budget
 		return
 	}
+	r.readsRows = isRowRead(target)
 	defer func() {
 		if panicValue := recover(); panicValue != nil { // the handler aborted, for example for lack of memory; redirect the client to a plain GET
 			if panicValue != http.ErrAbortHandler {
@@ -100,6 +103,14 @@ func isStreamPage(target *url.URL) bool {
 	return target.Scheme == "" && !query.Has("follow") && !query.Has("accept")
 }
 
+// isRowRead reports whether target is one row of a projection, or a page of its rows.
+func isRowRead(target *url.URL) bool {
+	rest, hasPrefix := strings.CutPrefix(target.EscapedPath(), "/v1/projections/")
+	_, rest, _ = strings.Cut(rest, "/")
+	resource, key, _ := strings.Cut(rest, "/")
+	return hasPrefix && target.Scheme == "" && resource == "rows" && !strings.Contains(key, "/")
+}
+
 func (r *lineRead) Header() http.Header { return r.header }
 
 // SetWriteDeadline is a no-op for http.ResponseController, because Write never blocks.
@@ -126,7 +137,8 @@ func (r *lineRead) Write(b []byte) (int, error) {
 
 // end wraps the JSON of the body in a response line.
 func (r *lineRead) end() {
-	if len(r.header[request.HeaderWarning]) > 0 { // only a plain GET can carry the warning
+	hasWarning := len(r.header[request.HeaderWarning]) > 0 // only a plain GET can carry it
+	if hasWarning || r.readsRows && len(r.line.B) > chunkBytes {
 		r.WriteHeader(http.StatusSeeOther)
 	}
 	b := make([]byte, 0, maxEnvelope)

@@ -26,8 +26,8 @@ const (
 	maxLineReads = 256
 )
 
-// readLines handles POST /v1/reads, which multiplexes stream reads to avoid per-request overhead. Each line of the body
-// requests a page of a stream and gets one response line.
+// readLines handles POST /v1/reads, which multiplexes reads to avoid per-request overhead. Each line of the body
+// requests a page of a stream, a row or a page of rows, and gets one response line.
 //
 // The reads run concurrently, each like a separate GET with its own token check, read barrier, limits and metrics.
 func (s *Service) readLines(x *request.Exchange) error {

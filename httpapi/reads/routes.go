@@ -150,8 +150,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "POST", Path: "/v1/reads", Handle: s.readLines, // permissions are checked separately for each line
-			ID: "readLines", Summary: "Read many streams on one connection",
-			Description: "Multiplexes reads for applications that load many streams, since a line costs much less than a request. Each line is served " +
+			ID: "readLines", Summary: "Read many streams or rows on one connection",
+			Description: "Multiplexes reads for applications that load many streams or rows, since a line costs much less than a request. Each line is served " +
 				"like a GET of its `target`, with the same permissions and consistency. The node may end the response at any time; the client " +
 				"must then resend the outstanding reads.",
 			Body:      "application/x-ndjson=ReadLine",

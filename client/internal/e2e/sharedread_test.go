@@ -145,3 +145,42 @@ func TestSharedReads_FallBackToHTTP2(t *testing.T) {
 		}
 	})
 }
+
+func TestSharedReads_RowsMatchSeparateRequests(t *testing.T) {
+	f := newNode(t)
+	for stream, data := range map[string]string{
+		"a": `{"n":1,"text":"two\nlines <&> \u2028"}`, `größe/"`: `{"n":2}`, "stopped": `{}`, "large": `{"n":3,"text":"` + strings.Repeat("x", 40<<10) + `"}`,
+		"larger": `{"n":4,"text":"` + strings.Repeat("x", 40<<10) + `"}`,
+	} {
+		f.Add(event.Event{Stream: stream, Type: "T", Data: []byte(data)})
+	}
+	shared, alone := newClient(t, nil, f.URL), newClient(t, nil, f.URL)
+	define(t, alone, `{"when":{"T":"event.data.n > 0 ? event.data : null"},"indexes":{"by_n":["n"]}}`)
+	clienttest.ShareReads(t, shared)
+	ctx := clienttest.Context(t)
+	compare := func(name string, wantRequests int, read func(c *client.Client) (any, error)) {
+		before := len(f.Requests("GET /v1/projections/p/rows"))
+		got, gotErr := read(shared)
+		requests := len(f.Requests("GET /v1/projections/p/rows")) - before
+		want, wantErr := read(alone)
+		if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(gotErr, wantErr) || requests != wantRequests {
+			t.Errorf("%s, in %d requests:\n got %.300v, %#v\nwant %.300v, %#v", name, requests, fmt.Sprint(got), gotErr, fmt.Sprint(want), wantErr)
+		}
+	}
+	for _, key := range []string{"a", `größe/"`, "stopped", "missing"} {
+		compare("row "+key, 0, func(c *client.Client) (any, error) { return c.Row(ctx, "p", key, client.StateOptions{}) })
+	}
+	for _, test := range []struct {
+		o        client.RowsOptions
+		requests int
+	}{
+		{o: client.RowsOptions{Limit: 2, Count: true}},
+		{o: client.RowsOptions{Prefix: "stop"}},
+		{o: client.RowsOptions{Index: "by_n", Match: map[string]int{"n": 1}}},
+		{o: client.RowsOptions{Index: "unknown"}},
+		{client.RowsOptions{Prefix: "a", Limit: 1000}, 1},
+		{client.RowsOptions{Prefix: "large"}, 1},
+	} {
+		compare(fmt.Sprintf("page %+v", test.o), test.requests, func(c *client.Client) (any, error) { return c.RowsPage(ctx, "p", test.o) })
+	}
+}
