@@ -21,8 +21,8 @@ export interface Call {
     readonly ids?: readonly string[];
     /** How long a node may stay silent, in milliseconds. */
     readonly limit?: number | undefined;
-    /** Set if the request reads a stream from its start or from a later version. Such reads may share a connection. */
-    readonly shares?: "start" | "tail" | undefined;
+    /** Set if the request reads a stream from its start or from a later version, or rows. Such reads may share a connection. */
+    readonly shares?: "start" | "tail" | "rows" | undefined;
     /** The read keeps its consistency even if the client has session reads. */
     readonly outsideSession?: boolean;
     /** A 404 response is returned instead of thrown, because the caller needs its headers. */

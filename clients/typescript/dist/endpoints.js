@@ -31,8 +31,8 @@ export function slowWriteCall(...call) {
 }
 /** Sends a request and returns its JSON response, or undefined if the response is empty. */
 export async function send(cluster, call) {
-    const { text } = await cluster.request(call);
-    return (text ? parse(text) : undefined);
+    const { text, body } = await cluster.request(call);
+    return (text ? parse(text) : body);
 }
 /** Iterates over the array `member` of pages that are linked by `next`. */
 export function list(cluster, member, first) {

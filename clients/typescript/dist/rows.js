@@ -23,7 +23,8 @@ const rowsPerPage = 500;
 export async function readRow(cluster, projection, key, options) {
     checkOptions("row", options, [...stateOptionNames, "origins"]);
     const path = apiPath("projections", projection, "rows", key);
-    return send(cluster, stateCall(cluster, path, options, { origins: options.origins || undefined }));
+    const call = stateCall(cluster, path, options, { origins: options.origins || undefined });
+    return send(cluster, { ...call, shares: "rows" });
 }
 /** Implements `Client.rows`. */
 export function listRows(cluster, projection, options) {
@@ -132,10 +133,12 @@ function checkMatch(match) {
             throw invalid(`match.${field} is undefined or invalid: pass a string, number, boolean, Date or null`);
     }
 }
+/** The highest limit of a page that uses a shared connection. Larger pages rarely fit in one of its lines. */
+const maxSharedRows = 256;
 function rowsCall(cluster, projection, { prefix, after, where, params, index, match, range, descending, limit, count, ...options }) {
     if (match !== undefined)
         checkMatch(match);
-    return stateCall(cluster, apiPath("projections", projection, "rows"), options, {
+    const call = stateCall(cluster, apiPath("projections", projection, "rows"), options, {
         prefix,
         after,
         where,
@@ -147,6 +150,7 @@ function rowsCall(cluster, projection, { prefix, after, where, params, index, ma
         range: range && stringify(range),
         order: descending ? "desc" : undefined,
     });
+    return (limit ?? 0) <= maxSharedRows ? { ...call, shares: "rows" } : call;
 }
 function stateCall(cluster, path, { atVersion, atTime, atPosition, minPosition, local, signal }, parameters) {
     return readCall(cluster, path, { atPosition, minPosition, local, signal }, { ...parameters, at_version: atVersion, at_time: atTime });

@@ -1,5 +1,5 @@
 import type { Answer, Call, Sender } from "./call.js";
-/** Multiplexes stream reads over one connection. Each read is as consistent as a separate request. */
+/** Multiplexes reads of streams and rows over one connection. Each read is as consistent as a separate request. */
 export declare class SharedReads {
     #private;
     constructor(cluster: Sender);

@@ -12,12 +12,14 @@ const aloneAfterRedirect = 8;
 const tryAgain = 30_000;
 /** The slowest acceptable test read on a new connection, in milliseconds. It detects HAProxy's default delay of 200 per line. */
 const probeDelay = 190;
-/** Multiplexes stream reads over one connection. Each read is as consistent as a separate request. */
+/** Multiplexes reads of streams and rows over one connection. Each read is as consistent as a separate request. */
 export class SharedReads {
     #cluster;
     #lines;
     /** The last connection on which a test read was fast enough. */
     #probed;
+    /** The last connection whose node serves only streams on it, as those up to release 0.8 do. */
+    #withoutRows;
     #alone = 0;
     #redirected = 0;
     /** By node, the time until which reads are not shared. */
@@ -27,12 +29,14 @@ export class SharedReads {
     }
     /** Returns the response, or undefined if the read must be sent as a separate request. */
     async read(node, { path, signal, shares }, log) {
-        if (shares === "start" && this.#redirected > 0) {
+        if (shares !== "tail" && this.#redirected > 0) {
             this.#redirected--;
             return undefined;
         }
         const lines = this.#connection(node, log);
         if (!lines || path.length > longestPath)
+            return undefined;
+        if (shares === "rows" && lines === this.#withoutRows)
             return undefined;
         const begun = Date.now();
         let line;
@@ -48,11 +52,15 @@ export class SharedReads {
             throw new BadResponse(`${node} did not respond to a read in time`, { cause });
         }
         const { status, position = 0, applied = 0, body } = line;
-        if (status === 303 && shares === "start")
+        if (status === 303 && shares !== "tail")
             this.#redirected += aloneAfterRedirect;
         const problem = status === 200 ? undefined : problemOf(body, { node, log: line.log ?? "", position });
         if (status !== 200 && (!problem || problem.code === "overloaded"))
             return undefined; // resend separately, to get a Retry-After header
+        if (shares === "rows" && problem?.document.detail?.startsWith("target:")) {
+            this.#withoutRows = lines;
+            return undefined;
+        }
         if (problem?.code === "timeout")
             lines.retire(); // a new connection may reach a healthy node
         const refusal = problem && new Refusal(problem);

@@ -44,8 +44,8 @@ export function slowWriteCall(...call: Parameters<typeof writeCall>): Call {
 
 /** Sends a request and returns its JSON response, or undefined if the response is empty. */
 export async function send<T>(cluster: Cluster, call: Call): Promise<T> {
-  const { text } = await cluster.request(call);
-  return (text ? parse(text) : undefined) as T;
+  const { text, body } = await cluster.request(call);
+  return (text ? parse(text) : body) as T;
 }
 
 /** Iterates over the array `member` of pages that are linked by `next`. */

@@ -95,7 +95,8 @@ export async function readRow<S>(
 ): Promise<Omit<api.RowState, "state"> & { state: S }> {
   checkOptions("row", options, [...stateOptionNames, "origins"]);
   const path = apiPath("projections", projection, "rows", key);
-  return send(cluster, stateCall(cluster, path, options, { origins: options.origins || undefined }));
+  const call = stateCall(cluster, path, options, { origins: options.origins || undefined });
+  return send(cluster, { ...call, shares: "rows" });
 }
 
 /** Implements `Client.rows`. */
@@ -238,13 +239,16 @@ function checkMatch(match: object): void {
   }
 }
 
+/** The highest limit of a page that uses a shared connection. Larger pages rarely fit in one of its lines. */
+const maxSharedRows = 256;
+
 function rowsCall(
   cluster: Cluster,
   projection: string,
   { prefix, after, where, params, index, match, range, descending, limit, count, ...options }: RowsPageOptions,
 ): Call {
   if (match !== undefined) checkMatch(match);
-  return stateCall(cluster, apiPath("projections", projection, "rows"), options, {
+  const call = stateCall(cluster, apiPath("projections", projection, "rows"), options, {
     prefix,
     after,
     where,
@@ -256,6 +260,7 @@ function rowsCall(
     range: range && stringify(range),
     order: descending ? "desc" : undefined,
   });
+  return (limit ?? 0) <= maxSharedRows ? { ...call, shares: "rows" } : call;
 }
 
 function stateCall(
