@@ -20,9 +20,11 @@ import (
 )
 
 const (
-	// searchShare limits the CPU spent polling for work. After searching all groups with waiting workers, the node
-	// pauses for searchShare times the search's duration.
-	searchShare = 20
+	// searchShare limits the CPU spent polling for work. Each search of all groups with waiting workers must be paid for with
+	// searchShare times its duration. The node saves up to maxSearchCredit while it does not search, because a lone job causes
+	// several searches in quick succession, and a pause after each would delay it.
+	searchShare     = 20
+	maxSearchCredit = 100 * time.Millisecond
 	// maxAsked is the maximum number of lease requests in one RPC to the leader.
 	maxAsked = 256
 	// never is the fallback delay before the next search if nothing is known to become due.
@@ -193,9 +195,15 @@ func (q *LeaseQueue) step(ctx context.Context) error {
 		q.next = q.pausedUntil
 	default:
 		q.next, q.searchErr = q.search(ctx, asked, begun)
-		q.pausedUntil = time.Now().Add(searchShare * time.Since(begun))
+		q.pausedUntil = pauseAfterSearch(q.pausedUntil, begun, time.Since(begun))
 	}
 	return errors.Join(askErr, q.searchErr)
+}
+
+// pauseAfterSearch returns the earliest time of the next search, given that of the last one, and when it began and how long it took.
+func pauseAfterSearch(pausedUntil, begun time.Time, took time.Duration) time.Time {
+	credit := min(begun.Sub(pausedUntil), maxSearchCredit)
+	return begun.Add(searchShare*took - credit)
 }
 
 // wait blocks until more work may be available.
