@@ -158,23 +158,48 @@ func TestElection_SplitVote(t *testing.T) {
 	})
 }
 
+// loseElection lets one of three nodes lose an election, so that it is a candidate that follows the winner.
+func loseElection(t *testing.T, c *memCluster) (loser, winner, third int) {
+	t.Helper()
+	l := c.leader()
+	loser, winner = (l+1)%3, (l+2)%3
+	n := c.nodes[loser]
+	time.Sleep(time.Second)
+	c.hub.setCut(nodeID(loser), true)
+	n.forgetLeader(t.Context(), n.leadership.load(), n.raft.LastContact())
+	n.voteTransport.StartElection(t.Context(), n.raft, raft.ServerID(n.cfg.NodeID), n.raft.CurrentTerm())
+	if err := c.nodes[l].Transfer(t.Context(), nodeID(winner)); err != nil {
+		t.Fatal(err)
+	}
+	c.hub.setCut(nodeID(loser), false)
+	if c.leader() != winner || n.raft.State() != raft.Candidate {
+		t.Fatalf("the loser is a %s: this test shows nothing", n.raft.State())
+	}
+	return loser, winner, l
+}
+
+// Giving up on a leader is no contact with it.
+func TestLeaderSilence_GrowsWithoutLeader(t *testing.T) {
+	forEachTimeout(t, 3, func(t *testing.T, c *memCluster, timeout time.Duration) {
+		l := c.leader()
+		time.Sleep(time.Second)
+		follower := c.nodes[(l+1)%3]
+		if got := follower.voteTransport.LeaderSilence(); got >= timeout {
+			t.Errorf("the silence of a healthy leader is %s, want less than %s", got, timeout)
+		}
+		c.hub.kill(nodeID(l))
+		c.hub.kill(nodeID((l + 2) % 3))
+		time.Sleep(3 * timeout)
+		if got := follower.voteTransport.LeaderSilence(); got < 3*timeout {
+			t.Errorf("the silence of a dead leader is %s, want at least %s", got, 3*timeout)
+		}
+	})
+}
+
 // The loser of an election follows the winner and can receive leadership, although Raft leaves it a candidate.
 func TestTransfer_ToCandidate(t *testing.T) {
 	forEachTimeout(t, 3, func(t *testing.T, c *memCluster, _ time.Duration) {
-		l := c.leader()
-		loser, winner := (l+1)%3, (l+2)%3
-		n := c.nodes[loser]
-		time.Sleep(time.Second)
-		c.hub.setCut(nodeID(loser), true)
-		n.forgetLeader(t.Context(), n.leadership.load(), n.raft.LastContact())
-		n.voteTransport.StartElection(t.Context(), n.raft, raft.ServerID(n.cfg.NodeID), n.raft.CurrentTerm())
-		if err := c.nodes[l].Transfer(t.Context(), nodeID(winner)); err != nil {
-			t.Fatal(err)
-		}
-		c.hub.setCut(nodeID(loser), false)
-		if c.leader() != winner || n.raft.State() != raft.Candidate {
-			t.Fatalf("the loser is a %s: this test shows nothing", n.raft.State())
-		}
+		loser, winner, _ := loseElection(t, c)
 		begun := time.Now()
 		if err := c.nodes[winner].Transfer(t.Context(), nodeID(loser)); err != nil || time.Since(begun) > pickTimeout {
 			t.Errorf("transfer to the loser: %v after %s", err, time.Since(begun))
@@ -204,22 +229,8 @@ func TestElection_NeedsPreVote(t *testing.T) {
 // Raft leaves the loser of an election a candidate. It must still deny pre-votes while it follows the winner.
 func TestElection_LoserDefendsWinner(t *testing.T) {
 	forEachTimeout(t, 3, func(t *testing.T, c *memCluster, _ time.Duration) {
-		l := c.leader()
-		loser, winner := (l+1)%3, (l+2)%3
-		n := c.nodes[loser]
-		time.Sleep(time.Second)
-		c.hub.setCut(nodeID(loser), true)
-		n.forgetLeader(t.Context(), n.leadership.load(), n.raft.LastContact())
-		n.voteTransport.StartElection(t.Context(), n.raft, raft.ServerID(n.cfg.NodeID), n.raft.CurrentTerm())
-		if err := c.nodes[l].Transfer(t.Context(), nodeID(winner)); err != nil {
-			t.Fatal(err)
-		}
-		c.hub.setCut(nodeID(loser), false)
-		if c.leader() != winner || n.raft.State() != raft.Candidate {
-			t.Fatalf("the loser is a %s: this test shows nothing", n.raft.State())
-		}
-
-		rival := c.nodes[l]
+		loser, _, third := loseElection(t, c)
+		n, rival := c.nodes[loser], c.nodes[third]
 		request, err := rival.voteTransport.PreVoteRequest(raft.ServerID(rival.cfg.NodeID), rival.raft.CurrentTerm(), rival.raft.Stats())
 		if err != nil {
 			t.Fatal(err)

@@ -21,6 +21,7 @@ func (n *Node) noteLeader(leader raft.ServerID) {
 	switch {
 	case led && leader != self:
 		n.logStepDown()
+		n.voteTransport.NoteLeaderContact()
 	case !led && leader == self && !n.voteTransport.Transferred(n.raft.CurrentTerm()):
 		n.stats.unplannedElections.Inc()
 	}

@@ -128,10 +128,10 @@ func (n *Node) registerMetrics(r prometheus.Registerer) error {
 	gauge("leaderless_seconds", "How long this node has known no leader; 0 if it knows one.", func() float64 { return n.Leaderless().Seconds() })
 	gauge("cluster_version", "Active cluster version; 0 until the log is created.", func() float64 { return float64(n.sm.ClusterVersion()) })
 	gauge("raft_contact_seconds", "Time since the last contact with the leader; 0 on the leader.", func() float64 {
-		if last := n.raft.LastContact(); n.raft.State() != raft.Leader && !last.IsZero() {
-			return time.Since(last).Seconds()
+		if n.raft.State() == raft.Leader {
+			return 0
 		}
-		return 0
+		return n.voteTransport.LeaderSilence().Seconds()
 	})
 	gauge("clock_offset_seconds", "How far this node's clock is ahead of the median of the voters' clocks.", func() float64 { return n.members.ClockOffset().Seconds() })
 	gauge("log_time_ahead_seconds", "How far the time of the newest event is ahead of the voters' clocks.", func() float64 { return n.members.TimeAhead().Seconds() })

@@ -28,8 +28,21 @@ type VoteTransport struct {
 	calls chan raft.RPC
 	voted func(took time.Duration)
 
-	contest      contest
-	transferTerm atomic.Uint64 // the term of the last election that a leader asked this server to start
+	contest       contest
+	transferTerm  atomic.Uint64 // the term of the last election that a leader asked this server to start
+	leaderContact atomic.Pointer[time.Time]
+}
+
+// NoteLeaderContact records that a leader has just been heard from, or that this server has led until now.
+func (t *VoteTransport) NoteLeaderContact() { t.leaderContact.Store(new(time.Now())) }
+
+// LeaderSilence returns the time since the last contact with a leader, or 0 if there was none. Raft's own time of that contact
+// also advances when this server gives up on its leader.
+func (t *VoteTransport) LeaderSilence() time.Duration {
+	if last := t.leaderContact.Load(); last != nil {
+		return time.Since(*last)
+	}
+	return 0
 }
 
 // Unfit reports whether a server must not lead, without blocking. If it is nil, all may lead.
@@ -160,6 +173,9 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 			if t.Unfit.drops(c.RPCHeader) {
 				rpc.Respond(&raft.AppendEntriesResponse{}, errUnfit)
 				continue
+			}
+			if c.Term >= r.CurrentTerm() {
+				t.NoteLeaderContact()
 			}
 			if len(c.Entries) > 0 && !t.AcceptsEntries() {
 				rpc.Respond(&raft.AppendEntriesResponse{}, errNoSpace)
