@@ -150,21 +150,24 @@ fuzz: ## run every fuzz target for FUZZTIME each: a time (default 10s), or a num
 bench: ## benchmark three local nodes on disk, with fsync
 	@scripts/bench.sh
 
-bench-peers: bench-programs ## compare Cairn with Postgres, etcd and NATS JetStream (for example PEERSFLAGS='-repeat 3')
+bench-peers: bench-programs ## compare Cairn with Postgres, River, DBOS, etcd and NATS JetStream (for example PEERSFLAGS='-repeat 3')
 	cd bench/peers && go build -o ../../bin/etcd go.etcd.io/etcd/server/v3
 	cd bench/peers && go build -o ../../bin/nats-server github.com/nats-io/nats-server/v2
 	bin/bench-peers $(if $(BEFORE),-before bin/before) $(PEERSFLAGS)
 
 # Build the binaries that bin/bench-peers needs for Cairn and Postgres. BEFORE is a checkout of an earlier release. Go resolves
 # the imports of individual files in the current directory's module, so the current caller links that release's client.
+# An overlay adds the files of the benchmark that the caller imports.
+CALLER_IMPORTS = bench/measure/arrivals.go $(filter-out %_test.go,$(wildcard bench/shop/*.go bench/turn/*.go bench/turn/pool/*.go))
 .PHONY: bench-programs
 bench-programs:
 	go build -ldflags '$(LDFLAGS)' -o bin/cairn-node ./cmd/node
 	go build -o bin/bench-caller ./bench/caller
 	cd bench/peers && go build -o ../../bin/bench-peers .
+	cd bench/peers && go vet -tags engines ./engines && go build -tags engines -o ../../bin/bench-engines ./engines
 ifneq ($(BEFORE),)
 	cd '$(BEFORE)' && go build -ldflags "-s -X main.version=$$(git describe --tags --always --dirty)" -o '$(CURDIR)/bin/before/cairn-node' ./cmd/node
-	printf '{"Replace": {"bench/measure/arrivals.go": "%s"}}' '$(CURDIR)/bench/measure/arrivals.go' >bin/before/overlay.json
+	printf '"%s": "%s"\n' $(foreach file,$(CALLER_IMPORTS),$(file) '$(CURDIR)/$(file)') | paste -sd, - | sed 's/.*/{"Replace": {&}}/' >bin/before/overlay.json
 	cd '$(BEFORE)' && go build -overlay '$(CURDIR)/bin/before/overlay.json' -o '$(CURDIR)/bin/before/bench-caller' \
 		$(abspath $(filter-out %_test.go,$(wildcard bench/caller/*.go)))
 	ln -sfn '$(abspath $(BEFORE))/clients' bin/before/clients

@@ -2,9 +2,14 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"reflect"
 
+	"github.com/go-json-experiment/json"
+
+	"cairn/bench/shop"
+	"cairn/bench/turn"
 	"cairn/client"
 	"cairn/event"
 )
@@ -12,8 +17,8 @@ import (
 // cairn uses package client with its default settings.
 type cairn struct{ client *client.Client }
 
-func connectCairn(o *order, nodes []string, fixed bool) (_ *client.Client, err error) {
-	cfg := client.Config{Nodes: nodes, Fixed: fixed}
+func connectCairn(o *turn.Order, nodes []string, fixed bool) (_ *client.Client, err error) {
+	cfg := client.Config{Nodes: nodes, Fixed: fixed, Token: o.Token}
 	// The clients of earlier releases lack this option, and read linearizably.
 	if option := reflect.ValueOf(&cfg).Elem().FieldByName("SessionReads"); option.IsValid() {
 		option.SetBool(o.Session)
@@ -52,11 +57,11 @@ func (s cairn) decideWithin(ctx context.Context, c *cart, items []string, d clie
 	d.Begin = func() cart { return *c }
 	d.Fold = func(c *cart, e *event.Event) error { return c.add(e.Version, e.Data) }
 	d.Decide = func(c *cart) ([]event.Event, error) {
-		return []event.Event{{Stream: c.stream(), Type: eventType, Tags: tags, Data: c.next(items)}}, nil
+		return []event.Event{{Stream: c.stream(), Type: c.eventType(), Tags: tags, Data: c.next(items)}}, nil
 	}
 	made, err := client.Decide(ctx, s.client, d)
 	if client.IsConflict(err) {
-		return errGaveUp
+		return turn.ErrGaveUp
 	}
 	*c = made.State
 	return err
@@ -77,4 +82,35 @@ func (s cairn) scan(ctx context.Context, after, events int) (n int, _ error) {
 		}
 	}
 	return n, nil
+}
+
+func (s cairn) row(ctx context.Context, model int, key string) (shop.Row, error) {
+	row, err := s.client.Row(ctx, shop.Models[model], key, client.StateOptions{})
+	if err != nil {
+		return shop.Row{}, err
+	}
+	return decodeRow(&row)
+}
+
+func (s cairn) page(ctx context.Context, model int, region string) ([]shop.Row, error) {
+	newest := client.RowsOptions{Index: shop.Index, Match: map[string]string{"region": region}, Descending: true, Limit: shop.PageRows}
+	page, err := s.client.RowsPage(ctx, shop.Models[model], newest)
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]shop.Row, len(page.Rows))
+	for i := range rows {
+		if rows[i], err = decodeRow(&page.Rows[i]); err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
+}
+
+func decodeRow(row *client.Row) (shop.Row, error) {
+	decoded := shop.Row{Key: row.Key}
+	if err := json.Unmarshal(row.State, &decoded); err != nil {
+		return decoded, fmt.Errorf("decode the row %s: %w", row.Key, err)
+	}
+	return decoded, nil
 }

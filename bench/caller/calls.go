@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"cairn/bench/measure"
+	"cairn/bench/shop"
+	"cairn/bench/turn"
 )
 
 // store is a client. Any goroutine may call its methods. Its connections end with the program.
@@ -18,7 +19,7 @@ type store interface {
 	// load adds all events of its stream to an empty cart.
 	load(ctx context.Context, c *cart) error
 	// decide loads an empty cart, and appends the next event at that version. After a conflict it reads the new events and tries
-	// again. The error is errGaveUp if the client stops trying.
+	// again. The error is turn.ErrGaveUp if the client stops trying.
 	decide(ctx context.Context, c *cart, items []string) error
 	// decideByTag is like decide, but a query selects the events and detects conflicts, without using stream versions.
 	decideByTag(ctx context.Context, c *cart, items []string) error
@@ -26,20 +27,22 @@ type store interface {
 	append(ctx context.Context, stream string, data []byte) error
 	// scan reads so many events of all streams after a position, and returns how many came with data.
 	scan(ctx context.Context, after, events int) (int, error)
+	// row reads a row of the read model with this number.
+	row(ctx context.Context, model int, key string) (shop.Row, error)
+	// page reads the newest rows of a region from that read model.
+	page(ctx context.Context, model int, region string) ([]shop.Row, error)
 }
 
-var errGaveUp = errors.New("too many conflicts")
-
-func connect(ctx context.Context, o *order, callers int) (store, error) {
+func connect(ctx context.Context, o *turn.Order, callers int) (store, error) {
 	if o.Postgres != "" {
-		return connectPostgres(ctx, o.Postgres, min(callers, o.Pool))
+		return connectPostgres(ctx, o, min(callers, o.Pool))
 	}
 	c, err := connectCairn(o, o.Nodes, o.Fixed)
 	return cairn{c}, err
 }
 
 // prepareCalls returns the work of callers that each make one call after the other. Each has made its first one, and so has a connection.
-func prepareCalls(ctx context.Context, o *order) (work, error) {
+func prepareCalls(ctx context.Context, o *turn.Order) (turn.Work, error) {
 	clients, callersOfEach := 1, o.Callers
 	if o.Apart {
 		clients, callersOfEach = o.Callers, 1
@@ -59,55 +62,22 @@ func prepareCalls(ctx context.Context, o *order) (work, error) {
 	for i := range o.Callers {
 		first.Go(func() error { return call(ctx, o, stores[i%clients]) })
 	}
-	if err := first.Wait(); err != nil && !errors.Is(err, errGaveUp) {
+	if err := first.Wait(); err != nil && !errors.Is(err, turn.ErrGaveUp) {
 		return nil, err
 	}
 	if o.Rate > 0 {
-		return func(ctx context.Context, p period) (result, error) {
-			took, err := measure.Arrivals(ctx, o.Rate, p.begin, p.end, func(ctx context.Context) error { return call(ctx, o, stores[0]) })
-			return result{Took: took}, err
+		return func(ctx context.Context, p turn.Period) (turn.Outcome, error) {
+			took, err := measure.Arrivals(ctx, o.Rate, p.Begin, p.End, func(ctx context.Context) error { return call(ctx, o, stores[0]) })
+			return turn.Outcome{Took: took}, err
 		}, nil
 	}
-	return func(ctx context.Context, p period) (all result, err error) {
-		results := make([]result, o.Callers)
-		callers, ctx := errgroup.WithContext(ctx)
-		for i := range results {
-			callers.Go(func() error { return results[i].repeat(p, func() error { return call(ctx, o, stores[i%clients]) }) })
-		}
-		err = callers.Wait()
-		for _, r := range results {
-			all.Took = append(all.Took, r.Took...)
-			all.Longest = max(all.Longest, r.Longest)
-			all.GaveUp += r.GaveUp
-		}
-		return all, err
+	return func(ctx context.Context, p turn.Period) (turn.Outcome, error) {
+		return turn.Loop(ctx, p, o.Callers, func(ctx context.Context, i int) error { return call(ctx, o, stores[i%clients]) })
 	}, nil
 }
 
-// repeat makes calls until the period is over. The last one runs to its end, because it may be the one that has waited longest.
-func (r *result) repeat(p period, call func() error) error {
-	for sent := time.Now(); sent.Before(p.end); {
-		err := call()
-		now := time.Now()
-		took := now.Sub(sent).Microseconds()
-		switch {
-		case errors.Is(err, errGaveUp):
-			r.GaveUp++
-		case err != nil:
-			return err
-		case p.has(now):
-			r.Took = append(r.Took, took)
-		}
-		if now.After(p.begin) {
-			r.Longest = max(r.Longest, took)
-		}
-		sent = now
-	}
-	return nil
-}
-
 // call does the work once.
-func call(ctx context.Context, o *order, s store) error {
+func call(ctx context.Context, o *turn.Order, s store) error {
 	c := &cart{number: o.First + rand.N(o.Streams)}
 	if o.Zipf {
 		c.number = o.First + int(math.Pow(float64(o.Streams), rand.Float64())) - 1

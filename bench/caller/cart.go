@@ -5,15 +5,32 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+
+	"cairn/bench/shop"
 )
 
 const eventType = "ItemAdded"
 
 // cart is the state of a stream. The data of each event begin with the number of their cart and with their version, so an event
 // that is missing, doubled or of another stream shows.
-type cart struct{ number, items int }
+type cart struct {
+	number, items int
+	isOrder       bool // the stream is an order of package shop, so its events update the read models
+}
 
-func (c *cart) stream() string { return "cart-" + strconv.Itoa(c.number) }
+func (c *cart) stream() string {
+	if c.isOrder {
+		return shop.Key(c.number)
+	}
+	return "cart-" + strconv.Itoa(c.number)
+}
+
+func (c *cart) eventType() string {
+	if c.isOrder {
+		return shop.EventType
+	}
+	return eventType
+}
 
 // appendBeginning appends how the data of the next event begin.
 func (c *cart) appendBeginning(dst []byte) []byte {

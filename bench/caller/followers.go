@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"cairn/bench/turn"
 	"cairn/client"
 	"cairn/event"
 )
@@ -23,13 +24,13 @@ type arrival struct {
 
 // followers follow new streams. Follower i uses node i and stream i, counted round and round.
 type followers struct {
-	order    *order
+	order    *turn.Order
 	writer   cairn
 	arrivals chan arrival // has room for an event and a failure of each follower
 }
 
 // prepareFollowers returns when all followers wait for new events. They end with ctx.
-func prepareFollowers(ctx context.Context, o *order) (work, error) {
+func prepareFollowers(ctx context.Context, o *turn.Order) (turn.Work, error) {
 	writer, err := connectCairn(o, o.Nodes, false)
 	if err != nil {
 		return nil, err
@@ -67,10 +68,10 @@ func (f *followers) follow(ctx context.Context, from *client.Client, onLeader bo
 }
 
 // run appends one event at a time. A delay counts from the call of Append.
-func (f *followers) run(ctx context.Context, p period) (r result, _ error) {
+func (f *followers) run(ctx context.Context, p turn.Period) (r turn.Outcome, _ error) {
 	o := f.order
 	items := make([]int, o.Streams)
-	for sent := time.Now(); sent.Before(p.end); sent = time.Now() {
+	for sent := time.Now(); sent.Before(p.End); sent = time.Now() {
 		i := rand.N(o.Streams)
 		c := cart{number: o.First + i, items: items[i]}
 		items[i]++
@@ -82,7 +83,7 @@ func (f *followers) run(ctx context.Context, p period) (r result, _ error) {
 			switch delay := a.at.Sub(sent).Microseconds(); {
 			case a.err != nil:
 				return r, a.err
-			case !p.has(sent):
+			case !p.Has(sent):
 			case a.onLeader:
 				r.Took = append(r.Took, delay)
 			default:

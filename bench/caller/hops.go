@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/bench/measure"
+	"cairn/bench/turn"
 	"cairn/client"
 	"cairn/client/process"
 	"cairn/event"
@@ -23,7 +24,7 @@ type hops struct {
 }
 
 // prepareHops starts a worker, and returns after its first hop. The work removes its definitions, which would slow later turns.
-func prepareHops(ctx context.Context, o *order) (work, error) {
+func prepareHops(ctx context.Context, o *turn.Order) (turn.Work, error) {
 	c, err := connectCairn(o, o.Nodes, o.Fixed)
 	if err != nil {
 		return nil, err
@@ -40,25 +41,33 @@ func prepareHops(ctx context.Context, o *order) (work, error) {
 	if err != nil {
 		return nil, err
 	}
-	working, cancel := context.WithCancelCause(ctx)
-	var worker sync.WaitGroup
-	worker.Go(func() { cancel(runWorker(working)) })
-	stop := func() error {
-		failure := context.Cause(working)
-		cancel(nil)
-		worker.Wait()
-		if o.Work == "workflow" {
-			failure = errors.Join(failure, c.DeleteProjection(ctx, h.name))
-		}
-		return errors.Join(failure, c.DeleteGroup(ctx, h.name))
-	}
+	working, stop := startWorkers(ctx, c, h.name, o.Work == "workflow", runWorker)
 	if err := h.hop(working); err != nil {
 		return nil, errors.Join(err, stop())
 	}
-	return func(_ context.Context, p period) (result, error) {
-		took, err := measure.Arrivals(working, o.Rate, p.begin, p.end, h.hop)
-		return result{Took: took}, errors.Join(err, stop())
+	return func(_ context.Context, p turn.Period) (turn.Outcome, error) {
+		took, err := measure.Arrivals(working, o.Rate, p.Begin, p.End, h.hop)
+		return turn.Outcome{Took: took}, errors.Join(err, stop())
 	}, nil
+}
+
+// startWorkers runs the workers of a consumer group or workflow. The context ends when one of them fails. stop ends the
+// workers, removes the definitions and returns any failure.
+func startWorkers(ctx context.Context, c *client.Client, name string, isWorkflow bool, workers ...func(context.Context) error) (_ context.Context, stop func() error) {
+	working, cancel := context.WithCancelCause(ctx)
+	var running sync.WaitGroup
+	for _, run := range workers {
+		running.Go(func() { cancel(run(working)) })
+	}
+	return working, func() error {
+		failure := context.Cause(working)
+		cancel(nil)
+		running.Wait()
+		if isWorkflow {
+			failure = errors.Join(failure, c.DeleteProjection(ctx, name))
+		}
+		return errors.Join(failure, c.DeleteGroup(ctx, name))
+	}
 }
 
 // defineGroup creates the consumer group, and returns its worker.

@@ -3,13 +3,18 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgxpool"
-	"golang.org/x/sync/errgroup"
+
+	"cairn/bench/shop"
+	"cairn/bench/turn"
+	"cairn/bench/turn/pool"
 )
 
 // pgx prepares each statement once for a connection. None needs a transaction, so each takes one round trip.
@@ -22,45 +27,41 @@ const (
 	insertAny = `INSERT INTO events (stream, version, type, data) VALUES ($1, nextval('versions'), $2, $3)`
 )
 
-// postgres uses the table that bench/peers makes.
+// The statements for orders. selectRow and selectPage have one for each read model.
+var (
+	insertOrdered = orderStatement()
+	selectRow     = forEachModel(`WHERE key = $1`)
+	selectPage    = forEachModel(fmt.Sprintf(`WHERE region = $1 ORDER BY updated DESC, key DESC LIMIT %d`, shop.PageRows))
+)
+
+// orderStatement returns insertAt with the updates of all read models, as one statement and so one transaction. $5 is the
+// cost. After a conflict, it changes no row.
+func orderStatement() string {
+	const update = `UPDATE %s SET items = items + 1, total = total + $5, updated = event.time FROM event WHERE key = $1`
+	statement := `WITH event AS (` + insertAt + ` RETURNING time)`
+	for _, model := range shop.Models[1:] {
+		statement += fmt.Sprintf(`, new_%s AS (`+update+`)`, model, model)
+	}
+	return statement + " " + fmt.Sprintf(update, shop.Models[0])
+}
+
+func forEachModel(clauses string) (statements []string) {
+	for _, model := range shop.Models {
+		statements = append(statements, `SELECT key, region, items, total, updated FROM `+model+" "+clauses)
+	}
+	return statements
+}
+
+// postgres uses the tables that bench/peers makes.
 type postgres struct{ pool *pgxpool.Pool }
 
-// connectPostgres opens all connections, so that none is opened during the measurement.
-func connectPostgres(ctx context.Context, url string, connections int) (store, error) {
-	cfg, err := pgxpool.ParseConfig(url)
-	if err != nil {
-		return nil, err
+func connectPostgres(ctx context.Context, o *turn.Order, connections int) (store, error) {
+	statements := []string{selectAfter, insertAt, insertAny}
+	if len(o.Models) > 0 {
+		statements = slices.Concat([]string{selectAfter, insertOrdered}, selectRow, selectPage)
 	}
-	cfg.MaxConns = int32(connections)
-	// Neither a ping nor preparing a statement may add a round trip to a measured call.
-	cfg.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
-	cfg.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
-		for _, statement := range []string{selectAfter, insertAt, insertAny} {
-			if _, err := conn.Prepare(ctx, statement, statement); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	pool, err := pgxpool.NewWithConfig(ctx, cfg)
-	if err != nil {
-		return nil, err
-	}
-	opened := make([]*pgxpool.Conn, connections)
-	var opening errgroup.Group
-	for i := range opened {
-		opening.Go(func() (err error) {
-			opened[i], err = pool.Acquire(ctx)
-			return err
-		})
-	}
-	if err := opening.Wait(); err != nil {
-		return nil, err
-	}
-	for _, conn := range opened {
-		conn.Release()
-	}
-	return postgres{pool}, nil
+	opened, err := pool.Open(ctx, o.Postgres, connections, statements...)
+	return postgres{opened}, err
 }
 
 // each calls a function for the events that a statement selects. The data are valid until it returns.
@@ -94,7 +95,13 @@ func (s postgres) decide(ctx context.Context, c *cart, items []string) error {
 		if err := s.load(ctx, c); err != nil {
 			return err
 		}
-		done, err := s.pool.Exec(ctx, insertAt, c.stream(), c.items+1, eventType, c.next(items))
+		statement := insertAt
+		args := []any{c.stream(), c.items + 1, c.eventType(), c.next(items)}
+		if c.isOrder {
+			statement = insertOrdered
+			args = append(args, shop.Cost(c.number))
+		}
+		done, err := s.pool.Exec(ctx, statement, args...)
 		if err != nil || done.RowsAffected() == 1 {
 			return err
 		}
@@ -142,4 +149,23 @@ func (s postgres) scan(ctx context.Context, after, events int) (n int, err error
 	}
 	err = s.each(ctx, count, selectRange, after, events)
 	return n, err
+}
+
+func (s postgres) row(ctx context.Context, model int, key string) (r shop.Row, err error) {
+	err = s.pool.QueryRow(ctx, selectRow[model], key).Scan(&r.Key, &r.Region, &r.Items, &r.Total, &r.Updated)
+	return r, err
+}
+
+func (s postgres) page(ctx context.Context, model int, region string) ([]shop.Row, error) {
+	rows, err := s.pool.Query(ctx, selectPage[model], region)
+	if err != nil {
+		return nil, err
+	}
+	page := make([]shop.Row, 0, shop.PageRows)
+	var r shop.Row
+	_, err = pgx.ForEachRow(rows, []any{&r.Key, &r.Region, &r.Items, &r.Total, &r.Updated}, func() error {
+		page = append(page, r)
+		return nil
+	})
+	return page, err
 }

@@ -15,6 +15,7 @@ import (
 
 	"cairn/bench/local"
 	"cairn/bench/measure"
+	"cairn/bench/shop"
 )
 
 // agedStore is a store that is filled before it is measured.
@@ -37,6 +38,7 @@ type agedCluster struct {
 
 	// Its start sets these.
 	server     agedServer
+	orders     orders // only its store; the rest is set before the first job that needs it
 	version    string
 	eventBytes int64 // that the events take on a disk
 
@@ -80,7 +82,7 @@ func (s *settings) measureAged(ctx context.Context, stdout, stderr io.Writer) er
 		defer c.stop()
 		r.clusters, all = append(r.clusters, c), append(all, c.nodes...)
 	}
-	fmt.Fprintf(stderr, "filling the stores with %s events\n", measure.Count(s.streams*cartEvents))
+	fmt.Fprintf(stderr, "starting the stores with %s events\n", measure.Count(s.agedStreams()*cartEvents))
 	if err := s.startAll(ctx, r.clusters); err != nil {
 		return err
 	}
@@ -152,6 +154,13 @@ func (s *settings) takeTurns(ctx context.Context, r *agedReport, all []*local.No
 	clusters := slices.DeleteFunc(slices.Clone(r.clusters), func(c *agedCluster) bool {
 		return !c.server.can(j) || c.name == etcdName && l.name != "go"
 	})
+	for _, c := range clusters {
+		if j.usesOrders() && c.orders.rows == nil {
+			if err := c.orders.fill(ctx, shop.Orders(s.streams)); err != nil {
+				return fmt.Errorf("%s, filling it with orders: %w", c.name, err)
+			}
+		}
+	}
 	for range s.repeat {
 		for _, c := range clusters {
 			err := awaitRest(ctx, all)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"io"
 	"os"
 	"os/exec"
@@ -12,7 +13,12 @@ import (
 	"cairn/internal/testutil/testbin"
 )
 
-// TestAged runs every job for a moment, with few callers. Each caller makes at least one call, and checks what it gets.
+// withoutEngines is a store that skips the jobs of River and DBOS, which would take too long to compile.
+type withoutEngines struct{ agedServer }
+
+func (w withoutEngines) can(j *job) bool { return !j.isTask() && w.agedServer.can(j) }
+
+// TestAged runs every kind of job for a moment, with few callers. Each caller makes at least one call, and checks what it gets.
 func TestAged(t *testing.T) {
 	stores := "cairn,postgres"
 	if _, err := postgresPrograms(); err != nil {
@@ -37,7 +43,8 @@ func TestAged(t *testing.T) {
 	}
 	s, err := parse([]string{
 		"-bin", dir, "-data", filepath.Join(dir, "data"), "-out", filepath.Join(dir, "report"), "-only", stores,
-		"-jobs", "aged", "-streams", "100", "-seconds", "0.05", "-warmup", "0", "-repeat", "2", "-secret", "-https",
+		"-jobs", "aged,command64,row64,page64,mix,job64,workflow64", "-tokens",
+		"-streams", "100", "-seconds", "0.05", "-warmup", "0", "-repeat", "2", "-secret", "-https",
 	}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
@@ -46,6 +53,13 @@ func TestAged(t *testing.T) {
 		j := &s.jobs[i]
 		j.callers, j.newStreams = min(j.callers, 3), min(j.newStreams, 3)
 	}
+	if s.aged[0].name == postgresName {
+		s.aged[0].start = func(ctx context.Context, s *settings, c *agedCluster) error {
+			err := startPostgres(ctx, s, c)
+			c.server = withoutEngines{c.server}
+			return err
+		}
+	}
 	if err := os.Mkdir(s.data, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +67,7 @@ func TestAged(t *testing.T) {
 	if err := s.measureAged(t.Context(), &printed, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	for _, j := range allJobs {
+	for _, j := range s.jobs {
 		if !strings.Contains(printed.String(), "\n| "+j.title) {
 			t.Errorf("%q is missing in\n%s", j.title, &printed)
 		}

@@ -22,8 +22,10 @@ import (
 
 	"cairn/bench/local"
 	"cairn/bench/measure"
+	"cairn/bench/shop"
 	"cairn/client"
 	"cairn/event"
+	"cairn/fsm/access"
 )
 
 // agedCairn is three nodes of Cairn.
@@ -32,6 +34,10 @@ type agedCairn struct {
 	scheme string
 	client *client.Client // nil until the nodes are ready
 	http   *http.Client
+
+	// These are set with -tokens.
+	operator                func() (string, error) // returns a token with all permissions
+	ordersToken, otherToken string                 // of the callers that use the orders, and of all others
 }
 
 // segmentSize is about an eighth of the events, and at most the default. The last segment is never packed, so a small store needs small ones.
@@ -42,13 +48,26 @@ func startCairn(ctx context.Context, s *settings, c *agedCluster) (err error) {
 	roots.AppendCertsFromPEM(c.tls.pem)
 	a := &agedCairn{agedCluster: c, scheme: "http://", http: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}}
 	c.server = a
-	options := append([]string{"-segment-size", strconv.Itoa(s.segmentSize())}, c.flags...)
+	c.orders.store = a
+	options := slices.Clone(c.flags)
+	if s.agedStreams() > 0 {
+		options = append(options, "-segment-size", strconv.Itoa(s.segmentSize()))
+	}
 	withFile := func(flag string, content []byte) {
 		file := filepath.Join(s.data, c.folder(), flag)
 		options, err = append(options, "-"+flag, file), errors.Join(err, os.WriteFile(file, content, 0o600))
 	}
+	secret := []byte(rand.Text() + rand.Text())
 	if s.secret {
-		withFile("secret-file", []byte(rand.Text()+rand.Text()))
+		withFile("secret-file", secret)
+	}
+	if s.tokens {
+		operator, err := access.NewOperator(secret)
+		if err != nil {
+			return err
+		}
+		a.operator = func() (string, error) { return operator.Token(time.Now()), nil }
+		options = append(options, "-auth")
 	}
 	if s.https {
 		a.scheme = "https://"
@@ -67,10 +86,43 @@ func startCairn(ctx context.Context, s *settings, c *agedCluster) (err error) {
 			return err
 		}
 	}
-	if a.client, _, err = awaitCairn(ctx, c.nodes, client.Config{Nodes: a.urls(c.nodes), CA: c.tls.pem}); err != nil {
+	if a.client, _, err = awaitCairn(ctx, c.nodes, client.Config{Nodes: a.urls(c.nodes), CA: c.tls.pem, TokenSource: a.operator}); err != nil {
 		return err
 	}
+	if s.tokens {
+		if err := a.createTokens(ctx); err != nil {
+			return err
+		}
+	}
+	if s.agedStreams() == 0 {
+		return nil
+	}
 	return a.fill(ctx, s.streams)
+}
+
+// createTokens creates the callers' tokens, and returns when the nodes reject requests without one.
+func (a *agedCairn) createTokens(ctx context.Context) error {
+	own := []string{shop.Category + "-*"}
+	forOrders, err := a.client.CreateToken(ctx, client.Token{Name: "orders", Rights: event.Rights{Read: own, Append: own, Projections: shop.Models[:]}})
+	if err != nil {
+		return err
+	}
+	all := []string{"*"}
+	other, err := a.client.CreateToken(ctx, client.Token{Name: "other", Rights: event.Rights{Read: all, Append: all, Work: all, Define: all, Condition: true}})
+	if err != nil {
+		return err
+	}
+	a.ordersToken = forOrders.Secret
+	a.otherToken = other.Secret
+	return local.Await(ctx, startLimit, a.nodes, func(ctx context.Context) error {
+		for _, n := range a.nodes {
+			_, err := a.requestWith(ctx, nil, "GET", n, "/v1/events?limit=1")
+			if e, ok := errors.AsType[*statusError](err); !ok || e.status != http.StatusUnauthorized {
+				return errors.Join(fmt.Errorf("%s does not require a token", n.Name), err)
+			}
+		}
+		return nil
+	})
 }
 
 func (a *agedCairn) urls(nodes []*local.Node) (urls []string) {
@@ -87,7 +139,7 @@ func (a *agedCairn) fill(ctx context.Context, streams int) error {
 		writers, ctx := errgroup.WithContext(ctx)
 		writers.SetLimit(4)
 		for batch := range carts.pass(streams, version) {
-			writers.Go(func() error { return a.append(ctx, batch) })
+			writers.Go(func() error { return a.append(ctx, cartType, batch) })
 		}
 		if err := writers.Wait(); err != nil {
 			return err
@@ -116,10 +168,10 @@ func (a *agedCairn) fill(ctx context.Context, streams int) error {
 	return nil
 }
 
-func (a *agedCairn) append(ctx context.Context, batch []cartEvent) error {
+func (a *agedCairn) append(ctx context.Context, typ string, batch []cartEvent) error {
 	events := make([]event.Event, len(batch))
 	for i, e := range batch {
-		events[i] = event.Event{Stream: e.stream, Type: cartType, Data: e.data}
+		events[i] = event.Event{Stream: e.stream, Type: typ, Data: e.data}
 	}
 	_, err := a.client.AppendMany(ctx, event.Append{Events: events})
 	return err
@@ -139,7 +191,7 @@ func (a *agedCairn) seal(ctx context.Context, carts *carts, position uint64) err
 			batch[i] = carts.event(cart, version)
 			version++
 		}
-		if err := a.append(ctx, batch); err != nil {
+		if err := a.append(ctx, cartType, batch); err != nil {
 			return err
 		}
 	}
@@ -182,11 +234,23 @@ func (a *agedCairn) awaitPacked(ctx context.Context, n *local.Node, position uin
 
 // request returns the body of a response.
 func (a *agedCairn) request(ctx context.Context, method string, n *local.Node, path string) ([]byte, error) {
+	return a.requestWith(ctx, a.operator, method, n, path)
+}
+
+// requestWith is request with the token from a source, or without one if the source is nil.
+func (a *agedCairn) requestWith(ctx context.Context, source func() (string, error), method string, n *local.Node, path string) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, method, a.scheme+n.Client+path, nil)
 	if err != nil {
 		return nil, err
 	}
 	r.Header.Set("Content-Type", "application/json")
+	if source != nil {
+		token, err := source()
+		if err != nil {
+			return nil, err
+		}
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
 	response, err := a.http.Do(r)
 	if err != nil {
 		return nil, err
@@ -229,6 +293,10 @@ func (a *agedCairn) direct(ctx context.Context, j *job, o *order) ([]*local.Node
 	}
 	nodes := slices.Concat(a.nodes[i:], a.nodes[:i])
 	o.Nodes = a.urls(nodes)
+	o.Token = a.otherToken
+	if j.usesOrders() {
+		o.Token = a.ordersToken
+	}
 	// A client pays for no distance to a node, so it must stay with the node of its own zone.
 	switch {
 	case j.elsewhere:

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"cairn/bench/measure"
+	"cairn/bench/turn"
 )
 
 // agedFigure is what was measured of one job, in one language, with one store, over all rounds.
@@ -16,6 +18,7 @@ type agedFigure struct {
 	seconds      float64
 	turns        []float64 // calls per second in each turn
 	medians      []float64 // median latency of each turn, in microseconds
+	otherMedians []float64 // the same for others
 	longest      time.Duration
 	gaveUp       int
 	cpu          cpu
@@ -32,6 +35,10 @@ func (f *agedFigure) add(got *outcome, seconds float64, used cpu, memory ...int6
 	if len(got.Took) > 0 {
 		slices.Sort(got.Took)
 		f.medians = append(f.medians, float64(got.Took[len(got.Took)/2]))
+	}
+	if len(got.Others) > 0 {
+		slices.Sort(got.Others)
+		f.otherMedians = append(f.otherMedians, float64(got.Others[len(got.Others)/2]))
 	}
 	f.seconds += seconds
 	f.turns = append(f.turns, float64(len(got.Took))/seconds)
@@ -68,15 +75,31 @@ func (r *agedReport) of(j *job, l *language, c *agedCluster) *agedFigure {
 func (r *agedReport) String() string {
 	s := r.settings
 	with := map[bool]string{false: "without", true: "with"}
-	text := fmt.Sprintf("%s, %s/%s, %d cores. Three servers, their clients and their disk on this machine; %s streams of %d events; %s TLS between servers, %s TLS for clients; %g s a figure, %d times.\n\n",
-		r.begun.Format(time.DateOnly), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), measure.Count(s.streams), cartEvents, with[s.secret], with[s.https], s.seconds, s.repeat)
+	text := fmt.Sprintf("%s, %s/%s, %d cores. Three servers, their clients and their disk on this machine; %s; %s TLS between servers, %s TLS for clients, %s tokens; %g s a figure, %d times.\n\n",
+		r.begun.Format(time.DateOnly), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), r.contents(), with[s.secret], with[s.https], with[s.tokens], s.seconds, s.repeat)
 	if s.roundTrip+s.fsync > 0 {
 		text += fmt.Sprintf("Added: a round trip of %s between the servers, and %s to each fsync.\n\n", s.roundTrip, s.fsync)
 	}
 	for _, l := range s.languages {
 		text += r.latencies(&l) + r.rates(&l) + r.costs(&l)
 	}
-	return text + r.sizes()
+	if s.agedStreams() > 0 {
+		text += r.sizes()
+	}
+	return text
+}
+
+// contents describes what the stores were filled with.
+func (r *agedReport) contents() string {
+	s := r.settings
+	var parts []string
+	if s.agedStreams() > 0 {
+		parts = append(parts, fmt.Sprintf("%s streams of %d events", measure.Count(s.streams), cartEvents))
+	}
+	if slices.ContainsFunc(s.jobs, func(j job) bool { return j.usesOrders() }) {
+		parts = append(parts, fmt.Sprintf("%s orders of %d events", measure.Count(s.streams), orderEvents))
+	}
+	return cmp.Or(strings.Join(parts, " and "), "empty stores")
 }
 
 func (r *agedReport) newTable(title string) *measure.Table {
@@ -132,14 +155,26 @@ func (r *agedReport) latencies(l *language) string {
 	t := r.newTable(fmt.Sprintf("%d calls per second: (median, 99th percentile), and the median as a multiple of Postgres's (range)", r.settings.rate))
 	for _, j := range jobs {
 		base := r.figures[cell{j.name, l.name, postgresName}]
-		r.row(t, j.title, &j, l, func(f *agedFigure) string {
-			text := quantiles(&f.took)
-			paired := base != nil && base != f && len(base.medians) == len(f.medians)
-			if paired && len(f.medians) > 0 {
-				text += " " + ratios(f.medians, base.medians)
-			}
-			return text
-		})
+		row := func(title string, series func(*agedFigure) (*measure.Histogram, []float64)) {
+			r.row(t, title, &j, l, func(f *agedFigure) string {
+				all, medians := series(f)
+				if base == nil || base == f || len(medians) == 0 {
+					return quantiles(all)
+				}
+				_, baseMedians := series(base)
+				if len(baseMedians) != len(medians) {
+					return quantiles(all)
+				}
+				return quantiles(all) + " " + ratios(medians, baseMedians)
+			})
+		}
+		took := func(f *agedFigure) (*measure.Histogram, []float64) { return &f.took, f.medians }
+		if j.work != turn.Mix {
+			row(j.title, took)
+			continue
+		}
+		row(j.title+": the reads", took)
+		row("the commands", func(f *agedFigure) (*measure.Histogram, []float64) { return &f.others, f.otherMedians })
 	}
 	return t.String() + "\n"
 }

@@ -1,8 +1,9 @@
-// Command bench-peers compares Cairn with Postgres, etcd and NATS JetStream, using the same workload, machine and disk.
+// Command bench-peers compares Cairn with Postgres, River, DBOS, etcd and NATS JetStream, using the same workload, machine and disk.
 //
 //	make bench-peers
 //	make bench-peers PEERSFLAGS='-jobs aged -streams 100000 -secret -https -repeat 3'
 //	make bench-peers PEERSFLAGS='-jobs zones -streams 1000 -round-trip 2ms -fsync 2ms'
+//	make bench-peers PEERSFLAGS='-jobs application -streams 5000 -round-trip 2ms -secret -https -tokens'
 //	make bench-peers BEFORE=../cairn-0.4
 //	make bench-languages bench-peers PEERSFLAGS='-jobs aged -languages python,asyncio,typescript'
 //	make bench-programs && bin/bench-peers -jobs load64 -only cairn -profile
@@ -35,7 +36,7 @@
 // The callers are a separate binary, bench/caller. With BEFORE, make also builds it with the client of that checkout,
 // so "Cairn before" uses both the nodes and the client of that version.
 //
-// The callers in Python and TypeScript load and decide in the same way, and parse the data of each event. make bench-languages
+// The callers in Python and TypeScript load, decide and read pages in the same way, and parse each event and row. make bench-languages
 // installs their drivers for Postgres, and needs micromamba and npm.
 //
 // # Zones
@@ -50,6 +51,14 @@
 //
 // Only Cairn has the hops. "group-hop" measures from the call of Append until a consumer group's handler starts.
 // "workflow-hop" measures until a workflow, which was waiting for that event with a timeout, starts its next step.
+//
+// # The application
+//
+// The jobs "application" measure commands, rows, pages, background jobs and workflows. Package shop defines their results,
+// and bench/README.md describes the method. They use the servers and turns of the aged stores, and run after all other
+// aged jobs. If they run alone, the stores have no aged streams, and Cairn has segments of the default size.
+//
+// For Postgres, the command in ./engines runs the background jobs with River and the workflows with DBOS.
 //
 // # Fresh stores, compared with etcd and NATS
 //
@@ -74,6 +83,9 @@
 // The report contains the results, the client and server CPU time per event, and the servers' idle resource use. Server
 // logs are written to the -out directory. Clients and servers share the CPUs, so results from different runs are not
 // comparable and the machine must be otherwise idle.
+//
+// With -profile, the last turn of each job leaves CPU profiles of Cairn's nodes and of the Go caller in -out, such as
+// cairn/page64-go-leader.pprof, -follower-1.pprof and -caller.pprof. A node's profile lasts whole seconds.
 //
 // All servers listen on loopback. At the end, even after Ctrl-C, they are stopped and their data is removed.
 package main

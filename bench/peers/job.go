@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"cairn/bench/turn"
 )
 
 // job is what callers do with an aged store.
@@ -20,6 +22,7 @@ type job struct {
 	zipf        bool // a few streams get most calls
 	cold        bool // each turn starts with restarted servers whose files are not in the page cache
 	whole       bool // a scan reads all aged events
+	application bool // the job is one of applicationJobs
 
 	// The job uses the aged streams from one tenth of them up to another, or so many new streams in each turn.
 	from, to   int
@@ -60,7 +63,35 @@ var allJobs = []job{
 	hop(job{name: "group-hop-other", title: "append to handler in a follower's zone", work: "group", elsewhere: true}),
 	hop(job{name: "workflow-hop", title: "awaited event to next step", work: "workflow"}),
 	hop(job{name: "workflow-hop-other", title: "awaited event to next step in a follower's zone", work: "workflow", elsewhere: true}),
+	application(job{name: "command1", title: "command, 1 caller", work: turn.Command, callers: 1}),
+	application(job{name: "command64", title: "command, 64 callers", work: turn.Command, callers: 64}),
+	application(job{name: "row1", title: "one row, 1 caller", work: turn.Row, callers: 1}),
+	application(job{name: "row64", title: "one row, 64 callers", work: turn.Row, callers: 64}),
+	application(job{name: "page1", title: "page of 20 rows, 1 caller", work: turn.Page, callers: 1}),
+	application(job{name: "page64", title: "page of 20 rows, 64 callers", work: turn.Page, callers: 64}),
+	application(job{name: "mix", title: "nine reads to one command, random arrivals", work: turn.Mix, callers: 32, random: true}),
+	application(job{name: "job1", title: "job (Postgres with River), 1 caller", work: turn.Job, callers: 1}),
+	application(job{name: "job64", title: "job (Postgres with River), 64 callers", work: turn.Job, callers: 64}),
+	application(job{name: "workflow1", title: "workflow (Postgres with DBOS), 1 caller", work: turn.Workflow, callers: 1}),
+	application(job{name: "workflow64", title: "workflow (Postgres with DBOS), 64 callers", work: turn.Workflow, callers: 64}),
 }
+
+// application returns j as a job of the application in package shop. These jobs run last, because their read models would
+// slow the others.
+func application(j job) job {
+	j.application = true
+	j.session = true
+	if j.isTask() {
+		j.newStreams = 1 // its number names the turn's consumer group, jobs or workflows
+	}
+	return j
+}
+
+// isTask reports whether the job needs a job queue or a workflow engine.
+func (j *job) isTask() bool { return j.work == turn.Job || j.work == turn.Workflow }
+
+// usesOrders reports whether the job needs the application's orders and read models.
+func (j *job) usesOrders() bool { return j.application && !j.isTask() }
 
 // arriving returns j with calls that arrive independently of each other, as the requests of a web application do.
 func arriving(j job) job {
@@ -86,16 +117,17 @@ func (j *job) onlyCairn() bool { return j.work == "follow" || j.hop }
 
 // Names for sets of jobs.
 const (
-	freshJob = "fresh" // the appends and the scan on new stores, beside etcd and NATS
-	agedJobs = "aged"  // all others
-	zoneJobs = "zones" // the aged jobs that are meant for -round-trip, also beside etcd
+	freshJob        = "fresh"       // the appends and the scan on new stores, beside etcd and NATS
+	agedJobs        = "aged"        // all others, except the application
+	zoneJobs        = "zones"       // the aged jobs that are meant for -round-trip, also beside etcd
+	applicationJobs = "application" // the jobs of package shop
 )
 
 func jobNames() (names []string) {
 	for _, j := range allJobs {
 		names = append(names, j.name)
 	}
-	return append(names, agedJobs, zoneJobs, freshJob)
+	return append(names, agedJobs, zoneJobs, applicationJobs, freshJob)
 }
 
 // chooseJobs takes the jobs that a list names; "" = all.
@@ -112,10 +144,22 @@ func (s *settings) chooseJobs(list string) error {
 	s.fresh = slices.Contains(names, freshJob)
 	s.zones = slices.Contains(names, zoneJobs)
 	for _, j := range allJobs {
-		inSet := slices.Contains(names, agedJobs) || s.zones && j.zones
+		set := agedJobs
+		if j.application {
+			set = applicationJobs
+		}
+		inSet := slices.Contains(names, set) || s.zones && j.zones
 		if inSet || slices.Contains(names, j.name) {
 			s.jobs = append(s.jobs, j)
 		}
 	}
 	return nil
+}
+
+// agedStreams returns the number of aged streams that the stores begin with. The application alone needs none.
+func (s *settings) agedStreams() int {
+	if slices.ContainsFunc(s.jobs, func(j job) bool { return !j.application }) {
+		return s.streams
+	}
+	return 0
 }

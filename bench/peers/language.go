@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"cairn/bench/turn"
 )
 
 // language is a caller: a program with Cairn's client and a driver for Postgres. See bench/caller.
@@ -20,15 +22,16 @@ type language struct {
 
 var allLanguages = []language{
 	{"go", "Go, vs. pgx", func(*job) bool { return true }, goCaller},
-	{"python", "Python with threads, vs. psycopg", loadsOrDecides, pythonCaller("threads.py")},
-	{"asyncio", "Python with asyncio, vs. asyncpg", loadsOrDecides, pythonCaller("tasks.py")},
-	{"typescript", "TypeScript on Node.js, vs. pg", loadsOrDecides, typeScriptCaller},
+	{"python", "Python with threads, vs. psycopg", measuresClient, pythonCaller("threads.py")},
+	{"asyncio", "Python with asyncio, vs. asyncpg", measuresClient, pythonCaller("tasks.py")},
+	{"typescript", "TypeScript on Node.js, vs. pg", measuresClient, typeScriptCaller},
 }
 
-// loadsOrDecides leaves out the jobs through another node, which measure the nodes and not the client.
-func loadsOrDecides(j *job) bool {
+// measuresClient selects loads, decisions and pages. It leaves out the jobs through another node, which measure the nodes and not the client.
+func measuresClient(j *job) bool {
 	plain := !j.elsewhere && !j.zipf && !j.cold
-	return (j.work == "load" || j.work == "decide") && plain && !j.random
+	isImplemented := j.work == "load" || j.work == "decide" || j.work == turn.Page
+	return isImplemented && plain && !j.random
 }
 
 func pythonCaller(file string) func(context.Context, *settings, *agedStore) *exec.Cmd {

@@ -46,6 +46,7 @@ type settings struct {
 	uncached      bool
 	expiring      int
 	secret, https bool
+	tokens        bool
 	profile       bool
 	source        string // Cairn's repository
 }
@@ -104,7 +105,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	only := flags.String("only", "", "measure only stores whose name contains one of these texts, in any case: always,cairn")
 	jobs := flags.String("jobs", "", "measure only these jobs: "+strings.Join(jobNames(), ","))
 	languages := flags.String("languages", "go", "of the programs that use the aged stores: "+strings.Join(languageNames(), ","))
-	flags.IntVar(&s.streams, "streams", 10_000, "streams of the aged stores, with 20 events each")
+	flags.IntVar(&s.streams, "streams", 10_000, "streams of the aged stores, with 20 events each, and orders of the application")
 	flags.IntVar(&s.cache, "cache", 0, "MiB for Cairn's stream cache and for the buffers of Postgres; 0 = Cairn's default, and buffers for all events")
 	flags.DurationVar(&s.roundTrip, "round-trip", 0, "round trip to add between the servers of an aged store, such as 2ms")
 	flags.DurationVar(&s.fsync, "fsync", 0, "time to add to each fsync of an aged store")
@@ -113,9 +114,10 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	flags.IntVar(&s.expiring, "expiring", 0, "unrelated streams that expire per second in an aged Cairn store during its turns")
 	flags.BoolVar(&s.secret, "secret", false, "the servers of an aged store use TLS among themselves, Cairn's with a secret")
 	flags.BoolVar(&s.https, "https", false, "clients use TLS to reach the aged stores")
-	flags.BoolVar(&s.profile, "profile", false, "write profiles of the processor time of Cairn's leader and of callers in Go to -out")
+	flags.BoolVar(&s.tokens, "tokens", false, "an aged Cairn store requires tokens, as Postgres always requires a password; needs -secret")
+	flags.BoolVar(&s.profile, "profile", false, "write profiles of the processor time of Cairn's nodes and of callers in Go to -out")
 	before := flags.String("before", "", "directory with an earlier version of Cairn to measure, too; make bench-programs BEFORE=… fills bin/before")
-	flags.StringVar(&s.bin, "bin", "bin", "directory with cairn-node, bench-caller, etcd and nats-server")
+	flags.StringVar(&s.bin, "bin", "bin", "directory with cairn-node, bench-caller, bench-engines, etcd and nats-server")
 	flags.StringVar(&s.source, "source", ".", "Cairn's repository, for the callers and clients in Python and TypeScript")
 	flags.StringVar(&s.data, "data", ".cairn-bench-peers", "new directory for the servers' data, not on a disk in memory; removed at the end")
 	flags.StringVar(&s.out, "out", ".cairn-bench-peers-report", "directory for the output of the servers")
@@ -135,6 +137,8 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 		return nil, errors.New("-round-trip and -fsync must be from 0 to 200ms")
 	case s.rate < 1 || s.rate > 100_000:
 		return nil, errors.New("-rate must be from 1 to 100,000")
+	case s.tokens && !s.secret:
+		return nil, errors.New("-tokens needs -secret, because the secret creates the first token")
 	case s.streams < 100 || s.streams > 1_000_000:
 		return nil, errors.New("-streams must be from 100 to 1,000,000")
 	}

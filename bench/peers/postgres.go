@@ -18,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"cairn/bench/local"
+	"cairn/bench/turn"
 )
 
 const postgresName = "Postgres"
@@ -77,6 +78,7 @@ func postgresUser() (*syscall.Credential, error) {
 func startPostgres(ctx context.Context, s *settings, c *agedCluster) (err error) {
 	p := &postgres{agedCluster: c, settings: s, password: rand.Text()}
 	c.server = p
+	c.orders.store = p
 	if p.programs, err = postgresPrograms(); err != nil {
 		return err
 	}
@@ -191,7 +193,7 @@ func (p *postgres) fill(ctx context.Context, conn *pgx.Conn) error {
 	carts := newCarts()
 	for version := 1; version <= cartEvents; version++ {
 		var rows [][]any
-		for batch := range carts.pass(p.settings.streams, version) {
+		for batch := range carts.pass(p.settings.agedStreams(), version) {
 			for _, e := range batch {
 				rows = append(rows, []any{e.stream, e.version, cartType, e.data})
 			}
@@ -247,7 +249,8 @@ func (p *postgres) direct(_ context.Context, j *job, o *order) ([]*local.Node, e
 	o.Postgres = p.url(p.settings.https, j.elsewhere)
 	// More connections only make the server switch between its processes, unless they mostly wait for a standby.
 	o.Pool = 32
-	if p.settings.roundTrip+p.settings.fsync > 0 {
+	onlyReads := j.work == turn.Row || j.work == turn.Page
+	if p.settings.roundTrip+p.settings.fsync > 0 && !onlyReads {
 		o.Pool = 64
 	}
 	return p.nodes, nil

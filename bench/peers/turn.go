@@ -16,38 +16,15 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cairn/bench/local"
+	"cairn/bench/shop"
+	"cairn/bench/turn"
 )
 
-// order is what a caller reads, and outcome what it prints. bench/caller explains the fields.
-type order struct {
-	Postgres string   `json:"postgres"`
-	Pool     int      `json:"pool"`
-	Nodes    []string `json:"nodes"`
-	Fixed    bool     `json:"fixed"`
-	CA       string   `json:"ca"`
-	Work     string   `json:"work"`
-	Callers  int      `json:"callers"`
-	Apart    bool     `json:"apart"`
-	First    int      `json:"first"`
-	Streams  int      `json:"streams"`
-	Events   int      `json:"events"`
-	Zipf     bool     `json:"zipf,omitzero"`
-	Rate     int      `json:"rate,omitzero"`
-	Session  bool     `json:"session,omitzero"`
-	Prime    bool     `json:"prime,omitzero"`
-	Scanned  int      `json:"scanned"`
-	Items    []string `json:"items"`
-	Warmup   float64  `json:"warmup"`
-	Seconds  float64  `json:"seconds"`
-	Profile  string   `json:"profile"`
-}
-
-type outcome struct {
-	Took    []int64 `json:"took"`
-	Others  []int64 `json:"others"`
-	Longest int64   `json:"longest"`
-	GaveUp  int     `json:"gave_up"`
-}
+// order is what a caller reads, and outcome what it prints.
+type (
+	order   = turn.Order
+	outcome = turn.Outcome
+)
 
 // scanned returns how many events one scan of an aged store reads.
 func (s *settings) scanned(j *job) int {
@@ -78,6 +55,11 @@ func (s *settings) newOrder(c *agedCluster, j *job) *order {
 	for carts := newCarts(); len(o.Items) < 1000; {
 		o.Items = append(o.Items, carts.item())
 	}
+	if j.usesOrders() {
+		o.Rows = c.orders.rows
+		o.Pages = shop.Pages(o.Rows)
+		o.Models = shop.Models[:]
+	}
 	if s.https {
 		o.CA = c.tls.file
 	}
@@ -95,7 +77,7 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 		}
 		o.Warmup = 0
 	}
-	o.Prime = l.name == "go" && !j.cold && j.newStreams == 0 && !c.primed[j.elsewhere]
+	o.Prime = l.name == "go" && !j.cold && !j.application && j.newStreams == 0 && !c.primed[j.elsewhere]
 	c.primed[j.elsewhere] = c.primed[j.elsewhere] || o.Prime && o.Streams == s.streams
 	nodes, err := c.server.direct(ctx, j, o)
 	if err != nil {
@@ -108,7 +90,9 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 		o.Profile = name + "-caller.pprof"
 		if cairn, ok := c.server.(*agedCairn); ok {
 			begun = func() {
-				profiling.Go(func() error { return cairn.profile(ctx, nodes[0], s.seconds, name+"-leader.pprof") })
+				for i, role := range [clusterSize]string{"leader", "follower-1", "follower-2"} {
+					profiling.Go(func() error { return cairn.profile(ctx, nodes[i], s.seconds, name+"-"+role+".pprof") })
+				}
 			}
 		}
 	}
@@ -120,9 +104,13 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 	}
 	var got outcome
 	var used cpu
-	if etcd, ok := c.server.(*agedEtcd); ok {
+	etcd, isEtcd := c.server.(*agedEtcd)
+	switch {
+	case isEtcd:
 		got, used, err = etcd.run(ctx, o, nodes)
-	} else {
+	case j.isTask() && c.name == postgresName:
+		got, used, err = runCaller(exec.CommandContext(ctx, filepath.Join(c.bin, "bench-engines")), o, nodes, begun)
+	default:
 		got, used, err = runCaller(l.command(ctx, s, c.agedStore), o, nodes, begun)
 	}
 	if err := errors.Join(err, profiling.Wait(), stopExpiry(), local.Check(nodes...)); err != nil {
@@ -134,11 +122,17 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 			return err
 		}
 	}
+	if got.Commands > 0 {
+		if err := c.orders.audit(ctx, got.Commands); err != nil {
+			return err
+		}
+	}
 	seconds := s.seconds
-	if j.work == "scan" && len(got.Took) > 0 { // few scans fit in a turn, so counting them would round the rate
+	// Few scans fit in a turn, and tasks end in waves, so counting them would round the rate.
+	if (j.work == "scan" || j.isTask()) && len(got.Took) > 0 {
 		seconds = 0
 		for _, took := range got.Took {
-			seconds += float64(took) / 1e6
+			seconds += float64(took) / 1e6 / float64(j.callers)
 		}
 		share := seconds / s.seconds
 		used = cpu{used.leader * share, used.followers * share, used.clients * share}

@@ -7,16 +7,17 @@ import time
 import asyncpg  # type: ignore[import-untyped]
 from cairn_events import AsyncCairn, Conflict, Event
 
-from work import EVENT_TYPE, Cart, GaveUp, Work
+from work import EVENT_TYPE, PAGE_INDEX, PAGE_ROWS, PAGE_WORK, Cart, GaveUp, Row, Work, check_page, row_of
 
 SELECT = "SELECT position, version, id, type, time, data FROM events WHERE stream = $1 AND version > $2 ORDER BY version"
 INSERT = "INSERT INTO events (stream, version, type, data) VALUES ($1, $2, $3, $4) ON CONFLICT (stream, version) DO NOTHING"
+SELECT_PAGE = f"SELECT key, region, items, total, updated FROM {{}} WHERE region = $1 ORDER BY updated DESC, key DESC LIMIT {PAGE_ROWS}"
 
 
 class CairnStore:
     def __init__(self, work: Work) -> None:
         self.work = work
-        self.cairn = AsyncCairn(work.order["nodes"], ca=work.order["ca"] or None)
+        self.cairn = AsyncCairn(work.order["nodes"], **work.options())
 
     async def load(self, cart: Cart) -> Cart:
         async for event in self.cairn.read(cart.stream):
@@ -32,6 +33,10 @@ class CairnStore:
         except Conflict as conflict:
             raise GaveUp from conflict
         return made.state
+
+    async def page(self, model: str, region: str) -> list[Row]:
+        page = await self.cairn.rows_page(model, index=PAGE_INDEX, match={"region": region}, descending=True, limit=PAGE_ROWS)
+        return [row_of(row["key"], row["state"]) for row in page["rows"]]
 
     async def close(self) -> None:
         await self.cairn.close()
@@ -66,6 +71,9 @@ class PostgresStore:
             if await self.pool.execute(INSERT, cart.stream, cart.items + 1, EVENT_TYPE, self.work.next(cart)) == "INSERT 0 1":
                 return cart
 
+    async def page(self, model: str, region: str) -> list[Row]:
+        return [row[:4] for row in await self.pool.fetch(SELECT_PAGE.format(model), region)]
+
     async def close(self) -> None:
         await self.pool.close()
 
@@ -73,7 +81,11 @@ class PostgresStore:
 async def call(work: Work, store: CairnStore | PostgresStore) -> None:
     sent, done = time.perf_counter(), True
     try:
-        work.check(await (store.load(work.pick()) if work.order["work"] == "load" else store.decide(work.pick())))
+        if work.order["work"] == PAGE_WORK:
+            model, region, want = work.pick_page()
+            check_page(await store.page(model, region), want)
+        else:
+            work.check(await (store.load(work.pick()) if work.order["work"] == "load" else store.decide(work.pick())))
     except GaveUp:
         done = False
     work.calls.append((sent, time.perf_counter(), done))

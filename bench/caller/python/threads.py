@@ -11,16 +11,17 @@ from psycopg import Connection
 from psycopg.types.json import Json
 from psycopg_pool import ConnectionPool
 
-from work import EVENT_TYPE, Cart, GaveUp, Work
+from work import EVENT_TYPE, PAGE_INDEX, PAGE_ROWS, PAGE_WORK, Cart, GaveUp, Row, Work, check_page, row_of
 
 SELECT = "SELECT position, version, id, type, time, data FROM events WHERE stream = %s AND version > %s ORDER BY version"
 INSERT = "INSERT INTO events (stream, version, type, data) VALUES (%s, %s, %s, %s) ON CONFLICT (stream, version) DO NOTHING"
+SELECT_PAGE = f"SELECT key, region, items, total, updated FROM {{}} WHERE region = %s ORDER BY updated DESC, key DESC LIMIT {PAGE_ROWS}"
 
 
 class CairnStore:
     def __init__(self, work: Work) -> None:
         self.work = work
-        self.cairn = Cairn(work.order["nodes"], ca=work.order["ca"] or None)
+        self.cairn = Cairn(work.order["nodes"], **work.options())
 
     def load(self, cart: Cart) -> Cart:
         for event in self.cairn.read(cart.stream):
@@ -35,6 +36,10 @@ class CairnStore:
             ).state
         except Conflict as conflict:
             raise GaveUp from conflict
+
+    def page(self, model: str, region: str) -> list[Row]:
+        page = self.cairn.rows_page(model, index=PAGE_INDEX, match={"region": region}, descending=True, limit=PAGE_ROWS)
+        return [row_of(row["key"], row["state"]) for row in page["rows"]]
 
     def close(self) -> None:
         self.cairn.close()
@@ -64,6 +69,11 @@ class PostgresStore:
                 if connection.execute(INSERT, (cart.stream, cart.items + 1, EVENT_TYPE, Json(self.work.next(cart)))).rowcount:
                     return cart
 
+    def page(self, model: str, region: str) -> list[Row]:
+        with self.pool.connection() as connection:
+            rows = connection.execute(SELECT_PAGE.format(model), (region,), binary=True).fetchall()
+        return [row[:4] for row in rows]
+
     def close(self) -> None:
         self.pool.close()
 
@@ -71,7 +81,11 @@ class PostgresStore:
 def call(work: Work, store: CairnStore | PostgresStore) -> None:
     sent, done = time.perf_counter(), True
     try:
-        work.check(store.load(work.pick()) if work.order["work"] == "load" else store.decide(work.pick()))
+        if work.order["work"] == PAGE_WORK:
+            model, region, want = work.pick_page()
+            check_page(store.page(model, region), want)
+        else:
+            work.check(store.load(work.pick()) if work.order["work"] == "load" else store.decide(work.pick()))
     except GaveUp:
         done = False
     work.calls.append((sent, time.perf_counter(), done))

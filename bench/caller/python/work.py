@@ -5,16 +5,24 @@ import random
 import sys
 import time
 from dataclasses import dataclass, field
-from typing import Any, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 EVENT_TYPE = "ItemAdded"
 POOL_SIZE = 32
+PAGE_WORK = "shop-page"
+PAGE_INDEX = "by_region"
+PAGE_ROWS = 20
+
+Row = tuple[str, str, int, int]
+"""The key, region, items and total of an order."""
 
 
 class Order(TypedDict):
     postgres: str
     nodes: list[str]
     ca: str
+    token: str
+    session: NotRequired[bool]
     work: str
     callers: int
     apart: bool
@@ -22,8 +30,19 @@ class Order(TypedDict):
     streams: int
     events: int
     items: list[str]
+    pages: NotRequired[list[list[dict[str, Any]]]]
+    models: NotRequired[list[str]]
     warmup: float
     seconds: float
+
+
+def row_of(key: str, state: dict[str, Any]) -> Row:
+    return key, state["region"], state["items"], state["total"]
+
+
+def check_page(got: list[Row], want: list[Row]) -> None:
+    if got != want:
+        raise ValueError(f"the page is {got} instead of {want}")
 
 
 class GaveUp(Exception):
@@ -55,6 +74,7 @@ class Work:
 
     order: Order
     items: list[dict[str, Any]]
+    pages: list[list[Row]]
     begin: float = float("inf")
     end: float = float("inf")
     calls: list[tuple[float, float, bool]] = field(default_factory=list)
@@ -63,7 +83,17 @@ class Work:
     @staticmethod
     def read() -> "Work":
         order: Order = json.load(sys.stdin)
-        return Work(order, [json.loads("{" + item) for item in order["items"]])
+        pages = [[row_of(row["key"], row) for row in page] for page in order.get("pages", [])]
+        return Work(order, [json.loads("{" + item) for item in order["items"]], pages)
+
+    def options(self) -> dict[str, Any]:
+        """Return the options of Cairn's client. Clients of earlier releases lack some, so those are passed only if needed."""
+        options: dict[str, Any] = {"ca": self.order["ca"] or None}
+        if self.order["token"]:
+            options["token"] = self.order["token"]
+        if self.order.get("session"):
+            options.update(session_reads=True, fixed=True)
+        return options
 
     def clients(self) -> tuple[int, int]:
         """Return how many clients there are, and how many connections to Postgres each has."""
@@ -72,6 +102,11 @@ class Work:
 
     def pick(self) -> Cart:
         return Cart(self.order["first"] + random.randrange(self.order["streams"]))
+
+    def pick_page(self) -> tuple[str, str, list[Row]]:
+        """Return a read model, a region, and the rows that its page must have."""
+        page = random.choice(self.pages)
+        return random.choice(self.order["models"]), page[0][1], page
 
     def next(self, cart: Cart) -> dict[str, Any]:
         """Return the data of the next event."""

@@ -1,3 +1,5 @@
+import type { Row } from "./shop.js";
+
 export const eventType = "ItemAdded";
 
 /** The data of an event name their cart and their version. */
@@ -25,9 +27,11 @@ export function add(cart: Cart, version: number, data: Item): Cart {
   return { number: cart.number, items };
 }
 
-/** A client. Each method gets an empty cart, and returns it with the events that it has read. */
+/** A client. `load` and `decide` get an empty cart, and return it with the events that they have read. */
 export interface Store {
   load(cart: Cart): Promise<Cart>;
   /** Appends what `next` returns. The result is undefined if the client gives up after conflicts. */
   decide(cart: Cart, next: (cart: Cart) => Item): Promise<Cart | undefined>;
+  /** Reads the newest rows of a region from a read model. */
+  page(model: string, region: string): Promise<Row[]>;
 }

@@ -2,21 +2,22 @@
 
 import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connectCairn } from "./cairn.js";
+import { type Connection, connectCairn } from "./cairn.js";
 import { type Cart, type Item, type Store, streamOf } from "./cart.js";
 import { connectPostgres } from "./postgres.js";
+import { checkPage, type Row } from "./shop.js";
 
-interface Order {
+interface Order extends Connection {
   postgres: string;
-  nodes: string[];
-  ca: string;
-  work: "load" | "decide";
+  work: "load" | "decide" | "shop-page";
   callers: number;
   apart: boolean;
   first: number;
   streams: number;
   events: number;
   items: string[];
+  pages: Row[][];
+  models: string[];
   warmup: number;
   seconds: number;
 }
@@ -34,6 +35,11 @@ function next(cart: Cart): Item {
 
 /** Does the work once, and reports whether it succeeded. */
 async function call(store: Store): Promise<boolean> {
+  if (order.work === "shop-page") {
+    const want = order.pages[below(order.pages.length)];
+    checkPage(await store.page(order.models[below(order.models.length)], want[0].region), want);
+    return true;
+  }
   const empty = { number: order.first + below(order.streams), items: 0 };
   const cart = await (order.work === "load" ? store.load(empty) : store.decide(empty, next));
   if (!cart) return false;
@@ -44,7 +50,7 @@ async function call(store: Store): Promise<boolean> {
 }
 
 async function connect(callers: number): Promise<Store> {
-  return order.postgres ? connectPostgres(order.postgres, callers) : connectCairn(process.argv[2], order.nodes, order.ca);
+  return order.postgres ? connectPostgres(order.postgres, callers) : connectCairn(process.argv[2], order);
 }
 
 const shared = order.apart ? undefined : await connect(order.callers);

@@ -1,5 +1,6 @@
 import pg from "pg";
 import { add, type Cart, eventType, type Item, type Store, streamOf } from "./cart.js";
+import { pageRows, type Row } from "./shop.js";
 
 // Statements with a name are prepared. None needs a transaction, so each takes one round trip.
 const select = {
@@ -22,6 +23,11 @@ export function connectPostgres(url: string, callers: number): Store {
   }
   return {
     load,
+    async page(model, region) {
+      const text = `SELECT key, region, items, total, updated FROM ${model} WHERE region = $1 ORDER BY updated DESC, key DESC LIMIT ${pageRows}`;
+      const { rows } = await pool.query<Record<keyof Row, string>>({ name: model, text, values: [region] });
+      return rows.map((row) => ({ key: row.key, region: row.region, items: Number(row.items), total: Number(row.total) }));
+    },
     async decide(cart, next) {
       for (;;) {
         cart = await load(cart);
