@@ -24,8 +24,8 @@ const (
 	// aloneAfterRedirect is the number of reads that bypass the shared connection after a node redirects one because
 	// its page is too large for a line. This limits duplicate requests in applications whose pages are all large.
 	aloneAfterRedirect = 8
-	// maxSharedRows is the highest limit of a page of rows that uses a shared connection. Larger pages rarely fit in a line.
-	maxSharedRows = 256
+	// maxSharedRows is the highest limit of a page of rows that uses a shared connection. Larger pages often exceed a line.
+	maxSharedRows = 100
 
 	// On a slow link, multiplexing causes head-of-line blocking and saves nothing. A link counts as slow if a read
 	// waited for slowWait while at least slowBytes arrived at less than slowRate.

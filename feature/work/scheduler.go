@@ -43,7 +43,7 @@ func StartScheduler(tasks *task.Runner, machine *fsm.Machine, c Cluster, id stri
 	t := &Scheduler{machine: machine, cluster: c, id: id, logger: logger, postponed: map[uint64]time.Time{}}
 	t.Refusals = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "cairn_timers_refused_total",
-		Help: "Timers that were rejected for a reason other than their own conditions while this node was the leader.",
+		Help: "Timers that were rejected although they were not obsolete, while this node was the leader.",
 	})
 	var pause time.Duration
 	t.Loop = tasks.Start(task.Task{

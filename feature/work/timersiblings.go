@@ -2,7 +2,6 @@ package work
 
 import (
 	"fmt"
-	"slices"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -17,8 +16,8 @@ type siblings struct {
 
 // siblingsOf examines the siblings of the pending timer at position, which is due at the given time and appends a.
 func siblingsOf(v *fsm.View, position uint64, due int64, a *event.Append) (siblings, error) {
-	expectsVersion := func(c event.Condition) bool { return c.Kind == event.StreamAtVersion }
-	if !slices.ContainsFunc(a.Conditions, expectsVersion) {
+	// An outcome names one failed condition, so it cannot show whether a second one would have stopped the timer anyway.
+	if len(a.Conditions) != 1 || a.Conditions[0].Kind != event.StreamAtVersion {
 		return siblings{}, nil
 	}
 	set, err := v.Stored(position)

@@ -25,7 +25,7 @@ const (
 	maxGaps    = 4096
 	// maxGapSplits limits how often writes split a gap. A queue that grows into one would otherwise leave a gap between any two rows.
 	maxGapSplits = 8
-	// maxScanParts limits the work that a scan does for gaps while it holds the index's lock.
+	// maxScanParts limits how many gaps a scan skips, and how many it records, because it holds a lock for both.
 	maxScanParts = 32
 )
 
@@ -186,16 +186,16 @@ func (r *rowGaps) endScan(scan *watchedScan, found gapList) {
 			pieces = g.outside(scan.lowest, scan.highest)
 		}
 		for _, piece := range pieces {
-			r.evictLocked()
 			r.gaps = r.gaps.with(piece)
+			r.evictLocked()
 		}
 	}
 }
 
-// evictLocked makes room for one more gap. It takes its victims from all parts of the key space in turn.
+// evictLocked enforces maxGaps. It takes its victims from all parts of the key space in turn.
 func (r *rowGaps) evictLocked() {
 	const stride = 997 // a prime
-	for len(r.gaps) >= maxGaps {
+	for len(r.gaps) > maxGaps {
 		r.evictionCount++
 		victim := r.evictionCount * stride % len(r.gaps)
 		r.gaps = slices.Concat(r.gaps[:victim], r.gaps[victim+1:])

@@ -195,6 +195,21 @@ func TestRowGaps_AreBounded(t *testing.T) {
 	}
 }
 
+// Live overlay rows can lie between the stored tombstones that one step passes.
+func TestRowGaps_OneScanRecordsFew(t *testing.T) {
+	const rowCount = 1000
+	q := openQueue(t, true /* inOverlay */)
+	defer func() { q.check(q.Close()) }()
+	for n := range rowCount {
+		q.check(q.WriteRows([]Pair{{Key: taskKey(2 * n)}}))
+		q.write(Pair{taskKey(2*n + 1), []byte{}})
+	}
+	pairs, _, _, err := q.RowsIn(Span{Prefix: []byte("q/")}, rowCount, nil)
+	if gapCount := len(q.rowGaps.gaps); err != nil || len(pairs) != rowCount || gapCount > maxScanParts {
+		t.Errorf("got %d rows, %v, and %d gaps; want %d rows and at most %d gaps", len(pairs), err, gapCount, rowCount, maxScanParts)
+	}
+}
+
 // One row jumps among tombstones, and a second row always names its key.
 func TestRowGaps_ConcurrentScans(t *testing.T) {
 	const keyCount = 400

@@ -244,7 +244,8 @@ func (scan *rowScan) add(p Pair) {
 // noteGapBefore records the range between the last live row and next if it was expensive. next is nil at the end of the span.
 func (scan *rowScan) noteGapBefore(next *Pair) {
 	s := scan.watch.span
-	if scan.cost+scan.lastStepCost < minGapCost || s.To == nil {
+	isWorthRecording := scan.cost+scan.lastStepCost >= minGapCost && len(scan.found) < maxScanParts
+	if !isWorthRecording || s.To == nil {
 		return
 	}
 	var previous *Pair

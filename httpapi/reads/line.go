@@ -32,12 +32,11 @@ var errNoLine = errors.New("the page is too long for a line")
 // lineRead is one read within POST /v1/reads. It acts as the read's http.ResponseWriter and encodes the response as an
 // NDJSON line, which follows the frames of its events if the client accepts those.
 type lineRead struct {
-	asked     ReadLine
-	header    http.Header
-	line      *request.Buffer
-	status    int
-	readsRows bool
-	hasRoom   bool // the read holds a slot in the semaphore lineReads.room
+	asked   ReadLine
+	header  http.Header
+	line    *request.Buffer
+	status  int
+	hasRoom bool // the read holds a slot in the semaphore lineReads.room
 }
 
 // inLine reports whether x is a read multiplexed within POST /v1/reads.
@@ -64,7 +63,6 @@ func (l *lineReads) serve(r *lineRead) {
 		_, _ = r.Write(p.AppendJSON(nil)) // cannot fail: a write this small does not use the memory budget
 		return
 	}
-	r.readsRows = isRowRead(target)
 	defer func() {
 		if panicValue := recover(); panicValue != nil { // the handler aborted, for example for lack of memory; redirect the client to a plain GET
 			if panicValue != http.ErrAbortHandler {
@@ -113,6 +111,9 @@ func isRowRead(target *url.URL) bool {
 
 func (r *lineRead) Header() http.Header { return r.header }
 
+// MaxBody implements request.LimitedWriter.
+func (r *lineRead) MaxBody() int { return chunkBytes }
+
 // SetWriteDeadline is a no-op for http.ResponseController, because Write never blocks.
 func (r *lineRead) SetWriteDeadline(time.Time) error { return nil }
 
@@ -137,8 +138,7 @@ func (r *lineRead) Write(b []byte) (int, error) {
 
 // end wraps the JSON of the body in a response line.
 func (r *lineRead) end() {
-	hasWarning := len(r.header[request.HeaderWarning]) > 0 // only a plain GET can carry it
-	if hasWarning || r.readsRows && len(r.line.B) > chunkBytes {
+	if len(r.header[request.HeaderWarning]) > 0 { // only a plain GET can carry the warning
 		r.WriteHeader(http.StatusSeeOther)
 	}
 	b := make([]byte, 0, maxEnvelope)

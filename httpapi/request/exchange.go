@@ -153,8 +153,16 @@ func (x *Exchange) AnswerNothing() error {
 	return nil
 }
 
+// LimitedWriter is the response writer of a read on a shared connection. A larger body than MaxBody bytes would delay other
+// responses, so the client gets the status 303, and repeats the read as a request of its own.
+type LimitedWriter interface{ MaxBody() int }
+
 // AnswerAs sends a complete response with the given media type.
 func (x *Exchange) AnswerAs(media []string, status int, body []byte) error {
+	if w, ok := x.Writer.(LimitedWriter); ok && len(body) > w.MaxBody() {
+		x.WriteHeader(http.StatusSeeOther)
+		return nil
+	}
 	body = Newline(body)
 	x.Header()["Content-Type"] = media
 	x.SetLength(len(body))

@@ -239,8 +239,8 @@ function checkMatch(match: object): void {
   }
 }
 
-/** The highest limit of a page that uses a shared connection. Larger pages rarely fit in one of its lines. */
-const maxSharedRows = 256;
+/** The highest limit of a page that uses a shared connection. Larger pages often exceed a line. */
+const maxSharedRows = 100;
 
 function rowsCall(
   cluster: Cluster,

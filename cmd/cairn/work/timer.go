@@ -54,7 +54,8 @@ func newTimerList(a *cli.App) *cobra.Command {
 		Long: `List pending timers, earliest first, or rejected timers, latest rejection first.
 
 The cluster can reject the append of a timer when it is due. That is expected if one of its
-conditions has failed, and unexpected otherwise, for example if a guard rejects its events.`,
+conditions has failed, and unexpected otherwise, for example if a guard rejects its events. It is
+also unexpected if only another timer of the same append, such as a reminder, has stopped it.`,
 		Example: `  cairn timer list
   cairn timer list --unexpected`,
 		Args: cli.NoArgs,
@@ -66,7 +67,7 @@ conditions has failed, and unexpected otherwise, for example if a guard rejects 
 		}),
 	}
 	cmd.Flags().BoolVar(&refused, "refused", false, "list rejected timers, with the reason")
-	cmd.Flags().BoolVar(&unexpected, "unexpected", false, "like --refused, but omit timers whose conditions failed")
+	cmd.Flags().BoolVar(&unexpected, "unexpected", false, "like --refused, but omit timers that had become obsolete")
 	return cmd
 }
 
