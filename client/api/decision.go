@@ -15,7 +15,7 @@ type DecisionSummary struct {
 	Count   uint64 `json:"count"`            // Number of selected events, including those deleted since. For a row, its events.
 	Erased  uint64 `json:"erased,omitzero"`  // How many of them have been erased since.
 	Deleted uint64 `json:"deleted,omitzero"` // How many of them have been deleted since.
-	Upcast  uint64 `json:"upcast,omitzero"`  // How many of the others have a type whose schema has changed since.
+	Upcast  uint64 `json:"upcast,omitzero"`  // How many of the others have a type whose schema has changed since, other than by a mere rename.
 	// Counting reached its time limit, so the four counts cover only the newest events.
 	CountCapped bool `json:"count_capped,omitzero"`
 	// The projection of the row has been redefined or deleted since.

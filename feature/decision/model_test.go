@@ -219,7 +219,7 @@ func (w *world) check(d made) {
 			continue
 		case w.erased[position] >= d.first:
 			erased++
-		case w.erased[position] == 0 && w.schemaChanged[w.events[position].Type] >= d.first:
+		case w.erased[position] == 0 && w.events[position].Type == "Paid" && w.schemaChanged["Paid"] >= d.first: // Done is merely renamed
 			upcast++
 		}
 		remaining = append(remaining, position)
@@ -230,10 +230,7 @@ func (w *world) check(d made) {
 	}
 	w.want(d, "read, erased, deleted and upcast", []uint64{s.Count, s.Erased, s.Deleted, s.Upcast}, []int{len(d.read), erased, deleted, upcast})
 	hasVersions := slices.ContainsFunc(remaining, func(position uint64) bool {
-		if w.events[position].Type == "Paid" {
-			return w.erased[position] == 0 && w.schemas > 1
-		}
-		return w.erased[position] == 0 && w.schemaChanged["Done"] > 0
+		return w.events[position].Type == "Paid" && w.erased[position] == 0 && w.schemas > 1
 	})
 	others := slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return strings.Contains(note, "pinned") })
 	w.want(d, "has a note on versions", len(others) < len(s.Notes), hasVersions)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"cairn/client/api"
 	"cairn/event"
@@ -29,7 +30,26 @@ type tally struct {
 }
 
 func (d *Decision) newTally(ctx context.Context, counts *api.DecisionSummary) *tally {
-	return &tally{Decision: d, ctx: ctx, budget: newBudget(ctx), counts: counts, upcast: d.catalog.TypesChangedAfter(d.asOf)}
+	upcast := slices.DeleteFunc(d.catalog.TypesChangedAfter(d.asOf), d.isMerelyRenamed)
+	return &tally{Decision: d, ctx: ctx, budget: newBudget(ctx), counts: counts, upcast: upcast}
+}
+
+// isMerelyRenamed reports whether a type has several names, but the same values in all its schema versions.
+func (d *Decision) isMerelyRenamed(typ string) bool {
+	types := d.catalog.Types()
+	names := types.Names(typ)
+	for _, name := range names {
+		for number := range types.Newest(name) {
+			r := types.Registration(name, number+1)
+			merges := r.Renamed != "" && !r.Continues // the schemas of the other type apply
+			upcasts := r.Converts() && !r.KeepsData()
+			downcasts := r.Downcast != "" && strings.TrimSpace(r.Downcast) != "data"
+			if merges || upcasts || downcasts {
+				return false
+			}
+		}
+	}
+	return len(names) > 1
 }
 
 // charge charges an event to the budget. It returns false once the budget is spent.
@@ -72,11 +92,12 @@ func (t *tally) add(e *event.Event) (more bool, err error) {
 	return true, t.flush()
 }
 
-// isVersioned reports whether clients can read a type in several schema versions.
+// isVersioned reports whether clients can read different values of a type in its schema versions.
 func (t *tally) isVersioned(typ string) bool {
 	types := t.catalog.Types()
 	renamed, _ := types.Renamed(typ)
-	return types.Newest(typ) > 1 || renamed != "" || types.Renaming(typ) != nil
+	hasVersions := types.Newest(typ) > 1 || renamed != "" || types.Renaming(typ) != nil
+	return hasVersions && !t.isMerelyRenamed(typ)
 }
 
 // flush counts the events that add could not date.
