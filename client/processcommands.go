@@ -33,6 +33,21 @@ func (c *Client) RetryProcess(ctx context.Context, name, tag string) (api.Proces
 	return c.TellProcess(ctx, name, api.CommandRetry, api.ProcessCommand{Process: tag})
 }
 
+// RerunOptions declares which completed steps [Client.RerunProcess] runs again, with new idempotency keys. A name may also be the type of
+// an event that a wait returned. The workflow then waits for another one.
+type RerunOptions struct {
+	// Undoes lists the steps that each compensation undoes. Every compensation that has run needs an entry, which may be empty.
+	Undoes map[string][]string
+	// Repeat lists the steps that run again although no compensation has undone them.
+	Repeat []string
+}
+
+// RerunProcess runs a failed workflow instance again, with the same tag and start event. Completed steps keep their results, except
+// for those that o names. It requires cluster version 11.
+func (c *Client) RerunProcess(ctx context.Context, name, tag string, o RerunOptions) (api.ProcessAnswer, error) {
+	return c.TellProcess(ctx, name, api.CommandRerun, api.ProcessCommand{Process: tag, Undoes: o.Undoes, Repeat: o.Repeat})
+}
+
 // ProcessCancellations lists the instances of a workflow that have been canceled but have not finished yet. Servers up
 // to release 0.4 return [CodeNotFound].
 func (c *Client) ProcessCancellations(ctx context.Context, name string) ([]api.ProcessCancellation, error) {
@@ -41,8 +56,8 @@ func (c *Client) ProcessCancellations(ctx context.Context, name string) ([]api.P
 }
 
 // TellProcess sends a command to a workflow instance. The argument to is [api.CommandCancel], [api.CommandEnd],
-// [api.CommandWake] or [api.CommandRetry]. A command that is not valid in the instance's current state is rejected with
-// [CodeConditionFailed]. Servers up to release 0.4 return [CodeNotFound].
+// [api.CommandWake], [api.CommandRetry] or [api.CommandRerun]. A command that is not valid in the instance's current
+// state is rejected with [CodeConditionFailed]. Servers up to release 0.4 return [CodeNotFound].
 func (c *Client) TellProcess(ctx context.Context, name, to string, command api.ProcessCommand) (api.ProcessAnswer, error) {
 	command.ID = cmp.Or(command.ID, event.NewID())
 	answer, err := fetch[api.ProcessAnswer](ctx, c, change(http.MethodPost, processesPath(name)+"/"+to, command))

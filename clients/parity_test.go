@@ -70,6 +70,7 @@ var methods = map[string][3]string{
 	"endProcess":               {"EndProcess", "endProcess", "end_process"},
 	"wakeProcess":              {"WakeProcess", "wakeProcess", "wake_process"},
 	"retryProcess":             {"RetryProcess", "retryProcess", "retry_process"},
+	"rerunProcess":             {"RerunProcess", "rerunProcess", "rerun_process"},
 	"listProcessCancellations": {"ProcessCancellations", "processCancellations", "process_cancellations"},
 }
 

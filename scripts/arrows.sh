@@ -36,7 +36,7 @@ allowed() {
     feature/removal) echo "$core" cluster feature/task feature/process feature/rows feature/work ;; # a plan says what becomes of each
     feature/process/nodelog | feature/process/waker) echo "$core" feature/{task,rows,work,removal,process,process/nodelog} ;;
     feature/decision) echo "$core" feature/rows ;;
-    feature/attention) echo "$core" feature/rows feature/work ;;
+    feature/attention) echo "$core" feature/process feature/removal feature/rows feature/work ;;
     feature/integrity) echo "$core" cluster feature/task proof client ;; # client: the files of other nodes
     feature/archive/archiver) echo "$core" cluster feature/task feature/archive snapshot/datadir ;;
     feature/offline) echo "$core" snapshot/datadir cluster ;; # cluster/storage: it checks the Raft log as startup does

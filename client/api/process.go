@@ -120,8 +120,10 @@ type ProcessReply struct {
 	Position uint64 `json:"position,omitzero"` // A log position that includes everything that the workflow has appended or received.
 	// Active cluster version, which determines the fields that all nodes accept and send. Nodes before release 0.8 omit it.
 	ClusterVersion uint32 `json:"cluster_version,omitzero"`
-	// In the reply to `opens`: for each new name of a renamed event type, the name from which steps derive their idempotency keys.
+	// In the reply to `opens`: for each step type that was renamed or that a rerun repeats, the name from which its idempotency keys derive.
 	KeyNames map[string]string `json:"key_names,omitempty"`
+	// In the reply to `opens`: how often the workflow has been rerun. The function may take another path in each run.
+	Rerun uint32 `json:"rerun,omitzero"`
 }
 
 // ProcessOutcome is the result of a workflow step or wait. A wait has one of `event`, `row` and `timed_out`.
@@ -168,6 +170,7 @@ const (
 	CommandEnd    = "end"
 	CommandWake   = "wake"
 	CommandRetry  = "retry"
+	CommandRerun  = "rerun"
 )
 
 // These are the states of a workflow instance.
@@ -191,6 +194,12 @@ type ProcessCommand struct {
 
 	Removed  []string `json:"removed,omitempty"`  // For `retry`: recorded steps, waits, version markers and compensations that the code may skip.
 	Inserted []string `json:"inserted,omitempty"` // For `retry`: new steps and waits that may run before the recorded history is replayed.
+
+	// For `rerun`: the steps that each compensation undoes, by event type. They run again with new idempotency keys. Every
+	// compensation that has run needs an entry, which may be empty. The type of an event that a wait returned makes it wait for another.
+	Undoes map[string][]string `json:"undoes,omitempty"`
+	// For `rerun`: further steps and awaited events that happen again in the same way, although no compensation has undone them.
+	Repeat []string `json:"repeat,omitempty"`
 }
 
 // ProcessAnswer is the response to a workflow command.

@@ -23,6 +23,7 @@ type FinishedProcess struct {
 	Time     time.Time `json:"time"`            // When the outcome was recorded.
 	Position uint64    `json:"position"`        // Position of the event that records the outcome.
 	Start    uint64    `json:"start,omitzero"`  // Position of the ignored start event.
+	Rerun    bool      `json:"rerun,omitzero"`  // The workflow has been run again since this failure.
 }
 
 // FinishedProcesses is a page of finished workflow instances.

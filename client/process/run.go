@@ -37,7 +37,7 @@ type run struct {
 	lateAt  uint64          // position of the last outcome if it did not advance workflow time, or 0
 	changes map[string]uint32
 
-	keyNames       map[string]string // for each renamed step type, the name from which its idempotency keys derive
+	keyNames       map[string]string // for each renamed or repeated step type, the name from which its idempotency keys derive
 	clusterVersion uint32            // the highest in any reply; 0 if the nodes are older than release 0.8
 	position       uint64            // includes everything that the workflow has appended or received
 
@@ -165,7 +165,8 @@ func (p *Process) open() {
 	p.sequence = p.w.callSequences.find(instanceID{p.delivery.Log, p.Begun.Position})
 
 	// The node may have stored a marker that returned false in an earlier replay, so a sequence is valid only for the same markers.
-	markers := fmt.Sprint(len(p.changes), " markers")
+	// A rerun may also take another path than the failed run.
+	markers := fmt.Sprint(len(p.changes), " markers in rerun ", reply.Rerun)
 	if len(p.sequence) == 0 || p.sequence[0] != markers {
 		p.sequence = []string{markers}
 	}

@@ -20,7 +20,8 @@ import (
 // Step describes one attempt to execute a workflow step.
 type Step struct {
 	// Key is an idempotency key that is the same for every attempt of the step. Pass it to external systems so that
-	// they can deduplicate retries. It is also the ID of the step's result event, and it survives a rename of the step's type.
+	// they can deduplicate retries. It survives a rename of the step's type. Except in a rerun, it is also the ID of the step's
+	// result event.
 	Key string
 	// Attempt is the attempt number, which is 1 unless an earlier attempt has failed.
 	Attempt int

@@ -1,4 +1,4 @@
-// Package attention finds the consumer groups and projections that need manual intervention. It only reads, and it does
+// Package attention finds the consumer groups, workflows and projections that need manual intervention. It only reads, and it does
 // not check permissions: package httpapi/admin filters the result for each caller.
 package attention
 
@@ -55,7 +55,7 @@ type Findings struct {
 
 // worst lists the entry kinds in display order, most severe first. Paused groups come last because pausing is
 // deliberate.
-var worst = []string{api.AttentionNoWorker, api.AttentionParked, api.AttentionStopped, api.AttentionPaused}
+var worst = []string{api.AttentionNoWorker, api.AttentionParked, api.AttentionStopped, api.AttentionFailed, api.AttentionPaused}
 
 // Cursor returns a paging cursor that ascends with the entries of a scan. The causes of one group share a cursor, because
 // their order changes between scans.
@@ -81,6 +81,9 @@ func (s *Scanner) Scan(ctx context.Context) (Findings, error) {
 	err := s.addGroups(ctx, &found.Attention)
 	if err == nil {
 		err = s.addStoppedRows(&found.Attention)
+	}
+	if err == nil {
+		err = s.addFailedWorkflows(ctx, &found.Attention)
 	}
 	found.Catalogs[1] = s.Reads.Catalog()
 	found.Groups[1] = s.Reads.Groups()

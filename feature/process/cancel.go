@@ -72,7 +72,7 @@ func (c *cancellation) undo() error {
 // obeyCancellation returns an error if step s must not start because the workflow is cancelled. It leaves a step that precedes
 // recorded steps or compensations to turn.doubt.
 func (t *turn) obeyCancellation(s *api.ProcessStep) error {
-	if t.cancelled == nil || s.Undoes || t.isBehind() && !t.canCompensate() {
+	if t.cancelled == nil || s.Undoes || t.isBehindOwnRun() && !t.canCompensate() {
 		return nil
 	}
 	id := t.stepID(s)
@@ -106,7 +106,7 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 // canCompensate reports whether a function that has not reached the workflow's suspension can already compensate all its steps.
 func (t *turn) canCompensate() bool {
 	mustReplay := func(o *outcome) bool { return o.step != "" || !o.wasUp() }
-	isUnknown := func(o *outcome) bool { return !o.Undoes && t.hasUnknownCompensation(o) }
+	isUnknown := func(o *outcome) bool { return !o.Undoes && !t.isKept(o) && t.hasUnknownCompensation(o) }
 	if t.asleep() == nil || slices.ContainsFunc(t.ahead(), mustReplay) || slices.ContainsFunc(t.outcomes, isUnknown) {
 		return false
 	}

@@ -27,13 +27,15 @@ var rules = map[string]map[string]rule{
 	api.ProcessSleeping:    {api.CommandCancel: cancelIdle, api.CommandEnd: endNow, api.CommandWake: wakeNow},
 	api.ProcessNeedsPerson: {api.CommandCancel: cancelParked, api.CommandEnd: endNow, api.CommandRetry: retryHeld},
 	api.ProcessUndoing:     {api.CommandCancel: cancelUndoing, api.CommandEnd: endNow, api.CommandRetry: retryIdle},
-	api.ProcessEnded:       {api.CommandEnd: endAgain},
+	api.ProcessEnded:       {api.CommandEnd: endAgain, api.CommandRerun: rerunFailed},
 }
 
 // command is an operator command being evaluated. Its rule sets done and appends.
 type command struct {
 	*standing
 	*api.ProcessCommand
+	ctx     context.Context
+	log     Log
 	done    string        // description of the effect, printed after the workflow's tag
 	appends []event.Event // events to append; the last one records the command
 }
@@ -63,9 +65,9 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 			return none, err
 		}
 
-		c := &command{standing: s, ProcessCommand: form}
+		c := &command{standing: s, ProcessCommand: form, ctx: ctx, log: log}
 		if s.told != nil { // an earlier attempt has stored the command
-			return api.ProcessAnswer{Process: s.tag, State: s.told.State, Done: s.told.Done}, c.release(ctx, log)
+			return api.ProcessAnswer{Process: s.tag, State: s.told.State, Done: s.told.Done}, c.release()
 		}
 
 		progress := fmt.Sprint(s.version, " ", s.heard)
@@ -77,9 +79,9 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 		if err := c.decide(); err != nil {
 			return none, err
 		}
-		err := c.commit(ctx, log)
+		err := c.commit()
 		if err == nil {
-			return api.ProcessAnswer{Process: s.tag, State: s.state, Done: c.done}, c.release(ctx, log)
+			return api.ProcessAnswer{Process: s.tag, State: s.state, Done: c.done}, c.release()
 		}
 		refusal = refusalOf(err)
 		if refusal == nil {
@@ -89,12 +91,15 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 }
 
 // commit stores the command, and corrects its response if a worker has leased the workflow in the meantime.
-func (c *command) commit(ctx context.Context, log Log) error {
-	position, err := c.store(ctx, log)
+func (c *command) commit() error {
+	position, err := c.store()
 	if err != nil {
 		return err
 	}
-	return c.lookAgain(ctx, log, position)
+	if c.to == api.CommandEnd && position > 0 && c.Ended != nil {
+		c.Ended(api.ProcessTerminated)
+	}
+	return c.lookAgain(position)
 }
 
 func checkCommand(g *Group, to string, c *api.ProcessCommand) error {
@@ -116,7 +121,7 @@ func checkCommand(g *Group, to string, c *api.ProcessCommand) error {
 	case len(c.Result) > 0 && c.Result.Compact() != nil:
 		return invalid("result", "must be JSON")
 	}
-	return nil
+	return checkRerun(to, c)
 }
 
 func declaresChange(c *api.ProcessCommand) bool { return len(c.Removed) > 0 || len(c.Inserted) > 0 }
@@ -141,6 +146,12 @@ func (c *command) decide() error {
 
 func (c *command) unfit() error {
 	switch {
+	case c.to == api.CommandRetry && c.failed && c.cancelled == nil:
+		return c.refuse("has failed, so it cannot be resumed; 'cairn workflow rerun %s %s' runs it again", c.Name, Quote(c.tag))
+	case c.to == api.CommandRerun && c.state == "":
+		return c.refuse("has no workflow to rerun: it never started, or its stream was deleted")
+	case c.to == api.CommandRerun:
+		return c.refuse("cannot be rerun, because it has not ended: %s", c.now())
 	case c.state == "" || c.ended:
 		return c.refuse("has no workflow that has not ended; 'cairn read %s' shows what it did", Quote(c.Stream(c.tag)))
 	case c.to == api.CommandWake:
@@ -196,7 +207,7 @@ func (c *command) addWoken(id string, data []byte) {
 
 // store appends the command's events, provided that the workflow's stream is unchanged. A running or compensating workflow keeps
 // appending to its stream, so that condition could fail on every attempt. store omits it in those two states.
-func (c *command) store(ctx context.Context, log Log) (position uint64, err error) {
+func (c *command) store() (position uint64, err error) {
 	if len(c.appends) == 0 {
 		return 0, nil
 	}
@@ -220,18 +231,18 @@ func (c *command) store(ctx context.Context, log Log) (position uint64, err erro
 	case c.state != api.ProcessRunning && c.state != api.ProcessUndoing:
 		a.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: c.version}}
 	}
-	o, err := log.Append(ctx, &a, TimerChanges{})
+	o, err := c.log.Append(c.ctx, &a, TimerChanges{})
 	return o.First, err
 }
 
 // lookAgain corrects the response if a worker leased the workflow between the evaluation of the command and its append
 // at position. That worker may have started a step.
-func (c *command) lookAgain(ctx context.Context, log Log, position uint64) error {
+func (c *command) lookAgain(position uint64) error {
 	stopsWorkflow := c.to == api.CommandCancel || c.to == api.CommandEnd
 	if c.Leased || !stopsWorkflow {
 		return nil
 	}
-	backlog, err := log.Backlog(ctx, c.tag)
+	backlog, err := c.log.Backlog(c.ctx, c.tag)
 	if err != nil || !backlog.Leased || backlog.Fence >= position {
 		return err
 	}
@@ -242,18 +253,18 @@ func (c *command) lookAgain(ctx context.Context, log Log, position uint64) error
 
 // release completes a stored command by cancelling the timer and releasing delayed or parked events, as applicable. It
 // is idempotent.
-func (c *command) release(ctx context.Context, log Log) error {
+func (c *command) release() error {
 	if c.to == api.CommandEnd && c.sleeps != nil && c.sleeps.Until != nil {
-		log.CancelTimer(ctx, c.sleeps.ID)
+		c.log.CancelTimer(c.ctx, c.sleeps.ID)
 	}
 	if c.Delayed && c.next > 0 && c.to != api.CommandWake {
-		if err := log.Release(ctx, []uint64{c.next}, false /* drop */); err != nil {
+		if err := c.log.Release(c.ctx, []uint64{c.next}, false /* drop */); err != nil {
 			return err
 		}
 	}
 	if len(c.Parked) > 0 && (c.to == api.CommandEnd || c.to == api.CommandRetry) {
 		drop := c.to == api.CommandEnd
-		return log.Release(ctx, c.Parked, drop)
+		return c.log.Release(c.ctx, c.Parked, drop)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 	}
 	for _, o := range slices.Backward(t.ahead()) {
 		isCompleted := o.step != "" && o.failure == nil
-		if isCompleted && !t.isAmong(o.step, f.Undo...) && !t.isRemoved(skipped{position: o.Position, name: o.step}) {
+		if isCompleted && !t.isAmong(o.step, f.Undo...) && !t.maySkip(skipped{position: o.Position, name: o.step}) {
 			return t.otherVersion("the function fails before %s, which the workflow has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand(t.tag))
 		}
 	}
@@ -40,7 +40,7 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 func (t *turn) forgetsNothing(verb string, next []string) error {
 	t.place = t.firmPlace()
 	for _, o := range t.ahead() {
-		if o.Heard == 0 || t.isRemoved(t.skippedWait(o.Position, &o.notes, nil)) {
+		if o.Heard == 0 || t.maySkip(t.skippedWait(o.Position, &o.notes, nil)) {
 			continue
 		}
 		eventType := "event"
@@ -72,7 +72,23 @@ func (t *turn) end(e *api.ProcessEnd) error {
 			return err
 		}
 	}
-	return t.finish(t.event(TypeEnded, "", endedData{e.Failure}, notes{}))
+	err := t.finish(t.event(TypeEnded, "", endedData{e.Failure}, notes{}))
+	if t.stored > 0 && t.Ended != nil {
+		t.Ended(t.outcomeOf(e))
+	}
+	return err
+}
+
+// outcomeOf classifies the end of the function as Needs.Finished does for the stored event.
+func (t *turn) outcomeOf(e *api.ProcessEnd) string {
+	if e.Failure == nil {
+		return api.ProcessCompleted
+	}
+	precedesCancellation := func(o *outcome) bool { return o.Undoes && o.Position < t.cancelled.position }
+	if t.cancelled == nil || slices.ContainsFunc(t.outcomes, precedesCancellation) {
+		return api.ProcessFailed
+	}
+	return api.ProcessCancelled
 }
 
 // restart starts the workflow function again with an empty history (continue-as-new). Events that no wait has consumed

@@ -63,8 +63,21 @@ func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.Fi
 		if cancelled {
 			finished.Outcome = api.ProcessCancelled
 		}
+		finished.Rerun, err = n.begunAfter(ctx, g, tag, finished.Position)
+		if err != nil {
+			return nil, err
+		}
 	}
 	return finished, nil
+}
+
+// begunAfter reports whether the workflow identified by tag has started another run after position.
+func (n *Needs) begunAfter(ctx context.Context, g *Group, tag string, position uint64) (found bool, err error) {
+	err = n.backward(ctx, event.Filter{Stream: g.Stream(tag), Query: g.ownTypes(TypeBegun)}, func(e *event.Event) bool {
+		found = e.Position > position
+		return false
+	})
+	return found, err
 }
 
 // wasCancelled reports whether the workflow that failed at position end had received a cancellation before its first

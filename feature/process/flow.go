@@ -33,6 +33,8 @@ type Reader interface {
 	// Stream visits the events of a workflow's stream after a position, in log order. It skips those before the last
 	// Begun or Ended event.
 	Stream(ctx context.Context, name string, after uint64, visit func(*event.Event) error) error
+	// Earlier visits the events of a workflow's stream before a position, newest first. The caller has already read it with Stream.
+	Earlier(ctx context.Context, name string, before uint64, visit func(*event.Event) (more bool, err error)) error
 	// Heard visits the consumer group's events with the given tag after a position, in log order. Deleted Woken events
 	// are included, and marked as erased. An event is valid only until visit returns.
 	Heard(ctx context.Context, tag string, after uint64, visit func(*event.Event) (more bool, err error)) error
@@ -136,6 +138,8 @@ type Group struct {
 	renames Renames // set by FollowRenames; may be nil
 	// IgnoredStart, if set, is called for a start event that starts nothing because its tag already has an instance.
 	IgnoredStart func(position uint64)
+	// Ended, if set, is called after the end of an instance has been stored, with an outcome such as api.ProcessFailed.
+	Ended func(outcome string)
 }
 
 // HearsIn reports whether the workflows receive events from stream.
@@ -367,6 +371,10 @@ func (t *turn) open() (api.ProcessReply, error) {
 		return api.ProcessReply{}, err
 	}
 	reply := api.ProcessReply{Begun: begun, Changes: t.inForce(), Ahead: t.last == 0 && t.cancelled == nil}
+	if t.rerun != nil {
+		reply.Rerun = t.rerun.Number
+		reply.KeyNames = t.keyNames()
+	}
 	isInserted := func(o *outcome) bool { return o.late || o.From > 0 }
 	for i, o := range t.outcomes {
 		if o.step != "" {

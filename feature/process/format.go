@@ -28,6 +28,7 @@ type (
 		After uint64          `json:"after"`
 		Early []uint64        `json:"early,omitempty"`
 		State json.RawMessage `json:"state,omitempty"` // nil unless the workflow was restarted
+		Rerun *rerunData      `json:"rerun,omitempty"`
 	}
 	failedData struct {
 		Step    string `json:"step"`
@@ -57,6 +58,45 @@ type (
 		Cancel *string `json:"cancel"`
 	}
 )
+
+// rerunData describes how a rerun continues a failed run. It is the only member of its Begun event. Workers from before release 0.4 read
+// the stream themselves and would repeat every step, but they stop if the member "after" is missing.
+type rerunData struct {
+	Number uint32   `json:"number"` // 1 for the first rerun
+	Begun  uint64   `json:"begun"`  // position of the first run's Begun event
+	After  uint64   `json:"after"`  // After and Early are those of that event
+	Early  []uint64 `json:"early,omitempty"`
+
+	Kept      []keptEvent       `json:"kept,omitempty"`      // the outcomes and markers that remain valid, in log order
+	Gaps      []gap             `json:"gaps,omitempty"`      // the steps before or between them that run again
+	Discarded []uint64          `json:"discarded,omitempty"` // positions of the consumed events that no wait returns again
+	Keys      map[string]uint32 `json:"keys,omitempty"`      // for each step type with new idempotency keys, the rerun that introduced them
+}
+
+// keptEvent refers to an event of an earlier run. It is not copied, because readers would count a step's event twice.
+type keptEvent struct {
+	At   uint64 `json:"at"`
+	N    uint32 `json:"n,omitempty"`    // the sequence number of a step
+	Late uint64 `json:"late,omitempty"` // see notes.Late; an outcome that an operator supplied lacks it
+}
+
+// gap is a step that runs again before kept outcomes.
+type gap struct {
+	Step  string `json:"step"`
+	N     uint32 `json:"n,omitempty"`
+	After uint64 `json:"after"` // the step precedes the kept events after this position
+}
+
+// UnmarshalJSON also sets After and Early for a rerun.
+func (b *begunData) UnmarshalJSON(data []byte) error {
+	type plain begunData
+	err := json.Unmarshal(data, (*plain)(b))
+	if b.Rerun != nil {
+		b.After = b.Rerun.After
+		b.Early = b.Rerun.Early
+	}
+	return err
+}
 
 // notes is the metadata of a workflow event. Workers from earlier releases write no metadata.
 type notes struct {

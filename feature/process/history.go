@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -34,7 +35,13 @@ type history struct {
 	after uint64      // the workflow receives events after this position
 	early []uint64    // positions of events that were still unconsumed at the last restart, ascending
 
+	firstBegun uint64         // position of the Begun event; in a rerun, that of the first run
+	rerun      *rerunData     // nil unless this run continues a failed one
+	rerunAt    uint64         // position of the rerun's Begun event, or 0
+	gaps       map[string]gap // rerun.Gaps by step ID
+
 	outcomes   []*outcome // in log order
+	loaded     int        // number of outcomes whose consumed events have been loaded
 	byID       map[string]*outcome
 	counts     map[eventtype.ID]uint32 // number of step outcomes, by step type
 	used       map[string]uint32       // where the search for an unused wait ID starts, by question.idName
@@ -151,7 +158,6 @@ func (h *history) catchUp(ctx context.Context, log Reader, delivered *event.Even
 
 // extend applies the new events of the workflow's stream, reads the new incoming events, and loads those that the new waits consumed.
 func (h *history) extend(ctx context.Context, log Reader, fresh []event.Event) error {
-	firstNew := len(h.outcomes)
 	for i := range fresh {
 		if err := h.take(&fresh[i]); err != nil {
 			return err
@@ -161,11 +167,12 @@ func (h *history) extend(ctx context.Context, log Reader, fresh []event.Event) e
 	if err := h.hear(ctx, log); err != nil {
 		return err
 	}
-	for _, o := range h.outcomes[firstNew:] {
+	for _, o := range h.outcomes[h.loaded:] {
 		if err := h.load(ctx, log, h.heardAt(o.Heard)); err != nil {
 			return err
 		}
 	}
+	h.loaded = len(h.outcomes)
 	return nil
 }
 
@@ -179,7 +186,12 @@ func (h *history) begin(ctx context.Context, log Reader, first *event.Event, beg
 		return err
 	}
 
+	if begun.Rerun != nil {
+		return h.beginRerun(ctx, log, first, begun.Rerun, begins)
+	}
+
 	slices.Sort(begun.Early)
+	h.firstBegun = first.Position
 	h.after = begun.After
 	h.early = begun.Early
 	h.through = begun.After
@@ -305,7 +317,7 @@ func (h *history) take(e *event.Event) error {
 // addStep adds a step's outcome. It ignores events without the expected step ID, because an operator may have appended
 // unrelated events.
 func (h *history) addStep(o *outcome) {
-	if !h.identify(o) {
+	if !h.identifyInRerun(o) && !h.identify(o) {
 		return
 	}
 	typ := h.Identity(o.step)
@@ -388,8 +400,11 @@ func (h *history) firstType(id string) []string {
 	return nil
 }
 
-// id derives the deterministic event ID for the outcome of a step or wait.
+// id derives the deterministic event ID for the outcome of a step or wait. In a first run, a step's ID is also its idempotency key.
 func (h *history) id(what string, n uint32) string {
+	if h.rerun != nil { // the stream already has the IDs of the earlier runs
+		what = h.Own(fmt.Sprintf("run/%d/%s", h.rerun.Number, what))
+	}
 	return api.DerivedID(h.begun.Stream, h.begun.ID, h.Name+"/"+what, uint64(n))
 }
 

@@ -79,6 +79,14 @@ func (r *run) hears(position uint64) bool {
 	return position >= r.After || slices.Contains(r.Early, position)
 }
 
+// firstNeeded returns the position of the first event in the workflow's stream that a replay may read.
+func (r *run) firstNeeded() uint64 {
+	if r.Rerun != nil {
+		return r.Rerun.Begun
+	}
+	return r.begun
+}
+
 // run returns the summary of the workflow identified by tag, or nil if it has ended or never started.
 func (n *Needs) run(ctx context.Context, g *Group, tag string) (r *run, err error) {
 	stream := g.Stream(tag)
@@ -128,7 +136,7 @@ func (n *Needs) Lives(ctx context.Context, g *Group, tag string) (bool, error) {
 // consumed by their waits.
 func (n *Needs) Data(ctx context.Context, g *Group, e *event.Event) ([]string, error) {
 	if tag, own := g.Owner(e.Stream); own {
-		tags, err := n.choose(ctx, g, []string{tag}, func(r *run) bool { return e.Position >= r.begun })
+		tags, err := n.choose(ctx, g, []string{tag}, func(r *run) bool { return e.Position >= r.firstNeeded() })
 		if len(tags) > 0 || err != nil {
 			return tags, err
 		}

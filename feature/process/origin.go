@@ -19,7 +19,7 @@ func (n *Needs) Origins(ctx context.Context, g *Group, tag string) (positions []
 		if e.Erased && e.Version == 1 {
 			begun = e.Position
 			cause = strings.Clone(e.CausationID)
-		} else if !e.Erased && json.Unmarshal(e.Data, &b) == nil && b.State == nil { // b.After is the start event's position, unless b records a restart
+		} else if !e.Erased && json.Unmarshal(e.Data, &b) == nil && b.State == nil && b.Rerun == nil { // b.After is the start event's position in a first run
 			positions = append(positions, b.After)
 		}
 		return true

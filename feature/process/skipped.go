@@ -43,12 +43,14 @@ func (t *turn) unreached() []skipped {
 	return t.required(slices.Concat(t.unreachedSteps(), t.unreachedWaits(), t.unreachedMarkers(), t.unregistered()))
 }
 
-// required sorts parts in log order, and omits those that were declared as removed.
+// required sorts parts in log order, and omits those that the function may skip.
 func (t *turn) required(all []skipped) []skipped {
-	all = slices.DeleteFunc(all, t.isRemoved)
+	all = slices.DeleteFunc(all, t.maySkip)
 	slices.SortStableFunc(all, func(a, b skipped) int { return cmp.Compare(a.position, b.position) })
 	return all
 }
+
+func (t *turn) maySkip(part skipped) bool { return t.isRemoved(part) || t.mayAbandon(part) }
 
 // isRemoved reports whether the worker's code or an operator has declared that the function may skip part.
 func (t *turn) isRemoved(part skipped) bool {
@@ -65,7 +67,7 @@ func (t *turn) unreachedSteps() (all []skipped) {
 			if fails == nil && (t.cancelled == nil || t.report.Ends != nil) { // the function continues although compensation has begun
 				all = append(all, skipped{position: o.Position, kind: "compensation", name: o.step})
 			}
-		case t.isStrict(), fails != nil && t.hasUnknownCompensation(o):
+		case t.isStrict(), t.isKept(o), fails != nil && t.hasUnknownCompensation(o):
 			all = append(all, skipped{position: o.Position, kind: "step", name: o.step})
 		}
 	}
@@ -254,6 +256,7 @@ func (t *turn) checkStep(s *api.ProcessStep) error {
 		return nil
 	}
 	missing := t.unreachedBy(s.Type, t.id(s.Type, s.N))
+	missing = slices.DeleteFunc(missing, func(part skipped) bool { return t.followsGap(part, s) })
 	return t.verifyInsertion(dryRunNote{Step: s.Type, N: s.N}, "runs "+s.Type, missing)
 }
 

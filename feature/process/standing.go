@@ -32,19 +32,21 @@ type standing struct {
 	lastTags []string
 	hasOwn   bool // an event has an internal workflow type
 	ended    bool
+	failed   bool // the function has ended the workflow with a failure, possibly after a cancellation
 	undoing  bool
 	sleeps   *waitingData // set if the stream ends with a Waiting event
 	open     []openStep   // steps with an unknown outcome, oldest first
 	earlier  bool         // the last wait was stored by a worker from before release 0.4
 
 	// These fields summarize the consumer group's events with this tag.
-	heard         int                      // number of such events
-	next          uint64                   // position of the first event that is neither acknowledged nor parked
-	lost          uint64                   // position of the latest event that records a worker's expired lease
-	cancelled     *api.ProcessCancellation // first cancellation since the workflow started
-	cancelPending bool                     // a cancellation is neither acknowledged nor parked
-	awaited       *event.Event             // type and time of the first pending event that would end the current wait
-	timeIsUp      bool                     // the timer of the current wait has fired
+	heard          int                      // number of such events
+	next           uint64                   // position of the first event that is neither acknowledged nor parked
+	lost           uint64                   // position of the latest event that records a worker's expired lease
+	cancelled      *api.ProcessCancellation // first cancellation since the workflow started
+	cancelPending  bool                     // a cancellation is neither acknowledged nor parked
+	cancelledAhead bool                     // see Group.cancelsAhead
+	awaited        *event.Event             // type and time of the first pending event that would end the current wait
+	timeIsUp       bool                     // the timer of the current wait has fired
 }
 
 // openStep is a step that has a Started event but no outcome.
@@ -93,6 +95,7 @@ func (s *standing) hear(e *event.Event) (more bool, err error) {
 	c := s.cancellationOf(e)
 	if c != nil {
 		s.cancelPending = pending
+		s.cancelledAhead = s.cancelledAhead || s.cancelsAhead(e)
 		if s.cancelled == nil && e.Position > s.began && len(tags) == 1 {
 			s.cancelled = &api.ProcessCancellation{Process: s.tag, Reason: c.reason, Time: timeOf(e)}
 		}
@@ -115,6 +118,9 @@ func (s *standing) take(e *event.Event) error {
 			s.began = b.After
 		}
 		s.ended = e.Type == s.Own(TypeEnded)
+		byWorker := e.CausationID != ""
+		var end endedData
+		s.failed = s.ended && byWorker && json.Unmarshal(e.Data, &end) == nil && end.Failure != nil
 	}
 	s.version = e.Version
 	s.last = e.Position

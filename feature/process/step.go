@@ -46,6 +46,9 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		return none, t.otherVersion("the workflow has failed before, and has done %s to undo a step. Now the function goes on with %s: correct the program, or end the workflow", undone.step, s.Type)
 	}
 
+	if err := t.checkKey(s); err != nil {
+		return none, err
+	}
 	if err := t.checkStep(s); err != nil {
 		return none, err
 	}
@@ -79,6 +82,10 @@ func (t *turn) doubt(s *api.ProcessStep) string {
 	}
 	if t.cancelled != nil {
 		return fmt.Sprintf("the workflow is cancelled, and a new version of the program does %s before it has named all that is to be undone", s.Type)
+	}
+
+	if t.fillsGap(s) {
+		return ""
 	}
 
 	ahead := t.ahead()
@@ -204,6 +211,9 @@ func (t *turn) storeStep(a event.Append, o api.ProcessOutcome) (api.ProcessReply
 // isAhead reports whether a function that has finished replaying may run its next step without asking the node. completedWait is the
 // ID of the wait that this report has completed, if any.
 func (t *turn) isAhead(completedWait string) bool {
+	if t.rerun != nil { // checkKey must see each step before it runs
+		return false
+	}
 	for id := range t.unfinished {
 		if id != completedWait {
 			return false

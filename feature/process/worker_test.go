@@ -51,6 +51,11 @@ type world struct {
 	// These are the worker's options. A worker of release 0.8 has neither, and does not report its markers, or its compensations in advance.
 	strict, reportsCompensations bool
 	removed                      []string
+	ignoresKeyNames              bool // as workers before release 0.8 do
+
+	isFixed bool // steps whose types start with Bad succeed
+	// isFinal, if set, selects the steps that have no compensation.
+	isFinal func(typ string) bool
 
 	effects []string        // in order, deduplicated by idempotency key
 	keys    map[string]bool // the idempotency keys of effects
@@ -83,7 +88,18 @@ func (w *world) Append(ctx context.Context, a *event.Append, timers process.Time
 // seek moves the consumer group to the end of the log, and then resumes the workflow as a node would.
 func (w *world) seek() {
 	w.Seek()
-	needs := process.NewNeeds(func(_ context.Context, f event.Filter, visit func(*event.Event) bool) error {
+	all := w.Events("fulfil-7")
+	for len(all) > 1 && all[len(all)-1].Type != "fulfil.Begun" {
+		all = all[:len(all)-1]
+	}
+	wakes, err := w.needs().Waking(w.t.Context(), &w.group, tag, all[len(all)-1].Position)
+	if w.must(err); wakes {
+		w.must(w.Add(w.group.Woken(tag, "")))
+	}
+}
+
+func (w *world) needs() *process.Needs {
+	return process.NewNeeds(func(_ context.Context, f event.Filter, visit func(*event.Event) bool) error {
 		for i := range slices.Backward(w.Log) {
 			if f.Matches(&w.Log[i]) && !visit(&w.Log[i]) {
 				break
@@ -91,10 +107,6 @@ func (w *world) seek() {
 		}
 		return nil
 	})
-	wakes, err := needs.Waking(w.t.Context(), &w.group, tag, w.Events("fulfil-7")[0].Position)
-	if w.must(err); wakes {
-		w.must(w.Add(w.group.Woken(tag, "")))
-	}
 }
 
 // eraseWoken erases the payloads in the stream fulfil, which holds operator commands and timeouts.
@@ -228,6 +240,7 @@ type run struct {
 	counts         map[string]uint32
 	undo           []string
 	asked, changes map[string]uint32
+	keyNames       map[string]string
 }
 
 func (w *world) handle(d *memory.Delivery) {
@@ -260,6 +273,9 @@ func (r *run) open() {
 	r.must(err)
 	r.begun, r.past, r.report.Now = begun, reply.Past, time.Unix(0, begun.Time).UTC()
 	r.changes = reply.Changes
+	if !r.ignoresKeyNames {
+		r.keyNames = reply.KeyNames
+	}
 	for _, o := range r.past {
 		r.left[o.At] = true
 	}
@@ -313,7 +329,9 @@ func (r *run) do(typ string, input any) {
 	if o := r.step(api.ProcessStep{Type: typ, Once: strings.HasPrefix(typ, "Once")}, effectOf(typ, input)); o.Failure != nil {
 		r.fail(*o.Failure)
 	}
-	r.undo = append(r.undo, "Un"+typ)
+	if r.isFinal == nil || !r.isFinal(typ) {
+		r.undo = append(r.undo, "Un"+typ)
+	}
 }
 
 func (r *run) step(s api.ProcessStep, effect string) *api.ProcessOutcome {
@@ -322,13 +340,16 @@ func (r *run) step(s api.ProcessStep, effect string) *api.ProcessOutcome {
 	if at := slices.IndexFunc(r.past, func(o api.ProcessOutcome) bool { return o.Step == s.Type && o.N == s.N }); at >= 0 {
 		return r.got(&r.past[at])
 	}
+	key := api.DerivedID(r.begun.Stream, r.begun.ID, "fulfil/"+cmp.Or(r.keyNames[s.Type], s.Type), uint64(s.N))
+	if r.keyNames[s.Type] != "" {
+		s.Key = key
+	}
 	if s.Once || !r.ahead {
 		r.send(api.ProcessReport{Starts: &s})
 	}
-	key := api.DerivedID(r.begun.Stream, r.begun.ID, "fulfil/"+s.Type, uint64(s.N))
 	r.beforeEffect(key, s.Type)
 	switch {
-	case strings.HasPrefix(s.Type, "Bad"):
+	case strings.HasPrefix(s.Type, "Bad") && !r.isFixed:
 		s.Failure = &s.Type
 	case !r.keys[key] || s.Once: // an at-most-once step has no idempotency, so each execution has an effect
 		r.keys[key], r.effects = true, append(r.effects, effect)

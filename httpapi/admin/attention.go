@@ -31,7 +31,11 @@ func (s *Service) readAttention(x *request.Exchange) error {
 			return !rows.MayRead(all.Catalogs[0], x.Caller, e.Projection) || !rows.MayRead(all.Catalogs[1], x.Caller, e.Projection)
 		}
 		isOwn := request.OwnsGroup(x.Caller, all.Groups[0].Find(e.Group)) && request.OwnsGroup(x.Caller, all.Groups[1].Find(e.Group))
-		if isOwn || x.Caller.MayWork(e.Group) {
+		mayWork := isOwn || x.Caller.MayWork(e.Group)
+		if e.Kind == api.AttentionFailed { // the entry quotes the streams of the group's workflows
+			return !mayWork || !x.Caller.MayReadPrefix(e.Group+"-")
+		}
+		if mayWork {
 			return false
 		}
 		// The reason for parking an event may quote event data, so only callers who may list parked events see it.

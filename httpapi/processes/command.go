@@ -43,6 +43,9 @@ func (s *Service) command(action string) func(*request.Exchange) error {
 		if err != nil {
 			return s.ChangeError(err)
 		}
+		if action == api.CommandRerun {
+			s.Decisions.Add(1) // the failure no longer needs attention
+		}
 		if hasEarlierWorkers && !strings.HasSuffix(answer.Done, process.EarlierWarning) {
 			answer.Done += process.EarlierWarning
 		}
@@ -80,6 +83,7 @@ func (s *Service) open(ctx context.Context, x *request.Exchange, name string) (*
 	if workflow == nil {
 		return nil, nil, request.Problemf(api.CodeInvalidRequest, "group %s runs no workflows", name)
 	}
+	s.countOutcomes(workflow)
 	log, err := s.logOf(ctx, x, g)
 	return log, workflow, err
 }

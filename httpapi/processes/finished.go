@@ -67,6 +67,18 @@ func (s *Service) listFinished(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &page)
 }
 
+// countOutcomes makes workflows count the ends that this request stores.
+func (s *Service) countOutcomes(workflows *process.Group) {
+	workflows.Ended = func(outcome string) { s.Metrics.Workflows.WithLabelValues(workflows.Name, outcome).Inc() }
+}
+
+// initOutcomes creates the series of a workflow definition, so that monitoring sees its first failure as an increase.
+func (s *Service) initOutcomes(name string) {
+	for _, outcome := range [...]string{api.ProcessCompleted, api.ProcessFailed, api.ProcessCancelled, api.ProcessTerminated} {
+		s.Metrics.Workflows.WithLabelValues(name, outcome)
+	}
+}
+
 // recordIgnored records that the start event at position started nothing. The workflow does not depend on the record, so
 // a rejected append is not an error.
 func (l *nodeLog) recordIgnored(ctx context.Context, workflows *process.Group, position uint64) error {

@@ -2,6 +2,7 @@ package processes
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 
 	"cairn/client/api"
@@ -74,6 +75,10 @@ func (s *Service) report(x *request.Exchange, name string) error {
 		return err
 	}
 
+	if r.Opens {
+		s.initOutcomes(name)
+	}
+	s.countOutcomes(workflow)
 	ignored := false
 	workflow.IgnoredStart = func(uint64) { ignored = true }
 	reply, err := process.Report(ctx, log, workflow, &r, cache)
@@ -99,7 +104,9 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	reply.Position = max(s.Applied(), reply.Last)
 	reply.ClusterVersion = s.Reads.ClusterVersion()
 	if r.Opens && reply.Leave == nil {
-		reply.KeyNames = keyNames(log.form.Types)
+		names := keyNames(log.form.Types)
+		maps.Copy(names, reply.KeyNames) // the new keys of a rerun take precedence
+		reply.KeyNames = names
 	}
 	x.SetPosition(reply.Position)
 	return x.AnswerJSON(http.StatusOK, &reply)

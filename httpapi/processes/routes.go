@@ -24,6 +24,9 @@ func (s *Service) Routes() []request.Route {
 		s.commandRoute(api.CommandWake, groups.MayWork, "Wake a sleeping workflow", "If the wait has a timeout, it times out now. Requires the same permissions as a worker."),
 		s.commandRoute(api.CommandRetry, groups.MayControl, "Retry a workflow that is parked or backing off after a failure",
 			"If a step's outcome is unknown, resolve it with `result` or `not_done`."),
+		s.commandRoute(api.CommandRerun, groups.MayControl, "Run a failed workflow again",
+			"Completed steps keep their results, except for those that `undoes` and `repeat` name, which run again with new idempotency keys. "+
+				"Requires cluster version 11."),
 		{
 			Method: "GET", Path: "/v1/processes/{name}/cancellations", Handle: request.WithName(s.listCancellations), Authorize: groups.MayWork, Traits: request.TakesParams,
 			ID: "listProcessCancellations", Summary: "List cancelled workflows that have not finished yet",

@@ -14,6 +14,7 @@ type Metrics struct {
 	seconds     *prometheus.HistogramVec // request latency by route, excluding subscriptions and NDJSON appends
 	Appends     *prometheus.CounterVec   // by outcome
 	refusals    *prometheus.CounterVec   // error responses by problem code
+	Workflows   *prometheus.CounterVec   // finished workflows by group and outcome
 	appendWait  prometheus.Observer
 	readWait    prometheus.Observer
 	slow        prometheus.Counter
@@ -46,6 +47,9 @@ func NewMetrics(reg *prometheus.Registry) *Metrics {
 		refusals: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "cairn_http_refusals_total", Help: "Requests that received an error response, by problem code. Excludes probes.",
 		}, []string{"code"}),
+		Workflows: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "cairn_workflows_finished_total", Help: "Workflows whose end this node stored, by consumer group and outcome: completed, failed, cancelled or terminated.",
+		}, []string{"group", "outcome"}),
 		appendWait: waits.WithLabelValues("append"),
 		readWait:   waits.WithLabelValues("read"),
 		slow:       prometheus.NewCounter(prometheus.CounterOpts{Name: "cairn_http_slow_requests_total", Help: "Requests that took longer than -slow-after, including those that were not logged."}),
@@ -68,7 +72,7 @@ func NewMetrics(reg *prometheus.Registry) *Metrics {
 		m.refusals.WithLabelValues(string(code))
 	}
 	if reg != nil {
-		reg.MustRegister(m.requests, m.seconds, m.Appends, m.refusals, waits, m.slow, m.Backup, m.Events, m.Read, m.inFlight, m.Streams, m.Subscribers, m.WakeUps, m.Conns)
+		reg.MustRegister(m.requests, m.seconds, m.Appends, m.refusals, m.Workflows, waits, m.slow, m.Backup, m.Events, m.Read, m.inFlight, m.Streams, m.Subscribers, m.WakeUps, m.Conns)
 	}
 	return m
 }

@@ -141,6 +141,7 @@ class Cairn:
     end_process = _blocking(Client.end_process)
     wake_process = _blocking(Client.wake_process)
     retry_process = _blocking(Client.retry_process)
+    rerun_process = _blocking(Client.rerun_process)
     delete = _blocking(Client.delete)
     truncate = _blocking(Client.truncate)
     expire = _blocking(Client.expire)

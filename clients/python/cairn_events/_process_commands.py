@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ._endpoints import Endpoints
@@ -11,6 +12,10 @@ from ._requests import Request, path
 from .types import ProcessAnswer, ProcessCancellation
 
 _NO_RESULT = object()
+
+
+def _names(names: str | Sequence[str]) -> list[str]:
+    return [names] if isinstance(names, str) else [*names]
 
 
 class ProcessCommands(Endpoints):
@@ -36,6 +41,15 @@ class ProcessCommands(Endpoints):
         its result, or say not_done."""
         said = {} if result is _NO_RESULT else {"result": result}
         return await self._tell_process(name, "retry", {"process": tag, "not_done": not_done, **said})
+
+    async def rerun_process(self, name: str, tag: str, *, undoes: Mapping[str, str | Sequence[str]] | None = None,
+                            repeat: str | Sequence[str] = ()) -> ProcessAnswer:
+        """Run a failed workflow again, with the same tag and start event. Completed steps keep their results, except for those that
+        undoes and repeat name, which run again with new idempotency keys.
+
+        undoes maps every compensation that has run to the steps that it undoes, or to []. It requires cluster version 11."""
+        undone = {compensation: _names(steps) for compensation, steps in (undoes or {}).items()}
+        return await self._tell_process(name, "rerun", {"process": tag, "undoes": undone, "repeat": _names(repeat)})
 
     async def process_cancellations(self, name: str) -> list[ProcessCancellation]:
         """Return the processes that were cancelled and have not finished their compensations."""

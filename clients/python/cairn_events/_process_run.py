@@ -107,7 +107,7 @@ class Run:
         self._zones: dict[int, timezone] = {}
         """The time zone object that read_time gave to the time of each such outcome, by its position."""
         self._key_names: dict[str, str] = {}
-        """For each renamed step type, the name from which its idempotency keys derive."""
+        """For each renamed or repeated step type, the name from which its idempotency keys derive."""
         self._changes: dict[str, int] = {}
         self._sites: dict[str, tuple[list[str], int]] = {}
         """For each marker, the places that have called it in the order of their first calls, and the index of the latest call's place."""
@@ -163,7 +163,8 @@ class Run:
         self._pending = {outcome["at"]: i for i, outcome in enumerate(self._past)}
         self._way = self._worker.ways.find(self.begun)
         # The node may have stored a marker that returned false in an earlier run, so a way is valid only for the same markers.
-        markers = [f"{len(self._changes)} markers"]
+        # A rerun may also take another way than the failed run.
+        markers = [f"{len(self._changes)} markers in rerun {reply.get('rerun', 0)}"]
         if self._way[:1] != markers:
             self._way[:] = markers
         self._gone = 1

@@ -6,7 +6,7 @@ from pathlib import Path
 from unittest import mock
 
 from cairn_events import Event, Park, Process, ProcessStatus, Step
-from cairn_events.errors import ErasureIncomplete, NotFound
+from cairn_events.errors import ConditionFailed, ErasureIncomplete, NotFound
 from cairn_events.testing import start_cairn
 
 from tests.proxy import need_cairn
@@ -45,6 +45,8 @@ class Application(unittest.TestCase):
             self.assertIn("\n", cairn.receipt(position))
             cairn.retry_process("remind", "patient:7")
             self.assertEqual("running", cairn.process_status("remind", "patient:7")["state"])
+            with self.assertRaisesRegex(ConditionFailed, "cannot be rerun, because it has not ended"):
+                cairn.rerun_process("remind", "patient:7", undoes={"Discarded": "Drafted", "Logged": []}, repeat="Mailed")
 
             with self.assertRaisesRegex(ErasureIncomplete, r"unfinished \(1\)"):
                 cairn.erase(projection="mail", row="ann", reason="r", wait=True)

@@ -62,7 +62,7 @@ import { address } from "./nodes.js";
 import { checkOptions } from "./options.js";
 import { define, type ProcessOptions, work } from "./process.js";
 import type { Process } from "./processapi.js";
-import { processCommand, type StepVerdict } from "./processcommands.js";
+import { processCommand, type RerunOptions, type StepVerdict } from "./processcommands.js";
 import { type ProcessStatus, processStatus } from "./processstatus.js";
 import {
   type DefineProjectionOptions,
@@ -425,6 +425,14 @@ export abstract class Client {
   /** Resumes a process that is parked or waiting for a retry. `step` resolves a `doOnce` step with an unknown outcome. */
   retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer> {
     return send(this.#cluster, processCommand(name, "retry", { process: tag, ...step }));
+  }
+
+  /**
+   * Runs a failed process again, with the same tag and start event. Completed steps keep their results, except for those
+   * that `options` names, which run again with new idempotency keys. It requires cluster version 11.
+   */
+  rerunProcess(name: string, tag: string, options?: RerunOptions): Promise<api.ProcessAnswer> {
+    return send(this.#cluster, processCommand(name, "rerun", { ...options, process: tag }));
   }
 
   /**

@@ -155,7 +155,7 @@ export class Run implements Process {
   }
 
   async #open(): Promise<void> {
-    const { begun, past = [], key_names = {}, cluster_version = 0 } = await this.#report({ opens: true });
+    const { begun, past = [], key_names = {}, cluster_version = 0, rerun = 0 } = await this.#report({ opens: true });
     if ((this.#worker.strict || this.#worker.removed.length > 0) && cluster_version < strictVersion)
       throw new RetryIn(
         "1m",
@@ -171,7 +171,8 @@ export class Run implements Process {
     }
     this.#way = this.#worker.ways.find(this.#place);
     // The node may have stored a marker that returned false in an earlier run, so a sequence is valid only for the same markers.
-    const markers = `${this.#changes.size} markers`;
+    // A rerun may also take another path than the failed run.
+    const markers = `${this.#changes.size} markers in rerun ${rerun}`;
     if (this.#way[0] !== markers) this.#way.splice(0, this.#way.length, markers);
     this.#came = 1;
   }

@@ -38,6 +38,10 @@ test("a worker changes a definition and parks a process, which an erasure ends",
   assert.match(await cairn.receipt(first_position), /\n/);
   await cairn.retryProcess("remind", "patient:7");
   assert.equal((await cairn.processStatus("remind", "patient:7")).state, "running");
+  await assert.rejects(
+    cairn.rerunProcess("remind", "patient:7", { undoes: { Discarded: ["Drafted"], Logged: [] }, repeat: ["Mailed"] }),
+    /cannot be rerun, because it has not ended/,
+  );
 
   await assert.rejects(
     cairn.erase({ projection: "mail", row: "ann", reason: "r" }, { wait: true }),

@@ -40,16 +40,7 @@ func onProcess(a *cli.App, cmd *cobra.Command, command *api.ProcessCommand) *cob
 		if err != nil {
 			return err
 		}
-		var rejections []error // a workflow in the wrong state does not hold up the others
-		for _, tag := range tags {
-			command.Process = tag
-			err := tellProcess(ctx, a, c, args[0], cmd.Name(), command)
-			if err != nil && !errors.As(err, new(*rules.Unfit)) {
-				return err
-			}
-			rejections = append(rejections, err)
-		}
-		return errors.Join(rejections...)
+		return tellProcesses(ctx, a, c, args[0], cmd.Name(), command, tags)
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if matching != "" {
@@ -78,6 +69,20 @@ func matchingProcesses(ctx context.Context, c *client.Client, name, text string)
 	}
 	slices.Sort(tags)
 	return tags, nil
+}
+
+// tellProcesses sends a command to several instances. One in the wrong state does not hold up the others.
+func tellProcesses(ctx context.Context, a *cli.App, c *client.Client, name, to string, command *api.ProcessCommand, tags []string) error {
+	var rejections []error
+	for _, tag := range tags {
+		command.Process = tag
+		err := tellProcess(ctx, a, c, name, to, command)
+		if err != nil && !errors.As(err, new(*rules.Unfit)) {
+			return err
+		}
+		rejections = append(rejections, err)
+	}
+	return errors.Join(rejections...)
 }
 
 // tellProcess sends a command to one instance, and prints the response.
@@ -165,7 +170,9 @@ mistake, --not-done runs the step and --result skips it.
 If the code does not match a workflow's history, start a worker with matching code before you
 retry, or declare the change with the names in the reason. --removed lets the code skip a
 recorded step, wait, marker, event or compensation, even if that discards a rejection. --inserted
-lets a new step or wait run first. Both apply only to the history recorded so far.`,
+lets a new step or wait run first. Both apply only to the history recorded so far.
+
+A workflow that has failed cannot be resumed. 'cairn workflow rerun' runs it again.`,
 		Example: `  cairn workflow retry fulfil order:71
   cairn workflow retry book flight:7 --result '"14A"'
   cairn workflow retry book flight:7 --not-done

@@ -3,6 +3,7 @@ package work
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -22,6 +23,9 @@ func tellEarlier(ctx context.Context, c *client.Client, name, action string, com
 	p, err := processesOf(ctx, c, name)
 	if err != nil {
 		return "", err
+	}
+	if action == api.CommandRerun {
+		return "", errors.New("these nodes cannot rerun workflows: upgrade them to release 0.9")
 	}
 	instance, err := p.find(ctx, command.Process)
 	if err != nil {

@@ -30,14 +30,19 @@ func (f *finishedFlags) register(cmd *cobra.Command) {
 	cli.RequireValues(flags, "outcome", "since", "until")
 }
 
-func (f *finishedFlags) list(ctx context.Context, a *cli.App, cmd *cobra.Command, c *client.Client, name string) (err error) {
-	o := client.FinishedOptions{Outcome: f.outcome}
+func (f *finishedFlags) options(cmd *cobra.Command) (o client.FinishedOptions, err error) {
+	o.Outcome = f.outcome
 	if f.since != "" {
 		o.From, err = cli.ParseTime(cmd, "since", f.since, day.Begin)
 	}
 	if f.until != "" && err == nil {
 		o.To, err = cli.ParseTime(cmd, "until", f.until, day.End)
 	}
+	return o, err
+}
+
+func (f *finishedFlags) list(ctx context.Context, a *cli.App, cmd *cobra.Command, c *client.Client, name string) error {
+	o, err := f.options(cmd)
 	if err != nil {
 		return err
 	}
@@ -47,6 +52,10 @@ func (f *finishedFlags) list(ctx context.Context, a *cli.App, cmd *cobra.Command
 		if p.Start > 0 {
 			reason = fmt.Sprintf("event %d started nothing, because its tag was already used", p.Start)
 		}
-		t.Add(p, cli.Styled(p.Process, cli.Cyan), cli.Styled(p.Time.UTC().Format(time.RFC3339), cli.Dim), p.Outcome, reason)
+		outcome := p.Outcome
+		if p.Rerun {
+			outcome += ", rerun"
+		}
+		t.Add(p, cli.Styled(p.Process, cli.Cyan), cli.Styled(p.Time.UTC().Format(time.RFC3339), cli.Dim), outcome, reason)
 	})
 }

@@ -176,6 +176,18 @@ func (c *Cluster) Stream(_ context.Context, name string, after uint64, visit fun
 	return nil
 }
 
+func (c *Cluster) Earlier(_ context.Context, name string, before uint64, visit func(*event.Event) (bool, error)) error {
+	for _, e := range slices.Backward(c.Events(name)) {
+		if e.Position >= before {
+			continue
+		}
+		if more, err := visit(&e); err != nil || !more {
+			return err
+		}
+	}
+	return nil
+}
+
 func (c *Cluster) Heard(_ context.Context, tag string, after uint64, visit func(*event.Event) (bool, error)) error {
 	from, _ := slices.BinarySearch(c.heard[tag], after+1)
 	for _, position := range c.heard[tag][from:] {

@@ -118,6 +118,18 @@ func (l *Log) Stream(ctx context.Context, name string, after uint64, visit func(
 	})
 }
 
+func (l *Log) Earlier(ctx context.Context, name string, before uint64, visit func(*event.Event) (bool, error)) error {
+	v := l.all.Reads.View(0)
+	defer v.Close()
+	return v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: name}, Before: before, Backward: true}, func(e *event.Event) (bool, error) {
+		clone, err := l.kept(e)
+		if err != nil {
+			return false, err
+		}
+		return visit(&clone)
+	})
+}
+
 func (l *Log) Heard(ctx context.Context, tag string, after uint64, visit func(*event.Event) (bool, error)) error {
 	v := l.all.Reads.View(0).WithDeleted()
 	defer v.Close()

@@ -1,0 +1,118 @@
+package work
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/client/api"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+)
+
+// rerunFlags are the flags of 'cairn workflow rerun'.
+type rerunFlags struct {
+	period         finishedFlags
+	matching       string
+	undoes, repeat []string
+}
+
+func newProcessRerun(a *cli.App) *cobra.Command {
+	var f rerunFlags
+	cmd := &cobra.Command{
+		Use:   "rerun NAME [WORKFLOW]",
+		Short: "Run failed workflows again",
+		Long: `Run a failed workflow again with the same tag and start event. Its stream keeps the earlier
+history. Completed steps keep their results and do not run again. The step that failed runs
+again with the same idempotency key, and a wait that timed out starts again, unless a
+completed step followed them.
+
+If compensations ran, declare what each one undoes with --undoes. Those steps run again with
+new idempotency keys. --repeat does the same for a step without a compensation, such as a
+check, or a charge whose provider remembers the rejection. Both flags also accept the type of
+an event that a wait received, and the workflow then waits for another one.
+
+--matching, --since and --until select several failed workflows instead of one. A workflow
+that cannot be rerun is reported, and does not hold up the others.`,
+		Example: `  cairn workflow rerun refund ticket:7
+  cairn workflow rerun fulfil order:71 --undoes StockReleased=StockReserved
+  cairn workflow rerun refund --matching 'over the limit' --since 2026-01-31`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if f.selectsMany() {
+				return cli.ExactArgs(1, "only a workflow name, because the flags select the instances")(cmd, args)
+			}
+			return cli.ExactArgs(2, "a workflow name and an instance tag, such as fulfil order:71, or a name with --matching, --since or --until")(cmd, args)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.undoes, "undoes", nil, "COMPENSATION=STEP declares what a compensation undoes, and COMPENSATION= that it undoes nothing; repeatable")
+	flags.StringArrayVar(&f.repeat, "repeat", nil, "step that runs again with a new idempotency key although it was not compensated; repeatable")
+	flags.StringVar(&f.matching, "matching", "", "select the workflows whose failure contains this text")
+	flags.StringVar(&f.period.since, "since", "", "select the workflows that failed since this day, such as 2026-01-31, or time")
+	flags.StringVar(&f.period.until, "until", "", "select the workflows that failed up to the end of this day, or before this time")
+	cli.RequireValues(flags, "undoes", "repeat", "matching", "since", "until")
+
+	cmd.RunE = a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+		command, err := f.command(cmd)
+		if err != nil {
+			return err
+		}
+		if !f.selectsMany() {
+			command.Process = args[1]
+			return tellProcess(ctx, a, c, args[0], api.CommandRerun, &command)
+		}
+		tags, err := f.selectFailed(ctx, cmd, c, args[0])
+		if err != nil {
+			return err
+		}
+		return tellProcesses(ctx, a, c, args[0], api.CommandRerun, &command, tags)
+	})
+	return cmd
+}
+
+func (f *rerunFlags) selectsMany() bool {
+	return f.matching != "" || f.period.since != "" || f.period.until != ""
+}
+
+// command returns the declarations of the flags.
+func (f *rerunFlags) command(cmd *cobra.Command) (api.ProcessCommand, error) {
+	command := api.ProcessCommand{Repeat: f.repeat, Undoes: map[string][]string{}}
+	for _, declaration := range f.undoes {
+		compensation, step, ok := strings.Cut(declaration, "=")
+		if !ok || compensation == "" {
+			return command, cli.Usagef(cmd, "--undoes must have the form COMPENSATION=STEP, such as DepositRefunded=DepositCharged, not %s", words.Printable(declaration))
+		}
+		undone := command.Undoes[compensation]
+		if step != "" {
+			undone = append(undone, step)
+		}
+		command.Undoes[compensation] = undone
+	}
+	return command, nil
+}
+
+// selectFailed returns the tags of the selected workflows that have not been rerun since they failed, oldest first.
+func (f *rerunFlags) selectFailed(ctx context.Context, cmd *cobra.Command, c *client.Client, name string) (tags []string, err error) {
+	o, err := f.period.options(cmd)
+	if err != nil {
+		return nil, err
+	}
+	o.Outcome = api.ProcessFailed
+	for p, err := range c.FinishedProcesses(ctx, name, o) {
+		if err != nil {
+			return nil, err
+		}
+		if !p.Rerun && strings.Contains(p.Reason, f.matching) {
+			tags = append(tags, p.Process)
+		}
+	}
+	if len(tags) == 0 {
+		return nil, fmt.Errorf("no failed workflow matches; 'cairn workflow list %s --outcome failed' lists them", name)
+	}
+	slices.Reverse(tags)
+	return tags, nil
+}
