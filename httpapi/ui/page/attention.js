@@ -27,6 +27,7 @@ export const keyOf = ({ kind, group, projection, cause }) => `${kind} ${group ??
  */
 export function entryItem(entry, mayAct, retry, changed) {
   if (entry.kind === "stopped") return stopped(entry);
+  if (entry.kind === "failed") return failed(entry);
   return entry.kind === "parked" ? parked(entry, mayAct, retry, changed) : waiting(entry, mayAct, changed);
 }
 
@@ -92,10 +93,7 @@ function parked(entry, mayAct, retry, changed) {
         "p",
         { class: "note" },
         ofProcesses && `Stuck at ${count(events, "event")} of `,
-        streams.flatMap((stream, i) => [
-          i > 0 && ", ",
-          h("a", { href: links.stream(stream), class: "mono whole" }, h("bdi", null, stream)),
-        ]),
+        streamLinks(streams),
         others > 0 && ` and ${number(others)} more`,
         from === until ? `. Parked ${from}` : `. First ${from}`,
         first && [" (", h("time", { datetime: first }, distance(first)), ")"],
@@ -120,6 +118,36 @@ function parked(entry, mayAct, retry, changed) {
     ],
   );
 }
+
+/** Renders the processes of a group that have failed recently. @param {Entry} entry */
+function failed({ group, events, reason, streams = [], last = "" }) {
+  const address = to(["work", group], { outcome: "failed" });
+  const others = events - streams.length;
+  return item(
+    false,
+    [
+      h("a", { href: address, class: "type" }, h("bdi", null, group), `: ${count(events, "workflow")} failed`),
+      h("p", { class: "reason" }, long(reason || "The workflow gave no reason.", 2000)),
+      h(
+        "p",
+        { class: "note" },
+        streamLinks(streams),
+        others > 0 && ` and ${number(others)} more`,
+        events > 1 ? ". The latest failed " : ". It failed ",
+        h("time", { datetime: last }, distance(last)),
+        ". Failures are listed for 24 hours, or until they are rerun.",
+      ),
+    ],
+    h("a", { href: address, class: "button" }, "Open the failures"),
+  );
+}
+
+/** @param {string[]} streams */
+const streamLinks = (streams) =>
+  streams.flatMap((stream, i) => [
+    i > 0 && ", ",
+    h("a", { href: links.stream(stream), class: "mono whole" }, h("bdi", null, stream)),
+  ]);
 
 /** Renders a projection whose rows have stopped updating until its definition is fixed. @param {Entry} entry */
 function stopped({ projection, rows, failure }) {

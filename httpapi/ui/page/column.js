@@ -28,7 +28,10 @@ export function numbers(steps) {
   const candidates = [...flatten(last)].filter(([pointer, value]) => pointer !== "" && isNumber(value)).slice(0, most);
   return candidates
     .map(([pointer], i) => {
-      const values = steps.map((step) => String(JSON.stringify(valueAt(step.state, pointer))));
+      const values = steps
+        .map((step) => valueAt(step.state, pointer))
+        .filter(isNumber) // a field's first appearance is not a change
+        .map((value) => JSON.stringify(value));
       const changes = values.filter((value, j) => j > 0 && value !== values[j - 1]).length;
       return { pointer, changes, depth: pointer.split("/").length, i };
     })

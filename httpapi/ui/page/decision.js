@@ -13,7 +13,7 @@ import { count, number } from "./words.js";
  * @typedef {{ items?: { types?: string[], tags?: string[] }[], category?: string, streams?: string[], stream_prefix?: string }} Query
  * @typedef {{ streams?: string[], query?: Query, row?: { projection: string, key: string } }} Selection
  * @typedef {{ as_of: number, decided_on?: Selection, row?: { state: any, exists: boolean }, count: number, count_capped?: boolean, notes?: string[],
- *   compensated_by?: number[] }} Summary
+ *   compensated_by?: number[], erased?: number, deleted?: number, upcast?: number, redefined?: boolean, missing?: string[] }} Summary
  * @typedef {{ summary: Summary, events: Event[], next?: number }} Decision
  */
 
@@ -51,12 +51,14 @@ export function decidedOn(event, decision, signal) {
   const { as_of: asOf, decided_on: selection, row, count: read, notes = [] } = decision.summary;
   const bound = decision.summary.count_capped ? "at least " : "";
   const total = selection && !selection.row && (read > 0 || notes.length === 0) && `: ${bound}${count(read, "event")}`;
+  const { erased, deleted, upcast, redefined, missing } = decision.summary;
+  const differs = erased || deleted || upcast || redefined || missing || (selection?.row && !row);
   return h(
     "div",
     { role: "group", "aria-label": "Decided on", class: "decision" },
     h("h3", null, "Decided on"),
     selection && h("p", null, "The author read ", selected(selection, asOf), total, "."),
-    notes.map((text) => h("p", { class: selection ? "careful" : "note" }, text)),
+    notes.map((text) => h("p", { class: selection && differs ? "careful" : "note" }, text)),
     row && [
       !row.exists && h("p", { class: "note" }, "There was no row, so this initial state applied."),
       pretty(row.state, "Row"),

@@ -67,10 +67,35 @@ export async function ownEvents({ after, before }, about, signal) {
     }),
   );
   return {
-    events: pages.flatMap((page) => page.events),
+    events: await withAuthors(
+      pages.flatMap((page) => page.events),
+      signal,
+    ),
     from: Math.max(...pages.map((page) => page.from)),
     until: Math.min(...pages.map((page) => page.until)),
   };
+}
+
+/**
+ * Attributes the activation of each release to the token that staged it. The leader appends the activation, which consists
+ * of the release's schemas followed by release-live.
+ * @param {Event[]} events
+ * @param {AbortSignal} signal
+ */
+async function withAuthors(events, signal) {
+  const byPosition = new Map(events.map((event) => [event.position, event]));
+  const activations = events.filter(({ stream, type }) => stream === "$types" && type === "release-live");
+  for (const live of activations) {
+    const { release } = live.data;
+    const { by } = byPosition.get(release) ?? (await ask(path`/v1/events/${release}`, { query: local, signal }));
+    for (let event = live; by; ) {
+      event.by ??= by;
+      const previous = byPosition.get(event.position - 1);
+      if (previous?.type !== "schema-registered" || previous.time !== live.time) break;
+      event = previous;
+    }
+  }
+  return events;
 }
 
 /** @param {string} href @param {string} name */
@@ -103,7 +128,7 @@ export function deedsIn(event, about) {
 }
 
 /** @type {Record<string, string>} */
-const commands = { cancel: "cancelled", end: "terminated", wake: "woken", retry: "retried" };
+const commands = { cancel: "cancelled", end: "terminated", wake: "woken", retry: "retried", rerun: "rerun" };
 
 /** Describes an operator's command to a process, and the node's response. @param {Event} event @returns {Deed[]} */
 function command({ data, meta, stream, position, time, by }) {

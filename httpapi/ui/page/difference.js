@@ -2,7 +2,7 @@
 
 import { stateBadge } from "./badge.js";
 import { h } from "./dom.js";
-import { dotted, flatten, plain, write } from "./json.js";
+import { dotted, flatten, isObject, plain, write } from "./json.js";
 import { kindOf } from "./kinds.js";
 import { long, whereChanged } from "./longtext.js";
 import { streamLink } from "./named.js";
@@ -66,6 +66,12 @@ export function arrow({ pointer, before, after }) {
 
 /** Renders a field name, allowing line breaks after dots. @param {string} pointer */
 export const named = (pointer) => (dotted(pointer) || "state").split(/(?<=\.)/).flatMap((part) => [part, h("wbr")]);
+
+/** Whether a row has no fields, like those of a projection that exists only for its guards. @param {any} state */
+export const isStateless = (state) => state === undefined || (isObject(state) && Object.keys(state).length === 0);
+
+/** Whether an event's effect on a row is worth showing. @param {{ before?: any, after?: any, failed?: string }} effect */
+export const hasEffect = ({ before, after, failed }) => Boolean(failed) || !isStateless(before) || !isStateless(after);
 
 /** A table of changes. @param {Change[]} changes */
 export const changeTable = (changes) =>

@@ -5,7 +5,7 @@ import { ask, Problem, path, send } from "./api.js";
 import { today } from "./asof.js";
 import { chain } from "./chain.js";
 import { corrections, decidedOn, decisionOf, linkAsOf } from "./decision.js";
-import { changeTable, differences } from "./difference.js";
+import { changeTable, differences, hasEffect } from "./difference.js";
 import { copies, h } from "./dom.js";
 import { handled } from "./handled.js";
 import { afterwards, later } from "./later.js";
@@ -130,8 +130,11 @@ async function changes({ position, erased }, decision, who, signal) {
       ? h("p", { class: "problem" }, `It stopped this row: ${failed}`)
       : after === undefined
         ? h("p", null, "It deleted this row.")
-        : changeTable(differences(before, after)),
+        : differences(before, after).length > 0
+          ? changeTable(differences(before, after))
+          : h("p", { class: "note" }, "Its values are unchanged."),
   ];
+  const effects = found.changes.filter(hasEffect);
   const all = mayReadAll(who) || who.projections?.includes("*");
   const none = erased
     ? "None: projections were rebuilt without the erased data."
@@ -140,9 +143,9 @@ async function changes({ position, erased }, decision, who, signal) {
       : "No row that your token may see.";
   return [
     h("h3", null, "Projection changes"),
-    found.changes.length === 0 && h("p", { class: "note" }, none),
-    found.changes.flatMap(row),
-    !all && found.changes.length > 0 && h("p", { class: "note" }, "Rows that your token may not see are missing here."),
+    effects.length === 0 && h("p", { class: "note" }, none),
+    effects.flatMap(row),
+    !all && effects.length > 0 && h("p", { class: "note" }, "Rows that your token may not see are missing here."),
     found.next && h("p", { class: "note" }, "It changed more rows than fit here."),
     found.building?.length > 0 && h("p", { class: "note" }, `Still being built: ${found.building.join(", ")}`),
   ];

@@ -1,6 +1,6 @@
 // The list of events. Arrow keys step through it.
 
-import { labelCollapsed } from "./bookkeeping.js";
+import { labelCollapsed, withoutWorkerIDs } from "./bookkeeping.js";
 import { h, mark } from "./dom.js";
 import { onSight } from "./later.js";
 import { saidIn, saysNothing, spoken, withMeta } from "./said.js";
@@ -155,5 +155,5 @@ export function summary(event) {
   if (said.length > 0 || saysNothing(event)) return spoken(said);
   if (event.data_size !== undefined) return [event.data_preview ?? "", " ", h("i", null, size(event.data_size))];
   if (event.data_base64 !== undefined) return [h("i", null, event.content_type ?? "binary")];
-  return event.data === null || event.data === undefined ? [] : line(event.data);
+  return event.data === null || event.data === undefined ? [] : line(withoutWorkerIDs(event));
 }

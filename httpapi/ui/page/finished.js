@@ -20,16 +20,17 @@ const tones = {
 /**
  * Returns a collapsed list, which loads whenever it is opened or a filter changes.
  * @param {string} name of the group
+ * @param {string | null} chosen an outcome with which the list opens
  * @param {AbortSignal} signal
  */
-export function finishedProcesses(name, signal) {
+export function finishedProcesses(name, chosen, signal) {
   const nextSignal = latest(signal);
   const change = () => load(null);
   const outcome = h(
     "select",
-    { "aria-label": "Outcome", change },
+    { change },
     h("option", { value: "" }, "All outcomes"),
-    Object.keys(tones).map((one) => h("option", null, one)),
+    Object.keys(tones).map((one) => h("option", { selected: one === chosen }, one)),
   );
   const dayInput = () => h("input", { type: "date", max: "9999-12-30", change });
   const [from, to] = [dayInput(), dayInput()];
@@ -38,9 +39,15 @@ export function finishedProcesses(name, signal) {
   const titles = ["Workflow", "Outcome", "Reason", "Time"].map((title) => h("th", { scope: "col" }, title));
   const list = h(
     "details",
-    null,
+    { class: "finished", open: chosen !== null },
     h("summary", null, "Finished workflows and ignored starts"),
-    h("p", { class: "buttons" }, outcome, h("label", null, "From ", from), h("label", null, "Through ", to)),
+    h(
+      "p",
+      { class: "buttons filters" },
+      h("label", null, "Outcome ", outcome),
+      h("label", null, "From ", from),
+      h("label", null, "Through ", to),
+    ),
     h("table", { class: "lines timers" }, h("thead", null, h("tr", null, titles)), rows),
     foot,
   );
@@ -73,14 +80,14 @@ function midnight(day, daysLater) {
   return time.toISOString();
 }
 
-/** @param {{ stream: string, outcome: string, reason?: string, time: string, start?: number }} process */
-function row({ stream, outcome, reason = "", time, start }) {
+/** @param {{ stream: string, outcome: string, reason?: string, time: string, start?: number, rerun?: boolean }} process */
+function row({ stream, outcome, reason = "", time, start, rerun }) {
   const ignored = start && [h("a", { href: links.event(start) }, `Event ${start}`), " has a tag that was already used"];
   return h(
     "tr",
     null,
     h("th", { scope: "row", class: "mono" }, h("a", { href: links.stream(stream) }, h("bdi", null, stream))),
-    h("td", null, badge(outcome, tones[outcome])),
+    h("td", null, badge(outcome, tones[outcome]), rerun && [" ", badge("rerun")]),
     h("td", null, ignored || shortened(reason, 200)),
     h("td", null, at(time)),
   );

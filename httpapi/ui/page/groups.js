@@ -13,7 +13,8 @@ import { count, distance, number } from "./words.js";
 /**
  * @typedef {{ name: string, match: any, key?: string, lease?: string, attempts?: number, on_failure?: string,
  *   after: number, cursor: number, paused?: boolean, held?: boolean, under_way: number, waiting: number, parked: number,
- *   oldest?: string, unattended?: boolean, last_worker?: { name: string, time: string }, warnings?: string[] }} Group
+ *   oldest?: string, unattended?: boolean, last_worker?: { name: string, time: string }, warnings?: string[],
+ *   instances?: string }} Group instances: the count of its unfinished processes
  */
 
 const most = 10_000; // nodes stop counting at this limit
@@ -36,14 +37,15 @@ const marksOf = (group) =>
 /** @param {Group} group */
 export function groupRow(group) {
   const { name, waiting, under_way, parked, oldest } = group;
+  const instances = group.instances && h("p", { class: "note" }, group.instances);
   return h(
     "tr",
     null,
-    h("th", { scope: "row" }, h("a", { href: links.group(name) }, h("bdi", null, name)), marksOf(group)),
-    h("td", { "data-name": "waiting" }, upTo(waiting)),
+    h("th", { scope: "row" }, h("a", { href: links.group(name) }, h("bdi", null, name)), marksOf(group), instances),
+    h("td", { "data-name": "backlog" }, upTo(waiting)),
     h("td", { "data-name": "in flight" }, upTo(under_way)),
     h("td", { "data-name": "parked", class: parked > 0 && "careful" }, upTo(parked)),
-    h("td", { "data-name": "oldest waiting" }, oldest ? h("time", { datetime: oldest }, distance(oldest)) : null),
+    h("td", { "data-name": "oldest event" }, oldest ? h("time", { datetime: oldest }, distance(oldest)) : null),
   );
 }
 
@@ -54,7 +56,7 @@ export const groupHead = () =>
     h(
       "tr",
       null,
-      ["Group", "Waiting", "In flight", "Parked", "Oldest waiting"].map((name) => h("th", { scope: "col" }, name)),
+      ["Group", "Backlog", "In flight", "Parked", "Oldest event"].map((name) => h("th", { scope: "col" }, name)),
     ),
   );
 

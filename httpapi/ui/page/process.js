@@ -10,9 +10,10 @@ import { every } from "./live.js";
 import { categoryOf } from "./named.js";
 import { idleness, summaryOf } from "./processcard.js";
 import { processButtons } from "./processdo.js";
-import { processOf, runsProcesses, withoutCommand } from "./processes.js";
+import { processOf, runsProcesses, tagOf, withoutCommand } from "./processes.js";
 import { readable } from "./related.js";
 import { renew } from "./renew.js";
+import { failureOf, rerunForm } from "./rerun.js";
 import { mayDefine, mayReadAll } from "./rights.js";
 import { Sharing } from "./sharing.js";
 import { scale, spanList } from "./spanlist.js";
@@ -74,12 +75,16 @@ export function processView({ root, place, signal, who }, stream, tabs) {
       renew(list, [spans], key, () => h("div", null, cut, spanList(spans, address)));
       scale(list, spans, now);
       mark(list, Number(place.query.get("event")));
-      renew(buttons, process && mayDefine(who, name) ? [process] : [], key, (one) =>
+      const failure = !then && group && runsProcesses(group) && failureOf(spans);
+      const subject = mayDefine(who, name) && (failure || process);
+      renew(buttons, subject ? [subject] : [], key, (one) =>
         h(
           "div",
           null,
           h("h2", null, "Commands"),
-          processButtons(one, () => processOf(group, stream), turn, true),
+          "end" in one
+            ? rerunForm(name, tagOf(group, stream), one, turn)
+            : processButtons(one, () => processOf(group, stream), turn, true),
         ),
       );
       sharing.show(events, then);

@@ -51,6 +51,30 @@ const beyond = 50; // maximum number of parked processes added from beyond the f
 /** @param {import("./groups.js").Group} group */
 export const runsProcesses = ({ name, match }) => (match?.types ?? []).includes(`${name}.Woken`);
 
+/** Returns the tag of the process that owns a stream. @param {{ name: string, key?: string }} group @param {string} stream */
+export const tagOf = ({ name, key = "" }, stream) => `${key.replace("tag:", "")}:${stream.slice(name.length + 1)}`;
+
+const counted = 100; // maximum number of processes read for a count
+
+/**
+ * Counts the unfinished processes of a group, or returns "" if its projection cannot be read. A process that waits has no
+ * event in the group's backlog.
+ * @param {string} name
+ * @param {AbortSignal} signal
+ */
+export async function countProcesses(name, signal) {
+  const query = { limit: counted, consistency: "local" };
+  /** @type {{ rows: { state: State }[], next?: string } | null} */
+  const page = await ask(path`/v1/projections/${name}/rows`, { query, signal }).catch((error) => {
+    if (error instanceof Problem) return null;
+    throw error;
+  });
+  if (!page) return "";
+  if (page.next) return `More than ${page.rows.length} unfinished`;
+  const waiting = page.rows.filter(({ state }) => state?.waiting).length;
+  return page.rows.length === 0 ? "None unfinished" : `${page.rows.length} unfinished: ${waiting} waiting`;
+}
+
 /**
  * Returns the first page of active processes, with those that need intervention first, and reports whether there are
  * more.
@@ -106,7 +130,7 @@ export async function processesOf({ name, key = "", unattended, paused, held, pa
   const running = rows
     .filter((/** @type {Process} */ row) => !only || row.key === only)
     .map((/** @type {Process} */ { key: stream, state }) => {
-      const tag = `${key.replace("tag:", "")}:${stream.slice(name.length + 1)}`;
+      const tag = tagOf({ name, key }, stream);
       const [waits, fails] = [parked.filter((one) => one.key === tag), delayed.filter((one) => one.key === tag)];
       const why = (/** @type {{ reason?: string }} */ { reason }) =>
         shortened(

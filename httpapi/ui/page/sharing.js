@@ -7,7 +7,7 @@ import { h, show } from "./dom.js";
 import { afterwards, complaint, latest } from "./later.js";
 import { categoryOf } from "./named.js";
 import { isProcess, recorded, statusLine } from "./processes.js";
-import { projectionsOf, readable, rowsNamed, subjectsOf } from "./related.js";
+import { projectionsOf, readable, rowsNamed, subjectsOf, toldTag } from "./related.js";
 import { mayReadAll } from "./rights.js";
 import { gist } from "./value.js";
 import { number } from "./words.js";
@@ -16,6 +16,14 @@ const tagsShown = 4;
 const streamsShown = 4; // per category
 const looked = 500; // maximum number of events read per tag, newest first
 const pause = 150; // debounce delay for the slider, in milliseconds
+
+/** Describes the end of a process, or returns "" for any other event. @param {import("./feed.js").Event | undefined} event */
+function endingOf(event) {
+  if (!event || event.type !== `${categoryOf(event.stream)}.Ended`) return "";
+  if (event.tags?.includes(toldTag)) return "was terminated";
+  const hasFailure = event.data?.failure !== undefined || (event.data_size ?? 0) > "null".length; // the data is not loaded
+  return hasFailure ? "has failed" : "has finished";
+}
 
 export class Sharing {
   /** The tags and the time that are shown. */
@@ -71,8 +79,7 @@ export class Sharing {
     const others = [...new Set(named.map((event) => event.stream))].filter((name) => name !== this.stream);
     const address = (/** @type {string | null} */ category) =>
       to(["log"], { tag, category, to_time: eventsAsOf(time)["to_time"] });
-    const hasEnded = (/** @type {string} */ name) =>
-      events.find(({ stream }) => stream === name)?.type === `${categoryOf(name)}.Ended`;
+    const ending = (/** @type {string} */ name) => endingOf(events.find(({ stream }) => stream === name));
     const of = (/** @type {string} */ category) => others.filter((name) => categoryOf(name) === category);
     // Sort small categories first, so that a customer's one wallet precedes their many parcels.
     const categories = [...new Set(others.map(categoryOf))]
@@ -82,7 +89,7 @@ export class Sharing {
         const streams = of(category);
         const rest = streams.length - streamsShown;
         return [
-          streams.slice(0, streamsShown).map((name) => this.#stream(name, hasEnded(name), time, signal)),
+          streams.slice(0, streamsShown).map((name) => this.#stream(name, ending(name), time, signal)),
           rest > 0 && h("p", null, h("a", { href: address(category) }, `and ${number(rest)} more of ${category}`)),
         ];
       });
@@ -100,13 +107,13 @@ export class Sharing {
   /**
    * Renders a link to a stream and a summary of its state at the given time.
    * @param {string} name
-   * @param {boolean} hasEnded whether the stream belongs to a finished process
+   * @param {string} ending how the process that owns the stream has finished, or ""
    * @param {string} time
    * @param {AbortSignal} signal
    */
-  #stream(name, hasEnded, time, signal) {
+  #stream(name, ending, time, signal) {
     const state = async () => {
-      if (hasEnded) return "has finished";
+      if (ending) return ending;
       const [row] = await rowsNamed(name, this.#projections, time, signal);
       if (row && isProcess(row.state))
         return time ? recorded(row.state) : statusLine(row.projection, name, row.state, signal);

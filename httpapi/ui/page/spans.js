@@ -6,11 +6,12 @@ import { at, isAfter } from "./words.js";
  * @typedef {import("./feed.js").Event} Event
  * @typedef {{ time: string, reason: string, position: number }} Attempt a failed attempt
  * @typedef {{ kind: "Start" | "Step" | "Undo" | "Wait" | "Operator" | "End", name: string, from: string, to: string, position: number,
- *   outcome: string, tone: import("./badge.js").Tone, remark?: string, result?: any, attempts: Attempt[] }} Span to: "" = in progress
+ *   outcome: string, tone: import("./badge.js").Tone, remark?: string, result?: any, received?: string | undefined, attempts: Attempt[] }} Span
+ *   to: "" = in progress; received: the type of the event that a wait returned
  */
 
 /** @type {Record<string, string>} */
-const commands = { cancel: "Cancelled", end: "Terminated", wake: "Woken", retry: "Retried" };
+const commands = { cancel: "Cancelled", end: "Terminated", wake: "Woken", retry: "Retried", rerun: "Rerun" };
 
 const unnamed = "The next step";
 
@@ -66,6 +67,8 @@ class Spans {
     this.since ||= event.time;
     switch (own) {
       case "Begun": {
+        const isRerun = data?.rerun || event.data_preview?.startsWith('{"rerun":');
+        if (isRerun) return this.#end(event, "Start", "New run", { from: event.time });
         const name = data?.state === undefined ? (this.#typeAt(data?.after) ?? "Started") : "Restarted";
         return this.#end(event, "Start", name, { from: event.time });
       }
@@ -104,7 +107,10 @@ class Spans {
   #waited(event) {
     const { data, erased } = event;
     if (erased) return { outcome: "finished" };
-    if (data?.heard) return { outcome: `received ${this.#typeAt(data.heard) ?? "its event"}`, tone: "good" };
+    if (data?.heard) {
+      const received = this.#typeAt(data.heard);
+      return { outcome: `received ${received ?? "its event"}`, tone: "good", received };
+    }
     if (data?.state !== undefined || event.data_size !== undefined)
       return { outcome: "condition met", tone: "good", result: data?.state };
     const isSleep = (this.open?.name ?? waitName(event)) === "Sleep";

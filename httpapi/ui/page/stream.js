@@ -3,6 +3,7 @@ import { actionList } from "./actions.js";
 import { changed, links, to } from "./address.js";
 import { ask, noneIfRefused, Problem, path, send } from "./api.js";
 import { timeIn, today } from "./asof.js";
+import { isStateless } from "./difference.js";
 import { h, show } from "./dom.js";
 import { complaint } from "./later.js";
 import { categoryOf } from "./named.js";
@@ -39,7 +40,8 @@ export function stream(frame) {
       : await Promise.all([rowsOf(name, who, timeIn(place), signal), beginsProcess(name, signal)]);
     if (signal.aborted) return;
     const process = isBegun || rows.some(({ state }) => isProcess(state)) ? [asProcess] : [];
-    const all = [...process, ...rows.map(({ projection }) => projection), merged];
+    const telling = rows.filter((one) => "failed" in one || !isStateless(one.state)).map((one) => one.projection);
+    const all = [...new Set([...process, ...telling, merged, ...rows.map(({ projection }) => projection)])];
     const shown = all.find((one) => one === place.query.get("of")) ?? all[0];
     const links = all.length > 1 && tabs(place, all, shown);
     const row = rows.find(({ projection }) => projection === shown);
@@ -103,7 +105,7 @@ function asState(frame, name, row, tabs) {
     if (newest <= last) return;
     last = newest;
     rowsChanged(newest, (projection, key) => key === name && projection === row?.projection, signal).then(
-      (changes) => show(others, changes),
+      (changes) => show(others, changes.some(Boolean) && h("h2", null, "Rows that its last event changed"), changes),
       () => show(others), // the event panel shows the error
     );
   }
@@ -127,9 +129,9 @@ function asState(frame, name, row, tabs) {
           `The row has stopped at event ${number(row.failed.position)}: ${row.failed.reason}`,
           today(),
         ),
-      others,
-      talk.element,
+      !row && talk.element, // without a row, the conversation is the best summary of the stream
     ],
+    context: [row && talk.element, others],
     below: !isOwn && actionList(who, signal, { stream: name, few: true }),
     missing: mayAdminister(who)
       ? "There is no such stream now."

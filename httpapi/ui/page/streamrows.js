@@ -3,7 +3,7 @@
 import { links } from "./address.js";
 import { ask, path } from "./api.js";
 import { badge } from "./badge.js";
-import { differences } from "./difference.js";
+import { differences, hasEffect } from "./difference.js";
 import { h } from "./dom.js";
 import { dotted } from "./json.js";
 import { afterwards } from "./later.js";
@@ -21,7 +21,7 @@ export async function rowsChanged(position, isShown, signal) {
   });
   /** @typedef {{ projection: string, key: string, before?: any, after?: any, failed?: string }} Effect */
   return found.changes.map((/** @type {Effect} */ { projection, key, before, after, failed }) => {
-    if (isShown(projection, key)) return null;
+    if (isShown(projection, key) || !hasEffect({ before, after, failed: failed ?? "" })) return null;
     const values = differences(before, after).filter((change) => change.after !== undefined);
     return h(
       "p",

@@ -1,5 +1,6 @@
 // The agent conversation in a stream up to a given event, interleaved with correlated events from other streams.
 import { links } from "./address.js";
+import { isBookkeeping } from "./bookkeeping.js";
 import { h, show } from "./dom.js";
 import { summary } from "./eventlist.js";
 import { readable } from "./related.js";
@@ -21,13 +22,8 @@ export class Talk {
     this.stream = stream;
     this.who = who;
     this.signal = signal;
-    this.element = h("div", {
-      class: "talk",
-      role: "region",
-      "aria-label": "Conversation",
-      tabindex: 0,
-      hidden: true,
-    });
+    this.messages = h("div", { class: "talk", role: "region", "aria-label": "Conversation", tabindex: 0 });
+    this.element = h("div", { hidden: true }, h("h2", null, "Conversation"), this.messages);
   }
 
   /** @param {import("./steps.js").Steps} found the steps of the stream */
@@ -38,7 +34,9 @@ export class Talk {
     const ids = [...new Set(said.map((event) => event.correlation_id ?? event.id))].slice(-cases);
     const query = { after: said[0]?.position, system: "false", limit: 200, preview: 400 };
     const pages = await Promise.all(ids.map((id) => readable({ ...query, correlation_id: id }, this.who, this.signal)));
-    const elsewhere = pages.flatMap((page) => page.events).filter((event) => event.stream !== this.stream);
+    const elsewhere = pages
+      .flatMap((page) => page.events)
+      .filter((event) => event.stream !== this.stream && !isBookkeeping(event, {}));
     this.#events = [...said, ...elsewhere].sort((a, b) => a.position - b.position);
     this.#isPart = earlier;
   }
@@ -56,11 +54,11 @@ export class Talk {
     const events = this.#events.filter((event) => event.position <= position);
     this.element.hidden = events.length === 0;
     show(
-      this.element,
+      this.messages,
       this.#isPart && h("p", { class: "note" }, "Earlier messages are not shown."),
       events.map((event) => (event.stream === this.stream ? transcript(saidIn(event)) : deed(event))),
     );
-    this.element.scrollTop = this.element.scrollHeight;
+    this.messages.scrollTop = this.messages.scrollHeight;
   }
 }
 

@@ -18,7 +18,7 @@ import { isAfter } from "./words.js";
  * @typedef {import("./steps.js").Steps} Steps
  * @typedef {import("./dom.js").Child} Child
  * @typedef {{ name: string, about: Child[], state: string, steps: (until: number) => Promise<Steps>, newest: () => Promise<number>,
- *   missing: string, list: string, isRow: boolean, above?: Child, below?: Child, shows?: (position: number) => void }} Subject
+ *   missing: string, list: string, isRow: boolean, above?: Child, context?: Child, below?: Child, shows?: (position: number) => void }} Subject
  *   state is the path of the state. newest changes with each new event; 0 means no events. missing is the message for that case, and list is the URL
  *   that lists similar names. shows receives the position as of which the state is shown: Infinity = now, 0 = there is none.
  */
@@ -42,7 +42,12 @@ export function timeline({ root, place, signal, who }, what) {
   const figure = h("p", { class: "headline" });
   const head = heading(what.about, h("bdi", { class: "mono" }, what.name), asOf.menu.element);
   const now = h("section", { class: "now" }, head, what.above, figure, slider.element, asOf.line, moment.values);
-  show(root, now, h("section", { class: "then" }, history.element, sharing.element, what.below), moment.event);
+  show(
+    root,
+    now,
+    h("section", { class: "then" }, history.element, what.context, sharing.element, what.below),
+    moment.event,
+  );
   const categories = learnCategories(who, signal).catch(() => {}); // on failure, values are not linked
   every(1000, signal, turn);
 

@@ -12,7 +12,7 @@ import { groupDetails, groupHead, groupRow } from "./groups.js";
 import { complaint, later } from "./later.js";
 import { every } from "./live.js";
 import { Origins, parkedHead, parkedOf, parkedRow } from "./parked.js";
-import { processesOf, processHead, processRow, runsProcesses } from "./processes.js";
+import { countProcesses, processesOf, processHead, processRow, runsProcesses } from "./processes.js";
 import { renew } from "./renew.js";
 import { Retries, retryItem } from "./retrying.js";
 import { mayAdminister, mayDefine, mayListGroups, mayReadAll, mayWorkFor } from "./rights.js";
@@ -23,6 +23,8 @@ import { distance } from "./words.js";
 
 /** Retries are kept at module level so that they continue while the user visits other views. */
 const retries = new Retries();
+
+const countedGroups = 20; // maximum number of groups whose processes are counted, because each takes a request
 
 /** @param {Group} group */
 const nameOf = (group) => group.name;
@@ -68,7 +70,7 @@ export function work({ root, place, signal, who, title }) {
     h("h2", null, "Workflows"),
     h("table", { class: "lines timers" }, processHead(mayAct), processes),
     moreProcesses,
-    only && mayWorkFor(who, only) && finishedProcesses(only, signal),
+    only && mayWorkFor(who, only) && finishedProcesses(only, place.query.get("outcome"), signal),
   );
   const list = h("div", null, h("h2", null, "Consumer groups"), h("table", { class: "lines" }, groupHead(), groups));
   const then = h(
@@ -196,6 +198,12 @@ async function read(who, only, cause, signal) {
     mayAdminister(who) ? ask("/v1/timers", { query: { limit: 100 }, signal }) : { timers: [], next: undefined },
     ask("/v1/attention", { query, signal }),
   ]);
+  await Promise.all(
+    groups
+      .filter(runsProcesses)
+      .slice(0, countedGroups)
+      .map(async (group) => Object.assign(group, { instances: await countProcesses(group.name, signal) })),
+  );
   const ofProcesses = (/** @type {string} */ name) =>
     groups.some((group) => group.name === name && runsProcesses(group));
   /** @type {import("./attention.js").Entry[]} */

@@ -31,6 +31,15 @@ async function lookAs(name, rights, address) {
   return { page, token };
 }
 
+test("the audit trail names the author of a release", async () => {
+  const examples = [{ old: {}, new: {} }];
+  await ui.ask("/v1/types/Archived/schemas/1", { schema: {} }, "PUT");
+  await ui.ask("/v1/types/Archived/schemas/2", { schema: {}, upcast: "data", examples }, "PUT");
+  const { page } = await lookAs("auditor", ["--admin"], "#/actions");
+  await page.getByRole("row", { name: /Schema 2 of Archived registered .*token ann/ }).waitFor();
+  await page.getByRole("row", { name: /Release \d+ took effect .*token ann/ }).waitFor();
+});
+
 test("a token is typed in once, and goes to new tabs", async () => {
   const page = await ui.open("#/log?event=2");
   await page.getByLabel("Token").fill("cairn_7_wrong");
