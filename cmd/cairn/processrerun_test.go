@@ -66,7 +66,7 @@ func TestProcessRerun(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.says("workflow rerun fulfil order:2 --undoes Released=")
-	many := "workflow rerun fulfil --matching van --since 2001-01-01 --undoes Released=Reserved"
+	many := "workflow rerun fulfil --matching van --since 2001-01-01T00:00:00Z --undoes Released=Reserved"
 	if got, want := n.says(many), "order:3 runs again. It keeps Charged. It repeats Reserved\n"; got != want {
 		t.Errorf("%s prints %q, want %q", many, got, want)
 	}

@@ -55,12 +55,23 @@ func TestRerun_RequiresClusterVersion(t *testing.T) {
 }
 
 func TestRerun_RemovedHistory(t *testing.T) {
-	for _, stream := range []string{"order-1", "fulfil-1"} {
+	for _, stream := range []string{"order-1", "fulfil-1?before=2"} {
 		s := serveShop(t)
 		s.fails(1)
-		s.Do("DELETE", "/v1/streams/"+stream+"?before=2", "").Check(t, 200)
+		s.Do("DELETE", "/v1/streams/"+stream, "").Check(t, 200)
 		s.unchanged(func() { s.tell("rerun", undoesReserved).Check(t, 409, "erased or deleted") })
 	}
+}
+
+// A kept step does not run again under a new name, even if its result cannot be converted.
+func TestRerun_RenamedStep(t *testing.T) {
+	s := serveShop(t)
+	s.fails(1)
+	s.renameToCents("Charged", "Billed", "")
+	s.tell("rerun", `,"undoes":{"Released":[]}`).Check(t, 200)
+	r := s.lease()
+	r.report(`"opens":true`).Check(t, 200, `"step":"Charged"`)
+	r.report(`"starts":{"type":"Billed","n":0}`).Check(t, 200, `"how":"retry"`, "cannot be converted")
 }
 
 func TestRerun_Permissions(t *testing.T) {

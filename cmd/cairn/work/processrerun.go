@@ -56,21 +56,28 @@ that cannot be rerun is reported, and does not hold up the others.`,
 	flags.StringVar(&f.period.until, "until", "", "select the workflows that failed up to the end of this day, or before this time")
 	cli.RequireValues(flags, "undoes", "repeat", "matching", "since", "until")
 
-	cmd.RunE = a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
-		command, err := f.command(cmd)
-		if err != nil {
-			return err
-		}
-		if !f.selectsMany() {
-			command.Process = args[1]
-			return tellProcess(ctx, a, c, args[0], api.CommandRerun, &command)
-		}
+	var command api.ProcessCommand
+	rerunOne := a.Request(func(ctx context.Context, c *client.Client, args []string) error {
+		command.Process = args[1]
+		return tellProcess(ctx, a, c, args[0], api.CommandRerun, &command)
+	})
+	rerunMany := a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 		tags, err := f.selectFailed(ctx, cmd, c, args[0])
 		if err != nil {
 			return err
 		}
 		return tellProcesses(ctx, a, c, args[0], api.CommandRerun, &command, tags)
 	})
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		command, err = f.command(cmd)
+		switch {
+		case err != nil:
+			return err
+		case f.selectsMany():
+			return rerunMany(cmd, args)
+		}
+		return rerunOne(cmd, args)
+	}
 	return cmd
 }
 
