@@ -305,8 +305,8 @@ func checkRerun(to string, c *api.ProcessCommand) error {
 	for compensation, undone := range c.Undoes {
 		names = append(append(names, compensation), undone...)
 	}
-	if len(names) > event.MaxAppendEvents || slices.Contains(names, "") {
-		return &event.InvalidError{Field: "body", Reason: fmt.Sprintf("undoes and repeat must have at most %d names, and no empty one", event.MaxAppendEvents)}
+	if slices.Contains(names, "") {
+		return &event.InvalidError{Field: "body", Reason: "undoes and repeat must not contain an empty name"}
 	}
 	return nil
 }

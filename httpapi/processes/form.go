@@ -63,6 +63,11 @@ func checkLists(path string, typ reflect.Type, raw []byte) error {
 		})
 	}
 
+	isMapOfLists := typ.Kind() == reflect.Map && typ.Elem().Kind() == reflect.Slice && bytes.HasPrefix(raw, []byte("{"))
+	if isMapOfLists {
+		return checkMapOfLists(path, raw)
+	}
+
 	isList := typ.Kind() == reflect.Slice && typ.Elem().Kind() != reflect.Uint8 && bytes.HasPrefix(raw, []byte("["))
 	if !isList {
 		return nil
@@ -79,4 +84,23 @@ func checkLists(path string, typ reflect.Type, raw []byte) error {
 		return request.OverLimit(path, count, event.MaxAppendEvents, "elements")
 	}
 	return nil
+}
+
+// checkMapOfLists applies the limit of checkLists to the members of the object raw and their elements together.
+func checkMapOfLists(path string, raw []byte) error {
+	count := 0
+	err := appendjson.EachMember(raw, func(_ string, list []byte) error {
+		count++
+		if !bytes.HasPrefix(list, []byte("[")) {
+			return nil
+		}
+		return appendjson.EachElement(path, list, func([]byte) error {
+			count++
+			return nil
+		})
+	})
+	if err == nil && count > event.MaxAppendEvents {
+		return request.OverLimit(path, count, event.MaxAppendEvents, "names")
+	}
+	return err
 }
