@@ -128,6 +128,8 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 		}
 		switch {
 		case e.Position == lastSaved: // saved already includes this event
+		case isCatalog(e.Stream):
+			replayed.catalog, err = replayed.catalog.Replay(e)
 		case deletion != nil:
 			replayed.setDeletions(replayed.Deletions.WithDecoded(deletion))
 		case removed.IsRelease(e) && saved.Deletions == nil:
@@ -138,6 +140,9 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 		return err
 	}, event.StreamLog, event.StreamAccess, event.StreamProjections, event.StreamTypes, event.StreamErasures, event.StreamDeletions, event.StreamGroups)
 	if err != nil {
+		return err
+	}
+	if err := replayed.catalog.Compile(); err != nil {
 		return err
 	}
 	if saved.Deletions == nil {

@@ -103,7 +103,7 @@ func (c *Catalog) WithAliases(p *Projection) *Projection {
 			next.former[alias] = next.former[alias] || !c.coming.Renaming(names[i]).KeepsData()
 		}
 		if next.IsFormerName(alias) && c.coming.Renaming(name).Version >= event.ClusterVersionReleases {
-			next.wasOther[alias] = p.others.folds() && p.def.Match.mayMatchType(alias)
+			next.wasOther[alias] = p.code().others.folds() && p.def.Match.mayMatchType(alias)
 		}
 	}
 	return &next

@@ -104,8 +104,24 @@ func NewCatalog() *Catalog {
 // With returns a copy of c with a '$projections', '$types' or '$erasures' event applied. The event's position must be
 // set. An *event.Refusal or *event.Unchanged error is the same on every node. Any other error means that this binary
 // cannot interpret the event.
-func (c *Catalog) With(e *event.Event) (*Catalog, error) {
-	next, err := c.apply(e)
+func (c *Catalog) With(e *event.Event) (*Catalog, error) { return c.withEvent(e, true /* compiles */) }
+
+// Replay is With for an event that is already in the log. It compiles a definition only if the catalog needs its expressions,
+// which is rare, so replaced definitions cost little. Call Compile after the last event.
+func (c *Catalog) Replay(e *event.Event) (*Catalog, error) { return c.withEvent(e, false /* compiles */) }
+
+// Compile compiles the current definitions, if Replay has not.
+func (c *Catalog) Compile() error {
+	for _, g := range c.Generations() {
+		if _, err := g.compile(); err != nil {
+			return fmt.Errorf("compile projection %s: %w", g.Name, err)
+		}
+	}
+	return nil
+}
+
+func (c *Catalog) withEvent(e *event.Event, compiles bool) (*Catalog, error) {
+	next, err := c.apply(e, compiles)
 	if err != nil {
 		return next, err
 	}
@@ -122,10 +138,12 @@ func (c *Catalog) With(e *event.Event) (*Catalog, error) {
 	return next, nil
 }
 
-func (c *Catalog) apply(e *event.Event) (*Catalog, error) {
+func (c *Catalog) apply(e *event.Event, compiles bool) (*Catalog, error) {
 	switch {
 	case e.Stream == event.StreamProjections && e.Type == event.TypeProjectionDefined:
-		return withBody(c, e, (*Catalog).define)
+		return withBody(c, e, func(c *Catalog, body *event.ProjectionDefined, position uint64) (*Catalog, error) {
+			return c.define(body, position, compiles)
+		})
 	case e.Stream == event.StreamProjections && e.Type == event.TypeProjectionLive:
 		return withBody(c, e, (*Catalog).enforce)
 	case e.Stream == event.StreamProjections && e.Type == event.TypeProjectionDeleted:
@@ -159,17 +177,17 @@ func withBody[B any](c *Catalog, e *event.Event, apply func(*Catalog, *B, uint64
 }
 
 // define starts a generation for a new definition or a rebuild. It replaces the one that is being built, if any.
-func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catalog, error) {
+func (c *Catalog) define(body *event.ProjectionDefined, position uint64, compiles bool) (*Catalog, error) {
 	if err := checkEngine(body.Engine); err != nil {
 		return nil, fmt.Errorf("projection %s: %w", body.Name, err)
 	}
-	g, err := NewGeneration(body)
+	entry, known := c.names[body.Name]
+	g, err := entry.newGeneration(body, compiles)
 	if err != nil {
 		return nil, event.Refuse("projection %s: %v", body.Name, err)
 	}
 
 	c.Inherit(g, body.KeepsDeleted)
-	entry, known := c.names[body.Name]
 	g.ID = position
 	newest := entry.newest()
 	sameDefinition := c.Defines(g.Definition())
@@ -244,21 +262,38 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 
 // NewGeneration compiles the definition in a ProjectionDefined. It does not set the ID.
 func NewGeneration(body *event.ProjectionDefined) (*Generation, error) {
+	return named{}.newGeneration(body, true /* compiles */)
+}
+
+func (n named) newGeneration(body *event.ProjectionDefined, compiles bool) (*Generation, error) {
+	s, err := n.sourceOf(body)
+	if err == nil && compiles {
+		_, err = s.compile()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Generation{Projection: newProjection(s), Name: body.Name, Engine: body.Engine, Schemas: body.Schemas, Version: body.Version}, nil
+}
+
+// sourceOf parses the definition in body, unless it repeats that of an existing generation, as it does after each erasure.
+func (n named) sourceOf(body *event.ProjectionDefined) (*source, error) {
+	for _, g := range []*Generation{n.next, n.live} {
+		if g != nil && g.engine == body.Engine && bytes.Equal(g.text, body.Definition) {
+			return g.source, nil
+		}
+	}
 	d, err := ParseDefinition(body.Name, body.Definition)
 	if err != nil {
 		return nil, err
 	}
-	p, err := Compile(d, body.Engine)
-	if err != nil {
-		return nil, err
-	}
-	return &Generation{Projection: p, Name: body.Name, Engine: body.Engine, Schemas: body.Schemas, Version: body.Version}, nil
+	return newSource(d, body.Engine, body.Definition)
 }
 
 // Defines reports whether a projection already has this definition.
 func (c *Catalog) Defines(d *Definition) bool {
 	newest := c.names[d.Name].newest()
-	return newest != nil && bytes.Equal(newest.Definition().Canonical(), d.Canonical())
+	return newest != nil && (newest.def == d || bytes.Equal(newest.def.Canonical(), d.Canonical()))
 }
 
 // Repeats reports whether e redefines a projection with its current definition.
@@ -376,7 +411,11 @@ func (c *Catalog) with(name string, n named) *Catalog {
 	if n == (named{}) {
 		delete(next.names, name)
 	}
-	next.guarding = slices.DeleteFunc(next.Generations(), func(g *Generation) bool { return g.Live == 0 || !g.Guarding() })
+	next.guarding = slices.DeleteFunc(slices.Clone(c.guarding), func(g *Generation) bool { return g.Name == name })
+	if n.live != nil && n.live.Guarding() {
+		next.guarding = append(next.guarding, n.live)
+		slices.SortFunc(next.guarding, func(a, b *Generation) int { return cmp.Compare(a.Name, b.Name) })
+	}
 	return next
 }
 

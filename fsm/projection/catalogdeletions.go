@@ -2,7 +2,6 @@ package projection
 
 import (
 	"cmp"
-	"slices"
 
 	"cairn/internal/positions"
 )
@@ -44,7 +43,7 @@ func (c *Catalog) Inherit(g *Generation, keepsDeleted bool) {
 	if keepsDeleted && live != nil {
 		g.deletedEvents = live.deletedEvents
 		g.firstRules = cmp.Or(live.firstRules, live.Projection)
-		if sameFold && slices.Equal(g.typeGuards(), live.typeGuards()) { // no expression was written for a later name
+		if sameFold && g.hasTypeGuardsOf(live.Projection) { // no expression was written for a later name
 			g.Projection = new(*g.Projection)
 			g.written = live.written
 		}

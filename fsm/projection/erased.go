@@ -81,9 +81,11 @@ func (c *Catalog) InsteadOf(blocked *Generation, all []*Generation) *Generation 
 // ErasedBefore returns the position before which all erasures have taken effect in every current generation.
 func (c *Catalog) ErasedBefore() uint64 {
 	before := uint64(math.MaxUint64)
-	for _, g := range c.Generations() {
-		if c.HasErased(g) {
-			before = min(before, g.ID)
+	for _, n := range c.names { // the order does not matter for a minimum
+		for _, g := range [...]*Generation{n.live, n.next} {
+			if g != nil && g.ID < n.erased {
+				before = min(before, g.ID)
+			}
 		}
 	}
 	return before

@@ -32,9 +32,12 @@ func ReadsOf(typ string, all []*Generation) *Reads {
 func newReads() *Reads { return &Reads{data: map[string]bool{}, meta: map[string]bool{}} }
 
 // reads returns the payload fields that the key and the given rules read.
-func (p *Projection) reads(rules *rules) *Reads {
+func (p *Projection) reads(rules *rules) *Reads { return p.readsBy(p.programs(rules), rules) }
+
+// readsBy returns the payload fields that some of the expressions for the given rules read.
+func (p *Projection) readsBy(programs []*program, rules *rules) *Reads {
 	r := newReads()
-	for _, program := range p.programs(rules) {
+	for _, program := range programs {
 		r.all = program.AddReads(r.data, "event", "data") || program.AddReads(r.meta, "event", "meta") || r.all
 	}
 	r.all = r.all || p.Parted() && rules.parts == nil // without a parts rule, the part variable exposes all of event.data

@@ -120,7 +120,7 @@ func (p *Projection) Key(in *Input) (key string, ok bool, err error) {
 		return in.event.Stream, true, nil
 	}
 
-	v, err := in.run(p.key, in.value)
+	v, err := in.run(p.code().key, in.value)
 	if err != nil {
 		return "", false, err
 	}

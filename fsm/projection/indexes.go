@@ -60,6 +60,9 @@ func (d *Definition) decodeIndexes(dec *event.Decoder) error {
 
 // SameRows reports whether two definitions are equal except for their indexes.
 func (d *Definition) SameRows(other *Definition) bool {
+	if d == other {
+		return true
+	}
 	a, b := *d, *other
 	a.Indexes, b.Indexes = nil, nil
 	return bytes.Equal(a.Canonical(), b.Canonical())
@@ -68,6 +71,9 @@ func (d *Definition) SameRows(other *Definition) bool {
 // SameFold reports whether two definitions compute the same rows if they receive the same data. Unlike SameRows, on which
 // stored events depend, it ignores guards and schema versions.
 func (d *Definition) SameFold(other *Definition) bool {
+	if d == other {
+		return true
+	}
 	rest := *d
 	rest.Guards = other.Guards
 	rest.Schemas = other.Schemas

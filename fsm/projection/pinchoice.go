@@ -121,9 +121,8 @@ func (p *Projection) guardedFields(r *rules) schema.Fields {
 	if len(r.guards) == 0 {
 		return schema.Fields{}
 	}
-	withoutKey := *p
-	withoutKey.key = nil
-	return withoutKey.reads(&rules{guards: r.guards, parts: r.parts}).fields()
+	guarding := &rules{guards: r.guards, parts: r.parts}
+	return p.readsBy(guarding.programs(), guarding).fields()
 }
 
 // isRewritten reports whether the author has edited the expressions whose values the offered versions change. If some of
@@ -204,7 +203,7 @@ func (p *Projection) unstatedTypes(types *schema.Registry) (all []string) {
 		if names[0] != typ || isStated || !p.def.dependsOn(names) {
 			continue
 		}
-		readsName := len(p.typeReaders(p.others)) > 0
+		readsName := len(p.typeReaders(p.code().others)) > 0
 		if readsName || slices.ContainsFunc(names, p.def.Rules) || !p.fieldsUnder(names).IsEmpty() {
 			all = append(all, typ)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"cairn/event"
 	"cairn/fsm/projection/expr"
@@ -16,13 +17,7 @@ import (
 // A projection folds events into rows: the key expression selects the row, and the rules for the event's type change or
 // delete it. Guards are conditions that can reject an append. An alias is another name of a renamed event type.
 type Projection struct {
-	def      *Definition
-	key      *program
-	byStream bool
-	indexes  []*Index
-	init     expr.Value
-	rules    map[string]*rules // rules for each event type that the definition lists
-	others   *rules            // rules for all other event types
+	*source
 
 	match    Match             // the filter of def, extended to aliases
 	listed   map[string]string // the name that def lists, by alias
@@ -35,12 +30,33 @@ type Projection struct {
 	pins  map[string]schema.Version // the pinned version, by each name of its type
 }
 
+// source is the part of a Projection that depends only on its definition and engine. It is immutable, so the generations of
+// an unchanged definition share it.
+type source struct {
+	def      *Definition
+	engine   int
+	text     []byte // the definition as an event stores it; nil if it comes from no event
+	byStream bool
+	indexes  []*Index
+	init     expr.Value
+	compile  func() (*code, error) // compiles the expressions on its first call
+}
+
+// code holds the compiled expressions of a definition.
+type code struct {
+	key    *program
+	rules  map[string]*rules // rules for each event type that the definition lists
+	others *rules            // rules for all other event types
+}
+
 // rules are the rules for the events of one type.
 type rules struct {
 	when   *program // computes the row's merge patch; nil leaves the state unchanged
 	ends   *program // condition that deletes the row; may be nil
 	parts  *program // splits the event into parts; nil means a single part
 	guards []guard  // the event type's guards, followed by those of "*"
+
+	readsData bool // these rules or the key may read event.data
 }
 
 // folds reports whether an event may change a row.
@@ -65,18 +81,50 @@ type program struct {
 // Compile compiles a definition for an expression engine. d must come from ParseDefinition, and
 // must not be changed afterwards. The error is an *Error.
 func Compile(d *Definition, engine int) (*Projection, error) {
-	p := &Projection{def: d, match: d.Match, byStream: d.byStream(), rules: map[string]*rules{}, types: schema.Empty()}
-	var err error
-	if p.init, err = expr.Parse(d.Init); err != nil {
-		return nil, wrong("init", "%v", err)
-	}
-	if p.indexes, err = compileIndexes(d.Indexes); err != nil {
+	s, err := newSource(d, engine, nil)
+	if err != nil {
 		return nil, err
 	}
+	if _, err := s.compile(); err != nil {
+		return nil, err
+	}
+	return newProjection(s), nil
+}
 
+// newProjection returns a projection that knows no schemas yet; see Catalog.WithAliases.
+func newProjection(s *source) *Projection {
+	return &Projection{source: s, match: s.def.Match, types: schema.Empty()}
+}
+
+// newSource does not compile the expressions yet, which takes most of the time.
+func newSource(d *Definition, engine int, text []byte) (s *source, err error) {
+	s = &source{def: d, engine: engine, text: text, byStream: d.byStream()}
+	if s.init, err = expr.Parse(d.Init); err != nil {
+		return nil, wrong("init", "%v", err)
+	}
+	if s.indexes, err = compileIndexes(d.Indexes); err != nil {
+		return nil, err
+	}
+	s.compile = sync.OnceValues(func() (*code, error) { return compileExpressions(d, engine) })
+	return s, nil
+}
+
+// code returns the compiled expressions. Only Catalog.Replay defers their compilation, for definitions that have compiled
+// before with the same engine.
+func (s *source) code() *code {
+	compiled, err := s.compile()
+	if err != nil {
+		panic(fmt.Sprintf("projection: compile the accepted definition of %s: %v", s.def.Name, err))
+	}
+	return compiled
+}
+
+func compileExpressions(d *Definition, engine int) (p *code, err error) {
+	p = &code{rules: map[string]*rules{}}
 	keyVariables := []string{"event"}
 	rowVariables := []string{"event", "state"}
-	if p.Parted() {
+	isParted := len(d.Parts) > 0
+	if isParted {
 		keyVariables = append(keyVariables, partName)
 		rowVariables = append(rowVariables, partName)
 	}
@@ -112,12 +160,15 @@ func Compile(d *Definition, engine int) (*Projection, error) {
 			"The weight of a pattern is its length times its counted repeats, such as {2,5}", c.patterns, maxPatterns)
 	}
 	rulesOf := func(typ string) *rules {
-		return &rules{
+		r := &rules{
 			when:   cmp.Or(when[typ], when["*"]),
 			ends:   cmp.Or(ends[typ], ends["*"]),
 			parts:  cmp.Or(parts[typ], parts["*"]),
 			guards: slices.Concat(guards[typ], guards["*"]),
 		}
+		partIsData := isParted && r.parts == nil
+		r.readsData = partIsData || slices.ContainsFunc(p.programs(r), func(one *program) bool { return one.needData })
+		return r
 	}
 	p.others = rulesOf("") // no event type is empty, so this selects only the "*" rules
 	for _, sources := range d.byType() {
@@ -196,15 +247,21 @@ func (p *Projection) Matches(e *event.Event) bool { return !e.ErasedCopy && p.ma
 
 // rulesOf returns the rules for the events of a type.
 func (p *Projection) rulesOf(typ string) *rules {
-	if r := p.rules[p.Listed(typ)]; r != nil {
+	compiled := p.code()
+	if r := compiled.rules[p.Listed(typ)]; r != nil {
 		return r
 	}
-	return p.others
+	return compiled.others
 }
 
 // programs returns all expressions that run for events with the given rules.
-func (p *Projection) programs(r *rules) []*program {
-	all := []*program{p.key, r.when, r.ends, r.parts}
+func (p *Projection) programs(r *rules) []*program { return p.code().programs(r) }
+
+func (c *code) programs(r *rules) []*program { return append([]*program{c.key}, r.programs()...) }
+
+// programs returns the expressions of r, which do not include the key.
+func (r *rules) programs() []*program {
+	all := []*program{r.when, r.ends, r.parts}
 	for _, g := range r.guards {
 		all = append(all, g.holds)
 	}

@@ -371,7 +371,7 @@ func (g *Generation) TypesNeedingMore(live *Generation) (types []string, all boo
 	}
 
 	names := slices.Concat(g.match.Types, g.types.StoredNames(g.types.Types()))
-	names = slices.AppendSeq(slices.AppendSeq(names, maps.Keys(g.rules)), maps.Keys(live.rules))
+	names = slices.AppendSeq(slices.AppendSeq(names, maps.Keys(g.code().rules)), maps.Keys(live.code().rules))
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(typ string) bool { return !needsMore(typ) }), false
 }

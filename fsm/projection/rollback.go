@@ -39,8 +39,8 @@ func (c *Catalog) RollbackTo(next *Generation) (r Rollback) {
 	r.catalog, r.next = c, next
 	r.guardedData = map[string][]string{}
 	guarded := next.guardedState()
-	for _, typ := range slices.Sorted(maps.Keys(live.rules)) {
-		if !live.MayMatchType(typ) || !guarded.isChangedBy(live.rules[typ], live.def.When[typ]) {
+	for _, typ := range slices.Sorted(maps.Keys(live.code().rules)) {
+		if !live.MayMatchType(typ) || !guarded.isChangedBy(live.code().rules[typ], live.def.When[typ]) {
 			continue
 		}
 		isEdited := !isSameExpression(live.def.When[typ], next.def.When[next.Listed(typ)])
@@ -135,7 +135,7 @@ func (f *stateFields) isChangedBy(r *rules, patch string) bool {
 // guardedState returns the fields of a row that the guards read, and those from which the rules compute them.
 func (p *Projection) guardedState() *stateFields {
 	fields := &stateFields{names: map[string]bool{}}
-	all := append(slices.Collect(maps.Values(p.rules)), p.others)
+	all := append(slices.Collect(maps.Values(p.code().rules)), p.code().others)
 	for _, r := range all {
 		for _, g := range r.guards {
 			fields.add(g.holds.MembersRead("state"))

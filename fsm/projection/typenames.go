@@ -23,20 +23,19 @@ import (
 // shownNames returns the value of event.type for each name of a renamed type where it differs from p.Listed.
 func (p *Projection) shownNames(types *schema.Registry) map[string]string {
 	shown := map[string]string{}
-	readers := p.typeReaders(p.others)
-	if len(readers) == 0 {
-		return shown
-	}
-
-	isMentioned := func(name string) bool {
-		return slices.ContainsFunc(readers, func(r *program) bool { return r.mentions(name) })
-	}
 	for _, names := range types.Aliases() {
 		first := slices.IndexFunc(names[1:], func(name string) bool {
 			return types.Renaming(name).Version >= event.ClusterVersionReleases
 		})
 		if first < 0 || slices.ContainsFunc(names, p.def.Rules) || !p.MayMatchType(names[0]) {
 			continue
+		}
+		readers := p.typeReaders(p.code().others) // only here, because it compiles a replayed definition
+		if len(readers) == 0 {
+			return shown
+		}
+		isMentioned := func(name string) bool {
+			return slices.ContainsFunc(readers, func(r *program) bool { return r.mentions(name) })
 		}
 		names = names[first:]
 		for i, name := range names {
@@ -55,8 +54,8 @@ func (p *Projection) shownNames(types *schema.Registry) map[string]string {
 // nameWhenWritten returns the latest of a type's names that any expression mentions, because a row may store event.type for
 // a later comparison. Otherwise it returns the latest name that the definition's author can have known.
 func (p *Projection) nameWhenWritten(names []string) string {
-	expressions := p.programs(p.others)
-	for _, r := range p.rules {
+	expressions := p.programs(p.code().others)
+	for _, r := range p.code().rules {
 		expressions = append(expressions, p.programs(r)...)
 	}
 	for _, name := range slices.Backward(names) {
@@ -107,9 +106,14 @@ func (p *Projection) typeReaders(r *rules) []*program {
 	return slices.DeleteFunc(p.programs(r), func(expression *program) bool { return !expression.Reads("event", "type") })
 }
 
+// hasTypeGuardsOf reports whether p and other have the same typeGuards. It compiles them only if their guards differ.
+func (p *Projection) hasTypeGuardsOf(other *Projection) bool {
+	return slices.Equal(p.def.Guards["*"], other.def.Guards["*"]) || slices.Equal(p.typeGuards(), other.typeGuards())
+}
+
 // typeGuards returns the rules of the guards for all types that read event.type.
 func (p *Projection) typeGuards() (rules []string) {
-	for _, g := range p.others.guards {
+	for _, g := range p.code().others.guards {
 		if g.holds.Reads("event", "type") {
 			rules = append(rules, g.Rule)
 		}
