@@ -245,6 +245,11 @@ const (
 	// ClusterVersionSingleReleases stages a single schema or redefinition as a release, which can be abandoned.
 	ClusterVersionSingleReleases = 11
 
+	// ClusterVersionSkippedUpcasts lets a projection skip the schema versions that cannot change what its rules read.
+	ClusterVersionSkippedUpcasts = 11
+	// ClusterVersionPreparedRefolds guarantees that all nodes recompute long rows with guards outside of Apply.
+	ClusterVersionPreparedRefolds = 11
+
 	// ClusterVersionRemovedRetries changes the outcome of a retry whose original was deleted or erased.
 	ClusterVersionRemovedRetries = 11
 	// ClusterVersionConvertedRetries recognizes a retry that has another schema version than its original.

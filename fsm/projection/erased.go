@@ -2,7 +2,6 @@ package projection
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 
@@ -44,7 +43,7 @@ func (c *Catalog) Erasing() []*Generation {
 
 // MayRefold reports whether g is live, and a rebuild would differ from it only by erased events.
 func (c *Catalog) MayRefold(g *Generation) bool {
-	sameRules := g.Version >= event.ClusterVersionStranded && maps.Equal(g.Schemas, c.Pins(g.Projection))
+	sameRules := g.Version >= event.ClusterVersionStranded && c.hasCurrentSchemas(g)
 	return g.Live > 0 && c.HasErased(g) && sameRules
 }
 

@@ -9,7 +9,47 @@ import (
 
 // A schema with an upcast changes how the events of a type are read. A projection that has folded
 // no such event would get the same rows if it were rebuilt. So it keeps its rows, and uses the new
-// schema for later events.
+// schema for later events. So does a projection that skips the upcast; see Projection.skips.
+
+// skips reports whether p never converts events to version r, because that cannot change what its rules read. The version
+// may keep the data, or the rules may read none. Running the upcast could still fail and stop a row, so only skipping it
+// makes the kept rows equal to rebuilt ones. r may be nil.
+func (p *Projection) skips(r *schema.Registration) bool {
+	if r == nil || r.Version < event.ClusterVersionSkippedUpcasts || r.Renamed != "" {
+		return false
+	}
+	return !r.Converts() || r.KeepsData() || !p.rulesOf(r.Type).readsData
+}
+
+// lastUnskipped returns the latest version of a type, up to number, that p does not skip. It returns 0 if there is none.
+func (p *Projection) lastUnskipped(types *schema.Registry, typ string, number uint32) uint32 {
+	for p.skips(types.Registration(typ, number)) {
+		number--
+	}
+	return number
+}
+
+// payloadGoal returns the version up to which g runs the upcasts for a payload of the named type.
+func (g *Generation) payloadGoal(name string) uint32 {
+	if g.IsPinned(name) {
+		return g.goal(name)
+	}
+	return g.lastUnskipped(g.types, name, g.Schemas[name])
+}
+
+// hasCurrentSchemas reports whether a generation with the definition of g would convert events as g does if it were defined now.
+func (c *Catalog) hasCurrentSchemas(g *Generation) bool {
+	current := c.Pins(g.Projection)
+	for _, versions := range []map[string]uint32{current, g.Schemas} {
+		for typ := range versions {
+			// A pending version is not in c.types, so it always counts as a difference.
+			if g.lastUnskipped(c.types, typ, current[typ]) != g.lastUnskipped(c.types, typ, g.Schemas[typ]) {
+				return false
+			}
+		}
+	}
+	return true
+}
 
 // ConvertedTypes returns the stored event types whose upcast result the pending schemas change.
 func (c *Catalog) ConvertedTypes() (types []string) {
@@ -49,7 +89,12 @@ func (c *Catalog) AffectedTypes(g *Generation) (types []string) {
 // mayChangeValues reports whether the pending schemas can reach the rules of g for a stored type. A pin admits only corrections.
 func (c *Catalog) mayChangeValues(g *Generation, stored string) bool {
 	pin, isPinned := g.pins[stored]
-	return !isPinned || slices.ContainsFunc(c.pending.Schemas, func(r *schema.Registration) bool { return c.coming.MayCorrect(r, pin) })
+	return slices.ContainsFunc(c.pending.Schemas, func(r *schema.Registration) bool {
+		if isPinned {
+			return c.coming.MayCorrect(r, pin)
+		}
+		return c.coming.Current(r.Type) == c.coming.Current(stored) && !g.skips(r)
+	})
 }
 
 // keepingRows returns a projection that uses the pending schemas from now on, and keeps its rows.

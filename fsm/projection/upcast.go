@@ -55,8 +55,8 @@ func (c *Catalog) ExtractVersion(upcast *event.Event) (version uint32, ok bool) 
 	return version, conversion.Type == upcast.Type
 }
 
-// Upcast returns e converted to the schema version that g expects. The result is e itself if no conversion is needed,
-// and a copy otherwise.
+// Upcast returns e converted to the schema version that g expects, or to an earlier one from which its rules read the same
+// (see Projection.skips). The result is e itself if no conversion is needed, and a copy otherwise.
 func (c *Catalog) Upcast(g *Generation, e *event.Event) (*event.Event, error) {
 	return c.UpcastWithin(g, e, nil)
 }
@@ -78,7 +78,7 @@ func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (_ *eve
 	if g.former[e.Type] {
 		return nil, &UnconvertedError{Type: e.Type, Renamed: g.Listed(e.Type)}
 	}
-	if e.Schema == 0 && e.ContentType == "" && g.goal(e.Type) > 1 {
+	if e.Schema == 0 && e.ContentType == "" && g.payloadGoal(e.Type) > 1 {
 		if err := c.checkUnconverted(g, e, b); err != nil {
 			return nil, err
 		}
@@ -89,7 +89,7 @@ func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (_ *eve
 // convertPayload upcasts or downcasts an event that has its payload.
 func (c *Catalog) convertPayload(g *Generation, e *event.Event, b *Budget) (*event.Event, error) {
 	if c.coming.NeedsUpcast(e.Type, e.Schema) {
-		goal := g.goal
+		goal := g.payloadGoal
 		if correction := g.CorrectionFor(e); correction.Ordinal > 0 {
 			goal = c.coming.Goal(correction.Version)
 		}
@@ -104,7 +104,7 @@ func (c *Catalog) convertPayload(g *Generation, e *event.Event, b *Budget) (*eve
 
 // checkUnconverted returns an error if the upcasts that skipped e would have changed a field that the rules of g read.
 func (c *Catalog) checkUnconverted(g *Generation, e *event.Event, b *Budget) error {
-	missed := c.coming.Conversion(e.Type, 0, true /* conforms */, g.goal)
+	missed := c.coming.Conversion(e.Type, 0, true /* conforms */, g.payloadGoal)
 	folds, guarded := g.Concerns(e.Type)
 	if missed.KeepsData() || !folds && !guarded {
 		return nil
