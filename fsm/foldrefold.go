@@ -24,9 +24,8 @@ type refolding struct {
 // removed from them, so that neither the leader nor a reader uses the generation earlier. Readers of the predecessor
 // already skip those events, so the rows are changed in place.
 func (f *Folds) refold(v *View, g *projection.Generation) error {
-	if g.Guarding() { // guards must see the change at the same position on all nodes, so decider.takeOver makes it
-		f.report(v.image, v.Position(), g)
-		return nil
+	if g.Guarding() {
+		return f.prepareRefold(v, g)
 	}
 
 	job := f.refolds[g.ID]
@@ -61,6 +60,44 @@ func (f *Folds) refold(v *View, g *projection.Generation) error {
 	return f.stepRefold(v, g, job)
 }
 
+// prepareRefold recomputes the affected rows of a generation with guards in memory. The guards must see the change at the same
+// position on all nodes, so decider.takeOver stores it. The reported progress keeps the leader from activating the generation
+// until few events remain for Apply.
+func (f *Folds) prepareRefold(v *View, g *projection.Generation) error {
+	if v.Position() < g.ID || !f.begin(g.ID) { // an earlier view may lack some of the erasures
+		return nil
+	}
+	defer f.end()
+
+	h := v.RowHistory(f.catalog, g, v.Position(), f.core.ended)
+	h.Missing = f.missing(g)
+	refold := f.preparedRefold(v.image, g)
+	if refold == nil {
+		var err error
+		if refold, err = h.NewRefold(g.ID); err != nil {
+			return err
+		}
+		f.mu.Lock()
+		f.prepared[g.ID] = &refolding{Refold: refold, of: v.image}
+		f.mu.Unlock()
+	}
+	reached, err := refold.Prepare(h)
+	if reached > 0 {
+		f.report(v.image, reached, g)
+	}
+	return err
+}
+
+// preparedRefold returns the work of prepareRefold in an image, or nil. The caller must own g, through begin or takeOver.
+func (f *Folds) preparedRefold(img *image, g *projection.Generation) *fold.Refold {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if job := f.prepared[g.ID]; job != nil && job.of == img {
+		return job.Refold
+	}
+	return nil
+}
+
 // foldShared folds a batch of new events into the records that g shares, and updates job.folded.
 func (f *Folds) foldShared(v *View, g *projection.Generation, job *refolding) error {
 	live, _ := f.catalog.Find(g.Name)
@@ -86,7 +123,7 @@ func (f *Folds) stepRefold(v *View, g *projection.Generation, job *refolding) (e
 		job.Refold, err = h.NewRefold(g.ID)
 		return err
 	}
-	pairs, _, err := job.Step(h)
+	pairs, err := job.Step(h)
 	if err != nil || len(pairs) == 0 {
 		return err
 	}

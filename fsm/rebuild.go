@@ -358,7 +358,7 @@ func (f *stateFold) takeOver(ctx context.Context, st *state, e *event.Event) err
 			Missing:    f.noteMissing,
 		}
 		if g.Refolds > 0 {
-			pairs, err := refoldGuarded(batch, f.index, e.Position-1, f.log.ReadStored)
+			pairs, err := refoldGuarded(nil, batch, f.index, e.Position-1, f.log.ReadStored)
 			if err != nil {
 				return err
 			}

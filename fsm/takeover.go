@@ -59,7 +59,8 @@ func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]i
 	}
 	if g.Refolds > 0 {
 		d.folds.noteRefolding(g)
-		pairs, err := refoldGuarded(batch, d.core.image.index, d.next()-1, func(position uint64) (event.Event, error) {
+		prepared := d.folds.preparedRefold(d.core.image, g)
+		pairs, err := refoldGuarded(prepared, batch, d.core.image.index, d.next()-1, func(position uint64) (event.Event, error) {
 			if position > d.state.position {
 				return d.frame.events[position-d.state.position-1], nil
 			}
@@ -96,10 +97,15 @@ func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]i
 
 // refoldGuarded returns the changes that remove erased events from the records that a generation with guards shares with
 // its predecessor. They must go into the overlay, because entries that are replayed after a crash need the old rows.
-func refoldGuarded(b fold.Batch, x *index.Index, through uint64, read func(uint64) (event.Event, error)) ([]index.Pair, error) {
+//
+// prepared is nil if the node has had no time for Folds.prepareRefold, as in a replay after a restart.
+func refoldGuarded(prepared *fold.Refold, b fold.Batch, x *index.Index, through uint64, read func(uint64) (event.Event, error)) ([]index.Pair, error) {
 	h := fold.History{Batch: b, Records: x, Through: through, Streams: x.View(through), Read: read}
 	defer h.Streams.Close()
-	return h.RefoldAll()
+	if prepared == nil {
+		return h.RefoldAll()
+	}
+	return prepared.Finish(&h)
 }
 
 // takeOverLog is the number of positions after which a node that is far behind logs its progress in

@@ -58,7 +58,7 @@ func EraseCommand(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *p
 	defer v.Close()
 	body := event.ProjectionDefined{Engine: g.Engine, Version: m.ClusterVersion(), Replaces: g.ID}
 	history := v.RowHistory(c, g, v.Position(), ctx.Err)
-	onlyAffectedRows, err := history.WorthRefolding(c.Erased(g.Name))
+	onlyAffectedRows, err := history.WorthRefolding(c.Erased(g.Name), m.ClusterVersion())
 	if err != nil {
 		return event.Command{}, err
 	}

@@ -13,12 +13,27 @@ import (
 
 // Refold removes erased events from the records that a generation shares with its predecessor. A row depends only on
 // its own events, so folding the affected rows again gives the records of a full rebuild. Refold returns the changes
-// and writes nothing. It is not safe for concurrent use, but newer events may be folded between two calls of Step.
+// and writes nothing. It is not safe for concurrent use, but newer events may be folded between two calls.
+//
+// A generation without guards stores each row as soon as it is complete (Step). One with guards must change all rows at its
+// activation (Finish), and folds most of their events beforehand (Prepare).
 type Refold struct {
-	rows    []string      // keys of the rows that remain; the first is in progress
+	rows    []refoldedRow // the rows that are not stored yet
 	unkeyed []index.Pair  // deletions of the failures without a row that erased events caused
-	at      uint64        // position up to which the first row has been folded again
-	changes index.Changes // differences between the first row's new and stored records
+
+	// Prepare works in rounds, each of which brings all rows to one position.
+	roundPosition uint64
+	roundRows     int // number of rows that have reached roundPosition
+}
+
+// refoldedRow is the progress of a Refold in one row.
+type refoldedRow struct {
+	key     string
+	at      uint64        // position up to which the row has been folded again
+	changes index.Changes // differences between the row's new and stored records
+
+	firstPosition   uint64 // position of the row's first event
+	releasePosition uint64 // the last release of deletions when that event was folded
 }
 
 // History provides the events and records that a Refold reads. Batch.Store and Batch.Log are not used.
@@ -41,47 +56,107 @@ func Refolded(rows Source, g *projection.Generation) (uint64, error) {
 }
 
 // RefoldAll returns all changes of a Refold at once.
-func (h *History) RefoldAll() (all []index.Pair, err error) {
+func (h *History) RefoldAll() ([]index.Pair, error) {
 	r, err := h.NewRefold(h.Generation.ID)
 	if err != nil {
 		return nil, err
 	}
-	for {
-		pairs, done, err := r.Step(h)
-		all = append(all, pairs...)
-		if err != nil || done {
-			return all, err
-		}
-	}
+	return r.Finish(h)
 }
 
 // Step folds up to about BatchEvents events. If that completes a row, it returns the row's changes, which the caller
 // must store atomically before it folds newer events. The changes of the last step record the completion.
-func (r *Refold) Step(h *History) (pairs []index.Pair, done bool, err error) {
-	keys := KeysOf(h.Generation)
-	done = len(r.rows) == 0
-	if done {
-		pairs, err = withoutUnkeyed(h.Generation, r.unkeyed, h.Records)
-		pairs = append(pairs, index.Pair{Key: keys.Prefix(refoldedPrefix), Value: encodeCursor(h.Generation.ID)})
-	} else {
-		if err := r.foldPage(h, r.rows[0]); err != nil || r.at < h.Through {
-			return nil, false, err
-		}
-		pairs, err = entryChanges(h.Generation, h.Records, r.changes.Pairs)
-		pairs = append(r.changes.Pairs, pairs...)
-		r.rows = r.rows[1:]
-		r.at = 0
-		r.changes = index.Changes{}
+func (r *Refold) Step(h *History) ([]index.Pair, error) {
+	if len(r.rows) == 0 {
+		return r.Finish(h)
 	}
-	// The stored cursor may precede events that did not change the old row but are part of the new one.
-	return append(pairs, index.Pair{Key: keys.Cursor(), Value: encodeCursor(h.Through)}), done, err
+	row := &r.rows[0]
+	if _, err := row.foldPage(h); err != nil || row.at < h.Through {
+		return nil, err
+	}
+	pairs, err := row.appendChanges(nil, h)
+	*row = refoldedRow{} // frees the changes
+	r.rows = r.rows[1:]
+	return append(pairs, h.cursor()), err
 }
 
-// foldPage folds the next events of a row, and adds the records that differ from the stored ones to r.changes.
-func (r *Refold) foldPage(h *History, key string) error {
+// Prepare folds up to about BatchEvents events, and keeps the changes in memory. If that completes a round, it returns the
+// position that all rows have reached. Otherwise it returns 0.
+func (r *Refold) Prepare(h *History) (reached uint64, err error) {
+	if r.roundRows == 0 && (len(r.rows) == 0 || r.rows[0].at >= r.roundPosition) {
+		r.roundPosition = h.Through
+	}
+	for work := 0; r.roundRows < len(r.rows); work++ {
+		if work >= BatchEvents {
+			return 0, nil
+		}
+		row := &r.rows[r.roundRows]
+		events, err := row.foldPage(h)
+		if err != nil {
+			return 0, err
+		}
+		work += events
+		if row.at >= r.roundPosition {
+			r.roundRows++
+		}
+	}
+	r.roundRows = 0
+	return r.roundPosition, nil
+}
+
+// Finish folds the remaining events, and returns the changes of all rows with the record of the completion. The records that
+// result do not depend on earlier calls of Prepare. If the caller does not store the changes, r remains usable.
+func (r *Refold) Finish(h *History) (all []index.Pair, err error) {
+	for i := range r.rows {
+		row := &r.rows[i]
+		for more := true; more; more = row.at < h.Through {
+			if _, err := row.foldPage(h); err != nil {
+				return nil, err
+			}
+		}
+		if all, err = row.appendChanges(all, h); err != nil {
+			return nil, err
+		}
+	}
+	unkeyed, err := withoutUnkeyed(h.Generation, r.unkeyed, h.Records)
+	completion := index.Pair{Key: KeysOf(h.Generation).Prefix(refoldedPrefix), Value: encodeCursor(h.Generation.ID)}
+	return append(append(all, unkeyed...), completion, h.cursor()), err
+}
+
+// cursor must be stored with each row, because the stored cursor may precede events that did not change the old row but are
+// part of the new one.
+func (h *History) cursor() index.Pair {
+	return index.Pair{Key: KeysOf(h.Generation).Cursor(), Value: encodeCursor(h.Through)}
+}
+
+// appendChanges appends the changes of a complete row and of its index entries to pairs.
+func (r *refoldedRow) appendChanges(pairs []index.Pair, h *History) ([]index.Pair, error) {
+	entries, err := entryChanges(h.Generation, h.Records, r.changes.Pairs)
+	return append(append(pairs, r.changes.Pairs...), entries...), err
+}
+
+// isOutdated reports whether r.changes may contain snapshots of a deleted stream that DropKept has since removed from the disk.
+func (r *refoldedRow) isOutdated(h *History) bool {
+	return h.Generation.ByStream() && h.Deletions.LastRelease() > r.releasePosition && h.Deletions.Deleted(r.firstPosition)
+}
+
+// foldPage folds the next events of the row, if there are any, and adds the records that differ from the stored ones to
+// r.changes. It returns the number of events.
+func (r *refoldedRow) foldPage(h *History) (events int, err error) {
+	if r.isOutdated(h) {
+		*r = refoldedRow{key: r.key}
+	}
+	if r.at >= h.Through {
+		return 0, nil
+	}
+	key := r.key
 	page, err := h.page(key, r.at)
 	if err != nil {
-		return err
+		return 0, err
+	}
+	if r.at == 0 && len(page.positions) > 0 {
+		r.firstPosition = page.positions[0]
+		r.releasePosition = h.Deletions.LastRelease()
 	}
 
 	keys := KeysOf(h.Generation)
@@ -100,15 +175,15 @@ func (r *Refold) foldPage(h *History, key string) error {
 			})
 		}
 		if err := h.foldAt(rows, p); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	r.at = page.through
-	return r.addDifferent(h.Records, rows.Changes.Pairs)
+	return len(page.positions), r.addDifferent(h.Records, rows.Changes.Pairs)
 }
 
 // addDifferent adds the pairs that change a record to r.changes. Most records of a long row stay the same.
-func (r *Refold) addDifferent(records Records, pairs []index.Pair) error {
+func (r *refoldedRow) addDifferent(records Records, pairs []index.Pair) error {
 	slices.SortFunc(pairs, func(x, y index.Pair) int { return bytes.Compare(x.Key, y.Key) })
 	keys := make([][]byte, len(pairs))
 	for i, p := range pairs {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"cairn/event"
 	"cairn/fsm/index"
 )
 
@@ -12,9 +13,11 @@ import (
 // which way is cheaper.
 
 const (
-	// maxRefoldGuarded limits the events that are folded again for a projection with guards, because Apply waits.
+	// maxRefoldGuarded limits the affected rows of a projection with guards, because Apply visits each of them. Before
+	// event.ClusterVersionPreparedRefolds it limits their events, because Apply may have to fold them all.
 	maxRefoldGuarded = 10_000
-	// maxRefoldRow limits the events of one row, because its changed snapshots stay in memory until it is complete.
+	// maxRefoldRow limits the events of one row, because its changed snapshots stay in memory until it is complete. With guards,
+	// it limits those of all rows together.
 	maxRefoldRow = 250_000
 	// A rebuild reads sequentially, so it is preferred if more than one event in refoldShare must be folded again.
 	refoldShare = 8
@@ -29,6 +32,7 @@ func (h *History) NewRefold(through uint64) (*Refold, error) {
 		return nil, err
 	}
 
+	var keys []string
 	var unknownKeys []uint64 // events whose keys cannot be computed any more
 	for _, position := range h.Erasures.Between(after, through) {
 		e, err := h.Read(position)
@@ -51,35 +55,43 @@ func (h *History) NewRefold(through uint64) (*Refold, error) {
 		case err != nil:
 			return nil, err
 		case g.ByStream():
-			refold.rows = append(refold.rows, e.Stream)
+			keys = append(keys, e.Stream)
 		case folded.Erased:
 			unknownKeys = append(unknownKeys, position)
 		case !ChangesNoRow(g, folded.Type) || h.Catalog.Coming().NeedsUpcast(folded.Type, folded.Schema):
-			refold.rows = append(refold.rows, h.Catalog.KeysOf(g, folded)...)
+			keys = append(keys, h.Catalog.KeysOf(g, folded)...)
 		}
 	}
 	if len(unknownKeys) > 0 {
-		err = cmp.Or(refold.search(h, eventPrefix, unknownKeys), refold.search(h, failurePrefix, unknownKeys))
+		for _, kind := range []byte{eventPrefix, failurePrefix} {
+			found, err := h.search(kind, unknownKeys)
+			if err != nil {
+				return nil, err
+			}
+			keys = append(keys, found...)
+		}
 	}
-	slices.Sort(refold.rows)
-	refold.rows = slices.Compact(refold.rows)
-	return refold, err
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		refold.rows = append(refold.rows, refoldedRow{key: key})
+	}
+	return refold, nil
 }
 
-// search adds the rows that have an event or failure record at one of the ascending positions. It reads all records of
+// search returns the keys of the rows with an event or failure record at one of the ascending positions. It reads all records of
 // that kind, which is necessary only on a node that missed the erasure until its payloads were released.
-func (r *Refold) search(h *History, kind byte, positions []uint64) error {
+func (h *History) search(kind byte, positions []uint64) (keys []string, err error) {
 	var from []byte
 	for {
 		pairs, _, _, err := h.Records.Rows(KeysOf(h.Generation).Prefix(kind), from, BatchEvents, nil)
 		err = cmp.Or(err, h.Stop())
 		if err != nil || len(pairs) == 0 {
-			return err
+			return keys, err
 		}
 		for i := range pairs {
 			key, position := recordOf(&pairs[i])
 			if _, found := slices.BinarySearch(positions, position); found && key != "" {
-				r.rows = append(r.rows, key)
+				keys = append(keys, key)
 			}
 		}
 		from = append(slices.Clone(pairs[len(pairs)-1].Key), 0)
@@ -88,7 +100,7 @@ func (r *Refold) search(h *History, kind byte, positions []uint64) error {
 
 // WorthRefolding reports whether the erasures up to position through should be applied to the live generation's records
 // by a Refold rather than by a rebuild.
-func (h *History) WorthRefolding(through uint64) (bool, error) {
+func (h *History) WorthRefolding(through uint64, clusterVersion uint32) (bool, error) {
 	refold, err := h.NewRefold(through)
 	if err != nil {
 		return false, err
@@ -102,12 +114,18 @@ func (h *History) WorthRefolding(through uint64) (bool, error) {
 
 	budget := max(maxRefoldRow, int(h.Through/refoldShare))
 	if h.Generation.Guarding() {
-		budget = maxRefoldGuarded
+		budget = maxRefoldRow
+		if clusterVersion < event.ClusterVersionPreparedRefolds {
+			budget = maxRefoldGuarded
+		}
+		if len(refold.rows) > maxRefoldGuarded {
+			return false, nil
+		}
 	}
-	for _, key := range refold.rows {
+	for _, row := range refold.rows {
 		events := 0
 		for page := (rowPage{}); page.through < h.Through; {
-			page, err = h.page(key, page.through)
+			page, err = h.page(row.key, page.through)
 			events += len(page.positions)
 			if err != nil || events > min(budget, maxRefoldRow) {
 				return false, err

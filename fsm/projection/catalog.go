@@ -108,7 +108,9 @@ func (c *Catalog) With(e *event.Event) (*Catalog, error) { return c.withEvent(e,
 
 // Replay is With for an event that is already in the log. It compiles a definition only if the catalog needs its expressions,
 // which is rare, so replaced definitions cost little. Call Compile after the last event.
-func (c *Catalog) Replay(e *event.Event) (*Catalog, error) { return c.withEvent(e, false /* compiles */) }
+func (c *Catalog) Replay(e *event.Event) (*Catalog, error) {
+	return c.withEvent(e, false /* compiles */)
+}
 
 // Compile compiles the current definitions, if Replay has not.
 func (c *Catalog) Compile() error {
