@@ -207,6 +207,6 @@ check: export TEST_PART := all
 check: lint test race ## run the linters, the tests and the race detector
 
 clean: ## delete bin/, dist/, and the output of tests and benchmarks
-	rm -rf bin dist .cairn-bench .cairn-bench-peers .cairn-bench-peers-report .cairn-bench-restore .cairn-bench-scale .cairn-bench-scale-report .cairn-smoke jepsen-report torture-report cairn-drill-*.html
+	rm -rf bin dist .cairn-bench .cairn-bench-peers .cairn-bench-peers-report .cairn-bench-restore .cairn-bench-scale .cairn-bench-scale-report .cairn-bench-tenants .cairn-smoke jepsen-report torture-report cairn-drill-*.html
 	$(if $(LINK_CACHE),rm -f '$(LINK_CACHE)'/*.linked*)
 	go clean -testcache

@@ -3,7 +3,6 @@
 package local
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,11 +10,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"cairn/internal/launch"
 )
@@ -151,20 +150,13 @@ func Ready(ctx context.Context, nodes []*Node) error {
 
 // CPUTime returns the CPU time that a process has used so far. It requires Linux.
 func CPUTime(pid int) (time.Duration, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
+	// This is the clock ID of clock_getcpuclockid(3). /proc has a resolution of only 10 ms.
+	const schedulerClock = 2
+	var used unix.Timespec
+	if err := unix.ClockGettime(int32(^pid<<3|schedulerClock), &used); err != nil {
+		return 0, fmt.Errorf("read the CPU time of process %d: %w", pid, err)
 	}
-	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // the name before may have spaces
-	used := time.Duration(0)
-	for _, field := range fields[11:13] { // utime and stime, in hundredths of a second
-		n, err := strconv.ParseInt(field, 10, 64)
-		if err != nil {
-			return 0, err
-		}
-		used += time.Duration(n) * 10 * time.Millisecond
-	}
-	return used, nil
+	return time.Duration(used.Nano()), nil
 }
 
 // OwnCPUTime returns the CPU time that this program has used so far.

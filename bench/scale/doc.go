@@ -27,5 +27,16 @@
 //	go run ./bench/scale archive -events 20000000
 //	go run ./bench/scale restore
 //
-// Measurements that read /proc or drop the page cache work on Linux only.
+// The subcommand tenants measures whether one tenant pays for the others. For each binary, it builds the application of
+// docs/tenants.md on one node with 500 tenants, and on another with 5,000. Each tenant has a token, an expiry rule, ten
+// chores of two events each, a session and four pending timers. For every 50 tenants there are 20 live pages, one finished
+// erasure and one superseded projection definition. It uses only requests that release 0.8 accepts.
+//
+//	go run ./bench/scale tenants -bin OLD/cairn-node,bin/cairn-node
+//
+// The nodes then run in turns, one at a time, each from a fresh copy of its data. The table shows the median CPU time of the
+// node, from the start of an action until the node is quiet again, so it includes background work. An expiry takes one to two
+// seconds, and includes the idling during that time. A wrong response fails the run.
+//
+// Measurements that read /proc or the CPU time, or drop the page cache, work on Linux only.
 package main
