@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -66,6 +67,18 @@ func (w *twins) redefine() (refolds int) {
 		}
 	}
 	return refolds
+}
+
+// awaitPrepared waits until the background goroutine has caught up with the guarded generations that are not live yet.
+func (w *twins) awaitPrepared() {
+	for _, g := range w.m.Catalog().Generations() {
+		isPrepared := func() bool { return w.m.Folds().Folded(g.ID).Position == w.m.Position() }
+		for deadline := time.Now().Add(time.Minute); g.Live == 0 && g.Guarding() && !isPrepared(); runtime.Gosched() {
+			if time.Now().After(deadline) {
+				w.t.Fatalf("projection %s has not caught up", g.Name)
+			}
+		}
+	}
 }
 
 // activate activates all pending projection builds, in one entry that begins with the given commands.
@@ -187,6 +200,9 @@ func TestRefold_EqualsRebuild(t *testing.T) {
 			func() { liveRecords(t, w.m) },
 			func() { w.eraseAny(t) },
 			func() { refolds += w.redefine() },
+			w.awaitPrepared,
+			func() { w.apply(anyPayment(t), anyPayment(t)) },
+			func() { AnyDeletion(t, w.l, w.m, "a-1", "a-2", "b-1") },
 		}
 		for _, step := range slices.Repeat(steps, rapid.IntRange(2, 5).Draw(t, "rounds")) {
 			if rapid.IntRange(0, 2).Draw(t, "skipped") != 2 {
@@ -253,7 +269,7 @@ func TestRefold_OrRebuild(t *testing.T) {
 	}{
 		"older nodes":        {event.ClusterVersionRefolds - 1, 1, 0},
 		"short row":          {event.ClusterVersionRefolds, 1, 1},
-		"too long for Apply": {event.ClusterVersionRefolds, 10_001, 0},
+		"too long for Apply": {event.ClusterVersionPreparedRefolds - 1, 10_001, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t, test.version)
@@ -264,6 +280,74 @@ func TestRefold_OrRebuild(t *testing.T) {
 				t.Errorf("%d generations refold, want %d", got, test.refolds)
 			}
 		})
+	}
+}
+
+// A long row with guards is recomputed in the background. Its guards use the old row until the activation, and Apply then folds
+// only the events that have arrived since.
+func TestRefold_LongGuardedRow(t *testing.T) {
+	const events = 10_100
+	w := newTwins(t, event.ClusterVersionNewest)
+	defer w.m.Close()
+	Define(t, w.l, w.m, "account", AccountDefinition)
+	first := w.deposits("a-1", events)
+	w.apply(Erasing(t, w.m, first+99)) // a deposit of 100
+	if got := w.redefine(); got != 1 {
+		t.Fatalf("%d generations refold, want 1", got)
+	}
+	w.awaitPrepared()
+
+	withdraw := func(amount int) event.Command { return Appended(Amount("a-1", "Withdrawn", fmt.Sprint(amount))) }
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	outcomes := Outcomes(t, w.m, []*raft.Log{w.l.Add(withdraw(events*(events+1)/2-150), Enforced(t, w.m, "account"), withdraw(51), withdraw(50))})
+	runtime.ReadMemStats(&after)
+	for i, want := range []event.OutcomeCode{event.Accepted, event.Accepted, event.GuardFailed, event.Accepted} {
+		if outcomes[i].Code != want {
+			t.Errorf("command %d: got %+v, want %v", i, outcomes[i], want)
+		}
+	}
+	if allocations := after.Mallocs - before.Mallocs; allocations >= events {
+		t.Errorf("the activation took %d allocations, want fewer than one for each of the row's %d events", allocations, events)
+	}
+	w.expectRebuilt()
+}
+
+// A prepared refold does not bring back the snapshots of a row whose stream was removed from the disk meanwhile.
+func TestRefold_StreamRemovedAfterPreparation(t *testing.T) {
+	w := newTwins(t, event.ClusterVersionNewest)
+	defer w.m.Close()
+	Define(t, w.l, w.m, "account", AccountDefinition)
+	w.apply(Erasing(t, w.m, w.deposits("a-1", 2*fold.KeepEvents)))
+	w.redefine()
+	w.awaitPrepared()
+	Deleted(t, w.l, w.m, removal.DeleteTarget{Stream: "a-1"})
+	if !Release(t, w.l, w.m, func() {}) {
+		t.Fatal("the deletion was not released")
+	}
+	w.activate()
+
+	row, err := fold.NewReader(w.m.State(), w.m.Catalog().Newest("account")).Checkpoint("a-1", w.m.Deletions().Newest()-1)
+	if err != nil || row.State != nil {
+		t.Errorf("the deleted row has the snapshot %s, %v; want none", row.State, err)
+	}
+}
+
+// A first schema does not change how events are read, so the next erasure still needs no rebuild.
+func TestRefold_AfterFirstSchema(t *testing.T) {
+	for version, want := range map[uint32]int{event.ClusterVersionSkippedUpcasts - 1: 0, event.ClusterVersionSkippedUpcasts: 1} {
+		w := newTwins(t, version)
+		defer w.m.Close()
+		Define(t, w.l, w.m, "account", AccountDefinition)
+		first := w.deposits("a-1", 3)
+		PutSchema(t, w.l, w.m, "Unused", 1, FirstSchema)
+		PutSchema(t, w.l, w.m, "Deposited", 1, FirstSchema)
+		w.apply(Erasing(t, w.m, first))
+		if got := w.redefine(); got != want {
+			t.Errorf("cluster version %d: %d generations refold, want %d", version, got, want)
+		}
+		w.activate()
+		w.expectRebuilt()
 	}
 }
 

@@ -32,6 +32,14 @@ func (p *Pending) Converts(g *Generation) bool {
 	return slices.ContainsFunc(p.Schemas, func(r *schema.Registration) bool { return r.Converts() && g.folds(r.Type) })
 }
 
+// Reaches is like Converts, but ignores the upcasts that g skips because its rules read no data.
+func (p *Pending) Reaches(g *Generation) bool {
+	return slices.ContainsFunc(p.Schemas, func(r *schema.Registration) bool {
+		isIgnored := g.skips(r) && !g.rulesOf(r.Type).readsData
+		return r.Converts() && g.folds(r.Type) && !isIgnored
+	})
+}
+
 // KeepsData reports whether no pending schema changes the data of stored events.
 func (p *Pending) KeepsData() bool {
 	return !slices.ContainsFunc(p.Schemas, func(r *schema.Registration) bool { return r.Converts() && !r.KeepsData() })

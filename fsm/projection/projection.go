@@ -30,8 +30,8 @@ type Projection struct {
 	pins  map[string]schema.Version // the pinned version, by each name of its type
 }
 
-// source is the part of a Projection that depends only on its definition and engine. It is immutable, so the generations of
-// an unchanged definition share it.
+// source is the part of a Projection that depends only on its definition and engine. The generations of an unchanged
+// definition share it.
 type source struct {
 	def      *Definition
 	engine   int
@@ -39,7 +39,10 @@ type source struct {
 	byStream bool
 	indexes  []*Index
 	init     expr.Value
-	compile  func() (*code, error) // compiles the expressions on its first call
+
+	once     sync.Once // guards the results of compile
+	compiled *code
+	err      error
 }
 
 // code holds the compiled expressions of a definition.
@@ -105,8 +108,13 @@ func newSource(d *Definition, engine int, text []byte) (s *source, err error) {
 	if s.indexes, err = compileIndexes(d.Indexes); err != nil {
 		return nil, err
 	}
-	s.compile = sync.OnceValues(func() (*code, error) { return compileExpressions(d, engine) })
 	return s, nil
+}
+
+// compile compiles the expressions on its first call.
+func (s *source) compile() (*code, error) {
+	s.once.Do(func() { s.compiled, s.err = compileExpressions(s.def, s.engine) })
+	return s.compiled, s.err
 }
 
 // code returns the compiled expressions. Only Catalog.Replay defers their compilation, for definitions that have compiled

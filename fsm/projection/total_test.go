@@ -25,7 +25,7 @@ func TestCatalog_TotalSizeLimit(t *testing.T) {
 	}
 	n := 0
 	for ; c.CheckTotal(parse(n)) == nil; n++ {
-		next, err := c.define(defined(n), uint64(n+1))
+		next, err := c.define(defined(n), uint64(n+1), true /* compiles */)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -34,7 +34,7 @@ func TestCatalog_TotalSizeLimit(t *testing.T) {
 	if n != maxDefinitions/(MaxDefinition-1000) {
 		t.Errorf("there was room for %d", n)
 	}
-	c, err := c.define(defined(n), uint64(n+1)) // an existing log may exceed the limit
+	c, err := c.define(defined(n), uint64(n+1), true /* compiles */) // an existing log may exceed the limit
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -149,7 +149,7 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 		g := c.Newest(name)
 		proposed := successor(m, next, name)
 		wanted := all || g.Guarding()
-		if !wanted || !pending.Converts(proposed) {
+		if !wanted || !pending.Reaches(proposed) {
 			continue
 		}
 
