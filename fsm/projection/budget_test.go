@@ -82,7 +82,7 @@ func TestBudget_Upcasts(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		catalog, g := &Catalog{coming: types}, &Generation{Projection: new(Projection), Schemas: map[string]uint32{"T": 2}}
+		catalog, g := &Catalog{coming: types}, &Generation{Projection: &Projection{types: schema.Empty()}, Schemas: map[string]uint32{"T": 2}}
 		for range 2 {
 			b, failed := NewBudget(), -1
 			for i := 0; i < 10_000 && failed < 0; i++ {
