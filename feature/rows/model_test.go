@@ -208,7 +208,8 @@ func compareWithFold(t *rapid.T, machines ...*Node) {
 // Each schema from anySchemaStep adds one to the amount.
 func upcasted(t *rapid.T, g *projection.Generation, e event.Event) (event.Event, bool) {
 	more := int(g.Schemas[e.Type]) - int(e.Schema)
-	if more <= 0 {
+	readsNoData := g.Name == "open" && e.Type == "Other" // the projection then skips the upcast, which therefore cannot fail
+	if more <= 0 || readsNoData {
 		return e, true
 	}
 	var data map[string]any
