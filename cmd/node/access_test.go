@@ -61,7 +61,7 @@ func TestProcess_Auth(t *testing.T) {
 	if err := json.Unmarshal(a.body, &made); err != nil || a.status != http.StatusCreated {
 		t.Fatalf("create a token: %s, %v", a, err)
 	}
-	definition := `{"match":{"category":"invoice"},"init":{"n":0},"when":{"T":"{'n': state.n + 1}"},"guards":{"T":[{"rule":"state.n < 1000"}]}}`
+	definition := `{"match":{"category":"invoice"},"init":{"n":0},"when":{"T":"{'n': state.n + 1, 'size': size(event.data)}"},"guards":{"T":[{"rule":"state.n < 1000"}]}}`
 	if a := c.nodes[2].asOperator(operator, "PUT", "/v1/projections/sums", definition); a.status >= 300 {
 		t.Fatalf("define a projection: %s", a)
 	}
@@ -83,7 +83,8 @@ func TestProcess_Auth(t *testing.T) {
 	})
 
 	// Registering a schema makes the nodes rebuild the projection, which they must be able to do without a token.
-	if a := c.nodes[2].asOperator(operator, "PUT", "/v1/types/T/schemas/1", `{"schema":{"type":"string"},"upcast":"data","examples":[{"old":"x","new":"x"}]}`); a.status >= 300 {
+	const schema = `{"schema":{"type":"string"},"upcast":"data + 'y'","examples":[{"old":"x","new":"xy"}]}`
+	if a := c.nodes[2].asOperator(operator, "PUT", "/v1/types/T/schemas/1", schema); a.status >= 300 {
 		t.Fatalf("register a schema: %s", a)
 	}
 	eventually.True(t, "the schema does not come into force", func() bool {

@@ -24,7 +24,7 @@ func TestRelease_BlockedRedefinition(t *testing.T) {
 		t.Fatalf("status of the redefinition = %d, want 202", got)
 	}
 	release := func() (status api.ReleaseStatus) {
-		const body = `{"steps":[{"kind":"schema","name":"B","number":1,"definition":{"schema":{},"upcast":"data","examples":[{"old":{},"new":{}}]}}]}`
+		const body = `{"steps":[{"kind":"schema","name":"B","number":1,"definition":{"schema":{},"upcast":"{}","examples":[{"old":{},"new":{}}]}}]}`
 		if got := w.Ask(t, "POST", "/v1/releases", body, &status); got != 202 {
 			t.Fatalf("status of the release = %d, want 202", got)
 		}

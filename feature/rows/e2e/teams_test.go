@@ -40,7 +40,7 @@ func TestSchema_ActivatesDespiteBlockedTeamChange(t *testing.T) {
 	w.Define("persons", fmt.Sprintf(guarded, "event.stream"))
 	w.Name("Publica", "customer:8", 1)
 	propose(rows.DefineCommand(w.Machine(), "persons", fmt.Appendf(nil, guarded, "event.data.nowhere"))) // the API would reject this definition
-	const schema = `{"schema":{"required":["name"]},"upcast":"data","examples":[{"old":{"name":"a"},"new":{"name":"a"}}]}`
+	const schema = `{"schema":{"required":["name"]},"upcast":"{'name': data.name}","examples":[{"old":{"name":"a"},"new":{"name":"a"}}]}`
 	w.Ask(t, "PUT", "/v1/types/Named/schemas/1?stop_rows=true", schema, nil)
 	eventually.True(t, "the schema to be abandoned, because the projection is no team's yet", func() bool {
 		return w.Machine().Catalog().Coming().Newest("Named") == 0

@@ -56,7 +56,7 @@ func TestErase_CompletesDespiteBlockedDefinition(t *testing.T) {
 			}
 			eventually.True(t, "the definition to be blocked", blocked)
 			if category == "company" {
-				const schema = `{"schema":{"required":["name"]},"upcast":"data","examples":[{"old":{"name":"a"},"new":{"name":"a"}}]}`
+				const schema = `{"schema":{"required":["name"]},"upcast":"{'name': data.name}","examples":[{"old":{"name":"a"},"new":{"name":"a"}}]}`
 				if code := w.Ask(t, "PUT", "/v1/types/Named/schemas/1?stop_rows=true", schema, nil); code != 202 && code != 422 {
 					t.Fatalf("status of the schema = %d, want 202 or 422", code)
 				}
@@ -107,7 +107,7 @@ func TestSchema_ActivatesDespiteBlockedFirstDefinition(t *testing.T) {
 		return status.Blocked != nil && status.State != api.StateLive
 	}
 	eventually.True(t, "the definition to be blocked", blocked)
-	const schema = `{"schema":{"required":["name"]},"upcast":"data","examples":[{"old":{"name":"a"},"new":{"name":"a"}}]}`
+	const schema = `{"schema":{"required":["name"]},"upcast":"{'name': data.name}","examples":[{"old":{"name":"a"},"new":{"name":"a"}}]}`
 	if code := w.Ask(t, "PUT", "/v1/types/Named/schemas/1?stop_rows=true", schema, nil); code >= 300 {
 		t.Fatalf("schema: status %d", code)
 	}
