@@ -32,13 +32,13 @@ func devNodes(dir string) (all []launch.Node) {
 // with the nodes' URLs when all are ready. Each node logs to a file next to its data directory. Environment variables
 // apply as in Main.
 func Dev(ctx context.Context, version, dir string, stderr io.Writer, up func(urls []string)) error {
-	return dev(ctx, version, devNodes(dir), stderr, up)
+	return dev(ctx, version, devNodes(dir), os.Getenv, stderr, up)
 }
 
-func dev(ctx context.Context, version string, all []launch.Node, stderr io.Writer, up func(urls []string)) error {
+func dev(ctx context.Context, version string, all []launch.Node, getenv func(string) string, stderr io.Writer, up func(urls []string)) error {
 	var configs []*Config
 	for _, n := range all {
-		c, err := devConfig(n, all)
+		c, err := devConfig(n, all, getenv)
 		if err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func dev(ctx context.Context, version string, all []launch.Node, stderr io.Write
 
 // devConfig returns the configuration of node n in a development cluster. It is built from flags, so that environment
 // variables cannot override them.
-func devConfig(n launch.Node, all []launch.Node) (*Config, error) {
+func devConfig(n launch.Node, all []launch.Node, getenv func(string) string) (*Config, error) {
 	for _, address := range []string{n.HTTP, n.Raft, n.Gossip} {
 		if err := launch.Probe(address, address == n.Gossip); errors.Is(err, syscall.EADDRINUSE) {
 			return nil, fmt.Errorf("%s is in use: is a cluster of 'cairn dev' or 'make run' running already?", address)
@@ -89,7 +89,7 @@ func devConfig(n launch.Node, all []launch.Node) (*Config, error) {
 	for _, other := range all {
 		join = append(join, other.Gossip)
 	}
-	cmd, err := parseCommand(n.Args(len(all), join), os.Getenv)
+	cmd, err := parseCommand(n.Args(len(all), join), getenv)
 	return &cmd.config, err
 }
 

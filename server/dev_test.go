@@ -22,9 +22,9 @@ func TestDev(t *testing.T) {
 	for round := range 2 {
 		ctx, cancel := context.WithCancel(t.Context())
 		var seen string
-		err := dev(ctx, "v0", nodes, os.Stderr, func(urls []string) {
+		err := dev(ctx, "v0", nodes, os.Getenv, os.Stderr, func(urls []string) {
 			defer cancel()
-			if again := dev(ctx, "v0", nodes, io.Discard, nil); again == nil || !strings.Contains(again.Error(), "is in use") {
+			if again := dev(ctx, "v0", nodes, os.Getenv, io.Discard, nil); again == nil || !strings.Contains(again.Error(), "is in use") {
 				t.Errorf("a second one beside it: %v", again)
 			}
 			if round == 0 {

@@ -22,5 +22,5 @@ func DevSingle(ctx context.Context, version, dir string, stderr io.Writer, up fu
 	if err != nil {
 		return err
 	}
-	return dev(ctx, version, []launch.Node{n}, stderr, func(urls []string) { up(urls[0]) })
+	return dev(ctx, version, []launch.Node{n}, os.Getenv, stderr, func(urls []string) { up(urls[0]) })
 }

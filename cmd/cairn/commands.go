@@ -46,7 +46,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
 	}{
 		{"Write and read events:", []*cobra.Command{events.NewAppend(a), events.NewRead(a), events.NewTail(a), projections.NewState(a), projections.NewSQL(a), stream, log}},
 		{"Define rules and process events:", []*cobra.Command{projection, projections.NewSchema(a), groups, work.NewProcess(a), work.NewTimer(a), ui.NewMCP(a)}},
-		{"Run a cluster:", []*cobra.Command{node.NewDev(a), ui.NewUI(a), clusterTopic, nodeTopic, access.NewToken(a), storage.NewBackup(a), storage.NewRestore(a)}},
+		{"Run a cluster:", []*cobra.Command{node.NewDev(a, runNested), ui.NewUI(a), clusterTopic, nodeTopic, access.NewToken(a), storage.NewBackup(a), storage.NewRestore(a)}},
 		{"Help:", []*cobra.Command{newMan(a)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})

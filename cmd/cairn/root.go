@@ -32,6 +32,11 @@ func execute(ctx context.Context, a *cli.App, args []string, in io.Reader, stdou
 	return root.ExecuteContext(client.WithWarnings(ctx, warningPrinter(a.Stderr)))
 }
 
+// runNested runs a command line as a step of another command, whose global flags do not apply to it.
+func runNested(ctx context.Context, args []string, in io.Reader, stdout, stderr io.Writer) error {
+	return execute(ctx, new(cli.App), args, in, stdout, stderr)
+}
+
 // registerCompletions adds the completion of flag values if a shell asks for completions. Cobra keeps each registration,
 // and with it the command's state, in a global map, so a process that executes many command lines would never free them.
 func registerCompletions(root *cobra.Command, args []string) error {

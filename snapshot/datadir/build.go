@@ -87,6 +87,22 @@ func stateOf(fs vfs.FS, dir string) (state, error) {
 	return absent, nil
 }
 
+// Holds reports whether dir has a node's data, which may be damaged or partly restored. A single familiar name, such as
+// logs, is not enough.
+func Holds(fs vfs.FS, dir string) bool {
+	st, _ := stateOf(fs, dir) // an unreadable or foreign directory counts as absent
+	if st != begun {
+		return st != absent
+	}
+	found := 0
+	for _, name := range []string{nodeFile, "raft", "logs"} {
+		if _, err := fs.Stat(fs.PathJoin(dir, name)); err == nil {
+			found++
+		}
+	}
+	return found > 1
+}
+
 // builtHere reports whether dir is a directory that contains only names that Cairn creates.
 func builtHere(fs vfs.FS, dir string) (bool, error) {
 	st, err := fs.Stat(dir)

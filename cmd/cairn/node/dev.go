@@ -15,9 +15,9 @@ import (
 	"cairn/server"
 )
 
-func NewDev(a *cli.App) *cobra.Command {
-	var dir string
-	var single bool
+// NewDev returns the command that runs a local cluster. It calls run to create a copy with other commands.
+func NewDev(a *cli.App, run Runner) *cobra.Command {
+	var f devFlags
 	cmd := &cobra.Command{
 		Use:   "dev [--single [-- PROGRAM [ARGUMENT…]]]",
 		Short: "Start a local cluster for development or tests",
@@ -29,41 +29,77 @@ for them by default.
 
 --single starts one node on a free port and prints its address as the only line on stdout.
 For tests, specify the test command as PROGRAM. It receives the address in CAIRN_NODE. When
-it exits, the node stops and cairn exits with the same code.`,
+it exits, the node stops and cairn exits with the same code.
+
+--from starts one node with a copy of existing data: a backup or its tar file, an archive (a
+directory or s3://BUCKET/PREFIX), the output of 'cairn export --full', or the data directory of
+a stopped node. '-' reads a tar file or an export from stdin. The source is only read.
+
+In the copy, consumer groups, webhooks, timers, workflows and expiry are paused until 'cairn
+resume'. The node has a new log ID, no peers and no archive, and it ignores the CAIRN_ variables
+that could give it any. If the original requires tokens, the command creates an admin token for
+the copy, which PROGRAM receives in CAIRN_TOKEN. With --data, later starts open the same copy,
+with or without --from.`,
 		Example: `  cairn dev
   cairn dev --data ./data
-  cairn dev --single -- go test ./...`,
+  cairn dev --single -- go test ./...
+  cairn dev --from /backup/orders
+  cairn dev --from acme.ndjson --data ./acme`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 && (!single || cmd.ArgsLenAtDash() != 0) {
+			if len(args) > 0 && (!f.single || cmd.ArgsLenAtDash() != 0) {
 				return cli.Usagef(cmd, "to run a program, put it after --single --")
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a.SlowShutdown.Store(true)
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP) // also stop when the terminal is closed
 			defer stop()
-			kept := dir != ""
-			dir, err := devDirectory(dir)
-			if err != nil {
-				return err
+			f.program = args
+			if f.from != "" || f.dir != "" && holdsCopy(f.dir) {
+				return devCopy(ctx, a, run, f)
 			}
-			if !kept {
-				defer os.RemoveAll(dir)
-			}
-			switch {
-			case len(args) > 0:
-				return devProgram(ctx, a, dir, args)
-			case single:
-				return server.DevSingle(ctx, a.Version, dir, a.Stderr, func(url string) { fmt.Fprintln(a.Stdout, url) })
-			}
-			return dev(ctx, a, dir, kept)
+			return devPlain(ctx, a, f)
 		},
 	}
-	cmd.Flags().StringVar(&dir, "data", "", "keep the data in this directory (default: a temporary one, deleted on exit)")
-	cmd.Flags().BoolVar(&single, "single", false, "start one node on a free port, for tests")
-	cli.RequireValues(cmd.Flags(), "data")
+	cmd.Flags().StringVar(&f.dir, "data", "", "keep the data in this directory (default: a temporary one, deleted on exit)")
+	cmd.Flags().BoolVar(&f.single, "single", false, "start one node on a free port, for tests")
+	cmd.Flags().StringVar(&f.from, "from", "", "open a copy of this backup, archive, export or stopped node, with work paused")
+	cli.RequireValues(cmd.Flags(), "data", "from")
 	return cmd
+}
+
+// devFlags holds the flags and arguments of 'cairn dev'.
+type devFlags struct {
+	dir, from string
+	single    bool
+	program   []string
+}
+
+// devPlain runs a cluster whose log began empty.
+func devPlain(ctx context.Context, a *cli.App, f devFlags) error {
+	a.SlowShutdown.Store(true)
+	kept := f.dir != ""
+	if kept {
+		if err := checkOtherData(ctx, a, f.dir); err != nil {
+			return err
+		}
+	}
+	dir, err := devDirectory(f.dir)
+	if err != nil {
+		return err
+	}
+	if !kept {
+		defer os.RemoveAll(dir)
+	}
+	switch {
+	case len(f.program) > 0:
+		return devProgram(ctx, a, f.program, func(ctx context.Context, up func(variables ...string)) error {
+			return server.DevSingle(ctx, a.Version, dir, a.Stderr, func(url string) { up("CAIRN_NODE=" + url) })
+		})
+	case f.single:
+		return server.DevSingle(ctx, a.Version, dir, a.Stderr, func(url string) { fmt.Fprintln(a.Stdout, url) })
+	}
+	return dev(ctx, a, dir, kept)
 }
 
 // devDirectory creates dir and returns its absolute path. If dir is empty, it creates a temporary directory.

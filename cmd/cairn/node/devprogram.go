@@ -9,22 +9,24 @@ import (
 	"syscall"
 
 	"cairn/cmd/cairn/cli"
-	"cairn/server"
 )
+
+// serveFunc runs a node until ctx is done. When the node is ready, it calls up with the environment variables that select it.
+type serveFunc func(ctx context.Context, up func(variables ...string)) error
 
 // devProgram runs a program against a dedicated single node. The node stops only after the program exits, so that tests
 // can still read and append after Ctrl-C, which the terminal sends to both.
-func devProgram(ctx context.Context, a *cli.App, dir string, args []string) error {
+func devProgram(ctx context.Context, a *cli.App, args []string, serve serveFunc) error {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGHUP) // forward these, because they may be sent to this process only
 	defer signal.Stop(signals)
 	var ended error
-	err := server.DevSingle(ctx, a.Version, dir, a.Stderr, func(url string) {
+	err := serve(ctx, func(variables ...string) {
 		defer stop()
 		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Env = append(os.Environ(), "CAIRN_NODE="+url)
+		cmd.Env = append(os.Environ(), variables...)
 		cmd.Stdin = os.Stdin
 		cmd.Stdout = a.Stdout
 		cmd.Stderr = a.Stderr

@@ -280,8 +280,17 @@ func printLogs(a *cli.App, err error) error {
 		}
 		t.Row(words.Time(log.Began), words.Time(log.Time), words.Time(log.Alive), cli.Amount(words.Thousands(log.Position)), from, "--log "+log.Name)
 	}
-	return errors.Join(t.Flush(), fmt.Errorf("%s: %s. Choose a log with --log", several.Place, several.Reason))
+	return errors.Join(t.Flush(), chooseLogError{several})
 }
+
+// chooseLogError refers to the table that printLogs has printed.
+type chooseLogError struct{ several *archive.SeveralError }
+
+func (e chooseLogError) Error() string {
+	return fmt.Sprintf("%s: %s. Choose a log with --log", e.several.Place, e.several.Reason)
+}
+
+func (e chooseLogError) Unwrap() error { return e.several }
 
 // restoreNotes describes the caveats of a completed restore, such as missing events or erased data that has reappeared.
 func restoreNotes(r *backup.Restored, o *backup.RestoreOptions) string {
