@@ -3,6 +3,8 @@ package archive
 import (
 	"context"
 	"crypto/md5"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -144,6 +146,9 @@ func mayArrive(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" { // the request was never sent
 		return false
 	}
+	if errors.As(err, new(credentialsError)) || errors.As(err, new(*tls.CertificateVerificationError)) { // likewise
+		return false
+	}
 
 	status := minio.ToErrorResponse(err).StatusCode
 	refused := notImplemented(err) || tooFast(err) || status == http.StatusInsufficientStorage
@@ -237,6 +242,8 @@ func (b *Bucket) explain(ctx context.Context, err error, right string) error {
 		return fmt.Errorf("%w: %w", fs.ErrExist, err)
 	case response.Code == "InvalidObjectState":
 		return fmt.Errorf("%w: %w", ErrCold, err)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("set AWS_CA_BUNDLE to a file with the certificate of the server's CA: %w", err)
 	default:
 		if hint := b.advice(response.Code, response.StatusCode, right); hint != "" {
 			err = fmt.Errorf("%s: %w", hint, err)
@@ -247,9 +254,8 @@ func (b *Bucket) explain(ctx context.Context, err error, right string) error {
 
 // advice returns a hint for the operator on how to fix a rejected request, or "" if there is none.
 func (b *Bucket) advice(code string, status int, right string) string {
-	creds, err := b.creds.GetWithContext(nil)
 	switch {
-	case status == http.StatusForbidden && err == nil && creds.AccessKeyID == "":
+	case status == http.StatusForbidden && b.isAnonymous():
 		return "there are no credentials, such as AWS_ACCESS_KEY_ID"
 	case slices.Contains([]string{"ExpiredToken", "InvalidToken", "InvalidAccessKeyId", "SignatureDoesNotMatch"}, code):
 		if os.Getenv("AWS_ACCESS_KEY_ID") != "" {
@@ -268,6 +274,12 @@ func (b *Bucket) advice(code string, status int, right string) string {
 		return "create the bucket " + b.bucket + ", or name another"
 	}
 	return ""
+}
+
+// isAnonymous reports whether requests are unsigned because no credentials are configured.
+func (b *Bucket) isAnonymous() bool {
+	creds, err := b.creds.GetWithContext(nil)
+	return err == nil && creds.AccessKeyID == ""
 }
 
 // refused is like explain, but for delete requests. It ignores a missing file, which Google, unlike Amazon, reports as

@@ -2,12 +2,14 @@ package archive
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -26,69 +28,128 @@ func readSettings() (endpoint string, o *minio.Options, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	address, err := readEndpoint(file, profile)
+	address, _, err := readEndpoint(file, profile, "s3")
 	if err != nil {
 		return "", nil, err
 	}
-
-	u, err := url.Parse(address)
-	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
-	if !isHTTP || u.Host == "" {
-		address = address[strings.LastIndex(address, "@")+1:] // strip any password from the error message
-		return "", nil, fmt.Errorf("the endpoint %q must be a URL such as https://minio.example:9000", address)
+	u, err := parseEndpoint(cmp.Or(address, amazon))
+	if err != nil {
+		return "", nil, err
 	}
 	if strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
 		return "", nil, fmt.Errorf("the endpoint %s has more than a host and a port, which is not supported: give %s://%s, and the bucket in s3://BUCKET/PREFIX", u.Redacted(), u.Scheme, u.Host)
 	}
 
-	sources := []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}}
-	if fromMachine() {
-		sources = append(sources, &credentials.IAM{})
+	secure := u.Scheme == "https"
+	var roots *x509.CertPool
+	if secure || usesWebIdentity() {
+		if roots, err = readCABundle(profile); err != nil {
+			return "", nil, err
+		}
 	}
-	transport, err := newTransport(u.Scheme == "https")
-	return u.Host, &minio.Options{
-		Creds:     credentials.NewChainCredentials(sources),
-		Secure:    u.Scheme == "https",
-		Transport: transport,
-		Region:    cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile.Key("region").String()),
-	}, err
+	transport, err := newTransport(secure, roots)
+	if err != nil {
+		return "", nil, err
+	}
+	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile.Key("region").String())
+	role := &credentials.IAM{Region: region}
+	if usesWebIdentity() {
+		if role.Endpoint, err = readSTSEndpoint(file, profile); err != nil {
+			return "", nil, err
+		}
+	}
+	return u.Host, &minio.Options{Creds: newCredentials(role, transport), Secure: secure, Transport: transport, Region: region}, nil
 }
 
 // Settings returns the environment variables that select the object storage and locate its credentials. None is secret,
-// because an endpoint with a password is rejected.
+// because it omits an endpoint with a password.
 func Settings() map[string]string {
 	set := map[string]string{}
 	for _, name := range []string{
-		"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "AWS_REGION", "AWS_DEFAULT_REGION", "AWS_PROFILE",
-		"AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE", "AWS_EC2_METADATA_DISABLED", "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE",
+		"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL_STS", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "AWS_REGION", "AWS_DEFAULT_REGION",
+		"AWS_PROFILE", "AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE", "AWS_EC2_METADATA_DISABLED", "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE",
+		"AWS_CA_BUNDLE",
 	} {
-		if value := os.Getenv(name); value != "" {
+		value := os.Getenv(name)
+		hasPassword := strings.HasPrefix(name, "AWS_ENDPOINT_URL") && strings.Contains(value, "@")
+		if value != "" && !hasPassword {
 			set[name] = value
 		}
 	}
 	return set
 }
 
-// readEndpoint returns the object storage URL, using the same order of precedence as the AWS CLI.
-func readEndpoint(file *ini.File, profile *ini.Section) (string, error) {
+// readEndpoint returns the configured URL of a service, or "", using the same order of precedence as the AWS CLI. shared
+// is true if the setting applies to all services.
+func readEndpoint(file *ini.File, profile *ini.Section, service string) (address string, shared bool, err error) {
 	ignoreEndpoints := cmp.Or(os.Getenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), profile.Key("ignore_configured_endpoint_urls").String())
-	if ignoreEndpoints == "true" {
-		return amazon, nil
+	if strings.EqualFold(ignoreEndpoints, "true") {
+		return "", false, nil
 	}
-	address := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
-	if address != "" {
-		return address, nil
+	if address := os.Getenv("AWS_ENDPOINT_URL_" + strings.ToUpper(service)); address != "" {
+		return address, false, nil
+	}
+	if address := os.Getenv("AWS_ENDPOINT_URL"); address != "" {
+		return address, true, nil
 	}
 
-	s3Endpoint := nested(profile.Key("s3"), "endpoint_url")
+	address = nested(profile.Key(service), "endpoint_url")
 	if name := profile.Key("services").String(); name != "" {
 		section, err := file.GetSection("services " + name)
 		if err != nil {
-			return "", fmt.Errorf("the profile in AWS's configuration file has services = %s, but there is no section [services %[1]s]", name)
+			return "", false, fmt.Errorf("the profile in AWS's configuration file has services = %s, but there is no section [services %[1]s]", name)
 		}
-		s3Endpoint = cmp.Or(nested(section.Key("s3"), "endpoint_url"), s3Endpoint)
+		address = cmp.Or(nested(section.Key(service), "endpoint_url"), address)
 	}
-	return cmp.Or(s3Endpoint, profile.Key("endpoint_url").String(), amazon), nil
+	if address != "" {
+		return address, false, nil
+	}
+	return profile.Key("endpoint_url").String(), true, nil
+}
+
+// amazonS3Host matches Amazon's regional, FIPS and VPC endpoints of S3.
+var amazonS3Host = regexp.MustCompile(`(^|\.)s3([.-].*)?\.amazonaws\.com(\.cn)?$`)
+
+// readSTSEndpoint returns the URL of the token service that exchanges a web identity for credentials, or "" for Amazon's.
+// Unlike the AWS CLI, it skips a shared endpoint that belongs to Amazon S3. That host has no token service, and releases
+// up to 0.8 work with such a setting.
+func readSTSEndpoint(file *ini.File, profile *ini.Section) (string, error) {
+	address, shared, err := readEndpoint(file, profile, "sts")
+	if address == "" || err != nil {
+		return "", err
+	}
+	u, err := parseEndpoint(address)
+	if err != nil || shared && amazonS3Host.MatchString(u.Hostname()) {
+		return "", err
+	}
+	return address, nil
+}
+
+func parseEndpoint(address string) (*url.URL, error) {
+	u, err := url.Parse(address)
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
+		address = address[strings.LastIndex(address, "@")+1:] // strip any password from the error message
+		return nil, fmt.Errorf("the endpoint %q must be a URL such as https://minio.example:9000", address)
+	}
+	return u, nil
+}
+
+// readCABundle returns the certificate authorities that replace the system's, or nil if none are configured.
+func readCABundle(profile *ini.Section) (*x509.CertPool, error) {
+	path := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), profile.Key("ca_bundle").String())
+	if path == "" {
+		return nil, nil
+	}
+	bundle, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read the file that AWS_CA_BUNDLE or ca_bundle names: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(bundle) {
+		return nil, fmt.Errorf("%s, which AWS_CA_BUNDLE or ca_bundle names, contains no PEM certificate", path)
+	}
+	return roots, nil
 }
 
 // nested returns the indented setting name under key k of an AWS configuration file.
@@ -101,22 +162,9 @@ func nested(k *ini.Key, name string) string {
 	return ""
 }
 
-// fromMachine reports whether credentials may come from the platform: a token file or container endpoint specified in
-// the environment, or the instance metadata service. That service is used only if AWS_EC2_METADATA_DISABLED is "false",
-// because outside EC2 an untrusted host could respond at its address.
-func fromMachine() bool {
-	return os.Getenv("AWS_EC2_METADATA_DISABLED") == "false" ||
-		cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")) != ""
-}
-
 // readProfile returns AWS's configuration file and the chosen profile in it, both empty if there is none.
 func readProfile() (*ini.File, *ini.Section, error) {
-	path := os.Getenv("AWS_CONFIG_FILE")
-	home, err := os.UserHomeDir()
-	if path == "" && err == nil {
-		path = filepath.Join(home, ".aws", "config")
-	}
-
+	path := awsFile("AWS_CONFIG_FILE", "config")
 	file, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true}, path)
 	if errors.Is(err, fs.ErrNotExist) || path == "" {
 		file, err = ini.Empty(), nil
@@ -134,13 +182,19 @@ func readProfile() (*ini.File, *ini.Section, error) {
 
 // credentialsFile returns the file with the credentials of AWS's tools, "" if there is none.
 func credentialsFile() string {
-	path := os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
-	home, err := os.UserHomeDir()
-	if path == "" && err == nil {
-		path = filepath.Join(home, ".aws", "credentials")
-	}
+	path := awsFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")
 	if _, err := os.Stat(path); err != nil {
 		return ""
+	}
+	return path
+}
+
+// awsFile returns the path in a variable, or else that of the named file in ~/.aws. It returns "" if there is neither.
+func awsFile(variable, name string) string {
+	path := os.Getenv(variable)
+	home, err := os.UserHomeDir()
+	if path == "" && err == nil {
+		path = filepath.Join(home, ".aws", name)
 	}
 	return path
 }

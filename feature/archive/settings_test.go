@@ -2,31 +2,61 @@ package archive
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/minio/minio-go/v7"
 )
+
+// isolate replaces the machine's AWS settings with the given variables, and makes buckets refuse every host but loopback.
+func isolate(t *testing.T, variables map[string]string) {
+	t.Helper()
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("AWS_REGION", "us-east-1")
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	for name, value := range variables {
+		t.Setenv(name, value)
+	}
+
+	usual := minio.DefaultTransport
+	t.Cleanup(func() { minio.DefaultTransport = usual })
+	minio.DefaultTransport = func(secure bool) (*http.Transport, error) {
+		transport, err := usual(secure)
+		if err != nil {
+			return nil, err
+		}
+		transport.Proxy = func(r *http.Request) (*url.URL, error) { // called before any lookup or dial
+			if r.URL.Hostname() != "127.0.0.1" {
+				t.Errorf("a request for %s was stopped, want only requests for loopback", r.URL.Host)
+				return nil, errors.New("not loopback")
+			}
+			return nil, nil
+		}
+		return transport, nil
+	}
+}
 
 // serveBucket returns a bucket that is served by handler and isolated from the machine's AWS settings.
 func serveBucket(t *testing.T, handler http.HandlerFunc) *Bucket {
 	t.Helper()
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	home := t.TempDir()
-	for name, value := range map[string]string{
-		"HOME": home, "AWS_ENDPOINT_URL": server.URL, "AWS_REGION": "us-east-1", "AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_SESSION_TOKEN": "",
-		"AWS_ENDPOINT_URL_S3": "", "AWS_PROFILE": "", "AWS_CONFIG_FILE": "", "AWS_SHARED_CREDENTIALS_FILE": "", "AWS_EC2_METADATA_DISABLED": "true",
-		"AWS_WEB_IDENTITY_TOKEN_FILE": "", "AWS_CONTAINER_CREDENTIALS_FULL_URI": "", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "",
-	} {
-		t.Setenv(name, value)
-	}
+	isolate(t, map[string]string{"AWS_ENDPOINT_URL": server.URL})
 	b, err := NewBucket("s3://backup")
 	if err != nil {
 		t.Fatal(err)
@@ -125,12 +155,7 @@ func TestNewBucket_Endpoint(t *testing.T) {
 			if err := os.WriteFile(file, []byte(c.config), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			for name, value := range map[string]string{
-				"AWS_CONFIG_FILE": file, "AWS_ENDPOINT_URL": c.variable, "AWS_ENDPOINT_URL_S3": "", "AWS_PROFILE": "", "AWS_EC2_METADATA_DISABLED": "true",
-				"AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS": "",
-			} {
-				t.Setenv(name, value)
-			}
+			isolate(t, map[string]string{"AWS_CONFIG_FILE": file, "AWS_ENDPOINT_URL": c.variable})
 			b, err := NewBucket("s3://backup") // no request is sent
 			switch {
 			case c.refusal != "":

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"crypto/x509"
 	"net"
 	"net/http"
 	"time"
@@ -13,11 +14,14 @@ import (
 const unsentBytes = 128 << 10
 
 // newTransport returns the MinIO client's default transport, with each connection limited to unsentBytes of unsent data
-// on Linux.
-func newTransport(secure bool) (http.RoundTripper, error) {
-	t, err := minio.DefaultTransport(secure)
+// on Linux. If roots is not nil, it trusts only those certificate authorities.
+func newTransport(secure bool, roots *x509.CertPool) (http.RoundTripper, error) {
+	t, err := minio.DefaultTransport(secure || roots != nil)
 	if err != nil {
 		return nil, err
+	}
+	if roots != nil {
+		t.TLSClientConfig.RootCAs = roots
 	}
 	t.DialContext = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second, Control: keepLittle}).DialContext
 	return t, nil

@@ -1,0 +1,183 @@
+package archive
+
+import (
+	"bytes"
+	"encoding/pem"
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// awsMock is a store, a container's credential agent and a token service on one loopback port.
+type awsMock struct {
+	*httptest.Server
+
+	mu   sync.Mutex
+	keys []string // guarded by mu; the access key of each upload, or "" if it was unsigned
+}
+
+func newAWSMock(t *testing.T, secure bool) *awsMock {
+	m := &awsMock{}
+	mux := http.NewServeMux()
+	answer := func(pattern string, status int, body string) {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, body)
+		})
+	}
+	issued := func(key string) string {
+		return `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>` + key +
+			`</AccessKeyId><SecretAccessKey>s</SecretAccessKey><Expiration>2999-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`
+	}
+	answer("GET /agent", http.StatusOK, `{"AccessKeyId":"of-agent","SecretAccessKey":"s","Expiration":"2999-01-01T00:00:00Z"}`)
+	answer("GET /failing-agent", http.StatusBadRequest, "no role is associated\nwith this pod")
+	answer("POST /{$}", http.StatusOK, issued("of-store"))
+	answer("POST /sts", http.StatusOK, issued("of-sts"))
+	answer("POST /failing-sts", http.StatusForbidden, `<Error><Code>AccessDenied</Code><Message>the role does not trust this issuer</Message></Error>`)
+	mux.HandleFunc("PUT /backup/a", func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		_, credential, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+		key, _, _ := strings.Cut(credential, "/")
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.keys = append(m.keys, key)
+	})
+	m.Server = httptest.NewUnstartedServer(mux)
+	m.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	if secure {
+		m.StartTLS()
+	} else {
+		m.Start()
+	}
+	t.Cleanup(m.Close)
+	return m
+}
+
+// upload stores a file with the current settings, and returns the access keys of the uploads that have arrived.
+func (m *awsMock) upload(t *testing.T) (keys []string, err error) {
+	b, err := NewBucket("s3://backup")
+	if err == nil {
+		err = b.Put(t.Context(), "a", bytes.NewReader([]byte("a")), false)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	keys, m.keys = m.keys, nil
+	return keys, err
+}
+
+func fileWith(t *testing.T, text string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// awsCase describes settings and their result. A failure must leave no doubt that nothing was uploaded.
+type awsCase struct {
+	variables map[string]string
+	key       string // the access key of the upload
+	failure   string // part of the error; "" if the upload succeeds
+}
+
+func (m *awsMock) check(t *testing.T, common map[string]string, cases map[string]awsCase) {
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			variables := map[string]string{"AWS_ENDPOINT_URL": m.URL}
+			maps.Copy(variables, common)
+			maps.Copy(variables, c.variables)
+			isolate(t, variables)
+			keys, err := m.upload(t)
+			switch {
+			case c.failure == "":
+				if err != nil || len(keys) != 1 || keys[0] != c.key {
+					t.Errorf("uploads with the keys %q and error %v, want one with %q", keys, err, c.key)
+				}
+			case err == nil || !strings.Contains(err.Error(), c.failure) || strings.Contains(err.Error(), "hidden"):
+				t.Errorf("error = %v, want %q and no secret", err, c.failure)
+			case len(keys) > 0 || errors.Is(err, ErrUnknown):
+				t.Errorf("%d uploads and error %v, want a definite failure without a request", len(keys), err)
+			}
+		})
+	}
+}
+
+func TestBucket_Credentials(t *testing.T) {
+	m := newAWSMock(t, false)
+	const agent, credentials = "AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_SHARED_CREDENTIALS_FILE"
+	type env = map[string]string
+	m.check(t, nil, map[string]awsCase{
+		"none":                      {},
+		"only another profile":      {variables: env{credentials: fileWith(t, "[other]\naws_access_key_id = k\n")}},
+		"a profile without keys":    {variables: env{"AWS_CONFIG_FILE": fileWith(t, "[default]\nregion = r\n")}},
+		"an agent":                  {variables: env{agent: m.URL + "/agent"}, key: "of-agent"},
+		"keys precede an agent":     {variables: env{agent: m.URL + "/failing-agent", "AWS_ACCESS_KEY_ID": "k", "AWS_SECRET_ACCESS_KEY": "s"}, key: "k"},
+		"an agent after a failure":  {variables: env{agent: m.URL + "/agent", "AWS_PROFILE": "absent"}, key: "of-agent"},
+		"a failing agent":           {variables: env{agent: m.URL + "/failing-agent"}, failure: "the container's role: 400 Bad Request: no role is associated with this pod"},
+		"an agent's token is gone":  {variables: env{agent: m.URL + "/agent", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": "/absent/token"}, failure: "/absent/token"},
+		"an absent profile":         {variables: env{"AWS_PROFILE": "absent"}, failure: "the profile absent: "},
+		"half a key in a variable":  {variables: env{"AWS_ACCESS_KEY_ID": "k"}, failure: "the environment: it has an access key ID, but no secret key"},
+		"half a key in the profile": {variables: env{credentials: fileWith(t, "[default]\naws_access_key_id = k\n")}, failure: "the profile default: "},
+		"a malformed file":          {variables: env{credentials: fileWith(t, "[default]\naws_secret_access_key hidden\n")}, failure: "NAME = VALUE"},
+	})
+}
+
+func TestBucket_WebIdentity(t *testing.T) {
+	m := newAWSMock(t, false)
+	type env = map[string]string
+	services := fileWith(t, "[default]\nservices = own\nendpoint_url = "+m.URL+"\n[services own]\nsts =\n  endpoint_url = "+m.URL+"/sts\n")
+	m.check(t, env{"AWS_WEB_IDENTITY_TOKEN_FILE": fileWith(t, "jwt"), "AWS_ROLE_ARN": "role"}, map[string]awsCase{
+		"the shared endpoint": {key: "of-store"},
+		"its own variable":    {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/sts"}, key: "of-sts"},
+		"in services":         {variables: env{"AWS_ENDPOINT_URL": "", "AWS_CONFIG_FILE": services}, key: "of-sts"},
+		"a rejected token":    {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/failing-sts"}, failure: "AWS_WEB_IDENTITY_TOKEN_FILE: the role does not trust this issuer"},
+		"not a URL":           {variables: env{"AWS_ENDPOINT_URL_STS": "me:hidden@127.0.0.1"}, failure: "must be a URL"},
+	})
+}
+
+// An endpoint that is only for S3 does not receive web identity tokens. This test sends no request.
+func TestReadSTSEndpoint_OnlyForS3(t *testing.T) {
+	for _, c := range []struct {
+		variable, address string
+		used              bool
+	}{
+		{"AWS_ENDPOINT_URL_S3", "https://minio.example", false},
+		{"AWS_ENDPOINT_URL", "https://s3.eu-west-1.amazonaws.com", false},
+		{"AWS_ENDPOINT_URL", "https://bucket.vpce-1a2b.s3.us-east-1.vpce.amazonaws.com", false},
+		{"AWS_ENDPOINT_URL", "https://minio-1.elb.amazonaws.com", true},
+		{"AWS_ENDPOINT_URL", "https://s3.example", true},
+	} {
+		isolate(t, map[string]string{c.variable: c.address})
+		file, profile, err := readProfile()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := readSTSEndpoint(file, profile); err != nil || (got != "") != c.used {
+			t.Errorf("%s=%s: the token service is %q (%v), want it to be used: %t", c.variable, c.address, got, err, c.used)
+		}
+	}
+}
+
+func TestBucket_CABundle(t *testing.T) {
+	m := newAWSMock(t, true)
+	type env = map[string]string
+	bundle := fileWith(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: m.Certificate().Raw})))
+	m.check(t, nil, map[string]awsCase{
+		"no bundle":             {failure: "set AWS_CA_BUNDLE"},
+		"in the variable":       {variables: env{"AWS_CA_BUNDLE": bundle}},
+		"in the profile":        {variables: env{"AWS_CONFIG_FILE": fileWith(t, "[default]\nca_bundle = "+bundle+"\n")}},
+		"for the token service": {variables: env{"AWS_CA_BUNDLE": bundle, "AWS_WEB_IDENTITY_TOKEN_FILE": fileWith(t, "jwt")}, key: "of-store"},
+		"an absent file":        {variables: env{"AWS_CA_BUNDLE": "/absent/ca.pem"}, failure: "/absent/ca.pem"},
+		"no certificate":        {variables: env{"AWS_CA_BUNDLE": fileWith(t, "text")}, failure: "no PEM certificate"},
+	})
+	newAWSMock(t, false).check(t, nil, map[string]awsCase{"unused without TLS": {variables: env{"AWS_CA_BUNDLE": "/absent/ca.pem"}}})
+}
