@@ -34,8 +34,9 @@ type Status struct {
 
 	TimeAhead time.Duration `json:"time_ahead,omitzero"` // how far the time of the newest event is ahead of the voters' clocks; 0 = less than a second
 
-	ClusterVersion uint32 `json:"cluster_version"`   // the active version; 0 if there is no log yet
-	Upgrade        *Rise  `json:"upgrade,omitempty"` // the pending cluster version upgrade, if any
+	ClusterVersion uint32 `json:"cluster_version"`       // the active version; 0 if there is no log yet
+	Upgrade        *Rise  `json:"upgrade,omitempty"`     // the pending cluster version upgrade, if any
+	UpgradeHeld    bool   `json:"upgrade_held,omitzero"` // an operator has suspended upgrades, even if none is pending yet
 
 	Secret *Secret `json:"secret,omitempty"` // secret rotation status; nil if the cluster has no secret
 }
@@ -140,7 +141,9 @@ func (m *Membership) Status(ctx context.Context) Status {
 	st.TimeAhead = notable(m.TimeAhead())
 	st.Secret = m.secretStatus()
 	st.ClusterVersion = m.deps.Log.ClusterVersion()
-	if next := m.nextRise(poll{servers: list, answers: answers}); next.to != 0 {
+	seen := poll{servers: list, answers: answers}
+	st.UpgradeHeld = st.ClusterVersion > 0 && m.upgrade.report().merged(seen).blocks(st.ClusterVersion)
+	if next := m.nextRise(seen); next.to != 0 {
 		slices.Sort(next.lacks)
 		st.Upgrade = &Rise{Version: next.to, Held: next.held, WaitsFor: next.lacks}
 		if len(next.lacks) == 0 && !next.held {

@@ -38,6 +38,9 @@ func TestUpgradeHold_WithoutNewVersion(t *testing.T) {
 				return json.Unmarshal(n.upgrade.memory.Upgrade(), &stored) != nil || stored.upgradeHold != want
 			})
 		})
+		if st := nodes[0].Status(t.Context()); st.UpgradeHeld != hold || st.Upgrade != nil {
+			t.Errorf("the status has UpgradeHeld = %t and Upgrade = %v, want %t and nil", st.UpgradeHeld, st.Upgrade, hold)
+		}
 	}
 
 	// A node that missed both a hold and its lifting would number its next hold too low.

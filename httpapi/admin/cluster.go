@@ -117,6 +117,7 @@ func statusOf(s cluster.Status) api.Cluster {
 		Members:        make([]api.Member, len(s.Members)),
 		ClusterVersion: s.ClusterVersion,
 		Upgrade:        (*api.Upgrade)(s.Upgrade),
+		UpgradeHeld:    s.UpgradeHeld,
 		Secret:         (*api.SecretUse)(s.Secret),
 		Zones:          (*api.Zones)(s.Zones),
 		TimeAhead:      seconds(s.TimeAhead),

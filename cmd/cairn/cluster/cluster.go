@@ -139,14 +139,14 @@ func originText(s *client.Cluster) string {
 	return fmt.Sprintf("this log was restored or recovered from log %s at position %d\n", words.Printable(parent.Log), parent.Position)
 }
 
-// upgradeText describes a pending upgrade. It returns "" if there is none.
+// upgradeText describes a pending upgrade and a hold. It returns "" if there is neither.
 func upgradeText(s *client.Cluster) string {
-	u := s.Upgrade
-	if u == nil {
+	if s.Upgrade == nil && !s.UpgradeHeld {
 		return ""
 	}
+	u := cmp.Or(s.Upgrade, new(client.Upgrade))
 	text := fmt.Sprintf("cluster version %d", s.ClusterVersion)
-	if u.Held {
+	if u.Held || s.UpgradeHeld {
 		text += ", held until 'cairn cluster upgrade'"
 	}
 	switch {

@@ -130,6 +130,10 @@ func TestCluster_PendingUpgrade(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+	const want = "cluster version 2, held until 'cairn cluster upgrade'\n"
+	if got := upgradeText(&client.Cluster{ClusterVersion: 2, UpgradeHeld: true}); got != want {
+		t.Errorf("a hold before any node is upgraded: got %q, want %q", got, want)
+	}
 }
 
 func TestCluster_Problems(t *testing.T) {
