@@ -39,6 +39,9 @@ func TestReference_Alerts(t *testing.T) {
 		if rule.Annotations["description"] == "" {
 			t.Errorf("%s has no description that says what to do", rule.Alert)
 		}
+		if audience := rule.Labels["audience"]; audience != "operators" && audience != "developers" {
+			t.Errorf("the label audience of %s = %q, want operators or developers", rule.Alert, audience)
+		}
 		writeAlert(&b, rule)
 	}
 	checkGenerated(t, page, b.String())
@@ -53,7 +56,7 @@ func writeAlert(b *strings.Builder, rule alertRule) {
 	if rule.For != "" {
 		when = "when this condition has held for `" + rule.For + "`"
 	}
-	fmt.Fprintf(b, "This **%s** alert fires %s:\n\n```promql\n%s\n```\n", rule.Labels["severity"], when, rule.Expr)
+	fmt.Fprintf(b, "This **%s** alert for %s fires %s:\n\n```promql\n%s\n```\n", rule.Labels["severity"], rule.Labels["audience"], when, rule.Expr)
 }
 
 var (

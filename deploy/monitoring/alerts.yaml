@@ -1,4 +1,5 @@
 # Prometheus alerting rules. List this file under rule_files, and scrape each cluster as a separate job.
+# The label `audience` routes an alert to the cluster's operators or to the developers of its applications.
 # `make generate` writes docs/watch.md from the descriptions.
 groups:
   - name: cairn
@@ -17,7 +18,7 @@ groups:
       - alert: CairnNoLeader
         expr: (count by (job) (max_over_time(cairn_leader[7d])) unless on (job) (cairn_leader == 1 or cairn_leaderless_seconds == 0)) or absent(cairn_leader)
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, audience: operators}
         annotations:
           summary: "Prometheus finds no leader, so appends probably fail. Check the nodes and the network."
           description: >-
@@ -29,7 +30,7 @@ groups:
       - alert: CairnTwoLeaders
         expr: sum by (job) (cairn_leader) > 1
         for: 2m
-        labels: {severity: critical}
+        labels: {severity: critical, audience: operators}
         annotations:
           summary: "Job {{ $labels.job }} has two leaders. Delete no data: each log may have events that the other lacks."
           description: >-
@@ -42,7 +43,7 @@ groups:
       - alert: CairnLogSuperseded
         expr: cairn_log_superseded == 1
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, audience: operators}
         annotations:
           summary: "{{ $labels.instance }} has the log from before a failover, and rejects appends and linearizable reads."
           description: >-
@@ -55,7 +56,7 @@ groups:
       - alert: CairnNextFailureStops
         expr: cairn:survivable_failures == 0 and cairn:wanted_voters > 2
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, audience: operators}
         annotations:
           summary: "One more node failure will lose the quorum and stop appends. 'cairn cluster status' shows the cause."
           description: >-
@@ -66,7 +67,7 @@ groups:
       - alert: CairnDegraded
         expr: max by (job) (max_over_time(cairn_cluster_problems{kind!="no-leader"}[1m])) > 0
         for: 3m
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "A node, a disk or a link between nodes is failing. 'cairn cluster status' names it."
           description: >-
@@ -76,7 +77,7 @@ groups:
 
       - alert: CairnFrequentElections
         expr: sum by (job) (increase(cairn_unplanned_elections_total[30m])) >= 3
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "The cluster has lost its leader at least three times in 30 minutes. Search the nodes' log output for 'no longer leading'."
           description: >-
@@ -88,7 +89,7 @@ groups:
       - alert: CairnMemberAway
         expr: cairn:member_alive == 0
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "{{ $labels.member }} is unreachable. 'cairn cluster status' shows the cause."
           description: >-
@@ -100,7 +101,7 @@ groups:
       - alert: CairnMemberBehind
         expr: cairn:member_lag_events > 10000 and cairn:member_alive == 1
         for: 15m
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "{{ $labels.member }} is {{ $value }} events behind and is not catching up. Check its disk and its log output."
           description: >-
@@ -111,7 +112,7 @@ groups:
       - alert: CairnNotScraped
         expr: up == 0 and on (job) max_over_time(cairn_leader[7d])
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}. Start the node, or renew its certificate or the Prometheus token."
           description: >-
@@ -123,7 +124,7 @@ groups:
         expr: >-
           sum by (job, outcome) (rate(cairn_http_appends_total{outcome=~"overloaded|disk-full|no-leader|timeout|outcome-unknown|corrupt|internal"}[2m])) > 0
         for: 3m
-        labels: {severity: critical}
+        labels: {severity: critical, audience: operators}
         annotations:
           summary: "Appends are failing with a server-side error: {{ $labels.outcome }}."
           description: >-
@@ -135,7 +136,7 @@ groups:
       - alert: CairnSlow
         expr: histogram_quantile(0.99, sum by (job, instance, kind, le) (rate(cairn_http_wait_seconds_bucket[5m]))) > 0.5
         for: 10m
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "On {{ $labels.instance }}, more than 1% of {{ $labels.kind }} requests wait over 500 ms for the cluster. See 'cairn top'."
           description: >-
@@ -145,7 +146,7 @@ groups:
 
       - alert: CairnRowsStopped
         expr: max by (job, projection) (cairn_projection_stopped_rows{state="live"}) > 0
-        labels: {severity: warning}
+        labels: {severity: warning, audience: developers}
         annotations:
           summary: "{{ $value }} rows of projection {{ $labels.projection }} stopped because an expression failed for an event. Correct the definition."
           description: >-
@@ -155,7 +156,7 @@ groups:
 
       - alert: CairnRowsLarge
         expr: max by (job, projection) (cairn_projection_large_rows{state="live"}) > 0
-        labels: {severity: warning}
+        labels: {severity: warning, audience: developers}
         annotations:
           summary: "{{ $value }} rows of projection {{ $labels.projection }} exceed 48 KiB. At 64 KiB a row stops updating, or guards reject its events."
           description: >-
@@ -165,7 +166,7 @@ groups:
 
       - alert: CairnProjectionBlocked
         expr: max by (job, projection) (cairn_projection_blocked_position) > 0
-        labels: {severity: warning}
+        labels: {severity: warning, audience: developers}
         annotations:
           summary: "An event blocks the new definition of projection {{ $labels.projection }}, so the old one stays active. See 'cairn projection status {{ $labels.projection }}'."
           description: >-
@@ -175,7 +176,7 @@ groups:
 
       - alert: CairnEventsParked
         expr: max by (job, group) (cairn_group_events{state="parked"}) > 0
-        labels: {severity: warning}
+        labels: {severity: warning, audience: developers}
         annotations:
           summary: "{{ $value }} events of consumer group {{ $labels.group }} are parked (dead-lettered) and need manual intervention. See 'cairn group parked {{ $labels.group }}'."
           description: >-
@@ -187,7 +188,7 @@ groups:
       - alert: CairnWorkLate
         expr: max by (job, group) (cairn_group_oldest_event_seconds) > 3600
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, audience: developers}
         annotations:
           summary: "An event of consumer group {{ $labels.group }} has been pending for more than an hour. Start more workers, or check their logs."
           description: >-
@@ -197,7 +198,7 @@ groups:
 
       - alert: CairnTimersRefused
         expr: sum by (job) (increase(cairn_timers_refused_total[1h])) > 0
-        labels: {severity: warning}
+        labels: {severity: warning, audience: developers}
         annotations:
           summary: "A timer was rejected for a reason other than its own conditions, so its events were not appended. See 'cairn timer list --unexpected'."
           description: >-
@@ -209,7 +210,7 @@ groups:
       - alert: CairnWorkHeld
         expr: max by (job) (cairn_work_held) == 1
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "Consumer groups and timers have been paused since a restore or recovery. Resume them only if this is the production cluster."
           description: >-
@@ -224,7 +225,7 @@ groups:
           (predict_linear(cairn_disk_free_bytes[6h], 3 * 86400) < last_over_time(cairn_disk_reserve_bytes[1d])
           or last_over_time(cairn_disk_free_bytes[1d]) < last_over_time(cairn_disk_reserve_bytes[1d])) and on (job, instance) up
         for: 30m
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within three days. Enlarge it."
           description: >-
@@ -233,7 +234,7 @@ groups:
 
       - alert: CairnDiskFull
         expr: cairn_disk_free_bytes < cairn_disk_reserve_bytes
-        labels: {severity: critical}
+        labels: {severity: critical, audience: operators}
         annotations:
           summary: "The disk of {{ $labels.instance }} is full. Free some space: appends are rejected unless a quorum of voters has space."
           description: >-
@@ -246,7 +247,7 @@ groups:
         expr: >-
           increase(cairn_scrub_damaged_segments_total[1d]) > 0
           or (cairn_scrub_damaged_segments_total > 0 and on (job, instance) time() - process_start_time_seconds < 86400)
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "{{ $labels.instance }} found corrupt data on its disk. Repair the data before you replace the disk."
           description: >-
@@ -258,7 +259,7 @@ groups:
 
       - alert: CairnNodesDiffer
         expr: max by (job) (max_over_time(cairn_tree_differing_nodes[1h])) > 0
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "A node's events or read models diverged from the other nodes. It downloads all data again; investigate the cause."
           description: >-
@@ -269,7 +270,7 @@ groups:
       - alert: CairnBackupOld
         expr: time() - max by (job) (max_over_time(cairn_backup_timestamp_seconds[7d])) > 36 * 3600
         for: 1h
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "No backup has completed in the last 36 hours. Run 'cairn backup' and check its output."
           description: >-
@@ -284,7 +285,7 @@ groups:
           (min by (job) (cairn_archive_age_seconds > 0 unless on (job, instance) (cairn_standby == 1 or cairn_log_superseded == 1))
           or min by (job) (cairn_archive_age_seconds > 0)) > 120
         for: 3m
-        labels: {severity: critical}
+        labels: {severity: critical, audience: operators}
         annotations:
           summary: "The archive is missing the events of the last few minutes. 'cairn cluster status' shows the cause."
           description: >-
@@ -296,7 +297,7 @@ groups:
       - alert: CairnArchiveFails
         expr: min_over_time(cairn_archive_failing[10m]) == 1
         for: 30m
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "{{ $labels.instance }} cannot write to the archive. 'cairn cluster status' shows the cause."
           description: >-
@@ -308,7 +309,7 @@ groups:
       - alert: CairnClockOff
         expr: abs(last_over_time(cairn_clock_offset_seconds[1d])) > 0.5 and on (job, instance) up
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ $value }} s. Fix its time synchronisation."
           description: >-
@@ -318,7 +319,7 @@ groups:
 
       - alert: CairnTaskFailing
         expr: cairn_task_failing_seconds > 300
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "The background task {{ $labels.task }} of {{ $labels.instance }} has been failing for five minutes."
           description: >-
@@ -328,19 +329,20 @@ groups:
 
       - alert: CairnCertificateExpires
         expr: last_over_time(cairn_certificate_expiry_timestamp_seconds[14d]) - time() < 14 * 86400 and on (job, instance) up
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
-          summary: "A certificate of {{ $labels.instance }} expires within two weeks, or has expired. Renew it."
+          summary: "A certificate of {{ $labels.instance }}, or its CA, expires within two weeks, or has expired. Renew it."
           description: >-
             Replace the `-tls-cert` and `-tls-key` files, or the `-node-cert` and `-node-key` files. The node reloads them without
-            a restart. Nodes with expired certificates cannot reconnect to each other, and eventually lose the quorum.
+            a restart. The date also covers each certificate's chain and CA, so if the certificate itself is still valid, get one
+            from a new CA. Nodes with expired certificates cannot reconnect to each other, and eventually lose the quorum.
           runbook: docs/watch.md#cairncertificateexpires
 
       - alert: CairnTokenExpires
         expr: >-
           max by (job, token) (cairn_token_expiry_timestamp_seconds) - time()
           < clamp_max(max by (job, token) (cairn_token_expiry_timestamp_seconds - cairn_token_created_timestamp_seconds) / 5, 14 * 86400)
-        labels: {severity: warning}
+        labels: {severity: warning, audience: operators}
         annotations:
           summary: "Token {{ $labels.token }} expires soon, or has just expired. Give its application a new token."
           description: >-
