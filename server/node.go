@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 
 	"cairn/cluster"
 	"cairn/cluster/wire"
@@ -45,6 +46,7 @@ func start(ctx context.Context, c *Config, logger *slog.Logger, fatal func(error
 	o.Witnesses = string(witnesses)
 	o.Listener = listener
 	o.API.TLS = secure
+	o.ClientCA = filepath.Join(filepath.Dir(c.TLSCert), "ca.crt") // where the chart, cert-manager and 'cairn cluster prepare' put it
 	o.Logger = logger
 	o.OnFatal = fatal
 	o.Cluster.HTTP = c.HTTPURL()

@@ -1,9 +1,7 @@
 package node
 
 import (
-	"crypto/tls"
 	"slices"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -42,7 +40,7 @@ func (n *Node) register() {
 	if n.options.API.TLS != nil || n.options.Cluster.Certificates.Cert != "" {
 		own = append(own, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "cairn_certificate_expiry_timestamp_seconds",
-			Help: "Earliest expiry of the certificates that this node presents to clients and other nodes, as a Unix time; 0 if one cannot be read.",
+			Help: "Earliest expiry of the certificates that this node presents to clients and other nodes, including their chains and CAs, as a Unix time; 0 if one cannot be read.",
 		}, n.certificateExpiry))
 	}
 	for _, c := range slices.Concat(own, n.machine.Collectors(), []prometheus.Collector{n.tasks, rows.Collector(n.machine), dispatch.Collector(n.machine)}, n.scrubber.Collectors(), n.comparer.Collectors(), n.packer.collectors()) {
@@ -57,32 +55,4 @@ func oneIf(condition bool) float64 {
 		return 1
 	}
 	return 0
-}
-
-// certificateExpiry returns the earliest certificate expiry in Unix seconds, or 0 if it is unknown.
-func (n *Node) certificateExpiry() float64 { return float64(max(0, n.certificateExpires().Unix())) }
-
-// certificateExpires returns when the first of the node's certificates expires. It is zero if the node has none, or can't read one.
-func (n *Node) certificateExpires() (first time.Time) {
-	var shown []*tls.Certificate
-	if secure := n.options.API.TLS; secure != nil {
-		c, err := secure.GetCertificate(&tls.ClientHelloInfo{})
-		if err != nil {
-			return time.Time{}
-		}
-		shown = append(shown, c)
-	}
-	if files := n.options.Cluster.Certificates; files.Cert != "" {
-		c, err := tls.LoadX509KeyPair(files.Cert, files.Key)
-		if err != nil {
-			return time.Time{}
-		}
-		shown = append(shown, &c)
-	}
-	for _, c := range shown {
-		if first.IsZero() || c.Leaf.NotAfter.Before(first) {
-			first = c.Leaf.NotAfter
-		}
-	}
-	return first
 }

@@ -5,8 +5,8 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
-	"math/big"
 	"os"
 	"path/filepath"
 	"testing"
@@ -48,29 +48,90 @@ func TestNode_CertificateExpiry(t *testing.T) {
 	}
 }
 
-// ending writes a key and a certificate that expires after the given duration.
-func ending(t *testing.T, file string, after time.Duration) *tls.Certificate {
+// The metric also covers the chain and the CA that has issued it, but no other CA in the same file.
+func TestNode_CertificateExpiryOfIssuers(t *testing.T) {
+	const day = 24 * time.Hour
+	root := issue(t, "root", 30*day, nil)
+	intermediate := issue(t, "intermediate", 60*day, root)
+	shortIntermediate := issue(t, "intermediate", day, root)
+	retired := issue(t, "root", time.Hour, nil) // the same name, but another key
+	leaf := issue(t, "leaf", 90*day, intermediate)
+	for name, tt := range map[string]struct {
+		chain, bundle []*tls.Certificate
+		want          *tls.Certificate
+	}{
+		"no CA file":            {[]*tls.Certificate{leaf, intermediate}, nil, intermediate},
+		"the CA ends first":     {[]*tls.Certificate{leaf, intermediate}, []*tls.Certificate{root}, root},
+		"the chain ends first":  {[]*tls.Certificate{issue(t, "leaf", 90*day, shortIntermediate), shortIntermediate}, []*tls.Certificate{root}, shortIntermediate},
+		"a retired CA is there": {[]*tls.Certificate{leaf, intermediate}, []*tls.Certificate{retired, root}, root},
+		"only an unrelated CA":  {[]*tls.Certificate{leaf}, []*tls.Certificate{retired}, leaf},
+	} {
+		files := wire.CertificateFiles{Cert: writePEM(t, tt.chain), CA: "absent"}
+		files.Key = files.Cert
+		if tt.bundle != nil {
+			files.CA = writePEM(t, tt.bundle)
+		}
+		secure := &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			c, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+			return &c, err
+		}}
+		for use, o := range map[string]*Options{
+			"clients": {API: httpapi.Options{TLS: secure}, ClientCA: files.CA},
+			"nodes":   {Cluster: cluster.Config{Certificates: files}},
+		} {
+			if got := (&Node{options: o}).certificateExpires(); !got.Equal(tt.want.Leaf.NotAfter) {
+				t.Errorf("%s, for %s: expiry = %s, want %s", name, use, got, tt.want.Leaf.NotAfter)
+			}
+		}
+	}
+}
+
+// issue returns a CA certificate that expires after the given duration. It is self-signed if issuer is nil.
+func issue(t *testing.T, name string, after time.Duration, issuer *tls.Certificate) *tls.Certificate {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(after)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(after), IsCA: true, BasicConstraintsValid: true}
+	if issuer == nil {
+		issuer = &tls.Certificate{Leaf: template, PrivateKey: private}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, issuer.Leaf, public, issuer.PrivateKey)
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, err := x509.MarshalPKCS8PrivateKey(private)
+	parsed, err := x509.ParseCertificate(der)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	return &tls.Certificate{Certificate: [][]byte{der}, Leaf: parsed, PrivateKey: private}
+}
+
+// writePEM returns a new file with the certificates and the key of the first.
+func writePEM(t *testing.T, certificates []*tls.Certificate) string {
+	t.Helper()
+	key, err := x509.MarshalPKCS8PrivateKey(certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+	for _, c := range certificates {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Leaf.Raw})...)
+	}
+	file := filepath.Join(t.TempDir(), "certificates.pem")
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, err := tls.LoadX509KeyPair(file, file)
-	if err != nil {
+	return file
+}
+
+// ending writes a key and a certificate that expires after the given duration.
+func ending(t *testing.T, file string, after time.Duration) *tls.Certificate {
+	t.Helper()
+	c := issue(t, "node", after, nil)
+	if err := os.Rename(writePEM(t, []*tls.Certificate{c}), file); err != nil {
 		t.Fatal(err)
 	}
-	return &c
+	return c
 }

@@ -66,6 +66,8 @@ type Options struct {
 	// API holds the user-configurable options of the HTTP server. Start fills in the rest. API.Auth enables
 	// authentication for the whole cluster permanently, even if nodes are later started without it.
 	API httpapi.Options
+	// ClientCA is a PEM file that may contain the CA of API.TLS's certificate. Only its expiry is used, and it need not exist.
+	ClientCA string
 	// Cluster has addresses, sizes and times. Start sets NodeID, Version, StableDB, WAL, Stores,
 	// Logger, OnFatal and Registerer.
 	Cluster cluster.Config
