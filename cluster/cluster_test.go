@@ -99,6 +99,7 @@ func (m *fixedMembers) Handshake(string)                                    {}
 func (m *fixedMembers) AcceptsLeader(string) bool                           { return true }
 func (m *fixedMembers) AcceptsEntries() bool                                { return true }
 func (m *fixedMembers) Established(context.Context) bool                    { return true }
+func (m *fixedMembers) PeerVeto() error                                     { return nil }
 func (m *fixedMembers) Superseded() error                                   { return nil }
 func (m *fixedMembers) MajorityJoined() bool                                { return false }
 func (m *fixedMembers) Unjoined() error                                     { return nil }

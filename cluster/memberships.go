@@ -43,6 +43,8 @@ type memberships interface {
 	MajorityJoined() bool
 	// Superseded returns an error if a standby of this cluster was recovered as a new log. It does not block.
 	Superseded() error
+	// PeerVeto returns the objection of Config.MayAppend on another member, if there is one. It does not block.
+	PeerVeto() error
 	// Bind durably assigns a log ID to this node, which must not have one yet.
 	Bind(logID string) error
 	// The methods of Contacts do not block, except for Handshake.

@@ -75,7 +75,7 @@ func notifyFailure(err error) { _ = notify("STATUS=" + oneLine(err)) } // best e
 // watchdog.
 func status(n *node.Node, lines *recentWarnings) string {
 	n.Machine().View(0).Close()
-	err := n.Cluster().Established()
+	err := n.Established()
 	if err == nil {
 		return "STATUS=ready"
 	}

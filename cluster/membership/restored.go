@@ -42,10 +42,18 @@ func (m *Membership) noteVetoes(seen poll) {
 	m.peerVeto.Store(nil)
 }
 
+// PeerVeto returns the objection of Config.MayAppend on another member, if the last poll found one. It does not block.
+func (m *Membership) PeerVeto() error {
+	if veto := m.peerVeto.Load(); veto != nil {
+		return *veto
+	}
+	return nil
+}
+
 // vetoed returns the objection of Config.MayAppend, if it has one. The leader also respects those of the other members.
 func (m *Membership) vetoed() error {
-	if veto := m.peerVeto.Load(); veto != nil && m.deps.Raft().State() == raft.Leader {
-		return *veto
+	if veto := m.PeerVeto(); veto != nil && m.deps.Raft().State() == raft.Leader {
+		return veto
 	}
 	if m.cfg.MayAppend == nil {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"cairn/feature/archive"
@@ -91,7 +92,7 @@ func TestRecover_FromTheArchive(t *testing.T) {
 	}
 }
 
-// A single node was reverted to an older copy. It is intact, but --archive adds the events that it lacks.
+// A single node was reverted to an older copy. It is intact, but its recorded archive adds the events that it lacks.
 func TestRecover_SingleNodeFromTheArchive(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
@@ -111,7 +112,11 @@ func TestRecover_SingleNodeFromTheArchive(t *testing.T) {
 
 	expect := func(location string, wantOK bool, want string) {
 		t.Helper()
-		out, ok := p.cairn("recover", "--data", p.dir, "--archive", location, "--yes", "-o", "text")
+		args := []string{"recover", "--data", p.dir, "--yes", "-o", "text"}
+		if location != "" {
+			args = append(args, "--archive", location)
+		}
+		out, ok := p.cairn(args...)
 		if ok != wantOK || !strings.Contains(out, want) {
 			t.Fatalf("--archive %s: success is %t, want %t and %q:\n%s", location, ok, wantOK, want, out)
 		}
@@ -121,13 +126,43 @@ func TestRecover_SingleNodeFromTheArchive(t *testing.T) {
 	must(t, copyData(p.dir, old))
 	expect("none", true, "is already the only member")
 	expect(t.TempDir(), false, "nothing was changed")
-	expect(place, true, "is now a new cluster")
-	expect(place, true, "is already the only member")
-	c.up()
-	appendUntil(t, c.nodes, "s", "recovered")
-	if got, want := p.ids("s", p.head()), []string{"before", "after", "recovered"}; !slices.Equal(got, want) {
-		t.Errorf("events = %v, want %v", got, want)
+	must(t, os.Rename(place, place+".away"))
+	expect("", true, "could not be compared with its archive")
+	must(t, os.Rename(place+".away", place))
+
+	// Once the node has found that the archive is ahead, it is never told to start as it is.
+	p.start()
+	eventually.True(t, "the node to report that its archive is ahead", func() bool {
+		a, err := p.get("/readyz")
+		return err == nil && strings.Contains(string(a.body), "has events that it lacks")
+	})
+	p.signal(syscall.SIGTERM)
+	p.waitExit()
+	must(t, os.Rename(place, place+".away"))
+	expect("", false, "nothing was changed")
+	must(t, os.Rename(place+".away", place))
+	ahead := filepath.Join(t.TempDir(), "ahead")
+	must(t, copyData(ahead, p.dir))
+
+	expectEvents := func(want ...string) {
+		t.Helper()
+		c.up()
+		appendUntil(t, c.nodes, "s", "recovered")
+		if got := p.ids("s", p.head()); !slices.Equal(got, want) {
+			t.Errorf("events = %v, want %v", got, want)
+		}
+		p.stop()
 	}
+	expect("", true, "is now a new cluster")
+	expect("", true, "is already the only member")
+	expect(place, true, "is already the only member")
+	expectEvents("before", "after", "recovered")
+
+	must(t, os.RemoveAll(p.dir))
+	must(t, copyData(p.dir, ahead))
+	expect("none", true, "is now a new cluster")
+	expect("none", true, "is already the only member")
+	expectEvents("before", "recovered")
 }
 
 // The documented procedure restores the cluster from the archive after all disks are lost.

@@ -127,6 +127,11 @@ func BeginRecovery(ctx context.Context, o RecoverOptions) (*Recovery, error) {
 	return r, nil
 }
 
+// ArchiveWasAhead reports whether the node found, when it last ran, that its archive has events that its log lacks.
+func (r *Recovery) ArchiveWasAhead() bool {
+	return r.Archive.AheadOf != "" && r.Archive.AheadOf == r.LogID
+}
+
 // Ancestors returns the logs from which the old log was restored or recovered, oldest first. Call it before Extend.
 func (r *Recovery) Ancestors() []event.Ancestor { return r.machine.Ancestors() }
 

@@ -24,7 +24,7 @@ func (n *Node) newServer() (*httpapi.Server, error) {
 	o := n.options.API
 	o.NodeID = n.ID()
 	o.Machine = n.machine
-	o.Cluster = n.cluster
+	o.Cluster = n.served()
 	o.Snapshots = n.store
 	o.Signer = n.heads
 	o.Eraser = n.eraser

@@ -45,7 +45,8 @@ missing events are read from the archive. If several data directories survive, r
 one with the highest term and, among those, the highest index. The command prints both
 before it asks for confirmation.
 
-An intact single node is recovered only if you pass --archive and that archive has later events.
+An intact single node is recovered only if its archive has later events, or had some when the
+node last ran. In that case, --archive none continues without them.
 
 If damage has destroyed events, the command names the gaps and changes nothing. With
 --accept-loss, the new log ends before the first gap, the old files are kept in a
@@ -107,22 +108,19 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	bar := cli.NewProgress(a.Stderr)
 	r, err := offline.BeginRecovery(ctx, offline.RecoverOptions{
 		FS: eventlog.Disk, Dir: f.dir, Now: time.Now, Progress: bar.Stage, Ask: others.ask,
-		EvenAlone: f.archive != "" && f.archive != noArchive,
+		EvenAlone: true, // the archive may have later events
 	})
 	bar.Clear()
-	if alone, ok := errors.AsType[*offline.AloneError](err); ok { // the node has already been recovered
-		return printAlone(a, alone)
-	}
 	if err != nil {
 		return err
 	}
 	err = extend(ctx, a, r, f)
 	bar.Clear()
-	if err == nil && r.Alone != nil && r.Archived == 0 {
+	abandonsArchive := f.archive == noArchive && r.ArchiveWasAhead() // the node would still refuse to serve the old log
+	if err == nil && r.Alone != nil && r.Archived == 0 && !abandonsArchive {
 		if err := r.Close(); err != nil {
 			return err
 		}
-		fmt.Fprintln(a.Stderr, "the archive adds no events")
 		return printAlone(a, r.Alone)
 	}
 	if err == nil {

@@ -48,6 +48,11 @@ func extend(ctx context.Context, a *cli.App, r *offline.Recovery, f *recoverFlag
 	if errors.Is(err, errNoEvents) && r.Alone != nil && recoveredFrom(ctx, a, location, r.Ancestors()) {
 		return nil
 	}
+	mayStart := r.Alone != nil && f.archive == "" && !r.ArchiveWasAhead() // nothing suggests that the node needs a recovery
+	if err != nil && mayStart && ctx.Err() == nil {
+		fmt.Fprintf(a.Stderr, "cairn: warning: the node could not be compared with its archive: %s\n", words.OneLine(err.Error()))
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("nothing was changed, because the archive may have events that this node lacks: %w; specify another location with --archive, or recover without one: --archive none", err)
 	}
@@ -65,7 +70,15 @@ func extend(ctx context.Context, a *cli.App, r *offline.Recovery, f *recoverFlag
 	if damage, ok := errors.AsType[*eventlog.CorruptError](err); ok {
 		return reportCorruptArchive(a, r, f, damage)
 	}
-	return err
+	if err != nil || r.Alone == nil || r.Archived > 0 {
+		return err
+	}
+	if r.ArchiveWasAhead() {
+		return fmt.Errorf("nothing was changed, because the archive had events up to position %s, but %s adds none: specify a complete copy with --archive, or recover without them: --archive none",
+			words.Thousands(r.Archive.AheadTo), words.Printable(location))
+	}
+	fmt.Fprintln(a.Stderr, "the archive adds no events")
+	return nil
 }
 
 // reportCorruptArchive prints a warning if the user will be asked to confirm the recovery, and otherwise returns an error.

@@ -12,37 +12,71 @@ import (
 )
 
 // A cluster whose disks were reverted to older copies has lost events that its archive still has. If it accepted appends, it would
-// reuse their positions, and neither history would be complete. So it accepts none until the operator has chosen one.
+// reuse their positions, and neither history would be complete. Its reads would miss acknowledged events and erasures. So it
+// accepts no appends or linearizable reads until the operator has chosen a history.
 //
 // The full comparison needs a node that is up to date, and clients may append before it ends. A node therefore first reads how far
 // the archive reaches. A leader has every committed event, so it waits for the comparison only if the archive has more.
 
-// archiveGlance is how long appends wait at startup for an archive that does not respond.
+// archiveGlance is how long appends and linearizable reads wait at startup for an archive that does not respond.
 const archiveGlance = 5 * time.Second
 
 // glanceRetry is the pause after a failed listing, for example while credentials are not ready.
 const glanceRetry = 200 * time.Millisecond
 
+// coveredPoll is how often a waiting read checks whether the comparison has ended.
+const coveredPoll = 10 * time.Millisecond
+
 // MayAppend returns an error if the archive has events that the log lacks, or may have some. It implements
 // membership.Config.MayAppend.
 func (a *Archiver) MayAppend(leads bool) error {
-	if a.matched.Load() {
+	if leads {
+		return a.Covered()
+	}
+	return a.Ahead()
+}
+
+// Ahead returns an error if the archive is known to have events that the log lacks. A nil Archiver returns nil.
+func (a *Archiver) Ahead() error {
+	if a == nil || a.matched.Load() || !a.ahead.Load() {
 		return nil
 	}
-	if a.ahead.Load() {
-		return fmt.Errorf("this log accepts no appends, because the archive %s has events that it lacks. To keep them, stop the nodes, "+
-			"move their data aside and run 'cairn restore'. That drops any acknowledged events that only the nodes have, so first save those "+
-			"with 'cairn export --data'. To continue without the archive's events, start the nodes with a different -archive "+
-			"(docs/recovery.md#the-archive-is-ahead)", a.place)
-	}
+	return fmt.Errorf("this log accepts no appends or linearizable reads, because the archive %s has events that it lacks. To keep them, stop the nodes, "+
+		"move their data aside and run 'cairn restore', or run 'cairn recover' on a single node. A restore drops any acknowledged events that only the nodes have, so first save those "+
+		"with 'cairn export --data'. To continue without the archive's events, start the nodes with a different -archive "+
+		"(docs/recovery.md#the-archive-is-ahead)", a.place)
+}
 
+// Covered is like Ahead, but also returns an error while the archive may have events that this node has not applied.
+func (a *Archiver) Covered() error {
+	if a == nil || a.matched.Load() {
+		return nil
+	}
+	if err := a.Ahead(); err != nil {
+		return err
+	}
 	_, position := a.machine.Applied()
 	until := a.glanceEnds.Load()
 	glancing := until == nil || time.Now().Before(*until)
-	if leads && (glancing || position < a.reach.Load()) {
-		return fmt.Errorf("appends wait until the log has been compared with the archive %s", a.place)
+	if glancing || position < a.reach.Load() {
+		return fmt.Errorf("appends and linearizable reads wait until the log has been compared with the archive %s", a.place)
 	}
 	return nil
+}
+
+// AwaitCovered is like Covered, but first waits for the comparison, at most for as long as a glance can take.
+func (a *Archiver) AwaitCovered(ctx context.Context) error {
+	if a.Covered() == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, archiveGlance)
+	defer cancel()
+	for a.Covered() != nil && a.Ahead() == nil {
+		if sleep.For(ctx, coveredPoll) != nil {
+			break
+		}
+	}
+	return a.Covered()
 }
 
 // glance reads how far the archive reaches, once per start.

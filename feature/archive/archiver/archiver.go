@@ -77,7 +77,7 @@ type Archiver struct {
 	stopped  atomic.Bool               // the node has left the cluster
 	hangs    bool                      // an upload timed out during shutdown; used only by the shutdown methods
 
-	// These fields determine the result of MayAppend.
+	// These fields determine the results of Ahead and Covered.
 	glanceEnds atomic.Pointer[time.Time] // until when appends wait for glance; nil before it begins
 	reach      atomic.Uint64             // the last archived position at startup; 0 if unknown
 	ahead      atomic.Bool               // the archive has events that the log lacks

@@ -3,6 +3,7 @@ package archiver_test
 import (
 	"context"
 	"errors"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -285,11 +286,65 @@ func TestArchive_FollowerFindsItAhead(t *testing.T) {
 	leader.Start()
 	follower := nodetest.Start(t, "n2", nodetest.Archiving(dir), leader.Gossip)
 	leader.AwaitStatus("has events that it lacks", nodetest.ReasonOf)
+	expectOnlyLocalReads(t, leader)
 
 	follower.Stop()
 	follower.Options.Archive = t.TempDir()
 	follower.Start()
 	leader.Append(1)
+	if status := leader.Ask(t, http.MethodGet, "/v1/events", "", nil); status != http.StatusOK {
+		t.Errorf("a read with another archive: status %d, want 200", status)
+	}
+}
+
+// expectOnlyLocalReads checks that a node is not ready and rejects linearizable reads, because an archive is ahead.
+func expectOnlyLocalReads(t *testing.T, w *nodetest.Node) {
+	t.Helper()
+	for _, path := range []string{"/readyz", "/v1/events", "/v1/streams/absent/events", "/v1/groups", "/v1/events?after=1000"} {
+		if status, body := w.Get(path, ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "has events that it lacks") {
+			t.Errorf("GET %s = %d %.200s, want 503 with the reason", path, status, body)
+		}
+	}
+	if status, body := w.Get("/v1/events?consistency=local", ""); status != http.StatusOK {
+		t.Errorf("a local read = %d %.200s, want 200", status, body)
+	}
+}
+
+// unreadableStore lists its files, but cannot read them until it is opened.
+type unreadableStore struct {
+	archive.Store
+	open atomic.Bool
+}
+
+func (s *unreadableStore) Get(ctx context.Context, name string, offset, size int64) ([]byte, error) {
+	if !s.open.Load() {
+		return nil, errors.New("the store is not open")
+	}
+	return s.Store.Get(ctx, name, offset, size)
+}
+
+// A reverted node serves no linearizable read, neither before nor after it has compared its log with the archive.
+func TestArchive_AheadStopsReads(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	w, _ := revertedNode(t, dir)
+	files, err := archive.NewStore(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	store := &unreadableStore{Store: files}
+	w.Options.ArchiveStore = store
+	w.Start()
+	eventually.Succeeds(t, w.Cluster().Established)
+	for _, path := range []string{"/readyz", "/v1/streams/absent/events?timeout=100ms"} {
+		if status, body := w.Get(path, ""); status < http.StatusServiceUnavailable {
+			t.Errorf("GET %s before the comparison = %d %.200s, want 503 or 504", path, status, body)
+		}
+	}
+
+	store.open.Store(true)
+	w.AwaitStatus("has events that it lacks", nodetest.ReasonOf)
+	expectOnlyLocalReads(t, w)
 }
 
 // revertedNode returns a stopped node that lacks the last events in its archive, and the archive's last position.
