@@ -225,7 +225,7 @@ func changeRow(t *testing.T, p *process, generation uint64, key, is, becomes str
 }
 
 // A node that cannot repair a file moves its data aside and rejoins as soon as the others have a quorum, even if it has
-// done so before. It passes liveness probes while it waits.
+// done so before. It passes liveness probes while it waits, and finally deletes the data that it has moved.
 func TestCorrupt_Rejoins(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
@@ -247,6 +247,8 @@ func TestCorrupt_Rejoins(t *testing.T) {
 	c.nodes[2].start()
 	startedAgain(t, p, "moving corrupt data aside")
 	p.mustGet("/v1/streams/a-1/events/1")
-	_, err := os.Stat(filepath.Join(p.dir+".diverged.2", "node.json"))
-	must(t, err)
+	p.waitLine("deleted the data that a rejoin has replaced")
+	if left, _ := filepath.Glob(p.dir + ".diverged*"); len(left) != 1 || left[0] != p.dir+".diverged" {
+		t.Errorf("%q are left, want only the directory that was there before", left)
+	}
 }

@@ -58,7 +58,7 @@ func TestCorrupt_RejoinsOnTightDisk(t *testing.T) {
 	if got := string(p.mustGet(first).body); got != want {
 		t.Errorf("the first event is %.100s, want %.100s", got, want)
 	}
-	disk.run("sh", "-c", `find "$0" -name '*.seg' -links +1 | grep -q .`, p.dir+".diverged")
+	p.waitLine("deleted the data that a rejoin has replaced")
 	_, metric, _ := strings.Cut(string(p.mustGet("/metrics").body), "\ncairn_catch_up_received_bytes_total ")
 	var received float64
 	if _, err := fmt.Sscan(metric, &received); err != nil || received > 4<<20 {

@@ -349,7 +349,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		erasing.KeepDeleted = o.KeepDeleted
 	}
 	n.eraser = removal.StartEraser(erasing)
-	n.background = append(n.background, n.tasks.Start(task.Task{Name: "moved-aside", Step: n.eraser.CheckMovedAside, Every: task.Grace}))
+	n.background = append(n.background, n.tasks.Start(task.Task{Name: "moved-aside", Step: newOldData(n).step, Every: task.Grace}))
 
 	n.leases = work.StartLeaseQueue(n.tasks, n.machine, n.cluster, dispatcher, n.dir.Server())
 	n.packer = startPacker(n.tasks, &packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, logger: o.Logger})

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"cairn/client/api"
+	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/sample"
@@ -175,7 +176,7 @@ func TestRejoin_KeepsSegments(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(aside, "raft", datadir.RejoinNote)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the note after the rejoin: %v, want %v", err, os.ErrNotExist)
 	}
-	noError(t, os.RemoveAll(aside))
+	awaitDeleted(t, aside)
 	for _, w := range all {
 		for _, name := range []string{onlyCopy, nowhereIntact} {
 			_ = w.Machine().Storage().VerifySegment(eventlog.Disk, name) // finds the damage, as the scrubber would
@@ -184,6 +185,76 @@ func TestRejoin_KeepsSegments(t *testing.T) {
 		eventually.True(t, "all events", func() bool { return w.read() == v.answer })
 		w.awaitWiped()
 	}
+}
+
+func awaitDeleted(t *testing.T, dir string) {
+	t.Helper()
+	eventually.True(t, "the node to delete "+dir, func() bool {
+		_, err := os.Stat(dir)
+		return errors.Is(err, os.ErrNotExist)
+	})
+}
+
+// After a rejoin, a node deletes its old data only if that was damaged, and the node has an intact copy of the same events.
+func TestRejoin_DeletesOnlyReplacedData(t *testing.T) {
+	sample.Long(t)
+	t.Parallel()
+	stopped := func(w *nodetest.Node, events int) string {
+		w.Append(events)
+		w.Stop()
+		return w.Options.Dir
+	}
+	leader := nodetest.Start(t, "n1", nodetest.OnFiles)
+	ours := stopped(leader, 100)
+	foreign := stopped(nodetest.Start(t, "other", nodetest.OnFiles), 10)
+
+	data := filepath.Join(t.TempDir(), "data")
+	suffixes := datadir.RejoinSuffixes()
+	damaged, diverged, otherHistory := data+suffixes[0], data+suffixes[1], data+suffixes[2]
+	for dir, from := range map[string]string{damaged: ours, diverged: ours, otherHistory: foreign} {
+		noError(t, os.CopyFS(filepath.Join(dir, "logs"), os.DirFS(filepath.Join(from, "logs"))))
+		noError(t, os.Mkdir(filepath.Join(dir, "raft"), 0o700))
+		if dir != diverged {
+			noError(t, os.WriteFile(filepath.Join(dir, "raft", datadir.RejoinNote), nil, 0o600))
+		}
+	}
+	leader.Start()
+	var step func(context.Context) error // the test runs the task itself
+	w := nodetest.Start(t, "n2", func(o *node.Options) {
+		o.Dir = data
+		o.InterceptTask = func(k *task.Task) {
+			if k.Name == "moved-aside" {
+				step = k.Step
+			}
+			if slices.Contains([]string{"moved-aside", "repair", "compression"}, k.Name) {
+				k.Step = func(context.Context) error { return nil }
+			}
+		}
+	}, leader.Gossip)
+	w.Await(leader)
+	eventually.Succeeds(t, w.Established)
+	expect := func(when string, want ...string) {
+		t.Helper()
+		var got []string
+		for _, dir := range []string{damaged, diverged, otherHistory} {
+			if _, err := os.Stat(dir); err == nil {
+				got = append(got, dir)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s, these directories exist: %q, want %q", when, got, want)
+		}
+	}
+
+	segment := w.Path(eventlog.SegmentName(1))
+	invert(t, segment, 1000, 0xff)
+	if err := step(t.Context()); err == nil {
+		t.Error("the task succeeds although a segment is corrupt")
+	}
+	expect("while the node's own segment is corrupt", damaged, diverged, otherHistory)
+	invert(t, segment, 1000, 0xff)
+	eventually.Succeeds(t, func() error { return step(t.Context()) })
+	expect("with intact segments", diverged, otherHistory)
 }
 
 // A node whose downloads fail receives the snapshot through Raft, and still links the segments that it has.

@@ -65,15 +65,59 @@ func (d *Dir) SharesHistory(segment, log string) bool {
 	return err == nil && log != "" && string(named) == log
 }
 
-// EndRejoin removes every RejoinNote, because the cluster may have another history by the next rejoin.
+// rejoinedMark is the file that marks data which the node itself has moved aside because of damage, once it has a log again.
+// Data that has diverged, or that an operator has moved, never gets the mark.
+const rejoinedMark = "REJOINED"
+
+// EndRejoin removes every RejoinNote, because the cluster may have another history by the next rejoin. It first marks the
+// data for Replaced.
 func (d *Dir) EndRejoin() (err error) {
-	for _, dir := range slices.Concat(d.rejoined(), inEach(d.fs, d.path, ".old-", ""), []string{d.path}) {
+	rejoined := d.rejoined()
+	for _, dir := range slices.Concat(rejoined, inEach(d.fs, d.path, ".old-", ""), []string{d.path}) {
 		path := d.fs.PathJoin(dir, "raft", RejoinNote)
-		if _, missing := d.fs.Stat(path); missing == nil {
-			err = errors.Join(err, snapshot.RemoveDurably(d.fs, path))
+		if _, missing := d.fs.Stat(path); missing != nil {
+			continue
 		}
+		if slices.Contains(rejoined, dir) {
+			_ = snapshot.ReplaceFile(d.fs, d.fs.PathJoin(dir, rejoinedMark), nil) // without the mark, an operator must delete the data
+		}
+		err = errors.Join(err, snapshot.RemoveDurably(d.fs, path))
 	}
 	return err
+}
+
+// Replaced returns the directories with damaged data that a rejoin has replaced. It omits a directory that an operator has
+// since renamed, or turned into a symbolic link.
+func (d *Dir) Replaced() []string {
+	return slices.DeleteFunc(d.rejoined(), func(dir string) bool {
+		_, missing := d.fs.Stat(d.fs.PathJoin(dir, rejoinedMark))
+		if missing != nil {
+			return true
+		}
+		target, err := Canonical(d.fs, dir)
+		return err != nil || target != dir
+	})
+}
+
+// DeleteReplaced durably deletes a directory that Replaced has returned. It removes the mark last, so that Replaced still
+// returns the directory after an interruption.
+func (d *Dir) DeleteReplaced(dir string) error {
+	names, err := d.fs.List(dir)
+	for _, name := range names {
+		if name != rejoinedMark {
+			err = errors.Join(err, d.fs.RemoveAll(d.fs.PathJoin(dir, name)))
+		}
+	}
+	if err == nil {
+		err = snapshot.SyncDir(d.fs, dir)
+	}
+	if err == nil {
+		err = d.fs.RemoveAll(dir)
+	}
+	if err != nil {
+		return err
+	}
+	return snapshot.SyncDir(d.fs, d.fs.PathDir(dir))
 }
 
 // rejoined returns the rejoinDirs, except for a symbolic link to the data directory, which release 0.6 may have left.
