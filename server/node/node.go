@@ -301,7 +301,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		c.MayBootstrap = n.archiver.MayBootstrap
 	}
 
-	if n.cluster, err = cluster.Start(ctx, c, n.machine, snapshots{n.store}); err != nil {
+	if n.cluster, err = cluster.Start(ctx, c, watchedMachine{n.machine, n.restartIfWALIsLost}, snapshots{n.store}); err != nil {
 		return err
 	}
 	n.started.Store(n.cluster)

@@ -1,13 +1,18 @@
 package node_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"cairn/event"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
+	"cairn/server/node/nodetest"
 	"cairn/snapshot/datadir"
 )
 
@@ -55,5 +60,30 @@ func TestNode_PartVanishes(t *testing.T) {
 	}
 	if err := <-ended; !errors.As(err, new(*datadir.VanishedError)) {
 		t.Errorf("the node ends with %v", err)
+	}
+}
+
+// A node whose state has lost its write-ahead log asks for a restart, because it can take no snapshot.
+func TestNode_StateWALVanishes(t *testing.T) {
+	t.Parallel()
+	var fatal atomic.Pointer[error]
+	w := nodetest.Start(t, "n1", func(o *node.Options) {
+		o.OnFatal = func(err error) { fatal.CompareAndSwap(nil, &err) }
+	})
+	w.Append(10)
+	eventually.True(t, "a fatal error", func() bool {
+		files, err := filepath.Glob(filepath.Join(w.Options.Dir, "logs/main/gen-*/state/*.log"))
+		noError(t, err)
+		for _, file := range files {
+			noError(t, os.RemoveAll(file))
+		}
+		w.Append(10)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_ = w.Cluster().Snapshot(ctx) // it succeeds if Pebble has just begun another file
+		return fatal.Load() != nil
+	})
+	if err := *fatal.Load(); !errors.As(err, new(*node.RestartError)) {
+		t.Errorf("fatal error = %v, want a *RestartError", err)
 	}
 }
