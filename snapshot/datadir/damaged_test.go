@@ -47,3 +47,32 @@ func TestSharesHistory(t *testing.T) {
 		}
 	}
 }
+
+// The data that a rejoin has moved may contain older data that a recovery has kept, which can be the only copy of its events.
+func TestDeleteReplaced_KeepsOtherFiles(t *testing.T) {
+	path, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &Dir{fs: vfs.Default, path: filepath.Join(path, "data")}
+	aside := d.path + DivergedSuffix
+	const own, kept = "logs/main/gen-000001/log/1.seg", ".old-1/logs/main/gen-000001/log/1.seg"
+	for _, name := range []string{"raft/" + RejoinNote, own, kept} {
+		placeFile(t, filepath.Join(aside, name), "log-1")
+	}
+	if err := d.EndRejoin(); err != nil || len(d.Replaced()) != 1 {
+		t.Fatalf("after the rejoin, Replaced = %q (%v), want %s", d.Replaced(), err, aside)
+	}
+
+	if err := d.DeleteReplaced(aside); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]bool{own: false, kept: true} {
+		if _, err := os.Stat(filepath.Join(aside, name)); (err == nil) != want {
+			t.Errorf("%s exists: %t, want %t", name, err == nil, want)
+		}
+	}
+	if got := d.Replaced(); len(got) > 0 {
+		t.Errorf("after the deletion, Replaced = %q, want none", got)
+	}
+}

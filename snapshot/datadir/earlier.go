@@ -99,25 +99,29 @@ func (d *Dir) Replaced() []string {
 	})
 }
 
-// DeleteReplaced durably deletes a directory that Replaced has returned. It removes the mark last, so that Replaced still
+// DeleteReplaced durably deletes the node's files in a directory that Replaced has returned, and the directory if it has no
+// others. Those may be data that was moved aside earlier, such as .old-1. It removes the mark last, so that Replaced still
 // returns the directory after an interruption.
 func (d *Dir) DeleteReplaced(dir string) error {
 	names, err := d.fs.List(dir)
+	hasOthers := false
 	for _, name := range names {
-		if name != rejoinedMark {
+		if ofNode(name) {
 			err = errors.Join(err, d.fs.RemoveAll(d.fs.PathJoin(dir, name)))
+		} else if name != rejoinedMark {
+			hasOthers = true
 		}
 	}
 	if err == nil {
 		err = snapshot.SyncDir(d.fs, dir)
 	}
 	if err == nil {
-		err = d.fs.RemoveAll(dir)
+		err = snapshot.RemoveDurably(d.fs, d.fs.PathJoin(dir, rejoinedMark))
 	}
-	if err != nil {
+	if err != nil || hasOthers {
 		return err
 	}
-	return snapshot.SyncDir(d.fs, d.fs.PathDir(dir))
+	return snapshot.RemoveDurably(d.fs, dir)
 }
 
 // rejoined returns the rejoinDirs, except for a symbolic link to the data directory, which release 0.6 may have left.
