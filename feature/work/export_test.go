@@ -1,5 +1,15 @@
 package work
 
+import (
+	"context"
+	"time"
+)
+
+// NewScheduler returns a Scheduler without a background loop, so that a test can call Step.
+var NewScheduler = newScheduler
+
+func (t *Scheduler) Step(ctx context.Context) (time.Duration, error) { return t.step(ctx) }
+
 // Waiting returns the consumer groups with exactly one waiting lease request, for which the leader has found no event.
 func (q *LeaseQueue) Waiting() (names []string) {
 	q.mu.Lock()

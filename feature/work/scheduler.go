@@ -20,7 +20,7 @@ const (
 	timersEvery = 50 * time.Millisecond
 	// timersRest is the polling interval while there are no timers or this node is not the leader.
 	timersRest = time.Second
-	// timersAtOnce and timerBytes limit one ordered batch of scheduled appends.
+	// timersAtOnce and timerBytes limit one ordered batch of scheduled appends, or of endings.
 	timersAtOnce = 128
 	timerBytes   = 400 << 10
 )
@@ -38,13 +38,18 @@ type Scheduler struct {
 	*task.Loop
 }
 
-// StartScheduler starts a Scheduler. id is this server's ID.
-func StartScheduler(tasks *task.Runner, machine *fsm.Machine, c Cluster, id string, logger *slog.Logger) *Scheduler {
+func newScheduler(machine *fsm.Machine, c Cluster, id string, logger *slog.Logger) *Scheduler {
 	t := &Scheduler{machine: machine, cluster: c, id: id, logger: logger, postponed: map[uint64]time.Time{}}
 	t.Refusals = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "cairn_timers_refused_total",
 		Help: "Timers that were rejected although they were not obsolete, while this node was the leader.",
 	})
+	return t
+}
+
+// StartScheduler starts a Scheduler. id is this server's ID.
+func StartScheduler(tasks *task.Runner, machine *fsm.Machine, c Cluster, id string, logger *slog.Logger) *Scheduler {
+	t := newScheduler(machine, c, id, logger)
 	var pause time.Duration
 	t.Loop = tasks.Start(task.Task{
 		Name: "timers",
@@ -101,6 +106,7 @@ func (t *Scheduler) fire(ctx context.Context, due []DueTimer) (ended int, err er
 			return 0, err
 		}
 	}
+	var endings []*Ending
 	for i := range due {
 		var o event.Outcome
 		if due[i].Append != nil {
@@ -112,28 +118,54 @@ func (t *Scheduler) fire(ctx context.Context, due []DueTimer) (ended int, err er
 		case again: // temporary rejection, such as a schema that is not active yet
 			t.postponed[due[i].Position] = time.Now().Add(timersRest)
 		case end != nil:
-			if err := t.end(ctx, end); err != nil {
-				return ended, err
-			}
-			ended++
+			t.report(end)
+			endings = append(endings, end)
 		case o.OK():
 			ended++
 		}
 	}
-	return ended, nil
+	if len(endings) == 0 {
+		return ended, nil
+	}
+	return ended + len(endings), t.end(ctx, endings)
 }
 
-// end ends a timer without its events. It reports an unexpected refusal first, because the command may commit even if
+// report counts and logs an unexpected refusal. It is called before the timer ends, because the command may commit even if
 // proposing it fails.
-func (t *Scheduler) end(ctx context.Context, end *Ending) error {
+func (t *Scheduler) report(end *Ending) {
 	if end.Unexpected {
 		t.Refusals.Inc()
 		t.logger.Warn("a timer's append was refused", "position", end.Position)
 	}
-	c, err := end.Command()
-	if err != nil {
+}
+
+// end ends timers without their events, with one command if possible. Apply rejects that whole command if a client has just
+// cancelled one of them, so end then tries each half.
+func (t *Scheduler) end(ctx context.Context, endings []*Ending) error {
+	batch := event.Command{Kind: event.KindSystem, Seed: event.NewSeed()}
+	size := 0
+	for _, end := range endings {
+		c, err := end.Command()
+		if err != nil {
+			return err
+		}
+		for _, e := range c.Append.Events {
+			batch.Append.Events = append(batch.Append.Events, e)
+			size += len(e.Data)
+		}
+	}
+
+	isSingle := len(endings) == 1
+	mayBatch := size <= timerBytes && t.machine.ClusterVersion() >= event.ClusterVersionTimeouts
+	if isSingle || mayBatch {
+		o, err := t.cluster.ProposeSystem(ctx, batch)
+		if err != nil || isSingle || o.Code != event.NotOpen {
+			return err
+		}
+	}
+	half := len(endings) / 2
+	if err := t.end(ctx, endings[:half]); err != nil {
 		return err
 	}
-	_, err = t.cluster.ProposeSystem(ctx, c)
-	return err
+	return t.end(ctx, endings[half:])
 }

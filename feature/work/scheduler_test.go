@@ -1,11 +1,20 @@
 package work_test
 
 import (
+	"context"
+	"fmt"
+	"log/slog"
 	"net/url"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+
 	"cairn/client/api"
+	"cairn/event"
+	"cairn/feature/work"
+	"cairn/fsm/fsmtest"
 	"cairn/internal/testutil/eventually"
 	"cairn/server/node/nodetest"
 )
@@ -74,4 +83,90 @@ func awaitTimer(w *nodetest.Node, id string) (timer api.Timer) {
 		return timer.State != api.TimerWaiting
 	})
 	return timer
+}
+
+// soleLeader applies each proposal as one Raft entry.
+type soleLeader struct {
+	work.Cluster
+	t            *testing.T
+	node         *fsmtest.Node
+	ledger       *fsmtest.Ledger
+	beforeSystem func()
+}
+
+func (l *soleLeader) Leader() (id, httpURL string) { return "n1", "" }
+func (l *soleLeader) Clock() int64                 { return int64(l.ledger.Index) }
+
+func (l *soleLeader) ProposeAll(_ context.Context, appends []*event.Append, _ event.CommandKind) ([]event.Outcome, error) {
+	var commands []event.Command
+	for _, a := range appends {
+		commands = append(commands, fsmtest.Appended(*a))
+	}
+	return fsmtest.Outcomes(l.t, l.node, []*raft.Log{l.ledger.Add(commands...)}), nil
+}
+
+func (l *soleLeader) ProposeSystem(_ context.Context, c event.Command) (event.Outcome, error) {
+	l.beforeSystem()
+	return fsmtest.Decided(l.t, l.node, l.ledger.Add(c)), nil
+}
+
+// Obsolete timers end in a few Raft entries, each with its own reason, even if a client cancels one at the same time.
+func TestScheduler_EndsObsoleteTimersTogether(t *testing.T) {
+	const timers = 300
+	for _, c := range []struct {
+		version    uint32
+		cancelled  int // index of the timer that is cancelled meanwhile, or -1
+		maxEntries uint64
+	}{
+		{event.ClusterVersionNewest, -1, 6},
+		{event.ClusterVersionNewest, 77, 21},
+		{event.ClusterVersionTimeouts, -1, 6},
+		{event.ClusterVersionTimeouts - 1, -1, timers + 3},
+	} {
+		l := &soleLeader{t: t, node: fsmtest.OpenMachine(t, vfs.NewMem(), nil), ledger: fsmtest.NewLedgerAt(t, c.version)}
+		fsmtest.Outcomes(t, l.node, l.ledger.Logs)
+		apply := func(command event.Command, err error) event.Outcome {
+			if err != nil {
+				t.Fatal(err)
+			}
+			return fsmtest.Decided(t, l.node, l.ledger.Add(command))
+		}
+		var positions []uint64
+		for i := range timers {
+			a := fsmtest.One("hold", "Expired")
+			a.Conditions = []event.Condition{{Kind: event.StreamExists, Stream: fmt.Sprint("hold-", i)}}
+			positions = append(positions, apply(work.TimerCommand(&a, fmt.Sprint(i), event.TimerSet{Due: 1})).First)
+		}
+		isCancelling := c.cancelled >= 0
+		l.beforeSystem = func() {
+			if isCancelling {
+				apply(work.EndTimerCommand(positions[c.cancelled], event.TimerCancelled, ""))
+			}
+			isCancelling = false
+		}
+
+		before := l.ledger.Index
+		scheduler := work.NewScheduler(l.node.Machine, l, "n1", slog.New(slog.DiscardHandler))
+		for range 4 {
+			if _, err := scheduler.Step(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := l.ledger.Index - before; got > c.maxEntries {
+			t.Errorf("%+v: got %d Raft entries", c, got)
+		}
+		for i := range timers {
+			wantResult, wantReason := event.TimerRefused, fmt.Sprintf(`stream "hold-%d" does not exist`, i)
+			if i == c.cancelled {
+				wantResult, wantReason = event.TimerCancelled, ""
+			}
+			got, err := work.TimerByID(l.node.Machine, fmt.Sprint(i))
+			if err != nil || got.Result != wantResult || got.Reason != wantReason {
+				t.Fatalf("%+v: timer %d is %q (%s), %v, want %q (%s)", c, i, got.Result, got.Reason, err, wantResult, wantReason)
+			}
+		}
+		if err := l.node.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
