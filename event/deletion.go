@@ -23,11 +23,35 @@ const (
 type StreamsDeleted struct {
 	Deletion string `json:"deletion"` // deletion ID, a UUID
 	By       string `json:"by,omitempty"`
-	// Expired is the category whose expiry rule caused the deletion. It is empty if a client requested the deletion.
+	// Expired is the category or pattern whose expiry rule caused the deletion. It is empty if a client requested the deletion.
 	Expired string          `json:"expired,omitempty"`
 	Streams []DeletedStream `json:"streams"`
+	// Timers lists, in ascending order, finished timers whose streams an earlier event has deleted. If it is set, Streams
+	// is empty. It requires ClusterVersionEndedTimers.
+	Timers []DeletedTimer `json:"timers,omitempty"`
 	// History identifies the log that the positions refer to.
 	History
+}
+
+// DeletedTimer is a finished timer that loses its copy of the events that it would have appended.
+type DeletedTimer struct {
+	Position uint64 `json:"position"` // position of the timer's TimerSet event; the next event holds the copy
+	// Reason is the position of the reason for the timer's rejection, if that may quote the copy and is removed too.
+	Reason uint64 `json:"reason,omitzero"`
+	// Outline is the copy without data, metadata and conditions, encoded by EncodeCommand. It shows whose timer it is, and
+	// which requests repeat it.
+	Outline []byte `json:"outline"`
+}
+
+// TimerPayloads returns the positions of the events that lose their payloads because of d.Timers, in no particular order.
+func (d *StreamsDeleted) TimerPayloads() (positions []uint64) {
+	for _, t := range d.Timers {
+		positions = append(positions, t.Position+1)
+		if t.Reason > 0 {
+			positions = append(positions, t.Reason)
+		}
+	}
+	return positions
 }
 
 // DeletedStream describes the events that a StreamsDeleted removes from one stream.

@@ -23,7 +23,8 @@ const (
 	MaxExpiry = 100 * 365 * 24 * time.Hour
 )
 
-// ExpirySet creates or replaces the expiry rule of a category.
+// ExpirySet creates or replaces the expiry rule of a category. From ClusterVersionSharedExpiry on, Category may also be a
+// pattern such as "*.session-*", which covers that category of every tenant.
 type ExpirySet struct {
 	Category string `json:"category"`
 	After    string `json:"after"` // retention period, in the format of FormatExpiry
@@ -40,6 +41,11 @@ type ExpiryEnded struct {
 type ExpiryPassed struct {
 	Category string `json:"category"`
 	Through  uint64 `json:"through"`
+
+	// From ClusterVersionSharedExpiry on, Category is empty. The checkpoint covers all rules that have the retention period
+	// After, and have not changed since position RulesThrough.
+	After        string `json:"after,omitempty"`
+	RulesThrough uint64 `json:"rules_through,omitzero"`
 }
 
 // ExpiryClock records the time according to a majority of voters, and how long the leader has run since it took over or

@@ -255,6 +255,13 @@ const (
 	// ClusterVersionConvertedRetries recognizes a retry that has another schema version than its original.
 	ClusterVersionConvertedRetries = 11
 
+	// ClusterVersionSharedExpiry adds expiry rules that cover all tenants, and one checkpoint for all rules with the same
+	// retention period.
+	ClusterVersionSharedExpiry = 11
+
+	// ClusterVersionEndedTimers lets a deletion remove the payloads of timers that have ended (StreamsDeleted.Timers).
+	ClusterVersionEndedTimers = 11
+
 	// ClusterVersionStrictReplay guarantees that all nodes support workflows with strict replay.
 	ClusterVersionStrictReplay = 11
 

@@ -8,6 +8,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/fold"
+	"cairn/fsm/group"
 	"cairn/fsm/index"
 	"cairn/fsm/removed"
 )
@@ -22,6 +23,9 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 	e.Position, e.Time = d.next(), now
 	check := deletionCheck{deletions: d.state.Deletions, index: d.core.image.index.View(math.MaxUint64), log: d.state.logID}
 	err := check.validate(e)
+	if err == nil && len(check.body.Timers) > 0 {
+		check.repeated, err = d.checkEndedTimers(check.body)
+	}
 	if err == nil && !check.repeated && check.body.Expired != "" {
 		var last uint64
 		if last, err = check.newestOf(check.body); err == nil {
@@ -47,6 +51,10 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 		if len(deleted.Timers) > 0 {
 			d.core.image.log.Hide(d.state.Hidden)
 		}
+	}
+	if len(check.body.Timers) > 0 {
+		d.core.image.log.Hide(d.state.Hidden)
+		return d.accept(c, now, group.OutlinePairs(check.body.Timers))
 	}
 	rows := &d.guarded
 	rows.Reset(d.state.catalog, d.core.image.index, e.Position)
@@ -74,6 +82,9 @@ func (s *deletionCheck) validate(e *event.Event) error {
 	s.body = body
 	if body.Log != "" && body.Log != s.log {
 		return event.Refuse("the deletion was planned for log %s, but this is log %s", body.Log, s.log)
+	}
+	if len(body.Timers) > 0 {
+		return nil // see checkEndedTimers
 	}
 	if len(body.Streams) == 0 || len(body.Streams) > event.MaxDeletedStreams {
 		return event.Refuse("a deletion needs 1 to %d streams", event.MaxDeletedStreams)

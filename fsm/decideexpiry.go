@@ -44,15 +44,35 @@ func (d *decider) decideExpiry(c *event.Command, now int64) (event.Outcome, erro
 	e.Position = d.next()
 	e.Time = now
 	e.ByNumber = c.Append.ByNumber
+	if d.state.version < event.ClusterVersionSharedExpiry && isSharedExpiry(e) {
+		return refused(TooOldToShareExpiry(d.state.version)), nil
+	}
 	next, err := d.state.expiry.With(e)
 	if err != nil {
 		return refused(err.Error()), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
-	if known := d.state.expiry.SameAs(next); known {
+	if next == d.state.expiry {
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
 	}
 	d.state.expiry = next
 	return d.accept(c, now, nil)
+}
+
+// isSharedExpiry reports whether the expiry event e requires event.ClusterVersionSharedExpiry.
+func isSharedExpiry(e *event.Event) (isShared bool) {
+	body, _ := event.DecodeExpiry(e) // removed.Expiry.With rejects a malformed event
+	switch b := body.(type) {
+	case *event.ExpirySet:
+		_, isShared = removed.SharedCategory(b.Category)
+	case *event.ExpiryPassed:
+		isShared = b.After != ""
+	}
+	return isShared
+}
+
+// TooOldToShareExpiry returns the reason why a cluster with an older version rejects an expiry rule for all tenants.
+func TooOldToShareExpiry(version uint32) string {
+	return versionNeeded("an expiry rule for all tenants needs", event.ClusterVersionSharedExpiry, version)
 }
 
 // checkExpired returns an *event.Refusal unless an expiry rule allows the streams in body to be deleted at time now.
@@ -66,8 +86,10 @@ func (d *decider) checkExpired(body *event.StreamsDeleted, last uint64, now int6
 		return event.Refuse("the log was restored, and expiry is paused until you run 'cairn resume'")
 	}
 	for i := range body.Streams {
-		if stream := body.Streams[i].Stream; event.Category(stream) != rule.Category {
-			return event.Refuse("stream %q is not of category %q", stream, rule.Category)
+		stream := body.Streams[i].Stream
+		governing, _ := d.state.expiry.Governing(event.Category(stream))
+		if governing.Category != rule.Category {
+			return event.Refuse("the expiry rule of %q does not govern stream %q", rule.Category, stream)
 		}
 	}
 	e, err := d.stored(last)

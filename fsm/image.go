@@ -15,6 +15,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/index"
+	"cairn/internal/sleep"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -36,7 +37,8 @@ type image struct {
 	repaired    []string // segments replaced since the last NoteWiped; guarded by replacing
 	wipedBefore uint64   // highest value of Wiped before a replacement; guarded by replacing
 
-	refolded refoldedKeys
+	refolded      refoldedKeys
+	timerIndexing sleep.Mutex // held while a timerIndex is updated
 
 	refs       atomic.Int64
 	superseded atomic.Bool // a snapshot replaced it; its directory is removed when it is closed

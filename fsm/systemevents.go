@@ -235,8 +235,9 @@ func (s *state) setDeletions(next *removed.Deletions) {
 	s.catalog = s.catalog.WithDeleted(next.Events(), next.Newest())
 }
 
+// withExpiry is used only by replays, whose state is not published yet. Apply uses decideExpiry.
 func (s *state) withExpiry(e *event.Event) error {
-	next, err := s.expiry.With(e)
+	next, err := s.expiry.Replay(e)
 	if err != nil {
 		return err
 	}

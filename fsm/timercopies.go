@@ -51,3 +51,53 @@ func (d *decider) checkDuplicateCopies(deletion *event.StreamsDeleted) error {
 	}
 	return nil
 }
+
+// checkEndedTimers returns an *event.Refusal unless the deletion may remove the payloads of its Timers. repeated is true
+// if earlier deletions have removed them all.
+func (d *decider) checkEndedTimers(deletion *event.StreamsDeleted) (repeated bool, err error) {
+	if d.state.version < event.ClusterVersionEndedTimers {
+		return false, event.Refuse("%s", versionNeeded("deleting the copies in finished timers needs", event.ClusterVersionEndedTimers, d.state.version))
+	}
+	if len(deletion.Streams) > 0 || deletion.Expired != "" {
+		return false, event.Refuse("a deletion of timers cannot delete streams")
+	}
+
+	alreadyRemoved := 0
+	for _, t := range deletion.Timers {
+		if err := d.checkEndedTimer(t); err != nil {
+			return false, err
+		}
+		if d.state.Deletions.IsCopy(t.Position + 1) {
+			alreadyRemoved++
+		}
+	}
+	repeated = alreadyRemoved == len(deletion.Timers)
+	if alreadyRemoved > 0 && !repeated { // each copy must belong to one deletion, which releases it
+		return false, event.RefuseForNow("some of the timers were deleted at the same time")
+	}
+	return repeated, nil
+}
+
+func (d *decider) checkEndedTimer(t event.DeletedTimer) error {
+	_, ended, err := group.TimerState(d.core.image.index, t.Position)
+	switch {
+	case err != nil:
+		return err
+	case ended == 0:
+		return event.Refuse("there is no finished timer at position %d", t.Position)
+	}
+	if _, err := event.DecodeCommand(t.Outline); err != nil {
+		return event.Refuse("the outline of the timer at position %d: %v", t.Position, err)
+	}
+	if t.Reason == 0 {
+		return nil
+	}
+
+	if t.Reason == ended+1 && t.Reason < d.next() {
+		reason, err := d.stored(t.Reason)
+		if err != nil || reason.Stream == event.StreamTimers && reason.Type == event.TypeFailed {
+			return err
+		}
+	}
+	return event.Refuse("position %d is not the reason why the timer at position %d was rejected", t.Reason, t.Position)
+}

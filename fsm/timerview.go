@@ -47,11 +47,20 @@ func (v *View) visitTimer(position uint64, visit func(id string, a *event.Append
 	if err != nil || scheduled.Erased {
 		return err
 	}
-	c, err := event.DecodeCommand(scheduled.Data)
+	a, err := ScheduledAppend(&scheduled)
 	if err != nil {
-		return fmt.Errorf("the append of the timer at position %d: %w", position, err)
+		return err
 	}
-	return visit(set.ID, &c.Append)
+	return visit(set.ID, a)
+}
+
+// ScheduledAppend decodes a timer-append event that has its payload.
+func ScheduledAppend(e *event.Event) (*event.Append, error) {
+	c, err := event.DecodeCommand(e.Data)
+	if err != nil {
+		return nil, fmt.Errorf("the append of the timer at position %d: %w", e.Position-1, err)
+	}
+	return &c.Append, nil
 }
 
 // Repeated returns the Duplicate or IDReused outcome that the event IDs of a would cause, or nil if none of them is in

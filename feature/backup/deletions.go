@@ -120,6 +120,11 @@ func (d *deletions) findCopies() error {
 		if deletion == nil { // it is corrupt, and follows the restore point
 			continue
 		}
+		if d.released[at] > 0 {
+			for _, position := range deletion.TimerPayloads() {
+				d.copies[position] = at
+			}
+		}
 		for _, s := range deletion.Streams {
 			isRepeated := at > d.last && at <= d.ended[s.Stream].at
 			if d.released[at] == 0 && !isRepeated {

@@ -120,6 +120,9 @@ func changesEarlier(later []event.Event, last uint64) (bool, error) {
 				}
 				return slices.ContainsFunc(append(copies, events...), isRestored)
 			})
+			if slices.ContainsFunc(body.TimerPayloads(), isRestored) {
+				harmless[e.Position] = false
+			}
 		case e.Type == event.TypeDeletionsReleased:
 			body, err := event.DecodeRelease(e)
 			if err != nil || slices.ContainsFunc(body.Deletions, func(at uint64) bool { return !harmless[at] }) {

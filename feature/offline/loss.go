@@ -171,6 +171,7 @@ func (a *assessment) noteRemoval(e *event.Event, index uint64) error {
 		if err != nil {
 			return err
 		}
+		a.erased = a.erased.With(body.TimerPayloads())
 		for _, stream := range body.Streams {
 			all, err := stream.Events()
 			if err != nil {

@@ -72,3 +72,38 @@ func DuplicateCopies(rows Reader, stream string, first, last uint64) ([]Copy, er
 	}
 	return copies, nil
 }
+
+// If a deletion lists a timer in event.StreamsDeleted.Timers, this record takes the place of its copy:
+//
+//	outline  1 │ 'o' │ position of the timer   event.DeletedTimer.Outline
+const outlinePrefix = 'o'
+
+func outlineKey(timer uint64) []byte {
+	return binary.BigEndian.AppendUint64(prefix(TimersBegin, outlinePrefix), timer)
+}
+
+// OutlinePairs returns the records that a deletion of timers adds.
+func OutlinePairs(deleted []event.DeletedTimer) []index.Pair {
+	pairs := make([]index.Pair, len(deleted))
+	for i, t := range deleted {
+		pairs[i] = index.Pair{Key: outlineKey(t.Position), Value: t.Outline}
+	}
+	return pairs
+}
+
+// Outline returns what a deletion has left of a timer's append, or nil if no deletion lists the timer. Its events are
+// marked as erased.
+func Outline(rows Source, timer uint64) (*event.Append, error) {
+	value, _, err := rows.Row(outlineKey(timer))
+	if err != nil || value == nil {
+		return nil, err
+	}
+	c, err := event.DecodeCommand(value)
+	if err != nil {
+		return nil, &index.CorruptError{Key: outlineKey(timer), Reason: "malformed outline of a timer"}
+	}
+	for i := range c.Append.Events {
+		c.Append.Events[i].Erased = true
+	}
+	return &c.Append, nil
+}

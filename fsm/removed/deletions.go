@@ -25,7 +25,7 @@ type Deletions struct {
 	releases    *positions.Set // the system events that release deletions
 	released    *positions.Set // the deletions whose payloads may be overwritten
 	gone        *positions.Set // the events deleted by released deletions, and their copies
-	copies      *positions.Set // the appends of fired timers that contain deleted events
+	copies      *positions.Set // the payloads of finished timers whose streams have deleted events
 	lastRelease uint64         // position of the latest event that released deletions, or 0
 	newest      uint64         // position of the latest deletion event
 	names       *namesSeen     // streams with deleted events; shared with earlier values, so only Apply may use it
@@ -36,8 +36,8 @@ type Deletions struct {
 // Deleted reports whether the event at a position is deleted.
 func (s *Deletions) Deleted(position uint64) bool { return s.Events().Has(position) }
 
-// IsCopy reports whether the event at a position is the append of a fired timer, and contains a deleted event. It stays in
-// its stream. Its payload is hidden immediately, because no projection reads it, and is released with the deletion.
+// IsCopy reports whether a deletion has removed the payload of the '$timers' event at a position. The event stays in its
+// stream. Its payload is hidden immediately, because no projection reads it, and is released with the deletion.
 func (s *Deletions) IsCopy(position uint64) bool { return s != nil && s.copies.Has(position) }
 
 // Count returns the number of deleted events.
@@ -113,7 +113,7 @@ func DecodeDeletion(e *event.Event) (*Deletion, error) {
 		return nil, err
 	}
 
-	d := &Deletion{position: e.Position, streams: body.Streams}
+	d := &Deletion{position: e.Position, streams: body.Streams, copies: body.TimerPayloads()}
 	for _, s := range body.Streams {
 		deleted, err := s.Events()
 		if err != nil || len(deleted) == 0 {
@@ -228,6 +228,7 @@ func (s *Deletions) Replayed(log eventReader) (*Deletions, error) {
 
 // eventsOf returns the positions of the events that a deletion deletes and of their copies, in no particular order.
 func eventsOf(deletion *event.StreamsDeleted) (events []uint64, err error) {
+	events = deletion.TimerPayloads()
 	for i := range deletion.Streams {
 		all, err := deletion.Streams[i].Events()
 		if err != nil {

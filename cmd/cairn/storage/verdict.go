@@ -230,6 +230,7 @@ func (m *missingData) add(e *event.Event) error {
 			}
 			m.deleted = m.deleted.With(deleted).With(copies)
 		}
+		m.deleted = m.deleted.With(body.TimerPayloads())
 	}
 	return nil
 }
