@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/feature/removal"
 	"cairn/feature/work"
 )
 
@@ -81,6 +82,42 @@ func TestRestore_TimerOfDeletedEvent(t *testing.T) {
 			}
 			if got, want := fireTimer(t, restored), !released && at < fired; got != want {
 				t.Errorf("released %v, position %d: timer fired = %v, want %v", released, at, got, want)
+			}
+			must(t, restored.close())
+		}
+	}
+}
+
+// A restore to any point omits a cancelled timer's copy once its deletion has been released.
+func TestRestore_CancelledTimerOfDeletedStream(t *testing.T) {
+	for _, released := range []bool{false, true} {
+		s := &shop{source: newSourceAt(t, testLogID, event.ClusterVersionNewest), t: t, then: map[uint64]map[string]string{}}
+		scheduled := event.Append{Events: []event.Event{{Stream: "session-1", Type: "Reminded", Data: []byte(`"secret"`)}}}
+		s.do(event.Command{Kind: event.KindAppend, Append: scheduled})
+		pending := s.do(s.own(work.TimerCommand(&scheduled, "k/0", event.TimerSet{Due: entryTime(1).UnixNano()})))
+		s.do(s.own(work.EndTimerCommand(pending.First, event.TimerCancelled, "")))
+		s.delete("session-1")
+		c, err := removal.PlanTimerDeletion(t.Context(), s.machine)
+		must(t, err)
+		deleted := s.do(*c).First
+		if released {
+			s.release()
+		}
+		fs := vfs.NewMem()
+		_, err = runBackup(fs, s.source)
+		must(t, err)
+		for at := pending.Last; at <= s.last(); at++ {
+			dir := fmt.Sprint("/srv/", at)
+			r, err := restoreTo(fs, dir, RestoreOptions{Position: at})
+			must(t, err)
+			must(t, checkDir(fs, dir))
+			restored, err := openData(fs, dir)
+			must(t, err)
+			timer, err := work.TimerByID(restored.machine, "k/0")
+			must(t, err)
+			isRemoved := timer.Append == nil || timer.Outlined
+			if want := released || at >= deleted; isRemoved != want || timer.Outlined != (at >= deleted) || r.Lost > 0 {
+				t.Errorf("released %v, position %d: got %+v with %d lost events, want removed = %v with none", released, at, timer, r.Lost, want)
 			}
 			must(t, restored.close())
 		}

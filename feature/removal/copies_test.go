@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -208,6 +209,29 @@ func TestDelete_WipesCopyInFiredTimer(t *testing.T) {
 		return err == nil && timer.Result == event.TimerFired
 	})
 	w.Delete("person-1")
+	w.AwaitRemoved()
+	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
+}
+
+// The leader removes the copies that no request has: that of a timer which was still pending when its stream was deleted.
+func TestDelete_WipesCopiesInUnfiredTimers(t *testing.T) {
+	sample.Long(t)
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nodetest.OnFiles)
+	w.Propose("person-1", "Added", 1)
+	var before, after api.TimerSet
+	for _, set := range []*api.TimerSet{&before, &after} {
+		w.Ask(t, "POST", "/v1/append", `{"in":"1h","events":[{"stream":"person-1","type":"Named","data":"Secretia"}]}`, set)
+	}
+	w.Ask(t, "DELETE", "/v1/timers/"+url.PathEscape(before.Timer), "", nil)
+	w.Delete("person-1")
+	w.Ask(t, "DELETE", "/v1/timers/"+url.PathEscape(after.Timer), "", nil)
+	for _, id := range []string{before.Timer, after.Timer} {
+		eventually.True(t, "the deletion of a copy", func() bool {
+			timer, err := work.TimerByID(w.Machine(), id)
+			return err == nil && timer.Outlined
+		})
+	}
 	w.AwaitRemoved()
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
 }

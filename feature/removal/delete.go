@@ -161,6 +161,7 @@ func (s *Remover) Delete(ctx context.Context, r *Deletion) (api.Deletion, error)
 			return done, err
 		}
 
+		s.finishDeletion(ctx)
 		v := s.Reads.View(0)
 		defer v.Close()
 		done.First, err = v.First(r.Target.Stream)

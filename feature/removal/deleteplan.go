@@ -213,8 +213,8 @@ func (p *deletionPart) add(d event.DeletedStream, events int) {
 // Commands returns the commands that execute the plan, which must be proposed in order. If a stream has changed since
 // planning, one of them is rejected with event.NotNow, and the rest must be planned again.
 //
-// of identifies this log and its ancestors. by names the requester. expired is the category whose expiry rule caused
-// the deletion, or "".
+// of identifies this log and its ancestors. by names the requester. expired is the category or pattern whose expiry
+// rule caused the deletion, or "".
 func (p *DeletePlan) Commands(of event.History, by, expired string) ([]event.Command, error) {
 	id := event.NewID()
 	commands := make([]event.Command, 0, len(p.parts))

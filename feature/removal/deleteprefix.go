@@ -128,8 +128,11 @@ func (s *Remover) DeletePrefix(ctx context.Context, r PrefixDeletion) (api.Prefi
 		switch {
 		case isRefused && refused.Transient && tries < deletionTries: // something was appended to one of the streams
 			tries++
-		case err != nil || batch.next == "":
+		case err != nil:
 			return deleted, err
+		case batch.next == "":
+			s.finishDeletion(ctx)
+			return deleted, nil
 		default:
 			after = batch.next
 			tries = 1

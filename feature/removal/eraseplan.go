@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"cairn/event"
 	"cairn/feature/process"
@@ -31,13 +30,6 @@ type EraseTarget struct {
 
 	whole  []string // streams that an earlier plan chose to erase whole; another person's events may have arrived since
 	erased []uint64 // positions that earlier attempts erased
-}
-
-// selects reports whether a target selects an event by its stream or tags.
-func (t *EraseTarget) selects(e *event.Event) bool {
-	isSelected := func(tag string) bool { return slices.Contains(t.Tags, tag) }
-	hasPrefix := t.StreamPrefix != "" && strings.HasPrefix(e.Stream, t.StreamPrefix)
-	return hasPrefix || slices.Contains(t.Streams, e.Stream) || slices.ContainsFunc(e.Tags, isSelected)
 }
 
 // filters returns one filter for each of the target's tags and streams, and one for its stream prefix.
@@ -132,13 +124,12 @@ const planEvents = 5_000_000
 
 // Planner plans erasures. It is safe for concurrent use.
 type Planner struct {
-	m          fsm.Reader
-	rows       *rows.Reader
-	timerNames timerNames
-	maxEvents  int // planEvents, except in tests
+	m         fsm.Reader
+	rows      *rows.Reader
+	maxEvents int // planEvents, except in tests
 }
 
-// NewPlanner returns a Planner. A node should have only one, because it caches an index of timers.
+// NewPlanner returns a Planner.
 func NewPlanner(m fsm.Reader, r *rows.Reader) *Planner {
 	return &Planner{m: m, rows: r, maxEvents: planEvents}
 }

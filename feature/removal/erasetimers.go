@@ -4,11 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
-	"hash/fnv"
-	"io"
 	"slices"
-	"sync"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -45,47 +41,40 @@ func (p *planning) addTimers(ctx context.Context, v *fsm.View, planner *Planner)
 }
 
 // eachTimer calls visit for each scheduled append that contains an event selected by target. It skips timers that are
-// erased or outside the target's bounds. visit receives the event that stores the append, and the decoded append.
+// erased or outside the target's bounds, but not those that a deletion has only hidden. visit receives the event that stores
+// the append, and the decoded append.
 func (planner *Planner) eachTimer(ctx context.Context, v *fsm.View, target *EraseTarget, visit func(*event.Event, *event.Append)) error {
 	if !planner.m.Groups().Timers() {
 		return nil
 	}
-	candidates, err := planner.timerNames.find(ctx, v, target)
+	timers, err := v.Timers(ctx, fsm.TimerSelection{Streams: target.Streams, Tags: target.Tags, StreamPrefix: target.StreamPrefix})
 	if err != nil {
 		return err
 	}
 
-	for _, position := range candidates {
+	for _, timer := range timers {
+		position := timer + 1
 		if position <= target.After || target.Before > 0 && position >= target.Before {
 			continue
 		}
-		e, err := v.Event(position)
+		e, err := v.Log().ReadStored(position)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
-		if e.Erased {
+		if e.Erased { // it was overwritten after the view was opened
 			continue
 		}
-		c, err := appendOfTimer(&e)
+		a, err := fsm.ScheduledAppend(&e)
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(c.Append.Events, func(e event.Event) bool { return target.selects(&e) }) {
-			visit(&e, &c.Append)
-		}
+		visit(&e, a)
 	}
 	return nil
 }
 
-func appendOfTimer(e *event.Event) (event.Command, error) {
-	c, err := event.DecodeCommand(e.Data)
-	if err != nil {
-		err = fmt.Errorf("the append of a timer at position %d: %w", e.Position, err)
-	}
-	return c, err
-}
-
-// addTimer adds the scheduled append that produced e, if any, because it holds a copy of the payload.
+// addTimer adds the scheduled append that produced e, if any, and those that it has replaced, because they hold copies of
+// the payload.
 func (p *planning) addTimer(v *fsm.View, e *event.Event) error {
 	first := *e
 	if e.AppendPlace > 0 {
@@ -96,16 +85,39 @@ func (p *planning) addTimer(v *fsm.View, e *event.Event) error {
 	}
 
 	for _, s := range first.Settles {
-		appendPosition := s.Position + 1
-		if s.Group == event.StreamTimers && !p.isSelected(appendPosition) {
-			scheduled, err := v.Event(appendPosition)
+		if s.Group != event.StreamTimers {
+			continue
+		}
+		for timer := s.Position; timer > 0; {
+			scheduled, err := v.Event(timer + 1)
 			if err != nil {
 				return err
 			}
 			p.add(&scheduled)
+			timer, err = replacedBy(v, &scheduled)
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// replacedBy returns the position of the timer that was replaced by the one with the append scheduled, or 0. The event that
+// cancels it directly follows scheduled.
+func replacedBy(v *fsm.View, scheduled *event.Event) (uint64, error) {
+	if scheduled.AppendPlace+1 >= scheduled.AppendSize {
+		return 0, nil
+	}
+	e, err := v.Event(scheduled.Position + 1)
+	if err != nil || e.Type != event.TypeTimerEnded {
+		return 0, err
+	}
+	var end group.TimerEnd
+	if err := json.Unmarshal(e.Data, &end); err != nil || end.Replacement(&e) != scheduled.Position-1 {
+		return 0, err
+	}
+	return end.Position, nil
 }
 
 // addRefusal adds the event that records why a timer's append was rejected, if there is one. It directly follows the
@@ -115,8 +127,11 @@ func (p *planning) addRefusal(v *fsm.View, timer uint64) error {
 	if err != nil || ended == 0 || ended >= v.Position() {
 		return err
 	}
+	if v.Erasures.Erased(ended+1) || v.Deletions.Gone(ended+1) {
+		return nil
+	}
 
-	e, err := v.Event(ended + 1)
+	e, err := v.Log().ReadStored(ended + 1) // a deletion may have hidden it
 	if err != nil {
 		return err
 	}
@@ -133,75 +148,4 @@ func (p *planning) addRefusal(v *fsm.View, timer uint64) error {
 		p.add(&e)
 	}
 	return nil
-}
-
-// timerNames keeps a small Bloom filter of the streams and tags in each scheduled append, so that an erasure decodes
-// only likely matches. The first erasure after startup decodes all timers, and later ones index only new timers.
-type timerNames struct {
-	mu      sync.Mutex
-	through uint64       // timers up to this position are indexed; guarded by mu
-	known   []timerNamed // in position order; guarded by mu
-}
-
-type timerNamed struct {
-	position uint64 // position of the event that stores the append
-	names    uint64 // Bloom filter of the append's streams and tags; see nameBits
-}
-
-// nameBits hashes a name to up to three bits of a word, as in a Bloom filter. Other names may have the same bits.
-func nameBits(name string) uint64 {
-	h := fnv.New32a()
-	_, _ = io.WriteString(h, name) // never fails
-	sum := h.Sum32()
-
-	// Each group of six hash bits selects one of the word's 64 bits.
-	const indexBits = 6
-	const indexMask = 1<<indexBits - 1
-	first := sum & indexMask
-	second := (sum >> indexBits) & indexMask
-	third := (sum >> (2 * indexBits)) & indexMask
-	return 1<<first | 1<<second | 1<<third
-}
-
-// find returns the positions of the scheduled appends that may contain an event selected by target.
-func (t *timerNames) find(ctx context.Context, v *fsm.View, target *EraseTarget) (candidates []uint64, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	unread := fsm.Selection{Filter: event.Filter{Stream: event.StreamTimers}, After: t.through}
-	err = v.Each(ctx, unread, func(e *event.Event) (bool, error) {
-		if e.Type == event.TypeTimerAppend && !e.Erased {
-			c, err := appendOfTimer(e)
-			if err != nil {
-				return false, err
-			}
-			named := timerNamed{position: e.Position}
-			for i := range c.Append.Events {
-				named.names |= nameBits(c.Append.Events[i].Stream)
-				for _, tag := range c.Append.Events[i].Tags {
-					named.names |= nameBits(tag)
-				}
-			}
-			t.known = append(t.known, named)
-		}
-		t.through = e.Position // an interrupted scan resumes here
-		return true, nil
-	})
-	if err = cmp.Or(err, ctx.Err()); err != nil {
-		return nil, err
-	}
-
-	var wanted []uint64
-	for _, name := range slices.Concat(target.Streams, target.Tags) {
-		wanted = append(wanted, nameBits(name))
-	}
-	if target.StreamPrefix != "" {
-		wanted = []uint64{0} // matches every timer, because the filters hold only whole names
-	}
-	for _, named := range t.known {
-		if named.position <= v.Position() && slices.ContainsFunc(wanted, func(bits uint64) bool { return named.names&bits == bits }) {
-			candidates = append(candidates, named.position)
-		}
-	}
-	return candidates, nil
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/work"
@@ -52,22 +55,60 @@ func TestErasure_Reasons(t *testing.T) {
 	}
 }
 
-// Planning an erasure decodes only the timers that may match it.
+// Planning an erasure decodes only the timers that match it, also after a restart.
 func TestTimers_ErasureDecodesOnlyCandidates(t *testing.T) {
-	w := NewGroupModel(t, SeededRand())
-	defer w.M.Close()
-	const timers = 500
+	const timers = 2000
+	w := newClockwork(t)
 	for i := range timers {
-		SetTimer(w, One("mail", "Sent", func(e *event.Event) { e.Tags = []string{"person:" + strconv.Itoa(i)} }), "", time.Hour)
+		a := One("t"+strconv.Itoa(i)+".mail", "Sent", func(e *event.Event) { e.Tags = []string{"person:" + strconv.Itoa(i)} })
+		c, err := work.TimerCommand(&a, "", event.TimerSet{Due: int64(time.Hour)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.apply(c)
 	}
-	plan := func() {
-		p, err := w.M.PlanErasure(t.Context(), removal.EraseTarget{Tags: []string{"person:7"}})
-		if err != nil || len(p.Positions) != 1 {
-			t.Fatalf("it takes %v, %v", p.Positions, err)
+	plan := func(target removal.EraseTarget, want int) {
+		p, err := w.m.PlanErasure(t.Context(), target)
+		if err != nil || len(p.Positions) != want {
+			t.Fatalf("%+v selects %d events, %v, want %d", target, len(p.Positions), err, want)
 		}
 	}
-	plan() // the first plan after startup indexes the timers
-	if allocations := testing.AllocsPerRun(5, plan); allocations > timers {
-		t.Errorf("%.0f allocations among %d timers", allocations, timers)
+	plan(removal.EraseTarget{StreamPrefix: "t"}, timers)
+	for _, target := range []removal.EraseTarget{{Tags: []string{"person:7"}}, {StreamPrefix: "t7."}, {Streams: []string{"t7.mail"}}} {
+		w.restart()
+		if got := allocations(func() { plan(target, 1) }); got > timers {
+			t.Errorf("%+v: %d allocations among %d timers", target, got, timers)
+		}
+	}
+}
+
+// After a recovery, the timer index may describe events that the log has lost. It must not hide their successors.
+func TestTimers_IndexAfterRecovery(t *testing.T) {
+	w := &clockwork{t: t, fs: vfs.NewCrashableMem(), index: BirthIndex, now: 1}
+	w.m = OpenMachine(t, w.fs, nil)
+	Outcomes(t, w.m, NewLedger(t).Logs)
+	w.restart()
+	w.timer("lost-1", time.Hour)
+	w.timer("lost-2", time.Hour)
+	if _, err := w.m.PlanErasure(t.Context(), removal.EraseTarget{StreamPrefix: "lost-"}); err != nil {
+		t.Fatal(err)
+	}
+	crashed := w.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: SeededRand()})
+	if err := w.m.Close(); err != nil {
+		t.Fatal(err)
+	}
+	w.m = OpenMachine(t, crashed, nil)
+	defer w.m.Close()
+	w.index++
+	restored := event.LogRestored{LogID: event.NewID(), From: LogID, Position: w.m.Position()}
+	if err := w.m.Recover(&raft.Log{Index: w.index, Term: 3}, int64(w.now), restored); err != nil {
+		t.Fatal(err)
+	}
+	timer := w.timer("new-1", time.Hour)
+	for prefix, want := range map[string][]uint64{"lost-": nil, "new-": {timer + 1}} {
+		p, err := w.m.PlanErasure(t.Context(), removal.EraseTarget{StreamPrefix: prefix})
+		if err != nil || !slices.Equal(p.Positions, want) {
+			t.Errorf("the prefix %s selects %v, %v, want %v", prefix, p.Positions, err, want)
+		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"time"
 
 	"cairn/event"
@@ -23,12 +25,10 @@ const (
 	// search, the interval is waitShare times the search's duration.
 	expireAgain = 5 * time.Second
 	waitShare   = 20
-	// notePassed is the number of positions after which the leader checkpoints its search in the log, so that the next
-	// leader need not rescan them.
-	notePassed = 100_000
 )
 
-// Expirer deletes streams according to the expiry (retention) rules. It is active only on the leader.
+// Expirer deletes streams according to the expiry (retention) rules, and the copies in the finished timers of deleted streams.
+// Only the leader deletes. On every node, it also keeps the timer index current, so that requests need not.
 type Expirer struct {
 	machine *fsm.Machine
 	cluster Leader
@@ -36,42 +36,74 @@ type Expirer struct {
 	logger  *slog.Logger
 
 	// Only the loop goroutine accesses the remaining fields.
-	searches map[string]*expirySearch // by category
+	searches ExpirySearches
 	time     ruleTime
-	more     bool // the last step may have left expired streams
+	more     bool // the last step may have left work
 	*task.Loop
 }
 
-type expirySearch struct {
-	ExpirySearch
-	again time.Time // when to recheck blocked streams
+func newExpirer(machine *fsm.Machine, c Leader, id string, logger *slog.Logger) *Expirer {
+	return &Expirer{machine: machine, cluster: c, id: id, logger: logger, searches: ExpirySearches{Machine: machine}}
 }
 
 // StartExpirer starts an Expirer. id is this server's ID.
 func StartExpirer(tasks *task.Runner, machine *fsm.Machine, c Leader, id string, logger *slog.Logger) *Expirer {
-	r := &Expirer{machine: machine, cluster: c, id: id, logger: logger, searches: map[string]*expirySearch{}}
-	awaitRules := task.WhileIdle(machine.SystemChanged, func() bool { return len(machine.Expiry().Rules()) == 0 })
-	r.Loop = tasks.Start(task.Task{Name: "expiry", Step: r.deleteDue, Every: expireNext, Wait: func(ctx context.Context) {
+	r := newExpirer(machine, c, id, logger)
+	awaitWork := task.WhileIdle(machine.SystemChanged, func() bool { return machine.Expiry().Count() == 0 && !machine.Groups().Timers() })
+	r.Loop = tasks.Start(task.Task{Name: "expiry", Step: r.step, Every: expireNext, Wait: func(ctx context.Context) {
 		if !r.more {
 			_ = sleep.For(ctx, expireEvery)
 		}
-		awaitRules(ctx)
+		awaitWork(ctx)
 	}})
 	return r
 }
 
-// deleteDue deletes a batch of expired streams for each rule.
-func (r *Expirer) deleteDue(ctx context.Context) error {
+func (r *Expirer) step(ctx context.Context) error {
 	r.more = false
-	if len(r.machine.Expiry().Rules()) == 0 {
-		clear(r.searches)
+	return errors.Join(r.deleteDue(ctx), r.followTimers(ctx))
+}
+
+func (r *Expirer) isLeader() bool {
+	leader, _ := r.cluster.Leader()
+	return leader == r.id
+}
+
+// followTimers updates the timer index. On the leader, it also deletes the copies that the index reports.
+func (r *Expirer) followTimers(ctx context.Context) (err error) {
+	if !r.machine.Groups().Timers() {
+		return nil
+	}
+	more := false
+	if r.isLeader() && !r.machine.Resting() && r.machine.ClusterVersion() >= event.ClusterVersionEndedTimers {
+		more, err = deleteTimerCopies(ctx, r.machine, func(ctx context.Context, c event.Command) (event.Outcome, error) {
+			return task.Propose(ctx, r.cluster, c)
+		})
+	} else {
+		limited, cancel := context.WithTimeout(ctx, timersTime)
+		defer cancel()
+		v := r.machine.View(0)
+		defer v.Close()
+		_, err = v.OrphanedTimers(limited, 1) // for its effect on the index
+		more, err = ranOutOfTime(ctx, err)
+	}
+	if err != nil {
+		return fmt.Errorf("find and delete the copies in finished timers: %w", err)
+	}
+	r.more = r.more || more
+	return nil
+}
+
+// deleteDue deletes a batch of expired streams for each retention period.
+func (r *Expirer) deleteDue(ctx context.Context) error {
+	if r.machine.Expiry().Count() == 0 {
+		r.searches = ExpirySearches{Machine: r.machine}
 		return nil
 	}
 	clock := r.cluster.Clock()
 	expiry := r.machine.Expiry()
-	leader, _ := r.cluster.Leader()
-	if leader != r.id || clock == 0 || expiry.StoppedByRestore() {
-		clear(r.searches)
+	if !r.isLeader() || clock == 0 || expiry.StoppedByRestore() {
+		r.searches = ExpirySearches{Machine: r.machine}
 		r.time.follow(expiry)
 		r.time.late = false
 		return nil
@@ -87,61 +119,61 @@ func (r *Expirer) deleteDue(ctx context.Context) error {
 	}
 
 	var errs []error
-	for _, rule := range expiry.Rules() {
-		more, err := r.expire(ctx, rule, now)
+	searches := r.searches.Current()
+	for _, after := range slices.Sorted(maps.Keys(searches)) {
+		more, err := r.expire(ctx, searches[after], now)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("delete expired streams of category %s: %w", rule.Category, err))
+			errs = append(errs, fmt.Errorf("delete the streams that expire after %s: %w", event.FormatExpiry(after), err))
 		}
 		r.more = r.more || more && err == nil
 	}
 	return errors.Join(errs...)
 }
 
-// expire deletes the next batch of streams that have expired under rule.
-func (r *Expirer) expire(ctx context.Context, rule removed.ExpiryRule, now int64) (more bool, err error) {
-	search := r.searches[rule.Category]
-	if search == nil || search.Rule.Position != rule.Position {
-		search = &expirySearch{ExpirySearch: ExpirySearch{Machine: r.machine, Rule: rule}}
-		r.searches[rule.Category] = search
-	}
-
+// expire deletes the next batch of streams that a search finds.
+func (r *Expirer) expire(ctx context.Context, search *ExpirySearch, now int64) (more bool, err error) {
 	begun := time.Now()
-	recheckBlocked := begun.After(search.again)
+	recheckBlocked := begun.After(search.recheckAt)
 	if recheckBlocked {
 		search.Again()
 	}
 	step, err := search.Next(ctx, now)
 	if recheckBlocked { // measure only the search, because the deletions may block waiting for a leader
-		search.again = time.Now().Add(max(expireAgain, waitShare*time.Since(begun)))
+		search.recheckAt = time.Now().Add(max(expireAgain, waitShare*time.Since(begun)))
 	}
 	if err != nil {
 		return false, err
 	}
 
-	if len(step.Free) > 0 {
-		if err := r.end(ctx, rule, step.Free); err != nil {
+	var refusals []error // a rejected batch must not delay those of other rules
+	for _, rule := range slices.Sorted(maps.Keys(step.Free)) {
+		err := r.end(ctx, rule, step.Free[rule])
+		if errors.As(err, new(*fsm.RefusedError)) {
+			refusals = append(refusals, fmt.Errorf("category %s: %w", rule, err))
+		} else if err != nil {
 			return false, err
 		}
 	}
-	passed := search.Passed()
-	if passed >= rule.Passed+notePassed {
-		c, err := ExpiryPassedCommand(rule.Category, passed)
-		if err != nil {
-			return step.More, err
-		}
-		return step.More, r.propose(ctx, c)
+	if len(refusals) > 0 || !search.isCheckpointDue() {
+		return step.More, errors.Join(refusals...)
 	}
-	return step.More, nil
+
+	c, err := search.Checkpoint()
+	if err != nil {
+		return false, err
+	}
+	search.eventsRead = 0
+	return step.More, r.propose(ctx, c)
 }
 
-// end deletes streams. Apply rejects the batch if any of them has received an event since; the next iteration then
-// finds the others again.
-func (r *Expirer) end(ctx context.Context, rule removed.ExpiryRule, streams []DeleteTarget) error {
+// end deletes streams that have expired under a rule. Apply rejects the batch if any of them has received an event since; the
+// next iteration then finds the others again.
+func (r *Expirer) end(ctx context.Context, rule string, streams []DeleteTarget) error {
 	plan, err := PlanDeletion(ctx, r.machine, streams...)
 	if err != nil {
 		return err
 	}
-	commands, err := plan.Commands(event.History{Log: r.machine.LogID(), Ancestors: r.machine.Ancestors()}, "", rule.Category)
+	commands, err := plan.Commands(event.History{Log: r.machine.LogID(), Ancestors: r.machine.Ancestors()}, "", rule)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package removal
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -9,45 +8,88 @@ import (
 	"cairn/event"
 	"cairn/feature/work/dispatch"
 	"cairn/fsm"
-	"cairn/fsm/group"
 	"cairn/fsm/removed"
 )
 
-// ExpirySearch finds the streams that have expired under a rule. It reads each event of the category once, when the
-// event reaches the rule's age; a stream has expired if that is its last event. Blocked streams are rechecked later. It
-// is not safe for concurrent use.
+// ExpirySearches holds one ExpirySearch for each retention period. It is not safe for concurrent use.
+type ExpirySearches struct {
+	Machine fsm.Reader
+
+	lastChange uint64 // the removed.Expiry.LastChange of the rules in searches
+	searches   map[time.Duration]*ExpirySearch
+}
+
+// Current returns the searches for the current rules. A search keeps its progress for the rules that have not changed.
+func (s *ExpirySearches) Current() map[time.Duration]*ExpirySearch {
+	expiry := s.Machine.Expiry()
+	if expiry.LastChange() == s.lastChange {
+		return s.searches
+	}
+
+	byPeriod := map[time.Duration][]removed.ExpiryRule{}
+	for _, rule := range expiry.Rules() {
+		byPeriod[rule.After] = append(byPeriod[rule.After], rule)
+	}
+	searches := make(map[time.Duration]*ExpirySearch, len(byPeriod))
+	for after, rules := range byPeriod {
+		search := s.searches[after]
+		if search == nil {
+			search = &ExpirySearch{machine: s.Machine, after: after}
+		}
+		search.scan.setRules(expiry, rules)
+		searches[after] = search
+	}
+	s.searches = searches
+	s.lastChange = expiry.LastChange()
+	return searches
+}
+
+// ExpirySearch finds the streams that have expired under the rules of one retention period. It reads each of their events
+// once, when the event reaches that age; a stream has expired if that is its last event. Blocked streams are rechecked
+// later. It is not safe for concurrent use.
 //
 // The state exists only in the leader's memory. A new leader resumes from the last checkpoint in the log
 // (event.ExpiryPassed).
 type ExpirySearch struct {
-	Machine fsm.Reader
-	Rule    removed.ExpiryRule
+	machine fsm.Reader
+	after   time.Duration
 
-	read  uint64   // position up to which the category has been scanned
-	more  bool     // later events may be old enough too
-	due   []uint64 // last event position of each expired stream
-	waits []uint64 // last event position of each expired stream blocked by a consumer group or timer
-	timed timedStreams
+	scan       expiryScan
+	eventsRead int       // events of the rules' categories that were read since the last checkpoint
+	due        []uint64  // last event position of each expired stream
+	waits      []uint64  // last event position of each expired stream blocked by a consumer group or timer
+	recheckAt  time.Time // when the Expirer calls Again
+}
+
+// NewExpirySearch returns a search for one rule, which need not have been set.
+func NewExpirySearch(m fsm.Reader, rule removed.ExpiryRule) *ExpirySearch {
+	s := &ExpirySearch{machine: m, after: rule.After}
+	s.scan.setRules(m.Expiry(), []removed.ExpiryRule{rule})
+	return s
 }
 
 const (
 	// expiryReads is the maximum number of events scanned per batch.
 	expiryReads = 20_000
+	// The leader checkpoints a search once it has advanced by checkpointPositions and read checkpointEvents, so that the
+	// next leader need not read them again. Every start of a node replays the checkpoints, so an idle search writes none.
+	checkpointPositions = 100_000
+	checkpointEvents    = 1_000
 	// ReasonTimer is the key in Waits for streams to which a timer will append. All other keys are names of groups.
 	ReasonTimer = ""
 )
 
 // ExpiryStep is the result of one ExpirySearch.Next call.
 type ExpiryStep struct {
-	Free  []DeleteTarget // streams that can be deleted now
-	Waits map[string]int // number of blocked streams, by group name or ReasonTimer
-	More  bool           // more expired streams may remain
+	Free  map[string][]DeleteTarget // streams that can be deleted now, by the category or pattern of their rule
+	Waits map[string]int            // number of blocked streams, by group name or ReasonTimer
+	More  bool                      // more expired streams may remain
 }
 
 // Next returns the next batch of streams that have expired at log time now. It returns the same streams until they are
 // deleted.
 func (s *ExpirySearch) Next(ctx context.Context, now int64) (ExpiryStep, error) {
-	v := s.Machine.View(0)
+	v := s.machine.View(0)
 	defer v.Close()
 	s.due = slices.DeleteFunc(s.due, v.Deleted)
 	hasBacklog := len(s.due) > 0
@@ -57,6 +99,8 @@ func (s *ExpirySearch) Next(ctx context.Context, now int64) (ExpiryStep, error) 
 		}
 	}
 
+	slices.Sort(s.due)
+	s.due = slices.Compact(s.due) // a changed rule finds its streams again
 	chosen := s.due[:min(len(s.due), event.MaxDeletedStreams)]
 	step, left, waits, err := s.classify(ctx, v, chosen)
 	if err != nil {
@@ -64,7 +108,7 @@ func (s *ExpirySearch) Next(ctx context.Context, now int64) (ExpiryStep, error) 
 	}
 	s.due = append(left, s.due[len(chosen):]...)
 	s.waits = append(s.waits, waits...)
-	step.More = hasBacklog || s.more || len(s.due) > 0
+	step.More = hasBacklog || s.scan.inRound() || len(s.due) > 0
 	return step, nil
 }
 
@@ -72,13 +116,12 @@ func (s *ExpirySearch) Next(ctx context.Context, now int64) (ExpiryStep, error) 
 func (s *ExpirySearch) Again() {
 	s.due = append(s.due, s.waits...)
 	s.waits = nil
-	s.timed = timedStreams{} // timers may have fired since the last check
 }
 
-// Passed returns the position up to which the search is finished. Every stream of the category whose last event is at or before it
-// is deleted.
-func (s *ExpirySearch) Passed() uint64 {
-	passed := max(s.read, s.Rule.Passed)
+// passed returns the position up to which the search is finished. Every stream of its rules whose last event is at or
+// before it is deleted.
+func (s *ExpirySearch) passed() uint64 {
+	passed := s.scan.passed()
 	for _, all := range [][]uint64{s.due, s.waits} {
 		if len(all) > 0 {
 			passed = min(passed, slices.Min(all)-1)
@@ -87,21 +130,37 @@ func (s *ExpirySearch) Passed() uint64 {
 	return passed
 }
 
+// isCheckpointDue reports whether a checkpoint would save the next leader enough work. Older cluster versions would need
+// one for each rule, so they get none.
+func (s *ExpirySearch) isCheckpointDue() bool {
+	if s.eventsRead < checkpointEvents || s.machine.ClusterVersion() < event.ClusterVersionSharedExpiry {
+		return false
+	}
+	return s.passed() >= s.machine.Expiry().PeriodPassed(s.after)+checkpointPositions
+}
+
+// Checkpoint returns the command that records the search's progress in the log.
+func (s *ExpirySearch) Checkpoint() (event.Command, error) {
+	return event.SystemCommand(event.StreamDeletions, event.TypeExpiryPassed, event.ExpiryPassed{
+		After: event.FormatExpiry(s.after), Through: s.passed(), RulesThrough: s.scan.expiry.LastChange(),
+	})
+}
+
 // readDue scans the next events that have reached the expiry age, and adds those that are last in their stream to
 // s.due.
 func (s *ExpirySearch) readDue(ctx context.Context, v *fsm.View, now int64) error {
-	unexpiredFrom := now - int64(s.Rule.After) + 1
-	before, err := firstSince(v, unexpiredFrom)
-	s.read = max(s.read, s.Rule.Passed)
-	s.more = false
-	if err != nil || before <= s.read+1 {
-		return err
+	if !s.scan.inRound() {
+		unexpired, err := firstSince(v, now-int64(s.after)+1)
+		if err != nil {
+			return err
+		}
+		if err := s.scan.beginRound(v, unexpired-1); err != nil {
+			return err
+		}
 	}
 
-	events := 0
 	last := map[string]uint64{} // caches each stream's last position, to save index lookups
-	old := fsm.Selection{Filter: event.Filter{Category: s.Rule.Category}, After: s.read, Before: before}
-	err = v.Each(ctx, old, func(e *event.Event) (bool, error) {
+	return s.scan.next(ctx, v, func(e *event.Event) (bool, error) {
 		if last[e.Stream] == 0 {
 			head, err := v.Head(e.Stream)
 			if err != nil {
@@ -112,18 +171,9 @@ func (s *ExpirySearch) readDue(ctx context.Context, v *fsm.View, now int64) erro
 		if last[e.Stream] == e.Position {
 			s.due = append(s.due, e.Position)
 		}
-		s.read = e.Position
-		events++
-		s.more = events == expiryReads || len(s.due) == event.MaxDeletedStreams
-		return !s.more, nil
+		s.eventsRead++
+		return len(s.due) < event.MaxDeletedStreams, nil
 	})
-	if err != nil {
-		return err
-	}
-	if !s.more {
-		s.read = before - 1
-	}
-	return nil
 }
 
 // firstSince returns the position of the first event that is not older than a time.
@@ -142,9 +192,7 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 	if len(ends) == 0 {
 		return step, nil, nil, nil
 	}
-	if err := s.timed.update(ctx, s.Machine, v, s.Rule.Category); err != nil {
-		return step, nil, nil, err
-	}
+	step.Free = map[string][]DeleteTarget{}
 
 	var targets []DeleteTarget
 	var positions []uint64 // last event position of each target
@@ -157,11 +205,21 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 			return step, nil, nil, err
 		}
 		head, err := v.Head(e.Stream)
+		if err != nil {
+			return step, nil, nil, err
+		}
+		// A later scan will reach a newer event, and another search finds a stream whose rule has changed.
+		if head.Last != end || s.scan.ruleOf(event.Category(e.Stream)) == nil {
+			continue
+		}
+		hasTimer := false
+		if s.machine.Groups().Timers() {
+			hasTimer, err = v.HasPendingTimer(ctx, e.Stream)
+		}
 		switch {
 		case err != nil:
 			return step, nil, nil, err
-		case head.Last != end: // the stream has a newer event, which a later scan will reach
-		case s.timed.streams[e.Stream]:
+		case hasTimer:
 			step.Waits[ReasonTimer]++
 			waits = append(waits, end)
 		default:
@@ -175,7 +233,7 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 		return step, nil, nil, err
 	}
 
-	needed := newNeededEvents(v, s.Machine)
+	needed := newNeededEvents(v, s.machine)
 	for i, t := range targets {
 		group := blockingGroups[t.Stream]
 		if group == "" {
@@ -189,7 +247,8 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 			waits = append(waits, positions[i])
 			continue
 		}
-		step.Free = append(step.Free, t)
+		rule := s.scan.ruleOf(event.Category(t.Stream)).category
+		step.Free[rule] = append(step.Free[rule], t)
 		left = append(left, positions[i])
 	}
 	return step, left, waits, nil
@@ -197,10 +256,10 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 
 // unsettled returns the streams with events that a group has not settled yet, each with the name of one such group.
 func (s *ExpirySearch) unsettled(ctx context.Context, targets []DeleteTarget) (map[string]string, error) {
-	if len(targets) == 0 || s.Machine.Groups().Count() == 0 {
+	if len(targets) == 0 || s.machine.Groups().Count() == 0 {
 		return nil, nil
 	}
-	plan, err := PlanDeletion(ctx, s.Machine, targets...)
+	plan, err := PlanDeletion(ctx, s.machine, targets...)
 	if err != nil {
 		return nil, err
 	}
@@ -210,7 +269,7 @@ func (s *ExpirySearch) unsettled(ctx context.Context, targets []DeleteTarget) (m
 	}
 
 	open := map[uint64]string{}
-	err = dispatch.EachOpen(ctx, s.Machine, all, func(position uint64, group string) bool {
+	err = dispatch.EachOpen(ctx, s.machine, all, func(position uint64, group string) bool {
 		open[position] = group
 		return true
 	})
@@ -238,66 +297,6 @@ func (s *ExpirySearch) unsettled(ctx context.Context, targets []DeleteTarget) (m
 	return streams, nil
 }
 
-// timedStreams are the streams of a category to which timers will append.
-type timedStreams struct {
-	streams map[string]bool
-	through uint64 // timers up to this position are included, even if they have since ended
-}
-
-// update adds the timers set since the previous call.
-func (t *timedStreams) update(ctx context.Context, m fsm.Reader, v *fsm.View, category string) error {
-	if !m.Groups().Timers() || t.streams != nil && t.through >= v.Position() {
-		return nil
-	}
-
-	add := func(e *event.Event) (bool, error) {
-		if e.Type != event.TypeTimerAppend || e.Erased {
-			return true, nil
-		}
-		c, err := appendOfTimer(e)
-		for i := range c.Append.Events {
-			stream := c.Append.Events[i].Stream
-			if event.Category(stream) == category {
-				t.streams[stream] = true
-			}
-		}
-		return true, cmp.Or(err, ctx.Err())
-	}
-
-	if t.streams == nil {
-		t.streams = map[string]bool{}
-		t.through = v.Position()
-		current := m.View(0)
-		defer current.Close()
-		err := group.EachTimer(current.State(), 0, 0, func(position uint64, _ int64) (bool, error) {
-			if position+1 > current.Position() { // the timer was set after the view was opened
-				return true, ctx.Err()
-			}
-			e, err := current.Event(position + 1)
-			if err != nil {
-				return false, err
-			}
-			return add(&e)
-		})
-		if err != nil {
-			t.streams = nil
-		}
-		return err
-	}
-
-	err := v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamTimers}, After: t.through}, add)
-	if err != nil {
-		return err
-	}
-	t.through = v.Position()
-	return nil
-}
-
-// ExpiryPassedCommand returns the command that checkpoints an expiry search.
-func ExpiryPassedCommand(category string, through uint64) (event.Command, error) {
-	return event.SystemCommand(event.StreamDeletions, event.TypeExpiryPassed, event.ExpiryPassed{Category: category, Through: through})
-}
-
 // Expiring summarizes the streams that have expired under a rule.
 type Expiring struct {
 	Streams int            // number of expired streams, including blocked ones
@@ -308,7 +307,7 @@ type Expiring struct {
 // CountExpiring counts the streams that have expired at log time now. It stops early once patience has elapsed. It
 // consumes the search, so do not call Next afterwards.
 func (s *ExpirySearch) CountExpiring(ctx context.Context, now int64, patience time.Duration) (found Expiring, err error) {
-	v := s.Machine.View(0)
+	v := s.machine.View(0)
 	defer v.Close()
 	found.Waits = map[string]int{}
 	begun := time.Now()
@@ -325,15 +324,15 @@ func (s *ExpirySearch) CountExpiring(ctx context.Context, now int64, patience ti
 		for reason, streams := range step.Waits {
 			found.Waits[reason] += streams
 		}
-		if !s.more || time.Since(begun) > patience {
-			found.More = s.more
+		if !s.scan.inRound() || time.Since(begun) > patience {
+			found.More = s.scan.inRound()
 			return found, nil
 		}
 	}
 }
 
-// ExpiryCommand returns the command that sets a category's expiry rule, or an *event.InvalidError if the category is
-// invalid.
+// ExpiryCommand returns the command that sets the expiry rule of a category or pattern, or an *event.InvalidError if
+// that is invalid.
 func ExpiryCommand(category string, after time.Duration) (event.Command, error) {
 	if err := removed.CheckCategory(category); err != nil {
 		return event.Command{}, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -28,13 +29,15 @@ type clockwork struct {
 	m      *Node
 	index  uint64
 	now    time.Duration
-	search *removal.ExpirySearch // set to nil to simulate a leader change
+	search *removal.ExpirySearches // set to nil to simulate a leader change
 }
 
-func newClockwork(t Failer) *clockwork {
+func newClockwork(t Failer) *clockwork { return newClockworkAt(t, event.ClusterVersionNewest) }
+
+func newClockworkAt(t Failer, version uint32) *clockwork {
 	w := &clockwork{t: t, fs: vfs.NewMem(), index: BirthIndex, now: 1}
 	w.m = OpenMachine(t, w.fs, nil)
-	Outcomes(t, w.m, NewLedger(t).Logs)
+	Outcomes(t, w.m, NewLedgerAt(t, version).Logs)
 	return w
 }
 
@@ -65,31 +68,68 @@ func (w *clockwork) rule(category, after string) {
 	}
 }
 
-// next runs one step of the leader's search for expired streams.
+// searches returns the leader's searches, shortest retention period first.
+func (w *clockwork) searches() (all []*removal.ExpirySearch) {
+	if w.search == nil {
+		w.search = &removal.ExpirySearches{Machine: w.m.Machine}
+	}
+	current := w.search.Current()
+	for _, after := range slices.Sorted(maps.Keys(current)) {
+		all = append(all, current[after])
+	}
+	return all
+}
+
+// next runs one step of each of the leader's searches for expired streams.
 func (w *clockwork) next() removal.ExpiryStep {
 	w.t.Helper()
-	rule, ok := w.m.Expiry().Rule("k")
-	if !ok {
-		return removal.ExpiryStep{}
+	all := removal.ExpiryStep{Free: map[string][]removal.DeleteTarget{}, Waits: map[string]int{}}
+	for _, search := range w.searches() {
+		step, err := search.Next(context.Background(), int64(w.now))
+		if err != nil {
+			w.t.Fatalf("search: %v", err)
+		}
+		maps.Copy(all.Free, step.Free)
+		for reason, n := range step.Waits {
+			all.Waits[reason] += n
+		}
+		all.More = all.More || step.More
 	}
-	if w.search == nil || w.search.Rule.Position != rule.Position {
-		w.search = &removal.ExpirySearch{Machine: w.m.Machine, Rule: rule}
-	}
-	step, err := w.search.Next(context.Background(), int64(w.now))
+	return all
+}
+
+// timer sets a timer for a stream, and returns its position.
+func (w *clockwork) timer(stream string, due time.Duration) uint64 {
+	w.t.Helper()
+	c, err := work.TimerCommand(new(One(stream, "Late")), "", event.TimerSet{Due: int64(due)})
 	if err != nil {
-		w.t.Fatalf("search: %v", err)
+		w.t.Fatalf("%v", err)
 	}
-	return step
+	return w.apply(c).First
+}
+
+func (w *clockwork) cancel(timer uint64) {
+	w.t.Helper()
+	c, err := work.EndTimerCommand(timer, event.TimerCancelled, "")
+	if err != nil {
+		w.t.Fatalf("%v", err)
+	}
+	w.apply(c)
 }
 
 // commit deletes streams under the expiry rule of category k, and returns the last outcome.
-func (w *clockwork) commit(targets []removal.DeleteTarget) (o event.Outcome) {
+func (w *clockwork) commit(targets []removal.DeleteTarget) event.Outcome {
+	w.t.Helper()
+	return w.commitUnder("k", targets)
+}
+
+func (w *clockwork) commitUnder(rule string, targets []removal.DeleteTarget) (o event.Outcome) {
 	w.t.Helper()
 	plan, err := removal.PlanDeletion(context.Background(), w.m.Machine, targets...)
 	if err != nil {
 		w.t.Fatalf("plan: %v", err)
 	}
-	commands, err := plan.Commands(event.History{Log: w.m.LogID()}, "", "k")
+	commands, err := plan.Commands(event.History{Log: w.m.LogID()}, "", rule)
 	if err != nil {
 		w.t.Fatalf("commands: %v", err)
 	}
@@ -103,13 +143,13 @@ func (w *clockwork) commit(targets []removal.DeleteTarget) (o event.Outcome) {
 func (w *clockwork) expire() (left string, waits map[string]int) {
 	w.t.Helper()
 	waits = map[string]int{}
-	if w.search != nil {
-		w.search.Again()
+	for _, search := range w.searches() {
+		search.Again()
 	}
 	for more := true; more; {
 		step := w.next()
-		if len(step.Free) > 0 {
-			if o := w.commit(step.Free); !o.OK() {
+		for _, rule := range slices.Sorted(maps.Keys(step.Free)) {
+			if o := w.commitUnder(rule, step.Free[rule]); !o.OK() {
 				w.t.Fatalf("%+v", o)
 			}
 		}
@@ -153,11 +193,11 @@ func TestExpiry(t *testing.T) {
 	w.expect("k k-1 k-2 kk-1 other-1")
 	w.now += time.Second
 	step := w.next()
-	if len(step.Free) != 2 {
+	if len(step.Free["k"]) != 2 {
 		t.Fatalf("%+v", step)
 	}
 	w.say("k-1")
-	if o := w.commit(step.Free); o.Code != event.NotNow {
+	if o := w.commit(step.Free["k"]); o.Code != event.NotNow {
 		t.Fatalf("a stream with a new event: %+v", o)
 	}
 	w.expect("k-1 k-2 kk-1 other-1")
@@ -184,7 +224,7 @@ func TestExpiry_RuleChanges(t *testing.T) {
 	w.rule("k", "7d")
 	w.expect("k-2 k-3")
 	w.now = 20 * aDay
-	if step := w.next(); len(step.Free) != 2 {
+	if step := w.next(); len(step.Free["k"]) != 2 {
 		t.Fatalf("%+v", step)
 	}
 	w.rule("k", "30d") // the rule changes between the search and the deletion
@@ -216,34 +256,23 @@ func TestExpiry_Waits(t *testing.T) {
 	w.say("k-1", "k-2", "k-3", "k-4")
 	w.apply(Appended(One("k-2", "Asked")))
 	w.say("k-2")
-	timed := func(stream string, due time.Duration) uint64 {
-		a := One(stream, "Late")
-		c, err := work.TimerCommand(&a, "", event.TimerSet{Due: int64(due)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return w.apply(c).First
-	}
-	timer := timed("k-3", 60*aDay)
+	timer := w.timer("k-3", 60*aDay)
 	w.now = 31 * aDay
 	w.next()
-	timed("k-4", 60*aDay) // scheduled after the leader has found the stream expired
+	w.timer("k-4", 60*aDay) // scheduled after the leader has found the stream expired
 	left, waits := w.expire()
 	if want := map[string]int{"mailer": 1, removal.ReasonTimer: 2}; left != "k-2 k-3 k-4" || !maps.Equal(waits, want) {
 		t.Fatalf("left %s, waits %v", left, waits)
 	}
-	status := &removal.ExpirySearch{Machine: w.m.Machine, Rule: w.search.Rule}
+	status := removal.NewExpirySearch(w.m.Machine, w.m.Expiry().Rules()[0])
 	if found, err := status.CountExpiring(t.Context(), int64(w.now), time.Minute); err != nil || found.Streams != 3 || found.More || !maps.Equal(found.Waits, waits) {
 		t.Errorf("%+v, %v", found, err)
 	}
-	if passed := w.search.Passed(); passed == 0 || passed > w.search.FirstWaiting() {
+	search := w.searches()[0]
+	if passed := search.Passed(); passed == 0 || passed >= search.FirstWaiting() {
 		t.Errorf("another leader would begin after position %d", passed)
 	}
-	end, err := work.EndTimerCommand(timer, event.TimerCancelled, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.apply(end)
+	w.cancel(timer)
 	w.apply(SystemCommand(t, event.StreamGroups, event.TypeGroupDeleted, event.GroupDeleted{Name: "mailer"}))
 	w.expect("k-4")
 }
@@ -293,7 +322,8 @@ func TestExpiry_Refused(t *testing.T) {
 	if o := w.commit([]removal.DeleteTarget{{Stream: "j-1"}}); o.OK() {
 		t.Error("a rule ends streams of others")
 	}
-	for _, bad := range []event.ExpirySet{{After: "30d"}, {Category: "k-1", After: "30d"}, {Category: "$x", After: "30d"}, {Category: "k", After: "soon"}} {
+	for _, bad := range []event.ExpirySet{{After: "30d"}, {Category: "k-1", After: "30d"}, {Category: "$x", After: "30d"}, {Category: "k", After: "soon"},
+		{Category: "*-*", After: "30d"}, {Category: "*.*-*", After: "30d"}, {Category: "a.k-*", After: "30d"}, {Category: "*.k-1-*", After: "30d"}} {
 		if o := w.apply(SystemCommand(t, event.StreamDeletions, event.TypeExpirySet, bad)); o.Code != event.Refused {
 			t.Errorf("%+v: %+v", bad, o)
 		}
@@ -308,60 +338,252 @@ func TestExpiry_Refused(t *testing.T) {
 	}
 }
 
-// Each stream expires when it is due and never earlier, across leader changes, restarts and rule changes.
+// expiryModel predicts which streams remain.
+type expiryModel struct {
+	*clockwork
+	rules  map[string]time.Duration
+	last   map[string]time.Duration // the time of each stream's last event
+	timers map[string]uint64        // a pending timer, by stream
+}
+
+// modelRules lists the rules that may govern each stream, in the order of their precedence.
+var modelRules = map[string][]string{
+	"k-1": {"k"}, "k-2": {"k"}, "j-1": {"j"},
+	"a.k": {"a.k", "*.k-*"}, "a.k-1": {"a.k", "*.k-*"}, "b.k-1": {"b.k", "*.k-*"}, "c.k-1": {"*.k-*"}, "*.k-1": {"*.k", "*.k-*"},
+	"a.b.k-1": {"*.b.k-*"}, ".k-1": {}, "a.kk-1": {},
+}
+
+func (m *expiryModel) isExpired(stream string) bool {
+	for _, rule := range modelRules[stream] {
+		if after := m.rules[rule]; after > 0 {
+			return m.now-m.last[stream] >= after && m.timers[stream] == 0
+		}
+	}
+	return false
+}
+
+func (m *expiryModel) write(stream string) {
+	m.say(stream)
+	m.last[stream] = m.now
+}
+
+func (m *expiryModel) step(t *rapid.T) {
+	stream := rapid.SampledFrom(slices.Sorted(maps.Keys(modelRules))).Draw(t, "stream")
+	rule := rapid.SampledFrom([]string{"*.k-*", "a.k", "k", "b.k", "j", "*.k", "*.b.k-*"}).Draw(t, "rule")
+	switch rapid.SampledFrom([]string{"append", "set", "checkpoint", "leader", "end", "append", "restart", "crash", "timer"}).Draw(t, "step") {
+	case "set":
+		days := rapid.SampledFrom([]int{3, 9}).Draw(t, "after")
+		m.rules[rule] = time.Duration(days) * aDay
+		m.rule(rule, fmt.Sprintf("%dd", days))
+	case "end":
+		delete(m.rules, rule)
+		m.apply(SystemCommand(t, event.StreamDeletions, event.TypeExpiryEnded, event.ExpiryEnded{Category: rule}))
+	case "leader": // a new leader resumes from any recorded progress
+		m.search = nil
+	case "checkpoint":
+		m.checkpoint()
+	case "restart":
+		m.restart()
+	case "crash": // the leader crashes before its proposal commits
+		if free := m.next().Free[rule]; len(free) > 0 {
+			m.write(rapid.SampledFrom(free).Draw(t, "late").Stream)
+		}
+	case "timer":
+		if timer := m.timers[stream]; timer > 0 {
+			m.cancel(timer)
+			delete(m.timers, stream)
+		} else {
+			m.timers[stream] = m.timer(stream, 1000*aDay)
+		}
+	default:
+		m.write(stream)
+	}
+}
+
+// checkpoint records the progress of all searches.
+func (w *clockwork) checkpoint() {
+	w.t.Helper()
+	for _, search := range w.searches() {
+		c, err := search.Checkpoint()
+		if o := w.apply(c); err != nil || !o.OK() {
+			w.t.Fatalf("checkpoint: got %+v, %v, want success", o, err)
+		}
+	}
+}
+
+// Each stream expires when it is due and never earlier, across leader changes, restarts, timers and rule changes.
 func TestExpiry_MatchesModel(t *testing.T) {
 	ended := 0
 	rapid.Check(t, func(t *rapid.T) {
-		w := newClockwork(t)
-		defer func() { _ = w.m.Close() }()
-		last, after := map[string]time.Duration{}, time.Duration(0)
-		for range rapid.IntRange(1, 40).Draw(t, "steps") {
-			w.now += time.Duration(rapid.IntRange(0, 5).Draw(t, "days"))*aDay + 1
-			switch rapid.IntRange(0, 7).Draw(t, "step") {
-			case 0:
-				days := rapid.IntRange(1, 15).Draw(t, "after")
-				after = time.Duration(days) * aDay
-				w.rule("k", fmt.Sprintf("%dd", days))
-			case 1:
-				w.search = nil // a new leader, which resumes from any recorded progress
-			case 2:
-				if w.search != nil {
-					c, err := removal.ExpiryPassedCommand("k", w.search.Passed())
-					if o := w.apply(c); err != nil || !o.OK() {
-						t.Fatalf("%+v, %v", o, err)
-					}
-				}
-			case 3:
-				w.restart()
-			case 4:
-				if step := w.next(); len(step.Free) > 0 { // the leader crashes before its proposal commits
-					stream := rapid.SampledFrom(step.Free).Draw(t, "late").Stream
-					w.say(stream)
-					last[stream] = w.now
-				}
-			default:
-				stream := rapid.SampledFrom([]string{"k-1", "k-2", "k-3", "k-4"}).Draw(t, "stream")
-				w.say(stream)
-				last[stream] = w.now
+		m := &expiryModel{newClockwork(t), map[string]time.Duration{}, map[string]time.Duration{}, map[string]uint64{}}
+		defer func() { _ = m.m.Close() }()
+		for _, stream := range slices.Sorted(maps.Keys(modelRules)) {
+			m.write(stream)
+		}
+		for range rapid.IntRange(1, 60).Draw(t, "steps") {
+			m.now += time.Duration(rapid.IntRange(0, 3).Draw(t, "days"))*aDay + 1
+			m.step(t)
+			if !rapid.Bool().Draw(t, "look") {
+				continue
 			}
-			if rapid.Bool().Draw(t, "look") {
-				left, _ := w.expire()
-				maps.DeleteFunc(last, func(_ string, at time.Duration) bool {
-					over := after > 0 && w.now-at >= after
-					if over {
-						ended++
-					}
-					return over
-				})
-				if want := strings.Join(slices.Sorted(maps.Keys(last)), " "); left != want {
-					t.Fatalf("streams %q, want %q", left, want)
-				}
+			left, _ := m.expire()
+			before := len(m.last)
+			maps.DeleteFunc(m.last, func(stream string, _ time.Duration) bool { return m.isExpired(stream) })
+			ended += before - len(m.last)
+			if want := strings.Join(slices.Sorted(maps.Keys(m.last)), " "); left != want {
+				t.Fatalf("streams %q, want %q", left, want)
 			}
 		}
 	})
 	if ended == 0 {
 		t.Error("no stream ended")
 	}
+}
+
+// A checkpoint does not cover a category that its period gains later, through a new rule or the end of an overriding one.
+func TestExpiry_CheckpointCoversOnlyEarlierRules(t *testing.T) {
+	for _, newLeader := range []bool{false, true} {
+		w := newClockwork(t)
+		w.say("a.k-1", "b.k-1", "j-1")
+		w.rule("*.k-*", "30d")
+		w.rule("a.k", "90d")
+		w.now = 31 * aDay
+		if o := w.commitUnder("*.k-*", []removal.DeleteTarget{{Stream: "a.k-1"}}); o.OK() {
+			t.Fatal("a shared rule deleted a stream whose category has its own rule")
+		}
+		w.expect("a.k-1 j-1")
+		w.checkpoint()
+		w.rule("j", "30d")
+		w.apply(SystemCommand(t, event.StreamDeletions, event.TypeExpiryEnded, event.ExpiryEnded{Category: "a.k"}))
+		if newLeader {
+			w.restart()
+		}
+		w.expect("")
+	}
+}
+
+// Version 10 takes "*.k" literally and rejects "*.k-*", so the upgrade changes the meaning of no rule.
+func TestExpiry_SharedRuleNeedsVersion(t *testing.T) {
+	w := newClockworkAt(t, event.ClusterVersionSharedExpiry-1)
+	w.say("*.k-1", "a.k-1")
+	w.rule("*.k", "30d")
+	shared := SystemCommand(t, event.StreamDeletions, event.TypeExpirySet, event.ExpirySet{Category: "*.k-*", After: "30d"})
+	if o := w.apply(shared); o.Code != event.Refused {
+		t.Errorf("a shared rule at version 10: got %+v, want a rejection", o)
+	}
+	w.apply(SystemCommand(t, event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: event.ClusterVersionSharedExpiry}))
+	w.now = 31 * aDay
+	w.expect("a.k-1")
+	w.apply(shared)
+	w.expect("")
+}
+
+// Rules with the same period share their search and its checkpoint, and an idle search does no work for each rule.
+func TestExpiry_ManyRules(t *testing.T) {
+	const tenants = 500
+	w := newClockwork(t)
+	for i := range tenants {
+		w.rule(fmt.Sprintf("t%d.k", i), "30d")
+		w.say(fmt.Sprintf("t%d.k-1", i), fmt.Sprintf("t%d.k-1", i))
+	}
+	w.now = 29 * aDay
+	for i := range tenants {
+		w.say(fmt.Sprintf("t%d.k-1", i))
+	}
+	w.now = 31 * aDay
+	w.expire()
+	if got := w.searches(); len(got) != 1 || got[0].EventsRead() != 2*tenants || got[0].IsCheckpointDue() {
+		t.Fatalf("got %d searches, of which the first read %d events, want one that read %d and needs no checkpoint yet",
+			len(got), got[0].EventsRead(), 2*tenants)
+	}
+	if got := testing.AllocsPerRun(5, func() { w.next() }); got > tenants/5 {
+		t.Errorf("an idle step made %.0f allocations for %d rules", got, tenants)
+	}
+
+	w.rule("new.k", "30d")
+	w.expire()
+	if got := w.searches()[0].EventsRead(); got != 2*tenants {
+		t.Errorf("after another rule, the search has read %d events, want %d as before", got, 2*tenants)
+	}
+	before := w.m.Position()
+	w.checkpoint()
+	if got := w.m.Position() - before; got != 1 {
+		t.Errorf("got %d checkpoints, want 1", got)
+	}
+	w.restart()
+	w.expire()
+	if got := w.searches()[0].EventsRead(); got != 0 {
+		t.Errorf("the next leader read %d events again, want none", got)
+	}
+
+	// A few new events are read from the log, without a lookup for each rule.
+	w.now = 60 * aDay
+	w.expect("")
+	w.now = 100 * aDay
+	w.expire()
+	busyStep := func() {
+		w.say("other-1")
+		w.now += 31 * aDay
+		w.next()
+	}
+	if got := testing.AllocsPerRun(5, busyStep); got > tenants {
+		t.Errorf("a step over one unrelated event made %.0f allocations for %d rules", got, tenants)
+	}
+}
+
+// Release 0.8 wrote a checkpoint for each rule. They still apply, and a restart does not copy the rules for each one.
+func TestExpiry_RestartWithOldCheckpoints(t *testing.T) {
+	bytesPerRule := func(rules int) uint64 {
+		w := newClockworkAt(t, event.ClusterVersionSharedExpiry-1)
+		for i := range rules {
+			category := fmt.Sprintf("t%d.k", i)
+			w.rule(category, "30d")
+			w.apply(SystemCommand(t, event.StreamDeletions, event.TypeExpiryPassed, event.ExpiryPassed{Category: category, Through: 2}))
+		}
+		if err := w.m.Close(); err != nil {
+			t.Fatal(err)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		m := OpenMachine(t, w.fs, nil)
+		runtime.ReadMemStats(&after)
+		defer m.Close()
+		if rule, _ := m.Expiry().Rule("t7.k"); rule.Passed != 2 || m.Expiry().Count() != rules {
+			t.Errorf("got %d rules and %+v, want %d that have passed position 2", m.Expiry().Count(), rule, rules)
+		}
+		return (after.TotalAlloc - before.TotalAlloc) / uint64(rules)
+	}
+	if few, many := bytesPerRule(100), bytesPerRule(1000); many > few {
+		t.Errorf("a restart allocates %d bytes per rule with 1,000 rules, but only %d with 100", many, few)
+	}
+}
+
+// Expiring a stream does not read the timers of other streams, not even after a restart.
+func TestExpiry_IgnoresOtherTimers(t *testing.T) {
+	const timers = 2000
+	w := newClockwork(t)
+	w.rule("k", "30d")
+	for i := range timers {
+		w.timer(fmt.Sprint("j-", i), 1000*aDay)
+	}
+	w.say("k-1", "j-1")
+	w.now += 31 * aDay
+	w.expect("j-1")
+	w.say("k-2")
+	w.now += 31 * aDay
+	w.restart()
+	if got := allocations(func() { w.expect("j-1") }); got > timers {
+		t.Errorf("got %d allocations beside %d timers, want fewer", got, timers)
+	}
+}
+
+// allocations is like testing.AllocsPerRun, but measures the first call.
+func allocations(f func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return after.Mallocs - before.Mallocs
 }
 
 // Until a workflow finishes, expiry keeps its stream, the event that started it, and the events that it subscribes to.

@@ -20,7 +20,7 @@ const CountingTime = 3 * time.Second
 // ExpiryRule returns the API representation of rule, with the number of streams that are due for deletion. Counting
 // stops after patience.
 func (s *Remover) ExpiryRule(ctx context.Context, rule removed.ExpiryRule, patience time.Duration) (api.ExpiryRule, error) {
-	search := ExpirySearch{Machine: s.Reads, Rule: rule}
+	search := NewExpirySearch(s.Reads, rule)
 	now := cmp.Or(s.Now(), s.LogTime())
 	if rule.Set > 0 {
 		now = s.Reads.Expiry().SteadyTimeNow(now) // use the same clock as the leader does when it expires streams

@@ -66,6 +66,9 @@ func NeedingErased(ctx context.Context, m fsm.Reader, positions []uint64) ([]Nee
 
 // EndsWait reports whether the scheduled append a would wake a workflow that is still waiting.
 func EndsWait(ctx context.Context, m fsm.Reader, a *event.Append) (bool, error) {
+	if slices.ContainsFunc(a.Events, func(e event.Event) bool { return e.Erased }) { // a deletion has left only its outline
+		return false, nil
+	}
 	needs := newNeeds(m)
 	defer needs.view.Close()
 	for _, g := range needs.groups {
@@ -118,11 +121,11 @@ func (n *processNeeds) add(ctx context.Context, g *process.Group, e *event.Event
 		if err != nil || due == 0 {
 			return err
 		}
-		c, err := appendOfTimer(e)
+		a, err := fsm.ScheduledAppend(e)
 		if err != nil {
 			return err
 		}
-		return n.addTimer(ctx, g, &c.Append)
+		return n.addTimer(ctx, g, a)
 	}
 
 	tags, err := n.needs.Data(ctx, g, e)

@@ -65,10 +65,14 @@ type Timer struct {
 	Unexpected bool
 	// Deleted means that an event which the timer appended or duplicated was deleted. Append must then not be shown to clients.
 	Deleted bool
+	// Outlined means that the timer has ended, and a deletion of one of its streams has removed the data, metadata and
+	// conditions from Append. It must then not be shown to clients either.
+	Outlined bool
 	// ReplacedBy is the ID of the timer that was set atomically in place of this one, if any.
 	ReplacedBy string
 
-	size int // approximate bytes of Append
+	size           int    // approximate bytes of Append
+	reasonPosition uint64 // position of the event that holds Reason
 }
 
 // TimerByID returns a timer, or eventlog.ErrNotFound.
@@ -83,6 +87,30 @@ func TimerByID(m fsm.Reader, id string) (Timer, error) {
 		return Timer{}, eventlog.ErrNotFound
 	}
 	return timerOf(v, &e)
+}
+
+// TimerAt returns the timer that was set at a position.
+func TimerAt(v *fsm.View, position uint64) (Timer, error) {
+	e, err := v.Stored(position)
+	if err != nil {
+		return Timer{}, err
+	}
+	return timerOf(v, &e)
+}
+
+// Deletion returns the entry with which a deletion removes the payloads of t. t must have ended, and have its Append.
+func (t *Timer) Deletion() event.DeletedTimer {
+	outline := event.Command{Kind: event.KindAppend, Append: event.Append{Events: slices.Clone(t.Append.Events)}}
+	for i := range outline.Append.Events {
+		e := &outline.Append.Events[i]
+		e.Data = nil
+		e.Meta = nil
+	}
+	deleted := event.DeletedTimer{Position: t.Position, Outline: event.EncodeCommand(nil, &outline)}
+	if t.Unexpected { // the text for a failed condition quotes no payload
+		deleted.Reason = t.reasonPosition
+	}
+	return deleted
 }
 
 // Timers returns up to limit waiting timers, the earliest first. For the next page, pass Due and Position of the last timer. For
@@ -120,11 +148,10 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 		return t, err
 	}
 	if !scheduled.Erased {
-		c, err := event.DecodeCommand(scheduled.Data)
+		t.Append, err = fsm.ScheduledAppend(&scheduled)
 		if err != nil {
-			return t, fmt.Errorf("the append of the timer at position %d: %w", e.Position, err)
+			return t, err
 		}
-		t.Append = &c.Append
 		for i := range t.Append.Events {
 			t.size += t.Append.Events[i].JSONSize()
 		}
@@ -135,6 +162,11 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 		return t, err
 	}
 	err = t.readEnd(v, endedAt)
+	if err != nil || t.Append != nil || v.Erasures.Erased(t.Position+1) {
+		return t, err
+	}
+	t.Append, err = group.Outline(v.State(), t.Position)
+	t.Outlined = t.Append != nil
 	return t, err
 }
 
@@ -188,6 +220,7 @@ func (t *Timer) readReason(v *fsm.View, position uint64) error {
 	var failed event.Failed
 	err = json.Unmarshal(e.Data, &failed)
 	t.Reason = failed.Reason
+	t.reasonPosition = position
 	return err
 }
 

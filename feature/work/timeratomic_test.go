@@ -10,12 +10,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/feature/removal"
 	"cairn/feature/work"
+	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/group"
 )
 
-// timerModel predicts the outcomes of appends with timers, and of replacements.
+// timerModel predicts the outcomes of appends with timers and of replacements, and which timers keep their copies.
 type timerModel struct {
 	t        *testing.T
 	rng      *rand.Rand
@@ -25,12 +27,87 @@ type timerModel struct {
 	used     map[string]bool
 	pending  map[string]bool
 	erased   map[string]bool
+	endedAt  map[string]uint64 // a position at which the timer had ended
+	fired    map[string]bool
+	outlived map[string]bool // the timer's stream was deleted while it was pending
+	deleted  map[string]bool // a deletion covers the timer's copy
+}
+
+// timerStream returns the stream of a timer's event, which several timers share.
+func timerStream(id string) string { return "reminder-" + id[len(id)-1:] }
+
+func (m *timerModel) end(id string, fired bool) {
+	if m.pending[id] {
+		m.endedAt[id] = m.node.Position()
+		m.fired[id] = fired
+		m.deleted[id] = m.outlived[id] && !fired
+	}
+	delete(m.pending, id)
+}
+
+// delete deletes a stream, or all but its last event.
+func (m *timerModel) delete(stream string) {
+	m.expect(Appended(One(stream, "Noted")), event.Outcome{Code: event.Accepted})
+	lastDeleted := m.node.Position()
+	target := removal.DeleteTarget{Stream: stream}
+	if m.rng.IntN(3) == 0 {
+		target.Before = Decided(m.t, m.node, m.ledger.Add(Appended(One(stream, "Noted")))).Versions[0].Version
+	}
+	Deleted(m.t, m.ledger, m.node, target)
+	for id := range m.used {
+		if timerStream(id) != stream {
+			continue
+		}
+		m.outlived[id] = m.outlived[id] || m.pending[id] && target.Before == 0
+		m.deleted[id] = m.deleted[id] || !m.pending[id] && m.endedAt[id] <= lastDeleted
+	}
+}
+
+// checkCopies deletes the copies that the timer index reports, and compares the remaining ones with the model.
+func (m *timerModel) checkCopies() {
+	m.t.Helper()
+	c, err := removal.PlanTimerDeletion(m.t.Context(), m.node.Machine)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	if c != nil {
+		m.expect(*c, event.Outcome{Code: event.Accepted})
+		m.expect(*c, event.Outcome{Code: event.Duplicate})
+	}
+
+	v := m.node.View(0)
+	defer v.Close()
+	byStream := map[string][]uint64{}
+	for id := range m.used {
+		timer, err := work.TimerByID(m.node.Machine, id)
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		stored, err := v.Stored(timer.Position + 1)
+		if want := m.erased[id] || m.deleted[id]; err != nil || stored.Erased != want {
+			m.t.Fatalf("timer %s: the copy is removed = %v, %v, want %v", id, stored.Erased, err, want)
+		}
+		if m.erased[id] {
+			continue
+		}
+		if got := timer.Append.Events[0].Stream; got != timerStream(id) || timer.Outlined != (m.deleted[id] && !m.fired[id]) {
+			m.t.Fatalf("timer %s has stream %s and Outlined = %v", id, got, timer.Outlined)
+		}
+		if !v.Deletions.Gone(timer.Position + 1) {
+			byStream[timerStream(id)] = append(byStream[timerStream(id)], timer.Position)
+		}
+	}
+	stream := timerStream(m.anyID())
+	got, err := v.Timers(m.t.Context(), fsm.TimerSelection{Streams: []string{stream}})
+	if want := slices.Sorted(slices.Values(byStream[stream])); err != nil || !slices.Equal(got, want) {
+		m.t.Fatalf("the index has the timers %v for %s, %v, want %v", got, stream, err, want)
+	}
 }
 
 func (m *timerModel) anyID() string { return fmt.Sprint(m.rng.IntN(60)) }
 
 func (m *timerModel) set(id string, attached bool) event.Command {
-	c, err := work.TimerCommand(new(One("reminder-"+id, "Due")), id, event.TimerSet{Due: 1, Attached: attached})
+	c, err := work.TimerCommand(new(One(timerStream(id), "Due")), id, event.TimerSet{Due: 1, Attached: attached})
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -79,7 +156,7 @@ func (m *timerModel) append() {
 	}
 }
 
-// change fires, erases or replaces a timer.
+// change fires, erases, rejects or replaces a timer, or deletes its stream.
 func (m *timerModel) change(id string) {
 	old, err := work.TimerByID(m.node.Machine, id)
 	if err != nil {
@@ -89,13 +166,25 @@ func (m *timerModel) change(id string) {
 	if m.pending[id] && !m.erased[id] {
 		want.Code = event.Accepted
 	}
-	switch action := m.rng.IntN(3); {
-	case action == 0 && !m.erased[id]:
+	switch action := m.rng.IntN(6); {
+	case action == 5:
+		m.delete(timerStream(id))
+	case action == 4:
+		end, err := work.EndTimerCommand(old.Position, event.TimerRefused, "no")
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		if m.pending[id] {
+			want.Code = event.Accepted
+		}
+		m.expect(end, want)
+		m.end(id, false)
+	case action == 0 && !m.erased[id] && !m.deleted[id]:
 		m.erased[id] = m.expect(Erasing(m.t, m.node, old.Position+1), event.Outcome{Code: event.Accepted})
-	case action == 1 && !m.erased[id]:
+	case action == 1 && !m.erased[id] && !m.deleted[id]:
 		old.Append.Settles = []event.Settlement{{Group: event.StreamTimers, Position: old.Position}}
 		m.expect(Appended(*old.Append), want)
-		delete(m.pending, id)
+		m.end(id, true)
 	default:
 		next := m.anyID()
 		cancel, err := work.EndTimerCommand(old.Position, event.TimerCancelled, "")
@@ -108,7 +197,7 @@ func (m *timerModel) change(id string) {
 			want.Code = event.Duplicate
 		}
 		if m.expect(c, want) {
-			delete(m.pending, id)
+			m.end(id, false)
 			m.used[next], m.pending[next] = true, true
 		}
 	}
@@ -118,8 +207,11 @@ func TestTimers_AtomicModel(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			fs := vfs.NewMem()
-			m := &timerModel{t, rand.New(rand.NewPCG(seed, 1)), OpenMachine(t, fs, nil), NewLedger(t),
-				map[string][]string{}, map[string]bool{}, map[string]bool{}, map[string]bool{}}
+			m := &timerModel{
+				t: t, rng: rand.New(rand.NewPCG(seed, 1)), node: OpenMachine(t, fs, nil), ledger: NewLedger(t),
+				appended: map[string][]string{}, used: map[string]bool{}, pending: map[string]bool{}, erased: map[string]bool{},
+				endedAt: map[string]uint64{}, fired: map[string]bool{}, outlived: map[string]bool{}, deleted: map[string]bool{},
+			}
 			Outcomes(t, m.node, m.ledger.Logs)
 			Define(t, m.ledger, m.node, "purse", PurseDefinition)
 			for step := range 150 {
@@ -127,6 +219,17 @@ func TestTimers_AtomicModel(t *testing.T) {
 					m.change(id)
 				} else {
 					m.append()
+				}
+				switch m.rng.IntN(20) {
+				case 0:
+					Release(t, m.ledger, m.node, func() {})
+				case 1:
+					if err := m.node.Close(); err != nil {
+						t.Fatal(err)
+					}
+					m.node = OpenMachine(t, fs, nil)
+				case 2, 3, 4, 5: // the index lags behind in the other steps
+					m.checkCopies()
 				}
 				timers, _, err := work.Timers(m.node.Machine, 0, 0, 100, 1<<20)
 				got := map[string]bool{}
@@ -137,6 +240,7 @@ func TestTimers_AtomicModel(t *testing.T) {
 					t.Fatalf("step %d: pending %v, %v; want %v", step, got, err, m.pending)
 				}
 			}
+			m.checkCopies()
 			if err := m.node.Close(); err != nil {
 				t.Fatal(err)
 			}

@@ -55,11 +55,10 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 		}
 		t := DueTimer{Position: position}
 		if !e.Erased {
-			c, err := event.DecodeCommand(e.Data)
+			t.Append, err = fsm.ScheduledAppend(&e)
 			if err != nil {
-				return false, fmt.Errorf("the append of the timer at position %d: %w", position, err)
+				return false, err
 			}
-			t.Append = &c.Append
 			t.Append.Settles = []event.Settlement{{Group: event.StreamTimers, Key: event.FormatTime(at), Position: position}}
 			if err := t.prepare(v, at, m.ClusterVersion()); err != nil {
 				return false, fmt.Errorf("prepare the timer at position %d: %w", position, err)

@@ -50,11 +50,7 @@ func RefusedTimers(ctx context.Context, m fsm.Reader, page RefusalPage) (all []T
 				return true, err
 			}
 		}
-		set, err := v.Stored(ended.Position)
-		if err != nil {
-			return false, err
-		}
-		t, err := timerOf(v, &set)
+		t, err := TimerAt(v, ended.Position)
 		if t.Unexpected || !page.OnlyUnexpected {
 			all = append(all, t)
 		}

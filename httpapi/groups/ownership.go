@@ -2,12 +2,16 @@ package groups
 
 import (
 	"context"
+	"math"
+	"slices"
+	"strings"
 
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/process"
 	"cairn/fsm"
 	"cairn/fsm/group"
+	"cairn/fsm/removed"
 	"cairn/httpapi/request"
 	"cairn/internal/pattern"
 )
@@ -107,8 +111,12 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 		}
 		return x.Access.Unreadable(right)
 	}
-	for _, rule := range s.Reads.Expiry().Rules() {
-		if err := s.checkExpiry(ctx, x, name, old, d, rule.Category); err != nil {
+	expiring, err := s.expiringCategories(d.Match.Reach())
+	if err != nil {
+		return err
+	}
+	for _, category := range expiring {
+		if err := s.checkExpiry(ctx, x, name, old, d, category); err != nil {
 			return err
 		}
 	}
@@ -120,6 +128,45 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 		names = append(names, g.Name)
 	}
 	return x.Access.CheckShare("groups", name, names, groupsShare)
+}
+
+// expiringCategories returns the categories that have an expiry rule, including those under shared rules that the stream
+// patterns in reach may cover.
+func (s *Service) expiringCategories(reach []string) (categories []string, err error) {
+	var shared []string
+	for _, rule := range s.Reads.Expiry().Rules() {
+		if rest, ok := removed.SharedCategory(rule.Category); ok {
+			shared = append(shared, rest)
+		} else {
+			categories = append(categories, rule.Category)
+		}
+	}
+	if len(shared) == 0 {
+		return categories, nil
+	}
+
+	v := s.Reads.View(0).WithDeleted()
+	defer v.Close()
+	for _, p := range reach {
+		if tenant, _, ok := strings.Cut(event.Category(p), "."); ok {
+			for _, rest := range shared {
+				categories = append(categories, tenant+"."+rest)
+			}
+			continue
+		}
+		// The pattern may span tenants, of which only the existing ones are known.
+		names, err := v.Index().Categories(strings.TrimSuffix(p, "*"), "", math.MaxInt)
+		if err != nil {
+			return nil, err
+		}
+		for _, n := range names {
+			rest, ok := removed.SharedCategory(removed.SharedRule(n.Text))
+			if ok && slices.Contains(shared, rest) {
+				categories = append(categories, n.Text)
+			}
+		}
+	}
+	return categories, nil
 }
 
 // checkExpiry returns an error if d would delay the expiry of streams in category that the caller may not keep, unless

@@ -77,6 +77,7 @@ func TestErase_TimersOfDeletedStream(t *testing.T) {
 		const scheduled = `{"in":"1m","events":[{"stream":"a-1","type":"T","tags":["u"],"data":"secret"}]}`
 		w.Post("/v1/append", scheduled, "Idempotency-Key: fired").Check(t, 202)
 		w.Post("/v1/append", scheduled, "Idempotency-Key: cancelled").Check(t, 202)
+		w.Post("/v1/append", strings.Replace(scheduled, "1m", "2h", 1), "Idempotency-Key: pending").Check(t, 202)
 		w.Do("DELETE", "/v1/timers/cancelled%2F0", "").Check(t, 200, "secret")
 		w.Now.Add(int64(time.Hour))
 		if err := w.Store.FireTimers(); err != nil {

@@ -2,6 +2,7 @@ package removals
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -38,8 +39,11 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 	if err != nil {
 		return request.RequestError(err)
 	}
-	if err := x.CheckLiteral(event.Query{Category: category}, nil); err != nil {
-		return err
+	_, isShared := removed.SharedCategory(category)
+	if !isShared {
+		if err := warnOfLiteral(x, category); err != nil {
+			return err
+		}
 	}
 	ctx := x.Within(request.ClusterTimeout)
 	if err := s.AwaitCurrent(ctx); err != nil {
@@ -47,6 +51,9 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 	}
 	if version := s.Reads.ClusterVersion(); version < event.ClusterVersionDeletions {
 		return &fsm.RefusedError{Reason: fsm.TooOldToDelete(version)}
+	}
+	if version := s.Reads.ClusterVersion(); isShared && version < event.ClusterVersionSharedExpiry {
+		return &fsm.RefusedError{Reason: fsm.TooOldToShareExpiry(version)}
 	}
 	rule := s.Reads.Expiry().RuleAfter(category, after)
 	if dry {
@@ -64,6 +71,20 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 		return err
 	}
 	return x.AnswerJSON(http.StatusOK, &answer)
+}
+
+// warnOfLiteral adds a warning to the response if category resembles a pattern. A category such as "*.session" has always
+// been taken literally, so the warning names the rule for all tenants.
+func warnOfLiteral(x *request.Exchange, category string) error {
+	warning, err := x.LiteralWarning(event.Query{Category: category}, nil)
+	if warning == "" {
+		return err
+	}
+	if _, ok := removed.SharedCategory(category + "-*"); ok {
+		warning += fmt.Sprintf(", or cover all tenants with %+q", category+"-*")
+	}
+	x.Header().Set(request.HeaderWarning, warning)
+	return err
 }
 
 // endExpiry handles DELETE /v1/expiry/{category}.

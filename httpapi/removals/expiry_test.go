@@ -1,6 +1,7 @@
 package removals_test
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -37,6 +38,44 @@ func TestExpiry(t *testing.T) {
 	ts.Do("DELETE", "/v1/expiry/session", "").Check(t, 204)
 	ts.Do("DELETE", "/v1/expiry/session", "").Check(t, 404, "has no expiry rule")
 	ts.Get("/v1/expiry").Check(t, 200, `"rules":[]`)
+}
+
+func TestExpiry_AllTenants(t *testing.T) {
+	const rule, after = "/v1/expiry/*.session-*", `{"after":"30d"}`
+	node, now := agedNode()
+	ts := apitest.Serve(t, node)
+	for _, stream := range []string{"acme.session-1", "bolt.session-1", "bolt.order-1", "long.session-1", "session-1"} {
+		ts.Store.AddEvents(said(stream, 1)...)
+	}
+	now.Add(int64(40 * 24 * time.Hour))
+	ts.Store.AddEvents(event.Event{Stream: "acme.session-2", Type: "Said", Time: now.Load()})
+	ts.Do("PUT", rule+"?dry_run=true", after, apitest.IsJSON).Check(t, 200, `"streams":3`)
+	ts.Do("PUT", "/v1/expiry/long.session", `{"after":"90d"}`, apitest.IsJSON).Check(t, 200)
+	ts.Do("PUT", rule, after, apitest.IsJSON).Check(t, 200, `"category":"*.session-*"`, `"streams":2`)
+	literal := ts.Do("PUT", "/v1/expiry/*.session", after, apitest.IsJSON)
+	literal.Check(t, 200, `"streams":0`)
+	if got := literal.Header.Get("Cairn-Warning"); !strings.Contains(got, "*.session-*") {
+		t.Errorf("got the warning %q for a literal category, want it to name the pattern", got)
+	}
+	ts.Do("PUT", "/v1/expiry/*.*-*", after, apitest.IsJSON).Check(t, 400, "only a pattern for all tenants")
+
+	// A tenant can neither change the rule, nor delay it with a consumer group unless it may write the streams.
+	tenant := ts.Token(t, "tenant", event.Rights{Define: []string{"acme*"}, Read: []string{"acme.*"}, Delete: []string{"acme.*"}})
+	reader := ts.Token(t, "reader", event.Rights{Define: []string{"reader*"}, Read: []string{"*"}})
+	ts.Require()
+	ts.Do("PUT", rule, after, apitest.IsJSON, tenant).Check(t, 403)
+	ts.Do("DELETE", rule, "", tenant).Check(t, 403)
+	ts.Do("PUT", "/v1/groups/acme-g", `{"match":{"stream_prefix":"acme."}}`, apitest.IsJSON, tenant).Check(t, 201)
+	for _, match := range []string{`{"stream_prefix":"new."}`, `{"stream_prefix":"bo"}`} {
+		ts.Do("PUT", "/v1/groups/reader-g", `{"match":`+match+`}`, apitest.IsJSON, reader).Check(t, 403, "These streams expire")
+	}
+	ts.Do("PUT", "/v1/groups/reader-g", `{"match":{"category":"bolt.order"}}`, apitest.IsJSON, reader).Check(t, 201)
+	ts.Do("DELETE", rule, "", ts.Operator()).Check(t, 204)
+
+	old := apitest.Serve(t, apitest.NewNodeAt(event.ClusterVersionSharedExpiry-1))
+	for _, query := range []string{"", "?dry_run=true"} {
+		old.Do("PUT", rule+query, after, apitest.IsJSON).Check(t, 400, "needs cluster version 11")
+	}
 }
 
 func TestExpiry_Rejected(t *testing.T) {

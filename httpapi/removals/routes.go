@@ -69,7 +69,8 @@ func (s *Service) Routes() []request.Route {
 			ID: "setExpiry", Summary: "Set the expiry (retention) rule of a category",
 			Description: "Each stream in the category is permanently deleted, as by `DELETE /v1/streams/{stream}`, once the given time has passed " +
 				"since its last event. Deletion waits for consumer groups that have not finished with the stream's events, and for scheduled " +
-				"appends to it. Requires the `admin` permission and cluster version 5.",
+				"appends to it. From cluster version 11, a pattern such as `*.session-*` in place of the category covers the category " +
+				"`TENANT.session` of every tenant, unless that has its own rule. Requires the `admin` permission and cluster version 5.",
 			Params:    []request.Param{{Name: "dry_run", Form: "Flag", Text: "If `true`, report how many streams would expire immediately, without changing anything."}},
 			Body:      "ExpirySetting",
 			Responses: []request.Response{{Status: 200, Form: "ExpiryRule", Text: "The active rule, or the result of a dry run."}},

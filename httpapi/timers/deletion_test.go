@@ -8,6 +8,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm"
+	"cairn/httpapi/apitest"
 )
 
 func TestTimeout_DeletedLaterEventCounts(t *testing.T) {
@@ -127,4 +128,134 @@ func TestTimeout_ForgottenDeletion(t *testing.T) {
 			t.Errorf("state of the basis of %s = %d, %v, want %d", typ, got, err, want)
 		}
 	}
+}
+
+// expectNoCopy checks that neither the timers with the given IDs nor the log's readable events have the data of expired.
+func (h *holds) expectNoCopy(ids ...string) {
+	h.t.Helper()
+	for _, id := range ids {
+		if got := h.Get("/v1/timers/" + id); got.Status != 200 || strings.Contains(got.Body, `"events"`) {
+			h.t.Errorf("timer %s: got %d %s, want it without its events", id, got.Status, got.Body)
+		}
+	}
+	for _, e := range h.Store.All() {
+		if e.Stream == event.StreamTimers && strings.Contains(string(e.Data), "amount") {
+			h.t.Errorf("%s at position %d still has the data", e.Type, e.Position)
+		}
+	}
+}
+
+// endAllWays leaves a rescheduled, a cancelled and a rejected timer, and the event of one that has fired.
+func (h *holds) endAllWays() (replacement string) {
+	h.schedule("moved", "")
+	replacement = h.move("moved/0", "")
+	h.schedule("cancelled", "")
+	h.Do("DELETE", "/v1/timers/cancelled/0", "").Check(h.t, 200, "amount")
+	h.schedule("refused", `{"stream":"other","exists":true}`)
+	h.fire(replacement)
+	return replacement
+}
+
+func TestDelete_RemovesCopiesInUnfiredTimers(t *testing.T) {
+	for name, path := range map[string]string{
+		"stream": "/v1/streams/hold-1", "prefix": "/v1/streams?prefix=hold-", "truncation": "/v1/streams/hold-1?before=3",
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := serveHolds(t)
+			replacement := h.endAllWays()
+			h.add("Noted")
+			h.add("Noted")
+			h.Do("DELETE", path, "").Check(t, 200)
+			h.expectNoCopy("moved/0", replacement, "cancelled/0", "refused/0")
+			h.Get("/v1/timers/refused/0").Check(t, 200, `"state":"refused"`, "does not exist")
+			h.Get("/v1/streams/$deletions/events/2").Check(t, 200, `"streams":[]`)
+		})
+	}
+}
+
+// A deletion before cluster version 11 cannot list these copies, so they are removed after the upgrade.
+func TestDelete_RemovesCopiesAfterUpgrade(t *testing.T) {
+	for _, version := range []uint32{event.ClusterVersionTimeouts - 1, event.ClusterVersionTimeouts} {
+		h := serveHoldsAt(t, version)
+		replacement := h.endAllWays()
+		h.delete()
+		h.Get("/v1/timers/moved/0").Check(t, 200, "amount")
+		upgrade := event.ClusterVersion{Version: event.ClusterVersionEndedTimers}
+		if o, err := h.Store.ProposeSystem(t.Context(), apitest.Command(t, event.StreamLog, event.TypeClusterVersion, upgrade)); err != nil || !o.OK() {
+			t.Fatalf("upgrade: got %+v, %v, want success", o, err)
+		}
+		h.delete()
+		h.expectNoCopy("moved/0", replacement, "cancelled/0", "refused/0")
+	}
+}
+
+// A guard's message may quote the timer's data. An erasure must not wait for the release of what the deletion has hidden.
+func TestDelete_RemovesReasonThatQuotesCopy(t *testing.T) {
+	h := serveHolds(t)
+	h.add("Held")
+	h.define("/v1/projections/holds", `{"match":{"category":"hold"},"guards":{"Expired":[{"rule":"false","message":"no amount"}]}}`)
+	h.schedule("k", "")
+	timer := h.fire("k/0")
+	h.Get("/v1/timers/k/0").Check(t, 200, "no amount")
+	h.delete()
+	h.expectNoCopy("k/0")
+	h.Get("/v1/timers?state=refused&unexpected=true").Check(t, 200, `"id":"k/0"`)
+
+	h.erase(`"stream":"hold-1"`)
+	for _, e := range h.Store.All() {
+		isPayload := e.Position > timer.Position && (e.Type == event.TypeTimerAppend || e.Type == event.TypeFailed)
+		if isPayload && !h.Store.Machine.Erasures().Erased(e.Position) {
+			t.Errorf("the erasure lacks %s at position %d", e.Type, e.Position)
+		}
+	}
+}
+
+func TestErase_RemovesCopyInReplacedTimer(t *testing.T) {
+	h := serveHolds(t)
+	h.schedule("k", "")
+	second := h.move("k/0", "")
+	fired := h.fire(h.move(second, ""))
+	h.erase(fmt.Sprintf(`"positions":[%d]`, fired.First))
+	h.expectNoCopy("k/0", second, fired.ID)
+}
+
+// A timer that has lost its copy still belongs to its team, and requests that name it get the same answers.
+func TestDelete_KeepsAnswersOfUnfiredTimers(t *testing.T) {
+	h := serveHolds(t)
+	own := h.Token(t, "own", event.Rights{Append: []string{"hold-*"}, Read: []string{"*"}})
+	other := h.Token(t, "other", event.Rights{Append: []string{"other-*"}, Read: []string{"*"}})
+	h.add("Held")
+	h.schedule("cancelled", "")
+	h.Do("DELETE", "/v1/timers/cancelled/0", "").Check(t, 200)
+	const unmet = `{"stream":"other-1","exists":true}`
+	h.schedule("refused", unmet)
+	h.schedule("moved", unmet)
+	h.fire(h.move("moved/0", unmet))
+	h.Require()
+
+	answers := func() (all []string) {
+		timer := `{"in":"1m",` + expired + `}`
+		for _, key := range []string{"cancelled", "refused", "moved"} {
+			for _, a := range []apitest.Answer{
+				postUnwritten(t, h.Server, timer, own, "Idempotency-Key: "+key),
+				postUnwritten(t, h.Server, strings.Replace(timer, "Expired", "Other", 1), own, "Idempotency-Key: "+key),
+				postUnwritten(t, h.Server, `{"replaces":"`+key+`/0","in":"2m",`+expired+`}`, own),
+				h.Get("/v1/timers/"+key+"/0", other),
+			} {
+				all = append(all, fmt.Sprint(a.Status, a.Body))
+			}
+			all = append(all, fmt.Sprint(h.Do("DELETE", "/v1/timers/"+key+"/0", "", own).Status))
+		}
+		return all
+	}
+	want := answers()
+	h.Do("DELETE", "/v1/streams/hold-1", "", h.Operator()).Check(t, 200)
+	h.wipe()
+	h.expectNoCopy()
+	for i, got := range answers() {
+		if got != want[i] {
+			t.Errorf("request %d: got %s, want %s", i, got, want[i])
+		}
+	}
+	h.Post("/v1/append", `{"in":"1m","events":[{"stream":"other-1","type":"T"}]}`, other, "Idempotency-Key: cancelled").Check(t, 202, "cancelled/1")
 }

@@ -13,7 +13,12 @@ import (
 // wipe releases the payloads of the deletion at the end of the log.
 func (h *holds) wipe() {
 	h.t.Helper()
-	release := apitest.Command(h.t, event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{Deletions: []uint64{h.Store.Last()}})
+	var all event.DeletionsReleased
+	deletions := h.Store.Machine.Deletions()
+	for at, ok := deletions.Next(1); ok; at, ok = deletions.Next(at + 1) {
+		all.Deletions = append(all.Deletions, at)
+	}
+	release := apitest.Command(h.t, event.StreamDeletions, event.TypeDeletionsReleased, all)
 	o, err := h.Store.ProposeSystem(h.t.Context(), release)
 	if err != nil || !o.OK() {
 		h.t.Fatalf("release: got %+v, %v, want success", o, err)

@@ -182,7 +182,7 @@ func timerOf(t *work.Timer, c *access.Caller) api.Timer {
 	if t.Result != "" {
 		a.State = t.Result
 	}
-	if t.Append != nil && !t.Deleted && mayReadTimer(t, c) {
+	if t.Append != nil && !t.Deleted && !t.Outlined && mayReadTimer(t, c) {
 		a.Events = []jsontext.Value{}
 		for i := range t.Append.Events {
 			a.Events = append(a.Events, event.AppendWaiting(nil, &t.Append.Events[i]))

@@ -27,6 +27,10 @@ func NewExpire(a *cli.App) *cobra.Command {
 		Long: `Set a retention rule that deletes each stream of a category, as 'cairn delete' does, a given
 time after its last event. The category of session-7 is session. --never removes the rule.
 
+The pattern '*.session-*' sets one rule for all tenants. It covers acme.session-7, and any
+other stream with a tenant's ID and a dot before that category. A category's own rule takes
+precedence.
+
 A stream does not expire until consumer groups have processed its events, timers that append
 to it have fired, and workflows that depend on it have finished. After a restore, expiry is
 paused until 'cairn resume'.
@@ -38,6 +42,7 @@ Without a category, the command lists the rules, what is delaying expiry, and wh
 projections retain the data of deleted events.`,
 		Example: `  cairn expire session --after 30d --dry-run
   cairn expire session --after 30d
+  cairn expire '*.session-*' --after 30d
   cairn expire
   cairn expire session --never`,
 		Args: cli.RangeArgs(0, 1, "one category, such as session for the stream session-7"),
