@@ -88,7 +88,7 @@ func (p *planning) addTimer(v *fsm.View, e *event.Event) error {
 		if s.Group != event.StreamTimers {
 			continue
 		}
-		for timer := s.Position; timer > 0; {
+		for timer := s.Position; timer > 0 && !p.isSelected(timer+1); {
 			scheduled, err := v.Event(timer + 1)
 			if err != nil {
 				return err

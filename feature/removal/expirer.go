@@ -42,13 +42,9 @@ type Expirer struct {
 	*task.Loop
 }
 
-func newExpirer(machine *fsm.Machine, c Leader, id string, logger *slog.Logger) *Expirer {
-	return &Expirer{machine: machine, cluster: c, id: id, logger: logger, searches: ExpirySearches{Machine: machine}}
-}
-
 // StartExpirer starts an Expirer. id is this server's ID.
 func StartExpirer(tasks *task.Runner, machine *fsm.Machine, c Leader, id string, logger *slog.Logger) *Expirer {
-	r := newExpirer(machine, c, id, logger)
+	r := &Expirer{machine: machine, cluster: c, id: id, logger: logger, searches: ExpirySearches{Machine: machine}}
 	awaitWork := task.WhileIdle(machine.SystemChanged, func() bool { return machine.Expiry().Count() == 0 && !machine.Groups().Timers() })
 	r.Loop = tasks.Start(task.Task{Name: "expiry", Step: r.step, Every: expireNext, Wait: func(ctx context.Context) {
 		if !r.more {
