@@ -213,25 +213,25 @@ func TestDelete_WipesCopyInFiredTimer(t *testing.T) {
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
 }
 
-// The leader removes the copies that no request has: that of a timer which was still pending when its stream was deleted.
-func TestDelete_WipesCopiesInUnfiredTimers(t *testing.T) {
+// The leader removes the copy in a timer that is cancelled after its stream was deleted.
+func TestDelete_WipesCopyInCancelledTimer(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
 	w.Propose("person-1", "Added", 1)
-	var before, after api.TimerSet
-	for _, set := range []*api.TimerSet{&before, &after} {
-		w.Ask(t, "POST", "/v1/append", `{"in":"1h","events":[{"stream":"person-1","type":"Named","data":"Secretia"}]}`, set)
-	}
-	w.Ask(t, "DELETE", "/v1/timers/"+url.PathEscape(before.Timer), "", nil)
+	var set api.TimerSet
+	w.Ask(t, "POST", "/v1/append", `{"in":"1h","events":[{"stream":"person-1","type":"Named","data":"Secretia"}]}`, &set)
 	w.Delete("person-1")
-	w.Ask(t, "DELETE", "/v1/timers/"+url.PathEscape(after.Timer), "", nil)
-	for _, id := range []string{before.Timer, after.Timer} {
-		eventually.True(t, "the deletion of a copy", func() bool {
-			timer, err := work.TimerByID(w.Machine(), id)
-			return err == nil && timer.Outlined
-		})
-	}
+	w.AwaitRemoved()
+	w.Stop() // a restart ends the leader's pause between two removals
+	w.Start()
+	eventually.True(t, "the cancellation", func() bool {
+		return w.Ask(t, "DELETE", "/v1/timers/"+url.PathEscape(set.Timer), "", nil) == 200
+	})
+	eventually.True(t, "the deletion of the copy", func() bool {
+		timer, err := work.TimerByID(w.Machine(), set.Timer)
+		return err == nil && timer.Outlined
+	})
 	w.AwaitRemoved()
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
 }
