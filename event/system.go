@@ -265,6 +265,11 @@ const (
 	// ClusterVersionStrictReplay guarantees that all nodes support workflows with strict replay.
 	ClusterVersionStrictReplay = 11
 
+	// ClusterVersionTenantTokens adds tokens and roles that are confined to tenants. Older nodes would ignore that limit.
+	ClusterVersionTenantTokens = 11
+	// ClusterVersionErasedTags applies guards that forbid tags to events that are imported already erased.
+	ClusterVersionErasedTags = 11
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 11

@@ -83,6 +83,23 @@ func (a *Append) FoldGuarded(e *event.Event, place int) (*event.Outcome, error) 
 	return nil, nil
 }
 
+// CheckErased returns the outcome that rejects an event which is imported already erased, if a guard forbids its tags, and
+// otherwise nil. place is the event's index in the append.
+func (a *Append) CheckErased(e *event.Event, place int) *event.Outcome {
+	for _, g := range a.catalog.Guarding() {
+		key, v, err := g.ForbiddenTags(e, a.budget)
+		if err != nil {
+			return foldFailed(g, "", place, 0, err)
+		}
+		if v != nil {
+			return &event.Outcome{Code: event.GuardFailed, Guard: &event.GuardFailure{
+				Event: place, Projection: g.Name, Key: key, Guard: v.Guard, Rule: v.Rule, Message: v.Message,
+			}}
+		}
+	}
+	return nil
+}
+
 // Steps returns the number of expression evaluation steps that FoldGuarded has used for this append.
 func (a *Append) Steps() int { return a.budget.Spent() }
 
