@@ -179,7 +179,7 @@ func TestTenants_Large(t *testing.T) {
 	ts.Get("/v1/counts?stream_prefix=b.").Check(t, 200, `Z","events":9000}`)
 }
 
-// The Go client decides, counts and subscribes with only the permissions that docs/tenants.md recommends.
+// The Go client decides, counts and subscribes with a tenant's token.
 func TestTenants_GoClient(t *testing.T) {
 	w := newTenantWorld(t, "other")
 	c, err := client.New(client.Config{Nodes: []string{w.URL}, Token: strings.TrimPrefix(w.tokens["acme"], "Authorization: Bearer ")})

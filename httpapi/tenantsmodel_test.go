@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"cairn/event"
+	"cairn/fsm/access"
 	"cairn/httpapi"
 	"cairn/httpapi/apitest"
 	"cairn/internal/testutil/sample"
@@ -38,6 +39,7 @@ type tenantWorld struct {
 	*apitest.Server
 	t          *testing.T
 	tokens     map[string]string // by tenant
+	worker     string            // token of a service that all tenants share
 	own        []uint64          // positions of acme's events
 	checkpoint string            // of the change feed of "tasks"
 	copied     map[string]string // the rows that this feed has produced
@@ -53,9 +55,11 @@ func newTenantWorld(t *testing.T, others ...string) *tenantWorld {
 	w.Do("PUT", "/v1/groups/mailer", `{"start":"beginning"}`, apitest.IsJSON).Check(t, 201)
 	w.Require()
 	for _, name := range append([]string{"acme"}, others...) {
-		own := []string{name + ".*"}
-		w.tokens[name] = w.Token(t, name, event.Rights{Read: own, Append: own, Delete: own, Projections: []string{"tasks:" + own[0], "*:" + name + ".task-*"}})
+		rights := event.Rights{Tenants: []string{name + "."}, Delete: []string{name + ".*"}, Projections: []string{"tasks:" + name + ".*", "*:" + name + ".task-*"}}
+		access.GrantTenants(&rights)
+		w.tokens[name] = w.Token(t, name, rights)
 	}
+	w.worker = w.Token(t, "worker", event.Rights{Read: []string{"*"}, Append: []string{"*"}})
 	return w
 }
 
@@ -73,24 +77,65 @@ func (d dice) tenantPrefix() string {
 
 func (d dice) tenantQuery() string {
 	scope := d.of(`"stream_prefix":"~."`, `"stream_prefix":"`+d.tenantPrefix()+`"`, `"category":"~.task"`, `"streams":["~.task-1","`+d.of("~.budget", "~.*")+`"]`)
-	return `{` + scope + `,"items":[` + d.of("", `{"types":["Done"]}`, `{"tags":["t:1"]}`, `{"tags":["t:*"]}`) + `]}`
+	return `{` + scope + `,"items":[` + d.of("", `{"types":["Done"]}`, `{"tags":["t:~.1"]}`, `{"tags":["t:~.*"]}`) + `]}`
 }
 
 func (d dice) tenantEvent(tags ...string) string {
 	return fmt.Sprintf(`"type":%q,"id":"e%d","tags":[%q],"correlation_id":"c","data":{"title":"%s ~","n":%d}`,
-		d.of("Added", "Added", "Added", "Added", "Done"), d.IntN(20), d.of(append(tags, "t:1", "t:2")...), d.of("Übersetze", "über", "Plan"), d.IntN(4))
+		d.of("Added", "Added", "Added", "Added", "Done"), d.IntN(20), d.of(append(tags, "t:~.1", "t:~.2")...), d.of("Übersetze", "über", "Plan"), d.IntN(4))
+}
+
+// tenantTimer returns the member of an append that sets a timer.
+func tenantTimer(key, tag string) string {
+	return fmt.Sprintf(`,"timers":[{"key":%q,"in":"1h","events":[{"stream":"~.budget","type":"Due","tags":[%q]}]}]`, key, tag)
+}
+
+// intrusion returns a write to a tenant's own streams that uses acme's tags or timer keys.
+func (d dice) intrusion() tenantRequest {
+	const note = `"events":[{"stream":"~.note-1","type":"Noted"}]`
+	key := d.of("acme.k", "acme.w", "k", "j")
+	tagged := `"type":"Noted","tags":["t:acme.1"]` + d.of("", `,"erased":true`, `,"before_schemas":true`)
+	return []tenantRequest{
+		{"POST", "/v1/streams/~.note-1/events", "{" + tagged + "}"},
+		{"POST", "/v1/append", `{"events":[{"stream":"~.note-1",` + tagged + `}]}`},
+		{"POST", "/v1/append", "{" + note + tenantTimer(key, d.of("t:~.1", "t:~.1", "t:acme.1")) + "}"},
+		{"POST", "/v1/append", "{" + note + `,"cancel_timers":["` + key + `/0"]}`},
+		{"DELETE", "/v1/timers/" + key + "%2F0", ""},
+	}[d.IntN(5)]
+}
+
+// workerRequest returns a request of a shared worker for acme. Like a workflow, it relies on tags and timer keys, and on
+// no stream prefix.
+func (d dice) workerRequest() tenantRequest {
+	const note = `"events":[{"stream":"~.note-1","type":"Noted"}]`
+	key := d.of("~.k", "~.w")
+	return []tenantRequest{
+		{"GET", "/v1/events?tag=t:~.1", ""},
+		{"POST", "/v1/append", "{" + note + `,"conditions":[{"query":{"items":[{"tags":["t:~.1"]}]},"after":<1>}]}`},
+		{"POST", "/v1/append", "{" + note + tenantTimer(key, "t:~.1") + "}"},
+		{"POST", "/v1/append", "{" + note + `,"cancel_timers":["` + key + `/0"]}`},
+		{"GET", "/v1/timers/" + key + "%2F0", ""},
+	}[d.IntN(5)]
+}
+
+// workerPages is like pages, with the shared worker's token.
+func (w *tenantWorld) workerPages(r tenantRequest) string {
+	own := w.tokens["acme"]
+	defer func() { w.tokens["acme"] = own }()
+	w.tokens["acme"] = w.worker
+	return w.pages(r)
 }
 
 // tenantRequests returns the query string and the body of a random request for each route that returns a tenant's data.
 func (d dice) tenantRequests() map[string][2]string {
 	at := fmt.Sprintf("<%d>", d.IntN(6))
 	past := d.of("", "", "&at_position="+at)
-	events := d.of("stream_prefix="+d.tenantPrefix(), "stream_prefix=~.", "category=~.task") + d.of("", "&type=Done", "&tag=t:1", "&tag=t:*", "&correlation_id=c")
+	events := d.of("stream_prefix="+d.tenantPrefix(), "stream_prefix=~.", "category=~.task") + d.of("", "&type=Done", "&tag=t:~.1", "&tag=t:~.*", "&correlation_id=c")
 	order := d.of(past, "&index=n", "&index=n&order=desc", `&index=n&match={"n":1}`, `&index=own&match={"tenant":"`+d.of("~", "SECRET")+`"}`)
 	where := d.of("", "&where=state.n>1", "&where=nocase(state.title).contains('%C3%BCber')")
 	condition := d.of(`{"query":`+d.tenantQuery()+`,"after":`+at+`}`, `{"query":`+d.tenantQuery()+`,"basis":"`+at+`@LOG"}`,
 		`{"projection":"tasks","stream":"`+d.tenantStream()+`","basis":"`+at+`@LOG"}`)
-	timers := d.of("", `,"timers":[{"key":"~.k","in":"1h","events":[{"stream":"~.budget","type":"Due"}]}]`)
+	timers := d.of("", tenantTimer(d.of("~.k", "k", "j"), "t:~.1"))
 	return map[string][2]string{
 		"POST /v1/streams/{stream}/events": {"", "{" + d.tenantEvent() + "}"},
 		"POST /v1/append":                  {"", `{"events":[{"stream":"` + d.tenantStream() + `",` + d.tenantEvent() + `}],"conditions":[` + d.of("", condition, condition) + `]` + timers + `}`},
@@ -138,7 +183,7 @@ var pathParameter = regexp.MustCompile(`\{\w+\}`)
 
 func (d dice) tenantRequest(route string) tenantRequest {
 	_, path, _ := strings.Cut(route, " ")
-	path = strings.NewReplacer("timers/{id}", "timers/~.k%2F0", "{id}", fmt.Sprint("e", d.IntN(20)), "{stream}", d.tenantStream(), "{type}", "Added",
+	path = strings.NewReplacer("timers/{id}", "timers/"+d.of("~.k", "k", "j")+"%2F0", "{id}", fmt.Sprint("e", d.IntN(20)), "{stream}", d.tenantStream(), "{type}", "Added",
 		"{key}", d.of(d.tenantStream(), "~.task-1", "~.task-2", "SECRET.task-1", "Added"), "{name}", d.of("tasks", "tasks", "sums", "all"),
 		"{position}", fmt.Sprintf("<%d>", d.IntN(6)), "{version}", d.of("1", "3", "5")).Replace(path)
 	more := d.tenantRequests()[route]
@@ -259,13 +304,16 @@ func (w *tenantWorld) disturb(d dice) {
 		w.Do("DELETE", "/v1/streams?prefix="+other+".", "", w.Operator()).Check(w.t, 200)
 	case n < 20:
 		w.send(other, d.tenantRequest(d.of("POST /v1/append", "POST /v1/append", "DELETE /v1/streams/{stream}", "DELETE /v1/timers/{id}")))
+	case n < 35:
+		w.send(other, d.intrusion())
 	default:
-		w.send(other, tenantRequest{"POST", "/v1/streams/" + d.tenantStream() + "/events", "{" + d.tenantEvent("t:*") + "}"})
+		w.send(other, tenantRequest{"POST", "/v1/streams/" + d.tenantStream() + "/events", "{" + d.tenantEvent("t:~.*") + "}"})
 	}
 }
 
 // The model is a node with only one tenant. On every route, that tenant's token gets the same responses from a node that
-// it shares with others, apart from positions and times.
+// it shares with others, apart from positions and times. So does a shared worker that acts for the tenant, although the
+// others try to use the tenant's tags and timer keys.
 func TestTenants_Model(t *testing.T) {
 	sample.Long(t)
 	d := dice{rand.New(rand.NewPCG(sample.Seed(t), 0))}
@@ -288,6 +336,13 @@ func TestTenants_Model(t *testing.T) {
 					shared.disturb(d)
 				}
 				compare(d.tenantRequest(route))
+			}
+			for range 8 {
+				shared.send(d.of(otherTenants...), d.intrusion())
+				r := d.workerRequest()
+				if got, want := shared.workerPages(r), alone.workerPages(r); got != want || got[0] == '5' {
+					t.Fatalf("worker: %v\nbeside others: %s\nalone: %s", r, got, want)
+				}
 			}
 			if d.IntN(4) == 0 {
 				shared.erase("acme.task-2")

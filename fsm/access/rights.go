@@ -24,6 +24,7 @@ import (
 //	metrics      only what every token may do, so that Prometheus needs no other permission
 //	backup       copy the whole log, including system streams
 //	admin        everything
+//	tenants      read and append within a prefix, which also confines tags and timer keys; see tenant.go
 //
 // The route tables in httpapi and its subpackages specify the permission that each route requires.
 
@@ -31,9 +32,9 @@ import (
 //
 // Every caller may read $log, which reveals little more than GET /v1/cluster: Go clients of release 0.2 read a restored
 // log's ancestors from it, and stop if that is denied. Callers with the define permission may read $types to validate
-// events. It holds the same schemas as GET /v1/types/…, in registration order.
+// events, and tenants to export them. It holds the same schemas as GET /v1/types/…, in registration order.
 func (c *Caller) MayRead(stream string) bool {
-	if stream == event.StreamTypes && c.DefinesSome() {
+	if stream == event.StreamTypes && (c.DefinesSome() || len(c.Rights.Tenants) > 0) {
 		return true
 	}
 	return stream == event.StreamLog || c.Rights.Admin || pattern.AnyCovers(c.Rights.Read, stream)
@@ -218,9 +219,12 @@ func CheckName(name string) error {
 
 // Check validates a token's permissions and returns the first error.
 func Check(r *event.Rights) error {
+	if err := checkTenants(r); err != nil {
+		return err
+	}
 	listedRights := len(r.Read) + len(r.Append) + len(r.Projections) + len(r.Work) + len(r.Delete) + len(r.Define)
 	if listedRights == 0 && !r.Metrics && !r.Condition && !r.Backup && !r.Admin {
-		return &event.InvalidError{Field: "body", Reason: "grants no permission; list streams in read, append or delete, projections, groups in work, names in define, or set metrics, backup or admin"}
+		return &event.InvalidError{Field: "body", Reason: "grants no permission; list tenants, streams in read, append or delete, projections, groups in work, names in define, or set metrics, backup or admin"}
 	}
 	errs := faults(r)
 	if len(errs) > 0 {

@@ -197,15 +197,19 @@ func (r *Registry) updateSignInLocked(e *event.Event, body any) {
 		}
 		user := r.tokens[body.User]
 		grant := &token{Caller: Caller{Number: e.Position, Name: user.Name, Created: user.Created, User: body.User, Roles: body.Roles}}
+		var roles []*Caller
 		for _, number := range body.Roles {
-			addRights(&grant.Rights, &r.tokens[number].Rights)
+			role := &r.tokens[number].Caller
+			roles = append(roles, role)
+			addRights(&grant.Rights, &role.Rights)
 		}
+		grant.Rights.Tenants = confiningTenants(roles)
 		r.tokens[e.Position] = grant
 		user.grants = append(user.grants, &grant.Caller)
 	}
 }
 
-// addRights merges the permissions in more into to.
+// addRights merges the permissions in more into to. It skips Tenants, which also restrict.
 func addRights(to, more *event.Rights) {
 	add := func(list *[]string, patterns []string) {
 		for _, pattern := range patterns {

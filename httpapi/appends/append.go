@@ -242,6 +242,9 @@ func prepare(x *request.Exchange, a *event.Append, key string) error {
 // prepareLine fills in event IDs, schema versions and trace context from the request, and then validates and authorizes the
 // append.
 func prepareLine(x *request.Exchange, a *event.Append, key string) error {
+	if err := checkTenant(x.Caller, a); err != nil {
+		return err
+	}
 	keyIDs(a, key)
 	x.Schemas.Stamp(x.Node.Reads, a.Events)
 	addTrace(x, a.Events)

@@ -10,6 +10,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/event/appendjson"
+	"cairn/fsm/access"
 	"cairn/httpapi/request"
 	"cairn/httpapi/timers"
 )
@@ -130,9 +131,14 @@ func (s *Service) prepareTimers(ctx context.Context, x *request.Exchange, all []
 	defer cancel()
 	for i := range all {
 		t := &all[i]
-		t.Key, err = s.timerKey(t.Key, all[:i])
+		if t.Key != "" {
+			t.Key, err = s.CheckedKey("key", t.Key)
+		}
 		if err == nil {
 			err = s.prepareTimer(ctx, x, t)
+		}
+		if err == nil {
+			err = checkDistinctKey(x.Caller, t, all[:i])
 		}
 		if err != nil {
 			return s.timers.ProblemAt(i, err)
@@ -145,16 +151,13 @@ func (s *Service) prepareTimers(ctx context.Context, x *request.Exchange, all []
 	return nil
 }
 
-// timerKey validates the optional key of a timer that follows others in one append.
-func (s *Service) timerKey(sent string, others []timers.Scheduled) (string, error) {
-	if sent == "" {
-		return "", nil
+// checkDistinctKey returns an error if t has the key of one of the timers that precede it in an append.
+func checkDistinctKey(c *access.Caller, t *timers.Scheduled, others []timers.Scheduled) error {
+	key := t.StoredKey(c)
+	if key != "" && slices.ContainsFunc(others, func(other timers.Scheduled) bool { return other.StoredKey(c) == key }) {
+		return request.Problemf(api.CodeInvalidRequest, "key: must differ from the keys of the other timers, because it determines the timer's ID")
 	}
-	key, err := s.CheckedKey("key", sent)
-	if err == nil && slices.ContainsFunc(others, func(t timers.Scheduled) bool { return t.Key == key }) {
-		err = request.Problemf(api.CodeInvalidRequest, "key: must differ from the keys of the other timers, because it determines the timer's ID")
-	}
-	return key, err
+	return nil
 }
 
 // encodeTimers adds the timers of a committed append to its JSON response.

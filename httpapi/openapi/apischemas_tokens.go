@@ -33,6 +33,10 @@ type NewToken struct {
 	// Requires cluster version 7.
 	Define  []Text512 `json:"define,omitzero" api:"max=64"`
 	Metrics bool      `json:"metrics,omitzero"` // Allows reading the metrics. Requires cluster version 7.
+	// Tenant prefixes, such as `acme.`. The token may read and append to the streams with such a prefix and, unless
+	// `projections` is set, read the rows with it. The values of the tags that it writes or uses in conditions must have
+	// the prefix, its timer keys get the prefix, and it cannot use `erased` or `before_schemas`. Requires cluster version 11.
+	Tenants []Text512 `json:"tenants,omitzero" api:"max=64"`
 	// Rate limit in requests per second per node; 0 means unlimited. Each event of an append after the first counts as
 	// another request. Requires cluster version 7.
 	Rate     uint32 `json:"rate,omitzero"`

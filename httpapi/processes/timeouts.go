@@ -40,7 +40,7 @@ func (l *nodeLog) PrepareTimer(ctx context.Context, t process.Timer) (time.Time,
 }
 
 func scheduled(t *process.Timer) timers.Scheduled {
-	return timers.Scheduled{Append: event.Append{Events: []event.Event{t.Woken}}, When: &timers.Moment{At: t.At}, Key: t.Key}
+	return timers.Scheduled{Append: event.Append{Events: []event.Event{t.Woken}}, When: &timers.Moment{At: t.At}, Key: t.Key, OfWorkflow: true}
 }
 
 // asRefusal returns a *process.Refusal if err is a permanent rejection, and otherwise err.

@@ -21,6 +21,8 @@ type Scheduled struct {
 	When   *Moment
 	Due    time.Time // the result of When.Due
 	Key    string    // optional; determines the timer's ID
+	// OfWorkflow means that this node has derived Key from a workflow's start event, so it needs no tenant's prefix.
+	OfWorkflow bool
 }
 
 // checkVersion returns an error if the cluster version does not support the given member of a request. Clients look for
@@ -95,7 +97,7 @@ func errIDTaken(id event.IDAt) error {
 func (s *Service) command(caller *access.Caller, t *Scheduled, body event.TimerSet, isRetry bool) (c event.Command, err error) {
 	id, exists := "", false
 	if t.Key != "" {
-		if id, exists, err = work.TimerID(s.Reads, t.Key, caller.MayAppend); err != nil {
+		if id, exists, err = s.idOf(caller, t); err != nil {
 			return c, err
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -228,22 +227,27 @@ func (s *Service) timerWithID(ctx context.Context, x *request.Exchange, id strin
 // ownTimer returns the timer that id denotes for the caller. Another team's timer is eventlog.ErrNotFound, because a
 // missing permission would name its stream.
 func (s *Service) ownTimer(x *request.Exchange, id string) (work.Timer, error) {
+	c := x.Caller
 	t, err := work.TimerByID(s.Reads, id)
+	if err == nil && t.Append == nil && t.By == c.Name { // an erased timer has no streams, so only its creator shows whose it is
+		return t, nil
+	}
+	if err != nil && !request.IsNotFound(err) {
+		return t, err
+	}
+
+	own, resolveErr := s.resolveID(c, id)
+	if resolveErr != nil {
+		return t, resolveErr
+	}
+	if own != id {
+		t, err = work.TimerByID(s.Reads, own)
+	}
 	if err != nil {
 		return t, err
 	}
-	// Clients derive the ID k/0 from their key. An erased timer has no streams, so only its creator shows whose it is.
-	isOwn := x.Caller.Rights.Admin || t.Append == nil && t.By == x.Caller.Name
-	if key, ok := strings.CutSuffix(id, "/0"); ok && !isOwn {
-		own, exists, err := work.TimerID(s.Reads, key, x.Caller.MayAppend)
-		if exists && own != id {
-			t, err = work.TimerByID(s.Reads, own)
-		}
-		if err != nil {
-			return t, err
-		}
-	}
-	if t.IsForeign(x.Caller.MayAppend) {
+	isOtherTenants := t.Append == nil && len(c.Rights.Tenants) > 0 && c.TenantOf(t.ID) == ""
+	if isOtherTenants || t.IsForeign(c.MayAppend) {
 		return work.Timer{}, eventlog.ErrNotFound
 	}
 	return t, nil

@@ -74,3 +74,34 @@ func TestRoles_KeepTheirIssuer(t *testing.T) {
 	c.Do("DELETE", "/v1/tokens/billing", "", c.Operator()).Check(t, 204)
 	c.set(moved).Check(t, 204)
 }
+
+// Each of a user's tenants confines the appends to its own streams, unless another role allows those anyway.
+func TestRoles_Tenants(t *testing.T) {
+	c := newCompany(t)
+	c.role(`"name":"acme","tenants":["acme."],"claims":["groups=acme"]`)
+	c.role(`"name":"globex","tenants":["globex."],"claims":["groups=globex"]`)
+	c.role(`"name":"support","append":["*"],"claims":["groups=support"]`)
+	c.role(`"name":"notes","append":["*:Noted"],"claims":["groups=notes"]`)
+	for _, w := range []struct {
+		groups, stream, tag string
+		status              int
+	}{
+		{"acme", "acme.x", "job:acme.1", 201},
+		{"acme", "acme.x", "job:globex.1", 403},
+		{"acme globex", "globex.x", "job:globex.1", 201},
+		{"acme globex", "acme.x", "job:globex.1", 403},
+		{"acme billing", "acme.x", "job:globex.1", 403},
+		{"acme notes", "acme.x", "job:globex.1", 403},
+		{"acme billing", "invoice-1", "invoice:1", 201},
+		{"acme support", "acme.x", "ticket:1", 201},
+	} {
+		a := c.Post("/v1/streams/"+w.stream+"/events", `{"type":"T","tags":["`+w.tag+`"]}`, c.as("ann", strings.Fields(w.groups)...))
+		if a.Status != w.status {
+			t.Errorf("%+v: got %d %s", w, a.Status, a.Body)
+		}
+	}
+
+	both := c.as("ann", "acme", "globex")
+	c.Post("/v1/append", `{"in":"1h","events":[{"stream":"globex.x","type":"Due"}]}`, both, "Idempotency-Key: k").Check(t, 202, `"timer":"globex.k/0"`)
+	c.Do("DELETE", "/v1/timers/-?id=k/0", "", both).Check(t, 200, "globex.k/0")
+}

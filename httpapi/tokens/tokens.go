@@ -79,6 +79,9 @@ func (s *Service) checkVersion(t *api.Token) error {
 	if access.NamesKeys(rights) {
 		feature, version = "permissions for a key prefix, such as 'tasks:acme.*',", event.ClusterVersionTenants
 	}
+	if len(rights.Tenants) > 0 {
+		feature, version = "tokens for tenants", event.ClusterVersionTenantTokens
+	}
 	return s.needVersion(feature, version)
 }
 
@@ -148,7 +151,7 @@ func readToken(x *request.Exchange) (t api.Token, err error) {
 	err = readFields(x, map[string]any{
 		"name": &t.Name, "rate": &t.Rate, "paused": &t.Paused, "provider": &t.Provider, "claims": &t.Claims,
 		"read": &t.Read, "append": &t.Append, "projections": &t.Projections, "work": &t.Work, "delete": &t.Delete, "define": &t.Define,
-		"metrics": &t.Metrics, "condition": &t.Condition, "backup": &t.Backup, "admin": &t.Admin,
+		"metrics": &t.Metrics, "condition": &t.Condition, "backup": &t.Backup, "admin": &t.Admin, "tenants": &t.Tenants,
 		"expires": func(d *event.Decoder) error {
 			var text string
 			if err := d.Text(&text); err != nil {
@@ -169,6 +172,7 @@ func readToken(x *request.Exchange) (t api.Token, err error) {
 		return t, err
 	}
 
+	access.GrantTenants(&t.Rights)
 	if err := cmp.Or(access.CheckName(t.Name), access.Check(&t.Rights), signin.CheckRole(t.Role)); err != nil {
 		return t, request.RequestError(err)
 	}

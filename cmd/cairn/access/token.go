@@ -95,6 +95,11 @@ A trailing '*' in a stream pattern matches any suffix. 'order-*' also matches th
 --append 'order-*:OrderPlaced' allows only events of this type. Repeat the flag for
 more types.
 
+--tenant acme. creates a tenant's token. It may read and append to the streams with this prefix
+and, unless you list projections, read the rows with it. Its tags must look like order:acme.7,
+its timer keys get the prefix, and it cannot import erased or unvalidated events. See
+docs/tenants.md.
+
 A query requires read permission for every stream that it could match, so restrict it to
 streams, a category or a prefix, as in {"stream_prefix":"acme.","items":[…]}. Others need
 --read '*', or --condition if used as an append condition. --work also allows queries for the
@@ -106,7 +111,7 @@ permissions to all users who sign in through that provider with these claims.`,
 		Example: `  cairn token create billing --append 'invoice-*' --read 'order-*' --expires 90d
   cairn token create shop --append 'order-*:OrderPlaced' --append 'order-*:OrderChanged'
   cairn token create dashboard --projection totals
-  cairn token create acme --read 'acme.*' --append 'acme.*' --projection 'tasks:acme.*'
+  cairn token create acme --tenant acme.
   cairn token create cleaner --delete 'thread-*'
   cairn token create billing-team --read 'invoice-*' --provider company --claim groups=billing
   export CAIRN_TOKEN=$(cairn token create alice --admin --secret-file /etc/cairn/secret)`,
@@ -118,7 +123,7 @@ permissions to all users who sign in through that provider with these claims.`,
 			}
 			t.Name = args[0]
 			if rightsText(&t.Rights) == "" {
-				return cli.Usagef(cmd, "a token needs at least one permission: --read, --append, --delete, --projection, --work, --define, --condition, --backup, --metrics or --admin")
+				return cli.Usagef(cmd, "a token needs at least one permission: --tenant, --read, --append, --delete, --projection, --work, --define, --condition, --backup, --metrics or --admin")
 			}
 			return a.WithClient(cmd.Context(), func(ctx context.Context, c *client.Client) (err error) {
 				if t.Expires, err = end.Time(ctx, c); err != nil {
@@ -129,6 +134,7 @@ permissions to all users who sign in through that provider with these claims.`,
 		},
 	}
 	flags := cmd.Flags()
+	flags.StringArrayVar(&t.Tenants, "tenant", nil, "allow the streams and rows with this prefix, such as 'acme.', and confine tags and timer keys to it; repeatable")
 	flags.StringArrayVar(&t.Read, "read", nil, "allow reading these streams, such as 'order-*'; repeatable")
 	flags.StringArrayVar(&t.Append, "append", nil, "allow appending to these streams, such as 'order-*' or, for one event type, 'order-*:OrderPlaced'; repeatable")
 	flags.StringArrayVar(&t.Projections, "projection", nil, "allow reading all rows of this projection or, with 'tasks:acme.*', those with a key prefix; repeatable")
@@ -143,7 +149,7 @@ permissions to all users who sign in through that provider with these claims.`,
 	flags.StringVar(&t.Provider, "provider", "", "create a role for users of this provider, instead of a secret")
 	flags.StringArrayVar(&t.Claims, "claim", nil, "claim required in the user's JWT, such as groups=billing; all must match; repeatable")
 	flags.StringVar(&expires, "expires", "", "expiry: 12h or 90d from now, the end of the day 2026-01-31, or 2026-01-31T09:30:00Z (default never)")
-	cli.RequireValues(flags, "read", "append", "projection", "work", "delete", "define", "provider", "claim", "expires")
+	cli.RequireValues(flags, "tenant", "read", "append", "projection", "work", "delete", "define", "provider", "claim", "expires")
 	return cmd
 }
 
@@ -215,7 +221,7 @@ func rightsText(r *event.Rights) string {
 	for _, kind := range []struct {
 		verb string
 		of   []string
-	}{{"read", r.Read}, {"append", r.Append}, {"projection", r.Projections}, {"work", r.Work}, {"delete", r.Delete}, {"define", r.Define}} {
+	}{{"tenant", r.Tenants}, {"read", r.Read}, {"append", r.Append}, {"projection", r.Projections}, {"work", r.Work}, {"delete", r.Delete}, {"define", r.Define}} {
 		if len(kind.of) > 0 {
 			parts = append(parts, kind.verb+" "+strings.Join(kind.of, " "))
 		}
