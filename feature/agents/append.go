@@ -12,10 +12,11 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/fsm/access"
 )
 
 // agentTag is the prefix of the tag that records an agent's self-declared name. The token is not enough to identify an
-// agent, because several agents may share it.
+// agent, because several agents may share it. A tenant's agent gets the tenant's prefix before its name.
 const agentTag = "agent:"
 
 // newEvent is an event that an agent wants to append.
@@ -53,12 +54,12 @@ func (b *toolset) appendEvents(ctx context.Context, args appendArguments) (*answ
 		}
 		cause = &e
 	}
-	events, err := b.newEvents(ctx, args.As, args.Events, cause)
+	events, tenant, err := b.newEvents(ctx, args.As, args.Events, cause)
 	if err != nil {
 		return nil, err
 	}
 
-	read, err := b.readOf(ctx, events, &args)
+	read, err := b.readOf(ctx, events, tenant, &args)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +71,7 @@ func (b *toolset) appendEvents(ctx context.Context, args appendArguments) (*answ
 		events[i].Meta = record
 	}
 
-	result, err := b.c.AppendMany(ctx, event.Append{Events: events, Conditions: read.conditions()})
+	result, err := b.append(ctx, args.As, event.Append{Events: events, Conditions: read.conditions()})
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed && !client.IsUnknown(err) {
 		return b.answerConflict(ctx, read)
 	}
@@ -79,9 +80,15 @@ func (b *toolset) appendEvents(ctx context.Context, args appendArguments) (*answ
 
 // newEvents validates the drafts and converts them to events with fresh IDs. If the IDs were derived from the
 // arguments, identical appends by two agents would be deduplicated, and both agents would believe they had won.
-func (b *toolset) newEvents(ctx context.Context, agentName string, drafts []newEvent, cause *event.Event) ([]event.Event, error) {
+// tenant is the tenant that confines the token in the first event's stream, or "".
+func (b *toolset) newEvents(ctx context.Context, agentName string, drafts []newEvent, cause *event.Event) (events []event.Event, tenant string, err error) {
 	if agentName == "" {
-		return nil, argumentErrorf("as: specify your agent name")
+		return nil, "", argumentErrorf("as: specify your agent name")
+	}
+
+	tenants, err := b.tenantsOf(ctx, drafts)
+	if err != nil {
+		return nil, "", err
 	}
 
 	firstID := event.NewID()
@@ -92,30 +99,30 @@ func (b *toolset) newEvents(ctx context.Context, agentName string, drafts []newE
 		correlationID = cmp.Or(cause.CorrelationID, cause.ID)
 	}
 
-	events := make([]event.Event, len(drafts))
+	events = make([]event.Event, len(drafts))
 	for i, draft := range drafts {
 		if !b.here.MayAppend(draft.Stream) {
-			return nil, argumentErrorf("events: only streams that match %s can be appended to here, not %s", strings.Join(b.here.Rights.Append, " or "), word(draft.Stream))
+			return nil, "", argumentErrorf("events: only streams that match %s can be appended to here, not %s", strings.Join(b.here.Rights.Append, " or "), word(draft.Stream))
 		}
 		if !b.here.MayAppendType(draft.Stream, draft.Type) {
-			return nil, argumentErrorf("events: %s can't be appended to %s here, only what %s allows", word(draft.Type), word(draft.Stream), strings.Join(b.here.Rights.Append, " or "))
+			return nil, "", argumentErrorf("events: %s can't be appended to %s here, only what %s allows", word(draft.Type), word(draft.Stream), strings.Join(b.here.Rights.Append, " or "))
 		}
 		if containsJSON(draft.Data) {
-			return nil, argumentErrorf("events: data of %s is a string that contains JSON, so applications would read it as a string: pass the JSON itself, without quotes around it. To store such a string, wrap it in an object, such as {\"text\": …}", word(draft.Type))
+			return nil, "", argumentErrorf("events: data of %s is a string that contains JSON, so applications would read it as a string: pass the JSON itself, without quotes around it. To store such a string, wrap it in an object, such as {\"text\": …}", word(draft.Type))
 		}
 
 		tags := slices.Clone(draft.Tags)
-		if name := agentTag + agentName; !slices.Contains(tags, name) {
+		if name := agentTag + access.WithTenant(tenants[i], agentName); !slices.Contains(tags, name) {
 			tags = append(tags, name)
 		}
 		undoneID := ""
 		if draft.Undoes.given {
 			e, err := b.c.Event(ctx, draft.Undoes.position)
 			if err != nil {
-				return nil, fmt.Errorf("undoes: %w", err)
+				return nil, "", fmt.Errorf("undoes: %w", err)
 			}
 			if e.Stream != draft.Stream {
-				return nil, argumentErrorf("undoes: the event at position %d belongs to another stream", e.Position)
+				return nil, "", argumentErrorf("undoes: the event at position %d belongs to another stream", e.Position)
 			}
 			undoneID = e.ID
 		}
@@ -131,7 +138,7 @@ func (b *toolset) newEvents(ctx context.Context, agentName string, drafts []newE
 		}
 	}
 	events[0].ID = firstID
-	return events, nil
+	return events, tenants[0], nil
 }
 
 // containsJSON reports whether data is a string that contains a JSON object or array. Models often double-encode data

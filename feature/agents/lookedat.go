@@ -22,8 +22,9 @@ type lastRead struct {
 	hasBasis bool              // false at position 0, and before cluster version 9
 }
 
-// readOf returns the read that the arguments of append_events describe.
-func (b *toolset) readOf(ctx context.Context, events []event.Event, args *appendArguments) (*lastRead, error) {
+// readOf returns the read that the arguments of append_events describe. It looks for tags only in the streams of the tenant, if
+// there is one.
+func (b *toolset) readOf(ctx context.Context, events []event.Event, tenant string, args *appendArguments) (*lastRead, error) {
 	r := &lastRead{at: args.LookedAt, versions: map[string]uint64{}}
 	if r.at.log == "" {
 		var err error
@@ -32,7 +33,7 @@ func (b *toolset) readOf(ctx context.Context, events []event.Event, args *append
 		}
 	}
 	if len(args.Tags) > 0 {
-		r.tagged.Items = []event.QueryItem{{Tags: args.Tags}}
+		r.tagged = event.Query{StreamPrefix: tenant, Items: []event.QueryItem{{Tags: args.Tags}}}
 	}
 	for _, stream := range args.Streams {
 		if err := event.CheckStreamName(stream); err != nil || strings.HasSuffix(stream, "*") {
@@ -95,7 +96,11 @@ func (r *lastRead) conditions() (all []event.Condition) {
 func (r *lastRead) record() ([]byte, error) {
 	selection := map[string]any{"streams": r.streams()}
 	if !r.tagged.IsZero() {
-		selection["query"] = map[string]any{"items": []map[string][]string{{"tags": r.tagged.Items[0].Tags}}}
+		query := map[string]any{"items": []map[string][]string{{"tags": r.tagged.Items[0].Tags}}}
+		if r.tagged.StreamPrefix != "" {
+			query["stream_prefix"] = r.tagged.StreamPrefix
+		}
+		selection["query"] = query
 	}
 	return json.Marshal(map[string]any{event.MetaDecidedOn: selection}, json.Deterministic(true))
 }

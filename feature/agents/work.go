@@ -191,11 +191,11 @@ func (b *toolset) answerWork(ctx context.Context, d *client.Delivery, a *settleA
 	if e, err := b.c.Event(ctx, d.Event.Position); err == nil { // the worker may lack permission to read the event
 		cause = &e
 	}
-	events, err := b.newEvents(ctx, a.As, a.Events, cause)
+	events, _, err := b.newEvents(ctx, a.As, a.Events, cause)
 	if err != nil {
 		return nil, err
 	}
-	r, err := b.c.AppendMany(ctx, event.Append{Events: events, Settles: []event.Settlement{d.Settlement()}})
+	r, err := b.append(ctx, a.As, event.Append{Events: events, Settles: []event.Settlement{d.Settlement()}})
 	if client.IsLeaseLost(err) || client.IsAlreadySettled(err) {
 		return nil, err
 	}
