@@ -38,6 +38,7 @@ func targetOf(r *api.ErasureRequest) EraseTarget {
 		StreamPrefix: r.StreamPrefix,
 		WholeStreams: r.WholeStreams,
 		Processes:    r.EndProcesses,
+		Tenant:       r.Tenant,
 	}
 }
 
@@ -69,6 +70,7 @@ func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api
 		Identifying: identifying(plan.Streams, plan.Tags, plan.IDs),
 		Whole:       plan.Whole,
 		Started:     namedStarted(plan.Unfinished()),
+		Workflows:   plan.Workflows,
 	}
 	if len(plan.Positions) > 0 {
 		preview.First = plan.Positions[0]

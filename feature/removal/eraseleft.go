@@ -126,6 +126,9 @@ func (s *leftSearch) mixed(ctx context.Context) (names []string, err error) {
 		if event.IsSystem(stream) { // the timer stream is always shared with unrelated data
 			continue
 		}
+		if s.plan.target.Processes && s.planner.wakesWorkflows(stream) { // the rest belongs to other workflows
+			continue
+		}
 		head, err := s.v.Head(stream)
 		if err != nil {
 			return names, err

@@ -25,6 +25,7 @@ type EraseTarget struct {
 	Projection, Row string // projection name and row key; empty selects no row
 	WholeStreams    bool   // also erase the rest of each stream, unless it is shared with another data subject
 	Processes       bool   // also erase the streams and timers of the workflows that the selected events started
+	Tenant          bool   // also erase the workflows whose tags have StreamPrefix; requires Processes
 
 	After, Before uint64 // exclusive position bounds, not applied to Positions; 0 means unbounded
 
@@ -60,7 +61,8 @@ type ErasePlan struct {
 	Projections []string // projections that may have applied one of the events
 	Whole       []string // streams from which WholeStreams or Processes adds events; at most planNames
 
-	Started []StartedProcess // workflows that the selected events started
+	Started   []StartedProcess // workflows that the selected events started
+	Workflows []string         // for a Tenant: the workflow definitions for which it has tags
 
 	uncertain map[string]NeedingProcess // workflows that a selected event may or may not start, by stream
 	users     []event.Event             // the selected events that added users
@@ -182,6 +184,11 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	}
 	if target.WholeStreams {
 		if err := p.addWholeStreams(ctx, v, planner); err != nil {
+			return p.ErasePlan, err
+		}
+	}
+	if target.Tenant {
+		if err := p.addTenantWorkflows(ctx, v, planner); err != nil {
 			return p.ErasePlan, err
 		}
 	}

@@ -100,7 +100,7 @@ func (p *planning) noteProcesses(e *event.Event) {
 }
 
 // addProcesses lists in p.Started the workflows that the selected events started. If the target sets Processes, it also selects their
-// streams and timers, regardless of the target's position bounds, because a workflow keeps writing until it is ended.
+// streams, operator commands and timers, regardless of the target's position bounds, because a workflow keeps writing until it is ended.
 func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 	v := planner.m.View(p.Through) // hides deleted events, because their tag may since have started another person's workflow
 	defer v.Close()
@@ -117,11 +117,11 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 				continue
 			}
 			workflow := concerned[stream]
-			selected, ended, err := p.startsProcess(ctx, v, needs, planner, workflow.Group, workflow.Tag)
+			origins, ended, err := p.originsOf(ctx, v, needs, planner, workflow.Group, workflow.Tag)
 			if err != nil {
 				return err
 			}
-			if !selected {
+			if !slices.ContainsFunc(origins, p.isSelected) {
 				continue
 			}
 			workflow.Ended = ended
@@ -136,6 +136,9 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 				if len(p.Positions) > before {
 					p.Whole = addName(p.Whole, stream)
 				}
+				if err := p.addCommands(ctx, v, workflow, slices.Min(origins)); err != nil {
+					return err
+				}
 			}
 		}
 	}
@@ -146,21 +149,36 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 	return p.addWakeTimers(ctx, v, planner)
 }
 
-// startsProcess reports whether a selected event has started a workflow or will start it, and whether it has ended.
-// If that is unknown, it adds the workflow to p.uncertain instead. needs must read from v.
-func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *process.Needs, planner *Planner, g *process.Group, tag string) (selected, ended bool, err error) {
+// addCommands adds the operator commands that a workflow has received since position start. They are in the stream that all
+// instances share, and include the reason for a cancellation. Earlier ones belong to a previous holder of the tag.
+func (p *planning) addCommands(ctx context.Context, v *fsm.View, workflow StartedProcess, start uint64) error {
+	wakes := withTag(workflow.Tag)
+	wakes.Stream = workflow.Group.Name
+	wakes.Query.Items[0].Types = []string{workflow.Group.Own(process.TypeWoken)}
+	return v.Each(ctx, fsm.Selection{Filter: wakes, After: start}, func(e *event.Event) (bool, error) {
+		isTimeout := string(e.Data) == "null" && len(e.Meta) == 0 && !e.Erased
+		if !isTimeout {
+			p.add(e)
+		}
+		return true, nil
+	})
+}
+
+// originsOf returns the positions of the events that have started a workflow or will start it, and whether it has ended. If a
+// selected event only might start it, originsOf adds the workflow to p.uncertain instead. needs must read from v.
+func (p *planning) originsOf(ctx context.Context, v *fsm.View, needs *process.Needs, planner *Planner, g *process.Group, tag string) (origins []uint64, ended bool, err error) {
 	positions, err := needs.Origins(ctx, g, tag)
 	if err != nil {
-		return false, false, err
+		return nil, false, err
 	}
 	if len(positions) > 0 {
 		lives, err := needs.Lives(ctx, g, tag)
-		return slices.ContainsFunc(positions, p.isSelected), !lives, err
+		return positions, !lives, err
 	}
 
 	consumers := planner.m.Groups().Find(g.Name)
 	if consumers == nil {
-		return false, false, nil
+		return nil, false, nil
 	}
 	streamIsTaken := false // the stream has events, but they are not those of a workflow
 	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}}, func(*event.Event) (bool, error) {
@@ -168,7 +186,7 @@ func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *proces
 		return false, nil
 	})
 	if err != nil || streamIsTaken {
-		return false, false, err
+		return nil, false, err
 	}
 
 	var pendingErr error
@@ -179,21 +197,23 @@ func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *proces
 	})
 	err = cmp.Or(err, pendingErr)
 	if err != nil {
-		return false, false, err
+		return nil, false, err
+	}
+	if len(starts) > 0 && knowsStartType {
+		return starts, false, nil
 	}
 	if len(starts) > 0 {
-		selected = slices.ContainsFunc(starts, p.isSelected)
-		if selected && !knowsStartType { // another person's event may be the real start event, so this workflow must not be ended
+		if slices.ContainsFunc(starts, p.isSelected) { // another person's event may be the real start event, so this workflow must not be ended
 			p.uncertain[g.Stream(tag)] = NeedingProcess{Name: g.Name, Tag: tag, Events: true}
 		}
-		return selected && knowsStartType, false, nil
+		return nil, false, nil
 	}
 
 	// The group's state may be newer than v, so a worker may just have started the workflow and acknowledged its event.
 	latest := planner.m.View(0)
 	defer latest.Close()
 	positions, err = NeedsOfProcesses(latest).Origins(ctx, g, tag)
-	return slices.ContainsFunc(positions, p.isSelected), false, err
+	return positions, false, err
 }
 
 // isPending reports whether the consumer group g has yet to acknowledge e.

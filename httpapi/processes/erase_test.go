@@ -154,3 +154,38 @@ func TestErase_RetryByRowReportsProcesses(t *testing.T) {
 		s.Post(erasures, `{"projection":"by","row":"secret","reason":"r"}`, "Idempotency-Key: k").Check(t, status, `"started":{"count":1,`)
 	}
 }
+
+func TestErase_CoversCancellationReason(t *testing.T) {
+	s := serveShop(t)
+	s.sleeps(2, forPaid)
+	s.annSleeps(1)
+	s.Post(fulfil+"/cancel", `{"process":"order:2","reason":"Bo called"}`).Check(t, 200)
+	s.tell("cancel", `,"reason":"secret"`).Check(t, 200)
+	if a := s.Post(erasures, forget); a.Status != 202 || strings.Contains(a.Body, `"mixed"`) {
+		t.Errorf("got %d %s, want an erasure that does not report the workflows' shared stream", a.Status, a.Body)
+	}
+	s.wantCount("/v1/events", "secret", 0)
+	s.wantCount("/v1/streams/fulfil/events", "Bo called", 1)
+}
+
+func TestErase_TenantNeedsPrefixAndEndProcesses(t *testing.T) {
+	s := serveShop(t)
+	for _, members := range []string{`"stream_prefix":"acme."`, `"stream_prefix":"acme","end_processes":true`, `"tag":"t","end_processes":true`} {
+		s.Post(dryRun, `{"tenant":true,`+members+`}`).Check(t, 400, "tenant")
+	}
+}
+
+// A worker is running a workflow's first step while the tenant is offboarded.
+func TestErase_LateFirstStepAfterOffboarding(t *testing.T) {
+	for _, stream := range []string{"acme.order-1", "inbox"} {
+		s := serveShop(t)
+		s.Post("/v1/streams/"+stream+"/events", `{"type":"Placed","tags":["order:acme.1"],"data":"secret"}`).Check(t, 201)
+		running := s.lease()
+		s.Post(erasures, `{"stream_prefix":"acme.","tenant":true,"end_processes":true,"reason":"r"}`).Check(t, 202, `"ended":{"count":1,`)
+		for _, prefix := range []string{"acme.", "fulfil-acme."} {
+			s.Do("DELETE", "/v1/streams?prefix="+prefix, "").Check(t, 200)
+		}
+		running.report(`"did":{"type":"Reserved","n":0,"data":"secret"}`).Check(t, 200)
+		s.wantCount("/v1/events", "secret", 0)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"cairn/event"
 	"cairn/event/appendjson"
 	"cairn/feature/removal"
+	"cairn/fsm/access"
 	"cairn/httpapi/request"
 )
 
@@ -141,6 +142,8 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 			return d.Bool(&r.WholeStreams)
 		case "end_processes":
 			return d.Bool(&r.EndProcesses)
+		case "tenant":
+			return d.Bool(&r.Tenant)
 		case "reason":
 			return d.Text(&r.Reason)
 		case "by":
@@ -163,6 +166,8 @@ func checkErasureSelection(r *api.ErasureRequest) error {
 		return &event.InvalidError{Field: "row", Reason: "and projection must be given together"}
 	case !hasList && !hasName:
 		return &event.InvalidError{Field: "body", Reason: "must have positions, a stream, a stream_prefix, a tag or a row"}
+	case r.Tenant && (!access.IsTenantPrefix(r.StreamPrefix) || !r.EndProcesses):
+		return &event.InvalidError{Field: "tenant", Reason: "requires end_processes, and a stream_prefix that ends with '.', ':' or '/'"}
 	case slices.Contains(r.Streams, "") || slices.Contains(r.Tags, ""):
 		return &event.InvalidError{Field: "body", Reason: "must have no empty name among its streams and tags"}
 	}
