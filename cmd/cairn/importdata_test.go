@@ -103,3 +103,12 @@ func TestImport_DataTimes(t *testing.T) {
 		t.Errorf("%s is left", left[0].Name())
 	}
 }
+
+func TestImport_DataNamesSyntaxError(t *testing.T) {
+	t.Parallel()
+	const line = `{"stream":"a","type":"T","time":"2024-01-31T09:30:00Z","data":{"n":NaN}}` + "\n"
+	code, _, errs := newTestNode(t).run(t, line, "import", "--data", filepath.Join(t.TempDir(), "data"))
+	if code != 1 || !strings.Contains(errs, "line 1: it is not valid JSON: invalid character 'N'") {
+		t.Errorf("got exit %d, %s, want the syntax error", code, errs)
+	}
+}

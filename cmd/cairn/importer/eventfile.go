@@ -168,6 +168,9 @@ func parseLine(number int, text []byte, m *mapping) parsed {
 		if p.err == nil {
 			p.event, p.origin, p.err = parseEvent(text)
 		}
+		if p.err != nil && keptTime(text) {
+			p.err = whyNoObject(text)
+		}
 		p.time = cmp.Or(p.time, p.event.Time)
 		p.event.Time = 0
 	case !isObject(text):

@@ -53,6 +53,12 @@ func (p *parsed) cutHistory(text jsontext.Value) (jsontext.Value, error) {
 	return others.end(), err
 }
 
+// keptTime reports whether cutHistory has left "time" in text because of a syntax error. Decoding then rejects that valid
+// field before it reaches the error.
+func keptTime(text jsontext.Value) bool {
+	return text.Kind() == '{' && bytes.Contains(text, []byte(`"time"`)) && !text.IsValid()
+}
+
 // addMeta adds a field to the metadata, unless the event is erased. It never replaces a value: if the name is taken, it
 // gets a leading underscore.
 func addMeta(e *event.Event, name, text string) {
