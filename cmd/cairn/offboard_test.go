@@ -39,6 +39,13 @@ func TestOffboard(t *testing.T) {
 	}
 	admin := func(command string) string { return n.says(command, "--token-file", file) }
 	admin("token create leaving --read acme.* --projection *:acme.*")
+	admin("token create leaving2 --tenant acme. --read catalog-* --work agents")
+	n.expect(admin("token list"), "leaving2", "tenant acme.", "append acme.*", "projection *:acme.*")
+	for _, category := range []string{"acme.session", "acme2.session"} {
+		if _, err := n.client.Expire(t.Context(), category, "30d"); err != nil {
+			t.Fatal(err)
+		}
+	}
 	admin("token create staying --read acme2.*")
 	admin("token create support --read acme.* --read acme2.*")
 	n.expect(n.says("offboard acme. --dry-run"), "no token is revoked")
@@ -59,13 +66,16 @@ func TestOffboard(t *testing.T) {
 	n.expect(n.says("projection rows total --where state.n==4 --count"), "1")
 
 	out := admin("offboard acme. --reason r --yes")
-	for _, want := range []string{"revoked 1 token", "ended 1 ", "deleted 3 streams"} {
+	for _, want := range []string{"revoked 2 tokens", "ended 1 ", "deleted 3 streams and 1 workflow stream", "removed 1 expiry rule"} {
 		n.expect(out, want)
 	}
 	n.expect(n.says("offboard acme. --reason r --yes"), "deleted 0 streams")
 	n.expect(n.says("projection rows total"), `{"n":1}`)
 	n.expect(n.says("erase --stream acme.later --dry-run"), "no such events") // the timer is erased
 	n.expect(n.says("erase --prefix acme2. --dry-run"), "2 events")
+	if expiry, err := n.client.Expiry(t.Context()); err != nil || len(expiry.Rules) != 1 || expiry.Rules[0].Category != "acme2.session" {
+		t.Errorf("expiry rules = %+v, %v, want only that of acme2", expiry.Rules, err)
+	}
 	tokens := admin("token list")
 	n.expectNo(tokens, "leaving")
 	n.expect(tokens, "staying")

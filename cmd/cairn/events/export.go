@@ -23,6 +23,7 @@ import (
 	"cairn/event/appendjson"
 	"cairn/feature/backup"
 	"cairn/feature/offline"
+	"cairn/fsm/access"
 	"cairn/internal/pattern"
 )
 
@@ -41,9 +42,10 @@ Events are written as stored, with their schema version, or with "before_schemas
 predate the first schema. Register the schemas at the destination first. System streams,
 whose names begin with '$', are omitted.
 
---full adds "time", "position", "version" and the author, "by". For a whole log it includes
-the schema registrations, so that 'cairn import --data' can create a log with the same events
-and times. Unlike the default lines, these are not valid appends for the HTTP API.
+--full adds "time", "position", "version" and the author, "by". For a whole log or a prefix
+it includes the schema registrations, so that 'cairn import --data' can create a log with the
+same events and times. Unlike the default lines, these are not valid appends for the HTTP API.
+--tenant is like --full --prefix, and adds the tenant's workflows; see docs/tenants.md.
 --definitions also writes the current definitions to a new folder for 'cairn apply'.
 
 --follow keeps writing new events until Ctrl-C. Pipe it into an import to keep another
@@ -61,12 +63,24 @@ the events of those appends; review them before you import them.`,
   cairn export --full --definitions definitions > all.ndjson
   cairn export account-42 > account-42.ndjson
   cairn export --prefix account- | gzip > accounts.ndjson.gz
+  cairn export --tenant acme. > acme.ndjson
   cairn export --follow --node 10.0.0.1:7070 | cairn import --node 10.0.1.1:7070
   cairn export --data /var/lib/cairn/node-1 > all.ndjson`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			stream, err := streamOrAll(cmd, args, false, &event.Filter{})
 			if err != nil {
 				return err
+			}
+			if x.tenant != "" {
+				hasOtherSelection := stream != "" || x.filter.StreamPrefix != "" || len(x.tags) > 0
+				switch {
+				case !access.IsTenantPrefix(x.tenant) || event.IsSystem(x.tenant):
+					return cli.Usagef(cmd, "--tenant must be a prefix such as 'acme.', which ends with '.', ':' or '/'")
+				case hasOtherSelection || x.follows || data != "":
+					return cli.Usagef(cmd, "--tenant cannot be combined with a stream, --prefix, --tag, --follow or --data")
+				}
+				x.filter.StreamPrefix = x.tenant
+				x.full = true
 			}
 			if len(x.tags) > 0 {
 				x.filter.Query.Items = []event.QueryItem{{Tags: x.tags}}
@@ -91,7 +105,8 @@ the events of those appends; review them before you import them.`,
 	}
 	cmd.Flags().StringVar(&x.filter.StreamPrefix, "prefix", "", "only streams whose names have this prefix")
 	cmd.Flags().StringArrayVar(&x.tags, "tag", nil, "only events with all these tags; repeatable")
-	cli.RequireValues(cmd.Flags(), "tag")
+	cmd.Flags().StringVar(&x.tenant, "tenant", "", "the streams and workflows of the tenant with this prefix, such as 'acme.'; implies --full")
+	cli.RequireValues(cmd.Flags(), "tag", "tenant")
 	cmd.Flags().Var(&x.after, "after", "start after this position: 812, or 812@LOG with the id of its log")
 	cmd.Flags().BoolVar(&x.follows, "follow", false, "continue with new events as they are appended")
 	cmd.Flags().BoolVar(&x.newIDs, "new-ids", false, "replace the event IDs, to import into a log that has deleted these events")
@@ -123,12 +138,16 @@ func (x *exporter) fromCluster(ctx context.Context) error {
 	for _, t := range types {
 		x.types[t.Type] = true
 	}
+	seesSchemas := true
 	if x.full {
 		x.abandoned, err = release.Abandoned(c.AllOfStream(ctx, event.StreamTypes, options))
-		seesNoSchemas := client.IsNotFound(err) || cli.IsForbidden(err)
-		if err != nil && !seesNoSchemas {
+		seesSchemas = !cli.IsForbidden(err)
+		if err != nil && seesSchemas && !client.IsNotFound(err) {
 			return err
 		}
+	}
+	if x.addsSchemas() && !seesSchemas && len(types) > 0 {
+		fmt.Fprintln(x.a.Stderr, "cairn: warning: the export omits the schemas, because the token may not read '$types'; --definitions writes them to a folder")
 	}
 	x.head = x.bar.HeadOf(ctx, c)
 
@@ -144,7 +163,14 @@ func (x *exporter) fromCluster(ctx context.Context) error {
 		return x.write(c.AllOfStream(ctx, x.filter.Stream, options))
 	}
 	options.After, options.Log = x.after.Position, x.after.Log
-	return x.write(c.AllEvents(ctx, x.filter, options))
+	if !x.addsSchemas() {
+		return x.write(c.AllEvents(ctx, x.filter, options))
+	}
+	events, err := x.withPrefix(ctx, c, options, seesSchemas)
+	if err != nil {
+		return err
+	}
+	return x.write(events)
 }
 
 // follow subscribes to events and writes them. Output is buffered while catching up, and flushed after each event once
@@ -210,7 +236,7 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 
 	found := false
 	x.head = log.Position + log.Remnants
-	err = x.write(func(yield func(event.Event, error) bool) {
+	events := eventSeq(func(yield func(event.Event, error) bool) {
 		for e, err := range log.Events(x.filter) {
 			found = true
 			if err == nil {
@@ -221,7 +247,10 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 			}
 		}
 	})
-	if err != nil {
+	if x.addsSchemas() {
+		events = merged(events, log.Events(event.Filter{Stream: event.StreamTypes}))
+	}
+	if err := x.write(events); err != nil {
 		return err
 	}
 
@@ -283,7 +312,7 @@ type exporter struct {
 	filter                event.Filter
 	tags                  []string
 	after                 cli.Position
-	definitions           string
+	definitions, tenant   string
 	follows, newIDs, full bool
 	undecided             bool
 }

@@ -14,6 +14,7 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
 	"cairn/event"
+	"cairn/fsm/access"
 )
 
 // offboarding removes one tenant.
@@ -29,6 +30,11 @@ type offboardPlan struct {
 	Unchecked bool                  `json:"tokens_unchecked,omitzero"` // authentication is off, and the caller may not list tokens
 	Erasure   client.ErasurePlan    `json:"erasure"`
 	Deletion  client.PrefixDeletion `json:"deletion"`
+
+	WorkflowStreams uint64   `json:"workflow_streams"` // number of workflow streams that are deleted too
+	ExpiryRules     []string `json:"expiry_rules"`     // categories within the prefix whose rules are removed
+	// SkipsWorkflows means that the cluster's upgrade is not complete, so workflow streams are erased but not deleted.
+	SkipsWorkflows bool `json:"skips_workflow_streams,omitzero"`
 }
 
 // offboarded is the output of a completed run.
@@ -37,6 +43,9 @@ type offboarded struct {
 	Kept     []string              `json:"kept"`
 	Erasure  *client.Erasure       `json:"erasure,omitzero"` // nil if the tenant never had data to erase
 	Deletion client.PrefixDeletion `json:"deletion"`
+
+	WorkflowStreams uint64   `json:"workflow_streams"`
+	ExpiryRules     []string `json:"expiry_rules"`
 }
 
 // NewOffboard returns the command 'cairn offboard'.
@@ -48,19 +57,26 @@ func NewOffboard(a *cli.App) *cobra.Command {
 		Long: `Remove the tenant whose streams begin with PREFIX, such as 'acme.'. See docs/tenants.md.
 After one confirmation, the command
 
-  1. revokes the tokens and roles whose permissions all lie within the prefix,
-  2. ends the workflows that the tenant's events started, without compensation,
-  3. erases the data of its events, timers and workflows, which recomputes totals, and
-  4. deletes its streams.
+  1. revokes the tenant's tokens and roles, and others whose permissions all lie within the prefix,
+  2. ends its workflows, without compensation,
+  3. erases the data of its events, timers and workflows, which recomputes totals,
+  4. deletes its streams and those of its workflows, and
+  5. removes the expiry rules of its categories.
 
-This cannot be undone, so run 'cairn export --prefix' first if the tenant needs its data.
+The tenant's workflows are those that its events started, and those whose tags have its prefix,
+such as order:acme.7. Events with such a workflow tag are erased in all streams.
+
+This cannot be undone, so run 'cairn export --tenant' first if the tenant needs its data.
 If the command is interrupted, run it again. It exits with 1 if another client wrote to the
-tenant's streams in the meantime. It requires the admin permission.`,
+tenant's streams in the meantime. It requires the admin permission.
+
+An erasure covers up to five million events. For a larger tenant, first run
+'cairn erase --prefix acme.task- --end-processes' for its largest categories.`,
 		Example: `  cairn offboard acme. --dry-run
   cairn offboard acme. --reason 'contract 2026-17 ended'`,
 		Args: cli.ExactArgs(1, "the prefix of the tenant's streams"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if strings.TrimRight(args[0], ".:/") == args[0] {
+			if !access.IsTenantPrefix(args[0]) {
 				return cli.Usagef(cmd, "the prefix must end with '.', ':' or '/', because 'acme' would include the tenant acme2; for other prefixes, use 'cairn erase --prefix' and 'cairn delete --prefix'")
 			}
 			if o.erasure.Reason == "" && !o.dryRun {
@@ -87,7 +103,7 @@ func (o *offboarding) run(ctx context.Context, a *cli.App) error {
 		return err
 	}
 
-	done := offboarded{Revoked: plan.Revoked, Kept: plan.Kept}
+	done := offboarded{Revoked: plan.Revoked, Kept: plan.Kept, ExpiryRules: plan.ExpiryRules}
 	err = toRemove(ctx, a, func(ctx context.Context, c *client.Client) error { return o.remove(ctx, c, &done) })
 	if err != nil {
 		return &cli.PartialError{Done: "the tenant may be only partly removed", Err: err, Next: "run the same command again"}
@@ -97,7 +113,18 @@ func (o *offboarding) run(ctx context.Context, a *cli.App) error {
 	if e := done.Erasure; e != nil {
 		text += erasedText(e, false) + "to see when they are gone from all files: cairn erase --status " + words.Printable(e.ID) + "\n"
 	}
-	return a.PrintDone(&done, "%sdeleted %s\n", text, words.Counted(done.Deletion.Streams, "stream"))
+	text += "deleted " + streamsText(done.Deletion.Streams, done.WorkflowStreams) + "\n"
+	if len(done.ExpiryRules) > 0 {
+		text += "removed " + words.Counted(len(done.ExpiryRules), "expiry rule") + "\n"
+	}
+	return a.PrintDone(&done, "%s", text)
+}
+
+func streamsText(own, ofWorkflows uint64) string {
+	if ofWorkflows == 0 {
+		return words.Counted(own, "stream")
+	}
+	return words.Counted(own, "stream") + " and " + words.Counted(ofWorkflows, "workflow stream")
 }
 
 func (o *offboarding) plan(ctx context.Context, c *client.Client) (p offboardPlan, err error) {
@@ -120,19 +147,58 @@ func (o *offboarding) plan(ctx context.Context, c *client.Client) (p offboardPla
 		}
 	}
 
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return p, err
+	}
+	o.erasure.Tenant = cluster.ClusterVersion >= event.ClusterVersionTenantTokens // older nodes reject the field
+	p.SkipsWorkflows = !o.erasure.Tenant
 	if p.Erasure, err = c.PlanErasure(ctx, o.erasure); err != nil {
 		return p, err
 	}
-	if len(p.Revoked)+p.Erasure.Events+p.Erasure.Erased == 0 {
+
+	expiry, err := c.Expiry(ctx)
+	if err != nil {
+		return p, err
+	}
+	for _, rule := range expiry.Rules {
+		if strings.HasPrefix(rule.Category, prefix) {
+			p.ExpiryRules = append(p.ExpiryRules, rule.Category)
+		}
+	}
+
+	if len(p.Revoked)+len(p.ExpiryRules)+p.Erasure.Events+p.Erasure.Erased == 0 {
 		return p, fmt.Errorf("no stream, timer or token has the prefix %q: check it with 'cairn streams'", prefix)
 	}
-	p.Deletion, err = c.DeleteStreams(ctx, prefix, client.DeleteStreamsOptions{DryRun: true})
+	dryRun := client.DeleteStreamsOptions{DryRun: true}
+	if p.Deletion, err = c.DeleteStreams(ctx, prefix, dryRun); err != nil {
+		return p, err
+	}
+	p.WorkflowStreams, err = o.deleteWorkflowStreams(ctx, c, p.Erasure.Workflows, dryRun)
 	return p, err
 }
 
+// deleteWorkflowStreams deletes the tenant's streams of the named workflow definitions, so that their tags can start
+// workflows again. It returns the number of streams.
+func (o *offboarding) deleteWorkflowStreams(ctx context.Context, c *client.Client, names []string, options client.DeleteStreamsOptions) (streams uint64, err error) {
+	for _, name := range names {
+		deletion, err := c.DeleteStreams(ctx, name+"-"+o.erasure.StreamPrefix, options)
+		if err != nil {
+			return streams, fmt.Errorf("delete the streams of workflow %s: %w", name, err)
+		}
+		streams += deletion.Streams
+	}
+	return streams, nil
+}
+
 // rightsWithin reports whether some of a token's permissions are limited to a prefix, and whether all are. It ignores
-// metrics and condition, which give no access to events.
+// metrics and condition, which give no access to events. A token that is confined to the tenant counts as limited, even if
+// it may read shared streams or work for the tenant's consumer groups.
 func rightsWithin(r *event.Rights, prefix string) (some, all bool) {
+	isOther := func(tenant string) bool { return !strings.HasPrefix(tenant, prefix) }
+	if len(r.Tenants) > 0 && !slices.ContainsFunc(r.Tenants, isOther) {
+		return true, true
+	}
 	patterns := slices.Concat(r.Read, r.Append, r.Delete, r.Define, r.Work)
 	for _, right := range r.Projections {
 		_, keys, _ := strings.Cut(right, ":")
@@ -147,7 +213,7 @@ func rightsWithin(r *event.Rights, prefix string) (some, all bool) {
 	return some, some && all
 }
 
-// remove stops the tenant's writers first. It deletes last, because deleted events no longer lead to their workflows.
+// remove stops the tenant's writers first. It deletes after it erases, because deleted events no longer lead to their workflows.
 func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboarded) error {
 	for _, name := range done.Revoked {
 		if err := c.RevokeToken(ctx, name); err != nil && !client.IsNotFound(err) {
@@ -161,7 +227,8 @@ func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboa
 	} else if !client.IsNotFound(err) {
 		return err
 	}
-	if done.Deletion, err = c.DeleteStreams(ctx, o.erasure.StreamPrefix, client.DeleteStreamsOptions{By: o.erasure.By}); err != nil {
+	options := client.DeleteStreamsOptions{By: o.erasure.By}
+	if done.Deletion, err = c.DeleteStreams(ctx, o.erasure.StreamPrefix, options); err != nil {
 		return err
 	}
 
@@ -171,6 +238,16 @@ func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboa
 	}
 	if remaining.Events > 0 {
 		return fmt.Errorf("another client wrote %s in the meantime, so stop it first", words.Plural(remaining.Events, "event or timer", "events or timers"))
+	}
+
+	// The workflow streams go only now, because deleting one that has not ended would leave its timer and deliveries behind.
+	if done.WorkflowStreams, err = o.deleteWorkflowStreams(ctx, c, remaining.Workflows, options); err != nil {
+		return err
+	}
+	for _, category := range done.ExpiryRules {
+		if err := c.EndExpiry(ctx, category); err != nil && !client.IsNotFound(err) {
+			return fmt.Errorf("remove the expiry rule of %s: %w", category, err)
+		}
 	}
 	return nil
 }
@@ -184,7 +261,15 @@ func printOffboardPlan(w io.Writer, p *offboardPlan) bool {
 	cli.PrintList(w, "tokens and roles that stay valid, because they also have permissions outside the prefix", p.Kept,
 		"  if they belong to the tenant, revoke them first: see 'cairn token revoke'")
 	printPlan(w, &p.Erasure, false)
+	if leftText(&p.Erasure, false) != "" {
+		fmt.Fprintln(w, "what stays is outside the tenant's prefix; to erase it too, run 'cairn erase' with the flags above")
+	}
 	printStarted(w, p.Erasure.Started, true)
-	fmt.Fprintf(w, "%s will be deleted\n", words.Counted(p.Deletion.Streams, "stream"))
+	fmt.Fprintf(w, "%s will be deleted\n", streamsText(p.Deletion.Streams, p.WorkflowStreams))
+	cli.PrintList(w, "expiry rules that are removed", p.ExpiryRules)
+	if p.SkipsWorkflows {
+		fmt.Fprintf(w, "workflow streams are not deleted, and deleted ones are not erased, before cluster version %d: repeat this command after 'cairn cluster upgrade'\n",
+			event.ClusterVersionTenantTokens)
+	}
 	return true
 }

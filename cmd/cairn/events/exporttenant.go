@@ -1,0 +1,135 @@
+package events
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/event"
+	"cairn/feature/process"
+	"cairn/fsm/access"
+)
+
+// eventSeq yields events in log order, and ends after an error.
+type eventSeq = iter.Seq2[event.Event, error]
+
+// addsSchemas reports whether the export needs the schemas, although its prefix excludes their stream.
+func (x *exporter) addsSchemas() bool {
+	return x.full && x.filter.StreamPrefix != "" && !event.IsSystem(x.filter.StreamPrefix)
+}
+
+// withPrefix returns the events that a full export of a prefix consists of: those that match the filter, the schemas
+// and, for a tenant, its workflows. It reads them all at one position, so that no event lacks its schema.
+func (x *exporter) withPrefix(ctx context.Context, c *client.Client, o client.ReadOptions, seesSchemas bool) (eventSeq, error) {
+	position, log, err := c.Position(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o.AtPosition = position
+	if o.Log == "" {
+		o.Log = log
+	}
+
+	sources := []eventSeq{c.AllEvents(ctx, x.filter, o)}
+	if seesSchemas {
+		sources = append(sources, schemaEvents(ctx, c, o))
+	}
+	if x.tenant == "" {
+		return merged(sources...), nil
+	}
+	workflows, err := x.workflowEvents(ctx, c, o)
+	return merged(append(sources, workflows...)...), err
+}
+
+// schemaEvents returns the events of '$types', which does not exist before the first schema.
+func schemaEvents(ctx context.Context, c *client.Client, o client.ReadOptions) eventSeq {
+	o.After = 0 // a stream is read by version, so the exporter skips the earlier positions
+	return func(yield func(event.Event, error) bool) {
+		for e, err := range c.AllOfStream(ctx, event.StreamTypes, o) {
+			if client.IsNotFound(err) || !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+// workflowEvents returns the events of the tenant's workflows, from their own streams and from the stream that all instances
+// of a definition share. The event types name the definitions, including deleted ones.
+func (x *exporter) workflowEvents(ctx context.Context, c *client.Client, o client.ReadOptions) (sources []eventSeq, err error) {
+	for typ, err := range c.Names(ctx, "type", "", client.ReadOptions{AtPosition: o.AtPosition, Log: o.Log}) {
+		if cli.IsForbidden(err) {
+			fmt.Fprintln(x.a.Stderr, "cairn: warning: the export omits the tenant's workflows, because they need a token that may read all streams")
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		if name, ok := strings.CutSuffix(typ.Name, "."+process.TypeBegun); ok {
+			sources = append(sources, x.ofTenant(c.AllEvents(ctx, event.Filter{StreamPrefix: name + "-" + x.tenant}, o)))
+		}
+		if name, ok := strings.CutSuffix(typ.Name, "."+process.TypeWoken); ok && name != "" {
+			wakes := event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: []string{typ.Name}}}}
+			sources = append(sources, x.ofTenant(c.AllOfQuery(ctx, wakes, o)))
+		}
+	}
+	return sources, nil
+}
+
+// ofTenant returns the events that have one of the tenant's tags. A stream's name is not enough, because another tenant can
+// imitate a workflow in its own streams.
+func (x *exporter) ofTenant(events eventSeq) eventSeq {
+	isOwn := func(tag string) bool { return access.IsTenantTag(x.tenant, tag) }
+	return func(yield func(event.Event, error) bool) {
+		for e, err := range events {
+			if (err != nil || slices.ContainsFunc(e.Tags, isOwn)) && !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+// merged returns the events of all sources in log order. An event that several sources have appears once.
+func merged(sources ...eventSeq) eventSeq {
+	type head struct {
+		event event.Event // zero before the first call of next
+		next  func() (event.Event, error, bool)
+	}
+	return func(yield func(event.Event, error) bool) {
+		heads := make([]head, len(sources))
+		for i, source := range sources {
+			next, stop := iter.Pull2(source)
+			defer stop()
+			heads[i].next = next
+		}
+
+		for last := uint64(0); ; {
+			var first *event.Event
+			for i := range heads {
+				h := &heads[i]
+				if h.next != nil && h.event.Position <= last {
+					e, err, ok := h.next()
+					if err != nil {
+						yield(e, err)
+						return
+					}
+					h.event = e
+					if !ok {
+						h.next = nil
+					}
+				}
+				if h.next != nil && (first == nil || h.event.Position < first.Position) {
+					first = &h.event
+				}
+			}
+			if first == nil || !yield(*first, nil) {
+				return
+			}
+			last = first.Position
+		}
+	}
+}

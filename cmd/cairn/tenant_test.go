@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cairn/client"
+	"cairn/client/process"
+	"cairn/event"
+	"cairn/internal/testutil/eventually"
+	"cairn/server/node/nodetest"
+)
+
+// addressBook is a workflow whose step stores the address of its tenant, and which then waits.
+func addressBook(name, key, begins string) process.Definition {
+	return process.Definition{Name: name, Key: key, Begins: begins, Hears: []string{"Done"}, Run: func(p *process.Process) error {
+		_, err := process.Do(p, "Addressed", func(context.Context, *process.Step) (string, error) {
+			tenant, _, _ := strings.Cut(strings.TrimPrefix(p.Begun.Tags[0], key+":"), ".")
+			return "SECRET-" + tenant + "-address", nil
+		})
+		if err == nil {
+			p.WaitFor(time.Hour, "Done")
+		}
+		return err
+	}}
+}
+
+// startTenants gives acme and globex each a waiting workflow, a cancelled one, one whose stream is deleted, one that an
+// event of a shared stream has started, and one whose definition is deleted.
+func startTenants(n *processNode) {
+	t := n.t
+	n.succeeds(t, `{"schema":{"type":"object","required":["amount"]}}`, "schema", "put", "Paid", "1", "-f", "-")
+	n.succeeds(t, `{"name":"addresses","match":{"types":["Addressed"]},"key":"event.tags[0]","when":{"*":"{'address': event.data}"}}`, "projection", "apply", "-f", "-")
+	n.work(addressBook("job", "job", "Opened"))
+	stopRetired := n.work(addressBook("retired", "visit", "Visited"))
+	for _, tenant := range []string{"acme", "globex"} {
+		n.says("append "+tenant+".till --type Paid --data", `{"amount":1,"by":"SECRET-`+tenant+`-payer"}`)
+		for id, stream := range map[string]string{".1": tenant + ".job-1", ".2": tenant + ".job-2", ".3": tenant + ".job-3", ".4": "inbox"} {
+			n.add(stream, "Opened", "job:"+tenant+id)
+			n.soon("workflow list job", "job:"+tenant+id, "waits for Done")
+		}
+		n.says("workflow cancel job job:"+tenant+".2 --reason", "SECRET-"+tenant+"-reason")
+		n.soon("read job-"+tenant+".2", "job.Ended")
+		n.says("delete job-" + tenant + ".3 --yes")
+		n.add(tenant+".visit-1", "Visited", "visit:"+tenant+".1")
+		n.soon("workflow list retired", "visit:"+tenant+".1", "waits for Done")
+	}
+	stopRetired()
+	if err := n.client.DeleteGroup(t.Context(), "retired"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestOffboard_NoByteIsLeft(t *testing.T) {
+	t.Parallel()
+	node := nodetest.Start(t, "n1", nodetest.OnFiles)
+	eventually.True(t, "a leader", func() bool { return node.Cluster().Ready() == nil })
+	c, err := client.New(client.Config{Nodes: []string{node.URL()}, Fixed: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	n := &processNode{testNode: &testNode{url: node.URL()}, t: t, client: c}
+	startTenants(n)
+
+	n.expect(n.says("offboard acme. --dry-run"), "5 streams and 4 workflow streams will be deleted")
+	out, _ := n.succeeds(t, "", "offboard", "acme.", "--reason", "r", "--yes")
+	var done struct{ Erasure client.Erasure }
+	if err := json.Unmarshal([]byte(out), &done); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	node.AwaitGone(done.Erasure.ID, 1)
+	nodetest.ExpectNowhere(t, node.Options.Dir, "SECRET-acme")
+
+	n.expectNo(n.says("streams"), "acme.")
+	n.expectNo(n.says("timer list"), "acme.")
+	n.expect(n.says("read job"), "SECRET-globex-reason")
+	if got := strings.Count(n.says("projection rows addresses"), "SECRET-globex-address"); got != 5 {
+		t.Errorf("globex has %d addresses, want 5", got)
+	}
+
+	for _, tag := range []string{"job:acme.1", "job:acme.2", "job:acme.3", "job:acme.4"} {
+		n.add("acme.job-1", "Opened", tag)
+		n.soon("workflow list job", tag, "waits for Done")
+	}
+}
+
+func TestExport_Tenant(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	startTenants(n)
+	n.add("globex.x-acme.1", "globex.x.Begun", "job:globex.9") // imitates a workflow of acme
+	n.succeeds(t, paidInCents, "schema", "put", "Paid", "2", "-f", "-")
+
+	exported := n.ok(t, "", "export", "--tenant", "acme.")
+	for part, want := range map[string]int{"globex": 0, "SECRET-acme-payer": 1, "SECRET-acme-address": 4, `"cancel":"SECRET-acme-reason"`: 1, "schema-registered": 2} {
+		if got := strings.Count(exported, part); got != want {
+			t.Errorf("the export has %q %d times, want %d:\n%s", part, got, want, exported)
+		}
+	}
+	data := filepath.Join(t.TempDir(), "data")
+	n.succeeds(t, exported, "import", "--data", data)
+	copied := n.ok(t, "", "export", "--full", "--data", data)
+	if got, want := len(applicationEvents(t, copied)), len(applicationEvents(t, exported)); got != want {
+		t.Errorf("the copy has %d events, want %d", got, want)
+	}
+	for _, source := range [][]string{nil, {"--data", data}} {
+		prefixed := n.ok(t, "", append([]string{"export", "--full", "--prefix", "acme.till"}, source...)...)
+		if got := strings.Count(prefixed, "\n"); got != 3 {
+			t.Errorf("export %q has %d lines, want one event and two schemas:\n%s", source, got, prefixed)
+		}
+	}
+
+	operator, err := n.cluster.Operator()
+	if err != nil {
+		t.Fatal(err)
+	}
+	admin := writeFile(t, "admin", operator.Token(time.Now()))
+	create := func(args ...string) string {
+		out, _ := n.succeeds(t, "", append([]string{"token", "create", "--token-file", admin}, args...)...)
+		return writeFile(t, "token", out)
+	}
+	own, ordinary := create("acme", "--tenant", "acme."), create("reader", "--read", "acme.*")
+	required, err := event.SystemCommand(event.StreamAccess, event.TypeAuthRequired, event.AuthRequired{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o, err := n.ProposeSystem(t.Context(), required); err != nil || !o.OK() {
+		t.Fatalf("require authentication: %+v, %v", o, err)
+	}
+	out, warnings := n.succeeds(t, "", "export", "--tenant", "acme.", "--token-file", own)
+	n.expect(warnings, "omits the tenant's workflows")
+	n.succeeds(t, out, "import", "--data", filepath.Join(t.TempDir(), "data"))
+	_, warnings = n.succeeds(t, "", "export", "--full", "--prefix", "acme.", "--token-file", ordinary)
+	n.expect(warnings, "omits the schemas")
+
+	for _, args := range []string{"--tenant acme", "--tenant acme. --follow", "--tenant acme. --prefix a", "--tenant acme. a"} {
+		if code, _, errs := n.run(t, "", strings.Fields("export "+args)...); code != 2 {
+			t.Errorf("export %s: got exit %d, %s, want 2", args, code, errs)
+		}
+	}
+}
