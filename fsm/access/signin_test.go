@@ -112,7 +112,7 @@ func TestSignIn_Restored(t *testing.T) {
 	}
 }
 
-// This test fails if a new kind of permission is missing from addRights.
+// This test fails if a new kind of permission is missing from the rights of a user with several roles.
 func TestAddRights_All(t *testing.T) {
 	var all, got event.Rights
 	for _, field := range reflect.ValueOf(&all).Elem().Fields() {
@@ -125,6 +125,7 @@ func TestAddRights_All(t *testing.T) {
 	for _, more := range []*event.Rights{&all, &all, {}} {
 		addRights(&got, more)
 	}
+	got.Tenants = confiningTenants([]*Caller{{Rights: all}, {Rights: all}, {}})
 	if !reflect.DeepEqual(got, all) {
 		t.Errorf("got %+v, want %+v", got, all)
 	}
