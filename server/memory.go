@@ -16,6 +16,9 @@ const defaultStreamCache = 128 << 20
 // Pebble charges two memtables of 16 MiB to the index's cache, so a smaller one would hold no blocks.
 const minIndexCache, maxIndexCache = 48 << 20, 16 << 30
 
+// initialProcs is GOMAXPROCS at startup. One process may start nodes repeatedly, and must not double it each time.
+var initialProcs = runtime.GOMAXPROCS(0)
+
 // tuneRuntime sizes the caches of the nodes in this process. It also sets the memory limit and doubles GOMAXPROCS, unless
 // the environment sets them. With one thread per core, an append must wait for the Go scheduler to preempt a savepoint or
 // a compaction. With two, the kernel schedules the newly woken thread first.
@@ -31,7 +34,7 @@ func tuneRuntime(nodes ...*Config) {
 		sizeCaches(nodes, debug.SetMemoryLimit(-1)) // a negative argument only reads the limit
 	}
 	if os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(2 * runtime.GOMAXPROCS(0))
+		runtime.GOMAXPROCS(2 * initialProcs)
 	}
 }
 
