@@ -264,6 +264,11 @@ const (
 
 	// ClusterVersionStrictReplay guarantees that all nodes support workflows with strict replay.
 	ClusterVersionStrictReplay = 11
+	// ClusterVersionReruns guarantees that all nodes can replay a workflow that was run again after a failure.
+	ClusterVersionReruns = 11
+
+	// ClusterVersionSiblingTimers marks a timer's refusal as unexpected if only another timer of its append has caused it.
+	ClusterVersionSiblingTimers = 11
 
 	// ClusterVersionTenantTokens adds tokens and roles that are confined to tenants. Older nodes would ignore that limit.
 	ClusterVersionTenantTokens = 11

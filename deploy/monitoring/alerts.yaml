@@ -200,9 +200,10 @@ groups:
         expr: sum by (job) (increase(cairn_timers_refused_total[1h])) > 0
         labels: {severity: warning, audience: developers}
         annotations:
-          summary: "A timer was rejected for a reason other than its own conditions, so its events were not appended. See 'cairn timer list --unexpected'."
+          summary: "A timer was rejected although it was not obsolete, so its events were not appended. See 'cairn timer list --unexpected'."
           description: >-
-            Usually a guard rejected the events, or another event has taken their ID. A rejected timer is not retried: fix the cause,
+            Usually a guard rejected the events, another event has taken their ID, or a reminder that was set together with the timer
+            has stopped it, which the option `unless` prevents. A rejected timer is not retried: fix the cause,
             and append the events from `cairn timer show ID -o json` if they are still needed. If the timer was merely obsolete,
             give such timers a condition. The alert ends an hour after the last rejection.
           runbook: docs/watch.md#cairntimersrefused

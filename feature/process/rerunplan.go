@@ -22,7 +22,7 @@ func rerunFailed(c *command) error {
 		return c.refuse("cannot be rerun, because only a failed workflow can: it has completed or was terminated, or its result was erased")
 	}
 	// Nodes of earlier cluster versions would not understand the Begun event.
-	if c.log.ClusterVersion() < event.ClusterVersionStrictReplay {
+	if c.log.ClusterVersion() < event.ClusterVersionReruns {
 		return c.refuse("cannot be rerun before cluster version 11: upgrade all nodes, then run 'cairn cluster upgrade'")
 	}
 	failed, err := c.readFailedRun()

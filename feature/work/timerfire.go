@@ -26,7 +26,7 @@ func (t *DueTimer) prepare(v *fsm.View, due int64, version uint32) (err error) {
 			t.bases = min(t.bases, state)
 		}
 	}
-	if version >= event.ClusterVersionStrictReplay {
+	if version >= event.ClusterVersionSiblingTimers {
 		if t.siblings, err = siblingsOf(v, t.Position, due, t.Append); err != nil {
 			return err
 		}

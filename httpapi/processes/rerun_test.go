@@ -48,7 +48,7 @@ func TestRerun(t *testing.T) {
 }
 
 func TestRerun_RequiresClusterVersion(t *testing.T) {
-	s := shop{apitest.Serve(t, apitest.NewNodeAt(event.ClusterVersionStrictReplay-1)), t}
+	s := shop{apitest.Serve(t, apitest.NewNodeAt(event.ClusterVersionReruns-1)), t}
 	s.put(fulfil, definition).Check(t, 204)
 	s.fails(1)
 	s.unchanged(func() { s.tell("rerun", undoesReserved).Check(t, 409, "cluster version 11") })
