@@ -179,8 +179,8 @@ class Member(_Member, total=False):
     archive_error: str
     """Why the node cannot upload to the archive. Omitted if uploads work or no archive is configured."""
     certificate_expires: str
-    """Earliest expiry among the certificates that the node presents to clients and peers. Omitted if it has
-    none or does not report it."""
+    """Earliest expiry among the certificates that the node presents to clients and peers, including their
+    chains and CAs. Omitted if it has none or does not report it."""
 
 
 class ClusterProblem(TypedDict):
@@ -332,6 +332,10 @@ class Cluster(_Cluster, total=False):
     earlier leader's clock was wrong. Until the clocks catch up, timestamps indicate only the order of events.
     Omitted if less than one."""
     upgrade: ClusterUpgrade
+    upgrade_held: bool
+    """The cluster version stays as it is until `POST /v1/cluster/upgrade` is sent without `hold`. Unlike
+    `upgrade.held`, this is also set before any node supports a higher version. Omitted by releases before
+    0.9."""
     secret: ClusterSecret
     failing_tasks: list[FailingTask]
     """Background tasks that keep failing. Omitted if there are none."""
@@ -817,6 +821,9 @@ class ErasurePlan(_ErasurePlan, total=False):
     started: StartedProcesses
     """Unfinished workflows that a selected event started, which `end_processes` ends. Omitted only by nodes
     up to release 0.5."""
+    workflows: list[str]
+    """With `tenant`, the names of the workflow definitions for which the tenant has tags. Its streams of the
+    definition `fulfil` begin with `fulfil-` and the tenant's prefix."""
 
 
 class _ExpiryWaiting(TypedDict):
@@ -1065,6 +1072,11 @@ class Identity(_Identity, total=False):
     workflows and schemas. Requires cluster version 7."""
     metrics: bool
     """The token may read metrics. Requires cluster version 7."""
+    tenants: list[str]
+    """Tenant prefixes, such as `acme.`. The token may read and append to the streams with such a prefix and,
+    unless `projections` is set, read the rows with it. The values of the tags that it writes or uses in
+    conditions must have the prefix, its timer keys get the prefix, and it cannot use `erased` or
+    `before_schemas`. Requires cluster version 11."""
     rate: int
     """Maximum requests per second on each node; 0 means no limit. An append counts as one request per event.
     Requires cluster version 7."""
@@ -1750,7 +1762,8 @@ class Timer(_Timer, total=False):
     """Name of the token that set the timer."""
     unexpected: bool
     """Set if the append was rejected for a reason other than its own conditions, such as a guard or a reused
-    event ID."""
+    event ID. It is also set if only the events of another timer of the same append made its condition
+    fail."""
     events: list[dict[str, Any]]
     """The events to append. Omitted if any of them was erased or deleted."""
 

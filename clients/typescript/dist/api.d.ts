@@ -134,6 +134,12 @@ export type Cluster = {
      */
     cluster_version: number;
     upgrade?: ClusterUpgrade;
+    /**
+     * The cluster version stays as it is until `POST /v1/cluster/upgrade` is sent without `hold`. Unlike
+     * `upgrade.held`, this is also set before any node supports a higher version. Omitted by releases before
+     * 0.9.
+     */
+    upgrade_held?: boolean;
     secret?: ClusterSecret;
     /** Background tasks that keep failing. Omitted if there are none. */
     failing_tasks?: FailingTask[];
@@ -456,6 +462,11 @@ export type ErasurePlan = {
      * to release 0.5.
      */
     started?: StartedProcesses;
+    /**
+     * With `tenant`, the names of the workflow definitions for which the tenant has tags. Its streams of the
+     * definition `fulfil` begin with `fulfil-` and the tenant's prefix.
+     */
+    workflows?: string[];
 };
 /**
  * A request to erase event payloads. It selects the union of the events at `positions`, the events in
@@ -494,8 +505,8 @@ export type ErasureRequest = {
     whole_streams?: boolean;
     /**
      * First ends every unfinished workflow that a selected event started, without compensation. Also erases
-     * the streams and timers of those workflows, and of finished ones that a selected event started. Nodes up
-     * to release 0.5 reject this field.
+     * the streams, timers and cancellation reasons of those workflows, and of finished ones that a selected
+     * event started. Nodes up to release 0.5 reject this field.
      */
     end_processes?: boolean;
     /**
@@ -510,6 +521,13 @@ export type ErasureRequest = {
      * cluster version 10.
      */
     stream_prefix?: string;
+    /**
+     * `stream_prefix` is a tenant's, so the erasure also covers the workflows whose tags have that prefix,
+     * such as `order:acme.7`, even if their streams or definitions are deleted. It selects their streams, and
+     * all events and timers with their tags. Requires `end_processes`. Nodes up to release 0.8 reject this
+     * field.
+     */
+    tenant?: boolean;
 };
 /** A stored event, as returned by reads. */
 export type Event = {
@@ -800,6 +818,13 @@ export type Identity = {
     /** The token may read metrics. Requires cluster version 7. */
     metrics?: boolean;
     /**
+     * Tenant prefixes, such as `acme.`. The token may read and append to the streams with such a prefix and,
+     * unless `projections` is set, read the rows with it. The values of the tags that it writes or uses in
+     * conditions must have the prefix, its timer keys get the prefix, and it cannot use `erased` or
+     * `before_schemas`. Requires cluster version 11.
+     */
+    tenants?: string[];
+    /**
      * Maximum requests per second on each node; 0 means no limit. An append counts as one request per event.
      * Requires cluster version 7.
      */
@@ -904,8 +929,8 @@ export type Member = {
     /** Why the node cannot upload to the archive. Omitted if uploads work or no archive is configured. */
     archive_error?: string;
     /**
-     * Earliest expiry among the certificates that the node presents to clients and peers. Omitted if it has
-     * none or does not report it.
+     * Earliest expiry among the certificates that the node presents to clients and peers, including their
+     * chains and CAs. Omitted if it has none or does not report it.
      */
     certificate_expires?: string;
 };
@@ -1199,6 +1224,17 @@ export type ProcessCommand = {
     removed?: string[];
     /** For `retry`: new steps and waits that may run before the recorded history is replayed. */
     inserted?: string[];
+    /**
+     * For `rerun`: the steps that each compensation undoes, by event type. They run again with new idempotency
+     * keys. Every compensation that has run needs an entry, which may be empty. The type of an event that a
+     * wait returned makes it wait for another.
+     */
+    undoes?: Record<string, string[]>;
+    /**
+     * For `rerun`: further steps and awaited events that happen again in the same way, although no
+     * compensation has undone them.
+     */
+    repeat?: string[];
 };
 /** The definition of a durable workflow (process): which events start and wake its instances. */
 export type ProcessDefinition = {
@@ -1259,10 +1295,15 @@ export type ProcessReply = {
      */
     cluster_version?: number;
     /**
-     * In the reply to `opens`: for each new name of a renamed event type, the name from which steps derive
-     * their idempotency keys.
+     * In the reply to `opens`: for each step type that was renamed or that a rerun repeats, the name from
+     * which its idempotency keys derive.
      */
     key_names?: Record<string, string>;
+    /**
+     * In the reply to `opens`: how often the workflow has been rerun. The function may take another path in
+     * each run.
+     */
+    rerun?: number;
 };
 /**
  * A worker's report of the point that a workflow function has reached. It has exactly one of `opens`,
@@ -1833,7 +1874,7 @@ export type Timer = {
     by?: string;
     /**
      * Set if the append was rejected for a reason other than its own conditions, such as a guard or a reused
-     * event ID.
+     * event ID. It is also set if only the events of another timer of the same append made its condition fail.
      */
     unexpected?: boolean;
     /** The events to append. Omitted if any of them was erased or deleted. */

@@ -11,7 +11,7 @@ import { type CountOptions, type ListOptions, type LookupOptions } from "./looku
 import { type NewTimer, type TimerChange, type Unless } from "./newtimer.js";
 import { type ProcessOptions } from "./process.js";
 import type { Process } from "./processapi.js";
-import { type StepVerdict } from "./processcommands.js";
+import { type RerunOptions, type StepVerdict } from "./processcommands.js";
 import { type ProcessStatus } from "./processstatus.js";
 import { type DefineProjectionOptions, type RegisterSchemaOptions, type TryOptions } from "./projections.js";
 import { type RequestOptions } from "./rawcall.js";
@@ -166,6 +166,11 @@ export declare abstract class Client {
     wakeProcess(name: string, tag: string): Promise<api.ProcessAnswer>;
     /** Resumes a process that is parked or waiting for a retry. `step` resolves a `doOnce` step with an unknown outcome. */
     retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer>;
+    /**
+     * Runs a failed process again, with the same tag and start event. Completed steps keep their results, except for those
+     * that `options` names, which run again with new idempotency keys. It requires cluster version 11.
+     */
+    rerunProcess(name: string, tag: string, options?: RerunOptions): Promise<api.ProcessAnswer>;
     /**
      * Returns the status of the process with a tag such as `order:7`, scanning its group's parked and delayed events. It throws
      * `NotFound` if the process has ended or has not recorded anything yet.

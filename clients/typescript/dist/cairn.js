@@ -181,6 +181,13 @@ export class Client {
         return send(this.#cluster, processCommand(name, "retry", { process: tag, ...step }));
     }
     /**
+     * Runs a failed process again, with the same tag and start event. Completed steps keep their results, except for those
+     * that `options` names, which run again with new idempotency keys. It requires cluster version 11.
+     */
+    rerunProcess(name, tag, options) {
+        return send(this.#cluster, processCommand(name, "rerun", { ...options, process: tag }));
+    }
+    /**
      * Returns the status of the process with a tag such as `order:7`, scanning its group's parked and delayed events. It throws
      * `NotFound` if the process has ended or has not recorded anything yet.
      */

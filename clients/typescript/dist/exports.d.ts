@@ -16,7 +16,7 @@ export type { CountOptions, ListOptions, LookupOptions } from "./lookups.js";
 export type { NewTimer, TimerChange, Unless } from "./newtimer.js";
 export type { ProcessOptions } from "./process.js";
 export type { Process, Step } from "./processapi.js";
-export type { StepVerdict } from "./processcommands.js";
+export type { RerunOptions, StepVerdict } from "./processcommands.js";
 export { Failure } from "./processfailure.js";
 export type { ProcessStatus } from "./processstatus.js";
 export { ProcessTest } from "./processtest.js";

@@ -6,7 +6,14 @@ export type StepVerdict = {
 } | {
     not_done: true;
 };
+/** Declares which completed steps a rerun repeats. A name may also be the type of an event that a wait returned. */
+export interface RerunOptions {
+    /** The steps that each compensation undoes. Every compensation that has run needs an entry, which may be empty. */
+    undoes?: Record<string, string[]>;
+    /** The steps that run again although no compensation has undone them. */
+    repeat?: string[];
+}
 /** Returns the request for an operator's command. Its ID makes retries idempotent. */
-export declare function processCommand(name: string, to: "cancel" | "end" | "wake" | "retry", command: Omit<api.ProcessCommand, "id" | "result"> & {
+export declare function processCommand(name: string, to: "cancel" | "end" | "wake" | "retry" | "rerun", command: Omit<api.ProcessCommand, "id" | "result"> & {
     result?: unknown;
 }): Call;

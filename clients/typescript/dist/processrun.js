@@ -123,7 +123,7 @@ export class Run {
         return this.#left.why;
     }
     async #open() {
-        const { begun, past = [], key_names = {}, cluster_version = 0 } = await this.#report({ opens: true });
+        const { begun, past = [], key_names = {}, cluster_version = 0, rerun = 0 } = await this.#report({ opens: true });
         if ((this.#worker.strict || this.#worker.removed.length > 0) && cluster_version < strictVersion)
             throw new RetryIn("1m", "strict and removed require cluster version 11: upgrade all nodes, then run 'cairn cluster upgrade'");
         this.#keyNames = new Map(Object.entries(key_names));
@@ -137,7 +137,8 @@ export class Run {
         }
         this.#way = this.#worker.ways.find(this.#place);
         // The node may have stored a marker that returned false in an earlier run, so a sequence is valid only for the same markers.
-        const markers = `${this.#changes.size} markers`;
+        // A rerun may also take another path than the failed run.
+        const markers = `${this.#changes.size} markers in rerun ${rerun}`;
         if (this.#way[0] !== markers)
             this.#way.splice(0, this.#way.length, markers);
         this.#came = 1;

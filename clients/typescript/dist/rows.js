@@ -133,8 +133,8 @@ function checkMatch(match) {
             throw invalid(`match.${field} is undefined or invalid: pass a string, number, boolean, Date or null`);
     }
 }
-/** The highest limit of a page that uses a shared connection. Larger pages rarely fit in one of its lines. */
-const maxSharedRows = 256;
+/** The highest limit of a page that uses a shared connection. Larger pages often exceed a line. */
+const maxSharedRows = 100;
 function rowsCall(cluster, projection, { prefix, after, where, params, index, match, range, descending, limit, count, ...options }) {
     if (match !== undefined)
         checkMatch(match);
