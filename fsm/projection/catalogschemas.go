@@ -35,7 +35,7 @@ func (p *Pending) Converts(g *Generation) bool {
 // Reaches is like Converts, but ignores the upcasts that g skips because its rules read no data.
 func (p *Pending) Reaches(g *Generation) bool {
 	return slices.ContainsFunc(p.Schemas, func(r *schema.Registration) bool {
-		isIgnored := g.skips(r) && !g.rulesOf(r.Type).readsData
+		isIgnored := !g.IsPinned(r.Type) && g.skips(r) && !g.rulesOf(r.Type).readsData
 		return r.Converts() && g.folds(r.Type) && !isIgnored
 	})
 }
