@@ -136,25 +136,23 @@ func TestBucket_WebIdentity(t *testing.T) {
 	type env = map[string]string
 	services := fileWith(t, "[default]\nservices = own\nendpoint_url = "+m.URL+"\n[services own]\nsts =\n  endpoint_url = "+m.URL+"/sts\n")
 	m.check(t, env{"AWS_WEB_IDENTITY_TOKEN_FILE": fileWith(t, "jwt"), "AWS_ROLE_ARN": "role"}, map[string]awsCase{
-		"the shared endpoint": {key: "of-store"},
-		"its own variable":    {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/sts"}, key: "of-sts"},
-		"in services":         {variables: env{"AWS_ENDPOINT_URL": "", "AWS_CONFIG_FILE": services}, key: "of-sts"},
-		"a rejected token":    {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/failing-sts"}, failure: "AWS_WEB_IDENTITY_TOKEN_FILE: the role does not trust this issuer"},
-		"not a URL":           {variables: env{"AWS_ENDPOINT_URL_STS": "me:hidden@127.0.0.1"}, failure: "must be a URL"},
+		"its own variable": {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/sts"}, key: "of-sts"},
+		"in services":      {variables: env{"AWS_ENDPOINT_URL": "", "AWS_CONFIG_FILE": services}, key: "of-sts"},
+		"a rejected token": {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/failing-sts"}, failure: "AWS_WEB_IDENTITY_TOKEN_FILE: the role does not trust this issuer"},
+		"not a URL":        {variables: env{"AWS_ENDPOINT_URL_STS": "me:hidden@127.0.0.1"}, failure: "must be a URL"},
 	})
 }
 
-// An endpoint that is only for S3 does not receive web identity tokens. This test sends no request.
-func TestReadSTSEndpoint_OnlyForS3(t *testing.T) {
+// Only an endpoint that is set for STS receives web identity tokens. This test sends no request.
+func TestReadSTSEndpoint(t *testing.T) {
 	for _, c := range []struct {
 		variable, address string
 		used              bool
 	}{
 		{"AWS_ENDPOINT_URL_S3", "https://minio.example", false},
 		{"AWS_ENDPOINT_URL", "https://s3.eu-west-1.amazonaws.com", false},
-		{"AWS_ENDPOINT_URL", "https://bucket.vpce-1a2b.s3.us-east-1.vpce.amazonaws.com", false},
-		{"AWS_ENDPOINT_URL", "https://minio-1.elb.amazonaws.com", true},
-		{"AWS_ENDPOINT_URL", "https://s3.example", true},
+		{"AWS_ENDPOINT_URL", "https://s3-proxy.example", false},
+		{"AWS_ENDPOINT_URL_STS", "https://minio.example", true},
 	} {
 		isolate(t, map[string]string{c.variable: c.address})
 		file, profile, err := readProfile()
@@ -175,7 +173,7 @@ func TestBucket_CABundle(t *testing.T) {
 		"no bundle":             {failure: "set AWS_CA_BUNDLE"},
 		"in the variable":       {variables: env{"AWS_CA_BUNDLE": bundle}},
 		"in the profile":        {variables: env{"AWS_CONFIG_FILE": fileWith(t, "[default]\nca_bundle = "+bundle+"\n")}},
-		"for the token service": {variables: env{"AWS_CA_BUNDLE": bundle, "AWS_WEB_IDENTITY_TOKEN_FILE": fileWith(t, "jwt")}, key: "of-store"},
+		"for the token service": {variables: env{"AWS_CA_BUNDLE": bundle, "AWS_WEB_IDENTITY_TOKEN_FILE": fileWith(t, "jwt"), "AWS_ENDPOINT_URL_STS": m.URL}, key: "of-store"},
 		"an absent file":        {variables: env{"AWS_CA_BUNDLE": "/absent/ca.pem"}, failure: "/absent/ca.pem"},
 		"no certificate":        {variables: env{"AWS_CA_BUNDLE": fileWith(t, "text")}, failure: "no PEM certificate"},
 	})

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -107,22 +106,16 @@ func readEndpoint(file *ini.File, profile *ini.Section, service string) (address
 	return profile.Key("endpoint_url").String(), true, nil
 }
 
-// amazonS3Host matches Amazon's regional, FIPS and VPC endpoints of S3.
-var amazonS3Host = regexp.MustCompile(`(^|\.)s3([.-].*)?\.amazonaws\.com(\.cn)?$`)
-
 // readSTSEndpoint returns the URL of the token service that exchanges a web identity for credentials, or "" for Amazon's.
-// Unlike the AWS CLI, it skips a shared endpoint that belongs to Amazon S3. That host has no token service, and releases
-// up to 0.8 work with such a setting.
+// Unlike the AWS CLI, it ignores an endpoint that all services share. Releases up to 0.8 use that only for S3, so it may be a
+// proxy that must not receive the token.
 func readSTSEndpoint(file *ini.File, profile *ini.Section) (string, error) {
 	address, shared, err := readEndpoint(file, profile, "sts")
-	if address == "" || err != nil {
+	if address == "" || shared || err != nil {
 		return "", err
 	}
-	u, err := parseEndpoint(address)
-	if err != nil || shared && amazonS3Host.MatchString(u.Hostname()) {
-		return "", err
-	}
-	return address, nil
+	_, err = parseEndpoint(address)
+	return address, err
 }
 
 func parseEndpoint(address string) (*url.URL, error) {
