@@ -55,7 +55,11 @@ func (o *oldData) deleteIfRedundant(ctx context.Context, dir string) error {
 	if err := n.served().ReadIndex(ctx); err != nil {
 		return err
 	}
-	for _, logDir := range datadir.LogDirs(n.options.FS, dir) {
+	logDirs, err := datadir.ListLogDirs(n.options.FS, dir)
+	if err != nil {
+		return err
+	}
+	for _, logDir := range logDirs {
 		continued, err := o.continues(logDir)
 		if err != nil {
 			return err

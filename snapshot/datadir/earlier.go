@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -13,12 +14,28 @@ import (
 
 // LogDirs returns the directories with segments in a data directory, oldest image first. It needs no other file to be intact.
 func LogDirs(fs vfs.FS, dir string) []string {
-	return inEach(fs, fs.PathJoin(dir, "logs", "main"), "gen-", "log")
+	logDirs, _ := ListLogDirs(fs, dir)
+	return logDirs
+}
+
+// ListLogDirs is like LogDirs, but returns an error if the directories exist and cannot be listed.
+func ListLogDirs(fs vfs.FS, dir string) (logDirs []string, err error) {
+	images := fs.PathJoin(dir, "logs", "main")
+	names, err := fs.List(images)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	return pathsIn(fs, images, names, "gen-", "log"), err
 }
 
 // inEach returns the path of sub in each entry of dir that has a prefix. A directory that cannot be listed has no entries.
-func inEach(fs vfs.FS, dir, prefix, sub string) (paths []string) {
+func inEach(fs vfs.FS, dir, prefix, sub string) []string {
 	names, _ := fs.List(dir)
+	return pathsIn(fs, dir, names, prefix, sub)
+}
+
+// pathsIn is inEach for the given entries of dir.
+func pathsIn(fs vfs.FS, dir string, names []string, prefix, sub string) (paths []string) {
 	slices.Sort(names)
 	for _, name := range names {
 		if strings.HasPrefix(name, prefix) {

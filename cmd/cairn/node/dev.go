@@ -35,7 +35,7 @@ it exits, the node stops and cairn exits with the same code.
 directory or s3://BUCKET/PREFIX), the output of 'cairn export --full', or the data directory of
 a stopped node. '-' reads a tar file or an export from stdin. The source is only read.
 
-In the copy, consumer groups, webhooks, timers, workflows and expiry are paused until 'cairn
+The source's consumer groups, webhooks, timers, workflows and expiry are paused until 'cairn
 resume'. The node has a new log ID, no peers and no archive, and it ignores the CAIRN_ variables
 that could give it any. If the original requires tokens, the command creates an admin token for
 the copy, which PROGRAM receives in CAIRN_TOKEN. With --data, later starts open the same copy,

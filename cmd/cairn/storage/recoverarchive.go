@@ -45,7 +45,7 @@ func extend(ctx context.Context, a *cli.App, r *offline.Recovery, f *recoverFlag
 		return err
 	}
 	found, err := findArchived(ctx, a, location, r.LogID)
-	if errors.Is(err, errNoEvents) && r.Alone != nil && recoveredFrom(ctx, a, location, r.Ancestors()) {
+	if errors.Is(err, errNoEvents) && r.Alone != nil && !r.ArchiveWasAhead() && recoveredFrom(ctx, a, location, r.Ancestors()) {
 		return nil
 	}
 	mayStart := r.Alone != nil && f.archive == "" && !r.ArchiveWasAhead() // nothing suggests that the node needs a recovery
