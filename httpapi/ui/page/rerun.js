@@ -11,8 +11,6 @@ import { write } from "./json.js";
  *   undoable: the types of the steps and of the events that waits have received
  */
 
-const nothing = "$nothing"; // no application's event type begins with $
-
 /**
  * Describes the failure that ends a timeline, or returns undefined if it has another end or none.
  * @param {import("./spans.js").Span[]} spans
@@ -31,25 +29,41 @@ export function failureOf(spans) {
   };
 }
 
+/** Returns the checkboxes that declare what a compensation undoes. @param {string} compensation @param {string[]} undoable */
+function choiceOf(compensation, undoable) {
+  const nothing = h("input", { type: "checkbox" });
+  const steps = undoable.map((name) => h("input", { type: "checkbox", value: name }));
+  nothing.addEventListener("change", () => {
+    for (const step of steps) step.checked = false;
+  });
+  for (const step of steps) {
+    step.addEventListener("change", () => {
+      nothing.checked = false;
+    });
+  }
+
+  function undone() {
+    const names = steps.filter(({ checked }) => checked).map(({ value }) => value);
+    if (names.length === 0 && !nothing.checked) throw new Error(`Choose what ${compensation} undoes.`);
+    return names;
+  }
+
+  const element = h(
+    "fieldset",
+    null,
+    h("legend", null, `${compensation} undoes`),
+    steps.map((step) => h("label", null, step, step.value)),
+    h("label", null, nothing, "Nothing"),
+  );
+  return { compensation, element, undone };
+}
+
 /** @param {string} group @param {string} tag @param {Failure} failure @param {() => void} changed */
 export function rerunForm(group, tag, { end, compensations, undoable }, changed) {
-  const choices = compensations.map((compensation) => ({
-    compensation,
-    select: h(
-      "select",
-      null,
-      h("option", { value: "" }, "Choose a step"),
-      undoable.map((name) => h("option", { value: name }, name)),
-      h("option", { value: nothing }, "Nothing"),
-    ),
-  }));
+  const choices = compensations.map((compensation) => choiceOf(compensation, undoable));
 
   async function rerun() {
-    const open = choices.find(({ select }) => select.value === "");
-    if (open) throw new Error(`Choose what ${open.compensation} undoes.`);
-    const undoes = Object.fromEntries(
-      choices.map(({ compensation, select }) => [compensation, select.value === nothing ? [] : [select.value]]),
-    );
+    const undoes = Object.fromEntries(choices.map(({ compensation, undone }) => [compensation, undone()]));
     const body = write({ process: tag, id: `rerun/${end}`, undoes }); // the ID allows one rerun for each failure
     const { done } = await ask(path`/v1/processes/${group}/rerun`, { method: "POST", body });
     report(`${tag} ${done}.`);
@@ -60,7 +74,7 @@ export function rerunForm(group, tag, { end, compensations, undoable }, changed)
   return h(
     "div",
     { class: "explained" },
-    choices.map(({ compensation, select }) => h("label", null, h("span", null, `${compensation} undoes`), select)),
+    choices.map(({ element }) => element),
     act("Rerun", rerun, {
       about: tag,
       sure: "Run the workflow again",

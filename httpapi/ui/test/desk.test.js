@@ -147,14 +147,22 @@ test("failed workflows need attention until they are rerun", async () => {
     await page.getByRole("button", { name: "Rerun ticket:acme.1" }).click();
     await page.getByRole("button", { name: "Run the workflow again" }).click();
   };
-  await page.getByLabel("CardVoided undoes").waitFor();
+  const undoes = page.getByRole("group", { name: "CardVoided undoes" });
+  await undoes.waitFor();
   await capture(page, "failed");
   await page.evaluate(axe);
   const faults = await page.evaluate(async () => (await /** @type {any} */ (globalThis).axe.run()).violations);
   assert.deepEqual(faults, []);
   await rerun();
   await page.getByText("Choose what CardVoided undoes.").waitFor();
-  await page.getByLabel("CardVoided undoes").selectOption("CardAuthorised");
+  const checked = undoes.getByRole("checkbox", { checked: true });
+  await undoes.getByLabel("Approved").check();
+  await undoes.getByLabel("Nothing").check();
+  assert.equal(await checked.count(), 1);
+  await undoes.getByLabel("CardAuthorised").check();
+  await undoes.getByLabel("Paid").check();
+  assert.equal(await checked.count(), 2);
+  await capture(page, "chosen");
   await rerun();
   await page.getByText("Rerun by an operator").waitFor();
   const { key_names } = await work(
@@ -163,7 +171,10 @@ test("failed workflows need attention until they are rerun", async () => {
     { did: { type: "Paid", n: 0 } },
     { ends: {} },
   );
-  assert.deepEqual([key_names.CardAuthorised, key_names.Paid], ["refund.rerun/1/CardAuthorised", undefined]);
+  assert.deepEqual(
+    [key_names.CardAuthorised, key_names.Paid],
+    ["refund.rerun/1/CardAuthorised", "refund.rerun/1/Paid"],
+  );
   await page.locator(".card").getByText("completed").waitFor();
   await capture(page, "rerun");
 
