@@ -135,7 +135,7 @@ function failed({ group, events, reason, streams = [], last = "" }) {
         others > 0 && ` and ${number(others)} more`,
         events > 1 ? ". The latest failed " : ". It failed ",
         h("time", { datetime: last }, distance(last)),
-        ". Failures are listed for 24 hours, or until they are rerun.",
+        ". Failures are listed until they are rerun, for at most 24 hours, and only among the group’s last 10,000 finished workflows.",
       ),
     ],
     h("a", { href: address, class: "button" }, "Open the failures"),

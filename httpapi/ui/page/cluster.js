@@ -131,11 +131,12 @@ function nodeItem(member) {
 }
 
 /** Returns the footnotes on held work, clock skew and the cluster version. @param {Cluster} cluster */
-function notes({ log, cluster_version, upgrade, held, time_ahead }) {
+function notes({ log, cluster_version, upgrade, upgrade_held, held, time_ahead }) {
   return [
     held && "The log was restored or recovered. Groups and timers are held until you resume them under Work.",
     time_ahead && `The newest event's time is ${lasting(time_ahead * 1000)} ahead of the nodes' clocks.`,
     upgrade && upgraded(upgrade),
+    upgrade_held && !upgrade?.held && "Upgrades of the cluster version are held until ‘cairn cluster upgrade’.",
     log
       ? `Cluster version ${cluster_version}. Log ${log}.`
       : "There is no log yet. This node is waiting for the others.",

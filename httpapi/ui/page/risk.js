@@ -10,7 +10,7 @@ import { count, list } from "./words.js";
  *   failing_tasks?: { node: string, task: string, error?: string }[],
  *   archive?: { restorable?: string }, backup?: string, log: string, cluster_version: number, time_ahead?: number,
  *   zones?: { survives_loss: boolean, critical?: string[], unassigned?: string[], leader_zone?: string, notice?: string },
- *   problems?: { detail: string }[],
+ *   problems?: { detail: string }[], upgrade_held?: boolean,
  *   upgrade?: { version: number, at?: string, held?: boolean, waits_for?: string[] } }} Cluster
  */
 
