@@ -40,12 +40,16 @@ type RerunOptions struct {
 	Undoes map[string][]string
 	// Repeat lists the steps that run again although no compensation has undone them.
 	Repeat []string
+	// AllowUnrecorded accepts that Undoes lists a step that the instance has not recorded, for a compensation that has run. By default
+	// that is rejected as a likely misspelling.
+	AllowUnrecorded bool
 }
 
 // RerunProcess runs a failed workflow instance again, with the same tag and start event. Completed steps keep their results, except
 // for those that o names. It requires cluster version 11.
 func (c *Client) RerunProcess(ctx context.Context, name, tag string, o RerunOptions) (api.ProcessAnswer, error) {
-	return c.TellProcess(ctx, name, api.CommandRerun, api.ProcessCommand{Process: tag, Undoes: o.Undoes, Repeat: o.Repeat})
+	command := api.ProcessCommand{Process: tag, Undoes: o.Undoes, Repeat: o.Repeat, AllowUnrecorded: o.AllowUnrecorded}
+	return c.TellProcess(ctx, name, api.CommandRerun, command)
 }
 
 // ProcessCancellations lists the instances of a workflow that have been canceled but have not finished yet. Servers up

@@ -200,6 +200,11 @@ type ProcessCommand struct {
 	Undoes map[string][]string `json:"undoes,omitempty"`
 	// For `rerun`: further steps and awaited events that happen again in the same way, although no compensation has undone them.
 	Repeat []string `json:"repeat,omitempty"`
+	// For `rerun`: accepts that `undoes` lists a step that the workflow has not recorded, for a compensation that has run. By default
+	// that is rejected, because a misspelled name would keep the result of a step that was undone.
+	AllowUnrecorded bool `json:"allow_unrecorded,omitzero"`
+	// For `rerun`: starts nothing, and only returns `unrecorded`.
+	CheckNames bool `json:"check_names,omitzero"`
 }
 
 // ProcessAnswer is the response to a workflow command.
@@ -208,6 +213,8 @@ type ProcessAnswer struct {
 	// State of the instance when the command arrived.
 	State string `json:"state" api:"enum=not-begun|running|retrying|sleeping|needs-person|undoing|ended"`
 	Done  string `json:"done"` // Human-readable description of the command's effect, worded to follow the tag in a sentence.
+	// For `check_names`: the names in `undoes` and `repeat` that the failed run has not recorded.
+	Unrecorded *[]string `json:"unrecorded,omitzero"`
 }
 
 // ProcessCancellation is the cancellation of a workflow instance that has not finished yet.

@@ -61,6 +61,12 @@ func TestProcessRerun(t *testing.T) {
 	fails("workflow rerun fulfil order:1 --undoes Released", "COMPENSATION=STEP")
 	fails("workflow rerun fulfil --matching van", "order:3 was compensated by Released")
 	fails("workflow rerun fulfil --matching lorry", "no failed workflow matches")
+	for _, selection := range []string{"order:1", "--matching van"} {
+		line := "workflow rerun fulfil " + selection + " --undoes Released=Reserved "
+		fails(line+"--undoes Released=Chraged", "no selected workflow has recorded Chraged")
+		fails(line+"--undoes Relaesed=Charged", "no selected workflow has recorded Relaesed")
+		fails(line+"--repeat Chraged", "no selected workflow has recorded Chraged")
+	}
 
 	if _, err := n.client.RerunProcess(t.Context(), "fulfil", "order:1", client.RerunOptions{Undoes: map[string][]string{"Released": {"Reserved"}}}); err != nil {
 		t.Fatal(err)
@@ -82,5 +88,35 @@ func TestProcessRerun(t *testing.T) {
 		if got := len(keys[typ]); got != want {
 			t.Errorf("%s has run with %d idempotency keys, want %d", typ, got, want)
 		}
+	}
+}
+
+// One compensation undoes two steps, of which the older workflow has reached only the first.
+func TestProcessRerun_StepOfSomeWorkflows(t *testing.T) {
+	n := newProcessNode(t)
+	var charges atomic.Bool
+	succeed := func(context.Context, *process.Step) (any, error) { return nil, nil }
+	n.work(process.Definition{Name: "fulfil", Key: "order", Begins: "OrderPlaced", Run: func(p *process.Process) error {
+		if _, err := process.Do(p, "Reserved", succeed); err != nil {
+			return err
+		}
+		process.OnFailure(p, "Cancelled", succeed)
+		if charges.Load() {
+			if _, err := process.Do(p, "Charged", succeed); err != nil {
+				return err
+			}
+		}
+		return process.Failure("no van")
+	}})
+	for order := 1; order <= 2; order++ {
+		tag := fmt.Sprint("order:", order)
+		n.add(fmt.Sprint("order-", order), "OrderPlaced", tag)
+		n.soon("workflow list fulfil --finished", tag, "no van")
+		charges.Store(true)
+	}
+	got := n.says("workflow rerun fulfil --matching van --undoes Cancelled=Reserved --undoes Cancelled=Charged")
+	want := "order:1 runs again. It repeats Reserved. It has recorded nothing named Charged\norder:2 runs again. It repeats Reserved, Charged\n"
+	if got != want {
+		t.Errorf("the rerun prints %q, want %q", got, want)
 	}
 }

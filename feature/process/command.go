@@ -38,6 +38,8 @@ type command struct {
 	log     Log
 	done    string        // description of the effect, printed after the workflow's tag
 	appends []event.Event // events to append; the last one records the command
+
+	unrecorded []string // the result of CheckNames; the response points to it, because ProcessAnswer must remain comparable
 }
 
 // Unfit reports that a command is not valid in the workflow's current state. Nothing was changed.
@@ -78,6 +80,9 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 
 		if err := c.decide(); err != nil {
 			return none, err
+		}
+		if c.CheckNames {
+			return api.ProcessAnswer{Process: s.tag, State: s.state, Done: c.done, Unrecorded: &c.unrecorded}, nil
 		}
 		err := c.commit()
 		if err == nil {
@@ -218,6 +223,8 @@ func (c *command) store() (position uint64, err error) {
 		e.ID = cmp.Or(e.ID, event.NewID())
 		e.IDChosen = true
 		e.Tags = c.tags()
+		e.CausationID = c.endID // only a rerun appends to a workflow that has ended
+		e.CorrelationID = c.endCorrelationID
 	}
 
 	last := &a.Events[len(a.Events)-1]

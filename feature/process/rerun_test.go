@@ -205,6 +205,50 @@ func TestRerun_PartlyCompensatedLoop(t *testing.T) {
 	w.want("Pay(1) Pay(2) Refund Pay(1) Pay(2) BadShip", "{}")
 }
 
+// The second payment may have had its effect before it failed, and the only refund does not cover both.
+func TestRerun_FailedStepInLoop(t *testing.T) {
+	w := newWorld(t, func(p calls) {
+		p.do("BadPay", 1)
+		p.(*run).undo = []string{"Refund"}
+		p.do("BadPay", 2)
+	})
+	w.beforeEffect = func(_, _ string) { w.isFixed = len(w.effects) == 0 }
+	w.work(day)
+	command := api.ProcessCommand{Undoes: map[string][]string{"Refund": {"BadPay"}}}
+	w.rejectsRerun(command, "2 of BadPay but only 1 of Refund")
+	command.Repeat = []string{"BadPay"}
+	w.rerun(command, "runs again. It repeats BadPay")
+}
+
+func TestRerun_UnrecordedNames(t *testing.T) {
+	w := failedWorld(t, reservePayShip)
+	command := api.ProcessCommand{Undoes: map[string][]string{"UnReserve": {"Reserve", "Pya"}, "Refund": {"Pay"}}}
+	w.rejectsRerun(command, "nothing named Pya that")
+
+	check := command
+	check.CheckNames = true
+	check.Repeat = []string{"BadShip", "Mail"}
+	before := len(w.Log)
+	got := *w.mustTell(api.CommandRerun, check).Unrecorded
+	if want := []string{"Mail", "Pya", "Refund"}; !slices.Equal(got, want) || len(w.Log) > before {
+		t.Errorf("the check returns %v and appends %d events, want %v and none", got, len(w.Log)-before, want)
+	}
+
+	command.AllowUnrecorded = true
+	w.rerun(command, "runs again. It keeps Pay. It repeats Reserve. It has recorded nothing named Pya")
+}
+
+func TestRerun_ContinuesTrace(t *testing.T) {
+	w := failedWorld(t, reservePayShip)
+	ended := w.last()
+	w.mustTell(api.CommandRerun, undoesReserve)
+	for _, e := range w.Log[len(w.Log)-2:] {
+		if e.CausationID != ended.ID || e.CorrelationID != ended.CorrelationID || e.CorrelationID == "" {
+			t.Errorf("%s has the causation ID %q and the correlation ID %q, want %q and %q", e.Type, e.CausationID, e.CorrelationID, ended.ID, ended.CorrelationID)
+		}
+	}
+}
+
 func TestRerun_AfterRestart(t *testing.T) {
 	w := failedWorld(t, func(p calls) {
 		r := p.(*run)

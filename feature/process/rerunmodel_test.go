@@ -132,10 +132,23 @@ func (m *rerunModel) play() string {
 		}
 		m.idle(time.Duration(m.rng.IntN(100)) * time.Hour)
 		command := api.ProcessCommand{ID: fmt.Sprint("rerun ", len(m.commands)), Undoes: m.undoes}
-		m.commands = append(m.commands, command)
-		m.mustTell(api.CommandRerun, command)
+		m.commands = append(m.commands, m.startRerun(command))
 	}
 	return fmt.Sprintf("it is stranded: %v", m.Problems())
+}
+
+// startRerun sends command, and returns it as it was accepted. If a step has failed in a loop, the operator confirms that it may be
+// repeated, because a failed step has no effect in this model.
+func (m *rerunModel) startRerun(command api.ProcessCommand) api.ProcessCommand {
+	for {
+		_, err := m.tell(api.CommandRerun, command)
+		_, step, needsRepeat := strings.Cut(fmt.Sprint(err), "add --repeat ")
+		if !needsRepeat || slices.Contains(command.Repeat, step) {
+			m.must(err)
+			return command
+		}
+		command.Repeat = append(command.Repeat, step)
+	}
 }
 
 func typeOf(effect string) string {

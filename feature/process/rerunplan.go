@@ -34,6 +34,14 @@ func rerunFailed(c *command) error {
 	}
 
 	p := &rerunPlan{history: failed, command: c, repeats: map[eventtype.ID]bool{}}
+	if c.CheckNames {
+		c.unrecorded = p.unrecordedNames()
+		c.done = "is unchanged"
+		return nil
+	}
+	if len(c.Parked) > 0 { // they would hold back the Woken event
+		return c.refuse("cannot be rerun while events with its tag are parked: 'cairn workflow end %s %s' drops them", c.Name, Quote(c.tag))
+	}
 	if err := p.readDeclarations(); err != nil {
 		return err
 	}
@@ -100,18 +108,34 @@ func (p *rerunPlan) subject(o *outcome) string {
 	return o.step
 }
 
-// count returns the number of outcomes other than compensations that have the given subject, and how many of them had an effect.
-func (p *rerunPlan) count(name string) (recorded, effective int) {
+// count returns the number of outcomes other than compensations that have the given subject. It includes failures, because a step may
+// have had its effect before it failed.
+func (p *rerunPlan) count(name string) (recorded int) {
 	for _, o := range p.outcomes {
-		if o.Undoes || !p.isAmong(p.subject(o), name) {
-			continue
-		}
-		recorded++
-		if o.failure == nil {
-			effective++
+		if !o.Undoes && p.isAmong(p.subject(o), name) {
+			recorded++
 		}
 	}
-	return recorded, effective
+	return recorded
+}
+
+// unrecordedNames returns the sorted names in the command's declarations that match nothing in the failed run.
+func (p *rerunPlan) unrecordedNames() []string {
+	names := []string{}
+	subjects := slices.Clone(p.command.Repeat)
+	for compensation, undone := range p.command.Undoes {
+		subjects = append(subjects, undone...)
+		if !slices.ContainsFunc(p.outcomes, func(o *outcome) bool { return o.Undoes && p.isAmong(o.step, compensation) }) {
+			names = append(names, compensation)
+		}
+	}
+	for _, name := range subjects {
+		if p.count(name) == 0 {
+			names = appendNew(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // readDeclarations sets p.repeats. A declaration for a compensation that did not run has no effect, so that one command can serve
@@ -120,7 +144,7 @@ func (p *rerunPlan) readDeclarations() error {
 	c := p.command
 	for _, name := range c.Repeat {
 		p.repeats[p.Identity(name)] = true
-		if recorded, _ := p.count(name); recorded == 0 {
+		if p.count(name) == 0 {
 			p.unknown = appendNew(p.unknown, name)
 		}
 	}
@@ -157,18 +181,21 @@ func (p *rerunPlan) readUndone(compensation string, runs int) error {
 	if runs == 0 || len(undone) == 0 {
 		return nil
 	}
-	isRecorded := false
+	var unrecorded []string
 	for _, name := range undone {
-		recorded, effective := p.count(name)
-		if runs < effective && !p.isAmong(name, c.Repeat...) {
+		recorded := p.count(name)
+		if runs < recorded && !p.isAmong(name, c.Repeat...) {
 			return c.refuse("has recorded %d of %s but only %d of %s, so some may not be undone. If all of them may happen again, add --repeat %s",
-				effective, name, runs, compensation, Quote(name))
+				recorded, name, runs, compensation, Quote(name))
 		}
-		isRecorded = isRecorded || recorded > 0
+		if recorded == 0 {
+			unrecorded = append(unrecorded, name)
+			p.unknown = appendNew(p.unknown, name)
+		}
 		p.repeats[p.Identity(name)] = true
 	}
-	if !isRecorded {
-		return c.refuse("has recorded nothing named %s that %s could have undone", strings.Join(undone, " or "), compensation)
+	if len(unrecorded) == len(undone) || len(unrecorded) > 0 && !c.AllowUnrecorded {
+		return c.refuse("has recorded nothing named %s that %s could have undone", strings.Join(unrecorded, " or "), compensation)
 	}
 	return nil
 }
@@ -298,8 +325,9 @@ func (p *rerunPlan) describe() string {
 
 // checkRerun validates the fields of a command that only a rerun has.
 func checkRerun(to string, c *api.ProcessCommand) error {
-	if to != api.CommandRerun && len(c.Undoes)+len(c.Repeat) > 0 {
-		return &event.InvalidError{Field: "body", Reason: "only rerun has undoes and repeat"}
+	hasRerunField := len(c.Undoes)+len(c.Repeat) > 0 || c.AllowUnrecorded || c.CheckNames
+	if to != api.CommandRerun && hasRerunField {
+		return &event.InvalidError{Field: "body", Reason: "only rerun has undoes, repeat, allow_unrecorded and check_names"}
 	}
 	names := slices.Clone(c.Repeat)
 	for compensation, undone := range c.Undoes {

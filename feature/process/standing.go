@@ -38,6 +38,8 @@ type standing struct {
 	open     []openStep   // steps with an unknown outcome, oldest first
 	earlier  bool         // the last wait was stored by a worker from before release 0.4
 
+	endID, endCorrelationID string // those of the Ended event, if the workflow has failed
+
 	// These fields summarize the consumer group's events with this tag.
 	heard          int                      // number of such events
 	next           uint64                   // position of the first event that is neither acknowledged nor parked
@@ -121,6 +123,10 @@ func (s *standing) take(e *event.Event) error {
 		byWorker := e.CausationID != ""
 		var end endedData
 		s.failed = s.ended && byWorker && json.Unmarshal(e.Data, &end) == nil && end.Failure != nil
+		if s.failed {
+			s.endID = strings.Clone(e.ID)
+			s.endCorrelationID = strings.Clone(e.CorrelationID)
+		}
 	}
 	s.version = e.Version
 	s.last = e.Position

@@ -43,7 +43,7 @@ func (s *Service) command(action string) func(*request.Exchange) error {
 		if err != nil {
 			return s.ChangeError(err)
 		}
-		if action == api.CommandRerun {
+		if action == api.CommandRerun && !c.CheckNames {
 			s.Decisions.Add(1) // the failure no longer needs attention
 		}
 		if hasEarlierWorkers && !strings.HasSuffix(answer.Done, process.EarlierWarning) {

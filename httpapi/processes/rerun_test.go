@@ -47,6 +47,17 @@ func TestRerun(t *testing.T) {
 	r.report(`"starts":{"type":"Reserved","n":0}`).Check(t, 200, `"how":"retry"`, "before release 0.8")
 }
 
+func TestRerun_ParkedEvent(t *testing.T) {
+	s := serveShop(t)
+	s.fails(1)
+	s.add("Paid", 1)
+	s.lease().park("unexpected")
+	s.unchanged(func() { s.tell("rerun", undoesReserved).Check(t, 409, "cairn workflow end fulfil order:1") })
+	s.tell("end", "").Check(t, 200, "are dropped")
+	s.tell("rerun", undoesReserved).Check(t, 200, "runs again")
+	s.lease().report(`"opens":true`).Check(t, 200, `"rerun":1`)
+}
+
 func TestRerun_RequiresClusterVersion(t *testing.T) {
 	s := shop{apitest.Serve(t, apitest.NewNodeAt(event.ClusterVersionReruns-1)), t}
 	s.put(fulfil, definition).Check(t, 204)

@@ -43,13 +43,15 @@ class ProcessCommands(Endpoints):
         return await self._tell_process(name, "retry", {"process": tag, "not_done": not_done, **said})
 
     async def rerun_process(self, name: str, tag: str, *, undoes: Mapping[str, str | Sequence[str]] | None = None,
-                            repeat: str | Sequence[str] = ()) -> ProcessAnswer:
+                            repeat: str | Sequence[str] = (), allow_unrecorded: bool = False) -> ProcessAnswer:
         """Run a failed workflow again, with the same tag and start event. Completed steps keep their results, except for those that
         undoes and repeat name, which run again with new idempotency keys.
 
-        undoes maps every compensation that has run to the steps that it undoes, or to []. It requires cluster version 11."""
+        undoes maps every compensation that has run to the steps that it undoes, or to []. A step that the workflow has not recorded is
+        rejected as a likely misspelling, unless allow_unrecorded is set. It requires cluster version 11."""
         undone = {compensation: _names(steps) for compensation, steps in (undoes or {}).items()}
-        return await self._tell_process(name, "rerun", {"process": tag, "undoes": undone, "repeat": _names(repeat)})
+        command = {"process": tag, "undoes": undone, "repeat": _names(repeat), "allow_unrecorded": allow_unrecorded}
+        return await self._tell_process(name, "rerun", command)
 
     async def process_cancellations(self, name: str) -> list[ProcessCancellation]:
         """Return the processes that were cancelled and have not finished their compensations."""

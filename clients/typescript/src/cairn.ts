@@ -432,7 +432,9 @@ export abstract class Client {
    * that `options` names, which run again with new idempotency keys. It requires cluster version 11.
    */
   rerunProcess(name: string, tag: string, options?: RerunOptions): Promise<api.ProcessAnswer> {
-    return send(this.#cluster, processCommand(name, "rerun", { ...options, process: tag }));
+    const { allowUnrecorded = false, ...declarations } = options ?? {};
+    const command = { ...declarations, allow_unrecorded: allowUnrecorded, process: tag };
+    return send(this.#cluster, processCommand(name, "rerun", command));
   }
 
   /**

@@ -2,6 +2,7 @@ package work
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,6 +37,10 @@ new idempotency keys. --repeat does the same for a step without a compensation, 
 check, or a charge whose provider remembers the rejection. Both flags also accept the type of
 an event that a wait received, and the workflow then waits for another one.
 
+If a step was recorded more often than its compensation ran, --repeat must name it too. A step
+that failed counts, because it may have had its effect. Nothing is rerun if the flags contain
+a name that none of the selected workflows has recorded.
+
 --matching, --since and --until select several failed workflows instead of one. A workflow
 that cannot be rerun is reported, and does not hold up the others.`,
 		Example: `  cairn workflow rerun refund ticket:7
@@ -58,12 +63,18 @@ that cannot be rerun is reported, and does not hold up the others.`,
 
 	var command api.ProcessCommand
 	rerunOne := a.Request(func(ctx context.Context, c *client.Client, args []string) error {
+		if err := checkNames(ctx, c, args[0], &command, args[1:]); err != nil {
+			return err
+		}
 		command.Process = args[1]
 		return tellProcess(ctx, a, c, args[0], api.CommandRerun, &command)
 	})
 	rerunMany := a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 		tags, err := f.selectFailed(ctx, cmd, c, args[0])
 		if err != nil {
+			return err
+		}
+		if err := checkNames(ctx, c, args[0], &command, tags); err != nil {
 			return err
 		}
 		return tellProcesses(ctx, a, c, args[0], api.CommandRerun, &command, tags)
@@ -100,6 +111,43 @@ func (f *rerunFlags) command(cmd *cobra.Command) (api.ProcessCommand, error) {
 		command.Undoes[compensation] = undone
 	}
 	return command, nil
+}
+
+// checkNames returns an error if command declares a name that none of the workflows has recorded. A misspelled name would otherwise keep
+// the result of a step that was undone. Once every name is confirmed, it lets command apply to workflows that have recorded only some.
+func checkNames(ctx context.Context, c *client.Client, name string, command *api.ProcessCommand, tags []string) error {
+	if len(command.Undoes)+len(command.Repeat) == 0 {
+		return nil
+	}
+	check := *command
+	check.CheckNames = true
+	var unrecorded []string // nil until a workflow has answered
+	for _, tag := range tags {
+		check.Process = tag
+		answer, err := c.TellProcess(ctx, name, api.CommandRerun, check)
+		problem, isProblem := errors.AsType[*client.Problem](err)
+		switch {
+		case client.IsNotFound(err), isProblem && problem.Code == client.CodeConditionFailed:
+			continue // the rerun itself reports why this workflow cannot be rerun
+		case err != nil:
+			return err
+		case answer.Unrecorded == nil:
+			return fmt.Errorf("the node did not check the names for %s", words.Printable(tag))
+		case unrecorded == nil:
+			unrecorded = *answer.Unrecorded
+		default:
+			unrecorded = slices.DeleteFunc(unrecorded, func(name string) bool { return !slices.Contains(*answer.Unrecorded, name) })
+		}
+		if len(unrecorded) == 0 {
+			command.AllowUnrecorded = true
+			return nil
+		}
+	}
+	if unrecorded == nil {
+		return nil
+	}
+	return fmt.Errorf("nothing was rerun, because no selected workflow has recorded %s; correct the spelling, or omit the declaration",
+		words.Printable(strings.Join(unrecorded, " or ")))
 }
 
 // selectFailed returns the tags of the selected workflows that have not been rerun since they failed, oldest first.
