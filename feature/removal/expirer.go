@@ -128,15 +128,7 @@ func (r *Expirer) deleteDue(ctx context.Context) error {
 
 // expire deletes the next batch of streams that a search finds.
 func (r *Expirer) expire(ctx context.Context, search *ExpirySearch, now int64) (more bool, err error) {
-	begun := time.Now()
-	recheckBlocked := begun.After(search.recheckAt)
-	if recheckBlocked {
-		search.Again()
-	}
-	step, err := search.Next(ctx, now)
-	if recheckBlocked { // measure only the search, because the deletions may block waiting for a leader
-		search.recheckAt = time.Now().Add(max(expireAgain, waitShare*time.Since(begun)))
-	}
+	step, err := search.advance(ctx, now, time.Now)
 	if err != nil {
 		return false, err
 	}

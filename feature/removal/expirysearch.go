@@ -55,10 +55,13 @@ type ExpirySearch struct {
 	after   time.Duration
 
 	scan       expiryScan
-	eventsRead int       // events of the rules' categories that were read since the last checkpoint
-	due        []uint64  // last event position of each expired stream
-	waits      []uint64  // last event position of each expired stream blocked by a consumer group or timer
-	recheckAt  time.Time // when the Expirer calls Again
+	eventsRead int      // events of the rules' categories that were read since the last checkpoint
+	due        []uint64 // last event position of each expired stream
+	waits      []uint64 // last event position of each expired stream blocked by a consumer group or timer
+
+	isRechecking bool          // due holds streams that Again has moved there
+	recheckTime  time.Duration // how long the current recheck has searched
+	recheckAt    time.Time     // the earliest start of the next recheck
 }
 
 // NewExpirySearch returns a search for one rule, which need not have been set.
@@ -110,6 +113,32 @@ func (s *ExpirySearch) Next(ctx context.Context, now int64) (ExpiryStep, error) 
 	s.waits = append(s.waits, waits...)
 	step.More = hasBacklog || s.scan.inRound() || len(s.due) > 0
 	return step, nil
+}
+
+// advance calls Next, and from time to time Again. A recheck begins only when no stream is due, and new events are read
+// between two rechecks, so blocked streams cannot starve the others. clock measures the pauses.
+func (s *ExpirySearch) advance(ctx context.Context, now int64, clock func() time.Time) (ExpiryStep, error) {
+	begun := clock()
+	v := s.machine.View(0)
+	s.due = slices.DeleteFunc(s.due, v.Deleted)
+	v.Close()
+
+	switch {
+	case len(s.due) > 0:
+	case s.isRechecking:
+		s.isRechecking = false
+		s.recheckAt = begun.Add(max(expireAgain, waitShare*s.recheckTime))
+	case len(s.waits) > 0 && begun.After(s.recheckAt):
+		s.Again()
+		s.isRechecking = true
+		s.recheckTime = 0
+	}
+
+	step, err := s.Next(ctx, now)
+	if s.isRechecking { // measure only the search, because the deletions may block waiting for a leader
+		s.recheckTime += clock().Sub(begun)
+	}
+	return step, err
 }
 
 // Again makes Next recheck the blocked streams.

@@ -50,3 +50,7 @@ func (s *ExpirySearch) IsCheckpointDue() bool { return s.isCheckpointDue() }
 func (s *ExpirySearch) EventsRead() int       { return s.eventsRead }
 
 func (planner *Planner) SetMaxEvents(n int) { planner.maxEvents = n }
+
+func (s *ExpirySearch) Advance(ctx context.Context, now int64, clock func() time.Time) (ExpiryStep, error) {
+	return s.advance(ctx, now, clock)
+}
