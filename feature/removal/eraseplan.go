@@ -147,6 +147,7 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	p := planning{
 		ErasePlan:   ErasePlan{Through: v.Position(), asked: target, target: target, hits: map[string]uint64{}, seen: map[uint64]uint64{}},
 		partial:     map[string]bool{},
+		followed:    map[uint64]bool{},
 		maxEvents:   planner.maxEvents,
 		erasures:    planner.m.Erasures(),
 		deletions:   planner.m.Deletions(),
@@ -306,6 +307,7 @@ type planning struct {
 	ErasePlan
 	partial     map[string]bool // for WholeStreams: all streams of the selected events
 	removed     []uint64        // selected events whose payloads a deletion has removed; timers and failure reasons may still have copies
+	followed    map[uint64]bool // the timers whose predecessors addChain has added
 	erasures    *removed.Erasures
 	deletions   *removed.Deletions
 	generations []*projection.Generation

@@ -14,7 +14,8 @@ import (
 // A timer is stored as two consecutive events. The first sets it, and its position identifies the timer. The second holds the
 // scheduled append with all its payloads, so an erasure must cover that event too.
 
-// addTimers adds the scheduled appends that contain selected events, and the stored reasons for any that were rejected.
+// addTimers adds the scheduled appends that contain selected events, those that they have replaced, and the stored reasons
+// for any that were rejected.
 func (p *planning) addTimers(ctx context.Context, v *fsm.View, planner *Planner) error {
 	if !planner.m.Groups().Timers() {
 		return nil
@@ -31,7 +32,7 @@ func (p *planning) addTimers(ctx context.Context, v *fsm.View, planner *Planner)
 		if !event.IsSystem(e.Stream) {
 			err = p.addTimer(v, &e)
 		} else if e.Type == event.TypeTimerAppend {
-			err = p.addRefusal(v, position-1)
+			err = cmp.Or(p.addRefusal(v, position-1), p.addChain(v, position-1))
 		}
 		if err != nil {
 			return err
@@ -88,16 +89,25 @@ func (p *planning) addTimer(v *fsm.View, e *event.Event) error {
 		if s.Group != event.StreamTimers {
 			continue
 		}
-		for timer := s.Position; timer > 0 && !p.isSelected(timer+1); {
-			scheduled, err := v.Event(timer + 1)
-			if err != nil {
-				return err
-			}
-			p.add(&scheduled)
-			timer, err = replacedBy(v, &scheduled)
-			if err != nil {
-				return err
-			}
+		if err := p.addChain(v, s.Position); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addChain adds the scheduled append of a timer, and those that it has replaced, directly or not.
+func (p *planning) addChain(v *fsm.View, timer uint64) error {
+	for timer > 0 && !p.followed[timer] {
+		p.followed[timer] = true
+		scheduled, err := v.Event(timer + 1)
+		if err != nil {
+			return err
+		}
+		p.add(&scheduled)
+		timer, err = replacedBy(v, &scheduled)
+		if err != nil {
+			return err
 		}
 	}
 	return nil
