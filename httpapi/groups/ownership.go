@@ -154,7 +154,7 @@ func (s *Service) expiringCategories(reach []string) (categories []string, err e
 			}
 			continue
 		}
-		// The pattern may span tenants, of which only the existing ones are known.
+		// The pattern may span tenants. A workflow is checked against the events of the existing ones.
 		names, err := v.Index().Categories(strings.TrimSuffix(p, "*"), "", math.MaxInt)
 		if err != nil {
 			return nil, err
@@ -163,6 +163,12 @@ func (s *Service) expiringCategories(reach []string) (categories []string, err e
 			rest, ok := removed.SharedCategory(removed.SharedRule(n.Text))
 			if ok && slices.Contains(shared, rest) {
 				categories = append(categories, n.Text)
+			}
+		}
+		// A tenant with the name p stands for the future ones, because only a permission for all of p covers it.
+		if strings.HasSuffix(p, "*") && event.Category(p) == p {
+			for _, rest := range shared {
+				categories = append(categories, p+"."+rest)
 			}
 		}
 	}

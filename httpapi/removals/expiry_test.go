@@ -66,7 +66,7 @@ func TestExpiry_AllTenants(t *testing.T) {
 	ts.Do("PUT", rule, after, apitest.IsJSON, tenant).Check(t, 403)
 	ts.Do("DELETE", rule, "", tenant).Check(t, 403)
 	ts.Do("PUT", "/v1/groups/acme-g", `{"match":{"stream_prefix":"acme."}}`, apitest.IsJSON, tenant).Check(t, 201)
-	for _, match := range []string{`{"stream_prefix":"new."}`, `{"stream_prefix":"bo"}`} {
+	for _, match := range []string{`{"stream_prefix":"new."}`, `{"stream_prefix":"bo"}`, `{"stream_prefix":"new"}`} {
 		ts.Do("PUT", "/v1/groups/reader-g", `{"match":`+match+`}`, apitest.IsJSON, reader).Check(t, 403, "These streams expire")
 	}
 	ts.Do("PUT", "/v1/groups/reader-g", `{"match":{"category":"bolt.order"}}`, apitest.IsJSON, reader).Check(t, 201)
@@ -76,6 +76,19 @@ func TestExpiry_AllTenants(t *testing.T) {
 	for _, query := range []string{"", "?dry_run=true"} {
 		old.Do("PUT", rule+query, after, apitest.IsJSON).Check(t, 400, "needs cluster version 11")
 	}
+}
+
+// A shared rule restricts consumer groups before any tenant has a stream in its category.
+func TestExpiry_FutureTenants(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	ts.Do("PUT", "/v1/expiry/*.session-*", `{"after":"30d"}`, apitest.IsJSON).Check(t, 200)
+	reader := ts.Token(t, "reader", event.Rights{Define: []string{"reader*"}, Read: []string{"*"}})
+	writer := ts.Token(t, "writer", event.Rights{Define: []string{"writer*"}, Read: []string{"*"}, Append: []string{"*"}})
+	ts.Require()
+	const anyStream = `{"match":{"types":["Said"]}}`
+	ts.Do("PUT", "/v1/groups/reader-g", anyStream, apitest.IsJSON, reader).Check(t, 403, "delete *.session-*")
+	ts.Do("PUT", "/v1/groups/reader-g", `{"match":{"category":"order"}}`, apitest.IsJSON, reader).Check(t, 201)
+	ts.Do("PUT", "/v1/groups/writer-g", anyStream, apitest.IsJSON, writer).Check(t, 201)
 }
 
 func TestExpiry_Rejected(t *testing.T) {
