@@ -87,11 +87,23 @@ func (s *Remover) planDeletion(ctx context.Context, r *Deletion) (plan DeletePla
 			return plan, 0, err
 		}
 		if deletedVersion == 0 {
-			return plan, 0, task.Reject(api.CodeNotFound, "stream %q does not exist", r.Target.Stream)
+			return plan, 0, s.checkUnusedStream(ctx, r, v.Position())
 		}
 		return plan, 0, nil
 	}
 	return plan, version, nil
+}
+
+// checkUnusedStream returns an error for the deletion of a stream that has never had events, unless r covers timers for it
+// that had ended by a position.
+func (s *Remover) checkUnusedStream(ctx context.Context, r *Deletion, position uint64) error {
+	if r.Target.Before == 0 && len(r.Versions) == 0 {
+		timers, err := s.finishedTimers(ctx, fsm.TimerSelection{Streams: []string{r.Target.Stream}}, position)
+		if err != nil || len(timers) > 0 {
+			return err
+		}
+	}
+	return task.Reject(api.CodeNotFound, "stream %q does not exist", r.Target.Stream)
 }
 
 // PreviewDeletion performs a dry run of a deletion.
@@ -161,7 +173,9 @@ func (s *Remover) Delete(ctx context.Context, r *Deletion) (api.Deletion, error)
 			return done, err
 		}
 
-		s.finishDeletion(ctx)
+		if err := s.finishStream(ctx, r, &plan); err != nil {
+			return done, err
+		}
 		v := s.Reads.View(0)
 		defer v.Close()
 		done.First, err = v.First(r.Target.Stream)
@@ -179,13 +193,22 @@ func (r *Deletion) firstID() string {
 
 // isDeletion reports whether the $deletions stream contains an event with the given ID.
 func (s *Remover) isDeletion(id string) (bool, error) {
+	position, err := s.deletionPosition(id)
+	return position > 0, err
+}
+
+// deletionPosition returns the position of the event of the $deletions stream with the given ID, or 0.
+func (s *Remover) deletionPosition(id string) (uint64, error) {
 	if id == "" {
-		return false, nil
+		return 0, nil
 	}
 	v := s.Reads.View(0)
 	defer v.Close()
-	_, known, err := v.Lookup(id, event.StreamDeletions)
-	return known, err
+	position, known, err := v.Lookup(id, event.StreamDeletions)
+	if !known {
+		return 0, err
+	}
+	return position, err
 }
 
 // commitDeletion commits the plan's commands and counts the deleted events in done. With an idempotency key, the first

@@ -3,6 +3,7 @@ package removal
 import (
 	"context"
 	"errors"
+	"math"
 
 	"cairn/client/api"
 	"cairn/event"
@@ -108,9 +109,12 @@ func (s *Remover) describeBatch(ctx context.Context, p *DeletePlan, all *api.Pre
 }
 
 // DeletePrefix deletes the streams in batches, in the order of their names, and waits until this node hides them. It can
-// be retried after any error. Once it has deleted the last batch, a retry with the same ID deletes nothing.
+// be retried after any error. Once it has deleted the last batch, a retry with the same ID deletes no more streams.
 func (s *Remover) DeletePrefix(ctx context.Context, r PrefixDeletion) (api.PrefixDeletion, error) {
 	deleted := api.PrefixDeletion{Prefix: r.Prefix}
+	finish := func() error {
+		return s.finishDeletion(ctx, fsm.TimerSelection{StreamPrefix: r.Prefix}, math.MaxUint64, r.ID)
+	}
 	after := ""
 	tries := 1
 	for {
@@ -119,8 +123,11 @@ func (s *Remover) DeletePrefix(ctx context.Context, r PrefixDeletion) (api.Prefi
 			return deleted, err
 		}
 		repeated, err := s.isDeletion(r.ID) // after planning, as in Delete
-		if repeated || err != nil {
+		if err != nil {
 			return deleted, err
+		}
+		if repeated {
+			return deleted, finish()
 		}
 
 		err = s.deleteBatch(ctx, &batch, r, &deleted)
@@ -131,8 +138,7 @@ func (s *Remover) DeletePrefix(ctx context.Context, r PrefixDeletion) (api.Prefi
 		case err != nil:
 			return deleted, err
 		case batch.next == "":
-			s.finishDeletion(ctx)
-			return deleted, nil
+			return deleted, finish()
 		default:
 			after = batch.next
 			tries = 1

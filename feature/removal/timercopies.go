@@ -1,26 +1,34 @@
 package removal
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"cairn/event"
 	"cairn/feature/work"
 	"cairn/fsm"
+	"cairn/fsm/group"
 )
 
 // A timer keeps its copy of its events after it was cancelled, replaced or rejected. Once one of its streams is deleted,
 // another deletion removes that copy. The request that deleted the stream proposes it. The leader's Expirer does so for
-// interrupted requests, for expiry, and for timers that were still pending.
+// interrupted requests, for expiry, and for timers that were still pending. Only a request covers the timers of streams
+// that have no events, because no deletion in the log names those streams.
 
-// timersTime limits how long a request, or one step of the Expirer, spends on the copies in timers.
+// timersTime limits how long one step of the Expirer spends on the copies in timers.
 const timersTime = 3 * time.Second
+
+func canDeleteTimers(m fsm.Reader) bool {
+	return m.Groups().Timers() && m.ClusterVersion() >= event.ClusterVersionEndedTimers
+}
 
 // PlanTimerDeletion returns the command that deletes the next batch of copies that fsm.View.OrphanedTimers finds, or nil if
 // there are none.
 func PlanTimerDeletion(ctx context.Context, m fsm.Reader) (*event.Command, error) {
-	if !m.Groups().Timers() || m.ClusterVersion() < event.ClusterVersionEndedTimers {
+	if !canDeleteTimers(m) {
 		return nil, nil
 	}
 	v := m.View(0)
@@ -29,17 +37,26 @@ func PlanTimerDeletion(ctx context.Context, m fsm.Reader) (*event.Command, error
 	if err != nil {
 		return nil, err
 	}
+	c, _, err := planCopies(v, orphans, func(*work.Timer) bool { return true })
+	return c, err
+}
 
+// planCopies returns the command that deletes the copies in those of timers[:examined] that isCovered accepts, or nil if
+// there are none. timers must be ascending.
+func planCopies(v *fsm.View, timers []uint64, isCovered func(*work.Timer) bool) (_ *event.Command, examined int, _ error) {
 	// Streams must be an empty list rather than null, for the programs that read '$deletions'.
 	body := event.StreamsDeleted{Deletion: event.NewID(), Streams: []event.DeletedStream{}, History: v.History()}
 	size := 0
-	for i := 0; i < len(orphans) && size < partBytes; i++ {
-		t, err := work.TimerAt(v, orphans[i])
+	for ; examined < min(len(timers), event.MaxDeletedStreams) && size < partBytes; examined++ {
+		if v.Hidden(timers[examined] + 1) {
+			continue
+		}
+		t, err := work.TimerAt(v, timers[examined])
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		isChanging := t.Result == "" || t.Append == nil // it has ended, or was removed, after the view was opened
-		if isChanging {
+		if isChanging || !isCovered(&t) {
 			continue
 		}
 		deleted := t.Deletion()
@@ -47,10 +64,16 @@ func PlanTimerDeletion(ctx context.Context, m fsm.Reader) (*event.Command, error
 		size += len(deleted.Outline)
 	}
 	if len(body.Timers) == 0 {
-		return nil, nil
+		return nil, examined, nil
 	}
 	c, err := event.SystemCommand(event.StreamDeletions, event.TypeStreamsDeleted, body)
-	return &c, err
+	return &c, examined, err
+}
+
+// isOvertaken reports whether err means that another node has deleted some of the same copies.
+func isOvertaken(err error) bool {
+	refused, isRefused := errors.AsType[*fsm.RefusedError](err)
+	return isRefused && refused.Transient
 }
 
 // deleteTimerCopies commits the results of PlanTimerDeletion until there are none. more is true if timersTime did not
@@ -66,9 +89,7 @@ func deleteTimerCopies(
 			return ranOutOfTime(ctx, err)
 		}
 		_, err = commit(ctx, *c)
-		refused, isRefused := errors.AsType[*fsm.RefusedError](err)
-		isOvertaken := isRefused && refused.Transient // another node has deleted some of the copies
-		if err != nil && !isOvertaken {
+		if err != nil && !isOvertaken(err) {
 			return false, err
 		}
 	}
@@ -82,11 +103,79 @@ func ranOutOfTime(ctx context.Context, err error) (bool, error) {
 	return false, err
 }
 
-// finishDeletion removes the copies in the timers of the streams that a request has deleted. A failure does not fail the
-// request, because the deletion has committed. The Expirer repeats the work, and reports its own errors.
-func (s *Remover) finishDeletion(ctx context.Context) {
-	more, err := deleteTimerCopies(ctx, s.Reads, s.Commit)
-	if more || err != nil {
-		s.Logger.Debug("leaving the copies in timers to the leader", "error", err)
+// finishedTimers returns the selected timers that had ended by a position, in ascending order. It returns none if the
+// cluster cannot delete their copies.
+func (s *Remover) finishedTimers(ctx context.Context, selection fsm.TimerSelection, through uint64) (finished []uint64, err error) {
+	if !canDeleteTimers(s.Reads) {
+		return nil, nil
 	}
+	v := s.Reads.View(0)
+	defer v.Close()
+	timers, err := v.Timers(ctx, selection)
+	if err != nil {
+		return nil, err
+	}
+	for _, timer := range timers {
+		_, ended, err := group.TimerState(v.State(), timer)
+		if err != nil {
+			return nil, err
+		}
+		if ended > 0 && ended <= min(through, v.Position()) {
+			finished = append(finished, timer)
+		}
+	}
+	return finished, nil
+}
+
+// finishDeletion removes the copies in the selected timers that had ended by a position, once a request has deleted their
+// streams. id is the request's Deletion.ID: a retry does not cover the timers that ended after the event with that ID.
+func (s *Remover) finishDeletion(ctx context.Context, selection fsm.TimerSelection, through uint64, id string) error {
+	deletedAt, err := s.deletionPosition(id)
+	if err != nil {
+		return err
+	}
+	if deletedAt > 0 {
+		through = min(through, deletedAt)
+	}
+	timers, err := s.finishedTimers(ctx, selection, through)
+	if err != nil {
+		return err
+	}
+
+	// A timer that fired after the deletion has recreated its stream, and keeps its copy.
+	isCovered := func(t *work.Timer) bool { return t.Result != event.TimerFired || t.Deleted }
+	for len(timers) > 0 {
+		v := s.Reads.View(0)
+		c, examined, err := planCopies(v, timers, isCovered)
+		v.Close()
+		err = cmp.Or(err, ctx.Err())
+		if err == nil && c != nil {
+			_, err = s.Commit(ctx, *c)
+		}
+		if err == nil {
+			timers = timers[examined:]
+		} else if !isOvertaken(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// finishStream calls finishDeletion for a request that has committed plan. It ignores a failure if plan has events, because
+// the Expirer then repeats the work, and reports its own errors.
+func (s *Remover) finishStream(ctx context.Context, r *Deletion, plan *DeletePlan) error {
+	through := uint64(math.MaxUint64)
+	if r.Target.Before > 0 { // a truncation covers the timers that had ended by its last event
+		positions, err := plan.Positions()
+		if err != nil || len(positions) == 0 {
+			return err
+		}
+		through = positions[len(positions)-1]
+	}
+	err := s.finishDeletion(ctx, fsm.TimerSelection{Streams: []string{r.Target.Stream}}, through, r.ID)
+	if err != nil && plan.Events > 0 {
+		s.Logger.Debug("leaving the copies in timers to the leader", "error", err)
+		return nil
+	}
+	return err
 }

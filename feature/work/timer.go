@@ -65,8 +65,8 @@ type Timer struct {
 	Unexpected bool
 	// Deleted means that an event which the timer appended or duplicated was deleted. Append must then not be shown to clients.
 	Deleted bool
-	// Outlined means that the timer has ended, and a deletion of one of its streams has removed the data, metadata and
-	// conditions from Append. It must then not be shown to clients either.
+	// Outlined means that the timer has ended, and a deletion of one of its streams has left only the streams and types
+	// of the events in Append. It must then not be shown to clients either.
 	Outlined bool
 	// ReplacedBy is the ID of the timer that was set atomically in place of this one, if any.
 	ReplacedBy string
@@ -99,12 +99,12 @@ func TimerAt(v *fsm.View, position uint64) (Timer, error) {
 }
 
 // Deletion returns the entry with which a deletion removes the payloads of t. t must have ended, and have its Append.
+// Every reader of '$deletions' sees the entry, so it keeps only the streams and types, on which permissions depend.
 func (t *Timer) Deletion() event.DeletedTimer {
-	outline := event.Command{Kind: event.KindAppend, Append: event.Append{Events: slices.Clone(t.Append.Events)}}
-	for i := range outline.Append.Events {
-		e := &outline.Append.Events[i]
-		e.Data = nil
-		e.Meta = nil
+	outline := event.Command{Kind: event.KindAppend}
+	for i := range t.Append.Events {
+		e := &t.Append.Events[i]
+		outline.Append.Events = append(outline.Append.Events, event.Event{Stream: e.Stream, Type: e.Type})
 	}
 	deleted := event.DeletedTimer{Position: t.Position, Outline: event.EncodeCommand(nil, &outline)}
 	if t.Unexpected { // the text for a failed condition quotes no payload

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"reflect"
-	"slices"
 	"time"
 
 	"cairn/client/api"
@@ -145,7 +144,7 @@ func (s *Service) keepOne(ctx context.Context, old work.Timer, replacement *work
 // repeats reports whether r is a retry of the request that set the replacement t, and t was neither cancelled nor erased.
 func (s *Service) repeats(r *Scheduled, t *work.Timer) bool {
 	isComparable := t.Append != nil && !t.IsWiped()
-	if !isComparable || t.Result == event.TimerCancelled || !slices.EqualFunc(t.Append.Events, r.Append.Events, s.sameWaiting) {
+	if !isComparable || t.Result == event.TimerCancelled || !s.sameEvents(t, r.Append.Events) {
 		return false
 	}
 	sameDelay := r.When.At.IsZero() && (time.Duration(t.Due-t.Set)-r.When.In).Abs() < time.Minute

@@ -30,7 +30,7 @@ func (s *Service) checkRetry(caller *access.Caller, r *Scheduled, t *work.Timer,
 	if isErased && isOthers {
 		return request.Problemf(api.CodeIDReused, "another token used this Idempotency-Key for a timer that was erased: nothing was written. %s", retryAdvice)
 	}
-	if !isErased && !slices.EqualFunc(t.Append.Events, r.Append.Events, s.sameWaiting) {
+	if !isErased && !s.sameEvents(t, r.Append.Events) {
 		return request.Problemf(api.CodeIDReused, "the same Idempotency-Key has set a timer with other events, %s: nothing was written", t.ID)
 	}
 
@@ -55,6 +55,17 @@ func (s *Service) checkRetry(caller *access.Caller, r *Scheduled, t *work.Timer,
 			"To reschedule, send its ID in replaces", t.ID, time.Unix(0, t.Due).UTC().Format(time.RFC3339Nano))
 	}
 	return request.Problemf(api.CodeAlreadySettled, "the timer of this Idempotency-Key has ended already: it was %s. %s", t.Result, retryAdvice)
+}
+
+// sameEvents reports whether sent could be a retry of the events of t, which must have an Append.
+func (s *Service) sameEvents(t *work.Timer, sent []event.Event) bool {
+	if !t.Outlined {
+		return slices.EqualFunc(t.Append.Events, sent, s.sameWaiting)
+	}
+	types := s.Reads.Catalog().Types()
+	return slices.EqualFunc(t.Append.Events, sent, func(a, b event.Event) bool {
+		return a.Stream == b.Stream && types.Identity(a.Type) == types.Identity(b.Type)
+	})
 }
 
 // matchesRemoved reports whether sent agrees with all that the log still records about the erased or wiped events of t.
