@@ -29,8 +29,9 @@ type timerModel struct {
 	erased   map[string]bool
 	endedAt  map[string]uint64 // a position at which the timer had ended
 	fired    map[string]bool
-	outlived map[string]bool // the timer's stream was deleted while it was pending
-	deleted  map[string]bool // a deletion covers the timer's copy
+	outlived map[string]bool   // the timer's stream was deleted while it was pending
+	deleted  map[string]bool   // a deletion covers the timer's copy
+	replaced map[string]string // the ID of the timer that each one has replaced
 }
 
 // timerStream returns the stream of a timer's event, which several timers share.
@@ -180,7 +181,10 @@ func (m *timerModel) change(id string) {
 		m.expect(end, want)
 		m.end(id, false)
 	case action == 0 && !m.erased[id] && !m.deleted[id]:
-		m.erased[id] = m.expect(Erasing(m.t, m.node, old.Position+1), event.Outcome{Code: event.Accepted})
+		m.expect(Erasing(m.t, m.node, old.Position+1), event.Outcome{Code: event.Accepted})
+		for ; id != ""; id = m.replaced[id] {
+			m.erased[id] = true
+		}
 	case action == 1 && !m.erased[id] && !m.deleted[id]:
 		old.Append.Settles = []event.Settlement{{Group: event.StreamTimers, Position: old.Position}}
 		m.expect(Appended(*old.Append), want)
@@ -199,6 +203,7 @@ func (m *timerModel) change(id string) {
 		if m.expect(c, want) {
 			m.end(id, false)
 			m.used[next], m.pending[next] = true, true
+			m.replaced[next] = id
 		}
 	}
 }
@@ -211,6 +216,7 @@ func TestTimers_AtomicModel(t *testing.T) {
 				t: t, rng: rand.New(rand.NewPCG(seed, 1)), node: OpenMachine(t, fs, nil), ledger: NewLedger(t),
 				appended: map[string][]string{}, used: map[string]bool{}, pending: map[string]bool{}, erased: map[string]bool{},
 				endedAt: map[string]uint64{}, fired: map[string]bool{}, outlived: map[string]bool{}, deleted: map[string]bool{},
+				replaced: map[string]string{},
 			}
 			Outcomes(t, m.node, m.ledger.Logs)
 			Define(t, m.ledger, m.node, "purse", PurseDefinition)
