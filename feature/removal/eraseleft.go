@@ -180,13 +180,18 @@ func (s *leftSearch) related(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
-// tagged finds tags of the selected events that also occur on events that keep their data.
+// tagged finds tags of the selected events that also occur on events that keep their data. For a tenant, it includes timers.
 func (s *leftSearch) tagged(ctx context.Context) (tags []string, err error) {
 	for _, tag := range s.plan.tags {
 		if slices.Contains(s.plan.target.Tags, tag) || tag == process.ToldTag || tag == process.RowTag { // internal workflow tags identify no person
 			continue
 		}
 		stays, err := s.anyStays(ctx, withTag(tag))
+		if err == nil && !stays && s.plan.target.Tenant {
+			err = s.planner.eachTimer(ctx, s.v, &EraseTarget{Tags: []string{tag}}, func(timer *event.Event, _ *event.Append) {
+				stays = stays || !s.plan.isSelected(timer.Position)
+			})
+		}
 		if err != nil || len(tags) == leftNames {
 			return tags, err
 		}

@@ -317,6 +317,8 @@ type planning struct {
 
 	workflows []*process.Group
 	concerned map[string]StartedProcess // by stream: workflows that a selected event may have started
+
+	tenantStreams map[string]bool // for a Tenant: streams of its workflows, which end regardless of which event starts them
 }
 
 // extract returns the size of a deleted event's extract (the fields retained for projections), or 0 if it has none.

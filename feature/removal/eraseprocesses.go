@@ -20,6 +20,14 @@ type StartedProcess struct {
 	Ended bool
 }
 
+// wakes returns the filter for the workflow's Woken events, which are in the stream that all instances share.
+func (s StartedProcess) wakes() event.Filter {
+	wakes := withTag(s.Tag)
+	wakes.Stream = s.Group.Name
+	wakes.Query.Items[0].Types = []string{s.Group.Own(process.TypeWoken)}
+	return wakes
+}
+
 // Unfinished returns the workflows in Started that have not ended.
 func (p *ErasePlan) Unfinished() []StartedProcess {
 	return slices.DeleteFunc(slices.Clone(p.Started), func(s StartedProcess) bool { return s.Ended })
@@ -121,7 +129,8 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 			if err != nil {
 				return err
 			}
-			if !slices.ContainsFunc(origins, p.isSelected) {
+			isTenants := p.tenantStreams[stream] && len(origins) > 0
+			if !isTenants && !slices.ContainsFunc(origins, p.isSelected) {
 				continue
 			}
 			workflow.Ended = ended
@@ -143,19 +152,16 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 		}
 	}
 
-	if !p.target.Processes || len(p.Started) == 0 {
+	if !p.target.Processes {
 		return nil
 	}
-	return p.addWakeTimers(ctx, v, planner)
+	return p.addWakeTimers(ctx, v, planner, p.Started)
 }
 
 // addCommands adds the operator commands that a workflow has received since position start. They are in the stream that all
 // instances share, and include the reason for a cancellation. Earlier ones belong to a previous holder of the tag.
 func (p *planning) addCommands(ctx context.Context, v *fsm.View, workflow StartedProcess, start uint64) error {
-	wakes := withTag(workflow.Tag)
-	wakes.Stream = workflow.Group.Name
-	wakes.Query.Items[0].Types = []string{workflow.Group.Own(process.TypeWoken)}
-	return v.Each(ctx, fsm.Selection{Filter: wakes, After: start}, func(e *event.Event) (bool, error) {
+	return v.Each(ctx, fsm.Selection{Filter: workflow.wakes(), After: start}, func(e *event.Event) (bool, error) {
 		isTimeout := string(e.Data) == "null" && len(e.Meta) == 0 && !e.Erased
 		if !isTimeout {
 			p.add(e)
@@ -232,12 +238,15 @@ func isPending(v *fsm.View, g *group.Group, e *event.Event) (bool, error) {
 	return group.IsOpen(v.State(), g, g.IDOf(e), e.Position)
 }
 
-// addWakeTimers selects the timeout timers of the workflows in p.Started for erasure, which keeps them from firing. Ending a workflow is
+// addWakeTimers selects the timeout timers of workflows for erasure, which keeps them from firing. Ending a workflow is
 // not enough: that cancels its timer only if the wait's event is still readable and the request is not interrupted.
-func (p *planning) addWakeTimers(ctx context.Context, v *fsm.View, planner *Planner) error {
+func (p *planning) addWakeTimers(ctx context.Context, v *fsm.View, planner *Planner, workflows []StartedProcess) error {
+	if len(workflows) == 0 {
+		return nil
+	}
 	var target EraseTarget
 	wakes := map[[2]string]bool{} // by event type and tag
-	for _, s := range p.Started {
+	for _, s := range workflows {
 		target.Tags = append(target.Tags, s.Tag)
 		wakes[[2]string{s.Group.Own(process.TypeWoken), s.Tag}] = true
 	}

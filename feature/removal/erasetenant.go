@@ -15,34 +15,41 @@ import (
 // prefix. Its own events do not lead to all of them: a workflow's stream may be deleted, its definition may be gone, or an
 // event of a shared stream may have started it. The tags do, because every event of a workflow carries its tag.
 
-// addTenantWorkflows adds the streams of the tenant's workflows, and all events and timers with their tags. It ignores the
-// target's position bounds, as addProcesses does. v must include deleted events.
+// addTenantWorkflows adds the streams of the tenant's workflows, their Woken events and their wake timers. Other events with
+// their tags stay, because they may be another tenant's. It ignores the target's position bounds, as addProcesses does. v must
+// include deleted events.
 func (p *planning) addTenantWorkflows(ctx context.Context, v *fsm.View, planner *Planner) error {
 	workflows, err := p.tenantWorkflows(ctx, v)
 	if err != nil {
 		return err
 	}
 
-	var tags []string
+	var instances []StartedProcess
+	p.tenantStreams = map[string]bool{}
 	for _, g := range workflows {
+		isDefined := slices.Contains(p.workflows, g)
 		err := eachName(ctx, v.Index().Tags, g.Key+":"+p.target.StreamPrefix, func(tag string) error {
-			tags = append(tags, tag)
+			instance := StartedProcess{Group: g, Tag: tag}
+			instances = append(instances, instance)
+			p.tags = addName(p.tags, tag) // so that FindLeft reports the events that stay
 			if !slices.Contains(p.Workflows, g.Name) {
 				p.Workflows = append(p.Workflows, g.Name)
 			}
+			if isDefined { // an event that stays may be about to start the workflow
+				p.tenantStreams[g.Stream(tag)] = true
+				p.concerned[g.Stream(tag)] = instance
+			}
+
 			if err := p.addAll(ctx, v, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}}); err != nil {
 				return err
 			}
-			return p.addAll(ctx, v, fsm.Selection{Filter: withTag(tag)})
+			return p.addAll(ctx, v, fsm.Selection{Filter: instance.wakes()})
 		})
 		if err != nil {
 			return err
 		}
 	}
-	if len(tags) == 0 {
-		return nil
-	}
-	return planner.eachTimer(ctx, v, &EraseTarget{Tags: tags}, func(timer *event.Event, _ *event.Append) { p.add(timer) })
+	return p.addWakeTimers(ctx, v, planner, instances)
 }
 
 // tenantWorkflows returns the defined workflows, and the deleted definitions that have run a workflow of the tenant. Only
@@ -52,7 +59,7 @@ func (p *planning) tenantWorkflows(ctx context.Context, v *fsm.View) ([]*process
 	err := eachName(ctx, v.Index().Types, "", func(typ string) error {
 		name, begins := strings.CutSuffix(typ, "."+process.TypeBegun)
 		isDefined := slices.ContainsFunc(p.workflows, func(g *process.Group) bool { return g.Name == name })
-		if !begins || isDefined {
+		if !begins || isDefined || event.CheckName(name) != nil { // any client can append such a type
 			return nil
 		}
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cairn/event"
+	"cairn/httpapi/apitest"
 )
 
 const (
@@ -179,7 +180,7 @@ func TestErase_TenantNeedsPrefixAndEndProcesses(t *testing.T) {
 func TestErase_LateFirstStepAfterOffboarding(t *testing.T) {
 	for _, stream := range []string{"acme.order-1", "inbox"} {
 		s := serveShop(t)
-		s.Post("/v1/streams/"+stream+"/events", `{"type":"Placed","tags":["order:acme.1"],"data":"secret"}`).Check(t, 201)
+		s.Post("/v1/streams/"+stream+"/events", `{"type":"Placed","tags":["order:acme.1"]}`).Check(t, 201)
 		running := s.lease()
 		s.Post(erasures, `{"stream_prefix":"acme.","tenant":true,"end_processes":true,"reason":"r"}`).Check(t, 202, `"ended":{"count":1,`)
 		for _, prefix := range []string{"acme.", "fulfil-acme."} {
@@ -188,4 +189,23 @@ func TestErase_LateFirstStepAfterOffboarding(t *testing.T) {
 		running.report(`"did":{"type":"Reserved","n":0,"data":"secret"}`).Check(t, 200)
 		s.wantCount("/v1/events", "secret", 0)
 	}
+}
+
+// An event or timer of another tenant stays, even if it has the tag of one of the tenant's workflows.
+func TestErase_TenantKeepsOtherStreams(t *testing.T) {
+	s := serveShop(t)
+	s.Do("PUT", "/v1/processes/bill", `{"key":"invoice","begins":"Bought","hears":["Paid"]}`, apitest.IsJSON).Check(t, 204)
+	s.Post("/v1/streams/acme.order-7/events", `{"type":"Placed","tags":["order:acme.7"],"data":"secret"}`).Check(t, 201)
+	s.Post("/v1/streams/globex.purchase-3/events", `{"type":"Bought","tags":["order:acme.7","invoice:globex.3"],"data":"kept"}`).Check(t, 201)
+	s.Post("/v1/append", `{"in":"1h","events":[{"stream":"globex.purchase-3","type":"Due","tags":["order:acme.7"],"data":"kept"}]}`).Check(t, 202)
+	s.Post("/v1/streams/acme.order-8/events", `{"type":"Noted","tags":["order:acme.8"]}`).Check(t, 201)
+	s.Post("/v1/append", `{"in":"1h","events":[{"stream":"ledger","type":"Due","tags":["order:acme.8"],"data":"kept"}]}`).Check(t, 202)
+
+	const tenant = `{"stream_prefix":"acme.","tenant":true,"end_processes":true,"reason":"r"}`
+	s.Post(dryRun, tenant).Check(t, 200, `"tagged":["order:acme.7","order:acme.8"]`)
+	s.Post(erasures, tenant).Check(t, 202, `"ended":{"count":1,`)
+	s.wantCount("/v1/events", "secret", 0)
+	s.Get("/v1/events?type=bill.Ended").Check(t, 200, `"events":[]`)
+	s.wantCount("/v1/streams/globex.purchase-3/events", "kept", 1)
+	s.wantCount("/v1/timers", "kept", 2)
 }

@@ -8,12 +8,12 @@ import (
 	"cairn/fsm"
 )
 
-// Event omits an erased event whose workflow has since been ended and deleted, as offboarding does. A worker may still be
-// running that workflow's first step. Its report would otherwise find no history, start the workflow again, and store the
-// step's result after the erasure.
+// Event omits an event whose workflow has since been ended and deleted, if the event or the workflow is also erased, as after
+// offboarding. A worker may still be running that workflow's first step. Its report would otherwise find no history, start the
+// workflow again, and store the step's result after the erasure.
 func (l *nodeLog) Event(ctx context.Context, position uint64) (e *event.Event, deleted bool, err error) {
 	e, deleted, err = l.Log.Event(ctx, position)
-	if err != nil || e == nil || !e.Erased {
+	if err != nil || e == nil {
 		return e, deleted, err
 	}
 	workflow := l.workflows.Of(l.Group)
@@ -26,7 +26,9 @@ func (l *nodeLog) Event(ctx context.Context, position uint64) (e *event.Event, d
 	isGone := false
 	history := fsm.Selection{Filter: event.Filter{Stream: workflow.Stream(workflow.Tags(e)[0])}, Backward: true}
 	err = v.Each(ctx, history, func(last *event.Event) (bool, error) {
-		isGone = last.Type == workflow.Own(process.TypeEnded) && last.Position > position && v.Deletions.Deleted(last.Position)
+		endedSince := last.Type == workflow.Own(process.TypeEnded) && last.Position > position
+		isErased := e.Erased || v.Erasures.Erased(last.Position)
+		isGone = endedSince && isErased && v.Deletions.Deleted(last.Position)
 		return false, nil
 	})
 	if err != nil || isGone {
