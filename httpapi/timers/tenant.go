@@ -1,11 +1,13 @@
 package timers
 
 import (
+	"cmp"
 	"strings"
 
 	"cairn/feature/work"
 	"cairn/fsm/access"
 	"cairn/httpapi/request"
+	"cairn/internal/idempotency"
 )
 
 // All timers share one set of IDs, so the keys of a tenant's token get the tenant's prefix. Nodes add a missing prefix
@@ -39,16 +41,30 @@ func (s *Service) idOfKey(c *access.Caller, tenant, key string) (id string, exis
 		return id, exists, err
 	}
 
-	bare, exists, err := work.TimerID(s.Reads, key, c.MayAppend)
-	if err != nil || !exists {
-		return id, false, err
-	}
-	t, err := work.TimerByID(s.Reads, bare)
-	if err != nil || t.Append == nil { // an erased timer may be another tenant's
-		return id, false, err
-	}
-	return bare, true, nil
+	bare, err := s.bareID(c, key)
+	return cmp.Or(bare, id), bare != "", err
 }
+
+// bareID returns the ID of the caller's timer under a key without a tenant's prefix, or "". Unlike work.TimerID, it counts an
+// erased timer only if a token with the caller's name has set it, because any other may be another tenant's.
+func (s *Service) bareID(c *access.Caller, key string) (string, error) {
+	erased := "" // returned only if no later timer belongs to the caller
+	for n := 0; ; n++ {
+		switch t, err := work.TimerByID(s.Reads, idempotency.ID(key, n)); {
+		case request.IsNotFound(err):
+			return erased, nil
+		case err != nil:
+			return "", err
+		case isOwnErased(c, &t):
+			erased = cmp.Or(erased, t.ID)
+		case t.Append != nil && !t.IsForeign(c.MayAppend):
+			return t.ID, nil
+		}
+	}
+}
+
+// isOwnErased reports whether t is an erased timer of the caller. It has no streams, so only its creator shows whose it is.
+func isOwnErased(c *access.Caller, t *work.Timer) bool { return t.Append == nil && t.By == c.Name }
 
 // idForKey returns the ID of the caller's existing timer with a key, in any of the caller's tenants.
 func (s *Service) idForKey(c *access.Caller, key string) (id string, exists bool, err error) {

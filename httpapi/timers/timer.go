@@ -229,7 +229,8 @@ func (s *Service) timerWithID(ctx context.Context, x *request.Exchange, id strin
 func (s *Service) ownTimer(x *request.Exchange, id string) (work.Timer, error) {
 	c := x.Caller
 	t, err := work.TimerByID(s.Reads, id)
-	if err == nil && t.Append == nil && t.By == c.Name { // an erased timer has no streams, so only its creator shows whose it is
+	hasTenant := len(c.Rights.Tenants) > 0
+	if err == nil && isOwnErased(c, &t) && !hasTenant { // a tenant may have a live timer under the prefixed key
 		return t, nil
 	}
 	if err != nil && !request.IsNotFound(err) {
@@ -246,7 +247,7 @@ func (s *Service) ownTimer(x *request.Exchange, id string) (work.Timer, error) {
 	if err != nil {
 		return t, err
 	}
-	isOtherTenants := t.Append == nil && len(c.Rights.Tenants) > 0 && c.TenantOf(t.ID) == ""
+	isOtherTenants := hasTenant && t.Append == nil && !isOwnErased(c, &t) && c.TenantOf(t.ID) == ""
 	if isOtherTenants || t.IsForeign(c.MayAppend) {
 		return work.Timer{}, eventlog.ErrNotFound
 	}
