@@ -93,13 +93,42 @@ func TestTenantToken_EveryWrite(t *testing.T) {
 		ts.Do("POST", "/v1/streams/acme.x/events", body, "Content-Type: application/cloudevents+json", acme).Check(t, status)
 	}
 
-	for _, scope := range []string{`"stream_prefix":"acme."`, `"category":"acme.x"`, `"streams":["acme.x"]`} {
-		for tag, status := range map[string]int{"job:globex.2": 403, "job:acme.2": 201} {
-			conditional := fmt.Sprintf(`"events":[%s],"conditions":[{"query":{%s,"items":[{"tags":[%q]}]}}]`, plain, scope, tag)
+	// A condition may have any tag, because the token can query only the streams that it may read.
+	ts.Post("/v1/streams/globex.x/events", `{"type":"T","tags":["job:globex.2","plan:gold"]}`, ts.Operator()).Check(t, 201)
+	for scope, status := range map[string]int{
+		`"stream_prefix":"acme.",`: 201, `"category":"acme.x",`: 201, `"streams":["acme.x"],`: 201,
+		``: 403, `"stream_prefix":"globex.",`: 403, `"streams":["acme.x","globex.x"],`: 403,
+	} {
+		for _, tag := range []string{"job:globex.2", "job:acme.2", "plan:gold"} {
+			conditional := fmt.Sprintf(`"events":[%s],"conditions":[{"query":{%s"items":[{"tags":[%q]}]}}]`, plain, scope, tag)
 			ts.Post("/v1/append", `{`+conditional+`}`, acme).Check(t, status)
 			ts.Post("/v1/append", `{"events":[`+plain+`],"timers":[{"in":"1h",`+conditional+`}]}`, acme).Check(t, status)
 		}
 	}
+}
+
+// A token that is created again as a tenant's token still owns the erased timers that it has set under bare keys.
+func TestTenantToken_ErasedBareTimer(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	ts.Require()
+	set := func(token, key string) apitest.Answer {
+		return ts.Post("/v1/append", `{"in":"1h","events":[{"stream":"acme.x","type":"Due"}]}`, token, "Idempotency-Key: "+key)
+	}
+	ordinary := createToken(t, ts, "acme", `"append":["acme.*"]`)
+	for _, key := range []string{"remind-7", "remind-8"} {
+		set(ordinary, key).Check(t, 202, `"timer":"`+key+`/0"`)
+	}
+	ts.Post("/v1/erasures", `{"stream_prefix":"acme.","reason":"r"}`, ts.Operator()).Check(t, 202)
+	if a := ts.Do("DELETE", "/v1/tokens/acme", "", ts.Operator()); a.Status/100 != 2 {
+		t.Fatalf("revoke: got %d %s, want a success", a.Status, a.Body)
+	}
+	acme, colleague := createToken(t, ts, "acme", `"tenants":["acme."]`), createToken(t, ts, "colleague", `"tenants":["acme."]`)
+
+	set(acme, "remind-7").Check(t, 409, "erased: nothing was written")
+
+	set(colleague, "remind-8").Check(t, 202, `"timer":"acme.remind-8/0"`)
+	ts.Post("/v1/append", `{"events":[{"stream":"acme.x","type":"T"}],"cancel_timers":["remind-8/0","remind-7/0"]}`, acme).
+		Check(t, 201, `"cancelled_timers":["acme.remind-8/0"]`)
 }
 
 func TestTenantToken_TimerKeys(t *testing.T) {

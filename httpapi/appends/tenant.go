@@ -10,7 +10,8 @@ import (
 
 // checkTenant returns an error if an append by a tenant's token could affect other tenants. Every route prepares its appends
 // and timers with prepareLine, which calls this before it fills in schema versions. The problems name no missing
-// permission, because none that the token could be given would help.
+// permission, because none that the token could be given would help. Conditions may have any tags, because
+// authorizeAppend confines their queries to streams that the token may read.
 func checkTenant(c *access.Caller, a *event.Append) error {
 	if len(c.Rights.Tenants) == 0 {
 		return nil
@@ -30,19 +31,6 @@ func checkTenant(c *access.Caller, a *event.Append) error {
 		}
 		if err := checkTags(c, tenant, e.Tags); err != nil {
 			return err
-		}
-	}
-
-	for i := range a.Conditions {
-		q := &a.Conditions[i].Query
-		tenant := c.TenantOfQuery(q)
-		if tenant == "" {
-			continue // authorizeAppend requires permission to read the other streams
-		}
-		for _, item := range q.Items {
-			if err := checkTags(c, tenant, item.Tags); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
