@@ -67,7 +67,9 @@ func TestOffboard_NoByteIsLeft(t *testing.T) {
 	n := &processNode{testNode: &testNode{url: node.URL()}, t: t, client: c}
 	startTenants(n)
 
-	n.expect(n.says("offboard acme. --dry-run"), "5 streams and 4 workflow streams will be deleted")
+	plan := n.says("offboard acme. --dry-run")
+	n.expect(plan, "5 streams and 4 workflow streams will be deleted")
+	n.expect(plan, "cairn erase --tag job:acme.4 --dry-run")
 	out, _ := n.succeeds(t, "", "offboard", "acme.", "--reason", "r", "--yes")
 	var done struct{ Erasure client.Erasure }
 	if err := json.Unmarshal([]byte(out), &done); err != nil {
@@ -76,6 +78,7 @@ func TestOffboard_NoByteIsLeft(t *testing.T) {
 	node.AwaitGone(done.Erasure.ID, 1)
 	nodetest.ExpectNowhere(t, node.Options.Dir, "SECRET-acme")
 
+	n.expect(n.says("erase --tag job:acme.4 --dry-run"), "1 event with") // the event in the shared stream
 	n.expectNo(n.says("streams"), "acme.")
 	n.expectNo(n.says("timer list"), "acme.")
 	n.expect(n.says("read job"), "SECRET-globex-reason")
@@ -94,9 +97,21 @@ func TestExport_Tenant(t *testing.T) {
 	n := newProcessNode(t)
 	startTenants(n)
 	n.add("globex.x-acme.1", "globex.x.Begun", "job:globex.9") // imitates a workflow of acme
+	for _, name := range []string{"$x", ".", "..", "absent", "*"} {
+		n.add("globex.y", name+".Begun", "job:globex.9")
+		n.add("globex.y", name+".Woken", "job:globex.9")
+	}
 	n.succeeds(t, paidInCents, "schema", "put", "Paid", "2", "-f", "-")
+	for _, category := range []string{"acme.session", "globex.session"} {
+		if _, err := n.client.Expire(t.Context(), category, "30d"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.expect(n.says("offboard acme. --dry-run"), "4 workflow streams")
 
-	exported := n.ok(t, "", "export", "--tenant", "acme.")
+	exported, notes := n.succeeds(t, "", "export", "--tenant", "acme.")
+	n.expect(notes, "cairn expire acme.session --after 30d")
+	n.expectNo(notes, "globex")
 	for part, want := range map[string]int{"globex": 0, "SECRET-acme-payer": 1, "SECRET-acme-address": 4, `"cancel":"SECRET-acme-reason"`: 1, "schema-registered": 2} {
 		if got := strings.Count(exported, part); got != want {
 			t.Errorf("the export has %q %d times, want %d:\n%s", part, got, want, exported)

@@ -45,7 +45,9 @@ whose names begin with '$', are omitted.
 --full adds "time", "position", "version" and the author, "by". For a whole log or a prefix
 it includes the schema registrations, so that 'cairn import --data' can create a log with the
 same events and times. Unlike the default lines, these are not valid appends for the HTTP API.
---tenant is like --full --prefix, and adds the tenant's workflows; see docs/tenants.md.
+With --follow, the export of a prefix omits the schemas.
+--tenant is like --full --prefix, adds the tenant's workflows, and prints the commands that
+recreate its expiry rules to stderr; see docs/tenants.md.
 --definitions also writes the current definitions to a new folder for 'cairn apply'.
 
 --follow keeps writing new events until Ctrl-C. Pipe it into an import to keep another
@@ -146,8 +148,12 @@ func (x *exporter) fromCluster(ctx context.Context) error {
 			return err
 		}
 	}
-	if x.addsSchemas() && !seesSchemas && len(types) > 0 {
+	switch {
+	case !x.addsSchemas() || len(types) == 0:
+	case !seesSchemas:
 		fmt.Fprintln(x.a.Stderr, "cairn: warning: the export omits the schemas, because the token may not read '$types'; --definitions writes them to a folder")
+	case x.follows:
+		fmt.Fprintln(x.a.Stderr, "cairn: warning: the export omits the schemas, because it follows a prefix; --definitions writes them to a folder")
 	}
 	x.head = x.bar.HeadOf(ctx, c)
 

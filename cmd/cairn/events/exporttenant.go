@@ -9,6 +9,7 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
 	"cairn/event"
 	"cairn/feature/process"
 	"cairn/fsm/access"
@@ -41,6 +42,9 @@ func (x *exporter) withPrefix(ctx context.Context, c *client.Client, o client.Re
 	if x.tenant == "" {
 		return merged(sources...), nil
 	}
+	if err := x.printExpiryRules(ctx, c); err != nil {
+		return nil, err
+	}
 	workflows, err := x.workflowEvents(ctx, c, o)
 	return merged(append(sources, workflows...)...), err
 }
@@ -69,15 +73,60 @@ func (x *exporter) workflowEvents(ctx context.Context, c *client.Client, o clien
 			return nil, err
 		}
 
-		if name, ok := strings.CutSuffix(typ.Name, "."+process.TypeBegun); ok {
-			sources = append(sources, x.ofTenant(c.AllEvents(ctx, event.Filter{StreamPrefix: name + "-" + x.tenant}, o)))
+		source, err := x.workflowSource(ctx, c, typ.Name, o)
+		if err != nil {
+			return nil, err
 		}
-		if name, ok := strings.CutSuffix(typ.Name, "."+process.TypeWoken); ok && name != "" {
-			wakes := event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: []string{typ.Name}}}}
-			sources = append(sources, x.ofTenant(c.AllOfQuery(ctx, wakes, o)))
+		if source != nil {
+			sources = append(sources, x.ofTenant(source))
 		}
 	}
 	return sources, nil
+}
+
+// workflowSource returns the events of the workflow streams that an event type leads to, or nil if there are none. Any tenant
+// can append a type that merely resembles a workflow's.
+func (x *exporter) workflowSource(ctx context.Context, c *client.Client, typ string, o client.ReadOptions) (eventSeq, error) {
+	if name, ok := strings.CutSuffix(typ, "."+process.TypeBegun); ok && event.CheckName(name) == nil {
+		prefix := name + "-" + x.tenant
+		if first, err := firstStream(ctx, c, prefix); first == "" {
+			return nil, err
+		}
+		return c.AllEvents(ctx, event.Filter{StreamPrefix: prefix}, o), nil
+	}
+	if name, ok := strings.CutSuffix(typ, "."+process.TypeWoken); ok && event.CheckName(name) == nil {
+		if first, err := firstStream(ctx, c, name); first != name {
+			return nil, err
+		}
+		return c.AllOfQuery(ctx, event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: []string{typ}}}}, o), nil
+	}
+	return nil, nil
+}
+
+// firstStream returns the first stream name with a prefix, or "".
+func firstStream(ctx context.Context, c *client.Client, prefix string) (string, error) {
+	for stream, err := range c.Streams(ctx, prefix, "", client.ReadOptions{Limit: 1}) {
+		return stream.Stream, err
+	}
+	return "", nil
+}
+
+// printExpiryRules prints the commands that recreate the tenant's expiry rules. They are not part of the export, because an
+// import keeps the events' times, so restored rules could delete streams at once.
+func (x *exporter) printExpiryRules(ctx context.Context, c *client.Client) error {
+	rules, err := expiryRulesOf(ctx, c, x.tenant)
+	if cli.IsForbidden(err) {
+		fmt.Fprintln(x.a.Stderr, "cairn: warning: the tenant's expiry rules, if any, are not listed, because that needs the admin permission")
+		return nil
+	}
+	if err != nil || len(rules) == 0 {
+		return err
+	}
+	fmt.Fprintln(x.a.Stderr, "cairn: an import does not restore the tenant's expiry rules; these commands recreate them:")
+	for _, rule := range rules {
+		fmt.Fprintln(x.a.Stderr, words.Printable("  cairn expire "+words.ShellQuote(rule.Category)+words.Flag("after", rule.After)))
+	}
+	return nil
 }
 
 // ofTenant returns the events that have one of the tenant's tags. A stream's name is not enough, because another tenant can

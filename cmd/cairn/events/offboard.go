@@ -64,7 +64,9 @@ After one confirmation, the command
   5. removes the expiry rules of its categories.
 
 The tenant's workflows are those that its events started, and those whose tags have its prefix,
-such as order:acme.7. Events with such a workflow tag are erased in all streams.
+such as order:acme.7. Their histories, cancellation reasons and timeouts are erased. Events
+and timers in other streams stay even if they have such a tag, because they may belong to
+another tenant. The plan lists those tags.
 
 This cannot be undone, so run 'cairn export --tenant' first if the tenant needs its data.
 If the command is interrupted, run it again. It exits with 1 if another client wrote to the
@@ -98,7 +100,7 @@ An erasure covers up to five million events. For a larger tenant, first run
 }
 
 func (o *offboarding) run(ctx context.Context, a *cli.App) error {
-	plan, agreed, err := agreeTo(ctx, a, o.removalFlags, "permanently remove this tenant?", o.plan, printOffboardPlan)
+	plan, agreed, err := agreeTo(ctx, a, o.removalFlags, "permanently remove this tenant?", o.plan, o.printPlan)
 	if !agreed {
 		return err
 	}
@@ -157,14 +159,12 @@ func (o *offboarding) plan(ctx context.Context, c *client.Client) (p offboardPla
 		return p, err
 	}
 
-	expiry, err := c.Expiry(ctx)
+	rules, err := expiryRulesOf(ctx, c, prefix)
 	if err != nil {
 		return p, err
 	}
-	for _, rule := range expiry.Rules {
-		if strings.HasPrefix(rule.Category, prefix) {
-			p.ExpiryRules = append(p.ExpiryRules, rule.Category)
-		}
+	for _, rule := range rules {
+		p.ExpiryRules = append(p.ExpiryRules, rule.Category)
 	}
 
 	if len(p.Revoked)+len(p.ExpiryRules)+p.Erasure.Events+p.Erasure.Erased == 0 {
@@ -176,6 +176,12 @@ func (o *offboarding) plan(ctx context.Context, c *client.Client) (p offboardPla
 	}
 	p.WorkflowStreams, err = o.deleteWorkflowStreams(ctx, c, p.Erasure.Workflows, dryRun)
 	return p, err
+}
+
+// expiryRulesOf returns the expiry rules of a tenant's own categories.
+func expiryRulesOf(ctx context.Context, c *client.Client, tenant string) ([]client.ExpiryRule, error) {
+	expiry, err := c.Expiry(ctx)
+	return slices.DeleteFunc(expiry.Rules, func(r client.ExpiryRule) bool { return !strings.HasPrefix(r.Category, tenant) }), err
 }
 
 // deleteWorkflowStreams deletes the tenant's streams of the named workflow definitions, so that their tags can start
@@ -252,8 +258,8 @@ func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboa
 	return nil
 }
 
-// printOffboardPlan prints a plan. It always requires a confirmation, because the tenant's events may still be arriving.
-func printOffboardPlan(w io.Writer, p *offboardPlan) bool {
+// printPlan prints a plan. It always requires a confirmation, because the tenant's events may still be arriving.
+func (o *offboarding) printPlan(w io.Writer, p *offboardPlan) bool {
 	if p.Unchecked {
 		fmt.Fprintln(w, "no token is revoked, because authentication is off; to include tokens, pass an admin token or --secret-file")
 	}
@@ -263,6 +269,11 @@ func printOffboardPlan(w io.Writer, p *offboardPlan) bool {
 	printPlan(w, &p.Erasure, false)
 	if leftText(&p.Erasure, false) != "" {
 		fmt.Fprintln(w, "what stays is outside the tenant's prefix; to erase it too, run 'cairn erase' with the flags above")
+	}
+	isShared := func(tag string) bool { return !access.IsTenantTag(o.erasure.StreamPrefix, tag) }
+	if own := slices.DeleteFunc(slices.Clone(p.Erasure.Tagged), isShared); len(own) > 0 {
+		fmt.Fprintln(w, "what stays with the tenant's tags may also belong to other tenants; this command shows what erasing it would affect:")
+		fmt.Fprintf(w, "  cairn erase%s --dry-run\n", words.Printable(words.Flag("tag", own...)))
 	}
 	printStarted(w, p.Erasure.Started, true)
 	fmt.Fprintf(w, "%s will be deleted\n", streamsText(p.Deletion.Streams, p.WorkflowStreams))
