@@ -44,18 +44,6 @@ func (c *Caller) TenantOf(stream string) string {
 	return ""
 }
 
-// TenantOfQuery returns the caller's tenant to whose streams q is restricted, or "" if there is none.
-func (c *Caller) TenantOfQuery(q *event.Query) string {
-	for _, tenant := range c.Rights.Tenants {
-		isOutside := func(name string) bool { return !strings.HasPrefix(name, tenant) }
-		listsOnlyOwn := len(q.Streams) > 0 && !slices.ContainsFunc(q.Streams, isOutside)
-		if !isOutside(q.StreamPrefix) || !isOutside(q.Category) || listsOnlyOwn {
-			return tenant
-		}
-	}
-	return ""
-}
-
 // GrantTenants adds to a new token's permissions those that its tenants imply.
 func GrantTenants(r *event.Rights) {
 	var implied event.Rights
