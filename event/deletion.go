@@ -38,7 +38,7 @@ type DeletedTimer struct {
 	Position uint64 `json:"position"` // position of the timer's TimerSet event; the next event holds the copy
 	// Reason is the position of the reason for the timer's rejection, if that may quote the copy and is removed too.
 	Reason uint64 `json:"reason,omitzero"`
-	// Outline is the copy without data, metadata and conditions, encoded by EncodeCommand. It shows whose timer it is, and
+	// Outline has the stream and the type of each event of the copy, encoded by EncodeCommand. It shows whose timer it is, and
 	// which requests repeat it.
 	Outline []byte `json:"outline"`
 }

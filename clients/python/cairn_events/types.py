@@ -1169,14 +1169,19 @@ class PrefixDeletion(_PrefixDeletion, total=False):
     """Workflows that depend on the events. Omitted if there are none."""
 
 
-class ProcessAnswer(TypedDict):
-    """The response to a workflow command."""
+class _ProcessAnswer(TypedDict):
     process: str
     """Tag that identifies the instance."""
     state: Literal["not-begun", "running", "retrying", "sleeping", "needs-person", "undoing", "ended"]
     """State of the instance when the command arrived."""
     done: str
     """Human-readable description of the command's effect, worded to follow the tag in a sentence."""
+
+
+class ProcessAnswer(_ProcessAnswer, total=False):
+    """The response to a workflow command."""
+    unrecorded: list[str]
+    """For `check_names`: the names in `undoes` and `repeat` that the failed run has not recorded."""
 
 
 class ProcessCancellation(TypedDict):

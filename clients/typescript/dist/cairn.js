@@ -185,7 +185,9 @@ export class Client {
      * that `options` names, which run again with new idempotency keys. It requires cluster version 11.
      */
     rerunProcess(name, tag, options) {
-        return send(this.#cluster, processCommand(name, "rerun", { ...options, process: tag }));
+        const { allowUnrecorded = false, ...declarations } = options ?? {};
+        const command = { ...declarations, allow_unrecorded: allowUnrecorded, process: tag };
+        return send(this.#cluster, processCommand(name, "rerun", command));
     }
     /**
      * Returns the status of the process with a tag such as `order:7`, scanning its group's parked and delayed events. It throws

@@ -12,6 +12,8 @@ export interface RerunOptions {
     undoes?: Record<string, string[]>;
     /** The steps that run again although no compensation has undone them. */
     repeat?: string[];
+    /** Accepts a step in `undoes` that the workflow has not recorded. By default that is rejected as a likely misspelling. */
+    allowUnrecorded?: boolean;
 }
 /** Returns the request for an operator's command. Its ID makes retries idempotent. */
 export declare function processCommand(name: string, to: "cancel" | "end" | "wake" | "retry" | "rerun", command: Omit<api.ProcessCommand, "id" | "result"> & {

@@ -538,9 +538,9 @@ export type ErasureRequest = {
   stream_prefix?: string;
   /**
    * `stream_prefix` is a tenant's, so the erasure also covers the workflows whose tags have that prefix,
-   * such as `order:acme.7`, even if their streams or definitions are deleted. It selects their streams, and
-   * all events and timers with their tags. Requires `end_processes`. Nodes up to release 0.8 reject this
-   * field.
+   * such as `order:acme.7`, even if their streams or definitions are deleted. It selects their streams,
+   * operator commands and timeouts. Other events and timers with their tags stay, and `tagged` lists those
+   * tags. Requires `end_processes`. Nodes up to release 0.8 reject this field.
    */
   tenant?: boolean;
 };
@@ -1234,6 +1234,8 @@ export type ProcessAnswer = {
   state: "not-begun" | "running" | "retrying" | "sleeping" | "needs-person" | "undoing" | "ended";
   /** Human-readable description of the command's effect, worded to follow the tag in a sentence. */
   done: string;
+  /** For `check_names`: the names in `undoes` and `repeat` that the failed run has not recorded. */
+  unrecorded?: string[];
 };
 
 /** The list of cancellations that workers have not completed yet. */
@@ -1271,6 +1273,14 @@ export type ProcessCommand = {
    * compensation has undone them.
    */
   repeat?: string[];
+  /**
+   * For `rerun`: accepts that `undoes` lists a step that the workflow has not recorded, for a compensation
+   * that has run. By default that is rejected, because a misspelled name would keep the result of a step
+   * that was undone.
+   */
+  allow_unrecorded?: boolean;
+  /** For `rerun`: starts nothing, and only returns `unrecorded`. */
+  check_names?: boolean;
 };
 
 /** The definition of a durable workflow (process): which events start and wake its instances. */
