@@ -230,7 +230,9 @@ func TestDelete_WipesCopyInCancelledTimer(t *testing.T) {
 	})
 	eventually.True(t, "the deletion of the copy", func() bool {
 		timer, err := work.TimerByID(w.Machine(), set.Timer)
-		return err == nil && timer.Outlined
+		v := w.Machine().View(0) // the timer can show the deletion before its entry is fully applied, but AwaitRemoved needs that
+		defer v.Close()
+		return err == nil && timer.Outlined && v.Hidden(timer.Position+1)
 	})
 	w.AwaitRemoved()
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")

@@ -14,6 +14,7 @@ import (
 	"cairn/feature/removal"
 	"cairn/feature/work"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/testutil/crashfs"
 )
 
 // A failure reason may quote its event, so an erasure includes the reason for a rejected timer. Reasons submitted after the
@@ -84,16 +85,18 @@ func TestTimers_ErasureDecodesOnlyCandidates(t *testing.T) {
 
 // After a recovery, the timer index may describe events that the log has lost. It must not hide their successors.
 func TestTimers_IndexAfterRecovery(t *testing.T) {
-	w := &clockwork{t: t, fs: vfs.NewCrashableMem(), index: BirthIndex, now: 1}
+	files := crashfs.New()
+	w := &clockwork{t: t, fs: files, index: BirthIndex, now: 1}
 	w.m = OpenMachine(t, w.fs, nil)
 	Outcomes(t, w.m, NewLedger(t).Logs)
 	w.restart()
-	w.timer("lost-1", time.Hour)
-	w.timer("lost-2", time.Hour)
+	for i := range 2000 { // Pebble writes out only full blocks of its log, so a few records would not survive the crash
+		w.timer("lost-"+strconv.Itoa(i), time.Hour)
+	}
 	if _, err := w.m.PlanErasure(t.Context(), removal.EraseTarget{StreamPrefix: "lost-"}); err != nil {
 		t.Fatal(err)
 	}
-	crashed := w.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: SeededRand()})
+	crashed := files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: SeededRand()})
 	if err := w.m.Close(); err != nil {
 		t.Fatal(err)
 	}

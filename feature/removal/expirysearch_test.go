@@ -25,7 +25,7 @@ const aDay = 24 * time.Hour
 // clockwork is a state machine with a manual clock and a simulated leader that expires streams.
 type clockwork struct {
 	t      Failer
-	fs     *vfs.MemFS
+	fs     vfs.FS
 	m      *Node
 	index  uint64
 	now    time.Duration
