@@ -31,7 +31,7 @@ type newEvent struct {
 type appendArguments struct {
 	As       string      `json:"as"`
 	Events   []newEvent  `json:"events"`
-	LookedAt logPosition `json:"looked_at"`
+	LookedAt marker      `json:"looked_at"`
 	Streams  []string    `json:"streams"`
 	Tags     []string    `json:"tags"`
 	Because  logPosition `json:"because"`
@@ -75,7 +75,7 @@ func (b *toolset) appendEvents(ctx context.Context, args appendArguments) (*answ
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed && !client.IsUnknown(err) {
 		return b.answerConflict(ctx, read)
 	}
-	return answerAppend(&result, events, read.at.log, err)
+	return answerAppend(&result, events, read.at.afterAppend(read.digests(), result.First, result.Last), err)
 }
 
 // newEvents validates the drafts and converts them to events with fresh IDs. If the IDs were derived from the
@@ -153,8 +153,8 @@ func containsJSON(data jsontext.Value) bool {
 }
 
 // answerAppend formats the outcome of an append. A rejection other than a permission error is a normal tool result,
-// because some agent runtimes abort on a tool error.
-func answerAppend(r *client.Result, events []event.Event, log string, err error) (*answer, error) {
+// because some agent runtimes abort on a tool error. next is the looked_at that a successful append returns.
+func answerAppend(r *client.Result, events []event.Event, next marker, err error) (*answer, error) {
 	out := new(answer)
 	if err != nil {
 		var p *client.Problem
@@ -172,7 +172,7 @@ func answerAppend(r *client.Result, events []event.Event, log string, err error)
 	}
 	out.printf("Appended at %s.", at)
 	out.printf("correlation_id: %s", word(events[0].CorrelationID))
-	out.printf("looked_at: %s, for your next append to the same streams.", logPosition{position: r.Last, log: log})
+	out.printf("looked_at: %s, for your next append.", next)
 	return out, nil
 }
 
@@ -229,7 +229,7 @@ func (b *toolset) answerConflict(ctx context.Context, read *lastRead) (*answer, 
 	}
 	options.From = 0
 	if !read.tagged.IsZero() {
-		options.After = read.at.position
+		options.After = read.taggedSeen().position
 		if err := collect(b.c.Events(ctx, event.Filter{Query: read.tagged}, options)); err != nil {
 			return nil, err
 		}
@@ -240,7 +240,7 @@ func (b *toolset) answerConflict(ctx context.Context, read *lastRead) (*answer, 
 	missed = slices.CompactFunc(missed, func(a, b event.Event) bool { return a.Position == b.Position })
 
 	out.printf("Nothing was appended. These events were appended since your last read:")
-	lastShown := read.at.position
+	lastShown := read.at.readPosition
 	for i := range missed {
 		if missed[i].Position > shownThrough.position {
 			break
@@ -255,6 +255,8 @@ func (b *toolset) answerConflict(ctx context.Context, read *lastRead) (*answer, 
 		lastShown = missed[i].Position
 	}
 	out.printf("Review them before you decide whether to append again.")
-	out.looked(shownThrough)
+	next := read.at.advance(read.digests(), shownThrough.position)
+	next.log = shownThrough.log
+	out.printf("looked_at: %s", next)
 	return out, nil
 }

@@ -73,27 +73,31 @@ type logPosition struct {
 
 func (p logPosition) String() string { return strconv.FormatUint(p.position, 10) + "@" + p.log }
 
-// UnmarshalJSON accepts a number as well as a string, because models often send one.
 func (p *logPosition) UnmarshalJSON(b []byte) error {
-	text := event.Digits(string(b))
-	if jsontext.Value(b).Kind() == '"' {
-		if err := json.Unmarshal(b, &text); err != nil {
-			return err
-		}
+	text, err := positionText(b)
+	if err != nil || text == "null" {
+		return err
 	}
-	if text == "null" {
-		return nil
-	}
-	at, err := parsePosition(text)
-	*p = at
+	*p, err = parsePosition(text)
 	return err
 }
 
-// parsePosition parses a logPosition. It ignores a comma and any text after the log ID, which a model may copy from a
-// tool result.
+// positionText accepts a JSON number as well as a string, because models often send one.
+func positionText(b []byte) (text string, err error) {
+	if jsontext.Value(b).Kind() != '"' {
+		return event.Digits(string(b)), nil
+	}
+	err = json.Unmarshal(b, &text)
+	return text, err
+}
+
+// parsePosition parses a logPosition. After the log ID, it ignores the rest of a marker, or a comma and any text that a model
+// may copy from a tool result.
 func parsePosition(text string) (logPosition, error) {
 	digits, log, named := strings.Cut(strings.TrimSpace(text), "@")
-	log, _, _ = strings.Cut(log, ",")
+	if end := strings.IndexAny(log, ",/"); end >= 0 {
+		log = log[:end]
+	}
 	n, err := strconv.ParseUint(digits, 10, 64)
 	if _, known := uuidtext.Parse(log); err != nil || named && !known {
 		return logPosition{}, argumentErrorf("must be a position such as 12@0198c5b2-7f3a-7c11-9d0e-2f4b6a8c1e35, as returned in looked_at")

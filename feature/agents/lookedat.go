@@ -16,10 +16,10 @@ import (
 
 // lastRead is the selection on which an agent bases an append, as of its looked_at.
 type lastRead struct {
-	at       logPosition
+	at       marker
 	versions map[string]uint64 // of each selected stream
 	tagged   event.Query       // zero if the agent named no tags
-	hasBasis bool              // false at position 0, and before cluster version 9
+	hasBasis bool              // false if no stream was seen after position 0, and before cluster version 9
 }
 
 // readOf returns the read that the arguments of append_events describe. It looks for tags only in the streams of the tenant, if
@@ -44,12 +44,13 @@ func (b *toolset) readOf(ctx context.Context, events []event.Event, tenant strin
 	for i := range events {
 		r.versions[events[i].Stream] = 0
 	}
-	if r.at.position == 0 { // AtPosition 0 would read the current state
-		return r, nil
-	}
 
 	for _, stream := range r.streams() {
-		page, err := b.streamPage(ctx, stream, client.ReadOptions{AtPosition: r.at.position, Log: r.at.log, Descending: true, Limit: 1})
+		seen := r.streamSeen(stream)
+		if seen.position == 0 { // AtPosition 0 would read the current state
+			continue
+		}
+		page, err := b.streamPage(ctx, stream, client.ReadOptions{AtPosition: seen.position, Log: seen.log, Descending: true, Limit: 1})
 		if err != nil {
 			return nil, fmt.Errorf("looked_at: %w", err)
 		}
@@ -57,6 +58,30 @@ func (b *toolset) readOf(ctx context.Context, events []event.Event, tenant strin
 		r.hasBasis = page.Basis != "" || page.Stale
 	}
 	return r, nil
+}
+
+// streamSeen returns the position up to which the agent has seen a stream.
+func (r *lastRead) streamSeen(stream string) logPosition {
+	return logPosition{position: r.at.seenThrough(streamDigest(stream)), log: r.at.log}
+}
+
+// taggedSeen is like streamSeen for the tagged events. It requires that the agent named tags.
+func (r *lastRead) taggedSeen() logPosition {
+	return logPosition{position: r.at.seenThrough(tagsDigest(r.tagged.Items[0].Tags)), log: r.at.log}
+}
+
+// isBasis reports whether the cluster can tell if events were erased, deleted or upcast since a position.
+func (r *lastRead) isBasis(seen logPosition) bool { return r.hasBasis && seen.position > 0 }
+
+// digests identifies the streams and the tags of the selection in a marker.
+func (r *lastRead) digests() (all []string) {
+	for _, stream := range r.streams() {
+		all = append(all, streamDigest(stream))
+	}
+	if !r.tagged.IsZero() {
+		all = append(all, tagsDigest(r.tagged.Items[0].Tags))
+	}
+	return all
 }
 
 // streamPage reads one page of a stream, which is empty if the stream does not exist.
@@ -73,9 +98,9 @@ func (r *lastRead) streams() []string { return slices.Sorted(maps.Keys(r.version
 // conditions returns the conditions that the selection is unchanged. Without a basis, they detect only new events.
 func (r *lastRead) conditions() (all []event.Condition) {
 	for _, stream := range r.streams() {
-		switch version := r.versions[stream]; {
-		case r.hasBasis:
-			all = append(all, event.Condition{Kind: event.UnchangedSince, Stream: stream, After: r.at.position, Log: r.at.log})
+		switch version, seen := r.versions[stream], r.streamSeen(stream); {
+		case r.isBasis(seen):
+			all = append(all, event.Condition{Kind: event.UnchangedSince, Stream: stream, After: seen.position, Log: seen.log})
 		case version > 0:
 			all = append(all, event.Condition{Kind: event.StreamAtVersion, Stream: stream, Version: version, Log: r.at.log})
 		default:
@@ -85,11 +110,12 @@ func (r *lastRead) conditions() (all []event.Condition) {
 	if r.tagged.IsZero() {
 		return all
 	}
+	seen := r.taggedSeen()
 	kind := event.NoMatch
-	if r.hasBasis {
+	if r.isBasis(seen) {
 		kind = event.UnchangedSince
 	}
-	return append(all, event.Condition{Kind: kind, Query: r.tagged, After: r.at.position, Log: r.at.log})
+	return append(all, event.Condition{Kind: kind, Query: r.tagged, After: seen.position, Log: seen.log})
 }
 
 // record returns metadata with the selection, as event.MetaDecidedOn describes it.
@@ -108,19 +134,22 @@ func (r *lastRead) record() ([]byte, error) {
 // isRewritten reports whether selected events, including new ones, have changed since the read in a way that a list of new
 // events cannot show.
 func (b *toolset) isRewritten(ctx context.Context, r *lastRead) (bool, error) {
-	if !r.hasBasis {
-		return false, nil
+	since := func(seen logPosition) client.ReadOptions {
+		return client.ReadOptions{Basis: seen.String(), Descending: true, Limit: 1}
 	}
-	options := client.ReadOptions{Basis: r.at.String(), Descending: true, Limit: 1}
 	for _, stream := range r.streams() {
-		page, err := b.streamPage(ctx, stream, options)
+		seen := r.streamSeen(stream)
+		if !r.isBasis(seen) {
+			continue
+		}
+		page, err := b.streamPage(ctx, stream, since(seen))
 		if err != nil || page.Stale {
 			return page.Stale, err
 		}
 	}
-	if r.tagged.IsZero() {
+	if r.tagged.IsZero() || !r.isBasis(r.taggedSeen()) {
 		return false, nil
 	}
-	page, err := b.c.Events(ctx, event.Filter{Query: r.tagged}, options)
+	page, err := b.c.Events(ctx, event.Filter{Query: r.tagged}, since(r.taggedSeen()))
 	return page.Stale, err
 }

@@ -66,3 +66,69 @@ func TestAppend_AfterErasure(t *testing.T) {
 		}
 	}
 }
+
+func TestAppend_AdvancesOnlyItsSources(t *testing.T) {
+	n := node(t)
+	a := overHTTP(t, n, "?append=task-*")
+	claim := func(stream, answer string) string {
+		t.Helper()
+		return a.ask("append_events", arguments{
+			"as": "ada", "looked_at": value(t, answer, "looked_at"), "events": []arguments{{"stream": stream, "type": "Claimed"}},
+		})
+	}
+	for _, stream := range []string{"task-1", "task-2", "task-3"} {
+		n.Add(event.Event{Stream: stream, Type: "Added"})
+	}
+	read := a.ask("find_events", arguments{"stream": "task-*"})
+	n.Add(event.Event{Stream: "task-2", Type: "ClaimedByBob"})
+	n.Add(event.Event{Stream: "task-1", Type: "ClaimedByCy"})
+
+	conflict := claim("task-1", read)
+	wantText(t, conflict, "Nothing was appended", "ClaimedByCy")
+	wantText(t, claim("task-2", conflict), "Nothing was appended", "ClaimedByBob")
+
+	appended := claim("task-3", conflict)
+	wantText(t, appended, "Appended at")
+	wantText(t, claim("task-2", appended), "Nothing was appended", "ClaimedByBob")
+
+	// What an earlier result has shown, including the agent's own events, causes no second conflict.
+	appended = claim("task-1", appended)
+	wantText(t, appended, "Appended at")
+	appended = claim("task-3", appended)
+	wantText(t, appended, "Appended at")
+	wantText(t, a.ask("find_events", arguments{"after": value(t, appended, "looked_at")}), "No such event")
+}
+
+func TestMarker_IsBounded(t *testing.T) {
+	m := marker{logPosition: logPosition{position: 5, log: event.NewID()}, readPosition: 5}
+	for i := range uint64(100) {
+		var err error
+		m, err = parseMarker(m.afterAppend([]string{streamDigest(fmt.Sprint("task-", i))}, 10+i, 10+i).String() + ", for your next append.")
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	newest, forgotten := m.seenThrough(streamDigest("task-99")), m.seenThrough(streamDigest("task-0"))
+	if len(m.advanced) != maxOlderSources+1 || newest != 109 || forgotten != 5 {
+		t.Errorf("got %s, which has task-99 at %d and task-0 at %d; want 109 and 5", m, newest, forgotten)
+	}
+}
+
+func TestSettle_AdvancesOnlyUnchangedStreams(t *testing.T) {
+	for _, withdrawn := range []bool{false, true} {
+		n := board(t, nodeAt(t, func() int64 { return 1 << 60 }), "task-1")
+		a := overHTTP(t, n, "?append=task-*")
+		work := a.ask("take_work", arguments{"as": "ada", "group": "agents"})
+		want := "Appended at"
+		if withdrawn {
+			n.Add(event.Event{Stream: "task-1", Type: "Withdrawn"})
+			want = "Withdrawn"
+		}
+		settled := a.ask("settle_work", arguments{
+			"as": "ada", "delivery": value(t, work, "delivery"), "result": "done", "events": []arguments{{"stream": "task-1", "type": "Planned"}},
+		})
+		wantText(t, a.ask("append_events", arguments{
+			"as": "ada", "looked_at": value(t, settled, "looked_at"), "events": []arguments{{"stream": "task-1", "type": "Done"}},
+		}), want)
+	}
+}

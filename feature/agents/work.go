@@ -199,11 +199,34 @@ func (b *toolset) answerWork(ctx context.Context, d *client.Delivery, a *settleA
 	if client.IsLeaseLost(err) || client.IsAlreadySettled(err) {
 		return nil, err
 	}
-	out, failed := answerAppend(&r, events, d.Log, err)
+	var next marker
+	if err == nil {
+		next = b.markerAfterWork(ctx, d, events, &r)
+	}
+	out, failed := answerAppend(&r, events, next, err)
 	if failed == nil && err != nil {
 		failed = errRefused
 	}
 	return out, failed
+}
+
+// markerAfterWork returns the looked_at of an agent that has answered a delivery with events. That append has no conditions,
+// so it advances only the streams in which nobody else has appended since the delivered event.
+func (b *toolset) markerAfterWork(ctx context.Context, d *client.Delivery, events []event.Event, r *client.Result) marker {
+	delivered := marker{logPosition: logPosition{position: d.Event.Position, log: d.Log}, readPosition: d.Event.Position}
+	var digests []string
+	for i := range events {
+		stream := events[i].Stream
+		if slices.Contains(digests, streamDigest(stream)) {
+			continue
+		}
+		before, err := b.streamPage(ctx, stream, client.ReadOptions{AtPosition: r.First - 1, Log: d.Log, Descending: true, Limit: 1})
+		// If the stream cannot be read, it does not advance, and the next append to it reports the cause.
+		if err == nil && (len(before.Events) == 0 || before.Events[0].Position <= d.Event.Position) {
+			digests = append(digests, streamDigest(stream))
+		}
+	}
+	return delivered.afterAppend(digests, r.First, r.Last)
 }
 
 // answerLeaseLost returns the tool result for a delivery whose lease was lost or that is already settled.
