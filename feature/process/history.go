@@ -176,6 +176,11 @@ func (h *history) extend(ctx context.Context, log Reader, fresh []event.Event) e
 	return nil
 }
 
+// An import gives events new positions, but a history still refers to the positions in the exported log.
+const importedReason = "its history was imported, and refers to positions in another log. Open or restore a backup instead of an export"
+
+var errImported = park("the workflow cannot continue, because " + importedReason)
+
 // begin initializes h from first, the workflow's Begun event.
 func (h *history) begin(ctx context.Context, log Reader, first *event.Event, begins string) error {
 	if first.Erased {
@@ -209,7 +214,10 @@ func (h *history) begin(ctx context.Context, log Reader, first *event.Event, beg
 		return err
 	}
 	errNoStart := park("the event with which %s began was deleted, or is no %s", h.stream, begins)
+	isOtherEvent := start != nil && !deleted && !start.Erased && !slices.Contains(start.Tags, h.tag)
 	switch {
+	case isOtherEvent || begun.After >= first.Position:
+		return errImported
 	case start == nil || !slices.Contains(start.Tags, h.tag):
 		return errNoStart
 	case deleted:

@@ -351,3 +351,10 @@ func TestRerun_NeedsItsHistory(t *testing.T) {
 		}
 	}
 }
+
+func TestRerun_ImportedHistory(t *testing.T) {
+	w := failedWorld(t, reservePayShip)
+	// After an import, the position at which the workflow began holds the start of another one.
+	w.Log[slices.IndexFunc(w.Log, func(e event.Event) bool { return e.Type == "Placed" })].Tags = []string{"order:2"}
+	w.rejectsRerun(undoesReserve, "its history was imported")
+}

@@ -84,6 +84,8 @@ func (c *command) readFailedRun() (*history, error) {
 	switch {
 	case err != nil && !errors.As(err, new(*leave)):
 		return nil, err
+	case errors.Is(err, errImported):
+		return nil, c.refuse("cannot be rerun, because " + importedReason)
 	case err != nil, h.damage != nil, slices.ContainsFunc(h.outcomes, lacksEvent):
 		return nil, errIncomplete
 	}
