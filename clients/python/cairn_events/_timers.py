@@ -56,8 +56,10 @@ class Timers(Appends):
 
         unless and no_later_events are as in NewTimer.
 
-        If the outcome is unknown, repeat it with the same key: then there is one timer. After it has ended,
-        the error is AlreadySettled. Reusing the key with a different date raises IdReused: see reschedule_timer.
+        If the outcome is unknown, repeat it with the same key: then there is one timer. A repetition sets nothing, also
+        if that timer has fired, so each tick of a reminder needs its own key. If the timer was cancelled, or ended
+        and the call is not a repetition, the error is AlreadySettled.
+        Reusing the key with a different date raises IdReused: see reschedule_timer.
         A retry that computes now + delay again is an exception: if the new date is not earlier, and the delay is within one
         minute of the first call's, the result is the existing timer with its original date."""
         timer = _timer(when, stream, events, conditions_of(stream, version, exists, conditions), no_later_events, unless)
