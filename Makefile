@@ -46,7 +46,7 @@ RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/
 	./jepsen-lite/disk ./jepsen-lite/workload
 
 .DEFAULT_GOAL := help
-.PHONY: help build install dist image run test soak modules race generate lint lint-source lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage sim torture kubernetes check clean
+.PHONY: help build install dist site image run test soak modules race generate lint lint-source lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage sim torture kubernetes check clean
 
 help: ## show this list
 	@echo 'make TARGET'
@@ -66,6 +66,9 @@ install: build ## install binaries, man pages and completions under PREFIX (defa
 
 dist: ## build archives, Debian packages and checksums in dist/ (TARGETS=linux/amd64 for one platform)
 	GOTOOLCHAIN=$$(scripts/toolchain.sh release) && cd deploy/packaging && go run . -version '$(VERSION)' -time "$$(git log -1 --format=%ct 2>/dev/null || date +%s)" $(if $(TARGETS),-targets '$(TARGETS)')
+
+site: ## build the manual as a searchable site in bin/site, and check its links (needs MkDocs)
+	@scripts/site.sh
 
 image: ## build the container image cairn, with docker
 	docker build -t cairn --build-arg 'VERSION=$(VERSION)' .
