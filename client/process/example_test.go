@@ -48,7 +48,7 @@ func ExampleTest() {
 }
 
 func expire(p *process.Process) error {
-	if p.WaitFor(15*time.Minute, "HoldPaid") != nil {
+	if p.Named("payment").WaitFor(15*time.Minute, "HoldPaid") != nil {
 		return nil
 	}
 	_, err := process.Decide(p, "HoldChecked", client.Decider[bool]{

@@ -21,6 +21,7 @@ var released = []string{
 	"watch.md#cairnarchivebehind", "watch.md#cairnslow", "watch.md#cairntokenexpires", "deletion.md", "import.md", "schemas.md", "security.md",
 	"deploy.md#more-nodes-or-fewer", "performance.md#a-slow-node", "projections.md#when-something-fails", "recovery.md#a-disk-is-full",
 	"recovery.md#a-disk-was-rolled-back", "recovery.md#damaged-data", "recovery.md#lost-a-disk", "recovery.md#two-clusters-met",
+	"patterns.md#long-streams", "http.md#positions-after-a-restore",
 }
 
 // Every page exists that a release, or a current message, setting or comment, refers to.

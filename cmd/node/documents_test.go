@@ -141,6 +141,7 @@ type page struct {
 var (
 	fence      = regexp.MustCompile("(?ms)^( *)```([a-z]*)\n(.*?)^ *```$")
 	shownFile  = regexp.MustCompile(`^(?:#|//) ([a-z0-9._-]+\.(?:yaml|json|py|mjs))\n`)
+	inFolder   = regexp.MustCompile(`^# (definitions/[A-Za-z0-9/_-]+\.yaml)\n`)
 	aCommand   = regexp.MustCompile(`(?m)^(bin/)?(cairn|cairn-node|curl) [^:]`)
 	answered   = regexp.MustCompile(`(?m)^    (cairn: .*)$`)
 	shownEvent = regexp.MustCompile(`(?m)Z  +(\w+)  +(\{.*\})$`) // the type and data in a row of 'cairn read'
@@ -157,11 +158,16 @@ func readPage(t *testing.T, name, text string) *page {
 		p.said = append(p.said, `"type":"`+m[1]+`"`, `"data":`+m[2]) // without a terminal, the output is JSON
 	}
 	skipped := false // another test covers the previous shell block
+	// A definition is saved where the page shows it, so that an earlier 'cairn apply' does not find it.
+	var saving strings.Builder
 	for _, m := range fence.FindAllStringSubmatch(text, -1) {
 		indent, kind, block := m[1], m[2], m[3]
 		block = strings.TrimPrefix(strings.ReplaceAll("\n"+block, "\n"+indent, "\n"), "\n")
 		if file := shownFile.FindStringSubmatch(block); file != nil {
 			p.files[file[1]] = block
+		}
+		if file := inFolder.FindStringSubmatch(block); file != nil {
+			fmt.Fprintf(&saving, "mkdir -p %s\ncat >%s <<'END'\n%sEND\n", filepath.Dir(file[1]), file[1], block)
 		}
 		if kind == "text" && name == "start.md" && !skipped { // what the first program prints
 			p.said = append(p.said, strings.TrimSuffix(block, "\n"))
@@ -179,6 +185,8 @@ func readPage(t *testing.T, name, text string) *page {
 			continue
 		}
 		skipped = false
+		p.lines.WriteString(saving.String())
+		saving.Reset()
 		p.lines.WriteString(strings.ReplaceAll(block, "bin/cairn", "cairn"))
 		p.refused += strings.Count(block, saysRefuse)
 	}

@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 from cairn_events import AsyncCairn, Event, OutcomeUnknown, Unavailable
 from cairn_events.errors import NotFound
 from fastapi import FastAPI, HTTPException, Request
-from pydantic import BaseModel, Field, NonNegativeInt
+from pydantic import BaseModel, Field
 
 SEATS = 20
 
@@ -39,15 +39,15 @@ async def book(request: Request, course: int, student: int, booking: Booking) ->
 
     cairn: AsyncCairn = request.state.cairn
     try:
-        decision = await cairn.decide(f"course-{course}", begin=set, fold=fold, decide=decide)
+        await cairn.decide(f"course-{course}", begin=set, fold=fold, decide=decide)
     except (OutcomeUnknown, Unavailable) as error:
         raise HTTPException(503, "repeat the request") from error
-    return {"position": decision.position}
+    return {"course": course, "student": student}
 
 
 @app.get("/courses/{course}/students")
-async def bookings(request: Request, course: int, position: NonNegativeInt = 0) -> list[Booking]:
-    events = request.state.cairn.read(f"course-{course}", local=position > 0, min_position=position)
+async def bookings(request: Request, course: int) -> list[Booking]:
+    events = request.state.cairn.read(f"course-{course}")
     try:
         return [Booking.model_validate(event.data) async for event in events if not event.erased]
     except NotFound:

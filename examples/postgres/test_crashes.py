@@ -133,9 +133,8 @@ class Crashes(unittest.TestCase):
         erased, *others = [student for student, status in enumerate(statuses) if status == 200]
         self.cairn.erase(tag=f"student:{erased}", reason="test")
         self.assertEqual(409, book(99)[0])
-        position = book(others[0])[1]["position"]  # an empty decision
-        self.assertGreater(position, self.cairn.event_at("course-1", 20).position)
-        self.assertCountEqual([{"name": f"Student {student}"} for student in others], call("GET", f"/courses/1/students?position={position}")[1])
+        self.assertEqual((200, {"course": 1, "student": others[0]}), book(others[0]))  # an empty decision
+        self.assertCountEqual([{"name": f"Student {student}"} for student in others], call("GET", "/courses/1/students")[1])
 
 
 if __name__ == "__main__":

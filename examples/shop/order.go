@@ -45,7 +45,7 @@ func (s *shop) fulfil(p *process.Process) error {
 	}
 	process.OnFailure(p, "DepositRefunded", s.ask("refund "+deposit, order.Total/10))
 
-	switch paid := p.WaitFor(s.wait, "PaymentReceived", "OrderCancelled"); {
+	switch paid := p.Named("payment").WaitFor(s.wait, "PaymentReceived", "OrderCancelled"); {
 	case paid == nil:
 		return process.Failure("not paid in time")
 	case paid.Type == "OrderCancelled":

@@ -42,10 +42,10 @@ func TestFirstProgram(t *testing.T) {
 		}
 		return string(out)
 	}
-	if err := os.Mkdir(program, 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Join(program, "definitions", "projections"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"main.go": block(section, "go", 0), "account.yaml": block(rule, "yaml", 0)} {
+	for name, text := range map[string]string{"main.go": block(section, "go", 0), "definitions/projections/account.yaml": block(rule, "yaml", 0)} {
 		if err := os.WriteFile(filepath.Join(program, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -19,8 +19,10 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// This is the code in docs/patterns.md. TestPatterns checks that each piece of code on that page is in
-// this file, where it is compiled.
+// This is the code in the pages of the manual that patternPages lists. TestPatterns checks that each piece of code on those
+// pages is in this file, where it is compiled.
+
+var patternPages = []string{"decisions.md", "subscriptions.md", "consumer-groups.md", "timers.md", "corrections.md", "alternatives.md"}
 
 type account struct{ Balance int }
 
@@ -87,11 +89,13 @@ func TestPatterns_PlaceHold(t *testing.T) {
 	cairntest.Given(t, hold, placed).ThenEvents()
 }
 
-func confirm(ctx context.Context, c *client.Client) error {
+func defineMailer(ctx context.Context, c *client.Client) error {
 	placed := client.GroupDefinition{Match: []byte(`{"types":["OrderPlaced"]}`)}
-	if _, err := c.DefineGroup(ctx, "mailer", placed); err != nil {
-		return err
-	}
+	_, err := c.DefineGroup(ctx, "mailer", placed)
+	return err
+}
+
+func confirm(ctx context.Context, c *client.Client) error {
 	return c.Work(ctx, "mailer", func(ctx context.Context, d *client.Delivery) error {
 		_, err := c.Append(ctx, "mail-"+d.Event.Stream, []event.Event{{Type: "ConfirmationRequested"}}, client.Settles(d))
 		return err
@@ -209,6 +213,9 @@ func TestPatterns_ShareTheWork(t *testing.T) {
 	}
 	for round := range 2 {
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		if err := defineMailer(ctx, c); err != nil {
+			t.Fatal(err)
+		}
 		var workers sync.WaitGroup
 		for range 2 {
 			workers.Go(func() {
@@ -217,7 +224,7 @@ func TestPatterns_ShareTheWork(t *testing.T) {
 				}
 			})
 		}
-		for len(s.Requests("/lease")) < 2*(round+1) { // the group receives only events that follow its definition
+		for len(s.Requests("/lease")) < 2*(round+1) {
 			time.Sleep(time.Millisecond)
 		}
 		for i := range orders {
@@ -270,9 +277,9 @@ func TestPatterns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile("../../../docs/patterns.md")
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, page := range patternPages {
+		text = append(text, must(os.ReadFile("../../../docs/"+page))...)
 	}
 	forgetting, err := os.ReadFile("../../../examples/readmodel/README.md")
 	if err != nil {
@@ -287,11 +294,11 @@ func TestPatterns(t *testing.T) {
 		}
 		code, _, _ := strings.Cut(part, "```")
 		if blocks++; !strings.Contains(string(here), code) {
-			t.Errorf("this code of docs/patterns.md is not compiled:\n%s", code)
+			t.Errorf("this code of the manual is not compiled:\n%s", code)
 		}
 	}
-	if blocks < 6 {
-		t.Errorf("%d pieces of code were found in docs/patterns.md", blocks)
+	if blocks < 8 {
+		t.Errorf("%d pieces of code were found in the manual", blocks)
 	}
 	// The Python and TypeScript tests run their examples directly from the page.
 	for language, file := range map[string]string{

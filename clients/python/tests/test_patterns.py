@@ -1,4 +1,4 @@
-"""Code of docs/patterns.md and examples/readmodel/README.md that needs a program around it."""
+"""Code of the manual and examples/readmodel/README.md that needs a program around it."""
 
 import sqlite3
 import unittest
@@ -43,7 +43,7 @@ class Patterns(unittest.TestCase):
         self.assertEqual([("Ben",)], names.execute("SELECT name FROM names").fetchall())
 
     def test_a_decision_fails_on_erased_data(self) -> None:
-        page = (CASES.parents[1] / "docs/patterns.md").read_text()
+        page = (CASES.parents[1] / "docs/decisions.md").read_text()
         example = page[page.index("def fold("):].partition("```")[0]
         self.cairn.append("account-7", [Event("FundsDeposited", {"amount": 100}), Event("FundsWithdrawn", {"amount": 100}, tags=["gone"])])
         self.cairn.request("POST", "/v1/erasures", {"tag": "gone", "reason": "asked for"})

@@ -10,6 +10,8 @@ from typing import Any
 from cairn_events import Cairn, Event, Step
 from tests.proxy import CASES, Proxy, need_cairn
 
+GUIDES = ("decisions.md", "subscriptions.md", "consumer-groups.md", "timers.md", "corrections.md", "alternatives.md")
+
 
 class Enough(BaseException):
     pass
@@ -40,14 +42,17 @@ class Readme(unittest.TestCase):
         with Cairn(node) as cairn:
             cairn.append("order-1", [Event("Placed"), Event("Paid"), Event("Sent")])
             cairn.define_group("fulfil", {"match": {"types": ["OrderPlaced", "fulfil.Woken", "PaymentReceived"]}, "key": "tag:order", "start": "beginning"})
+            cairn.define_group("mailer", {"match": {"category": "order"}, "start": "beginning"})
             cairn.append("shop", [Event("OrderPlaced", tags=["order:7"]), Event("PaymentReceived", tags=["order:7"])])
+        readme = (Path(__file__).parents[1] / "README.md").read_text()
+        guides = "".join((CASES.parents[1] / "docs" / name).read_text() for name in GUIDES)
         before = os.getcwd()
         with tempfile.TemporaryDirectory() as folder:
             os.chdir(folder)
             try:
-                for page in (Path(__file__).parents[1] / "README.md", CASES.parents[1] / "docs/patterns.md"):
+                for page, text in (("README.md", readme), ("the guides", guides)):
                     names: dict[str, Any] = {"index": take, "mail": take, "charge": str, "refund": print, "ship": ship}
-                    for block in re.findall(r"```python\n(.*?)```", page.read_text(), re.DOTALL):
+                    for block in re.findall(r"```python\n(.*?)```", text, re.DOTALL):
                         if block in Path(__file__).with_name("test_patterns.py").read_text():
                             continue
                         with self.subTest(block):
@@ -57,7 +62,7 @@ class Readme(unittest.TestCase):
                                 seen.append(Event("end"))
                             except Shipped:
                                 pass
-                    if page.name == "patterns.md":
+                    if text is guides:
                         with self.assertRaisesRegex(ValueError, "not enough money"):
                             names["cairn"].decide("account-9", begin=0, fold=names["fold"], decide=names["withdraw"])
                     else:

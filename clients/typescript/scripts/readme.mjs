@@ -1,9 +1,11 @@
-// Writes test/readme.ts, the code of README.md and docs/patterns.md as a terminating program,
+// Writes test/readme.ts, the code of README.md and the manual's guides as a terminating program,
 // and test/page.ts, graphs of docs/agents.md.
 import { readFile, writeFile } from "node:fs/promises";
 
 const text = await readFile(new URL("../README.md", import.meta.url), "utf8");
-const patterns = await readFile(new URL("../../../docs/patterns.md", import.meta.url), "utf8");
+const guides = ["decisions", "subscriptions", "consumer-groups", "timers", "corrections", "alternatives"];
+const readGuide = (name) => readFile(new URL(`../../../docs/${name}.md`, import.meta.url), "utf8");
+const patterns = (await Promise.all(guides.map(readGuide))).join("");
 const elsewhere = await readFile(new URL("../test/patterns.test.ts", import.meta.url), "utf8");
 const blocks = [...(text + patterns).matchAll(/```ts\n(.*?)```/gs)]
   .map(([, code]) => code)
@@ -36,6 +38,7 @@ const refund = async (_deposit: string, _key: string) => undefined;
 const ship = async (_deposit: string, _key: string) => stop.abort(end);
 const types = ["OrderPlaced", "PaymentReceived", "fulfil.Woken"];
 await cairn.defineGroup("fulfil", { match: { types }, key: "tag:order", start: "beginning" });
+await cairn.defineGroup("mailer", { match: { category: "order" }, start: "beginning" });
 await cairn.append("account-0", { type: "FundsDeposited", data: { amount: 1 } });
 await cairn.erase({ stream: "account-0", reason: "test" });
 ${reading}

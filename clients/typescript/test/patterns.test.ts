@@ -1,4 +1,4 @@
-// The examples of docs/patterns.md and examples/readmodel/README.md that need a test fixture.
+// The examples of the manual and examples/readmodel/README.md that need a test fixture.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Cairn, Erased, type Recorded, reactionId } from "cairn-events";

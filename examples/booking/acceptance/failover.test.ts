@@ -27,8 +27,8 @@ test("killing the leader loses no booking and books no slot twice", async (t) =>
     );
     acknowledged.push(`${slot} ${streamOf(id)}`);
     if (acknowledged.length === slots.length / 3) process.kill(leader, "SIGKILL");
-    for (const { body } of replies) {
-      const read = await send("GET", `${services[0]}/bookings/${id}?position=${body.position}`);
+    for (const service of services) {
+      const read = await send("GET", `${service}/bookings/${id}`);
       assert.equal(read.body.slot, slot, JSON.stringify(read));
     }
   }

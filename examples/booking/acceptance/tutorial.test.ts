@@ -18,7 +18,7 @@ test("the tutorial's excerpts are identical to the source", () => {
 
 test("the tutorial's commands print what it shows", async (t) => {
   const service = await startService(t);
-  const masked = (text: string) => text.replace(/"(position|erasure)":"[^"]+"/g, "$1");
+  const masked = (text: string) => text.replace(/"erasure":"[^"]+"/g, "erasure");
   // scripts/booking.sh has already performed the setup, which is the block with npm commands.
   const blocks = [...page.matchAll(/```sh\n(.*?)```\n(?:\n```text\n(.*?)```)?/gs)].filter(
     ([text]) => !/^npm /m.test(text),
@@ -54,6 +54,5 @@ test("invalid input is rejected", async (t) => {
     assert.equal((await send("PUT", url, { ...valid, ...change })).status, 400, JSON.stringify(change));
   }
   assert.equal((await send("POST", `${url}/moves`, valid)).status, 400);
-  assert.equal((await send("GET", `${url}?position=soon`)).status, 400);
   assert.equal((await send("GET", url)).status, 404);
 });

@@ -1,6 +1,6 @@
 // The business rules. They do no I/O, so their tests need no cluster.
 import { isDeepStrictEqual } from "node:util";
-import type { DecisionModel, Erasable, NewEvent } from "cairn-events";
+import type { DecisionModel, Erasable, NewEvent, TimerChange } from "cairn-events";
 import { Refusal } from "./refusal.js";
 
 export type Details = { patient: string; name: string; slot: string };
@@ -8,8 +8,9 @@ export type Booked = { type: "AppointmentBooked"; data: Details };
 export type Moved = { type: "AppointmentMoved"; data: { slot: string } };
 export type ReminderDue = { type: "ReminderDue"; data: { slot: string } };
 export type BookingEvent = Erasable<Booked | Moved | ReminderDue>;
+type Writes = (NewEvent<BookingEvent> | TimerChange)[];
 
-interface State {
+export interface State {
   /** The request that created this booking. */
   original?: Details;
   /** The target slot of each move of this booking, by idempotency key, oldest first. */
@@ -43,19 +44,19 @@ export function boundary(id: string, slot: string): DecisionModel<BookingEvent, 
 
 /** Creates a booking. Repeating the request changes nothing. */
 export function book(details: Details) {
-  return (state: State): NewEvent<BookingEvent>[] => {
+  return (state: State): Writes => {
     if (state.erased) throw new Refusal(410, "the booking was erased");
     if (isDeepStrictEqual(state.original, details)) return [];
     if (state.original) throw new Refusal(422, "another booking has this ID; use a new one");
     if (state.holders.size > 0) throw new Refusal(409, "the slot is taken; choose another one");
     const tags = [`patient:${details.patient}`, `slot:${details.slot}`];
-    return [{ type: "AppointmentBooked", data: details, tags }];
+    return [{ type: "AppointmentBooked", data: details, tags }, reminder(details.patient, details.slot)];
   };
 }
 
 /** Moves a booking to another slot. Repeating the request with the same key changes nothing. */
 export function move(slot: string, key: string) {
-  return (state: State): NewEvent<BookingEvent>[] => {
+  return (state: State): Writes => {
     if (state.erased) throw new Refusal(410, "the booking was erased");
     if (!state.original) throw new Refusal(404, "no such booking");
     if (state.moves.get(key) === slot) return [];
@@ -64,6 +65,14 @@ export function move(slot: string, key: string) {
     const from = [...state.moves.values()].at(-1) ?? state.original.slot;
     if (from === slot) throw new Refusal(409, "the booking already has this slot");
     const tags = [`patient:${state.original.patient}`, `slot:${from}`, `slot:${slot}`];
-    return [{ type: "AppointmentMoved", id: key, data: { slot }, tags }];
+    return [{ type: "AppointmentMoved", id: key, data: { slot }, tags }, reminder(state.original.patient, slot)];
   };
+}
+
+const day = 24 * 60 * 60 * 1000;
+
+/** Returns a timer for one day before the appointment. A later move stops it. */
+function reminder(patient: string, slot: string): TimerChange {
+  const due: NewEvent<ReminderDue> = { type: "ReminderDue", data: { slot }, tags: [`patient:${patient}`] };
+  return { timer: { when: new Date(Date.parse(slot) - day), events: due, unless: { type: "AppointmentMoved" } } };
 }

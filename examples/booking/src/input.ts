@@ -35,9 +35,3 @@ export function parseSlot(value: unknown): string {
   }
   throw new Refusal(400, "slot must be a full hour in UTC, such as 2035-03-05T09:00Z");
 }
-
-/** A position is a number, optionally followed by the ID of its log. */
-export function parsePosition(value: string): string {
-  if (/^\d{1,15}(@[0-9a-f-]{36})?$/.test(value)) return value;
-  throw new Refusal(400, "position must be a value that a write returned");
-}

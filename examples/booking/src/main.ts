@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Cairn } from "cairn-events";
-import type { Booked, Moved } from "./booking.js";
-import { scheduleReminder } from "./reminders.js";
+import type { ReminderDue } from "./booking.js";
+import { sendReminder } from "./reminders.js";
 import { errorReply, route } from "./routes.js";
 
 const cairn = new Cairn();
@@ -19,7 +19,7 @@ await once(server.listen(Number(process.env.PORT ?? 3000), "127.0.0.1"), "listen
 console.log(`listening on http://127.0.0.1:${(server.address() as AddressInfo).port}`);
 
 try {
-  await cairn.work<Booked | Moved>("reminders", (event) => scheduleReminder(cairn, event), {
+  await cairn.work<ReminderDue>("reminders", sendReminder, {
     parallel: 8,
     signal: shutdown.signal,
     failed: (event, error) => console.error(`reminder for ${event.stream}:`, error),

@@ -1,7 +1,6 @@
 // Translates HTTP requests into calls of the Cairn client, and errors into HTTP statuses.
 import type { IncomingMessage } from "node:http";
 import {
-  BeyondEnd,
   type Cairn,
   type Decision,
   InvalidRequest,
@@ -10,8 +9,8 @@ import {
   ProjectionBuilding,
   Unavailable,
 } from "cairn-events";
-import { book, boundary, move, streamOf } from "./booking.js";
-import { parseId, parseName, parsePosition, parseSlot, readBody } from "./input.js";
+import { type BookingEvent, book, boundary, move, type State, streamOf } from "./booking.js";
+import { parseId, parseName, parseSlot, readBody } from "./input.js";
 import { Refusal } from "./refusal.js";
 
 /** A row of the projection in definitions/projections/bookings.yaml. */
@@ -27,7 +26,7 @@ export async function route(cairn: Cairn, request: IncomingMessage): Promise<Rep
     case "POST /bookings/:id/moves":
       return postMove(cairn, parseId(id, "the booking ID"), request);
     case "GET /bookings/:id":
-      return getBooking(cairn, parseId(id, "the booking ID"), url.searchParams.get("position"));
+      return getBooking(cairn, parseId(id, "the booking ID"));
     case "DELETE /patients/:id":
       return deletePatient(cairn, parseId(id, "the patient ID"));
     default:
@@ -38,25 +37,24 @@ export async function route(cairn: Cairn, request: IncomingMessage): Promise<Rep
 async function putBooking(cairn: Cairn, id: string, request: IncomingMessage): Promise<Reply> {
   const body = await readBody(request);
   const details = { patient: parseId(body.patient, "patient"), name: parseName(body.name), slot: parseSlot(body.slot) };
-  const decision = await cairn.decide({ ...boundary(id, details.slot), decide: book(details) });
-  return acknowledge(decision);
+  const decision = await cairn.decide<BookingEvent, State>({ ...boundary(id, details.slot), decide: book(details) });
+  return acknowledge(decision, details.slot);
 }
 
 async function postMove(cairn: Cairn, id: string, request: IncomingMessage): Promise<Reply> {
   const key = parseId(request.headers["idempotency-key"], "the Idempotency-Key header");
   const slot = parseSlot((await readBody(request)).slot);
-  const decision = await cairn.decide({ ...boundary(id, slot), decide: move(slot, key) });
-  return acknowledge(decision);
+  const decision = await cairn.decide<BookingEvent, State>({ ...boundary(id, slot), decide: move(slot, key) });
+  return acknowledge(decision, slot);
 }
 
-/** Returns a log position that includes the write, even if an earlier attempt made it. */
-function acknowledge({ appended, position }: Decision<unknown>): Reply {
-  return { status: appended ? 201 : 200, body: { position: String(position) } };
+/** Returns 200 instead of 201 if an earlier attempt has made the change. */
+function acknowledge({ appended }: Decision<unknown>, slot: string): Reply {
+  return { status: appended ? 201 : 200, body: { slot } };
 }
 
-async function getBooking(cairn: Cairn, id: string, position: string | null): Promise<Reply> {
-  const consistency = position ? { local: true, minPosition: parsePosition(position) } : {};
-  const row = await cairn.row<BookingRow>("bookings", streamOf(id), consistency);
+async function getBooking(cairn: Cairn, id: string): Promise<Reply> {
+  const row = await cairn.row<BookingRow>("bookings", streamOf(id));
   if (row.failed) throw new Error(`the row of booking ${id} is out of date: ${row.failed.reason}`);
   return { status: 200, body: row.state };
 }
@@ -70,7 +68,7 @@ export function errorReply(error: unknown): Reply {
   const reply = (status: number, message: string) => ({ status, body: { error: message } });
   if (error instanceof Refusal) return reply(error.status, error.message);
   if (error instanceof NotFound) return reply(404, error.message);
-  if (error instanceof InvalidRequest || error instanceof BeyondEnd) return reply(400, error.message);
+  if (error instanceof InvalidRequest) return reply(400, error.message);
   console.error(error);
   if (error instanceof Unavailable || error instanceof OutcomeUnknown || error instanceof ProjectionBuilding) {
     return reply(503, "temporarily unavailable; send the same request again");

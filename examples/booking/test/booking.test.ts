@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import type { NewEvent } from "cairn-events";
+import type { NewEvent, TimerChange } from "cairn-events";
 import { erased, given } from "cairn-events/testing";
 import { type BookingEvent, book, boundary, type Details, move } from "../src/booking.js";
 
@@ -18,6 +18,11 @@ function adaMoved(key: string, from: string, slot: string): NewEvent<BookingEven
   return { stream: "booking-1", type: "AppointmentMoved", id: key, data: { slot }, tags };
 }
 
+function reminder(patient: string, slot: string, when: string): TimerChange {
+  const events = { type: "ReminderDue", data: { slot }, tags: [`patient:${patient}`] };
+  return { timer: { when: new Date(when), events, unless: { type: "AppointmentMoved" } } };
+}
+
 test("a slot cannot be booked twice", () =>
   given(boundary("2", nine), [booked("1", ada)])
     .when(book(ben))
@@ -26,7 +31,7 @@ test("a slot cannot be booked twice", () =>
 test("a move frees the old slot", () =>
   given(boundary("2", nine), [booked("1", ada), adaMoved("a", nine, ten)])
     .when(book(ben))
-    .thenEvents([booked("2", ben)]));
+    .thenEvents([booked("2", ben), reminder("8", nine, "2035-03-04T09:00Z")]));
 
 test("a move takes the new slot", () =>
   given(boundary("2", ten), [booked("1", ada), adaMoved("a", nine, ten), booked("2", ben)])
@@ -36,7 +41,7 @@ test("a move takes the new slot", () =>
 test("a move is tagged with the current slot and the new one", () =>
   given(boundary("1", nine), [booked("1", ada), adaMoved("a", nine, ten)])
     .when(move(nine, "b"))
-    .thenEvents([adaMoved("b", ten, nine)]));
+    .thenEvents([adaMoved("b", ten, nine), reminder("7", nine, "2035-03-04T09:00Z")]));
 
 test("a repeated booking appends nothing", () =>
   given(boundary("1", nine), [booked("1", ada)])
@@ -56,7 +61,7 @@ test("a late retry does not undo a newer move", () =>
 test("an erasure frees the slot", () =>
   given(boundary("2", nine), [erased(booked("1", ada))])
     .when(book(ben))
-    .thenEvents([booked("2", ben)]));
+    .thenEvents([booked("2", ben), reminder("8", nine, "2035-03-04T09:00Z")]));
 
 test("a late retry does not restore erased data", () =>
   given(boundary("1", nine), [erased(booked("1", ada))])

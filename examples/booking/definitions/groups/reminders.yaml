@@ -1,4 +1,4 @@
 name: reminders
-match: {category: booking, types: [AppointmentBooked, AppointmentMoved]}
+match: {category: booking, types: [ReminderDue]}
 start: beginning
 lease: 5s
