@@ -279,7 +279,11 @@ func TestPatterns(t *testing.T) {
 	}
 	var text []byte
 	for _, page := range patternPages {
-		text = append(text, must(os.ReadFile("../../../docs/"+page))...)
+		content, err := os.ReadFile("../../../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, content...)
 	}
 	forgetting, err := os.ReadFile("../../../examples/readmodel/README.md")
 	if err != nil {
