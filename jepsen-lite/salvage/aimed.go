@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"cairn/internal/launch"
 	"cairn/jepsen-lite/damage"
 )
 
@@ -46,6 +47,40 @@ func (t *trial) hideRollback(rng *rand.Rand) (err error) {
 		err = errors.Join(err, os.Truncate(path, synced))
 	}
 	return err
+}
+
+// temptWithStale leaves two disks: the intact one of the stale node, and a current one that has lost its votes and a block of an
+// old segment. Only the damaged node has all events and the removals, and it needs the stale node's copy of that segment. It
+// returns false if the stale node has sealed no segment.
+func (t *trial) temptWithStale(rng *rand.Rand) (bool, error) {
+	var sealed []string
+	for path := range t.disks[t.stale].files {
+		if filepath.Ext(path) == ".seg" {
+			sealed = append(sealed, filepath.Base(path))
+		}
+	}
+	if len(sealed) < 2 {
+		return false, nil
+	}
+	slices.Sort(sealed)
+	name := sealed[rng.IntN(len(sealed)-1)]
+
+	current := slices.DeleteFunc(slices.Clone(t.nodes), func(n launch.Node) bool { return n.ID == t.stale })
+	i := rng.IntN(2)
+	damaged, lost := current[i], current[1-i]
+	t.left = slices.DeleteFunc(slices.Clone(t.nodes), func(n launch.Node) bool { return n.ID == lost.ID })
+	t.mustFill = true
+	t.faults = append(t.faults, t.stale+": stale", lost.ID+": disk lost", damaged.ID+"/raft/stable.db: emptied")
+	path := filepath.Join(logDir(damaged), name)
+	c := segmentCopy{t.disks[damaged.ID].files[path], damaged.Data, path}
+	if len(c.used) < blockSize {
+		return true, fmt.Errorf("%s has only %d bytes", path, len(c.used))
+	}
+	return true, errors.Join(
+		os.RemoveAll(lost.Data),
+		os.Truncate(filepath.Join(damaged.Data, "raft", "stable.db"), 0),
+		t.destroy(c, rng.IntN(len(c.used)/blockSize), rng),
+	)
 }
 
 // segmentCopy is one node's file of a segment.

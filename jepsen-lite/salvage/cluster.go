@@ -151,8 +151,12 @@ func (c *cluster) cairn(ctx context.Context, args ...string) result {
 	ctx, cancel := context.WithTimeout(ctx, 2*timeout)
 	defer cancel()
 	var stdout, stderr strings.Builder
+	var addresses []string
+	for _, n := range c.nodes {
+		addresses = append(addresses, n.HTTP)
+	}
 	cmd := exec.CommandContext(ctx, c.cli, args...)
-	cmd.Env = append(launch.Environment(), "HOME="+c.dir, "XDG_CONFIG_HOME="+c.dir, "CAIRN_NODE="+c.nodes[0].HTTP)
+	cmd.Env = append(launch.Environment(), "HOME="+c.dir, "XDG_CONFIG_HOME="+c.dir, "CAIRN_NODE="+strings.Join(addresses, ","))
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		stderr.WriteString(err.Error())

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -49,10 +50,11 @@ type history struct {
 	events         []acknowledged
 	beforeRemovals int // the number of events before the erasure and the deletion
 	killed         bool
+	stale          string           // the ID of a node that was killed before the erasure and the deletion, or ""
 	disks          map[string]*disk // by node ID
 }
 
-// record runs a workload on one node or three, and stops or kills them.
+// record runs a workload on one node or three, and stops or kills them. Every second cluster has a stale node.
 func record(ctx context.Context, c *cluster, seed uint64) (*history, error) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	c.nodes = c.available[:1+2*(seed%2)]
@@ -69,7 +71,14 @@ func record(ctx context.Context, c *cluster, seed uint64) (*history, error) {
 	case 1: // Raft's log no longer has the first events
 		steps[2] = w.removeAndWait
 	}
-	for _, step := range append(steps, w.awaitAddresses, w.rememberFiles, w.leaveOneBehind, w.appendSome) {
+	steps = append(steps, w.awaitAddresses, w.rememberFiles, w.leaveOneBehind, w.appendSome)
+	if seed%4 == 3 {
+		steps = []func(context.Context) error{
+			w.appendSome, w.appendSecrets, w.appendSome, w.appendSome, w.snapshot, w.awaitAddresses, w.rememberFiles,
+			w.leaveOneStale, w.appendSome, w.remove, w.awaitCompaction, w.appendSome,
+		}
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -220,4 +229,34 @@ func (w workload) leaveOneBehind(context.Context) error {
 		w.stop(os.Kill, w.nodes[w.rng.IntN(len(w.nodes))])
 	}
 	return nil
+}
+
+// leaveOneStale kills a node, which then misses both acknowledged events and the removals.
+func (w workload) leaveOneStale(context.Context) error {
+	n := w.nodes[w.rng.IntN(len(w.nodes))]
+	w.stale = n.ID
+	w.stop(os.Kill, n)
+	return nil
+}
+
+// awaitCompaction waits until the erasure has purged the Raft logs of the running nodes, so that those cannot fill a gap in an
+// old segment.
+func (w workload) awaitCompaction(ctx context.Context) error {
+	return w.retry(ctx, timeout, func(context.Context, launch.Node) error {
+		for _, n := range w.nodes {
+			if n.ID == w.stale {
+				continue
+			}
+			files, err := readFiles(filepath.Join(n.Data, "raft", "wal"))
+			if err != nil {
+				return err
+			}
+			for path, f := range files {
+				if bytes.Contains(f.used, []byte(markErased)) {
+					return fmt.Errorf("%s still has the erased payload", path)
+				}
+			}
+		}
+		return nil
+	})
 }

@@ -8,6 +8,8 @@
 //   - Every missing event is in a named gap, and an incomplete result never exits with 0.
 //   - A node that still has the record of an erasure or deletion never returns that data.
 //   - If the node that the messages rank first is recovered without a gap, that also holds for the events and removals of all others.
+//     Every second cluster has a stale node, which lacks acknowledged events, the erasure and the deletion.
+//   - If another node has an intact copy of the only damaged segment, the recovery ends without a gap.
 //   - Damage to small files alone needs no operator. Nor does a segment that has different damaged blocks on every node, or whose
 //     only good copy is on a node that must rejoin.
 //   - A node that waits names its damaged file and the next command, in its metrics and in its peers' status.

@@ -46,7 +46,7 @@ func (t *trial) checkWaiting(ctx context.Context) error {
 func (t *trial) compareReports(ctx context.Context) error {
 	waiting := map[string]string{} // damaged files by node ID
 	var statuses []api.Cluster
-	for _, n := range t.nodes {
+	for _, n := range t.left {
 		if !t.running[n.ID].Running() {
 			continue
 		}

@@ -22,7 +22,9 @@ type trial struct {
 	*cluster
 	*history
 	faults   []string
+	left     []launch.Node    // the nodes that still have a disk
 	mustHeal bool             // the cluster has lost no information, and must not need an operator
+	mustFill bool             // the nodes together have every segment, so the manual's recovery must end without a gap
 	survived map[string]marks // by node ID: what is intact after the damage
 	complete marks            // the events of the nodes whose backup was complete
 }
@@ -32,12 +34,12 @@ func (t *trial) run(ctx context.Context, seed uint64) (outcome string, err error
 	if err := t.inflict(rand.New(rand.NewPCG(seed, 2))); err != nil {
 		return "", err
 	}
-	for _, n := range t.nodes {
+	for _, n := range t.left {
 		if err := t.checkReaders(ctx, n); err != nil {
 			return "", fmt.Errorf("%s: %w", n.ID, err)
 		}
 	}
-	if err := t.start(t.nodes...); err != nil {
+	if err := t.start(t.left...); err != nil {
 		return "", err
 	}
 	patience := t.patience
@@ -63,6 +65,9 @@ func (t *trial) run(ctx context.Context, seed uint64) (outcome string, err error
 	if outcome, served, err = t.recover(ctx); err != nil {
 		return "", err
 	}
+	if t.mustFill && outcome != recoveredWhole && outcome != recoveredFilled {
+		return "", fmt.Errorf("the nodes together have every segment, but the outcome is %q", outcome)
+	}
 	return outcome, t.checkNothingDestroyed(ctx, served)
 }
 
@@ -70,11 +75,15 @@ func (t *trial) run(ctx context.Context, seed uint64) (outcome string, err error
 func (t *trial) inflict(rng *rand.Rand) error {
 	err := t.reset()
 	t.survived, t.complete = map[string]marks{}, marks{}
+	t.left = t.nodes
 	for _, d := range t.disks {
 		err = errors.Join(err, d.restore())
 	}
 	aimed := false
-	if err == nil && rng.IntN(4) == 0 {
+	if err == nil && t.stale != "" && rng.IntN(2) == 0 {
+		aimed, err = t.temptWithStale(rng)
+	}
+	if err == nil && !aimed && rng.IntN(4) == 0 {
 		aimed, err = t.aim(rng)
 	}
 	if err == nil && !aimed {
@@ -263,95 +272,6 @@ func (t *trial) checkHealed(served string) error {
 		maps.Copy(all, d.had)
 	}
 	return errors.Join(t.requireAll("the healed cluster", all, served), checkRemoved(all, served), t.checkOrder(served))
-}
-
-var entryPattern = regexp.MustCompile(`term (\d+), index (\d+)`)
-
-// candidate is a node that can be recovered.
-type candidate struct {
-	launch.Node
-	last, usable []uint64 // the term and index of its last Raft entry, and of the end of its usable log
-	first        bool     // every other node has reported a last entry that is not newer
-}
-
-// choose returns the node with the longest usable log, as the messages of an unconfirmed recovery report it. It returns nil if each
-// of them advises an export.
-func (t *trial) choose(ctx context.Context) (best *candidate, err error) {
-	var newest []uint64
-	ranked := 0
-	for _, n := range t.nodes {
-		r := t.cairn(ctx, "recover", "--data", n.Data)
-		c := &candidate{Node: n}
-		if entries := entryPattern.FindAllStringSubmatch(r.stderr, -1); entries != nil {
-			last, usable := entries[0], entries[len(entries)-1]
-			c.last = []uint64{number(last[1]), number(last[2])}
-			c.usable = []uint64{number(usable[1]), number(usable[2])}
-			ranked++
-		}
-		if slices.Compare(c.last, newest) > 0 {
-			newest = c.last
-		}
-
-		_, refusal, _ := strings.Cut(r.stderr, "nothing was changed")
-		asides, _ := filepath.Glob(n.Data + ".diverged*") // the pattern is valid
-		switch {
-		case r.code == 0 && len(t.nodes) == 1: // it only needs to be started
-			return c, nil
-		case strings.Contains(refusal, "'cairn export"):
-		case c.usable != nil:
-			if best == nil || slices.Compare(c.usable, best.usable) > 0 {
-				best = c
-			}
-		case len(asides) == 0: // a node that was stopped while it rejoined has nothing to recover
-			return nil, errors.New(r.String())
-		}
-	}
-	if best != nil {
-		best.first = ranked == len(t.nodes) && slices.Equal(best.last, newest)
-	}
-	return best, nil
-}
-
-// recover recovers and starts the best node, and returns what it serves.
-func (t *trial) recover(ctx context.Context) (outcome, served string, err error) {
-	chosen, err := t.choose(ctx)
-	if err != nil {
-		return "", "", err
-	}
-	if chosen == nil {
-		return "exported", "", t.requireAll("a cluster that cannot be recovered", t.complete, "")
-	}
-	n := chosen.Node
-	outcome = "recovered"
-	args := []string{"recover", "--data", n.Data, "--yes"}
-	r := t.cairn(ctx, args...)
-	if strings.Contains(r.stderr, "add --lost all") { // all nodes are stopped
-		args = append(args, "--lost", "all")
-		r = t.cairn(ctx, args...)
-	}
-	if strings.Contains(r.stderr, "add --accept-loss") {
-		outcome = "recovered with a gap"
-		r = t.cairn(ctx, append(args, "--accept-loss")...)
-	}
-	if !r.usable() {
-		return "", "", errors.New(r.String())
-	}
-	if err := t.start(n); err != nil {
-		return "", "", err
-	}
-	defer t.stop(os.Kill, n)
-	if served, err = t.serve(ctx, timeout); err != nil {
-		return "", "", fmt.Errorf("%s does not serve after %s: %w", n.ID, r, err)
-	}
-	if r.code == 0 {
-		maps.Copy(t.complete, t.disks[n.ID].had)
-	}
-	known := t.survived[n.ID]
-	if r.code == 0 && chosen.first { // nothing has warned the operator that another node has more
-		known = t.anywhere()
-		maps.Copy(t.complete, known)
-	}
-	return outcome, served, errors.Join(t.requireAll("the recovered "+n.ID, t.complete, served), checkRemoved(known, served), t.checkOrder(served))
 }
 
 // checkNothingDestroyed checks that the surviving events which are not served can still be exported from some directory.
