@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/health"
 	"cairn/cluster/wire"
 	"cairn/event"
 	"cairn/internal/space"
@@ -432,7 +433,10 @@ func TestForm_RefusesWrongCalls(t *testing.T) {
 func bareMembership(t *testing.T, sm *memberSM, cfg *Config) *Membership {
 	t.Helper()
 	withoutDisk(cfg)
-	m, err := New(cfg, Deps{Log: sm, Server: wire.Server{}, Raft: func() *Raft { return nil }})
+	m, err := New(cfg, Deps{
+		Log: sm, Server: wire.Server{}, Raft: func() *Raft { return nil },
+		Health: func() *health.Evidence { return new(health.Evidence) },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -121,7 +121,7 @@ func (m *Membership) reconcile(ctx context.Context, seen poll, near map[string]i
 func (m *Membership) clusterState(list []raft.Server, seen poll, near map[string]int) *clusterState {
 	o := &clusterState{
 		self: m.cfg.NodeID, list: list, size: m.deps.Log.Size(), leaderZone: m.cfg.LeaderZone,
-		gone: m.tune.gone, patience: m.cfg.ReplaceAfter, nodes: map[string]serverState{},
+		gone: m.tune.gone, patience: m.cfg.ReplaceAfter, nodes: map[string]serverState{}, stalls: m.losesHealthyQuorum,
 	}
 	for _, s := range list {
 		id := string(s.ID)

@@ -52,6 +52,9 @@ type clusterState struct {
 	patience   time.Duration // time until any unreachable server counts as dead
 	leaderZone string
 	nodes      map[string]serverState
+
+	// stalls is Membership.losesHealthyQuorum. If it is nil, all live voters count as healthy.
+	stalls func(before, after []string, alive func(id string) bool) bool
 }
 
 // next returns the highest-priority configuration change that is needed, if any. It skips changes that have failed and
@@ -195,9 +198,14 @@ func (o *clusterState) listed(id string) bool {
 }
 
 // safe reports whether c leaves the voters unchanged, or there is a live quorum both before and after it. Raft commits
-// a change by the new configuration's quorum, so without one neither the change nor any later entry could commit.
+// a change by the new configuration's quorum, so without one neither the change nor any later entry could commit. Nor may c
+// take away a vote if appends would then wait for a voter that is behind or faulty.
 func (o *clusterState) safe(c change) bool {
 	list := c.on(o.list)
+	takesVote := len(voters(list)) < o.voters()
+	if takesVote && o.stalls != nil && o.stalls(voters(o.list), voters(list), o.acceptsEntries) {
+		return false
+	}
 	return slices.Equal(voters(list), voters(o.list)) || o.decides(o.list) && o.decides(list)
 }
 
@@ -205,9 +213,13 @@ func (o *clusterState) safe(c change) bool {
 func (o *clusterState) decides(list []raft.Server) bool {
 	alive := 0
 	for _, id := range voters(list) {
-		if n := o.nodes[id]; id == o.self || n.answers && !n.noHandshake {
+		if o.acceptsEntries(id) {
 			alive++
 		}
 	}
 	return alive > len(voters(list))/2
+}
+
+func (o *clusterState) acceptsEntries(id string) bool {
+	return id == o.self || o.nodes[id].answers && !o.nodes[id].noHandshake
 }

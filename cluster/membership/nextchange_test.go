@@ -35,7 +35,7 @@ func TestPlan(t *testing.T) {
 		size        int
 		dead        map[string]time.Duration // how long dead servers have been silent
 		noHandshake string                   // servers without a handshake; they may have been rolled back
-		lags        string                   // non-voters that have not caught up
+		lags        string                   // servers that have not caught up
 		ghosts      string                   // dead servers that gossip still reports as alive
 		moved       map[string]string        // servers that are alive at another address
 		joins       map[string]string        // addresses of servers that are not yet in the Raft configuration
@@ -76,6 +76,11 @@ func TestPlan(t *testing.T) {
 		{name: "a dead spare", list: "ABCde", size: 3, dead: map[string]time.Duration{"d": long, "e": short}, want: []change{{kind: changeDrop, id: "d"}}},
 		{name: "fewer: the dead one, then the last, never the leader", list: "BCDEA", size: 1, dead: map[string]time.Duration{"c": short},
 			want: []change{{kind: changeDemote, id: "c"}, {kind: changeDemote, id: "e"}, {kind: changeDemote, id: "d"}, {kind: changeDemote, id: "b"}}},
+		{name: "fewer: the quorum never needs a voter that is behind", list: "ABCDE", size: 3, lags: "bc",
+			want: []change{{kind: changeDemote, id: "c"}, {kind: changeDemote, id: "e"}}},
+		{name: "a standby keeps its vote while another voter is behind", list: "ABC", size: 3, standbys: "b", lags: "c"},
+		{name: "a dead voter is replaced although the quorum is behind", list: "ABCd", size: 3, lags: "b", dead: map[string]time.Duration{"c": long},
+			want: []change{{kind: changeDrop, id: "c"}, {changePromote, "d", "rd"}}},
 		{name: "no size: three, or more if there are", list: "ABCDEf", dead: map[string]time.Duration{"e": long},
 			want: []change{{kind: changeDrop, id: "e"}, {changePromote, "f", "rf"}}},
 		{name: "no size: another leader fills the seat", list: "ABCDf", want: []change{{changePromote, "f", "rf"}}},
@@ -104,6 +109,13 @@ func TestPlan(t *testing.T) {
 					n.addr = test.moved[id]
 				}
 				o.nodes[id] = n
+			}
+			o.stalls = func(before, after []string, alive func(string) bool) bool {
+				keepsUp := func(voters []string) bool {
+					current := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return !alive(id) || !o.nodes[id].near })
+					return len(current) > len(voters)/2
+				}
+				return keepsUp(before) && !keepsUp(after)
 			}
 			for id, addr := range test.joins {
 				o.nodes[id] = serverState{addr: addr, answers: true, welcome: true}

@@ -148,7 +148,8 @@ func (m *Membership) declareRemoved(ctx context.Context, id string) error {
 }
 
 // mayRemove rejects a removal that would leave no live quorum. Raft commits a removal by a quorum of the remaining
-// voters, so without one neither the removal nor any later entry could commit.
+// voters, so without one neither the removal nor any later entry could commit. It also rejects a removal after which the
+// quorum would need a voter that is behind or faulty.
 func (m *Membership) mayRemove(ctx context.Context, list []raft.Server, id string) error {
 	if !slices.Contains(voters(list), id) {
 		return nil
@@ -161,7 +162,7 @@ func (m *Membership) mayRemove(ctx context.Context, list []raft.Server, id strin
 	// yet: the handshake usually follows soon, but a rolled-back node responds briefly and then exits.
 	ctx, cancel := context.WithTimeout(ctx, m.tune.change)
 	defer cancel()
-	for {
+	for begun := time.Now(); ; {
 		var silent, noHandshake []string
 		busy := 0
 		answers := m.askAll(ctx, m.addresses(list), m.tune.call)
@@ -178,13 +179,32 @@ func (m *Membership) mayRemove(ctx context.Context, list []raft.Server, id strin
 
 		alive := len(remaining) - len(silent) - len(noHandshake)
 		if alive > len(remaining)/2 {
-			return nil
+			accepts := func(voter string) bool { a, ok := answers[voter]; return ok && !a.Unmet }
+			if !m.losesHealthyQuorum(voters(list), remaining, accepts) {
+				return nil
+			}
+			if time.Since(begun) < m.tune.change/2 && Pause(ctx, 50*time.Millisecond, nil) { // the next probes may clear the fault
+				continue
+			}
+			return wire.NotPossible("without %s, appends would wait for a voter that is behind or faulty; retry when 'cairn cluster status' reports no problem",
+				nodeid.Of(id))
 		}
 		if alive+len(noHandshake)+busy <= len(remaining)/2 || !Pause(ctx, 50*time.Millisecond, nil) {
 			return fmt.Errorf("%w: without %s %d of %d; start %s, or remove first those that are gone permanently",
 				wire.ErrNoQuorum, nodeid.Of(id), alive, len(remaining), strings.Join(append(silent, noHandshake...), ", "))
 		}
 	}
+}
+
+// losesHealthyQuorum reports whether the live voters include a quorum that is healthy and has caught up before a change, but
+// not after it.
+func (m *Membership) losesHealthyQuorum(before, after []string, alive func(id string) bool) bool {
+	evidence := m.deps.Health()
+	healthy := func(voters []string) bool {
+		live := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return !alive(id) })
+		return evidence.Quorum(voters).Among(live)
+	}
+	return healthy(before) && !healthy(after)
 }
 
 // deadVoters returns changes that remove dead voters, provided that a non-voter is ready to replace them. With an even
