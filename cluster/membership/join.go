@@ -41,6 +41,9 @@ func (m *Membership) joinLoop(ctx context.Context) {
 		tried()
 		failed := false
 		for i, target := range targets {
+			if isSecretFault(errs[i]) && m.joinWithNextSecret(ctx, target) {
+				errs[i] = nil
+			}
 			reached[target] = errs[i] == nil
 			if errs[i] != nil {
 				failed = true
@@ -69,12 +72,15 @@ func (m *Membership) joinLoop(ctx context.Context) {
 // secretFaults are substrings of the untyped errors that memberlist returns when two nodes have different secrets.
 var secretFaults = []string{"no installed keys could decrypt", "encryption is not configured", "remote state is not encrypted"}
 
+func isSecretFault(err error) bool {
+	return err != nil && slices.ContainsFunc(secretFaults, func(fault string) bool { return strings.Contains(err.Error(), fault) })
+}
+
 // logJoinFailure logs why a gossip address is unreachable. A secret mismatch is a warning immediately. An unreachable
 // -join address becomes a warning after a while, unless it belongs to a known server, which the leader warns about.
 func (m *Membership) logJoinFailure(target string, err error, silent time.Duration) {
-	wrong := func(fault string) bool { return strings.Contains(err.Error(), fault) }
 	switch {
-	case slices.ContainsFunc(secretFaults, wrong):
+	case isSecretFault(err):
 		// Log the address as an error value, which log deduplication ignores, so that one wrong secret produces one
 		// warning.
 		m.log.Warn("not allowed to join: the node there has another cluster secret", "address", errors.New(target),
@@ -89,10 +95,8 @@ func (m *Membership) logJoinFailure(target string, err error, silent time.Durati
 
 // joinTargets returns the gossip addresses to try now.
 func (m *Membership) joinTargets(ctx context.Context, reached map[string]bool) []string {
-	alive := m.roster.alive()
-	alone := !slices.ContainsFunc(alive, func(i instance) bool { return i.ID != m.cfg.NodeID })
-	missing := m.missing(alive)
-	if alone || len(missing) > 0 || m.LogID() == "" {
+	missing := m.missing(m.roster.alive())
+	if m.alone() || len(missing) > 0 || m.LogID() == "" {
 		clear(reached)
 	}
 	var targets []string
@@ -102,6 +106,11 @@ func (m *Membership) joinTargets(ctx context.Context, reached map[string]bool) [
 		}
 	}
 	return targets
+}
+
+// alone reports whether no other node is alive in gossip.
+func (m *Membership) alone() bool {
+	return !slices.ContainsFunc(m.roster.alive(), func(i instance) bool { return i.ID != m.cfg.NodeID })
 }
 
 // missing returns the last known gossip addresses of Raft's servers that are not alive in gossip.

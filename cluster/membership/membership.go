@@ -45,6 +45,7 @@ type Membership struct {
 
 	list      atomic.Pointer[memberlist.Memberlist] // nil before Start and while gossip restarts at a new address
 	keyring   atomic.Pointer[memberlist.Keyring]    // gossip encryption keys; nil without a secret
+	renewing  sync.Mutex                            // serializes renewKeyring
 	cancel    context.CancelFunc                    // stops the background loops; set by Start before they run
 	loops     sync.WaitGroup
 	gossip    atomic.Pointer[string] // this node's gossip address, nil before Start

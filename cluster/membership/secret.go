@@ -196,8 +196,28 @@ func (m *Membership) newKeyring() (*memberlist.Keyring, error) {
 	return memberlist.NewKeyring(keys, keys[0])
 }
 
+// joinWithNextSecret tries a gossip address that has rejected the active secret with the other valid ones. A rotation does not
+// wait for a node that the leader has dropped, so the others may have retired the secret that it uses when it returns. The join
+// shows it that all members have the new secret, and secretLoop then activates that.
+func (m *Membership) joinWithNextSecret(ctx context.Context, target string) bool {
+	ring := m.keyring.Load()
+	used, newest, _ := m.cfg.Keys.Names()
+	if ring == nil || used == newest || !m.alone() {
+		return false
+	}
+	defer m.renewKeyring()
+	for _, key := range m.cfg.Keys.Gossip()[1:] {
+		if ring.UseKey(key) == nil && m.join(ctx, target) == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // renewKeyring makes the gossip use the keys that are valid now.
 func (m *Membership) renewKeyring() {
+	m.renewing.Lock()
+	defer m.renewing.Unlock()
 	ring, keys := m.keyring.Load(), m.cfg.Keys.Gossip()
 	if ring == nil {
 		return

@@ -104,3 +104,35 @@ func TestSecret_ChangeWithReplacedDisk(t *testing.T) {
 	board.mute("raft-c~2", false)
 	eventually.True(t, "the new server to vote", func() bool { return oneCluster(nodes) })
 }
+
+// A spare is down for so long that the leader drops it, so a rotation ends without it. It returns with the new secret, but still
+// has the old one as its active key. No other node has its address in -join.
+func TestSecret_ChangeWithoutDroppedNode(t *testing.T) {
+	t.Parallel()
+	const before, after = "the old secret", "the new secret"
+	var file atomic.Value
+	file.Store(before)
+	board := newSwitchboard()
+	options := memberOptions{
+		id: "a", expect: 1, secret: before, replace: 200 * time.Millisecond, tune: quickRotation,
+		read: func() ([]byte, error) { return []byte(file.Load().(string)), nil },
+	}
+	a := startMember(t, board, options)
+	eventually.Succeeds(t, func() error { return a.Resize(t.Context(), 1) })
+	options.id, options.join = "b", a.seeds()
+	b := startMember(t, board, options)
+	eventually.True(t, "the spare to be listed", func() bool { return b.role("b") != "" })
+	b.stop(t, true)
+	file.Store(after)
+	awaitSecret(t, []*member{a}, after)
+
+	options.disk = b.disk
+	options.change = func(m *Membership) { // as wire.OpenKeys does with the stored keys
+		if _, err := m.cfg.Keys.Learn([]byte(after)); err != nil {
+			t.Error(err)
+		}
+	}
+	b = startMember(t, board, options)
+	awaitSecret(t, []*member{a, b}, after)
+	eventually.True(t, "the spare to be listed again", func() bool { return a.role("b") != "" })
+}
