@@ -272,12 +272,13 @@ func (r *run) list(ctx context.Context) (api.LogFiles, error) {
 	return files, err
 }
 
-// ask asks each node once until one responds.
+// ask asks each node once until one responds. Downloads then begin with that node, because those before it are down or behind.
 func (r *run) ask(ctx context.Context) (api.LogFiles, error) {
 	var errs error
-	for _, node := range r.Nodes {
+	for i, node := range r.Nodes {
 		files, err := node.Log(ctx)
 		if err == nil {
+			r.Nodes = slices.Concat(r.Nodes[i:], r.Nodes[:i])
 			return files, nil
 		}
 		if r.isFinal(err) {

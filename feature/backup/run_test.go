@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -252,6 +253,33 @@ func TestRun_NodeDies(t *testing.T) {
 	}
 	if _, err := runBackup(fs, a, b); err != nil {
 		t.Errorf("the first of two nodes is down: %v", err)
+	}
+}
+
+// laggard is a node that is too far behind to list the files. It counts the requests for segments.
+type laggard struct{ asked atomic.Int32 }
+
+func (*laggard) Log(context.Context) (api.LogFiles, error) { return api.LogFiles{}, errDown }
+
+func (l *laggard) Segment(context.Context, string, int64, int64) (io.ReadCloser, error) {
+	l.asked.Add(1)
+	return nil, errDown
+}
+
+func (l *laggard) StoredSegment(context.Context, string, int64) (io.ReadCloser, bool, error) {
+	l.asked.Add(1)
+	return nil, false, errDown
+}
+
+// Each failed download costs a pause, so a backup does not ask a lagging node for every segment first.
+func TestRun_SkipsLaggingNode(t *testing.T) {
+	current := newSource(t, testLogID)
+	current.fill(t, 1, 30)
+	behind := &laggard{}
+	_, err := runBackup(vfs.NewMem(), behind, current)
+	must(t, err)
+	if n := behind.asked.Load(); n != 0 {
+		t.Errorf("the lagging node was asked for %d segments, want none", n)
 	}
 }
 
