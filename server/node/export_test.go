@@ -26,6 +26,16 @@ func (n *Node) Fetched() int64                      { return n.catchUp.received.
 // RefusePeers has the node refuse the requests of other nodes, such as those for files.
 func (n *Node) RefusePeers() { n.answers.Store(nil) }
 
+// ServePeers undoes RefusePeers.
+func (n *Node) ServePeers() { n.answers.Store(n.server) }
+
+// RefuseSnapshots has the node reject the leader's snapshots, or accept them again.
+func (n *Node) RefuseSnapshots(refuse bool) {
+	n.catchUp.mu.Lock()
+	defer n.catchUp.mu.Unlock()
+	n.catchUp.closed = refuse
+}
+
 // GiveUpFetchesAtOnce has the node ask Raft for the snapshot as soon as MaxFailed fetches have failed.
 func (n *Node) GiveUpFetchesAtOnce() {
 	n.catchUp.mu.Lock()
