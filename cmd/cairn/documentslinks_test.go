@@ -123,3 +123,27 @@ func TestDocuments_Contents(t *testing.T) {
 		}
 	}
 }
+
+// The table of procedures names only tests that exist.
+func TestDocuments_NameExistingTests(t *testing.T) {
+	t.Parallel()
+	var tests strings.Builder
+	for _, dir := range []string{"cluster", "cluster/*", "cmd/*", "feature/*", "server", "server/node"} {
+		files, err := filepath.Glob("../../" + dir + "/*_test.go")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, file := range files {
+			tests.WriteString(readText(t, file))
+		}
+	}
+	names := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(readText(t, "../../docs/verification.md"), -1)
+	if len(names) == 0 {
+		t.Error("docs/verification.md names no test")
+	}
+	for _, name := range names {
+		if !strings.Contains(tests.String(), "\nfunc "+name[1]+"(") {
+			t.Errorf("docs/verification.md names %s, which does not exist", name[1])
+		}
+	}
+}
