@@ -40,12 +40,14 @@ func addCommands(a *cli.App, root *cobra.Command) {
 	groups := work.NewGroup(a)
 	clusterTopic := cluster.NewCluster(a)
 	clusterTopic.AddCommand(storage.NewAdoptArchive(a))
+	apply, applyBelow := projections.NewApply(a), projections.NewApply(a)
+	nest(clusterTopic, applyBelow, apply)
 	for _, g := range []struct {
 		title    string
 		commands []*cobra.Command
 	}{
 		{"Write and read events:", []*cobra.Command{events.NewAppend(a), events.NewRead(a), events.NewTail(a), projections.NewState(a), projections.NewSQL(a), stream, log}},
-		{"Define rules and process events:", []*cobra.Command{projection, projections.NewSchema(a), groups, work.NewProcess(a), work.NewTimer(a), ui.NewMCP(a)}},
+		{"Define rules and process events:", []*cobra.Command{apply, projection, projections.NewSchema(a), groups, work.NewProcess(a), work.NewTimer(a), ui.NewMCP(a)}},
 		{"Run a cluster:", []*cobra.Command{node.NewDev(a, runNested), ui.NewUI(a), clusterTopic, nodeTopic, access.NewToken(a), storage.NewBackup(a), storage.NewRestore(a)}},
 		{"Help:", []*cobra.Command{newMan(a)}},
 	} {
@@ -61,7 +63,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
 		below(a, log, events.NewFind, events.NewTrace, importer.NewImport, events.NewExport, events.NewErase, events.NewOffboard, storage.NewVerify, storage.NewReceipt),
 		below(a, projection, projections.NewMirror),
 		below(a, groups, work.NewWork),
-		below(a, clusterTopic, projections.NewApply, access.NewContext, access.NewLogin, access.NewLogout, access.NewCert, work.NewResume, cluster.NewTop, cluster.NewBench),
+		below(a, clusterTopic, access.NewContext, access.NewLogin, access.NewLogout, access.NewCert, work.NewResume, cluster.NewTop, cluster.NewBench),
 		below(a, nodeTopic, node.NewServe, storage.NewCheck, storage.NewRepair, storage.NewRebuild, storage.NewRecover, storage.NewDump),
 	))
 }
@@ -72,16 +74,21 @@ var usesBelow = map[string]string{"streams": "list"}
 // below adds each command both to topic and, as a top-level alias, to the root. It returns the aliases.
 func below(a *cli.App, topic *cobra.Command, commands ...func(*cli.App) *cobra.Command) (aliases []*cobra.Command) {
 	for _, newCommand := range commands {
-		nested, alias := newCommand(a), newCommand(a)
-		nested.Flags().SortFlags, alias.Flags().SortFlags = false, false
-		nested.Use = cmp.Or(usesBelow[nested.Use], nested.Use)
-		nested.Annotations = map[string]string{shortName: alias.Name()}
-		nested.Long = cmp.Or(nested.Long, nested.Short+".") + "\n\n'cairn " + alias.Name() + "' is the same command."
-		topic.AddCommand(nested)
+		alias := newCommand(a)
+		nest(topic, newCommand(a), alias)
 		topic.Root().AddCommand(alias)
 		aliases = append(aliases, alias)
 	}
 	return aliases
+}
+
+// nest adds a command to topic, and says in its help that alias is the same command.
+func nest(topic, nested, alias *cobra.Command) {
+	nested.Flags().SortFlags, alias.Flags().SortFlags = false, false
+	nested.Use = cmp.Or(usesBelow[nested.Use], nested.Use)
+	nested.Annotations = map[string]string{shortName: alias.Name()}
+	nested.Long = cmp.Or(nested.Long, nested.Short+".") + "\n\n'cairn " + alias.Name() + "' is the same command."
+	topic.AddCommand(nested)
 }
 
 // hideInHelp hides commands from the root help only. They remain in completions, man pages and suggestions.

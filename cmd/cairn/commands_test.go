@@ -24,7 +24,7 @@ func TestCommands_AboutTwenty(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+) `).FindAllStringSubmatch(lists, -1) {
 		found[m[1]] = true
 	}
-	if len(found) > 23 { // with help, man and completion
+	if len(found) > 24 || !found["apply"] { // with help, man and completion
 		t.Errorf("the help lists %d commands:%s", len(found), lists)
 	}
 	root := newRoot(new(cli.App))
