@@ -85,7 +85,9 @@ func (c *Client) request(ctx context.Context, method, node, target string, body 
 	}
 	isAppendTarget := strings.HasPrefix(target, "/v1/append") || strings.HasSuffix(target, "/events")
 	isDefinitionTarget := strings.HasPrefix(target, "/v1/projections/")
-	if method != http.MethodGet && (isAppendTarget || isDefinitionTarget) {
+	// A row read with pins is checked as a decision. NewRequest has replaced an empty method with GET.
+	isRead := req.Method == http.MethodGet || req.Method == http.MethodHead
+	if !isRead && (isAppendTarget || isDefinitionTarget) {
 		req.Header.Set(headerSchemas, c.pins)
 	}
 

@@ -190,6 +190,14 @@ func TestPins_DecisionsKeepTheirUnit(t *testing.T) {
 				t.Fatalf("decision with version %d: got %v, want accepted = %t", version, err, wantAccepted)
 			}
 
+			// A plain read is never rejected, whether or not it can use the shared connection.
+			reader := s.client(version)
+			for _, o := range []client.StateOptions{{}, {AtPosition: s.Store.Last()}} {
+				if _, err := reader.Row(t.Context(), "orders", "order-1", o); err != nil {
+					t.Fatalf("plain read with version %d and %+v: %v", version, o, err)
+				}
+			}
+
 			// Release 0.8 reads the row without its pins.
 			var row struct{ Basis string }
 			s.must(json.Unmarshal([]byte(s.Get("/v1/projections/orders/rows/order-1").Body), &row))
