@@ -243,16 +243,9 @@ func (b *toolset) about(ctx context.Context, name string) (*answer, error) {
 			if t.Type != name && !slices.Contains(t.Names, name) {
 				continue
 			}
-			schema, err := b.c.Schema(ctx, t.Type, t.Newest)
-			if err != nil {
+			if err := b.describeSchema(ctx, out, &t, name); err != nil {
 				return nil, err
 			}
-			if t.Type == name {
-				out.printf("Schema %d of the type:", t.Newest)
-			} else {
-				out.printf("Schema %d of %s, another name of the type:", t.Newest, word(t.Type))
-			}
-			out.quoteText("", string(schema), 0, maxAnswer/2)
 		}
 	}
 
@@ -282,4 +275,29 @@ func (b *toolset) about(ctx context.Context, name string) (*answer, error) {
 		out.printf("There is no type, projection or group %s that you may see.", word(name))
 	}
 	return out, nil
+}
+
+// describeSchema adds the schema of t, which the agent has asked for by the given name. These tools pin no version, so it is
+// the version of clients without a pin. A later one may have other units.
+func (b *toolset) describeSchema(ctx context.Context, out *answer, t *client.TypeSchemas, name string) error {
+	version := cmp.Or(t.Unnamed, t.Newest)
+	if version == 0 { // the type's first schema is not active yet
+		return nil
+	}
+	schema, err := b.c.Schema(ctx, t.Type, version)
+	if err != nil {
+		return err
+	}
+
+	subject := "the type"
+	if t.Type != name {
+		subject = word(t.Type) + ", another name of the type"
+	}
+	if t.ReadAs == "" || t.ReadAs == t.Type {
+		out.printf("Schema %d of %s. You read and append its events in this version:", version, subject)
+	} else {
+		out.printf("Schema %d of %s. You read its events under the name %s:", version, subject, word(t.ReadAs))
+	}
+	out.quoteText("", string(schema), 0, maxAnswer/2)
+	return nil
 }

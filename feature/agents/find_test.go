@@ -61,3 +61,24 @@ func TestFind_WarnsOfPattern(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestDescribe_ShowsVersionOfAgent(t *testing.T) {
+	n := node(t)
+	c, err := client.New(client.Config{Nodes: []string{n.URL}, Fixed: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for i, schema := range []string{
+		`{"schema":{"description":"in euros"}}`,
+		`{"schema":{"description":"in cents"},"upcast":"{'n': data.n * 100}","downcast":"{'n': data.n / 100}","unnamed":1,"examples":[{"old":{"n":1},"new":{"n":100}}]}`,
+	} {
+		if _, err := c.RegisterSchema(t.Context(), "Quoted", uint32(i+1), []byte(schema)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got := overHTTP(t, n, "").ask("describe_log", arguments{"about": "Quoted"})
+	if !strings.Contains(got, "Schema 1 of the type. You read and append") || !strings.Contains(got, "in euros") || strings.Contains(got, "in cents") {
+		t.Errorf("got %s, want only the schema in euros", got)
+	}
+}
