@@ -62,7 +62,7 @@ func TestRerun_RepeatsOnlyCompensatedSteps(t *testing.T) {
 	w.rejectsRerun(api.ProcessCommand{Undoes: map[string][]string{"UnReserve": {"Reserv"}}}, "nothing named Reserv")
 
 	command := api.ProcessCommand{Undoes: map[string][]string{"UnReserve": {"Reserve"}, "Refund": {"Pay"}}} // no Refund has run
-	w.rerun(command, "runs again. It keeps Pay. It repeats Reserve")
+	w.rerun(command, "runs again. It keeps Pay. It repeats Reserve if the code gets there")
 	w.rejectsRerun(command, "has not ended")
 	w.work(day)
 	w.want("Reserve Pay UnReserve Reserve BadShip", "{}")
@@ -117,7 +117,7 @@ func TestRerun_Waits(t *testing.T) {
 	})
 	t.Run("a repeated answer is awaited again", func(t *testing.T) {
 		w := failedWorld(t, approved, "Approved")
-		w.rerun(api.ProcessCommand{Repeat: []string{"Approved"}}, "runs again. It repeats Approved")
+		w.rerun(api.ProcessCommand{Repeat: []string{"Approved"}}, "runs again. It repeats Approved if the code gets there")
 		w.work(2 * time.Hour)
 		w.want("", `{"failure":"not approved"}`)
 		w.rerun(api.ProcessCommand{}, "runs again")
@@ -217,7 +217,7 @@ func TestRerun_FailedStepInLoop(t *testing.T) {
 	command := api.ProcessCommand{Undoes: map[string][]string{"Refund": {"BadPay"}}}
 	w.rejectsRerun(command, "2 of BadPay but only 1 of Refund")
 	command.Repeat = []string{"BadPay"}
-	w.rerun(command, "runs again. It repeats BadPay")
+	w.rerun(command, "runs again. It repeats BadPay if the code gets there")
 }
 
 func TestRerun_UnrecordedNames(t *testing.T) {
@@ -235,7 +235,7 @@ func TestRerun_UnrecordedNames(t *testing.T) {
 	}
 
 	command.AllowUnrecorded = true
-	w.rerun(command, "runs again. It keeps Pay. It repeats Reserve. It has recorded nothing named Pya")
+	w.rerun(command, "runs again. It keeps Pay. It repeats Reserve if the code gets there. It has recorded nothing named Pya")
 }
 
 func TestRerun_ContinuesTrace(t *testing.T) {
@@ -288,6 +288,24 @@ func TestRerun_KeepsMarkersOfItsPath(t *testing.T) {
 	w.mustTell(api.CommandRerun, undoesReserve)
 	w.work(day)
 	w.want("Reserve Pay(true) Reserve UnReserve UnReserve Reserve Reserve BadShip(true)", "{}")
+}
+
+// Nothing of the new branch remains in effect, so either version of the code may run the workflow again.
+func TestRerun_NamesDroppedMarkers(t *testing.T) {
+	w := newWorld(t, func(p calls) {
+		if fromNowOn(p, "reserve") {
+			p.do("Reserve", nil)
+		}
+		p.do("BadShip", nil)
+	})
+	w.strict = true
+	w.reportsCompensations = true
+	w.work(day)
+	w.isFixed = true
+	w.rerun(undoesReserve, "runs again. It repeats Reserve if the code gets there. It drops the marker reserve, so older code can take the old branch")
+	w.deploy(func(p calls) { p.do("BadShip", nil) })
+	w.work(day)
+	w.want("Reserve UnReserve BadShip", "{}")
 }
 
 func TestRerun_OldWorkerCannotReuseKey(t *testing.T) {

@@ -99,7 +99,7 @@ type rerunPlan struct {
 	repeats map[eventtype.ID]bool // the types of the steps that run again, and of the events that are awaited again
 	next    rerunData
 
-	kept, repeated, unknown []string // for the response
+	kept, repeated, droppedMarkers, unknown []string // for the response
 }
 
 // subject returns the name by which declarations refer to o: the type of a step, or of the event that a wait returned. It may be "".
@@ -232,9 +232,13 @@ func (p *rerunPlan) divide() error {
 			p.next.Discarded = append(p.next.Discarded, o.Heard)
 		}
 	}
-	for _, m := range p.markers {
+	// A marker after the fixed path is not kept, because the rerun may take a path without it. Strict replay would refuse that.
+	for _, name := range slices.Sorted(maps.Keys(p.markers)) {
+		m := p.markers[name]
 		if fixed > 0 && (m.adopted || m.position < placeOf(calls[fixed-1])) {
 			p.next.Kept = append(p.next.Kept, keptEvent{At: m.position})
+		} else {
+			p.droppedMarkers = append(p.droppedMarkers, Quote(name))
 		}
 	}
 	slices.SortFunc(p.next.Kept, byKeptPosition)
@@ -317,7 +321,10 @@ func (p *rerunPlan) describe() string {
 		done += ". It keeps " + strings.Join(p.kept, ", ")
 	}
 	if len(p.repeated) > 0 {
-		done += ". It repeats " + strings.Join(p.repeated, ", ")
+		done += ". It repeats " + strings.Join(p.repeated, ", ") + " if the code gets there"
+	}
+	if len(p.droppedMarkers) > 0 {
+		done += ". It drops the marker " + strings.Join(p.droppedMarkers, " and the marker ") + ", so older code can take the old branch"
 	}
 	if len(p.unknown) > 0 {
 		done += fmt.Sprintf(". It has recorded nothing named %s", strings.Join(p.unknown, " or "))
