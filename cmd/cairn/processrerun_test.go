@@ -71,9 +71,12 @@ func TestProcessRerun(t *testing.T) {
 	if _, err := n.client.RerunProcess(t.Context(), "fulfil", "order:1", client.RerunOptions{Undoes: map[string][]string{"Released": {"Reserved"}}}); err != nil {
 		t.Fatal(err)
 	}
-	n.says("workflow rerun fulfil order:2 --undoes Released=")
+	const runbook = "workflow rerun fulfil order:2 --undoes Released= --undoes Refunded=Charged"
+	fails(runbook, "add --allow-unrecorded")
+	fails("workflow rerun fulfil order:2 --allow-unrecorded --undoes Released=Resreved", "nothing named Resreved")
+	n.expect(n.says(runbook+" --allow-unrecorded"), "It keeps Reserved, Charged")
 	many := "workflow rerun fulfil --matching van --since 2001-01-01T00:00:00Z --undoes Released=Reserved"
-	if got, want := n.says(many), "order:3 runs again. It keeps Charged. It repeats Reserved\n"; got != want {
+	if got, want := n.says(many), "order:3 runs again. It keeps Charged. It repeats Reserved if the code gets there\n"; got != want {
 		t.Errorf("%s prints %q, want %q", many, got, want)
 	}
 	fails(many, "no failed workflow matches")
@@ -115,7 +118,7 @@ func TestProcessRerun_StepOfSomeWorkflows(t *testing.T) {
 		charges.Store(true)
 	}
 	got := n.says("workflow rerun fulfil --matching van --undoes Cancelled=Reserved --undoes Cancelled=Charged")
-	want := "order:1 runs again. It repeats Reserved. It has recorded nothing named Charged\norder:2 runs again. It repeats Reserved, Charged\n"
+	want := "order:1 runs again. It repeats Reserved if the code gets there. It has recorded nothing named Charged\norder:2 runs again. It repeats Reserved, Charged if the code gets there\n"
 	if got != want {
 		t.Errorf("the rerun prints %q, want %q", got, want)
 	}

@@ -20,6 +20,8 @@ type rerunFlags struct {
 	period         finishedFlags
 	matching       string
 	undoes, repeat []string
+
+	allowUnrecorded bool
 }
 
 func newProcessRerun(a *cli.App) *cobra.Command {
@@ -39,7 +41,8 @@ an event that a wait received, and the workflow then waits for another one.
 
 If a step was recorded more often than its compensation ran, --repeat must name it too. A step
 that failed counts, because it may have had its effect. Nothing is rerun if the flags contain
-a name that none of the selected workflows has recorded.
+a name that none of the selected workflows has recorded, because it may be misspelled. Add
+--allow-unrecorded to a command that you have checked, such as one in a runbook.
 
 --matching, --since and --until select several failed workflows instead of one. A workflow
 that cannot be rerun is reported, and does not hold up the others.`,
@@ -56,6 +59,7 @@ that cannot be rerun is reported, and does not hold up the others.`,
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.undoes, "undoes", nil, "COMPENSATION=STEP declares what a compensation undoes, and COMPENSATION= that it undoes nothing; repeatable")
 	flags.StringArrayVar(&f.repeat, "repeat", nil, "step that runs again with a new idempotency key although it was not compensated; repeatable")
+	flags.BoolVar(&f.allowUnrecorded, "allow-unrecorded", false, "accept names in --undoes and --repeat that no selected workflow has recorded")
 	flags.StringVar(&f.matching, "matching", "", "select the workflows whose failure contains this text")
 	flags.StringVar(&f.period.since, "since", "", "select the workflows that failed since this day, such as 2026-01-31, or time")
 	flags.StringVar(&f.period.until, "until", "", "select the workflows that failed up to the end of this day, or before this time")
@@ -98,7 +102,7 @@ func (f *rerunFlags) selectsMany() bool {
 
 // command returns the declarations of the flags.
 func (f *rerunFlags) command(cmd *cobra.Command) (api.ProcessCommand, error) {
-	command := api.ProcessCommand{Repeat: f.repeat, Undoes: map[string][]string{}}
+	command := api.ProcessCommand{Repeat: f.repeat, Undoes: map[string][]string{}, AllowUnrecorded: f.allowUnrecorded}
 	for _, declaration := range f.undoes {
 		compensation, step, ok := strings.Cut(declaration, "=")
 		if !ok || compensation == "" {
@@ -116,7 +120,7 @@ func (f *rerunFlags) command(cmd *cobra.Command) (api.ProcessCommand, error) {
 // checkNames returns an error if command declares a name that none of the workflows has recorded. A misspelled name would otherwise keep
 // the result of a step that was undone. Once every name is confirmed, it lets command apply to workflows that have recorded only some.
 func checkNames(ctx context.Context, c *client.Client, name string, command *api.ProcessCommand, tags []string) error {
-	if len(command.Undoes)+len(command.Repeat) == 0 {
+	if command.AllowUnrecorded || len(command.Undoes)+len(command.Repeat) == 0 {
 		return nil
 	}
 	check := *command
@@ -146,7 +150,7 @@ func checkNames(ctx context.Context, c *client.Client, name string, command *api
 	if unrecorded == nil {
 		return nil
 	}
-	return fmt.Errorf("nothing was rerun, because no selected workflow has recorded %s; correct the spelling, or omit the declaration",
+	return fmt.Errorf("nothing was rerun, because no selected workflow has recorded %s; correct the spelling, or add --allow-unrecorded if it is right",
 		words.Printable(strings.Join(unrecorded, " or ")))
 }
 
