@@ -319,3 +319,29 @@ func TestTimerCancel_WakesProcess(t *testing.T) {
 		t.Errorf("only order:7 is woken, and the stream has\n%s", woken)
 	}
 }
+
+func TestProcessList_Backlog(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	stop := n.work(n.fulfil())
+	n.place(7)
+	n.place(8)
+	stop()
+	n.expectNo(n.says("workflow list"), "delayed")
+
+	n.add("order-7", "Paid", "order:7")
+	list := n.says("workflow list fulfil")
+	n.expect(list, "order:7", "has received Paid, which no worker has handled yet")
+	n.expect(list, "order:8", "waits for Paid")
+	n.expect(n.says("workflow list"), "fulfil: events have awaited a worker since")
+
+	leased, err := n.client.Lease(t.Context(), "fulfil", client.LeaseOptions{Wait: time.Minute})
+	if err != nil || len(leased) != 1 {
+		t.Fatalf("got %d deliveries and %v, want one", len(leased), err)
+	}
+	if err := n.client.Settle(t.Context(), leased[0], client.RetryIn(time.Hour, "other code")); err != nil {
+		t.Fatal(err)
+	}
+	n.expect(n.says("workflow list"), "fulfil: retrying 1 workflow")
+	n.expectNo(n.says("workflow list --parked"), "retrying")
+}

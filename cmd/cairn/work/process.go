@@ -63,6 +63,7 @@ their token permits it.`,
 // processes gives access to the instances of one workflow definition.
 type processes struct {
 	*client.Client
+	group  *client.Group
 	name   string
 	key    string                        // prefix of the instance tags, including the ':'
 	parked map[string]client.ParkedEvent // first parked event of each instance, by tag
@@ -70,6 +71,7 @@ type processes struct {
 	events map[string][]uint64 // positions of all parked and delayed events, by tag
 
 	cancelled map[string]*api.ProcessCancellation // cancellations by tag; loaded only for listings
+	arrivals  map[arrival]uint64                  // position of the latest such event; loaded only for the listing of one definition
 }
 
 // processForm is the JSON output for a workflow instance. feature/process/DESIGN.md describes the state fields.
@@ -86,6 +88,7 @@ type processForm struct {
 	NoGroup   bool                     `json:"no_group,omitzero"`   // the consumer group was deleted or no longer drives workflows
 	Overdue   bool                     `json:"overdue,omitzero"`    // the deadline of the current wait has passed
 	LostTimer bool                     `json:"lost_timer,omitzero"` // the timer of the current wait was erased
+	Received  string                   `json:"received,omitzero"`   // type of an awaited event that no worker has handled yet
 }
 
 type processState struct {
@@ -149,6 +152,7 @@ func readProcesses(ctx context.Context, c *client.Client, g *client.Group) (*pro
 	name := g.Name
 	p := &processes{
 		Client: c,
+		group:  g,
 		name:   name,
 		key:    strings.TrimPrefix(g.Key, "tag:") + ":",
 		parked: map[string]client.ParkedEvent{},

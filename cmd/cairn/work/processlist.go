@@ -33,7 +33,8 @@ steps and what they are waiting for. Parked workflows come first, with the reaso
 workflow is marked as such until it finishes. 'cairn read' shows the full history of a workflow, even
 after it has finished: for the fulfil workflow of order:71, run 'cairn read fulfil-71'.
 
-Without a name, list the workflows that require manual intervention, across all definitions.
+Without a name, list the workflows that require manual intervention, across all definitions. A
+note names each definition whose workflows are being retried or await a worker.
 With --finished, --outcome, --since or --until, list finished workflows instead.`,
 		Example: `  cairn workflow list
   cairn workflow list fulfil
@@ -60,7 +61,11 @@ With --finished, --outcome, --since or --until, list finished workflows instead.
 		l.onlyStuck = onlyParked || len(args) == 0
 		if len(args) == 0 {
 			t := a.NewTable(namedProcessTitles()...)
-			return cli.AddAll(t, l.needingPerson(ctx), func(f *processForm) { addNamedProcess(t, f) })
+			err := cli.AddAll(t, l.needingPerson(ctx), func(f *processForm) { addNamedProcess(t, f) })
+			if a.Text() && !onlyParked {
+				cli.PrintEach(a.Stderr, "delayed, but not parked:", l.backlogs, func(note string) string { return note })
+			}
+			return err
 		}
 		all, err := l.named(ctx, args[0])
 		if err != nil {
@@ -76,7 +81,10 @@ With --finished, --outcome, --since or --until, list finished workflows instead.
 func (l *processLister) named(ctx context.Context, name string) (iter.Seq2[*processForm, error], error) {
 	p, err := processesOf(ctx, l.client, name)
 	if err == nil {
-		return l.all(ctx, p), nil
+		if !l.onlyStuck {
+			err = p.readArrivals(ctx)
+		}
+		return l.all(ctx, p), err
 	}
 
 	// An instance without a group shows that the workflow exists, so look at the first one only.
@@ -95,6 +103,7 @@ type processLister struct {
 	now       time.Time       // current time on the cluster's clock
 	erasure   time.Time       // time of the latest erasure; zero if there is none or the token cannot read it
 	timers    map[string]bool // pending timers by ID, false if their events were erased; nil until loaded
+	backlogs  []string        // the result of processes.backlog for each definition that everywhere has visited, if it has one
 }
 
 func newProcessLister(ctx context.Context, c *client.Client) (*processLister, error) {
@@ -156,6 +165,9 @@ func (l *processLister) everywhere(ctx context.Context, wanted func(*client.Grou
 			if err != nil {
 				errs = append(errs, err)
 				continue
+			}
+			if note := p.backlog(); note != "" {
+				l.backlogs = append(l.backlogs, note)
 			}
 			for instance, err := range l.all(ctx, p) {
 				if err != nil {
@@ -223,6 +235,7 @@ func (l *processLister) all(ctx context.Context, p *processes) iter.Seq2[*proces
 			}
 			instance, err := p.form(tag, &row)
 			if err == nil && instance.Waiting != nil {
+				instance.Received = p.received(instance, row.Position)
 				err = l.addTime(ctx, instance)
 			}
 			if err == nil && mayWaitForRows && instance.Waiting != nil && len(instance.Waiting.For) == 0 {
@@ -372,6 +385,8 @@ func (f *processForm) doing() cli.Cell {
 		return cli.Styled("needs intervention: "+words.OneLine(parkedReason(f.Parked)), cli.Red)
 	case f.Delayed != nil:
 		return cli.Styled(fmt.Sprintf("next retry at %s: %s", f.Delayed.Until.UTC().Format(time.RFC3339), words.OneLine(cmp.Or(f.Delayed.Reason, "-"))), cli.Yellow)
+	case f.Received != "":
+		return cli.Styled("has received "+f.Received+", which no worker has handled yet", cli.Yellow)
 	case state == nil || state.Waiting == nil:
 		return cli.Styled("running", cli.Green)
 	}
