@@ -34,7 +34,11 @@ func (d *Decision) Summary(ctx context.Context, reader *rows.Reader) (*api.Decis
 		return nil, err
 	}
 
-	summary.Notes = append(d.notes(summary), summary.Notes...)
+	timerNote, err := d.timerNote()
+	if err != nil {
+		return nil, err
+	}
+	summary.Notes = append(d.notes(summary, timerNote), summary.Notes...)
 	err = d.addCompensations(ctx, summary)
 	return summary, err
 }
@@ -90,12 +94,15 @@ func (d *Decision) addRow(ctx context.Context, reader *rows.Reader, s *api.Decis
 	return nil
 }
 
-// notes explains how the result differs from what the author read.
-func (d *Decision) notes(s *api.DecisionSummary) (notes []string) {
+// notes explains how the result differs from what the author read. timerNote is empty unless a timer appended the event.
+func (d *Decision) notes(s *api.DecisionSummary, timerNote string) (notes []string) {
+	if timerNote != "" {
+		notes = append(notes, timerNote)
+	}
 	switch {
 	case d.event.Erased:
 		notes = append(notes, "The event was erased, and with it any record of what its author read.")
-	case s.DecidedOn == nil:
+	case s.DecidedOn == nil && timerNote == "":
 		notes = append(notes, "The author did not record what it read.")
 	}
 	if s.CountCapped {
