@@ -1,14 +1,19 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/event"
+	"cairn/internal/testutil/eventually"
 )
 
 func caused(stream, typ, id, cause string) event.Event {
@@ -169,5 +174,77 @@ func TestTrace_IncludesStart(t *testing.T) {
 		if !strings.HasPrefix(lines[1], "OrderPlaced ") || !strings.HasPrefix(lines[2], "└─ MailSent ") {
 			t.Errorf("got\n%s\nwant OrderPlaced above MailSent", strings.Join(lines, "\n"))
 		}
+	}
+}
+
+func TestTrace_Timer(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	var lead atomic.Int64
+	n.Now = func() int64 { return time.Now().UnixNano() + lead.Load() }
+	const body = `{"events":[{"stream":"hold-1","type":"Held","id":"held","correlation_id":"c"}],"timers":[{"in":"1h","events":[
+		{"stream":"hold-1","type":"Expired","correlation_id":"c","causation_id":"held"},{"stream":"stock-1","type":"Returned"}]}]}`
+	resp, err := http.Post(n.url+"/v1/append", "application/json", strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusCreated {
+		t.Fatalf("the append has the status %d, want 201", resp.StatusCode)
+	}
+	positionOf := func(typ string) uint64 {
+		all := n.All()
+		if at := slices.IndexFunc(all, func(e event.Event) bool { return e.Type == typ }); at >= 0 {
+			return all[at].Position
+		}
+		return 0
+	}
+	lead.Store(int64(2 * time.Hour))
+	eventually.True(t, "the timer fires", func() bool { return n.cluster.FireTimers() == nil && positionOf("Returned") > 0 })
+
+	n.expect(n.says("trace c"), "└─ Expired")
+	for _, typ := range []string{"Expired", "Returned"} {
+		why := n.says(fmt.Sprint("why --event ", positionOf(typ)))
+		n.expect(why, "A timer appended this event", fmt.Sprintf("by the append of event %d.", positionOf("Held")))
+		n.expectNo(why, "did not record")
+	}
+	n.expectNo(n.says(fmt.Sprint("why --event ", positionOf("Held"))), "timer")
+}
+
+func TestTrace_RestrictedToken(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	for _, stream := range []string{"acme.order-1", "other.order-1", "mail", "mailbox", "inbox", "mail-1", "acme.order-2"} {
+		n.Add(event.Event{Stream: stream, Type: "Noted", CorrelationID: "c"}, event.Event{Stream: stream, Type: "Unrelated"})
+	}
+	operator, err := n.cluster.Operator()
+	if err != nil {
+		t.Fatal(err)
+	}
+	admin := operator.Token(time.Now())
+	create := func(flags string) string {
+		token, _ := n.succeeds(t, "", strings.Fields("token create "+flags+" -o text --token "+admin)...)
+		return strings.TrimSpace(token)
+	}
+	tokens := map[string]string{
+		"acme.order-1 acme.order-2":                   create("tenant --tenant acme."),
+		"acme.order-1 mail inbox mail-1 acme.order-2": create("mixed --read acme.* --read acme.order-* --read mail-* --read inbox --read absent"),
+	}
+	n.append(event.Event{Stream: event.StreamAccess, Type: event.TypeAuthRequired, Data: []byte("{}")})
+
+	for want, token := range tokens {
+		out, notes := n.succeeds(t, "", "trace", "c", "--token", token)
+		var streams []string
+		for line := range strings.Lines(out) {
+			var e struct{ Stream string }
+			if err := json.Unmarshal([]byte(line), &e); err != nil {
+				t.Fatal(err)
+			}
+			streams = append(streams, e.Stream)
+		}
+		if got := strings.Join(streams, " "); got != want {
+			t.Errorf("the trace has the streams %q, want %q", got, want)
+		}
+		n.expect(notes, "only the streams that the token may read")
 	}
 }

@@ -33,6 +33,8 @@ Compensating events are marked with the event that they compensate. If an event'
 a different correlation ID or none, the event starts a new tree and is marked with its cause.
 If several events match a causation ID, the latest one before the effect is used.
 
+If the token may not read all streams, the trace has the events of those that it may read.
+
 In a pipe, the events are printed in tree order, each with "depth" (from 0) and, if the cause
 is in the tree, "cause_position".`,
 		Example: `  cairn trace order-7
@@ -46,12 +48,13 @@ is in the tree, "cause_position".`,
 }
 
 func trace(ctx context.Context, a *cli.App, c *client.Client, id string) error {
-	var events []event.Event
-	for e, err := range c.AllEvents(ctx, event.Filter{CorrelationID: id}, client.ReadOptions{}) {
-		if err != nil {
-			return err
-		}
-		events = append(events, e)
+	events, err := correlated(ctx, c, event.Filter{CorrelationID: id})
+	if cli.IsForbidden(err) {
+		fmt.Fprintln(a.Stderr, "cairn: note: the trace covers only the streams that the token may read")
+		events, err = readableCorrelated(ctx, c, id)
+	}
+	if err != nil {
+		return err
 	}
 	if len(events) == 0 {
 		return fmt.Errorf("no event has the correlation id %q", id)
@@ -77,6 +80,53 @@ func trace(ctx context.Context, a *cli.App, c *client.Client, id string) error {
 		fmt.Fprintf(w, ",%s\n", event.AppendJSON(nil, line.event)[1:]) // the event's members, without its opening brace
 	}
 	return w.Flush() // returns the first write error
+}
+
+// correlated returns the events that match f. A read of one stream has no filter, so it is applied here too.
+func correlated(ctx context.Context, c *client.Client, f event.Filter) (events []event.Event, _ error) {
+	all := c.AllEvents(ctx, f, client.ReadOptions{})
+	if f.Stream != "" {
+		all = c.AllOfStream(ctx, f.Stream, client.ReadOptions{})
+	}
+	for e, err := range all {
+		if err != nil {
+			return nil, err
+		}
+		if e.CorrelationID == f.CorrelationID {
+			events = append(events, e)
+		}
+	}
+	return events, nil
+}
+
+// readableCorrelated returns the events with a correlation ID in the streams that the token may read, in log order.
+func readableCorrelated(ctx context.Context, c *client.Client, id string) (events []event.Event, _ error) {
+	me, err := c.WhoAmI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, pattern := range me.Rights.Read {
+		f := event.Filter{CorrelationID: id}
+		prefix, isPrefix := strings.CutSuffix(pattern, "*")
+		category, rest, hasDash := strings.Cut(pattern, "-")
+		switch {
+		case event.IsSystem(pattern):
+			continue
+		case hasDash && rest == "*" && category != "": // order-* also matches the stream order
+			f.Category = category
+		case isPrefix:
+			f.StreamPrefix = prefix
+		default:
+			f.Stream = pattern
+		}
+		found, err := correlated(ctx, c, f)
+		if err != nil && !client.IsNotFound(err) {
+			return nil, err
+		}
+		events = append(events, found...)
+	}
+	slices.SortFunc(events, func(a, b event.Event) int { return cmp.Compare(a.Position, b.Position) })
+	return slices.CompactFunc(events, func(a, b event.Event) bool { return a.Position == b.Position }), nil // patterns may overlap
 }
 
 // startOf returns the event that has the correlation ID as its own ID but is not among events, or nil. Workers and workflows
