@@ -39,6 +39,19 @@ func TestApply_ProjectionFollowsRename(t *testing.T) {
 	}
 }
 
+func TestApply_DifferentValuesOfUpdatedProjection(t *testing.T) {
+	t.Parallel()
+	n, dir := newTestNode(t), shopFolder(t)
+	n.apply(t, dir, "--yes", 0)
+	n.ok(t, "", "append", "till-1", "--type", "Paid", "--data", `{"amount":2}`)
+	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents, "projections/till.yaml", tillOfBoth)
+	plan := n.ok(t, "", "apply", "-f", dir, "--dry-run", "-o", "text")
+	_, ownStep, _ := strings.Cut(plan, "projection till")
+	if strings.Contains(plan, "in the same release") || !hasLine(ownStep, "computes different values", `{"sum":200}`) {
+		t.Errorf("got\n%s\nwant the difference only under the projection's step", plan)
+	}
+}
+
 func TestApply_EditedStart(t *testing.T) {
 	t.Parallel()
 	n, dir := newTestNode(t), t.TempDir()

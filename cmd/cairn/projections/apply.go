@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -169,7 +170,7 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 		stopProgress = func() {}
 		fmt.Fprintf(a.Stderr, "applying %s\n", words.Printable(s.String()))
 		if unseen {
-			fmt.Fprint(a.Stderr, releaseDetails(s, typesOf(ctx, c)))
+			fmt.Fprint(a.Stderr, releaseDetails(plan, s, typesOf(ctx, c)))
 			if !yes && a.Confirm(a.Resolved.Label(), "continue despite these findings?") != nil {
 				return errors.New("not confirmed")
 			}
@@ -209,7 +210,7 @@ func releaseText(cluster string, plan *release.Plan, types typeLookup) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "On %s:\n", cluster)
 	for _, s := range plan.Steps {
-		fmt.Fprintf(&b, "%-9s  %s\n%s", s.Action, words.Printable(s.String()), releaseDetails(s, types))
+		fmt.Fprintf(&b, "%-9s  %s\n%s", s.Action, words.Printable(s.String()), releaseDetails(plan, s, types))
 	}
 	if plan.Err() == nil {
 		fmt.Fprintf(&b, "%s to apply\n", words.Counted(plan.Pending(), "step"))
@@ -218,7 +219,7 @@ func releaseText(cluster string, plan *release.Plan, types typeLookup) string {
 }
 
 // releaseDetails returns the differences and findings of a step as indented lines.
-func releaseDetails(s *release.Step, types typeLookup) string {
+func releaseDetails(plan *release.Plan, s *release.Step, types typeLookup) string {
 	var b, indented strings.Builder
 	for i := range s.Changes {
 		fmt.Fprintln(&b, jsondiff.Text(s.Changes[i:i+1]))
@@ -232,8 +233,13 @@ func releaseDetails(s *release.Step, types typeLookup) string {
 	if s.Trial != nil {
 		printTrial(&b, s.Name, s.Trial)
 	}
+	if s.ChangesRules() {
+		for _, changed := range changedValues(plan, s.Name) {
+			fmt.Fprintf(&b, "computes different values from position %s on: %s\n", words.Thousands(changed.Position), words.Printable(changed.Reason))
+		}
+	}
 	if s.SchemaTrial != nil {
-		printSchemaTrial(&b, s.SchemaTrial, types)
+		printSchemaTrial(&b, withoutRedefined(plan, *s.SchemaTrial), types)
 	}
 	if s.Provisional {
 		fmt.Fprintln(&b, "depends on earlier steps, and is checked again after them")
@@ -242,4 +248,22 @@ func releaseDetails(s *release.Step, types typeLookup) string {
 		fmt.Fprintf(&indented, "%13s%s", "", line)
 	}
 	return indented.String()
+}
+
+// changedValues returns the different values that the trials of the plan's schemas have found in a projection.
+func changedValues(plan *release.Plan, projection string) (all []api.ChangedValues) {
+	for _, s := range plan.Steps {
+		if s.SchemaTrial != nil {
+			all = append(all, s.SchemaTrial.Changed...)
+		}
+	}
+	return slices.DeleteFunc(all, func(changed api.ChangedValues) bool { return changed.Projection != projection })
+}
+
+// withoutRedefined returns trial without the different values of projections whose rules the plan changes. Their own steps show those.
+func withoutRedefined(plan *release.Plan, trial client.SchemaTrial) *client.SchemaTrial {
+	trial.Changed = slices.DeleteFunc(slices.Clone(trial.Changed), func(changed api.ChangedValues) bool {
+		return slices.ContainsFunc(plan.Steps, func(s *release.Step) bool { return s.Name == changed.Projection && s.ChangesRules() })
+	})
+	return &trial
 }

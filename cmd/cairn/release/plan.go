@@ -77,6 +77,11 @@ func (s *Step) Pending() bool {
 	return !s.Done && slices.Contains([]Action{Create, Change, Wait}, s.Action)
 }
 
+// ChangesRules reports whether the step redefines a projection, other than by its schema versions.
+func (s *Step) ChangesRules() bool {
+	return s.Kind == "projection" && s.Action == Change && !s.changesOnlyPins()
+}
+
 // keepf notes a difference between the file and the cluster that the step leaves in place.
 func (s *Step) keepf(format string, args ...any) {
 	s.notef(format, args...)
@@ -211,8 +216,7 @@ func (p *Plan) refuseUnordered(why string) {
 		return
 	}
 	for _, s := range p.Steps[first+1:] {
-		changesRules := s.Kind == "projection" && s.Action == Change && !s.changesOnlyPins()
-		if s.converts || changesRules {
+		if s.converts || s.ChangesRules() {
 			s.Action = Refused
 			s.Reason = fmt.Sprintf("it must take effect together with %s, but %s. "+
 				"If the projections handle every version, use 'cairn projection apply' and then 'cairn schema put'", p.Steps[first], why)
