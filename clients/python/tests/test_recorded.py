@@ -64,6 +64,26 @@ class Recorded(unittest.TestCase):
             with self.assertRaisesRegex(ValueError, "is not a read"):
                 cairn.append("acme.ticket-7", Event("RefundApproved"), decided_on=lost)
 
+    def test_recipe_after_new_schema_and_repeated_job(self) -> None:
+        need_cairn()
+        page = (CASES.parents[1] / "docs/agents.md").read_text()
+        example = page[page.index("from cairn_events import Aggregate"):].partition("```")[0]
+        with start_node() as url, Cairn(url, token="") as cairn:
+            cairn.register_schema("RefundRequested", 1, {"schema": {}})
+            cairn.append("acme.ticket-7", Event("RefundRequested", {"amount": 5}))
+            before, marker, after = example.replace("http://127.0.0.1:7010", url).partition("while True:")
+            names: dict[str, Any] = {}
+            exec(before, names)  # noqa: S102 - the manual's code
+            self.addCleanup(names["cairn"].close)
+            cents = {"schema": {}, "upcast": "{'amount': data.amount * 100}", "examples": [{"old": {"amount": 1}, "new": {"amount": 100}}]}
+            cairn.register_schema("RefundRequested", 2, cents)
+            exec(marker + after, names)  # noqa: S102
+            self.assertEqual([{"amount": 500}], [event.data for event in names["seen"]])
+
+            names["ask_model"] = lambda _: Event("RefundDeclined")
+            exec(marker + after, names)  # noqa: S102
+            self.assertEqual(["RefundRequested", "RefundApproved"], [event.type for event in cairn.read("acme.ticket-7")])
+
     def test_warns_of_ambiguous_timeouts(self) -> None:
         need_cairn()
         expiry = NewTimer("1h", Event("Expired", stream="hold-1"), no_later_events=True)
