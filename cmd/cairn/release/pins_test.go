@@ -190,7 +190,7 @@ func TestPins_DecisionsKeepTheirUnit(t *testing.T) {
 				t.Fatalf("decision with version %d: got %v, want accepted = %t", version, err, wantAccepted)
 			}
 
-			// A plain read is never rejected, whether or not it can use the shared connection.
+			// A plain read returns the row in any unit.
 			reader := s.client(version)
 			for _, o := range []client.StateOptions{{}, {AtPosition: s.Store.Last()}} {
 				if _, err := reader.Row(t.Context(), "orders", "order-1", o); err != nil {
