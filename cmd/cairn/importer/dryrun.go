@@ -62,6 +62,11 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 	if t.c != nil && t.askErr == nil && file.catchUp == nil {
 		t.comparison.unseen.warn(ctx, t.c, t.flags)
 	}
+	if t.c != nil && t.askErr == nil && regular != nil {
+		if err := im.checkWorkflows(ctx, regular); err != nil {
+			return err
+		}
+	}
 	return linesFailed(t.failed + t.conflicts)
 }
 

@@ -31,6 +31,7 @@ type importer struct {
 	erased     atomic.Int64   // number of erased events that were skipped
 	existing   existingEvents // owned by the goroutine that runs appends; only byID may be called elsewhere
 	alike      alikeNotes
+	pipeCheck  *workflowCheck // nil unless piped events may reach a workflow; owned by the goroutine that runs parse
 
 	askedForStreams, newStreams bool // cached result of hasNewStreams; same owner as existing
 
@@ -106,6 +107,15 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 	}
 	defer c.Close()
 	im.existing = existingEvents{c: c, cluster: cluster}
+	if regular != nil {
+		err = im.checkWorkflows(ctx, regular)
+	} else {
+		im.pipeCheck, err = im.newWorkflowCheck(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
 	var anew map[eventKey]string
 	if f.ErasedAnew {
 		if anew, err = im.idsAnew(ctx, regular); err != nil {

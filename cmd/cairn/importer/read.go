@@ -34,6 +34,7 @@ type importFile struct {
 	steppedBack lineList // events whose time was raised to lastTime
 	largestStep time.Duration
 	notes       lineNotes
+	unfinished  unfinishedWorkflows
 	hasTags     bool // a record of another store had tags
 	hasFailed   bool // a line was invalid
 	timesNoted  bool // the user was told that a running cluster assigns new times
@@ -205,6 +206,9 @@ func (i *importFile) read() parsed {
 		for _, note := range p.notes {
 			i.notes.add(note, p.line)
 		}
+		if p.err == nil {
+			i.unfinished.add(&p.event)
+		}
 		i.hasFailed = i.hasFailed || p.err != nil
 		if p.line >= i.flags.From || p.fatal {
 			return p
@@ -212,9 +216,10 @@ func (i *importFile) read() parsed {
 	}
 }
 
-// noteChanges reports the records that were skipped or got another time.
+// noteChanges reports the records that were skipped or got another time, and the workflows that cannot continue.
 func (i *importFile) noteChanges() {
 	i.notes.print(i.flags)
+	i.unfinished.print(i.flags)
 	if i.flags.store() == marten && !i.hasTags {
 		i.flags.Table.Note("no row has tags. If the database has mt_event_tag_* tables, add them to the query; see docs/import.md")
 	}

@@ -105,8 +105,14 @@ func (im *importer) interrupted() func(error) {
 func (im *importer) parse(ctx context.Context, file *importFile, to chan<- parsed) {
 	defer close(to)
 	defer func() { _ = file.close() }() // a failure only leaves temporary files behind
+	read := file.read
+	if im.pipeCheck != nil {
+		pipe := &checkedPipe{check: im.pipeCheck, file: file}
+		defer pipe.close()
+		read = func() parsed { return pipe.read(ctx) }
+	}
 	for {
-		p := file.read()
+		p := read()
 		if p.err == io.EOF || ctx.Err() != nil {
 			return
 		}

@@ -1,0 +1,257 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+	"cairn/event"
+	"cairn/feature/process"
+	"cairn/fsm/access"
+	"cairn/fsm/projection"
+)
+
+// An export lists a workflow's start event before its history. If a worker receives the imported start event first, it runs
+// the recorded steps again. The workflow's consumer group must therefore deliver nothing until the import is complete. It then
+// finds that the workflow has ended, and acknowledges its events.
+
+// workflowCheck finds the histories in the input that would reach the cluster too late. It is not safe for concurrent use.
+type workflowCheck struct {
+	existing *existingEvents // only byID is called
+
+	active  []*process.Group // workflow definitions whose consumer groups deliver events
+	isBlind bool             // the token may not list all groups, so there may be more
+
+	woken     counts          // events so far that a workflow may receive: by tag, and by tag and history stream
+	workflows map[string]bool // the names of the definitions whose streams are histories
+	safe      map[string]bool // those whose groups are paused or absent
+	refused   map[string]bool // those with a late history; false if the token may not see the group
+}
+
+// newWorkflowCheck returns nil if no workflow can receive an imported event, or if --map builds the events.
+func (im *importer) newWorkflowCheck(ctx context.Context) (*workflowCheck, error) {
+	if im.flags.Table.mapping != nil {
+		return nil, nil
+	}
+	w := &workflowCheck{existing: &im.existing, workflows: map[string]bool{}, safe: map[string]bool{}, refused: map[string]bool{}}
+	if err := w.listGroups(ctx); err != nil {
+		return nil, fmt.Errorf("list the workflows: %w", err)
+	}
+	if len(w.active) == 0 && !w.isBlind {
+		return nil, nil
+	}
+	return w, nil
+}
+
+func (w *workflowCheck) listGroups(ctx context.Context) error {
+	c := w.existing.c
+	for g, err := range c.Groups(ctx) {
+		switch {
+		case cli.IsForbidden(err):
+			w.isBlind = true
+			return nil
+		case client.IsNotFound(err): // the node predates consumer groups
+			return nil
+		case err != nil:
+			return err
+		}
+		workflow, err := activeWorkflow(&g)
+		if err != nil {
+			return err
+		}
+		if workflow != nil {
+			w.active = append(w.active, workflow)
+			w.workflows[g.Name] = true
+		}
+	}
+
+	identity, err := c.WhoAmI(ctx) // a team's token lists only its own groups
+	if err != nil {
+		return err
+	}
+	caller := access.Caller{Rights: identity.Rights}
+	w.isBlind = identity.Required && !caller.MayReadAll() && !caller.MayWork("*")
+	if len(w.active) == 0 {
+		return nil
+	}
+
+	types, err := c.Types(ctx)
+	for _, workflow := range w.active {
+		for _, t := range types {
+			if slices.Contains(workflow.Types, t.Type) { // a group matches all names of a renamed type
+				workflow.Types = append(workflow.Types, t.Names...)
+			}
+		}
+	}
+	return err
+}
+
+// activeWorkflow returns the workflow definition that g delivers events to, or nil if g is paused or an ordinary group.
+func activeWorkflow(g *client.Group) (*process.Group, error) {
+	if g.Paused || g.Held {
+		return nil, nil
+	}
+	var match projection.Match
+	if err := json.Unmarshal(g.Match, &match); err != nil {
+		return nil, fmt.Errorf("definition of group %s: %w", g.Name, err)
+	}
+	workflow := process.GroupOf(g.Name, g.Key, match.Types)
+	if workflow != nil {
+		workflow.Within = match.Within
+	}
+	return workflow, nil
+}
+
+// mayWake reports whether the cluster may deliver e to a workflow as soon as it is appended.
+func (w *workflowCheck) mayWake(e *event.Event) bool {
+	receives := func(g *process.Group) bool {
+		return slices.Contains(g.Types, e.Type) && g.HearsIn(e.Stream) && len(g.Tags(e)) > 0
+	}
+	return len(e.Tags) > 0 && (w.isBlind || slices.ContainsFunc(w.active, receives))
+}
+
+// isNew reports whether the import would append p.
+func (w *workflowCheck) isNew(ctx context.Context, p *parsed) (bool, error) {
+	if p.newID {
+		return true, nil
+	}
+	stored, err := w.existing.byID(ctx, &p.event)
+	if cli.IsForbidden(err) {
+		return true, nil
+	}
+	return stored == nil, err
+}
+
+// add checks the next valid line. isSkipped is true for a line that precedes --from-line.
+func (w *workflowCheck) add(ctx context.Context, p *parsed, isSkipped bool) error {
+	e := &p.event
+	name := event.Category(e.Stream)
+	if isWorkflowEvent(e, process.TypeBegun) || isWorkflowEvent(e, process.TypeEnded) {
+		w.workflows[name] = true
+	}
+
+	isLate := false
+	mayWake := w.mayWake(e)
+	for _, tag := range e.Tags {
+		_, id, _ := strings.Cut(tag, ":")
+		isHistory := w.workflows[name] && e.Stream == name+"-"+id
+		if isHistory { // a step's event may wake another workflow with the same tag, but does not precede its own history
+			isLate = isLate || w.woken.get(keyOf(tag)) > w.woken.get(keyOf(tag, e.Stream))
+		}
+		if mayWake {
+			w.woken.add(keyOf(tag), 1)
+		}
+		if mayWake && isHistory {
+			w.woken.add(keyOf(tag, e.Stream), 1)
+		}
+	}
+	_, isRefused := w.refused[name]
+	if !isLate || isSkipped || isRefused || w.safe[name] || w.woken.err != nil {
+		return w.woken.err
+	}
+	if isNew, err := w.isNew(ctx, p); err != nil || !isNew {
+		return err
+	}
+	return w.checkGroup(ctx, name)
+}
+
+// checkGroup decides whether the cluster can take a late history of the named workflow definition.
+func (w *workflowCheck) checkGroup(ctx context.Context, name string) error {
+	g, err := w.existing.c.Group(ctx, name)
+	switch {
+	case event.CheckName(name) != nil || client.IsNotFound(err):
+		w.safe[name] = true
+		return nil
+	case cli.IsForbidden(err):
+		w.refused[name] = false
+		return nil
+	case err != nil:
+		return err
+	}
+	workflow, err := activeWorkflow(&g)
+	if workflow == nil {
+		w.safe[name] = true
+	} else {
+		w.refused[name] = true
+	}
+	return err
+}
+
+// refusal returns an error with the next step if the lines so far include a late history.
+func (w *workflowCheck) refusal() error {
+	if len(w.refused) == 0 {
+		return nil
+	}
+	names := slices.Sorted(maps.Keys(w.refused))
+	var pause, resume []string
+	token := ""
+	for _, name := range names {
+		pause = append(pause, "'cairn group pause "+name+"'")
+		resume = append(resume, "'cairn group resume "+name+"'")
+		if !w.refused[name] {
+			token = " with a token that may read all streams, because this one cannot see whether a group is paused"
+		}
+	}
+	return fmt.Errorf("the input has histories of the workflow %s, whose workers would run the recorded steps again: run %s, repeat the import%s, and run %s only when it is complete",
+		strings.Join(names, " and "), strings.Join(pause, " and "), token, strings.Join(resume, " and "))
+}
+
+// checkWorkflows reads a file from its beginning, and returns an error if importing it could run workflow steps again.
+func (im *importer) checkWorkflows(ctx context.Context, regular *os.File) error {
+	w, err := im.newWorkflowCheck(ctx)
+	if w == nil {
+		return err
+	}
+	defer func() { _ = w.woken.close() }() // a failure only leaves temporary files behind
+	if _, err := regular.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	from := im.flags.From
+	err = im.preview(ctx, regular, func(p *parsed) error {
+		if p.err != nil { // the final pass reports it
+			return nil
+		}
+		return w.add(ctx, p, p.line < from)
+	})
+	im.bar.Clear()
+	return cmp.Or(err, w.refusal())
+}
+
+// isWorkflowEvent reports whether e is in a workflow's history, and has an internal type such as process.TypeBegun.
+func isWorkflowEvent(e *event.Event, typ string) bool {
+	name, hasSuffix := strings.CutSuffix(e.Type, "."+typ)
+	return hasSuffix && strings.HasPrefix(e.Stream, name+"-")
+}
+
+// unfinishedWorkflows holds the streams of the workflows that have begun in the input, and have not ended there.
+type unfinishedWorkflows map[string]bool
+
+func (u *unfinishedWorkflows) add(e *event.Event) {
+	switch {
+	case isWorkflowEvent(e, process.TypeEnded):
+		delete(*u, e.Stream)
+	case !isWorkflowEvent(e, process.TypeBegun):
+	case *u == nil:
+		*u = unfinishedWorkflows{e.Stream: true}
+	default:
+		(*u)[e.Stream] = true
+	}
+}
+
+func (u unfinishedWorkflows) print(f *Options) {
+	if len(u) == 0 || f.Print {
+		return
+	}
+	example := slices.Min(slices.Collect(maps.Keys(u)))
+	f.Table.Note(fmt.Sprintf("warning: the input has %s, such as %s. A workflow cannot continue in another log: finish it in the source, and end its copy with 'cairn workflow end'",
+		words.Counted(len(u), "unfinished workflow"), words.Printable(example)))
+}
