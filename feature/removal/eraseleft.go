@@ -1,9 +1,14 @@
 package removal
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
+	"math/bits"
 	"slices"
+	"strings"
+	"time"
 
 	"cairn/event"
 	"cairn/feature/process"
@@ -26,15 +31,39 @@ type Left struct {
 	More bool
 }
 
-const leftNames = 20
+const (
+	leftNames = 20
+
+	// searchedNames limits how many streams, tags and correlation IDs of the selected events FindLeft examines.
+	searchedNames = 100_000
+	// prefixSearchTime replaces eraseTime for an erasure by stream prefix, which selects a whole tenant instead of one person.
+	prefixSearchTime = 5 * time.Second
+)
+
+var errTooManyNames = errors.New("too many names")
 
 // FindLeft finds related data that p does not erase, as of the plan's position. It may be called before or after the
 // erasure.
 func (planner *Planner) FindLeft(ctx context.Context, p *ErasePlan) (Left, error) {
 	v := planner.m.View(p.Through).WithDeleted() // deleted payloads may still be on disk
 	defer v.Close()
-	s := leftSearch{planner: planner, v: v, plan: p}
-	left := Left{More: len(p.hits) == planNames || len(p.related) == planNames || len(p.tags) == planNames}
+	s := leftSearch{planner: planner, v: v, plan: p, hits: p.hits, tags: p.tags, correlations: p.related}
+	limit := eraseTime
+	if p.target.StreamPrefix != "" {
+		limit = prefixSearchTime
+	}
+
+	var left Left
+	if len(p.hits) == planNames || len(p.related) == planNames || len(p.tags) == planNames {
+		searchCtx, cancel := context.WithTimeout(ctx, limit)
+		err := s.addUnlistedNames(searchCtx)
+		left.More = err != nil && (searchCtx.Err() != nil || errors.Is(err, errTooManyNames))
+		cancel()
+		if err != nil && !left.More {
+			return left, err
+		}
+	}
+
 	searches := []struct {
 		find func(context.Context) ([]string, error)
 		to   *[]string
@@ -44,7 +73,7 @@ func (planner *Planner) FindLeft(ctx context.Context, p *ErasePlan) (Left, error
 		{s.tagged, &left.Tagged},
 	}
 	for _, search := range searches {
-		searchCtx, cancel := context.WithTimeout(ctx, eraseTime)
+		searchCtx, cancel := context.WithTimeout(ctx, limit)
 		names, err := search.find(searchCtx)
 		timedOut := searchCtx.Err() != nil
 		cancel()
@@ -71,7 +100,7 @@ func (s *leftSearch) hasOthersTimers(ctx context.Context, stream string) (found 
 		return true, nil
 	}
 	isOthers := func(e event.Event) bool {
-		unrelated := s.plan.hits[stream] == 0 && !slices.Contains(s.plan.related, e.CorrelationID)
+		unrelated := s.hits[stream] == 0 && !slices.Contains(s.plan.related, e.CorrelationID)
 		return e.Stream == stream && (unrelated || hasOtherTag(&e, s.plan.tags))
 	}
 	ctx, cancel := context.WithTimeout(ctx, eraseTime)
@@ -95,6 +124,90 @@ type leftSearch struct {
 	planner *Planner
 	v       *fsm.View
 	plan    *ErasePlan
+
+	// These fields begin as the plan's hits, tags and related, which addUnlistedNames extends.
+	hits               map[string]uint64
+	tags, correlations []string
+}
+
+// addUnlistedNames rereads the selected events for the names that did not fit in the plan's lists. It skips the streams within
+// the target's prefix, in which nothing stays.
+func (s *leftSearch) addUnlistedNames(ctx context.Context) error {
+	p := s.plan
+	s.hits = maps.Clone(p.hits)
+	tags, correlations := newNameList(p.tags), newNameList(p.related)
+	defer func() {
+		s.tags = tags.names
+		s.correlations = correlations.names
+	}()
+
+	if p.target.Tenant { // an event that stays may be the only one with such a tag
+		for _, g := range workflowGroups(s.planner.m) {
+			err := eachName(ctx, s.v.Index().Tags, g.Key+":"+p.target.StreamPrefix, func(tag string) error {
+				tags.add(tag)
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	for position := range p.selected {
+		e, err := s.v.Event(position)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		for _, tag := range e.Tags {
+			tags.add(tag)
+		}
+		if event.IsSystem(e.Stream) {
+			continue
+		}
+		correlations.add(cmp.Or(e.CorrelationID, e.ID))
+
+		isWithinPrefix := p.target.StreamPrefix != "" && strings.HasPrefix(e.Stream, p.target.StreamPrefix)
+		if !isWithinPrefix && p.hits[e.Stream] == 0 && len(s.hits) < searchedNames {
+			s.hits[strings.Clone(e.Stream)]++
+		}
+	}
+	if max(len(s.hits), len(tags.names), len(correlations.names)) == searchedNames {
+		return errTooManyNames
+	}
+	return nil
+}
+
+// nameList holds up to searchedNames different names, in the order in which they were added.
+type nameList struct {
+	names []string
+	known map[string]bool
+}
+
+func newNameList(names []string) *nameList {
+	l := &nameList{known: map[string]bool{}}
+	for _, name := range names {
+		l.add(name)
+	}
+	return l
+}
+
+func (l *nameList) add(name string) {
+	if len(l.names) < searchedNames && !l.known[name] {
+		name = strings.Clone(name)
+		l.known[name] = true
+		l.names = append(l.names, name)
+	}
+}
+
+// selected yields the positions of the selected events in ascending order, including those that are already erased.
+func (p *ErasePlan) selected(yield func(position uint64) bool) {
+	const wordBits = 64
+	for _, word := range slices.Sorted(maps.Keys(p.seen)) {
+		for rest := p.seen[word]; rest != 0; rest &= rest - 1 {
+			if !yield(word*wordBits + uint64(bits.TrailingZeros64(rest))) {
+				return
+			}
+		}
+	}
 }
 
 // stays reports whether an event has data that the plan does not erase.
@@ -122,7 +235,7 @@ func (s *leftSearch) anyStays(ctx context.Context, f event.Filter) (stays bool, 
 // mixed finds the streams that the plan erases only partially.
 func (s *leftSearch) mixed(ctx context.Context) (names []string, err error) {
 	var fullyErased []string // streams in which all events are erased
-	for _, stream := range slices.Sorted(maps.Keys(s.plan.hits)) {
+	for _, stream := range slices.Sorted(maps.Keys(s.hits)) {
 		if event.IsSystem(stream) { // the timer stream is always shared with unrelated data
 			continue
 		}
@@ -135,7 +248,7 @@ func (s *leftSearch) mixed(ctx context.Context) (names []string, err error) {
 		}
 
 		stays := false
-		if head.Version != s.plan.hits[stream] {
+		if head.Version != s.hits[stream] {
 			stays, err = s.anyStays(ctx, event.Filter{Stream: stream})
 		}
 		if err != nil || len(names) == leftNames {
@@ -162,9 +275,9 @@ func (s *leftSearch) mixed(ctx context.Context) (names []string, err error) {
 // related finds other streams that share a correlation ID with the selected events. An application or agent that
 // reacted to an event may have copied its data.
 func (s *leftSearch) related(ctx context.Context) (names []string, err error) {
-	for _, id := range s.plan.related {
+	for _, id := range s.correlations {
 		err := s.v.Each(ctx, fsm.Selection{Filter: event.Filter{CorrelationID: id}}, func(e *event.Event) (bool, error) {
-			if s.plan.hits[e.Stream] > 0 || event.IsSystem(e.Stream) {
+			if s.hits[e.Stream] > 0 || event.IsSystem(e.Stream) {
 				return true, nil
 			}
 			stays, err := s.stays(e)
@@ -182,7 +295,7 @@ func (s *leftSearch) related(ctx context.Context) (names []string, err error) {
 
 // tagged finds tags of the selected events that also occur on events that keep their data. For a tenant, it includes timers.
 func (s *leftSearch) tagged(ctx context.Context) (tags []string, err error) {
-	for _, tag := range s.plan.tags {
+	for _, tag := range s.tags {
 		if slices.Contains(s.plan.target.Tags, tag) || tag == process.ToldTag || tag == process.RowTag { // internal workflow tags identify no person
 			continue
 		}
