@@ -71,6 +71,7 @@ func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api
 		Whole:       plan.Whole,
 		Started:     namedStarted(plan.Unfinished()),
 		Workflows:   plan.Workflows,
+		Unprefixed:  plan.unprefixed(),
 	}
 	if len(plan.Positions) > 0 {
 		preview.First = plan.Positions[0]

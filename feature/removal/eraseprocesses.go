@@ -18,6 +18,9 @@ type StartedProcess struct {
 	Group *process.Group
 	Tag   string
 	Ended bool
+
+	start   uint64 // position of its earliest origin
+	version uint64 // version of its stream, or 0 if that is empty
 }
 
 // wakes returns the filter for the workflow's Woken events, which are in the stream that all instances share.
@@ -112,6 +115,8 @@ func (p *planning) noteProcesses(e *event.Event) {
 func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 	v := planner.m.View(p.Through) // hides deleted events, because their tag may since have started another person's workflow
 	defer v.Close()
+	withDeleted := planner.m.View(p.Through).WithDeleted()
+	defer withDeleted.Close()
 	needs := NeedsOfProcesses(v)
 	p.uncertain = map[string]NeedingProcess{}
 	started := map[string]bool{}
@@ -126,6 +131,9 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 			}
 			workflow := concerned[stream]
 			origins, ended, err := p.originsOf(ctx, v, needs, planner, workflow.Group, workflow.Tag)
+			if err == nil && p.target.Tenant && !p.tenantStreams[stream] {
+				origins, err = p.tenantOrigins(ctx, v, withDeleted, workflow, origins)
+			}
 			if err != nil {
 				return err
 			}
@@ -134,6 +142,10 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 				continue
 			}
 			workflow.Ended = ended
+			workflow.start = slices.Min(origins)
+			if workflow.version, err = v.Version(stream); err != nil {
+				return err
+			}
 			started[stream] = true
 			p.Started = append(p.Started, workflow)
 			if p.target.Processes {
@@ -145,7 +157,7 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 				if len(p.Positions) > before {
 					p.Whole = addName(p.Whole, stream)
 				}
-				if err := p.addCommands(ctx, v, workflow, slices.Min(origins)); err != nil {
+				if err := p.addCommands(ctx, v, workflow); err != nil {
 					return err
 				}
 			}
@@ -158,10 +170,10 @@ func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 	return p.addWakeTimers(ctx, v, planner, p.Started)
 }
 
-// addCommands adds the operator commands that a workflow has received since position start. They are in the stream that all
+// addCommands adds the operator commands that a workflow has received since its start. They are in the stream that all
 // instances share, and include the reason for a cancellation. Earlier ones belong to a previous holder of the tag.
-func (p *planning) addCommands(ctx context.Context, v *fsm.View, workflow StartedProcess, start uint64) error {
-	return v.Each(ctx, fsm.Selection{Filter: workflow.wakes(), After: start}, func(e *event.Event) (bool, error) {
+func (p *planning) addCommands(ctx context.Context, v *fsm.View, workflow StartedProcess) error {
+	return v.Each(ctx, fsm.Selection{Filter: workflow.wakes(), After: workflow.start}, func(e *event.Event) (bool, error) {
 		isTimeout := string(e.Data) == "null" && len(e.Meta) == 0 && !e.Erased
 		if !isTimeout {
 			p.add(e)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/process"
 	"cairn/fsm"
@@ -80,6 +81,101 @@ func (p *planning) tenantWorkflows(ctx context.Context, v *fsm.View) ([]*process
 		return err
 	})
 	return all, err
+}
+
+// unprefixed returns, for a Tenant, the workflows in Started whose streams cannot be found by the tenant's prefix.
+func (p *ErasePlan) unprefixed() (all []api.UnprefixedWorkflow) {
+	for _, s := range p.Started {
+		stream := s.Group.Stream(s.Tag)
+		if p.target.Tenant && !strings.HasPrefix(stream, s.Group.Name+"-"+p.target.StreamPrefix) {
+			all = append(all, api.UnprefixedWorkflow{Name: s.Group.Name, Process: s.Tag, Stream: stream, Version: s.version, Start: s.start})
+		}
+	}
+	return all
+}
+
+// tenantOrigins corrects the origins from originsOf for a workflow whose tag lacks the tenant's prefix. Only its start event makes it
+// the tenant's, and the position in its Begun event does not always lead there: an interrupted offboarding has erased it, or an
+// import has given it to another event. IDs and tags survive both. v hides deleted events.
+func (p *planning) tenantOrigins(ctx context.Context, v, withDeleted *fsm.View, s StartedProcess, origins []uint64) ([]uint64, error) {
+	stream := event.Filter{Stream: s.Group.Stream(s.Tag)}
+	first, err := firstOf(ctx, v, fsm.Selection{Filter: stream})
+	if err != nil || first.Position == 0 {
+		return origins, err
+	}
+	previous, err := firstOf(ctx, withDeleted, fsm.Selection{Filter: stream, Before: first.Position, Backward: true})
+	if err != nil {
+		return nil, err
+	}
+
+	var found []uint64
+	for _, position := range origins {
+		if position == 0 || position > v.Position() {
+			continue
+		}
+		e, err := withDeleted.Event(position)
+		if err != nil {
+			return nil, err
+		}
+		if slices.Contains(e.Tags, s.Tag) {
+			found = append(found, position)
+		}
+	}
+
+	if first.Type != s.Group.Own(process.TypeBegun) {
+		return found, nil
+	}
+	if first.CausationID == "" {
+		starts, err := p.unbegunOrigins(ctx, withDeleted, s, previous.Position, first.Position)
+		return append(found, starts...), err
+	}
+
+	// If the stream was truncated, first may record a restart. Its cause is then an event that a deleted wait has consumed.
+	causes := fsm.Selection{Filter: withTag(s.Tag), Before: first.Position, Backward: true}
+	if previous.Type != s.Group.Own(process.TypeEnded) {
+		causes.After = previous.Position
+	}
+	err = withDeleted.Each(ctx, causes, func(e *event.Event) (bool, error) {
+		isStart := e.ID == first.CausationID && canStart(s.Group, e)
+		if isStart {
+			found = append(found, e.Position)
+		}
+		return !isStart, nil
+	})
+	return found, err
+}
+
+// unbegunOrigins returns the start events between two positions of a workflow that was ended before a worker reached it, as an
+// erasure does. Once its history is erased, nothing records which of them would have started it, so the result is empty
+// unless all are selected.
+func (p *planning) unbegunOrigins(ctx context.Context, v *fsm.View, s StartedProcess, after, before uint64) (starts []uint64, err error) {
+	g := s.Group
+	err = v.Each(ctx, fsm.Selection{Filter: withTag(s.Tag), After: after, Before: before}, func(e *event.Event) (bool, error) {
+		if !canStart(g, e) || g.StartType != "" && g.Identity(e.Type) != g.Identity(g.StartType) {
+			return true, nil
+		}
+		if !p.isSelected(e.Position) {
+			starts = nil
+			return false, nil
+		}
+		starts = append(starts, e.Position)
+		return true, nil
+	})
+	return starts, err
+}
+
+// canStart reports whether e is an application's event that the workflows of g receive.
+func canStart(g *process.Group, e *event.Event) bool {
+	return slices.Contains(g.Types, e.Type) && e.Type != g.Own(process.TypeWoken) && g.HearsIn(e.Stream)
+}
+
+// firstOf returns the position, type and IDs of the first event of a selection. The position is 0 if there is none.
+func firstOf(ctx context.Context, v *fsm.View, s fsm.Selection) (first event.Event, err error) {
+	err = v.Each(ctx, s, func(e *event.Event) (bool, error) {
+		first = event.Event{Position: e.Position, Type: strings.Clone(e.Type), ID: strings.Clone(e.ID), CausationID: strings.Clone(e.CausationID)}
+		return false, nil
+	})
+	return first, err
 }
 
 // eachName calls visit for each name with a prefix. list returns one page of the index's types or tags.

@@ -2,12 +2,15 @@ package events
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
+	"net/http"
 	"slices"
 	"strings"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
 	"cairn/event"
@@ -81,7 +84,51 @@ func (x *exporter) workflowEvents(ctx context.Context, c *client.Client, o clien
 			sources = append(sources, x.ofTenant(source))
 		}
 	}
-	return sources, nil
+
+	unprefixed, err := x.unprefixedWorkflows(ctx, c)
+	for workflows := range slices.Chunk(unprefixed, workflowsPerQuery) {
+		sources = append(sources, unprefixedEvents(ctx, c, workflows, o)...)
+	}
+	return sources, err
+}
+
+// workflowsPerQuery keeps a query within event.MaxQueryTerms, at up to four terms for each workflow.
+const workflowsPerQuery = event.MaxQueryTerms / 4
+
+// unprefixedWorkflows returns the workflows that the tenant's events started although their tags lack its prefix. It takes them
+// from the plan of an offboarding, so that both commands select the same ones. Only a node can follow deleted start events.
+func (x *exporter) unprefixedWorkflows(ctx context.Context, c *client.Client) ([]api.UnprefixedWorkflow, error) {
+	plan, err := c.PlanErasure(ctx, client.ErasureRequest{StreamPrefix: x.tenant, EndProcesses: true, Tenant: true})
+	problem, isProblem := errors.AsType[*client.Problem](err)
+	reason := ""
+	switch {
+	case cli.IsForbidden(err):
+		reason = "finding them needs the admin permission"
+	case isProblem && problem.Status < http.StatusInternalServerError: // the node is older, or the tenant is too large for one erasure
+		reason = "the node cannot plan the tenant's erasure: " + cli.ProblemDetail(problem)
+	default:
+		return plan.Unprefixed, err
+	}
+	fmt.Fprintln(x.a.Stderr, "cairn: warning: the export omits any workflows whose tags lack the tenant's prefix, because "+words.Printable(reason))
+	return nil, nil
+}
+
+// unprefixedEvents returns the histories of workflows, and the events that have woken them since their start.
+func unprefixedEvents(ctx context.Context, c *client.Client, workflows []api.UnprefixedWorkflow, o client.ReadOptions) []eventSeq {
+	var histories, wakes event.Query
+	for _, w := range workflows {
+		histories.Streams = append(histories.Streams, w.Stream)
+		wakes.Items = append(wakes.Items, event.QueryItem{Types: []string{w.Name + "." + process.TypeWoken}, Tags: []string{w.Process}})
+		if !slices.Contains(wakes.Streams, w.Name) {
+			wakes.Streams = append(wakes.Streams, w.Name)
+		}
+	}
+	sinceStart := only(c.AllOfQuery(ctx, wakes, o), func(e *event.Event) bool {
+		return slices.ContainsFunc(workflows, func(w api.UnprefixedWorkflow) bool {
+			return e.Stream == w.Name && e.Position > w.Start && slices.Contains(e.Tags, w.Process)
+		})
+	})
+	return []eventSeq{c.AllOfQuery(ctx, histories, o), sinceStart}
 }
 
 // workflowSource returns the events of the workflow streams that an event type leads to, or nil if there are none. Any tenant
@@ -133,9 +180,14 @@ func (x *exporter) printExpiryRules(ctx context.Context, c *client.Client) error
 // imitate a workflow in its own streams.
 func (x *exporter) ofTenant(events eventSeq) eventSeq {
 	isOwn := func(tag string) bool { return access.IsTenantTag(x.tenant, tag) }
+	return only(events, func(e *event.Event) bool { return slices.ContainsFunc(e.Tags, isOwn) })
+}
+
+// only returns the events that satisfy keep, and any error.
+func only(events eventSeq, keep func(*event.Event) bool) eventSeq {
 	return func(yield func(event.Event, error) bool) {
 		for e, err := range events {
-			if (err != nil || slices.ContainsFunc(e.Tags, isOwn)) && !yield(e, err) {
+			if (err != nil || keep(&e)) && !yield(e, err) {
 				return
 			}
 		}

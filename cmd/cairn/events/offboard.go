@@ -174,7 +174,7 @@ func (o *offboarding) plan(ctx context.Context, c *client.Client) (p offboardPla
 	if p.Deletion, err = c.DeleteStreams(ctx, prefix, dryRun); err != nil {
 		return p, err
 	}
-	p.WorkflowStreams, err = o.deleteWorkflowStreams(ctx, c, p.Erasure.Workflows, dryRun)
+	p.WorkflowStreams, err = o.deleteWorkflowStreams(ctx, c, &p.Erasure, dryRun)
 	return p, err
 }
 
@@ -184,10 +184,24 @@ func expiryRulesOf(ctx context.Context, c *client.Client, tenant string) ([]clie
 	return slices.DeleteFunc(expiry.Rules, func(r client.ExpiryRule) bool { return !strings.HasPrefix(r.Category, tenant) }), err
 }
 
-// deleteWorkflowStreams deletes the tenant's streams of the named workflow definitions, so that their tags can start
-// workflows again. It returns the number of streams.
-func (o *offboarding) deleteWorkflowStreams(ctx context.Context, c *client.Client, names []string, options client.DeleteStreamsOptions) (streams uint64, err error) {
-	for _, name := range names {
+// deleteWorkflowStreams deletes the histories of the tenant's workflows, so that their tags can start workflows again. It
+// returns the number of streams.
+func (o *offboarding) deleteWorkflowStreams(ctx context.Context, c *client.Client, p *client.ErasurePlan, options client.DeleteStreamsOptions) (streams uint64, err error) {
+	// A workflow goes before the one whose step started it, because a repeated offboarding finds it only through that step.
+	for _, workflow := range slices.Backward(p.Unprefixed) {
+		if workflow.Version == 0 {
+			continue
+		}
+		if !options.DryRun {
+			// Another tenant may have reused the tag if the version has changed.
+			if _, err := c.Delete(ctx, workflow.Stream, client.DeleteOptions{Version: workflow.Version, By: options.By}); err != nil {
+				return streams, fmt.Errorf("delete the workflow stream %s: %w", workflow.Stream, err)
+			}
+		}
+		streams++
+	}
+
+	for _, name := range p.Workflows {
 		deletion, err := c.DeleteStreams(ctx, name+"-"+o.erasure.StreamPrefix, options)
 		if err != nil {
 			return streams, fmt.Errorf("delete the streams of workflow %s: %w", name, err)
@@ -247,7 +261,7 @@ func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboa
 	}
 
 	// The workflow streams go only now, because deleting one that has not ended would leave its timer and deliveries behind.
-	if done.WorkflowStreams, err = o.deleteWorkflowStreams(ctx, c, remaining.Workflows, options); err != nil {
+	if done.WorkflowStreams, err = o.deleteWorkflowStreams(ctx, c, &remaining, options); err != nil {
 		return err
 	}
 	for _, category := range done.ExpiryRules {
@@ -267,7 +281,7 @@ func (o *offboarding) printPlan(w io.Writer, p *offboardPlan) bool {
 	cli.PrintList(w, "tokens and roles that stay valid, because they also have permissions outside the prefix", p.Kept,
 		"  if they belong to the tenant, revoke them first: see 'cairn token revoke'")
 	printPlan(w, &p.Erasure, false)
-	if leftText(&p.Erasure, false) != "" {
+	if e := &p.Erasure; e.Events+e.Erased > 0 && len(e.Mixed)+len(e.Related)+len(e.Tagged) > 0 {
 		fmt.Fprintln(w, "what stays is outside the tenant's prefix; to erase it too, run 'cairn erase' with the flags above")
 	}
 	isShared := func(tag string) bool { return !access.IsTenantTag(o.erasure.StreamPrefix, tag) }
