@@ -141,12 +141,12 @@ func TestImport_StartEventsWithoutHistories(t *testing.T) {
 	}
 }
 
-// A pipe that stays open is imported at once, unless an exported event may start a workflow.
+// A pipe that stays open is imported, also if an exported event may start a workflow.
 func TestImport_EndlessPipeWithWorkflows(t *testing.T) {
 	t.Parallel()
 	const origin = `,"origin":"7@0192f0c1-7c1e-7000-8000-000000000001"`
 	for flag, line := range map[string]string{
-		"--no-histories":      `"type":"Placed"` + origin,
+		"--encoding=utf-8":    `"type":"Placed"` + origin,
 		"--continue-on-error": `"type":"Noted"` + origin,
 		"--from-line=1":       `"type":"Placed"`,
 	} {
@@ -161,6 +161,8 @@ func TestImport_EndlessPipeWithWorkflows(t *testing.T) {
 		})
 		fmt.Fprintf(pipe, `{"stream":"order-1","id":"a","tags":["order:1"],%s}`+"\n", line)
 		n.soon("read order-1", "order:1")
+		fmt.Fprintf(pipe, `{"stream":"order-2","id":"b","tags":["order:2"],%s}`+"\n", strings.Replace(line, "7@", "8@", 1))
+		n.soon("read order-2", "order:2")
 		pipe.Close()
 		importing.Wait()
 	}

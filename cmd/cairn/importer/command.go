@@ -51,9 +51,8 @@ Other rows that resemble an earlier event are appended with a warning.
 values is never skipped, even if its date and numbers match.
 
 If the input has workflow histories, pause the workflows' consumer groups until the import is
-complete. Otherwise it is refused, because workers would run the recorded steps again. A pipe is
-buffered in TMPDIR from the first exported event that may start a workflow, unless you pass
---no-histories.
+complete. Otherwise it is refused, because workers would run the recorded steps again. Prefer a
+file: a pipe is checked only ten seconds ahead of the first event that may start a workflow.
 
 An import cannot be rolled back. If you tag its events, 'cairn erase --tag' can erase their
 data. Use the same tag on every run. --erased-anew then appends the rows again, with new IDs.
@@ -106,7 +105,6 @@ lines and continues. The exit code is 1 if any line failed.`,
 	flags.BoolVar(&f.DryRun, "dry-run", false, "only validate the file, print its first events, and count those already in the log")
 	flags.BoolVar(&f.Print, "print", false, "print the events as NDJSON for 'cairn import' instead of appending them")
 	flags.BoolVar(&f.ErasedAnew, "erased-anew", false, "reimport events whose data was erased, with new IDs")
-	flags.BoolVar(&f.NoHistories, "no-histories", false, "piped input has no workflow histories, so its events may start workflows before it ends")
 	flags.StringVar(&f.Alike, "alike", "", "how to handle rows that may duplicate an earlier import: skip or append")
 	flags.IntVar(&f.From, "from-line", 1, "start at this line")
 	flags.IntVar(&f.Window, "window", 0, "before cluster version 3: number of events to send concurrently;\norder is preserved only within each stream")

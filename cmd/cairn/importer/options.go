@@ -16,7 +16,6 @@ type Options struct {
 	DryRun          bool
 	Print           bool
 	ErasedAnew      bool
-	NoHistories     bool   // piped input has no workflow histories
 	Alike           string // "skip", "append", or empty to decide per row
 	Encoding        string // empty means Unicode
 	Window          int    // number of concurrent appends; zero preserves the total order

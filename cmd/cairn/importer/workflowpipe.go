@@ -9,20 +9,25 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"cairn/cmd/cairn/cli"
 	"cairn/event"
 )
 
+// maxHold limits how long a pipe is held back, because one from 'cairn export --follow' never ends.
+const maxHold = 10 * time.Second
+
 // checkedPipe applies a workflowCheck to input that can be read only once, and may never end. It passes lines on at once, up
 // to the first exported event that may reach a workflow. That workflow's history may be anywhere in the rest, so it holds
-// the rest in a temporary file until the input ends. It is not safe for concurrent use.
+// the rest in a temporary file until the input ends, for at most maxHold. It is not safe for concurrent use.
 type checkedPipe struct {
 	check *workflowCheck
 	file  *importFile
 
 	held    *os.File     // nil until lines are held
-	decoder *gob.Decoder // reads held
+	decoder *gob.Decoder // reads held; nil before and after that
+	pending chan parsed  // non-nil while a goroutine reads the next line of the input
 }
 
 // heldLine is the part of a parsed line that is needed to send it, if --map has not built it.
@@ -39,9 +44,12 @@ func (c *checkedPipe) read(ctx context.Context) parsed {
 	if c.decoder != nil {
 		return c.readHeld()
 	}
+	if c.pending != nil {
+		return c.awaitPending()
+	}
 	p := c.readChecked(ctx)
 	isExported := p.err == nil && p.origin.Position > 0
-	if !isExported || c.file.flags.NoHistories || !c.check.mayWake(&p.event) {
+	if !isExported || c.held != nil || !c.check.mayWake(&p.event) {
 		return p
 	}
 	isNew, err := c.check.isNew(ctx, &p)
@@ -52,7 +60,6 @@ func (c *checkedPipe) read(ctx context.Context) parsed {
 		return p
 	}
 
-	c.file.flags.printf("line %d may start a workflow whose history follows, so the import waits for the end of the input. If the input has no histories, --no-histories avoids the wait", p.line)
 	if err := c.hold(ctx, p); err != nil {
 		return ended(0, err)
 	}
@@ -71,7 +78,26 @@ func (c *checkedPipe) readChecked(ctx context.Context) parsed {
 	return p
 }
 
-// hold checks the rest of the input, and stores it after p.
+// readBefore is like readChecked, but returns io.EOF if the deadline passes first. The line then stays pending.
+func (c *checkedPipe) readBefore(ctx context.Context, deadline <-chan time.Time) parsed {
+	pending := make(chan parsed, 1)
+	go func() { pending <- c.readChecked(ctx) }()
+	select {
+	case p := <-pending:
+		return p
+	case <-deadline:
+		c.pending = pending
+		return ended(0, io.EOF)
+	}
+}
+
+func (c *checkedPipe) awaitPending() parsed {
+	p := <-c.pending
+	c.pending = nil
+	return p
+}
+
+// hold checks the lines that arrive within maxHold, and stores them after p.
 func (c *checkedPipe) hold(ctx context.Context, p parsed) (err error) {
 	failed := func(err error) error {
 		return fmt.Errorf("buffer the input: %w; pass a file, or set TMPDIR to a larger disk", err)
@@ -83,7 +109,7 @@ func (c *checkedPipe) hold(ctx context.Context, p parsed) (err error) {
 
 	w := bufio.NewWriter(c.held)
 	encoder := gob.NewEncoder(w)
-	for ; p.err != io.EOF; p = c.readChecked(ctx) {
+	for deadline := time.After(maxHold); p.err != io.EOF; p = c.readBefore(ctx, deadline) {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -110,7 +136,12 @@ func (c *checkedPipe) hold(ctx context.Context, p parsed) (err error) {
 
 func (c *checkedPipe) readHeld() parsed {
 	var line heldLine
-	if err := c.decoder.Decode(&line); err != nil {
+	err := c.decoder.Decode(&line)
+	if err == io.EOF && c.pending != nil {
+		c.decoder = nil
+		return c.awaitPending()
+	}
+	if err != nil {
 		return ended(0, err)
 	}
 	p := parsed{line: line.Line, event: line.Event, origin: line.Origin, newID: line.NewID, isDangling: line.IsDangling}
@@ -122,6 +153,9 @@ func (c *checkedPipe) readHeld() parsed {
 
 // close removes the temporary files. A failure only leaves them behind.
 func (c *checkedPipe) close() {
+	if c.pending != nil {
+		c.awaitPending()
+	}
 	_ = c.check.woken.close()
 	if c.held != nil {
 		_ = c.held.Close()
