@@ -34,7 +34,7 @@
 //	replica.go, replay.go         delivery of entries to the state machine
 //	snapshotpolicy.go, forget.go  snapshots and Raft log compaction
 //	hold.go                       suspends compaction while a recent segment is damaged
-//	health.go, health/            detection of partial faults, and the reaction to them
+//	health.go, health/            detection of partial faults and of nodes that are behind, and the reaction to them
 //	membership/                   which nodes belong to the cluster, and which ones vote
 //	storage/                      the Raft log, term and vote on disk
 //	wire/                         connections, RPCs and Raft messages between nodes

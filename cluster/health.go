@@ -75,9 +75,7 @@ func (n *Node) diagnosed(before, now *health.Diagnosis) {
 	} else if now.Impairment == "" && before.Impairment != "" {
 		n.logger.Info("this node accepts requests again")
 	}
-	if now.Stalled && !before.Stalled {
-		n.logger.Warn("this node is not ready", "reason", "it "+errStalled.Error(), "hint", hint)
-	}
+	n.logBehind(before.BehindFor() > 0, now.BehindFor() > 0, hint)
 	v := n.leadership.load()
 	if leader := string(v.leader); slices.Contains(now.Unfit, leader) && !slices.Contains(before.Unfit, leader) {
 		n.logger.Warn("replacing the leader: it is slow, or it lacks working links to a quorum", "leader", leader, "hint", hint)
@@ -94,6 +92,17 @@ func (n *Node) diagnosed(before, now *health.Diagnosis) {
 				n.logger.Warn("leadership not transferred", "error", err)
 			}
 		})
+	}
+}
+
+// logBehind logs that this node has fallen behind or caught up, except during startup, when that is expected.
+func (n *Node) logBehind(was, is bool, hint string) {
+	switch {
+	case was == is || !n.caughtUp.Load():
+	case is:
+		n.logger.Warn("this node is not ready", "reason", "it "+errBehind.Error(), "hint", hint)
+	default:
+		n.logger.Info("this node is no longer behind")
 	}
 }
 

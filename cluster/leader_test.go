@@ -13,7 +13,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cairn/cluster/membership"
 	"cairn/cluster/wire"
 	"cairn/internal/testutil/eventually"
 )
@@ -145,10 +144,10 @@ func TestTransfer_SingleNode(t *testing.T) {
 	})
 }
 
-// A transfer to a voter that lacks entries is refused however often it is repeated, and the leader continues. If the voter is far
-// behind, appends do not even pause.
+// A transfer to a voter that lacks entries is refused however often it is repeated, and the leader continues. If the voter has
+// lacked them for seconds, appends do not even pause.
 func TestTransfer_LaggingTarget(t *testing.T) {
-	for _, lag := range []int{1, 2 * membership.MaxLag} {
+	for _, lag := range []time.Duration{0, 3 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3, nil)
 			defer c.closeAll()
@@ -158,20 +157,19 @@ func TestTransfer_LaggingTarget(t *testing.T) {
 			c.hub.holdEntries(lagging)
 			release := sync.OnceFunc(func() { c.hub.holdEntries("") })
 			defer release()
-			for i := range lag {
-				c.propose(l, fmt.Sprint(i))
-			}
+			c.propose(l, "withheld")
+			time.Sleep(lag)
 			for i := range 3 {
 				before := c.nodes[l].leadership.load()
 				begun := time.Now()
 				err := c.nodes[(l+i)%3].Transfer(t.Context(), lagging)
 				if !errors.Is(err, ErrNotPossible) || !strings.Contains(err.Error(), lagging+" cannot lead yet: it lacks ") {
-					t.Fatalf("transfer %d with a lag of %d: got %v, want a refusal that names the lag", i, lag, err)
+					t.Fatalf("transfer %d with a lag of %s: got %v, want a refusal that names the lag", i, lag, err)
 				}
 				if took := time.Since(begun); took > pickTimeout {
 					t.Errorf("the refusal took %s, want at most %s", took, pickTimeout)
 				}
-				if lag > membership.MaxLag && c.nodes[l].leadership.load() != before {
+				if lag > 0 && c.nodes[l].leadership.load() != before {
 					t.Error("appends paused for a transfer that could not succeed")
 				}
 				c.propose(l, fmt.Sprint("after refusal ", i))

@@ -368,7 +368,7 @@ func TestReady(t *testing.T) {
 		c.machines[back].hold = make(chan struct{})
 		c.start(back)
 		time.Sleep(time.Second)
-		if err := c.nodes[back].Ready(); !errors.Is(err, errBehind) {
+		if err := c.nodes[back].Ready(); !errors.Is(err, errStarting) {
 			t.Errorf("ready before it has applied what was committed when it started: %v", err)
 		}
 		hold := c.machines[back].hold

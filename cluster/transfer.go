@@ -129,7 +129,7 @@ func (n *Node) transferFrom(ctx context.Context, to string, excluded ...string) 
 		n.logger.Warn("transferring leadership with entries in flight", "error", err)
 	}
 	// Raft would send the remaining entries itself, but if that outlasts its timeout twice, the transfer never ends.
-	err = n.awaitEntries(ctx, &target, n.raft.LastIndex(), 0, n.cfg.raftTimeout())
+	err = n.awaitTarget(ctx, &target, n.raft.LastIndex(), n.cfg.raftTimeout())
 	if err == nil {
 		err = n.waitFuture(ctx, func() raft.Future { return n.raft.LeadershipTransferToServer(target.ID, target.Address) })
 	}
@@ -149,21 +149,26 @@ type successor struct {
 	lastIndex uint64 // of its Raft log, as it last reported
 }
 
-// awaitEntries waits until the target lacks at most maxLag of the entries up to index. After the timeout, its error names the lag.
-func (n *Node) awaitEntries(ctx context.Context, target *successor, index, maxLag uint64, timeout time.Duration) error {
+// awaitTarget waits until the target has stored the entries up to index, and is not behind with applying them. After the
+// timeout, its error names the lag.
+func (n *Node) awaitTarget(ctx context.Context, target *successor, index uint64, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for pause := time.Duration(0); target.lastIndex+maxLag < index; pause = min(2*pause+time.Millisecond, probePause) {
+	id := string(target.ID)
+	for pause := time.Duration(0); target.lastIndex < index || n.health.Diagnosis().Behind(id); pause = min(2*pause+time.Millisecond, probePause) {
 		if !membership.Pause(ctx, pause, nil) {
-			return wire.NotPossible("%s cannot lead yet: it lacks %d of the leader's Raft entries; retry when 'cairn cluster status' shows that it has caught up",
-				nodeid.Of(string(target.ID)), index-target.lastIndex)
+			lag := "it is behind with applying its Raft entries"
+			if target.lastIndex < index {
+				lag = fmt.Sprintf("it lacks %d of the leader's Raft entries", max(n.raft.LastIndex(), index)-target.lastIndex)
+			}
+			return wire.NotPossible("%s cannot lead yet: %s; retry when 'cairn cluster status' shows that it has caught up", nodeid.Of(id), lag)
 		}
 		target.lastIndex = max(target.lastIndex, n.askVoter(ctx, target.Server).last)
 	}
 	return nil
 }
 
-// transferTarget selects the voter to transfer leadership to. The voter must respond to an RPC and have nearly caught up, because
+// transferTarget selects the voter to transfer leadership to. The voter must respond to an RPC and have caught up, because
 // appends pause until it has all entries. If to is empty, it selects the voter that currently has the longest log, whereas Raft
 // would choose by possibly stale replication state. Healthy voters in the leader zone come first.
 func (n *Node) transferTarget(ctx context.Context, to string, excluded []string) (successor, error) {
@@ -179,10 +184,13 @@ func (n *Node) transferTarget(ctx context.Context, to string, excluded []string)
 	fit := slices.DeleteFunc(slices.Clone(others), func(s raft.Server) bool { return n.health.Unfit(string(s.ID)) })
 	switch {
 	case len(fit) > 0:
-		committed := n.raft.CommitIndex() // before the RPCs, so that their duration does not count as lag
+		d := n.health.Diagnosis() // before the RPCs, so that their duration does not count as lag
+		if current := slices.DeleteFunc(slices.Clone(fit), func(s raft.Server) bool { return d.Behind(string(s.ID)) }); len(current) > 0 {
+			fit = current
+		}
 		target, err := n.bestResponder(ctx, fit)
 		if err == nil {
-			err = n.awaitEntries(ctx, &target, committed, membership.MaxLag, pickTimeout+n.cfg.extraTimeout())
+			err = n.awaitTarget(ctx, &target, d.CaughtUpIndex(), pickTimeout+n.cfg.extraTimeout())
 		}
 		return target, err
 	case len(others) > 0:
@@ -200,7 +208,7 @@ func (n *Node) bestResponder(ctx context.Context, servers []raft.Server) (best s
 	preferred := n.members.Preferred()
 	for i, a := range parallel.Map(servers, func(s raft.Server) voterState { return n.askVoter(ctx, s) }) {
 		if a.last > 0 && slices.Contains(preferred, string(servers[i].ID)) {
-			return successor{servers[i], a.last}, nil // it has nearly caught up, and Raft sends it the rest
+			return successor{servers[i], a.last}, nil // it is not behind, and Raft sends it the rest
 		}
 		if a.last > best.lastIndex {
 			best = successor{servers[i], a.last}

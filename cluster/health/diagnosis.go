@@ -8,6 +8,8 @@
 //  3. Each server has one state, which follows from its previous state and that comparison (condition.go).
 //  4. The states and the links determine which nodes should serve and lead (this file), and the problems to report (problems.go).
 //
+// The same reports show which servers are behind, whatever the cause (behind.go).
+//
 // Measurements exclude queueing, and nodes are compared with each other, so overload is not a fault. The scripts in testdata
 // show the behaviour tick by tick.
 //
@@ -47,7 +49,7 @@ type report struct {
 	Term      uint64 `json:"term"`
 	Leader    string `json:"leader"`
 	Applied   uint64 `json:"applied"`
-	Stalled   bool   `json:"stalled"`    // the node applies nothing although another is ahead
+	Stalled   bool   `json:"stalled"`    // the node is behind and idle
 	Full      bool   `json:"full"`       // the node has no disk space for entries
 	DiskError bool   `json:"disk_error"` // the node's last faultTicks disk probes failed
 	Idle      bool   `json:"idle"`       // the node has applied nothing for faultTicks
@@ -56,6 +58,9 @@ type report struct {
 	SlowDisk   bool `json:"slow_disk"`
 	Lags       bool `json:"lags"`
 	SlowLeader bool `json:"slow_leader"` // the node was slow while it led, and still remembers it (holdTicks)
+
+	Behind *bool `json:"behind"` // see behind.go; nil up to release 0.8
+	thresholds
 
 	latencies
 	Links  map[string]link          `json:"links"`  // by the ID of the called server
@@ -94,11 +99,6 @@ func (e *Evidence) Leader() string {
 		}
 	}
 	return latest.Leader
-}
-
-// anyAhead reports whether a voter has applied entries beyond the given index.
-func (e *Evidence) anyAhead(index uint64) bool {
-	return slices.ContainsFunc(e.voters, func(id string) bool { return e.reports[id].Applied > index })
 }
 
 func (e *Evidence) slow(id string) bool        { return e.conditions[id].state == slow }
@@ -183,7 +183,7 @@ func (e *Evidence) successor() string {
 	for _, id := range e.writable() {
 		r := e.reports[id]
 		faster := slowBareEntry.slower(entryLatency, r.EntryHigh)
-		doubtful := r.SlowLeader || r.Stalled || e.slow(id)
+		doubtful := r.SlowLeader || e.Behind(id) || e.slow(id)
 		if faster && !doubtful && ignoringLag.canLead(id, e.writable(), e.connects) {
 			return id
 		}
@@ -213,7 +213,7 @@ func (e *Evidence) impairment() string {
 // reaches. It is stricter than not being unfit, so that an optional change never selects a server that health would reject.
 func (e *Evidence) Sound(id string) bool {
 	r, fresh := e.reports[id]
-	faulty := r.Stalled || r.Full || r.DiskError
+	faulty := e.Behind(id) || r.Full || r.DiskError
 	if !fresh || faulty || r.SlowLeader || e.conditions[id].state != healthy {
 		return false
 	}

@@ -52,7 +52,8 @@ type Diagnosis struct {
 	Unfit      []string // servers that must not be or become the leader
 	Successor  string   // the voter to which this node should now transfer leadership; set in one diagnosis per attempt
 	Impairment string   // why this node should reject requests; "" if it should not
-	Stalled    bool     // this node applies nothing although another is ahead
+
+	behindSince time.Time // zero unless this node is behind
 }
 
 // Monitor collects evidence and keeps a current Diagnosis.
@@ -129,8 +130,11 @@ func (m *Monitor) Run(ctx context.Context) {
 		state := m.cfg.State()
 		previous := m.Diagnosis()
 		faulty := previous.slow(previous.self) || previous.reports[previous.self].DiskError
+		if tick {
+			m.recordProgress(state, previous)
+		}
 		if tick && (len(state.Servers) > 1 || faulty) { // a single node has no peer to compare with, but may recover
-			m.advance(state, previous)
+			m.advance(previous)
 			notify(syncs)
 		}
 
@@ -140,11 +144,18 @@ func (m *Monitor) Run(ctx context.Context) {
 		// Peers learn of a change immediately, so that they do not avoid a node that has recovered.
 		oldReport := previous.reports[m.cfg.Server]
 		newReport := current.reports[m.cfg.Server]
-		if tick || newReport.Leader != oldReport.Leader || !maps.Equal(newReport.Links, oldReport.Links) {
+		changed := newReport.Leader != oldReport.Leader || newReport.isBehind() != oldReport.isBehind()
+		if tick || changed || !maps.Equal(newReport.Links, oldReport.Links) {
 			m.probePeers(ctx, state.Servers)
 		}
 
+		var check <-chan time.Time
+		if newReport.isBehind() {
+			check = time.After(m.cfg.Interval / catchUpChecks)
+		}
 		select {
+		case <-check:
+			tick = false
 		case <-ticker.C:
 			tick = true
 		case <-m.wake:
@@ -155,8 +166,15 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
+// recordProgress notes the applied indexes of a tick. A single node does so too, because it decides when to promote a new one.
+func (m *Monitor) recordProgress(state State, last *Diagnosis) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.progress.record(state.Applied, &last.Evidence)
+}
+
 // advance ages all observations by one tick.
-func (m *Monitor) advance(state State, last *Diagnosis) {
+func (m *Monitor) advance(last *Diagnosis) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range m.peers {
@@ -170,7 +188,6 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	writeLow, writeHigh := m.Writes.tick()
 	applyLow, applyHigh := m.Applies.tick()
 	m.latencies = latencies{syncLow, syncHigh, writeLow + applyLow, writeHigh + applyHigh}
-	m.progress = m.progress.next(state, &last.Evidence, m.cfg.Interval)
 	m.fallback = m.fallback.next(last)
 }
 
@@ -190,7 +207,9 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	e.conclude(&last.Evidence, &late, moment{m.ticks, time.Now(), m.cfg.Interval})
 
 	d := &Diagnosis{Evidence: e, Impairment: e.impairment()}
-	d.Stalled = e.reports[e.self].Stalled || m.progress.reconnectingAt(state.Applied, &e)
+	if e.Behind(e.self) {
+		d.behindSince = cmp.Or(last.behindSince, time.Now().Add(-faultTicks*m.cfg.Interval))
+	}
 	if m.fallback.remaining == 0 {
 		d.Unfit = e.unfit()
 	}
@@ -215,6 +234,9 @@ func (e *Evidence) conclude(last, late *Evidence, now moment) {
 	own.SlowDisk = c.disk != ""
 	own.Lags = c.lag != ""
 	own.SlowLeader = c.slowLeader > 0
+	// Late reports count, because the transfer that makes a node catch up can delay them.
+	own.Behind = new(late.isBehind(own.Applied, last.Behind(e.self)))
+	own.Stalled = own.isBehind() && own.Idle
 	e.reports[e.self] = own
 }
 
@@ -226,15 +248,15 @@ func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence)
 	own := report{
 		Server: e.self, Run: m.run, Sequence: before.Sequence + 1,
 		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Full: state.Full,
-		Stalled:   m.progress.stalledAt(state.Applied),
-		Idle:      m.progress.idle >= faultTicks,
-		DiskError: m.failed >= faultTicks,
-		SlowDisk:  before.SlowDisk,
-		Lags:      before.Lags,
-		latencies: m.latencies,
-		Links:     map[string]link{},
-		Delays:    map[string]time.Duration{e.self: m.queueing.delays.mean()},
-		Trips:     map[string]time.Duration{},
+		Idle:       m.progress.idle >= faultTicks,
+		DiskError:  m.failed >= faultTicks,
+		SlowDisk:   before.SlowDisk,
+		Lags:       before.Lags,
+		thresholds: m.progress.thresholds(&last.Evidence, m.cfg.Interval),
+		latencies:  m.latencies,
+		Links:      map[string]link{},
+		Delays:     map[string]time.Duration{e.self: m.queueing.delays.mean()},
+		Trips:      map[string]time.Duration{},
 	}
 
 	peers := map[string]*peer{}
@@ -275,5 +297,5 @@ func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence)
 	slices.Sort(e.servers)
 	m.peers = peers
 	e.reports[e.self] = own
-	return e, Evidence{voters: e.voters, reports: latest}
+	return e, Evidence{self: e.self, voters: e.voters, reports: latest}
 }

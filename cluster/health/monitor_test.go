@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -51,6 +52,23 @@ func changeState(c *Config, change func(*State)) {
 		change(&s)
 		return s
 	}
+}
+
+// lagOfB replaces the applied index of server "b". That of the others rises by 10 per second.
+func lagOfB(replace func(applied uint64, active bool) uint64) scenario {
+	return func(c *Config, active func() bool) {
+		if c.Server == "b" {
+			changeState(c, func(s *State) { s.Applied = replace(s.Applied, active()) })
+		}
+	}
+}
+
+// crawl applies entries at a tenth of the rate during the fault.
+func crawl(applied uint64, active bool) uint64 {
+	if active {
+		return 90 + applied/10
+	}
+	return applied
 }
 
 // watch runs three monitors, with a fault from second 10 to 30, and passes their diagnoses to check twice a second.
@@ -148,11 +166,8 @@ func TestMonitor(t *testing.T) {
 				}
 			})
 		}},
-		"lagging follower": {"", func(c *Config, _ func() bool) {
-			if c.Server == "b" {
-				changeState(c, func(s *State) { s.Applied /= 2 })
-			}
-		}},
+		"steady lag":  {"", lagOfB(func(applied uint64, _ bool) uint64 { return applied - min(applied, 35) })},
+		"growing lag": {"behind:b", lagOfB(crawl)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			watch(t, c.scenario, func(second float64, d *Diagnosis) {
@@ -193,7 +208,7 @@ func TestMonitor_IsolatedNodeIsImpairedOnlyIfPeersMayRun(t *testing.T) {
 }
 
 // After a partition, probes succeed on new connections while replication still waits for a TCP retransmission.
-func TestMonitor_ReconnectedNodeIsStalledUntilItApplies(t *testing.T) {
+func TestMonitor_ReconnectedNodeIsBehindUntilItApplies(t *testing.T) {
 	for _, idle := range []bool{false, true} {
 		watch(t, func(c *Config, active func() bool) {
 			callsOfA(func(int) error { return wire.ErrTimeout })(c, active)
@@ -207,8 +222,29 @@ func TestMonitor_ReconnectedNodeIsStalledUntilItApplies(t *testing.T) {
 				}
 			})
 		}, func(second float64, d *Diagnosis) {
-			if want := !idle && d.self == "a" && second > 30 && second < 33; d.Stalled != want {
-				t.Errorf("idle %t, second %.1f: %s is stalled: %t, want %t", idle, second, d.self, d.Stalled, want)
+			if want := !idle && d.self == "a" && second > 30 && second < 33; d.Behind(d.self) != want {
+				t.Errorf("idle %t, second %.1f: %s is behind: %t, want %t", idle, second, d.self, !want, want)
+			}
+		})
+	}
+}
+
+// During an upgrade, a node finds out that it or a peer is behind although its peers report no thresholds and no conclusion.
+func TestMonitor_BehindAmongOlderReleases(t *testing.T) {
+	for _, upgraded := range []string{"a", "b"} {
+		watch(t, func(c *Config, active func() bool) {
+			lagOfB(crawl)(c, active)
+			call := c.Call
+			c.Call = func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) {
+				unknownMembers := strings.NewReplacer(`"behind`, `"unknown`, `"caught_up`, `"unknown_too`)
+				response, err := call(ctx, to, []byte(unknownMembers.Replace(string(body))))
+				return []byte(unknownMembers.Replace(string(response))), err
+			}
+		}, func(second float64, d *Diagnosis) {
+			want := second > 17 && second < 30
+			settled := want || second < 14 || second > 33
+			if d.self == upgraded && settled && d.Behind("b") != want {
+				t.Errorf("second %.1f: %s finds b behind: %t, want %t", second, d.self, !want, want)
 			}
 		})
 	}
@@ -236,7 +272,7 @@ func TestMonitor_StallAllowsForEquallySlowDisks(t *testing.T) {
 					s.Applied = 150
 				}
 			})
-		}, func(_ float64, d *Diagnosis) { stalled = stalled || d.Stalled })
+		}, func(_ float64, d *Diagnosis) { stalled = stalled || d.reports[d.self].Stalled })
 		if stalled != c.want {
 			t.Errorf("%s: stalled is %t, want %t", name, stalled, c.want)
 		}

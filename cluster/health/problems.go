@@ -16,7 +16,7 @@ type Problem struct {
 }
 
 // Kinds lists the values of Problem.Kind.
-var Kinds = []string{"unreachable", "link", "large-packets", "new-connections", "gossip", "slow-disk", "slow-node", "disk-error", "stalled", "no-leader", "leader-critical"}
+var Kinds = []string{"unreachable", "link", "large-packets", "new-connections", "gossip", "slow-disk", "slow-node", "disk-error", "stalled", "behind", "no-leader", "leader-critical"}
 
 // Problems returns the faults that the evidence shows, causes before consequences.
 func (e *Evidence) Problems() []Problem {
@@ -42,6 +42,8 @@ func (e *Evidence) Problems() []Problem {
 			add("stalled", id, "is behind other nodes and applies no entries: unless it is downloading a snapshot, read its log output")
 		case e.slow(id):
 			add("slow-node", id, e.conditions[id].lag)
+		case e.Behind(id) && e.mayConnect(id, leader) && !r.Full:
+			add("behind", id, "is behind other nodes, and is not ready until it has caught up: if its lag does not shrink, check its network and its load")
 		}
 	}
 

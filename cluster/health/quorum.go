@@ -8,12 +8,12 @@ type Quorum struct{ e Evidence }
 
 // Quorum applies the evidence to the given voters, which may be more recent than its own.
 func (e *Evidence) Quorum(voters []string) *Quorum {
-	return &Quorum{Evidence{voters: voters, reports: e.reports, conditions: e.conditions}}
+	return &Quorum{Evidence{self: e.self, voters: voters, reports: e.reports, conditions: e.conditions}}
 }
 
 // Among reports whether the voters in alive include a healthy and connected quorum.
 func (q *Quorum) Among(alive []string) bool {
-	working := slices.DeleteFunc(slices.Clone(alive), func(id string) bool { return q.e.reports[id].Full || q.e.reports[id].Stalled })
+	working := slices.DeleteFunc(slices.Clone(alive), func(id string) bool { return q.e.reports[id].Full || q.e.Behind(id) })
 	return q.e.hasQuorum(working)
 }
 

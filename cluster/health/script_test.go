@@ -28,6 +28,7 @@ var rewrite = flag.Bool("rewrite", false, "replace the results in testdata with 
 //	leader b         b leads in a new term; "-" means that no node does
 //	sync ab 1s,1ms   the disk probes of a and b take these times in turn; "entry" does the same for entries,
 //	                 "trip" for the pings between two nodes, and "queue" for a node's pings of itself
+//	lag ab 3s        a and b apply entries this long after they were committed
 //	set F...         begin faults, which "clear" ends: idle, dead:a, damaged:a, stuck:a (applies nothing), full:a, error:a (disk),
 //	                 and on the link from a to b, down:ab, large:ab, new:ab and gossip:ab
 //
@@ -82,7 +83,7 @@ type lockstep struct {
 	shown     map[string]string
 	leader    string
 	term      uint64
-	committed uint64
+	committed []uint64 // by tick
 	ticks     int
 }
 
@@ -111,7 +112,7 @@ func (c *lockstep) execute(words []string) (results []string) {
 		}
 	case "trip":
 		c.latencies[command+args[0]] = c.durations(args[1])
-	case "sync", "entry", "queue":
+	case "sync", "entry", "queue", "lag":
 		for id := range strings.SplitSeq(args[0], "") {
 			c.latencies[command+id] = c.durations(args[1])
 		}
@@ -141,7 +142,7 @@ func (c *lockstep) latency(name string, usual time.Duration) time.Duration {
 
 func (c *lockstep) start(ids []string) {
 	*c = lockstep{
-		t: c.t, leader: "a", term: 2, monitors: map[string]*Monitor{}, faults: map[string]bool{},
+		t: c.t, leader: "a", term: 2, committed: []uint64{0}, monitors: map[string]*Monitor{}, faults: map[string]bool{},
 		latencies: map[string][]time.Duration{}, applied: map[string]uint64{}, shown: map[string]string{},
 	}
 	for _, id := range ids {
@@ -188,8 +189,9 @@ func (c *lockstep) state(id string) State {
 func (c *lockstep) tick() (results []string) {
 	time.Sleep(time.Second)
 	c.ticks++
+	c.committed = append(c.committed, c.committed[c.ticks-1])
 	if !c.faults["idle"] {
-		c.committed += 100
+		c.committed[c.ticks] += 100
 	}
 	successors := map[string]string{}
 	diagnose := func(id string, m *Monitor) {
@@ -197,7 +199,10 @@ func (c *lockstep) tick() (results []string) {
 		successors[id] += m.Diagnosis().Successor
 	}
 	c.each(c.measure)
-	c.each(func(id string, m *Monitor) { m.advance(c.state(id), m.Diagnosis()) })
+	c.each(func(id string, m *Monitor) {
+		m.recordProgress(c.state(id), m.Diagnosis())
+		m.advance(m.Diagnosis())
+	})
 	c.each(diagnose)
 	c.each(func(_ string, m *Monitor) {
 		m.probePeers(c.t.Context(), c.servers)
@@ -221,8 +226,9 @@ func (c *lockstep) tick() (results []string) {
 func (c *lockstep) measure(id string, m *Monitor) {
 	m.syncs.Record(c.latency("sync"+id, time.Millisecond))
 	m.failed = streak(m.failed, c.faults["error:"+id])
-	if c.applied[id] < c.committed && !c.faults["stuck:"+id] {
-		c.applied[id] = c.committed
+	lag := min(c.ticks, int(c.latency("lag"+id, 0)/time.Second))
+	if due := c.committed[c.ticks-lag]; c.applied[id] < due && !c.faults["stuck:"+id] {
+		c.applied[id] = due
 		m.Applies.Record(c.latency("entry"+id, time.Millisecond))
 	}
 	for range alertPings {
@@ -249,7 +255,7 @@ func describe(d *Diagnosis, successor string) string {
 	add(len(d.Problems()) > 0, summary(d.Problems()))
 	add(len(d.Unfit) > 0, "unfit="+strings.Join(d.Unfit, ""))
 	add(successor != "", "successor="+successor)
-	add(d.Stalled, "unready")
+	add(d.BehindFor() > 0, "unready")
 	add(d.reports[d.self].SlowLeader, "was-slow-leader")
 	add(d.Impairment != "", "("+d.Impairment+")")
 	return text

@@ -7,9 +7,6 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// MaxLag is the maximum lag, in Raft entries, at which a non-voter may be promoted, or a voter may receive leadership.
-const MaxLag = 64
-
 // Lead runs the leader's maintenance loop until ctx is done. It reconciles the Raft configuration with the members,
 // checks the clock, the disk and the leader zone, and raises the cluster version.
 func (m *Membership) Lead(ctx context.Context) {
@@ -20,7 +17,8 @@ func (m *Membership) Lead(ctx context.Context) {
 	if m.changer.forget(ctx) != nil {
 		return
 	}
-	near := map[string]int{} // polls in a row in which a non-voter had almost caught up, by id
+	near := map[string]int{}         // polls in a row in which a non-voter had caught up, by id
+	firstSeen := map[string]uint64{} // this node's applied index when it first polled a server, by id
 	for {
 		seen := m.pollAll(ctx)
 		if ctx.Err() != nil {
@@ -30,7 +28,7 @@ func (m *Membership) Lead(ctx context.Context) {
 		m.checkDiskSpace(ctx, seen)
 		m.checkRemoval(ctx)
 		m.checkStandby(ctx)
-		m.countNear(seen, near)
+		m.countNear(seen, near, firstSeen)
 		if err := m.noteSize(ctx); err != nil && ctx.Err() == nil {
 			m.log.Warn("could not record the cluster size in the log", "error", err)
 		}
@@ -74,17 +72,16 @@ func (m *Membership) handOver(ctx context.Context, not ...string) {
 	}
 }
 
-// lagging reports whether the responder was far behind. It compares against the leader's committed indexes from before the
-// RPC, so neither a slow poll nor the entries in flight count. Two indexes must be close: Raft's applied index shows that
-// entries were queued for the state machine, and the command index that they were actually applied.
-func (a answer) lagging() bool { return a.Applied+MaxLag < a.asked || a.Command+MaxLag < a.known }
-
-// countNear counts, for each non-voter, the consecutive polls in which it had nearly caught up.
-func (m *Membership) countNear(seen poll, near map[string]int) {
+// countNear counts, for each non-voter, the consecutive polls in which it had caught up. A new one must also have the entries
+// that preceded it, which health's threshold may not cover.
+func (m *Membership) countNear(seen poll, near map[string]int, firstSeen map[string]uint64) {
 	for _, s := range seen.servers {
 		id := string(s.ID)
+		if _, known := firstSeen[id]; !known {
+			firstSeen[id], _ = m.deps.Log.Applied()
+		}
 		a, ok := seen.answers[id]
-		if s.Suffrage == raft.Voter || !ok || a.lagging() {
+		if s.Suffrage == raft.Voter || !ok || a.Command < max(a.caughtUpIndex, firstSeen[id]) {
 			delete(near, id)
 			continue
 		}

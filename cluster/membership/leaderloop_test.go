@@ -57,28 +57,30 @@ func TestReconcile_Admits(t *testing.T) {
 
 // A non-voter has caught up only if both its applied index and its command index are close to the leader's in consecutive polls.
 func TestReconcile_CaughtUp(t *testing.T) {
-	m := bareMembership(t, &memberSM{index: 9999}, &Config{NodeID: "a"}) // the log has grown since
+	sm := &memberSM{index: 500}
+	m := bareMembership(t, sm, &Config{NodeID: "a"})
+	firstSeen := map[string]uint64{}
 	list := []raft.Server{{ID: "a"}, {ID: "b", Suffrage: raft.Nonvoter}}
 	near := map[string]int{}
-	round := func(applied, command uint64, answers bool) int {
+	round := func(command, caughtUpIndex uint64, answers bool) int {
 		seen := poll{servers: list, answers: map[string]answer{}}
 		if answers {
-			seen.answers["b"] = answer{peerStatus: peerStatus{ID: "b", Applied: applied, Command: command}, asked: 1010, known: 1000}
+			seen.answers["b"] = answer{peerStatus: peerStatus{ID: "b", Command: command}, caughtUpIndex: caughtUpIndex}
 		}
-		m.countNear(seen, near)
+		m.countNear(seen, near, firstSeen)
+		sm.index = 9999 // the log keeps growing
 		return near["b"]
 	}
 	for i, s := range []struct {
-		applied, command uint64
-		answers          bool
-		want             int
+		command, caughtUpIndex uint64
+		answers                bool
+		want                   int
 	}{
-		{1010, 1000, true, 1}, {1010 - MaxLag, 1000 - MaxLag, true, 2},
-		{1010, 1000, false, 0}, {1010, 1000, true, 1},
-		{1010 - MaxLag - 1, 1000, true, 0}, {1010, 1000, true, 1},
-		{1010, 1000 - MaxLag - 1, true, 0}, {5000, 5000, true, 1},
+		{499, 0, true, 0}, {500, 0, true, 1}, {1000, 1000, true, 2},
+		{1000, 1000, false, 0}, {1000, 1000, true, 1},
+		{1000, 1001, true, 0}, {5000, 1001, true, 1},
 	} {
-		if got := round(s.applied, s.command, s.answers); got != s.want {
+		if got := round(s.command, s.caughtUpIndex, s.answers); got != s.want {
 			t.Errorf("round %d: %d, want %d", i, got, s.want)
 		}
 	}

@@ -29,8 +29,7 @@ const (
 type candidate struct {
 	id, run          string
 	zone, leaderZone string
-	sound            bool // it shows no sign of a fault, and will remain a voter
-	behind           bool // it has not caught up, so appends would pause until it has
+	sound            bool // it shows no sign of a fault, is not behind, and will remain a voter
 }
 
 // preference is a node's memory for the leader zone. It does no I/O and reads no clock.
@@ -93,8 +92,8 @@ func (p *preference) next(self candidate, voters []candidate, term uint64, now t
 			since = now
 		}
 		p.soundSince[c.id+c.run] = since
-		p.notice = fmt.Sprintf("%s takes over when it has caught up and has been healthy for %s", nodeid.Of(c.id), wait)
-		if now.Sub(since) >= wait && !c.behind {
+		p.notice = fmt.Sprintf("%s takes over when it has been healthy for %s", nodeid.Of(c.id), wait)
+		if now.Sub(since) >= wait {
 			p.attempts = min(p.attempts+1, maxDoublings)
 			p.lastAttempt = now
 			p.soundSince = nil
@@ -111,7 +110,7 @@ func targetsIn(zone string, voters []candidate) (targets []candidate, obstacle s
 		switch name := nodeid.Of(c.id); {
 		case c.zone != zone:
 		case !c.sound:
-			obstacle = name + " is down or unhealthy, or was recently a slow leader"
+			obstacle = name + " is down, behind or unhealthy, or was recently a slow leader"
 		case c.leaderZone != zone:
 			obstacle = name + " does not have the same -leader-zone"
 		default:
@@ -128,7 +127,7 @@ func (m *Membership) candidates(seen poll) (list []candidate) {
 		leaving := a.Standby || a.Stopping || m.deps.Log.Removed(id)
 		list = append(list, candidate{
 			id: id, run: a.Run, zone: m.zoneOf(id), leaderZone: a.LeaderZone,
-			sound: !leaving && m.sound(id, seen), behind: a.lagging(),
+			sound: !leaving && m.sound(id, seen),
 		})
 	}
 	return list
@@ -156,8 +155,8 @@ func (m *Membership) Preferred() (ids []string) {
 	}
 	seen := poll{servers: Servers(m.deps.Raft()), answers: map[string]answer{}}
 	for _, s := range seen.servers {
-		if a := m.lastAnswer(string(s.ID)); m.Answers(s.ID) && !a.lagging() {
-			seen.answers[string(s.ID)] = a
+		if m.Answers(s.ID) {
+			seen.answers[string(s.ID)] = m.lastAnswer(string(s.ID))
 		}
 	}
 	targets, _ := targetsIn(m.cfg.LeaderZone, m.candidates(seen))

@@ -86,7 +86,7 @@ func (w *sites) poll() {
 	switch {
 	case i < 0:
 		return
-	case !w.nodes[i].sound || w.nodes[i].behind || w.now.Sub(w.changed[i]) < testSettle:
+	case !w.nodes[i].sound || w.now.Sub(w.changed[i]) < testSettle:
 		w.t.Fatalf("transfer to %+v, which changed %s ago; want a voter that has stayed healthy", w.nodes[i], w.now.Sub(w.changed[i]))
 	case w.now.Before(w.heldUntil):
 		w.t.Fatalf("transfer %s after an operator's, want none for %s", w.now.Sub(w.elected), manualHold)
@@ -103,15 +103,13 @@ func TestLeaderZone_Model(t *testing.T) {
 		w := newSites(t, append(rapid.SliceOfN(zone, 2, 4).Draw(t, "zones"), "x")...)
 		for range rapid.IntRange(0, 40).Draw(t, "steps") {
 			i := rapid.IntRange(0, len(w.nodes)-1).Draw(t, "node")
-			switch rapid.SampledFrom([]string{"configure", "health", "lag", "elect", "choose"}).Draw(t, "what") {
+			switch rapid.SampledFrom([]string{"configure", "health", "elect", "choose"}).Draw(t, "what") {
 			case "configure":
 				w.restart(i)
 				w.nodes[i].leaderZone = zone.Draw(t, "leader zone")
 			case "health":
 				w.nodes[i].sound = !w.nodes[i].sound
 				w.changed[i] = w.now
-			case "lag":
-				w.nodes[i].behind = !w.nodes[i].behind
 			case "elect":
 				w.elect(i)
 			case "choose":

@@ -140,13 +140,13 @@ func (m *Membership) askStatus(ctx context.Context, addr string) (peerStatus, er
 // answer is a peer's status response together with metadata about the RPC.
 type answer struct {
 	peerStatus
-	at    time.Time     // when the response arrived
-	gone  bool          // a later RPC failed without timing out: nothing, or another node, was at the address
-	why   error         // the RPC error, if gone is set
-	trip  time.Duration // round-trip time
-	asked uint64        // this node's commit index before the call
-	known uint64        // the Raft index of this node's last command before the call
-	had   uint64        // this node's last position before the call
+	at   time.Time     // when the response arrived
+	gone bool          // a later RPC failed without timing out: nothing, or another node, was at the address
+	why  error         // the RPC error, if gone is set
+	trip time.Duration // round-trip time
+	had  uint64        // this node's last position before the call
+
+	caughtUpIndex uint64 // health's threshold from before the call, so that a slow poll does not count as lag
 }
 
 func (a answer) sent() time.Time { return a.at.Add(-a.trip) }
@@ -158,8 +158,8 @@ func (m *Membership) askAll(ctx context.Context, addrs map[string]string, within
 	defer cancel()
 	var mu sync.Mutex
 	answers := make(map[string]answer, len(addrs))
-	before := answer{asked: m.deps.Raft().CommitIndex()}
-	before.known, before.had = m.deps.Log.Applied()
+	before := answer{caughtUpIndex: m.deps.Health().CaughtUpIndex()}
+	_, before.had = m.deps.Log.Applied()
 	var calls sync.WaitGroup
 	for id, addr := range addrs {
 		calls.Go(func() {

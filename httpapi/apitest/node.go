@@ -56,6 +56,7 @@ type Node struct {
 	Loading       bool           // simulates a node that is still loading stream versions
 	IsAlone       bool
 	LeaderlessFor time.Duration
+	Behind        time.Duration // the result of BehindFor
 	LeaderURL     string
 	Together      int  // size of the largest batch passed to ProposeAll
 	Unlinked      bool // simulates a cluster that does not support dependent appends yet
@@ -225,6 +226,7 @@ func (f *Node) Ready() error                 { return get(f, &f.NotYet) }
 func (f *Node) Established() error           { return get(f, &f.NotYet) }
 func (f *Node) Alone() bool                  { return get(f, &f.IsAlone) }
 func (f *Node) Leaderless() time.Duration    { return get(f, &f.LeaderlessFor) }
+func (f *Node) BehindFor() time.Duration     { return get(f, &f.Behind) }
 func (f *Node) Leader() (server, url string) { return "node-9~5f3a01bc", get(f, &f.LeaderURL) }
 
 // come simulates a concurrent writer: it appends an event if Busy is set.

@@ -294,6 +294,7 @@ func (n *Node) Superseded() error            { return nil }
 func (n *Node) Established() error           { return nil }
 func (n *Node) Alone() bool                  { return false }
 func (n *Node) Leaderless() time.Duration    { return 0 }
+func (n *Node) BehindFor() time.Duration     { return 0 }
 func (n *Node) Leader() (server, url string) { return Server, "" }
 
 // ReadIndex waits for the entry that is being applied, as a real node does.

@@ -30,8 +30,6 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 			return s.leaderLost()
 		default:
 		}
-		s.leader.Subscribers.Add(1)
-		defer s.leader.Subscribers.Add(-1)
 	}
 
 	s.Metrics.Subscribers.Inc()

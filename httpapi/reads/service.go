@@ -39,10 +39,10 @@ type Service struct {
 }
 
 // New returns a Service and starts its background goroutines. Subscribers are disconnected once the node has been
-// leaderless or lagging for leaderlessAfter. api is the server's root handler.
+// leaderless or behind for leaderlessAfter. api is the server's root handler.
 func New(n *request.Node, leaderlessAfter time.Duration, api http.Handler) *Service {
 	s := &Service{
-		Node: n, api: api, leader: subscription.NewLeaderWatch(n.Cluster, n.NodeID, leaderlessAfter),
+		Node: n, api: api, leader: subscription.NewLeaderWatch(n.Cluster, leaderlessAfter),
 		hub: subscription.StartHub(n.Reads, n.Logger, n.Metrics.WakeUps),
 	}
 	s.background.Go(func() { s.leader.Run(n.Ending) })

@@ -48,6 +48,7 @@ type Leadership interface {
 	Alone() bool
 	Leader() (server, url string)
 	Leaderless() time.Duration
+	BehindFor() time.Duration
 }
 
 // Members reports the cluster's status and performs administrative operations such as membership changes.

@@ -67,6 +67,7 @@ func (alone) Lease(context.Context, string, dispatch.Request, time.Duration) (*d
 func (alone) ReadIndex(context.Context) error { return nil }
 func (alone) Leader() (server, url string)    { return "", "" }
 func (alone) Superseded() error               { return nil }
+func (alone) BehindFor() time.Duration        { return 0 }
 func (alone) Leaderless() time.Duration       { return 0 }
 
 // scanServer serves a machine on disk with scanEvents events.

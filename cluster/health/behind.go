@@ -1,0 +1,106 @@
+package health
+
+import "time"
+
+// This file has the only definition of "behind". Readiness, subscriptions, reads that wait for a position, leadership transfers
+// and promotions all use it.
+//
+// A server is behind once it lacks an entry that a voter had applied faultTicks ago. It stays behind until it has caught up,
+// which means that it has the entries that the voters had applied one tick ago.
+//
+//   - The measure is time, because a number of entries says little: a busy follower that keeps up may lack hundreds of small
+//     ones, and one that lacks ten large ones may need a minute.
+//   - Servers are compared with each other and not with the commit index, so no load can make the most advanced voter behind.
+//   - A stall that the heartbeat timeout tolerates is shorter than faultTicks.
+//   - The gap between the two thresholds keeps a server with a steady lag in one state.
+//   - Each report carries its sender's thresholds. A server that returns from a partition, a pause or a restart therefore
+//     knows with the first report that it is behind.
+
+const (
+	// entrySyncs is how many syncs a healthy follower may wait for between two entries: those of the Raft messages that carry
+	// an entry and its commit index, and those of a snapshot, which can block writes to the same files.
+	entrySyncs = 4
+	// maxDiskTicks limits the extra ticks that a server gets for these syncs if all disks are slow.
+	maxDiskTicks = 60
+	// catchUpChecks is how often per tick a node that is behind checks whether it has caught up.
+	catchUpChecks = 10
+)
+
+// thresholds holds applied indexes of the recent past. Release 0.8 reports none.
+type thresholds struct {
+	BehindIndex   uint64 `json:"behind_index"`    // a server that has applied less is behind
+	CaughtUpIndex uint64 `json:"caught_up_index"` // a server that has applied this much has caught up
+}
+
+// progress remembers how the cluster and this node have advanced.
+type progress struct {
+	highest []uint64 // the highest applied index known at each recent tick, newest last
+	applied uint64   // this node's applied index at the last tick
+	idle    int      // consecutive ticks in which this node applied nothing
+}
+
+// record adds a tick.
+func (p *progress) record(applied uint64, e *Evidence) {
+	p.idle = streak(p.idle, applied == p.applied)
+	p.applied = applied
+	p.highest = append(p.highest, max(applied, e.highest(func(r report) uint64 { return r.Applied })))
+	p.highest = p.highest[max(0, len(p.highest)-(faultTicks+maxDiskTicks+1)):]
+}
+
+// ticksAgo returns the highest applied index of an earlier tick, or 0 if this node did not run yet.
+func (p *progress) ticksAgo(ticks int) uint64 {
+	if ticks >= len(p.highest) {
+		return 0
+	}
+	return p.highest[len(p.highest)-1-ticks]
+}
+
+// thresholds returns the thresholds that this node reports.
+func (p *progress) thresholds(e *Evidence, interval time.Duration) thresholds {
+	diskWait := entrySyncs * fastest(e.voters, e.syncHigh)
+	diskTicks := min(int(diskWait/interval), maxDiskTicks)
+	return thresholds{BehindIndex: p.ticksAgo(faultTicks + diskTicks), CaughtUpIndex: p.ticksAgo(1 + diskTicks)}
+}
+
+// highest returns the highest value in the reports of the voters and of this node.
+func (e *Evidence) highest(value func(report) uint64) uint64 {
+	highest := value(e.reports[e.self])
+	for _, id := range e.voters {
+		highest = max(highest, value(e.reports[id]))
+	}
+	return highest
+}
+
+// CaughtUpIndex returns the Raft index that a server must have applied to have caught up.
+func (e *Evidence) CaughtUpIndex() uint64 {
+	// An isolated node forgets what its peers had applied, so its older threshold can be the higher one.
+	return e.highest(func(r report) uint64 { return max(r.CaughtUpIndex, r.BehindIndex) })
+}
+
+// isBehind applies the definition to a server's applied index. was is the previous result.
+func (e *Evidence) isBehind(applied uint64, was bool) bool {
+	if was {
+		return applied < e.CaughtUpIndex()
+	}
+	return applied < e.highest(func(r report) uint64 { return r.BehindIndex })
+}
+
+// Behind reports whether a recent report of a server shows that it is behind.
+func (e *Evidence) Behind(id string) bool {
+	r, fresh := e.reports[id]
+	isOldRelease := fresh && r.Behind == nil
+	if isOldRelease {
+		return e.isBehind(r.Applied, false /* was */)
+	}
+	return r.isBehind()
+}
+
+func (r report) isBehind() bool { return r.Behind != nil && *r.Behind }
+
+// BehindFor returns for how long this node has been behind, including the ticks that it took to find out, or 0 if it is not.
+func (d *Diagnosis) BehindFor() time.Duration {
+	if d.behindSince.IsZero() {
+		return 0
+	}
+	return time.Since(d.behindSince)
+}
