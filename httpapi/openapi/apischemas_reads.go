@@ -59,7 +59,7 @@ type ReadAnswer struct {
 	Kind1 struct {
 		Request uint64 `json:"request"`
 		// The HTTP status of the read. 303 means that the client must send a separate GET, because the page may exceed
-		// 256 events or 64 KiB, or 256 reads are already in flight.
+		// 256 events or 64 KiB, 256 reads are already in flight, or a local read has waited briefly for its position.
 		Status         int            `json:"status"`
 		Position       uint64         `json:"position,omitzero"`        // Same as the `Cairn-Position` header.
 		Log            string         `json:"log,omitzero"`             // Same as the `Cairn-Log` header.

@@ -256,6 +256,10 @@ func (x *Exchange) Fail(err error) {
 	if errors.As(err, new(*GoneError)) || x.Request.Context().Err() != nil && x.Status != 0 {
 		panic(http.ErrAbortHandler)
 	}
+	if errors.Is(err, errRepeatAlone) {
+		x.WriteHeader(http.StatusSeeOther)
+		return
+	}
 	p := x.Node.ProblemOf(err)
 	if x.Status != 0 {
 		x.Node.Logger.Warn("answer broken off", "route", x.Route, "code", string(p.Code), "error", err)

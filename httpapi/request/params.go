@@ -33,7 +33,8 @@ type Params struct {
 	Positions []Position // all positions parsed so far
 	Err       error
 
-	times *times // the request's phase timings
+	session, shared bool   // see ReadOptions
+	times           *times // the request's phase timings
 }
 
 // repeatable are the parameters that may occur more than once.
@@ -52,6 +53,8 @@ func (x *Exchange) Params() *Params {
 	}
 
 	p.Values = values
+	p.session = x.Request.Header.Get(HeaderSession) == "true"
+	_, p.shared = x.Writer.(LimitedWriter)
 	if _, log, ok := strings.Cut(values.Get("at_position"), "@"); ok {
 		p.Log = log
 	}

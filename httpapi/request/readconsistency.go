@@ -15,6 +15,16 @@ import (
 	"cairn/internal/sleep"
 )
 
+// HeaderSession marks a read whose positions the client has received from the cluster.
+const HeaderSession = "Cairn-Session"
+
+// positionWait is how long a read waits for a position before the node looks for the reason. Replication usually takes
+// milliseconds, so a healthy node rarely gets that far.
+const positionWait = 500 * time.Millisecond
+
+// errRepeatAlone makes the client repeat a read from a shared connection as a request of its own.
+var errRepeatAlone = errors.New("the read must be repeated outside the shared connection")
+
 // ReadOptions holds the query parameters common to all reads.
 type ReadOptions struct {
 	Local   bool
@@ -28,7 +38,10 @@ type ReadOptions struct {
 	// RoundBegun means that the caller has started the read barrier, and waits for it before it responds.
 	RoundBegun bool
 
-	times *times // the request's phase timings; nil if they are not recorded
+	yields  bool   // the request has no timeout of its own, or is a session read, so it does not wait on a node that is behind
+	session bool   // the client has seen Min and At in earlier responses, so it does not wait for them to be written
+	shared  bool   // the read arrived on a shared connection, which cannot carry HeaderSession
+	times   *times // the request's phase timings; nil if they are not recorded
 }
 
 func (p *Params) ReadOptions() ReadOptions {
@@ -40,6 +53,9 @@ func (p *Params) ReadOptions() ReadOptions {
 		Schemas: p.Schemas(),
 		Preview: int(p.Number("preview", 0, 1, maxPreview)),
 		Timeout: p.Duration("timeout", DefaultTimeout, MaxTimeout),
+		yields:  p.session || !p.Has("timeout"),
+		session: p.session,
+		shared:  p.shared,
 		times:   p.times,
 	}
 }
@@ -74,6 +90,9 @@ func (n *Node) readTimeoutProblem(q ReadOptions, err error) *Problem {
 	if applied := n.Applied(); q.Min.N > applied {
 		why += fmt.Sprintf(", or min_position %d does not exist yet (the node is at %d)", q.Min.N, applied)
 	}
+	if n.Cluster.BehindFor() > 0 {
+		why = "it is behind other nodes"
+	}
 	if errors.Is(err, cluster.ErrNoLeader) {
 		why = "it knows no leader"
 	}
@@ -106,18 +125,54 @@ func (x *Exchange) AwaitRead(p *Params, more ...Position) (uint64, error) {
 // with q.At waits only for that position to be applied. The leader must confirm that the position exists, unless it is
 // at most q.Min, which the read waits for anyway.
 func (n *Node) confirm(ctx context.Context, q ReadOptions) error {
+	if q.Local { // a node that is still starting can then say that it is behind
+		if err := n.awaitPosition(ctx, q); err != nil {
+			return err
+		}
+	}
 	begun := time.Now()
 	err := n.awaitRecent(ctx, q)
 	took := q.times.note(confirming, begun)
 	if !q.Local && q.At.N == 0 && !q.RoundBegun {
 		n.Metrics.readWait.Observe(took.Seconds())
 	}
-	least := max(q.At.N, q.Min.N)
-	if err == nil && least > n.Applied() {
-		defer q.times.note(asked, time.Now())
-		return n.Reads.WaitPosition(ctx, least)
+	if err != nil {
+		return err
 	}
-	return err
+	return n.awaitPosition(ctx, q)
+}
+
+// awaitPosition waits until q.Min and q.At are applied. Only a session read fails because they do not exist, since any other
+// client may be waiting for an event that is about to be written.
+func (n *Node) awaitPosition(ctx context.Context, q ReadOptions) error {
+	position := max(q.At.N, q.Min.N)
+	if position <= n.Applied() {
+		return nil
+	}
+	defer q.times.note(asked, time.Now())
+	for {
+		briefly, cancel := context.WithTimeout(ctx, positionWait)
+		err := n.Reads.WaitPosition(briefly, position)
+		cancel()
+		switch {
+		case ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded):
+			return err
+		case q.yields && n.Cluster.BehindFor() > 0:
+			return n.lacksPosition(position, "is behind other nodes")
+		case q.shared && q.Local:
+			return errRepeatAlone
+		case q.session:
+			if err := n.CheckEndSoon(ctx, position); err != nil || position <= n.Applied() {
+				return err
+			}
+			return n.lacksPosition(position, "is slow or cannot reach the leader")
+		}
+	}
+}
+
+// lacksPosition returns the problem for a position that another node may have. Clients of every release avoid a node after it.
+func (n *Node) lacksPosition(position uint64, why string) *Problem {
+	return Problemf(api.CodeTimeout, "this node %s: it is at position %d, and the read needs %d; use another node", why, n.Applied(), position)
 }
 
 // awaitRecent checks that q's positions exist and performs the read barrier if q needs one. It does not wait for q.Min.
