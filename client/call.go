@@ -28,6 +28,7 @@ const (
 	headerRewritten      = "Cairn-Rewritten"
 	headerSystemVersions = "Cairn-System-Versions"
 	headerLeader         = "Cairn-Leader"
+	headerSession        = "Cairn-Session"
 
 	typeJSON   = "application/json"
 	typeLines  = "application/x-ndjson"
@@ -58,6 +59,7 @@ type call struct {
 	final func(*Problem) bool // replaces Problem.isFinal if it is not nil
 
 	defaultConsistency bool // the request starts a read that does not set Local
+	awaitsFloor        bool // the read waits for history.readFloor, so a node that lacks that position must say so instead of waiting
 
 	redirects bool // follow HTTP redirects
 	shares    bool // the request reads rows or the first page of a stream, so it may use a shared connection
@@ -133,6 +135,7 @@ func (c *Client) do(ctx context.Context, r *call) (*response, error) {
 		}
 	}
 
+	sent.awaitsFloor = ctx.Value(awaitsFloorKey{}) != nil
 	if c.isSessionRead(ctx, r) {
 		return c.readInSession(ctx, &sent)
 	}
@@ -186,6 +189,9 @@ func (c *Client) retry(ctx context.Context, r *call, first *failedAttempt) (*res
 		}
 
 		attempts.noteFailure(ctx, err, r.write)
+		if r.awaitsFloor && codeOf(err) == CodeBeyondEnd {
+			c.history.noteFloorLost()
+		}
 		var problem *Problem
 		// Do not retry on a full disk, because only an operator can free space.
 		isRejected := errors.As(err, &problem) && (!problem.transient() || problem.Code == CodeDiskFull)
@@ -302,6 +308,9 @@ func (r *call) setHeaders(header http.Header) {
 	}
 	if r.pages > 1 {
 		header.Set(frames.HeaderPages, strconv.Itoa(r.pages))
+	}
+	if r.awaitsFloor {
+		header.Set(headerSession, "true")
 	}
 	for name, value := range r.header {
 		header.Set(name, value)

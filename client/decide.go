@@ -120,7 +120,7 @@ func Decide[S any](ctx context.Context, c *Client, d Decider[S]) (Decision[S], e
 	}
 	defer func() { c.turns.leave(r.places) }()
 	linearizable := d.Linearizable || d.Row != RowKey{} || d.Settles != nil || d.Tries == 1
-	r.model.local = !linearizable && c.hasBasis.Load()
+	r.model.local = !linearizable && c.hasBasis.Load() && !c.history.isFloorLost()
 	err = r.run(c.withoutSession(ctx))
 	return r.made, err
 }

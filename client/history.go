@@ -28,6 +28,7 @@ type history struct {
 	mu        sync.Mutex
 	log       string                      // ID of the newest log; empty until one is known
 	implied   uint64                      // highest position of the newest log that was passed to raiseFloor
+	lost      uint64                      // a readFloor that was beyond the end of the newest log; zero if there was none
 	seen      map[string]uint64           // highest position returned to callers, by log ID
 	ancestors map[string][]event.Ancestor // ancestors by log ID; fetched on demand and immutable
 }
@@ -61,7 +62,24 @@ func (h *history) hasReached(log string, position uint64) bool {
 func (h *history) readFloor() (log string, position uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.log, max(h.seen[h.log], h.implied)
+	return h.log, h.floorLocked()
+}
+
+func (h *history) floorLocked() uint64 { return max(h.seen[h.log], h.implied) }
+
+// noteFloorLost records that the log ends before readFloor, as it does after all disks were reverted to an older copy.
+func (h *history) noteFloorLost() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.lost = h.floorLocked()
+}
+
+// isFloorLost reports whether reads must be linearizable, because no node can reach readFloor. That ends when the log has
+// grown past it. Lowering the floor instead could drop the position of a concurrent write.
+func (h *history) isFloorLost() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.lost > 0 && h.lost == h.floorLocked()
 }
 
 // newest returns the ID of the newest known log.
@@ -82,6 +100,7 @@ func (h *history) move(from, to string) bool {
 	if from != to {
 		h.log = to
 		h.implied = 0
+		h.lost = 0
 	}
 	if _, known := h.seen[to]; !known { // noteSeen ignores logs without an entry
 		h.seen[to] = 0

@@ -50,6 +50,7 @@ func (m *model) read(ctx context.Context, fold func(*event.Event) error) error {
 	}()
 	if m.local {
 		m.provisional = true
+		ctx = context.WithValue(ctx, awaitsFloorKey{}, true)
 		r.options.Log, r.options.MinPosition = m.c.history.readFloor()
 	}
 

@@ -91,6 +91,15 @@ func (n *nodes) noteReady(node readyNode, fixed bool) {
 	slices.SortStableFunc(n.ready, func(a, b readyNode) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
+// suspectLocked removes a failed node from the ranking, and postpones the next measurement. A node that has just begun to fall
+// behind still passes the readiness check, and needs that interval to find out.
+func (n *nodes) suspectLocked(node string) {
+	if slices.ContainsFunc(n.ready, func(r readyNode) bool { return r.address == node }) {
+		n.measured = time.Now()
+	}
+	n.noteUnreadyLocked(node)
+}
+
 func (n *nodes) noteUnready(node string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -3,6 +3,8 @@ package client
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestNodes_Nearest(t *testing.T) {
@@ -29,6 +31,26 @@ func TestNodes_Nearest(t *testing.T) {
 			t.Errorf("after %s, writes go to %s, want c", step.name, got)
 		}
 	}
+}
+
+// A node that has just failed a read may not know yet that it is behind.
+func TestNodes_FailurePostponesMeasurement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &nodes{seeds: []string{"a", "b"}}
+		n.measureDue()
+		n.noteReady(readyNode{"a", 1}, false)
+		time.Sleep(measureEvery - time.Second)
+		n.failed("a")
+		time.Sleep(measureEvery - time.Second)
+		if n.measureDue() {
+			t.Error("the nodes are measured less than an interval after the failure")
+		}
+		n.failed("a") // further probes of a dead node must not prevent measurements
+		time.Sleep(time.Second)
+		if !n.measureDue() {
+			t.Error("the nodes are not measured an interval after the failure")
+		}
+	})
 }
 
 func TestNodes_FormerMemberIsNotMeasured(t *testing.T) {

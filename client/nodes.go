@@ -148,7 +148,7 @@ func (n *nodes) failed(node string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.changed = true
-	n.noteUnreadyLocked(node)
+	n.suspectLocked(node)
 	if n.leader == node {
 		n.leader = ""
 	}

@@ -12,6 +12,7 @@ import (
 
 // A session read is a local read that waits for history.readFloor, the highest position in any response so far. Only
 // nodes supply that position, so no argument or token can make other callers wait for a position that does not exist.
+// If the cluster itself has lost that position, a node says so, and reads are linearizable until the log has passed it.
 
 // tokenLatest is the token of a session whose position is not known. It stands for everything that has committed.
 const tokenLatest = "latest"
@@ -50,7 +51,7 @@ func (u *unplacedWrites) cover(total uint64) {
 // [Client.ResumeSession] in another process, for example through a cookie. It grants no access, and the Python and
 // TypeScript clients accept it too.
 func (c *Client) SessionToken() string {
-	if c.needsBarrier() {
+	if c.needsBarrier() || c.history.isFloorLost() {
 		return tokenLatest
 	}
 	log, floor := c.history.readFloor()
@@ -139,6 +140,9 @@ func isPlaced(a *response, err error) bool {
 
 type linearizableKey struct{}
 
+// awaitsFloorKey is the context key that sets call.awaitsFloor for the local reads of a decision.
+type awaitsFloorKey struct{}
+
 // withoutSession exempts the reads under the returned context from Config.SessionReads.
 func (c *Client) withoutSession(ctx context.Context) context.Context {
 	if !c.cfg.SessionReads {
@@ -171,15 +175,18 @@ func (c *Client) readInSession(ctx context.Context, r *call) (*response, error) 
 		}
 	}
 	log, floor := c.history.readFloor()
-	if r.position > floor || r.log != "" && r.log != log { // only the leader can tell whether the caller's position exists
+	isUnseen := r.position > floor || r.log != "" && r.log != log // only the leader can tell whether such a position exists
+	if isUnseen || c.history.isFloorLost() {
 		return c.try(ctx, r, nil)
 	}
 
 	local := *r
 	local.log = log
+	local.awaitsFloor = true
 	local.target = withoutMinPosition(r.target) + "&consistency=local&min_position=" + strconv.FormatUint(floor, 10)
 	a, err := c.try(ctx, &local, nil)
-	if IsLogChanged(err) && c.history.newest() != log { // a restore has lost the session's position
+	isRestored := IsLogChanged(err) && c.history.newest() != log
+	if isRestored || codeOf(err) == CodeBeyondEnd { // the cluster has lost the session's position
 		return c.try(ctx, r, nil)
 	}
 	return a, err

@@ -197,6 +197,8 @@ func (c *cluster) do(a *action) (any, error) {
 		return c.deliver(), nil
 	case a.Restore > 0:
 		return struct{}{}, c.restore(a.Restore)
+	case a.Revert > 0:
+		return struct{}{}, c.revert(a.Revert)
 	case a.Advance != "":
 		return struct{}{}, c.advance(a.Advance)
 	case a.Lead != nil:
@@ -271,6 +273,25 @@ func (c *cluster) restore(position uint64) error {
 		err = c.use(next)
 	}
 	if err != nil {
+		return err
+	}
+	return stop(api, old)
+}
+
+// revert drops the events after a position from the log.
+func (c *cluster) revert(position uint64) error {
+	c.mu.Lock()
+	api, old := c.api, c.node
+	c.mu.Unlock()
+	next, err := memnode.Open(vfs.NewMem())
+	if err != nil {
+		return err
+	}
+	if err := next.GiveBirth(old.Machine.LogID()); err != nil {
+		return errors.Join(err, next.Close())
+	}
+	next.Add(old.All()[1:position]...)
+	if err := c.use(next); err != nil {
 		return err
 	}
 	return stop(api, old)

@@ -69,6 +69,7 @@ type action struct {
 	Faults  []*fault `json:"faults"`  // from now on, instead of those before
 	Request *request `json:"request"` // to the node, without faults
 	Restore uint64   `json:"restore"` // a backup that ended with this position
+	Revert  uint64   `json:"revert"`  // all disks return to a copy that ended with this position; the log keeps its ID
 	Advance string   `json:"advance"` // the clock moves on by this duration, and the timers fire that are due
 	Lead    *int     `json:"lead"`    // which address the leader has from now on
 	Deliver bool     `json:"deliver"` // the requests that the fault "late" has kept arrive now

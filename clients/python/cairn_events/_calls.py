@@ -22,7 +22,21 @@ from ._nodes import Nodes
 from ._requests import NotSent, Options, Refusal, Request, Untrusted, checked_token, is_transient, may_have_written, may_hold_later
 from ._session import Session, is_placed, is_session_read
 from ._turns import Turns
-from .errors import CairnError, Closed, DiskFull, NoLeader, NotFound, OutcomeUnknown, Overloaded, Problem, RateLimited, TimedOut, Unauthenticated, Unavailable
+from .errors import (
+    BeyondEnd,
+    CairnError,
+    Closed,
+    DiskFull,
+    NoLeader,
+    NotFound,
+    OutcomeUnknown,
+    Overloaded,
+    Problem,
+    RateLimited,
+    TimedOut,
+    Unauthenticated,
+    Unavailable,
+)
 
 _MIN_BACKOFF = 0.02
 _MAX_BACKOFF = 1.0
@@ -105,6 +119,8 @@ class Caller:
             except (Refusal, OSError) as error:
                 failed = None
                 tries.note(error, request.write)
+                if request.awaits_floor and isinstance(error, Refusal) and isinstance(error.problem, BeyondEnd):
+                    self.history.note_floor_lost()
                 if request.may_be_missing and isinstance(error, Refusal) and isinstance(error.problem, NotFound) and error.problem.as_of:
                     return error.response
                 await tries.again(error)
@@ -177,6 +193,8 @@ class Caller:
         header = ({"Authorization": f"Bearer {token}"} if token else {}) | request.header
         if request.log:
             header["Cairn-Log"] = request.log
+        if request.awaits_floor:
+            header["Cairn-Session"] = "true"
         if request.method != "GET" and request.target.startswith(("/v1/append", "/v1/projections/")):
             header["Cairn-Schemas"] = self.pins
         if request.body is None:

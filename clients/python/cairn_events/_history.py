@@ -32,6 +32,7 @@ class History:
         """By log, once they were needed. They never change."""
         self._seen: dict[str, int] = {}
         self._implied: dict[str, int] = {}
+        self._lost: tuple[str, int] | None = None
 
     def note(self, log: str, position: int) -> None:
         """Note that the program sees a position of a log."""
@@ -48,6 +49,15 @@ class History:
         """Return the newest log, and the position that a read must reach to reflect all earlier responses."""
         log = self.log
         return log, max(self._seen.get(log, 0), self._implied.get(log, 0))
+
+    def note_floor_lost(self) -> None:
+        """Record that the log ends before the floor, as it does after all disks were reverted to an older copy."""
+        self._lost = self.floor()
+
+    def is_floor_lost(self) -> bool:
+        """Report whether reads must be linearizable, because no node can reach the floor. That ends when the log has grown past it.
+        Lowering the floor instead could drop the position of a concurrent write."""
+        return self._lost == self.floor()
 
     def move(self, before: str, log: str) -> bool:
         """Make log the newest, unless another call was faster."""

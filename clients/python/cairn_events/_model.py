@@ -189,6 +189,7 @@ class Model:
         caller, schemas = self.caller, self.caller.schemas()
         target = with_query(request.target, parameters | {"at_position": self._at or None, "limit": _PAGE, "schema": schemas})
         request.outside_session = not self.in_session
+        request.awaits_floor = self.local
         first = None
         while target:
             request.target, request.log, request.position = target, self.log, max(self.position, self._at)

@@ -86,7 +86,9 @@ class Nodes:
         """Note that a node did not respond, or can't serve."""
         with self.lock:
             self._changed = True
-            self._ready.pop(node, None)
+            if self._ready.pop(node, None) is not None:
+                # A node that has just begun to fall behind still passes the readiness check, and needs an interval to find out.
+                self._measured = time.monotonic()
             if self._leader == node:
                 self._leader = None
             if self._current == node:

@@ -62,11 +62,13 @@ class Request:
     """Reports whether a rejection also rules out an earlier attempt with an unknown outcome; None = unless may_hold_later."""
     outside_session: bool = False
     """The read keeps its consistency even if the client has session reads."""
+    awaits_floor: bool = False
+    """The read waits for the history's floor, so a node that lacks that position must say so instead of waiting."""
 
     def in_log(self, log: str) -> Request:
         """Return a copy that names another log. dataclasses.replace takes much longer."""
         return Request(self.target, self.method, self.body, self.header, log, self.position, self.leader, self.write, self.once, self.limit,
-                       self.alone, self.may_be_missing, self.is_final, self.outside_session)
+                       self.alone, self.may_be_missing, self.is_final, self.outside_session, self.awaits_floor)
 
 
 class NotSent(OSError):

@@ -1,6 +1,7 @@
 """Session reads: local reads that wait for the highest position in any response so far.
 
 Only nodes supply that position, so no argument or token can make other callers wait for a position that does not exist.
+If the cluster itself has lost that position, a node says so, and reads are linearizable until the log has passed it.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from typing import Protocol
 from ._history import History
 from ._http import Response
 from ._requests import Options, Request
-from .errors import ConditionFailed, InvalidRequest, LogChanged, Unavailable
+from .errors import BeyondEnd, ConditionFailed, InvalidRequest, LogChanged, Unavailable
 
 # The token of a session whose position is not known. It stands for everything that has committed.
 _LATEST = "latest"
@@ -71,7 +72,7 @@ class Session:
             self._unplaced += 1
 
     def token(self) -> str:
-        if self._needs_barrier():
+        if self._needs_barrier() or self._history.is_floor_lost():
             return _LATEST
         log, floor = self._history.floor()
         return f"{floor}@{log}"
@@ -101,18 +102,22 @@ class Session:
             await self._barrier()
         named = self._history.log_for(request.log, request.position, False)
         log, floor = self._history.floor()
-        if request.position > floor or named != log:  # only the leader can tell whether the caller's position exists
+        is_unseen = request.position > floor or named != log  # only the leader can tell whether such a position exists
+        if is_unseen or self._history.is_floor_lost():
             return await self._sender.send(request)
         path, _, query = request.target.partition("?")
         kept = [parameter for parameter in query.split("&") if parameter and not parameter.startswith("min_position=")]
         local = request.in_log(log)
+        local.awaits_floor = True
         local.target = path + "?" + "&".join([*kept, "consistency=local", f"min_position={floor}"])
         try:
             return await self._sender.send(local)
         except LogChanged:
             if self._history.log == log:
                 raise
-        return await self._sender.send(request.in_log(log))  # a restore has lost the session's position
+        except BeyondEnd:
+            pass
+        return await self._sender.send(request.in_log(log))  # the cluster has lost the session's position
 
     def _has_reached(self, log: str, position: int) -> bool:
         newest, floor = self._history.floor()

@@ -81,7 +81,7 @@ class Folded(Source):
         self._parts = protected_parts(begin)
         self._begin_is_lost = watch(begin if self._parts is None else None)  # a protected begin is always restored
         self._start(use_cache=True)
-        model.local = local and self._parts is not None and model.caller.has_basis
+        model.local = local and self._parts is not None and model.caller.has_basis and not model.caller.history.is_floor_lost()
 
     def _start(self, use_cache: bool) -> None:
         cached = self._aggregate.cache.get(self._key) if self._aggregate and use_cache else None

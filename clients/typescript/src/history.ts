@@ -42,6 +42,8 @@ export class History {
   readonly #ancestors = new Map<string, Ancestors>();
   /** The highest position of the newest log that was passed to `raiseFloor`. */
   #implied = 0;
+  /** A floor that was beyond the end of the newest log. */
+  #lost: number | undefined;
   readonly #ask: (node: string) => Promise<{ log: string; ancestors: Ancestors }>;
 
   constructor(ask: (node: string) => Promise<{ log: string; ancestors: Ancestors }>) {
@@ -60,6 +62,19 @@ export class History {
   /** The lowest position that a node must have applied for a read to reflect everything that this client has seen. */
   get floor(): number {
     return Math.max(this.#seen.get(this.newest) ?? 0, this.#implied);
+  }
+
+  /** Records that the log ends before the floor, as it does after all disks were reverted to an older copy. */
+  noteFloorLost(): void {
+    this.#lost = this.floor;
+  }
+
+  /**
+   * Whether reads must be linearizable, because no node can reach the floor. That ends when the log has grown past it.
+   * Lowering the floor instead could drop the position of a concurrent write.
+   */
+  get isFloorLost(): boolean {
+    return this.#lost === this.floor;
   }
 
   /**
@@ -87,6 +102,7 @@ export class History {
       if (this.newest !== known) continue; // a concurrent call has switched logs
       this.newest = log;
       this.#implied = 0;
+      this.#lost = undefined;
     }
   }
 

@@ -77,7 +77,8 @@ export class Nodes {
   /** Starts or extends the cooldown of a node. */
   failed(node: string): void {
     this.#changed = true;
-    this.noteUnready(node);
+    // A node that has just begun to fall behind still passes the readiness check, and needs an interval to find out.
+    if (this.#ready.delete(node)) this.#measured = Date.now();
     if (this.#leader === node) this.#leader = "";
     if (this.#current === node) this.#current = "";
     const length = Math.min(2 * (this.#failing.get(node)?.length ?? shortestCooldown / 2), longestCooldown);

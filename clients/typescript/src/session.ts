@@ -1,7 +1,8 @@
 // Session reads: local reads that wait for the highest position in any response so far. Only nodes supply that position,
-// so no argument or token can make other callers wait for a position that does not exist.
+// so no argument or token can make other callers wait for a position that does not exist. If the cluster itself has
+// lost that position, a node says so, and reads are linearizable until the log has passed it.
 import type { Answer, Call } from "./call.js";
-import { ConditionFailed, LogChanged, Unavailable } from "./errors.js";
+import { BeyondEnd, ConditionFailed, LogChanged, Unavailable } from "./errors.js";
 import type { History, Parted } from "./history.js";
 import { invalid } from "./names.js";
 
@@ -55,7 +56,8 @@ export class Session {
   }
 
   token(): string {
-    return this.#needsBarrier() ? latest : `${this.#history.floor}@${this.#history.newest}`;
+    if (this.#needsBarrier() || this.#history.isFloorLost) return latest;
+    return `${this.#history.floor}@${this.#history.newest}`;
   }
 
   async resume(token: string, signal: AbortSignal | undefined): Promise<void> {
@@ -81,16 +83,18 @@ export class Session {
     const given = call.place ?? { position: 0, log: "" };
     const place = { position: given.position, log: this.#history.logFor(given, false) };
     if (!this.#hasReached(place)) return this.#send(call); // only the leader can tell whether the caller's position exists
+    if (this.#history.isFloorLost) return this.#send(call);
     const [path, query] = call.path.split("?");
     const parameters = new URLSearchParams(query);
     parameters.set("consistency", "local");
     parameters.set("min_position", String(this.#history.floor));
     try {
-      return await this.#send({ ...call, place, path: `${path}?${parameters}` });
+      return await this.#send({ ...call, place, awaitsFloor: true, path: `${path}?${parameters}` });
     } catch (error) {
-      if (!(error instanceof LogChanged) || this.#history.newest === place.log) throw error;
+      const isRestored = error instanceof LogChanged && this.#history.newest !== place.log;
+      if (!isRestored && !(error instanceof BeyondEnd)) throw error;
     }
-    return this.#send({ ...call, place }); // a restore has lost the session's position
+    return this.#send({ ...call, place }); // the cluster has lost the session's position
   }
 
   #hasReached({ log, position }: Parted): boolean {
