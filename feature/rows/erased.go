@@ -5,8 +5,6 @@ import (
 	"maps"
 	"sync"
 
-	"golang.org/x/sync/semaphore"
-
 	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
@@ -16,8 +14,28 @@ import (
 // staleRowCache tracks stale rows: stored rows that depend on an event that has since been erased. Until the projection
 // is rebuilt, reads recompute these rows without the erased events.
 type staleRowCache struct {
+	mu          sync.Mutex
+	generations map[uint64]*staleGeneration // by ID; guarded by mu
+}
+
+// staleGeneration has its own lock, so that reading the erased events for one projection does not delay the others.
+type staleGeneration struct {
 	mu   sync.Mutex
-	rows map[uint64]*staleRows // by generation ID; guarded by mu
+	rows *staleRows // guarded by mu
+}
+
+// of returns the cached state of g, and drops that of the generations that have left the catalog.
+func (cache *staleRowCache) of(c *projection.Catalog, g *projection.Generation) *staleGeneration {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if cache.generations[g.ID] == nil {
+		if cache.generations == nil {
+			cache.generations = make(map[uint64]*staleGeneration)
+		}
+		maps.DeleteFunc(cache.generations, func(id uint64, _ *staleGeneration) bool { return !c.Has(id) })
+		cache.generations[g.ID] = &staleGeneration{rows: &staleRows{first: map[string]uint64{}, entries: &staleEntryCache{}}}
+	}
+	return cache.generations[g.ID]
 }
 
 // staleRows lists the rows of one generation that depend on erased events. A nil *staleRows is empty.
@@ -25,7 +43,7 @@ type staleRows struct {
 	through  uint64            // position of the last erasure that is included
 	first    map[string]uint64 // position of the first erased event, by row key; immutable
 	affected []string          // row keys of the erased events, in the order of the erasures; immutable
-	entries  *staleEntries     // recomputed index entries of these rows; reused across erasures
+	entries  *staleEntryCache  // recomputed index entries of these rows; reused across erasures
 
 	mu       sync.Mutex
 	refolded map[readRow]projection.Row // states recomputed by earlier reads; guarded by mu
@@ -53,12 +71,10 @@ func (cache *staleRowCache) forGeneration(
 		return nil, nil
 	}
 
-	cache.mu.Lock()
-	defer cache.mu.Unlock()
-	cached := cache.rows[g.ID]
-	if cached == nil {
-		cached = &staleRows{first: map[string]uint64{}, entries: &staleEntries{lock: semaphore.NewWeighted(1), pending: map[string]bool{}}}
-	}
+	generation := cache.of(c, g)
+	generation.mu.Lock()
+	defer generation.mu.Unlock()
+	cached := generation.rows
 	lastErasure := erasures.Newest()
 	if cached.through >= lastErasure {
 		return cached, nil
@@ -95,11 +111,7 @@ func (cache *staleRowCache) forGeneration(
 		}
 	}
 
-	if cache.rows == nil {
-		cache.rows = make(map[uint64]*staleRows)
-	}
-	maps.DeleteFunc(cache.rows, func(id uint64, _ *staleRows) bool { return !c.Has(id) })
-	cache.rows[g.ID] = updated
+	generation.rows = updated
 	return updated, nil
 }
 

@@ -18,12 +18,13 @@ import (
 // rows as of the position of that batch. One batch fills the page, unless a prefix, a condition or a removal excludes rows.
 type indexListing struct {
 	*generationReader
-	rd         *Reader
-	scan       *projection.Scan
-	page       *pageBuilder
-	listed     map[string]bool // keys on the page, because a row may move into a later batch
-	last       []byte          // index entry of the last row examined, after which the next page starts
-	recomputed []fold.Entry    // sorted index entries of the rows that were recomputed without erased events
+	rd           *Reader
+	scan         *projection.Scan
+	page         *pageBuilder
+	listed       map[string]bool // keys on the page, because a row may move into a later batch
+	last         []byte          // index entry of the last row examined, after which the next page starts
+	staleEntries *staleEntries   // cache of recomputed; nil if no row with the query's prefix has erased events
+	recomputed   []fold.Entry    // sorted index entries of the rows that were recomputed without erased events
 }
 
 // indexedRows is Reader.Rows for a query with an index.
@@ -47,7 +48,7 @@ func (rd *Reader) indexedRows(ctx context.Context, r *generationReader, q *Query
 		return Page{}, err
 	}
 
-	l := indexListing{generationReader: r, rd: rd, scan: scan, listed: map[string]bool{}}
+	l := indexListing{generationReader: r, rd: rd, scan: scan, listed: map[string]bool{}, staleEntries: r.stale.entriesWithPrefix(q.Prefix)}
 	// Do the slow work before occupying one of buildPage's limited slots: after a crash, waiting for the log to catch up with the index,
 	// and after an erasure, recomputing index entries.
 	if _, err := l.begin(ctx, 0); err != nil {
@@ -99,7 +100,7 @@ func (l *indexListing) fill(ctx context.Context) error {
 
 // begin reads the next stored index entries, and updates the entries of rows with erased events (l.recomputed) to the same position.
 func (l *indexListing) begin(ctx context.Context, limit int) (stored []fold.Entry, err error) {
-	if l.stale == nil {
+	if l.staleEntries == nil {
 		return l.entries(ctx, limit)
 	}
 	stored, err = l.entriesWithRecomputed(ctx, limit)
@@ -109,9 +110,9 @@ func (l *indexListing) begin(ctx context.Context, limit int) (stored []fold.Entr
 	return stored, err
 }
 
-// entriesWithRecomputed implements begin for a generation that has rows with erased events.
+// entriesWithRecomputed implements begin for a query that may select rows with erased events.
 func (l *indexListing) entriesWithRecomputed(ctx context.Context, limit int) ([]fold.Entry, error) {
-	cache := l.stale.entries
+	cache := l.staleEntries
 	if err := cache.lock.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
@@ -166,7 +167,8 @@ func (l *indexListing) entries(ctx context.Context, limit int) ([]fold.Entry, er
 		}
 		defer newer.close()
 		sameRecords := newer.gen.ID == l.gen.ID && newer.view.State() == l.view.State()
-		if !sameRecords || newer.view.Erasures.Newest() != l.view.Erasures.Newest() {
+		sameErasures := newer.stale == l.stale && newer.view.Erasures.Newest() == l.view.Erasures.Newest()
+		if !sameRecords || !sameErasures {
 			return nil, errHidden
 		}
 		*l.generationReader, *newer = *newer, *l.generationReader // the deferred call now closes the older view

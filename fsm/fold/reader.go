@@ -1,6 +1,7 @@
 package fold
 
 import (
+	"bytes"
 	"slices"
 
 	"cairn/fsm/index"
@@ -121,6 +122,42 @@ func (r Reader) Events(key string, from, to uint64, limit int) ([]uint64, error)
 		positions[i] = positionAtEnd(p.Key)
 	}
 	return positions, err
+}
+
+// WithEvents returns those of the keys whose rows have a recorded event that satisfies a condition. Unlike Events, it reads
+// the records of neighbouring rows in one scan.
+func (r Reader) WithEvents(keys []string, satisfies func(position uint64) bool) (map[string]bool, error) {
+	const windowSize = 64
+	inRecordOrder := func(a, b string) int {
+		return bytes.Compare(r.keys.OfRow(eventPrefix, a), r.keys.OfRow(eventPrefix, b))
+	}
+	found := map[string]bool{}
+	var window []index.Pair // the records that follow those examined so far
+	isLastWindow := false
+	for _, key := range slices.SortedFunc(slices.Values(keys), inRecordOrder) {
+		prefix := r.keys.OfRow(eventPrefix, key)
+		for from := prefix; !found[key]; {
+			for len(window) > 0 && bytes.Compare(window[0].Key, from) < 0 {
+				window = window[1:]
+			}
+			if len(window) == 0 && !isLastWindow {
+				var err error
+				if window, _, _, err = r.records.Rows(r.keys.Prefix(eventPrefix), from, windowSize, nil); err != nil {
+					return nil, err
+				}
+				isLastWindow = len(window) < windowSize
+			}
+			if len(window) == 0 || !bytes.HasPrefix(window[0].Key, prefix) {
+				break
+			}
+			position := positionAtEnd(window[0].Key)
+			if satisfies(position) {
+				found[key] = true
+			}
+			from = r.keys.Event(key, position+1)
+		}
+	}
+	return found, nil
 }
 
 // Failure describes an event that could not be folded. Key is "" if the event has no known row.
