@@ -88,7 +88,7 @@ func (b *Batch) asFolded(e *event.Event) (*event.Event, error) {
 // atomically and returns the position that the generation has reached.
 func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, err error) {
 	rows := NewAppend(b.Catalog, b.Store)
-	rows.batched = true
+	rows.batched = map[string]knownStates{}
 	ended := from // stream deletions up to this position have been applied to the rows
 	for n := 0; events.Next(); {
 		if b.Stop != nil {
@@ -140,7 +140,7 @@ func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, 
 	if err != nil {
 		return 0, err
 	}
-	entries, err := entryChanges(b.Generation, b.Store, pairs)
+	entries, err := entryChanges(b.Generation, b.Store, pairs, func(key string) knownStates { return rows.batched[key] })
 	if err != nil {
 		return 0, err
 	}

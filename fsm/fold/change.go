@@ -27,6 +27,7 @@ type Change struct {
 	Row     projection.Row // the row after the parts of the event applied so far
 	Changed bool           // the event is part of the row's history
 	folds   bool           // the projection has a rule for the event's type
+	states  knownStates    // the states of before and Row; set only if the projection has indexes
 }
 
 // ChangeOf returns a Change that starts from row.
@@ -40,7 +41,8 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 	if c.Row.Failed != nil {
 		return nil, nil
 	}
-	next, changed, violation, err := g.Step(c.Row.State, in, guards)
+	var step projection.Transition
+	violation, err := g.StepInto(&step, c.Row.State, in, guards)
 	switch {
 	case violation != nil || err != nil && guards:
 		return violation, err
@@ -50,11 +52,14 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 	}
 
 	c.folds, _ = g.Concerns(in.Type()) // all parts of an event have the same type
-	if !changed {
+	if !step.Changed {
 		return nil, nil
 	}
 	c.Changed = true
-	if next == nil { // the event has deleted the row
+	if len(g.Indexes()) > 0 {
+		c.states = c.states.then(knownStates{knownState{c.Row.State, step.Before}, knownState{step.Next, step.After}})
+	}
+	if step.Next == nil { // the event has deleted the row
 		c.Row = projection.Row{Last: e.Position}
 		return nil, nil
 	}
@@ -62,7 +67,7 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 		c.Row.Begun = e.Position
 	}
 
-	c.Row.State = next
+	c.Row.State = step.Next
 	if c.Row.Events == 0 || c.Row.Last != e.Position { // another part of the event may have counted it
 		c.Row.Events++
 		c.Row.Since += max(uint64(len(e.Data)), uint64(e.DataSize)) + eventOverhead

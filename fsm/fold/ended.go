@@ -54,7 +54,7 @@ func (a *Append) EndRows(g *projection.Generation, body *event.StreamsDeleted, a
 		if err != nil {
 			return err
 		}
-		if err := a.noteRow(g, endedByDeletion(g, stream, &row, at)); err != nil {
+		if err := a.noteRow(g, endedByDeletion(g, stream, &row, at), knownStates{}); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
+	"cairn/fsm/projection/expr"
 )
 
 // The entries of a projection's secondary indexes depend only on its current rows, and are written atomically with them.
@@ -14,8 +15,26 @@ import (
 // kindOffset is the index of the byte in a key that gives the record's kind. It follows the generation.
 const kindOffset = 8
 
-// entriesOf returns the keys of a stored row's entries, one for each index. They are nil if the row is nil.
-func entriesOf(g *projection.Generation, key string, stored []byte) ([][]byte, error) {
+// knownState is the state of a row, with the value that folding has already parsed or computed for it.
+type knownState struct {
+	text  []byte // nil for the initial state
+	value expr.Value
+}
+
+// knownStates are the first and the last state of a row in a sequence of changes. The zero value contains neither.
+type knownStates struct{ before, after knownState }
+
+// then returns the states of the changes of s, followed by those of later.
+func (s knownStates) then(later knownStates) knownStates {
+	if s.before.value.Kind() == expr.Null {
+		return later
+	}
+	return knownStates{s.before, later.after}
+}
+
+// entriesOf returns the keys of a stored row's entries, one for each index. They are nil if the row is nil. It parses the
+// row's state unless that is known.
+func entriesOf(g *projection.Generation, key string, stored []byte, known knownState) ([][]byte, error) {
 	entries := make([][]byte, len(g.Indexes()))
 	if stored == nil {
 		return entries, nil
@@ -24,7 +43,10 @@ func entriesOf(g *projection.Generation, key string, stored []byte) ([][]byte, e
 	if err != nil {
 		return nil, err
 	}
-	state, err := g.StateOf(&row)
+	state := known.value
+	if row.State == nil || !bytes.Equal(row.State, known.text) {
+		state, err = g.StateOf(&row)
+	}
 	for i, x := range g.Indexes() {
 		entries[i] = x.AppendEntry(KeysOf(g).Prefix(entryPrefix), key, state)
 	}
@@ -32,7 +54,8 @@ func entriesOf(g *projection.Generation, key string, stored []byte) ([][]byte, e
 }
 
 // entryChanges returns the changes of index entries that must be written with pairs. old must not include pairs yet.
-func entryChanges(g *projection.Generation, old Source, pairs []index.Pair) (changes []index.Pair, err error) {
+// statesOf provides the known states of a row, and may be nil.
+func entryChanges(g *projection.Generation, old Source, pairs []index.Pair, statesOf func(key string) knownStates) (changes []index.Pair, err error) {
 	if len(g.Indexes()) == 0 {
 		return nil, nil
 	}
@@ -45,8 +68,12 @@ func entryChanges(g *projection.Generation, old Source, pairs []index.Pair) (cha
 			return nil, err
 		}
 		key := string(p.Key[prefixSize:])
-		before, errBefore := entriesOf(g, key, stored)
-		after, errAfter := entriesOf(g, key, p.Value)
+		var known knownStates
+		if statesOf != nil {
+			known = statesOf(key)
+		}
+		before, errBefore := entriesOf(g, key, stored, known.before)
+		after, errAfter := entriesOf(g, key, p.Value, known.after)
 		if err := cmp.Or(errBefore, errAfter); err != nil {
 			return nil, fmt.Errorf("index a row: %w", err)
 		}

@@ -27,7 +27,11 @@ type Append struct {
 	unkeyed map[uint64]bool    // cached results of hasUnkeyed, by live generation
 	touched eventRows          // rows that the current event touches in the current generation
 	only    string             // if set, FoldAccepted and EndRows change only the row with this key
-	batched bool               // the caller adds the index entries at the end, which skips those of intermediate states
+
+	// batched is not nil if the caller adds the index entries at the end, which skips those of intermediate states. It has
+	// the known states of the changed rows of the caller's one generation, by key.
+	batched    map[string]knownStates
+	knownBytes int // size of the JSON that the values in batched may refer to
 
 	Spent Stopwatch // time spent in FoldGuarded; any goroutine may read it
 }
@@ -254,7 +258,7 @@ func (a *Append) stopRows(g *projection.Generation, e *event.Event, cause error)
 		if row.Failed == nil {
 			c := ChangeOf(key, row)
 			c.Stop(e, cause)
-			if err := a.noteRow(g, c.records(g, e)); err != nil {
+			if err := a.noteRow(g, c.records(g, e), knownStates{}); err != nil {
 				return err
 			}
 		}
@@ -277,17 +281,33 @@ func (a *Append) touch(g *projection.Generation, key string) (*Change, error) {
 // noteTouched adds the records of the rows that e changed in g to a.Changes.
 func (a *Append) noteTouched(g *projection.Generation, e *event.Event) error {
 	for i := range a.touched.all {
-		if err := a.noteRow(g, a.touched.all[i].records(g, e)); err != nil {
+		c := &a.touched.all[i]
+		if a.batched != nil && c.Changed && len(g.Indexes()) > 0 {
+			a.rememberStates(c, e)
+		}
+		if err := a.noteRow(g, c.records(g, e), c.states); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// maxKnownBytes limits Append.knownBytes. Values take several times the memory of their JSON, and keep all of the event's
+// text that they were parsed from. The rows of later events are parsed again.
+const maxKnownBytes = 2 << 20
+
+// rememberStates adds the states of a row that e has changed to a.batched.
+func (a *Append) rememberStates(c *Change, e *event.Event) {
+	a.knownBytes += len(c.before.State) + len(c.Row.State) + len(e.Data) + len(e.Meta)
+	if a.knownBytes <= maxKnownBytes {
+		a.batched[c.key] = a.batched[c.key].then(c.states)
+	}
+}
+
 // noteRow adds the records of a changed row to a.Changes, and updates its index entries.
-func (a *Append) noteRow(g *projection.Generation, pairs []index.Pair) error {
-	if !a.batched {
-		entries, err := entryChanges(g, a, pairs)
+func (a *Append) noteRow(g *projection.Generation, pairs []index.Pair, states knownStates) error {
+	if a.batched == nil {
+		entries, err := entryChanges(g, a, pairs, func(string) knownStates { return states })
 		if err != nil {
 			return err
 		}

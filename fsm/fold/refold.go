@@ -131,7 +131,7 @@ func (h *History) cursor() index.Pair {
 
 // appendChanges appends the changes of a complete row and of its index entries to pairs.
 func (r *refoldedRow) appendChanges(pairs []index.Pair, h *History) ([]index.Pair, error) {
-	entries, err := entryChanges(h.Generation, h.Records, r.changes.Pairs)
+	entries, err := entryChanges(h.Generation, h.Records, r.changes.Pairs, nil)
 	return append(append(pairs, r.changes.Pairs...), entries...), err
 }
 
@@ -162,7 +162,7 @@ func (r *refoldedRow) foldPage(h *History) (events int, err error) {
 	keys := KeysOf(h.Generation)
 	rows := NewAppend(h.Catalog, h.Records)
 	rows.only = key
-	rows.batched = true
+	rows.batched = map[string]knownStates{}
 	row := index.Pair{Key: keys.Row(key)}
 	row.Value, _ = r.changes.Get(row.Key) // nil on the first page, which hides the stored row
 	r.changes.Set(row)

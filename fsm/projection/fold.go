@@ -150,43 +150,65 @@ type Violation struct {
 // The error is ErrBudget or an evaluation failure. Its text is stored in the row, so it must be the same on every node
 // and must never change.
 func (p *Projection) Step(state []byte, in *Input, guards bool) (next []byte, changed bool, v *Violation, err error) {
+	var t Transition
+	v, err = p.StepInto(&t, state, in, guards)
+	if v != nil || err != nil {
+		return nil, false, v, err
+	}
+	return t.Next, t.Changed, nil, nil
+}
+
+// Transition is the effect of one event on a row.
+type Transition struct {
+	Next    []byte // see Step
+	Changed bool
+	// Before and After are the values of the two states if Changed is true. After is not parsed from Next, so it may contain
+	// timestamps and durations, and is suitable only for Index.AppendEntry.
+	Before, After expr.Value
+}
+
+// StepInto is like Step, but also provides the states as values, so that the caller need not parse them again. t is valid
+// only if both results are nil.
+func (p *Projection) StepInto(t *Transition, state []byte, in *Input, guards bool) (v *Violation, err error) {
+	*t = Transition{Next: state, Before: p.init}
 	typeRules := p.rulesOf(in.event.Type)
 	if !typeRules.folds() && (!guards || len(typeRules.guards) == 0) {
-		return state, false, nil, nil
+		return nil, nil
 	}
 	if err := in.budget.spend(2 * textSteps(state)); err != nil { // for reading the state and writing the next one
-		return nil, false, nil, err
+		return nil, err
 	}
 
 	in.nameFor(p)
-	before := p.init
 	if state != nil {
-		before, err = expr.Parse(state)
+		t.Before, err = expr.Parse(state)
 		if err != nil {
-			return nil, false, nil, fmt.Errorf("the row: %w", err)
+			return nil, fmt.Errorf("the row: %w", err)
 		}
 	}
 	if guards {
-		if v, err := violated(typeRules.guards, in, before); v != nil || err != nil {
-			return nil, false, v, err
+		if v, err := violated(typeRules.guards, in, t.Before); v != nil || err != nil {
+			return v, err
 		}
 	}
 
-	next = state
-	after := before
+	t.After = t.Before
 	if typeRules.when != nil {
-		next, after, err = in.change(typeRules.when, before)
+		t.Changed = true
+		t.Next, t.After, err = in.change(typeRules.when, t.Before)
 		if err != nil {
-			return nil, false, nil, err
+			return nil, err
 		}
 	}
-	if typeRules.ends != nil && next != nil {
-		ended, err := in.holds(typeRules.ends, after)
-		if err != nil || ended {
-			return nil, ended, nil, err
-		}
+	if typeRules.ends == nil || t.Next == nil {
+		return nil, nil
 	}
-	return next, typeRules.when != nil, nil, nil
+	ended, err := in.holds(typeRules.ends, t.After)
+	if ended {
+		t.Next = nil
+		t.Changed = true
+	}
+	return nil, err
 }
 
 // change returns the state after an event, as JSON and as a value.

@@ -196,7 +196,7 @@ func (f indexField) whyUnusable(states iter.Seq[expr.Value]) (why string) {
 	return why
 }
 
-// appendKey appends the sort key of a value that was parsed from JSON.
+// appendKey appends the sort key of a value that has a JSON form. It is the same for the value parsed from that form.
 func (f indexField) appendKey(dst []byte, v expr.Value) []byte {
 	switch v.Kind() {
 	case expr.Null:
@@ -204,8 +204,11 @@ func (f indexField) appendKey(dst []byte, v expr.Value) []byte {
 	case expr.Bool:
 		return sortkey.AppendBool(dst, v.Truth())
 	case expr.Number:
-		text, _ := v.AppendJSON(nil, MaxState) // it was parsed from at most that many bytes
+		text, _ := v.AppendJSON(nil, MaxState) // a state has at most that many bytes
 		return sortkey.AppendNumber(dst, string(text))
+	case expr.Timestamp, expr.Duration:
+		quoted, _ := v.AppendJSON(make([]byte, 0, maxParsed), MaxState) // their texts need no escapes
+		return f.appendKey(dst, expr.TextOf(string(quoted[1:len(quoted)-1])))
 	case expr.String:
 		if f.collation == asNumber && len(v.Text()) <= maxParsed {
 			if n, err := expr.Parse([]byte(v.Text())); err == nil && n.Kind() == expr.Number {
