@@ -1,58 +1,11 @@
 package fsm
 
 import (
-	"context"
 	"fmt"
 
 	"cairn/event"
-	"cairn/fsm/group"
 	"cairn/fsm/index"
 )
-
-// EachPendingTimer calls visit with the ID and the append of each pending timer that is not erased, earliest first, until
-// visit returns an error. Each event has the schema version that it was written in, or event.BeforeSchemas.
-func (v *View) EachPendingTimer(visit func(id string, a *event.Append) error) error {
-	return group.EachTimer(v.State(), 0, 0, func(position uint64, _ int64) (bool, error) {
-		if position >= v.position { // the timer was set after the view was opened
-			return true, nil
-		}
-		return true, v.visitTimer(position, visit)
-	})
-}
-
-// EachPendingTimerAfter is like EachPendingTimer, but reads only the timers that were set after a position, in any order.
-func (v *View) EachPendingTimerAfter(ctx context.Context, after uint64, visit func(id string, a *event.Append) error) error {
-	if after == 0 {
-		return v.EachPendingTimer(visit) // does not read the timers that have ended
-	}
-	return v.Each(ctx, Selection{Filter: event.Filter{Stream: event.StreamTimers}, After: after}, func(e *event.Event) (bool, error) {
-		if !isTimerAppend(e) {
-			return true, nil
-		}
-		due, _, err := group.TimerState(v.State(), e.Position-1)
-		if due == 0 || err != nil {
-			return true, err
-		}
-		return true, v.visitTimer(e.Position-1, visit)
-	})
-}
-
-// visitTimer calls visit for the timer that was set at a position, unless it is erased.
-func (v *View) visitTimer(position uint64, visit func(id string, a *event.Append) error) error {
-	set, err := v.Stored(position)
-	if err != nil {
-		return err
-	}
-	scheduled, err := v.Stored(position + 1)
-	if err != nil || scheduled.Erased {
-		return err
-	}
-	a, err := ScheduledAppend(&scheduled)
-	if err != nil {
-		return err
-	}
-	return visit(set.ID, a)
-}
 
 // ScheduledAppend decodes a timer-append event that has its payload.
 func ScheduledAppend(e *event.Event) (*event.Append, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -71,12 +72,15 @@ func unconvertibleText(types *schema.Registry, e *event.Event) string {
 
 // UnconvertibleTimer describes a pending timer with an event that only the schemas before can convert, or returns "".
 // It skips the timers that were set up to position checked.
-func UnconvertibleTimer(ctx context.Context, v *fsm.View, before *schema.Registry, next *projection.Catalog, checked uint64) (why string, err error) {
+func UnconvertibleTimer(
+	ctx context.Context, v *fsm.View, timers *TimerTypes, before *schema.Registry, next *projection.Catalog, checked uint64,
+) (why string, err error) {
 	after := next.Coming()
-	if after == before || !after.Upcasting() {
+	isAffected := func(typ string) bool { return convertsDifferently(before, after, typ) }
+	if !slices.ContainsFunc(after.Types(), isAffected) {
 		return "", nil
 	}
-	err = v.EachPendingTimerAfter(ctx, checked, func(id string, a *event.Append) error {
+	err = timers.Each(ctx, v, checked, isAffected, func(id string, a *event.Append) error {
 		for _, e := range a.Events {
 			if e.Schema == event.BeforeSchemas {
 				e.Schema = 0
@@ -85,9 +89,24 @@ func UnconvertibleTimer(ctx context.Context, v *fsm.View, before *schema.Registr
 				why = fmt.Sprintf("pending timer %s has an event that cannot be converted: %s, or cancel the timer", id, remedy(after, &e))
 			}
 		}
-		return ctx.Err()
+		return nil
 	})
 	return why, err
+}
+
+// convertsDifferently reports whether events of a type may need an upcast, and after adds a schema for one of the type's names.
+func convertsDifferently(before, after *schema.Registry, typ string) bool {
+	latest := after.Newest(typ)
+	if latest == 0 || !after.NeedsUpcast(typ, latest-1) {
+		return false
+	}
+	isChanged := func(name string) bool { return after.Newest(name) != before.Newest(name) }
+	for name := typ; name != ""; name, _ = after.Renamed(name) {
+		if isChanged(name) || slices.ContainsFunc(after.Names(name), isChanged) {
+			return true
+		}
+	}
+	return false
 }
 
 func remedy(types *schema.Registry, e *event.Event) string {

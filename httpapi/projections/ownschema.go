@@ -129,16 +129,17 @@ func (o *ownSchema) checkEvents(ctx context.Context) error {
 
 	err := v.Each(ctx, fsm.Selection{Filter: ofType, After: o.through}, isOwn)
 	if err == nil && o.r.Converts() { // the dry run evaluates the upcast for pending timers too
-		err = v.EachPendingTimer(func(_ string, a *event.Append) error {
+		hasName := func(typ string) bool { return slices.Contains(o.names, typ) }
+		err = o.Rows.TimerTypes().Each(ctx, v, 0, hasName, func(_ string, a *event.Append) error {
 			for _, e := range a.Events {
-				if !slices.Contains(o.names, e.Type) {
+				if !hasName(e.Type) {
 					continue
 				}
 				if _, err := isOwn(&e); err != nil {
 					return err
 				}
 			}
-			return ctx.Err()
+			return nil
 		})
 	}
 	if err != nil && ctx.Err() != nil {

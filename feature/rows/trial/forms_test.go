@@ -56,7 +56,7 @@ func TestSchema_SamplesEachProjectionAfterTheDeadline(t *testing.T) {
 
 	expired, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
-	got, err := PreviewSchema(expired, m.Machine, e, r)
+	got, err := PreviewSchema(expired, m.Machine, m.TimerTypes(), e, r)
 	if err != nil {
 		t.Fatal(err)
 	}
