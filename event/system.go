@@ -249,6 +249,8 @@ const (
 	ClusterVersionSkippedUpcasts = 11
 	// ClusterVersionPreparedRefolds guarantees that all nodes recompute long rows with guards outside of Apply.
 	ClusterVersionPreparedRefolds = 11
+	// ClusterVersionGuardChanges lets a projection keep its rows if a new definition changes only its guards.
+	ClusterVersionGuardChanges = 11
 
 	// ClusterVersionRemovedRetries changes the outcome of a retry whose original was deleted or erased.
 	ClusterVersionRemovedRetries = 11

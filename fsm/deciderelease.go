@@ -109,7 +109,7 @@ func (d *decider) checkTakenOver(activation *event.Event, all []*projection.Gene
 		if err != nil {
 			return "", err
 		}
-		wasRejected := g.Refolds == 0 && cursor > d.state.position
+		wasRejected := !g.SharesRecords() && cursor > d.state.position
 		position, err := fold.FindFailure(d.core.image.index, g, checkedPosition, func(fold.Failure) (bool, error) { return true, nil })
 		if err != nil {
 			return "", err

@@ -26,6 +26,9 @@ type refoldedKeys struct {
 
 // note must be called before a refold of g stores pairs.
 func (r *refoldedKeys) note(g *projection.Generation, pairs []index.Pair) {
+	if g.Refolds == 0 {
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	// The earlier states of a row have left deleted index entries, whose keys contain its data and are not among pairs.

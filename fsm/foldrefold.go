@@ -9,6 +9,7 @@ import (
 
 // A refold removes the effect of erased events from a projection without a full rebuild. The new generation (build) shares
 // the records of its predecessor, and only the affected rows are computed again from their events. See fold.Refold.
+// A generation that changes only guards takes the same path, with no rows to recompute.
 
 // refoldPause is how long a refold waits before it checks again for a savepoint or for replayed entries.
 const refoldPause = 5 * time.Millisecond
@@ -74,7 +75,7 @@ func (f *Folds) prepareRefold(v *View, g *projection.Generation) error {
 	refold := f.preparedRefold(v.image, g)
 	if refold == nil {
 		var err error
-		if refold, err = h.NewRefold(g.ID); err != nil {
+		if refold, err = h.NewRefold(); err != nil {
 			return err
 		}
 		f.mu.Lock()
@@ -120,7 +121,7 @@ func (f *Folds) stepRefold(v *View, g *projection.Generation, job *refolding) (e
 	h := v.RowHistory(f.catalog, g, job.folded, f.core.ended)
 	if job.Refold == nil {
 		f.noteRefolding(g)
-		job.Refold, err = h.NewRefold(g.ID)
+		job.Refold, err = h.NewRefold()
 		return err
 	}
 	pairs, err := job.Step(h)
@@ -147,7 +148,7 @@ func (v *View) RowHistory(c *projection.Catalog, g *projection.Generation, throu
 func (f *Folds) noteRefolding(g *projection.Generation) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.erased[g.Origin()] = g.Refolds
+	f.erased[g.Origin()] = max(f.erased[g.Origin()], g.Refolds)
 }
 
 // RefoldedSince reports whether the records of g may reflect an erasure that v does not include.

@@ -357,7 +357,7 @@ func (f *stateFold) takeOver(ctx context.Context, st *state, e *event.Event) err
 			Stop:       ctx.Err,
 			Missing:    f.noteMissing,
 		}
-		if g.Refolds > 0 {
+		if g.SharesRecords() {
 			pairs, err := refoldGuarded(nil, batch, f.index, e.Position-1, f.log.ReadStored)
 			if err != nil {
 				return err

@@ -57,7 +57,7 @@ func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]i
 		Stop:       d.core.ended,
 		Missing:    func(position uint64) error { return errCannotFold(position, g) },
 	}
-	if g.Refolds > 0 {
+	if g.SharesRecords() {
 		d.folds.noteRefolding(g)
 		prepared := d.folds.preparedRefold(d.core.image, g)
 		pairs, err := refoldGuarded(prepared, batch, d.core.image.index, d.next()-1, func(position uint64) (event.Event, error) {

@@ -333,6 +333,36 @@ func TestRefold_StreamRemovedAfterPreparation(t *testing.T) {
 	}
 }
 
+// Removing other streams from the disk does not discard a prepared refold, even if the row's own stream was truncated.
+func TestRefold_PreparedSurvivesOtherReleases(t *testing.T) {
+	const events = 5000
+	w := newTwins(t, event.ClusterVersionNewest)
+	defer w.m.Close()
+	Define(t, w.l, w.m, "account", AccountDefinition)
+	first := w.deposits("a-1", events)
+	w.deposits("b-1", 1)
+	deleteAndRelease := func(target removal.DeleteTarget) {
+		Deleted(t, w.l, w.m, target)
+		if !Release(t, w.l, w.m, func() {}) {
+			t.Fatal("the deletion was not released")
+		}
+	}
+	deleteAndRelease(removal.DeleteTarget{Stream: "a-1", Before: 3})
+	w.apply(Erasing(t, w.m, first+99))
+	w.redefine()
+	w.awaitPrepared()
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	deleteAndRelease(removal.DeleteTarget{Stream: "b-1"})
+	w.activate()
+	runtime.ReadMemStats(&after)
+	if allocations := after.Mallocs - before.Mallocs; allocations >= 2*events {
+		t.Errorf("the release and the activation took %d allocations, want too few to fold the row's %d events again", allocations, events)
+	}
+	w.expectRebuilt()
+}
+
 // A first schema does not change how events are read, so the next erasure still needs no rebuild.
 func TestRefold_AfterFirstSchema(t *testing.T) {
 	for version, want := range map[uint32]int{event.ClusterVersionSkippedUpcasts - 1: 0, event.ClusterVersionSkippedUpcasts: 1} {

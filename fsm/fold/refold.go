@@ -23,7 +23,9 @@ type Refold struct {
 
 	// Prepare works in rounds, each of which brings all rows to one position.
 	roundPosition uint64
-	roundRows     int // number of rows that have reached roundPosition
+	roundRows     int    // number of rows that have reached roundPosition
+	backlog       uint64 // positions that were appended during the last complete round
+	isOutpaced    bool   // a round has failed to reduce the backlog
 }
 
 // refoldedRow is the progress of a Refold in one row.
@@ -32,8 +34,7 @@ type refoldedRow struct {
 	at      uint64        // position up to which the row has been folded again
 	changes index.Changes // differences between the row's new and stored records
 
-	firstPosition   uint64 // position of the row's first event
-	releasePosition uint64 // the last release of deletions when that event was folded
+	deletedAt uint64 // position of the last deletion of the row's stream up to at, or 0
 }
 
 // History provides the events and records that a Refold reads. Batch.Store and Batch.Log are not used.
@@ -57,7 +58,7 @@ func Refolded(rows Source, g *projection.Generation) (uint64, error) {
 
 // RefoldAll returns all changes of a Refold at once.
 func (h *History) RefoldAll() ([]index.Pair, error) {
-	r, err := h.NewRefold(h.Generation.ID)
+	r, err := h.NewRefold()
 	if err != nil {
 		return nil, err
 	}
@@ -80,9 +81,31 @@ func (r *Refold) Step(h *History) ([]index.Pair, error) {
 	return append(pairs, h.cursor()), err
 }
 
-// Prepare folds up to about BatchEvents events, and keeps the changes in memory. If that completes a round, it returns the
-// position that all rows have reached. Otherwise it returns 0.
-func (r *Refold) Prepare(h *History) (reached uint64, err error) {
+// Prepare folds up to about BatchEvents events, and keeps the changes in memory. It returns the position to report as the
+// generation's progress, or 0 if that is unchanged. The caller must repeat it until that position is h.Through.
+//
+// The progress is normally the position that all rows have reached. A round visits every row, so under heavy appends that
+// position may never come close enough for an activation. Once rounds stop gaining on the log, waiting cannot reduce the work
+// of Finish, and Prepare reports that it has nearly caught up.
+func (r *Refold) Prepare(h *History) (progress uint64, err error) {
+	progress, err = r.continueRound(h)
+	if err != nil {
+		return 0, err
+	}
+	if progress > 0 {
+		backlog := h.Through - progress
+		r.isOutpaced = r.isOutpaced || r.backlog > 0 && backlog >= r.backlog
+		r.backlog = backlog
+	}
+	if r.isOutpaced {
+		progress = max(progress, h.Through-1)
+	}
+	return progress, nil
+}
+
+// continueRound does the work of Prepare. If it completes a round, it returns the position that all rows have reached.
+// Otherwise it returns 0.
+func (r *Refold) continueRound(h *History) (reached uint64, err error) {
 	if r.roundRows == 0 && (len(r.rows) == 0 || r.rows[0].at >= r.roundPosition) {
 		r.roundPosition = h.Through
 	}
@@ -131,21 +154,34 @@ func (h *History) cursor() index.Pair {
 
 // appendChanges appends the changes of a complete row and of its index entries to pairs.
 func (r *refoldedRow) appendChanges(pairs []index.Pair, h *History) ([]index.Pair, error) {
+	if err := r.dropReleased(h); err != nil {
+		return nil, err
+	}
 	entries, err := entryChanges(h.Generation, h.Records, r.changes.Pairs, nil)
 	return append(append(pairs, r.changes.Pairs...), entries...), err
 }
 
-// isOutdated reports whether r.changes may contain snapshots of a deleted stream that DropKept has since removed from the disk.
-func (r *refoldedRow) isOutdated(h *History) bool {
-	return h.Generation.ByStream() && h.Deletions.LastRelease() > r.releasePosition && h.Deletions.Deleted(r.firstPosition)
+// dropReleased turns the snapshots of a deleted stream into deletions once its payloads are released. They may have been
+// computed earlier, and must not bring back what DropKept has since removed from the disk.
+func (r *refoldedRow) dropReleased(h *History) error {
+	for _, p := range r.changes.Pairs {
+		if p.Key[kindOffset] != KeptPrefix || p.Value == nil {
+			continue
+		}
+		snapshot, err := projection.DecodeRow(p.Value)
+		if err != nil {
+			return err
+		}
+		if Exists(&snapshot) && snapshot.Last < r.deletedAt && h.Deletions.Gone(snapshot.Last) {
+			r.changes.Set(index.Pair{Key: p.Key})
+		}
+	}
+	return nil
 }
 
 // foldPage folds the next events of the row, if there are any, and adds the records that differ from the stored ones to
 // r.changes. It returns the number of events.
 func (r *refoldedRow) foldPage(h *History) (events int, err error) {
-	if r.isOutdated(h) {
-		*r = refoldedRow{key: r.key}
-	}
 	if r.at >= h.Through {
 		return 0, nil
 	}
@@ -153,10 +189,6 @@ func (r *refoldedRow) foldPage(h *History) (events int, err error) {
 	page, err := h.page(key, r.at)
 	if err != nil {
 		return 0, err
-	}
-	if r.at == 0 && len(page.positions) > 0 {
-		r.firstPosition = page.positions[0]
-		r.releasePosition = h.Deletions.LastRelease()
 	}
 
 	keys := KeysOf(h.Generation)
@@ -176,6 +208,9 @@ func (r *refoldedRow) foldPage(h *History) (events int, err error) {
 		}
 		if err := h.foldAt(rows, p); err != nil {
 			return 0, err
+		}
+		if h.Generation.ByStream() && h.Deletions.IsDeletion(p) {
+			r.deletedAt = p
 		}
 	}
 	r.at = page.through

@@ -6,6 +6,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/index"
+	"cairn/fsm/projection"
 )
 
 // A projection can forget erased events in two ways. A rebuild folds the whole log into new rows. A refold keeps the
@@ -16,15 +17,27 @@ const (
 	// maxRefoldGuarded limits the affected rows of a projection with guards, because Apply visits each of them. Before
 	// event.ClusterVersionPreparedRefolds it limits their events, because Apply may have to fold them all.
 	maxRefoldGuarded = 10_000
-	// maxRefoldRow limits the events of one row, because its changed snapshots stay in memory until it is complete. With guards,
-	// it limits those of all rows together.
-	maxRefoldRow = 250_000
+	// maxRefoldBytes limits the estimated changes of one row, which stay in memory until it is complete. With guards, it
+	// limits those of all rows together.
+	maxRefoldBytes = 128 << 20
+	// changeOverhead is the approximate memory of one change in bytes, apart from its value and two copies of the row's key.
+	changeOverhead = 128
+	// Up to smallRefold events are always folded again, however short the log is.
+	smallRefold = 250_000
 	// A rebuild reads sequentially, so it is preferred if more than one event in refoldShare must be folded again.
 	refoldShare = 8
 )
 
-// NewRefold finds the rows that still contain events of the erasures up to position through.
-func (h *History) NewRefold(through uint64) (*Refold, error) {
+// NewRefold returns the Refold of a generation that shares its predecessor's records.
+func (h *History) NewRefold() (*Refold, error) {
+	if h.Generation.Refolds == 0 {
+		return &Refold{}, nil
+	}
+	return h.affectedRows(h.Generation.ID)
+}
+
+// affectedRows finds the rows that still contain events of the erasures up to position through.
+func (h *History) affectedRows(through uint64) (*Refold, error) {
 	g := h.Generation
 	refold := &Refold{}
 	after, err := Refolded(h.Records, g)
@@ -101,7 +114,7 @@ func (h *History) search(kind byte, positions []uint64) (keys []string, err erro
 // WorthRefolding reports whether the erasures up to position through should be applied to the live generation's records
 // by a Refold rather than by a rebuild.
 func (h *History) WorthRefolding(through uint64, clusterVersion uint32) (bool, error) {
-	refold, err := h.NewRefold(through)
+	refold, err := h.affectedRows(through)
 	if err != nil {
 		return false, err
 	}
@@ -112,26 +125,66 @@ func (h *History) WorthRefolding(through uint64, clusterVersion uint32) (bool, e
 		return false, err
 	}
 
-	budget := max(maxRefoldRow, int(h.Through/refoldShare))
-	if h.Generation.Guarding() {
-		budget = maxRefoldRow
-		if clusterVersion < event.ClusterVersionPreparedRefolds {
-			budget = maxRefoldGuarded
-		}
-		if len(refold.rows) > maxRefoldGuarded {
-			return false, nil
-		}
+	isGuarded := h.Generation.Guarding()
+	if isGuarded && len(refold.rows) > maxRefoldGuarded {
+		return false, nil
+	}
+	left := refoldCost{events: max(smallRefold, int(h.Through/refoldShare)), bytes: maxRefoldBytes}
+	if isGuarded && clusterVersion < event.ClusterVersionPreparedRefolds {
+		left.events = maxRefoldGuarded
 	}
 	for _, row := range refold.rows {
-		events := 0
-		for page := (rowPage{}); page.through < h.Through; {
-			page, err = h.page(row.key, page.through)
-			events += len(page.positions)
-			if err != nil || events > min(budget, maxRefoldRow) {
-				return false, err
-			}
+		if !isGuarded {
+			left.bytes = maxRefoldBytes
 		}
-		budget -= events
+		if err := h.charge(row.key, &left); err != nil || left.isSpent() {
+			return false, err
+		}
 	}
 	return true, nil
+}
+
+// refoldCost is the remaining budget of a Refold: the events that it may fold, and the memory for its changes.
+type refoldCost struct{ events, bytes int }
+
+func (c *refoldCost) isSpent() bool { return c.events < 0 || c.bytes < 0 }
+
+// charge subtracts the estimated cost of a row from left, and stops once that is spent. An event that remains usually
+// changes none of its records, but an erased one loses them, and it shifts all later snapshots.
+func (h *History) charge(key string, left *refoldCost) error {
+	changeBytes := changeOverhead + 2*len(key)
+	row, err := NewReader(h.Records, h.Generation).Row(key)
+	if err != nil {
+		return err
+	}
+	for page := (rowPage{}); page.through < h.Through && !left.isSpent(); {
+		page, err = h.page(key, page.through)
+		if err = cmp.Or(err, h.Stop()); err != nil {
+			return err
+		}
+		left.events -= len(page.positions)
+		for _, position := range page.positions {
+			isAfterFailure := row.Failed != nil && position >= row.Failed.Position // it has no records to estimate from
+			if isAfterFailure {
+				left.bytes -= changeBytes + projection.MaxState/KeepEvents
+			} else if !h.Generation.ByStream() && h.Erasures.Erased(position) {
+				left.bytes -= changeBytes
+			}
+		}
+	}
+
+	// A snapshot is deleted and written elsewhere. One that marks the end of a row also has a birth and an ended record.
+	const changesPerSnapshot = 4
+	const pageSize = 64
+	for from := []byte(nil); !left.isSpent(); {
+		snapshots, _, _, err := h.Records.Rows(KeysOf(h.Generation).OfRow(KeptPrefix, key), from, pageSize, nil)
+		for _, p := range snapshots {
+			left.bytes -= changesPerSnapshot*changeBytes + len(p.Value)
+		}
+		if err != nil || len(snapshots) < pageSize {
+			return err
+		}
+		from = append(slices.Clone(snapshots[pageSize-1].Key), 0)
+	}
+	return nil
 }

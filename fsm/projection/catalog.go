@@ -83,10 +83,10 @@ type Generation struct {
 
 	Withdrawn *Withdrawn // a later definition that was rolled back, or nil
 
-	// Refolds is 0 for a generation that is built from the whole log. Otherwise the generation shares the records of its
-	// predecessor, and Refolds is the position of the newest erasure that it applies to them (fold.Refold).
+	// Refolds is the position of the newest erasure that the generation applies to the records of its predecessor
+	// (fold.Refold). It is 0 if the generation is built from the whole log, or changes only guards.
 	Refolds uint64
-	origin  uint64 // see Origin; 0 if Refolds is 0
+	origin  uint64 // see Origin; 0 if the generation is built from the whole log
 }
 
 // Withdrawn records a definition that could not go live while an erasure or a schema was waiting for it, and was
@@ -247,6 +247,8 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64, compile
 		}
 		g.Refolds = entry.erased
 		g.origin = newest.Origin()
+	} else if c.changesOnlyGuards(entry.live, g) {
+		g.origin = entry.live.Origin()
 	}
 
 	next := c.with(body.Name, named{live: entry.live, next: g})

@@ -50,6 +50,9 @@ func (c *Catalog) MayRefold(g *Generation) bool {
 // Origin returns the ID under which the records of g are stored: that of the last generation built from the whole log.
 func (g *Generation) Origin() uint64 { return cmp.Or(g.origin, g.ID) }
 
+// SharesRecords reports whether g continues the records of its predecessor instead of being built from the whole log.
+func (g *Generation) SharesRecords() bool { return g.origin != 0 }
+
 // HasOrigin reports whether a generation stores its records under this ID.
 func (c *Catalog) HasOrigin(id uint64) bool {
 	return slices.ContainsFunc(c.Generations(), func(g *Generation) bool { return g.Origin() == id })

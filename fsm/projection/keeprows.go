@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"maps"
 	"slices"
 
 	"cairn/event"
@@ -44,6 +45,49 @@ func (c *Catalog) hasCurrentSchemas(g *Generation) bool {
 		for typ := range versions {
 			// A pending version is not in c.types, so it always counts as a difference.
 			if g.lastUnskipped(c.types, typ, current[typ]) != g.lastUnskipped(c.types, typ, g.Schemas[typ]) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// changesOnlyGuards reports whether a build of next would store the same records as live, which may be nil, because the two
+// differ only in their guards. A build does not evaluate guards. Both must have some, because Apply stores only such rows.
+func (c *Catalog) changesOnlyGuards(live, next *Generation) bool {
+	if live == nil || next.Version < event.ClusterVersionGuardChanges || !live.Guarding() || !next.Guarding() {
+		return false
+	}
+	sameGuards := maps.EqualFunc(live.def.Guards, next.def.Guards, slices.Equal)
+	sameRules := live.def.SameFold(next.def) && maps.EqualFunc(live.def.Indexes, next.def.Indexes, slices.Equal)
+	sameEvaluation := live.Engine == next.Engine && live.Version >= event.ClusterVersionStranded
+	sameEvents := live.UnseenThrough == next.UnseenThrough && !c.HasErased(live)
+	return !sameGuards && sameRules && sameEvaluation && sameEvents && live.hasNamesOf(next.Projection) && c.convertsAlike(live, next)
+}
+
+// hasNamesOf reports whether p treats the names of renamed types as other does.
+func (p *Projection) hasNamesOf(other *Projection) bool {
+	sameAliases := slices.Equal(p.match.Types, other.match.Types) && maps.Equal(p.listed, other.listed)
+	return sameAliases && maps.Equal(p.shown, other.shown) && maps.Equal(p.wasOther, other.wasOther)
+}
+
+// convertsAlike reports whether two generations with the same rules convert each event to the same version, and stop at the
+// same unconvertible events. The latter depends on the fields that they read, including those of guards.
+func (c *Catalog) convertsAlike(a, b *Generation) bool {
+	for _, versions := range []map[string]uint32{a.Schemas, b.Schemas} {
+		for typ := range versions {
+			isPending := c.types.Newest(typ) != c.coming.Newest(typ)
+			if isPending || a.lastUnskipped(c.types, typ, a.Schemas[typ]) != b.lastUnskipped(c.types, typ, b.Schemas[typ]) {
+				return false
+			}
+			hasOneForm := c.types.Newest(typ) == 1 && len(c.types.Names(typ)) == 1 && !c.types.NeedsUpcast(typ, 0)
+			if hasOneForm {
+				continue
+			}
+			readsOfA := ReadsOf(typ, []*Generation{a})
+			readsOfB := ReadsOf(typ, []*Generation{b})
+			sameFields := slices.Equal(readsOfA.dataFields(), readsOfB.dataFields()) && maps.Equal(readsOfA.meta, readsOfB.meta)
+			if !sameFields || readsOfA.all != readsOfB.all || a.Receives(typ) != b.Receives(typ) {
 				return false
 			}
 		}
