@@ -339,15 +339,17 @@ func TestRefold_PreparedSurvivesOtherReleases(t *testing.T) {
 	w := newTwins(t, event.ClusterVersionNewest)
 	defer w.m.Close()
 	Define(t, w.l, w.m, "account", AccountDefinition)
+	w.apply(Appended(Amount("a-1", "Deposited", fmt.Sprintf(`1,"text":"%0500d"`, 0)))) // has more than the projection must retain
 	first := w.deposits("a-1", events)
 	w.deposits("b-1", 1)
 	deleteAndRelease := func(target removal.DeleteTarget) {
+		t.Helper()
 		Deleted(t, w.l, w.m, target)
 		if !Release(t, w.l, w.m, func() {}) {
 			t.Fatal("the deletion was not released")
 		}
 	}
-	deleteAndRelease(removal.DeleteTarget{Stream: "a-1", Before: 3})
+	deleteAndRelease(removal.DeleteTarget{Stream: "a-1", Before: 2})
 	w.apply(Erasing(t, w.m, first+99))
 	w.redefine()
 	w.awaitPrepared()

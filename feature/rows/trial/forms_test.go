@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"cairn/event"
+	"cairn/feature/rows"
 )
 
 // In a long log, a dry run applies the newest events to the existing rows, because rules may depend on a row's earlier state.
@@ -56,7 +57,7 @@ func TestSchema_SamplesEachProjectionAfterTheDeadline(t *testing.T) {
 
 	expired, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
-	got, err := PreviewSchema(expired, m.Machine, m.TimerTypes(), e, r)
+	got, err := PreviewSchema(expired, m.Machine, new(rows.TimerTypes), e, r)
 	if err != nil {
 		t.Fatal(err)
 	}
