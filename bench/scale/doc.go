@@ -36,7 +36,9 @@
 //
 // The nodes then run in turns, one at a time, each from a fresh copy of its data. The table shows the median CPU time of the
 // node, from the start of an action until the node is quiet again, so it includes background work. An expiry takes one to two
-// seconds, and includes the idling during that time. A wrong response fails the run.
+// seconds, and includes the idling during that time. An action that takes longer than -bound by the wall clock is reported as
+// over that time, and is not repeated. Each figure is printed when it is measured, and an interrupted run prints the table so far.
+// A wrong response fails the run.
 //
 // Measurements that read /proc or the CPU time, or drop the page cache, work on Linux only.
 package main

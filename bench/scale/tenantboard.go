@@ -45,7 +45,7 @@ const (
 	titleSchema = `{"schema":{"type":"object","properties":{"title":{"type":"string"}},"required":["title"]}}`
 )
 
-// board is the tenant application at one size, on one node. Only one board's node runs at a time.
+// board is the tenant application at one size, on one node. Only one board is measured at a time.
 type board struct {
 	binary     string
 	tenants    int
@@ -55,7 +55,7 @@ type board struct {
 
 	admin   string   // an administrator's token
 	tokens  []string // by tenant
-	samples [len(actionNames)][]time.Duration
+	results [len(actionNames)]result
 }
 
 func newBoard(name, binary string, tenants int, dir string) (*board, error) {
@@ -86,9 +86,9 @@ func (b *board) start(ctx context.Context) error {
 	return local.Await(ctx, readyLimit, nodes, func(ctx context.Context) error { return local.Ready(ctx, nodes) })
 }
 
-func (b *board) stop() {
+func (b *board) stop(signal syscall.Signal) {
 	b.http.CloseIdleConnections()
-	local.End(syscall.SIGTERM, b.node)
+	local.End(signal, b.node)
 }
 
 // call is one request. Any status but 2xx is a *statusError.
@@ -186,7 +186,7 @@ func (b *board) build(ctx context.Context) error {
 			err = step(ctx)
 		}
 	}
-	b.stop()
+	b.stop(syscall.SIGTERM)
 	if err != nil {
 		return err
 	}

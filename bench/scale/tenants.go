@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"cairn/bench/measure"
@@ -29,6 +30,7 @@ type tenantSettings struct {
 	tenants     int // at the smaller size
 	turns       int
 	idle, limit time.Duration
+	bound       time.Duration // for one action
 }
 
 func parseTenants(args []string, stderr io.Writer) (*tenantSettings, error) {
@@ -40,6 +42,7 @@ func parseTenants(args []string, stderr io.Writer) (*tenantSettings, error) {
 	flags.IntVar(&s.tenants, "tenants", 500, "tenants at the smaller size; the larger one has ten times as many")
 	flags.IntVar(&s.turns, "turns", 3, "how often each node is measured")
 	flags.DurationVar(&s.idle, "idle", 3*time.Second, "how long idling is measured in each turn")
+	flags.DurationVar(&s.bound, "bound", 15*time.Second, "time after which one action is abandoned, and reported as over that time")
 	flags.DurationVar(&s.limit, "limit", 20*time.Minute, "timeout for the whole run")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
@@ -49,8 +52,8 @@ func parseTenants(args []string, stderr io.Writer) (*tenantSettings, error) {
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case s.tenants < leastTenants || s.tenants > mostTenants:
 		return nil, fmt.Errorf("-tenants must be from %d to %d", leastTenants, mostTenants)
-	case s.turns < 1 || s.idle <= 0:
-		return nil, errors.New("-turns and -idle must be positive")
+	case s.turns < 1 || s.idle <= 0 || s.bound <= 0:
+		return nil, errors.New("-turns, -idle and -bound must be positive")
 	}
 	s.binaries = strings.Split(*binaries, ",")
 	for _, binary := range s.binaries {
@@ -75,61 +78,96 @@ func runTenants(ctx context.Context, args []string, stdout, stderr io.Writer) er
 	ctx, cancel := context.WithTimeout(ctx, s.limit)
 	defer cancel()
 
-	boards, err := measureBoards(ctx, s, stderr)
+	boards, err := buildBoards(ctx, s, stderr)
+	if err == nil {
+		err = measureBoards(ctx, s, boards, stderr)
+		_, writeErr := io.WriteString(stdout, growthTable(boards, s.bound)) // also after an interruption
+		err = errors.Join(err, writeErr)
+	}
 	if err != nil {
 		return fmt.Errorf("%w; the nodes' output is in %s, which you must delete before the next run", err, s.data)
-	}
-	if _, err := io.WriteString(stdout, growthTable(boards)); err != nil {
-		return err
 	}
 	return os.RemoveAll(s.data)
 }
 
-// measureBoards returns the smaller and the larger board of each binary, in that order.
-func measureBoards(ctx context.Context, s *tenantSettings, progress io.Writer) (boards []*board, err error) {
+// buildBoards returns the smaller and the larger board of each binary, in that order. It builds them concurrently, because
+// a build mostly waits for its erasures and releases, which run one at a time.
+func buildBoards(ctx context.Context, s *tenantSettings, progress io.Writer) (boards []*board, err error) {
 	for _, binary := range s.binaries {
 		for _, tenants := range []int{s.tenants, s.tenants * growthFactor} {
 			b, err := newBoard(fmt.Sprintf("node-%d", len(boards)+1), binary, tenants, s.data)
 			if err != nil {
 				return nil, err
 			}
-			begun := time.Now()
-			if err := b.build(ctx); err != nil {
-				return nil, fmt.Errorf("build %s: %w", b, err)
-			}
-			fmt.Fprintf(progress, "built %s in %s\n", b, measure.Short(time.Since(begun)))
 			boards = append(boards, b)
 		}
 	}
-	for turn := range s.turns {
+
+	begun := time.Now()
+	var printing sync.Mutex // guards progress
+	return boards, inParallel(ctx, len(boards), func(ctx context.Context, i int) error {
+		if err := boards[i].build(ctx); err != nil {
+			return fmt.Errorf("build %s: %w", boards[i], err)
+		}
+		printing.Lock()
+		defer printing.Unlock()
+		fmt.Fprintf(progress, "built %s in %s\n", boards[i], measure.Short(time.Since(begun)))
+		return nil
+	})
+}
+
+// measureBoards measures one board at a time.
+func measureBoards(ctx context.Context, s *tenantSettings, boards []*board, progress io.Writer) error {
+	for number := range s.turns {
 		for _, b := range boards {
-			begun := time.Now()
-			if err := b.takeTurn(ctx, s.idle); err != nil {
-				return nil, fmt.Errorf("measure %s: %w", b, err)
+			fmt.Fprintf(progress, "turn %d: %s\n", number+1, b)
+			t := turn{board: b, idle: s.idle, bound: s.bound, progress: progress}
+			if err := t.take(ctx); err != nil {
+				return fmt.Errorf("measure %s: %w", b, err)
 			}
-			fmt.Fprintf(progress, "turn %d: measured %s in %s\n", turn+1, b, measure.Short(time.Since(begun)))
 		}
 	}
-	return boards, nil
+	return nil
 }
 
 // growthTable has one row for each action, and three columns for each binary: both sizes and their ratio.
-func growthTable(boards []*board) string {
+func growthTable(boards []*board, bound time.Duration) string {
 	var headings []string
 	for pair := range slices.Chunk(boards, 2) {
 		headings = append(headings, pair[0].String(), measure.Count(pair[1].tenants)+" tenants", "ratio")
 	}
 	table := measure.NewTable("---:", "CPU time of the node", headings...)
-	for action, name := range actionNames {
+	for a, name := range actionNames {
 		var cells []string
 		for pair := range slices.Chunk(boards, 2) {
-			small := median(pair[0].samples[action])
-			large := median(pair[1].samples[action])
-			cells = append(cells, measure.Short(small), measure.Short(large), fmt.Sprintf("%.1f", float64(large)/float64(small)))
+			small, large := &pair[0].results[a], &pair[1].results[a]
+			ratio := "–"
+			if small.hasMedian() && large.hasMedian() {
+				ratio = fmt.Sprintf("%.1f", float64(median(large.samples))/float64(median(small.samples)))
+			}
+			cells = append(cells, small.text(bound), large.text(bound), ratio)
 		}
 		table.Row(name, cells...)
 	}
 	return table.String()
+}
+
+// result is what the turns have measured for one action on one board.
+type result struct {
+	samples []time.Duration // CPU times
+	isOver  bool            // the action has exceeded the bound, so later turns skip it
+}
+
+func (r *result) hasMedian() bool { return !r.isOver && len(r.samples) > 0 }
+
+func (r *result) text(bound time.Duration) string {
+	switch {
+	case r.isOver:
+		return "over " + measure.Short(bound)
+	case len(r.samples) == 0:
+		return "–"
+	}
+	return measure.Short(median(r.samples))
 }
 
 func median(samples []time.Duration) time.Duration {

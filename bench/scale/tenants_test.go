@@ -21,7 +21,7 @@ func TestTenants(t *testing.T) {
 		t.Fatal(err)
 	}
 	var printed strings.Builder
-	arguments := []string{"tenants", "-tenants", "5", "-turns", "1", "-idle", "100ms", "-limit", "5m", "-bin", binary, "-data", data}
+	arguments := []string{"tenants", "-tenants", "5", "-turns", "1", "-idle", "100ms", "-bound", "5m", "-limit", "5m", "-bin", binary, "-data", data}
 	if err := run(t.Context(), arguments, &printed, io.Discard); err != nil {
 		t.Fatal(err)
 	}
@@ -36,11 +36,16 @@ func TestTenants(t *testing.T) {
 func TestGrowthTable(t *testing.T) {
 	small, large := &board{binary: "old", tenants: 500}, &board{binary: "old", tenants: 5000}
 	for a := range actionNames {
-		small.samples[a] = []time.Duration{time.Second, time.Millisecond, 2 * time.Millisecond}
-		large.samples[a] = []time.Duration{4 * time.Millisecond, 6 * time.Millisecond}
+		small.results[a].samples = []time.Duration{time.Second, time.Millisecond, 2 * time.Millisecond}
+		large.results[a].samples = []time.Duration{4 * time.Millisecond, 6 * time.Millisecond}
 	}
-	got := growthTable([]*board{small, large})
-	for _, want := range []string{"| old, 500 tenants | 5,000 tenants | ratio |", "| restart | 2.00 ms | 5.00 ms | 2.5 |"} {
+	large.results[releasing].isOver = true
+	large.results[idling].samples = nil
+	got := growthTable([]*board{small, large}, 15*time.Second)
+	for _, want := range []string{
+		"| old, 500 tenants | 5,000 tenants | ratio |", "| restart | 2.00 ms | 5.00 ms | 2.5 |",
+		"field | 2.00 ms | over 15.0 s | – |", "second | 2.00 ms | – | – |",
+	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the table lacks %q:\n%s", want, got)
 		}

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"os"
 	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"cairn/bench/local"
@@ -38,76 +40,125 @@ const (
 	// activeTenant appends, reads its page and lets a session expire. It has no live page. The plans are for the next tenants.
 	activeTenant = 0
 
+	// A turn repeats an action this often, but starts no repetition after repeatTime.
 	requestsPerTurn = 15
 	plansPerTurn    = 3
+	repeatTime      = 2 * time.Second
 
-	// The node is quiet if it uses less than quietCPU within quietWindow. It may stay busy for quietLimit.
+	// The node is quiet if it uses less than quietCPU within quietWindow.
 	quietWindow = 20 * time.Millisecond
 	quietCPU    = 2 * time.Millisecond
-	quietLimit  = time.Minute
 
 	optionalFieldSchema = `{"schema":{"type":"object","properties":{"title":{"type":"string"},"color":{"type":"string"}},"required":["title"]},
 		"upcast":"data","examples":[{"old":{"title":"Memo"},"new":{"title":"Memo"}}]}`
 )
 
-// takeTurn starts the node from a copy of the built data, and adds samples of every action.
-func (b *board) takeTurn(ctx context.Context, idle time.Duration) error {
-	if out, err := exec.CommandContext(ctx, "cp", "-a", b.builtDir(), b.node.Dir).CombinedOutput(); err != nil { // keeps hard links
-		return fmt.Errorf("copy the data: %w: %s", err, out)
-	}
-	err := b.measureActions(ctx, idle)
-	b.stop()
-	if err != nil {
-		return err
-	}
-	return os.RemoveAll(b.node.Dir)
+// errOver means that an action has exceeded the bound.
+var errOver = errors.New("the action has exceeded its time")
+
+// turn adds samples of every action to a board.
+type turn struct {
+	*board
+	idle, bound time.Duration
+	progress    io.Writer
+
+	isDone      [len(actionNames)]bool
+	choresAdded int // since the node was started
 }
 
-func (b *board) measureActions(ctx context.Context, idle time.Duration) error {
-	if err := b.start(ctx); err != nil {
+// take measures the actions. An abandoned action may keep the node busy, so the next ones get a fresh copy of the data.
+func (t *turn) take(ctx context.Context) error {
+	for !t.results[restarting].isOver {
+		if out, err := exec.CommandContext(ctx, "cp", "-a", t.builtDir(), t.node.Dir).CombinedOutput(); err != nil { // keeps hard links
+			return fmt.Errorf("copy the data: %w: %s", err, out)
+		}
+		t.choresAdded = 0
+		err := t.measureActions(ctx)
+		t.stop(syscall.SIGKILL)
+		if err != nil && !errors.Is(err, errOver) {
+			return err
+		}
+		if removeErr := os.RemoveAll(t.node.Dir); removeErr != nil || err == nil {
+			return removeErr
+		}
+	}
+	return nil
+}
+
+func (t *turn) measureActions(ctx context.Context) error {
+	t.isDone[restarting] = false
+	if err := t.repeat(ctx, restarting, 1, t.sampleRestart); err != nil {
 		return err
 	}
-	used, err := b.awaitQuiet(ctx)
-	if err != nil {
-		return err
-	}
-	b.samples[restarting] = append(b.samples[restarting], used)
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	var pages sync.WaitGroup
 	defer pages.Wait()
 	defer cancel(nil)
-	err = b.openPages(ctx, &pages, cancel)
-	if err == nil {
-		err = b.measureIdling(ctx, idle)
-	}
+	err := t.openPages(ctx, &pages, cancel)
 
 	// The expiry comes last, because the node later removes the deleted stream from its files.
 	for _, m := range []struct {
 		action action
 		times  int
-		do     func(ctx context.Context, i int) error
+		sample sampler
 	}{
-		{paging, requestsPerTurn, b.readPage},
-		{appending, requestsPerTurn, b.addChore},
-		{planning, plansPerTurn, b.planErasure},
-		{releasing, 1, b.releaseField},
-		{expiringSession, 1, b.expireSession},
+		{idling, 1, t.sampleIdling},
+		{paging, requestsPerTurn, t.samplerOf(t.readPage)},
+		{appending, requestsPerTurn, t.samplerOf(t.addChore)},
+		{planning, plansPerTurn, t.samplerOf(t.planErasure)},
+		{releasing, 1, t.samplerOf(t.releaseField)},
+		{expiringSession, 1, t.samplerOf(t.expireSession)},
 	} {
-		for i := 0; i < m.times && err == nil; i++ {
-			err = b.sample(ctx, m.action, func() error { return m.do(ctx, i) })
+		if err == nil {
+			err = t.repeat(ctx, m.action, m.times, m.sample)
 		}
 	}
 	if err == nil {
-		err = b.checkState(ctx)
+		err = t.checkState(ctx)
 	}
 	return cmp.Or(context.Cause(ctx), err) // the failure of a live page causes the other errors
 }
 
+// sampler performs repetition i of an action, and returns the CPU time that the node needed.
+type sampler func(ctx context.Context, i int) (time.Duration, error)
+
+// repeat takes samples of an action unless the turn has them already, and prints the result. It returns errOver if one sample
+// exceeds the bound.
+func (t *turn) repeat(ctx context.Context, a action, times int, sample sampler) error {
+	r := &t.results[a]
+	if t.isDone[a] || r.isOver {
+		return nil
+	}
+	t.isDone[a] = true
+	bound := t.bound
+	if a == idling {
+		bound += 2 * t.idle // for the time that it sleeps
+	}
+
+	begun := time.Now()
+	for i := 0; i < times && time.Since(begun) < repeatTime && !r.isOver; i++ {
+		bounded, cancel := context.WithTimeoutCause(ctx, bound, errOver)
+		used, err := sample(bounded, i)
+		cancel()
+		switch {
+		case err == nil:
+			r.samples = append(r.samples, used)
+		case errors.Is(context.Cause(bounded), errOver):
+			r.isOver = true
+		default:
+			return fmt.Errorf("%s: %w", actionNames[a], err)
+		}
+	}
+	fmt.Fprintf(t.progress, "  %s: %s, measured in %s\n", actionNames[a], r.text(t.bound), measure.Short(time.Since(begun)))
+	if r.isOver {
+		return errOver
+	}
+	return nil
+}
+
 // awaitQuiet waits until the node has finished its present work, and returns the CPU time that it has used since its start.
 func (b *board) awaitQuiet(ctx context.Context) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, quietLimit)
-	defer cancel()
 	previous := -quietCPU
 	for {
 		if err := local.Check(b.node); err != nil {
@@ -124,36 +175,43 @@ func (b *board) awaitQuiet(ctx context.Context) (time.Duration, error) {
 	}
 }
 
-// sample records the CPU time that the node needs for do.
-func (b *board) sample(ctx context.Context, a action, do func() error) error {
-	before, err := b.awaitQuiet(ctx)
-	if err != nil {
-		return err
+// samplerOf returns a sampler of the CPU time from the start of do until the node is quiet again.
+func (t *turn) samplerOf(do func(ctx context.Context, i int) error) sampler {
+	return func(ctx context.Context, i int) (time.Duration, error) {
+		before, err := t.awaitQuiet(ctx)
+		if err != nil {
+			return 0, err
+		}
+		if err := do(ctx, i); err != nil {
+			return 0, err
+		}
+		after, err := t.awaitQuiet(ctx)
+		return after - before, err
 	}
-	if err := do(); err != nil {
-		return fmt.Errorf("%s: %w", actionNames[a], err)
-	}
-	after, err := b.awaitQuiet(ctx)
-	b.samples[a] = append(b.samples[a], after-before)
-	return err
 }
 
-// measureIdling first waits for a third of the period, because some tasks take their first step a second after the start.
-func (b *board) measureIdling(ctx context.Context, period time.Duration) error {
-	if err := measure.Sleep(ctx, period/3); err != nil {
-		return err
+func (t *turn) sampleRestart(ctx context.Context, _ int) (time.Duration, error) {
+	if err := t.start(ctx); err != nil {
+		return 0, err
 	}
-	before, err := b.awaitQuiet(ctx)
+	return t.awaitQuiet(ctx)
+}
+
+// sampleIdling first waits for a third of the period, because some tasks take their first step a second after the start.
+func (t *turn) sampleIdling(ctx context.Context, _ int) (time.Duration, error) {
+	if err := measure.Sleep(ctx, t.idle/3); err != nil {
+		return 0, err
+	}
+	before, err := t.awaitQuiet(ctx)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	begun := time.Now()
-	if err := measure.Sleep(ctx, period); err != nil {
-		return err
+	if err := measure.Sleep(ctx, t.idle); err != nil {
+		return 0, err
 	}
-	after, err := local.CPUTime(b.node.PID())
-	b.samples[idling] = append(b.samples[idling], time.Duration(float64(after-before)/time.Since(begun).Seconds()))
-	return err
+	after, err := local.CPUTime(t.node.PID())
+	return time.Duration(float64(after-before) / time.Since(begun).Seconds()), err
 }
 
 // rowPage is a page of rows or of their changes.
@@ -207,8 +265,9 @@ func (b *board) readIndex(ctx context.Context, want int) error {
 
 func (b *board) readPage(ctx context.Context, _ int) error { return b.readIndex(ctx, choresPerTenant) }
 
-func (b *board) addChore(ctx context.Context, i int) error {
-	return b.appendEvents(ctx, b.tokens[activeTenant], choreEvent(tenantID(activeTenant), choresPerTenant+i, "ChoreAdded"))
+func (t *turn) addChore(ctx context.Context, i int) error {
+	t.choresAdded++
+	return t.appendEvents(ctx, t.tokens[activeTenant], choreEvent(tenantID(activeTenant), choresPerTenant+i, "ChoreAdded"))
 }
 
 func (b *board) planErasure(ctx context.Context, i int) error {
@@ -244,15 +303,15 @@ func (b *board) hasSession(ctx context.Context, tenant int) (bool, error) {
 }
 
 // checkState verifies that the appends have reached the rows, that no other session has expired, and that the tag guard is active.
-func (b *board) checkState(ctx context.Context) error {
-	if err := b.readIndex(ctx, choresPerTenant+requestsPerTurn); err != nil {
+func (t *turn) checkState(ctx context.Context) error {
+	if err := t.readIndex(ctx, choresPerTenant+t.choresAdded); err != nil {
 		return err
 	}
-	if exists, err := b.hasSession(ctx, activeTenant+1); !exists {
+	if exists, err := t.hasSession(ctx, activeTenant+1); !exists {
 		return cmp.Or(err, errors.New("the session of another tenant has expired"))
 	}
 	foreignTag := fmt.Sprintf(`{"stream":"%s.memo-2","type":"MemoRead","tags":["memo:other.1"]}`, tenantID(activeTenant))
-	err := b.appendEvents(ctx, b.tokens[activeTenant], foreignTag)
+	err := t.appendEvents(ctx, t.tokens[activeTenant], foreignTag)
 	if rejection, ok := errors.AsType[*statusError](err); ok && strings.Contains(rejection.body, "guard-failed") {
 		return nil
 	}
