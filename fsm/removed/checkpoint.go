@@ -50,7 +50,9 @@ func (c Checkpoint) Encoder(logID string) func() []byte {
 		latest[i] = c.latest[i].Load()
 	}
 
-	layers[len(layers)-1] = slices.Clone(layers[len(layers)-1]) // the others are full
+	if last := len(layers) - 1; last >= 0 { // deletions of timers add no names
+		layers[last] = slices.Clone(layers[last]) // the others are full
+	}
 	scalars := []uint64{c.newest, c.lastRelease, c.recent.forgotten, uint64(c.recent.size), uint64(c.names.free), uint64(len(layers))}
 	return func() []byte {
 		lists := append([][]uint64{scalars, latest}, layers...)
