@@ -68,9 +68,12 @@ func (m *Machine) TreeRoot() []byte {
 // LoadedCatalog returns the projection and schema definitions that a restart would load from the log.
 func (m *Machine) LoadedCatalog() (*projection.Catalog, error) {
 	st := state{position: m.decider.state.position}
-	err := st.load(m.image.index, m.image.log, removed.Checkpoint{})
+	err := st.load(m.image.index, m.image.log, removed.Checkpoint{}, removed.Summary{})
 	return st.catalog, err
 }
+
+// EventsLoaded returns the number of system events that the machine read when it was opened.
+func (m *Machine) EventsLoaded() int { return m.decider.state.eventsLoaded }
 
 // AcceptUnseen appends a command's events without validating them.
 func (m *Machine) AcceptUnseen(entry *raft.Log, c *event.Command, now int64) error {

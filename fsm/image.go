@@ -15,6 +15,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/index"
+	"cairn/fsm/removed"
 	"cairn/internal/sleep"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -116,8 +117,12 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 	img.refs.Store(1)
 
 	err = checkIdentity(dir, log, &st)
+	var summary removed.Summary
 	if err == nil {
-		err = st.load(stateIndex, log, img.readDeletions(&st))
+		summary, err = readSummary(stateIndex, &st)
+	}
+	if err == nil {
+		err = st.load(stateIndex, log, img.readDeletions(&st), summary)
 	}
 	if err != nil {
 		return fail(errors.Join(err, img.close()))

@@ -174,7 +174,7 @@ func (f *stateFold) loadState(saved index.Savepoint) (err error) {
 		return err
 	}
 	deletions, _ := readDeletions(o.FS, o.deletionsPath(), &f.state)
-	return f.state.load(f.index, f.log, deletions)
+	return f.state.load(f.index, f.log, deletions, removed.Summary{})
 }
 
 // Row looks up an extract (the retained fields of a deleted event). The first call loads all extracts from the rest of

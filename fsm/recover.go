@@ -40,7 +40,8 @@ func (d *decider) recover(l *raft.Log, now int64, id eventlog.LogID, c *event.Co
 	if err := d.core.image.log.Succeed(id); err != nil {
 		return err
 	}
-	d.state.checkpointCost = 0 // the checkpoint of deletions has the old ID
+	d.state.checkpointCost = 0                                                               // the checkpoint of deletions has the old ID
+	d.state.superseded.unsummarized += summaryEvents + d.state.Erasures.Count()/summaryShare // so has the summary
 	d.begin(l, now)
 	if err := d.state.apply(&c.Append.Events[0]); err != nil {
 		return err

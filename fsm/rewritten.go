@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cairn/event"
+	"cairn/fsm/index"
 	"cairn/fsm/removed"
 	"cairn/fsm/streamcache"
 )
@@ -24,6 +25,20 @@ func (s *SystemVersions) note(e *event.Event) {
 	}
 }
 
+// load sets the versions as of a position.
+func (s *SystemVersions) load(x *index.Index, position uint64) error {
+	v := x.View(position)
+	defer v.Close()
+	for i, stream := range rewriting {
+		head, err := v.Head(stream)
+		if err != nil {
+			return err
+		}
+		s[i] = head.Version
+	}
+	return nil
+}
+
 // SystemVersions returns the versions as of the last applied entry. Reads that begin later reflect at least these.
 func (m *Machine) SystemVersions() SystemVersions { return m.published.get().systemVersions }
 
@@ -37,6 +52,7 @@ func (d *decider) noteAccepted(e *event.Event) {
 		return
 	}
 	d.state.systemVersions.note(e)
+	d.state.superseded.note(e, d.state.catalog, d.state.expiry)
 	if d.state.catalog.Changed() == e.Position { // no later read uses the entries of the previous schemas
 		d.streams.Clear(e.Position)
 	}

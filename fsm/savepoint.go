@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/fsm/index"
+	"cairn/fsm/removed"
 	"cairn/snapshot"
 )
 
@@ -39,7 +40,8 @@ type frozen struct {
 	savepoint index.Savepoint
 	version   uint32
 	logID     string
-	deletions func() []byte // encodes deletionsFile; nil if it is not due
+	deletions func() []byte    // encodes deletionsFile; nil if it is not due
+	summary   *removed.Summary // nil if it is not due
 	// wantManifest is set by Snapshot. Then a checkpoint and its manifest are created.
 	wantManifest bool
 	manifest     snapshot.Manifest
@@ -128,6 +130,7 @@ func (s *savepointer) freeze(wantManifest bool) *frozen {
 	f := &frozen{
 		image: s.core.image, version: st.version, logID: st.logID, wantManifest: wantManifest, done: make(chan struct{}),
 		savepoint: index.Savepoint{Index: st.index, Position: st.position, Extra: st.encode()}, deletions: st.dueDeletions(),
+		summary: st.dueSummary(),
 	}
 	s.yields = false
 	f.image.acquire()
@@ -208,6 +211,11 @@ func (s *savepointer) writeSteps(f *frozen) error {
 	sp := f.savepoint
 	if err := f.image.log.Sync(sp.Position); err != nil {
 		return err
+	}
+	if f.summary != nil { // the commit makes it durable
+		if err := f.image.index.WriteRows([]index.Pair{{Key: summaryKey(), Value: f.summary.Encode(f.logID)}}); err != nil {
+			return err
+		}
 	}
 	if err := f.image.commit(sp); err != nil {
 		return err

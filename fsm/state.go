@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"cairn/event"
@@ -36,6 +37,8 @@ type state struct {
 
 	systemVersions SystemVersions // not stored; set by load
 	checkpointCost uint64         // the ReplayCost of the deletions in deletionsFile
+	superseded     supersession   // not stored; set by load
+	eventsLoaded   int            // the number of system events that load has read
 }
 
 // savedState is the stored form of a state. Only this node reads it.
@@ -105,20 +108,29 @@ func decodeState(index, position uint64, b []byte) (state, error) {
 }
 
 // load rebuilds the parts of the state that a savepoint does not store, by replaying system events up to the state's
-// position. It skips the deletions and releases in saved, which may be the zero value.
-func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint) error {
+// position. It skips the deletions and releases in saved, and the events that summary replaces. Each may be the zero value.
+func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint, summary removed.Summary) error {
 	var logEvents []event.Event // events of the '$log' stream
 	replayed := newState()      // a separate state preserves s.logID: a partly replayed restored log yields its ancestor's ID
 	replayed.Deletions = saved.Deletions
+	replayed.Erasures = summary.Erasures
+	s.superseded = supersession{events: summary.Superseded, refolds: maps.Clone(summary.Refolds)}
 	s.checkpointCost = saved.ReplayCost()
-	lastSaved := max(saved.Newest(), saved.LastRelease()) // is read for its stream version
-	skip := func(position uint64) bool { return position < lastSaved && saved.Includes(position) }
+	lastSaved := max(saved.Newest(), saved.LastRelease()) // is read, so that the catalog receives the last deletion
+	skip := func(position uint64) bool {
+		return position < lastSaved && saved.Includes(position) || summary.Superseded.Has(position)
+	}
+	var lastAccess uint64     // the last event of '$access' or '$log'
 	var newestDeletion uint64 // the last deletion in saved that the catalog has seen
 	err := eachOf(x, log, s.position, skip, func(e *event.Event, deletion *removed.Deletion) (err error) {
 		if e.Stream == event.StreamLog {
 			logEvents = append(logEvents, *e)
 		}
-		s.systemVersions.note(e)
+		if e.Stream == event.StreamAccess || e.Stream == event.StreamLog { // skipped erasures may have removed names
+			replayed.access.Forget(summary.Erasures.Between(max(lastAccess, 1), e.Position))
+			lastAccess = e.Position
+		}
+		s.eventsLoaded++
 		previousDeletion := newestDeletion
 		for at, ok := saved.Next(newestDeletion + 1); ok && at <= e.Position; at, ok = saved.Next(at + 1) {
 			newestDeletion = at
@@ -128,7 +140,9 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 		}
 		switch {
 		case e.Position == lastSaved: // saved already includes this event
-		case isCatalog(e.Stream):
+		case summary.Refolds[e.Position] > 0:
+			replayed.catalog, err = replayRefold(replayed.catalog, e, summary.Refolds[e.Position])
+		case isCatalog(e.Stream), e.Stream == event.StreamErasures && e.Position <= summary.Position:
 			replayed.catalog, err = replayed.catalog.Replay(e)
 		case deletion != nil:
 			replayed.setDeletions(replayed.Deletions.WithDecoded(deletion))
@@ -137,9 +151,19 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 		default:
 			err = replayed.applyFrom(log, e)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		s.superseded.note(e, replayed.catalog, replayed.expiry)
+		if e.Position <= summary.Position {
+			s.superseded.unsummarized = 0
+		}
+		return nil
 	}, event.StreamLog, event.StreamAccess, event.StreamProjections, event.StreamTypes, event.StreamErasures, event.StreamDeletions, event.StreamGroups)
 	if err != nil {
+		return err
+	}
+	if err := s.systemVersions.load(x, s.position); err != nil {
 		return err
 	}
 	if err := replayed.catalog.Compile(); err != nil {

@@ -29,7 +29,7 @@ func (s *StateCheck) CompareRows(
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
-	if err := s.state.load(s.index, log, removed.Checkpoint{}); err != nil {
+	if err := s.state.load(s.index, log, removed.Checkpoint{}, removed.Summary{}); err != nil {
 		return nil, err
 	}
 	catalog := s.state.catalog

@@ -74,28 +74,36 @@ func (c Checkpoint) Encoder(logID string) func() []byte {
 		}
 		lists = append(lists, keys)
 		lists = append(lists, positions.Pack(sets)...)
-
-		b := []byte(checkpointHeader + logID)
-		for _, list := range lists {
-			b = binary.AppendUvarint(b, uint64(len(list)))
-			for _, n := range list {
-				b = binary.AppendUvarint(b, n)
-			}
-		}
-		return binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+		return encodeLists(checkpointHeader+logID, lists)
 	}
+}
+
+func encodeLists(header string, lists [][]uint64) []byte {
+	b := []byte(header)
+	for _, list := range lists {
+		b = binary.AppendUvarint(b, uint64(len(list)))
+		for _, n := range list {
+			b = binary.AppendUvarint(b, n)
+		}
+	}
+	return binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+}
+
+// openLists reverses encodeLists. ok is false if b is corrupt or has another header.
+func openLists(b []byte, header string) (r listReader, ok bool) {
+	end := len(b) - crc32.Size
+	body, ok := bytes.CutPrefix(b[:max(end, 0)], []byte(header))
+	return body, ok && crc32.ChecksumIEEE(b[:end]) == binary.LittleEndian.Uint32(b[end:])
 }
 
 // DecodeCheckpoint decodes the result of Encoder. It returns the zero value if b is corrupt, has another version or belongs
 // to another log.
 func DecodeCheckpoint(b []byte, logID string) Checkpoint {
-	end := len(b) - crc32.Size
-	body, ok := bytes.CutPrefix(b[:max(end, 0)], []byte(checkpointHeader+logID))
-	if !ok || logID == "" || crc32.ChecksumIEEE(b[:end]) != binary.LittleEndian.Uint32(b[end:]) {
+	r, ok := openLists(b, checkpointHeader+logID)
+	if !ok || logID == "" {
 		return Checkpoint{}
 	}
 
-	r := listReader(body)
 	scalars := r.list()
 	s := &Deletions{
 		newest:      scalars[0],
@@ -121,12 +129,8 @@ func DecodeCheckpoint(b []byte, logID string) Checkpoint {
 	}
 
 	keys := r.list()
-	packed := [][]uint64{}
-	for len(r) > 0 {
-		packed = append(packed, r.list())
-	}
 	c := Checkpoint{s, map[uint64]*positions.Set{}}
-	sets := positions.Unpack(packed)
+	sets := r.sets()
 	s.events = sets[0]
 	s.streamEnds = sets[1]
 	s.deletions = sets[2]
@@ -157,4 +161,13 @@ func (r *listReader) list() []uint64 {
 	}
 	*r = (*r)[at:]
 	return list
+}
+
+// sets returns the sets that positions.Pack has made the remaining lists of.
+func (r *listReader) sets() []*positions.Set {
+	var packed [][]uint64
+	for len(*r) > 0 {
+		packed = append(packed, r.list())
+	}
+	return positions.Unpack(packed)
 }

@@ -66,6 +66,14 @@ func (s *Erasures) Positions() []uint64 {
 	return s.events.Members()
 }
 
+// Count returns the number of erased events.
+func (s *Erasures) Count() uint64 {
+	if s == nil {
+		return 0
+	}
+	return s.events.Len()
+}
+
 // Through returns the positions of all events that were erased up to a position, ascending.
 func (s *Erasures) Through(position uint64) []uint64 { return s.Between(0, position) }
 

@@ -41,6 +41,14 @@ func (x *Expiry) Noted() int64 {
 	return x.clocks[len(x.clocks)-1].clock
 }
 
+// ClockReadings returns how many of the latest clock readings SteadyTime uses.
+func (x *Expiry) ClockReadings() int {
+	if x == nil {
+		return 0
+	}
+	return len(x.clocks)
+}
+
 // SteadyTime returns the current time for stream expiry, ignoring recent forward clock jumps. now is the wall-clock
 // time, and ran is the leader's known uptime since the latest clock reading in the log.
 func (x *Expiry) SteadyTime(now int64, ran time.Duration) int64 {
