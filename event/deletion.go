@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	jsonv2 "github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -27,7 +28,7 @@ type StreamsDeleted struct {
 	Expired string          `json:"expired,omitempty"`
 	Streams []DeletedStream `json:"streams"`
 	// Timers lists, in ascending order, finished timers whose streams an earlier event has deleted. If it is set, Streams
-	// is empty. It requires ClusterVersionEndedTimers.
+	// is empty, and a TimersOutlined event follows in the same append. It requires ClusterVersionEndedTimers.
 	Timers []DeletedTimer `json:"timers,omitempty"`
 	// History identifies the log that the positions refer to.
 	History
@@ -38,9 +39,6 @@ type DeletedTimer struct {
 	Position uint64 `json:"position"` // position of the timer's TimerSet event; the next event holds the copy
 	// Reason is the position of the reason for the timer's rejection, if that may quote the copy and is removed too.
 	Reason uint64 `json:"reason,omitzero"`
-	// Outline has the stream and the type of each event of the copy, encoded by EncodeCommand. It shows whose timer it is, and
-	// which requests repeat it.
-	Outline []byte `json:"outline"`
 }
 
 // TimerPayloads returns the positions of the events that lose their payloads because of d.Timers, in no particular order.
@@ -52,6 +50,18 @@ func (d *StreamsDeleted) TimerPayloads() (positions []uint64) {
 		}
 	}
 	return positions
+}
+
+// MarshalJSON also lists the payloads of d.Timers as events of StreamTimers, through version 0. Programs of release 0.8 do not
+// know Timers, so 'cairn verify' would otherwise report those payloads as missing without a record. DecodeDeletion drops the entry.
+func (d StreamsDeleted) MarshalJSON() ([]byte, error) {
+	type plain StreamsDeleted // has no methods
+	if len(d.Timers) > 0 {
+		payloads := d.TimerPayloads()
+		slices.Sort(payloads)
+		d.Streams = append(slices.Clip(d.Streams), DeletedStream{Stream: StreamTimers, Positions: DeletedPositions(payloads)})
+	}
+	return json.Marshal(plain(d))
 }
 
 // DeletedStream describes the events that a StreamsDeleted removes from one stream.
@@ -112,6 +122,9 @@ func DecodeDeletion(e *Event) (*StreamsDeleted, error) {
 	// options preserve.
 	if err := jsonv2.Unmarshal(e.Data, &d, jsonv2.MatchCaseInsensitiveNames(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)); err != nil {
 		return nil, fmt.Errorf("%s at position %d: %w", e.Type, e.Position, err)
+	}
+	if len(d.Timers) > 0 { // see MarshalJSON
+		d.Streams = slices.DeleteFunc(d.Streams, func(s DeletedStream) bool { return s.Stream == StreamTimers })
 	}
 	return &d, nil
 }

@@ -13,6 +13,8 @@ const (
 	// separate event so that it can be erased.
 	TypeTimerAppend = "timer-append"
 	TypeTimerEnded  = "timer-ended"
+	// TypeTimersOutlined follows a StreamsDeleted that has Timers. It requires ClusterVersionEndedTimers.
+	TypeTimersOutlined = "timers-outlined"
 
 	// TypeTimersUsed, in StreamGroups, records that the log uses timers, so that they are suspended after a restore.
 	TypeTimersUsed = "timers-used"
@@ -26,6 +28,18 @@ type TimerSet struct {
 	Due int64 `json:"due"` // when to propose the append, in Unix nanoseconds
 	// Attached means that the timer was set atomically with the next client append in the log.
 	Attached bool `json:"attached,omitzero"`
+}
+
+// TimersOutlined records what remains of the timers whose copies the preceding event deletes. It is not part of that event,
+// because applications that read StreamDeletions need not be allowed to read timers.
+type TimersOutlined struct {
+	Timers []TimerOutline `json:"timers"` // in the order of StreamsDeleted.Timers
+}
+
+// TimerOutline shows whose timer it is, and which requests repeat it.
+type TimerOutline struct {
+	Position uint64 `json:"position"` // position of the timer's TimerSet event
+	Outline  []byte `json:"outline"`  // the stream and the type of each event of the copy, encoded by EncodeCommand
 }
 
 // IsAttachedTimer reports whether e sets or cancels a timer atomically with the next client append in the log.

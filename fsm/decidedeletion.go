@@ -8,7 +8,6 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/fold"
-	"cairn/fsm/group"
 	"cairn/fsm/index"
 	"cairn/fsm/removed"
 )
@@ -23,8 +22,8 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 	e.Position, e.Time = d.next(), now
 	check := deletionCheck{deletions: d.state.Deletions, index: d.core.image.index.View(math.MaxUint64), log: d.state.logID}
 	err := check.validate(e)
-	if err == nil && len(check.body.Timers) > 0 {
-		check.repeated, err = d.checkEndedTimers(check.body)
+	if err == nil && (len(check.body.Timers) > 0 || hasOutlines(c.Append.Events)) {
+		check.repeated, err = d.checkEndedTimers(check.body, c.Append.Events)
 	}
 	if err == nil && !check.repeated && check.body.Expired != "" {
 		var last uint64
@@ -54,7 +53,11 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 	}
 	if len(check.body.Timers) > 0 {
 		d.core.image.log.Hide(d.state.Hidden)
-		return d.accept(c, now, group.OutlinePairs(check.body.Timers))
+		d.work.Next(d.state.groups, d.state.version, d.core.image.index)
+		if _, err := timerWork(&d.work, &c.Append.Events[1]); err != nil {
+			return event.Outcome{}, err
+		}
+		return d.accept(c, now, d.work.Changes.Pairs)
 	}
 	rows := &d.guarded
 	rows.Reset(d.state.catalog, d.core.image.index, e.Position)

@@ -92,6 +92,12 @@ func timerWork(work *group.Rules, e *event.Event) ([]event.SettleStatus, error) 
 		}
 		work.SetTimer(e.Position, body.Due)
 		return nil, nil
+	case event.TypeTimersOutlined:
+		body, err := bodyOf[event.TimersOutlined](e)
+		if err == nil {
+			work.NoteOutlines(body.Timers)
+		}
+		return nil, err
 	case event.TypeTimerEnded:
 		var body group.TimerEnd
 		if err := json.Unmarshal(e.Data, &body); err != nil {

@@ -53,13 +53,6 @@ func (s *StateCheck) compareWork(
 // of that event, so events of a group that was later deleted or reset still apply, to records that are now unused. An
 // event that does not apply is an error: Apply must have accepted it against different records.
 func foldWork(work *group.Rules, st *state, e *event.Event, x *index.Index, put func([]index.Pair) error) error {
-	if event.IsDeletion(e) && st.version >= event.ClusterVersionEndedTimers && st.groups.Timers() {
-		body, err := event.DecodeDeletion(e)
-		if err != nil || len(body.Timers) == 0 {
-			return err
-		}
-		return put(group.OutlinePairs(body.Timers))
-	}
 	if !event.IsWork(e.Stream) && len(e.Settles) == 0 {
 		return nil
 	}

@@ -109,6 +109,8 @@ var systemTypes = map[[2]string]systemType{
 	{event.StreamTimers, event.TypeTimerAppend}:  {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideTimer, nil},
 	{event.StreamTimers, event.TypeTimerEnded}:   {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideTimer, nil},
 	{event.StreamTimers, event.TypeFailed}:       {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideTimer, nil},
+
+	{event.StreamTimers, event.TypeTimersOutlined}: {node, false, event.ClusterVersionEndedTimers, tooOldToDelete, nil, nil}, // only follows a deletion
 }
 
 // systemTypeOf returns the systemTypes entry for e, or an error if its type is unknown.
@@ -165,7 +167,7 @@ func TooOldToDelete(version uint32) string {
 // is reported as a duplicate, because successive leaders may propose the same event.
 func (d *decider) decideSystem(c *event.Command, now int64) (event.Outcome, error) {
 	events := c.Append.Events
-	if len(events) == 0 || len(events) > 1 && !event.IsWork(events[0].Stream) {
+	if len(events) == 0 || len(events) > 1 && !event.IsWork(events[0].Stream) && !hasOutlines(events) {
 		return event.Outcome{}, fmt.Errorf("a system command of %d events: %w", len(events), event.ErrMalformed)
 	}
 	typ, err := systemTypeOf(&events[0])

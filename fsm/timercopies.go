@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"encoding/json"
+
 	"cairn/event"
 	"cairn/fsm/group"
 )
@@ -53,13 +55,16 @@ func (d *decider) checkDuplicateCopies(deletion *event.StreamsDeleted) error {
 }
 
 // checkEndedTimers returns an *event.Refusal unless the deletion may remove the payloads of its Timers. repeated is true
-// if earlier deletions have removed them all.
-func (d *decider) checkEndedTimers(deletion *event.StreamsDeleted) (repeated bool, err error) {
+// if earlier deletions have removed them all. events are those of the deletion's command.
+func (d *decider) checkEndedTimers(deletion *event.StreamsDeleted, events []event.Event) (repeated bool, err error) {
 	if d.state.version < event.ClusterVersionEndedTimers {
 		return false, event.Refuse("%s", versionNeeded("deleting the copies in finished timers needs", event.ClusterVersionEndedTimers, d.state.version))
 	}
 	if len(deletion.Streams) > 0 || deletion.Expired != "" {
 		return false, event.Refuse("a deletion of timers cannot delete streams")
+	}
+	if err := checkOutlines(deletion.Timers, events); err != nil {
+		return false, err
 	}
 
 	alreadyRemoved := 0
@@ -78,6 +83,28 @@ func (d *decider) checkEndedTimers(deletion *event.StreamsDeleted) (repeated boo
 	return repeated, nil
 }
 
+// hasOutlines reports whether the events of a command are a deletion and the outlines of its timers.
+func hasOutlines(events []event.Event) bool {
+	if len(events) != 2 || !event.IsDeletion(&events[0]) {
+		return false
+	}
+	return events[1].Stream == event.StreamTimers && events[1].Type == event.TypeTimersOutlined
+}
+
+// checkOutlines returns an *event.Refusal unless the events of a command include a valid outline for each deleted timer.
+func checkOutlines(deleted []event.DeletedTimer, events []event.Event) error {
+	var body event.TimersOutlined
+	if !hasOutlines(events) || json.Unmarshal(events[1].Data, &body) != nil || len(body.Timers) != len(deleted) {
+		return event.Refuse("a deletion of timers needs their outlines")
+	}
+	for i, t := range body.Timers {
+		if _, err := event.DecodeCommand(t.Outline); err != nil || t.Position != deleted[i].Position {
+			return event.Refuse("the outline of the timer at position %d is malformed", deleted[i].Position)
+		}
+	}
+	return nil
+}
+
 func (d *decider) checkEndedTimer(t event.DeletedTimer) error {
 	_, ended, err := group.TimerState(d.core.image.index, t.Position)
 	switch {
@@ -85,9 +112,6 @@ func (d *decider) checkEndedTimer(t event.DeletedTimer) error {
 		return err
 	case ended == 0:
 		return event.Refuse("there is no finished timer at position %d", t.Position)
-	}
-	if _, err := event.DecodeCommand(t.Outline); err != nil {
-		return event.Refuse("the outline of the timer at position %d: %v", t.Position, err)
 	}
 	if t.Reason == 0 {
 		return nil

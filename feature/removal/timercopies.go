@@ -44,8 +44,8 @@ func PlanTimerDeletion(ctx context.Context, m fsm.Reader) (*event.Command, error
 // planCopies returns the command that deletes the copies in those of timers[:examined] that isCovered accepts, or nil if
 // there are none. timers must be ascending.
 func planCopies(v *fsm.View, timers []uint64, isCovered func(*work.Timer) bool) (_ *event.Command, examined int, _ error) {
-	// Streams must be an empty list rather than null, for the programs that read '$deletions'.
-	body := event.StreamsDeleted{Deletion: event.NewID(), Streams: []event.DeletedStream{}, History: v.History()}
+	body := event.StreamsDeleted{Deletion: event.NewID(), History: v.History()}
+	var outlines event.TimersOutlined
 	size := 0
 	for ; examined < min(len(timers), event.MaxDeletedStreams) && size < partBytes; examined++ {
 		if v.Hidden(timers[examined] + 1) {
@@ -59,14 +59,20 @@ func planCopies(v *fsm.View, timers []uint64, isCovered func(*work.Timer) bool) 
 		if isChanging || !isCovered(&t) {
 			continue
 		}
-		deleted := t.Deletion()
+		deleted, outline := t.Deletion()
 		body.Timers = append(body.Timers, deleted)
-		size += len(deleted.Outline)
+		outlines.Timers = append(outlines.Timers, outline)
+		size += len(outline.Outline)
 	}
 	if len(body.Timers) == 0 {
 		return nil, examined, nil
 	}
 	c, err := event.SystemCommand(event.StreamDeletions, event.TypeStreamsDeleted, body)
+	if err != nil {
+		return nil, 0, err
+	}
+	outlined, err := event.SystemCommand(event.StreamTimers, event.TypeTimersOutlined, outlines)
+	c.Append.Events = append(c.Append.Events, outlined.Append.Events...)
 	return &c, examined, err
 }
 
@@ -127,6 +133,34 @@ func (s *Remover) finishedTimers(ctx context.Context, selection fsm.TimerSelecti
 	return finished, nil
 }
 
+// losesCopy reports whether a request that deletes the streams of a finished timer removes its copy. A timer that fired after the
+// deletion has recreated its stream, and keeps it.
+func losesCopy(t *work.Timer) bool { return t.Result != event.TimerFired || t.Deleted }
+
+// countCopies returns how many of the selected timers have finished and would lose their copies. It omits those whose copies
+// would be removed together with the events that they appended.
+func (s *Remover) countCopies(ctx context.Context, selection fsm.TimerSelection) (count uint64, err error) {
+	timers, err := s.finishedTimers(ctx, selection, math.MaxUint64)
+	if err != nil {
+		return 0, err
+	}
+	v := s.Reads.View(0)
+	defer v.Close()
+	for _, position := range timers {
+		if v.Hidden(position + 1) {
+			continue
+		}
+		t, err := work.TimerAt(v, position)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return 0, err
+		}
+		if losesCopy(&t) {
+			count++
+		}
+	}
+	return count, nil
+}
+
 // finishDeletion removes the copies in the selected timers that had ended by a position, once a request has deleted their
 // streams. id is the request's Deletion.ID: a retry does not cover the timers that ended after the event with that ID.
 func (s *Remover) finishDeletion(ctx context.Context, selection fsm.TimerSelection, through uint64, id string) error {
@@ -142,11 +176,9 @@ func (s *Remover) finishDeletion(ctx context.Context, selection fsm.TimerSelecti
 		return err
 	}
 
-	// A timer that fired after the deletion has recreated its stream, and keeps its copy.
-	isCovered := func(t *work.Timer) bool { return t.Result != event.TimerFired || t.Deleted }
 	for len(timers) > 0 {
 		v := s.Reads.View(0)
-		c, examined, err := planCopies(v, timers, isCovered)
+		c, examined, err := planCopies(v, timers, losesCopy)
 		v.Close()
 		err = cmp.Or(err, ctx.Err())
 		if err == nil && c != nil {

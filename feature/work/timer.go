@@ -98,19 +98,19 @@ func TimerAt(v *fsm.View, position uint64) (Timer, error) {
 	return timerOf(v, &e)
 }
 
-// Deletion returns the entry with which a deletion removes the payloads of t. t must have ended, and have its Append.
-// Every reader of '$deletions' sees the entry, so it keeps only the streams and types, on which permissions depend.
-func (t *Timer) Deletion() event.DeletedTimer {
+// Deletion returns the entry with which a deletion removes the payloads of t, and the outline that remains. t must have ended,
+// and have its Append. The outline is permanent, so it keeps only the streams and types, on which permissions depend.
+func (t *Timer) Deletion() (event.DeletedTimer, event.TimerOutline) {
 	outline := event.Command{Kind: event.KindAppend}
 	for i := range t.Append.Events {
 		e := &t.Append.Events[i]
 		outline.Append.Events = append(outline.Append.Events, event.Event{Stream: e.Stream, Type: e.Type})
 	}
-	deleted := event.DeletedTimer{Position: t.Position, Outline: event.EncodeCommand(nil, &outline)}
+	deleted := event.DeletedTimer{Position: t.Position}
 	if t.Unexpected { // the text for a failed condition quotes no payload
 		deleted.Reason = t.reasonPosition
 	}
-	return deleted
+	return deleted, event.TimerOutline{Position: t.Position, Outline: event.EncodeCommand(nil, &outline)}
 }
 
 // Timers returns up to limit waiting timers, the earliest first. For the next page, pass Due and Position of the last timer. For

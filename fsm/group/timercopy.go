@@ -75,20 +75,18 @@ func DuplicateCopies(rows Reader, stream string, first, last uint64) ([]Copy, er
 
 // If a deletion lists a timer in event.StreamsDeleted.Timers, this record takes the place of its copy:
 //
-//	outline  1 │ 'o' │ position of the timer   event.DeletedTimer.Outline
+//	outline  1 │ 'o' │ position of the timer   event.TimerOutline.Outline
 const outlinePrefix = 'o'
 
 func outlineKey(timer uint64) []byte {
 	return binary.BigEndian.AppendUint64(prefix(TimersBegin, outlinePrefix), timer)
 }
 
-// OutlinePairs returns the records that a deletion of timers adds.
-func OutlinePairs(deleted []event.DeletedTimer) []index.Pair {
-	pairs := make([]index.Pair, len(deleted))
-	for i, t := range deleted {
-		pairs[i] = index.Pair{Key: outlineKey(t.Position), Value: t.Outline}
+// NoteOutlines records the outlines of timers.
+func (r *Rules) NoteOutlines(outlines []event.TimerOutline) {
+	for _, t := range outlines {
+		r.Changes.Set(index.Pair{Key: outlineKey(t.Position), Value: t.Outline})
 	}
-	return pairs
 }
 
 // Outline returns what a deletion has left of a timer's append, or nil if no deletion lists the timer. Its events are

@@ -3,6 +3,7 @@ package timers_test
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,15 +47,18 @@ func TestDelete_OutlineHasOnlyStreamsAndTypes(t *testing.T) {
 
 	var outlines []byte
 	for _, e := range h.Store.All() {
-		if e.Type != event.TypeStreamsDeleted {
+		if e.Stream == event.StreamDeletions && (bytes.Contains(e.Data, []byte("outline")) || bytes.Contains(e.Data, []byte("other"))) {
+			t.Errorf("readers of %s see %s, want nothing about the timer's events", e.Stream, e.Data)
+		}
+		if e.Stream != event.StreamTimers || e.Type != event.TypeTimersOutlined {
 			continue
 		}
-		body, err := event.DecodeDeletion(&e)
-		if err != nil {
+		var body event.TimersOutlined
+		if err := json.Unmarshal(e.Data, &body); err != nil {
 			t.Fatal(err)
 		}
-		for _, deleted := range body.Timers {
-			outlines = append(outlines, deleted.Outline...)
+		for _, timer := range body.Timers {
+			outlines = append(outlines, timer.Outline...)
 		}
 	}
 	if len(outlines) == 0 || bytes.Contains(outlines, []byte("private")) {
@@ -62,6 +66,24 @@ func TestDelete_OutlineHasOnlyStreamsAndTypes(t *testing.T) {
 	}
 	postUnwritten(t, h.Server, timer, key).Check(t, 202)
 	postUnwritten(t, h.Server, strings.Replace(timer, "other", "third", 1), key).Check(t, 409)
+}
+
+// 'cairn verify' of release 0.8 accepts a missing payload only if the streams of a deletion list it.
+func TestDelete_ListsCopiesForOlderPrograms(t *testing.T) {
+	h := serveHolds(t)
+	h.scheduleAndCancel("k")
+	timer := h.fire("k/0")
+	h.delete()
+	all := h.Store.All()
+	deletion := all[slices.IndexFunc(all, func(e event.Event) bool { return event.IsDeletion(&e) })]
+	var old struct{ Streams []event.DeletedStream }
+	if err := json.Unmarshal(deletion.Data, &old); err != nil || len(old.Streams) != 1 {
+		t.Fatalf("got %s, %v, want one stream", deletion.Data, err)
+	}
+	listed := old.Streams[0]
+	if got, err := listed.Events(); err != nil || !slices.Equal(got, []uint64{timer.Position + 1}) || listed.Through != 0 {
+		t.Errorf("the deletion lists %v through version %d, %v, want position %d and no version", got, listed.Through, err, timer.Position+1)
+	}
 }
 
 func (h *holds) scheduleAndCancel(key string) {

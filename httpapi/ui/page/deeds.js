@@ -146,7 +146,7 @@ function command({ data, meta, stream, position, time, by }) {
 
 /** @param {{ expired?: string, streams: { stream: string, through: number, whole?: boolean, positions: string }[] }} data @param {About | null} about */
 function deletion({ expired, streams }, about) {
-  const some = streams.filter(({ stream }) => !about || stream === about.name);
+  const some = streams.filter(({ stream }) => stream !== "$timers" && (!about || stream === about.name));
   const [first] = some;
   if (!first || (expired && !about)) return null; // expiry is not an operator action
   // Positions are varints, and only the last byte of each is below 128.
