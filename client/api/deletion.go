@@ -9,6 +9,7 @@ type DeletionPlan struct {
 	Keeping []string `json:"keeping,omitempty"` // Projections whose rows keep the effects of the deleted events.
 	Ending  []string `json:"ending,omitempty"`  // Projections in which the stream's row would be deleted.
 	Groups  []string `json:"groups,omitempty"`  // Consumer groups that have yet to process some of the events, which would not be delivered.
+	Timers  uint64   `json:"timers,omitzero"`   // Number of timers that have finished without firing, and would lose their events. A truncation does not count them.
 
 	Processes *NeedingProcesses `json:"processes,omitzero"` // Workflows that depend on the events. Omitted if there are none.
 }
@@ -30,6 +31,7 @@ type PrefixDeletion struct {
 	Keeping []string `json:"keeping,omitempty"`          // Projections whose rows keep the effects of the deleted events.
 	Ending  []string `json:"ending,omitempty"`           // Projections in which the streams' rows would be deleted.
 	Groups  []string `json:"groups,omitempty"`           // Consumer groups that have yet to process some of the events, which would not be delivered.
+	Timers  uint64   `json:"timers,omitzero"`            // Number of timers that have finished without firing, and would lose their events.
 
 	Processes *NeedingProcesses `json:"processes,omitzero"` // Workflows that depend on the events. Omitted if there are none.
 }

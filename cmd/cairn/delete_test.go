@@ -66,6 +66,23 @@ func TestDelete(t *testing.T) {
 	}
 }
 
+// A prefix may match only the streams of finished timers, which have no events.
+func TestDelete_PrefixOfTimers(t *testing.T) {
+	t.Parallel()
+	f := newTestNode(t)
+	f.ok(t, "", "append", "hold-7", "--type", "Expired", "--data", `{"name":"Ann"}`, "--at", "1h", "--idempotency-key", "k")
+	f.ok(t, "", "timer", "cancel", "k/0")
+	if code, _, errs := f.run(t, "", "delete", "--prefix", "hold-"); code != 1 || !strings.Contains(errs, "1 finished timer") {
+		t.Errorf("without --yes: got exit code %d and %q, want 1 and a plan with the timer", code, errs)
+	}
+	if code, _, errs := f.run(t, "", "delete", "--prefix", "hold-", "--yes"); code != 0 {
+		t.Fatal(errs)
+	}
+	if out := f.ok(t, "", "timer", "show", "k/0", "-o", "json"); strings.Contains(out, "Ann") {
+		t.Errorf("got %s, want the timer without its events", out)
+	}
+}
+
 // A retried append does not restore deleted events, and the commands report that.
 func TestDelete_AppendedAgain(t *testing.T) {
 	t.Parallel()

@@ -124,10 +124,17 @@ func (s *Remover) PreviewDeletion(ctx context.Context, r *Deletion) (api.Deletio
 	if err != nil {
 		return api.DeletionPlan{}, err
 	}
+	var timers uint64
+	if r.Target.Before == 0 {
+		timers, err = s.countCopies(ctx, fsm.TimerSelection{Streams: []string{r.Target.Stream}})
+		if err != nil {
+			return api.DeletionPlan{}, err
+		}
+	}
 	groups, err := dispatch.GroupsWith(ctx, s.Reads, positions)
 	return api.DeletionPlan{
 		Stream: r.Target.Stream, Version: version, Events: p.Events, Bytes: p.Bytes, Keeping: p.Keeping, Ending: p.Ending, Groups: groups,
-		Processes: named(needing),
+		Timers: timers, Processes: named(needing),
 	}, err
 }
 

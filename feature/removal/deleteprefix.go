@@ -78,7 +78,8 @@ func (s *Remover) PreviewPrefixDeletion(ctx context.Context, prefix string) (api
 		}
 		if batch.next == "" {
 			preview.Processes = named(needing)
-			return preview, nil
+			preview.Timers, err = s.countCopies(ctx, fsm.TimerSelection{StreamPrefix: prefix})
+			return preview, err
 		}
 		after = batch.next
 	}

@@ -109,7 +109,7 @@ func runDelete(ctx context.Context, a *cli.App, f *deleteFlags) error {
 
 // printDeletion prints a deletion plan and reports whether there is anything left to delete.
 func printDeletion(w io.Writer, p *client.DeletionPlan) bool {
-	if p.Events == 0 {
+	if p.Events == 0 && p.Timers == 0 {
 		fmt.Fprintf(w, "there is nothing left to delete: these events of stream %s are deleted already\n", words.Printable(p.Stream))
 		return false
 	}
@@ -119,6 +119,9 @@ func printDeletion(w io.Writer, p *client.DeletionPlan) bool {
 }
 
 func printDeletionEffects(w io.Writer, p *client.DeletionPlan) {
+	if p.Timers > 0 {
+		fmt.Fprintf(w, "the events in %s\n", words.Counted(p.Timers, "finished timer"))
+	}
 	cli.PrintList(w, "projections that lose the stream's row", p.Ending)
 	cli.PrintList(w, "projections that keep their totals", p.Keeping)
 	cli.PrintList(w, "consumer groups that have not handled all of these events", p.Groups,
@@ -133,7 +136,7 @@ func deletePrefix(ctx context.Context, a *cli.App, f *deleteFlags) error {
 	if !agreed {
 		return err
 	}
-	if done.Streams > 0 { // an empty plan was not confirmed
+	if done.Streams > 0 || done.Timers > 0 { // an empty plan was not confirmed
 		err = toRemove(ctx, a, func(ctx context.Context, c *client.Client) (err error) {
 			done, err = c.DeleteStreams(ctx, f.prefix, client.DeleteStreamsOptions{By: f.by})
 			return err
@@ -147,12 +150,12 @@ func deletePrefix(ctx context.Context, a *cli.App, f *deleteFlags) error {
 
 // printPrefixDeletion is like printDeletion, for --prefix.
 func printPrefixDeletion(w io.Writer, p *client.PrefixDeletion) bool {
-	if p.Streams == 0 {
+	if p.Streams == 0 && p.Timers == 0 {
 		fmt.Fprintf(w, "there is nothing to delete: no stream begins with %q\n", p.Prefix)
 		return false
 	}
 	fmt.Fprintf(w, "%s of %s with the prefix %q, with %s of data\n", words.Counted(p.Events, "event"), words.Counted(p.Streams, "stream"), p.Prefix, words.Bytes(p.Bytes))
-	printDeletionEffects(w, &client.DeletionPlan{Keeping: p.Keeping, Ending: p.Ending, Groups: p.Groups, Processes: p.Processes})
+	printDeletionEffects(w, &client.DeletionPlan{Keeping: p.Keeping, Ending: p.Ending, Groups: p.Groups, Timers: p.Timers, Processes: p.Processes})
 	return true
 }
 
