@@ -1,6 +1,7 @@
 package event
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -46,6 +47,22 @@ type ExpiryPassed struct {
 	// After, and have not changed since position RulesThrough.
 	After        string `json:"after,omitempty"`
 	RulesThrough uint64 `json:"rules_through,omitzero"`
+	// Waiting lists the exceptions: the last events of expired streams that were not deleted yet. See SetWaiting.
+	Waiting string `json:"waiting,omitempty"`
+}
+
+// SetWaiting sets p.Waiting to ascending positions, which it encodes like DeletedStream.Positions.
+func (p *ExpiryPassed) SetWaiting(positions []uint64) {
+	p.Waiting = base64.StdEncoding.EncodeToString(DeletedPositions(positions))
+}
+
+// WaitingPositions returns the positions in p.Waiting.
+func (p *ExpiryPassed) WaitingPositions() ([]uint64, error) {
+	b, err := base64.StdEncoding.DecodeString(p.Waiting)
+	if err != nil {
+		return nil, fmt.Errorf("waiting streams: %w", ErrMalformed)
+	}
+	return (&DeletedStream{Stream: StreamDeletions, Positions: b}).Events()
 }
 
 // ExpiryClock records the time according to a majority of voters, and how long the leader has run since it took over or

@@ -25,7 +25,7 @@ type expiryScan struct {
 
 // scannedRule is the progress of one rule.
 type scannedRule struct {
-	category    string
+	category    string // the category or pattern of the rule that governs the streams
 	setAt       uint64 // removed.ExpiryRule.Position
 	readThrough uint64 // the rule's events up to this position have been read
 	isInRound   bool   // the current round covers the rule
@@ -40,16 +40,32 @@ type scanRange struct {
 // categoriesPage is the number of categories that are listed at a time.
 const categoriesPage = 1_000
 
-// setRules replaces the rules. Those that have not changed keep their progress.
+// setRules replaces the rules. Those that have not changed keep their progress. A category that a shared rule has inherited
+// is scanned like a new rule, so that the rule's other categories are not read again.
 func (s *expiryScan) setRules(expiry *removed.Expiry, rules []removed.ExpiryRule) {
 	next := make(map[string]*scannedRule, len(rules))
-	for _, rule := range rules {
+	add := func(rule removed.ExpiryRule, governedBy string) {
 		scanned := s.rules[rule.Category]
 		if scanned == nil || scanned.setAt != rule.Position {
-			scanned = &scannedRule{category: rule.Category, setAt: rule.Position, readThrough: rule.Passed}
+			scanned = &scannedRule{category: governedBy, setAt: rule.Position, readThrough: rule.Passed}
 			s.hasNewRules = true
 		}
 		next[rule.Category] = scanned
+	}
+	for _, rule := range rules {
+		add(rule, rule.Category)
+		for _, inherited := range expiry.Inherited(rule) {
+			add(inherited, rule.Category)
+		}
+	}
+
+	// An inherited category keeps its own progress, because this scan may not have reached the checkpoint that now covers it.
+	for category, scanned := range s.rules {
+		_, hasOwnRule := expiry.Rule(category)
+		isRuleUnchanged := next[scanned.category] == s.rules[scanned.category]
+		if next[category] == nil && isRuleUnchanged && !hasOwnRule {
+			next[category] = scanned
+		}
 	}
 	s.expiry = expiry
 	s.rules = next
@@ -151,7 +167,7 @@ func (s *expiryScan) sharedCategories(v *fsm.View) (categories []string, err err
 		s.categories += len(page)
 		for _, name := range page {
 			rule := s.ruleOf(name.Text)
-			if rule != nil && rule.category != name.Text && name.Last > rule.readThrough {
+			if rule != nil && s.rules[name.Text] == nil && name.Last > rule.readThrough {
 				categories = append(categories, name.Text)
 			}
 		}

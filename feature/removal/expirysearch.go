@@ -34,7 +34,7 @@ func (s *ExpirySearches) Current() map[time.Duration]*ExpirySearch {
 	for after, rules := range byPeriod {
 		search := s.searches[after]
 		if search == nil {
-			search = &ExpirySearch{machine: s.Machine, after: after}
+			search = &ExpirySearch{machine: s.Machine, after: after, due: slices.Clone(expiry.Waiting(after))}
 		}
 		search.scan.setRules(expiry, rules)
 		searches[after] = search
@@ -66,8 +66,12 @@ type ExpirySearch struct {
 
 // NewExpirySearch returns a search for one rule, which need not have been set.
 func NewExpirySearch(m fsm.Reader, rule removed.ExpiryRule) *ExpirySearch {
+	expiry := m.Expiry()
 	s := &ExpirySearch{machine: m, after: rule.After}
-	s.scan.setRules(m.Expiry(), []removed.ExpiryRule{rule})
+	s.scan.setRules(expiry, []removed.ExpiryRule{rule})
+	if rule.Passed >= expiry.PeriodPassed(rule.After) { // otherwise the scan finds these streams itself
+		s.due = slices.Clone(expiry.Waiting(rule.After))
+	}
 	return s
 }
 
@@ -75,9 +79,11 @@ const (
 	// expiryReads is the maximum number of events scanned per batch.
 	expiryReads = 20_000
 	// The leader checkpoints a search once it has advanced by checkpointPositions and read checkpointEvents, so that the
-	// next leader need not read them again. Every start of a node replays the checkpoints, so an idle search writes none.
+	// next leader need not read them again. An idle search writes none.
 	checkpointPositions = 100_000
 	checkpointEvents    = 1_000
+	// checkpointWaiting is the maximum number of blocked streams that a checkpoint passes.
+	checkpointWaiting = 20_000
 	// ReasonTimer is the key in Waits for streams to which a timer will append. All other keys are names of groups.
 	ReasonTimer = ""
 )
@@ -148,15 +154,16 @@ func (s *ExpirySearch) Again() {
 }
 
 // passed returns the position up to which the search is finished. Every stream of its rules whose last event is at or
-// before it is deleted.
-func (s *ExpirySearch) passed() uint64 {
-	passed := s.scan.passed()
-	for _, all := range [][]uint64{s.due, s.waits} {
-		if len(all) > 0 {
-			passed = min(passed, slices.Min(all)-1)
-		}
+// before it is deleted, or has that event in waiting. A blocked stream therefore does not delay the checkpoints of the others.
+func (s *ExpirySearch) passed() (passed uint64, waiting []uint64) {
+	passed = s.scan.passed()
+	waiting = slices.DeleteFunc(slices.Concat(s.due, s.waits), func(position uint64) bool { return position > passed })
+	slices.Sort(waiting)
+	waiting = slices.Compact(waiting)
+	if len(waiting) > checkpointWaiting {
+		return waiting[checkpointWaiting] - 1, waiting[:checkpointWaiting]
 	}
-	return passed
+	return passed, waiting
 }
 
 // isCheckpointDue reports whether a checkpoint would save the next leader enough work. Older cluster versions would need
@@ -165,14 +172,20 @@ func (s *ExpirySearch) isCheckpointDue() bool {
 	if s.eventsRead < checkpointEvents || s.machine.ClusterVersion() < event.ClusterVersionSharedExpiry {
 		return false
 	}
-	return s.passed() >= s.machine.Expiry().PeriodPassed(s.after)+checkpointPositions
+	dueAt := s.machine.Expiry().PeriodPassed(s.after) + checkpointPositions
+	if s.scan.passed() < dueAt {
+		return false
+	}
+	passed, _ := s.passed()
+	return passed >= dueAt
 }
 
 // Checkpoint returns the command that records the search's progress in the log.
 func (s *ExpirySearch) Checkpoint() (event.Command, error) {
-	return event.SystemCommand(event.StreamDeletions, event.TypeExpiryPassed, event.ExpiryPassed{
-		After: event.FormatExpiry(s.after), Through: s.passed(), RulesThrough: s.scan.expiry.LastChange(),
-	})
+	passed, waiting := s.passed()
+	body := event.ExpiryPassed{After: event.FormatExpiry(s.after), Through: passed, RulesThrough: s.scan.expiry.LastChange()}
+	body.SetWaiting(waiting)
+	return event.SystemCommand(event.StreamDeletions, event.TypeExpiryPassed, body)
 }
 
 // readDue scans the next events that have reached the expiry age, and adds those that are last in their stream to

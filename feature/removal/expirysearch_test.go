@@ -268,10 +268,6 @@ func TestExpiry_Waits(t *testing.T) {
 	if found, err := status.CountExpiring(t.Context(), int64(w.now), time.Minute); err != nil || found.Streams != 3 || found.More || !maps.Equal(found.Waits, waits) {
 		t.Errorf("%+v, %v", found, err)
 	}
-	search := w.searches()[0]
-	if passed := search.Passed(); passed == 0 || passed >= search.FirstWaiting() {
-		t.Errorf("another leader would begin after position %d", passed)
-	}
 	w.cancel(timer)
 	w.apply(SystemCommand(t, event.StreamGroups, event.TypeGroupDeleted, event.GroupDeleted{Name: "mailer"}))
 	w.expect("k-4")
@@ -459,6 +455,54 @@ func TestExpiry_CheckpointCoversOnlyEarlierRules(t *testing.T) {
 			w.restart()
 		}
 		w.expect("")
+	}
+}
+
+// The next leader does not read the events behind a blocked stream again, but still expires that stream.
+func TestExpiry_CheckpointPassesBlockedStreams(t *testing.T) {
+	w := newClockwork(t)
+	w.rule("*.k-*", "30d")
+	w.say("a.k-1", "b.k-1", "b.k-1")
+	timer := w.timer("a.k-1", 1000*aDay)
+	w.now = 20 * aDay
+	w.say("b.k-1")
+	w.now = 31 * aDay
+	w.expect("a.k-1 b.k-1")
+	w.checkpoint()
+	w.restart()
+	w.expect("a.k-1 b.k-1")
+	if got := w.searches()[0].EventsRead(); got != 0 {
+		t.Errorf("the next leader read %d events again, want none", got)
+	}
+	status := removal.NewExpirySearch(w.m.Machine, w.m.Expiry().Rules()[0])
+	if found, err := status.CountExpiring(t.Context(), int64(w.now), time.Minute); err != nil || found.Waits[removal.ReasonTimer] != 1 {
+		t.Errorf("the rule's status is %+v, %v, want one stream that waits for a timer", found, err)
+	}
+	w.cancel(timer)
+	w.expect("b.k-1")
+}
+
+// When a shared rule takes over a tenant's category, the leader reads only that category.
+func TestExpiry_RemovedRuleRescansOnlyItsCategory(t *testing.T) {
+	for _, newLeader := range []bool{false, true} {
+		w := newClockwork(t)
+		w.rule("*.k-*", "30d")
+		w.rule("a.k", "90d")
+		w.say("a.k-1", "b.k-1", "b.k-1")
+		w.now = 20 * aDay
+		w.say("b.k-1")
+		w.now = 31 * aDay
+		w.expect("a.k-1 b.k-1")
+		w.checkpoint()
+		if newLeader {
+			w.restart()
+		}
+		before := w.searches()[0].EventsRead()
+		w.apply(SystemCommand(t, event.StreamDeletions, event.TypeExpiryEnded, event.ExpiryEnded{Category: "a.k"}))
+		w.expect("b.k-1")
+		if got := w.searches()[0].EventsRead() - before; got != 1 {
+			t.Errorf("new leader %t: the search read %d events, want only that of a.k-1", newLeader, got)
+		}
 	}
 }
 

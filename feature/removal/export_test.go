@@ -42,10 +42,6 @@ func (r *Eraser) RemoveOwn(ctx context.Context, released, since uint64) error {
 	return r.remove(ctx, target{through: released, since: since, files: r.files()})
 }
 
-// FirstWaiting returns the last event position of the first expired stream whose deletion is blocked.
-func (s *ExpirySearch) FirstWaiting() uint64 { return s.waits[0] }
-
-func (s *ExpirySearch) Passed() uint64        { return s.passed() }
 func (s *ExpirySearch) IsCheckpointDue() bool { return s.isCheckpointDue() }
 func (s *ExpirySearch) EventsRead() int       { return s.eventsRead }
 

@@ -18,24 +18,28 @@ type Expiry struct {
 	lastChange       uint64                         // position of the latest event that set or removed a rule
 	periods          map[time.Duration]periodPassed // the checkpoint of each retention period
 	passed           map[string]uint64              // checkpoints by category, from before event.ClusterVersionSharedExpiry
+	inherited        map[string]uint64              // by category, the position at which a shared rule took over from its own
 	clocks           []clockNote                    // recent leader clock readings, oldest first (see steadytime.go); empty without rules
 	stoppedByRestore bool                           // expiry is paused after a restore, until an operator resumes it
 }
 
 // periodPassed is the event.ExpiryPassed of a retention period.
-type periodPassed struct{ through, rulesThrough uint64 }
+type periodPassed struct {
+	through, rulesThrough uint64
+	waiting               []uint64
+}
 
 // ExpiryRule deletes each stream of a category a fixed time after its last event.
 type ExpiryRule struct {
 	// Category is a category or a shared rule's pattern; see SharedRule.
 	Category string
 	After    time.Duration // time from a stream's last event to its deletion
-	// Position is that of the event that set the rule, or that last extended a shared rule to another category.
+	// Position is that of the event that set the rule.
 	Position uint64
 	Set      int64  // when the rule was set, in Unix nanoseconds
 	ByNumber uint64 // caller that set the rule; see event.Event.ByNumber
 	// Passed is the rule's progress: every stream that it governs, and whose last event is at or before this position, has
-	// been deleted.
+	// been deleted. The exceptions are the streams in Expiry.Waiting, and the categories in Expiry.Inherited.
 	Passed uint64
 }
 
@@ -87,9 +91,48 @@ func (x *Expiry) Governing(category string) (rule ExpiryRule, ok bool) {
 // RuleAfter returns the rule that a category would have if it were set to another duration. The category need not have a rule.
 func (x *Expiry) RuleAfter(category string, after time.Duration) ExpiryRule {
 	rule, _ := x.Rule(category)
+	if rule.After != after { // the checkpoint of the rule's period would no longer apply
+		rule.Passed = x.categoryPassed(category)
+	}
 	rule.Category = category
 	rule.After = after
 	return rule
+}
+
+// categoryPassed returns the position that the checkpoint of a single category has reached, or 0.
+func (x *Expiry) categoryPassed(category string) uint64 {
+	if x == nil {
+		return 0
+	}
+	return x.passed[category]
+}
+
+// Inherited returns the categories that a shared rule has taken over when their own rules were removed, each as a rule with
+// its own progress. Their Position is that of the removal.
+func (x *Expiry) Inherited(shared ExpiryRule) (rules []ExpiryRule) {
+	if _, isShared := SharedCategory(shared.Category); x == nil || !isShared {
+		return nil
+	}
+	for _, category := range slices.Sorted(maps.Keys(x.inherited)) {
+		rule := shared
+		rule.Category = category
+		rule.Position = x.inherited[category]
+		isCovered := rule.Position <= x.periods[shared.After].rulesThrough
+		if SharedRule(category) == shared.Category && rule.Position > shared.Position && !isCovered {
+			rule.Passed = 0
+			rules = append(rules, rule)
+		}
+	}
+	return rules
+}
+
+// Waiting returns the positions of the last events of the streams that the latest checkpoint of a retention period has passed
+// without deleting them. The caller must not modify the result.
+func (x *Expiry) Waiting(after time.Duration) []uint64 {
+	if x == nil {
+		return nil
+	}
+	return x.periods[after].waiting
 }
 
 // Count returns the number of rules.
@@ -194,6 +237,10 @@ func (x *Expiry) setRule(b *event.ExpirySet, e *event.Event, keep bool) (changed
 	x.rules = writable(x.rules, keep)
 	x.rules[b.Category] = ExpiryRule{Category: b.Category, After: after, Position: e.Position, Set: e.Time, ByNumber: e.ByNumber}
 	x.lastChange = e.Position
+	if _, ok := x.inherited[b.Category]; ok {
+		x.inherited = writable(x.inherited, keep)
+		delete(x.inherited, b.Category)
+	}
 	return true, nil
 }
 
@@ -206,9 +253,9 @@ func (x *Expiry) endRule(category string, position uint64, keep bool) (changed b
 	x.lastChange = position
 
 	// A shared rule takes over the category, which its checkpoints have not covered.
-	if shared, ok := x.rules[SharedRule(category)]; ok {
-		shared.Position = position
-		x.rules[shared.Category] = shared
+	if _, ok := x.rules[SharedRule(category)]; ok {
+		x.inherited = writable(x.inherited, keep)
+		x.inherited[category] = position
 	}
 	if len(x.rules) == 0 {
 		x.stoppedByRestore = false
@@ -231,8 +278,12 @@ func (x *Expiry) notePassed(b *event.ExpiryPassed, keep bool) (changed bool, err
 	if err != nil || x.periods[after].through >= b.Through {
 		return false, err
 	}
+	waiting, err := b.WaitingPositions()
+	if err != nil {
+		return false, err
+	}
 	x.periods = writable(x.periods, keep)
-	x.periods[after] = periodPassed{through: b.Through, rulesThrough: b.RulesThrough}
+	x.periods[after] = periodPassed{through: b.Through, rulesThrough: b.RulesThrough, waiting: waiting}
 	return true, nil
 }
 
