@@ -99,7 +99,7 @@ func TestRestore_CancelledTimerOfDeletedStream(t *testing.T) {
 		s.delete("session-1")
 		c, err := removal.PlanTimerDeletion(t.Context(), s.machine)
 		must(t, err)
-		deleted := s.do(*c).First
+		deleted := s.do(*c).Last // a restore includes only whole appends
 		if released {
 			s.release()
 		}
