@@ -68,7 +68,7 @@ type turn struct {
 
 // take measures the actions. An abandoned action may keep the node busy, so the next ones get a fresh copy of the data.
 func (t *turn) take(ctx context.Context) error {
-	for !t.results[restarting].isOver {
+	for {
 		if out, err := exec.CommandContext(ctx, "cp", "-a", t.builtDir(), t.node.Dir).CombinedOutput(); err != nil { // keeps hard links
 			return fmt.Errorf("copy the data: %w: %s", err, out)
 		}
@@ -82,12 +82,18 @@ func (t *turn) take(ctx context.Context) error {
 			return removeErr
 		}
 	}
-	return nil
+}
+
+// startNode measures the start, unless the turn has done so or a start has exceeded the bound.
+func (t *turn) startNode(ctx context.Context) error {
+	if t.isDone[restarting] || t.results[restarting].isOver {
+		return t.start(ctx)
+	}
+	return t.repeat(ctx, restarting, 1, t.sampleRestart)
 }
 
 func (t *turn) measureActions(ctx context.Context) error {
-	t.isDone[restarting] = false
-	if err := t.repeat(ctx, restarting, 1, t.sampleRestart); err != nil {
+	if err := t.startNode(ctx); err != nil {
 		return err
 	}
 
