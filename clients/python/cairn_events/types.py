@@ -188,11 +188,12 @@ class ClusterProblem(TypedDict):
     kind: str
     """`unreachable`: several nodes cannot call this one. `link`: calls between nodes fail. `large-packets`:
     only small calls succeed. `gossip`: a gossip port is blocked, or a node has another log. `slow-disk`: a
-    disk hangs, or is much slower than another. `stalled`: a voter applies no entries. `no-leader`: no leader
-    is known. `leader-critical`: the cluster would not survive losing its leader. `disk-error`: a node cannot
-    write a file. `new-connections`: only established connections between nodes work. `slow-node`: a voter
-    responds, or stores and applies entries, much more slowly than the others. Later releases may add
-    kinds."""
+    disk hangs, or is much slower than another. `behind`: a node lacks entries that another applied seconds
+    ago, and is not ready until it has caught up. `stalled`: a voter is behind and applies no entries. `no-
+    leader`: no leader is known. `leader-critical`: the cluster would not survive losing its leader. `disk-
+    error`: a node cannot write a file. `new-connections`: only established connections between nodes work.
+    `slow-node`: a voter responds, or stores and applies entries, much more slowly than the others. Later
+    releases may add kinds."""
     nodes: list[str]
     """ID of the suspected node, or of the nodes at the ends of the suspected links."""
     detail: str
@@ -552,6 +553,9 @@ class DeletionPlan(_DeletionPlan, total=False):
     """Projections in which the stream's row would be deleted."""
     groups: list[str]
     """Consumer groups that have yet to process some of the events, which would not be delivered."""
+    timers: int
+    """Number of timers that have finished without firing, and would lose their events. A truncation does not
+    count them."""
     processes: NeedingProcesses
     """Workflows that depend on the events. Omitted if there are none."""
 
@@ -757,6 +761,20 @@ class ErasurePlanChanged(TypedDict):
     after: Any
 
 
+class UnprefixedWorkflow(TypedDict):
+    """A tenant's workflow instance whose tag lacks the tenant's prefix."""
+    name: str
+    """Name of the workflow definition."""
+    process: str
+    """Tag that identifies the instance."""
+    stream: str
+    """Stream with its history."""
+    version: int
+    """Current version of that stream, or 0 if no worker has reached the instance."""
+    start: int
+    """Position at which the instance started. Earlier events with its tag belong to a previous instance."""
+
+
 class _ErasurePlan(TypedDict):
     events: int
     """Number of events whose payloads would be erased."""
@@ -824,6 +842,9 @@ class ErasurePlan(_ErasurePlan, total=False):
     workflows: list[str]
     """With `tenant`, the names of the workflow definitions for which the tenant has tags. Its streams of the
     definition `fulfil` begin with `fulfil-` and the tenant's prefix."""
+    unprefixed: list[UnprefixedWorkflow]
+    """With `tenant`, the workflow instances that the tenant's events started although their tags lack its
+    prefix, including finished ones. An instance precedes those that its steps started."""
 
 
 class _ExpiryWaiting(TypedDict):
@@ -1165,6 +1186,8 @@ class PrefixDeletion(_PrefixDeletion, total=False):
     """Projections in which the streams' rows would be deleted."""
     groups: list[str]
     """Consumer groups that have yet to process some of the events, which would not be delivered."""
+    timers: int
+    """Number of timers that have finished without firing, and would lose their events."""
     processes: NeedingProcesses
     """Workflows that depend on the events. Omitted if there are none."""
 

@@ -311,6 +311,11 @@ export type DeletionPlan = {
     ending?: string[];
     /** Consumer groups that have yet to process some of the events, which would not be delivered. */
     groups?: string[];
+    /**
+     * Number of timers that have finished without firing, and would lose their events. A truncation does not
+     * count them.
+     */
+    timers?: number;
     /** Workflows that depend on the events. Omitted if there are none. */
     processes?: NeedingProcesses;
 };
@@ -467,6 +472,11 @@ export type ErasurePlan = {
      * definition `fulfil` begin with `fulfil-` and the tenant's prefix.
      */
     workflows?: string[];
+    /**
+     * With `tenant`, the workflow instances that the tenant's events started although their tags lack its
+     * prefix, including finished ones. An instance precedes those that its steps started.
+     */
+    unprefixed?: UnprefixedWorkflow[];
 };
 /**
  * A request to erase event payloads. It selects the union of the events at `positions`, the events in
@@ -1069,6 +1079,8 @@ export type PrefixDeletion = {
     ending?: string[];
     /** Consumer groups that have yet to process some of the events, which would not be delivered. */
     groups?: string[];
+    /** Number of timers that have finished without firing, and would lose their events. */
+    timers?: number;
     /** Workflows that depend on the events. Omitted if there are none. */
     processes?: NeedingProcesses;
 };
@@ -1962,11 +1974,12 @@ export type ClusterProblem = {
     /**
      * `unreachable`: several nodes cannot call this one. `link`: calls between nodes fail. `large-packets`:
      * only small calls succeed. `gossip`: a gossip port is blocked, or a node has another log. `slow-disk`: a
-     * disk hangs, or is much slower than another. `stalled`: a voter applies no entries. `no-leader`: no
-     * leader is known. `leader-critical`: the cluster would not survive losing its leader. `disk-error`: a
-     * node cannot write a file. `new-connections`: only established connections between nodes work.
-     * `slow-node`: a voter responds, or stores and applies entries, much more slowly than the others. Later
-     * releases may add kinds.
+     * disk hangs, or is much slower than another. `behind`: a node lacks entries that another applied seconds
+     * ago, and is not ready until it has caught up. `stalled`: a voter is behind and applies no entries.
+     * `no-leader`: no leader is known. `leader-critical`: the cluster would not survive losing its leader.
+     * `disk-error`: a node cannot write a file. `new-connections`: only established connections between nodes
+     * work. `slow-node`: a voter responds, or stores and applies entries, much more slowly than the others.
+     * Later releases may add kinds.
      */
     kind: string;
     /** ID of the suspected node, or of the nodes at the ends of the suspected links. */
@@ -2151,6 +2164,19 @@ export type StoppedRow = {
 export type RemovedRow = {
     projection: string;
     key: string;
+};
+/** A tenant's workflow instance whose tag lacks the tenant's prefix. */
+export type UnprefixedWorkflow = {
+    /** Name of the workflow definition. */
+    name: string;
+    /** Tag that identifies the instance. */
+    process: string;
+    /** Stream with its history. */
+    stream: StreamName;
+    /** Current version of that stream, or 0 if no worker has reached the instance. */
+    version: number;
+    /** Position at which the instance started. Earlier events with its tag belong to a previous instance. */
+    start: Position;
 };
 /** A consumer group delivery that an append acknowledged, or the timer that triggered the append. */
 export type SettledBy = {

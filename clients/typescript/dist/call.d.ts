@@ -25,6 +25,8 @@ export interface Call {
     readonly shares?: "start" | "tail" | "rows" | undefined;
     /** The read keeps its consistency even if the client has session reads. */
     readonly outsideSession?: boolean;
+    /** The read waits for the history's floor, so a node that lacks that position must say so instead of waiting. */
+    readonly awaitsFloor?: boolean;
     /** A 404 response is returned instead of thrown, because the caller needs its headers. */
     readonly mayBeMissing?: boolean;
     /** Reports whether a rejection proves that no earlier attempt can still commit. Default: the opposite of `mayHoldLater`. */

@@ -91,6 +91,8 @@ export class Cluster {
         const { refusal } = answer;
         await this.meet(node, answer.log || refusal?.problem.log, log, refusal === undefined && call.write);
         this.history.raiseFloor({ log: answer.log, position: answer.applied });
+        if (call.awaitsFloor && refusal?.problem.code === "beyond-end")
+            this.history.noteFloorLost();
         if (refusal && !(call.mayBeMissing && refusal.problem.code === "not-found"))
             throw refusal;
         this.nodes.answered(node, answer.leader);
@@ -174,6 +176,8 @@ export class Cluster {
             headers["authorization"] = `Bearer ${token}`;
         if (log)
             headers["cairn-log"] = log;
+        if (call.awaitsFloor)
+            headers["cairn-session"] = "true";
         const defines = call.body !== undefined && call.path?.startsWith("/v1/projections/");
         if (defines || call.path?.startsWith("/v1/append"))
             headers["cairn-schemas"] = this.pins;

@@ -19,7 +19,7 @@ export class Folded {
         this.model = new Model(cluster, streams, chosen, signal);
         this.record = cluster.settings.recordDecisions ? this.model.selection : undefined;
         this.#start();
-        this.model.local = local && cluster.hasBasis && this.held.restartable;
+        this.model.local = local && cluster.hasBasis && !cluster.history.isFloorLost && this.held.restartable;
     }
     /** Rewinds to the cached or the initial state. */
     #start() {

@@ -32,6 +32,13 @@ export declare class History {
     raiseFloor({ log, position }: Parted): void;
     /** The lowest position that a node must have applied for a read to reflect everything that this client has seen. */
     get floor(): number;
+    /** Records that the log ends before the floor, as it does after all disks were reverted to an older copy. */
+    noteFloorLost(): void;
+    /**
+     * Whether reads must be linearizable, because no node can reach the floor. That ends when the log has grown past it.
+     * Lowering the floor instead could drop the position of a concurrent write.
+     */
+    get isFloorLost(): boolean;
     /**
      * Returns the Cairn-Log header for a request whose highest position is `position` of `log`. A write always names the
      * newest log, so that a node with an older one rejects it. Throws {@link LogChanged} if the newest log lacks the

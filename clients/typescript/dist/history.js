@@ -27,6 +27,8 @@ export class History {
     #ancestors = new Map();
     /** The highest position of the newest log that was passed to `raiseFloor`. */
     #implied = 0;
+    /** A floor that was beyond the end of the newest log. */
+    #lost;
     #ask;
     constructor(ask) {
         this.#ask = ask;
@@ -43,6 +45,17 @@ export class History {
     /** The lowest position that a node must have applied for a read to reflect everything that this client has seen. */
     get floor() {
         return Math.max(this.#seen.get(this.newest) ?? 0, this.#implied);
+    }
+    /** Records that the log ends before the floor, as it does after all disks were reverted to an older copy. */
+    noteFloorLost() {
+        this.#lost = this.floor;
+    }
+    /**
+     * Whether reads must be linearizable, because no node can reach the floor. That ends when the log has grown past it.
+     * Lowering the floor instead could drop the position of a concurrent write.
+     */
+    get isFloorLost() {
+        return this.#lost === this.floor;
     }
     /**
      * Returns the Cairn-Log header for a request whose highest position is `position` of `log`. A write always names the
@@ -71,6 +84,7 @@ export class History {
                 continue; // a concurrent call has switched logs
             this.newest = log;
             this.#implied = 0;
+            this.#lost = undefined;
         }
     }
     /** Throws {@link LogChanged} unless the node's `log` contains `place`, which may be from an earlier log. */

@@ -156,7 +156,7 @@ export class Model {
             const options = { signal, local, minPosition, atPosition, limit: 1_000 };
             const call = readCall(cluster, path, options, { ...start, basis, schema: schemasOf(cluster) }, body);
             let version = 0;
-            for await (const page of eventPages(cluster, { ...call, outsideSession: !this.inSession })) {
+            for await (const page of eventPages(cluster, { ...call, outsideSession: !this.inSession, awaitsFloor: local })) {
                 await accept(page.answer, page);
                 version = page.version ?? 0;
                 for (const event of page.events)

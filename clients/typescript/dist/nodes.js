@@ -57,7 +57,9 @@ export class Nodes {
     /** Starts or extends the cooldown of a node. */
     failed(node) {
         this.#changed = true;
-        this.noteUnready(node);
+        // A node that has just begun to fall behind still passes the readiness check, and needs an interval to find out.
+        if (this.#ready.delete(node))
+            this.#measured = Date.now();
         if (this.#leader === node)
             this.#leader = "";
         if (this.#current === node)

@@ -1,4 +1,4 @@
-import { ConditionFailed, LogChanged, Unavailable } from "./errors.js";
+import { BeyondEnd, ConditionFailed, LogChanged, Unavailable } from "./errors.js";
 import { invalid } from "./names.js";
 /** The token of a session whose position is not known. It stands for everything that has committed. */
 const latest = "latest";
@@ -45,7 +45,9 @@ export class Session {
         this.#unplaced++;
     }
     token() {
-        return this.#needsBarrier() ? latest : `${this.#history.floor}@${this.#history.newest}`;
+        if (this.#needsBarrier() || this.#history.isFloorLost)
+            return latest;
+        return `${this.#history.floor}@${this.#history.newest}`;
     }
     async resume(token, signal) {
         if (token === latest) {
@@ -75,18 +77,21 @@ export class Session {
         const place = { position: given.position, log: this.#history.logFor(given, false) };
         if (!this.#hasReached(place))
             return this.#send(call); // only the leader can tell whether the caller's position exists
+        if (this.#history.isFloorLost)
+            return this.#send(call);
         const [path, query] = call.path.split("?");
         const parameters = new URLSearchParams(query);
         parameters.set("consistency", "local");
         parameters.set("min_position", String(this.#history.floor));
         try {
-            return await this.#send({ ...call, place, path: `${path}?${parameters}` });
+            return await this.#send({ ...call, place, awaitsFloor: true, path: `${path}?${parameters}` });
         }
         catch (error) {
-            if (!(error instanceof LogChanged) || this.#history.newest === place.log)
+            const isRestored = error instanceof LogChanged && this.#history.newest !== place.log;
+            if (!isRestored && !(error instanceof BeyondEnd))
                 throw error;
         }
-        return this.#send({ ...call, place }); // a restore has lost the session's position
+        return this.#send({ ...call, place }); // the cluster has lost the session's position
     }
     #hasReached({ log, position }) {
         return log === this.#history.newest && position <= this.#history.floor;
