@@ -25,8 +25,7 @@ const (
 	UnchangedSince ConditionKind = 5
 	// NoLaterEvents makes a timer fire only if Stream, or otherwise Query, has received no event since the timer was set.
 	// The events of the append that sets the timer do not count, but later events count even after their deletion.
-	// Deleting Stream also makes the condition fail. A stream that Query names makes it fail if it was deleted and exists again,
-	// from ClusterVersionRecreatedStreams on. A rescheduled timer counts from where its predecessor did. It is
+	// Deleting Stream also makes the condition fail. A rescheduled timer counts from where its predecessor did. It is
 	// valid only in timers, and requires ClusterVersionTimeouts.
 	NoLaterEvents ConditionKind = 6
 )

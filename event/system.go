@@ -264,9 +264,6 @@ const (
 	// ClusterVersionEndedTimers lets a deletion remove the payloads of timers that have ended (StreamsDeleted.Timers).
 	ClusterVersionEndedTimers = 11
 
-	// ClusterVersionRecreatedStreams makes a NoLaterEvents query fail if a stream that it names was deleted and created again.
-	ClusterVersionRecreatedStreams = 11
-
 	// ClusterVersionStrictReplay guarantees that all nodes support workflows with strict replay.
 	ClusterVersionStrictReplay = 11
 	// ClusterVersionReruns guarantees that all nodes can replay a workflow that was run again after a failure.

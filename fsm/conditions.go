@@ -50,9 +50,6 @@ func (d *decider) conflict(conditions []event.Condition, verifiedTo uint64) (*ev
 		case event.NoLaterEvents:
 			x := d.core.image.index.View(math.MaxUint64)
 			c, err = d.state.rewrites().laterEvent(x, &conditions[i], verifiedTo)
-			if c == nil && err == nil && d.state.version >= event.ClusterVersionRecreatedStreams {
-				c, err = recreatedStream(x, d.state.Deletions, &conditions[i])
-			}
 			x.Close()
 		default:
 			c, err = violation(on, d.state.catalog.Types(), &conditions[i], verifiedTo)

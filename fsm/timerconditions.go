@@ -5,7 +5,6 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/index"
-	"cairn/fsm/removed"
 )
 
 // resolveTimers fixes the conditions of the timers that events set, so that each has a version or a position.
@@ -86,46 +85,6 @@ func (r rewrites) laterEvent(x *index.View, c *event.Condition, verifiedTo uint6
 		return nil, err
 	}
 	return &event.Conflict{Kind: c.Kind, Stream: c.Stream, Position: position}, nil
-}
-
-// recreatedStream returns a conflict if the query of the event.NoLaterEvents condition c names a stream that was deleted after the
-// timer was set, and exists again. The timer belongs to the stream's earlier life, so it must not act on the new one.
-func recreatedStream(x *index.View, deletions *removed.Deletions, c *event.Condition) (*event.Conflict, error) {
-	for _, stream := range c.Query.Streams {
-		if deletions.NewestOf(stream) <= c.After {
-			continue
-		}
-		position, err := recreatedAt(x, deletions, stream, c.After)
-		if err != nil {
-			return nil, err
-		}
-		if position > 0 {
-			return &event.Conflict{Kind: c.Kind, Stream: stream, Position: position}, nil
-		}
-	}
-	return nil, nil
-}
-
-// recreatedAt returns the position of a stream's first remaining event if the whole stream was deleted after a position, or else 0.
-func recreatedAt(x *index.View, deletions *removed.Deletions, stream string, after uint64) (uint64, error) {
-	then, err := x.HeadAt(stream, after)
-	if err != nil {
-		return 0, err
-	}
-	it := x.Stream(stream, max(then.Version, 1), false /* backwards */)
-	defer it.Close()
-	wasDeleted := false
-	for position, ok := it.Next(); ok; position, ok = it.Next() {
-		switch {
-		case deletions.Deleted(position):
-			wasDeleted = wasDeleted || deletions.EndsStream(position) && deletions.DeletedAfter(position, after)
-		case wasDeleted:
-			return position, nil
-		default:
-			return 0, nil
-		}
-	}
-	return 0, it.Err()
 }
 
 // appendedTo returns how many events the staged append a adds to a stream, and the version of the last one.

@@ -1,7 +1,5 @@
 package removed
 
-import "slices"
-
 // recentDeletions records which events the latest deletions deleted. It is immutable. When the current list is full, it
 // replaces the previous one, so memory is bounded and all nodes forget the same deletions at the same position.
 type recentDeletions struct {
@@ -52,18 +50,6 @@ func (s *Deletions) After(position uint64) (lists [][]uint64) {
 		}
 	}
 	return lists
-}
-
-// DeletedAfter reports whether a deleted event is known to have been deleted after a position. That is unknown if its deletion is
-// no longer remembered, and another deletion lies between the event and that position.
-func (s *Deletions) DeletedAfter(deleted, position uint64) bool {
-	if first, _ := s.Next(deleted); first > position {
-		return true
-	}
-	return slices.ContainsFunc(s.After(position), func(events []uint64) bool {
-		_, found := slices.BinarySearch(events, deleted)
-		return found
-	})
 }
 
 // After returns the events that were first erased after a position, as one ascending list per erasure event.

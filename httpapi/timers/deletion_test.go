@@ -24,49 +24,6 @@ func TestTimeout_DeletedLaterEventCounts(t *testing.T) {
 	}
 }
 
-// A timer whose query names a stream survives the stream's deletion, but must not act on a new stream with that name.
-func TestTimeout_RecreatedStream(t *testing.T) {
-	const unlessPaid = `{"query":{"streams":["hold-1"],"items":[{"types":["Paid"]}]},"no_later_events":true}`
-	for steps, want := range map[string]string{
-		"add set delete":                api.TimerFired,
-		"add set delete add":            api.TimerRefused,
-		"set add delete add":            api.TimerRefused,
-		"add other set delete add":      api.TimerRefused,
-		"add delete set add":            api.TimerFired,
-		"add delete set add add trim":   api.TimerFired,
-		"add set add add trim":          api.TimerFired,
-		"add set delete add delete":     api.TimerFired,
-		"add set delete add add trim":   api.TimerRefused,
-		"version-10 add set delete add": api.TimerFired,
-	} {
-		t.Run(steps, func(t *testing.T) {
-			version := uint32(event.ClusterVersionNewest)
-			if strings.HasPrefix(steps, "version-10") {
-				version = event.ClusterVersionRecreatedStreams - 1
-			}
-			h := serveHoldsAt(t, version)
-			for step := range strings.FieldsSeq(steps) {
-				switch step {
-				case "add":
-					h.add("Held")
-				case "set":
-					h.schedule("k", unlessPaid)
-				case "delete":
-					h.delete()
-				case "trim":
-					h.Do("DELETE", "/v1/streams/hold-1?before=3", "").Check(t, 200)
-				case "other":
-					h.Store.Add(event.Event{Stream: "other", Type: "T"})
-					h.Do("DELETE", "/v1/streams/other", "").Check(t, 200)
-				}
-			}
-			if got := h.fire("k/0"); got.Result != want || got.Unexpected {
-				t.Errorf("the timer is %q (unexpected: %v), want %s", got.Result, got.Unexpected, want)
-			}
-		})
-	}
-}
-
 func TestTimeout_EarlierEventsDoNotCount(t *testing.T) {
 	h := serveHolds(t)
 	h.Post("/v1/append", hold(unpaid)).Check(t, 201)
@@ -211,7 +168,7 @@ func TestDelete_RemovesCopiesInUnfiredTimers(t *testing.T) {
 			h.Do("DELETE", path, "").Check(t, 200)
 			h.expectNoCopy("moved/0", replacement, "cancelled/0", "refused/0")
 			h.Get("/v1/timers/refused/0").Check(t, 200, `"state":"refused"`, "does not exist")
-			h.Get("/v1/streams/$deletions/events/2").Check(t, 200, `"streams":[{"stream":"$timers","through":0,`)
+			h.Get("/v1/streams/$deletions/events/2").Check(t, 200, `"streams":[]`)
 		})
 	}
 }
