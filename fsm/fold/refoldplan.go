@@ -17,11 +17,15 @@ const (
 	// maxRefoldGuarded limits the affected rows of a projection with guards, because Apply visits each of them. Before
 	// event.ClusterVersionPreparedRefolds it limits their events, because Apply may have to fold them all.
 	maxRefoldGuarded = 10_000
+	// maxGuardedEvents limits the events in those rows, because a node that restarts before its next savepoint folds them in Apply.
+	maxGuardedEvents = 2_000_000
 	// maxRefoldBytes limits the estimated changes of one row, which stay in memory until it is complete. With guards, it
 	// limits those of all rows together.
 	maxRefoldBytes = 128 << 20
 	// changeOverhead is the approximate memory of one change in bytes, apart from its value and two copies of the row's key.
 	changeOverhead = 128
+	// A snapshot is deleted and written elsewhere. One that marks the end of a row also has a birth and an ended record.
+	changesPerSnapshot = 4
 	// Up to smallRefold events are always folded again, however short the log is.
 	smallRefold = 250_000
 	// A rebuild reads sequentially, so it is preferred if more than one event in refoldShare must be folded again.
@@ -132,6 +136,8 @@ func (h *History) WorthRefolding(through uint64, clusterVersion uint32) (bool, e
 	left := refoldCost{events: max(smallRefold, int(h.Through/refoldShare)), bytes: maxRefoldBytes}
 	if isGuarded && clusterVersion < event.ClusterVersionPreparedRefolds {
 		left.events = maxRefoldGuarded
+	} else if isGuarded {
+		left.events = min(left.events, maxGuardedEvents)
 	}
 	for _, row := range refold.rows {
 		if !isGuarded {
@@ -157,6 +163,7 @@ func (h *History) charge(key string, left *refoldCost) error {
 	if err != nil {
 		return err
 	}
+	isAfterErasure := false
 	for page := (rowPage{}); page.through < h.Through && !left.isSpent(); {
 		page, err = h.page(key, page.through)
 		if err = cmp.Or(err, h.Stop()); err != nil {
@@ -165,16 +172,19 @@ func (h *History) charge(key string, left *refoldCost) error {
 		left.events -= len(page.positions)
 		for _, position := range page.positions {
 			isAfterFailure := row.Failed != nil && position >= row.Failed.Position // it has no records to estimate from
-			if isAfterFailure {
+			isErased := h.Erasures.Erased(position)
+			isAfterErasure = isAfterErasure || isErased
+			switch {
+			case isAfterFailure:
 				left.bytes -= changeBytes + projection.MaxState/KeepEvents
-			} else if !h.Generation.ByStream() && h.Erasures.Erased(position) {
+			case isErased && !h.Generation.ByStream():
 				left.bytes -= changeBytes
+			case !isErased && isAfterErasure && h.Generation.Ends(): // without the erased event, each later one may end the row
+				left.bytes -= changesPerSnapshot * changeBytes
 			}
 		}
 	}
 
-	// A snapshot is deleted and written elsewhere. One that marks the end of a row also has a birth and an ended record.
-	const changesPerSnapshot = 4
 	const pageSize = 64
 	for from := []byte(nil); !left.isSpent(); {
 		snapshots, _, _, err := h.Records.Rows(KeysOf(h.Generation).OfRow(KeptPrefix, key), from, pageSize, nil)
