@@ -34,14 +34,26 @@ func (s *ExpirySearches) Current() map[time.Duration]*ExpirySearch {
 	for after, rules := range byPeriod {
 		search := s.searches[after]
 		if search == nil {
-			search = &ExpirySearch{machine: s.Machine, after: after, due: slices.Clone(expiry.Waiting(after))}
+			search = &ExpirySearch{machine: s.Machine, after: after}
 		}
+		search.addBlocked(expiry.Waiting(after)) // a new rule resumes from a checkpoint that another leader may have written
 		search.scan.setRules(expiry, rules)
 		searches[after] = search
 	}
 	s.searches = searches
 	s.lastChange = expiry.LastChange()
 	return searches
+}
+
+// addBlocked adds the streams that a checkpoint has passed although they were blocked, unless the search has them.
+func (s *ExpirySearch) addBlocked(positions []uint64) {
+	known := slices.Concat(s.due, s.waits)
+	slices.Sort(known)
+	for _, position := range positions {
+		if _, isKnown := slices.BinarySearch(known, position); !isKnown {
+			s.due = append(s.due, position)
+		}
+	}
 }
 
 // ExpirySearch finds the streams that have expired under the rules of one retention period. It reads each of their events
