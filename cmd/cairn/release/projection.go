@@ -50,7 +50,12 @@ func planProjection(file definitions.Projection, folderVersions map[string]uint3
 		}
 
 		s.Action = Change
-		s.notef("all rows are rebuilt")
+		changesRows := func(c jsondiff.Change) bool { return !strings.HasPrefix(c.Path, "/guards") }
+		if slices.ContainsFunc(s.Changes, changesRows) {
+			s.notef("all rows are rebuilt")
+		} else {
+			s.notef("only the guards change, which normally keeps the rows")
+		}
 		return p.tryProjection(ctx, s, &d)
 	}
 }
