@@ -1,7 +1,9 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -43,6 +45,17 @@ func TestUndoDeletion(t *testing.T) {
 	line := o.next("cairn import")
 	o.does(p, line, "", "2 appended, 0 existed already")
 	o.does(p, line, "", "0 appended, 2 existed already")
+	exported, err := os.ReadFile(filepath.Join(work, "session-7.ndjson"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	originals := regexp.MustCompile(`"origin":"(\d+)@`).FindAllStringSubmatch(string(exported), -1)
+	if len(originals) != 2 {
+		t.Fatalf("the export has the origins %q, want two", originals)
+	}
+	for range 2 { // the dry run, and the erasure
+		o.does(p, strings.Replace(o.next("cairn erase"), "5 6", originals[0][1]+" "+originals[1][1], 1), "", "2 events")
+	}
 	o.done()
 	if out := types("read", "session-7"); strings.Count(out, "\n") != 2 || !strings.Contains(out, `"data":"hello"`) || !strings.Contains(out, `"data":"sorry"`) {
 		t.Errorf("the stream has %s", out)
