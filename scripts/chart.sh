@@ -14,9 +14,10 @@ fi
 manifest() {
   echo "# Three nodes without TLS or tokens, so every pod can read, erase and administer. See docs/kubernetes.md."
   echo "# Generated from deploy/chart and deploy/kubernetes-values.yaml by 'scripts/chart.sh write'."
-  # Versions of Helm differ in their blank lines. The namespace is removed, so that kubectl chooses it.
+  # Versions of Helm differ in their blank lines. The namespace is removed, so that kubectl chooses it, and so is the digest
+  # of the pod template, which edits of the file would make wrong.
   helm template cairn deploy/chart --kube-version 1.34.0 --values deploy/kubernetes-values.yaml |
-    sed '1d; /^# Source: /d; /^$/d; s/, namespace: "[^"]*"//'
+    sed '1d; /^# Source: /d; /^$/d; s/, namespace: "[^"]*"//; s/, annotations: {cairn[^}]*}//'
 }
 
 generated=$(manifest)

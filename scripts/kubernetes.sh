@@ -39,7 +39,7 @@ fetch_packages() (
   cd "$PLATFORM"
   conda() { micromamba create --quiet --yes --override-channels --channel conda-forge --prefix "$PLATFORM/$1" "${@:2}"; }
   [ -x conda/bin/kubelet ] || conda conda etcd coredns kubernetes-{server,node,client}=1.34
-  [ -x tools/bin/jq ] || conda tools kubernetes-helm=4.2.0 seaweedfs=4.18 jq
+  [ -x tools/bin/prometheus ] || conda tools kubernetes-helm=4.2.0 seaweedfs=4.18 prometheus=2.34 jq
   [ ! -d root ] || exit 0
   say "installing Debian into $PLATFORM/root"
   rm -rf --one-file-system root.new debootstrap*
@@ -66,6 +66,7 @@ copy_inputs() {
   cp "${CAIRN_BIN:-$repo/bin}"/cairn{,-node} "$state/lab/new"
   cp "$old"/cairn{,-node} "$state/lab/old"
   git -C "$repo" show "$release:deploy/kubernetes.yaml" >"$state/lab/old.yaml"
+  git -C "$repo" archive --prefix old-chart/ "$release:deploy/chart" | tar -x -C "$state/lab"
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kubernetes -addext "subjectAltName=IP:$control" \
     -keyout "$state/lab/api.key" -out "$state/lab/api.crt" 2>"$PLATFORM/logs/openssl.log"
 }

@@ -16,10 +16,11 @@ singleMachine: false
 zoneSpread: ScheduleAnyway
 leaderZone: "" # the zone in which the leader should run, usually that of the writers
 nodeSelector: {}
+nodeAffinity: {} # as in a pod's affinity.nodeAffinity
 tolerations: []
 priorityClassName: ""
 
-# Kubernetes does not allow changing these after the installation.
+# The class is fixed at installation. To change the size, follow docs/kubernetes.md#grow-the-volumes.
 storage:
   size: 20Gi
   className: "" # The default is the cluster's default StorageClass.
@@ -29,11 +30,17 @@ resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 2Gi}
 
+# The Service for clients. Add any external name or address to tls.extraNames.
+service:
+  type: "" # ClusterIP, which is the default, NodePort or LoadBalancer
+  annotations: {}
+
 archive:
   url: "" # s3://BUCKET/PREFIX, or a directory in extraVolumeMounts that all pods share
-  existingSecret: "" # a Secret whose keys are variables such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL
+  existingSecret: "" # a Secret whose keys are variables such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL. Pods read it when they start.
 serviceAccountName: "" # an existing service account, for example one with a role for the bucket
 
+# Tools that only render the chart, such as Argo CD, need both this existingSecret and that of tls.
 # Never share a cluster secret between installations: a new pod that gets a dead pod's IP address could join the wrong one.
 clusterSecret:
   existingSecret: "" # a Secret with the key "secret". By default, the installation generates one.
@@ -51,7 +58,7 @@ auth:
 # Resources for the Prometheus Operator.
 prometheus:
   enabled: false
-  tokenSecret: "" # a Secret whose key "token" holds the output of 'cairn token create prometheus --metrics'
+  tokenSecret: "" # a Secret whose key "token" holds the output of 'cairn token create prometheus --metrics', without the newline
   caKey: "" # the key of the TLS Secret to trust. The default is ca.crt if Helm finds it, and otherwise tls.crt.
   labels: {} # the labels by which your Prometheus selects PodMonitors and PrometheusRules
   rules: "" # --set-file prometheus.rules=deploy/monitoring/alerts.yaml, in only one release per Prometheus

@@ -3,6 +3,8 @@ replicas: 5
 zoneSpread: DoNotSchedule
 leaderZone: my-zone
 nodeSelector: {pool: my-pool}
+nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: my-disk, operator: Exists}]}]}}
+service: {type: LoadBalancer, annotations: {scheme: my-scheme}}
 tolerations: [{key: my-taint, operator: Exists}]
 priorityClassName: my-priority
 storage: {size: 77Gi, className: my-class}

@@ -40,12 +40,16 @@ block() {
   blocks | sed -n "s/^$1 ${2:-1}\t//p" | grep . || fail "the page has no block ${2:-1} under '$1'"
 }
 
-# page HEADING [N] runs that block. WORKER replaces the page's worker-1, and NAMESPACE answers its question.
+# page HEADING [N…] runs those blocks in one shell. WORKER replaces the page's worker-1, SURVIVOR sets its survivor, and NAMESPACE
+# answers its question. A failure within a chain of && does not end a shell, so each block's status is checked.
 page() {
-  local commands
-  commands=$(block "$@") || exit
+  local number numbers=("${@:2}") commands=''
+  for number in "${numbers[@]:-1}"; do
+    commands+=$(block "$1" "$number")$'\ntest $? = 0\n' || exit
+  done
   commands=${commands//worker-1/${WORKER:-worker-1}}
-  echo "\$ $commands"
+  commands=${commands//survivor=cairn-2/survivor=${SURVIVOR:-cairn-2}}
+  echo "\$ ${commands//$'test $? = 0\n'/}"
   timeout 20m bash -euo pipefail -c "$(block 'Maintenance mode')"$'\n'"$commands" <<<"$NAMESPACE"
 }
 
@@ -78,6 +82,25 @@ healthy() {
 
 workers_in_use() { kubectl get pods -l app=cairn -o json | jq '[.items[].spec.nodeName] | unique | length'; }
 
+worker_of() { kubectl get pod "$1" -o 'jsonpath={.spec.nodeName}'; }
+
+volume_of() { kubectl get pvc "data-$1" -o 'jsonpath={.spec.volumeName}'; }
+
+# pod_ids changes whenever a pod is replaced.
+pod_ids() { kubectl get pods -l app=cairn -o 'jsonpath={.items[*].metadata.uid}'; }
+
+# pin_volume POD makes the pod's volume a local disk, which the other existing workers cannot mount.
+pin_volume() { kubectl label node -l "kubernetes.io/hostname!=$(worker_of "$1")" --overwrite "without-$(volume_of "$1")=true" >/dev/null; }
+
+# check_claims checks that all claims have the size that the release's values specify, including those that were replaced.
+check_claims() {
+  expect "sizes of the claims" "$(kubectl get pvc -l app=cairn -o json | jq -r '[.items[].spec.resources.requests.storage] | unique[]')" \
+    "$(helm get values cairn --all -o json | jq -r .storage.size)"
+}
+
+# upgrade FLAG… changes values of the release without waiting.
+upgrade() { helm upgrade cairn deploy/chart --reset-then-reuse-values "$@" >/dev/null; }
+
 secrets() { kubectl get secret "$@" -o json | jq -c '[(.items // [.])[].data]' | sha256sum; }
 
 # write_events extends the stream that must survive everything, and records its contents for check_events.
@@ -108,6 +131,38 @@ forward_port() {
   trap "kill $!" EXIT
   await "the port is forwarded" quietly curl -fsS --max-time 10 --cacert ca.crt https://127.0.0.1:7070/healthz
 }
+
+# start_prometheus runs Prometheus until the shell exits. It translates the release's PodMonitor and PrometheusRule as the
+# Prometheus Operator does, which copies the token into the configuration byte for byte.
+start_prometheus() {
+  local directory
+  directory=$(mktemp -d -p "$PWD")
+  kubectl get prometheusrule cairn -o json | jq .spec >"$directory/rules.json"
+  kubectl get secrets -o json | jq '.items | map({key: .metadata.name, value: .data}) | from_entries' >"$directory/secrets.json"
+  kubectl get podmonitor cairn -o json >"$directory/monitor.json"
+  jq -j --slurpfile secrets "$directory/secrets.json" '.spec.podMetricsEndpoints[0].tlsConfig.ca.secret | $secrets[0][.name][.key] | @base64d' \
+    "$directory/monitor.json" >"$directory/ca.crt"
+  jq --slurpfile secrets "$directory/secrets.json" '.metadata as $monitor | .spec.selector.matchLabels as $labels | .spec.podMetricsEndpoints[0] | {
+    global: {scrape_interval: "5s", evaluation_interval: "5s"},
+    rule_files: ["rules.json"],
+    scrape_configs: [{
+      job_name: "\($monitor.namespace)/\($monitor.name)",
+      kubernetes_sd_configs: [{role: "pod", kubeconfig_file: "/lab/kubeconfig", namespaces: {names: [$monitor.namespace]}}],
+      scheme,
+      tls_config: {ca_file: "ca.crt", server_name: .tlsConfig.serverName},
+      authorization: {credentials: (.authorization.credentials | $secrets[0][.name][.key] | @base64d)},
+      relabel_configs: [
+        ($labels | to_entries[] | {action: "keep", source_labels: ["__meta_kubernetes_pod_label_\(.key)"], regex: .value}),
+        {action: "keep", source_labels: ["__meta_kubernetes_pod_container_port_name"], regex: .port},
+        (.relabelings[] | {action, source_labels: .sourceLabels, target_label: .targetLabel})]}]}' \
+    "$directory/monitor.json" >"$directory/prometheus.json"
+  prometheus --config.file "$directory/prometheus.json" --storage.tsdb.path "$directory/data" --web.listen-address 127.0.0.1:9090 >>/logs/prometheus.log 2>&1 &
+  # shellcheck disable=SC2064 # the process ID is meant to be expanded now
+  trap "kill $!" EXIT
+}
+
+query() { curl -fsS --max-time 10 http://127.0.0.1:9090/api/v1/query --data-urlencode "query=$1" | jq .data.result; }
+query_is() { quietly query "$1" | jq -e "$2"; }
 
 # copy_volumes NAMESPACE imitates a group snapshot: it copies the three volumes into new claims while the workers are frozen.
 copy_volumes() {

@@ -133,12 +133,16 @@ start_s3() {
     -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$control:8333/backups"
 }
 
-# Each volume is used once, and follows its pod to any worker.
+# Each volume is used once, and follows its pod to any worker that lacks the label that pin_volume sets. A claim gets the smallest
+# volume that fits. Claims may be enlarged, although no driver then expands their volumes.
 create_volumes() {
-  mkdir -p volumes/v{1..60}
-  jq -n 'range(1; 61) | {apiVersion: "v1", kind: "PersistentVolume", metadata: {name: "v\(.)"}, spec: {
-    capacity: {storage: "20Gi"}, accessModes: ["ReadWriteOnce"], local: {path: "/lab/volumes/v\(.)"},
-    nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: "kubernetes.io/hostname", operator: "Exists"}]}]}}}}' |
+  mkdir -p volumes/v{1..70}
+  jq -n '{apiVersion: "storage.k8s.io/v1", kind: "StorageClass", provisioner: "kubernetes.io/no-provisioner", allowVolumeExpansion: true,
+      metadata: {name: "local", annotations: {"storageclass.kubernetes.io/is-default-class": "true"}}},
+    (range(1; 71) | {apiVersion: "v1", kind: "PersistentVolume", metadata: {name: "v\(.)"}, spec: {
+      storageClassName: "local", capacity: {storage: (if . <= 35 then "20Gi" else "100Gi" end)}, accessModes: ["ReadWriteOnce"],
+      local: {path: "/lab/volumes/v\(.)"},
+      nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: "without-v\(.)", operator: "DoesNotExist"}]}]}}}})' |
     kubectl create -f - >/dev/null
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# stages.sh [NAME…] runs the named stages, or all of them. The first two have their own namespaces. "install" creates the
+# stages.sh [NAME…] runs the named stages, or all of them. Those before "install" have their own namespaces. It creates the
 # cluster that the later ones use and leave healthy. Run "restore" before "backup", after which the archive may need --log.
 set -euo pipefail
 # shellcheck source=scripts/kubernetes/common.bash
@@ -8,12 +8,12 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/checks.bash"
 require_isolation
 
-stages=(manifest single install upgrade drain staging scale crash monitor quorum restore backup rotate)
+stages=(manifest previous gitops single install upgrade degraded drain staging grow scale crash repair monitor quorum workers restore backup rotate)
 worker=/repo/scripts/kubernetes/worker.sh
 
 # The previous release's manifest is upgraded under that release's client, and is then adopted by Helm and secured.
 stage_manifest() {
-  local heading='Without Helm, and upgrading from 0.7'
+  local heading='Without Helm'
   remove_namespace legacy
   use_namespace legacy http
   page "$heading" 1
@@ -42,6 +42,48 @@ upgrade_manifest() {
 }
 
 requires_token() { [ "$(curl -s --max-time 10 --cacert ca.crt -o /dev/null -w '%{http_code}' "$CAIRN_NODE/v1/cluster")" = 401 ]; }
+
+# An installation of the previous chart keeps its values and its credentials, which that chart stored in its revisions.
+stage_previous() {
+  local before pods
+  remove_namespace previous
+  use_namespace previous
+  helm install cairn /lab/old-chart --wait --set image.repository=registry.example/cairn,image.tag=previous,tls.extraNames='{db.example}' >/dev/null
+  page Connect 1
+  use_credentials
+  write_events
+  before=$(secrets cairn cairn-ca cairn-tls)
+  pods=$(pod_ids)
+  helm upgrade cairn deploy/chart --reuse-values >/dev/null
+  helm rollback cairn 1
+  expect "Secrets after a rollback to the previous chart" "$(secrets cairn cairn-ca cairn-tls)" "$before"
+  expect "pods after a change of the chart alone" "$(pod_ids)" "$pods"
+  page 'Secrets and certificates' 4
+  before=$(secrets cairn cairn-ca cairn-tls)
+  DRILL=/lab/old/cairn drill upgrade_chart
+  expect "Secrets after the upgrade" "$(secrets cairn cairn-ca cairn-tls)" "$before"
+  check_events
+  remove_namespace previous false
+}
+
+# A tool that only renders the chart cannot generate credentials, and never changes those that it is given.
+stage_gitops() {
+  local before
+  remove_namespace gitops
+  use_namespace gitops
+  refused 'would replace the credentials' helm template cairn deploy/chart
+  page GitOps 1 2
+  kubectl rollout status statefulset/cairn --timeout 10m
+  page Connect 1
+  use_credentials
+  write_events
+  before="$(secrets cairn cairn-tls) $(pod_ids)"
+  page GitOps 2
+  healthy 3
+  expect "Secrets and pods after a second rendering" "$(secrets cairn cairn-tls) $(pod_ids)" "$before"
+  check_events
+  remove_namespace gitops false
+}
 
 # One worker suffices, the printed instructions work, and neither an upgrade nor a reinstallation replaces a Secret.
 stage_single() {
@@ -99,6 +141,31 @@ upgrade_chart() {
   healthy 3
 }
 
+stage_degraded() { drill upgrade_degraded; }
+
+# A taint keeps cairn-0 pending. No upgrade may take a second pod down, and those that repair the cluster must be possible.
+upgrade_degraded() {
+  local name pods
+  name=$(worker_of cairn-0)
+  kubectl taint node "$name" repair=needed:NoSchedule
+  kubectl delete pod cairn-0
+  await "cairn-0 is pending" quietly kubectl wait pod/cairn-0 --for 'jsonpath={.status.phase}=Pending'
+  pods=$(pod_ids)
+  refused 'cairn-0 is not ready' upgrade --set podAnnotations.changed=yes
+  upgrade --set service.annotations.changed=yes
+  expect "pods after the upgrades" "$(pod_ids)" "$pods"
+  echo 'tolerations: [{key: repair, operator: Exists}]' >repair.yaml
+  page 'Upgrade while a pod is down'
+  kubectl taint node "$name" repair-
+  healthy 3
+  expect "pods with the new values" "$(kubectl get pods -o json | jq '[.items[].spec.tolerations[] | select(.key == "repair")] | length')" 3
+  upgrade --set image.tag=mistyped
+  await "cairn-2 has the wrong image" quietly kubectl wait pod/cairn-2 --for 'jsonpath={.spec.containers[0].image}=registry.example/cairn:mistyped'
+  upgrade --set image.tag=
+  await "cairn-2 is ready again" quietly kubectl wait pod/cairn-2 --for condition=Ready
+  healthy 3
+}
+
 stage_drain() { drill drain_workers; }
 
 drain_workers() {
@@ -127,6 +194,17 @@ start_staging() {
   check_copy staging https
 }
 
+# The later stages replace and add volumes, and check_claims then expects the new size.
+stage_grow() {
+  local pods
+  pods=$(pod_ids)
+  refused 'grow-the-volumes' upgrade --set storage.size=100Gi
+  page 'Grow the volumes'
+  page 'Grow the volumes'
+  healthy 3
+  expect "pods after growing the volumes" "$(pod_ids)" "$pods"
+}
+
 stage_scale() {
   local number
   for number in 4 5; do "$worker" start "$number"; done
@@ -138,6 +216,8 @@ stage_scale() {
 scale() {
   page Scale 1
   healthy 5
+  check_claims
+  refused 'still a member' upgrade --set replicas=3
   page Scale 2
   healthy 3
 }
@@ -148,7 +228,7 @@ stage_crash() { drill kill_leader; }
 kill_leader() {
   local leader name
   leader=$(status | jq -r .leader)
-  name=$(kubectl get pod "$leader" -o 'jsonpath={.spec.nodeName}')
+  name=$(worker_of "$leader")
   "$worker" kill "${name#worker-}"
   await "there is a new leader" status_is ".leader != \"\" and .leader != \"$leader\""
   write_events
@@ -158,13 +238,35 @@ kill_leader() {
   healthy 3
 }
 
-stage_rotate() { drill rotate; }
+# A node that has lost its Raft log rejoins, and deletes its old data without a shell, so that an erasure completes.
+stage_repair() {
+  local volume server
+  volume=/lab/volumes/$(volume_of cairn-1)
+  server=$(status | jq -e '.members[] | select(.id == "cairn-1").server')
+  rm -r "$volume/node/raft/wal"
+  kubectl delete pod cairn-1
+  await "cairn-1 has rejoined" status_is "all(.members[]; .server != $server)"
+  healthy 3
+  cairn append user-1 --type Registered --data '{"name":"Ada"}' --timeout 1m
+  timeout 5m cairn erase --stream user-1 --yes --wait --timeout 1m
+  expect "old data" "$(find "$volume" -name '*.diverged*')" ''
+}
 
-# A volume is replaced during a rotation of the secret, so the new node never has the old secret.
-rotate() {
-  local fingerprint kept certificate
-  fingerprint=$(status | jq -e .secret.in_use)
+stage_rotate() {
   page 'Secrets and certificates' 2
+  drill rotate
+  cp new-ca/ca.crt ca.crt
+  rm -r new-ca
+}
+
+# A volume is replaced during a rotation of the secret, so the new node never has the old secret. A rollback to a revision from
+# before all rotations then reverts none of them.
+rotate() {
+  local revision fingerprint kept certificate number
+  upgrade
+  revision=$(helm status cairn -o json | jq .version)
+  fingerprint=$(status | jq -e .secret.in_use)
+  page 'Secrets and certificates' 4
   page 'Lost a volume'
   healthy 3
   await "the new secret is in use" status_is ".secret | .in_use != $fingerprint and .next == null"
@@ -173,25 +275,34 @@ rotate() {
   page 'Secrets and certificates' 1
   expect "the secret and the CA after a renewal" "$(secrets cairn cairn-ca)" "$kept"
   await "the new certificate is served" serves_other_than "$certificate"
+  page 'Secrets and certificates' 3
+  for number in 0 1 2; do
+    await "cairn-$number uses the new CA" quietly curl -fsS --max-time 10 --cacert new-ca/ca.crt "https://cairn-$number.cairn-nodes.$NAMESPACE.svc:7070/healthz"
+  done
+  kept=$(secrets cairn cairn-ca cairn-tls)
+  helm rollback cairn "$revision" --wait
+  expect "Secrets after a rollback" "$(secrets cairn cairn-ca cairn-tls)" "$kept"
+  page 'Secrets and certificates' 5
 }
 
 served_certificate() { curl -fsS --max-time 30 --cacert ca.crt -o /dev/null -w '%{certs}' "$CAIRN_NODE/healthz" | grep -m 1 '^Serial Number'; }
 serves_other_than() { served_certificate | grep -vxF "$1"; }
 
-# The Prometheus Operator's resource types are stand-ins without a schema, so curl scrapes as the PodMonitor specifies.
+# The Prometheus Operator's resource types are stand-ins without a schema.
 stage_monitor() {
-  local endpoint token
   jq -n '("PodMonitor", "PrometheusRule") | (ascii_downcase + "s") as $plural | {
     apiVersion: "apiextensions.k8s.io/v1", kind: "CustomResourceDefinition", metadata: {name: "\($plural).monitoring.coreos.com"},
     spec: {group: "monitoring.coreos.com", scope: "Namespaced", names: {kind: ., $plural}, versions: [{name: "v1", served: true, storage: true,
       schema: {openAPIV3Schema: {type: "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}' | kubectl apply -f -
   await "the resource types exist" quietly kubectl get podmonitors,prometheusrules
   page Monitor 1
-  endpoint=$(kubectl get podmonitor cairn -o 'jsonpath={.spec.podMetricsEndpoints[0]}')
-  token=$(kubectl get secret "$(jq -r .authorization.credentials.name <<<"$endpoint")" -o 'jsonpath={.data.token}' | base64 -d)
-  curl -fsS --max-time 30 --cacert ca.crt -H "Authorization: Bearer $token" -o metrics \
-    "$(jq -r '"\(.scheme)://\(.tlsConfig.serverName):7070/metrics"' <<<"$endpoint")"
-  expect "memory limit in MiB" "$(awk '$1 == "go_gc_gomemlimit_bytes" { print int($2 / 1048576) }' metrics)" $((2048 * 9 / 10))
+  (
+    start_prometheus
+    await "Prometheus scrapes all nodes" query_is 'up == 1' 'map(.metric.instance) | sort == ["cairn-0", "cairn-1", "cairn-2"]'
+    await "the rules see a healthy cluster" query_is 'cairn:survivable_failures == 1 unless on () ALERTS{severity="critical"}' 'length == 1'
+    expect "memory limit in MiB" "$(query 'max(floor(go_gc_gomemlimit_bytes / 1048576))' | jq -r '.[].value[1]')" $((2048 * 9 / 10))
+    expect "years until the certificate expires" "$(query 'round(max(cairn_certificate_expiry_timestamp_seconds - time()) / 86400 / 365)' | jq -r '.[].value[1]')" 2
+  )
   page Monitor 2
   expect "nodes in the report" "$(busybox unzip -l report.zip | grep -c stacks.txt)" 3
   forward_port
@@ -201,29 +312,51 @@ stage_monitor() {
   expect "nodes in the forwarded report" "$(busybox unzip -l forwarded.zip | grep -c stacks.txt)" 1
 }
 
+# One volume is lost, and another still has the old cluster's data. All workers are alive.
 stage_quorum() {
   await_archive
-  kubectl delete pvc data-cairn-1 data-cairn-2 --wait=false
+  kubectl delete pvc data-cairn-1 --wait=false
+  rm -r "/lab/volumes/$(volume_of cairn-2)/node/raft/wal"
   kubectl delete pod cairn-1 cairn-2
   kubectl wait pod/cairn-0 --for condition=Ready=false --timeout 5m
   refused CAIRN_MAINTENANCE kubectl exec cairn-0 -- /cairn recover
-  NAMESPACE=staging refused 'the current namespace is production' page Restore 1
-  page 'Lost the quorum' 1
-  page 'Lost the quorum' 2
+  NAMESPACE=staging refused 'the current namespace is production' page Restore 2
+  SURVIVOR=cairn-0 page 'Lost the quorum' 1 2 3
   resume
 }
 
-# Everything but the bucket and the saved Secrets is lost. Clients keep their token and CA.
+# Two workers die with their disks. The survivor accepts appends before they are replaced.
+stage_workers() {
+  local pod name lost volumes
+  await_archive
+  lost=("$(worker_of cairn-0)" "$(worker_of cairn-1)")
+  for pod in cairn-{0..2}; do pin_volume "$pod"; done
+  for name in "${lost[@]}"; do "$worker" kill "${name#worker-}"; done
+  kubectl wait node "${lost[@]}" --for condition=Ready=Unknown --timeout 5m
+  refused 'these workers are not ready' page 'Lost the quorum' 1
+  for name in "${lost[@]}"; do WORKER=$name page 'Lost a worker'; done
+  page 'Lost the quorum' 1 2 3
+  cairn append order-2 --type OrderPlaced --timeout 1m
+  for name in "${lost[@]}"; do "$worker" start "${name#worker-}"; done
+  resume
+  volumes=$(volume_of cairn-0; volume_of cairn-1)
+  survivor=cairn-2 page 'Lost the quorum' 3
+  healthy 3
+  expect "volumes after repeating the last step" "$(volume_of cairn-0; volume_of cairn-1)" "$volumes"
+}
+
+# Everything but the bucket and the saved files is lost. Clients keep their token and CA.
 stage_restore() {
+  local size
+  size=$(kubectl get pvc data-cairn-0 -o 'jsonpath={.spec.resources.requests.storage}')
   await_archive
   page 'Back up' 1
   kubectl delete namespace production
   kubectl create namespace production
-  kubectl create -f secrets.yaml
-  block Install 1 | sed 's/ --wait//; /cluster status/d' | bash -euo pipefail
-  await "the empty nodes wait for a restore" quietly waits_for_restore
   page Restore 1
-  page Restore 2
+  await "the empty nodes wait for a restore" quietly waits_for_restore
+  page Restore 2 3
+  expect "size of a new volume" "$(kubectl get pvc data-cairn-0 -o 'jsonpath={.spec.resources.requests.storage}')" "$size"
   resume
 }
 
@@ -238,15 +371,14 @@ stage_backup() {
   )
   kill_restore
   cairn append ledger-1 --type AfterBackup --timeout 1m # check_events fails if the old volumes or the archive are used
-  page Restore 1
-  page Restore 3
+  page Restore 2 4
   resume
 }
 
 # A pod's restart kills a command that has unpacked a backup, and the node deletes those files.
 kill_restore() {
   local volume
-  volume=/lab/volumes/$(kubectl get pvc data-cairn-0 -o 'jsonpath={.spec.volumeName}')
+  volume=/lab/volumes/$(volume_of cairn-0)
   exec 3> >(quietly kubectl exec -i cairn-0 -- /cairn restore -)
   head -c 1024 backup.tar >&3
   await "the command has files" compgen -G "$volume/cairn-scratch-*/log"
@@ -269,7 +401,7 @@ resume() {
 
 run_stage() {
   case $1 in
-    manifest | single | install) "stage_$1" ;;
+    manifest | previous | gitops | single | install) "stage_$1" ;;
     *)
       [ -s /lab/home/production/ledger ] || fail "run the stage install first"
       use_namespace production
@@ -277,6 +409,7 @@ run_stage() {
       "stage_$1"
       healthy 3
       check_events
+      check_claims
       ;;
   esac
 }

@@ -35,3 +35,33 @@
 {{- $unit := toString . | regexFind "[a-zA-Z]+$" -}}
 {{- toString . | trimSuffix $unit | mulf (get $factors $unit | default 1) -}}
 {{- end }}
+
+{{/* A generated Secret. The resource policy protects it when the previous revision contains a Secret of the same name. */}}
+{{- define "cairn.secretHook" }}
+---
+apiVersion: v1
+kind: Secret
+type: {{ .type }}
+metadata:
+  name: {{ .name }}
+  namespace: {{ quote .root.Release.Namespace }}
+  labels: {app: {{ include "cairn.name" .root }}}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/resource-policy: keep
+    {{- with .issuedFor }}
+    cairn/issued-for: {{ quote . }}
+    {{- end }}
+data:
+  {{- range $key, $value := .data }}
+  {{ $key }}: {{ b64enc $value | quote }}
+  {{- end }}
+{{- end }}
+
+{{/* The whole days until the first certificate of a PEM file expires. Helm cannot parse one, so this finds its validity, which is two adjacent DER times. */}}
+{{- define "cairn.daysLeft" -}}
+{{- $der := regexFind "BEGIN CERTIFICATE-----[^-]+" . | trimPrefix "BEGIN CERTIFICATE-----" | nospace | b64dec -}}
+{{- $notAfter := regexFind `((\x17\x0d|\x18\x0f\d\d)\d{12}Z){2}` $der | regexFind `\d+Z$` -}}
+{{- $layout := ternary "060102150405Z07" "20060102150405Z07" (eq (len $notAfter) 13) -}}
+{{- div (sub (mustToDate $layout $notAfter).Unix now.Unix) 86400 -}}
+{{- end }}

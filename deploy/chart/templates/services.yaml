@@ -1,9 +1,14 @@
 {{- $name := include "cairn.name" . -}}
+{{- /* With --reuse-values, the values of an earlier chart may lack this key. */ -}}
+{{- $service := .Values.service | default dict -}}
 # The Service for clients, which routes to any ready node.
 apiVersion: v1
 kind: Service
-metadata: {name: {{ $name }}, namespace: {{ quote $.Release.Namespace }}, labels: {app: {{ $name }}}}
+metadata: {name: {{ $name }}, namespace: {{ quote $.Release.Namespace }}, labels: {app: {{ $name }}}{{ with $service.annotations }}, annotations: {{ toJson . }}{{ end }}}
 spec:
+  {{- with $service.type }}
+  type: {{ . }}
+  {{- end }}
   selector: {app: {{ $name }}}
   ports:
     - {name: http, port: 7070, targetPort: http{{ if .Values.tls.enabled }}, appProtocol: https{{ end }}}
