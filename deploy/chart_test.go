@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,34 +11,6 @@ import (
 
 	core "k8s.io/api/core/v1"
 )
-
-// template renders the chart as the release "orders" in the namespace "shop".
-func template(t *testing.T, flags ...string) (manifest []byte, messages string, err error) {
-	t.Helper()
-	return templateOf(t, "chart", flags...)
-}
-
-func templateOf(t *testing.T, chart string, flags ...string) (manifest []byte, messages string, err error) {
-	t.Helper()
-	if _, err := exec.LookPath("helm"); err != nil {
-		t.Skip("SKIPPED: no helm; scripts/chart.sh installs it and runs this test")
-	}
-	args := append([]string{"template", "orders", chart, "--namespace", "shop", "--kube-version", "1.34.0"}, flags...)
-	var stderr strings.Builder
-	helm := exec.CommandContext(t.Context(), "helm", args...)
-	helm.Stderr = &stderr
-	manifest, err = helm.Output()
-	return manifest, stderr.String(), err
-}
-
-func render(t *testing.T, flags ...string) manifests {
-	t.Helper()
-	manifest, messages, err := template(t, flags...)
-	if err != nil {
-		t.Fatalf("helm template: %v: %s", err, messages)
-	}
-	return decode(t, manifest)
-}
 
 func TestChart_SecureByDefault(t *testing.T) {
 	m := render(t, "--set", "tls.extraNames={192.0.2.1,2001:db8::1,db.example}")
@@ -91,7 +62,7 @@ func TestChart_Values(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range append(regexp.MustCompile(`my-\w+`).FindAllString(string(values), -1), "77Gi", "9Gi", "replicas: 5", "DoNotSchedule", "CairnNoLeader") {
+	for _, want := range append(regexp.MustCompile(`my-\w+`).FindAllString(string(values), -1), "77Gi", "9Gi", "replicas: 5", "DoNotSchedule", "LoadBalancer", "CairnNoLeader") {
 		if !strings.Contains(string(manifest), want) {
 			t.Errorf("the resources lack %s", want)
 		}
@@ -101,6 +72,10 @@ func TestChart_Values(t *testing.T) {
 func TestChart_SingleMachine(t *testing.T) {
 	if got := render(t, "--set", "singleMachine=true").set.Spec.Template.Spec.Affinity; got != nil {
 		t.Errorf("affinity = %v, want none", got)
+	}
+	got := render(t, "--set", "singleMachine=true", "--values", "testdata/values.yaml").set.Spec.Template.Spec.Affinity
+	if got == nil || got.NodeAffinity == nil || got.PodAntiAffinity != nil {
+		t.Errorf("affinity = %v, want only the node affinity", got)
 	}
 }
 
@@ -184,7 +159,7 @@ func TestChart_Aliases(t *testing.T) {
 	if err := os.WriteFile(parent+"/Chart.yaml", []byte(chart), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	manifest, messages, err := templateOf(t, parent)
+	manifest, messages, err := objects{}.template(t, parent)
 	if err != nil {
 		t.Fatalf("helm template: %v: %s", err, messages)
 	}

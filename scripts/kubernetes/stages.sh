@@ -248,7 +248,7 @@ stage_repair() {
   await "cairn-1 has rejoined" status_is "all(.members[]; .server != $server)"
   healthy 3
   cairn append user-1 --type Registered --data '{"name":"Ada"}' --timeout 1m
-  timeout 5m cairn erase --stream user-1 --yes --wait --timeout 1m
+  timeout 5m cairn erase --stream user-1 --reason test --yes --wait --timeout 1m
   expect "old data" "$(find "$volume" -name '*.diverged*')" ''
 }
 
