@@ -114,6 +114,11 @@ func checkParts(t *testing.T, m manifests) {
 	for what, probe := range map[string]*core.Probe{"start": node.StartupProbe, "life": node.LivenessProbe, "readiness": node.ReadinessProbe} {
 		port("the probe of its "+what, probe.HTTPGet.Port.StrVal, core.ProtocolTCP)
 	}
+	for _, probe := range []*core.Probe{node.StartupProbe, node.LivenessProbe} {
+		if got := probe.HTTPGet.Path; got != "/healthz" {
+			t.Errorf("a probe that restarts the node uses %s, want /healthz, which succeeds while the node catches up", got)
+		}
+	}
 	var volumes []string
 	for _, v := range pod.Spec.Volumes {
 		volumes = append(volumes, v.Name)

@@ -8,7 +8,7 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/checks.bash"
 require_isolation
 
-stages=(manifest previous gitops single install upgrade degraded drain staging grow scale crash repair monitor quorum workers restore backup rotate)
+stages=(manifest previous gitops single repair install upgrade degraded drain staging grow scale crash monitor quorum workers restore backup rotate)
 worker=/repo/scripts/kubernetes/worker.sh
 
 # The previous release's manifest is upgraded under that release's client, and is then adopted by Helm and secured.
@@ -108,6 +108,30 @@ stage_single() {
   kubectl delete secret cairn
   refused 'the Secret cairn is missing' helm upgrade cairn deploy/chart --reuse-values --set tls.existingSecret=own
   remove_namespace single false
+}
+
+# A node that has lost its Raft log rejoins, and deletes its old data without a shell, so that an erasure completes. The
+# cluster has no archive, for which an erasure may wait 15 minutes after a restart.
+stage_repair() {
+  local volume server
+  remove_namespace repair
+  use_namespace repair
+  page Install 2 >/dev/null
+  page Connect 1
+  use_credentials
+  healthy 3
+  write_events
+  volume=/lab/volumes/$(volume_of cairn-1)
+  server=$(status | jq -e '.members[] | select(.id == "cairn-1").server')
+  rm -r "$volume/node/raft/wal"
+  kubectl delete pod cairn-1
+  await "cairn-1 has rejoined" status_is "all(.members[]; .server != $server)"
+  healthy 3
+  cairn append user-1 --type Registered --data '{"name":"Ada"}' --timeout 1m
+  cairn erase --stream user-1 --reason test --yes --wait --timeout 5m >/dev/null
+  expect "old data" "$(find "$volume" -name '*.diverged*')" ''
+  check_events
+  remove_namespace repair false
 }
 
 stage_install() {
@@ -236,20 +260,6 @@ kill_leader() {
   await "the pod is recreated" quietly kubectl wait "pod/$leader" --for 'jsonpath={.status.phase}=Pending'
   "$worker" start "${name#worker-}"
   healthy 3
-}
-
-# A node that has lost its Raft log rejoins, and deletes its old data without a shell, so that an erasure completes.
-stage_repair() {
-  local volume server
-  volume=/lab/volumes/$(volume_of cairn-1)
-  server=$(status | jq -e '.members[] | select(.id == "cairn-1").server')
-  rm -r "$volume/node/raft/wal"
-  kubectl delete pod cairn-1
-  await "cairn-1 has rejoined" status_is "all(.members[]; .server != $server)"
-  healthy 3
-  cairn append user-1 --type Registered --data '{"name":"Ada"}' --timeout 1m
-  timeout 5m cairn erase --stream user-1 --reason test --yes --wait --timeout 1m
-  expect "old data" "$(find "$volume" -name '*.diverged*')" ''
 }
 
 stage_rotate() {
@@ -401,7 +411,7 @@ resume() {
 
 run_stage() {
   case $1 in
-    manifest | previous | gitops | single | install) "stage_$1" ;;
+    manifest | previous | gitops | single | repair | install) "stage_$1" ;;
     *)
       [ -s /lab/home/production/ledger ] || fail "run the stage install first"
       use_namespace production

@@ -10,7 +10,7 @@ A hook replaces any Secret of its name, so each is rendered only if it is missin
 {{- /* Even an empty list has fields, so the result is empty only if Helm renders the chart without a connection. */}}
 {{- if and (or $generatesSecret $generatesTLS) (not (lookup "v1" "Secret" $namespace "")) }}
   {{- if .Release.IsInstall }}
-    {{- fail (printf "Helm cannot read the cluster's Secrets, so each rendering would replace the credentials. Set clusterSecret.existingSecret and tls.existingSecret; if the chart has generated them before, they are %s and %s-tls. See docs/kubernetes.md#gitops. To preview an installation, use --dry-run=server" $name $name) }}
+    {{- fail (printf "Helm cannot read the cluster's Secrets, so each rendering would replace the credentials. Set clusterSecret.existingSecret and tls.existingSecret; if the chart has generated them before, name %s and %s-tls, and protect them from pruning. See docs/kubernetes.md#gitops. To preview an installation, use --dry-run=server" $name $name) }}
   {{- end }}
   {{- /* This is the preview of an upgrade, which keeps the Secrets. */}}
   {{- $generatesSecret = false }}
