@@ -8,7 +8,7 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/checks.bash"
 require_isolation
 
-stages=(manifest previous gitops single repair install upgrade degraded drain staging grow scale crash monitor quorum workers restore backup rotate)
+stages=(manifest previous gitops single repair install upgrade degraded drain grow staging scale crash monitor quorum workers restore backup rotate)
 worker=/repo/scripts/kubernetes/worker.sh
 
 # The previous release's manifest is upgraded under that release's client, and is then adopted by Helm and secured.
@@ -218,7 +218,8 @@ start_staging() {
   check_copy staging https
 }
 
-# The later stages replace and add volumes, and check_claims then expects the new size.
+# The later stages replace and add volumes, and check_claims then expects the new size. Run this before "staging", whose
+# "kubectl rollout restart" changes the pod template, so that a recreated StatefulSet restarts the pods.
 stage_grow() {
   local pods
   pods=$(pod_ids)
