@@ -100,6 +100,22 @@ func TestChart_SecretsAreCreatedOnce(t *testing.T) {
 	}
 }
 
+func TestChart_UpgradeKeepsRecreatedSecret(t *testing.T) {
+	cluster := installed(t)
+	earlier := cluster["statefulsets/orders-cairn"].(apps.StatefulSet)
+	earlier.Annotations = nil
+	cluster["statefulsets/orders-cairn"] = earlier
+	cluster = cluster.withPods("rrr", apps.RollingUpdateStatefulSetStrategyType)
+	cluster.render(t, "--is-upgrade")
+
+	recreated := cluster["secrets/orders-cairn-ca"].(core.Secret)
+	recreated.Annotations = nil
+	cluster["secrets/orders-cairn-ca"] = recreated
+	if _, messages, err := cluster.template(t, "chart", "--is-upgrade"); err == nil || !strings.Contains(messages, "annotate secret orders-cairn-ca") {
+		t.Errorf("got %v and %q, want a refusal that names the Secret", err, messages)
+	}
+}
+
 func TestChart_MissingOrForeignSecrets(t *testing.T) {
 	original := installed(t)
 	foreign := core.Secret{TypeMeta: meta.TypeMeta{APIVersion: "v1", Kind: "Secret"}, Data: map[string][]byte{"password": []byte("theirs")}}

@@ -11,7 +11,7 @@
 #   CAIRN_BIN     directory with the programs to test (default bin)
 #   RELEASE       commit of the previous release
 #   RELEASE_BIN   directory with that release's programs (default: built from the commit)
-#   MINUTES       time after which the cluster removes itself (default 60)
+#   MINUTES       time after which the cluster removes itself (default 90)
 #
 # It needs root, Debian 12 on amd64, cgroup v1, openssl and micromamba. The cluster has its own namespaces and no route out, and
 # it cannot write the host's sysctls. Nothing is installed on the host.
@@ -79,7 +79,7 @@ supervise() {
   (
     join_cgroups "$state/cgroups"
     echo "$BASHPID" >"$state/pid"
-    exec unshare "${namespaces[@]}" "$repo/scripts/kubernetes/isolate.sh" "$repo" $((${MINUTES:-60} * 60))
+    exec unshare "${namespaces[@]}" "$repo/scripts/kubernetes/isolate.sh" "$repo" $((${MINUTES:-90} * 60))
   )
 }
 

@@ -17,6 +17,18 @@ A hook replaces any Secret of its name, so each is rendered only if it is missin
   {{- $generatesTLS = false }}
 {{- end }}
 
+{{- /* The revisions of earlier charts contain the Secrets, so Helm deletes those that lack its annotation, such as recreated ones. */}}
+{{- with $set := lookup "apps/v1" "StatefulSet" $namespace $name }}
+  {{- if and $.Release.IsUpgrade (not (dig "metadata" "annotations" "cairn/pod-template" "" $set)) }}
+    {{- range $secret, $isGenerated := dict $name $generatesSecret (printf "%s-ca" $name) $generatesTLS (printf "%s-tls" $name) $generatesTLS }}
+      {{- $stored := and $isGenerated (lookup "v1" "Secret" $namespace $secret) }}
+      {{- if and $stored (ne (dig "metadata" "annotations" "helm.sh/resource-policy" "" $stored) "keep") }}
+        {{- fail (printf "this upgrade would delete the Secret %s: run 'kubectl annotate secret %s helm.sh/resource-policy=keep --namespace %s', and upgrade again" $secret $secret $namespace) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
 {{- if $generatesSecret }}
   {{- $stored := lookup "v1" "Secret" $namespace $name }}
   {{- if $stored }}
