@@ -55,7 +55,9 @@ that will resume immediately, with their latest steps. --dry-run only lists them
 			notes = a.Stdout
 		}
 		held, err := listRepeating(cmd.Context(), c, notes, a.NewTable(namedProcessTitles()...))
-		if err == nil && !held {
+		if held {
+			fmt.Fprintln(notes, "to prevent this for a workflow, run 'cairn workflow end' before 'cairn resume'")
+		} else if err == nil {
 			fmt.Fprintln(notes, "no workflow waits for 'cairn resume'")
 		}
 		return err
@@ -94,7 +96,6 @@ func listRepeating(ctx context.Context, c *client.Client, notes io.Writer, t *cl
   steps keep their idempotency keys, so receivers that check keys can deduplicate them
   steps that must not run twice (DoOnce) also run again, without confirmation
   workflows that are waiting, or have no step yet, do the same when their events arrive
-to prevent this for a workflow, run 'cairn workflow end' before 'cairn resume'
 `)
 	}
 	return held, err
