@@ -27,7 +27,7 @@ var (
 	wantedVoters = prometheus.NewDesc("cairn_wanted_voters",
 		"Target number of voters. Reported only by the leader.", nil, nil)
 	clusterProblems = prometheus.NewDesc("cairn_cluster_problems",
-		"Number of problems that this node reports in the cluster status.", []string{"kind"}, nil)
+		"Number of problems that this node reports in the cluster status, except for non-voters that are behind.", []string{"kind"}, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -47,7 +47,7 @@ func (c memberCollector) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	problems := map[string]float64{}
-	for _, p := range c.health.Diagnosis().Problems() {
+	for _, p := range c.health.Diagnosis().Alerts() {
 		problems[p.Kind]++
 	}
 	for _, kind := range health.Kinds {

@@ -1,18 +1,23 @@
 package health
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file has the only definition of "behind". Readiness, subscriptions, reads that wait for a position, leadership transfers
 // and promotions all use it.
 //
 // A server is behind once it lacks an entry that a voter had applied faultTicks ago. It stays behind until it has caught up,
-// which means that it has the entries that the voters had applied one tick ago.
+// which means that it has the entries that the voters had applied one tick ago, or until it has lacked no such older entry
+// for steadyTicks.
 //
 //   - The measure is time, because a number of entries says little: a busy follower that keeps up may lack hundreds of small
 //     ones, and one that lacks ten large ones may need a minute.
 //   - Servers are compared with each other and not with the commit index, so no load can make the most advanced voter behind.
 //   - A stall that the heartbeat timeout tolerates is shorter than faultTicks.
-//   - The gap between the two thresholds keeps a server with a steady lag in one state.
+//   - The gap between the two thresholds keeps a server whose lag fluctuates in one state. A steady lag within the gap does
+//     not make a server behind, so it does not keep one behind either.
 //   - Each report carries its sender's thresholds. A server that returns from a partition, a pause or a restart therefore
 //     knows with the first report that it is behind.
 
@@ -22,6 +27,8 @@ const (
 	entrySyncs = 4
 	// maxDiskTicks limits the extra ticks that a server gets for these syncs if all disks are slow.
 	maxDiskTicks = 60
+	// steadyTicks is how long a server must stay at or above BehindIndex to stop being behind without catching up.
+	steadyTicks = 2 * faultTicks
 	// catchUpChecks is how often per tick a node that is behind checks whether it has caught up.
 	catchUpChecks = 10
 )
@@ -37,12 +44,14 @@ type progress struct {
 	highest []uint64 // the highest applied index known at each recent tick, newest last
 	applied uint64   // this node's applied index at the last tick
 	idle    int      // consecutive ticks in which this node applied nothing
+	steady  int      // ticks since a diagnosis last found this node below BehindIndex
 }
 
 // record adds a tick.
 func (p *progress) record(applied uint64, e *Evidence) {
 	p.idle = streak(p.idle, applied == p.applied)
 	p.applied = applied
+	p.steady++
 	p.highest = append(p.highest, max(applied, e.highest(func(r report) uint64 { return r.Applied })))
 	p.highest = p.highest[max(0, len(p.highest)-(faultTicks+maxDiskTicks+1)):]
 }
@@ -77,20 +86,29 @@ func (e *Evidence) CaughtUpIndex() uint64 {
 	return e.highest(func(r report) uint64 { return max(r.CaughtUpIndex, r.BehindIndex) })
 }
 
-// isBehind applies the definition to a server's applied index. was is the previous result.
-func (e *Evidence) isBehind(applied uint64, was bool) bool {
-	if was {
-		return applied < e.CaughtUpIndex()
-	}
-	return applied < e.highest(func(r report) uint64 { return r.BehindIndex })
+// behindIndex returns the Raft index below which a server is behind.
+func (e *Evidence) behindIndex() uint64 {
+	return e.highest(func(r report) uint64 { return r.BehindIndex })
 }
 
-// Behind reports whether a recent report of a server shows that it is behind.
+// judge applies the definition to this node's applied index, and reports whether it is behind. was is the previous result.
+func (p *progress) judge(applied uint64, e *Evidence, was bool) bool {
+	if applied < e.behindIndex() {
+		p.steady = 0
+		return true
+	}
+	return was && applied < e.CaughtUpIndex() && p.steady <= steadyTicks // the first of these ticks is the one that ended the lag
+}
+
+// Behind reports whether the latest report of a server showed that it is behind. The result outlasts the report until the link
+// is down, because the transfer that makes a server catch up can delay its reports.
 func (e *Evidence) Behind(id string) bool {
 	r, fresh := e.reports[id]
-	isOldRelease := fresh && r.Behind == nil
-	if isOldRelease {
-		return e.isBehind(r.Applied, false /* was */)
+	if !fresh {
+		return slices.Contains(e.lastBehind, id)
+	}
+	if isOldRelease := r.Behind == nil; isOldRelease {
+		return r.Applied < e.behindIndex()
 	}
 	return r.isBehind()
 }

@@ -82,6 +82,7 @@ type Evidence struct {
 	servers    []string // sorted
 	voters     []string
 	repairing  []string             // servers that respond only that they wait for a repair
+	lastBehind []string             // servers that were behind when their report expired, and whose link is not down
 	silent     int                  // number of voters that neither respond to this node nor refuse its connections
 	reports    map[string]report    // recent reports, including this node's; nodes of release 0.5 send none
 	conditions map[string]condition // by server ID

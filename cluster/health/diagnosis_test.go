@@ -154,3 +154,19 @@ func TestEvidence_Sound(t *testing.T) {
 		}
 	}
 }
+
+func TestAlerts_OmitNonVoterThatIsBehind(t *testing.T) {
+	e := evidence("a", "abcd", "")
+	e.voters = []string{"a", "b", "c"}
+	for _, id := range []string{"c", "d"} {
+		r := e.reports[id]
+		r.Behind = new(true)
+		e.reports[id] = r
+	}
+	if got, want := summary(e.Problems()), "behind:c behind:d"; got != want {
+		t.Errorf("problems = %q, want %q", got, want)
+	}
+	if got, want := summary(e.Alerts()), "behind:c"; got != want {
+		t.Errorf("alerts = %q, want %q", got, want)
+	}
+}

@@ -204,7 +204,9 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e, late := m.collectLocked(state, last)
-	e.conclude(&last.Evidence, &late, moment{m.ticks, time.Now(), m.cfg.Interval})
+	// Late reports count, because the transfer that makes a node catch up can delay them.
+	behind := m.progress.judge(state.Applied, &late, last.Behind(e.self))
+	e.conclude(&last.Evidence, &late, behind, moment{m.ticks, time.Now(), m.cfg.Interval})
 
 	d := &Diagnosis{Evidence: e, Impairment: e.impairment()}
 	if e.Behind(e.self) {
@@ -221,7 +223,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 }
 
 // conclude advances the condition of every server, and adds this node's own to its report.
-func (e *Evidence) conclude(last, late *Evidence, now moment) {
+func (e *Evidence) conclude(last, late *Evidence, behind bool, now moment) {
 	e.conditions = map[string]condition{}
 	for _, id := range append(without(e.servers, e.self), e.self) { // a joining node is not listed yet
 		o := e.observe(id, late)
@@ -234,9 +236,8 @@ func (e *Evidence) conclude(last, late *Evidence, now moment) {
 	own.SlowDisk = c.disk != ""
 	own.Lags = c.lag != ""
 	own.SlowLeader = c.slowLeader > 0
-	// Late reports count, because the transfer that makes a node catch up can delay them.
-	own.Behind = new(late.isBehind(own.Applied, last.Behind(e.self)))
-	own.Stalled = own.isBehind() && own.Idle
+	own.Behind = &behind
+	own.Stalled = behind && own.Idle
 	e.reports[e.self] = own
 }
 
@@ -291,6 +292,8 @@ func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence)
 		}
 		if p.report.Server != "" && p.sinceReport <= freshTicks {
 			e.reports[id] = p.report
+		} else if p.link() != linkDown && last.Behind(id) {
+			e.lastBehind = append(e.lastBehind, id)
 		}
 	}
 

@@ -19,7 +19,13 @@ type Problem struct {
 var Kinds = []string{"unreachable", "link", "large-packets", "new-connections", "gossip", "slow-disk", "slow-node", "disk-error", "stalled", "behind", "no-leader", "leader-critical"}
 
 // Problems returns the faults that the evidence shows, causes before consequences.
-func (e *Evidence) Problems() []Problem {
+func (e *Evidence) Problems() []Problem { return e.problems(e.servers) }
+
+// Alerts is like Problems, but omits that a non-voter is behind, which is routine after it has joined.
+func (e *Evidence) Alerts() []Problem { return e.problems(e.voters) }
+
+// problems returns the faults, but reports the kind "behind" only for the servers in mustKeepUp.
+func (e *Evidence) problems(mustKeepUp []string) []Problem {
 	problems := slices.Concat(
 		e.linkProblems(linkDown, "link", "calls %s fail: check that the nodes run, and the network to their Raft ports"),
 		e.linkProblems(linkSmallOnly, "large-packets", "large packets %s are lost: check the MTU"),
@@ -42,6 +48,7 @@ func (e *Evidence) Problems() []Problem {
 			add("stalled", id, "is behind other nodes and applies no entries: unless it is downloading a snapshot, read its log output")
 		case e.slow(id):
 			add("slow-node", id, e.conditions[id].lag)
+		case !slices.Contains(mustKeepUp, id):
 		case e.Behind(id) && e.mayConnect(id, leader) && !r.Full:
 			add("behind", id, "is behind other nodes, and is not ready until it has caught up: if its lag does not shrink, check its network and its load")
 		}

@@ -8,7 +8,7 @@ type Quorum struct{ e Evidence }
 
 // Quorum applies the evidence to the given voters, which may be more recent than its own.
 func (e *Evidence) Quorum(voters []string) *Quorum {
-	return &Quorum{Evidence{self: e.self, voters: voters, reports: e.reports, conditions: e.conditions}}
+	return &Quorum{Evidence{self: e.self, voters: voters, lastBehind: e.lastBehind, reports: e.reports, conditions: e.conditions}}
 }
 
 // Among reports whether the voters in alive include a healthy and connected quorum.
