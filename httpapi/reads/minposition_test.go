@@ -48,17 +48,19 @@ func TestRead_WaitsForPosition(t *testing.T) {
 		body        string
 		takes       time.Duration
 	}{
-		{"behind", "min_position=10", nil, behind, catchUp, 503, "is behind other nodes: it is at position 5", brief},
-		{"behind since its start", "min_position=10", nil, starting, catchUp, 503, "is behind other nodes", brief},
+		{"behind", "min_position=10", nil, behind, catchUp, 200, `"head":10`, later},
+		{"behind since its start", "min_position=10", []string{session}, starting, catchUp, 503, "is behind other nodes", brief},
 		{"behind, but far enough", "min_position=5", []string{session}, behind, catchUp, 200, `"head":5`, 0},
 		{"behind, with a timeout", "min_position=10&timeout=1m", nil, behind, catchUp, 200, `"head":10`, later},
 		{"behind, until the timeout", "min_position=10&timeout=2s", nil, behind, catchUp, 503, "within 2s: it is behind other nodes", 2 * time.Second},
-		{"behind, in a session", "min_position=10&timeout=1m", []string{session}, behind, catchUp, 503, "is behind other nodes", brief},
+		{"behind, in a session", "min_position=10&timeout=1m", []string{session}, behind, catchUp, 503, "is behind other nodes: it is at position 5", brief},
 		{"slow", "min_position=10", nil, slow, catchUp, 200, `"head":10`, later},
 		{"slow, in a session", "min_position=10", []string{session}, slow, catchUp, 503, "is slow", brief + time.Second},
 		{"about to be written", "min_position=11", nil, healthy, write, 200, `"head":11`, later},
 		{"never written", "min_position=12", nil, healthy, write, 503, "min_position 12 does not exist yet", 5 * time.Second},
 		{"lost, in a session", "min_position=11", []string{session}, healthy, write, 409, `"last_position":10`, brief},
+		{"lost, with a short timeout", "min_position=11&timeout=400ms", []string{session}, healthy, write, 409, `"last_position":10`, 200 * time.Millisecond},
+		{"never written, with a short timeout", "min_position=11&timeout=400ms", nil, healthy, write, 503, "does not exist yet", 400 * time.Millisecond},
 		{"unconfirmed, in a session", "min_position=11", []string{session}, leaderless, write, 503, "cannot reach the leader", brief},
 	} {
 		t.Run(c.name, func(t *testing.T) {

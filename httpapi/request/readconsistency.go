@@ -38,7 +38,6 @@ type ReadOptions struct {
 	// RoundBegun means that the caller has started the read barrier, and waits for it before it responds.
 	RoundBegun bool
 
-	yields  bool   // the request has no timeout of its own, or is a session read, so it does not wait on a node that is behind
 	session bool   // the client has seen Min and At in earlier responses, so it does not wait for them to be written
 	shared  bool   // the read arrived on a shared connection, which cannot carry HeaderSession
 	times   *times // the request's phase timings; nil if they are not recorded
@@ -53,7 +52,6 @@ func (p *Params) ReadOptions() ReadOptions {
 		Schemas: p.Schemas(),
 		Preview: int(p.Number("preview", 0, 1, maxPreview)),
 		Timeout: p.Duration("timeout", DefaultTimeout, MaxTimeout),
-		yields:  p.session || !p.Has("timeout"),
 		session: p.session,
 		shared:  p.shared,
 		times:   p.times,
@@ -142,22 +140,23 @@ func (n *Node) confirm(ctx context.Context, q ReadOptions) error {
 	return n.awaitPosition(ctx, q)
 }
 
-// awaitPosition waits until q.Min and q.At are applied. Only a session read fails because they do not exist, since any other
-// client may be waiting for an event that is about to be written.
+// awaitPosition waits until q.Min and q.At are applied. Only a session read fails before its timeout, since any other client may
+// have no other node to use, or may be waiting for an event that is about to be written.
 func (n *Node) awaitPosition(ctx context.Context, q ReadOptions) error {
 	position := max(q.At.N, q.Min.N)
 	if position <= n.Applied() {
 		return nil
 	}
 	defer q.times.note(asked, time.Now())
+	wait := min(positionWait, q.Timeout/2) // a short timeout must leave time to look for the reason
 	for {
-		briefly, cancel := context.WithTimeout(ctx, positionWait)
+		briefly, cancel := context.WithTimeout(ctx, wait)
 		err := n.Reads.WaitPosition(briefly, position)
 		cancel()
 		switch {
 		case ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded):
 			return err
-		case q.yields && n.Cluster.BehindFor() > 0:
+		case q.session && n.Cluster.BehindFor() > 0:
 			return n.lacksPosition(position, "is behind other nodes")
 		case q.shared && q.Local:
 			return errRepeatAlone

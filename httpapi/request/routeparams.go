@@ -5,9 +5,9 @@ var (
 	ParamConsistency = Param{"consistency", "string enum=linearizable|local default=linearizable", "A `linearizable` read reflects every write acknowledged before the request. A `local` read returns this node's possibly " +
 		"stale state, and works without a leader."}
 	ParamMinPosition = Param{"min_position", "Place", "Wait until this node has applied this position, which gives read-your-writes on any node. Any position may be followed by " +
-		"`@` and its log ID, which overrides the Cairn-Log header. Unless `timeout` is set, a node that is behind waits only briefly, and returns " +
-		"503 `timeout`. With the header `Cairn-Session: true`, which declares that the client has seen the position, any node waits only briefly, " +
-		"and a position beyond the end of the log returns 409 `beyond-end`."}
+		"`@` and its log ID, which overrides the Cairn-Log header. With the header `Cairn-Session: true`, which declares that the client has " +
+		"seen the position, the node waits only briefly. It then returns 409 `beyond-end` if the position is beyond the end of the log, " +
+		"and otherwise 503 `timeout`."}
 	ParamTimeout    = Param{"timeout", "string example=500ms default=5s", "How long to wait before failing with 503 `timeout`. At most 60s."}
 	ParamAtPosition = Param{"at_position", "Place", "Read as of this position. Its log ID is the default for the other positions and versions in the request. A position beyond " +
 		"the end of the log returns 409 `beyond-end`; with `consistency=local` the read waits for it instead."}
