@@ -323,6 +323,12 @@ func TestStepDown_Reasons(t *testing.T) {
 			}
 		}, "INFO", "it transferred leadership", 0},
 		"partition": {func(_ *testing.T, c *memCluster, l int) { c.hub.setCut(nodeID(l), true) }, "WARN", "it lost its quorum: no response from node-", 1},
+		"stall below its own timeout": {func(t *testing.T, c *memCluster, l int) {
+			c.nodes[l].stalls.expect(time.Now().Add(-DefaultHeartbeatTimeout), time.Minute)
+			n := c.nodes[(l+1)%3]
+			n.forgetLeader(t.Context(), n.leadership.load(), n.raft.LastContact())
+			n.voteTransport.StartElection(t.Context(), n.raft, raft.ServerID(n.cfg.NodeID), n.raft.CurrentTerm())
+		}, "WARN", "its process did not run", 1},
 		"later term": {func(t *testing.T, c *memCluster, l int) {
 			n := c.nodes[(l+1)%3]
 			n.forgetLeader(t.Context(), n.leadership.load(), n.raft.LastContact())
@@ -334,6 +340,9 @@ func TestStepDown_Reasons(t *testing.T) {
 				var output lockedBuffer
 				c := newMemCluster(t, 3, func(_ int, cfg *Config) {
 					cfg.HeartbeatTimeout = DefaultHeartbeatTimeout
+					if name == "stall below its own timeout" {
+						cfg.HeartbeatTimeout *= 5
+					}
 					cfg.Logger = slog.New(slog.NewTextHandler(&output, nil))
 				})
 				defer c.closeAll()

@@ -78,7 +78,9 @@ func (n *Node) diagnosed(before, now *health.Diagnosis) {
 	n.logBehind(before.BehindFor() > 0, now.BehindFor() > 0, hint)
 	v := n.leadership.load()
 	if leader := string(v.leader); slices.Contains(now.Unfit, leader) && !slices.Contains(before.Unfit, leader) {
-		n.logger.Warn("replacing the leader: it is slow, or it lacks working links to a quorum", "leader", leader, "hint", hint)
+		if now.Leader() == leader { // otherwise it has already stepped down, perhaps because this node did not run
+			n.logger.Warn("replacing the leader: it is slow, or it lacks working links to a quorum", "leader", leader, "hint", hint)
+		}
 		if v.forward != nil {
 			n.running.Go(func() { n.forgetFailedLeader(n.ending, v) })
 		}

@@ -104,6 +104,7 @@ func (n *Node) logStepDown() {
 	stall := n.stalls.longest(n.cfg.raftTimeout())
 	silent, lacksQuorum := n.silentVoters(n.cfg.HeartbeatTimeout)
 
+	stalled := fmt.Sprintf("its process did not run for at least %s", stall.Round(10*time.Millisecond))
 	var reason string
 	switch {
 	case n.transferring.Load():
@@ -113,13 +114,19 @@ func (n *Node) logStepDown() {
 		n.logger.Info("no longer leading", "term", term, "reason", "it is shutting down")
 		return
 	case stall >= n.cfg.HeartbeatTimeout/2:
-		reason = fmt.Sprintf("its process did not run for at least %s", stall.Round(10*time.Millisecond))
+		reason = stalled
 	case n.health.Unfit(n.cfg.NodeID):
 		reason = "it is slow, or it lacks working links to a quorum"
 	case lacksQuorum:
 		reason = fmt.Sprintf("it lost its quorum: no response from %s for %s", strings.Join(silent, ", "), n.cfg.HeartbeatTimeout)
+	case stall >= n.cfg.baseTimeout()/2: // the other voters may have a shorter timeout
+		reason = stalled
 	default:
 		reason = "another voter started an election, and may have logged why"
 	}
-	n.logger.Warn("no longer leading", "term", term, "reason", reason)
+	n.logger.Warn("no longer leading", "term", endedTerm(term), "reason", reason)
 }
+
+// endedTerm is logged as a number. Unlike a plain one, it makes each line distinct, so that the server's log does not suppress a
+// step-down as the repetition of an earlier one.
+type endedTerm uint64

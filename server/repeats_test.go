@@ -46,6 +46,10 @@ func TestRepeats(t *testing.T) {
 		away("a", 60)
 		away("a", 61)
 		lines(`level=WARN msg="server away" id=a error="port 60" for=60ns repeated=58`)
+		type term uint64 // a number of its own type is a subject, as in the cluster's "no longer leading"
+		logger.Warn("stepped down", "term", term(2))
+		logger.Warn("stepped down", "term", term(3))
+		lines(`level=WARN msg="stepped down" term=2`, `level=WARN msg="stepped down" term=3`)
 		for range 2 {
 			logger.Info("leading")
 		}
