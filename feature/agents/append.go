@@ -29,12 +29,10 @@ type newEvent struct {
 }
 
 type appendArguments struct {
-	As       string      `json:"as"`
-	Events   []newEvent  `json:"events"`
-	LookedAt marker      `json:"looked_at"`
-	Streams  []string    `json:"streams"`
-	Tags     []string    `json:"tags"`
-	Because  logPosition `json:"because"`
+	readArguments
+	As      string      `json:"as"`
+	Events  []newEvent  `json:"events"`
+	Because logPosition `json:"because"`
 }
 
 // appendEvents implements the append_events tool, with optimistic concurrency control. The agent passes looked_at, the
@@ -59,23 +57,25 @@ func (b *toolset) appendEvents(ctx context.Context, args appendArguments) (*answ
 		return nil, err
 	}
 
-	read, err := b.readOf(ctx, events, tenant, &args)
+	read, err := b.readOf(ctx, events, tenant, &args.readArguments)
 	if err != nil {
 		return nil, err
 	}
-	record, err := read.record()
-	if err != nil {
+	if err := read.record(events); err != nil {
 		return nil, err
-	}
-	for i := range events {
-		events[i].Meta = record
 	}
 
 	result, err := b.append(ctx, args.As, event.Append{Events: events, Conditions: read.conditions()})
-	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed && !client.IsUnknown(err) {
+	if isConflict(err) {
 		return b.answerConflict(ctx, read)
 	}
 	return answerAppend(&result, events, read.at.afterAppend(read.digests(), result.First, result.Last), err)
+}
+
+// isConflict reports whether an append has certainly failed because of its conditions.
+func isConflict(err error) bool {
+	p, ok := errors.AsType[*client.Problem](err)
+	return ok && p.Code == client.CodeConditionFailed && !client.IsUnknown(err)
 }
 
 // newEvents validates the drafts and converts them to events with fresh IDs. If the IDs were derived from the

@@ -34,7 +34,7 @@ type findArguments struct {
 	Types    []string    `json:"types"`
 	Tags     []string    `json:"tags"`
 	Case     string      `json:"correlation_id"`
-	After    logPosition `json:"after"`
+	After    marker      `json:"after"`
 	Before   logPosition `json:"before"`
 	Wait     int         `json:"wait"`
 	Position uint64      `json:"position"`
@@ -101,7 +101,7 @@ func (b *toolset) findEvents(ctx context.Context, args findArguments) (*answer, 
 		out.printf("No match back to position %d. Older events were not searched: call find_events again with before=%[1]d.", latest.oldest)
 	}
 	if len(latest.lines) == 0 && wait > 0 && !args.Before.given {
-		return b.next(ctx, out, &selected, latest.looked, wait)
+		return b.next(ctx, out, &selected, readAt(latest.looked), wait)
 	}
 	if out.newest(&latest) == 0 && !isPartial {
 		if selected.filter.Stream != "" {
@@ -270,8 +270,8 @@ func listed(e *event.Event) string {
 	return head(e) + data
 }
 
-// next adds the matching events after a position to out. If there are none, it blocks for up to wait.
-func (b *toolset) next(ctx context.Context, out *answer, w *selection, after logPosition, wait time.Duration) (*answer, error) {
+// next adds the matching events that the agent has not seen to out. If there are none, it blocks for up to wait.
+func (b *toolset) next(ctx context.Context, out *answer, w *selection, after marker, wait time.Duration) (*answer, error) {
 	if after.log == "" {
 		_, log, err := b.c.Position(ctx)
 		if err != nil {
@@ -280,13 +280,21 @@ func (b *toolset) next(ctx context.Context, out *answer, w *selection, after log
 		after.log = log
 	}
 
-	looked := after
+	if len(after.advanced) > 0 { // a restore may have replaced the events that the marker leaves out
+		_, err := b.page(ctx, w.filter, client.ReadOptions{AtPosition: after.position, Log: after.log, Descending: true, Limit: 1, Preview: maxListed})
+		if err != nil && !client.IsNotFound(err) {
+			return nil, err
+		}
+	}
+
+	looked := logPosition{position: after.readPosition, log: after.log}
 	lines := 0
 	scanned := 0
 	more := false
 	err := b.follow(ctx, w.filter, &looked, wait, func(e *event.Event) (chosen, goOn bool) {
 		scanned++
-		if !w.matches(e) && scanned <= maxScanned {
+		isSeen := e.Position <= after.position && e.Position <= after.seenThrough(streamDigest(e.Stream))
+		if (isSeen || !w.matches(e)) && scanned <= maxScanned {
 			return false, true
 		}
 		more = lines == maxLines || scanned > maxScanned || !out.quote(listed(e))
@@ -298,12 +306,12 @@ func (b *toolset) next(ctx context.Context, out *answer, w *selection, after log
 	}
 
 	if more {
-		out.printf("There may be more: call again with after=%s.", looked)
+		out.printf("There may be more: call again with after=%s.", after.afterRead(looked))
 	}
 	if out.b.Len() == 0 {
 		out.printf("No such event.")
 	}
-	out.looked(looked)
+	out.looked(after.afterRead(looked))
 	return out, nil
 }
 
@@ -357,4 +365,4 @@ func (b *toolset) follow(ctx context.Context, filter event.Filter, looked *logPo
 }
 
 // looked adds the log position of this read (looked_at) to the result. The agent passes it to its next append or read.
-func (a *answer) looked(at logPosition) { a.printf("looked_at: %s", at) }
+func (a *answer) looked(at fmt.Stringer) { a.printf("looked_at: %s", at) }

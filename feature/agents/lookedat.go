@@ -14,6 +14,13 @@ import (
 	"cairn/event"
 )
 
+// readArguments are the arguments of append_events and settle_work that describe a lastRead.
+type readArguments struct {
+	LookedAt marker   `json:"looked_at"`
+	Streams  []string `json:"streams"`
+	Tags     []string `json:"tags"`
+}
+
 // lastRead is the selection on which an agent bases an append, as of its looked_at.
 type lastRead struct {
 	at       marker
@@ -22,9 +29,9 @@ type lastRead struct {
 	hasBasis bool              // false if no stream was seen after position 0, and before cluster version 9
 }
 
-// readOf returns the read that the arguments of append_events describe. It looks for tags only in the streams of the tenant, if
+// readOf returns the read that the arguments of an append describe. It looks for tags only in the streams of the tenant, if
 // there is one.
-func (b *toolset) readOf(ctx context.Context, events []event.Event, tenant string, args *appendArguments) (*lastRead, error) {
+func (b *toolset) readOf(ctx context.Context, events []event.Event, tenant string, args *readArguments) (*lastRead, error) {
 	r := &lastRead{at: args.LookedAt, versions: map[string]uint64{}}
 	if r.at.log == "" {
 		var err error
@@ -118,8 +125,8 @@ func (r *lastRead) conditions() (all []event.Condition) {
 	return append(all, event.Condition{Kind: kind, Query: r.tagged, After: seen.position, Log: seen.log})
 }
 
-// record returns metadata with the selection, as event.MetaDecidedOn describes it.
-func (r *lastRead) record() ([]byte, error) {
+// record stores the selection in the metadata of events, as event.MetaDecidedOn describes it.
+func (r *lastRead) record(events []event.Event) error {
 	selection := map[string]any{"streams": r.streams()}
 	if !r.tagged.IsZero() {
 		query := map[string]any{"items": []map[string][]string{{"tags": r.tagged.Items[0].Tags}}}
@@ -128,7 +135,11 @@ func (r *lastRead) record() ([]byte, error) {
 		}
 		selection["query"] = query
 	}
-	return json.Marshal(map[string]any{event.MetaDecidedOn: selection}, json.Deterministic(true))
+	meta, err := json.Marshal(map[string]any{event.MetaDecidedOn: selection}, json.Deterministic(true))
+	for i := range events {
+		events[i].Meta = meta
+	}
+	return err
 }
 
 // isRewritten reports whether selected events, including new ones, have changed since the read in a way that a list of new

@@ -96,7 +96,49 @@ func TestAppend_AdvancesOnlyItsSources(t *testing.T) {
 	wantText(t, appended, "Appended at")
 	appended = claim("task-3", appended)
 	wantText(t, appended, "Appended at")
-	wantText(t, a.ask("find_events", arguments{"after": value(t, appended, "looked_at")}), "No such event")
+
+	missed := a.ask("find_events", arguments{"after": value(t, appended, "looked_at")})
+	if !strings.Contains(missed, "ClaimedByBob") || strings.Count(missed, "Claimed") != 1 {
+		t.Errorf("got %s\nwant only Bob's claim", missed)
+	}
+	wantText(t, a.ask("find_events", arguments{"after": value(t, missed, "looked_at")}), "No such event")
+}
+
+func TestFind_OmitsOwnEventOnLaterPage(t *testing.T) {
+	n := node(t)
+	a := overHTTP(t, n, "?append=task-*")
+	n.Add(event.Event{Stream: "task-1", Type: "Added"})
+	read := a.ask("find_events", nil)
+	for range maxLines + 1 {
+		n.Add(event.Event{Stream: "task-2", Type: "Noted"})
+	}
+	page := a.ask("append_events", arguments{"as": "ada", "looked_at": value(t, read, "looked_at"), "events": []arguments{{"stream": "task-1", "type": "Asked"}}})
+	for _, want := range []int{maxLines, 1} {
+		page = a.ask("find_events", arguments{"after": value(t, page, "looked_at")})
+		if strings.Count(page, "Noted") != want || strings.Contains(page, "Asked") {
+			t.Errorf("got %s\nwant %d notes and no question", page, want)
+		}
+	}
+}
+
+func TestSettle_ChecksAndRecordsRead(t *testing.T) {
+	n := board(t, nodeAt(t, func() int64 { return 1 << 60 }), "task-1")
+	a := overHTTP(t, n, "?append=refund-*")
+	work := a.ask("take_work", arguments{"as": "ada", "group": "agents"})
+	settle := func(read string) string {
+		t.Helper()
+		return a.ask("settle_work", arguments{
+			"as": "ada", "delivery": value(t, work, "delivery"), "result": "done", "looked_at": value(t, read, "looked_at"),
+			"streams": []string{"task-1"}, "events": []arguments{{"stream": "refund-1", "type": "Refunded"}},
+		})
+	}
+	last := n.Add(event.Event{Stream: "task-1", Type: "Withdrawn"})
+
+	conflict := settle(work)
+	wantText(t, conflict, "Nothing was appended", "Withdrawn", "still yours")
+	wantText(t, settle(conflict), "Appended at", "Settled.")
+	wantText(t, a.ask("read_state", arguments{"before_event": fmt.Sprint(last + 1)}), `"streams":["refund-1","task-1"]`, "Withdrawn")
+	wantText(t, settle(conflict), "settled already")
 }
 
 func TestMarker_IsBounded(t *testing.T) {

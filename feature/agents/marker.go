@@ -16,8 +16,8 @@ const maxOlderSources = 4
 //
 // A read returns one position, written as 12@LOG. The result of an append shows the agent only what happened in the sources of
 // that append, which are its streams and its tags. So it advances only those, and everything else stays at the position of the
-// read. That is written as 15@LOG/12/3fa9c1d2:15, with a digest of each source's name. Other tools use only the part before
-// the first slash.
+// read. That is written as 15@LOG/12/3fa9c1d2:15, with a digest of each source's name. Arguments that take one position use
+// only the part before the first slash.
 type marker struct {
 	logPosition                   // the newest of the positions
 	readPosition uint64           // applies to all sources that have not advanced
@@ -39,6 +39,9 @@ func digest(source string) string {
 	sum := sha256.Sum256([]byte(source))
 	return hex.EncodeToString(sum[:4])
 }
+
+// readAt returns the marker of a read at a position.
+func readAt(at logPosition) marker { return marker{logPosition: at, readPosition: at.position} }
 
 // seenThrough returns the position up to which the agent has seen a source.
 func (m marker) seenThrough(digest string) uint64 {
@@ -70,6 +73,18 @@ func (m marker) afterAppend(digests []string, first, last uint64) marker {
 	return m.advance(digests, last)
 }
 
+// afterRead returns the marker of an agent that has continued to read up to a position.
+func (m marker) afterRead(at logPosition) marker {
+	next := readAt(at)
+	for _, s := range m.advanced {
+		if s.position > at.position {
+			next.advanced = append(next.advanced, s)
+			next.position = max(next.position, s.position)
+		}
+	}
+	return next
+}
+
 func (m marker) String() string {
 	if len(m.advanced) == 0 && m.position == m.readPosition {
 		return m.logPosition.String()
@@ -96,7 +111,7 @@ func parseMarker(text string) (marker, error) {
 	if err != nil {
 		return marker{}, err
 	}
-	m := marker{logPosition: at, readPosition: at.position}
+	m := readAt(at)
 	text, _, _ = strings.Cut(strings.TrimSpace(text), ",")
 	parts := strings.Split(text, "/")[1:]
 	if len(parts) == 0 {

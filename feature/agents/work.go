@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -53,6 +54,8 @@ func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error
 		}
 	}
 	out.printf("delivery: %s", reference(d))
+	out.looked(logPosition{position: d.Event.Position, log: d.Log})
+	out.printf("If your events depend on this event's stream, pass looked_at to settle_work, and name the stream in streams.")
 	switch {
 	case b.leases != nil:
 		b.leases.extend(d)
@@ -126,6 +129,7 @@ func cutLast(s, sep string) (before, after string, found bool) {
 }
 
 type settleArguments struct {
+	readArguments
 	As       string     `json:"as"`
 	Delivery string     `json:"delivery"`
 	Result   string     `json:"result"`
@@ -140,6 +144,9 @@ func (b *toolset) settleWork(ctx context.Context, a settleArguments) (*answer, e
 	}
 	if len(a.Events) > 0 && a.Result != "done" {
 		return nil, argumentErrorf("events: allowed only with the result done")
+	}
+	if len(a.Events) > 0 && len(a.Streams)+len(a.Tags) > 0 && !a.LookedAt.given {
+		return nil, argumentErrorf("streams and tags require looked_at")
 	}
 	if err := b.checkGroup(ctx, d.Group); err != nil {
 		return nil, err
@@ -157,9 +164,7 @@ func (b *toolset) settleWork(ctx context.Context, a settleArguments) (*answer, e
 	case "park":
 		err = b.c.Settle(ctx, d, client.Park(a.Reason))
 	case "extend":
-		if !b.remote || b.c.ExtendFor(ctx, d, maxLease) != nil {
-			err = b.c.Extend(ctx, d)
-		}
+		err = b.renew(ctx, d)
 	default:
 		return nil, argumentErrorf("result: must be done, retry, park or extend")
 	}
@@ -182,25 +187,55 @@ func (b *toolset) settleWork(ctx context.Context, a settleArguments) (*answer, e
 	return out, nil
 }
 
+// renew extends the lease of d. A remote agent gets maxLease if possible, because nothing renews its lease in the background.
+func (b *toolset) renew(ctx context.Context, d *client.Delivery) error {
+	if b.remote && b.c.ExtendFor(ctx, d, maxLease) == nil {
+		return nil
+	}
+	return b.c.Extend(ctx, d)
+}
+
 // errRefused indicates that the append was rejected, and that the accompanying tool result explains why.
 var errRefused = errors.New("refused")
 
-// answerWork atomically appends events and acknowledges the delivery.
+// answerWork atomically appends events and acknowledges the delivery. With looked_at, it has the conditions of append_events.
 func (b *toolset) answerWork(ctx context.Context, d *client.Delivery, a *settleArguments) (*answer, error) {
 	var cause *event.Event
 	if e, err := b.c.Event(ctx, d.Event.Position); err == nil { // the worker may lack permission to read the event
 		cause = &e
 	}
-	events, _, err := b.newEvents(ctx, a.As, a.Events, cause)
+	events, tenant, err := b.newEvents(ctx, a.As, a.Events, cause)
 	if err != nil {
 		return nil, err
 	}
-	r, err := b.append(ctx, a.As, event.Append{Events: events, Settles: []event.Settlement{d.Settlement()}})
-	if client.IsLeaseLost(err) || client.IsAlreadySettled(err) {
-		return nil, err
+
+	request := event.Append{Events: events, Settles: []event.Settlement{d.Settlement()}}
+	var read *lastRead
+	if a.LookedAt.given {
+		if read, err = b.readOf(ctx, events, tenant, &a.readArguments); err != nil {
+			return nil, err
+		}
+		if err := read.record(events); err != nil {
+			return nil, err
+		}
+		request.Conditions = read.conditions()
 	}
+
+	r, err := b.append(ctx, a.As, request)
 	var next marker
-	if err == nil {
+	switch {
+	case client.IsLeaseLost(err) || client.IsAlreadySettled(err):
+		return nil, err
+	case read != nil && isConflict(err):
+		if err := b.renew(ctx, d); err != nil { // the cluster checks conditions first, so the lease may be lost too
+			return nil, err
+		}
+		b.leases.again(d)
+		out, err := b.answerConflict(ctx, read)
+		return out, cmp.Or(err, errRefused)
+	case read != nil:
+		next = read.at.afterAppend(read.digests(), r.First, r.Last)
+	case err == nil:
 		next = b.markerAfterWork(ctx, d, events, &r)
 	}
 	out, failed := answerAppend(&r, events, next, err)
@@ -210,10 +245,10 @@ func (b *toolset) answerWork(ctx context.Context, d *client.Delivery, a *settleA
 	return out, failed
 }
 
-// markerAfterWork returns the looked_at of an agent that has answered a delivery with events. That append has no conditions,
-// so it advances only the streams in which nobody else has appended since the delivered event.
+// markerAfterWork returns the looked_at of an agent that has answered a delivery with events but no looked_at. That append
+// has no conditions, so it advances only the streams in which nobody else has appended since the delivered event.
 func (b *toolset) markerAfterWork(ctx context.Context, d *client.Delivery, events []event.Event, r *client.Result) marker {
-	delivered := marker{logPosition: logPosition{position: d.Event.Position, log: d.Log}, readPosition: d.Event.Position}
+	delivered := readAt(logPosition{position: d.Event.Position, log: d.Log})
 	var digests []string
 	for i := range events {
 		stream := events[i].Stream
