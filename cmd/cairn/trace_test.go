@@ -169,7 +169,15 @@ func TestTrace_IncludesStart(t *testing.T) {
 	f.Add(event.Event{Stream: "order-8", Type: "OrderPlaced", ID: "other", IDChosen: true},
 		event.Event{Stream: "order-8", Type: "MailSent", CorrelationID: "other", CausationID: "other"})
 
-	for _, id := range []string{"placed", "other"} {
+	f.Add(event.Event{Stream: "order-9", Type: "OrderPlaced", ID: "decided", IDChosen: true})
+	for range 1000 {
+		f.Add(event.Event{Stream: "clock", Type: "Ticked"})
+	}
+	f.Add(event.Event{Stream: "mail-9", Type: "MailSent", CorrelationID: "decided", CausationID: "decided", Meta: []byte(`{"decided_on":{"streams":["mail-9","order-9"]}}`)})
+	f.Add(event.Event{Stream: "order-10", Type: "OrderPlaced", ID: "recent", IDChosen: true},
+		event.Event{Stream: "mail-10", Type: "MailSent", CorrelationID: "recent", CausationID: "recent"})
+
+	for _, id := range []string{"placed", "other", "decided", "recent"} {
 		lines := strings.Split(f.ok(t, "", "trace", id, "-o", "text"), "\n")
 		if !strings.HasPrefix(lines[1], "OrderPlaced ") || !strings.HasPrefix(lines[2], "└─ MailSent ") {
 			t.Errorf("got\n%s\nwant OrderPlaced above MailSent", strings.Join(lines, "\n"))

@@ -131,25 +131,34 @@ func readableCorrelated(ctx context.Context, c *client.Client, id string) (event
 
 // startOf returns the event that has the correlation ID as its own ID but is not among events, or nil. Workers and workflows
 // use the ID of an event that has no correlation ID. IDs are indexed only by stream, so it looks at the deliveries that the
-// first direct effects have acknowledged, and in their streams.
+// first direct effects have acknowledged, in their streams and those that they decided on, and finally among the events that
+// precede the first one.
 func startOf(ctx context.Context, c *client.Client, id string, events []event.Event) (*event.Event, error) {
 	if slices.ContainsFunc(events, func(e event.Event) bool { return e.ID == id }) {
 		return nil, nil
 	}
 	var lookups []func() (event.Event, error)
+	var first *event.Event
 	for i := range events {
 		effect := &events[i]
 		if effect.CausationID != id {
 			continue
 		}
+		first = cmp.Or(first, effect)
 		for _, s := range effect.Settles {
 			lookups = append(lookups, func() (event.Event, error) { return c.Event(ctx, s.Position) })
 		}
-		lookups = append(lookups, func() (event.Event, error) { return c.EventByID(ctx, effect.Stream, id, client.ReadOptions{}) })
+		for _, stream := range relatedStreams(effect) {
+			lookups = append(lookups, func() (event.Event, error) { return c.EventByID(ctx, stream, id, client.ReadOptions{}) })
+		}
+	}
+	if first == nil {
+		return nil, nil
 	}
 
 	const maxLookups = 32
-	for _, lookup := range lookups[:min(len(lookups), maxLookups)] {
+	lookups = append(lookups[:min(len(lookups), maxLookups)], func() (event.Event, error) { return recentCause(ctx, c, first) })
+	for _, lookup := range lookups {
 		e, err := lookup()
 		if p, ok := errors.AsType[*client.Problem](err); ok && p.Status < http.StatusInternalServerError {
 			continue // it does not exist, was deleted, or is not readable with this token
@@ -159,6 +168,30 @@ func startOf(ctx context.Context, c *client.Client, id string, events []event.Ev
 		}
 	}
 	return nil, nil
+}
+
+// relatedStreams returns the stream of e, followed by the other streams that its author decided on.
+func relatedStreams(e *event.Event) []string {
+	var meta struct {
+		DecidedOn struct {
+			Streams []string `json:"streams"`
+		} `json:"decided_on"`
+	}
+	_ = json.Unmarshal(e.Meta, &meta) // metadata of another form names no streams
+	others := slices.DeleteFunc(meta.DecidedOn.Streams, func(s string) bool { return s == e.Stream || event.CheckStreamName(s) != nil })
+	return append([]string{e.Stream}, others...)
+}
+
+// recentCause searches one page of the events before an effect for a cause without a correlation ID. It returns the zero event
+// if there is none.
+func recentCause(ctx context.Context, c *client.Client, effect *event.Event) (event.Event, error) {
+	page, err := c.Events(ctx, event.Filter{}, client.ReadOptions{AtPosition: effect.Position, Descending: true, Limit: 1000, Preview: 1})
+	for i := range page.Events {
+		if e := &page.Events[i]; e.ID == effect.CausationID && e.CorrelationID == "" {
+			return c.Event(ctx, e.Position)
+		}
+	}
+	return event.Event{}, err
 }
 
 // traceLine is an event and its place in the tree.
