@@ -195,9 +195,12 @@ func TestImport_TokenCannotSeeWorkflows(t *testing.T) {
 
 	for _, token := range tokens {
 		code, _, errs := n.run(t, source.ok(t, "", "export"), "import", "--token-file", token)
-		if code != 1 || !strings.Contains(errs, "a token that may read all streams") {
+		if code != 1 || !strings.Contains(errs, "--workflows-paused or with a token that may read all streams") {
 			t.Errorf("with histories: got exit %d, %s, want a refusal", code, errs)
 		}
 	}
 	n.succeeds(t, source.ok(t, "", "export", "--prefix", "acme."), "import", "--token-file", tokens[0])
+
+	n.succeeds(t, "", "group", "pause", billing(nil).Name, "--token-file", admin)
+	n.succeeds(t, source.ok(t, "", "export"), "import", "--workflows-paused", "--token-file", tokens[0])
 }

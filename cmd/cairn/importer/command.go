@@ -105,6 +105,7 @@ lines and continues. The exit code is 1 if any line failed.`,
 	flags.BoolVar(&f.DryRun, "dry-run", false, "only validate the file, print its first events, and count those already in the log")
 	flags.BoolVar(&f.Print, "print", false, "print the events as NDJSON for 'cairn import' instead of appending them")
 	flags.BoolVar(&f.ErasedAnew, "erased-anew", false, "reimport events whose data was erased, with new IDs")
+	flags.BoolVar(&f.WorkflowsPaused, "workflows-paused", false, "skip the check that the groups of imported workflows are paused or absent")
 	flags.StringVar(&f.Alike, "alike", "", "how to handle rows that may duplicate an earlier import: skip or append")
 	flags.IntVar(&f.From, "from-line", 1, "start at this line")
 	flags.IntVar(&f.Window, "window", 0, "before cluster version 3: number of events to send concurrently;\norder is preserved only within each stream")

@@ -16,6 +16,7 @@ type Options struct {
 	DryRun          bool
 	Print           bool
 	ErasedAnew      bool
+	WorkflowsPaused bool   // the user states that no workflow receives events during the import
 	Alike           string // "skip", "append", or empty to decide per row
 	Encoding        string // empty means Unicode
 	Window          int    // number of concurrent appends; zero preserves the total order

@@ -37,9 +37,9 @@ type workflowCheck struct {
 	refused   map[string]bool // those with a late history; false if the token may not see the group
 }
 
-// newWorkflowCheck returns nil if no workflow can receive an imported event, or if --map builds the events.
+// newWorkflowCheck returns nil if no workflow can receive an imported event, if --workflows-paused says so, or if --map builds the events.
 func (im *importer) newWorkflowCheck(ctx context.Context) (*workflowCheck, error) {
-	if im.flags.Table.mapping != nil {
+	if im.flags.WorkflowsPaused || im.flags.Table.mapping != nil {
 		return nil, nil
 	}
 	w := &workflowCheck{existing: &im.existing, workflows: map[string]bool{}, safe: map[string]bool{}, refused: map[string]bool{}}
@@ -198,7 +198,7 @@ func (w *workflowCheck) refusal() error {
 		pause = append(pause, "'cairn group pause "+name+"'")
 		resume = append(resume, "'cairn group resume "+name+"'")
 		if !w.refused[name] {
-			token = " with a token that may read all streams, because this one cannot see whether a group is paused"
+			token = " with --workflows-paused or with a token that may read all streams, because this one cannot see whether a group is paused"
 		}
 	}
 	return fmt.Errorf("the input has histories of the workflow %s, whose workers would run the recorded steps again: run %s, repeat the import%s, and run %s only when it is complete",
