@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -89,6 +90,29 @@ func TestOffboard_NoByteIsLeft(t *testing.T) {
 	for _, tag := range []string{"job:acme.1", "job:acme.2", "job:acme.3", "job:acme.4"} {
 		n.add("acme.job-1", "Opened", tag)
 		n.soon("workflow list job", tag, "waits for Done")
+	}
+}
+
+func TestExport_TenantPlanFails(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		status     int
+		code       string
+		isExpected bool
+	}{
+		{http.StatusBadRequest, "invalid-request", true},
+		{http.StatusForbidden, "forbidden", true},
+		{http.StatusRequestEntityTooLarge, "too-large", true},
+		{http.StatusUnauthorized, "unauthenticated", false},
+		{http.StatusTooManyRequests, "rate-limited", false},
+	} {
+		n := newTestNode(t)
+		n.Add(event.Event{Stream: "acme.order-1", Type: "Placed"})
+		n.Replace("POST /v1/erasures", func(w http.ResponseWriter, _ *http.Request) { fail(w, test.status, test.code, "refused", "") })
+		code, _, errs := n.run(t, "", "export", "--tenant", "acme.", "--timeout", "3s")
+		if (code == 0) != test.isExpected || strings.Contains(errs, "omits any workflows") != test.isExpected {
+			t.Errorf("%s: got exit %d and %q, want a warning only for an expected refusal", test.code, code, errs)
+		}
 	}
 }
 

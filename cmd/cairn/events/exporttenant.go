@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -95,6 +94,10 @@ func (x *exporter) workflowEvents(ctx context.Context, c *client.Client, o clien
 // workflowsPerQuery keeps a query within event.MaxQueryTerms, at up to four terms for each workflow.
 const workflowsPerQuery = event.MaxQueryTerms / 4
 
+// cannotPlan has the codes with which an older node or cluster refuses to plan a tenant's erasure, and the code for a tenant
+// that is too large for one erasure.
+var cannotPlan = []string{api.CodeInvalidRequest, api.CodeNotFound, api.CodeMethodNotAllowed, api.CodeClusterConflict, api.CodeTooLarge}
+
 // unprefixedWorkflows returns the workflows that the tenant's events started although their tags lack its prefix. It takes them
 // from the plan of an offboarding, so that both commands select the same ones. Only a node can follow deleted start events.
 func (x *exporter) unprefixedWorkflows(ctx context.Context, c *client.Client) ([]api.UnprefixedWorkflow, error) {
@@ -104,7 +107,7 @@ func (x *exporter) unprefixedWorkflows(ctx context.Context, c *client.Client) ([
 	switch {
 	case cli.IsForbidden(err):
 		reason = "finding them needs the admin permission"
-	case isProblem && problem.Status < http.StatusInternalServerError: // the node is older, or the tenant is too large for one erasure
+	case isProblem && slices.Contains(cannotPlan, problem.Code):
 		reason = "the node cannot plan the tenant's erasure: " + cli.ProblemDetail(problem)
 	default:
 		return plan.Unprefixed, err
