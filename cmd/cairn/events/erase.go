@@ -355,6 +355,9 @@ func writeEarlier(w io.Writer, a *client.ErasureArchive) {
 	}
 }
 
+// reasons formats a node's explanation, which has a line for each cause, as one printable line.
+func reasons(text string) string { return words.Printable(strings.ReplaceAll(text, "\n", "; ")) }
+
 func archiveStep(a *client.ErasureArchive) string {
 	switch {
 	case a.Gone:
@@ -362,7 +365,7 @@ func archiveStep(a *client.ErasureArchive) string {
 	case !a.KeptUntil.IsZero():
 		return "a lock keeps old versions until " + a.KeptUntil.UTC().Format(time.RFC3339)
 	case a.Reason != "":
-		return "not yet: " + words.Printable(a.Reason)
+		return "not yet: " + reasons(a.Reason)
 	}
 	return "not yet"
 }
@@ -370,15 +373,15 @@ func archiveStep(a *client.ErasureArchive) string {
 func erasureStep(n *client.ErasureNode) string {
 	switch {
 	case n.Error != "":
-		return "unknown: " + words.Printable(n.Error)
+		return "unknown: " + reasons(n.Error)
 	case n.Gone && n.Phase != "archive":
 		return "gone from all files"
 	case n.Failure != "" && n.Phase != "":
-		return words.Printable("phase " + n.Phase + ": removal keeps failing: " + n.Failure)
+		return reasons("phase " + n.Phase + ": removal keeps failing: " + n.Failure)
 	case n.Failure != "":
-		return "hidden; removal keeps failing: " + words.Printable(n.Failure)
+		return "hidden; removal keeps failing: " + reasons(n.Failure)
 	case n.Phase != "":
-		return words.Printable("phase " + n.Phase + ": " + n.Waiting)
+		return reasons("phase " + n.Phase + ": " + n.Waiting)
 	case n.Segments: // nodes up to release 0.6 report no phase
 		return "overwritten in the log; older files of Raft, state and snapshots are being removed"
 	case n.Released:

@@ -26,3 +26,14 @@ func TestVerifyWithin_GivesUp(t *testing.T) {
 		t.Errorf("got %v, want a timeout", err)
 	}
 }
+
+func TestWriteNodes_SeveralReasons(t *testing.T) {
+	const text = "first\nsecond"
+	var b strings.Builder
+	writeNodes(&b, &client.Erasure{Nodes: []client.ErasureNode{
+		{Phase: "archive", Waiting: text, Archive: &client.ErasureArchive{Reason: text}}, {Phase: "log", Failure: text}, {Failure: text}, {Error: text},
+	}})
+	if strings.Count(b.String(), "first; second") != 5 {
+		t.Errorf("got\n%swant the reasons on one line, five times", &b)
+	}
+}
