@@ -132,10 +132,11 @@ func TestSettle_ChecksAndRecordsRead(t *testing.T) {
 			"streams": []string{"task-1"}, "events": []arguments{{"stream": "refund-1", "type": "Refunded"}},
 		})
 	}
-	last := n.Add(event.Event{Stream: "task-1", Type: "Withdrawn"})
+	n.Add(event.Event{Stream: "task-1", Type: "Withdrawn"})
 
 	conflict := settle(work)
 	wantText(t, conflict, "Nothing was appended", "Withdrawn", "still yours")
+	last := n.All()[len(n.All())-1].Position
 	wantText(t, settle(conflict), "Appended at", "Settled.")
 	wantText(t, a.ask("read_state", arguments{"before_event": fmt.Sprint(last + 1)}), `"streams":["refund-1","task-1"]`, "Withdrawn")
 	wantText(t, settle(conflict), "settled already")
