@@ -96,7 +96,7 @@ const workflowsPerQuery = event.MaxQueryTerms / 4
 
 // cannotPlan has the codes with which an older node or cluster refuses to plan a tenant's erasure, and the code for a tenant
 // that is too large for one erasure.
-var cannotPlan = []string{api.CodeInvalidRequest, api.CodeNotFound, api.CodeMethodNotAllowed, api.CodeClusterConflict, api.CodeTooLarge}
+var cannotPlan = []string{api.CodeInvalidRequest, api.CodeNotFound, api.CodeMethodNotAllowed, api.CodeTooLarge}
 
 // unprefixedWorkflows returns the workflows that the tenant's events started although their tags lack its prefix. It takes them
 // from the plan of an offboarding, so that both commands select the same ones. Only a node can follow deleted start events.
