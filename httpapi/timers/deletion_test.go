@@ -168,7 +168,8 @@ func TestDelete_RemovesCopiesInUnfiredTimers(t *testing.T) {
 			h.Do("DELETE", path, "").Check(t, 200)
 			h.expectNoCopy("moved/0", replacement, "cancelled/0", "refused/0")
 			h.Get("/v1/timers/refused/0").Check(t, 200, `"state":"refused"`, "does not exist")
-			h.Get("/v1/streams/$deletions/events/2").Check(t, 200, `"streams":[]`)
+			// The copies have a deletion of their own. It names their stream, because the verifier of release 0.8 knows no other field.
+			h.Get("/v1/streams/$deletions/events/2").Check(t, 200, `"streams":[{"stream":"$timers","through":0,"positions":"AwYD"}]`)
 		})
 	}
 }
