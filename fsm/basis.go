@@ -39,12 +39,12 @@ func (v *View) rewrites() rewrites { return rewrites{v.Removals, v.catalog, v.an
 
 // newest returns the position of the last event that may have erased, deleted or upcast others.
 func (r rewrites) newest() uint64 {
-	return max(r.Erasures.Newest(), r.Deletions.Newest(), r.catalog.Changed())
+	return max(r.Erasures.NewestPosition(), r.Deletions.NewestPosition(), r.catalog.Changed())
 }
 
 // including returns r with the removals in hiding, if those are newer.
 func (r rewrites) including(hiding *removed.Removals) rewrites {
-	if hiding != nil && max(hiding.Erasures.Newest(), hiding.Deletions.Newest()) > r.newest() {
+	if hiding != nil && max(hiding.Erasures.NewestPosition(), hiding.Deletions.NewestPosition()) > r.newest() {
 		r.Removals = *hiding
 	}
 	return r
@@ -79,7 +79,7 @@ func (r rewrites) of(x *index.View, c *event.Condition, verifiedTo uint64) (even
 		return change, nil
 	}
 	q := r.selection(c)
-	erased := index.Events{Lists: r.Erasures.After(since)}
+	erased := index.Events{Lists: r.Erasures.ErasedAfter(since)}
 	for _, rewrite := range [...]struct {
 		change event.Change
 		query  event.Query
@@ -101,14 +101,14 @@ func (r rewrites) of(x *index.View, c *event.Condition, verifiedTo uint64) (even
 // deleted returns a superset of the events of c that were deleted after since.
 func (r rewrites) deleted(c *event.Condition, since uint64) index.Events {
 	switch {
-	case r.Deletions.Newest() <= since:
+	case r.Deletions.NewestPosition() <= since:
 		return index.Events{}
-	case !r.Deletions.Remembers(c.After): // not since, which differs between the attempts of one append
+	case !r.Deletions.RemembersSince(c.After): // not since, which differs between the attempts of one append
 		return index.Events{Set: r.Deletions.Events()}
-	case c.Stream != "" && r.Deletions.NewestOf(c.Stream) <= since:
+	case c.Stream != "" && r.Deletions.NewestPositionOf(c.Stream) <= since:
 		return index.Events{}
 	}
-	return index.Events{Lists: r.Deletions.After(since)}
+	return index.Events{Lists: r.Deletions.DeletedAfter(since)}
 }
 
 // violation returns why the event.UnchangedSince condition c does not hold in x, or nil.

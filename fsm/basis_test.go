@@ -100,7 +100,7 @@ func (h *basisHistory) change(step int) []event.Command {
 	case kind != "erase" && !target.deleted:
 		deletion := removal.DeleteTarget{Stream: target.Stream}
 		if kind == "truncate" {
-			deletion.Before = target.Version
+			deletion.BeforeVersion = target.Version
 		}
 		for _, e := range h.events {
 			if e.Stream == target.Stream && !e.deleted && (kind == "delete" || e.Version < target.Version) {

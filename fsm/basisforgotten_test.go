@@ -32,7 +32,7 @@ func TestBasis_OlderThanRememberedDeletions(t *testing.T) {
 		}
 		for missed := range round + 1 {
 			basis := &event.Condition{Stream: "a", After: (missed+1)*size - 1}
-			got, verified := r.deleted(basis, basis.After), r.deleted(basis, r.Deletions.Newest()-1)
+			got, verified := r.deleted(basis, basis.After), r.deleted(basis, r.Deletions.NewestPosition()-1)
 			listed := slices.ContainsFunc(got.Lists, func(list []uint64) bool { return list[len(list)-1] == basis.After })
 			if !listed && !got.Set.Has(basis.After) || verified.Set != got.Set {
 				t.Fatalf("after deletion %d, a basis before deletion %d misses deleted events", round, missed)

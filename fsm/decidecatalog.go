@@ -179,11 +179,11 @@ func (d *decider) checkDeletedSince(e *event.Event, next *projection.Catalog) (r
 	}
 	const concurrent = "events of the projection were deleted at the same time"
 	checked := body.DeletionsBefore - 1
-	if !d.state.Deletions.Remembers(checked) {
+	if !d.state.Deletions.RemembersSince(checked) {
 		return concurrent, nil
 	}
 
-	lists := d.state.Deletions.After(checked)
+	lists := d.state.Deletions.DeletedAfter(checked)
 	x := d.core.image.index.View(math.MaxUint64)
 	defer x.Close()
 	x.Hide(nil)

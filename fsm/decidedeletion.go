@@ -20,25 +20,25 @@ func (m *Machine) Deletions() *removed.Deletions { return m.published.get().Dele
 func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = d.next(), now
-	check := deletionCheck{deletions: d.state.Deletions, index: d.core.image.index.View(math.MaxUint64), log: d.state.logID}
+	check := deletionCheck{deletions: d.state.Deletions, index: d.core.image.index.View(math.MaxUint64), logID: d.state.logID}
 	err := check.validate(e)
 	if err == nil && (len(check.body.Timers) > 0 || hasOutlines(c.Append.Events)) {
-		check.repeated, err = d.checkEndedTimers(check.body, c.Append.Events)
+		check.isDuplicate, err = d.checkEndedTimers(check.body, c.Append.Events)
 	}
-	if err == nil && !check.repeated && check.body.Expired != "" {
-		var last uint64
-		if last, err = check.newestOf(check.body); err == nil {
-			err = d.checkExpired(check.body, last, now)
+	if err == nil && !check.isDuplicate && check.body.Expired != "" {
+		var newestPosition uint64
+		if newestPosition, err = check.newestEventPosition(check.body); err == nil {
+			err = d.checkExpired(check.body, newestPosition, now)
 		}
 	}
 	check.index.Close()
-	if err == nil && !check.repeated {
+	if err == nil && !check.isDuplicate {
 		err = d.checkDuplicateCopies(check.body)
 	}
 	switch {
 	case err != nil:
 		return unaccepted(err, now)
-	case check.repeated:
+	case check.isDuplicate:
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
 	}
 	if err := d.state.withDeletion(e); err != nil {
@@ -48,11 +48,11 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 		deleted := &check.body.Streams[i]
 		d.streams.Deleted(deleted.Stream, e.Position)
 		if len(deleted.Timers) > 0 {
-			d.core.image.log.Hide(d.state.Hidden)
+			d.core.image.log.Hide(d.state.IsPayloadHidden)
 		}
 	}
 	if len(check.body.Timers) > 0 {
-		d.core.image.log.Hide(d.state.Hidden)
+		d.core.image.log.Hide(d.state.IsPayloadHidden)
 		d.work.Next(d.state.groups, d.state.version, d.core.image.index)
 		if _, err := timerWork(&d.work, &c.Append.Events[1]); err != nil {
 			return event.Outcome{}, err
@@ -69,22 +69,22 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 
 // deletionCheck verifies that a planned deletion still matches the current state of its streams.
 type deletionCheck struct {
-	deletions *removed.Deletions
-	index     *index.View
-	log       string
-	body      *event.StreamsDeleted
-	repeated  bool // an earlier deletion has already deleted all of its events
+	deletions   *removed.Deletions
+	index       *index.View
+	logID       string
+	body        *event.StreamsDeleted
+	isDuplicate bool // an earlier deletion has already deleted all of its events
 }
 
 // validate returns an *event.Refusal if a deletion is not valid.
-func (s *deletionCheck) validate(e *event.Event) error {
+func (check *deletionCheck) validate(e *event.Event) error {
 	body, err := event.DecodeDeletion(e)
 	if err != nil {
 		return event.Refuse("%v", err)
 	}
-	s.body = body
-	if body.Log != "" && body.Log != s.log {
-		return event.Refuse("the deletion was planned for log %s, but this is log %s", body.Log, s.log)
+	check.body = body
+	if body.Log != "" && body.Log != check.logID {
+		return event.Refuse("the deletion was planned for log %s, but this is log %s", body.Log, check.logID)
 	}
 	if len(body.Timers) > 0 {
 		return nil // see checkEndedTimers
@@ -92,81 +92,81 @@ func (s *deletionCheck) validate(e *event.Event) error {
 	if len(body.Streams) == 0 || len(body.Streams) > event.MaxDeletedStreams {
 		return event.Refuse("a deletion needs 1 to %d streams", event.MaxDeletedStreams)
 	}
-	events := 0
-	repeated := 0
+	eventCount := 0
+	duplicateStreams := 0
 	seen := make(map[string]bool, len(body.Streams))
 	for i := range body.Streams {
-		d := &body.Streams[i]
-		all, err := d.Events()
-		switch events += len(all); {
+		stream := &body.Streams[i]
+		positions, err := stream.Events()
+		switch eventCount += len(positions); {
 		case err != nil:
 			return event.Refuse("%v", err)
-		case events > event.MaxDeleted:
+		case eventCount > event.MaxDeleted:
 			return event.Refuse("a deletion can cover at most %d events", event.MaxDeleted)
-		case event.IsSystem(d.Stream):
-			return event.Refuse("stream %s is a system stream and can't be deleted", d.Stream)
-		case len(all) == 0 || uint64(len(all)) > d.Through || seen[d.Stream]:
-			return event.Refuse("the deletion of stream %q is malformed", d.Stream)
+		case event.IsSystem(stream.Stream):
+			return event.Refuse("stream %s is a system stream and can't be deleted", stream.Stream)
+		case len(positions) == 0 || uint64(len(positions)) > stream.Through || seen[stream.Stream]:
+			return event.Refuse("the deletion of stream %q is malformed", stream.Stream)
 		}
-		seen[d.Stream] = true
-		if s.isRepeated(d, all) {
-			repeated++
+		seen[stream.Stream] = true
+		if check.isAlreadyDeleted(stream, positions) {
+			duplicateStreams++
 			continue
 		}
-		if err := s.validateStream(d, all); err != nil {
+		if err := check.validateStream(stream, positions); err != nil {
 			return err
 		}
 	}
-	if s.repeated = repeated == len(body.Streams); !s.repeated && repeated > 0 {
+	if check.isDuplicate = duplicateStreams == len(body.Streams); !check.isDuplicate && duplicateStreams > 0 {
 		return event.RefuseForNow("some of the streams were deleted at the same time")
 	}
 	return nil
 }
 
-// isRepeated reports whether an earlier deletion already had the same effect on a stream. all holds the positions of
+// isAlreadyDeleted reports whether an earlier deletion already had the same effect on a stream. all holds the positions of
 // the events to delete.
-func (s *deletionCheck) isRepeated(d *event.DeletedStream, all []uint64) bool {
-	for _, position := range all {
-		if !s.deletions.Deleted(position) {
+func (check *deletionCheck) isAlreadyDeleted(stream *event.DeletedStream, positions []uint64) bool {
+	for _, position := range positions {
+		if !check.deletions.Deleted(position) {
 			return false
 		}
 	}
-	return !d.Whole || s.deletions.EndsStream(all[len(all)-1])
+	return !stream.Whole || check.deletions.EndsStream(positions[len(positions)-1])
 }
 
 // validateStream returns an *event.Refusal if the deletion of one stream does not fit the log as it is now.
-func (s *deletionCheck) validateStream(d *event.DeletedStream, all []uint64) error {
-	head, err := s.index.Head(d.Stream)
+func (check *deletionCheck) validateStream(stream *event.DeletedStream, positions []uint64) error {
+	head, err := check.index.Head(stream.Stream)
 	if err != nil {
 		return err
 	}
-	fits := d.Through < head.Version // truncating a stream must leave at least one event
-	if d.Whole {
-		fits = d.Through == head.Version
+	fits := stream.Through < head.Version // truncating a stream must leave at least one event
+	if stream.Whole {
+		fits = stream.Through == head.Version
 	}
 	if !fits {
-		return event.RefuseForNow("stream %q has changed at the same time: it is at version %d", d.Stream, head.Version)
+		return event.RefuseForNow("stream %q has changed at the same time: it is at version %d", stream.Stream, head.Version)
 	}
-	copies, err := d.Copies()
+	copies, err := stream.Copies()
 	if err != nil {
 		return event.Refuse("%v", err)
 	}
-	if slices.ContainsFunc(copies, s.deletions.IsCopy) { // each copy must belong to one deletion, which releases it
-		return event.RefuseForNow("other events of a timer of stream %q were deleted at the same time", d.Stream)
+	if slices.ContainsFunc(copies, check.deletions.IsDeletedTimerCopy) { // each copy must belong to one deletion, which releases it
+		return event.RefuseForNow("other events of a timer of stream %q were deleted at the same time", stream.Stream)
 	}
-	first := d.Through - uint64(len(all)) + 1 // this version must not be deleted yet, and all earlier ones must be
-	for _, v := range []struct{ version, position uint64 }{{first, all[0]}, {d.Through, all[len(all)-1]}} {
-		position, _, err := s.index.PositionOf(d.Stream, v.version)
+	firstVersion := stream.Through - uint64(len(positions)) + 1 // this version must not be deleted yet, and all earlier ones must be
+	for _, bound := range []struct{ version, position uint64 }{{firstVersion, positions[0]}, {stream.Through, positions[len(positions)-1]}} {
+		position, _, err := check.index.PositionOf(stream.Stream, bound.version)
 		if err != nil {
 			return err
 		}
-		if position != v.position || s.deletions.Deleted(position) {
-			return event.RefuseForNow("events of stream %q were deleted at the same time", d.Stream)
+		if position != bound.position || check.deletions.Deleted(position) {
+			return event.RefuseForNow("events of stream %q were deleted at the same time", stream.Stream)
 		}
 	}
-	if first > 1 {
-		if before, _, err := s.index.PositionOf(d.Stream, first-1); err != nil || !s.deletions.Deleted(before) {
-			return cmp.Or(err, event.RefuseForNow("the deletion lacks events of stream %q", d.Stream))
+	if firstVersion > 1 {
+		if previousPosition, _, err := check.index.PositionOf(stream.Stream, firstVersion-1); err != nil || !check.deletions.Deleted(previousPosition) {
+			return cmp.Or(err, event.RefuseForNow("the deletion lacks events of stream %q", stream.Stream))
 		}
 	}
 	return nil
@@ -177,25 +177,25 @@ func (s *deletionCheck) validateStream(d *event.DeletedStream, all []uint64) err
 func (d *decider) decideExtracts(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position = d.next()
-	all, err := event.DecodeExtraction(e)
+	extracts, err := event.DecodeExtraction(e)
 	if err != nil {
 		return refused(err.Error()), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
-	for _, x := range all {
-		if !d.state.Deletions.Deleted(x.Position) || d.state.Erasures.Erased(x.Position) {
-			return notNow(fmt.Sprintf("the event at position %d is not deleted, or it was erased", x.Position)), nil
+	for _, extract := range extracts {
+		if !d.state.Deletions.Deleted(extract.Position) || d.state.Erasures.Erased(extract.Position) {
+			return notNow(fmt.Sprintf("the event at position %d is not deleted, or it was erased", extract.Position)), nil
 		}
 	}
-	return d.accept(c, now, fold.ExtractPairs(all))
+	return d.accept(c, now, fold.ExtractPairs(extracts))
 }
 
-// decideRelease accepts an event that releases earlier deletions, which allows the payloads of the deleted events to be
+// decideDeletionPermit accepts an event that releases earlier deletions, which allows the payloads of the deleted events to be
 // overwritten.
-func (d *decider) decideRelease(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideDeletionPermit(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = d.next(), now
 	body, err := event.DecodeRelease(e)
-	if err != nil || !isValidRelease(body.Deletions) {
+	if err != nil || !isValidPermit(body.Deletions) {
 		reason := fmt.Sprintf("a release names 1 to %d deletions, in ascending order", event.MaxErased)
 		return refused(reason), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
@@ -209,24 +209,24 @@ func (d *decider) decideRelease(c *event.Command, now int64) (event.Outcome, err
 	if isRedefined && d.state.version >= event.ClusterVersionRetainedFields { // the same holds for new rules that keep deleted events
 		return notNow("a projection was defined at the same time"), nil
 	}
-	known := true
+	allPermitted := true
 	for _, position := range body.Deletions {
 		if position > d.state.position || !d.state.Deletions.IsDeletion(position) {
 			return refused(fmt.Sprintf("there is no deletion at position %d", position)), nil
 		}
-		known = known && d.state.Deletions.Released(position)
+		allPermitted = allPermitted && d.state.Deletions.IsPermitted(position)
 	}
-	if known {
+	if allPermitted {
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
 	}
-	if err := d.state.withRelease(d.core.image.log, e); err != nil {
+	if err := d.state.applyDeletionPermit(d.core.image.log, e); err != nil {
 		return event.Outcome{}, err
 	}
 	return d.acceptRemoval(c, now)
 }
 
-// isValidRelease reports whether a release event lists between 1 and event.MaxErased deletion positions, in ascending
+// isValidPermit reports whether a release event lists between 1 and event.MaxErased deletion positions, in ascending
 // order.
-func isValidRelease(deletions []uint64) bool {
+func isValidPermit(deletions []uint64) bool {
 	return len(deletions) > 0 && len(deletions) <= event.MaxErased && slices.IsSorted(deletions)
 }

@@ -16,8 +16,8 @@ func (d *decider) decideErasure(c *event.Command, now int64) (event.Outcome, err
 	if refusal, err := d.checkErasure(e); refusal != "" || err != nil {
 		return refused(refusal), err
 	}
-	if last, known := d.alreadyErased(e); known {
-		return event.Outcome{Code: event.Duplicate, First: last, Last: last}, nil
+	if originalPosition, isDuplicate := d.findDuplicateErasure(e); isDuplicate {
+		return event.Outcome{Code: event.Duplicate, First: originalPosition, Last: originalPosition}, nil
 	}
 	if err := d.evictErased(e); err != nil {
 		return event.Outcome{}, err
@@ -40,36 +40,36 @@ func (d *decider) checkErasure(e *event.Event) (refusal string, err error) {
 	if err := body.Check(); err != nil {
 		return err.Error(), nil
 	}
-	if last := body.Positions[len(body.Positions)-1]; last > body.Through || body.Through >= e.Position {
-		return fmt.Sprintf("position %d is after the position up to which the erasure was planned", last), nil
+	if lastErased := body.Positions[len(body.Positions)-1]; lastErased > body.Through || body.Through >= e.Position {
+		return fmt.Sprintf("position %d is after the position up to which the erasure was planned", lastErased), nil
 	}
-	if log := body.Log; log != "" && log != d.state.logID && d.state.version >= event.ClusterVersionNamedErasures {
-		return fmt.Sprintf("the erasure was planned for log %s, but this is log %s", log, d.state.logID), nil
+	if logID := body.Log; logID != "" && logID != d.state.logID && d.state.version >= event.ClusterVersionNamedErasures {
+		return fmt.Sprintf("the erasure was planned for log %s, but this is log %s", logID, d.state.logID), nil
 	}
 	return "", nil
 }
 
-// alreadyErased reports whether earlier events have the same effect as e, and returns the position of
+// findDuplicateErasure reports whether earlier events have the same effect as e, and returns the position of
 // the last of them.
-func (d *decider) alreadyErased(e *event.Event) (last uint64, known bool) {
-	s := d.state.Erasures
+func (d *decider) findDuplicateErasure(e *event.Event) (originalPosition uint64, isDuplicate bool) {
+	erasures := d.state.Erasures
 	if !event.IsErasure(e) {
 		var body event.ErasuresReleased
-		through, since := s.Released()
-		return since, json.Unmarshal(e.Data, &body) == nil && body.Through <= through
+		permittedPosition, permitPosition := erasures.LastPermit()
+		return permitPosition, json.Unmarshal(e.Data, &body) == nil && body.Through <= permittedPosition
 	}
 	body, err := event.DecodeErasure(e)
 	if err != nil {
 		return 0, false
 	}
 	for _, position := range body.Positions {
-		by, erased := s.FirstErasure(position)
+		erasurePosition, erased := erasures.FirstErasure(position)
 		if !erased {
 			return 0, false
 		}
-		last = max(last, by)
+		originalPosition = max(originalPosition, erasurePosition)
 	}
-	return last, true
+	return originalPosition, true
 }
 
 // Erasures returns the erased events as of the last applied entry.

@@ -99,10 +99,10 @@ func (d *decider) checkExpired(body *event.StreamsDeleted, last uint64, now int6
 	return event.RefuseForNow("a stream of category %q has received new events", rule.Category)
 }
 
-// newestOf returns the position of the newest event in the streams of a deletion.
-func (s *deletionCheck) newestOf(body *event.StreamsDeleted) (last uint64, err error) {
+// newestEventPosition returns the position of the newest event in the streams of a deletion.
+func (check *deletionCheck) newestEventPosition(body *event.StreamsDeleted) (last uint64, err error) {
 	for i := range body.Streams {
-		head, headErr := s.index.Head(body.Streams[i].Stream)
+		head, headErr := check.index.Head(body.Streams[i].Stream)
 		last, err = max(last, head.Last), cmp.Or(err, headErr)
 	}
 	return last, err

@@ -27,7 +27,7 @@ func (d *decider) decideGroups(c *event.Command, now int64) (event.Outcome, erro
 // decideWork validates and applies a consumer group's leases and worker results. All events of the command must belong
 // to the same group.
 func (d *decider) decideWork(c *event.Command, now int64) (event.Outcome, error) {
-	if err := dropReasons(c, d.state.Erasures); err != nil {
+	if err := dropErasedFailureReasons(c, d.state.Erasures); err != nil {
 		return event.Outcome{}, err
 	}
 	events := c.Append.Events
@@ -61,9 +61,9 @@ func (d *decider) decideWork(c *event.Command, now int64) (event.Outcome, error)
 	return o.WithSettled(settled), err
 }
 
-// dropReasons removes from c every 'failed' event that refers to an erased event, because its failure reason may quote
+// dropErasedFailureReasons removes from c every 'failed' event that refers to an erased event, because its failure reason may quote
 // the erased payload.
-func dropReasons(c *event.Command, erasures *removed.Erasures) (err error) {
+func dropErasedFailureReasons(c *event.Command, erasures *removed.Erasures) (err error) {
 	c.Append.Events = slices.DeleteFunc(c.Append.Events, func(e event.Event) bool {
 		var body event.Failed
 		if e.Type != event.TypeFailed || err != nil {

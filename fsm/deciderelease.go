@@ -56,7 +56,7 @@ func (d *decider) checkConverts(activation *event.Event, built uint64) (refusal 
 // must not depend on the payload, because nodes wipe payloads at different times.
 func (d *decider) needsConversion(types []string, e *event.Event) (bool, error) {
 	switch {
-	case e.ErasedCopy, d.state.Hidden(e.Position), d.state.Deletions.Deleted(e.Position):
+	case e.ErasedCopy, d.state.IsPayloadHidden(e.Position), d.state.Deletions.Deleted(e.Position):
 		return false, nil
 	case isTimerAppend(e):
 		due, _, err := group.TimerState(d.core.image.index, e.Position-1)

@@ -10,26 +10,26 @@ import (
 // applyFrom is like apply, but also handles events that release deletions. Those refer to deletion events by position,
 // so it must read them from log.
 func (s *state) applyFrom(log *eventlog.Log, e *event.Event) error {
-	if removed.IsRelease(e) {
-		return s.withRelease(log, e)
+	if removed.IsDeletionPermit(e) {
+		return s.applyDeletionPermit(log, e)
 	}
 	return s.apply(e)
 }
 
-func (s *state) withRelease(log *eventlog.Log, e *event.Event) error {
-	next, err := s.Deletions.WithRelease(log, e)
+func (s *state) applyDeletionPermit(log *eventlog.Log, e *event.Event) error {
+	next, err := s.Deletions.WithPermit(log, e)
 	if err == nil {
 		s.Deletions = next
 	}
 	return err
 }
 
-// acceptRemoval accepts an event that makes payloads unreadable (removed.IsRemoval) and has already been applied to the
+// acceptRemoval accepts an event that makes payloads unreadable (removed.ChangesPayloadAccess) and has already been applied to the
 // state. From then on no read on this node returns those payloads.
 func (d *decider) acceptRemoval(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	d.core.published.hiding.Store(new(d.state.Removals))
-	d.core.image.log.Hide(d.state.Hidden)
+	d.core.image.log.Hide(d.state.IsPayloadHidden)
 	out, err := d.accept(c, now, fold.DroppedExtracts(d.state.Removals, e))
 	// Reset the row checksum when payloads are released for overwriting. An attacker who knows all other events could
 	// otherwise use it to confirm a guess at a removed payload.

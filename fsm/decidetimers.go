@@ -11,7 +11,7 @@ import (
 
 // decideTimer validates and applies a command that creates, ends or replaces a timer (a scheduled append).
 func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error) {
-	if err := dropReasons(c, d.state.Erasures); err != nil {
+	if err := dropErasedFailureReasons(c, d.state.Erasures); err != nil {
 		return event.Outcome{}, err
 	}
 	e := &c.Append.Events[0]
@@ -20,7 +20,7 @@ func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error
 			return event.Outcome{Code: event.Duplicate, First: position, Last: position, Time: now}, err
 		}
 	}
-	if e.Type == event.TypeTimerSet && replacesErased(c, d.state.Erasures) {
+	if e.Type == event.TypeTimerSet && replacesErasedTimer(c, d.state.Erasures) {
 		return event.Outcome{Code: event.NotOpen}, nil
 	}
 	if err := d.resolveTimers(c.Append.Events, &event.Append{}, d.next()-1); err != nil {
@@ -29,9 +29,9 @@ func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error
 	return d.acceptTimers(&d.work, c, now)
 }
 
-// replacesErased reports whether c, which sets a timer, also cancels an erased one. That timer is pending until it is due,
+// replacesErasedTimer reports whether c, which sets a timer, also cancels an erased one. That timer is pending until it is due,
 // but its replacement would store the erased data again.
-func replacesErased(c *event.Command, erasures *removed.Erasures) bool {
+func replacesErasedTimer(c *event.Command, erasures *removed.Erasures) bool {
 	var old event.TimerEnded
 	last := &c.Append.Events[len(c.Append.Events)-1]
 	return last.Type == event.TypeTimerEnded && json.Unmarshal(last.Data, &old) == nil && erasures.Erased(old.Position+1)

@@ -22,7 +22,7 @@ import (
 // delete deletes or truncates a stream.
 func (m *model) delete(target removal.DeleteTarget) {
 	for i := range m.events {
-		if e := &m.events[i]; e.Stream == target.Stream && (target.Before == 0 || e.Version < target.Before) {
+		if e := &m.events[i]; e.Stream == target.Stream && (target.BeforeVersion == 0 || e.Version < target.BeforeVersion) {
 			m.deleted[e.Position] = true
 		}
 	}
@@ -51,7 +51,7 @@ func TestDelete_MatchesModel(t *testing.T) {
 			target := removal.DeleteTarget{Stream: rapid.SampledFrom([]string{"a", "a-1", "b-1", "b-2"}).Draw(t, "deleted")}
 			version := mod.living(target.Stream)
 			if version > 0 && rapid.Bool().Draw(t, "a part") {
-				target.Before = rapid.Uint64Range(1, version).Draw(t, "before")
+				target.BeforeVersion = rapid.Uint64Range(1, version).Draw(t, "before")
 			}
 			for _, c := range Deleting(t, steady, target) {
 				if o := Decided(t, steady, l.Add(c)); o.Code != event.Accepted {

@@ -23,7 +23,7 @@
 //   - To fold an event is to apply it to a projection's rows.
 //   - A guard is a projection invariant that is enforced at append time.
 //   - An extract holds the fields of a deleted event that projections still read.
-//   - Releasing an erasure or deletion allows its payloads to be overwritten (wiped) on disk.
+//   - A wipe permit allows the payloads of an erasure or deletion to be overwritten (wiped) on disk.
 //
 // # Files
 //

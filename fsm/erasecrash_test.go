@@ -78,7 +78,7 @@ func TestErase_WipingDoesNotChangeOutcomes(t *testing.T) {
 					both(l.Add(Enforced(t, whole, "ledger")))
 				}
 			case 7:
-				if through := Unneeded(whole); through > 0 {
+				if through := NextErasureToPermit(whole); through > 0 {
 					release, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: through})
 					if err != nil {
 						t.Fatalf("release: %v", err)
@@ -90,13 +90,13 @@ func TestErase_WipingDoesNotChangeOutcomes(t *testing.T) {
 					both(l.Add(c))
 				}
 			case 10:
-				found, err := removal.FindUnreleased(context.Background(), whole.Machine, 0, whole.Position(), time.Hour)
+				found, err := removal.FindWipeableDeletions(context.Background(), whole.Machine, 0, whole.Position(), time.Hour)
 				if err != nil {
 					t.Fatalf("look for deletions to release: %v", err)
 				}
-				if len(found.Free) > 0 {
+				if len(found.Positions) > 0 {
 					released++
-					release, err := event.SystemCommand(event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{Deletions: found.Free})
+					release, err := event.SystemCommand(event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{Deletions: found.Positions})
 					if err != nil {
 						t.Fatalf("release: %v", err)
 					}
@@ -110,15 +110,15 @@ func TestErase_WipingDoesNotChangeOutcomes(t *testing.T) {
 				other = OpenMachine(t, fs, small)
 				Outcomes(t, other, l.Logs)
 			}
-			through, since := other.Storage().Removable()
-			if _, durable := other.Durable(); since > 0 && durable >= since && other.Storage().Wiped() < through {
+			through, since := other.Storage().WipeTarget()
+			if _, durable := other.Durable(); since > 0 && durable >= since && other.Storage().WipedPosition() < through {
 				wiped++
-				if err := other.Storage().Wipe(context.Background(), through, nil); err != nil {
+				if err := other.Storage().WipeSegments(context.Background(), through, nil); err != nil {
 					t.Fatalf("wipe: %v", err)
 				}
-				dropped, err := other.Storage().DropEnded(context.Background(), through)
+				dropped, err := other.Storage().DropDeletedRowHistory(context.Background(), through)
 				if err == nil && dropped {
-					err = other.Storage().NoteWiped(through, other.Storage().Replaced())
+					err = other.Storage().RecordWiped(through, other.Storage().ReplacementCount())
 				}
 				if err != nil {
 					t.Fatalf("drop rows: %v", err)

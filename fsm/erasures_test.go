@@ -96,7 +96,7 @@ func TestErase_GuardsSwitchGeneration(t *testing.T) {
 		t.Errorf("before the switch: %+v", o)
 	}
 	outdated := m.Catalog().Erasing()
-	if len(outdated) != 1 || m.Catalog().ErasedBefore() != outdated[0].ID {
+	if len(outdated) != 1 || m.Catalog().ErasuresAppliedBefore() != outdated[0].ID {
 		t.Fatalf("outdated: %v", outdated)
 	}
 	again, err := rows.RedefineCommand(m.Machine, outdated[0])
@@ -144,7 +144,7 @@ func TestErase_ChecksumsDoNotRevealPayload(t *testing.T) {
 		Decided(t, m, l.Add(again))
 		Decided(t, m, l.Add(Enforced(t, m, "names")))
 		if release {
-			c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: Unneeded(m)})
+			c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: NextErasureToPermit(m)})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -197,7 +197,7 @@ func TestErasedCopy(t *testing.T) {
 		if o := proposed(t, m, l, copied); o.Code != event.Duplicate || !o.Erased {
 			t.Errorf("again: %+v", o)
 		}
-		if p, err := m.PlanErasure(t.Context(), removal.EraseTarget{Tags: []string{"x"}}); err != nil || p.Erased != 1 || len(p.Positions) != 0 {
+		if p, err := m.PlanErasure(t.Context(), removal.EraseTarget{Tags: []string{"x"}}); err != nil || p.AlreadyErasedCount != 1 || len(p.Positions) != 0 {
 			t.Errorf("an erasure of it: %+v, %v", p, err)
 		}
 		if err := m.Close(); err != nil {
@@ -231,7 +231,7 @@ func TestUnneeded(t *testing.T) {
 	Outcomes(t, m, l.Logs)
 	expect := func(when string, erasure, settled uint64) {
 		t.Helper()
-		if last, got := m.Storage().Unneeded(); last.Position != erasure || got != settled {
+		if last, got := m.Storage().NextErasureToPermit(); last.Position != erasure || got != settled {
 			t.Fatalf("%s: erasure %d, settled at %d; want %d, %d", when, last.Position, got, erasure, settled)
 		}
 	}
@@ -251,6 +251,6 @@ func TestUnneeded(t *testing.T) {
 	expect("after that", erasure, live)
 	erasure = Decided(t, m, l.Add(Erasing(t, m, unfolded))).Last
 	expect("after an erasure that no projection notices", erasure, erasure)
-	Outcomes(t, m, ReleaseErased(t, l, m, erasure))
+	Outcomes(t, m, PermitErasureWipes(t, l, m, erasure))
 	expect("after the release", 0, 0)
 }

@@ -53,7 +53,7 @@ func (v *View) TreeNodes() int { return len(v.tree) }
 
 // KeysToPurge returns the keys that PurgeRows would compact for the removals after a position, or nil for all rows.
 func (m *Machine) KeysToPurge(after uint64) [][]byte {
-	return m.image.refolded.toPurge(m.published.get().Removals, after, m.decider.state.position)
+	return m.image.refoldedKeys.keysToPurge(m.published.get().Removals, after, m.decider.state.position)
 }
 
 // TreeRoot returns the root of the tree that Apply has built.

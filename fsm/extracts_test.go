@@ -26,7 +26,7 @@ func TestExtracts_Erased(t *testing.T) {
 	first := Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", long)))).First
 	Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", long))))
 	Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1"})
-	if !Release(t, l, m, func() {}) {
+	if !PermitDeletionWipes(t, l, m, func() {}) {
 		t.Fatal("nothing to release")
 	}
 	expect := func(want ...bool) {
@@ -60,15 +60,15 @@ func TestExtracts_Erased(t *testing.T) {
 		t.Fatalf("%+v, %v", plan, err)
 	}
 	Outcomes(t, m, []*raft.Log{l.Add(SystemCommand(t, event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{
-		Erasure: event.NewID(), Reason: "test", Positions: plan.Positions, Projections: plan.Projections, Through: plan.Through,
+		Erasure: event.NewID(), Reason: "test", Positions: plan.Positions, Projections: plan.Projections, Through: plan.AsOfPosition,
 	}))})
 	expect(true)
 	_, applied := m.Applied()
-	Outcomes(t, m, ReleaseErased(t, l, m, applied))
+	Outcomes(t, m, PermitErasureWipes(t, l, m, applied))
 	expect(true, false)
 	v := m.View(0)
 	defer v.Close()
-	last, err := v.Event(m.Erasures().Newest())
+	last, err := v.Event(m.Erasures().NewestPosition())
 	if err != nil {
 		t.Fatal(err)
 	}

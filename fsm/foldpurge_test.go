@@ -32,8 +32,8 @@ func TestPurgeRows_AllIfErasedEventWasDeleted(t *testing.T) {
 	Define(t, l, m, "total", TotalDefinition)
 	deleted, kept := deposit("a-1"), deposit("a-2")
 	deposit("a-1")
-	Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1", Before: 2})
-	if Release(t, l, m, func() {}); !m.Deletions().Gone(deleted) {
+	Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1", BeforeVersion: 2})
+	if PermitDeletionWipes(t, l, m, func() {}); !m.Deletions().IsWipeable(deleted) {
 		t.Fatal("the truncation is not released")
 	}
 	purged := m.Position()

@@ -44,7 +44,7 @@ func (f *Folds) refold(v *View, g *projection.Generation) error {
 		return err
 	}
 
-	refolded, err := fold.Refolded(v.image.index, g)
+	refolded, err := fold.RefoldedPosition(v.image.index, g)
 	switch {
 	case err != nil:
 		return err
@@ -131,7 +131,7 @@ func (f *Folds) stepRefold(v *View, g *projection.Generation, job *refolding) (e
 	live, _ := f.catalog.Find(g.Name)
 	delete(f.caches, live.ID) // the write bypasses the cache
 	f.core.largeRows.Note(pairs)
-	v.image.refolded.note(g, pairs)
+	v.image.refoldedKeys.note(g, pairs)
 	return v.image.index.WriteRows(pairs)
 }
 
@@ -155,5 +155,5 @@ func (f *Folds) noteRefolding(g *projection.Generation) {
 func (f *Folds) RefoldedSince(v *View, g *projection.Generation) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.erased[g.Origin()] > v.Erasures.Newest()
+	return f.erased[g.Origin()] > v.Erasures.NewestPosition()
 }

@@ -32,13 +32,13 @@ type image struct {
 	commits sync.Mutex // held while the index commits or creates a checkpoint
 	upper   upper      // cached upper levels of the Merkle tree
 
-	replacing sync.Mutex    // serializes segment replacement with NoteWiped's check and write
-	replaced  atomic.Uint64 // value of Storage.Replaced while this image is current
-	// Replacing a segment resets the log's Wiped. Until the node restarts, these two limit what must be checked again.
-	repaired    []string // segments replaced since the last NoteWiped; guarded by replacing
-	wipedBefore uint64   // highest value of Wiped before a replacement; guarded by replacing
+	replacing        sync.Mutex    // serializes segment replacement with RecordWiped's check and write
+	replacementCount atomic.Uint64 // value of Storage.ReplacementCount while this image is current
+	// Replacing a segment resets the log's WipedPosition. Until the node restarts, these two limit what must be checked again.
+	repairedSegments  []string // segments replaced since the last RecordWiped; guarded by replacing
+	wipedBeforeRepair uint64   // highest value of WipedPosition before a replacement; guarded by replacing
 
-	refolded      refoldedKeys
+	refoldedKeys  refoldedKeys
 	timerIndexing sleep.Mutex // held while a timerIndex is updated
 
 	refs       atomic.Int64
@@ -113,7 +113,7 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 		logger: m.logger,
 		closed: make(chan struct{}),
 	}
-	img.refolded = refoldedKeys{erasure: make(map[string]uint64), unknown: saved.Position}
+	img.refoldedKeys = refoldedKeys{erasureByKey: make(map[string]uint64), incompletePosition: saved.Position}
 	img.refs.Store(1)
 
 	err = checkIdentity(dir, log, &st)
@@ -122,7 +122,7 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 		summary, err = readSummary(stateIndex, &st)
 	}
 	if err == nil {
-		err = st.load(stateIndex, log, img.readDeletions(&st), summary)
+		err = st.load(stateIndex, log, img.readDeletionCheckpoint(&st), summary)
 	}
 	if err != nil {
 		return fail(errors.Join(err, img.close()))

@@ -125,12 +125,12 @@ var ErrOverwritten = errors.New("it was erased and overwritten")
 // one of the state's generations.
 func (f *stateFold) complete() error {
 	for p, ok := f.wiped.Next(1); ok; p, ok = f.wiped.Next(p + 1) {
-		if !f.state.Hidden(p) {
+		if !f.state.IsPayloadHidden(p) {
 			return fmt.Errorf("%s: no erasure or deletion up to position %d explains why position %d has no payload: %w", f.options.LogDir, f.state.position, p, ErrOverwritten)
 		}
 	}
 	for _, position := range f.missing {
-		if !f.state.Erasures.ErasedBefore(position, f.state.catalog.ErasedBefore()) && !f.state.Deletions.Gone(position) {
+		if !f.state.Erasures.ErasedBefore(position, f.state.catalog.ErasuresAppliedBefore()) && !f.state.Deletions.IsWipeable(position) {
 			return fmt.Errorf("%s: the state as of position %d needs the payload at position %d: %w", f.options.LogDir, f.state.position, position, ErrOverwritten)
 		}
 	}
@@ -173,7 +173,7 @@ func (f *stateFold) loadState(saved index.Savepoint) (err error) {
 	if err := errors.Join(supports(f.state.version), checkIdentity(o.LogDir, f.log, &f.state)); err != nil {
 		return err
 	}
-	deletions, _ := readDeletions(o.FS, o.deletionsPath(), &f.state)
+	deletions, _ := readDeletionCheckpoint(o.FS, o.deletionsPath(), &f.state)
 	return f.state.load(f.index, f.log, deletions, removed.Summary{})
 }
 
@@ -229,7 +229,7 @@ func (f *stateFold) finish() error {
 	if err := f.awaitSave(); err != nil {
 		return err
 	}
-	return f.saveDeletions()
+	return f.saveDeletionCheckpoint()
 }
 
 // save begins a savepoint. It is written while the next frames are read.
@@ -396,8 +396,8 @@ func foldFrames(
 		if err != nil {
 			return fmt.Errorf("fold position %d: %w", e.Position, err)
 		}
-		if removed.IsRemoval(e) || event.IsDeletion(e) {
-			log.Hide(st.Hidden)
+		if removed.ChangesPayloadAccess(e) || event.IsDeletion(e) {
+			log.Hide(st.IsPayloadHidden)
 		}
 		if e.Stream == event.StreamLog { // the early events of a restored log carry its ancestor's ID
 			eventsLogID = st.logID

@@ -134,7 +134,7 @@ func renameHistory(t *testing.T, rng *rand.Rand) {
 			events = events[1:]
 		case op == 3 && len(events) > 0: // a deleted event still counts in existing projections
 			fsmtest.Deleted(t, r.l, r.m, removal.DeleteTarget{Stream: events[0].stream})
-			fsmtest.Release(t, r.l, r.m, func() {})
+			fsmtest.PermitDeletionWipes(t, r.l, r.m, func() {})
 			events = events[1:]
 		case op == 4 && guarded:
 			if o := fsmtest.Decided(t, r.m, r.l.Add(r.add(id, typ, -1))); o.Code != event.GuardFailed {
@@ -182,7 +182,7 @@ func TestRename_DeletedEvents(t *testing.T) {
 	r := newRenameLog(t, fsmtest.NewLedger(t))
 	remove := func(stream string) {
 		fsmtest.Deleted(t, r.l, r.m, removal.DeleteTarget{Stream: stream})
-		fsmtest.Release(t, r.l, r.m, func() {})
+		fsmtest.PermitDeletionWipes(t, r.l, r.m, func() {})
 	}
 	fsmtest.Define(t, r.l, r.m, "count", `{"key":"'all'","when":{"Old":"{'seen': true}"}}`)
 	fsmtest.Define(t, r.l, r.m, "sum", sumOf("New", 0))

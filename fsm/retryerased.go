@@ -6,27 +6,27 @@ import "cairn/event"
 // return the payload to the Raft log. Outcomes do not change, because Apply would neither store nor compare what is
 // stripped. StripErased returns the position of the newest erasure or release of deleted payloads, and does nothing unless
 // that exceeds checked.
-func (m *Machine) StripErased(commands [][]byte, checked uint64) (uint64, error) {
-	if max(m.Erasures().Newest(), m.Deletions().LastRelease()) <= checked {
-		return checked, nil
+func (m *Machine) StripErased(commands [][]byte, checkedPosition uint64) (uint64, error) {
+	if max(m.Erasures().NewestPosition(), m.Deletions().LastPermitPosition()) <= checkedPosition {
+		return checkedPosition, nil
 	}
 
 	v := m.View(0)
 	defer v.Close()
-	for i, b := range commands {
-		c, err := event.DecodeCommand(b)
+	for i, encoded := range commands {
+		c, err := event.DecodeCommand(encoded)
 		if err != nil || !hasErasablePayload(&c) {
 			continue
 		}
 		stripped, err := v.stripErased(&c, m.ClusterVersion())
 		if err != nil {
-			return checked, err
+			return checkedPosition, err
 		}
 		if stripped {
 			commands[i] = event.EncodeCommand(nil, &c)
 		}
 	}
-	return max(v.Erasures.Newest(), v.Deletions.LastRelease()), nil
+	return max(v.Erasures.NewestPosition(), v.Deletions.LastPermitPosition()), nil
 }
 
 // hasErasablePayload reports whether c is a client's append or a command on a work stream, such as one that sets a timer.
@@ -38,21 +38,21 @@ func hasErasablePayload(c *event.Command) bool {
 }
 
 // stripErased removes the payloads in c that may be erased ones, and reports whether it changed c.
-func (v *View) stripErased(c *event.Command, version uint32) (bool, error) {
+func (v *View) stripErased(c *event.Command, clusterVersion uint32) (bool, error) {
 	if c.Kind != event.KindSystem {
-		return v.stripAppend(c, version)
+		return v.stripAppend(c, clusterVersion)
 	}
 	if c.Append.Events[0].Type != event.TypeTimerSet {
-		before := len(c.Append.Events)
-		err := dropReasons(c, v.Erasures)
-		return len(c.Append.Events) < before, err
+		countBefore := len(c.Append.Events)
+		err := dropErasedFailureReasons(c, v.Erasures)
+		return len(c.Append.Events) < countBefore, err
 	}
 
-	taken, err := v.ids().takenTimer(c)
+	takenID, err := v.ids().takenTimer(c)
 	if err != nil {
 		return false, err
 	}
-	if taken == nil && !replacesErased(c, v.Erasures) {
+	if takenID == nil && !replacesErasedTimer(c, v.Erasures) {
 		return false, nil
 	}
 	emptyTimers(c, nil)
@@ -60,14 +60,14 @@ func (v *View) stripErased(c *event.Command, version uint32) (bool, error) {
 }
 
 // stripAppend is stripErased for a client's append and its attached timers.
-func (v *View) stripAppend(c *event.Command, version uint32) (stripped bool, err error) {
-	first, idInUse, err := v.ids().firstOf(&c.Append, version)
+func (v *View) stripAppend(c *event.Command, clusterVersion uint32) (stripped bool, err error) {
+	originalStart, idInUse, err := v.ids().firstOf(&c.Append, clusterVersion)
 	if err != nil {
 		return false, err
 	}
 	events, attached := c.Append.SplitTimers()
 	if attached != nil {
-		stripped, err = v.stripAttached(&c.Append.Events[len(events)], first, idInUse)
+		stripped, err = v.stripAttached(&c.Append.Events[len(events)], originalStart, idInUse)
 		if err != nil {
 			return false, err
 		}
@@ -81,14 +81,14 @@ func (v *View) stripAppend(c *event.Command, version uint32) (stripped bool, err
 	}
 
 	for i := range events {
-		original, err := v.ids().findChosen(&events[i], i, version) // a repeated import may group the events differently
+		originalPosition, err := v.ids().findChosen(&events[i], i, clusterVersion) // a repeated import may group the events differently
 		if err != nil {
 			return false, err
 		}
-		if original == 0 {
-			original = first + uint64(i)
+		if originalPosition == 0 {
+			originalPosition = originalStart + uint64(i)
 		}
-		if rejected || v.Erasures.Erased(original) || v.Deletions.Gone(original) {
+		if rejected || v.Erasures.Erased(originalPosition) || v.Deletions.IsWipeable(originalPosition) {
 			events[i].Data = nil
 			events[i].Meta = nil
 			stripped = true
@@ -104,27 +104,27 @@ func (v *View) firesErasedTimer(c *event.Command) bool {
 
 // stripAttached empties the timers in attached and returns true if an ID in use keeps Apply from setting them. It keeps
 // those that Apply needs to recognize a retry. first and known are the results of firstOf for their append.
-func (v *View) stripAttached(attached *event.Event, first uint64, known bool) (bool, error) {
+func (v *View) stripAttached(attached *event.Event, originalStart uint64, idInUse bool) (bool, error) {
 	timers, err := event.DecodeCommand(attached.Data)
 	if err != nil {
 		return false, err
 	}
-	taken, err := v.ids().takenTimer(&timers)
+	takenID, err := v.ids().takenTimer(&timers)
 	if err != nil {
 		return false, err
 	}
-	if taken == nil && !known {
+	if takenID == nil && !idInUse {
 		return false, nil
 	}
 
 	var originals []event.Event
-	if first > 1 {
-		isRetry, err := v.ids().repeatsTimers(first, attached.Data)
+	if originalStart > 1 {
+		isRetry, err := v.ids().repeatsTimers(originalStart, attached.Data)
 		if err != nil {
 			return false, err
 		}
 		if isRetry {
-			originals, err = v.AttachedTimers(first)
+			originals, err = v.AttachedTimers(originalStart)
 			if err != nil {
 				return false, err
 			}

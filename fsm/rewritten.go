@@ -87,9 +87,9 @@ func (d *decider) evictErased(e *event.Event) error {
 func (v *View) Rewritten(stream string) (uint64, error) {
 	everywhere := v.RewrittenIf(stream, false)
 	if stream == "" {
-		return max(everywhere, v.Deletions.Newest()), nil
+		return max(everywhere, v.Deletions.NewestPosition()), nil
 	}
-	if v.Deletions.NewestOf(stream) <= everywhere {
+	if v.Deletions.NewestPositionOf(stream) <= everywhere {
 		return everywhere, nil
 	}
 	first, _, err := v.index.PositionOf(stream, 1) // deletions start at the first version
@@ -98,9 +98,9 @@ func (v *View) Rewritten(stream string) (uint64, error) {
 
 // RewrittenIf is like Rewritten for a caller that knows whether the stream has deleted events. It does not read the index.
 func (v *View) RewrittenIf(stream string, truncated bool) uint64 {
-	everywhere := max(v.Erasures.Newest(), v.catalog.Changed())
+	everywhere := max(v.Erasures.NewestPosition(), v.catalog.Changed())
 	if truncated {
-		return max(everywhere, v.Deletions.NewestOf(stream))
+		return max(everywhere, v.Deletions.NewestPositionOf(stream))
 	}
 	return everywhere
 }

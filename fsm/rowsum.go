@@ -11,8 +11,8 @@ import (
 
 // rowSum is a checksum of the records that Apply has changed in projections with guards, consumer groups and timers.
 // Nodes compare it to detect divergence. It resets every 2^16 positions (a window), so a node that did not apply all
-// entries itself soon has a comparable sum. It also resets when erased payloads are released for overwriting, because
-// it is derived from them.
+// entries itself soon has a comparable sum. It also resets at each wipe permit, because
+// it is derived from the payloads.
 type rowSum struct {
 	At    uint64 `json:"at"`    // position of the last append included in Sum
 	Known bool   `json:"known"` // Sum is valid, because this node has applied the whole window

@@ -129,7 +129,7 @@ func (s *savepointer) freeze(wantManifest bool) *frozen {
 	st := s.state
 	f := &frozen{
 		image: s.core.image, version: st.version, logID: st.logID, wantManifest: wantManifest, done: make(chan struct{}),
-		savepoint: index.Savepoint{Index: st.index, Position: st.position, Extra: st.encode()}, deletions: st.dueDeletions(),
+		savepoint: index.Savepoint{Index: st.index, Position: st.position, Extra: st.encode()}, deletions: st.deletionCheckpointIfDue(),
 		summary: st.dueSummary(),
 	}
 	s.yields = false

@@ -82,7 +82,7 @@ func (c *core) checkpoint(f *frozen) (snapshot.Manifest, error) {
 	if err := f.image.checkpoint(dir); err != nil {
 		return snapshot.Manifest{}, err
 	}
-	if err := carryDeletions(fs, f.image.dir, dir, f.version); err != nil {
+	if err := copyDeletionCheckpoint(fs, f.image.dir, dir, f.version); err != nil {
 		return snapshot.Manifest{}, err
 	}
 	manifest := snapshot.Manifest{

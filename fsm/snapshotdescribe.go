@@ -26,7 +26,7 @@ func Describe(fs vfs.FS, generations *snapshot.Images) (*snapshot.Manifest, erro
 	if err = errors.Join(err, x.Close()); err != nil {
 		return nil, err
 	}
-	if err := carryDeletions(fs, generations.Dir(), fs.PathJoin(generations.Dir(), name), st.version); err != nil {
+	if err := copyDeletionCheckpoint(fs, generations.Dir(), fs.PathJoin(generations.Dir(), name), st.version); err != nil {
 		return nil, err
 	}
 	log, err := eventlog.Open(eventlog.Options{FS: fs, Dir: generations.LogDir(), Through: saved.Position})

@@ -51,7 +51,7 @@ func (m *Machine) FoldToSnapshot(ctx context.Context, manifest *snapshot.Manifes
 	if err := img.checkpoint(stateDir); err != nil {
 		return false, err
 	}
-	if err := carryDeletions(img.fs, img.dir, stateDir, m.ClusterVersion()); err != nil {
+	if err := copyDeletionCheckpoint(img.fs, img.dir, stateDir, m.ClusterVersion()); err != nil {
 		return false, err
 	}
 

@@ -108,7 +108,7 @@ func decodeState(index, position uint64, b []byte) (state, error) {
 }
 
 // load rebuilds the parts of the state that a savepoint does not store, by replaying system events up to the state's
-// position. It skips the deletions and releases in saved, and the events that summary replaces. Each may be the zero value.
+// position. It skips the deletions and wipe permits in saved, and the events that summary replaces. Each may be the zero value.
 func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint, summary removed.Summary) error {
 	var logEvents []event.Event // events of the '$log' stream
 	replayed := newState()      // a separate state preserves s.logID: a partly replayed restored log yields its ancestor's ID
@@ -116,7 +116,7 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 	replayed.Erasures = summary.Erasures
 	s.superseded = supersession{events: summary.Superseded, refolds: maps.Clone(summary.Refolds)}
 	s.checkpointCost = saved.ReplayCost()
-	lastSaved := max(saved.Newest(), saved.LastRelease()) // is read, so that the catalog receives the last deletion
+	lastSaved := max(saved.NewestPosition(), saved.LastPermitPosition()) // is read, so that the catalog receives the last deletion
 	skip := func(position uint64) bool {
 		return position < lastSaved && saved.Includes(position) || summary.Superseded.Has(position)
 	}
@@ -127,7 +127,7 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 			logEvents = append(logEvents, *e)
 		}
 		if e.Stream == event.StreamAccess || e.Stream == event.StreamLog { // skipped erasures may have removed names
-			replayed.access.Forget(summary.Erasures.Between(max(lastAccess, 1), e.Position))
+			replayed.access.Forget(summary.Erasures.PositionsBetween(max(lastAccess, 1), e.Position))
 			lastAccess = e.Position
 		}
 		s.eventsLoaded++
@@ -136,7 +136,7 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 			newestDeletion = at
 		}
 		if newestDeletion > previousDeletion { // the set is missing only for generations that a later event replaces
-			replayed.catalog = replayed.catalog.WithDeleted(saved.Unseen[newestDeletion], newestDeletion)
+			replayed.catalog = replayed.catalog.WithDeleted(saved.SkippedByProjections[newestDeletion], newestDeletion)
 		}
 		switch {
 		case e.Position == lastSaved: // saved already includes this event
@@ -146,8 +146,8 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 			replayed.catalog, err = replayed.catalog.Replay(e)
 		case deletion != nil:
 			replayed.setDeletions(replayed.Deletions.WithDecoded(deletion))
-		case removed.IsRelease(e) && saved.Deletions == nil:
-			replayed.Deletions, err = replayed.Deletions.Replay(e)
+		case removed.IsDeletionPermit(e) && saved.Deletions == nil:
+			replayed.Deletions, err = replayed.Deletions.ReplayPermit(e)
 		default:
 			err = replayed.applyFrom(log, e)
 		}
@@ -170,13 +170,13 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 		return err
 	}
 	if saved.Deletions == nil {
-		replayed.Deletions, err = replayed.Deletions.Replayed(log)
+		replayed.Deletions, err = replayed.Deletions.FinishReplay(log)
 		if err != nil {
 			return err
 		}
 	}
 
-	log.Hide(replayed.Hidden)
+	log.Hide(replayed.IsPayloadHidden)
 	replayed.access.Forget(replayed.Erasures.Positions())
 	s.catalog = replayed.catalog
 	s.access = replayed.access

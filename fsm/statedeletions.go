@@ -20,25 +20,25 @@ import (
 // has written its own.
 const deletionsFile = "DELETIONS"
 
-// replayShare limits the deletions that a restart replays to about one in replayShare of the log's events. A checkpoint
+// replayLimitDivisor limits the deletions that a restart replays to about one in replayLimitDivisor of the log's events. A checkpoint
 // grows with the log, so this also bounds the bytes written per deleted event.
-const replayShare = 256
+const replayLimitDivisor = 256
 
-// dueDeletions returns an encoder for the deletions in s if a new checkpoint is due, and nil otherwise.
-func (s *state) dueDeletions() func() []byte {
-	if s.Deletions.ReplayCost() <= s.checkpointCost+s.position/replayShare {
+// deletionCheckpointIfDue returns an encoder for the deletions in s if a new checkpoint is due, and nil otherwise.
+func (s *state) deletionCheckpointIfDue() func() []byte {
+	if s.Deletions.ReplayCost() <= s.checkpointCost+s.position/replayLimitDivisor {
 		return nil
 	}
-	c := removed.Checkpoint{Deletions: s.Deletions, Unseen: map[uint64]*positions.Set{s.Deletions.Newest(): s.Deletions.Events()}}
+	c := removed.Checkpoint{Deletions: s.Deletions, SkippedByProjections: map[uint64]*positions.Set{s.Deletions.NewestPosition(): s.Deletions.Events()}}
 	for _, g := range append(s.catalog.Generations(), s.catalog.Borrowed()...) {
-		c.Unseen[g.UnseenThrough] = g.Unseen
+		c.SkippedByProjections[g.UnseenThrough] = g.Unseen
 	}
 	s.checkpointCost = s.Deletions.ReplayCost()
 	return c.Encoder(s.logID)
 }
 
-// deletionsPath returns the path of an image's newest checkpoint of deletions, which may not exist.
-func deletionsPath(fs vfs.FS, image string) string {
+// deletionCheckpointPath returns the path of an image's newest checkpoint of deletions, which may not exist.
+func deletionCheckpointPath(fs vfs.FS, image string) string {
 	own := fs.PathJoin(image, deletionsFile)
 	if _, err := fs.Stat(own); err == nil {
 		return own
@@ -46,29 +46,29 @@ func deletionsPath(fs vfs.FS, image string) string {
 	return fs.PathJoin(image, "state", deletionsFile)
 }
 
-// carryDeletions adds an image's checkpoint of deletions, if it has one, to a copy of its state.
-func carryDeletions(fs vfs.FS, image, stateDir string, version uint32) error {
+// copyDeletionCheckpoint adds an image's checkpoint of deletions, if it has one, to a copy of its state.
+func copyDeletionCheckpoint(fs vfs.FS, image, stateDir string, version uint32) error {
 	if version < event.ClusterVersionSnapshotDeletions {
 		return nil
 	}
-	err := snapshot.LinkOrCopy(fs, deletionsPath(fs, image), fs.PathJoin(stateDir, deletionsFile))
+	err := snapshot.LinkOrCopy(fs, deletionCheckpointPath(fs, image), fs.PathJoin(stateDir, deletionsFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	return err
 }
 
-// readDeletions returns the image's checkpoint of deletions, or the zero value if it has none that s can use.
-func (img *image) readDeletions(s *state) removed.Checkpoint {
-	c, exists := readDeletions(img.fs, deletionsPath(img.fs, img.dir), s)
+// readDeletionCheckpoint returns the image's checkpoint of deletions, or the zero value if it has none that s can use.
+func (img *image) readDeletionCheckpoint(s *state) removed.Checkpoint {
+	c, exists := readDeletionCheckpoint(img.fs, deletionCheckpointPath(img.fs, img.dir), s)
 	if exists && c.Deletions == nil {
 		img.logger.Info("replaying all deletions, because their checkpoint is unusable", "dir", img.dir)
 	}
 	return c
 }
 
-// readDeletions returns the checkpoint at path, or the zero value if s cannot use it.
-func readDeletions(fs vfs.FS, path string, s *state) (c removed.Checkpoint, exists bool) {
+// readDeletionCheckpoint returns the checkpoint at path, or the zero value if s cannot use it.
+func readDeletionCheckpoint(fs vfs.FS, path string, s *state) (c removed.Checkpoint, exists bool) {
 	f, err := fs.Open(path)
 	if err != nil {
 		return removed.Checkpoint{}, false
@@ -76,7 +76,7 @@ func readDeletions(fs vfs.FS, path string, s *state) (c removed.Checkpoint, exis
 	defer f.Close()
 	b, _ := io.ReadAll(f) // an incomplete read fails the checksum
 	c = removed.DecodeCheckpoint(b, s.logID)
-	if c.Deletions == nil || max(c.Newest(), c.LastRelease()) > s.position {
+	if c.Deletions == nil || max(c.NewestPosition(), c.LastPermitPosition()) > s.position {
 		return removed.Checkpoint{}, true
 	}
 	return c, true
@@ -84,9 +84,9 @@ func readDeletions(fs vfs.FS, path string, s *state) (c removed.Checkpoint, exis
 
 func (o *FoldOptions) deletionsPath() string { return o.FS.PathJoin(o.StateDir, deletionsFile) }
 
-// saveDeletions adds a checkpoint of deletions to a state that Fold has made durable, if one is due.
-func (f *stateFold) saveDeletions() error {
-	encode := f.state.dueDeletions()
+// saveDeletionCheckpoint adds a checkpoint of deletions to a state that Fold has made durable, if one is due.
+func (f *stateFold) saveDeletionCheckpoint() error {
+	encode := f.state.deletionCheckpointIfDue()
 	if encode == nil || f.state.version < event.ClusterVersionSnapshotDeletions {
 		return nil
 	}

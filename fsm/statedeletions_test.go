@@ -24,10 +24,10 @@ import (
 func deletionState(m *Node) string {
 	var b strings.Builder
 	d := m.Deletions()
-	fmt.Fprintln(&b, m.SystemVersions(), d.Newest(), d.LastRelease(), d.After(0))
+	fmt.Fprintln(&b, m.SystemVersions(), d.NewestPosition(), d.LastPermitPosition(), d.DeletedAfter(0))
 	for p := range m.Position() + 1 {
 		stream := fmt.Sprint("s-", p)
-		fmt.Fprintln(&b, p, d.Deleted(p), d.Gone(p), d.EndsStream(p), d.Released(p), d.NewestOf(stream), d.MayInclude(stream), m.Catalog().RedefinedAfter("p0", p))
+		fmt.Fprintln(&b, p, d.Deleted(p), d.IsWipeable(p), d.EndsStream(p), d.IsPermitted(p), d.NewestPositionOf(stream), d.MayInclude(stream), m.Catalog().RedefinedAfter("p0", p))
 	}
 	for _, g := range m.Catalog().Generations() {
 		fmt.Fprintln(&b, g.ID, g.Unseen.Members())
@@ -50,7 +50,7 @@ func TestDeletions_RestartFromCheckpoint(t *testing.T) {
 			case choice < 2 || step == 0:
 				Deleted(t, l, m, removal.DeleteTarget{Stream: stream})
 			case choice == 2:
-				Release(t, l, m, func() {})
+				PermitDeletionWipes(t, l, m, func() {})
 			case choice == 3:
 				Define(t, l, m, fmt.Sprint("p", rng.IntN(2)), fmt.Sprintf(`{"match":{"category":"s"},"when":{"*":"{'n': %d}"},"indexes":{"i%d":["n"]}}`, rng.IntN(2), step))
 			case choice == 4:
@@ -165,7 +165,7 @@ func BenchmarkRestart(b *testing.B) {
 	for _, some := range targets {
 		Decided(b, m, l.Add(Deleting(b, m, some...)...))
 	}
-	Release(b, l, m, func() {})
+	PermitDeletionWipes(b, l, m, func() {})
 	_ = m.Close()
 	measure("deletions")
 	if err := fs.Remove(fs.PathJoin(m.Images.Dir(), "DELETIONS")); err != nil {

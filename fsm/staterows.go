@@ -45,14 +45,14 @@ func (s *StateCheck) CompareRows(
 	defer func() { err = errors.Join(err, rebuilt.Close(), s.fs.RemoveAll(scratch)) }()
 
 	for _, g := range catalog.Generations() {
-		refolded, err := fold.Refolded(s.index, g)
+		refolded, err := fold.RefoldedPosition(s.index, g)
 		if err != nil {
 			return nil, err
 		}
 		if catalog.HasErased(g) || refolded < g.ID {
 			continue // its stored rows may include payloads that have since been erased
 		}
-		if g.ByStream() && s.state.Deletions.AnyGone() {
+		if g.ByStream() && s.state.Deletions.AnyWipeable() {
 			continue // the history of its deleted rows may depend on removed payloads
 		}
 

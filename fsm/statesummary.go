@@ -24,7 +24,7 @@ import (
 // events without any other change of the catalog. If the catalog is complete after a run, only each projection's last refold
 // still has an effect on it. In this run, the events in brackets are superseded:
 //
-//	[erasure] [define a] [a live] define b, b live [erasure] define a, a live [release of the erasures]
+//	[erasure] [define a] [a live] define b, b live [erasure] define a, a live [wipe permit]
 const summaryKind = 'S'
 
 // A new summary is due after summaryEvents events of erasures and expiry, and one more for every summaryShare erased events,

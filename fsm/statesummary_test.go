@@ -73,7 +73,7 @@ func (a *aging) finishErasures() {
 			a.activate(name)
 		}
 	}
-	a.record(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: Unneeded(a.m)})
+	a.record(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: NextErasureToPermit(a.m)})
 }
 
 // passExpiry records a checkpoint of a period, one of a category as release 0.8 did, and a clock reading.
@@ -88,19 +88,19 @@ func (a *aging) passExpiry() {
 func (a *aging) describe() string {
 	var b strings.Builder
 	c, erasures := a.m.Catalog(), a.m.Erasures()
-	fmt.Fprintln(&b, deletionState(a.m), c.NeededUntil(), c.ErasedBefore(), c.Edited(), *a.m.Expiry())
+	fmt.Fprintln(&b, deletionState(a.m), c.ErasedPayloadsNeededUntil(), c.ErasuresAppliedBefore(), c.Edited(), *a.m.Expiry())
 	for _, g := range c.Generations() {
 		fmt.Fprintln(&b, g.Name, g.ID, g.Defined, g.Live, g.Refolds, g.Origin(), g.Version, g.Schemas, g.UnseenThrough, c.Erased(g.Name))
 	}
-	for part := range erasures.Parts(0) {
+	for part := range erasures.PartsAfter(0) {
 		fmt.Fprintln(&b, part)
 	}
 	for _, position := range erasures.Positions() {
 		by, _ := erasures.FirstErasure(position)
 		fmt.Fprintln(&b, position, by)
 	}
-	if through, since := erasures.Released(); since > 0 {
-		fmt.Fprintln(&b, through, since, erasures.LastReleased())
+	if through, since := erasures.LastPermit(); since > 0 {
+		fmt.Fprintln(&b, through, since, erasures.LastPermittedPayloads())
 	}
 	return b.String()
 }

@@ -155,18 +155,18 @@ func (s *Storage) ReplaceSegment(name, path string) error {
 	img.replacing.Lock()
 	defer img.replacing.Unlock()
 	defer s.noteReplaced(img)
-	img.repaired = append(img.repaired, name)
-	img.wipedBefore = max(img.wipedBefore, img.log.Wiped())
+	img.repairedSegments = append(img.repairedSegments, name)
+	img.wipedBeforeRepair = max(img.wipedBeforeRepair, img.log.WipedPosition())
 	return img.log.Replace(name, path)
 }
 
-// Replaced returns a counter that increases whenever a segment is replaced or a snapshot is installed. The new files
+// ReplacementCount returns a counter that increases whenever a segment is replaced or a snapshot is installed. The new files
 // may contain payloads that were already overwritten in the old ones.
-func (s *Storage) Replaced() uint64 {
+func (s *Storage) ReplacementCount() uint64 {
 	s.core.imageMu.RLock()
 	defer s.core.imageMu.RUnlock()
-	return s.core.image.replaced.Load()
+	return s.core.image.replacementCount.Load()
 }
 
-// noteReplaced advances the Replaced counter and stores the new value in img.
-func (s *Storage) noteReplaced(img *image) { img.replaced.Store(s.core.stats.replaced.Add(1)) }
+// noteReplaced advances ReplacementCount and stores the new value in img.
+func (s *Storage) noteReplaced(img *image) { img.replacementCount.Store(s.core.stats.replaced.Add(1)) }

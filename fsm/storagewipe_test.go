@@ -15,19 +15,19 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// Wipe overwrites removed payloads, and NoteWiped then records that the files need no further wipe. Between the two calls, a snapshot
-// or a repair can install files from a node that still has the payloads. If NoteWiped covered those files too, the payloads would stay
+// Wipe overwrites removed payloads, and RecordWiped then records that the files need no further wipe. Between the two calls, a snapshot
+// or a repair can install files from a node that still has the payloads. If RecordWiped covered those files too, the payloads would stay
 // on disk forever.
 func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 	const secret = "Secretia"
 	removals := map[string]func(*testing.T, *Ledger, *Node){
 		"deletion": func(t *testing.T, l *Ledger, m *Node) {
 			Decided(t, m, l.Add(Deleting(t, m, removal.DeleteTarget{Stream: "account-1"})...))
-			Release(t, l, m, func() {})
+			PermitDeletionWipes(t, l, m, func() {})
 		},
 		"erasure": func(t *testing.T, l *Ledger, m *Node) {
 			Decided(t, m, l.Add(Erasing(t, m, 2)))
-			Outcomes(t, m, ReleaseErased(t, l, m, Unneeded(m)))
+			Outcomes(t, m, PermitErasureWipes(t, l, m, NextErasureToPermit(m)))
 		},
 	}
 	// Each function copies files to m from the other machine, which still has all payloads.
@@ -66,9 +66,9 @@ func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 					return strings.Contains(logBytes(t, m.FS, m), hex.EncodeToString([]byte(secret)))
 				}
 
-				through, _ := m.Storage().Removable()
-				replaced := m.Storage().Replaced()
-				if err := m.Storage().Wipe(t.Context(), through, nil); err != nil || hasSecret() {
+				through, _ := m.Storage().WipeTarget()
+				replaced := m.Storage().ReplacementCount()
+				if err := m.Storage().WipeSegments(t.Context(), through, nil); err != nil || hasSecret() {
 					t.Fatalf("the first wipe: %v, payload left: %t", err, hasSecret())
 				}
 				arrive(t, other, m)
@@ -79,15 +79,15 @@ func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 				if err := m.Storage().PurgeRows(t.Context(), through, replaced); !errors.Is(err, fsm.ErrFilesReplaced) {
 					t.Errorf("purge for the files from before: %v, want %v", err, fsm.ErrFilesReplaced)
 				}
-				if err := m.Storage().NoteWiped(through, replaced); !errors.Is(err, fsm.ErrFilesReplaced) {
+				if err := m.Storage().RecordWiped(through, replaced); !errors.Is(err, fsm.ErrFilesReplaced) {
 					t.Errorf("note for the files from before: %v, want %v", err, fsm.ErrFilesReplaced)
 				}
-				if !Wipe(t, m) || hasSecret() || m.Storage().Wiped() != through {
-					t.Errorf("after the next removal: wiped through %d of %d, payload left: %t", m.Storage().Wiped(), through, hasSecret())
+				if !Wipe(t, m) || hasSecret() || m.Storage().WipedPosition() != through {
+					t.Errorf("after the next removal: wiped through %d of %d, payload left: %t", m.Storage().WipedPosition(), through, hasSecret())
 				}
 				arrivals["repair"](t, other, m) // after a completed removal, only this segment is checked again
-				if !hasSecret() || !Wipe(t, m) || hasSecret() || m.Storage().Wiped() != through {
-					t.Errorf("after a later repair: wiped through %d of %d, payload left: %t", m.Storage().Wiped(), through, hasSecret())
+				if !hasSecret() || !Wipe(t, m) || hasSecret() || m.Storage().WipedPosition() != through {
+					t.Errorf("after a later repair: wiped through %d of %d, payload left: %t", m.Storage().WipedPosition(), through, hasSecret())
 				}
 			})
 		}

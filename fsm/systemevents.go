@@ -88,7 +88,7 @@ var systemTypes = map[[2]string]systemType{
 	{event.StreamErasures, event.TypeErasuresReleased}: {leader, false, event.ClusterVersionErasure, tooOldToErase, (*decider).decideErasure, (*state).withErasure},
 
 	{event.StreamDeletions, event.TypeStreamsDeleted}:    {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideDeletion, (*state).withDeletion},
-	{event.StreamDeletions, event.TypeDeletionsReleased}: {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideRelease, nil}, // applied by applyFrom, because it reads the log
+	{event.StreamDeletions, event.TypeDeletionsReleased}: {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideDeletionPermit, nil}, // applied by applyFrom, because it reads the log
 	{event.StreamDeletions, event.TypeExpirySet}:         {caller, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideExpiry, (*state).withExpiry},
 	{event.StreamDeletions, event.TypeExpiryEnded}:       {caller, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideExpiry, (*state).withExpiry},
 	{event.StreamDeletions, event.TypeExpiryPassed}:      {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideExpiry, (*state).withExpiry},
@@ -219,7 +219,7 @@ func (s *state) withErasure(e *event.Event) error {
 		return err
 	}
 	s.catalog, s.Erasures = catalog, erasures
-	s.access.Forget(erasures.Between(e.Position-1, e.Position))
+	s.access.Forget(erasures.PositionsBetween(e.Position-1, e.Position))
 	return nil
 }
 
@@ -234,7 +234,7 @@ func (s *state) withDeletion(e *event.Event) error {
 
 func (s *state) setDeletions(next *removed.Deletions) {
 	s.Deletions = next
-	s.catalog = s.catalog.WithDeleted(next.Events(), next.Newest())
+	s.catalog = s.catalog.WithDeleted(next.Events(), next.NewestPosition())
 }
 
 // withExpiry is used only by replays, whose state is not published yet. Apply uses decideExpiry.

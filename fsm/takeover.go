@@ -66,7 +66,7 @@ func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]i
 			}
 			return batch.Log.ReadStored(position)
 		})
-		d.core.image.refolded.note(g, pairs)
+		d.core.image.refoldedKeys.note(g, pairs)
 		return pairs, err
 	}
 	if err := batch.FoldUpTo(d.core.image.log, d.state.position, d.takeOverProgress(g)); err != nil {

@@ -46,7 +46,7 @@ func (d *decider) checkDuplicateCopies(deletion *event.StreamsDeleted) error {
 			return err
 		}
 		for _, c := range duplicates {
-			if !listed[c.Position] && !d.state.Hidden(c.Position) {
+			if !listed[c.Position] && !d.state.IsPayloadHidden(c.Position) {
 				return event.RefuseForNow("a timer of stream %q fired at the same time", s.Stream)
 			}
 		}
@@ -72,12 +72,12 @@ func (d *decider) checkEndedTimers(deletion *event.StreamsDeleted, events []even
 		if err := d.checkEndedTimer(t); err != nil {
 			return false, err
 		}
-		if d.state.Deletions.IsCopy(t.Position + 1) {
+		if d.state.Deletions.IsDeletedTimerCopy(t.Position + 1) {
 			alreadyRemoved++
 		}
 	}
 	repeated = alreadyRemoved == len(deletion.Timers)
-	if alreadyRemoved > 0 && !repeated { // each copy must belong to one deletion, which releases it
+	if alreadyRemoved > 0 && !repeated { // each copy must belong to one deletion, whose permit wipes it
 		return false, event.RefuseForNow("some of the timers were deleted at the same time")
 	}
 	return repeated, nil

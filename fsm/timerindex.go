@@ -99,7 +99,7 @@ func (v *View) HasPendingTimer(ctx context.Context, stream string) (found bool, 
 		return false, err
 	}
 	err = v.eachIndexedTimer(ctx, timerNamePrefix(timerStreamKind, stream), func(timer uint64) (bool, error) {
-		if v.Hidden(timer + 1) {
+		if v.IsPayloadHidden(timer + 1) {
 			return true, nil
 		}
 		due, ended, err := group.TimerState(v.State(), timer)
@@ -123,7 +123,7 @@ func (v *View) OrphanedTimers(ctx context.Context, limit int) (timers []uint64, 
 	orphans := timerKindPrefix(timerOrphanKind)
 	var finished []index.Pair
 	err = v.eachIndexedTimer(ctx, orphans, func(timer uint64) (bool, error) {
-		if v.Hidden(timer + 1) {
+		if v.IsPayloadHidden(timer + 1) {
 			finished = append(finished, index.Pair{Key: timerKey(orphans, timer)})
 		} else {
 			timers = append(timers, timer)
@@ -144,7 +144,7 @@ func (v *View) IndexTimers(ctx context.Context) error {
 
 // isTimerGone reports whether the node's files need not contain a timer's append any more.
 func (v *View) isTimerGone(timer uint64) bool {
-	return v.Erasures.Erased(timer+1) || v.Deletions.Gone(timer+1)
+	return v.Erasures.Erased(timer+1) || v.Deletions.IsWipeable(timer+1)
 }
 
 // eachIndexedTimer calls visit for the timers of the records with a prefix, in descending key order, until it returns
@@ -344,7 +344,7 @@ func (x *timerIndex) addDeleted(ctx context.Context, d *event.DeletedStream, pos
 		if x.v.isTimerGone(timer) { // the stream's next deletion need not read this record again
 			x.changes.Set(index.Pair{Key: timerKey(ofStream, timer)})
 		}
-		if timer > coveredThrough || x.v.Hidden(timer+1) {
+		if timer > coveredThrough || x.v.IsPayloadHidden(timer+1) {
 			return true, nil
 		}
 		_, ended, err := group.TimerState(x.v.State(), timer)

@@ -49,13 +49,13 @@ func (v *View) Rebase(c *event.Condition) (BasisState, error) {
 	if err != nil || appended {
 		return BasisChanged, err
 	}
-	removals := append(v.Deletions.After(c.After), v.Erasures.After(c.After)...)
+	removals := append(v.Deletions.DeletedAfter(c.After), v.Erasures.ErasedAfter(c.After)...)
 	removed, err := v.index.Intersects(selection, index.Events{Lists: removals})
 	if err != nil || removed {
 		return BasisChanged, err
 	}
-	mayBeAffected := c.Stream == "" || v.Deletions.NewestOf(c.Stream) > c.After
-	if mayBeAffected && !v.Deletions.Remembers(c.After) {
+	mayBeAffected := c.Stream == "" || v.Deletions.NewestPositionOf(c.Stream) > c.After
+	if mayBeAffected && !v.Deletions.RemembersSince(c.After) {
 		deleted, err := v.index.Intersects(selection, index.Events{Set: v.Deletions.Events()})
 		if err != nil || deleted {
 			return BasisUnknown, err

@@ -29,34 +29,34 @@ func (e *DeletedError) Error() string {
 	return fmt.Sprintf("events of stream %q before version %d were deleted: start again from that version", e.Stream, e.First)
 }
 
-// Continue returns a *DeletedError if deletions prevent a client from resuming a stream at version from. Reading from
+// CheckResumable returns a *DeletedError if deletions prevent a client from resuming a stream at version from. Reading from
 // version 1 is always possible.
-func (v *View) Continue(stream string, from uint64) error {
+func (v *View) CheckResumable(stream string, fromVersion uint64) error {
 	hidden := v.index.Hidden()
-	if hidden == nil || from <= 1 {
+	if hidden == nil || fromVersion <= 1 {
 		return nil
 	}
-	next, exists, err := v.index.PositionOf(stream, from)
+	nextPosition, exists, err := v.index.PositionOf(stream, fromVersion)
 	if err != nil {
 		return err
 	}
-	nextIsDeleted := exists && hidden.Has(next)
+	nextIsDeleted := exists && hidden.Has(nextPosition)
 	if !nextIsDeleted {
 		// The client misses no event, but its state is obsolete if the stream was deleted entirely after its last read.
-		previous, _, err := v.index.PositionOf(stream, from-1)
-		if err != nil || !v.Deletions.EndsStream(previous) {
+		previousPosition, _, err := v.index.PositionOf(stream, fromVersion-1)
+		if err != nil || !v.Deletions.EndsStream(previousPosition) {
 			return err
 		}
 	}
-	first, err := v.First(stream)
+	first, err := v.FirstVersion(stream)
 	if err != nil {
 		return err
 	}
 	return &DeletedError{Stream: stream, First: first}
 }
 
-// First returns the first version of a stream that is not deleted, 0 if there is none.
-func (v *View) First(stream string) (uint64, error) {
+// FirstVersion returns the first version of a stream that is not deleted, 0 if there is none.
+func (v *View) FirstVersion(stream string) (uint64, error) {
 	head, err := v.Head(stream)
 	if err != nil || head.Version == 0 || v.index.Hidden() == nil {
 		return min(head.Version, 1), err

@@ -10,7 +10,7 @@ import (
 )
 
 // endDecisions prepares the final comparison of the nodes' files after the decisions workload. It restarts the nodes,
-// because after so many removals each would pause for minutes before it releases the remaining deletions.
+// because after so many removals each would pause for minutes before it permits wiping the remaining deletions.
 func (e *trial) endDecisions(ctx context.Context, c *client.Client) error {
 	if !e.runs(workload.Decisions) {
 		return nil

@@ -15,12 +15,12 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
-// looking is how long a new leader may take to release deletions. It checks immediately and then rarely, to avoid rewriting files for each
+// looking is how long a new leader may take to permit wiping deletions. It checks immediately and then rarely, to avoid rewriting files for each
 // deletion.
 const looking = 5 * time.Second
 
-// awaitRemoved waits until a new leader finds no deletion to release, and all nodes have removed the data of those that are released. It
-// returns the position of the last release. From then on the files of all nodes are the same.
+// awaitRemoved waits until a new leader finds no deletion to permit, and all nodes have removed the data of the permitted ones. It
+// returns the position of the last wipe permit. From then on the files of all nodes are the same.
 func (e *trial) awaitRemoved(ctx context.Context, c *client.Client) (released uint64, err error) {
 	if !e.runs(workload.Deletion, workload.Reuse, workload.Decisions) {
 		return 0, nil
@@ -33,7 +33,7 @@ func (e *trial) awaitRemoved(ctx context.Context, c *client.Client) (released ui
 		if sleep.For(ctx, looking) != nil {
 			return 0, fmt.Errorf("the data of deleted events are still there: %w", errors.Join(lastErr, context.Cause(ctx)))
 		}
-		releases, held, err := final.Releases(ctx, c)
+		releases, held, err := final.FetchWipeable(ctx, c)
 		if err == nil {
 			err = e.removed(releases.Last)
 		}
@@ -45,7 +45,7 @@ func (e *trial) awaitRemoved(ctx context.Context, c *client.Client) (released ui
 	}
 }
 
-// removed returns why a node may still have the data of events whose deletion is released.
+// removed returns why a node may still have the data of events whose deletion has a wipe permit.
 func (e *trial) removed(released uint64) error {
 	for _, n := range e.lab.Nodes() {
 		text, err := os.ReadFile(n.LogFile())

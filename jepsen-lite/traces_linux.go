@@ -53,7 +53,7 @@ type look struct {
 	found   history.Traces
 }
 
-// newLook finds the erased events in the log of the node, and the deleted streams that are released up to a position.
+// newLook finds the erased events in the log of the node, and the deleted streams whose wiping is permitted up to a position.
 func newLook(events []history.Event, released uint64) (l *look, err error) {
 	l = &look{erased: map[string]*history.Event{}, found: history.Traces{Kept: map[string]int{}}}
 	for i := range events {
@@ -61,7 +61,7 @@ func newLook(events []history.Event, released uint64) (l *look, err error) {
 			l.erased[workload.Text(e.ID)] = e
 		}
 	}
-	r, err := final.ReadReleased(events, released)
+	r, err := final.ReadWipeable(events, released)
 	l.deleted = r.Gone
 	l.found.Gone = len(r.Gone)
 	return l, err

@@ -35,7 +35,7 @@ func Check(o CheckOptions) ([]SegmentInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.torn, err = readWiping(directory{o.FS, o.Dir})
+	c.torn, err = readWipeProgress(directory{o.FS, o.Dir})
 	if c.report(err) {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ type checker struct {
 	index uint64         // Raft index of the last frame checked
 	read  int64          // bytes checked so far
 	whole []SegmentInfo  // the intact sealed segments
-	torn  *wiping        // payloads that a crash left partially overwritten
+	torn  *wipeProgress  // payloads that a crash left partially overwritten
 }
 
 func (c *checker) path(base uint64) string { return c.o.FS.PathJoin(c.o.Dir, SegmentName(base)) }
@@ -123,7 +123,7 @@ func (c *checker) open(base uint64) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.erased = c.torn.at
+	f.erased = c.torn.isInProgress
 	h, err := f.follows(c.known)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

@@ -87,7 +87,7 @@ func (t *trial) open() (*file, error) {
 		return nil, err
 	}
 	base, _ := parseSegmentName(t.fs.PathBase(t.path))
-	f := &file{File: unpacked, path: t.path, erased: tornIn(t.fs, t.path)}
+	f := &file{File: unpacked, path: t.path, erased: tornPayloadsNextTo(t.fs, t.path)}
 	return f, f.readHeader(base)
 }
 

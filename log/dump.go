@@ -59,7 +59,7 @@ func Dump(fs vfs.FS, path string, visit func(Piece) error) error {
 		return fmt.Errorf("stat %s: %w", path, err)
 	}
 	d := dumper{visit: visit, size: info.Size(), footer: -1}
-	d.frameReader = frameReader{window: window{file: f}, path: path, limit: d.size, erased: tornIn(fs, path)}
+	d.frameReader = frameReader{window: window{file: f}, path: path, limit: d.size, erased: tornPayloadsNextTo(fs, path)}
 	defer d.release()
 	if err := d.header(f); err != nil {
 		return err

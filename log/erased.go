@@ -31,15 +31,15 @@ import (
 //	| magic | version | through | count | positions | CRC |
 //	| 8     | u32     | u64     | u32   | n × u64   | u32 |
 //	+-------+---------+---------+-------+-----------+-----+
-//	through: the last value passed to NoteWiped. positions: events whose payloads are
+//	through: the last value passed to RecordWiped. positions: events whose payloads are
 //	being overwritten and may hold arbitrary bytes. CRC: covers all preceding bytes.
 //
 // If the file is missing, no erasure counts as complete, and all erased payloads are checked again.
 const (
-	ErasedName    = "ERASED"
-	erasedMagic   = "cairnera"
-	erasedVersion = 1
-	erasedHead    = 24
+	ErasedName       = "ERASED"
+	erasedMagic      = "cairnera"
+	erasedVersion    = 1
+	erasedHeaderSize = 24
 
 	erasedVersionOffset = 8
 	erasedThroughOffset = 12
@@ -50,10 +50,10 @@ const (
 // Erased reports whether the payload at a position is erased. A nil Erased means that no payload is.
 type Erased func(position uint64) bool
 
-func (e Erased) at(position uint64) bool { return e != nil && e(position) }
+func (e Erased) includes(position uint64) bool { return e != nil && e(position) }
 
-// hide removes the payload from an event in memory.
-func hide(e *event.Event) {
+// stripPayload removes the payload from an event in memory.
+func stripPayload(e *event.Event) {
 	e.Erased = true
 	e.Data = nil
 	e.Meta = nil
@@ -68,65 +68,65 @@ func (l *Log) Hide(erased Erased) { l.hidden.Store(&erased) }
 
 // isErased reports whether a payload is hidden by Hide or was left partially overwritten by a crash.
 func (l *Log) isErased(position uint64) bool {
-	if e := l.hidden.Load(); e != nil && e.at(position) {
+	if e := l.hidden.Load(); e != nil && e.includes(position) {
 		return true
 	}
-	return l.torn.at(position)
+	return l.progressAtOpen.isInProgress(position)
 }
 
-// wiping is the decoded ERASED file, which records the progress of overwriting erased payloads.
-type wiping struct {
-	through   uint64
-	positions []uint64 // events whose payloads are being overwritten, in ascending order
+// wipeProgress is the decoded ERASED file, which records the progress of overwriting erased payloads.
+type wipeProgress struct {
+	wipedPosition uint64
+	inProgress    []uint64 // events whose payloads are being overwritten, in ascending order
 }
 
-func (w *wiping) at(position uint64) bool {
+func (w *wipeProgress) isInProgress(position uint64) bool {
 	if w == nil {
 		return false
 	}
-	_, found := slices.BinarySearch(w.positions, position)
+	_, found := slices.BinarySearch(w.inProgress, position)
 	return found
 }
 
-func (w *wiping) encode() []byte {
-	b := append(make([]byte, 0, erasedHead+erasedPositionSize*len(w.positions)+crc32.Size), erasedMagic...)
+func (w *wipeProgress) encode() []byte {
+	b := append(make([]byte, 0, erasedHeaderSize+erasedPositionSize*len(w.inProgress)+crc32.Size), erasedMagic...)
 	b = binary.LittleEndian.AppendUint32(b, erasedVersion)
-	b = binary.LittleEndian.AppendUint64(b, w.through)
-	b = binary.LittleEndian.AppendUint32(b, uint32(len(w.positions)))
-	for _, p := range w.positions {
+	b = binary.LittleEndian.AppendUint64(b, w.wipedPosition)
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(w.inProgress)))
+	for _, p := range w.inProgress {
 		b = binary.LittleEndian.AppendUint64(b, p)
 	}
 	return binary.LittleEndian.AppendUint32(b, crc(0, b))
 }
 
-func decodeWiping(b []byte) (*wiping, error) {
-	end := len(b) - crc32.Size
+func decodeWipeProgress(b []byte) (*wipeProgress, error) {
+	crcOffset := len(b) - crc32.Size
 	switch {
-	case end < erasedHead || string(b[:len(erasedMagic)]) != erasedMagic:
+	case crcOffset < erasedHeaderSize || string(b[:len(erasedMagic)]) != erasedMagic:
 		return nil, formatError("not an ERASED file")
-	case binary.LittleEndian.Uint32(b[end:]) != crc(0, b[:end]):
+	case binary.LittleEndian.Uint32(b[crcOffset:]) != crc(0, b[:crcOffset]):
 		return nil, formatError("CRC of the ERASED file does not match")
 	}
 	if v := binary.LittleEndian.Uint32(b[erasedVersionOffset:]); v != erasedVersion {
 		return nil, fmt.Errorf("ERASED file version %d: %w", v, ErrFormat)
 	}
-	w := &wiping{through: binary.LittleEndian.Uint64(b[erasedThroughOffset:])}
-	if uint64(end-erasedHead) != erasedPositionSize*uint64(binary.LittleEndian.Uint32(b[erasedCountOffset:])) {
+	w := &wipeProgress{wipedPosition: binary.LittleEndian.Uint64(b[erasedThroughOffset:])}
+	if uint64(crcOffset-erasedHeaderSize) != erasedPositionSize*uint64(binary.LittleEndian.Uint32(b[erasedCountOffset:])) {
 		return nil, formatError("position list of the ERASED file has the wrong length")
 	}
-	for at := erasedHead; at < end; at += erasedPositionSize {
-		w.positions = append(w.positions, binary.LittleEndian.Uint64(b[at:]))
+	for offset := erasedHeaderSize; offset < crcOffset; offset += erasedPositionSize {
+		w.inProgress = append(w.inProgress, binary.LittleEndian.Uint64(b[offset:]))
 	}
 	return w, nil
 }
 
-// readWiping reads the ERASED file in d. A corrupt file yields a *CorruptError and cannot be ignored, because it may
+// readWipeProgress reads the ERASED file in d. A corrupt file yields a *CorruptError and cannot be ignored, because it may
 // list partially overwritten payloads.
-func readWiping(d directory) (*wiping, error) {
+func readWipeProgress(d directory) (*wipeProgress, error) {
 	path := d.join(ErasedName)
 	f, err := d.fs.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return &wiping{}, nil
+		return &wipeProgress{}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -140,35 +140,35 @@ func readWiping(d directory) (*wiping, error) {
 	if err := readFull(f, b, 0); err != nil {
 		return nil, corrupt(path, 0, err)
 	}
-	w, err := decodeWiping(b)
+	w, err := decodeWipeProgress(b)
 	return w, corrupt(path, 0, err)
 }
 
-// tornIn returns a predicate for the payloads that a crash left partially overwritten, according to the ERASED file
+// tornPayloadsNextTo returns a predicate for the payloads that a crash left partially overwritten, according to the ERASED file
 // next to path.
-func tornIn(fs vfs.FS, path string) Erased {
-	w, err := readWiping(directory{fs, fs.PathDir(path)})
-	if err != nil || len(w.positions) == 0 {
+func tornPayloadsNextTo(fs vfs.FS, path string) Erased {
+	w, err := readWipeProgress(directory{fs, fs.PathDir(path)})
+	if err != nil || len(w.inProgress) == 0 {
 		return nil // Open reports the error
 	}
-	return w.at
+	return w.isInProgress
 }
 
-// CarryTorn writes the ERASED file in directory to, for segments taken from directory from (which may be the same). It
+// ResetWipeProgress writes the ERASED file in directory to, for segments taken from directory from (which may be the same). It
 // resets the wipe progress to zero but keeps the list of payloads that a crash left partially overwritten.
-func CarryTorn(fs vfs.FS, from, to string) error {
-	w, err := readWiping(directory{fs, from})
+func ResetWipeProgress(fs vfs.FS, from, to string) error {
+	w, err := readWipeProgress(directory{fs, from})
 	if err != nil {
 		return err
 	}
-	nothingToCopy := len(w.positions) == 0 || from == to
-	if w.through == 0 && nothingToCopy {
+	nothingToCopy := len(w.inProgress) == 0 || from == to
+	if w.wipedPosition == 0 && nothingToCopy {
 		return nil
 	}
-	return (&wiping{positions: w.positions}).write(directory{fs, to})
+	return (&wipeProgress{inProgress: w.inProgress}).write(directory{fs, to})
 }
 
-func (w *wiping) write(d directory) error {
+func (w *wipeProgress) write(d directory) error {
 	err := d.replace(ErasedName, func(f vfs.File) error {
 		_, err := f.Write(w.encode())
 		return err
@@ -179,37 +179,37 @@ func (w *wiping) write(d directory) error {
 	return d.sync()
 }
 
-// Wiped returns the wipe progress last recorded by NoteWiped, or 0 if files that may contain erased payloads were added
+// WipedPosition returns the wipe progress last recorded by RecordWiped, or 0 if files that may contain erased payloads were added
 // since.
-func (l *Log) Wiped() uint64 {
-	l.wipes.Lock()
-	defer l.wipes.Unlock()
-	return l.noted.through
+func (l *Log) WipedPosition() uint64 {
+	l.wipeProgressMu.Lock()
+	defer l.wipeProgressMu.Unlock()
+	return l.wipeProgress.wipedPosition
 }
 
-// NoteWiped durably records that the payloads of all erasures up to and including through have been overwritten.
-func (l *Log) NoteWiped(through uint64) error {
-	return l.note(func(w *wiping) { w.through = through })
+// RecordWiped durably records that the payloads of all erasures up to and including through have been overwritten.
+func (l *Log) RecordWiped(through uint64) error {
+	return l.updateWipeProgress(func(w *wipeProgress) { w.wipedPosition = through })
 }
 
-// noteWiping records which payloads are being overwritten.
-func (l *Log) noteWiping(positions []uint64) error {
-	return l.note(func(w *wiping) { w.positions = positions })
+// recordWipeInProgress records which payloads are being overwritten.
+func (l *Log) recordWipeInProgress(positions []uint64) error {
+	return l.updateWipeProgress(func(w *wipeProgress) { w.inProgress = positions })
 }
 
-// note applies change to the wipe progress and durably rewrites the ERASED file.
-func (l *Log) note(change func(*wiping)) error {
-	l.wipes.Lock()
-	defer l.wipes.Unlock()
+// updateWipeProgress applies change to the wipe progress and durably rewrites the ERASED file.
+func (l *Log) updateWipeProgress(change func(*wipeProgress)) error {
+	l.wipeProgressMu.Lock()
+	defer l.wipeProgressMu.Unlock()
 	if err := l.writable(); err != nil {
 		return err
 	}
-	next := l.noted
+	next := l.wipeProgress
 	change(&next)
 	if err := next.write(l.dir); err != nil {
 		return l.poison(fmt.Errorf("record erasure progress: %w", err))
 	}
-	l.noted = next
+	l.wipeProgress = next
 	return nil
 }
 
@@ -223,7 +223,7 @@ func (l *Log) Wipe(positions []uint64) error {
 	var inPlace []uint64
 	var corruptErr error
 	for inSegment := range l.bySegment(positions) {
-		pending, err := l.unwiped(context.Background(), inSegment, nil)
+		pending, err := l.findUnwiped(context.Background(), inSegment, nil)
 		packed := false
 		if err == nil {
 			packed, err = l.wipePacked(pending)
@@ -242,13 +242,13 @@ func (l *Log) Wipe(positions []uint64) error {
 	}
 
 	// Record the positions first, so that a payload that a crash leaves half overwritten is not taken for corruption.
-	if err := l.noteWiping(inPlace); err != nil {
+	if err := l.recordWipeInProgress(inPlace); err != nil {
 		return err
 	}
 	if err := l.overwrite(inPlace); err != nil {
 		return l.poison(err)
 	}
-	return errors.Join(l.noteWiping(nil), corruptErr)
+	return errors.Join(l.recordWipeInProgress(nil), corruptErr)
 }
 
 // WipeSlowly is a rate-limited Wipe for payloads whose removal is not urgent, such as those of deleted streams. It also
@@ -256,7 +256,7 @@ func (l *Log) Wipe(positions []uint64) error {
 // payloads remain.
 func (l *Log) WipeSlowly(ctx context.Context, positions []uint64, pace Pace) error {
 	for inSegment := range l.bySegment(positions) {
-		pending, err := l.unwiped(ctx, inSegment, pace)
+		pending, err := l.findUnwiped(ctx, inSegment, pace)
 		if err != nil {
 			return err
 		}
@@ -264,11 +264,11 @@ func (l *Log) WipeSlowly(ctx context.Context, positions []uint64, pace Pace) err
 			continue
 		}
 		l.mu.RLock()
-		s := *l.findLocked(pending[0])
+		seg := *l.findLocked(pending[0])
 		l.mu.RUnlock()
 		err = errNotWorth // a segment that cannot be compressed yet falls back to Wipe
-		if s.sealed && s.synced == s.size {
-			_, err = l.pack(ctx, SegmentName(s.base), pending, pace)
+		if seg.sealed && seg.synced == seg.size {
+			_, err = l.pack(ctx, SegmentName(seg.base), pending, pace)
 		}
 		if errors.Is(err, errNotWorth) {
 			err = l.Wipe(pending)
@@ -314,22 +314,22 @@ func (l *Log) wipePacked(positions []uint64) (packed bool, err error) {
 	return true, err
 }
 
-// unwiped returns the positions whose payloads are not yet fully zeroed. A nil pace disables rate limiting.
-func (l *Log) unwiped(ctx context.Context, positions []uint64, pace Pace) (pending []uint64, err error) {
-	for _, p := range positions {
-		x, err := l.locate(p)
-		var r rawRecord
+// findUnwiped returns the positions whose payloads are not yet fully zeroed. A nil pace disables rate limiting.
+func (l *Log) findUnwiped(ctx context.Context, positions []uint64, pace Pace) (pending []uint64, err error) {
+	for _, position := range positions {
+		location, err := l.locate(position)
+		var record rawRecord
 		if err == nil {
-			r, err = l.recordAt(make([]byte, x.end-x.off), x, p)
+			record, err = l.recordAt(make([]byte, location.end-location.off), location, position)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("wipe position %d: %w", p, err)
+			return nil, fmt.Errorf("wipe position %d: %w", position, err)
 		}
-		if r.torn || !isZero(r.salted) {
-			pending = append(pending, p)
+		if record.torn || !isZero(record.salted) {
+			pending = append(pending, position)
 		}
 		if pace != nil {
-			if err := pace(ctx, len(r.salted)); err != nil {
+			if err := pace(ctx, len(record.salted)); err != nil {
 				return nil, err
 			}
 		}
@@ -342,7 +342,7 @@ func (l *Log) overwrite(positions []uint64) error {
 	for inSegment := range l.bySegment(positions) {
 		packed, err := l.wipePacked(inSegment) // a segment copied from another node may be packed
 		if err == nil && !packed {
-			err = l.overwriteIn(inSegment)
+			err = l.overwriteInSegment(inSegment)
 		}
 		if err != nil {
 			return err
@@ -351,35 +351,35 @@ func (l *Log) overwrite(positions []uint64) error {
 	return nil
 }
 
-// overwriteIn zeroes payloads in place and syncs the file. All positions must be in one segment.
-func (l *Log) overwriteIn(positions []uint64) (err error) {
-	x, err := l.locate(positions[0])
+// overwriteInSegment zeroes payloads in place and syncs the file. All positions must be in one segment.
+func (l *Log) overwriteInSegment(positions []uint64) (err error) {
+	location, err := l.locate(positions[0])
 	if err != nil {
 		return fmt.Errorf("wipe position %d: %w", positions[0], err)
 	}
-	f, err := l.dir.open(SegmentName(x.base))
+	f, err := l.dir.open(SegmentName(location.base))
 	if err != nil {
 		return err
 	}
 	defer func() {
 		if err = errors.Join(err, f.Close()); err != nil {
-			err = fmt.Errorf("wipe %s: %w", SegmentName(x.base), err)
+			err = fmt.Errorf("wipe %s: %w", SegmentName(location.base), err)
 		}
 	}()
-	for _, p := range positions {
-		header, size, x, err := l.readHead(p)
+	for _, position := range positions {
+		header, recordSize, location, err := l.readHead(position)
 		if err != nil {
-			return fmt.Errorf("position %d: %w", p, err)
+			return fmt.Errorf("position %d: %w", position, err)
 		}
-		at := leadSize + int64(len(header))
-		b := make([]byte, size-at)
+		payloadOffset := leadSize + int64(len(header))
+		b := make([]byte, recordSize-payloadOffset)
 		binary.LittleEndian.PutUint32(b, crc(0, b[crc32.Size:]))
-		n, err := f.WriteAt(b, x.off+at)
+		n, err := f.WriteAt(b, location.off+payloadOffset)
 		if err == nil && n < len(b) {
 			err = io.ErrShortWrite
 		}
 		if err != nil {
-			return fmt.Errorf("position %d: %w", p, err)
+			return fmt.Errorf("position %d: %w", position, err)
 		}
 	}
 	l.mu.Lock()
@@ -390,13 +390,13 @@ func (l *Log) overwriteIn(positions []uint64) (err error) {
 
 // finishWipe zeroes the payloads that a crash left partially overwritten.
 func (l *Log) finishWipe() error {
-	if len(l.torn.positions) == 0 {
+	if len(l.progressAtOpen.inProgress) == 0 {
 		return nil
 	}
-	if err := l.overwrite(l.torn.positions); err != nil { // these events were durable, so Cut has kept them
+	if err := l.overwrite(l.progressAtOpen.inProgress); err != nil { // these events were durable, so Cut has kept them
 		return err
 	}
-	return l.noteWiping(nil)
+	return l.recordWipeInProgress(nil)
 }
 
 // ScanStored is like Scan but also returns erased payloads that have not been overwritten yet. It is for projections

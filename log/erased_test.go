@@ -35,7 +35,7 @@ func newErasure() *erasure {
 		if one := &e.events[i]; one.Position%3 == 0 {
 			e.positions = append(e.positions, one.Position)
 			e.secrets = append(e.secrets, fmt.Appendf(nil, "of position %05d", one.Position))
-			hide(one)
+			stripPayload(one)
 		}
 	}
 	return e
@@ -88,7 +88,7 @@ func TestCrash_Wipe(t *testing.T) {
 			return err
 		}
 		defer func() { _ = l.Close() }()
-		if len(l.torn.positions) > 0 {
+		if len(l.progressAtOpen.inProgress) > 0 {
 			torn++
 		}
 		l.Hide(e.has)
@@ -129,7 +129,7 @@ func TestCrash_Wipe(t *testing.T) {
 	if err := l.Wipe(e.positions); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.NoteWiped(7); err != nil {
+	if err := l.RecordWiped(7); err != nil {
 		t.Fatal(err)
 	}
 	armed = false
@@ -195,13 +195,13 @@ func TestHide_ScanStored(t *testing.T) {
 // Replacing a segment resets the wipe progress, because the replacement may contain erased payloads.
 func TestReplace_ResetsWiped(t *testing.T) {
 	d := newDamagedLog(t, vfs.NewMem(), testScript(*seed, 40, 3))
-	if err := d.NoteWiped(9); err != nil {
+	if err := d.RecordWiped(9); err != nil {
 		t.Fatal(err)
 	}
 	if err := d.Replace(d.name, d.arrive(t, d.good)); err != nil {
 		t.Fatal(err)
 	}
-	if got := d.Wiped(); got != 0 {
+	if got := d.WipedPosition(); got != 0 {
 		t.Errorf("Wiped() = %d after a file was replaced, want 0", got)
 	}
 }

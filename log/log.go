@@ -79,10 +79,10 @@ type Log struct {
 	hashed   hashed
 	suspects sync.Map // the keys are the names of segments in which a read has found corruption
 
-	hidden atomic.Pointer[Erased] // selects the payloads that reads omit; set by Hide
-	torn   *wiping                // payloads that a crash left partially overwritten; set by Open
-	wipes  sync.Mutex             // serializes writes of the ERASED file
-	noted  wiping                 // contents of the ERASED file; guarded by wipes
+	hidden         atomic.Pointer[Erased] // selects the payloads that reads omit; set by Hide
+	progressAtOpen *wipeProgress          // payloads that a crash left partially overwritten; set by Open
+	wipeProgressMu sync.Mutex             // serializes writes of the ERASED file
+	wipeProgress   wipeProgress           // contents of the ERASED file; guarded by wipes
 
 	rewrites rewrites // held while files of sealed segments are changed or replaced
 	block    int64    // compression block size forced by tests; 0 lets packer.choose decide

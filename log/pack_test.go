@@ -367,7 +367,7 @@ func TestWipeSlowly(t *testing.T) {
 		if err := l.WipeSlowly(t.Context(), gone, pace); err != nil || int64(bytes) < s.Size/2 {
 			t.Errorf("packed %t: %v, after pauses for %d of %d bytes", packed, err, bytes, s.Size)
 		}
-		if whole, err := l.unwiped(t.Context(), gone, nil); err != nil || len(whole) > 0 || !isPackedFile(t, fs, s.Name) {
+		if whole, err := l.findUnwiped(t.Context(), gone, nil); err != nil || len(whole) > 0 || !isPackedFile(t, fs, s.Name) {
 			t.Errorf("packed %t: %d payloads are left, %v", packed, len(whole), err)
 		}
 		if err := e.check(l); err != nil {

@@ -62,7 +62,7 @@ func (l *Log) eventInto(e *event.Event, d *decoder, b []byte, x extent, position
 		return l.corrupt(x.base, x.off, err)
 	}
 	if !stored && l.isErased(position) {
-		hide(e)
+		stripPayload(e)
 	}
 	return nil
 }

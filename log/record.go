@@ -171,7 +171,7 @@ func decodeRecord(b []byte, erased Erased) (rawRecord, error) {
 	headSize := len(head)
 	salted := b[headSize+checksumSize : recordSize : recordSize]
 	if binary.LittleEndian.Uint32(b[headSize:]) != crc(0, salted) {
-		if p, err := peekHeader(head[leadSize:]); err != nil || !erased.at(p.position) {
+		if p, err := peekHeader(head[leadSize:]); err != nil || !erased.includes(p.position) {
 			return rawRecord{}, formatError("CRC of the payload does not match")
 		}
 		return rawRecord{head: head, salted: salted, torn: true}, nil
@@ -190,7 +190,7 @@ func (d *decoder) record(r rawRecord, e *event.Event) error {
 	}
 	e.Erased = e.ErasedCopy
 	if wiped {
-		hide(e)
+		stripPayload(e)
 		return nil
 	}
 	e.Data, e.Meta, err = splitPayload(r.payload())

@@ -112,10 +112,10 @@ func (l *Log) recover() error {
 	if err != nil {
 		return err
 	}
-	if l.torn, err = readWiping(l.dir); err != nil {
+	if l.progressAtOpen, err = readWipeProgress(l.dir); err != nil {
 		return err
 	}
-	l.noted = *l.torn
+	l.wipeProgress = *l.progressAtOpen
 	savepoint := l.options.Through
 	retained, _ := slices.BinarySearch(bases, savepoint+1) // number of segments that start at or before the savepoint
 	next := uint64(1)
@@ -168,7 +168,7 @@ func (l *Log) open(base uint64) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.erased = l.torn.at
+	f.erased = l.progressAtOpen.isInProgress
 	h, err := f.follows(l.identity.Load())
 	if err != nil {
 		_ = f.Close()

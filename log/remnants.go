@@ -40,8 +40,8 @@ func Remnants(fsys vfs.FS, dir string, after uint64, erased Erased, visit func(*
 			if r.Event.Position <= after {
 				return nil
 			}
-			if erased.at(r.Event.Position) {
-				hide(&r.Event)
+			if erased.includes(r.Event.Position) {
+				stripPayload(&r.Event)
 			}
 			return visit(r)
 		})

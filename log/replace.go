@@ -105,8 +105,8 @@ func (l *Log) Replace(name, path string) error {
 	}
 	l.rewrites.lock()
 	defer l.rewrites.files.Unlock()
-	if l.Wiped() > 0 { // the copy may contain payloads that this node had already wiped
-		if err := l.NoteWiped(0); err != nil {
+	if l.WipedPosition() > 0 { // the copy may contain payloads that this node had already wiped
+		if err := l.RecordWiped(0); err != nil {
 			return err
 		}
 	}

@@ -142,7 +142,7 @@ func (s *Scanner) take(r rawRecord) error {
 	}
 	s.raw = r
 	if !s.stored && s.log.isErased(s.next) {
-		hide(&s.event)
+		stripPayload(&s.event)
 	}
 	return samePosition(s.event.Position, s.next)
 }

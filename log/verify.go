@@ -65,7 +65,7 @@ func openSegment(fs vfs.FS, path string) (*file, error) {
 	}
 	f, err := openFile(fs, path, base)
 	if err == nil {
-		f.erased = tornIn(fs, path)
+		f.erased = tornPayloadsNextTo(fs, path)
 	}
 	return f, err
 }

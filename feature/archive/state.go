@@ -51,7 +51,7 @@ type State struct {
 	// hexadecimal.
 	Reach uint64 `json:"reach"`
 	Leaf  string `json:"leaf"`
-	// Wiped is the position up to which the data of all erasures and released deletions is absent from the state.
+	// Wiped is the position up to which the data of all erasures and permitted deletions is absent from the state.
 	Wiped uint64      `json:"wiped"`
 	Time  time.Time   `json:"time"` // when the state was uploaded
 	Files []StateFile `json:"files"`

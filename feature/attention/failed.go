@@ -39,7 +39,7 @@ func (s *Scanner) addFailedWorkflows(ctx context.Context, a *api.Attention) erro
 func (s *Scanner) countFailures(ctx context.Context, workflows *process.Group, entry *api.AttentionEntry) error {
 	v := s.Reads.View(0)
 	defer v.Close()
-	needs := removal.NeedsOfProcesses(v)
+	needs := removal.WorkflowNeeds(v)
 	recent := event.Filter{Query: workflows.Endings(api.ProcessFailed), FromTime: s.Groups.LogTime() - int64(failureAge)}
 	examined := 0
 	return v.Each(ctx, fsm.Selection{Filter: recent, Backward: true}, func(e *event.Event) (bool, error) {

@@ -80,10 +80,10 @@ func Check(ctx context.Context, o RestoreOptions) (*Checked, error) {
 		return c, nil
 	case err != nil:
 		return c, err
-	case r.lostData > 0:
-		c.add(Finding{File: o.From, What: fmt.Sprintf("the data of %d events is gone, and no erasure or deletion explains it", r.lostData)})
+	case r.lostPayloadCount > 0:
+		c.add(Finding{File: o.From, What: fmt.Sprintf("the data of %d events is gone, and no erasure or deletion explains it", r.lostPayloadCount)})
 	}
-	c.Restorable = r.last
+	c.Restorable = r.restorePosition
 	c.RestorableTime = event.FormatTime(r.lastTime)
 	c.StateUnused = r.stateUnused
 	return c, nil
@@ -155,7 +155,7 @@ func rehearse(ctx context.Context, o RestoreOptions) (r *restore, err error) {
 // verifyAll verifies the segments beyond the point that the restore reached, and records any corruption.
 func (r *restore) verifyAll(ctx context.Context) error {
 	for _, s := range r.manifest.Segments {
-		if s.Last <= r.last {
+		if s.Last <= r.restorePosition {
 			continue
 		}
 		if err := ctx.Err(); err != nil {

@@ -23,41 +23,41 @@ import (
 // If the release follows the restore point, the new log also receives the events' extracts (the fields that projections still need). It
 // then has the same rows that the old cluster returns as of the restore point.
 
-// deletions holds all stream deletions recorded in a backup.
-type deletions struct {
-	last     uint64                           // position of the last restored event
-	then     *projection.Catalog              // the projection definitions at the restore point
-	all      map[uint64]*event.StreamsDeleted // by position
-	released map[uint64]uint64                // position of a deletion → position of the event that permitted wiping its payloads
-	releases []release
-	copies   map[uint64]uint64 // position of a timer's append that may be wiped → position of the deletion of its events
-	ended    map[string]end    // streams whose restored events stay deleted, because a later deletion may have wiped them
+// deletionHistory holds all stream deletions recorded in a backup.
+type deletionHistory struct {
+	restorePosition  uint64                           // position of the last restored event
+	catalogAtRestore *projection.Catalog              // the projection definitions at the restore point
+	byPosition       map[uint64]*event.StreamsDeleted // by position
+	permitPositions  map[uint64]uint64                // position of a deletion → position of the event that permitted wiping its payloads
+	permits          []wipePermit
+	timerCopies      map[uint64]uint64        // position of a timer's append that may be wiped → position of the deletion of its events
+	finalDeletions   map[string]finalDeletion // streams whose restored events stay deleted, because a later deletion may have wiped them
 }
 
-// end identifies the last deletion that may have wiped the payloads of a stream's restored events from the backup.
-type end struct {
-	at    uint64
-	whole bool // all restored events of the stream are deleted
+// finalDeletion identifies the last deletion that may have wiped the payloads of a stream's restored events from the backup.
+type finalDeletion struct {
+	position      uint64
+	isWholeStream bool // all restored events of the stream are deleted
 }
 
-// release lists the restored events whose payloads were released for removal by the event at position at.
-type release struct {
-	at     uint64
-	events *positions.Set
-	then   *projection.Catalog // the projection definitions at that position, which determined the payload fields that were kept
+// wipePermit lists the restored events whose payloads were released for removal by the event at position at.
+type wipePermit struct {
+	position uint64
+	events   *positions.Set
+	catalog  *projection.Catalog // the projection definitions at that position, which determined the payload fields that were kept
 }
 
 // readDeletions collects the deletions, and the permissions to wipe their payloads, from the system events in own. last is the restore point.
-func readDeletions(own []event.Event, last uint64) (*deletions, error) {
-	d := &deletions{last: last, all: map[uint64]*event.StreamsDeleted{}, released: map[uint64]uint64{}, ended: map[string]end{}}
+func readDeletions(systemEvents []event.Event, restorePosition uint64) (*deletionHistory, error) {
+	d := &deletionHistory{restorePosition: restorePosition, byPosition: map[uint64]*event.StreamsDeleted{}, permitPositions: map[uint64]uint64{}, finalDeletions: map[string]finalDeletion{}}
 	definitions := fsm.NewDefinitions()
-	for i := range own {
-		e := &own[i]
-		if e.Position > last && d.then == nil {
-			d.then = definitions.Catalog()
+	for i := range systemEvents {
+		e := &systemEvents[i]
+		if e.Position > restorePosition && d.catalogAtRestore == nil {
+			d.catalogAtRestore = definitions.Catalog()
 		}
 		err := d.add(e, definitions)
-		if err != nil && e.Position <= last {
+		if err != nil && e.Position <= restorePosition {
 			return nil, err
 		}
 		if err != nil {
@@ -65,154 +65,154 @@ func readDeletions(own []event.Event, last uint64) (*deletions, error) {
 		}
 	}
 
-	if d.then == nil {
-		d.then = definitions.Catalog()
+	if d.catalogAtRestore == nil {
+		d.catalogAtRestore = definitions.Catalog()
 	}
 
-	if err := d.findEnded(); err != nil {
+	if err := d.findFinalDeletions(); err != nil {
 		return nil, err
 	}
-	return d, d.findCopies()
+	return d, d.findTimerCopies()
 }
 
 // add applies the system event e to definitions, and records it if it is a deletion or a release.
-func (d *deletions) add(e *event.Event, definitions *fsm.Definitions) (err error) {
+func (d *deletionHistory) add(e *event.Event, definitions *fsm.Definitions) (err error) {
 	if err := definitions.Add(e); err != nil {
 		return err
 	}
 	switch {
 	case event.IsDeletion(e):
-		d.all[e.Position], err = event.DecodeDeletion(e)
+		d.byPosition[e.Position], err = event.DecodeDeletion(e)
 	case e.Type == event.TypeDeletionsReleased:
-		err = d.release(e, definitions.Catalog())
+		err = d.addPermit(e, definitions.Catalog())
 	}
 	return err
 }
 
-// findEnded sets d.ended from the released deletions after the restore point.
-func (d *deletions) findEnded() error {
-	for _, at := range d.later() {
-		for i := range d.all[at].Streams {
-			s := &d.all[at].Streams[i]
-			_, events, err := d.restored(s)
+// findFinalDeletions sets d.ended from the released deletions after the restore point.
+func (d *deletionHistory) findFinalDeletions() error {
+	for _, deletionPosition := range d.deletionsAfterRestore() {
+		for i := range d.byPosition[deletionPosition].Streams {
+			stream := &d.byPosition[deletionPosition].Streams[i]
+			_, events, err := d.restoredEventsOf(stream)
 			if err != nil {
 				return err
 			}
 
-			streamEnd, alreadyEnded := d.ended[s.Stream]
-			if d.released[at] == 0 || len(events) == 0 && !alreadyEnded {
+			final, hasFinal := d.finalDeletions[stream.Stream]
+			if d.permitPositions[deletionPosition] == 0 || len(events) == 0 && !hasFinal {
 				continue
 			}
 			if len(events) > 0 {
-				streamEnd.at = at
+				final.position = deletionPosition
 			}
-			streamEnd.whole = streamEnd.whole || s.Whole
-			d.ended[s.Stream] = streamEnd
+			final.isWholeStream = final.isWholeStream || stream.Whole
+			d.finalDeletions[stream.Stream] = final
 		}
 	}
 	return nil
 }
 
-// findCopies sets d.copies from the deletions that were released, or that the new log must repeat.
-func (d *deletions) findCopies() error {
-	d.copies = map[uint64]uint64{}
-	for at, deletion := range d.all {
+// findTimerCopies sets d.copies from the deletions that were released, or that the new log must repeat.
+func (d *deletionHistory) findTimerCopies() error {
+	d.timerCopies = map[uint64]uint64{}
+	for deletionPosition, deletion := range d.byPosition {
 		if deletion == nil { // it is corrupt, and follows the restore point
 			continue
 		}
-		if d.released[at] > 0 {
+		if d.permitPositions[deletionPosition] > 0 {
 			for _, position := range deletion.TimerPayloads() {
-				d.copies[position] = at
+				d.timerCopies[position] = deletionPosition
 			}
 		}
-		for _, s := range deletion.Streams {
-			isRepeated := at > d.last && at <= d.ended[s.Stream].at
-			if d.released[at] == 0 && !isRepeated {
+		for _, stream := range deletion.Streams {
+			isRepeated := deletionPosition > d.restorePosition && deletionPosition <= d.finalDeletions[stream.Stream].position
+			if d.permitPositions[deletionPosition] == 0 && !isRepeated {
 				continue
 			}
-			copies, err := s.Copies()
+			copies, err := stream.Copies()
 			if err != nil {
 				return err
 			}
 			for _, position := range copies {
-				d.copies[position] = at
+				d.timerCopies[position] = deletionPosition
 			}
 		}
 	}
 	return nil
 }
 
-// later returns the positions of the deletions after the restore point, in ascending order.
-func (d *deletions) later() []uint64 {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.all)), func(at uint64) bool { return at <= d.last })
+// deletionsAfterRestore returns the positions of the deletions after the restore point, in ascending order.
+func (d *deletionHistory) deletionsAfterRestore() []uint64 {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.byPosition)), func(deletionPosition uint64) bool { return deletionPosition <= d.restorePosition })
 }
 
-// release handles an event e that permits wiping deleted payloads, by recording which of the restored events it affects.
-func (d *deletions) release(e *event.Event, now *projection.Catalog) error {
+// addPermit handles an event e that permits wiping deleted payloads, by recording which of the restored events it affects.
+func (d *deletionHistory) addPermit(e *event.Event, catalog *projection.Catalog) error {
 	body, err := event.DecodeRelease(e)
 	if err != nil {
 		return err
 	}
 
-	released := release{at: e.Position, then: now}
-	for _, at := range body.Deletions {
-		if d.all[at] == nil || d.released[at] > 0 {
+	permit := wipePermit{position: e.Position, catalog: catalog}
+	for _, deletionPosition := range body.Deletions {
+		if d.byPosition[deletionPosition] == nil || d.permitPositions[deletionPosition] > 0 {
 			continue
 		}
-		d.released[at] = e.Position
-		for i := range d.all[at].Streams {
-			s := &d.all[at].Streams[i]
-			_, events, err := d.restored(s)
+		d.permitPositions[deletionPosition] = e.Position
+		for i := range d.byPosition[deletionPosition].Streams {
+			stream := &d.byPosition[deletionPosition].Streams[i]
+			_, events, err := d.restoredEventsOf(stream)
 			if err != nil {
 				return err
 			}
-			released.events = released.events.With(events)
+			permit.events = permit.events.With(events)
 		}
 	}
-	d.releases = append(d.releases, released)
+	d.permits = append(d.permits, permit)
 	return nil
 }
 
-// restored returns the positions of the restored events that s deletes, and the stream version of the last one.
-func (d *deletions) restored(s *event.DeletedStream) (version uint64, events []uint64, err error) {
-	deleted, err := s.Events()
-	restoredCount := sort.Search(len(deleted), func(i int) bool { return deleted[i] > d.last })
+// restoredEventsOf returns the positions of the restored events that s deletes, and the stream version of the last one.
+func (d *deletionHistory) restoredEventsOf(stream *event.DeletedStream) (version uint64, events []uint64, err error) {
+	deleted, err := stream.Events()
+	restoredCount := sort.Search(len(deleted), func(i int) bool { return deleted[i] > d.restorePosition })
 	laterCount := len(deleted) - restoredCount
-	return s.Through - uint64(laterCount), deleted[:restoredCount], err
+	return stream.Through - uint64(laterCount), deleted[:restoredCount], err
 }
 
-// isGone reports whether e must be restored without its payload, because a deletion has wiped it or it is otherwise missing. If a
-// projection cannot be rebuilt without that payload, isGone returns an *UncoveredError or, with WithoutLost, records e as lost.
-func (c *copying) isGone(e *event.Event) (gone bool, err error) {
-	d := c.removed
-	if at, isCopy := d.copies[e.Position]; isCopy {
-		if at > d.last { // the new log may lack the deleted events, so it erases the copy instead
-			c.lost = append(c.lost, e.Position)
+// mustOmitPayload reports whether e must be restored without its payload, because a deletion has wiped it or it is otherwise missing. If a
+// projection cannot be rebuilt without that payload, mustOmitPayload returns an *UncoveredError or, with WithoutLost, records e as lost.
+func (c *copying) mustOmitPayload(e *event.Event) (omit bool, err error) {
+	history := c.deletionHistory
+	if deletionPosition, isCopy := history.timerCopies[e.Position]; isCopy {
+		if deletionPosition > history.restorePosition { // the new log may lack the deleted events, so it erases the copy instead
+			c.extraErasedPositions = append(c.extraErasedPositions, e.Position)
 		}
 		return true, nil
 	}
 
-	releaseIndex := slices.IndexFunc(d.releases, func(r release) bool { return r.events.Has(e.Position) })
-	unexplained := releaseIndex < 0
-	uncovered := "" // a projection that needs the payload
+	permitIndex := slices.IndexFunc(history.permits, func(r wipePermit) bool { return r.events.Has(e.Position) })
+	unexplained := permitIndex < 0
+	brokenProjection := "" // a projection that needs the payload
 	switch {
 	case unexplained && !e.Erased:
 		return false, nil
 	case unexplained: // the payload is missing, but no erasure or deletion explains it
-		uncovered = fold.Uncovered(d.then, projection.NewCatalog(), e, false)
-	case d.releases[releaseIndex].at > d.last:
-		uncovered = fold.Uncovered(d.then, d.releases[releaseIndex].then, e, d.ended[e.Stream].whole)
+		brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, projection.NewCatalog(), e, false)
+	case history.permits[permitIndex].position > history.restorePosition:
+		brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, history.permits[permitIndex].catalog, e, history.finalDeletions[e.Stream].isWholeStream)
 	}
 
-	if unexplained && c.wipedBy != "" && !c.WithoutLost {
-		return false, &UncoveredError{Stream: e.Stream, WipedBy: c.wipedBy}
+	if unexplained && c.wipedByLogID != "" && !c.WithoutLost {
+		return false, &UncoveredError{Stream: e.Stream, WipedBy: c.wipedByLogID}
 	}
-	if uncovered != "" && !c.WithoutLost {
-		return false, &UncoveredError{Projection: uncovered, Stream: e.Stream, Unexplained: unexplained}
+	if brokenProjection != "" && !c.WithoutLost {
+		return false, &UncoveredError{Projection: brokenProjection, Stream: e.Stream, Unexplained: unexplained}
 	}
-	if uncovered != "" || unexplained {
-		c.lost = append(c.lost, e.Position)
-		c.lostData++
+	if brokenProjection != "" || unexplained {
+		c.extraErasedPositions = append(c.extraErasedPositions, e.Position)
+		c.lostPayloadCount++
 	}
 	return true, nil
 }
@@ -244,30 +244,30 @@ func (e *UncoveredError) Error() string {
 
 // appendDeletions repeats in the new log the deletions after the restore point that cannot be undone, because their data may be wiped.
 func (c *copying) appendDeletions(history event.History) error {
-	d := c.removed
-	var toRelease []uint64 // positions of the deletions that the new log must release
-	for at, releasedAt := range d.released {
-		if at <= d.last && releasedAt > d.last {
-			toRelease = append(toRelease, at)
+	recorded := c.deletionHistory
+	var toPermit []uint64 // positions of the deletions that the new log must release
+	for deletionPosition, permitPosition := range recorded.permitPositions {
+		if deletionPosition <= recorded.restorePosition && permitPosition > recorded.restorePosition {
+			toPermit = append(toPermit, deletionPosition)
 		}
 	}
 
-	for _, at := range d.later() {
-		body := *d.all[at]
+	for _, deletionPosition := range recorded.deletionsAfterRestore() {
+		body := *recorded.byPosition[deletionPosition]
 		body.History = history
 		body.Streams = nil
-		for i := range d.all[at].Streams {
-			s := &d.all[at].Streams[i]
-			version, events, err := d.restored(s)
+		for i := range recorded.byPosition[deletionPosition].Streams {
+			stream := &recorded.byPosition[deletionPosition].Streams[i]
+			version, events, err := recorded.restoredEventsOf(stream)
 			if err != nil {
 				return err
 			}
 			// last is the stream's latest deletion that cannot be undone. A stream can lose only a prefix of its events, so the events
 			// before those of last cannot reappear either. Repeat the earlier deletions too, even if their payloads still exist.
-			last := d.ended[s.Stream]
-			if len(events) > 0 && at <= last.at {
+			final := recorded.finalDeletions[stream.Stream]
+			if len(events) > 0 && deletionPosition <= final.position {
 				body.Streams = append(body.Streams, event.DeletedStream{
-					Stream: s.Stream, Through: version, Whole: at == last.at && last.whole, Positions: event.DeletedPositions(events),
+					Stream: stream.Stream, Through: version, Whole: deletionPosition == final.position && final.isWholeStream, Positions: event.DeletedPositions(events),
 				})
 			}
 		}
@@ -276,28 +276,28 @@ func (c *copying) appendDeletions(history event.History) error {
 		}
 
 		minVersion := uint32(event.ClusterVersionDeletions)
-		if slices.ContainsFunc(body.Streams, func(s event.DeletedStream) bool { return !s.Whole }) {
+		if slices.ContainsFunc(body.Streams, func(stream event.DeletedStream) bool { return !stream.Whole }) {
 			minVersion = event.ClusterVersionRestoredDeletions // older releases mishandle a truncation that leaves a stream empty
 		}
-		if err := c.raise(minVersion); err != nil {
+		if err := c.raiseClusterVersion(minVersion); err != nil {
 			return err
 		}
 
-		c.deletions++
-		e, err := c.appendEvent(event.StreamDeletions, event.TypeStreamsDeleted, c.deletions, body)
+		c.deletionsStreamVersion++
+		e, err := c.appendEvent(event.StreamDeletions, event.TypeStreamsDeleted, c.deletionsStreamVersion, body)
 		if err != nil {
 			return err
 		}
-		c.deleted += len(body.Streams)
-		if d.released[at] > 0 {
-			toRelease = append(toRelease, e.Position)
+		c.deletedStreamCount += len(body.Streams)
+		if recorded.permitPositions[deletionPosition] > 0 {
+			toPermit = append(toPermit, e.Position)
 		}
 	}
 
-	slices.Sort(toRelease)
-	for batch := range slices.Chunk(toRelease, event.MaxErased) {
-		c.deletions++
-		if _, err := c.appendEvent(event.StreamDeletions, event.TypeDeletionsReleased, c.deletions, event.DeletionsReleased{Deletions: batch}); err != nil {
+	slices.Sort(toPermit)
+	for batch := range slices.Chunk(toPermit, event.MaxErased) {
+		c.deletionsStreamVersion++
+		if _, err := c.appendEvent(event.StreamDeletions, event.TypeDeletionsReleased, c.deletionsStreamVersion, event.DeletionsReleased{Deletions: batch}); err != nil {
 			return err
 		}
 		c.lacksExtracts = true

@@ -89,7 +89,7 @@ func (s *shop) delete(stream string) {
 	must(s.t, err)
 	target := removal.DeleteTarget{Stream: stream}
 	if version > 1 && s.random.IntN(2) == 0 {
-		target.Before = 2 + s.random.Uint64N(version-1)
+		target.BeforeVersion = 2 + s.random.Uint64N(version-1)
 	}
 	plan, err := removal.PlanDeletion(s.t.Context(), s.machine, target)
 	must(s.t, err)
@@ -101,14 +101,14 @@ func (s *shop) delete(stream string) {
 // release permits the physical removal of the deleted payloads that no projection needs.
 func (s *shop) release() {
 	s.t.Helper()
-	found, err := removal.FindUnreleased(s.t.Context(), s.machine, 0, s.last(), time.Hour)
+	found, err := removal.FindWipeableDeletions(s.t.Context(), s.machine, 0, s.last(), time.Hour)
 	must(s.t, err)
-	if len(found.Free) == 0 {
+	if len(found.Positions) == 0 {
 		return
 	}
-	extracts, err := found.Commands()
+	extracts, err := found.ExtractCommands()
 	must(s.t, err)
-	s.do(append(extracts, s.own(found.Release()))...)
+	s.do(append(extracts, s.own(found.PermitCommand()))...)
 }
 
 func (s *shop) erase() {
@@ -126,7 +126,7 @@ func (s *shop) erase() {
 	must(s.t, err)
 	if len(plan.Positions) > 0 {
 		s.do(s.own(event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{
-			Erasure: event.NewID(), Reason: "test", Positions: plan.Positions, Projections: plan.Projections, Through: plan.Through, History: event.History{Log: s.machine.LogID()},
+			Erasure: event.NewID(), Reason: "test", Positions: plan.Positions, Projections: plan.Projections, Through: plan.AsOfPosition, History: event.History{Log: s.machine.LogID()},
 		})))
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 // isErased reports whether an event counts as erased in the new log.
 func (c *copying) isErased(position uint64) bool {
-	_, lost := slices.BinarySearch(c.lost, position)
-	return lost || c.erased.Erased(position)
+	_, lost := slices.BinarySearch(c.extraErasedPositions, position)
+	return lost || c.knownErasures.Erased(position)
 }
 
 // appendExtracts appends the extracts that the restored events lack. An extract holds the fields of a deleted event that projections
@@ -31,11 +31,11 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 			return nil
 		}
 		extracts, err := event.DecodeExtraction(e)
-		restored := e.Position <= c.last && !c.isErased(e.Position)
+		restored := e.Position <= c.restorePosition && !c.isErased(e.Position)
 		for _, extract := range extracts {
 			if restored {
 				delete(lacking, extract.Position)
-			} else if extract.Position <= c.last && !c.isErased(extract.Position) {
+			} else if extract.Position <= c.restorePosition && !c.isErased(extract.Position) {
 				lacking[extract.Position] = extract
 			}
 		}
@@ -51,21 +51,21 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 	}
 	var extracts []event.Extract
 	for _, position := range slices.Sorted(maps.Keys(lacking)) {
-		if !removals.Deletions.Gone(position) {
+		if !removals.Deletions.IsWipeable(position) {
 			continue
 		}
 		deleted, err := c.to.Read(position)
 		if err != nil {
 			return err
 		}
-		if extract, ok := c.removed.then.KnownForms(lacking[position], deleted.Type); ok {
+		if extract, ok := c.deletionHistory.catalogAtRestore.KnownForms(lacking[position], deleted.Type); ok {
 			extracts = append(extracts, extract)
 		}
 	}
 
 	for batch := range event.SplitExtracts(extracts) {
-		c.extracts++
-		if _, err := c.appendEvent(event.StreamExtracts, event.TypeEventsExtracted, c.extracts, event.EventsExtracted{Extracts: batch}); err != nil {
+		c.extractsStreamVersion++
+		if _, err := c.appendEvent(event.StreamExtracts, event.TypeEventsExtracted, c.extractsStreamVersion, event.EventsExtracted{Extracts: batch}); err != nil {
 			return err
 		}
 	}

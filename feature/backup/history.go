@@ -45,8 +45,8 @@ func eachChange(fs vfs.FS, path string, s Segment, visit func(*event.Event) erro
 	return eventlog.EachOf(fs, path, size, []string{event.StreamLog, event.StreamErasures, event.StreamDeletions, event.StreamAccess}, visit)
 }
 
-// readOwn returns a backup's events in the given system streams, in order.
-func readOwn(ctx context.Context, fs vfs.FS, dir string, m *Manifest, streams ...string) (own []event.Event, err error) {
+// readSystemEvents returns a backup's events in the given system streams, in order.
+func readSystemEvents(ctx context.Context, fs vfs.FS, dir string, m *Manifest, streams ...string) (own []event.Event, err error) {
 	err = eachEvent(ctx, fs, dir, m, func(e *event.Event) error {
 		if slices.Contains(streams, e.Stream) {
 			own = append(own, ownCopy(e))

@@ -24,7 +24,7 @@ func (r *restore) readKin(ctx context.Context) error {
 	}
 	for _, log := range r.chosen.WipedBy {
 		if !slices.ContainsFunc(kin.Later, func(l *archive.Summary) bool { return l.Log == log }) {
-			r.wipedBy = log
+			r.wipedByLogID = log
 		}
 	}
 
@@ -85,6 +85,6 @@ func (r *restore) noteErased(e event.Event, common uint64) error {
 		return nil
 	}
 	e.Data, err = json.Marshal(body)
-	r.erasedLater = append(r.erasedLater, e)
+	r.laterErasures = append(r.laterErasures, e)
 	return err
 }

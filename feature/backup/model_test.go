@@ -130,7 +130,7 @@ func (m *model) run() {
 // pick returns a random application event that still has its payload.
 func (m *model) pick(s *site) (e event.Event, ok bool) {
 	all := slices.DeleteFunc(s.events(), func(e event.Event) bool {
-		return event.IsSystem(e.Stream) || e.Erased || s.machine.Deletions().Gone(e.Position) || s.machine.Erasures().Erased(e.Position)
+		return event.IsSystem(e.Stream) || e.Erased || s.machine.Deletions().IsWipeable(e.Position) || s.machine.Erasures().Erased(e.Position)
 	})
 	if len(all) == 0 {
 		return e, false

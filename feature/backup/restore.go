@@ -136,9 +136,9 @@ type restore struct {
 	id       string // ID of the new log
 	wanted   uint64 // the requested position, which may be beyond the end of the backup
 
-	last     uint64 // position of the last event to restore
-	lastTime int64
-	damaged  []Finding
+	restorePosition uint64 // position of the last event to restore
+	lastTime        int64
+	damaged         []Finding
 
 	state       *archive.State // the archived state to start from, or nil
 	stateUnused string         // why the archived state was not used
@@ -146,23 +146,23 @@ type restore struct {
 	wiped       *positions.Set // positions whose payloads are absent from the copied segment files
 	lent        *lentFS        // overlay file system used by Check; nil in a real restore
 
-	erasedLater     []event.Event     // erasures from later logs, limited to the positions shared with the backup
+	laterErasures   []event.Event     // erasures from later logs, limited to the positions shared with the backup
 	revoked         revocations       // token revocations after the restore point
 	bannedElsewhere []event.UserAdded // users that later logs both added and revoked
 	stillRevoked    int               // number of tokens that were revoked after the restore point and stay revoked
 	rivals          []string          // directories of logs that ran concurrently with this one, and are ignored
 	unseen          error             // why the other logs in the location could not be read
-	wipedBy         string            // ID of another log that erased data in this archive; see UncoveredError
+	wipedByLogID    string            // ID of another log that erased data in this archive; see UncoveredError
 
-	log                        []event.Event     // the backup's $log events
-	history                    event.History     // ID and ancestors of the backup's log
-	historyLost                bool              // corruption hides where the backup's log diverged from its ancestors
-	erased                     *removed.Erasures // all known erasures
-	restoredErasures           *removed.Erasures // erasures in the restored events
-	erasures                   uint64            // version of stream '$erasures' in the restored events
-	removed                    *deletions
-	foreign, deleted, lostData int  // counters for the result; see Restored.Foreign, Deleted and Lost
-	tokens                     bool // there are tokens in the restored events
+	logStreamEvents                                            []event.Event     // the backup's $log events
+	history                                                    event.History     // ID and ancestors of the backup's log
+	historyLost                                                bool              // corruption hides where the backup's log diverged from its ancestors
+	knownErasures                                              *removed.Erasures // all known erasures
+	restoredErasures                                           *removed.Erasures // erasures in the restored events
+	erasuresStreamVersion                                      uint64            // version of stream '$erasures' in the restored events
+	deletionHistory                                            *deletionHistory
+	foreignPositionCount, deletedStreamCount, lostPayloadCount int  // counters for the result; see Restored.Foreign, Deleted and Lost
+	tokens                                                     bool // there are tokens in the restored events
 
 	frames   uint64 // number of frames written, which is also the last frame's Raft index
 	position uint64 // last position written to the new log
@@ -184,8 +184,8 @@ func Restore(ctx context.Context, o RestoreOptions) (*Restored, error) {
 		return nil, err
 	}
 	result := &Restored{
-		NodeID: node, Log: r.id, From: r.manifest.Log, Position: r.last, Left: r.manifest.Position - r.last,
-		LastTime: event.FormatTime(r.lastTime), Foreign: r.foreign, Deleted: r.deleted, Lost: r.lostData, Damaged: r.damaged, VoidTokens: r.tokens && !r.KeepTokens,
+		NodeID: node, Log: r.id, From: r.manifest.Log, Position: r.restorePosition, Left: r.manifest.Position - r.restorePosition,
+		LastTime: event.FormatTime(r.lastTime), Foreign: r.foreignPositionCount, Deleted: r.deletedStreamCount, Lost: r.lostPayloadCount, Damaged: r.damaged, VoidTokens: r.tokens && !r.KeepTokens,
 		StateUnused: r.stateUnused, Revoked: r.stillRevoked, Rivals: r.rivals, HistoryLost: r.historyLost,
 	}
 	if until, open := r.openEnd(); open {
@@ -247,7 +247,7 @@ func (r *restore) fill(ctx context.Context, d *datadir.Dir, images *snapshot.Ima
 		return 0, err
 	}
 	r.Announce(r.planEvents())
-	for _, step := range []func(context.Context) error{r.findEnd, r.findRemoved, r.checkSpace} {
+	for _, step := range []func(context.Context) error{r.findEnd, r.loadRemovals, r.checkSpace} {
 		if err := step(ctx); err != nil {
 			return 0, err
 		}

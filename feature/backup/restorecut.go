@@ -18,9 +18,9 @@ import (
 
 // findCut finds the last event to restore. Unlike findEnd it reads only a few footers and one segment.
 func (r *restore) findCut() error {
-	r.last = r.manifest.Position
+	r.restorePosition = r.manifest.Position
 	noTimeLimit := r.until == math.MaxInt64
-	if r.Position >= r.last && noTimeLimit {
+	if r.Position >= r.restorePosition && noTimeLimit {
 		return nil
 	}
 
@@ -40,11 +40,11 @@ func (r *restore) findCut() error {
 	}
 
 	s := segments[cut]
-	r.last = s.Base - 1
+	r.restorePosition = s.Base - 1
 	if _, err := r.endIn(s); err != nil {
 		return err
 	}
-	if r.last > 0 {
+	if r.restorePosition > 0 {
 		return nil
 	}
 	return errCopyEvents // the slower event-by-event restore then reports that there is nothing to restore
@@ -55,14 +55,14 @@ func (r *restore) checkLater(ctx context.Context) error {
 	var mu sync.Mutex
 	var later []event.Event
 	verified := uint64(0)
-	laterSegments := slices.DeleteFunc(slices.Clone(r.manifest.Segments), func(s Segment) bool { return s.Last <= r.last })
+	laterSegments := slices.DeleteFunc(slices.Clone(r.manifest.Segments), func(s Segment) bool { return s.Last <= r.restorePosition })
 	err := each(ctx, laterSegments, func(s Segment) error {
 		if _, err := verify(r.FromFS, r.path(s), s); err != nil {
 			return err
 		}
 		var changes []event.Event
 		err := eachChange(r.FromFS, r.path(s), s, func(e *event.Event) error {
-			if e.Position > r.last {
+			if e.Position > r.restorePosition {
 				changes = append(changes, ownCopy(e))
 			}
 			return nil
@@ -71,8 +71,8 @@ func (r *restore) checkLater(ctx context.Context) error {
 		mu.Lock()
 		defer mu.Unlock()
 		later = append(later, changes...)
-		verified += s.Last - max(s.Base-1, r.last)
-		r.Progress("verify", verified, r.manifest.Position-r.last)
+		verified += s.Last - max(s.Base-1, r.restorePosition)
+		r.Progress("verify", verified, r.manifest.Position-r.restorePosition)
 		return err
 	})
 	if err != nil {
@@ -81,11 +81,11 @@ func (r *restore) checkLater(ctx context.Context) error {
 
 	sort.Slice(later, func(i, j int) bool { return later[i].Position < later[j].Position })
 	for i := range later {
-		if err := r.revoked.note(&later[i], r.last); err != nil {
+		if err := r.revoked.note(&later[i], r.restorePosition); err != nil {
 			return err
 		}
 	}
-	changes, err := changesEarlier(append(later, r.erasedLater...), r.last)
+	changes, err := changesEarlier(append(later, r.laterErasures...), r.restorePosition)
 	if changes || err != nil {
 		return errCopyEvents
 	}
@@ -147,13 +147,13 @@ func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error)
 		}
 		e := &p.Record.Event
 		switch {
-		case last.Last <= r.last: // the whole frame is restored, so it is not rewritten
+		case last.Last <= r.restorePosition: // the whole frame is restored, so it is not rewritten
 		case e.Erased:
 			shorter.AddErased(p.Record)
 		case shorter.Add(e, p.Record.Salt) != eventlog.Leaf(p.Record.Header):
 			return errCopyEvents // the event-by-event restore then reports that this release is too old to re-encode the event
 		}
-		if p.Record.Event.Position == r.last {
+		if p.Record.Event.Position == r.restorePosition {
 			return errEnough
 		}
 		return nil
@@ -161,14 +161,14 @@ func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error)
 	switch {
 	case err != nil && !errors.Is(err, errEnough):
 		return last, err
-	case err == nil, last.Last > r.last && last.First == 1:
+	case err == nil, last.Last > r.restorePosition && last.First == 1:
 		return last, errCopyEvents
-	case s.Last == r.last:
+	case s.Last == r.restorePosition:
 		return last, nil
 	}
 
-	through := r.last
-	if last.Last > r.last {
+	through := r.restorePosition
+	if last.Last > r.restorePosition {
 		through = last.First - 1
 	}
 	log, err := eventlog.Open(eventlog.Options{FS: r.FS, Dir: dir, Through: through})
@@ -176,7 +176,7 @@ func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error)
 		return last, err
 	}
 	err = log.Cut()
-	if err != nil || through >= r.last {
+	if err != nil || through >= r.restorePosition {
 		return last, errors.Join(err, log.Close())
 	}
 
@@ -184,6 +184,6 @@ func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error)
 	if err := log.Append(&shorter); err != nil {
 		return last, errors.Join(err, log.Close())
 	}
-	err = log.Sync(r.last)
+	err = log.Sync(r.restorePosition)
 	return last, errors.Join(err, log.Close())
 }

@@ -119,9 +119,9 @@ func (r *restore) fetchSegments(ctx context.Context, segments []Segment, dir str
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		r.wiped = r.wiped.With(slices.DeleteFunc(wiped, func(p uint64) bool { return p > r.last }))
-		done += min(s.Last, r.last) - s.Base + 1
-		r.Progress("copy", done, r.last)
+		r.wiped = r.wiped.With(slices.DeleteFunc(wiped, func(p uint64) bool { return p > r.restorePosition }))
+		done += min(s.Last, r.restorePosition) - s.Base + 1
+		r.Progress("copy", done, r.restorePosition)
 		return nil
 	})
 	if err != nil {
@@ -133,7 +133,7 @@ func (r *restore) fetchSegments(ctx context.Context, segments []Segment, dir str
 // placeSegment verifies a segment and installs it at path to in the new log. It returns the positions that lack
 // payloads.
 func (r *restore) placeSegment(s Segment, to string) (wiped []uint64, err error) {
-	if r.lent != nil && s.Hash != "" && s.Last < r.last {
+	if r.lent != nil && s.Hash != "" && s.Last < r.restorePosition {
 		r.lent.add(to, r.path(s))
 		return r.verifyWiped(r.FromFS, r.path(s), s)
 	}
@@ -141,7 +141,7 @@ func (r *restore) placeSegment(s Segment, to string) (wiped []uint64, err error)
 	if wiped, err = r.fetchSegment(s, path); err != nil {
 		return nil, err
 	}
-	if s.Hash == "" || s.Last > r.last { // copy rather than link, because the restore modifies this segment
+	if s.Hash == "" || s.Last > r.restorePosition { // copy rather than link, because the restore modifies this segment
 		return wiped, snapshot.CopyPrefix(r.FS, path, to, s.Size)
 	}
 	return wiped, snapshot.LinkOrCopy(r.FS, path, to)

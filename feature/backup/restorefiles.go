@@ -49,7 +49,7 @@ func (r *restore) fillWithFiles(ctx context.Context, d *datadir.Dir, images *sna
 		return 0, false, &InterruptedError{ctx.Err()}
 	case mustCopyEvents(err):
 		r.lent.clear()
-		r.last = 0
+		r.restorePosition = 0
 		r.lastTime = 0
 		r.tokens = false
 		r.state = nil
@@ -73,7 +73,7 @@ func (r *restore) keepFiles(ctx context.Context, d *datadir.Dir, images *snapsho
 	if err := r.findState(); err != nil {
 		return 0, err
 	}
-	segments := slices.DeleteFunc(slices.Clone(r.manifest.Segments), func(s Segment) bool { return s.Base > r.last })
+	segments := slices.DeleteFunc(slices.Clone(r.manifest.Segments), func(s Segment) bool { return s.Base > r.restorePosition })
 	kept, err := r.keptBefore(segments)
 	if err != nil {
 		return 0, err
@@ -100,7 +100,7 @@ func (r *restore) keepFiles(ctx context.Context, d *datadir.Dir, images *snapsho
 	if folded.Version < event.ClusterVersionRecovery { // releases of that cluster version require the same log ID in all segments
 		return 0, errCopyEvents
 	}
-	if err := snapshot.WriteSavepoint(r.FS, images.Dir(), index, r.last); err != nil {
+	if err := snapshot.WriteSavepoint(r.FS, images.Dir(), index, r.restorePosition); err != nil {
 		return 0, err
 	}
 	if index, err = r.begin(images, index+1); err != nil {
@@ -131,7 +131,7 @@ func (r *restore) appendBeginning(m *fsm.Machine, index uint64) (uint64, error) 
 		return index, err
 	}
 	entry := &raft.Log{Index: index, Term: firstTerm}
-	restored := event.LogRestored{LogID: r.id, From: r.manifest.Log, Position: r.last, KeepsTokens: r.KeepTokens}
+	restored := event.LogRestored{LogID: r.id, From: r.manifest.Log, Position: r.restorePosition, KeepsTokens: r.KeepTokens}
 	if err := m.Recover(entry, r.Now().UnixNano(), restored); err != nil {
 		return index, err
 	}
@@ -153,9 +153,9 @@ func (r *restore) begin(images *snapshot.Images, index uint64) (uint64, error) {
 	}
 	m.End()
 	r.tokens = len(m.Access().Callers()) > 0
-	released, _ := m.Erasures().Released()
+	released, _ := m.Erasures().LastPermit()
 	switch {
-	case m.Erasures().Newest() > released: // an erasure is unfinished, so projections may still need payloads that the files lack
+	case m.Erasures().NewestPosition() > released: // an erasure is unfinished, so projections may still need payloads that the files lack
 		err = errCopyEvents
 	case r.NodeID != "" && m.Removed(r.NodeID):
 		err = fmt.Errorf("node %s was removed from the cluster: choose another id", r.NodeID)

@@ -132,7 +132,7 @@ func TestRestore_FilesWithRemovedData(t *testing.T) {
 			t.Errorf("position %d: %+v, %v", p, r, err)
 		}
 	}
-	if through, _ := restored.machine.Storage().Removable(); through <= restored.machine.Storage().Wiped() {
-		t.Errorf("the node won't remove it: through %d, done up to %d", through, restored.machine.Storage().Wiped())
+	if through, _ := restored.machine.Storage().WipeTarget(); through <= restored.machine.Storage().WipedPosition() {
+		t.Errorf("the node won't remove it: through %d, done up to %d", through, restored.machine.Storage().WipedPosition())
 	}
 }

@@ -36,7 +36,7 @@ func (r *restore) copyLog(ctx context.Context, dir string) error {
 func (r *restore) checkSpace(context.Context) error {
 	needed := int64(0)
 	for _, s := range r.manifest.Segments {
-		if s.Base <= r.last {
+		if s.Base <= r.restorePosition {
 			needed += s.Size + s.Size/4
 		}
 	}
@@ -47,7 +47,7 @@ func (r *restore) checkSpace(context.Context) error {
 func (r *restore) copyEvents(ctx context.Context, to *eventlog.Log) error {
 	c := copying{restore: r, to: to, lastTime: r.lastTime}
 	for _, s := range r.manifest.Segments {
-		if s.Base > r.last {
+		if s.Base > r.restorePosition {
 			break
 		}
 		var copyErr error
@@ -57,14 +57,14 @@ func (r *restore) copyEvents(ctx context.Context, to *eventlog.Log) error {
 				return false
 			}
 			copyErr = c.event(frame, record)
-			return copyErr == nil && r.position < r.last
+			return copyErr == nil && r.position < r.restorePosition
 		})
 		if err := errors.Join(copyErr, err); err != nil {
 			return err
 		}
 
 		// Keep the backup's segment boundaries, so that the new log's archive can refer to the old log's files instead of uploading copies.
-		if s.Last < r.last {
+		if s.Last < r.restorePosition {
 			if err := to.Succeed(eventlog.LogID(uuid.MustParse(r.id))); err != nil {
 				return err
 			}
@@ -84,18 +84,18 @@ type copying struct {
 	to       *eventlog.Log
 	frame    eventlog.FrameBuilder
 	lastTime int64 // time of the last event written
-	// lost lists additional positions to mark as erased: events whose payloads are missing although projections need them, and events that
+	// extraErasedPositions lists additional positions to mark as erased: events whose payloads are missing although projections need them, and events that
 	// contain fields copied from erased events.
-	lost []uint64
-	// clusterVersion is the new log's cluster version, and logVersion is the stream version of $log.
-	clusterVersion uint32
-	logVersion     uint64
-	// deletions and extracts are the stream versions of $deletions and $extracts, which keeps the fields of deleted events that projections
+	extraErasedPositions []uint64
+	// clusterVersion is the new log's cluster version, and logStreamVersion is the stream version of $log.
+	clusterVersion   uint32
+	logStreamVersion uint64
+	// deletionsStreamVersion and extracts are the stream versions of $deletions and $extracts, which keeps the fields of deleted events that projections
 	// need. lacksExtracts is true if some of those fields are missing from the restored events, because they were stored together with
 	// erased data or after the restore point.
-	deletions, extracts uint64
-	lacksExtracts       bool
-	access              uint64 // version of stream '$access'
+	deletionsStreamVersion, extractsStreamVersion uint64
+	lacksExtracts                                 bool
+	accessStreamVersion                           uint64 // version of stream '$access'
 }
 
 func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) error {
@@ -116,7 +116,7 @@ func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) er
 	switch e.Stream {
 	case event.StreamAccess:
 		c.tokens = c.tokens || e.Type == event.TypeTokenCreated
-		c.access = e.Version
+		c.accessStreamVersion = e.Version
 		if e.Type == event.TypeTokenRevoked && !e.Erased {
 			number, err := revokedToken(e)
 			if err != nil {
@@ -125,33 +125,33 @@ func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) er
 			delete(c.revoked.numbers, number)
 		}
 	case event.StreamDeletions:
-		c.deletions = e.Version
+		c.deletionsStreamVersion = e.Version
 	case event.StreamMembers:
 		if err := c.checkRemoved(e); err != nil {
 			return err
 		}
 	}
 
-	erased := c.erased.Erased(e.Position)
+	erased := c.knownErasures.Erased(e.Position)
 	if e.Stream == event.StreamExtracts {
 		if !erased && !e.Erased {
 			all, err := event.DecodeExtraction(e)
 			if err != nil {
 				return err
 			}
-			if slices.ContainsFunc(all, func(x event.Extract) bool { return c.erased.Erased(x.Position) }) {
+			if slices.ContainsFunc(all, func(x event.Extract) bool { return c.knownErasures.Erased(x.Position) }) {
 				erased = true
-				c.lost = append(c.lost, e.Position)
+				c.extraErasedPositions = append(c.extraErasedPositions, e.Position)
 			}
 		}
-		c.extracts = e.Version
+		c.extractsStreamVersion = e.Version
 		c.lacksExtracts = c.lacksExtracts || erased
 	}
 
 	gone := false
 	if !erased && !e.ErasedCopy {
 		var err error
-		gone, err = c.isGone(e)
+		gone, err = c.mustOmitPayload(e)
 		if err != nil {
 			return err
 		}
@@ -162,7 +162,7 @@ func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) er
 	} else if c.frame.Add(e, record.Salt) != eventlog.Leaf(record.Header) {
 		return fmt.Errorf("the event at position %d has fields that this program does not know: use a newer cairn", e.Position)
 	}
-	if e.Position == min(frame.Last, c.last) {
+	if e.Position == min(frame.Last, c.restorePosition) {
 		return c.append(e.Position)
 	}
 	return nil
@@ -176,7 +176,7 @@ func (c *copying) append(last uint64) error {
 	c.position = last
 	const framesPerReport = 64
 	if c.frames%framesPerReport == 0 {
-		c.Progress("copy", last, c.last)
+		c.Progress("copy", last, c.restorePosition)
 	}
 	return nil
 }
@@ -184,8 +184,8 @@ func (c *copying) append(last uint64) error {
 // finish appends the event that starts the new log, and then the revocations, deletions and erasures that are not among
 // the restored events.
 func (c *copying) finish(ctx context.Context) error {
-	n, _ := slices.BinarySearchFunc(c.log, c.last+1, func(e event.Event, position uint64) int { return cmp.Compare(e.Position, position) })
-	log := slices.Clip(c.log[:n]) // the $log events up to the restore point
+	n, _ := slices.BinarySearchFunc(c.logStreamEvents, c.restorePosition+1, func(e event.Event, position uint64) int { return cmp.Compare(e.Position, position) })
+	log := slices.Clip(c.logStreamEvents[:n]) // the $log events up to the restore point
 	id, clusterVersion, err := identity(log)
 	if err != nil {
 		return err
@@ -194,16 +194,16 @@ func (c *copying) finish(ctx context.Context) error {
 	// Find the last position that the new log certainly shares with the backup's. That can precede the restore point, because 'cairn
 	// recover' keeps possibly uncommitted events, which still carry the previous log ID. If the record of earlier log IDs is corrupt, only
 	// the first event is known to be shared.
-	common := min(c.last, c.history.Common(event.History{Log: id}))
+	common := min(c.restorePosition, c.history.Common(event.History{Log: id}))
 	if common == 0 {
 		common = 1
 		c.historyLost = true
 	}
 
-	c.logVersion = log[n-1].Version + 1
+	c.logStreamVersion = log[n-1].Version + 1
 	c.clusterVersion = clusterVersion
 	restored := event.LogRestored{LogID: c.id, From: c.manifest.Log, Position: common, KeepsTokens: c.KeepTokens}
-	e, err := c.appendEvent(event.StreamLog, event.TypeLogRestored, c.logVersion, restored)
+	e, err := c.appendEvent(event.StreamLog, event.TypeLogRestored, c.logStreamVersion, restored)
 	if err != nil {
 		return err
 	}

@@ -45,11 +45,11 @@ func (r *restore) planFiles(segments []Segment, kept int64) Plan {
 		Fetched:  r.storedBytes(segments) + 2*r.storedBytes(all[len(segments):]) - kept,
 		Kept:     kept,
 		Verified: r.manifest.Position,
-		Computed: r.last,
+		Computed: r.restorePosition,
 	}
 	if r.state != nil {
 		p.Fetched += r.state.Size()
-		p.Computed = r.last - min(r.last, r.state.Position)
+		p.Computed = r.restorePosition - min(r.restorePosition, r.state.Position)
 	}
 	p.Fetched = max(p.Fetched, 0)
 	return p

@@ -39,7 +39,7 @@ func (r *restore) findEnd(ctx context.Context) error {
 		switch {
 		case ended: // segments after the restore point are only verified
 		case err == nil && s.Last <= r.Position && verified.Time <= r.until:
-			r.last = s.Last
+			r.restorePosition = s.Last
 			r.lastTime = verified.Time
 		case err != nil && verified.Hash != [32]byte{}: // intact, but not the segment that was backed up
 			return r.damageBefore(err)
@@ -51,7 +51,7 @@ func (r *restore) findEnd(ctx context.Context) error {
 		}
 		r.Progress("verify", s.Last, r.manifest.Position)
 	}
-	if r.last == 0 {
+	if r.restorePosition == 0 {
 		return fmt.Errorf("restore %s: all events of the backup are newer: nothing would be restored", r.From)
 	}
 	return nil
@@ -64,16 +64,16 @@ func (r *restore) openEnd() (until int64, open bool) {
 	// If the backup has an event after the restore point, nothing before that point is missing. The exception is an event that records
 	// an earlier restore. It was written by a new cluster, so the old cluster may have acknowledged further events that it never
 	// archived.
-	replaced := slices.ContainsFunc(r.log, func(e event.Event) bool { return e.Position == r.last+1 && e.Type == event.TypeLogRestored })
-	continuesPast := r.last < r.manifest.Position && !replaced
-	if r.wanted == r.last || continuesPast {
+	replaced := slices.ContainsFunc(r.logStreamEvents, func(e event.Event) bool { return e.Position == r.restorePosition+1 && e.Type == event.TypeLogRestored })
+	continuesPast := r.restorePosition < r.manifest.Position && !replaced
+	if r.wanted == r.restorePosition || continuesPast {
 		return 0, false
 	}
 
 	until = r.lastTime
 	if r.survey != nil {
 		for _, log := range r.survey.Logs {
-			endsHere := log.Stored == r.last && (log == r.chosen || r.survey.Common(r.chosen, log) == r.last)
+			endsHere := log.Stored == r.restorePosition && (log == r.chosen || r.survey.Common(r.chosen, log) == r.restorePosition)
 			if endsHere && log.Complete.After(time.Unix(0, until)) {
 				until = log.Complete.UnixNano()
 			}
@@ -144,7 +144,7 @@ func (r *restore) damageBefore(err error) error {
 		err = fmt.Errorf("%w; up to position %d the events are also in log %s: if that has an archive, you can restore its directory instead", err, earlier.Position, earlier.Log)
 	}
 
-	damaged := &DamagedError{Cause: err, Position: r.last}
+	damaged := &DamagedError{Cause: err, Position: r.restorePosition}
 	if r.survey != nil && len(r.survey.Logs) > 1 {
 		damaged.Name = r.chosen.Name
 	}
@@ -167,7 +167,7 @@ func (r *restore) endIn(s Segment) (ended bool, err error) {
 			attached = event.IsAttachedTimer(e)
 		}
 		if e.AppendPlace+1 >= e.AppendSize && !attached {
-			r.last = e.Position
+			r.restorePosition = e.Position
 			r.lastTime = e.Time
 		}
 		return e.Position < r.Position

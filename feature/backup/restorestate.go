@@ -32,7 +32,7 @@ func (r *restore) findState() error {
 	case s == nil:
 	case s.Log != r.manifest.Log:
 		r.stateUnused = "the archive's state is that of log " + s.Log
-	case s.Reach > r.last:
+	case s.Reach > r.restorePosition:
 		r.stateUnused = fmt.Sprintf("the archive's state is newer: it has events up to position %d", s.Reach)
 	default:
 		r.state = s
@@ -64,8 +64,8 @@ func (r *restore) stateInterrupted(err error) error {
 func (r *restore) makeState(ctx context.Context, images *snapshot.Images, index uint64) (uint64, fsm.Folded, error) {
 	fold := func(index uint64) (fsm.Folded, error) {
 		return fsm.Fold(ctx, fsm.FoldOptions{
-			FS: r.FS, LogDir: images.LogDir(), StateDir: images.StateDir(), Index: index, Position: r.last, Agreed: true, Explained: true, Wiped: r.wiped,
-			Progress: func(position uint64) { r.Progress("fold", position, r.last) },
+			FS: r.FS, LogDir: images.LogDir(), StateDir: images.StateDir(), Index: index, Position: r.restorePosition, Agreed: true, Explained: true, Wiped: r.wiped,
+			Progress: func(position uint64) { r.Progress("fold", position, r.restorePosition) },
 		})
 	}
 	if r.state != nil {
@@ -85,7 +85,7 @@ func (r *restore) makeState(ctx context.Context, images *snapshot.Images, index 
 		if err := r.empty(images.StateDir()); err != nil {
 			return 0, fsm.Folded{}, err
 		}
-		r.Announce(Plan{Computed: r.last})
+		r.Announce(Plan{Computed: r.restorePosition})
 	}
 	folded, err := fold(index)
 	return index, folded, err
@@ -94,7 +94,7 @@ func (r *restore) makeState(ctx context.Context, images *snapshot.Images, index 
 // fetchState copies the archive's state, if it belongs to the events that were fetched.
 func (r *restore) fetchState(ctx context.Context, images *snapshot.Images) error {
 	s := r.state
-	log, err := eventlog.Open(eventlog.Options{FS: r.FS, Dir: images.LogDir(), Through: r.last})
+	log, err := eventlog.Open(eventlog.Options{FS: r.FS, Dir: images.LogDir(), Through: r.restorePosition})
 	if err != nil {
 		return err
 	}

@@ -112,7 +112,7 @@ func (r *restore) toRevoke() []uint64 {
 		return nil
 	}
 	numbers := slices.Sorted(maps.Keys(r.revoked.numbers))
-	return slices.DeleteFunc(numbers, func(number uint64) bool { return number > r.last })
+	return slices.DeleteFunc(numbers, func(number uint64) bool { return number > r.restorePosition })
 }
 
 // toBan returns the users that the new log must add and revoke, each subject once.
@@ -121,7 +121,9 @@ func (r *restore) toBan(clusterVersion uint32) []event.UserAdded {
 	if !r.KeepTokens || clusterVersion < event.ClusterVersionSignIn {
 		return nil
 	}
-	maps.DeleteFunc(r.revoked.users, func(number uint64, _ event.UserAdded) bool { return number <= r.last || r.erased.Erased(number) })
+	maps.DeleteFunc(r.revoked.users, func(number uint64, _ event.UserAdded) bool {
+		return number <= r.restorePosition || r.knownErasures.Erased(number)
+	})
 
 	seen := map[string]bool{}
 	banned := append(r.revoked.banned(), r.bannedElsewhere...)
@@ -169,8 +171,8 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 
 	// Adding a banned user stores their name, so toBan must omit the users that later logs erased. A restore that copies whole files
 	// has not looked for those users yet, so do that now.
-	for i := range r.erasedLater {
-		if err := r.revoked.note(&r.erasedLater[i], 0); err != nil {
+	for i := range r.laterErasures {
+		if err := r.revoked.note(&r.laterErasures[i], 0); err != nil {
 			return 0, err
 		}
 	}
@@ -209,8 +211,8 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 func (c *copying) appendRevocations() error {
 	numbers := c.toRevoke()
 	for _, user := range c.toBan(c.clusterVersion) {
-		c.access++
-		e, err := c.appendEvent(event.StreamAccess, event.TypeUserAdded, c.access, user)
+		c.accessStreamVersion++
+		e, err := c.appendEvent(event.StreamAccess, event.TypeUserAdded, c.accessStreamVersion, user)
 		if err != nil {
 			return err
 		}
@@ -218,8 +220,8 @@ func (c *copying) appendRevocations() error {
 	}
 
 	for _, number := range numbers {
-		c.access++
-		if _, err := c.appendEvent(event.StreamAccess, event.TypeTokenRevoked, c.access, event.TokenRevoked{Number: number}); err != nil {
+		c.accessStreamVersion++
+		if _, err := c.appendEvent(event.StreamAccess, event.TypeTokenRevoked, c.accessStreamVersion, event.TokenRevoked{Number: number}); err != nil {
 			return err
 		}
 		c.stillRevoked++

@@ -67,7 +67,7 @@ func (t *tidying) apply(ctx context.Context, r *run, m *Manifest) (err error) {
 	defer func() { err = errors.Join(err, log.Close()) }()
 	var gone *positions.Set
 	for i := range t.removals {
-		if gone, err = removed.WithRemoved(gone, log, &t.removals[i]); err != nil {
+		if gone, err = removed.AddRemovedPositions(gone, log, &t.removals[i]); err != nil {
 			return err
 		}
 	}

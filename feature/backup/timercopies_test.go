@@ -33,7 +33,7 @@ func TestChangesEarlier_TimerCopy(t *testing.T) {
 func TestRestore_TimerOfRepeatedDeletion(t *testing.T) {
 	s := &shop{source: newSourceAt(t, testLogID, event.ClusterVersionNewest), t: t, then: map[uint64]map[string]string{}}
 	deleteBefore := func(version uint64) uint64 {
-		plan, err := removal.PlanDeletion(t.Context(), s.machine, removal.DeleteTarget{Stream: "session-1", Before: version})
+		plan, err := removal.PlanDeletion(t.Context(), s.machine, removal.DeleteTarget{Stream: "session-1", BeforeVersion: version})
 		must(t, err)
 		commands, err := plan.Commands(event.History{Log: testLogID}, "", "")
 		must(t, err)

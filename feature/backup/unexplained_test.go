@@ -42,8 +42,8 @@ func TestRestore_ErasedWhileBackedUp(t *testing.T) {
 			Erasure: event.NewID(), Reason: "test", Positions: []uint64{erased.Position}, Through: n.last(), History: event.History{Log: testLogID},
 		}))
 		apply(event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: n.last()}))
-		through, _ := n.machine.Storage().Removable()
-		must(t, n.machine.Storage().Wipe(t.Context(), through, nil))
+		through, _ := n.machine.Storage().WipeTarget()
+		must(t, n.machine.Storage().WipeSegments(t.Context(), through, nil))
 	}
 	_, err = runBackup(mem, n)
 	must(t, err)

@@ -180,9 +180,9 @@ func (s *site) revoke(number uint64) {
 // remove overwrites erased or deleted payloads, on the node and in its archive. The system stream selects which of the two.
 func (s *site) remove(stream string) archive.Removal {
 	t := s.w.t
-	through, _ := s.machine.Storage().Removable()
-	must(t, s.machine.Storage().Wipe(t.Context(), through, nil))
-	gone, err := s.machine.Storage().Removals(t.Context(), stream, 0, through)
+	through, _ := s.machine.Storage().WipeTarget()
+	must(t, s.machine.Storage().WipeSegments(t.Context(), through, nil))
+	gone, err := s.machine.Storage().RemovedPayloads(t.Context(), stream, 0, through)
 	must(t, err)
 	r := archive.Removal{Events: gone, Through: through, Erased: stream == event.StreamErasures}
 	s.upload()
@@ -224,9 +224,9 @@ func (s *site) delete(stream string) {
 	for _, c := range commands {
 		s.do(c, nil)
 	}
-	found, err := removal.FindUnreleased(t.Context(), s.machine, 0, s.last(), time.Hour)
-	if must(t, err); len(found.Free) > 0 {
-		s.do(found.Release())
+	found, err := removal.FindWipeableDeletions(t.Context(), s.machine, 0, s.last(), time.Hour)
+	if must(t, err); len(found.Positions) > 0 {
+		s.do(found.PermitCommand())
 		s.remove(event.StreamDeletions)
 	}
 }

@@ -105,7 +105,7 @@ func (t *tally) flush() error { return errors.Join(t.flushWiped(), t.flushDelete
 
 // flushWiped counts the wiped events that no erasure before the decision names.
 func (t *tally) flushWiped() error {
-	for part := range t.view.Erasures.Parts(0) {
+	for part := range t.view.Erasures.PartsAfter(0) {
 		if len(t.wiped) == 0 || part.Position > t.asOf {
 			break
 		}

@@ -64,7 +64,7 @@ func (l *Log) open() error {
 // hide masks erased and deleted payloads as a running node would, and those in also. It records which events are deleted.
 func (l *Log) hide(also *positions.Set) error {
 	removals, err := removed.ReadRemovals(l.log)
-	l.log.Hide(func(position uint64) bool { return removals.Hidden(position) || also.Has(position) })
+	l.log.Hide(func(position uint64) bool { return removals.IsPayloadHidden(position) || also.Has(position) })
 	l.deleted = removals.Deletions
 	if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
 		return nil // the corruption is reported when the log is read

@@ -113,7 +113,7 @@ func TestSalvage_RemovalsAfterDamage(t *testing.T) {
 	plan, err := removal.NewPlanner(n.machine, rows.NewReader(n.machine)).PlanErasure(t.Context(), removal.EraseTarget{Streams: []string{"order-2"}})
 	must(t, err)
 	commit(event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{
-		Erasure: event.NewID(), Reason: "test", Positions: plan.Positions, Through: plan.Through,
+		Erasure: event.NewID(), Reason: "test", Positions: plan.Positions, Through: plan.AsOfPosition,
 	}))
 	must(t, n.stop())
 	names, _ := stored(t, fs)

@@ -202,11 +202,11 @@ func (a *assessment) readDeletionCache() {
 	defer f.Close()
 	b, _ := io.ReadAll(f) // an incomplete read fails the checksum
 	cached := removed.DecodeCheckpoint(b, a.logID())
-	if cached.Newest() <= a.log.Last() {
+	if cached.NewestPosition() <= a.log.Last() {
 		return
 	}
 	const batch = 1 << 20
-	for first := uint64(0); first < cached.Newest(); first += batch {
+	for first := uint64(0); first < cached.NewestPosition(); first += batch {
 		a.deleted = a.deleted.With(cached.Events().Within(first, first+batch-1))
 	}
 	a.cached = cached
@@ -217,7 +217,7 @@ func (a *assessment) mayBeRemoved(s span, index uint64, stream string) bool {
 	if index < a.lastErasure && s.overlaps(a.erased) {
 		return true
 	}
-	deletedLater := index <= a.lastDeletion[stream] || a.cached.NewestOf(stream) > s.after.Last
+	deletedLater := index <= a.lastDeletion[stream] || a.cached.NewestPositionOf(stream) > s.after.Last
 	return deletedLater && s.overlaps(a.deleted)
 }
 
@@ -311,6 +311,6 @@ func (a *assessment) checkRemovals() error {
 		}
 		return false
 	}
-	a.Resurrects = lacks(a.erased, known.Hidden) || lacks(a.deleted, known.Deletions.Deleted)
+	a.Resurrects = lacks(a.erased, known.IsPayloadHidden) || lacks(a.deleted, known.Deletions.Deleted)
 	return err
 }

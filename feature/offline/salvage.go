@@ -213,7 +213,7 @@ func (s *salvage) copyLog(fs vfs.FS, dir string) error {
 	if err := s.intact.CopyTo(fs, dir, snapshot.LinkOrCopy); err != nil {
 		return err
 	}
-	if err := eventlog.CarryTorn(fs, s.found.LogDir, dir); !eventlog.Lost(err) {
+	if err := eventlog.ResetWipeProgress(fs, s.found.LogDir, dir); !eventlog.Lost(err) {
 		return err
 	}
 	return nil // the frames were verified without the corrupt list of torn payloads

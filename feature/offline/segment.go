@@ -89,7 +89,7 @@ func MergeSegment(fs vfs.FS, dir, name string, others []eventlog.Copy) error {
 
 // replaceSegment durably moves the synced file at path into the log in dir.
 func replaceSegment(fs vfs.FS, dir, name, path string) error {
-	if err := eventlog.CarryTorn(fs, dir, dir); err != nil { // a peer's file may contain erased data
+	if err := eventlog.ResetWipeProgress(fs, dir, dir); err != nil { // a peer's file may contain erased data
 		return err
 	}
 	if err := fs.Rename(path, fs.PathJoin(dir, name)); err != nil {

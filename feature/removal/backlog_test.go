@@ -34,12 +34,12 @@ func TestReleaser_ReleasesWholeBacklog(t *testing.T) {
 	}
 	r := w.Parts().Eraser.ByHand()
 	eventually.Succeeds(t, func() error {
-		if err := r.Step(t.Context()); !w.Machine().Deletions().AnyGone() {
+		if err := r.Step(t.Context()); !w.Machine().Deletions().AnyWipeable() {
 			return errors.Join(errors.New("nothing is released"), err)
 		}
 		return nil
 	})
-	if d := w.Machine().Deletions(); !d.Released(d.Newest()) {
+	if d := w.Machine().Deletions(); !d.IsPermitted(d.NewestPosition()) {
 		t.Error("the first round left deletions for the next")
 	}
 }
@@ -80,7 +80,7 @@ func BenchmarkExpiry(b *testing.B) {
 			loaded, tick := time.Now(), time.Tick(100*time.Millisecond)
 			for done := !expires; !done; <-tick {
 				d := w.Machine().Deletions()
-				done = d.Count() == streams && d.Released(d.Newest()) && w.Machine().Storage().Wiped() >= d.LastRelease()
+				done = d.Count() == streams && d.IsPermitted(d.NewestPosition()) && w.Machine().Storage().WipedPosition() >= d.LastPermitPosition()
 				if time.Since(loaded) > 20*time.Minute {
 					b.Fatal("the removal did not complete")
 				}

@@ -232,7 +232,7 @@ func TestDelete_WipesCopyInCancelledTimer(t *testing.T) {
 		timer, err := work.TimerByID(w.Machine(), set.Timer)
 		v := w.Machine().View(0) // the timer can show the deletion before its entry is fully applied, but AwaitRemoved needs that
 		defer v.Close()
-		return err == nil && timer.Outlined && v.Hidden(timer.Position+1)
+		return err == nil && timer.Outlined && v.IsPayloadHidden(timer.Position+1)
 	})
 	w.AwaitRemoved()
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")

@@ -13,18 +13,18 @@ import (
 	"cairn/fsm"
 )
 
-// Deletion is a request to delete a stream, or its first versions.
-type Deletion struct {
-	Target   DeleteTarget
-	Versions []uint64 // expected stream versions; empty means any
-	ID       string   // ID of the deletion's final event, derived from the idempotency key; empty without a key
-	By       string   // the requester, as supplied by the client
-	begun    bool     // part of the deletion has already committed
+// DeleteRequest is a request to delete a stream, or its first versions.
+type DeleteRequest struct {
+	Target           DeleteTarget
+	ExpectedVersions []uint64 // expected stream versions; empty means any
+	EventID          string   // ID of the deletion's final event, derived from the idempotency key; empty without a key
+	Requester        string   // the requester, as supplied by the client
+	partlyCommitted  bool     // part of the deletion has already committed
 }
 
-// below returns the largest of r.Versions that is less than version, or 0 if there is none.
-func (r *Deletion) below(version uint64) (largest uint64) {
-	for _, v := range r.Versions {
+// expectedVersionBelow returns the largest of r.Versions that is less than version, or 0 if there is none.
+func (r *DeleteRequest) expectedVersionBelow(version uint64) (largest uint64) {
+	for _, v := range r.ExpectedVersions {
 		if v < version {
 			largest = max(largest, v)
 		}
@@ -39,15 +39,15 @@ func (e *VersionError) Error() string { return e.String() }
 
 // planDeletion finds the committed events that r would delete. version is the stream's current version, or 0 if the
 // stream is already fully deleted.
-func (s *Remover) planDeletion(ctx context.Context, r *Deletion) (plan DeletePlan, version uint64, err error) {
-	if err := s.AwaitCurrent(ctx); err != nil {
+func (remover *Remover) planDeletion(ctx context.Context, request *DeleteRequest) (plan DeletePlan, version uint64, err error) {
+	if err := remover.AwaitCurrent(ctx); err != nil {
 		return plan, 0, err
 	}
-	if version := s.Reads.ClusterVersion(); version < event.ClusterVersionDeletions {
+	if version := remover.Reads.ClusterVersion(); version < event.ClusterVersionDeletions {
 		return plan, 0, &fsm.RefusedError{Reason: fsm.TooOldToDelete(version)}
 	}
 
-	plan, err = PlanDeletion(ctx, s.Reads, r.Target)
+	plan, err = PlanDeletion(ctx, remover.Reads, request.Target)
 	if err != nil {
 		if invalid, ok := errors.AsType[*event.InvalidError](err); ok {
 			err = task.Reject(api.CodeInvalidRequest, "%v", invalid)
@@ -57,37 +57,37 @@ func (s *Remover) planDeletion(ctx context.Context, r *Deletion) (plan DeletePla
 
 	// Read the version after planning. A concurrent append then fails the version check, instead of being deleted
 	// without the client's consent.
-	v := s.Reads.View(0)
+	v := remover.Reads.View(0)
 	defer v.Close()
-	version, err = v.Version(r.Target.Stream)
+	version, err = v.Version(request.Target.Stream)
 	if err != nil {
 		return plan, 0, err
 	}
-	if version > 0 && len(r.Versions) > 0 && !slices.Contains(r.Versions, version) {
-		earlier, err := s.isDeletion(r.firstID())
+	if version > 0 && len(request.ExpectedVersions) > 0 && !slices.Contains(request.ExpectedVersions, version) {
+		earlierAttemptCommitted, err := remover.hasDeletionEvent(request.firstEventID())
 		if err != nil {
 			return plan, 0, err
 		}
-		if r.begun || earlier { // a partly committed deletion must finish, so limit it to the expected version and keep newer events
-			r.Target.Before = cmp.Or(r.Target.Before, r.below(version)+1)
-			r.Versions = nil
-			return s.planDeletion(ctx, r)
+		if request.partlyCommitted || earlierAttemptCommitted { // a partly committed deletion must finish, so limit it to the expected version and keep newer events
+			request.Target.BeforeVersion = cmp.Or(request.Target.BeforeVersion, request.expectedVersionBelow(version)+1)
+			request.ExpectedVersions = nil
+			return remover.planDeletion(ctx, request)
 		}
 		return plan, 0, &VersionError{event.Conflict{
 			Kind:     event.StreamAtVersion,
-			Stream:   r.Target.Stream,
-			Expected: r.Versions[0],
+			Stream:   request.Target.Stream,
+			Expected: request.ExpectedVersions[0],
 			Actual:   version,
 		}}
 	}
 
 	if version == 0 {
-		deletedVersion, err := v.WithDeleted().Version(r.Target.Stream)
+		deletedVersion, err := v.WithDeleted().Version(request.Target.Stream)
 		if err != nil {
 			return plan, 0, err
 		}
 		if deletedVersion == 0 {
-			return plan, 0, s.checkUnusedStream(ctx, r, v.Position())
+			return plan, 0, remover.checkUnusedStream(ctx, request, v.Position())
 		}
 		return plan, 0, nil
 	}
@@ -96,120 +96,120 @@ func (s *Remover) planDeletion(ctx context.Context, r *Deletion) (plan DeletePla
 
 // checkUnusedStream returns an error for the deletion of a stream that has never had events, unless r covers timers for it
 // that had ended by a position.
-func (s *Remover) checkUnusedStream(ctx context.Context, r *Deletion, position uint64) error {
-	if r.Target.Before == 0 && len(r.Versions) == 0 {
-		timers, err := s.finishedTimers(ctx, fsm.TimerSelection{Streams: []string{r.Target.Stream}}, position)
+func (remover *Remover) checkUnusedStream(ctx context.Context, request *DeleteRequest, position uint64) error {
+	if request.Target.BeforeVersion == 0 && len(request.ExpectedVersions) == 0 {
+		timers, err := remover.finishedTimers(ctx, fsm.TimerSelection{Streams: []string{request.Target.Stream}}, position)
 		if err != nil || len(timers) > 0 {
 			return err
 		}
 	}
-	return task.Reject(api.CodeNotFound, "stream %q does not exist", r.Target.Stream)
+	return task.Reject(api.CodeNotFound, "stream %q does not exist", request.Target.Stream)
 }
 
 // PreviewDeletion performs a dry run of a deletion.
-func (s *Remover) PreviewDeletion(ctx context.Context, r *Deletion) (api.DeletionPlan, error) {
-	p, version, err := s.planDeletion(ctx, r)
+func (remover *Remover) PreviewDeletion(ctx context.Context, request *DeleteRequest) (api.DeletionPlan, error) {
+	plan, version, err := remover.planDeletion(ctx, request)
 	if err != nil {
 		return api.DeletionPlan{}, err
 	}
-	if err := DescribeDeletion(ctx, s.Reads, &p); err != nil {
+	if err := DescribeDeletion(ctx, remover.Reads, &plan); err != nil {
 		return api.DeletionPlan{}, err
 	}
 
-	positions, err := p.Positions()
+	positions, err := plan.Positions()
 	if err != nil {
 		return api.DeletionPlan{}, err
 	}
-	needing, err := NeedingDeleted(ctx, s.Reads, r.Target)
+	dependents, err := DependentsOfDeletion(ctx, remover.Reads, request.Target)
 	if err != nil {
 		return api.DeletionPlan{}, err
 	}
-	var timers uint64
-	if r.Target.Before == 0 {
-		timers, err = s.countCopies(ctx, fsm.TimerSelection{Streams: []string{r.Target.Stream}})
+	var timerCount uint64
+	if request.Target.BeforeVersion == 0 {
+		timerCount, err = remover.countTimerCopies(ctx, fsm.TimerSelection{Streams: []string{request.Target.Stream}})
 		if err != nil {
 			return api.DeletionPlan{}, err
 		}
 	}
-	groups, err := dispatch.GroupsWith(ctx, s.Reads, positions)
+	groups, err := dispatch.GroupsWith(ctx, remover.Reads, positions)
 	return api.DeletionPlan{
-		Stream: r.Target.Stream, Version: version, Events: p.Events, Bytes: p.Bytes, Keeping: p.Keeping, Ending: p.Ending, Groups: groups,
-		Timers: timers, Processes: named(needing),
+		Stream: request.Target.Stream, Version: version, Events: plan.EventCount, Bytes: plan.PayloadBytes, Keeping: plan.ProjectionsKeepingRows, Ending: plan.ProjectionsLosingRows, Groups: groups,
+		Timers: timerCount, Processes: summarizeDependents(dependents),
 	}, err
 }
 
-// deletionTries is the maximum number of attempts for a deletion that conflicts with concurrent appends.
-const deletionTries = 20
+// maxDeletionAttempts is the maximum number of attempts for a deletion that conflicts with concurrent appends.
+const maxDeletionAttempts = 20
 
 // Delete commits a deletion and waits until this node hides the events. It can be retried after any error. A retry with
 // the same idempotency key does not delete events appended since the first deletion.
-func (s *Remover) Delete(ctx context.Context, r *Deletion) (api.Deletion, error) {
-	done := api.Deletion{Stream: r.Target.Stream}
-	for tries := 1; ; tries++ {
-		plan, _, err := s.planDeletion(ctx, r)
+func (remover *Remover) Delete(ctx context.Context, request *DeleteRequest) (api.Deletion, error) {
+	result := api.Deletion{Stream: request.Target.Stream}
+	for attempt := 1; ; attempt++ {
+		plan, _, err := remover.planDeletion(ctx, request)
 		// Check for a duplicate after planning. If an earlier attempt commits later than this check, Apply rejects the
 		// stale plan.
-		repeated, lookupErr := s.isDeletion(r.ID)
-		if repeated || lookupErr != nil {
+		isRetry, lookupErr := remover.hasDeletionEvent(request.EventID)
+		if isRetry || lookupErr != nil {
 			plan = DeletePlan{}
 			err = lookupErr
 		}
 		if err != nil {
-			return done, err
+			return result, err
 		}
 
-		var needing []NeedingProcess
-		if plan.Events > 0 {
-			needing, err = NeedingDeleted(ctx, s.Reads, r.Target)
+		var dependents []DependentWorkflow
+		if plan.EventCount > 0 {
+			dependents, err = DependentsOfDeletion(ctx, remover.Reads, request.Target)
 			if err != nil {
-				return done, err
+				return result, err
 			}
 		}
 
-		before := done.Events
-		err = s.commitDeletion(ctx, &plan, r, &done)
+		countBefore := result.Events
+		err = remover.commitDeletion(ctx, &plan, request, &result)
 		mayHaveCommitted := err != nil && !errors.As(err, new(*fsm.RefusedError))
-		if done.Events > before || mayHaveCommitted { // wake workflows now, because a retry may find nothing left to delete
-			s.wake(ctx, needing)
+		if result.Events > countBefore || mayHaveCommitted { // wake workflows now, because a retry may find nothing left to delete
+			remover.wakeWorkflows(ctx, dependents)
 		}
-		if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && refused.Transient && tries < deletionTries {
-			r.begun = done.Events > 0
+		if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && refused.Transient && attempt < maxDeletionAttempts {
+			request.partlyCommitted = result.Events > 0
 			continue // something was appended to the stream
 		}
 		if err != nil {
-			return done, err
+			return result, err
 		}
 
-		if err := s.finishStream(ctx, r, &plan); err != nil {
-			return done, err
+		if err := remover.deleteStreamTimerCopies(ctx, request, &plan); err != nil {
+			return result, err
 		}
-		v := s.Reads.View(0)
+		v := remover.Reads.View(0)
 		defer v.Close()
-		done.First, err = v.First(r.Target.Stream)
-		return done, err
+		result.First, err = v.FirstVersion(request.Target.Stream)
+		return result, err
 	}
 }
 
-// firstID returns the ID of the first event of a multi-part deletion, or "" if there is no idempotency key.
-func (r *Deletion) firstID() string {
-	if r.ID == "" {
+// firstEventID returns the ID of the first event of a multi-part deletion, or "" if there is no idempotency key.
+func (r *DeleteRequest) firstEventID() string {
+	if r.EventID == "" {
 		return ""
 	}
-	return r.ID + "-first"
+	return r.EventID + "-first"
 }
 
-// isDeletion reports whether the $deletions stream contains an event with the given ID.
-func (s *Remover) isDeletion(id string) (bool, error) {
-	position, err := s.deletionPosition(id)
+// hasDeletionEvent reports whether the $deletions stream contains an event with the given ID.
+func (remover *Remover) hasDeletionEvent(id string) (bool, error) {
+	position, err := remover.deletionPosition(id)
 	return position > 0, err
 }
 
 // deletionPosition returns the position of the event of the $deletions stream with the given ID, or 0.
-func (s *Remover) deletionPosition(id string) (uint64, error) {
+func (remover *Remover) deletionPosition(id string) (uint64, error) {
 	if id == "" {
 		return 0, nil
 	}
-	v := s.Reads.View(0)
+	v := remover.Reads.View(0)
 	defer v.Close()
 	position, known, err := v.Lookup(id, event.StreamDeletions)
 	if !known {
@@ -220,12 +220,12 @@ func (s *Remover) deletionPosition(id string) (uint64, error) {
 
 // commitDeletion commits the plan's commands and counts the deleted events in done. With an idempotency key, the first
 // and last commands get deterministic event IDs.
-func (s *Remover) commitDeletion(ctx context.Context, plan *DeletePlan, r *Deletion, done *api.Deletion) error {
-	commands, err := plan.Commands(event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}, r.By, "")
+func (remover *Remover) commitDeletion(ctx context.Context, plan *DeletePlan, request *DeleteRequest, result *api.Deletion) error {
+	commands, err := plan.Commands(event.History{Log: remover.Reads.LogID(), Ancestors: remover.Reads.Ancestors()}, request.Requester, "")
 	if err != nil {
 		return err
 	}
-	begun, err := s.isDeletion(r.firstID())
+	firstPartCommitted, err := remover.hasDeletionEvent(request.firstEventID())
 	if err != nil {
 		return err
 	}
@@ -233,18 +233,18 @@ func (s *Remover) commitDeletion(ctx context.Context, plan *DeletePlan, r *Delet
 	for i, c := range commands {
 		e := &c.Append.Events[0]
 		switch {
-		case r.ID == "":
+		case request.EventID == "":
 		case i == len(commands)-1:
-			e.ID = r.ID
+			e.ID = request.EventID
 			e.IDChosen = true
-		case i == 0 && !begun:
-			e.ID = r.firstID()
+		case i == 0 && !firstPartCommitted:
+			e.ID = request.firstEventID()
 			e.IDChosen = true
 		}
-		if _, err := s.Commit(ctx, c); err != nil {
+		if _, err := remover.Commit(ctx, c); err != nil {
 			return err
 		}
-		done.Events += uint64(plan.parts[i].events)
+		result.Events += uint64(plan.parts[i].eventCount)
 	}
 	return nil
 }

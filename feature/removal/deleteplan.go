@@ -16,36 +16,36 @@ import (
 
 // DeleteTarget selects a whole stream, or its oldest events, for deletion.
 type DeleteTarget struct {
-	Stream string
-	Before uint64 // delete only versions below this one; 0 deletes the whole stream
+	Stream        string
+	BeforeVersion uint64 // delete only versions below this one; 0 deletes the whole stream
 }
 
 // DeletePlan describes what a deletion would delete, as of the last applied entry.
 type DeletePlan struct {
-	Streams int    // number of streams that have something to delete
-	Events  uint64 // number of events to delete
+	StreamCount int    // number of streams that have something to delete
+	EventCount  uint64 // number of events to delete
 
 	// DescribeDeletion sets the following three fields.
-	Bytes   int64    // total size of the events' data and metadata
-	Keeping []string // projections whose rows retain the effects of the deleted events
-	Ending  []string // projections whose per-stream rows are removed with the streams
+	PayloadBytes           int64    // total size of the events' data and metadata
+	ProjectionsKeepingRows []string // projections whose rows retain the effects of the deleted events
+	ProjectionsLosingRows  []string // projections whose per-stream rows are removed with the streams
 
 	parts []deletionPart
-	// copies holds the appends of fired timers that the parts list. It is nil if the deletion need not search for any.
-	copies map[uint64]bool
+	// listedTimerCopies holds the appends of fired timers that the parts list. It is nil if the deletion need not search for any.
+	listedTimerCopies map[uint64]bool
 }
 
 // deletionPart is the portion of a deletion that fits in one streams-deleted event.
 type deletionPart struct {
 	event.StreamsDeleted
-	events, size int     // number of deleted events; approximate encoded size in bytes
-	copies       int     // number of their copies in timers
-	cost         float64 // work to remove the streams' projection rows, as a share of what one append may cost
+	eventCount, encodedBytes int     // number of deleted events; approximate encoded size in bytes
+	timerCopyCount           int     // number of their copies in timers
+	rowCostShare             float64 // work to remove the streams' projection rows, as a share of what one append may cost
 }
 
-// partBytes is the size at which a part takes no more streams. Its last stream may double that size, which still fits into
+// maxPartBytes is the size at which a part takes no more streams. Its last stream may double that size, which still fits into
 // event.MaxData.
-const partBytes = 256 << 10
+const maxPartBytes = 256 << 10
 
 // PlanDeletion finds the events to delete, skipping streams that have none. It reads only the index, unless the log
 // has timers. It returns an *event.InvalidError if a target cannot be deleted.
@@ -54,18 +54,18 @@ func PlanDeletion(ctx context.Context, m fsm.Reader, targets ...DeleteTarget) (D
 	defer v.Close()
 	var p DeletePlan
 	if m.Groups().Timers() && m.ClusterVersion() >= event.ClusterVersionTimeouts {
-		p.copies = map[uint64]bool{}
+		p.listedTimerCopies = map[uint64]bool{}
 	}
 	for _, t := range targets {
-		if err := p.add(ctx, v, m.Catalog(), t); err != nil {
+		if err := p.addTarget(ctx, v, m.Catalog(), t); err != nil {
 			return DeletePlan{}, err
 		}
 	}
 	return p, nil
 }
 
-// add adds the events of one target to the plan. A long stream is spread over several parts.
-func (p *DeletePlan) add(ctx context.Context, v *fsm.View, catalog *projection.Catalog, target DeleteTarget) error {
+// addTarget adds the events of one target to the plan. A long stream is spread over several parts.
+func (p *DeletePlan) addTarget(ctx context.Context, v *fsm.View, catalog *projection.Catalog, target DeleteTarget) error {
 	if event.IsSystem(target.Stream) {
 		return &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be deleted"}
 	}
@@ -74,23 +74,23 @@ func (p *DeletePlan) add(ctx context.Context, v *fsm.View, catalog *projection.C
 		return err
 	}
 
-	through := head.Version
-	if target.Before > 0 {
-		if target.Before > head.Version {
+	lastVersion := head.Version
+	if target.BeforeVersion > 0 {
+		if target.BeforeVersion > head.Version {
 			return &event.InvalidError{Field: "before", Reason: fmt.Sprintf(
 				"must be a version of the stream, which is at version %d. Omit it to delete the whole stream", head.Version)}
 		}
-		through = target.Before - 1
+		lastVersion = target.BeforeVersion - 1
 	}
-	first, err := v.First(target.Stream)
-	if err != nil || through < first {
+	firstVersion, err := v.FirstVersion(target.Stream)
+	if err != nil || lastVersion < firstVersion {
 		return err
 	}
 
-	p.Streams++
-	for version := first; version <= through; {
-		part := p.part()
-		count := min(uint64(part.room()), through-version+1)
+	p.StreamCount++
+	for version := firstVersion; version <= lastVersion; {
+		part := p.openPart()
+		count := min(uint64(part.remainingCapacity()), lastVersion-version+1)
 		positions, err := positionsOf(v, target.Stream, version, count)
 		if err != nil {
 			return err
@@ -98,32 +98,32 @@ func (p *DeletePlan) add(ctx context.Context, v *fsm.View, catalog *projection.C
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		copies, fitting, err := p.findCopies(v, target.Stream, positions, part.room())
+		copies, fittingCount, err := p.findTimerCopies(v, target.Stream, positions, part.remainingCapacity())
 		if err != nil {
 			return err
 		}
 
-		positions = positions[:fitting]
+		positions = positions[:fittingCount]
 		version += uint64(len(positions))
-		p.Events += uint64(len(positions))
+		p.EventCount += uint64(len(positions))
 		part.add(event.DeletedStream{
 			Stream:    target.Stream,
 			Through:   version - 1,
-			Whole:     target.Before == 0 && version > through,
+			Whole:     target.BeforeVersion == 0 && version > lastVersion,
 			Positions: event.DeletedPositions(positions),
 			Timers:    event.DeletedPositions(copies),
 		}, len(positions))
-		part.copies += len(copies)
+		part.timerCopyCount += len(copies)
 	}
 
 	cost, err := fold.EndCost(catalog, v.State(), target.Stream)
-	p.parts[len(p.parts)-1].cost += cost
+	p.parts[len(p.parts)-1].rowCostShare += cost
 	return err
 }
 
 // positionsOf returns the positions of count events of a stream, from a version on.
-func positionsOf(v *fsm.View, stream string, from, count uint64) ([]uint64, error) {
-	it := v.Index().Stream(stream, from, false)
+func positionsOf(v *fsm.View, stream string, firstVersion, count uint64) ([]uint64, error) {
+	it := v.Index().Stream(stream, firstVersion, false)
 	defer it.Close()
 	positions := make([]uint64, count)
 	for i := range positions {
@@ -136,59 +136,59 @@ func positionsOf(v *fsm.View, stream string, from, count uint64) ([]uint64, erro
 	return positions, nil
 }
 
-// findCopies returns the positions of the timer-append events that hold copies of events[:fitting], in ascending order.
+// findTimerCopies returns the positions of the timer-append events that hold copies of events[:fitting], in ascending order.
 // It stops once these events and their copies fill room.
-func (p *DeletePlan) findCopies(v *fsm.View, stream string, events []uint64, room int) (copies []uint64, fitting int, err error) {
-	if p.copies == nil {
-		return nil, len(events), nil
+func (p *DeletePlan) findTimerCopies(v *fsm.View, stream string, eventPositions []uint64, room int) (copies []uint64, fittingCount int, err error) {
+	if p.listedTimerCopies == nil {
+		return nil, len(eventPositions), nil
 	}
-	duplicates, err := group.DuplicateCopies(v.State(), stream, events[0], events[len(events)-1])
+	duplicates, err := group.DuplicateCopies(v.State(), stream, eventPositions[0], eventPositions[len(eventPositions)-1])
 	if err != nil {
 		return nil, 0, err
 	}
 
-	add := func(at uint64) {
-		if !v.Hidden(at) && !p.copies[at] {
-			p.copies[at] = true
-			copies = append(copies, at)
+	addCopy := func(position uint64) {
+		if !v.IsPayloadHidden(position) && !p.listedTimerCopies[position] {
+			p.listedTimerCopies[position] = true
+			copies = append(copies, position)
 		}
 	}
 
-	var next uint64 // the position after the append that was examined last
-	for ; fitting < len(events) && fitting+len(copies) < room; fitting++ {
-		for len(duplicates) > 0 && duplicates[0].Of <= events[fitting] {
-			add(duplicates[0].Position)
+	var nextAppendPosition uint64 // the position after the append that was examined last
+	for ; fittingCount < len(eventPositions) && fittingCount+len(copies) < room; fittingCount++ {
+		for len(duplicates) > 0 && duplicates[0].Of <= eventPositions[fittingCount] {
+			addCopy(duplicates[0].Position)
 			duplicates = duplicates[1:]
 		}
-		if events[fitting] < next {
+		if eventPositions[fittingCount] < nextAppendPosition {
 			continue
 		}
 
 		// The first event of an append lists what the append settled, which includes the timer that fired it.
-		first, err := v.Stored(events[fitting])
+		first, err := v.Stored(eventPositions[fittingCount])
 		if err == nil && first.AppendPlace > 0 {
 			first, err = v.Stored(first.Position - uint64(first.AppendPlace))
 		}
 		if err != nil {
 			return nil, 0, err
 		}
-		next = first.Position + uint64(first.AppendSize)
+		nextAppendPosition = first.Position + uint64(first.AppendSize)
 		for _, s := range first.Settles {
 			if s.Group == event.StreamTimers {
-				add(s.Position + 1)
+				addCopy(s.Position + 1)
 			}
 		}
 	}
 	slices.Sort(copies)
-	return copies, fitting, nil
+	return copies, fittingCount, nil
 }
 
-// part returns the last part, or a new one if the last is full.
-func (p *DeletePlan) part() *deletionPart {
+// openPart returns the last part, or a new one if the last is full.
+func (p *DeletePlan) openPart() *deletionPart {
 	if len(p.parts) > 0 {
 		last := &p.parts[len(p.parts)-1]
-		fits := last.room() > 0 && last.size < partBytes && len(last.Streams) < event.MaxDeletedStreams
-		if fits && last.cost < 1 {
+		fits := last.remainingCapacity() > 0 && last.encodedBytes < maxPartBytes && len(last.Streams) < event.MaxDeletedStreams
+		if fits && last.rowCostShare < 1 {
 			return last
 		}
 	}
@@ -196,8 +196,10 @@ func (p *DeletePlan) part() *deletionPart {
 	return &p.parts[len(p.parts)-1]
 }
 
-// room returns how many more positions the part can list.
-func (p *deletionPart) room() int { return event.MaxDeleted - p.events - p.copies }
+// remainingCapacity returns how many more positions the part can list.
+func (p *deletionPart) remainingCapacity() int {
+	return event.MaxDeleted - p.eventCount - p.timerCopyCount
+}
 
 func (p *deletionPart) add(d event.DeletedStream, events int) {
 	const (
@@ -205,9 +207,9 @@ func (p *deletionPart) add(d event.DeletedStream, events int) {
 		otherFieldBytes = 64
 	)
 	p.Streams = append(p.Streams, d)
-	p.events += events
+	p.eventCount += events
 	base64Bytes := (len(d.Positions) + len(d.Timers)) * 4 / 3
-	p.size += base64Bytes + maxEscapedBytes*len(d.Stream) + otherFieldBytes
+	p.encodedBytes += base64Bytes + maxEscapedBytes*len(d.Stream) + otherFieldBytes
 }
 
 // Commands returns the commands that execute the plan, which must be proposed in order. If a stream has changed since
@@ -215,15 +217,15 @@ func (p *deletionPart) add(d event.DeletedStream, events int) {
 //
 // of identifies this log and its ancestors. by names the requester. expired is the category or pattern whose expiry
 // rule caused the deletion, or "".
-func (p *DeletePlan) Commands(of event.History, by, expired string) ([]event.Command, error) {
+func (p *DeletePlan) Commands(history event.History, requester, expiredCategory string) ([]event.Command, error) {
 	id := event.NewID()
 	commands := make([]event.Command, 0, len(p.parts))
 	for i := range p.parts {
 		body := p.parts[i].StreamsDeleted
 		body.Deletion = id
-		body.By = by
-		body.Expired = expired
-		body.History = of
+		body.By = requester
+		body.Expired = expiredCategory
+		body.History = history
 		c, err := event.SystemCommand(event.StreamDeletions, event.TypeStreamsDeleted, body)
 		if err != nil {
 			return nil, err
@@ -260,7 +262,7 @@ func DescribeDeletion(ctx context.Context, m fsm.Reader, p *DeletePlan) error {
 				if err != nil {
 					return err
 				}
-				p.Bytes += int64(len(e.Data) + len(e.Meta))
+				p.PayloadBytes += int64(len(e.Data) + len(e.Meta))
 				for _, g := range generations {
 					if g.Matches(&e) && !g.Unseen.Has(position) {
 						p.noteProjection(g, whole[d.Stream])
@@ -275,7 +277,7 @@ func DescribeDeletion(ctx context.Context, m fsm.Reader, p *DeletePlan) error {
 // Positions returns the positions of the events to delete, in ascending order. Pass them to dispatch.GroupsWith to find
 // the consumer groups that have not settled them all, and would miss them after the deletion.
 func (p *DeletePlan) Positions() ([]uint64, error) {
-	all := make([]uint64, 0, p.Events)
+	all := make([]uint64, 0, p.EventCount)
 	for i := range p.parts {
 		for j := range p.parts[i].Streams {
 			positions, err := p.parts[i].Streams[j].Events()
@@ -292,8 +294,8 @@ func (p *DeletePlan) Positions() ([]uint64, error) {
 // noteProjection lists g in Ending if its row is removed with the whole stream, and otherwise in Keeping.
 func (p *DeletePlan) noteProjection(g *projection.Generation, whole bool) {
 	if g.ByStream() && whole {
-		p.Ending = addName(p.Ending, g.Name)
+		p.ProjectionsLosingRows = addName(p.ProjectionsLosingRows, g.Name)
 	} else {
-		p.Keeping = addName(p.Keeping, g.Name)
+		p.ProjectionsKeepingRows = addName(p.ProjectionsKeepingRows, g.Name)
 	}
 }

@@ -209,7 +209,7 @@ func TestDelete_Continue(t *testing.T) {
 		defer v.Close()
 		for from := range uint64(len(want)) {
 			var gone *fsm.DeletedError
-			switch err := v.Continue("s-1", from+1); {
+			switch err := v.CheckResumable("s-1", from+1); {
 			case err == nil:
 				got.WriteString(".")
 			case !errors.As(err, &gone):
@@ -226,7 +226,7 @@ func TestDelete_Continue(t *testing.T) {
 	}
 	say(4)
 	expect("......")
-	Deleted(t, l, m, removal.DeleteTarget{Stream: "s-1", Before: 3})
+	Deleted(t, l, m, removal.DeleteTarget{Stream: "s-1", BeforeVersion: 3})
 	expect(".3....") // a client that has read versions 1 and 2 can continue at 3
 	if got := streamOf(t, m, "s-1", false); !slices.Equal(got, []uint64{3, 4}) {
 		t.Errorf("what is left: %v", got)
@@ -235,7 +235,7 @@ func TestDelete_Continue(t *testing.T) {
 	expect(".----.") // invalid even for a client that has read every event
 	say(2)
 	expect(".5555..")
-	Deleted(t, l, m, removal.DeleteTarget{Stream: "s-1", Before: 6})
+	Deleted(t, l, m, removal.DeleteTarget{Stream: "s-1", BeforeVersion: 6})
 	expect(".6666..")
 	if got := streamOf(t, m, "s-1", true); !slices.Equal(got, []uint64{6}) {
 		t.Errorf("what is left, backward: %v", got)
@@ -256,7 +256,7 @@ func TestDelete_RejectsStalePlan(t *testing.T) {
 		t.Errorf("before its version: %+v", o)
 	}
 	Decided(t, m, l.Add(SystemCommand(t, event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: event.ClusterVersionNewest})))
-	part := Deleting(t, m, removal.DeleteTarget{Stream: "s-1", Before: 3})[0]
+	part := Deleting(t, m, removal.DeleteTarget{Stream: "s-1", BeforeVersion: 3})[0]
 	Decided(t, m, l.Add(Appended(One("s-2", "Said"))))
 	again := func(c event.Command) {
 		t.Helper()
@@ -284,10 +284,10 @@ func TestDelete_RejectsStalePlan(t *testing.T) {
 	if n := m.Deletions().Count(); n != 5 {
 		t.Errorf("%d events are deleted", n)
 	}
-	for _, target := range []removal.DeleteTarget{{Stream: event.StreamLog}, {Stream: "s-3", Before: 2}} {
+	for _, target := range []removal.DeleteTarget{{Stream: event.StreamLog}, {Stream: "s-3", BeforeVersion: 2}} {
 		Decided(t, m, l.Add(Appended(One("s-3", "Said"))))
 		var invalid *event.InvalidError
-		if _, err := removal.PlanDeletion(t.Context(), m.Machine, target); !errors.As(err, &invalid) && target.Before != 2 {
+		if _, err := removal.PlanDeletion(t.Context(), m.Machine, target); !errors.As(err, &invalid) && target.BeforeVersion != 2 {
 			t.Errorf("%+v: %v", target, err)
 		}
 	}
@@ -367,8 +367,8 @@ func TestDelete_Totals(t *testing.T) {
 		err = removal.DescribeDeletion(t.Context(), m.Machine, &plan)
 	}
 	positions, positionsErr := plan.Positions()
-	if err != nil || positionsErr != nil || plan.Events != 3 || plan.Streams != 1 || plan.Bytes != 3*int64(len(`{"amount":2}`)) || positions[2] != last ||
-		!slices.Equal(plan.Keeping, []string{"total"}) || !slices.Equal(plan.Ending, []string{"account"}) {
+	if err != nil || positionsErr != nil || plan.EventCount != 3 || plan.StreamCount != 1 || plan.PayloadBytes != 3*int64(len(`{"amount":2}`)) || positions[2] != last ||
+		!slices.Equal(plan.ProjectionsKeepingRows, []string{"total"}) || !slices.Equal(plan.ProjectionsLosingRows, []string{"account"}) {
 		t.Errorf("plan: %+v, %v, %v", plan, err, positionsErr)
 	}
 	Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1"})
@@ -439,7 +439,7 @@ func TestDelete_WhileReading(t *testing.T) {
 	}
 }
 
-// FindUnreleased looks for deletions whose payloads can be overwritten. If it runs out of time, it finishes the current deletion
+// FindWipeableDeletions looks for deletions whose payloads can be overwritten. If it runs out of time, it finishes the current deletion
 // and returns where to resume, so a slow one does not starve the others.
 func TestDelete_ReleaseInParts(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
@@ -452,11 +452,11 @@ func TestDelete_ReleaseInParts(t *testing.T) {
 		want = append(want, through)
 	}
 	for after := uint64(0); after > 0 || len(got) == 0; {
-		found, err := removal.FindUnreleased(t.Context(), m.Machine, after, want[2], 0)
-		if err != nil || len(found.Free) != 1 {
+		found, err := removal.FindWipeableDeletions(t.Context(), m.Machine, after, want[2], 0)
+		if err != nil || len(found.Positions) != 1 {
 			t.Fatalf("after %d: %+v, %v", after, found, err)
 		}
-		got, after = append(got, found.Free...), found.Next
+		got, after = append(got, found.Positions...), found.ResumePosition
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("found %v, want %v", got, want)
@@ -476,15 +476,15 @@ func TestDelete_Release(t *testing.T) {
 	ExpectState(t, m, "merged", "a-1", rows.Moment{}, `{"amount":2}`)
 	Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1"})
 	_, through := m.Applied()
-	found, err := removal.FindUnreleased(t.Context(), m.Machine, 0, through, time.Hour)
-	if err != nil || len(found.Free) != 0 || found.Held["total"] != 1 || len(found.Held) != 1 {
+	found, err := removal.FindWipeableDeletions(t.Context(), m.Machine, 0, through, time.Hour)
+	if err != nil || len(found.Positions) != 0 || found.BlockedByProjection["total"] != 1 || len(found.BlockedByProjection) != 1 {
 		t.Fatalf("while a total has the events: %+v, %v", found, err)
 	}
 	Define(t, l, m, "total", strings.Replace(TotalDefinition, `"sum":0`, `"sum":1`, 1))
-	if found, err = removal.FindUnreleased(t.Context(), m.Machine, 0, through, time.Hour); err != nil || !slices.Equal(found.Free, []uint64{through}) {
+	if found, err = removal.FindWipeableDeletions(t.Context(), m.Machine, 0, through, time.Hour); err != nil || !slices.Equal(found.Positions, []uint64{through}) {
 		t.Fatalf("when no total has them: %+v, %v", found, err)
 	}
-	release := SystemCommand(t, event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{Deletions: found.Free})
+	release := SystemCommand(t, event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{Deletions: found.Positions})
 	for _, want := range []event.OutcomeCode{event.Accepted, event.Duplicate} {
 		if o := Decided(t, m, l.Add(release)); o.Code != want {
 			t.Fatalf("release: %+v", o)

@@ -11,30 +11,30 @@ import (
 	"cairn/fsm"
 )
 
-// PrefixDeletion is a request to delete all streams whose names have a prefix.
-type PrefixDeletion struct {
-	Prefix string
-	ID, By string // as in Deletion
+// PrefixDeleteRequest is a request to delete all streams whose names have a prefix.
+type PrefixDeleteRequest struct {
+	Prefix             string
+	EventID, Requester string // as in Deletion
 }
 
-// streamBatch is the plan for the next streams of a PrefixDeletion.
+// streamBatch is the plan for the next streams of a PrefixDeleteRequest.
 type streamBatch struct {
 	DeletePlan
-	needing []NeedingProcess
-	next    string // the name after which the next batch begins; "" for the last one
+	dependents        []DependentWorkflow
+	resumeAfterStream string // the name after which the next batch begins; "" for the last one
 }
 
 // planBatch plans the deletion of the first streams that have the prefix and are greater than after.
-func (s *Remover) planBatch(ctx context.Context, prefix, after string) (batch streamBatch, err error) {
-	if err := s.AwaitCurrent(ctx); err != nil {
+func (remover *Remover) planBatch(ctx context.Context, prefix, after string) (batch streamBatch, err error) {
+	if err := remover.AwaitCurrent(ctx); err != nil {
 		return batch, err
 	}
-	version := s.Reads.ClusterVersion()
+	version := remover.Reads.ClusterVersion()
 	if version < event.ClusterVersionDeletions {
 		return batch, &fsm.RefusedError{Reason: fsm.TooOldToDelete(version)}
 	}
 
-	v := s.Reads.View(0)
+	v := remover.Reads.View(0)
 	defer v.Close()
 	streams, err := v.Streams(prefix, after, event.MaxDeletedStreams+1)
 	if err != nil {
@@ -42,131 +42,131 @@ func (s *Remover) planBatch(ctx context.Context, prefix, after string) (batch st
 	}
 	if len(streams) > event.MaxDeletedStreams {
 		streams = streams[:event.MaxDeletedStreams]
-		batch.next = streams[len(streams)-1].Stream
+		batch.resumeAfterStream = streams[len(streams)-1].Stream
 	}
 
 	targets := make([]DeleteTarget, len(streams))
 	for i := range streams {
 		targets[i].Stream = streams[i].Stream
 	}
-	if batch.DeletePlan, err = PlanDeletion(ctx, s.Reads, targets...); err != nil {
+	if batch.DeletePlan, err = PlanDeletion(ctx, remover.Reads, targets...); err != nil {
 		return batch, err
 	}
-	batch.needing, err = NeedingDeleted(ctx, s.Reads, targets...)
+	batch.dependents, err = DependentsOfDeletion(ctx, remover.Reads, targets...)
 	return batch, err
 }
 
 // PreviewPrefixDeletion performs a dry run of DeletePrefix.
-func (s *Remover) PreviewPrefixDeletion(ctx context.Context, prefix string) (api.PrefixDeletion, error) {
+func (remover *Remover) PreviewPrefixDeletion(ctx context.Context, prefix string) (api.PrefixDeletion, error) {
 	preview := api.PrefixDeletion{Prefix: prefix}
-	var needing []NeedingProcess
-	listed := map[NeedingProcess]bool{} // a workflow may depend on streams of several batches
+	var dependents []DependentWorkflow
+	listed := map[DependentWorkflow]bool{} // a workflow may depend on streams of several batches
 	for after := ""; ; {
-		batch, err := s.planBatch(ctx, prefix, after)
+		batch, err := remover.planBatch(ctx, prefix, after)
 		if err != nil {
 			return preview, err
 		}
-		if err := s.describeBatch(ctx, &batch.DeletePlan, &preview); err != nil {
+		if err := remover.describeBatch(ctx, &batch.DeletePlan, &preview); err != nil {
 			return preview, err
 		}
 
-		for _, n := range batch.needing {
-			if !listed[n] {
-				listed[n] = true
-				needing = append(needing, n)
+		for _, workflow := range batch.dependents {
+			if !listed[workflow] {
+				listed[workflow] = true
+				dependents = append(dependents, workflow)
 			}
 		}
-		if batch.next == "" {
-			preview.Processes = named(needing)
-			preview.Timers, err = s.countCopies(ctx, fsm.TimerSelection{StreamPrefix: prefix})
+		if batch.resumeAfterStream == "" {
+			preview.Processes = summarizeDependents(dependents)
+			preview.Timers, err = remover.countTimerCopies(ctx, fsm.TimerSelection{StreamPrefix: prefix})
 			return preview, err
 		}
-		after = batch.next
+		after = batch.resumeAfterStream
 	}
 }
 
 // describeBatch adds the effects of a plan to all.
-func (s *Remover) describeBatch(ctx context.Context, p *DeletePlan, all *api.PrefixDeletion) error {
-	p.Keeping = all.Keeping
-	p.Ending = all.Ending
-	if err := DescribeDeletion(ctx, s.Reads, p); err != nil {
+func (remover *Remover) describeBatch(ctx context.Context, plan *DeletePlan, preview *api.PrefixDeletion) error {
+	plan.ProjectionsKeepingRows = preview.Keeping
+	plan.ProjectionsLosingRows = preview.Ending
+	if err := DescribeDeletion(ctx, remover.Reads, plan); err != nil {
 		return err
 	}
-	all.Keeping = p.Keeping
-	all.Ending = p.Ending
-	all.Streams += uint64(p.Streams)
-	all.Events += p.Events
-	all.Bytes += p.Bytes
+	preview.Keeping = plan.ProjectionsKeepingRows
+	preview.Ending = plan.ProjectionsLosingRows
+	preview.Streams += uint64(plan.StreamCount)
+	preview.Events += plan.EventCount
+	preview.Bytes += plan.PayloadBytes
 
-	positions, err := p.Positions()
+	positions, err := plan.Positions()
 	if err != nil {
 		return err
 	}
-	groups, err := dispatch.GroupsWith(ctx, s.Reads, positions)
+	groups, err := dispatch.GroupsWith(ctx, remover.Reads, positions)
 	for _, name := range groups {
-		all.Groups = addName(all.Groups, name)
+		preview.Groups = addName(preview.Groups, name)
 	}
 	return err
 }
 
 // DeletePrefix deletes the streams in batches, in the order of their names, and waits until this node hides them. It can
 // be retried after any error. Once it has deleted the last batch, a retry with the same ID deletes no more streams.
-func (s *Remover) DeletePrefix(ctx context.Context, r PrefixDeletion) (api.PrefixDeletion, error) {
-	deleted := api.PrefixDeletion{Prefix: r.Prefix}
-	finish := func() error {
-		return s.finishDeletion(ctx, fsm.TimerSelection{StreamPrefix: r.Prefix}, math.MaxUint64, r.ID)
+func (remover *Remover) DeletePrefix(ctx context.Context, request PrefixDeleteRequest) (api.PrefixDeletion, error) {
+	deleted := api.PrefixDeletion{Prefix: request.Prefix}
+	deleteCopies := func() error {
+		return remover.deleteCopiesInTimers(ctx, fsm.TimerSelection{StreamPrefix: request.Prefix}, math.MaxUint64, request.EventID)
 	}
 	after := ""
-	tries := 1
+	attempt := 1
 	for {
-		batch, err := s.planBatch(ctx, r.Prefix, after)
+		batch, err := remover.planBatch(ctx, request.Prefix, after)
 		if err != nil {
 			return deleted, err
 		}
-		repeated, err := s.isDeletion(r.ID) // after planning, as in Delete
+		isRetry, err := remover.hasDeletionEvent(request.EventID) // after planning, as in Delete
 		if err != nil {
 			return deleted, err
 		}
-		if repeated {
-			return deleted, finish()
+		if isRetry {
+			return deleted, deleteCopies()
 		}
 
-		err = s.deleteBatch(ctx, &batch, r, &deleted)
+		err = remover.deleteBatch(ctx, &batch, request, &deleted)
 		refused, isRefused := errors.AsType[*fsm.RefusedError](err)
 		switch {
-		case isRefused && refused.Transient && tries < deletionTries: // something was appended to one of the streams
-			tries++
+		case isRefused && refused.Transient && attempt < maxDeletionAttempts: // something was appended to one of the streams
+			attempt++
 		case err != nil:
 			return deleted, err
-		case batch.next == "":
-			return deleted, finish()
+		case batch.resumeAfterStream == "":
+			return deleted, deleteCopies()
 		default:
-			after = batch.next
-			tries = 1
+			after = batch.resumeAfterStream
+			attempt = 1
 		}
 	}
 }
 
 // deleteBatch commits a batch, and adds what it has deleted to done even if it fails later.
-func (s *Remover) deleteBatch(ctx context.Context, b *streamBatch, r PrefixDeletion, done *api.PrefixDeletion) error {
-	deletion := Deletion{By: r.By}
-	if b.next == "" {
-		deletion.ID = r.ID
+func (remover *Remover) deleteBatch(ctx context.Context, batch *streamBatch, request PrefixDeleteRequest, result *api.PrefixDeletion) error {
+	deletion := DeleteRequest{Requester: request.Requester}
+	if batch.resumeAfterStream == "" {
+		deletion.EventID = request.EventID
 	}
 	var committed api.Deletion
-	err := s.commitDeletion(ctx, &b.DeletePlan, &deletion, &committed)
+	err := remover.commitDeletion(ctx, &batch.DeletePlan, &deletion, &committed)
 	if committed.Events > 0 || !errors.As(err, new(*fsm.RefusedError)) {
-		s.wake(ctx, b.needing)
+		remover.wakeWorkflows(ctx, batch.dependents)
 	}
-	done.Events += committed.Events
-	done.Streams += b.endedBy(committed.Events)
+	result.Events += committed.Events
+	result.Streams += batch.countDeletedStreams(committed.Events)
 	return err
 }
 
-// endedBy returns how many streams are gone once the first parts, which have that many events, are committed.
-func (p *DeletePlan) endedBy(events uint64) (streams uint64) {
-	for i := 0; events > 0; i++ {
-		events -= uint64(p.parts[i].events)
+// countDeletedStreams returns how many streams are gone once the first parts, which have that many events, are committed.
+func (p *DeletePlan) countDeletedStreams(committedEvents uint64) (streams uint64) {
+	for i := 0; committedEvents > 0; i++ {
+		committedEvents -= uint64(p.parts[i].eventCount)
 		for _, d := range p.parts[i].Streams {
 			if d.Whole {
 				streams++

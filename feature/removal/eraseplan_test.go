@@ -50,9 +50,9 @@ func TestPlanErasure(t *testing.T) {
 		for _, position := range p.Positions {
 			got = append(got, position-first)
 		}
-		tried, tryErr := m.TryErasure(t.Context(), &p)
-		if err := errors.Join(err, tryErr); err != nil || !slices.Equal(got, c.want) || !slices.Equal(tried.Mixed, c.mixed) || !slices.Equal(tried.Related, c.related) {
-			t.Errorf("%+v: events %v, mixed %v, related %v, %v; want %v, %v, %v", c.target, got, tried.Mixed, tried.Related, err, c.want, c.mixed, c.related)
+		tried, tryErr := m.FindSideEffects(t.Context(), &p)
+		if err := errors.Join(err, tryErr); err != nil || !slices.Equal(got, c.want) || !slices.Equal(tried.MixedStreams, c.mixed) || !slices.Equal(tried.RelatedStreams, c.related) {
+			t.Errorf("%+v: events %v, mixed %v, related %v, %v; want %v, %v, %v", c.target, got, tried.MixedStreams, tried.RelatedStreams, err, c.want, c.mixed, c.related)
 		}
 	}
 	Decided(t, m, l.Add(Erasing(t, m, first, first+1)))
@@ -60,11 +60,11 @@ func TestPlanErasure(t *testing.T) {
 	if !slices.Equal(p.IDs, []string{"c"}) || !slices.Equal(p.Streams, []string{"account-2"}) || !slices.Equal(p.Tags, []string{"who:9"}) {
 		t.Errorf("what stays: %v, %v, %v", p.IDs, p.Streams, p.Tags)
 	}
-	if err != nil || len(p.Positions) != 1 || p.Erased != 1 {
+	if err != nil || len(p.Positions) != 1 || p.AlreadyErasedCount != 1 {
 		t.Errorf("with some erased before: %+v, %v", p, err)
 	}
-	if tried, err := m.TryErasure(t.Context(), &p); err != nil || len(tried.Mixed) > 0 {
-		t.Errorf("what is erased does not stay: %v, %v", tried.Mixed, err)
+	if tried, err := m.FindSideEffects(t.Context(), &p); err != nil || len(tried.MixedStreams) > 0 {
+		t.Errorf("what is erased does not stay: %v, %v", tried.MixedStreams, err)
 	}
 }
 
@@ -89,7 +89,7 @@ func TestTryErasure(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tried, err := m.TryErasure(t.Context(), &p)
+		tried, err := m.FindSideEffects(t.Context(), &p)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +143,7 @@ func TestTryErasure_Changed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tried, err := m.TryErasure(t.Context(), &p)
+		tried, err := m.FindSideEffects(t.Context(), &p)
 		if err != nil {
 			t.Fatal(err)
 		}

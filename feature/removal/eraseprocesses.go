@@ -13,71 +13,71 @@ import (
 	"cairn/fsm/group"
 )
 
-// StartedProcess is a workflow that a selected event has started, or will start once a worker receives it.
-type StartedProcess struct {
-	Group *process.Group
-	Tag   string
-	Ended bool
+// StartedWorkflow is a workflow that a selected event has started, or will start once a worker receives it.
+type StartedWorkflow struct {
+	Definition *process.Group
+	Tag        string
+	Ended      bool
 
-	start   uint64 // position of its earliest origin
-	version uint64 // version of its stream, or 0 if that is empty
+	startPosition uint64 // position of its earliest origin
+	streamVersion uint64 // version of its stream, or 0 if that is empty
 }
 
-// wakes returns the filter for the workflow's Woken events, which are in the stream that all instances share.
-func (s StartedProcess) wakes() event.Filter {
+// wakeupFilter returns the filter for the workflow's Woken events, which are in the stream that all instances share.
+func (s StartedWorkflow) wakeupFilter() event.Filter {
 	wakes := withTag(s.Tag)
-	wakes.Stream = s.Group.Name
-	wakes.Query.Items[0].Types = []string{s.Group.Own(process.TypeWoken)}
+	wakes.Stream = s.Definition.Name
+	wakes.Query.Items[0].Types = []string{s.Definition.Own(process.TypeWoken)}
 	return wakes
 }
 
-// Unfinished returns the workflows in Started that have not ended.
-func (p *ErasePlan) Unfinished() []StartedProcess {
-	return slices.DeleteFunc(slices.Clone(p.Started), func(s StartedProcess) bool { return s.Ended })
+// UnfinishedWorkflows returns the workflows in Started that have not ended.
+func (p *ErasePlan) UnfinishedWorkflows() []StartedWorkflow {
+	return slices.DeleteFunc(slices.Clone(p.StartedWorkflows), func(s StartedWorkflow) bool { return s.Ended })
 }
 
-// Continuing returns the affected workflows that keep running after the erasure: those in needing, which depend on the erased data, and
+// ContinuingWorkflows returns the affected workflows that keep running after the erasure: those in needing, which depend on the erased data, and
 // those that an erased event might start. It omits the workflows that the erasure itself ends.
-func (p *ErasePlan) Continuing(needing []NeedingProcess) []NeedingProcess {
-	needing = slices.Clone(needing)
-	listed := len(needing)
-	for _, stream := range slices.Sorted(maps.Keys(p.uncertain)) {
-		n := p.uncertain[stream]
-		if !slices.Contains(needing[:listed], n) {
-			needing = append(needing, n)
+func (p *ErasePlan) ContinuingWorkflows(dependents []DependentWorkflow) []DependentWorkflow {
+	dependents = slices.Clone(dependents)
+	dependentCount := len(dependents)
+	for _, stream := range slices.Sorted(maps.Keys(p.possiblyStarted)) {
+		workflow := p.possiblyStarted[stream]
+		if !slices.Contains(dependents[:dependentCount], workflow) {
+			dependents = append(dependents, workflow)
 		}
 	}
-	if !p.target.Processes {
-		return needing
+	if !p.expandedTarget.IncludeWorkflows {
+		return dependents
 	}
 
-	ends := map[[2]string]bool{}
-	for _, s := range p.Started {
-		ends[[2]string{s.Group.Name, s.Tag}] = true
+	endedByErasure := map[[2]string]bool{}
+	for _, s := range p.StartedWorkflows {
+		endedByErasure[[2]string{s.Definition.Name, s.Tag}] = true
 	}
-	return slices.DeleteFunc(needing, func(n NeedingProcess) bool { return ends[[2]string{n.Name, n.Tag}] })
+	return slices.DeleteFunc(dependents, func(workflow DependentWorkflow) bool { return endedByErasure[[2]string{workflow.Name, workflow.Tag}] })
 }
 
-// EndProcess ends a workflow, drops its parked events, and returns once this node has applied the change. It reports
+// EndWorkflowFunc ends a workflow, drops its parked events, and returns once this node has applied the change. It reports
 // whether this erasure ended the workflow, in this attempt or an earlier one.
-type EndProcess func(ctx context.Context, name, tag string) (ended bool, err error)
+type EndWorkflowFunc func(ctx context.Context, name, tag string) (ended bool, err error)
 
-// EndProcesses ends the workflows in p.Started if p's target sets Processes. It then replaces p with a new plan, which
+// EndWorkflows ends the workflows in p.Started if p's target sets Processes. It then replaces p with a new plan, which
 // includes their last steps. Those steps may have started other workflows, so it repeats until it finds no new one.
-func (planner *Planner) EndProcesses(ctx context.Context, p *ErasePlan, end EndProcess) (ended []StartedProcess, err error) {
-	if !p.target.Processes {
+func (planner *Planner) EndWorkflows(ctx context.Context, plan *ErasePlan, endWorkflow EndWorkflowFunc) (ended []StartedWorkflow, err error) {
+	if !plan.expandedTarget.IncludeWorkflows {
 		return nil, nil
 	}
 	visited := map[string]bool{}
 	for {
 		visitedBefore := len(visited)
-		for _, workflow := range p.Started { // includes ended ones, because an interrupted attempt may have left parked events
-			stream := workflow.Group.Stream(workflow.Tag)
+		for _, workflow := range plan.StartedWorkflows { // includes ended ones, because an interrupted attempt may have left parked events
+			stream := workflow.Definition.Stream(workflow.Tag)
 			if visited[stream] {
 				continue
 			}
 			visited[stream] = true
-			workflow.Ended, err = end(ctx, workflow.Group.Name, workflow.Tag)
+			workflow.Ended, err = endWorkflow(ctx, workflow.Definition.Name, workflow.Tag)
 			if err != nil {
 				return nil, err
 			}
@@ -88,16 +88,16 @@ func (planner *Planner) EndProcesses(ctx context.Context, p *ErasePlan, end EndP
 		if len(visited) == visitedBefore {
 			return ended, nil
 		}
-		*p, err = planner.PlanErasure(ctx, p.asked)
+		*plan, err = planner.PlanErasure(ctx, plan.requestedTarget)
 		if err != nil {
 			return nil, err
 		}
 	}
 }
 
-// noteProcesses records the workflows that the selected event e may have started.
-func (p *planning) noteProcesses(e *event.Event) {
-	for _, g := range p.workflows {
+// noteCandidateWorkflows records the workflows that the selected event e may have started.
+func (builder *erasePlanBuilder) noteCandidateWorkflows(e *event.Event) {
+	for _, g := range builder.workflowDefinitions {
 		var tags []string
 		if slices.Contains(g.Types, e.Type) {
 			tags = g.Tags(e)
@@ -105,101 +105,101 @@ func (p *planning) noteProcesses(e *event.Event) {
 			tags = []string{tag}
 		}
 		for _, tag := range tags {
-			p.concerned[g.Stream(tag)] = StartedProcess{Group: g, Tag: strings.Clone(tag)}
+			builder.candidateWorkflows[g.Stream(tag)] = StartedWorkflow{Definition: g, Tag: strings.Clone(tag)}
 		}
 	}
 }
 
-// addProcesses lists in p.Started the workflows that the selected events started. If the target sets Processes, it also selects their
+// addStartedWorkflows lists in p.Started the workflows that the selected events started. If the target sets Processes, it also selects their
 // streams, operator commands and timers, regardless of the target's position bounds, because a workflow keeps writing until it is ended.
-func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
-	v := planner.m.View(p.Through) // hides deleted events, because their tag may since have started another person's workflow
+func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planner *Planner) error {
+	v := planner.machine.View(builder.AsOfPosition) // hides deleted events, because their tag may since have started another person's workflow
 	defer v.Close()
-	withDeleted := planner.m.View(p.Through).WithDeleted()
+	withDeleted := planner.machine.View(builder.AsOfPosition).WithDeleted()
 	defer withDeleted.Close()
-	needs := NeedsOfProcesses(v)
-	p.uncertain = map[string]NeedingProcess{}
+	needs := WorkflowNeeds(v)
+	builder.possiblyStarted = map[string]DependentWorkflow{}
 	started := map[string]bool{}
 
 	for mayFindMore := true; mayFindMore; { // a step's event may start another workflow
 		mayFindMore = false
-		concerned := p.concerned
-		p.concerned = map[string]StartedProcess{}
-		for _, stream := range slices.Sorted(maps.Keys(concerned)) {
+		candidates := builder.candidateWorkflows
+		builder.candidateWorkflows = map[string]StartedWorkflow{}
+		for _, stream := range slices.Sorted(maps.Keys(candidates)) {
 			if started[stream] {
 				continue
 			}
-			workflow := concerned[stream]
-			origins, ended, err := p.originsOf(ctx, v, needs, planner, workflow.Group, workflow.Tag)
-			if err == nil && p.target.Tenant && !p.tenantStreams[stream] {
-				origins, err = p.tenantOrigins(ctx, v, withDeleted, workflow, origins)
+			workflow := candidates[stream]
+			origins, ended, err := builder.findOrigins(ctx, v, needs, planner, workflow.Definition, workflow.Tag)
+			if err == nil && builder.expandedTarget.IsTenant && !builder.tenantStreams[stream] {
+				origins, err = builder.tenantOrigins(ctx, v, withDeleted, workflow, origins)
 			}
 			if err != nil {
 				return err
 			}
-			isTenants := p.tenantStreams[stream] && len(origins) > 0
-			if !isTenants && !slices.ContainsFunc(origins, p.isSelected) {
+			belongsToTenant := builder.tenantStreams[stream] && len(origins) > 0
+			if !belongsToTenant && !slices.ContainsFunc(origins, builder.isSelected) {
 				continue
 			}
 			workflow.Ended = ended
-			workflow.start = slices.Min(origins)
-			if workflow.version, err = v.Version(stream); err != nil {
+			workflow.startPosition = slices.Min(origins)
+			if workflow.streamVersion, err = v.Version(stream); err != nil {
 				return err
 			}
 			started[stream] = true
-			p.Started = append(p.Started, workflow)
-			if p.target.Processes {
+			builder.StartedWorkflows = append(builder.StartedWorkflows, workflow)
+			if builder.expandedTarget.IncludeWorkflows {
 				mayFindMore = true
-				before := len(p.Positions)
-				if err := p.addAll(ctx, v, fsm.Selection{Filter: event.Filter{Stream: stream}}); err != nil {
+				countBefore := len(builder.Positions)
+				if err := builder.addSelection(ctx, v, fsm.Selection{Filter: event.Filter{Stream: stream}}); err != nil {
 					return err
 				}
-				if len(p.Positions) > before {
-					p.Whole = addName(p.Whole, stream)
+				if len(builder.Positions) > countBefore {
+					builder.ExtendedStreams = addName(builder.ExtendedStreams, stream)
 				}
-				if err := p.addCommands(ctx, v, workflow); err != nil {
+				if err := builder.addOperatorCommands(ctx, v, workflow); err != nil {
 					return err
 				}
 			}
 		}
 	}
 
-	if !p.target.Processes {
+	if !builder.expandedTarget.IncludeWorkflows {
 		return nil
 	}
-	return p.addWakeTimers(ctx, v, planner, p.Started)
+	return builder.addWakeTimers(ctx, v, planner, builder.StartedWorkflows)
 }
 
-// addCommands adds the operator commands that a workflow has received since its start. They are in the stream that all
+// addOperatorCommands adds the operator commands that a workflow has received since its start. They are in the stream that all
 // instances share, and include the reason for a cancellation. Earlier ones belong to a previous holder of the tag.
-func (p *planning) addCommands(ctx context.Context, v *fsm.View, workflow StartedProcess) error {
-	return v.Each(ctx, fsm.Selection{Filter: workflow.wakes(), After: workflow.start}, func(e *event.Event) (bool, error) {
+func (builder *erasePlanBuilder) addOperatorCommands(ctx context.Context, v *fsm.View, workflow StartedWorkflow) error {
+	return v.Each(ctx, fsm.Selection{Filter: workflow.wakeupFilter(), After: workflow.startPosition}, func(e *event.Event) (bool, error) {
 		isTimeout := string(e.Data) == "null" && len(e.Meta) == 0 && !e.Erased
 		if !isTimeout {
-			p.add(e)
+			builder.addEvent(e)
 		}
 		return true, nil
 	})
 }
 
-// originsOf returns the positions of the events that have started a workflow or will start it, and whether it has ended. If a
-// selected event only might start it, originsOf adds the workflow to p.uncertain instead. needs must read from v.
-func (p *planning) originsOf(ctx context.Context, v *fsm.View, needs *process.Needs, planner *Planner, g *process.Group, tag string) (origins []uint64, ended bool, err error) {
-	positions, err := needs.Origins(ctx, g, tag)
+// findOrigins returns the positions of the events that have started a workflow or will start it, and whether it has ended. If a
+// selected event only might start it, findOrigins adds the workflow to p.uncertain instead. needs must read from v.
+func (builder *erasePlanBuilder) findOrigins(ctx context.Context, v *fsm.View, needs *process.Needs, planner *Planner, definition *process.Group, tag string) (origins []uint64, ended bool, err error) {
+	positions, err := needs.Origins(ctx, definition, tag)
 	if err != nil {
 		return nil, false, err
 	}
 	if len(positions) > 0 {
-		lives, err := needs.Lives(ctx, g, tag)
+		lives, err := needs.Lives(ctx, definition, tag)
 		return positions, !lives, err
 	}
 
-	consumers := planner.m.Groups().Find(g.Name)
+	consumers := planner.machine.Groups().Find(definition.Name)
 	if consumers == nil {
 		return nil, false, nil
 	}
 	streamIsTaken := false // the stream has events, but they are not those of a workflow
-	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}}, func(*event.Event) (bool, error) {
+	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: definition.Stream(tag)}}, func(*event.Event) (bool, error) {
 		streamIsTaken = true
 		return false, nil
 	})
@@ -208,7 +208,7 @@ func (p *planning) originsOf(ctx context.Context, v *fsm.View, needs *process.Ne
 	}
 
 	var pendingErr error
-	starts, knowsStartType, err := needs.PendingStarts(ctx, g, tag, func(e *event.Event) bool {
+	starts, knowsStartType, err := needs.PendingStarts(ctx, definition, tag, func(e *event.Event) bool {
 		pending, err := isPending(v, consumers, e)
 		pendingErr = cmp.Or(pendingErr, err)
 		return pending
@@ -221,16 +221,16 @@ func (p *planning) originsOf(ctx context.Context, v *fsm.View, needs *process.Ne
 		return starts, false, nil
 	}
 	if len(starts) > 0 {
-		if slices.ContainsFunc(starts, p.isSelected) { // another person's event may be the real start event, so this workflow must not be ended
-			p.uncertain[g.Stream(tag)] = NeedingProcess{Name: g.Name, Tag: tag, Events: true}
+		if slices.ContainsFunc(starts, builder.isSelected) { // another person's event may be the real start event, so this workflow must not be ended
+			builder.possiblyStarted[definition.Stream(tag)] = DependentWorkflow{Name: definition.Name, Tag: tag, NeedsEvents: true}
 		}
 		return nil, false, nil
 	}
 
 	// The group's state may be newer than v, so a worker may just have started the workflow and acknowledged its event.
-	latest := planner.m.View(0)
+	latest := planner.machine.View(0)
 	defer latest.Close()
-	positions, err = NeedsOfProcesses(latest).Origins(ctx, g, tag)
+	positions, err = WorkflowNeeds(latest).Origins(ctx, definition, tag)
 	return positions, false, err
 }
 
@@ -252,20 +252,20 @@ func isPending(v *fsm.View, g *group.Group, e *event.Event) (bool, error) {
 
 // addWakeTimers selects the timeout timers of workflows for erasure, which keeps them from firing. Ending a workflow is
 // not enough: that cancels its timer only if the wait's event is still readable and the request is not interrupted.
-func (p *planning) addWakeTimers(ctx context.Context, v *fsm.View, planner *Planner, workflows []StartedProcess) error {
+func (builder *erasePlanBuilder) addWakeTimers(ctx context.Context, v *fsm.View, planner *Planner, workflows []StartedWorkflow) error {
 	if len(workflows) == 0 {
 		return nil
 	}
 	var target EraseTarget
-	wakes := map[[2]string]bool{} // by event type and tag
-	for _, s := range workflows {
-		target.Tags = append(target.Tags, s.Tag)
-		wakes[[2]string{s.Group.Own(process.TypeWoken), s.Tag}] = true
+	isWakeup := map[[2]string]bool{} // by event type and tag
+	for _, workflow := range workflows {
+		target.Tags = append(target.Tags, workflow.Tag)
+		isWakeup[[2]string{workflow.Definition.Own(process.TypeWoken), workflow.Tag}] = true
 	}
-	return planner.eachTimer(ctx, v, &target, func(timer *event.Event, a *event.Append) {
-		e := &a.Events[0]
-		if len(a.Events) == 1 && slices.ContainsFunc(e.Tags, func(tag string) bool { return wakes[[2]string{e.Type, tag}] }) {
-			p.add(timer)
+	return planner.eachTimer(ctx, v, &target, func(timer *event.Event, scheduled *event.Append) {
+		e := &scheduled.Events[0]
+		if len(scheduled.Events) == 1 && slices.ContainsFunc(e.Tags, func(tag string) bool { return isWakeup[[2]string{e.Type, tag}] }) {
+			builder.addEvent(timer)
 		}
 	})
 }

@@ -20,14 +20,14 @@ import (
 )
 
 const (
-	// eraseEvery is the interval of the Eraser's loop.
-	eraseEvery = 250 * time.Millisecond
-	// eraseTimeout limits each step, except for overwriting segments and rewriting state tables.
-	eraseTimeout = time.Minute
-	// passEvery is the minimum interval between the durable checkpoints (savepoints) taken only so that obsolete rows can be dropped.
-	passEvery = time.Second
-	// pauseMost caps the exponential backoff between the no-op entries that force the Raft log to start a new file.
-	pauseMost = time.Minute
+	// eraserInterval is the interval of the Eraser's loop.
+	eraserInterval = 250 * time.Millisecond
+	// eraserStepTimeout limits each step, except for overwriting segments and rewriting state tables.
+	eraserStepTimeout = time.Minute
+	// minSavepointInterval is the minimum interval between the durable checkpoints (savepoints) taken only so that obsolete rows can be dropped.
+	minSavepointInterval = time.Second
+	// maxNoOpBackoff caps the exponential backoff between the no-op entries that force the Raft log to start a new file.
+	maxNoOpBackoff = time.Minute
 )
 
 // Eraser removes the payloads of erased and deleted events from all of a node's files. On the leader, it also decides
@@ -37,149 +37,153 @@ const (
 // Reads hide a payload as soon as its erasure is applied. The leader later releases the erasure, which permits every node
 // to wipe the payload: to remove it from its files. phase.go lists the steps.
 type Eraser struct {
-	machine *fsm.Machine
-	cluster Cluster
-	store   *snapshot.Store
-	dir     DataDir
-	saves   *Saves
-	id      string
-	peers   *task.PeerClient
-	logger  *slog.Logger
+	machine          *fsm.Machine
+	cluster          Cluster
+	snapshots        *snapshot.Store
+	dir              DataDir
+	snapshotRequests *SnapshotRequests
+	serverID         string
+	peers            *task.PeerClient
+	logger           *slog.Logger
 
 	archive     Archive
 	keepDeleted time.Duration // minimum age of a deletion before its payloads may be removed
 
 	sweep     atomic.Pointer[sweep] // never nil; only the loop goroutine replaces it
-	releasing atomic.Pointer[error] // why the last step did not permit wiping any erased payloads
+	permitErr atomic.Pointer[error] // why the last step did not permit wiping any erased payloads
 
 	// Only the loop goroutine accesses the remaining fields.
-	ready bool          // the node has caught up at least once since startup
-	saved time.Time     // when Eraser.pass last took a savepoint
-	wrote time.Time     // when the last no-op entry was proposed
-	pause time.Duration // backoff before the next no-op entry
+	hasCaughtUp       bool          // the node has caught up at least once since startup
+	lastSavepointTime time.Time     // when Eraser.pass last took a savepoint
+	lastNoOpTime      time.Time     // when the last no-op entry was proposed
+	noOpBackoff       time.Duration // backoff before the next no-op entry
 
-	releaser releaser
-	batcher  batcher
-	awaited  candidate
+	deletionRound  deletionRound
+	permitDelay    permitDelay
+	awaitedErasure pendingErasure
 	*task.Loop
 }
 
 // EraserOptions configures an Eraser.
 type EraserOptions struct {
-	Machine   *fsm.Machine
-	Cluster   Cluster
-	Snapshots *snapshot.Store
-	Dir       DataDir
-	Saves     *Saves // handles the leader's snapshot requests
-	Server    string // the id of this server
-	Peers     *task.PeerClient
-	Tasks     *task.Runner
-	Logger    *slog.Logger
+	Machine          *fsm.Machine
+	Cluster          Cluster
+	Snapshots        *snapshot.Store
+	Dir              DataDir
+	SnapshotRequests *SnapshotRequests // handles the leader's snapshot requests
+	Server           string            // the id of this server
+	Peers            *task.PeerClient
+	Tasks            *task.Runner
+	Logger           *slog.Logger
 
 	Archive     Archive       // nil if archiving is not configured
 	KeepDeleted time.Duration // minimum age of a deletion before its payloads may be removed
 }
 
 func newEraser(o EraserOptions) *Eraser {
-	r := &Eraser{
-		machine: o.Machine, cluster: o.Cluster, store: o.Snapshots, saves: o.Saves, id: o.Server, peers: o.Peers, logger: o.Logger,
+	eraser := &Eraser{
+		machine: o.Machine, cluster: o.Cluster, snapshots: o.Snapshots, snapshotRequests: o.SnapshotRequests, serverID: o.Server, peers: o.Peers, logger: o.Logger,
 		archive: cmp.Or[Archive](o.Archive, noArchive{}), keepDeleted: o.KeepDeleted, dir: o.Dir,
 	}
-	r.sweep.Store(new(sweep))
-	r.releasing.Store(new(error))
-	return r
+	eraser.sweep.Store(new(sweep))
+	eraser.permitErr.Store(new(error))
+	return eraser
 }
 
 // StartEraser starts the eraser of a node.
 func StartEraser(o EraserOptions) *Eraser {
-	r := newEraser(o)
-	idle := func() bool { return r.machine.Erasures().Newest() == 0 && r.machine.Deletions() == nil }
-	r.Loop = o.Tasks.Start(task.Task{
-		Name: "erasure", Step: r.step, Wait: task.WhileIdle(r.machine.SystemChanged, idle), Every: eraseEvery, MaxBackoff: 5 * time.Second,
+	eraser := newEraser(o)
+	idle := func() bool {
+		return eraser.machine.Erasures().NewestPosition() == 0 && eraser.machine.Deletions() == nil
+	}
+	eraser.Loop = o.Tasks.Start(task.Task{
+		Name: "erasure", Step: eraser.step, Wait: task.WhileIdle(eraser.machine.SystemChanged, idle), Every: eraserInterval, MaxBackoff: 5 * time.Second,
 	})
-	return r
+	return eraser
 }
 
 // step does the work that is currently possible: the leader permits wiping payloads, and every node wipes the permitted ones.
-func (r *Eraser) step(ctx context.Context) error {
+func (eraser *Eraser) step(ctx context.Context) error {
 	// Wait until the node has caught up. A lagging node may have to install a snapshot, and taking local snapshots
 	// would delay that.
-	if !r.ready {
-		if err := r.cluster.Ready(); err != nil {
+	if !eraser.hasCaughtUp {
+		if err := eraser.cluster.Ready(); err != nil {
 			return task.Waiting("%w", err)
 		}
-		r.ready = true
+		eraser.hasCaughtUp = true
 	}
 
-	through, since := r.machine.Storage().Removable()
-	err := r.release(ctx, through)
-	r.releasing.Store(&err)
-	if r.machine.Storage().Wiped() < through {
-		index, _ := r.machine.Applied()
-		return errors.Join(err, r.remove(ctx, target{through, since, index, r.files()}))
+	permittedPosition, minSavepointPosition := eraser.machine.Storage().WipeTarget()
+	err := eraser.permitWipes(ctx, permittedPosition)
+	eraser.permitErr.Store(&err)
+	if eraser.machine.Storage().WipedPosition() < permittedPosition {
+		raftIndex, _ := eraser.machine.Applied()
+		return errors.Join(err, eraser.runSweep(ctx, sweepTarget{permittedPosition, minSavepointPosition, raftIndex, eraser.currentFileSet()}))
 	}
 	return err
 }
 
-func (r *Eraser) files() files { return files{r.store.Image(), r.machine.Storage().Replaced()} }
+func (eraser *Eraser) currentFileSet() fileSetID {
+	return fileSetID{eraser.snapshots.Image(), eraser.machine.Storage().ReplacementCount()}
+}
 
-// cleaned returns the position of the latest erasure or deletion that this node has wiped from its files since startup.
-func (r *Eraser) cleaned() uint64 { return r.sweep.Load().clean }
+// locallyWipedPosition returns the position of the latest erasure or deletion that this node has wiped from its files since startup.
+func (eraser *Eraser) locallyWipedPosition() uint64 { return eraser.sweep.Load().locallyWipedPosition }
 
 // CheckMovedAside returns an error if earlier data directories of this node keep an erasure incomplete.
-func (r *Eraser) CheckMovedAside(context.Context) error {
-	if r.machine.Erasures().Newest() == 0 {
+func (eraser *Eraser) CheckMovedAside(context.Context) error {
+	if eraser.machine.Erasures().NewestPosition() == 0 {
 		return nil
 	}
-	if dirs := r.dir.MovedAside(); len(dirs) > 0 {
+	if dirs := eraser.dir.MovedAside(); len(dirs) > 0 {
 		return fmt.Errorf("data that was moved aside may contain erased payloads: delete %s", strings.Join(dirs, " and "))
 	}
 	return nil
 }
 
-// Progress reports this node's progress on the erasures up to position.
-func (r *Eraser) Progress(position uint64) api.ErasureNode {
+// LocalProgress reports this node's progress on the erasures up to position.
+func (eraser *Eraser) LocalProgress(erasurePosition uint64) api.ErasureNode {
 	// Downloaded files may contain erased data. List them first, so that a download that is installed during this call is not missed.
-	leftovers, err := r.store.Leftovers()
-	downloading := err != nil || slices.ContainsFunc(leftovers, func(path string) bool { return filepath.Dir(path) == r.dir.Log() })
-	_, applied := r.machine.Applied()
-	released, _ := r.machine.Erasures().Released()
-	wipe := r.sweep.Load()
-	wipeRecorded := r.machine.Storage().Wiped() >= position
-	movedAsideErr := r.CheckMovedAside(context.Background())
+	leftovers, err := eraser.snapshots.Leftovers()
+	downloading := err != nil || slices.ContainsFunc(leftovers, func(path string) bool { return filepath.Dir(path) == eraser.dir.Log() })
+	_, appliedPosition := eraser.machine.Applied()
+	permittedPosition, _ := eraser.machine.Erasures().LastPermit()
+	currentSweep := eraser.sweep.Load()
+	wipeRecorded := eraser.machine.Storage().WipedPosition() >= erasurePosition
+	movedAsideErr := eraser.CheckMovedAside(context.Background())
 
 	node := api.ErasureNode{
-		Node: nodeid.Of(r.id), Hidden: applied >= position, Projections: r.machine.Catalog().ErasedBefore() > position,
-		Released: released >= position, Snapshot: r.snapshot(), Archive: r.archive.Erasure(position, wipeRecorded),
+		Node: nodeid.Of(eraser.serverID), Hidden: appliedPosition >= erasurePosition, Projections: eraser.machine.Catalog().ErasuresAppliedBefore() > erasurePosition,
+		Released: permittedPosition >= erasurePosition, Snapshot: eraser.snapshotPosition(), Archive: eraser.archive.ErasureStatus(erasurePosition, wipeRecorded),
 	}
-	current := wipe.phaseOf(facts{
-		position: position, hidden: node.Hidden, refolded: node.Projections, released: node.Released, noted: wipeRecorded,
-		files: r.files(), downloading: downloading, archived: goneFrom(node.Archive), movedAside: movedAsideErr != nil,
+	currentPhase := currentSweep.phaseOf(erasureFacts{
+		erasurePosition: erasurePosition, isHidden: node.Hidden, projectionsRecomputed: node.Projections, isPermitted: node.Released, wipeRecorded: wipeRecorded,
+		fileSet: eraser.currentFileSet(), hasDownloads: downloading, archiveWiped: isWipedFromArchives(node.Archive), hasMovedAsideData: movedAsideErr != nil,
 	})
-	node.Phase = current.String()
-	node.Gone = current >= phaseArchive && movedAsideErr == nil
-	node.Segments = current >= phaseArchive || current > phaseSegments && wipe.corrupt == nil
+	node.Phase = currentPhase.String()
+	node.Gone = currentPhase >= phaseArchive && movedAsideErr == nil
+	node.Segments = currentPhase >= phaseArchive || currentPhase > phaseSegments && currentSweep.corruptionErr == nil
 
-	_, failure := r.Failure()
+	_, failure := eraser.Failure()
 	if node.Gone {
-		node.Checked = fmt.Sprintf("segments, state, Raft log, snapshots and downloads in %q; no data was found moved aside", r.dir.Path())
-		for _, dir := range r.dir.Unsearched() {
+		node.Checked = fmt.Sprintf("segments, state, Raft log, snapshots and downloads in %q; no data was found moved aside", eraser.dir.Path())
+		for _, dir := range eraser.dir.Unsearched() {
 			node.Checked += fmt.Sprintf("; %q could not be listed or synced, so data that an operator moved there was not checked", dir)
 		}
-	} else if failure != nil && current < phaseArchive {
+	} else if failure != nil && currentPhase < phaseArchive {
 		node.Failure = failure.Error()
 	}
 
-	releasing := *r.releasing.Load()
+	permitErr := *eraser.permitErr.Load()
 	switch {
-	case current >= phaseArchive && movedAsideErr != nil:
+	case currentPhase >= phaseArchive && movedAsideErr != nil:
 		node.Waiting = movedAsideErr.Error()
-	case current == wipe.phase && wipe.waiting != nil:
-		node.Waiting = wipe.waiting.Error()
-	case current == phaseRelease && releasing != nil:
-		node.Waiting = releasing.Error()
+	case currentPhase == currentSweep.phase && currentSweep.waitReason != nil:
+		node.Waiting = currentSweep.waitReason.Error()
+	case currentPhase == phasePermit && permitErr != nil:
+		node.Waiting = permitErr.Error()
 	default:
-		node.Waiting = phases[current].waiting
+		node.Waiting = phaseTexts[currentPhase].waiting
 	}
 	return node
 }

@@ -67,7 +67,7 @@ func TestErase_NoByteIsLeft(t *testing.T) {
 	nodetest.ExpectNoTrace(t, second.Options.Dir, "Secretia")
 	second.Start()
 	second.Await(first)
-	if n := second.Parts().Eraser.Progress(e.Position); !n.Gone {
+	if n := second.Parts().Eraser.LocalProgress(e.Position); !n.Gone {
 		t.Errorf("after a restart: %+v", n)
 	}
 }
@@ -90,7 +90,7 @@ func TestErase_OfflineAndNewNodes(t *testing.T) {
 	third.Stop()
 	e := first.Erase("customer:9")
 	eventually.True(t, "the others to be done", func() bool {
-		return first.Parts().Eraser.Progress(e.Position).Gone && second.Parts().Eraser.Progress(e.Position).Gone
+		return first.Parts().Eraser.LocalProgress(e.Position).Gone && second.Parts().Eraser.LocalProgress(e.Position).Gone
 	})
 	var now api.Erasure
 	if status := first.Ask(t, "GET", "/v1/erasures/"+e.ID, "", &now); status != 200 || now.Gone {
@@ -131,16 +131,16 @@ func TestErase_WhileASnapshotIsSent(t *testing.T) {
 	e := w.Erase("customer:9")
 	eventually.True(t, "all else to be done", func() bool {
 		err = r.Step(t.Context())
-		return r.Passed() || w.Machine().Storage().Wiped() > 0
+		return r.Passed() || w.Machine().Storage().WipedPosition() > 0
 	})
-	if err == nil || !strings.Contains(err.Error(), metas[0].ID) || r.Progress(e.Position).Gone {
-		t.Errorf("while a snapshot from before is being sent: %+v, %v", r.Progress(e.Position), err)
+	if err == nil || !strings.Contains(err.Error(), metas[0].ID) || r.LocalProgress(e.Position).Gone {
+		t.Errorf("while a snapshot from before is being sent: %+v, %v", r.LocalProgress(e.Position), err)
 	}
 	if err := sent.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Step(t.Context()); err != nil || !r.Progress(e.Position).Gone {
-		t.Errorf("after that: %+v, %v", r.Progress(e.Position), err)
+	if err := r.Step(t.Context()); err != nil || !r.LocalProgress(e.Position).Gone {
+		t.Errorf("after that: %+v, %v", r.LocalProgress(e.Position), err)
 	}
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
 }
@@ -221,7 +221,7 @@ func eraseWithCorruptSegment(t *testing.T, inRaftLog bool) {
 	w.Overwrite(name, bytes.Replace(intact, []byte("person-1"), []byte("person-X"), 1))
 	close(corrupted)
 
-	progress := func() api.ErasureNode { return w.Parts().Eraser.Progress(e.Position) }
+	progress := func() api.ErasureNode { return w.Parts().Eraser.LocalProgress(e.Position) }
 	eventually.True(t, "the erasure to name the segment, and wait for nothing else", func() bool {
 		failure := progress().Failure
 		if inRaftLog {

@@ -12,30 +12,30 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// awayError is the error text reported for a node that is down.
-const awayError = "it is away"
+// nodeDownText is the error text reported for a node that is down.
+const nodeDownText = "it is away"
 
-// Others returns the other nodes' progress on an erasure.
-func (r *Eraser) Others(ctx context.Context, id string) []api.ErasureNode {
-	others := task.AskOthers(ctx, r.cluster, r.id, func(m membership.Member, url string) api.ErasureNode {
-		n := api.ErasureNode{Error: awayError}
+// PeerProgress returns the other nodes' progress on an erasure.
+func (eraser *Eraser) PeerProgress(ctx context.Context, erasureID string) []api.ErasureNode {
+	others := task.AskOthers(ctx, eraser.cluster, eraser.serverID, func(m membership.Member, url string) api.ErasureNode {
+		progress := api.ErasureNode{Error: nodeDownText}
 		if url != "" {
-			n = r.askOne(ctx, url, id)
+			progress = eraser.fetchPeerProgress(ctx, url, erasureID)
 		}
-		n.Node = nodeid.Of(m.ID)
-		return n
+		progress.Node = nodeid.Of(m.ID)
+		return progress
 	})
 	slices.SortFunc(others, func(a, b api.ErasureNode) int { return strings.Compare(a.Node, b.Node) })
 	return others
 }
 
-// askOne fetches one node's progress. It reports no progress if that node has not applied the erasure yet.
-func (r *Eraser) askOne(ctx context.Context, node, id string) (n api.ErasureNode) {
-	var e api.Erasure
-	if err := r.peers.Get(ctx, node+"/v1/erasures/"+url.PathEscape(id)+"?nodes=self", &e); err != nil {
-		n.Error = err.Error()
-	} else if len(e.Nodes) > 0 {
-		n = e.Nodes[0]
+// fetchPeerProgress fetches one node's progress. It reports no progress if that node has not applied the erasure yet.
+func (eraser *Eraser) fetchPeerProgress(ctx context.Context, nodeURL, erasureID string) (progress api.ErasureNode) {
+	var erasure api.Erasure
+	if err := eraser.peers.Get(ctx, nodeURL+"/v1/erasures/"+url.PathEscape(erasureID)+"?nodes=self", &erasure); err != nil {
+		progress.Error = err.Error()
+	} else if len(erasure.Nodes) > 0 {
+		progress = erasure.Nodes[0]
 	}
-	return n
+	return progress
 }

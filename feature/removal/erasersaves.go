@@ -16,83 +16,83 @@ import (
 // A node can revert to its latest snapshot and replay events from there. The leader therefore permits wiping payloads only after every live
 // node has a snapshot that does not need them.
 
-// CallSave is the RPC with which the leader asks a node to take a snapshot.
-const CallSave = "save"
+// CallSnapshot is the RPC with which the leader asks a node to take a snapshot.
+const CallSnapshot = "save"
 
-// snapshot returns the position of the newest snapshot.
-func (r *Eraser) snapshot() uint64 {
-	_, newest, err := r.store.Newest()
+// snapshotPosition returns the position of the newest snapshot.
+func (eraser *Eraser) snapshotPosition() uint64 {
+	_, newest, err := eraser.snapshots.Newest()
 	if err != nil || newest == nil {
 		return 0
 	}
 	return newest.Position
 }
 
-// save takes a savepoint (a durable checkpoint) and a snapshot. After a restart, Raft takes no snapshot until there is a new entry;
+// takeSnapshot takes a savepoint (a durable checkpoint) and a snapshot. After a restart, Raft takes no snapshot until there is a new entry;
 // save then proposes a no-op and returns an error.
-func (r *Eraser) save(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
+func (eraser *Eraser) takeSnapshot(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, eraserStepTimeout)
 	defer cancel()
-	before, _, err := r.store.Newest()
+	before, _, err := eraser.snapshots.Newest()
 	if err != nil {
 		return err
 	}
-	if err := r.cluster.Snapshot(ctx); err != nil {
+	if err := eraser.cluster.Snapshot(ctx); err != nil {
 		return err
 	}
-	after, _, err := r.store.Newest()
+	after, _, err := eraser.snapshots.Newest()
 	if err != nil {
 		return err
 	}
 	renewed := after != nil && (before == nil || before.ID != after.ID)
 	if !renewed {
-		return errors.Join(task.Waiting("there is nothing to take a snapshot of"), r.write(ctx))
+		return errors.Join(task.Waiting("there is nothing to take a snapshot of"), eraser.proposeNoOp(ctx))
 	}
 	return nil
 }
 
-// saveFor takes a snapshot if the node has applied position and no snapshot includes it yet.
-func (r *Eraser) saveFor(ctx context.Context, position uint64) error {
-	_, applied := r.machine.Applied()
-	if applied < position || r.snapshot() >= position {
+// ensureSnapshot takes a snapshot if the node has applied position and no snapshot includes it yet.
+func (eraser *Eraser) ensureSnapshot(ctx context.Context, position uint64) error {
+	_, appliedPosition := eraser.machine.Applied()
+	if appliedPosition < position || eraser.snapshotPosition() >= position {
 		return nil
 	}
-	return r.save(ctx)
+	return eraser.takeSnapshot(ctx)
 }
 
 // awaitSnapshots returns nil if every live node has a snapshot that includes position. It takes a local snapshot if
 // necessary, and asks the other nodes to do so.
-func (r *Eraser) awaitSnapshots(ctx context.Context, position uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
+func (eraser *Eraser) awaitSnapshots(ctx context.Context, position uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, eraserStepTimeout)
 	defer cancel()
-	if err := r.saveFor(ctx, position); err != nil {
+	if err := eraser.ensureSnapshot(ctx, position); err != nil {
 		return err
 	}
-	if r.snapshot() < position {
+	if eraser.snapshotPosition() < position {
 		return task.Waiting("this node has no sufficiently recent snapshot yet")
 	}
-	body, err := json.Marshal(saveCall{Position: position})
+	body, err := json.Marshal(snapshotCall{Position: position})
 	if err != nil {
 		return err
 	}
-	for _, m := range r.cluster.Status(ctx).Members {
-		if m.ID == r.id || !m.Alive { // a node that is down later catches up using its own intact files, or a new snapshot
+	for _, m := range eraser.cluster.Status(ctx).Members {
+		if m.ID == eraser.serverID || !m.Alive { // a node that is down later catches up using its own intact files, or a new snapshot
 			continue
 		}
-		if err := r.askToSave(ctx, m.ID, body, position); err != nil {
+		if err := eraser.requestSnapshot(ctx, m.ID, body, position); err != nil {
 			return fmt.Errorf("%s: %w", m.ID, err)
 		}
 	}
 	return nil
 }
 
-// askToSave sends the encoded saveCall to a node. It returns nil if that node has a snapshot that includes position.
-func (r *Eraser) askToSave(ctx context.Context, node string, call []byte, position uint64) error {
-	response, err := r.cluster.AskServer(ctx, node, CallSave, call)
+// requestSnapshot sends the encoded snapshotCall to a node. It returns nil if that node has a snapshot that includes position.
+func (eraser *Eraser) requestSnapshot(ctx context.Context, node string, call []byte, position uint64) error {
+	response, err := eraser.cluster.AskServer(ctx, node, CallSnapshot, call)
 	if err != nil {
 		return err
 	}
-	var answer saveCall
+	var answer snapshotCall
 	if err := json.Unmarshal(response, &answer); err != nil {
 		return err
 	}
@@ -102,61 +102,63 @@ func (r *Eraser) askToSave(ctx context.Context, node string, call []byte, positi
 	return nil
 }
 
-// saveCall is the body of CallSave. Position is the minimum snapshot position in the request, and the latest snapshot's
+// snapshotCall is the body of CallSnapshot. Position is the minimum snapshot position in the request, and the latest snapshot's
 // position in the response.
-type saveCall struct {
+type snapshotCall struct {
 	Position uint64 `json:"position"`
 }
 
-// Saves handles CallSave. It only records the request; the Eraser takes the snapshot in the background, because that
+// SnapshotRequests handles CallSnapshot. It only records the request; the Eraser takes the snapshot in the background, because that
 // can be slow.
-type Saves struct {
-	store  *snapshot.Store
-	wanted atomic.Uint64 // most recently requested snapshot position
+type SnapshotRequests struct {
+	store             *snapshot.Store
+	requestedPosition atomic.Uint64 // most recently requested snapshot position
 }
 
-// NewSaves returns a CallSave handler for the given snapshot store.
-func NewSaves(snapshots *snapshot.Store) *Saves { return &Saves{store: snapshots} }
+// NewSnapshotRequests returns a CallSnapshot handler for the given snapshot store.
+func NewSnapshotRequests(snapshots *snapshot.Store) *SnapshotRequests {
+	return &SnapshotRequests{store: snapshots}
+}
 
-// Serve handles one CallSave request from the leader.
-func (s *Saves) Serve(_ context.Context, body []byte) ([]byte, error) {
-	var call saveCall
+// Serve handles one CallSnapshot request from the leader.
+func (s *SnapshotRequests) Serve(_ context.Context, body []byte) ([]byte, error) {
+	var call snapshotCall
 	if err := json.Unmarshal(body, &call); err != nil {
 		return nil, err
 	}
-	s.wanted.Store(call.Position)
+	s.requestedPosition.Store(call.Position)
 	_, newest, err := s.store.Newest()
 	if err != nil || newest == nil {
 		return []byte("{}"), err
 	}
-	return json.Marshal(saveCall{Position: newest.Position})
+	return json.Marshal(snapshotCall{Position: newest.Position})
 }
 
-// pass takes a durable checkpoint (savepoint), at most once per passEvery, if there are new events. Obsolete projection rows can be dropped
+// advanceSavepoint takes a durable checkpoint (savepoint), at most once per minSavepointInterval, if there are new events. Obsolete projection rows can be dropped
 // only after a later checkpoint, because crash recovery might otherwise need them.
-func (r *Eraser) pass(ctx context.Context) error {
-	_, applied := r.machine.Applied()
-	_, durable := r.machine.Durable()
-	if durable >= applied || time.Since(r.saved) < passEvery {
+func (eraser *Eraser) advanceSavepoint(ctx context.Context) error {
+	_, appliedPosition := eraser.machine.Applied()
+	_, savepointPosition := eraser.machine.Durable()
+	if savepointPosition >= appliedPosition || time.Since(eraser.lastSavepointTime) < minSavepointInterval {
 		return nil
 	}
-	r.saved = time.Now()
-	return r.save(ctx)
+	eraser.lastSavepointTime = time.Now()
+	return eraser.takeSnapshot(ctx)
 }
 
-// write proposes a no-op entry. A Raft log file is deleted only after a newer one has started, which would never happen
+// proposeNoOp proposes a no-op entry. A Raft log file is deleted only after a newer one has started, which would never happen
 // in an idle cluster.
-func (r *Eraser) write(ctx context.Context) error {
-	if time.Since(r.wrote) < r.pause {
+func (eraser *Eraser) proposeNoOp(ctx context.Context) error {
+	if time.Since(eraser.lastNoOpTime) < eraser.noOpBackoff {
 		return nil
 	}
-	r.wrote = time.Now()
-	r.pause = min(max(2*r.pause, eraseEvery), pauseMost)
+	eraser.lastNoOpTime = time.Now()
+	eraser.noOpBackoff = min(max(2*eraser.noOpBackoff, eraserInterval), maxNoOpBackoff)
 
 	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{}) // Apply rejects an empty erasure, so this is a no-op
 	if err != nil {
 		return err
 	}
-	_, err = r.cluster.ProposeSystem(ctx, c)
+	_, err = eraser.cluster.ProposeSystem(ctx, c)
 	return err
 }

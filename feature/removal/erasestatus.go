@@ -14,36 +14,36 @@ import (
 )
 
 var (
-	errNoErasure = task.Reject(api.CodeNotFound, "no such erasure")
-	errNoEvent   = task.Reject(api.CodeNotFound, "there is nothing to erase: no event matches that tag, stream or row")
+	errNoErasure      = task.Reject(api.CodeNotFound, "no such erasure")
+	errNothingToErase = task.Reject(api.CodeNotFound, "there is nothing to erase: no event matches that tag, stream or row")
 )
 
 // EachErasure visits the erasures after a position, oldest first. If of is not 0, it visits only the first erasure of the
 // event at that position. It holds no view while visit runs.
-func (s *Remover) EachErasure(of, after uint64, visit func(api.Erasure) error) error {
-	erasures := s.Reads.Erasures()
+func (remover *Remover) EachErasure(erasedPosition, afterPosition uint64, visit func(api.Erasure) error) error {
+	erasures := remover.Reads.Erasures()
 	found := false
 	wanted := func(part removed.ErasedPart) bool {
-		isFirst := of > 0 && !found && erasures.ErasedBy(of, part.Position)
+		isFirst := erasedPosition > 0 && !found && erasures.ErasedBy(erasedPosition, part.Position)
 		found = found || isFirst
-		return (isFirst || of == 0) && part.Position > after
+		return (isFirst || erasedPosition == 0) && part.Position > afterPosition
 	}
-	return s.erasures(wanted, visit)
+	return remover.visitErasures(wanted, visit)
 }
 
 // erasureAt returns the erasure recorded by the system event at position.
-func (s *Remover) erasureAt(position uint64) (api.Erasure, error) {
-	for part := range s.Reads.Erasures().Parts(position - 1) {
+func (remover *Remover) erasureAt(position uint64) (api.Erasure, error) {
+	for part := range remover.Reads.Erasures().PartsAfter(position - 1) {
 		if part.Position == position {
-			return s.erasureByID(part.ID)
+			return remover.erasureByID(part.ID)
 		}
 	}
-	return api.Erasure{}, errNoEvent
+	return api.Erasure{}, errNothingToErase
 }
 
-func (s *Remover) erasureByID(id string) (found api.Erasure, err error) {
+func (remover *Remover) erasureByID(id string) (found api.Erasure, err error) {
 	hasID := func(part removed.ErasedPart) bool { return part.ID == id }
-	err = s.erasures(hasID, func(e api.Erasure) error {
+	err = remover.visitErasures(hasID, func(e api.Erasure) error {
 		found = e
 		return nil
 	})
@@ -53,17 +53,17 @@ func (s *Remover) erasureByID(id string) (found api.Erasure, err error) {
 	return found, err
 }
 
-// erasures visits each erasure for which wanted accepts at least one of its events (parts). It omits the nodes' progress.
-func (s *Remover) erasures(wanted func(removed.ErasedPart) bool, visit func(api.Erasure) error) (err error) {
-	_, applied := s.Reads.Applied()
+// visitErasures visits each erasure for which wanted accepts at least one of its events (parts). It omits the nodes' progress.
+func (remover *Remover) visitErasures(wanted func(removed.ErasedPart) bool, visit func(api.Erasure) error) (err error) {
+	_, applied := remover.Reads.Applied()
 	var current api.Erasure // accumulates the events of one erasure, of which a large one has several
-	for part := range s.Reads.Erasures().Parts(0) {
+	for part := range remover.Reads.Erasures().PartsAfter(0) {
 		if !wanted(part) || part.Position > applied {
 			continue
 		}
 		if current.Position > 0 && current.ID == part.ID {
 			current.Position = part.Position
-			current.Events += part.Events
+			current.Events += part.EventCount
 			continue
 		}
 		if current.Position > 0 {
@@ -71,7 +71,7 @@ func (s *Remover) erasures(wanted func(removed.ErasedPart) bool, visit func(api.
 				return err
 			}
 		}
-		if current, err = s.erasureOf(part); err != nil {
+		if current, err = remover.describeErasure(part); err != nil {
 			return err
 		}
 	}
@@ -81,8 +81,8 @@ func (s *Remover) erasures(wanted func(removed.ErasedPart) bool, visit func(api.
 	return visit(current)
 }
 
-func (s *Remover) erasureOf(part removed.ErasedPart) (api.Erasure, error) {
-	v := s.Reads.View(0)
+func (remover *Remover) describeErasure(part removed.ErasedPart) (api.Erasure, error) {
+	v := remover.Reads.View(0)
 	defer v.Close()
 	e, err := v.Event(part.Position)
 	if err != nil {
@@ -96,7 +96,7 @@ func (s *Remover) erasureOf(part removed.ErasedPart) (api.Erasure, error) {
 		ID:           part.ID,
 		Position:     part.Position,
 		Time:         time.Unix(0, part.Time).UTC(),
-		Events:       part.Events,
+		Events:       part.EventCount,
 		Reason:       body.Reason,
 		By:           body.By,
 		Caller:       e.By,
@@ -109,51 +109,51 @@ func (s *Remover) erasureOf(part removed.ErasedPart) (api.Erasure, error) {
 	}, nil
 }
 
-// Erasure returns an erasure with its progress on all nodes. If self is true, it reports only on this node and skips
+// ErasureStatus returns an erasure with its progress on all nodes. If self is true, it reports only on this node and skips
 // the read barrier, so the result may be stale.
-func (s *Remover) Erasure(ctx context.Context, id string, self bool) (api.Erasure, error) {
-	if !self {
-		if err := s.AwaitCurrent(ctx); err != nil {
+func (remover *Remover) ErasureStatus(ctx context.Context, id string, localOnly bool) (api.Erasure, error) {
+	if !localOnly {
+		if err := remover.AwaitCurrent(ctx); err != nil {
 			return api.Erasure{}, err
 		}
 	}
-	e, err := s.erasureByID(id)
+	erasure, err := remover.erasureByID(id)
 	if err != nil {
-		return e, err
+		return erasure, err
 	}
 
-	e.Nodes = []api.ErasureNode{s.Eraser.Progress(e.Position)}
-	if !self {
-		e.Nodes = append(e.Nodes, s.Eraser.Others(ctx, e.ID)...)
+	erasure.Nodes = []api.ErasureNode{remover.Eraser.LocalProgress(erasure.Position)}
+	if !localOnly {
+		erasure.Nodes = append(erasure.Nodes, remover.Eraser.PeerProgress(ctx, erasure.ID)...)
 	}
-	e.Gone = !slices.ContainsFunc(e.Nodes, func(n api.ErasureNode) bool { return !n.Gone || !goneFrom(n.Archive) })
-	if !self {
-		text := statement(s.Reads.LogID(), &e, time.Unix(0, s.Now()))
-		e.Statement, err = s.Attest(text)
+	erasure.Gone = !slices.ContainsFunc(erasure.Nodes, func(n api.ErasureNode) bool { return !n.Gone || !isWipedFromArchives(n.Archive) })
+	if !localOnly {
+		text := attestationText(remover.Reads.LogID(), &erasure, time.Unix(0, remover.Now()))
+		erasure.Statement, err = remover.Attest(text)
 	}
-	return e, err
+	return erasure, err
 }
 
-// goneFrom reports whether the erased payloads are gone from the archive and from the archives of earlier logs. It
+// isWipedFromArchives reports whether the erased payloads are gone from the archive and from the archives of earlier logs. It
 // returns true if a is nil, meaning that there is no archive.
-func goneFrom(a *api.ErasureArchive) bool {
+func isWipedFromArchives(a *api.ErasureArchive) bool {
 	return a == nil || a.Gone && !slices.ContainsFunc(a.EarlierLogs(), func(e api.ErasureEarlier) bool { return !e.Gone })
 }
 
-// statement returns the attestation text that this node signs for an erasure.
-func statement(log string, e *api.Erasure, now time.Time) string {
+// attestationText returns the attestation text that this node signs for an erasure.
+func attestationText(logID string, e *api.Erasure, now time.Time) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "cairn erasure of log %s\nerasure %s\ndecided %s, position %d\nevents %d\n", log, e.ID, e.Time.Format(time.RFC3339), e.Position, e.Events)
+	fmt.Fprintf(&b, "cairn erasure of log %s\nerasure %s\ndecided %s, position %d\nevents %d\n", logID, e.ID, e.Time.Format(time.RFC3339), e.Position, e.Events)
 	for _, line := range []struct {
 		what  string
 		texts []string
 	}{
-		{"tag", AskedFor(e.Tag, e.Tags)},
-		{"stream", AskedFor(e.Stream, e.Streams)},
-		{"stream prefix", AskedFor(e.StreamPrefix, nil)},
-		{"reason", AskedFor(e.Reason, nil)},
-		{"by", AskedFor(e.By, nil)},
-		{"caller", AskedFor(e.Caller, nil)},
+		{"tag", MergeNames(e.Tag, e.Tags)},
+		{"stream", MergeNames(e.Stream, e.Streams)},
+		{"stream prefix", MergeNames(e.StreamPrefix, nil)},
+		{"reason", MergeNames(e.Reason, nil)},
+		{"by", MergeNames(e.By, nil)},
+		{"caller", MergeNames(e.Caller, nil)},
 	} {
 		for _, text := range line.texts {
 			fmt.Fprintf(&b, "%s %q\n", line.what, text)
@@ -194,12 +194,12 @@ func writeArchiveStates(b *strings.Builder, node string, a *api.ErasureArchive) 
 }
 
 // archiveState describes an erasure's progress in an archive, for the signed statement.
-func archiveState(gone bool, kept time.Time, reason string) string {
+func archiveState(gone bool, lockedUntil time.Time, reason string) string {
 	switch {
 	case gone:
 		return "no file has the payloads"
-	case !kept.IsZero():
-		return "a lock keeps old versions until " + kept.UTC().Format(time.RFC3339)
+	case !lockedUntil.IsZero():
+		return "a lock keeps old versions until " + lockedUntil.UTC().Format(time.RFC3339)
 	case reason != "":
 		return fmt.Sprintf("not done: %q", reason)
 	}

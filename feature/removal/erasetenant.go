@@ -17,56 +17,56 @@ import (
 // event of a shared stream may have started it. The tags do, because every event of a workflow carries its tag.
 
 // addTenantWorkflows adds the streams of the tenant's workflows, their Woken events and their wake timers. Other events with
-// their tags stay, because they may be another tenant's. It ignores the target's position bounds, as addProcesses does. v must
+// their tags stay, because they may be another tenant's. It ignores the target's position bounds, as addStartedWorkflows does. v must
 // include deleted events.
-func (p *planning) addTenantWorkflows(ctx context.Context, v *fsm.View, planner *Planner) error {
-	workflows, err := p.tenantWorkflows(ctx, v)
+func (builder *erasePlanBuilder) addTenantWorkflows(ctx context.Context, v *fsm.View, planner *Planner) error {
+	workflows, err := builder.tenantWorkflows(ctx, v)
 	if err != nil {
 		return err
 	}
 
-	var instances []StartedProcess
-	p.tenantStreams = map[string]bool{}
+	var instances []StartedWorkflow
+	builder.tenantStreams = map[string]bool{}
 	for _, g := range workflows {
-		isDefined := slices.Contains(p.workflows, g)
-		err := eachName(ctx, v.Index().Tags, g.Key+":"+p.target.StreamPrefix, func(tag string) error {
-			instance := StartedProcess{Group: g, Tag: tag}
+		isDefined := slices.Contains(builder.workflowDefinitions, g)
+		err := eachName(ctx, v.Index().Tags, g.Key+":"+builder.expandedTarget.StreamPrefix, func(tag string) error {
+			instance := StartedWorkflow{Definition: g, Tag: tag}
 			instances = append(instances, instance)
-			p.tags = addName(p.tags, tag) // so that FindLeft reports the events that stay
-			if !slices.Contains(p.Workflows, g.Name) {
-				p.Workflows = append(p.Workflows, g.Name)
+			builder.selectedTags = addName(builder.selectedTags, tag) // so that FindResidue reports the events that stay
+			if !slices.Contains(builder.TenantWorkflowNames, g.Name) {
+				builder.TenantWorkflowNames = append(builder.TenantWorkflowNames, g.Name)
 			}
 			if isDefined { // an event that stays may be about to start the workflow
-				p.tenantStreams[g.Stream(tag)] = true
-				p.concerned[g.Stream(tag)] = instance
+				builder.tenantStreams[g.Stream(tag)] = true
+				builder.candidateWorkflows[g.Stream(tag)] = instance
 			}
 
-			if err := p.addAll(ctx, v, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}}); err != nil {
+			if err := builder.addSelection(ctx, v, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}}); err != nil {
 				return err
 			}
-			return p.addAll(ctx, v, fsm.Selection{Filter: instance.wakes()})
+			return builder.addSelection(ctx, v, fsm.Selection{Filter: instance.wakeupFilter()})
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return p.addWakeTimers(ctx, v, planner, instances)
+	return builder.addWakeTimers(ctx, v, planner, instances)
 }
 
 // tenantWorkflows returns the defined workflows, and the deleted definitions that have run a workflow of the tenant. Only
 // the names and keys of the latter are set.
-func (p *planning) tenantWorkflows(ctx context.Context, v *fsm.View) ([]*process.Group, error) {
-	all := slices.Clone(p.workflows)
+func (builder *erasePlanBuilder) tenantWorkflows(ctx context.Context, v *fsm.View) ([]*process.Group, error) {
+	all := slices.Clone(builder.workflowDefinitions)
 	err := eachName(ctx, v.Index().Types, "", func(typ string) error {
 		name, begins := strings.CutSuffix(typ, "."+process.TypeBegun)
-		isDefined := slices.ContainsFunc(p.workflows, func(g *process.Group) bool { return g.Name == name })
+		isDefined := slices.ContainsFunc(builder.workflowDefinitions, func(g *process.Group) bool { return g.Name == name })
 		if !begins || isDefined || event.CheckName(name) != nil { // any client can append such a type
 			return nil
 		}
 
 		keys := map[string]bool{}
 		beginnings := (&process.Group{Name: name}).Beginnings()
-		beginnings.StreamPrefix = name + "-" + p.target.StreamPrefix
+		beginnings.StreamPrefix = name + "-" + builder.expandedTarget.StreamPrefix
 		err := v.Each(ctx, fsm.Selection{Filter: beginnings}, func(e *event.Event) (bool, error) {
 			for _, tag := range e.Tags {
 				if key, id, _ := strings.Cut(tag, ":"); e.Stream == name+"-"+id {
@@ -83,12 +83,12 @@ func (p *planning) tenantWorkflows(ctx context.Context, v *fsm.View) ([]*process
 	return all, err
 }
 
-// unprefixed returns, for a Tenant, the workflows in Started whose streams cannot be found by the tenant's prefix.
-func (p *ErasePlan) unprefixed() (all []api.UnprefixedWorkflow) {
-	for _, s := range p.Started {
-		stream := s.Group.Stream(s.Tag)
-		if p.target.Tenant && !strings.HasPrefix(stream, s.Group.Name+"-"+p.target.StreamPrefix) {
-			all = append(all, api.UnprefixedWorkflow{Name: s.Group.Name, Process: s.Tag, Stream: stream, Version: s.version, Start: s.start})
+// unprefixedWorkflows returns, for a Tenant, the workflows in Started whose streams cannot be found by the tenant's prefix.
+func (p *ErasePlan) unprefixedWorkflows() (all []api.UnprefixedWorkflow) {
+	for _, s := range p.StartedWorkflows {
+		stream := s.Definition.Stream(s.Tag)
+		if p.expandedTarget.IsTenant && !strings.HasPrefix(stream, s.Definition.Name+"-"+p.expandedTarget.StreamPrefix) {
+			all = append(all, api.UnprefixedWorkflow{Name: s.Definition.Name, Process: s.Tag, Stream: stream, Version: s.streamVersion, Start: s.startPosition})
 		}
 	}
 	return all
@@ -97,13 +97,13 @@ func (p *ErasePlan) unprefixed() (all []api.UnprefixedWorkflow) {
 // tenantOrigins corrects the origins from originsOf for a workflow whose tag lacks the tenant's prefix. Only its start event makes it
 // the tenant's, and the position in its Begun event does not always lead there: an interrupted offboarding has erased it, or an
 // import has given it to another event. IDs and tags survive both. v hides deleted events.
-func (p *planning) tenantOrigins(ctx context.Context, v, withDeleted *fsm.View, s StartedProcess, origins []uint64) ([]uint64, error) {
-	stream := event.Filter{Stream: s.Group.Stream(s.Tag)}
-	first, err := firstOf(ctx, v, fsm.Selection{Filter: stream})
+func (builder *erasePlanBuilder) tenantOrigins(ctx context.Context, v, withDeleted *fsm.View, workflow StartedWorkflow, origins []uint64) ([]uint64, error) {
+	stream := event.Filter{Stream: workflow.Definition.Stream(workflow.Tag)}
+	first, err := firstEventOf(ctx, v, fsm.Selection{Filter: stream})
 	if err != nil || first.Position == 0 {
 		return origins, err
 	}
-	previous, err := firstOf(ctx, withDeleted, fsm.Selection{Filter: stream, Before: first.Position, Backward: true})
+	previous, err := firstEventOf(ctx, withDeleted, fsm.Selection{Filter: stream, Before: first.Position, Backward: true})
 	if err != nil {
 		return nil, err
 	}
@@ -117,26 +117,26 @@ func (p *planning) tenantOrigins(ctx context.Context, v, withDeleted *fsm.View, 
 		if err != nil {
 			return nil, err
 		}
-		if slices.Contains(e.Tags, s.Tag) {
+		if slices.Contains(e.Tags, workflow.Tag) {
 			found = append(found, position)
 		}
 	}
 
-	if first.Type != s.Group.Own(process.TypeBegun) {
+	if first.Type != workflow.Definition.Own(process.TypeBegun) {
 		return found, nil
 	}
 	if first.CausationID == "" {
-		starts, err := p.unbegunOrigins(ctx, withDeleted, s, previous.Position, first.Position)
+		starts, err := builder.originsOfUnstarted(ctx, withDeleted, workflow, previous.Position, first.Position)
 		return append(found, starts...), err
 	}
 
 	// If the stream was truncated, first may record a restart. Its cause is then an event that a deleted wait has consumed.
-	causes := fsm.Selection{Filter: withTag(s.Tag), Before: first.Position, Backward: true}
-	if previous.Type != s.Group.Own(process.TypeEnded) {
+	causes := fsm.Selection{Filter: withTag(workflow.Tag), Before: first.Position, Backward: true}
+	if previous.Type != workflow.Definition.Own(process.TypeEnded) {
 		causes.After = previous.Position
 	}
 	err = withDeleted.Each(ctx, causes, func(e *event.Event) (bool, error) {
-		isStart := e.ID == first.CausationID && canStart(s.Group, e)
+		isStart := e.ID == first.CausationID && canStart(workflow.Definition, e)
 		if isStart {
 			found = append(found, e.Position)
 		}
@@ -145,16 +145,16 @@ func (p *planning) tenantOrigins(ctx context.Context, v, withDeleted *fsm.View, 
 	return found, err
 }
 
-// unbegunOrigins returns the start events between two positions of a workflow that was ended before a worker reached it, as an
+// originsOfUnstarted returns the start events between two positions of a workflow that was ended before a worker reached it, as an
 // erasure does. Once its history is erased, nothing records which of them would have started it, so the result is empty
 // unless all are selected.
-func (p *planning) unbegunOrigins(ctx context.Context, v *fsm.View, s StartedProcess, after, before uint64) (starts []uint64, err error) {
-	g := s.Group
-	err = v.Each(ctx, fsm.Selection{Filter: withTag(s.Tag), After: after, Before: before}, func(e *event.Event) (bool, error) {
+func (builder *erasePlanBuilder) originsOfUnstarted(ctx context.Context, v *fsm.View, workflow StartedWorkflow, after, before uint64) (starts []uint64, err error) {
+	g := workflow.Definition
+	err = v.Each(ctx, fsm.Selection{Filter: withTag(workflow.Tag), After: after, Before: before}, func(e *event.Event) (bool, error) {
 		if !canStart(g, e) || g.StartType != "" && g.Identity(e.Type) != g.Identity(g.StartType) {
 			return true, nil
 		}
-		if !p.isSelected(e.Position) {
+		if !builder.isSelected(e.Position) {
 			starts = nil
 			return false, nil
 		}
@@ -169,8 +169,8 @@ func canStart(g *process.Group, e *event.Event) bool {
 	return slices.Contains(g.Types, e.Type) && e.Type != g.Own(process.TypeWoken) && g.HearsIn(e.Stream)
 }
 
-// firstOf returns the position, type and IDs of the first event of a selection. The position is 0 if there is none.
-func firstOf(ctx context.Context, v *fsm.View, s fsm.Selection) (first event.Event, err error) {
+// firstEventOf returns the position, type and IDs of the first event of a selection. The position is 0 if there is none.
+func firstEventOf(ctx context.Context, v *fsm.View, s fsm.Selection) (first event.Event, err error) {
 	err = v.Each(ctx, s, func(e *event.Event) (bool, error) {
 		first = event.Event{Position: e.Position, Type: strings.Clone(e.Type), ID: strings.Clone(e.ID), CausationID: strings.Clone(e.CausationID)}
 		return false, nil

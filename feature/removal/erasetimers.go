@@ -16,23 +16,23 @@ import (
 
 // addTimers adds the scheduled appends that contain selected events, those that they have replaced, and the stored reasons
 // for any that were rejected.
-func (p *planning) addTimers(ctx context.Context, v *fsm.View, planner *Planner) error {
-	if !planner.m.Groups().Timers() {
+func (builder *erasePlanBuilder) addTimers(ctx context.Context, v *fsm.View, planner *Planner) error {
+	if !planner.machine.Groups().Timers() {
 		return nil
 	}
-	if err := planner.eachTimer(ctx, v, &p.target, func(timer *event.Event, _ *event.Append) { p.add(timer) }); err != nil {
+	if err := planner.eachTimer(ctx, v, &builder.expandedTarget, func(timer *event.Event, _ *event.Append) { builder.addEvent(timer) }); err != nil {
 		return err
 	}
 
-	for _, position := range slices.Concat(p.Positions, p.removed) {
+	for _, position := range slices.Concat(builder.Positions, builder.wipedByDeletion) {
 		e, err := v.Event(position)
 		if err != nil {
 			return err
 		}
 		if !event.IsSystem(e.Stream) {
-			err = p.addTimer(v, &e)
+			err = builder.addProducingTimer(v, &e)
 		} else if e.Type == event.TypeTimerAppend {
-			err = cmp.Or(p.addRefusal(v, position-1), p.addChain(v, position-1))
+			err = cmp.Or(builder.addRejectionReason(v, position-1), builder.addTimerChain(v, position-1))
 		}
 		if err != nil {
 			return err
@@ -45,7 +45,7 @@ func (p *planning) addTimers(ctx context.Context, v *fsm.View, planner *Planner)
 // erased or outside the target's bounds, but not those that a deletion has only hidden. visit receives the event that stores
 // the append, and the decoded append.
 func (planner *Planner) eachTimer(ctx context.Context, v *fsm.View, target *EraseTarget, visit func(*event.Event, *event.Append)) error {
-	if !planner.m.Groups().Timers() {
+	if !planner.machine.Groups().Timers() {
 		return nil
 	}
 	timers, err := v.Timers(ctx, fsm.TimerSelection{Streams: target.Streams, Tags: target.Tags, StreamPrefix: target.StreamPrefix})
@@ -55,7 +55,7 @@ func (planner *Planner) eachTimer(ctx context.Context, v *fsm.View, target *Eras
 
 	for _, timer := range timers {
 		position := timer + 1
-		if position <= target.After || target.Before > 0 && position >= target.Before {
+		if position <= target.AfterPosition || target.BeforePosition > 0 && position >= target.BeforePosition {
 			continue
 		}
 		e, err := v.Log().ReadStored(position)
@@ -65,18 +65,18 @@ func (planner *Planner) eachTimer(ctx context.Context, v *fsm.View, target *Eras
 		if e.Erased { // it was overwritten after the view was opened
 			continue
 		}
-		a, err := fsm.ScheduledAppend(&e)
+		scheduled, err := fsm.ScheduledAppend(&e)
 		if err != nil {
 			return err
 		}
-		visit(&e, a)
+		visit(&e, scheduled)
 	}
 	return nil
 }
 
-// addTimer adds the scheduled append that produced e, if any, and those that it has replaced, because they hold copies of
+// addProducingTimer adds the scheduled append that produced e, if any, and those that it has replaced, because they hold copies of
 // the payload.
-func (p *planning) addTimer(v *fsm.View, e *event.Event) error {
+func (builder *erasePlanBuilder) addProducingTimer(v *fsm.View, e *event.Event) error {
 	first := *e
 	if e.AppendPlace > 0 {
 		var err error
@@ -89,23 +89,23 @@ func (p *planning) addTimer(v *fsm.View, e *event.Event) error {
 		if s.Group != event.StreamTimers {
 			continue
 		}
-		if err := p.addChain(v, s.Position); err != nil {
+		if err := builder.addTimerChain(v, s.Position); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// addChain adds the scheduled append of a timer, and those that it has replaced, directly or not.
-func (p *planning) addChain(v *fsm.View, timer uint64) error {
-	for timer > 0 && !p.followed[timer] {
-		p.followed[timer] = true
-		scheduled, err := v.Event(timer + 1)
+// addTimerChain adds the scheduled append of a timer, and those that it has replaced, directly or not.
+func (builder *erasePlanBuilder) addTimerChain(v *fsm.View, timerPosition uint64) error {
+	for timerPosition > 0 && !builder.visitedTimers[timerPosition] {
+		builder.visitedTimers[timerPosition] = true
+		scheduled, err := v.Event(timerPosition + 1)
 		if err != nil {
 			return err
 		}
-		p.add(&scheduled)
-		timer, err = replacedBy(v, &scheduled)
+		builder.addEvent(&scheduled)
+		timerPosition, err = replacedTimerPosition(v, &scheduled)
 		if err != nil {
 			return err
 		}
@@ -113,9 +113,9 @@ func (p *planning) addChain(v *fsm.View, timer uint64) error {
 	return nil
 }
 
-// replacedBy returns the position of the timer that was replaced by the one with the append scheduled, or 0. The event that
+// replacedTimerPosition returns the position of the timer that was replaced by the one with the append scheduled, or 0. The event that
 // cancels it directly follows scheduled.
-func replacedBy(v *fsm.View, scheduled *event.Event) (uint64, error) {
+func replacedTimerPosition(v *fsm.View, scheduled *event.Event) (uint64, error) {
 	if scheduled.AppendPlace+1 >= scheduled.AppendSize {
 		return 0, nil
 	}
@@ -130,18 +130,18 @@ func replacedBy(v *fsm.View, scheduled *event.Event) (uint64, error) {
 	return end.Position, nil
 }
 
-// addRefusal adds the event that records why a timer's append was rejected, if there is one. It directly follows the
+// addRejectionReason adds the event that records why a timer's append was rejected, if there is one. It directly follows the
 // event that ended the timer.
-func (p *planning) addRefusal(v *fsm.View, timer uint64) error {
-	_, ended, err := group.TimerState(v.State(), timer)
-	if err != nil || ended == 0 || ended >= v.Position() {
+func (builder *erasePlanBuilder) addRejectionReason(v *fsm.View, timerPosition uint64) error {
+	_, endPosition, err := group.TimerState(v.State(), timerPosition)
+	if err != nil || endPosition == 0 || endPosition >= v.Position() {
 		return err
 	}
-	if v.Erasures.Erased(ended+1) || v.Deletions.Gone(ended+1) {
+	if v.Erasures.Erased(endPosition+1) || v.Deletions.IsWipeable(endPosition+1) {
 		return nil
 	}
 
-	e, err := v.Log().ReadStored(ended + 1) // a deletion may have hidden it
+	e, err := v.Log().ReadStored(endPosition + 1) // a deletion may have hidden it
 	if err != nil {
 		return err
 	}
@@ -154,8 +154,8 @@ func (p *planning) addRefusal(v *fsm.View, timer uint64) error {
 	if err := json.Unmarshal(e.Data, &body); err != nil {
 		return err
 	}
-	if body.Position == timer {
-		p.add(&e)
+	if body.Position == timerPosition {
+		builder.addEvent(&e)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func TestErasure_Reasons(t *testing.T) {
 	if want := []uint64{refused.First + 1, reason.Last, late.First + 1, job.Position}; err != nil || !slices.Equal(plan.Positions, want) {
 		t.Fatalf("the erasure takes %v, %v; want %v", plan.Positions, err, want)
 	}
-	erasure := event.PayloadsErased{Erasure: event.NewID(), Reason: "asked", Positions: plan.Positions, Through: plan.Through}
+	erasure := event.PayloadsErased{Erasure: event.NewID(), Reason: "asked", Positions: plan.Positions, Through: plan.AsOfPosition}
 	if o := w.Apply(SystemCommand(t, event.StreamErasures, event.TypePayloadsErased, erasure)); !o.OK() {
 		t.Fatalf("erase: %+v", o)
 	}

@@ -8,39 +8,39 @@ import (
 	"cairn/feature/rows"
 )
 
-// EraseTrial lists the side effects found by a dry run of an erasure.
-type EraseTrial struct {
+// SideEffects lists the side effects found by a dry run of an erasure.
+type SideEffects struct {
 	rows.Without
-	Left
+	Residue
 }
 
-// eraseTime is the time limit for each search of a dry run.
-const eraseTime = 500 * time.Millisecond
+// dryRunSearchTimeout is the time limit for each search of a dry run.
+const dryRunSearchTimeout = 500 * time.Millisecond
 
-// TryErasure finds side effects of an erasure. Its time is limited, so it may not find all of them.
-func (planner *Planner) TryErasure(ctx context.Context, p *ErasePlan) (t EraseTrial, err error) {
-	if t.Left, err = planner.FindLeft(ctx, p); err != nil {
-		return t, err
+// FindSideEffects finds side effects of an erasure. Its time is limited, so it may not find all of them.
+func (planner *Planner) FindSideEffects(ctx context.Context, plan *ErasePlan) (effects SideEffects, err error) {
+	if effects.Residue, err = planner.FindResidue(ctx, plan); err != nil {
+		return effects, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, eraseTime)
+	ctx, cancel := context.WithTimeout(ctx, dryRunSearchTimeout)
 	defer cancel()
-	names := slices.Clone(p.Projections)
-	for _, g := range planner.m.Catalog().Guarding() { // projections with guards come first, because their rows determine which appends are accepted
+	names := slices.Clone(plan.Projections)
+	for _, g := range planner.machine.Catalog().Guarding() { // projections with guards come first, because their rows determine which appends are accepted
 		if at := slices.Index(names, g.Name); at > 0 {
 			names = slices.Insert(slices.Delete(names, at, at+1), 0, g.Name)
 		}
 	}
 	for _, name := range names {
-		if t.Without, err = planner.rows.TryWithout(ctx, name, p.Positions, t.Without); err != nil || len(t.Stops) == rows.MaxStops {
+		if effects.Without, err = planner.rows.TryWithout(ctx, name, plan.Positions, effects.Without); err != nil || len(effects.Stops) == rows.MaxStops {
 			break
 		}
 	}
-	cutShort := ctx.Err() != nil || len(t.Stops) == rows.MaxStops
-	if cutShort && len(t.Removed) > 0 {
-		t.MoreRemoved = true
+	cutShort := ctx.Err() != nil || len(effects.Stops) == rows.MaxStops
+	if cutShort && len(effects.Removed) > 0 {
+		effects.MoreRemoved = true
 	}
 	if ctx.Err() != nil {
-		return t, nil
+		return effects, nil
 	}
-	return t, err
+	return effects, err
 }

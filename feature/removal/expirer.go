@@ -76,7 +76,7 @@ func (r *Expirer) followTimers(ctx context.Context) (err error) {
 			return task.Propose(ctx, r.cluster, c)
 		})
 	} else {
-		limited, cancel := context.WithTimeout(ctx, timersTime)
+		limited, cancel := context.WithTimeout(ctx, timerCopiesTimeout)
 		defer cancel()
 		v := r.machine.View(0)
 		defer v.Close()

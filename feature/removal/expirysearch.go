@@ -287,7 +287,7 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 		return step, nil, nil, err
 	}
 
-	needed := newNeededEvents(v, s.machine)
+	needed := newWorkflowLookup(v, s.machine)
 	for i, t := range targets {
 		group := blockingGroups[t.Stream]
 		if group == "" {

@@ -19,15 +19,15 @@ const CountingTime = 3 * time.Second
 
 // ExpiryRule returns the API representation of rule, with the number of streams that are due for deletion. Counting
 // stops after patience.
-func (s *Remover) ExpiryRule(ctx context.Context, rule removed.ExpiryRule, patience time.Duration) (api.ExpiryRule, error) {
-	search := NewExpirySearch(s.Reads, rule)
-	now := cmp.Or(s.Now(), s.LogTime())
+func (remover *Remover) ExpiryRule(ctx context.Context, rule removed.ExpiryRule, patience time.Duration) (api.ExpiryRule, error) {
+	search := NewExpirySearch(remover.Reads, rule)
+	now := cmp.Or(remover.Now(), remover.LogTime())
 	if rule.Set > 0 {
-		now = s.Reads.Expiry().SteadyTimeNow(now) // use the same clock as the leader does when it expires streams
+		now = remover.Reads.Expiry().SteadyTimeNow(now) // use the same clock as the leader does when it expires streams
 	}
 	found, err := search.CountExpiring(ctx, now, patience)
 	answer := api.ExpiryRule{
-		Category: rule.Category, After: event.FormatExpiry(rule.After), By: s.Reads.Access().Name(rule.ByNumber),
+		Category: rule.Category, After: event.FormatExpiry(rule.After), By: remover.Reads.Access().Name(rule.ByNumber),
 		Streams: found.Streams, More: found.More,
 	}
 	if rule.Set > 0 {
@@ -41,17 +41,17 @@ func (s *Remover) ExpiryRule(ctx context.Context, rule removed.ExpiryRule, patie
 
 // HeldSpace returns the projections that prevent payloads of deleted events from being reclaimed. It returns a partial
 // result after CountingTime.
-func (s *Remover) HeldSpace(ctx context.Context) ([]api.ExpirySpace, error) {
+func (remover *Remover) HeldSpace(ctx context.Context) ([]api.ExpirySpace, error) {
 	hurried, cancel := context.WithTimeout(ctx, CountingTime)
 	defer cancel()
-	_, applied := s.Reads.Applied()
-	found, err := FindUnreleased(hurried, s.Reads, 0, applied, CountingTime)
+	_, applied := remover.Reads.Applied()
+	found, err := FindWipeableDeletions(hurried, remover.Reads, 0, applied, CountingTime)
 	if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
 		return nil, err
 	}
 	all := []api.ExpirySpace{}
-	for _, name := range slices.Sorted(maps.Keys(found.Held)) {
-		all = append(all, api.ExpirySpace{Projection: name, Deletions: found.Held[name]})
+	for _, name := range slices.Sorted(maps.Keys(found.BlockedByProjection)) {
+		all = append(all, api.ExpirySpace{Projection: name, Deletions: found.BlockedByProjection[name]})
 	}
 	return all, nil
 }

@@ -160,7 +160,7 @@ func TestExtracts_EqualTheSimpleFold(t *testing.T) {
 				}
 				if len(plan.Positions) > 0 {
 					c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{
-						Erasure: event.NewID(), Reason: "test", Positions: plan.Positions, Projections: plan.Projections, Through: plan.Through,
+						Erasure: event.NewID(), Reason: "test", Positions: plan.Positions, Projections: plan.Projections, Through: plan.AsOfPosition,
 					})
 					if err != nil {
 						t.Fatalf("%v", err)
@@ -184,15 +184,15 @@ func TestExtracts_EqualTheSimpleFold(t *testing.T) {
 						Outcomes(t, steady, []*raft.Log{l.Add(Enforced(t, steady, g.Name))})
 					}
 				}
-				if through := Unneeded(steady); through > 0 {
-					Outcomes(t, steady, ReleaseErased(t, l, steady, through))
+				if through := NextErasureToPermit(steady); through > 0 {
+					Outcomes(t, steady, PermitErasureWipes(t, l, steady, through))
 				}
 			}
 		}
 		for range rapid.IntRange(5, 30).Draw(t, "steps") {
 			if rapid.IntRange(0, 5).Draw(t, "release") > 0 {
 				step()
-			} else if Release(t, l, steady, func() {
+			} else if PermitDeletionWipes(t, l, steady, func() {
 				if rapid.IntRange(0, 3).Draw(t, "between") == 0 {
 					step()
 				}
@@ -254,7 +254,7 @@ func TestExtracts_RenamedType(t *testing.T) {
 	PutSchema(t, l, m, "Old", 1, `{"schema":{},"renamed":"Paid","upcast":"data","examples":[{"old":{},"new":{}}]}`)
 	ExpectState(t, m, "paid", "all", rows.Moment{}, `{"sum":4,"type":"Paid"}`)
 	Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1"})
-	if !Release(t, l, m, func() {}) {
+	if !PermitDeletionWipes(t, l, m, func() {}) {
 		t.Fatal("the total holds the events")
 	}
 	Decided(t, m, l.Add(Erasing(t, m, first))) // so that the row is computed again
@@ -274,7 +274,7 @@ func TestReleaseErased_IncludesExtracts(t *testing.T) {
 		events[i] = Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", fmt.Sprintf(`2,"text":"%0200d"`, 0))))).First
 	}
 	Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1"})
-	if !Release(t, l, m, func() {}) {
+	if !PermitDeletionWipes(t, l, m, func() {}) {
 		t.Fatal("nothing to release")
 	}
 	erase := func(position uint64) uint64 {
@@ -289,11 +289,11 @@ func TestReleaseErased_IncludesExtracts(t *testing.T) {
 	}
 	release := func(through, want uint64) (newest uint64) {
 		t.Helper()
-		Outcomes(t, m, ReleaseErased(t, l, m, through))
-		if got, _ := m.Erasures().Released(); got != want {
+		Outcomes(t, m, PermitErasureWipes(t, l, m, through))
+		if got, _ := m.Erasures().LastPermit(); got != want {
 			t.Fatalf("with erasures up to %d unneeded, those up to %d are released; want %d", through, got, want)
 		}
-		return m.Erasures().Newest()
+		return m.Erasures().NewestPosition()
 	}
 	first := erase(events[0])
 	ofFirst := release(first, 0)

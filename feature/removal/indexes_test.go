@@ -113,7 +113,7 @@ func TestIndexes_EqualSortedRows(t *testing.T) {
 		steps := []func(){
 			pay,
 			func() { AnyDeletion(t, w.l, w.m, "a-1", "a-2", "b-1") },
-			func() { Release(t, w.l, w.m, func() {}) },
+			func() { PermitDeletionWipes(t, w.l, w.m, func() {}) },
 			func() {
 				c, err := rows.DefineCommand(w.m.Machine, "indexed", []byte(withIndexes(definition, indexes.Draw(t, "indexes"))))
 				if err != nil {
@@ -131,8 +131,8 @@ func TestIndexes_EqualSortedRows(t *testing.T) {
 			func() { refolds += w.redefine() },
 			func() { w.activate(anyPayment(t)) },
 			func() {
-				if through := Unneeded(w.m); through > 0 {
-					Outcomes(t, w.m, ReleaseErased(t, w.l, w.m, through))
+				if through := NextErasureToPermit(w.m); through > 0 {
+					Outcomes(t, w.m, PermitErasureWipes(t, w.l, w.m, through))
 				}
 			},
 		}
@@ -186,12 +186,12 @@ func TestIndexes_LeaveNoBytes(t *testing.T) {
 				}
 				if how == "delete" {
 					Deleted(t, w.l, w.m, removal.DeleteTarget{Stream: "a-1"})
-					Release(t, w.l, w.m, func() {})
+					PermitDeletionWipes(t, w.l, w.m, func() {})
 				} else {
 					w.apply(Erasing(t, w.m, positions...))
 					w.redefine()
 					w.activate()
-					Outcomes(t, w.m, ReleaseErased(t, w.l, w.m, Unneeded(w.m)))
+					Outcomes(t, w.m, PermitErasureWipes(t, w.l, w.m, NextErasureToPermit(w.m)))
 				}
 				if w.purge(t); w.stateHas(strings.ToLower(earlier)) || w.stateHas(strings.ToLower(current)) {
 					t.Error("a file still contains an entry")

@@ -14,18 +14,18 @@ func TestDeletePlan_Parts(t *testing.T) {
 	var p DeletePlan
 	whole := 0
 	for range 3 {
-		part := p.part()
+		part := p.openPart()
 		part.add(event.DeletedStream{Stream: "s", Whole: true}, event.MaxDeleted)
 		whole++
 	}
 	for i := range event.MaxDeletedStreams + 1 {
-		p.part().add(event.DeletedStream{Stream: fmt.Sprint("s-", i)}, 1)
+		p.openPart().add(event.DeletedStream{Stream: fmt.Sprint("s-", i)}, 1)
 	}
 	if len(p.parts) != whole+2 {
 		t.Errorf("%d parts", len(p.parts))
 	}
 	for i := range 1000 {
-		p.part().add(event.DeletedStream{Stream: strings.Repeat("<", event.MaxStream) + fmt.Sprint(i)}, 1)
+		p.openPart().add(event.DeletedStream{Stream: strings.Repeat("<", event.MaxStream) + fmt.Sprint(i)}, 1)
 	}
 	commands, err := p.Commands(event.History{}, "", "")
 	if err != nil {
@@ -42,10 +42,10 @@ func TestDeletePlan_Parts(t *testing.T) {
 func TestErasePlan_Parts(t *testing.T) {
 	p := ErasePlan{}
 	for position := range uint64(event.MaxErased + 1) {
-		p.found = append(p.found, event.MaxErased+1-position)
+		p.positionsInFoundOrder = append(p.positionsInFoundOrder, event.MaxErased+1-position)
 	}
 	parts := p.Parts()
-	if len(parts) != 2 || !slices.Equal(parts[0], []uint64{1}) || !slices.Equal(parts[1], slices.Sorted(slices.Values(p.found))[1:]) {
+	if len(parts) != 2 || !slices.Equal(parts[0], []uint64{1}) || !slices.Equal(parts[1], slices.Sorted(slices.Values(p.positionsInFoundOrder))[1:]) {
 		t.Errorf("got %d parts, and the first has %d positions", len(parts), len(parts[0]))
 	}
 }

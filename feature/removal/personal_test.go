@@ -9,11 +9,11 @@ func TestIdentifying(t *testing.T) {
 		"customer:1041": false, "account-42": false, "OrderPlaced": false, "order-2026-05-04": false, "region:EU-North-1": false, "sku:AB12": false,
 		"0192f0c1-7c1e-7000-8000-000000000001": false, "": false,
 	} {
-		if got := len(identifying([]string{name})) > 0; got != want {
+		if got := len(identifyingNames([]string{name})) > 0; got != want {
 			t.Errorf("%q looks personal: %t, want %t", name, got, want)
 		}
 	}
-	if got := identifying([]string{"a@b.cc", "a@b.cc"}, []string{"x"}); len(got) != 1 {
+	if got := identifyingNames([]string{"a@b.cc", "a@b.cc"}, []string{"x"}); len(got) != 1 {
 		t.Errorf("named %v", got)
 	}
 }

@@ -13,7 +13,7 @@ const (
 	// Progress through these phases is derived from the replicated log.
 	phaseHide        phase = iota // no read returns the payloads
 	phaseProjections              // no active projection depends on the payloads
-	phaseRelease                  // no live node can revert to a snapshot that needs the payloads
+	phasePermit                   // no live node can revert to a snapshot that needs the payloads
 
 	// Each node then wipes its own files in these phases, for all erasures and deletions that the leader has permitted so far.
 	phaseSavepoint // a crash cannot revert this node to a state that needs the payloads
@@ -29,11 +29,11 @@ const (
 	phaseComplete
 )
 
-// phases has the name of each phase in the API, and what it waits for unless a more specific reason is known.
-var phases = [...]struct{ name, waiting string }{
+// phaseTexts has the name of each phase in the API, and what it waits for unless a more specific reason is known.
+var phaseTexts = [...]struct{ name, waiting string }{
 	phaseHide:        {"hide", "the node has not applied the erasure yet"},
 	phaseProjections: {"projections", "projections are being recomputed"},
-	phaseRelease:     {"release", "the leader has not released the erasure yet"},
+	phasePermit:      {"release", "the leader has not released the erasure yet"},
 	phaseSavepoint:   {"savepoint", "no savepoint includes the release yet"},
 	phaseSegments:    {"segments", "segments are being rewritten"},
 	phaseRows:        {"rows", "state files are being rewritten"},
@@ -46,57 +46,57 @@ var phases = [...]struct{ name, waiting string }{
 	phaseComplete:    {name: "complete"},
 }
 
-func (p phase) String() string { return phases[p].name }
+func (p phase) String() string { return phaseTexts[p].name }
 
-// files identifies a node's set of files. It changes when the node installs a snapshot or fetches a segment, either of
+// fileSetID identifies a node's set of files. It changes when the node installs a snapshot or fetches a segment, either of
 // which may bring payloads back.
-type files struct {
-	image    string
-	replaced uint64 // increases whenever a segment is replaced or a snapshot is installed
+type fileSetID struct {
+	imageName        string
+	replacementCount uint64 // increases whenever a segment is replaced or a snapshot is installed
 }
 
-// target specifies which erased and deleted payloads a node must wipe, and from which set of files.
-type target struct {
-	through, since uint64 // wipe the removals up to position through, once the state is durable up to position since
-	index          uint64 // Raft entries up to this index may contain the payloads
-	files          files
+// sweepTarget specifies which erased and deleted payloads a node must wipe, and from which set of files.
+type sweepTarget struct {
+	permittedPosition, minSavepointPosition uint64 // wipe the removals up to position through, once the state is durable up to position since
+	lastRaftIndex                           uint64 // Raft entries up to this index may contain the payloads
+	fileSet                                 fileSetID
 }
 
 // sweep is one pass that wipes erased and deleted payloads from a node's files and the archive. The zero value has not started.
 type sweep struct {
-	target
-	phase   phase
-	clean   uint64 // the local files are already free of the payloads that were erased or deleted up to this position
-	corrupt error  // names the segments that phaseSegments skipped
-	waiting error  // why the last attempt did not end the phase
+	sweepTarget
+	phase                phase
+	locallyWipedPosition uint64 // the local files are already free of the payloads that were erased or deleted up to this position
+	corruptionErr        error  // names the segments that phaseSegments skipped
+	waitReason           error  // why the last attempt did not end the phase
 }
 
-// toward returns the pass that wipes t: s itself if it is still working on the same payloads and files, and otherwise a new one.
-func (s sweep) toward(t target) sweep {
+// retarget returns the pass that wipes t: s itself if it is still working on the same payloads and files, and otherwise a new one.
+func (s sweep) retarget(target sweepTarget) sweep {
 	switch {
-	case s.files != t.files:
-		return sweep{target: t, phase: phaseSavepoint}
-	case s.through != t.through || s.phase == phaseComplete:
-		return sweep{target: t, phase: phaseSavepoint, clean: s.clean}
+	case s.fileSet != target.fileSet:
+		return sweep{sweepTarget: target, phase: phaseSavepoint}
+	case s.permittedPosition != target.permittedPosition || s.phase == phaseComplete:
+		return sweep{sweepTarget: target, phase: phaseSavepoint, locallyWipedPosition: s.locallyWipedPosition}
 	}
 	return s
 }
 
-// after returns the state that follows an attempt at the current phase. corrupt reports whether err names corrupt segments.
-func (s sweep) after(err error, corrupt bool) sweep {
-	s.waiting = nil
+// afterAttempt returns the state that follows an attempt at the current phase. corrupt reports whether err names corrupt segments.
+func (s sweep) afterAttempt(err error, isCorruption bool) sweep {
+	s.waitReason = nil
 	switch {
-	case s.phase == phaseSegments && corrupt: // skip the corrupt segment for now, so that it does not delay wiping the other files
+	case s.phase == phaseSegments && isCorruption: // skip the corrupt segment for now, so that it does not delay wiping the other files
 		s.phase = phaseRows
-		s.corrupt = err
+		s.corruptionErr = err
 	case err != nil:
-		s.waiting = err
+		s.waitReason = err
 	case s.phase == phaseRepair: // repeat the later phases, because the newest snapshot may still link to the unrepaired segment
 		s.phase = phaseRows
-		s.corrupt = nil
-	case s.phase == phaseOldFiles && s.corrupt == nil:
+		s.corruptionErr = nil
+	case s.phase == phaseOldFiles && s.corruptionErr == nil:
 		s.phase = phaseArchive
-		s.clean = s.through
+		s.locallyWipedPosition = s.permittedPosition
 	case s.phase == phaseArchive:
 		s.phase = phaseComplete
 	default:
@@ -105,36 +105,36 @@ func (s sweep) after(err error, corrupt bool) sweep {
 	return s
 }
 
-// facts holds the observations from which phaseOf derives a node's progress on one erasure.
-type facts struct {
-	position                   uint64
-	hidden, refolded, released bool
-	noted                      bool // the node has durably recorded that its current files are wiped
-	files                      files
-	downloading                bool // the node has files from other nodes that are not installed yet
-	archived                   bool // no archive has the payloads
-	movedAside                 bool
+// erasureFacts holds the observations from which phaseOf derives a node's progress on one erasure.
+type erasureFacts struct {
+	erasurePosition                              uint64
+	isHidden, projectionsRecomputed, isPermitted bool
+	wipeRecorded                                 bool // the node has durably recorded that its current files are wiped
+	fileSet                                      fileSetID
+	hasDownloads                                 bool // the node has files from other nodes that are not installed yet
+	archiveWiped                                 bool // no archive has the payloads
+	hasMovedAsideData                            bool
 }
 
 // phaseOf returns an erasure's current phase on this node, which is the first one that is not finished.
-func (s sweep) phaseOf(f facts) phase {
-	clean := f.noted || s.files == f.files && s.clean >= f.position
+func (s sweep) phaseOf(facts erasureFacts) phase {
+	isWipedLocally := facts.wipeRecorded || s.fileSet == facts.fileSet && s.locallyWipedPosition >= facts.erasurePosition
 	switch {
-	case !f.hidden:
+	case !facts.isHidden:
 		return phaseHide
-	case !f.released && !f.refolded:
+	case !facts.isPermitted && !facts.projectionsRecomputed:
 		return phaseProjections
-	case !f.released:
-		return phaseRelease
-	case !clean && (s.files != f.files || s.through < f.position):
+	case !facts.isPermitted:
+		return phasePermit
+	case !isWipedLocally && (s.fileSet != facts.fileSet || s.permittedPosition < facts.erasurePosition):
 		return phaseSavepoint
-	case !clean:
+	case !isWipedLocally:
 		return s.phase
-	case f.downloading:
+	case facts.hasDownloads:
 		return phaseOldFiles
-	case !f.archived:
+	case !facts.archiveWiped:
 		return phaseArchive
-	case f.movedAside:
+	case facts.hasMovedAsideData:
 		return phaseMovedAside
 	}
 	return phaseComplete

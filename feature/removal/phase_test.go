@@ -11,7 +11,7 @@ import (
 // counts as locally gone only if all phases have covered it in order, and a sweep without failures completes.
 func TestSweep_AgainstModel(t *testing.T) {
 	for seed := range uint64(200) {
-		rng, goal := rand.New(rand.NewPCG(seed, 0)), target{through: 1, files: files{image: "gen-1"}}
+		rng, goal := rand.New(rand.NewPCG(seed, 0)), sweepTarget{permittedPosition: 1, fileSet: fileSetID{imageName: "gen-1"}}
 		var s sweep
 		var covered [phaseComplete]uint64
 		for step := range 200 {
@@ -21,25 +21,25 @@ func TestSweep_AgainstModel(t *testing.T) {
 			}
 			switch choice {
 			case 0:
-				goal.through++
+				goal.permittedPosition++
 			case 1:
-				goal.files.replaced++
+				goal.fileSet.replacementCount++
 				clear(covered[:])
 			case 2, 3, 4, 5:
-				s = s.toward(goal).after(errors.New("failed"), choice > 2)
+				s = s.retarget(goal).afterAttempt(errors.New("failed"), choice > 2)
 			default:
-				switch s = s.toward(goal); s.phase {
+				switch s = s.retarget(goal); s.phase {
 				case phaseSavepoint:
-					covered[s.phase] = s.through
+					covered[s.phase] = s.permittedPosition
 				case phaseRepair:
 					covered[phaseSegments] = covered[phaseSavepoint]
 				default:
 					covered[s.phase] = covered[s.phase-1]
 				}
-				s = s.after(nil, false)
+				s = s.afterAttempt(nil, false)
 			}
-			for position := uint64(1); position <= goal.through; position++ {
-				got := s.phaseOf(facts{position: position, hidden: true, released: true, files: goal.files})
+			for position := uint64(1); position <= goal.permittedPosition; position++ {
+				got := s.phaseOf(erasureFacts{erasurePosition: position, isHidden: true, isPermitted: true, fileSet: goal.fileSet})
 				if got >= phaseArchive && covered[phaseOldFiles] < position || step == 199 && got != phaseArchive {
 					t.Fatalf("seed %d, step %d: erasure %d is in phase %s, and the phases cover %v", seed, step, position, got, covered)
 				}

@@ -12,137 +12,137 @@ import (
 	"cairn/fsm/group"
 )
 
-// NeedingProcess is an unfinished workflow that depends on data about to be deleted or erased.
-type NeedingProcess struct {
-	Name, Tag string // definition name and instance tag, such as fulfil and order:71
-	Events    bool   // depends on affected events: its history, its start event or events it may wait for
-	Timer     bool   // depends on an affected timer to end its wait
+// DependentWorkflow is an unfinished workflow that depends on data about to be deleted or erased.
+type DependentWorkflow struct {
+	Name, Tag   string // definition name and instance tag, such as fulfil and order:71
+	NeedsEvents bool   // depends on affected events: its history, its start event or events it may wait for
+	NeedsTimer  bool   // depends on an affected timer to end its wait
 }
 
-// NeedingDeleted returns the workflows that depend on events selected by the targets, ordered by name and tag.
-func NeedingDeleted(ctx context.Context, m fsm.Reader, targets ...DeleteTarget) ([]NeedingProcess, error) {
-	needs := newNeeds(m)
-	defer needs.view.Close()
-	needs.deleting = true
-	for _, g := range needs.groups {
-		for _, t := range targets {
-			err := needs.view.Each(ctx, fsm.Selection{Filter: g.Concerning(t.Stream)}, func(e *event.Event) (bool, error) {
-				if t.Before > 0 && e.Version >= t.Before {
+// DependentsOfDeletion returns the workflows that depend on events selected by the targets, ordered by name and tag.
+func DependentsOfDeletion(ctx context.Context, m fsm.Reader, targets ...DeleteTarget) ([]DependentWorkflow, error) {
+	collector := newDependentCollector(m)
+	defer collector.view.Close()
+	collector.isDeletion = true
+	for _, definition := range collector.definitions {
+		for _, target := range targets {
+			err := collector.view.Each(ctx, fsm.Selection{Filter: definition.Concerning(target.Stream)}, func(e *event.Event) (bool, error) {
+				if target.BeforeVersion > 0 && e.Version >= target.BeforeVersion {
 					return false, nil
 				}
-				return true, needs.add(ctx, g, e)
+				return true, collector.addEvent(ctx, definition, e)
 			})
 			if err != nil {
 				return nil, err
 			}
 		}
 	}
-	return needs.sorted(), nil
+	return collector.sorted(), nil
 }
 
-// NeedingErased returns the workflows that need the data of the events at positions, ordered by name and tag.
-func NeedingErased(ctx context.Context, m fsm.Reader, positions []uint64) ([]NeedingProcess, error) {
-	needs := newNeeds(m)
-	defer needs.view.Close()
-	if len(needs.groups) == 0 {
+// DependentsOfErasure returns the workflows that need the data of the events at positions, ordered by name and tag.
+func DependentsOfErasure(ctx context.Context, m fsm.Reader, positions []uint64) ([]DependentWorkflow, error) {
+	collector := newDependentCollector(m)
+	defer collector.view.Close()
+	if len(collector.definitions) == 0 {
 		return nil, nil
 	}
 	for _, position := range positions {
-		if needs.view.Deleted(position) {
+		if collector.view.Deleted(position) {
 			continue
 		}
-		e, err := needs.view.Event(position)
+		e, err := collector.view.Event(position)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		for _, g := range needs.groups {
-			if err := needs.add(ctx, g, &e); err != nil {
+		for _, definition := range collector.definitions {
+			if err := collector.addEvent(ctx, definition, &e); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return needs.sorted(), nil
+	return collector.sorted(), nil
 }
 
 // EndsWait reports whether the scheduled append a would wake a workflow that is still waiting.
-func EndsWait(ctx context.Context, m fsm.Reader, a *event.Append) (bool, error) {
-	if slices.ContainsFunc(a.Events, func(e event.Event) bool { return e.Erased }) { // a deletion has left only its outline
+func EndsWait(ctx context.Context, m fsm.Reader, scheduled *event.Append) (bool, error) {
+	if slices.ContainsFunc(scheduled.Events, func(e event.Event) bool { return e.Erased }) { // a deletion has left only its outline
 		return false, nil
 	}
-	needs := newNeeds(m)
-	defer needs.view.Close()
-	for _, g := range needs.groups {
-		if err := needs.addTimer(ctx, g, a); err != nil {
+	collector := newDependentCollector(m)
+	defer collector.view.Close()
+	for _, definition := range collector.definitions {
+		if err := collector.addTimer(ctx, definition, scheduled); err != nil {
 			return false, err
 		}
 	}
-	return len(needs.found) > 0, nil
+	return len(collector.byStream) > 0, nil
 }
 
-// NeedsOfProcesses returns a process.Needs that reads from a view. It can be used until the view is closed.
-func NeedsOfProcesses(v *fsm.View) *process.Needs {
+// WorkflowNeeds returns a process.Needs that reads from a view. It can be used until the view is closed.
+func WorkflowNeeds(v *fsm.View) *process.Needs {
 	return process.NewNeeds(func(ctx context.Context, f event.Filter, visit func(*event.Event) bool) error {
 		return v.Each(ctx, fsm.Selection{Filter: f, Backward: true}, func(e *event.Event) (bool, error) { return visit(e), nil })
 	})
 }
 
-// processNeeds collects the workflows that depend on a set of events.
-type processNeeds struct {
-	*neededEvents
-	deleting bool                       // whole events are deleted, instead of only their payloads
-	found    map[string]*NeedingProcess // by workflow stream
+// dependentCollector collects the workflows that depend on a set of events.
+type dependentCollector struct {
+	*workflowLookup
+	isDeletion bool                          // whole events are deleted, instead of only their payloads
+	byStream   map[string]*DependentWorkflow // by workflow stream
 }
 
-// newNeeds returns an empty processNeeds. The caller must close its view.
-func newNeeds(m fsm.Reader) *processNeeds {
-	return &processNeeds{neededEvents: newNeededEvents(m.View(0), m), found: map[string]*NeedingProcess{}}
+// newDependentCollector returns an empty dependentCollector. The caller must close its view.
+func newDependentCollector(m fsm.Reader) *dependentCollector {
+	return &dependentCollector{workflowLookup: newWorkflowLookup(m.View(0), m), byStream: map[string]*DependentWorkflow{}}
 }
 
-func (n *processNeeds) sorted() (all []NeedingProcess) {
-	for _, stream := range slices.Sorted(maps.Keys(n.found)) {
-		all = append(all, *n.found[stream])
+func (c *dependentCollector) sorted() (all []DependentWorkflow) {
+	for _, stream := range slices.Sorted(maps.Keys(c.byStream)) {
+		all = append(all, *c.byStream[stream])
 	}
 	return all
 }
 
-// note returns a workflow's entry, creating it if necessary.
-func (n *processNeeds) note(g *process.Group, tag string) *NeedingProcess {
-	stream := g.Stream(tag)
-	if n.found[stream] == nil {
-		n.found[stream] = &NeedingProcess{Name: g.Name, Tag: tag}
+// entryFor returns a workflow's entry, creating it if necessary.
+func (c *dependentCollector) entryFor(definition *process.Group, tag string) *DependentWorkflow {
+	stream := definition.Stream(tag)
+	if c.byStream[stream] == nil {
+		c.byStream[stream] = &DependentWorkflow{Name: definition.Name, Tag: tag}
 	}
-	return n.found[stream]
+	return c.byStream[stream]
 }
 
-// add records the workflows of g that depend on e.
-func (n *processNeeds) add(ctx context.Context, g *process.Group, e *event.Event) error {
+// addEvent records the workflows of g that depend on e.
+func (c *dependentCollector) addEvent(ctx context.Context, definition *process.Group, e *event.Event) error {
 	if e.Stream == event.StreamTimers && e.Type == event.TypeTimerAppend && !e.Erased {
-		due, _, err := group.TimerState(n.view.State(), e.Position-1)
-		if err != nil || due == 0 {
+		dueTime, _, err := group.TimerState(c.view.State(), e.Position-1)
+		if err != nil || dueTime == 0 {
 			return err
 		}
-		a, err := fsm.ScheduledAppend(e)
+		scheduled, err := fsm.ScheduledAppend(e)
 		if err != nil {
 			return err
 		}
-		return n.addTimer(ctx, g, a)
+		return c.addTimer(ctx, definition, scheduled)
 	}
 
-	tags, err := n.needs.Data(ctx, g, e)
-	if err == nil && len(tags) == 0 && n.deleting { // erased events are still delivered, but deleted events are not
-		tags, err = n.needs.Delivery(ctx, g, e)
+	tags, err := c.needs.Data(ctx, definition, e)
+	if err == nil && len(tags) == 0 && c.isDeletion { // erased events are still delivered, but deleted events are not
+		tags, err = c.needs.Delivery(ctx, definition, e)
 	}
 	for _, tag := range tags {
-		n.note(g, tag).Events = true
+		c.entryFor(definition, tag).NeedsEvents = true
 	}
 	return err
 }
 
 // addTimer records the workflows of g that are waiting for the scheduled append a.
-func (n *processNeeds) addTimer(ctx context.Context, g *process.Group, a *event.Append) error {
-	tags, err := n.needs.Timer(ctx, g, a)
+func (c *dependentCollector) addTimer(ctx context.Context, definition *process.Group, scheduled *event.Append) error {
+	tags, err := c.needs.Timer(ctx, definition, scheduled)
 	for _, tag := range tags {
-		n.note(g, tag).Timer = true
+		c.entryFor(definition, tag).NeedsTimer = true
 	}
 	return err
 }
@@ -150,15 +150,15 @@ func (n *processNeeds) addTimer(ctx context.Context, g *process.Group, a *event.
 // A durable workflow keeps all its state in events, and package process determines which ones it still needs. Expiry
 // does not delete those events until the workflow has ended.
 
-// neededEvents finds the workflows that depend on a stream.
-type neededEvents struct {
-	view   *fsm.View
-	groups []*process.Group
-	needs  *process.Needs
+// workflowLookup finds the workflows that depend on a stream.
+type workflowLookup struct {
+	view        *fsm.View
+	definitions []*process.Group
+	needs       *process.Needs
 }
 
-func newNeededEvents(v *fsm.View, m fsm.Reader) *neededEvents {
-	return &neededEvents{view: v, groups: workflowGroups(m), needs: NeedsOfProcesses(v)}
+func newWorkflowLookup(v *fsm.View, m fsm.Reader) *workflowLookup {
+	return &workflowLookup{view: v, definitions: workflowDefinitions(m), needs: WorkflowNeeds(v)}
 }
 
 // WorkflowOf returns the workflow that consumer group g drives, or nil if g is nil or an ordinary group.
@@ -175,8 +175,8 @@ func WorkflowOf(m fsm.Reader, g *group.Group) *process.Group {
 	return w
 }
 
-// workflowGroups returns the consumer groups that drive workflows.
-func workflowGroups(m fsm.Reader) (groups []*process.Group) {
+// workflowDefinitions returns the consumer groups that drive workflows.
+func workflowDefinitions(m fsm.Reader) (groups []*process.Group) {
 	for _, g := range m.Groups().All() {
 		workflow := WorkflowOf(m, g)
 		if workflow != nil {
@@ -187,8 +187,8 @@ func workflowGroups(m fsm.Reader) (groups []*process.Group) {
 }
 
 // groupNeeding returns the name of a consumer group with a workflow that depends on events in stream, or "".
-func (n *neededEvents) groupNeeding(ctx context.Context, stream string) (string, error) {
-	for _, g := range n.groups {
+func (n *workflowLookup) groupNeeding(ctx context.Context, stream string) (string, error) {
+	for _, g := range n.definitions {
 		var tags []string
 		events := fsm.Selection{Filter: g.Concerning(stream), Backward: true}
 		err := n.view.Each(ctx, events, func(e *event.Event) (goOn bool, err error) {

@@ -35,15 +35,15 @@ func TestNeedingProcesses(t *testing.T) {
 	later, other := add("later", "Paid", "", "{}"), add("other", "Noted", "", "{}")
 	up, cancel := add("up", "k.Woken", "w", "null"), add("cancel", "k.Woken", "", `{"cancel":"no"}`)
 
-	events := []removal.NeedingProcess{{Name: "k", Tag: "order:7", Events: true}}
+	events := []removal.DependentWorkflow{{Name: "k", Tag: "order:7", NeedsEvents: true}}
 	tests := []struct {
 		target          removal.DeleteTarget
 		position        uint64
-		deleted, erased []removal.NeedingProcess
+		deleted, erased []removal.DependentWorkflow
 	}{
 		{removal.DeleteTarget{Stream: "placed"}, placed, nil, nil},
-		{removal.DeleteTarget{Stream: "k-7", Before: 2}, first, nil, nil},
-		{removal.DeleteTarget{Stream: "k-7", Before: 3}, restart, events, events},
+		{removal.DeleteTarget{Stream: "k-7", BeforeVersion: 2}, first, nil, nil},
+		{removal.DeleteTarget{Stream: "k-7", BeforeVersion: 3}, restart, events, events},
 		{removal.DeleteTarget{Stream: "kept"}, kept, events, events},
 		{removal.DeleteTarget{Stream: "taken"}, taken, nil, nil},
 		{removal.DeleteTarget{Stream: "woken"}, woken, nil, nil},
@@ -60,10 +60,10 @@ func TestNeedingProcesses(t *testing.T) {
 			if ended {
 				test.deleted, test.erased = nil, nil
 			}
-			if got, err := removal.NeedingDeleted(t.Context(), w.m.Machine, test.target); err != nil || !slices.Equal(got, test.deleted) {
+			if got, err := removal.DependentsOfDeletion(t.Context(), w.m.Machine, test.target); err != nil || !slices.Equal(got, test.deleted) {
 				t.Errorf("ended %v, deletion of %+v: got %v, %v, want %v", ended, test.target, got, err, test.deleted)
 			}
-			if got, err := removal.NeedingErased(t.Context(), w.m.Machine, []uint64{test.position}); err != nil || !slices.Equal(got, test.erased) {
+			if got, err := removal.DependentsOfErasure(t.Context(), w.m.Machine, []uint64{test.position}); err != nil || !slices.Equal(got, test.erased) {
 				t.Errorf("ended %v, erasure in %+v: got %v, %v, want %v", ended, test.target, got, err, test.erased)
 			}
 		}

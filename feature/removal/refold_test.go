@@ -134,7 +134,7 @@ func liveRecords(t Failer, m *Node) map[string]string {
 			t.Fatalf("%s: %v", g.Name, err)
 		}
 		ignored := "cg"
-		if g.ByStream() && m.Deletions().AnyGone() { // a deleted stream's row history depends on timing, even with full rebuilds
+		if g.ByStream() && m.Deletions().AnyWipeable() { // a deleted stream's row history depends on timing, even with full rebuilds
 			ignored += "bkx"
 		}
 		for _, p := range pairs {
@@ -186,8 +186,8 @@ func TestRefold_EqualsRebuild(t *testing.T) {
 			}
 		}
 		release := func() {
-			if through := Unneeded(w.m); through > 0 {
-				Outcomes(t, w.m, ReleaseErased(t, w.l, w.m, through))
+			if through := NextErasureToPermit(w.m); through > 0 {
+				Outcomes(t, w.m, PermitErasureWipes(t, w.l, w.m, through))
 			}
 		}
 		steps := []func(){
@@ -195,7 +195,7 @@ func TestRefold_EqualsRebuild(t *testing.T) {
 			release, release,
 			func() { w.apply(anyPayment(t), anyPayment(t), anyPayment(t)) },
 			func() { AnyDeletion(t, w.l, w.m, "a-1", "a-2", "b-1") },
-			func() { Release(t, w.l, w.m, func() {}) },
+			func() { PermitDeletionWipes(t, w.l, w.m, func() {}) },
 			func() { w.apply(anyPayment(t), anyPayment(t), anyPayment(t)) },
 			func() { liveRecords(t, w.m) },
 			func() { w.eraseAny(t) },
@@ -322,12 +322,12 @@ func TestRefold_StreamRemovedAfterPreparation(t *testing.T) {
 	w.redefine()
 	w.awaitPrepared()
 	Deleted(t, w.l, w.m, removal.DeleteTarget{Stream: "a-1"})
-	if !Release(t, w.l, w.m, func() {}) {
+	if !PermitDeletionWipes(t, w.l, w.m, func() {}) {
 		t.Fatal("the deletion was not released")
 	}
 	w.activate()
 
-	row, err := fold.NewReader(w.m.State(), w.m.Catalog().Newest("account")).Checkpoint("a-1", w.m.Deletions().Newest()-1)
+	row, err := fold.NewReader(w.m.State(), w.m.Catalog().Newest("account")).Checkpoint("a-1", w.m.Deletions().NewestPosition()-1)
 	if err != nil || row.State != nil {
 		t.Errorf("the deleted row has the snapshot %s, %v; want none", row.State, err)
 	}
@@ -345,11 +345,11 @@ func TestRefold_PreparedSurvivesOtherReleases(t *testing.T) {
 	deleteAndRelease := func(target removal.DeleteTarget) {
 		t.Helper()
 		Deleted(t, w.l, w.m, target)
-		if !Release(t, w.l, w.m, func() {}) {
+		if !PermitDeletionWipes(t, w.l, w.m, func() {}) {
 			t.Fatal("the deletion was not released")
 		}
 	}
-	deleteAndRelease(removal.DeleteTarget{Stream: "a-1", Before: 2})
+	deleteAndRelease(removal.DeleteTarget{Stream: "a-1", BeforeVersion: 2})
 	w.apply(Erasing(t, w.m, first+99))
 	w.redefine()
 	w.awaitPrepared()
@@ -394,7 +394,7 @@ func TestRefold_WithoutPayloads(t *testing.T) {
 	liveRecords(t, w.m)
 	w.apply(Erasing(t, w.m, first, first+3))
 	Take(t, w.m, OpenStore(t, w.m.FS, w.m))
-	if err := w.m.Storage().Wipe(t.Context(), w.m.Position(), nil); err != nil || w.redefine() != 1 {
+	if err := w.m.Storage().WipeSegments(t.Context(), w.m.Position(), nil); err != nil || w.redefine() != 1 {
 		t.Fatalf("no refold after the wipe: %v", err)
 	}
 	w.activate()
@@ -414,7 +414,7 @@ func TestRefold_StateRebuiltAfterWipe(t *testing.T) {
 	w.activate()
 	Take(t, w.m, OpenStore(t, w.m.FS, w.m))
 	fs, position := w.m.FS, w.m.Position()
-	if err := errors.Join(w.m.Storage().Wipe(t.Context(), position, nil), w.m.Close(), fs.RemoveAll(StateOfFirst)); err != nil {
+	if err := errors.Join(w.m.Storage().WipeSegments(t.Context(), position, nil), w.m.Close(), fs.RemoveAll(StateOfFirst)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := FoldInto(fs, StateOfFirst, w.l.Index, position); err != nil {
@@ -435,7 +435,7 @@ func TestPlanErasure_Limit(t *testing.T) {
 		t.Errorf("got %v, want a rejection", err)
 	}
 	w.apply(Erasing(t, w.m, first))
-	if plan, err := w.m.PlanErasure(t.Context(), target); err != nil || len(plan.Positions) != 199 || plan.Erased != 1 {
-		t.Errorf("got %d events, %d erased, %v; want 199 and 1", len(plan.Positions), plan.Erased, err)
+	if plan, err := w.m.PlanErasure(t.Context(), target); err != nil || len(plan.Positions) != 199 || plan.AlreadyErasedCount != 1 {
+		t.Errorf("got %d events, %d erased, %v; want 199 and 1", len(plan.Positions), plan.AlreadyErasedCount, err)
 	}
 }

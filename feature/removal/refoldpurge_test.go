@@ -47,8 +47,8 @@ func (w *twins) save() {
 // purge removes erased data from the files of the state store.
 func (w *twins) purge(t *testing.T) {
 	w.save()
-	through, _ := w.m.Storage().Removable()
-	if err := w.m.Storage().PurgeRows(t.Context(), through, w.m.Storage().Replaced()); err != nil || through == 0 {
+	through, _ := w.m.Storage().WipeTarget()
+	if err := w.m.Storage().PurgeRows(t.Context(), through, w.m.Storage().ReplacementCount()); err != nil || through == 0 {
 		t.Fatalf("purge through %d: %v", through, err)
 	}
 }
@@ -79,15 +79,15 @@ func TestRefold_LeavesNoBytes(t *testing.T) {
 			w.deposits("a-2", 1)
 			if w.save(); test.deleted {
 				Deleted(t, w.l, w.m, removal.DeleteTarget{Stream: "a-1"})
-				Release(t, w.l, w.m, func() {})
+				PermitDeletionWipes(t, w.l, w.m, func() {})
 				w.purge(t)
 			}
 			if w.apply(Erasing(t, w.m, position)); !w.stateHas(secret) || w.redefine() != 1 {
 				t.Fatal("there is nothing to refold")
 			}
 			w.activate()
-			for released := uint64(0); released == 0; released, _ = w.m.Erasures().Released() { // fields retained from deleted events are erased first
-				Outcomes(t, w.m, ReleaseErased(t, w.l, w.m, Unneeded(w.m)))
+			for released := uint64(0); released == 0; released, _ = w.m.Erasures().LastPermit() { // fields retained from deleted events are erased first
+				Outcomes(t, w.m, PermitErasureWipes(t, w.l, w.m, NextErasureToPermit(w.m)))
 			}
 			if w.save(); test.restart {
 				if err := w.m.Close(); err != nil {

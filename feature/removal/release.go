@@ -14,27 +14,27 @@ import (
 )
 
 // Payloads stay on disk until no projection needs them and no node can revert to a state that does. The leader then
-// releases them for physical removal. fsm.Storage.Unneeded finds the releasable erasures, and FindUnreleased the
+// releases them for physical removal. fsm.Storage.Unneeded finds the releasable erasures, and FindWipeableDeletions the
 // releasable deletions. removed.Removals explains why the two differ.
 
-// ReleaseErased returns the command that permits nodes to wipe the payloads of the erasures up to last. If '$extracts' still has fields
+// ErasurePermitCommands returns the command that permits nodes to wipe the payloads of the erasures up to last. If '$extracts' still has fields
 // copied from those payloads, it instead returns commands that erase the copies, as one more erasure.
 //
 // Until last includes that extra erasure, it returns no commands, because nodes would otherwise report the earlier erasures as complete
 // while the copies are still on disk.
-func ReleaseErased(ctx context.Context, m fsm.Reader, last removed.ErasedPart) ([]event.Command, error) {
-	extractErasure, err := lastExtractErasure(m)
-	if err != nil || extractErasure > last.Position {
+func ErasurePermitCommands(ctx context.Context, m fsm.Reader, lastPart removed.ErasedPart) ([]event.Command, error) {
+	extractErasurePosition, err := lastExtractErasure(m)
+	if err != nil || extractErasurePosition > lastPart.Position {
 		return nil, err
 	}
 
-	through := last.Position
-	commands, err := withoutErased(ctx, m, through, math.MaxUint64, last.ID)
-	if err == nil && len(commands) > 0 && extractErasure > 0 { // finish the earlier erasures first, because new ones may keep arriving
+	permitPosition := lastPart.Position
+	commands, err := rewriteExtracts(ctx, m, permitPosition, math.MaxUint64, lastPart.ID)
+	if err == nil && len(commands) > 0 && extractErasurePosition > 0 { // finish the earlier erasures first, because new ones may keep arriving
 		var earlierCommands []event.Command
-		earlierCommands, err = withoutErased(ctx, m, extractErasure, extractErasure, last.ID)
+		earlierCommands, err = rewriteExtracts(ctx, m, extractErasurePosition, extractErasurePosition, lastPart.ID)
 		if len(earlierCommands) == 0 {
-			through = extractErasure
+			permitPosition = extractErasurePosition
 			commands = nil
 		}
 	}
@@ -43,10 +43,10 @@ func ReleaseErased(ctx context.Context, m fsm.Reader, last removed.ErasedPart) (
 	}
 
 	latest, err := lastExtractErasure(m)
-	if err != nil || latest > through { // a proposal that timed out was applied during the search
+	if err != nil || latest > permitPosition { // a proposal that timed out was applied during the search
 		return nil, err
 	}
-	c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: through})
+	c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: permitPosition})
 	return []event.Command{c}, err
 }
 
@@ -58,9 +58,9 @@ func lastExtractErasure(m fsm.Reader) (position uint64, err error) {
 		return 0, nil
 	}
 
-	released, _ := v.Erasures.Released()
-	for part := range v.Erasures.Parts(released) {
-		erased := v.Erasures.Between(part.Position-1, part.Position)
+	permittedPosition, _ := v.Erasures.LastPermit()
+	for part := range v.Erasures.PartsAfter(permittedPosition) {
+		erased := v.Erasures.PositionsBetween(part.Position-1, part.Position)
 		if len(erased) == 0 {
 			continue
 		}
@@ -75,23 +75,25 @@ func lastExtractErasure(m fsm.Reader) (position uint64, err error) {
 	return position, err
 }
 
-// Unreleased lists the deletions whose payloads can be released for removal, and the projections that block the others.
-type Unreleased struct {
-	Free    []uint64       // positions of deletions whose payloads no projection needs; event.MaxErased at most
-	Held    map[string]int // by projection: number of deletions whose payloads a rebuild would need
-	Through uint64         // the log was read as of this position
-	Next    uint64         // the next search continues after this position; 0 = this one has seen all deletions
+// WipeableDeletions lists the deletions whose payloads can be released for removal, and the projections that block the others.
+type WipeableDeletions struct {
+	Positions           []uint64       // positions of deletions whose payloads no projection needs; event.MaxErased at most
+	BlockedByProjection map[string]int // by projection: number of deletions whose payloads a rebuild would need
+	AsOfPosition        uint64         // the log was read as of this position
+	ResumePosition      uint64         // the next search continues after this position; 0 = this one has seen all deletions
 
 	extracts []event.Extract // fields that projections read from the events covered by Free
 }
 
-// Commands returns the commands that store the fields which projections read from the deleted events. Commit them before Release.
-func (u *Unreleased) Commands() ([]event.Command, error) { return extractCommands(u.extracts) }
+// ExtractCommands returns the commands that store the fields which projections read from the deleted events. Commit them before Release.
+func (w *WipeableDeletions) ExtractCommands() ([]event.Command, error) {
+	return extractCommands(w.extracts)
+}
 
-// Release returns the command that permits nodes to wipe the payloads of the deletions in Free.
-func (u *Unreleased) Release() (event.Command, error) {
+// PermitCommand returns the command that permits nodes to wipe the payloads of the deletions in Free.
+func (w *WipeableDeletions) PermitCommand() (event.Command, error) {
 	return event.SystemCommand(event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{
-		Deletions: u.Free, Through: u.Through,
+		Deletions: w.Positions, Through: w.AsOfPosition,
 	})
 }
 
@@ -107,48 +109,48 @@ func extractCommands(found []event.Extract) (all []event.Command, err error) {
 	return all, nil
 }
 
-// FindUnreleased determines which of the deletions at positions in (after, through] can now have their payloads wiped. It stops early when
+// FindWipeableDeletions determines which of the deletions at positions in (after, through] can now have their payloads wiped. It stops early when
 // a batch is full or patience has elapsed, but always finishes one deletion, so that a slow one cannot stall the search. On error it
 // returns a partial result.
 //
 // Before permitting the wipe, the caller must ensure that no node can revert to a state that precedes the deletions.
-func FindUnreleased(ctx context.Context, m fsm.Reader, after, through uint64, patience time.Duration) (found Unreleased, err error) {
-	begun := time.Now()
+func FindWipeableDeletions(ctx context.Context, m fsm.Reader, after, through uint64, timeLimit time.Duration) (found WipeableDeletions, err error) {
+	startTime := time.Now()
 	v := m.View(0).WithDeleted()
 	defer v.Close()
 	catalog := m.Catalog()
-	extractor := extraction{view: v, catalog: catalog, generations: catalog.Generations(), reads: map[string]*projection.Reads{}}
-	extractor.describes = m.ClusterVersion() >= event.ClusterVersionRetainedFields
-	found.Held = map[string]int{}
-	found.Through = v.Position()
+	fields := extractor{view: v, catalog: catalog, generations: catalog.Generations(), fieldsReadCache: map[string]*projection.Reads{}}
+	fields.recordsAbsentFields = m.ClusterVersion() >= event.ClusterVersionRetainedFields
+	found.BlockedByProjection = map[string]int{}
+	found.AsOfPosition = v.Position()
 
-	for at, ok := v.Deletions.Next(after + 1); ok && at <= through; at, ok = v.Deletions.Next(at + 1) {
-		if v.Deletions.Released(at) {
+	for position, ok := v.Deletions.Next(after + 1); ok && position <= through; position, ok = v.Deletions.Next(position + 1) {
+		if v.Deletions.IsPermitted(position) {
 			continue
 		}
-		madeProgress := len(found.Free)+len(found.Held) > 0
-		full := len(found.Free) == event.MaxErased || extractor.bytes >= extractsTogether
-		if full || madeProgress && time.Since(begun) >= patience {
-			found.Next = at - 1
+		madeProgress := len(found.Positions)+len(found.BlockedByProjection) > 0
+		full := len(found.Positions) == event.MaxErased || fields.extractBytes >= maxExtractBytesPerBatch
+		if full || madeProgress && time.Since(startTime) >= timeLimit {
+			found.ResumePosition = position - 1
 			break
 		}
-		body, err := removed.ReadDeletion(v.Log(), at)
+		body, err := removed.ReadDeletion(v.Log(), position)
 		if err != nil {
 			return found, err
 		}
-		if err := extractor.addDeletion(ctx, body); err != nil {
+		if err := fields.addDeletion(ctx, body); err != nil {
 			return found, err
 		}
 
-		for name := range extractor.held {
-			found.Held[name]++
+		for name := range fields.blockers {
+			found.BlockedByProjection[name]++
 		}
-		if len(extractor.held) == 0 {
-			found.Free = append(found.Free, at)
+		if len(fields.blockers) == 0 {
+			found.Positions = append(found.Positions, position)
 		}
 	}
 
-	slices.SortFunc(extractor.found, func(a, b event.Extract) int { return cmp.Compare(a.Position, b.Position) })
-	found.extracts = extractor.found
+	slices.SortFunc(fields.extracts, func(a, b event.Extract) int { return cmp.Compare(a.Position, b.Position) })
+	found.extracts = fields.extracts
 	return found, nil
 }

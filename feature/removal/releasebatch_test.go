@@ -9,25 +9,25 @@ import (
 )
 
 func TestBatcher(t *testing.T) {
-	var b batcher
+	var b permitDelay
 	now, part := time.Unix(1, 0), removed.ErasedPart{Position: 7}
 	stuck, idle := func(removed.ErasedPart) bool { return true }, func(removed.ErasedPart) bool { return false }
-	if b.holds(now, stuck) {
+	if b.mustWait(now, stuck) {
 		t.Fatal("the first release waits")
 	}
 	for range 2 { // the wait starts over after a completed removal
 		for _, seconds := range []time.Duration{30, 60, 120, 240, 480, 480} {
-			b.note(part, now)
-			if now = now.Add(seconds * time.Second); !b.holds(now.Add(-1), stuck) || b.holds(now, stuck) {
-				t.Fatalf("the wait is %s, want %d s", b.wait, seconds)
+			b.notePermit(part, now)
+			if now = now.Add(seconds * time.Second); !b.mustWait(now.Add(-1), stuck) || b.mustWait(now, stuck) {
+				t.Fatalf("the wait is %s, want %d s", b.maxDelay, seconds)
 			}
 		}
-		if b.note(part, now); b.holds(now, idle) {
+		if b.notePermit(part, now); b.mustWait(now, idle) {
 			t.Fatal("a release waits although no node is working")
 		}
 	}
-	if b.note(part, now); b.holds(now.Add(time.Hour), stuck) || b.wait != 0 {
-		t.Errorf("an hour after a release, the wait is still %s", b.wait)
+	if b.notePermit(part, now); b.mustWait(now.Add(time.Hour), stuck) || b.maxDelay != 0 {
+		t.Errorf("an hour after a release, the wait is still %s", b.maxDelay)
 	}
 }
 
@@ -42,9 +42,9 @@ func TestWorking(t *testing.T) {
 		"no archive":  {api.ErasureNode{Released: true, Gone: true}, false},
 		"Object Lock": {api.ErasureNode{Released: true, Gone: true, Archive: &api.ErasureArchive{KeptUntil: time.Unix(1, 0)}}, false},
 		"failing":     {api.ErasureNode{Released: true, Failure: "corrupt"}, false},
-		"down":        {api.ErasureNode{Error: awayError}, false},
+		"down":        {api.ErasureNode{Error: nodeDownText}, false},
 	} {
-		if got := working(tt.node); got != tt.want {
+		if got := isWiping(tt.node); got != tt.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}

@@ -63,8 +63,8 @@ func TestDelete_NoByteIsLeft(t *testing.T) {
 	nodetest.ExpectNoTrace(t, second.Options.Dir, "Secretia")
 	second.Start()
 	second.Await(first)
-	if through, _ := second.Machine().Storage().Removable(); second.Machine().Storage().Wiped() < through {
-		t.Errorf("after a restart: gone up to %d, want %d", second.Machine().Storage().Wiped(), through)
+	if through, _ := second.Machine().Storage().WipeTarget(); second.Machine().Storage().WipedPosition() < through {
+		t.Errorf("after a restart: gone up to %d, want %d", second.Machine().Storage().WipedPosition(), through)
 	}
 	second.ExpectRows("person-1", deleted[1:]...)
 }
@@ -170,15 +170,15 @@ func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 	w.Name("Secretia", "customer:9", 1)
 	w.Delete("person-1")
 	_, applied := w.Machine().Applied()
-	free, err := removal.FindUnreleased(t.Context(), w.Machine(), 0, applied, time.Hour)
+	free, err := removal.FindWipeableDeletions(t.Context(), w.Machine(), 0, applied, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands, err := free.Commands()
+	commands, err := free.ExtractCommands()
 	if err != nil {
 		t.Fatal(err)
 	}
-	release, err := free.Release()
+	release, err := free.PermitCommand()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	through, since := w.Machine().Storage().Removable()
+	through, since := w.Machine().Storage().WipeTarget()
 	eventually.True(t, "a snapshot without the payloads", func() bool {
 		err := r.RemoveOwn(t.Context(), through+1000, since) // no projection has reached this position
 		if err == nil || r.Purged() {
@@ -237,10 +237,10 @@ func TestReleaser_WithoutLeader(t *testing.T) {
 	defer cancel()
 	alone := nodetest.Start(t, "n1", func(o *node.Options) { o.Cluster.Expect = 3 })
 	r := removal.NewEraser(removal.EraserOptions{Machine: n.Machine, Cluster: alone.Cluster()})
-	if err := r.FindFree(ctx); err == nil || ctx.Err() == nil {
+	if err := r.SearchWipeableDeletions(ctx); err == nil || ctx.Err() == nil {
 		t.Fatalf("without a leader: %v", err)
 	}
-	if rest := time.Until(r.NextSearch()); rest > removal.ReleaseShare*wait/2 {
+	if rest := time.Until(r.NextSearch()); rest > removal.PauseFactor*wait/2 {
 		t.Errorf("the next look is in %s", rest)
 	}
 }
@@ -265,7 +265,7 @@ func TestReleaser_FollowerLagsBehindErasures(t *testing.T) {
 		leader.Name("Secretia", "customer:9", 1)
 		leader.Erase("customer:9")
 		err := r.Step(t.Context())
-		released, _ := leader.Machine().Erasures().Released()
+		released, _ := leader.Machine().Erasures().LastPermit()
 		if released == 0 {
 			return errors.Join(errors.New("no erasure is released"), err)
 		}

@@ -16,12 +16,12 @@ import (
 	"cairn/fsm/access"
 )
 
-// Progress reports the removal of erased payloads from the files of all nodes.
-type Progress interface {
-	// Progress returns this node's progress on the erasures up to position.
-	Progress(position uint64) api.ErasureNode
-	// Others returns the other nodes' progress on the erasure with the given ID.
-	Others(ctx context.Context, id string) []api.ErasureNode
+// ProgressReporter reports the removal of erased payloads from the files of all nodes.
+type ProgressReporter interface {
+	// LocalProgress returns this node's progress on the erasures up to position.
+	LocalProgress(position uint64) api.ErasureNode
+	// PeerProgress returns the other nodes' progress on the erasure with the given ID.
+	PeerProgress(ctx context.Context, id string) []api.ErasureNode
 }
 
 // Remover plans, commits and reports the removals that clients request. It does not check permissions. It is safe for
@@ -30,7 +30,7 @@ type Remover struct {
 	task.Requests
 	Reads        fsm.Reader
 	Planner      *Planner
-	Eraser       Progress
+	Eraser       ProgressReporter
 	Propose      func(context.Context, *event.Append) (event.Outcome, error)
 	Attest       func(text string) (string, error) // adds this node's signature
 	Now, LogTime func() int64                      // the cluster's clock, and the timestamp that a new event would get
@@ -38,60 +38,60 @@ type Remover struct {
 }
 
 const (
-	// namedProcesses is the maximum number of affected workflows that a dry run lists.
-	namedProcesses = 20
-	// wokenAtOnce is the maximum number of workflow wake-up events in one append.
-	wokenAtOnce = 1_000
+	// maxListedWorkflows is the maximum number of affected workflows that a dry run lists.
+	maxListedWorkflows = 20
+	// maxWakeupsPerAppend is the maximum number of workflow wake-up events in one append.
+	maxWakeupsPerAppend = 1_000
 	// wakeTimeout limits all wake-ups after one removal.
 	wakeTimeout = 100 * time.Second
 )
 
-// named converts the workflows affected by a removal for a dry-run response. It returns nil if there are none.
-func named(all []NeedingProcess) *api.NeedingProcesses {
-	if len(all) == 0 {
+// summarizeDependents converts the workflows affected by a removal for a dry-run response. It returns nil if there are none.
+func summarizeDependents(workflows []DependentWorkflow) *api.NeedingProcesses {
+	if len(workflows) == 0 {
 		return nil
 	}
-	needing := &api.NeedingProcesses{Count: len(all)}
-	for _, p := range all[:min(len(all), namedProcesses)] {
-		needing.First = append(needing.First, api.NeedingProcess{Name: p.Name, Process: p.Tag, Events: p.Events, Timer: p.Timer})
+	summary := &api.NeedingProcesses{Count: len(workflows)}
+	for _, p := range workflows[:min(len(workflows), maxListedWorkflows)] {
+		summary.First = append(summary.First, api.NeedingProcess{Name: p.Name, Process: p.Tag, Events: p.NeedsEvents, Timer: p.NeedsTimer})
 	}
-	return needing
+	return summary
 }
 
-// namedStarted summarizes workflows for a response.
-func namedStarted(all []StartedProcess) *api.StartedProcesses {
-	started := &api.StartedProcesses{Count: len(all)}
-	for _, p := range all[:min(len(all), namedProcesses)] {
-		started.First = append(started.First, api.StartedProcess{Name: p.Group.Name, Process: p.Tag})
+// summarizeStarted summarizes workflows for a response.
+func summarizeStarted(workflows []StartedWorkflow) *api.StartedProcesses {
+	summary := &api.StartedProcesses{Count: len(workflows)}
+	for _, p := range workflows[:min(len(workflows), maxListedWorkflows)] {
+		summary.First = append(summary.First, api.StartedProcess{Name: p.Definition.Name, Process: p.Tag})
 	}
-	return started
+	return summary
 }
 
-// wake wakes the workflows whose events were just removed. A workflow that cannot continue without them is then parked,
+// wakeWorkflows wakes the workflows whose events were just removed. A workflow that cannot continue without them is then parked,
 // which makes it visible to operators; otherwise it might sleep forever. Failures are only logged, because the removal
 // has already committed.
-func (s *Remover) wake(ctx context.Context, all []NeedingProcess) {
+func (remover *Remover) wakeWorkflows(ctx context.Context, workflows []DependentWorkflow) {
 	var events []event.Event
-	for _, p := range all {
-		if p.Events {
+	for _, workflow := range workflows {
+		if workflow.NeedsEvents {
 			events = append(events, event.Event{
-				Stream: p.Name,
-				Type:   p.Name + "." + process.TypeWoken,
+				Stream: workflow.Name,
+				Type:   workflow.Name + "." + process.TypeWoken,
 				Data:   []byte("null"),
-				Tags:   []string{p.Tag},
+				Tags:   []string{workflow.Tag},
 			})
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wakeTimeout) // continue even if the client has disconnected
 	defer cancel()
-	for part := range slices.Chunk(events, wokenAtOnce) {
-		o, err := s.Propose(ctx, &event.Append{Events: part, ByNumber: access.Of(ctx).Number})
-		if err == nil && o.Code != event.Accepted {
-			reason, _ := work.FinalRefusal(&o)
+	for batch := range slices.Chunk(events, maxWakeupsPerAppend) {
+		outcome, err := remover.Propose(ctx, &event.Append{Events: batch, ByNumber: access.Of(ctx).Number})
+		if err == nil && outcome.Code != event.Accepted {
+			reason, _ := work.FinalRefusal(&outcome)
 			err = fmt.Errorf("the append was refused: %s", reason)
 		}
 		if err != nil {
-			s.Logger.Warn("workflows that lack removed events were not woken", "processes", len(part), "error", err)
+			remover.Logger.Warn("workflows that lack removed events were not woken", "processes", len(batch), "error", err)
 		}
 	}
 }

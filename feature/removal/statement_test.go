@@ -14,7 +14,7 @@ func TestStatement(t *testing.T) {
 	e.Nodes[1].Archive = &api.ErasureArchive{Place: "/b/log-1", Gone: true, Earlier: &[]api.ErasureEarlier{
 		{Place: "/b/log-0", Reason: "another\ncluster", Common: 5, Last: 9}, {Place: "/b/log-9", Gone: true, Common: 3, Last: 3},
 	}}
-	said := statement("log-1", &e, time.Now())
+	said := attestationText("log-1", &e, time.Now())
 	for _, want := range []string{"log log-1\n", "\nerasure e-1\n", "position 7\n", "\nevents 2\n", "\ntag \"customer:9\"\n", "\nreason \"request 17\"\n",
 		`by "ann\nnode-1: no"`, "\ncaller \"officer\"\n", "\nn1: no file has the payloads\n", "\nn2: not done\n", "\nn3: not known\n",
 		"/b/log-0 of another log, as n2 sees it: not done: \"another\\ncluster\"\n", "/b/log-0: not covered are its events after position 5,",
@@ -26,7 +26,7 @@ func TestStatement(t *testing.T) {
 	if strings.Contains(said, "/b/log-9: not covered") {
 		t.Errorf("the statement names events that are not there:\n%s", said)
 	}
-	if goneFrom(e.Nodes[1].Archive) {
+	if isWipedFromArchives(e.Nodes[1].Archive) {
 		t.Error("it is called gone, although the archive of an earlier log has it")
 	}
 }

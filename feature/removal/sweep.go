@@ -8,122 +8,122 @@ import (
 	eventlog "cairn/log"
 )
 
-// remove wipes the payloads that t specifies, phase by phase, until it is done or a phase has to wait.
-func (r *Eraser) remove(ctx context.Context, t target) error {
-	s := *r.sweep.Load()
-	if s.phase == phaseArchive && s.files == t.files && s.through < t.through {
-		s = r.attempt(ctx, s) // the previous wipe may just have finished in the archive, so record that before starting the next
+// runSweep wipes the payloads that t specifies, phase by phase, until it is done or a phase has to wait.
+func (eraser *Eraser) runSweep(ctx context.Context, target sweepTarget) error {
+	s := *eraser.sweep.Load()
+	if s.phase == phaseArchive && s.fileSet == target.fileSet && s.permittedPosition < target.permittedPosition {
+		s = eraser.attemptPhase(ctx, s) // the previous wipe may just have finished in the archive, so record that before starting the next
 	}
-	s = s.toward(t)
+	s = s.retarget(target)
 	if s.phase == phaseSavepoint {
-		r.archive.ErasedAgain()
+		eraser.archive.ResetWipe()
 	}
 
-	s = r.attempt(ctx, s)
-	for s.waiting == nil && s.phase != phaseComplete {
+	s = eraser.attemptPhase(ctx, s)
+	for s.waitReason == nil && s.phase != phaseComplete {
 		if s.phase == phaseArchive {
-			r.logger.Info("erased payloads are gone from this node", "through", s.through)
+			eraser.logger.Info("erased payloads are gone from this node", "through", s.permittedPosition)
 		}
-		s = r.attempt(ctx, s)
+		s = eraser.attemptPhase(ctx, s)
 	}
 
 	if s.phase == phaseRepair {
-		return s.waiting
+		return s.waitReason
 	}
-	return errors.Join(s.corrupt, s.waiting)
+	return errors.Join(s.corruptionErr, s.waitReason)
 }
 
-// attempt runs the current phase of the wipe s once, and stores the resulting state for progress reports.
-func (r *Eraser) attempt(ctx context.Context, s sweep) sweep {
-	err := r.work(ctx, s)
-	corrupt := errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, eventlog.ErrInterrupted)
-	s = s.after(err, corrupt)
-	r.sweep.Store(&s)
+// attemptPhase runs the current phase of the wipe s once, and stores the resulting state for progress reports.
+func (eraser *Eraser) attemptPhase(ctx context.Context, s sweep) sweep {
+	err := eraser.runPhase(ctx, s)
+	isCorruption := errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, eventlog.ErrInterrupted)
+	s = s.afterAttempt(err, isCorruption)
+	eraser.sweep.Store(&s)
 	return s
 }
 
-// work performs the current phase of the wipe s, and returns nil once that phase is complete. It is idempotent.
-func (r *Eraser) work(ctx context.Context, s sweep) error {
-	if r.files() != s.files {
+// runPhase performs the current phase of the wipe s, and returns nil once that phase is complete. It is idempotent.
+func (eraser *Eraser) runPhase(ctx context.Context, s sweep) error {
+	if eraser.currentFileSet() != s.fileSet {
 		return task.Waiting("the node has received files from another node, and starts over")
 	}
 	switch s.phase {
 	case phaseSavepoint:
-		_, durable := r.machine.Durable()
-		if durable < s.since {
-			return errors.Join(task.Waiting("no savepoint includes the release of the erasure yet"), r.save(ctx))
+		_, savepointPosition := eraser.machine.Durable()
+		if savepointPosition < s.minSavepointPosition {
+			return errors.Join(task.Waiting("no savepoint includes the release of the erasure yet"), eraser.takeSnapshot(ctx))
 		}
 	case phaseSegments, phaseRepair:
-		return r.wipeSegments(ctx, s.through)
+		return eraser.wipeSegments(ctx, s.permittedPosition)
 	case phaseRows:
-		return r.purgeRows(ctx, s)
+		return eraser.purgeRows(ctx, s)
 	case phaseRaftLog:
-		return r.purgeRaftLog(ctx, s.index)
+		return eraser.purgeRaftLog(ctx, s.lastRaftIndex)
 	case phaseSnapshot:
-		return r.save(ctx)
+		return eraser.takeSnapshot(ctx)
 	case phaseOldFiles:
-		left, err := r.store.Leftovers()
-		if err != nil || len(left) > 0 {
-			return errors.Join(task.Waiting("older files are still in use: %v", left), err)
+		leftovers, err := eraser.snapshots.Leftovers()
+		if err != nil || len(leftovers) > 0 {
+			return errors.Join(task.Waiting("older files are still in use: %v", leftovers), err)
 		}
-		return r.store.SyncRemovals()
+		return eraser.snapshots.SyncRemovals()
 	case phaseArchive:
-		if err := r.archive.Erased(s.through, s.files.image); err != nil {
+		if err := eraser.archive.RequestWipe(s.permittedPosition, s.fileSet.imageName); err != nil {
 			return err
 		}
-		defer r.archive.ErasedAgain() // discard the cached result, because files that this node receives later need a new check
-		return r.machine.Storage().NoteWiped(s.through, s.files.replaced)
+		defer eraser.archive.ResetWipe() // discard the cached result, because files that this node receives later need a new check
+		return eraser.machine.Storage().RecordWiped(s.permittedPosition, s.fileSet.replacementCount)
 	}
 	return nil
 }
 
-func (r *Eraser) wipeSegments(ctx context.Context, through uint64) error {
-	newest := r.machine.Erasures().Newest()
-	laterErasureWaits := func() bool { return r.machine.Erasures().Newest() > newest }
-	err := r.machine.Storage().Wipe(ctx, through, task.YieldToAppends(r.cluster.Writes, laterErasureWaits))
+func (eraser *Eraser) wipeSegments(ctx context.Context, permittedPosition uint64) error {
+	newest := eraser.machine.Erasures().NewestPosition()
+	laterErasureWaits := func() bool { return eraser.machine.Erasures().NewestPosition() > newest }
+	err := eraser.machine.Storage().WipeSegments(ctx, permittedPosition, task.YieldToAppends(eraser.cluster.Writes, laterErasureWaits))
 	if errors.Is(err, eventlog.ErrInterrupted) {
 		return task.Waiting("%w", err)
 	}
 	return err
 }
 
-var errEndedRows = task.Waiting("rows of deleted streams have not been removed yet")
+var errDeletedRowsRemain = task.Waiting("rows of deleted streams have not been removed yet")
 
-func (r *Eraser) purgeRows(ctx context.Context, s sweep) error {
-	storage := r.machine.Storage()
-	dropped, err := storage.Dropped(s.through)
+func (eraser *Eraser) purgeRows(ctx context.Context, s sweep) error {
+	storage := eraser.machine.Storage()
+	dropped, err := storage.ObsoleteRowsDropped(s.permittedPosition)
 	if err != nil || !dropped {
-		return errors.Join(task.Waiting("rows of old generations are not dropped yet"), err, r.pass(ctx))
+		return errors.Join(task.Waiting("rows of old generations are not dropped yet"), err, eraser.advanceSavepoint(ctx))
 	}
 
-	dropped, err = storage.DropEnded(ctx, s.through)
+	dropped, err = storage.DropDeletedRowHistory(ctx, s.permittedPosition)
 	if err != nil {
 		return err
 	}
 
 	// Take a snapshot if rows were dropped, because the previous checkpoint still contains them. Also take one before a long wait: the wipe
 	// has changed the last segment, so peers that fetched the previous snapshot would fail its hash check.
-	if dropped || !errors.Is(s.waiting, errEndedRows) {
-		if err := r.save(ctx); err != nil {
+	if dropped || !errors.Is(s.waitReason, errDeletedRowsRemain) {
+		if err := eraser.takeSnapshot(ctx); err != nil {
 			return err
 		}
 	}
 	if !dropped {
-		return errEndedRows
+		return errDeletedRowsRemain
 	}
-	return storage.PurgeRows(ctx, s.through, s.files.replaced)
+	return storage.PurgeRows(ctx, s.permittedPosition, s.fileSet.replacementCount)
 }
 
-func (r *Eraser) purgeRaftLog(ctx context.Context, index uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
+func (eraser *Eraser) purgeRaftLog(ctx context.Context, lastRaftIndex uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, eraserStepTimeout)
 	defer cancel()
-	done, needed, err := r.cluster.Forget(ctx, index)
+	done, stillNeeded, err := eraser.cluster.Forget(ctx, lastRaftIndex)
 	switch {
-	case needed:
+	case stillNeeded:
 		return task.Waiting("a follower, or the repair of a damaged segment, still needs entries of the Raft log")
 	case err != nil || !done:
-		return errors.Join(task.Waiting("a Raft log file still contains the payloads"), err, r.write(ctx))
+		return errors.Join(task.Waiting("a Raft log file still contains the payloads"), err, eraser.proposeNoOp(ctx))
 	}
-	r.pause = 0
+	eraser.noOpBackoff = 0
 	return nil
 }

@@ -18,17 +18,17 @@ import (
 // interrupted requests, for expiry, and for timers that were still pending. Only a request covers the timers of streams
 // that have no events, because no deletion in the log names those streams.
 
-// timersTime limits how long one step of the Expirer spends on the copies in timers.
-const timersTime = 3 * time.Second
+// timerCopiesTimeout limits how long one step of the Expirer spends on the copies in timers.
+const timerCopiesTimeout = 3 * time.Second
 
-func canDeleteTimers(m fsm.Reader) bool {
+func canDeleteTimerCopies(m fsm.Reader) bool {
 	return m.Groups().Timers() && m.ClusterVersion() >= event.ClusterVersionEndedTimers
 }
 
 // PlanTimerDeletion returns the command that deletes the next batch of copies that fsm.View.OrphanedTimers finds, or nil if
 // there are none.
 func PlanTimerDeletion(ctx context.Context, m fsm.Reader) (*event.Command, error) {
-	if !canDeleteTimers(m) {
+	if !canDeleteTimerCopies(m) {
 		return nil, nil
 	}
 	v := m.View(0)
@@ -37,21 +37,21 @@ func PlanTimerDeletion(ctx context.Context, m fsm.Reader) (*event.Command, error
 	if err != nil {
 		return nil, err
 	}
-	c, _, err := planCopies(v, orphans, func(*work.Timer) bool { return true })
+	c, _, err := planCopyDeletion(v, orphans, func(*work.Timer) bool { return true })
 	return c, err
 }
 
-// planCopies returns the command that deletes the copies in those of timers[:examined] that isCovered accepts, or nil if
+// planCopyDeletion returns the command that deletes the copies in those of timers[:examined] that isCovered accepts, or nil if
 // there are none. timers must be ascending.
-func planCopies(v *fsm.View, timers []uint64, isCovered func(*work.Timer) bool) (_ *event.Command, examined int, _ error) {
+func planCopyDeletion(v *fsm.View, timerPositions []uint64, isCovered func(*work.Timer) bool) (_ *event.Command, examined int, _ error) {
 	body := event.StreamsDeleted{Deletion: event.NewID(), History: v.History()}
 	var outlines event.TimersOutlined
-	size := 0
-	for ; examined < min(len(timers), event.MaxDeletedStreams) && size < partBytes; examined++ {
-		if v.Hidden(timers[examined] + 1) {
+	outlineBytes := 0
+	for ; examined < min(len(timerPositions), event.MaxDeletedStreams) && outlineBytes < maxPartBytes; examined++ {
+		if v.IsPayloadHidden(timerPositions[examined] + 1) {
 			continue
 		}
-		t, err := work.TimerAt(v, timers[examined])
+		t, err := work.TimerAt(v, timerPositions[examined])
 		if err != nil {
 			return nil, 0, err
 		}
@@ -62,7 +62,7 @@ func planCopies(v *fsm.View, timers []uint64, isCovered func(*work.Timer) bool) 
 		deleted, outline := t.Deletion()
 		body.Timers = append(body.Timers, deleted)
 		outlines.Timers = append(outlines.Timers, outline)
-		size += len(outline.Outline)
+		outlineBytes += len(outline.Outline)
 	}
 	if len(body.Timers) == 0 {
 		return nil, examined, nil
@@ -76,18 +76,18 @@ func planCopies(v *fsm.View, timers []uint64, isCovered func(*work.Timer) bool) 
 	return &c, examined, err
 }
 
-// isOvertaken reports whether err means that another node has deleted some of the same copies.
-func isOvertaken(err error) bool {
+// isConcurrentDeletion reports whether err means that another node has deleted some of the same copies.
+func isConcurrentDeletion(err error) bool {
 	refused, isRefused := errors.AsType[*fsm.RefusedError](err)
 	return isRefused && refused.Transient
 }
 
-// deleteTimerCopies commits the results of PlanTimerDeletion until there are none. more is true if timersTime did not
+// deleteTimerCopies commits the results of PlanTimerDeletion until there are none. more is true if timerCopiesTimeout did not
 // suffice.
 func deleteTimerCopies(
 	ctx context.Context, m fsm.Reader, commit func(context.Context, event.Command) (event.Outcome, error),
 ) (more bool, err error) {
-	limited, cancel := context.WithTimeout(ctx, timersTime)
+	limited, cancel := context.WithTimeout(ctx, timerCopiesTimeout)
 	defer cancel()
 	for {
 		c, err := PlanTimerDeletion(limited, m)
@@ -95,7 +95,7 @@ func deleteTimerCopies(
 			return ranOutOfTime(ctx, err)
 		}
 		_, err = commit(ctx, *c)
-		if err != nil && !isOvertaken(err) {
+		if err != nil && !isConcurrentDeletion(err) {
 			return false, err
 		}
 	}
@@ -111,22 +111,22 @@ func ranOutOfTime(ctx context.Context, err error) (bool, error) {
 
 // finishedTimers returns the selected timers that had ended by a position, in ascending order. It returns none if the
 // cluster cannot delete their copies.
-func (s *Remover) finishedTimers(ctx context.Context, selection fsm.TimerSelection, through uint64) (finished []uint64, err error) {
-	if !canDeleteTimers(s.Reads) {
+func (remover *Remover) finishedTimers(ctx context.Context, selection fsm.TimerSelection, maxEndPosition uint64) (finished []uint64, err error) {
+	if !canDeleteTimerCopies(remover.Reads) {
 		return nil, nil
 	}
-	v := s.Reads.View(0)
+	v := remover.Reads.View(0)
 	defer v.Close()
 	timers, err := v.Timers(ctx, selection)
 	if err != nil {
 		return nil, err
 	}
 	for _, timer := range timers {
-		_, ended, err := group.TimerState(v.State(), timer)
+		_, endPosition, err := group.TimerState(v.State(), timer)
 		if err != nil {
 			return nil, err
 		}
-		if ended > 0 && ended <= min(through, v.Position()) {
+		if endPosition > 0 && endPosition <= min(maxEndPosition, v.Position()) {
 			finished = append(finished, timer)
 		}
 	}
@@ -137,17 +137,17 @@ func (s *Remover) finishedTimers(ctx context.Context, selection fsm.TimerSelecti
 // deletion has recreated its stream, and keeps it.
 func losesCopy(t *work.Timer) bool { return t.Result != event.TimerFired || t.Deleted }
 
-// countCopies returns how many of the selected timers have finished and would lose their copies. It omits those whose copies
+// countTimerCopies returns how many of the selected timers have finished and would lose their copies. It omits those whose copies
 // would be removed together with the events that they appended.
-func (s *Remover) countCopies(ctx context.Context, selection fsm.TimerSelection) (count uint64, err error) {
-	timers, err := s.finishedTimers(ctx, selection, math.MaxUint64)
+func (remover *Remover) countTimerCopies(ctx context.Context, selection fsm.TimerSelection) (count uint64, err error) {
+	timers, err := remover.finishedTimers(ctx, selection, math.MaxUint64)
 	if err != nil {
 		return 0, err
 	}
-	v := s.Reads.View(0)
+	v := remover.Reads.View(0)
 	defer v.Close()
 	for _, position := range timers {
-		if v.Hidden(position + 1) {
+		if v.IsPayloadHidden(position + 1) {
 			continue
 		}
 		t, err := work.TimerAt(v, position)
@@ -161,52 +161,52 @@ func (s *Remover) countCopies(ctx context.Context, selection fsm.TimerSelection)
 	return count, nil
 }
 
-// finishDeletion removes the copies in the selected timers that had ended by a position, once a request has deleted their
+// deleteCopiesInTimers removes the copies in the selected timers that had ended by a position, once a request has deleted their
 // streams. id is the request's Deletion.ID: a retry does not cover the timers that ended after the event with that ID.
-func (s *Remover) finishDeletion(ctx context.Context, selection fsm.TimerSelection, through uint64, id string) error {
-	deletedAt, err := s.deletionPosition(id)
+func (remover *Remover) deleteCopiesInTimers(ctx context.Context, selection fsm.TimerSelection, maxEndPosition uint64, deletionID string) error {
+	deletionPosition, err := remover.deletionPosition(deletionID)
 	if err != nil {
 		return err
 	}
-	if deletedAt > 0 {
-		through = min(through, deletedAt)
+	if deletionPosition > 0 {
+		maxEndPosition = min(maxEndPosition, deletionPosition)
 	}
-	timers, err := s.finishedTimers(ctx, selection, through)
+	timers, err := remover.finishedTimers(ctx, selection, maxEndPosition)
 	if err != nil {
 		return err
 	}
 
 	for len(timers) > 0 {
-		v := s.Reads.View(0)
-		c, examined, err := planCopies(v, timers, losesCopy)
+		v := remover.Reads.View(0)
+		c, examined, err := planCopyDeletion(v, timers, losesCopy)
 		v.Close()
 		err = cmp.Or(err, ctx.Err())
 		if err == nil && c != nil {
-			_, err = s.Commit(ctx, *c)
+			_, err = remover.Commit(ctx, *c)
 		}
 		if err == nil {
 			timers = timers[examined:]
-		} else if !isOvertaken(err) {
+		} else if !isConcurrentDeletion(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// finishStream calls finishDeletion for a request that has committed plan. It ignores a failure if plan has events, because
+// deleteStreamTimerCopies calls deleteCopiesInTimers for a request that has committed plan. It ignores a failure if plan has events, because
 // the Expirer then repeats the work, and reports its own errors.
-func (s *Remover) finishStream(ctx context.Context, r *Deletion, plan *DeletePlan) error {
-	through := uint64(math.MaxUint64)
-	if r.Target.Before > 0 { // a truncation covers the timers that had ended by its last event
+func (remover *Remover) deleteStreamTimerCopies(ctx context.Context, request *DeleteRequest, plan *DeletePlan) error {
+	maxEndPosition := uint64(math.MaxUint64)
+	if request.Target.BeforeVersion > 0 { // a truncation covers the timers that had ended by its last event
 		positions, err := plan.Positions()
 		if err != nil || len(positions) == 0 {
 			return err
 		}
-		through = positions[len(positions)-1]
+		maxEndPosition = positions[len(positions)-1]
 	}
-	err := s.finishDeletion(ctx, fsm.TimerSelection{Streams: []string{r.Target.Stream}}, through, r.ID)
-	if err != nil && plan.Events > 0 {
-		s.Logger.Debug("leaving the copies in timers to the leader", "error", err)
+	err := remover.deleteCopiesInTimers(ctx, fsm.TimerSelection{Streams: []string{request.Target.Stream}}, maxEndPosition, request.EventID)
+	if err != nil && plan.EventCount > 0 {
+		remover.Logger.Debug("leaving the copies in timers to the leader", "error", err)
 		return nil
 	}
 	return err

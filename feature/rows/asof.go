@@ -185,7 +185,7 @@ func (r *generationReader) asFolded(e *event.Event) (*event.Event, error) {
 			return nil, err
 		}
 	}
-	if e.Erased && r.view.Deletions.Gone(e.Position) && fold.ChangesNoRow(r.gen, e.Type) {
+	if e.Erased && r.view.Deletions.IsWipeable(e.Position) && fold.ChangesNoRow(r.gen, e.Type) {
 		return nil, nil
 	}
 	hasData, err := hasPayload(r.view, e)

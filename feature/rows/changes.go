@@ -190,7 +190,7 @@ func (r *generationReader) mustCompare(after uint64) CompareReason {
 	switch {
 	case after == 0:
 		return CompareBeginning
-	case r.gen.Live > after && r.view.Erasures.Newest() > after: // erasure takes precedence: a client may keep old values after a redefinition, but not erased ones
+	case r.gen.Live > after && r.view.Erasures.NewestPosition() > after: // erasure takes precedence: a client may keep old values after a redefinition, but not erased ones
 		return CompareErasure
 	case r.gen.Live > after:
 		return CompareDefinition

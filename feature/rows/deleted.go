@@ -67,7 +67,7 @@ const (
 // deletedRows finds the rows with a key prefix that existed at the reader's Moment, but whose streams were later
 // deleted.
 func (r *generationReader) deletedRows(ctx context.Context, prefix string) (found DeletedRows, err error) {
-	if r.view.Deletions == nil || r.moment.position >= r.view.Deletions.Newest() {
+	if r.view.Deletions == nil || r.moment.position >= r.view.Deletions.NewestPosition() {
 		return found, nil
 	}
 

@@ -69,7 +69,7 @@ func KeepDeleted(ctx context.Context, m fsm.Reader, body *event.ProjectionDefine
 }
 
 // RetainedCheck verifies that generations can apply the deleted events that they keep. It searches once for each, because no
-// payload that a projection depends on is released for wiping during a build. The zero value is ready to use. It is not safe
+// payload that a projection depends on gets a wipe permit during a build. The zero value is ready to use. It is not safe
 // for concurrent use.
 type RetainedCheck struct {
 	passed []uint64 // IDs of generations

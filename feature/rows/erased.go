@@ -75,7 +75,7 @@ func (cache *staleRowCache) forGeneration(
 	generation.mu.Lock()
 	defer generation.mu.Unlock()
 	cached := generation.rows
-	lastErasure := erasures.Newest()
+	lastErasure := erasures.NewestPosition()
 	if cached.through >= lastErasure {
 		return cached, nil
 	}
@@ -83,7 +83,7 @@ func (cache *staleRowCache) forGeneration(
 	updated := &staleRows{through: lastErasure, first: maps.Clone(cached.first), refolded: make(map[readRow]projection.Row)}
 	updated.affected = cached.affected
 	updated.entries = cached.entries
-	for _, position := range erasures.Between(max(cached.through, g.ID), lastErasure) {
+	for _, position := range erasures.PositionsBetween(max(cached.through, g.ID), lastErasure) {
 		e, err := v.Log().ReadStored(position)
 		if err != nil {
 			return nil, err
@@ -100,7 +100,7 @@ func (cache *staleRowCache) forGeneration(
 		switch {
 		case !folded.Erased:
 			keys = c.KeysOf(g, folded)
-		case g.ByStream() && deletions.Gone(position): // the payload is wiped, but the row's key is known: it is the stream name
+		case g.ByStream() && deletions.IsWipeable(position): // the payload is wiped, but the row's key is known: it is the stream name
 			keys = []string{e.Stream}
 		}
 		updated.affected = append(updated.affected, keys...)

@@ -167,7 +167,7 @@ func (l *indexListing) entries(ctx context.Context, limit int) ([]fold.Entry, er
 		}
 		defer newer.close()
 		sameRecords := newer.gen.ID == l.gen.ID && newer.view.State() == l.view.State()
-		sameErasures := newer.stale == l.stale && newer.view.Erasures.Newest() == l.view.Erasures.Newest()
+		sameErasures := newer.stale == l.stale && newer.view.Erasures.NewestPosition() == l.view.Erasures.NewestPosition()
 		if !sameRecords || !sameErasures {
 			return nil, errHidden
 		}

@@ -184,7 +184,7 @@ func originsOfStream(
 	ctx context.Context, v *fsm.View, as Forms, stream string, state *StreamState, types interface{ Current(string) string },
 ) (Origins, error) {
 	search := originSearch{open: valuesOf(state.State)}
-	firstVersion, err := v.First(stream)
+	firstVersion, err := v.FirstVersion(stream)
 	if err != nil {
 		return Origins{}, err
 	}

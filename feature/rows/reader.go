@@ -80,7 +80,7 @@ func (rd *Reader) tryOpen(ctx context.Context, name, key string, at Moment, leas
 		return nil, &BuildingError{rd.m.Folds().Folded(next.ID).Progress()}
 	}
 	if deletions := rd.m.Deletions(); deletions != nil && g.ByStream() {
-		least = max(least, deletions.Newest()) // before that position, the projection may still have rows of deleted streams
+		least = max(least, deletions.NewestPosition()) // before that position, the projection may still have rows of deleted streams
 	}
 	rd.m.Folds().Pin(g)
 	if err := rd.m.Folds().WaitFolded(ctx, g, least); err != nil {
@@ -188,7 +188,7 @@ var errHidden = errors.New("payloads were erased while they were read")
 // and ErrDeletedPast if it is gone because its stream was deleted.
 func hasPayload(v *fsm.View, e *event.Event) (bool, error) {
 	if e.Erased && !e.ErasedCopy && !v.Erasures.Erased(e.Position) {
-		if v.Deletions.Gone(e.Position) {
+		if v.Deletions.IsWipeable(e.Position) {
 			return false, ErrDeletedPast
 		}
 		return false, errHidden

@@ -124,7 +124,7 @@ func (r *releaseModel) step() {
 	switch step := rapid.IntRange(0, 9).Draw(r.t, "step"); {
 	case step == 0 || step == 1:
 		AnyDeletion(r.t, r.l, r.m, "a-1", "a-2")
-		Release(r.t, r.l, r.m, func() {})
+		PermitDeletionWipes(r.t, r.l, r.m, func() {})
 	case step == 2 && len(r.payments) > 1:
 		i := rapid.IntRange(1, len(r.payments)-1).Draw(r.t, "erased")
 		r.commit(Erasing(r.t, r.m, r.payments[i]), nil)

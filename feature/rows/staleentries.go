@@ -75,7 +75,7 @@ func compareEntries(a, b fold.Entry) int { return bytes.Compare(a.Sort, b.Sort) 
 
 // invalidate marks the rows that may have changed between the last update and the position of r.
 func (c *staleEntries) invalidate(ctx context.Context, r *generationReader) error {
-	if c.erased > len(r.stale.affected) || r.view.Erasures.Newest() < r.stale.through {
+	if c.erased > len(r.stale.affected) || r.view.Erasures.NewestPosition() < r.stale.through {
 		return errHidden
 	}
 	if c.erased > 0 && c.at < r.moment.position {

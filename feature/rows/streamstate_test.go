@@ -27,7 +27,7 @@ func TestStreamState_Truncated(t *testing.T) {
 		left uint64
 		want error
 	}{{100_001, rows.ErrTooManyEvents}, {100_000, nil}, {5, nil}} {
-		fsmtest.Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1", Before: 101_001 - c.left})
+		fsmtest.Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1", BeforeVersion: 101_001 - c.left})
 		for _, at := range []rows.Moment{{}, {Version: 101_000}, {Position: last}} {
 			got, err := rows.NewReader(m.Machine).StreamState(t.Context(), "a-1", at, 0, nil)
 			if !errors.Is(err, c.want) || err == nil && got.Events != c.left {

@@ -96,7 +96,7 @@ func (r *CachedEvent) size() int { return r.Event.JSONSize() + len(r.Event.Data)
 // StartHub starts the goroutine that tails log. Close stops it.
 func StartHub(log fsm.Reader, logger *slog.Logger, wakeUps prometheus.Counter) *Hub {
 	h := &Hub{
-		log: log, erased: func() uint64 { return log.Erasures().Newest() }, logger: logger, wakeUps: wakeUps,
+		log: log, erased: func() uint64 { return log.Erasures().NewestPosition() }, logger: logger, wakeUps: wakeUps,
 		byKey: map[wakeKey]map[*Subscription]struct{}{}, all: map[*Subscription]struct{}{},
 		kick: make(chan struct{}, 1), closing: make(chan struct{}),
 	}

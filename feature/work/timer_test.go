@@ -102,10 +102,10 @@ func TestTimers_Erased(t *testing.T) {
 	if err != nil || !slices.Equal(plan.Positions, want) {
 		t.Errorf("an erasure by tag takes %v, %v; want %v", plan.Positions, err, want)
 	}
-	if tried, err := w.M.TryErasure(context.Background(), &plan); err != nil || !slices.Equal(tried.Mixed, []string{"mail"}) {
-		t.Errorf("it leaves %v, %v; want the stream of the other timer, and none of the store's own", tried.Mixed, err)
+	if tried, err := w.M.FindSideEffects(context.Background(), &plan); err != nil || !slices.Equal(tried.MixedStreams, []string{"mail"}) {
+		t.Errorf("it leaves %v, %v; want the stream of the other timer, and none of the store's own", tried.MixedStreams, err)
 	}
-	between := removal.EraseTarget{Streams: []string{"mail"}, After: fired.Last, Before: other.First}
+	between := removal.EraseTarget{Streams: []string{"mail"}, AfterPosition: fired.Last, BeforePosition: other.First}
 	if plan, err := w.M.PlanErasure(context.Background(), between); err != nil || !slices.Equal(plan.Positions, []uint64{waits.First + 1}) {
 		t.Errorf("between two positions it takes %v, %v; want only %d", plan.Positions, err, waits.First+1)
 	}

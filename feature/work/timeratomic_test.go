@@ -52,14 +52,14 @@ func (m *timerModel) delete(stream string) {
 	lastDeleted := m.node.Position()
 	target := removal.DeleteTarget{Stream: stream}
 	if m.rng.IntN(3) == 0 {
-		target.Before = Decided(m.t, m.node, m.ledger.Add(Appended(One(stream, "Noted")))).Versions[0].Version
+		target.BeforeVersion = Decided(m.t, m.node, m.ledger.Add(Appended(One(stream, "Noted")))).Versions[0].Version
 	}
 	Deleted(m.t, m.ledger, m.node, target)
 	for id := range m.used {
 		if timerStream(id) != stream {
 			continue
 		}
-		m.outlived[id] = m.outlived[id] || m.pending[id] && target.Before == 0
+		m.outlived[id] = m.outlived[id] || m.pending[id] && target.BeforeVersion == 0
 		m.deleted[id] = m.deleted[id] || !m.pending[id] && m.endedAt[id] <= lastDeleted
 	}
 }
@@ -94,7 +94,7 @@ func (m *timerModel) checkCopies() {
 		if got := timer.Append.Events[0].Stream; got != timerStream(id) || timer.Outlined != (m.deleted[id] && !m.fired[id]) {
 			m.t.Fatalf("timer %s has stream %s and Outlined = %v", id, got, timer.Outlined)
 		}
-		if !v.Deletions.Gone(timer.Position + 1) {
+		if !v.Deletions.IsWipeable(timer.Position + 1) {
 			byStream[timerStream(id)] = append(byStream[timerStream(id)], timer.Position)
 		}
 	}
@@ -228,7 +228,7 @@ func TestTimers_AtomicModel(t *testing.T) {
 				}
 				switch m.rng.IntN(20) {
 				case 0:
-					Release(t, m.ledger, m.node, func() {})
+					PermitDeletionWipes(t, m.ledger, m.node, func() {})
 				case 1:
 					if err := m.node.Close(); err != nil {
 						t.Fatal(err)

@@ -78,7 +78,7 @@ func (b *Batch) asFolded(e *event.Event) (*event.Event, error) {
 	switch {
 	case err != nil || !e.Erased:
 		return e, err
-	case b.Deletions.Gone(e.Position) || b.Missing == nil: // a removed payload without an extract affects no row
+	case b.Deletions.IsWipeable(e.Position) || b.Missing == nil: // a removed payload without an extract affects no row
 		return nil, nil
 	}
 	return nil, b.Missing(e.Position)

@@ -119,9 +119,9 @@ func (b *Batch) endDeletedRows(rows *Append, after, through uint64) (reached uin
 	return through, nil
 }
 
-// DropKept deletes the row snapshots that predate the full deletion of the streams in body. It keeps the records that
+// DropRowHistory deletes the row snapshots that predate the full deletion of the streams in body. It keeps the records that
 // mark when the rows were deleted.
-func DropKept(x *index.Index, deletions *removed.Deletions, g *projection.Generation, body *event.StreamsDeleted) error {
+func DropRowHistory(x *index.Index, deletions *removed.Deletions, g *projection.Generation, body *event.StreamsDeleted) error {
 	keys := KeysOf(g)
 	for i := range body.Streams {
 		prefix := keys.OfRow(KeptPrefix, body.Streams[i].Stream)
@@ -132,7 +132,7 @@ func DropKept(x *index.Index, deletions *removed.Deletions, g *projection.Genera
 	return nil
 }
 
-// dropKeptOfRow is DropKept for the one row whose snapshots have the given key prefix.
+// dropKeptOfRow is DropRowHistory for the one row whose snapshots have the given key prefix.
 func dropKeptOfRow(x *index.Index, deletions *removed.Deletions, prefix []byte) error {
 	const pageSize = 512 // records per read
 	var from []byte

@@ -130,7 +130,7 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 	if rows == nil || e.ErasedCopy {
 		return e, nil
 	}
-	gone := e.Erased || deletions.Gone(e.Position)
+	gone := e.Erased || deletions.IsWipeable(e.Position)
 	if !gone {
 		return e, nil
 	}
@@ -139,7 +139,7 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 	if err != nil {
 		return nil, err
 	}
-	if value == nil && deletions.Gone(e.Position) && !ChangesNoRow(g, e.Type) && g.NeedsNoExtract(e.Type) {
+	if value == nil && deletions.IsWipeable(e.Position) && !ChangesNoRow(g, e.Type) && g.NeedsNoExtract(e.Type) {
 		return g.FromExtract(e, &event.Extract{Described: true, Schema: e.Schema}), nil
 	}
 	if value == nil {
@@ -238,13 +238,13 @@ func ChangesNoRow(g *projection.Generation, typ string) bool {
 	return !folds && g.Version >= event.ClusterVersionStranded
 }
 
-// DroppedExtracts returns the index changes that delete the extracts of erased events, if e releases those erasures for
-// overwriting. r must already include e.
+// DroppedExtracts returns the index changes that delete the extracts of erased events, if e permits wiping those
+// erasures. r must already include e.
 func DroppedExtracts(r removed.Removals, e *event.Event) (pairs []index.Pair) {
 	if e.Stream != event.StreamErasures || e.Type != event.TypeErasuresReleased || r.Deletions == nil {
 		return nil
 	}
-	for _, position := range r.Erasures.LastReleased() {
+	for _, position := range r.Erasures.LastPermittedPayloads() {
 		if r.Deletions.Deleted(position) {
 			pairs = append(pairs, index.Pair{Key: extractKey(position)})
 		}
@@ -252,12 +252,12 @@ func DroppedExtracts(r removed.Removals, e *event.Event) (pairs []index.Pair) {
 	return pairs
 }
 
-// Uncovered returns the name of a projection that includes the deleted event e but cannot be rebuilt from e's extract,
+// UncoveredProjection returns the name of a projection that includes the deleted event e but cannot be rebuilt from e's extract,
 // or "" if there is none.
 //
 // then is the catalog to check, and later is the catalog for which the extract was written. e needs no payload. ended
 // means that e's stream, and with it the stream's rows, was fully deleted.
-func Uncovered(then, later *projection.Catalog, e *event.Event, ended bool) string {
+func UncoveredProjection(then, later *projection.Catalog, e *event.Event, ended bool) string {
 	for _, g := range then.Generations() {
 		rowEnded := g.ByStream() && ended
 		included := g.Matches(e) && !g.Unseen.Has(e.Position) && !rowEnded

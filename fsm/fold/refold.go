@@ -46,9 +46,9 @@ type History struct {
 	Read    func(position uint64) (event.Event, error) // must return erased payloads that are still stored
 }
 
-// Refolded returns the position before which all erasures have been applied to the stored records of g. The records
+// RefoldedPosition returns the position before which all erasures have been applied to the stored records of g. The records
 // are complete if it is at least g.ID.
-func Refolded(rows Source, g *projection.Generation) (uint64, error) {
+func RefoldedPosition(rows Source, g *projection.Generation) (uint64, error) {
 	value, _, err := rows.Row(KeysOf(g).Prefix(refoldedPrefix))
 	if err != nil || value == nil {
 		return g.Origin(), err
@@ -154,16 +154,16 @@ func (h *History) cursor() index.Pair {
 
 // appendChanges appends the changes of a complete row and of its index entries to pairs.
 func (r *refoldedRow) appendChanges(pairs []index.Pair, h *History) ([]index.Pair, error) {
-	if err := r.dropReleased(h); err != nil {
+	if err := r.dropWipeableHistory(h); err != nil {
 		return nil, err
 	}
 	entries, err := entryChanges(h.Generation, h.Records, r.changes.Pairs, nil)
 	return append(append(pairs, r.changes.Pairs...), entries...), err
 }
 
-// dropReleased turns the snapshots of a deleted stream into deletions once its payloads are released. They may have been
-// computed earlier, and must not bring back what DropKept has since removed from the disk.
-func (r *refoldedRow) dropReleased(h *History) error {
+// dropWipeableHistory turns the snapshots of a deleted stream into deletions once its payloads are released. They may have been
+// computed earlier, and must not bring back what DropRowHistory has since removed from the disk.
+func (r *refoldedRow) dropWipeableHistory(h *History) error {
 	for _, p := range r.changes.Pairs {
 		if p.Key[kindOffset] != KeptPrefix || p.Value == nil {
 			continue
@@ -172,7 +172,7 @@ func (r *refoldedRow) dropReleased(h *History) error {
 		if err != nil {
 			return err
 		}
-		if Exists(&snapshot) && snapshot.Last < r.deletedAt && h.Deletions.Gone(snapshot.Last) {
+		if Exists(&snapshot) && snapshot.Last < r.deletedAt && h.Deletions.IsWipeable(snapshot.Last) {
 			r.changes.Set(index.Pair{Key: p.Key})
 		}
 	}

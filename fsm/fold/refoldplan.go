@@ -44,14 +44,14 @@ func (h *History) NewRefold() (*Refold, error) {
 func (h *History) affectedRows(through uint64) (*Refold, error) {
 	g := h.Generation
 	refold := &Refold{}
-	after, err := Refolded(h.Records, g)
+	after, err := RefoldedPosition(h.Records, g)
 	if err != nil {
 		return nil, err
 	}
 
 	var keys []string
 	var unknownKeys []uint64 // events whose keys cannot be computed any more
-	for _, position := range h.Erasures.Between(after, through) {
+	for _, position := range h.Erasures.PositionsBetween(after, through) {
 		e, err := h.Read(position)
 		err = cmp.Or(err, h.Stop())
 		if err != nil {
@@ -96,7 +96,7 @@ func (h *History) affectedRows(through uint64) (*Refold, error) {
 }
 
 // search returns the keys of the rows with an event or failure record at one of the ascending positions. It reads all records of
-// that kind, which is necessary only on a node that missed the erasure until its payloads were released.
+// that kind, which is necessary only on a node that missed the erasure until its wipe permit.
 func (h *History) search(kind byte, positions []uint64) (keys []string, err error) {
 	var from []byte
 	for {

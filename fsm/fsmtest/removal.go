@@ -29,7 +29,7 @@ func Erasing(t Failer, m *Node, positions ...uint64) event.Command {
 		t.Fatalf("plan: %v", err)
 	}
 	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{
-		Erasure: event.NewID(), Reason: "test", Positions: p.Positions, Projections: p.Projections, Through: p.Through,
+		Erasure: event.NewID(), Reason: "test", Positions: p.Positions, Projections: p.Projections, Through: p.AsOfPosition,
 	})
 	if err != nil {
 		t.Fatalf("command: %v", err)
@@ -37,10 +37,10 @@ func Erasing(t Failer, m *Node, positions ...uint64) event.Command {
 	return c
 }
 
-// Unneeded returns the position of the latest erasure whose payloads no projection needs any more.
-func Unneeded(m *Node) (through uint64) {
-	for part := range m.Erasures().Parts(0) {
-		if part.Position < m.Catalog().ErasedBefore() {
+// NextErasureToPermit returns the position of the latest erasure whose payloads no projection needs any more.
+func NextErasureToPermit(m *Node) (through uint64) {
+	for part := range m.Erasures().PartsAfter(0) {
+		if part.Position < m.Catalog().ErasuresAppliedBefore() {
 			through = part.Position
 		}
 	}
@@ -83,7 +83,7 @@ func AnyDeletion(t *rapid.T, l *Ledger, m *Node, streams ...string) {
 		}
 		target := removal.DeleteTarget{Stream: stream}
 		if version > 0 && rapid.IntRange(0, 2).Draw(t, "a part") == 0 {
-			target.Before = rapid.Uint64Range(1, version).Draw(t, "before")
+			target.BeforeVersion = rapid.Uint64Range(1, version).Draw(t, "before")
 		}
 		targets = append(targets, target)
 	}
@@ -98,24 +98,24 @@ func AnyDeletion(t *rapid.T, l *Ledger, m *Node, streams ...string) {
 	Outcomes(t, m, []*raft.Log{l.Add(append(commands, deposit)...)})
 }
 
-// Release allows deleted payloads to be overwritten, as the leader does: it stores the fields that projections still
+// PermitDeletionWipes allows deleted payloads to be overwritten, as the leader does: it stores the fields that projections still
 // read, and then releases the deletions. It calls between before each command. It returns false if there is nothing to
 // release or a concurrent change interfered.
-func Release(t Failer, l *Ledger, m *Node, between func()) bool {
+func PermitDeletionWipes(t Failer, l *Ledger, m *Node, between func()) bool {
 	t.Helper()
 	_, through := m.Applied()
-	found, err := removal.FindUnreleased(context.Background(), m.Machine, 0, through, time.Hour)
+	found, err := removal.FindWipeableDeletions(context.Background(), m.Machine, 0, through, time.Hour)
 	if err != nil {
 		t.Fatalf("look for deletions to release: %v", err)
 	}
-	if len(found.Free) == 0 {
+	if len(found.Positions) == 0 {
 		return false
 	}
-	commands, err := found.Commands()
+	commands, err := found.ExtractCommands()
 	if err != nil {
 		t.Fatalf("extracts: %v", err)
 	}
-	last, err := found.Release()
+	last, err := found.PermitCommand()
 	if err != nil {
 		t.Fatalf("release: %v", err)
 	}
@@ -131,10 +131,10 @@ func Release(t Failer, l *Ledger, m *Node, between func()) bool {
 	return true
 }
 
-// ReleaseErased returns the entries that allow the payloads of the erasures up to position through to be overwritten.
-func ReleaseErased(t Failer, l *Ledger, m *Node, through uint64) (entries []*raft.Log) {
+// PermitErasureWipes returns the entries that allow the payloads of the erasures up to position through to be overwritten.
+func PermitErasureWipes(t Failer, l *Ledger, m *Node, through uint64) (entries []*raft.Log) {
 	t.Helper()
-	commands, err := removal.ReleaseErased(context.Background(), m.Machine, removed.ErasedPart{ID: event.NewID(), Position: through})
+	commands, err := removal.ErasurePermitCommands(context.Background(), m.Machine, removed.ErasedPart{ID: event.NewID(), Position: through})
 	if err != nil {
 		t.Fatalf("release erasures: %v", err)
 	}
@@ -148,17 +148,17 @@ func ReleaseErased(t Failer, l *Ledger, m *Node, through uint64) (entries []*raf
 // and their removal completed.
 func Wipe(t Failer, m *Node) bool {
 	t.Helper()
-	through, since := m.Storage().Removable()
-	if _, durable := m.Durable(); since == 0 || durable < since || m.Storage().Wiped() >= through {
+	through, since := m.Storage().WipeTarget()
+	if _, durable := m.Durable(); since == 0 || durable < since || m.Storage().WipedPosition() >= through {
 		return false
 	}
-	err := m.Storage().Wipe(context.Background(), through, nil)
+	err := m.Storage().WipeSegments(context.Background(), through, nil)
 	dropped := false
 	if err == nil {
-		dropped, err = m.Storage().DropEnded(context.Background(), through)
+		dropped, err = m.Storage().DropDeletedRowHistory(context.Background(), through)
 	}
 	if err == nil && dropped {
-		err = m.Storage().NoteWiped(through, m.Storage().Replaced())
+		err = m.Storage().RecordWiped(through, m.Storage().ReplacementCount())
 	}
 	if err != nil {
 		t.Fatalf("wipe: %v", err)

@@ -43,9 +43,9 @@ func (v *View) Counts(f *event.Filter, positions []uint64) ([]uint64, error) {
 			counts[i] = single.countLE(min(at, v.at))
 		}
 		if v.hidden != nil {
-			hidden := v.hiddenIn(single)
+			hidden := v.newHiddenCounter(single)
 			for i, at := range positions {
-				counts[i] -= hidden.through(min(at, v.at))
+				counts[i] -= hidden.countThrough(min(at, v.at))
 			}
 		}
 		return counts, p.err

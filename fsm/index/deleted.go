@@ -15,44 +15,44 @@ type hiddenEvents struct{ *positions.Set }
 
 func (s hiddenEvents) seek(k uint64) (uint64, bool) { return s.Next(k) }
 
-// hiddenCount incrementally counts the positions of a forward source that Hide excludes.
-type hiddenCount struct {
-	both both
-	next uint64 // position at which counting resumes
-	n    uint64
+// hiddenCounter incrementally counts the positions of a forward source that Hide excludes.
+type hiddenCounter struct {
+	intersection   both
+	resumePosition uint64 // position at which counting resumes
+	count          uint64
 }
 
-func (v *View) hiddenIn(s source) *hiddenCount {
-	return &hiddenCount{both: both{hiddenEvents{v.hidden}, s}, next: 1}
+func (v *View) newHiddenCounter(s source) *hiddenCounter {
+	return &hiddenCounter{intersection: both{hiddenEvents{v.hidden}, s}, resumePosition: 1}
 }
 
-// through returns the number of hidden events up to position. position must not decrease between calls.
-func (c *hiddenCount) through(position uint64) uint64 {
-	for c.next <= position {
-		found, ok := c.both.seek(c.next)
+// countThrough returns the number of hidden events up to position. position must not decrease between calls.
+func (c *hiddenCounter) countThrough(position uint64) uint64 {
+	for c.resumePosition <= position {
+		found, ok := c.intersection.seek(c.resumePosition)
 		if !ok {
-			c.next = ^uint64(0)
+			c.resumePosition = ^uint64(0)
 			break
 		}
-		c.next = found
+		c.resumePosition = found
 		if found > position {
 			break
 		}
-		c.n++
-		c.next = found + 1
+		c.count++
+		c.resumePosition = found + 1
 	}
-	return c.n
+	return c.count
 }
 
-// lastShown returns the highest position in l that Hide does not exclude, or 0 if there is none.
-func (v *View) lastShown(l *list) uint64 {
-	for at := v.at; at > 0; {
-		last, ok := l.seekLE(at)
+// lastVisible returns the highest position in l that Hide does not exclude, or 0 if there is none.
+func (v *View) lastVisible(postings *list) uint64 {
+	for upperBound := v.at; upperBound > 0; {
+		last, ok := postings.seekLE(upperBound)
 		if !ok {
 			return 0
 		}
-		at = v.hidden.Before(last)
-		if at == last {
+		upperBound = v.hidden.Before(last)
+		if upperBound == last {
 			return last
 		}
 	}

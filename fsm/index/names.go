@@ -81,10 +81,10 @@ func (v *View) name(k kind, text string) (n Name, err error) {
 	defer l.close()
 	n = Name{Text: text, Events: l.count()}
 	if v.hidden != nil {
-		n.Events -= v.hiddenIn(forward{l}).through(v.at)
+		n.Events -= v.newHiddenCounter(forward{l}).countThrough(v.at)
 	}
 	if n.Events > 0 {
-		n.Last = v.lastShown(l)
+		n.Last = v.lastVisible(l)
 	}
 	return n, err
 }

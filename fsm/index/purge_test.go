@@ -178,7 +178,7 @@ func TestPurge_IgnoresHiddenFiles(t *testing.T) {
 		}
 		defer f.Close()
 	}
-	tables, others, err := x.store.outdated()
+	tables, others, err := x.store.listStaleFiles()
 	if awaited := strings.Join(append(tables, others...), " "); err != nil || strings.Contains(awaited, "._") {
 		t.Errorf("a purge would wait for the deletion of %s, %v", awaited, err)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// purgeSlack is the number of bytes by which the compactions of single keys may exceed the size of the whole range.
-const purgeSlack = 64 << 20
+// purgeSlackBytes is the number of bytes by which the compactions of single keys may exceed the size of the whole range.
+const purgeSlackBytes = 64 << 20
 
 // tablePurge removes old rows from the sstables of a key range.
 //
@@ -20,19 +20,19 @@ type tablePurge struct {
 	store    *store
 	from, to []byte
 	// The remaining fields describe the tables that existed when the purge began.
-	newest  uint64          // their highest sequence number
-	dirty   map[uint64]bool // by file number: the table has tombstones, or old values that a snapshot has kept
-	dropped bool            // one of them has a range tombstone from DropRows
+	maxSeqNum         uint64          // their highest sequence number
+	hasOldVersions    map[uint64]bool // by file number: the table has tombstones, or old values that a snapshot has kept
+	hasRangeTombstone bool            // one of them has a range tombstone from DropRows
 }
 
 // run removes the old versions of the rows in only, or of all rows if it is nil. No snapshot may see them any more.
-func (p *tablePurge) run(ctx context.Context, only [][]byte) error {
-	if err := p.begin(ctx); err != nil {
+func (p *tablePurge) run(ctx context.Context, onlyKeys [][]byte) error {
+	if err := p.recordTables(ctx); err != nil {
 		return err
 	}
-	if only != nil && !p.dropped {
-		clean, err := p.compactKeys(ctx, only)
-		if clean || err != nil {
+	if onlyKeys != nil && !p.hasRangeTombstone {
+		purged, err := p.compactKeys(ctx, onlyKeys)
+		if purged || err != nil {
 			return err
 		}
 	}
@@ -49,16 +49,16 @@ func (p *tablePurge) run(ctx context.Context, only [][]byte) error {
 		if err != nil {
 			return err
 		}
-		_, dirty, err := p.inspect(p.from, p.to)
-		if !dirty || err != nil {
+		_, hasOldVersions, err := p.inspect(p.from, p.to)
+		if !hasOldVersions || err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-// begin records the tables that may contain old rows.
-func (p *tablePurge) begin(ctx context.Context) error {
+// recordTables records the tables that may contain old rows.
+func (p *tablePurge) recordTables(ctx context.Context) error {
 	db := dbOf(p.store)
 	if err := db.Flush(); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (p *tablePurge) begin(ctx context.Context) error {
 
 	// The running compaction still keeps rows for snapshots that have been closed since it began.
 	before := db.Metrics().Compact
-	err := await(ctx, func() (bool, error) {
+	err := pollUntil(ctx, func() (bool, error) {
 		now := db.Metrics().Compact
 		oneFinished := now.Count-now.DeleteOnlyCount > before.Count-before.DeleteOnlyCount
 		return now.NumInProgress == 0 || oneFinished, nil
@@ -76,37 +76,37 @@ func (p *tablePurge) begin(ctx context.Context) error {
 	}
 
 	levels, err := db.SSTables(pebble.WithKeyRangeFilter(p.from, p.to), pebble.WithProperties())
-	p.dirty = make(map[uint64]bool)
+	p.hasOldVersions = make(map[uint64]bool)
 	for _, t := range slices.Concat(levels...) {
-		p.newest = max(p.newest, uint64(t.LargestSeqNum))
-		p.dirty[uint64(t.FileNum)] = t.Properties.NumDeletions > 0 || t.Properties.SnapshotPinnedKeys > 0
-		p.dropped = p.dropped || t.Properties.NumRangeDeletions > 0
+		p.maxSeqNum = max(p.maxSeqNum, uint64(t.LargestSeqNum))
+		p.hasOldVersions[uint64(t.FileNum)] = t.Properties.NumDeletions > 0 || t.Properties.SnapshotPinnedKeys > 0
+		p.hasRangeTombstone = p.hasRangeTombstone || t.Properties.NumRangeDeletions > 0
 	}
 	return err
 }
 
 // compactKeys compacts the tables that contain the given rows, and reports whether that has removed their old versions.
 // It gives up when it has written more than a compaction of the whole range would.
-func (p *tablePurge) compactKeys(ctx context.Context, keys [][]byte) (clean bool, err error) {
+func (p *tablePurge) compactKeys(ctx context.Context, keys [][]byte) (purged bool, err error) {
 	db := dbOf(p.store)
-	size, err := db.EstimateDiskUsage(p.from, p.to)
+	rangeBytes, err := db.EstimateDiskUsage(p.from, p.to)
 	if err != nil {
 		return false, err
 	}
 
-	written := func() uint64 { return db.Metrics().Total().TableBytesCompacted }
-	limit := written() + size + purgeSlack
+	bytesCompacted := func() uint64 { return db.Metrics().Total().TableBytesCompacted }
+	byteLimit := bytesCompacted() + rangeBytes + purgeSlackBytes
 	for _, key := range slices.SortedFunc(slices.Values(keys), bytes.Compare) {
 		first := rowKey(nil, key)
 		end := append(rowKey(nil, key), 0)
-		aboveLastLevel, dirty, err := p.inspect(first, end)
+		aboveLastLevel, hasOldVersions, err := p.inspect(first, end)
 		if aboveLastLevel {
-			if err := db.Compact(ctx, first, end, false /* parallelize */); err != nil || written() > limit {
+			if err := db.Compact(ctx, first, end, false /* parallelize */); err != nil || bytesCompacted() > byteLimit {
 				return false, err
 			}
-			_, dirty, err = p.inspect(first, end)
+			_, hasOldVersions, err = p.inspect(first, end)
 		}
-		if dirty || err != nil {
+		if hasOldVersions || err != nil {
 			return false, err
 		}
 	}
@@ -115,14 +115,14 @@ func (p *tablePurge) compactKeys(ctx context.Context, keys [][]byte) (clean bool
 
 // inspect reports whether a key range may have records from before the purge above the last level, and whether it is
 // still part of a dirty table.
-func (p *tablePurge) inspect(first, end []byte) (above, dirty bool, err error) {
+func (p *tablePurge) inspect(first, end []byte) (aboveLastLevel, hasOldVersions bool, err error) {
 	levels, err := dbOf(p.store).SSTables(pebble.WithKeyRangeFilter(first, end))
 	for i, level := range levels {
 		isUpperLevel := i < len(levels)-1
 		for _, t := range level {
-			above = above || isUpperLevel && uint64(t.SmallestSeqNum) <= p.newest
-			dirty = dirty || p.dirty[uint64(t.FileNum)]
+			aboveLastLevel = aboveLastLevel || isUpperLevel && uint64(t.SmallestSeqNum) <= p.maxSeqNum
+			hasOldVersions = hasOldVersions || p.hasOldVersions[uint64(t.FileNum)]
 		}
 	}
-	return above, dirty, err
+	return aboveLastLevel, hasOldVersions, err
 }

@@ -127,7 +127,7 @@ func (c *Catalog) withEvent(e *event.Event, compiles bool) (*Catalog, error) {
 	if err != nil {
 		return next, err
 	}
-	if next.ErasedBefore() > c.ErasedBefore() {
+	if next.ErasuresAppliedBefore() > c.ErasuresAppliedBefore() {
 		changed := *next
 		changed.neededUntil = e.Position
 		next = &changed

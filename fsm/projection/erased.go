@@ -80,8 +80,8 @@ func (c *Catalog) InsteadOf(blocked *Generation, all []*Generation) *Generation 
 	return live
 }
 
-// ErasedBefore returns the position before which all erasures have taken effect in every current generation.
-func (c *Catalog) ErasedBefore() uint64 {
+// ErasuresAppliedBefore returns the position before which all erasures have taken effect in every current generation.
+func (c *Catalog) ErasuresAppliedBefore() uint64 {
 	before := uint64(math.MaxUint64)
 	for _, n := range c.names { // the order does not matter for a minimum
 		for _, g := range [...]*Generation{n.live, n.next} {
@@ -116,6 +116,6 @@ func (c *Catalog) KeysOf(g *Generation, e *event.Event) (keys []string) {
 	return keys
 }
 
-// NeededUntil returns the position of the last event that retired a generation built from since-erased payloads.
+// ErasedPayloadsNeededUntil returns the position of the last event that retired a generation built from since-erased payloads.
 // Replaying from an earlier state may still need those payloads.
-func (c *Catalog) NeededUntil() uint64 { return c.neededUntil }
+func (c *Catalog) ErasedPayloadsNeededUntil() uint64 { return c.neededUntil }

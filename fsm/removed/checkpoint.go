@@ -16,7 +16,7 @@ import (
 //	│ "cairndel" │ version byte │ log ID │ lists │ CRC-32 of all the rest, little-endian │
 //	└────────────┴──────────────┴────────┴───────┴───────────────────────────────────────┘
 //
-// The lists are: the scalar fields; latestByName; the layers of namesSeen; for each list of recentDeletions, its positions
+// The lists are: the scalar fields; positionByNameHash; the layers of nameFilter; for each list of recentDeletions, its positions
 // and then the events of each; the keys of Unseen; and the result of positions.Pack. The packed sets end with
 // the copies in timers if there are any, which requires event.ClusterVersionTimeouts.
 const checkpointHeader = "cairndel\x01"
@@ -24,8 +24,8 @@ const checkpointHeader = "cairndel\x01"
 // Checkpoint is a stored copy of a Deletions, from which a node starts without replaying them.
 type Checkpoint struct {
 	*Deletions
-	// Unseen holds the earlier values of Events that projections still use, by the value of Newest at that time.
-	Unseen map[uint64]*positions.Set
+	// SkippedByProjections holds the earlier values of Events that projections still use, by the value of Newest at that time.
+	SkippedByProjections map[uint64]*positions.Set
 }
 
 // ReplayCost estimates the work of replaying all deletions and releases, in events. It never decreases.
@@ -33,27 +33,27 @@ func (s *Deletions) ReplayCost() uint64 {
 	if s == nil {
 		return 0
 	}
-	return s.events.Len() + s.gone.Len() + deletionOverhead*s.deletions.Len()
+	return s.deletedEvents.Len() + s.wipeablePayloads.Len() + deletionOverhead*s.deletionEvents.Len()
 }
 
 // Includes reports whether the event at a position is a deletion or a release that s has applied.
 func (s *Deletions) Includes(position uint64) bool {
-	return s != nil && (s.deletions.Has(position) || s.releases.Has(position))
+	return s != nil && (s.deletionEvents.Has(position) || s.permitEvents.Has(position))
 }
 
 // Encoder returns a function that encodes c. Only the goroutine that calls With may call Encoder, which copies the mutable
 // parts. Any goroutine may call the result, once.
 func (c Checkpoint) Encoder(logID string) func() []byte {
-	latest := make([]uint64, len(c.latest))
-	layers := slices.Clone(c.names.layers)
+	latest := make([]uint64, len(c.newestByStream))
+	layers := slices.Clone(c.streamFilter.layers)
 	for i := range latest {
-		latest[i] = c.latest[i].Load()
+		latest[i] = c.newestByStream[i].Load()
 	}
 
 	if last := len(layers) - 1; last >= 0 { // deletions of timers add no names
 		layers[last] = slices.Clone(layers[last]) // the others are full
 	}
-	scalars := []uint64{c.newest, c.lastRelease, c.recent.forgotten, uint64(c.recent.size), uint64(c.names.free), uint64(len(layers))}
+	scalars := []uint64{c.newestPosition, c.lastPermitPosition, c.recent.forgottenPosition, uint64(c.recent.currentSize), uint64(c.streamFilter.remainingCapacity), uint64(len(layers))}
 	return func() []byte {
 		lists := append([][]uint64{scalars, latest}, layers...)
 		for _, d := range [...]*recentDeletion{c.recent.current, c.recent.previous} {
@@ -64,13 +64,13 @@ func (c Checkpoint) Encoder(logID string) func() []byte {
 				lists[first] = append(lists[first], d.position)
 			}
 		}
-		keys := slices.Sorted(maps.Keys(c.Unseen))
-		sets := []*positions.Set{c.events, c.streamEnds, c.deletions, c.releases, c.released, c.gone}
+		keys := slices.Sorted(maps.Keys(c.SkippedByProjections))
+		sets := []*positions.Set{c.deletedEvents, c.streamEnds, c.deletionEvents, c.permitEvents, c.permittedDeletions, c.wipeablePayloads}
 		for _, key := range keys {
-			sets = append(sets, c.Unseen[key])
+			sets = append(sets, c.SkippedByProjections[key])
 		}
-		if c.copies != nil {
-			sets = append(sets, c.copies)
+		if c.timerCopies != nil {
+			sets = append(sets, c.timerCopies)
 		}
 		lists = append(lists, keys)
 		lists = append(lists, positions.Pack(sets)...)
@@ -104,46 +104,46 @@ func DecodeCheckpoint(b []byte, logID string) Checkpoint {
 		return Checkpoint{}
 	}
 
-	scalars := r.list()
+	scalars := r.nextList()
 	s := &Deletions{
-		newest:      scalars[0],
-		lastRelease: scalars[1],
-		recent:      recentDeletions{forgotten: scalars[2], size: int(scalars[3])},
-		names:       &namesSeen{free: int(scalars[4])},
-		latest:      new(latestByName),
+		newestPosition:     scalars[0],
+		lastPermitPosition: scalars[1],
+		recent:             recentDeletions{forgottenPosition: scalars[2], currentSize: int(scalars[3])},
+		streamFilter:       &nameFilter{remainingCapacity: int(scalars[4])},
+		newestByStream:     new(positionByNameHash),
 	}
 
-	for i, position := range r.list() {
-		s.latest[i].Store(position)
+	for i, position := range r.nextList() {
+		s.newestByStream[i].Store(position)
 	}
 	layerCount := scalars[5]
 	for range layerCount {
-		s.names.layers = append(s.names.layers, r.list())
+		s.streamFilter.layers = append(s.streamFilter.layers, r.nextList())
 	}
 
 	for _, link := range [...]**recentDeletion{&s.recent.current, &s.recent.previous} {
-		for _, position := range r.list() {
-			*link = &recentDeletion{position: position, events: r.list()}
+		for _, position := range r.nextList() {
+			*link = &recentDeletion{position: position, events: r.nextList()}
 			link = &(*link).older
 		}
 	}
 
-	keys := r.list()
+	keys := r.nextList()
 	c := Checkpoint{s, map[uint64]*positions.Set{}}
-	sets := r.sets()
-	s.events = sets[0]
+	sets := r.remainingSets()
+	s.deletedEvents = sets[0]
 	s.streamEnds = sets[1]
-	s.deletions = sets[2]
-	s.releases = sets[3]
-	s.released = sets[4]
-	s.gone = sets[5]
+	s.deletionEvents = sets[2]
+	s.permitEvents = sets[3]
+	s.permittedDeletions = sets[4]
+	s.wipeablePayloads = sets[5]
 
-	const fixedSets = 6 // the sets above; those of Unseen and the optional copies follow
+	const fixedSets = 6 // the sets above; those of SkippedByProjections and the optional copies follow
 	for i, key := range keys {
-		c.Unseen[key] = sets[fixedSets+i]
+		c.SkippedByProjections[key] = sets[fixedSets+i]
 	}
 	if rest := sets[fixedSets+len(keys):]; len(rest) > 0 {
-		s.copies = rest[0]
+		s.timerCopies = rest[0]
 	}
 	return c
 }
@@ -151,23 +151,23 @@ func DecodeCheckpoint(b []byte, logID string) Checkpoint {
 // listReader holds the remaining lists of a checkpoint whose checksum has been verified.
 type listReader []byte
 
-func (r *listReader) list() []uint64 {
-	count, at := binary.Uvarint(*r)
+func (r *listReader) nextList() []uint64 {
+	count, offset := binary.Uvarint(*r)
 	list := make([]uint64, count)
 	for i := range list {
-		n, size := binary.Uvarint((*r)[at:])
+		n, size := binary.Uvarint((*r)[offset:])
 		list[i] = n
-		at += size
+		offset += size
 	}
-	*r = (*r)[at:]
+	*r = (*r)[offset:]
 	return list
 }
 
-// sets returns the sets that positions.Pack has made the remaining lists of.
-func (r *listReader) sets() []*positions.Set {
+// remainingSets returns the sets that positions.Pack has made the remaining lists of.
+func (r *listReader) remainingSets() []*positions.Set {
 	var packed [][]uint64
 	for len(*r) > 0 {
-		packed = append(packed, r.list())
+		packed = append(packed, r.nextList())
 	}
 	return positions.Unpack(packed)
 }

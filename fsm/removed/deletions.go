@@ -19,69 +19,73 @@ import (
 // A deletion is released once no projection needs its payloads. The payloads are then treated as gone, and may be
 // overwritten.
 type Deletions struct {
-	events      *positions.Set // the deleted events
-	streamEnds  *positions.Set // last event of each fully deleted stream
-	deletions   *positions.Set // the system events that record deletions
-	releases    *positions.Set // the system events that release deletions
-	released    *positions.Set // the deletions whose payloads may be overwritten
-	gone        *positions.Set // the events deleted by released deletions, and their copies
-	copies      *positions.Set // the payloads of finished timers whose streams have deleted events
-	lastRelease uint64         // position of the latest event that released deletions, or 0
-	newest      uint64         // position of the latest deletion event
-	names       *namesSeen     // streams with deleted events; shared with earlier values, so only Apply may use it
-	latest      *latestByName  // newest deletion by stream; shared with earlier and later values
-	recent      recentDeletions
+	deletedEvents      *positions.Set      // the deleted events
+	streamEnds         *positions.Set      // last event of each fully deleted stream
+	deletionEvents     *positions.Set      // the system events that record deletions
+	permitEvents       *positions.Set      // the system events that release deletions
+	permittedDeletions *positions.Set      // the deletions whose payloads may be overwritten
+	wipeablePayloads   *positions.Set      // the events deleted by released deletions, and their copies
+	timerCopies        *positions.Set      // the payloads of finished timers whose streams have deleted events
+	lastPermitPosition uint64              // position of the latest event that released deletions, or 0
+	newestPosition     uint64              // position of the latest deletion event
+	streamFilter       *nameFilter         // streams with deleted events; shared with earlier values, so only Apply may use it
+	newestByStream     *positionByNameHash // newest deletion by stream; shared with earlier and later values
+	recent             recentDeletions
 }
 
 // Deleted reports whether the event at a position is deleted.
 func (s *Deletions) Deleted(position uint64) bool { return s.Events().Has(position) }
 
-// IsCopy reports whether a deletion has removed the payload of the '$timers' event at a position. The event stays in its
+// IsDeletedTimerCopy reports whether a deletion has removed the payload of the '$timers' event at a position. The event stays in its
 // stream. Its payload is hidden immediately, because no projection reads it, and is released with the deletion.
-func (s *Deletions) IsCopy(position uint64) bool { return s != nil && s.copies.Has(position) }
+func (s *Deletions) IsDeletedTimerCopy(position uint64) bool {
+	return s != nil && s.timerCopies.Has(position)
+}
 
 // Count returns the number of deleted events.
 func (s *Deletions) Count() uint64 { return s.Events().Len() }
 
-// Newest returns the position of the last event that deletes streams, 0 if there is none.
-func (s *Deletions) Newest() uint64 {
+// NewestPosition returns the position of the last event that deletes streams, 0 if there is none.
+func (s *Deletions) NewestPosition() uint64 {
 	if s == nil {
 		return 0
 	}
-	return s.newest
+	return s.newestPosition
 }
 
-// NewestOf returns an upper bound for the position of a stream's newest deletion. It is exact unless a stream whose name
+// NewestPositionOf returns an upper bound for the position of a stream's newest deletion. It is exact unless a stream whose name
 // has the same hash was deleted later.
-func (s *Deletions) NewestOf(stream string) uint64 {
+func (s *Deletions) NewestPositionOf(stream string) uint64 {
 	if s == nil {
 		return 0
 	}
-	return min(s.latest.slot(stream).Load(), s.newest)
+	return min(s.newestByStream.slot(stream).Load(), s.newestPosition)
 }
 
-// LastRelease returns the position of the latest event that released deleted payloads for overwriting, or 0 if there is
+// LastPermitPosition returns the position of the latest event that released deleted payloads for overwriting, or 0 if there is
 // none.
-func (s *Deletions) LastRelease() uint64 {
+func (s *Deletions) LastPermitPosition() uint64 {
 	if s == nil {
 		return 0
 	}
-	return s.lastRelease
+	return s.lastPermitPosition
 }
 
-// AnyGone reports whether any deleted payload has been released for overwriting.
-func (s *Deletions) AnyGone() bool { return s != nil && s.gone != nil }
+// AnyWipeable reports whether any deleted payload has been released for overwriting.
+func (s *Deletions) AnyWipeable() bool { return s != nil && s.wipeablePayloads != nil }
 
 // MayInclude reports whether a stream may have deleted events. If it returns false, the stream surely has none. Only the
 // goroutine that calls With may call it.
-func (s *Deletions) MayInclude(stream string) bool { return s != nil && s.names.has(stream) }
+func (s *Deletions) MayInclude(stream string) bool {
+	return s != nil && s.streamFilter.mayContain(stream)
+}
 
 // Events returns the positions of the deleted events.
 func (s *Deletions) Events() *positions.Set {
 	if s == nil {
 		return nil
 	}
-	return s.events
+	return s.deletedEvents
 }
 
 // Next returns the position of the first deletion at or after from.
@@ -89,21 +93,23 @@ func (s *Deletions) Next(from uint64) (position uint64, ok bool) {
 	if s == nil {
 		return 0, false
 	}
-	return s.deletions.Next(from)
+	return s.deletionEvents.Next(from)
 }
 
 // IsDeletion reports whether the event at a position deletes streams.
-func (s *Deletions) IsDeletion(position uint64) bool { return s != nil && s.deletions.Has(position) }
+func (s *Deletions) IsDeletion(position uint64) bool {
+	return s != nil && s.deletionEvents.Has(position)
+}
 
 // EndsStream reports whether the event at a position was the last event of a fully deleted stream.
 func (s *Deletions) EndsStream(position uint64) bool { return s != nil && s.streamEnds.Has(position) }
 
 // Deletion is a decoded deletion event.
 type Deletion struct {
-	position     uint64
-	streams      []event.DeletedStream
-	events, ends []uint64 // the deleted events in ascending order, and the last ones of fully deleted streams
-	copies       []uint64
+	position           uint64
+	streams            []event.DeletedStream
+	events, streamEnds []uint64 // the deleted events in ascending order, and the last ones of fully deleted streams
+	timerCopies        []uint64
 }
 
 // DecodeDeletion decodes and validates a deletion event.
@@ -113,7 +119,7 @@ func DecodeDeletion(e *event.Event) (*Deletion, error) {
 		return nil, err
 	}
 
-	d := &Deletion{position: e.Position, streams: body.Streams, copies: body.TimerPayloads()}
+	d := &Deletion{position: e.Position, streams: body.Streams, timerCopies: body.TimerPayloads()}
 	for _, s := range body.Streams {
 		deleted, err := s.Events()
 		if err != nil || len(deleted) == 0 {
@@ -124,10 +130,10 @@ func DecodeDeletion(e *event.Event) (*Deletion, error) {
 		if err != nil {
 			return nil, err
 		}
-		d.copies = append(d.copies, copies...)
+		d.timerCopies = append(d.timerCopies, copies...)
 		d.events = append(d.events, deleted...)
 		if s.Whole {
-			d.ends = append(d.ends, deleted[len(deleted)-1])
+			d.streamEnds = append(d.streamEnds, deleted[len(deleted)-1])
 		}
 	}
 	slices.Sort(d.events)
@@ -146,40 +152,44 @@ func (s *Deletions) With(e *event.Event) (*Deletions, error) {
 // WithDecoded is like With for an event that is already decoded.
 func (s *Deletions) WithDecoded(d *Deletion) *Deletions {
 	if s == nil {
-		s = &Deletions{names: new(namesSeen), latest: new(latestByName)}
+		s = &Deletions{streamFilter: new(nameFilter), newestByStream: new(positionByNameHash)}
 	}
 	next := *s
 	for _, deleted := range d.streams {
-		next.names.add(deleted.Stream) // also for a truncated stream, because a restored log may lack its later events
-		next.latest.slot(deleted.Stream).Store(d.position)
+		next.streamFilter.add(deleted.Stream) // also for a truncated stream, because a restored log may lack its later events
+		next.newestByStream.slot(deleted.Stream).Store(d.position)
 	}
-	next.events = next.events.With(d.events)
-	next.streamEnds = next.streamEnds.With(d.ends)
-	next.deletions = next.deletions.With([]uint64{d.position})
-	next.newest = d.position
-	next.copies = next.copies.With(d.copies)
+	next.deletedEvents = next.deletedEvents.With(d.events)
+	next.streamEnds = next.streamEnds.With(d.streamEnds)
+	next.deletionEvents = next.deletionEvents.With([]uint64{d.position})
+	next.newestPosition = d.position
+	next.timerCopies = next.timerCopies.With(d.timerCopies)
 	next.recent = next.recent.with(d)
 	return &next
 }
 
-// Gone reports whether the event at a position is deleted and its payload has been released for overwriting.
-func (s *Deletions) Gone(position uint64) bool { return s != nil && s.gone.Has(position) }
+// IsWipeable reports whether the event at a position is deleted and its payload has been released for overwriting.
+func (s *Deletions) IsWipeable(position uint64) bool {
+	return s != nil && s.wipeablePayloads.Has(position)
+}
 
-// Released reports whether the payloads of the deletion at a position may be overwritten.
-func (s *Deletions) Released(position uint64) bool { return s != nil && s.released.Has(position) }
+// IsPermitted reports whether the payloads of the deletion at a position may be overwritten.
+func (s *Deletions) IsPermitted(position uint64) bool {
+	return s != nil && s.permittedDeletions.Has(position)
+}
 
-// WithRelease returns a copy of s in which the deletions listed in e are released for overwriting.
-func (s *Deletions) WithRelease(log *eventlog.Log, e *event.Event) (*Deletions, error) {
-	next, err := s.Replay(e)
+// WithPermit returns a copy of s in which the deletions listed in e are released for overwriting.
+func (s *Deletions) WithPermit(log *eventlog.Log, e *event.Event) (*Deletions, error) {
+	next, err := s.ReplayPermit(e)
 	if err != nil {
 		return nil, err
 	}
-	next.gone, err = WithRemoved(s.gone, log, e)
+	next.wipeablePayloads, err = AddRemovedPositions(s.wipeablePayloads, log, e)
 	return next, err
 }
 
-// Replay is like WithRelease, but does not read the released deletions. Call Replayed after the last event.
-func (s *Deletions) Replay(e *event.Event) (*Deletions, error) {
+// ReplayPermit is like WithPermit, but does not read the released deletions. Call Replayed after the last event.
+func (s *Deletions) ReplayPermit(e *event.Event) (*Deletions, error) {
 	if s == nil {
 		return nil, fmt.Errorf("%s at position %d releases no deletion: %w", e.Type, e.Position, event.ErrMalformed)
 	}
@@ -188,46 +198,46 @@ func (s *Deletions) Replay(e *event.Event) (*Deletions, error) {
 		return nil, err
 	}
 	next := *s
-	next.released = s.released.With(body.Deletions)
-	next.lastRelease = e.Position
-	next.releases = s.releases.With([]uint64{e.Position})
+	next.permittedDeletions = s.permittedDeletions.With(body.Deletions)
+	next.lastPermitPosition = e.Position
+	next.permitEvents = s.permitEvents.With([]uint64{e.Position})
 	return &next, nil
 }
 
-// Replayed completes calls of Replay. It reads either the released deletions or the others, whichever are fewer.
+// FinishReplay completes calls of Replay. It reads either the released deletions or the others, whichever are fewer.
 // In a long log nearly all are released, and the two largest sets then also share most of their memory.
-func (s *Deletions) Replayed(log eventReader) (*Deletions, error) {
-	if s == nil || s.released == nil {
+func (s *Deletions) FinishReplay(log eventReader) (*Deletions, error) {
+	if s == nil || s.permittedDeletions == nil {
 		return s, nil
 	}
 	next := *s
 	change := (*positions.Set).With
-	subtract := 2*s.released.Len() > s.deletions.Len()
+	subtract := 2*s.permittedDeletions.Len() > s.deletionEvents.Len()
 	if subtract {
 		// Start with everything that was deleted, and remove the events of the unreleased deletions.
-		next.gone = s.events.With(s.copies.Members())
+		next.wipeablePayloads = s.deletedEvents.With(s.timerCopies.Members())
 		change = (*positions.Set).Without
 	}
 
-	for at, ok := s.Next(1); ok; at, ok = s.Next(at + 1) {
-		if s.Released(at) == subtract {
+	for position, ok := s.Next(1); ok; position, ok = s.Next(position + 1) {
+		if s.IsPermitted(position) == subtract {
 			continue
 		}
-		body, err := ReadDeletion(log, at)
+		body, err := ReadDeletion(log, position)
 		if err != nil {
 			return nil, err
 		}
-		events, err := eventsOf(body)
+		events, err := payloadPositionsOf(body)
 		if err != nil {
 			return nil, err
 		}
-		next.gone = change(next.gone, events)
+		next.wipeablePayloads = change(next.wipeablePayloads, events)
 	}
 	return &next, nil
 }
 
-// eventsOf returns the positions of the events that a deletion deletes and of their copies, in no particular order.
-func eventsOf(deletion *event.StreamsDeleted) (events []uint64, err error) {
+// payloadPositionsOf returns the positions of the events that a deletion deletes and of their copies, in no particular order.
+func payloadPositionsOf(deletion *event.StreamsDeleted) (events []uint64, err error) {
 	events = deletion.TimerPayloads()
 	for i := range deletion.Streams {
 		all, err := deletion.Streams[i].Events()

@@ -39,16 +39,16 @@ func TestDeletions_Replayed(t *testing.T) {
 		}
 		var released [deletions]bool
 		for _, d := range rand.New(rand.NewPCG(uint64(count), 1)).Perm(deletions)[:count] {
-			apply((*Deletions).Replay, event.DeletionsReleased{Deletions: []uint64{uint64(events + d)}})
+			apply((*Deletions).ReplayPermit, event.DeletionsReleased{Deletions: []uint64{uint64(events + d)}})
 			released[d] = true
 		}
-		s, err := s.Replayed(log)
-		if err != nil || s.AnyGone() != (count > 0) {
-			t.Fatalf("%d released: AnyGone is %t, %v", count, s.AnyGone(), err)
+		s, err := s.FinishReplay(log)
+		if err != nil || s.AnyWipeable() != (count > 0) {
+			t.Fatalf("%d released: AnyGone is %t, %v", count, s.AnyWipeable(), err)
 		}
 		for p := uint64(deletions); p < events; p++ {
-			if !s.Deleted(p) || s.Gone(p) != released[p%deletions] {
-				t.Fatalf("%d released: position %d is deleted: %t, gone: %t", count, p, s.Deleted(p), s.Gone(p))
+			if !s.Deleted(p) || s.IsWipeable(p) != released[p%deletions] {
+				t.Fatalf("%d released: position %d is deleted: %t, gone: %t", count, p, s.Deleted(p), s.IsWipeable(p))
 			}
 		}
 	}

@@ -15,42 +15,42 @@ import (
 // returns an updated copy that shares most of its memory, and stays fast as the set grows. A nil value represents a log
 // without erasures. It uses about 25 bytes per erased event.
 type Erasures struct {
-	events   *positions.Set // the erased events
-	neverHad *positions.Set // the erased events whose payloads were never stored in this log
-	// marks maps each erased event not in neverHad to its first erasure. It consists of runs sorted by position, each
+	erasedEvents *positions.Set // the erased events
+	neverStored  *positions.Set // the erased events whose payloads were never stored in this log
+	// firstErasures maps each erased event not in neverStored to its first erasure. It consists of runs sorted by position, each
 	// more than twice as long as the next.
-	marks [][]mark
-	// parts holds the erasure events in chunks of at most partsTogether, so that With copies only the last chunk.
+	firstErasures [][]firstErasure
+	// parts holds the erasure events in chunks of at most partsPerChunk, so that With copies only the last chunk.
 	parts [][]ErasedPart
-	// released is the position of the latest erasure whose payloads may be overwritten. releasedAt is the position of
-	// the event that allowed it, and releasedBefore is the previous value of released.
-	released, releasedAt, releasedBefore uint64
+	// permittedPosition is the position of the latest erasure whose payloads may be overwritten. permitPosition is the position of
+	// the event that allowed it, and previousPermittedPosition is the previous value of released.
+	permittedPosition, permitPosition, previousPermittedPosition uint64
 }
 
 // FirstErasure reports whether the event at a position is erased. by is the position of the first erasure that names it, or 0 if
 // this log never had the payload.
-func (s *Erasures) FirstErasure(position uint64) (by uint64, erased bool) {
+func (s *Erasures) FirstErasure(position uint64) (erasurePosition uint64, erased bool) {
 	if !s.Erased(position) {
 		return 0, false
 	}
-	if s.neverHad.Has(position) {
+	if s.neverStored.Has(position) {
 		return 0, true
 	}
-	for _, run := range s.marks {
+	for _, run := range s.firstErasures {
 		if i, found := slices.BinarySearchFunc(run, position, byPosition); found {
-			return run[i].by, true
+			return run[i].erasurePosition, true
 		}
 	}
 	return 0, true
 }
 
 // Erased reports whether the payload at a position is erased.
-func (s *Erasures) Erased(position uint64) bool { return s != nil && s.events.Has(position) }
+func (s *Erasures) Erased(position uint64) bool { return s != nil && s.erasedEvents.Has(position) }
 
 // ErasedBefore reports whether the event at position was erased by an erasure that comes before the position before.
 func (s *Erasures) ErasedBefore(position, before uint64) bool {
-	by, erased := s.FirstErasure(position)
-	return erased && by < before
+	erasurePosition, erased := s.FirstErasure(position)
+	return erased && erasurePosition < before
 }
 
 // ErasedBy is like ErasedBefore, but an erasure at position through counts too.
@@ -63,7 +63,7 @@ func (s *Erasures) Positions() []uint64 {
 	if s == nil {
 		return nil
 	}
-	return s.events.Members()
+	return s.erasedEvents.Members()
 }
 
 // Count returns the number of erased events.
@@ -71,14 +71,14 @@ func (s *Erasures) Count() uint64 {
 	if s == nil {
 		return 0
 	}
-	return s.events.Len()
+	return s.erasedEvents.Len()
 }
 
-// Through returns the positions of all events that were erased up to a position, ascending.
-func (s *Erasures) Through(position uint64) []uint64 { return s.Between(0, position) }
+// PositionsThrough returns the positions of all events that were erased up to a position, ascending.
+func (s *Erasures) PositionsThrough(position uint64) []uint64 { return s.PositionsBetween(0, position) }
 
-// Parts iterates over the erasure events after a position, in log order.
-func (s *Erasures) Parts(after uint64) iter.Seq[ErasedPart] {
+// PartsAfter iterates over the erasure events after a position, in log order.
+func (s *Erasures) PartsAfter(after uint64) iter.Seq[ErasedPart] {
 	return func(yield func(ErasedPart) bool) {
 		if s == nil {
 			return
@@ -96,8 +96,8 @@ func (s *Erasures) Parts(after uint64) iter.Seq[ErasedPart] {
 	}
 }
 
-// Newest returns the position of the newest erasure, 0 if there is none.
-func (s *Erasures) Newest() uint64 {
+// NewestPosition returns the position of the newest erasure, 0 if there is none.
+func (s *Erasures) NewestPosition() uint64 {
 	if s == nil || len(s.parts) == 0 {
 		return 0
 	}
@@ -105,35 +105,37 @@ func (s *Erasures) Newest() uint64 {
 	return last[len(last)-1].Position
 }
 
-// Released returns the position of the latest erasure whose payloads may be overwritten, and the position of the event
+// LastPermit returns the position of the latest erasure whose payloads may be overwritten, and the position of the event
 // that allowed it. Both are 0 if there is none.
-func (s *Erasures) Released() (through, since uint64) {
+func (s *Erasures) LastPermit() (permittedPosition, permitPosition uint64) {
 	if s == nil {
 		return 0, 0
 	}
-	return s.released, s.releasedAt
+	return s.permittedPosition, s.permitPosition
 }
 
-// LastReleased returns, in ascending order, the positions of the payloads that the latest release event allowed to be
+// LastPermittedPayloads returns, in ascending order, the positions of the payloads that the latest release event allowed to be
 // overwritten. s must not be nil.
-func (s *Erasures) LastReleased() []uint64 { return s.Between(s.releasedBefore, s.released) }
+func (s *Erasures) LastPermittedPayloads() []uint64 {
+	return s.PositionsBetween(s.previousPermittedPosition, s.permittedPosition)
+}
 
-// Between returns, in ascending order, the positions of the events whose first erasure lies in (after, through]. If
+// PositionsBetween returns, in ascending order, the positions of the events whose first erasure lies in (after, through]. If
 // after is 0, it includes the events whose payloads were never stored in this log.
-func (s *Erasures) Between(after, through uint64) []uint64 {
+func (s *Erasures) PositionsBetween(after, through uint64) []uint64 {
 	if s == nil {
 		return nil
 	}
 	var all []uint64
 	if after == 0 {
-		all = s.neverHad.Members()
+		all = s.neverStored.Members()
 	}
-	for part := range s.Parts(after) {
+	for part := range s.PartsAfter(after) {
 		if part.Position > through {
 			break
 		}
-		for _, position := range part.erased {
-			if !s.neverHad.Has(position) {
+		for _, position := range part.newlyErased {
+			if !s.neverStored.Has(position) {
 				all = append(all, position)
 			}
 		}
@@ -153,9 +155,9 @@ func (s *Erasures) With(e *event.Event) (*Erasures, error) {
 		if err := json.Unmarshal(e.Data, &body); err != nil {
 			return nil, fmt.Errorf("%s at position %d: %w", e.Type, e.Position, err)
 		}
-		next.releasedBefore = next.released
-		next.released = max(next.released, body.Through)
-		next.releasedAt = e.Position
+		next.previousPermittedPosition = next.permittedPosition
+		next.permittedPosition = max(next.permittedPosition, body.Through)
+		next.permitPosition = e.Position
 		return &next, nil
 	}
 
@@ -167,61 +169,61 @@ func (s *Erasures) With(e *event.Event) (*Erasures, error) {
 		return nil, fmt.Errorf("%s at position %d: its positions don't ascend: %w", e.Type, e.Position, event.ErrMalformed)
 	}
 
-	part := ErasedPart{ID: body.Erasure, Position: e.Position, Time: e.Time, Events: len(body.Positions)}
+	part := ErasedPart{ID: body.Erasure, Position: e.Position, Time: e.Time, EventCount: len(body.Positions)}
 	if body.Wiped {
-		next.neverHad = next.neverHad.With(body.Positions)
+		next.neverStored = next.neverStored.With(body.Positions)
 	}
-	next.events = next.events.With(body.Positions)
+	next.erasedEvents = next.erasedEvents.With(body.Positions)
 	if !body.Wiped {
-		part.erased = slices.DeleteFunc(body.Positions, s.Erased)
-		next.marks = withMarks(next.marks, part.erased, e.Position)
+		part.newlyErased = slices.DeleteFunc(body.Positions, s.Erased)
+		next.firstErasures = withRun(next.firstErasures, part.newlyErased, e.Position)
 	}
 	next.parts = withPart(next.parts, part)
 	return &next, nil
 }
 
-const partsTogether = 256
+const partsPerChunk = 256
 
-// mark links an erased event to the erasure that first erased it.
-type mark struct {
-	position uint64
-	by       uint64 // position of the erasure event
+// firstErasure links an erased event to the erasure that first erased it.
+type firstErasure struct {
+	eventPosition   uint64
+	erasurePosition uint64 // position of the erasure event
 }
 
-func byPosition(m mark, p uint64) int { return cmp.Compare(m.position, p) }
+func byPosition(m firstErasure, p uint64) int { return cmp.Compare(m.eventPosition, p) }
 
 // ErasedPart describes one erasure event. A large erasure is split across several such events.
 type ErasedPart struct {
-	ID       string // shared by all parts of the erasure
-	Position uint64 // position of the erasure event
-	Time     int64  // time of the erasure event, in Unix nanoseconds
-	Events   int    // number of events it erases
+	ID         string // shared by all parts of the erasure
+	Position   uint64 // position of the erasure event
+	Time       int64  // time of the erasure event, in Unix nanoseconds
+	EventCount int    // number of events it erases
 
-	erased []uint64 // newly erased positions, ascending; nil if this log never stored the payloads
+	newlyErased []uint64 // newly erased positions, ascending; nil if this log never stored the payloads
 }
 
-// withMarks adds a run of marks. It merges the new run with the last ones until each run is more than twice as long as the next. So
+// withRun adds a run of marks. It merges the new run with the last ones until each run is more than twice as long as the next. So
 // there are few runs to search.
-func withMarks(runs [][]mark, erased []uint64, by uint64) [][]mark {
+func withRun(runs [][]firstErasure, erased []uint64, erasurePosition uint64) [][]firstErasure {
 	if len(erased) == 0 {
 		return runs
 	}
-	last := make([]mark, len(erased))
+	newRun := make([]firstErasure, len(erased))
 	for i, position := range erased {
-		last[i] = mark{position, by}
+		newRun[i] = firstErasure{position, erasurePosition}
 	}
-	for len(runs) > 0 && len(runs[len(runs)-1]) <= 2*len(last) {
-		last = merged(runs[len(runs)-1], last)
+	for len(runs) > 0 && len(runs[len(runs)-1]) <= 2*len(newRun) {
+		newRun = mergeRuns(runs[len(runs)-1], newRun)
 		runs = runs[:len(runs)-1]
 	}
-	return append(slices.Clip(runs), last)
+	return append(slices.Clip(runs), newRun)
 }
 
-// merged merges two runs, which have no position in common.
-func merged(a, b []mark) []mark {
-	all := make([]mark, 0, len(a)+len(b))
+// mergeRuns merges two runs, which have no position in common.
+func mergeRuns(a, b []firstErasure) []firstErasure {
+	all := make([]firstErasure, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
-		if a[0].position < b[0].position {
+		if a[0].eventPosition < b[0].eventPosition {
 			all = append(all, a[0])
 			a = a[1:]
 		} else {
@@ -236,7 +238,7 @@ func merged(a, b []mark) []mark {
 // withPart returns parts with one more erasure event. It copies what it changes, because older Erasures share parts.
 func withPart(parts [][]ErasedPart, part ErasedPart) [][]ErasedPart {
 	last := len(parts) - 1
-	if last < 0 || len(parts[last]) == partsTogether {
+	if last < 0 || len(parts[last]) == partsPerChunk {
 		return append(slices.Clip(parts), []ErasedPart{part})
 	}
 	next := slices.Clone(parts)

@@ -34,7 +34,7 @@ func TestErasures_Model(t *testing.T) {
 		var wants []map[uint64]uint64
 		want := map[uint64]uint64{} // the first erasure of each position
 		var s *Erasures
-		for by := uint64(last - rapid.IntRange(0, 2*partsTogether).Draw(t, "erasures")); by < last; by++ {
+		for by := uint64(last - rapid.IntRange(0, 2*partsPerChunk).Draw(t, "erasures")); by < last; by++ {
 			positions := rapid.SliceOfNDistinct(rapid.Uint64Range(1, events), 1, 3, rapid.ID).Draw(t, "erased")
 			slices.Sort(positions)
 			wiped := rapid.IntRange(0, 9).Draw(t, "wiped") == 0
@@ -64,7 +64,7 @@ func TestErasures_Model(t *testing.T) {
 					between = append(between, p)
 				}
 			}
-			if got := s.Between(after, through); !slices.Equal(got, between) {
+			if got := s.PositionsBetween(after, through); !slices.Equal(got, between) {
 				t.Fatalf("erased after %d up to %d: %v, want %v", after, through, got, between)
 			}
 		}
@@ -81,7 +81,7 @@ func BenchmarkErasures(b *testing.B) {
 			}
 			for by := uint64(0); b.Loop(); by++ {
 				s = erasedAt(b, s, 3_000_000+by, false, 2+7*by)
-				s.Between(3_000_000+by-1, 3_000_000+by)
+				s.PositionsBetween(3_000_000+by-1, 3_000_000+by)
 			}
 		})
 	}

@@ -4,8 +4,8 @@ package removed
 // replaces the previous one, so memory is bounded and all nodes forget the same deletions at the same position.
 type recentDeletions struct {
 	current, previous *recentDeletion // newest first
-	size              int             // of current, in events
-	forgotten         uint64          // position of the newest deletion that is in neither list
+	currentSize       int             // of current, in events
+	forgottenPosition uint64          // position of the newest deletion that is in neither list
 }
 
 type recentDeletion struct {
@@ -16,31 +16,31 @@ type recentDeletion struct {
 
 // These constants affect which appends are accepted, so changing them requires a new cluster version.
 const (
-	recentEvents     = 1 << 17 // size at which a list is full
-	deletionOverhead = 16      // size of a deletion in addition to its events
+	maxRecentListSize = 1 << 17 // size at which a list is full
+	deletionOverhead  = 16      // size of a deletion in addition to its events
 )
 
 func (r recentDeletions) with(d *Deletion) recentDeletions {
-	if r.size >= recentEvents {
+	if r.currentSize >= maxRecentListSize {
 		if r.previous != nil {
-			r.forgotten = r.previous.position
+			r.forgottenPosition = r.previous.position
 		}
 		r.previous = r.current
 		r.current = nil
-		r.size = 0
+		r.currentSize = 0
 	}
 	r.current = &recentDeletion{d.position, d.events, r.current}
-	r.size += len(d.events) + deletionOverhead
+	r.currentSize += len(d.events) + deletionOverhead
 	return r
 }
 
-// Remembers reports whether After is complete for a position. Once it is false, it is false for all later values of s.
-func (s *Deletions) Remembers(position uint64) bool {
-	return s == nil || position >= s.recent.forgotten
+// RemembersSince reports whether After is complete for a position. Once it is false, it is false for all later values of s.
+func (s *Deletions) RemembersSince(position uint64) bool {
+	return s == nil || position >= s.recent.forgottenPosition
 }
 
-// After returns the events that were deleted after a position, as one ascending list per deletion.
-func (s *Deletions) After(position uint64) (lists [][]uint64) {
+// DeletedAfter returns the events that were deleted after a position, as one ascending list per deletion.
+func (s *Deletions) DeletedAfter(position uint64) (lists [][]uint64) {
 	if s == nil {
 		return nil
 	}
@@ -52,13 +52,13 @@ func (s *Deletions) After(position uint64) (lists [][]uint64) {
 	return lists
 }
 
-// After returns the events that were first erased after a position, as one ascending list per erasure event.
-func (s *Erasures) After(position uint64) (lists [][]uint64) {
-	if s.Newest() <= position {
+// ErasedAfter returns the events that were first erased after a position, as one ascending list per erasure event.
+func (s *Erasures) ErasedAfter(position uint64) (lists [][]uint64) {
+	if s.NewestPosition() <= position {
 		return nil
 	}
-	for part := range s.Parts(position) {
-		lists = append(lists, part.erased)
+	for part := range s.PartsAfter(position) {
+		lists = append(lists, part.newlyErased)
 	}
 	return lists
 }

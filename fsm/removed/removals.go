@@ -25,17 +25,19 @@ type Removals struct {
 	Deletions *Deletions // nil if nothing is deleted
 }
 
-// Hidden reports whether the payload at a position must be treated as removed, even if it is still on disk. Pass it to
+// IsPayloadHidden reports whether the payload at a position must be treated as removed, even if it is still on disk. Pass it to
 // eventlog.Log.Hide.
-func (r Removals) Hidden(position uint64) bool {
-	return r.Erasures.Erased(position) || r.Deletions.Gone(position) || r.Deletions.IsCopy(position)
+func (r Removals) IsPayloadHidden(position uint64) bool {
+	return r.Erasures.Erased(position) || r.Deletions.IsWipeable(position) || r.Deletions.IsDeletedTimerCopy(position)
 }
 
-// IsRemoval reports whether e erases payloads, or releases erased or deleted payloads for overwriting.
-func IsRemoval(e *event.Event) bool { return e.Stream == event.StreamErasures || IsRelease(e) }
+// ChangesPayloadAccess reports whether e erases payloads, or releases erased or deleted payloads for overwriting.
+func ChangesPayloadAccess(e *event.Event) bool {
+	return e.Stream == event.StreamErasures || IsDeletionPermit(e)
+}
 
-// IsRelease reports whether e releases the payloads of deleted events for overwriting.
-func IsRelease(e *event.Event) bool {
+// IsDeletionPermit reports whether e releases the payloads of deleted events for overwriting.
+func IsDeletionPermit(e *event.Event) bool {
 	return e.Stream == event.StreamDeletions && e.Type == event.TypeDeletionsReleased
 }
 
@@ -50,8 +52,8 @@ func ReadRemovals(log *eventlog.Log) (r Removals, err error) {
 			next.Erasures, err = r.Erasures.With(e)
 		case event.IsDeletion(e):
 			next.Deletions, err = r.Deletions.With(e)
-		case IsRelease(e):
-			next.Deletions, err = r.Deletions.WithRelease(log, e)
+		case IsDeletionPermit(e):
+			next.Deletions, err = r.Deletions.WithPermit(log, e)
 		}
 		firstErr = cmp.Or(firstErr, err)
 		if err == nil {
@@ -62,9 +64,9 @@ func ReadRemovals(log *eventlog.Log) (r Removals, err error) {
 	return r, errors.Join(err, firstErr)
 }
 
-// WithRemoved returns events plus the positions of the payloads that e removes. An erasure lists them directly. A
+// AddRemovedPositions returns events plus the positions of the payloads that e removes. An erasure lists them directly. A
 // release lists deletion events, which are read from log. Any other event adds nothing.
-func WithRemoved(events *positions.Set, log *eventlog.Log, e *event.Event) (*positions.Set, error) {
+func AddRemovedPositions(events *positions.Set, log *eventlog.Log, e *event.Event) (*positions.Set, error) {
 	if event.IsErasure(e) {
 		body, err := event.DecodeErasure(e)
 		if err != nil {
@@ -72,17 +74,17 @@ func WithRemoved(events *positions.Set, log *eventlog.Log, e *event.Event) (*pos
 		}
 		return events.With(body.Positions), nil
 	}
-	err := EachReleased(log, e, func(deletion *event.StreamsDeleted) error {
-		released, err := eventsOf(deletion)
-		events = events.With(released)
+	err := EachPermittedDeletion(log, e, func(deletion *event.StreamsDeleted) error {
+		permitted, err := payloadPositionsOf(deletion)
+		events = events.With(permitted)
 		return err
 	})
 	return events, err
 }
 
-// EachReleased calls visit for each deletion that e releases for overwriting. It does nothing unless IsRelease(e).
-func EachReleased(log *eventlog.Log, e *event.Event, visit func(*event.StreamsDeleted) error) error {
-	if !IsRelease(e) {
+// EachPermittedDeletion calls visit for each deletion that e releases for overwriting. It does nothing unless IsDeletionPermit(e).
+func EachPermittedDeletion(log *eventlog.Log, e *event.Event, visit func(*event.StreamsDeleted) error) error {
+	if !IsDeletionPermit(e) {
 		return nil
 	}
 	body, err := event.DecodeRelease(e)

@@ -27,23 +27,23 @@ func (s *Summary) Encode(logID string) []byte {
 	if erasures == nil {
 		erasures = &Erasures{}
 	}
-	parts := slices.Collect(erasures.Parts(0))
+	parts := slices.Collect(erasures.PartsAfter(0))
 	definitions := slices.Sorted(maps.Keys(s.Refolds))
 	refolds := make([]uint64, len(definitions))
 	for i, position := range definitions {
 		refolds[i] = s.Refolds[position]
 	}
 
-	scalars := []uint64{s.Position, erasures.released, erasures.releasedAt, erasures.releasedBefore, uint64(len(parts))}
+	scalars := []uint64{s.Position, erasures.permittedPosition, erasures.permitPosition, erasures.previousPermittedPosition, uint64(len(parts))}
 	lists := [][]uint64{scalars, definitions, refolds}
 	for _, part := range parts {
 		id := make([]uint64, len(part.ID))
 		for i := range id {
 			id[i] = uint64(part.ID[i])
 		}
-		lists = append(lists, []uint64{part.Position, uint64(part.Time), uint64(part.Events)}, id, part.erased)
+		lists = append(lists, []uint64{part.Position, uint64(part.Time), uint64(part.EventCount)}, id, part.newlyErased)
 	}
-	lists = append(lists, positions.Pack([]*positions.Set{s.Superseded, erasures.events, erasures.neverHad})...)
+	lists = append(lists, positions.Pack([]*positions.Set{s.Superseded, erasures.erasedEvents, erasures.neverStored})...)
 	return encodeLists(summaryHeader+logID, lists)
 }
 
@@ -54,31 +54,31 @@ func DecodeSummary(b []byte, logID string) Summary {
 	if !ok || logID == "" {
 		return Summary{}
 	}
-	scalars := r.list()
+	scalars := r.nextList()
 	s := Summary{Position: scalars[0], Refolds: map[uint64]uint64{}}
-	erasures := &Erasures{released: scalars[1], releasedAt: scalars[2], releasedBefore: scalars[3]}
-	definitions := r.list()
-	for i, erasure := range r.list() {
+	erasures := &Erasures{permittedPosition: scalars[1], permitPosition: scalars[2], previousPermittedPosition: scalars[3]}
+	definitions := r.nextList()
+	for i, erasure := range r.nextList() {
 		s.Refolds[definitions[i]] = erasure
 	}
 
 	parts := make([]ErasedPart, scalars[4])
 	for i := range parts {
-		fields := r.list()
+		fields := r.nextList()
 		var id []byte
-		for _, c := range r.list() {
+		for _, c := range r.nextList() {
 			id = append(id, byte(c))
 		}
-		parts[i] = ErasedPart{ID: string(id), Position: fields[0], Time: int64(fields[1]), Events: int(fields[2]), erased: r.list()}
-		erasures.marks = withMarks(erasures.marks, parts[i].erased, parts[i].Position)
+		parts[i] = ErasedPart{ID: string(id), Position: fields[0], Time: int64(fields[1]), EventCount: int(fields[2]), newlyErased: r.nextList()}
+		erasures.firstErasures = withRun(erasures.firstErasures, parts[i].newlyErased, parts[i].Position)
 	}
-	erasures.parts = slices.Collect(slices.Chunk(parts, partsTogether))
+	erasures.parts = slices.Collect(slices.Chunk(parts, partsPerChunk))
 
-	sets := r.sets()
+	sets := r.remainingSets()
 	s.Superseded = sets[0]
-	erasures.events = sets[1]
-	erasures.neverHad = sets[2]
-	if len(parts) > 0 || erasures.releasedAt > 0 {
+	erasures.erasedEvents = sets[1]
+	erasures.neverStored = sets[2]
+	if len(parts) > 0 || erasures.permitPosition > 0 {
 		s.Erasures = erasures
 	}
 	return s

@@ -37,7 +37,7 @@ func (s *Service) stalls(ctx context.Context, g *group.Group, position, fence ui
 		if err != nil {
 			return false, err
 		}
-		return removal.NeedsOfProcesses(v).Stalls(ctx, workflows, &e, fence)
+		return removal.WorkflowNeeds(v).Stalls(ctx, workflows, &e, fence)
 	}
 
 	if stalls, err := check(); err != nil || !stalls {

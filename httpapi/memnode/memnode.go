@@ -370,11 +370,11 @@ func (n *Node) Attest(text string) (string, error) {
 	return string(signed), err
 }
 
-// Progress reports erased payloads as hidden from readers but not yet removed from the files.
-func (n *Node) Progress(position uint64) api.ErasureNode {
+// LocalProgress reports erased payloads as hidden from readers but not yet removed from the files.
+func (n *Node) LocalProgress(position uint64) api.ErasureNode {
 	_, applied := n.Machine.Applied()
 	return api.ErasureNode{Node: ID, Hidden: applied >= position}
 }
 
-// Others returns nil, because there are no other nodes.
-func (n *Node) Others(context.Context, string) []api.ErasureNode { return nil }
+// PeerProgress returns nil, because there are no other nodes.
+func (n *Node) PeerProgress(context.Context, string) []api.ErasureNode { return nil }

@@ -44,7 +44,7 @@ func (s *Service) listFinished(x *request.Exchange, name string) error {
 	v := s.Reads.View(0)
 	x.SetPosition(v.Position())
 	var page api.FinishedProcesses
-	needs := removal.NeedsOfProcesses(v)
+	needs := removal.WorkflowNeeds(v)
 	examined := 0
 	size := 0
 	err = v.Each(ctx, selection, func(e *event.Event) (bool, error) {
@@ -87,7 +87,7 @@ func (l *nodeLog) recordIgnored(ctx context.Context, workflows *process.Group, p
 		return err
 	}
 	v := l.Reads.View(0)
-	record, err := removal.NeedsOfProcesses(v).Ignored(ctx, workflows, start)
+	record, err := removal.WorkflowNeeds(v).Ignored(ctx, workflows, start)
 	v.Close()
 	if record == nil {
 		return err

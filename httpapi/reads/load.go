@@ -55,7 +55,7 @@ func (l *listing) begin(v *fsm.View) (index.Head, error) {
 		return index.Head{}, nil
 	}
 	if !sp.backward {
-		if err := v.Continue(sp.stream, sp.version); err != nil {
+		if err := v.CheckResumable(sp.stream, sp.version); err != nil {
 			return index.Head{}, err
 		}
 	}

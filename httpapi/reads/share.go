@@ -38,7 +38,9 @@ type chunk struct {
 // it was read.
 type hidden struct{ erasure, deleted uint64 }
 
-func hiddenOf(m fsm.Reader) hidden { return hidden{m.Erasures().Newest(), m.Deletions().Count()} }
+func hiddenOf(m fsm.Reader) hidden {
+	return hidden{m.Erasures().NewestPosition(), m.Deletions().Count()}
+}
 
 // spanCursor is the progress of a read, as a log position and a stream version.
 type spanCursor struct{ after, version uint64 }

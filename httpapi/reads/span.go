@@ -136,7 +136,7 @@ func (sp *span) choose(v *fsm.View, newest uint64) error {
 		sp.after = sp.at
 		return nil
 	}
-	begin, err := v.First(sp.stream)
+	begin, err := v.FirstVersion(sp.stream)
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (sp *span) view(reads fsm.Reader, at uint64) (*fsm.View, error) {
 	if sp.backward || sp.follows {
 		return v, nil
 	}
-	if err := v.Continue(sp.stream, sp.version); err != nil {
+	if err := v.CheckResumable(sp.stream, sp.version); err != nil {
 		v.Close()
 		return nil, err
 	}

@@ -16,15 +16,15 @@ import (
 // releaseDeleted releases the payloads of all deleted events, as the leader does.
 func releaseDeleted(t *testing.T, ts *apitest.Server) {
 	t.Helper()
-	found, err := removal.FindUnreleased(t.Context(), ts.Store.Machine, 0, ts.Store.Last(), time.Hour)
-	if err != nil || len(found.Held) > 0 {
-		t.Fatalf("held by %v, %v", found.Held, err)
+	found, err := removal.FindWipeableDeletions(t.Context(), ts.Store.Machine, 0, ts.Store.Last(), time.Hour)
+	if err != nil || len(found.BlockedByProjection) > 0 {
+		t.Fatalf("held by %v, %v", found.BlockedByProjection, err)
 	}
-	extracts, err := found.Commands()
+	extracts, err := found.ExtractCommands()
 	if err != nil {
 		t.Fatal(err)
 	}
-	release, err := found.Release()
+	release, err := found.PermitCommand()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,45 +12,45 @@ import (
 
 // deleteStreams handles DELETE /v1/streams.
 func (s *Service) deleteStreams(x *request.Exchange) error {
-	p := x.Params()
-	r := removal.PrefixDeletion{Prefix: p.Name("prefix"), By: p.Bounded("by", maxBy)}
-	dry := p.Flag("dry_run")
-	if r.Prefix == "" || event.IsSystem(r.Prefix) {
-		p.Fault("prefix", "is required, and must not begin with '$'")
+	params := x.Params()
+	deletion := removal.PrefixDeleteRequest{Prefix: params.Name("prefix"), Requester: params.Bounded("by", maxRequesterBytes)}
+	dryRun := params.Flag("dry_run")
+	if deletion.Prefix == "" || event.IsSystem(deletion.Prefix) {
+		params.Fault("prefix", "is required, and must not begin with '$'")
 	}
-	if p.Err != nil {
-		return p.Err
+	if params.Err != nil {
+		return params.Err
 	}
 	key, err := s.IdempotencyKey(x.Request.Header)
 	if err != nil {
 		return err
 	}
 	if key != "" {
-		sum := sha256.Sum256([]byte(r.Prefix + "\x00*\x00" + key))
-		r.ID = hex.EncodeToString(sum[:])
+		sum := sha256.Sum256([]byte(deletion.Prefix + "\x00*\x00" + key))
+		deletion.EventID = hex.EncodeToString(sum[:])
 	}
-	if err := x.RequireLiteralPrefix(event.Query{StreamPrefix: r.Prefix}, nil); err != nil {
+	if err := x.RequireLiteralPrefix(event.Query{StreamPrefix: deletion.Prefix}, nil); err != nil {
 		return err
 	}
 	ctx := x.Within(request.RemovalTimeout)
-	if dry {
-		plan, err := s.remover.PreviewPrefixDeletion(ctx, r.Prefix)
+	if dryRun {
+		plan, err := s.remover.PreviewPrefixDeletion(ctx, deletion.Prefix)
 		if err != nil {
 			return err
 		}
-		if plan.Processes != nil && !x.Caller.MayReadPrefix(r.Prefix) { // as in deleteStream
+		if plan.Processes != nil && !x.Caller.MayReadPrefix(deletion.Prefix) { // as in deleteStream
 			plan.Processes.First = nil
 		}
 		return x.AnswerApplied(http.StatusOK, &plan)
 	}
-	done, err := s.remover.DeletePrefix(ctx, r)
+	result, err := s.remover.DeletePrefix(ctx, deletion)
 	if err != nil {
 		return s.ChangeError(err)
 	}
-	return x.AnswerApplied(http.StatusOK, &done)
+	return x.AnswerApplied(http.StatusOK, &result)
 }
 
-func mayDeleteUnder(x *request.Exchange) error {
+func authorizePrefixDeletion(x *request.Exchange) error {
 	prefix := x.Request.URL.Query().Get("prefix")
 	return x.Access.Needs("delete "+prefix+"*", x.Caller.MayDeletePrefix(prefix))
 }

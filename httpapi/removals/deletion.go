@@ -16,33 +16,33 @@ import (
 
 // deleteStream handles DELETE /v1/streams/{stream}.
 func (s *Service) deleteStream(x *request.Exchange, name string) error {
-	p := x.Params()
-	r := removal.Deletion{Target: removal.DeleteTarget{Stream: name, Before: p.Number("before", 0, 1, request.MaxNumber)}}
-	r.By = p.Bounded("by", maxBy)
-	dry := p.Flag("dry_run")
-	if p.Err != nil {
-		return p.Err
+	params := x.Params()
+	deletion := removal.DeleteRequest{Target: removal.DeleteTarget{Stream: name, BeforeVersion: params.Number("before", 0, 1, request.MaxNumber)}}
+	deletion.Requester = params.Bounded("by", maxRequesterBytes)
+	dryRun := params.Flag("dry_run")
+	if params.Err != nil {
+		return params.Err
 	}
 	expected, err := x.Tags("If-Match")
 	if err != nil {
 		return err
 	}
-	r.Versions = expected.Versions
+	deletion.ExpectedVersions = expected.Versions
 	key, err := s.IdempotencyKey(x.Request.Header)
 	if err != nil {
 		return err
 	}
 	if key != "" {
-		sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d\x00%s", r.Target.Stream, r.Target.Before, key))
-		r.ID = hex.EncodeToString(sum[:])
+		sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d\x00%s", deletion.Target.Stream, deletion.Target.BeforeVersion, key))
+		deletion.EventID = hex.EncodeToString(sum[:])
 	}
 	ctx := x.Within(request.RemovalTimeout)
-	known := request.Position{N: slices.Max(append(r.Versions, r.Target.Before)), Log: x.Log, Stream: name}
-	if err := s.CheckPositions(ctx, known); err != nil {
+	highestVersion := request.Position{N: slices.Max(append(deletion.ExpectedVersions, deletion.Target.BeforeVersion)), Log: x.Log, Stream: name}
+	if err := s.CheckPositions(ctx, highestVersion); err != nil {
 		return err
 	}
-	if dry {
-		plan, err := s.remover.PreviewDeletion(ctx, &r)
+	if dryRun {
+		plan, err := s.remover.PreviewDeletion(ctx, &deletion)
 		if err != nil {
 			return deletionError(err)
 		}
@@ -51,11 +51,11 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 		}
 		return x.AnswerApplied(http.StatusOK, &plan)
 	}
-	done, err := s.remover.Delete(ctx, &r)
+	result, err := s.remover.Delete(ctx, &deletion)
 	if err != nil {
 		return s.ChangeError(deletionError(err))
 	}
-	return x.AnswerApplied(http.StatusOK, &done)
+	return x.AnswerApplied(http.StatusOK, &result)
 }
 
 // deletionError converts a version conflict to the problem for a failed If-Match, and returns other errors unchanged.
@@ -66,8 +66,8 @@ func deletionError(err error) error {
 	return err
 }
 
-const maxBy = 1 << 10 // maximum length in bytes of the "by" parameter, which identifies the requester
+const maxRequesterBytes = 1 << 10 // maximum length in bytes of the "by" parameter, which identifies the requester
 
-func mayDeleteHere(x *request.Exchange) error {
+func authorizeStreamDeletion(x *request.Exchange) error {
 	return x.Access.InStream("delete", (*access.Caller).MayDelete)
 }

@@ -17,20 +17,20 @@ import (
 	"cairn/httpapi/request"
 )
 
-// maxErasure is the maximum body size of an erasure request, enough for about half a million positions.
-const maxErasure = 4 << 20
+// maxErasureBodyBytes is the maximum body size of an erasure request, enough for about half a million positions.
+const maxErasureBodyBytes = 4 << 20
 
-// maxErased is the maximum number of streams, and of tags, in one erasure request.
-const maxErased = 100
+// maxErasureNames is the maximum number of streams, and of tags, in one erasure request.
+const maxErasureNames = 100
 
 // erase handles POST /v1/erasures.
 func (s *Service) erase(x *request.Exchange) error {
-	p := x.Params()
-	dryRun := p.Flag("dry_run")
-	if p.Err != nil {
-		return p.Err
+	params := x.Params()
+	dryRun := params.Flag("dry_run")
+	if params.Err != nil {
+		return params.Err
 	}
-	body, err := x.Body.ReadJSON(maxErasure)
+	body, err := x.Body.ReadJSON(maxErasureBodyBytes)
 	if err != nil {
 		return err
 	}
@@ -54,8 +54,8 @@ func (s *Service) erase(x *request.Exchange) error {
 	}
 
 	names := event.Query{
-		Streams: removal.AskedFor(req.Stream, req.Streams), StreamPrefix: req.StreamPrefix,
-		Items: []event.QueryItem{{Tags: removal.AskedFor(req.Tag, req.Tags)}},
+		Streams: removal.MergeNames(req.Stream, req.Streams), StreamPrefix: req.StreamPrefix,
+		Items: []event.QueryItem{{Tags: removal.MergeNames(req.Tag, req.Tags)}},
 	}
 	if err := x.RequireLiteralPrefix(names, nil); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (s *Service) erase(x *request.Exchange) error {
 	if err != nil {
 		return s.ChangeError(err)
 	}
-	erasure, erasedAny, err := s.remover.Erase(ctx, req, id, s.ender(x, id))
+	erasure, erasedAny, err := s.remover.Erase(ctx, req, id, s.workflowEnder(x, id))
 	if err != nil {
 		return s.ChangeError(erasureError(err))
 	}
@@ -99,7 +99,7 @@ func erasureError(err error) error {
 
 // decodeErasure decodes and validates an erasure request. last holds the highest requested position per log ID.
 // Positions without a log ID default to log.
-func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []request.Position, err error) {
+func decodeErasure(body []byte, logID string) (r api.ErasureRequest, highestPerLog []request.Position, err error) {
 	err = event.DecodeObject(body, func(name string, d *event.Decoder) error {
 		switch name {
 		case "positions":
@@ -109,18 +109,18 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 			}
 			return appendjson.EachElement("positions", raw, func(raw []byte) error {
 				text := strings.Trim(event.Digits(string(raw)), `"`)
-				at, ok := request.ParsePosition(text, log)
+				position, ok := request.ParsePosition(text, logID)
 				isText := raw[0] == '"'
-				namesLog := bytes.Contains(raw, []byte{'@'})
-				if !ok || at.N == 0 || isText != namesLog {
+				hasLogID := bytes.Contains(raw, []byte{'@'})
+				if !ok || position.N == 0 || isText != hasLogID {
 					return &event.InvalidError{Field: "positions", Reason: "must be whole numbers from 1, or strings such as \"7@<log id>\""}
 				}
-				r.Positions = append(r.Positions, at.N)
-				i := slices.IndexFunc(last, func(p request.Position) bool { return p.Log == at.Log })
+				r.Positions = append(r.Positions, position.N)
+				i := slices.IndexFunc(highestPerLog, func(p request.Position) bool { return p.Log == position.Log })
 				if i >= 0 {
-					last[i].N = max(last[i].N, at.N)
+					highestPerLog[i].N = max(highestPerLog[i].N, position.N)
 				} else {
-					last = append(last, at)
+					highestPerLog = append(highestPerLog, position)
 				}
 				return nil
 			})
@@ -131,9 +131,9 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 		case "tag":
 			return d.Text(&r.Tag)
 		case "streams":
-			return d.Texts(&r.Streams, maxErased)
+			return d.Texts(&r.Streams, maxErasureNames)
 		case "tags":
-			return d.Texts(&r.Tags, maxErased)
+			return d.Texts(&r.Tags, maxErasureNames)
 		case "projection":
 			return d.Text(&r.Projection)
 		case "row":
@@ -152,9 +152,9 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 		return event.ErrUnknownMember
 	})
 	if err != nil {
-		return r, last, err
+		return r, highestPerLog, err
 	}
-	return r, last, checkErasureSelection(&r)
+	return r, highestPerLog, checkErasureSelection(&r)
 }
 
 // checkErasureSelection returns an error if r names nothing to erase, or has an invalid name.
@@ -172,12 +172,12 @@ func checkErasureSelection(r *api.ErasureRequest) error {
 		return &event.InvalidError{Field: "body", Reason: "must have no empty name among its streams and tags"}
 	}
 
-	for _, stream := range removal.AskedFor(r.Stream, r.Streams) {
+	for _, stream := range removal.MergeNames(r.Stream, r.Streams) {
 		if err := event.CheckStreamName(stream); err != nil {
 			return err
 		}
 	}
-	for _, tag := range removal.AskedFor(r.Tag, r.Tags) {
+	for _, tag := range removal.MergeNames(r.Tag, r.Tags) {
 		if err := event.CheckTag(tag); err != nil {
 			return err
 		}
@@ -191,27 +191,27 @@ func (s *Service) readErasure(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	p := x.Params()
-	self := p.Choice("nodes", "all", "self") == "self"
-	if p.Err != nil {
-		return p.Err
+	params := x.Params()
+	localOnly := params.Choice("nodes", "all", "self") == "self"
+	if params.Err != nil {
+		return params.Err
 	}
 	ctx := x.Within(request.DefaultTimeout)
 	x.SetPosition(s.Applied()) // read the position first, because the status may not reflect later events
-	e, err := s.remover.Erasure(ctx, id, self)
+	erasure, err := s.remover.ErasureStatus(ctx, id, localOnly)
 	if err != nil {
 		return s.NotFound(err, "there is no erasure "+request.Clip(id))
 	}
-	return x.AnswerJSON(http.StatusOK, e)
+	return x.AnswerJSON(http.StatusOK, erasure)
 }
 
 // listErasures handles GET /v1/erasures.
 func (s *Service) listErasures(x *request.Exchange) error {
-	p := x.Params()
-	position := p.Position("position", 1)
-	after := p.Position("after", 0)
-	limit := p.ListLimit()
-	if _, err := x.AwaitRead(p); err != nil {
+	params := x.Params()
+	position := params.Position("position", 1)
+	after := params.Position("after", 0)
+	limit := params.ListLimit()
+	if _, err := x.AwaitRead(params); err != nil {
 		return err
 	}
 	return x.AnswerList(ListErasuresJson{}, limit, func(add request.AddItem) error {
@@ -221,8 +221,8 @@ func (s *Service) listErasures(x *request.Exchange) error {
 	})
 }
 
-// ender returns a function that ends workflows for the erasure with this ID, on behalf of x's caller.
-func (s *Service) ender(x *request.Exchange, id string) removal.EndProcess {
+// workflowEnder returns a function that ends workflows for the erasure with this ID, on behalf of x's caller.
+func (s *Service) workflowEnder(x *request.Exchange, id string) removal.EndWorkflowFunc {
 	return func(ctx context.Context, name, tag string) (bool, error) {
 		return s.processes.End(ctx, x, name, &api.ProcessCommand{Process: tag, ID: id, Reason: "ended by erasure " + id})
 	}

@@ -6,7 +6,7 @@ import "cairn/httpapi/request"
 func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
-			Method: "DELETE", Path: "/v1/streams/{stream}", Handle: request.WithStream(s.deleteStream), Authorize: mayDeleteHere, Traits: request.Writes | request.TakesParams,
+			Method: "DELETE", Path: "/v1/streams/{stream}", Handle: request.WithStream(s.deleteStream), Authorize: authorizeStreamDeletion, Traits: request.Writes | request.TakesParams,
 			ID: "deleteStream", Summary: "Delete or truncate a stream",
 			Description: "After the deletion no node returns the events. The stream behaves like a new one, except that version numbers continue and " +
 				"its event IDs remain used. Read model rows keyed by the stream are deleted with it; totals keep what they have counted. " +
@@ -21,7 +21,7 @@ func (s *Service) Routes() []request.Route {
 			Responses: []request.Response{{Status: 200, Form: "DeletionPlan|Deletion", Text: "The completed deletion, or the result of a dry run."}},
 		},
 		{
-			Method: "DELETE", Path: "/v1/streams", Handle: s.deleteStreams, Authorize: mayDeleteUnder, Traits: request.Writes | request.TakesParams,
+			Method: "DELETE", Path: "/v1/streams", Handle: s.deleteStreams, Authorize: authorizePrefixDeletion, Traits: request.Writes | request.TakesParams,
 			ID: "deleteStreams", Summary: "Delete all streams with a prefix",
 			Description: "Deletes the streams in batches of up to 1,000, so repeat the request after an error. A stream that is written during the " +
 				"request may remain. Requires the `delete` permission for the whole prefix.",

@@ -26,7 +26,7 @@ type Service struct {
 }
 
 // New returns a Service for n.
-func New(n *request.Node, signer request.Signer, eraser removal.Progress, processes Processes) *Service {
+func New(n *request.Node, signer request.Signer, eraser removal.ProgressReporter, processes Processes) *Service {
 	return &Service{Node: n, processes: processes, remover: &removal.Remover{
 		Requests: n, Reads: n.Reads, Planner: removal.NewPlanner(n.Reads, n.Rows), Eraser: eraser,
 		Propose: n.Cluster.Propose, Attest: signer.Attest, Now: n.Now, LogTime: n.LogTime, Logger: n.Logger,

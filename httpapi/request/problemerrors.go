@@ -157,7 +157,7 @@ func (n *Node) StreamError(err error, v *fsm.View, stream string, at rows.Moment
 	case at.Version > 0:
 		return Problemf(api.CodeNotFound, "stream %q has no version %d: it is at version %d", stream, at.Version, version)
 	}
-	firstVersion, err := v.First(stream)
+	firstVersion, err := v.FirstVersion(stream)
 	if err != nil {
 		return err
 	}

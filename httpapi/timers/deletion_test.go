@@ -115,7 +115,7 @@ func TestTimeout_ForgottenDeletion(t *testing.T) {
 	v := h.Store.Machine.View(0)
 	defer v.Close()
 	unrelated, err := v.Stored(v.Position())
-	for err == nil && v.Deletions.Remembers(basis) { // much faster than thousands of real deletions
+	for err == nil && v.Deletions.RemembersSince(basis) { // much faster than thousands of real deletions
 		v.Deletions, err = v.Deletions.With(&unrelated)
 	}
 	if err != nil {

@@ -120,7 +120,7 @@ func erasureSelects(v *fsm.View, position uint64, events []event.Event) (bool, e
 		return false, err
 	}
 
-	streams := removal.AskedFor(erasure.Stream, erasure.Streams)
+	streams := removal.MergeNames(erasure.Stream, erasure.Streams)
 	byStream := len(streams) > 0 || erasure.StreamPrefix != ""
 	byTag := erasure.Tag != "" || len(erasure.Tags) > 0
 	if byTag || !byStream {

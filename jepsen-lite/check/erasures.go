@@ -140,7 +140,7 @@ func (v *evidence) unerased(op *history.Op) string {
 	return ""
 }
 
-// nothingLeft reports whether, before a position, a deleted event's payload was released for removal and no extract of it
+// nothingLeft reports whether, before a position, a deleted event's payload had a wipe permit and no extract of it
 // was kept. An erasure need not list such an event, because the node may already have overwritten it.
 func (v *evidence) nothingLeft(place int, before uint64) bool {
 	for _, i := range v.byStream[event.StreamExtracts] {

@@ -11,19 +11,19 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
-// Released describes the deleted data that a log has released for physical removal.
+// Wipeable describes the deleted data that a log has released for physical removal.
 //
 // Deletion has two steps. A deletion event hides the events at once, and a later release event, which names the deletion
 // by its position, allows the nodes to remove their data from the files.
-type Released struct {
+type Wipeable struct {
 	Last uint64            // position of the last event that releases deletions
 	Gone map[string]string // by marker, the streams of workload.PassingCategory that must then be absent from all files
-	// Pending is the number of deleted streams of workload.PassingCategory and of the decisions workload that are not released yet.
+	// Pending is the number of deleted streams of workload.PassingCategory and of the decisions workload that have no permit yet.
 	Pending int
 }
 
-// ReadReleased computes Released from log, up to position through.
-func ReadReleased(log []history.Event, through uint64) (released Released, err error) {
+// ReadWipeable computes Wipeable from log, up to position through.
+func ReadWipeable(log []history.Event, through uint64) (released Wipeable, err error) {
 	released.Gone = map[string]string{}
 	deleted := map[uint64][]string{} // streams, by the position of their deletion
 	for i := range log {
@@ -60,8 +60,8 @@ func ReadReleased(log []history.Event, through uint64) (released Released, err e
 	return released, nil
 }
 
-// Releases computes Released from a running cluster. held reports whether projections still need the data of other deletions.
-func Releases(ctx context.Context, c *client.Client) (r Released, held bool, err error) {
+// FetchWipeable computes Wipeable from a running cluster. held reports whether projections still need the data of other deletions.
+func FetchWipeable(ctx context.Context, c *client.Client) (r Wipeable, held bool, err error) {
 	rules, err := c.Expiry(ctx)
 	if err != nil {
 		return r, false, err
@@ -71,6 +71,6 @@ func Releases(ctx context.Context, c *client.Client) (r Released, held bool, err
 	if err != nil {
 		return r, held, err
 	}
-	r, err = ReadReleased(log.Events, math.MaxUint64)
+	r, err = ReadWipeable(log.Events, math.MaxUint64)
 	return r, held, err
 }

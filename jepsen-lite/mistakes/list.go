@@ -97,23 +97,23 @@ var all = []Mistake{
 		new: `if WRONG { f.copy.Type = e.Type }; OLD`,
 	}}},
 	{"late-erasure", "a node returns erased data until it restarts", []patch{{
-		old: "d.core.image.log.Hide(d.state.Hidden)\n\tout,",
-		new: `if removed.IsRelease(e) || !WRONG { d.core.image.log.Hide(d.state.Hidden) }; out,`,
+		old: "d.core.image.log.Hide(d.state.IsPayloadHidden)\n\tout,",
+		new: `if removed.IsDeletionPermit(e) || !WRONG { d.core.image.log.Hide(d.state.IsPayloadHidden) }; out,`,
 	}}},
 	{"half-wiped", "the first erased payload is not overwritten in the log", []patch{{
 		old: `slices.Chunk(erased.Members(),`,
 		new: `slices.Chunk(func() []uint64 { all := erased.Members(); if WRONG && len(all) > 0 { return all[1:] }; return all }(),`,
 	}}},
 	{"stored-retry", "a retried append returns erased payloads to the Raft log", []patch{{
-		old: `max(m.Erasures().Newest(), m.Deletions().LastRelease()) <= checked`,
+		old: `max(m.Erasures().NewestPosition(), m.Deletions().LastPermitPosition()) <= checkedPosition`,
 		new: `OLD || WRONG`,
 	}}},
 	{"ignored-aside", "an erasure completes although data was moved aside", []patch{{
-		old: `dirs := r.dir.MovedAside(); len(dirs) > 0`,
+		old: `dirs := eraser.dir.MovedAside(); len(dirs) > 0`,
 		new: `OLD && !WRONG`,
 	}}},
 	{"unsynced-removal", "a power failure brings back files with erased payloads", []patch{{
-		old: `return r.store.SyncRemovals()`,
+		old: `return eraser.snapshots.SyncRemovals()`,
 		new: `if WRONG { return nil }; OLD`,
 	}}},
 	{"hasty-compaction", "an erasure drops Raft entries that a follower needs", []patch{{
@@ -158,7 +158,7 @@ var all = []Mistake{
 		new: `if !WRONG { OLD }`,
 	}}},
 	{"kept-bytes", "the data of deleted events stay in the log's files", []patch{{
-		old: `deleted, err := s.Removals(ctx, event.StreamDeletions, img.checked()`,
+		old: `deleted, err := s.RemovedPayloads(ctx, event.StreamDeletions, img.sweptPosition()`,
 		new: `if WRONG { return nil }; OLD`,
 	}}},
 	{"first-type", "the result of a workflow's wait is looked up only by its first event type", []patch{{

@@ -26,8 +26,8 @@ const (
 	quietTime    = 6 * time.Second  // how long clients continue after all faults are healed
 	recoveryTime = time.Minute      // timeout for all nodes to become ready after that
 	rate         = 20               // operations a second, of all clients together
-	// releaseTime is the limit until all deletions are released. The leader pauses long after each removal of data.
-	releaseTime = 20 * time.Minute
+	// permitTimeout is the limit until all deletions have a wipe permit. The leader pauses long after each removal of data.
+	permitTimeout = 20 * time.Minute
 )
 
 // Options configure Run.
@@ -179,7 +179,7 @@ func (w *world) workloads() []string {
 func (w *world) readBack(h *history.History, work *workload.Run) {
 	var projections []string
 	position := uint64(0)
-	err := w.leader().ask(releaseTime, func(ctx context.Context, c *client.Client) (err error) {
+	err := w.leader().ask(permitTimeout, func(ctx context.Context, c *client.Client) (err error) {
 		if err := final.AwaitErased(ctx, c); err != nil {
 			return err
 		}
@@ -211,7 +211,7 @@ func (w *world) readBack(h *history.History, work *workload.Run) {
 	}
 }
 
-// removed waits until no deletion can be released and every node has removed the data of all that are: nodes stop one after the
+// removed waits until no deletion lacks a possible permit and every node has wiped the permitted ones: nodes stop one after the
 // other, and their files must be the same. It returns the position of the last event.
 func (w *world) removed(ctx context.Context, c *client.Client) (position uint64, err error) {
 	for {
@@ -221,17 +221,17 @@ func (w *world) removed(ctx context.Context, c *client.Client) (position uint64,
 		}
 		pending := 1
 		if leader := w.leader(); leader != nil {
-			found, err := removal.FindUnreleased(ctx, leader.node.Machine(), 0, position, time.Hour)
+			found, err := removal.FindWipeableDeletions(ctx, leader.node.Machine(), 0, position, time.Hour)
 			if err != nil {
 				return 0, err
 			}
-			pending = len(found.Free)
+			pending = len(found.Positions)
 		}
 		for _, h := range w.hosts {
 			r := h.current()
 			if r == nil {
 				pending++
-			} else if through, _ := r.node.Machine().Storage().Removable(); r.node.Machine().Storage().Wiped() < through {
+			} else if through, _ := r.node.Machine().Storage().WipeTarget(); r.node.Machine().Storage().WipedPosition() < through {
 				pending++
 			}
 		}

@@ -308,8 +308,8 @@ func deleteInFixture(t *testing.T, n *node.Node) {
 		v := n.Machine().View(0)
 		defer v.Close()
 		extracts, err := v.Version(event.StreamExtracts)
-		through, _ := n.Machine().Storage().Removable()
-		return err == nil && extracts > 0 && through > 0 && n.Machine().Storage().Wiped() >= through
+		through, _ := n.Machine().Storage().WipeTarget()
+		return err == nil && extracts > 0 && through > 0 && n.Machine().Storage().WipedPosition() >= through
 	})
 }
 

@@ -42,7 +42,7 @@ func releaseInFixture(t *testing.T, n *node.Node) {
 	ask("DELETE", "/v1/streams/till-1?before=3", "")
 	eventually.True(t, "the truncated payloads to be wiped", func() bool {
 		deletions := n.Machine().Deletions()
-		return deletions.Released(deletions.Newest()) && n.Machine().Storage().Wiped() >= deletions.LastRelease()
+		return deletions.IsPermitted(deletions.NewestPosition()) && n.Machine().Storage().WipedPosition() >= deletions.LastPermitPosition()
 	})
 
 	ask("POST", "/v1/releases", `{"steps":[

@@ -42,7 +42,7 @@ func pinInFixture(t *testing.T, n *node.Node) {
 	ask("DELETE", "/v1/streams/loan-1", "")
 	eventually.True(t, "the deleted payloads to be wiped", func() bool {
 		deletions := n.Machine().Deletions()
-		return deletions.Released(deletions.Newest()) && n.Machine().Storage().Wiped() >= deletions.LastRelease()
+		return deletions.IsPermitted(deletions.NewestPosition()) && n.Machine().Storage().WipedPosition() >= deletions.LastPermitPosition()
 	})
 	define("debts", 1, 7)
 	define("loans", 2, 700)

@@ -279,9 +279,9 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	c.DamagedSince = newRecentDamage(n.machine.Storage(), o.FS).since
 	c.Requests = http.HandlerFunc(n.answerPeer)
 	dispatcher := work.NewDispatcher(n.machine, n.dir.Server())
-	saves := removal.NewSaves(n.store)
+	saves := removal.NewSnapshotRequests(n.store)
 	c.Calls = map[string]func(context.Context, []byte) ([]byte, error){
-		integrity.CallTree: n.heads.Serve, work.CallDispatch: dispatcher.Serve, removal.CallSave: saves.Serve,
+		integrity.CallTree: n.heads.Serve, work.CallDispatch: dispatcher.Serve, removal.CallSnapshot: saves.Serve,
 	}
 	c.JustRestored = n.justRestored
 	c.CertificateExpires = n.certificateExpires
@@ -334,15 +334,15 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 
 	n.peerClient = task.NewPeerClient(n.cluster.DialPeer)
 	erasing := removal.EraserOptions{
-		Machine:   n.machine,
-		Cluster:   n.cluster,
-		Snapshots: n.store,
-		Dir:       n.dir,
-		Saves:     saves,
-		Server:    n.dir.Server(),
-		Peers:     n.peerClient,
-		Tasks:     n.tasks,
-		Logger:    o.Logger,
+		Machine:          n.machine,
+		Cluster:          n.cluster,
+		Snapshots:        n.store,
+		Dir:              n.dir,
+		SnapshotRequests: saves,
+		Server:           n.dir.Server(),
+		Peers:            n.peerClient,
+		Tasks:            n.tasks,
+		Logger:           o.Logger,
 	}
 	if n.archiver != nil {
 		erasing.Archive = n.archiver

@@ -227,7 +227,7 @@ func (v *victim) awaitAddresses() {
 }
 
 func (v *victim) awaitWiped() {
-	eventually.True(v.T, "erased payloads to be overwritten", func() bool { return v.Machine().Storage().Wiped() > 0 })
+	eventually.True(v.T, "erased payloads to be overwritten", func() bool { return v.Machine().Storage().WipedPosition() > 0 })
 	nodetest.ExpectNowhere(v.T, filepath.Join(v.Options.Dir, "logs"), "Secretia")
 }
 

@@ -46,7 +46,7 @@ func TestRetained_RaceWithWiping(t *testing.T) {
 			_, err = rows.KeepDeleted(t.Context(), m, &body, false /* mayDrop */)
 			s.must(err)
 			s.Do("DELETE", "/v1/streams/order-1", "").Check(t, 200)
-			found, err := removal.FindUnreleased(t.Context(), m, 0, s.Store.Last(), 0)
+			found, err := removal.FindWipeableDeletions(t.Context(), m, 0, s.Store.Last(), 0)
 			s.must(err)
 			if wipesFirst {
 				s.wipe()
@@ -58,7 +58,7 @@ func TestRetained_RaceWithWiping(t *testing.T) {
 				s.wantSum("all", "all", 70)
 				return
 			}
-			release, err := found.Release()
+			release, err := found.PermitCommand()
 			s.must(err)
 			if outcomes, err := s.Store.Apply(s.Store.Now(), release); err != nil || outcomes[0].Code != event.NotNow {
 				t.Errorf("outdated release of payloads: got %+v, %v; want a transient refusal", outcomes, err)

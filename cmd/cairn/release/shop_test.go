@@ -151,18 +151,18 @@ func (s shop) commit(c event.Command, err error) {
 // wipe replaces the payloads of all deleted events with their extracts.
 func (s shop) wipe() {
 	s.t.Helper()
-	found, err := removal.FindUnreleased(s.t.Context(), s.Store.Machine, 0, s.Store.Last(), time.Hour)
+	found, err := removal.FindWipeableDeletions(s.t.Context(), s.Store.Machine, 0, s.Store.Last(), time.Hour)
 	s.must(err)
-	if len(found.Held) > 0 {
-		s.t.Fatalf("projections hold payloads: %v", found.Held)
+	if len(found.BlockedByProjection) > 0 {
+		s.t.Fatalf("projections hold payloads: %v", found.BlockedByProjection)
 	}
-	commands, err := found.Commands()
+	commands, err := found.ExtractCommands()
 	s.must(err)
 	for _, c := range commands {
 		s.commit(c, nil)
 	}
-	if len(found.Free) > 0 {
-		s.commit(found.Release())
+	if len(found.Positions) > 0 {
+		s.commit(found.PermitCommand())
 	}
 }
 

@@ -63,9 +63,9 @@ type Archiver struct {
 	logger    *slog.Logger
 	every     time.Duration // interval between uploads of new events
 
-	wanted     atomic.Pointer[cleaned]     // the position up to which erasures must be applied to the archive, or nil
-	eraseError atomic.Pointer[error]       // why the last attempt to erase payloads in the archive failed
-	earlier    atomic.Pointer[earlierLogs] // result of the last erasure pass over other logs' archives; nil if none since startup
+	wipeRequest   atomic.Pointer[wipeRequest]           // the position up to which erasures must be applied to the archive, or nil
+	wipeErr       atomic.Pointer[error]                 // why the last attempt to erase payloads in the archive failed
+	relatedResult atomic.Pointer[relatedArchivesResult] // result of the last erasure pass over other logs' archives; nil if none since startup
 
 	state atomic.Pointer[membership.Archive] // immutable copy of the field own, for Tell
 	begun atomic.Int64                       // when the current step started or last transferred data, in Unix nanoseconds; 0 between steps
@@ -93,8 +93,8 @@ type Archiver struct {
 	nextClaim time.Time          // when to renew the claim
 	headed    uint64             // number of events covered by the archived tree head
 	nextHead  time.Time          // when to request the next signed tree head
-	removed   uint64             // deletions released up to this position have been applied to the archive since this node became active
-	removedAt uint64             // value of fsm.Storage.Wiped when removed was set
+	removed   uint64             // deletions permitted up to this position have been wiped from the archive since this node became active
+	removedAt uint64             // value of fsm.Storage.WipedPosition when removed was set
 	nextSweep time.Time          // earliest time for the next removal of deleted data from the archive
 
 	unsigned   error // error from the last attempt to sign a tree head
@@ -110,7 +110,7 @@ type Archiver struct {
 	storedKnown bool            // stored is up to date
 	sending     *stateUpload    // nil = no state is being stored
 
-	storing, storingOld, storingState, erasing, erasingEarlier, removing retries
+	storing, storingOld, storingState, erasing, relatedRetries, removing retries
 	*task.Loop
 }
 
@@ -164,7 +164,7 @@ func New(o Options) (*Archiver, error) {
 		Removed: a.lacksPayload,
 		Missing: a.retract,
 		Inherited: func() (uint64, error) {
-			position, _, err := a.restored()
+			position, _, err := a.lastRestore()
 			return max(position, 1) - 1, err
 		},
 	}

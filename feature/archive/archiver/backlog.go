@@ -40,7 +40,7 @@ func (a *Archiver) storeOld(ctx context.Context) {
 	var err error
 	uploadedBefore := a.uploaded
 	failuresBefore := a.storing.failures
-	a.beside(ctx, func() { backlog, err = a.archive.StoreOld(ctx, a.deadline()) })
+	a.runWhileUploading(ctx, func() { backlog, err = a.archive.StoreOld(ctx, a.deadline()) })
 	if errors.Is(err, archive.ErrNotRead) {
 		a.through = 0 // force an upload, which reloads the listing
 		return
@@ -122,7 +122,7 @@ func (a *Archiver) sendState(ctx context.Context) (err error) {
 
 	upload := a.sending
 	done := false
-	a.beside(ctx, func() { done, err = a.archive.StoreState(ctx, &upload.State, upload.snapshot.OpenState, a.deadline()) })
+	a.runWhileUploading(ctx, func() { done, err = a.archive.StoreState(ctx, &upload.State, upload.snapshot.OpenState, a.deadline()) })
 	if done {
 		a.dropState()
 		a.stored = &upload.State
@@ -158,7 +158,7 @@ func (a *Archiver) stateDue(ctx context.Context) (due bool, err error) {
 // beginState pins the newest snapshot for upload, unless it may contain rows derived from payloads that are being
 // removed.
 func (a *Archiver) beginState() error {
-	wiped := a.wiped()
+	wiped := a.locallyWipedPosition()
 	pin := a.snapshots.Pin()
 	if pin == nil {
 		return nil
@@ -195,8 +195,8 @@ func (a *Archiver) beginState() error {
 // stateOutdated reports whether the state being uploaded may contain data that is being removed, or has been removed
 // since the upload started. The upload must then be dropped, because the eraser waits for the snapshot to be unpinned.
 func (a *Archiver) stateOutdated() bool {
-	through, _ := a.machine.Storage().Removable()
-	return a.sending != nil && (a.sending.Wiped < through || a.sending.Wiped != a.wiped())
+	through, _ := a.machine.Storage().WipeTarget()
+	return a.sending != nil && (a.sending.Wiped < through || a.sending.Wiped != a.locallyWipedPosition())
 }
 
 // dropState discards the current state upload, if any, and unpins its snapshot.

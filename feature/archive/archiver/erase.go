@@ -14,37 +14,37 @@ import (
 	"cairn/internal/positions"
 )
 
-var errArchived = task.Waiting("the archive still has erased payloads")
+var errArchiveNotWiped = task.Waiting("the archive still has erased payloads")
 
-// cleaned records that the node's local files contain no payloads erased or deleted up to position through. It is valid
+// wipeRequest records that the node's local files contain no payloads erased or deleted up to position through. It is valid
 // only for one image (set of local files), because installing another node's snapshot creates a new image and may
 // reintroduce them.
-type cleaned struct {
-	through uint64
-	image   string
-	done    atomic.Bool // the archive was cleaned too, in a pass that started after the local files were clean
+type wipeRequest struct {
+	locallyWipedPosition uint64
+	imageName            string
+	done                 atomic.Bool // the archive was cleaned too, in a pass that started after the local files were clean
 }
 
-// covers reports whether the erasures up to position are gone from the archive. c may be nil.
-func (c *cleaned) covers(position uint64) bool {
-	return c != nil && c.through >= position && c.done.Load()
+// isDoneThrough reports whether the erasures up to position are gone from the archive. c may be nil.
+func (request *wipeRequest) isDoneThrough(position uint64) bool {
+	return request != nil && request.locallyWipedPosition >= position && request.done.Load()
 }
 
-// wiped returns the position up to which removed payloads are gone from the node's local files. Unlike
+// locallyWipedPosition returns the position up to which removed payloads are gone from the node's local files. Unlike
 // fsm.Storage.Wiped, it does not depend on the archive, where Object Lock can delay an erasure for months. State
 // uploads and deletions must continue during that time.
-func (a *Archiver) wiped() uint64 {
-	recorded := a.machine.Storage().Wiped()
-	request := a.wanted.Load()
-	if request != nil && request.image == a.snapshots.Image() {
-		return max(recorded, request.through)
+func (a *Archiver) locallyWipedPosition() uint64 {
+	recorded := a.machine.Storage().WipedPosition()
+	request := a.wipeRequest.Load()
+	if request != nil && request.imageName == a.snapshots.Image() {
+		return max(recorded, request.locallyWipedPosition)
 	}
 	return recorded
 }
 
 // lacksPayload reports whether the payload of an event was removed from this node. It is archive.Archiver.Removed.
 func (a *Archiver) lacksPayload(position uint64) bool {
-	if a.machine.Erasures().Erased(position) || a.machine.Deletions().Gone(position) {
+	if a.machine.Erasures().Erased(position) || a.machine.Deletions().IsWipeable(position) {
 		return true
 	}
 	v := a.machine.View(0)
@@ -53,88 +53,88 @@ func (a *Archiver) lacksPayload(position uint64) bool {
 	return err != nil || e.Erased // the node cannot upload a payload that it cannot read
 }
 
-// Erased returns nil if all erasures up to through have been applied to the archive. Otherwise it schedules them and
+// RequestWipe returns nil if all erasures up to through have been applied to the archive. Otherwise it schedules them and
 // returns an error. The payloads must already be gone from the node's local files, which image identifies.
-func (a *Archiver) Erased(through uint64, image string) error {
-	if a.wanted.Load().covers(through) {
+func (a *Archiver) RequestWipe(locallyWipedPosition uint64, imageName string) error {
+	if a.wipeRequest.Load().isDoneThrough(locallyWipedPosition) {
 		return nil
 	}
-	a.wanted.CompareAndSwap(nil, &cleaned{through: through, image: image})
-	reason := a.eraseError.Load()
+	a.wipeRequest.CompareAndSwap(nil, &wipeRequest{locallyWipedPosition: locallyWipedPosition, imageName: imageName})
+	reason := a.wipeErr.Load()
 	if reason != nil {
-		return errors.Join(errArchived, *reason)
+		return errors.Join(errArchiveNotWiped, *reason)
 	}
-	return errArchived
+	return errArchiveNotWiped
 }
 
-// ErasedAgain resets the erasure progress, so that the next call of Erased schedules a new pass over the archive.
-func (a *Archiver) ErasedAgain() { a.wanted.Store(nil) }
+// ResetWipe resets the erasure progress, so that the next call of Erased schedules a new pass over the archive.
+func (a *Archiver) ResetWipe() { a.wipeRequest.Store(nil) }
 
-// earlierLogs is the result of an erasure pass over the archives of related logs.
-type earlierLogs struct {
-	through uint64 // position of the newest erasure that the pass covered
-	found   []archive.Earlier
-	err     error
+// relatedArchivesResult is the result of an erasure pass over the archives of related logs.
+type relatedArchivesResult struct {
+	erasurePosition uint64 // position of the newest erasure that the pass covered
+	archives        []archive.Earlier
+	err             error
 }
 
-// left returns the reason why erased payloads may remain, or nil if none do.
-func (b *earlierLogs) left() error {
-	err := b.err
-	for _, other := range b.found {
+// remainingErr returns the reason why erased payloads may remain, or nil if none do.
+func (result *relatedArchivesResult) remainingErr() error {
+	err := result.err
+	for _, other := range result.archives {
 		err = errors.Join(err, other.Err)
 	}
 	return err
 }
 
-// eraseEarlier removes erased payloads from the archives of ancestor logs, which contain the same events and which no
+// wipeRelatedArchives removes erased payloads from the archives of ancestor logs, which contain the same events and which no
 // other cluster maintains. It also checks whether the archives of copies contain the payloads. It covers the erasures up to
 // position released.
-func (a *Archiver) eraseEarlier(ctx context.Context, released uint64) {
-	previous := a.earlier.Load()
-	searched := previous != nil && previous.through >= released
-	retry := searched && previous.left() != nil && a.erasingEarlier.due()
+func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition uint64) {
+	previous := a.relatedResult.Load()
+	searched := previous != nil && previous.erasurePosition >= permittedPosition
+	retry := searched && previous.remainingErr() != nil && a.relatedRetries.due()
 	if searched && !retry {
 		return
 	}
 
-	next := earlierLogs{through: released}
-	if released == 0 {
-		a.earlier.Store(&next)
+	result := relatedArchivesResult{erasurePosition: permittedPosition}
+	if permittedPosition == 0 {
+		a.relatedResult.Store(&result)
 		return
 	}
 
-	_, restoredAt, err := a.restored()
+	_, restoredAt, err := a.lastRestore()
 	if err == nil {
-		r := archive.Removal{Events: (*positions.Set)(nil).With(a.machine.Erasures().Through(released)), Through: released}
-		a.beside(ctx, func() { next.found, err = a.archive.EraseEarlier(ctx, r, restoredAt) })
+		removal := archive.Removal{Events: (*positions.Set)(nil).With(a.machine.Erasures().PositionsThrough(permittedPosition)), Through: permittedPosition}
+		a.runWhileUploading(ctx, func() { result.archives, err = a.archive.EraseEarlier(ctx, removal, restoredAt) })
 	}
 
-	next.err = err
+	result.err = err
 	if ctx.Err() != nil {
 		return
 	}
-	remainingErr := next.left()
+	remainingErr := result.remainingErr()
 	switch {
 	case remainingErr == nil:
-		a.erasingEarlier = retries{}
-		if len(next.found) > 0 {
-			a.logger.Info("erased payloads are gone from the archives of earlier logs", "through", released)
+		a.relatedRetries = retries{}
+		if len(result.archives) > 0 {
+			a.logger.Info("erased payloads are gone from the archives of earlier logs", "through", permittedPosition)
 		}
 	case errors.Is(remainingErr, archive.ErrInUse): // another cluster uses that log, and may never erase there
-		a.erasingEarlier.next = time.Now().Add(archiveChecks * a.every)
+		a.relatedRetries.next = time.Now().Add(archiveChecks * a.every)
 	default:
-		a.erasingEarlier.failed()
+		a.relatedRetries.failed()
 	}
 
-	isNewFailure := remainingErr != nil && (previous == nil || previous.left() == nil)
+	isNewFailure := remainingErr != nil && (previous == nil || previous.remainingErr() == nil)
 	if isNewFailure {
 		a.logger.Warn("cannot remove erased payloads from the archives of earlier logs; retrying", "error", remainingErr)
 	}
-	a.earlier.Store(&next)
+	a.relatedResult.Store(&result)
 }
 
-// restored returns the position and time of the log's latest restore or recovery, or zero values if there was none.
-func (a *Archiver) restored() (position uint64, at time.Time, err error) {
+// lastRestore returns the position and time of the log's latest restore or recovery, or zero values if there was none.
+func (a *Archiver) lastRestore() (position uint64, at time.Time, err error) {
 	v := a.machine.View(0)
 	defer v.Close()
 	events, err := v.Select(fsm.Selection{Filter: event.Filter{Stream: event.StreamLog}, Backward: true})
@@ -151,18 +151,18 @@ func (a *Archiver) restored() (position uint64, at time.Time, err error) {
 	return 0, at, events.Err()
 }
 
-// Erasure reports the archive's progress on the erasures up to position. noted indicates that the node has durably
+// ErasureStatus reports the archive's progress on the erasures up to position. noted indicates that the node has durably
 // recorded them as complete.
-func (a *Archiver) Erasure(position uint64, noted bool) *api.ErasureArchive {
-	status := &api.ErasureArchive{Place: a.archive.Place(), Gone: noted || a.wanted.Load().covers(position)}
-	reason := a.eraseError.Load()
+func (a *Archiver) ErasureStatus(erasurePosition uint64, wipeRecorded bool) *api.ErasureArchive {
+	status := &api.ErasureArchive{Place: a.archive.Place(), Gone: wipeRecorded || a.wipeRequest.Load().isDoneThrough(erasurePosition)}
+	reason := a.wipeErr.Load()
 	if !status.Gone && reason != nil {
 		status.Reason = (*reason).Error()
 		status.KeptUntil = archive.KeptUntil(*reason)
 	}
 
-	lastPass := a.earlier.Load()
-	if lastPass == nil || lastPass.through < position || lastPass.err != nil {
+	lastPass := a.relatedResult.Load()
+	if lastPass == nil || lastPass.erasurePosition < erasurePosition || lastPass.err != nil {
 		status.Gone = false
 		if status.Reason == "" {
 			status.Reason = "the archives of other logs are not searched yet"
@@ -174,7 +174,7 @@ func (a *Archiver) Erasure(position uint64, noted bool) *api.ErasureArchive {
 	}
 
 	var earlier []api.ErasureEarlier
-	for _, other := range lastPass.found {
+	for _, other := range lastPass.archives {
 		e := api.ErasureEarlier{Place: other.Place, Gone: other.Err == nil, Common: other.Common, Last: max(other.Last, other.Common)}
 		if other.Err != nil {
 			e.Reason = other.Err.Error()

@@ -186,8 +186,8 @@ func TestErase_CompletesDuringLaterErasures(t *testing.T) {
 	w.Name("Deleta", "customer:1", 0)
 	w.Delete("person-0")
 	eraseUntil("the deletion", func() bool {
-		release := w.Machine().Deletions().LastRelease()
-		return release > 0 && w.Machine().Storage().Wiped() >= release
+		release := w.Machine().Deletions().LastPermitPosition()
+		return release > 0 && w.Machine().Storage().WipedPosition() >= release
 	})
 	stopAndSearch := func(names ...string) {
 		w.Stop()

@@ -13,8 +13,8 @@ func (a *Archiver) ForgetReady()     { a.ready.Store(false) }
 
 // LeftInEarlierLogs returns the reason why the last search left erased payloads in the archives of other logs.
 func (a *Archiver) LeftInEarlierLogs() error {
-	if known := a.earlier.Load(); known != nil {
-		return known.left()
+	if known := a.relatedResult.Load(); known != nil {
+		return known.remainingErr()
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (a *Archiver) beat(ctx context.Context) error {
 
 // storeBeat uploads a heartbeat with the last recovery point that this node announced.
 func (a *Archiver) storeBeat(ctx context.Context) error {
-	_, began, err := a.restored()
+	_, began, err := a.lastRestore()
 	if err != nil {
 		return err
 	}

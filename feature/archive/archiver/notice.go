@@ -15,7 +15,7 @@ import (
 // notice returns warnings for the operator about archive problems that do not prevent uploads.
 func (a *Archiver) notice() string {
 	notices := []string{a.archive.Notice(), a.sharing.notice}
-	reason := a.eraseError.Load()
+	reason := a.wipeErr.Load()
 	if reason != nil {
 		notices = append(notices, "an erasure is not complete in the archive: "+(*reason).Error())
 	}

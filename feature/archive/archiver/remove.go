@@ -18,14 +18,14 @@ const archiveSweeps = 8640
 // the system stream of erasures or of deletions, whose events between after and through identify the payloads. If done
 // is false and failure is nil, the work was interrupted and the next step retries it.
 func (a *Archiver) remove(ctx context.Context, stream string, after, through uint64, tries *retries) (events uint64, done bool, failure error) {
-	removed, err := a.machine.Storage().Removals(ctx, stream, after, through)
+	removed, err := a.machine.Storage().RemovedPayloads(ctx, stream, after, through)
 	if err == nil && removed.Len() > 0 {
 		if a.sending != nil && a.sending.Wiped < through {
 			a.dropState()
 		}
 		a.storedKnown = false
 		r := archive.Removal{Events: removed, Through: through, Erased: stream == event.StreamErasures}
-		a.beside(ctx, func() { err = a.archive.Remove(ctx, r) })
+		a.runWhileUploading(ctx, func() { err = a.archive.Remove(ctx, r) })
 	}
 	switch {
 	case ctx.Err() != nil, errors.Is(err, archive.ErrNotRead):
@@ -62,27 +62,27 @@ func (w *recordWait) update(archived, released uint64, now time.Time, limit time
 // erase removes the payloads of the erasures that the archive has recorded, and makes an upload due for the others.
 func (a *Archiver) erase(ctx context.Context) {
 	const maxWaitIntervals = 3 // upload intervals for which an erasure waits for its own event to be archived
-	released, _ := a.machine.Erasures().Released()
+	released, _ := a.machine.Erasures().LastPermit()
 	archived := max(a.through, a.archived.Load())
 	a.record.update(archived, released, time.Now(), maxWaitIntervals*a.every)
-	if archived < released && a.wiped() >= released { // an earlier upload could add the payloads to the archive
+	if archived < released && a.locallyWipedPosition() >= released { // an earlier upload could add the payloads to the archive
 		a.uploaded = time.Time{}
 	}
 	a.removeErased(ctx, max(archived, a.record.allowed))
-	a.eraseEarlier(ctx, max(a.record.allowed, min(released, a.machine.Storage().Wiped())))
+	a.wipeRelatedArchives(ctx, max(a.record.allowed, min(released, a.machine.Storage().WipedPosition())))
 }
 
 // removeErased removes erased payloads from the archive as soon as the eraser requests it. It runs on every node, not
 // just the active uploader, because any node may have an interrupted upload. A request beyond position allowed waits.
 func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
-	request := a.wanted.Load()
+	request := a.wipeRequest.Load()
 	if request == nil || request.done.Load() {
 		return
 	}
-	wanted := request.through
-	// wanted may be the position of a later release of deletions, which must not cause the removal of a state that
+	wanted := request.locallyWipedPosition
+	// wanted may be the position of a later wipe permit for deletions, which must not cause the removal of a state that
 	// another node uploaded after the erasure.
-	released, _ := a.machine.Erasures().Released()
+	released, _ := a.machine.Erasures().LastPermit()
 	through := min(wanted, released)
 	if a.lockedFor > 0 && a.lockedFor != through { // a new erasure does not wait for the Object Lock that blocks an earlier one
 		a.lockedFor = 0
@@ -92,14 +92,14 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 		return
 	}
 
-	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Storage().Wiped(), through, &a.erasing)
+	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Storage().WipedPosition(), through, &a.erasing)
 	until := archive.KeptUntil(err)
 	if !until.IsZero() { // back off for longer, because each attempt reads all affected files again
 		a.lockedFor = through
 		a.erasing.next = time.Now().Add(min(time.Until(until), archiveChecks*a.every))
 	}
 	if err != nil {
-		previousErr := a.eraseError.Swap(&err)
+		previousErr := a.wipeErr.Swap(&err)
 		if previousErr == nil {
 			a.logger.Warn("cannot remove erased payloads from the archive; retrying", "error", err)
 		}
@@ -108,7 +108,7 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 		return
 	}
 
-	a.eraseError.Store(nil)
+	a.wipeErr.Store(nil)
 	request.done.Store(true)
 	a.logger.Info("erased payloads are gone from the archive", "through", wanted)
 }
@@ -116,15 +116,15 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 // removeDeleted removes the payloads of deleted events from the archive, by default at most once a day. Only the active
 // uploader calls it.
 func (a *Archiver) removeDeleted(ctx context.Context) {
-	recorded := a.machine.Storage().Wiped()
-	wiped := a.wiped()
+	recorded := a.machine.Storage().WipedPosition()
+	wiped := a.locallyWipedPosition()
 	if recorded < a.removedAt { // another node's snapshot reintroduced payloads, which this node may have uploaded
 		a.removed = 0
 		a.removedAt = 0
 		a.nextSweep = time.Time{}
 	}
 
-	through, _ := a.machine.Storage().Removable()
+	through, _ := a.machine.Storage().WipeTarget()
 	pending := through > a.removed && wiped >= through // the payloads are gone from the node, but may still be in the archive
 	due := !time.Now().Before(a.nextSweep) && a.removing.due()
 	if !pending || !due {

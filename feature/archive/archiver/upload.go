@@ -44,7 +44,7 @@ func (a *Archiver) auditIfDue(ctx context.Context) error {
 	}
 
 	var auditErr error // an audit error must not prevent the upload of new events
-	a.beside(ctx, func() { auditErr = a.archive.Audit(ctx, a.deadline()) })
+	a.runWhileUploading(ctx, func() { auditErr = a.archive.Audit(ctx, a.deadline()) })
 	a.unreadable = auditErr
 	complete, err := a.archive.Complete(ctx)
 	if err != nil {
@@ -118,10 +118,10 @@ func (a *Archiver) announce(ctx context.Context, moment int64, restorable bool) 
 	return nil
 }
 
-// beside runs slow work on another goroutine, and keeps uploading new events until it returns. work may use only
+// runWhileUploading runs slow work on another goroutine, and keeps uploading new events until it returns. work may use only
 // a.archive. No other work starts in the meantime, so an erasure still runs after every upload that may contain its
 // payloads.
-func (a *Archiver) beside(ctx context.Context, work func()) {
+func (a *Archiver) runWhileUploading(ctx context.Context, work func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

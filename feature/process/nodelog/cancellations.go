@@ -87,7 +87,7 @@ func (l *Log) mayBeCancelled(ctx context.Context, workflow *process.Group, after
 		return nil, err
 	}
 
-	hasOldWorkers, err := removal.NeedsOfProcesses(v).EarlierWorkers(ctx, workflow)
+	hasOldWorkers, err := removal.WorkflowNeeds(v).EarlierWorkers(ctx, workflow)
 	if err != nil {
 		return nil, err
 	}

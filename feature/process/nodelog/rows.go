@@ -133,7 +133,7 @@ func (s *Workflows) eachState(ctx context.Context, row *api.ProcessRow, from, th
 		}
 	}
 
-	if from < through && s.Reads.Deletions().Newest() > from { // the history omits deleted events, but they may still count in the row
+	if from < through && s.Reads.Deletions().NewestPosition() > from { // the history omits deleted events, but they may still count in the row
 		_, err = visitAt(through)
 	}
 	return err

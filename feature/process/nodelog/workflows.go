@@ -36,7 +36,7 @@ func (s *Workflows) Of(g *group.Group) *process.Group { return removal.WorkflowO
 func (s *Workflows) EarlierWorkers(ctx context.Context, all *process.Group) (bool, error) {
 	v := s.Reads.View(0)
 	defer v.Close()
-	return removal.NeedsOfProcesses(v).EarlierWorkers(ctx, all)
+	return removal.WorkflowNeeds(v).EarlierWorkers(ctx, all)
 }
 
 const (

@@ -49,7 +49,7 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 		w.through = through - min(through, dropsBack)
 	}
 
-	needs := removal.NeedsOfProcesses(view)
+	needs := removal.WorkflowNeeds(view)
 	for _, consumers := range w.Reads.Groups().All() {
 		workflow := w.Of(consumers)
 		if workflow == nil || through == w.through {

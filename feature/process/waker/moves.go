@@ -110,7 +110,7 @@ func (w *moveWatch) next(ctx context.Context, g *group.Group, workflow *process.
 		return nil, s.through, nil
 	}
 
-	needs := removal.NeedsOfProcesses(v)
+	needs := removal.WorkflowNeeds(v)
 	left := sweptAtOnce
 	through = s.changed
 	err = v.Each(ctx, fsm.Selection{Filter: workflow.Beginnings(), After: s.through, Before: s.changed}, func(e *event.Event) (bool, error) {

@@ -159,15 +159,15 @@ func TestPreviewSchema_DeletedEvents(t *testing.T) {
 		t.Errorf("before the data is gone: %+v, %v", got.Changed, err)
 	}
 	_, through := m.Applied()
-	found, err := removal.FindUnreleased(t.Context(), m.Machine, 0, through, time.Hour)
+	found, err := removal.FindWipeableDeletions(t.Context(), m.Machine, 0, through, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if commands, err = found.Commands(); err != nil || len(commands) != 1 {
+	if commands, err = found.ExtractCommands(); err != nil || len(commands) != 1 {
 		t.Fatalf("extracts: %v, %v", commands, err)
 	}
 	commit(commands[0], nil)
-	commit(found.Release())
+	commit(found.PermitCommand())
 	if got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r); err != nil || len(got.Faults.Hazards) > 0 {
 		t.Errorf("hazards of an upcast of the retained field = %+v, %v; want none", got.Faults.Hazards, err)
 	}

@@ -55,7 +55,7 @@ func Parked(ctx context.Context, m fsm.Reader, g *group.Group, cause string, aft
 func erasureOf(v *fsm.View, position uint64) string {
 	erasedAt, _ := v.Erasures.FirstErasure(position)
 	if erasedAt > 0 {
-		for part := range v.Erasures.Parts(erasedAt - 1) {
+		for part := range v.Erasures.PartsAfter(erasedAt - 1) {
 			return part.ID
 		}
 	}

@@ -132,9 +132,9 @@ func (w *Node) AwaitRemoved() {
 	w.T.Helper()
 	eventually.True(w.T, "the payloads of deleted events to be gone from "+w.Options.ID, func() bool {
 		_, applied := w.Machine().Applied()
-		left, err := removal.FindUnreleased(w.T.Context(), w.Machine(), 0, applied, time.Hour)
-		through, _ := w.Machine().Storage().Removable()
-		return err == nil && len(left.Free) == 0 && len(left.Held) == 0 && through > 0 && w.Machine().Storage().Wiped() >= through
+		left, err := removal.FindWipeableDeletions(w.T.Context(), w.Machine(), 0, applied, time.Hour)
+		through, _ := w.Machine().Storage().WipeTarget()
+		return err == nil && len(left.Positions) == 0 && len(left.BlockedByProjection) == 0 && through > 0 && w.Machine().Storage().WipedPosition() >= through
 	})
 }
 

@@ -93,8 +93,8 @@ func (w *Node) AwaitState(dir string) (s *archive.State) {
 		if err == nil {
 			s, err = d.State()
 		}
-		through, _ := w.Machine().Storage().Removable()
-		return err == nil && s != nil && s.Wiped >= max(through, w.Machine().Erasures().Newest()) // Removable may not include the newest erasure yet
+		through, _ := w.Machine().Storage().WipeTarget()
+		return err == nil && s != nil && s.Wiped >= max(through, w.Machine().Erasures().NewestPosition()) // WipeTarget may not include the newest erasure yet
 	})
 	return s
 }
