@@ -15,24 +15,30 @@ import (
 // Deletions returns the deleted events as of the last applied entry.
 func (m *Machine) Deletions() *removed.Deletions { return m.published.get().Deletions }
 
-// decideDeletion accepts a stream deletion if it still matches the streams as they were when it was planned. From then
-// on reads on this node omit the deleted events, and the guarded per-stream rows of fully deleted streams are removed.
+// decideDeletion accepts a stream deletion if it still matches the streams as they were when it was planned. From then on
+// reads on this node omit the deleted events. Like all methods of decider it runs in Apply, so every node must reach the
+// same outcome.
+//
+// There are two kinds of deletion. One deletes the events of streams. The other follows it, lists Timers, and deletes the
+// copies of those streams' events that finished timers still hold.
 func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = d.next(), now
+	// Validate the deletion. Each check runs only if the previous ones have passed, and an *event.Refusal rejects the
+	// command.
 	check := deletionCheck{deletions: d.state.Deletions, index: d.core.image.index.View(math.MaxUint64), logID: d.state.logID}
 	err := check.validate(e)
 	if err == nil && (len(check.body.Timers) > 0 || hasOutlines(c.Append.Events)) {
 		check.isDuplicate, err = d.checkEndedTimers(check.body, c.Append.Events)
 	}
-	if err == nil && !check.isDuplicate && check.body.Expired != "" {
+	if err == nil && !check.isDuplicate && check.body.Expired != "" { // an expiry rule caused the deletion
 		var newestPosition uint64
 		if newestPosition, err = check.newestEventPosition(check.body); err == nil {
 			err = d.checkExpired(check.body, newestPosition, now)
 		}
 	}
 	check.index.Close()
-	if err == nil && !check.isDuplicate {
+	if err == nil && !check.isDuplicate { // a timer may have made another copy since planning
 		err = d.checkDuplicateCopies(check.body)
 	}
 	switch {
@@ -41,6 +47,7 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 	case check.isDuplicate:
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
 	}
+	// Apply it: hide the events and their copies in timers, and evict the streams from the cache.
 	if err := d.state.withDeletion(e); err != nil {
 		return event.Outcome{}, err
 	}
@@ -51,6 +58,8 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 			d.core.image.log.Hide(d.state.IsPayloadHidden)
 		}
 	}
+	// A deletion of timers has a second event with their outlines (the streams and types of their events), which the timer
+	// records must reflect.
 	if len(check.body.Timers) > 0 {
 		d.core.image.log.Hide(d.state.IsPayloadHidden)
 		d.work.Next(d.state.groups, d.state.version, d.core.image.index)
@@ -59,6 +68,7 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 		}
 		return d.accept(c, now, d.work.Changes.Pairs)
 	}
+	// Apply itself maintains the rows of projections with guards, so it removes those of fully deleted streams here.
 	rows := &d.guarded
 	rows.Reset(d.state.catalog, d.core.image.index, e.Position)
 	if err := rows.EndGuardedRows(check.body, e.Position); err != nil {
@@ -87,7 +97,7 @@ func (check *deletionCheck) validate(e *event.Event) error {
 		return event.Refuse("the deletion was planned for log %s, but this is log %s", body.Log, check.logID)
 	}
 	if len(body.Timers) > 0 {
-		return nil // see checkEndedTimers
+		return nil // checkEndedTimers validates this kind of deletion
 	}
 	if len(body.Streams) == 0 || len(body.Streams) > event.MaxDeletedStreams {
 		return event.Refuse("a deletion needs 1 to %d streams", event.MaxDeletedStreams)
@@ -98,7 +108,8 @@ func (check *deletionCheck) validate(e *event.Event) error {
 	for i := range body.Streams {
 		stream := &body.Streams[i]
 		positions, err := stream.Events()
-		switch eventCount += len(positions); {
+		eventCount += len(positions)
+		switch {
 		case err != nil:
 			return event.Refuse("%v", err)
 		case eventCount > event.MaxDeleted:
@@ -117,14 +128,15 @@ func (check *deletionCheck) validate(e *event.Event) error {
 			return err
 		}
 	}
-	if check.isDuplicate = duplicateStreams == len(body.Streams); !check.isDuplicate && duplicateStreams > 0 {
+	check.isDuplicate = duplicateStreams == len(body.Streams)
+	if duplicateStreams > 0 && !check.isDuplicate {
 		return event.RefuseForNow("some of the streams were deleted at the same time")
 	}
 	return nil
 }
 
-// isAlreadyDeleted reports whether an earlier deletion already had the same effect on a stream. all holds the positions of
-// the events to delete.
+// isAlreadyDeleted reports whether an earlier deletion already had the same effect on a stream. positions are those of the
+// events to delete.
 func (check *deletionCheck) isAlreadyDeleted(stream *event.DeletedStream, positions []uint64) bool {
 	for _, position := range positions {
 		if !check.deletions.Deleted(position) {
@@ -134,7 +146,8 @@ func (check *deletionCheck) isAlreadyDeleted(stream *event.DeletedStream, positi
 	return !stream.Whole || check.deletions.EndsStream(positions[len(positions)-1])
 }
 
-// validateStream returns an *event.Refusal if the deletion of one stream does not fit the log as it is now.
+// validateStream returns an *event.Refusal if the deletion of one stream does not fit the log as it is now. stream.Through
+// is the last version to delete. A refusal "for now" makes the proposer plan again.
 func (check *deletionCheck) validateStream(stream *event.DeletedStream, positions []uint64) error {
 	head, err := check.index.Head(stream.Stream)
 	if err != nil {
@@ -151,10 +164,12 @@ func (check *deletionCheck) validateStream(stream *event.DeletedStream, position
 	if err != nil {
 		return event.Refuse("%v", err)
 	}
-	if slices.ContainsFunc(copies, check.deletions.IsDeletedTimerCopy) { // each copy must belong to one deletion, which releases it
+	if slices.ContainsFunc(copies, check.deletions.IsDeletedTimerCopy) { // each copy must belong to one deletion, whose permit wipes it
 		return event.RefuseForNow("other events of a timer of stream %q were deleted at the same time", stream.Stream)
 	}
-	firstVersion := stream.Through - uint64(len(positions)) + 1 // this version must not be deleted yet, and all earlier ones must be
+	// A stream loses only its oldest events. The first and last version must be at the planned positions and not be deleted
+	// yet, and the version before the first must be deleted already.
+	firstVersion := stream.Through - uint64(len(positions)) + 1
 	for _, bound := range []struct{ version, position uint64 }{{firstVersion, positions[0]}, {stream.Through, positions[len(positions)-1]}} {
 		position, _, err := check.index.PositionOf(stream.Stream, bound.version)
 		if err != nil {
@@ -189,8 +204,8 @@ func (d *decider) decideExtracts(c *event.Command, now int64) (event.Outcome, er
 	return d.accept(c, now, fold.ExtractPairs(extracts))
 }
 
-// decideDeletionPermit accepts an event that releases earlier deletions, which allows the payloads of the deleted events to be
-// overwritten.
+// decideDeletionPermit accepts a wipe permit, which allows nodes to remove the payloads of earlier deletions from their
+// files. The stored event and its messages call that a "release".
 func (d *decider) decideDeletionPermit(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = d.next(), now
@@ -199,14 +214,16 @@ func (d *decider) decideDeletionPermit(c *event.Command, now int64) (event.Outco
 		reason := fmt.Sprintf("a release names 1 to %d deletions, in ascending order", event.MaxErased)
 		return refused(reason), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
+	// The leader made the extracts as of position body.Through, which is 0 if the permit does not record it. If a schema or
+	// a projection has changed since, the extracts may lack fields that projections now read.
 	v := d.core.image.index.View(math.MaxUint64)
 	schemas, err := v.Head(event.StreamTypes)
 	v.Close()
-	if err != nil || schemas.Last > body.Through && body.Through > 0 { // under a newer schema, the extracts may lack fields that projections read
+	if err != nil || schemas.Last > body.Through && body.Through > 0 {
 		return notNow("a schema was registered at the same time"), err
 	}
 	isRedefined := body.Through > 0 && d.state.catalog.Edited() > body.Through
-	if isRedefined && d.state.version >= event.ClusterVersionRetainedFields { // the same holds for new rules that keep deleted events
+	if isRedefined && d.state.version >= event.ClusterVersionRetainedFields {
 		return notNow("a projection was defined at the same time"), nil
 	}
 	allPermitted := true
@@ -225,8 +242,7 @@ func (d *decider) decideDeletionPermit(c *event.Command, now int64) (event.Outco
 	return d.acceptRemoval(c, now)
 }
 
-// isValidPermit reports whether a release event lists between 1 and event.MaxErased deletion positions, in ascending
-// order.
+// isValidPermit reports whether a wipe permit lists between 1 and event.MaxErased deletion positions, in ascending order.
 func isValidPermit(deletions []uint64) bool {
 	return len(deletions) > 0 && len(deletions) <= event.MaxErased && slices.IsSorted(deletions)
 }

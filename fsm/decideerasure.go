@@ -8,8 +8,9 @@ import (
 	"cairn/fsm/removed"
 )
 
-// decideErasure validates and applies an '$erasures' event, which either erases payloads or releases earlier erasures
-// for overwriting.
+// decideErasure validates and applies an '$erasures' event. That is either an erasure, which hides payloads, or a wipe
+// permit, which allows nodes to remove the payloads of earlier erasures from their files. It runs in Apply, so every node
+// must reach the same outcome.
 func (d *decider) decideErasure(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = d.next(), now
@@ -19,7 +20,7 @@ func (d *decider) decideErasure(c *event.Command, now int64) (event.Outcome, err
 	if originalPosition, isDuplicate := d.findDuplicateErasure(e); isDuplicate {
 		return event.Outcome{Code: event.Duplicate, First: originalPosition, Last: originalPosition}, nil
 	}
-	if err := d.evictErased(e); err != nil {
+	if err := d.evictErased(e); err != nil { // from the stream cache
 		return event.Outcome{}, err
 	}
 	if err := d.state.withErasure(e); err != nil {
@@ -28,7 +29,7 @@ func (d *decider) decideErasure(c *event.Command, now int64) (event.Outcome, err
 	return d.acceptRemoval(c, now)
 }
 
-// checkErasure returns why an erasure is not valid, or "".
+// checkErasure returns why an erasure is not valid, or "". A wipe permit is always valid.
 func (d *decider) checkErasure(e *event.Event) (refusal string, err error) {
 	if !event.IsErasure(e) {
 		return "", nil
@@ -49,11 +50,11 @@ func (d *decider) checkErasure(e *event.Event) (refusal string, err error) {
 	return "", nil
 }
 
-// findDuplicateErasure reports whether earlier events have the same effect as e, and returns the position of
-// the last of them.
+// findDuplicateErasure reports whether earlier events have the same effect as the erasure or wipe permit e, and returns the
+// position of the last of them.
 func (d *decider) findDuplicateErasure(e *event.Event) (originalPosition uint64, isDuplicate bool) {
 	erasures := d.state.Erasures
-	if !event.IsErasure(e) {
+	if !event.IsErasure(e) { // e is a wipe permit, which is stored as "erasures-released"
 		var body event.ErasuresReleased
 		permittedPosition, permitPosition := erasures.LastPermit()
 		return permitPosition, json.Unmarshal(e.Data, &body) == nil && body.Through <= permittedPosition

@@ -13,22 +13,26 @@ import (
 	"cairn/snapshot"
 )
 
-// deletionsFile holds a removed.Checkpoint in the directory of an image. It is written after a savepoint, so it is never
-// ahead of the state. It is only a cache: without it, a node replays all deletions.
+// deletionsFile holds a checkpoint of all deletions (removed.Checkpoint). It is in the directory of an image, which is the
+// node's current event log and state. It is written after a savepoint has made the state durable, so it is never ahead of
+// the state. It is only a cache: without it, a node replays all deletions.
 //
-// A state that was installed, restored or rebuilt brings the file along in its own directory. The image uses that one until it
-// has written its own.
+// A state that was installed, restored or rebuilt brings the file along in its "state" subdirectory. The image uses that
+// one until it has written its own.
 const deletionsFile = "DELETIONS"
 
 // replayLimitDivisor limits the deletions that a restart replays to about one in replayLimitDivisor of the log's events. A checkpoint
 // grows with the log, so this also bounds the bytes written per deleted event.
 const replayLimitDivisor = 256
 
-// deletionCheckpointIfDue returns an encoder for the deletions in s if a new checkpoint is due, and nil otherwise.
+// deletionCheckpointIfDue returns an encoder for the deletions in s if enough have accumulated since the last checkpoint,
+// and nil otherwise. s.checkpointCost is the replay cost at that checkpoint.
 func (s *state) deletionCheckpointIfDue() func() []byte {
 	if s.Deletions.ReplayCost() <= s.checkpointCost+s.position/replayLimitDivisor {
 		return nil
 	}
+	// Each build (generation) of a projection skips the events that were deleted before it was defined, which is its Unseen
+	// set. Store those sets too, including those of the borrowed builds, which are paused but may be restarted.
 	c := removed.Checkpoint{Deletions: s.Deletions, SkippedByProjections: map[uint64]*positions.Set{s.Deletions.NewestPosition(): s.Deletions.Events()}}
 	for _, g := range append(s.catalog.Generations(), s.catalog.Borrowed()...) {
 		c.SkippedByProjections[g.UnseenThrough] = g.Unseen
@@ -76,6 +80,7 @@ func readDeletionCheckpoint(fs vfs.FS, path string, s *state) (c removed.Checkpo
 	defer f.Close()
 	b, _ := io.ReadAll(f) // an incomplete read fails the checksum
 	c = removed.DecodeCheckpoint(b, s.logID)
+	// A checkpoint is unusable if it is corrupt, or ahead of the state.
 	if c.Deletions == nil || max(c.NewestPosition(), c.LastPermitPosition()) > s.position {
 		return removed.Checkpoint{}, true
 	}

@@ -14,23 +14,30 @@ import (
 	eventlog "cairn/log"
 )
 
-// An erasure or deletion first only hides payloads from reads. It is released once no projection needs them any more, and
-// each node then wipes them: it overwrites them on its own disk.
+// An erasure or deletion first only hides payloads from reads. Once no projection needs them any more, the leader appends a
+// wipe permit. Each node then wipes the payloads: it removes them from its own files, in these steps:
 //
-// The payloads of released erasures and deletions are removed from a node's files together, in these steps: Wipe, Dropped,
-// DropDeletedRowHistory, PurgeRows, RecordWiped. A snapshot may be installed or a segment replaced at any time in between. Then RecordWiped
-// refuses, and all steps must be done again.
+//  1. WipeTarget tells which removals are permitted.
+//  2. WipeSegments overwrites their payloads in the event log.
+//  3. ObsoleteRowsDropped and DropDeletedRowHistory ensure that the rows derived from them are deleted.
+//  4. PurgeRows compacts the state files, which removes the bytes of those rows.
+//  5. RecordWiped stores the progress.
+//
+// The files form an image, which each step acquires so that they stay open. A snapshot may be installed or a segment
+// replaced at any time in between. Then RecordWiped refuses, and all steps must be done again.
+//
+// A generation is one build of a projection, and its ID is the position of its definition. A savepoint is the durable state
+// to which a node returns after a crash.
 
 // ErrFilesReplaced is returned when the node's files were replaced while payloads were being overwritten. The new files
 // may still contain those payloads.
 var ErrFilesReplaced = errors.New("a snapshot was installed or a segment was replaced meanwhile")
 
-// WipeTarget returns in through the position of the latest erasure, or release of deletions, whose payloads may be
-// overwritten on disk. A savepoint must cover position since before they are overwritten. Both are 0 if there is
-// nothing to remove.
+// WipeTarget returns the position up to which erased and deleted payloads may be wiped. A savepoint must cover
+// minSavepointPosition first. Both are 0 if there is nothing to wipe.
 //
-// RecordWiped stores a single watermark for erasures and deletions, so released deletions wait until all earlier erasures
-// are released too.
+// An erasure counts at its own position, and a deletion at that of its permit. RecordWiped stores a single position for
+// both, so permitted deletions wait until all earlier erasures are permitted too.
 func (s *Storage) WipeTarget() (permittedPosition, minSavepointPosition uint64) {
 	current := s.core.published.get()
 	permittedPosition, minSavepointPosition = current.Erasures.LastPermit()
@@ -39,6 +46,7 @@ func (s *Storage) WipeTarget() (permittedPosition, minSavepointPosition uint64) 
 		return permittedPosition, minSavepointPosition
 	}
 	minSavepointPosition = max(minSavepointPosition, deletionPermitPosition)
+	// Only the first erasure without a permit matters. If it precedes the deletions' permit, they must wait for it.
 	for part := range current.Erasures.PartsAfter(permittedPosition) {
 		if part.Position < deletionPermitPosition {
 			return permittedPosition, minSavepointPosition
@@ -48,9 +56,9 @@ func (s *Storage) WipeTarget() (permittedPosition, minSavepointPosition uint64) 
 	return max(permittedPosition, deletionPermitPosition), minSavepointPosition
 }
 
-// WipeSegments overwrites erased and deleted payloads in the segments, up to the position through that Removable returned. It
-// skips removals that RecordWiped has already recorded. Deletions are not urgent, so pace throttles them. It continues past
-// corrupt segments, and then returns their *eventlog.CorruptError.
+// WipeSegments overwrites erased and deleted payloads in the segments, up to the position through that WipeTarget returned.
+// It skips removals that RecordWiped has already recorded. It continues past corrupt segments, and then returns their
+// *eventlog.CorruptError.
 func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlog.Pace) error {
 	img, err := s.core.acquireImage()
 	if err != nil {
@@ -66,6 +74,8 @@ func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlo
 		return err
 	}
 	var errs error
+	// mustStop collects an error in errs, and reports whether it ends the wipe. A failed write poisons the log, and stops
+	// the node.
 	mustStop := func(err error) bool {
 		if err == nil {
 			return false
@@ -75,8 +85,9 @@ func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlo
 			errs = s.core.fail(errs)
 			return true
 		}
-		return !errors.As(err, new(*eventlog.CorruptError)) // the scrubber repairs corrupt segments
+		return !errors.As(err, new(*eventlog.CorruptError)) // a corrupt segment is repaired in the background, and wiped afterwards
 	}
+	// Erased payloads are urgent, so wipe them first and at full speed, followed by those that a repair has brought back.
 	for batch := range slices.Chunk(erased.Members(), event.MaxErased) {
 		if mustStop(ctx.Err()) || mustStop(img.log.Wipe(batch)) {
 			return errs
@@ -85,6 +96,7 @@ func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlo
 	if len(reappeared) > 0 && mustStop(img.log.Wipe(reappeared)) {
 		return errs
 	}
+	// Deleted payloads are not urgent, so pace throttles them. The last call covers the segment that is not sealed yet.
 	deleted, err := s.RemovedPayloads(ctx, event.StreamDeletions, img.sweptPosition(), through)
 	if err != nil {
 		return errors.Join(errs, err)
@@ -100,7 +112,7 @@ func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlo
 	return errs
 }
 
-// sweptPosition returns the position up to which removals are complete in all files except the segments in img.repaired.
+// sweptPosition returns the position up to which removals are wiped from all files except img.repairedSegments.
 func (img *image) sweptPosition() uint64 {
 	img.replacing.Lock()
 	defer img.replacing.Unlock()
@@ -118,7 +130,7 @@ func (s *Storage) payloadsInRepairedSegments(img *image, through uint64) (payloa
 		}
 		_, savepointPosition := s.core.Durable()
 		if savepointPosition < current.Deletions.LastPermitPosition() {
-			return nil, eventlog.ErrInterrupted // Gone includes payloads that a crash would make necessary again
+			return nil, eventlog.ErrInterrupted // a crash would undo the latest permit, and make its payloads necessary again
 		}
 		for position := segment.Base; position <= segment.Last; position++ {
 			if current.Erasures.ErasedBy(position, through) || current.Deletions.IsWipeable(position) {
@@ -129,7 +141,7 @@ func (s *Storage) payloadsInRepairedSegments(img *image, through uint64) (payloa
 	return payloads, nil
 }
 
-// WipedPosition returns the position up to which erasures and deletions have been overwritten on this node, as recorded by
+// WipedPosition returns the position up to which erasures and deletions have been wiped on this node, as recorded by
 // RecordWiped. It resets to 0 when a snapshot is installed or a segment is replaced.
 func (s *Storage) WipedPosition() uint64 {
 	img, err := s.core.acquireImage()
@@ -140,9 +152,9 @@ func (s *Storage) WipedPosition() uint64 {
 	return img.log.WipedPosition()
 }
 
-// RecordWiped durably records that this node's files contain no payloads of the erasures and released deletions up to
-// position through. replaced is the value of Replaced before Wipe was called. If it has changed, RecordWiped returns
-// ErrFilesReplaced.
+// RecordWiped durably records that this node's files contain no payloads of the erasures and permitted deletions up to
+// position through. replacementCount is the value of ReplacementCount before WipeSegments was called. If it has changed,
+// RecordWiped returns ErrFilesReplaced.
 func (s *Storage) RecordWiped(through, replacementCount uint64) error {
 	img, err := s.core.acquireImage()
 	if err != nil {
@@ -172,6 +184,8 @@ func (s *Storage) ObsoleteRowsDropped(before uint64) (bool, error) {
 
 	catalog := s.core.Catalog()
 	groups := s.core.Groups()
+	// A generation that inherits its predecessor's rows recomputes (refolds) only those that an erasure affects. Each live
+	// generation must have finished that. g.Live is 0 while a generation is being built.
 	for _, g := range catalog.Generations() {
 		refoldedPosition, err := fold.RefoldedPosition(img.index, g)
 		if err != nil {
@@ -182,6 +196,8 @@ func (s *Storage) ObsoleteRowsDropped(before uint64) (bool, error) {
 		}
 	}
 
+	// Rows are ordered by generation ID, so reading one row for each ID finds all generations that still have any. They are
+	// obsolete unless a current generation or a consumer group stores its rows under that ID.
 	for nextID := uint64(0); nextID < before; {
 		pairs, _, _, err := img.index.Rows(nil, fold.Keys{Generation: nextID}.All(), 1, nil)
 		if err != nil {
@@ -199,9 +215,9 @@ func (s *Storage) ObsoleteRowsDropped(before uint64) (bool, error) {
 	return true, nil
 }
 
-// PurgeRows removes the records that the removals up to a position have deleted or overwritten from the files of the
-// state. A savepoint must have been taken since Dropped and DropDeletedRowHistory returned true. replaced is as for RecordWiped.
-// The work is throttled unless it includes an erasure, or one is waiting behind it.
+// PurgeRows removes the records that the removals up to position through have deleted or overwritten from the files of the
+// state. A savepoint must have been taken since ObsoleteRowsDropped and DropDeletedRowHistory returned true.
+// replacementCount is as for RecordWiped. The work is throttled unless it includes an erasure, or one is waiting behind it.
 func (s *Storage) PurgeRows(ctx context.Context, through, replacementCount uint64) error {
 	img, err := s.core.acquireImage()
 	if err != nil {
@@ -214,6 +230,8 @@ func (s *Storage) PurgeRows(ctx context.Context, through, replacementCount uint6
 	sweptPosition := img.sweptPosition()
 	stop := img.index.HurryWhile(func() bool { return s.core.Erasures().NewestPosition() > sweptPosition })
 	defer stop()
+	// If the keys that the erasures have changed are known, compact only their tables. Otherwise changedKeys is nil, and
+	// the rows of all earlier generations are compacted.
 	changedKeys := img.refoldedKeys.keysToPurge(s.core.published.get().Removals, sweptPosition, through)
 	if err := img.index.Purge(ctx, fold.Keys{}.All(), fold.Keys{Generation: through}.All(), changedKeys); err != nil {
 		return err
@@ -222,8 +240,9 @@ func (s *Storage) PurgeRows(ctx context.Context, through, replacementCount uint6
 	return nil
 }
 
-// DropDeletedRowHistory deletes the historical states of projection rows whose streams were deleted, for the deletions released up
-// to position through. It returns false, and must be called again, if a projection has not reached that position yet.
+// DropDeletedRowHistory deletes the historical states of projection rows whose streams were deleted, for the deletions
+// permitted up to position through. It returns false, and must be called again, if a projection has not reached that
+// position yet.
 func (s *Storage) DropDeletedRowHistory(ctx context.Context, through uint64) (done bool, err error) {
 	img, err := s.core.acquireImage()
 	if err != nil {
@@ -236,9 +255,11 @@ func (s *Storage) DropDeletedRowHistory(ctx context.Context, through uint64) (do
 	done = true
 	drop := func(deletion *event.StreamsDeleted) error {
 		for _, g := range s.core.Catalog().Generations() {
-			if !g.ByStream() {
+			if !g.ByStream() { // only a projection with one row per stream loses rows
 				continue
 			}
+			// Apply itself keeps a live projection with guards up to date. The others are updated in the background, and
+			// may lag.
 			foldedByApply := g.Live > 0 && g.Guarding()
 			if !foldedByApply && s.folds.Folded(g.ID).Position < through {
 				done = false
@@ -253,9 +274,9 @@ func (s *Storage) DropDeletedRowHistory(ctx context.Context, through uint64) (do
 	return done && err == nil, err
 }
 
-// NextErasureToPermit returns the latest erasure that can be released for overwriting because no projection needs its payloads any
-// more. A node that restarts from a state before position needed may still need them. needed is 0 if there is no such
-// erasure.
+// NextErasureToPermit returns the latest erasure that is ready for a wipe permit, because no projection needs its payloads
+// any more. A node that restarts from a state before minSnapshotPosition may still need them. minSnapshotPosition is 0 if
+// there is no such erasure.
 func (s *Storage) NextErasureToPermit() (lastPart removed.ErasedPart, minSnapshotPosition uint64) {
 	current := s.core.published.get() // read the catalog and the erasures together: an older catalog would not account for a newer erasure
 	recomputedBefore := current.catalog.ErasuresAppliedBefore()

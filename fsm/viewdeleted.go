@@ -29,9 +29,11 @@ func (e *DeletedError) Error() string {
 	return fmt.Sprintf("events of stream %q before version %d were deleted: start again from that version", e.Stream, e.First)
 }
 
-// CheckResumable returns a *DeletedError if deletions prevent a client from resuming a stream at version from. Reading from
+// CheckResumable returns a *DeletedError if deletions prevent a client from resuming a stream at fromVersion. Reading from
 // version 1 is always possible.
 func (v *View) CheckResumable(stream string, fromVersion uint64) error {
+	// The view's index hides a set of positions from all reads. That is normally the deleted events, and nil if there are
+	// none.
 	hidden := v.index.Hidden()
 	if hidden == nil || fromVersion <= 1 {
 		return nil
@@ -59,9 +61,10 @@ func (v *View) CheckResumable(stream string, fromVersion uint64) error {
 func (v *View) FirstVersion(stream string) (uint64, error) {
 	head, err := v.Head(stream)
 	if err != nil || head.Version == 0 || v.index.Hidden() == nil {
-		return min(head.Version, 1), err
+		return min(head.Version, 1), err // no version is deleted, so the first is 1 unless the stream is empty
 	}
-	low, high := uint64(1), head.Version // deleted versions come before all others
+	// Deleted versions come before all others, so a binary search finds the first remaining one.
+	low, high := uint64(1), head.Version
 	for low < high {
 		middle := low + (high-low)/2
 		position, _, err := v.index.PositionOf(stream, middle)
@@ -86,8 +89,8 @@ func (v *View) WithDeleted() *View {
 	return v
 }
 
-// SeenBy makes the view show the events that the projection generation g processes, including those deleted after g was
-// defined. It modifies and returns v.
+// SeenBy makes the view show the events that g, which is one build of a projection, processes. It hides only g.Unseen, the
+// events that were deleted before g was defined. It modifies and returns v.
 func (v *View) SeenBy(g *projection.Generation) *View {
 	v.index.Hide(g.Unseen)
 	return v
@@ -99,7 +102,7 @@ func (v *View) CountUnseen(g *projection.Generation) (uint64, error) {
 	if g.Unseen == nil {
 		return 0, nil
 	}
-	defer v.index.Hide(v.index.Hidden())
+	defer v.index.Hide(v.index.Hidden()) // restore the current set on return
 	filter := g.Filter()
 	var counts [2]uint64 // the matching events with and without those in g.Unseen
 	for i, hidden := range []*positions.Set{nil, g.Unseen} {
@@ -118,6 +121,7 @@ func (v *View) CountUnseen(g *projection.Generation) (uint64, error) {
 
 // StreamEnded reports whether a stream was deleted entirely, not just truncated, at or after version, which must be a deleted version.
 func (v *View) StreamEnded(stream string, version uint64) (bool, error) {
+	// Show deleted events until this method returns, and search them for the last event of a fully deleted stream.
 	hidden := v.Index().Hidden()
 	v.Index().Hide(nil)
 	defer v.Index().Hide(hidden)

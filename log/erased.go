@@ -21,7 +21,10 @@ import (
 // overwrites the salt and payload with zeros and updates the payload CRC. A record counts as wiped if its salt and
 // payload are zero and do not match the digest in its header, so a file can be verified without external information.
 //
-// feature/removal/eraser.go calls both. It also clears the other copies of the payload: read model rows, the Raft log
+// A segment is one file of the log. It is sealed once it is full, and may then be packed (compressed). A payload is torn if
+// a crash has interrupted its overwriting.
+//
+// Package removal drives the wipe. It also clears the other copies of the payload: read model rows, the Raft log
 // and old snapshots.
 //
 // The ERASED file in the segment directory records the progress:
@@ -76,7 +79,7 @@ func (l *Log) isErased(position uint64) bool {
 
 // wipeProgress is the decoded ERASED file, which records the progress of overwriting erased payloads.
 type wipeProgress struct {
-	wipedPosition uint64
+	wipedPosition uint64 // the erasures up to this position have been wiped
 	inProgress    []uint64 // events whose payloads are being overwritten, in ascending order
 }
 
@@ -144,8 +147,8 @@ func readWipeProgress(d directory) (*wipeProgress, error) {
 	return w, corrupt(path, 0, err)
 }
 
-// tornPayloadsNextTo returns a predicate for the payloads that a crash left partially overwritten, according to the ERASED file
-// next to path.
+// tornPayloadsNextTo returns a predicate for the payloads that a crash left partially overwritten, according to the ERASED
+// file next to path.
 func tornPayloadsNextTo(fs vfs.FS, path string) Erased {
 	w, err := readWipeProgress(directory{fs, fs.PathDir(path)})
 	if err != nil || len(w.inProgress) == 0 {
@@ -213,13 +216,14 @@ func (l *Log) updateWipeProgress(change func(*wipeProgress)) error {
 	return nil
 }
 
-// Wipe durably removes the payloads and salts of the events at positions. The positions must be ascending, and the
-// events must be synced and already hidden by Hide. Payloads are overwritten in place; if a crash interrupts that, Cut
-// completes it. Packed (compressed) segments are rewritten without the payloads instead. Wipe may run concurrently with
-// reads and appends. If segments are corrupt, it wipes the others and then returns a *CorruptError for each.
+// Wipe durably removes the payloads and salts of the events at positions. The positions must be ascending, and the events
+// must be synced and already hidden by Hide. Payloads are overwritten in place. If a crash interrupts that, the recovery at
+// the next start (Cut) completes it. Packed segments are rewritten without the payloads instead. Wipe may run concurrently
+// with reads and appends. If segments are corrupt, it wipes the others and then returns a *CorruptError for each.
 func (l *Log) Wipe(positions []uint64) error {
-	l.rewrites.lock()
+	l.rewrites.lock() // interrupts a slow rewrite, and then locks l.rewrites.files
 	defer l.rewrites.files.Unlock()
+	// Rewrite the packed segments first, and collect the positions in the others.
 	var inPlace []uint64
 	var corruptErr error
 	for inSegment := range l.bySegment(positions) {
@@ -252,8 +256,8 @@ func (l *Log) Wipe(positions []uint64) error {
 }
 
 // WipeSlowly is a rate-limited Wipe for payloads whose removal is not urgent, such as those of deleted streams. It also
-// compresses the sealed segments that it touches. If Wipe or Replace interrupts it, it returns ErrInterrupted and some
-// payloads remain.
+// packs the sealed segments that it touches. If Wipe or Replace interrupts it, it returns ErrInterrupted and some payloads
+// remain.
 func (l *Log) WipeSlowly(ctx context.Context, positions []uint64, pace Pace) error {
 	for inSegment := range l.bySegment(positions) {
 		pending, err := l.findUnwiped(ctx, inSegment, pace)
@@ -266,7 +270,9 @@ func (l *Log) WipeSlowly(ctx context.Context, positions []uint64, pace Pace) err
 		l.mu.RLock()
 		seg := *l.findLocked(pending[0])
 		l.mu.RUnlock()
-		err = errNotWorth // a segment that cannot be compressed yet falls back to Wipe
+		// Packing a sealed and fully synced segment drops the payloads too. If the segment cannot be packed yet, or packing
+		// would save too little (errNotWorth), overwrite them in place.
+		err = errNotWorth
 		if seg.sealed && seg.synced == seg.size {
 			_, err = l.pack(ctx, SegmentName(seg.base), pending, pace)
 		}
@@ -325,7 +331,7 @@ func (l *Log) findUnwiped(ctx context.Context, positions []uint64, pace Pace) (p
 		if err != nil {
 			return nil, fmt.Errorf("wipe position %d: %w", position, err)
 		}
-		if record.torn || !isZero(record.salted) {
+		if record.torn || !isZero(record.salted) { // salted is the salt followed by the payload
 			pending = append(pending, position)
 		}
 		if pace != nil {
@@ -371,6 +377,8 @@ func (l *Log) overwriteInSegment(positions []uint64) (err error) {
 		if err != nil {
 			return fmt.Errorf("position %d: %w", position, err)
 		}
+		// The record's header stays. It is followed by the payload's CRC, the salt and the payload, so write the CRC of
+		// zeros and then the zeros.
 		payloadOffset := leadSize + int64(len(header))
 		b := make([]byte, recordSize-payloadOffset)
 		binary.LittleEndian.PutUint32(b, crc(0, b[crc32.Size:]))
@@ -388,7 +396,7 @@ func (l *Log) overwriteInSegment(positions []uint64) (err error) {
 	return f.Sync()
 }
 
-// finishWipe zeroes the payloads that a crash left partially overwritten.
+// finishWipe zeroes the payloads that a crash left partially overwritten. It is part of the recovery (Cut).
 func (l *Log) finishWipe() error {
 	if len(l.progressAtOpen.inProgress) == 0 {
 		return nil

@@ -13,25 +13,28 @@ import (
 	"cairn/internal/positions"
 )
 
-// A stream is deleted in two steps. The deletion event hides the stream's events. Later, the leader "releases" the deletion with a
-// second event, which permits removing their payloads, also from backups.
+// A stream is deleted in two steps. The deletion event hides the stream's events. Later, the leader appends a wipe permit
+// (stored as "deletions-released"), which allows removing their payloads, also from backups.
 //
 // A restore to a point before the deletion therefore has two cases:
-//   - The deletion was not released. The payloads still exist, so the events reappear.
-//   - The deletion was released. The payloads may be gone, so the new log must delete the events too.
+//   - The deletion has no permit. The payloads still exist, so the events reappear.
+//   - The deletion has a permit. The payloads may be gone, so the new log must delete the events too.
 //
-// If the release follows the restore point, the new log also receives the events' extracts (the fields that projections still need). It
-// then has the same rows that the old cluster returns as of the restore point.
+// If the permit follows the restore point, the new log also receives the events' extracts (the fields that projections
+// still need). It then has the same rows that the old cluster returns as of the restore point.
+//
+// The restored events are those up to the restore point, and the type copying holds the state of writing them to the new
+// log.
 
 // deletionHistory holds all stream deletions recorded in a backup.
 type deletionHistory struct {
 	restorePosition  uint64                           // position of the last restored event
 	catalogAtRestore *projection.Catalog              // the projection definitions at the restore point
 	byPosition       map[uint64]*event.StreamsDeleted // by position
-	permitPositions  map[uint64]uint64                // position of a deletion → position of the event that permitted wiping its payloads
+	permitPositions  map[uint64]uint64 // position of a deletion → position of its wipe permit
 	permits          []wipePermit
-	timerCopies      map[uint64]uint64        // position of a timer's append that may be wiped → position of the deletion of its events
-	finalDeletions   map[string]finalDeletion // streams whose restored events stay deleted, because a later deletion may have wiped them
+	timerCopies      map[uint64]uint64 // position of a timer's wipeable copy of deleted events → position of their deletion
+	finalDeletions   map[string]finalDeletion // by stream: its restored events stay deleted, because a later deletion may have wiped them
 }
 
 // finalDeletion identifies the last deletion that may have wiped the payloads of a stream's restored events from the backup.
@@ -40,14 +43,14 @@ type finalDeletion struct {
 	isWholeStream bool // all restored events of the stream are deleted
 }
 
-// wipePermit lists the restored events whose payloads were released for removal by the event at position at.
+// wipePermit lists the restored events whose payloads one permit has allowed to be wiped.
 type wipePermit struct {
 	position uint64
 	events   *positions.Set
 	catalog  *projection.Catalog // the projection definitions at that position, which determined the payload fields that were kept
 }
 
-// readDeletions collects the deletions, and the permissions to wipe their payloads, from the system events in own. last is the restore point.
+// readDeletions collects the deletions and their wipe permits from a backup's system events.
 func readDeletions(systemEvents []event.Event, restorePosition uint64) (*deletionHistory, error) {
 	d := &deletionHistory{restorePosition: restorePosition, byPosition: map[uint64]*event.StreamsDeleted{}, permitPositions: map[uint64]uint64{}, finalDeletions: map[string]finalDeletion{}}
 	definitions := fsm.NewDefinitions()
@@ -75,7 +78,7 @@ func readDeletions(systemEvents []event.Event, restorePosition uint64) (*deletio
 	return d, d.findTimerCopies()
 }
 
-// add applies the system event e to definitions, and records it if it is a deletion or a release.
+// add applies the system event e to definitions, and records it if it is a deletion or a wipe permit.
 func (d *deletionHistory) add(e *event.Event, definitions *fsm.Definitions) (err error) {
 	if err := definitions.Add(e); err != nil {
 		return err
@@ -89,7 +92,7 @@ func (d *deletionHistory) add(e *event.Event, definitions *fsm.Definitions) (err
 	return err
 }
 
-// findFinalDeletions sets d.ended from the released deletions after the restore point.
+// findFinalDeletions sets d.finalDeletions from the deletions after the restore point that have a wipe permit.
 func (d *deletionHistory) findFinalDeletions() error {
 	for _, deletionPosition := range d.deletionsAfterRestore() {
 		for i := range d.byPosition[deletionPosition].Streams {
@@ -99,6 +102,8 @@ func (d *deletionHistory) findFinalDeletions() error {
 				return err
 			}
 
+			// A deletion that covers only later events cannot become the final one, but it still tells whether the stream
+			// ends up deleted as a whole.
 			final, hasFinal := d.finalDeletions[stream.Stream]
 			if d.permitPositions[deletionPosition] == 0 || len(events) == 0 && !hasFinal {
 				continue
@@ -113,7 +118,7 @@ func (d *deletionHistory) findFinalDeletions() error {
 	return nil
 }
 
-// findTimerCopies sets d.copies from the deletions that were released, or that the new log must repeat.
+// findTimerCopies sets d.timerCopies from the deletions that have a wipe permit, or that the new log must repeat.
 func (d *deletionHistory) findTimerCopies() error {
 	d.timerCopies = map[uint64]uint64{}
 	for deletionPosition, deletion := range d.byPosition {
@@ -147,7 +152,8 @@ func (d *deletionHistory) deletionsAfterRestore() []uint64 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.byPosition)), func(deletionPosition uint64) bool { return deletionPosition <= d.restorePosition })
 }
 
-// addPermit handles an event e that permits wiping deleted payloads, by recording which of the restored events it affects.
+// addPermit records the wipe permit e, and which of the restored events it affects. catalog has the projection definitions
+// at e.
 func (d *deletionHistory) addPermit(e *event.Event, catalog *projection.Catalog) error {
 	body, err := event.DecodeRelease(e)
 	if err != nil {
@@ -173,7 +179,7 @@ func (d *deletionHistory) addPermit(e *event.Event, catalog *projection.Catalog)
 	return nil
 }
 
-// restoredEventsOf returns the positions of the restored events that s deletes, and the stream version of the last one.
+// restoredEventsOf returns the positions of the restored events that are deleted from stream, and the stream version of the last one.
 func (d *deletionHistory) restoredEventsOf(stream *event.DeletedStream) (version uint64, events []uint64, err error) {
 	deleted, err := stream.Events()
 	restoredCount := sort.Search(len(deleted), func(i int) bool { return deleted[i] > d.restorePosition })
@@ -181,8 +187,9 @@ func (d *deletionHistory) restoredEventsOf(stream *event.DeletedStream) (version
 	return stream.Through - uint64(laterCount), deleted[:restoredCount], err
 }
 
-// mustOmitPayload reports whether e must be restored without its payload, because a deletion has wiped it or it is otherwise missing. If a
-// projection cannot be rebuilt without that payload, mustOmitPayload returns an *UncoveredError or, with WithoutLost, records e as lost.
+// mustOmitPayload reports whether e must be restored without its payload, because a deletion has wiped it or it is
+// otherwise missing. If a projection cannot be rebuilt without that payload, it returns an *UncoveredError. With the option
+// WithoutLost, which accepts such losses, it marks e to be erased instead.
 func (c *copying) mustOmitPayload(e *event.Event) (omit bool, err error) {
 	history := c.deletionHistory
 	if deletionPosition, isCopy := history.timerCopies[e.Position]; isCopy {
@@ -200,6 +207,7 @@ func (c *copying) mustOmitPayload(e *event.Event) (omit bool, err error) {
 		return false, nil
 	case unexplained: // the payload is missing, but no erasure or deletion explains it
 		brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, projection.NewCatalog(), e, false)
+	// The extract was made for the definitions at the permit, and may lack fields that those at the restore point read.
 	case history.permits[permitIndex].position > history.restorePosition:
 		brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, history.permits[permitIndex].catalog, e, history.finalDeletions[e.Stream].isWholeStream)
 	}
@@ -245,13 +253,15 @@ func (e *UncoveredError) Error() string {
 // appendDeletions repeats in the new log the deletions after the restore point that cannot be undone, because their data may be wiped.
 func (c *copying) appendDeletions(history event.History) error {
 	recorded := c.deletionHistory
-	var toPermit []uint64 // positions of the deletions that the new log must release
+	// Step 1: a restored deletion whose permit follows the restore point needs a new permit.
+	var toPermit []uint64 // positions of deletions in the new log
 	for deletionPosition, permitPosition := range recorded.permitPositions {
 		if deletionPosition <= recorded.restorePosition && permitPosition > recorded.restorePosition {
 			toPermit = append(toPermit, deletionPosition)
 		}
 	}
 
+	// Step 2: repeat the later deletions, limited to the restored events.
 	for _, deletionPosition := range recorded.deletionsAfterRestore() {
 		body := *recorded.byPosition[deletionPosition]
 		body.History = history
@@ -262,8 +272,9 @@ func (c *copying) appendDeletions(history event.History) error {
 			if err != nil {
 				return err
 			}
-			// last is the stream's latest deletion that cannot be undone. A stream can lose only a prefix of its events, so the events
-			// before those of last cannot reappear either. Repeat the earlier deletions too, even if their payloads still exist.
+			// final is the stream's latest deletion that cannot be undone. A stream can lose only a prefix of its events,
+			// so the events before those of final cannot reappear either. Repeat the earlier deletions too, even if their
+			// payloads still exist.
 			final := recorded.finalDeletions[stream.Stream]
 			if len(events) > 0 && deletionPosition <= final.position {
 				body.Streams = append(body.Streams, event.DeletedStream{
@@ -277,7 +288,7 @@ func (c *copying) appendDeletions(history event.History) error {
 
 		minVersion := uint32(event.ClusterVersionDeletions)
 		if slices.ContainsFunc(body.Streams, func(stream event.DeletedStream) bool { return !stream.Whole }) {
-			minVersion = event.ClusterVersionRestoredDeletions // older releases mishandle a truncation that leaves a stream empty
+			minVersion = event.ClusterVersionRestoredDeletions // older versions mishandle a truncation that leaves a stream empty
 		}
 		if err := c.raiseClusterVersion(minVersion); err != nil {
 			return err
@@ -294,6 +305,7 @@ func (c *copying) appendDeletions(history event.History) error {
 		}
 	}
 
+	// Step 3: append the permits. The extracts that belong to them must then be copied too.
 	slices.Sort(toPermit)
 	for batch := range slices.Chunk(toPermit, event.MaxErased) {
 		c.deletionsStreamVersion++

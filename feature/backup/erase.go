@@ -13,8 +13,13 @@ import (
 	"cairn/feature/archive"
 )
 
+// A restore must not bring back erased payloads, even if it restores a point before the erasure. It therefore collects all
+// erasures that it can find, copies the events without those payloads, and then appends erasure events that explain their
+// absence. The type restore holds the state of the whole operation, and copying adds that of writing the new log.
+
+
 // loadRemovals collects the backup's erasures, deletions and token revocations, and the erasures from later logs and
-// RestoreOptions.Erasures. It ignores corruption, because findEnd has verified everything that will be restored.
+// RestoreOptions.Erasures. It ignores corruption, because everything that will be restored has already been verified.
 func (r *restore) loadRemovals(ctx context.Context) error {
 	systemEvents, err := readSystemEvents(ctx, r.FromFS, r.From, r.manifest,
 		event.StreamLog, event.StreamErasures, event.StreamDeletions, event.StreamProjections, event.StreamTypes, event.StreamAccess)
@@ -22,6 +27,7 @@ func (r *restore) loadRemovals(ctx context.Context) error {
 		return err
 	}
 
+	// Read all of the backup's system events, including those after the restore point.
 	var others []event.Event
 	for _, e := range systemEvents {
 		if e.Stream == event.StreamLog {
@@ -41,7 +47,7 @@ func (r *restore) loadRemovals(ctx context.Context) error {
 		if r.knownErasures, err = r.knownErasures.With(&e); err != nil {
 			return err
 		}
-		if e.Position <= r.restorePosition {
+		if e.Position <= r.restorePosition { // the erasure itself will be restored
 			r.restoredErasures = r.knownErasures
 			r.erasuresStreamVersion = e.Version
 		}
@@ -51,6 +57,7 @@ func (r *restore) loadRemovals(ctx context.Context) error {
 		return err
 	}
 
+	// A history identifies a log and its ancestors, which are the logs from which it was restored.
 	r.history.Log = r.manifest.Log
 	if r.history.Ancestors, err = event.Ancestors(r.logStreamEvents); err != nil {
 		return err
@@ -60,6 +67,7 @@ func (r *restore) loadRemovals(ctx context.Context) error {
 		r.history.Ancestors = archiveDir.Ancestors
 	}
 
+	// Logs that were restored from this one may have erased events that they share with it.
 	for i := range r.laterErasures {
 		if r.knownErasures, err = r.knownErasures.With(&r.laterErasures[i]); err != nil {
 			return err
@@ -68,11 +76,12 @@ func (r *restore) loadRemovals(ctx context.Context) error {
 	return r.addSuppliedErasures()
 }
 
-// addSuppliedErasures adds RestoreOptions.Erasures to the known erasures. A position can denote different events in different
-// logs, so each erasure must identify its log, and applies only to positions that this log shares with the backup.
+// addSuppliedErasures adds the erasures that the operator has supplied (RestoreOptions.Erasures) to the known ones. A
+// position can denote different events in different logs, so each erasure must identify its log, and applies only to
+// positions that this log shares with the backup.
 func (r *restore) addSuppliedErasures() error {
-	// Older releases did not list the log's ancestors when they erased extracts. Collect the ancestors by log ID from the other
-	// erasures.
+	// Older versions of Cairn did not list the log's ancestors in some erasures. Collect the ancestors by log ID from the
+	// others.
 	ancestors := map[string][]event.Ancestor{}
 	for _, e := range r.Erasures {
 		if body, err := event.DecodeErasure(&e); err == nil && len(body.Ancestors) > 0 { // the loop below reports decoding errors
@@ -80,10 +89,11 @@ func (r *restore) addSuppliedErasures() error {
 		}
 	}
 
+	// origin is the log to which the current erasure belongs. Erasures from older versions have no log ID, so the loop runs
+	// backwards, and they take the ID of the next erasure that has one. originPosition is the position of that erasure. An
+	// earlier entry with a higher position cannot be from the same log, so it gets the ID that the operator has given
+	// (ErasuresLog).
 	origin := event.History{Log: r.ErasuresLog}
-	// Erasures from older releases have no log ID. The loop runs backwards, so that they can take the ID of the next erasure that has
-	// one. before is the position of that erasure. An earlier entry with a higher position cannot be from the same log, so it gets
-	// ErasuresLog.
 	originPosition := uint64(math.MaxUint64)
 	for i, e := range slices.Backward(r.Erasures) {
 		if !event.IsErasure(&e) {
@@ -110,6 +120,7 @@ func (r *restore) addSuppliedErasures() error {
 			return fmt.Errorf("erasure %d, at position %d, belongs to log %s, which has no event in common with log %s of the backup", i+1, e.Position, origin.Log, r.history.Log)
 		}
 
+		// Positions after the last shared one denote other events, so drop them.
 		listedCount := len(body.Positions)
 		body.Positions = slices.DeleteFunc(body.Positions, func(p uint64) bool { return p > lastShared })
 		r.foreignPositionCount += listedCount - len(body.Positions)
@@ -126,8 +137,9 @@ func (r *restore) addSuppliedErasures() error {
 // ErrUnnamedErasures means that an erasure does not identify its log and RestoreOptions.ErasuresLog is empty.
 var ErrUnnamedErasures = errors.New("the log must be given")
 
-// appendErasures appends erasure events for the payloads that the restore omitted or found missing, so that the new log explains their
-// absence. A payload needs no new event if the restored events already contain both its erasure and the permission to wipe it.
+// appendErasures appends erasure events for the payloads that the restore omitted or found missing, so that the new log
+// explains their absence. A payload needs no new event if the restored events already contain both its erasure and the
+// leader's permit to wipe it.
 func (c *copying) appendErasures(history event.History) error {
 	permittedPosition, _ := c.restoredErasures.LastPermit()
 	needsNoEvent := func(position uint64) bool {
@@ -154,7 +166,7 @@ func (c *copying) appendErasures(history event.History) error {
 			Reason:    "erased before log " + c.manifest.Log + " was restored",
 			Positions: batch,
 			Through:   c.position,
-			Wiped:     true,
+			Wiped:     true, // the new log never had these payloads
 			History:   history,
 		})
 		if err != nil {
@@ -164,7 +176,7 @@ func (c *copying) appendErasures(history event.History) error {
 	return nil
 }
 
-// raiseClusterVersion raises the new log's cluster version, if it is lower.
+// raiseClusterVersion raises the new log's cluster version to the one that a following event requires, if it is lower.
 func (c *copying) raiseClusterVersion(version uint32) error {
 	if c.clusterVersion >= version {
 		return nil
@@ -189,6 +201,7 @@ func (c *copying) appendEvent(stream, typ string, streamVersion uint64, body any
 		Stream: stream, Type: typ, ID: event.NewID(), Data: data, Version: streamVersion,
 		Position: c.position + 1, Time: c.lastTime, AppendSize: 1,
 	}
+	// The event forms a frame of its own. A frame holds the events of one Raft entry, so it needs an index and a term.
 	c.frame.Reset(c.frames+1, firstTerm, e.Position, e.Time)
 	c.frame.Add(&e, salt)
 	return &e, c.append(e.Position)

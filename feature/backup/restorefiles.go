@@ -153,9 +153,9 @@ func (r *restore) begin(images *snapshot.Images, index uint64) (uint64, error) {
 	}
 	m.End()
 	r.tokens = len(m.Access().Callers()) > 0
-	released, _ := m.Erasures().LastPermit()
+	permittedPosition, _ := m.Erasures().LastPermit()
 	switch {
-	case m.Erasures().NewestPosition() > released: // an erasure is unfinished, so projections may still need payloads that the files lack
+	case m.Erasures().NewestPosition() > permittedPosition: // an erasure is unfinished, so projections may still need payloads that the files lack
 		err = errCopyEvents
 	case r.NodeID != "" && m.Removed(r.NodeID):
 		err = fmt.Errorf("node %s was removed from the cluster: choose another id", r.NodeID)

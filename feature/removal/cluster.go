@@ -33,8 +33,8 @@ type Cluster interface {
 type RaftLog interface {
 	// Snapshot takes a savepoint (a local durable checkpoint) and creates a Raft snapshot from it.
 	Snapshot(ctx context.Context) error
-	// Forget compacts the entries up to index. done is true once no file contains them, and needed while a
-	// follower lacks them or a damaged segment may depend on them.
+	// Forget deletes the entries up to index from the disk. done is true once no file contains them. needed is true while
+	// they must stay, because a follower lacks them or the repair of a damaged segment may depend on them.
 	Forget(ctx context.Context, index uint64) (done, needed bool, err error)
 	// Writes returns the current write latency and throughput.
 	Writes() (took time.Duration, bytesPerSecond int64)
@@ -45,7 +45,8 @@ type DataDir interface {
 	Path(parts ...string) string
 	// Log returns the directory that contains the node's event log and state, and the files downloaded from other nodes.
 	Log() string
-	// MovedAside returns the directories with earlier data of this node.
+	// MovedAside returns the directories with earlier data of this node, which it renamed instead of deleting them, for
+	// example when its log diverged.
 	MovedAside() []string
 	// Unsearched returns the directories that MovedAside cannot list or sync.
 	Unsearched() []string

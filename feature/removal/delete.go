@@ -22,7 +22,7 @@ type DeleteRequest struct {
 	partlyCommitted  bool     // part of the deletion has already committed
 }
 
-// expectedVersionBelow returns the largest of r.Versions that is less than version, or 0 if there is none.
+// expectedVersionBelow returns the largest expected version that is less than version, or 0 if there is none.
 func (r *DeleteRequest) expectedVersionBelow(version uint64) (largest uint64) {
 	for _, v := range r.ExpectedVersions {
 		if v < version {
@@ -37,7 +37,7 @@ type VersionError struct{ event.Conflict }
 
 func (e *VersionError) Error() string { return e.String() }
 
-// planDeletion finds the committed events that r would delete. version is the stream's current version, or 0 if the
+// planDeletion finds the committed events that the request would delete. version is the stream's current version, or 0 if the
 // stream is already fully deleted.
 func (remover *Remover) planDeletion(ctx context.Context, request *DeleteRequest) (plan DeletePlan, version uint64, err error) {
 	if err := remover.AwaitCurrent(ctx); err != nil {
@@ -68,7 +68,9 @@ func (remover *Remover) planDeletion(ctx context.Context, request *DeleteRequest
 		if err != nil {
 			return plan, 0, err
 		}
-		if request.partlyCommitted || earlierAttemptCommitted { // a partly committed deletion must finish, so limit it to the expected version and keep newer events
+		// A partly committed deletion must finish although the stream has grown. Limit it to the expected version, which
+		// keeps the newer events.
+		if request.partlyCommitted || earlierAttemptCommitted {
 			request.Target.BeforeVersion = cmp.Or(request.Target.BeforeVersion, request.expectedVersionBelow(version)+1)
 			request.ExpectedVersions = nil
 			return remover.planDeletion(ctx, request)
@@ -81,6 +83,8 @@ func (remover *Remover) planDeletion(ctx context.Context, request *DeleteRequest
 		}}
 	}
 
+	// The stream has no visible event. Deleting it again succeeds without effect, but a stream that never existed is an
+	// error.
 	if version == 0 {
 		deletedVersion, err := v.WithDeleted().Version(request.Target.Stream)
 		if err != nil {
@@ -94,8 +98,8 @@ func (remover *Remover) planDeletion(ctx context.Context, request *DeleteRequest
 	return plan, version, nil
 }
 
-// checkUnusedStream returns an error for the deletion of a stream that has never had events, unless r covers timers for it
-// that had ended by a position.
+// checkUnusedStream returns a not-found error for the deletion of a stream that has never had events. It returns nil if
+// timers for that stream had ended by position, because the request then deletes the events that they hold.
 func (remover *Remover) checkUnusedStream(ctx context.Context, request *DeleteRequest, position uint64) error {
 	if request.Target.BeforeVersion == 0 && len(request.ExpectedVersions) == 0 {
 		timers, err := remover.finishedTimers(ctx, fsm.TimerSelection{Streams: []string{request.Target.Stream}}, position)
@@ -125,7 +129,7 @@ func (remover *Remover) PreviewDeletion(ctx context.Context, request *DeleteRequ
 		return api.DeletionPlan{}, err
 	}
 	var timerCount uint64
-	if request.Target.BeforeVersion == 0 {
+	if request.Target.BeforeVersion == 0 { // the whole stream is deleted
 		timerCount, err = remover.countTimerCopies(ctx, fsm.TimerSelection{Streams: []string{request.Target.Stream}})
 		if err != nil {
 			return api.DeletionPlan{}, err
@@ -174,12 +178,13 @@ func (remover *Remover) Delete(ctx context.Context, request *DeleteRequest) (api
 		}
 		if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && refused.Transient && attempt < maxDeletionAttempts {
 			request.partlyCommitted = result.Events > 0
-			continue // something was appended to the stream
+			continue // something was appended to the stream, so plan again
 		}
 		if err != nil {
 			return result, err
 		}
 
+		// Cancelled and rejected timers still hold copies of events for the stream, which a second deletion removes.
 		if err := remover.deleteStreamTimerCopies(ctx, request, &plan); err != nil {
 			return result, err
 		}
@@ -218,8 +223,9 @@ func (remover *Remover) deletionPosition(id string) (uint64, error) {
 	return position, err
 }
 
-// commitDeletion commits the plan's commands and counts the deleted events in done. With an idempotency key, the first
-// and last commands get deterministic event IDs.
+// commitDeletion commits the plan's commands, one for each part of the deletion, and counts the deleted events in result.
+// With an idempotency key, the first and last commands get deterministic event IDs, from which a retry learns whether the
+// deletion has begun or finished.
 func (remover *Remover) commitDeletion(ctx context.Context, plan *DeletePlan, request *DeleteRequest, result *api.Deletion) error {
 	commands, err := plan.Commands(event.History{Log: remover.Reads.LogID(), Ancestors: remover.Reads.Ancestors()}, request.Requester, "")
 	if err != nil {

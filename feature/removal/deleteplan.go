@@ -31,7 +31,9 @@ type DeletePlan struct {
 	ProjectionsLosingRows  []string // projections whose per-stream rows are removed with the streams
 
 	parts []deletionPart
-	// listedTimerCopies holds the appends of fired timers that the parts list. It is nil if the deletion need not search for any.
+	// A timer (a scheduled append) that has fired still holds a copy of its events, which the deletion removes too.
+	// listedTimerCopies has the positions of the copies that the parts list. It is nil if the deletion need not search for
+	// any.
 	listedTimerCopies map[uint64]bool
 }
 
@@ -74,6 +76,7 @@ func (p *DeletePlan) addTarget(ctx context.Context, v *fsm.View, catalog *projec
 		return err
 	}
 
+	// The versions to delete run from the first one that is not deleted yet to lastVersion.
 	lastVersion := head.Version
 	if target.BeforeVersion > 0 {
 		if target.BeforeVersion > head.Version {
@@ -88,6 +91,7 @@ func (p *DeletePlan) addTarget(ctx context.Context, v *fsm.View, catalog *projec
 	}
 
 	p.StreamCount++
+	// Fill one part at a time. Events and their copies in timers share a part's capacity, so not all events may fit.
 	for version := firstVersion; version <= lastVersion; {
 		part := p.openPart()
 		count := min(uint64(part.remainingCapacity()), lastVersion-version+1)
@@ -116,6 +120,7 @@ func (p *DeletePlan) addTarget(ctx context.Context, v *fsm.View, catalog *projec
 		part.timerCopyCount += len(copies)
 	}
 
+	// Apply removes the stream's projection rows together with its last part, which therefore bears that cost.
 	cost, err := fold.EndCost(catalog, v.State(), target.Stream)
 	p.parts[len(p.parts)-1].rowCostShare += cost
 	return err
@@ -136,12 +141,13 @@ func positionsOf(v *fsm.View, stream string, firstVersion, count uint64) ([]uint
 	return positions, nil
 }
 
-// findTimerCopies returns the positions of the timer-append events that hold copies of events[:fitting], in ascending order.
-// It stops once these events and their copies fill room.
+// findTimerCopies returns, in ascending order, the positions of the timer-append events that hold copies of the given
+// events. It stops once the events and their copies fill room, so it covers only eventPositions[:fittingCount].
 func (p *DeletePlan) findTimerCopies(v *fsm.View, stream string, eventPositions []uint64, room int) (copies []uint64, fittingCount int, err error) {
 	if p.listedTimerCopies == nil {
 		return nil, len(eventPositions), nil
 	}
+	// A timer whose events already existed when it fired appended nothing, but it holds a copy of them too.
 	duplicates, err := group.DuplicateCopies(v.State(), stream, eventPositions[0], eventPositions[len(eventPositions)-1])
 	if err != nil {
 		return nil, 0, err
@@ -164,7 +170,8 @@ func (p *DeletePlan) findTimerCopies(v *fsm.View, stream string, eventPositions 
 			continue
 		}
 
-		// The first event of an append lists what the append settled, which includes the timer that fired it.
+		// The first event of an append lists what the append has settled (completed), which includes the timer that fired
+		// it. AppendPlace is an event's index within its append.
 		first, err := v.Stored(eventPositions[fittingCount])
 		if err == nil && first.AppendPlace > 0 {
 			first, err = v.Stored(first.Position - uint64(first.AppendPlace))
@@ -175,7 +182,7 @@ func (p *DeletePlan) findTimerCopies(v *fsm.View, stream string, eventPositions 
 		nextAppendPosition = first.Position + uint64(first.AppendSize)
 		for _, s := range first.Settles {
 			if s.Group == event.StreamTimers {
-				addCopy(s.Position + 1)
+				addCopy(s.Position + 1) // the copy directly follows the event that set the timer
 			}
 		}
 	}
@@ -197,9 +204,7 @@ func (p *DeletePlan) openPart() *deletionPart {
 }
 
 // remainingCapacity returns how many more positions the part can list.
-func (p *deletionPart) remainingCapacity() int {
-	return event.MaxDeleted - p.eventCount - p.timerCopyCount
-}
+func (p *deletionPart) remainingCapacity() int { return event.MaxDeleted - p.eventCount - p.timerCopyCount }
 
 func (p *deletionPart) add(d event.DeletedStream, events int) {
 	const (
@@ -215,8 +220,8 @@ func (p *deletionPart) add(d event.DeletedStream, events int) {
 // Commands returns the commands that execute the plan, which must be proposed in order. If a stream has changed since
 // planning, one of them is rejected with event.NotNow, and the rest must be planned again.
 //
-// of identifies this log and its ancestors. by names the requester. expired is the category or pattern whose expiry
-// rule caused the deletion, or "".
+// history identifies this log and its ancestors. expiredCategory is the category or pattern whose expiry rule caused the
+// deletion, or "".
 func (p *DeletePlan) Commands(history event.History, requester, expiredCategory string) ([]event.Command, error) {
 	id := event.NewID()
 	commands := make([]event.Command, 0, len(p.parts))
@@ -235,7 +240,8 @@ func (p *DeletePlan) Commands(history event.History, requester, expiredCategory 
 	return commands, nil
 }
 
-// DescribeDeletion reads the events to delete, and sets Bytes, Keeping and Ending of the plan.
+// DescribeDeletion reads the events to delete, and sets the plan's PayloadBytes, ProjectionsKeepingRows and
+// ProjectionsLosingRows.
 func DescribeDeletion(ctx context.Context, m fsm.Reader, p *DeletePlan) error {
 	v := m.View(0).WithDeleted() // the events may have been deleted since planning
 	defer v.Close()
@@ -264,7 +270,7 @@ func DescribeDeletion(ctx context.Context, m fsm.Reader, p *DeletePlan) error {
 				}
 				p.PayloadBytes += int64(len(e.Data) + len(e.Meta))
 				for _, g := range generations {
-					if g.Matches(&e) && !g.Unseen.Has(position) {
+					if g.Matches(&e) && !g.Unseen.Has(position) { // Unseen has the events that were deleted before g was defined
 						p.noteProjection(g, whole[d.Stream])
 					}
 				}
@@ -291,7 +297,8 @@ func (p *DeletePlan) Positions() ([]uint64, error) {
 	return all, nil
 }
 
-// noteProjection lists g in Ending if its row is removed with the whole stream, and otherwise in Keeping.
+// noteProjection lists a projection that has applied a deleted event. It loses its row only if it has one row per stream,
+// and the whole stream is deleted.
 func (p *DeletePlan) noteProjection(g *projection.Generation, whole bool) {
 	if g.ByStream() && whole {
 		p.ProjectionsLosingRows = addName(p.ProjectionsLosingRows, g.Name)

@@ -14,15 +14,18 @@ import (
 // PrefixDeleteRequest is a request to delete all streams whose names have a prefix.
 type PrefixDeleteRequest struct {
 	Prefix             string
-	EventID, Requester string // as in Deletion
+	EventID, Requester string // as in DeleteRequest
 }
 
 // streamBatch is the plan for the next streams of a PrefixDeleteRequest.
 type streamBatch struct {
 	DeletePlan
 	dependents        []DependentWorkflow
-	resumeAfterStream string // the name after which the next batch begins; "" for the last one
+	resumeAfterStream string // the name after which the next batch begins; "" if this is the last batch
 }
+
+// isLast reports whether no stream with the prefix follows the batch.
+func (b *streamBatch) isLast() bool { return b.resumeAfterStream == "" }
 
 // planBatch plans the deletion of the first streams that have the prefix and are greater than after.
 func (remover *Remover) planBatch(ctx context.Context, prefix, after string) (batch streamBatch, err error) {
@@ -36,7 +39,7 @@ func (remover *Remover) planBatch(ctx context.Context, prefix, after string) (ba
 
 	v := remover.Reads.View(0)
 	defer v.Close()
-	streams, err := v.Streams(prefix, after, event.MaxDeletedStreams+1)
+	streams, err := v.Streams(prefix, after, event.MaxDeletedStreams+1) // one more than fits, to learn whether another batch follows
 	if err != nil {
 		return batch, err
 	}
@@ -76,7 +79,7 @@ func (remover *Remover) PreviewPrefixDeletion(ctx context.Context, prefix string
 				dependents = append(dependents, workflow)
 			}
 		}
-		if batch.resumeAfterStream == "" {
+		if batch.isLast() {
 			preview.Processes = summarizeDependents(dependents)
 			preview.Timers, err = remover.countTimerCopies(ctx, fsm.TimerSelection{StreamPrefix: prefix})
 			return preview, err
@@ -85,8 +88,9 @@ func (remover *Remover) PreviewPrefixDeletion(ctx context.Context, prefix string
 	}
 }
 
-// describeBatch adds the effects of a plan to all.
+// describeBatch adds the effects of one batch's plan to preview.
 func (remover *Remover) describeBatch(ctx context.Context, plan *DeletePlan, preview *api.PrefixDeletion) error {
+	// DescribeDeletion extends the plan's lists of projections, so start them with those of the earlier batches.
 	plan.ProjectionsKeepingRows = preview.Keeping
 	plan.ProjectionsLosingRows = preview.Ending
 	if err := DescribeDeletion(ctx, remover.Reads, plan); err != nil {
@@ -113,6 +117,7 @@ func (remover *Remover) describeBatch(ctx context.Context, plan *DeletePlan, pre
 // be retried after any error. Once it has deleted the last batch, a retry with the same ID deletes no more streams.
 func (remover *Remover) DeletePrefix(ctx context.Context, request PrefixDeleteRequest) (api.PrefixDeletion, error) {
 	deleted := api.PrefixDeletion{Prefix: request.Prefix}
+	// Finished timers still hold copies of events for the deleted streams. They are removed after the last batch.
 	deleteCopies := func() error {
 		return remover.deleteCopiesInTimers(ctx, fsm.TimerSelection{StreamPrefix: request.Prefix}, math.MaxUint64, request.EventID)
 	}
@@ -123,7 +128,9 @@ func (remover *Remover) DeletePrefix(ctx context.Context, request PrefixDeleteRe
 		if err != nil {
 			return deleted, err
 		}
-		isRetry, err := remover.hasDeletionEvent(request.EventID) // after planning, as in Delete
+		// Check for a duplicate after planning. If an earlier attempt commits later than this check, Apply rejects the
+		// stale plan.
+		isRetry, err := remover.hasDeletionEvent(request.EventID)
 		if err != nil {
 			return deleted, err
 		}
@@ -138,7 +145,7 @@ func (remover *Remover) DeletePrefix(ctx context.Context, request PrefixDeleteRe
 			attempt++
 		case err != nil:
 			return deleted, err
-		case batch.resumeAfterStream == "":
+		case batch.isLast():
 			return deleted, deleteCopies()
 		default:
 			after = batch.resumeAfterStream
@@ -147,14 +154,15 @@ func (remover *Remover) DeletePrefix(ctx context.Context, request PrefixDeleteRe
 	}
 }
 
-// deleteBatch commits a batch, and adds what it has deleted to done even if it fails later.
+// deleteBatch commits a batch, and adds what it has deleted to result even if it fails later.
 func (remover *Remover) deleteBatch(ctx context.Context, batch *streamBatch, request PrefixDeleteRequest, result *api.PrefixDeletion) error {
 	deletion := DeleteRequest{Requester: request.Requester}
-	if batch.resumeAfterStream == "" {
+	if batch.isLast() { // only the last batch carries the ID, so that a retry is ignored only once all are deleted
 		deletion.EventID = request.EventID
 	}
 	var committed api.Deletion
 	err := remover.commitDeletion(ctx, &batch.DeletePlan, &deletion, &committed)
+	// Wake the dependent workflows unless it is certain that nothing was deleted.
 	if committed.Events > 0 || !errors.As(err, new(*fsm.RefusedError)) {
 		remover.wakeWorkflows(ctx, batch.dependents)
 	}
@@ -163,7 +171,8 @@ func (remover *Remover) deleteBatch(ctx context.Context, batch *streamBatch, req
 	return err
 }
 
-// countDeletedStreams returns how many streams are gone once the first parts, which have that many events, are committed.
+// countDeletedStreams returns how many streams are completely deleted once the plan's first parts are committed. Those
+// parts have committedEvents events together.
 func (p *DeletePlan) countDeletedStreams(committedEvents uint64) (streams uint64) {
 	for i := 0; committedEvents > 0; i++ {
 		committedEvents -= uint64(p.parts[i].eventCount)

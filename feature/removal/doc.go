@@ -2,13 +2,15 @@
 //
 // All three follow the same steps, which ERASURE.md and DELETION.md explain:
 //
-//  1. Planner.PlanErasure, PlanDeletion or the Expirer's ExpirySearch selects the events, and the resulting commands
+//  1. Plan. Planner.PlanErasure, PlanDeletion or the Expirer's ExpirySearch selects the events, and the resulting commands
 //     are proposed. The Remover does both for a client's request.
-//  2. Package fsm applies the commands. From then on, no read returns the data.
-//  3. Once no projection needs the payloads, the leader releases them, which permits their physical removal. For
-//     deleted events, it first stores the fields that projections read (extraction.go).
-//  4. Each node's Eraser overwrites the released payloads in the node's files.
+//  2. Hide. Package fsm applies the commands. From then on, no read returns the data.
+//  3. Permit. Once no projection needs the payloads, the leader appends a wipe permit. For deleted events, it first stores
+//     their extracts, which are the fields that projections read (extraction.go).
+//  4. Wipe. Each node's Eraser removes the permitted payloads from the node's files.
 //
-// Planning is read-only and safe for concurrent use. A plan may be stale when it is proposed, so package fsm validates
-// it again.
+// Stored events and the API call a wipe permit a "release", as in "erasures-released" and "deletions-released".
+//
+// Planning is read-only and safe for concurrent use. A plan may be stale when it is proposed, so package fsm validates it
+// again.
 package removal

@@ -78,6 +78,7 @@ func (remover *Remover) PreviewErasure(ctx context.Context, request api.ErasureR
 		preview.Last = plan.Positions[len(plan.Positions)-1]
 	}
 
+	// Report the consumer groups and the workflows that have not finished with the selected events.
 	if preview.Groups, err = dispatch.GroupsWith(ctx, remover.Reads, plan.Positions); err != nil {
 		return preview, err
 	}
@@ -87,6 +88,7 @@ func (remover *Remover) PreviewErasure(ctx context.Context, request api.ErasureR
 	}
 	preview.Processes = summarizeDependents(plan.ContinuingWorkflows(dependents))
 
+	// Report the related data that would remain, and the projection rows that would change.
 	effects, err := remover.Planner.FindSideEffects(ctx, &plan)
 	preview.Mixed = effects.MixedStreams
 	preview.Related = effects.RelatedStreams
@@ -100,6 +102,7 @@ func (remover *Remover) PreviewErasure(ctx context.Context, request api.ErasureR
 	if len(plan.rowPositions) <= maxRowPositions {
 		preview.RowPositions = plan.rowPositions
 	}
+	// A row without events may have been erased before, so name the erasures that may have done that.
 	if err == nil && request.Row != "" && len(plan.Positions) == 0 {
 		preview.Repeats, err = remover.Planner.findErasuresOfRow(&plan.requestedTarget, request.Reason)
 	}
@@ -121,14 +124,16 @@ func (remover *Remover) ErasureID(ctx context.Context, key string) (string, erro
 	return uuid.NewSHA1(uuid.NameSpaceOID, []byte(key)).String(), err
 }
 
-// Erase commits an erasure and waits until this node hides the payloads. done is false if nothing was left to
-// erase. It can be retried after any error.
+// Erase commits an erasure and waits until this node hides the payloads. erasedAny is false if nothing was left to erase.
+// It can be retried with the same id after any error.
 func (remover *Remover) Erase(ctx context.Context, request api.ErasureRequest, id string, endWorkflow EndWorkflowFunc) (erasure api.Erasure, erasedAny bool, err error) {
 	plan, err := remover.planErasure(ctx, request)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
-	if len(plan.StartedWorkflows) > 0 { // an invalid request must not end any workflow
+	// Ending a workflow cannot be undone, so validate the request first, by building an erasure event with a placeholder
+	// position.
+	if len(plan.StartedWorkflows) > 0 {
 		if _, err := remover.buildErasurePart(&request, &plan, id, []uint64{plan.AsOfPosition}); err != nil {
 			return api.Erasure{}, false, err
 		}
@@ -138,6 +143,8 @@ func (remover *Remover) Erase(ctx context.Context, request api.ErasureRequest, i
 		return api.Erasure{}, false, err
 	}
 
+	// If the request asks for it, end the workflows that the selected events started. This must precede the erasure,
+	// because cancelling their timers needs their data. It also replaces plan by one that includes their last steps.
 	ended, err := remover.Planner.EndWorkflows(ctx, &plan, endWorkflow)
 	if err != nil {
 		return api.Erasure{}, false, err
@@ -147,6 +154,7 @@ func (remover *Remover) Erase(ctx context.Context, request api.ErasureRequest, i
 		return erasure, false, err
 	}
 
+	// Find the workflows that depend on the payloads while those are still readable, and then commit the erasure.
 	dependents, err := DependentsOfErasure(ctx, remover.Reads, plan.Positions)
 	if err != nil {
 		return api.Erasure{}, false, err
@@ -173,7 +181,8 @@ func (remover *Remover) Erase(ctx context.Context, request api.ErasureRequest, i
 		}
 	}
 
-	erasure, err = remover.ErasureStatus(ctx, id, true /* self */)
+	// The payloads are hidden now, and the nodes wipe them in the background. The rest only builds the response.
+	erasure, err = remover.ErasureStatus(ctx, id, true /* localOnly */)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
@@ -192,7 +201,7 @@ func (remover *Remover) Erase(ctx context.Context, request api.ErasureRequest, i
 func (remover *Remover) reportAlreadyErased(
 	ctx context.Context, request *api.ErasureRequest, plan *ErasePlan, id string, earlier *RecordedErasure,
 ) (api.Erasure, error) {
-	erasure, err := remover.ErasureStatus(ctx, id, true /* self */)
+	erasure, err := remover.ErasureStatus(ctx, id, true /* localOnly */)
 	if err != nil { // everything was already erased under another ID, so report that erasure
 		erasure, err = remover.erasureAt(plan.LastErasurePosition)
 	}
@@ -206,7 +215,8 @@ func (remover *Remover) reportAlreadyErased(
 	return erasure, err
 }
 
-// commitErasure commits the planned erasure as one or more system events and returns the position of the last one.
+// commitErasure commits the planned erasure and returns the position of its last system event. A large erasure takes
+// several such events, which are called its parts.
 func (remover *Remover) commitErasure(ctx context.Context, request *api.ErasureRequest, plan *ErasePlan, id string) (lastPosition uint64, err error) {
 	for _, positions := range plan.Parts() {
 		body, err := remover.buildErasurePart(request, plan, id, positions)
@@ -257,9 +267,10 @@ func (remover *Remover) findResumedErasure(id, reason string, plan *ErasePlan) (
 	return earlier, err
 }
 
-// reportResidue records in e the unfinished workflows and the related data that remain after p. earlier is the erasure
-// that r resumed, or nil.
+// reportResidue adds to the response what remains after the erasure: unfinished workflows, and related data that plan does
+// not cover. earlier is the erasure that the request resumed, or nil.
 func (remover *Remover) reportResidue(ctx context.Context, erasure *api.Erasure, request *api.ErasureRequest, plan *ErasePlan, earlier *RecordedErasure) error {
+	// The first attempt has emptied the row, so the retry's plan lacks its events. Report on both attempts together.
 	if earlier != nil && request.Row != "" {
 		combined, wholeStreams, err := remover.Planner.PlanForReport(ctx, earlier, plan)
 		if err != nil {

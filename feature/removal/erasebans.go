@@ -8,8 +8,8 @@ import (
 	"cairn/event"
 )
 
-// preserveBans prevents revoked users from signing in as new users once p has erased their records. For each it appends a ban that omits the
-// user's name. Erasing that ban in turn lifts it.
+// preserveBans prevents revoked users from signing in as new users once plan has erased their records. For each user it
+// appends a ban that omits the user's name. Erasing that ban in turn lifts it.
 func (remover *Remover) preserveBans(ctx context.Context, plan *ErasePlan) error {
 	for _, e := range plan.userAddedEvents {
 		var user event.UserAdded

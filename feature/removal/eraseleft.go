@@ -16,14 +16,16 @@ import (
 	"cairn/fsm/fold"
 )
 
-// Residue lists data that an erasure does not cover but that may concern the same person. Each list has at most maxResidueNames
-// entries.
+// Residue lists data that an erasure does not cover, but that may concern the same person. It is advice for the operator.
+// The selected events are those that the erasure does cover. Each list has at most maxResidueNames entries.
 type Residue struct {
 	// MixedStreams lists streams that contain selected events and also other data, in events or in scheduled appends.
 	MixedStreams []string
-	// RelatedStreams are streams that have no selected event, but an event with the same correlation id as a selected one.
+	// RelatedStreams lists streams that have no selected event, but an event with the same correlation ID as a selected
+	// one.
 	RelatedStreams []string
-	// SharedStreams lists the streams in Mixed and Related whose erasure could also erase scheduled appends (timers) about other people.
+	// SharedStreams lists those of the streams above whose erasure could also erase scheduled appends (timers) about other
+	// people.
 	SharedStreams []string
 	// SharedTags lists tags that the selected events share with events that keep their data.
 	SharedTags []string
@@ -54,6 +56,8 @@ func (planner *Planner) FindResidue(ctx context.Context, plan *ErasePlan) (Resid
 	}
 
 	var residue Residue
+	// A plan keeps only maxPlanNames names of each kind. If one of its lists is full, collect the names that it has
+	// dropped.
 	if len(plan.selectedPerStream) == maxPlanNames || len(plan.correlationIDs) == maxPlanNames || len(plan.selectedTags) == maxPlanNames {
 		searchCtx, cancel := context.WithTimeout(ctx, timeout)
 		err := finder.addUnlistedNames(searchCtx)
@@ -64,6 +68,7 @@ func (planner *Planner) FindResidue(ctx context.Context, plan *ErasePlan) (Resid
 		}
 	}
 
+	// Each search has its own timeout. One that times out contributes what it has found so far.
 	searches := []struct {
 		find   func(context.Context) ([]string, error)
 		result *[]string
@@ -106,6 +111,8 @@ func (s *residueSearch) hasOtherPersonsTimer(ctx context.Context, stream string)
 	ctx, cancel := context.WithTimeout(ctx, dryRunSearchTimeout)
 	defer cancel()
 
+	// Examine the stream's timers that the plan does not erase. If none of them is plainly about another person, the answer
+	// depends on whether the stream as a whole is shared with one.
 	hasUnselectedTimer := false
 	err = s.planner.eachTimer(ctx, s.view, &EraseTarget{Streams: []string{stream}}, func(timer *event.Event, scheduled *event.Append) {
 		if !s.plan.isSelected(timer.Position) {
@@ -125,13 +132,14 @@ type residueSearch struct {
 	view    *fsm.View
 	plan    *ErasePlan
 
-	// These fields begin as the plan's hits, tags and related, which addUnlistedNames extends.
+	// These fields describe the selected events: their number in each stream, their tags and their correlation IDs. They
+	// begin as the plan's capped lists, which addUnlistedNames extends.
 	selectedPerStream    map[string]uint64
 	tags, correlationIDs []string
 }
 
-// addUnlistedNames rereads the selected events for the names that did not fit in the plan's lists. It skips the streams within
-// the target's prefix, in which nothing stays.
+// addUnlistedNames rereads the selected events for the names that did not fit in the plan's lists. It skips the streams
+// within the target's prefix, because those are erased completely.
 func (s *residueSearch) addUnlistedNames(ctx context.Context) error {
 	p := s.plan
 	s.selectedPerStream = maps.Clone(p.selectedPerStream)
@@ -141,7 +149,9 @@ func (s *residueSearch) addUnlistedNames(ctx context.Context) error {
 		s.correlationIDs = correlations.names
 	}()
 
-	if p.expandedTarget.IsTenant { // an event that stays may be the only one with such a tag
+	// Add the tags of the tenant's workflows from the index, because such a tag may occur only on events that are not
+	// selected.
+	if p.expandedTarget.IsTenant {
 		for _, g := range workflowDefinitions(s.planner.machine) {
 			err := eachName(ctx, s.view.Index().Tags, g.Key+":"+p.expandedTarget.StreamPrefix, func(tag string) error {
 				tags.add(tag)
@@ -202,7 +212,7 @@ func (l *nameList) add(name string) {
 func (p *ErasePlan) selectedPositions(yield func(position uint64) bool) {
 	const wordBits = 64
 	for _, word := range slices.Sorted(maps.Keys(p.selectedBitmap)) {
-		for rest := p.selectedBitmap[word]; rest != 0; rest &= rest - 1 {
+		for rest := p.selectedBitmap[word]; rest != 0; rest &= rest - 1 { // each iteration clears the lowest set bit
 			if !yield(word*wordBits + uint64(bits.TrailingZeros64(rest))) {
 				return
 			}
@@ -215,11 +225,13 @@ func (s *residueSearch) keepsData(e *event.Event) (bool, error) {
 	if s.plan.isSelected(e.Position) || s.view.Erasures.Erased(e.Position) {
 		return false, nil
 	}
+	// The event is readable. It has data unless it is an empty wake-up event, such as a workflow's timeout.
 	if !e.Erased {
 		isEmpty := string(e.Data) == "null" && len(e.Meta) == 0
 		return !isEmpty || !s.planner.isWakeupStream(e.Stream), nil
 	}
-	size, err := fold.ExtractSize(s.view.State(), e.Position) // fields of a deleted event retained for projections
+	// A deletion has removed the payload, but the fields that projections read (the event's extract) may remain.
+	size, err := fold.ExtractSize(s.view.State(), e.Position)
 	return size > 0, err
 }
 
@@ -248,7 +260,7 @@ func (s *residueSearch) findMixedStreams(ctx context.Context) (names []string, e
 		}
 
 		keepsData := false
-		if head.Version != s.selectedPerStream[stream] {
+		if head.Version != s.selectedPerStream[stream] { // the stream has events that are not selected
 			keepsData, err = s.anyKeepsData(ctx, event.Filter{Stream: stream})
 		}
 		if err != nil || len(names) == maxResidueNames {
@@ -261,6 +273,7 @@ func (s *residueSearch) findMixedStreams(ctx context.Context) (names []string, e
 		}
 	}
 
+	// A fully erased stream is still mixed if a timer that the plan does not erase contains an event for it.
 	err = s.planner.eachTimer(ctx, s.view, &EraseTarget{Streams: fullyErased}, func(timer *event.Event, a *event.Append) {
 		for i := range a.Events {
 			stream := a.Events[i].Stream

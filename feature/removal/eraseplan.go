@@ -24,8 +24,8 @@ type EraseTarget struct {
 	StreamPrefix     string // empty selects no stream
 	Projection, Row  string // projection name and row key; empty selects no row
 	WholeStreams     bool   // also erase the rest of each stream, unless it is shared with another data subject
-	IncludeWorkflows bool   // also erase the streams and timers of the workflows that the selected events started
-	IsTenant         bool   // also erase the workflows whose tags have StreamPrefix; requires Processes
+	IncludeWorkflows bool // also erase the streams and timers of the workflows that the selected events started
+	IsTenant         bool // StreamPrefix is a tenant's, so also erase the workflows whose tags have it; requires IncludeWorkflows
 
 	AfterPosition, BeforePosition uint64 // exclusive position bounds, not applied to Positions; 0 means unbounded
 
@@ -48,9 +48,10 @@ func (t *EraseTarget) filters() []event.Filter {
 	return filters
 }
 
-// ErasePlan describes an erasure before it happens, as of position Through.
+// ErasePlan describes an erasure before it happens. The selected events are all that its target covers, including those
+// that are already erased.
 type ErasePlan struct {
-	AsOfPosition        uint64
+	AsOfPosition        uint64 // the plan reflects the log up to this position
 	Positions           []uint64 // selected events that are not yet erased, ascending
 	AlreadyErasedCount  int      // number of selected events that are already erased
 	LastErasurePosition uint64   // position of the latest erasure that covers a selected event
@@ -59,18 +60,18 @@ type ErasePlan struct {
 	Tags                []string
 	IDs                 []string // event, correlation and causation IDs
 	Projections         []string // projections that may have applied one of the events
-	ExtendedStreams     []string // streams from which WholeStreams or Processes adds events; at most maxPlanNames
+	ExtendedStreams     []string // streams from which WholeStreams or IncludeWorkflows adds events; at most maxPlanNames
 
 	StartedWorkflows    []StartedWorkflow // workflows that the selected events started
-	TenantWorkflowNames []string          // for a Tenant: the workflow definitions for which it has tags
+	TenantWorkflowNames []string // for a tenant: the workflow definitions for which it has tags
 
 	possiblyStarted map[string]DependentWorkflow // workflows that a selected event may or may not start, by stream
 	userAddedEvents []event.Event                // the selected events that added users
 	rowPositions    []uint64                     // positions of the selected row's events that are not yet erased
-	rowGeneration   *projection.Generation       // the generation with the selected row, or nil
-	catalog         *projection.Catalog
+	rowGeneration   *projection.Generation // the build of the projection that has the selected row, or nil
+	catalog         *projection.Catalog // the definitions of all projections
 
-	positionsInFoundOrder []uint64          // Positions in the order in which they were found
+	positionsInFoundOrder []uint64 // the same elements as Positions; see Parts
 	selectedBitmap        map[uint64]uint64 // bitmap of the selected events; see bitmapSlot
 	requestedTarget       EraseTarget       // the target as the caller passed it to PlanErasure
 	expandedTarget        EraseTarget       // that target, plus the streams that its WholeStreams option added
@@ -102,18 +103,21 @@ func (p *ErasePlan) Parts() (parts [][]uint64) {
 	return parts
 }
 
-// FollowUpTarget returns a target for a follow-up erasure, which covers matching events appended between planning and position before.
+// FollowUpTarget returns the target for a second plan, which covers the matching events that were appended after this plan
+// was made and before its erasure committed at erasurePosition.
 func (p *ErasePlan) FollowUpTarget(erasurePosition uint64) EraseTarget {
 	target := p.expandedTarget
 	target.Positions = nil
 	target.AfterPosition = p.AsOfPosition
 	target.BeforePosition = erasurePosition
+	// Unselect the streams that WholeStreams added, so that the second plan checks again that they concern only this
+	// person.
 	target.Streams = slices.DeleteFunc(slices.Clone(target.Streams), func(stream string) bool { return slices.Contains(target.chosenWholeStreams, stream) })
 	return target
 }
 
-// WholeStreams returns up to maxPlanNames streams that the target's WholeStreams option selects completely. Unlike Whole,
-// it includes those whose events were all selected directly.
+// WholeStreams returns up to maxPlanNames streams that the target's WholeStreams option selects completely. Unlike
+// ExtendedStreams, it includes those whose events were all selected directly.
 func (p *ErasePlan) WholeStreams() []string {
 	return p.expandedTarget.chosenWholeStreams[:min(len(p.expandedTarget.chosenWholeStreams), maxPlanNames)]
 }
@@ -161,6 +165,7 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 		return builder.ErasePlan, &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be erased"}
 	}
 
+	// Step 1: select the events that the target names by row, tag, stream, prefix or position.
 	if target.Projection != "" {
 		row, err := planner.rows.EventsOf(ctx, target.Projection, target.Row, v.Position())
 		if err != nil {
@@ -183,6 +188,8 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	if err := builder.addPositions(planner.machine, v); err != nil {
 		return builder.ErasePlan, err
 	}
+
+	// Step 2: extend the selection to whole streams and workflows, as far as the target asks for that.
 	if target.WholeStreams {
 		if err := builder.addWholeStreams(ctx, v, planner); err != nil {
 			return builder.ErasePlan, err
@@ -196,6 +203,8 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	if err := builder.addStartedWorkflows(ctx, planner); err != nil {
 		return builder.ErasePlan, err
 	}
+
+	// Step 3: select the copies of those payloads, in timers and in the failure reasons of workers.
 	if err := builder.addTimers(ctx, v, planner); err != nil {
 		return builder.ErasePlan, err
 	}
@@ -288,6 +297,8 @@ func readErasableEvent(m fsm.Reader, v *fsm.View, position uint64) (e event.Even
 	if err != nil || !event.IsSystem(e.Stream) {
 		return e, err
 	}
+	// Only a few system events can contain personal data: the append that a timer has scheduled, a worker's failure reason,
+	// and the record of a token or user. The last two must be revoked first.
 	if e.Type == event.TypeTimerAppend || e.Type == event.TypeFailed && event.IsWork(e.Stream) {
 		return e, nil
 	}
@@ -302,7 +313,8 @@ func readErasableEvent(m fsm.Reader, v *fsm.View, position uint64) (e event.Even
 	return e, nil
 }
 
-// erasePlanBuilder builds an ErasePlan.
+// erasePlanBuilder holds the state of one PlanErasure call. Some of its methods are in the files on timers, workflows,
+// tenants and whole streams.
 type erasePlanBuilder struct {
 	ErasePlan
 	touchedStreams  map[string]bool // for WholeStreams: all streams of the selected events
@@ -310,15 +322,15 @@ type erasePlanBuilder struct {
 	visitedTimers   map[uint64]bool // the timers whose predecessors addTimerChain has added
 	erasures        *removed.Erasures
 	deletions       *removed.Deletions
-	generations     []*projection.Generation
-	extractSource   fold.Source
+	generations     []*projection.Generation // the current builds of all projections
+	extractSource   fold.Source // stores extracts, which are the fields of deleted events that projections still read
 	maxEvents       int
-	extractErr      error // first error from reading the fields retained from deleted events
+	extractErr      error // first error from reading extractSource
 
 	workflowDefinitions []*process.Group
 	candidateWorkflows  map[string]StartedWorkflow // by stream: workflows that a selected event may have started
 
-	tenantStreams map[string]bool // for a Tenant: streams of its workflows, which end regardless of which event starts them
+	tenantStreams map[string]bool // for a tenant: streams of its workflows, which end regardless of which event starts them
 }
 
 // extractSizeAt returns the size of a deleted event's extract (the fields retained for projections), or 0 if it has none.
@@ -328,7 +340,8 @@ func (builder *erasePlanBuilder) extractSizeAt(position uint64) int {
 	return size
 }
 
-// addEvent adds an event to the plan, unless the plan already has it.
+// addEvent selects an event, unless it is already selected. It lists the event in Positions only if some of its data is
+// left to erase.
 func (builder *erasePlanBuilder) addEvent(e *event.Event) {
 	if builder.isSelected(e.Position) {
 		return
@@ -336,6 +349,7 @@ func (builder *erasePlanBuilder) addEvent(e *event.Event) {
 	word, mask := bitmapSlot(e.Position)
 	builder.selectedBitmap[word] |= mask
 
+	// Record what leads to related data, even if the event is already erased.
 	builder.noteCandidateWorkflows(e)
 	if builder.expandedTarget.WholeStreams && !event.IsSystem(e.Stream) {
 		builder.touchedStreams[e.Stream] = true
@@ -351,12 +365,14 @@ func (builder *erasePlanBuilder) addEvent(e *event.Event) {
 		builder.selectedTags = addName(builder.selectedTags, tag)
 	}
 
+	// e.Erased only means that reads omit the payload. The cause is either an erasure, which leaves nothing to do, or a
+	// deletion, which may have left an extract.
 	erasurePosition, erased := builder.erasures.FirstErasure(e.Position)
-	extractSize := 0 // size of the fields retained from a deleted event
+	extractSize := 0
 	if e.Erased && !erased {
 		extractSize = builder.extractSizeAt(e.Position)
 	}
-	// A deletion hides a timer's copy at once, but may keep it on disk for long.
+	// A deletion hides a timer's copy at once, but the copy stays on disk until the leader permits wiping it.
 	isOnDisk := !e.Erased || e.Stream == event.StreamTimers && !builder.deletions.IsWipeable(e.Position)
 	if erased || !isOnDisk && extractSize == 0 {
 		builder.AlreadyErasedCount++

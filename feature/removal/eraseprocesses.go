@@ -13,17 +13,20 @@ import (
 	"cairn/fsm/group"
 )
 
-// StartedWorkflow is a workflow that a selected event has started, or will start once a worker receives it.
+// StartedWorkflow is a workflow instance that an event selected for erasure has started, or will start once a worker
+// receives it. Each instance records its steps in a stream of its own. Package process and the API call a workflow a
+// "process".
 type StartedWorkflow struct {
 	Definition *process.Group
-	Tag        string
+	Tag        string // identifies the instance, such as order:71
 	Ended      bool
 
-	startPosition uint64 // position of its earliest origin
+	startPosition uint64 // position of the earliest event that started it
 	streamVersion uint64 // version of its stream, or 0 if that is empty
 }
 
-// wakeupFilter returns the filter for the workflow's Woken events, which are in the stream that all instances share.
+// wakeupFilter returns the filter for the workflow's wake-up events: its timeouts and operator commands. They are in one
+// stream that all instances share, and that is named after the definition.
 func (s StartedWorkflow) wakeupFilter() event.Filter {
 	wakes := withTag(s.Tag)
 	wakes.Stream = s.Definition.Name
@@ -36,8 +39,8 @@ func (p *ErasePlan) UnfinishedWorkflows() []StartedWorkflow {
 	return slices.DeleteFunc(slices.Clone(p.StartedWorkflows), func(s StartedWorkflow) bool { return s.Ended })
 }
 
-// ContinuingWorkflows returns the affected workflows that keep running after the erasure: those in needing, which depend on the erased data, and
-// those that an erased event might start. It omits the workflows that the erasure itself ends.
+// ContinuingWorkflows returns the affected workflows that keep running after the erasure: the dependents, which need the
+// erased data, and those that an erased event might start. It omits the workflows that the erasure itself ends.
 func (p *ErasePlan) ContinuingWorkflows(dependents []DependentWorkflow) []DependentWorkflow {
 	dependents = slices.Clone(dependents)
 	dependentCount := len(dependents)
@@ -51,18 +54,18 @@ func (p *ErasePlan) ContinuingWorkflows(dependents []DependentWorkflow) []Depend
 		return dependents
 	}
 
-	endedByErasure := map[[2]string]bool{}
+	endedByErasure := map[[2]string]bool{} // by definition name and tag
 	for _, s := range p.StartedWorkflows {
 		endedByErasure[[2]string{s.Definition.Name, s.Tag}] = true
 	}
 	return slices.DeleteFunc(dependents, func(workflow DependentWorkflow) bool { return endedByErasure[[2]string{workflow.Name, workflow.Tag}] })
 }
 
-// EndWorkflowFunc ends a workflow, drops its parked events, and returns once this node has applied the change. It reports
-// whether this erasure ended the workflow, in this attempt or an earlier one.
+// EndWorkflowFunc ends a workflow, drops its parked (dead-lettered) events, and returns once this node has applied the
+// change. It reports whether this erasure ended the workflow, in this attempt or an earlier one.
 type EndWorkflowFunc func(ctx context.Context, name, tag string) (ended bool, err error)
 
-// EndWorkflows ends the workflows in p.Started if p's target sets Processes. It then replaces p with a new plan, which
+// EndWorkflows ends plan.StartedWorkflows if the target sets IncludeWorkflows. It then replaces plan with a new one, which
 // includes their last steps. Those steps may have started other workflows, so it repeats until it finds no new one.
 func (planner *Planner) EndWorkflows(ctx context.Context, plan *ErasePlan, endWorkflow EndWorkflowFunc) (ended []StartedWorkflow, err error) {
 	if !plan.expandedTarget.IncludeWorkflows {
@@ -99,9 +102,9 @@ func (planner *Planner) EndWorkflows(ctx context.Context, plan *ErasePlan, endWo
 func (builder *erasePlanBuilder) noteCandidateWorkflows(e *event.Event) {
 	for _, g := range builder.workflowDefinitions {
 		var tags []string
-		if slices.Contains(g.Types, e.Type) {
+		if slices.Contains(g.Types, e.Type) { // the definition receives events of this type
 			tags = g.Tags(e)
-		} else if tag, own := g.Owner(e.Stream); own {
+		} else if tag, own := g.Owner(e.Stream); own { // e is a step in the stream of an instance
 			tags = []string{tag}
 		}
 		for _, tag := range tags {
@@ -110,8 +113,9 @@ func (builder *erasePlanBuilder) noteCandidateWorkflows(e *event.Event) {
 	}
 }
 
-// addStartedWorkflows lists in p.Started the workflows that the selected events started. If the target sets Processes, it also selects their
-// streams, operator commands and timers, regardless of the target's position bounds, because a workflow keeps writing until it is ended.
+// addStartedWorkflows lists in StartedWorkflows the candidates that a selected event has really started. If the target sets
+// IncludeWorkflows, it also selects their streams, operator commands and timers. It ignores the target's position bounds
+// for those, because a workflow keeps writing until it is ended.
 func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planner *Planner) error {
 	v := planner.machine.View(builder.AsOfPosition) // hides deleted events, because their tag may since have started another person's workflow
 	defer v.Close()
@@ -121,7 +125,8 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 	builder.possiblyStarted = map[string]DependentWorkflow{}
 	started := map[string]bool{}
 
-	for mayFindMore := true; mayFindMore; { // a step's event may start another workflow
+	// Selecting a workflow's steps can add new candidates, because a step's event may start another workflow.
+	for mayFindMore := true; mayFindMore; {
 		mayFindMore = false
 		candidates := builder.candidateWorkflows
 		builder.candidateWorkflows = map[string]StartedWorkflow{}
@@ -137,6 +142,8 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 			if err != nil {
 				return err
 			}
+			// The workflow is affected if it belongs to the erased tenant, or if one of its origins (start events) is
+			// selected.
 			belongsToTenant := builder.tenantStreams[stream] && len(origins) > 0
 			if !belongsToTenant && !slices.ContainsFunc(origins, builder.isSelected) {
 				continue
@@ -182,9 +189,11 @@ func (builder *erasePlanBuilder) addOperatorCommands(ctx context.Context, v *fsm
 	})
 }
 
-// findOrigins returns the positions of the events that have started a workflow or will start it, and whether it has ended. If a
-// selected event only might start it, findOrigins adds the workflow to p.uncertain instead. needs must read from v.
+// findOrigins returns the origins of a workflow, and whether it has ended. Its origins are the positions of the events that
+// have started it or will start it. If a selected event only might start it, findOrigins adds the workflow to
+// possiblyStarted instead. needs must read from v.
 func (builder *erasePlanBuilder) findOrigins(ctx context.Context, v *fsm.View, needs *process.Needs, planner *Planner, definition *process.Group, tag string) (origins []uint64, ended bool, err error) {
+	// Case 1: the workflow has started, and its stream records from which events.
 	positions, err := needs.Origins(ctx, definition, tag)
 	if err != nil {
 		return nil, false, err
@@ -194,6 +203,7 @@ func (builder *erasePlanBuilder) findOrigins(ctx context.Context, v *fsm.View, n
 		return positions, !lives, err
 	}
 
+	// Case 2: it can never start, because no consumer group runs its definition, or its stream holds other events.
 	consumers := planner.machine.Groups().Find(definition.Name)
 	if consumers == nil {
 		return nil, false, nil
@@ -207,6 +217,8 @@ func (builder *erasePlanBuilder) findOrigins(ctx context.Context, v *fsm.View, n
 		return nil, false, err
 	}
 
+	// Case 3: it will start when a worker receives a pending event. That event is certain only if the definition declares
+	// its start type.
 	var pendingErr error
 	starts, knowsStartType, err := needs.PendingStarts(ctx, definition, tag, func(e *event.Event) bool {
 		pending, err := isPending(v, consumers, e)
@@ -227,7 +239,8 @@ func (builder *erasePlanBuilder) findOrigins(ctx context.Context, v *fsm.View, n
 		return nil, false, nil
 	}
 
-	// The group's state may be newer than v, so a worker may just have started the workflow and acknowledged its event.
+	// Case 4: a worker has just started it and acknowledged the event, which the consumer group's state shows before v
+	// does.
 	latest := planner.machine.View(0)
 	defer latest.Close()
 	positions, err = WorkflowNeeds(latest).Origins(ctx, definition, tag)
@@ -236,7 +249,9 @@ func (builder *erasePlanBuilder) findOrigins(ctx context.Context, v *fsm.View, n
 
 // isPending reports whether the consumer group g has yet to acknowledge e.
 func isPending(v *fsm.View, g *group.Group, e *event.Event) (bool, error) {
-	cursor, err := group.Cursor(v.State(), g) // read first: events up to the cursor are then sure to be in the per-key records
+	// The cursor is the position up to which the group has scanned the log, and a row tracks the open events of one key.
+	// Read the cursor first, because the events up to it are then sure to be in the rows.
+	cursor, err := group.Cursor(v.State(), g)
 	if err != nil {
 		return false, err
 	}

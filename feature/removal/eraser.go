@@ -24,18 +24,23 @@ const (
 	eraserInterval = 250 * time.Millisecond
 	// eraserStepTimeout limits each step, except for overwriting segments and rewriting state tables.
 	eraserStepTimeout = time.Minute
-	// minSavepointInterval is the minimum interval between the durable checkpoints (savepoints) taken only so that obsolete rows can be dropped.
+	// minSavepointInterval limits how often advanceSavepoint takes a savepoint.
 	minSavepointInterval = time.Second
 	// maxNoOpBackoff caps the exponential backoff between the no-op entries that force the Raft log to start a new file.
 	maxNoOpBackoff = time.Minute
 )
 
-// Eraser removes the payloads of erased and deleted events from all of a node's files. On the leader, it also decides
-// when removal may start. See ERASURE.md and DELETION.md. It persists no state of its own, because its
-// progress can be derived from the log and the files.
+// Eraser wipes the payloads of erased and deleted events: it removes them from all of a node's files. It persists no state
+// of its own, because its progress can be derived from the log and the files. See ERASURE.md and DELETION.md.
 //
-// Reads hide a payload as soon as its erasure is applied. The leader later releases the erasure, which permits every node
-// to wipe the payload: to remove it from its files. phase.go lists the steps.
+// Reads hide a payload as soon as its erasure or deletion is applied, but a node may still need it to replay projections
+// after a crash. The Eraser therefore has two jobs:
+//
+//   - On the leader, it appends a wipe permit once no node can need the payloads any more (permitter.go).
+//   - On every node, it wipes the permitted payloads in a sweep, which is one pass over all kinds of files (sweep.go).
+//
+// A savepoint is the durable state to which a node returns after a crash, and a snapshot is a savepoint that other nodes
+// can install.
 type Eraser struct {
 	machine          *fsm.Machine
 	cluster          Cluster
@@ -50,17 +55,17 @@ type Eraser struct {
 	keepDeleted time.Duration // minimum age of a deletion before its payloads may be removed
 
 	sweep     atomic.Pointer[sweep] // never nil; only the loop goroutine replaces it
-	permitErr atomic.Pointer[error] // why the last step did not permit wiping any erased payloads
+	permitErr atomic.Pointer[error] // why the last step proposed no wipe permit; points to nil if nothing prevented one
 
 	// Only the loop goroutine accesses the remaining fields.
 	hasCaughtUp       bool          // the node has caught up at least once since startup
-	lastSavepointTime time.Time     // when Eraser.pass last took a savepoint
+	lastSavepointTime time.Time // when advanceSavepoint last took a savepoint
 	lastNoOpTime      time.Time     // when the last no-op entry was proposed
 	noOpBackoff       time.Duration // backoff before the next no-op entry
 
-	deletionRound  deletionRound
-	permitDelay    permitDelay
-	awaitedErasure pendingErasure
+	deletionRound  deletionRound // the leader's progress towards the next permit for deletions
+	permitDelay    permitDelay // keeps the leader from interrupting running sweeps
+	awaitedErasure pendingErasure // the erasure for which the leader is collecting snapshots
 	*task.Loop
 }
 
@@ -70,7 +75,7 @@ type EraserOptions struct {
 	Cluster          Cluster
 	Snapshots        *snapshot.Store
 	Dir              DataDir
-	SnapshotRequests *SnapshotRequests // handles the leader's snapshot requests
+	SnapshotRequests *SnapshotRequests // receives the leader's snapshot requests
 	Server           string            // the id of this server
 	Peers            *task.PeerClient
 	Tasks            *task.Runner
@@ -93,9 +98,7 @@ func newEraser(o EraserOptions) *Eraser {
 // StartEraser starts the eraser of a node.
 func StartEraser(o EraserOptions) *Eraser {
 	eraser := newEraser(o)
-	idle := func() bool {
-		return eraser.machine.Erasures().NewestPosition() == 0 && eraser.machine.Deletions() == nil
-	}
+	idle := func() bool { return eraser.machine.Erasures().NewestPosition() == 0 && eraser.machine.Deletions() == nil }
 	eraser.Loop = o.Tasks.Start(task.Task{
 		Name: "erasure", Step: eraser.step, Wait: task.WhileIdle(eraser.machine.SystemChanged, idle), Every: eraserInterval, MaxBackoff: 5 * time.Second,
 	})
@@ -113,24 +116,30 @@ func (eraser *Eraser) step(ctx context.Context) error {
 		eraser.hasCaughtUp = true
 	}
 
+	// Even if no new permit is possible, sweep for the permits that are already in the log.
 	permittedPosition, minSavepointPosition := eraser.machine.Storage().WipeTarget()
 	err := eraser.permitWipes(ctx, permittedPosition)
 	eraser.permitErr.Store(&err)
 	if eraser.machine.Storage().WipedPosition() < permittedPosition {
 		raftIndex, _ := eraser.machine.Applied()
-		return errors.Join(err, eraser.runSweep(ctx, sweepTarget{permittedPosition, minSavepointPosition, raftIndex, eraser.currentFileSet()}))
+		target := sweepTarget{
+			permittedPosition: permittedPosition,
+			minSavepointPosition: minSavepointPosition,
+			lastRaftIndex: raftIndex,
+			fileSet: eraser.currentFileSet(),
+		}
+		return errors.Join(err, eraser.runSweep(ctx, target))
 	}
 	return err
 }
 
-func (eraser *Eraser) currentFileSet() fileSetID {
-	return fileSetID{eraser.snapshots.Image(), eraser.machine.Storage().ReplacementCount()}
-}
+func (eraser *Eraser) currentFileSet() fileSetID { return fileSetID{eraser.snapshots.Image(), eraser.machine.Storage().ReplacementCount()} }
 
 // locallyWipedPosition returns the position of the latest erasure or deletion that this node has wiped from its files since startup.
 func (eraser *Eraser) locallyWipedPosition() uint64 { return eraser.sweep.Load().locallyWipedPosition }
 
-// CheckMovedAside returns an error if earlier data directories of this node keep an erasure incomplete.
+// CheckMovedAside returns an error if an erasure stays incomplete because this node has kept an earlier data directory
+// under another name. Only the operator may delete that.
 func (eraser *Eraser) CheckMovedAside(context.Context) error {
 	if eraser.machine.Erasures().NewestPosition() == 0 {
 		return nil
@@ -141,7 +150,7 @@ func (eraser *Eraser) CheckMovedAside(context.Context) error {
 	return nil
 }
 
-// LocalProgress reports this node's progress on the erasures up to position.
+// LocalProgress reports this node's progress on the erasures up to erasurePosition.
 func (eraser *Eraser) LocalProgress(erasurePosition uint64) api.ErasureNode {
 	// Downloaded files may contain erased data. List them first, so that a download that is installed during this call is not missed.
 	leftovers, err := eraser.snapshots.Leftovers()
@@ -153,14 +162,27 @@ func (eraser *Eraser) LocalProgress(erasurePosition uint64) api.ErasureNode {
 	movedAsideErr := eraser.CheckMovedAside(context.Background())
 
 	node := api.ErasureNode{
-		Node: nodeid.Of(eraser.serverID), Hidden: appliedPosition >= erasurePosition, Projections: eraser.machine.Catalog().ErasuresAppliedBefore() > erasurePosition,
-		Released: permittedPosition >= erasurePosition, Snapshot: eraser.snapshotPosition(), Archive: eraser.archive.ErasureStatus(erasurePosition, wipeRecorded),
+		Node: nodeid.Of(eraser.serverID),
+		Hidden: appliedPosition >= erasurePosition,
+		Projections: eraser.machine.Catalog().ErasuresAppliedBefore() > erasurePosition,
+		Released: permittedPosition >= erasurePosition, // the API's word for a wipe permit
+		Snapshot: eraser.snapshotPosition(),
+		Archive: eraser.archive.ErasureStatus(erasurePosition, wipeRecorded),
 	}
 	currentPhase := currentSweep.phaseOf(erasureFacts{
-		erasurePosition: erasurePosition, isHidden: node.Hidden, projectionsRecomputed: node.Projections, isPermitted: node.Released, wipeRecorded: wipeRecorded,
-		fileSet: eraser.currentFileSet(), hasDownloads: downloading, archiveWiped: isWipedFromArchives(node.Archive), hasMovedAsideData: movedAsideErr != nil,
+		erasurePosition: erasurePosition,
+		isHidden: node.Hidden,
+		projectionsRecomputed: node.Projections,
+		isPermitted: node.Released,
+		wipeRecorded: wipeRecorded,
+		fileSet: eraser.currentFileSet(),
+		hasDownloads: downloading,
+		archiveWiped: isWipedFromArchives(node.Archive),
+		hasMovedAsideData: movedAsideErr != nil,
 	})
 	node.Phase = currentPhase.String()
+	// Phases are ordered, and all that precede phaseArchive concern the local files. Gone means that none of those has the
+	// payloads, and Segments that the event log does not.
 	node.Gone = currentPhase >= phaseArchive && movedAsideErr == nil
 	node.Segments = currentPhase >= phaseArchive || currentPhase > phaseSegments && currentSweep.corruptionErr == nil
 
@@ -174,6 +196,7 @@ func (eraser *Eraser) LocalProgress(erasurePosition uint64) api.ErasureNode {
 		node.Failure = failure.Error()
 	}
 
+	// Report the most specific reason why the phase has not ended.
 	permitErr := *eraser.permitErr.Load()
 	switch {
 	case currentPhase >= phaseArchive && movedAsideErr != nil:

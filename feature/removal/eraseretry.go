@@ -8,10 +8,11 @@ import (
 	"cairn/fsm"
 )
 
-// RecordedErasure is what earlier attempts have committed under one erasure ID.
+// RecordedErasure is what earlier attempts have committed under one erasure ID. A large erasure takes several system
+// events, which are called its parts.
 type RecordedErasure struct {
 	firstPart        *event.PayloadsErased
-	lastPartPosition uint64   // position of the erasure's last event; a large erasure takes several
+	lastPartPosition uint64
 	erasedPositions  []uint64 // positions of all events that it erased
 }
 
@@ -50,7 +51,7 @@ func readErasure(v *fsm.View, position uint64) (*event.PayloadsErased, error) {
 	return event.DecodeErasure(&e)
 }
 
-// findErasuresOfRow returns the IDs of up to maxResidueNames erasures that may have erased t's row, newest first. It relies on the reason,
+// findErasuresOfRow returns the IDs of up to maxResidueNames erasures that may have erased target's row, newest first. It relies on the reason,
 // because nodes must not store the row's key: even a hash would let anyone test guesses.
 func (planner *Planner) findErasuresOfRow(target *EraseTarget, reason string) (ids []string, err error) {
 	parts := slices.Collect(planner.machine.Erasures().PartsAfter(0)) // read first, so that the view contains every part
@@ -78,13 +79,16 @@ func (r *RecordedErasure) IsResumedBy(plan *ErasePlan, reason string) bool {
 	if plan.requestedTarget.Row != "" && reason != r.firstPart.Reason {
 		return false
 	}
-	if len(plan.Positions) >= event.MaxErased { // r may have been interrupted between batches, which leaves at least one full batch
+	// The earlier attempt may have been interrupted between its parts, which leaves at least one full part to erase.
+	if len(plan.Positions) >= event.MaxErased {
 		return true
 	}
+	// Otherwise the earlier attempt has finished. The request is a different one if it asks for an event that is still not
+	// erased, unless that event was appended while the earlier attempt ran.
 	requested := slices.Concat(plan.requestedTarget.Positions, plan.rowPositions)
 	return !slices.ContainsFunc(requested, func(position uint64) bool {
 		_, remains := slices.BinarySearch(plan.Positions, position)
-		_, recorded := slices.BinarySearch(r.erasedPositions, position) // a concurrent attempt may have committed since p was made
+		_, recorded := slices.BinarySearch(r.erasedPositions, position) // a concurrent attempt may have committed since plan was made
 		appendedDuringErasure := r.firstPart.Through < position && position < r.lastPartPosition
 		return remains && !recorded && !appendedDuringErasure
 	})
@@ -95,14 +99,15 @@ func (t *EraseTarget) selectsSameNames(e *event.PayloadsErased) bool {
 	return t.StreamPrefix == e.StreamPrefix && sameNames(t.Streams, e.Stream, e.Streams) && sameNames(t.Tags, e.Tag, e.Tags)
 }
 
-// sameNames reports whether asked is the same set as a recorded singular field and its plural counterpart.
+// sameNames reports whether requested is the same set as a recorded singular field and its plural counterpart.
 func sameNames(requested []string, singular string, plural []string) bool {
 	set := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 	return slices.Equal(set(requested), set(MergeNames(singular, plural)))
 }
 
-// PlanForReport returns a plan, for reporting only, that covers both erasure r and its retry p, and lists the streams that are erased whole. It
-// selects the erased events by position, because they can no longer be found through their projection row.
+// PlanForReport returns a plan that covers both a recorded erasure and its retry, and lists the streams that are erased
+// whole. The plan is only for reporting. It selects the erased events by position, because they can no longer be found
+// through their projection row.
 func (planner *Planner) PlanForReport(ctx context.Context, recorded *RecordedErasure, retry *ErasePlan) (plan ErasePlan, wholeStreams []string, err error) {
 	target := retry.requestedTarget
 	target.alreadyErasedPositions = slices.Concat(recorded.erasedPositions, retry.Positions)

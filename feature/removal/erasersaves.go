@@ -16,7 +16,8 @@ import (
 // A node can revert to its latest snapshot and replay events from there. The leader therefore permits wiping payloads only after every live
 // node has a snapshot that does not need them.
 
-// CallSnapshot is the RPC with which the leader asks a node to take a snapshot.
+// CallSnapshot is the RPC with which the leader asks a node to take a snapshot. Its name is part of the protocol between
+// nodes.
 const CallSnapshot = "save"
 
 // snapshotPosition returns the position of the newest snapshot.
@@ -28,8 +29,8 @@ func (eraser *Eraser) snapshotPosition() uint64 {
 	return newest.Position
 }
 
-// takeSnapshot takes a savepoint (a durable checkpoint) and a snapshot. After a restart, Raft takes no snapshot until there is a new entry;
-// save then proposes a no-op and returns an error.
+// takeSnapshot takes a savepoint (a durable checkpoint) and a snapshot. After a restart, Raft takes no snapshot until there
+// is a new entry. takeSnapshot then proposes a no-op and returns an error, so that the next attempt succeeds.
 func (eraser *Eraser) takeSnapshot(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, eraserStepTimeout)
 	defer cancel()
@@ -60,8 +61,8 @@ func (eraser *Eraser) ensureSnapshot(ctx context.Context, position uint64) error
 	return eraser.takeSnapshot(ctx)
 }
 
-// awaitSnapshots returns nil if every live node has a snapshot that includes position. It takes a local snapshot if
-// necessary, and asks the other nodes to do so.
+// awaitSnapshots returns nil if every live node has a snapshot that includes position. Otherwise it takes a local snapshot
+// or asks another node to do so, and returns the reason to try again later.
 func (eraser *Eraser) awaitSnapshots(ctx context.Context, position uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, eraserStepTimeout)
 	defer cancel()
@@ -116,9 +117,7 @@ type SnapshotRequests struct {
 }
 
 // NewSnapshotRequests returns a CallSnapshot handler for the given snapshot store.
-func NewSnapshotRequests(snapshots *snapshot.Store) *SnapshotRequests {
-	return &SnapshotRequests{store: snapshots}
-}
+func NewSnapshotRequests(snapshots *snapshot.Store) *SnapshotRequests { return &SnapshotRequests{store: snapshots} }
 
 // Serve handles one CallSnapshot request from the leader.
 func (s *SnapshotRequests) Serve(_ context.Context, body []byte) ([]byte, error) {
@@ -146,8 +145,8 @@ func (eraser *Eraser) advanceSavepoint(ctx context.Context) error {
 	return eraser.takeSnapshot(ctx)
 }
 
-// proposeNoOp proposes a no-op entry. A Raft log file is deleted only after a newer one has started, which would never happen
-// in an idle cluster.
+// proposeNoOp proposes an entry without effect, with exponential backoff. A Raft log file is deleted only after a newer one
+// has started, which would never happen in an idle cluster.
 func (eraser *Eraser) proposeNoOp(ctx context.Context) error {
 	if time.Since(eraser.lastNoOpTime) < eraser.noOpBackoff {
 		return nil

@@ -18,8 +18,8 @@ var (
 	errNothingToErase = task.Reject(api.CodeNotFound, "there is nothing to erase: no event matches that tag, stream or row")
 )
 
-// EachErasure visits the erasures after a position, oldest first. If of is not 0, it visits only the first erasure of the
-// event at that position. It holds no view while visit runs.
+// EachErasure visits the erasures after afterPosition, oldest first. If erasedPosition is not 0, it visits only the first
+// erasure of the event at that position. It holds no view of the log while visit runs.
 func (remover *Remover) EachErasure(erasedPosition, afterPosition uint64, visit func(api.Erasure) error) error {
 	erasures := remover.Reads.Erasures()
 	found := false
@@ -53,10 +53,11 @@ func (remover *Remover) erasureByID(id string) (found api.Erasure, err error) {
 	return found, err
 }
 
-// visitErasures visits each erasure for which wanted accepts at least one of its events (parts). It omits the nodes' progress.
+// visitErasures visits each erasure for which wanted accepts at least one part. A part is one of the system events into
+// which a large erasure is split. The nodes' progress is omitted.
 func (remover *Remover) visitErasures(wanted func(removed.ErasedPart) bool, visit func(api.Erasure) error) (err error) {
 	_, applied := remover.Reads.Applied()
-	var current api.Erasure // accumulates the events of one erasure, of which a large one has several
+	var current api.Erasure // accumulates consecutive parts of one erasure; its Position is 0 before the first part
 	for part := range remover.Reads.Erasures().PartsAfter(0) {
 		if !wanted(part) || part.Position > applied {
 			continue
@@ -81,6 +82,7 @@ func (remover *Remover) visitErasures(wanted func(removed.ErasedPart) bool, visi
 	return visit(current)
 }
 
+// describeErasure reads the system event of one part, and converts it for the API.
 func (remover *Remover) describeErasure(part removed.ErasedPart) (api.Erasure, error) {
 	v := remover.Reads.View(0)
 	defer v.Close()
@@ -109,8 +111,8 @@ func (remover *Remover) describeErasure(part removed.ErasedPart) (api.Erasure, e
 	}, nil
 }
 
-// ErasureStatus returns an erasure with its progress on all nodes. If self is true, it reports only on this node and skips
-// the read barrier, so the result may be stale.
+// ErasureStatus returns an erasure with its progress on all nodes, and a signed attestation of that progress. If localOnly
+// is true, it reports only on this node, signs nothing and skips the read barrier, so the result may be stale.
 func (remover *Remover) ErasureStatus(ctx context.Context, id string, localOnly bool) (api.Erasure, error) {
 	if !localOnly {
 		if err := remover.AwaitCurrent(ctx); err != nil {
@@ -134,8 +136,8 @@ func (remover *Remover) ErasureStatus(ctx context.Context, id string, localOnly 
 	return erasure, err
 }
 
-// isWipedFromArchives reports whether the erased payloads are gone from the archive and from the archives of earlier logs. It
-// returns true if a is nil, meaning that there is no archive.
+// isWipedFromArchives reports whether the erased payloads are gone from the archive and from the archives of earlier logs,
+// such as the one from which this log was restored. It returns true if a is nil, meaning that there is no archive.
 func isWipedFromArchives(a *api.ErasureArchive) bool {
 	return a == nil || a.Gone && !slices.ContainsFunc(a.EarlierLogs(), func(e api.ErasureEarlier) bool { return !e.Gone })
 }
@@ -187,7 +189,7 @@ func writeArchiveStates(b *strings.Builder, node string, a *api.ErasureArchive) 
 	fmt.Fprintf(b, "archive %s, as %s sees it: %s\n", a.Place, node, archiveState(a.Gone, a.KeptUntil, ""))
 	for _, e := range a.EarlierLogs() {
 		fmt.Fprintf(b, "archive %s of another log, as %s sees it: %s\n", e.Place, node, archiveState(e.Gone, e.KeptUntil, e.Reason))
-		if e.Last > e.Common {
+		if e.Last > e.Common { // the other log continued after the last position that both logs share
 			fmt.Fprintf(b, "archive %s: not covered are its events after position %d, which this log never had\n", e.Place, e.Common)
 		}
 	}

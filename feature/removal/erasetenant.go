@@ -12,13 +12,16 @@ import (
 	"cairn/fsm"
 )
 
-// A tenant's workflows have tags such as order:acme.7 and streams such as fulfil-acme.7, which lie outside its stream
-// prefix. Its own events do not lead to all of them: a workflow's stream may be deleted, its definition may be gone, or an
-// event of a shared stream may have started it. The tags do, because every event of a workflow carries its tag.
+// Erasing a tenant means erasing the streams with its prefix, such as "acme.", and also its workflows. A workflow instance
+// has a tag such as order:acme.7, and records its steps in a stream such as fulfil-acme.7, which lies outside the prefix.
+// That stream starts with a Begun event, and finishes with an Ended event.
+//
+// The tenant's own events do not lead to all of its workflows: a workflow's stream may be deleted, its definition may be
+// gone, or an event of a shared stream may have started it. The tags do, because every event of a workflow carries its tag.
 
-// addTenantWorkflows adds the streams of the tenant's workflows, their Woken events and their wake timers. Other events with
-// their tags stay, because they may be another tenant's. It ignores the target's position bounds, as addStartedWorkflows does. v must
-// include deleted events.
+// addTenantWorkflows selects the streams of the tenant's workflows, their wake-up events and their timeout timers. Other
+// events with their tags are not selected, because they may be another tenant's. It ignores the target's position bounds,
+// because a workflow keeps writing until it is ended. v must include deleted events.
 func (builder *erasePlanBuilder) addTenantWorkflows(ctx context.Context, v *fsm.View, planner *Planner) error {
 	workflows, err := builder.tenantWorkflows(ctx, v)
 	if err != nil {
@@ -32,11 +35,11 @@ func (builder *erasePlanBuilder) addTenantWorkflows(ctx context.Context, v *fsm.
 		err := eachName(ctx, v.Index().Tags, g.Key+":"+builder.expandedTarget.StreamPrefix, func(tag string) error {
 			instance := StartedWorkflow{Definition: g, Tag: tag}
 			instances = append(instances, instance)
-			builder.selectedTags = addName(builder.selectedTags, tag) // so that FindResidue reports the events that stay
+			builder.selectedTags = addName(builder.selectedTags, tag) // so that FindResidue reports the events with this tag that are not erased
 			if !slices.Contains(builder.TenantWorkflowNames, g.Name) {
 				builder.TenantWorkflowNames = append(builder.TenantWorkflowNames, g.Name)
 			}
-			if isDefined { // an event that stays may be about to start the workflow
+			if isDefined { // an event that is not erased may be about to start the workflow
 				builder.tenantStreams[g.Stream(tag)] = true
 				builder.candidateWorkflows[g.Stream(tag)] = instance
 			}
@@ -57,6 +60,7 @@ func (builder *erasePlanBuilder) addTenantWorkflows(ctx context.Context, v *fsm.
 // the names and keys of the latter are set.
 func (builder *erasePlanBuilder) tenantWorkflows(ctx context.Context, v *fsm.View) ([]*process.Group, error) {
 	all := slices.Clone(builder.workflowDefinitions)
+	// A deleted definition has left Begun events, whose type starts with its name.
 	err := eachName(ctx, v.Index().Types, "", func(typ string) error {
 		name, begins := strings.CutSuffix(typ, "."+process.TypeBegun)
 		isDefined := slices.ContainsFunc(builder.workflowDefinitions, func(g *process.Group) bool { return g.Name == name })
@@ -64,6 +68,7 @@ func (builder *erasePlanBuilder) tenantWorkflows(ctx context.Context, v *fsm.Vie
 			return nil
 		}
 
+		// Recover the definition's key, such as "order", from the tag that matches the name of the instance's stream.
 		keys := map[string]bool{}
 		beginnings := (&process.Group{Name: name}).Beginnings()
 		beginnings.StreamPrefix = name + "-" + builder.expandedTarget.StreamPrefix
@@ -83,7 +88,8 @@ func (builder *erasePlanBuilder) tenantWorkflows(ctx context.Context, v *fsm.Vie
 	return all, err
 }
 
-// unprefixedWorkflows returns, for a Tenant, the workflows in Started whose streams cannot be found by the tenant's prefix.
+// unprefixedWorkflows returns the started workflows whose streams cannot be found by the tenant's prefix. It returns nil
+// unless the target is a tenant.
 func (p *ErasePlan) unprefixedWorkflows() (all []api.UnprefixedWorkflow) {
 	for _, s := range p.StartedWorkflows {
 		stream := s.Definition.Stream(s.Tag)
@@ -94,10 +100,14 @@ func (p *ErasePlan) unprefixedWorkflows() (all []api.UnprefixedWorkflow) {
 	return all
 }
 
-// tenantOrigins corrects the origins from originsOf for a workflow whose tag lacks the tenant's prefix. Only its start event makes it
-// the tenant's, and the position in its Begun event does not always lead there: an interrupted offboarding has erased it, or an
-// import has given it to another event. IDs and tags survive both. v hides deleted events.
+// tenantOrigins corrects the origins (the positions of the start events) that findOrigins returned for a workflow whose tag
+// lacks the tenant's prefix. v hides deleted events, and withDeleted shows them.
+//
+// Only its start event makes such a workflow the tenant's. The Begun event stores that event's position, but an interrupted
+// erasure of the tenant may have erased it, or an import may have given the position to another event. IDs and tags survive
+// both, so this method relies on them.
 func (builder *erasePlanBuilder) tenantOrigins(ctx context.Context, v, withDeleted *fsm.View, workflow StartedWorkflow, origins []uint64) ([]uint64, error) {
+	// Find the workflow's first visible event, and the deleted event that precedes it in the same stream, if any.
 	stream := event.Filter{Stream: workflow.Definition.Stream(workflow.Tag)}
 	first, err := firstEventOf(ctx, v, fsm.Selection{Filter: stream})
 	if err != nil || first.Position == 0 {
@@ -108,6 +118,7 @@ func (builder *erasePlanBuilder) tenantOrigins(ctx context.Context, v, withDelet
 		return nil, err
 	}
 
+	// Keep only the given origins that carry the workflow's tag.
 	var found []uint64
 	for _, position := range origins {
 		if position == 0 || position > v.Position() {
@@ -125,12 +136,14 @@ func (builder *erasePlanBuilder) tenantOrigins(ctx context.Context, v, withDelet
 	if first.Type != workflow.Definition.Own(process.TypeBegun) {
 		return found, nil
 	}
-	if first.CausationID == "" {
+	if first.CausationID == "" { // no event caused Begun, because the workflow was ended before it started
 		starts, err := builder.originsOfUnstarted(ctx, withDeleted, workflow, previous.Position, first.Position)
 		return append(found, starts...), err
 	}
 
-	// If the stream was truncated, first may record a restart. Its cause is then an event that a deleted wait has consumed.
+	// Otherwise the start event is the one that Begun names as its cause. If the stream was truncated, however, Begun may
+	// record a restart, whose cause is an event that a deleted step has consumed. Search only after the deleted events in
+	// that case.
 	causes := fsm.Selection{Filter: withTag(workflow.Tag), Before: first.Position, Backward: true}
 	if previous.Type != workflow.Definition.Own(process.TypeEnded) {
 		causes.After = previous.Position
@@ -145,9 +158,9 @@ func (builder *erasePlanBuilder) tenantOrigins(ctx context.Context, v, withDelet
 	return found, err
 }
 
-// originsOfUnstarted returns the start events between two positions of a workflow that was ended before a worker reached it, as an
-// erasure does. Once its history is erased, nothing records which of them would have started it, so the result is empty
-// unless all are selected.
+// originsOfUnstarted returns the possible start events, between two positions, of a workflow that was ended before a worker
+// started it, as an erasure does. Once its history is erased, nothing records which of them would have started it, so the
+// result is empty unless all are selected for erasure.
 func (builder *erasePlanBuilder) originsOfUnstarted(ctx context.Context, v *fsm.View, workflow StartedWorkflow, after, before uint64) (starts []uint64, err error) {
 	g := workflow.Definition
 	err = v.Each(ctx, fsm.Selection{Filter: withTag(workflow.Tag), After: after, Before: before}, func(e *event.Event) (bool, error) {

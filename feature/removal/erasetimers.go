@@ -11,8 +11,13 @@ import (
 	"cairn/fsm/group"
 )
 
-// A timer is stored as two consecutive events. The first sets it, and its position identifies the timer. The second holds the
-// scheduled append with all its payloads, so an erasure must cover that event too.
+// A timer (a scheduled append) is stored as consecutive events, which this file finds by their positions:
+//
+//	position      timer-set     its position identifies the timer
+//	position + 1  timer-append  the scheduled append, with a copy of all its payloads
+//	position + 2  timer-ended   only if the timer replaces another one, which this event cancels
+//
+// An erasure must cover the timer-append event too, and those of the timers that it has replaced.
 
 // addTimers adds the scheduled appends that contain selected events, those that they have replaced, and the stored reasons
 // for any that were rejected.
@@ -24,6 +29,8 @@ func (builder *erasePlanBuilder) addTimers(ctx context.Context, v *fsm.View, pla
 		return err
 	}
 
+	// Follow each selected event to further copies. An application's event may have come from a timer. A selected timer may
+	// have replaced others, or have been rejected with a reason that quotes it.
 	for _, position := range slices.Concat(builder.Positions, builder.wipedByDeletion) {
 		e, err := v.Event(position)
 		if err != nil {
@@ -54,15 +61,15 @@ func (planner *Planner) eachTimer(ctx context.Context, v *fsm.View, target *Eras
 	}
 
 	for _, timer := range timers {
-		position := timer + 1
+		position := timer + 1 // the timer-append event
 		if position <= target.AfterPosition || target.BeforePosition > 0 && position >= target.BeforePosition {
 			continue
 		}
-		e, err := v.Log().ReadStored(position)
+		e, err := v.Log().ReadStored(position) // returns a hidden payload too, until it is wiped
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
-		if e.Erased { // it was overwritten after the view was opened
+		if e.Erased { // it was wiped after the view was opened
 			continue
 		}
 		scheduled, err := fsm.ScheduledAppend(&e)
@@ -77,6 +84,8 @@ func (planner *Planner) eachTimer(ctx context.Context, v *fsm.View, target *Eras
 // addProducingTimer adds the scheduled append that produced e, if any, and those that it has replaced, because they hold copies of
 // the payload.
 func (builder *erasePlanBuilder) addProducingTimer(v *fsm.View, e *event.Event) error {
+	// The first event of an append lists what the append has settled (completed), which includes the timer that fired it.
+	// AppendPlace is e's index within its append.
 	first := *e
 	if e.AppendPlace > 0 {
 		var err error
@@ -113,10 +122,10 @@ func (builder *erasePlanBuilder) addTimerChain(v *fsm.View, timerPosition uint64
 	return nil
 }
 
-// replacedTimerPosition returns the position of the timer that was replaced by the one with the append scheduled, or 0. The event that
-// cancels it directly follows scheduled.
+// replacedTimerPosition returns the position of the timer that another one has replaced, or 0 if there is none. scheduled
+// is the timer-append event of the replacement.
 func replacedTimerPosition(v *fsm.View, scheduled *event.Event) (uint64, error) {
-	if scheduled.AppendPlace+1 >= scheduled.AppendSize {
+	if scheduled.AppendPlace+1 >= scheduled.AppendSize { // no event follows in the same append
 		return 0, nil
 	}
 	e, err := v.Event(scheduled.Position + 1)
@@ -137,7 +146,7 @@ func (builder *erasePlanBuilder) addRejectionReason(v *fsm.View, timerPosition u
 	if err != nil || endPosition == 0 || endPosition >= v.Position() {
 		return err
 	}
-	if v.Erasures.Erased(endPosition+1) || v.Deletions.IsWipeable(endPosition+1) {
+	if v.Erasures.Erased(endPosition+1) || v.Deletions.IsWipeable(endPosition+1) { // its payload is being wiped already
 		return nil
 	}
 

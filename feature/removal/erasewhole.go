@@ -10,9 +10,11 @@ import (
 	"cairn/fsm"
 )
 
-// addWholeStreams adds the remaining events in the selected events' streams. It skips streams that also concern another
-// data subject, because erasure is irreversible. Left.Mixed reports those streams.
+// addWholeStreams selects the remaining events in the streams of the selected events. It skips streams that also concern
+// another person, because erasure is irreversible. Residue.MixedStreams reports those streams.
 func (builder *erasePlanBuilder) addWholeStreams(ctx context.Context, v *fsm.View, planner *Planner) error {
+	// The candidates are the streams of the selected events and those that an earlier plan erased whole, except the streams
+	// that the target selects by name anyway.
 	alreadyWhole := builder.expandedTarget.chosenWholeStreams
 	for _, stream := range alreadyWhole {
 		builder.touchedStreams[stream] = true
@@ -33,7 +35,7 @@ func (builder *erasePlanBuilder) addWholeStreams(ctx context.Context, v *fsm.Vie
 		}
 
 		selection := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: builder.expandedTarget.BeforePosition}
-		if slices.Contains(alreadyWhole, stream) {
+		if slices.Contains(alreadyWhole, stream) { // the earlier plan has covered the older events
 			selection.After = builder.expandedTarget.AfterPosition
 		}
 

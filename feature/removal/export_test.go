@@ -29,7 +29,7 @@ func (eraser *Eraser) LockArchive()           { eraser.archive = lockedArchive{}
 func (eraser *Eraser) RemovedLocally() uint64 { return eraser.locallyWipedPosition() }
 
 // WillPause reports whether the eraser will wait before it overwrites the next batch of deleted payloads.
-func (eraser *Eraser) WillPause() bool { return !eraser.deletionRound.wipeStartTime.IsZero() }
+func (eraser *Eraser) WillPause() bool { return eraser.deletionRound.isTimingWipe() }
 
 func (eraser *Eraser) Step(ctx context.Context) error { return eraser.step(ctx) }
 func (eraser *Eraser) SearchWipeableDeletions(ctx context.Context) error {

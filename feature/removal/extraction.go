@@ -14,10 +14,13 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Projection rows retain the effects of deleted events. Before the payloads are removed, the leader therefore copies
-// the fields that projections read to '$extracts'. This copy is the event's extract. Expressions get the same values
-// from the extract as from the full event, so replay produces the same rows in a rebuild, on a new node and in a
-// historical read.
+// Projection rows retain the effects of deleted events. Before the payloads are wiped, the leader therefore copies the
+// fields that projections read to the '$extracts' stream. This copy is the event's extract. Expressions get the same values
+// from the extract as from the full event, so replay produces the same rows in a rebuild, on a new node and in a historical
+// read.
+//
+// A generation is one build of a projection. A projection for which no extract suffices is a blocker: the deletion's
+// payloads stay on disk for it.
 
 const (
 	// maxExtractBytesPerBatch limits the bytes of payload fields that are copied for projections before one batch of deletions is wiped.
@@ -28,21 +31,21 @@ const (
 	maxRewrittenExtractEvents = 64
 )
 
-// extractor collects the fields of deleted events that projections read.
+// extractor makes the extracts of deleted events.
 type extractor struct {
 	view                *fsm.View
 	catalog             *projection.Catalog
 	generations         []*projection.Generation
 	fieldsReadCache     map[string]*projection.Reads // caches which fields are read, by event type and set of projections
-	recordsAbsentFields bool                         // the cluster version allows event.Extract.Described
+	recordsAbsentFields bool // the cluster version lets an extract record which fields were absent
 
 	extracts     []event.Extract
 	extractBytes int             // total size of the copied fields in found
-	blockers     map[string]bool // projections that need the full payloads of the current deletion
+	blockers     map[string]bool // names of the projections that need the full payloads of the current deletion
 }
 
-// addDeletion copies the fields that projections read from the events of one deletion. If any projection needs the full payloads, it copies
-// nothing and records the projection in x.held.
+// addDeletion makes the extracts of the events of one deletion. If any projection needs the full payloads, it keeps none of
+// those extracts, and records the projection in x.blockers.
 func (x *extractor) addDeletion(ctx context.Context, body *event.StreamsDeleted) error {
 	x.blockers = map[string]bool{}
 	countBefore := len(x.extracts)
@@ -83,7 +86,8 @@ func (x *extractor) addDeletion(ctx context.Context, body *event.StreamsDeleted)
 		extract.OtherForms = nil // a further schema version must not keep a payload on disk
 		copiedBytes += extract.Bytes()
 	}
-	if 2*copiedBytes > payloadBytes { // keep the payloads, because replacing them with the copied fields would save less than half
+	// Keep the payloads if replacing them with extracts would free less than half of their bytes.
+	if 2*copiedBytes > payloadBytes {
 		x.markBlockers(allDependents)
 	}
 	if len(x.blockers) > 0 {
@@ -109,7 +113,7 @@ func (x *extractor) generationsRetaining(d *event.DeletedStream) (all []*project
 		if !filter.Matches(&event.Event{Stream: d.Stream}) {
 			continue
 		}
-		if g.ByStream() {
+		if g.ByStream() { // it has one row per stream
 			ended, err := x.view.StreamEnded(d.Stream, d.Through)
 			if err != nil {
 				return nil, err
@@ -123,16 +127,18 @@ func (x *extractor) generationsRetaining(d *event.DeletedStream) (all []*project
 	return all, nil
 }
 
-// addEvent copies from the deleted event e the fields that the given projections read, so that its payload can be wiped. If no extract can
-// serve them all, it lists them in x.held, and the payload stays on disk.
+// addEvent makes the extract of the deleted event e for the given generations. If no extract can serve them all, it lists
+// them in x.blockers.
 func (x *extractor) addEvent(e *event.Event, generations []*projection.Generation) {
+	// Find the generations that have applied e, and the form in which they received it. That form is e upcast (converted)
+	// to the schema version that the generation uses.
 	var dependents []*projection.Generation
 	var appliedForm *event.Event
 	allSameForm := true
 	isKeyedByStream := false
 	var generationIDs []byte
 	for _, g := range generations {
-		if !g.Matches(e) || g.Unseen.Has(e.Position) {
+		if !g.Matches(e) || g.Unseen.Has(e.Position) { // Unseen has the events that were deleted before g was defined
 			continue
 		}
 		upcast, err := x.catalog.Upcast(g, e)
@@ -148,7 +154,9 @@ func (x *extractor) addEvent(e *event.Event, generations []*projection.Generatio
 		generationIDs = binary.AppendUvarint(generationIDs, g.ID)
 	}
 
-	catalogIsSettled := x.catalog.Complete() // if false, a projection awaiting its rebuild may still depend on an erased event
+	// The catalog is settled if no schema is pending and no projection is being built or awaits a rebuild. Until then, a
+	// projection may still depend on an erased event, and no extract is safe.
+	catalogIsSettled := x.catalog.Complete()
 	if len(dependents) == 0 || e.Erased && catalogIsSettled {
 		return
 	}
@@ -156,6 +164,7 @@ func (x *extractor) addEvent(e *event.Event, generations []*projection.Generatio
 		x.addDescribedExtract(e, dependents)
 		return
 	}
+	// In older cluster versions an extract has only one form, so all dependents must have received the same one.
 	if !allSameForm || !catalogIsSettled {
 		x.markBlockers(dependents)
 		return
@@ -187,7 +196,8 @@ func (x *extractor) addEvent(e *event.Event, generations []*projection.Generatio
 	x.extractBytes += extract.Bytes()
 }
 
-// addDescribedExtract is the part of add that makes the extract, from event.ClusterVersionRetainedFields on.
+// addDescribedExtract makes an extract that has one form for each schema version in use, and that records which fields were
+// absent. It requires event.ClusterVersionRetainedFields.
 func (x *extractor) addDescribedExtract(e *event.Event, dependents []*projection.Generation) {
 	extract, ok := x.catalog.Extract(e, dependents)
 	if !ok {
@@ -198,9 +208,11 @@ func (x *extractor) addDescribedExtract(e *event.Event, dependents []*projection
 	x.extractBytes += extract.Bytes()
 }
 
-// rewriteExtracts returns commands that remove the fields copied from erased events (their extracts) from the log. One '$extracts' event
-// holds many extracts, so the commands write the unaffected ones again and then erase the old events, under the erasure ID id. It returns
-// nothing unless an erasure up to position through affects an extract, but then covers all erasures up to position by.
+// rewriteExtracts returns commands that remove the extracts of erased events from the log. One '$extracts' event holds a
+// batch of extracts, so the commands write the unaffected ones again and then erase the old batches, under erasureID.
+//
+// It returns nothing unless an erasure up to triggerPosition affects an extract. If one does, it covers all erasures up to
+// coverPosition.
 func rewriteExtracts(ctx context.Context, m fsm.Reader, triggerPosition, coverPosition uint64, erasureID string) (commands []event.Command, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -208,8 +220,10 @@ func rewriteExtracts(ctx context.Context, m fsm.Reader, triggerPosition, coverPo
 		return nil, nil
 	}
 
+	// Step 1: find the first event with an extract among those that are erased, but may not be wiped yet. All affected
+	// batches follow it in the log.
 	permittedPosition, _ := v.Erasures.LastPermit()
-	var firstExtractedPosition uint64 // position of the first erased event whose fields were copied; all copies come later in the log
+	var firstExtractedPosition uint64
 	for _, position := range v.Erasures.PositionsBetween(permittedPosition, triggerPosition) {
 		size, err := fold.ExtractSize(v.State(), position)
 		if err != nil {
@@ -224,6 +238,7 @@ func rewriteExtracts(ctx context.Context, m fsm.Reader, triggerPosition, coverPo
 		return nil, nil
 	}
 
+	// Step 2: find the affected batches, and collect their extracts that are still needed.
 	var retained []event.Extract
 	var oldBatchPositions []uint64
 	batches := v.Index().Stream(event.StreamExtracts, 0, false)
@@ -252,6 +267,7 @@ func rewriteExtracts(ctx context.Context, m fsm.Reader, triggerPosition, coverPo
 		return nil, err
 	}
 
+	// Step 3: store those extracts again, and only then erase the old batches.
 	commands, err = extractCommands(retained)
 	if err != nil {
 		return nil, err
@@ -263,8 +279,8 @@ func rewriteExtracts(ctx context.Context, m fsm.Reader, triggerPosition, coverPo
 	return append(commands, c), err
 }
 
-// readBatchIfErased decodes the '$extracts' event at position if it holds fields copied from an event that an erasure up to position by has
-// erased. Otherwise it returns nil. It searches the raw text first, because decoding is much slower.
+// readBatchIfErased decodes the '$extracts' event at position if it holds the extract of an event that an erasure up to
+// coverPosition has erased. Otherwise it returns nil. It searches the raw JSON first, because decoding is much slower.
 func readBatchIfErased(v *fsm.View, position, coverPosition uint64) ([]event.Extract, error) {
 	isErased := func(p uint64) bool { return v.Erasures.ErasedBy(p, min(coverPosition, v.Erasures.NewestPosition())) }
 	e, err := v.Log().Read(position) // bypass the view, which hides the payload

@@ -1,19 +1,21 @@
 package removal
 
-// This file is the state machine of an erasure on one node. It does no I/O: eraser.go supplies the facts, and
-// sweep.go does each phase's work.
+// This file is the state machine of an erasure on one node. It does no I/O: the Eraser supplies the facts, and does each
+// phase's work.
 //
-// To wipe a payload is to remove it from the files. A release is the leader's permission to do so. A savepoint is the
-// durable state to which a node returns after a crash.
+// To wipe a payload is to remove it from the files. A wipe permit is the event with which the leader allows that. A
+// savepoint is the durable state to which a node returns after a crash.
 
 // phase is what a node is doing for an erasure. Each comment states the invariant that holds when the phase ends.
 type phase uint8
 
 const (
+	phaseNotStarted phase = iota // the node has not begun a sweep since startup; no erasure is ever in this phase
+
 	// Progress through these phases is derived from the replicated log.
-	phaseHide        phase = iota // no read returns the payloads
+	phaseHide // no read returns the payloads
 	phaseProjections              // no active projection depends on the payloads
-	phasePermit                   // no live node can revert to a snapshot that needs the payloads
+	phasePermit // no live node can revert to a snapshot that needs the payloads, and the wipe permit is in the log
 
 	// Each node then wipes its own files in these phases, for all erasures and deletions that the leader has permitted so far.
 	phaseSavepoint // a crash cannot revert this node to a state that needs the payloads
@@ -29,7 +31,8 @@ const (
 	phaseComplete
 )
 
-// phaseTexts has the name of each phase in the API, and what it waits for unless a more specific reason is known.
+// phaseTexts has the name of each phase in the API, and what it waits for unless a more specific reason is known. The API
+// calls a wipe permit a "release".
 var phaseTexts = [...]struct{ name, waiting string }{
 	phaseHide:        {"hide", "the node has not applied the erasure yet"},
 	phaseProjections: {"projections", "projections are being recomputed"},
@@ -51,18 +54,19 @@ func (p phase) String() string { return phaseTexts[p].name }
 // fileSetID identifies a node's set of files. It changes when the node installs a snapshot or fetches a segment, either of
 // which may bring payloads back.
 type fileSetID struct {
-	imageName        string
+	imageName        string // the directory with the event log and state; installing a snapshot creates a new one
 	replacementCount uint64 // increases whenever a segment is replaced or a snapshot is installed
 }
 
 // sweepTarget specifies which erased and deleted payloads a node must wipe, and from which set of files.
 type sweepTarget struct {
-	permittedPosition, minSavepointPosition uint64 // wipe the removals up to position through, once the state is durable up to position since
+	permittedPosition uint64 // the erasures and deletions up to this position must be wiped
+	minSavepointPosition uint64 // a savepoint must include this position before the wipe begins
 	lastRaftIndex                           uint64 // Raft entries up to this index may contain the payloads
 	fileSet                                 fileSetID
 }
 
-// sweep is one pass that wipes erased and deleted payloads from a node's files and the archive. The zero value has not started.
+// sweep is one pass that wipes erased and deleted payloads from a node's files and the archive.
 type sweep struct {
 	sweepTarget
 	phase                phase
@@ -71,18 +75,20 @@ type sweep struct {
 	waitReason           error  // why the last attempt did not end the phase
 }
 
-// retarget returns the pass that wipes t: s itself if it is still working on the same payloads and files, and otherwise a new one.
+// retarget returns the sweep that wipes target. That is s itself if it is still working on the same payloads and files, and
+// otherwise a new sweep.
 func (s sweep) retarget(target sweepTarget) sweep {
 	switch {
-	case s.fileSet != target.fileSet:
+	case s.fileSet != target.fileSet: // the new files may contain payloads that were already wiped, so all progress is lost
 		return sweep{sweepTarget: target, phase: phaseSavepoint}
-	case s.permittedPosition != target.permittedPosition || s.phase == phaseComplete:
+	case s.permittedPosition != target.permittedPosition || s.phase == phaseComplete: // the files are the same, so what was wiped stays wiped
 		return sweep{sweepTarget: target, phase: phaseSavepoint, locallyWipedPosition: s.locallyWipedPosition}
 	}
 	return s
 }
 
-// afterAttempt returns the state that follows an attempt at the current phase. corrupt reports whether err names corrupt segments.
+// afterAttempt returns the state that follows an attempt at the current phase. err is the attempt's result, and
+// isCorruption reports whether it names corrupt segments.
 func (s sweep) afterAttempt(err error, isCorruption bool) sweep {
 	s.waitReason = nil
 	switch {
@@ -94,7 +100,7 @@ func (s sweep) afterAttempt(err error, isCorruption bool) sweep {
 	case s.phase == phaseRepair: // repeat the later phases, because the newest snapshot may still link to the unrepaired segment
 		s.phase = phaseRows
 		s.corruptionErr = nil
-	case s.phase == phaseOldFiles && s.corruptionErr == nil:
+	case s.phase == phaseOldFiles && s.corruptionErr == nil: // the local files are wiped, and no segment awaits a repair
 		s.phase = phaseArchive
 		s.locallyWipedPosition = s.permittedPosition
 	case s.phase == phaseArchive:
@@ -108,12 +114,14 @@ func (s sweep) afterAttempt(err error, isCorruption bool) sweep {
 // erasureFacts holds the observations from which phaseOf derives a node's progress on one erasure.
 type erasureFacts struct {
 	erasurePosition                              uint64
-	isHidden, projectionsRecomputed, isPermitted bool
+	isHidden bool // the node has applied the erasure
+	projectionsRecomputed bool // all projections have been recomputed without the erased events
+	isPermitted bool // the node has applied a wipe permit for the erasure
 	wipeRecorded                                 bool // the node has durably recorded that its current files are wiped
 	fileSet                                      fileSetID
 	hasDownloads                                 bool // the node has files from other nodes that are not installed yet
 	archiveWiped                                 bool // no archive has the payloads
-	hasMovedAsideData                            bool
+	hasMovedAsideData                            bool // an earlier data directory of this node still exists
 }
 
 // phaseOf returns an erasure's current phase on this node, which is the first one that is not finished.
@@ -126,7 +134,7 @@ func (s sweep) phaseOf(facts erasureFacts) phase {
 		return phaseProjections
 	case !facts.isPermitted:
 		return phasePermit
-	case !isWipedLocally && (s.fileSet != facts.fileSet || s.permittedPosition < facts.erasurePosition):
+	case !isWipedLocally && (s.fileSet != facts.fileSet || s.permittedPosition < facts.erasurePosition): // the sweep that will cover this erasure has not begun
 		return phaseSavepoint
 	case !isWipedLocally:
 		return s.phase

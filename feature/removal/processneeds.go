@@ -12,7 +12,8 @@ import (
 	"cairn/fsm/group"
 )
 
-// DependentWorkflow is an unfinished workflow that depends on data about to be deleted or erased.
+// DependentWorkflow is an unfinished workflow instance that depends on data about to be deleted or erased. Package process
+// and the API call a workflow a "process", and a *process.Group is a workflow's definition.
 type DependentWorkflow struct {
 	Name, Tag   string // definition name and instance tag, such as fulfil and order:71
 	NeedsEvents bool   // depends on affected events: its history, its start event or events it may wait for
@@ -64,9 +65,9 @@ func DependentsOfErasure(ctx context.Context, m fsm.Reader, positions []uint64) 
 	return collector.sorted(), nil
 }
 
-// EndsWait reports whether the scheduled append a would wake a workflow that is still waiting.
+// EndsWait reports whether a scheduled append would wake a workflow that is still waiting.
 func EndsWait(ctx context.Context, m fsm.Reader, scheduled *event.Append) (bool, error) {
-	if slices.ContainsFunc(scheduled.Events, func(e event.Event) bool { return e.Erased }) { // a deletion has left only its outline
+	if slices.ContainsFunc(scheduled.Events, func(e event.Event) bool { return e.Erased }) { // a deletion has removed the timer's payloads
 		return false, nil
 	}
 	collector := newDependentCollector(m)
@@ -79,7 +80,8 @@ func EndsWait(ctx context.Context, m fsm.Reader, scheduled *event.Append) (bool,
 	return len(collector.byStream) > 0, nil
 }
 
-// WorkflowNeeds returns a process.Needs that reads from a view. It can be used until the view is closed.
+// WorkflowNeeds returns a process.Needs, which determines the events and timers that each workflow instance still needs. It
+// reads from v, and can be used until v is closed.
 func WorkflowNeeds(v *fsm.View) *process.Needs {
 	return process.NewNeeds(func(ctx context.Context, f event.Filter, visit func(*event.Event) bool) error {
 		return v.Each(ctx, fsm.Selection{Filter: f, Backward: true}, func(e *event.Event) (bool, error) { return visit(e), nil })
@@ -114,8 +116,10 @@ func (c *dependentCollector) entryFor(definition *process.Group, tag string) *De
 	return c.byStream[stream]
 }
 
-// addEvent records the workflows of g that depend on e.
+// addEvent records the instances of a workflow definition that depend on e.
 func (c *dependentCollector) addEvent(ctx context.Context, definition *process.Group, e *event.Event) error {
+	// A timer-append event holds the append of the timer that was set at the preceding position. Only a pending timer,
+	// which has a due time, can still wake a workflow.
 	if e.Stream == event.StreamTimers && e.Type == event.TypeTimerAppend && !e.Erased {
 		dueTime, _, err := group.TimerState(c.view.State(), e.Position-1)
 		if err != nil || dueTime == 0 {
@@ -128,8 +132,10 @@ func (c *dependentCollector) addEvent(ctx context.Context, definition *process.G
 		return c.addTimer(ctx, definition, scheduled)
 	}
 
+	// Find the instances that need the event's data. For a deletion, also find those that only need it to be delivered,
+	// because erased events are still delivered, but deleted events are not.
 	tags, err := c.needs.Data(ctx, definition, e)
-	if err == nil && len(tags) == 0 && c.isDeletion { // erased events are still delivered, but deleted events are not
+	if err == nil && len(tags) == 0 && c.isDeletion {
 		tags, err = c.needs.Delivery(ctx, definition, e)
 	}
 	for _, tag := range tags {
@@ -138,7 +144,7 @@ func (c *dependentCollector) addEvent(ctx context.Context, definition *process.G
 	return err
 }
 
-// addTimer records the workflows of g that are waiting for the scheduled append a.
+// addTimer records the instances of a workflow definition that are waiting for a scheduled append.
 func (c *dependentCollector) addTimer(ctx context.Context, definition *process.Group, scheduled *event.Append) error {
 	tags, err := c.needs.Timer(ctx, definition, scheduled)
 	for _, tag := range tags {

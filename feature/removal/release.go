@@ -13,15 +13,19 @@ import (
 	"cairn/fsm/removed"
 )
 
-// Payloads stay on disk until no projection needs them and no node can revert to a state that does. The leader then
-// releases them for physical removal. fsm.Storage.Unneeded finds the releasable erasures, and FindWipeableDeletions the
-// releasable deletions. removed.Removals explains why the two differ.
-
-// ErasurePermitCommands returns the command that permits nodes to wipe the payloads of the erasures up to last. If '$extracts' still has fields
-// copied from those payloads, it instead returns commands that erase the copies, as one more erasure.
+// The payloads of erased and deleted events stay on disk until no projection needs them, and no node can revert to a state
+// that does. The leader then appends a wipe permit, which allows every node to remove them from its files. This file builds
+// those commands. The stored events call a permit a "release".
 //
-// Until last includes that extra erasure, it returns no commands, because nodes would otherwise report the earlier erasures as complete
-// while the copies are still on disk.
+// Projection rows retain the effects of deleted events. The fields that projections read from a deleted event are therefore
+// copied to the '$extracts' stream first. This copy is the event's extract, and an erasure of the event must erase it too.
+
+// ErasurePermitCommands returns the next commands on the way to wiping the erasures up to lastPart:
+//
+//   - If '$extracts' still has extracts of the erased events, the commands erase those, as one more erasure.
+//   - While lastPart precedes that extra erasure, there are no commands. Nodes would otherwise report the earlier erasures
+//     as complete while the extracts are still on disk.
+//   - Otherwise, the only command is the wipe permit.
 func ErasurePermitCommands(ctx context.Context, m fsm.Reader, lastPart removed.ErasedPart) ([]event.Command, error) {
 	extractErasurePosition, err := lastExtractErasure(m)
 	if err != nil || extractErasurePosition > lastPart.Position {
@@ -30,7 +34,9 @@ func ErasurePermitCommands(ctx context.Context, m fsm.Reader, lastPart removed.E
 
 	permitPosition := lastPart.Position
 	commands, err := rewriteExtracts(ctx, m, permitPosition, math.MaxUint64, lastPart.ID)
-	if err == nil && len(commands) > 0 && extractErasurePosition > 0 { // finish the earlier erasures first, because new ones may keep arriving
+	// More extracts must be erased, but new erasures may keep arriving. If the erasures up to the previous extract erasure
+	// have no extracts left, permit wiping those first, so that they do not wait forever.
+	if err == nil && len(commands) > 0 && extractErasurePosition > 0 {
 		var earlierCommands []event.Command
 		earlierCommands, err = rewriteExtracts(ctx, m, extractErasurePosition, extractErasurePosition, lastPart.ID)
 		if len(earlierCommands) == 0 {
@@ -42,15 +48,16 @@ func ErasurePermitCommands(ctx context.Context, m fsm.Reader, lastPart removed.E
 		return commands, err
 	}
 
+	// Check again, because an extract erasure whose proposal timed out may have been applied during the search.
 	latest, err := lastExtractErasure(m)
-	if err != nil || latest > permitPosition { // a proposal that timed out was applied during the search
+	if err != nil || latest > permitPosition {
 		return nil, err
 	}
 	c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: permitPosition})
 	return []event.Command{c}, err
 }
 
-// lastExtractErasure returns the position of the latest erasure of copied fields ('$extracts') that nodes may not wipe yet, or 0.
+// lastExtractErasure returns the position of the latest erasure of '$extracts' events that has no wipe permit yet, or 0.
 func lastExtractErasure(m fsm.Reader) (position uint64, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -64,6 +71,7 @@ func lastExtractErasure(m fsm.Reader) (position uint64, err error) {
 		if len(erased) == 0 {
 			continue
 		}
+		// Such an erasure covers only '$extracts' events, so it suffices to look up its first position in that stream.
 		batches := v.Index().Stream(event.StreamExtracts, 0, false)
 		batches.Seek(erased[0])
 		if next, ok := batches.Next(); ok && next == erased[0] {
@@ -75,22 +83,20 @@ func lastExtractErasure(m fsm.Reader) (position uint64, err error) {
 	return position, err
 }
 
-// WipeableDeletions lists the deletions whose payloads can be released for removal, and the projections that block the others.
+// WipeableDeletions lists the deletions that are ready for a wipe permit, and the projections that block the others.
 type WipeableDeletions struct {
 	Positions           []uint64       // positions of deletions whose payloads no projection needs; event.MaxErased at most
 	BlockedByProjection map[string]int // by projection: number of deletions whose payloads a rebuild would need
 	AsOfPosition        uint64         // the log was read as of this position
-	ResumePosition      uint64         // the next search continues after this position; 0 = this one has seen all deletions
+	ResumePosition      uint64 // the next search continues after this position; 0 if this one has seen all deletions
 
-	extracts []event.Extract // fields that projections read from the events covered by Free
+	extracts []event.Extract // the extracts of the events that the deletions in Positions have deleted
 }
 
-// ExtractCommands returns the commands that store the fields which projections read from the deleted events. Commit them before Release.
-func (w *WipeableDeletions) ExtractCommands() ([]event.Command, error) {
-	return extractCommands(w.extracts)
-}
+// ExtractCommands returns the commands that store the extracts. Commit them before PermitCommand.
+func (w *WipeableDeletions) ExtractCommands() ([]event.Command, error) { return extractCommands(w.extracts) }
 
-// PermitCommand returns the command that permits nodes to wipe the payloads of the deletions in Free.
+// PermitCommand returns the wipe permit for the deletions in Positions.
 func (w *WipeableDeletions) PermitCommand() (event.Command, error) {
 	return event.SystemCommand(event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{
 		Deletions: w.Positions, Through: w.AsOfPosition,
@@ -109,9 +115,9 @@ func extractCommands(found []event.Extract) (all []event.Command, err error) {
 	return all, nil
 }
 
-// FindWipeableDeletions determines which of the deletions at positions in (after, through] can now have their payloads wiped. It stops early when
-// a batch is full or patience has elapsed, but always finishes one deletion, so that a slow one cannot stall the search. On error it
-// returns a partial result.
+// FindWipeableDeletions determines which of the deletions at positions in (after, through] are ready for a wipe permit. It
+// stops early when a batch is full or timeLimit has elapsed, but always finishes one deletion, so that a slow one cannot
+// stall the search. On error it returns a partial result.
 //
 // Before permitting the wipe, the caller must ensure that no node can revert to a state that precedes the deletions.
 func FindWipeableDeletions(ctx context.Context, m fsm.Reader, after, through uint64, timeLimit time.Duration) (found WipeableDeletions, err error) {
@@ -142,6 +148,7 @@ func FindWipeableDeletions(ctx context.Context, m fsm.Reader, after, through uin
 			return found, err
 		}
 
+		// A blocker is a projection that needs the full payloads, because no extract suffices for it.
 		for name := range fields.blockers {
 			found.BlockedByProjection[name]++
 		}

@@ -18,14 +18,16 @@ const (
 
 var errPermitDelayed = task.Waiting("nodes are still removing the payloads of earlier erasures")
 
-// pendingErasure is an erasure whose payloads may be wiped once every live node has a snapshot that includes the position in needs.
+// pendingErasure is an erasure that gets its wipe permit once every live node has a snapshot that includes
+// minSnapshotPosition.
 type pendingErasure struct {
-	lastPart            removed.ErasedPart
+	lastPart            removed.ErasedPart // the erasure's latest system event; a large erasure has several
 	minSnapshotPosition uint64
 }
 
-// keepOrReplace chooses whether the leader keeps waiting for the snapshots that c needs, or switches to newest. It switches only if c is done or
-// newest continues the same erasure, because a slow follower would never catch up with a target that keeps moving.
+// keepOrReplace chooses whether the leader keeps waiting for the snapshots that awaited needs, or switches to newest. It
+// switches only if awaited already has its permit or newest continues the same erasure, because a slow follower would never
+// catch up with a target that keeps moving.
 func (awaited pendingErasure) keepOrReplace(newest pendingErasure, permittedPosition uint64) pendingErasure {
 	isDone := awaited.lastPart.Position <= permittedPosition
 	continuesSame := newest.lastPart.ID == awaited.lastPart.ID && newest.lastPart.Position > awaited.lastPart.Position
@@ -35,23 +37,26 @@ func (awaited pendingErasure) keepOrReplace(newest pendingErasure, permittedPosi
 	return awaited
 }
 
-// permitErasureWipes, on the leader, permits removing erased payloads once no live node's snapshot needs them.
+// permitErasureWipes runs on the leader. It proposes the wipe permit for erasures once no live node's snapshot needs their
+// payloads.
 func (eraser *Eraser) permitErasureWipes(ctx context.Context, mustDelay func() bool) error {
+	// Start the delay when a new permit appears. It is taken from the log, so that a previous leader's permit counts too.
 	permittedPosition, _ := eraser.machine.Erasures().LastPermit()
 	for part := range eraser.machine.Erasures().PartsAfter(eraser.permitDelay.lastPermitted.Position) {
-		if part.Position == permittedPosition { // taken from the log, so that a wipe permitted by a previous leader counts too
+		if part.Position == permittedPosition {
 			eraser.permitDelay.notePermit(part, time.Now())
 		}
 	}
 
 	lastPart, minSnapshotPosition := eraser.machine.Storage().NextErasureToPermit()
-	if minSnapshotPosition == 0 {
+	if minSnapshotPosition == 0 { // no erasure is ready for a permit
 		return nil
 	}
 	if mustDelay() {
 		return errPermitDelayed
 	}
 
+	// A crash must not revert any node to a state that needs the payloads, so collect snapshots first.
 	newest := pendingErasure{lastPart: lastPart, minSnapshotPosition: minSnapshotPosition}
 	eraser.awaitedErasure = eraser.awaitedErasure.keepOrReplace(newest, permittedPosition)
 	if err := eraser.awaitSnapshots(ctx, eraser.awaitedErasure.minSnapshotPosition); err != nil {
@@ -65,12 +70,12 @@ func (eraser *Eraser) permitErasureWipes(ctx context.Context, mustDelay func() b
 	return eraser.propose(ctx, commands...)
 }
 
-// permitDelay makes the leader delay its permission to wipe newly erased payloads (a release) while nodes are still wiping earlier ones. Each
-// permission restarts every node's pass over its files, so with frequent erasures no pass would otherwise finish.
+// permitDelay makes the leader delay the next wipe permit while nodes are still wiping earlier erasures. Each permit
+// restarts every node's pass over its files, so with frequent erasures no pass would otherwise finish.
 type permitDelay struct {
 	lastPermitted removed.ErasedPart // the latest erasure that nodes are permitted to wipe
-	permitTime    time.Time          // when this node, as the leader, first saw that permission
-	maxDelay      time.Duration      // longest delay of the next permission after that time; 0 once no node is wiping
+	permitTime    time.Time // when this node, as the leader, first saw that permit
+	maxDelay      time.Duration // longest delay of the next permit after permitTime; 0 once no node is wiping
 }
 
 // notePermit records that nodes were permitted to wipe the erasures up to last. If that interrupts a running wipe, the next delay doubles, so
@@ -80,7 +85,8 @@ func (d *permitDelay) notePermit(last removed.ErasedPart, now time.Time) {
 	*d = permitDelay{lastPermitted: last, permitTime: now, maxDelay: wait}
 }
 
-// mustWait reports whether the leader must delay the next permission to wipe. busy reports whether any node is still wiping an erasure.
+// mustWait reports whether the leader must delay the next wipe permit. It resets the delay once no node is wiping, or the
+// last permit is old.
 func (d *permitDelay) mustWait(now time.Time, anyNodeIsWiping func(removed.ErasedPart) bool) bool {
 	if d.maxDelay == 0 || now.Sub(d.permitTime) > 2*maxPermitDelay || !anyNodeIsWiping(d.lastPermitted) {
 		d.maxDelay = 0
@@ -89,7 +95,7 @@ func (d *permitDelay) mustWait(now time.Time, anyNodeIsWiping func(removed.Erase
 	return now.Sub(d.permitTime) < d.maxDelay
 }
 
-// mustDelayPermit reports whether the leader must delay the next permission to wipe, because a reachable node is still wiping.
+// mustDelayPermit reports whether the leader must delay the next wipe permit, because a reachable node is still wiping.
 func (eraser *Eraser) mustDelayPermit(ctx context.Context) bool {
 	return eraser.permitDelay.mustWait(time.Now(), func(part removed.ErasedPart) bool {
 		return isWiping(eraser.LocalProgress(part.Position)) || slices.ContainsFunc(eraser.PeerProgress(ctx, part.ID), isWiping)
@@ -101,5 +107,5 @@ func (eraser *Eraser) mustDelayPermit(ctx context.Context) bool {
 func isWiping(node api.ErasureNode) bool {
 	isWipingArchive := node.Archive != nil && !node.Archive.Gone && node.Archive.KeptUntil.IsZero()
 	isWipedLocally := node.Gone || node.Phase == phaseArchive.String() || node.Phase == phaseMovedAside.String()
-	return node.Released && node.Failure == "" && (!isWipedLocally || isWipingArchive)
+	return node.Released && node.Failure == "" && (!isWipedLocally || isWipingArchive) // Released means that the node has applied the permit
 }

@@ -16,7 +16,7 @@ import (
 	"cairn/fsm/access"
 )
 
-// ProgressReporter reports the removal of erased payloads from the files of all nodes.
+// ProgressReporter reports how far the nodes have wiped erased payloads from their files. *Eraser implements it.
 type ProgressReporter interface {
 	// LocalProgress returns this node's progress on the erasures up to position.
 	LocalProgress(position uint64) api.ErasureNode
@@ -27,7 +27,7 @@ type ProgressReporter interface {
 // Remover plans, commits and reports the removals that clients request. It does not check permissions. It is safe for
 // concurrent use.
 type Remover struct {
-	task.Requests
+	task.Requests // provides AwaitCurrent, a linearizable read barrier, and Change and Commit, which append system events
 	Reads        fsm.Reader
 	Planner      *Planner
 	Eraser       ProgressReporter
@@ -46,7 +46,8 @@ const (
 	wakeTimeout = 100 * time.Second
 )
 
-// summarizeDependents converts the workflows affected by a removal for a dry-run response. It returns nil if there are none.
+// summarizeDependents counts the workflows that depend on removed data, and lists the first ones for a response. It returns
+// nil if there are none.
 func summarizeDependents(workflows []DependentWorkflow) *api.NeedingProcesses {
 	if len(workflows) == 0 {
 		return nil
@@ -58,7 +59,7 @@ func summarizeDependents(workflows []DependentWorkflow) *api.NeedingProcesses {
 	return summary
 }
 
-// summarizeStarted summarizes workflows for a response.
+// summarizeStarted counts the workflows that erased events have started, and lists the first ones for a response.
 func summarizeStarted(workflows []StartedWorkflow) *api.StartedProcesses {
 	summary := &api.StartedProcesses{Count: len(workflows)}
 	for _, p := range workflows[:min(len(workflows), maxListedWorkflows)] {
@@ -67,9 +68,9 @@ func summarizeStarted(workflows []StartedWorkflow) *api.StartedProcesses {
 	return summary
 }
 
-// wakeWorkflows wakes the workflows whose events were just removed. A workflow that cannot continue without them is then parked,
-// which makes it visible to operators; otherwise it might sleep forever. Failures are only logged, because the removal
-// has already committed.
+// wakeWorkflows appends a wake-up event for each workflow whose events were just removed. A workflow that cannot continue
+// without them is then parked (dead-lettered), which makes it visible to operators. It might otherwise sleep forever.
+// Failures are only logged, because the removal has already committed.
 func (remover *Remover) wakeWorkflows(ctx context.Context, workflows []DependentWorkflow) {
 	var events []event.Event
 	for _, workflow := range workflows {

@@ -8,14 +8,16 @@ import (
 	eventlog "cairn/log"
 )
 
-// runSweep wipes the payloads that t specifies, phase by phase, until it is done or a phase has to wait.
+// runSweep wipes the payloads that target specifies, phase by phase, until it is done or a phase has to wait. A sweep is
+// one pass over all kinds of files that may contain erased or deleted payloads. It continues where the previous call
+// stopped, unless the target has changed.
 func (eraser *Eraser) runSweep(ctx context.Context, target sweepTarget) error {
 	s := *eraser.sweep.Load()
 	if s.phase == phaseArchive && s.fileSet == target.fileSet && s.permittedPosition < target.permittedPosition {
 		s = eraser.attemptPhase(ctx, s) // the previous wipe may just have finished in the archive, so record that before starting the next
 	}
 	s = s.retarget(target)
-	if s.phase == phaseSavepoint {
+	if s.phase == phaseSavepoint { // the sweep is in its first phase, so the archive must be checked anew
 		eraser.archive.ResetWipe()
 	}
 
@@ -27,13 +29,13 @@ func (eraser *Eraser) runSweep(ctx context.Context, target sweepTarget) error {
 		s = eraser.attemptPhase(ctx, s)
 	}
 
-	if s.phase == phaseRepair {
+	if s.phase == phaseRepair { // the latest attempt's error supersedes corruptionErr
 		return s.waitReason
 	}
 	return errors.Join(s.corruptionErr, s.waitReason)
 }
 
-// attemptPhase runs the current phase of the wipe s once, and stores the resulting state for progress reports.
+// attemptPhase runs the current phase of s once, and stores the resulting state for progress reports.
 func (eraser *Eraser) attemptPhase(ctx context.Context, s sweep) sweep {
 	err := eraser.runPhase(ctx, s)
 	isCorruption := errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, eventlog.ErrInterrupted)
@@ -42,13 +44,16 @@ func (eraser *Eraser) attemptPhase(ctx context.Context, s sweep) sweep {
 	return s
 }
 
-// runPhase performs the current phase of the wipe s, and returns nil once that phase is complete. It is idempotent.
+// runPhase performs the current phase of s, and returns nil once that phase is complete. A task.Waiting error means that it
+// must be tried again later. It is idempotent.
 func (eraser *Eraser) runPhase(ctx context.Context, s sweep) error {
 	if eraser.currentFileSet() != s.fileSet {
 		return task.Waiting("the node has received files from another node, and starts over")
 	}
 	switch s.phase {
 	case phaseSavepoint:
+		// A crash reverts the node to its savepoint. That must include the leader's permit to wipe, or the node could need
+		// the payloads again.
 		_, savepointPosition := eraser.machine.Durable()
 		if savepointPosition < s.minSavepointPosition {
 			return errors.Join(task.Waiting("no savepoint includes the release of the erasure yet"), eraser.takeSnapshot(ctx))
@@ -60,14 +65,18 @@ func (eraser *Eraser) runPhase(ctx context.Context, s sweep) error {
 	case phaseRaftLog:
 		return eraser.purgeRaftLog(ctx, s.lastRaftIndex)
 	case phaseSnapshot:
+		// Replace the newest snapshot, which still contains files from before the wipe.
 		return eraser.takeSnapshot(ctx)
 	case phaseOldFiles:
+		// Superseded snapshots and downloads are deleted when their last reader closes them. Then make their deletion
+		// durable.
 		leftovers, err := eraser.snapshots.Leftovers()
 		if err != nil || len(leftovers) > 0 {
 			return errors.Join(task.Waiting("older files are still in use: %v", leftovers), err)
 		}
 		return eraser.snapshots.SyncRemovals()
 	case phaseArchive:
+		// The archive comes last, because this node may have uploaded payloads until its own files were wiped.
 		if err := eraser.archive.RequestWipe(s.permittedPosition, s.fileSet.imageName); err != nil {
 			return err
 		}
@@ -77,6 +86,8 @@ func (eraser *Eraser) runPhase(ctx context.Context, s sweep) error {
 	return nil
 }
 
+// wipeSegments overwrites the payloads in the files of the event log. It yields to appends, unless a later erasure is
+// waiting.
 func (eraser *Eraser) wipeSegments(ctx context.Context, permittedPosition uint64) error {
 	newest := eraser.machine.Erasures().NewestPosition()
 	laterErasureWaits := func() bool { return eraser.machine.Erasures().NewestPosition() > newest }
@@ -89,8 +100,12 @@ func (eraser *Eraser) wipeSegments(ctx context.Context, permittedPosition uint64
 
 var errDeletedRowsRemain = task.Waiting("rows of deleted streams have not been removed yet")
 
+// purgeRows removes the values that projections derived from the payloads from the state files. The rows that hold them
+// must first be dropped, and a savepoint must include that. Only then can a compaction remove their bytes.
 func (eraser *Eraser) purgeRows(ctx context.Context, s sweep) error {
 	storage := eraser.machine.Storage()
+	// The rows of the projection builds that an erasure has replaced are dropped in the background, after a later
+	// savepoint.
 	dropped, err := storage.ObsoleteRowsDropped(s.permittedPosition)
 	if err != nil || !dropped {
 		return errors.Join(task.Waiting("rows of old generations are not dropped yet"), err, eraser.advanceSavepoint(ctx))
@@ -101,8 +116,9 @@ func (eraser *Eraser) purgeRows(ctx context.Context, s sweep) error {
 		return err
 	}
 
-	// Take a snapshot if rows were dropped, because the previous checkpoint still contains them. Also take one before a long wait: the wipe
-	// has changed the last segment, so peers that fetched the previous snapshot would fail its hash check.
+	// Take a snapshot if rows were dropped, because the previous savepoint still contains them. Also take one when the wait
+	// for them begins: the wipe has changed the last segment, so peers that fetched the previous snapshot would fail its
+	// hash check.
 	if dropped || !errors.Is(s.waitReason, errDeletedRowsRemain) {
 		if err := eraser.takeSnapshot(ctx); err != nil {
 			return err
@@ -114,6 +130,7 @@ func (eraser *Eraser) purgeRows(ctx context.Context, s sweep) error {
 	return storage.PurgeRows(ctx, s.permittedPosition, s.fileSet.replacementCount)
 }
 
+// purgeRaftLog deletes the Raft log files with entries up to lastRaftIndex, because those entries contain the payloads too.
 func (eraser *Eraser) purgeRaftLog(ctx context.Context, lastRaftIndex uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, eraserStepTimeout)
 	defer cancel()

@@ -13,10 +13,13 @@ import (
 	"cairn/fsm/group"
 )
 
-// A timer keeps its copy of its events after it was cancelled, replaced or rejected. Once one of its streams is deleted,
-// another deletion removes that copy. The request that deleted the stream proposes it. The leader's Expirer does so for
-// interrupted requests, for expiry, and for timers that were still pending. Only a request covers the timers of streams
-// that have no events, because no deletion in the log names those streams.
+// A timer (a scheduled append) is identified by the position of the event that set it. The event at the next position holds
+// a copy of the events that the timer will append, and the timer keeps that copy after it was cancelled, replaced or
+// rejected.
+//
+// Once one of the timer's streams is deleted, a second deletion removes the copy. The request that deleted the stream
+// proposes it. The leader's Expirer does so for interrupted requests, for expiry, and for timers that were still pending.
+// Only a request covers the timers of streams that have no events, because no deletion in the log names those streams.
 
 // timerCopiesTimeout limits how long one step of the Expirer spends on the copies in timers.
 const timerCopiesTimeout = 3 * time.Second
@@ -25,8 +28,8 @@ func canDeleteTimerCopies(m fsm.Reader) bool {
 	return m.Groups().Timers() && m.ClusterVersion() >= event.ClusterVersionEndedTimers
 }
 
-// PlanTimerDeletion returns the command that deletes the next batch of copies that fsm.View.OrphanedTimers finds, or nil if
-// there are none.
+// PlanTimerDeletion returns the command that deletes the next batch of copies in orphaned timers, which are the finished
+// timers of deleted streams. It returns nil if there are none.
 func PlanTimerDeletion(ctx context.Context, m fsm.Reader) (*event.Command, error) {
 	if !canDeleteTimerCopies(m) {
 		return nil, nil
@@ -41,14 +44,14 @@ func PlanTimerDeletion(ctx context.Context, m fsm.Reader) (*event.Command, error
 	return c, err
 }
 
-// planCopyDeletion returns the command that deletes the copies in those of timers[:examined] that isCovered accepts, or nil if
-// there are none. timers must be ascending.
+// planCopyDeletion returns the command that deletes the copies in the timers that isCovered accepts, or nil if there are
+// none. The command's size is limited, so it covers only timerPositions[:examined]. timerPositions must be ascending.
 func planCopyDeletion(v *fsm.View, timerPositions []uint64, isCovered func(*work.Timer) bool) (_ *event.Command, examined int, _ error) {
 	body := event.StreamsDeleted{Deletion: event.NewID(), History: v.History()}
 	var outlines event.TimersOutlined
 	outlineBytes := 0
 	for ; examined < min(len(timerPositions), event.MaxDeletedStreams) && outlineBytes < maxPartBytes; examined++ {
-		if v.IsPayloadHidden(timerPositions[examined] + 1) {
+		if v.IsPayloadHidden(timerPositions[examined] + 1) { // the copy is already erased or deleted
 			continue
 		}
 		t, err := work.TimerAt(v, timerPositions[examined])
@@ -71,6 +74,8 @@ func planCopyDeletion(v *fsm.View, timerPositions []uint64, isCovered func(*work
 	if err != nil {
 		return nil, 0, err
 	}
+	// The same append stores an outline of each timer: the streams and types of its events, which permission checks and
+	// retries still need.
 	outlined, err := event.SystemCommand(event.StreamTimers, event.TypeTimersOutlined, outlines)
 	c.Append.Events = append(c.Append.Events, outlined.Append.Events...)
 	return &c, examined, err
@@ -147,7 +152,7 @@ func (remover *Remover) countTimerCopies(ctx context.Context, selection fsm.Time
 	v := remover.Reads.View(0)
 	defer v.Close()
 	for _, position := range timers {
-		if v.IsPayloadHidden(position + 1) {
+		if v.IsPayloadHidden(position + 1) { // the copy is already erased or deleted
 			continue
 		}
 		t, err := work.TimerAt(v, position)
@@ -161,8 +166,9 @@ func (remover *Remover) countTimerCopies(ctx context.Context, selection fsm.Time
 	return count, nil
 }
 
-// deleteCopiesInTimers removes the copies in the selected timers that had ended by a position, once a request has deleted their
-// streams. id is the request's Deletion.ID: a retry does not cover the timers that ended after the event with that ID.
+// deleteCopiesInTimers removes the copies in the selected timers that had ended by maxEndPosition, once a request has
+// deleted their streams. deletionID is the ID of the request's final event: a retry does not cover the timers that ended
+// after that event.
 func (remover *Remover) deleteCopiesInTimers(ctx context.Context, selection fsm.TimerSelection, maxEndPosition uint64, deletionID string) error {
 	deletionPosition, err := remover.deletionPosition(deletionID)
 	if err != nil {
@@ -176,6 +182,7 @@ func (remover *Remover) deleteCopiesInTimers(ctx context.Context, selection fsm.
 		return err
 	}
 
+	// Commit one batch at a time. If another node has deleted some of the same copies, plan that batch again.
 	for len(timers) > 0 {
 		v := remover.Reads.View(0)
 		c, examined, err := planCopyDeletion(v, timers, losesCopy)
@@ -193,8 +200,8 @@ func (remover *Remover) deleteCopiesInTimers(ctx context.Context, selection fsm.
 	return nil
 }
 
-// deleteStreamTimerCopies calls deleteCopiesInTimers for a request that has committed plan. It ignores a failure if plan has events, because
-// the Expirer then repeats the work, and reports its own errors.
+// deleteStreamTimerCopies calls deleteCopiesInTimers for a request that has committed plan. It ignores a failure if plan
+// has events, because the Expirer then repeats the work, and reports its own errors.
 func (remover *Remover) deleteStreamTimerCopies(ctx context.Context, request *DeleteRequest, plan *DeletePlan) error {
 	maxEndPosition := uint64(math.MaxUint64)
 	if request.Target.BeforeVersion > 0 { // a truncation covers the timers that had ended by its last event

@@ -161,8 +161,8 @@ func (r *refoldedRow) appendChanges(pairs []index.Pair, h *History) ([]index.Pai
 	return append(append(pairs, r.changes.Pairs...), entries...), err
 }
 
-// dropWipeableHistory turns the snapshots of a deleted stream into deletions once its payloads are released. They may have been
-// computed earlier, and must not bring back what DropRowHistory has since removed from the disk.
+// dropWipeableHistory turns the snapshots of a deleted stream into deletions once its payloads may be wiped. They may have
+// been computed earlier, and must not bring back what DropRowHistory has since removed from the disk.
 func (r *refoldedRow) dropWipeableHistory(h *History) error {
 	for _, p := range r.changes.Pairs {
 		if p.Key[kindOffset] != KeptPrefix || p.Value == nil {

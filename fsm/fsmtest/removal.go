@@ -98,9 +98,9 @@ func AnyDeletion(t *rapid.T, l *Ledger, m *Node, streams ...string) {
 	Outcomes(t, m, []*raft.Log{l.Add(append(commands, deposit)...)})
 }
 
-// PermitDeletionWipes allows deleted payloads to be overwritten, as the leader does: it stores the fields that projections still
-// read, and then releases the deletions. It calls between before each command. It returns false if there is nothing to
-// release or a concurrent change interfered.
+// PermitDeletionWipes allows deleted payloads to be wiped, as the leader does: it stores the fields that projections still
+// read, and then appends the wipe permit. It calls between before each command. It returns false if there is nothing to
+// permit or a concurrent change interfered.
 func PermitDeletionWipes(t Failer, l *Ledger, m *Node, between func()) bool {
 	t.Helper()
 	_, through := m.Applied()

@@ -10,14 +10,15 @@ func (v *View) Hide(events *positions.Set) { v.hidden = events }
 // Hidden returns the positions excluded by Hide.
 func (v *View) Hidden() *positions.Set { return v.hidden }
 
-// hiddenEvents adapts the positions excluded by Hide to the source interface.
+// hiddenEvents adapts the positions excluded by Hide to the source interface, which is an ordered set whose seek method
+// returns the first member at or after a key.
 type hiddenEvents struct{ *positions.Set }
 
 func (s hiddenEvents) seek(k uint64) (uint64, bool) { return s.Next(k) }
 
 // hiddenCounter incrementally counts the positions of a forward source that Hide excludes.
 type hiddenCounter struct {
-	intersection   both
+	intersection   both // the positions that are both hidden and in the source
 	resumePosition uint64 // position at which counting resumes
 	count          uint64
 }
@@ -31,7 +32,7 @@ func (c *hiddenCounter) countThrough(position uint64) uint64 {
 	for c.resumePosition <= position {
 		found, ok := c.intersection.seek(c.resumePosition)
 		if !ok {
-			c.resumePosition = ^uint64(0)
+			c.resumePosition = ^uint64(0) // no hidden event is left, so later calls skip the loop
 			break
 		}
 		c.resumePosition = found
@@ -44,10 +45,13 @@ func (c *hiddenCounter) countThrough(position uint64) uint64 {
 	return c.count
 }
 
-// lastVisible returns the highest position in l that Hide does not exclude, or 0 if there is none.
+// lastVisible returns the highest position in postings that Hide does not exclude, or 0 if there is none. postings are the
+// positions of the events that have one stream, type or tag.
 func (v *View) lastVisible(postings *list) uint64 {
+	// Start at the view's position, and alternately step back to a posting and to a position that is not hidden, until both
+	// agree.
 	for upperBound := v.at; upperBound > 0; {
-		last, ok := postings.seekLE(upperBound)
+		last, ok := postings.seekLE(upperBound) // the last posting at or before upperBound
 		if !ok {
 			return 0
 		}
@@ -64,6 +68,7 @@ func (v *View) PositionOf(stream string, version uint64) (position uint64, ok bo
 	if v.err != nil || version == 0 {
 		return 0, false, v.err
 	}
+	// The list has the positions of the stream's events in version order, and stores a read error in err.
 	l := v.list(kindStream, stream, 0, &err)
 	position, ok = l.at(version - 1)
 	l.close()

@@ -15,8 +15,8 @@ import (
 	"cairn/internal/sleep"
 )
 
-// Purge polls every purgePollInterval, for up to purgeWaitTimeout, until old snapshots and files are released. The compaction has no
-// time limit, because a retry would start it again.
+// Purge polls every purgePollInterval, for up to purgeWaitTimeout, until old snapshots and files are no longer in use. The
+// compaction has no time limit, because a retry would start it again.
 const (
 	purgePollInterval = 10 * time.Millisecond
 	purgeWaitTimeout  = 10 * time.Minute
@@ -28,7 +28,7 @@ const (
 //
 // Purge waits until all views opened before that Commit are closed. When it returns nil, no file contains the old rows.
 //
-// from and to must not be keys of rows. If only is not nil, the guarantee covers just the rows with these keys and those
+// from and to must not be keys of rows. If onlyKeys is not nil, the guarantee covers just the rows with these keys and those
 // that DropRows has deleted. Purge then leaves the other tables of the last level unchanged if it can.
 func (x *Index) Purge(ctx context.Context, from, to []byte, onlyKeys [][]byte) error {
 	x.open.RLock()
@@ -36,23 +36,28 @@ func (x *Index) Purge(ctx context.Context, from, to []byte, onlyKeys [][]byte) e
 	if x.isClosed() {
 		return ErrClosed
 	}
-	x.writes()
+	x.writes() // compactions are disabled until the first write
 	if err := x.store.purge(ctx, rowKey(nil, from), rowKey(nil, to), onlyKeys); err != nil {
 		return fmt.Errorf("index: purge rows: %w", err)
 	}
 	return nil
 }
 
+// purge is Purge for encoded keys. dbOf(s) is the Pebble database. s.guard runs a call that may write, and returns early if
+// the store fails.
 func (s *store) purge(ctx context.Context, from, to []byte, onlyKeys [][]byte) error {
-	// Wait for older Pebble snapshots to close, because compactions keep the rows that are visible to them.
+	// Step 1: wait for older Pebble snapshots to close, because compactions keep the rows that are visible to them. The
+	// latest commit's snapshot stays open.
 	err := pollUntil(ctx, func() (bool, error) { return dbOf(s).Metrics().Snapshots.Count <= 1, s.failed() })
 	if err != nil {
 		return fmt.Errorf("an older view of the index is still open: %w", err)
 	}
+	// Step 2: compact the key range, which writes new sstables without the old rows.
 	p := tablePurge{store: s, from: from, to: to}
 	if err := s.guard(func() error { return p.run(ctx, onlyKeys) }); err != nil {
 		return err
 	}
+	// Step 3: replace the WAL and MANIFEST files, which may contain the rows or their keys too.
 	obsoleteTables, logFiles, err := s.listStaleFiles()
 	if err != nil {
 		return err
@@ -60,6 +65,7 @@ func (s *store) purge(ctx context.Context, from, to []byte, onlyKeys [][]byte) e
 	if err := s.rotateLogFiles(ctx, logFiles); err != nil {
 		return err
 	}
+	// Step 4: wait until Pebble has deleted the sstables that the compaction has made obsolete.
 	err = pollUntil(ctx, func() (bool, error) {
 		stillObsolete, _, err := s.listStaleFiles() // list again: an sstable that a compaction was still writing may be live by now
 		obsoleteTables = slices.DeleteFunc(obsoleteTables, func(name string) bool { return !slices.Contains(stillObsolete, name) })
@@ -71,21 +77,21 @@ func (s *store) purge(ctx context.Context, from, to []byte, onlyKeys [][]byte) e
 	return nil
 }
 
-// rotateLogFiles makes Pebble rotate its WAL and MANIFEST until the given files are deleted. A MANIFEST can hold erased data
-// because it lists the first and last key of every sstable.
+// rotateLogFiles makes Pebble rotate its WAL and MANIFEST until the given files are deleted. A MANIFEST can hold erased
+// data because it lists the first and last key of every sstable.
 //
-// Each flush of a dummy tombstone starts a new WAL and adds a MANIFEST entry. Pebble starts a new MANIFEST after as
-// many entries as there are sstables, but keeps the previous one. Compacting the dummy sstables adds as many entries
-// again.
+// Each flush of a dummy tombstone starts a new WAL and adds a MANIFEST entry. Pebble starts a new MANIFEST after as many
+// entries as there are sstables, but keeps the previous one. Compacting the dummy sstables adds as many entries again. The
+// dummy keys start with prefixNothing, under which nothing is stored.
 func (s *store) rotateLogFiles(ctx context.Context, files []string) error {
 	ctx, cancel := context.WithTimeout(ctx, purgeWaitTimeout)
 	defer cancel()
 	compactDummies := func() error { return dbOf(s).Compact(ctx, []byte{prefixNothing}, []byte{prefixNothing + 1}, false) }
-	manifestsBefore := s.manifests.Load()
+	manifestsBefore := s.manifests.Load() // counts the MANIFEST files that Pebble has created
 	compacted := false
 	var pause time.Duration
 	for n := uint64(0); len(files) > 0; n++ {
-		if err := sleep.For(ctx, pause); err != nil { // limit this loop to a 50% duty cycle
+		if err := sleep.For(ctx, pause); err != nil {
 			return err
 		}
 		start := time.Now()
@@ -104,6 +110,7 @@ func (s *store) rotateLogFiles(ctx context.Context, files []string) error {
 		if err != nil {
 			return err
 		}
+		// Pause for as long as this iteration took, unless an erasure is waiting.
 		pause = time.Since(start)
 		if s.isUrgent() {
 			pause = 0
@@ -112,8 +119,7 @@ func (s *store) rotateLogFiles(ctx context.Context, files []string) error {
 	return s.guard(compactDummies)
 }
 
-// listStaleFiles returns the files that may contain deleted records: obsolete sstables in tables, and all WAL and MANIFEST
-// files in others.
+// listStaleFiles returns the files that may contain deleted records: the obsolete sstables, and all WAL and MANIFEST files.
 func (s *store) listStaleFiles() (obsoleteTables, logFiles []string, err error) {
 	names, err := s.fs.List(s.dir)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 // purgeSlackBytes is the number of bytes by which the compactions of single keys may exceed the size of the whole range.
 const purgeSlackBytes = 64 << 20
 
-// tablePurge removes old rows from the sstables of a key range.
+// tablePurge removes old rows from Pebble's files (sstables) in a key range. Pebble arranges those tables in levels, and
+// keeps the old versions of a deleted or overwritten row until a compaction merges them with the new one.
 //
 // A manual compaction brings all versions of a key into one table. It drops the old versions only if it rewrites that
 // table, which it does not do if the table is already in the last level, or can simply be moved there.
@@ -22,14 +23,15 @@ type tablePurge struct {
 	// The remaining fields describe the tables that existed when the purge began.
 	maxSeqNum         uint64          // their highest sequence number
 	hasOldVersions    map[uint64]bool // by file number: the table has tombstones, or old values that a snapshot has kept
-	hasRangeTombstone bool            // one of them has a range tombstone from DropRows
+	hasRangeTombstone bool // one of them has a range tombstone, whose rows cannot be listed by key
 }
 
-// run removes the old versions of the rows in only, or of all rows if it is nil. No snapshot may see them any more.
+// run removes the old versions of the rows in onlyKeys, or of all rows if it is nil. No snapshot may see them any more.
 func (p *tablePurge) run(ctx context.Context, onlyKeys [][]byte) error {
 	if err := p.recordTables(ctx); err != nil {
 		return err
 	}
+	// Try the cheap way first, and fall back to compacting the whole range.
 	if onlyKeys != nil && !p.hasRangeTombstone {
 		purged, err := p.compactKeys(ctx, onlyKeys)
 		if purged || err != nil {
@@ -64,7 +66,7 @@ func (p *tablePurge) recordTables(ctx context.Context) error {
 		return err
 	}
 
-	// The running compaction still keeps rows for snapshots that have been closed since it began.
+	// Wait for the running compaction, because it still keeps rows for snapshots that have been closed since it began.
 	before := db.Metrics().Compact
 	err := pollUntil(ctx, func() (bool, error) {
 		now := db.Metrics().Compact
@@ -98,7 +100,7 @@ func (p *tablePurge) compactKeys(ctx context.Context, keys [][]byte) (purged boo
 	byteLimit := bytesCompacted() + rangeBytes + purgeSlackBytes
 	for _, key := range slices.SortedFunc(slices.Values(keys), bytes.Compare) {
 		first := rowKey(nil, key)
-		end := append(rowKey(nil, key), 0)
+		end := append(rowKey(nil, key), 0) // the smallest key after first
 		aboveLastLevel, hasOldVersions, err := p.inspect(first, end)
 		if aboveLastLevel {
 			if err := db.Compact(ctx, first, end, false /* parallelize */); err != nil || bytesCompacted() > byteLimit {
@@ -113,8 +115,9 @@ func (p *tablePurge) compactKeys(ctx context.Context, keys [][]byte) (purged boo
 	return true, nil
 }
 
-// inspect reports whether a key range may have records from before the purge above the last level, and whether it is
-// still part of a dirty table.
+// inspect examines the tables in the key range [first, end). aboveLastLevel is true if one above the last level may have
+// records from before the purge, so that a compaction would move them. hasOldVersions is true if one of the tables that had
+// old versions still exists.
 func (p *tablePurge) inspect(first, end []byte) (aboveLastLevel, hasOldVersions bool, err error) {
 	levels, err := dbOf(p.store).SSTables(pebble.WithKeyRangeFilter(first, end))
 	for i, level := range levels {

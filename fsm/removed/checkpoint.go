@@ -16,19 +16,26 @@ import (
 //	│ "cairndel" │ version byte │ log ID │ lists │ CRC-32 of all the rest, little-endian │
 //	└────────────┴──────────────┴────────┴───────┴───────────────────────────────────────┘
 //
-// The lists are: the scalar fields; positionByNameHash; the layers of nameFilter; for each list of recentDeletions, its positions
-// and then the events of each; the keys of Unseen; and the result of positions.Pack. The packed sets end with
-// the copies in timers if there are any, which requires event.ClusterVersionTimeouts.
+// The lists are, in this order:
+//
+//  1. The scalar fields.
+//  2. The table of the newest deletion for each hash of a stream name.
+//  3. One list for each layer of the Bloom filter of stream names.
+//  4. For the current and then the previous list of recent deletions: their positions, and then the events of each.
+//  5. The keys of SkippedByProjections.
+//  6. The sets of positions, as returned by positions.Pack. They end with the copies in timers if there are any, which
+//     requires event.ClusterVersionTimeouts.
 const checkpointHeader = "cairndel\x01"
 
-// Checkpoint is a stored copy of a Deletions, from which a node starts without replaying them.
+// Checkpoint is a stored copy of a Deletions, from which a node starts without replaying the deletion events.
 type Checkpoint struct {
 	*Deletions
-	// SkippedByProjections holds the earlier values of Events that projections still use, by the value of Newest at that time.
+	// SkippedByProjections holds earlier sets of deleted events, because each projection skips the events that were deleted
+	// before it was defined. The key is the position of the newest deletion at that time.
 	SkippedByProjections map[uint64]*positions.Set
 }
 
-// ReplayCost estimates the work of replaying all deletions and releases, in events. It never decreases.
+// ReplayCost estimates the work of replaying all deletions and their wipe permits, in events. It never decreases.
 func (s *Deletions) ReplayCost() uint64 {
 	if s == nil {
 		return 0
@@ -36,7 +43,7 @@ func (s *Deletions) ReplayCost() uint64 {
 	return s.deletedEvents.Len() + s.wipeablePayloads.Len() + deletionOverhead*s.deletionEvents.Len()
 }
 
-// Includes reports whether the event at a position is a deletion or a release that s has applied.
+// Includes reports whether the event at a position is a deletion or a wipe permit that s has applied.
 func (s *Deletions) Includes(position uint64) bool {
 	return s != nil && (s.deletionEvents.Has(position) || s.permitEvents.Has(position))
 }
@@ -44,14 +51,16 @@ func (s *Deletions) Includes(position uint64) bool {
 // Encoder returns a function that encodes c. Only the goroutine that calls With may call Encoder, which copies the mutable
 // parts. Any goroutine may call the result, once.
 func (c Checkpoint) Encoder(logID string) func() []byte {
+	// Later deletions modify the table and the filter's last layer in place, so copy those now. All other parts are
+	// immutable.
 	latest := make([]uint64, len(c.newestByStream))
 	layers := slices.Clone(c.streamFilter.layers)
 	for i := range latest {
 		latest[i] = c.newestByStream[i].Load()
 	}
 
-	if last := len(layers) - 1; last >= 0 { // deletions of timers add no names
-		layers[last] = slices.Clone(layers[last]) // the others are full
+	if last := len(layers) - 1; last >= 0 { // there may be no layer, because deletions of timers add no names
+		layers[last] = slices.Clone(layers[last]) // the other layers are full, and never change
 	}
 	scalars := []uint64{c.newestPosition, c.lastPermitPosition, c.recent.forgottenPosition, uint64(c.recent.currentSize), uint64(c.streamFilter.remainingCapacity), uint64(len(layers))}
 	return func() []byte {
@@ -121,6 +130,7 @@ func DecodeCheckpoint(b []byte, logID string) Checkpoint {
 		s.streamFilter.layers = append(s.streamFilter.layers, r.nextList())
 	}
 
+	// Rebuild both linked lists. link points to the pointer that receives the next element.
 	for _, link := range [...]**recentDeletion{&s.recent.current, &s.recent.previous} {
 		for _, position := range r.nextList() {
 			*link = &recentDeletion{position: position, events: r.nextList()}

@@ -10,23 +10,24 @@ import (
 	eventlog "cairn/log"
 )
 
-// Deletions is the set of deleted events, derived from the '$deletions' stream. It is immutable: With returns an
-// updated copy. A nil value represents a log without deletions. It uses one bit of memory per event.
+// Deletions is the set of deleted events, derived from the '$deletions' stream. It is immutable: With returns an updated
+// copy. A nil value represents a log without deletions. It uses one bit of memory per event.
 //
 // An fsm.View omits deleted events from all reads. ID checks and erasures still need them, and use View.WithDeleted. A
 // projection omits the events that were deleted before it was defined.
 //
-// A deletion is released once no projection needs its payloads. The payloads are then treated as gone, and may be
-// overwritten.
+// Once no projection needs a deletion's payloads, the leader appends a wipe permit for it, which is stored as a
+// "deletions-released" event. The payloads are then wipeable: they are treated as absent, and nodes may remove them from
+// their files.
 type Deletions struct {
 	deletedEvents      *positions.Set      // the deleted events
 	streamEnds         *positions.Set      // last event of each fully deleted stream
 	deletionEvents     *positions.Set      // the system events that record deletions
-	permitEvents       *positions.Set      // the system events that release deletions
-	permittedDeletions *positions.Set      // the deletions whose payloads may be overwritten
-	wipeablePayloads   *positions.Set      // the events deleted by released deletions, and their copies
-	timerCopies        *positions.Set      // the payloads of finished timers whose streams have deleted events
-	lastPermitPosition uint64              // position of the latest event that released deletions, or 0
+	permitEvents       *positions.Set // the system events that are wipe permits
+	permittedDeletions *positions.Set // the deletions that have a wipe permit
+	wipeablePayloads   *positions.Set // the events that those deletions have deleted, and their copies in timers
+	timerCopies        *positions.Set // the '$timers' events that hold a copy of deleted events
+	lastPermitPosition uint64 // position of the latest wipe permit, or 0
 	newestPosition     uint64              // position of the latest deletion event
 	streamFilter       *nameFilter         // streams with deleted events; shared with earlier values, so only Apply may use it
 	newestByStream     *positionByNameHash // newest deletion by stream; shared with earlier and later values
@@ -36,11 +37,10 @@ type Deletions struct {
 // Deleted reports whether the event at a position is deleted.
 func (s *Deletions) Deleted(position uint64) bool { return s.Events().Has(position) }
 
-// IsDeletedTimerCopy reports whether a deletion has removed the payload of the '$timers' event at a position. The event stays in its
-// stream. Its payload is hidden immediately, because no projection reads it, and is released with the deletion.
-func (s *Deletions) IsDeletedTimerCopy(position uint64) bool {
-	return s != nil && s.timerCopies.Has(position)
-}
+// IsDeletedTimerCopy reports whether the '$timers' event at a position has lost its payload, because that was a finished
+// timer's copy of deleted events. The event stays in its stream. Its payload is hidden immediately, because no projection
+// reads it, and is wiped with the deletion's other payloads.
+func (s *Deletions) IsDeletedTimerCopy(position uint64) bool { return s != nil && s.timerCopies.Has(position) }
 
 // Count returns the number of deleted events.
 func (s *Deletions) Count() uint64 { return s.Events().Len() }
@@ -62,8 +62,7 @@ func (s *Deletions) NewestPositionOf(stream string) uint64 {
 	return min(s.newestByStream.slot(stream).Load(), s.newestPosition)
 }
 
-// LastPermitPosition returns the position of the latest event that released deleted payloads for overwriting, or 0 if there is
-// none.
+// LastPermitPosition returns the position of the latest wipe permit for deletions, or 0 if there is none.
 func (s *Deletions) LastPermitPosition() uint64 {
 	if s == nil {
 		return 0
@@ -71,14 +70,12 @@ func (s *Deletions) LastPermitPosition() uint64 {
 	return s.lastPermitPosition
 }
 
-// AnyWipeable reports whether any deleted payload has been released for overwriting.
+// AnyWipeable reports whether any deleted payload may be wiped.
 func (s *Deletions) AnyWipeable() bool { return s != nil && s.wipeablePayloads != nil }
 
 // MayInclude reports whether a stream may have deleted events. If it returns false, the stream surely has none. Only the
 // goroutine that calls With may call it.
-func (s *Deletions) MayInclude(stream string) bool {
-	return s != nil && s.streamFilter.mayContain(stream)
-}
+func (s *Deletions) MayInclude(stream string) bool { return s != nil && s.streamFilter.mayContain(stream) }
 
 // Events returns the positions of the deleted events.
 func (s *Deletions) Events() *positions.Set {
@@ -97,9 +94,7 @@ func (s *Deletions) Next(from uint64) (position uint64, ok bool) {
 }
 
 // IsDeletion reports whether the event at a position deletes streams.
-func (s *Deletions) IsDeletion(position uint64) bool {
-	return s != nil && s.deletionEvents.Has(position)
-}
+func (s *Deletions) IsDeletion(position uint64) bool { return s != nil && s.deletionEvents.Has(position) }
 
 // EndsStream reports whether the event at a position was the last event of a fully deleted stream.
 func (s *Deletions) EndsStream(position uint64) bool { return s != nil && s.streamEnds.Has(position) }
@@ -109,7 +104,7 @@ type Deletion struct {
 	position           uint64
 	streams            []event.DeletedStream
 	events, streamEnds []uint64 // the deleted events in ascending order, and the last ones of fully deleted streams
-	timerCopies        []uint64
+	timerCopies        []uint64 // the '$timers' events that lose their copies of deleted events
 }
 
 // DecodeDeletion decodes and validates a deletion event.
@@ -168,17 +163,14 @@ func (s *Deletions) WithDecoded(d *Deletion) *Deletions {
 	return &next
 }
 
-// IsWipeable reports whether the event at a position is deleted and its payload has been released for overwriting.
-func (s *Deletions) IsWipeable(position uint64) bool {
-	return s != nil && s.wipeablePayloads.Has(position)
-}
+// IsWipeable reports whether the event at a position is deleted and its payload may be wiped. The payload must then be
+// treated as absent, even if a file still contains it.
+func (s *Deletions) IsWipeable(position uint64) bool { return s != nil && s.wipeablePayloads.Has(position) }
 
-// IsPermitted reports whether the payloads of the deletion at a position may be overwritten.
-func (s *Deletions) IsPermitted(position uint64) bool {
-	return s != nil && s.permittedDeletions.Has(position)
-}
+// IsPermitted reports whether the deletion at a position has a wipe permit.
+func (s *Deletions) IsPermitted(position uint64) bool { return s != nil && s.permittedDeletions.Has(position) }
 
-// WithPermit returns a copy of s in which the deletions listed in e are released for overwriting.
+// WithPermit returns a copy of s with the wipe permit e applied. It reads the deletions that e lists from log.
 func (s *Deletions) WithPermit(log *eventlog.Log, e *event.Event) (*Deletions, error) {
 	next, err := s.ReplayPermit(e)
 	if err != nil {
@@ -188,7 +180,8 @@ func (s *Deletions) WithPermit(log *eventlog.Log, e *event.Event) (*Deletions, e
 	return next, err
 }
 
-// ReplayPermit is like WithPermit, but does not read the released deletions. Call Replayed after the last event.
+// ReplayPermit is a faster WithPermit for a starting node. It does not read the permitted deletions, so IsWipeable is
+// incomplete until FinishReplay is called after the last event.
 func (s *Deletions) ReplayPermit(e *event.Event) (*Deletions, error) {
 	if s == nil {
 		return nil, fmt.Errorf("%s at position %d releases no deletion: %w", e.Type, e.Position, event.ErrMalformed)
@@ -204,8 +197,9 @@ func (s *Deletions) ReplayPermit(e *event.Event) (*Deletions, error) {
 	return &next, nil
 }
 
-// FinishReplay completes calls of Replay. It reads either the released deletions or the others, whichever are fewer.
-// In a long log nearly all are released, and the two largest sets then also share most of their memory.
+// FinishReplay computes the wipeable payloads after calls of ReplayPermit. It reads either the permitted deletions or the
+// others, whichever are fewer. In a long log nearly all are permitted, and the two largest sets then also share most of
+// their memory.
 func (s *Deletions) FinishReplay(log eventReader) (*Deletions, error) {
 	if s == nil || s.permittedDeletions == nil {
 		return s, nil
@@ -214,12 +208,13 @@ func (s *Deletions) FinishReplay(log eventReader) (*Deletions, error) {
 	change := (*positions.Set).With
 	subtract := 2*s.permittedDeletions.Len() > s.deletionEvents.Len()
 	if subtract {
-		// Start with everything that was deleted, and remove the events of the unreleased deletions.
+		// Start with everything that was deleted, and remove the events of the deletions without a permit.
 		next.wipeablePayloads = s.deletedEvents.With(s.timerCopies.Members())
 		change = (*positions.Set).Without
 	}
 
 	for position, ok := s.Next(1); ok; position, ok = s.Next(position + 1) {
+		// When subtracting, skip the permitted deletions. When adding, skip the others.
 		if s.IsPermitted(position) == subtract {
 			continue
 		}

@@ -11,24 +11,28 @@ import (
 	"cairn/internal/positions"
 )
 
-// Erasures is the set of events with erased payloads, derived from the '$erasures' stream. It is immutable: With
-// returns an updated copy that shares most of its memory, and stays fast as the set grows. A nil value represents a log
-// without erasures. It uses about 25 bytes per erased event.
+// Erasures is the set of events with erased payloads, derived from the '$erasures' stream. It is immutable: With returns an
+// updated copy that shares most of its memory, and stays fast as the set grows. A nil value represents a log without
+// erasures. It uses about 25 bytes per erased event.
+//
+// An erasure only hides payloads. A later event, the wipe permit, allows nodes to remove them from their files. Each permit
+// covers all erasures up to a position, and is stored as an "erasures-released" event.
 type Erasures struct {
 	erasedEvents *positions.Set // the erased events
-	neverStored  *positions.Set // the erased events whose payloads were never stored in this log
-	// firstErasures maps each erased event not in neverStored to its first erasure. It consists of runs sorted by position, each
-	// more than twice as long as the next.
+	neverStored  *positions.Set // the erased events whose payloads this log never stored, because it was restored without them
+	// firstErasures maps each erased event not in neverStored to its first erasure. It consists of runs sorted by event
+	// position, each more than twice as long as the next.
 	firstErasures [][]firstErasure
 	// parts holds the erasure events in chunks of at most partsPerChunk, so that With copies only the last chunk.
 	parts [][]ErasedPart
-	// permittedPosition is the position of the latest erasure whose payloads may be overwritten. permitPosition is the position of
-	// the event that allowed it, and previousPermittedPosition is the previous value of released.
-	permittedPosition, permitPosition, previousPermittedPosition uint64
+
+	permittedPosition uint64 // the erasures up to this position may be wiped
+	permitPosition uint64 // position of the latest wipe permit
+	previousPermittedPosition uint64 // value of permittedPosition before that permit
 }
 
-// FirstErasure reports whether the event at a position is erased. by is the position of the first erasure that names it, or 0 if
-// this log never had the payload.
+// FirstErasure reports whether the event at a position is erased. erasurePosition is the position of the first erasure that
+// names it, or 0 if this log never had the payload.
 func (s *Erasures) FirstErasure(position uint64) (erasurePosition uint64, erased bool) {
 	if !s.Erased(position) {
 		return 0, false
@@ -105,8 +109,8 @@ func (s *Erasures) NewestPosition() uint64 {
 	return last[len(last)-1].Position
 }
 
-// LastPermit returns the position of the latest erasure whose payloads may be overwritten, and the position of the event
-// that allowed it. Both are 0 if there is none.
+// LastPermit returns the position up to which erasures may be wiped, and the position of the permit that allowed it. Both
+// are 0 if there is no permit.
 func (s *Erasures) LastPermit() (permittedPosition, permitPosition uint64) {
 	if s == nil {
 		return 0, 0
@@ -114,11 +118,9 @@ func (s *Erasures) LastPermit() (permittedPosition, permitPosition uint64) {
 	return s.permittedPosition, s.permitPosition
 }
 
-// LastPermittedPayloads returns, in ascending order, the positions of the payloads that the latest release event allowed to be
-// overwritten. s must not be nil.
-func (s *Erasures) LastPermittedPayloads() []uint64 {
-	return s.PositionsBetween(s.previousPermittedPosition, s.permittedPosition)
-}
+// LastPermittedPayloads returns, in ascending order, the positions of the payloads that the latest permit allowed to be
+// wiped. s must not be nil.
+func (s *Erasures) LastPermittedPayloads() []uint64 { return s.PositionsBetween(s.previousPermittedPosition, s.permittedPosition) }
 
 // PositionsBetween returns, in ascending order, the positions of the events whose first erasure lies in (after, through]. If
 // after is 0, it includes the events whose payloads were never stored in this log.
@@ -150,7 +152,7 @@ func (s *Erasures) With(e *event.Event) (*Erasures, error) {
 	if s != nil {
 		next = *s
 	}
-	if !event.IsErasure(e) {
+	if !event.IsErasure(e) { // e is a wipe permit
 		var body event.ErasuresReleased
 		if err := json.Unmarshal(e.Data, &body); err != nil {
 			return nil, fmt.Errorf("%s at position %d: %w", e.Type, e.Position, err)
@@ -170,7 +172,7 @@ func (s *Erasures) With(e *event.Event) (*Erasures, error) {
 	}
 
 	part := ErasedPart{ID: body.Erasure, Position: e.Position, Time: e.Time, EventCount: len(body.Positions)}
-	if body.Wiped {
+	if body.Wiped { // a restore has written this erasure, and omitted the payloads
 		next.neverStored = next.neverStored.With(body.Positions)
 	}
 	next.erasedEvents = next.erasedEvents.With(body.Positions)
@@ -202,8 +204,8 @@ type ErasedPart struct {
 	newlyErased []uint64 // newly erased positions, ascending; nil if this log never stored the payloads
 }
 
-// withRun adds a run of marks. It merges the new run with the last ones until each run is more than twice as long as the next. So
-// there are few runs to search.
+// withRun adds a run for the events that one erasure has newly erased. It merges the new run with the last ones until each
+// run is more than twice as long as the next, so that there are few runs to search.
 func withRun(runs [][]firstErasure, erased []uint64, erasurePosition uint64) [][]firstErasure {
 	if len(erased) == 0 {
 		return runs

@@ -7,8 +7,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// positionByNameHash holds a position for each hash of a stream name, so its size does not depend on the number of streams.
-// The hash is the same on every node.
+// positionByNameHash holds the position of the newest deletion for each hash of a stream name, so its size does not depend
+// on the number of streams. The hash is the same on every node.
 type positionByNameHash [1 << 15]atomic.Uint64
 
 func (t *positionByNameHash) slot(name string) *atomic.Uint64 {
@@ -24,7 +24,7 @@ type nameFilter struct {
 }
 
 const (
-	firstLayerCapacity = 1 << 10
+	firstLayerCapacity = 1 << 10 // in names
 	bitsPerName        = 16
 )
 

@@ -1,16 +1,20 @@
 package removed
 
-// recentDeletions records which events the latest deletions deleted. It is immutable. When the current list is full, it
-// replaces the previous one, so memory is bounded and all nodes forget the same deletions at the same position.
+// recentDeletions records which events the latest deletions deleted. Apply needs that for an append which requires that the
+// events its client has read are unchanged.
+//
+// It is immutable. When the current list is full, it replaces the previous one, so memory is bounded and all nodes forget
+// the same deletions at the same position.
 type recentDeletions struct {
-	current, previous *recentDeletion // newest first
-	currentSize       int             // of current, in events
+	current, previous *recentDeletion // linked lists, newest first
+	currentSize       int // number of events in current, plus deletionOverhead for each deletion
 	forgottenPosition uint64          // position of the newest deletion that is in neither list
 }
 
+// recentDeletion is one element of such a list.
 type recentDeletion struct {
-	position uint64
-	events   []uint64 // ascending
+	position uint64 // position of the deletion event
+	events   []uint64 // positions of the deleted events, ascending
 	older    *recentDeletion
 }
 
@@ -20,6 +24,7 @@ const (
 	deletionOverhead  = 16      // size of a deletion in addition to its events
 )
 
+// with returns a copy of r that includes d.
 func (r recentDeletions) with(d *Deletion) recentDeletions {
 	if r.currentSize >= maxRecentListSize {
 		if r.previous != nil {
@@ -34,7 +39,8 @@ func (r recentDeletions) with(d *Deletion) recentDeletions {
 	return r
 }
 
-// RemembersSince reports whether After is complete for a position. Once it is false, it is false for all later values of s.
+// RemembersSince reports whether DeletedAfter is complete for a position. Once it is false, it is false for all later
+// values of s.
 func (s *Deletions) RemembersSince(position uint64) bool {
 	return s == nil || position >= s.recent.forgottenPosition
 }

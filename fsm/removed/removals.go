@@ -11,15 +11,15 @@ import (
 
 // Removals combines the erased and the deleted events as of one position. It is immutable, and its zero value is empty.
 //
-// Both kinds of removal take the same steps: an event hides the data, the leader releases the payloads
-// (feature/removal/release.go), and each node overwrites them (fsm/storagewipe.go). They are separate sets because projections
-// treat them differently:
+// Both kinds of removal take the same steps: an event hides the data, the leader appends a wipe permit
+// (feature/removal/permit.go), and each node wipes the payloads from its files (fsm/storagewipe.go). They are separate sets
+// because projections treat them differently:
 //
-//   - An erased event is removed from all rows. Its payload is hidden immediately, and released once the projections
-//     have been rebuilt without it. A rebuild covers all earlier erasures, so erasures are released in order.
-//   - A deleted event keeps its effect on existing rows. Its payload stays available to projections until the release,
-//     which waits until the log holds an extract of the fields they read (fsm/fold/extracts.go). That may never happen,
-//     so deletions are released individually.
+//   - An erased event is removed from all rows. Its payload is hidden immediately, and may be wiped once the projections
+//     have been rebuilt without it. A rebuild covers all earlier erasures, so erasures get their permits in order.
+//   - A deleted event keeps its effect on existing rows. Its payload stays available to projections until the permit, which
+//     waits until the log holds a copy of the fields that they read (fsm/fold/extracts.go). That may never happen, so each
+//     deletion needs its own permit.
 type Removals struct {
 	Erasures  *Erasures  // nil if nothing is erased
 	Deletions *Deletions // nil if nothing is deleted
@@ -31,12 +31,10 @@ func (r Removals) IsPayloadHidden(position uint64) bool {
 	return r.Erasures.Erased(position) || r.Deletions.IsWipeable(position) || r.Deletions.IsDeletedTimerCopy(position)
 }
 
-// ChangesPayloadAccess reports whether e erases payloads, or releases erased or deleted payloads for overwriting.
-func ChangesPayloadAccess(e *event.Event) bool {
-	return e.Stream == event.StreamErasures || IsDeletionPermit(e)
-}
+// ChangesPayloadAccess reports whether e is an erasure, or a wipe permit for erased or deleted payloads.
+func ChangesPayloadAccess(e *event.Event) bool { return e.Stream == event.StreamErasures || IsDeletionPermit(e) }
 
-// IsDeletionPermit reports whether e releases the payloads of deleted events for overwriting.
+// IsDeletionPermit reports whether e permits wiping the payloads of deleted events. The stored type calls that a "release".
 func IsDeletionPermit(e *event.Event) bool {
 	return e.Stream == event.StreamDeletions && e.Type == event.TypeDeletionsReleased
 }
@@ -44,7 +42,7 @@ func IsDeletionPermit(e *event.Event) bool {
 // ReadRemovals reads the removals from the log of a stopped node or from a copy of a log. If the log is corrupt, it
 // returns the readable removals and an *eventlog.CorruptError.
 func ReadRemovals(log *eventlog.Log) (r Removals, err error) {
-	var firstErr error // first error; the scan continues, because a release may refer to a corrupt deletion event
+	var firstErr error // the scan continues after an error, because a permit may refer to a corrupt deletion event
 	err = log.EachOf([]string{event.StreamErasures, event.StreamDeletions}, func(e *event.Event) (err error) {
 		next := r
 		switch {
@@ -65,7 +63,7 @@ func ReadRemovals(log *eventlog.Log) (r Removals, err error) {
 }
 
 // AddRemovedPositions returns events plus the positions of the payloads that e removes. An erasure lists them directly. A
-// release lists deletion events, which are read from log. Any other event adds nothing.
+// wipe permit for deletions lists deletion events, which are read from log. Any other event adds nothing.
 func AddRemovedPositions(events *positions.Set, log *eventlog.Log, e *event.Event) (*positions.Set, error) {
 	if event.IsErasure(e) {
 		body, err := event.DecodeErasure(e)
@@ -82,7 +80,7 @@ func AddRemovedPositions(events *positions.Set, log *eventlog.Log, e *event.Even
 	return events, err
 }
 
-// EachPermittedDeletion calls visit for each deletion that e releases for overwriting. It does nothing unless IsDeletionPermit(e).
+// EachPermittedDeletion calls visit for each deletion that the wipe permit e lists. It does nothing for any other event.
 func EachPermittedDeletion(log *eventlog.Log, e *event.Event, visit func(*event.StreamsDeleted) error) error {
 	if !IsDeletionPermit(e) {
 		return nil

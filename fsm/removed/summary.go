@@ -7,17 +7,23 @@ import (
 	"cairn/internal/positions"
 )
 
-// A summary is encoded like a checkpoint, with another header. Its lists are: the scalar fields; the keys and the values of
-// Refolds; for each erasure event its scalar fields, the bytes of its ID and the events that it erased first; and the result of
-// positions.Pack.
+// A summary is encoded as lists of numbers, like a checkpoint (checkpoint.go), but with another header. The lists are, in
+// this order:
+//
+//  1. The scalar fields.
+//  2. The keys of Refolds, and then its values.
+//  3. For each erasure event: its scalar fields, the bytes of its ID, and the events that it erased first.
+//  4. The sets of positions, as returned by positions.Pack.
 const summaryHeader = "cairnsum\x01"
 
-// Summary replaces system events that a starting node would otherwise have to read. Its zero value replaces none.
+// Summary replaces system events that a starting node would otherwise have to read, such as all erasures so far. Its zero
+// value replaces none.
 type Summary struct {
 	Position   uint64         // the last event that the summary covers
 	Erasures   *Erasures      // as of Position
 	Superseded *positions.Set // the system events that need not be read
-	// Refolds holds the projection.Generation.Refolds of the definitions that follow superseded events, by their positions.
+	// Refolds has an entry for each projection definition that follows superseded events. It maps the definition's position
+	// to that of the newest erasure for which the projection has recomputed (refolded) rows.
 	Refolds map[uint64]uint64
 }
 

@@ -25,10 +25,12 @@ func (s *Service) deleteStreams(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
+	// Derive the ID of the deletion's final event from the key, so that a retry finds it and deletes nothing more.
 	if key != "" {
 		sum := sha256.Sum256([]byte(deletion.Prefix + "\x00*\x00" + key))
 		deletion.EventID = hex.EncodeToString(sum[:])
 	}
+	// Reject a prefix that looks like a pattern, such as "acme.*", unless a stream really has it.
 	if err := x.RequireLiteralPrefix(event.Query{StreamPrefix: deletion.Prefix}, nil); err != nil {
 		return err
 	}
@@ -38,14 +40,14 @@ func (s *Service) deleteStreams(x *request.Exchange) error {
 		if err != nil {
 			return err
 		}
-		if plan.Processes != nil && !x.Caller.MayReadPrefix(deletion.Prefix) { // as in deleteStream
+		if plan.Processes != nil && !x.Caller.MayReadPrefix(deletion.Prefix) { // workflow instances are identified by event tags, which the caller may not read
 			plan.Processes.First = nil
 		}
 		return x.AnswerApplied(http.StatusOK, &plan)
 	}
 	result, err := s.remover.DeletePrefix(ctx, deletion)
 	if err != nil {
-		return s.ChangeError(err)
+		return s.ChangeError(err) // advises a retry if the deletion may have committed
 	}
 	return x.AnswerApplied(http.StatusOK, &result)
 }

@@ -14,16 +14,16 @@ import (
 	"cairn/httpapi/request"
 )
 
-// deleteStream handles DELETE /v1/streams/{stream}.
+// deleteStream handles DELETE /v1/streams/{stream}. x holds the request and writes the response.
 func (s *Service) deleteStream(x *request.Exchange, name string) error {
-	params := x.Params()
+	params := x.Params() // keeps the first invalid parameter in params.Err
 	deletion := removal.DeleteRequest{Target: removal.DeleteTarget{Stream: name, BeforeVersion: params.Number("before", 0, 1, request.MaxNumber)}}
 	deletion.Requester = params.Bounded("by", maxRequesterBytes)
 	dryRun := params.Flag("dry_run")
 	if params.Err != nil {
 		return params.Err
 	}
-	expected, err := x.Tags("If-Match")
+	expected, err := x.Tags("If-Match") // the entity tags are stream versions
 	if err != nil {
 		return err
 	}
@@ -32,11 +32,14 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
+	// Derive the ID of the deletion's final event from the key, so that a retry finds it and deletes nothing more.
 	if key != "" {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d\x00%s", deletion.Target.Stream, deletion.Target.BeforeVersion, key))
 		deletion.EventID = hex.EncodeToString(sum[:])
 	}
 	ctx := x.Within(request.RemovalTimeout)
+	// If the client has read its versions from another log, such as the one from which this log was restored, they must be
+	// valid here too.
 	highestVersion := request.Position{N: slices.Max(append(deletion.ExpectedVersions, deletion.Target.BeforeVersion)), Log: x.Log, Stream: name}
 	if err := s.CheckPositions(ctx, highestVersion); err != nil {
 		return err
@@ -53,7 +56,7 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 	}
 	result, err := s.remover.Delete(ctx, &deletion)
 	if err != nil {
-		return s.ChangeError(deletionError(err))
+		return s.ChangeError(deletionError(err)) // advises a retry if the deletion may have committed
 	}
 	return x.AnswerApplied(http.StatusOK, &result)
 }

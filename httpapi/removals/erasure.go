@@ -23,9 +23,9 @@ const maxErasureBodyBytes = 4 << 20
 // maxErasureNames is the maximum number of streams, and of tags, in one erasure request.
 const maxErasureNames = 100
 
-// erase handles POST /v1/erasures.
+// erase handles POST /v1/erasures. x holds the request and writes the response.
 func (s *Service) erase(x *request.Exchange) error {
-	params := x.Params()
+	params := x.Params() // keeps the first invalid parameter in params.Err
 	dryRun := params.Flag("dry_run")
 	if params.Err != nil {
 		return params.Err
@@ -49,10 +49,13 @@ func (s *Service) erase(x *request.Exchange) error {
 		return err
 	}
 	ctx := x.Within(request.RemovalTimeout)
+	// A position from another log, such as the one from which this log was restored, must denote the same event here.
 	if err := s.CheckPositions(ctx, lastPositions...); err != nil {
 		return err
 	}
 
+	// Names are never patterns. Reject a prefix that looks like one, and warn about such a stream or tag, unless an event
+	// really has it.
 	names := event.Query{
 		Streams: removal.MergeNames(req.Stream, req.Streams), StreamPrefix: req.StreamPrefix,
 		Items: []event.QueryItem{{Tags: removal.MergeNames(req.Tag, req.Tags)}},
@@ -72,6 +75,8 @@ func (s *Service) erase(x *request.Exchange) error {
 		return x.AnswerJSON(http.StatusOK, plan)
 	}
 
+	// The ID derives from the idempotency key, so a retry resumes the same erasure. ChangeError advises that retry if the
+	// outcome is unknown.
 	id, err := s.remover.ErasureID(ctx, key)
 	if err != nil {
 		return s.ChangeError(err)
@@ -97,8 +102,8 @@ func erasureError(err error) error {
 	return err
 }
 
-// decodeErasure decodes and validates an erasure request. last holds the highest requested position per log ID.
-// Positions without a log ID default to log.
+// decodeErasure decodes and validates an erasure request. highestPerLog holds the highest requested position for each log
+// ID. Positions without a log ID default to logID.
 func decodeErasure(body []byte, logID string) (r api.ErasureRequest, highestPerLog []request.Position, err error) {
 	err = event.DecodeObject(body, func(name string, d *event.Decoder) error {
 		switch name {
@@ -108,6 +113,7 @@ func decodeErasure(body []byte, logID string) (r api.ErasureRequest, highestPerL
 				return err
 			}
 			return appendjson.EachElement("positions", raw, func(raw []byte) error {
+				// A position is either a number, or a string that also names its log, such as "7@<log id>".
 				text := strings.Trim(event.Digits(string(raw)), `"`)
 				position, ok := request.ParsePosition(text, logID)
 				isText := raw[0] == '"'

@@ -11,12 +11,12 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
-// Wipeable describes the deleted data that a log has released for physical removal.
+// Wipeable describes the deleted data that a log has permitted to be wiped.
 //
-// Deletion has two steps. A deletion event hides the events at once, and a later release event, which names the deletion
-// by its position, allows the nodes to remove their data from the files.
+// Deletion has two steps. A deletion event hides the events at once, and a later wipe permit, which names the deletion by
+// its position, allows the nodes to remove their data from the files.
 type Wipeable struct {
-	Last uint64            // position of the last event that releases deletions
+	Last uint64 // position of the last wipe permit
 	Gone map[string]string // by marker, the streams of workload.PassingCategory that must then be absent from all files
 	// Pending is the number of deleted streams of workload.PassingCategory and of the decisions workload that have no permit yet.
 	Pending int

@@ -14,24 +14,29 @@ import (
 	"cairn/internal/positions"
 )
 
+// The archive is a copy of the event log outside the cluster, so an erasure must reach it too. Once the node has wiped the
+// payloads from its local files, it calls RequestWipe. The Archiver's background loop then rewrites the archived files, and
+// also searches the archives of related logs: those from which this log was restored, and copies of it.
+
+
 var errArchiveNotWiped = task.Waiting("the archive still has erased payloads")
 
-// wipeRequest records that the node's local files contain no payloads erased or deleted up to position through. It is valid
-// only for one image (set of local files), because installing another node's snapshot creates a new image and may
-// reintroduce them.
+// wipeRequest asks the background loop to wipe the archive up to the position to which the node's local files are wiped. It
+// is valid only for one image (set of local files), because installing another node's snapshot creates a new image and may
+// reintroduce payloads.
 type wipeRequest struct {
 	locallyWipedPosition uint64
 	imageName            string
-	done                 atomic.Bool // the archive was cleaned too, in a pass that started after the local files were clean
+	done                 atomic.Bool // the archive was wiped too, in a pass that started after the local files were wiped
 }
 
-// isDoneThrough reports whether the erasures up to position are gone from the archive. c may be nil.
+// isDoneThrough reports whether the erasures up to position are gone from the archive. request may be nil.
 func (request *wipeRequest) isDoneThrough(position uint64) bool {
 	return request != nil && request.locallyWipedPosition >= position && request.done.Load()
 }
 
 // locallyWipedPosition returns the position up to which removed payloads are gone from the node's local files. Unlike
-// fsm.Storage.Wiped, it does not depend on the archive, where Object Lock can delay an erasure for months. State
+// fsm.Storage.WipedPosition, it does not depend on the archive, where S3 Object Lock can delay an erasure for months. State
 // uploads and deletions must continue during that time.
 func (a *Archiver) locallyWipedPosition() uint64 {
 	recorded := a.machine.Storage().WipedPosition()
@@ -53,8 +58,9 @@ func (a *Archiver) lacksPayload(position uint64) bool {
 	return err != nil || e.Erased // the node cannot upload a payload that it cannot read
 }
 
-// RequestWipe returns nil if all erasures up to through have been applied to the archive. Otherwise it schedules them and
-// returns an error. The payloads must already be gone from the node's local files, which image identifies.
+// RequestWipe returns nil if all erasures up to locallyWipedPosition have been applied to the archive. Otherwise it
+// schedules them and returns the reason to wait. The payloads must already be gone from the node's local files, which
+// imageName identifies.
 func (a *Archiver) RequestWipe(locallyWipedPosition uint64, imageName string) error {
 	if a.wipeRequest.Load().isDoneThrough(locallyWipedPosition) {
 		return nil
@@ -67,14 +73,15 @@ func (a *Archiver) RequestWipe(locallyWipedPosition uint64, imageName string) er
 	return errArchiveNotWiped
 }
 
-// ResetWipe resets the erasure progress, so that the next call of Erased schedules a new pass over the archive.
+// ResetWipe discards the request and its result, so that the next call of RequestWipe schedules a new pass over the
+// archive.
 func (a *Archiver) ResetWipe() { a.wipeRequest.Store(nil) }
 
 // relatedArchivesResult is the result of an erasure pass over the archives of related logs.
 type relatedArchivesResult struct {
 	erasurePosition uint64 // position of the newest erasure that the pass covered
-	archives        []archive.Earlier
-	err             error
+	archives        []archive.Earlier // one result for each related log
+	err             error // why the pass as a whole failed
 }
 
 // remainingErr returns the reason why erased payloads may remain, or nil if none do.
@@ -86,10 +93,11 @@ func (result *relatedArchivesResult) remainingErr() error {
 	return err
 }
 
-// wipeRelatedArchives removes erased payloads from the archives of ancestor logs, which contain the same events and which no
-// other cluster maintains. It also checks whether the archives of copies contain the payloads. It covers the erasures up to
-// position released.
+// wipeRelatedArchives removes erased payloads from the archives of ancestor logs, which contain the same events and which
+// no other cluster maintains. It also checks whether the archives of copies contain the payloads. It covers the erasures up
+// to permittedPosition, which are those that the leader has permitted to be wiped.
 func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition uint64) {
+	// Run a pass only if there are new erasures, or if the last one left payloads and its backoff has elapsed.
 	previous := a.relatedResult.Load()
 	searched := previous != nil && previous.erasurePosition >= permittedPosition
 	retry := searched && previous.remainingErr() != nil && a.relatedRetries.due()
@@ -98,7 +106,7 @@ func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition ui
 	}
 
 	result := relatedArchivesResult{erasurePosition: permittedPosition}
-	if permittedPosition == 0 {
+	if permittedPosition == 0 { // no erasure may be wiped yet
 		a.relatedResult.Store(&result)
 		return
 	}
@@ -121,7 +129,7 @@ func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition ui
 			a.logger.Info("erased payloads are gone from the archives of earlier logs", "through", permittedPosition)
 		}
 	case errors.Is(remainingErr, archive.ErrInUse): // another cluster uses that log, and may never erase there
-		a.relatedRetries.next = time.Now().Add(archiveChecks * a.every)
+		a.relatedRetries.next = time.Now().Add(archiveChecks * a.every) // retry only after many upload intervals
 	default:
 		a.relatedRetries.failed()
 	}
@@ -151,8 +159,8 @@ func (a *Archiver) lastRestore() (position uint64, at time.Time, err error) {
 	return 0, at, events.Err()
 }
 
-// ErasureStatus reports the archive's progress on the erasures up to position. noted indicates that the node has durably
-// recorded them as complete.
+// ErasureStatus reports the archive's progress on the erasures up to erasurePosition. wipeRecorded indicates that the
+// node has durably recorded them as complete.
 func (a *Archiver) ErasureStatus(erasurePosition uint64, wipeRecorded bool) *api.ErasureArchive {
 	status := &api.ErasureArchive{Place: a.archive.Place(), Gone: wipeRecorded || a.wipeRequest.Load().isDoneThrough(erasurePosition)}
 	reason := a.wipeErr.Load()
@@ -161,6 +169,7 @@ func (a *Archiver) ErasureStatus(erasurePosition uint64, wipeRecorded bool) *api
 		status.KeptUntil = archive.KeptUntil(*reason)
 	}
 
+	// The erasure is also incomplete until a pass over the archives of related logs has covered it.
 	lastPass := a.relatedResult.Load()
 	if lastPass == nil || lastPass.erasurePosition < erasurePosition || lastPass.err != nil {
 		status.Gone = false
@@ -173,6 +182,7 @@ func (a *Archiver) ErasureStatus(erasurePosition uint64, wipeRecorded bool) *api
 		return status
 	}
 
+	// Report each related log. Common is the last position that it shares with this log, and Last is its own last position.
 	var earlier []api.ErasureEarlier
 	for _, other := range lastPass.archives {
 		e := api.ErasureEarlier{Place: other.Place, Gone: other.Err == nil, Common: other.Common, Last: max(other.Last, other.Common)}

@@ -48,28 +48,28 @@ type recordWait struct {
 
 // update takes the last archived position and that of the last erasure whose payloads may be removed. The wait ends if one
 // erasure stays out of the archive for longer than limit, so that failing uploads cannot block erasures.
-func (w *recordWait) update(archived, released uint64, now time.Time, limit time.Duration) {
+func (w *recordWait) update(archived, permittedPosition uint64, now time.Time, limit time.Duration) {
 	if archived >= w.awaited {
 		w.allowed = max(w.allowed, w.awaited)
-		w.awaited = released
+		w.awaited = permittedPosition
 		w.since = now
 	}
-	if archived >= released || now.Sub(w.since) > limit {
-		w.allowed = released
+	if archived >= permittedPosition || now.Sub(w.since) > limit {
+		w.allowed = permittedPosition
 	}
 }
 
 // erase removes the payloads of the erasures that the archive has recorded, and makes an upload due for the others.
 func (a *Archiver) erase(ctx context.Context) {
 	const maxWaitIntervals = 3 // upload intervals for which an erasure waits for its own event to be archived
-	released, _ := a.machine.Erasures().LastPermit()
+	permittedPosition, _ := a.machine.Erasures().LastPermit()
 	archived := max(a.through, a.archived.Load())
-	a.record.update(archived, released, time.Now(), maxWaitIntervals*a.every)
-	if archived < released && a.locallyWipedPosition() >= released { // an earlier upload could add the payloads to the archive
+	a.record.update(archived, permittedPosition, time.Now(), maxWaitIntervals*a.every)
+	if archived < permittedPosition && a.locallyWipedPosition() >= permittedPosition { // an earlier upload could add the payloads to the archive
 		a.uploaded = time.Time{}
 	}
 	a.removeErased(ctx, max(archived, a.record.allowed))
-	a.wipeRelatedArchives(ctx, max(a.record.allowed, min(released, a.machine.Storage().WipedPosition())))
+	a.wipeRelatedArchives(ctx, max(a.record.allowed, min(permittedPosition, a.machine.Storage().WipedPosition())))
 }
 
 // removeErased removes erased payloads from the archive as soon as the eraser requests it. It runs on every node, not
@@ -82,8 +82,8 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 	wanted := request.locallyWipedPosition
 	// wanted may be the position of a later wipe permit for deletions, which must not cause the removal of a state that
 	// another node uploaded after the erasure.
-	released, _ := a.machine.Erasures().LastPermit()
-	through := min(wanted, released)
+	permittedPosition, _ := a.machine.Erasures().LastPermit()
+	through := min(wanted, permittedPosition)
 	if a.lockedFor > 0 && a.lockedFor != through { // a new erasure does not wait for the Object Lock that blocks an earlier one
 		a.lockedFor = 0
 		a.erasing = retries{}
