@@ -10,7 +10,6 @@ import "cairn/event"
 // A client sets timers with a command of their own, or attaches them to an append as an encoded command in one additional
 // event.
 
-
 // StripErased replaces each encoded command that repeats a removed payload by one without it. Outcomes do not change,
 // because Apply would neither store nor compare what is stripped. It returns the position of the newest erasure or wipe
 // permit for deletions, and does nothing unless that exceeds checkedPosition, the result of an earlier call.

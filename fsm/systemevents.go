@@ -6,6 +6,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/removed"
+	eventlog "cairn/log"
 )
 
 // systemType describes how the machine handles one type of system event (an event in a '$' stream). To add a type, add
@@ -196,6 +197,23 @@ func (s *state) apply(e *event.Event) error {
 		return err
 	}
 	return typ.apply(s, e)
+}
+
+// applyFrom is like apply, but also handles wipe permits for deletions. Those refer to deletion events by position, so it
+// must read them from log.
+func (s *state) applyFrom(log *eventlog.Log, e *event.Event) error {
+	if removed.IsDeletionPermit(e) {
+		return s.applyDeletionPermit(log, e)
+	}
+	return s.apply(e)
+}
+
+func (s *state) applyDeletionPermit(log *eventlog.Log, e *event.Event) error {
+	next, err := s.Deletions.WithPermit(log, e)
+	if err == nil {
+		s.Deletions = next
+	}
+	return err
 }
 
 func (s *state) withCatalog(e *event.Event) error {

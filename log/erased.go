@@ -79,7 +79,7 @@ func (l *Log) isErased(position uint64) bool {
 
 // wipeProgress is the decoded ERASED file, which records the progress of overwriting erased payloads.
 type wipeProgress struct {
-	wipedPosition uint64 // the erasures up to this position have been wiped
+	wipedPosition uint64   // the erasures up to this position have been wiped
 	inProgress    []uint64 // events whose payloads are being overwritten, in ascending order
 }
 

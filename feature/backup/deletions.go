@@ -31,9 +31,9 @@ type deletionHistory struct {
 	restorePosition  uint64                           // position of the last restored event
 	catalogAtRestore *projection.Catalog              // the projection definitions at the restore point
 	byPosition       map[uint64]*event.StreamsDeleted // by position
-	permitPositions  map[uint64]uint64 // position of a deletion → position of its wipe permit
+	permitPositions  map[uint64]uint64                // position of a deletion → position of its wipe permit
 	permits          []wipePermit
-	timerCopies      map[uint64]uint64 // position of a timer's wipeable copy of deleted events → position of their deletion
+	timerCopies      map[uint64]uint64        // position of a timer's wipeable copy of deleted events → position of their deletion
 	finalDeletions   map[string]finalDeletion // by stream: its restored events stay deleted, because a later deletion may have wiped them
 }
 

@@ -17,7 +17,6 @@ import (
 // erasures that it can find, copies the events without those payloads, and then appends erasure events that explain their
 // absence. The type restore holds the state of the whole operation, and copying adds that of writing the new log.
 
-
 // loadRemovals collects the backup's erasures, deletions and token revocations, and the erasures from later logs and
 // RestoreOptions.Erasures. It ignores corruption, because everything that will be restored has already been verified.
 func (r *restore) loadRemovals(ctx context.Context) error {

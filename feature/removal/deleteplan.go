@@ -204,7 +204,9 @@ func (p *DeletePlan) openPart() *deletionPart {
 }
 
 // remainingCapacity returns how many more positions the part can list.
-func (p *deletionPart) remainingCapacity() int { return event.MaxDeleted - p.eventCount - p.timerCopyCount }
+func (p *deletionPart) remainingCapacity() int {
+	return event.MaxDeleted - p.eventCount - p.timerCopyCount
+}
 
 func (p *deletionPart) add(d event.DeletedStream, events int) {
 	const (
@@ -295,6 +297,20 @@ func (p *DeletePlan) Positions() ([]uint64, error) {
 	}
 	slices.Sort(all)
 	return all, nil
+}
+
+// countDeletedStreams returns how many streams are completely deleted once the plan's first parts are committed. Those
+// parts have committedEvents events together.
+func (p *DeletePlan) countDeletedStreams(committedEvents uint64) (streams uint64) {
+	for i := 0; committedEvents > 0; i++ {
+		committedEvents -= uint64(p.parts[i].eventCount)
+		for _, d := range p.parts[i].Streams {
+			if d.Whole {
+				streams++
+			}
+		}
+	}
+	return streams
 }
 
 // noteProjection lists a projection that has applied a deleted event. It loses its row only if it has one row per stream,

@@ -170,17 +170,3 @@ func (remover *Remover) deleteBatch(ctx context.Context, batch *streamBatch, req
 	result.Streams += batch.countDeletedStreams(committed.Events)
 	return err
 }
-
-// countDeletedStreams returns how many streams are completely deleted once the plan's first parts are committed. Those
-// parts have committedEvents events together.
-func (p *DeletePlan) countDeletedStreams(committedEvents uint64) (streams uint64) {
-	for i := 0; committedEvents > 0; i++ {
-		committedEvents -= uint64(p.parts[i].eventCount)
-		for _, d := range p.parts[i].Streams {
-			if d.Whole {
-				streams++
-			}
-		}
-	}
-	return streams
-}

@@ -5,7 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"math/bits"
 	"slices"
+	"strings"
 
 	"cairn/event"
 	"cairn/feature/process"
@@ -24,8 +27,8 @@ type EraseTarget struct {
 	StreamPrefix     string // empty selects no stream
 	Projection, Row  string // projection name and row key; empty selects no row
 	WholeStreams     bool   // also erase the rest of each stream, unless it is shared with another data subject
-	IncludeWorkflows bool // also erase the streams and timers of the workflows that the selected events started
-	IsTenant         bool // StreamPrefix is a tenant's, so also erase the workflows whose tags have it; requires IncludeWorkflows
+	IncludeWorkflows bool   // also erase the streams and timers of the workflows that the selected events started
+	IsTenant         bool   // StreamPrefix is a tenant's, so also erase the workflows whose tags have it; requires IncludeWorkflows
 
 	AfterPosition, BeforePosition uint64 // exclusive position bounds, not applied to Positions; 0 means unbounded
 
@@ -48,10 +51,21 @@ func (t *EraseTarget) filters() []event.Filter {
 	return filters
 }
 
+// selectsSameNames reports whether t selects the same streams and tags as a recorded erasure.
+func (t *EraseTarget) selectsSameNames(e *event.PayloadsErased) bool {
+	return t.StreamPrefix == e.StreamPrefix && sameNames(t.Streams, e.Stream, e.Streams) && sameNames(t.Tags, e.Tag, e.Tags)
+}
+
+// sameNames reports whether requested is the same set as a recorded singular field and its plural counterpart.
+func sameNames(requested []string, singular string, plural []string) bool {
+	set := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+	return slices.Equal(set(requested), set(MergeNames(singular, plural)))
+}
+
 // ErasePlan describes an erasure before it happens. The selected events are all that its target covers, including those
 // that are already erased.
 type ErasePlan struct {
-	AsOfPosition        uint64 // the plan reflects the log up to this position
+	AsOfPosition        uint64   // the plan reflects the log up to this position
 	Positions           []uint64 // selected events that are not yet erased, ascending
 	AlreadyErasedCount  int      // number of selected events that are already erased
 	LastErasurePosition uint64   // position of the latest erasure that covers a selected event
@@ -63,15 +77,15 @@ type ErasePlan struct {
 	ExtendedStreams     []string // streams from which WholeStreams or IncludeWorkflows adds events; at most maxPlanNames
 
 	StartedWorkflows    []StartedWorkflow // workflows that the selected events started
-	TenantWorkflowNames []string // for a tenant: the workflow definitions for which it has tags
+	TenantWorkflowNames []string          // for a tenant: the workflow definitions for which it has tags
 
 	possiblyStarted map[string]DependentWorkflow // workflows that a selected event may or may not start, by stream
 	userAddedEvents []event.Event                // the selected events that added users
 	rowPositions    []uint64                     // positions of the selected row's events that are not yet erased
-	rowGeneration   *projection.Generation // the build of the projection that has the selected row, or nil
-	catalog         *projection.Catalog // the definitions of all projections
+	rowGeneration   *projection.Generation       // the build of the projection that has the selected row, or nil
+	catalog         *projection.Catalog          // the definitions of all projections
 
-	positionsInFoundOrder []uint64 // the same elements as Positions; see Parts
+	positionsInFoundOrder []uint64          // the same elements as Positions; see Parts
 	selectedBitmap        map[uint64]uint64 // bitmap of the selected events; see bitmapSlot
 	requestedTarget       EraseTarget       // the target as the caller passed it to PlanErasure
 	expandedTarget        EraseTarget       // that target, plus the streams that its WholeStreams option added
@@ -84,6 +98,18 @@ type ErasePlan struct {
 func (p *ErasePlan) isSelected(position uint64) bool {
 	word, mask := bitmapSlot(position)
 	return p.selectedBitmap[word]&mask != 0
+}
+
+// selectedPositions yields the positions of the selected events in ascending order, including those that are already erased.
+func (p *ErasePlan) selectedPositions(yield func(position uint64) bool) {
+	const wordBits = 64
+	for _, word := range slices.Sorted(maps.Keys(p.selectedBitmap)) {
+		for rest := p.selectedBitmap[word]; rest != 0; rest &= rest - 1 { // each iteration clears the lowest set bit
+			if !yield(word*wordBits + uint64(bits.TrailingZeros64(rest))) {
+				return
+			}
+		}
+	}
 }
 
 // bitmapSlot locates a position in the bitmap ErasePlan.seen.
@@ -120,6 +146,33 @@ func (p *ErasePlan) FollowUpTarget(erasurePosition uint64) EraseTarget {
 // ExtendedStreams, it includes those whose events were all selected directly.
 func (p *ErasePlan) WholeStreams() []string {
 	return p.expandedTarget.chosenWholeStreams[:min(len(p.expandedTarget.chosenWholeStreams), maxPlanNames)]
+}
+
+// UnfinishedWorkflows returns the workflows in Started that have not ended.
+func (p *ErasePlan) UnfinishedWorkflows() []StartedWorkflow {
+	return slices.DeleteFunc(slices.Clone(p.StartedWorkflows), func(s StartedWorkflow) bool { return s.Ended })
+}
+
+// ContinuingWorkflows returns the affected workflows that keep running after the erasure: the dependents, which need the
+// erased data, and those that an erased event might start. It omits the workflows that the erasure itself ends.
+func (p *ErasePlan) ContinuingWorkflows(dependents []DependentWorkflow) []DependentWorkflow {
+	dependents = slices.Clone(dependents)
+	dependentCount := len(dependents)
+	for _, stream := range slices.Sorted(maps.Keys(p.possiblyStarted)) {
+		workflow := p.possiblyStarted[stream]
+		if !slices.Contains(dependents[:dependentCount], workflow) {
+			dependents = append(dependents, workflow)
+		}
+	}
+	if !p.expandedTarget.IncludeWorkflows {
+		return dependents
+	}
+
+	endedByErasure := map[[2]string]bool{} // by definition name and tag
+	for _, s := range p.StartedWorkflows {
+		endedByErasure[[2]string{s.Definition.Name, s.Tag}] = true
+	}
+	return slices.DeleteFunc(dependents, func(workflow DependentWorkflow) bool { return endedByErasure[[2]string{workflow.Name, workflow.Tag}] })
 }
 
 // maxPlanNames limits how many streams, tags and ids a plan contains.
@@ -323,7 +376,7 @@ type erasePlanBuilder struct {
 	erasures        *removed.Erasures
 	deletions       *removed.Deletions
 	generations     []*projection.Generation // the current builds of all projections
-	extractSource   fold.Source // stores extracts, which are the fields of deleted events that projections still read
+	extractSource   fold.Source              // stores extracts, which are the fields of deleted events that projections still read
 	maxEvents       int
 	extractErr      error // first error from reading extractSource
 
@@ -412,4 +465,95 @@ func addName(names []string, name string) []string {
 		return names
 	}
 	return append(names, name)
+}
+
+// addWholeStreams selects the remaining events in the streams of the selected events. It skips streams that also concern
+// another person, because erasure is irreversible. Residue.MixedStreams reports those streams.
+func (builder *erasePlanBuilder) addWholeStreams(ctx context.Context, v *fsm.View, planner *Planner) error {
+	// The candidates are the streams of the selected events and those that an earlier plan erased whole, except the streams
+	// that the target selects by name anyway.
+	alreadyWhole := builder.expandedTarget.chosenWholeStreams
+	for _, stream := range alreadyWhole {
+		builder.touchedStreams[stream] = true
+	}
+	for _, stream := range builder.expandedTarget.Streams {
+		delete(builder.touchedStreams, stream)
+	}
+
+	builder.expandedTarget.Streams = slices.Clone(builder.expandedTarget.Streams)
+	builder.expandedTarget.chosenWholeStreams = nil
+	for _, stream := range slices.Sorted(maps.Keys(builder.touchedStreams)) {
+		shared, err := builder.isSharedStream(ctx, v, planner, stream)
+		if err != nil {
+			return err
+		}
+		if shared {
+			continue
+		}
+
+		selection := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: builder.expandedTarget.BeforePosition}
+		if slices.Contains(alreadyWhole, stream) { // the earlier plan has covered the older events
+			selection.After = builder.expandedTarget.AfterPosition
+		}
+
+		countBefore := len(builder.Positions)
+		if err := builder.addSelection(ctx, v, selection); err != nil {
+			return err
+		}
+		if len(builder.Positions) > countBefore {
+			builder.ExtendedStreams = addName(builder.ExtendedStreams, stream)
+		}
+		builder.expandedTarget.Streams = append(builder.expandedTarget.Streams, stream)                       // also selects the stream's scheduled appends
+		builder.expandedTarget.chosenWholeStreams = append(builder.expandedTarget.chosenWholeStreams, stream) // lets the follow-up plan cover concurrent appends
+	}
+	return nil
+}
+
+// isSharedStream reports whether a stream has an event about another data subject, or a timer will append one. Selected
+// events count too, because an event that names two customers may be in the other customer's stream.
+func (p *ErasePlan) isSharedStream(ctx context.Context, v *fsm.View, planner *Planner, stream string) (shared bool, err error) {
+	if planner.isWakeupStream(stream) {
+		return true, nil
+	}
+	concernsOtherPerson := func(e event.Event) bool {
+		return e.Stream == stream && (hasOtherTagOfSameKind(&e, p.expandedTarget.Tags) || p.isOfOtherRow(&e))
+	}
+	events := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: p.expandedTarget.BeforePosition}
+	err = v.Each(ctx, events, func(e *event.Event) (bool, error) {
+		shared = concernsOtherPerson(*e)
+		return !shared, nil
+	})
+	if shared || err != nil {
+		return shared, err
+	}
+
+	target := EraseTarget{Streams: []string{stream}, BeforePosition: p.expandedTarget.BeforePosition}
+	err = planner.eachTimer(ctx, v, &target, func(_ *event.Event, scheduled *event.Append) {
+		shared = shared || slices.ContainsFunc(scheduled.Events, concernsOtherPerson)
+	})
+	return shared, err
+}
+
+// isWakeupStream reports whether stream holds the wake-up events (timeouts and operator commands) that a workflow's instances share.
+func (planner *Planner) isWakeupStream(stream string) bool {
+	return WorkflowOf(planner.machine, planner.machine.Groups().Find(stream)) != nil
+}
+
+// hasOtherTagOfSameKind reports whether an event has another tag of the same kind as one of tags, such as customer:8 if tags has
+// customer:7. An erased event counts too, because the other events of its stream may be about that customer.
+func hasOtherTagOfSameKind(e *event.Event, tags []string) bool {
+	return slices.ContainsFunc(tags, func(asked string) bool {
+		kind, _, hasKind := strings.Cut(asked, ":")
+		return hasKind && slices.ContainsFunc(e.Tags, func(tag string) bool {
+			return strings.HasPrefix(tag, kind+":") && !slices.Contains(tags, tag)
+		})
+	})
+}
+
+// isOfOtherRow reports whether an event belongs to another row of the target's projection.
+func (p *ErasePlan) isOfOtherRow(e *event.Event) bool {
+	if p.rowGeneration == nil || e.Erased || !p.rowGeneration.Matches(e) {
+		return false
+	}
+	return slices.ContainsFunc(p.catalog.KeysOf(p.rowGeneration, e), func(key string) bool { return key != p.expandedTarget.Row })
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"cairn/client/api"
+	"cairn/cluster/membership"
 	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/internal/nodeid"
@@ -59,12 +61,12 @@ type Eraser struct {
 
 	// Only the loop goroutine accesses the remaining fields.
 	hasCaughtUp       bool          // the node has caught up at least once since startup
-	lastSavepointTime time.Time // when advanceSavepoint last took a savepoint
+	lastSavepointTime time.Time     // when advanceSavepoint last took a savepoint
 	lastNoOpTime      time.Time     // when the last no-op entry was proposed
 	noOpBackoff       time.Duration // backoff before the next no-op entry
 
-	deletionRound  deletionRound // the leader's progress towards the next permit for deletions
-	permitDelay    permitDelay // keeps the leader from interrupting running sweeps
+	deletionRound  deletionRound  // the leader's progress towards the next permit for deletions
+	permitDelay    permitDelay    // keeps the leader from interrupting running sweeps
 	awaitedErasure pendingErasure // the erasure for which the leader is collecting snapshots
 	*task.Loop
 }
@@ -98,7 +100,9 @@ func newEraser(o EraserOptions) *Eraser {
 // StartEraser starts the eraser of a node.
 func StartEraser(o EraserOptions) *Eraser {
 	eraser := newEraser(o)
-	idle := func() bool { return eraser.machine.Erasures().NewestPosition() == 0 && eraser.machine.Deletions() == nil }
+	idle := func() bool {
+		return eraser.machine.Erasures().NewestPosition() == 0 && eraser.machine.Deletions() == nil
+	}
 	eraser.Loop = o.Tasks.Start(task.Task{
 		Name: "erasure", Step: eraser.step, Wait: task.WhileIdle(eraser.machine.SystemChanged, idle), Every: eraserInterval, MaxBackoff: 5 * time.Second,
 	})
@@ -123,17 +127,19 @@ func (eraser *Eraser) step(ctx context.Context) error {
 	if eraser.machine.Storage().WipedPosition() < permittedPosition {
 		raftIndex, _ := eraser.machine.Applied()
 		target := sweepTarget{
-			permittedPosition: permittedPosition,
+			permittedPosition:    permittedPosition,
 			minSavepointPosition: minSavepointPosition,
-			lastRaftIndex: raftIndex,
-			fileSet: eraser.currentFileSet(),
+			lastRaftIndex:        raftIndex,
+			fileSet:              eraser.currentFileSet(),
 		}
 		return errors.Join(err, eraser.runSweep(ctx, target))
 	}
 	return err
 }
 
-func (eraser *Eraser) currentFileSet() fileSetID { return fileSetID{eraser.snapshots.Image(), eraser.machine.Storage().ReplacementCount()} }
+func (eraser *Eraser) currentFileSet() fileSetID {
+	return fileSetID{eraser.snapshots.Image(), eraser.machine.Storage().ReplacementCount()}
+}
 
 // locallyWipedPosition returns the position of the latest erasure or deletion that this node has wiped from its files since startup.
 func (eraser *Eraser) locallyWipedPosition() uint64 { return eraser.sweep.Load().locallyWipedPosition }
@@ -162,23 +168,23 @@ func (eraser *Eraser) LocalProgress(erasurePosition uint64) api.ErasureNode {
 	movedAsideErr := eraser.CheckMovedAside(context.Background())
 
 	node := api.ErasureNode{
-		Node: nodeid.Of(eraser.serverID),
-		Hidden: appliedPosition >= erasurePosition,
+		Node:        nodeid.Of(eraser.serverID),
+		Hidden:      appliedPosition >= erasurePosition,
 		Projections: eraser.machine.Catalog().ErasuresAppliedBefore() > erasurePosition,
-		Released: permittedPosition >= erasurePosition, // the API's word for a wipe permit
-		Snapshot: eraser.snapshotPosition(),
-		Archive: eraser.archive.ErasureStatus(erasurePosition, wipeRecorded),
+		Released:    permittedPosition >= erasurePosition, // the API's word for a wipe permit
+		Snapshot:    eraser.snapshotPosition(),
+		Archive:     eraser.archive.ErasureStatus(erasurePosition, wipeRecorded),
 	}
 	currentPhase := currentSweep.phaseOf(erasureFacts{
-		erasurePosition: erasurePosition,
-		isHidden: node.Hidden,
+		erasurePosition:       erasurePosition,
+		isHidden:              node.Hidden,
 		projectionsRecomputed: node.Projections,
-		isPermitted: node.Released,
-		wipeRecorded: wipeRecorded,
-		fileSet: eraser.currentFileSet(),
-		hasDownloads: downloading,
-		archiveWiped: isWipedFromArchives(node.Archive),
-		hasMovedAsideData: movedAsideErr != nil,
+		isPermitted:           node.Released,
+		wipeRecorded:          wipeRecorded,
+		fileSet:               eraser.currentFileSet(),
+		hasDownloads:          downloading,
+		archiveWiped:          isWipedFromArchives(node.Archive),
+		hasMovedAsideData:     movedAsideErr != nil,
 	})
 	node.Phase = currentPhase.String()
 	// Phases are ordered, and all that precede phaseArchive concern the local files. Gone means that none of those has the
@@ -209,4 +215,32 @@ func (eraser *Eraser) LocalProgress(erasurePosition uint64) api.ErasureNode {
 		node.Waiting = phaseTexts[currentPhase].waiting
 	}
 	return node
+}
+
+// nodeDownText is the error text reported for a node that is down.
+const nodeDownText = "it is away"
+
+// PeerProgress returns the other nodes' progress on an erasure.
+func (eraser *Eraser) PeerProgress(ctx context.Context, erasureID string) []api.ErasureNode {
+	others := task.AskOthers(ctx, eraser.cluster, eraser.serverID, func(m membership.Member, url string) api.ErasureNode {
+		progress := api.ErasureNode{Error: nodeDownText}
+		if url != "" {
+			progress = eraser.fetchPeerProgress(ctx, url, erasureID)
+		}
+		progress.Node = nodeid.Of(m.ID)
+		return progress
+	})
+	slices.SortFunc(others, func(a, b api.ErasureNode) int { return strings.Compare(a.Node, b.Node) })
+	return others
+}
+
+// fetchPeerProgress fetches one node's progress. It reports no progress if that node has not applied the erasure yet.
+func (eraser *Eraser) fetchPeerProgress(ctx context.Context, nodeURL, erasureID string) (progress api.ErasureNode) {
+	var erasure api.Erasure
+	if err := eraser.peers.Get(ctx, nodeURL+"/v1/erasures/"+url.PathEscape(erasureID)+"?nodes=self", &erasure); err != nil {
+		progress.Error = err.Error()
+	} else if len(erasure.Nodes) > 0 {
+		progress = erasure.Nodes[0]
+	}
+	return progress
 }

@@ -94,17 +94,6 @@ func (r *RecordedErasure) IsResumedBy(plan *ErasePlan, reason string) bool {
 	})
 }
 
-// selectsSameNames reports whether t selects the same streams and tags as a recorded erasure.
-func (t *EraseTarget) selectsSameNames(e *event.PayloadsErased) bool {
-	return t.StreamPrefix == e.StreamPrefix && sameNames(t.Streams, e.Stream, e.Streams) && sameNames(t.Tags, e.Tag, e.Tags)
-}
-
-// sameNames reports whether requested is the same set as a recorded singular field and its plural counterpart.
-func sameNames(requested []string, singular string, plural []string) bool {
-	set := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
-	return slices.Equal(set(requested), set(MergeNames(singular, plural)))
-}
-
 // PlanForReport returns a plan that covers both a recorded erasure and its retry, and lists the streams that are erased
 // whole. The plan is only for reporting. It selects the erased events by position, because they can no longer be found
 // through their projection row.

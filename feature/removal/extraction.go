@@ -37,7 +37,7 @@ type extractor struct {
 	catalog             *projection.Catalog
 	generations         []*projection.Generation
 	fieldsReadCache     map[string]*projection.Reads // caches which fields are read, by event type and set of projections
-	recordsAbsentFields bool // the cluster version lets an extract record which fields were absent
+	recordsAbsentFields bool                         // the cluster version lets an extract record which fields were absent
 
 	extracts     []event.Extract
 	extractBytes int             // total size of the copied fields in found

@@ -13,9 +13,9 @@ const (
 	phaseNotStarted phase = iota // the node has not begun a sweep since startup; no erasure is ever in this phase
 
 	// Progress through these phases is derived from the replicated log.
-	phaseHide // no read returns the payloads
-	phaseProjections              // no active projection depends on the payloads
-	phasePermit // no live node can revert to a snapshot that needs the payloads, and the wipe permit is in the log
+	phaseHide        // no read returns the payloads
+	phaseProjections // no active projection depends on the payloads
+	phasePermit      // no live node can revert to a snapshot that needs the payloads, and the wipe permit is in the log
 
 	// Each node then wipes its own files in these phases, for all erasures and deletions that the leader has permitted so far.
 	phaseSavepoint // a crash cannot revert this node to a state that needs the payloads
@@ -60,10 +60,10 @@ type fileSetID struct {
 
 // sweepTarget specifies which erased and deleted payloads a node must wipe, and from which set of files.
 type sweepTarget struct {
-	permittedPosition uint64 // the erasures and deletions up to this position must be wiped
+	permittedPosition    uint64 // the erasures and deletions up to this position must be wiped
 	minSavepointPosition uint64 // a savepoint must include this position before the wipe begins
-	lastRaftIndex                           uint64 // Raft entries up to this index may contain the payloads
-	fileSet                                 fileSetID
+	lastRaftIndex        uint64 // Raft entries up to this index may contain the payloads
+	fileSet              fileSetID
 }
 
 // sweep is one pass that wipes erased and deleted payloads from a node's files and the archive.
@@ -113,15 +113,15 @@ func (s sweep) afterAttempt(err error, isCorruption bool) sweep {
 
 // erasureFacts holds the observations from which phaseOf derives a node's progress on one erasure.
 type erasureFacts struct {
-	erasurePosition                              uint64
-	isHidden bool // the node has applied the erasure
+	erasurePosition       uint64
+	isHidden              bool // the node has applied the erasure
 	projectionsRecomputed bool // all projections have been recomputed without the erased events
-	isPermitted bool // the node has applied a wipe permit for the erasure
-	wipeRecorded                                 bool // the node has durably recorded that its current files are wiped
-	fileSet                                      fileSetID
-	hasDownloads                                 bool // the node has files from other nodes that are not installed yet
-	archiveWiped                                 bool // no archive has the payloads
-	hasMovedAsideData                            bool // an earlier data directory of this node still exists
+	isPermitted           bool // the node has applied a wipe permit for the erasure
+	wipeRecorded          bool // the node has durably recorded that its current files are wiped
+	fileSet               fileSetID
+	hasDownloads          bool // the node has files from other nodes that are not installed yet
+	archiveWiped          bool // no archive has the payloads
+	hasMovedAsideData     bool // an earlier data directory of this node still exists
 }
 
 // phaseOf returns an erasure's current phase on this node, which is the first one that is not finished.

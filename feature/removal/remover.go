@@ -28,13 +28,13 @@ type ProgressReporter interface {
 // concurrent use.
 type Remover struct {
 	task.Requests // provides AwaitCurrent, a linearizable read barrier, and Change and Commit, which append system events
-	Reads        fsm.Reader
-	Planner      *Planner
-	Eraser       ProgressReporter
-	Propose      func(context.Context, *event.Append) (event.Outcome, error)
-	Attest       func(text string) (string, error) // adds this node's signature
-	Now, LogTime func() int64                      // the cluster's clock, and the timestamp that a new event would get
-	Logger       *slog.Logger
+	Reads         fsm.Reader
+	Planner       *Planner
+	Eraser        ProgressReporter
+	Propose       func(context.Context, *event.Append) (event.Outcome, error)
+	Attest        func(text string) (string, error) // adds this node's signature
+	Now, LogTime  func() int64                      // the cluster's clock, and the timestamp that a new event would get
+	Logger        *slog.Logger
 }
 
 const (

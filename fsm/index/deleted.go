@@ -18,7 +18,7 @@ func (s hiddenEvents) seek(k uint64) (uint64, bool) { return s.Next(k) }
 
 // hiddenCounter incrementally counts the positions of a forward source that Hide excludes.
 type hiddenCounter struct {
-	intersection   both // the positions that are both hidden and in the source
+	intersection   both   // the positions that are both hidden and in the source
 	resumePosition uint64 // position at which counting resumes
 	count          uint64
 }

@@ -23,7 +23,7 @@ type tablePurge struct {
 	// The remaining fields describe the tables that existed when the purge began.
 	maxSeqNum         uint64          // their highest sequence number
 	hasOldVersions    map[uint64]bool // by file number: the table has tombstones, or old values that a snapshot has kept
-	hasRangeTombstone bool // one of them has a range tombstone, whose rows cannot be listed by key
+	hasRangeTombstone bool            // one of them has a range tombstone, whose rows cannot be listed by key
 }
 
 // run removes the old versions of the rows in onlyKeys, or of all rows if it is nil. No snapshot may see them any more.

@@ -35,19 +35,6 @@ type Checkpoint struct {
 	SkippedByProjections map[uint64]*positions.Set
 }
 
-// ReplayCost estimates the work of replaying all deletions and their wipe permits, in events. It never decreases.
-func (s *Deletions) ReplayCost() uint64 {
-	if s == nil {
-		return 0
-	}
-	return s.deletedEvents.Len() + s.wipeablePayloads.Len() + deletionOverhead*s.deletionEvents.Len()
-}
-
-// Includes reports whether the event at a position is a deletion or a wipe permit that s has applied.
-func (s *Deletions) Includes(position uint64) bool {
-	return s != nil && (s.deletionEvents.Has(position) || s.permitEvents.Has(position))
-}
-
 // Encoder returns a function that encodes c. Only the goroutine that calls With may call Encoder, which copies the mutable
 // parts. Any goroutine may call the result, once.
 func (c Checkpoint) Encoder(logID string) func() []byte {

@@ -23,11 +23,11 @@ type Deletions struct {
 	deletedEvents      *positions.Set      // the deleted events
 	streamEnds         *positions.Set      // last event of each fully deleted stream
 	deletionEvents     *positions.Set      // the system events that record deletions
-	permitEvents       *positions.Set // the system events that are wipe permits
-	permittedDeletions *positions.Set // the deletions that have a wipe permit
-	wipeablePayloads   *positions.Set // the events that those deletions have deleted, and their copies in timers
-	timerCopies        *positions.Set // the '$timers' events that hold a copy of deleted events
-	lastPermitPosition uint64 // position of the latest wipe permit, or 0
+	permitEvents       *positions.Set      // the system events that are wipe permits
+	permittedDeletions *positions.Set      // the deletions that have a wipe permit
+	wipeablePayloads   *positions.Set      // the events that those deletions have deleted, and their copies in timers
+	timerCopies        *positions.Set      // the '$timers' events that hold a copy of deleted events
+	lastPermitPosition uint64              // position of the latest wipe permit, or 0
 	newestPosition     uint64              // position of the latest deletion event
 	streamFilter       *nameFilter         // streams with deleted events; shared with earlier values, so only Apply may use it
 	newestByStream     *positionByNameHash // newest deletion by stream; shared with earlier and later values
@@ -40,7 +40,9 @@ func (s *Deletions) Deleted(position uint64) bool { return s.Events().Has(positi
 // IsDeletedTimerCopy reports whether the '$timers' event at a position has lost its payload, because that was a finished
 // timer's copy of deleted events. The event stays in its stream. Its payload is hidden immediately, because no projection
 // reads it, and is wiped with the deletion's other payloads.
-func (s *Deletions) IsDeletedTimerCopy(position uint64) bool { return s != nil && s.timerCopies.Has(position) }
+func (s *Deletions) IsDeletedTimerCopy(position uint64) bool {
+	return s != nil && s.timerCopies.Has(position)
+}
 
 // Count returns the number of deleted events.
 func (s *Deletions) Count() uint64 { return s.Events().Len() }
@@ -75,7 +77,9 @@ func (s *Deletions) AnyWipeable() bool { return s != nil && s.wipeablePayloads !
 
 // MayInclude reports whether a stream may have deleted events. If it returns false, the stream surely has none. Only the
 // goroutine that calls With may call it.
-func (s *Deletions) MayInclude(stream string) bool { return s != nil && s.streamFilter.mayContain(stream) }
+func (s *Deletions) MayInclude(stream string) bool {
+	return s != nil && s.streamFilter.mayContain(stream)
+}
 
 // Events returns the positions of the deleted events.
 func (s *Deletions) Events() *positions.Set {
@@ -94,10 +98,44 @@ func (s *Deletions) Next(from uint64) (position uint64, ok bool) {
 }
 
 // IsDeletion reports whether the event at a position deletes streams.
-func (s *Deletions) IsDeletion(position uint64) bool { return s != nil && s.deletionEvents.Has(position) }
+func (s *Deletions) IsDeletion(position uint64) bool {
+	return s != nil && s.deletionEvents.Has(position)
+}
 
 // EndsStream reports whether the event at a position was the last event of a fully deleted stream.
 func (s *Deletions) EndsStream(position uint64) bool { return s != nil && s.streamEnds.Has(position) }
+
+// Includes reports whether the event at a position is a deletion or a wipe permit that s has applied.
+func (s *Deletions) Includes(position uint64) bool {
+	return s != nil && (s.deletionEvents.Has(position) || s.permitEvents.Has(position))
+}
+
+// ReplayCost estimates the work of replaying all deletions and their wipe permits, in events. It never decreases.
+func (s *Deletions) ReplayCost() uint64 {
+	if s == nil {
+		return 0
+	}
+	return s.deletedEvents.Len() + s.wipeablePayloads.Len() + deletionOverhead*s.deletionEvents.Len()
+}
+
+// RemembersSince reports whether DeletedAfter is complete for a position. Once it is false, it is false for all later
+// values of s.
+func (s *Deletions) RemembersSince(position uint64) bool {
+	return s == nil || position >= s.recent.forgottenPosition
+}
+
+// DeletedAfter returns the events that were deleted after a position, as one ascending list per deletion.
+func (s *Deletions) DeletedAfter(position uint64) (lists [][]uint64) {
+	if s == nil {
+		return nil
+	}
+	for _, d := range [...]*recentDeletion{s.recent.current, s.recent.previous} {
+		for ; d != nil && d.position > position; d = d.older {
+			lists = append(lists, d.events)
+		}
+	}
+	return lists
+}
 
 // Deletion is a decoded deletion event.
 type Deletion struct {
@@ -165,10 +203,14 @@ func (s *Deletions) WithDecoded(d *Deletion) *Deletions {
 
 // IsWipeable reports whether the event at a position is deleted and its payload may be wiped. The payload must then be
 // treated as absent, even if a file still contains it.
-func (s *Deletions) IsWipeable(position uint64) bool { return s != nil && s.wipeablePayloads.Has(position) }
+func (s *Deletions) IsWipeable(position uint64) bool {
+	return s != nil && s.wipeablePayloads.Has(position)
+}
 
 // IsPermitted reports whether the deletion at a position has a wipe permit.
-func (s *Deletions) IsPermitted(position uint64) bool { return s != nil && s.permittedDeletions.Has(position) }
+func (s *Deletions) IsPermitted(position uint64) bool {
+	return s != nil && s.permittedDeletions.Has(position)
+}
 
 // WithPermit returns a copy of s with the wipe permit e applied. It reads the deletions that e lists from log.
 func (s *Deletions) WithPermit(log *eventlog.Log, e *event.Event) (*Deletions, error) {

@@ -26,8 +26,8 @@ type Erasures struct {
 	// parts holds the erasure events in chunks of at most partsPerChunk, so that With copies only the last chunk.
 	parts [][]ErasedPart
 
-	permittedPosition uint64 // the erasures up to this position may be wiped
-	permitPosition uint64 // position of the latest wipe permit
+	permittedPosition         uint64 // the erasures up to this position may be wiped
+	permitPosition            uint64 // position of the latest wipe permit
 	previousPermittedPosition uint64 // value of permittedPosition before that permit
 }
 
@@ -120,7 +120,9 @@ func (s *Erasures) LastPermit() (permittedPosition, permitPosition uint64) {
 
 // LastPermittedPayloads returns, in ascending order, the positions of the payloads that the latest permit allowed to be
 // wiped. s must not be nil.
-func (s *Erasures) LastPermittedPayloads() []uint64 { return s.PositionsBetween(s.previousPermittedPosition, s.permittedPosition) }
+func (s *Erasures) LastPermittedPayloads() []uint64 {
+	return s.PositionsBetween(s.previousPermittedPosition, s.permittedPosition)
+}
 
 // PositionsBetween returns, in ascending order, the positions of the events whose first erasure lies in (after, through]. If
 // after is 0, it includes the events whose payloads were never stored in this log.
@@ -144,6 +146,17 @@ func (s *Erasures) PositionsBetween(after, through uint64) []uint64 {
 	}
 	slices.Sort(all)
 	return all
+}
+
+// ErasedAfter returns the events that were first erased after a position, as one ascending list per erasure event.
+func (s *Erasures) ErasedAfter(position uint64) (lists [][]uint64) {
+	if s.NewestPosition() <= position {
+		return nil
+	}
+	for part := range s.PartsAfter(position) {
+		lists = append(lists, part.newlyErased)
+	}
+	return lists
 }
 
 // With returns a copy of s with the '$erasures' event e applied.

@@ -32,7 +32,9 @@ func (r Removals) IsPayloadHidden(position uint64) bool {
 }
 
 // ChangesPayloadAccess reports whether e is an erasure, or a wipe permit for erased or deleted payloads.
-func ChangesPayloadAccess(e *event.Event) bool { return e.Stream == event.StreamErasures || IsDeletionPermit(e) }
+func ChangesPayloadAccess(e *event.Event) bool {
+	return e.Stream == event.StreamErasures || IsDeletionPermit(e)
+}
 
 // IsDeletionPermit reports whether e permits wiping the payloads of deleted events. The stored type calls that a "release".
 func IsDeletionPermit(e *event.Event) bool {

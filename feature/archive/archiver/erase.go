@@ -18,7 +18,6 @@ import (
 // payloads from its local files, it calls RequestWipe. The Archiver's background loop then rewrites the archived files, and
 // also searches the archives of related logs: those from which this log was restored, and copies of it.
 
-
 var errArchiveNotWiped = task.Waiting("the archive still has erased payloads")
 
 // wipeRequest asks the background loop to wipe the archive up to the position to which the node's local files are wiped. It
@@ -79,9 +78,9 @@ func (a *Archiver) ResetWipe() { a.wipeRequest.Store(nil) }
 
 // relatedArchivesResult is the result of an erasure pass over the archives of related logs.
 type relatedArchivesResult struct {
-	erasurePosition uint64 // position of the newest erasure that the pass covered
+	erasurePosition uint64            // position of the newest erasure that the pass covered
 	archives        []archive.Earlier // one result for each related log
-	err             error // why the pass as a whole failed
+	err             error             // why the pass as a whole failed
 }
 
 // remainingErr returns the reason why erased payloads may remain, or nil if none do.

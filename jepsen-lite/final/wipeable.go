@@ -16,7 +16,7 @@ import (
 // Deletion has two steps. A deletion event hides the events at once, and a later wipe permit, which names the deletion by
 // its position, allows the nodes to remove their data from the files.
 type Wipeable struct {
-	Last uint64 // position of the last wipe permit
+	Last uint64            // position of the last wipe permit
 	Gone map[string]string // by marker, the streams of workload.PassingCategory that must then be absent from all files
 	// Pending is the number of deleted streams of workload.PassingCategory and of the decisions workload that have no permit yet.
 	Pending int

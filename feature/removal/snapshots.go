@@ -117,7 +117,9 @@ type SnapshotRequests struct {
 }
 
 // NewSnapshotRequests returns a CallSnapshot handler for the given snapshot store.
-func NewSnapshotRequests(snapshots *snapshot.Store) *SnapshotRequests { return &SnapshotRequests{store: snapshots} }
+func NewSnapshotRequests(snapshots *snapshot.Store) *SnapshotRequests {
+	return &SnapshotRequests{store: snapshots}
+}
 
 // Serve handles one CallSnapshot request from the leader.
 func (s *SnapshotRequests) Serve(_ context.Context, body []byte) ([]byte, error) {

@@ -34,33 +34,6 @@ func (s StartedWorkflow) wakeupFilter() event.Filter {
 	return wakes
 }
 
-// UnfinishedWorkflows returns the workflows in Started that have not ended.
-func (p *ErasePlan) UnfinishedWorkflows() []StartedWorkflow {
-	return slices.DeleteFunc(slices.Clone(p.StartedWorkflows), func(s StartedWorkflow) bool { return s.Ended })
-}
-
-// ContinuingWorkflows returns the affected workflows that keep running after the erasure: the dependents, which need the
-// erased data, and those that an erased event might start. It omits the workflows that the erasure itself ends.
-func (p *ErasePlan) ContinuingWorkflows(dependents []DependentWorkflow) []DependentWorkflow {
-	dependents = slices.Clone(dependents)
-	dependentCount := len(dependents)
-	for _, stream := range slices.Sorted(maps.Keys(p.possiblyStarted)) {
-		workflow := p.possiblyStarted[stream]
-		if !slices.Contains(dependents[:dependentCount], workflow) {
-			dependents = append(dependents, workflow)
-		}
-	}
-	if !p.expandedTarget.IncludeWorkflows {
-		return dependents
-	}
-
-	endedByErasure := map[[2]string]bool{} // by definition name and tag
-	for _, s := range p.StartedWorkflows {
-		endedByErasure[[2]string{s.Definition.Name, s.Tag}] = true
-	}
-	return slices.DeleteFunc(dependents, func(workflow DependentWorkflow) bool { return endedByErasure[[2]string{workflow.Name, workflow.Tag}] })
-}
-
 // EndWorkflowFunc ends a workflow, drops its parked (dead-lettered) events, and returns once this node has applied the
 // change. It reports whether this erasure ended the workflow, in this attempt or an earlier one.
 type EndWorkflowFunc func(ctx context.Context, name, tag string) (ended bool, err error)

@@ -88,13 +88,15 @@ type WipeableDeletions struct {
 	Positions           []uint64       // positions of deletions whose payloads no projection needs; event.MaxErased at most
 	BlockedByProjection map[string]int // by projection: number of deletions whose payloads a rebuild would need
 	AsOfPosition        uint64         // the log was read as of this position
-	ResumePosition      uint64 // the next search continues after this position; 0 if this one has seen all deletions
+	ResumePosition      uint64         // the next search continues after this position; 0 if this one has seen all deletions
 
 	extracts []event.Extract // the extracts of the events that the deletions in Positions have deleted
 }
 
 // ExtractCommands returns the commands that store the extracts. Commit them before PermitCommand.
-func (w *WipeableDeletions) ExtractCommands() ([]event.Command, error) { return extractCommands(w.extracts) }
+func (w *WipeableDeletions) ExtractCommands() ([]event.Command, error) {
+	return extractCommands(w.extracts)
+}
 
 // PermitCommand returns the wipe permit for the deletions in Positions.
 func (w *WipeableDeletions) PermitCommand() (event.Command, error) {

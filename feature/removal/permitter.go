@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/task"
 	"cairn/fsm"
@@ -24,7 +26,6 @@ import (
 //  3. It waits until every live node has a snapshot, so that no crash can revert a node to a state that needs the payloads.
 //  4. It proposes the permits, and waits for its own node's wipe.
 //  5. It pauses, so that more deletions accumulate for the next round.
-
 
 // pauseFactor is the length of the pause between rounds, as a multiple of the duration of the preceding search or wipe.
 const pauseFactor = 20
@@ -44,7 +45,7 @@ type deletionRound struct {
 	minSnapshotPosition uint64          // position that every live node's snapshot must include
 	resumePosition      uint64          // position at which the search resumes; 0 if no search is in progress
 	nextSearchTime      time.Time       // earliest time of the next search
-	wipeStartTime       time.Time // when the running wipe of deleted payloads began; zero if there is none
+	wipeStartTime       time.Time       // when the running wipe of deleted payloads began; zero if there is none
 	wipedPosition       uint64          // position up to which this node's files have been wiped; the archive may be behind
 
 	// These are the inputs of the last search, which is repeated only if one of them changes.
@@ -53,14 +54,16 @@ type deletionRound struct {
 	searchedUndoLimit uint64
 
 	undoLimitPosition  uint64 // deletions up to this position can no longer be undone, so they may be wiped
-	nextUndoExpiryTime int64 // earliest log time at which undoLimitPosition advances
+	nextUndoExpiryTime int64  // earliest log time at which undoLimitPosition advances
 }
 
 // isSearching reports whether a search has begun, and needs more steps.
 func (round *deletionRound) isSearching() bool { return round.resumePosition > 0 }
 
 // hasPermitsReady reports whether a search has ended and has found deletions to wipe.
-func (round *deletionRound) hasPermitsReady() bool { return round.pendingPermits != nil && !round.isSearching() }
+func (round *deletionRound) hasPermitsReady() bool {
+	return round.pendingPermits != nil && !round.isSearching()
+}
 
 // isTimingWipe reports whether a wipe of deleted payloads has begun, and its pause has not been scheduled yet.
 func (round *deletionRound) isTimingWipe() bool { return !round.wipeStartTime.IsZero() }
@@ -245,4 +248,104 @@ func (eraser *Eraser) queuePermit(ctx context.Context, found *WipeableDeletions)
 	permit, err := found.PermitCommand()
 	eraser.deletionRound.pendingPermits = append(eraser.deletionRound.pendingPermits, permit)
 	return err
+}
+
+// These bound how long the leader holds back new erasures while nodes are still removing the payloads of earlier ones.
+const (
+	minPermitDelay = 30 * time.Second
+	maxPermitDelay = 8 * time.Minute
+)
+
+var errPermitDelayed = task.Waiting("nodes are still removing the payloads of earlier erasures")
+
+// pendingErasure is an erasure that gets its wipe permit once every live node has a snapshot that includes
+// minSnapshotPosition.
+type pendingErasure struct {
+	lastPart            removed.ErasedPart // the erasure's latest system event; a large erasure has several
+	minSnapshotPosition uint64
+}
+
+// keepOrReplace chooses whether the leader keeps waiting for the snapshots that awaited needs, or switches to newest. It
+// switches only if awaited already has its permit or newest continues the same erasure, because a slow follower would never
+// catch up with a target that keeps moving.
+func (awaited pendingErasure) keepOrReplace(newest pendingErasure, permittedPosition uint64) pendingErasure {
+	isDone := awaited.lastPart.Position <= permittedPosition
+	continuesSame := newest.lastPart.ID == awaited.lastPart.ID && newest.lastPart.Position > awaited.lastPart.Position
+	if isDone || continuesSame {
+		return newest
+	}
+	return awaited
+}
+
+// permitErasureWipes runs on the leader. It proposes the wipe permit for erasures once no live node's snapshot needs their
+// payloads.
+func (eraser *Eraser) permitErasureWipes(ctx context.Context, mustDelay func() bool) error {
+	// Start the delay when a new permit appears. It is taken from the log, so that a previous leader's permit counts too.
+	permittedPosition, _ := eraser.machine.Erasures().LastPermit()
+	for part := range eraser.machine.Erasures().PartsAfter(eraser.permitDelay.lastPermitted.Position) {
+		if part.Position == permittedPosition {
+			eraser.permitDelay.notePermit(part, time.Now())
+		}
+	}
+
+	lastPart, minSnapshotPosition := eraser.machine.Storage().NextErasureToPermit()
+	if minSnapshotPosition == 0 { // no erasure is ready for a permit
+		return nil
+	}
+	if mustDelay() {
+		return errPermitDelayed
+	}
+
+	// A crash must not revert any node to a state that needs the payloads, so collect snapshots first.
+	newest := pendingErasure{lastPart: lastPart, minSnapshotPosition: minSnapshotPosition}
+	eraser.awaitedErasure = eraser.awaitedErasure.keepOrReplace(newest, permittedPosition)
+	if err := eraser.awaitSnapshots(ctx, eraser.awaitedErasure.minSnapshotPosition); err != nil {
+		return err
+	}
+	commands, err := ErasurePermitCommands(ctx, eraser.machine, eraser.awaitedErasure.lastPart)
+	eraser.awaitedErasure = pendingErasure{}
+	if err != nil {
+		return err
+	}
+	return eraser.propose(ctx, commands...)
+}
+
+// permitDelay makes the leader delay the next wipe permit while nodes are still wiping earlier erasures. Each permit
+// restarts every node's pass over its files, so with frequent erasures no pass would otherwise finish.
+type permitDelay struct {
+	lastPermitted removed.ErasedPart // the latest erasure that nodes are permitted to wipe
+	permitTime    time.Time          // when this node, as the leader, first saw that permit
+	maxDelay      time.Duration      // longest delay of the next permit after permitTime; 0 once no node is wiping
+}
+
+// notePermit records that nodes were permitted to wipe the erasures up to last. If that interrupts a running wipe, the next delay doubles, so
+// that it adapts to how long a wipe takes in this store.
+func (d *permitDelay) notePermit(last removed.ErasedPart, now time.Time) {
+	wait := min(max(2*d.maxDelay, minPermitDelay), maxPermitDelay)
+	*d = permitDelay{lastPermitted: last, permitTime: now, maxDelay: wait}
+}
+
+// mustWait reports whether the leader must delay the next wipe permit. It resets the delay once no node is wiping, or the
+// last permit is old.
+func (d *permitDelay) mustWait(now time.Time, anyNodeIsWiping func(removed.ErasedPart) bool) bool {
+	if d.maxDelay == 0 || now.Sub(d.permitTime) > 2*maxPermitDelay || !anyNodeIsWiping(d.lastPermitted) {
+		d.maxDelay = 0
+		return false
+	}
+	return now.Sub(d.permitTime) < d.maxDelay
+}
+
+// mustDelayPermit reports whether the leader must delay the next wipe permit, because a reachable node is still wiping.
+func (eraser *Eraser) mustDelayPermit(ctx context.Context) bool {
+	return eraser.permitDelay.mustWait(time.Now(), func(part removed.ErasedPart) bool {
+		return isWiping(eraser.LocalProgress(part.Position)) || slices.ContainsFunc(eraser.PeerProgress(ctx, part.ID), isWiping)
+	})
+}
+
+// isWiping reports whether a node is actively wiping payloads. It is false while the node is blocked by a failure, by S3 Object Lock or by
+// an old data directory that the operator must delete, because those may last for days.
+func isWiping(node api.ErasureNode) bool {
+	isWipingArchive := node.Archive != nil && !node.Archive.Gone && node.Archive.KeptUntil.IsZero()
+	isWipedLocally := node.Gone || node.Phase == phaseArchive.String() || node.Phase == phaseMovedAside.String()
+	return node.Released && node.Failure == "" && (!isWipedLocally || isWipingArchive) // Released means that the node has applied the permit
 }
