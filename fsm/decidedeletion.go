@@ -24,6 +24,7 @@ func (m *Machine) Deletions() *removed.Deletions { return m.published.get().Dele
 func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = d.next(), now
+
 	// Validate the deletion. Each check runs only if the previous ones have passed, and an *event.Refusal rejects the
 	// command.
 	check := deletionCheck{deletions: d.state.Deletions, index: d.core.image.index.View(math.MaxUint64), logID: d.state.logID}
@@ -47,6 +48,7 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 	case check.isDuplicate:
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
 	}
+
 	// Apply it: hide the events and their copies in timers, and evict the streams from the cache.
 	if err := d.state.withDeletion(e); err != nil {
 		return event.Outcome{}, err
@@ -58,6 +60,7 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 			d.core.image.log.Hide(d.state.IsPayloadHidden)
 		}
 	}
+
 	// A deletion of timers has a second event with their outlines (the streams and types of their events), which the timer
 	// records must reflect.
 	if len(check.body.Timers) > 0 {
@@ -68,6 +71,7 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 		}
 		return d.accept(c, now, d.work.Changes.Pairs)
 	}
+
 	// Apply itself maintains the rows of projections with guards, so it removes those of fully deleted streams here.
 	rows := &d.guarded
 	rows.Reset(d.state.catalog, d.core.image.index, e.Position)
@@ -167,6 +171,7 @@ func (check *deletionCheck) validateStream(stream *event.DeletedStream, position
 	if slices.ContainsFunc(copies, check.deletions.IsDeletedTimerCopy) { // each copy must belong to one deletion, whose permit wipes it
 		return event.RefuseForNow("other events of a timer of stream %q were deleted at the same time", stream.Stream)
 	}
+
 	// A stream loses only its oldest events. The first and last version must be at the planned positions and not be deleted
 	// yet, and the version before the first must be deleted already.
 	firstVersion := stream.Through - uint64(len(positions)) + 1
@@ -214,6 +219,7 @@ func (d *decider) decideDeletionPermit(c *event.Command, now int64) (event.Outco
 		reason := fmt.Sprintf("a release names 1 to %d deletions, in ascending order", event.MaxErased)
 		return refused(reason), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
+
 	// The leader made the extracts as of position body.Through, which is 0 if the permit does not record it. If a schema or
 	// a projection has changed since, the extracts may lack fields that projections now read.
 	v := d.core.image.index.View(math.MaxUint64)

@@ -90,7 +90,7 @@ func TestErase_WipingDoesNotChangeOutcomes(t *testing.T) {
 					both(l.Add(c))
 				}
 			case 10:
-				found, err := removal.FindWipeableDeletions(context.Background(), whole.Machine, 0, whole.Position(), time.Hour)
+				found, err := removal.FindPermitCandidates(context.Background(), whole.Machine, 0, whole.Position(), time.Hour)
 				if err != nil {
 					t.Fatalf("look for deletions to release: %v", err)
 				}

@@ -33,7 +33,10 @@ func (s *state) deletionCheckpointIfDue() func() []byte {
 	}
 	// Each build (generation) of a projection skips the events that were deleted before it was defined, which is its Unseen
 	// set. Store those sets too, including those of the borrowed builds, which are paused but may be restarted.
-	c := removed.Checkpoint{Deletions: s.Deletions, SkippedByProjections: map[uint64]*positions.Set{s.Deletions.NewestPosition(): s.Deletions.Events()}}
+	c := removed.Checkpoint{
+		Deletions:            s.Deletions,
+		SkippedByProjections: map[uint64]*positions.Set{s.Deletions.NewestPosition(): s.Deletions.Events()},
+	}
 	for _, g := range append(s.catalog.Generations(), s.catalog.Borrowed()...) {
 		c.SkippedByProjections[g.UnseenThrough] = g.Unseen
 	}

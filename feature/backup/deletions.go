@@ -28,10 +28,10 @@ import (
 
 // deletionHistory holds all stream deletions recorded in a backup.
 type deletionHistory struct {
-	restorePosition  uint64                           // position of the last restored event
-	catalogAtRestore *projection.Catalog              // the projection definitions at the restore point
-	byPosition       map[uint64]*event.StreamsDeleted // by position
-	permitPositions  map[uint64]uint64                // position of a deletion → position of its wipe permit
+	restorePosition  uint64              // position of the last restored event
+	catalogAtRestore *projection.Catalog // the projection definitions at the restore point
+	byPosition       map[uint64]*event.StreamsDeleted
+	permitPositions  map[uint64]uint64 // position of a deletion → position of its wipe permit
 	permits          []wipePermit
 	timerCopies      map[uint64]uint64        // position of a timer's wipeable copy of deleted events → position of their deletion
 	finalDeletions   map[string]finalDeletion // by stream: its restored events stay deleted, because a later deletion may have wiped them
@@ -52,7 +52,12 @@ type wipePermit struct {
 
 // readDeletions collects the deletions and their wipe permits from a backup's system events.
 func readDeletions(systemEvents []event.Event, restorePosition uint64) (*deletionHistory, error) {
-	d := &deletionHistory{restorePosition: restorePosition, byPosition: map[uint64]*event.StreamsDeleted{}, permitPositions: map[uint64]uint64{}, finalDeletions: map[string]finalDeletion{}}
+	d := &deletionHistory{
+		restorePosition: restorePosition,
+		byPosition:      map[uint64]*event.StreamsDeleted{},
+		permitPositions: map[uint64]uint64{},
+		finalDeletions:  map[string]finalDeletion{},
+	}
 	definitions := fsm.NewDefinitions()
 	for i := range systemEvents {
 		e := &systemEvents[i]
@@ -149,7 +154,7 @@ func (d *deletionHistory) findTimerCopies() error {
 
 // deletionsAfterRestore returns the positions of the deletions after the restore point, in ascending order.
 func (d *deletionHistory) deletionsAfterRestore() []uint64 {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.byPosition)), func(deletionPosition uint64) bool { return deletionPosition <= d.restorePosition })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.byPosition)), func(position uint64) bool { return position <= d.restorePosition })
 }
 
 // addPermit records the wipe permit e, and which of the restored events it affects. catalog has the projection definitions
@@ -207,9 +212,10 @@ func (c *copying) mustOmitPayload(e *event.Event) (omit bool, err error) {
 		return false, nil
 	case unexplained: // the payload is missing, but no erasure or deletion explains it
 		brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, projection.NewCatalog(), e, false)
-	// The extract was made for the definitions at the permit, and may lack fields that those at the restore point read.
 	case history.permits[permitIndex].position > history.restorePosition:
-		brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, history.permits[permitIndex].catalog, e, history.finalDeletions[e.Stream].isWholeStream)
+		// The extract was made for the definitions at the permit, and may lack fields that those at the restore point read.
+		isStreamDeleted := history.finalDeletions[e.Stream].isWholeStream
+		brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, history.permits[permitIndex].catalog, e, isStreamDeleted)
 	}
 
 	if unexplained && c.wipedByLogID != "" && !c.WithoutLost {
@@ -278,7 +284,10 @@ func (c *copying) appendDeletions(history event.History) error {
 			final := recorded.finalDeletions[stream.Stream]
 			if len(events) > 0 && deletionPosition <= final.position {
 				body.Streams = append(body.Streams, event.DeletedStream{
-					Stream: stream.Stream, Through: version, Whole: deletionPosition == final.position && final.isWholeStream, Positions: event.DeletedPositions(events),
+					Stream:    stream.Stream,
+					Through:   version,
+					Whole:     deletionPosition == final.position && final.isWholeStream,
+					Positions: event.DeletedPositions(events),
 				})
 			}
 		}
@@ -309,7 +318,8 @@ func (c *copying) appendDeletions(history event.History) error {
 	slices.Sort(toPermit)
 	for batch := range slices.Chunk(toPermit, event.MaxErased) {
 		c.deletionsStreamVersion++
-		if _, err := c.appendEvent(event.StreamDeletions, event.TypeDeletionsReleased, c.deletionsStreamVersion, event.DeletionsReleased{Deletions: batch}); err != nil {
+		permit := event.DeletionsReleased{Deletions: batch}
+		if _, err := c.appendEvent(event.StreamDeletions, event.TypeDeletionsReleased, c.deletionsStreamVersion, permit); err != nil {
 			return err
 		}
 		c.lacksExtracts = true

@@ -101,7 +101,7 @@ func (s *shop) delete(stream string) {
 // release permits the physical removal of the deleted payloads that no projection needs.
 func (s *shop) release() {
 	s.t.Helper()
-	found, err := removal.FindWipeableDeletions(s.t.Context(), s.machine, 0, s.last(), time.Hour)
+	found, err := removal.FindPermitCandidates(s.t.Context(), s.machine, 0, s.last(), time.Hour)
 	must(s.t, err)
 	if len(found.Positions) == 0 {
 		return

@@ -224,7 +224,7 @@ func (s *site) delete(stream string) {
 	for _, c := range commands {
 		s.do(c, nil)
 	}
-	found, err := removal.FindWipeableDeletions(t.Context(), s.machine, 0, s.last(), time.Hour)
+	found, err := removal.FindPermitCandidates(t.Context(), s.machine, 0, s.last(), time.Hour)
 	if must(t, err); len(found.Positions) > 0 {
 		s.do(found.PermitCommand())
 		s.remove(event.StreamDeletions)

@@ -32,7 +32,7 @@ func (r *DeleteRequest) expectedVersionBelow(version uint64) (largest uint64) {
 	return largest
 }
 
-// VersionError reports that a stream is not at a version that a Deletion expects.
+// VersionError reports that a stream is not at a version that a DeleteRequest expects.
 type VersionError struct{ event.Conflict }
 
 func (e *VersionError) Error() string { return e.String() }
@@ -137,8 +137,15 @@ func (remover *Remover) PreviewDeletion(ctx context.Context, request *DeleteRequ
 	}
 	groups, err := dispatch.GroupsWith(ctx, remover.Reads, positions)
 	return api.DeletionPlan{
-		Stream: request.Target.Stream, Version: version, Events: plan.EventCount, Bytes: plan.PayloadBytes, Keeping: plan.ProjectionsKeepingRows, Ending: plan.ProjectionsLosingRows, Groups: groups,
-		Timers: timerCount, Processes: summarizeDependents(dependents),
+		Stream:    request.Target.Stream,
+		Version:   version,
+		Events:    plan.EventCount,
+		Bytes:     plan.PayloadBytes,
+		Keeping:   plan.ProjectionsKeepingRows,
+		Ending:    plan.ProjectionsLosingRows,
+		Groups:    groups,
+		Timers:    timerCount,
+		Processes: summarizeDependents(dependents),
 	}, err
 }
 

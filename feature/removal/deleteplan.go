@@ -143,7 +143,9 @@ func positionsOf(v *fsm.View, stream string, firstVersion, count uint64) ([]uint
 
 // findTimerCopies returns, in ascending order, the positions of the timer-append events that hold copies of the given
 // events. It stops once the events and their copies fill room, so it covers only eventPositions[:fittingCount].
-func (p *DeletePlan) findTimerCopies(v *fsm.View, stream string, eventPositions []uint64, room int) (copies []uint64, fittingCount int, err error) {
+func (p *DeletePlan) findTimerCopies(
+	v *fsm.View, stream string, eventPositions []uint64, room int,
+) (copies []uint64, fittingCount int, err error) {
 	if p.listedTimerCopies == nil {
 		return nil, len(eventPositions), nil
 	}

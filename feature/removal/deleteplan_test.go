@@ -439,7 +439,7 @@ func TestDelete_WhileReading(t *testing.T) {
 	}
 }
 
-// FindWipeableDeletions looks for deletions whose payloads can be overwritten. If it runs out of time, it finishes the current deletion
+// FindPermitCandidates looks for deletions whose payloads can be overwritten. If it runs out of time, it finishes the current deletion
 // and returns where to resume, so a slow one does not starve the others.
 func TestDelete_ReleaseInParts(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
@@ -452,7 +452,7 @@ func TestDelete_ReleaseInParts(t *testing.T) {
 		want = append(want, through)
 	}
 	for after := uint64(0); after > 0 || len(got) == 0; {
-		found, err := removal.FindWipeableDeletions(t.Context(), m.Machine, after, want[2], 0)
+		found, err := removal.FindPermitCandidates(t.Context(), m.Machine, after, want[2], 0)
 		if err != nil || len(found.Positions) != 1 {
 			t.Fatalf("after %d: %+v, %v", after, found, err)
 		}
@@ -476,12 +476,12 @@ func TestDelete_Release(t *testing.T) {
 	ExpectState(t, m, "merged", "a-1", rows.Moment{}, `{"amount":2}`)
 	Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1"})
 	_, through := m.Applied()
-	found, err := removal.FindWipeableDeletions(t.Context(), m.Machine, 0, through, time.Hour)
+	found, err := removal.FindPermitCandidates(t.Context(), m.Machine, 0, through, time.Hour)
 	if err != nil || len(found.Positions) != 0 || found.BlockedByProjection["total"] != 1 || len(found.BlockedByProjection) != 1 {
 		t.Fatalf("while a total has the events: %+v, %v", found, err)
 	}
 	Define(t, l, m, "total", strings.Replace(TotalDefinition, `"sum":0`, `"sum":1`, 1))
-	if found, err = removal.FindWipeableDeletions(t.Context(), m.Machine, 0, through, time.Hour); err != nil || !slices.Equal(found.Positions, []uint64{through}) {
+	if found, err = removal.FindPermitCandidates(t.Context(), m.Machine, 0, through, time.Hour); err != nil || !slices.Equal(found.Positions, []uint64{through}) {
 		t.Fatalf("when no total has them: %+v, %v", found, err)
 	}
 	release := SystemCommand(t, event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{Deletions: found.Positions})

@@ -155,7 +155,9 @@ func (remover *Remover) DeletePrefix(ctx context.Context, request PrefixDeleteRe
 }
 
 // deleteBatch commits a batch, and adds what it has deleted to result even if it fails later.
-func (remover *Remover) deleteBatch(ctx context.Context, batch *streamBatch, request PrefixDeleteRequest, result *api.PrefixDeletion) error {
+func (remover *Remover) deleteBatch(
+	ctx context.Context, batch *streamBatch, request PrefixDeleteRequest, result *api.PrefixDeletion,
+) error {
 	deletion := DeleteRequest{Requester: request.Requester}
 	if batch.isLast() { // only the last batch carries the ID, so that a retry is ignored only once all are deleted
 		deletion.EventID = request.EventID

@@ -67,7 +67,8 @@ func DependentsOfErasure(ctx context.Context, m fsm.Reader, positions []uint64) 
 
 // EndsWait reports whether a scheduled append would wake a workflow that is still waiting.
 func EndsWait(ctx context.Context, m fsm.Reader, scheduled *event.Append) (bool, error) {
-	if slices.ContainsFunc(scheduled.Events, func(e event.Event) bool { return e.Erased }) { // a deletion has removed the timer's payloads
+	if slices.ContainsFunc(scheduled.Events, func(e event.Event) bool { return e.Erased }) {
+		// A deletion has removed the timer's payloads.
 		return false, nil
 	}
 	collector := newDependentCollector(m)

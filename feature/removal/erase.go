@@ -127,7 +127,9 @@ func (remover *Remover) ErasureID(ctx context.Context, key string) (string, erro
 
 // Erase commits an erasure and waits until this node hides the payloads. erasedAny is false if nothing was left to erase.
 // It can be retried with the same id after any error.
-func (remover *Remover) Erase(ctx context.Context, request api.ErasureRequest, id string, endWorkflow EndWorkflowFunc) (erasure api.Erasure, erasedAny bool, err error) {
+func (remover *Remover) Erase(
+	ctx context.Context, request api.ErasureRequest, id string, endWorkflow EndWorkflowFunc,
+) (erasure api.Erasure, erasedAny bool, err error) {
 	plan, err := remover.planErasure(ctx, request)
 	if err != nil {
 		return api.Erasure{}, false, err
@@ -218,7 +220,9 @@ func (remover *Remover) reportAlreadyErased(
 
 // commitErasure commits the planned erasure and returns the position of its last system event. A large erasure takes
 // several such events, which are called its parts.
-func (remover *Remover) commitErasure(ctx context.Context, request *api.ErasureRequest, plan *ErasePlan, id string) (lastPosition uint64, err error) {
+func (remover *Remover) commitErasure(
+	ctx context.Context, request *api.ErasureRequest, plan *ErasePlan, id string,
+) (lastPosition uint64, err error) {
 	for _, positions := range plan.Parts() {
 		body, err := remover.buildErasurePart(request, plan, id, positions)
 		if err != nil {
@@ -237,7 +241,9 @@ func (remover *Remover) commitErasure(ctx context.Context, request *api.ErasureR
 }
 
 // buildErasurePart builds and validates the system event that erases positions.
-func (remover *Remover) buildErasurePart(request *api.ErasureRequest, plan *ErasePlan, id string, positions []uint64) (event.PayloadsErased, error) {
+func (remover *Remover) buildErasurePart(
+	request *api.ErasureRequest, plan *ErasePlan, id string, positions []uint64,
+) (event.PayloadsErased, error) {
 	body := event.PayloadsErased{
 		Erasure:      id,
 		Reason:       request.Reason,
@@ -270,7 +276,9 @@ func (remover *Remover) findResumedErasure(id, reason string, plan *ErasePlan) (
 
 // reportResidue adds to the response what remains after the erasure: unfinished workflows, and related data that plan does
 // not cover. earlier is the erasure that the request resumed, or nil.
-func (remover *Remover) reportResidue(ctx context.Context, erasure *api.Erasure, request *api.ErasureRequest, plan *ErasePlan, earlier *RecordedErasure) error {
+func (remover *Remover) reportResidue(
+	ctx context.Context, erasure *api.Erasure, request *api.ErasureRequest, plan *ErasePlan, earlier *RecordedErasure,
+) error {
 	// The first attempt has emptied the row, so the retry's plan lacks its events. Report on both attempts together.
 	if earlier != nil && request.Row != "" {
 		combined, wholeStreams, err := remover.Planner.PlanForReport(ctx, earlier, plan)

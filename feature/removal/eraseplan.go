@@ -112,7 +112,7 @@ func (p *ErasePlan) selectedPositions(yield func(position uint64) bool) {
 	}
 }
 
-// bitmapSlot locates a position in the bitmap ErasePlan.seen.
+// bitmapSlot locates a position in ErasePlan.selectedBitmap.
 func bitmapSlot(position uint64) (word, mask uint64) {
 	const wordBits = 64
 	return position / wordBits, 1 << (position % wordBits)
@@ -138,7 +138,9 @@ func (p *ErasePlan) FollowUpTarget(erasurePosition uint64) EraseTarget {
 	target.BeforePosition = erasurePosition
 	// Unselect the streams that WholeStreams added, so that the second plan checks again that they concern only this
 	// person.
-	target.Streams = slices.DeleteFunc(slices.Clone(target.Streams), func(stream string) bool { return slices.Contains(target.chosenWholeStreams, stream) })
+	target.Streams = slices.DeleteFunc(slices.Clone(target.Streams), func(stream string) bool {
+		return slices.Contains(target.chosenWholeStreams, stream)
+	})
 	return target
 }
 
@@ -148,7 +150,7 @@ func (p *ErasePlan) WholeStreams() []string {
 	return p.expandedTarget.chosenWholeStreams[:min(len(p.expandedTarget.chosenWholeStreams), maxPlanNames)]
 }
 
-// UnfinishedWorkflows returns the workflows in Started that have not ended.
+// UnfinishedWorkflows returns the started workflows that have not ended.
 func (p *ErasePlan) UnfinishedWorkflows() []StartedWorkflow {
 	return slices.DeleteFunc(slices.Clone(p.StartedWorkflows), func(s StartedWorkflow) bool { return s.Ended })
 }
@@ -185,7 +187,7 @@ const maxPlanEvents = 5_000_000
 type Planner struct {
 	machine   fsm.Reader
 	rows      *rows.Reader
-	maxEvents int // planEvents, except in tests
+	maxEvents int // maxPlanEvents, except in tests
 }
 
 // NewPlanner returns a Planner.
@@ -202,7 +204,13 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	v := planner.machine.View(0).WithDeleted() // deleted payloads may still be on disk
 	defer v.Close()
 	builder := erasePlanBuilder{
-		ErasePlan:           ErasePlan{AsOfPosition: v.Position(), requestedTarget: target, expandedTarget: target, selectedPerStream: map[string]uint64{}, selectedBitmap: map[uint64]uint64{}},
+		ErasePlan: ErasePlan{
+			AsOfPosition:      v.Position(),
+			requestedTarget:   target,
+			expandedTarget:    target,
+			selectedPerStream: map[string]uint64{},
+			selectedBitmap:    map[uint64]uint64{},
+		},
 		touchedStreams:      map[string]bool{},
 		visitedTimers:       map[uint64]bool{},
 		maxEvents:           planner.maxEvents,
@@ -503,8 +511,10 @@ func (builder *erasePlanBuilder) addWholeStreams(ctx context.Context, v *fsm.Vie
 		if len(builder.Positions) > countBefore {
 			builder.ExtendedStreams = addName(builder.ExtendedStreams, stream)
 		}
-		builder.expandedTarget.Streams = append(builder.expandedTarget.Streams, stream)                       // also selects the stream's scheduled appends
-		builder.expandedTarget.chosenWholeStreams = append(builder.expandedTarget.chosenWholeStreams, stream) // lets the follow-up plan cover concurrent appends
+
+		// Listing the stream also selects its scheduled appends, and lets the follow-up plan cover concurrent appends.
+		builder.expandedTarget.Streams = append(builder.expandedTarget.Streams, stream)
+		builder.expandedTarget.chosenWholeStreams = append(builder.expandedTarget.chosenWholeStreams, stream)
 	}
 	return nil
 }

@@ -89,8 +89,16 @@ type EraserOptions struct {
 
 func newEraser(o EraserOptions) *Eraser {
 	eraser := &Eraser{
-		machine: o.Machine, cluster: o.Cluster, snapshots: o.Snapshots, snapshotRequests: o.SnapshotRequests, serverID: o.Server, peers: o.Peers, logger: o.Logger,
-		archive: cmp.Or[Archive](o.Archive, noArchive{}), keepDeleted: o.KeepDeleted, dir: o.Dir,
+		machine:          o.Machine,
+		cluster:          o.Cluster,
+		snapshots:        o.Snapshots,
+		snapshotRequests: o.SnapshotRequests,
+		serverID:         o.Server,
+		peers:            o.Peers,
+		logger:           o.Logger,
+		archive:          cmp.Or[Archive](o.Archive, noArchive{}),
+		keepDeleted:      o.KeepDeleted,
+		dir:              o.Dir,
 	}
 	eraser.sweep.Store(new(sweep))
 	eraser.permitErr.Store(new(error))

@@ -38,7 +38,8 @@ const (
 
 	// maxSearchedNames limits how many streams, tags and correlation IDs of the selected events FindResidue examines.
 	maxSearchedNames = 100_000
-	// prefixSearchTimeout replaces eraseTime for an erasure by stream prefix, which selects a whole tenant instead of one person.
+	// prefixSearchTimeout replaces dryRunSearchTimeout for an erasure by stream prefix, which selects a whole tenant
+	// instead of one person.
 	prefixSearchTimeout = 5 * time.Second
 )
 
@@ -49,7 +50,14 @@ var errTooManyNames = errors.New("too many names")
 func (planner *Planner) FindResidue(ctx context.Context, plan *ErasePlan) (Residue, error) {
 	v := planner.machine.View(plan.AsOfPosition).WithDeleted() // deleted payloads may still be on disk
 	defer v.Close()
-	finder := residueSearch{planner: planner, view: v, plan: plan, selectedPerStream: plan.selectedPerStream, tags: plan.selectedTags, correlationIDs: plan.correlationIDs}
+	finder := residueSearch{
+		planner:           planner,
+		view:              v,
+		plan:              plan,
+		selectedPerStream: plan.selectedPerStream,
+		tags:              plan.selectedTags,
+		correlationIDs:    plan.correlationIDs,
+	}
 	timeout := dryRunSearchTimeout
 	if plan.expandedTarget.StreamPrefix != "" {
 		timeout = prefixSearchTimeout
@@ -297,7 +305,8 @@ func (s *residueSearch) findRelatedStreams(ctx context.Context) (names []string,
 // findSharedTags finds tags of the selected events that also occur on events that keep their data. For a tenant, it includes timers.
 func (s *residueSearch) findSharedTags(ctx context.Context) (tags []string, err error) {
 	for _, tag := range s.tags {
-		if slices.Contains(s.plan.expandedTarget.Tags, tag) || tag == process.ToldTag || tag == process.RowTag { // internal workflow tags identify no person
+		isInternal := tag == process.ToldTag || tag == process.RowTag // these workflow tags identify no person
+		if isInternal || slices.Contains(s.plan.expandedTarget.Tags, tag) {
 			continue
 		}
 		keepsData, err := s.anyKeepsData(ctx, withTag(tag))

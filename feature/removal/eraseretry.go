@@ -51,8 +51,8 @@ func readErasure(v *fsm.View, position uint64) (*event.PayloadsErased, error) {
 	return event.DecodeErasure(&e)
 }
 
-// findErasuresOfRow returns the IDs of up to maxResidueNames erasures that may have erased target's row, newest first. It relies on the reason,
-// because nodes must not store the row's key: even a hash would let anyone test guesses.
+// findErasuresOfRow returns the IDs of up to maxResidueNames erasures that may have erased target's row, newest first. It
+// relies on the reason, because nodes must not store the row's key: even a hash would let anyone test guesses.
 func (planner *Planner) findErasuresOfRow(target *EraseTarget, reason string) (ids []string, err error) {
 	parts := slices.Collect(planner.machine.Erasures().PartsAfter(0)) // read first, so that the view contains every part
 	v := planner.machine.View(0)
@@ -97,7 +97,9 @@ func (r *RecordedErasure) IsResumedBy(plan *ErasePlan, reason string) bool {
 // PlanForReport returns a plan that covers both a recorded erasure and its retry, and lists the streams that are erased
 // whole. The plan is only for reporting. It selects the erased events by position, because they can no longer be found
 // through their projection row.
-func (planner *Planner) PlanForReport(ctx context.Context, recorded *RecordedErasure, retry *ErasePlan) (plan ErasePlan, wholeStreams []string, err error) {
+func (planner *Planner) PlanForReport(
+	ctx context.Context, recorded *RecordedErasure, retry *ErasePlan,
+) (plan ErasePlan, wholeStreams []string, err error) {
 	target := retry.requestedTarget
 	target.alreadyErasedPositions = slices.Concat(recorded.erasedPositions, retry.Positions)
 	target.IncludeWorkflows = false

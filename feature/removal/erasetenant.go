@@ -94,7 +94,13 @@ func (p *ErasePlan) unprefixedWorkflows() (all []api.UnprefixedWorkflow) {
 	for _, s := range p.StartedWorkflows {
 		stream := s.Definition.Stream(s.Tag)
 		if p.expandedTarget.IsTenant && !strings.HasPrefix(stream, s.Definition.Name+"-"+p.expandedTarget.StreamPrefix) {
-			all = append(all, api.UnprefixedWorkflow{Name: s.Definition.Name, Process: s.Tag, Stream: stream, Version: s.streamVersion, Start: s.startPosition})
+			all = append(all, api.UnprefixedWorkflow{
+				Name:    s.Definition.Name,
+				Process: s.Tag,
+				Stream:  stream,
+				Version: s.streamVersion,
+				Start:   s.startPosition,
+			})
 		}
 	}
 	return all
@@ -106,7 +112,9 @@ func (p *ErasePlan) unprefixedWorkflows() (all []api.UnprefixedWorkflow) {
 // Only its start event makes such a workflow the tenant's. The Begun event stores that event's position, but an interrupted
 // erasure of the tenant may have erased it, or an import may have given the position to another event. IDs and tags survive
 // both, so this method relies on them.
-func (builder *erasePlanBuilder) tenantOrigins(ctx context.Context, v, withDeleted *fsm.View, workflow StartedWorkflow, origins []uint64) ([]uint64, error) {
+func (builder *erasePlanBuilder) tenantOrigins(
+	ctx context.Context, v, withDeleted *fsm.View, workflow StartedWorkflow, origins []uint64,
+) ([]uint64, error) {
 	// Find the workflow's first visible event, and the deleted event that precedes it in the same stream, if any.
 	stream := event.Filter{Stream: workflow.Definition.Stream(workflow.Tag)}
 	first, err := firstEventOf(ctx, v, fsm.Selection{Filter: stream})
@@ -161,7 +169,9 @@ func (builder *erasePlanBuilder) tenantOrigins(ctx context.Context, v, withDelet
 // originsOfUnstarted returns the possible start events, between two positions, of a workflow that was ended before a worker
 // started it, as an erasure does. Once its history is erased, nothing records which of them would have started it, so the
 // result is empty unless all are selected for erasure.
-func (builder *erasePlanBuilder) originsOfUnstarted(ctx context.Context, v *fsm.View, workflow StartedWorkflow, after, before uint64) (starts []uint64, err error) {
+func (builder *erasePlanBuilder) originsOfUnstarted(
+	ctx context.Context, v *fsm.View, workflow StartedWorkflow, after, before uint64,
+) (starts []uint64, err error) {
 	g := workflow.Definition
 	err = v.Each(ctx, fsm.Selection{Filter: withTag(workflow.Tag), After: after, Before: before}, func(e *event.Event) (bool, error) {
 		if !canStart(g, e) || g.StartType != "" && g.Identity(e.Type) != g.Identity(g.StartType) {
@@ -192,7 +202,9 @@ func firstEventOf(ctx context.Context, v *fsm.View, s fsm.Selection) (first even
 }
 
 // eachName calls visit for each name with a prefix. list returns one page of the index's types or tags.
-func eachName(ctx context.Context, list func(prefix, after string, limit int) ([]fsm.Name, error), prefix string, visit func(string) error) error {
+func eachName(
+	ctx context.Context, list func(prefix, after string, limit int) ([]fsm.Name, error), prefix string, visit func(string) error,
+) error {
 	const pageSize = 1_000
 	for after := ""; ctx.Err() == nil; {
 		names, err := list(prefix, after, pageSize)

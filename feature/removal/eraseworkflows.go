@@ -40,7 +40,9 @@ type EndWorkflowFunc func(ctx context.Context, name, tag string) (ended bool, er
 
 // EndWorkflows ends plan.StartedWorkflows if the target sets IncludeWorkflows. It then replaces plan with a new one, which
 // includes their last steps. Those steps may have started other workflows, so it repeats until it finds no new one.
-func (planner *Planner) EndWorkflows(ctx context.Context, plan *ErasePlan, endWorkflow EndWorkflowFunc) (ended []StartedWorkflow, err error) {
+func (planner *Planner) EndWorkflows(
+	ctx context.Context, plan *ErasePlan, endWorkflow EndWorkflowFunc,
+) (ended []StartedWorkflow, err error) {
 	if !plan.expandedTarget.IncludeWorkflows {
 		return nil, nil
 	}
@@ -165,7 +167,9 @@ func (builder *erasePlanBuilder) addOperatorCommands(ctx context.Context, v *fsm
 // findOrigins returns the origins of a workflow, and whether it has ended. Its origins are the positions of the events that
 // have started it or will start it. If a selected event only might start it, findOrigins adds the workflow to
 // possiblyStarted instead. needs must read from v.
-func (builder *erasePlanBuilder) findOrigins(ctx context.Context, v *fsm.View, needs *process.Needs, planner *Planner, definition *process.Group, tag string) (origins []uint64, ended bool, err error) {
+func (builder *erasePlanBuilder) findOrigins(
+	ctx context.Context, v *fsm.View, needs *process.Needs, planner *Planner, definition *process.Group, tag string,
+) (origins []uint64, ended bool, err error) {
 	// Case 1: the workflow has started, and its stream records from which events.
 	positions, err := needs.Origins(ctx, definition, tag)
 	if err != nil {
@@ -206,7 +210,8 @@ func (builder *erasePlanBuilder) findOrigins(ctx context.Context, v *fsm.View, n
 		return starts, false, nil
 	}
 	if len(starts) > 0 {
-		if slices.ContainsFunc(starts, builder.isSelected) { // another person's event may be the real start event, so this workflow must not be ended
+		if slices.ContainsFunc(starts, builder.isSelected) {
+			// Another person's event may be the real start event, so this workflow must not be ended.
 			builder.possiblyStarted[definition.Stream(tag)] = DependentWorkflow{Name: definition.Name, Tag: tag, NeedsEvents: true}
 		}
 		return nil, false, nil

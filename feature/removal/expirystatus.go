@@ -45,7 +45,7 @@ func (remover *Remover) HeldSpace(ctx context.Context) ([]api.ExpirySpace, error
 	hurried, cancel := context.WithTimeout(ctx, CountingTime)
 	defer cancel()
 	_, applied := remover.Reads.Applied()
-	found, err := FindWipeableDeletions(hurried, remover.Reads, 0, applied, CountingTime)
+	found, err := FindPermitCandidates(hurried, remover.Reads, 0, applied, CountingTime)
 	if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
 		return nil, err
 	}

@@ -32,8 +32,8 @@ func (eraser *Eraser) RemovedLocally() uint64 { return eraser.locallyWipedPositi
 func (eraser *Eraser) WillPause() bool { return eraser.deletionRound.isTimingWipe() }
 
 func (eraser *Eraser) Step(ctx context.Context) error { return eraser.step(ctx) }
-func (eraser *Eraser) SearchWipeableDeletions(ctx context.Context) error {
-	return eraser.searchWipeableDeletions(ctx)
+func (eraser *Eraser) SearchPermitCandidates(ctx context.Context) error {
+	return eraser.searchPermitCandidates(ctx)
 }
 func (eraser *Eraser) Propose(ctx context.Context, c event.Command) error {
 	return eraser.propose(ctx, c)

@@ -25,7 +25,8 @@ import (
 const (
 	// maxExtractBytesPerBatch limits the bytes of payload fields that are copied for projections before one batch of deletions is wiped.
 	maxExtractBytesPerBatch = 8 << 20
-	// maxExtractBytesPerDeletion limits the bytes of payload fields copied for one deletion. If projections need more, its payloads stay on disk.
+	// maxExtractBytesPerDeletion limits the bytes of payload fields copied for one deletion. If projections need more, its
+	// payloads stay on disk.
 	maxExtractBytesPerDeletion = 128 << 20
 	// maxRewrittenExtractEvents is the maximum number of '$extracts' events rewritten per batch.
 	maxRewrittenExtractEvents = 64
@@ -104,8 +105,8 @@ func (x *extractor) markBlockers(generations []*projection.Generation) {
 	}
 }
 
-// generationsRetaining returns the projection builds (generations) whose rows may still reflect the events of a deleted stream. It omits those whose
-// row was removed with the stream.
+// generationsRetaining returns the projection builds (generations) whose rows may still reflect the events of a deleted
+// stream. It omits those whose row was removed with the stream.
 func (x *extractor) generationsRetaining(d *event.DeletedStream) (all []*projection.Generation, err error) {
 	for _, g := range x.generations {
 		filter := g.Filter()
@@ -213,7 +214,9 @@ func (x *extractor) addDescribedExtract(e *event.Event, dependents []*projection
 //
 // It returns nothing unless an erasure up to triggerPosition affects an extract. If one does, it covers all erasures up to
 // coverPosition.
-func rewriteExtracts(ctx context.Context, m fsm.Reader, triggerPosition, coverPosition uint64, erasureID string) (commands []event.Command, err error) {
+func rewriteExtracts(
+	ctx context.Context, m fsm.Reader, triggerPosition, coverPosition uint64, erasureID string,
+) (commands []event.Command, err error) {
 	v := m.View(0)
 	defer v.Close()
 	if v.Deletions == nil {

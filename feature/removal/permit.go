@@ -32,15 +32,15 @@ func ErasurePermitCommands(ctx context.Context, m fsm.Reader, lastPart removed.E
 		return nil, err
 	}
 
-	permitPosition := lastPart.Position
-	commands, err := rewriteExtracts(ctx, m, permitPosition, math.MaxUint64, lastPart.ID)
+	permittedPosition := lastPart.Position
+	commands, err := rewriteExtracts(ctx, m, permittedPosition, math.MaxUint64, lastPart.ID)
 	// More extracts must be erased, but new erasures may keep arriving. If the erasures up to the previous extract erasure
 	// have no extracts left, permit wiping those first, so that they do not wait forever.
 	if err == nil && len(commands) > 0 && extractErasurePosition > 0 {
 		var earlierCommands []event.Command
 		earlierCommands, err = rewriteExtracts(ctx, m, extractErasurePosition, extractErasurePosition, lastPart.ID)
 		if len(earlierCommands) == 0 {
-			permitPosition = extractErasurePosition
+			permittedPosition = extractErasurePosition
 			commands = nil
 		}
 	}
@@ -50,10 +50,10 @@ func ErasurePermitCommands(ctx context.Context, m fsm.Reader, lastPart removed.E
 
 	// Check again, because an extract erasure whose proposal timed out may have been applied during the search.
 	latest, err := lastExtractErasure(m)
-	if err != nil || latest > permitPosition {
+	if err != nil || latest > permittedPosition {
 		return nil, err
 	}
-	c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: permitPosition})
+	c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: permittedPosition})
 	return []event.Command{c}, err
 }
 
@@ -83,8 +83,8 @@ func lastExtractErasure(m fsm.Reader) (position uint64, err error) {
 	return position, err
 }
 
-// WipeableDeletions lists the deletions that are ready for a wipe permit, and the projections that block the others.
-type WipeableDeletions struct {
+// PermitCandidates lists the deletions that are ready for a wipe permit, and the projections that block the others.
+type PermitCandidates struct {
 	Positions           []uint64       // positions of deletions whose payloads no projection needs; event.MaxErased at most
 	BlockedByProjection map[string]int // by projection: number of deletions whose payloads a rebuild would need
 	AsOfPosition        uint64         // the log was read as of this position
@@ -94,14 +94,14 @@ type WipeableDeletions struct {
 }
 
 // ExtractCommands returns the commands that store the extracts. Commit them before PermitCommand.
-func (w *WipeableDeletions) ExtractCommands() ([]event.Command, error) {
-	return extractCommands(w.extracts)
+func (c *PermitCandidates) ExtractCommands() ([]event.Command, error) {
+	return extractCommands(c.extracts)
 }
 
 // PermitCommand returns the wipe permit for the deletions in Positions.
-func (w *WipeableDeletions) PermitCommand() (event.Command, error) {
+func (c *PermitCandidates) PermitCommand() (event.Command, error) {
 	return event.SystemCommand(event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{
-		Deletions: w.Positions, Through: w.AsOfPosition,
+		Deletions: c.Positions, Through: c.AsOfPosition,
 	})
 }
 
@@ -117,17 +117,24 @@ func extractCommands(found []event.Extract) (all []event.Command, err error) {
 	return all, nil
 }
 
-// FindWipeableDeletions determines which of the deletions at positions in (after, through] are ready for a wipe permit. It
+// FindPermitCandidates determines which of the deletions at positions in (after, through] are ready for a wipe permit. It
 // stops early when a batch is full or timeLimit has elapsed, but always finishes one deletion, so that a slow one cannot
 // stall the search. On error it returns a partial result.
 //
 // Before permitting the wipe, the caller must ensure that no node can revert to a state that precedes the deletions.
-func FindWipeableDeletions(ctx context.Context, m fsm.Reader, after, through uint64, timeLimit time.Duration) (found WipeableDeletions, err error) {
+func FindPermitCandidates(
+	ctx context.Context, m fsm.Reader, after, through uint64, timeLimit time.Duration,
+) (found PermitCandidates, err error) {
 	startTime := time.Now()
 	v := m.View(0).WithDeleted()
 	defer v.Close()
 	catalog := m.Catalog()
-	fields := extractor{view: v, catalog: catalog, generations: catalog.Generations(), fieldsReadCache: map[string]*projection.Reads{}}
+	fields := extractor{
+		view:            v,
+		catalog:         catalog,
+		generations:     catalog.Generations(),
+		fieldsReadCache: map[string]*projection.Reads{},
+	}
 	fields.recordsAbsentFields = m.ClusterVersion() >= event.ClusterVersionRetainedFields
 	found.BlockedByProjection = map[string]int{}
 	found.AsOfPosition = v.Position()

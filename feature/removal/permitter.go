@@ -16,7 +16,7 @@ import (
 	"cairn/fsm/removed"
 )
 
-// An erasure or deletion only hides events. Nodes wipe the payloads from their files later, when the leader appends a wipe
+// An erasure or deletion only hides data. Nodes wipe the payloads from their files later, when the leader appends a wipe
 // permit. This file decides when it does so.
 //
 // Deletions are not urgent, and each wipe rewrites whole files, so the leader permits them in rounds:
@@ -121,7 +121,7 @@ func (eraser *Eraser) permitDeletionWipes(ctx context.Context, permittedPosition
 		round.wipeStartTime = time.Time{}
 	}
 	if !round.hasPermitsReady() {
-		if err := eraser.searchWipeableDeletions(ctx); err != nil {
+		if err := eraser.searchPermitCandidates(ctx); err != nil {
 			return err
 		}
 		if !round.hasPermitsReady() {
@@ -189,9 +189,9 @@ func (eraser *Eraser) advanceUndoLimit(ctx context.Context) (uint64, error) {
 	return limit, nil
 }
 
-// searchWipeableDeletions runs one step of the search for deletions whose payloads can be wiped, and queues a permit for
+// searchPermitCandidates runs one step of the search for deletions whose payloads can be wiped, and queues a permit for
 // what it finds. No search starts unless the deletions or projections have changed, or the undo limit has advanced.
-func (eraser *Eraser) searchWipeableDeletions(ctx context.Context) error {
+func (eraser *Eraser) searchPermitCandidates(ctx context.Context) error {
 	round := &eraser.deletionRound
 	deletions := eraser.machine.Deletions()
 	catalog := eraser.machine.Catalog()
@@ -213,7 +213,8 @@ func (eraser *Eraser) searchWipeableDeletions(ctx context.Context) error {
 	}
 
 	startTime := time.Now()
-	found, err := FindWipeableDeletions(ctx, eraser.machine, round.resumePosition, min(round.searchedDeletions.NewestPosition(), round.searchedUndoLimit), searchStepTimeout)
+	endPosition := min(round.searchedDeletions.NewestPosition(), round.searchedUndoLimit)
+	found, err := FindPermitCandidates(ctx, eraser.machine, round.resumePosition, endPosition, searchStepTimeout)
 	round.searchDuration += time.Since(startTime) // the proposals below don't count as work, because they may only wait for a leader
 	if err == nil {
 		err = eraser.queuePermit(ctx, &found)
@@ -233,7 +234,7 @@ func (eraser *Eraser) searchWipeableDeletions(ctx context.Context) error {
 
 // queuePermit stores the extracts of the deletions in found, so that no rebuild needs their payloads, and queues their wipe
 // permit.
-func (eraser *Eraser) queuePermit(ctx context.Context, found *WipeableDeletions) error {
+func (eraser *Eraser) queuePermit(ctx context.Context, found *PermitCandidates) error {
 	commands, err := found.ExtractCommands()
 	if err != nil {
 		return err
@@ -318,8 +319,8 @@ type permitDelay struct {
 	maxDelay      time.Duration      // longest delay of the next permit after permitTime; 0 once no node is wiping
 }
 
-// notePermit records that nodes were permitted to wipe the erasures up to last. If that interrupts a running wipe, the next delay doubles, so
-// that it adapts to how long a wipe takes in this store.
+// notePermit records that nodes were permitted to wipe the erasures up to last. If that interrupts a running wipe, the next
+// delay doubles, so that it adapts to how long a wipe takes in this store.
 func (d *permitDelay) notePermit(last removed.ErasedPart, now time.Time) {
 	wait := min(max(2*d.maxDelay, minPermitDelay), maxPermitDelay)
 	*d = permitDelay{lastPermitted: last, permitTime: now, maxDelay: wait}
@@ -347,5 +348,6 @@ func (eraser *Eraser) mustDelayPermit(ctx context.Context) bool {
 func isWiping(node api.ErasureNode) bool {
 	isWipingArchive := node.Archive != nil && !node.Archive.Gone && node.Archive.KeptUntil.IsZero()
 	isWipedLocally := node.Gone || node.Phase == phaseArchive.String() || node.Phase == phaseMovedAside.String()
-	return node.Released && node.Failure == "" && (!isWipedLocally || isWipingArchive) // Released means that the node has applied the permit
+	hasPermit := node.Released
+	return hasPermit && node.Failure == "" && (!isWipedLocally || isWipingArchive)
 }

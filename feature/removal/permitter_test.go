@@ -170,7 +170,7 @@ func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 	w.Name("Secretia", "customer:9", 1)
 	w.Delete("person-1")
 	_, applied := w.Machine().Applied()
-	free, err := removal.FindWipeableDeletions(t.Context(), w.Machine(), 0, applied, time.Hour)
+	free, err := removal.FindPermitCandidates(t.Context(), w.Machine(), 0, applied, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -237,7 +237,7 @@ func TestReleaser_WithoutLeader(t *testing.T) {
 	defer cancel()
 	alone := nodetest.Start(t, "n1", func(o *node.Options) { o.Cluster.Expect = 3 })
 	r := removal.NewEraser(removal.EraserOptions{Machine: n.Machine, Cluster: alone.Cluster()})
-	if err := r.SearchWipeableDeletions(ctx); err == nil || ctx.Err() == nil {
+	if err := r.SearchPermitCandidates(ctx); err == nil || ctx.Err() == nil {
 		t.Fatalf("without a leader: %v", err)
 	}
 	if rest := time.Until(r.NextSearch()); rest > removal.PauseFactor*wait/2 {

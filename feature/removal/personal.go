@@ -23,7 +23,11 @@ const maxIdentifyingNames = 20
 func identifyingNames(lists ...[]string) []string {
 	var found []string
 	for _, name := range slices.Concat(lists...) {
-		if len(found) < maxIdentifyingNames && personalDataPattern.MatchString(derivedIDPattern.ReplaceAllString(name, "")) && !slices.Contains(found, name) {
+		if len(found) == maxIdentifyingNames {
+			break
+		}
+		withoutDerivedID := derivedIDPattern.ReplaceAllString(name, "") // a hash may resemble a name by chance
+		if personalDataPattern.MatchString(withoutDerivedID) && !slices.Contains(found, name) {
 			found = append(found, name)
 		}
 	}

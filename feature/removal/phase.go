@@ -81,7 +81,8 @@ func (s sweep) retarget(target sweepTarget) sweep {
 	switch {
 	case s.fileSet != target.fileSet: // the new files may contain payloads that were already wiped, so all progress is lost
 		return sweep{sweepTarget: target, phase: phaseSavepoint}
-	case s.permittedPosition != target.permittedPosition || s.phase == phaseComplete: // the files are the same, so what was wiped stays wiped
+	case s.permittedPosition != target.permittedPosition || s.phase == phaseComplete:
+		// The files are the same, so what was wiped stays wiped.
 		return sweep{sweepTarget: target, phase: phaseSavepoint, locallyWipedPosition: s.locallyWipedPosition}
 	}
 	return s
@@ -134,7 +135,8 @@ func (s sweep) phaseOf(facts erasureFacts) phase {
 		return phaseProjections
 	case !facts.isPermitted:
 		return phasePermit
-	case !isWipedLocally && (s.fileSet != facts.fileSet || s.permittedPosition < facts.erasurePosition): // the sweep that will cover this erasure has not begun
+	case !isWipedLocally && (s.fileSet != facts.fileSet || s.permittedPosition < facts.erasurePosition):
+		// The sweep that will cover this erasure has not begun.
 		return phaseSavepoint
 	case !isWipedLocally:
 		return s.phase

@@ -135,8 +135,8 @@ func (s *SnapshotRequests) Serve(_ context.Context, body []byte) ([]byte, error)
 	return json.Marshal(snapshotCall{Position: newest.Position})
 }
 
-// advanceSavepoint takes a durable checkpoint (savepoint), at most once per minSavepointInterval, if there are new events. Obsolete projection rows can be dropped
-// only after a later checkpoint, because crash recovery might otherwise need them.
+// advanceSavepoint takes a durable checkpoint (savepoint), at most once per minSavepointInterval, if there are new events.
+// Obsolete projection rows can be dropped only after a later checkpoint, because crash recovery might otherwise need them.
 func (eraser *Eraser) advanceSavepoint(ctx context.Context) error {
 	_, appliedPosition := eraser.machine.Applied()
 	_, savepointPosition := eraser.machine.Durable()
@@ -156,7 +156,8 @@ func (eraser *Eraser) proposeNoOp(ctx context.Context) error {
 	eraser.lastNoOpTime = time.Now()
 	eraser.noOpBackoff = min(max(2*eraser.noOpBackoff, eraserInterval), maxNoOpBackoff)
 
-	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{}) // Apply rejects an empty erasure, so this is a no-op
+	// Apply rejects an empty erasure, so this is a no-op.
+	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{})
 	if err != nil {
 		return err
 	}

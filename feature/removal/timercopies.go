@@ -116,7 +116,9 @@ func ranOutOfTime(ctx context.Context, err error) (bool, error) {
 
 // finishedTimers returns the selected timers that had ended by a position, in ascending order. It returns none if the
 // cluster cannot delete their copies.
-func (remover *Remover) finishedTimers(ctx context.Context, selection fsm.TimerSelection, maxEndPosition uint64) (finished []uint64, err error) {
+func (remover *Remover) finishedTimers(
+	ctx context.Context, selection fsm.TimerSelection, maxEndPosition uint64,
+) (finished []uint64, err error) {
 	if !canDeleteTimerCopies(remover.Reads) {
 		return nil, nil
 	}
@@ -169,7 +171,9 @@ func (remover *Remover) countTimerCopies(ctx context.Context, selection fsm.Time
 // deleteCopiesInTimers removes the copies in the selected timers that had ended by maxEndPosition, once a request has
 // deleted their streams. deletionID is the ID of the request's final event: a retry does not cover the timers that ended
 // after that event.
-func (remover *Remover) deleteCopiesInTimers(ctx context.Context, selection fsm.TimerSelection, maxEndPosition uint64, deletionID string) error {
+func (remover *Remover) deleteCopiesInTimers(
+	ctx context.Context, selection fsm.TimerSelection, maxEndPosition uint64, deletionID string,
+) error {
 	deletionPosition, err := remover.deletionPosition(deletionID)
 	if err != nil {
 		return err

@@ -104,7 +104,7 @@ func AnyDeletion(t *rapid.T, l *Ledger, m *Node, streams ...string) {
 func PermitDeletionWipes(t Failer, l *Ledger, m *Node, between func()) bool {
 	t.Helper()
 	_, through := m.Applied()
-	found, err := removal.FindWipeableDeletions(context.Background(), m.Machine, 0, through, time.Hour)
+	found, err := removal.FindPermitCandidates(context.Background(), m.Machine, 0, through, time.Hour)
 	if err != nil {
 		t.Fatalf("look for deletions to release: %v", err)
 	}

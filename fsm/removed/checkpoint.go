@@ -49,7 +49,14 @@ func (c Checkpoint) Encoder(logID string) func() []byte {
 	if last := len(layers) - 1; last >= 0 { // there may be no layer, because deletions of timers add no names
 		layers[last] = slices.Clone(layers[last]) // the other layers are full, and never change
 	}
-	scalars := []uint64{c.newestPosition, c.lastPermitPosition, c.recent.forgottenPosition, uint64(c.recent.currentSize), uint64(c.streamFilter.remainingCapacity), uint64(len(layers))}
+	scalars := []uint64{
+		c.newestPosition,
+		c.lastPermitPosition,
+		c.recent.forgottenPosition,
+		uint64(c.recent.currentSize),
+		uint64(c.streamFilter.remainingCapacity),
+		uint64(len(layers)),
+	}
 	return func() []byte {
 		lists := append([][]uint64{scalars, latest}, layers...)
 		for _, d := range [...]*recentDeletion{c.recent.current, c.recent.previous} {

@@ -40,7 +40,13 @@ func (s *Summary) Encode(logID string) []byte {
 		refolds[i] = s.Refolds[position]
 	}
 
-	scalars := []uint64{s.Position, erasures.permittedPosition, erasures.permitPosition, erasures.previousPermittedPosition, uint64(len(parts))}
+	scalars := []uint64{
+		s.Position,
+		erasures.permittedPosition,
+		erasures.permitPosition,
+		erasures.previousPermittedPosition,
+		uint64(len(parts)),
+	}
 	lists := [][]uint64{scalars, definitions, refolds}
 	for _, part := range parts {
 		id := make([]uint64, len(part.ID))
@@ -62,7 +68,11 @@ func DecodeSummary(b []byte, logID string) Summary {
 	}
 	scalars := r.nextList()
 	s := Summary{Position: scalars[0], Refolds: map[uint64]uint64{}}
-	erasures := &Erasures{permittedPosition: scalars[1], permitPosition: scalars[2], previousPermittedPosition: scalars[3]}
+	erasures := &Erasures{
+		permittedPosition:         scalars[1],
+		permitPosition:            scalars[2],
+		previousPermittedPosition: scalars[3],
+	}
 	definitions := r.nextList()
 	for i, erasure := range r.nextList() {
 		s.Refolds[definitions[i]] = erasure
@@ -75,7 +85,13 @@ func DecodeSummary(b []byte, logID string) Summary {
 		for _, c := range r.nextList() {
 			id = append(id, byte(c))
 		}
-		parts[i] = ErasedPart{ID: string(id), Position: fields[0], Time: int64(fields[1]), EventCount: int(fields[2]), newlyErased: r.nextList()}
+		parts[i] = ErasedPart{
+			ID:          string(id),
+			Position:    fields[0],
+			Time:        int64(fields[1]),
+			EventCount:  int(fields[2]),
+			newlyErased: r.nextList(),
+		}
 		erasures.firstErasures = withRun(erasures.firstErasures, parts[i].newlyErased, parts[i].Position)
 	}
 	erasures.parts = slices.Collect(slices.Chunk(parts, partsPerChunk))

@@ -16,7 +16,7 @@ import (
 // releaseDeleted releases the payloads of all deleted events, as the leader does.
 func releaseDeleted(t *testing.T, ts *apitest.Server) {
 	t.Helper()
-	found, err := removal.FindWipeableDeletions(t.Context(), ts.Store.Machine, 0, ts.Store.Last(), time.Hour)
+	found, err := removal.FindPermitCandidates(t.Context(), ts.Store.Machine, 0, ts.Store.Last(), time.Hour)
 	if err != nil || len(found.BlockedByProjection) > 0 {
 		t.Fatalf("held by %v, %v", found.BlockedByProjection, err)
 	}

@@ -49,7 +49,8 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 		if err != nil {
 			return deletionError(err)
 		}
-		if plan.Processes != nil && !x.Caller.MayRead(name) { // workflow instances are identified by event tags, which the caller may not read
+		if plan.Processes != nil && !x.Caller.MayRead(name) {
+			// Workflow instances are identified by event tags, which the caller may not read.
 			plan.Processes.First = nil
 		}
 		return x.AnswerApplied(http.StatusOK, &plan)
@@ -105,7 +106,8 @@ func (s *Service) deleteStreams(x *request.Exchange) error {
 		if err != nil {
 			return err
 		}
-		if plan.Processes != nil && !x.Caller.MayReadPrefix(deletion.Prefix) { // workflow instances are identified by event tags, which the caller may not read
+		if plan.Processes != nil && !x.Caller.MayReadPrefix(deletion.Prefix) {
+			// Workflow instances are identified by event tags, which the caller may not read.
 			plan.Processes.First = nil
 		}
 		return x.AnswerApplied(http.StatusOK, &plan)

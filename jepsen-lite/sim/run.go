@@ -221,7 +221,7 @@ func (w *world) removed(ctx context.Context, c *client.Client) (position uint64,
 		}
 		pending := 1
 		if leader := w.leader(); leader != nil {
-			found, err := removal.FindWipeableDeletions(ctx, leader.node.Machine(), 0, position, time.Hour)
+			found, err := removal.FindPermitCandidates(ctx, leader.node.Machine(), 0, position, time.Hour)
 			if err != nil {
 				return 0, err
 			}

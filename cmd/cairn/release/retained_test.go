@@ -46,7 +46,7 @@ func TestRetained_RaceWithWiping(t *testing.T) {
 			_, err = rows.KeepDeleted(t.Context(), m, &body, false /* mayDrop */)
 			s.must(err)
 			s.Do("DELETE", "/v1/streams/order-1", "").Check(t, 200)
-			found, err := removal.FindWipeableDeletions(t.Context(), m, 0, s.Store.Last(), 0)
+			found, err := removal.FindPermitCandidates(t.Context(), m, 0, s.Store.Last(), 0)
 			s.must(err)
 			if wipesFirst {
 				s.wipe()

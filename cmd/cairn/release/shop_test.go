@@ -151,7 +151,7 @@ func (s shop) commit(c event.Command, err error) {
 // wipe replaces the payloads of all deleted events with their extracts.
 func (s shop) wipe() {
 	s.t.Helper()
-	found, err := removal.FindWipeableDeletions(s.t.Context(), s.Store.Machine, 0, s.Store.Last(), time.Hour)
+	found, err := removal.FindPermitCandidates(s.t.Context(), s.Store.Machine, 0, s.Store.Last(), time.Hour)
 	s.must(err)
 	if len(found.BlockedByProjection) > 0 {
 		s.t.Fatalf("projections hold payloads: %v", found.BlockedByProjection)

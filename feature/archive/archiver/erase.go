@@ -112,7 +112,10 @@ func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition ui
 
 	_, restoredAt, err := a.lastRestore()
 	if err == nil {
-		removal := archive.Removal{Events: (*positions.Set)(nil).With(a.machine.Erasures().PositionsThrough(permittedPosition)), Through: permittedPosition}
+		removal := archive.Removal{
+			Events:  (*positions.Set)(nil).With(a.machine.Erasures().PositionsThrough(permittedPosition)),
+			Through: permittedPosition,
+		}
 		a.runWhileUploading(ctx, func() { result.archives, err = a.archive.EraseEarlier(ctx, removal, restoredAt) })
 	}
 

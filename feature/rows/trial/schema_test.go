@@ -159,7 +159,7 @@ func TestPreviewSchema_DeletedEvents(t *testing.T) {
 		t.Errorf("before the data is gone: %+v, %v", got.Changed, err)
 	}
 	_, through := m.Applied()
-	found, err := removal.FindWipeableDeletions(t.Context(), m.Machine, 0, through, time.Hour)
+	found, err := removal.FindPermitCandidates(t.Context(), m.Machine, 0, through, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}

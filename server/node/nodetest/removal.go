@@ -132,7 +132,7 @@ func (w *Node) AwaitRemoved() {
 	w.T.Helper()
 	eventually.True(w.T, "the payloads of deleted events to be gone from "+w.Options.ID, func() bool {
 		_, applied := w.Machine().Applied()
-		left, err := removal.FindWipeableDeletions(w.T.Context(), w.Machine(), 0, applied, time.Hour)
+		left, err := removal.FindPermitCandidates(w.T.Context(), w.Machine(), 0, applied, time.Hour)
 		through, _ := w.Machine().Storage().WipeTarget()
 		return err == nil && len(left.Positions) == 0 && len(left.BlockedByProjection) == 0 && through > 0 && w.Machine().Storage().WipedPosition() >= through
 	})
