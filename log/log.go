@@ -82,7 +82,7 @@ type Log struct {
 	hidden         atomic.Pointer[Erased] // selects the payloads that reads omit; set by Hide
 	progressAtOpen *wipeProgress          // payloads that a crash left partially overwritten; set by Open
 	wipeProgressMu sync.Mutex             // serializes writes of the ERASED file
-	wipeProgress   wipeProgress           // contents of the ERASED file; guarded by wipes
+	wipeProgress   wipeProgress           // contents of the ERASED file; guarded by wipeProgressMu
 
 	rewrites rewrites // held while files of sealed segments are changed or replaced
 	block    int64    // compression block size forced by tests; 0 lets packer.choose decide

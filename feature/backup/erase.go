@@ -20,13 +20,13 @@ import (
 // loadRemovals collects the backup's erasures, deletions and token revocations, and the erasures from later logs and
 // RestoreOptions.Erasures. It ignores corruption, because everything that will be restored has already been verified.
 func (r *restore) loadRemovals(ctx context.Context) error {
+	// Read these system streams to the end of the backup, including the events after the restore point.
 	systemEvents, err := readSystemEvents(ctx, r.FromFS, r.From, r.manifest,
 		event.StreamLog, event.StreamErasures, event.StreamDeletions, event.StreamProjections, event.StreamTypes, event.StreamAccess)
 	if err != nil {
 		return err
 	}
 
-	// Read all of the backup's system events, including those after the restore point.
 	var others []event.Event
 	for _, e := range systemEvents {
 		if e.Stream == event.StreamLog {

@@ -44,7 +44,7 @@ func TestDeletions_Replayed(t *testing.T) {
 		}
 		s, err := s.FinishReplay(log)
 		if err != nil || s.AnyWipeable() != (count > 0) {
-			t.Fatalf("%d released: AnyGone is %t, %v", count, s.AnyWipeable(), err)
+			t.Fatalf("%d released: AnyWipeable is %t, %v", count, s.AnyWipeable(), err)
 		}
 		for p := uint64(deletions); p < events; p++ {
 			if !s.Deleted(p) || s.IsWipeable(p) != released[p%deletions] {
