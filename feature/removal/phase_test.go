@@ -40,7 +40,7 @@ func TestSweep_AgainstModel(t *testing.T) {
 			}
 			for position := uint64(1); position <= goal.permittedPosition; position++ {
 				got := s.phaseOf(erasureFacts{erasurePosition: position, isHidden: true, isPermitted: true, fileSet: goal.fileSet})
-				if got >= phaseArchive && covered[phaseOldFiles] < position || step == 199 && got != phaseArchive {
+				if got == phaseNotStarted || got >= phaseArchive && covered[phaseOldFiles] < position || step == 199 && got != phaseArchive {
 					t.Fatalf("seed %d, step %d: erasure %d is in phase %s, and the phases cover %v", seed, step, position, got, covered)
 				}
 			}
