@@ -165,7 +165,7 @@ test("the documented process asks and pays once, although each step runs twice",
   const { refund } = pageOf(Saver, async (amount, key) => `paid ${amount} (${keys.push(key)})`);
   const p = {
     begun: { id: "t", data: { text: "It is broken." } },
-    wait: async () => ({ data: { answer: "yes" } }),
+    named: () => ({ wait: async () => ({ data: { answer: "yes" } }) }),
     do: async (type: string, step: (step: object) => Promise<unknown>) => {
       await step({ key: type }); // simulates a crash before the step's result is stored
       return step({ key: type });
