@@ -105,7 +105,8 @@ func TestTransfer_DeadTarget(t *testing.T) {
 		for range 3 {
 			begun := time.Now()
 			err := c.nodes[l].Transfer(context.Background(), nodeID(dead))
-			if !errors.Is(err, wire.ErrNoQuorum) || time.Since(begun) > pickTimeout || !c.nodes[l].leadership.load().accepts() {
+			namesTarget := errors.Is(err, wire.ErrNotPossible) && strings.Contains(err.Error(), "did not respond")
+			if !namesTarget || time.Since(begun) > pickTimeout || !c.nodes[l].leadership.load().accepts() {
 				t.Errorf("transfer to a dead node: %v after %s", err, time.Since(begun))
 			}
 			c.propose(l, "still leading")

@@ -189,6 +189,9 @@ func (n *Node) transferTarget(ctx context.Context, to string, excluded []string)
 			fit = current
 		}
 		target, err := n.bestResponder(ctx, fit)
+		if err != nil && to != "" { // the other voters were not asked, so they may still form a quorum
+			return target, wire.NotPossible("%s cannot lead: it did not respond. Choose another node, or name none", nodeid.Of(string(fit[0].ID)))
+		}
 		if err == nil {
 			err = n.awaitTarget(ctx, &target, d.CaughtUpIndex(), pickTimeout+n.cfg.extraTimeout())
 		}
