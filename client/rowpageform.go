@@ -11,7 +11,7 @@ type rowPageForm struct {
 	Failed     FailedRows  `json:"failed"`
 	Deleted    DeletedRows `json:"deleted"`
 	AsOf       uint64      `json:"as_of"`
-	Generation uint64      `json:"generation"`
+	pageSource
 }
 
 // decodeRowPage decodes a response with a page of rows. The result shares no memory with it.

@@ -87,6 +87,8 @@ type RowPage struct {
 	// more, because the node stops counting at 10,000 rows or after one second.
 	Count       int
 	CountCapped bool
+
+	rulesID string // see pageSource
 }
 
 // RowsPage returns one page of up to o.Limit rows, which defaults to 100 and must not exceed 1,000. A page before the
@@ -98,11 +100,11 @@ func (c *Client) RowsPage(ctx context.Context, projection string, o RowsOptions)
 // Rows iterates over the rows of a projection. It fetches pages as needed, and stops at the first error.
 //
 // Without o.Index, the rows are in bytewise key order and all as of the same position. The iteration then fails if the
-// projection is redefined; start again in that case. With o.Index, each page is current, so a row whose indexed fields
-// change during the iteration may be missed or repeated.
+// projection gets new rules or schemas; start again in that case. An erasure affects only the pages that follow it. With
+// o.Index, each page is current, so a row whose indexed fields change during the iteration may be missed or repeated.
 func (c *Client) Rows(ctx context.Context, projection string, o RowsOptions) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
-		var generation uint64
+		var source pageSource
 		next := o
 		next.Limit = pageLimit(o.Limit, rowsPage)
 		next.Count = false
@@ -112,7 +114,7 @@ func (c *Client) Rows(ctx context.Context, projection string, o RowsOptions) ite
 				return nil, false, err
 			}
 			if o.Index == "" {
-				if err := sameGeneration(projection, &generation, page.Generation); err != nil {
+				if err := source.advance(projection, pageSource{Generation: page.Generation, RulesID: page.rulesID}); err != nil {
 					return nil, false, err
 				}
 			}
@@ -172,7 +174,7 @@ func (c *Client) fetchRows(ctx context.Context, projection string, o *RowsOption
 	}
 	return RowPage{
 		Rows: rows, Next: form.Next, AsOf: form.AsOf, Log: resp.header.Get(headerLog), Generation: form.Generation,
-		Count: form.Count, CountCapped: form.Capped,
+		Count: form.Count, CountCapped: form.Capped, rulesID: form.RulesID,
 	}, nil
 }
 

@@ -26,6 +26,7 @@ type HistoryPage struct {
 	More       bool
 	AsOf       uint64
 	Generation uint64
+	RulesID    string // see projection.Catalog.RulesID
 }
 
 // History returns the row's state after each of its events beyond position after. limit caps the number of entries, and
@@ -39,7 +40,7 @@ func (rd *Reader) History(ctx context.Context, name, key string, after uint64, l
 // history is Reader.History for one generation.
 func (r *generationReader) history(ctx context.Context, key string, after uint64, limit, bytes int) (HistoryPage, error) {
 	last, err := r.findAtMoment(ctx, key)
-	page := HistoryPage{AsOf: r.moment.position, Generation: last.Generation}
+	page := HistoryPage{AsOf: r.moment.position, Generation: last.Generation, RulesID: r.catalog.RulesID(r.gen)}
 	if err == nil && !fold.Exists(&last.Row) && last.Row.Last == 0 {
 		err = ErrNoRow
 	}

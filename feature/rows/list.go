@@ -36,6 +36,7 @@ type Page struct {
 	Deleted    DeletedRows // rows missing from a historical listing; set only on the first page
 	AsOf       uint64      // the rows include events up to this position
 	Generation uint64      // projection generation that served the read
+	RulesID    string      // see projection.Catalog.RulesID; empty with Query.Index
 	Count      Count       // set if Query.Count is true
 
 	UnmatchedPattern bool // Query.Prefix resembles a pattern, and no key begins with it
@@ -53,6 +54,9 @@ func (rd *Reader) Rows(ctx context.Context, name string, q Query, least uint64) 
 		}
 		page, err := rd.list(ctx, r, q)
 		page.UnmatchedPattern = unmatched
+		if q.Index.Name == "" {
+			page.RulesID = r.catalog.RulesID(r.gen)
+		}
 		if err != nil || !q.Count {
 			return page, err
 		}

@@ -1,6 +1,8 @@
 package projection
 
 import (
+	"fmt"
+	"hash/fnv"
 	"maps"
 	"slices"
 )
@@ -60,6 +62,16 @@ func (c *Catalog) TypesChangedAfter(position uint64) []string {
 func (c *Catalog) RedefinedAfter(name string, position uint64) bool {
 	n := c.names[name]
 	return n.live == nil || n.redefined > position
+}
+
+// RulesID identifies the rules and schema versions with which a live generation computes its rows. A rebuild for an erasure
+// or an index keeps it, so pages with the same RulesID belong together.
+func (c *Catalog) RulesID(live *Generation) string {
+	digest := fnv.New64a()
+	for _, typ := range slices.Sorted(maps.Keys(live.Schemas)) {
+		fmt.Fprintf(digest, "%q%d", typ, live.Schemas[typ])
+	}
+	return fmt.Sprintf("%d-%x", c.names[live.Name].redefined, digest.Sum64())
 }
 
 // redefinedWith returns the value of n.redefined once live, which may be nil, has replaced n.live.

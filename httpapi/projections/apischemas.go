@@ -24,6 +24,10 @@ type RowKey string
 //api:min=1
 type Generation uint64
 
+// An opaque identifier of the rules and schema versions that computed the rows. If it differs between two pages, restart the
+// read. Unlike `generation`, it stays the same after an erasure or a change of indexes. Omitted with `index`.
+type RulesID string
+
 // Defines how a projection builds read model rows from events. Up to 64 KiB. Expressions are written in CEL and can use
 // `event` and `state`.
 type Definition struct {
@@ -114,6 +118,7 @@ type RowPage struct {
 	Next       string     `json:"next,omitzero"`
 	AsOf       AsOf       `json:"as_of"`
 	Generation Generation `json:"generation"`
+	RulesID    RulesID    `json:"rules_id,omitzero"`
 	// With `count=true`, the number of selected rows on all pages, regardless of `after` and `limit`.
 	Count *uint64 `json:"count,omitzero"`
 	// There may be more rows than `count`, because counting stopped at 10,000 rows or at its time limit.
@@ -153,6 +158,7 @@ type RowHistory struct {
 	Next       uint64         `json:"next,omitzero" api:"min=1"` // The `after` value for the next page. Omitted on the last page.
 	AsOf       AsOf           `json:"as_of"`
 	Generation Generation     `json:"generation"`
+	RulesID    RulesID        `json:"rules_id,omitzero"`
 }
 
 //api:inline

@@ -99,7 +99,7 @@ func (s *Service) readRows(x *request.Exchange, name string) error {
 		x.WarnOfPrefix(q.Prefix)
 	}
 	x.SetPosition(page.AsOf)
-	answer := RowPage{AsOf: AsOf(page.AsOf), Generation: Generation(page.Generation)}
+	answer := RowPage{AsOf: AsOf(page.AsOf), Generation: Generation(page.Generation), RulesID: RulesID(page.RulesID)}
 	if page.More {
 		answer.Next = page.Next
 	}
@@ -181,7 +181,7 @@ func (s *Service) rowHistory(x *request.Exchange, name string) error {
 		return s.RowError(err, name, key)
 	}
 	x.SetPosition(page.AsOf)
-	answer := historyPage{RowHistory: RowHistory{AsOf: AsOf(page.AsOf), Generation: Generation(page.Generation)}}
+	answer := historyPage{RowHistory: RowHistory{AsOf: AsOf(page.AsOf), Generation: Generation(page.Generation), RulesID: RulesID(page.RulesID)}}
 	if answer.History, err = s.historyOf(x, page.Entries, a.ReadOptions); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"cairn/client/internal/clienttest"
 	"cairn/event"
 	"cairn/httpapi/memserver"
+	"cairn/internal/testutil/eventually"
 )
 
 // sums is a projection that adds up the field n of each stream's events.
@@ -324,6 +325,59 @@ func TestRows_NewDefinition(t *testing.T) {
 		if err == nil || err.Error() != `projection "p" got a new definition while it was read; read it from the beginning` {
 			t.Errorf("got %v", err)
 		}
+	}
+}
+
+// An erasure gives the projection a new generation with the same rules, which must not end a listing.
+func TestRows_ErasureDuringListing(t *testing.T) {
+	f := fill(t, 0)
+	for i := range 600 {
+		addNumbers(f, fmt.Sprintf("s-%03d", i), `{"n":1}`)
+	}
+	addNumbers(f, "long", slices.Repeat([]string{`{"n":1}`}, 600)...)
+	c := newClient(t, nil, f.URL)
+	ctx := clienttest.Context(t)
+	generation := define(t, c, sums)
+	erase := func(stream string) {
+		must(c.Erase(ctx, client.ErasureRequest{Stream: stream, Reason: "test"}))
+		before := generation
+		eventually.True(t, "a new generation", func() bool {
+			generation = must(c.Row(ctx, "p", "long", client.StateOptions{})).Generation
+			return generation != before
+		})
+	}
+
+	rows, changes := 0, 0
+	for row, err := range c.Rows(ctx, "p", client.RowsOptions{Prefix: "s-"}) {
+		if err != nil || row.Key == "s-599" {
+			t.Fatalf("after %d rows: got %+v, %v", rows, row, err)
+		}
+		if rows++; rows == 1 {
+			erase("s-599")
+		}
+	}
+	for _, err := range c.RowHistory(ctx, "p", "long", client.HistoryOptions{}) {
+		if err != nil {
+			t.Fatalf("after %d changes: %v", changes, err)
+		}
+		if changes++; changes == 1 {
+			erase("s-598")
+		}
+	}
+	if rows != 599 || changes != 600 {
+		t.Errorf("got %d rows and %d changes, want 599 and 600", rows, changes)
+	}
+
+	var last error
+	rows = 0
+	for _, last = range c.Rows(ctx, "p", client.RowsOptions{}) {
+		if rows++; rows == 1 {
+			must(c.RegisterSchema(ctx, "T", 1, []byte(`{"schema":{}}`)))
+			eventually.True(t, "the schema to apply", func() bool { return must(c.Projection(ctx, "p")).Schemas["T"] == 1 })
+		}
+	}
+	if last == nil {
+		t.Error("the listing mixed pages from before and after a schema")
 	}
 }
 

@@ -14,7 +14,7 @@ from ._payload import payload
 from ._reads import consistency, place
 from ._requests import Request, path, with_query
 from .errors import CairnError, InvalidRequest
-from .types import Row, RowHistoryHistory, RowPage, RowState, StreamState
+from .types import Row, RowHistory, RowHistoryHistory, RowPage, RowState, StreamState
 
 ROWS_PER_PAGE = 1000
 _ADVICE = "check the field names, and test optional fields with has()"
@@ -34,11 +34,12 @@ def _selection(index: str, descending: bool, **mappings: Mapping[str, object] | 
     return objects | {"index": index, "order": "desc" if descending else ""}
 
 
-def _same_generation(projection: str, previous: int, current: int) -> int:
-    """Return the generation of a page, which must be that of the previous page, if there was one."""
-    if previous not in (0, current):
+def _check_same_rules(projection: str, previous: RowPage | RowHistory | None, page: RowPage | RowHistory) -> None:
+    """Raise an error if a page has other rules than the previous one. An erasure changes the generation, but not the rules."""
+    if previous is None or previous["generation"] == page["generation"]:
+        return
+    if "rules_id" not in page or previous.get("rules_id") != page["rules_id"]:
         raise CairnError(f"projection {projection} got a new definition during the read: restart the read")
-    return current
 
 
 def _warn_of_failures(projection: str, page: RowPage) -> None:
@@ -110,14 +111,16 @@ class Rows(Endpoints):
         With index (see rows_page), each page is current, so a row whose indexed fields change meanwhile may be missed or repeated.
         Failures of where then only cause a warning."""
         selection = _selection(index, descending, params=params, match=match, range=range)
-        generation, start, matched, failures, reason = 0, after, False, 0, ""
+        start, matched, failures, reason = after, False, 0, ""
+        previous: RowPage | None = None
         while limit != 0:
             request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,
                                      prefix=prefix, after=after, where=where, limit=min(limit or ROWS_PER_PAGE, ROWS_PER_PAGE), **selection)
             response = await self._caller.do(request)
             page: RowPage = self._caller.decode(response.body)
             if not index:
-                generation = _same_generation(projection, generation, page["generation"])
+                _check_same_rules(projection, previous, page)
+            previous = page
             if gone := page.get("deleted"):
                 warnings.warn(f"rows of deleted streams are missing in projection {projection}: {gone['streams']}, such as that of {gone['stream']}",
                               stacklevel=2)
@@ -144,11 +147,13 @@ class Rows(Endpoints):
         self, projection: str, key: str, *, after: int | str | None = None, min_position: int | str | None = None, local: bool = False,
     ) -> AsyncGenerator[RowHistoryHistory, None]:
         """Iterate over the events of a row, oldest first, each with the state after it."""
-        target, generation = path("projections", projection, "rows", key, "history"), 0
+        target = path("projections", projection, "rows", key, "history")
+        previous: RowHistory | None = None
         while True:
             position, log = max(place(after), place(min_position))
             page = await self._caller.fetch(Request(with_query(target, {"after": after} | consistency(min_position, local)), log=log, position=position))
-            generation = _same_generation(projection, generation, page["generation"])
+            _check_same_rules(projection, previous, page)
+            previous = page
             for change in page["history"]:
                 yield change
             if "next" not in page:

@@ -286,6 +286,14 @@ class Client(unittest.TestCase):
             with self.assertRaisesRegex(errors.CairnError, "new definition"):
                 next(rows)
 
+            rows = client.rows("p")
+            next(rows)
+            before = client.request("GET", "/v1/projections/p")["generation"]
+            client.erase(stream="a-1", reason="test")
+            while client.request("GET", "/v1/projections/p")["generation"] == before:
+                time.sleep(0.005)
+            self.assertEqual([row["key"] for row in rows], ["a-2"])
+
     def test_few_idle_connections_are_kept(self) -> None:
         async def main() -> None:
             async with AsyncCairn(**self.proxy.begin()) as client:

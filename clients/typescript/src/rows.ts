@@ -109,7 +109,7 @@ export function listRows<S>(cluster: Cluster, projection: string, options: RowsO
     let failed: FailedRows | undefined;
     for await (const page of rowPages(cluster, projection, options)) {
       first ??= page;
-      if (!options.index) checkGeneration(projection, first, page);
+      if (!options.index) checkSameRules(projection, first, page);
       failed = failed ? { ...failed, rows: failed.rows + (page.failed?.rows ?? 0) } : page.failed;
       note(page.as_of, first.deleted, failed);
       yield* page.rows.slice(0, limit - count) as RowOf<S>[];
@@ -161,7 +161,7 @@ export function rowHistory(
       next ? call(next) : undefined,
     )) {
       first ??= page;
-      checkGeneration(projection, first, page);
+      checkSameRules(projection, first, page);
       note(page.as_of);
       yield* page.history;
     }
@@ -221,9 +221,12 @@ function describeFailures(projection: string, { rows, reason }: FailedRows): str
   return `where failed for ${rows} rows of projection ${projection}: ${reason}; check the field names, and test optional fields with has()`;
 }
 
-function checkGeneration(projection: string, first: { generation: number }, page: { generation: number }): void {
-  if (page.generation !== first.generation)
-    throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
+type PageSource = Pick<api.RowPage, "generation" | "rules_id">;
+
+function checkSameRules(projection: string, first: PageSource, page: PageSource): void {
+  // An erasure changes the generation, but not the rules.
+  if (page.generation === first.generation || (page.rules_id && page.rules_id === first.rules_id)) return;
+  throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
 }
 
 /** Throws for filter values that JSON would drop, such as undefined, because the query would then return unfiltered rows. */
