@@ -90,8 +90,9 @@ func (m *team) work(worker int) {
 // Twenty workers poll three nodes while the leader restarts. Every event is acknowledged once, in stream order.
 func TestLeaseQueue_LeaderRestarts(t *testing.T) {
 	t.Parallel()
-	first := nodetest.Start(t, "n1", nil)
-	nodes := []*nodetest.Node{first, nodetest.Start(t, "n2", nil, first.Gossip), nodetest.Start(t, "n3", nil, first.Gossip)}
+	reserved := nodetest.OnReservedPort(t) // the workers keep connecting to the stopped node
+	first := nodetest.Start(t, "n1", reserved)
+	nodes := []*nodetest.Node{first, nodetest.Start(t, "n2", reserved, first.Gossip), nodetest.Start(t, "n3", reserved, first.Gossip)}
 	eventually.True(t, "three voters", func() bool { return first.Voters() == 3 })
 	for _, n := range nodes { // a follower forwards the request to the leader
 		eventually.True(t, "the group", func() bool { return n.Ask(t, "PUT", "/v1/groups/orders", `{"match":{"category":"order"}}`, nil) < 300 })
@@ -197,14 +198,14 @@ func TestLeaseQueue_PauseEnds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
-	if o, err := w.Cluster().ProposeSystem(t.Context(), c); err != nil || !o.OK() {
-		t.Fatalf("%+v, %v", o, err)
+	paused, err := w.Cluster().ProposeSystem(t.Context(), c)
+	if err != nil || !paused.OK() {
+		t.Fatalf("%+v, %v", paused, err)
 	}
 	w.Propose("order-1", "OrderPlaced", 1)
 	l, err := w.Parts().Leases.Lease(t.Context(), "orders", dispatch.Request{Max: 1, Run: 1}, eventually.Limit)
-	if took := time.Since(began); err != nil || l == nil || took < 2*time.Second || took > eventually.Limit {
-		t.Errorf("after %v: %+v, %v", took, l, err)
+	if end := paused.Time + pause.For; err != nil || l == nil || l.Time < end {
+		t.Errorf("got %+v, %v, want a lease at the log time %d or later", l, err, end)
 	}
 }
 
@@ -281,6 +282,8 @@ func (l lostLeader) AskServer(context.Context, string, string, []byte) ([]byte, 
 func TestLeaseQueue_UnreachableLeaderIsTimeout(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nil)
+	// The group must exist, because the queue otherwise completes the request as it does after a deletion, without an error.
+	eventually.True(t, "the group", func() bool { return w.Ask(t, "PUT", "/v1/groups/orders", `{}`, nil) < 300 })
 	ctx, cancel := context.WithCancelCause(t.Context())
 	defer cancel(nil)
 	cluster := lostLeader{Cluster: w.Cluster(), called: func() { cancel(context.DeadlineExceeded) }}

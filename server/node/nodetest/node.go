@@ -72,13 +72,15 @@ func (w *Node) Start() {
 }
 
 // TryStart is like Start, but returns the error.
-func (w *Node) TryStart() error {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
+func (w *Node) TryStart() (err error) {
 	o := w.Options
-	o.Listener, w.url = l, "http://"+l.Addr().String()
+	w.Options.Listener = nil // the node closes it when it stops
+	if o.Listener == nil {
+		if o.Listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+			return err
+		}
+	}
+	w.url = "http://" + o.Listener.Addr().String()
 	if o.Cluster.HTTP == "" {
 		o.Cluster.HTTP = w.url
 	}
@@ -102,6 +104,19 @@ func (w *Node) Stop() {
 
 // OnFiles is an option for Start that stores the Raft log in files instead of in memory.
 func OnFiles(o *node.Options) { o.Stores = nil }
+
+// OnReservedPort returns an option for Start that serves clients on a port which no other test gets, even after the node has
+// stopped. It applies to one start.
+func OnReservedPort(t *testing.T) func(*node.Options) {
+	return func(o *node.Options) {
+		t.Helper()
+		l, err := net.Listen("tcp", testnode.FreeAddress(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.Listener = l
+	}
+}
 
 // Compact takes a snapshot and compacts the Raft log.
 func (w *Node) Compact() {
