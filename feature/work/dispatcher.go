@@ -12,6 +12,7 @@ import (
 	"cairn/feature/task"
 	"cairn/feature/work/dispatch"
 	"cairn/fsm"
+	"cairn/fsm/group"
 )
 
 const (
@@ -31,9 +32,10 @@ type dispatchCall struct {
 // available.
 type dispatchAnswer struct {
 	Leases []*dispatch.Lease `json:"leases"`
-	Begin  uint64            `json:"begin"` // group.Group.Begin, which identifies this incarnation of the group
-	Match  uint64            `json:"match"` // group.Group.Matched, which identifies the version of the group's filter
-	Seen   uint64            `json:"seen"`  // position up to which the leader found no work (fsm.Idle.Through)
+	Begin  uint64            `json:"begin"`  // group.Group.Begin, which identifies this incarnation of the group
+	Match  uint64            `json:"match"`  // group.Group.Matched, which identifies the version of the group's filter
+	Seen   uint64            `json:"seen"`   // position up to which the leader found no work after Cursor (fsm.Idle.Through)
+	Cursor uint64            `json:"cursor"` // the group's cursor on the leader; 0 up to release 0.8
 }
 
 // Dispatcher runs on the leader and leases consumer group events to workers. It records the leases for a batch of
@@ -116,5 +118,15 @@ func (d *Dispatcher) dispatch(ctx context.Context, call dispatchCall) (answer di
 	answer.Begin = g.Begin
 	answer.Match = g.Matched
 	answer.Seen = d.machine.Idle(g).Through
+	if err == nil {
+		answer.Cursor, err = cursorOf(d.machine, g) // read after Seen, which may rely on the latest lease
+	}
 	return answer, err
+}
+
+// cursorOf returns the position after which this node knows of no delivery in g.
+func cursorOf(m *fsm.Machine, g *group.Group) (uint64, error) {
+	v := m.View(0)
+	defer v.Close()
+	return group.Cursor(v.State(), g)
 }

@@ -402,11 +402,23 @@ func (q *LeaseQueue) askLeader(ctx context.Context, call dispatchCall) ([]*dispa
 		return nil, errors.New("the leader's response does not match the number of lease requests")
 	}
 
-	g := q.machine.Groups().Find(call.Group)
-	if g != nil && g.Begin == answer.Begin && g.Matched == answer.Match {
-		q.machine.NoteIdle(func(i *fsm.Idle) { i.Through = max(i.Through, answer.Seen) }, g)
-	}
+	q.adoptSearch(call.Group, &answer)
 	return answer.Leases, nil
+}
+
+// adoptSearch saves this node from searching the events that the leader has searched. The result applies only after the
+// leader's cursor. A node that lacks the leases up to there would skip their events, and count them neither as waiting nor
+// as leased.
+func (q *LeaseQueue) adoptSearch(name string, answer *dispatchAnswer) {
+	g := q.machine.Groups().Find(name)
+	if g == nil || g.Begin != answer.Begin || g.Matched != answer.Match {
+		return
+	}
+	cursor, err := cursorOf(q.machine, g)
+	if err != nil || cursor < answer.Cursor { // this node's own search reads the cursor too, and reports an error
+		return
+	}
+	q.machine.NoteIdle(func(i *fsm.Idle) { i.Through = max(i.Through, answer.Seen) }, g)
 }
 
 // Close stops the loop, and cancels and waits for in-flight RPCs.
