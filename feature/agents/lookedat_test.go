@@ -142,6 +142,20 @@ func TestSettle_ChecksAndRecordsRead(t *testing.T) {
 	wantText(t, settle(conflict), "settled already")
 }
 
+func TestSettle_RejectsReadWithoutEvents(t *testing.T) {
+	a := overHTTP(t, board(t, nodeAt(t, func() int64 { return 1 << 60 }), "task-1"), "?append=task-*")
+	work := a.ask("take_work", arguments{"as": "ada", "group": "agents"})
+	for _, result := range []string{"done", "retry", "park", "extend"} {
+		for name, given := range map[string]any{"looked_at": value(t, work, "looked_at"), "streams": []string{"task-1"}, "tags": []string{"a:1"}} {
+			got, failed := a.try("settle_work", arguments{"as": "ada", "delivery": value(t, work, "delivery"), "result": result, name: given})
+			if !failed || !strings.Contains(got, "only together with events") {
+				t.Errorf("%s with %s: got %s, want a rejection", result, name, got)
+			}
+		}
+	}
+	wantText(t, a.ask("settle_work", arguments{"as": "ada", "delivery": value(t, work, "delivery"), "result": "done", "looked_at": ""}), "Settled.")
+}
+
 func TestMarker_IsBounded(t *testing.T) {
 	m := marker{logPosition: logPosition{position: 5, log: event.NewID()}, readPosition: 5}
 	for i := range uint64(100) {

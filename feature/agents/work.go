@@ -55,7 +55,7 @@ func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error
 	}
 	out.printf("delivery: %s", reference(d))
 	out.looked(logPosition{position: d.Event.Position, log: d.Log})
-	out.printf("If your events depend on this event's stream, pass looked_at to settle_work, and name the stream in streams.")
+	out.printf("If your events depend on this event's stream, pass looked_at with them to settle_work, and name the stream in streams.")
 	switch {
 	case b.leases != nil:
 		b.leases.extend(d)
@@ -145,7 +145,12 @@ func (b *toolset) settleWork(ctx context.Context, a settleArguments) (*answer, e
 	if len(a.Events) > 0 && a.Result != "done" {
 		return nil, argumentErrorf("events: allowed only with the result done")
 	}
-	if len(a.Events) > 0 && len(a.Streams)+len(a.Tags) > 0 && !a.LookedAt.given {
+	hasSelection := len(a.Streams)+len(a.Tags) > 0
+	if len(a.Events) == 0 && (a.LookedAt.given || hasSelection) { // only an append can have conditions
+		return nil, argumentErrorf("looked_at, streams and tags are checked only together with events, so nothing was settled. " +
+			"Omit them to settle without that check, or use the result done with an event that records your decision")
+	}
+	if hasSelection && !a.LookedAt.given {
 		return nil, argumentErrorf("streams and tags require looked_at")
 	}
 	if err := b.checkGroup(ctx, d.Group); err != nil {
