@@ -83,6 +83,8 @@ type Archiver struct {
 	cold       atomic.Int64 // number of event files in cold storage at the last listing
 	fetching   atomic.Bool  // a read that ReadSegment started has not returned
 	unanswered sync.Map     // uploads that got no response and may still take effect: full file name → time.Time of the failure
+	sending    atomic.Int64 // number of uploads in progress
+	refusing   atomic.Bool  // set by StopUploads
 
 	slow sleep.Mutex     // held by the methods that transfer large files; acquired before mu
 	sums map[File]string // caches the MD5 of downloaded files during an erasure
@@ -340,6 +342,11 @@ func (a *Archiver) sendAside(ctx context.Context, name string, data Contents, fr
 
 // sendTo uploads a file under its full name, and records the upload if its outcome is unknown. It needs no lock.
 func (a *Archiver) sendTo(ctx context.Context, name string, data Contents, fresh bool) error {
+	a.sending.Add(1) // increment first, so that either StopUploads sees this upload or the check below sees the stop
+	defer a.sending.Add(-1)
+	if a.refusing.Load() {
+		return fmt.Errorf("store %s: the node is restarting", a.Store.String(name))
+	}
 	err := a.Store.Put(ctx, name, data, fresh)
 	if errors.Is(err, ErrUnknown) {
 		a.unanswered.Store(name, time.Now())
@@ -348,6 +355,13 @@ func (a *Archiver) sendTo(ctx context.Context, name string, data Contents, fresh
 		return fmt.Errorf("store %s: %w", a.Store.String(name), err)
 	}
 	return nil
+}
+
+// StopUploads makes all later uploads of this log's events and state fail. It does not block. If it returns true, no such
+// upload is in progress either, so the result of LastCutOff is final.
+func (a *Archiver) StopUploads() (isIdle bool) {
+	a.refusing.Store(true)
+	return a.sending.Load() == 0
 }
 
 // deleteUnneeded deletes, on a best-effort basis, recent files whose events are all covered by other files.

@@ -108,8 +108,9 @@ type Node struct {
 	scheduler     *work.Scheduler
 	release       func() error // closes Options.Stores
 	heads         *integrity.Heads
-	archiver      *archiver.Archiver        // nil without an archive
-	unarchived    *archiver.UnarchivedError // set by Stop if the archive may lack events
+	archiver      *archiver.Archiver                // nil without an archive
+	archiving     atomic.Pointer[archiver.Archiver] // the archiver field, published for OnFatal
+	unarchived    *archiver.UnarchivedError         // set by Stop if the archive may lack events
 	cluster       *cluster.Node
 	started       atomic.Pointer[cluster.Node]   // the cluster field, published for goroutines that start before it is set
 	server        *httpapi.Server                // nil without HTTP
@@ -145,7 +146,13 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n.tasks = task.NewRunner(o.Logger)
 	n.tasks.Intercept = o.InterceptTask
 	onFatal := o.OnFatal
-	o.OnFatal = func(err error) { onFatal(n.repair.noteDamage(err)) }
+	o.OnFatal = func(err error) {
+		err = n.repair.noteDamage(err)
+		if errors.As(err, new(*RestartError)) {
+			n.archiving.Load().NoteRestart()
+		}
+		onFatal(err)
+	}
 	n.repair.node = n
 
 	if err := n.start(ctx); err != nil {
@@ -296,6 +303,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+		n.archiving.Store(n.archiver)
 		c.Archive = n.archiver.Tell
 		c.MayAppend = n.archiver.MayAppend
 		c.MayBootstrap = n.archiver.MayBootstrap

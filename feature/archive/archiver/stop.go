@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"cairn/feature/archive"
 	"cairn/internal/sleep"
 	"cairn/snapshot/datadir"
 )
@@ -116,6 +117,25 @@ func (a *Archiver) NoteStop(dir *datadir.Dir) error {
 	if a == nil || a.hangs {
 		return nil
 	}
+	return a.noteLastUpload(dir)
+}
+
+// NoteRestart is like NoteStop for a process that is about to restart itself without shutting down, for example for a repair.
+// The next run would otherwise assume a crash during an upload, and delay erasures until that can no longer take effect.
+// If an upload is in progress, the delay is needed. Any goroutine may call NoteRestart, which waits at most archiveLeave.
+func (a *Archiver) NoteRestart() {
+	if a == nil || !archive.IsBucket(a.place) || !a.archive.StopUploads() {
+		return
+	}
+	endsWithin(archiveLeave, func() {
+		if err := a.noteLastUpload(a.dir); err != nil {
+			a.logger.Info("cannot record that no upload is in progress", "error", err)
+		}
+	})
+}
+
+// noteLastUpload records that this run uploads nothing more.
+func (a *Archiver) noteLastUpload(dir *datadir.Dir) error {
 	note := dir.Archive()
 	// Until this node has stored a claim, the run from which it may have been cloned can still be active.
 	undecided := a.copies.last.Running && note.Claim > 0 && note.Claim == a.copies.last.Claim
