@@ -69,7 +69,7 @@ func TestImport_WorkflowHistories(t *testing.T) {
 		refuses := func(args ...string) {
 			t.Helper()
 			code, _, errs := n.run(t, exported, append([]string{"import"}, args...)...)
-			if code != 1 || !strings.Contains(errs, "'cairn group pause bill'") {
+			if code != 1 || !strings.Contains(errs, "'cairn group pause bill'") || strings.Contains(errs, "already imported") {
 				t.Errorf("import %q: got exit %d, %s, want 1 and the next step", args, code, errs)
 			}
 		}
@@ -166,6 +166,36 @@ func TestImport_EndlessPipeWithWorkflows(t *testing.T) {
 		pipe.Close()
 		importing.Wait()
 	}
+}
+
+// A history arrives after the import has stopped holding the pipe back, and a worker has repeated its step.
+func TestImport_HistoryAfterHold(t *testing.T) {
+	t.Parallel()
+	exported := billedSource(t).ok(t, "", "export", "--tenant", "acme.")
+	start := strings.Index(exported, `"acme.order-1"`)
+	afterStart := start + strings.Index(exported[start:], "\n") + 1
+	n := newProcessNode(t)
+	var charges atomic.Int32
+	n.work(billing(&charges))
+	in, pipe := io.Pipe()
+	refusal := make(chan error, 1)
+	go func() {
+		defer in.Close()
+		refusal <- run(t.Context(), []string{"import", "--node", n.url}, in, io.Discard, io.Discard)
+	}()
+	fmt.Fprint(pipe, exported[:afterStart])
+	n.soon("read bill-acme.1", "bill.Ended")
+	fmt.Fprint(pipe, exported[afterStart:])
+	pipe.Close()
+	n.expect(fmt.Sprint(<-refusal), "may have run recorded steps again", "'cairn group pause bill' now")
+
+	n.says("group pause bill")
+	n.expect(n.says("read --category bill"), "bill-acme.1", "Charged")
+	otherResult := strings.Replace(exported, "receipt of acme.order-1", "first receipt", 1)
+	if code, out, errs := n.run(t, otherResult, "import", "--continue-on-error"); code != 1 || !strings.Contains(out, `"failed":1,`) {
+		t.Errorf("with another result of the repeated step: got exit %d, %s, %s, want one failed line", code, out, errs)
+	}
+	n.succeeds(t, exported, "import")
 }
 
 func TestImport_TokenCannotSeeWorkflows(t *testing.T) {

@@ -25,6 +25,8 @@ type checkedPipe struct {
 	check *workflowCheck
 	file  *importFile
 
+	hasWoken bool // a line was passed on that a workflow may have received
+
 	held    *os.File     // nil until lines are held
 	decoder *gob.Decoder // reads held; nil before and after that
 	pending chan parsed  // non-nil while a goroutine reads the next line of the input
@@ -41,6 +43,14 @@ type heldLine struct {
 
 // read returns the next line, as importFile.read does.
 func (c *checkedPipe) read(ctx context.Context) parsed {
+	p := c.next(ctx)
+	if late, ok := errors.AsType[*lateHistoryError](p.err); ok {
+		late.hasWoken = c.hasWoken
+	}
+	return p
+}
+
+func (c *checkedPipe) next(ctx context.Context) parsed {
 	if c.decoder != nil {
 		return c.readHeld()
 	}
@@ -48,8 +58,12 @@ func (c *checkedPipe) read(ctx context.Context) parsed {
 		return c.awaitPending()
 	}
 	p := c.readChecked(ctx)
-	isExported := p.err == nil && p.origin.Position > 0
-	if !isExported || c.held != nil || !c.check.mayWake(&p.event) {
+	if p.err != nil || c.held != nil || !c.check.mayWake(&p.event) {
+		return p
+	}
+	isExported := p.origin.Position > 0
+	if !isExported {
+		c.hasWoken = true
 		return p
 	}
 	isNew, err := c.check.isNew(ctx, &p)
@@ -63,6 +77,7 @@ func (c *checkedPipe) read(ctx context.Context) parsed {
 	if err := c.hold(ctx, p); err != nil {
 		return ended(0, err)
 	}
+	c.hasWoken = true
 	return c.readHeld()
 }
 

@@ -191,17 +191,33 @@ func (w *workflowCheck) refusal() error {
 	if len(w.refused) == 0 {
 		return nil
 	}
-	names := slices.Sorted(maps.Keys(w.refused))
-	var pause, resume []string
+	return &lateHistoryError{refused: maps.Clone(w.refused)}
+}
+
+// lateHistoryError stops an import whose input has histories that workers would not find in time.
+type lateHistoryError struct {
+	refused  map[string]bool // as in workflowCheck
+	hasWoken bool            // the import has already appended events that a workflow may have received
+}
+
+func (e *lateHistoryError) Error() string {
+	names := slices.Sorted(maps.Keys(e.refused))
+	var pause, resume, list []string
 	token := ""
 	for _, name := range names {
 		pause = append(pause, "'cairn group pause "+name+"'")
 		resume = append(resume, "'cairn group resume "+name+"'")
-		if !w.refused[name] {
+		list = append(list, "'cairn read --category "+name+"'")
+		if !e.refused[name] {
 			token = " with --workflows-paused or with a token that may read all streams, because this one cannot see whether a group is paused"
 		}
 	}
-	return fmt.Errorf("the input has histories of the workflow %s, whose workers would run the recorded steps again: run %s, repeat the import%s, and run %s only when it is complete",
+	if e.hasWoken {
+		return fmt.Sprintf("the input has histories of the workflow %s, but earlier lines were already imported, so workers may have run recorded steps again: "+
+			"run %s now, look for repeated steps with %s and correct their effects, repeat the import%s, and run %s only when it is complete",
+			strings.Join(names, " and "), strings.Join(pause, " and "), strings.Join(list, " and "), token, strings.Join(resume, " and "))
+	}
+	return fmt.Sprintf("the input has histories of the workflow %s, whose workers would run the recorded steps again: run %s, repeat the import%s, and run %s only when it is complete",
 		strings.Join(names, " and "), strings.Join(pause, " and "), token, strings.Join(resume, " and "))
 }
 
