@@ -257,6 +257,9 @@ func TestResume_Processes(t *testing.T) {
 		n.expect(said, "running or overdue: 2; others that have not ended: 1")
 		n.expect(said, "(DoOnce) also run again")
 		n.expectNo(said, "order:9")
+		if got, want := strings.Contains(said, "run 'cairn workflow end' before"), line == "resume --dry-run"; got != want {
+			t.Errorf("%s: advises to end workflows first = %t, want %t:\n%s", line, got, want, said)
+		}
 	}
 	n.expectNo(n.says("cluster status"), "resume")
 }
