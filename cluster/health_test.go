@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"cairn/cluster/health"
 )
 
 func TestHealth_SlowLeaderStepsDown(t *testing.T) {
@@ -53,6 +56,36 @@ func TestHealth_SlowLeaderStepsDown(t *testing.T) {
 		c.propose(old, "after the fault")
 		if got := sick.raft.CurrentTerm(); got != term {
 			t.Errorf("the term rose from %d to %d", term, got)
+		}
+	})
+}
+
+// A follower that did not run for a while may still follow a leader that has resigned. It must not blame that node.
+func TestHealth_BlamesOnlyActingLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var output lockedBuffer
+		c := newMemCluster(t, 3, func(_ int, cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&output, nil)) })
+		defer c.closeAll()
+		time.Sleep(10 * time.Second) // the nodes exchange their reports
+		old := c.leader()
+		follower := c.nodes[(old+1)%3]
+		whileLeading := follower.health.Diagnosis().Evidence
+		if err := c.nodes[old].Transfer(t.Context(), nodeID((old+2)%3)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		afterResigning := follower.health.Diagnosis().Evidence
+
+		for want, evidence := range []health.Evidence{afterResigning, whileLeading} {
+			if err := c.nodes[c.leader()].Transfer(t.Context(), nodeID(old)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(10 * time.Second)
+			follower.diagnosed(&health.Diagnosis{}, &health.Diagnosis{Evidence: evidence, Unfit: []string{nodeID(old)}})
+			if got := strings.Count(output.String(), "replacing the leader"); got != want {
+				t.Errorf("the reports name the leader %s, and %s is unfit: got %d warnings, want %d", evidence.Leader(), nodeID(old), got, want)
+			}
+			time.Sleep(10 * time.Second)
 		}
 	})
 }
