@@ -64,6 +64,20 @@ func (d *Dir) Archive() (a Archive) {
 	return a
 }
 
+// ArchiveBeforeRejoin returns the value of Archive in the data that the node has last moved aside. Its Place is "" if there
+// is none, or if the damage has made it unreadable.
+func (d *Dir) ArchiveBeforeRejoin() (a Archive) {
+	moved := d.rejoined()
+	if len(moved) == 0 {
+		return Archive{}
+	}
+	b, err := readFile(d.fs, d.fs.PathJoin(moved[0], archiveFile), maxNote)
+	if err != nil || json.Unmarshal(jsonsum.Check(b), &a) != nil {
+		return Archive{}
+	}
+	return a
+}
+
 // SetArchive durably records the archive location.
 func (d *Dir) SetArchive(a Archive) error {
 	if reflect.DeepEqual(d.Archive(), a) {

@@ -39,6 +39,24 @@ func TestDir_Archive(t *testing.T) {
 	must(t, d.Close())
 }
 
+// An upload that was in progress before a rejoin must still delay erasures afterwards.
+func TestDir_ArchiveBeforeRejoin(t *testing.T) {
+	fs := vfs.NewMem()
+	d := openMem(t, fs, "/data")
+	must(t, d.SetArchive(Archive{Place: "s3://backups/orders", Running: true}))
+	if got := d.ArchiveBeforeRejoin(); got.Place != "" {
+		t.Errorf("without a rejoin, got %+v", got)
+	}
+	must(t, d.Close())
+	must(t, fs.Rename("/data", "/data"+DivergedSuffix))
+
+	d = openMem(t, fs, "/data")
+	if got := d.ArchiveBeforeRejoin(); !got.Running || d.Archive().Place != "" {
+		t.Errorf("got %+v before the rejoin and %+v after it, want only the former, of a running node", got, d.Archive())
+	}
+	must(t, d.Close())
+}
+
 // An unreadable file must be an error. If it counted as missing, the node would replace its signing key or forget that an upgrade
 // is on hold.
 func TestDir_UnreadableNote(t *testing.T) {

@@ -173,6 +173,9 @@ func New(o Options) (*Archiver, error) {
 	a.publish()
 	if archive.IsBucket(o.Place) {
 		last := o.Dir.Archive()
+		if last.Place == "" { // an upload from before a rejoin can still take effect
+			last = o.Dir.ArchiveBeforeRejoin()
+		}
 		a.archive.CutOff = last.CutOff
 		if last.Running { // the previous run crashed, possibly during an upload
 			a.archive.CutOff = time.Now()
