@@ -2,10 +2,13 @@ package rows_test
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
 
 	"cairn/event"
 	"cairn/feature/rows"
@@ -70,6 +73,22 @@ func (q *taskQueue) readOldest() {
 	}
 }
 
+// cpuTimeOf returns the CPU time of a call, without that of other goroutines, such as compactions.
+func cpuTimeOf(b *testing.B, call func()) time.Duration {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	used := func() time.Duration {
+		var t unix.Timespec
+		if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t); err != nil {
+			b.Fatal(err)
+		}
+		return time.Duration(t.Nano())
+	}
+	before := used()
+	call()
+	return used() - before
+}
+
 // BenchmarkOldestOpenTasks measures the first page of a work queue as tasks are finished. One task is finished before each
 // page, outside of the measurement. No page is read while the queue is filled, so first-page-ns is the cost of a page that
 // meets all tombstones for the first time. Run it with a fixed count, which limits the additional finished tasks:
@@ -96,14 +115,17 @@ func BenchmarkOldestOpenTasks(b *testing.B) {
 						q.advance(tasksPerEntry)
 					}
 					b.ResetTimer()
-					q.readOldest()
+					firstPageCPU := cpuTimeOf(b, q.readOldest)
 					firstPage := b.Elapsed()
+					var pagesCPU time.Duration
 					for b.Loop() {
 						b.StopTimer()
 						q.advance(1)
 						b.StartTimer()
-						q.readOldest()
+						pagesCPU += cpuTimeOf(b, q.readOldest)
 					}
+					b.ReportMetric(float64(pagesCPU.Nanoseconds())/float64(b.N), "cpu-ns/op")
+					b.ReportMetric(float64(firstPageCPU.Nanoseconds()), "first-page-cpu-ns")
 					b.ReportMetric(float64(firstPage.Nanoseconds()), "first-page-ns")
 				})
 			}
