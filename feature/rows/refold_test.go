@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
@@ -14,9 +16,11 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
+	"cairn/fsm"
 	"cairn/fsm/fold"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/index"
+	"cairn/fsm/projection"
 	"cairn/internal/testutil/sample"
 )
 
@@ -36,7 +40,7 @@ func guardedTotal(t *testing.T, version uint32) (*Node, *Ledger) {
 }
 
 // depositAll appends count deposits of 1, each to the stream that streamOf returns, and returns their positions.
-func depositAll(t *testing.T, m *Node, l *Ledger, count int, streamOf func(int) string) (positions []uint64) {
+func depositAll(t testing.TB, m *Node, l *Ledger, count int, streamOf func(int) string) (positions []uint64) {
 	for len(positions) < count {
 		commands := make([]event.Command, min(count-len(positions), 1000))
 		for i := range commands {
@@ -210,6 +214,12 @@ func TestRefold_PreparedUnderHeavyAppends(t *testing.T) {
 	v := m.View(0)
 	defer v.Close()
 	history := v.RowHistory(m.Catalog(), m.Catalog().Newest("account"), v.Position(), t.Context().Err)
+	history.Read = func(position uint64) (event.Event, error) {
+		if position > v.Position() {
+			return event.Event{Position: position, Stream: "b-1", Type: "Other"}, nil
+		}
+		return v.Log().ReadStored(position)
+	}
 	refold, err := history.NewRefold()
 	if err != nil {
 		t.Fatal(err)
@@ -239,5 +249,147 @@ func TestRefold_PreparedUnderHeavyAppends(t *testing.T) {
 	}
 	if progress != history.Through {
 		t.Errorf("progress %d after the appends have ended, want %d", progress, history.Through)
+	}
+}
+
+// eraseAndRedefine erases events, and defines the next generation of a projection as the leader does. That must be a refold.
+func eraseAndRedefine(t testing.TB, m *Node, l *Ledger, name string, positions []uint64) *projection.Generation {
+	t.Helper()
+	for part := range slices.Chunk(positions, event.MaxErased) {
+		Decided(t, m, l.Add(Erasing(t, m, part...)))
+	}
+	command, err := rows.EraseCommand(t.Context(), m.Machine, m.Catalog(), m.Catalog().Newest(name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	Decided(t, m, l.Add(command))
+	g := m.Catalog().Newest(name)
+	if !g.SharesRecords() {
+		t.Fatalf("projection %s is rebuilt from the whole log, want a refold", name)
+	}
+	return g
+}
+
+// awaitPrepared waits until the background goroutine has caught up with a generation that is not live yet.
+func awaitPrepared(m *Node, g *projection.Generation) {
+	for m.Folds().Folded(g.ID).Position < m.Position() && m.Err() == nil {
+		runtime.Gosched()
+	}
+}
+
+const indexedAccounts = `{"match":{"category":"a"},"init":{"sum":0},"when":{"Deposited":"{'sum': state.sum + event.data.amount}"},
+	"indexes":{"sum":["sum"]},"guards":{"*":[{"rule":"state.sum >= 0"}]}}`
+
+// A tenant with many guarded rows needs no rebuild, and Apply visits only the rows that have changed since the preparation.
+func TestRefold_ManyGuardedRows(t *testing.T) {
+	const count = 10_100
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	defer m.Close()
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "accounts", indexedAccounts)
+	positions := depositAll(t, m, l, count+10, ownStream)
+	g := eraseAndRedefine(t, m, l, "accounts", positions[:count])
+	awaitPrepared(m, g)
+	depositAll(t, m, l, 3, ownStream)
+	Deleted(t, l, m, removal.DeleteTarget{Stream: ownStream(1)})
+	awaitPrepared(m, g)
+
+	entry := l.Add(Appended(Amount(ownStream(2), "Deposited", "5")), Appended(Amount(ownStream(7), "Deposited", "7")), Enforced(t, m, "accounts"))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	Outcomes(t, m, []*raft.Log{entry})
+	runtime.ReadMemStats(&after)
+	const maxPerRow = 12 // the overlay needs two for each of the row's three records
+	if got := (after.Mallocs - before.Mallocs) / count; got > maxPerRow {
+		t.Errorf("the activation took %d allocations for each row, want at most %d", got, maxPerRow)
+	}
+
+	stored := fold.NewReader(m.State(), m.Catalog().Newest("accounts"))
+	scan, err := g.Scan(projection.IndexQuery{Name: "sum"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, _, err := stored.Entries(scan, count)
+	want := []string{ownStream(0)}
+	for i := range 10 {
+		want = append(want, ownStream(count+i))
+	}
+	want = append(want, ownStream(2), ownStream(7))
+	var got []string
+	for _, entry := range entries {
+		got = append(got, entry.Key)
+	}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("the index has %v, %v; want %v", got, err, want)
+	}
+	ExpectState(t, m, "accounts", ownStream(2), rows.Moment{}, `{"sum":6}`)
+}
+
+// BenchmarkGuardedRefoldActivation measures how long Apply takes to activate a prepared refold of 30,000 guarded rows with an index.
+func BenchmarkGuardedRefoldActivation(b *testing.B) {
+	var activations time.Duration
+	for b.Loop() {
+		m, l := OpenMachine(b, vfs.NewMem(), func(o *fsm.Options) { o.CacheBytes = 64 << 20 }), NewLedger(b)
+		Outcomes(b, m, l.Logs)
+		Define(b, l, m, "accounts", indexedAccounts)
+		awaitPrepared(m, eraseAndRedefine(b, m, l, "accounts", depositAll(b, m, l, 30_000, ownStream)))
+		activations += cpuTimeOf(b, func() { Decided(b, m, l.Add(Enforced(b, m, "accounts"))) })
+		m.Close()
+	}
+	b.ReportMetric(activations.Seconds()*1000/float64(b.N), "activation-cpu-ms")
+}
+
+// A refold without guards stores the deletions of a long row's event records early. If it starts again after any step, as after
+// a crash, it still finds the row without the payloads, and ends with the records of a build.
+func TestRefold_LongRowInSteps(t *testing.T) {
+	const events = 3 * fold.BatchEvents
+	const total = `{"match":{"category":"a"},"key":"'total'","init":{"sum":0},"when":{"Deposited":"{'sum': state.sum + event.data.amount}"}}`
+	for stepsBeforeCrash := range 7 {
+		m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+		defer m.Close()
+		Outcomes(t, m, l.Logs)
+		Define(t, l, m, "total", total)
+		positions := depositAll(t, m, l, events, ownStream)
+		erased := slices.Concat(positions[1:100], positions[200:events-10])
+		Decided(t, m, l.Add(Erasing(t, m, erased...)))
+		Define(t, l, m, "built", total)
+		for _, g := range m.Catalog().Generations() {
+			if err := m.Folds().WaitFolded(t.Context(), g, m.Position()); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		// The machine does not know this generation, so only the test runs its refold.
+		command, err := rows.EraseCommand(t.Context(), m.Machine, m.Catalog(), m.Catalog().Newest("total"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defined := command.Append.Events[0]
+		defined.Position = m.Position() + 1
+		catalog, err := m.Catalog().With(&defined)
+		if err != nil {
+			t.Fatal(err)
+		}
+		v := m.View(0)
+		defer v.Close()
+		history := v.RowHistory(catalog, catalog.Newest("total"), v.Position(), t.Context().Err)
+		history.Read = v.Log().Read // hides the erased payloads
+		for _, steps := range []int{stepsBeforeCrash, 10} {
+			refold, err := history.NewRefold()
+			for i := 0; i < steps && err == nil; i++ {
+				var pairs []index.Pair
+				pairs, err = refold.Step(history)
+				if len(pairs) > 2*fold.BatchEvents {
+					t.Errorf("a step changes %d records, want at most %d", len(pairs), 2*fold.BatchEvents)
+				}
+				err = errors.Join(err, history.Records.(fold.Store).WriteRows(pairs))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !reflect.DeepEqual(recordsOf(t, m, "total"), recordsOf(t, m, "built")) {
+			t.Errorf("after a crash that follows %d steps, the records differ from those of a build", stepsBeforeCrash)
+		}
 	}
 }

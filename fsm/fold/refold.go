@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"cairn/event"
 	"cairn/fsm/index"
@@ -18,12 +19,15 @@ import (
 // A generation without guards stores each row as soon as it is complete (Step). One with guards must change all rows at its
 // activation (Finish), and folds most of their events beforehand (Prepare).
 type Refold struct {
-	rows    []refoldedRow // the rows that are not stored yet
+	search  rowSearch
+	rows    []refoldedRow // the rows that are not stored yet, sorted by key; empty until the search has finished
 	unkeyed []index.Pair  // deletions of the failures without a row that erased events caused
 
 	// Prepare works in rounds, each of which brings all rows to one position.
 	roundPosition uint64
 	roundRows     int    // number of rows that have reached roundPosition
+	reached       uint64 // position of the last complete round
+	scanned       uint64 // skipUnchanged has read the events up to this position
 	backlog       uint64 // positions that were appended during the last complete round
 	isOutpaced    bool   // a round has failed to reduce the backlog
 }
@@ -33,8 +37,16 @@ type refoldedRow struct {
 	key     string
 	at      uint64        // position up to which the row has been folded again
 	changes index.Changes // differences between the row's new and stored records
+	entries []index.Pair  // changes of the row's index entries
+
+	// obsolete deletes event records of erased events. No reader needs those, so the deletions may be stored before the other
+	// changes. After a crash, a Refold finds the row and its other records through the event records, so changes holds the
+	// deletion for the first erased event, and for each that has another record.
+	obsolete       []index.Pair
+	hasErasedEvent bool
 
 	deletedAt uint64 // position of the last deletion of the row's stream up to at, or 0
+	changedAt uint64 // position of the last event in which skipUnchanged has found the row, or 0
 }
 
 // History provides the events and records that a Refold reads. Batch.Store and Batch.Log are not used.
@@ -65,15 +77,23 @@ func (h *History) RefoldAll() ([]index.Pair, error) {
 	return r.Finish(h)
 }
 
-// Step folds up to about BatchEvents events. If that completes a row, it returns the row's changes, which the caller
-// must store atomically before it folds newer events. The changes of the last step record the completion.
+// Step reads up to about BatchEvents events. It returns changes that the caller must store atomically before it folds newer
+// events. A row changes in the step that completes it. The changes of the last step record the completion.
 func (r *Refold) Step(h *History) ([]index.Pair, error) {
+	if !r.hasAllRows() {
+		return nil, r.findRows(h, BatchEvents)
+	}
 	if len(r.rows) == 0 {
 		return r.Finish(h)
 	}
 	row := &r.rows[0]
-	if _, err := row.foldPage(h); err != nil || row.at < h.Through {
+	if _, err := row.foldPage(h); err != nil {
 		return nil, err
+	}
+	if row.at < h.Through {
+		obsolete := row.obsolete
+		row.obsolete = nil
+		return obsolete, nil
 	}
 	pairs, err := row.appendChanges(nil, h)
 	*row = refoldedRow{} // frees the changes
@@ -84,10 +104,13 @@ func (r *Refold) Step(h *History) ([]index.Pair, error) {
 // Prepare folds up to about BatchEvents events, and keeps the changes in memory. It returns the position to report as the
 // generation's progress, or 0 if that is unchanged. The caller must repeat it until that position is h.Through.
 //
-// The progress is normally the position that all rows have reached. A round visits every row, so under heavy appends that
+// The progress is normally the position that all rows have reached. Under heavy appends, that
 // position may never come close enough for an activation. Once rounds stop gaining on the log, waiting cannot reduce the work
 // of Finish, and Prepare reports that it has nearly caught up.
 func (r *Refold) Prepare(h *History) (progress uint64, err error) {
+	if !r.hasAllRows() {
+		return 0, r.findRows(h, BatchEvents)
+	}
 	progress, err = r.continueRound(h)
 	if err != nil {
 		return 0, err
@@ -106,33 +129,102 @@ func (r *Refold) Prepare(h *History) (progress uint64, err error) {
 // continueRound does the work of Prepare. If it completes a round, it returns the position that all rows have reached.
 // Otherwise it returns 0.
 func (r *Refold) continueRound(h *History) (reached uint64, err error) {
-	if r.roundRows == 0 && (len(r.rows) == 0 || r.rows[0].at >= r.roundPosition) {
-		r.roundPosition = h.Through
+	if r.reached == r.roundPosition {
+		r.roundPosition = max(r.roundPosition, h.Through)
 	}
-	for work := 0; r.roundRows < len(r.rows); work++ {
+	if r.roundRows == 0 {
+		if isDone, err := r.skipUnchanged(h, r.roundPosition, BatchEvents); !isDone || err != nil {
+			return 0, err
+		}
+	}
+	for work := 0; r.roundRows < len(r.rows); {
+		row := &r.rows[r.roundRows]
+		if row.at >= r.roundPosition {
+			r.roundRows++
+			continue
+		}
 		if work >= BatchEvents {
 			return 0, nil
 		}
-		row := &r.rows[r.roundRows]
 		events, err := row.foldPage(h)
 		if err != nil {
 			return 0, err
 		}
-		work += events
-		if row.at >= r.roundPosition {
-			r.roundRows++
-		}
+		work += events + 1
 	}
 	r.roundRows = 0
-	return r.roundPosition, nil
+	r.reached = r.roundPosition
+	return r.reached, nil
+}
+
+// eventsPerVisit is the number of events that can be read in the time that it takes to look for the new events of one row.
+const eventsPerVisit = 4
+
+// skipUnchanged reads the events after the last complete round, and advances the rows that none of them concerns to position
+// through. It does nothing if visiting all rows is faster. If there are more than limit events, it must be called again.
+func (r *Refold) skipUnchanged(h *History, through uint64, limit int) (isDone bool, err error) {
+	if r.reached == 0 || through > r.reached+uint64(eventsPerVisit*len(r.rows)) {
+		return true, nil
+	}
+	for r.scanned = max(r.scanned, r.reached); r.scanned < through; r.scanned++ {
+		if limit == 0 {
+			return false, nil
+		}
+		limit--
+		keys, err := h.keysAt(r.scanned + 1)
+		if err != nil {
+			return false, err
+		}
+		for _, key := range keys {
+			i, isAffected := slices.BinarySearchFunc(r.rows, key, func(row refoldedRow, key string) int { return strings.Compare(row.key, key) })
+			if isAffected {
+				r.rows[i].changedAt = r.scanned + 1
+			}
+		}
+	}
+	for i := range r.rows {
+		if row := &r.rows[i]; row.changedAt <= row.at {
+			row.at = max(row.at, through)
+		}
+	}
+	return true, nil
+}
+
+// keysAt returns the keys of the rows that the event or the stream deletion at a position may change.
+func (h *History) keysAt(position uint64) ([]string, error) {
+	e, err := h.Read(position)
+	switch err = cmp.Or(err, h.Stop()); {
+	case err != nil:
+		return nil, err
+	case h.Generation.ByStream() && event.IsDeletion(&e):
+		body, err := event.DecodeDeletion(&e)
+		if err != nil {
+			return nil, err
+		}
+		return EndedStreams(h.Generation, body), nil
+	case h.Generation.ByStream():
+		return []string{e.Stream}, nil
+	}
+	folded, err := h.asFolded(&e)
+	if err != nil || folded == nil {
+		return nil, err
+	}
+	return h.Catalog.KeysOf(h.Generation, folded), nil
 }
 
 // Finish folds the remaining events, and returns the changes of all rows with the record of the completion. The records that
 // result do not depend on earlier calls of Prepare. If the caller does not store the changes, r remains usable.
 func (r *Refold) Finish(h *History) (all []index.Pair, err error) {
+	if err := r.findRows(h, math.MaxInt); err != nil {
+		return nil, err
+	}
+	if _, err := r.skipUnchanged(h, h.Through, math.MaxInt); err != nil {
+		return nil, err
+	}
+	all = make([]index.Pair, 0, changesPerRow*len(r.rows))
 	for i := range r.rows {
 		row := &r.rows[i]
-		for more := true; more; more = row.at < h.Through {
+		for row.at < h.Through {
 			if _, err := row.foldPage(h); err != nil {
 				return nil, err
 			}
@@ -157,8 +249,9 @@ func (r *refoldedRow) appendChanges(pairs []index.Pair, h *History) ([]index.Pai
 	if err := r.dropWipeableHistory(h); err != nil {
 		return nil, err
 	}
-	entries, err := entryChanges(h.Generation, h.Records, r.changes.Pairs, nil)
-	return append(append(pairs, r.changes.Pairs...), entries...), err
+	pairs = append(pairs, r.changes.Pairs...)
+	pairs = append(pairs, r.obsolete...)
+	return append(pairs, r.entries...), nil
 }
 
 // dropWipeableHistory turns the snapshots of a deleted stream into deletions once its payloads may be wiped. They may have
@@ -199,12 +292,17 @@ func (r *refoldedRow) foldPage(h *History) (events int, err error) {
 	row.Value, _ = r.changes.Get(row.Key) // nil on the first page, which hides the stored row
 	r.changes.Set(row)
 	rows.Changes.Set(row)
+	var erased []uint64 // the erased events that have an event record
 	for _, p := range page.positions {
 		if page.recorded { // delete every record that the event may have written, unless it writes it again
-			rows.note([]index.Pair{
-				{Key: keys.Event(key, p)}, {Key: keys.Kept(key, p)}, {Key: keys.Birth(p, key)},
-				{Key: keys.Failure(p, key)}, {Key: keys.ended(key, p, 0).Key},
-			})
+			rows.note(keys.deletionsAt(key, p))
+		}
+		switch {
+		case !page.recorded || h.Generation.ByStream():
+		case h.Erasures.ErasedBefore(p, h.Generation.ID):
+			erased = append(erased, p)
+		default:
+			rows.Changes.Set(index.Pair{Key: keys.Event(key, p)})
 		}
 		if err := h.foldAt(rows, p); err != nil {
 			return 0, err
@@ -214,7 +312,39 @@ func (r *refoldedRow) foldPage(h *History) (events int, err error) {
 		}
 	}
 	r.at = page.through
-	return len(page.positions), r.addDifferent(h.Records, rows.Changes.Pairs)
+	if err := r.addDifferent(h.Records, rows.Changes.Pairs); err != nil {
+		return 0, err
+	}
+	r.deleteEventRecords(keys, erased)
+
+	// If newer events have changed the stored row, their page will compute the entries again.
+	row.Value, _ = r.changes.Get(row.Key)
+	r.entries, err = entryChanges(h.Generation, h.Records, []index.Pair{row}, nil)
+	return len(page.positions), err
+}
+
+// deletionsAt returns the deletions of all records that an event may have written for a row, except its event record.
+func (k Keys) deletionsAt(key string, position uint64) []index.Pair {
+	return []index.Pair{
+		{Key: k.Kept(key, position)}, {Key: k.Birth(position, key)}, {Key: k.Failure(position, key)}, {Key: k.ended(key, position, 0).Key},
+	}
+}
+
+// deleteEventRecords adds the deletions of the event records of erased events to r.changes or r.obsolete.
+func (r *refoldedRow) deleteEventRecords(keys Keys, erased []uint64) {
+	isChanged := func(p index.Pair) bool {
+		_, changed := r.changes.Get(p.Key)
+		return changed
+	}
+	for _, position := range erased {
+		deletion := index.Pair{Key: keys.Event(r.key, position)}
+		if !r.hasErasedEvent || slices.ContainsFunc(keys.deletionsAt(r.key, position), isChanged) {
+			r.changes.Set(deletion)
+		} else {
+			r.obsolete = append(r.obsolete, deletion)
+		}
+		r.hasErasedEvent = true
+	}
 }
 
 // addDifferent adds the pairs that change a record to r.changes. Most records of a long row stay the same.

@@ -2,6 +2,7 @@ package fold
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"cairn/event"
@@ -14,16 +15,20 @@ import (
 // which way is cheaper.
 
 const (
-	// maxRefoldGuarded limits the affected rows of a projection with guards, because Apply visits each of them. Before
-	// event.ClusterVersionPreparedRefolds it limits their events, because Apply may have to fold them all.
-	maxRefoldGuarded = 10_000
-	// maxGuardedEvents limits the events in those rows, because a node that restarts before its next savepoint folds them in Apply.
+	// maxGuardedEvents limits the events in the affected rows of a projection with guards, because a node that restarts before its
+	// next savepoint folds them in Apply.
 	maxGuardedEvents = 2_000_000
+	// maxUnpreparedEvents is that limit before event.ClusterVersionPreparedRefolds, when Apply always folds them.
+	maxUnpreparedEvents = 10_000
 	// maxRefoldBytes limits the estimated changes of one row, which stay in memory until it is complete. With guards, it
 	// limits those of all rows together.
 	maxRefoldBytes = 128 << 20
 	// changeOverhead is the approximate memory of one change in bytes, apart from its value and two copies of the row's key.
 	changeOverhead = 128
+	// Each row changes its own record and its birth record, and its progress takes as much memory as a third change.
+	changesPerRow = 3
+	// An index entry is deleted and written elsewhere.
+	changesPerIndex = 2
 	// A snapshot is deleted and written elsewhere. One that marks the end of a row also has a birth and an ended record.
 	changesPerSnapshot = 4
 	// Up to smallRefold events are always folded again, however short the log is.
@@ -37,62 +42,87 @@ func (h *History) NewRefold() (*Refold, error) {
 	if h.Generation.Refolds == 0 {
 		return &Refold{}, nil
 	}
-	return h.affectedRows(h.Generation.ID)
+	return h.refoldThrough(h.Generation.ID)
 }
 
-// affectedRows finds the rows that still contain events of the erasures up to position through.
-func (h *History) affectedRows(through uint64) (*Refold, error) {
-	g := h.Generation
-	refold := &Refold{}
-	after, err := RefoldedPosition(h.Records, g)
+// refoldThrough returns the Refold for the erasures up to position through that the records still reflect.
+func (h *History) refoldThrough(through uint64) (*Refold, error) {
+	after, err := RefoldedPosition(h.Records, h.Generation)
 	if err != nil {
 		return nil, err
 	}
+	return &Refold{search: rowSearch{unread: h.Erasures.PositionsBetween(after, through)}}, nil
+}
 
-	var keys []string
-	var unknownKeys []uint64 // events whose keys cannot be computed any more
-	for _, position := range h.Erasures.PositionsBetween(after, through) {
+// rowSearch is the progress of the search for the affected rows.
+type rowSearch struct {
+	unread      []uint64 // erased events that are left to read, ascending
+	keys        []string // rows of the events that were read, with duplicates
+	unknownKeys []uint64 // events whose keys cannot be computed any more
+}
+
+// hasAllRows reports whether findRows has finished.
+func (r *Refold) hasAllRows() bool { return len(r.search.unread) == 0 }
+
+// findRows reads up to limit erased events. After the last one, it sets r.rows. A call that fails may be repeated.
+func (r *Refold) findRows(h *History, limit int) error {
+	if r.hasAllRows() {
+		return nil
+	}
+	g := h.Generation
+	search, unkeyed := r.search, r.unkeyed
+	count := min(limit, len(search.unread))
+	for _, position := range search.unread[:count] {
 		e, err := h.Read(position)
 		err = cmp.Or(err, h.Stop())
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if !g.Matches(&e) || g.Unseen.Has(position) {
 			continue
 		}
 		failure, err := NewReader(h.Records, g).FailureAt(position)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if failure != nil && failure.Key == "" {
-			refold.unkeyed = append(refold.unkeyed, index.Pair{Key: KeysOf(g).Failure(position, "")})
+			unkeyed = append(unkeyed, index.Pair{Key: KeysOf(g).Failure(position, "")})
 		}
 		folded, err := WithExtract(h.Extracts, h.Deletions, g, &e)
 		switch {
 		case err != nil:
-			return nil, err
+			return err
 		case g.ByStream():
-			keys = append(keys, e.Stream)
+			search.keys = append(search.keys, e.Stream)
 		case folded.Erased:
-			unknownKeys = append(unknownKeys, position)
+			search.unknownKeys = append(search.unknownKeys, position)
 		case !ChangesNoRow(g, folded.Type) || h.Catalog.Coming().NeedsUpcast(folded.Type, folded.Schema):
-			keys = append(keys, h.Catalog.KeysOf(g, folded)...)
+			search.keys = append(search.keys, h.Catalog.KeysOf(g, folded)...)
 		}
 	}
-	if len(unknownKeys) > 0 {
+	search.unread = search.unread[count:]
+	if len(search.unread) > 0 {
+		r.search, r.unkeyed = search, unkeyed
+		return nil
+	}
+
+	if len(search.unknownKeys) > 0 {
 		for _, kind := range []byte{eventPrefix, failurePrefix} {
-			found, err := h.search(kind, unknownKeys)
+			found, err := h.search(kind, search.unknownKeys)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			keys = append(keys, found...)
+			search.keys = append(search.keys, found...)
 		}
 	}
-	slices.Sort(keys)
-	for _, key := range slices.Compact(keys) {
-		refold.rows = append(refold.rows, refoldedRow{key: key})
+	slices.Sort(search.keys)
+	keys := slices.Compact(search.keys)
+	r.rows = make([]refoldedRow, len(keys))
+	for i, key := range keys {
+		r.rows[i].key = key
 	}
-	return refold, nil
+	r.search, r.unkeyed = rowSearch{}, unkeyed
+	return nil
 }
 
 // search returns the keys of the rows with an event or failure record at one of the ascending positions. It reads all records of
@@ -118,7 +148,10 @@ func (h *History) search(kind byte, positions []uint64) (keys []string, err erro
 // WorthRefolding reports whether the erasures up to position through should be applied to the live generation's records
 // by a Refold rather than by a rebuild.
 func (h *History) WorthRefolding(through uint64, clusterVersion uint32) (bool, error) {
-	refold, err := h.affectedRows(through)
+	refold, err := h.refoldThrough(through)
+	if err == nil {
+		err = refold.findRows(h, math.MaxInt)
+	}
 	if err != nil {
 		return false, err
 	}
@@ -130,12 +163,10 @@ func (h *History) WorthRefolding(through uint64, clusterVersion uint32) (bool, e
 	}
 
 	isGuarded := h.Generation.Guarding()
-	if isGuarded && len(refold.rows) > maxRefoldGuarded {
-		return false, nil
-	}
+	isPrepared := clusterVersion >= event.ClusterVersionPreparedRefolds
 	left := refoldCost{events: max(smallRefold, int(h.Through/refoldShare)), bytes: maxRefoldBytes}
-	if isGuarded && clusterVersion < event.ClusterVersionPreparedRefolds {
-		left.events = maxRefoldGuarded
+	if isGuarded && !isPrepared {
+		left.events = maxUnpreparedEvents
 	} else if isGuarded {
 		left.events = min(left.events, maxGuardedEvents)
 	}
@@ -143,7 +174,7 @@ func (h *History) WorthRefolding(through uint64, clusterVersion uint32) (bool, e
 		if !isGuarded {
 			left.bytes = maxRefoldBytes
 		}
-		if err := h.charge(row.key, &left); err != nil || left.isSpent() {
+		if err := h.charge(row.key, &left, isGuarded || !isPrepared); err != nil || left.isSpent() {
 			return false, err
 		}
 	}
@@ -156,14 +187,17 @@ type refoldCost struct{ events, bytes int }
 func (c *refoldCost) isSpent() bool { return c.events < 0 || c.bytes < 0 }
 
 // charge subtracts the estimated cost of a row from left, and stops once that is spent. An event that remains usually
-// changes none of its records, but an erased one loses them, and it shifts all later snapshots.
-func (h *History) charge(key string, left *refoldCost) error {
+// changes none of its records, but an erased one loses them, and it shifts all later snapshots. holdsDeletions is
+// false if the node stores refoldedRow.obsolete early, as Step does since event.ClusterVersionPreparedRefolds.
+func (h *History) charge(key string, left *refoldCost, holdsDeletions bool) error {
 	changeBytes := changeOverhead + 2*len(key)
 	row, err := NewReader(h.Records, h.Generation).Row(key)
 	if err != nil {
 		return err
 	}
+	left.bytes -= (changesPerRow + changesPerIndex*len(h.Generation.Indexes())) * changeBytes
 	isAfterErasure := false
+	remains := false // the row has an event that is not erased, and therefore a new state
 	for page := (rowPage{}); page.through < h.Through && !left.isSpent(); {
 		page, err = h.page(key, page.through)
 		if err = cmp.Or(err, h.Stop()); err != nil {
@@ -174,15 +208,19 @@ func (h *History) charge(key string, left *refoldCost) error {
 			isAfterFailure := row.Failed != nil && position >= row.Failed.Position // it has no records to estimate from
 			isErased := h.Erasures.Erased(position)
 			isAfterErasure = isAfterErasure || isErased
+			remains = remains || !isErased
 			switch {
 			case isAfterFailure:
 				left.bytes -= changeBytes + projection.MaxState/KeepEvents
-			case isErased && !h.Generation.ByStream():
+			case isErased && !h.Generation.ByStream() && holdsDeletions:
 				left.bytes -= changeBytes
 			case !isErased && isAfterErasure && h.Generation.Ends(): // without the erased event, each later one may end the row
 				left.bytes -= changesPerSnapshot * changeBytes
 			}
 		}
+	}
+	if remains {
+		left.bytes -= len(row.State)
 	}
 
 	const pageSize = 64
