@@ -64,7 +64,7 @@ const (
 
 // RowChanges returns the rows that changed after a position. The errors are those of Row.
 func (rd *Reader) RowChanges(ctx context.Context, name string, q ChangesQuery, least uint64) (Changes, error) {
-	return readRows(ctx, rd, name, "", Moment{Position: q.At}, least, func(r *generationReader) (Changes, error) {
+	return readRows(ctx, rd, name, rowScope{prefix: q.Prefix}, Moment{Position: q.At}, least, func(r *generationReader) (Changes, error) {
 		unmatched, err := r.isUnmatchedPattern(q.Prefix)
 		if err != nil {
 			return Changes{}, err
@@ -113,7 +113,7 @@ func (rd *Reader) pollOnce(ctx, polling context.Context, name string, q ChangesQ
 // ChangedKeys returns the keys of the rows that may have changed in (after, through], without reading the rows. ok is
 // false if any row may have changed, or if there are more than about limit events to examine.
 func (rd *Reader) ChangedKeys(ctx context.Context, name string, after, through uint64, limit int) (keys []string, ok bool, err error) {
-	ok, err = readRows(ctx, rd, name, "", Moment{Position: through}, through, func(r *generationReader) (bool, error) {
+	ok, err = readRows(ctx, rd, name, rowScope{}, Moment{Position: through}, through, func(r *generationReader) (bool, error) {
 		if r.mustCompare(after) != "" {
 			return false, nil
 		}

@@ -43,7 +43,7 @@ func (rd *Reader) Effects(ctx context.Context, position uint64, q EffectsQuery) 
 		if !q.May(name) {
 			continue
 		}
-		list, err := readRows(ctx, rd, name, "", Moment{}, position, func(r *generationReader) ([]Effect, error) {
+		list, err := readRows(ctx, rd, name, rowScope{}, Moment{}, position, func(r *generationReader) ([]Effect, error) {
 			attempt := search // a failed attempt must not advance the search
 			list, err := attempt.of(ctx, r)
 			if err != nil {

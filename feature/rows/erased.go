@@ -1,12 +1,16 @@
 package rows
 
 import (
+	"errors"
 	"iter"
 	"maps"
 	"sync"
+	"sync/atomic"
 
+	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/fold"
+	"cairn/fsm/index"
 	"cairn/fsm/projection"
 	"cairn/fsm/removed"
 )
@@ -20,8 +24,8 @@ type staleRowCache struct {
 
 // staleGeneration has its own lock, so that reading the erased events for one projection does not delay the others.
 type staleGeneration struct {
-	mu   sync.Mutex
-	rows *staleRows // guarded by mu
+	mu   sync.Mutex // held while rows is brought up to date
+	rows atomic.Pointer[staleRows]
 }
 
 // of returns the cached state of g, and drops that of the generations that have left the catalog.
@@ -33,14 +37,15 @@ func (cache *staleRowCache) of(c *projection.Catalog, g *projection.Generation) 
 			cache.generations = make(map[uint64]*staleGeneration)
 		}
 		maps.DeleteFunc(cache.generations, func(id uint64, _ *staleGeneration) bool { return !c.Has(id) })
-		cache.generations[g.ID] = &staleGeneration{rows: &staleRows{first: map[string]uint64{}, entries: &staleEntryCache{}}}
+		cache.generations[g.ID] = &staleGeneration{}
+		cache.generations[g.ID].rows.Store(&staleRows{through: g.ID, first: map[string]uint64{}, entries: &staleEntryCache{}})
 	}
 	return cache.generations[g.ID]
 }
 
 // staleRows lists the rows of one generation that depend on erased events. A nil *staleRows is empty.
 type staleRows struct {
-	through  uint64            // position of the last erasure that is included
+	through  uint64            // the erasures up to this position are included
 	first    map[string]uint64 // position of the first erased event, by row key; immutable
 	affected []string          // row keys of the erased events, in the order of the erasures; immutable
 	entries  *staleEntryCache  // recomputed index entries of these rows; reused across erasures
@@ -63,18 +68,67 @@ const (
 	maxRefolded     = 64
 )
 
-// forGeneration returns the rows of a projection build that still reflect erased events, or nil if there are none.
-func (cache *staleRowCache) forGeneration(
-	v *fsm.View, c *projection.Catalog, erasures *removed.Erasures, deletions *removed.Deletions, g *projection.Generation,
-) (*staleRows, error) {
-	if !c.HasErased(g) {
+// forReader returns the rows of r's generation that still reflect erased events. It may return nil if r's scope has none.
+func (cache *staleRowCache) forReader(r *generationReader) (*staleRows, error) {
+	if !r.catalog.HasErased(r.gen) {
 		return nil, nil
 	}
+	generation := cache.of(r.catalog, r.gen)
+	cached := generation.rows.Load()
+	erasures := r.m.Erasures()
+	if cached.through >= erasures.NewestPosition() {
+		return cached, nil
+	}
 
-	generation := cache.of(c, g)
+	unreadCount := 0
+	for _, positions := range erasures.ErasedAfter(cached.through) {
+		unreadCount += len(positions)
+	}
+	if isSpared, err := r.isScopeSpared(unreadCount * stepsPerErasedEvent); isSpared || err != nil {
+		return nil, err
+	}
+	return generation.update(r.view, r.catalog, erasures, r.m.Deletions(), r.gen)
+}
+
+// stepsPerErasedEvent is a number of index steps that take less time than reading one erased event.
+const stepsPerErasedEvent = 8
+
+var errTooManySteps = errors.New("the index lookup takes too many steps")
+
+// isScopeSpared reports whether the index shows, within about maxSteps, that no row in r's scope depends on an erased event.
+// Such a read need not wait until the erased events have been read. The index knows only rows that are keyed by stream.
+func (r *generationReader) isScopeSpared(maxSteps int) (bool, error) {
+	if !r.gen.ByStream() || r.scope == (rowScope{}) {
+		return false, nil
+	}
+	streams := event.Query{StreamPrefix: r.scope.prefix}
+	if r.scope.key != "" {
+		streams.Streams = []string{r.scope.key}
+	}
+
+	v := r.m.View(0).WithDeleted() // a view of its own, because the bound must not apply to the read
+	defer v.Close()
+	v.Index().Bound(func(steps int) error {
+		maxSteps -= steps
+		if maxSteps < 0 {
+			return errTooManySteps
+		}
+		return nil
+	})
+	isAffected, err := v.Index().Intersects(streams, index.Events{Lists: v.Erasures.ErasedAfter(r.gen.ID)})
+	if errors.Is(err, errTooManySteps) {
+		return false, nil
+	}
+	return !isAffected && err == nil, err
+}
+
+// update reads the events that were erased since the last call, and returns all stale rows of g.
+func (generation *staleGeneration) update(
+	v *fsm.View, c *projection.Catalog, erasures *removed.Erasures, deletions *removed.Deletions, g *projection.Generation,
+) (*staleRows, error) {
 	generation.mu.Lock()
 	defer generation.mu.Unlock()
-	cached := generation.rows
+	cached := generation.rows.Load()
 	lastErasure := erasures.NewestPosition()
 	if cached.through >= lastErasure {
 		return cached, nil
@@ -83,7 +137,7 @@ func (cache *staleRowCache) forGeneration(
 	updated := &staleRows{through: lastErasure, first: maps.Clone(cached.first), refolded: make(map[readRow]projection.Row)}
 	updated.affected = cached.affected
 	updated.entries = cached.entries
-	for _, position := range erasures.PositionsBetween(max(cached.through, g.ID), lastErasure) {
+	for _, position := range erasures.PositionsBetween(cached.through, lastErasure) {
 		e, err := v.Log().ReadStored(position)
 		if err != nil {
 			return nil, err
@@ -111,7 +165,7 @@ func (cache *staleRowCache) forGeneration(
 		}
 	}
 
-	generation.rows = updated
+	generation.rows.Store(updated)
 	return updated, nil
 }
 

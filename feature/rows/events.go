@@ -22,7 +22,7 @@ type OfRow struct {
 // EventsOf selects the events of a row in the active generation. It waits until the projection has reached position
 // least on this node. It returns ErrByStream or the same errors as Row. The caller must call Close.
 func (rd *Reader) EventsOf(ctx context.Context, name, key string, least uint64) (*OfRow, error) {
-	r, err := rd.open(ctx, name, key, Moment{}, least)
+	r, err := rd.open(ctx, name, rowScope{key: key}, Moment{}, least)
 	if err != nil {
 		return nil, err
 	}

@@ -32,13 +32,23 @@ func RetryIfErased[T any](ctx context.Context, m *fsm.Machine, merge func() (T, 
 }
 
 func ReadRows[T any](ctx context.Context, rd *Reader, name, key string, at Moment, least uint64, read func(*RowReader) (T, error)) (T, error) {
-	return readRows(ctx, rd, name, key, at, least, read)
+	return readRows(ctx, rd, name, rowScope{key: key}, at, least, read)
+}
+
+// HasReadErased reports whether any read has had to read erased events.
+func (rd *Reader) HasReadErased() bool {
+	for _, generation := range rd.stale.generations {
+		if len(generation.rows.Load().first) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 type RowReader = generationReader
 
 func (rd *Reader) OpenReader(ctx context.Context, name, key string, at Moment, least uint64) (*RowReader, error) {
-	return rd.open(ctx, name, key, at, least)
+	return rd.open(ctx, name, rowScope{key: key}, at, least)
 }
 
 func (r *generationReader) Close()                             { r.close() }

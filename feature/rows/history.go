@@ -32,7 +32,7 @@ type HistoryPage struct {
 // History returns the row's state after each of its events beyond position after. limit caps the number of entries, and
 // bytes their approximate total size. It returns the same errors as Row.
 func (rd *Reader) History(ctx context.Context, name, key string, after uint64, limit, bytes int, least uint64) (HistoryPage, error) {
-	return readRows(ctx, rd, name, key, Moment{}, least, func(r *generationReader) (HistoryPage, error) {
+	return readRows(ctx, rd, name, rowScope{key: key}, Moment{}, least, func(r *generationReader) (HistoryPage, error) {
 		return buildPage(ctx, rd, func() (HistoryPage, error) { return r.history(ctx, key, after, limit, bytes) })
 	})
 }

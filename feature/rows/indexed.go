@@ -161,7 +161,7 @@ func (l *indexListing) entries(ctx context.Context, limit int) ([]fold.Entry, er
 		return nil, err
 	}
 	if folded > l.view.Position() {
-		newer, err := l.rd.open(ctx, l.gen.Name, "", Moment{}, folded)
+		newer, err := l.rd.open(ctx, l.gen.Name, l.scope, Moment{}, folded)
 		if err != nil {
 			return nil, err
 		}

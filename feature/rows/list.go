@@ -47,7 +47,7 @@ type Page struct {
 // Rows returns rows of a projection, sorted by key or by q.Index. The errors are those of Row, and
 // *projection.QueryError.
 func (rd *Reader) Rows(ctx context.Context, name string, q Query, least uint64) (Page, error) {
-	return readRows(ctx, rd, name, "", q.At, least, func(r *generationReader) (Page, error) {
+	return readRows(ctx, rd, name, rowScope{prefix: q.Prefix}, q.At, least, func(r *generationReader) (Page, error) {
 		unmatched, err := r.isUnmatchedPattern(q.Prefix)
 		if err != nil {
 			return Page{}, err

@@ -36,7 +36,7 @@ const (
 
 // RowOrigins is like Row, but also returns the events that set the row's fields.
 func (rd *Reader) RowOrigins(ctx context.Context, name, key string, at Moment, least uint64) (row State, found Origins, err error) {
-	row, err = readRows(ctx, rd, name, key, at, least, func(r *generationReader) (State, error) {
+	row, err = readRows(ctx, rd, name, rowScope{key: key}, at, least, func(r *generationReader) (State, error) {
 		row, err := r.row(ctx, key)
 		if err != nil {
 			return row, err

@@ -47,15 +47,18 @@ func buildPage[T any](ctx context.Context, rd *Reader, build func() (T, error)) 
 	return build()
 }
 
+// rowScope limits a read to the row with a key, or to the rows with a key prefix. The zero value allows all rows. A reader must
+// not return other rows, because it may not know which of them reflect erased events.
+type rowScope struct{ key, prefix string }
+
 // open opens the projection's active generation for reading at a Moment. It waits until the generation has reached
-// position least, and the Moment if that is in the past. key is set for single-row reads. The caller must close the
-// reader.
-func (rd *Reader) open(ctx context.Context, name, key string, at Moment, least uint64) (*generationReader, error) {
+// position least, and the Moment if that is in the past. The caller must close the reader.
+func (rd *Reader) open(ctx context.Context, name string, scope rowScope, at Moment, least uint64) (*generationReader, error) {
 	if err := rd.m.WaitPosition(ctx, least); err != nil {
 		return nil, err
 	}
 	for {
-		r, err := rd.tryOpen(ctx, name, key, at, least)
+		r, err := rd.tryOpen(ctx, name, scope, at, least)
 		switch {
 		case errors.Is(err, fsm.ErrSuperseded):
 			continue
@@ -71,7 +74,7 @@ func (rd *Reader) open(ctx context.Context, name, key string, at Moment, least u
 
 // tryOpen is like open, but does not wait for the Moment. It returns fsm.ErrSuperseded if another generation was
 // activated concurrently.
-func (rd *Reader) tryOpen(ctx context.Context, name, key string, at Moment, least uint64) (*generationReader, error) {
+func (rd *Reader) tryOpen(ctx context.Context, name string, scope rowScope, at Moment, least uint64) (*generationReader, error) {
 	g, next := rd.m.Catalog().Find(name)
 	if g == nil && next == nil {
 		return nil, ErrNoProjection
@@ -89,7 +92,7 @@ func (rd *Reader) tryOpen(ctx context.Context, name, key string, at Moment, leas
 	}
 	// Check again after opening the view, because another build of the projection may have been activated meanwhile. A newly installed
 	// snapshot may also have brought rows that are behind position least, or that still reflect erased events.
-	r := &generationReader{m: rd.m, view: rd.m.View(0), gen: g}
+	r := &generationReader{m: rd.m, view: rd.m.View(0), gen: g, scope: scope}
 	var err error
 	if r.catalog = rd.m.Catalog(); !fsm.InForce(r.catalog, g) || !rd.m.Folds().IsFolded(g, max(least, g.Live)) {
 		err = fsm.ErrSuperseded
@@ -99,12 +102,12 @@ func (rd *Reader) tryOpen(ctx context.Context, name, key string, at Moment, leas
 		r.stored = fold.NewReader(r.view.State(), r.gen)
 	}
 	if err == nil {
-		r.stale, err = rd.stale.forGeneration(r.view, r.catalog, rd.m.Erasures(), rd.m.Deletions(), r.gen)
+		r.stale, err = rd.stale.forReader(r)
 	}
 	if err == nil {
 		stream := ""
 		if g.ByStream() {
-			stream = key
+			stream = scope.key
 		}
 		r.moment, err = resolve(r.view, at, stream)
 	}
@@ -132,8 +135,9 @@ type generationReader struct {
 	gen     *projection.Generation
 	catalog *projection.Catalog
 	stored  fold.Reader
+	scope   rowScope
 	moment  asOf
-	stale   *staleRows // rows that still reflect erased events; nil if there are none
+	stale   *staleRows // rows that still reflect erased events; may be nil if scope has none
 	without []uint64   // positions of the events to skip in an erasure dry run, ascending
 }
 
@@ -145,10 +149,10 @@ func (r *generationReader) close() {
 
 // readRows opens a generationReader and calls read with it. It repeats both if payloads were erased at the same time.
 func readRows[T any](
-	ctx context.Context, rd *Reader, name, key string, at Moment, least uint64, read func(*generationReader) (T, error),
+	ctx context.Context, rd *Reader, name string, scope rowScope, at Moment, least uint64, read func(*generationReader) (T, error),
 ) (T, error) {
 	return retryIfErased(ctx, rd.m, func() (answer T, err error) {
-		r, err := rd.open(ctx, name, key, at, least)
+		r, err := rd.open(ctx, name, scope, at, least)
 		if err != nil {
 			return answer, err
 		}

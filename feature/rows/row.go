@@ -24,7 +24,7 @@ type State struct {
 // applied and folded. Errors: ErrNoProjection, *BuildingError, ErrNoRow, ErrNotByStream, and the
 // error of ctx.
 func (rd *Reader) Row(ctx context.Context, name, key string, at Moment, least uint64) (State, error) {
-	return readRows(ctx, rd, name, key, at, least, func(r *generationReader) (State, error) { return r.row(ctx, key) })
+	return readRows(ctx, rd, name, rowScope{key: key}, at, least, func(r *generationReader) (State, error) { return r.row(ctx, key) })
 }
 
 // row returns a row as of the reader's Moment. With ErrNoRow, AsOf is the position as of which

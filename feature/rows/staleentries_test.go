@@ -2,6 +2,7 @@ package rows_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -78,6 +79,29 @@ func TestIndex_ErasureSparesOtherCustomers(t *testing.T) {
 			}
 			expectOrders(&brief{t.Context(), maxRecomputed}, t, m.Reader, "", "a", 20)
 		})
+	}
+}
+
+// If rows are keyed by stream, another customer's pages and rows do not wait until the erased events have been read.
+func TestErasure_OtherCustomerReadsNoErasedEvents(t *testing.T) {
+	m := twoCustomers(t, "event.stream", 300, 2)
+	expectOrders(t.Context(), t, m.Reader, "b", "b", 20)
+	expectOrders(t.Context(), t, m.Reader, "b-", "b", 20)
+	expectOrders(t.Context(), t, m.Reader, "b-29", "b", 11)
+	ExpectState(t, m, "orders", "b-7", rows.Moment{}, `{"amount":7,"customer":"b"}`)
+	if m.Reader.HasReadErased() {
+		t.Error("the reads of customer b have read the erased events of customer a")
+	}
+
+	for _, prefix := range []string{"a", "a-", "a-2", "a-299"} {
+		rd := rows.NewReader(m.Machine)
+		expectOrders(t.Context(), t, rd, prefix, "a", 0)
+		if !rd.HasReadErased() {
+			t.Errorf("the page with the prefix %q has not read its erased events", prefix)
+		}
+	}
+	if row, err := m.Row(t.Context(), "orders", "a-7", rows.Moment{}, 0); !errors.Is(err, rows.ErrNoRow) {
+		t.Errorf("the erased row is %s, %v; want %v", row.Row.State, err, rows.ErrNoRow)
 	}
 }
 

@@ -37,7 +37,7 @@ const (
 // TryWithout dry-runs an erasure on one projection, by recomputing the affected rows without the events at the given
 // ascending positions. It returns t with its findings added, even on error. An inactive projection adds nothing.
 func (rd *Reader) TryWithout(ctx context.Context, name string, without []uint64, t Without) (Without, error) {
-	found, err := readRows(ctx, rd, name, "", Moment{}, 0, func(r *generationReader) (*Without, error) {
+	found, err := readRows(ctx, rd, name, rowScope{}, Moment{}, 0, func(r *generationReader) (*Without, error) {
 		r.without = without
 		found := t
 		return &found, r.tryRows(ctx, &found)
