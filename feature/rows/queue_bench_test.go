@@ -89,46 +89,51 @@ func cpuTimeOf(b *testing.B, call func()) time.Duration {
 	return used() - before
 }
 
-// BenchmarkOldestOpenTasks measures the first page of a work queue as tasks are finished. One task is finished before each
-// page, outside of the measurement. No page is read while the queue is filled, so first-page-ns is the cost of a page that
-// meets all tombstones for the first time. Run it with a fixed count, which limits the additional finished tasks:
+// newTaskQueue returns a queue in which a number of tasks are finished, and no page has been read.
+func newTaskQueue(b *testing.B, definition string, finished int) *taskQueue {
+	m := OpenMachine(b, vfs.NewMem(), func(o *fsm.Options) { o.CacheBytes = 64 << 20 })
+	b.Cleanup(func() { m.Close() })
+	q := &taskQueue{b: b, m: m, l: NewLedger(b)}
+	Outcomes(b, m, q.l.Logs)
+	Define(b, q.l, m, "tasks", definition)
+	for q.created < finished+openTasks {
+		q.advance(tasksPerEntry)
+	}
+	return q
+}
+
+// BenchmarkOldestOpenTasks measures the CPU time of the first page of a work queue after a thousand finished tasks (small) and
+// after a million (large). It reads the two queues in turns, so that a busy machine affects both alike, and finishes one task
+// before each page. No page is read while a queue is filled, so its first page meets all tombstones for the first time, as
+// after a restart. Run it with a fixed count, which limits the additional finished tasks:
 //
 //	go test ./feature/rows -run '^$' -bench OldestOpenTasks -benchtime 500x
 //
 // With -short, it stops at 20,000 tasks instead of a million.
 func BenchmarkOldestOpenTasks(b *testing.B) {
-	large := 1_000_000
+	largeCount := 1_000_000
 	if testing.Short() {
-		large = 20_000
+		largeCount = 20_000
 	}
 	for _, name := range []string{"plain", "guards", "ends", "ends_guards"} {
 		b.Run(name, func(b *testing.B) {
-			m := OpenMachine(b, vfs.NewMem(), func(o *fsm.Options) { o.CacheBytes = 64 << 20 })
-			defer m.Close()
-			q := &taskQueue{b: b, m: m, l: NewLedger(b)}
-			Outcomes(b, m, q.l.Logs)
-			Define(b, q.l, m, "tasks", queueProjections()[name])
-			for _, finished := range []int{1000, large} {
-				b.Run(fmt.Sprint("finished=", finished), func(b *testing.B) {
-					q.b = b
-					for q.created < finished+openTasks {
-						q.advance(tasksPerEntry)
-					}
-					b.ResetTimer()
-					firstPageCPU := cpuTimeOf(b, q.readOldest)
-					firstPage := b.Elapsed()
-					var pagesCPU time.Duration
-					for b.Loop() {
-						b.StopTimer()
-						q.advance(1)
-						b.StartTimer()
-						pagesCPU += cpuTimeOf(b, q.readOldest)
-					}
-					b.ReportMetric(float64(pagesCPU.Nanoseconds())/float64(b.N), "cpu-ns/op")
-					b.ReportMetric(float64(firstPageCPU.Nanoseconds()), "first-page-cpu-ns")
-					b.ReportMetric(float64(firstPage.Nanoseconds()), "first-page-ns")
-				})
+			small := newTaskQueue(b, queueProjections()[name], 1000)
+			large := newTaskQueue(b, queueProjections()[name], largeCount)
+			smallFirst := cpuTimeOf(b, small.readOldest)
+			largeFirst := cpuTimeOf(b, large.readOldest)
+			var smallPages, largePages time.Duration
+			for b.Loop() {
+				small.advance(1)
+				smallPages += cpuTimeOf(b, small.readOldest)
+				large.advance(1)
+				largePages += cpuTimeOf(b, large.readOldest)
 			}
+			b.ReportMetric(0, "ns/op") // omits the elapsed time, which includes the appends
+			b.ReportMetric(float64(smallPages)/float64(b.N), "small-page-ns")
+			b.ReportMetric(float64(largePages)/float64(b.N), "large-page-ns")
+			b.ReportMetric(float64(largePages)/float64(smallPages), "large/small")
+			b.ReportMetric(float64(smallFirst), "small-first-page-ns")
+			b.ReportMetric(float64(largeFirst), "large-first-page-ns")
 		})
 	}
 }
