@@ -51,8 +51,10 @@ func (rd *Reader) indexedRows(ctx context.Context, r *generationReader, q *Query
 	l := indexListing{generationReader: r, rd: rd, scan: scan, listed: map[string]bool{}, staleEntries: r.stale.entriesWithPrefix(q.Prefix)}
 	// Do the slow work before occupying one of buildPage's limited slots: after a crash, waiting for the log to catch up with the index,
 	// and after an erasure, recomputing index entries.
-	if _, err := l.begin(ctx, 0); err != nil {
-		return Page{}, err
+	if l.staleEntries != nil || r.leastFolded() > r.view.Position() {
+		if _, err := l.begin(ctx, 0); err != nil {
+			return Page{}, err
+		}
 	}
 	return buildPage(ctx, rd, func() (Page, error) {
 		l.page = newPageBuilder(ctx, q, r.gen.ID)
@@ -184,7 +186,11 @@ func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 		for i, entry := range batch {
 			keys[i] = entry.Key
 		}
-		rows, err := l.findAll(keys)
+		stored, err := l.stored.Lookup(keys) // the rows are at least as new as their entries, which have set the position
+		if err != nil {
+			return err
+		}
+		rows, err := l.statesOf(stored)
 		if err != nil {
 			return err
 		}

@@ -75,12 +75,20 @@ func (r *generationReader) findAll(keys []string) ([]State, error) {
 	}
 	endRead := r.beginRead()
 	stored, folded, err := r.stored.Find(keys)
+	if err != nil {
+		return nil, err
+	}
 	endRead(folded)
-	rows := make([]State, len(keys))
-	for i := 0; i < len(keys) && err == nil; i++ {
-		rows[i] = State{Key: keys[i], Row: stored[i].Row, Init: r.gen.Definition().Init, Generation: r.gen.ID, ByStream: r.gen.ByStream()}
+	return r.statesOf(stored)
+}
+
+// statesOf converts stored rows to the results of find.
+func (r *generationReader) statesOf(stored []fold.KeyedRow) (rows []State, err error) {
+	rows = make([]State, len(stored))
+	for i := 0; i < len(stored) && err == nil; i++ {
+		rows[i] = State{Key: stored[i].Key, Row: stored[i].Row, Init: r.gen.Definition().Init, Generation: r.gen.ID, ByStream: r.gen.ByStream()}
 		if !stored[i].Found && r.rowsMayEnd() {
-			rows[i].Row, _, err = r.nearest(keys[i], math.MaxUint64)
+			rows[i].Row, _, err = r.nearest(stored[i].Key, math.MaxUint64)
 		}
 	}
 	return rows, err

@@ -71,15 +71,25 @@ type KeyedRow struct {
 
 // Find returns one result for each key. It is fastest with sorted keys.
 func (r Reader) Find(keys []string) (rows []KeyedRow, folded uint64, err error) {
+	return r.find(keys, !r.gen.Guarding())
+}
+
+// Lookup is like Find, for a caller that already knows how far the records are folded. It saves the lookup of the cursor.
+func (r Reader) Lookup(keys []string) ([]KeyedRow, error) {
+	rows, _, err := r.find(keys, false /* readsCursor */)
+	return rows, err
+}
+
+func (r Reader) find(keys []string, readsCursor bool) (rows []KeyedRow, folded uint64, err error) {
 	wanted := make([][]byte, len(keys), len(keys)+1)
 	for i, key := range keys {
 		wanted[i] = r.keys.Row(key)
 	}
-	if !r.gen.Guarding() {
+	if readsCursor {
 		wanted = append(wanted, r.keys.Cursor())
 	}
 	values, folded, err := r.records.Values(wanted...)
-	if err == nil && !r.gen.Guarding() {
+	if err == nil && readsCursor {
 		folded, err = decodeCursor(values[len(keys)])
 	}
 	rows = make([]KeyedRow, len(keys))
