@@ -4,6 +4,7 @@ import (
 	"errors"
 	"iter"
 	"maps"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -26,6 +27,28 @@ type staleRowCache struct {
 type staleGeneration struct {
 	mu   sync.Mutex // held while rows is brought up to date
 	rows atomic.Pointer[staleRows]
+
+	sparedMu sync.Mutex
+	spared   map[rowScope]uint64 // position up to which no erasure concerns a scope; guarded by sparedMu
+}
+
+// maxSparedScopes limits staleGeneration.spared.
+const maxSparedScopes = 1024
+
+// sparedThrough returns the position up to which no erasure is known to concern a scope, or 0.
+func (generation *staleGeneration) sparedThrough(scope rowScope) uint64 {
+	generation.sparedMu.Lock()
+	defer generation.sparedMu.Unlock()
+	return generation.spared[scope]
+}
+
+func (generation *staleGeneration) noteSpared(scope rowScope, through uint64) {
+	generation.sparedMu.Lock()
+	defer generation.sparedMu.Unlock()
+	if generation.spared == nil || len(generation.spared) >= maxSparedScopes {
+		generation.spared = map[rowScope]uint64{}
+	}
+	generation.spared[rowScope{strings.Clone(scope.key), strings.Clone(scope.prefix)}] = through
 }
 
 // of returns the cached state of g, and drops that of the generations that have left the catalog.
@@ -84,7 +107,7 @@ func (cache *staleRowCache) forReader(r *generationReader) (*staleRows, error) {
 	for _, positions := range erasures.ErasedAfter(cached.through) {
 		unreadCount += len(positions)
 	}
-	if isSpared, err := r.isScopeSpared(unreadCount * stepsPerErasedEvent); isSpared || err != nil {
+	if isSpared, err := generation.isSpared(r, unreadCount*stepsPerErasedEvent); isSpared || err != nil {
 		return nil, err
 	}
 	return generation.update(r.view, r.catalog, erasures, r.m.Deletions(), r.gen)
@@ -95,9 +118,9 @@ const stepsPerErasedEvent = 8
 
 var errTooManySteps = errors.New("the index lookup takes too many steps")
 
-// isScopeSpared reports whether the index shows, within about maxSteps, that no row in r's scope depends on an erased event.
+// isSpared reports whether the index shows, within about maxSteps, that no row in r's scope depends on an erased event.
 // Such a read need not wait until the erased events have been read. The index knows only rows that are keyed by stream.
-func (r *generationReader) isScopeSpared(maxSteps int) (bool, error) {
+func (generation *staleGeneration) isSpared(r *generationReader, maxSteps int) (bool, error) {
 	if !r.gen.ByStream() || r.scope == (rowScope{}) {
 		return false, nil
 	}
@@ -115,11 +138,16 @@ func (r *generationReader) isScopeSpared(maxSteps int) (bool, error) {
 		}
 		return nil
 	})
-	isAffected, err := v.Index().Intersects(streams, index.Events{Lists: v.Erasures.ErasedAfter(r.gen.ID)})
+	unchecked := v.Erasures.ErasedAfter(max(r.gen.ID, generation.sparedThrough(r.scope)))
+	isAffected, err := v.Index().Intersects(streams, index.Events{Lists: unchecked})
 	if errors.Is(err, errTooManySteps) {
 		return false, nil
 	}
-	return !isAffected && err == nil, err
+	if isAffected || err != nil {
+		return false, err
+	}
+	generation.noteSpared(r.scope, v.Erasures.NewestPosition())
+	return true, nil
 }
 
 // update reads the events that were erased since the last call, and returns all stale rows of g.

@@ -105,6 +105,25 @@ func TestErasure_OtherCustomerReadsNoErasedEvents(t *testing.T) {
 	}
 }
 
+// A prefix and a row that one erasure has spared are checked again after the next one.
+func TestErasure_ReachesSparedCustomer(t *testing.T) {
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	defer m.Close()
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "orders", `{"indexes":{"customer":["customer"]}}`)
+	var positions []uint64
+	for _, customer := range []string{"a", "b"} {
+		positions = append(positions, Decided(t, m, l.Add(Appended(Amount(customer+"-1", "T", fmt.Sprintf(`1,"customer":%q`, customer))))).First)
+	}
+	for i, wantErr := range []error{nil, rows.ErrNoRow} {
+		Decided(t, m, l.Add(Erasing(t, m, positions[i])))
+		if _, err := m.Row(t.Context(), "orders", "b-1", rows.Moment{}, m.Position()); !errors.Is(err, wantErr) {
+			t.Errorf("row b-1 after erasure %d: got %v, want %v", i+1, err, wantErr)
+		}
+		expectOrders(t.Context(), t, m.Reader, "b-", "b", 1-i)
+	}
+}
+
 // A stopped row has no records of its later events, so it may return although all its recorded events are erased.
 func TestIndex_ErasureResumesStoppedRow(t *testing.T) {
 	for _, key := range customerKeys {
