@@ -104,9 +104,9 @@ func (r *Refold) Step(h *History) ([]index.Pair, error) {
 // Prepare folds up to about BatchEvents events, and keeps the changes in memory. It returns the position to report as the
 // generation's progress, or 0 if that is unchanged. The caller must repeat it until that position is h.Through.
 //
-// The progress is normally the position that all rows have reached. Under heavy appends, that
-// position may never come close enough for an activation. Once rounds stop gaining on the log, waiting cannot reduce the work
-// of Finish, and Prepare reports that it has nearly caught up.
+// The progress is normally the position that all rows have reached. Under heavy appends, that position may never come close
+// enough for an activation. Once rounds stop gaining on the log, waiting cannot reduce the work of Finish, and Prepare reports
+// that it has nearly caught up.
 func (r *Refold) Prepare(h *History) (progress uint64, err error) {
 	if !r.hasAllRows() {
 		return 0, r.findRows(h, BatchEvents)
