@@ -5,7 +5,8 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-known=(damage sim upgrade recover amnesia all zones decisions releases releases-upgrade salvage erasure overstay partial slow bug)
+oldest=3bebbd0a # release 0.6, from which the round skip-releases upgrades; docs/upgrade.md names it
+known=(damage sim upgrade skip-releases recover amnesia all zones decisions releases releases-upgrade salvage erasure overstay partial slow bug)
 rounds=("${@:3}")
 [ ${#rounds[@]} != 0 ] || rounds=("${known[@]}")
 for round in "${rounds[@]}"; do
@@ -24,6 +25,7 @@ plan() {
   case $1 in
     damage) command=("${real[@]}" -nemesis damage -time 2m) ;;
     upgrade) command=("${real[@]}" -nemesis 'upgrade,kill,partition' -upgrade-from "$release" -time 1m) ;;
+    skip-releases) command=("${real[@]}" -nemesis 'upgrade,kill,partition' -upgrade-from "$oldest" -time 1m) ;;
     recover) command=("${real[@]}" -nemesis 'recover,power,partition' -standby -time 45s) ;;
     all) command=("${real[@]}" -nemesis all -time 3m) ;;
     zones) command=("${real[@]}" -nodes 3 -round-trip 40ms -workload 'append,retry,readback,erasure,session' -nemesis 'full,partition,pause' -time 75s) ;;
