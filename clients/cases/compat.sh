@@ -47,7 +47,7 @@ check() {
   go -C "$tree" build -o "$CAIRN_BIN" ./cmd/cairn
   extract "$clients" "$scripted" clients
   extract "$release" "$scripted" clients/cases clients/python/tests clients/typescript/test
-  cp "$tree/clients/cases/timer.json" "$scripted/clients/cases"
+  cp "$tree"/clients/cases/{timer,process}.json "$scripted/clients/cases"
   (cd "$scripted/clients/python" && python3 -m unittest tests.test_cases) || failed=1
   ln -s "$modules" "$scripted/clients/typescript/node_modules"
   echo '{"extends": "./tsconfig.json", "include": ["cases.test.ts"]}' > "$scripted/clients/typescript/test/cases.json"
