@@ -88,6 +88,13 @@ func TestFixture_New(t *testing.T) {
 				t.Fatal(err)
 			}
 			n = startFixture(t, dir)
+		case 22:
+			keepRowsInFixture(t, n)
+			correctInFixture(t, n)
+		case 23:
+			outlineInFixture(t, n)
+			summarizeInFixture(t, n)
+			confineInFixture(t, n)
 		case 25:
 			eraseInFixture(t, n, "order-5")
 		case 27:
@@ -115,6 +122,9 @@ func TestFixture_New(t *testing.T) {
 			attachInFixture(t, n)
 			decideInFixture(t, n)
 			timeOutInFixture(t, n)
+			rerunInFixture(t, n)
+		case 39:
+			retryInFixture(t, n)
 		case 30:
 			if err := n.Cluster().Snapshot(t.Context()); err != nil {
 				t.Fatal(err)
@@ -139,6 +149,12 @@ func TestFixture_New(t *testing.T) {
 		os.WriteFile(name+".rows", readRows(t, n), 0o644), n.Stop()); err != nil {
 		t.Fatal(err)
 	}
+
+	copied := filepath.Join(t.TempDir(), "data")
+	if err := unpack(archive, copied); err != nil {
+		t.Fatal(err)
+	}
+	wantSummary(t, copied)
 }
 
 // TestFixture_NewArchive starts the node of a new fixture, and keeps the archive that it makes.
@@ -634,6 +650,7 @@ func openFixture(t *testing.T, dir string, golden, rows []byte) {
 		wantTeams(t, n, golden)
 		wantTenants(t, n, golden)
 	}
+	wantVersion11(t, n, golden)
 	v := n.Machine().View(0)
 	head, err := v.Head("account-3")
 	v.Close()
