@@ -67,6 +67,33 @@ func TestAppend_AfterErasure(t *testing.T) {
 	}
 }
 
+// Only the selected events matter, so changes to the other events of the log cause no conflict.
+func TestAppend_IgnoresChangesOutsideItsRead(t *testing.T) {
+	n := node(t)
+	a := overHTTP(t, n, "?append=refund-*")
+	n.Add(event.Event{Stream: "ticket-7", Type: "Requested"}, event.Event{Stream: "customer-1", Type: "Joined", Tags: []string{"customer:1"}})
+	n.Add(event.Event{Stream: "customer-2", Type: "Joined", Tags: []string{"customer:2"}}, event.Event{Stream: "ticket-8", Type: "Requested"})
+	read := a.ask("find_events", arguments{"stream": "ticket-7"})
+	c, err := client.New(client.Config{Nodes: []string{n.URL}, Fixed: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+
+	if _, err := c.Erase(t.Context(), client.ErasureRequest{Stream: "customer-2", Reason: "test"}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Delete(t.Context(), "ticket-8", client.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	for i, schema := range []string{`{"schema":{}}`, `{"schema":{},"upcast":"{'ms': data.s * 1000}","examples":[{"old":{"s":1},"new":{"ms":1000}}]}`} {
+		if _, err := c.RegisterSchema(t.Context(), "Viewed", uint32(i+1), []byte(schema)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantText(t, a.refund(read), "Appended at")
+}
+
 func TestAppend_AdvancesOnlyItsSources(t *testing.T) {
 	n := node(t)
 	a := overHTTP(t, n, "?append=task-*")

@@ -188,6 +188,17 @@ func TestStrict_RequiresDeclaration(t *testing.T) {
 	}
 }
 
+// A worker of release 0.8 reports no compensations in advance. It may still skip a step, unless the workflow then fails.
+func TestSkipped_StepByEarlierWorker(t *testing.T) {
+	w := newWorld(t, func(p calls) { doFinal(p, "Logged"); refund(p) })
+	w.reportsCompensations = false
+	w.work(0)
+	w.deploy(refund)
+	w.add("Approved", "true")
+	w.work(0)
+	w.want("Logged Refunded", "{}")
+}
+
 func TestSkipped_TypeOfPendingWait(t *testing.T) {
 	w := newWorld(t, func(p calls) { p.wait(api.ProcessWait{For: []string{"Paid", "Signed"}}) })
 	w.work(0)

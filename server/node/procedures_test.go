@@ -15,6 +15,7 @@ import (
 
 	"cairn/client"
 	"cairn/client/api"
+	"cairn/cluster/membership"
 	"cairn/event"
 	"cairn/feature/archive"
 	"cairn/feature/backup"
@@ -312,4 +313,26 @@ func (s failingStore) Put(ctx context.Context, name string, data archive.Content
 		return io.ErrClosedPipe
 	}
 	return s.Store.Put(ctx, name, data, fresh)
+}
+
+// The leader refuses to remove the voters that the quorum needs, but not the one that is behind.
+func TestProcedures_RemoveLaggingVoter(t *testing.T) {
+	sample.Long(t)
+	t.Parallel()
+	c := newRestoredCluster(t)
+	c.third.Options.OnFatal = func(err error) { // takes effect when leaveBehind restarts the node
+		if !errors.Is(err, membership.ErrRemoved) {
+			t.Errorf("the lagging voter exited with %v, want only its removal", err)
+		}
+	}
+	c.leaveBehind()
+	eventually.True(t, "the leader to notice the lag", func() bool { return c.status(c.leader).Survives == 0 })
+
+	if status := c.subject.Ask(t, "DELETE", "/v1/cluster/members/"+c.third.Options.ID, "", nil); status >= 300 {
+		t.Fatalf("remove the lagging voter: status %d, want success", status)
+	}
+	c.append()
+	if got := c.leader.Voters(); got > 2 {
+		t.Errorf("voters after the removal = %d, want at most 2", got)
+	}
 }

@@ -319,3 +319,34 @@ func TestPins_GuardSeesItsTypeName(t *testing.T) {
 		}
 	})
 }
+
+// A new unit does not concern a projection that never reads the converted field. Its folder needs no version and no downcast,
+// and the clients of both versions can decide from its rows.
+func TestPins_UnreadFieldNeedsNoDeclaration(t *testing.T) {
+	const payments = `{"name":"payments","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + 1}"},"guards":{"Paid":[{"rule":"event.data.by != ''"}]}}`
+	schemas := []string{
+		formats[1].schema,
+		`{"schema":{},"upcast":"{'amount': data.amount * 100, 'by': data.by}","examples":[{"old":{"amount":5,"by":"a"},"new":{"amount":500,"by":"a"}}]}`,
+	}
+	withShop(t, newest, func(t *testing.T, s shop) {
+		s.must(s.applyFolder(schemas[:1], payments))
+		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+		s.must(s.applyFolder(schemas, payments))
+		s.pay(2, "order-1", "ann", 500, "").Check(t, 201)
+		s.wantSum("payments", "order-1", 2)
+
+		for version := range 3 {
+			_, err := client.Decide(t.Context(), s.client(version), client.Decider[map[string]int]{
+				Row: client.RowKey{Projection: "payments", Key: "order-1"},
+				Decide: func(*map[string]int) ([]event.Event, error) {
+					return []event.Event{{Stream: "order-1", Type: "Sent"}}, nil
+				},
+			})
+			if err != nil {
+				t.Errorf("decision with version %d: %v", version, err)
+			}
+		}
+		s.must(s.applyFolder(schemas[:1], payments))
+		s.wantSum("payments", "order-1", 2)
+	})
+}
