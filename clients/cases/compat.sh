@@ -35,6 +35,10 @@ check() {
   fi
   # From release 0.9, nodes retry a mismatched replay for an hour before they park it. One case awaits the parking.
   perl -0pi -e 's/removes a reminder.*?"type": "Collected".*?\n\K/{"do": {"advance": "1h"}},\n/s' "$tree/clients/cases/process.json"
+  if [ -e "$tree/clients/cases/proxy/writetable.go" ]; then
+    # Only the clients of 0.8 reject a redelivery whose event was deleted. All of them reject another event with its ID.
+    perl -pi -e 's/deciding\(ofHold, \Kopened(?=, nil\)\.fails\("id-reused"\))/paid.with(object{"id": "own"})/' "$tree/clients/cases/proxy/writetable.go"
+  fi
 
   # The Go runner links the node, so the client and its dependencies get other import paths.
   extract "$clients" "$tree/other" client event feature/process internal
