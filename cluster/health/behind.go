@@ -19,7 +19,8 @@ import (
 //   - The gap between the two thresholds keeps a server whose lag fluctuates in one state. A steady lag within the gap does
 //     not make a server behind, so it does not keep one behind either.
 //   - Each report carries its sender's thresholds. A server that returns from a partition, a pause or a restart therefore
-//     knows with the first report that it is behind.
+//     knows with the first report that it is behind. So does a joining server, which has no peers until it has received the Raft
+//     configuration, and uses the reports of the members that probe it.
 
 const (
 	// entrySyncs is how many syncs a healthy follower may wait for between two entries: those of the Raft messages that carry
@@ -45,6 +46,14 @@ type progress struct {
 	applied uint64   // this node's applied index at the last tick
 	idle    int      // consecutive ticks in which this node applied nothing
 	steady  int      // ticks since a diagnosis last found this node below BehindIndex
+
+	callers map[string]callerReport // by server ID; the members that have recently probed this node while it was joining
+}
+
+// callerReport is the latest report of a member that a joining node does not know as a peer.
+type callerReport struct {
+	report
+	age int // in ticks
 }
 
 // record adds a tick.
@@ -52,7 +61,16 @@ func (p *progress) record(applied uint64, e *Evidence) {
 	p.idle = streak(p.idle, applied == p.applied)
 	p.applied = applied
 	p.steady++
-	p.highest = append(p.highest, max(applied, e.highest(func(r report) uint64 { return r.Applied })))
+	highest := max(applied, e.highest(func(r report) uint64 { return r.Applied }))
+	for id, caller := range p.callers {
+		highest = max(highest, caller.Applied)
+		caller.age++
+		p.callers[id] = caller
+		if caller.age > faultTicks {
+			delete(p.callers, id)
+		}
+	}
+	p.highest = append(p.highest, highest)
 	p.highest = p.highest[max(0, len(p.highest)-(faultTicks+maxDiskTicks+1)):]
 }
 
@@ -68,7 +86,12 @@ func (p *progress) ticksAgo(ticks int) uint64 {
 func (p *progress) thresholds(e *Evidence, interval time.Duration) thresholds {
 	diskWait := entrySyncs * fastest(e.voters, e.syncHigh)
 	diskTicks := min(int(diskWait/interval), maxDiskTicks)
-	return thresholds{BehindIndex: p.ticksAgo(faultTicks + diskTicks), CaughtUpIndex: p.ticksAgo(1 + diskTicks)}
+	t := thresholds{BehindIndex: p.ticksAgo(faultTicks + diskTicks), CaughtUpIndex: p.ticksAgo(1 + diskTicks)}
+	for _, caller := range p.callers {
+		t.BehindIndex = max(t.BehindIndex, caller.BehindIndex)
+		t.CaughtUpIndex = max(t.CaughtUpIndex, caller.CaughtUpIndex)
+	}
+	return t
 }
 
 // highest returns the highest value in the reports of the voters and of this node.

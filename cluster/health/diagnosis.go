@@ -102,6 +102,25 @@ func (e *Evidence) Leader() string {
 	return latest.Leader
 }
 
+// serversAndSelf returns the servers, including this one, which is not listed while it joins.
+func (e *Evidence) serversAndSelf() []string {
+	if slices.Contains(e.servers, e.self) {
+		return e.servers
+	}
+	return append(slices.Clone(e.servers), e.self)
+}
+
+// Replaced reports whether a server is silent while its node runs as another server, as it does after losing its disk.
+func (e *Evidence) Replaced(id string) bool {
+	if _, fresh := e.reports[id]; fresh {
+		return false
+	}
+	return slices.ContainsFunc(e.serversAndSelf(), func(other string) bool {
+		sameNode := other != id && nodeid.Of(other) == nodeid.Of(id)
+		return sameNode && e.reports[e.self].Links[other] != linkDown
+	})
+}
+
 func (e *Evidence) slow(id string) bool        { return e.conditions[id].state == slow }
 func (e *Evidence) onProbation(id string) bool { return e.conditions[id].state == probation }
 

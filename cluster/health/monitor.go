@@ -85,6 +85,7 @@ type Monitor struct {
 // NewMonitor returns a Monitor, which finds no faults until Run is called.
 func NewMonitor(cfg Config) *Monitor {
 	m := &Monitor{cfg: cfg, run: rand.Text(), wake: make(chan struct{}, 1)}
+	m.progress.callers = map[string]callerReport{}
 	m.current.Store(&Diagnosis{})
 	return m
 }
@@ -225,7 +226,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 // conclude advances the condition of every server, and adds this node's own to its report.
 func (e *Evidence) conclude(last, late *Evidence, behind bool, now moment) {
 	e.conditions = map[string]condition{}
-	for _, id := range append(without(e.servers, e.self), e.self) { // a joining node is not listed yet
+	for _, id := range e.serversAndSelf() {
 		o := e.observe(id, late)
 		o.led = id == e.self && last.reports[id].Leader == id
 		e.conditions[id] = next(last.conditions[id], o, now)

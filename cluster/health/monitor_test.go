@@ -302,3 +302,39 @@ func TestMonitor_LastServerRecovers(t *testing.T) {
 		})
 	}
 }
+
+// A node compares itself with a server that is not its peer only while it joins that server's cluster.
+func TestMonitor_ReportsOfStrangers(t *testing.T) {
+	for name, c := range map[string]struct {
+		servers []raft.Server
+		probed  string // the server that the stranger's configuration lists
+		want    bool
+	}{
+		"joining":                     {nil, "a", true},
+		"joining, with an early list": {[]raft.Server{{ID: "c"}}, "a", true},
+		"reused address":              {nil, "a~former", false},
+		"recovered":                   {[]raft.Server{{ID: "a"}}, "a", false},
+	} {
+		m := NewMonitor(Config{Server: "a", Interval: time.Second})
+		state := State{Servers: c.servers}
+		tick := func() bool {
+			m.recordProgress(state, m.Diagnosis())
+			m.current.Store(m.diagnose(state, m.Diagnosis()))
+			return m.Diagnosis().Behind("a")
+		}
+		tick()
+		probe := `{"server":"b","applied":9,"behind_index":7,"caught_up_index":8,"links":{"` + c.probed + `":"up"}}`
+		if _, err := m.Serve(t.Context(), []byte(probe)); err != nil {
+			t.Fatal(err)
+		}
+		if got := tick(); got != c.want {
+			t.Errorf("%s: behind = %t, want %t", name, got, c.want)
+		}
+		for range 3 * faultTicks {
+			tick()
+		}
+		if tick() {
+			t.Errorf("%s: the node is still behind long after the last probe", name)
+		}
+	}
+}

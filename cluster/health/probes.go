@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -157,7 +158,23 @@ func (m *Monitor) Serve(_ context.Context, body []byte) ([]byte, error) {
 		return nil, fmt.Errorf("decode health report: %w", err)
 	}
 	m.observe(r.Server, func(p *peer) { p.receive(r) })
+	m.noteCaller(r)
 	return m.encodeReport()
+}
+
+// noteCaller keeps a report if this node is joining the sender's cluster: only the sender's Raft configuration lists this server.
+// Any other stranger may have the indexes of another log, as after an address was reused or this node was recovered.
+func (m *Monitor) noteCaller(r report) {
+	_, listedThere := r.Links[m.cfg.Server]
+	d := m.Diagnosis()
+	listedHere := d.self == "" || slices.Contains(d.servers, d.self) // before the first diagnosis, it may be
+	if !listedThere || listedHere {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.progress.callers[r.Server] = callerReport{report: r}
+	m.Refresh()
 }
 
 func (m *Monitor) encodeReport() ([]byte, error) {

@@ -19,7 +19,7 @@ type Problem struct {
 var Kinds = []string{"unreachable", "link", "large-packets", "new-connections", "gossip", "slow-disk", "slow-node", "disk-error", "stalled", "behind", "no-leader", "leader-critical"}
 
 // Problems returns the faults that the evidence shows, causes before consequences.
-func (e *Evidence) Problems() []Problem { return e.problems(e.servers) }
+func (e *Evidence) Problems() []Problem { return e.problems(e.serversAndSelf()) }
 
 // Alerts is like Problems, but omits that a non-voter is behind, which is routine after it has joined.
 func (e *Evidence) Alerts() []Problem { return e.problems(e.voters) }
@@ -37,7 +37,7 @@ func (e *Evidence) problems(mustKeepUp []string) []Problem {
 	}
 
 	leader := e.Leader()
-	for _, id := range e.servers {
+	for _, id := range e.serversAndSelf() {
 		r := e.reports[id]
 		switch {
 		case e.conditions[id].disk != "":
@@ -66,8 +66,12 @@ func (e *Evidence) problems(mustKeepUp []string) []Problem {
 // linkProblems describes the links that are in the given state. It repeatedly selects the server with the most affected
 // peers, so that a fault at one node is reported once, with that node as the suspect.
 func (e *Evidence) linkProblems(state link, kind, format string) (problems []Problem) {
-	// The network to a server that waits for a repair works, and the member's status has the cause.
-	remaining := slices.DeleteFunc(slices.Clone(e.servers), func(id string) bool { return slices.Contains(e.repairing, id) })
+	// The network to a node works if it waits for a repair or runs as a new server, and the member's status has the cause.
+	remaining := slices.DeleteFunc(slices.Clone(e.servers), func(id string) bool { return slices.Contains(e.repairing, id) || e.Replaced(id) })
+	// If a node's new server is silent too, the node is still named only once.
+	remaining = slices.CompactFunc(remaining, func(a, b string) bool {
+		return nodeid.Of(a) == nodeid.Of(b) && e.reports[a].Server == "" && e.reports[b].Server == ""
+	})
 	for {
 		var worst affected
 		for _, id := range remaining {
