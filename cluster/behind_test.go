@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cairn/event"
 )
 
 // A follower that has stored all entries, but applies its backlog slowly, is unready without interruption, is reported, and
@@ -82,4 +84,38 @@ func TestBehind_NotAfterToleratedStall(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A follower that is behind forwards appends, but does not make a client wait for state that it needs to check one.
+func TestBehind_Appends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3, nil)
+		defer c.closeAll()
+		l := c.leader()
+		slow := (l + 1) % 3
+		time.Sleep(2 * time.Second)
+		c.hub.holdEntries(nodeID(slow))
+		defer c.hub.holdEntries("")
+		c.propose(l, "schema")
+
+		c.machines[l].precheck = func(a *event.Append) (uint64, *event.Outcome, error) {
+			if a.Events[0].ID == "outdated" {
+				return 0, &event.Outcome{Code: event.SchemaChanged}, nil
+			}
+			return 0, nil, nil
+		}
+		c.machines[slow].check = func(a *event.Append) (*event.Outcome, error) {
+			if a.Events[0].ID == "rejected" {
+				return &event.Outcome{Code: event.Refused}, nil
+			}
+			return nil, nil
+		}
+		// The first append begins to wait before the node is behind.
+		for _, id := range []string{"rejected", "outdated"} {
+			if _, err := c.nodes[slow].Propose(t.Context(), one(id)); !errors.Is(err, errStaleState) || !errors.Is(err, ErrTimeout) {
+				t.Errorf("append %q: got %v, want %v", id, err, errStaleState)
+			}
+		}
+		c.propose(slow, "ordinary")
+	})
 }

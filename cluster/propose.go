@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/cluster/membership"
 	"cairn/cluster/wire"
 	"cairn/event"
 )
@@ -27,6 +28,16 @@ const (
 
 // proposeTimeout bounds calls whose context has no deadline.
 const proposeTimeout = 10 * time.Second
+
+// catchUpWait is how long an append waits for state that a follower lacks, before it fails if that follower is behind. A node that
+// has just started or joined is briefly behind too.
+const catchUpWait = 500 * time.Millisecond
+
+// The errors of an append that this node cannot check until it has caught up. They wrap ErrTimeout for the same reason as in admit.
+var (
+	errStaleState = fmt.Errorf("%w: this node %w, and cannot check this append until it has caught up; use another node", wire.ErrTimeout, errBehind)
+	errNoState    = fmt.Errorf("%w: this node %w, and accepts no appends until it has copied the cluster's data; use another node", wire.ErrTimeout, errBehind)
+)
 
 // errSchemaChanged triggers a retry of an append that was validated against outdated schemas. Callers see it only as
 // the detail of a timeout.
@@ -137,6 +148,7 @@ func (n *Node) propose(ctx context.Context, r *request) []result {
 
 // proposeWithRetries proposes or forwards the pending appends until each has a final result or ctx is done.
 func (n *Node) proposeWithRetries(ctx context.Context, r *request) {
+	var paused time.Duration
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		l := n.leadership.load()
 		switch {
@@ -153,6 +165,11 @@ func (n *Node) proposeWithRetries(ctx context.Context, r *request) {
 		if len(r.pending) == 0 {
 			return
 		}
+		if paused >= catchUpWait && r.awaitsSchemas() && n.isLaggingFollower() {
+			r.fail(errStaleState)
+			return
+		}
+		paused += pause
 		if err := n.leadership.await(ctx, l, pause); err != nil {
 			for _, i := range r.pending {
 				r.results[i].err = n.timeoutError(err, r.results[i].err)
@@ -185,6 +202,14 @@ func (r *request) keepUnwritten() {
 	})
 }
 
+// awaitsSchemas reports whether a pending append cannot succeed until this node has applied newer schemas.
+func (r *request) awaitsSchemas() bool {
+	return slices.ContainsFunc(r.pending, func(i int) bool { return errors.Is(r.results[i].err, errSchemaChanged) })
+}
+
+// isLaggingFollower reports whether this node is behind and another node could do better. All appends depend on the leader's state.
+func (n *Node) isLaggingFollower() bool { return n.BehindFor() > 0 && !n.leadership.load().accepts() }
+
 // timeoutError returns the error for a call that stopped retrying because of cause. last is the error of its last
 // attempt.
 func (n *Node) timeoutError(cause, last error) error {
@@ -193,6 +218,8 @@ func (n *Node) timeoutError(cause, last error) error {
 		return wire.ErrClosed
 	case n.leadership.load().leader == "":
 		return fmt.Errorf("%w: %w (%w)", wire.ErrNoLeader, cause, last)
+	case n.BehindFor() > 0:
+		return fmt.Errorf("%w: this node %w: %w (%w)", wire.ErrTimeout, errBehind, cause, last)
 	}
 	return fmt.Errorf("%w: %w (%w)", wire.ErrTimeout, cause, last)
 }
@@ -201,6 +228,15 @@ func (n *Node) timeoutError(cause, last error) error {
 // of those that it rejects. Every node checks schemas, and the leader also checks append conditions. If a check returns
 // an error, all pending appends fail with it, so that none can overtake an earlier one.
 func (n *Node) prepare(ctx context.Context, r *request, leads bool) (ready []int) {
+	// Without a log, this node knows no cluster version. It would encode an append for the oldest one, which has no idempotency
+	// keys, traces or token numbers, so it must not even check the append.
+	if r.link != event.KindSystem && n.sm.ClusterVersion() == 0 {
+		if err := n.awaitCurrent(ctx, errNoState); err != nil {
+			r.fail(err)
+			return nil
+		}
+	}
+
 	ready = make([]int, 0, len(r.pending))
 	for k, i := range r.pending {
 		r.results[i] = result{}
@@ -250,11 +286,33 @@ func (n *Node) checkLinearizable(ctx context.Context, r *result, check func() bo
 	}
 
 	*r = result{}
-	r.err = n.ReadIndex(ctx)
+	r.err = n.awaitCurrent(ctx, errStaleState)
 	if r.err != nil {
 		return false
 	}
 	return check()
+}
+
+// awaitCurrent is like ReadIndex, but returns ifBehind once it has waited for catchUpWait on a follower that is behind. Catching up
+// can take hours, whereas any other node can check the append at once.
+func (n *Node) awaitCurrent(ctx context.Context, ifBehind error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watch := time.AfterFunc(catchUpWait, func() { // it ends with ctx, and uses nothing that Close releases
+		for !n.isLaggingFollower() {
+			if !membership.Pause(ctx, longestPause, nil) {
+				return
+			}
+		}
+		cancel(ifBehind)
+	})
+	defer watch.Stop()
+
+	err := n.ReadIndex(ctx)
+	if err != nil && errors.Is(context.Cause(ctx), ifBehind) {
+		return ifBehind
+	}
+	return err
 }
 
 // check validates an append against the locally applied schemas. On failure it stores the rejection or error in r.

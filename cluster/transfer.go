@@ -190,19 +190,28 @@ func (n *Node) transferTarget(ctx context.Context, to string, excluded []string)
 		}
 		target, err := n.bestResponder(ctx, fit)
 		if err != nil && to != "" { // the other voters were not asked, so they may still form a quorum
-			return target, wire.NotPossible("%s cannot lead: it did not respond. Choose another node, or name none", nodeid.Of(string(fit[0].ID)))
+			return target, n.cannotLead(fit[0], "it did not respond. Choose another node, or name none")
 		}
 		if err == nil {
 			err = n.awaitTarget(ctx, &target, d.CaughtUpIndex(), pickTimeout+n.cfg.extraTimeout())
 		}
 		return target, err
 	case len(others) > 0:
-		return successor{}, wire.NotPossible("%s cannot lead: it is down or slow, its latest entries were slow, or it lacks working links to a quorum", nodeid.Of(string(others[0].ID)))
+		return successor{}, n.cannotLead(others[0], "it is down or slow, its latest entries were slow, or it lacks working links to a quorum")
 	case to != "":
 		return successor{}, fmt.Errorf("%w: no voter %s", wire.ErrUnknownMember, to)
 	default:
 		return successor{}, wire.ErrLastVoter
 	}
+}
+
+// cannotLead returns the refusal to transfer leadership to a voter. why does not apply to a node that runs as a new server.
+func (n *Node) cannotLead(voter raft.Server, why string) error {
+	id := string(voter.ID)
+	if n.health.Diagnosis().Replaced(id) {
+		return wire.NotPossible("%s cannot lead yet: it has rejoined as a new server and is not a voter yet; retry when 'cairn cluster status' shows it as a voter", nodeid.Of(id))
+	}
+	return wire.NotPossible("%s cannot lead: %s", nodeid.Of(id), why)
 }
 
 func (n *Node) bestResponder(ctx context.Context, servers []raft.Server) (best successor, err error) {

@@ -37,13 +37,23 @@ func (m *Membership) warnUnreachable(seen poll) {
 	for id, lasts := range silent {
 		if _, listed := FindServer(seen.servers, id); listed {
 			m.log.Warn("node does not answer", "id", nodeid.Of(id), "for", lasts,
-				"hint", cmp.Or(m.repairs(id), "start it, or remove it permanently: cairn cluster remove "+id))
+				"hint", cmp.Or(m.repairs(id), rejoinedHint(seen, id), "start it, or remove it permanently: cairn cluster remove "+id))
 		} else {
 			i, _ := m.roster.get(id)
 			m.log.Warn("node not added: it does not answer at the Raft address that it advertises",
 				"id", nodeid.Of(id), "raft", i.Raft, "for", lasts)
 		}
 	}
+}
+
+// rejoinedHint explains a server's silence if its node responds as another server, and otherwise returns "".
+func rejoinedHint(seen poll, id string) string {
+	for other := range seen.answers {
+		if sameNode(other, id) {
+			return "the node has rejoined as a new server, and 'cairn cluster status' shows its progress"
+		}
+	}
+	return ""
 }
 
 // noMajority reports whether the missing voters leave no quorum.
