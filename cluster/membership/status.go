@@ -59,7 +59,7 @@ type Member struct {
 	Failure string `json:"failure,omitzero"` // error of the last RPC; "" if the member is alive or merely slow
 	Repair  string `json:"repair,omitzero"`  // why the member cannot start, if it waits for the repair of damaged data
 	Applied uint64 `json:"applied"`          // last applied event position
-	Lag     uint64 `json:"lag"`              // number of events by which the member trails the leader
+	Lag     uint64 `json:"lag"`              // number of events by which the member trails the leader, or the most advanced member if no leader responds
 	Version string `json:"version"`
 
 	Zone       string `json:"zone,omitzero"`
@@ -172,6 +172,7 @@ func (s *Status) describe(m *Membership, list []raft.Server, lately time.Duratio
 	for _, server := range list {
 		s.Members = append(s.Members, m.member(server, s.Leader, first, lately))
 	}
+	s.measureLagWithoutLeader()
 	s.arrange()
 	evidence := m.deps.Health()
 	s.Problems = append(evidence.Problems(), m.otherLogs()...)
@@ -188,6 +189,20 @@ func (s *Status) describe(m *Membership, list []raft.Server, lately time.Duratio
 	s.Zones = s.zones(quorum, able)
 	if s.Zones != nil {
 		s.Zones.LeaderZone, s.Zones.Notice = m.leaderZoneStatus(s)
+	}
+}
+
+// measureLagWithoutLeader measures each member's lag from the highest known position, unless a leader has responded.
+func (s *Status) measureLagWithoutLeader() {
+	var highest uint64
+	for _, m := range s.Members {
+		if m.Role == RoleLeader && m.Alive {
+			return
+		}
+		highest = max(highest, m.Applied)
+	}
+	for i := range s.Members {
+		s.Members[i].Lag = highest - s.Members[i].Applied
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"cairn/internal/testutil/eventually"
 )
 
@@ -149,5 +151,38 @@ func TestStatus_ReplacedServer(t *testing.T) {
 	want := []Member{{ID: "a~2", HTTP: "ha", Alive: true}, {ID: "a~1"}, {ID: "b", HTTP: "hb", Alive: true}, {ID: "c", HTTP: "hc"}}
 	if !reflect.DeepEqual(st.Members, want) {
 		t.Errorf("got %+v, want %+v", st.Members, want)
+	}
+}
+
+// Without a leader, the lag is measured from the most advanced member.
+func TestStatus_LagWithoutLeader(t *testing.T) {
+	t.Parallel()
+	a := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 3})
+	var list []raft.Server
+	a.Membership.mu.Lock()
+	for id, position := range map[string]uint64{"x": 40, "y": 52, "z": 1} {
+		a.seen[id] = answer{peerStatus: peerStatus{Position: position}}
+		list = append(list, raft.Server{ID: raft.ServerID(id)})
+	}
+	a.Membership.mu.Unlock()
+	for _, leader := range []string{"", "x"} { // x is still known as the leader, but does not respond
+		st := Status{Leader: leader}
+		st.describe(a.Membership, list, freshness)
+		var got []uint64
+		for _, m := range st.Members {
+			got = append(got, m.Lag)
+		}
+		if want := []uint64{12, 0, 51}; !reflect.DeepEqual(got, want) {
+			t.Errorf("leader %q: lags = %v, want %v", leader, got, want)
+		}
+	}
+}
+
+func TestRejoinedHint(t *testing.T) {
+	seen := poll{answers: map[string]answer{"a~new": {}, "b~1": {}}}
+	for id, want := range map[string]bool{"a~old": true, "c~1": false} {
+		if got := rejoinedHint(seen, id); (got != "") != want {
+			t.Errorf("hint for %s = %q, want one: %t", id, got, want)
+		}
 	}
 }
