@@ -31,6 +31,9 @@ const (
 	listPause = 250 * time.Millisecond
 )
 
+// ErrNotListed means that Run copied nothing, because no node could list the files of the log.
+var ErrNotListed = errors.New("no node could list the log's files")
+
 // Node is a source of a backup, such as *client.Files or *offline.Log.
 type Node interface {
 	// Log describes the files of the log. They include everything that was committed before the call.
@@ -243,11 +246,11 @@ func (r *run) format(m *Manifest, packs bool) (int, error) {
 	return manifestFormat, nil
 }
 
-// list asks the nodes in turn for the files of the log, for up to Patience. It refuses a log that
+// list asks the nodes in turn for the files of the log, and starts no further round after Patience. It refuses a log that
 // can't be a continuation of the previous backup.
 func (r *run) list(ctx context.Context) (api.LogFiles, error) {
-	files, err := r.ask(ctx)
 	begun := time.Now()
+	files, err := r.ask(ctx)
 	for err != nil && !r.isFinal(err) && time.Since(begun) < r.Patience {
 		if sleep.For(ctx, listPause) != nil {
 			return files, err
@@ -286,7 +289,7 @@ func (r *run) ask(ctx context.Context) (api.LogFiles, error) {
 		}
 		errs = errors.Join(errs, err)
 	}
-	return api.LogFiles{}, fmt.Errorf("no node responded: %w", errs)
+	return api.LogFiles{}, fmt.Errorf("%w: %w", ErrNotListed, errs)
 }
 
 func (r *run) isFinal(err error) bool { return r.Final != nil && r.Final(err) }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -110,7 +111,7 @@ func TestRun_Refuses(t *testing.T) {
 		"does not follow the previous one": gap,
 		"is not the segment of":            outside,
 		"there is nothing to back up":      empty,
-		"no node responded: connection ":   {down: true},
+		"list the log's files: connection": {down: true},
 	} {
 		if _, err := runBackup(fs, n); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -130,7 +131,7 @@ func TestRun_Refuses(t *testing.T) {
 	}
 	refusing := new(refusingNode)
 	_, err = Run(t.Context(), Options{FS: fs, Dir: testDir, Nodes: []Node{refusing, refusing}, Now: testNow, Patience: time.Minute, Final: func(err error) bool { return errors.Is(err, errNoRight) }})
-	if refusing.asked != 1 || !errors.Is(err, errNoRight) || strings.Contains(err.Error(), "no node responded") {
+	if refusing.asked != 1 || !errors.Is(err, errNoRight) || errors.Is(err, ErrNotListed) {
 		t.Errorf("asked %d times without the right to back up: %v", refusing.asked, err)
 	}
 	if _, err := runBackup(vfs.NewMem()); err == nil || !strings.Contains(err.Error(), "no node to copy from") {
@@ -548,5 +549,30 @@ func TestRun_RefusesANodesLog(t *testing.T) {
 	_, err := Run(t.Context(), Options{FS: mem, Dir: "/data/logs/main/gen-000001", Nodes: []Node{n}, Now: testNow})
 	if err == nil || !strings.Contains(err.Error(), "has the log of a node") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// leaderlessNode responds with an error after five seconds.
+type leaderlessNode struct {
+	*source
+	asked int
+}
+
+func (n *leaderlessNode) Log(context.Context) (api.LogFiles, error) {
+	n.asked++
+	time.Sleep(5 * time.Second)
+	return api.LogFiles{}, errors.New("it knows no leader")
+}
+
+// The first attempt counts towards the patience.
+func TestRun_Patience(t *testing.T) {
+	for patience, want := range map[time.Duration]int{3 * time.Second: 1, 10 * time.Second: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			n := new(leaderlessNode)
+			_, err := Run(t.Context(), Options{FS: vfs.NewMem(), Dir: testDir, Nodes: []Node{n}, Now: testNow, Patience: patience})
+			if !errors.Is(err, ErrNotListed) || n.asked != want {
+				t.Errorf("patience %s: got %v after %d attempts, want ErrNotListed after %d", patience, err, n.asked, want)
+			}
+		})
 	}
 }

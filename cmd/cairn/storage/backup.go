@@ -94,13 +94,23 @@ func runBackup(ctx context.Context, a *cli.App, dir, data string) error {
 		if err != nil {
 			return err
 		}
-		return backupFrom(ctx, a, dir, nodes, a.Timeout)
+		return explainUnlisted(backupFrom(ctx, a, dir, nodes, a.Timeout))
 	}
 	log, err := a.Salvage(ctx, data)
 	if err != nil {
 		return err
 	}
 	return errors.Join(backupStopped(ctx, a, dir, log), log.Close())
+}
+
+// explainUnlisted adds the next step if the nodes run, but cannot confirm which events are committed.
+func explainUnlisted(err error) error {
+	p, responded := errors.AsType[*client.Problem](err)
+	unconfirmed := responded && (p.Code == client.CodeTimeout || p.Code == client.CodeNoLeader)
+	if !unconfirmed || !errors.Is(err, backup.ErrNotListed) {
+		return err
+	}
+	return fmt.Errorf("%s; see 'cairn cluster status'. If the cluster has lost its quorum, stop a node and back up its data directory with 'cairn backup --data'", cli.Explain(err))
 }
 
 func backupStopped(ctx context.Context, a *cli.App, dir string, log *offline.Salvaged) error {
