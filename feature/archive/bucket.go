@@ -270,8 +270,8 @@ func (b *Bucket) advice(code string, status int, right string) string {
 		return "the object storage is full"
 	case code == "RequestTimeTooSkewed":
 		return "set the clock of this machine"
-	case code == minio.NoSuchBucket:
-		return "create the bucket " + b.bucket + ", or name another"
+	case code == minio.NoSuchBucket: // a restore and a new archive both begin by reading, so the hint must suit both
+		return "there is no bucket " + b.bucket + ", and Cairn never creates one: check its name and the endpoint"
 	}
 	return ""
 }

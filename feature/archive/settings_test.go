@@ -198,6 +198,7 @@ func TestBucket_ErrorsNameTheCause(t *testing.T) {
 		{403, "AccessDenied", func() error { _, err := b.List(ctx, ""); return err }, "s3:ListBucket"},
 		{403, "AccessDenied", func() error { return b.Delete(ctx, "a") }, "s3:DeleteObject"},
 		{403, "AccessDenied", func() error { return b.Purge(ctx, "", all) }, "s3:ListBucketVersions"},
+		{404, "NoSuchBucket", func() error { _, err := b.List(ctx, ""); return err }, "check its name and the endpoint"},
 		{507, "XMinioStorageFull", put, "the object storage is full"},
 		{400, "XMinioAdminBucketQuotaExceeded", put, "the object storage is full"},
 	} {
