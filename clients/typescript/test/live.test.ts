@@ -52,7 +52,10 @@ test("readers get the latest attempt, even if an earlier one finishes later", { 
   assert.equal((await all(followAnswer(cairn, "7"))).at(-1), "second");
   await write("but late", slow);
   assert.equal((await all(followAnswer(cairn, "7"))).at(-1), "second");
-  assert.equal((await cairn.read({ tag: "customer:1" }).toArray()).length, 2);
+  // The number of chunks depends on how much time has passed.
+  const tagged = await cairn.read({ tag: "customer:1" }).toArray();
+  assert.equal(tagged.map(({ data }) => (data as { text: string }).text).join(""), "slow but late");
+  assert.equal(tagged.at(-1)?.type, "AnswerEnded");
 });
 
 test("an answer is published at most twice a second", { timeout: 120_000 }, async () => {
