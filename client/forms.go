@@ -73,6 +73,12 @@ type (
 	// StartedProcess is one workflow instance in [StartedProcesses].
 	StartedProcess = api.StartedProcess
 
+	// LostTimers lists the pending timers that an erasure would erase although they also have unselected events.
+	LostTimers = api.LostTimers
+
+	// LostTimer is one timer in [LostTimers].
+	LostTimer = api.LostTimer
+
 	// StoppedRow is a projection row that would fail when it is rebuilt without the erased events.
 	StoppedRow = api.StoppedRow
 

@@ -74,6 +74,9 @@ func (remover *Remover) PreviewErasure(ctx context.Context, request api.ErasureR
 		Workflows:   plan.TenantWorkflowNames,
 		Unprefixed:  plan.unprefixedWorkflows(),
 	}
+	if plan.lostTimers.Count > 0 {
+		preview.LostTimers = &plan.lostTimers
+	}
 	if len(plan.Positions) > 0 {
 		preview.First = plan.Positions[0]
 		preview.Last = plan.Positions[len(plan.Positions)-1]

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/process"
 	"cairn/feature/rows"
@@ -51,6 +52,13 @@ func (t *EraseTarget) filters() []event.Filter {
 	return filters
 }
 
+// selectsScheduled reports whether t selects an event of a timer, which has no position yet.
+func (t *EraseTarget) selectsScheduled(e *event.Event) bool {
+	hasPrefix := t.StreamPrefix != "" && strings.HasPrefix(e.Stream, t.StreamPrefix)
+	hasTag := slices.ContainsFunc(e.Tags, func(tag string) bool { return slices.Contains(t.Tags, tag) })
+	return hasPrefix || hasTag || slices.Contains(t.Streams, e.Stream)
+}
+
 // selectsSameNames reports whether t selects the same streams and tags as a recorded erasure.
 func (t *EraseTarget) selectsSameNames(e *event.PayloadsErased) bool {
 	return t.StreamPrefix == e.StreamPrefix && sameNames(t.Streams, e.Stream, e.Streams) && sameNames(t.Tags, e.Tag, e.Tags)
@@ -80,6 +88,7 @@ type ErasePlan struct {
 	TenantWorkflowNames []string          // for a tenant: the workflow definitions for which it has tags
 
 	possiblyStarted map[string]DependentWorkflow // workflows that a selected event may or may not start, by stream
+	lostTimers      api.LostTimers               // pending timers that are erased although they also have unselected events
 	userAddedEvents []event.Event                // the selected events that added users
 	rowPositions    []uint64                     // positions of the selected row's events that are not yet erased
 	rowGeneration   *projection.Generation       // the build of the projection that has the selected row, or nil

@@ -5,7 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
+	"time"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/group"
@@ -25,7 +28,12 @@ func (builder *erasePlanBuilder) addTimers(ctx context.Context, v *fsm.View, pla
 	if !planner.machine.Groups().Timers() {
 		return nil
 	}
-	if err := planner.eachTimer(ctx, v, &builder.expandedTarget, func(timer *event.Event, _ *event.Append) { builder.addEvent(timer) }); err != nil {
+	var noteErr error
+	err := planner.eachTimer(ctx, v, &builder.expandedTarget, func(timer *event.Event, scheduled *event.Append) {
+		builder.addEvent(timer)
+		noteErr = cmp.Or(noteErr, builder.noteLostTimer(v, timer.Position-1, scheduled))
+	})
+	if err = cmp.Or(err, noteErr); err != nil {
 		return err
 	}
 
@@ -45,6 +53,42 @@ func (builder *erasePlanBuilder) addTimers(ctx context.Context, v *fsm.View, pla
 			return err
 		}
 	}
+	return nil
+}
+
+// noteLostTimer lists a selected timer in the plan if it is pending and also has events that the target does not select. An
+// append is atomic, so the erasure keeps those events from being appended too.
+func (builder *erasePlanBuilder) noteLostTimer(v *fsm.View, timerPosition uint64, scheduled *event.Append) error {
+	var lost api.LostTimer
+	for i := range scheduled.Events {
+		e := &scheduled.Events[i]
+		if builder.expandedTarget.selectsScheduled(e) {
+			continue
+		}
+		lost.Events++
+		if len(lost.Streams) < maxResidueNames && !slices.Contains(lost.Streams, e.Stream) {
+			lost.Streams = append(lost.Streams, strings.Clone(e.Stream))
+		}
+	}
+	if lost.Events == 0 {
+		return nil
+	}
+	due, _, err := group.TimerState(v.State(), timerPosition)
+	if err != nil || due == 0 {
+		return err
+	}
+
+	builder.lostTimers.Count++
+	if len(builder.lostTimers.First) == maxResidueNames {
+		return nil
+	}
+	set, err := v.Event(timerPosition)
+	if err != nil {
+		return err
+	}
+	lost.ID = strings.Clone(set.ID)
+	lost.At = time.Unix(0, due).UTC()
+	builder.lostTimers.First = append(builder.lostTimers.First, lost)
 	return nil
 }
 

@@ -52,6 +52,9 @@ warns about names that may identify a person.
 An erasure cannot be undone. The --reason text is stored permanently, so do not include
 personal data in it. Events appended later are not erased: run the command again for them.
 
+A pending timer that has a selected event is erased as a whole and never fires, so its events
+for other streams are not appended either. The plan lists such timers.
+
 --end-processes first terminates the workflows that the selected events started, and also erases
 their steps and timers. It runs no compensation, so cancel workflows that need it first.
 
@@ -250,6 +253,7 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 		fmt.Fprintf(w, "%s erased already\n", words.Plural(p.Erased, "event is", "events are"))
 	}
 	cli.PrintList(w, "this includes all events of these streams", p.Whole)
+	printLostTimers(w, p.LostTimers)
 	fmt.Fprint(w, leftText(p, whole))
 	cli.PrintList(w, "projections that are recomputed without them", p.Projections,
 		"their rows will no longer reflect these events: sums and other values change")
@@ -268,6 +272,21 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 	printNeeding(w, p.Processes)
 	printIdentifying(w, p.Identifying)
 	return true
+}
+
+// printLostTimers lists the pending timers whose unselected events will not be appended.
+func printLostTimers(w io.Writer, all *client.LostTimers) {
+	if all == nil {
+		return
+	}
+	title := "this includes " + words.Counted(all.Count, "pending timer") + " with unselected events, which will never be appended, because a timer is erased as a whole:"
+	cli.PrintEach(w, title, all.First, func(t client.LostTimer) string {
+		return fmt.Sprintf("%s, due at %s: %s for %s", t.ID, t.At.Format(time.RFC3339), words.Counted(t.Events, "event"), strings.Join(t.Streams, ", "))
+	})
+	if more := all.Count - len(all.First); more > 0 {
+		fmt.Fprintf(w, "  and %s more\n", words.Thousands(more))
+	}
+	fmt.Fprintln(w, "  to keep those events, first replace each timer with one that has only them; 'cairn timer show ID' prints a timer")
 }
 
 // leftText describes related data that an erasure does not cover, and how to erase it too. whole is the value of
