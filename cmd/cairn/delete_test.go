@@ -99,7 +99,7 @@ func TestDelete_AppendedAgain(t *testing.T) {
 		t.Errorf("append: %s", out)
 	}
 	lines := `{"stream":"session-7","type":"Said","id":"a"}` + "\n" + `{"stream":"session-8","type":"Said","id":"a"}`
-	if _, _, errs := f.run(t, lines, "import", "-", "--dry-run"); !strings.Contains(errs, "1 of the new events is in streams with deleted events, such as session-7.") {
+	if _, _, errs := f.run(t, lines, "import", "-", "--dry-run"); !strings.Contains(errs, "1 deleted (--removed-anew appends them again)") {
 		t.Errorf("dry run: %s", errs)
 	}
 	code, out, errs := f.run(t, `{"stream":"session-7","type":"Said","id":"a"}`, "import", "-", "-o", "json")

@@ -16,7 +16,6 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
-	"cairn/cmd/cairn/importer"
 	"cairn/cmd/cairn/release"
 	"cairn/cmd/cairn/words"
 	"cairn/event"
@@ -55,7 +54,8 @@ cluster up to date until your clients switch over.
 
 --new-ids replaces the event IDs, because a log never accepts the ID of a deleted event
 again. Use it to import a stream from a restored node into the log that deleted it. Every
-export of the same log produces the same IDs. "causation_id" is not changed.
+export of the same log produces the same IDs. "causation_id" is not changed. For a file that
+you already have, use 'cairn import --removed-anew' instead.
 
 --data reads a stopped node, even from a damaged or read-only disk, including the events in
 its Raft log. It skips what is destroyed, names every gap, and then exits with 4. A gap can
@@ -339,7 +339,7 @@ func (x *exporter) otherID(id string) string {
 		return ""
 	}
 	sum := sha256.Sum256([]byte(x.log + id))
-	return importer.OtherIDPrefix + hex.EncodeToString(sum[:16])
+	return "again-" + hex.EncodeToString(sum[:16])
 }
 
 // encode appends the line of an event to buf.

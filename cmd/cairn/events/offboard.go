@@ -66,9 +66,12 @@ After one confirmation, the command
 The tenant's workflows are those that its events started, and those whose tags have its prefix,
 such as order:acme.7. Their histories, cancellation reasons and timeouts are erased. Events
 and timers in other streams stay even if they have such a tag, because they may belong to
-another tenant. The plan lists those tags.
+another tenant. The plan lists those tags. A pending timer that writes both to the tenant's
+streams and to others is erased as a whole, so the others never get its events. The plan lists
+those timers too.
 
 This cannot be undone, so run 'cairn export --tenant' first if the tenant needs its data.
+'cairn import --removed-anew' can import that file into this cluster again.
 If the command is interrupted, run it again. It exits with 1 if another client wrote to the
 tenant's streams in the meantime. It requires the admin permission.
 

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -151,12 +149,6 @@ func (u *catchUp) state(stream, id string) (int, error) {
 	}
 	u.index.set(key, state)
 	return state, nil
-}
-
-// wasDeleted reports whether a read by ID found a deleted event. Only the detail distinguishes it from an unused ID.
-func wasDeleted(err error) bool {
-	p, ok := errors.AsType[*client.Problem](err)
-	return ok && client.IsNotFound(err) && strings.HasSuffix(p.Detail, ": it was deleted")
 }
 
 // find returns the state of p in the log, and the stored event if its content differs. If the input lacks earlier events

@@ -57,6 +57,10 @@ file: a pipe is checked only ten seconds ahead of the first event that may start
 An import cannot be rolled back. If you tag its events, 'cairn erase --tag' can erase their
 data. Use the same tag on every run. --erased-anew then appends the rows again, with new IDs.
 
+An import skips events that the log has deleted. --removed-anew appends both erased and deleted
+events again, such as the export of a tenant after 'cairn offboard'. It gives them new IDs, and
+updates the causation, correlation and compensation references to them. You can rerun it.
+
 --data instead creates the data directory of a new node whose log starts with these events.
 They keep their original times, from {"time":…} or --map 'time={Date}', so point-in-time
 queries work. The order of a file wins: an event whose time steps back gets the time of its
@@ -105,6 +109,7 @@ lines and continues. The exit code is 1 if any line failed.`,
 	flags.BoolVar(&f.DryRun, "dry-run", false, "only validate the file, print its first events, and count those already in the log")
 	flags.BoolVar(&f.Print, "print", false, "print the events as NDJSON for 'cairn import' instead of appending them")
 	flags.BoolVar(&f.ErasedAnew, "erased-anew", false, "reimport events whose data was erased, with new IDs")
+	flags.BoolVar(&f.RemovedAnew, "removed-anew", false, "reimport events that were erased or deleted, with new IDs, and update the references to them")
 	flags.BoolVar(&f.WorkflowsPaused, "workflows-paused", false, "skip the check that the groups of imported workflows are paused or absent")
 	flags.StringVar(&f.Alike, "alike", "", "how to handle rows that may duplicate an earlier import: skip or append")
 	flags.IntVar(&f.From, "from-line", 1, "start at this line")

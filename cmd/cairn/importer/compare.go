@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
 	"unicode/utf8"
 
 	"cairn/client"
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 )
 
@@ -19,17 +19,25 @@ import (
 // streams, which is much faster than looking up each event unless those streams are far larger than the file. It works
 // in batches to bound its memory. It is not safe for concurrent use.
 type comparison struct {
-	anew   bool // erased events are reimported under new IDs
+	flags  *Options
 	rows   []*comparedEvent
 	byKey  map[eventKey]*comparedEvent
 	prefix string // common prefix of the batch's stream names
 	bytes  int    // total payload size of the batch
 
-	unseen unseenEvents
+	news, known, erased, deleted int
+	renamed                      int                       // new events that get another ID
+	uncertain                    int                       // deleted events that the cluster may reject instead of skipping them
+	failed                       func(line int, err error) // called for each event that would be refused
+	ids                          *newIDs                   // nil unless removed events are imported again; the caller closes it
+}
 
-	news, known, erased int
-	failed              func(line int, err error) // called for each event that would be refused
-	ids                 map[eventKey]string       // replacement IDs for reimporting erased events
+func newComparison(f *Options, failed func(line int, err error)) *comparison {
+	s := &comparison{flags: f, failed: failed}
+	if f.ErasedAnew {
+		s.ids = &newIDs{updatesReferences: f.RemovedAnew}
+	}
+	return s
 }
 
 const (
@@ -47,21 +55,21 @@ type eventKey struct{ stream, id string }
 
 // comparedEvent is an event from the file and the result of looking up its ID in the log.
 type comparedEvent struct {
-	line    int
-	event   event.Event
-	rowID   bool
-	attempt int   // highest ID variant found in the log: 1 for ID, 2 for ID~2, and so on
-	erased  bool  // the stored event with the highest ID variant is erased
-	refused error // set if the log has a different event with this ID
+	line       int
+	event      event.Event
+	rowID      bool
+	isExported bool // the line has an origin
+	followsIDs bool // --removed-anew is set, so even a copy under the original ID may refer to new IDs
+	logState
 }
 
-// nextID returns the ID for reimporting an erased event: 17, 17~2, 17~3. A new ID is needed because the log remembers
-// every ID permanently.
-func nextID(id string, attempt int) string {
-	if attempt < 2 {
-		return id
-	}
-	return id + "~" + strconv.Itoa(attempt)
+// logState describes the stored event with the highest variant of an ID.
+type logState struct {
+	attempt    int   // the variant: 1 for ID, 2 for ID~2, and so on; 0 if the log has none
+	erased     bool  // it is erased, unlike the file's event
+	deleted    bool  // it is deleted, so its content is unknown
+	references []int // the variant in each of its attributes; nil if an import cannot have changed them
+	refused    error // set if it is a different event
 }
 
 // add queues an event for comparison. Several events of the file may share an ID.
@@ -71,11 +79,12 @@ func (s *comparison) add(p *parsed) {
 		return
 	}
 	erasedSince := p.found.Erased && !p.event.Erased
-	if erasedSince && !s.anew {
+	if erasedSince && !s.flags.ErasedAnew {
 		s.erased++
 		return
 	}
-	if p.repeats || p.found.Duplicate && !erasedSince {
+	mayReimport := erasedSince || p.found.Deleted && s.flags.RemovedAnew
+	if p.repeats || p.found.Duplicate && !mayReimport {
 		s.known++
 		return
 	}
@@ -84,7 +93,7 @@ func (s *comparison) add(p *parsed) {
 	twin := s.byKey[key]
 	switch {
 	case twin == nil:
-		r := &comparedEvent{line: p.line, event: p.event, rowID: p.rowID}
+		r := &comparedEvent{line: p.line, event: p.event, rowID: p.rowID, isExported: p.origin.Position > 0, followsIDs: s.flags.RemovedAnew}
 		if s.byKey == nil {
 			s.byKey = make(map[eventKey]*comparedEvent)
 			s.prefix = key.stream
@@ -123,37 +132,81 @@ func (s *comparison) finish(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if !isComplete {
-		if err := s.lookUp(ctx, c); err != nil {
+	rows := s.rows
+	if isComplete {
+		if rows, err = s.unresolved(ctx, c); err != nil {
 			return err
 		}
 	}
+	if err := lookUpEach(ctx, c, rows); err != nil {
+		return err
+	}
 
 	for _, r := range s.rows {
-		reimport := s.anew && r.erased
+		reimport := s.flags.ErasedAnew && r.erased || s.flags.RemovedAnew && r.deleted
 		if reimport {
 			r.attempt++
+			r.references = nil
+			s.renamed++
 		}
-		if r.attempt > 1 {
-			if s.ids == nil {
-				s.ids = make(map[eventKey]string)
-			}
-			s.ids[eventKey{r.event.Stream, r.event.ID}] = nextID(r.event.ID, r.attempt)
+		if s.ids != nil {
+			s.ids.add(r)
 		}
 		switch {
 		case r.attempt == 0 || reimport:
 			s.news++
-			s.unseen.add(&r.event)
 		case r.refused != nil:
 			s.failed(r.line, r.refused)
 		case r.erased:
 			s.erased++
+		case r.deleted:
+			s.deleted++
+			if !r.isExported {
+				s.uncertain++
+			}
 		default:
 			s.known++
 		}
 	}
 	s.forget()
+	if s.ids != nil {
+		return s.ids.attempts.err
+	}
 	return nil
+}
+
+// unresolved returns the rows that need a lookup even after a complete scan, which sees neither deleted events nor the
+// variants of very long IDs.
+func (s *comparison) unresolved(ctx context.Context, c *client.Client) ([]*comparedEvent, error) {
+	const maxSuffix = len("~1000000")
+	hasDeletions := map[string]bool{}
+	for _, r := range s.rows {
+		if r.attempt == 0 {
+			hasDeletions[r.event.Stream] = false
+		}
+	}
+	var err error
+	if len(hasDeletions) > 0 && (s.flags.DryRun || s.flags.RemovedAnew) { // other imports leave deleted events to the cluster
+		err = eachDeletion(ctx, c, func(d event.DeletedStream) {
+			if _, isInBatch := hasDeletions[d.Stream]; isInBatch {
+				hasDeletions[d.Stream] = true
+			}
+		})
+	}
+	isBlind := cli.IsForbidden(err) // the token may not read '$deletions', so any stream may have deleted events
+	if err != nil && !isBlind && !client.IsNotFound(err) {
+		return nil, err
+	}
+
+	var rows []*comparedEvent
+	for _, r := range s.rows {
+		mayBeDeleted := r.attempt == 0 && (isBlind || hasDeletions[r.event.Stream])
+		mayHaveDigest := len(r.event.ID)+maxSuffix > event.MaxID
+		if mayBeDeleted || mayHaveDigest {
+			rows = append(rows, r)
+		}
+	}
+	return rows, nil
 }
 
 // conflict returns the error for e, whose ID is already used by a different stored event.
@@ -176,11 +229,18 @@ func (r *comparedEvent) noteExisting(e *event.Event, attempt int) {
 	if attempt <= r.attempt {
 		return
 	}
-	r.attempt = attempt
-	r.erased = e.Erased && !r.event.Erased
-	r.refused = nil
-	if !isStoredAs(e, &r.event) {
-		r.refused = conflict(e, &r.event, r.rowID)
+	r.logState = logState{attempt: attempt, erased: e.Erased && !r.event.Erased}
+	imported := r.event
+	hasReferences := imported.CorrelationID != "" || imported.CausationID != "" || imported.Compensates != ""
+	if hasReferences && (attempt > 1 || r.followsIDs) {
+		stored := e.Attributes()
+		for i, reference := range imported.Attributes() {
+			r.references = append(r.references, attemptOf(*stored[i], *reference))
+			*reference = nextID(*reference, r.references[i])
+		}
+	}
+	if !isStoredAs(e, &imported) {
+		r.refused = conflict(e, &imported, r.rowID)
 	}
 }
 
@@ -221,14 +281,14 @@ func (s *comparison) match(e *event.Event) {
 	}
 }
 
-// lookUp fetches each event by its ID.
-func (s *comparison) lookUp(ctx context.Context, c *client.Client) error {
+// lookUpEach fetches each event by its ID.
+func lookUpEach(ctx context.Context, c *client.Client, rows []*comparedEvent) error {
 	var group sync.WaitGroup
 	errs := make([]error, concurrentLookups)
 	for i := range errs {
 		group.Go(func() {
-			for at := i; at < len(s.rows) && errs[i] == nil; at += concurrentLookups {
-				errs[i] = s.rows[at].lookUp(ctx, c)
+			for at := i; at < len(rows) && errs[i] == nil; at += concurrentLookups {
+				errs[i] = rows[at].lookUp(ctx, c)
 			}
 		})
 	}
@@ -236,33 +296,21 @@ func (s *comparison) lookUp(ctx context.Context, c *client.Client) error {
 	return cmp.Or(errs...)
 }
 
+// lookUp fetches the variants of r's ID up to the first that the log has not removed.
 func (r *comparedEvent) lookUp(ctx context.Context, c *client.Client) error {
-	for attempt := 1; ; attempt++ {
+	for r.attempt == 0 || r.erased || r.deleted {
+		attempt := r.attempt + 1
 		e, err := c.EventByID(ctx, r.event.Stream, nextID(r.event.ID, attempt), client.ReadOptions{Raw: true})
-		if client.IsNotFound(err) {
+		switch {
+		case wasDeleted(err):
+			r.logState = logState{attempt: attempt, deleted: true}
+		case client.IsNotFound(err):
 			return nil
-		}
-		if err != nil {
+		case err != nil:
 			return err
-		}
-		r.noteExisting(&e, attempt)
-		if !r.erased {
-			return nil
+		default:
+			r.noteExisting(&e, attempt)
 		}
 	}
-}
-
-// idsAnew returns new IDs for the file's events that have been erased from the log.
-func (im *importer) idsAnew(ctx context.Context, regular *os.File) (map[eventKey]string, error) {
-	s := comparison{anew: true, failed: func(int, error) {}}
-	err := im.preview(ctx, regular, func(p *parsed) error {
-		if p.err == nil {
-			s.add(p)
-		}
-		if p.fatal || s.full() {
-			return s.finish(ctx, im.existing.c)
-		}
-		return nil
-	})
-	return s.ids, err
+	return nil
 }

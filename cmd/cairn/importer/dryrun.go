@@ -18,7 +18,7 @@ const shownEvents = 10
 type dryRun struct {
 	*importer
 	file       *importFile
-	comparison comparison
+	comparison *comparison
 	c          *client.Client // nil until connected, or if no node responds
 	askErr     error          // error that prevented the comparison with the log
 
@@ -32,8 +32,9 @@ type dryRun struct {
 // only the events that it prints. If a node responds, it also counts the events that are already in the log.
 func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, stdin bool) error {
 	t := &dryRun{importer: im}
-	t.comparison = comparison{anew: im.flags.ErasedAnew, failed: t.conflict}
+	t.comparison = newComparison(im.flags, t.conflict)
 	defer func() {
+		_ = t.comparison.ids.close() // a failure only leaves temporary files behind
 		if t.c != nil {
 			t.c.Close()
 		}
@@ -59,11 +60,8 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 		t.ask(ctx)
 	}
 	t.summary()
-	if t.c != nil && t.askErr == nil && file.catchUp == nil {
-		t.comparison.unseen.warn(ctx, t.c, t.flags)
-	}
 	if t.c != nil && t.askErr == nil && regular != nil {
-		if err := im.checkWorkflows(ctx, regular); err != nil {
+		if err := im.checkWorkflows(ctx, regular, t.comparison.ids); err != nil {
 			return err
 		}
 	}
@@ -126,7 +124,7 @@ func (t *dryRun) ask(ctx context.Context) {
 }
 
 func (t *dryRun) summary() {
-	compared := &t.comparison
+	compared := t.comparison
 	say := t.file.flags.printf
 	if t.conflicts > maxNamed {
 		say("%s more would be rejected in the same way", words.Counted(t.conflicts-maxNamed, "line"))
@@ -146,12 +144,22 @@ func (t *dryRun) summary() {
 	default:
 		parts := []string{words.Thousands(compared.news) + " new", words.Thousands(compared.known) + " in the log already"}
 		if compared.erased > 0 {
-			parts = append(parts, words.Thousands(compared.erased)+" erased (--erased-anew appends them again)")
+			parts = append(parts, words.Thousands(compared.erased)+" erased ("+anewFlagFor(compared.deleted)+" appends them again)")
+		}
+		if compared.deleted > 0 {
+			parts = append(parts, words.Thousands(compared.deleted)+" deleted (--removed-anew appends them again)")
 		}
 		if t.conflicts > 0 {
 			parts = append(parts, words.Thousands(t.conflicts)+" rejected, because another event has the id")
 		}
 		say("%s: %s; nothing was appended", extent, strings.Join(parts, ", "))
+		if compared.renamed > 0 && t.flags.RemovedAnew {
+			say("%s, because the log has erased or deleted the originals", words.Plural(compared.renamed, "event gets a new id", "events get new ids"))
+		}
+		if compared.uncertain > 0 {
+			say("warning: %s the id of a deleted event, which a dry run cannot compare. The import fails at such a line if that event was different or part of a larger append",
+				words.Plural(compared.uncertain, "line has", "lines have"))
+		}
 		allAreNew := compared.news == t.events && compared.news > 0
 		if m := t.file.flags.Table.mapping; m != nil && m.commonTag() == "" && allAreNew {
 			say("with a tag for all events, such as --map tag=import:orders, 'cairn erase --tag' can later erase the imported data")

@@ -68,11 +68,17 @@ func (s *existingEvents) find(ctx context.Context, e *event.Event, at cli.Positi
 }
 
 func (s *existingEvents) byID(ctx context.Context, e *event.Event) (*event.Event, error) {
+	stored, _, err := s.byIDOrDeleted(ctx, e)
+	return stored, err
+}
+
+// byIDOrDeleted is like byID, but also reports whether the ID belongs to a deleted event.
+func (s *existingEvents) byIDOrDeleted(ctx context.Context, e *event.Event) (stored *event.Event, isDeleted bool, err error) {
 	found, err := s.c.EventByID(ctx, e.Stream, e.ID, client.ReadOptions{Raw: true})
 	if client.IsNotFound(err) { // older nodes without lookup by ID also return 404
-		return nil, nil
+		return nil, wasDeleted(err), nil
 	}
-	return &found, err
+	return &found, false, err
 }
 
 // mayHaveAssigned reports whether e may have a server-generated ID that this log does not deduplicate: a UUIDv7 from

@@ -29,7 +29,7 @@ type importer struct {
 	read       atomic.Int64   // bytes read so far
 	withoutIDs atomic.Bool    // some line had no id
 	erased     atomic.Int64   // number of erased events that were skipped
-	existing   existingEvents // owned by the goroutine that runs appends; only byID may be called elsewhere
+	existing   existingEvents // owned by the goroutine that runs appends; only its lookups by ID may be called elsewhere
 	alike      alikeNotes
 	pipeCheck  *workflowCheck // nil unless piped events may reach a workflow; owned by the goroutine that runs parse
 
@@ -98,7 +98,7 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 		}
 		return errors.Join(im.printEvents(ctx, file), file.close())
 	case regular == nil && (f.ErasedAnew || f.Alike != ""):
-		return usagef("--erased-anew and --alike need a regular file, because it is read twice")
+		return usagef("--erased-anew, --removed-anew and --alike need a regular file, because it is read twice")
 	}
 
 	c, cluster, err := im.app.Connect(ctx)
@@ -107,25 +107,22 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 	}
 	defer c.Close()
 	im.existing = existingEvents{c: c, cluster: cluster}
+	anew, err := im.chooseNewIDs(ctx, regular)
+	if err != nil {
+		return err
+	}
 	if regular != nil {
-		err = im.checkWorkflows(ctx, regular)
+		err = im.checkWorkflows(ctx, regular, anew)
 	} else {
 		im.pipeCheck, err = im.newWorkflowCheck(ctx)
 	}
 	if err != nil {
-		return err
-	}
-
-	var anew map[eventKey]string
-	if f.ErasedAnew {
-		if anew, err = im.idsAnew(ctx, regular); err != nil {
-			return err
-		}
+		return errors.Join(err, anew.close())
 	}
 
 	file, err := im.open(ctx, c, in, regular)
 	if err != nil {
-		return err
+		return errors.Join(err, anew.close())
 	}
 	file.anew = anew
 	return im.end(im.run(ctx, c, file))

@@ -16,6 +16,7 @@ type Options struct {
 	DryRun          bool
 	Print           bool
 	ErasedAnew      bool
+	RemovedAnew     bool   // check sets ErasedAnew too
 	WorkflowsPaused bool   // the user states that no workflow receives events during the import
 	Alike           string // "skip", "append", or empty to decide per row
 	Encoding        string // empty means Unicode
@@ -53,19 +54,25 @@ func (f *Options) check(stdin bool) error {
 	f.Table.Values.Note = f.Table.Note
 	f.Table.Tell = f.DryRun
 
+	anewFlag := "--erased-anew"
+	if f.RemovedAnew {
+		f.ErasedAnew = true
+		anewFlag = "--removed-anew"
+	}
+
 	m := f.Table.mapping
 	if stdin && f.hasRowIDs() && f.goesToCluster() {
 		return usagef("--map: add id=…, because piped lines cannot be deduplicated without an id")
 	}
 	switch {
 	case f.Print && (f.Data != "" || f.DryRun || f.ErasedAnew):
-		return usagef("--print cannot be combined with --data, --dry-run or --erased-anew")
+		return usagef("--print cannot be combined with --data, --dry-run or %s", anewFlag)
 	case m != nil && m.time != nil && m.store == nil && f.goesToCluster():
 		return usagef("--map: a running cluster sets each event's time; store the original in the data, such as data.at={Date}, or create a new log with --data")
 	case f.Alike != "" && (!f.hasRowIDs() || !f.goesToCluster()):
 		return usagef("--alike compares rows without an id with a log, so it requires --map and cannot be used with id=…, --data or --print")
 	case f.ErasedAnew && (stdin || f.Data != ""):
-		return usagef("--erased-anew compares a file with a log first, so it requires a file and cannot be used with --data")
+		return usagef("%s compares a file with a log first, so it requires a file and cannot be used with --data", anewFlag)
 	case f.Data != "" && (f.ContinueOnError || f.From > 1 || f.Window > 0):
 		return usagef("--data imports the whole file into a new log, so it cannot be combined with --continue-on-error, --from-line or --window")
 	case f.Data == "" && f.NodeID != "":

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"context"
+	"fmt"
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
@@ -14,11 +15,16 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 	line := im.pending[0]
 	im.mu.Unlock()
 	if client.IsIDReused(out.Err) { // the event may have been appended together with others
-		stored, err := im.existing.byID(ctx, &line.event)
+		stored, isDeleted, err := im.existing.byIDOrDeleted(ctx, &line.event)
 		if err != nil && !cli.IsForbidden(err) { // without permission to read the stream, report the original rejection
 			return err
 		}
 		switch {
+		case isDeleted && line.origin.Position > 0: // an exported line is that event, and not a new one that reuses its ID
+			out = client.LineOutcome{Result: client.Result{Duplicate: true, Deleted: true}}
+		case isDeleted:
+			out.Err = fmt.Errorf("conflict: the event with this id in stream %q was deleted, and was different or part of a larger append: --removed-anew appends this one",
+				line.event.Stream)
 		case err != nil || stored == nil:
 		case isStoredAs(stored, &line.event):
 			out = client.LineOutcome{Result: client.Result{Duplicate: true, Erased: stored.Erased}}

@@ -26,9 +26,9 @@ type importFile struct {
 	flags   *Options
 	next    eventFile
 	ids     rowIDs
-	anew    map[eventKey]string // replacement IDs for reimporting erased events
-	earlier *earlierImports     // nil if rows are deduplicated by ID only
-	catchUp *catchUp            // nil unless the records of another store go to a cluster
+	anew    *newIDs         // nil unless removed events are imported again
+	earlier *earlierImports // nil if rows are deduplicated by ID only
+	catchUp *catchUp        // nil unless the records of another store go to a cluster
 
 	lastTime    int64    // time of the previous event of a new log
 	steppedBack lineList // events whose time was raised to lastTime
@@ -42,7 +42,7 @@ type importFile struct {
 
 // close removes the temporary files.
 func (i *importFile) close() error {
-	err := i.ids.close()
+	err := errors.Join(i.ids.close(), i.anew.close())
 	if i.earlier != nil {
 		err = errors.Join(err, i.earlier.counts.close())
 	}
@@ -280,7 +280,11 @@ func (i *importFile) complete(p *parsed) (err error) {
 		former.Stream = cmp.Or(former.Stream, i.flags.Stream)
 		former.ID = cmp.Or(former.ID, e.ID)
 	}
-	e.ID = cmp.Or(i.anew[eventKey{e.Stream, e.ID}], e.ID)
+	if i.anew != nil {
+		if err := i.anew.apply(e); err != nil {
+			return err
+		}
+	}
 
 	err = i.checkVersion(p)
 	if err == nil && i.flags.Data != "" {

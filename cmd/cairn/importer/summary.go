@@ -45,11 +45,11 @@ func (im *importer) summary() error {
 	}
 	im.alike.say(im.bar.Printf)
 	if l := im.erasedSince; l.n > 0 {
-		im.bar.Printf("%s appended, because the data of these events were erased since: %s. --erased-anew appends them again, with new ids, if that did not happen yet",
-			words.Plural(l.n, "line was not", "lines were not"), l.names)
+		im.bar.Printf("%s appended, because the data of these events were erased since: %s. %s appends them again, with new ids, if that did not happen yet",
+			words.Plural(l.n, "line was not", "lines were not"), l.names, anewFlagFor(im.deletedSince.n))
 	}
 	if l := im.deletedSince; l.n > 0 {
-		im.bar.Printf("%s appended, because these events were deleted since: %s. To append them again, give them other ids, as 'cairn export --new-ids' does",
+		im.bar.Printf("%s appended, because these events were deleted since: %s. --removed-anew appends them again, with new ids, if that did not happen yet",
 			words.Plural(l.n, "line was not", "lines were not"), l.names)
 	}
 	undoHint := ""
@@ -67,6 +67,14 @@ func (im *importer) summary() error {
 	}{im.appended, im.duplicate, im.erasedSince.n, im.deletedSince.n, im.failed, im.last, math.Round(took.Seconds()*1000) / 1000},
 		"%s in %.1f s (%s/s): %s appended, %s existed already, %s failed\n%s", words.Counted(done+im.failed, "line"),
 		took.Seconds(), words.Thousands(int(float64(done)/took.Seconds())), words.Thousands(im.appended), words.Thousands(im.duplicate), words.Thousands(im.failed), undoHint)
+}
+
+// anewFlagFor returns the flag that imports all removed events of a file again, of which the given number are deleted.
+func anewFlagFor(deleted int) string {
+	if deleted > 0 {
+		return "--removed-anew"
+	}
+	return "--erased-anew"
 }
 
 // warnOfRepeating explains how to continue after a failed line if rerunning the import would duplicate events.

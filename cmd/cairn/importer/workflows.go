@@ -26,7 +26,7 @@ import (
 
 // workflowCheck finds the histories in the input that would reach the cluster too late. It is not safe for concurrent use.
 type workflowCheck struct {
-	existing *existingEvents // only byID is called
+	existing *existingEvents // only byIDOrDeleted is called
 
 	active  []*process.Group // workflow definitions whose consumer groups deliver events
 	isBlind bool             // the token may not list all groups, so there may be more
@@ -124,11 +124,11 @@ func (w *workflowCheck) isNew(ctx context.Context, p *parsed) (bool, error) {
 	if p.newID {
 		return true, nil
 	}
-	stored, err := w.existing.byID(ctx, &p.event)
+	stored, isDeleted, err := w.existing.byIDOrDeleted(ctx, &p.event)
 	if cli.IsForbidden(err) {
 		return true, nil
 	}
-	return stored == nil, err
+	return stored == nil && !isDeleted, err
 }
 
 // add checks the next valid line. isSkipped is true for a line that precedes --from-line.
@@ -222,7 +222,8 @@ func (e *lateHistoryError) Error() string {
 }
 
 // checkWorkflows reads a file from its beginning, and returns an error if importing it could run workflow steps again.
-func (im *importer) checkWorkflows(ctx context.Context, regular *os.File) error {
+// ids is the result of comparing the file with the log, or nil.
+func (im *importer) checkWorkflows(ctx context.Context, regular *os.File, ids *newIDs) error {
 	w, err := im.newWorkflowCheck(ctx)
 	if w == nil {
 		return err
@@ -232,9 +233,15 @@ func (im *importer) checkWorkflows(ctx context.Context, regular *os.File) error 
 		return err
 	}
 	from := im.flags.From
-	err = im.preview(ctx, regular, func(p *parsed) error {
+	err = im.preview(ctx, regular, func(p *parsed) (err error) {
 		if p.err != nil { // the final pass reports it
 			return nil
+		}
+		// --erased-anew alone repeats no step, because the erased history is still in the workflow's stream.
+		if im.flags.RemovedAnew {
+			if p.event.ID, err = ids.idOf(&p.event); err != nil {
+				return err
+			}
 		}
 		return w.add(ctx, p, p.line < from)
 	})

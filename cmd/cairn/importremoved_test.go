@@ -1,0 +1,167 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"cairn/cmd/cairn/importer"
+	"cairn/event"
+)
+
+// expectReferences compares the ID, correlation ID, causation ID and compensated ID of the visible events.
+func (n *processNode) expectReferences(want ...string) {
+	n.t.Helper()
+	var got []string
+	for _, e := range n.stored(n.t) {
+		if e.Type != "Noise" {
+			got = append(got, strings.Join([]string{e.ID, e.CorrelationID, e.CausationID, e.Compensates}, ","))
+		}
+	}
+	if !slices.Equal(got, want) {
+		n.t.Errorf("events = %q, want %q", got, want)
+	}
+}
+
+func TestImport_ReturningTenant(t *testing.T) {
+	t.Parallel()
+	for _, comparison := range []string{"scan", "scan without $deletions", "lookups"} {
+		t.Run(comparison, func(t *testing.T) {
+			t.Parallel()
+			n := newProcessNode(t)
+			data := []byte("1")
+			n.append(event.Event{Stream: "shared", Type: "T", ID: "s", Data: data})
+			_, err := n.client.Append(t.Context(), "acme.a", []event.Event{
+				{Type: "T", ID: "a", CausationID: "s", Data: data},
+				{Type: "T", ID: "b", CorrelationID: "a", CausationID: "a", Compensates: "a", Data: data},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			n.says("append acme.c --type T --id c --correlation-id a --causation-id b")
+			file := writeFile(t, "acme.ndjson", n.ok(t, "", "export", "--tenant", "acme."))
+			offboard := func() {
+				n.says("offboard acme. --reason r --yes")
+				for i := 0; comparison == "lookups" && i < 2*importer.ScanLimit(3); i++ {
+					n.append(event.Event{Stream: "acme.noise", Type: "Noise", ID: event.NewID(), Data: data})
+				}
+			}
+			if comparison == "scan without $deletions" {
+				n.Replace("GET /v1/streams/{stream}/events", func(w http.ResponseWriter, r *http.Request) {
+					if strings.Contains(r.URL.Path, event.StreamDeletions) {
+						fail(w, 403, "forbidden", "no permission", "")
+						return
+					}
+					n.API.ServeHTTP(w, r)
+				})
+			}
+
+			offboard()
+			for _, flags := range []string{"", "--erased-anew"} {
+				n.expect(n.says("import --dry-run "+flags, file), "0 new", "3 deleted (--removed-anew")
+				n.expect(n.says("import "+flags, file), "3 lines were not appended", "--removed-anew")
+			}
+			n.expectReferences("s,,,")
+
+			// The first import is interrupted, and the tenant leaves again before it is repeated.
+			n.expect(n.says("import --removed-anew --dry-run", file), "3 events get new ids")
+			n.expect(n.says("import --removed-anew --to-line 1", file), "1 appended")
+			offboard()
+			n.expect(n.says("import --removed-anew --to-line 2", file), "2 appended")
+			n.expect(n.says("import --removed-anew --from-line 3", file), "1 appended")
+			for _, flags := range []string{"--removed-anew", "--erased-anew", ""} {
+				n.expect(n.says("import --dry-run "+flags, file), "0 new, 3 in the log already")
+				n.expect(n.says("import "+flags, file), "0 appended, 3 existed already")
+			}
+			n.expectReferences("s,,,", "a~3,,s,", "b~2,a~3,a~3,a~3", "c~2,a~3,b~2,")
+
+			// An event that the log still has keeps its references.
+			n.says("delete acme.a --yes")
+			n.expect(n.says("import --removed-anew --dry-run", file), "2 new, 1 in the log already")
+			n.expect(n.says("import --removed-anew", file), "2 appended, 1 existed already")
+			n.expectReferences("s,,,", "c~2,a~3,b~2,", "a~4,,s,", "b~3,a~4,a~4,a~4")
+		})
+	}
+}
+
+func TestImport_RemovedAnewReferences(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	lines := []string{
+		`{"stream":"gone","type":"T","id":"1","correlation_id":"own"}`,
+		`{"stream":"early","type":"T","id":"e","causation_id":"1","correlation_id":"1"}`,
+		`{"stream":"kept","type":"T","id":"1","correlation_id":"own"}`,
+		`{"stream":"late","type":"T","id":"l","causation_id":"1"}`,
+		`{"stream":"gone","type":"T","id":"2","causation_id":"1"}`,
+	}
+	n.succeeds(t, lines[0]+"\n"+lines[2], "import")
+	n.says("delete gone --yes")
+	file := writeFile(t, "all.ndjson", strings.Join(lines, "\n"))
+	for _, want := range []string{"4 appended", "0 appended"} {
+		n.expect(n.says("import --removed-anew", file), want)
+		n.expectReferences("1,own,,", "1~2,own,,", "e,1,1~2,", "l,,1,", "2,,1~2,")
+	}
+
+	other := writeFile(t, "other.ndjson", `{"stream":"late","type":"Other","id":"l"}`)
+	n.says("delete late --yes")
+	n.expect(n.says("import --dry-run", other), "warning: 1 line has the id of a deleted event")
+	if code, _, errs := n.run(t, "", "import", other); code != 1 || !strings.Contains(errs, "--removed-anew appends this one") {
+		t.Errorf("another event with a deleted ID: got exit %d, %s, want 1 and the next step", code, errs)
+	}
+}
+
+func TestImport_RemovedAnewLongestID(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	file := writeFile(t, "long.ndjson", fmt.Sprintf(`{"stream":"s","type":"T","id":%q,"data":1}`, strings.Repeat("x", event.MaxID)))
+	n.says("import", file)
+	for _, removal := range []string{"erase --stream s --reason r --yes", "erase --stream s --reason r --yes", "delete s --yes"} {
+		n.says(removal)
+		n.expect(n.says("import --removed-anew", file), "1 appended")
+		n.expect(n.says("import --removed-anew", file), "0 appended")
+	}
+}
+
+func TestImport_ReturningTenantWorkflows(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	var charges atomic.Int32
+	n.work(billing(&charges))
+	for _, id := range []string{"acme.1", "777", "acme.open", "acme.cancelled-open"} {
+		n.add("acme.order-"+id, "Placed", "order:"+id)
+	}
+	n.soon("read bill-acme.open", "bill.Waiting")
+	n.soon("read bill-acme.cancelled-open", "bill.Waiting")
+	n.says("workflow cancel bill order:acme.cancelled-open --reason acme-reason")
+	n.soon("read bill-acme.cancelled-open", "bill.Ended")
+	n.awaitHandled("bill")
+	file := writeFile(t, "acme.ndjson", n.ok(t, "", "export", "--tenant", "acme."))
+
+	for range 2 {
+		n.says("offboard acme. --reason r --yes")
+		n.expectWorkflowStreams("")
+		n.awaitHandled("bill")
+		n.expect(n.says("import", file), "0 appended") // it appends no history, so the group may be active
+		for _, args := range [][]string{{"import", file, "--removed-anew"}, {"import", file, "--removed-anew", "--dry-run"}} {
+			if code, _, errs := n.run(t, "", args...); code != 1 || !strings.Contains(errs, "'cairn group pause bill'") {
+				t.Errorf("%q: got exit %d, %s, want 1 and the next step", args, code, errs)
+			}
+		}
+
+		n.says("group pause bill")
+		n.says("import --removed-anew", file)
+		n.says("group resume bill")
+		if parked := n.awaitHandled("bill"); parked != 1 || charges.Load() != 4 {
+			t.Errorf("got %d parked events and %d charges, want the unfinished workflow and the 4 original charges", parked, charges.Load())
+		}
+		n.expect(n.says("import --removed-anew", file), "0 appended")
+		exported := n.ok(t, "", "export", "--tenant", "acme.")
+		for _, part := range []string{"receipt of acme.order-777", "receipt of acme.order-acme.1", "acme-reason"} {
+			n.expect(exported, part)
+		}
+		n.says("workflow end bill order:acme.open")
+	}
+}
