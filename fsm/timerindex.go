@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"slices"
@@ -12,27 +13,31 @@ import (
 	"cairn/fsm/index"
 )
 
-// The timer index finds timers by the streams and tags of their events. Like the rows of a projection without guards,
-// each node derives it from the log outside Apply, so it covers the timers of all releases and needs no cluster version.
+// The timer index finds timers by the streams, tags and types of their events. Like the rows of a projection without
+// guards, each node derives it from the log outside Apply, so it covers the timers of all releases and needs no cluster version.
 // Every lookup first brings it up to the view's position.
 //
 // Its records belong to generation 0, which no projection uses, and have the kind 'T'. The rest of their keys is below.
 // timer is the position of a timer-set event, as 8 bytes in big-endian order.
 //
-//	cursor    'c'                        log ID │ progress in '$timers' │ progress in '$deletions'
+//	cursor    'c'                        log ID │ format │ progress in '$timers' │ progress in '$deletions'
 //	stream    's' │ stream │ 0 │ timer   empty
 //	tag       't' │ tag │ 0 │ timer      empty
+//	type      'y' │ type │ 0 │ timer     empty; a lookup deletes it once the timer has ended
 //	outlived  'l' │ timer                empty: one of the timer's streams was deleted while it was pending
 //	orphan    'o' │ timer                empty: the timer has ended, and a deletion must remove its copy
 //
 // After a crash or a snapshot installation, the cursor may be ahead of the state. The records are still right, because
 // they describe committed events. A restore or a recovery may replace such events, so a new log ID discards the index.
+// So does another format.
 const (
-	timerIndexKind = 'T'
+	timerIndexKind   = 'T'
+	timerIndexFormat = 2
 
 	timerCursorKind   = 'c'
 	timerStreamKind   = 's'
 	timerTagKind      = 't'
+	timerTypeKind     = 'y'
 	timerOutlivedKind = 'l'
 	timerOrphanKind   = 'o'
 
@@ -46,7 +51,7 @@ func timerIndexPrefix() []byte { return slices.Clip(fold.Keys{}.Prefix(timerInde
 
 func timerKindPrefix(kind byte) []byte { return slices.Clip(append(timerIndexPrefix(), kind)) }
 
-// timerNamePrefix returns the prefix of the records of a stream or tag. Names contain no control characters.
+// timerNamePrefix returns the prefix of the records of a stream, tag or type. Names contain no control characters.
 func timerNamePrefix(kind byte, name string) []byte {
 	return slices.Concat(timerKindPrefix(kind), []byte(name), []byte{0})
 }
@@ -107,6 +112,73 @@ func (v *View) HasPendingTimer(ctx context.Context, stream string) (found bool, 
 		return !found, err
 	})
 	return found, err
+}
+
+// EachPendingTimer calls visit for each pending timer that was set at position from or later and has an event of one of the
+// types, in the order in which they were set, until visit returns an error. It skips erased timers. Each event has the schema
+// version that it was written in, or event.BeforeSchemas.
+func (v *View) EachPendingTimer(ctx context.Context, types []string, from uint64, visit func(id string, a *event.Append) error) error {
+	timers, err := v.pendingTimers(ctx, types, from)
+	if err != nil {
+		return err
+	}
+	for _, timer := range timers {
+		scheduled, err := v.Stored(timer + 1)
+		if err != nil {
+			return err
+		}
+		if scheduled.Erased {
+			continue
+		}
+		a, err := ScheduledAppend(&scheduled)
+		if err != nil {
+			return err
+		}
+		set, err := v.Stored(timer)
+		if err != nil {
+			return err
+		}
+		if err := cmp.Or(visit(set.ID, a), ctx.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pendingTimers returns the positions of the timers for EachPendingTimer. It deletes the records of those that have ended as
+// it finds them, so a call that runs out of time leaves less work for the next.
+func (v *View) pendingTimers(ctx context.Context, types []string, from uint64) (timers []uint64, err error) {
+	if err := v.IndexTimers(ctx); err != nil {
+		return nil, err
+	}
+	var finished []index.Pair
+	for _, typ := range types {
+		ofType := timerNamePrefix(timerTypeKind, typ)
+		err := v.eachIndexedTimer(ctx, ofType, func(timer uint64) (bool, error) {
+			if timer < from {
+				return false, nil
+			}
+			due, ended, err := group.TimerState(v.State(), timer)
+			if due > 0 {
+				timers = append(timers, timer)
+			} else if ended > 0 {
+				finished = append(finished, index.Pair{Key: timerKey(ofType, timer)})
+			}
+			if err == nil && len(finished) == timerIndexBatch {
+				err = v.image.index.WriteRows(finished)
+				finished = nil
+			}
+			return true, err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if len(finished) > 0 {
+		err = v.image.index.WriteRows(finished)
+	}
+	slices.Sort(timers)
+	return slices.Compact(timers), err
 }
 
 // OrphanedTimers returns, in ascending order, up to limit finished timers that still have their copies although a deletion
@@ -211,8 +283,11 @@ func (v *View) updateTimerIndex(ctx context.Context, add func(*timerIndex, conte
 	}
 }
 
+// cursorHeader identifies the log and the format of the index.
+func (x *timerIndex) cursorHeader() []byte { return append([]byte(x.v.log), timerIndexFormat) }
+
 func (x *timerIndex) cursor() []byte {
-	b := binary.BigEndian.AppendUint64([]byte(x.v.log), x.timersThrough)
+	b := binary.BigEndian.AppendUint64(x.cursorHeader(), x.timersThrough)
 	return binary.BigEndian.AppendUint64(b, x.deletionsThrough)
 }
 
@@ -221,8 +296,8 @@ func (x *timerIndex) loadCursor() error {
 	if err != nil || value == nil {
 		return err
 	}
-	progress, isSameLog := bytes.CutPrefix(value, []byte(x.v.log))
-	if !isSameLog || len(progress) != 2*positionSize {
+	progress, isUsable := bytes.CutPrefix(value, x.cursorHeader())
+	if !isUsable || len(progress) != 2*positionSize {
 		return x.v.image.index.DropRows(timerIndexPrefix())
 	}
 	x.timersThrough = binary.BigEndian.Uint64(progress)
@@ -276,6 +351,7 @@ func (x *timerIndex) addNames(e *event.Event) error {
 	}
 	for i := range a.Events {
 		x.put(timerNamePrefix(timerStreamKind, a.Events[i].Stream), timer)
+		x.put(timerNamePrefix(timerTypeKind, a.Events[i].Type), timer)
 		for _, tag := range a.Events[i].Tags {
 			x.put(timerNamePrefix(timerTagKind, tag), timer)
 		}

@@ -26,16 +26,12 @@ type Reader struct {
 	pages   *semaphore.Weighted // limits how many pages are built concurrently
 	cursors atomic.Pointer[cursors]
 	watches prefixWatches
-	timers  TimerTypes
 }
 
 // NewReader returns a Reader. A Reader caches what it has computed, so a node should have only one.
 func NewReader(m *fsm.Machine) *Reader {
 	return &Reader{m: m, pages: semaphore.NewWeighted(int64(max(8, runtime.GOMAXPROCS(0))))}
 }
-
-// TimerTypes returns the cache that the dry runs of schemas on this node share.
-func (rd *Reader) TimerTypes() *TimerTypes { return &rd.timers }
 
 // buildPage limits how many calls of build run concurrently, because each can need several MiB before its response counts
 // against a memory budget. build must not wait for a projection to catch up.

@@ -20,8 +20,6 @@ const releaseSlice = 500 * time.Millisecond
 // ReleaseCheck decides whether a staged release may be activated. The dry run before staging has a time limit, whereas this
 // check covers the whole log. The zero value is ready to use. It is not safe for concurrent use.
 type ReleaseCheck struct {
-	timerTypes *TimerTypes // is kept for later releases
-
 	release   uint64 // the release to which the fields below refer
 	converted uint64 // all events up to this position can be converted
 	timers    uint64 // the same for the pending timers that were set up to this position
@@ -40,7 +38,7 @@ func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Cata
 	v := m.View(0)
 	defer v.Close()
 	if k.release != pending.ID {
-		*k = ReleaseCheck{timerTypes: cmp.Or(k.timerTypes, new(TimerTypes)), release: pending.ID, searched: map[uint64]bool{}}
+		*k = ReleaseCheck{release: pending.ID, searched: map[uint64]bool{}}
 	}
 
 	if !k.keeps {
@@ -71,7 +69,7 @@ func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Cata
 		return "", errNotBuilt
 	}
 	if !pending.Release.StopRows {
-		if why, err := UnconvertibleTimer(ctx, v, k.timerTypes, c.Types(), c, k.timers); why != "" || err != nil {
+		if why, err := UnconvertibleTimer(ctx, v, c.Types(), c, k.timers); why != "" || err != nil {
 			// All teams can read this reason, so it omits the timer's ID.
 			return "a pending timer has an event that cannot be converted: a dry run of the release names it", err
 		}

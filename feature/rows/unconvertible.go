@@ -72,15 +72,18 @@ func unconvertibleText(types *schema.Registry, e *event.Event) string {
 
 // UnconvertibleTimer describes a pending timer with an event that only the schemas before can convert, or returns "".
 // It skips the timers that were set up to position checked.
-func UnconvertibleTimer(
-	ctx context.Context, v *fsm.View, timers *TimerTypes, before *schema.Registry, next *projection.Catalog, checked uint64,
-) (why string, err error) {
+func UnconvertibleTimer(ctx context.Context, v *fsm.View, before *schema.Registry, next *projection.Catalog, checked uint64) (why string, err error) {
 	after := next.Coming()
-	isAffected := func(typ string) bool { return convertsDifferently(before, after, typ) }
-	if !slices.ContainsFunc(after.Types(), isAffected) {
+	var affected []string
+	for _, typ := range after.Types() {
+		if convertsDifferently(before, after, typ) {
+			affected = append(affected, typ)
+		}
+	}
+	if len(affected) == 0 {
 		return "", nil
 	}
-	err = timers.Each(ctx, v, checked, isAffected, func(id string, a *event.Append) error {
+	err = v.EachPendingTimer(ctx, affected, checked, func(id string, a *event.Append) error {
 		for _, e := range a.Events {
 			if e.Schema == event.BeforeSchemas {
 				e.Schema = 0

@@ -149,5 +149,5 @@ func (d *Draft) preview() ([]trial.SchemaPreview, error) {
 	if err := checkSize(d.Draft); err != nil {
 		return nil, err
 	}
-	return d.Preview(ctx, d.service.Rows.TimerTypes())
+	return d.Preview(ctx)
 }

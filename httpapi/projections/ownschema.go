@@ -129,10 +129,9 @@ func (o *ownSchema) checkEvents(ctx context.Context) error {
 
 	err := v.Each(ctx, fsm.Selection{Filter: ofType, After: o.through}, isOwn)
 	if err == nil && o.r.Converts() { // the dry run evaluates the upcast for pending timers too
-		hasName := func(typ string) bool { return slices.Contains(o.names, typ) }
-		err = o.Rows.TimerTypes().Each(ctx, v, 0, hasName, func(_ string, a *event.Append) error {
+		err = v.EachPendingTimer(ctx, o.names, 0, func(_ string, a *event.Append) error {
 			for _, e := range a.Events {
-				if !hasName(e.Type) {
+				if !slices.Contains(o.names, e.Type) {
 					continue
 				}
 				if _, err := isOwn(&e); err != nil {

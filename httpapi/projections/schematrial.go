@@ -23,9 +23,9 @@ func (s *Service) trySchema(ctx context.Context, own *ownSchema, typ string, num
 	}
 	var t trial.SchemaPreview
 	if own != nil && !stopRows {
-		t, err = trial.PreviewSchema(ctx, s.Reads, s.Rows.TimerTypes(), &c.Append.Events[0], r) // also tries projections without guards
+		t, err = trial.PreviewSchema(ctx, s.Reads, &c.Append.Events[0], r) // also tries projections without guards
 	} else {
-		t.Faults, err = trial.Schema(ctx, s.Reads, s.Rows.TimerTypes(), &c.Append.Events[0], r)
+		t.Faults, err = trial.Schema(ctx, s.Reads, &c.Append.Events[0], r)
 	}
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (s *Service) previewSchema(ctx context.Context, own *ownSchema, typ string,
 	if exists {
 		return &api.SchemaTrial{Type: typ, Number: number}, nil
 	}
-	t, err := trial.PreviewSchema(ctx, s.Reads, s.Rows.TimerTypes(), &c.Append.Events[0], r)
+	t, err := trial.PreviewSchema(ctx, s.Reads, &c.Append.Events[0], r)
 	if err == nil {
 		_, err = own.judge(ctx, &t, false)
 	}

@@ -125,13 +125,13 @@ func (d *Draft) Command() (event.Command, error) {
 }
 
 // Preview validates the release as a whole, and finds what its schemas would change. It returns one result for each.
-func (d *Draft) Preview(ctx context.Context, timers *rows.TimerTypes) ([]SchemaPreview, error) {
+func (d *Draft) Preview(ctx context.Context) ([]SchemaPreview, error) {
 	staged := new(*d.before)
 	if err := staged.apply(d.Command()); err != nil {
 		return nil, asRefused(err)
 	}
 	next := staged.catalog
-	return preview(ctx, d.before, timers, d.before.catalog, next, next.Staged().Schemas)
+	return preview(ctx, d.before, d.before.catalog, next, next.Staged().Schemas)
 }
 
 // Activate makes the release take effect in the sandbox on which it is based.

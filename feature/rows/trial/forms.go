@@ -90,7 +90,7 @@ type SchemaFaults struct {
 }
 
 // Schema returns the reasons to reject a schema. registration is the event that would register it.
-func Schema(ctx context.Context, m fsm.Reader, timers *rows.TimerTypes, registration *event.Event, r *schema.Registration) (SchemaFaults, error) {
+func Schema(ctx context.Context, m fsm.Reader, registration *event.Event, r *schema.Registration) (SchemaFaults, error) {
 	c := m.Catalog()
 	next, err := c.With(registration)
 	if refusal, ok := errors.AsType[*event.Refusal](err); ok && refusal.NotNow {
@@ -104,11 +104,11 @@ func Schema(ctx context.Context, m fsm.Reader, timers *rows.TimerTypes, registra
 	if err != nil {
 		return SchemaFaults{}, err
 	}
-	return schemaFaults(ctx, m, timers, c, next, []*schema.Registration{r}, tried)
+	return schemaFaults(ctx, m, c, next, []*schema.Registration{r}, tried)
 }
 
 func schemaFaults(
-	ctx context.Context, m fsm.Reader, timers *rows.TimerTypes, c, next *projection.Catalog, added []*schema.Registration, tried map[string]Result,
+	ctx context.Context, m fsm.Reader, c, next *projection.Catalog, added []*schema.Registration, tried map[string]Result,
 ) (faults SchemaFaults, err error) {
 	faults.Stops = map[string][]api.FailedRow{}
 	for name, t := range tried {
@@ -120,7 +120,7 @@ func schemaFaults(
 		failed := failedExamples(m, c, next, r, true /* guards */)
 		faults.Examples = append(faults.Examples, failed...)
 	}
-	faults.Hazards, err = findHazards(ctx, m, timers, c, next, tried)
+	faults.Hazards, err = findHazards(ctx, m, c, next, tried)
 	return faults, err
 }
 

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"cairn/event"
-	"cairn/feature/rows"
 )
 
 // In a long log, a dry run applies the newest events to the existing rows, because rules may depend on a row's earlier state.
@@ -57,7 +56,7 @@ func TestSchema_SamplesEachProjectionAfterTheDeadline(t *testing.T) {
 
 	expired, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
-	got, err := PreviewSchema(expired, m.Machine, new(rows.TimerTypes), e, r)
+	got, err := PreviewSchema(expired, m.Machine, e, r)
 	if err != nil {
 		t.Fatal(err)
 	}

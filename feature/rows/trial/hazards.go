@@ -22,9 +22,7 @@ type Hazard struct {
 
 // findHazards compares catalog c with next, which has more schemas. tried holds the dry runs of the affected projections.
 // Each search has a time limit.
-func findHazards(
-	ctx context.Context, m fsm.Reader, timers *rows.TimerTypes, c, next *projection.Catalog, tried map[string]Result,
-) (all []Hazard, err error) {
+func findHazards(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, tried map[string]Result) (all []Hazard, err error) {
 	if m.ClusterVersion() < event.ClusterVersionReleases {
 		return nil, nil
 	}
@@ -35,7 +33,7 @@ func findHazards(
 		func(ctx context.Context) ([]Hazard, error) { return unconvertedInRows(ctx, m, v, c, next) },
 		func(ctx context.Context) ([]Hazard, error) { return hazardOf(rejectedBinary(ctx, v, c, next)) },
 		func(ctx context.Context) ([]Hazard, error) {
-			return hazardOf(rows.UnconvertibleTimer(ctx, v, timers, c.Types(), next, 0))
+			return hazardOf(rows.UnconvertibleTimer(ctx, v, c.Types(), next, 0))
 		},
 		func(ctx context.Context) ([]Hazard, error) {
 			if next.Staged() == nil {

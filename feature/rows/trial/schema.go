@@ -11,7 +11,6 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/feature/rows"
 	"cairn/fsm"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
@@ -28,9 +27,7 @@ const maxSchemaFindings = 20
 
 // PreviewSchema finds what a schema would change. registration is the event that would register it.
 // Its time is limited, so it may not find everything.
-func PreviewSchema(
-	ctx context.Context, m fsm.Reader, timers *rows.TimerTypes, registration *event.Event, r *schema.Registration,
-) (t SchemaPreview, err error) {
+func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event, r *schema.Registration) (t SchemaPreview, err error) {
 	t.Type = r.Type
 	t.Number = r.Number
 	c := m.Catalog()
@@ -38,7 +35,7 @@ func PreviewSchema(
 	if err != nil || next == c {
 		return t, nil // Apply will reject the registration, or has already applied it
 	}
-	all, err := preview(ctx, m, timers, c, next, []*schema.Registration{r})
+	all, err := preview(ctx, m, c, next, []*schema.Registration{r})
 	if err != nil {
 		return t, err
 	}
@@ -47,9 +44,7 @@ func PreviewSchema(
 
 // preview finds what the schemas that next adds to c would change, and returns one result for each. They take effect
 // together, so the findings about projections go to the last schema that has an upcast.
-func preview(
-	ctx context.Context, m fsm.Reader, timers *rows.TimerTypes, c, next *projection.Catalog, added []*schema.Registration,
-) ([]SchemaPreview, error) {
+func preview(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, added []*schema.Registration) ([]SchemaPreview, error) {
 	if len(added) == 0 {
 		return nil, nil
 	}
@@ -68,7 +63,7 @@ func preview(
 	if err != nil {
 		return nil, err
 	}
-	shared.Faults, err = schemaFaults(ctx, m, timers, c, next, added, tried)
+	shared.Faults, err = schemaFaults(ctx, m, c, next, added, tried)
 	if err != nil {
 		return nil, err
 	}

@@ -49,13 +49,13 @@ func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 	m.define("other", `{"match":{"types":["Deposited"]},"when":{"*":"{'n': event.data.amount}"}}`)
 	m.define("never", `{"when":{"*":"{'n': event.data.none}"}}`)
 	e, r := schemaEvent(t, m, "Withdrawn", 2, moved)
-	got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r)
+	got, err := PreviewSchema(t.Context(), m.Machine, e, r)
 	if err != nil || len(got.Examples) != 2 || got.Examples[0].Projection != "account" || got.Examples[1].Projection != "seen" ||
 		!strings.Contains(got.Examples[0].Reason, `event.data has no member "amount"`) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	m.define("shop", `{"match":{"category":"shop"},"when":{"*":"{'n': event.data.amount}"},"guards":{"Sold":[{"rule":"true"}]}}`) // this category has no withdrawals
-	if faults, err := Schema(t.Context(), m.Machine, new(rows.TimerTypes), e, r); err != nil || len(faults.Examples) != 1 || faults.Examples[0].Projection != "account" || !reflect.DeepEqual(faults, got.Faults) {
+	if faults, err := Schema(t.Context(), m.Machine, e, r); err != nil || len(faults.Examples) != 1 || faults.Examples[0].Projection != "account" || !reflect.DeepEqual(faults, got.Faults) {
 		t.Errorf("with guards: %+v, %v; the preview has %+v", faults, err, got.Faults)
 	}
 
@@ -63,7 +63,7 @@ func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 	m.define("least", `{"when":{"*":"{}"},"guards":{"Withdrawn":[{"rule":"event.data.amount >= 100","message":"too little"},{"rule":"has(state.open)"}]}}`)
 	m.define("most", `{"when":{"*":"{}"},"guards":{"Withdrawn":[{"rule":"event.data.amount >= 100"}]}}`)
 	e, r = schemaEvent(t, m, "Withdrawn", 2, `{"schema":{},"upcast":"{'amount': data.amount / 100}","examples":[{"old":{"amount":500},"new":{"amount":5}}]}`)
-	got, err = PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r)
+	got, err = PreviewSchema(t.Context(), m.Machine, e, r)
 	if err != nil || len(got.Examples) != 1 || got.Examples[0] != (api.FailedExample{Projection: "most", Reason: "examples[0].new: a guard refuses it, and not the old data: this does not hold: event.data.amount >= 100"}) {
 		t.Errorf("a guard that refuses the new form: %+v, %v", got.Examples, err)
 	}
@@ -102,7 +102,7 @@ func TestPreviewSchema_ComparesProjections(t *testing.T) {
 	}
 	_, newest := m.Applied()
 	e, r := schemaEvent(t, m, "Paid", 2, inCents+`,"unnamed":1}`)
-	got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r)
+	got, err := PreviewSchema(t.Context(), m.Machine, e, r)
 	if err != nil || len(got.Stops)+len(got.Examples) > 0 {
 		t.Fatalf("%+v, %v", got, err)
 	}
@@ -124,7 +124,7 @@ func TestPreviewSchema_ComparesProjections(t *testing.T) {
 	const both = "(has(event.data.cents) ? event.data.cents : event.data.amount * 100)"
 	m.define("ready", `{"when":{"Paid":"{'sum': state.?sum.orValue(0) + `+both+`}"},"guards":{"Paid":[{"rule":"`+both+` <= 100000"}]}}`)
 	e, r = schemaEvent(t, m, "Paid", 2, `{"schema":{},"upcast":"{'amount': data.amount, 'cents': data.amount * 100}","examples":[{"old":{"amount":5},"new":{"amount":5,"cents":500}}]}`)
-	if got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r); err != nil || len(got.Refused)+len(got.Changed) > 0 {
+	if got, err := PreviewSchema(t.Context(), m.Machine, e, r); err != nil || len(got.Refused)+len(got.Changed) > 0 {
 		t.Errorf("with a new member: %+v, %v", got, err)
 	}
 }
@@ -155,7 +155,7 @@ func TestPreviewSchema_DeletedEvents(t *testing.T) {
 	}
 	commit(commands[0], nil)
 	e, r := schemaEvent(t, m, "Paid", 2, inCents+`,"unnamed":1}`)
-	if got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r); err != nil || len(got.Changed) != 1 {
+	if got, err := PreviewSchema(t.Context(), m.Machine, e, r); err != nil || len(got.Changed) != 1 {
 		t.Errorf("before the data is gone: %+v, %v", got.Changed, err)
 	}
 	_, through := m.Applied()
@@ -168,11 +168,11 @@ func TestPreviewSchema_DeletedEvents(t *testing.T) {
 	}
 	commit(commands[0], nil)
 	commit(found.PermitCommand())
-	if got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r); err != nil || len(got.Faults.Hazards) > 0 {
+	if got, err := PreviewSchema(t.Context(), m.Machine, e, r); err != nil || len(got.Faults.Hazards) > 0 {
 		t.Errorf("hazards of an upcast of the retained field = %+v, %v; want none", got.Faults.Hazards, err)
 	}
 	e, r = schemaEvent(t, m, "Paid", 2, strings.Replace(inCents, "* 100", "* (has(data.text) ? 1 : 100)", 1)+"}")
-	got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r)
+	got, err := PreviewSchema(t.Context(), m.Machine, e, r)
 	if _, why := got.Faults.Refusal(); err != nil || !strings.Contains(why, fmt.Sprint("deleted event at position ", deleted)) {
 		t.Errorf("refusal of an upcast that reads a wiped field = %q, %v; want position %d", why, err, deleted)
 	}
@@ -189,7 +189,7 @@ func TestPreviewSchema_RevalidatesStoredEvents(t *testing.T) {
 		m.append(a)
 	}
 	e, r := schemaEvent(t, m, "Paid", 2, inCents+`}`)
-	got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r)
+	got, err := PreviewSchema(t.Context(), m.Machine, e, r)
 	if err != nil || got.Tried != 3 || len(got.Writers) != 1 || len(got.Unreadable) > 0 {
 		t.Fatalf("%+v, %v", got, err)
 	}
@@ -200,7 +200,7 @@ func TestPreviewSchema_RevalidatesStoredEvents(t *testing.T) {
 		t.Errorf("stops %+v", got.Stops)
 	}
 	e, r = schemaEvent(t, m, "Paid", 2, inCents+`,"unnamed":1}`)
-	if got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r); err != nil || got.Writers[0].Changed+got.Writers[0].Refused > 0 {
+	if got, err := PreviewSchema(t.Context(), m.Machine, e, r); err != nil || got.Writers[0].Changed+got.Writers[0].Refused > 0 {
 		t.Errorf("with unnamed: %+v, %v", got, err)
 	}
 }
@@ -224,7 +224,7 @@ func TestPreviewSchema_ClientsWithoutSchemaVersion(t *testing.T) {
 		a.Events[0].Schema = 1
 		m.append(a)
 		e, r := schemaEvent(t, m, "Paid", 2, registration)
-		got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r)
+		got, err := PreviewSchema(t.Context(), m.Machine, e, r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -255,7 +255,7 @@ func TestPreviewSchema_IgnoresImpossibleAppends(t *testing.T) {
 	a.Events[0].Schema = 1
 	m.append(a)
 	e, r := schemaEvent(t, m, "Paid", 3, `{`+integer+`,"renamed":"Charged","upcast":"data","examples":[{"old":{"amount":5},"new":{"amount":5}}]}`)
-	got, err := PreviewSchema(t.Context(), m.Machine, new(rows.TimerTypes), e, r)
+	got, err := PreviewSchema(t.Context(), m.Machine, e, r)
 	if err != nil || got.Tried != 1 || got.Unnamed != nil {
 		t.Errorf("got %d events, the change %+v and the error %v, want 1 event and no change", got.Tried, got.Unnamed, err)
 	}

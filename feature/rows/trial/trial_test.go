@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"cairn/event"
-	"cairn/feature/rows"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/expr"
 	"cairn/fsm/projection/schema"
@@ -121,7 +120,7 @@ func TestTrySchema_NamesTheRowsThatWouldStop(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		faults, err := Schema(t.Context(), m.Machine, new(rows.TimerTypes), &c.Append.Events[0], r)
+		faults, err := Schema(t.Context(), m.Machine, &c.Append.Events[0], r)
 		var got []string
 		for name, rows := range faults.Stops {
 			for _, r := range rows {
