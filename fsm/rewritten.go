@@ -52,7 +52,7 @@ func (d *decider) noteAccepted(e *event.Event) {
 		return
 	}
 	d.state.systemVersions.note(e)
-	d.state.superseded.note(e, d.state.catalog, d.state.expiry)
+	d.state.superseded.note(e, d.state.expiry)
 	if d.state.catalog.Changed() == e.Position { // no later read uses the entries of the previous schemas
 		d.streams.Clear(e.Position)
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cairn/fsm/index"
-	"cairn/fsm/removed"
 	"cairn/snapshot"
 )
 
@@ -40,8 +39,8 @@ type frozen struct {
 	savepoint index.Savepoint
 	version   uint32
 	logID     string
-	deletions func() []byte    // encodes deletionsFile; nil if it is not due
-	summary   *removed.Summary // nil if it is not due
+	deletions func() []byte // encodes deletionsFile; nil if it is not due
+	summary   func() []byte // nil if it is not due
 	// wantManifest is set by Snapshot. Then a checkpoint and its manifest are created.
 	wantManifest bool
 	manifest     snapshot.Manifest
@@ -130,7 +129,7 @@ func (s *savepointer) freeze(wantManifest bool) *frozen {
 	f := &frozen{
 		image: s.core.image, version: st.version, logID: st.logID, wantManifest: wantManifest, done: make(chan struct{}),
 		savepoint: index.Savepoint{Index: st.index, Position: st.position, Extra: st.encode()}, deletions: st.deletionCheckpointIfDue(),
-		summary: st.dueSummary(),
+		summary: st.summaryIfDue(),
 	}
 	s.yields = false
 	f.image.acquire()
@@ -213,7 +212,7 @@ func (s *savepointer) writeSteps(f *frozen) error {
 		return err
 	}
 	if f.summary != nil { // the commit makes it durable
-		if err := f.image.index.WriteRows([]index.Pair{{Key: summaryKey(), Value: f.summary.Encode(f.logID)}}); err != nil {
+		if err := f.image.index.WriteRows([]index.Pair{{Key: summaryKey(), Value: f.summary()}}); err != nil {
 			return err
 		}
 	}

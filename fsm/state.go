@@ -3,7 +3,6 @@ package fsm
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	"cairn/event"
@@ -110,19 +109,27 @@ func decodeState(index, position uint64, b []byte) (state, error) {
 // load rebuilds the parts of the state that a savepoint does not store, by replaying system events up to the state's
 // position. It skips the deletions and wipe permits in saved, and the events that summary replaces. Each may be the zero value.
 func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint, summary removed.Summary) error {
+	catalog, err := s.restoreCatalog(log, summary, saved)
+	if err != nil {
+		return err
+	}
 	var logEvents []event.Event // events of the '$log' stream
 	replayed := newState()      // a separate state preserves s.logID: a partly replayed restored log yields its ancestor's ID
+	replayed.catalog = catalog
 	replayed.Deletions = saved.Deletions
 	replayed.Erasures = summary.Erasures
-	s.superseded = supersession{events: summary.Superseded, refolds: maps.Clone(summary.Refolds)}
+	s.superseded = supersession{events: summary.Superseded}
 	s.checkpointCost = saved.ReplayCost()
 	lastSaved := max(saved.NewestPosition(), saved.LastPermitPosition()) // is read, so that the catalog receives the last deletion
-	skip := func(position uint64) bool {
+	skip := func(stream string, position uint64) bool {
+		if isSummarized(stream) {
+			return position <= summary.Position
+		}
 		return position < lastSaved && saved.Includes(position) || summary.Superseded.Has(position)
 	}
 	var lastAccess uint64     // the last event of '$access' or '$log'
 	var newestDeletion uint64 // the last deletion in saved that the catalog has seen
-	err := eachOf(x, log, s.position, skip, func(e *event.Event, deletion *removed.Deletion) (err error) {
+	err = eachOf(x, log, s.position, skip, func(e *event.Event, deletion *removed.Deletion) (err error) {
 		if e.Stream == event.StreamLog {
 			logEvents = append(logEvents, *e)
 		}
@@ -140,12 +147,13 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 		}
 		switch {
 		case e.Position == lastSaved: // saved already includes this event
-		case summary.Refolds[e.Position] > 0:
-			replayed.catalog, err = replayRefold(replayed.catalog, e, summary.Refolds[e.Position])
-		case isCatalog(e.Stream), e.Stream == event.StreamErasures && e.Position <= summary.Position:
+		case isCatalog(e.Stream):
 			replayed.catalog, err = replayed.catalog.Replay(e)
 		case deletion != nil:
 			replayed.setDeletions(replayed.Deletions.WithDecoded(deletion))
+			if e.Position <= summary.Position {
+				catalog.RestoreUnseen(replayed.Deletions.Events(), e.Position)
+			}
 		case removed.IsDeletionPermit(e) && saved.Deletions == nil:
 			replayed.Deletions, err = replayed.Deletions.ReplayPermit(e)
 		default:
@@ -154,7 +162,7 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 		if err != nil {
 			return err
 		}
-		s.superseded.note(e, replayed.catalog, replayed.expiry)
+		s.superseded.note(e, replayed.expiry)
 		if e.Position <= summary.Position {
 			s.superseded.unsummarized = 0
 		}
@@ -196,7 +204,7 @@ func eachOf(
 	x *index.Index,
 	log *eventlog.Log,
 	through uint64,
-	skip func(uint64) bool,
+	skip func(stream string, position uint64) bool,
 	take func(*event.Event, *removed.Deletion) error,
 	streams ...string,
 ) error {
@@ -206,7 +214,7 @@ func eachOf(
 	for _, stream := range streams {
 		it := v.Stream(stream, 1, false)
 		for p, ok := it.Next(); ok; p, ok = it.Next() {
-			if !skip(p) {
+			if !skip(stream, p) {
 				positions = append(positions, p)
 			}
 		}

@@ -1,9 +1,7 @@
 package fsm
 
 import (
-	"encoding/json"
-	"maps"
-	"math"
+	"fmt"
 
 	"cairn/event"
 	"cairn/fsm/fold"
@@ -11,24 +9,20 @@ import (
 	"cairn/fsm/projection"
 	"cairn/fsm/removed"
 	"cairn/internal/positions"
+	eventlog "cairn/log"
 )
 
-// Erasures and expiry add system events for as long as a cluster runs, and later ones supersede most of them. Each node tracks
-// which, and stores a removed.Summary with a savepoint, so that a start need not read them. The summary is one record of the
+// Definitions, erasures and expiry add system events for as long as a cluster runs, and later ones supersede most of them. Each
+// node therefore stores a removed.Summary with a savepoint, so that a start need not read them. The summary is one record of the
 // index, of generation 0 and the kind 'S'. It is only a cache, and no outcome of Apply depends on it.
 //
-// An expiry checkpoint supersedes the previous one of its category or period, and a clock reading supersedes those that
-// removed.Expiry then drops.
-//
-// An erasure marks projections, and each of them is then refolded: it is defined again, and goes live. A run is a sequence of such
-// events without any other change of the catalog. If the catalog is complete after a run, only each projection's last refold
-// still has an effect on it. In this run, the events in brackets are superseded:
-//
-//	[erasure] [define a] [a live] define b, b live [erasure] define a, a live [wipe permit]
+// The summary holds the catalog and the erasures, which replace all earlier events of their streams. It also lists the
+// superseded expiry events: a checkpoint supersedes the previous one of its category or period, and a clock reading supersedes
+// those that removed.Expiry then drops.
 const summaryKind = 'S'
 
-// A new summary is due after summaryEvents events of erasures and expiry, and one more for every summaryShare erased events,
-// because its size grows with those.
+// A new summary is due after summaryEvents of those events, and one more for every summaryShare erased events, because its
+// size grows with those.
 const (
 	summaryEvents = 32
 	summaryShare  = 4096
@@ -36,95 +30,26 @@ const (
 
 func summaryKey() []byte { return fold.Keys{}.Prefix(summaryKind) }
 
-// supersession tracks the superseded system events. Its zero value has seen no events.
-type supersession struct {
-	events       *positions.Set
-	refolds      map[uint64]uint64 // see removed.Summary
-	unsummarized uint64            // the number of events of erasures and expiry after the last summary
+// isSummarized reports whether a summary replaces all events of a stream up to its position.
+func isSummarized(stream string) bool { return stream == event.StreamErasures || isCatalog(stream) }
 
-	lastRefold map[string]refoldEvents // of the current run, by projection
-	pending    []uint64                // the run's events that are superseded once the catalog is complete
+// supersession tracks the system events that the next summary will replace. Its zero value has seen no events.
+type supersession struct {
+	events       *positions.Set // the superseded expiry events
+	unsummarized uint64         // the number of events after the last summary that count towards the next
 
 	checkpoints map[[2]string]uint64 // the position of the last expiry checkpoint, by category and period
 	clocks      []uint64             // the positions of the clock readings that are still used, oldest first
 }
 
-// refoldEvents holds the positions of the events of one refold.
-type refoldEvents struct{ erasure, defined, live uint64 }
-
-// note records a system event. catalog and expiry must include its effect.
-func (s *supersession) note(e *event.Event, catalog *projection.Catalog, expiry *removed.Expiry) {
+// note records a system event. expiry must include its effect.
+func (s *supersession) note(e *event.Event, expiry *removed.Expiry) {
 	switch {
-	case e.Stream == event.StreamErasures || isCatalog(e.Stream):
-		s.noteCatalog(e, catalog)
+	case isSummarized(e.Stream):
+		s.unsummarized++
 	case event.IsExpiry(e):
 		s.noteExpiry(e, expiry)
 	}
-}
-
-func (s *supersession) noteCatalog(e *event.Event, catalog *projection.Catalog) {
-	if e.AppendSize > 1 || !s.extendRun(e, catalog) { // catalog may include the later events of an append
-		s.lastRefold = nil
-		s.pending = nil
-		return
-	}
-	if !catalog.Complete() {
-		return
-	}
-
-	if s.refolds == nil {
-		s.refolds = map[uint64]uint64{}
-	}
-	for _, last := range s.lastRefold { // the order does not matter
-		s.refolds[last.defined] = last.erasure
-	}
-	for _, position := range s.pending {
-		delete(s.refolds, position)
-	}
-	s.events = s.events.With(s.pending)
-	s.pending = nil
-}
-
-// extendRun adds e to the current run, or returns false if e ends the run.
-func (s *supersession) extendRun(e *event.Event, catalog *projection.Catalog) bool {
-	switch {
-	case e.Stream == event.StreamErasures:
-		s.pending = append(s.pending, e.Position)
-		s.unsummarized++
-		return true
-
-	case e.Type == event.TypeProjectionDefined:
-		body, err := bodyOf[event.ProjectionDefined](e)
-		if err != nil || !onlyRefolds(body) {
-			return false
-		}
-		if s.lastRefold == nil {
-			s.lastRefold = map[string]refoldEvents{}
-		}
-		if previous, ok := s.lastRefold[body.Name]; ok { // only a live generation can be refolded
-			s.pending = append(s.pending, previous.defined, previous.live)
-		}
-		s.lastRefold[body.Name] = refoldEvents{erasure: catalog.Newest(body.Name).Refolds, defined: e.Position}
-		return true
-
-	case e.Type == event.TypeProjectionLive:
-		body, err := bodyOf[event.ProjectionLive](e)
-		if err != nil || s.lastRefold[body.Name].defined != body.Generation {
-			return false
-		}
-		last := s.lastRefold[body.Name]
-		last.live = e.Position
-		s.lastRefold[body.Name] = last
-		return true
-	}
-	return false
-}
-
-// onlyRefolds reports whether a definition does nothing but apply erasures to the live generation.
-func onlyRefolds(d *event.ProjectionDefined) bool {
-	isOfRelease := d.Release > 0 || d.Resumes > 0
-	changesDeleted := d.DropsDeleted || d.KeepsDeleted
-	return d.Refolds > 0 && d.Replaces > 0 && d.BlockedBy == 0 && !isOfRelease && !changesDeleted
 }
 
 func (s *supersession) noteExpiry(e *event.Event, expiry *removed.Expiry) {
@@ -149,13 +74,23 @@ func (s *supersession) noteExpiry(e *event.Event, expiry *removed.Expiry) {
 	}
 }
 
-// dueSummary returns the summary of s if a new one is due, and nil otherwise. Any goroutine may use the result.
-func (s *state) dueSummary() *removed.Summary {
+// summaryIfDue returns an encoder for the summary of s if a new one is due, and nil otherwise. Any goroutine may call the result.
+// The summary waits while a schema or release is pending, because such a catalog cannot be saved.
+func (s *state) summaryIfDue() func() []byte {
 	if s.superseded.unsummarized < summaryEvents+s.Erasures.Count()/summaryShare {
 		return nil
 	}
+	if pending, _, _ := s.catalog.Pending(); pending != nil {
+		return nil
+	}
 	s.superseded.unsummarized = 0
-	return &removed.Summary{Position: s.position, Erasures: s.Erasures, Superseded: s.superseded.events, Refolds: maps.Clone(s.superseded.refolds)}
+	summary := removed.Summary{Position: s.position, Erasures: s.Erasures, Superseded: s.superseded.events}
+	catalog := s.catalog
+	logID := s.logID
+	return func() []byte {
+		summary.Catalog = catalog.Save()
+		return summary.Encode(logID)
+	}
 }
 
 // readSummary returns the summary in x, or the zero value if it has none that s can use.
@@ -168,30 +103,21 @@ func readSummary(x *index.Index, s *state) (removed.Summary, error) {
 	return summary, nil
 }
 
-// replayRefold replays a definition whose erasure and earlier refolds may have been skipped. It marks the projection as the
-// erasure at a position did, and lets the definition replace whichever generation was replayed last.
-func replayRefold(c *projection.Catalog, e *event.Event, erasure uint64) (*projection.Catalog, error) {
-	body, err := bodyOf[event.ProjectionDefined](e)
+// restoreCatalog returns the catalog of a summary, which may be the zero value. Its generations lack the deleted events that they
+// skip, unless deletions has them.
+func (s *state) restoreCatalog(log *eventlog.Log, summary removed.Summary, deletions removed.Checkpoint) (*projection.Catalog, error) {
+	if summary.Position == 0 {
+		return projection.NewCatalog(), nil
+	}
+	catalog, err := projection.RestoreCatalog(summary.Catalog, func(position uint64) (event.Event, error) {
+		s.eventsLoaded++
+		return log.Read(position)
+	})
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("restore the definitions as of position %d: %w", summary.Position, err)
 	}
-	mark := event.Event{Position: erasure, Stream: event.StreamErasures, Type: event.TypePayloadsErased}
-	mark.Data, err = json.Marshal(event.PayloadsErased{Projections: []string{body.Name}, Through: math.MaxUint64})
-	if err != nil {
-		return nil, err
+	for position, events := range deletions.SkippedByProjections { // the order does not matter
+		catalog.RestoreUnseen(events, position)
 	}
-	c, err = c.Replay(&mark)
-	if err != nil {
-		return nil, err
-	}
-
-	if replayed := c.Newest(body.Name); replayed != nil {
-		body.Replaces = replayed.ID
-	}
-	definition := *e
-	definition.Data, err = json.Marshal(body)
-	if err != nil {
-		return nil, err
-	}
-	return c.Replay(&definition)
+	return catalog, nil
 }

@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,10 +14,11 @@ import (
 	"cairn/feature/removal"
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
+	"cairn/fsm/projection/schema"
 	"cairn/internal/testutil/sample"
 )
 
-// aging is a machine that collects erasures and expiry checkpoints.
+// aging is a machine that collects definitions, erasures and expiry checkpoints.
 type aging struct {
 	t  *testing.T
 	fs vfs.FS
@@ -63,8 +65,67 @@ func (a *aging) activate(name string) {
 	}
 }
 
+// stage stages a release that redefines the projection "all", and adds a schema that may rename its type.
+func (a *aging) stage(constant int, renames bool) {
+	body, err := rows.Definition(a.m.Machine, "all", fmt.Appendf(nil, `{"when":{"*":"{'n': %d, 'type': event.type}"}}`, constant))
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	body.KeepsDeleted = constant%4 > 0
+
+	types := a.m.Catalog().Types()
+	typ := types.Current("Noted")
+	text := `{"schema":{}}`
+	if types.Newest(typ) > 0 {
+		text = `{"schema":{},"upcast":"data","examples":[{"old":{},"new":{}}]}`
+	}
+	if types.Newest(typ) > 0 && renames {
+		text = fmt.Sprintf(`{"schema":{},"upcast":"data","examples":[{"old":{},"new":{}}],"renamed":"Noted%d"}`, constant)
+	}
+	r, err := schema.Parse(typ, types.Newest(typ)+1, []byte(text))
+	if err == nil {
+		err = rows.PrepareSchema(a.m.Machine, r)
+	}
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	a.mustRecord(event.StreamTypes, event.TypeReleaseStaged, event.ReleaseStaged{
+		Checked: a.m.Catalog().Edited(), Schemas: []event.SchemaRegistered{r.Event()}, Projections: []event.ProjectionDefined{body},
+	})
+}
+
+// endRelease activates or abandons the staged release, if there is one.
+func (a *aging) endRelease(abandons bool) {
+	pending, lacking, _ := a.m.Catalog().Pending()
+	switch {
+	case pending == nil:
+	case abandons:
+		a.mustRecord(event.StreamTypes, event.TypeReleaseAbandoned, event.ReleaseAbandoned{Release: pending.ID, Reason: "test"})
+	default:
+		for _, name := range lacking {
+			c, err := rows.RedefineCommand(a.m.Machine, a.m.Catalog().Newest(name))
+			if err != nil {
+				a.t.Fatal(err)
+			}
+			if name == "rare" || a.m.Catalog().LacksAliases(name) { // the others keep their rows
+				a.apply(c)
+			}
+		}
+		_, keeps, _ := a.m.Catalog().Pending()
+		a.mustRecord(event.StreamTypes, event.TypeReleaseLive, event.ReleaseLive{Release: pending.ID, Built: a.m.Position(), Keeps: keeps})
+	}
+}
+
+func (a *aging) mustRecord(stream, typ string, body any) {
+	a.t.Helper()
+	if outcome := a.apply(SystemCommand(a.t, stream, typ, body)); !outcome.OK() {
+		a.t.Fatalf("%s: got %+v, want success", typ, outcome)
+	}
+}
+
 // finishErasures refolds the projections, and releases the erasures.
 func (a *aging) finishErasures() {
+	a.endRelease(true /* abandons */)
 	for !a.m.Catalog().Complete() {
 		for _, c := range a.planRefolds() {
 			a.apply(c)
@@ -87,11 +148,9 @@ func (a *aging) passExpiry() {
 // describe returns what a start derives from the events that a summary may replace.
 func (a *aging) describe() string {
 	var b strings.Builder
-	c, erasures := a.m.Catalog(), a.m.Erasures()
-	fmt.Fprintln(&b, deletionState(a.m), c.ErasedPayloadsNeededUntil(), c.ErasuresAppliedBefore(), c.Edited(), *a.m.Expiry())
-	for _, g := range c.Generations() {
-		fmt.Fprintln(&b, g.Name, g.ID, g.Defined, g.Live, g.Refolds, g.Origin(), g.Version, g.Schemas, g.UnseenThrough, c.Erased(g.Name))
-	}
+	erasures := a.m.Erasures()
+	fmt.Fprintln(&b, deletionState(a.m), *a.m.Expiry())
+	b.WriteString(DescribeCatalog(a.m.Catalog()))
 	for part := range erasures.PartsAfter(0) {
 		fmt.Fprintln(&b, part)
 	}
@@ -112,27 +171,58 @@ func (a *aging) restart() {
 		a.t.Fatal(err)
 	}
 	a.m = OpenMachine(a.t, a.fs, nil)
-	if got := a.describe(); got != want {
-		a.t.Fatalf("after a restart, got\n%swant\n%s", got, want)
+	got := a.describe()
+	if got == want {
+		return
 	}
+	missingFrom := func(text, other string) []string {
+		lines := strings.Split(text, "\n")
+		return slices.DeleteFunc(strings.Split(other, "\n"), func(line string) bool { return slices.Contains(lines, line) })
+	}
+	a.t.Fatalf("after a restart, got %q, want %q", missingFrom(want, got), missingFrom(got, want))
 }
 
 func TestSummary_RestartReadsNoSupersededEvents(t *testing.T) {
-	a := newAging(t)
-	// Each round adds 11 system events. A start reads the current ones, and up to 7 rounds after the last summary.
-	const rounds, limit = 60, 110
-	for range rounds {
-		a.apply(a.planErasure("b-1"))
-		a.finishErasures()
-		a.passExpiry()
-	}
-	a.restart()
-	if got := a.m.EventsLoaded(); got > limit {
-		t.Errorf("a start reads %d events after %d erasures and expiry checkpoints, want at most %d", got, rounds, limit)
+	for name, round := range map[string]func(a *aging, i int){
+		"expiry checkpoints": func(a *aging, _ int) { a.passExpiry() },
+		"refolds": func(a *aging, _ int) {
+			a.apply(a.planErasure("b-1"))
+			a.finishErasures()
+		},
+		"rebuilds": func(a *aging, _ int) {
+			a.apply(a.planErasure("b-1"))
+			for _, g := range a.m.Catalog().Erasing() {
+				c, err := rows.RedefineCommand(a.m.Machine, g)
+				if err != nil {
+					a.t.Fatal(err)
+				}
+				a.apply(c)
+				a.activate(g.Name)
+			}
+			a.finishErasures()
+		},
+		"definitions": func(a *aging, i int) { Define(a.t, a.l, a.m, "rare", fmt.Sprintf(`{"when":{"*":"{'n': %d}"}}`, i)) },
+		"abandoned releases": func(a *aging, i int) {
+			a.stage(i, false /* renames */)
+			a.endRelease(true /* abandons */)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			// Each round adds at least two system events. A start reads the current ones, and up to 31 after the last summary.
+			const rounds, limit = 60, 50
+			a := newAging(t)
+			for i := range rounds {
+				round(a, i)
+			}
+			a.restart()
+			if got := a.m.EventsLoaded(); got > limit {
+				t.Errorf("a start reads %d events after %d rounds, want at most %d", got, rounds, limit)
+			}
+		})
 	}
 }
 
-// Erasures overlap with refolds, redefinitions and deletions, and a restart may come at any point.
+// Erasures overlap with refolds, redefinitions, releases and deletions, and a restart may come at any point.
 func TestSummary_RestartReachesSameState(t *testing.T) {
 	for seed := range uint64(sample.Size(4, 20)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -140,7 +230,7 @@ func TestSummary_RestartReachesSameState(t *testing.T) {
 			a := newAging(t)
 			var planned []event.Command // these may be stale when they are applied
 			for step := range 300 {
-				switch choice := rng.IntN(40); {
+				switch choice := rng.IntN(48); {
 				case choice < 8:
 					planned = append(planned, a.planErasure([]string{"a-1", "a-2", "a-3", "b-1"}[rng.IntN(4)]))
 				case choice < 11:
@@ -158,7 +248,12 @@ func TestSummary_RestartReachesSameState(t *testing.T) {
 				case choice == 35:
 					a.apply(Appended(Amount("a-9", "T", "1")))
 					Deleted(t, a.l, a.m, removal.DeleteTarget{Stream: "a-9"})
+				case choice >= 44 && a.m.Catalog().Staged() == nil:
+					a.stage(step, rng.IntN(3) == 0)
+				case choice >= 40:
+					a.endRelease(rng.IntN(4) == 0)
 				case choice == 36:
+					a.endRelease(false /* abandons */)
 					Define(t, a.l, a.m, "rare", fmt.Sprintf(`{"match":{"category":"b"},"when":{"*":"{'n': %d}"}}`, step))
 				default:
 					a.restart()

@@ -189,6 +189,9 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64, compile
 		return nil, event.Refuse("projection %s: %v", body.Name, err)
 	}
 
+	if g.position == 0 { // otherwise an existing generation shares the source
+		g.position = position
+	}
 	c.Inherit(g, body.KeepsDeleted)
 	g.ID = position
 	newest := entry.newest()

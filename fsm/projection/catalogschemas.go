@@ -81,6 +81,7 @@ func (c *Catalog) withSchema(body *event.SchemaRegistered, position uint64) (*Ca
 	if err != nil {
 		return nil, event.Refuse("schema %d of type %s: %v", body.Number, body.Type, err)
 	}
+	r.Position = position
 
 	coming, err := c.coming.Restore(r)
 	switch {

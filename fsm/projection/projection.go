@@ -36,6 +36,7 @@ type source struct {
 	def      *Definition
 	engine   int
 	text     []byte // the definition as an event stores it; nil if it comes from no event
+	position uint64 // of an event that stores it; 0 until a catalog has it
 	byStream bool
 	indexes  []*Index
 	init     expr.Value

@@ -1,7 +1,6 @@
 package removed
 
 import (
-	"maps"
 	"slices"
 
 	"cairn/internal/positions"
@@ -11,20 +10,18 @@ import (
 // this order:
 //
 //  1. The scalar fields.
-//  2. The keys of Refolds, and then its values.
+//  2. The bytes of Catalog.
 //  3. For each erasure event: its scalar fields, the bytes of its ID, and the events that it erased first.
 //  4. The sets of positions, as returned by positions.Pack.
-const summaryHeader = "cairnsum\x01"
+const summaryHeader = "cairnsum\x02"
 
 // Summary replaces system events that a starting node would otherwise have to read, such as all erasures so far. Its zero
 // value replaces none.
 type Summary struct {
 	Position   uint64         // the last event that the summary covers
 	Erasures   *Erasures      // as of Position
-	Superseded *positions.Set // the system events that need not be read
-	// Refolds has an entry for each projection definition that follows superseded events. It maps the definition's position
-	// to that of the newest erasure for which the projection has recomputed (refolded) rows.
-	Refolds map[uint64]uint64
+	Catalog    []byte         // the projections and schemas as of Position, as saved by package projection
+	Superseded *positions.Set // the expiry events that need not be read
 }
 
 // Encode returns the stored form of s.
@@ -34,12 +31,6 @@ func (s *Summary) Encode(logID string) []byte {
 		erasures = &Erasures{}
 	}
 	parts := slices.Collect(erasures.PartsAfter(0))
-	definitions := slices.Sorted(maps.Keys(s.Refolds))
-	refolds := make([]uint64, len(definitions))
-	for i, position := range definitions {
-		refolds[i] = s.Refolds[position]
-	}
-
 	scalars := []uint64{
 		s.Position,
 		erasures.permittedPosition,
@@ -47,12 +38,9 @@ func (s *Summary) Encode(logID string) []byte {
 		erasures.previousPermittedPosition,
 		uint64(len(parts)),
 	}
-	lists := [][]uint64{scalars, definitions, refolds}
+	lists := [][]uint64{scalars, bytesAsList(s.Catalog)}
 	for _, part := range parts {
-		id := make([]uint64, len(part.ID))
-		for i := range id {
-			id[i] = uint64(part.ID[i])
-		}
+		id := bytesAsList([]byte(part.ID))
 		lists = append(lists, []uint64{part.Position, uint64(part.Time), uint64(part.EventCount)}, id, part.newlyErased)
 	}
 	lists = append(lists, positions.Pack([]*positions.Set{s.Superseded, erasures.erasedEvents, erasures.neverStored})...)
@@ -67,24 +55,17 @@ func DecodeSummary(b []byte, logID string) Summary {
 		return Summary{}
 	}
 	scalars := r.nextList()
-	s := Summary{Position: scalars[0], Refolds: map[uint64]uint64{}}
+	s := Summary{Position: scalars[0], Catalog: listAsBytes(r.nextList())}
 	erasures := &Erasures{
 		permittedPosition:         scalars[1],
 		permitPosition:            scalars[2],
 		previousPermittedPosition: scalars[3],
 	}
-	definitions := r.nextList()
-	for i, erasure := range r.nextList() {
-		s.Refolds[definitions[i]] = erasure
-	}
 
 	parts := make([]ErasedPart, scalars[4])
 	for i := range parts {
 		fields := r.nextList()
-		var id []byte
-		for _, c := range r.nextList() {
-			id = append(id, byte(c))
-		}
+		id := listAsBytes(r.nextList())
 		parts[i] = ErasedPart{
 			ID:          string(id),
 			Position:    fields[0],
@@ -104,4 +85,20 @@ func DecodeSummary(b []byte, logID string) Summary {
 		s.Erasures = erasures
 	}
 	return s
+}
+
+func bytesAsList(b []byte) []uint64 {
+	list := make([]uint64, len(b))
+	for i, c := range b {
+		list[i] = uint64(c)
+	}
+	return list
+}
+
+func listAsBytes(list []uint64) []byte {
+	b := make([]byte, len(list))
+	for i, c := range list {
+		b[i] = byte(c)
+	}
+	return b
 }

@@ -31,6 +31,7 @@ type Registration struct {
 	// later versions of Type. Both come from event.SchemaRegistered.
 	Version   uint32 `json:"-"`
 	Continues bool   `json:"-"`
+	Position  uint64 `json:"-"` // of the event that added the schema to a catalog, or 0
 
 	Schema jsontext.Value `json:"schema"` // canonical JSON: an object
 	// AssertFormat enables validation of the "format" keyword, which is otherwise only an annotation.

@@ -3,6 +3,7 @@ package schema
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -22,6 +23,13 @@ type Registry struct {
 	cache   *cache
 	// corrections holds the versions that replace conversions between earlier ones, in log order; see correction.go.
 	corrections []correction
+	newest      *addition // nil if there are no schemas
+}
+
+// addition is an entry in the immutable list of a registry's schemas, newest first.
+type addition struct {
+	*Registration
+	older *addition
 }
 
 // chain holds the schema versions of one event type.
@@ -143,6 +151,7 @@ func (g *Registry) Restore(r *Registration) (*Registry, error) {
 	}
 	result := &Registry{types: maps.Clone(g.types), older: g.older, count: g.count + 1, cache: g.cache}
 	result.types[r.Type] = next
+	result.newest = &addition{r, g.newest}
 	result.corrections = withCorrection(g.corrections, next)
 	if g.unaware != nil || r.Unnamed != 0 {
 		result.unaware = &Reader{registry: result}
@@ -190,6 +199,17 @@ func (g *Registry) Any() bool { return len(g.types) > 0 }
 // Count returns the total number of schemas. Schemas are never removed, so two registries of the same log with equal
 // counts are equal.
 func (g *Registry) Count() uint32 { return g.count }
+
+// History yields all schemas, beginning with the one that was added last.
+func (g *Registry) History() iter.Seq[*Registration] {
+	return func(yield func(*Registration) bool) {
+		for a := g.newest; a != nil; a = a.older {
+			if !yield(a.Registration) {
+				return
+			}
+		}
+	}
+}
 
 // Newest returns the number of the newest schema of a type, 0 if it has none.
 func (g *Registry) Newest(typ string) uint32 { return g.types[typ].newest() }
