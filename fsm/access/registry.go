@@ -188,6 +188,18 @@ func (r *Registry) Callers() []*Caller {
 	return all
 }
 
+// HasCallers reports whether Callers would return any.
+func (r *Registry) HasCallers() bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, t := range r.tokens { // the order does not matter
+		if t.User == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // Find returns the newest token with a name, nil if there is none.
 func (r *Registry) Find(name string) *Caller {
 	for _, c := range slices.Backward(r.Callers()) {

@@ -76,7 +76,6 @@ func Private(address string) bool {
 // logAccess logs the node's authentication mode if the message differs from before, and returns the message.
 func (n *Node) logAccess(before string) (message string) {
 	address := n.options.Cluster.HTTP
-	tokens := len(n.machine.Access().Callers())
 	level := slog.LevelInfo
 	hint := "start with -auth to require tokens"
 	requiresTokens := n.machine.AsksCallers(n.options.API.Auth)
@@ -90,7 +89,7 @@ func (n *Node) logAccess(before string) (message string) {
 	case !requiresTokens:
 		message = "open to everyone who can reach it, to read, append and administer"
 		level = slog.LevelWarn
-	case len(n.options.Cluster.Secret) > 0 || tokens > 0:
+	case len(n.options.Cluster.Secret) > 0 || n.machine.Access().HasCallers():
 		message = "open to clients that have a token"
 		hint = "create one with 'cairn token create --secret-file FILE'"
 	default:
