@@ -482,6 +482,31 @@ func TestExpiry_CheckpointPassesBlockedStreams(t *testing.T) {
 	w.expect("b.k-1")
 }
 
+// While a search was suspended, another leader has added a rule, and its checkpoint has passed a blocked stream of that rule.
+func TestExpiry_AdoptsBlockedStreamsOfOtherLeader(t *testing.T) {
+	w := newClockwork(t)
+	w.rule("k", "30d")
+	w.say("j-1", "k-1")
+	timers := []uint64{w.timer("j-1", 1000*aDay), w.timer("k-1", 1000*aDay)}
+	w.now = 31 * aDay
+	w.expect("j-1 k-1")
+
+	suspended := w.search
+	w.search = nil
+	w.rule("j", "30d")
+	w.expect("j-1 k-1")
+	w.checkpoint()
+
+	w.search = suspended
+	if got := w.next().Waits[removal.ReasonTimer]; got != 1 {
+		t.Errorf("the search checked %d blocked streams, want only j-1, which it did not know", got)
+	}
+	for _, timer := range timers {
+		w.cancel(timer)
+	}
+	w.expect("")
+}
+
 // When a shared rule takes over a tenant's category, the leader reads only that category.
 func TestExpiry_RemovedRuleRescansOnlyItsCategory(t *testing.T) {
 	for _, newLeader := range []bool{false, true} {

@@ -283,6 +283,52 @@ func TestRefold_OrRebuild(t *testing.T) {
 	}
 }
 
+// expectRefolds checks which projections would apply the erasures so far by a refold rather than by a rebuild.
+func (w *twins) expectRefolds(want ...string) {
+	w.t.Helper()
+	v := w.m.View(0)
+	defer v.Close()
+	var got []string
+	for _, g := range w.m.Catalog().Generations() {
+		if err := w.m.Folds().WaitFolded(context.Background(), g, v.Position()); err != nil {
+			w.t.Fatalf("fold %s: %v", g.Name, err)
+		}
+		history := v.RowHistory(w.m.Catalog(), g, v.Position(), context.Background().Err)
+		refolds, err := history.WorthRefolding(v.Position(), event.ClusterVersionNewest)
+		if err != nil {
+			w.t.Fatalf("plan %s: %v", g.Name, err)
+		}
+		if refolds {
+			got = append(got, g.Name)
+		}
+	}
+	if !slices.Equal(got, want) {
+		w.t.Fatalf("the projections %v refold, want %v", got, want)
+	}
+}
+
+// With ends, each event after an erased one may change several records. Their memory is limited for each row, and with guards
+// for all rows together.
+func TestRefold_MemoryBound(t *testing.T) {
+	sample.Long(t)
+	const events = 16_000 // with these keys, they may need over half of the memory
+	w := newTwins(t, event.ClusterVersionNewest)
+	defer w.m.Close()
+	longKey := `"key":"'` + strings.Repeat("k", 500) + `'`
+	const ends, guards = `"ends":{"Closed":true}`, `"guards":{"*":[{"rule":"true"}]}`
+	Define(t, w.l, w.m, "ends", `{`+longKey+` + event.stream",`+ends+`}`)
+	Define(t, w.l, w.m, "ends_in_one_row", `{`+longKey+`",`+ends+`}`)
+	Define(t, w.l, w.m, "guards", `{`+longKey+` + event.stream",`+guards+`}`)
+	Define(t, w.l, w.m, "guards_and_ends", `{`+longKey+` + event.stream",`+ends+`,`+guards+`}`)
+	first := w.deposits("a-1", events)
+	second := w.deposits("a-2", events)
+
+	w.apply(Erasing(t, w.m, second))
+	w.expectRefolds("ends", "ends_in_one_row", "guards", "guards_and_ends")
+	w.apply(Erasing(t, w.m, first))
+	w.expectRefolds("ends", "guards")
+}
+
 // A long row with guards is recomputed in the background. Its guards use the old row until the activation, and Apply then folds
 // only the events that have arrived since.
 func TestRefold_LongGuardedRow(t *testing.T) {
