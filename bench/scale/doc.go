@@ -35,10 +35,16 @@
 //	go run ./bench/scale tenants -bin OLD/cairn-node,bin/cairn-node
 //
 // The nodes then run in turns, one at a time, each from a fresh copy of its data. The table shows the median CPU time of the
-// node, from the start of an action until the node is quiet again, so it includes background work. An expiry takes one to two
-// seconds, and includes the idling during that time. An action that takes longer than -bound by the wall clock is reported as
-// over that time, and is not repeated. Each figure is printed when it is measured, and an interrupted run prints the table so far.
-// A wrong response fails the run.
+// node, from the start of an action until the node is quiet again, so it includes background work. An action that takes longer
+// than -bound by the wall clock is reported as over that time, and is not repeated. Each figure is printed when it is measured,
+// and an interrupted run prints the table so far. A wrong response fails the run.
+//
+// Expiry is measured after the turns, on a node that gets its rules after its start, because a restart of all nodes delays
+// expiry. The figure includes about a second of idling, until the node's next search.
+//
+// The scrubber verifies all files at a limited rate and then pauses for a minute, so a short measurement would depend on its
+// phase. It is therefore switched off, except for one row: the average of the first minute after a start, which all nodes
+// spend idling at the same time.
 //
 // Measurements that read /proc or the CPU time, or drop the page cache, work on Linux only.
 package main

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -30,6 +32,8 @@ const (
 
 	setupClients = 32
 	statusPoll   = 50 * time.Millisecond
+
+	sessionLifetime = time.Second // of the active tenant
 )
 
 // The first two definitions are those of docs/tenants.md in release 0.8. Each past release changes the constant in the third.
@@ -78,9 +82,12 @@ func (b *board) units() int { return max(1, b.tenants/tenantsPerUnit) }
 func tenantID(tenant int) string { return fmt.Sprintf("t%d", tenant) }
 
 // start starts the node and waits until it is ready. The caller must call stop, even after an error.
-func (b *board) start(ctx context.Context) error {
+func (b *board) start(ctx context.Context) error { return b.startWith(ctx, "-scrub-rate", "0") }
+
+func (b *board) startWith(ctx context.Context, flags ...string) error {
 	nodes := []*local.Node{b.node}
-	if err := b.node.Start(b.binary, append(b.node.Arguments(nodes), "-auth", "-secret-file", b.secretFile)...); err != nil {
+	arguments := append(b.node.Arguments(nodes), "-auth", "-secret-file", b.secretFile)
+	if err := b.node.Start(b.binary, append(arguments, flags...)...); err != nil {
 		return err
 	}
 	return local.Await(ctx, readyLimit, nodes, func(ctx context.Context) error { return local.Ready(ctx, nodes) })
@@ -162,6 +169,18 @@ func until(ctx context.Context, check func() (done bool, err error)) error {
 	}
 }
 
+type step func(context.Context) error
+
+// inSequence performs steps until one fails.
+func inSequence(ctx context.Context, steps ...step) error {
+	for _, do := range steps {
+		if err := do(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // inParallel calls do for each number below n.
 func inParallel(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
 	group, ctx := errgroup.WithContext(ctx)
@@ -172,20 +191,23 @@ func inParallel(ctx context.Context, n int, do func(ctx context.Context, i int) 
 	return group.Wait()
 }
 
-// build fills the node's data directory, and moves it to b.builtDir. The history comes first, because releases and erasures
-// are fastest on a short log.
+// build fills b.dirWithoutRules and b.builtDir. The history comes first, because releases and erasures are fastest on a short log.
 func (b *board) build(ctx context.Context) error {
 	secret := rand.Text() + rand.Text()
 	if err := os.WriteFile(b.secretFile, []byte(secret), 0o600); err != nil {
 		return err
 	}
 	signIn := func(ctx context.Context) error { return b.createAdmin(ctx, secret) }
-	var err error
-	for _, step := range []func(context.Context) error{b.start, signIn, b.addReleases, b.addErasures, b.addTenants, b.addTimers, b.catchUp} {
-		if err == nil {
-			err = step(ctx)
-		}
+	err := inSequence(ctx, b.start, signIn, b.addReleases, b.addErasures, b.addTenants, b.addTimers, b.catchUp)
+	b.stop(syscall.SIGTERM)
+	if err != nil {
+		return err
 	}
+	if err := copyDir(ctx, b.node.Dir, b.dirWithoutRules()); err != nil {
+		return err
+	}
+
+	err = inSequence(ctx, b.start, b.addRules, b.catchUp)
 	b.stop(syscall.SIGTERM)
 	if err != nil {
 		return err
@@ -194,6 +216,29 @@ func (b *board) build(ctx context.Context) error {
 }
 
 func (b *board) builtDir() string { return b.node.Dir + ".built" }
+
+// dirWithoutRules holds the application before it gets its expiry rules.
+func (b *board) dirWithoutRules() string { return b.node.Dir + ".without-rules" }
+
+func copyDir(ctx context.Context, from, to string) error {
+	if out, err := exec.CommandContext(ctx, "cp", "-a", from, to).CombinedOutput(); err != nil { // keeps hard links
+		return fmt.Errorf("copy the data: %w: %s", err, out)
+	}
+	return nil
+}
+
+// onCopy performs steps on a fresh copy of a data directory. The first one must start the node.
+func (b *board) onCopy(ctx context.Context, dir string, steps ...step) error {
+	if err := copyDir(ctx, dir, b.node.Dir); err != nil {
+		return err
+	}
+	err := inSequence(ctx, steps...)
+	b.stop(syscall.SIGKILL)
+	if err != nil && !errors.Is(err, errOver) {
+		return err // the data may explain the failure
+	}
+	return cmp.Or(os.RemoveAll(b.node.Dir), err)
+}
 
 func (b *board) createAdmin(ctx context.Context, secret string) error {
 	operator, err := access.NewOperator([]byte(secret))
@@ -296,14 +341,22 @@ func (b *board) addTenants(ctx context.Context) error {
 		for chore := range choresPerTenant {
 			events = append(events, choreEvent(id, chore, "ChoreAdded"), choreEvent(id, chore, "ChoreDone"))
 		}
-		rule := `{"after":"30d"}`
 		if tenant == activeTenant {
-			rule = `{"after":"1s"}`
 			events = append(events, fmt.Sprintf(`{"stream":"%s.memo-1","type":"MemoPinned","data":{"title":"Memo"}}`, id))
 		} else {
 			events = append(events, sessionEvent(id))
 		}
-		return errors.Join(b.asAdmin(ctx, "PUT", "/v1/expiry/"+id+".session", rule, nil), b.appendEvents(ctx, b.tokens[tenant], events...))
+		return b.appendEvents(ctx, b.tokens[tenant], events...)
+	})
+}
+
+func (b *board) addRules(ctx context.Context) error {
+	return inParallel(ctx, b.tenants, func(ctx context.Context, tenant int) error {
+		after := "30d"
+		if tenant == activeTenant {
+			after = sessionLifetime.String()
+		}
+		return b.asAdmin(ctx, "PUT", "/v1/expiry/"+tenantID(tenant)+".session", fmt.Sprintf(`{"after":%q}`, after), nil)
 	})
 }
 

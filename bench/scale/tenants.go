@@ -41,7 +41,7 @@ func parseTenants(args []string, stderr io.Writer) (*tenantSettings, error) {
 	flags.StringVar(&s.data, "data", ".cairn-bench-tenants", "new directory for the nodes' data and output; a successful run deletes it")
 	flags.IntVar(&s.tenants, "tenants", 500, "tenants at the smaller size; the larger one has ten times as many")
 	flags.IntVar(&s.turns, "turns", 3, "how often each node is measured")
-	flags.DurationVar(&s.idle, "idle", 3*time.Second, "how long idling is measured in each turn")
+	flags.DurationVar(&s.idle, "idle", 2*time.Second, "how long idling is measured in each turn")
 	flags.DurationVar(&s.bound, "bound", 15*time.Second, "time after which one action is abandoned, and reported as over that time")
 	flags.DurationVar(&s.limit, "limit", 20*time.Minute, "timeout for the whole run")
 	if err := flags.Parse(args); err != nil {
@@ -116,18 +116,33 @@ func buildBoards(ctx context.Context, s *tenantSettings, progress io.Writer) (bo
 	})
 }
 
-// measureBoards measures one board at a time.
+// measureBoards measures one board at a time, except for the long period of idling with the scrubber.
 func measureBoards(ctx context.Context, s *tenantSettings, boards []*board, progress io.Writer) error {
+	take := func(b *board, measureTurn func(*turn) error) error {
+		if err := measureTurn(&turn{board: b, idle: s.idle, bound: s.bound, progress: progress}); err != nil {
+			return fmt.Errorf("measure %s: %w", b, err)
+		}
+		return nil
+	}
 	for number := range s.turns {
 		for _, b := range boards {
 			fmt.Fprintf(progress, "turn %d: %s\n", number+1, b)
-			t := turn{board: b, idle: s.idle, bound: s.bound, progress: progress}
-			if err := t.take(ctx); err != nil {
-				return fmt.Errorf("measure %s: %w", b, err)
+			if err := take(b, func(t *turn) error { return t.take(ctx) }); err != nil {
+				return err
 			}
 		}
 	}
-	return nil
+	for _, b := range boards {
+		fmt.Fprintf(progress, "expiry: %s\n", b)
+		if err := take(b, func(t *turn) error { return t.takeExpiries(ctx, s.turns) }); err != nil {
+			return err
+		}
+	}
+
+	fmt.Fprintf(progress, "idling with the scrubber for %s\n", measure.Short(scrubbingPeriods*s.idle))
+	return inParallel(ctx, len(boards), func(ctx context.Context, i int) error {
+		return take(boards[i], func(t *turn) error { return t.takeScrubbing(ctx) })
+	})
 }
 
 // growthTable has one row for each action, and three columns for each binary: both sizes and their ratio.

@@ -21,7 +21,7 @@ func TestTenants(t *testing.T) {
 		t.Fatal(err)
 	}
 	var printed strings.Builder
-	arguments := []string{"tenants", "-tenants", "5", "-turns", "1", "-idle", "100ms", "-bound", "5m", "-limit", "5m", "-bin", binary, "-data", data}
+	arguments := []string{"tenants", "-tenants", "5", "-turns", "1", "-idle", "20ms", "-bound", "5m", "-limit", "5m", "-bin", binary, "-data", data}
 	if err := run(t.Context(), arguments, &printed, io.Discard); err != nil {
 		t.Fatal(err)
 	}

@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"os"
-	"os/exec"
+	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"cairn/bench/local"
@@ -28,12 +26,14 @@ const (
 	planning
 	releasing
 	idling
+	scrubbing
 	restarting
 )
 
 var actionNames = [...]string{
 	appending: "one tenant's append", paging: "one tenant's page of rows", expiringSession: "expiry of one stream",
-	planning: "plan of one tenant's erasure", releasing: "release of an optional field", idling: "idling for one second", restarting: "restart",
+	planning: "plan of one tenant's erasure", releasing: "release of an optional field", idling: "idling for one second",
+	scrubbing: "the same with the scrubber", restarting: "restart",
 }
 
 const (
@@ -48,6 +48,11 @@ const (
 	// The node is quiet if it uses less than quietCPU within quietWindow.
 	quietWindow = 20 * time.Millisecond
 	quietCPU    = 2 * time.Millisecond
+
+	// expiryPoll is long, so that the reads add little to the cost of an expiry.
+	expiryPoll = 250 * time.Millisecond
+	// Idling with the scrubber is measured for this many periods of -idle. By default that is a minute, the pause between its passes.
+	scrubbingPeriods = 30
 
 	optionalFieldSchema = `{"schema":{"type":"object","properties":{"title":{"type":"string"},"color":{"type":"string"}},"required":["title"]},
 		"upcast":"data","examples":[{"old":{"title":"Memo"},"new":{"title":"Memo"}}]}`
@@ -66,22 +71,45 @@ type turn struct {
 	choresAdded int // since the node was started
 }
 
-// take measures the actions. An abandoned action may keep the node busy, so the next ones get a fresh copy of the data.
+// take measures the actions that every turn repeats. An abandoned action may keep the node busy, so the next ones get a fresh
+// copy of the data.
 func (t *turn) take(ctx context.Context) error {
 	for {
-		if out, err := exec.CommandContext(ctx, "cp", "-a", t.builtDir(), t.node.Dir).CombinedOutput(); err != nil { // keeps hard links
-			return fmt.Errorf("copy the data: %w: %s", err, out)
-		}
 		t.choresAdded = 0
-		err := t.measureActions(ctx)
-		t.stop(syscall.SIGKILL)
-		if err != nil && !errors.Is(err, errOver) {
+		err := t.onCopy(ctx, t.builtDir(), t.startNode, t.withPages(t.measureActions, t.checkState))
+		if !errors.Is(err, errOver) {
 			return err
 		}
-		if removeErr := os.RemoveAll(t.node.Dir); removeErr != nil || err == nil {
-			return removeErr
-		}
 	}
+}
+
+// takeExpiries measures some expiries on a node that has been running since its first rule was set. After a restart, the node
+// would delay them by the time for which it cannot vouch, because that looks like a jump of its clock (removed.Expiry.SteadyTime).
+func (t *turn) takeExpiries(ctx context.Context, count int) error {
+	steps := slices.Repeat([]step{t.measureExpiry}, count)
+	err := t.onCopy(ctx, t.dirWithoutRules(), t.start, t.addRules, t.catchUp, t.withPages(append(steps, t.checkState)...))
+	if errors.Is(err, errOver) {
+		return nil
+	}
+	return err
+}
+
+func (t *turn) measureExpiry(ctx context.Context) error {
+	t.isDone[expiringSession] = false
+	return t.repeat(ctx, expiringSession, 1, t.sampleExpiry)
+}
+
+// takeScrubbing measures idling with the default settings. The scrubber then reads all files from the start, and again after
+// each pause.
+func (t *turn) takeScrubbing(ctx context.Context) error {
+	startWithScrubber := func(ctx context.Context) error { return t.startWith(ctx) }
+	return t.onCopy(ctx, t.builtDir(), startWithScrubber, t.withPages(func(ctx context.Context) error {
+		used, err := t.usagePerSecond(ctx, scrubbingPeriods*t.idle)
+		if err == nil {
+			t.results[scrubbing].samples = append(t.results[scrubbing].samples, used)
+		}
+		return err
+	}))
 }
 
 // startNode measures the start, unless the turn has done so or a start has exceeded the bound.
@@ -92,18 +120,22 @@ func (t *turn) startNode(ctx context.Context) error {
 	return t.repeat(ctx, restarting, 1, t.sampleRestart)
 }
 
-func (t *turn) measureActions(ctx context.Context) error {
-	if err := t.startNode(ctx); err != nil {
-		return err
+// withPages returns a step that performs steps while the live pages are open.
+func (t *turn) withPages(steps ...step) step {
+	return func(ctx context.Context) error {
+		ctx, cancel := context.WithCancelCause(ctx)
+		var pages sync.WaitGroup
+		defer pages.Wait()
+		defer cancel(nil)
+		err := t.openPages(ctx, &pages, cancel)
+		if err == nil {
+			err = inSequence(ctx, steps...)
+		}
+		return cmp.Or(context.Cause(ctx), err) // the failure of a live page causes the other errors
 	}
+}
 
-	ctx, cancel := context.WithCancelCause(ctx)
-	var pages sync.WaitGroup
-	defer pages.Wait()
-	defer cancel(nil)
-	err := t.openPages(ctx, &pages, cancel)
-
-	// The expiry comes last, because the node later removes the deleted stream from its files.
+func (t *turn) measureActions(ctx context.Context) error {
 	for _, m := range []struct {
 		action action
 		times  int
@@ -114,16 +146,12 @@ func (t *turn) measureActions(ctx context.Context) error {
 		{appending, requestsPerTurn, t.samplerOf(t.addChore)},
 		{planning, plansPerTurn, t.samplerOf(t.planErasure)},
 		{releasing, 1, t.samplerOf(t.releaseField)},
-		{expiringSession, 1, t.samplerOf(t.expireSession)},
 	} {
-		if err == nil {
-			err = t.repeat(ctx, m.action, m.times, m.sample)
+		if err := t.repeat(ctx, m.action, m.times, m.sample); err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		err = t.checkState(ctx)
-	}
-	return cmp.Or(context.Cause(ctx), err) // the failure of a live page causes the other errors
+	return nil
 }
 
 // sampler performs repetition i of an action, and returns the CPU time that the node needed.
@@ -203,20 +231,28 @@ func (t *turn) sampleRestart(ctx context.Context, _ int) (time.Duration, error) 
 	return t.awaitQuiet(ctx)
 }
 
-// sampleIdling first waits for a third of the period, because some tasks take their first step a second after the start.
+// sampleIdling first waits for half of the period, because some tasks take their first step a second after the start.
 func (t *turn) sampleIdling(ctx context.Context, _ int) (time.Duration, error) {
-	if err := measure.Sleep(ctx, t.idle/3); err != nil {
+	if err := measure.Sleep(ctx, t.idle/2); err != nil {
 		return 0, err
 	}
-	before, err := t.awaitQuiet(ctx)
+	if _, err := t.awaitQuiet(ctx); err != nil {
+		return 0, err
+	}
+	return t.usagePerSecond(ctx, t.idle)
+}
+
+// usagePerSecond returns the average CPU time that the node uses per second of the coming period.
+func (b *board) usagePerSecond(ctx context.Context, period time.Duration) (time.Duration, error) {
+	before, err := local.CPUTime(b.node.PID())
 	if err != nil {
 		return 0, err
 	}
 	begun := time.Now()
-	if err := measure.Sleep(ctx, t.idle); err != nil {
+	if err := measure.Sleep(ctx, period); err != nil {
 		return 0, err
 	}
-	after, err := local.CPUTime(t.node.PID())
+	after, err := local.CPUTime(b.node.PID())
 	return time.Duration(float64(after-before) / time.Since(begun).Seconds()), err
 }
 
@@ -292,14 +328,38 @@ func (b *board) releaseField(ctx context.Context, _ int) error {
 	return b.release(ctx, releaseStep("schema", "MemoPinned", 2, optionalFieldSchema))
 }
 
-func (b *board) expireSession(ctx context.Context, _ int) error {
-	if err := b.appendEvents(ctx, b.tokens[activeTenant], sessionEvent(tenantID(activeTenant))); err != nil {
-		return err
+// sampleExpiry measures from shortly before a session is due.
+func (t *turn) sampleExpiry(ctx context.Context, _ int) (time.Duration, error) {
+	if _, err := t.awaitQuiet(ctx); err != nil {
+		return 0, err
 	}
-	return until(ctx, func() (bool, error) {
-		exists, err := b.hasSession(ctx, activeTenant)
-		return !exists, err
-	})
+	almostDue := time.Now().Add(sessionLifetime - expiryPoll)
+	if err := t.appendEvents(ctx, t.tokens[activeTenant], sessionEvent(tenantID(activeTenant))); err != nil {
+		return 0, err
+	}
+	if err := measure.Sleep(ctx, time.Until(almostDue)); err != nil {
+		return 0, err
+	}
+	before, err := local.CPUTime(t.node.PID())
+	if err != nil {
+		return 0, err
+	}
+	if err := t.awaitExpiry(ctx); err != nil {
+		return 0, err
+	}
+	after, err := t.awaitQuiet(ctx)
+	return after - before, err
+}
+
+func (b *board) awaitExpiry(ctx context.Context) error {
+	for {
+		if err := measure.Sleep(ctx, expiryPoll); err != nil {
+			return err
+		}
+		if exists, err := b.hasSession(ctx, activeTenant); !exists || err != nil {
+			return err
+		}
+	}
 }
 
 func (b *board) hasSession(ctx context.Context, tenant int) (bool, error) {
