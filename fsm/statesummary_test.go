@@ -24,6 +24,8 @@ type aging struct {
 	fs vfs.FS
 	m  *Node
 	l  *Ledger
+
+	replaysDeletions bool // a restart finds no checkpoint of the deletions
 }
 
 func newAging(t *testing.T) *aging {
@@ -170,6 +172,11 @@ func (a *aging) restart() {
 	if err := a.m.Close(); err != nil {
 		a.t.Fatal(err)
 	}
+	if a.replaysDeletions {
+		if err := a.fs.RemoveAll(a.fs.PathJoin(a.m.Images.Dir(), "DELETIONS")); err != nil {
+			a.t.Fatal(err)
+		}
+	}
 	a.m = OpenMachine(a.t, a.fs, nil)
 	got := a.describe()
 	if got == want {
@@ -228,6 +235,7 @@ func TestSummary_RestartReachesSameState(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			a := newAging(t)
+			a.replaysDeletions = seed%2 == 1
 			var planned []event.Command // these may be stale when they are applied
 			for step := range 300 {
 				switch choice := rng.IntN(48); {
