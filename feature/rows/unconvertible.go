@@ -80,7 +80,7 @@ func UnconvertibleTimer(ctx context.Context, v *fsm.View, before *schema.Registr
 			affected = append(affected, typ)
 		}
 	}
-	if len(affected) == 0 {
+	if len(affected) == 0 || checked >= v.Position() {
 		return "", nil
 	}
 	err = v.EachPendingTimer(ctx, affected, checked, func(id string, a *event.Append) error {
