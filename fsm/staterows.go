@@ -6,6 +6,7 @@ import (
 
 	"cairn/fsm/fold"
 	"cairn/fsm/index"
+	"cairn/fsm/projection"
 	"cairn/fsm/removed"
 	eventlog "cairn/log"
 )
@@ -52,18 +53,23 @@ func (s *StateCheck) CompareRows(
 		if catalog.HasErased(g) || refolded < g.ID {
 			continue // its stored rows may include payloads that have since been erased
 		}
-		if g.ByStream() && s.state.Deletions.AnyWipeable() {
-			continue // the history of its deleted rows may depend on removed payloads
-		}
 
-		foldedThrough := through
+		cursor := through
 		if g.Live == 0 || !g.Guarding() {
-			cursor, err := fold.StoredCursor(s.index, g)
+			cursor, err = fold.StoredCursor(s.index, g)
 			if err != nil {
 				return nil, err
 			}
-			foldedThrough = min(cursor, through)
 		}
+		lacksHistory, err := s.mayLackHistory(g, cursor)
+		if err != nil {
+			return nil, err
+		}
+		if lacksHistory {
+			continue
+		}
+
+		foldedThrough := min(cursor, through)
 		reportPosition := func(position uint64) { progress("folding projection "+g.Name, position, foldedThrough) }
 		batch := fold.Batch{
 			Catalog:    catalog,
@@ -85,4 +91,18 @@ func (s *StateCheck) CompareRows(
 	}
 	different, err := s.compareWork(ctx, log, rebuilt, progress)
 	return append(found, different...), err
+}
+
+// mayLackHistory reports whether g, which is folded up to cursor, may have skipped the events of deleted rows because of a wipe
+// permit. After a crash, that permit may follow the savepoint, so that the state does not know it.
+func (s *StateCheck) mayLackHistory(g *projection.Generation, cursor uint64) (bool, error) {
+	switch {
+	case !g.ByStream():
+		return false, nil
+	case s.state.Deletions.AnyWipeable():
+		return true, nil
+	case cursor > s.state.position:
+		return fold.HasEndedRows(s.index, g)
+	}
+	return false, nil
 }

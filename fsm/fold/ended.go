@@ -119,6 +119,12 @@ func (b *Batch) endDeletedRows(rows *Append, after, through uint64) (reached uin
 	return through, nil
 }
 
+// HasEndedRows reports whether the stored records of g include the deletion of a row.
+func HasEndedRows(x *index.Index, g *projection.Generation) (bool, error) {
+	pairs, _, _, err := x.Rows(KeysOf(g).Prefix(endedPrefix), nil, 1, nil)
+	return len(pairs) > 0, err
+}
+
 // DropRowHistory deletes the row snapshots that predate the full deletion of the streams in body. It keeps the records that
 // mark when the rows were deleted.
 func DropRowHistory(x *index.Index, deletions *removed.Deletions, g *projection.Generation, body *event.StreamsDeleted) error {
