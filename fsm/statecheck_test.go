@@ -2,6 +2,8 @@ package fsm_test
 
 import (
 	"context"
+	"encoding/binary"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -162,6 +164,48 @@ func TestStateCheck_FindsWrongRows(t *testing.T) {
 			found := compareState(t, fs, StateOfFirst)
 			if !slices.EqualFunc(found, test.want, strings.HasPrefix) {
 				t.Errorf("found %q, want %q", found, test.want)
+			}
+		})
+	}
+}
+
+// A crash may leave rows that were folded after a wipe permit, beside a savepoint that lacks it. Only then may history be missing.
+func TestStateCheck_RowsAheadOfWipePermit(t *testing.T) {
+	for name, test := range map[string]struct {
+		isAhead, hasEndedRow bool
+		differences          int
+	}{
+		"ahead with a deleted row":    {true, true, 0},
+		"ahead without a deleted row": {true, false, 1},
+		"not ahead":                   {false, true, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := vfs.NewMem()
+			m, l := OpenMachine(t, fs, nil), NewLedger(t)
+			Outcomes(t, m, l.Logs)
+			Define(t, l, m, "last", `{}`)
+			position := Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", "2")))).First
+			g := m.Catalog().Newest("last")
+			if err := m.Folds().WaitFolded(t.Context(), g, position); err != nil {
+				t.Fatal(err)
+			}
+			m.BeginSavepoint()
+			m.AwaitSavepoint()
+
+			keys := fold.KeysOf(g)
+			changes := []index.Pair{{Key: keys.Birth(position, "a-1")}}
+			if test.isAhead {
+				changes = append(changes, index.Pair{Key: keys.Cursor(), Value: binary.AppendUvarint(nil, position+2)})
+			}
+			if test.hasEndedRow {
+				ended := append(binary.BigEndian.AppendUint64(keys.Prefix('x'), position+1), "a-1"...)
+				changes = append(changes, index.Pair{Key: ended, Value: []byte{0}})
+			}
+			if err := errors.Join(m.RawIndex().WriteRows(changes), m.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if found := compareState(t, fs, StateOfFirst); len(found) != test.differences {
+				t.Errorf("found %q, want %d differences", found, test.differences)
 			}
 		})
 	}
