@@ -16,7 +16,8 @@ import (
 // uptime. Restarts and leader changes do not shorten that day.
 //
 // Downtime of the whole cluster looks like a jump, and also takes effect only after a day. This can delay expiry, but
-// never makes it early.
+// never makes it early. A restart also loses the uptime since the last reading, so readings are more frequent during that day.
+// Otherwise a node that never runs for a whole hour would never expire anything.
 
 const (
 	// steadyFor is the uptime after which a clock that jumped forward is trusted.
@@ -25,6 +26,8 @@ const (
 	steadyWithin = time.Minute
 	// noteClockEvery is how often the leader writes a clock reading to the log.
 	noteClockEvery = time.Hour
+	// noteDistrustedEvery replaces noteClockEvery while the steady time lags behind the clock.
+	noteDistrustedEvery = 5 * time.Minute
 )
 
 // clockNote is a reading of the leader's clock, decoded from an event.ExpiryClock.
@@ -74,9 +77,12 @@ func (x *Expiry) SteadyTimeNow(now int64) int64 {
 }
 
 // MustNote reports whether the leader must log a clock reading before it expires streams. It must if there is no
-// reading yet, every noteClockEvery, and after the clock was set back. ran is as in SteadyTime.
+// reading yet, periodically, and after the clock was set back. ran is as in SteadyTime.
 func (x *Expiry) MustNote(now int64, ran time.Duration) bool {
 	if x == nil || len(x.clocks) == 0 || ran >= noteClockEvery {
+		return true
+	}
+	if ran >= noteDistrustedEvery && x.SteadyTime(now, ran) < now {
 		return true
 	}
 	newest := x.clocks[len(x.clocks)-1]
