@@ -40,6 +40,7 @@ type image struct {
 
 	refoldedKeys  refoldedKeys
 	timerIndexing sleep.Mutex // held while a timerIndex is updated
+	timerPruneKey []byte      // where timerIndex.pruneTypes continues; guarded by timerIndexing
 
 	refs       atomic.Int64
 	superseded atomic.Bool // a snapshot replaced it; its directory is removed when it is closed

@@ -23,7 +23,7 @@ import (
 //	cursor    'c'                        log ID │ format │ progress in '$timers' │ progress in '$deletions'
 //	stream    's' │ stream │ 0 │ timer   empty
 //	tag       't' │ tag │ 0 │ timer      empty
-//	type      'y' │ type │ 0 │ timer     empty; a lookup deletes it once the timer has ended
+//	type      'y' │ type │ 0 │ timer     empty; pruneTypes or a lookup deletes it after the timer has ended
 //	outlived  'l' │ timer                empty: one of the timer's streams was deleted while it was pending
 //	orphan    'o' │ timer                empty: the timer has ended, and a deletion must remove its copy
 //
@@ -59,6 +59,8 @@ func timerNamePrefix(kind byte, name string) []byte {
 func timerKey(prefix []byte, timer uint64) []byte {
 	return binary.BigEndian.AppendUint64(slices.Clip(prefix), timer)
 }
+
+func timerOfKey(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-positionSize:]) }
 
 // TimerSelection selects the timers that have an event in one of Streams or under StreamPrefix, or with one of Tags.
 type TimerSelection struct {
@@ -232,7 +234,7 @@ func (v *View) eachIndexedTimer(ctx context.Context, prefix []byte, visit func(t
 			return err
 		}
 		for _, p := range pairs {
-			timer := binary.BigEndian.Uint64(p.Key[len(p.Key)-positionSize:])
+			timer := timerOfKey(p.Key)
 			if timer >= v.position {
 				continue
 			}
@@ -253,6 +255,7 @@ type timerIndex struct {
 	// timersThrough and deletionsThrough are the positions of the last indexed events of '$timers' and '$deletions'.
 	timersThrough, deletionsThrough uint64
 	isAhead                         bool // the index has events that this node has yet to apply again
+	addedTypes                      int  // the number of type records in changes
 	changes                         index.Changes
 }
 
@@ -328,7 +331,35 @@ func (x *timerIndex) addTimers(ctx context.Context) (more bool, err error) {
 		events++
 		return events < timerIndexBatch, err
 	})
+	if err == nil && x.addedTypes > 0 {
+		err = x.pruneTypes(2 * x.addedTypes)
+	}
 	return events == timerIndexBatch, err
+}
+
+// pruneTypes examines the next stored type records in rotation, and deletes those of finished timers. A timer that fires adds
+// no event to '$timers', so the index cannot delete its record at that point. Examining two records for each new one keeps
+// their number proportional to the pending timers.
+func (x *timerIndex) pruneTypes(count int) error {
+	img := x.v.image
+	pairs, _, _, err := img.index.RowsIn(index.Span{Prefix: timerKindPrefix(timerTypeKind), From: img.timerPruneKey}, count, nil)
+	if err != nil {
+		return err
+	}
+	img.timerPruneKey = nil
+	if len(pairs) == count {
+		img.timerPruneKey = append(bytes.Clone(pairs[count-1].Key), 0)
+	}
+	for _, p := range pairs {
+		_, ended, err := group.TimerState(x.v.State(), timerOfKey(p.Key))
+		if err != nil {
+			return err
+		}
+		if ended > 0 {
+			x.changes.Set(index.Pair{Key: p.Key})
+		}
+	}
+	return nil
 }
 
 // addNames indexes a timer-append event.
@@ -352,6 +383,7 @@ func (x *timerIndex) addNames(e *event.Event) error {
 	for i := range a.Events {
 		x.put(timerNamePrefix(timerStreamKind, a.Events[i].Stream), timer)
 		x.put(timerNamePrefix(timerTypeKind, a.Events[i].Type), timer)
+		x.addedTypes++
 		for _, tag := range a.Events[i].Tags {
 			x.put(timerNamePrefix(timerTagKind, tag), timer)
 		}

@@ -128,6 +128,27 @@ func TestEachPendingTimer_ForgetsEndedTimers(t *testing.T) {
 	}
 }
 
+// Without any lookup of a type, its records still do not accumulate, so the first release of that type pays for few finished timers.
+func TestIndexTimers_PrunesEndedTimers(t *testing.T) {
+	const pending, finished = 20, 500
+	w := newTimerLog(t)
+	w.setOthers(pending)
+	for i := range finished {
+		timer := w.set(fmt.Sprint(i), "Reminded", "1")
+		v := w.m.View(0)
+		err := v.IndexTimers(t.Context())
+		v.Close()
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.cancel(timer)
+	}
+	records, _, _, err := w.m.State().Rows(append(fold.Keys{}.Prefix('T'), 'y'), nil, finished, nil)
+	if err != nil || len(records) < pending || len(records) > 3*pending {
+		t.Errorf("the index lists %d timers by type, %v; want %d to %d", len(records), err, pending, 3*pending)
+	}
+}
+
 // Checking a schema reads no timers of other types.
 func TestUnconvertibleTimer_SkipsOtherTypes(t *testing.T) {
 	const others = 2000
