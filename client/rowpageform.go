@@ -4,13 +4,13 @@ import "github.com/go-json-experiment/json"
 
 // rowPageForm is the JSON encoding of a RowPage.
 type rowPageForm struct {
-	Rows       []rowForm   `json:"rows"`
-	Next       string      `json:"next"`
-	Count      int         `json:"count"`
-	Capped     bool        `json:"count_capped"`
-	Failed     FailedRows  `json:"failed"`
-	Deleted    DeletedRows `json:"deleted"`
-	AsOf       uint64      `json:"as_of"`
+	Rows    []rowForm   `json:"rows"`
+	Next    string      `json:"next"`
+	Count   int         `json:"count"`
+	Capped  bool        `json:"count_capped"`
+	Failed  FailedRows  `json:"failed"`
+	Deleted DeletedRows `json:"deleted"`
+	AsOf    uint64      `json:"as_of"`
 	pageSource
 }
 
