@@ -123,7 +123,12 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 		summary, err = readSummary(stateIndex, &st)
 	}
 	if err == nil {
-		err = st.load(stateIndex, log, img.readDeletionCheckpoint(&st), summary)
+		deletions := img.readDeletionCheckpoint(&st)
+		err = st.load(stateIndex, log, deletions, summary)
+		if errors.Is(err, errUnusableSummary) {
+			m.logger.Warn("replaying all definitions and erasures", "error", err)
+			err = st.load(stateIndex, log, deletions, removed.Summary{})
+		}
 	}
 	if err != nil {
 		return fail(errors.Join(err, img.close()))

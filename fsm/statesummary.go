@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 
 	"cairn/event"
@@ -14,7 +15,7 @@ import (
 
 // Definitions, erasures and expiry add system events for as long as a cluster runs, and later ones supersede most of them. Each
 // node therefore stores a removed.Summary with a savepoint, so that a start need not read them. The summary is one record of the
-// index, of generation 0 and the kind 'S'. It is only a cache, and no outcome of Apply depends on it.
+// index, of generation 0 and the kind 'S'. It is only a cache: a start without it replays the events, and reaches the same state.
 //
 // The summary holds the catalog and the erasures, which replace all earlier events of their streams. It also lists the
 // superseded expiry events: a checkpoint supersedes the previous one of its category or period, and a clock reading supersedes
@@ -27,6 +28,9 @@ const (
 	summaryEvents = 32
 	summaryShare  = 4096
 )
+
+// errUnusableSummary means that an intact summary does not fit the log.
+var errUnusableSummary = errors.New("cannot use the startup summary")
 
 func summaryKey() []byte { return fold.Keys{}.Prefix(summaryKind) }
 
@@ -114,7 +118,7 @@ func (s *state) restoreCatalog(log *eventlog.Log, summary removed.Summary, delet
 		return log.Read(position)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("restore the definitions as of position %d: %w", summary.Position, err)
+		return nil, fmt.Errorf("%w: restore the definitions as of position %d: %w", errUnusableSummary, summary.Position, err)
 	}
 	for position, events := range deletions.SkippedByProjections { // the order does not matter
 		catalog.RestoreUnseen(events, position)

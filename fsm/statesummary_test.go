@@ -13,8 +13,11 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
+	"cairn/fsm/fold"
 	. "cairn/fsm/fsmtest"
+	"cairn/fsm/index"
 	"cairn/fsm/projection/schema"
+	"cairn/fsm/removed"
 	"cairn/internal/testutil/sample"
 )
 
@@ -224,6 +227,50 @@ func TestSummary_RestartReadsNoSupersededEvents(t *testing.T) {
 			a.restart()
 			if got := a.m.EventsLoaded(); got > limit {
 				t.Errorf("a start reads %d events after %d rounds, want at most %d", got, rounds, limit)
+			}
+		})
+	}
+}
+
+// A start replays the events if it cannot use the summary.
+func TestSummary_UnusableIsIgnored(t *testing.T) {
+	for name, change := range map[string]func(stored []byte, logID string) []byte{
+		"damaged": func(stored []byte, _ string) []byte { return stored[:len(stored)-1] },
+		"of another log": func(stored []byte, logID string) []byte {
+			summary := removed.DecodeSummary(stored, logID)
+			summary.Erasures = nil
+			return summary.Encode("other")
+		},
+		"ahead of the state": func(stored []byte, logID string) []byte {
+			summary := removed.DecodeSummary(stored, logID)
+			summary.Position += 1 << 20
+			return summary.Encode(logID)
+		},
+		"with an unreadable catalog": func(stored []byte, logID string) []byte {
+			summary := removed.DecodeSummary(stored, logID)
+			summary.Catalog = []byte("[]")
+			return summary.Encode(logID)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const rounds = 20
+			a := newAging(t)
+			for range rounds {
+				a.apply(a.planErasure("b-1"))
+				a.finishErasures()
+			}
+			a.restart()
+			key := fold.Keys{}.Prefix('S')
+			stored, _, err := a.m.RawIndex().Row(key)
+			if err != nil || stored == nil {
+				t.Fatalf("got the summary %q, %v, want one", stored, err)
+			}
+			if err := a.m.RawIndex().WriteRows([]index.Pair{{Key: key, Value: change(stored, a.m.LogID())}}); err != nil {
+				t.Fatal(err)
+			}
+			a.restart()
+			if got := a.m.EventsLoaded(); got < 2*rounds {
+				t.Errorf("the start has read %d events, want at least the %d of the erasures", got, 2*rounds)
 			}
 		})
 	}
