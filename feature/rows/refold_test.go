@@ -325,6 +325,19 @@ func TestRefold_ManyGuardedRows(t *testing.T) {
 	ExpectState(t, m, "accounts", ownStream(2), rows.Moment{}, `{"sum":6}`)
 }
 
+// Events that only a guard reads affect no row, so their number cannot cause a rebuild, whatever the key is.
+func TestRefold_SkipsEventsOfStatelessGuard(t *testing.T) {
+	const count = 10_100 // more than a cluster without prepared refolds folds in Apply
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedgerAt(t, event.ClusterVersionPreparedRefolds-1)
+	defer m.Close()
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "tags", `{"when":{"Opened":"{'open': true}"},"guards":{"*":[{"rule":"size(event.tags) < 9"}]}}`)
+	Decided(t, m, l.Add(Appended(One("a-1", "Opened"))))
+	eraseAndRedefine(t, m, l, "tags", depositAll(t, m, l, count, func(int) string { return "a-1" }))
+	Decided(t, m, l.Add(Enforced(t, m, "tags")))
+	ExpectState(t, m, "tags", "a-1", rows.Moment{}, `{"open":true}`)
+}
+
 // BenchmarkGuardedRefoldActivation measures how long Apply takes to activate a prepared refold of 30,000 guarded rows with an index.
 func BenchmarkGuardedRefoldActivation(b *testing.B) {
 	var activations time.Duration

@@ -8,6 +8,7 @@ import (
 	"cairn/event"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
+	"cairn/fsm/projection/sortkey"
 )
 
 // A projection can forget erased events in two ways. A rebuild folds the whole log into new rows. A refold keeps the
@@ -92,11 +93,12 @@ func (r *Refold) findRows(h *History, limit int) error {
 		switch {
 		case err != nil:
 			return err
+		case !folded.Erased && ChangesNoRow(g, folded.Type) && !h.Catalog.Coming().NeedsUpcast(folded.Type, folded.Schema):
 		case g.ByStream():
 			search.keys = append(search.keys, e.Stream)
 		case folded.Erased:
 			search.unknownKeys = append(search.unknownKeys, position)
-		case !ChangesNoRow(g, folded.Type) || h.Catalog.Coming().NeedsUpcast(folded.Type, folded.Schema):
+		default:
 			search.keys = append(search.keys, h.Catalog.KeysOf(g, folded)...)
 		}
 	}
@@ -188,7 +190,7 @@ func (c *refoldCost) isSpent() bool { return c.events < 0 || c.bytes < 0 }
 
 // charge subtracts the estimated cost of a row from left, and stops once that is spent. An event that remains usually
 // changes none of its records, but an erased one loses them, and it shifts all later snapshots. holdsDeletions is
-// false if the node stores refoldedRow.obsolete early, as Step does since event.ClusterVersionPreparedRefolds.
+// false if every node stores refoldedRow.obsolete early, as Step does. event.ClusterVersionPreparedRefolds guarantees that.
 func (h *History) charge(key string, left *refoldCost, holdsDeletions bool) error {
 	changeBytes := changeOverhead + 2*len(key)
 	row, err := NewReader(h.Records, h.Generation).Row(key)
@@ -196,6 +198,8 @@ func (h *History) charge(key string, left *refoldCost, holdsDeletions bool) erro
 		return err
 	}
 	left.bytes -= (changesPerRow + changesPerIndex*len(h.Generation.Indexes())) * changeBytes
+	entryBytes := min(len(row.State), projection.MaxIndexFields*sortkey.MaxText) // the fields of an index entry come from the state
+	left.bytes -= changesPerIndex * len(h.Generation.Indexes()) * entryBytes
 	isAfterErasure := false
 	remains := false // the row has an event that is not erased, and therefore a new state
 	for page := (rowPage{}); page.through < h.Through && !left.isSpent(); {
