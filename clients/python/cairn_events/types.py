@@ -149,7 +149,7 @@ class _Member(TypedDict):
     applied: int
     """Position up to which the node has applied the log."""
     lag: int
-    """Number of events by which the node lags behind the leader."""
+    """Number of events by which the node lags behind the leader or, without one, the most advanced node."""
     version: str
     """Cairn release that the node runs."""
 
@@ -775,6 +775,28 @@ class UnprefixedWorkflow(TypedDict):
     """Position at which the instance started. Earlier events with its tag belong to a previous instance."""
 
 
+class LostTimer(TypedDict):
+    """A pending timer that an erasure would erase although it also has unselected events."""
+    id: str
+    """ID of the timer."""
+    at: str
+    """When the append is due."""
+    events: int
+    """Number of its unselected events."""
+    streams: list[str]
+    """Up to 20 streams of those events."""
+
+
+class _LostTimers(TypedDict):
+    count: int
+
+
+class LostTimers(_LostTimers, total=False):
+    """A summary of the pending timers whose unselected events an erasure would keep from being appended."""
+    first: list[LostTimer]
+    """Up to 20 of the timers, in the order in which they were set."""
+
+
 class _ErasurePlan(TypedDict):
     events: int
     """Number of events whose payloads would be erased."""
@@ -845,6 +867,10 @@ class ErasurePlan(_ErasurePlan, total=False):
     unprefixed: list[UnprefixedWorkflow]
     """With `tenant`, the workflow instances that the tenant's events started although their tags lack its
     prefix, including finished ones. An instance precedes those that its steps started."""
+    lost_timers: LostTimers
+    """Pending timers that have both selected and unselected events. A timer is one atomic append, so it is
+    erased as a whole, and its unselected events are never appended either. Omitted if there are none, and by
+    nodes up to release 0.8."""
 
 
 class _ExpiryWaiting(TypedDict):
@@ -1514,6 +1540,7 @@ class _RowHistory(TypedDict):
 class RowHistory(_RowHistory, total=False):
     next: int
     """The `after` value for the next page. Omitted on the last page."""
+    rules_id: str
 
 
 class RowPageDeleted(TypedDict):
@@ -1545,6 +1572,7 @@ class RowPage(_RowPage, total=False):
     """The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent
     listing. With `index` or `where`, it can be an encrypted cursor instead of a key. Omitted on the last
     page."""
+    rules_id: str
     count: int
     """With `count=true`, the number of selected rows on all pages, regardless of `after` and `limit`."""
     count_capped: bool

@@ -37,7 +37,7 @@ export function listRows(cluster, projection, options) {
         for await (const page of rowPages(cluster, projection, options)) {
             first ??= page;
             if (!options.index)
-                checkGeneration(projection, first, page);
+                checkSameRules(projection, first, page);
             failed = failed ? { ...failed, rows: failed.rows + (page.failed?.rows ?? 0) } : page.failed;
             note(page.as_of, first.deleted, failed);
             yield* page.rows.slice(0, limit - count);
@@ -72,7 +72,7 @@ export function rowHistory(cluster, projection, key, options) {
         let first;
         for await (const page of pages(cluster, call(options.after), ({ next }) => next ? call(next) : undefined)) {
             first ??= page;
-            checkGeneration(projection, first, page);
+            checkSameRules(projection, first, page);
             note(page.as_of);
             yield* page.history;
         }
@@ -117,9 +117,11 @@ async function reportFailures(cluster, projection, options, failed) {
 function describeFailures(projection, { rows, reason }) {
     return `where failed for ${rows} rows of projection ${projection}: ${reason}; check the field names, and test optional fields with has()`;
 }
-function checkGeneration(projection, first, page) {
-    if (page.generation !== first.generation)
-        throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
+function checkSameRules(projection, first, page) {
+    // An erasure changes the generation, but not the rules.
+    if (page.generation === first.generation || (page.rules_id && page.rules_id === first.rules_id))
+        return;
+    throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
 }
 /** Throws for filter values that JSON would drop, such as undefined, because the query would then return unfiltered rows. */
 function checkMatch(match) {

@@ -491,6 +491,12 @@ export type ErasurePlan = {
    * prefix, including finished ones. An instance precedes those that its steps started.
    */
   unprefixed?: UnprefixedWorkflow[];
+  /**
+   * Pending timers that have both selected and unselected events. A timer is one atomic append, so it is
+   * erased as a whole, and its unselected events are never appended either. Omitted if there are none, and
+   * by nodes up to release 0.8.
+   */
+  lost_timers?: LostTimers;
 };
 
 /**
@@ -920,7 +926,7 @@ export type Member = {
   alive: boolean;
   /** Position up to which the node has applied the log. */
   applied: number;
-  /** Number of events by which the node lags behind the leader. */
+  /** Number of events by which the node lags behind the leader or, without one, the most advanced node. */
   lag: number;
   /** Cairn release that the node runs. */
   version: string;
@@ -1697,6 +1703,7 @@ export type RowHistory = {
   next?: number;
   as_of: AsOf;
   generation: Generation;
+  rules_id?: RulesID;
 };
 
 export type RowPage = {
@@ -1709,6 +1716,7 @@ export type RowPage = {
   next?: string;
   as_of: AsOf;
   generation: Generation;
+  rules_id?: RulesID;
   /** With `count=true`, the number of selected rows on all pages, regardless of `after` and `limit`. */
   count?: number;
   /** There may be more rows than `count`, because counting stopped at 10,000 rows or at its time limit. */
@@ -2262,6 +2270,13 @@ export type UnprefixedWorkflow = {
   start: Position;
 };
 
+/** A summary of the pending timers whose unselected events an erasure would keep from being appended. */
+export type LostTimers = {
+  count: number;
+  /** Up to 20 of the timers, in the order in which they were set. */
+  first?: LostTimer[];
+};
+
 /** A consumer group delivery that an append acknowledged, or the timer that triggered the append. */
 export type SettledBy = {
   /** Name of the consumer group, or `$timers`. */
@@ -2427,6 +2442,13 @@ export type Failure = {
   reason: string;
 };
 
+/**
+ * An opaque identifier of the rules and schema versions that computed the rows. If it differs between two
+ * pages, restart the read. Unlike `generation`, it stays the same after an erasure or a change of indexes.
+ * Omitted with `index`.
+ */
+export type RulesID = string;
+
 export type ValueOrigins = {
   /** The events that set the state's values, newest first. */
   events: Array<{
@@ -2473,4 +2495,16 @@ export type StartedProcess = {
   name: string;
   /** Tag that identifies the instance. */
   process: string;
+};
+
+/** A pending timer that an erasure would erase although it also has unselected events. */
+export type LostTimer = {
+  /** ID of the timer. */
+  id: string;
+  /** When the append is due. */
+  at: string;
+  /** Number of its unselected events. */
+  events: number;
+  /** Up to 20 streams of those events. */
+  streams: string[];
 };
