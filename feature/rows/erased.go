@@ -2,8 +2,8 @@ package rows
 
 import (
 	"errors"
-	"iter"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -72,6 +72,10 @@ type staleRows struct {
 	first    map[string]uint64 // position of the first erased event, by row key; immutable
 	affected []string          // row keys of the erased events, in the order of the erasures; immutable
 	entries  *staleEntryCache  // recomputed index entries of these rows; reused across erasures
+	absences absenceCache
+
+	sortOnce sync.Once
+	sorted   []string // keys of first; set by sortOnce
 
 	mu       sync.Mutex
 	refolded map[readRow]projection.Row // states recomputed by earlier reads; guarded by mu
@@ -206,12 +210,13 @@ func (s *staleRows) firstErased(key string) (first uint64, isStale bool) {
 	return first, isStale
 }
 
-// keys returns the keys of all rows that still reflect erased events, in any order.
-func (s *staleRows) keys() iter.Seq[string] {
+// keysIn returns, sorted, up to limit keys in span of rows that still reflect erased events. The caller must not modify them.
+func (s *staleRows) keysIn(span *keySpan, limit int) []string {
 	if s == nil {
-		return maps.Keys(map[string]uint64(nil))
+		return nil
 	}
-	return maps.Keys(s.first)
+	s.sortOnce.Do(func() { s.sorted = slices.Sorted(maps.Keys(s.first)) })
+	return span.firstOf(s.sorted, limit)
 }
 
 // computed returns the latest cached recomputation of a row at or before position through, or the zero Row.

@@ -20,7 +20,7 @@ type Query struct {
 	Limit  int                   // maximum rows per page
 	Bytes  int                   // limit for the size of all states; a page has at least one row
 	At     Moment                // its Version must be 0
-	Where  *projection.Condition // nil = all rows. If the time runs out, a page may be short or empty although More is true
+	Where  *projection.Condition // nil = all rows
 	Index  projection.IndexQuery // if it has a name, At must be zero
 	Count  bool                  // also count the selected rows of all pages
 
@@ -30,7 +30,7 @@ type Query struct {
 // Page is one page of the selected rows.
 type Page struct {
 	Rows       []State
-	More       bool        // there may be another page
+	More       bool        // there may be another page, even after one that is short or empty because the time ran out
 	Next       string      // Query.After for the next page
 	Unjudged   Unjudged    // rows for which Query.Where failed
 	Deleted    DeletedRows // rows missing from a historical listing; set only on the first page
@@ -95,7 +95,7 @@ func (rd *Reader) list(ctx context.Context, r *generationReader, q Query) (page 
 	return page, err
 }
 
-// needsCursor reports whether the key in Next must be encrypted, because the condition excluded its row or because it
+// needsCursor reports whether the key in Next must be encrypted, because its row is not on the page or because it
 // would be mistaken for a cursor.
 func (p *Page) needsCursor() bool {
 	isListed := len(p.Rows) > 0 && p.Rows[len(p.Rows)-1].Key == p.Next
@@ -125,23 +125,33 @@ func (r *generationReader) page(ctx context.Context, q *Query, next nextRows) (P
 		}
 	}
 
+	hidesKeys := r.m.ClusterVersion() >= event.ClusterVersionSecretCursors
+	skipped := "" // key of the previous row, if it did not exist
 	for {
 		rows, more, err := next()
 		if err != nil {
 			return Page{}, err
 		}
 		page.AsOf = r.moment.position
+		absent, err := r.absentAmong(ctx, keysOfStates(rows))
+		if err != nil {
+			return Page{}, err
+		}
 		for _, s := range rows {
-			err := r.rewind(ctx, &s)
-			if errors.Is(err, ErrDeletedPast) {
+			if skipped != "" && page.endsAfterSkipped(skipped, hidesKeys) {
+				return page.Page, nil
+			}
+			exists := false
+			if !absent[s.Key] {
+				if exists, err = r.rewindListed(ctx, &s); err != nil {
+					return Page{}, err
+				}
+			}
+			if !exists {
+				skipped = s.Key
 				continue
 			}
-			if err != nil {
-				return Page{}, err
-			}
-			if !fold.Exists(&s.Row) {
-				continue // the row did not exist at the requested Moment
-			}
+			skipped = ""
 			if page.endsBefore(&s) {
 				return page.Page, nil
 			}
@@ -157,6 +167,44 @@ func (r *generationReader) page(ctx context.Context, q *Query, next nextRows) (P
 	}
 }
 
+func keysOfStates(rows []State) []string {
+	keys := make([]string, len(rows))
+	for i := range rows {
+		keys[i] = rows[i].Key
+	}
+	return keys
+}
+
+// rewindListed is like rewind, and reports whether the row belongs in a listing as of the reader's Moment.
+func (r *generationReader) rewindListed(ctx context.Context, s *State) (exists bool, err error) {
+	err = r.rewind(ctx, s)
+	if errors.Is(err, ErrDeletedPast) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	exists = fold.Exists(&s.Row)
+	if !exists {
+		r.noteAbsent(s.Key, r.moment.position)
+	}
+	return exists, nil
+}
+
+// batchSizes returns the sizes of the successive batches of a page. They grow, because a page that needs another batch is
+// skipping rows.
+func batchSizes(q *Query) (next func() int) {
+	size := q.Limit + 1
+	if q.Where != nil {
+		size = readTogether
+	}
+	return func() int {
+		current := min(size, readTogether)
+		size = 2 * current
+		return current
+	}
+}
+
 // rowsFrom chooses the faster way to enumerate a query's rows: the index of row creations (births), or a scan of all
 // current rows.
 func (r *generationReader) rowsFrom(ctx context.Context, q *Query) (nextRows, error) {
@@ -164,8 +212,9 @@ func (r *generationReader) rowsFrom(ctx context.Context, q *Query) (nextRows, er
 	if err != nil || !few {
 		return r.allRows(ctx, q), err
 	}
+	nextSize := batchSizes(q)
 	return func() (rows []State, more bool, err error) {
-		n := min(len(keys), q.Limit+1, readTogether)
+		n := min(len(keys), nextSize())
 		rows, err = r.findAll(keys[:n])
 		keys = keys[n:]
 		return rows, len(keys) > 0, err
@@ -175,22 +224,21 @@ func (r *generationReader) rowsFrom(ctx context.Context, q *Query) (nextRows, er
 // allRows scans the current rows and those removed since the reader's Moment.
 func (r *generationReader) allRows(ctx context.Context, q *Query) nextRows {
 	span := keySpan{prefix: q.Prefix}
-	batchSize := min(q.Limit+1, readTogether)
-	if q.Where != nil {
-		batchSize = readTogether
-	}
 	if q.After != "" {
 		span.from = q.After + "\x00" // the smallest key after q.After
 	}
 
+	nextSize := batchSizes(q)
+	var ended endedKeys
 	return func() ([]State, bool, error) {
+		batchSize := nextSize()
 		rows, err := r.read(span.prefix, span.from, batchSize)
 		span.to = ""
 		if len(rows) == batchSize {
 			span.to = rows[batchSize-1].Key + "\x00"
 		}
 		if err == nil && r.gen.Ends() {
-			rows, err = r.withEnded(ctx, rows, &span, batchSize)
+			rows, err = r.withEnded(ctx, rows, &span, batchSize, &ended)
 		}
 		span.from = span.to
 		return rows, span.to != "", err

@@ -44,6 +44,17 @@ func (b *pageBuilder) endsBefore(s *State) bool {
 	return b.More
 }
 
+// endsAfterSkipped reports whether a page in key order ends after a row that does not exist, and sets More if so. The key of
+// that row may be erased data, so the next page continues from it only if hidesKeys promises that Next will be encrypted.
+func (b *pageBuilder) endsAfterSkipped(key string, hidesKeys bool) bool {
+	canEnd := b.advanced || b.q.counting || hidesKeys
+	b.More = canEnd && b.due()
+	if b.More && !b.advanced && hidesKeys {
+		b.Next = key
+	}
+	return b.More
+}
+
 // endsAmongOthers reports whether the page ends while an index yields keys without the query's prefix, and sets More if
 // so. The caller may have no permission for those keys, so a cursor never continues from one of them.
 func (b *pageBuilder) endsAmongOthers() bool {

@@ -135,6 +135,8 @@ type generationReader struct {
 	moment  asOf
 	stale   *staleRows // rows that still reflect erased events; may be nil if scope has none
 	without []uint64   // positions of the events to skip in an erasure dry run, ascending
+
+	staleChanges staleChanges
 }
 
 // close releases the view and unpins the generation.

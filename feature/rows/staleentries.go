@@ -79,23 +79,11 @@ func (c *staleEntries) invalidate(ctx context.Context, r *generationReader) erro
 		return errHidden
 	}
 	if c.erased > 0 && c.at < r.moment.position {
-		since := fsm.Selection{Filter: r.gen.Filter(), After: c.at, Before: r.moment.position + 1}
-		err := r.view.Each(ctx, since, func(e *event.Event) (bool, error) {
-			c.at = e.Position - 1
-			folded, err := r.asFolded(e)
-			if errors.Is(err, ErrDeletedPast) {
-				return true, nil
+		var err error
+		c.at, err = r.eachStaleChange(ctx, c.at, r.moment.position, func(key string) {
+			if strings.HasPrefix(key, c.prefix) {
+				c.pending[key] = true
 			}
-			if err != nil || folded == nil {
-				return true, err
-			}
-
-			for _, key := range r.catalog.KeysOf(r.gen, folded) {
-				if _, stale := r.stale.firstErased(key); stale && strings.HasPrefix(key, c.prefix) {
-					c.pending[key] = true
-				}
-			}
-			return true, nil
 		})
 		if err != nil {
 			return err
@@ -110,6 +98,31 @@ func (c *staleEntries) invalidate(ctx context.Context, r *generationReader) erro
 	c.erased = len(r.stale.affected)
 	c.at = r.moment.position
 	return nil
+}
+
+// eachStaleChange calls visit with the key of each stale row that an event in (after, through] may have changed. Even if it
+// fails, it has visited the events up to the position reached.
+func (r *generationReader) eachStaleChange(ctx context.Context, after, through uint64, visit func(key string)) (reached uint64, err error) {
+	reached = after
+	since := fsm.Selection{Filter: r.gen.Filter(), After: after, Before: through + 1}
+	err = r.view.Each(ctx, since, func(e *event.Event) (bool, error) {
+		reached = e.Position - 1
+		folded, err := r.asFolded(e)
+		if errors.Is(err, ErrDeletedPast) {
+			return true, nil
+		}
+		if err != nil || folded == nil {
+			return true, err
+		}
+
+		for _, key := range r.catalog.KeysOf(r.gen, folded) {
+			if _, stale := r.stale.firstErased(key); stale {
+				visit(key)
+			}
+		}
+		return true, nil
+	})
+	return reached, err
 }
 
 // update recomputes the cached index entries that are out of date at the position that r reads.
