@@ -150,7 +150,9 @@ func (generation *staleGeneration) isSpared(r *generationReader, maxSteps int) (
 	if isAffected || err != nil {
 		return false, err
 	}
-	generation.noteSpared(r.scope, v.Erasures.NewestPosition())
+	if r.scope.key == "" { // checking one stream is cheap, and many of them would evict the prefixes
+		generation.noteSpared(r.scope, v.Erasures.NewestPosition())
+	}
 	return true, nil
 }
 

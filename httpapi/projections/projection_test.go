@@ -127,10 +127,10 @@ func TestProjection_Rows(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	const path = "/v1/projections/counts/rows"
 	ts.Get(path+"?prefix=a-&after=a-1&limit=2").Check(t, http.StatusOK,
-		`{"rows":[{"key":"a-2","state":{"n":12},"events":12,"position":59},{"key":"a-3","state":{"n":12},"events":12,"position":60}],"next":"a-3","as_of":63,"generation":62}`)
+		`{"rows":[{"key":"a-2","state":{"n":12},"events":12,"position":59},{"key":"a-3","state":{"n":12},"events":12,"position":60}],"next":"a-3","as_of":63,"generation":62,"rules_id":"63-cbf29ce484222325"}`)
 	ts.Get(path+"?prefix=a-&after=a-3&limit=2&at_position=30").Check(t, http.StatusOK,
-		`{"rows":[{"key":"a-4","state":{"n":3},"events":3,"position":26}],"as_of":30,"generation":62}`)
-	ts.Get(path+"?prefix=z").Check(t, http.StatusOK, `{"rows":[],"as_of":63,"generation":62}`)
+		`{"rows":[{"key":"a-4","state":{"n":3},"events":3,"position":26}],"as_of":30,"generation":62,"rules_id":"63-cbf29ce484222325"}`)
+	ts.Get(path+"?prefix=z").Check(t, http.StatusOK, `{"rows":[],"as_of":63,"generation":62,"rules_id":"63-cbf29ce484222325"}`)
 }
 
 func TestProjection_History(t *testing.T) {
@@ -138,8 +138,8 @@ func TestProjection_History(t *testing.T) {
 	const path = "/v1/projections/counts/rows/a-1/history"
 	ts.Get(path+"?limit=2&after=3").Check(t, http.StatusOK,
 		`{"history":[{"position":8,"version":2,"type":"T0","stream":"a-1","time":"2023-11-14T22:13:28.000000000Z","before":{"n":1},"state":{"n":2}},{"position":13,`,
-		`"state":{"n":3}}],"next":13,"as_of":63,"generation":62}`)
-	ts.Get(path+"?after=58@"+apitest.LogID).Check(t, http.StatusOK, `{"history":[],"as_of":63,"generation":62}`)
+		`"state":{"n":3}}],"next":13,"as_of":63,"generation":62,"rules_id":"63-cbf29ce484222325"}`)
+	ts.Get(path+"?after=58@"+apitest.LogID).Check(t, http.StatusOK, `{"history":[],"as_of":63,"generation":62,"rules_id":"63-cbf29ce484222325"}`)
 	ts.Get(path+"?after=58@other").Check(t, http.StatusConflict, "log-changed")
 }
 

@@ -13,8 +13,8 @@ import (
 	"cairn/client"
 	"cairn/client/internal/clienttest"
 	"cairn/event"
+	"cairn/feature/rows"
 	"cairn/httpapi/memserver"
-	"cairn/internal/testutil/eventually"
 )
 
 // sums is a projection that adds up the field n of each stream's events.
@@ -340,19 +340,21 @@ func TestRows_ErasureDuringListing(t *testing.T) {
 	generation := define(t, c, sums)
 	erase := func(stream string) {
 		must(c.Erase(ctx, client.ErasureRequest{Stream: stream, Reason: "test"}))
+		catalog := f.Machine.Catalog()
+		must(f.Apply(f.Now(), must(rows.EraseCommand(ctx, f.Machine, catalog, catalog.Newest("p"))))) // as the leader does
+		f.Enforce()
 		before := generation
-		eventually.True(t, "a new generation", func() bool {
-			generation = must(c.Row(ctx, "p", "long", client.StateOptions{})).Generation
-			return generation != before
-		})
+		if generation = must(c.Projection(ctx, "p")).Generation; generation == before {
+			t.Fatalf("the generation is still %d", generation)
+		}
 	}
 
-	rows, changes := 0, 0
+	listed, changes := 0, 0
 	for row, err := range c.Rows(ctx, "p", client.RowsOptions{Prefix: "s-"}) {
 		if err != nil || row.Key == "s-599" {
-			t.Fatalf("after %d rows: got %+v, %v", rows, row, err)
+			t.Fatalf("after %d rows: got %+v, %v", listed, row, err)
 		}
-		if rows++; rows == 1 {
+		if listed++; listed == 1 {
 			erase("s-599")
 		}
 	}
@@ -364,20 +366,23 @@ func TestRows_ErasureDuringListing(t *testing.T) {
 			erase("s-598")
 		}
 	}
-	if rows != 599 || changes != 600 {
-		t.Errorf("got %d rows and %d changes, want 599 and 600", rows, changes)
+	if listed != 599 || changes != 600 {
+		t.Errorf("got %d rows and %d changes, want 599 and 600", listed, changes)
 	}
 
+	must(c.RegisterSchema(ctx, "T", 1, []byte(`{"schema":{}}`)))
+	f.Enforce()
+	const doubles = `{"schema":{},"upcast":"{'n': data.n * 2}","examples":[{"old":{"n":1},"new":{"n":2}}]}`
 	var last error
-	rows = 0
+	listed = 0
 	for _, last = range c.Rows(ctx, "p", client.RowsOptions{}) {
-		if rows++; rows == 1 {
-			must(c.RegisterSchema(ctx, "T", 1, []byte(`{"schema":{}}`)))
-			eventually.True(t, "the schema to apply", func() bool { return must(c.Projection(ctx, "p")).Schemas["T"] == 1 })
+		if listed++; listed == 1 {
+			must(c.RegisterSchema(ctx, "T", 2, []byte(doubles)))
+			f.Enforce()
 		}
 	}
 	if last == nil {
-		t.Error("the listing mixed pages from before and after a schema")
+		t.Error("the listing mixed pages from before and after an upcast")
 	}
 }
 

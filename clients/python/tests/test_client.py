@@ -271,8 +271,8 @@ class Client(unittest.TestCase):
     def test_rows_are_those_of_one_definition(self) -> None:
         client = self.client()
 
-        def define(state: str) -> None:
-            definition = {"match": {"category": "a"}, "init": {"n": 0}, "when": {"A": state}}
+        def define(state: str, **more: object) -> None:
+            definition = {"match": {"category": "a"}, "init": {"n": 0}, "when": {"A": state}, **more}
             generation = client.request("PUT", "/v1/projections/p", definition)["generation"]
             while client.request("GET", "/v1/projections/p").get("generation") != generation:
                 time.sleep(0.005)
@@ -288,10 +288,7 @@ class Client(unittest.TestCase):
 
             rows = client.rows("p")
             next(rows)
-            before = client.request("GET", "/v1/projections/p")["generation"]
-            client.erase(stream="a-1", reason="test")
-            while client.request("GET", "/v1/projections/p")["generation"] == before:
-                time.sleep(0.005)
+            define("{'n': 2}", indexes={"n": ["n"]})  # a new generation with the same rules, as after an erasure
             self.assertEqual([row["key"] for row in rows], ["a-2"])
 
     def test_few_idle_connections_are_kept(self) -> None:
