@@ -157,6 +157,7 @@ func TestImport_ReturningTenantWorkflows(t *testing.T) {
 		if parked := n.awaitHandled("bill"); parked != 1 || charges.Load() != 4 {
 			t.Errorf("got %d parked events and %d charges, want the unfinished workflow and the 4 original charges", parked, charges.Load())
 		}
+		n.expectNo(n.says("export"), "bill.Ignored")
 		n.expect(n.says("import --removed-anew", file), "0 appended")
 		exported := n.ok(t, "", "export", "--tenant", "acme.")
 		for _, part := range []string{"receipt of acme.order-777", "receipt of acme.order-acme.1", "acme-reason"} {

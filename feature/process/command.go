@@ -223,7 +223,7 @@ func (c *command) store() (position uint64, err error) {
 		e.ID = cmp.Or(e.ID, event.NewID())
 		e.IDChosen = true
 		e.Tags = c.tags()
-		e.CausationID = c.endID // only a rerun appends to a workflow that has ended
+		e.CausationID = cmp.Or(e.CausationID, c.endID) // only a rerun appends to a workflow that has ended
 		e.CorrelationID = c.endCorrelationID
 	}
 
@@ -322,6 +322,7 @@ func endNow(c *command) error {
 	}
 	if c.version == 0 {
 		c.add(c.Own(TypeBegun), "", encode(begunData{After: c.began}))
+		c.appends[0].CausationID = c.startID
 	}
 	var data endedData
 	reason := c.Reason

@@ -32,8 +32,12 @@ func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.Fi
 		finished.Process = strings.Clone(tags[0])
 		finished.Stream = g.Stream(tags[0])
 		finished.Outcome = api.ProcessIgnored
-		finished.Start = data.Start
-		return finished, nil
+		if data.Start == 0 {
+			return finished, nil
+		}
+		start, err := n.resolve(ctx, g, finished.Process, referenceOf(e, data.Start))
+		finished.Start = cmp.Or(start, data.Start) // resolve does not find a deleted event
+		return finished, err
 	}
 
 	tag, isWorkflowStream := g.Owner(e.Stream)
@@ -84,11 +88,14 @@ func (n *Needs) begunAfter(ctx context.Context, g *Group, tag string, position u
 // compensation.
 func (n *Needs) wasCancelled(ctx context.Context, g *Group, tag string, end uint64) (cancelled bool, err error) {
 	var begun begunData
+	var start reference
+	isFirstRun := false
 	err = n.backward(ctx, event.Filter{Stream: g.Stream(tag)}, func(e *event.Event) bool {
 		switch {
 		case e.Position >= end:
 		case e.Type == g.Own(TypeBegun):
 			_ = json.Unmarshal(e.Data, &begun) // fails if the data was erased; cancellations at any earlier position then count
+			start, isFirstRun = startReference(e)
 			return false
 		case notesOf(e).Undoes:
 			end = e.Position
@@ -100,12 +107,34 @@ func (n *Needs) wasCancelled(ctx context.Context, g *Group, tag string, end uint
 	}
 
 	wakes := event.Query{Items: []event.QueryItem{{Types: []string{g.Own(TypeWoken)}, Tags: []string{tag}}}}
-	err = n.backward(ctx, event.Filter{Query: wakes}, func(e *event.Event) bool {
-		received := e.Position < end && (e.Position > begun.After || g.cancelsAhead(e))
-		cancelled = received && g.HearsIn(e.Stream) && g.IsCancellation(e)
+	var latest uint64 // position of the latest cancellation
+	err = n.read(ctx, event.Filter{Query: wakes}, end, func(e *event.Event) bool {
+		if g.HearsIn(e.Stream) && g.IsCancellation(e) {
+			latest = max(latest, e.Position)
+			cancelled = begun.After == 0 || g.cancelsAhead(e)
+		}
 		return !cancelled
 	})
-	return cancelled, err
+	if err != nil || cancelled || latest == 0 {
+		return cancelled, err
+	}
+	after, err := n.receivesAfter(ctx, g, tag, start, isFirstRun)
+	return latest > after, err
+}
+
+// receivesAfter returns the position in this log after which a run receives events. begun describes its Begun event.
+func (n *Needs) receivesAfter(ctx context.Context, g *Group, tag string, begun reference, isFirstRun bool) (uint64, error) {
+	if isFirstRun {
+		start, err := n.resolve(ctx, g, tag, begun)
+		return cmp.Or(start, min(begun.stored, begun.from)), err
+	}
+	isValid, err := n.isIncoming(ctx, g, tag, begun.stored, func(e *event.Event) bool { return e.Position < begun.from })
+	if err != nil || isValid {
+		return begun.stored, err
+	}
+	// A cancelled workflow is neither restarted nor rerun, so any cancellation since its start belongs to its last run.
+	origins, err := n.Origins(ctx, g, tag, n)
+	return slices.Min(append(origins, begun.from)), err
 }
 
 // Ignored returns an event that records that the event start was ignored, because its tag already had a workflow.
@@ -114,11 +143,11 @@ func (n *Needs) wasCancelled(ctx context.Context, g *Group, tag string, end uint
 // or one of the workflow's waits consumed it, it was not ignored, and the result is nil.
 func (n *Needs) Ignored(ctx context.Context, g *Group, start *event.Event) (*event.Event, error) {
 	tag := g.Tags(start)[0]
-	origins, err := n.Origins(ctx, g, tag)
-	if err != nil || len(origins) == 0 || start.Position <= slices.Min(origins) {
+	follows, err := n.followsStart(ctx, g, tag, start.Position)
+	if err != nil || !follows {
 		return nil, err
 	}
-	consumed, err := n.consumed(ctx, g, tag, start.Position)
+	consumed, err := n.mayHaveConsumed(ctx, g, tag, start)
 	if err != nil || consumed {
 		return nil, err
 	}
@@ -132,4 +161,55 @@ func (n *Needs) Ignored(ctx context.Context, g *Group, start *event.Event) (*eve
 		CorrelationID: cmp.Or(start.CorrelationID, start.ID),
 		Data:          encode(ignoredData{start.Position}),
 	}, nil
+}
+
+// followsStart reports whether the workflow identified by tag started from an event before position, and never from the one at position.
+func (n *Needs) followsStart(ctx context.Context, g *Group, tag string, position uint64) (bool, error) {
+	begun, starts, err := n.beginnings(ctx, g, tag)
+	if err != nil || len(begun) == 0 {
+		return false, err
+	}
+	earliest := slices.Min(begun)
+	for _, r := range starts {
+		start, err := n.resolve(ctx, g, tag, r)
+		if err != nil || start == position {
+			return false, err
+		}
+		if start == 0 && r.cause != "" { // the start event was deleted, so the event at position is certainly another one
+			start = r.stored
+		}
+		earliest = min(earliest, cmp.Or(start, earliest))
+	}
+	return position > earliest, nil
+}
+
+// mayHaveConsumed reports whether a wait has returned e. An imported history does not show which event a wait returned, so the result is
+// also true if a later wait for the type of e has stored a position that is not that of an incoming event.
+func (n *Needs) mayHaveConsumed(ctx context.Context, g *Group, tag string, e *event.Event) (bool, error) {
+	var returned []uint64 // by the later waits that may have been for the type of e
+	isReturned := false
+	err := n.backward(ctx, event.Filter{Stream: g.Stream(tag), Query: g.ownTypes(TypeWaited)}, func(waited *event.Event) bool {
+		if waited.Position < e.Position {
+			return false
+		}
+		var w waitedData
+		if json.Unmarshal(waited.Data, &w) != nil || w.Heard == 0 {
+			return true
+		}
+		if types := notesOf(waited).For; len(types) == 0 || g.isAmong(e.Type, types...) {
+			returned = append(returned, w.Heard)
+		}
+		isReturned = w.Heard == e.Position
+		return !isReturned
+	})
+	if err != nil || isReturned {
+		return isReturned, err
+	}
+	for _, position := range returned {
+		isValid, err := n.isIncoming(ctx, g, tag, position, nil)
+		if err != nil || !isValid {
+			return true, err
+		}
+	}
+	return false, nil
 }

@@ -206,7 +206,7 @@ func (h *history) begin(ctx context.Context, log Reader, first *event.Event, beg
 	if begun.State != nil { // the workflow has restarted
 		h.begun = *first
 		h.begun.Data = begun.State
-		return nil
+		return h.checkRestart(ctx, log, first)
 	}
 
 	start, deleted, err := log.Event(ctx, begun.After)
@@ -215,8 +215,9 @@ func (h *history) begin(ctx context.Context, log Reader, first *event.Event, beg
 	}
 	errNoStart := park("the event with which %s began was deleted, or is no %s", h.stream, begins)
 	isOtherEvent := start != nil && !deleted && !start.Erased && !slices.Contains(start.Tags, h.tag)
+	isOtherCause := start != nil && first.CausationID != "" && start.ID != first.CausationID
 	switch {
-	case isOtherEvent || begun.After >= first.Position:
+	case isOtherEvent || isOtherCause || begun.After >= first.Position:
 		return errImported
 	case start == nil || !slices.Contains(start.Tags, h.tag):
 		return errNoStart
@@ -227,6 +228,26 @@ func (h *history) begin(ctx context.Context, log Reader, first *event.Event, beg
 	}
 	h.begun = *start
 	return nil
+}
+
+// checkRestart returns errImported if h.after, which the Begun event of a restart has stored, cannot be a position in this log. The
+// workflow would miss events, or consume them again. A node stores the position of the last incoming event, which precedes the Begun
+// event and is not older than its cause.
+func (h *history) checkRestart(ctx context.Context, log Reader, begun *event.Event) error {
+	if h.after >= begun.Position {
+		return errImported
+	}
+	last, _, err := log.Event(ctx, h.after)
+	if err != nil || last != nil && slices.Contains(last.Tags, h.tag) {
+		return err
+	}
+	return log.Heard(ctx, h.tag, h.after, func(e *event.Event) (bool, error) {
+		precedes := e.Position < begun.Position
+		if precedes && e.ID == begun.CausationID {
+			return false, errImported
+		}
+		return precedes, nil
+	})
 }
 
 // beginErased initializes h from a Begun event whose data was erased. It still finds the start event, from which the

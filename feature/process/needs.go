@@ -44,20 +44,26 @@ func (g *Group) ownTypes(all ...string) event.Query {
 	return event.Query{Items: []event.QueryItem{item}}
 }
 
-// Backward visits the events that match f, newest first, until visit returns false. visit must not retain the event.
-type Backward func(ctx context.Context, f event.Filter, visit func(*event.Event) bool) error
+// Backward visits the events that match f, newest first, until visit returns false. Unless before is 0, it visits only those that
+// precede that position. visit must not retain the event.
+type Backward func(ctx context.Context, f event.Filter, before uint64, visit func(*event.Event) bool) error
 
 // Needs determines which events and timers unfinished workflows depend on. It requires neither the workflow code nor a
 // worker's permissions. It caches each workflow's state, so it must read an immutable view. It is not safe for
 // concurrent use.
 type Needs struct {
-	backward Backward
-	runs     map[string]*run // by stream; nil if the workflow has ended or never started
+	read Backward
+	runs map[string]*run // by stream; nil if the workflow has ended or never started
 }
 
 // NewNeeds returns a Needs that reads one view of the log through b.
 func NewNeeds(b Backward) *Needs {
-	return &Needs{backward: b, runs: map[string]*run{}}
+	return &Needs{read: b, runs: map[string]*run{}}
+}
+
+// backward visits all events that match f, as Backward does.
+func (n *Needs) backward(ctx context.Context, f event.Filter, visit func(*event.Event) bool) error {
+	return n.read(ctx, f, 0, visit)
 }
 
 // run summarizes a workflow since its start or last restart.

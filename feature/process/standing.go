@@ -26,6 +26,7 @@ type standing struct {
 	// These fields summarize the workflow's stream since its last start or restart. Before the workflow has started, began, last and
 	// lastTags describe its pending start event (hasStart is then true) or, failing that, its first pending event.
 	hasStart bool
+	startID  string // ID of that pending event
 	version  uint64
 	began    uint64 // the workflow receives events after this position
 	last     uint64 // position of the last event
@@ -86,6 +87,7 @@ func (s *standing) hear(e *event.Event) (more bool, err error) {
 		s.hasStart = s.isAmong(e.Type, s.StartType)
 		if s.hasStart || s.last == 0 {
 			s.began = e.Position
+			s.startID = strings.Clone(e.ID)
 			s.last = e.Position
 			s.lastTags = slices.Clone(e.Tags)
 		}

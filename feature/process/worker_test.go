@@ -99,9 +99,9 @@ func (w *world) seek() {
 }
 
 func (w *world) needs() *process.Needs {
-	return process.NewNeeds(func(_ context.Context, f event.Filter, visit func(*event.Event) bool) error {
+	return process.NewNeeds(func(_ context.Context, f event.Filter, before uint64, visit func(*event.Event) bool) error {
 		for i := range slices.Backward(w.Log) {
-			if f.Matches(&w.Log[i]) && !visit(&w.Log[i]) {
+			if (before == 0 || w.Log[i].Position < before) && f.Matches(&w.Log[i]) && !visit(&w.Log[i]) {
 				break
 			}
 		}

@@ -84,8 +84,8 @@ func EndsWait(ctx context.Context, m fsm.Reader, scheduled *event.Append) (bool,
 // WorkflowNeeds returns a process.Needs, which determines the events and timers that each workflow instance still needs. It
 // reads from v, and can be used until v is closed.
 func WorkflowNeeds(v *fsm.View) *process.Needs {
-	return process.NewNeeds(func(ctx context.Context, f event.Filter, visit func(*event.Event) bool) error {
-		return v.Each(ctx, fsm.Selection{Filter: f, Backward: true}, func(e *event.Event) (bool, error) { return visit(e), nil })
+	return process.NewNeeds(func(ctx context.Context, f event.Filter, before uint64, visit func(*event.Event) bool) error {
+		return v.Each(ctx, fsm.Selection{Filter: f, Before: before, Backward: true}, func(e *event.Event) (bool, error) { return visit(e), nil })
 	})
 }
 

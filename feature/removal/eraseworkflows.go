@@ -96,7 +96,7 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 	defer v.Close()
 	withDeleted := planner.machine.View(builder.AsOfPosition).WithDeleted()
 	defer withDeleted.Close()
-	needs := WorkflowNeeds(v)
+	needs, needsWithDeleted := WorkflowNeeds(v), WorkflowNeeds(withDeleted)
 	builder.possiblyStarted = map[string]DependentWorkflow{}
 	started := map[string]bool{}
 
@@ -110,7 +110,7 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 				continue
 			}
 			workflow := candidates[stream]
-			origins, ended, err := builder.findOrigins(ctx, v, needs, planner, workflow.Definition, workflow.Tag)
+			origins, ended, err := builder.findOrigins(ctx, v, needs, needsWithDeleted, planner, workflow.Definition, workflow.Tag)
 			if err == nil && builder.expandedTarget.IsTenant && !builder.tenantStreams[stream] {
 				origins, err = builder.tenantOrigins(ctx, v, withDeleted, workflow, origins)
 			}
@@ -166,12 +166,12 @@ func (builder *erasePlanBuilder) addOperatorCommands(ctx context.Context, v *fsm
 
 // findOrigins returns the origins of a workflow, and whether it has ended. Its origins are the positions of the events that
 // have started it or will start it. If a selected event only might start it, findOrigins adds the workflow to
-// possiblyStarted instead. needs must read from v.
+// possiblyStarted instead. needs must read from v, and withDeleted from a view that also shows deleted events.
 func (builder *erasePlanBuilder) findOrigins(
-	ctx context.Context, v *fsm.View, needs *process.Needs, planner *Planner, definition *process.Group, tag string,
+	ctx context.Context, v *fsm.View, needs, withDeleted *process.Needs, planner *Planner, definition *process.Group, tag string,
 ) (origins []uint64, ended bool, err error) {
 	// Case 1: the workflow has started, and its stream records from which events.
-	positions, err := needs.Origins(ctx, definition, tag)
+	positions, err := needs.Origins(ctx, definition, tag, withDeleted)
 	if err != nil {
 		return nil, false, err
 	}
@@ -221,7 +221,7 @@ func (builder *erasePlanBuilder) findOrigins(
 	// does.
 	latest := planner.machine.View(0)
 	defer latest.Close()
-	positions, err = WorkflowNeeds(latest).Origins(ctx, definition, tag)
+	positions, err = WorkflowNeeds(latest).Origins(ctx, definition, tag, withDeleted)
 	return positions, false, err
 }
 
