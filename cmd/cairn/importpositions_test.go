@@ -1,8 +1,14 @@
 package main
 
 import (
+	"path/filepath"
 	"sync/atomic"
 	"testing"
+
+	"cairn/client"
+	"cairn/internal/testutil/eventually"
+	"cairn/server/node"
+	"cairn/server/node/nodetest"
 )
 
 // After an import, the position in a Begun event is beyond the log, or is that of an unrelated event.
@@ -14,8 +20,7 @@ func TestImport_ErasureFollowsStartEvent(t *testing.T) {
 		for range unrelated {
 			n.add("unrelated", "Noted")
 		}
-		var charges atomic.Int32
-		n.work(billing(&charges))
+		n.work(billing(new(atomic.Int32)))
 		n.says("group pause bill")
 		n.succeeds(t, exported, "import")
 		n.says("group resume bill")
@@ -36,12 +41,40 @@ func TestImport_ErasureFollowsStartEvent(t *testing.T) {
 	}
 }
 
+func TestImport_ErasureInNewLog(t *testing.T) {
+	t.Parallel()
+	source := billedSource(t)
+	data := filepath.Join(t.TempDir(), "data")
+	source.succeeds(t, source.ok(t, "", "export", "--tenant", "acme."), "import", "--data", data, "--id", "n1")
+	started := nodetest.Start(t, "n1", func(o *node.Options) { o.Dir, o.Stores = data, nil })
+	eventually.True(t, "a leader", func() bool { return started.Cluster().Ready() == nil })
+	c, err := client.New(client.Config{Nodes: []string{started.URL()}, Fixed: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	n := &processNode{testNode: &testNode{url: started.URL()}, t: t, client: c}
+	var charges atomic.Int32
+	n.work(billing(&charges))
+
+	n.says("group seek bill --from-start")
+	n.awaitHandled("bill")
+	n.says("erase --stream acme.order-1 --end-processes --reason r --yes")
+	exported := n.says("export")
+	n.expect(exported, "receipt of acme.order-2")
+	n.expectNo(exported, "receipt of acme.order-1")
+	n.expectNo(exported, "bill.Ignored")
+	if got := charges.Load(); got != 0 {
+		t.Errorf("got %d charges, want none", got)
+	}
+}
+
 // A workflow that an operator ended before it started has no steps, but the reason may be personal data.
 func TestImport_ErasesWorkflowEndedBeforeStart(t *testing.T) {
 	t.Parallel()
 	source, n := newProcessNode(t), newProcessNode(t)
-	for _, node := range []*processNode{source, n} {
-		if err := billing(nil).Define(t.Context(), node.client); err != nil {
+	for _, c := range []*client.Client{source.client, n.client} {
+		if err := billing(nil).Define(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 	}
