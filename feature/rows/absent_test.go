@@ -244,3 +244,20 @@ func BenchmarkPageBehindErasedRows(b *testing.B) {
 		}
 	}
 }
+
+// The first page at a recent position reads none of the rows that ended before it.
+func TestRows_RecentPositionSkipsEndedRows(t *testing.T) {
+	const ended, maxAllocations = 2000, 500
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	defer m.Close()
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "orders", `{"ends":{"Done":true}}`)
+	for i := range ended {
+		Outcomes(t, m, []*raft.Log{l.Add(Appended(Amount(headKey(i), "T", "1")), Appended(Amount(headKey(i), "Done", "1")))})
+	}
+	at := rows.Moment{Position: Decided(t, m, l.Add(Appended(Amount("a-z", "T", "1")))).Last}
+	Decided(t, m, l.Add(Appended(Amount("a-new", "T", "1"))))
+	if got := testing.AllocsPerRun(3, func() { expectFirstKey(t, m.Reader, at, m.Position(), "a-z") }); got > maxAllocations {
+		t.Errorf("the page took %.0f allocations, want at most %d", got, maxAllocations)
+	}
+}

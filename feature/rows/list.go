@@ -40,6 +40,7 @@ type Page struct {
 	Count      Count       // set if Query.Count is true
 
 	UnmatchedPattern bool // Query.Prefix resembles a pattern, and no key begins with it
+	ExceedsBytes     bool // the page has ended because the next row would exceed Query.Bytes
 
 	matched int // number of rows on the page, even if it only counts them
 }
@@ -249,14 +250,23 @@ func (r *generationReader) allRows(ctx context.Context, q *Query) nextRows {
 // faster.
 const fewRows = 1 << 14
 
+// recentEvents is the number of later events up to which even the first page of a historical listing scans the current rows.
+const recentEvents = 1024
+
 // bornBefore returns the keys of a query's rows that existed at its Moment, sorted. few is false if
 // there are too many, or if they are not known.
 func (r *generationReader) bornBefore(q *Query) (keys []string, few bool, err error) {
 	if r.moment.position == math.MaxUint64 || q.counting && q.At == (Moment{}) {
 		return nil, false, nil
 	}
-	if q.After != "" && !r.gen.Parted() && r.view.Position() < r.moment.position+fewRows {
-		return nil, false, nil // scanning is cheaper: few rows are newer, and every page would reread the creation index
+	// Scanning is cheaper if few rows are newer than the Moment. The creation index also lists the rows that have ended before it,
+	// and every page would reread that index.
+	newerLimit := uint64(fewRows)
+	if q.After == "" {
+		newerLimit = min(recentEvents, r.moment.position)
+	}
+	if !r.gen.Parted() && r.view.Position() < r.moment.position+newerLimit {
+		return nil, false, nil
 	}
 
 	endRead := r.beginRead()

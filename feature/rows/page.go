@@ -39,7 +39,8 @@ func newPageBuilder(ctx context.Context, q *Query, generation uint64) *pageBuild
 
 // endsBefore reports whether s must be left for the next page, and sets More if so.
 func (b *pageBuilder) endsBefore(s *State) bool {
-	full := b.matched == b.q.Limit || len(b.Rows) > 0 && b.size+len(s.Row.State) > b.q.Bytes
+	b.ExceedsBytes = b.matched < b.q.Limit && len(b.Rows) > 0 && b.size+len(s.Row.State) > b.q.Bytes
+	full := b.matched == b.q.Limit || b.ExceedsBytes
 	b.More = full || b.advanced && b.due()
 	return b.More
 }

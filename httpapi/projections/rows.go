@@ -91,9 +91,17 @@ func (s *Service) readRows(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
+	line, isShared := x.Writer.(request.LimitedWriter)
+	if isShared {
+		q.Bytes = line.MaxBody()
+	}
 	page, err := s.Rows.Rows(ctx, name, q, a.least)
 	if err != nil {
 		return s.projectionError(err, name)
+	}
+	if isShared && page.ExceedsBytes { // the client repeats the read with a request of its own
+		x.WriteHeader(http.StatusSeeOther)
+		return nil
 	}
 	if page.UnmatchedPattern {
 		x.WarnOfPrefix(q.Prefix)
