@@ -228,9 +228,11 @@ func (n *Node) timeoutError(cause, last error) error {
 // of those that it rejects. Every node checks schemas, and the leader also checks append conditions. If a check returns
 // an error, all pending appends fail with it, so that none can overtake an earlier one.
 func (n *Node) prepare(ctx context.Context, r *request, leads bool) (ready []int) {
-	// Without a log, this node knows no cluster version. It would encode an append for the oldest one, which has no idempotency
-	// keys, traces or token numbers, so it must not even check the append.
-	if r.link != event.KindSystem && n.sm.ClusterVersion() == 0 {
+	// A node that has no log, or is replaying the beginning of an old one, would encode an append for a cluster version without
+	// idempotency keys, traces or token numbers. So it must not even check the append.
+	version := n.sm.ClusterVersion()
+	lacksVersion := version == 0 || version < event.ClusterVersionKeys && n.isLaggingFollower()
+	if r.link != event.KindSystem && lacksVersion {
 		if err := n.awaitCurrent(ctx, errNoState); err != nil {
 			r.fail(err)
 			return nil
