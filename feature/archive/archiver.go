@@ -357,7 +357,7 @@ func (a *Archiver) sendTo(ctx context.Context, name string, data Contents, fresh
 	return nil
 }
 
-// StopUploads makes all later uploads of this log's events and state fail. It does not block. If it returns true, no such
+// StopUploads makes all later uploads of events and state fail. It does not block. If it returns true, no such
 // upload is in progress either, so the result of LastCutOff is final.
 func (a *Archiver) StopUploads() (isIdle bool) {
 	a.refusing.Store(true)

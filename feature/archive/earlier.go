@@ -173,7 +173,7 @@ func (a *Archiver) wipe(ctx context.Context, f File, p part, erased *positions.S
 			return err
 		}
 	}
-	return a.Store.Put(ctx, f.Name, bytes.NewReader(contents), false)
+	return a.sendTo(ctx, f.Name, bytes.NewReader(contents), false)
 }
 
 // common returns the last position up to which another directory has the events of this log.

@@ -148,7 +148,8 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	onFatal := o.OnFatal
 	o.OnFatal = func(err error) {
 		err = n.repair.noteDamage(err)
-		if errors.As(err, new(*RestartError)) {
+		diverged, _ := errors.AsType[*DivergedError](err)
+		if errors.As(err, new(*RestartError)) || diverged != nil && diverged.Diverged {
 			n.archiving.Load().NoteRestart()
 		}
 		onFatal(err)

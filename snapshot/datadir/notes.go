@@ -64,18 +64,21 @@ func (d *Dir) Archive() (a Archive) {
 	return a
 }
 
-// ArchiveBeforeRejoin returns the value of Archive in the data that the node has last moved aside. Its Place is "" if there
-// is none, or if the damage has made it unreadable.
-func (d *Dir) ArchiveBeforeRejoin() (a Archive) {
-	moved := d.rejoined()
-	if len(moved) == 0 {
-		return Archive{}
+// ArchiveBeforeRejoin returns Running and CutOff for all the data that the node has moved aside, because the directories' names
+// do not show which is the latest. It skips a note that the damage has made unreadable.
+func (d *Dir) ArchiveBeforeRejoin() (combined Archive) {
+	for _, dir := range d.rejoined() {
+		var a Archive
+		b, err := readFile(d.fs, d.fs.PathJoin(dir, archiveFile), maxNote)
+		if err != nil || json.Unmarshal(jsonsum.Check(b), &a) != nil {
+			continue
+		}
+		combined.Running = combined.Running || a.Running
+		if a.CutOff.After(combined.CutOff) {
+			combined.CutOff = a.CutOff
+		}
 	}
-	b, err := readFile(d.fs, d.fs.PathJoin(moved[0], archiveFile), maxNote)
-	if err != nil || json.Unmarshal(jsonsum.Check(b), &a) != nil {
-		return Archive{}
-	}
-	return a
+	return combined
 }
 
 // SetArchive durably records the archive location.

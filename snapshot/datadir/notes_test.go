@@ -43,9 +43,14 @@ func TestDir_Archive(t *testing.T) {
 func TestDir_ArchiveBeforeRejoin(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openMem(t, fs, "/data")
+	must(t, d.SetArchive(Archive{Place: "s3://backups/orders"}))
+	must(t, d.Close())
+	must(t, fs.Rename("/data", "/data"+DivergedSuffix+".2"))
+
+	d = openMem(t, fs, "/data")
 	must(t, d.SetArchive(Archive{Place: "s3://backups/orders", Running: true}))
-	if got := d.ArchiveBeforeRejoin(); got.Place != "" {
-		t.Errorf("without a rejoin, got %+v", got)
+	if got := d.ArchiveBeforeRejoin(); got.Running {
+		t.Errorf("after a rejoin without uploads, got %+v", got)
 	}
 	must(t, d.Close())
 	must(t, fs.Rename("/data", "/data"+DivergedSuffix))
