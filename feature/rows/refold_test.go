@@ -325,15 +325,25 @@ func TestRefold_ManyGuardedRows(t *testing.T) {
 	ExpectState(t, m, "accounts", ownStream(2), rows.Moment{}, `{"sum":6}`)
 }
 
-// Events that only a guard reads affect no row, so their number cannot cause a rebuild, whatever the key is.
+// Events that only a guard reads affect no row, so their number cannot cause a rebuild, unless older nodes would fold them in Apply.
 func TestRefold_SkipsEventsOfStatelessGuard(t *testing.T) {
-	const count = 10_100 // more than a cluster without prepared refolds folds in Apply
-	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedgerAt(t, event.ClusterVersionPreparedRefolds-1)
+	sample.Long(t)
+	const events = 251_000
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
 	Outcomes(t, m, l.Logs)
 	Define(t, l, m, "tags", `{"when":{"Opened":"{'open': true}"},"guards":{"*":[{"rule":"size(event.tags) < 9"}]}}`)
 	Decided(t, m, l.Add(Appended(One("a-1", "Opened"))))
-	eraseAndRedefine(t, m, l, "tags", depositAll(t, m, l, count, func(int) string { return "a-1" }))
+	positions := depositAll(t, m, l, events, func(int) string { return "a-1" })
+	eraseAndRedefine(t, m, l, "tags", positions[:1])
+
+	v := m.View(0)
+	live, _ := m.Catalog().Find("tags")
+	refolds, err := v.RowHistory(m.Catalog(), live, m.Position(), t.Context().Err).WorthRefolding(m.Position(), event.ClusterVersionPreparedRefolds-1)
+	v.Close()
+	if err != nil || refolds {
+		t.Errorf("with older nodes: refolds = %v, %v; want a rebuild", refolds, err)
+	}
 	Decided(t, m, l.Add(Enforced(t, m, "tags")))
 	ExpectState(t, m, "tags", "a-1", rows.Moment{}, `{"open":true}`)
 }

@@ -23,6 +23,10 @@ type Refold struct {
 	rows    []refoldedRow // the rows that are not stored yet, sorted by key; empty until the search has finished
 	unkeyed []index.Pair  // deletions of the failures without a row that erased events caused
 
+	// includesAllStreams is for estimating the work of nodes up to release 0.8, which fold a stream's row again even if its erased
+	// events change no row.
+	includesAllStreams bool
+
 	// Prepare works in rounds, each of which brings all rows to one position.
 	roundPosition uint64
 	roundRows     int    // number of rows that have reached roundPosition

@@ -93,6 +93,8 @@ func (r *Refold) findRows(h *History, limit int) error {
 		switch {
 		case err != nil:
 			return err
+		case g.ByStream() && r.includesAllStreams:
+			search.keys = append(search.keys, e.Stream)
 		case !folded.Erased && ChangesNoRow(g, folded.Type) && !h.Catalog.Coming().NeedsUpcast(folded.Type, folded.Schema):
 		case g.ByStream():
 			search.keys = append(search.keys, e.Stream)
@@ -150,8 +152,10 @@ func (h *History) search(kind byte, positions []uint64) (keys []string, err erro
 // WorthRefolding reports whether the erasures up to position through should be applied to the live generation's records
 // by a Refold rather than by a rebuild.
 func (h *History) WorthRefolding(through uint64, clusterVersion uint32) (bool, error) {
+	isPrepared := clusterVersion >= event.ClusterVersionPreparedRefolds
 	refold, err := h.refoldThrough(through)
 	if err == nil {
+		refold.includesAllStreams = !isPrepared
 		err = refold.findRows(h, math.MaxInt)
 	}
 	if err != nil {
@@ -165,7 +169,6 @@ func (h *History) WorthRefolding(through uint64, clusterVersion uint32) (bool, e
 	}
 
 	isGuarded := h.Generation.Guarding()
-	isPrepared := clusterVersion >= event.ClusterVersionPreparedRefolds
 	left := refoldCost{events: max(smallRefold, int(h.Through/refoldShare)), bytes: maxRefoldBytes}
 	if isGuarded && !isPrepared {
 		left.events = maxUnpreparedEvents
