@@ -237,9 +237,10 @@ func (h *history) checkRestart(ctx context.Context, log Reader, begun *event.Eve
 	if h.after >= begun.Position {
 		return errImported
 	}
+	// This run does not need that event's payload, so a failure to convert it must not stop the run. Other errors recur below.
 	last, _, err := log.Event(ctx, h.after)
-	if err != nil || last != nil && slices.Contains(last.Tags, h.tag) {
-		return err
+	if err == nil && last != nil && slices.Contains(last.Tags, h.tag) {
+		return nil
 	}
 	return log.Heard(ctx, h.tag, h.after, func(e *event.Event) (bool, error) {
 		precedes := e.Position < begun.Position
