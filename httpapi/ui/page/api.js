@@ -122,7 +122,11 @@ function address(path, query) {
  */
 export async function ask(path, request) {
   const { text } = await send(path, request);
-  return text === "" ? null : parse(text);
+  /** @type {any} */
+  const found = text === "" ? null : parse(text);
+  // A page of rows can end among erased rows, before it has found any other. Searches show their progress themselves.
+  const isBetweenRows = path.endsWith("/rows") && found?.rows?.length === 0 && found.next && !request?.query?.where;
+  return isBetweenRows ? ask(path, { ...request, query: { ...request?.query, after: found.next } }) : found;
 }
 
 /** Returns the cursor in the `next` URL of a page. @param {string} next */
