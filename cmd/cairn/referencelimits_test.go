@@ -33,6 +33,7 @@ var limits = [][2]string{
 	{"an upcast or downcast", "{fsm/projection/schema MaxUpcast bytes}, {fsm/projection/schema maxExamples} examples"},
 	{"all schemas", "{fsm/projection maxSchemas} schemas, totalling {fsm/projection/schema maxTotal bytes}"},
 	{"a number that a schema checks", "{fsm/projection/schema maxDigits} digits, and an exponent of {fsm/projection/schema maxExponent}"},
+	{"an erasure", "{feature/removal maxPlanEvents} events"},
 }
 
 func writeLimits(t *testing.T, b *strings.Builder) {

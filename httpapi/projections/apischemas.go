@@ -114,7 +114,7 @@ type RowState struct {
 type RowPage struct {
 	Rows []Row `json:"rows"`
 	// The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent listing.
-	// With `index` or `where`, it can be an encrypted cursor instead of a key. Omitted on the last page.
+	// It can be an encrypted cursor instead of a key. Omitted only on the last page, whereas any page can be short or empty.
 	Next       string     `json:"next,omitzero"`
 	AsOf       AsOf       `json:"as_of"`
 	Generation Generation `json:"generation"`

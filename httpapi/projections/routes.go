@@ -51,7 +51,7 @@ func (s *Service) Routes() []request.Route {
 			ID: "rowHistory", Summary: "Get the history of a read model row",
 			Params: request.Reads(
 				request.ParamAfter,
-				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of entries per page. A page also ends at about 4 MiB."},
+				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of entries per page. A page also ends at about 4 MiB, or when the node's time budget is spent."},
 				request.Param{Name: "preview", Form: "uint min=1 max=65536", Text: "Include each entry's event, with its data truncated to this many bytes, if the caller may read its stream."},
 			),
 			Responses: []request.Response{{Status: 200, Form: "RowHistory", Text: "The row's events, oldest first, each with the resulting state."}},
@@ -62,7 +62,7 @@ func (s *Service) Routes() []request.Route {
 			Params: request.Reads(
 				paramKeyPrefix,
 				request.Param{Name: "after", Form: "string", Text: "The `next` value of the previous page. Without `index`, it can also be any key."},
-				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of rows per page. A page also ends at about 4 MiB."},
+				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of rows per page. A page also ends at about 4 MiB, or when the node's time budget is spent."},
 				request.Param{Name: "where", Form: "string max=4096", Text: "A CEL filter over `key` and `state`, such as `state.total > 100`. The node searches for up to a second per page, after which a page may " +
 					"be short or empty and still have `next`. To ignore case, write `nocase(state.title).contains(nocase(params.text))`."},
 				request.Param{Name: "count", Form: "Flag", Text: "If `true`, also count the selected rows of all pages, up to 10,000 rows and for up to a second."},

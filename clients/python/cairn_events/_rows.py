@@ -84,7 +84,7 @@ class Rows(Endpoints):
         index sorts by one of the projection's indexes, and match has scalar values for its leading fields. None selects only the rows
         in which the field is null or missing. range maps the next field to a dict with "gt", "gte", "lt", "lte" or "prefix".
 
-        where is a CEL filter that can read user input from params. It searches for up to a second, so a short page need not be the last.
+        where is a CEL filter that can read user input from params. It searches for up to a second. Any page may be short without being the last.
         "failed" describes the rows for which it failed.
 
         count adds "count", the number of selected rows on all pages. If "count_capped" is set, there may be more, because the node

@@ -56,9 +56,11 @@ If the archive has diverged from the node because disks were rolled back, nothin
 The command shows both histories and the commands to continue with either.
 
 The log gets a new ID, and an event records the position up to which it is known to match the
-old log. Returning nodes of the old cluster are rejected. Tokens remain valid. Consumer groups
-and timers are paused until 'cairn resume'. If you recover several nodes, they reject appends
-as soon as they discover each other, except for the earliest log that a majority has joined.
+old log. Returning nodes of the old cluster cannot join it, but a majority of them would
+continue the old log, so keep them stopped or empty their disks. Tokens remain valid. Consumer
+groups and timers are paused until 'cairn resume'. If you recover several nodes, they reject
+appends as soon as they discover each other, except for the earliest log that a majority has
+joined.
 
 This command also promotes a standby when the voters' region is lost. Remove -standby from its
 settings before you restart it.
