@@ -1570,8 +1570,8 @@ class _RowPage(TypedDict):
 class RowPage(_RowPage, total=False):
     next: str
     """The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent
-    listing. With `index` or `where`, it can be an encrypted cursor instead of a key. Omitted on the last
-    page."""
+    listing. It can be an encrypted cursor instead of a key. Omitted only on the last page, whereas any page
+    can be short or empty."""
     rules_id: str
     count: int
     """With `count=true`, the number of selected rows on all pages, regardless of `after` and `limit`."""

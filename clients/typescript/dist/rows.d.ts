@@ -50,7 +50,7 @@ export interface RowsPageOptions extends RowsOptions {
 /** One page of rows. */
 export interface RowsPage<S> {
     rows: RowOf<S>[];
-    /** `after` for the next page; undefined on the last page. With `where`, a short page need not be the last. */
+    /** `after` for the next page; undefined on the last page. A short or empty page need not be the last. */
     next: string | undefined;
     /** The position of the read. Without `index`, pass it as `atPosition` to read further pages from the same snapshot. */
     asOf: number;

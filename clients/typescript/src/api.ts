@@ -1710,8 +1710,8 @@ export type RowPage = {
   rows: Row[];
   /**
    * The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent
-   * listing. With `index` or `where`, it can be an encrypted cursor instead of a key. Omitted on the last
-   * page.
+   * listing. It can be an encrypted cursor instead of a key. Omitted only on the last page, whereas any page
+   * can be short or empty.
    */
   next?: string;
   as_of: AsOf;
