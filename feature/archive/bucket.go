@@ -68,7 +68,7 @@ func NewBucket(place string) (*Bucket, error) {
 		return nil, fmt.Errorf("%s names no bucket: it must be s3://BUCKET/PREFIX", place)
 	}
 	if err := s3utils.CheckValidBucketName(name); err != nil {
-		return nil, fmt.Errorf("%s: %w", place, err)
+		return nil, &SettingError{fmt.Errorf("%s: %w", place, err)}
 	}
 
 	endpoint, options, err := readSettings()

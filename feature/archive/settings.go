@@ -33,10 +33,11 @@ func readSettings() (endpoint string, o *minio.Options, err error) {
 	}
 	u, err := parseEndpoint(cmp.Or(address, amazon))
 	if err != nil {
-		return "", nil, err
+		return "", nil, &SettingError{err}
 	}
 	if strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
-		return "", nil, fmt.Errorf("the endpoint %s has more than a host and a port, which is not supported: give %s://%s, and the bucket in s3://BUCKET/PREFIX", u.Redacted(), u.Scheme, u.Host)
+		err = fmt.Errorf("the endpoint %s has more than a host and a port, which is not supported: give %s://%s, and the bucket in s3://BUCKET/PREFIX", u.Redacted(), u.Scheme, u.Host)
+		return "", nil, &SettingError{err}
 	}
 
 	secure := u.Scheme == "https"
@@ -191,3 +192,8 @@ func awsFile(variable, name string) string {
 	}
 	return path
 }
+
+// SettingError reports an invalid bucket name or endpoint, which no retry can fix.
+type SettingError struct{ error }
+
+func (e *SettingError) Unwrap() error { return e.error }
