@@ -51,4 +51,14 @@ func (c *Client) Expiry(ctx context.Context) (Expiry, error) {
 	return fetch[Expiry](ctx, c, c.read("/v1/expiry", &ReadOptions{}, nil))
 }
 
+// ExpiryRules returns all expiry rules. It is faster than [Client.Expiry], because the node does not count the streams
+// that are due. Nodes up to release 0.8 count them anyway.
+func (c *Client) ExpiryRules(ctx context.Context) ([]ExpiryRule, error) {
+	expiry, err := fetch[Expiry](ctx, c, c.read("/v1/expiry", &ReadOptions{}, url.Values{"brief": {"true"}}))
+	if isRefused(err, api.CodeInvalidRequest) { // an older node rejects the parameter
+		expiry, err = c.Expiry(ctx)
+	}
+	return expiry.Rules, err
+}
+
 func expiryPath(category string) string { return "/v1/expiry/" + url.PathEscape(category) }

@@ -106,7 +106,7 @@ func (s *Service) endExpiry(x *request.Exchange) error {
 // listExpiry handles GET /v1/expiry.
 func (s *Service) listExpiry(x *request.Exchange) error {
 	p := x.Params()
-	after, limit := p.Text("after"), p.ListLimit()
+	after, limit, brief := p.Text("after"), p.ListLimit(), p.Flag("brief")
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
@@ -114,15 +114,24 @@ func (s *Service) listExpiry(x *request.Exchange) error {
 	x.SetPosition(s.Applied()) // read the position first, because the counts may not reflect later events
 	expiry := s.Reads.Expiry()
 	rules := slices.DeleteFunc(expiry.Rules(), func(r removed.ExpiryRule) bool { return r.Category <= after })
-	space, err := s.remover.HeldSpace(ctx)
-	if err != nil {
-		return err
+	answer := api.Expiry{Held: expiry.StoppedByRestore(), Space: []api.ExpirySpace{}}
+	if !brief {
+		var err error
+		if answer.Space, err = s.remover.HeldSpace(ctx); err != nil {
+			return err
+		}
 	}
-	return x.AnswerList(api.Expiry{Held: expiry.StoppedByRestore(), Space: space}, limit, func(add request.AddItem) error {
+	describe := func(rule removed.ExpiryRule) (api.ExpiryRule, error) {
+		if brief {
+			return api.ExpiryRule{Category: rule.Category, After: event.FormatExpiry(rule.After), More: true}, nil
+		}
+		return s.remover.ExpiryRule(ctx, rule, removal.CountingTime/time.Duration(len(rules)))
+	}
+	return x.AnswerList(answer, limit, func(add request.AddItem) error {
 		for _, rule := range rules {
-			counted, err := s.remover.ExpiryRule(ctx, rule, removal.CountingTime/time.Duration(len(rules)))
+			described, err := describe(rule)
 			if err == nil {
-				err = add(&counted, rule.Category)
+				err = add(&described, rule.Category)
 			}
 			if err != nil {
 				return err

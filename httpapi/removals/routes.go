@@ -85,7 +85,7 @@ func (s *Service) Routes() []request.Route {
 			Method: "GET", Path: "/v1/expiry", Handle: s.listExpiry, Authorize: request.MayAdminister, Traits: request.TakesParams,
 			ID: "listExpiry", Summary: "List expiry rules and projections that retain deleted data",
 			Description: "The responding node counts the streams that are due for deletion. Requires the `admin` permission.",
-			Params:      request.Lists(),
+			Params:      request.Lists(request.Param{Name: "brief", Form: "Flag", Text: "If `true`, count nothing. Each rule then has only `category` and `after`, with `streams` 0 and `more` set, and `space` is empty."}),
 			Responses:   []request.Response{{Status: 200, Form: "Expiry", Text: "The rules."}},
 		},
 	}
