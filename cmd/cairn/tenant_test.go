@@ -1,9 +1,15 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"io"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -114,6 +120,58 @@ func TestExport_TenantPlanFails(t *testing.T) {
 			t.Errorf("%s: got exit %d and %q, want a warning only for an expected refusal", test.code, code, errs)
 		}
 	}
+}
+
+// An export asks neither for the wake-ups of other tenants nor for the counts of expiry rules.
+func TestExport_TenantSkipsOthers(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.add("job-acme.1", "job.Begun", "visit:acme.1")
+	for _, tag := range []string{"job:globex.1", "job:acme.2", "visit:acme.1", "job:globex.2", "task:acme.3", "task:globex.3"} {
+		n.add("job", "job.Woken", tag)
+	}
+	for _, rule := range []string{"acme.b --after 9d", "acme.a --after 9d", "acme.c --after 9d", "acme.b --after 2d"} {
+		n.says("expire " + rule + " --yes")
+	}
+	if err := n.client.EndExpiry(t.Context(), "acme.c"); err != nil {
+		t.Fatal(err)
+	}
+
+	target, err := url.Parse(n.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.Transport = &http.Transport{DisableKeepAlives: true}
+	proxy.ModifyResponse = func(r *http.Response) error {
+		body, err := io.ReadAll(r.Body)
+		isCounted := r.Request.URL.Path == "/v1/expiry" && strings.Count(string(body), `"more":true`) != 2
+		if isCounted || bytes.Contains(body, []byte("job:globex.2")) {
+			t.Errorf("%s returned %s, want only what concerns acme", r.Request.URL, body)
+		}
+		err = errors.Join(err, r.Body.Close())
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		return err
+	}
+	front := httptest.NewServer(proxy)
+	defer front.Close()
+
+	code, exported, notes := runAt(t, front.URL, "", "export", "--tenant", "acme.")
+	if wakes := strings.Count(exported, `"job.Woken"`); code != 0 || wakes != 3 {
+		t.Errorf("got exit %d and %d wake-ups, want 0 and 3:\n%s%s", code, wakes, exported, notes)
+	}
+	n.expect(notes, "cairn expire acme.a --after 9d")
+	n.expect(notes, "cairn expire acme.b --after 2d")
+	n.expectNo(notes, "acme.c")
+
+	n.Replace("GET /v1/expiry", func(w http.ResponseWriter, r *http.Request) { // a node of release 0.8
+		if r.URL.Query().Has("brief") {
+			fail(w, http.StatusBadRequest, "invalid-request", "unknown parameter", "")
+			return
+		}
+		_, _ = io.WriteString(w, `{"rules":[{"category":"acme.old","after":"1d","streams":0}],"held":false,"space":[]}`)
+	})
+	n.expect(n.says("export --tenant acme."), "cairn expire acme.old --after 1d")
 }
 
 func TestExport_Tenant(t *testing.T) {

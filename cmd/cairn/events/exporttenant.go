@@ -148,9 +148,60 @@ func (x *exporter) workflowSource(ctx context.Context, c *client.Client, typ str
 		if first, err := firstStream(ctx, c, name); first != name {
 			return nil, err
 		}
-		return c.AllOfQuery(ctx, event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: []string{typ}}}}, o), nil
+		return x.wakeEvents(ctx, c, name, o)
 	}
 	return nil, nil
+}
+
+// wakeEvents returns the events that have woken the tenant's instances of a workflow. It queries them by the tenant's tags,
+// because all tenants share their stream.
+func (x *exporter) wakeEvents(ctx context.Context, c *client.Client, name string, o client.ReadOptions) (eventSeq, error) {
+	at := client.ReadOptions{AtPosition: o.AtPosition, Log: o.Log}
+	keys, err := x.workflowKeys(ctx, c, name, at)
+	if err != nil {
+		return nil, err
+	}
+	var items []event.QueryItem
+	for _, key := range keys {
+		for tag, err := range c.Names(ctx, "tag", key+x.tenant, at) {
+			if err != nil {
+				return nil, err
+			}
+			items = append(items, event.QueryItem{Types: []string{name + "." + process.TypeWoken}, Tags: []string{tag.Name}})
+		}
+	}
+
+	var sources []eventSeq
+	for chunk := range slices.Chunk(items, workflowsPerQuery) {
+		sources = append(sources, c.AllOfQuery(ctx, event.Query{Streams: []string{name}, Items: chunk}, o))
+	}
+	return merged(sources...), nil
+}
+
+// workflowKeys returns the beginnings of the tags that identify a workflow's instances, such as "order:". The definition may
+// have been deleted, or replaced by one with another key, so they come from the tenant's histories. The first and last
+// wake-ups supply the keys of deleted histories.
+func (x *exporter) workflowKeys(ctx context.Context, c *client.Client, name string, at client.ReadOptions) (keys []string, err error) {
+	starts := event.Query{StreamPrefix: name + "-" + x.tenant, Items: []event.QueryItem{{Types: []string{name + "." + process.TypeBegun}}}}
+	wakes := event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: []string{name + "." + process.TypeWoken}}}}
+	first := at
+	first.Limit = 1
+	last := first
+	last.Descending = true
+
+	for _, events := range []eventSeq{c.AllOfQuery(ctx, starts, at), c.AllOfQuery(ctx, wakes, first), c.AllOfQuery(ctx, wakes, last)} {
+		for e, err := range events {
+			if err != nil {
+				return nil, err
+			}
+			for _, tag := range e.Tags {
+				if key := tag[:strings.IndexByte(tag, ':')+1]; !slices.Contains(keys, key) {
+					keys = append(keys, key)
+				}
+			}
+		}
+	}
+	return keys, nil
 }
 
 // firstStream returns the first stream name with a prefix, or "".

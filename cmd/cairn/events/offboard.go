@@ -72,8 +72,10 @@ those timers too.
 
 This cannot be undone, so run 'cairn export --tenant' first if the tenant needs its data.
 'cairn import --removed-anew' can import that file into this cluster again.
-If the command is interrupted, run it again. It exits with 1 if another client wrote to the
-tenant's streams in the meantime. It requires the admin permission.
+After the erasure, the command waits up to a minute for workers that have leased the tenant's
+events. It exits with 1 if such a lease remains, or if another client wrote to the tenant's
+streams in the meantime. Run it again in that case, or if it is interrupted. It requires the
+admin permission.
 
 An erasure covers up to five million events. For a larger tenant, first run
 'cairn erase --prefix acme.task- --end-processes' for its largest categories.`,
@@ -109,7 +111,7 @@ func (o *offboarding) run(ctx context.Context, a *cli.App) error {
 	}
 
 	done := offboarded{Revoked: plan.Revoked, Kept: plan.Kept, ExpiryRules: plan.ExpiryRules}
-	err = toRemove(ctx, a, func(ctx context.Context, c *client.Client) error { return o.remove(ctx, c, &done) })
+	err = toRemove(ctx, a, func(ctx context.Context, c *client.Client) error { return o.remove(ctx, c, &done, a.Stderr) })
 	if err != nil {
 		return &cli.PartialError{Done: "the tenant may be only partly removed", Err: err, Next: "run the same command again"}
 	}
@@ -183,8 +185,8 @@ func (o *offboarding) plan(ctx context.Context, c *client.Client) (p offboardPla
 
 // expiryRulesOf returns the expiry rules of a tenant's own categories.
 func expiryRulesOf(ctx context.Context, c *client.Client, tenant string) ([]client.ExpiryRule, error) {
-	expiry, err := c.Expiry(ctx)
-	return slices.DeleteFunc(expiry.Rules, func(r client.ExpiryRule) bool { return !strings.HasPrefix(r.Category, tenant) }), err
+	rules, err := c.ExpiryRules(ctx)
+	return slices.DeleteFunc(rules, func(r client.ExpiryRule) bool { return !strings.HasPrefix(r.Category, tenant) }), err
 }
 
 // deleteWorkflowStreams deletes the histories of the tenant's workflows, so that their tags can start workflows again. It
@@ -237,7 +239,7 @@ func rightsWithin(r *event.Rights, prefix string) (some, all bool) {
 }
 
 // remove stops the tenant's writers first. It deletes after it erases, because deleted events no longer lead to their workflows.
-func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboarded) error {
+func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboarded, progress io.Writer) error {
 	for _, name := range done.Revoked {
 		if err := c.RevokeToken(ctx, name); err != nil && !client.IsNotFound(err) {
 			return fmt.Errorf("revoke %s: %w", name, err)
@@ -248,6 +250,9 @@ func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboa
 	if err == nil {
 		done.Erasure = &erasure
 	} else if !client.IsNotFound(err) {
+		return err
+	}
+	if err := awaitLeases(ctx, c, o.erasure.StreamPrefix, progress); err != nil {
 		return err
 	}
 	options := client.DeleteStreamsOptions{By: o.erasure.By}

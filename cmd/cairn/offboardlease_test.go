@@ -1,0 +1,68 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/event"
+)
+
+// waitNotice calls act when a command reports that it waits for workers.
+type waitNotice struct {
+	bytes.Buffer
+	act func()
+}
+
+func (w *waitNotice) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte("for workers to finish")) {
+		w.act()
+	}
+	return w.Buffer.Write(p)
+}
+
+func TestOffboard_OpenLease(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	definition := client.GroupDefinition{Match: []byte(`{"types":["Ordered"]}`), Start: "beginning", Lease: "1h"}
+	if _, err := n.client.DefineGroup(t.Context(), "mailer", definition); err != nil {
+		t.Fatal(err)
+	}
+	for _, tenant := range []string{"globex", "acme"} {
+		n.says("append "+tenant+".order-1 --type Ordered --data", `{"to":"ann"}`)
+	}
+	leased, err := n.client.Lease(t.Context(), "mailer", client.LeaseOptions{Max: 2})
+	if err != nil || len(leased) != 2 {
+		t.Fatalf("leased %d events, %v, want 2", len(leased), err)
+	}
+
+	// A tenant whose event is not leased does not wait.
+	n.says("append idle.order-1 --type Ordered --data", `{"to":"bob"}`)
+	n.expectNo(n.says("offboard idle. --reason r --yes"), "for workers to finish")
+
+	// The worker stores a copy of acme's data while the command waits, and keeps its lease on the event of globex.
+	stderr := &waitNotice{act: func() {
+		for _, d := range leased {
+			if d.Event.Stream != "acme.order-1" {
+				continue
+			}
+			mail := event.Event{Stream: "acme.mail-1", Type: "Mailed", Data: d.Event.Data}
+			if _, err := n.client.AppendMany(t.Context(), event.Append{Events: []event.Event{mail}, Settles: []event.Settlement{d.Settlement()}}); err != nil {
+				t.Error(err)
+			}
+		}
+	}}
+	args := []string{"offboard", "acme.", "--reason", "r", "--yes", "-o", "text", "--node", n.url}
+	if code := cli.Report(run(t.Context(), args, strings.NewReader(""), io.Discard, stderr), stderr); code != 1 {
+		t.Fatalf("offboarding with an open lease: got exit %d and %q, want 1", code, stderr)
+	}
+	n.expect(stderr.String(), "1 consumer group (mailer)")
+	n.expect(stderr.String(), "another client wrote 1 event")
+
+	out := n.says("offboard acme. --reason r --yes")
+	n.expect(out, "erased the data of 1 event")
+	n.expectNo(out, "for workers to finish")
+}
