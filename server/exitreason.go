@@ -16,7 +16,6 @@ import (
 	"cairn/cluster"
 	"cairn/cluster/membership"
 	"cairn/cluster/storage"
-	"cairn/feature/archive"
 	"cairn/internal/space"
 	eventlog "cairn/log"
 	"cairn/server/node"
@@ -39,7 +38,7 @@ func exitCode(err error, ran bool) int {
 	permanentTypes := []any{
 		new(*usageError), new(*cluster.StartError), new(*datadir.MissingPartError), new(*datadir.RestoringError),
 		new(*datadir.ForeignError), new(*datadir.DamageError), new(*datadir.VersionError), new(*datadir.IdentityError),
-		new(*archive.SettingError),
+		new(*node.ArchiveSettingError),
 		new(*datadir.VanishedError), // a restart could write into the empty mount point of an unmounted disk
 	}
 	if !ran {

@@ -15,7 +15,6 @@ import (
 
 	"cairn/cluster/membership"
 	"cairn/cluster/storage"
-	"cairn/feature/archive"
 	eventlog "cairn/log"
 	"cairn/server/node"
 	"cairn/snapshot"
@@ -25,14 +24,13 @@ import (
 // Only errors that a restart cannot fix use the exit code that prevents systemd from restarting the node.
 func TestExitCode(t *testing.T) {
 	damaged := fmt.Errorf("open: %w", &eventlog.CorruptError{File: "x.seg"})
-	_, badBucket := archive.NewBucket("s3://no bucket/orders")
 	for _, tt := range []struct {
 		err  error
 		ran  bool
 		want int
 	}{
 		{&usageError{errors.New("-expect")}, false, exitForGood},
-		{badBucket, false, exitForGood},
+		{new(node.ArchiveSettingError), false, exitForGood},
 		{&fileError{fs.ErrNotExist}, false, exitFailed},
 		{membership.ErrRemoved, true, exitForGood},
 		{&datadir.VanishedError{Dir: "/d"}, true, exitForGood},

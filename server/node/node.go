@@ -90,6 +90,9 @@ type Options struct {
 // DivergedError is passed to OnFatal when the node's events or read models differ from those of a majority of voters.
 type DivergedError = integrity.DivergedError
 
+// ArchiveSettingError is returned by Start if the archive's bucket name or endpoint is invalid.
+type ArchiveSettingError = archive.SettingError
+
 // Node is a running node. Its fields are listed roughly in startup order.
 type Node struct {
 	options  *Options
