@@ -124,9 +124,11 @@ export async function ask(path, request) {
   const { text } = await send(path, request);
   /** @type {any} */
   const found = text === "" ? null : parse(text);
-  // A page of rows can end among erased rows, before it has found any other. Searches show their progress themselves.
-  const isBetweenRows = path.endsWith("/rows") && found?.rows?.length === 0 && found.next && !request?.query?.where;
-  return isBetweenRows ? ask(path, { ...request, query: { ...request?.query, after: found.next } }) : found;
+  // A page of rows can end among erased rows, before it has found any other. Searches and counts handle that themselves.
+  const isBetweenRows = path.endsWith("/rows") && found?.rows?.length === 0 && found.next;
+  if (!isBetweenRows || request?.query?.where || request?.query?.count) return found;
+  const later = await ask(path, { ...request, query: { ...request?.query, after: found.next } });
+  return { deleted: found.deleted, ...later }; // only the first page reports deleted streams
 }
 
 /** Returns the cursor in the `next` URL of a page. @param {string} next */
