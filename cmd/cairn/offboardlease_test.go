@@ -62,7 +62,39 @@ func TestOffboard_OpenLease(t *testing.T) {
 	n.expect(stderr.String(), "1 consumer group (mailer)")
 	n.expect(stderr.String(), "another client wrote 1 event")
 
+	n.expect(n.says("streams --prefix acme."), "acme.mail-1") // a lease on the copy must stay visible to the next run
+
 	out := n.says("offboard acme. --reason r --yes")
 	n.expect(out, "erased the data of 1 event")
 	n.expectNo(out, "for workers to finish")
+
+	n.expectNo(n.says("offboard globex. --reason r --yes --ignore-leases"), "for workers to finish")
+}
+
+// A workflow's worker holds the tenant's history while it handles a wake-up, which is in a stream that all tenants share.
+func TestOffboard_LeasedWakeUp(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	definition := client.GroupDefinition{Match: []byte(`{"types":["job.Woken"]}`), Start: "beginning", Lease: "1h"}
+	if _, err := n.client.DefineGroup(t.Context(), "job", definition); err != nil {
+		t.Fatal(err)
+	}
+	n.says("append acme.order-1 --type Ordered --data {}")
+	n.add("job", "job.Woken", "job:acme.1")
+	leased, err := n.client.Lease(t.Context(), "job", client.LeaseOptions{Max: 1})
+	if err != nil || len(leased) != 1 {
+		t.Fatalf("leased %d events, %v, want 1", len(leased), err)
+	}
+
+	stderr := &waitNotice{act: func() {
+		done := event.Append{Events: []event.Event{{Stream: "other", Type: "Done"}}, Settles: []event.Settlement{leased[0].Settlement()}}
+		if _, err := n.client.AppendMany(t.Context(), done); err != nil {
+			t.Error(err)
+		}
+	}}
+	args := []string{"offboard", "acme.", "--reason", "r", "--yes", "-o", "text", "--node", n.url}
+	if code := cli.Report(run(t.Context(), args, strings.NewReader(""), io.Discard, stderr), stderr); code != 0 {
+		t.Fatalf("got exit %d and %q, want 0", code, stderr)
+	}
+	n.expect(stderr.String(), "1 consumer group (job)")
 }

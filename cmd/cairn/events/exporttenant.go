@@ -153,6 +153,9 @@ func (x *exporter) workflowSource(ctx context.Context, c *client.Client, typ str
 	return nil, nil
 }
 
+// maxWakeTags limits the tags by which wakeEvents queries, because each query holds a page in memory while they are merged.
+const maxWakeTags = 4096
+
 // wakeEvents returns the events that have woken the tenant's instances of a workflow. It queries them by the tenant's tags,
 // because all tenants share their stream.
 func (x *exporter) wakeEvents(ctx context.Context, c *client.Client, name string, o client.ReadOptions) (eventSeq, error) {
@@ -166,6 +169,9 @@ func (x *exporter) wakeEvents(ctx context.Context, c *client.Client, name string
 		for tag, err := range c.Names(ctx, "tag", key+x.tenant, at) {
 			if err != nil {
 				return nil, err
+			}
+			if len(items) == maxWakeTags { // the caller filters the events by tenant anyway
+				return c.AllOfQuery(ctx, event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: items[0].Types}}}, o), nil
 			}
 			items = append(items, event.QueryItem{Types: []string{name + "." + process.TypeWoken}, Tags: []string{tag.Name}})
 		}

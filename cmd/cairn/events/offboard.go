@@ -20,7 +20,8 @@ import (
 // offboarding removes one tenant.
 type offboarding struct {
 	removalFlags
-	erasure client.ErasureRequest // its StreamPrefix is the tenant's
+	erasure      client.ErasureRequest // its StreamPrefix is the tenant's
+	ignoreLeases bool
 }
 
 // offboardPlan is the output of a dry run.
@@ -99,6 +100,7 @@ An erasure covers up to five million events. For a larger tenant, first run
 	flags.StringVar(&o.erasure.Reason, "reason", "", "reason, stored permanently in the log; do not include personal data")
 	flags.StringVar(&o.erasure.By, "by", "", "requester, stored permanently in the log (default: your user name)")
 	flags.BoolVar(&o.dryRun, "dry-run", false, "only show what would be removed")
+	flags.BoolVar(&o.ignoreLeases, "ignore-leases", false, "don't wait for workers that have leased the tenant's events")
 	flags.BoolVar(&o.yes, "yes", false, "don't ask for confirmation")
 	cli.MarkSettings(flags, "by")
 	return cmd
@@ -252,20 +254,23 @@ func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboa
 	} else if !client.IsNotFound(err) {
 		return err
 	}
-	if err := awaitLeases(ctx, c, o.erasure.StreamPrefix, progress); err != nil {
-		return err
+	if !o.ignoreLeases {
+		waited, err := awaitLeases(ctx, c, o.erasure.StreamPrefix, progress)
+		if err == nil && waited { // a worker's copy may be leased in turn, and deleting it would hide that lease from the next run
+			_, err = o.checkErased(ctx, c)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	options := client.DeleteStreamsOptions{By: o.erasure.By}
 	if done.Deletion, err = c.DeleteStreams(ctx, o.erasure.StreamPrefix, options); err != nil {
 		return err
 	}
 
-	remaining, err := c.PlanErasure(ctx, o.erasure)
+	remaining, err := o.checkErased(ctx, c)
 	if err != nil {
 		return err
-	}
-	if remaining.Events > 0 {
-		return fmt.Errorf("another client wrote %s in the meantime, so stop it first", words.Plural(remaining.Events, "event or timer", "events or timers"))
 	}
 
 	// The workflow streams go only now, because deleting one that has not ended would leave its timer and deliveries behind.
@@ -278,6 +283,15 @@ func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboa
 		}
 	}
 	return nil
+}
+
+// checkErased plans the erasure again, and returns an error if any of the tenant's data remains.
+func (o *offboarding) checkErased(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
+	remaining, err := c.PlanErasure(ctx, o.erasure)
+	if err == nil && remaining.Events > 0 {
+		err = fmt.Errorf("another client wrote %s in the meantime, so stop it first", words.Plural(remaining.Events, "event or timer", "events or timers"))
+	}
+	return remaining, err
 }
 
 // printPlan prints a plan. It always requires a confirmation, because the tenant's events may still be arriving.

@@ -12,6 +12,8 @@ import (
 	"cairn/client/api"
 	"cairn/cmd/cairn/words"
 	"cairn/event"
+	"cairn/feature/process"
+	"cairn/fsm/access"
 )
 
 const (
@@ -27,32 +29,34 @@ type lease struct {
 }
 
 // awaitLeases waits until the leases that are now open on a tenant's events have ended, because their workers may still have
-// the erased data and append a copy. Later leases deliver no data. The tenant's streams must not be deleted yet, because nodes
-// do not report the leases of deleted events.
-func awaitLeases(ctx context.Context, c *client.Client, tenant string, progress io.Writer) error {
+// the erased data and append a copy. It reports whether there were any. The tenant's streams must not be deleted yet, because
+// nodes do not report the leases of deleted events.
+func awaitLeases(ctx context.Context, c *client.Client, tenant string, progress io.Writer) (waited bool, err error) {
 	open, err := tenantLeases(ctx, c, tenant)
 	if err != nil || len(open) == 0 {
-		return err
+		return false, err
 	}
 	fmt.Fprintf(progress, "cairn: waiting up to a minute for workers to finish the tenant's events in %s\n", groupsText(open))
 
 	for deadline := time.Now().Add(leaseWaitTime); len(open) > 0; {
 		if time.Now().After(deadline) {
-			return fmt.Errorf("workers still hold leases on the tenant's events in %s, and may store their data again", groupsText(open))
+			return true, fmt.Errorf("workers still hold leases on the tenant's events in %s, and may store their data again; "+
+				"if those workers are stopped or their tokens revoked, add --ignore-leases", groupsText(open))
 		}
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return true, ctx.Err()
 		case <-time.After(leasePollInterval):
 		}
 		if open, err = stillOpen(ctx, c, open); err != nil {
-			return err
+			return true, err
 		}
 	}
-	return nil
+	return true, nil
 }
 
-// tenantLeases returns the open leases on a tenant's events. It asks only about events that a busy group may have leased.
+// tenantLeases returns the open leases on a tenant's events, and on the wake-ups of its workflows. It asks only about events that
+// a busy group may have leased.
 func tenantLeases(ctx context.Context, c *client.Client, tenant string) (open []lease, err error) {
 	var busy []client.Group
 	var first, last uint64
@@ -73,7 +77,14 @@ func tenantLeases(ctx context.Context, c *client.Client, tenant string) (open []
 		return nil, nil
 	}
 
-	for e, err := range c.AllEvents(ctx, event.Filter{StreamPrefix: tenant}, client.ReadOptions{After: max(first, 1) - 1}) {
+	sources := []eventSeq{c.AllEvents(ctx, event.Filter{StreamPrefix: tenant}, client.ReadOptions{After: max(first, 1) - 1})}
+	for _, g := range busy {
+		wakes := event.Query{Streams: []string{g.Name}, Items: []event.QueryItem{{Types: []string{g.Name + "." + process.TypeWoken}}}}
+		sources = append(sources, only(c.AllOfQuery(ctx, wakes, client.ReadOptions{After: max(g.First, 1) - 1}), func(e *event.Event) bool {
+			return slices.ContainsFunc(e.Tags, func(tag string) bool { return access.IsTenantTag(tenant, tag) })
+		}))
+	}
+	for e, err := range merged(sources...) {
 		if err != nil {
 			return nil, fmt.Errorf("read the tenant's unacknowledged events: %w", err)
 		}
@@ -112,7 +123,7 @@ func stillOpen(ctx context.Context, c *client.Client, leases []lease) (open []le
 
 // leasesOf returns the open leases on the event at a position.
 func leasesOf(ctx context.Context, c *client.Client, position uint64) (open []lease, err error) {
-	handlings, err := c.EventGroups(ctx, position)
+	handlings, err := c.EventGroupsBrief(ctx, position)
 	if err != nil {
 		return nil, fmt.Errorf("find the leases on event %d: %w", position, err)
 	}
