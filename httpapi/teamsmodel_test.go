@@ -98,7 +98,7 @@ func (d dice) shop() (request, body string) {
 
 // varying matches the values that depend on other teams' events or on chance: positions, times and IDs.
 var varying = regexp.MustCompile(`"(\w*position|as_of|head|fence|generation|defined|after|cursor|first|last|through)":\d+|position \d+|"basis":"\d+|` +
-	`"(id|time|oldest|expires_in|deletion)":"[^"]*"`)
+	`"(id|rules_id|time|oldest|expires_in|deletion)":"[^"]*"`)
 
 // The model is a cluster without the billing team. Whatever billing defines, the shop gets the same responses as in the
 // model, and billing never sees the shop's marked data.
