@@ -112,6 +112,7 @@ var hints = map[string]string{
 	"superseded snapshot not removed":                            oldFiles,
 	"unfinished snapshot not removed":                            oldFiles,
 	"removing an old image":                                      oldFiles,
+	"replaying all definitions and erasures":                     "nothing is lost, but this start takes longer; please report the error",
 	"removing a checkpoint that was not used":                    oldFiles,
 	"could not remove the bootstrap promise":                     oldFiles,
 	"the versions of streams were not loaded":                    slower,
