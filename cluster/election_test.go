@@ -24,6 +24,11 @@ func forEachTimeout(t *testing.T, size int, test func(t *testing.T, c *memCluste
 					cfg.CommitTimeout = timeout / 5 // as over TCP, idle followers get little but heartbeats
 				})
 				defer c.closeAll()
+				for _, n := range c.nodes { // a node that has no log yet would delay appends until the leader's next message
+					for n.Ready() != nil {
+						time.Sleep(10 * time.Millisecond)
+					}
+				}
 				test(t, c, timeout)
 			})
 		})

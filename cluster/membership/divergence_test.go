@@ -12,10 +12,11 @@ func TestHandshake_DetectsDivergence(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1})
 	eventually.True(t, "a cluster", func() bool { return oneCluster([]*member{n}) })
-	same := n.lastEntry(n.rf.AppliedIndex())
-	if same.Index == 0 {
-		t.Fatal("nothing is applied")
-	}
+	var same Entry
+	eventually.True(t, "an applied entry", func() bool { // Raft may raise its index only after the state machine has applied it
+		same = n.lastEntry(n.rf.AppliedIndex())
+		return same.Index > 0
+	})
 	other, ahead, older := same, same, Entry{}
 	other.Sum++
 	ahead.Index, ahead.Sum = n.rf.AppliedIndex()+1, 7
