@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"slices"
 	"syscall"
@@ -41,6 +42,7 @@ var figures = []figure{
 	{"scan", (*bench).measureScan},
 	{"erasure", (*bench).measureErasure},
 	{"projection", (*bench).measureProjection},
+	{"replacement", (*bench).measureReplacement},
 }
 
 func figureNames() []string {
@@ -79,12 +81,22 @@ func takeAll(ctx context.Context, s *settings, progress io.Writer) (*report, err
 		if err != nil {
 			return r, fmt.Errorf("at %s events: %w", measure.Count(s.steps[step]), err)
 		}
+		if !s.keep { // makes room for the followers of the next step
+			if err := os.RemoveAll(s.storeDir(step)); err != nil {
+				return r, err
+			}
+		}
 	}
 	return r, nil
 }
 
+// takeFigures starts all nodes of the cluster, lets the followers copy the loaded store, and then measures.
 func (b *bench) takeFigures(ctx context.Context, progress io.Writer) (all []line, err error) {
+	if b.c, err = b.s.clusterOf(b.step, b.s.nodes); err != nil {
+		return nil, err
+	}
 	defer local.End(syscall.SIGTERM, b.c.nodes...)
+	fmt.Fprintf(progress, "starting %d nodes with %s events\n", b.s.nodes, measure.Count(b.s.steps[b.step]))
 	if err := b.c.start(ctx); err != nil {
 		return nil, err
 	}

@@ -40,6 +40,35 @@ func TestRun(t *testing.T) {
 	}
 }
 
+func TestRun_ReplacesNode(t *testing.T) {
+	dir := t.TempDir()
+	binary := filepath.Join(dir, "cairn-node")
+	if err := testbin.Node(binary); err != nil {
+		t.Fatal(err)
+	}
+	var printed strings.Builder
+	arguments := []string{"-rows", "20000", "-small", "-nodes", "3", "-figures", "replacement", "-bin", binary, "-data", filepath.Join(dir, "data"), "-out", dir}
+	if err := run(t.Context(), arguments, &printed, io.Discard); err != nil || !strings.Contains(printed.String(), "| replacing a node") {
+		t.Fatalf("%v\n%s", err, &printed)
+	}
+}
+
+func TestNeededDisk(t *testing.T) {
+	for _, c := range []struct {
+		s      settings
+		events int
+	}{
+		{settings{steps: []int{10, 100}, nodes: 1}, 110},
+		{settings{steps: []int{10, 100}, nodes: 3}, 300},
+		{settings{steps: []int{80, 90, 100}, nodes: 3}, 430},
+		{settings{steps: []int{10, 100}, nodes: 3, keep: true}, 330},
+	} {
+		if got, want := c.s.neededDisk(), c.events*diskPerEvent+c.s.nodes*diskPerNode; got != want {
+			t.Errorf("%+v needs %d bytes, want %d", c.s, got, want)
+		}
+	}
+}
+
 func TestRun_KeepsExistingDirectory(t *testing.T) {
 	data := t.TempDir()
 	if err := run(t.Context(), []string{"-rows", "20000", "-data", data}, io.Discard, io.Discard); !errors.Is(err, fs.ErrExist) {

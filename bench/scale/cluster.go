@@ -12,8 +12,11 @@ import (
 	"cairn/bench/measure"
 )
 
-// readyLimit is the timeout for node startup.
+// readyLimit is the timeout for the start of a server that has nothing to copy.
 const readyLimit = 5 * time.Minute
+
+// startPoll is short enough to time a restart, and long enough not to slow down a node that copies the log.
+const startPoll = 50 * time.Millisecond
 
 // cluster is the nodes under measurement.
 type cluster struct {
@@ -34,32 +37,65 @@ func newCluster(s *settings) (*cluster, error) {
 	return c, nil
 }
 
-// start starts the stopped nodes, and waits until all nodes are ready and know the leader.
+// start starts the stopped nodes, and waits until all nodes are ready voters. A single node begins a new log if it has none. With
+// several nodes, one must have the log, and the empty ones copy it.
 func (c *cluster) start(ctx context.Context) error {
+	expect := 0
+	if len(c.nodes) == 1 {
+		expect = 1
+	}
 	for _, n := range c.nodes {
 		if n.PID() != 0 {
 			continue
 		}
-		if err := n.Start(c.binary, n.Arguments(c.nodes)...); err != nil {
+		if err := n.Start(c.binary, n.Joining(expect, c.nodes...)...); err != nil {
 			return fmt.Errorf("%w (make build)", err)
 		}
 	}
-	return local.Await(ctx, readyLimit, c.nodes, func(ctx context.Context) error {
-		if err := local.Ready(ctx, c.nodes); err != nil {
-			return err
+	return local.Await(ctx, settleLimit, c.nodes, func(ctx context.Context) error {
+		if err := c.checkFormed(ctx); err != nil {
+			return errors.Join(err, measure.Sleep(ctx, startPoll))
 		}
-		var status struct{ Leader string }
-		if err := getJSON(ctx, c.nodes[0], "/v1/cluster", &status); err != nil {
-			return err
-		}
-		for _, n := range c.nodes {
-			if n.Name == status.Leader {
-				c.leader = n
-				return nil
-			}
-		}
-		return errors.New("there is no leader yet")
+		return nil
 	})
+}
+
+// checkFormed returns an error unless the voters are exactly the cluster's nodes, and all are ready. It records the leader.
+func (c *cluster) checkFormed(ctx context.Context) error {
+	if err := local.Ready(ctx, c.nodes); err != nil {
+		return err
+	}
+	var status struct {
+		Leader  string
+		Members []struct{ ID, Role string }
+	}
+	if err := getJSON(ctx, c.nodes[0], "/v1/cluster", &status); err != nil {
+		return err
+	}
+	if len(status.Members) != len(c.nodes) {
+		return fmt.Errorf("the cluster has %d members instead of %d", len(status.Members), len(c.nodes))
+	}
+	for _, m := range status.Members {
+		if m.Role == "non-voter" {
+			return fmt.Errorf("%s is not a voter yet", m.ID)
+		}
+	}
+	leader := slices.IndexFunc(c.nodes, func(n *local.Node) bool { return n.Name == status.Leader })
+	if leader < 0 {
+		return errors.New("there is no leader yet")
+	}
+	c.leader = c.nodes[leader]
+	return nil
+}
+
+// follower returns a node other than the leader, or nil if there is none.
+func (c *cluster) follower() *local.Node {
+	for _, n := range c.nodes {
+		if n != c.leader {
+			return n
+		}
+	}
+	return nil
 }
 
 // request sends a request on a new connection. Any status that is not listed is an error.

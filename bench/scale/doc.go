@@ -1,6 +1,7 @@
 // Command bench-scale measures how performance changes as the log grows. It loads one store per step, up to 20 million
 // events by default. It then measures appends, memory, restarts, disk use, cold reads, a scan, an erasure and a
-// projection build on each store. The result table has one column per step.
+// projection build on each store. With -nodes 3, two nodes copy the loaded store first, and one of them is finally replaced by an
+// empty one. The result table has one column per step.
 //
 //	make bench-scale
 //	make bench-scale SCALEFLAGS='-rows 200000,400000 -nodes 3 -figures restart,scan'

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -53,24 +54,23 @@ func (b *bench) load(ctx context.Context, events int) (*measure.Histogram, error
 	if err == nil {
 		b.batches = events / batchEvents
 	}
-	for i := range latencies[1:] {
-		latencies[0].Merge(&latencies[i+1])
-	}
-	return &latencies[0], err
+	return merged(latencies), err
 }
 
-// Single-event appends continue at a steady rate while a projection is built.
+// Single-event appends continue at a steady rate while a projection is built, and while a node is replaced.
 const (
 	singleRate    = 500 // per second
 	singleClients = 32
 )
 
-// besideAppends calls do while clients append single events.
-func (b *bench) besideAppends(ctx context.Context, do func() error) error {
+// besideAppends calls do while clients append single events, and returns the latencies of those appends.
+func (b *bench) besideAppends(ctx context.Context, do func() error) (*measure.Histogram, error) {
+	leader := b.c.leader
+	latencies := make([]measure.Histogram, singleClients)
 	stop := make(chan struct{})
 	failed := make(chan error, 1)
 	go func() { // ends soon after stop is closed
-		failed <- crew(ctx, singleClients, b.c.leader, func(_ int, c *measure.Conn) error {
+		failed <- crew(ctx, singleClients, leader, func(i int, c *measure.Conn) error {
 			turns := time.NewTicker(singleClients * time.Second / singleRate)
 			defer turns.Stop()
 			for {
@@ -79,9 +79,11 @@ func (b *bench) besideAppends(ctx context.Context, do func() error) error {
 					return nil
 				case <-turns.C:
 				}
+				sent := time.Now()
 				if err := post(c, b.g.single()); err != nil {
 					return err
 				}
+				latencies[i].Add(time.Since(sent))
 			}
 		})
 	}()
@@ -89,10 +91,15 @@ func (b *bench) besideAppends(ctx context.Context, do func() error) error {
 	err := do()
 	close(stop)
 	appendErr := <-failed
-	if err != nil {
-		return err
+	return merged(latencies), cmp.Or(err, appendErr)
+}
+
+func merged(parts []measure.Histogram) *measure.Histogram {
+	all := &measure.Histogram{}
+	for i := range parts {
+		all.Merge(&parts[i])
 	}
-	return appendErr
+	return all
 }
 
 // post sends an append, retrying for up to a minute while the node is overloaded. Such a rejection writes nothing.

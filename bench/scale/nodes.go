@@ -50,14 +50,38 @@ func (b *bench) measureRestart(ctx context.Context) (lines []line, err error) {
 		err = b.c.start(ctx)
 		lines = append(lines, line{name, measure.Short(time.Since(begun))})
 	}
-	for _, n := range b.c.nodes {
-		if n != b.c.leader {
-			kill("one node ready after SIGKILL", []*local.Node{n})
-			break
-		}
+	if n := b.c.follower(); n != nil {
+		kill("one node ready after SIGKILL", []*local.Node{n})
 	}
 	kill("all nodes ready after SIGKILL", b.c.nodes)
 	return lines, err
+}
+
+// measureReplacement kills a follower and deletes its data. It measures how long the node then takes to become a voter again and
+// to serve the rows of all projections.
+func (b *bench) measureReplacement(ctx context.Context) ([]line, error) {
+	n := b.c.follower()
+	if n == nil {
+		return nil, nil
+	}
+	local.End(syscall.SIGKILL, n)
+	if err := errors.Join(os.RemoveAll(n.Dir), os.Mkdir(n.Dir, 0o755)); err != nil {
+		return nil, err
+	}
+	var took time.Duration
+	appends, err := b.besideAppends(ctx, func() error {
+		begun := time.Now()
+		if err := b.c.start(ctx); err != nil {
+			return err
+		}
+		err := b.awaitProjections(ctx)
+		took = time.Since(begun)
+		return err
+	})
+	return []line{
+		{"replacing a node during 500 appends/s", measure.Short(took)},
+		{"those appends", appends.String()},
+	}, err
 }
 
 // awaitPacked waits until all sealed segments are compressed.

@@ -19,7 +19,7 @@ const (
 // or -build-time has passed.
 func (b *bench) measureProjection(ctx context.Context) ([]line, error) {
 	rate := 0.0
-	err := b.besideAppends(ctx, func() (err error) {
+	_, err := b.besideAppends(ctx, func() (err error) {
 		rate, err = b.build(ctx)
 		return err
 	})

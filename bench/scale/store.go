@@ -17,7 +17,7 @@ import (
 )
 
 // Each step has its own store, which starts as a copy of the previous one. All stores are therefore measured within
-// minutes of each other, however long loading takes.
+// minutes of each other, however long loading takes. A single node loads them, which takes a third of the CPU time of a cluster.
 
 const (
 	// loadedFile holds the number of appends that a store has acknowledged. A resumed run repeats later ones, and the
@@ -25,9 +25,12 @@ const (
 	loadedFile = "loaded"
 	// loadStep is the number of events after which the loader records its progress and waits for the projections.
 	loadStep = 100_000
-	// diskPerEvent is a generous estimate, in bytes, that includes the index and segments that are not compressed yet.
-	diskPerEvent = 350
-	settleLimit  = time.Hour
+	// These are estimates, in bytes, that include the index. The first is for the default events, and the second for -small.
+	diskPerEvent      = 350
+	diskPerSmallEvent = 200
+	// diskPerNode covers the Raft log, the segments that are not compressed yet, and the node's reserve.
+	diskPerNode = 1 << 30
+	settleLimit = time.Hour
 )
 
 // projections are live while a store grows. They are keyed by stream, by tag and by a data field.
@@ -52,11 +55,7 @@ func (s *settings) claim() error {
 	if err := syscall.Statfs(filepath.Dir(s.data), &disk); err != nil {
 		return fmt.Errorf("check the free space in %s: %w", filepath.Dir(s.data), err)
 	}
-	needed := 0
-	for _, events := range s.steps {
-		needed += s.nodes * events * diskPerEvent
-	}
-	if free := int(disk.Bavail) * int(disk.Bsize); free < needed {
+	if free, needed := int(disk.Bavail)*int(disk.Bsize), s.neededDisk(); free < needed {
 		return fmt.Errorf("the run needs %d MiB of disk, but %d MiB are free: lower -rows or change -data", needed>>20, free>>20)
 	}
 	if err := os.Mkdir(s.data, 0o755); err != nil {
@@ -65,7 +64,33 @@ func (s *settings) claim() error {
 	return os.WriteFile(marker, []byte(want), 0o644)
 }
 
-// openStore prepares the store of a step, without starting its nodes.
+// neededDisk estimates the peak use of the disk, in bytes. While a step is measured, its followers and the later stores exist too.
+func (s *settings) neededDisk() int {
+	perEvent := diskPerEvent
+	if s.small {
+		perEvent = diskPerSmallEvent
+	}
+	stored, peak := 0, 0
+	for _, events := range s.steps {
+		stored += events
+	}
+	for _, events := range s.steps {
+		stored += (s.nodes - 1) * events
+		peak = max(peak, stored)
+		if !s.keep {
+			stored -= s.nodes * events
+		}
+	}
+	return peak*perEvent + s.nodes*diskPerNode
+}
+
+// clusterOf returns the first nodes of a step's cluster, without starting them.
+func (s *settings) clusterOf(step, nodes int) (*cluster, error) {
+	dir := s.storeDir(step)
+	return newCluster(&settings{nodes: nodes, binary: s.binary, data: dir, out: filepath.Join(s.out, filepath.Base(dir))})
+}
+
+// openStore prepares the store of a step for loading, without starting its node.
 func openStore(s *settings, step int) (*bench, error) {
 	dir := s.storeDir(step)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && step > 0 {
@@ -77,7 +102,7 @@ func openStore(s *settings, step int) (*bench, error) {
 			return nil, err
 		}
 	}
-	c, err := newCluster(&settings{nodes: s.nodes, binary: s.binary, data: dir, out: filepath.Join(s.out, filepath.Base(dir))})
+	c, err := s.clusterOf(step, 1)
 	if err != nil {
 		return nil, err
 	}
