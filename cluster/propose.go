@@ -33,6 +33,10 @@ const proposeTimeout = 10 * time.Second
 // has just started or joined is briefly behind too.
 const catchUpWait = 500 * time.Millisecond
 
+// completeCheckVersion is the first cluster version at which StateMachine.Check omits nothing. Before it, Check skips the
+// validation of upcasts, and at the earliest ones it also removes idempotency keys, traces and erasure marks.
+const completeCheckVersion = event.ClusterVersionValidUpcasts
+
 // The errors of an append that this node cannot check until it has caught up. They wrap ErrTimeout for the same reason as in admit.
 var (
 	errStaleState = fmt.Errorf("%w: this node %w, and cannot check this append until it has caught up; use another node", wire.ErrTimeout, errBehind)
@@ -72,6 +76,11 @@ func (n *Node) Chains() bool { return n.sm.ClusterVersion() >= event.ClusterVers
 // ProposeSystem is like Propose for a command that appends system events to a '$' stream. It is safe to propose the
 // command again after an unknown outcome, because the state machine ignores duplicates.
 func (n *Node) ProposeSystem(ctx context.Context, c event.Command) (event.Outcome, error) {
+	if c.Append.ByNumber != 0 {
+		if err := n.confirmVersion(ctx, event.ClusterVersionAccess); err != nil {
+			return event.Outcome{}, err
+		}
+	}
 	c.Append.ByNumber = n.authorNumber(&c.Append)
 	r := n.propose(ctx, &request{
 		appends: []*event.Append{&c.Append}, commands: [][]byte{event.EncodeCommand(nil, &c)}, link: event.KindSystem,
@@ -228,12 +237,8 @@ func (n *Node) timeoutError(cause, last error) error {
 // of those that it rejects. Every node checks schemas, and the leader also checks append conditions. If a check returns
 // an error, all pending appends fail with it, so that none can overtake an earlier one.
 func (n *Node) prepare(ctx context.Context, r *request, leads bool) (ready []int) {
-	// A node that has no log, or is replaying the beginning of an old one, would encode an append for a cluster version without
-	// idempotency keys, traces or token numbers. So it must not even check the append.
-	version := n.sm.ClusterVersion()
-	lacksVersion := version == 0 || version < event.ClusterVersionKeys && n.isLaggingFollower()
-	if r.link != event.KindSystem && lacksVersion {
-		if err := n.awaitCurrent(ctx, errNoState); err != nil {
+	if r.link != event.KindSystem {
+		if err := n.confirmVersion(ctx, completeCheckVersion); err != nil {
 			r.fail(err)
 			return nil
 		}
@@ -268,6 +273,20 @@ func (n *Node) prepare(ctx context.Context, r *request, leads bool) (ready []int
 		}
 	}
 	return ready
+}
+
+// confirmVersion must precede a step that downgrades a request if the applied cluster version is below needed. A node that
+// is still replaying the log may not have reached an upgrade yet, so confirmVersion waits until such a node is current.
+func (n *Node) confirmVersion(ctx context.Context, needed uint32) error {
+	switch version := n.sm.ClusterVersion(); {
+	case version == 0:
+		return n.awaitCurrent(ctx, errNoState)
+	case version >= needed || n.leadership.load().accepts():
+		return nil
+	case !n.caughtUp.Load() || n.isLaggingFollower(): // a node that has just started may not know yet that it is behind
+		return n.awaitCurrent(ctx, errStaleState)
+	}
+	return nil
 }
 
 // authorNumber returns the number of the access token that submitted a, or 0 if the cluster version does not yet
