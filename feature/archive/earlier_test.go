@@ -81,6 +81,42 @@ func TestArchiver_EraseEarlier(t *testing.T) {
 	}
 }
 
+// The rewrite of an earlier log's file counts as an upload: the archiver records it if its outcome is unknown, and does not begin
+// it after StopUploads.
+func TestArchiver_EraseEarlierRecordsUploads(t *testing.T) {
+	store, old, own := &delaying{remote: newRemote(t), purging: func() {}}, archivetest.New(t), archivetest.New(t)
+	own.ID, own.Continues = restoredID, []event.Ancestor{{Log: old.LogID(), Position: 80}}
+	for _, n := range []*archivetest.Log{old, own} {
+		n.Add(80, 1, "confidential")
+	}
+	a := newArchiver(own, store)
+	upload(t, newArchiver(old, store))
+	upload(t, a)
+	archivetest.Adopt(t, store, own.ID)
+	remove(t, own, 5)
+	store.hold = old.LogID() + "/"
+	erase := func() error {
+		found, err := a.EraseEarlier(t.Context(), archivetest.Erasure([]uint64{5}, 100), time.Unix(0, old.Time))
+		if must(t, err); len(found) != 1 {
+			t.Fatalf("got %+v, want one earlier log", found)
+		}
+		return found[0].Err
+	}
+
+	if err := erase(); !errors.Is(err, archive.ErrUnknown) {
+		t.Fatalf("got %v, want an upload with an unknown outcome", err)
+	}
+	if a.LastCutOff().IsZero() {
+		t.Error("the upload with an unknown outcome was not recorded")
+	}
+
+	clear(store.late)
+	a.StopUploads()
+	if err := erase(); err == nil || len(store.late) > 0 {
+		t.Errorf("after StopUploads, got %d uploads and the error %v, want an error and no upload", len(store.late), err)
+	}
+}
+
 // The archived state of a log that is still in use may contain rows derived from wiped payloads. The erasure removes those rows
 // before it completes.
 func TestArchiver_EraseEarlierRowsInUse(t *testing.T) {

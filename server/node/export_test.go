@@ -55,3 +55,6 @@ func (n *Node) DamagedSince(fs vfs.FS) func(uint64) error {
 
 // NoteFatal handles a fatal error, and returns what Options.OnFatal would receive.
 func (n *Node) NoteFatal(err error) error { return n.repair.noteDamage(err) }
+
+// Fatal reports a fatal error as a part of the node would.
+func (n *Node) Fatal(err error) { n.options.OnFatal(err) }
