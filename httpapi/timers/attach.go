@@ -216,13 +216,13 @@ func writesWatchedStream(first, later *event.Append) bool {
 // needsBarrier reports whether a lagging node could wrongly accept t. Only checkIDs detects that an event's ID is taken.
 func (s *Service) needsBarrier(t Scheduled) bool {
 	hasOwnID := slices.ContainsFunc(work.WithoutDerivedIDs(t.Append.Events, t.Key), func(e event.Event) bool { return e.IDChosen })
-	return hasOwnID && !work.WakesWorkflow(&t.Append) || s.choosesSchema(t) || s.checksUpcast(t)
+	return hasOwnID && !work.WakesWorkflow(&t.Append) || s.choosesSchema(t) || pinsSchema(t)
 }
 
-// checksUpcast reports whether t pins a schema version. Only a current node knows all upcasts from that version.
-func (s *Service) checksUpcast(t Scheduled) bool {
-	isPinned := func(e event.Event) bool { return e.Schema != 0 }
-	return s.Reads.ClusterVersion() >= event.ClusterVersionValidUpcasts && slices.ContainsFunc(t.Append.Events, isPinned)
+// pinsSchema reports whether t pins a schema version. Only a current node knows all upcasts from that version, and whether the
+// cluster version requires valid ones.
+func pinsSchema(t Scheduled) bool {
+	return slices.ContainsFunc(t.Append.Events, func(e event.Event) bool { return e.Schema != 0 })
 }
 
 // choosesSchema reports whether this node chooses the schema version of an event of t. It must be current to do so, because

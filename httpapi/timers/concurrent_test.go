@@ -63,3 +63,11 @@ func TestAttach_ReadBarrierOnlyIfNeeded(t *testing.T) {
 		h.Post("/v1/append", body, "Cairn-Schemas: Typed:1").Check(t, 500) // a newer version may reject the upcast
 	}
 }
+
+// A node that is replaying the log cannot know whether a later cluster version requires valid upcasts.
+func TestAttach_ReadBarrierAtOldVersion(t *testing.T) {
+	h := serveHoldsAt(t, event.ClusterVersionValidUpcasts-1)
+	h.Registers(t, "Typed", `{"schema":{}}`)
+	h.Store.Set(func() { h.Store.Indexed = errors.New("no read barrier is available") })
+	h.Post("/v1/append", `{"in":"1m","events":[{"stream":"hold-1","type":"Typed"}]}`, "Cairn-Schemas: Typed:1").Check(t, 500)
+}
