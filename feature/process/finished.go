@@ -140,14 +140,15 @@ func (n *Needs) receivesAfter(ctx context.Context, g *Group, tag string, begun r
 // Ignored returns an event that records that the event start was ignored, because its tag already had a workflow.
 //
 // A start event can also be delivered late, for example after a seek or the end command. If it is the event that started the workflow,
-// or one of the workflow's waits consumed it, it was not ignored, and the result is nil.
-func (n *Needs) Ignored(ctx context.Context, g *Group, start *event.Event) (*event.Event, error) {
+// or one of the workflow's waits consumed it, it was not ignored, and the result is nil. withDeleted must show deleted events, because a
+// wait may have returned one.
+func (n *Needs) Ignored(ctx context.Context, g *Group, start *event.Event, withDeleted *Needs) (*event.Event, error) {
 	tag := g.Tags(start)[0]
 	follows, err := n.followsStart(ctx, g, tag, start.Position)
 	if err != nil || !follows {
 		return nil, err
 	}
-	consumed, err := n.mayHaveConsumed(ctx, g, tag, start)
+	consumed, err := n.mayHaveConsumed(ctx, g, tag, start, withDeleted)
 	if err != nil || consumed {
 		return nil, err
 	}
@@ -185,7 +186,7 @@ func (n *Needs) followsStart(ctx context.Context, g *Group, tag string, position
 
 // mayHaveConsumed reports whether a wait has returned e. An imported history does not show which event a wait returned, so the result is
 // also true if a later wait for the type of e has stored a position that is not that of an incoming event.
-func (n *Needs) mayHaveConsumed(ctx context.Context, g *Group, tag string, e *event.Event) (bool, error) {
+func (n *Needs) mayHaveConsumed(ctx context.Context, g *Group, tag string, e *event.Event, withDeleted *Needs) (bool, error) {
 	var returned []uint64 // by the later waits that may have been for the type of e
 	isReturned := false
 	err := n.backward(ctx, event.Filter{Stream: g.Stream(tag), Query: g.ownTypes(TypeWaited)}, func(waited *event.Event) bool {
@@ -206,7 +207,7 @@ func (n *Needs) mayHaveConsumed(ctx context.Context, g *Group, tag string, e *ev
 		return isReturned, err
 	}
 	for _, position := range returned {
-		isValid, err := n.isIncoming(ctx, g, tag, position, nil)
+		isValid, err := withDeleted.isIncoming(ctx, g, tag, position, nil)
 		if err != nil || !isValid {
 			return true, err
 		}

@@ -62,7 +62,7 @@ func TestIgnored_ImportedHistory(t *testing.T) {
 	w := historyOf(t, "Noted n", "Placed a", `fulfil.Begun b a {"after":1}`, "Placed c", `fulfil.Waited w c {"heard":1}`, "Placed d",
 		`fulfil.Ignored i d {"start":90}`)
 	for position, want := range map[int]bool{2: false, 4: false, 6: true} {
-		record, err := w.needs().Ignored(t.Context(), &w.group, &w.Log[position-1])
+		record, err := w.needs().Ignored(t.Context(), &w.group, &w.Log[position-1], w.needs())
 		if got := record != nil; err != nil || got != want {
 			t.Errorf("the event at %d is ignored: %v, %v, want %v", position, got, err, want)
 		}

@@ -87,7 +87,9 @@ func (l *nodeLog) recordIgnored(ctx context.Context, workflows *process.Group, p
 		return err
 	}
 	v := l.Reads.View(0)
-	record, err := removal.WorkflowNeeds(v).Ignored(ctx, workflows, start)
+	withDeleted := l.Reads.View(v.Position()).WithDeleted()
+	record, err := removal.WorkflowNeeds(v).Ignored(ctx, workflows, start, removal.WorkflowNeeds(withDeleted))
+	withDeleted.Close()
 	v.Close()
 	if record == nil {
 		return err

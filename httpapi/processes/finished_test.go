@@ -80,6 +80,22 @@ func TestFinished(t *testing.T) {
 	s.checkFinished("", "order:3 erased", token)
 }
 
+// A wait for the start type has returned another event, which is deleted before the second start event is delivered.
+func TestFinished_IgnoredAfterDeletion(t *testing.T) {
+	s := serveShop(t)
+	s.add("Placed", 1)
+	first := s.lease()
+	s.Post("/v1/streams/payment-1/events", `{"type":"Paid","tags":["order:1"]}`).Check(t, 201)
+	s.add("Placed", 1)
+	first.hears = `,"Placed"`
+	first.report(`"waits":{"for":["Paid","Placed"]}`).Check(t, 200, "payment-1")
+	first.report(`"ends":{}`).Check(t, 200)
+	s.Do("DELETE", "/v1/streams/payment-1", "").Check(t, 200)
+
+	s.lease().report(`"opens":true`).Check(t, 200, `"how":"done"`)
+	s.checkFinished("", "order:1 ignored, order:1 completed")
+}
+
 func TestOtherConsumer_CannotStall(t *testing.T) {
 	for name, cause := range map[string]func(shop){
 		"awaited event": func(s shop) { s.add("Paid", 1) },
