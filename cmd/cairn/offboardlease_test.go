@@ -62,7 +62,7 @@ func TestOffboard_OpenLease(t *testing.T) {
 	n.expect(stderr.String(), "1 consumer group (mailer)")
 	n.expect(stderr.String(), "another client wrote 1 event")
 
-	n.expect(n.says("streams --prefix acme."), "acme.mail-1") // a lease on the copy must stay visible to the next run
+	n.expect(n.says("streams --prefix acme."), "acme.mail-1")
 
 	out := n.says("offboard acme. --reason r --yes")
 	n.expect(out, "erased the data of 1 event")
@@ -75,19 +75,17 @@ func TestOffboard_OpenLease(t *testing.T) {
 func TestOffboard_LeasedWakeUp(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
-	definition := client.GroupDefinition{Match: []byte(`{"types":["job.Woken"]}`), Start: "beginning", Lease: "1h"}
-	if _, err := n.client.DefineGroup(t.Context(), "job", definition); err != nil {
-		t.Fatal(err)
-	}
 	n.says("append acme.order-1 --type Ordered --data {}")
 	n.add("job", "job.Woken", "job:acme.1")
-	leased, err := n.client.Lease(t.Context(), "job", client.LeaseOptions{Max: 1})
-	if err != nil || len(leased) != 1 {
-		t.Fatalf("leased %d events, %v, want 1", len(leased), err)
-	}
+	n.offboardDuring("job", n.leaseOne("job", `{"types":["job.Woken"]}`, "tag:job"))
+}
 
+// offboardDuring runs an offboarding that must wait for the lease d of a group, and then succeed.
+func (n *processNode) offboardDuring(group string, d *client.Delivery) {
+	t := n.t
+	t.Helper()
 	stderr := &waitNotice{act: func() {
-		done := event.Append{Events: []event.Event{{Stream: "other", Type: "Done"}}, Settles: []event.Settlement{leased[0].Settlement()}}
+		done := event.Append{Events: []event.Event{{Stream: "other", Type: "Done"}}, Settles: []event.Settlement{d.Settlement()}}
 		if _, err := n.client.AppendMany(t.Context(), done); err != nil {
 			t.Error(err)
 		}
@@ -96,5 +94,57 @@ func TestOffboard_LeasedWakeUp(t *testing.T) {
 	if code := cli.Report(run(t.Context(), args, strings.NewReader(""), io.Discard, stderr), stderr); code != 0 {
 		t.Fatalf("got exit %d and %q, want 0", code, stderr)
 	}
-	n.expect(stderr.String(), "1 consumer group (job)")
+	n.expect(stderr.String(), "1 consumer group ("+group+")")
+}
+
+// leaseOne creates a group with hour-long leases, and leases its first event.
+func (n *processNode) leaseOne(group, match, key string) *client.Delivery {
+	t := n.t
+	t.Helper()
+	definition := client.GroupDefinition{Match: []byte(match), Key: key, Start: "beginning", Lease: "1h"}
+	if _, err := n.client.DefineGroup(t.Context(), group, definition); err != nil {
+		t.Fatal(err)
+	}
+	leased, err := n.client.Lease(t.Context(), group, client.LeaseOptions{Max: 1})
+	if err != nil || len(leased) != 1 {
+		t.Fatalf("leased %d events, %v, want 1", len(leased), err)
+	}
+	return leased[0]
+}
+
+func TestOffboard_LeaseOnDeletedEvent(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ key, removal string }{
+		"deleted stream":       {"stream", "delete acme.order-1 --yes"},
+		"unordered event":      {"tag:absent", "delete acme.order-1 --yes"},
+		"repeated offboarding": {"stream", "offboard acme. --reason r --yes --ignore-leases"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newProcessNode(t)
+			n.says("append acme.order-1 --type Ordered --data", `{"to":"ann"}`)
+			d := n.leaseOne("mailer", `{"types":["Ordered"]}`, c.key)
+			n.says(c.removal)
+			n.offboardDuring("mailer", d)
+		})
+	}
+}
+
+// A workflow's worker holds the tenant's history even if the leased event is in a shared stream, and is not erased.
+func TestOffboard_LeasedSharedEvent(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.add("job-acme.1", "job.Begun", "job:acme.1")
+	n.add("inbox", "Done", "job:acme.1")
+	n.offboardDuring("job", n.leaseOne("job", `{"types":["Done","job.Woken"]}`, "tag:job"))
+}
+
+// A worker that leases an event after its erasure receives no data.
+func TestOffboard_LeaseAfterErasure(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.says("append acme.order-1 --type Ordered --data", `{"to":"ann"}`)
+	n.says("erase --prefix acme. --reason r --yes")
+	n.leaseOne("mailer", `{"types":["Ordered"]}`, "stream")
+	n.expectNo(n.says("offboard acme. --reason r --yes"), "for workers to finish")
 }

@@ -86,6 +86,9 @@ func (remover *Remover) PreviewErasure(ctx context.Context, request api.ErasureR
 	if preview.Groups, err = dispatch.GroupsWith(ctx, remover.Reads, plan.Positions); err != nil {
 		return preview, err
 	}
+	if preview.LeasingGroups, err = plan.leasingGroups(ctx, remover.Reads, remover.LogTime()); err != nil {
+		return preview, err
+	}
 	dependents, err := DependentsOfErasure(ctx, remover.Reads, plan.Positions)
 	if err != nil {
 		return preview, err

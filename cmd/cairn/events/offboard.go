@@ -255,11 +255,11 @@ func (o *offboarding) remove(ctx context.Context, c *client.Client, done *offboa
 		return err
 	}
 	if !o.ignoreLeases {
-		waited, err := awaitLeases(ctx, c, o.erasure.StreamPrefix, progress)
-		if err == nil && waited { // a worker's copy may be leased in turn, and deleting it would hide that lease from the next run
-			_, err = o.checkErased(ctx, c)
+		leasingGroups := func() ([]string, error) {
+			plan, err := o.checkErased(ctx, c)
+			return plan.LeasingGroups, err
 		}
-		if err != nil {
+		if err := awaitLeases(ctx, leasingGroups, progress); err != nil {
 			return err
 		}
 	}
