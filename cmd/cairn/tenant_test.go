@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +13,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -110,7 +112,6 @@ func TestExport_TenantPlanFails(t *testing.T) {
 		{http.StatusForbidden, "forbidden", true},
 		{http.StatusRequestEntityTooLarge, "too-large", true},
 		{http.StatusUnauthorized, "unauthenticated", false},
-		{http.StatusTooManyRequests, "rate-limited", false},
 	} {
 		n := newTestNode(t)
 		n.Add(event.Event{Stream: "acme.order-1", Type: "Placed"})
@@ -119,6 +120,80 @@ func TestExport_TenantPlanFails(t *testing.T) {
 		if (code == 0) != test.isExpected || strings.Contains(errs, "omits any workflows") != test.isExpected {
 			t.Errorf("%s: got exit %d and %q, want a warning only for an expected refusal", test.code, code, errs)
 		}
+	}
+}
+
+// A rate limit is temporary, so the export retries until it is interrupted, and never continues without the plan.
+func TestExport_TenantPlanRateLimited(t *testing.T) {
+	t.Parallel()
+	n := newTestNode(t)
+	n.Add(event.Event{Stream: "acme.order-1", Type: "Placed"})
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	var attempts atomic.Int32
+	n.Replace("POST /v1/erasures", func(w http.ResponseWriter, _ *http.Request) {
+		if attempts.Add(1) == 2 {
+			interrupt()
+		}
+		fail(w, http.StatusTooManyRequests, "rate-limited", "refused", "")
+	})
+
+	var errs bytes.Buffer
+	err := run(ctx, []string{"export", "--tenant", "acme.", "--node", n.url}, strings.NewReader(""), io.Discard, &errs)
+	if err == nil || attempts.Load() != 2 || strings.Contains(errs.String(), "omits any workflows") {
+		t.Errorf("got %v and %q after %d attempts, want an error and no warning after 2", err, &errs, attempts.Load())
+	}
+}
+
+// newRekeyedWorkflow returns a node whose workflow "job" has had three keys. Under each key, acme and globex have a cancelled
+// workflow. The history of acme's second one is deleted.
+func newRekeyedWorkflow(t *testing.T) *processNode {
+	n := newProcessNode(t)
+	for i, key := range []string{"visit", "task", "job"} {
+		if i > 0 {
+			if err := n.client.DeleteGroup(t.Context(), "job"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n.says("workflow define job --begins Opened --key " + key)
+		for _, tenant := range []string{"acme", "globex"} {
+			id := fmt.Sprintf("%s.%d", tenant, i+1)
+			tags := []string{key + ":" + id}
+			n.Add(event.Event{Stream: "job-" + id, Type: "job.Begun", Tags: tags, Data: []byte(`{"state":"SECRET-` + id + `"}`)})
+			n.Add(event.Event{Stream: "job", Type: "job.Woken", Tags: tags, Data: []byte(`{"cancel":"SECRET-` + id + `"}`)})
+			n.Add(event.Event{Stream: "job-" + id, Type: "job.Ended", Tags: tags, Data: []byte(`{}`)})
+		}
+	}
+	n.says("delete job-acme.2 --yes")
+	return n
+}
+
+func TestExport_TenantEarlierKeys(t *testing.T) {
+	t.Parallel()
+	n := newRekeyedWorkflow(t)
+	check := func(caller string) {
+		t.Helper()
+		exported, _ := n.succeeds(t, "", "export", "--tenant", "acme.")
+		if wakes := strings.Count(exported, `"job.Woken"`); wakes != 3 || strings.Contains(exported, "globex") {
+			t.Errorf("%s: got %d wake-ups, want only the 3 of acme:\n%s", caller, wakes, exported)
+		}
+	}
+	check("admin")
+
+	n.Replace("GET /v1/streams/{stream}/events", func(w http.ResponseWriter, _ *http.Request) {
+		fail(w, http.StatusForbidden, "forbidden", "refused", "")
+	})
+	check("token that may not read system streams")
+}
+
+func TestOffboard_EarlierKeys(t *testing.T) {
+	t.Parallel()
+	n := newRekeyedWorkflow(t)
+	n.says("offboard acme. --reason r --yes")
+	exported := n.says("export")
+	n.expectNo(exported, "SECRET-acme")
+	if got := strings.Count(exported, "SECRET-globex"); got != 6 {
+		t.Errorf("globex has %d payloads, want 6", got)
 	}
 }
 

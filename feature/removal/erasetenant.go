@@ -56,15 +56,14 @@ func (builder *erasePlanBuilder) addTenantWorkflows(ctx context.Context, v *fsm.
 	return builder.addWakeTimers(ctx, v, planner, instances)
 }
 
-// tenantWorkflows returns the defined workflows, and the deleted definitions that have run a workflow of the tenant. Only
-// the names and keys of the latter are set.
+// tenantWorkflows returns the defined workflows, and the deleted definitions that have run a workflow of the tenant, even
+// if a definition with another key now has their name. Only the names and keys of the deleted ones are set.
 func (builder *erasePlanBuilder) tenantWorkflows(ctx context.Context, v *fsm.View) ([]*process.Group, error) {
 	all := slices.Clone(builder.workflowDefinitions)
 	// A deleted definition has left Begun events, whose type starts with its name.
 	err := eachName(ctx, v.Index().Types, "", func(typ string) error {
 		name, begins := strings.CutSuffix(typ, "."+process.TypeBegun)
-		isDefined := slices.ContainsFunc(builder.workflowDefinitions, func(g *process.Group) bool { return g.Name == name })
-		if !begins || isDefined || event.CheckName(name) != nil { // any client can append such a type
+		if !begins || event.CheckName(name) != nil { // any client can append such a type
 			return nil
 		}
 
@@ -81,7 +80,10 @@ func (builder *erasePlanBuilder) tenantWorkflows(ctx context.Context, v *fsm.Vie
 			return true, nil
 		})
 		for _, key := range slices.Sorted(maps.Keys(keys)) {
-			all = append(all, &process.Group{Name: name, Key: key})
+			isDefined := slices.ContainsFunc(builder.workflowDefinitions, func(g *process.Group) bool { return g.Name == name && g.Key == key })
+			if !isDefined {
+				all = append(all, &process.Group{Name: name, Key: key})
+			}
 		}
 		return err
 	})

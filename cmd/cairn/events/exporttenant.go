@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -160,7 +161,12 @@ const maxWakeTags = 4096
 // because all tenants share their stream.
 func (x *exporter) wakeEvents(ctx context.Context, c *client.Client, name string, o client.ReadOptions) (eventSeq, error) {
 	at := client.ReadOptions{AtPosition: o.AtPosition, Log: o.Log}
+	// The caller filters the events by tenant anyway.
+	ofAllTenants := c.AllOfQuery(ctx, event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: []string{name + "." + process.TypeWoken}}}}, o)
 	keys, err := x.workflowKeys(ctx, c, name, at)
+	if cli.IsForbidden(err) { // the token may not read '$groups'
+		return ofAllTenants, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -170,8 +176,8 @@ func (x *exporter) wakeEvents(ctx context.Context, c *client.Client, name string
 			if err != nil {
 				return nil, err
 			}
-			if len(items) == maxWakeTags { // the caller filters the events by tenant anyway
-				return c.AllOfQuery(ctx, event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: items[0].Types}}}, o), nil
+			if len(items) == maxWakeTags {
+				return ofAllTenants, nil
 			}
 			items = append(items, event.QueryItem{Types: []string{name + "." + process.TypeWoken}, Tags: []string{tag.Name}})
 		}
@@ -184,10 +190,15 @@ func (x *exporter) wakeEvents(ctx context.Context, c *client.Client, name string
 	return merged(sources...), nil
 }
 
-// workflowKeys returns the beginnings of the tags that identify a workflow's instances, such as "order:". The definition may
-// have been deleted, or replaced by one with another key, so they come from the tenant's histories. The first and last
-// wake-ups supply the keys of deleted histories.
-func (x *exporter) workflowKeys(ctx context.Context, c *client.Client, name string, at client.ReadOptions) (keys []string, err error) {
+// workflowKeys returns the beginnings of the tags that identify a workflow's instances, such as "order:". They come from
+// all definitions that the workflow has had. An import copies no definitions, so the tenant's histories and the first and last
+// wake-ups supply further keys.
+func (x *exporter) workflowKeys(ctx context.Context, c *client.Client, name string, at client.ReadOptions) ([]string, error) {
+	keys, err := definedKeys(ctx, c, name, at)
+	if err != nil {
+		return nil, err
+	}
+
 	starts := event.Query{StreamPrefix: name + "-" + x.tenant, Items: []event.QueryItem{{Types: []string{name + "." + process.TypeBegun}}}}
 	wakes := event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: []string{name + "." + process.TypeWoken}}}}
 	first := at
@@ -205,6 +216,34 @@ func (x *exporter) workflowKeys(ctx context.Context, c *client.Client, name stri
 					keys = append(keys, key)
 				}
 			}
+		}
+	}
+	return keys, nil
+}
+
+// definedKeys returns the beginnings of the tags by which the consumer groups with a name have ordered events, including
+// deleted groups.
+func definedKeys(ctx context.Context, c *client.Client, name string, at client.ReadOptions) (keys []string, err error) {
+	for e, err := range c.AllOfStream(ctx, event.StreamGroups, at) {
+		if client.IsNotFound(err) { // no group was ever defined
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		if e.Type != event.TypeGroupDefined {
+			continue
+		}
+		var defined struct {
+			Name       string
+			Definition struct{ Key string }
+		}
+		if err := json.Unmarshal(e.Data, &defined); err != nil {
+			return nil, fmt.Errorf("decode the group definition at position %d: %w", e.Position, err)
+		}
+		key, isTag := strings.CutPrefix(defined.Definition.Key, "tag:")
+		if defined.Name == name && isTag && !slices.Contains(keys, key+":") {
+			keys = append(keys, key+":")
 		}
 	}
 	return keys, nil
