@@ -47,8 +47,3 @@ func (c *Client) EventChanges(ctx context.Context, position uint64) (Effects, er
 func (c *Client) EventGroups(ctx context.Context, position uint64) (api.Handlings, error) {
 	return fetch[api.Handlings](ctx, c, &call{target: fmt.Sprintf("/v1/events/%d/groups", position), position: position})
 }
-
-// EventGroupsBrief is like [Client.EventGroups], but omits which worker settled the event and when, which takes a search.
-func (c *Client) EventGroupsBrief(ctx context.Context, position uint64) (api.Handlings, error) {
-	return fetch[api.Handlings](ctx, c, &call{target: fmt.Sprintf("/v1/events/%d/groups?brief=true", position), position: position})
-}
