@@ -817,6 +817,10 @@ class ErasurePlan(_ErasurePlan, total=False):
     groups: list[str]
     """Consumer groups in which some of the events are still waiting, leased or parked. After the erasure,
     their workers receive those events without data."""
+    leasing_groups: list[str]
+    """Consumer groups in which a worker may still have the selected data, because its lease is open and began
+    before that data was erased. This includes leases on deleted events, and on any event of a workflow whose
+    history is selected. Omitted if there are none, and by nodes up to release 0.8."""
     stops: list[StoppedRow]
     """Projection rows that would fail, because a remaining event cannot be applied without the erased ones.
     Lists up to 10 of the rows that could be checked in one second."""
