@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -45,7 +46,7 @@ func stateOf(fs vfs.FS, dir string) (state, error) {
 		return 0, fmt.Errorf("data directory %s: %w", dir, err)
 	}
 	if !st.IsDir() {
-		return 0, &ForeignError{dir, "it is a file"}
+		return 0, &ForeignError{Dir: dir, Reason: "it is a file"}
 	}
 	names, err := fs.List(dir)
 	if err != nil {
@@ -53,10 +54,17 @@ func stateOf(fs vfs.FS, dir string) (state, error) {
 	}
 	present := map[string]bool{}
 	foreign := ""
+	foreignLock := false
 	for _, name := range names {
 		present[name] = true
 		switch name {
-		case nodeFile, "raft", "logs", lockFile:
+		case nodeFile, "raft", "logs":
+		case lockFile: // Cairn's own is empty, and locking would truncate another program's
+			lock, err := fs.Stat(fs.PathJoin(dir, name))
+			if err != nil {
+				return 0, fmt.Errorf("data directory %s: %w", dir, err)
+			}
+			foreignLock = !lock.IsDir() && lock.Size() > 0
 		case buildingName, restoringName, readyName: // Cairn eventually deletes these directories, so verify that it created them
 			present[name], err = builtHere(fs, fs.PathJoin(dir, name))
 			if err != nil {
@@ -75,6 +83,8 @@ func stateOf(fs vfs.FS, dir string) (state, error) {
 	switch {
 	case present[nodeFile]:
 		return begun, nil
+	case foreignLock:
+		return 0, foreignError(fs, dir, lockFile)
 	case present[readyName]:
 		return ready, nil
 	case present["raft"], present["logs"]:
@@ -82,9 +92,18 @@ func stateOf(fs vfs.FS, dir string) (state, error) {
 	case present[restoringName]:
 		return restoring, nil
 	case foreign != "":
-		return 0, &ForeignError{dir, fmt.Sprintf("it holds %s, but no %s", foreign, nodeFile)}
+		return 0, foreignError(fs, dir, foreign)
 	}
 	return absent, nil
+}
+
+// foreignError returns the error for a directory that has the unrelated entry name, and no node.
+func foreignError(fs vfs.FS, dir, name string) error {
+	err := &ForeignError{Dir: dir, Reason: fmt.Sprintf("it holds %s, but no %s", name, nodeFile)}
+	if node := fs.PathJoin(dir, FirstDevNode); Holds(fs, node) {
+		err.DevNode = node
+	}
+	return err
 }
 
 // Holds reports whether dir has a node's data, which may be damaged or partly restored. A single familiar name, such as
@@ -112,7 +131,15 @@ func builtHere(fs vfs.FS, dir string) (bool, error) {
 	names, err := fs.List(dir)
 	for _, name := range names {
 		switch strings.TrimSuffix(name, ".tmp") {
-		case "raft", "logs", lockFile, nodeFile, runsFile, metFile, upgradeFile, signerFile, archiveFile, buildingName, restoringName, readyName, copiedName:
+		case "logs": // many programs use this name
+			if st, err := fs.Stat(fs.PathJoin(dir, name)); err != nil || !st.IsDir() {
+				return false, err
+			}
+			logs, err := fs.List(fs.PathJoin(dir, name))
+			if err != nil || slices.ContainsFunc(logs, func(log string) bool { return log != "main" && !fromSystem(log) }) {
+				return false, err
+			}
+		case "raft", lockFile, nodeFile, runsFile, metFile, upgradeFile, signerFile, archiveFile, buildingName, restoringName, readyName, copiedName:
 		default:
 			// Other hidden files may be the user's, and the caller deletes this directory.
 			if !strings.HasPrefix(name, "._") && name != ".DS_Store" {

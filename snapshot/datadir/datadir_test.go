@@ -250,6 +250,20 @@ func TestOpen_Refused(t *testing.T) {
 			must(t, fs.RemoveAll("/srv/data"))
 			must(t, fs.MkdirAll("/srv/data/restoring/photos", 0o755))
 		}, fake(vfs.NewMem()), []string{"/srv/data is not a Cairn data directory: it holds restoring", "another"}},
+		"another program's lock file": {func(t *testing.T, fs vfs.FS) {
+			must(t, fs.RemoveAll("/srv/data"))
+			must(t, fs.MkdirAll("/srv/data", 0o755))
+			must(t, write(fs, "/srv/data/lock", "mine"))
+		}, fake(vfs.NewMem()), []string{"/srv/data is not a Cairn data directory: it holds lock"}},
+		"another program's logs": {func(t *testing.T, fs vfs.FS) {
+			must(t, fs.RemoveAll("/srv/data"))
+			must(t, fs.MkdirAll("/srv/data/building/logs/monday", 0o755))
+		}, fake(vfs.NewMem()), []string{"/srv/data is not a Cairn data directory: it holds building"}},
+		"a development cluster": {func(t *testing.T, fs vfs.FS) {
+			must(t, fs.Rename("/srv/data", "/srv/node"))
+			must(t, fs.MkdirAll("/srv/data", 0o755))
+			must(t, fs.Rename("/srv/node", "/srv/data/node-1"))
+		}, fake(vfs.NewMem()), []string{"specify /srv/data/node-1"}},
 		"a broken-off restore": {func(t *testing.T, fs vfs.FS) {
 			must(t, fs.RemoveAll("/srv/data"))
 			must(t, fs.MkdirAll("/srv/data/restoring/raft", 0o755))

@@ -46,9 +46,18 @@ func (e *RestoringError) Error() string {
 }
 
 // ForeignError means that the path is neither an empty directory nor a Cairn data directory.
-type ForeignError struct{ Dir, Reason string }
+type ForeignError struct {
+	Dir, Reason string
+	DevNode     string // the data directory of a development node in Dir, if there is one
+}
+
+// FirstDevNode is the subdirectory in which 'cairn dev --data' keeps the data of its first or only node.
+const FirstDevNode = "node-1"
 
 func (e *ForeignError) Error() string {
+	if e.DevNode != "" {
+		return fmt.Sprintf("%s is not a Cairn data directory, but contains one: specify %s", e.Dir, e.DevNode)
+	}
 	return fmt.Sprintf("%s is not a Cairn data directory: %s; specify another directory that is empty or does not exist", e.Dir, e.Reason)
 }
 

@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/abspath"
 )
 
 // parts lists the required files and subdirectories of a data directory. node.json is checked separately, by readNode.
@@ -78,7 +80,7 @@ func Canonical(fs vfs.FS, dir string) (string, error) {
 	if vfs.Root(fs) != vfs.Default {
 		return dir, nil
 	}
-	abs, err := filepath.Abs(dir)
+	abs, err := abspath.OfStored(dir, func(path string) bool { return Holds(fs, path) })
 	if err != nil {
 		return "", err
 	}
