@@ -299,7 +299,7 @@ func TestArchiver_Erase(t *testing.T) {
 	}
 	late := contents(t, store)
 	must(t, store.Folder.Put(t.Context(), archivetest.ID+"/recent/x", strings.NewReader("x"), false)) // an unrelated file
-	half, err := store.mem.Create("/mnt/"+archivetest.ID+"/log/00000000000000000001.seg.1.tmp", vfs.WriteCategoryUnspecified)
+	half, err := store.mem.Create("/mnt/"+archivetest.ID+"/log/00000000000000000001.seg."+archivetest.ID+".tmp", vfs.WriteCategoryUnspecified)
 	must(t, err)
 	_, err = half.Write([]byte("secret"))
 	must(t, errors.Join(err, half.Close()))

@@ -163,7 +163,7 @@ func (f *Folder) makeDir(parent, name string) error {
 func (f *Folder) removeLeftovers(dir string) {
 	names, _ := f.fs.List(dir) // leftovers are harmless, and the next call retries
 	for _, name := range names {
-		if !strings.HasSuffix(name, tempSuffix) {
+		if !isTemporary(name) {
 			continue
 		}
 		path := f.fs.PathJoin(dir, name)
@@ -171,6 +171,13 @@ func (f *Folder) removeLeftovers(dir string) {
 			_ = f.fs.Remove(path)
 		}
 	}
+}
+
+// isTemporary reports whether name has the form that put gives to a file while writing it: NAME.UUID.tmp.
+func isTemporary(name string) bool {
+	rest, ok := strings.CutSuffix(name, tempSuffix)
+	dot := strings.LastIndexByte(rest, '.')
+	return ok && dot > 0 && uuid.Validate(rest[dot+1:]) == nil
 }
 
 // copyingWriter copies each buffer before writing it. Unlike an io.Writer, a vfs.File may modify its argument, and the
@@ -273,7 +280,7 @@ func (f *Folder) Purge(ctx context.Context, dir string, wanted func(name string)
 	names, err := f.names(dir)
 	for _, name := range names {
 		whole, _, _ := strings.Cut(name, suffix+".")
-		if strings.HasSuffix(name, tempSuffix) && wanted(dir+whole+suffix) {
+		if isTemporary(name) && wanted(dir+whole+suffix) {
 			err = errors.Join(err, f.Delete(ctx, dir+name))
 		}
 	}

@@ -33,7 +33,8 @@ func (g gradual) WriteTo(w io.Writer) (n int64, err error) {
 	return n, err
 }
 
-// A node that takes over removes the temporary files of a killed node, but not a file that another node is still writing.
+// A node that takes over removes the temporary files of a killed node, but not a file that another node is still writing,
+// or one that Cairn did not create.
 func TestFolder_RemovesLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const dir = archivetest.ID + "/log/"
@@ -45,8 +46,8 @@ func TestFolder_RemovesLeftovers(t *testing.T) {
 				killed = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 			}
 		}}, true))
-		for _, name := range []string{"BACKUP", "tree-head"} { // temporary files from other crashes
-			half, err := killed.Create("/mnt/"+archivetest.ID+"/"+name+".1.tmp", vfs.WriteCategoryUnspecified)
+		for _, name := range []string{"BACKUP." + archivetest.ID, "tree-head." + archivetest.ID, "notes"} { // two from other crashes, and a user's file
+			half, err := killed.Create("/mnt/"+archivetest.ID+"/"+name+".tmp", vfs.WriteCategoryUnspecified)
 			must(t, err)
 			_, err = half.Write([]byte("half")) // an in-memory file has no modification time until it is written
 			must(t, errors.Join(err, half.Close()))
@@ -68,7 +69,7 @@ func TestFolder_RemovesLeftovers(t *testing.T) {
 			written <- archive.NewFolder(killed, "/mnt").Put(t.Context(), dir+"slow", gradual{bytes.NewReader(make([]byte, 100)), 50, func() { time.Sleep(time.Minute) }}, true)
 		}()
 		synctest.Wait()
-		if got := halves(); len(got) != 4 {
+		if got := halves(); len(got) != 5 {
 			t.Fatalf("there is %q", got)
 		}
 		n := archivetest.New(t)
@@ -79,7 +80,7 @@ func TestFolder_RemovesLeftovers(t *testing.T) {
 			must(t, err)
 			time.Sleep(time.Minute)
 		}
-		if got := halves(); len(got) != 1 || !strings.HasPrefix(got[0], "slow") {
+		if got := halves(); len(got) != 2 || !strings.HasPrefix(got[0], "slow") || got[1] != "notes.tmp" {
 			t.Errorf("there is still %q", got)
 		}
 		must(t, <-written)

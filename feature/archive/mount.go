@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
+
+	"cairn/internal/abspath"
 )
 
 // While its disk is unmounted, a mount point is an ordinary empty directory. Files written there would go to the
@@ -30,7 +32,7 @@ var machineMounts = mountTables{"/etc/fstab", "/proc/self/mounts"}
 func CheckMounted(dir string) error { return machineMounts.check(dir) }
 
 func (t mountTables) check(dir string) error {
-	dir, err := filepath.Abs(dir)
+	dir, err := abspath.Of(dir)
 	if err != nil {
 		return err
 	}

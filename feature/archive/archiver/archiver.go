@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"cairn/feature/archive"
 	"cairn/feature/task"
 	"cairn/fsm"
+	"cairn/internal/abspath"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
@@ -191,7 +191,7 @@ func noteArchive(dir *datadir.Dir, place string) (err error) {
 	note := datadir.Archive{Place: place, Running: true, Claim: dir.Archive().Claim}
 	if archive.IsBucket(place) {
 		note.Settings = archive.Settings()
-	} else if note.Place, err = filepath.Abs(place); err != nil {
+	} else if note.Place, err = abspath.Of(place); err != nil {
 		return fmt.Errorf("the archive %s: %w", place, err)
 	}
 	if last := dir.Archive(); last.Place == note.Place && last.AheadOf == dir.LogID() {
