@@ -30,6 +30,7 @@ const (
 	logName      = "log"
 	incomingName = "incoming"
 	partSuffix   = ".part"
+	tempSuffix   = ".tmp"
 
 	manifestFormat = 1
 	// successionFormat is the format for a recovered log, whose segments have different log IDs. Older releases would

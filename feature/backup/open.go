@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 
 	"cairn/event"
 	"cairn/feature/archive"
+	"cairn/internal/abspath"
 	eventlog "cairn/log"
 )
 
@@ -36,9 +36,15 @@ func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err erro
 		if _, err := os.Stat(place); err != nil && archive.IsRemote(place) { // accept an existing URL-like directory, because older releases created those
 			return fmt.Errorf("%s is neither a directory nor s3://BUCKET/PREFIX: mount or copy it, and name that directory", place)
 		}
-		place, err = filepath.Abs(place)
+		place, err = abspath.OfStored(place, func(path string) bool {
+			_, err := os.Stat(path)
+			return err == nil
+		})
 		if err != nil {
 			return err
+		}
+		if info, err := os.Stat(place); err == nil && !info.IsDir() {
+			return fmt.Errorf("%s is a file: if it is the output of 'cairn backup -', unpack it with tar into an empty directory, and name that directory", place)
 		}
 	}
 

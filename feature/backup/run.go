@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -21,7 +20,6 @@ import (
 	"cairn/internal/sleep"
 	eventlog "cairn/log"
 	"cairn/snapshot"
-	"cairn/snapshot/datadir"
 )
 
 const (
@@ -93,7 +91,7 @@ func Run(ctx context.Context, o Options) (*Summary, error) {
 	o.parallel = cmp.Or(o.parallel, defaultParallel)
 	r := &run{Options: o}
 
-	if err := checkOwn(o.FS, o.Dir); err != nil {
+	if err := (target{o.FS, o.Dir}).check(); err != nil {
 		return nil, err
 	}
 	if err := snapshot.MakeDir(o.FS, o.FS.PathJoin(o.Dir, logName), 0o700); err != nil {
@@ -109,45 +107,6 @@ func Run(ctx context.Context, o Options) (*Summary, error) {
 	}
 	s, err := r.run(ctx)
 	return s, errors.Join(err, l.Close())
-}
-
-// checkOwn rejects a directory that is unsafe as a backup target: a node's own log, an archive location, or one with
-// unrelated files in incoming/, which Run deletes.
-func checkOwn(fs vfs.FS, dir string) error {
-	if isImage(fs, dir) {
-		return fmt.Errorf("%s has the log of a node, which a backup would overwrite: use a directory outside of the data directory", dir)
-	}
-	names, _ := fs.List(fs.PathJoin(dir, incomingName)) // incoming/ usually does not exist
-	for _, name := range names {
-		fromMacOS := strings.HasPrefix(name, "._") || name == ".DS_Store"
-		if uuid.Validate(name) != nil && !fromMacOS {
-			return fmt.Errorf("%s has files that do not belong to a backup, such as %s: use another directory", dir, fs.PathJoin(incomingName, name))
-		}
-	}
-
-	if _, err := fs.Stat(fs.PathJoin(dir, manifestName)); err == nil { // an existing backup may share its directory with an archive; a restore considers both
-		return nil
-	}
-	names, _ = fs.List(dir) // the directory may not exist yet
-	for _, name := range names {
-		if _, err := Read(fs, fs.PathJoin(dir, name)); uuid.Validate(name) == nil && errors.Is(err, errArchive) {
-			return fmt.Errorf("%s %w", dir, errArchive)
-		}
-	}
-	return nil
-}
-
-// isImage reports whether a directory has the log and the state of a node. Its segments have the same paths as those of a backup.
-func isImage(fs vfs.FS, dir string) bool {
-	if _, err := fs.Stat(fs.PathJoin(dir, "state")); err != nil {
-		return false
-	}
-	dir, err := datadir.Canonical(fs, dir)
-	if err != nil {
-		return false
-	}
-	_, err = fs.Stat(fs.PathJoin(fs.PathDir(dir), "CURRENT")) // CURRENT points to a node's active log and state directory
-	return err == nil
 }
 
 func (r *run) run(ctx context.Context) (*Summary, error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -97,11 +96,13 @@ func (t *tidying) apply(ctx context.Context, r *run, m *Manifest) (err error) {
 	return nil
 }
 
-// removeTemporary removes temporary files left by a run that was interrupted while rewriting segments.
+// removeTemporary removes temporary files left by a run that was interrupted while rewriting segments. It keeps all
+// other files, because earlier releases accepted a directory that was in use for something else.
 func removeTemporary(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)
 	for _, name := range names {
-		if strings.HasSuffix(name, ".tmp") {
+		suffix, ofSegment := cutSegmentName(name)
+		if ofSegment && suffix == tempSuffix || name == eventlog.ErasedName+tempSuffix {
 			if rerr := fs.Remove(fs.PathJoin(dir, name)); !errors.Is(rerr, os.ErrNotExist) {
 				err = errors.Join(err, rerr)
 			}
