@@ -54,6 +54,25 @@ func TestContainer_BackupAndRestore(t *testing.T) {
 		}
 	}
 
+	if err := errors.Join(os.WriteFile("whole.tar", []byte(saved), 0o600), os.WriteFile("half.tar", []byte(saved[:len(saved)/2]), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		args string
+		code int
+		want string
+	}{
+		{"check half.tar", 2, "read the backup from half.tar"},
+		{"restore half.tar", 1, "read the backup from half.tar"},
+		{"check whole.tar -o text", 0, "whole.tar is intact"},
+		{"restore whole.tar", 0, `"position":31,`},
+		{"verify whole.tar", 2, "unpack it with tar"},
+	} {
+		if code, out, errs := f.run(t, "", strings.Fields(test.args)...); code != test.code || !strings.Contains(out+errs, test.want) {
+			t.Errorf("%s: got exit code %d and %s%s, want %d and %q", test.args, code, out, errs, test.code, test.want)
+		}
+	}
+
 	huge := newTestNode(t)
 	huge.Replace("GET /v1/segments", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"segments":[{"size":%d}]}`, int64(1)<<60)

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -33,6 +34,26 @@ func TestDev_Program(t *testing.T) {
 	}
 	if err := run(t.Context(), []string{"dev", "--single", "--", "no-such-program"}, nil, io.Discard, io.Discard); err == nil {
 		t.Error("there is no such program, but no error")
+	}
+}
+
+// If the working directory was reached through a symbolic link, all commands resolve ".." as the operating system does.
+func TestDev_DataBehindSymlink(t *testing.T) {
+	root := t.TempDir()
+	if err := errors.Join(os.MkdirAll(root+"/real/a", 0o700), os.Symlink("real/a", root+"/link")); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(root + "/link")
+	for _, args := range []string{"dev --data ../d --single -- true", "backup ../b --data ../d/node-1", "restore ../b --data ../r", "check --data ../r"} {
+		if code, _, errs := offlineRun(t.Context(), strings.Fields(args)...); code != 0 {
+			t.Fatalf("%s: exit code %d: %s", args, code, errs)
+		}
+	}
+	if entries, err := os.ReadDir(root); err != nil || len(entries) != 2 {
+		t.Errorf("the directory of the link contains %v (%v), want nothing new", entries, err)
+	}
+	if _, _, errs := offlineRun(t.Context(), "backup", "../b2", "--data", "../d"); !strings.Contains(errs, "/real/d/node-1") {
+		t.Errorf("backup of the whole directory printed %q, want the path of node-1", errs)
 	}
 }
 

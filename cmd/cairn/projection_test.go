@@ -317,8 +317,9 @@ func TestState(t *testing.T) {
 	}
 	for args, want := range map[string]string{
 		"state none":            `stream "none" does not exist; 'cairn streams' lists the streams`,
-		"state none -p account": `projection "account", row "none": no such row at that moment; 'cairn projection list' lists projections, 'cairn projection rows account' rows`,
-		"state none -p cart":    `projection "cart", row "none": no such projection; 'cairn projection list' lists projections, 'cairn projection rows cart' rows`,
+		"state none -p account": `projection "account", row "none": no such row at that moment; 'cairn projection rows account' lists the rows`,
+		"state none -p cart":    `there is no projection "cart"; 'cairn projection list' lists them`,
+		"why none -p cart":      `there is no projection "cart"; 'cairn projection list' lists them`,
 	} {
 		if code, _, errs := f.run(t, "", strings.Fields(args)...); code != cli.ExitError || errs != "cairn: "+want+"\n" {
 			t.Errorf("%s: exit %d, %s", args, code, errs)

@@ -82,6 +82,7 @@ Others are apply, delete, expire, export, find, import, mirror, recover, verify,
 	}
 	root.SetVersionTemplate("cairn {{.Version}}\n")
 	cli.AsParent(root)
+	acceptVersion(root)
 	a.AddGlobalFlags(root)
 	root.SetFlagErrorFunc(badFlag)
 	addCommands(a, root)
@@ -99,6 +100,25 @@ Others are apply, delete, expire, export, find, import, mirror, recover, verify,
 	root.SetCompletionCommandGroupID("Help:")
 	cli.RejectRepeatedFlags(root)
 	return root
+}
+
+// acceptVersion makes 'cairn version' equivalent to 'cairn --version', without adding a command to the help.
+func acceptVersion(root *cobra.Command) {
+	checkArgs, printHelp := root.Args, root.RunE
+	asksVersion := func(args []string) bool { return slices.Equal(args, []string{"version"}) }
+	root.Args = func(cmd *cobra.Command, args []string) error {
+		if asksVersion(args) {
+			return nil
+		}
+		return checkArgs(cmd, args)
+	}
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if !asksVersion(args) {
+			return printHelp(cmd, args)
+		}
+		_, err := fmt.Fprintf(cmd.OutOrStdout(), "cairn %s\n", cmd.Version)
+		return err
+	}
 }
 
 // badFlag explains why the flags of a command can't be parsed.

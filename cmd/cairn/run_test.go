@@ -80,7 +80,8 @@ func TestRun_Usage(t *testing.T) {
 		{"help cluster satus", `there is no command "satus" (did you mean status?); see 'cairn cluster --help'`},
 		{"get a", `there is no command "get" (did you mean read?); see 'cairn --help'`},
 		{"status", `there is no command "status" (did you mean cluster status?); see 'cairn --help'`},
-		{"version", `there is no command "version" (did you mean --version?); see 'cairn --help'`},
+		{"apply", `name a folder with --file; see 'cairn apply --help'`},
+		{"apply -f ../../go.mod", `../../go.mod is a file, and apply takes a folder: name the folder with all definitions, or apply one projection with 'cairn projection apply -f ../../go.mod'; see 'cairn apply --help'`},
 		{"append a", `--type is not set, and stdin contains no events; see 'cairn append --help'`},
 		{"append a --id x", `--id describes a single event, which needs --type; see 'cairn append --help'`},
 		{"append a --type T --data {", `--data is not JSON: { (unexpected EOF after offset 1); see 'cairn append --help'`},
@@ -115,6 +116,17 @@ func TestRun_Usage(t *testing.T) {
 				t.Errorf("exit %d\ngot  %swant %s", code, got, want)
 			}
 		})
+	}
+}
+
+func TestRun_Version(t *testing.T) {
+	t.Parallel()
+	for _, args := range []string{"--version", "version", "--timeout 1s version"} {
+		var out bytes.Buffer
+		err := run(t.Context(), strings.Fields(args), strings.NewReader(""), &out, &out)
+		if want := "cairn " + version + "\n"; err != nil || out.String() != want {
+			t.Errorf("%s printed %q (%v), want %q", args, &out, err, want)
+		}
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/feature/signin"
+	"cairn/internal/abspath"
 )
 
 func NewContext(a *cli.App) *cobra.Command {
@@ -114,7 +115,7 @@ func addContext(a *cli.App, cmd *cobra.Command, name string) error {
 		saved.Login = nil
 	}
 	if signin.IsJWT(token) && a.HasTokenFile() {
-		if saved.TokenFile, err = filepath.Abs(a.Flags.TokenFile); err != nil {
+		if saved.TokenFile, err = abspath.Of(a.Flags.TokenFile); err != nil {
 			return err
 		}
 	}

@@ -34,6 +34,9 @@ type Target struct {
 
 // Label names the cluster in prompts and plans, so that a user notices the wrong environment before data is removed.
 func (t *Target) Label() string {
+	if !t.Explicit { // the default addresses are only candidates
+		return "the local cluster"
+	}
 	addresses := strings.Join(t.Nodes, ", ")
 	if t.Context == "" {
 		return words.Printable(addresses)

@@ -14,3 +14,15 @@ func TestWarnOfVariables(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestTarget_Label(t *testing.T) {
+	for want, target := range map[string]Target{
+		"the local cluster": {Nodes: defaultNodes},
+		"a, b":              {Nodes: []string{"a", "b"}, Explicit: true},
+		"prod (a)":          {Nodes: []string{"a"}, Explicit: true, Context: "prod"},
+	} {
+		if got := target.Label(); got != want {
+			t.Errorf("label = %q, want %q", got, want)
+		}
+	}
+}

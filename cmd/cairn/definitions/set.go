@@ -19,6 +19,7 @@ import (
 	"cairn/fsm/group"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
+	"cairn/internal/abspath"
 	"cairn/internal/jsonparts"
 )
 
@@ -83,7 +84,7 @@ func (s *Set) addPath(read Reader, path string) error {
 	if info.IsDir() {
 		return s.addFolder(read, path)
 	}
-	dir, err := filepath.Abs(filepath.Dir(path))
+	dir, err := abspath.Of(filepath.Dir(path))
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"path/filepath"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -14,6 +13,7 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
 	"cairn/feature/backup"
+	"cairn/internal/abspath"
 )
 
 // maxFaults limits how many errors are reported while validating the files for a new log.
@@ -115,7 +115,7 @@ func (im *importer) beginLog(ctx context.Context, files ...pastFile) error {
 	if err := b.check(); err != nil {
 		return err
 	}
-	data, err := filepath.Abs(f.Data)
+	data, err := abspath.Of(f.Data)
 	if err != nil {
 		return err
 	}

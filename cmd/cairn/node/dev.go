@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/internal/abspath"
 	"cairn/server"
 )
 
@@ -107,10 +107,11 @@ func devDirectory(dir string) (string, error) {
 	if dir == "" {
 		return os.MkdirTemp("", "cairn-dev-")
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	dir, err := abspath.OfStored(dir, holdsDevLog)
+	if err != nil {
 		return "", err
 	}
-	return filepath.Abs(dir)
+	return dir, os.MkdirAll(dir, 0o700)
 }
 
 func dev(ctx context.Context, a *cli.App, dir string, kept bool) error {

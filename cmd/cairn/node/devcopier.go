@@ -13,6 +13,7 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/feature/archive"
 	"cairn/feature/backup"
+	"cairn/internal/abspath"
 	eventlog "cairn/log"
 	"cairn/server"
 	"cairn/snapshot/datadir"
@@ -29,7 +30,7 @@ func resolveSource(from string) (string, error) {
 	case archive.IsRemote(from) || archive.IsBucket(from):
 		return strings.TrimRight(from, "/"), nil
 	}
-	return filepath.Abs(from)
+	return abspath.Of(from)
 }
 
 // copier creates a node's data from a source with the commands import, backup and restore. Each kind of source passes

@@ -13,6 +13,7 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
+	"cairn/internal/abspath"
 	"cairn/internal/space"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -34,7 +35,7 @@ func (d copyDir) path(name string) string { return filepath.Join(string(d), name
 
 // absolute is like path, but for use in another working directory.
 func (d copyDir) absolute(name string) string {
-	if path, err := filepath.Abs(d.path(name)); err == nil {
+	if path, err := abspath.Of(d.path(name)); err == nil {
 		return path
 	}
 	return d.path(name)

@@ -24,11 +24,16 @@ func checkOtherData(ctx context.Context, a *cli.App, dir string) error {
 		return nil
 	}
 	found := fmt.Sprintf("%s is %s, which --data does not open. To open a copy with work paused, run 'cairn dev --from %s'", words.Printable(path), kind, quoted(path))
-	if !datadir.Holds(eventlog.Disk, filepath.Join(dir, "node-1")) {
+	if !holdsDevLog(dir) {
 		return fmt.Errorf("%s. For an empty log, choose another directory", found)
 	}
 	fmt.Fprintf(a.Stderr, "cairn: warning: %s\n", found)
 	return nil
+}
+
+// holdsDevLog reports whether dir has the data of a development cluster.
+func holdsDevLog(dir string) bool {
+	return datadir.Holds(eventlog.Disk, filepath.Join(dir, datadir.FirstDevNode))
 }
 
 // devNodeName matches the subdirectories of the development nodes, including data that they have moved aside.

@@ -77,8 +77,12 @@ func applyFolder(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
 	if f.abandon {
 		return abandonRelease(a, cmd, f)
 	}
-	if info, err := os.Stat(f.dir); f.dir == "" || err == nil && !info.IsDir() {
+	if f.dir == "" {
 		return cli.Usagef(cmd, "name a folder with --file")
+	}
+	if info, err := os.Stat(f.dir); err == nil && !info.IsDir() {
+		return cli.Usagef(cmd, "%s is a file, and apply takes a folder: name the folder with all definitions, or apply one projection with 'cairn projection apply -f %[1]s'",
+			words.Printable(words.ShellQuote(f.dir)))
 	}
 	if f.exitCode && !f.dryRun {
 		return cli.Usagef(cmd, "--exit-code requires --dry-run")

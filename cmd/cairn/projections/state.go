@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
@@ -75,6 +76,9 @@ func (s *subject) parseArgs(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
+// noProjection ends the detail of the problem for a missing projection, which has the same code as that for a missing row.
+const noProjection = "no such projection"
+
 // explain adds advice to an error from reading s.
 func (s *subject) explain(err error) error {
 	var p *client.Problem
@@ -83,8 +87,8 @@ func (s *subject) explain(err error) error {
 		return cli.ExplainStream(err)
 	case !errors.As(err, &p):
 		return err
-	case client.IsNotFound(err):
-		return fmt.Errorf("%s; 'cairn projection list' lists projections, 'cairn projection rows %s' rows", cli.ProblemDetail(p), s.projection)
+	case client.IsNotFound(err) && !strings.HasSuffix(p.Detail, noProjection):
+		return fmt.Errorf("%s; 'cairn projection rows %s' lists the rows", cli.ProblemDetail(p), s.projection)
 	}
 	return cli.ExplainProjection(s.projection, err)
 }

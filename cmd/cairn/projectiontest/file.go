@@ -16,6 +16,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/cmd/cairn/definitions"
+	"cairn/internal/abspath"
 )
 
 // fileForm is one document of a test file.
@@ -131,7 +132,7 @@ func definitionPaths(dir string, listed []string) (paths []string, err error) {
 	if len(paths) > 0 {
 		return paths, nil
 	}
-	if dir, err = filepath.Abs(dir); err != nil {
+	if dir, err = abspath.Of(dir); err != nil {
 		return nil, err
 	}
 	for last := ""; dir != last; last, dir = dir, filepath.Dir(dir) {

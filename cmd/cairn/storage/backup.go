@@ -37,7 +37,7 @@ An interrupted backup leaves the previous one intact, and the next backup resume
 
 With '-' as the directory, the command writes a full backup to stdout as a tar file, for example
 to get it out of a container. It first stores the backup in TMPDIR, which must have twice the
-log's size free. Unpack the file, or pass it to 'cairn restore -'.
+log's size free. 'cairn restore' and 'cairn check' accept the file.
 
 --data backs up a stopped node, even from a damaged or read-only disk. It includes the events
 in the node's Raft log. If the other nodes could still discard some of them, it requires a new
@@ -87,7 +87,6 @@ func runBackup(ctx context.Context, a *cli.App, dir, data string) error {
 		if err := archive.CheckMounted(dir); err != nil {
 			return err
 		}
-		defer keepOwner(a, dir) // even a failed backup leaves files that the next one must be able to write
 	}
 	if data == "" {
 		nodes, err := fileNodes(ctx, a)
@@ -213,6 +212,9 @@ func backupToDir(ctx context.Context, a *cli.App, dir string, nodes []backup.Nod
 		Progress: &copied,
 	})
 	stop()
+	if !errors.Is(err, backup.ErrForeign) {
+		defer keepOwner(a, dir) // even a failed backup leaves files that the next one must be able to write
+	}
 	if err != nil {
 		return BackupResult{}, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"syscall"
@@ -13,6 +14,7 @@ import (
 	"cairn/cmd/cairn/words"
 	"cairn/feature/backup"
 	"cairn/internal/scratch"
+	"cairn/internal/space"
 	eventlog "cairn/log"
 )
 
@@ -34,6 +36,37 @@ func backupToStdout(ctx context.Context, a *cli.App, nodes []backup.Node, retryF
 		return backup.WriteTar(a.Stdout, dir)
 	})
 	return done, err
+}
+
+// isFile reports whether the location of a backup is a file or a pipe, as opposed to a directory, a URL or stdin.
+func isFile(place string) bool {
+	info, err := os.Stat(place)
+	return place != "-" && err == nil && !info.IsDir()
+}
+
+// withTarFile is withTar for a named file.
+func withTarFile(file string, use func(dir string) error) error {
+	in, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	return withTar(in, words.Printable(file), "a file must contain the whole output of 'cairn backup -', uncompressed", use)
+}
+
+// withTar unpacks the output of 'cairn backup -' into a temporary directory, which exists until use returns. The error for
+// an invalid input includes its name and the advice.
+func withTar(in io.Reader, name, advice string, use func(dir string) error) error {
+	return scratch.With(func(dir string) error {
+		err := backup.ReadTar(in, dir)
+		if space.IsFull(err) {
+			return fmt.Errorf("the backup does not fit into TMPDIR, which can name another disk: %w", err)
+		}
+		if err != nil {
+			return fmt.Errorf("read the backup from %s: %w; %s", name, err, advice)
+		}
+		return use(dir)
+	})
 }
 
 // checkSpace refuses a temporary copy that would take more than half of the free space, because in a container the

@@ -39,7 +39,7 @@ space as they do. Set TMPDIR to choose the location.
 Given a backup directory or an archive location, it checks that instead. It runs a trial
 restore of the log that 'cairn restore' would select, and reports the position and time
 reached. This needs temporary space for the state, and for the events only if a restore
-would have to rewrite them.
+would have to rewrite them. A tar file that 'cairn backup -' wrote is first unpacked there.
 
 The exit code is 0 if the data is intact, 1 if it is corrupt, and 2 if the check could
 not run.`,
@@ -166,7 +166,18 @@ func checkNotes(c *backup.Checked) string {
 
 func checkBackup(ctx context.Context, a *cli.App, dir, log string) error {
 	var o backup.RestoreOptions
-	c, err := rehearse(ctx, a, &o, dir, log)
+	var c *backup.Checked
+	try := func(place string) (err error) {
+		c, err = rehearse(ctx, a, &o, place, log)
+		return err
+	}
+	var err error
+	isTar := isFile(dir)
+	if isTar {
+		err = withTarFile(dir, try)
+	} else {
+		err = try(dir)
+	}
 	if err != nil {
 		return &cli.NotCheckedError{Err: err}
 	}
@@ -182,6 +193,9 @@ func checkBackup(ctx context.Context, a *cli.App, dir, log string) error {
 		err = printFindings(a, findings)
 	}
 	do := fmt.Sprintf("'cairn backup %s' repairs the backup", words.Printable(words.ShellQuote(dir)))
+	if isTar {
+		do = "'cairn backup -' writes a new tar file"
+	}
 	if _, archived := o.FromFS.(*archive.Dir); archived {
 		// Never advise deleting files: after a disk rollback, the archive holds the only copy of the lost events.
 		do = "nodes with -archive store missing files again within ten minutes"

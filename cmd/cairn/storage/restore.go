@@ -18,9 +18,8 @@ import (
 	"cairn/event"
 	"cairn/feature/archive"
 	"cairn/feature/backup"
+	"cairn/internal/abspath"
 	"cairn/internal/day"
-	"cairn/internal/scratch"
-	"cairn/internal/space"
 	eventlog "cairn/log"
 )
 
@@ -61,7 +60,9 @@ interrupted, run the same command again: files that were copied unchanged are re
 
 For the systemd service's data directory, the node name, archive and credentials are read from
 /etc/cairn/node.env, so BACKUP can be omitted. In a node's container, they are read from the
-environment. With '-' as BACKUP, the output of 'cairn backup -' is read from stdin, and is
+environment.
+
+BACKUP can be a tar file that 'cairn backup -' wrote, or '-' to read that from stdin. It is
 temporarily unpacked in TMPDIR, which needs that much space in addition.
 
 Streams that were deleted after the target are restored if the backup still contains their
@@ -142,23 +143,19 @@ func restoreTo(a *cli.App, cmd *cobra.Command, args []string, f *restoreFlags) e
 	} else if f.ErasuresLog != "" {
 		return cli.Usagef(cmd, "--erasures-log requires --erasures")
 	}
-	if f.From != "-" {
+	restoreFrom := func(place string) error {
+		f.From = place
 		return restore(cmd.Context(), a, f.RestoreOptions, f.log, service)
 	}
-	if cli.IsTerminal(a.Stdin) {
+	switch {
+	case isFile(f.From):
+		return withTarFile(f.From, restoreFrom)
+	case f.From != "-":
+		return restoreFrom(f.From)
+	case cli.IsTerminal(a.Stdin):
 		return cli.Usagef(cmd, "a tar file cannot be read from a terminal: redirect stdin, and run 'kubectl exec' or 'docker exec' without -t")
 	}
-	return scratch.With(func(dir string) error {
-		err := backup.ReadTar(a.Stdin, dir)
-		if space.IsFull(err) {
-			return fmt.Errorf("the backup does not fit into TMPDIR, which can name another disk: %w", err)
-		}
-		if err != nil {
-			return fmt.Errorf("read the backup from stdin: %w; pass the whole output of 'cairn backup -', and run 'kubectl exec' or 'docker exec' with -i", err)
-		}
-		f.From = dir
-		return restore(cmd.Context(), a, f.RestoreOptions, f.log, service)
-	})
+	return withTar(a.Stdin, "stdin", "pass the whole output of 'cairn backup -', and run 'kubectl exec' or 'docker exec' with -i", restoreFrom)
 }
 
 func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log string, service bool) error {
@@ -175,7 +172,7 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 	// No backup reaches a future time, so scripts use one to ask for all events.
 	wantsAll := o.Position == 0 && o.Time.After(o.Now())
 	var err error
-	if o.Data, err = filepath.Abs(o.Data); err != nil {
+	if o.Data, err = abspath.Of(o.Data); err != nil {
 		return err
 	}
 	o.Own = cli.ChownFunc(o.Data)

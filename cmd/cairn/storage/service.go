@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/internal/abspath"
 )
 
 // asService reports whether dir is the systemd service's data directory. If so, it copies the service's settings, such
@@ -23,7 +24,7 @@ func asService(a *cli.App, dir string) (bool, error) {
 		return false, nil
 	}
 	settings := cli.ReadSettings(b)
-	at, aerr := filepath.Abs(dir)
+	at, aerr := abspath.Of(dir)
 	if aerr != nil || at != filepath.Clean(cmp.Or(settings["CAIRN_DATA"], cli.ServiceData)) {
 		return false, aerr
 	}
