@@ -47,13 +47,16 @@ func billedSource(t *testing.T) *processNode {
 	return n
 }
 
-// awaitHandled waits until the group has acknowledged or parked all events, and returns the number of parked ones.
+// awaitHandled waits until the group has acknowledged or parked all events, and returns the number of parked ones. It allows for
+// the wake-up that follows the drop of a parked event. A node appends it up to half a second later, so it can end up waiting behind
+// another parked event of the same workflow.
 func (n *processNode) awaitHandled(group string) (parked int) {
 	n.t.Helper()
 	eventually.True(n.t, "the group has no work", func() bool {
+		wakeups := strings.Count(n.says("export"), `"id":"dropped/`)
 		g, err := n.client.Group(n.t.Context(), group)
 		parked = g.Parked
-		return err == nil && g.Waiting+g.UnderWay+g.Delayed == 0
+		return err == nil && g.UnderWay+g.Delayed == 0 && g.Waiting <= min(wakeups, parked)
 	})
 	return parked
 }
