@@ -32,30 +32,36 @@ func (t target) check() error {
 	if isImage(t.fs, t.dir) {
 		return fmt.Errorf("%s has the log of a node, which a backup would overwrite: use a directory outside of the data directory", t.dir)
 	}
-	if err := t.checkIncoming(); err != nil {
-		return err
-	}
 	if info, err := t.fs.Stat(t.path(manifestName)); err == nil && info.IsDir() {
 		return t.foreign(manifestName)
 	}
-
-	// An existing backup may share its directory with an archive; a restore considers both.
 	_, err := Read(t.fs, t.dir)
-	if errors.As(err, new(*eventlog.CorruptError)) {
-		begun, err := t.hasSegment()
-		if err == nil && !begun {
-			return t.foreign(manifestName)
-		}
+	isCorrupt := errors.As(err, new(*eventlog.CorruptError))
+	switch {
+	case err == nil: // an existing backup may share its directory with an archive; a restore considers both
+		return t.checkIncoming(true)
+	case !isCorrupt && !errors.Is(err, ErrNone):
 		return err
 	}
-	if errors.Is(err, ErrNone) {
-		return t.checkFirst()
+	if !isCorrupt && t.hasArchive() {
+		return fmt.Errorf("%s %w", t.dir, errArchive)
 	}
-	return err
+
+	isOwn, err := t.hasOwnFile()
+	switch {
+	case err != nil:
+		return err
+	case isOwn:
+		return t.checkIncoming(true)
+	case isCorrupt:
+		return t.foreign(manifestName)
+	}
+	return t.checkFirst()
 }
 
-// checkIncoming accepts only partial downloads in incoming/, because Run deletes that directory.
-func (t target) checkIncoming() error {
+// checkIncoming accepts only a directory per log in incoming/, because Run deletes it. Unless the backup is known to be Cairn's
+// own, those directories may contain only partial downloads. In Cairn's own, the file system may have added files.
+func (t target) checkIncoming(isOwn bool) error {
 	logs, err := t.list(incomingName)
 	if err != nil {
 		return err
@@ -67,6 +73,9 @@ func (t target) checkIncoming() error {
 		dir := t.fs.PathJoin(incomingName, log)
 		if uuid.Validate(log) != nil {
 			return t.foreign(dir)
+		}
+		if isOwn {
+			continue
 		}
 		names, err := t.list(dir)
 		if err != nil {
@@ -81,30 +90,28 @@ func (t target) checkIncoming() error {
 	return nil
 }
 
-// checkFirst checks a directory without a manifest. The names of a backup must be free, or left by an earlier run.
-func (t target) checkFirst() error {
+// hasArchive reports whether nodes archive a log to the directory.
+func (t target) hasArchive() bool {
 	names, _ := t.fs.List(t.dir) // the directory may not exist yet
-	for _, name := range names {
+	return slices.ContainsFunc(names, func(name string) bool {
 		if uuid.Validate(name) != nil {
-			continue
+			return false
 		}
-		if _, err := Read(t.fs, t.path(name)); errors.Is(err, errArchive) {
-			return fmt.Errorf("%s %w", t.dir, errArchive)
-		}
-	}
+		_, err := Read(t.fs, t.path(name))
+		return errors.Is(err, errArchive)
+	})
+}
 
+// checkFirst checks that the names of a backup are free. An interrupted run may have left only its lock and partial downloads,
+// because it writes all other files after it has put a segment in place.
+func (t target) checkFirst() error {
+	if err := t.checkIncoming(false); err != nil {
+		return err
+	}
 	if info, err := t.fs.Stat(t.path(lockName)); err == nil && (info.IsDir() || info.Size() > 0) { // locking truncates the file
 		return t.foreign(lockName)
 	}
-	if err := t.checkHead(); err != nil {
-		return err
-	}
-
-	// A run writes all other files only after it has put a segment in place.
-	if begun, err := t.hasSegment(); begun || err != nil {
-		return err
-	}
-	for _, name := range []string{manifestName + tempSuffix, archive.HeadFile + tempSuffix} {
+	for _, name := range []string{manifestName + tempSuffix, archive.HeadFile, archive.HeadFile + tempSuffix} {
 		if _, err := t.fs.Stat(t.path(name)); err == nil {
 			return t.foreign(name)
 		}
@@ -118,27 +125,32 @@ func (t target) checkFirst() error {
 	return err
 }
 
+// hasOwnFile reports whether a directory without a readable manifest has another file that only a backup writes.
+func (t target) hasOwnFile() (bool, error) {
+	if found, err := t.hasHead(); found || err != nil {
+		return found, err
+	}
+	return t.hasSegment()
+}
+
 // headPrefix is the beginning of every signed tree head.
 const headPrefix = "cairn/"
 
-// checkHead rejects a file that has the name of the signed tree head, but other contents.
-func (t target) checkHead() error {
+// hasHead reports whether the directory has a signed tree head, as opposed to another file of that name.
+func (t target) hasHead() (bool, error) {
 	f, err := t.fs.Open(t.path(archive.HeadFile))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil
+		return false, nil
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err == nil && info.IsDir() {
-		return t.foreign(archive.HeadFile)
+	if info, err := f.Stat(); err != nil || info.IsDir() {
+		return false, err
 	}
 	start, err := io.ReadAll(io.LimitReader(f, int64(len(headPrefix))))
-	if err == nil && string(start) != headPrefix {
-		return t.foreign(archive.HeadFile)
-	}
-	return err
+	return string(start) == headPrefix, err
 }
 
 // hasSegment reports whether log/ contains a segment with a valid header. Other programs use similar file names.

@@ -73,3 +73,34 @@ func TestRun_SharesDirectory(t *testing.T) {
 		unchanged()
 	}
 }
+
+// One file of Cairn's shows that a directory is a damaged backup, which the next run repairs.
+func TestRun_RecognizesDamagedBackup(t *testing.T) {
+	segment := "log/" + eventlog.SegmentName(1)
+	for name, damage := range map[string]map[string]string{
+		"zeroed tree head":     {"BACKUP": "", "tree-head": "\x00\x00\x00\x00\x00\x00"},
+		"bad segment header":   {"BACKUP": "", "tree-head": "cairn/" + testLogID + "\n", segment: "noise"},
+		"file of a FUSE mount": {"incoming/" + testLogID + "/.fuse_hidden01": "half"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs, n := vfs.NewMem(), newSource(t, testLogID)
+			_, err := runBackup(fs, n)
+			must(t, err)
+			want := readFile(t, fs, path.Join(testDir, segment))
+			for name, content := range damage {
+				file := path.Join(testDir, name)
+				if content == "" {
+					must(t, fs.Remove(file))
+					continue
+				}
+				must(t, fs.MkdirAll(path.Dir(file), 0o700))
+				must(t, writeFile(fs, file, []byte(content)))
+			}
+			_, err = runBackup(fs, n)
+			must(t, err)
+			if got := readFile(t, fs, path.Join(testDir, segment)); !slices.Equal(got, want) {
+				t.Errorf("the segment has %d bytes, want the original %d", len(got), len(want))
+			}
+		})
+	}
+}
