@@ -61,10 +61,10 @@ func stateOf(fs vfs.FS, dir string) (state, error) {
 		case nodeFile, "raft", "logs":
 		case lockFile: // Cairn's own is empty, and locking would truncate another program's
 			lock, err := fs.Stat(fs.PathJoin(dir, name))
-			if err != nil {
+			if err != nil && !errors.Is(err, os.ErrNotExist) { // it may be a symbolic link to a file that locking creates
 				return 0, fmt.Errorf("data directory %s: %w", dir, err)
 			}
-			foreignLock = !lock.IsDir() && lock.Size() > 0
+			foreignLock = err == nil && !lock.IsDir() && lock.Size() > 0
 		case buildingName, restoringName, readyName: // Cairn eventually deletes these directories, so verify that it created them
 			present[name], err = builtHere(fs, fs.PathJoin(dir, name))
 			if err != nil {

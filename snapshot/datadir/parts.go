@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -74,13 +75,23 @@ func Lock(fs vfs.FS, path string) (lock io.Closer, held bool, err error) {
 	return nil, !errors.As(err, new(*os.PathError)), fmt.Errorf("lock: %w", err)
 }
 
+// Abs returns the absolute path of a data directory on disk. If a node has used the location at which earlier releases looked, it
+// stays there, even while its data is damaged or moved aside. See [abspath.OfStored].
+func Abs(dir string) (string, error) {
+	return abspath.OfStored(dir, func(path string) bool {
+		names, err := vfs.Default.List(path)
+		isOwn := func(name string) bool { return name == nodeFile || name == lockFile || name == "raft" }
+		return errors.Is(err, os.ErrPermission) || slices.ContainsFunc(names, isOwn) || len(EarlierLogDirs(vfs.Default, path)) > 0
+	})
+}
+
 // Canonical returns a canonical path for dir, because locks within a process are compared by path. It resolves symbolic
 // links, so that a rename affects the directory and not a link to it.
 func Canonical(fs vfs.FS, dir string) (string, error) {
 	if vfs.Root(fs) != vfs.Default {
 		return dir, nil
 	}
-	abs, err := abspath.OfStored(dir, func(path string) bool { return Holds(fs, path) })
+	abs, err := Abs(dir)
 	if err != nil {
 		return "", err
 	}

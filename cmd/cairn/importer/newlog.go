@@ -13,7 +13,7 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
 	"cairn/feature/backup"
-	"cairn/internal/abspath"
+	"cairn/snapshot/datadir"
 )
 
 // maxFaults limits how many errors are reported while validating the files for a new log.
@@ -115,7 +115,7 @@ func (im *importer) beginLog(ctx context.Context, files ...pastFile) error {
 	if err := b.check(); err != nil {
 		return err
 	}
-	data, err := abspath.Of(f.Data)
+	data, err := datadir.Abs(f.Data)
 	if err != nil {
 		return err
 	}

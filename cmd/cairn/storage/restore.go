@@ -18,9 +18,9 @@ import (
 	"cairn/event"
 	"cairn/feature/archive"
 	"cairn/feature/backup"
-	"cairn/internal/abspath"
 	"cairn/internal/day"
 	eventlog "cairn/log"
+	"cairn/snapshot/datadir"
 )
 
 // ExitEndsEarly is the exit code of a restore that created a node, but is not known to have reached its target.
@@ -172,7 +172,7 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 	// No backup reaches a future time, so scripts use one to ask for all events.
 	wantsAll := o.Position == 0 && o.Time.After(o.Now())
 	var err error
-	if o.Data, err = abspath.Of(o.Data); err != nil {
+	if o.Data, err = datadir.Abs(o.Data); err != nil {
 		return err
 	}
 	o.Own = cli.ChownFunc(o.Data)
