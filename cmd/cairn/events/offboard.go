@@ -317,6 +317,7 @@ func (o *offboarding) printPlan(w io.Writer, p *offboardPlan) bool {
 	if p.SkipsWorkflows {
 		fmt.Fprintf(w, "workflow streams are not deleted, and deleted ones are not erased, before cluster version %d: repeat this command after 'cairn cluster upgrade'\n",
 			event.ClusterVersionTenantTokens)
+		fmt.Fprintln(w, "a node of release 0.8 also reports no leases, so this command cannot wait for workers through it")
 	}
 	return true
 }
