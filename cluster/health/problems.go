@@ -18,19 +18,26 @@ type Problem struct {
 // Kinds lists the values of Problem.Kind.
 var Kinds = []string{"unreachable", "link", "large-packets", "new-connections", "gossip", "slow-disk", "slow-node", "disk-error", "stalled", "behind", "no-leader", "leader-critical"}
 
-// Problems returns the faults that the evidence shows, causes before consequences.
-func (e *Evidence) Problems() []Problem { return e.problems(e.serversAndSelf()) }
+// KindUnsupportedVersion is the kind of a node that does not support the cluster version. Package membership finds it.
+const KindUnsupportedVersion = "unsupported-version"
+
+// Problems returns the faults that the evidence shows, causes before consequences. It omits the links of the servers in
+// explained, for which the caller knows a cause other than the network.
+func (e *Evidence) Problems(explained ...string) []Problem {
+	return e.problems(e.serversAndSelf(), explained)
+}
 
 // Alerts is like Problems, but omits that a non-voter is behind, which is routine after it has joined.
-func (e *Evidence) Alerts() []Problem { return e.problems(e.voters) }
+func (e *Evidence) Alerts() []Problem { return e.problems(e.voters, nil) }
 
 // problems returns the faults, but reports the kind "behind" only for the servers in mustKeepUp.
-func (e *Evidence) problems(mustKeepUp []string) []Problem {
+func (e *Evidence) problems(mustKeepUp, explained []string) []Problem {
+	linked := slices.DeleteFunc(slices.Clone(e.servers), func(id string) bool { return slices.Contains(explained, id) })
 	problems := slices.Concat(
-		e.linkProblems(linkDown, "link", "calls %s fail: check that the nodes run, and the network to their Raft ports"),
-		e.linkProblems(linkSmallOnly, "large-packets", "large packets %s are lost: check the MTU"),
-		e.linkProblems(linkOldOnly, "new-connections", "new connections %s fail, although established ones work: check firewalls, connection tracking and DNS"),
-		e.linkProblems(linkNoGossip, "gossip", "gossip pings %s fail: open the gossip port for UDP and TCP"),
+		e.linkProblems(linked, linkDown, "link", "calls %s fail: check that the nodes run, and the network to their Raft ports"),
+		e.linkProblems(linked, linkSmallOnly, "large-packets", "large packets %s are lost: check the MTU"),
+		e.linkProblems(linked, linkOldOnly, "new-connections", "new connections %s fail, although established ones work: check firewalls, connection tracking and DNS"),
+		e.linkProblems(linked, linkNoGossip, "gossip", "gossip pings %s fail: open the gossip port for UDP and TCP"),
 	)
 	add := func(kind, id, detail string) {
 		problems = append(problems, Problem{kind, names(id), nodeid.Of(id) + " " + detail})
@@ -63,11 +70,11 @@ func (e *Evidence) problems(mustKeepUp []string) []Problem {
 	return problems
 }
 
-// linkProblems describes the links that are in the given state. It repeatedly selects the server with the most affected
-// peers, so that a fault at one node is reported once, with that node as the suspect.
-func (e *Evidence) linkProblems(state link, kind, format string) (problems []Problem) {
+// linkProblems describes the links between servers that are in the given state. It repeatedly selects the server with the most
+// affected peers, so that a fault at one node is reported once, with that node as the suspect.
+func (e *Evidence) linkProblems(servers []string, state link, kind, format string) (problems []Problem) {
 	// The network to a node works if it waits for a repair or runs as a new server, and the member's status has the cause.
-	remaining := slices.DeleteFunc(slices.Clone(e.servers), func(id string) bool { return slices.Contains(e.repairing, id) || e.Replaced(id) })
+	remaining := slices.DeleteFunc(slices.Clone(servers), func(id string) bool { return slices.Contains(e.repairing, id) || e.Replaced(id) })
 	// If a node's new server is silent too, the node is still named only once.
 	remaining = slices.CompactFunc(remaining, func(a, b string) bool {
 		return nodeid.Of(a) == nodeid.Of(b) && e.reports[a].Server == "" && e.reports[b].Server == ""

@@ -3,8 +3,13 @@ package membership
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/hashicorp/raft"
+
+	"cairn/cluster/health"
 	"cairn/event"
 	"cairn/internal/nodeid"
 )
@@ -46,8 +51,7 @@ func (m *Membership) nextRise(seen poll) rise {
 		if m.longAway(s) {
 			continue
 		}
-		unsupported := next.to < i.Forms[0] || next.to > i.Forms[1]
-		if !answers || !i.alive || unsupported {
+		if !answers || !i.alive || !i.supports(next.to) {
 			next.lacks = append(next.lacks, nodeid.Of(id))
 			next.busy = next.busy || !answers && i.alive && !m.lastAnswer(id).gone
 		}
@@ -56,6 +60,44 @@ func (m *Membership) nextRise(seen poll) rise {
 
 	next.in = max(0, m.cfg.UpgradeAfter-lasts)
 	return next
+}
+
+// unsupportedVersions returns a problem for each node that does not support the active cluster version, and the server IDs
+// of those nodes. A new node of that kind keeps running, but is never added. A server in list exits when it applies the
+// version, so it is reported from its last profile until it is upgraded or removed.
+func (m *Membership) unsupportedVersions(list []raft.Server) (problems []health.Problem, servers []string) {
+	active := m.deps.Log.ClusterVersion()
+	if active == 0 {
+		return nil, nil
+	}
+
+	known := m.roster.state.Load().byID
+	for _, id := range slices.Sorted(maps.Keys(known)) {
+		i := known[id]
+		_, listed := FindServer(list, id)
+		hasLeft := !listed && !i.alive || m.deps.Log.Removed(id)
+		if i.supports(active) || hasLeft || m.isOutdated(i) {
+			continue
+		}
+
+		node := nodeid.Of(id)
+		detail := fmt.Sprintf("%s runs %s, which does not support cluster version %d: upgrade it", node, i.Version, active)
+		if active < i.Forms[0] {
+			detail = fmt.Sprintf("%s needs cluster version %d, but the cluster has %d: see 'cairn cluster upgrade'", node, i.Forms[0], active)
+		}
+		problems = append(problems, health.Problem{Kind: health.KindUnsupportedVersion, Nodes: []string{node}, Detail: detail})
+		servers = append(servers, id)
+	}
+	return problems, servers
+}
+
+// isOutdated reports whether i no longer describes its node: the server responds with another release although gossip has
+// not shown that, or the node now runs as another server.
+func (m *Membership) isOutdated(i instance) bool {
+	if m.Answers(raft.ServerID(i.ID)) {
+		return m.lastAnswer(i.ID).Version != i.Version
+	}
+	return slices.ContainsFunc(m.roster.alive(), func(other instance) bool { return sameNode(other.ID, i.ID) })
 }
 
 // raiseVersion raises the cluster version by one if nothing blocks it. It does nothing while a manual upgrade is in

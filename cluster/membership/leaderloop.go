@@ -149,7 +149,7 @@ func (m *Membership) mayAdd(list []raft.Server, i instance, seen poll) bool {
 	if own == "" {
 		return false // this cluster's log must exist first
 	}
-	if v := m.deps.Log.ClusterVersion(); v < i.Forms[0] || v > i.Forms[1] {
+	if v := m.deps.Log.ClusterVersion(); !i.supports(v) {
 		m.roster.once(i.name+" version", func() {
 			m.log.Warn("node not added: it does not support the cluster version", "server", i.ID, "cluster_version", v)
 		})

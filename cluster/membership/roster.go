@@ -35,6 +35,9 @@ func (p profile) encode() []byte {
 	return b
 }
 
+// supports reports whether the node can run at a cluster version.
+func (p profile) supports(version uint32) bool { return p.Forms[0] <= version && version <= p.Forms[1] }
+
 // instance is one gossip member, representing one process start of a node.
 type instance struct {
 	name   string // memberlist name, unique to each process start

@@ -175,7 +175,8 @@ func (s *Status) describe(m *Membership, list []raft.Server, lately time.Duratio
 	s.measureLagWithoutLeader()
 	s.arrange()
 	evidence := m.deps.Health()
-	s.Problems = append(evidence.Problems(), m.otherLogs()...)
+	unsupported, explained := m.unsupportedVersions(list)
+	s.Problems = slices.Concat(unsupported, evidence.Problems(explained...), m.otherLogs())
 	if len(voters(list)) == 0 {
 		return
 	}
