@@ -29,7 +29,8 @@ func execute(ctx context.Context, a *cli.App, args []string, in io.Reader, stdou
 	root.SetIn(a.Stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	return root.ExecuteContext(client.WithWarnings(ctx, warningPrinter(a.Stderr)))
+	err := root.ExecuteContext(client.WithWarnings(ctx, warningPrinter(a.Stderr)))
+	return a.NoteOlderNode(err)
 }
 
 // runNested runs a command line as a step of another command, whose global flags do not apply to it.

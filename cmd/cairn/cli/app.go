@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"cairn/client"
 )
 
 // App holds the I/O streams and global flags that all commands share.
@@ -37,6 +39,8 @@ type App struct {
 	Output   string
 	schemas  schemaFlag
 	Full     bool // tables show complete lines even if they are wider than the terminal
+
+	members atomic.Pointer[[]client.Member] // from the status that Connect received last; nil until then
 }
 
 // SetStreams sets the standard streams. A blocked read from stdin returns when ctx is cancelled.

@@ -36,6 +36,7 @@ func (a *App) Connect(ctx context.Context) (*client.Client, client.Cluster, erro
 	for {
 		status, err := c.Discover(ctx)
 		if err == nil {
+			a.members.Store(&status.Members)
 			return c, status, nil
 		}
 		if p, ok := errors.AsType[*client.Problem](err); ok && p.Code != "" && p.Status < 500 {

@@ -142,7 +142,11 @@ func Report(err error, stderr io.Writer) int {
 		return 0
 	}
 	if !Is[*ReportedError](err) {
-		fmt.Fprintf(stderr, "cairn: %s\n", words.OneLine(Explain(err)))
+		message := Explain(err)
+		if older, ok := errors.AsType[*olderNodeError](err); ok {
+			message += "; " + older.hint
+		}
+		fmt.Fprintf(stderr, "cairn: %s\n", words.OneLine(message))
 	}
 	if node, ok := errors.AsType[ExitCodeError](err); ok {
 		return int(node)

@@ -50,7 +50,7 @@ func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) er
 		return err
 	case replanned.Action == Refused:
 		*s = *replanned
-		return errors.New(replanned.Reason)
+		return replanned.reasonError()
 	case replanned.isSettled():
 		return nil
 	case !s.covers(replanned):

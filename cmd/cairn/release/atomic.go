@@ -98,7 +98,7 @@ func (p *Plan) checkUnchanged(ctx context.Context, steps []*Step) error {
 		case err != nil:
 		case replanned.Action == Refused:
 			*s = *replanned
-			err = errors.New(replanned.Reason)
+			err = replanned.reasonError()
 		case !replanned.isSettled() && !s.covers(replanned):
 			err = errConcurrent
 		}

@@ -56,6 +56,7 @@ type Step struct {
 	converts    bool                    // the step adds a schema with an upcast
 	ofProcess   bool                    // the step adjusts a group that an earlier step creates
 	mayDrop     bool                    // the user accepts that the rows lose the effects of deleted events
+	byNode      bool                    // Reason is a node's rejection of the definition
 	keepsEngine bool                    // the projection keeps an outdated expression engine
 	pinned      *definitions.Projection // the result of planner.pin, or nil
 	plan        planFunc
@@ -112,6 +113,19 @@ func (s *Step) judge(reason string) error {
 // refusal is the reason why a definition cannot be applied, as opposed to a failure to find out.
 type refusal struct{ error }
 
+// RejectedError is the reason with which a node rejected a definition, as opposed to a refusal by the planner.
+type RejectedError struct{ Reason string }
+
+func (e *RejectedError) Error() string { return e.Reason }
+
+// reasonError returns the Reason of a refused step as an error.
+func (s *Step) reasonError() error {
+	if s.byNode {
+		return &RejectedError{Reason: s.Reason}
+	}
+	return errors.New(s.Reason)
+}
+
 // Consent lists the risks that the user accepts.
 type Consent struct {
 	DropDeleted []string // projections whose rows may lose the effects of deleted events
@@ -139,6 +153,7 @@ func (p *planner) step(ctx context.Context, base *Step) (*Step, error) {
 	s := &Step{Kind: base.Kind, Name: base.Name, Source: base.Source, Action: Unchanged, plan: base.plan, keepsEngine: base.keepsEngine, pinned: base.pinned}
 	err := s.plan(ctx, p, s)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && (client.IsBadDefinition(err) || client.IsSchemaConflict(err)) {
+		s.byNode = client.IsBadDefinition(err)
 		err = refusal{errors.New(cmp.Or(problem.Detail, problem.Error()))}
 	}
 	if r, ok := errors.AsType[refusal](err); ok {
@@ -273,7 +288,7 @@ func (p *Plan) Pending() (n int) {
 func (p *Plan) Err() error {
 	for _, s := range p.Steps {
 		if s.Action == Refused {
-			return fmt.Errorf("nothing was changed, because %s is rejected (%s): %s", s, s.Source, s.Reason)
+			return fmt.Errorf("nothing was changed, because %s is rejected (%s): %w", s, s.Source, s.reasonError())
 		}
 	}
 	return nil

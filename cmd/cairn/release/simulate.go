@@ -46,6 +46,7 @@ func (s *Step) record(t *api.StepTrial) {
 	case t.Refusal != "":
 		s.Action = Refused
 		s.Reason = t.Refusal
+		s.byNode = true
 	case t.Merges:
 		s.notef("warning: %s is already in use, so filters, projections and groups must list both names to receive all events", s.Renamed)
 	case s.Renamed != "":
