@@ -50,6 +50,11 @@ func (c memberCollector) Collect(out chan<- prometheus.Metric) {
 	for _, p := range c.health.Diagnosis().Alerts() {
 		problems[p.Kind]++
 	}
+	for _, p := range status.Problems { // only the leader counts this kind, because the health monitor does not know releases
+		if p.Kind == health.KindUnsupportedVersion {
+			problems[p.Kind]++
+		}
+	}
 	for _, kind := range health.Kinds {
 		gauge(clusterProblems, problems[kind], kind)
 	}

@@ -16,7 +16,7 @@ type Problem struct {
 }
 
 // Kinds lists the values of Problem.Kind.
-var Kinds = []string{"unreachable", "link", "large-packets", "new-connections", "gossip", "slow-disk", "slow-node", "disk-error", "stalled", "behind", "no-leader", "leader-critical"}
+var Kinds = []string{"unreachable", "link", "large-packets", "new-connections", "gossip", "slow-disk", "slow-node", "disk-error", "stalled", "behind", "no-leader", "leader-critical", KindUnsupportedVersion}
 
 // KindUnsupportedVersion is the kind of a node that does not support the cluster version. Package membership finds it.
 const KindUnsupportedVersion = "unsupported-version"

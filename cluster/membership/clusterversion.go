@@ -74,9 +74,12 @@ func (m *Membership) unsupportedVersions(list []raft.Server) (problems []health.
 	known := m.roster.state.Load().byID
 	for _, id := range slices.Sorted(maps.Keys(known)) {
 		i := known[id]
+		if i.supports(active) {
+			continue
+		}
 		_, listed := FindServer(list, id)
 		hasLeft := !listed && !i.alive || m.deps.Log.Removed(id)
-		if i.supports(active) || hasLeft || m.isOutdated(i) {
+		if hasLeft || m.isOutdated(i) {
 			continue
 		}
 
