@@ -192,8 +192,9 @@ class ClusterProblem(TypedDict):
     ago, and is not ready until it has caught up. `stalled`: a voter is behind and applies no entries. `no-
     leader`: no leader is known. `leader-critical`: the cluster would not survive losing its leader. `disk-
     error`: a node cannot write a file. `new-connections`: only established connections between nodes work.
-    `slow-node`: a voter responds, or stores and applies entries, much more slowly than the others. Later
-    releases may add kinds."""
+    `slow-node`: a voter responds, or stores and applies entries, much more slowly than the others.
+    `unsupported-version`: a node does not support the cluster version, usually because its release is too
+    old. Later releases may add kinds."""
     nodes: list[str]
     """ID of the suspected node, or of the nodes at the ends of the suspected links."""
     detail: str

@@ -2062,7 +2062,8 @@ export type ClusterProblem = {
    * `no-leader`: no leader is known. `leader-critical`: the cluster would not survive losing its leader.
    * `disk-error`: a node cannot write a file. `new-connections`: only established connections between nodes
    * work. `slow-node`: a voter responds, or stores and applies entries, much more slowly than the others.
-   * Later releases may add kinds.
+   * `unsupported-version`: a node does not support the cluster version, usually because its release is too
+   * old. Later releases may add kinds.
    */
   kind: string;
   /** ID of the suspected node, or of the nodes at the ends of the suspected links. */
