@@ -101,6 +101,8 @@ func (c *control) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			answer, err = c.now.do(&a)
 		}
 	case "POST /generated":
+		// If the body stays unread, closing the connection resets it, and the client can lose the end of this large response.
+		_, err = io.Copy(io.Discard, r.Body)
 		answer = generatedCases()
 	default:
 		err = errors.New("there are POST /begin, POST /do and POST /generated")
