@@ -23,15 +23,16 @@ const (
 
 // Cluster returns the cluster status as seen by the first node that responds.
 func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
+	named := c.nodes.leadersNamed.Load()
 	a, err := c.do(ctx, &call{target: "/v1/cluster"})
 	if err != nil {
 		return Cluster{}, err
 	}
-	return c.decodeCluster(a)
+	return c.decodeCluster(a, named)
 }
 
 // decodeCluster decodes the cluster status and updates the client's record of the members and the leader.
-func (c *Client) decodeCluster(a *response) (Cluster, error) {
+func (c *Client) decodeCluster(a *response, leadersNamed uint64) (Cluster, error) {
 	var s Cluster
 	if err := a.decode(&s); err != nil {
 		return Cluster{}, err
@@ -49,7 +50,7 @@ func (c *Client) decodeCluster(a *response) (Cluster, error) {
 		}
 	}
 	leader, _ := nodeURL(s.LeaderHTTP())
-	c.nodes.learn(members, leader)
+	c.nodes.learn(members, leader, leadersNamed)
 	c.probe() // appends on a shared connection never probe, so they would otherwise not return to a recovered leader
 	return s, nil
 }
@@ -94,6 +95,7 @@ func (c *Client) Discover(ctx context.Context) (Cluster, error) {
 
 // askNode fetches the cluster status from one node and records whether the node is usable.
 func (c *Client) askNode(ctx context.Context, node string) (Cluster, error) {
+	named := c.nodes.leadersNamed.Load()
 	a, err := c.attempt(ctx, node, &call{target: "/v1/cluster", limit: min(c.cfg.AttemptTimeout, discoverLimit)})
 	if err != nil {
 		if ctx.Err() == nil {
@@ -101,7 +103,7 @@ func (c *Client) askNode(ctx context.Context, node string) (Cluster, error) {
 		}
 		return Cluster{}, err
 	}
-	s, err := c.decodeCluster(a)
+	s, err := c.decodeCluster(a, named)
 	if err == nil && s.Leader == "" && len(s.Members) > 1 {
 		c.nodes.failed(node) // a node that is cut off from the others still returns its status, but stalls requests
 	} else {

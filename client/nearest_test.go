@@ -55,9 +55,9 @@ func TestNodes_FailurePostponesMeasurement(t *testing.T) {
 
 func TestNodes_FormerMemberIsNotMeasured(t *testing.T) {
 	n := &nodes{seeds: []string{"a"}}
-	n.learn([]string{"a", "b"}, "a")
+	n.learn([]string{"a", "b"}, "a", 0)
 	n.noteReady(readyNode{"b", 1}, false)
-	n.learn([]string{"a", "c"}, "a")
+	n.learn([]string{"a", "c"}, "a", 0)
 	if got, want := n.toMeasure(), []string{"a", "c"}; !slices.Equal(got, want) {
 		t.Errorf("got %v to measure, want %v", got, want)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,6 +25,8 @@ const (
 
 // nodes tracks the addresses and health of the cluster's nodes, and the current leader.
 type nodes struct {
+	leadersNamed atomic.Uint64 // how often a response has named a new leader
+
 	seeds   []string          // Config.Nodes; never changes
 	abandon func(node string) // if non-nil, it is called when a request to a node fails
 	// secure restricts the client to nodes with TLS. Otherwise a request and its token could be sent in plain text just
@@ -139,6 +142,7 @@ func (n *nodes) answered(node, leader string, fixed bool) {
 	n.current = node
 	if leader != "" && leader != n.leader && n.mayAsk(leader) && !n.lacksLogID() {
 		n.leader = leader
+		n.leadersNamed.Add(1)
 		n.changed = true
 	}
 }
@@ -172,8 +176,9 @@ func (n *nodes) failed(node string) {
 	cool.until = time.Now().Add(cool.length)
 }
 
-// learn replaces the member list and the leader with those from a cluster status.
-func (n *nodes) learn(members []string, leader string) {
+// learn replaces the member list and the leader with those from a cluster status. leadersNamed is that field from before the
+// request. A leader that was named since may be newer, so it is kept.
+func (n *nodes) learn(members []string, leader string, leadersNamed uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.lacksLogID() {
@@ -198,7 +203,9 @@ func (n *nodes) learn(members []string, leader string) {
 		n.measured = time.Time{} // a new member may be nearer
 	}
 	n.members = members
-	n.leader = leader
+	if n.leader == "" || n.leadersNamed.Load() == leadersNamed {
+		n.leader = leader
+	}
 	n.learned = time.Now()
 	n.changed = false
 	if cool := n.failing[leader]; cool != nil {

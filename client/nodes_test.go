@@ -104,7 +104,9 @@ func TestNodes_Pick(t *testing.T) {
 		n.answered("b", "a", false)
 		check("b", false)
 		check("a", true)
-		n.learn([]string{"a", "c"}, "c")
+		n.learn([]string{"a", "c"}, "c", 0) // this status was requested before a was named
+		check("a", true)
+		n.learn([]string{"a", "c"}, "c", n.leadersNamed.Load())
 		check("c", true)
 		n.failed("c")
 		check("b", true) // the leader is not known any more

@@ -329,6 +329,7 @@ class Caller:
 
     async def _ask(self, node: Address) -> bool:
         """Ask one node for the state of the cluster."""
+        leaders_named = self.nodes.leaders_named
         try:
             limit = min(self.options.attempt_timeout, _LEARN_LIMIT)
             response = await self.attempt(node, Request("/v1/cluster", limit=limit))
@@ -336,13 +337,13 @@ class Caller:
             self.nodes.failed(node)
             return False
         self.nodes.answered(node)
-        self.learn(self.decode(response.body))
+        self.learn(self.decode(response.body), leaders_named)
         return True
 
-    def learn(self, cluster: Mapping[str, Any]) -> None:
+    def learn(self, cluster: Mapping[str, Any], leaders_named: int | None = None) -> None:
         """Take the members and the leader from the state of the cluster."""
         members = {member["id"]: read_address(member["http"]) for member in cluster["members"]}
-        self.nodes.learn([node for node in members.values() if node], members.get(cluster["leader"]))
+        self.nodes.learn([node for node in members.values() if node], members.get(cluster["leader"]), leaders_named)
 
     def abandon(self, node: Address) -> None:
         """Avoid a node and close its idle connections. Behind a load balancer, a new one may reach a healthy node."""

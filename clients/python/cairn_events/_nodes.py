@@ -41,6 +41,8 @@ class Nodes:
         self._members: list[Address] = []
         self._former: list[Address] = []
         self._leader: Address | None = None
+        self.leaders_named = 0
+        """How often a response has named a new leader."""
         self._current: Address | None = None
         self._failing: dict[Address, _Cooldown] = {}
         self._learned = float("-inf")
@@ -81,6 +83,7 @@ class Nodes:
             self._current = node
             if leader and leader != self._leader and self._may_ask(leader):
                 self._leader, self._changed = leader, True
+                self.leaders_named += 1
 
     def failed(self, node: Address) -> None:
         """Note that a node did not respond, or can't serve."""
@@ -108,8 +111,11 @@ class Nodes:
                     return node
         return None
 
-    def learn(self, members: list[Address], leader: Address | None) -> None:
-        """Take the members and the leader from the cluster's state."""
+    def learn(self, members: list[Address], leader: Address | None, leaders_named: int | None = None) -> None:
+        """Take the members and the leader from the cluster's state.
+
+        leaders_named is that attribute from before the request. A leader that was named since may be newer, so it is kept.
+        """
         if self._fixed:
             return
         with self.lock:
@@ -119,7 +125,8 @@ class Nodes:
             if members != self._members:
                 self._measured = float("-inf")  # a new member may be nearer
             self._members = members
-            self._leader = leader if leader and self._may_ask(leader) else None
+            if leaders_named in (None, self.leaders_named) or not self._leader:
+                self._leader = leader if leader and self._may_ask(leader) else None
             self._learned, self._changed = time.monotonic(), not self._history.log
 
     def _may_ask(self, node: Address) -> bool:

@@ -5,6 +5,8 @@ export declare class Nodes {
     #private;
     /** The active cluster version, or 0 until it is known. */
     clusterVersion: number;
+    /** How often a response has named a new leader. */
+    leadersNamed: number;
     /** With `fixed`, only the seeds are used, in the given order. */
     constructor(seeds: readonly string[], fixed: boolean, history: History);
     /** Returns all known nodes in order of preference. */
@@ -17,8 +19,11 @@ export declare class Nodes {
     answered(node: string, leader?: string): void;
     /** Starts or extends the cooldown of a node. */
     failed(node: string): void;
-    /** Updates the members and the leader from a cluster status. */
-    learn(cluster: api.Cluster): void;
+    /**
+     * Updates the members and the leader from a cluster status. `leadersNamed` is that field from before the request.
+     * A leader that was named since may be newer, so it is kept.
+     */
+    learn(cluster: api.Cluster, leadersNamed: number): void;
     /** Returns the nodes to query for the cluster status now, to probe them or to refresh the membership. */
     due(): string[];
     /** Returns all nodes once per interval. The caller calls `noteReady` or `noteUnready` for each. */

@@ -14,6 +14,8 @@ export class Nodes {
     #history;
     #members = [];
     #leader = "";
+    /** How often a response has named a new leader. */
+    leadersNamed = 0;
     /** The node that responded last. Reads prefer it. */
     #current = "";
     #failing = new Map();
@@ -51,6 +53,7 @@ export class Nodes {
         const base = leader && address(leader);
         if (base && base !== this.#leader && this.#mayAsk(base)) {
             this.#leader = base;
+            this.leadersNamed++;
             this.#changed = true;
         }
     }
@@ -67,8 +70,11 @@ export class Nodes {
         const length = Math.min(2 * (this.#failing.get(node)?.length ?? shortestCooldown / 2), longestCooldown);
         this.#failing.set(node, { length, until: Date.now() + length, asked: false });
     }
-    /** Updates the members and the leader from a cluster status. */
-    learn(cluster) {
+    /**
+     * Updates the members and the leader from a cluster status. `leadersNamed` is that field from before the request.
+     * A leader that was named since may be newer, so it is kept.
+     */
+    learn(cluster, leadersNamed) {
         this.clusterVersion = cluster.cluster_version;
         this.#changed ||= !this.#history.newest;
         const http = (member) => address(member.http);
@@ -77,6 +83,8 @@ export class Nodes {
         if (members.join() !== this.#members.join())
             this.#measured = 0; // a new member may be nearer
         this.#members = members;
+        if (this.#leader && leadersNamed !== this.leadersNamed)
+            return;
         this.#leader =
             cluster.members
                 .filter((member) => member.role === "leader")

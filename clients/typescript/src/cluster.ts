@@ -208,10 +208,11 @@ export class Cluster {
 
   /** Refreshes the membership from a node, or throws if that node belongs to another cluster. */
   async #learn(node: string): Promise<void> {
+    const { leadersNamed } = this.nodes;
     const state = await this.#state(node);
     await this.history.meet(node, state.log);
     this.nodes.answered(node);
-    this.nodes.learn(state);
+    this.nodes.learn(state, leadersNamed);
   }
 
   async #state(node: string): Promise<api.Cluster> {

@@ -27,6 +27,8 @@ export class Nodes {
   readonly #history: History;
   #members: string[] = [];
   #leader = "";
+  /** How often a response has named a new leader. */
+  leadersNamed = 0;
   /** The node that responded last. Reads prefer it. */
   #current = "";
   readonly #failing = new Map<string, Cooldown>();
@@ -70,6 +72,7 @@ export class Nodes {
     const base = leader && address(leader);
     if (base && base !== this.#leader && this.#mayAsk(base)) {
       this.#leader = base;
+      this.leadersNamed++;
       this.#changed = true;
     }
   }
@@ -85,8 +88,11 @@ export class Nodes {
     this.#failing.set(node, { length, until: Date.now() + length, asked: false });
   }
 
-  /** Updates the members and the leader from a cluster status. */
-  learn(cluster: api.Cluster): void {
+  /**
+   * Updates the members and the leader from a cluster status. `leadersNamed` is that field from before the request.
+   * A leader that was named since may be newer, so it is kept.
+   */
+  learn(cluster: api.Cluster, leadersNamed: number): void {
     this.clusterVersion = cluster.cluster_version;
     this.#changed ||= !this.#history.newest;
     const http = (member: api.Member) => address(member.http);
@@ -94,6 +100,7 @@ export class Nodes {
     const members = cluster.members.map(http).filter(usable);
     if (members.join() !== this.#members.join()) this.#measured = 0; // a new member may be nearer
     this.#members = members;
+    if (this.#leader && leadersNamed !== this.leadersNamed) return;
     this.#leader =
       cluster.members
         .filter((member) => member.role === "leader")
