@@ -23,13 +23,22 @@ const AcknowledgedFile = "ACKNOWLEDGED"
 // MarkFiles returns the paths of the watermark at path and of its copy.
 func MarkFiles(path string) []string { return []string{path, path + ".copy"} }
 
-// ReadMark reads the watermark at path or, if that is missing or corrupt, its copy.
+// ReadMark returns the furthest progress that the watermark at path or its copy records. One of them may be missing or corrupt.
 func ReadMark(disk vfs.FS, path string) (mark Progress, err error) {
 	err = watermark.Read(disk, path, &mark)
-	if isLost(err) && watermark.Read(disk, MarkFiles(path)[1], &mark) == nil {
-		return mark, nil
+	if err != nil && !isLost(err) {
+		return mark, err
 	}
-	return mark, err
+	var copied Progress
+	if watermark.Read(disk, MarkFiles(path)[1], &copied) != nil {
+		return mark, err
+	}
+	if mark.Last.Before(copied.Last) {
+		mark.Last = copied.Last
+	}
+	mark.Term = max(mark.Term, copied.Term)
+	mark.VoteTerm = max(mark.VoteTerm, copied.VoteTerm)
+	return mark, nil
 }
 
 func isLost(err error) bool {
@@ -82,11 +91,17 @@ func CheckProgress(disk vfs.FS, path string, stable *Stable, last EntryID, alone
 type acknowledged struct {
 	fatal failer
 	syncs sync.WaitGroup // counts scheduled and running syncs
+	turn  chan struct{}  // holds a token while a sync runs
 
-	mu    sync.Mutex
-	files []*watermark.File // the watermark and its copy, if any; only copyMark changes it, under mu
-	now   Progress          // guarded by mu
-	timer *time.Timer       // guarded by mu; nil unless a sync is scheduled
+	mu      sync.Mutex
+	files   []*watermark.File // the watermark and its copy, if any; only copyMark changes it, under mu
+	now     Progress          // guarded by mu
+	timer   *time.Timer       // guarded by mu; nil unless now was raised after the last sync began
+	syncing *watermark.File   // guarded by mu; the file that is being synced, or nil
+}
+
+func newAcknowledged(fatal failer, now Progress) *acknowledged {
+	return &acknowledged{fatal: fatal, turn: make(chan struct{}, 1), now: now}
 }
 
 // create durably replaces the watermark at path, and its copy if that exists.
@@ -134,7 +149,10 @@ func each(files []*watermark.File, do func(*watermark.File) error) (err error) {
 
 func (a *acknowledged) setLocked(f *watermark.File) error { return f.Set(&a.now) }
 
-// raise records a durable write, before the node acknowledges it. A full disk only leaves the watermark outdated.
+// raise records a durable write, before the node acknowledges it.
+//
+// Some file systems block a write to a file until its sync has ended. So raise skips the file that is being synced, if the
+// other one can record the write.
 func (a *acknowledged) raise(change func(*Progress)) error {
 	if a == nil {
 		return nil
@@ -146,21 +164,53 @@ func (a *acknowledged) raise(change func(*Progress)) error {
 		a.timer = time.AfterFunc(markSyncDelay, a.sync)
 	}
 	change(&a.now)
-	if err := each(a.files, a.setLocked); !space.IsFull(err) {
-		return err
+	for _, f := range a.files {
+		if f == a.syncing && len(a.files) > 1 {
+			continue
+		}
+		if err := unlessFull(a.setLocked(f)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
+// sync syncs one file at a time, so that raise can always write the other.
 func (a *acknowledged) sync() {
 	defer a.syncs.Done()
+	a.turn <- struct{}{}
+	defer func() { <-a.turn }()
 	a.mu.Lock()
 	a.timer = nil
 	files := a.files
 	a.mu.Unlock()
-	if err := each(files, (*watermark.File).SyncData); err != nil && !space.IsFull(err) {
+	if err := each(files, a.syncFile); err != nil {
 		_ = a.fatal.Fail(fmt.Errorf("sync the watermark of Raft's log: %w", err))
 	}
+}
+
+// syncFile syncs a file, and then writes what raise has skipped meanwhile. The next sync makes that durable.
+func (a *acknowledged) syncFile(f *watermark.File) error {
+	a.mu.Lock()
+	a.syncing = f
+	a.mu.Unlock()
+	err := unlessFull(f.SyncData())
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.syncing = nil
+	if err != nil || a.timer == nil {
+		return err
+	}
+	return unlessFull(a.setLocked(f))
+}
+
+// unlessFull drops the error of a full disk, which only leaves the watermark outdated.
+func unlessFull(err error) error {
+	if space.IsFull(err) {
+		return nil
+	}
+	return err
 }
 
 // lower durably gives up the entries after last, before they are deleted.

@@ -14,10 +14,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"cairn/internal/testutil/sample"
+	"cairn/internal/watermark"
 	"cairn/jepsen-lite/damage"
 )
 
@@ -315,5 +317,67 @@ func TestAcknowledged_NoCopyBeforeUpgrade(t *testing.T) {
 		if (err == nil) != upgraded || upgraded && mark.Term != 1 {
 			t.Errorf("upgraded: %t: got %+v and %v, want a current copy only after the upgrade", upgraded, mark, err)
 		}
+	}
+}
+
+// lockingFile syncs slowly, and blocks writes meanwhile.
+type lockingFile struct {
+	vfs.File
+	lock chan struct{}
+	sync time.Duration
+}
+
+func (f lockingFile) WriteAt(b []byte, offset int64) (int, error) {
+	f.lock <- struct{}{}
+	defer func() { <-f.lock }()
+	return f.File.WriteAt(b, offset)
+}
+
+func (f lockingFile) SyncData() error {
+	f.lock <- struct{}{}
+	defer func() { <-f.lock }()
+	time.Sleep(f.sync)
+	return f.File.SyncData()
+}
+
+// An append does not wait for a sync of the watermark, and is recorded before it is acknowledged.
+func TestAcknowledged_SlowSync(t *testing.T) {
+	for _, sync := range []time.Duration{markSyncDelay / 4, 3 * markSyncDelay / 2, 5 * markSyncDelay} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := vfs.NewCrashableMem()
+			paths := MarkFiles("/" + AcknowledgedFile)
+			mark := newAcknowledged(&endings{}, Progress{})
+			for _, path := range paths {
+				f, err := watermark.Create(disk, path, mark.now)
+				succeed(t, err)
+				f.File = lockingFile{f.File, make(chan struct{}, 1), sync}
+				mark.files = append(mark.files, f)
+			}
+
+			var want Progress
+			for i := range uint64(60) {
+				time.Sleep(markSyncDelay / 7)
+				want = Progress{EntryID{i / 5, i}, i / 3, i / 4}
+				begun := time.Now()
+				succeed(t, mark.raise(func(p *Progress) { *p = want }))
+				if waited := time.Since(begun); waited > 0 {
+					t.Fatalf("with syncs of %s, write %d waited for %s", sync, i, waited)
+				}
+				synctest.Wait()
+				if got, err := ReadMark(disk, paths[0]); got != want || err != nil {
+					t.Fatalf("with syncs of %s, a restart would find %+v and %v, want %+v", sync, got, err, want)
+				}
+			}
+
+			time.Sleep(markSyncDelay + 4*sync)
+			afterPowerFailure := disk.CrashClone(vfs.CrashCloneCfg{})
+			for _, path := range paths {
+				var got Progress
+				if err := watermark.Read(afterPowerFailure, path, &got); got != want || err != nil {
+					t.Errorf("with syncs of %s, %s ends with %+v and %v, want %+v", sync, path, got, err, want)
+				}
+			}
+			succeed(t, mark.close())
+		})
 	}
 }

@@ -117,7 +117,7 @@ func (s *Stores) openMark(f *found) error {
 		return err
 	}
 
-	mark := &acknowledged{fatal: o.Fatal, now: now}
+	mark := newAcknowledged(o.Fatal, now)
 	err = space.Try(o.AwaitSpace, func() error { return mark.create(o.FS, path) })
 	if err != nil {
 		return err
