@@ -197,6 +197,34 @@ func TestOffboard_EarlierKeys(t *testing.T) {
 	}
 }
 
+// An import copies no definitions and no deleted histories, so only its wake-ups show that a workflow has existed.
+func TestOffboard_ImportedWakeups(t *testing.T) {
+	t.Parallel()
+	source := newRekeyedWorkflow(t)
+	for owner, partner := range map[string]string{"acme": "globex", "globex": "acme"} { // commands repeat the tags of the start event
+		source.Add(event.Event{
+			Stream: "job", Type: "job.Woken", Tags: []string{"partner:" + partner + ".1", "case:" + owner + ".4", "told-by:person"},
+			Data: []byte(`{"cancel":"SECRET-` + owner + `.4"}`), Meta: []byte(`{"told":{"to":"cancel","process":"case:` + owner + `.4"}}`),
+		})
+	}
+	exported := source.says("export")
+	n := newProcessNode(t)
+	for i := range 100 { // these precede the workflow's tags in the index, with and without a key
+		n.Add(event.Event{Stream: "globex.other", Type: "Noted", Tags: []string{fmt.Sprint("a", i), fmt.Sprint("b:", i), fmt.Sprintf("c%d:", i)}})
+	}
+	n.succeeds(t, exported, "import", "-")
+	if got := strings.Count(n.says("export"), "SECRET-acme.2"); got != 1 {
+		t.Fatalf("the import has %d payloads of the deleted workflow, want only that of its wake-up", got)
+	}
+
+	n.says("offboard acme. --reason r --yes")
+	exported = n.says("export")
+	n.expectNo(exported, "SECRET-acme")
+	if got := strings.Count(exported, "SECRET-globex"); got != 7 {
+		t.Errorf("globex has %d payloads, want 7", got)
+	}
+}
+
 // An export asks neither for the wake-ups of other tenants nor for the counts of expiry rules.
 func TestExport_TenantSkipsOthers(t *testing.T) {
 	t.Parallel()

@@ -210,6 +210,18 @@ func (c *command) addWoken(id string, data []byte) {
 	c.appends = append(c.appends, event.Event{Stream: c.Name, Type: c.Own(TypeWoken), ID: id, Data: data})
 }
 
+// WokenInstance returns the tag of the workflow that a wake-up event is for, without knowing the definition's key. A command's
+// wake-up also has the tags of the start event, so it relies on the command's record. It returns "" if the event does not tell.
+func WokenInstance(e *event.Event) string {
+	if told := notesOf(e).Told; told != nil {
+		return told.Process
+	}
+	if len(e.Tags) == 1 {
+		return e.Tags[0]
+	}
+	return ""
+}
+
 // store appends the command's events, provided that the workflow's stream is unchanged. A running or compensating workflow keeps
 // appending to its stream, so that condition could fail on every attempt. store omits it in those two states.
 func (c *command) store() (position uint64, err error) {

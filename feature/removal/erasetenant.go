@@ -2,7 +2,6 @@ package removal
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
@@ -60,34 +59,78 @@ func (builder *erasePlanBuilder) addTenantWorkflows(ctx context.Context, v *fsm.
 // if a definition with another key now has their name. Only the names and keys of the deleted ones are set.
 func (builder *erasePlanBuilder) tenantWorkflows(ctx context.Context, v *fsm.View) ([]*process.Group, error) {
 	all := slices.Clone(builder.workflowDefinitions)
-	// A deleted definition has left Begun events, whose type starts with its name.
+	add := func(name, key string) {
+		if !slices.ContainsFunc(all, func(g *process.Group) bool { return g.Name == name && g.Key == key }) {
+			all = append(all, &process.Group{Name: strings.Clone(name), Key: strings.Clone(key)})
+		}
+	}
+
+	// A deleted definition has left events whose types start with its name. Any client can append such a type.
+	tenant := builder.expandedTarget.StreamPrefix
+	var wakeTypes []string
 	err := eachName(ctx, v.Index().Types, "", func(typ string) error {
+		if name, wakes := strings.CutSuffix(typ, "."+process.TypeWoken); wakes && event.CheckName(name) == nil {
+			wakeTypes = append(wakeTypes, typ)
+		}
 		name, begins := strings.CutSuffix(typ, "."+process.TypeBegun)
-		if !begins || event.CheckName(name) != nil { // any client can append such a type
+		if !begins || event.CheckName(name) != nil {
 			return nil
 		}
 
 		// Recover the definition's key, such as "order", from the tag that matches the name of the instance's stream.
-		keys := map[string]bool{}
 		beginnings := (&process.Group{Name: name}).Beginnings()
-		beginnings.StreamPrefix = name + "-" + builder.expandedTarget.StreamPrefix
-		err := v.Each(ctx, fsm.Selection{Filter: beginnings}, func(e *event.Event) (bool, error) {
+		beginnings.StreamPrefix = name + "-" + tenant
+		return v.Each(ctx, fsm.Selection{Filter: beginnings}, func(e *event.Event) (bool, error) {
 			for _, tag := range e.Tags {
 				if key, id, _ := strings.Cut(tag, ":"); e.Stream == name+"-"+id {
-					keys[strings.Clone(key)] = true
+					add(name, key)
 				}
 			}
 			return true, nil
 		})
-		for _, key := range slices.Sorted(maps.Keys(keys)) {
-			isDefined := slices.ContainsFunc(builder.workflowDefinitions, func(g *process.Group) bool { return g.Name == name && g.Key == key })
-			if !isDefined {
-				all = append(all, &process.Group{Name: name, Key: key})
-			}
-		}
-		return err
+	})
+	if err != nil || len(wakeTypes) == 0 {
+		return all, err
+	}
+
+	// An import copies neither definitions nor deleted histories, so wake-ups may be all that is left of a workflow.
+	err = eachTagKey(ctx, v, func(key string) error {
+		return eachName(ctx, v.Index().Tags, key+":"+tenant, func(tag string) error {
+			wakes := withTag(tag)
+			wakes.Query.Items[0].Types = wakeTypes
+			return v.Each(ctx, fsm.Selection{Filter: wakes}, func(e *event.Event) (bool, error) {
+				if e.Type == e.Stream+"."+process.TypeWoken && process.WokenInstance(e) == tag {
+					add(e.Stream, key)
+				}
+				return true, nil
+			})
+		})
 	})
 	return all, err
+}
+
+// eachTagKey calls visit for each text that precedes the first colon of a tag. It skips most of the tags that share a key.
+func eachTagKey(ctx context.Context, v *fsm.View, visit func(key string) error) error {
+	const pageSize = 32
+	for after := ""; ctx.Err() == nil; {
+		tags, err := v.Index().Tags("", after, pageSize)
+		if err != nil || len(tags) == 0 {
+			return err
+		}
+		for _, tag := range tags {
+			if tag.Text <= after {
+				continue
+			}
+			after = tag.Text
+			if key, _, hasKey := strings.Cut(tag.Text, ":"); hasKey {
+				after = key + ":\xff" // no UTF-8 text contains this byte
+				if err := visit(key); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return ctx.Err()
 }
 
 // unprefixedWorkflows returns the started workflows whose streams cannot be found by the tenant's prefix. It returns nil
