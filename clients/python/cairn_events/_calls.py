@@ -340,7 +340,7 @@ class Caller:
         self.learn(self.decode(response.body), leaders_named)
         return True
 
-    def learn(self, cluster: Mapping[str, Any], leaders_named: int | None = None) -> None:
+    def learn(self, cluster: Mapping[str, Any], leaders_named: int) -> None:
         """Take the members and the leader from the state of the cluster."""
         members = {member["id"]: read_address(member["http"]) for member in cluster["members"]}
         self.nodes.learn([node for node in members.values() if node], members.get(cluster["leader"]), leaders_named)

@@ -111,7 +111,7 @@ class Nodes:
                     return node
         return None
 
-    def learn(self, members: list[Address], leader: Address | None, leaders_named: int | None = None) -> None:
+    def learn(self, members: list[Address], leader: Address | None, leaders_named: int) -> None:
         """Take the members and the leader from the cluster's state.
 
         leaders_named is that attribute from before the request. A leader that was named since may be newer, so it is kept.
@@ -125,7 +125,7 @@ class Nodes:
             if members != self._members:
                 self._measured = float("-inf")  # a new member may be nearer
             self._members = members
-            if leaders_named in (None, self.leaders_named) or not self._leader:
+            if leaders_named == self.leaders_named or not self._leader:
                 self._leader = leader if leader and self._may_ask(leader) else None
             self._learned, self._changed = time.monotonic(), not self._history.log
 

@@ -169,8 +169,9 @@ class Reads:
 
     async def cluster(self) -> Cluster:
         """Return the state of the cluster, as one node sees it."""
+        leaders_named = self._caller.nodes.leaders_named
         state: Cluster = await self._caller.fetch(Request("/v1/cluster"))
-        self._caller.learn(state)
+        self._caller.learn(state, leaders_named)
         return state
 
     async def request(
