@@ -171,7 +171,8 @@ func (s *PinSources) pinForUpgrade(c typeChoice, isRewritten bool) (schema.Versi
 // pinForRollback chooses between the current version and an earlier one. ok is false if the type gets no pin.
 //
 // Before projections had pins, a client wrote them for the latest version, whatever its own. Its pin is therefore not enough
-// to give rules an earlier version than they have ever had.
+// to give rules an earlier version than they have ever had. Nor is a folder's version, because the later one may have been
+// registered outside that folder.
 func (s *PinSources) pinForRollback(c typeChoice) (pin schema.Version, ok bool, err error) {
 	types := s.Types
 	hadOffered := slices.ContainsFunc(s.retired, func(r retiredRules) bool {
@@ -180,6 +181,8 @@ func (s *PinSources) pinForRollback(c typeChoice) (pin schema.Version, ok bool, 
 	switch {
 	case c.sameRules && c.wasPinned && s.isEquivalent(c):
 		return c.current, true, nil // this avoids a rebuild, and keeps corrected upcasts
+	case s.FromFolder && !c.wasPinned && !types.SameUnits(c.fields, c.current, c.offered):
+		return pin, false, askForVersion(types, c.offered, c.current, "it replaces one that receives a later version than its folder has")
 	case s.FromFolder || hadOffered:
 	case c.sameRules:
 		return c.current, c.wasPinned, nil
