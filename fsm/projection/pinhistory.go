@@ -35,6 +35,23 @@ func (d *Definition) SameExceptPins(other *Definition) bool {
 	return d.rulesDigest() == other.rulesDigest()
 }
 
+// KeepsRules reports whether a projection already has the rules of d, and gives them the schema versions that d would.
+func (c *Catalog) KeepsRules(d *Definition) bool {
+	current := c.Newest(d.Name)
+	if current == nil || !d.SameExceptPins(current.def) {
+		return false
+	}
+	received := func(d *Definition, types *schema.Registry, typ string) schema.Version {
+		if pin, ok := c.coming.PinOf(d.Schemas, typ); ok {
+			return pin
+		}
+		return types.Latest(typ)
+	}
+	return !slices.ContainsFunc(c.coming.Types(), func(typ string) bool {
+		return d.dependsOn(c.coming.Names(typ)) && received(d, c.coming, typ) != received(current.def, c.types, typ)
+	})
+}
+
 // retiredWith returns the value of n.retired once live has replaced n.live.
 func (n named) retiredWith(live *Generation) *[]retiredRules {
 	if n.live == nil || live == nil || n.live.Defined == live.Defined {

@@ -243,6 +243,40 @@ func TestPins_OlderClientKeepsMeaning(t *testing.T) {
 	})
 }
 
+// In release 0.8, a folder's rules received the latest version, even if it was registered outside that folder.
+func TestPins_FolderLacksVersion(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		s.must(s.apply(3))
+		s.must(s.apply(2, orders(3)))
+		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+		s.upgrade()
+
+		s.wantError(s.apply(2, orders(3)), "which version")
+		s.wantError(s.apply(2, total("orders", "event.stream", 3, 600)), "which version")
+		s.must(s.apply(2, with(orders(3), `"schemas":{"Paid":3}`)))
+		s.wantSum("orders", "order-1", 7000)
+		s.pay(1, "order-1", "ann", 501, "").Check(t, 409, "guard-failed")
+
+		s.must(s.apply(2, orders(1))) // the version is recorded now, so this is a rollback
+		s.wantSum("orders", "order-1", 70)
+	})
+}
+
+// Recording the version that a projection receives changes no row, so it needs no force even if all rows have stopped.
+func TestPins_RecordedForStoppedRows(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		const failing = `{"name":"orders","when":{"Paid":"{'sum': state.sum + event.data.amount}"}}`
+		s.must(s.apply(1, failing))
+		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+		s.upgrade()
+
+		s.must(s.apply(1, failing))
+		s.Get("/v1/projections/orders").Check(t, 200, `"schemas":{"Paid":1}`)
+		s.wantError(s.apply(1, strings.Replace(failing, "state.sum", "state.total", 1)), "fails for every event")
+		s.wantError(s.apply(3, with(failing, `"schemas":{"Paid":3}`)), "fails for every event")
+	})
+}
+
 func TestPins_UnrelatedEditKeepsMeaning(t *testing.T) {
 	withOrder(t, func(t *testing.T, s shop) {
 		s.wantError(s.define(3, "orders", orders(3)), "register that version")

@@ -52,6 +52,8 @@ func (t *Result) Refusal() (path, why string) {
 			"With force it is defined anyway", t.Summary().Examples[0])
 	case t.Failed < t.Tried || t.Tried == 0:
 		return "", ""
+	case t.KeepsRules && t.Lost == nil: // the same rows have stopped already
+		return "", ""
 	}
 	var texts []string
 	for _, f := range t.Summary().Failures {
