@@ -133,9 +133,13 @@ func (s *Stores) copyMark() {
 	defer mark.mu.Unlock()
 	copyPath := MarkFiles(o.FS.PathJoin(o.Dir, AcknowledgedFile))[1]
 	f, err := watermark.Create(o.FS, copyPath, mark.now)
-	if err == nil {
+	switch {
+	case err == nil:
 		mark.files = append(mark.files, f)
-	} else if !space.IsFull(err) {
+	case space.IsFull(err):
+		// The copy exists if only the sync of its directory failed, and lower would skip it. The next attempt replaces it anyway.
+		_ = o.FS.Remove(copyPath)
+	default:
 		_ = mark.fatal.Fail(fmt.Errorf("copy the watermark of Raft's log: %w", err))
 	}
 }
@@ -151,8 +155,8 @@ func (a *acknowledged) setLocked(f *watermark.File) error { return f.Set(&a.now)
 
 // raise records a durable write, before the node acknowledges it.
 //
-// Some file systems block a write to a file until its sync has ended. So raise skips the file that is being synced, if the
-// other one can record the write.
+// Some file systems block a write to a file until its sync has ended. raise therefore skips the file that is being synced,
+// if the other one can record the write.
 func (a *acknowledged) raise(change func(*Progress)) error {
 	if a == nil {
 		return nil
