@@ -109,14 +109,17 @@ func (builder *erasePlanBuilder) tenantWorkflows(ctx context.Context, v *fsm.Vie
 	return all, err
 }
 
-// eachTagKey calls visit for each text that precedes the first colon of a tag. It skips most of the tags that share a key.
+// eachTagKey calls visit for each text that precedes the first colon of a tag. It skips most of the tags that share a key,
+// but has to step over those without a colon.
 func eachTagKey(ctx context.Context, v *fsm.View, visit func(key string) error) error {
-	const pageSize = 32
+	const smallPage, largePage = 32, 4_096
+	pageSize := smallPage
 	for after := ""; ctx.Err() == nil; {
 		tags, err := v.Index().Tags("", after, pageSize)
 		if err != nil || len(tags) == 0 {
 			return err
 		}
+		pageSize = min(2*pageSize, largePage)
 		for _, tag := range tags {
 			if tag.Text <= after {
 				continue
@@ -124,6 +127,7 @@ func eachTagKey(ctx context.Context, v *fsm.View, visit func(key string) error) 
 			after = tag.Text
 			if key, _, hasKey := strings.Cut(tag.Text, ":"); hasKey {
 				after = key + ":\xff" // no UTF-8 text contains this byte
+				pageSize = smallPage
 				if err := visit(key); err != nil {
 					return err
 				}
