@@ -178,10 +178,11 @@ func (s *PinSources) pinForRollback(c typeChoice) (pin schema.Version, ok bool, 
 	hadOffered := slices.ContainsFunc(s.retired, func(r retiredRules) bool {
 		return types.Between(r.version(types, types.Identity(c.offered.Type).Original()), c.offered).Keeps(c.fields)
 	})
+	mayNeedCurrent := !types.SameUnits(c.fields, c.current, c.offered) || types.Between(c.offered, c.current).Adds(c.fields)
 	switch {
 	case c.sameRules && c.wasPinned && s.isEquivalent(c):
 		return c.current, true, nil // this avoids a rebuild, and keeps corrected upcasts
-	case s.FromFolder && !c.wasPinned && !types.SameUnits(c.fields, c.current, c.offered):
+	case s.FromFolder && !c.wasPinned && mayNeedCurrent:
 		return pin, false, askForVersion(types, c.offered, c.current, "it replaces one that receives a later version than its folder has")
 	case s.FromFolder || hadOffered:
 	case c.sameRules:

@@ -262,6 +262,15 @@ func TestPins_FolderLacksVersion(t *testing.T) {
 	})
 }
 
+func TestPins_FolderLacksField(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		s.must(s.apply(4))
+		s.must(s.apply(3, orders(4)))
+		s.upgrade()
+		s.wantError(s.apply(3, orders(4)), "which version")
+	})
+}
+
 // Recording the version that a projection receives changes no row, so it needs no force even if all rows have stopped.
 func TestPins_RecordedForStoppedRows(t *testing.T) {
 	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {

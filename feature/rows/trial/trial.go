@@ -34,7 +34,7 @@ const (
 type Result struct {
 	Tried            int             // number of tested events that the definition has rules for
 	Guarding         bool            // the definition has guards
-	KeepsRules       bool            // see projection.Catalog.KeepsRules
+	KeepsRules       bool            // the projection already has these rules, schema versions and engine
 	Failed           int             // number of tested events on which a rule or guard failed
 	MissingDowncast  string          // see projection.Projection.MissingDowncast
 	RollbackFault    string          // see rows.RollbackFault
@@ -355,7 +355,7 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 		result.MissingDowncast = g.MissingDowncast(catalog.Coming())
 	}
 	result.Guarding = g.Guarding()
-	result.KeepsRules = catalog.KeepsRules(definition)
+	result.KeepsRules = catalog.KeepsRules(definition) && catalog.Newest(name).Engine == g.Engine
 	result.Examples = tryExamples(m, catalog, g)
 	result.Warnings = append(catalog.Warnings(g), run.indexWarnings()...)
 
