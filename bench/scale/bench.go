@@ -64,8 +64,8 @@ func takeAll(ctx context.Context, s *settings, progress io.Writer) (*report, err
 	var stores []*bench
 	for step, events := range s.steps {
 		b, err := openStore(s, step)
-		if err == nil && s.bulk {
-			err = b.grow(ctx, events-settledEvents, bulkSettings, progress)
+		if err == nil {
+			err = b.grow(ctx, s.bulkEvents(step), bulkSettings, progress)
 		}
 		if err == nil {
 			err = b.grow(ctx, events, nil, progress)

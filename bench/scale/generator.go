@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -26,8 +27,9 @@ const (
 
 // generator produces appends that add items to carts. Append n is the same in every run. It is safe for concurrent use.
 type generator struct {
-	steps []int    // events at each step
-	items []string // JSON suffix for each product
+	steps  []int    // events at each step
+	items  []string // JSON suffix for each product
+	sorted int      // number of appends, from the first, whose IDs ascend
 }
 
 func newGenerator(steps []int) *generator {
@@ -77,7 +79,7 @@ func (g *generator) batch(dst []byte, n int) []byte {
 		for _, i := range dueHundreds(n, events) {
 			dst = appendHundred(append(dst, `{"stream":"`...), step, i)
 			dst = appendHundred(append(dst, `","type":"ItemAdded","tags":["customer:`...), step, i)
-			dst = g.end(dst, mix(uint64(n), uint64(slot)))
+			dst = g.end(dst, n, mix(uint64(n), uint64(slot)))
 			slot++
 		}
 	}
@@ -91,7 +93,7 @@ func (g *generator) batch(dst []byte, n int) []byte {
 		dst = strconv.AppendInt(append(append(dst, `{"stream":"`...), category...), int64(stream), 10)
 		dst = append(append(dst, `","type":"`...), typ...)
 		dst = strconv.AppendInt(append(dst, `","tags":["customer:`...), int64(stream/perCustomer), 10)
-		dst = g.end(dst, h)
+		dst = g.end(dst, n, h)
 	}
 	dst[len(dst)-1] = ']'
 	return append(dst, '}')
@@ -116,15 +118,25 @@ func streamOf(n, slot int, h uint64) (stream int, typ string) {
 
 // single returns the body of an append of one new event.
 func (g *generator) single() []byte {
-	body := g.end([]byte(`{"events":[{"stream":"single","type":"ItemAdded","tags":["customer:measured`), rand.Uint64())
+	body := g.end([]byte(`{"events":[{"stream":"single","type":"ItemAdded","tags":["customer:measured`), math.MaxInt, rand.Uint64())
 	body[len(body)-1] = ']' // replaces the trailing comma
 	return append(body, '}')
 }
 
-// end appends what follows the first tag of an event, and a comma.
-func (g *generator) end(dst []byte, h uint64) []byte {
+// idStart returns the first half of the ID of an event in append n. The sorted appends divide the range of all IDs among
+// them. They leave an index that is as evenly filled as with random IDs, but the node need not search it for duplicates.
+func (g *generator) idStart(n int, random uint64) uint64 {
+	if n >= g.sorted {
+		return random
+	}
+	share := math.MaxUint64 / uint64(g.sorted)
+	return uint64(n)*share + random%share
+}
+
+// end appends what follows the first tag of an event in append n, and a comma.
+func (g *generator) end(dst []byte, n int, h uint64) []byte {
 	dst = strconv.AppendUint(append(dst, `","region:`...), h>>32%regions, 10)
-	dst = appendUUID(append(dst, `"],"id":"`...), mix(h, 2), mix(h, 3))
+	dst = appendUUID(append(dst, `"],"id":"`...), g.idStart(n, mix(h, 2)), mix(h, 3))
 	dst = appendLine(append(dst, `","data":`...), mix(h, 1))
 	return append(append(dst, g.items[h>>8%products]...), "},"...)
 }

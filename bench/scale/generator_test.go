@@ -79,6 +79,28 @@ func TestGenerator_SameAppendEveryTime(t *testing.T) {
 	}
 }
 
+func TestGenerator_SortedIDsCoverTheWholeRange(t *testing.T) {
+	const digits = "0123456789abcdef"
+	g := newGenerator([]int{20_000})
+	g.sorted = len(digits)
+	firstDigits := func(n int) string {
+		var found []byte
+		for _, e := range decodeBody(t, g.batch(nil, n)) {
+			found = append(found, e.ID[0])
+		}
+		slices.Sort(found)
+		return string(slices.Compact(found))
+	}
+	for n, want := range digits {
+		if got := firstDigits(n); got != string(want) {
+			t.Errorf("the IDs of append %d start with one of %q, want only %q", n, got, want)
+		}
+	}
+	if got := firstDigits(g.sorted); got != digits {
+		t.Errorf("the IDs of the first unsorted append start with one of %q, want all digits", got)
+	}
+}
+
 func TestDueHundreds_SpreadOverTheWholeLoad(t *testing.T) {
 	for _, events := range []int{20_000, 1_000_000, 20_000_000} {
 		count, last := [hundreds]int{}, 0

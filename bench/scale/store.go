@@ -16,7 +16,7 @@ import (
 	"cairn/bench/measure"
 )
 
-// Each step has its own store, which starts as a copy of the previous one. All stores are therefore measured within
+// Each step has its own store, which usually starts as a copy of the previous one. All stores are therefore measured within
 // minutes of each other, however long loading takes. A single node loads them, which takes a third of the CPU time of a cluster.
 
 const (
@@ -47,7 +47,7 @@ func (s *settings) storeDir(step int) string {
 // claim creates the data directory, or accepts one that a run with the same settings left.
 func (s *settings) claim() error {
 	marker := filepath.Join(s.data, "bench-scale")
-	want := fmt.Sprintln("rows", s.steps, "nodes", s.nodes, "small", s.small)
+	want := fmt.Sprintln("rows", s.steps, "nodes", s.nodes, "small", s.small, "bulk", s.bulk)
 	if found, err := os.ReadFile(marker); err == nil && string(found) == want {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (s *settings) claim() error {
 		return fmt.Errorf("the run needs %d MiB of disk, but %d MiB are free: lower -rows or change -data", needed>>20, free>>20)
 	}
 	if err := os.Mkdir(s.data, 0o755); err != nil {
-		return fmt.Errorf("-data must be new, or left by a run with the same -rows, -nodes and -small: %w", err)
+		return fmt.Errorf("-data must be new, or left by a run with the same -rows, -nodes, -small and -bulk: %w", err)
 	}
 	return os.WriteFile(marker, []byte(want), 0o644)
 }
@@ -93,7 +93,8 @@ func (s *settings) clusterOf(step, nodes int) (*cluster, error) {
 // openStore prepares the store of a step for loading, without starting its node.
 func openStore(s *settings, step int) (*bench, error) {
 	dir := s.storeDir(step)
-	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && step > 0 {
+	continuesPrevious := step > 0 && s.bulkEvents(step) == 0
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && continuesPrevious {
 		partial := dir + ".partial"
 		if err := errors.Join(os.RemoveAll(partial), os.CopyFS(partial, os.DirFS(s.storeDir(step-1)))); err != nil {
 			return nil, err
@@ -107,6 +108,7 @@ func openStore(s *settings, step int) (*bench, error) {
 		return nil, err
 	}
 	b := &bench{s: s, c: c, g: newGenerator(s.steps), step: step}
+	b.g.sorted = s.bulkEvents(step) / batchEvents
 	if s.small {
 		b.g.shrink()
 	}
@@ -121,10 +123,19 @@ func openStore(s *settings, step int) (*bench, error) {
 }
 
 // bulkSettings trade memory and restart time for loading speed. The last settledEvents of each store are loaded with
-// the default settings, so that the upper levels of the index have their usual shape.
+// the default settings and random IDs, so that the upper levels of the index have their usual shape.
 var bulkSettings = []string{"GOMEMLIMIT=6GiB", "CAIRN_SAVEPOINT_BYTES=512MiB", "CAIRN_SNAPSHOT_BYTES=1GiB"}
 
 const settledEvents = 10_000_000
+
+// bulkEvents returns how many events of a step are loaded with bulkSettings and ascending IDs. A store that has any starts empty,
+// because the random IDs of the previous store would lie between them.
+func (s *settings) bulkEvents(step int) int {
+	if !s.bulk {
+		return 0
+	}
+	return max(0, s.steps[step]-settledEvents)
+}
 
 // grow loads the store up to target events, with additional environment variables for the nodes.
 func (b *bench) grow(ctx context.Context, target int, env []string, progress io.Writer) error {
