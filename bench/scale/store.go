@@ -164,7 +164,12 @@ func (b *bench) grow(ctx context.Context, target int, env []string, progress io.
 		fmt.Fprintf(progress, "%s events loaded: %s events/s, %s of CPU per event\n", measure.Count(b.loaded()),
 			measure.Count(float64(events)/time.Since(begun).Seconds()), (b.cpuTime()-used)/time.Duration(events))
 	}
-	return b.awaitExpiry(ctx)
+	if target < b.s.steps[b.step] {
+		return b.awaitExpiry(ctx)
+	}
+	// Compression yields to appends, so most of it is still to do. Followers would need more disk, and each would repeat it.
+	fmt.Fprintln(progress, "waiting for expiry and compression")
+	return errors.Join(b.awaitExpiry(ctx), b.awaitPacked(ctx))
 }
 
 // awaitExpiry waits until no stream is due for deletion.
