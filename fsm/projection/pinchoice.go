@@ -176,9 +176,14 @@ func (s *PinSources) pinForUpgrade(c typeChoice, isRewritten bool) (schema.Versi
 func (s *PinSources) pinForRollback(c typeChoice) (pin schema.Version, ok bool, err error) {
 	types := s.Types
 	hadOffered := slices.ContainsFunc(s.retired, func(r retiredRules) bool {
+		if !c.wasPinned && r.digest == s.Current.rulesDigest() {
+			return false // the rules are not returning: they are still in use, and have followed the latest version
+		}
 		return types.Between(r.version(types, types.Identity(c.offered.Type).Original()), c.offered).Keeps(c.fields)
 	})
-	mayNeedCurrent := !types.SameUnits(c.fields, c.current, c.offered) || types.Between(c.offered, c.current).Adds(c.fields)
+	forward := types.Between(c.offered, c.current)
+	readsDifferently := !s.isEquivalent(c) && !forward.Lacks(c.fields) // for example, because of a default or a downcast
+	mayNeedCurrent := readsDifferently || forward.Adds(c.fields) || !types.SameUnits(c.fields, c.current, c.offered)
 	switch {
 	case c.sameRules && c.wasPinned && s.isEquivalent(c):
 		return c.current, true, nil // this avoids a rebuild, and keeps corrected upcasts

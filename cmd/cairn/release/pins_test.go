@@ -271,6 +271,66 @@ func TestPins_FolderLacksField(t *testing.T) {
 	})
 }
 
+// A version that the folder lacks matters only if the rules would read something else without it.
+func TestPins_FolderLacksConversion(t *testing.T) {
+	for name, test := range map[string]struct {
+		conversions, converted string
+		asks                   bool
+	}{
+		"identity": {`"upcast":"data"`, `{"amount":5}`, false},
+		"unread field": {
+			`"upcast":"{'amount': data.amount, ?'gift': data.?gift, 'note': ''}"`, `{"amount":5,"note":""}`, false,
+		},
+		"default":                {`"upcast":"{'amount': data.amount, 'gift': data.?gift.orValue(1)}"`, `{"amount":5,"gift":1}`, true},
+		"downcast drops a field": {`"upcast":"data","downcast":"{'amount': data.amount}"`, `{"amount":5}`, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+				second := fmt.Sprintf(`{"schema":{},%s,"examples":[{"old":{"amount":5},"new":%s}]}`, test.conversions, test.converted)
+				s.must(s.applyFolder([]string{formats[1].schema, second}, orders(1)))
+				s.pay(2, "order-1", "ann", 70, `,"gift":2`).Check(t, 201)
+				s.upgrade()
+
+				err := s.apply(1, orders(1))
+				if test.asks {
+					s.wantError(err, "which version")
+					err = s.apply(1, with(orders(1), `"schemas":{"Paid":2}`))
+				}
+				s.must(err)
+				s.Get("/v1/projections/orders/rows/order-1").Check(t, 200, `{"gifts":2,"sum":70}`)
+			})
+		})
+	}
+}
+
+// Rules that read a field which only the folder's version has can only be written for that version.
+func TestPins_FirstApplyRollsBackRename(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		s.must(s.apply(4, orders(4)))
+		s.pay(4, "order-1", "ann", 70, "").Check(t, 201)
+		s.upgrade()
+		s.must(s.apply(3, orders(3)))
+		s.wantSum("orders", "order-1", 7000)
+	})
+}
+
+// An application that submits its current definition again is not rolling back, even if the projection's history has its rules.
+func TestPins_ResubmissionKeepsUnit(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		const sum = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"}}`
+		s.must(s.apply(1, sum))
+		s.must(s.apply(1, with(sum, `"ends":{"Closed":true}`)))
+		s.must(s.apply(1, sum))
+		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+		s.must(s.apply(3))
+		s.upgrade()
+		s.wantSum("orders", "order-1", 7000)
+
+		s.must(s.define(1, "orders", sum))
+		s.wantSum("orders", "order-1", 7000)
+	})
+}
+
 // Recording the version that a projection receives changes no row, so it needs no force even if all rows have stopped.
 func TestPins_RecordedForStoppedRows(t *testing.T) {
 	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
