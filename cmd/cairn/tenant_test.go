@@ -197,6 +197,29 @@ func TestOffboard_EarlierKeys(t *testing.T) {
 	}
 }
 
+// A command repeats the tags of its workflow's start event, which may name another tenant under an earlier key.
+func TestOffboard_SparesCommandsOfOthers(t *testing.T) {
+	t.Parallel()
+	n := newRekeyedWorkflow(t)
+	n.Add(event.Event{
+		Stream: "job", Type: "job.Woken", Tags: []string{"visit:acme.1", "job:globex.4", "told-by:person"},
+		Data: []byte(`{"cancel":"SECRET-globex.4"}`), Meta: []byte(`{"told":{"to":"cancel","process":"job:globex.4"}}`),
+	})
+	for tenant, want := range map[string]bool{"acme.": false, "globex.": true} {
+		exported, _ := n.succeeds(t, "", "export", "--tenant", tenant)
+		if got := strings.Contains(exported, "SECRET-globex.4"); got != want {
+			t.Errorf("the export of %s has globex's command: %t, want %t", tenant, got, want)
+		}
+	}
+
+	n.says("offboard acme. --reason r --yes")
+	exported := n.says("export")
+	n.expectNo(exported, "SECRET-acme")
+	if got := strings.Count(exported, "SECRET-globex"); got != 7 {
+		t.Errorf("globex has %d payloads, want 7", got)
+	}
+}
+
 // An import copies no definitions and no deleted histories, so only its wake-ups show that a workflow has existed.
 func TestOffboard_ImportedWakeups(t *testing.T) {
 	t.Parallel()

@@ -222,6 +222,12 @@ func WokenInstance(e *event.Event) string {
 	return ""
 }
 
+// WakesOther reports whether a wake-up event is for another workflow than the one with this tag.
+func WakesOther(e *event.Event, tag string) bool {
+	instance := WokenInstance(e)
+	return instance != "" && instance != tag
+}
+
 // store appends the command's events, provided that the workflow's stream is unchanged. A running or compensating workflow keeps
 // appending to its stream, so that condition could fail on every attempt. store omits it in those two states.
 func (c *command) store() (position uint64, err error) {

@@ -317,14 +317,17 @@ func withTag(tag string) event.Filter {
 
 // addSelection adds the events of a selection.
 func (builder *erasePlanBuilder) addSelection(ctx context.Context, v *fsm.View, s fsm.Selection) error {
-	return v.Each(ctx, s, func(e *event.Event) (bool, error) {
-		builder.addEvent(e)
-		if len(builder.Positions) > builder.maxEvents {
-			return false, &event.InvalidError{Field: "erasure", Reason: fmt.Sprintf(
-				"selects more than %d events: split it into several requests, by stream, prefix, tag or position", builder.maxEvents)}
-		}
-		return true, nil
-	})
+	return v.Each(ctx, s, builder.addWithinLimit)
+}
+
+// addWithinLimit adds an event, and returns an error if the plan then has too many.
+func (builder *erasePlanBuilder) addWithinLimit(e *event.Event) (more bool, err error) {
+	builder.addEvent(e)
+	if len(builder.Positions) > builder.maxEvents {
+		return false, &event.InvalidError{Field: "erasure", Reason: fmt.Sprintf(
+			"selects more than %d events: split it into several requests, by stream, prefix, tag or position", builder.maxEvents)}
+	}
+	return true, nil
 }
 
 // addFailureReasons adds the reasons that workers gave when they failed on the selected events. A reason may quote the payload.

@@ -46,7 +46,12 @@ func (builder *erasePlanBuilder) addTenantWorkflows(ctx context.Context, v *fsm.
 			if err := builder.addSelection(ctx, v, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}}); err != nil {
 				return err
 			}
-			return builder.addSelection(ctx, v, fsm.Selection{Filter: instance.wakeupFilter()})
+			return v.Each(ctx, fsm.Selection{Filter: instance.wakeupFilter()}, func(e *event.Event) (bool, error) {
+				if process.WakesOther(e, tag) {
+					return true, nil
+				}
+				return builder.addWithinLimit(e)
+			})
 		})
 		if err != nil {
 			return err

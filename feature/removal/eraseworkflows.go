@@ -157,7 +157,7 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 func (builder *erasePlanBuilder) addOperatorCommands(ctx context.Context, v *fsm.View, workflow StartedWorkflow) error {
 	return v.Each(ctx, fsm.Selection{Filter: workflow.wakeupFilter(), After: workflow.startPosition}, func(e *event.Event) (bool, error) {
 		isTimeout := string(e.Data) == "null" && len(e.Meta) == 0 && !e.Erased
-		if !isTimeout {
+		if !isTimeout && !process.WakesOther(e, workflow.Tag) {
 			builder.addEvent(e)
 		}
 		return true, nil

@@ -129,7 +129,8 @@ func unprefixedEvents(ctx context.Context, c *client.Client, workflows []api.Unp
 	}
 	sinceStart := only(c.AllOfQuery(ctx, wakes, o), func(e *event.Event) bool {
 		return slices.ContainsFunc(workflows, func(w api.UnprefixedWorkflow) bool {
-			return e.Stream == w.Name && e.Position > w.Start && slices.Contains(e.Tags, w.Process)
+			isForWorkflow := slices.Contains(e.Tags, w.Process) && !process.WakesOther(e, w.Process)
+			return e.Stream == w.Name && e.Position > w.Start && isForWorkflow
 		})
 	})
 	return []eventSeq{c.AllOfQuery(ctx, histories, o), sinceStart}
@@ -276,10 +277,14 @@ func (x *exporter) printExpiryRules(ctx context.Context, c *client.Client) error
 }
 
 // ofTenant returns the events that have one of the tenant's tags. A stream's name is not enough, because another tenant can
-// imitate a workflow in its own streams.
+// imitate a workflow in its own streams. Of a wake-up's tags, only that of its workflow counts.
 func (x *exporter) ofTenant(events eventSeq) eventSeq {
-	isOwn := func(tag string) bool { return access.IsTenantTag(x.tenant, tag) }
-	return only(events, func(e *event.Event) bool { return slices.ContainsFunc(e.Tags, isOwn) })
+	return only(events, func(e *event.Event) bool {
+		isWakeup := e.Type == e.Stream+"."+process.TypeWoken
+		return slices.ContainsFunc(e.Tags, func(tag string) bool {
+			return access.IsTenantTag(x.tenant, tag) && !(isWakeup && process.WakesOther(e, tag))
+		})
+	})
 }
 
 // only returns the events that satisfy keep, and any error.
