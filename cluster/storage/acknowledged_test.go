@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"cairn/internal/testutil/crashfs"
 	"cairn/internal/testutil/sample"
 	"cairn/internal/watermark"
 	"cairn/jepsen-lite/damage"
@@ -344,7 +345,7 @@ func (f lockingFile) SyncData() error {
 func TestAcknowledged_SlowSync(t *testing.T) {
 	for _, sync := range []time.Duration{markSyncDelay / 4, 3 * markSyncDelay / 2, 5 * markSyncDelay} {
 		synctest.Test(t, func(t *testing.T) {
-			disk := vfs.NewCrashableMem()
+			disk := crashfs.New()
 			paths := MarkFiles("/" + AcknowledgedFile)
 			mark := newAcknowledged(&endings{}, Progress{})
 			for _, path := range paths {
