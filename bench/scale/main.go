@@ -32,6 +32,7 @@ type settings struct {
 	figures           []string
 	buildTime         time.Duration
 	small, bulk, keep bool
+	uncompressed      bool
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
@@ -83,6 +84,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	flags.StringVar(&s.data, "data", ".cairn-bench-scale", "directory for the nodes' data, on a real disk; an interrupted run resumes from it")
 	flags.BoolVar(&s.small, "small", false, "use 61 bytes of data per event instead of 256")
 	flags.BoolVar(&s.bulk, "bulk", false, "load all but the last 10 million events faster, with 6 GiB of memory and ascending IDs")
+	flags.BoolVar(&s.uncompressed, "uncompressed", false, "do not wait for the compression of the loaded events, which can take hours; needs more disk")
 	flags.BoolVar(&s.keep, "keep", false, "keep the data after a successful run, to measure it again")
 	flags.DurationVar(&s.buildTime, "build-time", 0, "time after which a projection build is abandoned and its rate reported; 0 times the whole build")
 	flags.StringVar(&s.out, "out", ".cairn-bench-scale-report", "directory for the output of the nodes")

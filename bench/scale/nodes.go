@@ -84,9 +84,12 @@ func (b *bench) measureReplacement(ctx context.Context) ([]line, error) {
 	}, err
 }
 
-// awaitPacked waits until all sealed segments are compressed.
+// awaitPacked waits until all sealed segments are compressed, unless -uncompressed is set.
 func (b *bench) awaitPacked(ctx context.Context) error {
-	return local.Await(ctx, settleLimit, b.c.nodes, func(ctx context.Context) error {
+	if b.s.uncompressed {
+		return nil
+	}
+	return local.Await(ctx, packLimit, b.c.nodes, func(ctx context.Context) error {
 		left, err := metric(ctx, b.c.leader, "cairn_log_unpacked_segments")
 		if err == nil && left > 0 {
 			err = errors.Join(fmt.Errorf("there are %d segments to pack", left), measure.Sleep(ctx, time.Second))

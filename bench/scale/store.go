@@ -28,9 +28,13 @@ const (
 	// These are estimates, in bytes, that include the index. The first is for the default events, and the second for -small.
 	diskPerEvent      = 350
 	diskPerSmallEvent = 200
+	// diskPerPlainSmallEvent is the same before compression.
+	diskPerPlainSmallEvent = 280
 	// diskPerNode covers the Raft log, the segments that are not compressed yet, and the node's reserve.
 	diskPerNode = 1 << 30
 	settleLimit = time.Hour
+	// packLimit allows for compression, which uses at most half a core, and shares that with the removal of expired data.
+	packLimit = 6 * time.Hour
 )
 
 // projections are live while a store grows. They are keyed by stream, by tag and by a data field.
@@ -69,6 +73,12 @@ func (s *settings) neededDisk() int {
 	perEvent := diskPerEvent
 	if s.small {
 		perEvent = diskPerSmallEvent
+	}
+	if s.uncompressed {
+		perEvent = diskPerPlainSmallEvent
+		if !s.small {
+			perEvent += eventSize
+		}
 	}
 	stored, peak := 0, 0
 	for _, events := range s.steps {
@@ -168,7 +178,7 @@ func (b *bench) grow(ctx context.Context, target int, env []string, progress io.
 		return b.awaitExpiry(ctx)
 	}
 	// Compression yields to appends, so most of it is still to do. Followers would need more disk, and each would repeat it.
-	fmt.Fprintln(progress, "waiting for expiry and compression")
+	fmt.Fprintln(progress, "waiting for the node's background work")
 	return errors.Join(b.awaitExpiry(ctx), b.awaitPacked(ctx))
 }
 
