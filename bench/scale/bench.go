@@ -32,7 +32,8 @@ type figure struct {
 // line is the value of one table row at one step.
 type line struct{ name, text string }
 
-// figures are listed in execution order. Memory and restarts must directly follow the load.
+// figures are listed in execution order. Memory and restarts must directly follow the load. The erasure is last, because
+// it can wait a long time for the removal of the data that expired during the load.
 var figures = []figure{
 	{"appends", (*bench).measureAppends},
 	{"memory", (*bench).measureMemory},
@@ -40,9 +41,9 @@ var figures = []figure{
 	{"disk", (*bench).measureDisk},
 	{"reads", (*bench).measureReads},
 	{"scan", (*bench).measureScan},
-	{"erasure", (*bench).measureErasure},
 	{"projection", (*bench).measureProjection},
 	{"replacement", (*bench).measureReplacement},
+	{"erasure", (*bench).measureErasure},
 }
 
 func figureNames() []string {

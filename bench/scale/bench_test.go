@@ -47,7 +47,8 @@ func TestRun_ReplacesNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	var printed strings.Builder
-	arguments := []string{"-rows", "20000", "-small", "-nodes", "3", "-figures", "replacement", "-bin", binary, "-data", filepath.Join(dir, "data"), "-out", dir}
+	arguments := []string{"-rows", "20000", "-small", "-uncompressed", "-nodes", "3", "-figures", "replacement",
+		"-bin", binary, "-data", filepath.Join(dir, "data"), "-out", dir}
 	if err := run(t.Context(), arguments, &printed, io.Discard); err != nil || !strings.Contains(printed.String(), "| replacing a node") {
 		t.Fatalf("%v\n%s", err, &printed)
 	}
@@ -65,6 +66,17 @@ func TestNeededDisk(t *testing.T) {
 	} {
 		if got, want := c.s.neededDisk(), c.events*diskPerEvent+c.s.nodes*diskPerNode; got != want {
 			t.Errorf("%+v needs %d bytes, want %d", c.s, got, want)
+		}
+	}
+}
+
+func TestNeededDisk_Uncompressed(t *testing.T) {
+	for _, small := range []bool{false, true} {
+		s := settings{steps: []int{100}, nodes: 3, small: small}
+		compressed := s.neededDisk()
+		s.uncompressed = true
+		if got := s.neededDisk(); got <= compressed {
+			t.Errorf("%+v needs %d bytes, want more than the %d of a compressed store", s, got, compressed)
 		}
 	}
 }
