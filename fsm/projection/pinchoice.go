@@ -22,7 +22,7 @@ type PinSources struct {
 	Current      *Definition      // the definition that is replaced, or nil
 	CurrentTypes *schema.Registry // the schemas whose latest versions Current receives for the types that it does not pin
 
-	retired []retiredRules // the earlier definitions of the projection that had the submitted rules
+	retired []retiredRules // the earlier definitions of the projection that had the submitted rules, newest first
 }
 
 // typeChoice is the input for choosing the pin of one event type.
@@ -175,27 +175,51 @@ func (s *PinSources) pinForUpgrade(c typeChoice, isRewritten bool) (schema.Versi
 // registered outside that folder.
 func (s *PinSources) pinForRollback(c typeChoice) (pin schema.Version, ok bool, err error) {
 	types := s.Types
-	hadOffered := slices.ContainsFunc(s.retired, func(r retiredRules) bool {
-		if !c.wasPinned && r.digest == s.Current.rulesDigest() {
-			return false // the rules are not returning: they are still in use, and have followed the latest version
-		}
-		return types.Between(r.version(types, types.Identity(c.offered.Type).Original()), c.offered).Keeps(c.fields)
-	})
-	forward := types.Between(c.offered, c.current)
-	readsDifferently := !s.isEquivalent(c) && !forward.Lacks(c.fields) // for example, because of a default or a downcast
-	mayNeedCurrent := readsDifferently || forward.Adds(c.fields) || !types.SameUnits(c.fields, c.current, c.offered)
 	switch {
 	case c.sameRules && c.wasPinned && s.isEquivalent(c):
 		return c.current, true, nil // this avoids a rebuild, and keeps corrected upcasts
-	case s.FromFolder && !c.wasPinned && mayNeedCurrent:
+	case s.FromFolder && !c.wasPinned && s.mayNeedCurrent(c):
 		return pin, false, askForVersion(types, c.offered, c.current, "it replaces one that receives a later version than its folder has")
-	case s.FromFolder || hadOffered:
+	case s.FromFolder || s.hadOffered(c):
 	case c.sameRules:
 		return c.current, c.wasPinned, nil
 	case !c.wasPinned && !types.SameUnits(c.fields, c.current, c.offered):
 		return pin, false, askForVersion(types, c.offered, c.current, "it replaces one that receives other values than its client")
 	}
 	return c.offered, true, nil
+}
+
+// hadOffered reports whether the submitted rules once received the values of the offered version. Rules that are still in use
+// have followed the latest version for as long as they had no pin, so only their last use without one counts.
+func (s *PinSources) hadOffered(c typeChoice) bool {
+	typ := s.Types.Identity(c.offered.Type).Original()
+	followedLater := !c.wasPinned
+	for _, r := range s.retired {
+		if followedLater && r.digest == s.Current.rulesDigest() {
+			return false
+		}
+		if s.Types.Between(r.version(s.Types, typ), c.offered).Keeps(c.fields) {
+			return true
+		}
+		_, isPinned := s.Types.PinOf(r.pins, typ)
+		followedLater = !isPinned
+	}
+	return false
+}
+
+// mayNeedCurrent reports whether the rules read something from the current version that the earlier, offered one may not give
+// them, such as a new field, another unit, a default or the result of a corrected upcast.
+func (s *PinSources) mayNeedCurrent(c typeChoice) bool {
+	forward := s.Types.Between(c.offered, c.current)
+	if forward.Adds(c.fields) || !s.Types.SameUnits(c.fields, c.current, c.offered) {
+		return true
+	}
+
+	// The rules cannot need the current version for a field that it does not have.
+	c.fields.Names = slices.DeleteFunc(slices.Clone(c.fields.Names), func(name string) bool {
+		return forward.Lacks(schema.Fields{Names: []string{name}})
+	})
+	return !c.fields.IsEmpty() && (!s.isEquivalent(c) || s.Types.ReplacesUpcast(c.offered, c.current, 0))
 }
 
 func askForVersion(types *schema.Registry, earlier, later schema.Version, reason string) error {

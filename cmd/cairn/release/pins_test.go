@@ -303,6 +303,44 @@ func TestPins_FolderLacksConversion(t *testing.T) {
 	}
 }
 
+// A correction from before the upgrade reaches only the readers of its own version, so the folder's version would undo it.
+func TestPins_FolderLacksCorrection(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		const sum = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"}}`
+		schemas := []string{
+			formats[1].schema,
+			`{"schema":{},"upcast":"{'amount': data.amount * 10}","examples":[{"old":{"amount":0},"new":{"amount":0}}]}`,
+			`{"schema":{},"upcast":"data","from":{"1":"{'amount': data.amount * 100}"},
+				"examples":[{"old":{"amount":5},"new":{"amount":5}}]}`,
+		}
+		s.must(s.apply(1, sum))
+		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+		s.must(s.applyFolder(schemas))
+		s.upgrade()
+		s.wantSum("orders", "order-1", 7000)
+
+		s.wantError(s.applyFolder(schemas[:2], sum), "which version")
+		s.must(s.applyFolder(schemas[:2], with(sum, `"schemas":{"Paid":3}`)))
+		s.wantSum("orders", "order-1", 7000)
+	})
+}
+
+// An optional field that no version has does not hide the default of another field.
+func TestPins_FolderLacksDefaultBesideAbsentField(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		const sum = `{"name":"orders","init":{"sum":0},
+			"when":{"Paid":"{'sum': state.sum + event.data.?gift.orValue(0) - event.data.?refund.orValue(0)}"}}`
+		const second = `{"schema":{},"upcast":"{'amount': data.amount, 'gift': data.?gift.orValue(1)}",
+			"examples":[{"old":{"amount":5},"new":{"amount":5,"gift":1}}]}`
+		s.must(s.applyFolder([]string{formats[1].schema, second}, sum))
+		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+		s.upgrade()
+
+		s.wantError(s.apply(1, sum), "which version")
+		s.wantSum("orders", "order-1", 1)
+	})
+}
+
 // Rules that read a field which only the folder's version has can only be written for that version.
 func TestPins_FirstApplyRollsBackRename(t *testing.T) {
 	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
@@ -326,6 +364,11 @@ func TestPins_ResubmissionKeepsUnit(t *testing.T) {
 		s.upgrade()
 		s.wantSum("orders", "order-1", 7000)
 
+		s.must(s.define(1, "orders", sum))
+		s.wantSum("orders", "order-1", 7000)
+
+		s.must(s.apply(3, sum)) // records the version
+		s.wantSum("orders", "order-1", 7000)
 		s.must(s.define(1, "orders", sum))
 		s.wantSum("orders", "order-1", 7000)
 	})
