@@ -220,6 +220,35 @@ func TestOffboard_SparesCommandsOfOthers(t *testing.T) {
 	}
 }
 
+// An erasure removes the record of a command's workflow, but not its tags.
+func TestExport_TenantOmitsErasedCommandsOfOthers(t *testing.T) {
+	t.Parallel()
+	n := newRekeyedWorkflow(t)
+	n.Add(event.Event{
+		Stream: "job", Type: "job.Woken", Tags: []string{"visit:acme.1", "job:globex.4", "told-by:person"},
+		Data: []byte(`{"cancel":"why"}`), Meta: []byte(`{"told":{"to":"cancel","process":"job:globex.4"}}`),
+	})
+	n.says("offboard globex. --reason r --yes")
+	exported, _ := n.succeeds(t, "", "export", "--tenant", "acme.")
+	n.expectNo(exported, "globex")
+}
+
+// An instance keeps its stream when its definition gets another key, so it also keeps its commands.
+func TestOffboard_CommandUnderEarlierKey(t *testing.T) {
+	t.Parallel()
+	n := newRekeyedWorkflow(t)
+	n.Add(event.Event{Stream: "acme.visit-7", Type: "Opened", Tags: []string{"visit:7", "job:7"}, Data: []byte(`{}`)})
+	n.Add(event.Event{
+		Stream: "job", Type: "job.Woken", Tags: []string{"visit:7", "job:7", "told-by:person"},
+		Data: []byte(`{"cancel":"SECRET-7"}`), Meta: []byte(`{"told":{"to":"cancel","process":"visit:7"}}`),
+	})
+	if exported, _ := n.succeeds(t, "", "export", "--tenant", "acme."); !strings.Contains(exported, "SECRET-7") {
+		t.Errorf("the export lacks the command:\n%s", exported)
+	}
+	n.says("offboard acme. --reason r --yes")
+	n.expectNo(n.says("export"), "SECRET-7")
+}
+
 // An import copies no definitions and no deleted histories, so only its wake-ups show that a workflow has existed.
 func TestOffboard_ImportedWakeups(t *testing.T) {
 	t.Parallel()

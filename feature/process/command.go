@@ -222,10 +222,12 @@ func WokenInstance(e *event.Event) string {
 	return ""
 }
 
-// WakesOther reports whether a wake-up event is for another workflow than the one with this tag.
+// WakesOther reports whether a wake-up event is for another workflow than the one with this tag. It ignores the tags' keys,
+// because a workflow keeps its stream when its definition gets another key.
 func WakesOther(e *event.Event, tag string) bool {
 	instance := WokenInstance(e)
-	return instance != "" && instance != tag
+	id := func(tag string) string { return tag[strings.IndexByte(tag, ':')+1:] }
+	return instance != "" && id(instance) != id(tag)
 }
 
 // store appends the command's events, provided that the workflow's stream is unchanged. A running or compensating workflow keeps

@@ -277,10 +277,17 @@ func (x *exporter) printExpiryRules(ctx context.Context, c *client.Client) error
 }
 
 // ofTenant returns the events that have one of the tenant's tags. A stream's name is not enough, because another tenant can
-// imitate a workflow in its own streams. Of a wake-up's tags, only that of its workflow counts.
+// imitate a workflow in its own streams. Of a wake-up's tags, only that of its workflow counts. An erased wake-up no longer
+// records which tag that is, so all must be the tenant's.
 func (x *exporter) ofTenant(events eventSeq) eventSeq {
+	isForeign := func(tag string) bool {
+		return !access.IsTenantTag(x.tenant, tag) && tag != process.ToldTag && tag != process.RowTag
+	}
 	return only(events, func(e *event.Event) bool {
 		isWakeup := e.Type == e.Stream+"."+process.TypeWoken
+		if isWakeup && e.Erased && slices.ContainsFunc(e.Tags, isForeign) {
+			return false
+		}
 		return slices.ContainsFunc(e.Tags, func(tag string) bool {
 			return access.IsTenantTag(x.tenant, tag) && !(isWakeup && process.WakesOther(e, tag))
 		})
