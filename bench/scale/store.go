@@ -182,9 +182,12 @@ func (b *bench) grow(ctx context.Context, target int, env []string, progress io.
 	return errors.Join(b.awaitExpiry(ctx), b.awaitPacked(ctx))
 }
 
-// awaitExpiry waits until no stream is due for deletion.
+// awaitExpiry waits until no stream is due for deletion. It ignores the timeout of an attempt, because a node with a large log
+// spends longer than that on counting.
 func (b *bench) awaitExpiry(ctx context.Context) error {
-	return local.Await(ctx, settleLimit, b.c.nodes, func(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, settleLimit)
+	defer cancel()
+	return local.Await(ctx, settleLimit, b.c.nodes, func(context.Context) error {
 		var expiry struct{ Rules []struct{ Streams int } }
 		err := getJSON(ctx, b.c.leader, "/v1/expiry", &expiry)
 		if err == nil && (len(expiry.Rules) != 1 || expiry.Rules[0].Streams > 0) {
