@@ -180,6 +180,8 @@ func (h *Hub) run() {
 				if h.applied() > applied {
 					continue // deliver the first event after an idle period without delay
 				}
+			case <-h.kick: // a subscriber that replaces the last one may have set seen back
+				continue
 			case <-h.closing:
 				return
 			}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -61,6 +63,24 @@ func (h *Hub) drain(t *testing.T, s *Subscription, store *testNode) (got []uint6
 func (h *Hub) showsAll(t *testing.T, store *testNode) {
 	t.Helper()
 	eventually.True(t, "the hub has shown everything", func() bool { seen, _ := h.state(); return seen == store.last() })
+}
+
+// The only subscriber registers again, as it does after a schema change. It receives its pending event without a further append.
+func TestHub_OnlySubscriberReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := filled(t, 5)
+		h := testHub(t, store)
+		after := store.last() - 1
+		first := h.Subscribe(event.Filter{}, 0, after)
+		time.Sleep(time.Second) // the hub now waits for the log to change
+
+		h.Unsubscribe(first)
+		second := h.Subscribe(event.Filter{}, 0, after)
+		time.Sleep(time.Second)
+		if got := h.drain(t, second, store); !slices.Equal(got, []uint64{after + 1}) {
+			t.Errorf("got positions %v, want %d", got, after+1)
+		}
+	})
 }
 
 func TestHub_LateSubscriber(t *testing.T) {
