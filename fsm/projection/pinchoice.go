@@ -33,12 +33,13 @@ type typeChoice struct {
 	guarded   schema.Fields // the fields that the guards read
 
 	// The remaining fields are set only if the replaced definition depends on the type too.
-	replaces    bool
-	current     schema.Version // the version that it receives
-	wasPinned   bool
-	sameRules   bool // it has the same expressions for the type
-	sameGuards  bool
-	readsNoMore bool // it reads all of fields too
+	replaces      bool
+	current       schema.Version // the version that it receives
+	currentFields schema.Fields  // the fields that it reads
+	wasPinned     bool
+	sameRules     bool // it has the same expressions for the type
+	sameGuards    bool
+	readsNoMore   bool // it reads all of fields too
 }
 
 // Complete returns d with the pins that follow from s. The error is an *Error.
@@ -97,6 +98,7 @@ func (s *PinSources) choices(d *Definition) (all []typeChoice, err error) {
 			old := replaced.rulesOf(s.Current.ruleName(names))
 			c.sameRules = slices.EqualFunc(d.expressionsFor(names), s.Current.expressionsFor(names), isSameExpression)
 			c.sameGuards = slices.EqualFunc(rules.guards, old.guards, func(a, b guard) bool { return isSameExpression(a.Rule, b.Rule) })
+			c.currentFields = replaced.fieldsUnder(names)
 			c.readsNoMore = replaced.reads(old).covers(submitted.reads(rules))
 			c.current, c.wasPinned = s.Types.PinOf(s.Current.Schemas, typ)
 			if !c.wasPinned {
@@ -183,26 +185,26 @@ func (s *PinSources) pinForRollback(c typeChoice) (pin schema.Version, ok bool, 
 	case s.FromFolder || s.hadOffered(c):
 	case c.sameRules:
 		return c.current, c.wasPinned, nil
-	case !c.wasPinned && !types.SameUnits(c.fields, c.current, c.offered):
+	case !c.wasPinned && s.mayNeedCurrent(c):
 		return pin, false, askForVersion(types, c.offered, c.current, "it replaces one that receives other values than its client")
 	}
 	return c.offered, true, nil
 }
 
-// hadOffered reports whether the submitted rules once received the values of the offered version. Rules that are still in use
-// have followed the latest version for as long as they had no pin, so only their last use without one counts.
+// hadOffered reports whether the submitted rules once received the values of the offered version. Rules follow the latest
+// version for as long as they have no pin, so only their last use without one counts.
 func (s *PinSources) hadOffered(c typeChoice) bool {
 	typ := s.Types.Identity(c.offered.Type).Original()
-	followedLater := !c.wasPinned
 	for _, r := range s.retired {
-		if followedLater && r.digest == s.Current.rulesDigest() {
+		if !c.wasPinned && r.digest == s.Current.rulesDigest() {
 			return false
 		}
 		if s.Types.Between(r.version(s.Types, typ), c.offered).Keeps(c.fields) {
 			return true
 		}
-		_, isPinned := s.Types.PinOf(r.pins, typ)
-		followedLater = !isPinned
+		if _, isPinned := s.Types.PinOf(r.pins, typ); !isPinned {
+			return false
+		}
 	}
 	return false
 }
@@ -215,11 +217,19 @@ func (s *PinSources) mayNeedCurrent(c typeChoice) bool {
 		return true
 	}
 
-	// The rules cannot need the current version for a field that it does not have.
+	// The rules cannot need the current version for a field that it does not have. If the upcast merely omits a field that is
+	// in use, events that were appended in the current version may still have it.
+	backward := s.Types.Between(c.current, c.offered)
+	isInUse := func(name string) bool { return c.currentFields.All || slices.Contains(c.currentFields.Names, name) }
+	returnsToOldName := slices.ContainsFunc(c.fields.Names, func(name string) bool { return forward.Moves(name) && !isInUse(name) })
 	c.fields.Names = slices.DeleteFunc(slices.Clone(c.fields.Names), func(name string) bool {
-		return forward.Lacks(schema.Fields{Names: []string{name}})
+		wouldBeLost := isInUse(name) && !forward.Moves(name) && backward.Overrides(name)
+		return forward.Lacks(schema.Fields{Names: []string{name}}) && !wouldBeLost
 	})
-	return !c.fields.IsEmpty() && (!s.isEquivalent(c) || s.Types.ReplacesUpcast(c.offered, c.current, 0))
+	if c.fields.IsEmpty() {
+		return false
+	}
+	return !returnsToOldName && !s.isEquivalent(c) || s.Types.ReplacesUpcastOf(c.fields, c.offered, c.current)
 }
 
 func askForVersion(types *schema.Registry, earlier, later schema.Version, reason string) error {

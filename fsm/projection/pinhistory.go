@@ -84,14 +84,17 @@ func (c *Catalog) completePins(d *Definition, clientPins map[string]uint32) (*De
 		return sources.Complete(d)
 	}
 	sources.Current = current.def
-	sources.retired = c.names[d.Name].retiredAs(d)
+	entry := c.names[d.Name]
+	history := entry.retiredAs(d)
+	entry.retired = entry.retiredWith(current) // the choice must not depend on whether current has finished building
+	sources.retired = entry.retiredAs(d)
 	d, err := sources.Complete(d)
 	if err != nil {
 		return nil, err
 	}
 	var retired *retiredRules
-	if len(sources.retired) > 0 && sources.retired[0].digest != current.def.rulesDigest() {
-		retired = &sources.retired[0]
+	if len(history) > 0 && history[0].digest != current.def.rulesDigest() {
+		retired = &history[0]
 	}
 	if retired == nil && current.def.Schemas == nil || !c.coming.Upcasting() {
 		return d, nil

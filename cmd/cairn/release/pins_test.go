@@ -281,8 +281,10 @@ func TestPins_FolderLacksConversion(t *testing.T) {
 		"unread field": {
 			`"upcast":"{'amount': data.amount, ?'gift': data.?gift, 'note': ''}"`, `{"amount":5,"note":""}`, false,
 		},
-		"default":                {`"upcast":"{'amount': data.amount, 'gift': data.?gift.orValue(1)}"`, `{"amount":5,"gift":1}`, true},
-		"downcast drops a field": {`"upcast":"data","downcast":"{'amount': data.amount}"`, `{"amount":5}`, true},
+		"default":                                {`"upcast":"{'amount': data.amount, 'gift': data.?gift.orValue(1)}"`, `{"amount":5,"gift":1}`, true},
+		"downcast drops a field":                 {`"upcast":"data","downcast":"{'amount': data.amount}"`, `{"amount":5}`, true},
+		"field of new events":                    {`"upcast":"{'amount': data.amount}","downcast":"{'amount': data.amount}"`, `{"amount":5}`, true},
+		"field of new events without a downcast": {`"upcast":"{'amount': data.amount}"`, `{"amount":5}`, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
@@ -320,9 +322,90 @@ func TestPins_FolderLacksCorrection(t *testing.T) {
 		s.wantSum("orders", "order-1", 7000)
 
 		s.wantError(s.applyFolder(schemas[:2], sum), "which version")
+		s.wantError(s.define(2, "orders", strings.Replace(sum, "{'sum'", "{'x': 1, 'sum'", 1)), "which version")
 		s.must(s.applyFolder(schemas[:2], with(sum, `"schemas":{"Paid":3}`)))
 		s.wantSum("orders", "order-1", 7000)
 	})
+}
+
+// A missing correction is harmless if it changes no field that the rules read, or if it also applies to the folder's version.
+func TestPins_FolderLacksHarmlessCorrection(t *testing.T) {
+	const sum = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"}}`
+	for name, test := range map[string]struct {
+		faulty, corrected string
+		afterUpgrade      bool
+		want              int
+	}{
+		"copied field":      {"data.amount", "data.amount", false, 70},
+		"computed field":    {"data.amount * 100", "(data.amount*100)", false, 7000},
+		"after the upgrade": {"data.amount * 10", "data.amount * 100", true, 7000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+				schemas := []string{
+					formats[1].schema,
+					`{"schema":{},"upcast":"{'amount': ` + test.faulty + `, 'currency': 'USD'}",
+						"examples":[{"old":{"amount":0},"new":{"amount":0,"currency":"USD"}}]}`,
+					`{"schema":{},"upcast":"data","from":{"1":"{'currency': 'EUR', 'amount': ` + test.corrected + `}"},
+						"examples":[{"old":{"amount":5},"new":{"amount":5}}]}`,
+				}
+				s.must(s.apply(1, sum))
+				s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+				s.must(s.applyFolder(schemas[:2]))
+				if !test.afterUpgrade {
+					s.must(s.applyFolder(schemas))
+				}
+				s.upgrade()
+				s.must(s.applyFolder(schemas))
+
+				s.must(s.applyFolder(schemas[:2], sum))
+				s.wantSum("orders", "order-1", test.want)
+			})
+		})
+	}
+}
+
+// Rules that return to a field's old name are a rollback, even if the later version also has a default for another field.
+func TestPins_FirstApplyRollsBackRenameWithDefault(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		const second = `{"schema":{},"upcast":"{'total': data.amount, 'gift': data.?gift.orValue(0)}",
+			"examples":[{"old":{"amount":5},"new":{"total":5,"gift":0}}]}`
+		s.must(s.applyFolder([]string{formats[1].schema, second}, strings.ReplaceAll(orders(1), "amount", "total")))
+		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+		s.upgrade()
+		s.must(s.apply(1, orders(1)))
+		s.wantSum("orders", "order-1", 70)
+	})
+}
+
+// An older client must not change the unit while a definition records its version, or after one that had an unrelated edit.
+func TestPins_ResubmissionAroundRecording(t *testing.T) {
+	const sum = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"}}`
+	for name, isBuilding := range map[string]bool{"building": true, "live": false} {
+		t.Run(name, func(t *testing.T) {
+			withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+				s.must(s.apply(1, sum))
+				s.must(s.apply(1, with(sum, `"ends":{"Closed":true}`)))
+				s.must(s.apply(1, sum))
+				s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+				s.must(s.apply(3))
+				s.upgrade()
+
+				edited := with(sum, `"ends":{"Archived":true}`)
+				if isBuilding {
+					s.Store.Paused.Store(true)
+					s.Do("PUT", "/v1/projections/orders", edited, apitest.IsJSON, "Cairn-Schemas: Paid:3").Check(t, 202)
+					s.Do("PUT", "/v1/projections/orders", sum, apitest.IsJSON, "Cairn-Schemas: Paid:1").Check(t, 202)
+					s.Store.Paused.Store(false)
+					s.Store.Enforce()
+				} else {
+					s.must(s.apply(3, edited))
+				}
+				s.must(s.define(1, "orders", sum))
+				s.wantSum("orders", "order-1", 7000)
+			})
+		})
+	}
 }
 
 // An optional field that no version has does not hide the default of another field.

@@ -21,8 +21,13 @@ func outline(source string) string {
 	if err != nil {
 		return ""
 	}
+	return outlinePart(source, tree.SourceInfo(), tree.Expr())
+}
+
+// outlinePart is like outline for one subexpression of source.
+func outlinePart(source string, info *ast.SourceInfo, part ast.Expr) string {
 	var b strings.Builder
-	ast.PreOrderVisit(tree.Expr(), ast.NewExprVisitor(func(e ast.Expr) {
+	ast.PreOrderVisit(part, ast.NewExprVisitor(func(e ast.Expr) {
 		fmt.Fprint(&b, e.Kind(), " ")
 		switch e.Kind() {
 		case ast.IdentKind:
@@ -42,7 +47,7 @@ func outline(source string) string {
 			fmt.Fprintf(&b, "%T %#[1]v\n", e.AsLiteral().Value())
 			if _, rounded := e.AsLiteral().(types.Double); rounded {
 				// Decimal arithmetic uses the digits as written, which the parser has rounded to a float64.
-				from, _ := tree.SourceInfo().GetOffsetRange(e.ID())
+				from, _ := info.GetOffsetRange(e.ID())
 				fmt.Fprintln(&b, doubleText.FindStringSubmatch(string([]rune(source)[from.Start:]))[1])
 			}
 		default: // unsupported syntax is equivalent only to the same text

@@ -17,6 +17,12 @@ type Field struct {
 	Name string
 	*Program
 	value ast.Expr
+	info  *ast.SourceInfo
+}
+
+// Equivalent reports whether two entries have the same name, and values with the same syntax tree.
+func (f Field) Equivalent(other Field) bool {
+	return f.Name == other.Name && outlinePart(f.source, f.info, f.value) == outlinePart(other.source, other.info, other.value)
 }
 
 // CopyOf returns the member of a variable that the entry copies unchanged, as in data.a or data.?a, or "".
@@ -84,7 +90,7 @@ func (p *Program) splitFields(variables []string) []Field {
 		if err != nil {
 			return nil
 		}
-		fields = append(fields, Field{string(name), program, entry.AsMapEntry().Value()})
+		fields = append(fields, Field{string(name), program, entry.AsMapEntry().Value(), tree.SourceInfo()})
 	}
 	return fields
 }
