@@ -59,7 +59,10 @@ func (s *Storage) WipeTarget() (permittedPosition, minSavepointPosition uint64) 
 // WipeSegments overwrites erased and deleted payloads in the segments, up to the position through that WipeTarget returned.
 // It skips removals that RecordWiped has already recorded. It continues past corrupt segments, and then returns their
 // *eventlog.CorruptError.
-func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlog.Pace) error {
+//
+// It wipes deleted payloads at the given pace, and compresses their segments. While isUrgent returns true, it wipes them
+// like erased payloads instead: at full speed, and without compressing. pace and isUrgent may be nil.
+func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlog.Pace, isUrgent func() bool) error {
 	img, err := s.core.acquireImage()
 	if err != nil {
 		return err
@@ -96,19 +99,26 @@ func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlo
 	if len(reappeared) > 0 && mustStop(img.log.Wipe(reappeared)) {
 		return errs
 	}
-	// Deleted payloads are not urgent, so pace throttles them. The last call covers the segment that is not sealed yet.
+
 	deleted, err := s.RemovedPayloads(ctx, event.StreamDeletions, img.sweptPosition(), through)
 	if err != nil {
 		return errors.Join(errs, err)
 	}
+	wipeDeleted := func(first, last uint64) error {
+		payloads := deleted.Within(first, last)
+		if len(payloads) > 0 && isUrgent != nil && isUrgent() {
+			return img.log.Wipe(payloads)
+		}
+		return img.log.WipeSlowly(ctx, payloads, pace)
+	}
 	firstPosition := uint64(1)
 	for _, segment := range img.log.Sealed(through) { // one segment at a time, because there may be very many positions
-		if mustStop(img.log.WipeSlowly(ctx, deleted.Within(firstPosition, segment.Last), pace)) {
+		if mustStop(ctx.Err()) || mustStop(wipeDeleted(firstPosition, segment.Last)) {
 			return errs
 		}
 		firstPosition = segment.Last + 1
 	}
-	mustStop(img.log.WipeSlowly(ctx, deleted.Within(firstPosition, math.MaxUint64), pace))
+	mustStop(wipeDeleted(firstPosition, math.MaxUint64)) // the segment that is not sealed yet
 	return errs
 }
 

@@ -43,7 +43,7 @@ func TestRestore_ErasedWhileBackedUp(t *testing.T) {
 		}))
 		apply(event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: n.last()}))
 		through, _ := n.machine.Storage().WipeTarget()
-		must(t, n.machine.Storage().WipeSegments(t.Context(), through, nil))
+		must(t, n.machine.Storage().WipeSegments(t.Context(), through, nil, nil))
 	}
 	_, err = runBackup(mem, n)
 	must(t, err)

@@ -6,9 +6,12 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"cairn/client/api"
 	"cairn/cluster"
 	"cairn/event"
 	"cairn/feature/removal"
@@ -42,6 +45,82 @@ func TestReleaser_ReleasesWholeBacklog(t *testing.T) {
 	if d := w.Machine().Deletions(); !d.IsPermitted(d.NewestPosition()) {
 		t.Error("the first round left deletions for the next")
 	}
+}
+
+// The removal of deleted data is throttled, and compresses each segment. It must do neither while an erasure waits for it.
+func TestErase_HurriesRemovalOfDeletedData(t *testing.T) {
+	t.Parallel()
+	for _, arrival := range []string{"never", "before", "during"} {
+		t.Run(arrival, func(t *testing.T) {
+			t.Parallel()
+			w := startWithPermittedDeletion(t)
+			storage := w.Machine().Storage()
+			_, uncompressed := storage.Packed()
+			eraser := w.Parts().Eraser.ByHand()
+
+			var erasure api.Erasure
+			wantCompressed := uncompressed
+			switch arrival {
+			case "before":
+				wantCompressed = 0
+				erasure = w.Erase("customer:9")
+			case "during":
+				wantCompressed = 1 // the segment that is being rewritten
+				eraser.OnPace(sync.OnceFunc(func() {
+					wasUrgent := eraser.NeedsSegments()
+					erasure = w.Erase("customer:9")
+					if wasUrgent || !eraser.NeedsSegments() {
+						t.Errorf("NeedsSegments() = %t before the erasure and %t after it", wasUrgent, eraser.NeedsSegments())
+					}
+					if got := eraser.LocalProgress(erasure.Position).Waiting; !strings.Contains(got, "deleted") {
+						t.Errorf("the erasure waits because %q, want the removal of deleted data", got)
+					}
+				}))
+			}
+
+			eventually.Succeeds(t, func() error {
+				err := eraser.Step(t.Context())
+				if storage.WipedPosition() < max(erasure.Position, w.Machine().Deletions().LastPermitPosition()) {
+					return errors.Join(errors.New("the removal is incomplete"), err)
+				}
+				return nil
+			})
+			if _, left := storage.Packed(); uncompressed < 3 || uncompressed-left != wantCompressed {
+				t.Errorf("the removal compressed %d of %d segments, want %d of at least 3", uncompressed-left, uncompressed, wantCompressed)
+			}
+			nodetest.ExpectNowhere(t, w.Options.Dir, "Deleta")
+			if arrival != "never" {
+				nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
+			}
+		})
+	}
+}
+
+// startWithPermittedDeletion starts a node without an eraser or compression. Each of its segments has deleted payloads that may be wiped.
+func startWithPermittedDeletion(t *testing.T) *nodetest.Node {
+	t.Helper()
+	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); o.Cluster.SegmentSize = 64 << 10 })
+	w.Parts().Eraser.Close()
+	w.Parts().Packer.Close()
+	w.Name("Secretia", "customer:9", 1)
+	for range 27 {
+		appendTo(t, w.Node, 10, func(int) string { return "s-1" }, fmt.Appendf(nil, `{"name":"Deleta","more":"%01000d"}`, 0))
+	}
+	w.Delete("s-1")
+
+	found, err := removal.FindPermitCandidates(t.Context(), w.Machine(), 0, w.Machine().Deletions().NewestPosition(), time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	permit, err := found.PermitCommand()
+	if err == nil {
+		err = w.Parts().Eraser.Propose(t.Context(), permit)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Compact()
+	return w
 }
 
 func appendTo(t testing.TB, w *node.Node, events int, stream func(int) string, data []byte) {

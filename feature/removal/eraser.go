@@ -217,6 +217,8 @@ func (eraser *Eraser) LocalProgress(erasurePosition uint64) api.ErasureNode {
 		node.Waiting = movedAsideErr.Error()
 	case currentPhase == currentSweep.phase && currentSweep.waitReason != nil:
 		node.Waiting = currentSweep.waitReason.Error()
+	case (currentPhase == phasePermit || currentPhase == phaseSavepoint) && currentSweep.isRewriting():
+		node.Waiting = "the node is still removing data that was deleted or erased earlier"
 	case currentPhase == phasePermit && permitErr != nil:
 		node.Waiting = permitErr.Error()
 	default:

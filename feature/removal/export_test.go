@@ -20,6 +20,20 @@ func (eraser *Eraser) ByHand() *Eraser {
 	return manual
 }
 
+// pacedCluster calls onPace whenever throttled work asks for the load.
+type pacedCluster struct {
+	Cluster
+	onPace func()
+}
+
+func (c pacedCluster) Writes() (time.Duration, int64) {
+	c.onPace()
+	return c.Cluster.Writes()
+}
+
+// OnPace makes the eraser call f at each throttled step of a wipe.
+func (eraser *Eraser) OnPace(f func()) { eraser.cluster = pacedCluster{eraser.cluster, f} }
+
 // lockedArchive is an archive from which nothing can be removed.
 type lockedArchive struct{ noArchive }
 

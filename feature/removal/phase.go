@@ -75,6 +75,11 @@ type sweep struct {
 	waitReason           error  // why the last attempt did not end the phase
 }
 
+// isRewriting reports whether the sweep is in one of its long phases, during which the Eraser does nothing else.
+func (s sweep) isRewriting() bool {
+	return (s.phase == phaseSegments || s.phase == phaseRows) && s.waitReason == nil
+}
+
 // retarget returns the sweep that wipes target. That is s itself if it is still working on the same payloads and files, and
 // otherwise a new sweep.
 func (s sweep) retarget(target sweepTarget) sweep {

@@ -86,16 +86,26 @@ func (eraser *Eraser) runPhase(ctx context.Context, s sweep) error {
 	return nil
 }
 
-// wipeSegments overwrites the payloads in the files of the event log. It yields to appends, unless a later erasure is
-// waiting.
+// wipeSegments overwrites the payloads in the files of the event log. It yields to appends, unless an erasure is waiting.
 func (eraser *Eraser) wipeSegments(ctx context.Context, permittedPosition uint64) error {
-	newest := eraser.machine.Erasures().NewestPosition()
-	laterErasureWaits := func() bool { return eraser.machine.Erasures().NewestPosition() > newest }
-	err := eraser.machine.Storage().WipeSegments(ctx, permittedPosition, task.YieldToAppends(eraser.cluster.Writes, laterErasureWaits))
+	pace := task.YieldToAppends(eraser.cluster.Writes, eraser.hasUnwipedErasure)
+	err := eraser.machine.Storage().WipeSegments(ctx, permittedPosition, pace, eraser.hasUnwipedErasure)
 	if errors.Is(err, eventlog.ErrInterrupted) {
 		return task.Waiting("%w", err)
 	}
 	return err
+}
+
+// hasUnwipedErasure reports whether the local files may still have erased payloads. Their erasure cannot complete before the
+// running sweep, whether or not that sweep covers it.
+func (eraser *Eraser) hasUnwipedErasure() bool {
+	return eraser.machine.Erasures().NewestPosition() > max(eraser.machine.Storage().WipedPosition(), eraser.locallyWipedPosition())
+}
+
+// NeedsSegments reports whether an erasure is waiting for segments to be rewritten. Only one is rewritten at a time, so a
+// running compression must not pause meanwhile.
+func (eraser *Eraser) NeedsSegments() bool {
+	return eraser.sweep.Load().phase == phaseSegments && eraser.hasUnwipedErasure()
 }
 
 var errDeletedRowsRemain = task.Waiting("rows of deleted streams have not been removed yet")

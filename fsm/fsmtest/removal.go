@@ -152,7 +152,7 @@ func Wipe(t Failer, m *Node) bool {
 	if _, durable := m.Durable(); since == 0 || durable < since || m.Storage().WipedPosition() >= through {
 		return false
 	}
-	err := m.Storage().WipeSegments(context.Background(), through, nil)
+	err := m.Storage().WipeSegments(context.Background(), through, nil, nil)
 	dropped := false
 	if err == nil {
 		dropped, err = m.Storage().DropDeletedRowHistory(context.Background(), through)

@@ -364,7 +364,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	n.background = append(n.background, n.tasks.Start(task.Task{Name: "moved-aside", Step: newOldData(n).step, Every: task.Grace}))
 
 	n.leases = work.StartLeaseQueue(n.tasks, n.machine, n.cluster, dispatcher, n.dir.Server())
-	n.packer = startPacker(n.tasks, &packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, logger: o.Logger})
+	n.packer = startPacker(n.tasks, &packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, hurry: n.eraser.NeedsSegments, logger: o.Logger})
 	n.scheduler = work.StartScheduler(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
 	expirer := removal.StartExpirer(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
 	activator := rows.StartActivator(n.tasks, n.machine, n.cluster, n.dir.Server(), n.peerClient, o.Logger)

@@ -29,6 +29,7 @@ type packer struct {
 	machine *fsm.Machine
 	cluster *cluster.Node
 	room    func() space.Room
+	hurry   func() bool // reports whether an erasure waits for the running compression
 	logger  *slog.Logger
 
 	*task.Loop
@@ -60,7 +61,7 @@ func (p *packer) may() bool {
 
 // pack compresses one segment and reports whether there may be more.
 func (p *packer) pack(ctx context.Context) (more bool, err error) {
-	pace := task.YieldToAppends(p.cluster.Writes, nil)
+	pace := task.YieldToAppends(p.cluster.Writes, p.hurry)
 	name, freed, err := p.machine.Storage().Pack(ctx, pace)
 	if name == "" && err == nil {
 		name, freed, err = p.machine.Storage().Repack(ctx, pace, spare(p.room()))
