@@ -226,8 +226,24 @@ func WokenInstance(e *event.Event) string {
 // because a workflow keeps its stream when its definition gets another key.
 func WakesOther(e *event.Event, tag string) bool {
 	instance := WokenInstance(e)
-	id := func(tag string) string { return tag[strings.IndexByte(tag, ':')+1:] }
-	return instance != "" && id(instance) != id(tag)
+	return instance != "" && !SameID(instance, tag)
+}
+
+// SameID reports whether two tags differ at most in their keys, as visit:7 and job:7 do.
+func SameID(a, b string) bool {
+	return a[strings.IndexByte(a, ':')+1:] == b[strings.IndexByte(b, ':')+1:]
+}
+
+// Aliases returns the tags that may have identified a workflow under earlier keys of its definition, given its Begun event
+// and its current tag. They apply only to wake-ups after that event. Until then the workflow did not own its stream, so an
+// alias may have identified a workflow with another start event.
+func Aliases(begun *event.Event, tag string) (aliases []string) {
+	for _, other := range begun.Tags {
+		if other != tag && SameID(other, tag) {
+			aliases = append(aliases, strings.Clone(other))
+		}
+	}
+	return aliases
 }
 
 // store appends the command's events, provided that the workflow's stream is unchanged. A running or compensating workflow keeps

@@ -23,6 +23,31 @@ type StartedWorkflow struct {
 
 	startPosition uint64 // position of the earliest event that started it
 	streamVersion uint64 // version of its stream, or 0 if that is empty
+	aliasPosition uint64 // position of the Begun event if Tag is one of its process.Aliases, otherwise 0
+}
+
+// aliases returns the workflow under each tag that it may have had before its definition got another key. The results
+// serve only to find wake-ups.
+func (s StartedWorkflow) aliases(ctx context.Context, v *fsm.View) (all []StartedWorkflow, err error) {
+	beginnings := s.Definition.Beginnings()
+	beginnings.Stream = s.Definition.Stream(s.Tag)
+	err = v.Each(ctx, fsm.Selection{Filter: beginnings}, func(begun *event.Event) (bool, error) {
+		for _, tag := range process.Aliases(begun, s.Tag) {
+			all = append(all, StartedWorkflow{Definition: s.Definition, Tag: tag, startPosition: s.startPosition, aliasPosition: begun.Position})
+		}
+		return false, nil
+	})
+	return all, err
+}
+
+// isWokenBy reports whether a wake-up with the workflow's tag, stored or scheduled at position, is for this workflow. An
+// alias may be an ordinary tag that many workflows share, so the wake-up must identify it as its recipient.
+func (s StartedWorkflow) isWokenBy(e *event.Event, position uint64) bool {
+	if s.aliasPosition > 0 {
+		// The bound is the start event, because the timer of a first wait is stored just before the Begun event.
+		return position > s.startPosition && process.WokenInstance(e) == s.Tag
+	}
+	return !process.WakesOther(e, s.Tag)
 }
 
 // wakeupFilter returns the filter for the workflow's wake-up events: its timeouts and operator commands. They are in one
@@ -99,6 +124,7 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 	needs, needsWithDeleted := WorkflowNeeds(v), WorkflowNeeds(withDeleted)
 	builder.possiblyStarted = map[string]DependentWorkflow{}
 	started := map[string]bool{}
+	var aliases []StartedWorkflow
 
 	// Selecting a workflow's steps can add new candidates, because a step's event may start another workflow.
 	for mayFindMore := true; mayFindMore; {
@@ -139,8 +165,15 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 				if len(builder.Positions) > countBefore {
 					builder.ExtendedStreams = addName(builder.ExtendedStreams, stream)
 				}
-				if err := builder.addOperatorCommands(ctx, v, workflow); err != nil {
+				found, err := workflow.aliases(ctx, v)
+				if err != nil {
 					return err
+				}
+				aliases = append(aliases, found...)
+				for _, recipient := range append(found, workflow) {
+					if err := builder.addOperatorCommands(ctx, v, recipient); err != nil {
+						return err
+					}
 				}
 			}
 		}
@@ -149,15 +182,16 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 	if !builder.expandedTarget.IncludeWorkflows {
 		return nil
 	}
-	return builder.addWakeTimers(ctx, v, planner, builder.StartedWorkflows)
+	return builder.addWakeTimers(ctx, v, planner, slices.Concat(builder.StartedWorkflows, aliases))
 }
 
 // addOperatorCommands adds the operator commands that a workflow has received since its start. They are in the stream that all
 // instances share, and include the reason for a cancellation. Earlier ones belong to a previous holder of the tag.
 func (builder *erasePlanBuilder) addOperatorCommands(ctx context.Context, v *fsm.View, workflow StartedWorkflow) error {
-	return v.Each(ctx, fsm.Selection{Filter: workflow.wakeupFilter(), After: workflow.startPosition}, func(e *event.Event) (bool, error) {
+	after := max(workflow.startPosition, workflow.aliasPosition)
+	return v.Each(ctx, fsm.Selection{Filter: workflow.wakeupFilter(), After: after}, func(e *event.Event) (bool, error) {
 		isTimeout := string(e.Data) == "null" && len(e.Meta) == 0 && !e.Erased
-		if !isTimeout && !process.WakesOther(e, workflow.Tag) {
+		if !isTimeout && workflow.isWokenBy(e, e.Position) {
 			builder.addEvent(e)
 		}
 		return true, nil
@@ -250,14 +284,18 @@ func (builder *erasePlanBuilder) addWakeTimers(ctx context.Context, v *fsm.View,
 		return nil
 	}
 	var target EraseTarget
-	isWakeup := map[[2]string]bool{} // by event type and tag
+	recipients := map[[2]string]StartedWorkflow{} // by event type and tag
 	for _, workflow := range workflows {
 		target.Tags = append(target.Tags, workflow.Tag)
-		isWakeup[[2]string{workflow.Definition.Own(process.TypeWoken), workflow.Tag}] = true
+		recipients[[2]string{workflow.Definition.Own(process.TypeWoken), workflow.Tag}] = workflow
 	}
 	return planner.eachTimer(ctx, v, &target, func(timer *event.Event, scheduled *event.Append) {
 		e := &scheduled.Events[0]
-		if len(scheduled.Events) == 1 && slices.ContainsFunc(e.Tags, func(tag string) bool { return isWakeup[[2]string{e.Type, tag}] }) {
+		isWakeup := slices.ContainsFunc(e.Tags, func(tag string) bool {
+			workflow, found := recipients[[2]string{e.Type, tag}]
+			return found && workflow.isWokenBy(e, timer.Position)
+		})
+		if len(scheduled.Events) == 1 && isWakeup {
 			builder.addEvent(timer)
 		}
 	})

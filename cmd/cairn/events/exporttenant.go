@@ -87,7 +87,11 @@ func (x *exporter) workflowEvents(ctx context.Context, c *client.Client, o clien
 
 	unprefixed, err := x.unprefixedWorkflows(ctx, c)
 	for workflows := range slices.Chunk(unprefixed, workflowsPerQuery) {
-		sources = append(sources, unprefixedEvents(ctx, c, workflows, o)...)
+		events, err := x.unprefixedEvents(ctx, c, workflows, o)
+		if err != nil {
+			return nil, err
+		}
+		sources = append(sources, events...)
 	}
 	return sources, err
 }
@@ -118,22 +122,81 @@ func (x *exporter) unprefixedWorkflows(ctx context.Context, c *client.Client) ([
 }
 
 // unprefixedEvents returns the histories of workflows, and the events that have woken them since their start.
-func unprefixedEvents(ctx context.Context, c *client.Client, workflows []api.UnprefixedWorkflow, o client.ReadOptions) []eventSeq {
-	var histories, wakes event.Query
+func (x *exporter) unprefixedEvents(
+	ctx context.Context, c *client.Client, workflows []api.UnprefixedWorkflow, o client.ReadOptions,
+) ([]eventSeq, error) {
+	aliases, err := aliasesOf(ctx, c, workflows, client.ReadOptions{AtPosition: o.AtPosition, Log: o.Log})
+	if err != nil {
+		return nil, err
+	}
+	var histories event.Query
 	for _, w := range workflows {
 		histories.Streams = append(histories.Streams, w.Stream)
+	}
+	sources := []eventSeq{c.AllOfQuery(ctx, histories, o)}
+	for recipients := range slices.Chunk(slices.Concat(workflows, aliases), workflowsPerQuery) {
+		sources = append(sources, x.unprefixedWakeups(ctx, c, recipients, o))
+	}
+	return sources, nil
+}
+
+// aliasesOf returns the workflows under each tag that they may have had before their definitions got other keys. An alias
+// starts at its workflow's first Begun event, as process.Aliases requires.
+func aliasesOf(
+	ctx context.Context, c *client.Client, workflows []api.UnprefixedWorkflow, at client.ReadOptions,
+) (aliases []api.UnprefixedWorkflow, err error) {
+	var streams, types []string
+	remaining := map[string]api.UnprefixedWorkflow{} // by stream
+	for _, w := range workflows {
+		remaining[w.Stream] = w
+		streams = append(streams, w.Stream)
+		if typ := w.Name + "." + process.TypeBegun; !slices.Contains(types, typ) {
+			types = append(types, typ)
+		}
+	}
+	for begun, err := range c.AllOfQuery(ctx, event.Query{Streams: streams, Items: []event.QueryItem{{Types: types}}}, at) {
+		if err != nil {
+			return nil, err
+		}
+		w, isFirst := remaining[begun.Stream]
+		if !isFirst {
+			continue
+		}
+		delete(remaining, begun.Stream)
+		for _, tag := range process.Aliases(&begun, w.Process) {
+			aliases = append(aliases, api.UnprefixedWorkflow{Name: w.Name, Process: tag, Start: max(w.Start, begun.Position)})
+		}
+	}
+	return aliases, nil
+}
+
+// unprefixedWakeups returns the events that have woken workflows since their start.
+func (x *exporter) unprefixedWakeups(ctx context.Context, c *client.Client, workflows []api.UnprefixedWorkflow, o client.ReadOptions) eventSeq {
+	var wakes event.Query
+	for _, w := range workflows {
 		wakes.Items = append(wakes.Items, event.QueryItem{Types: []string{w.Name + "." + process.TypeWoken}, Tags: []string{w.Process}})
 		if !slices.Contains(wakes.Streams, w.Name) {
 			wakes.Streams = append(wakes.Streams, w.Name)
 		}
 	}
-	sinceStart := only(c.AllOfQuery(ctx, wakes, o), func(e *event.Event) bool {
+	return only(c.AllOfQuery(ctx, wakes, o), func(e *event.Event) bool {
 		return slices.ContainsFunc(workflows, func(w api.UnprefixedWorkflow) bool {
-			isForWorkflow := slices.Contains(e.Tags, w.Process) && !process.WakesOther(e, w.Process)
-			return e.Stream == w.Name && e.Position > w.Start && isForWorkflow
+			return e.Stream == w.Name && e.Position > w.Start && x.isWakeupFor(e, w.Process)
 		})
 	})
-	return []eventSeq{c.AllOfQuery(ctx, histories, o), sinceStart}
+}
+
+// isWakeupFor reports whether a wake-up is for the tenant's workflow with this tag. An erased wake-up no longer records
+// which of its tags identifies its workflow, so each must be the tenant's or have that workflow's ID.
+func (x *exporter) isWakeupFor(e *event.Event, workflow string) bool {
+	isForeign := func(tag string) bool {
+		isMarker := tag == process.ToldTag || tag == process.RowTag
+		return !isMarker && !access.IsTenantTag(x.tenant, tag) && !process.SameID(tag, workflow)
+	}
+	if e.Erased && slices.ContainsFunc(e.Tags, isForeign) {
+		return false
+	}
+	return slices.Contains(e.Tags, workflow) && !process.WakesOther(e, workflow)
 }
 
 // workflowSource returns the events of the workflow streams that an event type leads to, or nil if there are none. Any tenant
@@ -277,19 +340,12 @@ func (x *exporter) printExpiryRules(ctx context.Context, c *client.Client) error
 }
 
 // ofTenant returns the events that have one of the tenant's tags. A stream's name is not enough, because another tenant can
-// imitate a workflow in its own streams. Of a wake-up's tags, only that of its workflow counts. An erased wake-up no longer
-// records which tag that is, so all must be the tenant's.
+// imitate a workflow in its own streams. Of a wake-up's tags, only that of its workflow counts.
 func (x *exporter) ofTenant(events eventSeq) eventSeq {
-	isForeign := func(tag string) bool {
-		return !access.IsTenantTag(x.tenant, tag) && tag != process.ToldTag && tag != process.RowTag
-	}
 	return only(events, func(e *event.Event) bool {
 		isWakeup := e.Type == e.Stream+"."+process.TypeWoken
-		if isWakeup && e.Erased && slices.ContainsFunc(e.Tags, isForeign) {
-			return false
-		}
 		return slices.ContainsFunc(e.Tags, func(tag string) bool {
-			return access.IsTenantTag(x.tenant, tag) && !(isWakeup && process.WakesOther(e, tag))
+			return access.IsTenantTag(x.tenant, tag) && (!isWakeup || x.isWakeupFor(e, tag))
 		})
 	})
 }
