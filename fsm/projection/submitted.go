@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/event"
 	"cairn/fsm/projection/expr"
 )
 
@@ -62,10 +63,18 @@ func (d *Definition) reformats(old *Definition) bool {
 func (d *Definition) byStream() bool { return strings.TrimSpace(d.Key) == "event.stream" }
 
 // RulesFor returns the expression engine and the cluster version that would evaluate d if it were defined now. A change
-// of the indexes keeps both, because newer ones could change the rows.
+// of the indexes keeps both, because newer ones could change the rows. So does an unchanged definition that has nothing
+// to gain from them, because Apply would rebuild it for any newer cluster version.
 func (c *Catalog) RulesFor(d *Definition, clusterVersion uint32) (engine int, version uint32) {
 	if g := c.reindexes(d); g != nil {
 		return g.Engine, g.Version
 	}
-	return EngineAt(clusterVersion), clusterVersion
+	engine = EngineAt(clusterVersion)
+	if g := c.Newest(d.Name); c.Defines(d) && g.Engine == engine && g.Version >= lastRowChangeVersion && !c.outdated(g) {
+		return engine, g.Version
+	}
+	return engine, clusterVersion
 }
+
+// lastRowChangeVersion is the latest cluster version that changed what a build stores for the same definition.
+const lastRowChangeVersion = event.ClusterVersionBirths

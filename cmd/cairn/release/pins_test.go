@@ -457,6 +457,22 @@ func TestPins_ResubmissionKeepsUnit(t *testing.T) {
 	})
 }
 
+// An application that defines its projections at startup must not rebuild them merely because the cluster version has advanced.
+func TestPins_ResubmissionWithoutPinsBuildsNothing(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		s.must(s.apply(3, orders(3)))
+		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+		s.upgrade()
+
+		before := s.Store.Last()
+		s.must(s.define(0, "orders", orders(3)))
+		if got := s.Store.Last(); got != before {
+			t.Errorf("an unchanged definition appended %d events, want none", got-before)
+		}
+		s.wantSum("orders", "order-1", 7000)
+	})
+}
+
 // Recording the version that a projection receives changes no row, so it needs no force even if all rows have stopped.
 func TestPins_RecordedForStoppedRows(t *testing.T) {
 	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
