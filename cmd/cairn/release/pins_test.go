@@ -365,6 +365,36 @@ func TestPins_FolderLacksHarmlessCorrection(t *testing.T) {
 	}
 }
 
+// An upcast fails as a whole, so the rules need a correction that repairs it even if they do not read the repaired field.
+func TestPins_FolderLacksRepair(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		const sum = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"}}`
+		const examples = `"examples":[{"old":{"amount":5,"gift":1},"new":{"amount":5,"gift":1}}]`
+		schemas := []string{
+			formats[1].schema,
+			`{"schema":{},"upcast":"{'amount': data.amount, 'gift': data.gift}",` + examples + `}`,
+			`{"schema":{},"upcast":"data","from":{"1":"{'amount': data.amount, ?'gift': data.?gift}"},` + examples + `}`,
+		}
+		s.must(s.applyFolder(schemas, sum))
+		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+		s.upgrade()
+
+		s.wantError(s.applyFolder(schemas[:2], sum), "which version")
+		s.wantSum("orders", "order-1", 70)
+	})
+}
+
+// An upcast that reads the data as a whole renames no field, so rules that read one more field are not a rollback.
+func TestPins_FolderLacksDefaultBesideWholeData(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		const second = `{"schema":{},"upcast":"{'amount': data.amount, 'gift': data.?gift.orValue(1), 'raw': data}",
+			"examples":[{"old":{"amount":5},"new":{"amount":5,"gift":1,"raw":{"amount":5}}}]}`
+		s.must(s.applyFolder([]string{formats[1].schema, second}, orders(1)))
+		s.upgrade()
+		s.wantError(s.apply(1, strings.Replace(orders(1), "{'sum'", "{'coupon': event.data.?coupon.orValue(0), 'sum'", 1)), "which version")
+	})
+}
+
 // Rules that return to a field's old name are a rollback, even if the later version also has a default for another field.
 func TestPins_FirstApplyRollsBackRenameWithDefault(t *testing.T) {
 	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {

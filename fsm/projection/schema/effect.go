@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"maps"
 	"slices"
 
 	"cairn/fsm/projection/expr"
@@ -71,9 +70,11 @@ func (c Conversion) Lacks(fields Fields) bool {
 	})
 }
 
-// Moves reports whether a sequence of upcasts reads a field and omits it from the result, as a rename does.
+// Moves reports whether a sequence of upcasts reads a field by its name and omits it from the result, as a rename does.
 func (c Conversion) Moves(name string) bool {
-	return c.reads(name) && c.Lacks(Fields{Names: []string{name}})
+	names := func(entry expr.Field) bool { return slices.Contains(inputsOf(entry).Names, name) }
+	isRead := slices.ContainsFunc(c.steps, func(s conversionStep) bool { return slices.ContainsFunc(s.entries(), names) })
+	return isRead && c.Lacks(Fields{Names: []string{name}})
 }
 
 // Overrides reports whether one of a sequence of downcasts drops or changes a field. Upcasts that stand in for missing
@@ -142,70 +143,6 @@ func (s conversionStep) destinations(fields Fields) (destinations Fields, ok boo
 		}
 	}
 	return destinations, s.entries() != nil
-}
-
-// ReplacesUpcastOf is like ReplacesUpcast, but ignores replacements that leave the given fields with the same values in both
-// versions.
-func (g *Registry) ReplacesUpcastOf(fields Fields, earlier, later Version) bool {
-	if !g.ReplacesUpcast(earlier, later, 0) {
-		return false
-	}
-	for _, name := range g.Names(later.Type) {
-		for stored := (Version{Type: name}); stored.Number <= g.Newest(name) && g.Precedes(stored, later); stored.Number++ {
-			if !sameResults(g.Corrected(stored, earlier).steps, g.Corrected(stored, later).steps, fields) {
-				return true
-			}
-		}
-	}
-
-	// Events that predate the first schema and do not conform to it have their own upcast.
-	first := Version{Type: g.Names(later.Type)[0]}
-	nonconforming := func(to Version) []conversionStep {
-		if correction := g.CorrectionOf(first, to); correction.Ordinal > 0 {
-			to = correction.Version
-		}
-		return g.FullConversion(first, false /* conforms */, g.Goal(to)).steps
-	}
-	return !sameResults(nonconforming(earlier), nonconforming(later), fields)
-}
-
-// sameResults reports whether two conversions of the same data derive the fields with the same expressions. It follows the
-// fields backwards to their inputs.
-func sameResults(a, b []conversionStep, fields Fields) bool {
-	lastA, lastB := len(a)-1, len(b)-1
-	switch {
-	case slices.Equal(a, b):
-		return true
-	case len(a) > 0 && a[lastA].keeps(fields):
-		return sameResults(a[:lastA], b, fields)
-	case len(b) > 0 && b[lastB].keeps(fields):
-		return sameResults(a, b[:lastB], fields)
-	case len(a) == 0 || len(b) == 0:
-		return false
-	}
-
-	entries, isKnown := a[lastA].entriesOf(fields)
-	others, isOtherKnown := b[lastB].entriesOf(fields)
-	if !isKnown || !isOtherKnown || !maps.EqualFunc(entries, others, expr.Field.Equivalent) {
-		return false
-	}
-	var inputs Fields
-	for _, entry := range entries {
-		read := inputsOf(entry)
-		inputs = Fields{Names: append(inputs.Names, read.Names...), All: inputs.All || read.All}
-	}
-	return sameResults(a[:lastA], b[:lastB], inputs)
-}
-
-// entriesOf returns the entries that yield the fields, by name. ok is false unless the step evaluates a map literal.
-func (s conversionStep) entriesOf(fields Fields) (entries map[string]expr.Field, ok bool) {
-	entries = map[string]expr.Field{}
-	for _, entry := range s.entries() {
-		if fields.has(entry.Name) {
-			entries[entry.Name] = entry
-		}
-	}
-	return entries, !s.reversed && s.entries() != nil
 }
 
 // CanDowncast reports whether the given fields of version to can be derived from the examples of the later version from.

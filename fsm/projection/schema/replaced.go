@@ -1,0 +1,90 @@
+package schema
+
+import (
+	"maps"
+	"slices"
+
+	"cairn/event"
+	"cairn/fsm/projection/expr"
+)
+
+// This file compares the upcasts that a version replaces in "from" with their replacements. Like effect.go, it looks at no events.
+
+// ReplacesUpcastOf is like ReplacesUpcast, but ignores replacements that leave the given fields with the same values in both
+// versions, and that repair no upcast which could fail.
+func (g *Registry) ReplacesUpcastOf(fields Fields, earlier, later Version) bool {
+	if !g.ReplacesUpcast(earlier, later, 0) {
+		return false
+	}
+	for _, name := range g.Names(later.Type) {
+		for stored := (Version{Type: name}); stored.Number <= g.Newest(name) && g.Precedes(stored, later); stored.Number++ {
+			old, replacement := g.Corrected(stored, earlier).steps, g.Corrected(stored, later).steps
+			if !sameResults(old, replacement, fields) || g.Precedes(stored, earlier) && mayFailAlone(old, replacement) {
+				return true
+			}
+		}
+	}
+
+	// Events that predate the first schema and do not conform to it have their own upcast.
+	first := Version{Type: g.Names(later.Type)[0]}
+	nonconforming := func(to Version) []conversionStep {
+		if correction := g.CorrectionOf(first, to); correction.Ordinal > 0 {
+			to = correction.Version
+		}
+		return g.FullConversion(first, false /* conforms */, g.Goal(to)).steps
+	}
+	old, replacement := nonconforming(earlier), nonconforming(later)
+	return !sameResults(old, replacement, fields) || mayFailAlone(old, replacement)
+}
+
+// mayFailAlone reports whether the upcasts in old may fail for data that those in replacement accept. An upcast fails if any
+// of its entries does.
+func mayFailAlone(old, replacement []conversionStep) bool {
+	mayFail := func(entry expr.Field) bool {
+		isShared := slices.ContainsFunc(replacement, func(s conversionStep) bool { return slices.ContainsFunc(s.entries(), entry.Equivalent) })
+		withoutFields := partialRun{event: &event.Event{}, data: Whole([]byte("{}"))}
+		return !isShared && (entry.Computes() || !withoutFields.eval(entry.Program).knows(nil, true /* all */))
+	}
+	return slices.ContainsFunc(old, func(s conversionStep) bool {
+		return !slices.Contains(replacement, s) && (s.entries() == nil || slices.ContainsFunc(s.entries(), mayFail))
+	})
+}
+
+// sameResults reports whether two conversions of the same data derive the fields with the same expressions. It follows the
+// fields backwards to their inputs.
+func sameResults(a, b []conversionStep, fields Fields) bool {
+	lastA, lastB := len(a)-1, len(b)-1
+	switch {
+	case slices.Equal(a, b):
+		return true
+	case len(a) > 0 && a[lastA].keeps(fields):
+		return sameResults(a[:lastA], b, fields)
+	case len(b) > 0 && b[lastB].keeps(fields):
+		return sameResults(a, b[:lastB], fields)
+	case len(a) == 0 || len(b) == 0:
+		return false
+	}
+
+	entries, isKnown := a[lastA].entriesOf(fields)
+	others, isOtherKnown := b[lastB].entriesOf(fields)
+	if !isKnown || !isOtherKnown || !maps.EqualFunc(entries, others, expr.Field.Equivalent) {
+		return false
+	}
+	var inputs Fields
+	for _, entry := range entries {
+		read := inputsOf(entry)
+		inputs = Fields{Names: append(inputs.Names, read.Names...), All: inputs.All || read.All}
+	}
+	return sameResults(a[:lastA], b[:lastB], inputs)
+}
+
+// entriesOf returns the entries that yield the fields, by name. ok is false unless the step evaluates a map literal.
+func (s conversionStep) entriesOf(fields Fields) (entries map[string]expr.Field, ok bool) {
+	entries = map[string]expr.Field{}
+	for _, entry := range s.entries() {
+		if fields.has(entry.Name) {
+			entries[entry.Name] = entry
+		}
+	}
+	return entries, !s.reversed && s.entries() != nil
+}
