@@ -46,6 +46,31 @@ func TestExport_UnprefixedOmitsErasedCommandsOfOthers(t *testing.T) {
 	n.expectExportedWakeups(1)
 }
 
+// An erased cancellation stays in effect, so a tag that identifies no workflow must not keep it out of the export.
+func TestExport_ErasedCommandsWithOrdinaryTags(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.says("workflow define job --begins Opened --key visit")
+	for _, tag := range []string{"visit:7", "visit:acme.8"} {
+		n.add("acme.visit", "Opened", tag, "customer:42")
+		n.says("workflow cancel job " + tag + " --reason why")
+	}
+	n.says("erase --stream job --reason r --yes")
+	n.expectExportedWakeups(2)
+}
+
+// An application's own wake-up does not record its recipient. Its ordinary tag may have the ID of another tenant's workflow.
+func TestExport_OmitsDirectWakeupsOfOthers(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.says("workflow define job --begins Opened --key visit")
+	n.add("acme.visit", "Opened", "visit:7", "floor:7")
+	n.says("workflow end job visit:7") // stores a Begun event with both tags
+	n.add("job", "job.Woken", "visit:7", "floor:7")
+	n.add("job", "job.Woken", "visit:globex.8", "floor:7")
+	n.expectExportedWakeups(1)
+}
+
 // A timeout has only the tag that identified its workflow at the time. So has a command after an untagged history event.
 func TestOffboard_WakeupsWithOnlyEarlierKey(t *testing.T) {
 	t.Parallel()

@@ -67,6 +67,7 @@ func schemaEvents(ctx context.Context, c *client.Client, o client.ReadOptions) e
 // workflowEvents returns the events of the tenant's workflows, from their own streams and from the stream that all instances
 // of a definition share. The event types name the definitions, including deleted ones.
 func (x *exporter) workflowEvents(ctx context.Context, c *client.Client, o client.ReadOptions) (sources []eventSeq, err error) {
+	x.definedKeys = map[string][]string{}
 	for typ, err := range c.Names(ctx, "type", "", client.ReadOptions{AtPosition: o.AtPosition, Log: o.Log}) {
 		if cli.IsForbidden(err) {
 			fmt.Fprintln(x.a.Stderr, "cairn: warning: the export omits the tenant's workflows, because they need a token that may read all streams")
@@ -186,14 +187,19 @@ func (x *exporter) unprefixedWakeups(ctx context.Context, c *client.Client, work
 	})
 }
 
-// isWakeupFor reports whether a wake-up is for the tenant's workflow with this tag. An erased wake-up no longer records
-// which of its tags identifies its workflow, so each must be the tenant's or have that workflow's ID.
+// isWakeupFor reports whether a wake-up is for the tenant's workflow with this tag. If the wake-up does not record its
+// recipient, for example because it is erased, none of its tags may identify another tenant's workflow. Without the
+// definitions, any tag of an erased wake-up could do that.
 func (x *exporter) isWakeupFor(e *event.Event, workflow string) bool {
+	keys := x.definedKeys[e.Stream]
 	isForeign := func(tag string) bool {
-		isMarker := tag == process.ToldTag || tag == process.RowTag
-		return !isMarker && !access.IsTenantTag(x.tenant, tag) && !process.SameID(tag, workflow)
+		mayIdentify := slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(tag, key) })
+		if len(keys) == 0 {
+			mayIdentify = e.Erased && tag != process.ToldTag && tag != process.RowTag
+		}
+		return mayIdentify && !access.IsTenantTag(x.tenant, tag) && !process.SameID(tag, workflow)
 	}
-	if e.Erased && slices.ContainsFunc(e.Tags, isForeign) {
+	if process.WokenInstance(e) == "" && slices.ContainsFunc(e.Tags, isForeign) {
 		return false
 	}
 	return slices.Contains(e.Tags, workflow) && !process.WakesOther(e, workflow)
@@ -262,6 +268,7 @@ func (x *exporter) workflowKeys(ctx context.Context, c *client.Client, name stri
 	if err != nil {
 		return nil, err
 	}
+	x.definedKeys[name] = slices.Clone(keys)
 
 	starts := event.Query{StreamPrefix: name + "-" + x.tenant, Items: []event.QueryItem{{Types: []string{name + "." + process.TypeBegun}}}}
 	wakes := event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: []string{name + "." + process.TypeWoken}}}}
