@@ -71,6 +71,29 @@ func TestExport_OmitsDirectWakeupsOfOthers(t *testing.T) {
 	n.expectExportedWakeups(1)
 }
 
+// Only the key of its own time decides which workflow a wake-up is for.
+func TestExport_DirectWakeupWithRetiredKey(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.says("workflow define job --begins Opened --key visit")
+	n.rekeyJob()
+	n.add("acme.visit", "Opened", "job:acme.7")
+	n.add("job", "job.Woken", "job:acme.7", "visit:42")
+	n.expectExportedWakeups(1)
+}
+
+// An import copies no definitions, so the key of an imported wake-up is unknown.
+func TestExport_ErasedWakeupBeforeFirstDefinition(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.add("acme.visit", "Opened", "job:acme.7")
+	n.add("job", "job.Woken", "job:acme.7")
+	n.add("job", "job.Woken", "job:acme.7", "visit:globex.4")
+	n.says("erase --stream job --reason r --yes")
+	n.says("workflow define job --begins Opened --key job")
+	n.expectExportedWakeups(1)
+}
+
 // A timeout has only the tag that identified its workflow at the time. So has a command after an untagged history event.
 func TestOffboard_WakeupsWithOnlyEarlierKey(t *testing.T) {
 	t.Parallel()

@@ -314,7 +314,7 @@ type exporter struct {
 	w         *bufio.Writer // buffers stdout
 	live      bool          // the subscription has caught up, so flush after each event
 
-	definedKeys map[string][]string // by workflow name, the result of definedKeys; only a tenant's export sets it
+	definedKeys map[string][]definedKey // by workflow name; only a tenant's export sets it
 
 	// The remaining fields hold the arguments and flags.
 	filter                event.Filter

@@ -67,7 +67,7 @@ func schemaEvents(ctx context.Context, c *client.Client, o client.ReadOptions) e
 // workflowEvents returns the events of the tenant's workflows, from their own streams and from the stream that all instances
 // of a definition share. The event types name the definitions, including deleted ones.
 func (x *exporter) workflowEvents(ctx context.Context, c *client.Client, o client.ReadOptions) (sources []eventSeq, err error) {
-	x.definedKeys = map[string][]string{}
+	x.definedKeys = map[string][]definedKey{}
 	for typ, err := range c.Names(ctx, "type", "", client.ReadOptions{AtPosition: o.AtPosition, Log: o.Log}) {
 		if cli.IsForbidden(err) {
 			fmt.Fprintln(x.a.Stderr, "cairn: warning: the export omits the tenant's workflows, because they need a token that may read all streams")
@@ -188,14 +188,14 @@ func (x *exporter) unprefixedWakeups(ctx context.Context, c *client.Client, work
 }
 
 // isWakeupFor reports whether a wake-up is for the tenant's workflow with this tag. If the wake-up does not record its
-// recipient, for example because it is erased, none of its tags may identify another tenant's workflow. Without the
-// definitions, any tag of an erased wake-up could do that.
+// recipient, for example because it is erased, none of its tags may identify another tenant's workflow. If the key of
+// its time is unknown, any tag of an erased wake-up could do that.
 func (x *exporter) isWakeupFor(e *event.Event, workflow string) bool {
-	keys := x.definedKeys[e.Stream]
+	key, isCertain := keyAt(x.definedKeys[e.Stream], e)
 	isForeign := func(tag string) bool {
-		mayIdentify := slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(tag, key) })
-		if len(keys) == 0 {
-			mayIdentify = e.Erased && tag != process.ToldTag && tag != process.RowTag
+		mayIdentify := key != "" && strings.HasPrefix(tag, key)
+		if e.Erased && !isCertain {
+			mayIdentify = tag != process.ToldTag && tag != process.RowTag
 		}
 		return mayIdentify && !access.IsTenantTag(x.tenant, tag) && !process.SameID(tag, workflow)
 	}
@@ -264,11 +264,17 @@ func (x *exporter) wakeEvents(ctx context.Context, c *client.Client, name string
 // all definitions that the workflow has had. An import copies no definitions, so the tenant's histories and the first and last
 // wake-ups supply further keys.
 func (x *exporter) workflowKeys(ctx context.Context, c *client.Client, name string, at client.ReadOptions) ([]string, error) {
-	keys, err := definedKeys(ctx, c, name, at)
+	defined, err := definedKeys(ctx, c, name, at)
 	if err != nil {
 		return nil, err
 	}
-	x.definedKeys[name] = slices.Clone(keys)
+	x.definedKeys[name] = defined
+	var keys []string
+	for _, d := range defined {
+		if !slices.Contains(keys, d.key) {
+			keys = append(keys, d.key)
+		}
+	}
 
 	starts := event.Query{StreamPrefix: name + "-" + x.tenant, Items: []event.QueryItem{{Types: []string{name + "." + process.TypeBegun}}}}
 	wakes := event.Query{Streams: []string{name}, Items: []event.QueryItem{{Types: []string{name + "." + process.TypeWoken}}}}
@@ -292,9 +298,27 @@ func (x *exporter) workflowKeys(ctx context.Context, c *client.Client, name stri
 	return keys, nil
 }
 
-// definedKeys returns the beginnings of the tags by which the consumer groups with a name have ordered events, including
-// deleted groups.
-func definedKeys(ctx context.Context, c *client.Client, name string, at client.ReadOptions) (keys []string, err error) {
+// definedKey is the beginning of the tags by which a consumer group has ordered events since one of its definitions.
+type definedKey struct {
+	key      string
+	position uint64
+	time     int64
+}
+
+// keyAt returns the key that applied when e was first appended. An imported event keeps its time, which may precede all
+// definitions. The result is then the first key, if any, and isCertain is false.
+func keyAt(keys []definedKey, e *event.Event) (key string, isCertain bool) {
+	for _, d := range slices.Backward(keys) {
+		key = d.key
+		if d.position < e.Position && d.time <= e.Time {
+			return key, true
+		}
+	}
+	return key, false
+}
+
+// definedKeys returns the keys of the consumer groups with a name in log order, including those of deleted groups.
+func definedKeys(ctx context.Context, c *client.Client, name string, at client.ReadOptions) (keys []definedKey, err error) {
 	for e, err := range c.AllOfStream(ctx, event.StreamGroups, at) {
 		if client.IsNotFound(err) { // no group was ever defined
 			break
@@ -313,8 +337,8 @@ func definedKeys(ctx context.Context, c *client.Client, name string, at client.R
 			return nil, fmt.Errorf("decode the group definition at position %d: %w", e.Position, err)
 		}
 		key, isTag := strings.CutPrefix(defined.Definition.Key, "tag:")
-		if defined.Name == name && isTag && !slices.Contains(keys, key+":") {
-			keys = append(keys, key+":")
+		if defined.Name == name && isTag {
+			keys = append(keys, definedKey{key: key + ":", position: e.Position, time: e.Time})
 		}
 	}
 	return keys, nil
