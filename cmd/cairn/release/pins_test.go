@@ -328,7 +328,8 @@ func TestPins_FolderLacksCorrection(t *testing.T) {
 	})
 }
 
-// A missing correction is harmless if it changes no field that the rules read, or if it also applies to the folder's version.
+// A missing correction is harmless if it repairs no failure and changes no field that the rules read. So is one that
+// also applies to the folder's version.
 func TestPins_FolderLacksHarmlessCorrection(t *testing.T) {
 	const sum = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"}}`
 	for name, test := range map[string]struct {

@@ -20,9 +20,9 @@ type Field struct {
 	info  *ast.SourceInfo
 }
 
-// Equivalent reports whether two entries have the same name, and values with the same syntax tree.
+// Equivalent reports whether the values of two entries have the same syntax tree, whatever their names.
 func (f Field) Equivalent(other Field) bool {
-	return f.Name == other.Name && outlinePart(f.source, f.info, f.value) == outlinePart(other.source, other.info, other.value)
+	return outlinePart(f.source, f.info, f.value) == outlinePart(other.source, other.info, other.value)
 }
 
 // CopyOf returns the member of a variable that the entry copies unchanged, as in data.a or data.?a, or "".
