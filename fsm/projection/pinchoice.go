@@ -226,9 +226,8 @@ func (s *PinSources) mayNeedCurrent(c typeChoice) bool {
 		wouldBeLost := isInUse(name) && !forward.Moves(name) && backward.Overrides(name)
 		return forward.Lacks(schema.Fields{Names: []string{name}}) && !wouldBeLost
 	})
-	if c.fields.IsEmpty() {
-		return false
-	}
+
+	// A repaired upcast matters even if no field is left, because its failure stops rules that read no data too.
 	return !returnsToOldName && !s.isEquivalent(c) || s.Types.ReplacesUpcastOf(c.fields, c.offered, c.current)
 }
 

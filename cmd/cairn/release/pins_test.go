@@ -368,21 +368,27 @@ func TestPins_FolderLacksHarmlessCorrection(t *testing.T) {
 
 // An upcast fails as a whole, so the rules need a correction that repairs it even if they do not read the repaired field.
 func TestPins_FolderLacksRepair(t *testing.T) {
-	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
-		const sum = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"}}`
-		const examples = `"examples":[{"old":{"amount":5,"gift":1},"new":{"amount":5,"gift":1}}]`
-		schemas := []string{
-			formats[1].schema,
-			`{"schema":{},"upcast":"{'amount': data.amount, 'gift': data.gift}",` + examples + `}`,
-			`{"schema":{},"upcast":"data","from":{"1":"{'amount': data.amount, ?'gift': data.?gift}"},` + examples + `}`,
-		}
-		s.must(s.applyFolder(schemas, sum))
-		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
-		s.upgrade()
+	const examples = `"examples":[{"old":{"amount":5,"gift":1},"new":{"amount":5,"gift":1}}]`
+	schemas := []string{
+		formats[1].schema,
+		`{"schema":{},"upcast":"{'amount': data.amount, 'gift': data.gift}",` + examples + `}`,
+		`{"schema":{},"upcast":"data","from":{"1":"{'amount': data.amount, ?'gift': data.?gift}"},` + examples + `}`,
+	}
+	for name, summand := range map[string]string{"another field": "event.data.amount", "no field": "70"} {
+		t.Run(name, func(t *testing.T) {
+			withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+				sum := `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + ` + summand + `}"}}`
+				s.must(s.applyFolder(schemas, sum))
+				s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+				s.pay(1, "order-2", "ann", 70, `,"gift":1`).Check(t, 201) // the dry run rejects rules that fail for every event
+				s.upgrade()
 
-		s.wantError(s.applyFolder(schemas[:2], sum), "which version")
-		s.wantSum("orders", "order-1", 70)
-	})
+				err := s.applyFolder(schemas[:2], sum)
+				s.wantSum("orders", "order-1", 70)
+				s.wantError(err, "which version")
+			})
+		})
+	}
 }
 
 // An upcast that reads the data as a whole renames no field, so rules that read one more field are not a rollback.
