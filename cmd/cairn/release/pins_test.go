@@ -391,6 +391,42 @@ func TestPins_FolderLacksRepair(t *testing.T) {
 	}
 }
 
+// An upcast cannot fail by copying a field that the previous one always yields, so bypassing both repairs nothing.
+func TestPins_FolderLacksCorrectionOfTwoUpcasts(t *testing.T) {
+	const sum = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.?total.orValue(0)}"}}`
+	for name, test := range map[string]struct {
+		entry    string
+		isRepair bool
+	}{
+		"required field": {"'total': data.amount", false},
+		"optional field": {"?'total': data.?amount", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+				schemas := []string{
+					formats[1].schema,
+					`{"schema":{},"upcast":"{` + test.entry + `}","examples":[{"old":{"amount":5},"new":{"total":5}}]}`,
+					`{"schema":{},"upcast":"{'total': data.total, 'currency': 'USD'}",
+						"examples":[{"old":{"total":5},"new":{"total":5,"currency":"USD"}}]}`,
+					`{"schema":{},"upcast":"data","from":{"1":"{` + test.entry + `, 'currency': 'EUR'}"},
+						"examples":[{"old":{"total":5},"new":{"total":5}}]}`,
+				}
+				s.must(s.applyFolder(schemas, sum))
+				s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+				s.upgrade()
+
+				err := s.applyFolder(schemas[:3], sum)
+				if test.isRepair {
+					s.wantError(err, "which version")
+				} else {
+					s.must(err)
+				}
+				s.wantSum("orders", "order-1", 70)
+			})
+		})
+	}
+}
+
 // An upcast that reads the data as a whole renames no field, so rules that read one more field are not a rollback.
 func TestPins_FolderLacksDefaultBesideWholeData(t *testing.T) {
 	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {

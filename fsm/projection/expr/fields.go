@@ -14,7 +14,8 @@ import (
 // Field is one entry of a map literal. Its program yields a map with only that entry, or an empty map if the entry is
 // optional and has no value.
 type Field struct {
-	Name string
+	Name       string
+	IsOptional bool
 	*Program
 	value ast.Expr
 	info  *ast.SourceInfo
@@ -90,7 +91,7 @@ func (p *Program) splitFields(variables []string) []Field {
 		if err != nil {
 			return nil
 		}
-		fields = append(fields, Field{string(name), program, entry.AsMapEntry().Value(), tree.SourceInfo()})
+		fields = append(fields, Field{string(name), entry.AsMapEntry().IsOptional(), program, entry.AsMapEntry().Value(), tree.SourceInfo()})
 	}
 	return fields
 }

@@ -40,14 +40,24 @@ func (g *Registry) ReplacesUpcastOf(fields Fields, earlier, later Version) bool 
 // mayFailAlone reports whether the upcasts in old may fail for data that those in replacement accept. An upcast fails if any
 // of its entries does.
 func mayFailAlone(old, replacement []conversionStep) bool {
+	var previous []expr.Field // the entries of the upcast before the one that is examined
 	mayFail := func(entry expr.Field) bool {
+		source := entry.CopyOf("data")
+		yieldsSource := func(earlier expr.Field) bool { return earlier.Name == source && !earlier.IsOptional }
+		if source != "" && slices.ContainsFunc(previous, yieldsSource) {
+			return false
+		}
 		isShared := slices.ContainsFunc(replacement, func(s conversionStep) bool { return slices.ContainsFunc(s.entries(), entry.Equivalent) })
 		withoutFields := partialRun{event: &event.Event{}, data: Whole([]byte("{}"))}
 		return !isShared && (entry.Computes() || !withoutFields.eval(entry.Program).knows(nil, true /* all */))
 	}
-	return slices.ContainsFunc(old, func(s conversionStep) bool {
-		return !slices.Contains(replacement, s) && (s.entries() == nil || slices.ContainsFunc(s.entries(), mayFail))
-	})
+	for _, s := range old {
+		if !slices.Contains(replacement, s) && (s.entries() == nil || slices.ContainsFunc(s.entries(), mayFail)) {
+			return true
+		}
+		previous = s.entries()
+	}
+	return false
 }
 
 // sameResults reports whether two conversions of the same data derive the fields with the same expressions. It follows the
