@@ -427,6 +427,30 @@ func TestPins_FolderLacksCorrectionOfTwoUpcasts(t *testing.T) {
 	}
 }
 
+// A correction that repeats an upcast's entry still repairs it if it bypasses an earlier upcast that drops the entry's input.
+func TestPins_FolderLacksRepairOfDroppedField(t *testing.T) {
+	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+		const sum = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"}}`
+		const withGift = `"{'amount': data.amount, 'gift': data.gift}"`
+		const examples = `"examples":[{"old":{"amount":5,"gift":1},"new":{"amount":5,"gift":1}}]`
+		schemas := []string{
+			formats[1].schema,
+			`{"schema":{},"upcast":"{'amount': data.amount}","examples":[{"old":{"amount":5},"new":{"amount":5}}]}`,
+			`{"schema":{},"upcast":` + withGift + `,` + examples + `}`,
+			`{"schema":{},"upcast":"data","from":{"1":` + withGift + `},` + examples + `}`,
+		}
+		s.must(s.applyFolder(schemas, sum))
+		s.pay(1, "order-1", "ann", 70, `,"gift":1`).Check(t, 201)
+		// The dry run rejects rules that fail for every event.
+		s.Post("/v1/streams/order-2/events?schema=Paid:3", `{"type":"Paid","data":{"amount":70,"gift":1}}`).Check(t, 201)
+		s.upgrade()
+
+		err := s.applyFolder(schemas[:3], sum)
+		s.wantSum("orders", "order-1", 70)
+		s.wantError(err, "which version")
+	})
+}
+
 // An upcast that reads the data as a whole renames no field, so rules that read one more field are not a rollback.
 func TestPins_FolderLacksDefaultBesideWholeData(t *testing.T) {
 	withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {

@@ -40,22 +40,37 @@ func (g *Registry) ReplacesUpcastOf(fields Fields, earlier, later Version) bool 
 // mayFailAlone reports whether the upcasts in old may fail for data that those in replacement accept. An upcast fails if any
 // of its entries does.
 func mayFailAlone(old, replacement []conversionStep) bool {
-	var previous []expr.Field // the entries of the upcast before the one that is examined
-	mayFail := func(entry expr.Field) bool {
-		source := entry.CopyOf("data")
-		yieldsSource := func(earlier expr.Field) bool { return earlier.Name == source && !earlier.IsOptional }
-		if source != "" && slices.ContainsFunc(previous, yieldsSource) {
-			return false
+	for i, s := range old {
+		if slices.Contains(replacement, s) {
+			continue
 		}
-		isShared := slices.ContainsFunc(replacement, func(s conversionStep) bool { return slices.ContainsFunc(s.entries(), entry.Equivalent) })
-		withoutFields := partialRun{event: &event.Event{}, data: Whole([]byte("{}"))}
-		return !isShared && (entry.Computes() || !withoutFields.eval(entry.Program).knows(nil, true /* all */))
-	}
-	for _, s := range old {
-		if !slices.Contains(replacement, s) && (s.entries() == nil || slices.ContainsFunc(s.entries(), mayFail)) {
+		isRepaired := func(entry expr.Field) bool { return mayFail(entry, old[:i]) && !isRepeated(entry, old[:i], replacement) }
+		if s.entries() == nil || slices.ContainsFunc(s.entries(), isRepaired) {
 			return true
 		}
-		previous = s.entries()
+	}
+	return false
+}
+
+// mayFail reports whether an upcast's entry may fail for the result of the upcasts before it.
+func mayFail(entry expr.Field, before []conversionStep) bool {
+	if source := entry.CopyOf("data"); source != "" && len(before) > 0 {
+		yieldsSource := func(earlier expr.Field) bool { return earlier.Name == source && !earlier.IsOptional }
+		if slices.ContainsFunc(before[len(before)-1].entries(), yieldsSource) {
+			return false
+		}
+	}
+	withoutFields := partialRun{event: &event.Event{}, data: Whole([]byte("{}"))}
+	return entry.Computes() || !withoutFields.eval(entry.Program).knows(nil, true /* all */)
+}
+
+// isRepeated reports whether an upcast in replacement has the same entry, and gives it the input that it gets from the upcasts
+// in before. Both then fail for the same data.
+func isRepeated(entry expr.Field, before, replacement []conversionStep) bool {
+	for i, s := range replacement {
+		if slices.ContainsFunc(s.entries(), entry.Equivalent) && sameResults(before, replacement[:i], inputsOf(entry)) {
+			return true
+		}
 	}
 	return false
 }
