@@ -25,10 +25,19 @@ const (
 // step only has to be safe after its predecessor.
 type rise struct {
 	to    uint32        // the next version; 0 if this binary supports no higher one
+	last  uint32        // the highest version that all nodes support, which follows right after the steps before it
 	lacks []string      // nodes that do not respond or do not support the next version
 	busy  bool          // at least one node in lacks merely timed out and may respond to a retry
 	held  bool          // an operator has suspended the upgrade
 	in    time.Duration // time left until the automatic upgrade
+}
+
+// announced returns the version at which the upgrade will end. While nodes block it, that is the version that they must support.
+func (r rise) announced() uint32 {
+	if len(r.lacks) > 0 {
+		return r.to
+	}
+	return r.last
 }
 
 // nextRise determines from a status poll what blocks the next cluster version. Every server in the Raft configuration,
@@ -42,7 +51,7 @@ func (m *Membership) nextRise(seen poll) rise {
 	}
 
 	own := m.upgrade.report()
-	next := rise{to: from + 1, held: own.merged(seen).blocks(from)}
+	next := rise{to: from + 1, last: newestClusterVersion, held: own.merged(seen).blocks(from)}
 	lasts := own.lasts(next.to)
 	for _, s := range seen.servers {
 		id := string(s.ID)
@@ -55,6 +64,7 @@ func (m *Membership) nextRise(seen poll) rise {
 			next.lacks = append(next.lacks, nodeid.Of(id))
 			next.busy = next.busy || !answers && i.alive && !m.lastAnswer(id).gone
 		}
+		next.last = min(next.last, i.Forms[1])
 		lasts = min(lasts, a.Upgrade.lasts(next.to))
 	}
 

@@ -91,6 +91,23 @@ func TestClusterVersion_Next(t *testing.T) {
 	}
 }
 
+// The status names the version that the oldest node allows, or else the one for which the upgrade is waiting.
+func TestClusterVersion_Announced(t *testing.T) {
+	const from = newestClusterVersion - 3
+	for oldestNodeSupports, want := range map[uint32]uint32{from: from + 1, from + 2: from + 2, from + 3: from + 3} {
+		m := bareMembership(t, &memberSM{version: from}, &Config{NodeID: "a", UpgradeAfter: time.Hour})
+		seen := poll{answers: map[string]answer{}}
+		for id, supported := range map[string]uint32{"a": newestClusterVersion, "b": oldestNodeSupports} {
+			m.roster.seen(id+"#", "", profile{ID: id, Raft: "r" + id, Forms: [2]uint32{1, supported}}.encode())
+			seen.servers = append(seen.servers, raft.Server{ID: raft.ServerID(id)})
+			seen.answers[id] = answer{}
+		}
+		if got := m.nextRise(seen).announced(); got != want {
+			t.Errorf("announced version with a node that supports %d = %d, want %d", oldestNodeSupports, got, want)
+		}
+	}
+}
+
 // The leader loop does not block while a manual upgrade waits for a busy node.
 func TestClusterVersion_DoesNotWait(t *testing.T) {
 	m := bareMembership(t, &memberSM{version: newestClusterVersion}, &Config{NodeID: "a"})

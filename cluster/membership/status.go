@@ -41,7 +41,7 @@ type Status struct {
 	Secret *Secret `json:"secret,omitempty"` // secret rotation status; nil if the cluster has no secret
 }
 
-// Rise describes a pending upgrade to the next cluster version.
+// Rise describes a pending upgrade to a higher cluster version.
 type Rise struct {
 	Version  uint32    `json:"version"`
 	At       time.Time `json:"at,omitzero"`         // time of the automatic upgrade; zero while it is blocked
@@ -145,7 +145,7 @@ func (m *Membership) Status(ctx context.Context) Status {
 	st.UpgradeHeld = st.ClusterVersion > 0 && m.upgrade.report().merged(seen).blocks(st.ClusterVersion)
 	if next := m.nextRise(seen); next.to != 0 {
 		slices.Sort(next.lacks)
-		st.Upgrade = &Rise{Version: next.to, Held: next.held, WaitsFor: next.lacks}
+		st.Upgrade = &Rise{Version: next.announced(), Held: next.held, WaitsFor: next.lacks}
 		if len(next.lacks) == 0 && !next.held {
 			st.Upgrade.At = m.clock.now().Add(next.in).Round(time.Second)
 		}

@@ -87,6 +87,21 @@ func startedRaft(t *testing.T, term uint64) *Raft {
 	return durable(r)
 }
 
+// After skipped releases, the versions rise within seconds of each other. The status must name the last one, because that decides
+// which releases can still start.
+func TestUpgrade_StatusAfterSkippedRelease(t *testing.T) {
+	t.Parallel()
+	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1, born: newestClusterVersion - 2, upgrade: time.Hour})
+	var pending *Rise
+	eventually.True(t, "the upgrade to be scheduled", func() bool {
+		pending = n.Status(t.Context()).Upgrade
+		return pending != nil && !pending.At.IsZero()
+	})
+	if pending.Version != newestClusterVersion {
+		t.Errorf("announced version = %d, want %d", pending.Version, newestClusterVersion)
+	}
+}
+
 // The cluster version advances on request or after a delay, unless an operator has put the upgrade on hold. Any node accepts the
 // request, and a hold survives leader changes.
 func TestUpgrade_HeldAndDone(t *testing.T) {
