@@ -30,6 +30,7 @@ func TestOlderNode_InvalidRequest(t *testing.T) {
 	}{
 		{"0.8.0", true, client.CodeInvalidRequest, hint},
 		{"0.8.0", true, client.CodeBadDefinition, hint},
+		{"0.8.0", true, client.CodeMethodNotAllowed, hint},
 		{"0.8.0", true, client.CodeForbidden, "\n"},
 		{"0.8.0", false, client.CodeInvalidRequest, "\n"},
 		{version + "+0a1b2c3d", true, client.CodeInvalidRequest, "\n"},
@@ -71,6 +72,24 @@ func TestOlderNode_Apply(t *testing.T) {
 		}
 		if want := `"reason":"details"`; !strings.Contains(out, want) {
 			t.Errorf("%s: got the plan %s, want it to contain %s", route, out, want)
+		}
+	}
+}
+
+// A missing route may belong to a later release, but a missing resource does not.
+func TestOlderNode_MissingRoute(t *testing.T) {
+	t.Parallel()
+	for detail, want := range map[string]string{
+		"there is no route /v1/timers/t": fmt.Sprintf(olderNodeHint, version),
+		"there is no such timer":         "\n",
+	} {
+		n := newTestNode(t)
+		n.withMember("0.8.0", true)
+		n.Replace("GET /v1/timers/", func(w http.ResponseWriter, _ *http.Request) {
+			fail(w, http.StatusNotFound, client.CodeNotFound, detail, "")
+		})
+		if _, _, errs := n.run(t, "", "timer", "show", "t"); errs != "cairn: "+detail+want {
+			t.Errorf("error = %q, want %q", errs, "cairn: "+detail+want)
 		}
 	}
 }

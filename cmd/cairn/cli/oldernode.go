@@ -39,12 +39,15 @@ func (a *App) NoteOlderNode(err error) error {
 	return err
 }
 
-// invalidCodes are the codes with which a node rejects a field or a value that it does not know.
-var invalidCodes = []string{client.CodeInvalidRequest, client.CodeInvalidEvent, client.CodeBadDefinition}
+// invalidCodes are the codes with which a node rejects a method, a field or a value that it does not know.
+var invalidCodes = []string{client.CodeMethodNotAllowed, client.CodeInvalidRequest, client.CodeInvalidEvent, client.CodeBadDefinition}
+
+// noRoute begins the detail with which earlier releases reject an unknown path. The code is the same as for a missing resource.
+const noRoute = "there is no route "
 
 func isRejectedAsInvalid(err error) bool {
 	if p, ok := errors.AsType[*client.Problem](err); ok {
-		return slices.Contains(invalidCodes, p.Code)
+		return slices.Contains(invalidCodes, p.Code) || p.Code == client.CodeNotFound && strings.HasPrefix(p.Detail, noRoute)
 	}
 	return Is[*release.RejectedError](err)
 }
