@@ -391,6 +391,39 @@ func TestPins_FolderLacksRepair(t *testing.T) {
 	}
 }
 
+// Rules that read no data need a later version only if it repairs an upcast that their folder has.
+func TestPins_FolderLacksVersionThatRulesDoNotRead(t *testing.T) {
+	const count = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + 1}"}}`
+	withCorrection := []string{
+		formats[1].schema,
+		`{"schema":{},"upcast":"{'amount': data.amount * 100, 'currency': 'USD'}",
+			"examples":[{"old":{"amount":5},"new":{"amount":500,"currency":"USD"}}]}`,
+		`{"schema":{},"upcast":"data","from":{"1":"{'amount': data.amount * 100, 'currency': 'EUR'}"},
+			"examples":[{"old":{"amount":5},"new":{"amount":5}}]}`,
+	}
+	ordinary := []string{formats[1].schema, formats[2].schema, formats[3].schema, formats[4].schema}
+	for name, test := range map[string]struct{ registered, folder []string }{
+		"same data":                        {ordinary[:2], ordinary[:1]},
+		"another unit":                     {ordinary[:3], ordinary[:2]},
+		"renamed field without a downcast": {ordinary, ordinary[:3]},
+		"corrected constant":               {withCorrection, withCorrection[:2]},
+		"upcast and its correction":        {withCorrection, withCorrection[:1]},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withShop(t, event.ClusterVersionReleases, func(t *testing.T, s shop) {
+				s.must(s.applyFolder(test.registered, count))
+				s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
+				s.pay(len(test.registered), "order-1", "ann", 70, "").Check(t, 201)
+				s.upgrade()
+
+				s.must(s.applyFolder(test.folder, count))
+				s.Get("/v1/projections/orders").Check(t, 200, fmt.Sprintf(`"schemas":{"Paid":%d}`, len(test.folder)))
+				s.wantSum("orders", "order-1", 2)
+			})
+		})
+	}
+}
+
 // An upcast cannot fail by copying a field that the previous one always yields, so bypassing both repairs nothing.
 func TestPins_FolderLacksCorrectionOfTwoUpcasts(t *testing.T) {
 	const sum = `{"name":"orders","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.?total.orValue(0)}"}}`
