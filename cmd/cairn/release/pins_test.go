@@ -401,12 +401,18 @@ func TestPins_FolderLacksVersionThatRulesDoNotRead(t *testing.T) {
 		`{"schema":{},"upcast":"data","from":{"1":"{'amount': data.amount * 100, 'currency': 'EUR'}"},
 			"examples":[{"old":{"amount":5},"new":{"amount":5}}]}`,
 	}
+	withFactor := []string{
+		formats[1].schema,
+		`{"schema":{},"upcast":"{'amount': data.amount * 10}","examples":[{"old":{"amount":5},"new":{"amount":50}}]}`,
+		`{"schema":{},"upcast":"data","from":{"1":"{'amount': data.amount * 100}"},"examples":[{"old":{"amount":5},"new":{"amount":5}}]}`,
+	}
 	ordinary := []string{formats[1].schema, formats[2].schema, formats[3].schema, formats[4].schema}
 	for name, test := range map[string]struct{ registered, folder []string }{
 		"same data":                        {ordinary[:2], ordinary[:1]},
 		"another unit":                     {ordinary[:3], ordinary[:2]},
 		"renamed field without a downcast": {ordinary, ordinary[:3]},
 		"corrected constant":               {withCorrection, withCorrection[:2]},
+		"corrected factor":                 {withFactor, withFactor[:2]},
 		"upcast and its correction":        {withCorrection, withCorrection[:1]},
 	} {
 		t.Run(name, func(t *testing.T) {

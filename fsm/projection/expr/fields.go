@@ -27,12 +27,46 @@ func (f Field) Equivalent(other Field) bool {
 }
 
 // CopyOf returns the member of a variable that the entry copies unchanged, as in data.a or data.?a, or "".
-func (f Field) CopyOf(variable string) string {
-	operand, member, ok := selection(f.value)
+func (f Field) CopyOf(variable string) string { return memberOf(f.value, variable) }
+
+func memberOf(e ast.Expr, variable string) string {
+	operand, member, ok := selection(e)
 	if !ok || operand.Kind() != ast.IdentKind || operand.AsIdent() != variable {
 		return ""
 	}
 	return member
+}
+
+// FailsOnlyWith reports whether other fails whenever f does, if both get the same variable. It recognizes equivalent entries, and
+// another unit for the same member. It disregards an overflow in the latter case.
+func (f Field) FailsOnlyWith(other Field, variable string) bool {
+	scaled := other.scaledMember(variable)
+	return f.Equivalent(other) || scaled != "" && (scaled == f.scaledMember(variable) || scaled == f.CopyOf(variable))
+}
+
+// scaledMember returns the member of a variable that the entry multiplies or divides by a positive constant, or "".
+func (f Field) scaledMember(variable string) string {
+	if f.value.Kind() != ast.CallKind {
+		return ""
+	}
+	operator, args := f.value.AsCall().FunctionName(), f.value.AsCall().Args()
+	switch {
+	case (operator == operators.Multiply || operator == operators.Divide) && isPositiveConstant(args[1]):
+		return memberOf(args[0], variable)
+	case operator == operators.Multiply && isPositiveConstant(args[0]):
+		return memberOf(args[1], variable)
+	}
+	return ""
+}
+
+func isPositiveConstant(e ast.Expr) bool {
+	switch literal := e.AsLiteral().(type) {
+	case types.Int:
+		return literal > 0
+	case types.Double:
+		return literal > 0
+	}
+	return false
 }
 
 // Computes reports whether the entry does more than select values, supply defaults, and arrange them in maps and lists.

@@ -44,7 +44,9 @@ func mayFailAlone(old, replacement []conversionStep) bool {
 		if slices.Contains(replacement, s) {
 			continue
 		}
-		isRepaired := func(entry expr.Field) bool { return mayFail(entry, old[:i]) && !isRepeated(entry, old[:i], replacement) }
+		isRepaired := func(entry expr.Field) bool {
+			return mayFail(entry, old[:i]) && !failsToo(entry, old[:i], replacement)
+		}
 		if s.entries() == nil || slices.ContainsFunc(s.entries(), isRepaired) {
 			return true
 		}
@@ -64,11 +66,12 @@ func mayFail(entry expr.Field, before []conversionStep) bool {
 	return entry.Computes() || !withoutFields.eval(entry.Program).knows(nil, true /* all */)
 }
 
-// isRepeated reports whether an upcast in replacement has the same entry, and gives it the input that it gets from the upcasts
-// in before. Both then fail for the same data.
-func isRepeated(entry expr.Field, before, replacement []conversionStep) bool {
+// failsToo reports whether replacement fails whenever an entry does. One of its upcasts must have a corresponding entry, with the
+// same input that the upcasts in before yield.
+func failsToo(entry expr.Field, before, replacement []conversionStep) bool {
+	corresponds := func(other expr.Field) bool { return entry.FailsOnlyWith(other, "data") }
 	for i, s := range replacement {
-		if slices.ContainsFunc(s.entries(), entry.Equivalent) && sameResults(before, replacement[:i], inputsOf(entry)) {
+		if slices.ContainsFunc(s.entries(), corresponds) && sameResults(before, replacement[:i], inputsOf(entry)) {
 			return true
 		}
 	}

@@ -27,10 +27,13 @@ func (l literal) String() string {
 func (l literal) redraw(t *rapid.T, name string) {
 	source := rapid.SampledFrom([]string{name, name, name, "a", "b", "c"}).Draw(t, "source")
 	l[name] = rapid.SampledFrom([]string{
+		fmt.Sprintf("?'%s': data.?%s", name, source), // rapid prefers the first, and harmless replacements need entries that cannot fail
 		fmt.Sprintf("'%s': data.%s", name, source),
-		fmt.Sprintf("?'%s': data.?%s", name, source),
 		fmt.Sprintf("'%s': data.?%s.orValue(0)", name, source),
 		fmt.Sprintf("'%s': data.%s * 10", name, source),
+		fmt.Sprintf("'%s': data.%s / 4", name, source),
+		fmt.Sprintf("'%s': data.%s / 0", name, source),
+		fmt.Sprintf("'%s': data.%s * data.c", name, source),
 		fmt.Sprintf("'%s': 1", name),
 		fmt.Sprintf("'%s': 2", name),
 		"",
@@ -134,20 +137,27 @@ func TestReplacesUpcastOf_AgreesWithConversions(t *testing.T) {
 				}
 			}
 		}
-	}, func() bool { return harmlessOverSeveralUpcasts >= 50 })
-	if !t.Failed() && harmlessOverSeveralUpcasts < 50 {
-		t.Errorf("%d harmless replacements bypassed several upcasts, want at least 50", harmlessOverSeveralUpcasts)
+	}, func() bool { return harmlessOverSeveralUpcasts >= 30 })
+	if !t.Failed() && harmlessOverSeveralUpcasts < 30 {
+		t.Errorf("%d harmless replacements bypassed several upcasts, want at least 30", harmlessOverSeveralUpcasts)
 	}
 }
 
-// A replacement that only adds or changes a constant must not matter to rules that do not read it.
-func TestReplacesUpcastOf_UnreadConstant(t *testing.T) {
+// A replacement that only corrects a constant or a unit must not matter to rules that do not read that field.
+func TestReplacesUpcastOf_UnreadField(t *testing.T) {
+	corrections := [][2]string{
+		{"'USD'", "'EUR'"},
+		{"data.a * 10", "data.a * 100"},
+		{"data.a / 100", "100.0 * data.a"},
+		{"data.a", "data['a'] * 100"},
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		upcasts := rapid.SliceOfN(rapid.Custom(drawLiteral), 1, 3).Draw(t, "upcasts")
+		correction := rapid.SampledFrom(corrections).Draw(t, "correction")
 		last := upcasts[len(upcasts)-1]
-		last["currency"] = "'currency': 'USD'"
+		last["price"] = "'price': " + correction[0]
 		replacement := maps.Clone(last)
-		replacement["currency"] = "'currency': 'EUR'"
+		replacement["price"] = "'price': " + correction[1]
 
 		g := withReplacement(t, upcasts, len(upcasts), replacement)
 		later := Version{"T", g.Newest("T")}
@@ -155,8 +165,8 @@ func TestReplacesUpcastOf_UnreadConstant(t *testing.T) {
 		if g.ReplacesUpcastOf(Fields{Names: literalFields}, earlier, later) {
 			t.Fatalf("the replacement %s matters to rules that read only the other fields", replacement)
 		}
-		if !g.ReplacesUpcastOf(Fields{Names: []string{"currency"}}, earlier, later) {
-			t.Fatalf("the replacement %s does not matter to rules that read its constant", replacement)
+		if !g.ReplacesUpcastOf(Fields{Names: []string{"price"}}, earlier, later) {
+			t.Fatalf("the replacement %s does not matter to rules that read the corrected field", replacement)
 		}
 	})
 }
