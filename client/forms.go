@@ -21,7 +21,7 @@ type (
 	// Disk is the free space on a node's disk.
 	Disk = api.Disk
 
-	// Upgrade describes the pending upgrade to the next cluster version.
+	// Upgrade describes the pending upgrade to a higher cluster version.
 	Upgrade = api.Upgrade
 
 	// ClusterProblem is a fault of a node or of the network between nodes.
