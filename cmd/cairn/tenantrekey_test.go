@@ -7,6 +7,7 @@ import (
 
 	"cairn/client"
 	"cairn/client/process"
+	"cairn/internal/testutil/eventually"
 )
 
 // rekeyJob replaces the definition of the workflow "job" with one whose key is "job", and which receives the earlier events.
@@ -115,7 +116,10 @@ func TestOffboard_WakeupsWithOnlyEarlierKey(t *testing.T) {
 		n.says("workflow cancel job visit:" + id + " --reason SECRET-" + tenant)
 	}
 	n.rekeyJob()
-	n.expectExportedWakeups(1)
+	eventually.True(t, "the node to wake both workflows of the recreated group", func() bool {
+		return strings.Count(n.says("export"), `"id":"moved/`) == len(ids)
+	})
+	n.expectExportedWakeups(2) // the cancellation and that wake-up
 
 	n.says("offboard acme. --reason r --yes")
 	exported := n.says("export")
