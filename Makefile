@@ -29,7 +29,7 @@ BEFORE    ?=
 MINUTES   ?= 60
 ROUNDS    ?=
 # The previous release, from which 'make torture' and 'make kubernetes' upgrade: a commit or, for the former, the path of its cairn-node.
-RELEASE   ?= 5fb0ddec
+RELEASE   ?= e2e2f9cd
 
 # staticcheck must support the Go version in go.mod.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
