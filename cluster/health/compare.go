@@ -87,7 +87,7 @@ func (e *Evidence) lagSymptom(id string, entry time.Duration) string {
 		if 2*e.toQuorum(other, report.trip) > e.toQuorum(id, report.trip) {
 			return 0 // ignore a voter that would not commit twice as fast, for example because it is as distant
 		}
-		return e.toQuorum(other, report.delay)
+		return e.toQuorum(other, report.highDelay)
 	}
 	delay := e.toQuorum(id, report.delay)
 	if e.fasterVoters(slowPing.discounting(queueing), delay, delayIfNearer) >= needed {
@@ -123,8 +123,9 @@ func (e *Evidence) bareQuorum() bool {
 	return len(up) < len(e.voters) && len(up) == len(e.voters)/2+1
 }
 
-func (r report) delay(to string) time.Duration { return r.Delays[to] }
-func (r report) trip(to string) time.Duration  { return r.Trips[to] }
+func (r report) delay(to string) time.Duration     { return r.Delays[to] }
+func (r report) highDelay(to string) time.Duration { return max(r.Delays[to], r.HighDelays[to]) }
+func (r report) trip(to string) time.Duration      { return r.Trips[to] }
 
 // toQuorum returns a measure of the slowest link that a voter needs for a quorum, or 0 if it is unknown. It is also 0
 // for nodes before release 0.7, which do not report whether they are overloaded.

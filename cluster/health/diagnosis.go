@@ -66,6 +66,8 @@ type report struct {
 	Links  map[string]link          `json:"links"`  // by the ID of the called server
 	Delays map[string]time.Duration `json:"delays"` // mean delay of pings, by the ID of the called voter
 	Trips  map[string]time.Duration `json:"trips"`  // their mean round trip, which includes the distance
+	// HighDelays has the highest mean delays of the last freshTicks. Releases up to 0.9 omit it.
+	HighDelays map[string]time.Duration `json:"high_delays"`
 }
 
 // latencies holds low and high estimates of a node's recent latencies. They are 0 if unknown.

@@ -258,6 +258,7 @@ func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence)
 		latencies:  m.latencies,
 		Links:      map[string]link{},
 		Delays:     map[string]time.Duration{e.self: m.queueing.delays.mean()},
+		HighDelays: map[string]time.Duration{},
 		Trips:      map[string]time.Duration{},
 	}
 
@@ -282,6 +283,7 @@ func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence)
 		own.Links[id] = p.link()
 		if p.link() != linkDown {
 			own.Delays[id] = p.trips.delays.mean()
+			own.HighDelays[id] = slices.Max(p.trips.recentDelays[:])
 			own.Trips[id] = max(p.trips.best, p.trips.totals.mean())
 			latest[id] = p.report
 		}

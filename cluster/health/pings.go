@@ -32,6 +32,14 @@ type roundTrips struct {
 	best           time.Duration // the link's distance, which is its shortest round trip. Only the time beyond twice this is a delay
 	next           time.Duration // the shortest one since best last expired; it then replaces best
 	delays, totals window        // the delays, and the whole round trips
+
+	recentDelays [freshTicks]time.Duration // the mean delay at each of the last ticks
+}
+
+// advance remembers the mean delay of the tick that has ended.
+func (r *roundTrips) advance() {
+	copy(r.recentDelays[1:], r.recentDelays[:])
+	r.recentDelays[0] = r.delays.mean()
 }
 
 // remeasure lets the link's distance grow to its shortest round trip since the last call.

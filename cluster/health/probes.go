@@ -37,6 +37,7 @@ func (p *peer) advance() {
 	if p.sinceAny == 0 {
 		p.sinceReach++
 	}
+	p.trips.advance()
 	p.sinceReport++
 	p.sinceAny++
 	p.sinceLarge++
