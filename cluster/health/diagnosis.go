@@ -179,12 +179,13 @@ func (e *Evidence) unfit() []string {
 	if !e.hasCandidate(e.connects) {
 		return nil
 	}
-	// Probation rests on old evidence, so it deposes no leader. Nor does it bar a voter that the quorum needs, because
+	// A voter that is on probation or has a full disk should not campaign. Neither deposes a leader, because probation rests on old
+	// evidence, and a leader with a full disk transfers leadership itself. Nor do they bar a voter that the quorum needs, because
 	// that voter may have the longest log, and then no other can be elected.
 	proven := slices.DeleteFunc(e.writable(), e.onProbation)
 	canDoWithout := slices.ContainsFunc(proven, func(id string) bool { return e.canLead(id, proven, e.connects) })
 	return slices.DeleteFunc(slices.Clone(e.voters), func(id string) bool {
-		barred := canDoWithout && e.onProbation(id) && id != e.Leader()
+		barred := canDoWithout && !slices.Contains(proven, id) && id != e.Leader()
 		return !barred && e.canLead(id, e.voters, e.mayConnect)
 	})
 }

@@ -39,7 +39,8 @@ type Log struct {
 	pace   pace
 	Sizes  Sizes
 
-	cut atomic.Bool // the log's tail was truncated, and nothing has been written since
+	writeError atomic.Pointer[error] // nil unless the latest call of StoreLogs failed
+	cut        atomic.Bool           // the log's tail was truncated, and nothing has been written since
 
 	mu    sync.Mutex  // serializes writes
 	timer *time.Timer // guarded by mu; watchdog that fails the node if a write stalls
@@ -110,6 +111,23 @@ func (s *Log) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 // StoreLogs writes entries durably, except that the leader writes command entries asynchronously (see pendingWrites).
 // It adds checksums to locally created entries and verifies those received from the leader.
 func (s *Log) StoreLogs(logs []*raft.Log) error {
+	if err := s.store(logs); err != nil {
+		s.writeError.Store(&err)
+		return err
+	}
+	s.writeError.Store(nil)
+	return nil
+}
+
+// WriteError returns the result of the latest call of StoreLogs. A leader steps down if that call fails.
+func (s *Log) WriteError() error {
+	if err := s.writeError.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func (s *Log) store(logs []*raft.Log) error {
 	if err := s.fatal.Check(); err != nil {
 		return err
 	}
