@@ -217,7 +217,7 @@ func TestFailover_CutOffLeaderIsNotDead(t *testing.T) {
 		time.Sleep(time.Second)
 		v := c.nodes[(l+1)%3].leadership.load()
 		c.hub.setCut(nodeID(l), true)
-		if c.nodes[(l+1)%3].leaderDied(context.Background(), v) {
+		if c.nodes[(l+1)%3].awaitLeaderGone(context.Background(), v) != "" {
 			t.Error("a leader that can't be reached is taken for dead")
 		}
 		c.hub.setCut(nodeID(l), false)

@@ -34,6 +34,7 @@
 //	replica.go, replay.go         delivery of entries to the state machine
 //	snapshotpolicy.go, forget.go  snapshots and Raft log compaction
 //	hold.go                       suspends compaction while a recent segment is damaged
+//	giveway.go                    a leader that cannot store or apply entries passes leadership on
 //	health.go, health/            detection of partial faults and of nodes that are behind, and the reaction to them
 //	membership/                   which nodes belong to the cluster, and which ones vote
 //	storage/                      the Raft log, term and vote on disk
@@ -45,7 +46,7 @@
 // either version:
 //
 //	leader.go                     futures that never resolve
-//	transfer.go                   leadership transfers that never finish
+//	transfer.go                   leadership transfers that need the main goroutine, or never finish
 //	election.go, wire/campaign.go no timer can be shorter than the leader lease, and no call starts an election
 //	stepdown.go                   the heartbeat interval grows with the timeout
 //	readindex.go                  VerifyLeader is too weak for linearizable reads

@@ -82,6 +82,8 @@ func TestFailover_KilledLeader(t *testing.T) {
 				c.nodes[l] = dead
 				c.stop(l)
 				time.Sleep(5 * time.Second) // Raft's backoff would grow meanwhile
+				// Without a new entry, Raft would repeat a failed request only after CommitTimeout, which is long in these tests.
+				c.propose((l+1)%size, fmt.Sprint("meanwhile ", i))
 				c.restart(l)
 				begun = time.Now()
 				if err := c.nodes[l].ReadIndex(t.Context()); err != nil || time.Since(begun) > 500*time.Millisecond {

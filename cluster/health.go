@@ -13,6 +13,7 @@ import (
 
 	"cairn/cluster/health"
 	"cairn/cluster/membership"
+	"cairn/cluster/storage"
 	"cairn/cluster/wire"
 )
 
@@ -26,7 +27,7 @@ func (n *Node) newMonitor() *health.Monitor {
 		State: func() health.State {
 			s := health.State{Servers: membership.Servers(n.raft), Term: n.raft.CurrentTerm(), Leader: string(n.leadership.load().leader)}
 			s.Applied, _ = n.sm.Applied()
-			s.Full = !n.members.AcceptsEntries()
+			s.Full = !n.members.AcceptsEntries() || errors.Is(n.log.WriteError(), storage.ErrNoSpace)
 			return s
 		},
 		Call: func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) {
@@ -90,7 +91,7 @@ func (n *Node) diagnosed(before, now *health.Diagnosis) {
 		n.running.Go(func() {
 			ctx, cancel := context.WithTimeout(n.ending, drainTimeout+longestElection)
 			defer cancel()
-			if err := n.transferFrom(ctx, now.Successor); err != nil {
+			if err := n.transfer(ctx, transferPlan{to: now.Successor}); err != nil {
 				n.logger.Warn("leadership not transferred", "error", err)
 			}
 		})

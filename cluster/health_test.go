@@ -90,6 +90,12 @@ func TestHealth_BlamesOnlyActingLeader(t *testing.T) {
 	})
 }
 
+// withDefaultTimeout lets a leader take up to a second for an entry without giving way.
+func withDefaultTimeout(_ int, cfg *Config) { cfg.HeartbeatTimeout = DefaultHeartbeatTimeout }
+
+// withPatientLeader lets a test block the leader's state machine for a few seconds without a transfer.
+func withPatientLeader(_ int, cfg *Config) { cfg.HeartbeatTimeout = 3 * time.Second }
+
 // slowApplies makes each of a node's next applies take d.
 func (c *memCluster) slowApplies(i int, d time.Duration) {
 	m := c.machines[i]
@@ -112,7 +118,7 @@ func (c *memCluster) trickle(i int, d time.Duration) {
 
 func TestHealth_SlowLeaderDoesNotReturnWhileIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newMemCluster(t, 3, nil)
+		c := newMemCluster(t, 3, withDefaultTimeout)
 		defer c.closeAll()
 		old := c.leader()
 		c.slowApplies(old, 200*time.Millisecond)
@@ -172,7 +178,7 @@ func TestHealth_SlowLeaderOfBareQuorum(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newMemCluster(t, 3, nil)
+				c := newMemCluster(t, 3, withDefaultTimeout)
 				defer c.closeAll()
 				old := c.leader()
 				peer, down := (old+1)%3, (old+2)%3

@@ -56,6 +56,7 @@ func (n *Node) startLeading(ctx context.Context) (stop func()) {
 	var leading sync.WaitGroup
 	leading.Go(func() { n.lead(ctx) })
 	leading.Go(func() { n.keepPace(ctx) })
+	leading.Go(func() { n.watchOwnProgress(ctx) })
 	return func() {
 		cancel()
 		n.leadership.accept(0)
@@ -74,9 +75,21 @@ func (n *Node) lead(ctx context.Context) {
 		}
 		return
 	}
+	if n.transfers.Acquire(ctx, 1) != nil { // a transfer that began meanwhile has ended the term
+		return
+	}
 	n.logger.Info("leading", "term", term)
-	n.leadership.accept(term)
+	n.acceptAppends(term)
+	n.transfers.Release(1)
 	n.members.Lead(ctx)
+}
+
+// acceptAppends begins or resumes to accept appends, if this node still leads in the term. The caller holds Node.transfers.
+func (n *Node) acceptAppends(term uint64) {
+	if n.ending.Err() == nil && n.leads(term) {
+		n.proposer.queue.reopen()
+		n.leadership.accept(term)
+	}
 }
 
 // takeOver applies a Raft barrier and initializes the event log if it is empty. It retries until leadership is lost,

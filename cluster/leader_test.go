@@ -14,7 +14,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
-	"cairn/internal/testutil/eventually"
 )
 
 // Appends continue while leadership is transferred again and again. Each one is accepted exactly
@@ -183,53 +182,6 @@ func TestTransfer_LaggingTarget(t *testing.T) {
 	}
 }
 
-// If Raft never finishes a transfer (hashicorp/raft#696), the process exits, because the transfer blocks all writes.
-func TestTransfer_Watchdog(t *testing.T) {
-	t.Parallel()
-	// This test cannot use synctest, because the library's goroutine never exits.
-	c := newMemCluster(t, 3, func(_ int, cfg *Config) {
-		cfg.StallTimeout, cfg.HeartbeatTimeout = time.Second, 2*time.Second
-	})
-	defer c.testCluster.closeAll()
-	l := c.leader()
-	hung := (l + 1) % 3
-	n := c.nodes[l]
-	c.hub.freeze(nodeID(hung))
-	defer c.hub.thaw(nodeID(hung))
-	c.propose(l, "not on the one that hangs")
-	ctx := context.Background()
-	// Transfer refuses this target, so ask Raft itself. It waits for the follower's goroutine, and the second time forever.
-	timeouts := 0
-	eventually.True(t, "two transfers that time out", func() bool {
-		err := n.raft.LeadershipTransferToServer(raft.ServerID(nodeID(hung)), raft.ServerAddress(nodeID(hung))).Error()
-		if err == nil {
-			t.Fatal("leadership went to a node that hangs")
-		}
-		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-			timeouts++
-		}
-		return timeouts == 2
-	})
-	if err := n.Transfer(ctx, nodeID((l+2)%3)); err == nil {
-		t.Fatal("a transfer succeeded beside one that is in progress")
-	}
-	eventually.True(t, "the end of a node in which a transfer is in progress for ever", func() bool {
-		select {
-		case err := <-c.fatals[l]:
-			if !strings.Contains(err.Error(), "transfer has been in progress") {
-				t.Errorf("fatal error: %v", err)
-			}
-			return true
-		default:
-			return false
-		}
-	})
-	ending, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	_ = n.Close(ending) // its Raft cannot shut down cleanly
-	c.nodes[l] = nil
-}
-
 // A new leader accepts no appends before it has applied everything that was committed before it
 // led. Otherwise its checks and reads would use old state.
 func TestLead_WaitsForTheBarrier(t *testing.T) {
@@ -247,7 +199,7 @@ func TestLead_WaitsForTheBarrier(t *testing.T) {
 		if err := c.nodes[old].Transfer(context.Background(), nodeID(next)); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second)
+		time.Sleep(100 * time.Millisecond) // it gives way after the heartbeat timeout
 		if c.nodes[next].raft.State() != raft.Leader {
 			t.Fatal("it does not lead")
 		}

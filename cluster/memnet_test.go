@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"io"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -19,6 +20,11 @@ import (
 // that no message reaches or leaves it. It can also be frozen, so that messages to it hang.
 type memHub struct {
 	voteDelay atomic.Int64 // nanoseconds that a request for a vote, and the response to a pre-vote, are under way
+
+	losesElectionRequests atomic.Bool  // TimeoutNow requests get no response
+	losesPreVotesOf       atomic.Value // the ID of a node whose pre-vote requests are lost
+	proxied               atomic.Bool  // the address of a dead node accepts connections, and then closes them
+	keepsConnections      atomic.Bool  // the calls that a node was serving when it died stay open
 
 	mu      sync.Mutex
 	nodes   map[string]*memNetwork
@@ -71,6 +77,9 @@ func (t *memTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress
 }
 
 func (t *memTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if t.hub.losesPreVotesOf.Load() == string(t.LocalAddr()) {
+		return errors.New("the request was lost")
+	}
 	defer time.Sleep(time.Duration(t.hub.voteDelay.Load()))
 	return t.InmemTransport.RequestPreVote(id, target, args, resp)
 }
@@ -78,6 +87,22 @@ func (t *memTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddres
 func (t *memTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	time.Sleep(time.Duration(t.hub.voteDelay.Load()))
 	return t.InmemTransport.RequestVote(id, target, args, resp)
+}
+
+func (t *memTransport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	if t.hub.losesElectionRequests.Load() {
+		time.Sleep(10 * time.Second)
+		return errors.New("timeout")
+	}
+	return t.InmemTransport.TimeoutNow(id, target, args, resp)
+}
+
+// refusal returns the error of a call to an address at which no node runs.
+func (h *memHub) refusal() error {
+	if h.proxied.Load() {
+		return io.EOF
+	}
+	return wire.NotSent(syscall.ECONNREFUSED)
 }
 
 // holdEntries delays the entries for a node, but not its heartbeats. An empty ID turns this off.
@@ -202,7 +227,7 @@ func (n *memNetwork) Call(ctx context.Context, addr, name string, body []byte) (
 	h.calls[name]++
 	h.mu.Unlock()
 	if peer == nil {
-		return nil, wire.NotSent(syscall.ECONNREFUSED)
+		return nil, h.refusal()
 	}
 	if cut {
 		return nil, wire.NotSent(errors.New("unreachable"))
@@ -211,8 +236,9 @@ func (n *memNetwork) Call(ctx context.Context, addr, name string, body []byte) (
 	service := peer.service
 	peer.mu.Unlock()
 	if service == nil {
-		return nil, wire.NotSent(syscall.ECONNREFUSED)
+		return nil, h.refusal()
 	}
+	caller := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
@@ -224,6 +250,9 @@ func (n *memNetwork) Call(ctx context.Context, addr, name string, body []byte) (
 	}()
 	answer, err := service(ctx, name, body)
 	if cause := context.Cause(ctx); cause != nil {
+		if h.keepsConnections.Load() {
+			<-caller.Done()
+		}
 		return nil, cause
 	}
 	if p := (*wire.PeerError)(nil); err != nil && !errors.As(err, &p) {

@@ -68,7 +68,7 @@ func newMetrics() *metrics {
 
 	m.readRounds = counter("read_index_rounds_total", "Read index rounds that this node ran as the leader to confirm its leadership.")
 	m.leadershipChanges = counter("leadership_changes_total", "Times that this node won or lost leadership.")
-	m.unplannedElections = counter("unplanned_elections_total", "Elections that this node won, except for leadership transfers.")
+	m.unplannedElections = counter("unplanned_elections_total", "Elections that this node won, except for planned leadership transfers.")
 	m.snapshots = counter("raft_snapshots_total", "Raft snapshots taken here.")
 	m.installs = counter("raft_installs_total", "Raft snapshots received from the leader and installed.")
 

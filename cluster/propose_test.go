@@ -321,7 +321,7 @@ func TestJoinResults(t *testing.T) {
 // An append that can't be written in time leaves the queue and is not written later.
 func TestPropose_TimesOutInQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newMemCluster(t, 3, nil)
+		c := newMemCluster(t, 3, withPatientLeader)
 		defer c.closeAll()
 		l := c.leader()
 		n, m := c.nodes[l], c.machines[l]

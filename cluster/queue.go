@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"cairn/cluster/wire"
 	"cairn/event"
@@ -22,7 +23,7 @@ import (
 //	put            the queue is closed or full
 //	refuseWaiting  the disks have become full
 //	finish         the batch was applied or failed
-//	abandon        the caller's context is done, or the node is closing
+//	abandon        the caller's context is done, the node is closing, or it has given way to another leader
 //	shut           the leader has changed
 //
 // The error of a result indicates whether the command was written:
@@ -97,10 +98,11 @@ const finishedKept = 1024
 type queue struct {
 	maxCount   int
 	maxBytes   int64
-	batchBytes int                 // maximum size of a batch, unless a single proposal is larger
-	send       func()              // called when another batch may be sent; must call nextBatch
-	needsFence func(proposal) bool // may be nil
-	stopped    <-chan struct{}     // closed at shutdown to release waiting callers; may be nil
+	batchBytes int                           // maximum size of a batch, unless a single proposal is larger
+	send       func()                        // called when another batch may be sent; must call nextBatch
+	needsFence func(proposal) bool           // may be nil
+	stopped    <-chan struct{}               // closed at shutdown to release waiting callers; may be nil
+	released   atomic.Pointer[chan struct{}] // closed and replaced by releaseCallers
 
 	mu        sync.Mutex
 	closed    bool        // guarded by mu
@@ -116,6 +118,7 @@ type queue struct {
 // newQueue returns a queue that may always have so many batches in flight. The caller must set send.
 func newQueue(slots int, stopped <-chan struct{}) *queue {
 	q := &queue{maxCount: queueAppends, maxBytes: queueBytes, batchBytes: entryBytes, stopped: stopped}
+	q.released.Store(new(make(chan struct{})))
 	q.pacer = pacer{slots: slots, wake: func() {
 		q.mu.Lock()
 		send := q.acquireLocked()
@@ -154,6 +157,7 @@ func (q *queue) renew() bool {
 // propose enqueues g and blocks until each of its commands has a result.
 func (q *queue) propose(ctx context.Context, g *group) {
 	g.fence = q.needsFence != nil && slices.ContainsFunc(g.proposals, q.needsFence)
+	released := *q.released.Load()
 	if q.put(g) {
 		q.send()
 	}
@@ -163,8 +167,13 @@ func (q *queue) propose(ctx context.Context, g *group) {
 		q.abandon(g, ctx.Err())
 	case <-q.stopped:
 		q.abandon(g, wire.ErrClosed)
+	case <-released:
+		q.abandon(g, errDeposed)
 	}
 }
+
+// releaseCallers abandons the groups whose callers are waiting now.
+func (q *queue) releaseCallers() { close(*q.released.Swap(new(make(chan struct{})))) }
 
 // proposeAll proposes commands as one group and returns their results.
 func (q *queue) proposeAll(ctx context.Context, commands ...[]byte) []result {

@@ -68,6 +68,9 @@ func (n *Node) readIndex(ctx context.Context) error {
 				return fmt.Errorf("wait for index %d: %w", index, err)
 			}
 		}
+		if n.blockedByDisk() {
+			return errBlockedByDisk
+		}
 		if cause := n.leadership.await(ctx, v, pause); cause != nil {
 			if n.ending.Err() != nil {
 				cause = wire.ErrClosed // shutdown also cancels ctx, so report the real cause

@@ -109,7 +109,7 @@ func TestRefusal_DeposedLeader(t *testing.T) {
 // because of a deleted event.
 func TestRefusal_LeaderHasNotApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newMemCluster(t, 3, nil)
+		c := newMemCluster(t, 3, withPatientLeader)
 		defer c.closeAll()
 		refuseUntilDeletion(c)
 		l := c.leader()

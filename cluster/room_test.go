@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,33 +10,16 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/clustertest"
-	"cairn/cluster/storage"
 	"cairn/internal/space"
 )
-
-// roomyLog is a log store that can refuse entries because the disk is full, with the same error as
-// storage.Log.
-type roomyLog struct {
-	clustertest.Log
-	full    atomic.Bool
-	refused atomic.Int32
-}
-
-func (l *roomyLog) StoreLogs(logs []*raft.Log) error {
-	if l.full.Load() {
-		l.refused.Add(1)
-		return fmt.Errorf("%w: quota", storage.ErrNoSpace)
-	}
-	return l.Log.StoreLogs(logs)
-}
 
 // A leader or follower with a full disk rejects entries without exiting, and the others continue. Each append is accepted exactly
 // once, and the node catches up when it has space again.
 func TestDiskFull_RejectsEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		logs := make([]*roomyLog, 3)
+		logs := make([]*impairedLog, 3)
 		c := newMemCluster(t, 3, func(i int, cfg *Config) {
-			logs[i] = &roomyLog{Log: clustertest.Log{InmemStore: cfg.Stores.Stable.(*raft.InmemStore)}}
+			logs[i] = &impairedLog{Log: clustertest.Log{InmemStore: cfg.Stores.Stable.(*raft.InmemStore)}}
 			cfg.Stores.Log = logs[i]
 			cfg.Room = func() space.Room { return space.Room{Reserve: 1} } // no free space
 		})

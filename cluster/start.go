@@ -168,6 +168,7 @@ func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
 	n.server.Handle(callReadIndex, n.serveReadIndex)
 	n.server.Handle(callForward, n.serveForward)
 	n.server.Handle(callTransfer, n.serveTransfer)
+	n.server.Handle(callProgress, n.serveProgress)
 	n.server.Handle(callWatch, n.serveWatch)
 	n.server.Handle(callHealth, n.health.Serve)
 	wire.HandleJSON(n.server, callOffer, n.serveOffer)

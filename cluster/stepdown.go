@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/membership"
+	"cairn/cluster/storage"
 	"cairn/internal/nodeid"
 )
 
@@ -105,10 +107,22 @@ func (n *Node) logStepDown() {
 	silent, lacksQuorum := n.silentVoters(n.cfg.HeartbeatTimeout)
 
 	stalled := fmt.Sprintf("its process did not run for at least %s", stall.Round(10*time.Millisecond))
+	transfer := n.transferring.Load()
+	writeErr := n.log.WriteError()
+	self, listed := membership.FindServer(membership.Servers(n.raft), n.cfg.NodeID)
 	var reason string
 	switch {
-	case n.transferring.Load():
+	case errors.Is(writeErr, storage.ErrNoSpace):
+		reason = "its disk is full"
+	case writeErr != nil:
+		reason = "it could not write its Raft log: " + writeErr.Error()
+	case transfer != nil && transfer.fault != "":
+		reason = transfer.fault
+	case transfer != nil && !lacksQuorum:
 		n.logger.Info("no longer leading", "term", term, "reason", "it transferred leadership")
+		return
+	case !listed || self.Suffrage != raft.Voter:
+		n.logger.Info("no longer leading", "term", term, "reason", "it is no longer a voter")
 		return
 	case n.stopping.Load() || n.ending.Err() != nil:
 		n.logger.Info("no longer leading", "term", term, "reason", "it is shutting down")

@@ -25,7 +25,7 @@ const (
 	// pickTimeout is how long a leadership transfer waits for the voters to report their last indexes, at the default
 	// heartbeat timeout.
 	pickTimeout = 300 * time.Millisecond
-	// probePause is the retry interval while taking over, transferring or resuming leadership.
+	// probePause is the retry interval while taking over or transferring leadership.
 	probePause = 100 * time.Millisecond
 )
 
@@ -44,7 +44,7 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 func (n *Node) requestTransfer(ctx context.Context, to string) (err error) {
 	l := n.leadership.load()
 	if l.forward == nil {
-		err = n.transferFrom(ctx, to)
+		err = n.transfer(ctx, transferPlan{to: to})
 	} else {
 		_, err = n.peers.Call(ctx, l.forward.addr(), l.forward.pinned(callTransfer), []byte(to))
 		if refused, ok := errors.AsType[*wire.PeerError](err); ok && refused.Code == wire.CodeNoHandler {
@@ -64,7 +64,7 @@ func (n *Node) requestTransfer(ctx context.Context, to string) (err error) {
 }
 
 // transferOutcome determines the result of a transfer from who leads afterwards. The old leader's result, reported, is
-// unreliable: Raft times out if that node is slow to step down, and succeeds whichever voter wins the election.
+// unreliable: it times out if that node is slow to step down, and succeeds whichever voter wins the election.
 func (n *Node) transferOutcome(ctx context.Context, from, to string, reported error) error {
 	ctx, cancel := context.WithTimeout(ctx, longestElection)
 	defer cancel()
@@ -90,55 +90,100 @@ func (n *Node) transferOutcome(ctx context.Context, from, to string, reported er
 func isNamed(server, name string) bool { return name == server || name == nodeid.Of(server) }
 
 func (n *Node) serveTransfer(ctx context.Context, body []byte) ([]byte, error) {
-	return nil, wire.Coded(n.transferFrom(ctx, string(body)))
+	return nil, wire.Coded(n.transfer(ctx, transferPlan{to: string(body)}))
 }
 
 // giveUpLeadership transfers leadership if this node has it, but to none of the excluded servers.
 func (n *Node) giveUpLeadership(ctx context.Context, excluded ...string) error {
-	if !n.leadership.load().accepts() {
+	if n.leadership.load().won == 0 {
 		return nil
 	}
-	return n.transferFrom(ctx, "", excluded...)
+	return n.transfer(ctx, transferPlan{excluded: excluded})
 }
 
-// transferFrom implements Transfer on the leader. It first stops accepting appends and drains the in-flight entries,
-// because their clients would never learn the outcome if the next leader committed them.
-func (n *Node) transferFrom(ctx context.Context, to string, excluded ...string) error {
+// transferPlan describes a leadership transfer.
+type transferPlan struct {
+	to       string   // the target's server ID or node ID; "" selects any voter
+	excluded []string // the servers that must not be selected
+	fault    string   // why this node cannot serve; "" if it can
+}
+
+// transfer implements all leadership transfers on the leader. It first stops accepting appends and drains the in-flight entries,
+// because their clients would never learn the outcome if the next leader committed them. Once the target has all entries, it asks the
+// target to start an election.
+//
+// The Raft library's own transfer is not used. It needs the main goroutine, which a hung disk or a full apply queue blocks. It also
+// rejects entries until its request to a silent target has timed out, and can stay in progress forever (hashicorp/raft#696).
+func (n *Node) transfer(ctx context.Context, plan transferPlan) error {
 	if err := n.transfers.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("%w: another transfer is in progress: %w", wire.ErrTimeout, err)
 	}
 	defer n.transfers.Release(1)
-	n.transferring.Store(true)
-	defer n.transferring.Store(false)
 	l := n.leadership.load()
-	if !l.accepts() {
+	if l.won == 0 {
 		return wire.ErrNoLeader
 	}
-	if isNamed(n.cfg.NodeID, to) {
+	if isNamed(n.cfg.NodeID, plan.to) {
 		return nil // the target is already the leader
 	}
-	target, err := n.transferTarget(ctx, to, excluded)
+	target, err := n.transferTarget(ctx, plan.to, plan.excluded)
 	if err != nil {
 		return err
 	}
-	n.leadership.accept(0)
-	n.proposer.queue.shut()
-	drain, cancel := context.WithTimeout(ctx, drainTimeout)
-	defer cancel()
-	if err := await(drain, n.proposer.queue.idle); err != nil {
-		n.logger.Warn("transferring leadership with entries in flight", "error", err)
+
+	if l.accepts() {
+		n.leadership.accept(0)
+		n.proposer.queue.shut()
+		defer n.acceptAppends(l.term) // unless the transfer has ended the term
 	}
-	// Raft would send the remaining entries itself, but if that outlasts its timeout twice, the transfer never ends.
+	if l.accepts() && plan.fault == "" {
+		drain, cancel := context.WithTimeout(ctx, drainTimeout)
+		defer cancel()
+		if err := await(drain, n.proposer.queue.idle); err != nil {
+			n.logger.Warn("transferring leadership with entries in flight", "error", err)
+		}
+	}
+
 	err = n.awaitTarget(ctx, &target, n.raft.LastIndex(), n.cfg.raftTimeout())
 	if err == nil {
-		err = n.waitFuture(ctx, func() raft.Future { return n.raft.LeadershipTransferToServer(target.ID, target.Address) })
+		err = n.requestElection(ctx, l.won, target.Server, plan)
 	}
 	if err == nil {
 		err = n.awaitOtherLeader(ctx)
 	}
 	if err != nil {
-		n.running.Go(func() { n.resumeLeading(l.term) })
 		return fmt.Errorf("transfer leadership: %w", err)
+	}
+	return nil
+}
+
+// requestElection asks the target to start an election, and waits until that has ended the leadership that began with the election
+// win won. It gives up after Raft's timeout. A request that arrives later still causes an election, which is safe.
+func (n *Node) requestElection(ctx context.Context, won uint64, target raft.Server, plan transferPlan) error {
+	if n.leadership.load().won != won {
+		return errDeposed
+	}
+	n.transferring.Store(&plan)
+	defer n.transferring.Store(nil)
+	failed := make(chan error, 1)
+	n.running.Go(func() {
+		if err := n.voteTransport.RequestElection(raft.ServerID(n.cfg.NodeID), target, plan.fault == ""); err != nil {
+			failed <- err
+		}
+	})
+
+	timeout := time.NewTimer(n.cfg.raftTimeout())
+	defer timeout.Stop()
+	for l := n.leadership.load(); l.won == won; l = n.leadership.load() {
+		select {
+		case <-l.changed:
+		case err := <-failed:
+			return fmt.Errorf("ask %s to start an election: %w", nodeid.Of(string(target.ID)), err)
+		case <-timeout.C:
+			return fmt.Errorf("%s started no election within %s", nodeid.Of(string(target.ID)), n.cfg.raftTimeout())
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 	return nil
 }
@@ -197,7 +242,7 @@ func (n *Node) transferTarget(ctx context.Context, to string, excluded []string)
 		}
 		return target, err
 	case len(others) > 0:
-		return successor{}, n.cannotLead(others[0], "it is down or slow, its latest entries were slow, or it lacks working links to a quorum")
+		return successor{}, n.cannotLead(others[0], "it is down or slow, its disk is full, its latest entries were slow, or it lacks working links to a quorum")
 	case to != "":
 		return successor{}, fmt.Errorf("%w: no voter %s", wire.ErrUnknownMember, to)
 	default:
@@ -240,7 +285,7 @@ func (n *Node) awaitOtherLeader(ctx context.Context) error {
 		if l.forward != nil || n.Leaderless() > n.cfg.HeartbeatTimeout && n.health.Diagnosis().Leader() != "" {
 			return nil
 		}
-		if l.accepts() {
+		if l.won != 0 {
 			return errors.New("this node was elected again")
 		}
 		if err := n.leadership.await(ctx, l, probePause); err != nil {
@@ -249,41 +294,9 @@ func (n *Node) awaitOtherLeader(ctx context.Context) error {
 	}
 }
 
-// resumeLeading accepts appends again after a failed leadership transfer. If Raft does not resume in time,
-// it fails the node: a transfer can stay "in progress" forever (hashicorp/raft#696), which blocks all writes until the
-// process exits.
-func (n *Node) resumeLeading(term uint64) {
-	timeout := n.cfg.StallTimeout + 2*n.cfg.extraTimeout() // a transfer that merely fails can take two of Raft's timeouts
-	ctx, cancel := context.WithTimeout(n.ending, timeout)
-	defer cancel()
-	for {
-		err := n.waitFuture(ctx, func() raft.Future { return n.raft.Barrier(enqueueTimeout) })
-		switch {
-		case err == nil && n.leads(term):
-			n.proposer.queue.reopen()
-			n.leadership.accept(term)
-			return
-		case n.ending.Err() != nil:
-			return
-		case !n.leads(term):
-			// The term is over. Continue only if this node was re-elected, which can happen before the transfer stopped
-			// it from accepting appends.
-			if term = n.raft.CurrentTerm(); !n.leads(term) {
-				return
-			}
-		case ctx.Err() != nil:
-			_ = n.fatal.Fail(fmt.Errorf("a leadership transfer has been in progress for more than %s", timeout))
-			return
-		}
-		membership.Pause(ctx, probePause, nil)
-	}
-}
-
-// replicates reports whether this node is the leader and the server is in the Raft configuration. It returns false
-// during a leadership transfer, so that the transport does not wait for an unresponsive target: Raft accepts no entries
-// until its attempt to replicate to the target has returned.
+// replicates reports whether this node is the leader and the server is in the Raft configuration.
 func (n *Node) replicates(id raft.ServerID) bool {
-	if n.ending.Err() != nil || n.transferring.Load() || n.leadership.load().leader != raft.ServerID(n.cfg.NodeID) {
+	if n.ending.Err() != nil || n.leadership.load().leader != raft.ServerID(n.cfg.NodeID) {
 		return false
 	}
 	_, listed := membership.FindServer(membership.Servers(n.raft), string(id)) // a known leader implies that n.raft is set

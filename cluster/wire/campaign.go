@@ -102,6 +102,16 @@ func (t *VoteTransport) StartElection(ctx context.Context, r Follower, self raft
 	t.deliver(ctx, &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, unchanged)
 }
 
+// RequestElection makes another server start an election, as the last step of a leadership transfer. The request names the leader only
+// if the transfer is planned, so that the winner counts an election after a fault as unplanned (see Transferred).
+func (t *VoteTransport) RequestElection(self raft.ServerID, target raft.Server, planned bool) error {
+	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	if planned {
+		request.ID = []byte(self)
+	}
+	return t.TimeoutNow(target.ID, target.Address, request, new(raft.TimeoutNowResponse))
+}
+
 // leaveCandidacy prepares Raft for a leader's TimeoutNow request, which a candidate ignores. The loser of an election that TimeoutNow
 // began remains a candidate until its timer fires or it sees a later term, even while it follows the winner.
 func (t *VoteTransport) leaveCandidacy(end <-chan struct{}, r Follower) {
@@ -159,5 +169,5 @@ func (t *VoteTransport) PreVoteRequest(self raft.ServerID, term uint64, stats ma
 	return request, nil
 }
 
-// Transferred reports whether a leader asked this server to start the election of the given term.
+// Transferred reports whether a leader asked this server to start the election of the given term, for a planned transfer.
 func (t *VoteTransport) Transferred(term uint64) bool { return t.transferTerm.Load() == term }

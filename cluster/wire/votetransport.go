@@ -29,7 +29,7 @@ type VoteTransport struct {
 	voted func(took time.Duration)
 
 	contest       contest
-	transferTerm  atomic.Uint64 // the term of the last election that a leader asked this server to start
+	transferTerm  atomic.Uint64 // the term of the last election that this server started for a planned transfer
 	leaderContact atomic.Pointer[time.Time]
 }
 
@@ -164,7 +164,9 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 				t.leaveCandidacy(end, r)
 				electionTerm++
 			}
-			t.transferTerm.Store(electionTerm)
+			if isPlanned := len(c.ID) > 0; isPlanned { // see RequestElection
+				t.transferTerm.Store(electionTerm)
+			}
 		case *raft.AppendEntriesRequest:
 			if !t.AcceptsLeader(string(c.ID)) {
 				rpc.Respond(&raft.AppendEntriesResponse{}, errNoHandshake)
