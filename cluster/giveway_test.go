@@ -187,6 +187,7 @@ func TestGiveWay_ReleasesOwnClients(t *testing.T) {
 		old := c.leader()
 		n := c.nodes[old]
 		c.hangDisk(old)
+		c.hub.deaf.Store(nodeID(old)) // the handshake that precedes a vote request waits for the disk
 		ctx, cancel := context.WithTimeout(t.Context(), c.timeout+giveWaySlack+longestPause)
 		defer cancel()
 		var clients sync.WaitGroup
@@ -204,6 +205,7 @@ func TestGiveWay_ReleasesOwnClients(t *testing.T) {
 		}
 		clients.Wait()
 
+		c.hub.deaf.Store("")
 		c.heal()
 		if got := c.machines[c.leader()].events(); !slices.Equal(got, []string{"sent"}) {
 			t.Errorf("the log has %v, want only the append that was in flight", got)

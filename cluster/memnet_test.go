@@ -23,6 +23,7 @@ type memHub struct {
 
 	losesElectionRequests atomic.Bool  // TimeoutNow requests get no response
 	losesPreVotesOf       atomic.Value // the ID of a node whose pre-vote requests are lost
+	deaf                  atomic.Value // the ID of a node that receives no vote requests, entries or heartbeats
 	proxied               atomic.Bool  // the address of a dead node accepts connections, and then closes them
 	keepsConnections      atomic.Bool  // the calls that a node was serving when it died stay open
 
@@ -62,6 +63,9 @@ type memTransport struct {
 }
 
 func (t *memTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if t.hub.deaf.Load() == string(target) {
+		return errors.New("the request was lost")
+	}
 	t.hub.thawed(string(target))
 	for len(args.Entries) > 0 && t.hub.holdsEntries(string(target)) {
 		time.Sleep(time.Millisecond)
@@ -85,6 +89,9 @@ func (t *memTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddres
 }
 
 func (t *memTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	if t.hub.deaf.Load() == string(target) {
+		return errors.New("the request was lost")
+	}
 	time.Sleep(time.Duration(t.hub.voteDelay.Load()))
 	return t.InmemTransport.RequestVote(id, target, args, resp)
 }

@@ -165,24 +165,28 @@ func (n *Node) requestElection(ctx context.Context, won uint64, target raft.Serv
 	}
 	n.transferring.Store(&plan)
 	defer n.transferring.Store(nil)
+	timeout := n.cfg.raftTimeout()
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%s started no election within %s", nodeid.Of(string(target.ID)), timeout))
+	defer cancel()
+	term := n.raft.CurrentTerm()
+	stillLeads := func() bool { return n.leadership.load().won == won }
+
 	failed := make(chan error, 1)
 	n.running.Go(func() {
 		if err := n.voteTransport.RequestElection(raft.ServerID(n.cfg.NodeID), target, plan.fault == ""); err != nil {
 			failed <- err
+		} else if plan.fault != "" { // the target's vote request may not arrive, because the handshake before it can wait for this disk
+			n.voteTransport.BecomeFollower(ctx, term, stillLeads)
 		}
 	})
 
-	timeout := time.NewTimer(n.cfg.raftTimeout())
-	defer timeout.Stop()
 	for l := n.leadership.load(); l.won == won; l = n.leadership.load() {
 		select {
 		case <-l.changed:
 		case err := <-failed:
 			return fmt.Errorf("ask %s to start an election: %w", nodeid.Of(string(target.ID)), err)
-		case <-timeout.C:
-			return fmt.Errorf("%s started no election within %s", nodeid.Of(string(target.ID)), n.cfg.raftTimeout())
 		case <-ctx.Done():
-			return ctx.Err()
+			return context.Cause(ctx)
 		}
 	}
 	return nil
