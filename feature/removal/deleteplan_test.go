@@ -469,7 +469,7 @@ func TestDelete_Release(t *testing.T) {
 	fs := vfs.NewMem()
 	m, l := OpenMachine(t, fs, nil), NewLedger(t)
 	Outcomes(t, m, l.Logs)
-	Define(t, l, m, "total", TotalDefinition)
+	Define(t, l, m, "total", `{"match":{"category":"a"},"key":"'all'"}`) // it reads whole events
 	Define(t, l, m, "merged", `{"match":{"category":"a"}}`)
 	first := Decided(t, m, l.Add(Appended(One("a-1", "Deposited", WithID("1"), func(e *event.Event) { e.Data = []byte(`{"amount":2}`) })))).First
 	Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", "2"))))

@@ -17,7 +17,7 @@ import (
 // Projection rows retain the effects of deleted events. Before the payloads are wiped, the leader therefore copies the
 // fields that projections read to the '$extracts' stream. This copy is the event's extract. Expressions get the same values
 // from the extract as from the full event, so replay produces the same rows in a rebuild, on a new node and in a historical
-// read.
+// read. An extract is made even if it saves no space, because the other fields may be personal data.
 //
 // A generation is one build of a projection. A projection for which no extract suffices is a blocker: the deletion's
 // payloads stay on disk for it.
@@ -51,8 +51,6 @@ func (x *extractor) addDeletion(ctx context.Context, body *event.StreamsDeleted)
 	x.blockers = map[string]bool{}
 	countBefore := len(x.extracts)
 	bytesBefore := x.extractBytes
-	payloadBytes := 0
-	var allDependents []*projection.Generation
 	for i := range body.Streams {
 		deleted := &body.Streams[i]
 		dependents, err := x.generationsRetaining(deleted)
@@ -63,14 +61,12 @@ func (x *extractor) addDeletion(ctx context.Context, body *event.StreamsDeleted)
 			continue
 		}
 
-		allDependents = append(allDependents, dependents...)
 		positions, err := deleted.Events()
 		if err != nil {
 			return err
 		}
 		events := fsm.Selection{Filter: event.Filter{Stream: deleted.Stream}, After: positions[0] - 1, Before: positions[len(positions)-1] + 1}
 		err = x.view.Each(ctx, events, func(e *event.Event) (bool, error) {
-			payloadBytes += len(e.Data) + len(e.Meta)
 			x.addEvent(e, dependents)
 			if x.extractBytes-bytesBefore > maxExtractBytesPerDeletion {
 				x.markBlockers(dependents)
@@ -82,15 +78,6 @@ func (x *extractor) addDeletion(ctx context.Context, body *event.StreamsDeleted)
 		}
 	}
 
-	copiedBytes := 0
-	for _, extract := range x.extracts[countBefore:] {
-		extract.OtherForms = nil // a further schema version must not keep a payload on disk
-		copiedBytes += extract.Bytes()
-	}
-	// Keep the payloads if replacing them with extracts would free less than half of their bytes.
-	if 2*copiedBytes > payloadBytes {
-		x.markBlockers(allDependents)
-	}
 	if len(x.blockers) > 0 {
 		x.extracts = x.extracts[:countBefore]
 		x.extractBytes = bytesBefore

@@ -48,6 +48,33 @@ func expectCounts(w *nodetest.Node, all int, byName map[string]int) {
 	}
 }
 
+// The fields that no rule reads leave the disk even if the event is so small that its extract saves no space.
+func TestDelete_SmallEventsInTotal(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nodetest.OnFiles)
+	w.Define("minutes", `{"match":{"category":"call"},"key":"event.data.country","init":{"n":0},"when":{"Ended":"{'n': state.n + event.data.minutes}"}}`)
+	const call = `{"type":"Ended","data":{"country":"DE","minutes":12,"email":"zq@xv.example"}}`
+	for _, stream := range []string{"call-1", "call-2"} {
+		if status := w.Ask(t, "POST", "/v1/streams/"+stream+"/events", call, new(any)); status != 201 {
+			t.Fatalf("append to %s: status %d, want 201", stream, status)
+		}
+	}
+	w.Delete("call-1", "call-2")
+	w.AwaitRemoved()
+	nodetest.ExpectNowhere(t, w.Options.Dir, "zq@xv.example")
+
+	w.Stop()
+	if _, err := offline.Rebuild(t.Context(), offline.RebuildOptions{FS: vfs.Default, Dir: w.Options.Dir}); err != nil {
+		t.Fatal(err)
+	}
+	w.Start()
+	eventually.True(t, "the rebuilt total of 24 minutes", func() bool {
+		_, position := w.Machine().Applied()
+		s, err := rows.NewReader(w.Machine()).Row(t.Context(), "minutes", "DE", rows.Moment{}, position)
+		return err == nil && string(s.Row.State) == `{"n":24}`
+	})
+}
+
 // Deleted payloads are removed from all nodes even if totals include them. The totals stay correct when they are rebuilt on a new
 // node, after a restore, after an erasure, and offline.
 func TestDelete_KeepsTotals(t *testing.T) {

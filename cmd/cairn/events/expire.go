@@ -155,7 +155,7 @@ func listExpiry(ctx context.Context, a *cli.App, c *client.Client) error {
 		fmt.Fprintln(a.Stdout, "the log was restored: no stream expires until 'cairn resume'")
 	}
 	for _, s := range all.Space {
-		fmt.Fprintf(a.Stdout, "projection %s holds the data of %s, because it reads nearly all of it, or is being built\n", words.Printable(s.Projection), words.Counted(s.Deletions, "deletion"))
+		fmt.Fprintf(a.Stdout, "projection %s holds the data of %s, because it reads whole events or over 128 MiB of one deletion, or because a projection is being built\n", words.Printable(s.Projection), words.Counted(s.Deletions, "deletion"))
 	}
 	return nil
 }
