@@ -17,8 +17,9 @@ import (
 // an entry has waited for its own disk or state machine for the heartbeat timeout, and slownessFactor times as long as the other
 // voters needed for it. The same rule covers the winner of an election that is behind with applying its entries.
 //
-// Time is counted in heartbeat intervals, which a paused or overloaded process skips. Neither a stall nor the leader's own load
-// therefore looks like a fault, and nodes that are equally slow never satisfy the factor.
+// Time is counted in heartbeat intervals, which a paused or overloaded process skips. A stall is therefore no fault, and
+// nodes that are equally slow never satisfy the factor. A delay that comes from the leader's own work would follow the leadership, so
+// the leader waits slownessFactor times as long before it gives way to a voter that was recently a slow leader itself.
 const slownessFactor = 4
 
 // The reasons for which a leader gives way.
@@ -92,16 +93,6 @@ func (p progressByVoter) reachedBy(count int, voters []raft.Server, index func(v
 	return indexes[len(indexes)-count]
 }
 
-// lacking returns the voters that have not reached an index.
-func (p progressByVoter) lacking(wanted uint64, voters []raft.Server, index func(voterProgress) uint64) (ids []string) {
-	for _, s := range voters {
-		if index(p[s.ID]) < wanted {
-			ids = append(ids, string(s.ID))
-		}
-	}
-	return ids
-}
-
 // progressWatch is the state of watchOwnProgress, whose goroutine owns it.
 type progressWatch struct {
 	node            *Node
@@ -164,9 +155,19 @@ func (w *progressWatch) advance(ctx context.Context) {
 	interval := n.cfg.heartbeatInterval()
 	timeoutTicks := int((n.cfg.HeartbeatTimeout + interval - 1) / interval)
 	if overdue := late.overdue(w.tick, timeoutTicks); overdue != 0 {
-		n.giveWay(ctx, reason, w.peers.lacking(overdue, others, index))
-		*late = backlog{} // if this node still leads, it tries again after another timeout
-		return
+		diagnosis := n.health.Diagnosis()
+		isUrgent := late.age(w.tick) >= slownessFactor*timeoutTicks
+		var excluded []string
+		for _, s := range others {
+			if index(w.peers[s.ID]) < overdue || diagnosis.WasSlowLeader(string(s.ID)) && !isUrgent {
+				excluded = append(excluded, string(s.ID))
+			}
+		}
+		if len(excluded) < len(others) {
+			n.giveWay(ctx, reason, excluded)
+			*late = backlog{} // if this node still leads, it tries again after another timeout
+			return
+		}
 	}
 	for _, s := range others {
 		w.ask(ctx, s)
@@ -206,19 +207,38 @@ func (w *progressWatch) receive(response progressResponse) {
 // giveWay transfers leadership to a voter that is not excluded. The entries in flight cannot finish here, so it does not wait for them,
 // and tells their callers that the outcome is unknown.
 func (n *Node) giveWay(ctx context.Context, reason string, excluded []string) {
-	err := n.transfer(ctx, transferPlan{excluded: excluded, fault: reason})
+	err := n.transfer(ctx, transferPlan{excluded: excluded, fault: reason, stuck: true})
 	if n.leadership.load().won == 0 {
+		n.health.NoteSlowLeader()
 		n.proposer.queue.releaseCallers()
 	} else if err != nil && ctx.Err() == nil {
 		n.logger.Warn("leadership not transferred", "reason", reason, "error", err)
 	}
 }
 
-// errBlockedByDisk wraps ErrTimeout for the same reason as in admit.
-var errBlockedByDisk = fmt.Errorf("%w: this node has lost leadership, and its disk has not finished a write; use another node", wire.ErrTimeout)
+// resign steps down after a successor has been asked to start an election. The successor's vote request may not arrive, because the
+// handshake before it can wait for this node's disk. If Raft's main goroutine is blocked, this node stops acting as the leader at once,
+// and resign waits for Raft to follow, which can take as long as the fault lasts.
+func (n *Node) resign(won, term uint64) {
+	stillLeads := func() bool { return n.leads(term) }
+	brief, cancel := context.WithTimeout(n.ending, n.cfg.heartbeatInterval())
+	defer cancel()
+	n.voteTransport.BecomeFollower(brief, term, stillLeads)
+	if n.leadership.load().won == won && stillLeads() {
+		n.logStepDown()
+		n.leadership.resign(won)
+		n.voteTransport.BecomeFollower(n.ending, term, stillLeads)
+	}
+}
 
-// blockedByDisk reports whether this node has stepped down and still waits for its writes. Raft handles no messages meanwhile, so the
-// node cannot learn of the next leader, and requests should not wait for one here.
-func (n *Node) blockedByDisk() bool {
-	return n.Leaderless() > abandonAfter && n.log.Written() < n.raft.LastIndex()
+// errRaftBlocked wraps ErrTimeout for the same reason as in admit.
+var errRaftBlocked = fmt.Errorf("%w: this node has lost leadership, and waits for its disk or its state machine; use another node", wire.ErrTimeout)
+
+// isRaftBlocked reports whether this node has given up leadership, and Raft's main goroutine still waits for its writes or its state
+// machine. The node cannot learn of the next leader meanwhile, so requests should not wait for one here.
+func (n *Node) isRaftBlocked() bool {
+	if n.Leaderless() <= abandonAfter {
+		return false
+	}
+	return n.log.Written() < n.raft.LastIndex() || n.leadership.load().resigned
 }

@@ -18,6 +18,7 @@ import (
 
 	"cairn/cluster/clustertest"
 	"cairn/cluster/storage"
+	"cairn/event"
 	"cairn/internal/space"
 )
 
@@ -195,13 +196,13 @@ func TestGiveWay_ReleasesOwnClients(t *testing.T) {
 			if _, err := n.Propose(ctx, one("sent")); !isUnknown(err) || ctx.Err() != nil {
 				t.Errorf("the append in flight: got %v, want an unknown outcome before its deadline", err)
 			}
-			if err := n.ReadIndex(ctx); !errors.Is(err, errBlockedByDisk) {
-				t.Errorf("a later read: got %v, want %v", err, errBlockedByDisk)
+			if err := n.ReadIndex(ctx); !errors.Is(err, errRaftBlocked) {
+				t.Errorf("a later read: got %v, want %v", err, errRaftBlocked)
 			}
 		})
 		synctest.Wait()
-		if _, err := n.Propose(ctx, one("queued")); !errors.Is(err, errBlockedByDisk) {
-			t.Errorf("the queued append: got %v, want %v", err, errBlockedByDisk)
+		if _, err := n.Propose(ctx, one("queued")); !errors.Is(err, errRaftBlocked) {
+			t.Errorf("the queued append: got %v, want %v", err, errRaftBlocked)
 		}
 		clients.Wait()
 
@@ -231,6 +232,61 @@ func TestGiveWay_WinnerIsBehind(t *testing.T) {
 		if got := c.term(); got != term+2 {
 			t.Errorf("the term rose from %d to %d, want one election and one transfer", term, got)
 		}
+	})
+}
+
+// A leader whose apply queue is full cannot step down, because Raft's main goroutine is blocked. It must neither keep its clients nor
+// depose its successor.
+func TestGiveWay_RaftIsBlocked(t *testing.T) {
+	forEachFaultyCluster(t, 3, nil, func(t *testing.T, c *faultyCluster) {
+		old, term := c.leader(), c.term()
+		n := c.nodes[old]
+		c.hangApply(old)
+		command := event.EncodeCommand(nil, &event.Command{Kind: event.KindAppend, Append: *one("backlog")})
+		for range 140 { // each is committed separately, and the queue holds 128 batches
+			n.raft.Apply(event.EncodeEntry(nil, 1, [][]byte{command}), 0)
+			synctest.Wait()
+		}
+		c.serviceResumes((old+1)%3, c.timeout+giveWaySlack)
+		time.Sleep(5 * c.timeout)
+		if got := n.raft.State(); got != raft.Leader {
+			t.Fatalf("the old leader's Raft is a %s: this test shows nothing", got)
+		}
+		if err := n.ReadIndex(t.Context()); !errors.Is(err, ErrTimeout) || n.leadership.load().won != 0 {
+			t.Errorf("a read at the old leader: got %v, want ErrTimeout from a node that no longer leads", err)
+		}
+		if got := c.term(); got != term+1 {
+			t.Errorf("the term rose from %d to %d, want one election:\n%s", term, got, &c.output)
+		}
+		c.heal()
+		time.Sleep(10 * c.timeout)
+		c.propose(old, "after the fault")
+		if got := strings.Count(c.output.String(), "no longer leading"); got != 1 {
+			t.Errorf("got %d step-downs, want 1:\n%s", got, &c.output)
+		}
+	})
+}
+
+// A delay that follows the leadership does not make it rotate forever, but a lasting fault is still handled.
+func TestGiveWay_StopsRotating(t *testing.T) {
+	forEachFaultyCluster(t, 3, nil, func(t *testing.T, c *faultyCluster) {
+		term := c.term()
+		for range 5 {
+			leader := c.leader()
+			c.hangApply(leader)
+			var client sync.WaitGroup
+			client.Go(func() { _, _ = c.nodes[leader].Propose(t.Context(), one("delayed")) }) // its outcome may be unknown
+			time.Sleep(c.timeout * 3 / 2)
+			c.heal()
+			client.Wait()
+			time.Sleep(2 * c.timeout)
+		}
+		if got := c.term(); got != term+2 {
+			t.Errorf("the term rose from %d to %d, want one election for each other voter", term, got)
+		}
+		leader := c.leader()
+		c.hangApply(leader)
+		c.serviceResumes((leader+1)%3, slownessFactor*c.timeout+giveWaySlack)
 	})
 }
 

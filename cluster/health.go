@@ -91,7 +91,7 @@ func (n *Node) diagnosed(before, now *health.Diagnosis) {
 		n.running.Go(func() {
 			ctx, cancel := context.WithTimeout(n.ending, drainTimeout+longestElection)
 			defer cancel()
-			if err := n.transfer(ctx, transferPlan{to: now.Successor}); err != nil {
+			if err := n.transfer(ctx, transferPlan{to: now.Successor, fault: "it is slow, but the quorum needs its vote"}); err != nil {
 				n.logger.Warn("leadership not transferred", "error", err)
 			}
 		})

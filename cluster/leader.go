@@ -86,7 +86,7 @@ func (n *Node) lead(ctx context.Context) {
 
 // acceptAppends begins or resumes to accept appends, if this node still leads in the term. The caller holds Node.transfers.
 func (n *Node) acceptAppends(term uint64) {
-	if n.ending.Err() == nil && n.leads(term) {
+	if n.ending.Err() == nil && n.leadership.load().won != 0 && n.leads(term) {
 		n.proposer.queue.reopen()
 		n.leadership.accept(term)
 	}

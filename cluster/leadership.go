@@ -24,6 +24,8 @@ type leadership struct {
 	term    uint64
 	forward *forwarder // sends commands to the leader; nil if the leader is unknown or is this node
 	changed chan struct{}
+
+	resigned bool // this node has given up leadership, but its Raft has not stepped down yet
 }
 
 // accepts reports whether this node accepts appends as the leader.
@@ -73,7 +75,7 @@ func (t *leaderTracker) refresh(leader func() (raft.ServerAddress, raft.ServerID
 	defer t.mu.Unlock()
 	addr, id := leader()
 	old := t.load()
-	if old.leader == id && old.addr == addr {
+	if old.leader == id && old.addr == addr && !old.resigned {
 		return
 	}
 	next := &leadership{leader: id, addr: addr}
@@ -87,6 +89,15 @@ func (t *leaderTracker) refresh(leader func() (raft.ServerAddress, raft.ServerID
 		next.forward = t.newForwarder(id)
 	}
 	t.replaceLocked(old, next)
+}
+
+// resign ends the leadership that began with the election win won, although Raft has not stepped down yet.
+func (t *leaderTracker) resign(won uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if old := t.load(); old.won == won {
+		t.replaceLocked(old, &leadership{resigned: true})
+	}
 }
 
 // accept records that this node accepts appends as the leader of term. A term of 0 records that it no longer does.

@@ -167,8 +167,8 @@ func (n *Node) proposeWithRetries(ctx context.Context, r *request) {
 			if ready := n.prepare(ctx, r, false /* leads */); len(ready) > 0 {
 				l.forward.queue.propose(ctx, newGroup(r.commands, ready, r.results))
 			}
-		case n.blockedByDisk():
-			r.fail(errBlockedByDisk)
+		case n.isRaftBlocked():
+			r.fail(errRaftBlocked)
 		default:
 			r.fail(&retryError{wire.ErrNoLeader})
 		}

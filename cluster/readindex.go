@@ -68,8 +68,8 @@ func (n *Node) readIndex(ctx context.Context) error {
 				return fmt.Errorf("wait for index %d: %w", index, err)
 			}
 		}
-		if n.blockedByDisk() {
-			return errBlockedByDisk
+		if n.isRaftBlocked() {
+			return errRaftBlocked
 		}
 		if cause := n.leadership.await(ctx, v, pause); cause != nil {
 			if n.ending.Err() != nil {

@@ -105,11 +105,12 @@ func (n *Node) giveUpLeadership(ctx context.Context, excluded ...string) error {
 type transferPlan struct {
 	to       string   // the target's server ID or node ID; "" selects any voter
 	excluded []string // the servers that must not be selected
-	fault    string   // why this node cannot serve; "" if it can
+	fault    string   // why this node cannot serve, or serves badly; "" for a planned transfer
+	stuck    bool     // the entries in flight cannot finish here, and Raft's main goroutine may be blocked
 }
 
-// transfer implements all leadership transfers on the leader. It first stops accepting appends and drains the in-flight entries,
-// because their clients would never learn the outcome if the next leader committed them. Once the target has all entries, it asks the
+// transfer implements all leadership transfers on the leader. It first stops accepting appends and, unless it is stuck, drains the in-flight
+// entries, because their clients would never learn the outcome if the next leader committed them. Once the target has all entries, it asks the
 // target to start an election.
 //
 // The Raft library's own transfer is not used. It needs the main goroutine, which a hung disk or a full apply queue blocks. It also
@@ -130,13 +131,16 @@ func (n *Node) transfer(ctx context.Context, plan transferPlan) error {
 	if err != nil {
 		return err
 	}
+	if target.term > n.raft.CurrentTerm() {
+		return errDeposed // Raft has not noticed yet, and the request would depose the next leader
+	}
 
 	if l.accepts() {
 		n.leadership.accept(0)
 		n.proposer.queue.shut()
 		defer n.acceptAppends(l.term) // unless the transfer has ended the term
 	}
-	if l.accepts() && plan.fault == "" {
+	if l.accepts() && !plan.stuck {
 		drain, cancel := context.WithTimeout(ctx, drainTimeout)
 		defer cancel()
 		if err := await(drain, n.proposer.queue.idle); err != nil {
@@ -144,7 +148,7 @@ func (n *Node) transfer(ctx context.Context, plan transferPlan) error {
 		}
 	}
 
-	err = n.awaitTarget(ctx, &target, n.raft.LastIndex(), n.cfg.raftTimeout())
+	err = n.awaitTarget(ctx, &target, n.raft.LastIndex, n.cfg.raftTimeout()) // a membership change can still add entries
 	if err == nil {
 		err = n.requestElection(ctx, l.won, target.Server, plan)
 	}
@@ -169,14 +173,13 @@ func (n *Node) requestElection(ctx context.Context, won uint64, target raft.Serv
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%s started no election within %s", nodeid.Of(string(target.ID)), timeout))
 	defer cancel()
 	term := n.raft.CurrentTerm()
-	stillLeads := func() bool { return n.leadership.load().won == won }
 
 	failed := make(chan error, 1)
 	n.running.Go(func() {
 		if err := n.voteTransport.RequestElection(raft.ServerID(n.cfg.NodeID), target, plan.fault == ""); err != nil {
 			failed <- err
-		} else if plan.fault != "" { // the target's vote request may not arrive, because the handshake before it can wait for this disk
-			n.voteTransport.BecomeFollower(ctx, term, stillLeads)
+		} else if plan.stuck {
+			n.resign(won, term)
 		}
 	})
 
@@ -196,19 +199,20 @@ func (n *Node) requestElection(ctx context.Context, won uint64, target raft.Serv
 type successor struct {
 	raft.Server
 	lastIndex uint64 // of its Raft log, as it last reported
+	term      uint64 // its Raft term when it was chosen
 }
 
 // awaitTarget waits until the target has stored the entries up to index, and is not behind with applying them. After the
 // timeout, its error names the lag.
-func (n *Node) awaitTarget(ctx context.Context, target *successor, index uint64, timeout time.Duration) error {
+func (n *Node) awaitTarget(ctx context.Context, target *successor, index func() uint64, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	id := string(target.ID)
-	for pause := time.Duration(0); target.lastIndex < index || n.health.Diagnosis().Behind(id); pause = min(2*pause+time.Millisecond, probePause) {
+	for pause := time.Duration(0); target.lastIndex < index() || n.health.Diagnosis().Behind(id); pause = min(2*pause+time.Millisecond, probePause) {
 		if !membership.Pause(ctx, pause, nil) {
 			lag := "it is behind with applying its Raft entries"
-			if target.lastIndex < index {
-				lag = fmt.Sprintf("it lacks %d of the leader's Raft entries", max(n.raft.LastIndex(), index)-target.lastIndex)
+			if target.lastIndex < index() {
+				lag = fmt.Sprintf("it lacks %d of the leader's Raft entries", max(n.raft.LastIndex(), index())-target.lastIndex)
 			}
 			return wire.NotPossible("%s cannot lead yet: %s; retry when 'cairn cluster status' shows that it has caught up", nodeid.Of(id), lag)
 		}
@@ -242,7 +246,7 @@ func (n *Node) transferTarget(ctx context.Context, to string, excluded []string)
 			return target, n.cannotLead(fit[0], "it did not respond. Choose another node, or name none")
 		}
 		if err == nil {
-			err = n.awaitTarget(ctx, &target, d.CaughtUpIndex(), pickTimeout+n.cfg.extraTimeout())
+			err = n.awaitTarget(ctx, &target, d.CaughtUpIndex, pickTimeout+n.cfg.extraTimeout())
 		}
 		return target, err
 	case len(others) > 0:
@@ -269,10 +273,10 @@ func (n *Node) bestResponder(ctx context.Context, servers []raft.Server) (best s
 	preferred := n.members.Preferred()
 	for i, a := range parallel.Map(servers, func(s raft.Server) voterState { return n.askVoter(ctx, s) }) {
 		if a.last > 0 && slices.Contains(preferred, string(servers[i].ID)) {
-			return successor{servers[i], a.last}, nil // it is not behind, and Raft sends it the rest
+			return successor{servers[i], a.last, a.term}, nil // it is not behind, and Raft sends it the rest
 		}
 		if a.last > best.lastIndex {
-			best = successor{servers[i], a.last}
+			best = successor{servers[i], a.last, a.term}
 		}
 	}
 	if best.lastIndex == 0 {

@@ -50,7 +50,8 @@ func decodeProgress(response []byte, err error) (voterProgress, error) {
 func (n *Node) askLeads(ctx context.Context, v *leadership) (bool, error) {
 	p, err := decodeProgress(n.network.Call(ctx, v.forward.addr(), callProgress, []byte(v.leader)))
 	if refused, ok := errors.AsType[*wire.PeerError](err); ok && refused.Code == wire.CodeNoHandler {
-		return true, nil
+		_, err = n.network.Call(ctx, v.forward.addr(), callTerm, []byte(v.leader)) // fails if another server is at that address
+		return err == nil, err
 	}
 	return p.Leads, err
 }

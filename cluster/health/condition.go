@@ -46,6 +46,7 @@ type observation struct {
 	slowEntries bool // its latest entries were slow, however long ago that was
 	slowLeader  bool // it reports that it was a slow leader
 	led         bool // it is the observing node, and led at the previous observation
+	gaveWay     bool // it is the observing node, and has just given up leadership because it was slow
 }
 
 // moment is the time of an observation. There may be many in one tick.
@@ -71,7 +72,7 @@ type condition struct {
 func next(c condition, o observation, now moment) condition {
 	// The memory of a slow leader starts to fade only when its entries are quick. Later slow entries do not prolong it.
 	fades := !c.slowEntries || c.slowLeader <= holdTicks-faultTicks
-	if c.state == slow && o.led {
+	if o.gaveWay || c.state == slow && o.led {
 		c.slowLeader = holdTicks
 	} else if fades {
 		c.slowLeader = max(0, c.slowLeader-(now.tick-c.tick))

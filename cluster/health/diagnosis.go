@@ -123,6 +123,9 @@ func (e *Evidence) Replaced(id string) bool {
 	})
 }
 
+// WasSlowLeader reports whether a server was slow while it led, within about holdTicks.
+func (e *Evidence) WasSlowLeader(id string) bool { return e.reports[id].SlowLeader }
+
 func (e *Evidence) slow(id string) bool        { return e.conditions[id].state == slow }
 func (e *Evidence) onProbation(id string) bool { return e.conditions[id].state == probation }
 

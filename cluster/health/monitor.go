@@ -69,6 +69,7 @@ type Monitor struct {
 	wake    chan struct{}
 	current atomic.Pointer[Diagnosis]
 	probes  sync.WaitGroup
+	gaveWay atomic.Bool // set by NoteSlowLeader, and cleared by the next diagnosis
 
 	mu        sync.Mutex // guards the following fields, and those of each peer
 	peers     map[string]*peer
@@ -95,6 +96,12 @@ func (m *Monitor) Diagnosis() *Diagnosis { return m.current.Load() }
 
 // Unfit reports whether a server must not be or become the leader. It does not block.
 func (m *Monitor) Unfit(server string) bool { return slices.Contains(m.Diagnosis().Unfit, server) }
+
+// NoteSlowLeader records that this node has given up leadership because of a delay that was too short for a diagnosis.
+func (m *Monitor) NoteSlowLeader() {
+	m.gaveWay.Store(true)
+	m.Refresh()
+}
 
 // Refresh requests a new diagnosis before the next tick. It does not block.
 func (m *Monitor) Refresh() { notify(m.wake) }
@@ -207,7 +214,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	e, late := m.collectLocked(state, last)
 	// Late reports count, because the transfer that makes a node catch up can delay them.
 	behind := m.progress.judge(state.Applied, &late, last.Behind(e.self))
-	e.conclude(&last.Evidence, &late, behind, moment{m.ticks, time.Now(), m.cfg.Interval})
+	e.conclude(&last.Evidence, &late, behind, m.gaveWay.Swap(false), moment{m.ticks, time.Now(), m.cfg.Interval})
 
 	d := &Diagnosis{Evidence: e, Impairment: e.impairment()}
 	if e.Behind(e.self) {
@@ -224,11 +231,12 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 }
 
 // conclude advances the condition of every server, and adds this node's own to its report.
-func (e *Evidence) conclude(last, late *Evidence, behind bool, now moment) {
+func (e *Evidence) conclude(last, late *Evidence, behind, gaveWay bool, now moment) {
 	e.conditions = map[string]condition{}
 	for _, id := range e.serversAndSelf() {
 		o := e.observe(id, late)
 		o.led = id == e.self && last.reports[id].Leader == id
+		o.gaveWay = id == e.self && gaveWay
 		e.conditions[id] = next(last.conditions[id], o, now)
 	}
 

@@ -49,12 +49,12 @@ func (t *VoteTransport) LeaderSilence() time.Duration {
 //
 // Both the sender and the receiver drop such a server's pre-vote and AppendEntries requests, because either may lack
 // the evidence or run an older release. The server thus loses leadership and starts no election, but it still votes
-// and stores entries. A leadership transfer would depend on the very disk or link that has failed.
+// and stores entries. A leadership transfer would depend on the very link that has failed.
 type Unfit func(server string) bool
 
 func (u Unfit) drops(h raft.RPCHeader) bool { return u != nil && u(string(h.ID)) }
 
-var errUnfit = errors.New("the sender must not lead: it is slow, or it lacks working links to a quorum")
+var errUnfit = errors.New("the sender must not lead: it is slow, its disk is full, or it lacks working links to a quorum")
 
 // Contacts provides the membership state with which VoteTransport filters Raft requests.
 type Contacts interface {

@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: "The cluster has lost its leader at least three times in 30 minutes. Search the nodes' log output for 'no longer leading'."
           description: >-
-            Each election pauses appends. Leadership transfers, as in a rolling restart, do not count. The former leader logs
+            Each election pauses appends. Planned transfers, as in a rolling restart, do not count. The former leader logs
             `no longer leading` with the reason, unless it crashed. If its process did not run, look for CPU steal, throttling,
             swapping or VM snapshots, or raise `-heartbeat-timeout`. See docs/recovery.md#frequent-elections.
           runbook: docs/watch.md#cairnfrequentelections
