@@ -31,7 +31,6 @@ type pipeline struct {
 	news    *News
 	failed  error                     // why a request could not be sent; owned by the sending goroutine
 	seen    uint64                    // news.count at the last request; owned by the sending goroutine
-	skipped time.Time                 // when a request was last suppressed during another; owned by the sending goroutine
 	changed time.Time                 // when seen last changed; owned by the sending goroutine
 	last    raft.AppendEntriesRequest // the last request sent; owned by the sending goroutine
 	sent    time.Time                 // when the last request was sent; owned by the sending goroutine
@@ -45,8 +44,6 @@ const (
 	// replication loop slightly later. That includes a loss of leadership, after which Raft cannot stop a sender that
 	// is blocked here.
 	newsPause = 50 * time.Millisecond
-	// spinPause separates redundant requests that Raft repeats without waiting for Config.CommitTimeout.
-	spinPause = 500 * time.Microsecond
 )
 
 // AppendEntries sends a request unless it is redundant. In that case it returns a nil future, which is safe because
@@ -61,13 +58,7 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 		p.changed = time.Now()
 	}
 	if saysNothingNew(args, &p.last) {
-		if !p.window.isEmpty() {
-			// Raft must notice if an outstanding request fails, so block only briefly. Without any pause, a leadership
-			// transfer would spin until its target responds.
-			if time.Since(p.skipped) < spinPause {
-				p.news.await(p.seen, spinPause)
-			}
-			p.skipped = time.Now()
+		if !p.window.isEmpty() { // do not block, because Raft must notice if an outstanding request fails
 			return nil, nil
 		}
 		if rest := keepAlive - time.Since(p.sent); rest > 0 {
