@@ -24,6 +24,8 @@ class Fault:
     fsync_seconds: float = 1.5
     stall_seconds: float = 0  # how long L is paused in every STALL_PERIOD
     kill: bool = False  # L is killed
+    sequence: str = ""  # the name of a function in sequences.py
+    timeout_seconds: int = 1  # the heartbeat timeout of Cairn, and the election timeout of etcd
 
 
 def size_limit(node: str, size: int) -> Fault:
@@ -34,7 +36,7 @@ def cut(a: str, b: str) -> Fault:
     return Fault((f"ip saddr {a} ip daddr {b}", f"ip saddr {b} ip daddr {a}"))
 
 
-# The names are those of jepsen-lite/partial, except for the last one.
+# The names are those of jepsen-lite/partial, except for the last four.
 FAULTS = {
     "leader-slow-disk": Fault(disks="L"),
     "leader-hung-disk": Fault(disks="L", fsync_seconds=900),
@@ -55,6 +57,9 @@ FAULTS = {
     "follower-new-connections": Fault(tuple(f"ip {end} {{F}} ip protocol tcp ct state new" for end in ("saddr", "daddr"))),
     "leader-stalls": Fault(stall_seconds=0.8),
     "leader-killed": Fault(kill=True),
+    "leader-restarted-behind-proxy": Fault(sequence="restart_behind_proxy", timeout_seconds=6),
+    "transfer-to-silent-node": Fault(sequence="transfer_to_silent_node"),
+    "winner-behind": Fault(sequence="elect_voter_that_is_behind"),
 }
 
 
@@ -84,6 +89,15 @@ def build() -> None:
         add rule ip faults forward ct state new counter\n""")
 
 
+def drop(match: str) -> None:
+    run("nft -f -", f"add rule ip faults forward {match} counter drop\n")
+
+
+def replace_rules(match: str) -> None:
+    """Atomically replaces all rules by one that drops the matching packets."""
+    run("nft -f -", f"flush chain ip faults forward\nadd rule ip faults forward {match} counter drop\n")
+
+
 def stall_repeatedly(pid: int, seconds: float) -> None:
     while True:
         os.kill(pid, signal.SIGSTOP)
@@ -96,7 +110,7 @@ def inject(fault: Fault, roles: dict[str, int], pids: dict[int, int], trace: str
     """Begins a fault, which lasts until the namespaces end. strace lists the delayed calls in the file trace."""
     addresses = {role: address(n) for role, n in roles.items()}
     for match in fault.drop:
-        run("nft -f -", f"add rule ip faults forward {match.format(**addresses)} counter drop\n")
+        drop(match.format(**addresses))
     if fault.stall_seconds:
         threading.Thread(target=stall_repeatedly, args=(pids[roles["L"]], fault.stall_seconds), daemon=True).start()
     if fault.kill:
@@ -110,6 +124,8 @@ def inject(fault: Fault, roles: dict[str, int], pids: dict[int, int], trace: str
 def took_effect(fault: Fault, trace: str) -> bool:
     if fault.stall_seconds or fault.kill:
         return True  # neither signal can be ignored
+    if fault.sequence:
+        return True  # it checks its own steps
     if fault.disks:
         with open(trace) as calls:
             return "sync(" in calls.read()

@@ -1,4 +1,4 @@
-"""How to start and query Cairn and etcd. Both run with their default timeouts."""
+"""How to start and query Cairn and etcd. Both run with their default timeout of one second, unless a fault sets another."""
 
 import base64
 import http.client
@@ -40,16 +40,25 @@ def url(node: int, port: int = CLIENT_PORT) -> str:
 
 
 class Cairn:
-    def arguments(self, node: int, data: Path) -> list[str]:
+    def arguments(self, node: int, data: Path, timeout_seconds: int, replaced: bool = False) -> list[str]:
+        """A replaced process has another Raft address, as a new pod does."""
         secret, host = data / "secret", address(node)
+        raft_port = RAFT_PORT + 10 if replaced else RAFT_PORT
         if not secret.exists():
             secret.touch(0o600)
             secret.write_text(secrets.token_hex(32))
         return [
             "-id", f"n{node}", "-data", f"{data}/n{node}", "-secret-file", str(secret), "-expect", "3",
-            "-http", f"{host}:{CLIENT_PORT}", "-raft", f"{host}:{RAFT_PORT}", "-gossip", f"{host}:{GOSSIP_PORT}",
-            "-join", ",".join(f"{address(n)}:{GOSSIP_PORT}" for n in NODES),
+            "-http", f"{host}:{CLIENT_PORT}", "-raft", f"{host}:{raft_port}", "-gossip", f"{host}:{GOSSIP_PORT}",
+            "-join", ",".join(f"{address(n)}:{GOSSIP_PORT}" for n in NODES), "-heartbeat-timeout", f"{timeout_seconds}s",
         ]
+
+    def applied_files(self, node: int, data: Path) -> list[Path]:
+        """Returns the files that the state machine writes."""
+        return list(data.glob(f"n{node}/logs/main/gen-*/log/*.seg"))
+
+    def transfer(self, leader: int, target: int) -> None:
+        request(leader, "/v1/cluster/transfer", {"to": f"n{target}"}, timeout=20)
 
     def ready(self, node: int) -> None:
         request(node, "/readyz")
@@ -73,13 +82,23 @@ class Cairn:
 
 
 class Etcd:
-    def arguments(self, node: int, data: Path) -> list[str]:
+    def arguments(self, node: int, data: Path, timeout_seconds: int, replaced: bool = False) -> list[str]:
+        """A replaced process keeps its peer address, which only a membership change could alter."""
         return [
             "--name", f"n{node}", "--data-dir", f"{data}/n{node}",
             "--listen-client-urls", url(node), "--advertise-client-urls", url(node),
             "--listen-peer-urls", url(node, RAFT_PORT), "--initial-advertise-peer-urls", url(node, RAFT_PORT),
             "--initial-cluster", ",".join(f"n{n}={url(n, RAFT_PORT)}" for n in NODES),
+            "--election-timeout", str(1000 * timeout_seconds),
         ]
+
+    def applied_files(self, node: int, data: Path) -> list[Path]:
+        return [data / f"n{node}/member/snap/db"]
+
+    def transfer(self, leader: int, target: int) -> None:
+        members = query(leader, "/v3/cluster/member/list", {})["members"]
+        target_id = next(member["ID"] for member in members if member["name"] == f"n{target}")
+        request(leader, "/v3/maintenance/transfer-leadership", {"targetID": target_id}, timeout=20)
 
     def ready(self, node: int) -> None:
         request(node, "/health")  # etcd 3.4.16 has no /readyz

@@ -61,7 +61,10 @@ def main() -> int:
     options = parse()
     stores = ["Cairn", "etcd"] if options.etcd else ["Cairn"]
     jobs = [(fault, store) for fault in options.faults for store in stores if (fault, store) != ("leader-gossip-port", "etcd")]  # etcd has no gossip
-    columns = ["Fault", "Store", "Service resumes after", "Longest write pause at G", "Election", "Ready but not serving", "Unready", "Status at the end"]
+    columns = [
+        "Fault", "Store", "Service resumes after", "First write at G", "Longest write pause at G", "Election",
+        "Ready but not serving", "Unready", "Status at the end",
+    ]
     if options.clients:
         columns.append("Longest pause of each client")
     print(f"| {' | '.join(columns)} |\n{'|---' * len(columns)}|", flush=True)

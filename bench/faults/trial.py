@@ -13,6 +13,7 @@ from itertools import pairwise
 from pathlib import Path
 
 import network
+import sequences
 from network import NODES
 from stores import Cairn, Etcd, Failed, Store, url
 
@@ -88,14 +89,18 @@ def longest_pause(output: Path, began: float, ended: float) -> str:
     return f"{max(b - a for a, b in pairwise(times)):.1f} s"
 
 
-def longest_write_pause(store: Store, node: int, until: float) -> str:
-    """Writes through one node, and returns the longest time between two successes. A short timeout keeps a lost request from prolonging it."""
+def write_pauses(store: Store, node: int, until: float) -> list[str]:
+    """Writes through one node, and returns the time until the first success and the longest time between two.
+
+    A short timeout keeps a lost request from prolonging them.
+    """
     times = [time.time()]
     while time.time() < until:
         if succeeds(lambda: store.write(node, 10, timeout=0.25)):
             times.append(time.time())
         time.sleep(0.02)
-    return f"{max(b - a for a, b in pairwise([*times, time.time()])):.2f} s"
+    pauses = [b - a for a, b in pairwise([*times, time.time()])]
+    return [f"{pauses[0]:.2f} s", f"{max(pauses):.2f} s"]
 
 
 def election_since(store: Store, node: int, term: int) -> str:
@@ -125,20 +130,21 @@ def describe_status(store: Store, roles: dict[str, int]) -> str:
 
 def measure(store: Store, binary: str, fault: network.Fault, seconds: float, clients: bool, data: Path) -> list[str]:
     network.build()
-    pids = {}
+    cluster = sequences.Cluster(store, binary, data, fault.timeout_seconds)
     for n in NODES:
-        with (data / f"n{n}.log").open("w") as log:
-            pids[n] = subprocess.Popen(["ip", "netns", "exec", f"n{n}", binary, *store.arguments(n, data)], stdout=log, stderr=log).pid
+        cluster.start(n)
     leader = await_roles(store)["L"]
     outputs = start_clients(binary, leader, data) if clients else {}
     time.sleep(2)  # lets the nodes open their remaining connections
     roles = await_roles(store)
     term = store.term(roles["G"])
+    if fault.sequence:
+        getattr(sequences, fault.sequence)(cluster, roles)
     trace, began = str(data / "strace.log"), time.time()
     (data / "fault.log").write_text(f"{time.ctime(began)} {roles} {fault}\n")
-    network.inject(fault, roles, pids, trace)
+    network.inject(fault, roles, {n: process.pid for n, process in cluster.processes.items()}, trace)
     with ThreadPoolExecutor(32) as pool:  # a slow probe must not delay the next one
-        write_pause = pool.submit(longest_write_pause, store, roles["G"], began + seconds)
+        pauses = pool.submit(write_pauses, store, roles["G"], began + seconds)
         rounds = []
         while (at := time.time() - began) < seconds:
             rounds.append({role: pool.submit(probe, store, n, at) for role, n in roles.items()})
@@ -152,7 +158,7 @@ def measure(store: Store, binary: str, fault: network.Fault, seconds: float, cli
 
     return [
         resumed(probes, seconds),
-        write_pause.result(),
+        *pauses.result(),
         election_since(store, roles["G"], term),
         nodes_that(lambda p: p.ready and not p.serves),
         nodes_that(lambda p: not p.ready),
