@@ -1,7 +1,7 @@
-"""Builds the manual as a static site with MkDocs, and checks the result. Usage: build.py DIRECTORY
+"""Builds the manual as a static site with mdBook, and checks the result. Usage: build.py DIRECTORY
 
-The manual is written to be read in the repository, so it links to files outside docs/, which MkDocs does not accept. This
-program therefore copies docs/ and every file that it links to, directly or indirectly, into one directory for MkDocs.
+The manual is written to be read in the repository, so it links to files outside docs/, which mdBook does not accept. This
+program therefore copies docs/ and every file that it links to, directly or indirectly, into one directory for mdBook.
 """
 
 import json
@@ -19,12 +19,12 @@ from urllib.parse import unquote, urlsplit
 
 HERE = Path(__file__).resolve().parent
 IMAGES = {".png", ".svg"}
-LANGUAGES = {"go": "Go", "js": "JavaScript", "python": "Python", "ts": "TypeScript"}
 # The first alternative consumes code spans, because code such as Decode[T](e) looks like a link.
 LINK = re.compile(r"(?P<code>`[^`\n]*`)|\]\((?P<path>[^):#\s]+)(?P<anchor>#[^)]*)?\)")
 FENCE = re.compile(r"(?ms)^( *```.*?^ *```$)")
 
-Navigation = list[dict[str, list[dict[str, str]]]]
+# The titles of the listed pages, by section and by the page's name.
+Navigation = dict[str, dict[str, str]]
 
 
 class Pages:
@@ -41,7 +41,9 @@ class Pages:
         name = source.relative_to(self.repository).as_posix()
         name = name.removeprefix("docs/") if name.startswith("docs/") else f"repository/{name}"
         if source.is_dir():
-            return f"{name}/README.md"
+            return f"{name}/index.md"
+        if source.name == "README.md":
+            return f"{name.removesuffix(source.name)}index.md"
         return name if source.suffix in {".md", *IMAGES} else f"{name}.md"
 
     def add(self, source: Path) -> str:
@@ -67,17 +69,9 @@ class Pages:
         return name
 
     def convert(self, source: Path) -> str:
-        """Return a Markdown file's text with new links, labelled code blocks, and the indentation of four spaces that MkDocs needs in lists."""
+        """Return a Markdown file's text with new links outside its code blocks."""
         parts = FENCE.split(source.read_text("utf-8"))
-        for i, part in enumerate(parts):
-            if i % 2 == 0:
-                parts[i] = re.sub(r"(?m)^ {2,3}(?=\S)", "    ", self.relink(part, source))
-                continue
-            if indent := len(part) - len(part.lstrip(" ")):
-                part = re.sub(rf"(?m)^ {{{indent}}}", "    ", part)
-            opening, _, code = part.partition("\n")
-            language = LANGUAGES.get(opening.strip(" `"))
-            parts[i] = f'{opening} title="{language}"\n{code}' if language else part
+        parts[::2] = [self.relink(part, source) for part in parts[::2]]
         return "".join(parts)
 
     def relink(self, text: str, source: Path) -> str:
@@ -98,21 +92,23 @@ class Pages:
 
 def navigation(contents: str) -> Navigation:
     """Return a section for each heading of the table of contents, with the first link of each list item."""
-    sections: Navigation = []
-    for section in contents.split("\n## ")[1:]:
-        pages = [{title: path} for title, path in re.findall(r"(?m)^- \[([^]]+)\]\(([^)#]+)\)", section)]
-        sections.append({section.partition("\n")[0]: pages})
-    return sections
+    return {
+        section.partition("\n")[0]: {name: title for title, name in re.findall(r"(?m)^- \[([^]]+)\]\(([^)#]+)\)", section)}
+        for section in contents.split("\n## ")[1:]
+    }
 
 
-def restrict_search(site: Path, sections: Navigation) -> None:
-    """Remove the pages outside the navigation from the search index, so that source files do not crowd out the guides."""
-    paths = [path for section in sections for pages in section.values() for page in pages for path in page.values()]
-    listed = {re.sub(r"\.md$", ".html", path.replace("README.md", "index.md")) for path in paths}
-    file = site / "search/search_index.json"
-    index = json.loads(file.read_text("utf-8"))
-    index["docs"] = [entry for entry in index["docs"] if entry["location"].partition("#")[0] in listed]
-    file.write_text(json.dumps(index), "utf-8")
+def summary(sections: Navigation, unlisted: list[str]) -> str:
+    """Return the SUMMARY.md of mdBook. It renders only the pages named there, so a folded section holds the unlisted ones."""
+    lines = ["# Summary", "[Home](index.md)"]
+    for heading, pages in sections.items():
+        lines.append(f"\n# {heading}")
+        lines += [f"- [{title}]({name})" for name, title in pages.items()]
+    lines.append("\n# Repository\n- [Linked files]()")
+    for name in unlisted:
+        title = name.removeprefix("repository/").removesuffix("/index.md").removesuffix(".md")
+        lines.append(f"  - [`{title}`]({name})")
+    return "\n".join(lines) + "\n"
 
 
 class References(HTMLParser):
@@ -134,7 +130,7 @@ class References(HTMLParser):
 
 
 def check(site: Path) -> Iterator[str]:
-    """Yield each broken link and each resource from another host. MkDocs itself does not check anchors."""
+    """Yield each broken link and each resource from another host. mdBook itself checks no links."""
     pages = {page: References(page) for page in sorted(site.rglob("*.html"))}
     for page, references in pages.items():
         for reference in sorted(references.links | references.resources):
@@ -154,22 +150,28 @@ def check(site: Path) -> Iterator[str]:
 def build(repository: Path, site: Path) -> list[str]:
     """Replace the directory site with the site for a repository's manual, and return its faults."""
     with tempfile.TemporaryDirectory() as temporary:
-        pages = Pages(repository, Path(temporary, "pages"))
+        book = Path(temporary)
+        pages = Pages(repository, book / "src")
         for page in sorted(repository.glob("docs/*.md")):
             pages.add(page)
         if pages.faults:
             return pages.faults
-        shutil.copytree(HERE / "assets", pages.directory / "assets")
-        sections = navigation((pages.directory / "README.md").read_text("utf-8"))
-        settings = {"docs_dir": str(pages.directory), "site_dir": str(site), "nav": [{"Home": "README.md"}, *sections]}
-        added = "".join(f"{name}: {json.dumps(value)}\n" for name, value in settings.items())
-        config = Path(temporary, "mkdocs.yml")
-        config.write_text((HERE / "mkdocs.yml").read_text("utf-8") + added, "utf-8")
-        # --quiet would also hide the warnings from --strict.
-        mkdocs = subprocess.run(["mkdocs", "build", "--strict", "--config-file", config], capture_output=True, text=True, check=False)
-    if mkdocs.returncode != 0:
-        return [mkdocs.stdout + mkdocs.stderr]
-    restrict_search(site, sections)
+        sections = navigation((pages.directory / "index.md").read_text("utf-8"))
+        names = {page.relative_to(pages.directory).as_posix() for page in pages.directory.rglob("*.md")}
+        unlisted = sorted(names.difference(["index.md"], *sections.values()))
+        (pages.directory / "SUMMARY.md").write_text(summary(sections, unlisted), "utf-8")
+
+        shutil.copytree(HERE / "theme", book / "theme")
+        shutil.copy(HERE / "site.css", book)
+        # Source files would crowd out the guides in the search results.
+        unsearched = "".join(f"{json.dumps(name)} = {{ enable = false }}\n" for name in unlisted)
+        (book / "book.toml").write_text((HERE / "book.toml").read_text("utf-8") + unsearched, "utf-8")
+        mdbook = subprocess.run(
+            ["mdbook", "build", "--dest-dir", site, book], env=os.environ | {"MDBOOK_LOG": "warn"}, capture_output=True, text=True, check=False
+        )
+    # A warning, such as that of an unclosed HTML tag, does not change the exit status.
+    if mdbook.returncode != 0 or mdbook.stderr:
+        return [mdbook.stdout + mdbook.stderr]
     return list(check(site))
 
 

@@ -27,9 +27,9 @@ class Site(unittest.TestCase):
         pages.add(repository / "docs/README.md")
         self.assertEqual([], pages.faults)
         for name, want in {
-            "README.md": '[shop](repository/shop/README.md) `Decode[T](e)`\n\n```go title="Go"\nLoad[T](c)\n```\n',
-            "repository/shop/README.md": "[code](src/README.md) [manual](../../README.md#top)",
-            "repository/shop/src/README.md": "- [main.go](main.go.md)",
+            "index.md": "[shop](repository/shop/index.md) `Decode[T](e)`\n\n```go\nLoad[T](c)\n```\n",
+            "repository/shop/index.md": "[code](src/index.md) [manual](../../index.md#top)",
+            "repository/shop/src/index.md": "- [main.go](main.go.md)",
             "repository/shop/src/main.go.md": "```go\npackage main\n",
         }.items():
             self.assertIn(want, (pages.directory / name).read_text())
@@ -37,6 +37,24 @@ class Site(unittest.TestCase):
     def test_a_missing_file_fails_the_build(self) -> None:
         repository = self.directory({"docs/README.md": "[gone](../gone.go)"})
         self.assertEqual(["docs/README.md: the repository has no file ../gone.go"], build(repository, repository / "site"))
+
+    def test_the_search_covers_only_listed_pages(self) -> None:
+        repository = self.directory({
+            "docs/README.md": "# Manual\n\n## Learn\n\n- [Start](start.md)\n",
+            "docs/start.md": "# Start\n\nA walrus reads [the code](../main.go).\n",
+            "main.go": "package penguin",
+        })
+        site = repository / "site"
+        self.assertEqual([], build(repository, site))
+        self.assertIn("penguin", (site / "repository/main.go.html").read_text())
+        index = next(site.glob("searchindex*.js")).read_text()
+        self.assertIn("walrus", index)
+        self.assertNotIn("penguin", index)
+
+    def test_a_broken_anchor_or_a_warning_fails_the_build(self) -> None:
+        for text, want in {"[top](#gone)": "the site has no anchor #gone", "Replace <name> with yours.": "unclosed HTML tag"}.items():
+            repository = self.directory({"docs/README.md": f"# Manual\n\n{text}\n"})
+            self.assertIn(want, "".join(build(repository, repository / "site")))
 
     def test_check_reports_broken_links_and_foreign_resources(self) -> None:
         site = self.directory({
