@@ -99,13 +99,7 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 
 // appendStandalone sends the append as its own HTTP request. first is the attempt on a shared connection, or nil.
 func (c *Client) appendStandalone(ctx context.Context, a *appendCall, log string, first *failedAttempt) (Result, error) {
-	var r *call
-	var err error
-	if a.changesTimers() {
-		r, err = c.timersRequest(ctx, a)
-	} else {
-		r, err = a.request()
-	}
+	r, err := c.standaloneRequest(ctx, a)
 	if err != nil {
 		return Result{}, fmt.Errorf("encode append: %w", &encodingError{err})
 	}
@@ -130,6 +124,39 @@ func (c *Client) appendStandalone(ctx context.Context, a *appendCall, log string
 	}
 	result.IDs = a.ids
 	return result, nil
+}
+
+// maxAppendBody is the size in bytes of the largest request body that nodes accept for an append.
+const maxAppendBody = 3 << 20
+
+// standaloneRequest encodes an append. If the copies of the trace context in its events make the request too large, it
+// sends the traceparent only once, as a header that the node copies to the events.
+func (c *Client) standaloneRequest(ctx context.Context, a *appendCall) (*call, error) {
+	encode := func(a *appendCall) (*call, error) {
+		if a.changesTimers() {
+			return c.timersRequest(ctx, a)
+		}
+		return a.request()
+	}
+	r, err := encode(a)
+	if err != nil || len(r.body) <= maxAppendBody {
+		return r, err
+	}
+	trace := c.cfg.Tracing.current(ctx)
+	if trace == "" {
+		return r, nil
+	}
+
+	untraced := *a
+	untraced.Events = withoutTrace(a.Events, trace)
+	if r, err = encode(&untraced); err != nil {
+		return nil, err
+	}
+	if r.header == nil {
+		r.header = map[string]string{}
+	}
+	r.header["traceparent"] = traceCarrier(trace)["traceparent"]
+	return r, nil
 }
 
 // encodingError reports that an event cannot be encoded as JSON.

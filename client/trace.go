@@ -36,7 +36,7 @@ func (t *Tracing) handlerContext(ctx context.Context, e *event.Event) context.Co
 	if t.Extract != nil {
 		ctx = t.Extract(ctx, traceCarrier(e.Trace))
 	}
-	return context.WithValue(ctx, deliveredTrace{}, e.Trace)
+	return context.WithValue(ctx, deliveredTrace{}, event.InheritedTrace(e.TraceContext()))
 }
 
 // current returns the trace context of ctx in the format of event.Event.Trace, or "". Invalid values are dropped, because
@@ -45,11 +45,8 @@ func (t *Tracing) current(ctx context.Context) string {
 	if t.Inject != nil {
 		carrier := map[string]string{}
 		t.Inject(ctx, carrier)
-		if parent, state := carrier["traceparent"], carrier["tracestate"]; event.CheckTrace(parent) {
-			if len(state) > event.MaxTraceState {
-				state = ""
-			}
-			return event.JoinTrace(parent, state)
+		if trace := event.InheritedTrace(carrier["traceparent"], carrier["tracestate"]); trace != "" {
+			return trace
 		}
 	}
 	trace, _ := ctx.Value(deliveredTrace{}).(string)
@@ -66,6 +63,17 @@ func (t *Tracing) traced(ctx context.Context, events []event.Event) []event.Even
 	for i := range events {
 		if events[i].Trace == "" {
 			events[i].Trace = trace
+		}
+	}
+	return events
+}
+
+// withoutTrace returns a copy of events in which no event has the given trace context.
+func withoutTrace(events []event.Event, trace string) []event.Event {
+	events = slices.Clone(events)
+	for i := range events {
+		if events[i].Trace == trace {
+			events[i].Trace = ""
 		}
 	}
 	return events

@@ -88,6 +88,20 @@ func JoinTrace(parent, state string) string {
 	return parent + " " + state
 }
 
+// InheritedTrace returns the value for Event.Trace of an event that is appended within the given trace context. Tracing must
+// not make an append fail, so it returns "" for an invalid traceparent, and omits a tracestate that exceeds MaxTraceState or
+// has characters that W3C Trace Context forbids.
+func InheritedTrace(parent, state string) string {
+	if !CheckTrace(parent) {
+		return ""
+	}
+	isForbidden := func(r rune) bool { return r != '\t' && (r < ' ' || r > '~') }
+	if len(state) > MaxTraceState || strings.ContainsFunc(state, isForbidden) {
+		return parent
+	}
+	return JoinTrace(parent, state)
+}
+
 // TraceContext returns the event's traceparent and tracestate. Either may be empty.
 func (e *Event) TraceContext() (parent, state string) {
 	parent, state, _ = strings.Cut(e.Trace, " ")

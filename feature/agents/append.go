@@ -135,6 +135,7 @@ func (b *toolset) newEvents(ctx context.Context, agentName string, drafts []newE
 			CorrelationID: correlationID,
 			CausationID:   causationID,
 			Compensates:   undoneID,
+			Trace:         traceOf(ctx),
 		}
 	}
 	events[0].ID = firstID

@@ -101,7 +101,7 @@ func (b *toolset) server(version string) *mcp.Server {
 		}
 		s.AddTool(&t.Tool, func(ctx context.Context, r *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
 			var warning atomic.Pointer[string]
-			ctx = client.WithWarnings(ctx, func(text string) { warning.Store(&text) })
+			ctx = client.WithWarnings(withTrace(ctx, r), func(text string) { warning.Store(&text) })
 			a, err := t.answer(b, ctx, jsontext.Value(r.Params.Arguments))
 			if err != nil {
 				a = explain(err)

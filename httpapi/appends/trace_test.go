@@ -18,8 +18,10 @@ func TestAppend_Trace(t *testing.T) {
 		apitest.IsJSON, "Traceparent: "+ofRequest, "Tracestate: a=1", "Tracestate: b=2").Check(t, 201)
 	ts.Do("POST", "/v1/streams/a/events", `{"type":"T"}`, apitest.IsJSON, "Traceparent: 00-0-0-00").Check(t, 201)
 	ts.Do("POST", "/v1/append", apitest.One("b")+"\n", "Content-Type: application/x-ndjson", "Traceparent: "+ofRequest).Check(t, 200)
+	ts.Do("POST", "/v1/streams/c/events", `{"type":"T"}`, apitest.IsJSON, "Traceparent: "+ofRequest, "Tracestate: a=\xff").Check(t, 201)
 	for path, want := range map[string]string{
 		"/v1/streams/b/events/1": `"traceparent":"` + ofRequest + `"`,
+		"/v1/streams/c/events/1": `"traceparent":"` + ofRequest + `"`,
 		"/v1/streams/a/events/1": `"traceparent":"` + ofRequest + `","tracestate":"a=1,b=2"`,
 		"/v1/streams/a/events/2": `"traceparent":"` + ofEvent + `"`,
 	} {

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,5 +46,37 @@ func TestWork_ContinuesTrace(t *testing.T) {
 				break
 			}
 		}
+	}
+}
+
+func TestAppend_TraceNeverFailsIt(t *testing.T) {
+	const parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-1111111111111111-01"
+	longest := "a=" + strings.Repeat("b", event.MaxTraceState-2)
+	for name, test := range map[string]struct {
+		parent, state string
+		events        int
+		want          string
+	}{
+		"the longest state":       {parent, longest, 1, parent + " " + longest},
+		"a longer state":          {parent, longest + "b", 1, parent},
+		"a state that is no text": {parent, "a=\xff", 1, parent},
+		"a line break":            {parent, "a=b\n", 1, parent},
+		"an invalid parent":       {"00-0-0-00", "a=b", 1, ""},
+		"too many copies":         {parent, longest, 6000, parent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t)
+			inject := func(_ context.Context, m map[string]string) {
+				m["traceparent"] = test.parent
+				m["tracestate"] = test.state
+			}
+			c := newClient(t, func(c *client.Config) { c.Tracing.Inject = inject }, n.URL)
+			if _, err := c.Append(clienttest.Context(t), "a", slices.Repeat([]event.Event{{Type: "A"}}, test.events)); err != nil {
+				t.Fatal(err)
+			}
+			if got := streamOf(n, "a")[test.events-1].Trace; got != test.want {
+				t.Errorf("got trace %q, want %q", got, test.want)
+			}
+		})
 	}
 }

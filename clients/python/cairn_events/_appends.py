@@ -25,6 +25,7 @@ from .errors import CairnError, DiskFull, LogChanged, OutcomeUnknown, Problem, P
 from .types import Appended, Condition
 
 _OPTIONAL = ("id", "correlation_id", "causation_id", "traceparent", "tracestate", "compensates", "meta", "schema")
+_MAX_BODY = 3 << 20
 
 
 _NO_READ: Any = object()
@@ -141,12 +142,17 @@ class Appends(Reads):
                 for form in (form for timer in timers for form in timer["events"]):
                     form["tags"] = [*dict.fromkeys([*form.get("tags", ()), *held.tags])]
             ids = [event.id or (f"{key}/{i}" if key else new_id()) for i, event in enumerate(events)]  # as the cluster would make them
-            members = self._members(streams, events, ids, conditions, settles)
-            if timers:
-                members += b',"timers":' + encode(timers).encode()
+            timer_members = b',"timers":' + encode(timers).encode() if timers else b""
             if writes.cancel_timers:
-                members += b',"cancel_timers":' + encode(writes.cancel_timers).encode()
+                timer_members += b',"cancel_timers":' + encode(writes.cancel_timers).encode()
+            trace = current_trace()
+            members = self._members(streams, events, ids, conditions, settles, trace) + timer_members
+            trace_is_too_large = bool(trace) and len(members) + len("{}") > _MAX_BODY
+            if trace_is_too_large:
+                members = self._members(streams, events, ids, conditions, settles, {}) + timer_members
             request = self._request(members, [*conditions, *(c for timer in timers for c in timer["conditions"])], settles, log, position)
+            if trace_is_too_large:  # the node copies the header to the events
+                request.header["traceparent"] = trace["traceparent"]
             may_warn = b"*" in members and "*" in repr(conditions)  # a shared connection cannot carry the warning about a pattern
             request.alone = bool(timers or writes.cancel_timers or may_warn)
             if key and all(event.id for event in events):  # then it tells a repeated append from that of another program
@@ -216,10 +222,9 @@ class Appends(Reads):
 
     def _members(
         self, streams: Sequence[str], events: Sequence[Event], ids: Sequence[str], conditions: Sequence[Condition],
-        settles: Delivery | None,
+        settles: Delivery | None, trace: dict[str, str],
     ) -> bytes:
         """Return the members of an append, as JSON without the braces."""
-        trace = current_trace()
         form: dict[str, Any] = {"events": [({} if event.traceparent else trace) | self._form(event, stream) | {"id": payload(id)}
                                            for event, stream, id in zip(events, streams, ids)]}
         if conditions:

@@ -11,10 +11,10 @@ from typing import Any
 from ._appends import as_list, form_of
 from ._event import Event, new_id
 from ._json import decoder, encode
+from ._trace import TRACEPARENT
 from ._writes import Writes
 
 _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
-_TRACEPARENT = re.compile(r"00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}")
 _STRING_OR_BRACKET = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"|[\[\]{}]')
 
 _MAX_STREAM = 512
@@ -87,7 +87,7 @@ def check_event(event: Event) -> int:
     if len(set(tags)) < len(tags):
         raise ValueError(f"tags: remove the duplicate from {tags!r}")
     _text("tracestate", form.get("tracestate", ""), 512)
-    if (event.traceparent or event.tracestate) and not _TRACEPARENT.fullmatch(str(event.traceparent)):
+    if (event.traceparent or event.tracestate) and not TRACEPARENT.fullmatch(str(event.traceparent)):
         raise ValueError(f"traceparent: expected the W3C Trace Context format, got {event.traceparent!r}")
     schema = form.get("schema", 0)
     if type(schema) not in (int, float) or schema % 1 or not 0 <= schema < 1 << 32:

@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import importlib
+import logging
+import re
 import sys
 from collections.abc import Generator
 from typing import Any
 
 from ._event import Event
+
+TRACEPARENT = re.compile(r"00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}")
+_TRACESTATE = re.compile(r"[\t -~]{1,512}")
 
 
 def _telemetry() -> tuple[Any, Any] | None:
@@ -19,11 +25,23 @@ def _telemetry() -> tuple[Any, Any] | None:
 
 
 def current_trace() -> dict[str, str]:
-    """Return the trace that the program is in, as members of an event."""
+    """Return the active trace context as members of an event. Tracing must not make an append fail, so invalid values are omitted."""
     carrier: dict[str, str] = {}
-    if found := _telemetry():
-        found[1].inject(carrier)
-    return {name: carrier[name] for name in ("traceparent", "tracestate") if carrier.get(name)}
+    try:
+        if found := _telemetry():
+            found[1].inject(carrier)
+    except Exception as error:  # for example, OTEL_PROPAGATORS names a propagator that is not installed
+        _warn_once(repr(error))
+        return {}
+    parent, state = carrier.get("traceparent", ""), carrier.get("tracestate", "")
+    if not TRACEPARENT.fullmatch(parent):
+        return {}
+    return {"traceparent": parent, "tracestate": state} if _TRACESTATE.fullmatch(state) else {"traceparent": parent}
+
+
+@functools.lru_cache(maxsize=16)
+def _warn_once(error: str) -> None:
+    logging.getLogger("cairn_events").warning("events are appended without trace context; check the OpenTelemetry propagators: %s", error)
 
 
 @contextlib.contextmanager

@@ -132,6 +132,32 @@ class Work(unittest.TestCase):
             traces = [(event.type, event.traceparent, event.tracestate) for event in [*client.read("a"), *client.read("b")]]
             self.assertEqual([("A", *begun.values()), ("B", *begun.values()), ("C", "", "")], [one for one in traces if one[0] in "ABC"])
 
+    def test_a_trace_never_fails_an_append(self) -> None:
+        parent, longest = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01", "a=" + "b" * 510
+        cases = [
+            (parent, longest, 1, (parent, longest)),
+            (parent, longest + "b", 1, (parent, "")),
+            (parent, "a=\udcff", 1, (parent, "")),
+            (parent, "a=b\n", 1, (parent, "")),
+            ("00-0-0-00", "a=b", 1, ("", "")),
+            ("", "a=b", 1, ("", "")),
+            (parent, longest, 6000, (parent, "")),  # the copies would exceed the size of a request
+        ]
+        with Cairn(**self.proxy.begin()) as client, unittest.mock.patch.dict(sys.modules, telemetry.modules()):
+            for i, (traceparent, tracestate, count, want) in enumerate(cases):
+                with self.subTest(i):
+                    token = telemetry.current.set({"traceparent": traceparent, "tracestate": tracestate})
+                    try:
+                        client.append(f"a-{i}", [Event("A")] * count)
+                    finally:
+                        telemetry.current.reset(token)
+                    first = next(iter(client.read(f"a-{i}")))
+                    self.assertEqual(want, (first.traceparent, first.tracestate))
+            broken = unittest.mock.patch.object(sys.modules["opentelemetry.propagate"], "inject", side_effect=ValueError("no propagator"))
+            with broken, self.assertLogs("cairn_events", "WARNING") as logs:
+                client.append("b", Event("B"))
+            self.assertIn("no propagator", logs.output[0])
+
     def test_what_was_not_handled_goes_back(self) -> None:
         with Cairn(**self.proxy.begin()) as client:
             client.define_group("g", {"match": {}, "start": "beginning", "lease": "20s"})

@@ -20,6 +20,23 @@ const tryAgain = 30_000;
  */
 const mostRequests = 64;
 const mostLines = 256;
+/** The size in bytes of the largest request body that nodes accept for an append. */
+const largestBody = 3 << 20;
+/**
+ * Returns the body of an append, and the trace context for its headers. If the copies of that context in the events make
+ * the body too large, only the header has the traceparent, and the node copies it to the events.
+ */
+function encodeTraced(append) {
+    const body = stringifyEvents(append);
+    const trace = currentTrace();
+    const { traceparent } = trace;
+    // A UTF-16 code unit takes at most three bytes.
+    const fits = () => 3 * body.length <= largestBody || new TextEncoder().encode(body).length <= largestBody;
+    if (traceparent === undefined || fits())
+        return { body, trace };
+    const events = append.events.map((event) => event.traceparent === traceparent ? { ...event, traceparent: undefined, tracestate: undefined } : event);
+    return { body: stringifyEvents({ ...append, events }), trace: { traceparent } };
+}
 /** Sends appends, either as separate requests or over a shared connection. */
 export class Appends {
     #cluster;
@@ -66,10 +83,10 @@ export class Appends {
     }
     async #append(append, { key, place, signal, isConclusive }) {
         signal?.throwIfAborted();
-        const body = stringifyEvents(append);
+        const { body, trace } = encodeTraced(append);
         const ids = append.events.flatMap((event) => event.id ?? []);
         // Also send the trace context as a header, because events omit it until the cluster is known to support that field.
-        const headers = { ...currentTrace(), ...(key !== undefined && { "idempotency-key": key }) };
+        const headers = { ...trace, ...(key !== undefined && { "idempotency-key": key }) };
         const call = {
             method: "POST",
             path: "/v1/append",

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { stringify } from "./json.js";
 import { isObject } from "./objects.js";
 import { checkStrictly } from "./options.js";
+import { traceFormat } from "./trace.js";
 const references = ["correlation_id", "causation_id", "compensates"];
 const shortTexts = ["id", "content_type", ...references];
 const texts = [...shortTexts, "stream", "type", "data_base64", "traceparent", "tracestate", "origin"];
@@ -10,7 +11,6 @@ const fieldTypes = new Map([
     ...texts.map((field) => [field, "string"]),
     ...Object.entries({ tags: "array", meta: "object", schema: "number", erased: "boolean", before_schemas: "boolean" }),
 ]);
-const traceFormat = /^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
 const maxDepth = 128;
 const bytes = (text = "") => Buffer.byteLength(text);
 function ensure(valid, field, rule) {

@@ -4,6 +4,7 @@ import type { NewStreamEvent, Query } from "./api.js";
 import { stringify } from "./json.js";
 import { isObject } from "./objects.js";
 import { checkStrictly } from "./options.js";
+import { traceFormat } from "./trace.js";
 
 const references = ["correlation_id", "causation_id", "compensates"] as const;
 const shortTexts = ["id", "content_type", ...references] as const;
@@ -13,7 +14,6 @@ const fieldTypes = new Map([
   ...Object.entries({ tags: "array", meta: "object", schema: "number", erased: "boolean", before_schemas: "boolean" }),
 ]);
 
-const traceFormat = /^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
 const maxDepth = 128;
 
 const bytes = (text = "") => Buffer.byteLength(text);

@@ -405,6 +405,42 @@ test("trace context propagates from an append to the event's handler", { timeout
   }
 });
 
+test("trace context never fails an append", { timeout: 120_000 }, async () => {
+  const cairn = new Cairn(await faulty.begin("{}"));
+  const parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+  const longest = `a=${"b".repeat(510)}`;
+  const cases = [
+    { traceparent: parent, tracestate: longest, count: 1, want: [parent, longest] },
+    { traceparent: parent, tracestate: `${longest}b`, count: 1, want: [parent, undefined] },
+    { traceparent: parent, tracestate: "a=\u20ac", count: 1, want: [parent, undefined] },
+    { traceparent: parent, tracestate: "a=b\nc", count: 1, want: [parent, undefined] },
+    { traceparent: "00-0-0-00", tracestate: "a=b", count: 1, want: [undefined, undefined] },
+    { traceparent: "", tracestate: "a=b", count: 1, want: [undefined, undefined] },
+    { traceparent: parent, tracestate: longest, count: 6000, want: [parent, undefined] }, // too many copies for a request
+  ];
+  context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
+  try {
+    for (const [i, { traceparent, tracestate, count, want }] of cases.entries()) {
+      propagation.disable();
+      propagation.setGlobalPropagator({
+        inject(_, carrier, setter) {
+          setter.set(carrier, "traceparent", traceparent);
+          setter.set(carrier, "tracestate", tracestate);
+        },
+        extract: (active) => active,
+        fields: () => [],
+      });
+      const events = Array.from({ length: count }, () => ({ type: "A" }));
+      await cairn.append(`a-${i}`, events);
+      const last = (await cairn.read(`a-${i}`).toArray()).at(-1);
+      assert.deepEqual([last?.traceparent, last?.tracestate], want, `case ${i}`);
+    }
+  } finally {
+    context.disable();
+    propagation.disable();
+  }
+});
+
 test("the stack of an error includes the caller", async () => {
   const { nodes } = await faulty.begin("{}");
   const cairn = new Cairn({ nodes });
