@@ -17,7 +17,7 @@ func TestLoad_SkipsSupersededDefinitions(t *testing.T) {
 	defer m.Close()
 	Outcomes(t, m, l.Logs)
 	release := func(n int) {
-		Define(t, l, m, "sums", fmt.Sprintf(`{"when":{"*":"{'n': [%s%d]}"}}`, strings.Repeat("event.data.amount + 1, ", 50), n))
+		Define(t, l, m, "sums", fmt.Sprintf(`{"when":{"*":"{'n': [%s%d]}"}}`, strings.Repeat("event.data.amount + 1, ", 170), n))
 	}
 	load := func() {
 		if _, err := m.LoadedCatalog(); err != nil {

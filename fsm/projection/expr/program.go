@@ -134,9 +134,21 @@ func compileTree(engine int, fs *functions, source string, tree *ast.AST, variab
 	return p, nil
 }
 
-// parse returns the syntax tree of an expression. Macros stay calls in it, because this package
-// evaluates them by its own rules.
+// parse returns the syntax tree of an expression. The tree is shared, so the caller must not modify it. Macros stay calls
+// in it, because this package evaluates them by its own rules.
 func parse(source string) (*ast.AST, error) {
+	if tree := parsed.get(source); tree != nil {
+		return tree, nil
+	}
+	tree, err := parseUncached(source)
+	if err != nil {
+		return nil, err
+	}
+	parsed.put(source, tree)
+	return tree, nil
+}
+
+func parseUncached(source string) (*ast.AST, error) {
 	p, err := parser.NewParser(
 		parser.EnableOptionalSyntax(true),
 		parser.EnableIdentEscapeSyntax(true),
