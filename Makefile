@@ -28,6 +28,8 @@ PEERSFLAGS ?=
 BEFORE    ?=
 MINUTES   ?= 60
 ROUNDS    ?=
+BASE      ?= main
+COUNT     ?= 30
 # The previous release, from which 'make torture' and 'make kubernetes' upgrade: a commit or, for the former, the path of its cairn-node.
 RELEASE   ?= e2e2f9cd
 
@@ -46,7 +48,7 @@ RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/
 	./jepsen-lite/disk ./jepsen-lite/workload
 
 .DEFAULT_GOAL := help
-.PHONY: help build install dist site image run test soak modules race generate lint lint-source lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage sim torture kubernetes check clean
+.PHONY: help build install dist site image run test stress soak modules race generate lint lint-source lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage sim torture kubernetes check clean
 
 help: ## show this list
 	@echo 'make TARGET'
@@ -67,7 +69,7 @@ install: build ## install binaries, man pages and completions under PREFIX (defa
 dist: ## build archives, Debian packages and checksums in dist/ (TARGETS=linux/amd64 for one platform)
 	GOTOOLCHAIN=$$(scripts/toolchain.sh release) && cd deploy/packaging && go run . -version '$(VERSION)' -time "$$(git log -1 --format=%ct 2>/dev/null || date +%s)" $(if $(TARGETS),-targets '$(TARGETS)')
 
-site: ## build the manual as a searchable site in bin/site, and check its links (needs MkDocs)
+site: ## build the manual as a searchable site in bin/site, and check its links (needs mdBook or micromamba)
 	@scripts/site.sh
 
 image: ## build the container image cairn, with docker
@@ -78,8 +80,8 @@ run: ## start three nodes on this machine, until Ctrl-C
 
 # Build the binaries that many tests start only once. Under a plain 'go test', internal/testutil/testbin builds them instead.
 # -s omits symbols that only debuggers need.
-test race modules consistency test-programs: export TEST_NODE = $(CURDIR)/bin/test/cairn-node
-test race modules consistency test-programs: export TEST_CAIRN = $(CURDIR)/bin/test/cairn
+test stress race modules consistency test-programs: export TEST_NODE = $(CURDIR)/bin/test/cairn-node
+test stress race modules consistency test-programs: export TEST_CAIRN = $(CURDIR)/bin/test/cairn
 .PHONY: test-programs
 test-programs:
 	go build -buildvcs=false -ldflags '-s -X main.version=v0.0.0-test' -o '$(TEST_NODE)' ./cmd/node
@@ -94,12 +96,15 @@ PRODUCT = $$(go list -e -find $(LONGEST) ./... | awk '!/^cairn\/(bench|jepsen-li
 TESTED = $(if $(filter all,$(TEST_PART)),$(LONGEST) ./...,$(PRODUCT))
 
 # The compiler, the linters and the tests use little memory, and run faster with fewer garbage collections.
-test race modules consistency test-programs lint-analysis fuzz generate: export GOGC := 400
+test stress race modules consistency test-programs lint-analysis fuzz generate: export GOGC := 400
 
 # Reuses the test binaries whose code has not changed. 'make test LINK_CACHE=' links all of them, and stores none.
 LINK_CACHE ?= $(shell go env GOCACHE)/cairn-tests
 test: test-programs ## run the tests, except for the long ones (TEST_PART=all includes them, as in CI; TEST_SEED=N varies the cases)
 	@scripts/test.sh $(if $(LINK_CACHE),-toolexec "'$(CURDIR)/scripts/link-cache.sh' '$(LINK_CACHE)'") $(TESTFLAGS) $(TESTED)
+
+stress: test-programs ## run the Go tests added since BASE (default main) COUNT times (default 30) under load, within MINUTES
+	@scripts/stress.sh '$(BASE)' '$(COUNT)' '$(MINUTES)'
 
 # The CLI's sweeps and TestRepair_EveryKindOfFile take too long under the race detector, so they run in full only without it.
 # The detector gets a sample of the former here, and of the latter in 'make race'.

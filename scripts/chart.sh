@@ -1,14 +1,20 @@
 #!/usr/bin/env bash
 # Lints and renders the Helm chart, and checks that deploy/kubernetes.yaml is generated from it. With the argument "write",
-# it regenerates that file instead. helm is taken from the PATH, or else installed into bin/ from conda-forge.
+# it regenerates that file instead. helm is taken from the PATH, or else installed into bin/: from conda-forge if
+# micromamba exists, and otherwise from its Go module.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source scripts/tools.bash
 
+version=4.2.0
 PATH=$PATH:$PWD/bin/helm/bin
 if ! command -v helm >/dev/null; then
-  command -v micromamba >/dev/null || { echo "chart: install helm, or micromamba, with which this script installs it" >&2 && exit 1; }
-  make_environment bin/helm kubernetes-helm=4.2.0
+  if command -v micromamba >/dev/null; then
+    make_environment bin/helm "kubernetes-helm=$version"
+  else
+    echo "chart: installing Helm from its Go module; the first compilation takes several minutes"
+    go_install bin/helm "helm.sh/helm/v4/cmd/helm@v$version"
+  fi
 fi
 
 manifest() {

@@ -23,6 +23,19 @@ install_once() {
 # Python compiles the modules that it imports, which are far fewer than those installed.
 make_environment() {
   install_once "${*:2}" micromamba create --quiet --yes --no-pyc "${@:2}" --override-channels --channel conda-forge --prefix
+  link_installed "$1"
+}
+
+# go_install PATH PACKAGE@VERSION makes PATH a link to a directory that has this Go program in bin/.
+go_install() {
+  install_once "$2" go_install_into "$2"
+  link_installed "$1"
+}
+
+# These are the Makefile's settings, so the standard library is not compiled again.
+go_install_into() { CGO_ENABLED=0 GOBIN=$2/bin go install -trimpath -ldflags=-s "$1"; }
+
+link_installed() {
   mkdir -p "$(dirname "$1")"
   rm -rf "$1"
   ln -s "$installed" "$1"

@@ -13,18 +13,24 @@ jobs:
   ci:
     runs-on: ubuntu-24.04
     # .ci/run installs its other tools from Debian's packages, which requires root.
+    # The fault tests need namespaces, FUSE and loop devices, which only a privileged container has.
     container:
       image: golang:1.26-bookworm
-      options: --init
+      options: --init --privileged
     timeout-minutes: 90
     steps:
-    - uses: actions/checkout@v4
+    - uses: actions/checkout@v7
       with:
         fetch-depth: 0 # a test fetches this repository as a Go module
         persist-credentials: false
-    - uses: actions/setup-node@v4
+    - uses: actions/setup-node@v7
       with:
-        node-version: 20
+        node-version: 24
+    # The scripts install Helm, ruff, mdBook and the Python environments with it.
+    - uses: mamba-org/setup-micromamba@v3
+      with:
+        init-shell: none
+        generate-run-shell: false
     - name: Trust the checkout, which another user owns
       run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
     - run: .ci/run

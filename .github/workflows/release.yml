@@ -18,10 +18,10 @@ jobs:
     permissions:
       contents: write # to create the release
     steps:
-    - uses: actions/checkout@v4
+    - uses: actions/checkout@v7
       with:
         persist-credentials: false
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v7
       with:
         go-version-file: go.mod # 'make dist' downloads the patch release that the Dockerfile pins
     - name: Check that the tag names the version of the sources

@@ -55,7 +55,9 @@ func tryGo(t *testing.T, node string, document []byte) {
 	dir := t.TempDir()
 	from, to := filepath.Join(dir, "openapi.json"), filepath.Join(dir, "api.go")
 	write(t, from, document)
-	run(t, ".", "go", "tool", "oapi-codegen", "-generate", "types,client", "-package", "api", "-o", to, from)
+	// 'go tool' ignores -trimpath in GOFLAGS, so it would compile the standard library a second time.
+	const generator = "github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen"
+	run(t, ".", "go", "run", generator, "-generate", "types,client", "-package", "api", "-o", to, from)
 	place, err := filepath.Abs("testdata/go/api/api.go")
 	if err != nil {
 		t.Fatal(err)
