@@ -20,10 +20,12 @@ base=$(git merge-base "$1" HEAD) || fail "this branch shares no commit with '$1'
 
 # tests ARGUMENT prints the directory and the name of each test that `git grep` finds with this argument.
 tests() {
-  git grep --no-color --no-line-number --no-column -oE '^func (Test|Fuzz)[A-Za-z0-9_]*\(' "$1" -- '*_test.go' ':!*/testdata/*' |
+  git grep --no-color --no-line-number --no-column -oE -e '^func (Test|Fuzz)[A-Za-z0-9_]*\(' "$1" -- '*_test.go' ':!*/testdata/*' |
     sed -E "s|^($base:)?|./|; s|/[^/]*:func | |; s|\($||" | sort -u
 }
-added=$(comm -13 <(tests "$base") <(tests --untracked))
+before=$(tests "$base")
+now=$(tests --untracked)
+added=$(comm -13 <(echo "$before") <(echo "$now"))
 
 folder=$(mktemp -d)
 load=()
