@@ -330,7 +330,7 @@ func malformedCluster() []bad {
 		{"POST", "/v1/cluster/transfer", `{"to":"node-7"}`, []string{apitest.IsJSON}, 404, api.CodeNotFound, "node-7", "no member"},
 		{"POST", "/v1/cluster/transfer", strings.Repeat(" ", request.FreeBytes+1), []string{apitest.IsJSON}, 413, api.CodeTooLarge, "body", "large"},
 		{method: "DELETE", path: "/v1/cluster/members/node-7", status: 404, code: api.CodeNotFound, detail: "node-7"},
-		{method: "DELETE", path: "/v1/cluster/members/node-3", status: 504, code: api.CodeOutcomeUnknown, detail: "it is safe to retry"},
+		{method: "DELETE", path: "/v1/cluster/members/node-3", status: 504, code: api.CodeOutcomeUnknown, detail: "it is safe to retry with the server ID node-3~5f3a01bc"},
 		{method: "DELETE", path: "/v1/cluster/members/node-2", headers: []string{"Origin: http://evil.example"}, status: 403, code: api.CodeForbidden},
 		{method: "GET", path: "/v1/cluster?x=1", status: 400, code: api.CodeInvalidRequest, detail: "x"},
 	}

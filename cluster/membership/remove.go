@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,8 @@ var ErrRemoved = errors.New("this node was removed from the cluster; to take par
 // removeCall is the request body of the remove RPC.
 type removeCall struct {
 	asker
-	ID string `json:"id"`
+	ID   string `json:"id"`
+	Name string `json:"name,omitempty"` // what the client specified; older releases omit it
 }
 
 // Servers leave Raft's configuration in three ways, and the leader makes the change:
@@ -39,6 +41,8 @@ type removeCall struct {
 // A voter is demoted before its removal is recorded in the event log, because it exits when it applies that event, and
 // its vote may be needed until then. The recorded removal is final: every later leader removes the server from the Raft
 // configuration. After an *UnknownError the removal may have been recorded.
+//
+// name is a server ID or a node ID. Once a server has been removed, its node ID no longer selects a live server.
 func (m *Membership) Remove(ctx context.Context, name string) (server string, err error) {
 	m.removals.Add(1)
 	defer m.removals.Add(-1)
@@ -49,7 +53,11 @@ func (m *Membership) Remove(ctx context.Context, name string) (server string, er
 				return err
 			}
 		}
-		return atLeader(ctx, m, "remove", removeCall{askerOf(ctx), server}, m.removeHere)
+		// The leader checks this too, unless it runs an older release.
+		if err := m.checkNotRepeated(ctx, name, server); err != nil {
+			return err
+		}
+		return atLeader(ctx, m, "remove", removeCall{askerOf(ctx), server, name}, m.removeHere)
 	})
 	return server, err
 }
@@ -57,24 +65,17 @@ func (m *Membership) Remove(ctx context.Context, name string) (server string, er
 // find resolves a node ID or server ID to the server to remove. If a node has several server IDs, it selects the dead
 // one, because the live one is the node's current identity.
 func (m *Membership) find(ctx context.Context, name string) (string, error) {
-	r := m.deps.Raft()
-	if _, leader := r.LeaderWithID(); leader == "" {
+	if _, leader := m.deps.Raft().LeaderWithID(); leader == "" {
 		return "", wire.ErrNotLeader // this node may not know the others yet
 	}
-	addrs := m.addresses(Servers(r))
-	for _, i := range m.roster.alive() {
-		addrs[i.ID] = i.Raft
-	}
-	maps.DeleteFunc(addrs, func(id, _ string) bool { return m.deps.Log.Removed(id) })
+	addrs := m.removable()
 	server, err := Resolve(name, slices.Collect(maps.Keys(addrs)))
 	switch {
 	case err == nil:
 		return server, nil
 	case errors.Is(err, wire.ErrUnknownMember):
-		for _, removed := range m.deps.Log.RemovedServers() {
-			if removed == name || nodeid.Of(removed) == name {
-				return removed, nil // already removed, so repeating the request succeeds
-			}
+		if removed := m.lastRemoved(name); removed != "" {
+			return removed, nil // already removed, so repeating the request succeeds
 		}
 		return "", err
 	}
@@ -88,6 +89,52 @@ func (m *Membership) find(ctx context.Context, name string) (string, error) {
 	return slices.Collect(maps.Keys(addrs))[0], nil
 }
 
+// removable returns the addresses of the servers that are in Raft's configuration or alive in gossip, and have not been
+// removed.
+func (m *Membership) removable() map[string]string {
+	addrs := m.addresses(Servers(m.deps.Raft()))
+	for _, i := range m.roster.alive() {
+		addrs[i.ID] = i.Raft
+	}
+	maps.DeleteFunc(addrs, func(id, _ string) bool { return m.deps.Log.Removed(id) })
+	return addrs
+}
+
+// lastRemoved returns the most recently removed server with the given node ID or server ID, or "" if there is none.
+func (m *Membership) lastRemoved(name string) string {
+	for _, removed := range slices.Backward(m.deps.Log.RemovedServers()) {
+		if removed == name || nodeid.Of(removed) == name {
+			return removed
+		}
+	}
+	return ""
+}
+
+// checkNotRepeated rejects the removal of a live server by a node ID under which the log already records a removal. Such a
+// request may repeat that removal or ask for a new one, and only a server ID shows which. Reporting success without a
+// change would be wrong too, because the caller might then stop a node that still votes.
+func (m *Membership) checkNotRepeated(ctx context.Context, name, server string) error {
+	earlier := m.lastRemoved(name)
+	if name == server || earlier == "" || !m.mayBeRunning(ctx, server) {
+		return nil
+	}
+	return wire.NotPossible("%s has already been removed as server %s, and has rejoined since; nothing was changed. "+
+		"To remove the running server too, specify its server ID: cairn cluster remove %s", name, earlier, server)
+}
+
+// mayBeRunning reports whether a server that has not been removed responds, or is alive in gossip and may only be slow.
+func (m *Membership) mayBeRunning(ctx context.Context, server string) bool {
+	addr, ok := m.removable()[server]
+	if !ok {
+		return false
+	}
+	if len(m.askAll(ctx, map[string]string{server: addr}, m.tune.call)) > 0 {
+		return true
+	}
+	i, known := m.roster.get(server)
+	return known && i.alive && !m.lastAnswer(server).gone
+}
+
 // removeHere executes a removal request on the leader.
 func (m *Membership) removeHere(ctx context.Context, call removeCall) error {
 	r := m.deps.Raft()
@@ -96,6 +143,10 @@ func (m *Membership) removeHere(ctx context.Context, call removeCall) error {
 	}
 	id, err := m.find(ctx, call.ID) // older releases forward the name without resolving it
 	if err != nil {
+		return err
+	}
+	// The node that resolved the name may not have applied a concurrent removal yet.
+	if err := m.checkNotRepeated(ctx, cmp.Or(call.Name, call.ID), id); err != nil {
 		return err
 	}
 	if err := m.mayRemove(ctx, Servers(r), id); err != nil {

@@ -177,10 +177,68 @@ func TestRemove_TheDeadServerOfANode(t *testing.T) {
 	if server, err := nodes[0].Remove(t.Context(), "d"); err != nil || server != "d~1" {
 		t.Errorf("removed %q, %v", server, err)
 	}
-	if server, err := nodes[0].Remove(t.Context(), "d"); err != nil || server != "d~2" {
+	eventually.True(t, "d~1 is on no list", func() bool { return offList(nodes, "d~1") })
+	expectNameReused(t, nodes, "d", "d~2")
+	if server, err := nodes[0].Remove(t.Context(), "d~2"); err != nil || server != "d~2" {
 		t.Errorf("removed %q, %v", server, err)
 	}
 	expectFatal(t, servers[1], ErrRemoved)
+}
+
+// A removal that is repeated after the node has rejoined spares the new server, until that is dead too. The first server has
+// the ID of an early release, which equals its node ID.
+func TestRemove_RepeatedAfterRejoin(t *testing.T) {
+	t.Parallel()
+	board := newSwitchboard()
+	nodes := formThree(t, board)
+	join := func(id string) *member {
+		d := startMember(t, board, memberOptions{id: id, expect: 3, join: nodes[0].seeds()})
+		eventually.True(t, id+" is listed", func() bool { return awaitLeader(t, nodes).role(id) != "" })
+		return d
+	}
+	first := join("d")
+	if server, err := awaitLeader(t, nodes).Remove(t.Context(), "d"); err != nil || server != "d" {
+		t.Fatalf("remove the healthy node: %q, %v, want d", server, err)
+	}
+	expectFatal(t, first, ErrRemoved)
+	second := join("d~2")
+	eventually.True(t, "every node has both changes", func() bool {
+		return offList(nodes, "d") && !slices.ContainsFunc(nodes, func(n *member) bool { return n.role("d~2") == "" })
+	})
+	expectNameReused(t, nodes, "d", "d~2")
+	board.mute(second.raftAddr, true)
+	if _, err := awaitLeader(t, nodes).Remove(t.Context(), "d"); !errors.Is(err, wire.ErrNotPossible) {
+		t.Fatalf("remove d again while its new server is slow: %v, want a refusal", err)
+	}
+	board.mute(second.raftAddr, false)
+
+	second.stop(t, false)
+	for range 2 {
+		if server, err := awaitLeader(t, nodes).Remove(t.Context(), "d"); err != nil || server != "d~2" {
+			t.Errorf("remove the dead node: %q, %v, want d~2", server, err)
+		}
+	}
+}
+
+// expectNameReused checks that no node removes the live server by its node ID, and that the error names the server ID.
+func expectNameReused(t *testing.T, nodes []*member, name, live string) {
+	t.Helper()
+	check := func(how string, err error) {
+		t.Helper()
+		if !errors.Is(err, wire.ErrNotPossible) || !strings.Contains(err.Error(), "cairn cluster remove "+live) {
+			t.Fatalf("remove %s again %s: %v, want a refusal that names %s", name, how, err, live)
+		}
+	}
+	for _, n := range nodes {
+		_, err := n.Remove(t.Context(), name)
+		check("through "+n.id, err)
+	}
+	leader := awaitLeader(t, nodes)
+	check("from a follower that has not applied the first removal", leader.removeHere(t.Context(), removeCall{ID: live, Name: name}))
+	check("from a release that forwards the name", leader.removeHere(t.Context(), removeCall{ID: name}))
+	if leader.role(live) == "" || leader.state.Removed(live) {
+		t.Fatalf("%s was removed", live)
+	}
 }
 
 // Older releases record a removal while the node is still a voter. The node exits only after losing its vote, because otherwise a

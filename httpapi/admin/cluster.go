@@ -254,7 +254,11 @@ func (s *Service) removeMember(x *request.Exchange) error {
 	x.LogAct("remove a member", "member", request.Clip(id))
 	server, err := s.Cluster.Remove(ctx, id)
 	if err != nil {
-		return s.ChangeError(s.NotFound(err, fmt.Sprintf("there is no member %q", request.Clip(id))))
+		advice := "it is safe to retry"
+		if server != "" { // the leader may drop a dead server meanwhile, after which the node ID selects its successor
+			advice += " with the server ID " + server
+		}
+		return s.ChangeErrorWith(s.NotFound(err, fmt.Sprintf("there is no member %q", request.Clip(id))), advice)
 	}
 	x.Header()["Cairn-Server"] = []string{server}
 	return x.AnswerNothing()

@@ -269,15 +269,16 @@ func (f *Node) Transfer(_ context.Context, to string) error {
 }
 
 func (f *Node) Remove(_ context.Context, id string) (string, error) {
+	server := id + "~5f3a01bc"
 	switch id {
 	case "node-2":
 	case "node-3":
-		return "", errors.New("the node that was asked does not answer")
+		return server, errors.New("the node that was asked does not answer")
 	default:
 		return "", cluster.ErrUnknownMember
 	}
 	f.Set(func() { f.Removed = append(f.Removed, id) })
-	return id + "~5f3a01bc", nil
+	return server, nil
 }
 
 func (f *Node) Resize(_ context.Context, size int) error {

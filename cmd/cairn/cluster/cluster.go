@@ -77,18 +77,27 @@ overrides the nodes' -leader-zone until the next election, and at most for an ho
 }
 
 func newRemove(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	live := false
+	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Permanently remove a member from the cluster",
 		Long: `Permanently remove a member from the cluster. It cannot rejoin with its data directory: to
 reuse the machine, start the node with an empty one. A node that lost its disk and rejoined
-is listed twice. Its ID selects the dead server first, and then the live one. You can also
-specify a server ID, which 'cairn cluster status -o json' shows.`,
+is listed twice, and its ID selects the dead server. You can also specify a server ID, which
+'cairn cluster status -o json' shows.
+
+Repeating the command is safe: if a removed node has rejoined under the same ID and is running,
+the command fails and changes nothing. To remove that node again, add --live or specify its
+server ID.`,
 		Example: `  cairn cluster remove node-3
   cairn cluster remove node-3~5f3a01bc`,
 		Args: cli.ExactArgs(1, "the id of one member; 'cairn cluster status' lists them"),
-		RunE: a.Handler(clusterRemove),
+		RunE: a.Handler(func(ctx context.Context, a *cli.App, c *client.Client, args []string) error {
+			return clusterRemove(ctx, a, c, args[0], live)
+		}),
 	}
+	cmd.Flags().BoolVar(&live, "live", false, "remove the running server with this ID, even if an earlier one was removed")
+	return cmd
 }
 
 func newUpgrade(a *cli.App) *cobra.Command {
@@ -448,12 +457,34 @@ func clusterTransfer(ctx context.Context, a *cli.App, c *client.Client, args []s
 	return a.PrintDone(map[string]string{"leader": leader}, "%s is the leader\n", words.Printable(cmp.Or(leader, "another node")))
 }
 
-func clusterRemove(ctx context.Context, a *cli.App, c *client.Client, args []string) error {
-	server, err := c.RemoveServer(ctx, args[0])
-	if err != nil {
-		return explainChange("remove", args[0], err)
+func clusterRemove(ctx context.Context, a *cli.App, c *client.Client, name string, live bool) error {
+	target := name
+	if live {
+		s, err := c.Cluster(ctx)
+		if err != nil {
+			return fmt.Errorf("remove: %w", err)
+		}
+		target = cmp.Or(liveServer(s.Members, name), name)
 	}
-	return a.PrintDone(map[string]string{"removed": args[0], "server": server}, "removed %s; keep its data directory if it was restored or recovered, because it may have other events\n", words.Printable(server))
+	server, err := c.RemoveServer(ctx, target)
+	if err != nil {
+		return explainChange("remove", name, err)
+	}
+	return a.PrintDone(map[string]string{"removed": name, "server": server}, "removed %s; keep its data directory if it was restored or recovered, because it may have other events\n", words.Printable(server))
+}
+
+// liveServer returns the server ID of the live member with the given node ID, or "" unless there is exactly one.
+func liveServer(members []api.Member, id string) string {
+	var servers []string
+	for i := range members {
+		if m := &members[i]; m.ID == id && m.Alive {
+			servers = append(servers, m.Server)
+		}
+	}
+	if len(servers) != 1 {
+		return ""
+	}
+	return servers[0]
 }
 
 // explainChange adds context to the error of a cluster or membership change. If member is empty, a 404 means that the
