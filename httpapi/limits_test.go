@@ -358,9 +358,9 @@ func TestLimits_HeldBytes(t *testing.T) {
 
 // hasFree reports whether the budget has the given number of bytes left.
 func hasFree(ts *apitest.Server, bytes int64) bool {
-	free := ts.RequestNode().Budget.Sem.TryAcquire(bytes)
+	free := ts.RequestNode().BudgetOf(0).Take(bytes)
 	if free {
-		ts.RequestNode().Budget.Sem.Release(bytes)
+		ts.RequestNode().BudgetOf(0).Release(bytes)
 	}
 	return free
 }

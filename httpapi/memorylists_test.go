@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cairn/event"
+	"cairn/fsm/access"
 	"cairn/httpapi/apitest"
 	"cairn/httpapi/request"
 )
@@ -35,8 +36,8 @@ func TestMemory_NestedLists(t *testing.T) {
 	}
 	w.Post("/v1/append", timers("events", events)).Check(t, 413, "events of a timer")
 
-	budget, all := w.RequestNode().Budget.Sem, w.RequestNode().MaxHeldBytes
 	admin := w.Token(t, "admin", event.Rights{Admin: true})
+	token, _, _ := access.Split(strings.TrimPrefix(admin, "Authorization: Bearer "))
 	w.Require()
 	names := listOf(`""`, request.MaxDefinition/3-10)
 	definition := `{"init":` + names + `}`
@@ -78,17 +79,14 @@ func TestMemory_NestedLists(t *testing.T) {
 		{"POST /v1/erasures", "json", `{"positions":` + listOf("1", many) + `}`},
 		{"POST /mcp", "json", `{"params":{"arguments":{"events":` + listOf("{}", many) + `}}}`},
 	} {
-		if err := budget.Acquire(t.Context(), all); err != nil { // waits until the previous request has released its memory
-			t.Fatal(err)
-		}
-		budget.Release(free)
+		release := w.TakeMemory(token, w.RequestNode().MaxHeldBytes-free)
 		method, path, _ := strings.Cut(c.route, " ")
 		untested = slices.DeleteFunc(untested, func(route *regexp.Regexp) bool { return route.MatchString(c.route) })
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		got := w.Do(method, path, c.body, "Content-Type: application/"+c.media, admin)
 		runtime.ReadMemStats(&after)
-		budget.Release(all - free)
+		release()
 		if !strings.Contains(got.Body, "overloaded") {
 			t.Errorf("%s %.40s: got %d %.200s, want overloaded", c.route, c.body, got.Status, got.Body)
 		}
@@ -129,11 +127,7 @@ func hasList(d apitest.Document, part any) bool {
 func TestMemory_ReadLines(t *testing.T) {
 	const allocated = 4 << 20
 	ts := apitest.Serve(t, apitest.Filled(1))
-	node := ts.RequestNode()
-	if err := node.Budget.Sem.Acquire(t.Context(), node.MaxHeldBytes); err != nil {
-		t.Fatal(err)
-	}
-	defer node.Budget.Sem.Release(node.MaxHeldBytes)
+	defer ts.TakeMemory(0, ts.RequestNode().MaxHeldBytes)()
 	for elements, want := range map[int]string{1_000: "invalid-request", 3_000_000: "too-large"} {
 		line := `{"request":1,"target":` + listOf("{}", elements) + "}\n"
 		r := httptest.NewRequest("POST", ts.URL+"/v1/reads", strings.NewReader(line))

@@ -26,10 +26,10 @@ func TestPanic_InLineProposal(t *testing.T) {
 		if n := strings.Count(got.Body, "outcome-unknown"); got.Status != 200 || n == 0 || strings.Count(got.Body, `"status":201`) != 1 {
 			t.Errorf("%s: %d %s", path, got.Status, got.Body)
 		}
-		if !ts.RequestNode().Budget.Sem.TryAcquire(ts.RequestNode().MaxHeldBytes) {
+		if !ts.RequestNode().BudgetOf(0).Take(ts.RequestNode().MaxHeldBytes) {
 			t.Errorf("%s: the lines still take memory", path)
 		} else {
-			ts.RequestNode().Budget.Sem.Release(ts.RequestNode().MaxHeldBytes)
+			ts.RequestNode().BudgetOf(0).Release(ts.RequestNode().MaxHeldBytes)
 		}
 		if after := ts.Post("/v1/append", apitest.One("b")); after.Status != 201 {
 			t.Errorf("%s: then %d %s", path, after.Status, after.Body)

@@ -22,7 +22,12 @@ type teams struct {
 }
 
 func serveTeams(t *testing.T, options ...func(*httpapi.Options)) *teams {
-	ts := &teams{Server: apitest.Serve(t, apitest.NewNode(), options...)}
+	return withTeams(t, apitest.Serve(t, apitest.NewNode(), options...))
+}
+
+// withTeams creates the teams' tokens on s, and enables authentication.
+func withTeams(t *testing.T, s *apitest.Server) *teams {
+	ts := &teams{Server: s}
 	own := []string{"billing*"}
 	ts.billing = ts.Token(t, "billing", event.Rights{Define: own, Read: []string{"billing*", "public-*"}, Append: own})
 	own = []string{"shop*", "public-*"}

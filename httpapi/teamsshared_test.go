@@ -16,7 +16,7 @@ import (
 	"cairn/internal/testutil/eventually"
 )
 
-// One token can use most of a node's limit on long-running requests, but the last slots are kept for other tokens.
+// One token can use a node's whole limit on long-running requests, and other tokens use the reserve.
 func TestTeams_ShareOfSlots(t *testing.T) {
 	ts := serveTeams(t, func(o *httpapi.Options) { o.MaxStreams = 18 })
 	ts.must(ts.billing, "PUT /v1/groups/billing-g", `{"match":{"category":"billing"}}`)
@@ -26,7 +26,7 @@ func TestTeams_ShareOfSlots(t *testing.T) {
 		ts.must(ts.billing, "POST /v1/groups/billing-g/lease", wait)
 	}
 	eventually.True(t, "all slots to be free", func() bool { return ts.RequestNode().Streams.Load() == 0 })
-	for range 16 {
+	for range 18 {
 		ts.Follow(ts.HTTP1, "/v1/events?category=billing", "Accept: text/event-stream", ts.billing).History()
 	}
 	ts.as(ts.billing, "POST /v1/groups/billing-g/lease", wait).CheckProblem(t, 503, api.CodeOverloaded, "billing")

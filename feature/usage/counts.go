@@ -41,7 +41,7 @@ type counts struct {
 	labelled      bool // the name has its own metric label; immutable
 	totals        [kinds]atomic.Uint64
 	subscriptions atomic.Int64
-	slots         atomic.Int64 // long-running requests, including subscriptions
+	holder        Holder
 }
 
 func (c *counts) used() (u api.Used) {
@@ -58,18 +58,4 @@ func (a *Account) Count(kind Kind, n int) { a.counts.totals[kind].Add(uint64(n))
 func (a *Account) Subscribe() (end func()) {
 	a.counts.subscriptions.Add(1)
 	return func() { a.counts.subscriptions.Add(-1) }
-}
-
-// slotsPerFree is the number of slots that a token may hold for each slot that it leaves free. One token can therefore
-// take eight ninths of a node's slots, a second one eight ninths of the rest, and so on.
-const slotsPerFree = 8
-
-// TakeSlot counts a long-running request until release is called. free is the number of unused slots on the node before
-// this request. It returns nil if the token must leave them to other tokens. Without authentication there is no limit.
-func (a *Account) TakeSlot(free int64) (release func()) {
-	if a.counts.slots.Add(1) > slotsPerFree*free && a.number != 0 {
-		a.counts.slots.Add(-1)
-		return nil
-	}
-	return func() { a.counts.slots.Add(-1) }
 }

@@ -107,7 +107,7 @@ func (s *Service) Routes() []request.Route {
 			Description: "Accepts a node ID or a Raft server ID. If the node lost its disk and rejoined, its node ID refers to the old, dead server. " +
 				"Once a server has been removed, its node ID no longer removes a live server, so repeating a request is safe: " +
 				"the response is then `cluster-conflict`, and names the server ID to use instead.",
-			Responses:   []request.Response{{Status: 204, Text: "The node is removed.", Headers: "Cairn-Server"}},
+			Responses: []request.Response{{Status: 204, Text: "The node is removed.", Headers: "Cairn-Server"}},
 		},
 		{
 			Method: "GET", Path: "/v1/segments", Handle: s.logFiles, Authorize: mayBackUp, Traits: request.TakesParams | request.ForNodes,

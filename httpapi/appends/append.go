@@ -213,7 +213,7 @@ func (s *Service) appendOne(x *request.Exchange, w *appendjson.Write, key string
 		h["Etag"] = []string{request.ETag(o.Versions[0].Version)}
 	}
 	x.SetPosition(o.Last)
-	body := s.Budget.NewBuffer()
+	body := x.Budget().NewBuffer()
 	defer body.Release()
 	body.B = appendOutcome(body.B, &o, 0)
 	if w.HasTimers() {

@@ -407,7 +407,7 @@ func TestCloudEvent_LargePage(t *testing.T) {
 		t.Errorf("Link is %q after %d events", link, len(batch))
 	}
 	small := apitest.Serve(t, store, func(o *httpapi.Options) { o.MaxHeldBytes = 4 * request.MaxBody })
-	held := small.RequestNode().Budget.NewBuffer()
+	held := small.RequestNode().BudgetOf(0).NewBuffer()
 	if err := held.Grow(4*request.MaxBody - 1<<20); err != nil {
 		t.Fatal(err)
 	}

@@ -247,7 +247,7 @@ func (l *lineAppends) readAll() {
 		p.done = make(chan struct{})
 		l.order(p)
 		if !l.enqueue(p) {
-			l.s.Budget.Sem.Release(p.held)
+			l.lines.x.Budget().Release(p.held)
 			return
 		}
 		if !l.join(p) {
@@ -272,7 +272,7 @@ func (l *lineAppends) makeRoom(size int64) error {
 			return err
 		}
 	}
-	if l.s.Budget.Sem.TryAcquire(size) {
+	if l.lines.x.Budget().Take(size) {
 		return nil
 	}
 	l.sendNamed()
@@ -280,7 +280,7 @@ func (l *lineAppends) makeRoom(size int64) error {
 		return err
 	}
 	l.bytes.Release(windowBytes - size)
-	if !l.s.Budget.Sem.TryAcquire(size) {
+	if !l.lines.x.Budget().Take(size) {
 		return request.Problemf(api.CodeOverloaded, "the node has reached its memory limit for requests and responses; this line and those after it were not read")
 	}
 	return nil

@@ -40,7 +40,7 @@ const (
 var errLineTooLong = errors.New("line is too long")
 
 func newLineReader(x *request.Exchange, endless bool) *lineReader {
-	l := &lineReader{x: x, buf: x.Node.Budget.NewBuffer(), endless: endless, left: 10 * x.Node.BodyTimeout}
+	l := &lineReader{x: x, buf: x.Budget().NewBuffer(), endless: endless, left: 10 * x.Node.BodyTimeout}
 	l.late = request.NewAlarm(l.expire)
 	return l
 }
@@ -119,7 +119,7 @@ func (l *lineReader) read() error {
 		l.start = 0
 	}
 	if cap(l.buf.B) > keptBytes && len(l.buf.B) < request.FreeBytes/2 { // shrink the buffer after a long line
-		fresh := l.x.Node.Budget.NewBuffer()
+		fresh := l.x.Budget().NewBuffer()
 		fresh.B = append(fresh.B, l.buf.B...)
 		l.buf.Release()
 		l.buf = fresh

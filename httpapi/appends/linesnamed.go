@@ -85,6 +85,6 @@ func (l *lineAppends) runNamed(lines []*pending) {
 
 // release frees the memory reserved for a line.
 func (l *lineAppends) release(p *pending) {
-	l.s.Budget.Sem.Release(p.held)
+	l.lines.x.Budget().Release(p.held)
 	l.bytes.Release(p.held)
 }

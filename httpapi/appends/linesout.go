@@ -27,7 +27,7 @@ type lineWriter struct {
 }
 
 func newLineWriter(x *request.Exchange) *lineWriter {
-	w := &lineWriter{x: x, waiting: x.Node.Budget.NewBuffer(), spare: x.Node.Budget.NewBuffer(), leader: x.Header().Get("Cairn-Leader")}
+	w := &lineWriter{x: x, waiting: x.Budget().NewBuffer(), spare: x.Budget().NewBuffer(), leader: x.Header().Get("Cairn-Leader")}
 	w.taken.L = &w.mu
 	w.stall = x.StallAlarm()
 	return w
@@ -184,7 +184,7 @@ func (l *lineAppends) awaitFinal(p *pending) error {
 // answerAtEnd writes all responses after all lines were read. Few HTTP/1.1 clients read a response
 // while they are still sending.
 func (l *lineAppends) answerAtEnd(x *request.Exchange) error {
-	out := l.s.Budget.NewBuffer()
+	out := x.Budget().NewBuffer()
 	defer out.Release()
 	var full error
 	for full == nil {

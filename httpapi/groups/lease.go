@@ -149,7 +149,7 @@ func decodeDuration(d *event.Decoder, to *time.Duration, most time.Duration) err
 func (s *Service) deliver(x *request.Exchange, g *group.Group, l *dispatch.Lease, q request.ReadOptions, once bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(x.Request.Context()), request.AppendTimeout)
 	defer cancel()
-	d := deliveries{x: x, body: s.Budget.NewBuffer(), lease: l, once: once}
+	d := deliveries{x: x, body: x.Budget().NewBuffer(), lease: l, once: once}
 	defer d.body.Release()
 	for i := range l.Keys {
 		first := dispatch.Delivery{ID: group.IDOfLeased(&l.Keys[i]), Position: l.Keys[i].Positions[0]}

@@ -5,13 +5,20 @@ import (
 	"net"
 	"net/http"
 	"sync"
+
+	"cairn/httpapi/request"
 )
 
 type connKey struct{}
 
-// ConnContext is the http.Server.ConnContext that Coalesce requires.
+// ConnContext is the http.Server.ConnContext that Coalesce requires. It also lets requests charge their connection to their
+// caller.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c)
+	ctx = context.WithValue(ctx, connKey{}, c)
+	if limited, ok := withoutTLS(c).(*limitedConn); ok {
+		return request.WithConnection(ctx, &limited.share)
+	}
+	return ctx
 }
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}

@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"cairn/httpapi/request"
 )
 
 // limitedListener limits the number of open connections. Excess connections wait in the kernel's accept queue. Accept
@@ -48,16 +50,18 @@ func (l *limitedListener) Close() error {
 	return l.Listener.Close()
 }
 
-// limitedConn releases its slot in the listener when it is closed.
+// limitedConn releases its slot in the listener, and its caller's share, when it is closed.
 type limitedConn struct {
 	net.Conn
-	l    *limitedListener
-	held *[]byte // collects writes during Coalesce, whose caller owns it; otherwise nil
-	once sync.Once
+	l     *limitedListener
+	share request.Connection
+	held  *[]byte // collects writes during Coalesce, whose caller owns it; otherwise nil
+	once  sync.Once
 }
 
 func (c *limitedConn) Close() error {
 	c.once.Do(func() {
+		c.share.Release()
 		c.l.open.Dec()
 		<-c.l.slots
 	})

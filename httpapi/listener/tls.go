@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -28,6 +29,16 @@ func (l secureListener) Accept() (net.Conn, error) {
 type secureConn struct {
 	net.Conn
 	begun bool
+}
+
+// withoutTLS returns the connection that the listener beneath ExpectTLS has accepted, or c if it does not use TLS.
+func withoutTLS(c net.Conn) net.Conn {
+	if encrypted, ok := c.(*tls.Conn); ok {
+		if secure, ok := encrypted.NetConn().(*secureConn); ok {
+			return secure.Conn
+		}
+	}
+	return c
 }
 
 // speaksTLS is the response body for a plain HTTP client. It deliberately has no Cairn problem code, so clients treat

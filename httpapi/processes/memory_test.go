@@ -74,12 +74,10 @@ func TestReport_HistoryCountsAgainstBudget(t *testing.T) {
 	r.report(fmt.Sprintf(`"did":{"type":"Charged","data":%q}`, strings.Repeat("x", 200<<10))).Check(t, 200)
 	node := s.RequestNode()
 	for range 2 { // the second round finds the history in the cache
-		if err := node.Budget.Sem.Acquire(t.Context(), node.MaxHeldBytes); err != nil { // waits for earlier requests to release their memory
-			t.Fatal(err)
-		}
+		release := s.TakeMemory(0, node.MaxHeldBytes)
 		r.report(`"opens":true`).Check(t, 503, "overloaded")
 		s.tell("cancel", `,"reason":"too large"`).Check(t, 200)
-		node.Budget.Sem.Release(node.MaxHeldBytes)
+		release()
 		r.report(`"opens":true`).Check(t, 200, "Charged")
 	}
 }

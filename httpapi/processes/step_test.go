@@ -64,10 +64,7 @@ func TestReport_ListsCountAgainstBudget(t *testing.T) {
 	for report, element := range reports {
 		r.report(fmt.Sprintf(report, list(element, 10_001))).Check(t, 413, "over the limit of 10000")
 	}
-	if err := node.Budget.Sem.Acquire(t.Context(), node.MaxHeldBytes); err != nil {
-		t.Fatal(err)
-	}
-	defer node.Budget.Sem.Release(node.MaxHeldBytes)
+	defer s.TakeMemory(0, node.MaxHeldBytes)()
 	r.report(`"opens":true`+strings.Repeat(" ", 3100)).Check(t, 200)
 	for report, element := range reports {
 		r.report(fmt.Sprintf(report, list(element, 1000))).Check(t, 503, "overloaded")

@@ -232,10 +232,9 @@ func TestReadLines_Ends(t *testing.T) {
 				}
 				end(ts, c)
 				synctest.Wait()
-				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-				defer cancel()
-				if err := ts.RequestNode().Budget.Sem.Acquire(ctx, ts.RequestNode().MaxHeldBytes); err != nil || ts.RequestNode().Streams.Load() != 0 {
-					t.Errorf("%d streams are left; all memory is free: %t", ts.RequestNode().Streams.Load(), err == nil)
+				node := ts.RequestNode()
+				if free := node.BudgetOf(0).Take(node.MaxHeldBytes); !free || node.Streams.Load() != 0 {
+					t.Errorf("%d streams are left; all memory is free: %t", node.Streams.Load(), free)
 				}
 			})
 		})

@@ -79,7 +79,7 @@ func (p *pump) push(part *request.Buffer) (next *request.Buffer, err error) {
 		next = nil
 	}
 	if next == nil {
-		next = p.x.Node.Budget.NewBuffer()
+		next = p.x.Budget().NewBuffer()
 	}
 	next.B = next.B[:0]
 	_ = next.Grow(partBytes + request.FreeBytes) // best effort: without enough memory, the next chunk is smaller

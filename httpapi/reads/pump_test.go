@@ -23,14 +23,20 @@ func (w *brokenWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// exchange begins a request that writes to w.
+func (ts *testServer) exchange(w http.ResponseWriter) *request.Exchange {
+	x, _ := ts.Begin(w, httptest.NewRequest(http.MethodGet, "/v1/events", nil), false)
+	return x
+}
+
 // A write error is returned by a later push, and by close.
 func TestPump_SendFails(t *testing.T) {
 	ts := serve(t, newNode(t))
 	w := &brokenWriter{ResponseWriter: httptest.NewRecorder()}
-	p := startPump(&request.Exchange{Node: ts.Node, Writer: w, Controller: http.NewResponseController(w)})
+	p := startPump(ts.exchange(w))
 	var err error
 	pushed := 0
-	for part := ts.Budget.NewBuffer(); err == nil && pushed < 10; pushed++ {
+	for part := ts.BudgetOf(0).NewBuffer(); err == nil && pushed < 10; pushed++ {
 		part.B = append(part.B, "line\n"...)
 		part, err = p.push(part)
 	}
@@ -40,8 +46,8 @@ func TestPump_SendFails(t *testing.T) {
 	if err := p.close(); err != nil && !errors.Is(err, io.ErrClosedPipe) || w.pieces != 2 {
 		t.Errorf("close returned %v, after %d pieces", err, w.pieces)
 	}
-	p = startPump(&request.Exchange{Node: ts.Node, Writer: w, Controller: http.NewResponseController(w)})
-	part := ts.Budget.NewBuffer()
+	p = startPump(ts.exchange(w))
+	part := ts.BudgetOf(0).NewBuffer()
 	part.B = append(part.B, "line\n"...)
 	if part, err = p.push(part); err != nil {
 		t.Error(err)
@@ -56,8 +62,8 @@ func TestPump_SendFails(t *testing.T) {
 func TestPump_Memory(t *testing.T) {
 	ts := serve(t, newNode(t))
 	w := httptest.NewRecorder()
-	p := startPump(&request.Exchange{Node: ts.Node, Writer: w, Controller: http.NewResponseController(w)})
-	part := ts.Budget.NewBuffer()
+	p := startPump(ts.exchange(w))
+	part := ts.BudgetOf(0).NewBuffer()
 	for i, size := range []int{100, partBytes, 3 << 20, 100, pumpBytes + 1} {
 		if err := part.Grow(size); err != nil {
 			t.Fatal(err)
@@ -75,7 +81,7 @@ func TestPump_Memory(t *testing.T) {
 	if err := p.close(); err != nil || w.Body.Len() != 200+partBytes+3<<20+pumpBytes+1 {
 		t.Errorf("%d bytes went out, %v", w.Body.Len(), err)
 	}
-	if !ts.Budget.Sem.TryAcquire(ts.MaxHeldBytes) {
+	if !ts.BudgetOf(0).Take(ts.MaxHeldBytes) {
 		t.Error("memory was not given back")
 	}
 }

@@ -136,10 +136,10 @@ func TestPump_NoMemory(t *testing.T) {
 		store.AddEvents(event.Event{Stream: "a", Type: "T", ID: "x", Data: fmt.Appendf(nil, "%q", strings.Repeat("x", 1000))})
 	}
 	ts := apitest.Serve(t, store, func(o *httpapi.Options) { o.MaxHeldBytes = most })
-	if !ts.RequestNode().Budget.Sem.TryAcquire(most - free) {
+	if !ts.RequestNode().BudgetOf(0).Take(most - free) {
 		t.Fatal("something holds memory")
 	}
-	defer ts.RequestNode().Budget.Sem.Release(most - free)
+	defer ts.RequestNode().BudgetOf(0).Release(most - free)
 	got := ts.Get("/v1/events", "Accept: application/x-ndjson")
 	if want := wantLines(store.All()); got.Status != 200 || got.Body != want {
 		t.Errorf("status %d, %d bytes; want %d", got.Status, len(got.Body), len(want))

@@ -81,7 +81,7 @@ func (s *Service) respondEvent(x *request.Exchange, at request.Position, find fu
 	if err != nil {
 		return err
 	}
-	body := s.Budget.NewBuffer()
+	body := x.Budget().NewBuffer()
 	defer body.Release()
 	if err := body.Grow(a.JSONSize()); err != nil {
 		return err

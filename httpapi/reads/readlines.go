@@ -79,7 +79,7 @@ func (s *Service) readLines(x *request.Exchange) error {
 		close(l.idle)
 		l.workers.Wait()
 		if problem != nil { // this problem has no request ID, so it must be the last line
-			r := &lineRead{line: s.Budget.NewBuffer()}
+			r := &lineRead{line: x.Budget().NewBuffer()}
 			r.line.B = append(problem.AppendJSON(r.line.B), '\n')
 			l.answers <- r
 		}
@@ -144,7 +144,7 @@ func (l *lineReads) readAll() *request.Problem {
 // start passes r to an idle worker or starts a new one. Workers are reused because growing a new goroutine's stack
 // costs about a tenth of a read.
 func (l *lineReads) start(r *lineRead) {
-	r.line = l.s.Budget.NewBuffer()
+	r.line = l.x.Budget().NewBuffer()
 	select {
 	case l.room <- struct{}{}:
 		r.hasRoom = true
@@ -178,7 +178,7 @@ func (l *lineReads) start(r *lineRead) {
 
 // sendAll writes response lines as they complete, coalescing those that are ready.
 func (l *lineReads) sendAll() {
-	out := l.s.Budget.NewBuffer()
+	out := l.x.Budget().NewBuffer()
 	defer out.Release()
 	for r := range l.answers {
 		if out.Add(r.line.B) != nil { // no memory to buffer the line, so send it directly

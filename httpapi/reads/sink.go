@@ -34,7 +34,7 @@ func newSink(x *request.Exchange, round func() bool) sink {
 }
 
 // open takes a buffer from the memory budget. The caller must call release.
-func (s *sink) open() { s.out = s.x.Node.Budget.NewBuffer() }
+func (s *sink) open() { s.out = s.x.Budget().NewBuffer() }
 
 func (s *sink) release() { s.out.Release() }
 

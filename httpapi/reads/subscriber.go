@@ -344,7 +344,7 @@ func (f *subscriber) put(r *subscription.CachedEvent) (ok bool, err error) {
 // room tries to reserve size bytes in the buffer. If it returns false, the caller must flush with push and retry.
 func (f *subscriber) room(size int) bool {
 	if f.out == nil {
-		f.out = f.s.Budget.NewBuffer()
+		f.out = f.x.Budget().NewBuffer()
 	}
 	if len(f.out.B) > 0 && len(f.out.B)+size > subscription.BatchBytes {
 		return false

@@ -34,7 +34,7 @@ func (b *Body) ReadAll(limit int) (*Buffer, error) {
 		b.discard()
 		return nil, OverLimit("body", int(b.x.Request.ContentLength), limit, "bytes")
 	}
-	buf := b.x.Node.Budget.NewBuffer()
+	buf := b.x.Budget().NewBuffer()
 	if b.x.Request.Body == nil || b.x.Request.Body == http.NoBody {
 		return buf, nil
 	}

@@ -3,12 +3,14 @@ package request
 import (
 	"testing"
 	"testing/synctest"
+
+	"cairn/feature/usage"
 )
 
 // A caller that waits for a large allocation does not block smaller ones that fit.
 func TestBudget_Waiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBudget(1 << 20)
+		b := Budget{usage.NewPool(usage.Memory, 1<<20), new(usage.Holder)}
 		first, waits, other := b.NewBuffer(), b.NewBuffer(), b.NewBuffer()
 		if err := first.Grow(512 << 10); err != nil {
 			t.Fatal(err)

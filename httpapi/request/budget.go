@@ -5,16 +5,34 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"cairn/client/api"
+	"cairn/feature/usage"
 	"cairn/internal/sleep"
 )
 
-// Budget bounds the memory for all requests and responses together.
-type Budget struct{ Sem *semaphore.Weighted }
+// Budget is one caller's share of the memory for requests and responses.
+type Budget struct {
+	pool   *usage.Pool
+	holder *usage.Holder
+}
 
-func newBudget(bytes int64) *Budget { return &Budget{semaphore.NewWeighted(bytes)} }
+// Budget returns the memory budget of the request's caller.
+func (x *Exchange) Budget() Budget { return Budget{x.Node.memory, x.holder} }
+
+// BudgetOf returns the memory budget of the token with the given number, or of requests without a token if that is 0. It is
+// meant for tests, because handlers have Exchange.Budget.
+func (n *Node) BudgetOf(token uint64) Budget {
+	if token == 0 {
+		return Budget{n.memory, &n.anonymous}
+	}
+	return Budget{n.memory, n.Usage.Account(token).Holder()}
+}
+
+// Take reserves bytes, and reports whether the budget had room for them.
+func (b Budget) Take(bytes int64) bool { return b.pool.Take(b.holder, bytes) }
+
+// Release returns bytes that Take has reserved.
+func (b Budget) Release(bytes int64) { b.pool.Release(b.holder, bytes) }
 
 func errNoMemory() error {
 	return Problemf(api.CodeOverloaded, "the node has reached its memory limit for requests and responses")
@@ -26,10 +44,11 @@ func (x *Exchange) Hold(bytes int) error {
 	const piece = 64 << 10
 	toReserve := (x.held%piece + int64(bytes)) / piece * piece
 	if toReserve > 0 {
-		if !x.Node.Budget.Sem.TryAcquire(toReserve) {
+		budget := x.Budget()
+		if !budget.Take(toReserve) {
 			return errNoMemory()
 		}
-		x.cancels = append(x.cancels, func() { x.Node.Budget.Sem.Release(toReserve) })
+		x.cancels = append(x.cancels, func() { budget.Release(toReserve) })
 	}
 	x.held += int64(bytes)
 	return nil
@@ -38,7 +57,7 @@ func (x *Exchange) Hold(bytes int) error {
 // Buffer is a pooled byte buffer. Its capacity above FreeBytes counts against the memory budget until it is released.
 type Buffer struct {
 	B        []byte
-	budget   *Budget
+	budget   Budget
 	reserved int64
 	small    []byte // the initial backing array of B, kept for reuse; nil until B grows
 }
@@ -47,7 +66,7 @@ var bufferPool = sync.Pool{New: func() any { return &Buffer{B: make([]byte, 0, F
 
 // NewBuffer returns an empty buffer. It does not count against the budget until it grows, so idle requests use none of
 // the budget.
-func (b *Budget) NewBuffer() *Buffer {
+func (b Budget) NewBuffer() *Buffer {
 	h := bufferPool.Get().(*Buffer)
 	h.budget = b
 	return h
@@ -58,10 +77,10 @@ func (h *Buffer) Grow(n int) error {
 	if cap(h.B)-len(h.B) >= n {
 		return nil
 	}
-	return h.enlarge(n, h.budget.Sem.TryAcquire)
+	return h.enlarge(n, h.budget.Take)
 }
 
-// budgetPause is the interval at which GrowWithin polls the memory budget. Blocking on the FIFO semaphore instead would
+// budgetPause is the interval at which GrowWithin polls the memory budget. Waiting in a queue instead would
 // keep smaller requests from acquiring free memory.
 const budgetPause = 20 * time.Millisecond
 
@@ -71,7 +90,7 @@ func (h *Buffer) GrowWithin(ctx context.Context, n int) error {
 		return nil
 	}
 	return h.enlarge(n, func(more int64) bool {
-		for !h.budget.Sem.TryAcquire(more) {
+		for !h.budget.Take(more) {
 			if sleep.For(ctx, budgetPause) != nil {
 				return false
 			}
@@ -131,9 +150,9 @@ func takeMemory(size int) []byte {
 // Release returns the memory to the budget and the pools. h must not be used afterwards.
 func (h *Buffer) Release() {
 	if h.reserved > 0 {
-		h.budget.Sem.Release(h.reserved)
+		h.budget.Release(h.reserved)
 	}
-	h.reserved, h.budget = 0, nil
+	h.reserved, h.budget = 0, Budget{}
 	if pool := poolOf(cap(h.B)); pool != nil && h.small != nil {
 		pool.Put(new(h.B))
 		h.B, h.small = h.small, nil

@@ -36,6 +36,7 @@
 //	current.go                                   read barriers
 //	access*.go, rules.go, ownership.go           authentication, authorization and revocation
 //	usage.go                                     per-token usage and rate limits
+//	share.go                                     per-token shares of connections and concurrent requests
 //	slow.go                                      slow request log and audit log
 //	problem*.go, panic.go                        problem documents and error codes
 //	schema*.go                                   conversion of events to the client's schema versions

@@ -59,6 +59,9 @@ type Exchange struct {
 	write       bool            // the route modifies state
 	Ending      context.Context // cancelled to ask a long-running request to finish so that the client reconnects
 	long        bool            // counts against MaxStreams instead of the request limit
+	hasCall     bool            // the request has a slot in Node.calls
+	holder      *usage.Holder   // whose shares the request uses
+	connection  *Connection     // the request's connection, until it has been charged; nil if there is none
 	WithReceipt bool            // the response to an append includes receipts
 	Schemas     SchemaNumbers   // default schema versions for appended events that specify none
 	PinsKnown   bool            // Schemas has all of the client's pins; older clients omit them from appends
@@ -81,6 +84,7 @@ func (x *Exchange) Unwrap() http.ResponseWriter { return x.Writer }
 func (x *Exchange) WriteHeader(status int) {
 	if x.Status == 0 {
 		x.Status = status
+		x.chargeConnection() // probes and requests that match no route also leave an idle connection behind
 		if x.write {
 			if _, leader := x.Node.Cluster.Leader(); leader != "" {
 				x.Header()["Cairn-Leader"] = []string{leader}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"net/http"
 	"time"
-
-	"cairn/client/api"
 )
 
 // Begin creates the Exchange for a request from a client or another node. It also returns the number of non-streaming
@@ -14,6 +12,11 @@ func (n *Node) Begin(w http.ResponseWriter, r *http.Request, fromNode bool) (x *
 	x = &Exchange{
 		Node: n, Writer: w, Request: r, Controller: http.NewResponseController(w), Route: "other", fromNode: fromNode, paced: fromNode, Ending: n.Ending,
 	}
+	x.holder = &n.anonymous
+	if fromNode {
+		x.holder = &n.peers
+	}
+	x.connection, _ = r.Context().Value(connectionKey{}).(*Connection)
 	x.Access.x = x
 	x.Body.x = x
 	x.Meter.x = x
@@ -55,18 +58,11 @@ func (x *Exchange) BecomeStream() error {
 // BecomeConnection marks x as long-running, so that it counts against MaxStreams instead of the request limit. From
 // then on the handler must enforce the caller's rate limit itself.
 func (x *Exchange) BecomeConnection() error {
-	free := int64(x.Node.MaxStreams) - x.Node.Streams.Add(1) + 1 // includes the slot that this request takes
-	if free <= 0 {
-		x.denySlot()
-		return Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent subscriptions and streaming requests")
-	}
-	if account := x.Meter.account; account != nil {
-		release := account.TakeSlot(free)
-		if release == nil {
-			x.denySlot()
-			return Problemf(api.CodeOverloaded, "token %q has reached its share of this node's subscriptions and streaming requests; close unused ones", x.Caller.Name)
+	if !x.Node.Streams.Take(x.holder, 1) {
+		if x.Request.ProtoMajor < 2 { // a client that leaks subscriptions also leaks rejected ones, and with them its connections
+			x.closeSoon()
 		}
-		x.cancels = append(x.cancels, release)
+		return x.overShare("subscriptions and streaming requests", "close unused ones")
 	}
 	x.releaseSlot()
 	x.long = true
@@ -74,20 +70,14 @@ func (x *Exchange) BecomeConnection() error {
 	return nil
 }
 
-// denySlot returns the slot of a rejected request and closes its HTTP/1 connection after the response. A client that
-// leaks subscriptions also leaks rejected ones, which would use up the node's connections.
-func (x *Exchange) denySlot() {
-	x.Node.Streams.Add(-1)
-	if x.Request.ProtoMajor < 2 {
-		x.Header()["Connection"] = []string{"close"}
-	}
-}
-
 // releaseSlot removes x from the count of in-flight requests or streaming requests.
 func (x *Exchange) releaseSlot() {
 	if x.long {
-		x.Node.Streams.Add(-1)
+		x.Node.Streams.Release(x.holder, 1)
 		return
+	}
+	if x.hasCall {
+		x.Node.calls.Release(x.holder, 1)
 	}
 	x.Node.Requests.Add(-1)
 	x.Node.Metrics.inFlight.Dec()

@@ -33,7 +33,7 @@ func (x *Exchange) AnswerList(page any, limit int, each func(add AddItem) error)
 		return err
 	}
 	head, tail, _ := bytes.Cut(empty, []byte("[]"))
-	out := x.Node.Budget.NewBuffer()
+	out := x.Budget().NewBuffer()
 	defer out.Release()
 	out.B = append(append(out.B, head...), '[')
 	count := 0

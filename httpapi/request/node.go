@@ -97,8 +97,11 @@ type Options struct {
 	Heartbeat    time.Duration // how often an idle subscriber gets a heartbeat; 0 = DefaultHeartbeat
 	SlowAfter    time.Duration // threshold for the slow request log; 0 = DefaultSlowAfter
 
-	MaxStreams   int   // limit on concurrent subscriptions, NDJSON appends and downloads; 0 = 12,288
-	MaxHeldBytes int64 // memory budget for request and response buffers; 0 = 256 MiB
+	// One token can use each of these limits in full. A further eighth is reserved for other tokens; see usage.Pool.
+	MaxConnections int   // open connections; 0 = DefaultMaxConnections
+	MaxRequests    int   // concurrent non-streaming requests; 0 = 8,192
+	MaxStreams     int   // concurrent subscriptions, NDJSON appends and downloads; 0 = 12,288
+	MaxHeldBytes   int64 // memory budget for request and response buffers; 0 = 256 MiB
 
 	// Now is the clock for scheduled appends and defaults to the system clock. LogTime returns the timestamp that a new
 	// event would get, is the clock for consumer group leases, and defaults to Now. Both return Unix nanoseconds.
@@ -126,6 +129,8 @@ func (o *Options) setDefaults() {
 	o.StallTimeout = cmp.Or(o.StallTimeout, 30*time.Second)
 	o.Heartbeat = cmp.Or(o.Heartbeat, DefaultHeartbeat)
 	o.SlowAfter = cmp.Or(o.SlowAfter, DefaultSlowAfter)
+	o.MaxConnections = cmp.Or(o.MaxConnections, DefaultMaxConnections)
+	o.MaxRequests = cmp.Or(o.MaxRequests, 8<<10)
 	o.MaxStreams = cmp.Or(o.MaxStreams, 12<<10)
 	o.MaxHeldBytes = cmp.Or(o.MaxHeldBytes, 256<<20)
 	if o.Now == nil {
@@ -139,6 +144,9 @@ func (o *Options) setDefaults() {
 	}
 }
 
+// DefaultMaxConnections is the default for Options.MaxConnections.
+const DefaultMaxConnections = 16 << 10
+
 // DefaultHeartbeat is the default interval between heartbeats to an idle subscriber. A heartbeat shows that the
 // connection is alive. It carries the position up to which no further events matched, so the client can resume from
 // there.
@@ -151,13 +159,19 @@ type Node struct {
 
 	Metrics *Metrics
 	Usage   *usage.Book
-	Budget  *Budget
 	Turns   *ReadScheduler
 	Readers Readers
 	Upcasts func() Upcasts // returns the default schema conversions; NewestUpcasts outside tests
 
-	Requests  atomic.Int64  // non-streaming requests in flight
-	Streams   atomic.Int64  // subscriptions, NDJSON appends and downloads in flight
+	// Each token has a share of these pools. All callers without a token have one together, and so do the other nodes.
+	Streams     *usage.Pool // subscriptions, long polls, multiplexed connections and downloads
+	calls       *usage.Pool // other requests, once their caller is known
+	connections *usage.Pool
+	memory      *usage.Pool
+	anonymous   usage.Holder
+	peers       usage.Holder
+
+	Requests  atomic.Int64  // non-streaming requests in flight, including those that are not admitted yet
 	Decisions atomic.Uint64 // counts administrative changes requested through this node, to invalidate caches
 
 	Started atomic.Bool // the node has applied everything that was committed before it started
@@ -175,8 +189,12 @@ type Node struct {
 func NewNode(o Options) *Node {
 	o.setDefaults()
 	n := &Node{
-		Options: o, id: []string{o.NodeID}, Metrics: NewMetrics(o.Registerer), Budget: newBudget(o.MaxHeldBytes),
-		watched: watched{ends: map[*Exchange]func(error){}, came: make(chan struct{}, 1)},
+		Options: o, id: []string{o.NodeID}, Metrics: NewMetrics(o.Registerer),
+		Streams:     usage.NewPool(usage.Streams, int64(o.MaxStreams)),
+		calls:       usage.NewPool(usage.Calls, int64(o.MaxRequests)),
+		connections: usage.NewPool(usage.Connections, int64(o.MaxConnections)),
+		memory:      usage.NewPool(usage.Memory, o.MaxHeldBytes),
+		watched:     watched{ends: map[*Exchange]func(error){}, came: make(chan struct{}, 1)},
 	}
 	n.Ending, n.end = context.WithCancel(context.Background())
 	n.Usage = usage.NewBook(func() *access.Registry { return n.Reads.Access() })

@@ -23,14 +23,20 @@ type Meter struct {
 	bill       atomic.Pointer[usage.Bill] // the latest rate limit charge, which Delay waits for
 }
 
-// admit counts the request against the caller's rate limit. It returns a problem if the token is paused or over its
-// limit.
+// admit counts the request against the caller's share of the node and its rate limit. It returns a problem if the token
+// is paused or has reached either.
 func (m *Meter) admit(r *Route) error {
 	if m.x.fromNode || r.Traits&NoToken != 0 {
-		return nil
+		return m.x.takeShare()
 	}
 	m.account = m.x.Node.Usage.Account(m.x.Caller.Number)
+	if m.x.Caller.Number != 0 {
+		m.x.holder = m.account.Holder()
+	}
 	m.count(usage.Requests, 1)
+	if err := m.x.takeShare(); err != nil { // this comes first, because a rate-limited request waits before it is rejected
+		return err
+	}
 	if r.Traits&EndsWork != 0 {
 		m.Charge(1)
 		return nil

@@ -1,5 +1,10 @@
 package node
 
+import (
+	"cairn/feature/usage"
+	"cairn/httpapi/request"
+)
+
 // ownFiles is the number of file descriptors reserved for everything but client connections: segments, index tables,
 // the Raft log and peer connections.
 const ownFiles = 1024
@@ -8,7 +13,7 @@ const ownFiles = 1024
 func tables(files int) int {
 	// An index of 100 million random event IDs has over 1,000 tables, and lookups visit all of them.
 	all, _ := connections(files)
-	if spare := files - all - ownFiles - segments(files); spare > ownFiles {
+	if spare := files - usage.Ceiling(all) - ownFiles - segments(files); spare > ownFiles {
 		return min(spare, 16<<10)
 	}
 	if files >= 2*ownFiles {
@@ -21,18 +26,18 @@ func tables(files int) int {
 // default. Opening a segment costs as much as reading several events, but each open one keeps its compression
 // dictionary in memory, 16 MiB for 1024 segments.
 func segments(files int) int {
-	if files >= 16<<10+3*ownFiles { // enough descriptors even with the maximum number of client connections
+	if files >= usage.Ceiling(request.DefaultMaxConnections)+3*ownFiles { // enough descriptors even with the maximum number of client connections
 		return 1024
 	}
 	return 0
 }
 
 // connections returns the limits of client connections and of subscriptions for a given file descriptor limit. The
-// latter is lower, so that connections remain for appends. Zero selects httpapi's default.
+// latter is lower, so that connections remain for appends. Both leave room for their reserve. Zero selects httpapi's default.
 func connections(files int) (all, streams int) {
 	if files == 0 {
 		return 0, 0
 	}
-	all = min(files-min(ownFiles, files/2), 16<<10)
+	all = min(usage.LimitWithin(files-min(ownFiles, files/2)), request.DefaultMaxConnections)
 	return all, all * 3 / 4
 }
