@@ -65,10 +65,15 @@ func (c *twoMembers) Status(ctx context.Context) cluster.Status {
 }
 
 func (c *twoMembers) Remove(_ context.Context, id string) (string, error) {
-	if id != "node-2" {
-		return "", cluster.ErrUnknownMember
+	switch id {
+	case "node-2":
+		return "node-2~5f3a01bc", nil
+	case memnode.ID: // as if the node had been removed before
+		return "", wire.NotPossible("specify its server ID")
+	case memnode.Server:
+		return id, nil
 	}
-	return "node-2~5f3a01bc", nil
+	return "", cluster.ErrUnknownMember
 }
 
 func (c *twoMembers) Resize(_ context.Context, size int) error {

@@ -491,6 +491,8 @@ func TestCluster(t *testing.T) {
 		"cluster transfer":               `{"leader":"node-1"}` + "\n",
 		"cluster transfer node-1 -otext": "node-1 is the leader\n",
 		"cluster remove node-2":          `{"removed":"node-2","server":"node-2~5f3a01bc"}` + "\n",
+		"cluster remove node-2 --live":   `{"removed":"node-2","server":"node-2~5f3a01bc"}` + "\n",
+		"cluster remove node-1 --live":   `{"removed":"node-1","server":"node-1~5f3a01bc"}` + "\n",
 		"cluster remove node-2 -o text":  "removed node-2~5f3a01bc; keep its data directory if it was restored or recovered, because it may have other events\n",
 	} {
 		got := strings.ReplaceAll(f.ok(t, "", strings.Fields(args)...), f.url, "NODE")
@@ -500,6 +502,9 @@ func TestCluster(t *testing.T) {
 	}
 	if code, _, errs := f.run(t, "", "cluster", "size", "12"); code != 1 || errs != "cairn: size: a cluster has 1 to 9 voters\n" {
 		t.Errorf("exit %d, %s", code, errs)
+	}
+	if code, _, errs := f.run(t, "", "cluster", "remove", "node-1"); code != 1 || errs != "cairn: remove: specify its server ID\n" {
+		t.Errorf("remove a reused name without --live: exit %d, %s, want the cluster's refusal", code, errs)
 	}
 	if code, _, errs := f.run(t, "", "cluster", "remove", "node-9"); code != 1 || errs != `cairn: remove: there is no member "node-9"; 'cairn cluster status' lists them`+"\n" {
 		t.Errorf("exit %d, %s", code, errs)
