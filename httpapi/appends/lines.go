@@ -78,7 +78,7 @@ func (s *Service) appendLines(x *request.Exchange) error {
 	x.LiftDeadline() // reading the request body may take longer than the server's write timeout
 	ctx, cancel := context.WithCancel(x.Request.Context())
 	l := &lineAppends{
-		s: s, ctx: ctx, cancel: cancel, lines: newLineReader(x, duplex), duplex: duplex, link: link, chains: s.Cluster.Chains(),
+		s: s, budget: x.Budget(), ctx: ctx, cancel: cancel, lines: newLineReader(x, duplex), duplex: duplex, link: link, chains: s.Cluster.Chains(),
 		window: make(chan *pending, WindowLines), ended: make(chan struct{}), bytes: semaphore.NewWeighted(windowBytes),
 		newest: map[string]*pending{}, sweep: 16 << 10,
 		out: newLineWriter(x), named: namedLines{room: semaphore.NewWeighted(MaxNamed)},
@@ -159,6 +159,7 @@ func onlyStream(events []event.Event) string {
 // same request, the server could not distinguish resent lines from lines sent before the client saw the failure.
 type lineAppends struct {
 	s      *Service
+	budget request.Budget
 	ctx    context.Context
 	cancel context.CancelFunc // cancels ctx
 	lines  *lineReader
@@ -247,7 +248,7 @@ func (l *lineAppends) readAll() {
 		p.done = make(chan struct{})
 		l.order(p)
 		if !l.enqueue(p) {
-			l.lines.x.Budget().Release(p.held)
+			l.budget.Release(p.held)
 			return
 		}
 		if !l.join(p) {
@@ -272,7 +273,7 @@ func (l *lineAppends) makeRoom(size int64) error {
 			return err
 		}
 	}
-	if l.lines.x.Budget().Take(size) {
+	if l.budget.Take(size) {
 		return nil
 	}
 	l.sendNamed()
@@ -280,7 +281,7 @@ func (l *lineAppends) makeRoom(size int64) error {
 		return err
 	}
 	l.bytes.Release(windowBytes - size)
-	if !l.lines.x.Budget().Take(size) {
+	if !l.budget.Take(size) {
 		return request.Problemf(api.CodeOverloaded, "the node has reached its memory limit for requests and responses; this line and those after it were not read")
 	}
 	return nil

@@ -55,7 +55,7 @@ func TestLines_TokenRevokedWhileLineWaits(t *testing.T) {
 	defer store.Close()
 	n := request.NewNode(request.Options{Reads: store.Machine, Cluster: store, Logger: slog.New(slog.DiscardHandler)})
 	defer n.Close()
-	l := &lineAppends{s: &Service{Node: n}, ctx: ctx, bytes: semaphore.NewWeighted(1)}
+	l := &lineAppends{s: &Service{Node: n}, budget: n.BudgetOf(0), ctx: ctx, bytes: semaphore.NewWeighted(1)}
 	p := &pending{after: []*pending{{done: make(chan struct{})}}, done: make(chan struct{})}
 	l.run(&lineGroup{lines: []*pending{p}}, p)
 	if answer := string(p.appendAnswer(nil)); !strings.Contains(answer, api.CodeNotAttempted) {

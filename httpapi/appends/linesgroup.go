@@ -77,7 +77,7 @@ func (l *lineAppends) run(c *lineGroup, first *pending) {
 	defer func() {
 		for _, p := range lines {
 			p.append, p.after = event.Append{}, nil
-			l.lines.x.Budget().Release(p.held)
+			l.budget.Release(p.held)
 			l.bytes.Release(p.held) // last, because makeRoom waits for it and then expects the budget to be free
 			close(p.done)
 		}

@@ -85,6 +85,6 @@ func (l *lineAppends) runNamed(lines []*pending) {
 
 // release frees the memory reserved for a line.
 func (l *lineAppends) release(p *pending) {
-	l.lines.x.Budget().Release(p.held)
+	l.budget.Release(p.held)
 	l.bytes.Release(p.held)
 }
