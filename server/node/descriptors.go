@@ -38,6 +38,7 @@ func connections(files int) (all, streams int) {
 	if files == 0 {
 		return 0, 0
 	}
-	all = min(usage.LimitWithin(files-min(ownFiles, files/2)), request.DefaultMaxConnections)
-	return all, all * 3 / 4
+	available := files - min(ownFiles, files/2)
+	all = min(usage.LimitWithin(available), request.DefaultMaxConnections)
+	return all, min(available, request.DefaultMaxConnections) * 3 / 4
 }
