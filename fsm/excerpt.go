@@ -38,3 +38,13 @@ func (m *Machine) Header(position uint64) ([]byte, error) {
 	defer img.release()
 	return img.log.Header(position)
 }
+
+// FrameOf returns the frame that a Raft entry has added: see eventlog.Log.FrameOf.
+func (m *Machine) FrameOf(index uint64) (eventlog.Frame, error) {
+	img, err := m.acquireImage()
+	if err != nil {
+		return eventlog.Frame{}, err
+	}
+	defer img.release()
+	return img.log.FrameOf(index)
+}

@@ -24,6 +24,24 @@ func (s *Scanner) Frame() Frame {
 	return Frame{Index: h.index, Term: h.term, First: h.first, Last: h.last(), Time: h.time}
 }
 
+// FrameOf returns the frame that the Raft entry with an index has added. It returns the zero Frame if there is none. It reads at
+// most one segment.
+func (l *Log) FrameOf(index uint64) (Frame, error) {
+	names := l.SegmentsSince(index)
+	if len(names) == 0 {
+		return Frame{}, nil
+	}
+	base, _ := parseSegmentName(names[0])
+	s := l.ScanFrames(base)
+	defer s.Close()
+	for s.Next() && s.Frame().Index <= index {
+		if frame := s.Frame(); frame.Index == index && s.Event().Position == frame.Last {
+			return frame, nil
+		}
+	}
+	return Frame{}, s.Err()
+}
+
 // frameAt returns the offset of the frame that starts at position, which must not be the first position of a segment.
 // It identifies the frame header by the gap after the previous record, since records within a frame are contiguous.
 // Matching on content would be unsafe, because client data can imitate a frame header.

@@ -96,9 +96,8 @@ var hints = map[string]string{
 	"the gossip could not be restarted at another address":             goesOnAsIs,
 
 	// Data.
-	"the data from before the rejoin has an event that the log lacks": "save its events with 'cairn export --data', and then delete it: docs/recovery.md#damaged-data",
-	"another node's log or rows differ from this node's":              "the diverged node downloads all data again; inspect its old data and then delete it: docs/recovery.md#damaged-data",
-	"events were changed on the disk, and their checksums with them":  "run 'cairn verify', and find out who modified the files",
+	"another node's log or rows differ from this node's":             "the diverged node downloads all data again; inspect its old data and then delete it: docs/recovery.md#damaged-data",
+	"events were changed on the disk, and their checksums with them": "run 'cairn verify', and find out who modified the files",
 	"segment is damaged":                                         "the node corrects the segment or fetches a copy; if this happens again, replace the disk",
 	"repaired corrupt data at startup":                           "if this happens again, replace the disk",
 	"replacing a corrupt snapshot":                               "if this happens again, replace the disk",

@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"math"
 	"slices"
 	"syscall"
 
@@ -31,29 +32,58 @@ func SalvageEntries(disk vfs.FS, dir string) (entries []*raft.Log, torn bool, er
 	for _, file := range files {
 		// raft-wal truncates the log by starting a new file, and leaves the replaced entries in the old one.
 		entries = slices.DeleteFunc(entries, func(l *raft.Log) bool { return l.Index >= file.base })
-		content, err := readAround(disk, disk.PathJoin(dir, file.name))
-		if err != nil {
-			return nil, false, fmt.Errorf("read Raft's log: %w", err)
+		if entries, torn, err = salvageFile(disk, dir, file, entries); err != nil {
+			return nil, false, err
 		}
+	}
+	return entries, torn, nil
+}
 
-		// Lengths may be corrupt, so try each aligned offset. A frame header is a u32 kind followed by a u32 size.
-		torn = false
-		for off := 0; off+frameHeader <= len(content); off += frameHeader {
-			if binary.LittleEndian.Uint32(content[off:]) != uint32(segment.FrameEntry) {
-				continue
-			}
-			size := int(binary.LittleEndian.Uint32(content[off+4:]))
-			entry, ok := decodeEntry(content[off+frameHeader:])
-			if !ok {
-				torn = torn || size > 0 // a file header's small numbers look like empty frames
-				continue
-			}
-			if entry.Index >= file.base && (len(entries) == 0 || mayFollow(entries[len(entries)-1], entry)) {
-				entries = append(entries, entry)
-				torn = false
-			}
-			off += len(entry.Data) / frameHeader * frameHeader // unlike size, this length is verified
+// LastCommand returns the last command that SalvageEntries would find, or nil. It holds only one file in memory at a time.
+func LastCommand(disk vfs.FS, dir string) (*raft.Log, error) {
+	files, err := listWAL(disk, dir)
+	if err != nil {
+		return nil, err
+	}
+	replacedFrom := uint64(math.MaxUint64)
+	for _, file := range slices.Backward(files) {
+		entries, _, err := salvageFile(disk, dir, file, nil)
+		if err != nil {
+			return nil, err
 		}
+		for _, l := range slices.Backward(entries) {
+			if l.Type == raft.LogCommand && l.Index < replacedFrom {
+				return l, nil
+			}
+		}
+		replacedFrom = min(replacedFrom, file.base)
+	}
+	return nil, nil
+}
+
+// salvageFile appends the intact entries of one file to entries.
+func salvageFile(disk vfs.FS, dir string, file walFile, entries []*raft.Log) (_ []*raft.Log, torn bool, err error) {
+	content, err := readAround(disk, disk.PathJoin(dir, file.name))
+	if err != nil {
+		return nil, false, fmt.Errorf("read Raft's log: %w", err)
+	}
+
+	// Lengths may be corrupt, so try each aligned offset. A frame header is a u32 kind followed by a u32 size.
+	for off := 0; off+frameHeader <= len(content); off += frameHeader {
+		if binary.LittleEndian.Uint32(content[off:]) != uint32(segment.FrameEntry) {
+			continue
+		}
+		size := int(binary.LittleEndian.Uint32(content[off+4:]))
+		entry, ok := decodeEntry(content[off+frameHeader:])
+		if !ok {
+			torn = torn || size > 0 // a file header's small numbers look like empty frames
+			continue
+		}
+		if entry.Index >= file.base && (len(entries) == 0 || mayFollow(entries[len(entries)-1], entry)) {
+			entries = append(entries, entry)
+			torn = false
+		}
+		off += len(entry.Data) / frameHeader * frameHeader // unlike size, this length is verified
 	}
 	return entries, torn, nil
 }

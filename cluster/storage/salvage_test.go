@@ -22,8 +22,16 @@ func TestSalvageEntries(t *testing.T) {
 		store(1, uint64(i+1), data)
 	}
 	succeed(t, s.Log.DeleteRange(4, 6))
+	expectLast := func(want string) {
+		t.Helper()
+		if got, err := LastCommand(vfs.Default, s.options.WAL); err != nil || got == nil || string(got.Data) != want {
+			t.Errorf("LastCommand = %+v, %v, want %q", got, err, want)
+		}
+	}
+	expectLast("third")
 	store(2, 4, "fourth")
 	store(2, 5, "fifth")
+	expectLast("fifth")
 	dir := s.options.WAL
 	succeed(t, s.Close(), os.Remove(filepath.Join(dir, "wal-meta.db")))
 	paths, _ := filepath.Glob(filepath.Join(dir, "*.wal"))

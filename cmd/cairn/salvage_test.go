@@ -99,6 +99,16 @@ func TestSalvage_UnknownPeers(t *testing.T) {
 	wantExit(t, 4, "could not be asked", "recover", "--data", data, "--yes", "--accept-loss", "--lost", "all")
 }
 
+// A node that was stopped during a rejoin has all its events in the data that it has moved aside.
+func TestSalvage_NamesMovedData(t *testing.T) {
+	t.Parallel()
+	data, _ := nodeData(t)
+	if err := os.Rename(data, data+datadir.DivergedSuffix); err != nil {
+		t.Fatal(err)
+	}
+	wantExit(t, 1, filepath.Base(data)+datadir.DivergedSuffix+" and may have events", "recover", "--data", data)
+}
+
 func TestSalvage_CorruptWatermark(t *testing.T) {
 	t.Parallel()
 	data, _ := nodeData(t)

@@ -10,44 +10,65 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hashicorp/raft"
+
+	"cairn/cluster/storage"
+	"cairn/event"
 	eventlog "cairn/log"
+	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
 
-// oldData deletes the damaged data that a rejoin has replaced, which would otherwise keep every erasure incomplete. That
-// data may be the last good copy of an event, so it is deleted only if all of these hold:
+// oldData deletes the data that a rejoin has replaced, which would otherwise keep every erasure incomplete. That data may have the
+// last copy of an acknowledged event, so it is deleted only on proof that the node's log has everything in it:
 //
-//   - The node moved it because of damage, and not because it had diverged (datadir.Dir.Replaced).
-//   - The node has its place in the cluster again, and has applied everything that is committed.
-//   - The log has the last readable event of the old data, so it continues the same history.
+//   - The data is a damaged copy of the log that the node has now (datadir.Dir.IsReplacedBy), and the node has applied everything that
+//     is committed. Raft then guarantees that the node has every acknowledged event, even those that are unreadable in the old data.
+//   - The log has the last readable event and the last Raft command of the old data. Raft's guarantee does not hold if the disks of
+//     other nodes were rolled back, which keeps the log ID.
 //   - Every segment of the node is intact. Peers can therefore repair theirs from this node.
+//
+// All other data stays, and the task fails with its name until an operator deletes it.
 //
 // Only the task "moved-aside" uses an oldData.
 type oldData struct {
 	node     *Node
-	kept     map[string]bool // the directories that have an event which the log lacks
+	unproven map[string]bool // the directories that the comparison has rejected, so that they are read only once
 	verified map[string]bool // the sealed segments that are verified, so that a retry continues with the others
 }
 
 func newOldData(n *Node) *oldData {
-	return &oldData{node: n, kept: map[string]bool{}, verified: map[string]bool{}}
+	return &oldData{node: n, unproven: map[string]bool{}, verified: map[string]bool{}}
 }
 
-// step deletes what it may, and returns an error if the rest keeps an erasure incomplete.
+// step deletes what it may. Its error names the data that stays.
 func (o *oldData) step(ctx context.Context) error {
+	n := o.node
+	log := n.machine.LogID()
+	if log == "" { // the rejoin has not ended, so no data has its mark
+		return nil
+	}
+	var kept []string
 	var errs []error
-	for _, dir := range o.node.dir.Replaced() {
-		if o.kept[dir] || o.node.Established() != nil {
-			continue
+	for _, dir := range n.dir.OldData() {
+		sameLog := n.dir.IsReplacedBy(dir, log)
+		if sameLog && !o.unproven[dir] && n.Established() == nil {
+			if err := o.deleteIfRedundant(ctx, dir); err != nil {
+				errs = append(errs, fmt.Errorf("keep %s for now, because it may have the last intact copy of an event: %w", dir, err))
+			}
 		}
-		if err := o.deleteIfRedundant(ctx, dir); err != nil {
-			errs = append(errs, fmt.Errorf("keep %s for now, because it may have the last intact copy of an event: %w", dir, err))
+		if !sameLog || o.unproven[dir] {
+			kept = append(kept, dir)
 		}
+	}
+	if len(kept) > 0 {
+		errs = append(errs, fmt.Errorf("old data may have events that this log lacks: save them with 'cairn export --data', and then delete %s "+
+			"(docs/recovery.md#damaged-data)", strings.Join(kept, " and ")))
 	}
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
-	return o.node.eraser.CheckMovedAside(ctx)
+	return n.eraser.CheckMovedAside(ctx)
 }
 
 func (o *oldData) deleteIfRedundant(ctx context.Context, dir string) error {
@@ -55,20 +76,13 @@ func (o *oldData) deleteIfRedundant(ctx context.Context, dir string) error {
 	if err := n.served().ReadIndex(ctx); err != nil {
 		return err
 	}
-	logDirs, err := datadir.ListLogDirs(n.options.FS, dir)
+	contained, err := o.isContained(dir)
 	if err != nil {
 		return err
 	}
-	for _, logDir := range logDirs {
-		continued, err := o.continues(logDir)
-		if err != nil {
-			return err
-		}
-		if !continued {
-			o.kept[dir] = true
-			n.options.Logger.Warn("the data from before the rejoin has an event that the log lacks", "data", dir)
-			return nil
-		}
+	if !contained {
+		o.unproven[dir] = true
+		return nil
 	}
 	if err := o.verifySegments(ctx); err != nil {
 		return err
@@ -80,18 +94,61 @@ func (o *oldData) deleteIfRedundant(ctx context.Context, dir string) error {
 	return nil
 }
 
-// continues reports whether the log has the last readable event in a directory of segments, if there is one. A record's
-// header has the event's ID, time and digest, and survives its erasure or deletion.
-func (o *oldData) continues(logDir string) (bool, error) {
-	position, header, err := o.lastReadable(logDir)
-	if position == 0 || err != nil {
-		return err == nil, err
+// isContained reports whether the log has the last readable event and the last Raft command in dir. Each of them implies all
+// earlier ones, because a log only grows at its end.
+func (o *oldData) isContained(dir string) (bool, error) {
+	files := o.node.options.FS
+	logDirs, err := datadir.ListLogDirs(files, dir)
+	if err != nil {
+		return false, err
+	}
+	var compared uint64 // the commands up to this Raft index have added no events after those that were compared
+	for _, logDir := range logDirs {
+		position, header, err := o.lastReadable(logDir)
+		if err != nil {
+			return false, err
+		}
+		if found, err := o.hasEvent(position, header); !found {
+			return false, err
+		}
+		// Without a readable savepoint, the last command needs a frame of its own.
+		if index, saved, err := snapshot.ReadSavepoint(files, files.PathDir(logDir)); err == nil && saved <= position {
+			compared = max(compared, index)
+		}
+	}
+
+	last, err := storage.LastCommand(files, files.PathJoin(dir, "raft", "wal"))
+	if err != nil {
+		return false, err
+	}
+	if last == nil || last.Index <= compared {
+		return true, nil
+	}
+	return o.hasCommand(last)
+}
+
+// hasEvent reports whether the log has a record header at a position, which is 0 for no event. The header has the event's ID,
+// time and digest, and survives its erasure or deletion.
+func (o *oldData) hasEvent(position uint64, header []byte) (bool, error) {
+	if position == 0 {
+		return true, nil
 	}
 	if _, applied := o.node.machine.Applied(); position > applied {
 		return false, nil
 	}
 	own, err := o.node.machine.Header(position)
-	return bytes.Equal(own, header), err
+	return err == nil && bytes.Equal(own, header), err
+}
+
+// hasCommand reports whether the log has the events of a Raft entry. It compares the time too, because two histories can use the
+// same index and term. An entry that was rejected or never committed has left no events, so it cannot be told from one that was lost.
+func (o *oldData) hasCommand(l *raft.Log) (bool, error) {
+	entry, err := event.DecodeEntry(l.Data)
+	if err != nil {
+		return false, fmt.Errorf("entry %d of Raft's log: %w", l.Index, err)
+	}
+	frame, err := o.node.machine.FrameOf(l.Index)
+	return err == nil && frame.Term == l.Term && frame.Time == entry.Time, err
 }
 
 // lastReadable returns the position and the record header of the last readable event in a directory of segments, or 0.
@@ -121,8 +178,8 @@ func (o *oldData) lastReadable(logDir string) (position uint64, header []byte, e
 
 // verifySegments reads the node's whole log. A corrupt segment is thereby queued for repair.
 func (o *oldData) verifySegments(ctx context.Context) error {
-	storage := o.node.machine.Storage()
-	files, err := storage.LogFiles()
+	own := o.node.machine.Storage()
+	files, err := own.LogFiles()
 	if err != nil {
 		return err
 	}
@@ -130,17 +187,17 @@ func (o *oldData) verifySegments(ctx context.Context) error {
 		if o.verified[segment.Name] {
 			continue
 		}
-		if err := errors.Join(ctx.Err(), storage.VerifySegment(o.node.options.FS, segment.Name)); err != nil {
+		if err := errors.Join(ctx.Err(), own.VerifySegment(o.node.options.FS, segment.Name)); err != nil {
 			return err
 		}
 		o.verified[segment.Name] = true
 	}
 	if files.Active != "" {
-		if err := storage.VerifySegment(o.node.options.FS, files.Active); err != nil {
+		if err := own.VerifySegment(o.node.options.FS, files.Active); err != nil {
 			return err
 		}
 	}
-	if suspects := storage.Suspects(); len(suspects) > 0 {
+	if suspects := own.Suspects(); len(suspects) > 0 {
 		return fmt.Errorf("segment %s awaits a repair", suspects[0])
 	}
 	return nil

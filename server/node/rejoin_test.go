@@ -1,10 +1,12 @@
 package node_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -16,6 +18,7 @@ import (
 	"testing"
 
 	"cairn/client/api"
+	"cairn/event"
 	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/internal/testutil/eventually"
@@ -195,30 +198,78 @@ func awaitDeleted(t *testing.T, dir string) {
 	})
 }
 
-// After a rejoin, a node deletes its old data only if that was damaged, and the node has an intact copy of the same events.
+// readTree returns the files below dir, by relative path. It omits the preallocated space of the Raft log.
+func readTree(t *testing.T, dir string) map[string][]byte {
+	t.Helper()
+	files := map[string][]byte{}
+	noError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			files[name], err = os.ReadFile(filepath.Join(dir, name))
+		}
+		if filepath.Ext(name) == ".wal" {
+			files[name] = bytes.Clone(bytes.TrimRight(files[name], "\x00"))
+		}
+		return err
+	}))
+	return files
+}
+
+// After a rejoin, a node deletes its old data only on proof that its own intact log has everything in it.
 func TestRejoin_DeletesOnlyReplacedData(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
-	stopped := func(w *nodetest.Node, events int) string {
-		w.Append(events)
-		w.Stop()
-		return w.Options.Dir
-	}
 	leader := nodetest.Start(t, "n1", nodetest.OnFiles)
-	ours := stopped(leader, 100)
-	foreign := stopped(nodetest.Start(t, "other", nodetest.OnFiles), 10)
+	leader.Append(100)
+	log, dir := leader.Machine().LogID(), leader.Options.Dir
+	appendOnce := func() { // the second call leaves a Raft entry without events
+		a := &event.Append{Events: []event.Event{{Stream: "once", Type: "T", ID: "1", IDChosen: true, Data: []byte("1")}}}
+		_, err := leader.Cluster().Propose(t.Context(), a)
+		noError(t, err)
+	}
+	appendOnce()
+	acceptedEntries := readTree(t, filepath.Join(dir, "raft", "wal"))
+	appendOnce()
+	leader.Stop()
+	ourEvents, ourEntries := readTree(t, filepath.Join(dir, "logs")), readTree(t, filepath.Join(dir, "raft", "wal"))
+
+	// The leader's disk is rolled back, so the log keeps its ID, and reuses the indexes of acknowledged entries.
+	noError(t, os.CopyFS(dir+"-earlier", os.DirFS(dir)))
+	leader.Start()
+	leader.Append(10)
+	leader.Stop()
+	lostEvents, lostEntries := readTree(t, filepath.Join(dir, "logs")), readTree(t, filepath.Join(dir, "raft", "wal"))
+	noError(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+"-earlier", dir)))
+	leader.Start()
+	leader.Append(30)
 
 	data := filepath.Join(t.TempDir(), "data")
-	suffixes := datadir.RejoinSuffixes()
-	damaged, diverged, otherHistory := data+suffixes[0], data+suffixes[1], data+suffixes[2]
-	for dir, from := range map[string]string{damaged: ours, diverged: ours, otherHistory: foreign} {
-		noError(t, os.CopyFS(filepath.Join(dir, "logs"), os.DirFS(filepath.Join(from, "logs"))))
-		noError(t, os.Mkdir(filepath.Join(dir, "raft"), 0o700))
-		if dir != diverged {
-			noError(t, os.WriteFile(filepath.Join(dir, "raft", datadir.RejoinNote), nil, 0o600))
+	cases := []struct {
+		name, suffix, note string
+		events, entries    map[string][]byte
+		stays              bool
+	}{
+		{"data whose last entry was a duplicate", ".diverged", log, ourEvents, ourEntries, false},
+		{"data without segments", ".diverged.2", log, nil, acceptedEntries, false},
+		{"diverged data", ".diverged.3", "", ourEvents, ourEntries, true},
+		{"data from before a recovery", "/.diverged", "another-log", ourEvents, ourEntries, true},
+		{"data with lost events", "/.diverged.2", log, lostEvents, nil, true},
+		{"data with lost Raft entries", "/.diverged.3", log, ourEvents, lostEntries, true},
+	}
+	for _, c := range cases {
+		write := func(name string, content []byte) {
+			path := filepath.Join(data+c.suffix, name)
+			noError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, content, 0o600)))
+		}
+		for name, content := range c.events {
+			write("logs/"+name, content)
+		}
+		for name, content := range c.entries {
+			write("raft/wal/"+name, content)
+		}
+		if c.note != "" {
+			write("raft/"+datadir.RejoinNote, []byte(c.note))
 		}
 	}
-	leader.Start()
 	var step func(context.Context) error // the test runs the task itself
 	w := nodetest.Start(t, "n2", func(o *node.Options) {
 		o.Dir = data
@@ -233,28 +284,30 @@ func TestRejoin_DeletesOnlyReplacedData(t *testing.T) {
 	}, leader.Gossip)
 	w.Await(leader)
 	eventually.Succeeds(t, w.Established)
-	expect := func(when string, want ...string) {
-		t.Helper()
-		var got []string
-		for _, dir := range []string{damaged, diverged, otherHistory} {
-			if _, err := os.Stat(dir); err == nil {
-				got = append(got, dir)
-			}
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("%s, these directories exist: %q, want %q", when, got, want)
-		}
-	}
 
 	segment := w.Path(eventlog.SegmentName(1))
 	invert(t, segment, 1000, 0xff)
-	if err := step(t.Context()); err == nil {
-		t.Error("the task succeeds although a segment is corrupt")
+	eventually.True(t, "the task to find the corrupt segment", func() bool {
+		return errors.As(step(t.Context()), new(*eventlog.CorruptError))
+	})
+	for _, c := range cases {
+		if _, err := os.Stat(data + c.suffix); err != nil {
+			t.Errorf("%s was deleted while the node's own segment is corrupt: %v", c.name, err)
+		}
 	}
-	expect("while the node's own segment is corrupt", damaged, diverged, otherHistory)
+
 	invert(t, segment, 1000, 0xff)
-	eventually.Succeeds(t, func() error { return step(t.Context()) })
-	expect("with intact segments", diverged, otherHistory)
+	eventually.Succeeds(t, func() error {
+		report := fmt.Sprint(step(t.Context()))
+		for _, c := range cases {
+			_, missing := os.Stat(data + c.suffix)
+			named := strings.Contains(report, "data"+c.suffix+" ")
+			if exists := missing == nil; exists != c.stays || named != c.stays {
+				return fmt.Errorf("%s exists: %t, and is named: %t, want %t; the task returned %s", c.name, exists, named, c.stays, report)
+			}
+		}
+		return nil
+	})
 }
 
 // A node whose downloads fail receives the snapshot through Raft, and still links the segments that it has.

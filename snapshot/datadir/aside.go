@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"cairn/snapshot"
 )
 
@@ -31,21 +33,7 @@ const MoveAside = "move the contents of the data directory into a new subdirecto
 // MovedAside returns the directories with earlier data of this node. An unreadable directory counts, but an empty one
 // does not.
 func (d *Dir) MovedAside() []string {
-	paths, _ := d.searchAside()
-	for i, path := range paths {
-		// Release 0.6 renames a symbolic link instead of its target. Deleting that link would leave the data.
-		if target, err := Canonical(d.fs, path); err == nil {
-			paths[i] = target
-		}
-	}
-
-	slices.Sort(paths)
-	found := slices.DeleteFunc(slices.Compact(slices.Clone(paths)), func(path string) bool {
-		names, err := d.fs.List(path)
-		empty := err == nil && !slices.ContainsFunc(names, func(name string) bool { return name != "lost+found" })
-		absent := errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
-		return empty || absent || path == d.path
-	})
+	found, paths := d.findAside()
 	if len(found) > 0 {
 		d.unsynced.Store(nil)
 	} else if d.unsynced.Load() == nil { // the operator's deletion must survive a power failure
@@ -57,6 +45,40 @@ func (d *Dir) MovedAside() []string {
 		d.unsynced.Store(&unsynced)
 	}
 	return found
+}
+
+// MovedAsideOf is like Dir.MovedAside for a data directory that is not open, and may be missing. It changes nothing.
+func MovedAsideOf(fs vfs.FS, path string) []string {
+	d := &Dir{fs: fs, path: path, given: path}
+	if canonical, err := Canonical(fs, path); err == nil { // opening the directory reports an error
+		d.path = canonical
+	}
+	found, _ := d.findAside()
+	return found
+}
+
+// findAside returns the directories with earlier data, and all candidates for them.
+func (d *Dir) findAside() (found, paths []string) {
+	paths, _ = d.searchAside()
+	for i, path := range paths {
+		// Release 0.6 renames a symbolic link instead of its target. Deleting that link would leave the data.
+		if target, err := Canonical(d.fs, path); err == nil {
+			paths[i] = target
+		}
+	}
+
+	slices.Sort(paths)
+	found = slices.DeleteFunc(slices.Compact(slices.Clone(paths)), func(path string) bool {
+		return path == d.path || holdsNothing(d.fs, path)
+	})
+	return found, paths
+}
+
+// holdsNothing reports whether path is missing, is not a directory, or is an empty one.
+func holdsNothing(fs vfs.FS, path string) bool {
+	names, err := fs.List(path)
+	empty := err == nil && !slices.ContainsFunc(names, func(name string) bool { return name != "lost+found" })
+	return empty || errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
 // Unsearched returns the directories that MovedAside cannot sync or list. It finds only RejoinSuffixes in the latter.

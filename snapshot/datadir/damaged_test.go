@@ -60,8 +60,8 @@ func TestDeleteReplaced_KeepsOtherFiles(t *testing.T) {
 	for _, name := range []string{"raft/" + RejoinNote, own, kept} {
 		placeFile(t, filepath.Join(aside, name), "log-1")
 	}
-	if err := d.EndRejoin(); err != nil || len(d.Replaced()) != 1 {
-		t.Fatalf("after the rejoin, Replaced = %q (%v), want %s", d.Replaced(), err, aside)
+	if err := d.EndRejoin(); err != nil || !d.IsReplacedBy(aside, "log-1") {
+		t.Fatalf("after the rejoin, %s does not count as replaced (%v)", aside, err)
 	}
 
 	if err := d.DeleteReplaced(aside); err != nil {
@@ -72,7 +72,35 @@ func TestDeleteReplaced_KeepsOtherFiles(t *testing.T) {
 			t.Errorf("%s exists: %t, want %t", name, err == nil, want)
 		}
 	}
-	if got := d.Replaced(); len(got) > 0 {
-		t.Errorf("after the deletion, Replaced = %q, want none", got)
+	if d.IsReplacedBy(aside, "log-1") {
+		t.Errorf("after the deletion, the rest of %s counts as replaced", aside)
+	}
+}
+
+// A recovery or restore may come before or after the end of the rejoin, so the caller names the log at the time of the deletion.
+func TestIsReplacedBy(t *testing.T) {
+	for _, c := range []struct {
+		name, file, content, log string
+		want                     bool
+	}{
+		{"the same log", "raft/" + RejoinNote, "log-1", "log-1", true},
+		{"a recovered log", "raft/" + RejoinNote, "log-1", "log-2", false},
+		{"a lost log ID", "raft/" + RejoinNote, "", "", false},
+		{"the mark of release 0.9", "REJOINED", "", "log-1", false},
+		{"diverged data", "node.json", "", "log-1", false},
+	} {
+		path, err := filepath.EvalSymlinks(t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		d := &Dir{fs: vfs.Default, path: path}
+		aside := d.Path(DivergedSuffix)
+		placeFile(t, filepath.Join(aside, c.file), c.content)
+		if err := d.EndRejoin(); err != nil {
+			t.Fatal(err)
+		}
+		if got := d.IsReplacedBy(aside, c.log); got != c.want {
+			t.Errorf("%s: IsReplacedBy = %t, want %t", c.name, got, c.want)
+		}
 	}
 }

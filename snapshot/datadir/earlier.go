@@ -2,7 +2,6 @@ package datadir
 
 import (
 	"errors"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -72,22 +71,23 @@ const RejoinNote = "REJOINS"
 
 // SharesHistory reports whether a segment is in moved data whose RejoinNote names a log.
 func (d *Dir) SharesHistory(segment, log string) bool {
-	fs := d.fs
-	f, err := fs.Open(fs.PathJoin(fs.PathDir(segment), "../../../..", "raft", RejoinNote)) // see LogDirs
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	named, err := io.ReadAll(io.LimitReader(f, maxLogID+1))
+	note := d.fs.PathJoin(d.fs.PathDir(segment), "../../../..", "raft", RejoinNote) // see LogDirs
+	return d.namesLog(note, log)
+}
+
+// namesLog reports whether the file at path is readable, and contains the ID of a log.
+func (d *Dir) namesLog(path, log string) bool {
+	named, err := readFile(d.fs, path, maxLogID)
 	return err == nil && log != "" && string(named) == log
 }
 
-// rejoinedMark is the file that marks data which the node itself has moved aside because of damage, once it has a log again.
-// Data that has diverged, or that an operator has moved, never gets the mark.
-const rejoinedMark = "REJOINED"
+// rejoinedMark takes over the log ID of a RejoinNote in data that the node itself has moved aside, once the node has a log again.
+// Data that has diverged, or that an operator has moved, never gets the mark. Release 0.9 deletes data that has a file REJOINED
+// without comparing log IDs, so the mark has another name.
+const rejoinedMark = "REJOINED.log-id"
 
 // EndRejoin removes every RejoinNote, because the cluster may have another history by the next rejoin. It first marks the
-// data for Replaced.
+// data for IsReplacedBy.
 func (d *Dir) EndRejoin() (err error) {
 	rejoined := d.rejoined()
 	for _, dir := range slices.Concat(rejoined, inEach(d.fs, d.path, ".old-", ""), []string{d.path}) {
@@ -95,30 +95,29 @@ func (d *Dir) EndRejoin() (err error) {
 		if _, missing := d.fs.Stat(path); missing != nil {
 			continue
 		}
-		if slices.Contains(rejoined, dir) {
-			_ = snapshot.ReplaceFile(d.fs, d.fs.PathJoin(dir, rejoinedMark), nil) // without the mark, an operator must delete the data
+		if log, unreadable := readFile(d.fs, path, maxLogID); unreadable == nil && slices.Contains(rejoined, dir) {
+			_ = snapshot.ReplaceFile(d.fs, d.fs.PathJoin(dir, rejoinedMark), log) // without the mark, the status asks an operator to delete the data
 		}
 		err = errors.Join(err, snapshot.RemoveDurably(d.fs, path))
 	}
 	return err
 }
 
-// Replaced returns the directories with damaged data that a rejoin has replaced. It omits a directory that an operator has
-// since renamed, or turned into a symbolic link.
-func (d *Dir) Replaced() []string {
-	return slices.DeleteFunc(d.rejoined(), func(dir string) bool {
-		_, missing := d.fs.Stat(d.fs.PathJoin(dir, rejoinedMark))
-		if missing != nil {
-			return true
-		}
-		target, err := Canonical(d.fs, dir)
-		return err != nil || target != dir
-	})
+// OldData returns the directories to which the node itself has moved its data, unless they are empty.
+func (d *Dir) OldData() []string {
+	return slices.DeleteFunc(d.rejoined(), func(dir string) bool { return holdsNothing(d.fs, dir) })
 }
 
-// DeleteReplaced durably deletes the node's files in a directory that Replaced has returned, and the directory if it has no
-// others. Those may be data that was moved aside earlier, such as .old-1. It removes the mark last, so that Replaced still
-// returns the directory after an interruption.
+// IsReplacedBy reports whether a directory of OldData has damaged data of the given log, which a rejoin has replaced. That is false
+// after a recovery or restore, which changes the log ID, and if an operator has turned the directory into a symbolic link.
+func (d *Dir) IsReplacedBy(dir, log string) bool {
+	target, err := Canonical(d.fs, dir)
+	return err == nil && target == dir && d.namesLog(d.fs.PathJoin(dir, rejoinedMark), log)
+}
+
+// DeleteReplaced durably deletes the node's files in a directory for which IsReplacedBy is true, and the directory if it has no
+// others. Those may be data that was moved aside earlier, such as .old-1. It removes the mark last, so that it can be repeated
+// after an interruption.
 func (d *Dir) DeleteReplaced(dir string) error {
 	names, err := d.fs.List(dir)
 	hasOthers := false

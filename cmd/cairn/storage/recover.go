@@ -17,6 +17,7 @@ import (
 	"cairn/feature/offline"
 	"cairn/internal/nodeid"
 	eventlog "cairn/log"
+	"cairn/snapshot/datadir"
 )
 
 // allLost is the value of --lost that stands for peers whose IDs are unknown.
@@ -102,6 +103,7 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	if err := cli.ActAsOwner(f.dir); err != nil { // drop privileges only after reading the secret, which root may own
 		return err
 	}
+	printMovedAside(a, f.dir) // first, because a node that was stopped during a rejoin has nothing else to recover
 	others, err := newProber(secret, f.lost)
 	if err != nil {
 		return err
@@ -163,6 +165,14 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	fmt.Fprintf(a.Stderr, "the old files are kept; save the events that the new log lacks with 'cairn export --data %s --after %d'\n",
 		words.Printable(words.ShellQuote(done.Kept)), done.Position)
 	return cli.ErrIncomplete
+}
+
+// printMovedAside names the node's earlier data, which the recovery does not read.
+func printMovedAside(a *cli.App, dir string) {
+	for _, old := range datadir.MovedAsideOf(eventlog.Disk, dir) {
+		fmt.Fprintf(a.Stderr, "earlier data of this node is in %s and may have events that no other directory has: keep it, "+
+			"and read them with 'cairn export --data %s' (docs/recovery.md#no-healthy-majority)\n", words.Printable(old), words.Printable(words.ShellQuote(old)))
+	}
 }
 
 // printAlone reports that the node needs no recovery.
