@@ -180,7 +180,7 @@ func (r *Recovery) compare(ctx context.Context, a Archived) (common uint64, err 
 	return 0, &PartedError{}
 }
 
-// errEnough stops eventlog.Dump early.
+// errEnough stops eventlog.Dump or eventlog.Remnants early.
 var errEnough = errors.New("enough was read")
 
 const missing = "it is missing" // reason reported for a missing archive segment

@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -190,8 +191,8 @@ func (p *repair) isIntact(s api.SegmentFile, position uint64) (bool, error) {
 	return err == nil, err
 }
 
-// fetch downloads, verifies and durably installs a peer's segment. It truncates the copy at the savepoint, because the
-// node would not start with events that its Raft log lacks.
+// fetch downloads, verifies and durably installs a peer's segment. It takes nothing after the savepoint from the copy, because the
+// node would not start with events that its Raft log lacks. It keeps the node's own frames there, which the peer may lack.
 func (p *repair) fetch(ctx context.Context, s api.SegmentFile, position uint64) error {
 	path := p.FS.PathJoin(p.incoming, s.Name)
 	d := snapshot.Download{
@@ -209,18 +210,48 @@ func (p *repair) fetch(ctx context.Context, s api.SegmentFile, position uint64) 
 	if err := d.Run(ctx, new(snapshot.Progress)); err != nil {
 		return err
 	}
-	if s.Last > position {
-		whole, err := eventlog.PrefixTo(p.FS, path, position)
-		if err != nil {
+	if err := p.checkSameHistory(s, min(s.Last, position)); err != nil {
+		return err
+	}
+	if unsealed := s.Hash == ""; unsealed || s.Last > position {
+		copies := []eventlog.Copy{eventlog.CopyOf(p.FS, p.FS.PathJoin(p.dir, s.Name)), eventlog.CopyOf(p.FS, path)}
+		path = p.FS.PathJoin(p.incoming, "merged-"+s.Name)
+		if err := eventlog.Merge(p.FS, path, position, copies); err != nil {
 			return err
 		}
-		cut := path + ".cut"
-		if err := snapshot.CopyPrefix(p.FS, path, cut, whole.Size); err != nil {
-			return err
-		}
-		path = cut
 	}
 	return replaceSegment(p.FS, p.dir, s.Name, path)
+}
+
+// checkSameHistory fails unless the downloaded copy of s has the last event up to a position that is readable in the damaged
+// file. The log ID does not prove that, because it survives a rollback of the peer's disk.
+func (p *repair) checkSameHistory(s api.SegmentFile, through uint64) error {
+	position, own, err := p.lastReadable(p.dir, s.Base, through)
+	if position == 0 || err != nil {
+		return err
+	}
+	_, copied, err := p.lastReadable(p.incoming, position, position)
+	if err == nil && !bytes.Equal(own, copied) {
+		return fmt.Errorf("segment %s has another event at position %d than the peer's: the two nodes have diverged. It was not changed; "+
+			"save its events with 'cairn export --data', and find out which one is right", s.Name, position)
+	}
+	return err
+}
+
+// lastReadable returns the position and the record header of the last readable event in a range, or 0.
+func (p *repair) lastReadable(dir string, first, last uint64) (position uint64, header []byte, err error) {
+	err = eventlog.Remnants(p.FS, dir, first-1, nil, func(r *eventlog.Remnant) error {
+		if r.Event.Position > last {
+			return errEnough
+		}
+		position = r.Event.Position
+		header = append(header[:0], r.Header...)
+		return nil
+	})
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	return position, header, err
 }
 
 func (p *repair) verify(path string, s api.SegmentFile) error {

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/client/api"
+	"cairn/event"
 	"cairn/internal/testutil/crashfs"
 	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
@@ -189,6 +190,54 @@ func TestRepair_DamageAnywhere(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The Raft log may be lost too, so the frames after the savepoint may be the last copy of events that the peer lacks.
+func TestRepair_KeepsFramesAfterSavepoint(t *testing.T) {
+	for _, more := range []int{0, 1} { // how many entries the peer is ahead of the savepoint
+		mem := crashfs.New()
+		madeNode(t, mem)
+		_, last := stored(t, mem)
+		n, err := startNode(mem, 1000)
+		must(t, err)
+		_, err = n.apply(entries(testEntries, testEntries+3))
+		must(t, err)
+		fs := clone(mem, 100, 1)
+		must(t, n.stop())
+		want := readFile(t, fs, testSegments+last)
+		flip(t, fs, testSegments+last, 130)
+
+		_, err = repairNode(fs, newPeer(t, testEntries+more))
+		must(t, err)
+		if got := readFile(t, fs, testSegments+last); !bytes.Equal(got, want) {
+			t.Errorf("with a peer %d entries ahead, the repaired segment has %d bytes, want the original %d", more, len(got), len(want))
+		}
+	}
+}
+
+// After a rollback of its disk, a peer has other events under the same log ID.
+func TestRepair_KeepsEventsThatThePeerLacks(t *testing.T) {
+	fs := crashfs.New()
+	madeNode(t, fs)
+	_, last := stored(t, fs)
+	flip(t, fs, testSegments+last, 130)
+	want := readFile(t, fs, testSegments+last)
+	peer := newPeer(t, testEntries-1)
+	other := entries(testEntries-1, testEntries+5)
+	differing, err := event.DecodeEntry(other[0].Data)
+	must(t, err)
+	for _, command := range differing.Commands {
+		command[9]++ // the first byte of the seed
+	}
+	_, err = peer.apply(other)
+	must(t, err)
+
+	if _, err := repairNode(fs, peer); err == nil || !strings.Contains(err.Error(), "diverged") {
+		t.Errorf("the repair returned %v, want an error about the divergence", err)
+	}
+	if !bytes.Equal(readFile(t, fs, testSegments+last), want) {
+		t.Errorf("%s was replaced", last)
 	}
 }
 
