@@ -40,7 +40,7 @@ allowed() {
     feature/integrity) echo "$core" cluster feature/task proof client ;; # client: the files of other nodes
     feature/archive/archiver) echo "$core" cluster feature/task feature/archive snapshot/datadir ;;
     feature/offline) echo "$core" snapshot/datadir cluster ;; # cluster/storage: it checks the Raft log as startup does
-    feature/backup) echo "$core" snapshot/datadir feature/archive ;;
+    feature/backup) echo "$core" snapshot/datadir feature/archive cluster ;; # cluster/storage: a restore replaces no Raft log that has commands
 
     client/process) echo event client client/api feature/process ;; # its tests run the rules of the nodes
     httpapi/ui | httpapi/apischema | httpapi/apipage) echo event internal client/api ;;

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/storage"
 	"cairn/fsm"
 	"cairn/internal/nodeid"
 	"cairn/snapshot"
@@ -22,7 +23,10 @@ func (o *RestoreOptions) create(ctx context.Context, fill func(*datadir.Dir, *sn
 	if o.Data, err = datadir.Canonical(o.FS, o.Data); err != nil {
 		return "", err
 	}
-	site, err := datadir.Reserve(o.FS, o.Data)
+	site, err := datadir.Reserve(o.FS, o.Data, func(wal string) bool {
+		last, err := storage.LastCommand(o.FS, wal)
+		return last != nil || err != nil
+	})
 	if err != nil {
 		return "", err
 	}

@@ -57,7 +57,7 @@ func TestReserve(t *testing.T) {
 		if !made {
 			must(t, fs.MkdirAll("/srv/data/lost+found", 0o755))
 		}
-		s, err := Reserve(fs, "/srv/data")
+		s, err := Reserve(fs, "/srv/data", hasCommands(fs))
 		must(t, err)
 		must(t, fs.MkdirAll(s.Staged(), 0o755))
 		if _, err := Open(fs, "/srv/data", fake(fs)); !errors.Is(err, ErrInUse) {
@@ -67,6 +67,14 @@ func TestReserve(t *testing.T) {
 		if _, err := fs.Stat("/srv/data"); made != os.IsNotExist(err) {
 			t.Errorf("the folder was made: %v, and then: %v", made, err)
 		}
+	}
+}
+
+// hasCommands returns an argument for Reserve, for which the file 1.wal stands for commands.
+func hasCommands(fs vfs.FS) func(string) bool {
+	return func(wal string) bool {
+		_, err := fs.Stat(wal + "/1.wal")
+		return err == nil
 	}
 }
 
@@ -81,13 +89,14 @@ func TestReserve_ANodesDirectory(t *testing.T) {
 		"it runs":          {func(vfs.FS, *Dir) error { return nil }, false},
 		"it has a log":     {func(_ vfs.FS, d *Dir) error { return errors.Join(d.SetLogID("log"), d.Close()) }, false},
 		"it has a segment": {func(fs vfs.FS, d *Dir) error { return errors.Join(write(fs, d.Log()+"/1.seg", "x"), d.Close()) }, false},
+		"it has entries":   {func(fs vfs.FS, d *Dir) error { return errors.Join(write(fs, d.WAL()+"/1.wal", "x"), d.Close()) }, false},
 		"a photo is there": {func(fs vfs.FS, d *Dir) error { return errors.Join(write(fs, "/srv/data/photo", "x"), d.Close()) }, false},
 	} {
 		fs := vfs.NewMem()
 		d, err := Open(fs, "/srv/data", fake(fs))
 		must(t, err)
 		must(t, c.change(fs, d))
-		_, err = Reserve(fs, "/srv/data")
+		_, err = Reserve(fs, "/srv/data", hasCommands(fs))
 		left, _ := fs.List("/srv/data")
 		if (err == nil) != c.free || (len(left) == 1) != c.free {
 			t.Errorf("%s: %v, and %q are left", name, err, left)
@@ -102,7 +111,7 @@ func TestReserve_KeepsUnrelatedFiles(t *testing.T) {
 		photo := "/srv/data/" + name + "/photo"
 		must(t, fs.MkdirAll("/srv/data/"+name, 0o755))
 		must(t, write(fs, photo, "a photo"))
-		_, rerr := Reserve(fs, "/srv/data")
+		_, rerr := Reserve(fs, "/srv/data", hasCommands(fs))
 		_, oerr := Open(fs, "/srv/data", fake(fs))
 		if _, err := fs.Stat(photo); err != nil || rerr == nil || oerr == nil {
 			t.Errorf("%s: Reserve = %v, Open = %v, the photo: %v", name, rerr, oerr, err)

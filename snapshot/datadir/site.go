@@ -29,10 +29,13 @@ var ErrTaken = errors.New("is not empty")
 
 // Reserve locks dir as the target of a restore, creating it if necessary. It removes the remains of an earlier restore,
 // except the downloads in Site.Copied, and the files of a node that never had a log. dir must come from Canonical.
-func Reserve(fs vfs.FS, dir string) (*Site, error) {
+//
+// hasCommands reports whether the Raft log in a directory may have commands, which such a node has stored but not yet applied.
+func Reserve(fs vfs.FS, dir string, hasCommands func(wal string) bool) (*Site, error) {
 	free := func() error {
 		st, err := stateOf(fs, dir)
-		if errors.As(err, new(*ForeignError)) || err == nil && (st == begun && !withoutLog(fs, dir) || st == ready) {
+		mayHaveEvents := st == ready || st == begun && (!withoutLog(fs, dir) || hasCommands(fs.PathJoin(dir, "raft", "wal")))
+		if errors.As(err, new(*ForeignError)) || err == nil && mayHaveEvents {
 			return fmt.Errorf("%s %w", dir, ErrTaken)
 		}
 		return err
