@@ -55,7 +55,7 @@ func (n *Node) startStores(_ context.Context, snaps storage.Snapshots) error {
 	o := storage.Options{
 		StableDB: n.cfg.StableDB, WAL: n.cfg.WAL, StallTimeout: n.cfg.StallTimeout, CacheBytes: n.cfg.CacheBytes,
 		Fatal: n.fatal, Stored: n.stored, Accepted: n.news.Add, Logger: n.logger,
-		ReleaseSpace: n.cfg.ReleaseSpace, AwaitSpace: n.cfg.AwaitSpace, Tight: n.tight,
+		ReleaseSpace: n.cfg.ReleaseSpace, AwaitSpace: n.cfg.AwaitSpace, Tight: n.tight, DamagedSince: n.cfg.DamagedSince,
 		Ending:  n.ending.Done(),
 		Chained: func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionChained },
 		Summed:  func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionSummedVotes },

@@ -119,14 +119,39 @@ func (m *Machine) Restore(source io.ReadCloser) error {
 	return nil
 }
 
-// checkNothingLost returns an error if a staged snapshot lacks the last event that this node applied, which means that
-// the cluster has lost an acknowledged event. It returns nil if this node cannot read its own copy of the event,
-// because the snapshot then replaces corrupt data.
-func (m *Machine) checkNothingLost(manifest *snapshot.Manifest) error {
-	if m.decider.state.position == 0 {
+// LostEventError means that a snapshot lacks an event that this node has applied, so the cluster has lost an acknowledged event.
+type LostEventError struct{ Position uint64 }
+
+func (e *LostEventError) Error() string {
+	return fmt.Sprintf("the cluster continues without the event at position %d, which this node has applied: the disk of at least one other node was rolled back or lost. "+
+		"Keep this data directory, because it has that event ('cairn export --data' reads it), and start this node with an empty one", e.Position)
+}
+
+// CheckStaged returns a *LostEventError if a staged snapshot lacks the last event that this node has applied. Call it before the
+// snapshot is committed, because the next start then deletes the current image even if Restore has failed.
+func (m *Machine) CheckStaged(manifest *snapshot.Manifest) error {
+	img, err := m.acquireImage()
+	if err != nil {
+		return err
+	}
+	defer img.release()
+	index, position := m.Applied()
+	if manifest.Index < index {
+		return fmt.Errorf("the snapshot is as of index %d, but this node has meanwhile applied index %d", manifest.Index, index)
+	}
+	return m.checkNothingLost(img, position, manifest)
+}
+
+// checkNothingLost returns a *LostEventError if a staged snapshot lacks the event at a position of img. It returns nil if this
+// node cannot read its own copy of the event, because the snapshot then replaces corrupt data.
+func (m *Machine) checkNothingLost(img *image, position uint64, manifest *snapshot.Manifest) error {
+	if position == 0 {
 		return nil
 	}
-	localEvent, err := m.image.log.Read(m.decider.state.position)
+	if position > manifest.Position {
+		return &LostEventError{position}
+	}
+	localEvent, err := img.log.Read(position)
 	if err != nil {
 		return nil //nolint:nilerror // the snapshot replaces the unreadable event
 	}
@@ -139,11 +164,12 @@ func (m *Machine) checkNothingLost(manifest *snapshot.Manifest) error {
 	if err != nil {
 		return err
 	}
-	stagedEvent, err := staged.Read(m.decider.state.position)
-	err = errors.Join(err, staged.Close())
-	if err != nil || stagedEvent.ID != localEvent.ID || stagedEvent.Stream != localEvent.Stream {
-		return errors.Join(fmt.Errorf("the cluster continues without the event at position %d, which this node has applied: the disk of at least one other node was rolled back or lost. "+
-			"Keep this data directory, because it has that event ('cairn export --data' reads it), and start this node with an empty one", m.decider.state.position), err)
+	stagedEvent, err := staged.Read(position)
+	if err = errors.Join(err, staged.Close()); err != nil {
+		return err
+	}
+	if stagedEvent.ID != localEvent.ID || stagedEvent.Stream != localEvent.Stream {
+		return &LostEventError{position}
 	}
 	return nil
 }
@@ -159,7 +185,7 @@ func (m *Machine) install(manifest *snapshot.Manifest) error {
 	if err := supports(manifest.Version); err != nil {
 		return err
 	}
-	if err := m.checkNothingLost(manifest); err != nil {
+	if err := m.checkNothingLost(m.image, m.decider.state.position, manifest); err != nil { // entries may have been applied since CheckStaged
 		return err
 	}
 	if err := m.opts.RaiseVersion(manifest.Version); err != nil {

@@ -138,6 +138,11 @@ func (s *Store) finishInstall(f *folder, in *install) error {
 			return fmt.Errorf("verify a received segment: %w", err)
 		}
 	}
+	if s.o.CheckStaged != nil {
+		if err := s.o.CheckStaged(in.manifest); err != nil {
+			return err
+		}
+	}
 	if err := WriteSavepoint(s.fs, in.dir, in.manifest.Index, in.manifest.Position); err != nil {
 		return err
 	}

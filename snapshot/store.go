@@ -26,6 +26,9 @@ type StoreOptions struct {
 	// Accept can reject another node's snapshot, for example because of its log ID, before anything is written. If it
 	// is nil, all snapshots are accepted.
 	Accept func(m *Manifest) error
+	// CheckStaged, if not nil, can reject another node's snapshot once its files are in the image m.Image. That is the last moment
+	// at which the current image can be kept.
+	CheckStaged func(m *Manifest) error
 	// Sealed, if not nil, returns this node's sealed and durable segments, which need not be downloaded.
 	Sealed func() []Segment
 	// Earlier, if not nil, returns directories with the segments that this node had before it rejoined. Those that match a

@@ -208,6 +208,9 @@ func (f *found) scan(s *Stores) error {
 		case i > f.snapshot.Index:
 			return mustRejoin(fileWAL, fmt.Sprintf("Raft's log %s is damaged: %v", s.options.WAL, err))
 		default:
+			if err := s.mayDrop(f.first); err != nil {
+				return err
+			}
 			s.options.Logger.Warn("dropping damaged entries that a snapshot covers", "first", f.first, "last", i, "error", err)
 			if err := s.Cache.DeleteRange(f.first, i); err != nil {
 				return err
@@ -217,6 +220,18 @@ func (f *found) scan(s *Stores) error {
 				f.first, f.last = 0, 0
 			}
 		}
+	}
+	return nil
+}
+
+// mayDrop returns an error unless the segments with the events of the entries from first on are intact. A snapshot that covers
+// entries does not prove that, because it only lists the segments.
+func (s *Stores) mayDrop(first uint64) error {
+	if s.options.DamagedSince == nil {
+		return nil
+	}
+	if err := s.options.DamagedSince(first); err != nil {
+		return fmt.Errorf("the Raft log must be shortened, but may have the last copy of events: %w", err)
 	}
 	return nil
 }
@@ -298,6 +313,9 @@ func (f *found) dropLog(s *Stores) error {
 		return nil
 	}
 
+	if err := s.mayDrop(f.first); err != nil {
+		return err
+	}
 	s.options.Logger.Warn("emptying raft's log", "reason", reason, "first", f.first, "last", f.last, "snapshot_index", f.snapshot.Index)
 	if err := s.Cache.DeleteRange(f.first, f.last); err != nil {
 		return err

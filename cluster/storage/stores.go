@@ -50,6 +50,7 @@ type Options struct {
 	Tight        func() bool                                        // reports whether the disk is nearly full; may be nil
 	ReleaseSpace func() bool                                        // frees reserved space on a full disk and reports success; may be nil
 	AwaitSpace   func() bool                                        // blocks until disk space is free; returns false on shutdown
+	DamagedSince func(index uint64) error                           // fails if the entries from index on may be the last copy of events; may be nil
 	Logger       *slog.Logger
 }
 

@@ -18,7 +18,9 @@ import (
 
 	"cairn/client"
 	"cairn/cluster"
+	"cairn/cluster/storage"
 	"cairn/feature/task"
+	"cairn/fsm"
 	"cairn/internal/sleep"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -297,6 +299,16 @@ func (n *Node) acceptManifest(m *snapshot.Manifest) error {
 		return fmt.Errorf("snapshot as of index %d offered to a node that has applied index %d", m.Index, index)
 	}
 	return nil
+}
+
+// checkStaged stops the node for good if a received snapshot lacks an event that it has applied.
+func (n *Node) checkStaged(m *snapshot.Manifest) error {
+	err := n.machine.CheckStaged(m)
+	if lost, ok := errors.AsType[*fsm.LostEventError](err); ok {
+		err = fmt.Errorf("the leader's snapshot lacks the event at position %d: %w", lost.Position, storage.ErrDiverged)
+		n.options.OnFatal(err)
+	}
+	return err
 }
 
 // foldAhead rebuilds the state of a snapshot being downloaded by applying its events locally.

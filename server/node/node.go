@@ -212,6 +212,7 @@ func (n *Node) openMachine(context.Context) error {
 		VerifySegment: n.verifySegment,
 		VerifyActive:  n.verifyActive,
 		Accept:        n.acceptManifest,
+		CheckStaged:   n.checkStaged,
 		Suspect:       func(name string) error { return n.machine.Storage().VerifySegment(o.FS, name) },
 		Sealed:        func() []snapshot.Segment { return n.machine.Storage().DurableSegments() },
 		Earlier:       n.earlierLogs,

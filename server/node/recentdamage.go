@@ -43,8 +43,17 @@ func (d *recentDamage) since(index uint64) error {
 			d.verified[name] = true
 		}
 		if slices.Contains(d.storage.Suspects(), name) {
-			return fmt.Errorf("segment %s is damaged", name)
+			return suspectError(name)
 		}
 	}
 	return nil
+}
+
+// suspectError is the name of a damaged segment. It wraps an *eventlog.CorruptError, so that a start that it ends is followed by a repair.
+type suspectError string
+
+func (e suspectError) Error() string { return fmt.Sprintf("segment %s is damaged", string(e)) }
+
+func (e suspectError) Unwrap() error {
+	return &eventlog.CorruptError{File: string(e), Reason: "it has failed a verification"}
 }
