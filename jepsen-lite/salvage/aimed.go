@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"cairn/internal/launch"
 	"cairn/jepsen-lite/damage"
 )
 
@@ -65,10 +64,10 @@ func (t *trial) temptWithStale(rng *rand.Rand) (bool, error) {
 	slices.Sort(sealed)
 	name := sealed[rng.IntN(len(sealed)-1)]
 
-	current := slices.DeleteFunc(slices.Clone(t.nodes), func(n launch.Node) bool { return n.ID == t.stale })
+	current := without(t.nodes, t.stale)
 	i := rng.IntN(2)
 	damaged, lost := current[i], current[1-i]
-	t.left = slices.DeleteFunc(slices.Clone(t.nodes), func(n launch.Node) bool { return n.ID == lost.ID })
+	t.left = without(t.nodes, lost.ID)
 	t.mustFill = true
 	t.faults = append(t.faults, t.stale+": stale", lost.ID+": disk lost", damaged.ID+"/raft/stable.db: emptied")
 	path := filepath.Join(logDir(damaged), name)

@@ -24,6 +24,7 @@ type cluster struct {
 	dir       string
 	available []launch.Node
 	nodes     []launch.Node // the members of the current history
+	flags     []string      // additional flags for the nodes that are started
 	running   map[string]*launch.Process
 }
 
@@ -43,7 +44,8 @@ func (c *cluster) start(nodes ...launch.Node) error {
 		if err != nil {
 			return err
 		}
-		cmd := exec.Command(c.node, append(n.Args(len(c.nodes), join), "-segment-size", "8KiB", "-disk-reserve", "0")...)
+		args := append(n.Args(len(c.nodes), join), "-segment-size", "8KiB", "-disk-reserve", "0")
+		cmd := exec.Command(c.node, append(args, c.flags...)...)
 		cmd.Env = launch.Environment()
 		cmd.Stdout = out
 		cmd.Stderr = out
@@ -131,6 +133,20 @@ func (c *cluster) serve(ctx context.Context, limit time.Duration) (events string
 		return err
 	})
 	return events, err
+}
+
+// snapshot makes running nodes take a snapshot.
+func (c *cluster) snapshot(ctx context.Context, nodes []launch.Node) error {
+	for _, n := range nodes {
+		err := c.retry(ctx, timeout, func(ctx context.Context, _ launch.Node) error {
+			_, err := call(ctx, n, "/v1/snapshots", "{}")
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // result is the outcome of a CLI command.

@@ -50,12 +50,13 @@ type history struct {
 	events         []acknowledged
 	beforeRemovals int // the number of events before the erasure and the deletion
 	killed         bool
-	stale          string           // the ID of a node that was killed before the erasure and the deletion, or ""
+	stale          string           // the ID of a node that was killed before the last events, or ""
 	disks          map[string]*disk // by node ID
 }
 
-// record runs a workload on one node or three, and stops or kills them. Every second cluster has a stale node.
-func record(ctx context.Context, c *cluster, seed uint64) (*history, error) {
+// record runs a workload on one node or three, and stops or kills them. Every second cluster has a stale node, and so has
+// each one for sequences.
+func record(ctx context.Context, c *cluster, seed uint64, forSequences bool) (*history, error) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	c.nodes = c.available[:1+2*(seed%2)]
 	h := &history{killed: rng.IntN(3) > 0, disks: map[string]*disk{}}
@@ -76,6 +77,13 @@ func record(ctx context.Context, c *cluster, seed uint64) (*history, error) {
 		steps = []func(context.Context) error{
 			w.appendSome, w.appendSecrets, w.appendSome, w.appendSome, w.snapshot, w.awaitAddresses, w.rememberFiles,
 			w.leaveOneStale, w.appendSome, w.remove, w.awaitCompaction, w.appendSome,
+		}
+	}
+	if forSequences { // the stale node lacks only events that the others have not synced in their segments
+		h.killed = true
+		steps = []func(context.Context) error{w.appendSome, w.snapshot, w.awaitAddresses, w.rememberFiles, w.leaveOneStale, w.appendSome}
+		if rng.IntN(2) == 0 {
+			steps = append([]func(context.Context) error{w.appendSome, w.appendSecrets, w.removeAndWait}, steps...)
 		}
 	}
 	for _, step := range steps {
@@ -185,18 +193,7 @@ func (w workload) removeWith(ctx context.Context, wait string) error {
 	return nil
 }
 
-func (w workload) snapshot(ctx context.Context) error {
-	for _, n := range w.nodes {
-		err := w.retry(ctx, timeout, func(ctx context.Context, _ launch.Node) error {
-			_, err := call(ctx, n, "/v1/snapshots", "{}")
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func (w workload) snapshot(ctx context.Context) error { return w.cluster.snapshot(ctx, w.nodes) }
 
 // awaitAddresses waits until each node has recorded its peers, which it does within a second of becoming ready.
 func (w workload) awaitAddresses(ctx context.Context) error {
@@ -231,7 +228,7 @@ func (w workload) leaveOneBehind(context.Context) error {
 	return nil
 }
 
-// leaveOneStale kills a node, which then misses both acknowledged events and the removals.
+// leaveOneStale kills a node, which then misses the acknowledged events and removals that follow.
 func (w workload) leaveOneStale(context.Context) error {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	w.stale = n.ID

@@ -14,6 +14,11 @@
 //     only good copy is on a node that must rejoin.
 //   - A node that waits names its damaged file and the next command, in its metrics and in its peers' status.
 //
+// A quarter of the seeds instead inflict a sequence of three faults, between which the nodes run (sequence.go). They check:
+//
+//   - An acknowledged event that is on some disk after a fault is still on one when the nodes and the CLI have finished.
+//   - A node deletes the data that it has moved aside, or the status names it. So does 'cairn recover'.
+//
 // A seed determines the workload and the choice of damage, but the recorded files also depend on timing.
 package main
 
@@ -33,7 +38,8 @@ import (
 	"cairn/internal/launch"
 )
 
-// seedsPerHistory consecutive seeds share one history, because recording it takes longer than checking a seed.
+// seedsPerHistory consecutive seeds share one history, because recording it takes longer than checking a seed. The sequences
+// among them share a second one.
 const seedsPerHistory = 10
 
 type options struct {
@@ -80,8 +86,8 @@ func run(ctx context.Context, o options) error {
 	var h *history
 	outcomes, invalid := map[string]int{}, 0
 	for seed := o.first; seed < o.first+o.count; seed++ {
-		if h == nil || seed%seedsPerHistory == 0 {
-			if h, err = record(ctx, c, seed/seedsPerHistory); err != nil {
+		if h == nil || seed%seedsPerHistory == 0 || isSequence(seed) != isSequence(seed-1) {
+			if h, err = record(ctx, c, seed/seedsPerHistory, isSequence(seed)); err != nil {
 				return fmt.Errorf("record the history of seed %d in %s: %w", seed, c.dir, err)
 			}
 		}

@@ -49,8 +49,13 @@ func (t *trial) assess(ctx context.Context, n launch.Node) (*candidate, error) {
 		c.last = []uint64{number(last[1]), number(last[2])}
 		c.usable = []uint64{number(usable[1]), number(usable[2])}
 	}
-	asides, _ := filepath.Glob(n.Data + ".diverged*") // the pattern is valid
-	rejoining := len(asides) > 0                      // a node that was stopped meanwhile has nothing to recover
+	asides := oldData(n)
+	for _, old := range asides {
+		if !strings.Contains(r.stderr, filepath.Base(old)) {
+			t.unnamed = fmt.Errorf("%s is not named: %s", old, r)
+		}
+	}
+	rejoining := len(asides) > 0 // a node that was stopped meanwhile has nothing to recover
 	if c.last == nil && !c.alone && !c.refused && !rejoining {
 		return nil, errors.New(r.String())
 	}
@@ -144,7 +149,11 @@ func (t *trial) fillGaps(ctx context.Context, n launch.Node) (*candidate, error)
 	if err != nil || len(copies) == 0 {
 		return nil, err
 	}
-	kept := func(path string) string { return n.Data + "-kept-" + filepath.Base(path) }
+	keptDir := filepath.Join(n.Data+"-kept", "log")
+	if err := os.MkdirAll(keptDir, 0o700); err != nil {
+		return nil, err
+	}
+	kept := func(path string) string { return filepath.Join(keptDir, filepath.Base(path)) }
 	move := func(from, to string) error {
 		if err := os.Rename(from, to); !errors.Is(err, fs.ErrNotExist) { // the damage may be that the file is missing
 			return err
@@ -170,6 +179,28 @@ func (t *trial) fillGaps(ctx context.Context, n launch.Node) (*candidate, error)
 	return nil, err
 }
 
+// confirm recovers a node, with the flags that the messages ask for.
+func (t *trial) confirm(ctx context.Context, chosen *candidate) (outcome string, r result, err error) {
+	outcome = recoveredWhole
+	if chosen.filled {
+		outcome = recoveredFilled
+	}
+	args := []string{"recover", "--data", chosen.Data, "--yes"}
+	r = t.cairn(ctx, args...)
+	if strings.Contains(r.stderr, "add --lost all") { // all nodes are stopped
+		args = append(args, "--lost", "all")
+		r = t.cairn(ctx, args...)
+	}
+	if strings.Contains(r.stderr, "add --accept-loss") {
+		outcome = recoveredWithGap
+		r = t.cairn(ctx, append(args, "--accept-loss")...)
+	}
+	if !r.usable() {
+		return "", r, errors.New(r.String())
+	}
+	return outcome, r, nil
+}
+
 // recover recovers and starts the best node, and returns what it serves.
 func (t *trial) recover(ctx context.Context) (outcome, served string, err error) {
 	chosen, first, err := t.choose(ctx)
@@ -180,22 +211,9 @@ func (t *trial) recover(ctx context.Context) (outcome, served string, err error)
 		return onlyExported, "", t.requireAll("a cluster that cannot be recovered", t.complete, "")
 	}
 	n := chosen.Node
-	outcome = recoveredWhole
-	if chosen.filled {
-		outcome = recoveredFilled
-	}
-	args := []string{"recover", "--data", n.Data, "--yes"}
-	r := t.cairn(ctx, args...)
-	if strings.Contains(r.stderr, "add --lost all") { // all nodes are stopped
-		args = append(args, "--lost", "all")
-		r = t.cairn(ctx, args...)
-	}
-	if strings.Contains(r.stderr, "add --accept-loss") {
-		outcome = recoveredWithGap
-		r = t.cairn(ctx, append(args, "--accept-loss")...)
-	}
-	if !r.usable() {
-		return "", "", errors.New(r.String())
+	outcome, r, err := t.confirm(ctx, chosen)
+	if err != nil {
+		return "", "", err
 	}
 	if err := t.start(n); err != nil {
 		return "", "", err

@@ -27,10 +27,15 @@ type trial struct {
 	mustFill bool             // the nodes together have every segment, so the manual's recovery must end without a gap
 	survived map[string]marks // by node ID: what is intact after the damage
 	complete marks            // the events of the nodes whose backup was complete
+	unnamed  error            // 'cairn recover' has not named old data; the trial continues, to show whether that data is lost
 }
 
 func (t *trial) run(ctx context.Context, seed uint64) (outcome string, err error) {
 	defer t.stop(os.Kill, t.nodes...)
+	defer func() { err = errors.Join(err, t.unnamed) }()
+	if isSequence(seed) {
+		return t.runSequence(ctx, seed)
+	}
 	if err := t.inflict(rand.New(rand.NewPCG(seed, 2))); err != nil {
 		return "", err
 	}
@@ -71,14 +76,20 @@ func (t *trial) run(ctx context.Context, seed uint64) (outcome string, err error
 	return outcome, t.checkNothingDestroyed(ctx, served)
 }
 
-// inflict restores and damages the files.
-func (t *trial) inflict(rng *rand.Rand) error {
+// restore writes the recorded files.
+func (t *trial) restore() error {
 	err := t.reset()
 	t.survived, t.complete = map[string]marks{}, marks{}
 	t.left = t.nodes
 	for _, d := range t.disks {
 		err = errors.Join(err, d.restore())
 	}
+	return err
+}
+
+// inflict restores and damages the files.
+func (t *trial) inflict(rng *rand.Rand) error {
+	err := t.restore()
 	aimed := false
 	if err == nil && t.stale != "" && rng.IntN(2) == 0 {
 		aimed, err = t.temptWithStale(rng)
