@@ -121,7 +121,8 @@ func (s *sequence) installRolledBack(ctx context.Context) error {
 		if err := s.start(majority...); err != nil {
 			return err
 		}
-		for range len(s.events) { // the snapshot must be newer than the keeper's last entry
+		const entries = 40 // more than the rollback has lost, so that the snapshot is newer than the keeper's last entry
+		for range entries {
 			if _, err := s.serve(ctx, 4*s.patience); err != nil {
 				return ctx.Err() // the stale node has noticed the rollback
 			}
@@ -129,6 +130,11 @@ func (s *sequence) installRolledBack(ctx context.Context) error {
 		if err := s.snapshot(ctx, majority); err != nil {
 			return err
 		}
+		s.stop(os.Kill, majority...) // until it restarts, a node can still read compacted entries and compare them with the keeper's
+		if err := s.start(majority...); err != nil {
+			return err
+		}
+		_, _ = s.serve(ctx, 4*s.patience) // the keeper must find a leader, but the check also holds if it does not
 		if err := s.start(s.keeper); err != nil {
 			return err
 		}
@@ -240,7 +246,7 @@ func (s *sequence) reunite(ctx context.Context) (outcome string, err error) {
 		return "", err
 	}
 	outcome = "healed"
-	if _, err := s.serve(ctx, s.patience); err != nil {
+	if _, err := s.serve(ctx, 2*s.patience); err != nil { // a recovery would skip the rejoins that most sequences aim at
 		s.stop(os.Kill, s.nodes...)
 		if outcome, err = s.recoverAndEmptyOthers(ctx); err != nil || outcome == onlyExported {
 			return outcome, err
