@@ -56,8 +56,8 @@ const (
 	rightDeleteVersions = "s3:DeleteObjectVersion"
 )
 
-// NewBucket returns the store at s3://BUCKET/PREFIX. It reads the endpoint, region and credentials from the same
-// sources as the AWS CLI; see settings.go.
+// NewBucket returns the store at s3://BUCKET/PREFIX. It takes the endpoint, region and credentials from the standard AWS
+// settings; see settings.go and credentials.go. It fetches the credentials when a request needs them.
 func NewBucket(place string) (*Bucket, error) {
 	name, prefix, _ := strings.Cut(strings.TrimPrefix(place, bucketScheme), "/")
 	prefix = strings.Trim(prefix, "/")
@@ -225,6 +225,9 @@ func (b *Bucket) Delete(ctx context.Context, name string) error {
 	return b.refused(ctx, b.client.RemoveObject(ctx, b.bucket, b.prefix+name, minio.RemoveObjectOptions{}), rightDelete)
 }
 
+// staleCredentials are the error codes with which a store rejects the credentials themselves.
+var staleCredentials = []string{"ExpiredToken", "InvalidToken", "InvalidAccessKeyId", "SignatureDoesNotMatch"}
+
 // explain translates an S3 error into the errors that Store documents, and adds advice. ctx must be the request's
 // context, because the MinIO client does not report the cause of a cancellation. right is the permission that the
 // request needs.
@@ -245,6 +248,9 @@ func (b *Bucket) explain(ctx context.Context, err error, right string) error {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("set AWS_CA_BUNDLE to a file with the certificate of the server's CA: %w", err)
 	default:
+		if slices.Contains(staleCredentials, response.Code) {
+			b.creds.Expire() // their source may have new ones
+		}
 		if hint := b.advice(response.Code, response.StatusCode, right); hint != "" {
 			err = fmt.Errorf("%s: %w", hint, err)
 		}
@@ -255,9 +261,9 @@ func (b *Bucket) explain(ctx context.Context, err error, right string) error {
 // advice returns a hint for the operator on how to fix a rejected request, or "" if there is none.
 func (b *Bucket) advice(code string, status int, right string) string {
 	switch {
-	case status == http.StatusForbidden && b.isAnonymous():
+	case status == http.StatusForbidden && !slices.Contains(staleCredentials, code) && b.isAnonymous():
 		return "there are no credentials, such as AWS_ACCESS_KEY_ID"
-	case slices.Contains([]string{"ExpiredToken", "InvalidToken", "InvalidAccessKeyId", "SignatureDoesNotMatch"}, code):
+	case slices.Contains(staleCredentials, code):
 		if os.Getenv("AWS_ACCESS_KEY_ID") != "" {
 			return "the store refuses the credentials in AWS_ACCESS_KEY_ID: start with new ones, or keep them in ~/.aws/credentials, where nodes notice a change"
 		}

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -14,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
 // awsMock is a store, a container's credential agent and a token service on one loopback port.
@@ -33,22 +37,30 @@ func newAWSMock(t *testing.T, secure bool) *awsMock {
 			_, _ = io.WriteString(w, body)
 		})
 	}
-	issued := func(key string) string {
-		return `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>` + key +
-			`</AccessKeyId><SecretAccessKey>s</SecretAccessKey><Expiration>2999-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`
+	// issue answers a request to the token service. The key of a role names the service, the role and who has assumed it.
+	issue := func(pattern, service string) {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			action := r.FormValue("Action")
+			key := "of-" + service
+			if action == "AssumeRole" {
+				key += "." + r.FormValue("RoleArn") + ".by-" + signer(r)
+			}
+			fmt.Fprintf(w, `<%[1]sResponse><%[1]sResult><Credentials><AccessKeyId>%[2]s</AccessKeyId><SecretAccessKey>hidden</SecretAccessKey>`+
+				`<SessionToken>hidden</SessionToken><Expiration>2999-01-01T00:00:00Z</Expiration></Credentials></%[1]sResult></%[1]sResponse>`, action, key)
+		})
 	}
 	answer("GET /agent", http.StatusOK, `{"AccessKeyId":"of-agent","SecretAccessKey":"s","Expiration":"2999-01-01T00:00:00Z"}`)
 	answer("GET /failing-agent", http.StatusBadRequest, "no role is associated\nwith this pod")
-	answer("POST /{$}", http.StatusOK, issued("of-store"))
-	answer("POST /sts", http.StatusOK, issued("of-sts"))
-	answer("POST /failing-sts", http.StatusForbidden, `<Error><Code>AccessDenied</Code><Message>the role does not trust this issuer</Message></Error>`)
+	mux.HandleFunc("GET /hanging-agent", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	issue("POST /{$}", "store")
+	issue("POST /sts", "sts")
+	answer("POST /failing-sts", http.StatusForbidden, `<ErrorResponse><Error><Code>AccessDenied</Code><Message>the role does not trust this issuer</Message></Error></ErrorResponse>`)
+	answer("GET /sso/federation/credentials", http.StatusOK, `{"roleCredentials":{"accessKeyId":"of-sso","secretAccessKey":"s","expiration":32472144000000}}`)
 	mux.HandleFunc("PUT /backup/a", func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
-		_, credential, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
-		key, _, _ := strings.Cut(credential, "/")
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.keys = append(m.keys, key)
+		m.keys = append(m.keys, signer(r))
 	})
 	m.Server = httptest.NewUnstartedServer(mux)
 	m.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
@@ -59,6 +71,13 @@ func newAWSMock(t *testing.T, secure bool) *awsMock {
 	}
 	t.Cleanup(m.Close)
 	return m
+}
+
+// signer returns the access key with which a request is signed, or "".
+func signer(r *http.Request) string {
+	_, credential, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+	key, _, _ := strings.Cut(credential, "/")
+	return key
 }
 
 // upload stores a file with the current settings, and returns the access keys of the uploads that have arrived.
@@ -104,7 +123,7 @@ func (m *awsMock) check(t *testing.T, common map[string]string, cases map[string
 				}
 			case err == nil || !strings.Contains(err.Error(), c.failure) || strings.Contains(err.Error(), "hidden"):
 				t.Errorf("error = %v, want %q and no secret", err, c.failure)
-			case len(keys) > 0 || errors.Is(err, ErrUnknown):
+			case len(keys) > 0 || errors.Is(err, ErrUnknown) || errors.Is(err, fs.ErrNotExist) && errors.As(err, new(credentialsError)):
 				t.Errorf("%d uploads and error %v, want a definite failure without a request", len(keys), err)
 			}
 		})
@@ -121,10 +140,9 @@ func TestBucket_Credentials(t *testing.T) {
 		"a profile without keys":    {variables: env{"AWS_CONFIG_FILE": fileWith(t, "[default]\nregion = r\n")}},
 		"an agent":                  {variables: env{agent: m.URL + "/agent"}, key: "of-agent"},
 		"keys precede an agent":     {variables: env{agent: m.URL + "/failing-agent", "AWS_ACCESS_KEY_ID": "k", "AWS_SECRET_ACCESS_KEY": "s"}, key: "k"},
-		"an agent after a failure":  {variables: env{agent: m.URL + "/agent", "AWS_PROFILE": "absent"}, key: "of-agent"},
-		"a failing agent":           {variables: env{agent: m.URL + "/failing-agent"}, failure: "the container's role: 400 Bad Request: no role is associated with this pod"},
+		"a failing agent":           {variables: env{agent: m.URL + "/failing-agent"}, failure: "no role is associated with this pod"},
 		"an agent's token is gone":  {variables: env{agent: m.URL + "/agent", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": "/absent/token"}, failure: "/absent/token"},
-		"an absent profile":         {variables: env{"AWS_PROFILE": "absent"}, failure: "the profile absent: "},
+		"an absent profile":         {variables: env{"AWS_PROFILE": "absent"}, failure: "the profile absent is in neither"},
 		"half a key in a variable":  {variables: env{"AWS_ACCESS_KEY_ID": "k"}, failure: "the environment: it has an access key ID, but no secret key"},
 		"half a key in the profile": {variables: env{credentials: fileWith(t, "[default]\naws_access_key_id = k\n")}, failure: "the profile default: "},
 		"a malformed file":          {variables: env{credentials: fileWith(t, "[default]\naws_secret_access_key hidden\n")}, failure: "NAME = VALUE"},
@@ -138,13 +156,13 @@ func TestBucket_WebIdentity(t *testing.T) {
 	m.check(t, env{"AWS_WEB_IDENTITY_TOKEN_FILE": fileWith(t, "jwt"), "AWS_ROLE_ARN": "role"}, map[string]awsCase{
 		"its own variable": {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/sts"}, key: "of-sts"},
 		"in services":      {variables: env{"AWS_ENDPOINT_URL": "", "AWS_CONFIG_FILE": services}, key: "of-sts"},
-		"a rejected token": {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/failing-sts"}, failure: "AWS_WEB_IDENTITY_TOKEN_FILE: the role does not trust this issuer"},
+		"a rejected token": {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/failing-sts"}, failure: "the role does not trust this issuer"},
 		"not a URL":        {variables: env{"AWS_ENDPOINT_URL_STS": "me:hidden@127.0.0.1"}, failure: "must be a URL"},
 	})
 }
 
 // Only an endpoint that is set for STS receives web identity tokens. This test sends no request.
-func TestReadSTSEndpoint(t *testing.T) {
+func TestTokenService_Endpoint(t *testing.T) {
 	for _, c := range []struct {
 		variable, address string
 		used              bool
@@ -155,11 +173,12 @@ func TestReadSTSEndpoint(t *testing.T) {
 		{"AWS_ENDPOINT_URL_STS", "https://minio.example", true},
 	} {
 		isolate(t, map[string]string{c.variable: c.address})
-		file, profile, err := readProfile()
+		s, err := loadSettings(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := readSTSEndpoint(file, profile); err != nil || (got != "") != c.used {
+		service, err := s.tokenService(nil)
+		if got := aws.ToString(service.Options().BaseEndpoint); err != nil || (got != "") != c.used {
 			t.Errorf("%s=%s: the token service is %q (%v), want it to be used: %t", c.variable, c.address, got, err, c.used)
 		}
 	}
@@ -174,6 +193,7 @@ func TestBucket_CABundle(t *testing.T) {
 		"in the variable":       {variables: env{"AWS_CA_BUNDLE": bundle}},
 		"in the profile":        {variables: env{"AWS_CONFIG_FILE": fileWith(t, "[default]\nca_bundle = "+bundle+"\n")}},
 		"for the token service": {variables: env{"AWS_CA_BUNDLE": bundle, "AWS_WEB_IDENTITY_TOKEN_FILE": fileWith(t, "jwt"), "AWS_ENDPOINT_URL_STS": m.URL}, key: "of-store"},
+		"for a role":            {variables: env{"AWS_CA_BUNDLE": bundle, "AWS_CONFIG_FILE": fileWith(t, "[default]\nrole_arn = r\n"+keysOf("k"))}, key: "of-store.r.by-k"},
 		"an absent file":        {variables: env{"AWS_CA_BUNDLE": "/absent/ca.pem"}, failure: "/absent/ca.pem"},
 		"no certificate":        {variables: env{"AWS_CA_BUNDLE": fileWith(t, "text")}, failure: "no PEM certificate"},
 	})

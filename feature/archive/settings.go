@@ -2,34 +2,58 @@ package archive
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"gopkg.in/ini.v1"
 )
 
 // amazon is the endpoint if none is set. The client adds the region.
 const amazon = "https://s3.amazonaws.com"
 
-// readSettings returns the object storage endpoint and client options. Environment variables take precedence over the
-// profile in the AWS configuration files. The settings are local to each node, so nothing in the log can redirect the
-// data.
+// settings are the AWS settings of this process at one moment. Environment variables take precedence over the profile.
+// The settings are local to each node, so nothing in the log can redirect the data.
+type settings struct {
+	env     config.EnvConfig
+	profile profile
+}
+
+// loadSettings reads the environment and the AWS files. It fails only if the configuration file is unusable.
+func loadSettings(ctx context.Context) (*settings, error) {
+	p, err := loadProfile(ctx)
+	return &settings{environment(), p}, err
+}
+
+// environment returns the SDK's reading of the environment variables.
+func environment() config.EnvConfig {
+	// The SDK rejects only variables that tune its own clients, such as the AWS CLI's AWS_RETRY_MODE=legacy. It has read the
+	// credentials, the region and the CA bundle by then. The variables that it reads later are not taken from its result.
+	env, _ := config.NewEnvConfig()
+	return env
+}
+
+// readSettings returns the object storage endpoint and client options. It sends no request, and fetches no credentials.
 func readSettings() (endpoint string, o *minio.Options, err error) {
-	file, profile, err := readProfile()
+	s, err := loadSettings(context.Background())
 	if err != nil {
 		return "", nil, err
 	}
-	address, _, err := readEndpoint(file, profile, "s3")
+	address, _, err := s.endpoint("s3")
 	if err != nil {
 		return "", nil, err
+	}
+	// Keys in the environment need no profile. But if a profile may have the endpoint, a mistyped name must not send the
+	// requests for a private store to Amazon.
+	mayLoseEndpoint := s.profile.isMissing && s.profile.anyHasEndpoint && address == "" && !s.ignoresEndpoints()
+	if mayLoseEndpoint && s.env.Credentials.HasKeys() {
+		return "", nil, s.profile.err
 	}
 	u, err := parseEndpoint(cmp.Or(address, amazon))
 	if err != nil {
@@ -42,8 +66,8 @@ func readSettings() (endpoint string, o *minio.Options, err error) {
 
 	secure := u.Scheme == "https"
 	var roots *x509.CertPool
-	if secure || usesWebIdentity() {
-		if roots, err = readCABundle(profile); err != nil {
+	if secure {
+		if roots, err = s.roots(); err != nil {
 			return "", nil, err
 		}
 	}
@@ -51,14 +75,8 @@ func readSettings() (endpoint string, o *minio.Options, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile.Key("region").String())
-	role := &credentials.IAM{Region: region}
-	if usesWebIdentity() {
-		if role.Endpoint, err = readSTSEndpoint(file, profile); err != nil {
-			return "", nil, err
-		}
-	}
-	return u.Host, &minio.Options{Creds: newCredentials(role, transport), Secure: secure, Transport: transport, Region: region}, nil
+	cache := &credentialCache{timeout: credentialsTime, endpoint: address, lackedProfile: s.profile.isMissing}
+	return u.Host, &minio.Options{Creds: credentials.New(cache), Secure: secure, Transport: transport, Region: s.region()}, nil
 }
 
 // Settings returns the environment variables that select the object storage and locate its credentials. None is secret,
@@ -79,11 +97,19 @@ func Settings() map[string]string {
 	return set
 }
 
-// readEndpoint returns the configured URL of a service, or "", using the same order of precedence as the AWS CLI. shared
-// is true if the setting applies to all services.
-func readEndpoint(file *ini.File, profile *ini.Section, service string) (address string, shared bool, err error) {
-	ignoreEndpoints := cmp.Or(os.Getenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), profile.Key("ignore_configured_endpoint_urls").String())
-	if strings.EqualFold(ignoreEndpoints, "true") {
+func (s *settings) region() string { return cmp.Or(s.env.Region, s.profile.Region) }
+
+func (s *settings) ignoresEndpoints() bool {
+	if value := os.Getenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"); value != "" {
+		return strings.EqualFold(value, "true")
+	}
+	return s.profile.IgnoreConfiguredEndpoints != nil && *s.profile.IgnoreConfiguredEndpoints
+}
+
+// endpoint returns the configured URL of a service, or "", in the AWS order of precedence. The SDK applies that order only
+// inside its own clients. shared is true if the setting applies to all services.
+func (s *settings) endpoint(service string) (address string, shared bool, err error) {
+	if s.ignoresEndpoints() {
 		return "", false, nil
 	}
 	if address := os.Getenv("AWS_ENDPOINT_URL_" + strings.ToUpper(service)); address != "" {
@@ -92,27 +118,21 @@ func readEndpoint(file *ini.File, profile *ini.Section, service string) (address
 	if address := os.Getenv("AWS_ENDPOINT_URL"); address != "" {
 		return address, true, nil
 	}
-
-	address = nested(profile.Key(service), "endpoint_url")
-	if name := profile.Key("services").String(); name != "" {
-		section, err := file.GetSection("services " + name)
-		if err != nil {
-			return "", false, fmt.Errorf("the profile in AWS's configuration file has services = %s, but there is no section [services %[1]s]", name)
-		}
-		address = cmp.Or(nested(section.Key(service), "endpoint_url"), address)
+	if s.profile.servicesErr != nil {
+		return "", false, s.profile.servicesErr
 	}
-	if address != "" {
+	if address := s.profile.endpoints[service]; address != "" {
 		return address, false, nil
 	}
-	return profile.Key("endpoint_url").String(), true, nil
+	return s.profile.BaseEndpoint, true, nil
 }
 
-// readSTSEndpoint returns the URL of the token service that exchanges a web identity for credentials, or "" for Amazon's.
-// Unlike the AWS CLI, it ignores an endpoint that all services share. Releases up to 0.8 use that only for S3, so it may be a
-// proxy that must not receive the token.
-func readSTSEndpoint(file *ini.File, profile *ini.Section) (string, error) {
-	address, shared, err := readEndpoint(file, profile, "sts")
-	if address == "" || shared || err != nil {
+// stsEndpoint returns the URL of the token service, or "" for Amazon's. Unlike in the AWS CLI, a request with a web identity
+// token ignores an endpoint that all services share. Releases up to 0.8 use that only for S3, so it may be a proxy that must
+// not receive the token.
+func (s *settings) stsEndpoint(sendsToken bool) (string, error) {
+	address, shared, err := s.endpoint("sts")
+	if address == "" || shared && sendsToken || err != nil {
 		return "", err
 	}
 	_, err = parseEndpoint(address)
@@ -129,9 +149,9 @@ func parseEndpoint(address string) (*url.URL, error) {
 	return u, nil
 }
 
-// readCABundle returns the certificate authorities that replace the system's, or nil if none are configured.
-func readCABundle(profile *ini.Section) (*x509.CertPool, error) {
-	path := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), profile.Key("ca_bundle").String())
+// roots returns the certificate authorities that replace the system's, or nil if none are configured.
+func (s *settings) roots() (*x509.CertPool, error) {
+	path := cmp.Or(s.env.CustomCABundle, s.profile.CustomCABundle)
 	if path == "" {
 		return nil, nil
 	}
@@ -144,34 +164,6 @@ func readCABundle(profile *ini.Section) (*x509.CertPool, error) {
 		return nil, fmt.Errorf("%s, which AWS_CA_BUNDLE or ca_bundle names, contains no PEM certificate", path)
 	}
 	return roots, nil
-}
-
-// nested returns the indented setting name under key k of an AWS configuration file.
-func nested(k *ini.Key, name string) string {
-	for _, line := range k.NestedValues() {
-		if key, value, ok := strings.Cut(line, "="); ok && strings.TrimSpace(key) == name {
-			return strings.TrimSpace(value)
-		}
-	}
-	return ""
-}
-
-// readProfile returns AWS's configuration file and the chosen profile in it, both empty if there is none.
-func readProfile() (*ini.File, *ini.Section, error) {
-	path := awsFile("AWS_CONFIG_FILE", "config")
-	file, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true}, path)
-	if errors.Is(err, fs.ErrNotExist) || path == "" {
-		file, err = ini.Empty(), nil
-	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("read %s: %w", path, err)
-	}
-
-	name := os.Getenv("AWS_PROFILE")
-	if name == "" || name == "default" {
-		return file, file.Section("default"), nil
-	}
-	return file, file.Section("profile " + name), nil
 }
 
 // credentialsFile returns the file with the credentials of AWS's tools, "" if there is none.

@@ -19,6 +19,7 @@ import (
 )
 
 // isolate replaces the machine's AWS settings with the given variables, and makes buckets refuse every host but loopback.
+// That includes their requests for credentials, which take the proxy from the same transport.
 func isolate(t *testing.T, variables map[string]string) {
 	t.Helper()
 	for _, entry := range os.Environ() {
@@ -143,6 +144,11 @@ func TestNewBucket_Endpoint(t *testing.T) {
 		"in services":                 {services, "", "minio.example:9000", ""},
 		"the variable comes first":    {services, "http://127.0.0.1:9000", "127.0.0.1:9000", ""},
 		"ignored":                     {"[default]\nignore_configured_endpoint_urls = true\nendpoint_url = https://all.example\n", "", "s3.amazonaws.com", ""},
+		"in [profile default]":        {"[profile default]\nendpoint_url = https://all.example\n", "", "all.example", ""},
+		"in both default sections":    {services + "[profile default]\nendpoint_url = https://new.example\n", "", "minio.example:9000", ""},
+		"nested in the profile":       {"[default]\ns3 =\n  endpoint_url = https://nested.example\n", "", "nested.example", ""},
+		"the SDK rejects the profile": {"[default]\nretry_mode = legacy\nendpoint_url = https://all.example\n", "", "all.example", ""},
+		"in a malformed line":         {"[default]\nendpoint_url all.example\n", "", "", "NAME = VALUE"},
 		"no such services":            {"[default]\nservices = remote\n", "", "", "no section [services remote]"},
 		"with a path":                 {"", "https://proxy.example/minio", "", "https://proxy.example, and the bucket in s3://"},
 		"with a path in services":     {strings.ReplaceAll(services, ":9000", "/minio"), "", "", "more than a host"},

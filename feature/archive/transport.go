@@ -15,7 +15,7 @@ const unsentBytes = 128 << 10
 
 // newTransport returns the MinIO client's default transport, with each connection limited to unsentBytes of unsent data
 // on Linux. If roots is not nil, it trusts only those certificate authorities.
-func newTransport(secure bool, roots *x509.CertPool) (http.RoundTripper, error) {
+func newTransport(secure bool, roots *x509.CertPool) (*http.Transport, error) {
 	t, err := minio.DefaultTransport(secure || roots != nil)
 	if err != nil {
 		return nil, err
