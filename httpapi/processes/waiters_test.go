@@ -43,6 +43,10 @@ type waitersModel struct {
 	appended         []uint64
 	waits            map[int]*modelWait // by order; only those that have not been woken
 
+	tasks    *task.Runner
+	lastStep atomic.Pointer[error] // the result of the waker's last step
+
+	hangs      atomic.Bool // proposals take an hour, whatever their deadline
 	leaderless atomic.Bool
 	woken      sync.Map // the keys are the IDs of Waiting events
 }
@@ -62,7 +66,16 @@ func newWaitersModel(t *testing.T, rng *rand.Rand) *waitersModel {
 	m.apply(fsmtest.SystemCommand(t, event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{
 		Name: "fulfil", Definition: []byte(`{"match":{"types":["fulfil.Woken"]},"key":"tag:order"}`),
 	}))
-	loop := waker.Start(task.NewRunner(m.workflows.Logger), m.workflows, m, false)
+	m.tasks = task.NewRunner(m.workflows.Logger)
+	m.tasks.Intercept = func(k *task.Task) {
+		step := k.Step
+		k.Step = func(ctx context.Context) error {
+			err := step(ctx)
+			m.lastStep.Store(&err)
+			return err
+		}
+	}
+	loop := waker.Start(m.tasks, m.workflows, m, false)
 	t.Cleanup(func() {
 		loop.Close()
 		m.leader.Close()
@@ -74,6 +87,9 @@ func newWaitersModel(t *testing.T, rng *rand.Rand) *waitersModel {
 
 // Propose records a wake-up. A failed proposal is all that the waker sees of a leader change.
 func (m *waitersModel) Propose(_ context.Context, a *event.Append) (event.Outcome, error) {
+	if m.hangs.Load() {
+		time.Sleep(time.Hour)
+	}
 	if m.leaderless.Load() {
 		return event.Outcome{}, cluster.ErrNoLeader
 	}
@@ -285,6 +301,36 @@ func TestWaiters_EventDeletedBeforeTheCheck(t *testing.T) {
 		time.Sleep(time.Second)
 		if m.checkWaits() != 1 {
 			t.Error("the workflow was not woken")
+		}
+	})
+}
+
+// The checks of rows run outside the task's steps. No step succeeds while a wake-up is outstanding, which
+// nodetest.Node.AwaitIdle relies on, and a check that hangs is reported.
+func TestWaiters_StepsShowUnfinishedChecks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newWaitersModel(t, nil)
+		expect := func(when string, after time.Duration, isIdle bool, failures int) {
+			t.Helper()
+			time.Sleep(after)
+			if err := *m.lastStep.Load(); (err == nil) != isIdle || len(m.tasks.Failures()) != failures {
+				t.Errorf("%s: the step returned %v with the failures %v, want success: %t, and %d failures", when, err, m.tasks.Failures(), isIdle, failures)
+			}
+		}
+		fsmtest.Define(t, m.ledger, m.leader, "p", `{"match":{"category":"a"},"when":{"*":"{'n': 1}"}}`)
+		m.wait(1, "a-1", 1)
+		m.wait(2, "a-2", 1)
+		fsmtest.Outcomes(t, m.follower, m.ledger.Logs)
+		expect("while both workflows sleep", 2*time.Second, true, 0)
+
+		m.hangs.Store(true)
+		m.add("a-1", "")
+		fsmtest.Outcomes(t, m.follower, m.ledger.Logs)
+		expect("during the wake-up", 10*time.Second, false, 0)
+		expect("while it hangs", 3*time.Minute, false, 1)
+		expect("after it", time.Hour, true, 0)
+		if woken := m.checkWaits(); woken != 1 {
+			t.Errorf("%d workflows were woken, want 1", woken)
 		}
 	})
 }

@@ -15,12 +15,19 @@ import (
 // or appended an event.
 func TestAwaitIdle(t *testing.T) {
 	t.Parallel()
+	for _, name := range []string{"housekeeping", "workflows"} {
+		t.Run(name, func(t *testing.T) { checkAwaited(t, name) })
+	}
+}
+
+func checkAwaited(t *testing.T, name string) {
+	t.Parallel()
 	script := make(chan func() error, 4)
 	w := nodetest.Start(t, "n1", func(o *node.Options) {
 		o.InterceptTask = func(k *task.Task) {
 			k.Every, k.Wait = 0, func(ctx context.Context) { <-ctx.Done() }
 			k.Step = func(context.Context) error {
-				if k.Name != "housekeeping" {
+				if k.Name != name {
 					return task.ErrDone
 				}
 				select {

@@ -8,6 +8,7 @@ import (
 	"cairn/event"
 	"cairn/feature/process"
 	"cairn/feature/removal"
+	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/fsm/group"
 )
@@ -67,16 +68,21 @@ func (w *moveWatch) find() (moved bool) {
 	return moved
 }
 
-// look advances each unfinished scan by one batch.
-func (w *moveWatch) look(ctx context.Context) (faults error) {
+// look advances each unfinished scan by one batch. It returns a task.Waiting error if one needs more.
+func (w *moveWatch) look(ctx context.Context) error {
+	var faults, unfinished error
 	for name, s := range w.sweeps {
 		g := w.Reads.Groups().Find(name)
 		workflow := w.Of(g)
-		if workflow != nil && !s.isDone() {
-			faults = cmp.Or(w.advance(ctx, g, workflow, s), faults)
+		if workflow == nil || s.isDone() {
+			continue
+		}
+		faults = cmp.Or(w.advance(ctx, g, workflow, s), faults)
+		if !s.isDone() {
+			unfinished = task.Waiting("the workflows of group %s are being examined", name)
 		}
 	}
-	return faults
+	return cmp.Or(faults, unfinished)
 }
 
 // passed is a workflow instance that must be woken because its group may have skipped its events.

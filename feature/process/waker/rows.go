@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"cairn/feature/process"
 	"cairn/feature/process/nodelog"
 	"cairn/feature/rows"
+	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/fsm/access"
 )
@@ -56,7 +58,9 @@ type projectionWatch struct {
 	found   []*rowWait // new waits for the next check
 	running chan error // receives the result of the running check; nil if there is none
 	cancel  context.CancelFunc
-	err     error // result of the last check
+	started time.Time // when the running check began
+	err     error     // result of the last check
+	settled uint64    // the position that the last finished check covered
 
 	// While a check is running, only its goroutine accesses these fields.
 	checked uint64                // up to this position, no wait outside of due has had its condition satisfied
@@ -65,8 +69,9 @@ type projectionWatch struct {
 	tidied  time.Time
 }
 
-// look starts background checks of the rows that workflows wait for, without waiting for them. It returns the error of an earlier check.
-func (w *rowWatch) look(ctx context.Context) (faults error) {
+// look starts background checks of the rows that workflows wait for, without waiting for them. It returns the error of
+// an earlier check, or a task.Waiting error until the checks have covered the log.
+func (w *rowWatch) look(ctx context.Context) error {
 	log := w.Reads.LogID()
 	if log != w.log || w.projections == nil {
 		w.stop()
@@ -82,22 +87,37 @@ func (w *rowWatch) look(ctx context.Context) (faults error) {
 		w.through = max(w.through, applied)
 	}
 
+	var faults, unfinished error
 	for name, watch := range w.projections {
 		select {
 		case watch.err = <-watch.running:
 			watch.running = nil
+			watch.settled = watch.checked
 		default:
 		}
-		faults = cmp.Or(watch.err, faults)
+		faults = cmp.Or(watch.hang(), watch.err, faults)
 		switch {
 		case watch.running != nil:
 		case len(watch.found)+len(watch.waits) == 0:
 			delete(w.projections, name)
+			continue
 		case len(watch.found)+len(watch.due) > 0 || watch.checked != applied || watch.err != nil:
 			watch.start(applied)
 		}
+		if watch.settled < applied {
+			unfinished = task.Waiting("the awaited rows of projection %s are being checked", name)
+		}
 	}
-	return faults
+	return cmp.Or(faults, unfinished)
+}
+
+// hang returns an error if the running check has long outlived its deadline. The task runner cannot detect that, because no
+// step waits for the check.
+func (w *projectionWatch) hang() error {
+	if took := time.Since(w.started); w.running != nil && took > 2*stepTime {
+		return fmt.Errorf("the check of the awaited rows of projection %s has not ended for %s: the disk may hang", w.name, took.Round(time.Second))
+	}
+	return nil
 }
 
 // stop cancels the running checks, waits for them, and forgets all waits.
@@ -123,6 +143,7 @@ func (w *projectionWatch) start(applied uint64) {
 	w.found = nil
 	w.running = result
 	w.cancel = cancel
+	w.started = time.Now()
 	go func() {
 		defer cancel()
 		markErr := w.markChanged(ctx, applied)

@@ -12,7 +12,7 @@ import (
 )
 
 // endless lists the tasks that AwaitIdle ignores, because they never run out of work, or do it outside their steps.
-var endless = []string{"scrub", "state-scrub", "comparison", "archive", "leases", "workflows"}
+var endless = []string{"scrub", "state-scrub", "comparison", "archive", "leases"}
 
 // AwaitIdle waits until the node is ready and its background tasks have done the work that is due: each has completed a
 // new step without failing or waiting, and no entry was applied meanwhile. Call it before asserting that a task has, or
