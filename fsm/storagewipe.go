@@ -11,6 +11,7 @@ import (
 	"cairn/fsm/fold"
 	"cairn/fsm/removed"
 	"cairn/internal/positions"
+	"cairn/internal/watchdog"
 	eventlog "cairn/log"
 )
 
@@ -92,7 +93,7 @@ func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlo
 	}
 	// Erased payloads are urgent, so wipe them first and at full speed, followed by those that a repair has brought back.
 	for batch := range slices.Chunk(erased.Members(), event.MaxErased) {
-		if mustStop(ctx.Err()) || mustStop(img.log.Wipe(batch)) {
+		if mustStop(watchdog.Check(ctx)) || mustStop(img.log.Wipe(batch)) {
 			return errs
 		}
 	}
@@ -113,7 +114,7 @@ func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlo
 	}
 	firstPosition := uint64(1)
 	for _, segment := range img.log.Sealed(through) { // one segment at a time, because there may be very many positions
-		if mustStop(ctx.Err()) || mustStop(wipeDeleted(firstPosition, segment.Last)) {
+		if mustStop(watchdog.Check(ctx)) || mustStop(wipeDeleted(firstPosition, segment.Last)) {
 			return errs
 		}
 		firstPosition = segment.Last + 1

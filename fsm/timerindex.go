@@ -11,6 +11,7 @@ import (
 	"cairn/fsm/fold"
 	"cairn/fsm/group"
 	"cairn/fsm/index"
+	"cairn/internal/watchdog"
 )
 
 // The timer index finds timers by the streams, tags and types of their events. Like the rows of a projection without
@@ -140,7 +141,7 @@ func (v *View) EachPendingTimer(ctx context.Context, types []string, from uint64
 		if err != nil {
 			return err
 		}
-		if err := cmp.Or(visit(set.ID, a), ctx.Err()); err != nil {
+		if err := cmp.Or(visit(set.ID, a), watchdog.Check(ctx)); err != nil {
 			return err
 		}
 	}
@@ -226,7 +227,7 @@ func (v *View) isTimerGone(timer uint64) bool {
 func (v *View) eachIndexedTimer(ctx context.Context, prefix []byte, visit func(timer uint64) (more bool, err error)) error {
 	span := index.Span{Prefix: prefix, Descending: true}
 	for {
-		if err := ctx.Err(); err != nil {
+		if err := watchdog.Check(ctx); err != nil {
 			return err
 		}
 		pairs, _, _, err := v.image.index.RowsIn(span, timerIndexBatch, nil)
@@ -277,7 +278,7 @@ func (v *View) updateTimerIndex(ctx context.Context, add func(*timerIndex, conte
 		return more, v.image.index.WriteRows(x.changes.Pairs)
 	}
 	for {
-		if err := ctx.Err(); err != nil {
+		if err := watchdog.Check(ctx); err != nil {
 			return err
 		}
 		if more, err := update(); err != nil || !more {

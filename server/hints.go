@@ -102,6 +102,7 @@ var hints = map[string]string{
 	"repaired corrupt data at startup":                           "if this happens again, replace the disk",
 	"replacing a corrupt snapshot":                               "if this happens again, replace the disk",
 	"moving corrupt data aside at startup":                       "the node reuses its intact segments and downloads the rest; delete the old data only when it is a voter again: docs/recovery.md#damaged-data",
+	"background task makes no progress":                          "check the disks and the archive; /debug/pprof/goroutine shows where the task waits: docs/watch.md#background-tasks",
 	"background task keeps failing":                              "fix the cause that the error names; the node keeps retrying",
 	"emptying raft's log":                                        afterCrash,
 	"dropping damaged entries that a snapshot covers":            afterCrash,

@@ -322,10 +322,11 @@ groups:
         expr: cairn_task_failing_seconds > 300
         labels: {severity: warning, audience: operators}
         annotations:
-          summary: "The background task {{ $labels.task }} of {{ $labels.instance }} has been failing for five minutes."
+          summary: "The background task {{ $labels.task }} of {{ $labels.instance }} has been failing or blocked for five minutes."
           description: >-
             `cairn cluster status` and the node's log show the error. The task's work, such as completing erasures or firing timers,
-            is delayed. The node keeps retrying, so it needs no restart after you have fixed the cause.
+            is delayed. The node keeps retrying, so it needs no restart after you have fixed the cause. If the error is "no progress",
+            check the node's disks and its archive, and restart the node if they work.
           runbook: docs/watch.md#cairntaskfailing
 
       - alert: CairnCertificateExpires

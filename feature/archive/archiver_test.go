@@ -17,6 +17,7 @@ import (
 	"cairn/feature/archive"
 	"cairn/feature/archive/archivetest"
 	"cairn/internal/testutil/sample"
+	"cairn/internal/watchdog"
 )
 
 func must(t testing.TB, err error) {
@@ -161,7 +162,8 @@ func TestWatch_ReportsEachFile(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	n.Add(200, 1, "a")
 	told := map[int]bool{} // keyed by the number of store calls so far
-	_, err := newArchiver(n, archive.Watch(store, func() { told[len(store.calls)] = true })).Upload(t.Context())
+	ctx := watchdog.With(t.Context(), func() { told[len(store.calls)] = true })
+	_, err := newArchiver(n, archive.Watch(store)).Upload(ctx)
 	must(t, err)
 	puts := 0
 	for i, call := range store.calls {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"cairn/internal/watchdog"
 )
 
 // slowLine simulates a server with one file behind a link that transfers one piece per second.
@@ -71,21 +73,25 @@ func TestBucket_SlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		last, longest := begun, time.Duration(0)
-		store := Watch(slowBucket(t, &slowLine{}), func() {
+		store := Watch(slowBucket(t, &slowLine{}))
+		ctx := watchdog.With(t.Context(), func() {
 			longest = max(longest, time.Since(last))
 			last = time.Now()
 		})
 		data := bytes.Repeat([]byte("0123456789abcdef"), 1<<20)
-		if err := store.Put(t.Context(), "a", bytes.NewReader(data), true); err != nil {
+		if err := store.Put(ctx, "a", bytes.NewReader(data), true); err != nil {
 			t.Fatal(err)
 		}
 		if longest > 10*time.Second || time.Since(begun) < 4*time.Minute {
 			t.Errorf("nothing was told for %s of %s", longest, time.Since(begun))
 		}
 		begun = time.Now()
-		got, err := store.Get(t.Context(), "a", 0, maxFile)
+		got, err := store.Get(ctx, "a", 0, maxFile)
 		if err != nil || !bytes.Equal(got, data) || time.Since(begun) < 4*time.Minute {
 			t.Errorf("got %d bytes in %s, %v", len(got), time.Since(begun), err)
+		}
+		if longest > 10*time.Second {
+			t.Errorf("the download reported no progress for %s, want at most 10s", longest)
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/internal/sleep"
+	"cairn/internal/watchdog"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -49,11 +51,9 @@ type Scrubber struct {
 	logger   *slog.Logger
 	every    time.Duration
 
-	http   *http.Transport
-	ctx    context.Context
-	cancel context.CancelFunc
-	limit  *rate.Limiter
-	loops  []*task.Loop
+	http  *http.Transport
+	limit *rate.Limiter
+	loops []*task.Loop
 
 	broken map[string]*damage // by segment name; owned by the repair task
 
@@ -98,7 +98,6 @@ func StartScrubber(o ScrubberOptions) *Scrubber {
 		DisableCompression:    true,
 		IdleConnTimeout:       time.Minute,
 	}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
 
 	start := func(t task.Task) { s.loops = append(s.loops, o.Tasks.Start(t)) }
 	start(task.Task{Name: "repair", Step: s.repairAll, Every: min(repairEvery, s.every)})
@@ -107,7 +106,7 @@ func StartScrubber(o ScrubberOptions) *Scrubber {
 	}
 	if bytesPerSecond > 0 && o.State != nil {
 		start(task.Task{
-			Name: "state-scrub", Step: func(context.Context) error { return o.State(s.ctx, slowFS{s.fs, s}) },
+			Name: "state-scrub", Step: func(ctx context.Context) error { return o.State(ctx, s.slow(ctx, s.fs)) },
 			Wait: func(ctx context.Context) { _ = sleep.For(ctx, s.every) }, MaxBackoff: s.every,
 		})
 	}
@@ -122,27 +121,25 @@ func (s *Scrubber) CountRepairs(n int) {
 
 // Close cancels the current pass and waits for the scrubber to stop.
 func (s *Scrubber) Close() {
-	s.cancel()
+	var closing sync.WaitGroup
 	for _, loop := range s.loops {
-		loop.Close()
+		closing.Go(loop.Close)
 	}
+	closing.Wait()
 	s.http.CloseIdleConnections()
 }
 
 // step checks the next segment. It fails for as long as any segment is known to be unreadable.
-func (s *Scrubber) step(context.Context) error {
+func (s *Scrubber) step(ctx context.Context) error {
 	if !time.Now().Before(s.next) {
-		s.advance()
-	}
-	if s.ctx.Err() != nil {
-		return task.ErrDone
+		s.advance(ctx)
 	}
 	return errors.Join(slices.Collect(maps.Values(s.errs))...)
 }
 
 // advance begins each pass with a random segment. Otherwise a node that is restarted more often than a
 // pass takes would never check the last ones.
-func (s *Scrubber) advance() {
+func (s *Scrubber) advance(ctx context.Context) {
 	if len(s.pending) == 0 {
 		segments := s.machine.Storage().DurableSegments()
 		first := rand.IntN(len(segments) + 1)
@@ -153,14 +150,14 @@ func (s *Scrubber) advance() {
 		})
 	}
 	if len(s.pending) > 0 {
-		s.scrub(s.pending[0].Name)
-		s.compareWithTree(s.pending[0])
+		s.scrub(ctx, s.pending[0].Name)
+		s.compareWithTree(ctx, s.pending[0])
 		s.pending = s.pending[1:]
 	}
-	if len(s.pending) == 0 && s.ctx.Err() == nil {
+	if len(s.pending) == 0 && ctx.Err() == nil {
 		active := s.newest(s.machine.Storage().DurableSegments())
-		s.scrub(eventlog.SegmentName(active.Base))
-		s.compareWithTree(active)
+		s.scrub(ctx, eventlog.SegmentName(active.Base))
+		s.compareWithTree(ctx, active)
 		s.passes.Add(1)
 		s.next = time.Now().Add(s.every)
 	}
@@ -185,11 +182,11 @@ func (s *Scrubber) newest(sealed []snapshot.Segment) snapshot.Segment {
 }
 
 // scrub verifies a segment, which queues a repair if it is corrupt.
-func (s *Scrubber) scrub(name string) {
+func (s *Scrubber) scrub(ctx context.Context, name string) {
 	delete(s.errs, name)
 	verify := func(bypass func(vfs.File) vfs.File) error {
 		disk := uncachedFS{eventlog.Unpacked(s.fs).Unwrap(), bypass}
-		return s.machine.Storage().VerifySegment(slowFS{eventlog.Unpacked(disk), s}, name)
+		return s.machine.Storage().VerifySegment(s.slow(ctx, eventlog.Unpacked(disk)), name)
 	}
 	err := verify(readDirectly)
 	if err != nil && !errors.Is(err, eventlog.ErrNotFound) { // a repair reads through the page cache, and must see the damage too
@@ -202,13 +199,13 @@ func (s *Scrubber) scrub(name string) {
 
 // compareWithTree detects events that were modified along with their checksums, by comparing them with the Merkle tree,
 // which has the hashes computed at apply time.
-func (s *Scrubber) compareWithTree(segment snapshot.Segment) {
+func (s *Scrubber) compareWithTree(ctx context.Context, segment snapshot.Segment) {
 	const block = 256 // events per stored hash of the tree
 	bytesPerBlock := block * segment.Size / int64(max(1, segment.Last+1-segment.Base))
 	firstEnd := (segment.Base + block - 1) / block * block
 	for end := firstEnd; end <= segment.Last && s.changed != nil; end += block {
 		for left := bytesPerBlock; left > 0; left -= scrubPiece {
-			if s.wait(int(min(left, scrubPiece))) != nil {
+			if s.wait(ctx, int(min(left, scrubPiece))) != nil {
 				return
 			}
 		}
@@ -260,7 +257,12 @@ func (f uncachedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) 
 // slowFS rate-limits reads.
 type slowFS struct {
 	vfs.FS
-	scrubber *Scrubber
+	wait func(bytes int) error
+}
+
+// slow returns a file system whose reads obey the rate limit, and fail once ctx is done.
+func (s *Scrubber) slow(ctx context.Context, fs vfs.FS) slowFS {
+	return slowFS{fs, func(bytes int) error { return s.wait(ctx, bytes) }}
 }
 
 // Open opens a file for rate-limited reading.
@@ -269,18 +271,18 @@ func (f slowFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slowFile{file, f.scrubber}, nil
+	return slowFile{file, f.wait}, nil
 }
 
 type slowFile struct {
 	vfs.File
-	scrubber *Scrubber
+	wait func(bytes int) error
 }
 
 // Read waits for the rate limiter, and reads at most scrubPiece bytes.
 func (f slowFile) Read(p []byte) (int, error) {
 	p = p[:min(len(p), scrubPiece)]
-	if err := f.scrubber.wait(len(p)); err != nil {
+	if err := f.wait(len(p)); err != nil {
 		return 0, err
 	}
 	return f.File.Read(p)
@@ -289,7 +291,7 @@ func (f slowFile) Read(p []byte) (int, error) {
 // ReadAt waits for the rate limiter before reading.
 func (f slowFile) ReadAt(p []byte, off int64) (int, error) {
 	for at := 0; at < len(p); at += scrubPiece {
-		if err := f.scrubber.wait(min(len(p)-at, scrubPiece)); err != nil {
+		if err := f.wait(min(len(p)-at, scrubPiece)); err != nil {
 			return 0, err
 		}
 	}
@@ -297,16 +299,19 @@ func (f slowFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // wait returns when n more bytes may be read.
-func (s *Scrubber) wait(n int) error {
+func (s *Scrubber) wait(ctx context.Context, n int) error {
 	s.bytes.Add(uint64(n))
 	times := 1
 	if s.busy != nil && s.busy() {
 		times = task.BusyShare
 	}
-	for range times {
-		if err := s.limit.WaitN(s.ctx, n); err != nil {
+	// Wait for about a second at a time, so that the task shows progress however low the rate is.
+	atOnce := int(max(1, min(s.limit.Limit(), scrubPiece)))
+	for left := times * n; left > 0; left -= atOnce {
+		if err := s.limit.WaitN(ctx, min(left, atOnce)); err != nil {
 			return err
 		}
+		watchdog.NoteProgress(ctx)
 	}
 	return nil
 }

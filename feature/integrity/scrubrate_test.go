@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"cairn/feature/task"
+	"cairn/internal/watchdog"
 )
 
 // The rate limit applies to bytes, regardless of the size of each read.
@@ -41,8 +42,8 @@ func TestScrub_Rate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := &Scrubber{ctx: t.Context(), limit: rate.NewLimiter(perSecond, scrubPiece)}
-				f, err := slowFS{fs, s}.Open("file")
+				s := &Scrubber{limit: rate.NewLimiter(perSecond, scrubPiece)}
+				f, err := s.slow(t.Context(), fs).Open("file")
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -64,10 +65,10 @@ func TestScrub_Rate(t *testing.T) {
 func TestScrub_YieldsToAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		busy := true
-		s := &Scrubber{ctx: t.Context(), limit: rate.NewLimiter(scrubPiece, scrubPiece), busy: func() bool { return busy }}
+		s := &Scrubber{limit: rate.NewLimiter(scrubPiece, scrubPiece), busy: func() bool { return busy }}
 		begun := time.Now()
 		for _, want := range []int{task.BusyShare - 1, 2*task.BusyShare - 1, 2 * task.BusyShare} { // the first piece is not delayed
-			if err := s.wait(scrubPiece); err != nil {
+			if err := s.wait(t.Context(), scrubPiece); err != nil {
 				t.Fatal(err)
 			}
 			if took := time.Since(begun).Round(time.Second); took != time.Duration(want)*time.Second {
@@ -90,5 +91,26 @@ func TestScrub_Off(t *testing.T) {
 		s := StartScrubber(ScrubberOptions{Rate: -1, Tasks: tasks})
 		synctest.Wait()
 		s.Close()
+	})
+}
+
+// At a very low rate, the wait for one piece takes longer than the task may go without progress.
+func TestScrub_ReportsProgressAtAnyRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Scrubber{limit: rate.NewLimiter(500, scrubPiece)}
+		last, longest := time.Now(), time.Duration(0)
+		note := func() {
+			longest = max(longest, time.Since(last))
+			last = time.Now()
+		}
+		for range 2 { // the first piece is not delayed
+			if err := s.wait(watchdog.With(t.Context(), note), scrubPiece); err != nil {
+				t.Fatal(err)
+			}
+		}
+		note()
+		if longest > 2*time.Second {
+			t.Errorf("no progress was reported for %s, want at most 2s", longest)
+		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"cairn/feature/task"
+	"cairn/internal/watchdog"
 	eventlog "cairn/log"
 )
 
@@ -39,6 +40,9 @@ func (eraser *Eraser) runSweep(ctx context.Context, target sweepTarget) error {
 func (eraser *Eraser) attemptPhase(ctx context.Context, s sweep) sweep {
 	err := eraser.runPhase(ctx, s)
 	isCorruption := errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, eventlog.ErrInterrupted)
+	if err == nil {
+		watchdog.NoteProgress(ctx)
+	}
 	s = s.afterAttempt(err, isCorruption)
 	eraser.sweep.Store(&s)
 	return s

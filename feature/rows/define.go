@@ -11,6 +11,7 @@ import (
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
+	"cairn/internal/watchdog"
 )
 
 // DefineCommand returns the command that defines a projection. It uses the schemas known here, and
@@ -57,7 +58,7 @@ func EraseCommand(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *p
 	v := m.View(0)
 	defer v.Close()
 	body := event.ProjectionDefined{Engine: g.Engine, Version: m.ClusterVersion(), Replaces: g.ID}
-	history := v.RowHistory(c, g, v.Position(), ctx.Err)
+	history := v.RowHistory(c, g, v.Position(), func() error { return watchdog.Check(ctx) })
 	onlyAffectedRows, err := history.WorthRefolding(c.Erased(g.Name), m.ClusterVersion())
 	if err != nil {
 		return event.Command{}, err

@@ -13,6 +13,7 @@ import (
 	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
+	"cairn/internal/watchdog"
 )
 
 // Rows keep the effects of deleted events. A new definition either keeps those events, which needs their retained fields to
@@ -185,7 +186,7 @@ func eachDeleted(
 
 			for _, position := range positions {
 				old, err := v.Stored(position)
-				if err := cmp.Or(err, ctx.Err()); err != nil {
+				if err := cmp.Or(err, watchdog.Check(ctx)); err != nil {
 					return false, err
 				}
 				if !applies(g, &old) || v.Erasures.Erased(position) {

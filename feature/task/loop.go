@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"cairn/internal/sleep"
+	"cairn/internal/watchdog"
 )
 
 const (
@@ -36,6 +37,9 @@ type Task struct {
 	// MaxBackoff limits the pause of a failing task. It should be short or zero if a step handles independent items,
 	// because one failing item would otherwise delay the others.
 	MaxBackoff time.Duration
+	// StallAfter is how long a step may run without progress before the task is reported. Zero means five minutes. A step
+	// that can take longer calls watchdog.NoteProgress with its context. The time in Wait and between steps does not count.
+	StallAfter time.Duration
 	// Stop, if not nil, runs after the last step, to end the goroutines that steps have started.
 	Stop func()
 }
@@ -70,6 +74,7 @@ type Loop struct {
 	errors  prometheus.Counter
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+	watch   stallWatch
 
 	mu       sync.Mutex  // guards the fields below
 	err      error       // failure of the last step, or nil
@@ -80,8 +85,11 @@ type Loop struct {
 }
 
 func (l *Loop) run(ctx context.Context) {
+	ctx = watchdog.With(ctx, l.watch.noteProgress)
 	for ctx.Err() == nil {
+		l.watch.beginStep()
 		err := l.task.Step(ctx)
+		l.watch.endStep()
 		if ctx.Err() != nil || errors.Is(err, ErrDone) {
 			break
 		}
@@ -155,16 +163,29 @@ func (l *Loop) report() {
 	}
 }
 
-// Failure returns the start of a failure that has lasted for Grace, and its latest error. The error is nil if there is
-// no such failure or the Loop is nil.
+// Stall returns an error if the running step has made no progress for Task.StallAfter. It returns nil for a nil Loop.
+func (l *Loop) Stall() error {
+	if l == nil {
+		return nil
+	}
+	_, err := l.watch.stall()
+	return err
+}
+
+// Failure returns the start of a stall or of a failure that has lasted for Grace, and its latest error. The error is nil if
+// there is neither, or the Loop is nil.
 func (l *Loop) Failure() (since time.Time, err error) {
 	if l == nil {
 		return since, nil
 	}
+	since, err = l.watch.stall()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.reported {
-		return since, nil
+	switch {
+	case !l.reported:
+		return since, err
+	case err != nil:
+		return l.since, fmt.Errorf("%w; before that: %w", err, l.err)
 	}
 	return l.since, l.err
 }

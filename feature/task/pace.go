@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cairn/internal/sleep"
+	"cairn/internal/watchdog"
 	eventlog "cairn/log"
 )
 
@@ -24,7 +25,7 @@ const (
 
 // YieldToAppends returns a throttle for background work on segments that starts now. It pauses in proportion to the
 // time worked, and longer while events are being appended. It skips pauses while hurry returns true; hurry may be nil.
-// writes is cluster.Node.Writes.
+// Each call counts as progress of the task. writes is cluster.Node.Writes.
 func YieldToAppends(writes func() (time.Duration, int64), hurry func() bool) eventlog.Pace {
 	began, owed := time.Now(), time.Duration(0)
 	return func(ctx context.Context, _ int) error {
@@ -40,6 +41,6 @@ func YieldToAppends(writes func() (time.Duration, int64), hurry func() bool) eve
 			owed = 0
 		}
 		began = time.Now()
-		return ctx.Err()
+		return watchdog.Check(ctx)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
+	"cairn/internal/watchdog"
 )
 
 // Proposer proposes system events. *cluster.Node implements it.
@@ -19,6 +20,9 @@ func Propose(ctx context.Context, c Proposer, command event.Command) (event.Outc
 	out, err := c.ProposeSystem(ctx, command)
 	if err == nil {
 		err = fsm.Refusal(&out)
+	}
+	if err == nil {
+		watchdog.NoteProgress(ctx)
 	}
 	return out, err
 }

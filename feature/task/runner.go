@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -34,7 +35,7 @@ func NewRunner(logger *slog.Logger) *Runner {
 	return &Runner{
 		logger: logger, loops: map[string]*Loop{},
 		errors:  prometheus.NewCounterVec(prometheus.CounterOpts{Name: "cairn_task_errors_total", Help: "Failed steps of a background task."}, label),
-		failing: prometheus.NewDesc("cairn_task_failing_seconds", "How long a background task has kept failing; 0 if it works.", label, nil),
+		failing: prometheus.NewDesc("cairn_task_failing_seconds", "How long a background task has kept failing or made no progress; 0 if it works.", label, nil),
 	}
 }
 
@@ -45,6 +46,7 @@ func (r *Runner) Start(t Task) *Loop {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &Loop{task: t, logger: r.logger.With("task", t.Name), errors: r.errors.WithLabelValues(t.Name), cancel: cancel}
+	l.watch = stallWatch{limit: cmp.Or(t.StallAfter, defaultStallAfter), logger: l.logger}
 	l.running.Go(func() { l.run(ctx) })
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -52,7 +54,7 @@ func (r *Runner) Start(t Task) *Loop {
 	return l
 }
 
-// Failures returns the failing tasks, sorted by name. Each error is shortened to one line, because nodes send it in
+// Failures returns the failing and the stalled tasks, sorted by name. Each error is shortened to one line, because nodes send it in
 // every status response.
 func (r *Runner) Failures() (all []membership.TaskFailure) {
 	r.mu.Lock()

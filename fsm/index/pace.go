@@ -69,5 +69,8 @@ func (f *pacedFile) Write(p []byte) (int, error) {
 	}
 	n, err := f.File.Write(p)
 	f.since = time.Now()
+	if onWrite := f.store.onCompactionWrite.Load(); onWrite != nil {
+		(*onWrite)()
+	}
 	return n, err
 }

@@ -9,10 +9,13 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/watchdog"
 )
 
 // filesWith returns the store's files that contain text.
@@ -240,4 +243,18 @@ func TestPurge_OnlySomeKeys(t *testing.T) {
 		t.Errorf("an unrelated row has moved from %v to %v", before, after)
 	}
 	purge("Secretia", x.DropRows([]byte("old/")))
+}
+
+// One compaction may take hours, so it must show the erasure task that it is advancing.
+func TestPurge_ReportsProgress(t *testing.T) {
+	x, commit := purged(t, vfs.NewMem())
+	commit()
+	var notes atomic.Int64
+	ctx := watchdog.With(t.Context(), func() { notes.Add(1) })
+	if err := errors.Join(x.Purge(ctx, []byte("new/"), []byte("old0"), nil), x.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if notes.Load() == 0 {
+		t.Error("the purge reported no progress, want some for each write")
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"cairn/internal/watchdog"
 )
 
 // purgeSlackBytes is the number of bytes by which the compactions of single keys may exceed the size of the whole range.
@@ -28,6 +30,9 @@ type tablePurge struct {
 
 // run removes the old versions of the rows in onlyKeys, or of all rows if it is nil. No snapshot may see them any more.
 func (p *tablePurge) run(ctx context.Context, onlyKeys [][]byte) error {
+	// One call of Compact may rewrite all rows, so its writes are the only sign of progress.
+	p.store.onCompactionWrite.Store(new(func() { watchdog.NoteProgress(ctx) }))
+	defer p.store.onCompactionWrite.Store(nil)
 	if err := p.recordTables(ctx); err != nil {
 		return err
 	}

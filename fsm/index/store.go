@@ -55,6 +55,8 @@ type store struct {
 	above   atomic.Int64    // number of L0 sublevels at the last commit
 	waiting atomic.Int64    // number of writers waiting for a compaction
 	stop    <-chan struct{} // closed when Index.Close begins shutting down
+	// onCompactionWrite is called for each write of a compaction while Purge runs, and is nil otherwise.
+	onCompactionWrite atomic.Pointer[func()]
 	// urgent is the function passed to HurryWhile, or nil.
 	urgent atomic.Pointer[func() bool]
 	// wroteRows is true if the WAL may contain unsynced rows.

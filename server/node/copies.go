@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cairn/feature/task"
+	"cairn/internal/watchdog"
 	eventlog "cairn/log"
 	"cairn/snapshot/datadir"
 )
@@ -80,6 +81,7 @@ func (n *Node) serveCopy(w http.ResponseWriter, r *http.Request) bool {
 func copiesOf(ctx context.Context, peers []peer, name string, number int) (copies []eventlog.Copy) {
 	for _, p := range peers {
 		copies = append(copies, func(w io.Writer) error {
+			defer watchdog.NoteProgress(ctx) // even after a failure, the merge proceeds to the next copy
 			return p.download(ctx, w, fmt.Sprintf("/copies/%d/%s", number, name))
 		})
 	}

@@ -14,6 +14,7 @@ import (
 
 	"cairn/cluster/storage"
 	"cairn/event"
+	"cairn/internal/watchdog"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
@@ -187,7 +188,7 @@ func (o *oldData) verifySegments(ctx context.Context) error {
 		if o.verified[segment.Name] {
 			continue
 		}
-		if err := errors.Join(ctx.Err(), own.VerifySegment(o.node.options.FS, segment.Name)); err != nil {
+		if err := errors.Join(watchdog.Check(ctx), own.VerifySegment(o.node.options.FS, segment.Name)); err != nil {
 			return err
 		}
 		o.verified[segment.Name] = true

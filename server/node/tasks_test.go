@@ -11,9 +11,12 @@ import (
 	"testing"
 
 	"cairn/client/api"
+	"cairn/event"
 	"cairn/feature/task"
+	"cairn/fsm"
 	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/sample"
+	"cairn/internal/watchdog"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -76,4 +79,18 @@ func TestTasks_EachFailureIsReported(t *testing.T) {
 	})
 	await(0)
 	sick.Expect("background task has recovered", len(names))
+}
+
+// Tasks scan the log with View.Each, which must show their progress however long the log is.
+func TestTasks_ScanReportsProgress(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nil)
+	w.Append(fsm.CheckEvery + 10)
+	view := w.Machine().View(0)
+	defer view.Close()
+	notes := 0
+	ctx := watchdog.With(t.Context(), func() { notes++ })
+	if err := view.Each(ctx, fsm.Selection{}, func(*event.Event) (bool, error) { return true, nil }); err != nil || notes != 2 {
+		t.Errorf("the scan reported progress %d times and returned %v, want twice", notes, err)
+	}
 }

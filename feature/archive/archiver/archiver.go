@@ -32,7 +32,7 @@ const (
 	archiveTries = 2
 	// archiveRest is the maximum backoff after a failure.
 	archiveRest = time.Minute
-	// archiveHang is how long a transfer may stall before another node takes over.
+	// archiveHang is how long a step may make no progress before it is reported, and another node takes over.
 	archiveHang = 2 * time.Minute
 	// archiveLeave is how long shutdown waits for work in flight. It is bounded because a mounted directory may hang.
 	archiveLeave = 3 * time.Second
@@ -67,8 +67,8 @@ type Archiver struct {
 	wipeErr       atomic.Pointer[error]                 // why the last attempt to erase payloads in the archive failed
 	relatedResult atomic.Pointer[relatedArchivesResult] // result of the last erasure pass over other logs' archives; nil if none since startup
 
-	state atomic.Pointer[membership.Archive] // immutable copy of the field own, for Tell
-	begun atomic.Int64                       // when the current step started or last transferred data, in Unix nanoseconds; 0 between steps
+	state   atomic.Pointer[membership.Archive] // immutable copy of the field own, for Tell
+	running atomic.Pointer[task.Loop]          // copy of the field Loop, for Tell; nil before Start
 
 	occupied atomic.Pointer[error]     // result of MayBootstrap; nil until the archive has been checked
 	ready    atomic.Bool               // the node has caught up at least once since startup
@@ -154,7 +154,7 @@ func New(o Options) (*Archiver, error) {
 		Logger:    a.logger,
 		Server:    a.id,
 		CheckCopy: a.copies.check,
-		Store:     archive.Watch(cmp.Or(o.Store, store), func() { a.begun.Store(time.Now().UnixNano()) }),
+		Store:     archive.Watch(cmp.Or(o.Store, store)),
 		Sync: func(ctx context.Context) error {
 			if a.stopped.Load() {
 				return errStopped
@@ -220,14 +220,13 @@ func (a *Archiver) retract() {
 // Start starts the loop. The cluster starts after New, because it needs Tell and MayBootstrap.
 func (a *Archiver) Start(tasks *task.Runner, c Cluster) {
 	a.cluster = c
-	a.Loop = tasks.Start(task.Task{Name: "archive", Every: min(archivePoll, a.every), Step: func(ctx context.Context) error {
-		a.begun.Store(time.Now().UnixNano())
+	a.Loop = tasks.Start(task.Task{Name: "archive", Every: min(archivePoll, a.every), StallAfter: archiveHang, Step: func(ctx context.Context) error {
 		a.step(ctx)
 		a.renewClaim(ctx)
 		a.publish()
-		a.begun.Store(0)
 		return a.lastError()
 	}})
+	a.running.Store(a.Loop)
 }
 
 // lastError returns the errors of the operations whose latest attempt failed. Each operation has its own schedule and
@@ -248,10 +247,8 @@ func (a *Archiver) Tell() *membership.Archive {
 		return nil
 	}
 	state := *a.state.Load()
-	if begun := a.begun.Load(); begun > 0 && state.Failure == "" {
-		if took := time.Since(time.Unix(0, begun)); took > archiveHang {
-			state.Failure = fmt.Sprintf("it has not responded for %s", took.Round(time.Second))
-		}
+	if err := a.running.Load().Stall(); err != nil && state.Failure == "" {
+		state.Failure = err.Error()
 	}
 	return &state
 }
