@@ -52,6 +52,8 @@ func newAWSMock(t *testing.T, secure bool) *awsMock {
 	answer("GET /agent", http.StatusOK, `{"AccessKeyId":"of-agent","SecretAccessKey":"s","Expiration":"2999-01-01T00:00:00Z"}`)
 	answer("GET /failing-agent", http.StatusBadRequest, "no role is associated\nwith this pod")
 	mux.HandleFunc("GET /hanging-agent", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	answer("POST /empty-sts", http.StatusOK, `<Response><AssumeRoleResult/><AssumeRoleWithWebIdentityResult/></Response>`)
+	answer("GET /empty-sso/federation/credentials", http.StatusOK, `{}`)
 	issue("POST /{$}", "store")
 	issue("POST /sts", "sts")
 	answer("POST /failing-sts", http.StatusForbidden, `<ErrorResponse><Error><Code>AccessDenied</Code><Message>the role does not trust this issuer</Message></Error></ErrorResponse>`)
@@ -154,10 +156,11 @@ func TestBucket_WebIdentity(t *testing.T) {
 	type env = map[string]string
 	services := fileWith(t, "[default]\nservices = own\nendpoint_url = "+m.URL+"\n[services own]\nsts =\n  endpoint_url = "+m.URL+"/sts\n")
 	m.check(t, env{"AWS_WEB_IDENTITY_TOKEN_FILE": fileWith(t, "jwt"), "AWS_ROLE_ARN": "role"}, map[string]awsCase{
-		"its own variable": {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/sts"}, key: "of-sts"},
-		"in services":      {variables: env{"AWS_ENDPOINT_URL": "", "AWS_CONFIG_FILE": services}, key: "of-sts"},
-		"a rejected token": {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/failing-sts"}, failure: "the role does not trust this issuer"},
-		"not a URL":        {variables: env{"AWS_ENDPOINT_URL_STS": "me:hidden@127.0.0.1"}, failure: "must be a URL"},
+		"its own variable":  {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/sts"}, key: "of-sts"},
+		"in services":       {variables: env{"AWS_ENDPOINT_URL": "", "AWS_CONFIG_FILE": services}, key: "of-sts"},
+		"a rejected token":  {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/failing-sts"}, failure: "the role does not trust this issuer"},
+		"an empty response": {variables: env{"AWS_ENDPOINT_URL_STS": m.URL + "/empty-sts"}, failure: "no complete credentials"},
+		"not a URL":         {variables: env{"AWS_ENDPOINT_URL_STS": "me:hidden@127.0.0.1"}, failure: "must be a URL"},
 	})
 }
 

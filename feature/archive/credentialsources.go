@@ -19,8 +19,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
+	"github.com/aws/aws-sdk-go-v2/service/sso"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
+	ststypes "github.com/aws/aws-sdk-go-v2/service/sts/types"
 	"github.com/aws/smithy-go/logging"
+	"github.com/aws/smithy-go/middleware"
 )
 
 // ecsAgent is the address to which AWS_CONTAINER_CREDENTIALS_RELATIVE_URI is relative.
@@ -92,6 +95,7 @@ func (s *settings) fromProfile(ctx context.Context) (aws.Credentials, error) {
 		config.WithSharedConfigFiles([]string{s.profile.configPath}),
 		config.WithSharedCredentialsFiles([]string{s.profile.credentialsPath}),
 		config.WithHTTPClient(client),
+		config.WithAPIOptions([]func(*middleware.Stack) error{rejectIncomplete}),
 		config.WithLogger(logging.Nop{}),
 		config.WithDefaultsMode(aws.DefaultsModeLegacy), // the mode "auto" would contact the metadata service
 		config.WithEndpointCredentialOptions(func(o *endpointcreds.Options) { o.HTTPClient = client }),
@@ -107,6 +111,31 @@ func (s *settings) fromProfile(ctx context.Context) (aws.Credentials, error) {
 		return aws.Credentials{}, err
 	}
 	return cfg.Credentials.Retrieve(ctx)
+}
+
+// rejectIncomplete makes a client fail if a successful response lacks credentials. The SDK's providers would panic, on a
+// goroutine of their own.
+func rejectIncomplete(stack *middleware.Stack) error {
+	isComplete := func(c *ststypes.Credentials) bool {
+		return c != nil && c.Expiration != nil && !slices.Contains([]*string{c.AccessKeyId, c.SecretAccessKey, c.SessionToken}, nil)
+	}
+	check := func(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {
+		out, metadata, err := next.HandleInitialize(ctx, in)
+		ok := true
+		switch result := out.Result.(type) {
+		case *sts.AssumeRoleOutput:
+			ok = isComplete(result.Credentials)
+		case *sts.AssumeRoleWithWebIdentityOutput:
+			ok = isComplete(result.Credentials)
+		case *sso.GetRoleCredentialsOutput:
+			ok = result.RoleCredentials != nil
+		}
+		if err == nil && !ok {
+			err = errors.New("the response has no complete credentials: check the endpoint")
+		}
+		return out, metadata, err
+	}
+	return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("RejectIncomplete", check), middleware.Before)
 }
 
 // replaceRoleSource applies the rules for programs and for the metadata service to the credentials that assume a role.
@@ -135,7 +164,7 @@ func (s *settings) stsOptions(sendsToken bool) (func(*sts.Options), error) {
 // tokenService returns the client through which every web identity token is sent.
 func (s *settings) tokenService(client sts.HTTPClient) (*sts.Client, error) {
 	direct, err := s.stsOptions(true /* sendsToken */)
-	return sts.New(sts.Options{HTTPClient: client}, direct), err
+	return sts.New(sts.Options{HTTPClient: client, APIOptions: []func(*middleware.Stack) error{rejectIncomplete}}, direct), err
 }
 
 // fromWebIdentity exchanges the token for credentials. AWS_ROLE_ARN may be unset, because MinIO's token service needs no role.

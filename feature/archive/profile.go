@@ -62,10 +62,7 @@ func loadProfile(ctx context.Context) (profile, error) {
 		add(configFile, p.name)
 	}
 
-	p.SharedConfig, err = config.LoadSharedConfigProfile(ctx, p.name, func(o *config.LoadSharedConfigOptions) {
-		o.ConfigFiles = []string{p.configPath}
-		o.CredentialsFiles = []string{p.credentialsPath}
-	})
+	p.SharedConfig, err = p.loadShared(ctx)
 	switch {
 	case err == nil, len(sections) == 0 && p.name == "default":
 	case len(sections) == 0:
@@ -77,6 +74,19 @@ func loadProfile(ctx context.Context) (profile, error) {
 	}
 	p.takeLocation(configFile)
 	return p, nil
+}
+
+// loadShared returns the SDK's reading of the profile.
+func (p *profile) loadShared(ctx context.Context) (_ config.SharedConfig, err error) {
+	defer func() {
+		if recover() != nil { // the SDK's parser panics if a value is a single quotation mark
+			err = fmt.Errorf("%s or %s has a malformed value, such as a lone quotation mark", p.configPath, p.credentialsPath)
+		}
+	}()
+	return config.LoadSharedConfigProfile(ctx, p.name, func(o *config.LoadSharedConfigOptions) {
+		o.ConfigFiles = []string{p.configPath}
+		o.CredentialsFiles = []string{p.credentialsPath}
+	})
 }
 
 // parseAWSFile parses one of the AWS files. The result is empty if there is no such file, or after an error.

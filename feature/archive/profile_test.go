@@ -70,6 +70,8 @@ func TestBucket_Profiles(t *testing.T) {
 		"a role beside keys":            {variables: only("role_arn = r\nsource_profile = p\n" + keysOf("k")), key: "of-sts.r.by-k"},
 		"a role at the shared endpoint": {variables: env{configVariable: profile(fromBase + keysOf("k")), "AWS_ENDPOINT_URL_STS": ""}, key: "of-store.r.by-k"},
 		"a rejected role":               {variables: env{configVariable: profile(fromBase + keysOf("k")), "AWS_ENDPOINT_URL_STS": m.URL + "/failing-sts"}, failure: "does not trust"},
+		"an empty response for a role":  {variables: env{configVariable: profile(fromBase + keysOf("k")), "AWS_ENDPOINT_URL_STS": m.URL + "/empty-sts"}, failure: "no complete credentials"},
+		"an empty sign-on response":     {variables: env{configVariable: sso, "HOME": home, "AWS_ENDPOINT_URL_SSO": m.URL + "/empty-sso"}, failure: "no complete credentials"},
 		"a role without its source":     {variables: env{configVariable: profile("role_arn = r\nsource_profile = absent\n" + keysOf("k")), agentVariable: agent}, failure: "absent"},
 		"single sign-on":                {variables: env{configVariable: sso, "HOME": home}, key: "of-sso"},
 
@@ -116,6 +118,7 @@ func TestBucket_SettingsOfEarlierReleases(t *testing.T) {
 		"legacy retries with a token":     {variables: env{"AWS_RETRY_MODE": "legacy", tokenVariable: token}, key: "of-sts"},
 		"legacy retries with an agent":    {variables: env{"AWS_RETRY_MODE": "legacy", configVariable: byDefault("retry_mode = legacy"), agentVariable: agent}, key: "of-agent"},
 		"legacy retries with stored keys": {variables: env{configVariable: byDefault("retry_mode = legacy"), credentialsVariable: byDefault(keysOf("k"))}, key: "k"},
+		"a lone quote":                    {variables: env{credentialsVariable: byDefault(keysOf("k") + "note = '")}, key: "k"},
 		"a byte order mark":               {variables: env{credentialsVariable: fileWith(t, "\ufeff[default]\n"+keysOf("k"))}, key: "k"},
 		"a program without a version":     {variables: env{configVariable: byDefault(`credential_process = echo {"AccessKeyId":"k","SecretAccessKey":"s"}`)}, key: "k"},
 		"no shell expands an argument":    {variables: env{configVariable: byDefault("credential_process = " + script(t, "keys", printKeys) + " $HOME")}, key: "of-program$HOME"},
