@@ -1,7 +1,6 @@
 package offline
 
 import (
-	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -210,7 +209,7 @@ func (p *repair) fetch(ctx context.Context, s api.SegmentFile, position uint64) 
 	if err := d.Run(ctx, new(snapshot.Progress)); err != nil {
 		return err
 	}
-	if err := p.checkSameHistory(s, min(s.Last, position)); err != nil {
+	if err := checkSameHistory(p.FS, p.dir, p.incoming, s.Name, position); err != nil {
 		return err
 	}
 	if unsealed := s.Hash == ""; unsealed || s.Last > position {
@@ -221,37 +220,6 @@ func (p *repair) fetch(ctx context.Context, s api.SegmentFile, position uint64) 
 		}
 	}
 	return replaceSegment(p.FS, p.dir, s.Name, path)
-}
-
-// checkSameHistory fails unless the downloaded copy of s has the last event up to a position that is readable in the damaged
-// file. The log ID does not prove that, because it survives a rollback of the peer's disk.
-func (p *repair) checkSameHistory(s api.SegmentFile, through uint64) error {
-	position, own, err := p.lastReadable(p.dir, s.Base, through)
-	if position == 0 || err != nil {
-		return err
-	}
-	_, copied, err := p.lastReadable(p.incoming, position, position)
-	if err == nil && !bytes.Equal(own, copied) {
-		return fmt.Errorf("segment %s has another event at position %d than the peer's: the two nodes have diverged. It was not changed; "+
-			"save its events with 'cairn export --data', and find out which one is right", s.Name, position)
-	}
-	return err
-}
-
-// lastReadable returns the position and the record header of the last readable event in a range, or 0.
-func (p *repair) lastReadable(dir string, first, last uint64) (position uint64, header []byte, err error) {
-	err = eventlog.Remnants(p.FS, dir, first-1, nil, func(r *eventlog.Remnant) error {
-		if r.Event.Position > last {
-			return errEnough
-		}
-		position = r.Event.Position
-		header = append(header[:0], r.Header...)
-		return nil
-	})
-	if errors.Is(err, errEnough) {
-		err = nil
-	}
-	return position, header, err
 }
 
 func (p *repair) verify(path string, s api.SegmentFile) error {

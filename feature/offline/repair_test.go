@@ -241,6 +241,42 @@ func TestRepair_KeepsEventsThatThePeerLacks(t *testing.T) {
 	}
 }
 
+// A merge takes a peer's whole frame in place of a damaged one. If that peer has diverged, the result would mix two histories.
+func TestMergeSegment_KeepsEventsThatThePeerLacks(t *testing.T) {
+	const fork = testEntries - 2
+	peer := newPeer(t, fork)
+	other := entries(fork, testEntries)
+	for _, l := range other {
+		differing, err := event.DecodeEntry(l.Data)
+		must(t, err)
+		for _, command := range differing.Commands {
+			command[9]++ // the first byte of the seed
+		}
+		l.Data = event.EncodeEntry(nil, differing.Time+1, differing.Commands)
+	}
+	_, err := peer.apply(other)
+	must(t, err)
+
+	fs := crashfs.New()
+	madeNode(t, fs)
+	_, last := stored(t, fs)
+	own, theirs := readFile(t, fs, testSegments+last), readFile(t, peer.fs, testSegments+last)
+	firstDifference := 0
+	for own[firstDifference] == theirs[firstDifference] {
+		firstDifference++
+	}
+	clear(own[firstDifference : firstDifference+40])
+	must(t, writeFile(fs, testSegments+last, string(own)))
+
+	err = MergeSegment(fs, testDir, last, []eventlog.Copy{eventlog.CopyOf(peer.fs, testSegments+last)})
+	if err == nil || !strings.Contains(err.Error(), "diverged") {
+		t.Errorf("the merge returned %v, want an error about the divergence", err)
+	}
+	if !bytes.Equal(readFile(t, fs, testSegments+last), own) {
+		t.Errorf("%s was replaced", last)
+	}
+}
+
 // A repair fetches sealed segments in compressed form, and does not extend the last segment.
 func TestRepair_Packed(t *testing.T) {
 	mem := eventlog.Unpacked(crashfs.New())

@@ -3,7 +3,10 @@ package offline
 import (
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -81,10 +84,55 @@ func MergeSegment(fs vfs.FS, dir, name string, others []eventlog.Copy) error {
 		merged := fs.PathJoin(scratch, name)
 		err = eventlog.Merge(fs, merged, position, slices.Concat([]eventlog.Copy{own}, others))
 		if err == nil {
+			err = checkSameHistory(fs, images.LogDir(), scratch, name, position)
+		}
+		if err == nil {
 			err = replaceSegment(fs, images.LogDir(), name, merged)
 		}
 		return errors.Join(err, snapshot.RemoveDurably(fs, scratch))
 	})
+}
+
+// checkSameHistory fails if the replacement of a segment has another event in the place of one that is readable in the damaged file, up
+// to the savepoint at position. The log ID does not rule that out, because it survives a rollback of a peer's disk. The last event
+// does not either, because a merge can take a single frame from a peer.
+func checkSameHistory(fs vfs.FS, ownDir, replacementDir, name string, position uint64) error {
+	base, err := strconv.ParseUint(strings.TrimSuffix(name, ".seg"), 10, 64)
+	if err != nil {
+		return fmt.Errorf("%s is not the name of a segment: %w", name, err)
+	}
+	seed := maphash.MakeSeed()
+	headers := map[uint64]uint64{} // the hashes of the replacement's record headers, by position
+	end := uint64(0)
+	err = eachReadable(fs, replacementDir, base, position, func(r *eventlog.Remnant) error {
+		end = r.Event.Position
+		headers[end] = maphash.Bytes(seed, r.Header)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return eachReadable(fs, ownDir, base, end, func(r *eventlog.Remnant) error {
+		if headers[r.Event.Position] == maphash.Bytes(seed, r.Header) {
+			return nil
+		}
+		return fmt.Errorf("segment %s has another event at position %d than a peer's: the two nodes have diverged. It was not changed; "+
+			"save its events with 'cairn export --data', and find out which one is right", name, r.Event.Position)
+	})
+}
+
+// eachReadable calls visit for the readable events from position first to last.
+func eachReadable(fs vfs.FS, dir string, first, last uint64, visit func(*eventlog.Remnant) error) error {
+	err := eventlog.Remnants(fs, dir, first-1, nil, func(r *eventlog.Remnant) error {
+		if r.Event.Position > last {
+			return errEnough
+		}
+		return visit(r)
+	})
+	if errors.Is(err, errEnough) {
+		return nil
+	}
+	return err
 }
 
 // replaceSegment durably moves the synced file at path into the log in dir.
