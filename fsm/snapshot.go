@@ -142,8 +142,8 @@ func (m *Machine) CheckStaged(manifest *snapshot.Manifest) error {
 	return m.checkNothingLost(img, position, manifest)
 }
 
-// checkNothingLost returns a *LostEventError if a staged snapshot lacks the event at a position of img. It returns nil if this
-// node cannot read its own copy of the event, because the snapshot then replaces corrupt data.
+// checkNothingLost returns a *LostEventError if a staged snapshot lacks the event at a position of img. If this node cannot read its
+// own copy of that event, it compares an earlier one, because the snapshot then replaces corrupt data but must not replace intact data.
 func (m *Machine) checkNothingLost(img *image, position uint64, manifest *snapshot.Manifest) error {
 	if position == 0 {
 		return nil
@@ -152,8 +152,12 @@ func (m *Machine) checkNothingLost(img *image, position uint64, manifest *snapsh
 		return &LostEventError{position}
 	}
 	localEvent, err := img.log.Read(position)
-	if err != nil {
-		return nil //nolint:nilerror // the snapshot replaces the unreadable event
+	for last := position; err != nil; localEvent, err = img.log.Read(position) {
+		step := 1 + (last-position)/64 // grows, so that a missing segment does not cost one read for each of its events
+		if step >= position {
+			return nil // no event is readable
+		}
+		position -= step
 	}
 	staged, err := eventlog.Open(eventlog.Options{
 		FS:      m.opts.FS,

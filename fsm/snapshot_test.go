@@ -1,6 +1,9 @@
 package fsm_test
 
 import (
+	"bytes"
+	"errors"
+	"io"
 	"strings"
 	"testing"
 
@@ -9,6 +12,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	eventlog "cairn/log"
 	"cairn/snapshot"
 )
 
@@ -136,6 +140,36 @@ func TestMachine_RejectsSnapshotMissingAppliedEvents(t *testing.T) {
 	defer v.Close()
 	if e, err := v.Event(2); err != nil || e.ID != "lost" {
 		t.Errorf("it has %+v, %v", e, err)
+	}
+}
+
+// Damage in the last event does not let a snapshot replace the intact events before it.
+func TestMachine_RejectsSnapshotMissingReadableEvents(t *testing.T) {
+	logs, _ := script()
+	fs1, fs2 := vfs.NewMem(), vfs.NewMem()
+	m1, m2 := OpenMachine(t, fs1, nil), OpenMachine(t, fs2, func(o *fsm.Options) { o.OnFatal = func(error) {} })
+	defer m1.Close()
+	defer m2.Close()
+	s1, s2 := OpenStore(t, fs1, m1), OpenStore(t, fs2, m2)
+	Outcomes(t, m1, logs)
+	Outcomes(t, m2, rafted([]entry{{time: 0, appends: []event.Append{One("a-0", "T", WithID("lost")), One("a-0", "T", WithID("unreadable"))}}}))
+	Take(t, m1, s1)
+
+	f, err := fs2.OpenReadWrite(fs2.PathJoin(MainGeneration, "log", eventlog.SegmentName(1)), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	content, err := io.ReadAll(f)
+	if err == nil {
+		_, err = f.WriteAt([]byte("overwrite"), int64(bytes.Index(content, []byte("unreadable"))))
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+
+	err = m2.Restore(Send(t, s1, s2))
+	if lost, ok := errors.AsType[*fsm.LostEventError](err); !ok || lost.Position != 2 {
+		t.Errorf("Restore = %v, want an error about the event at position 2", err)
 	}
 }
 
