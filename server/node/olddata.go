@@ -149,7 +149,17 @@ func (o *oldData) hasCommand(l *raft.Log) (bool, error) {
 		return false, fmt.Errorf("entry %d of Raft's log: %w", l.Index, err)
 	}
 	frame, err := o.node.machine.FrameOf(l.Index)
-	return err == nil && frame.Term == l.Term && frame.Time == entry.Time, err
+	if err != nil || frame.Term != l.Term {
+		return false, err
+	}
+	if frame.Time <= entry.Time || frame.First == 1 {
+		return frame.Time == entry.Time, nil
+	}
+	// Apply raises the time of an entry to that of the previous event, for example after a leader with a fast clock.
+	v := o.node.machine.View(0)
+	defer v.Close()
+	previous, err := v.Log().Read(frame.First - 1)
+	return err == nil && previous.Time == frame.Time, err
 }
 
 // lastReadable returns the position and the record header of the last readable event in a directory of segments, or 0.

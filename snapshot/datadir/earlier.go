@@ -121,7 +121,8 @@ func (d *Dir) IsReplacedBy(dir, log string) bool {
 func (d *Dir) DeleteReplaced(dir string) error {
 	names, err := d.fs.List(dir)
 	hasOthers := false
-	for _, name := range names {
+	slices.Sort(names)
+	for _, name := range slices.Backward(names) { // raft precedes logs, whose savepoint the proof for its entries needs
 		if ofNode(name) {
 			err = errors.Join(err, d.fs.RemoveAll(d.fs.PathJoin(dir, name)))
 		} else if name != rejoinedMark {
