@@ -74,7 +74,7 @@ func (m *Membership) find(ctx context.Context, name string) (string, error) {
 	case err == nil:
 		return server, nil
 	case errors.Is(err, wire.ErrUnknownMember):
-		if removed := m.lastRemoved(name); removed != "" {
+		if removed := m.findRemoved(name); removed != "" {
 			return removed, nil // already removed, so repeating the request succeeds
 		}
 		return "", err
@@ -100,8 +100,8 @@ func (m *Membership) removable() map[string]string {
 	return addrs
 }
 
-// lastRemoved returns the most recently removed server with the given node ID or server ID, or "" if there is none.
-func (m *Membership) lastRemoved(name string) string {
+// findRemoved returns a removed server with the given node ID or server ID, or "" if there is none.
+func (m *Membership) findRemoved(name string) string {
 	for _, removed := range slices.Backward(m.deps.Log.RemovedServers()) {
 		if removed == name || nodeid.Of(removed) == name {
 			return removed
@@ -114,7 +114,7 @@ func (m *Membership) lastRemoved(name string) string {
 // request may repeat that removal or ask for a new one, and only a server ID shows which. Reporting success without a
 // change would be wrong too, because the caller might then stop a node that still votes.
 func (m *Membership) checkNotRepeated(ctx context.Context, name, server string) error {
-	earlier := m.lastRemoved(name)
+	earlier := m.findRemoved(name)
 	if name == server || earlier == "" || !m.mayBeRunning(ctx, server) {
 		return nil
 	}

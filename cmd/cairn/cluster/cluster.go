@@ -86,7 +86,7 @@ reuse the machine, start the node with an empty one. A node that lost its disk a
 is listed twice, and its ID selects the dead server. You can also specify a server ID, which
 'cairn cluster status -o json' shows.
 
-Repeating the command is safe: if a removed node has rejoined under the same ID and is running,
+Repeating a removal that has succeeded is safe: if the node has rejoined and is running,
 the command fails and changes nothing. To remove that node again, add --live or specify its
 server ID.`,
 		Example: `  cairn cluster remove node-3
