@@ -17,9 +17,14 @@ const (
 	credentialsTime = 50 * time.Second
 	// credentialsKept is how long credentials without an expiry are used before their source is asked again.
 	credentialsKept = 5 * time.Minute
+	// hangKept is how long the error of a renewal that timed out is returned without a new attempt. A request that has
+	// waited for that renewal would otherwise start another, and reach idleTime with an error that names no cause.
+	hangKept = 5 * time.Second
 	// maxExplanation is how many characters of a source's error are reported, because it may include a whole response.
 	maxExplanation = 600
 )
+
+var errSourceHangs = errors.New("the source of credentials hangs")
 
 // credentialsError explains why there are no credentials. The request was therefore not sent. It does not wrap its cause,
 // because a missing token file must not be mistaken for a file that the archive lacks.
@@ -36,6 +41,8 @@ type credentialCache struct {
 	endpoint      string        // the configured URL of the store when the client was created
 	lackedProfile bool          // the profile did not exist at that time
 	renewAt       time.Time
+	hang          error     // the error of the last renewal that timed out
+	retryAt       time.Time // until when that error is returned
 }
 
 // IsExpired implements credentials.Provider.
@@ -48,16 +55,23 @@ func (c *credentialCache) Retrieve() (credentials.Value, error) {
 
 // RetrieveWithCredContext implements credentials.Provider.
 func (c *credentialCache) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	if time.Now().Before(c.retryAt) {
+		return credentials.Value{}, c.hang
+	}
 	ctx := context.Background()
 	if cc != nil && cc.Context != nil {
 		ctx = cc.Context
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, errSourceHangs)
 	defer cancel()
 
 	c.renewAt = time.Time{}
 	keys, err := c.renew(ctx)
 	switch {
+	case err != nil && errors.Is(context.Cause(ctx), errSourceHangs):
+		c.hang = credentialsError{err}
+		c.retryAt = time.Now().Add(hangKept)
+		return credentials.Value{}, c.hang
 	case err != nil:
 		return credentials.Value{}, credentialsError{err}
 	case !keys.HasKeys():
@@ -94,7 +108,7 @@ func (c *credentialCache) renew(ctx context.Context) (aws.Credentials, error) {
 	}
 	keys, err := fetch(ctx)
 	switch {
-	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+	case err != nil && errors.Is(context.Cause(ctx), errSourceHangs):
 		return keys, fmt.Errorf("%s has supplied none within %s: %w", name, c.timeout, err)
 	case err != nil:
 		return keys, fmt.Errorf("%s: %w", name, err)

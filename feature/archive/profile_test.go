@@ -2,6 +2,7 @@ package archive
 
 import (
 	"crypto/sha1"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -226,4 +228,21 @@ func TestCredentialCache_Deadline(t *testing.T) {
 			t.Errorf("error = %v, want the definite failure %q", err, want)
 		}
 	}
+}
+
+// A request that has waited for a renewal that hung gets its error, and does not start another at once.
+func TestCredentialCache_SharesHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		isolate(t, map[string]string{configVariable: fileWith(t, "[default]\ncredential_process = true\n")})
+		cache := &credentialCache{timeout: 0} // the deadline passes before the program starts
+		_, hang := cache.Retrieve()
+		t.Setenv(configVariable, fileWith(t, "[default]\n"+keysOf("k")))
+		if _, err := cache.Retrieve(); hang == nil || !errors.Is(err, hang) {
+			t.Errorf("the next error = %v, want that of the hang: %v", err, hang)
+		}
+		time.Sleep(hangKept)
+		if value, err := cache.Retrieve(); err != nil || value.AccessKeyID != "k" {
+			t.Errorf("after the pause, the key is %q (%v), want k", value.AccessKeyID, err)
+		}
+	})
 }
