@@ -30,6 +30,9 @@ func (p credentialProgram) Retrieve(ctx context.Context) (aws.Credentials, error
 	if len(words) == 0 {
 		return aws.Credentials{}, errors.New("credential_process names no program")
 	}
+	if _, err := exec.LookPath(words[0]); err != nil && strings.Contains(words[0], "=") { // the value may be a secret
+		return aws.Credentials{}, errors.New("credential_process runs without a shell, so it cannot begin with NAME=VALUE: set the variable for the node instead")
+	}
 	ctx, cancel := context.WithTimeout(ctx, credentialsTime) // the SDK's cache removes the deadline if a role is assumed
 	defer cancel()
 

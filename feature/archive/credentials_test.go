@@ -18,6 +18,9 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials/ssocreds"
+	"github.com/aws/aws-sdk-go-v2/service/sso"
+	"github.com/aws/aws-sdk-go-v2/service/ssooidc"
 )
 
 // awsMock is a store, a container's credential agent and a token service on one loopback port.
@@ -137,17 +140,18 @@ func TestBucket_Credentials(t *testing.T) {
 	const agent, credentials = "AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_SHARED_CREDENTIALS_FILE"
 	type env = map[string]string
 	m.check(t, nil, map[string]awsCase{
-		"none":                      {},
-		"only another profile":      {variables: env{credentials: fileWith(t, "[other]\naws_access_key_id = k\n")}},
-		"a profile without keys":    {variables: env{"AWS_CONFIG_FILE": fileWith(t, "[default]\nregion = r\n")}},
-		"an agent":                  {variables: env{agent: m.URL + "/agent"}, key: "of-agent"},
-		"keys precede an agent":     {variables: env{agent: m.URL + "/failing-agent", "AWS_ACCESS_KEY_ID": "k", "AWS_SECRET_ACCESS_KEY": "s"}, key: "k"},
-		"a failing agent":           {variables: env{agent: m.URL + "/failing-agent"}, failure: "no role is associated with this pod"},
-		"an agent's token is gone":  {variables: env{agent: m.URL + "/agent", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": "/absent/token"}, failure: "/absent/token"},
-		"an absent profile":         {variables: env{"AWS_PROFILE": "absent"}, failure: "the profile absent is in neither"},
-		"half a key in a variable":  {variables: env{"AWS_ACCESS_KEY_ID": "k"}, failure: "the environment: it has an access key ID, but no secret key"},
-		"half a key in the profile": {variables: env{credentials: fileWith(t, "[default]\naws_access_key_id = k\n")}, failure: "the profile default: "},
-		"a malformed file":          {variables: env{credentials: fileWith(t, "[default]\naws_secret_access_key hidden\n")}, failure: "NAME = VALUE"},
+		"none":                        {},
+		"only another profile":        {variables: env{credentials: fileWith(t, "[other]\naws_access_key_id = k\n")}},
+		"a profile without keys":      {variables: env{"AWS_CONFIG_FILE": fileWith(t, "[default]\nregion = r\n")}},
+		"an agent":                    {variables: env{agent: m.URL + "/agent"}, key: "of-agent"},
+		"keys precede an agent":       {variables: env{agent: m.URL + "/failing-agent", "AWS_ACCESS_KEY_ID": "k", "AWS_SECRET_ACCESS_KEY": "s"}, key: "k"},
+		"a failing agent":             {variables: env{agent: m.URL + "/failing-agent"}, failure: "no role is associated with this pod"},
+		"an agent's token is gone":    {variables: env{agent: m.URL + "/agent", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": "/absent/token"}, failure: "/absent/token"},
+		"an absent profile":           {variables: env{"AWS_PROFILE": "absent"}, failure: "the profile absent is in neither"},
+		"half a key in a variable":    {variables: env{"AWS_ACCESS_KEY_ID": "k"}, failure: "the environment: it has an access key ID, but no secret key"},
+		"half a key in the profile":   {variables: env{credentials: fileWith(t, "[default]\naws_access_key_id = k\n")}, failure: "the profile default: "},
+		"a variable before a program": {variables: env{credentials: fileWith(t, "[default]\ncredential_process = TOKEN=hidden helper\n")}, failure: "runs without a shell"},
+		"a malformed file":            {variables: env{credentials: fileWith(t, "[default]\naws_secret_access_key hidden\n")}, failure: "NAME = VALUE"},
 	})
 }
 
@@ -183,6 +187,33 @@ func TestTokenService_Endpoint(t *testing.T) {
 		service, err := s.tokenService(nil)
 		if got := aws.ToString(service.Options().BaseEndpoint); err != nil || (got != "") != c.used {
 			t.Errorf("%s=%s: the token service is %q (%v), want it to be used: %t", c.variable, c.address, got, err, c.used)
+		}
+	}
+}
+
+// The tokens of a single sign-on follow the same rule. This test sends no request.
+func TestSSO_Endpoint(t *testing.T) {
+	const address = "https://s3-proxy.example"
+	for variable, want := range map[string][2]string{
+		"AWS_ENDPOINT_URL":          {"", ""},
+		"AWS_ENDPOINT_URL_SSO":      {address, ""},
+		"AWS_ENDPOINT_URL_SSO_OIDC": {"", address},
+	} {
+		isolate(t, map[string]string{"AWS_ENDPOINT_URL": address, variable: address})
+		s, err := loadSettings(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		access := ssocreds.Options{Client: sso.New(sso.Options{BaseEndpoint: new(address)})}
+		refresh := ssocreds.SSOTokenProviderOptions{Client: ssooidc.New(ssooidc.Options{BaseEndpoint: new(address)})}
+		s.directSSO(&access)
+		s.directSSORefresh(&refresh)
+		got := [2]string{
+			aws.ToString(access.Client.(*sso.Client).Options().BaseEndpoint),
+			aws.ToString(refresh.Client.(*ssooidc.Client).Options().BaseEndpoint),
+		}
+		if got != want {
+			t.Errorf("with %s, the access and refresh tokens go to %q, want %q", variable, got, want)
 		}
 	}
 }

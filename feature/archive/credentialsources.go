@@ -17,9 +17,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/ssocreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/aws-sdk-go-v2/service/sso"
+	"github.com/aws/aws-sdk-go-v2/service/ssooidc"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	ststypes "github.com/aws/aws-sdk-go-v2/service/sts/types"
 	"github.com/aws/smithy-go/logging"
@@ -53,7 +55,7 @@ func (s *settings) source() (name string, fetch aws.CredentialsProviderFunc) {
 		return "the profile " + p.name, s.fromProfile
 	case p.Credentials.HasKeys():
 		return "", nil
-	case p.usesSSO(), p.LoginSession != "" && p.CredentialProcess == "":
+	case p.usesSSO():
 		return "the profile " + p.name, s.fromProfile
 	case p.CredentialProcess != "":
 		return "the profile " + p.name, credentialProgram(p.CredentialProcess).Retrieve
@@ -106,11 +108,33 @@ func (s *settings) fromProfile(ctx context.Context) (aws.Credentials, error) {
 			}
 		}),
 		config.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) { o.Client = tokenService }),
+		config.WithSSOProviderOptions(s.directSSO),
+		config.WithSSOTokenProviderOptions(s.directSSORefresh),
 	)
 	if err != nil {
 		return aws.Credentials{}, err
 	}
 	return cfg.Credentials.Retrieve(ctx)
+}
+
+// directSSO keeps the access token of a single sign-on away from the endpoint that all services share, which is usually the store's.
+func (s *settings) directSSO(o *ssocreds.Options) {
+	if usual, ok := o.Client.(*sso.Client); ok && s.usesSharedEndpoint("sso") {
+		o.Client = sso.New(usual.Options(), func(o *sso.Options) { o.BaseEndpoint = nil })
+	}
+}
+
+// directSSORefresh does the same for the refresh token.
+func (s *settings) directSSORefresh(o *ssocreds.SSOTokenProviderOptions) {
+	if usual, ok := o.Client.(*ssooidc.Client); ok && s.usesSharedEndpoint("sso_oidc") {
+		o.Client = ssooidc.New(usual.Options(), func(o *ssooidc.Options) { o.BaseEndpoint = nil })
+	}
+}
+
+// usesSharedEndpoint reports true unless the service is known to have its own endpoint, or none is configured.
+func (s *settings) usesSharedEndpoint(service string) bool {
+	_, shared, err := s.endpoint(service)
+	return shared || err != nil
 }
 
 // rejectIncomplete makes a client fail if a successful response lacks credentials. The SDK's providers would panic, on a

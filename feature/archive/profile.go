@@ -125,7 +125,7 @@ func (p *profile) takeSimpleCredentials(sections []*ini.Section) bool {
 	}
 	return !slices.ContainsFunc([]string{
 		"aws_access_key_id", "aws_secret_access_key", "role_arn", "source_profile", "credential_source", "web_identity_token_file",
-		"sso_session", "sso_start_url", "login_session",
+		"sso_session", "sso_start_url",
 	}, has)
 }
 
