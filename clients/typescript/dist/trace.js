@@ -12,8 +12,13 @@ export function currentTrace() {
             carrier[name] = value;
         },
     };
-    if (context)
-        propagation?.inject(context.active(), found, setter);
+    try {
+        if (context)
+            propagation?.inject(context.active(), found, setter);
+    }
+    catch {
+        return {}; // a faulty propagator must not fail the append
+    }
     const { traceparent = "", tracestate = "" } = found;
     if (!traceFormat.test(traceparent))
         return {};

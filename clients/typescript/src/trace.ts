@@ -30,7 +30,11 @@ export function currentTrace(): Trace {
       carrier[name] = value;
     },
   };
-  if (context) propagation?.inject(context.active(), found, setter);
+  try {
+    if (context) propagation?.inject(context.active(), found, setter);
+  } catch {
+    return {}; // a faulty propagator must not fail the append
+  }
   const { traceparent = "", tracestate = "" } = found;
   if (!traceFormat.test(traceparent)) return {};
   return stateFormat.test(tracestate) ? { traceparent, tracestate } : { traceparent };
