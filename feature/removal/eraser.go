@@ -112,7 +112,8 @@ func StartEraser(o EraserOptions) *Eraser {
 		return eraser.machine.Erasures().NewestPosition() == 0 && eraser.machine.Deletions() == nil
 	}
 	eraser.Loop = o.Tasks.Start(task.Task{
-		Name: "erasure", Step: eraser.step, Wait: task.WhileIdle(eraser.machine.SystemChanged, idle), Every: eraserInterval, MaxBackoff: 5 * time.Second,
+		StallAfter: 15 * time.Minute, // a purge of the index waits up to ten minutes for old views, and then names them itself
+		Name:       "erasure", Step: eraser.step, Wait: task.WhileIdle(eraser.machine.SystemChanged, idle), Every: eraserInterval, MaxBackoff: 5 * time.Second,
 	})
 	return eraser
 }

@@ -28,7 +28,8 @@ type waker struct {
 	auth    bool // this node requires tokens even before the cluster does
 }
 
-// Start starts the task. A step succeeds only if no wake-up is outstanding, so tests can await them. The caller must close it before the state machine.
+// Start starts the task. A step succeeds only if no wake-up is outstanding, except those that wait for a projection's build, so tests can
+// await them. The caller must close it before the state machine.
 func Start(r *task.Runner, all *nodelog.Workflows, c Proposer, auth bool) *task.Loop {
 	s := &waker{all, c, auth}
 	rows := &rowWatch{waker: s}
