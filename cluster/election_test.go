@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"cairn/internal/space"
 )
 
 // forEachTimeout runs a test in virtual time, on clusters with the default heartbeat timeout and with a long one.
@@ -329,6 +331,11 @@ func TestStepDown_Reasons(t *testing.T) {
 				t.Error(err)
 			}
 		}, "INFO", "it transferred leadership", 0},
+		"full disk": {func(t *testing.T, c *memCluster, l int) {
+			if err := c.nodes[l].giveUpLeadership(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}, "WARN", "its disk is full", 0},
 		"partition": {func(_ *testing.T, c *memCluster, l int) { c.hub.setCut(nodeID(l), true) }, "WARN", "it lost its quorum: no response from node-", 1},
 		"stall below its own timeout": {func(t *testing.T, c *memCluster, l int) {
 			c.nodes[l].stalls.expect(time.Now().Add(-DefaultHeartbeatTimeout), time.Minute)
@@ -350,6 +357,7 @@ func TestStepDown_Reasons(t *testing.T) {
 					if name == "stall below its own timeout" {
 						cfg.HeartbeatTimeout *= 5
 					}
+					cfg.Room = func() space.Room { return space.Room{Full: name == "full disk"} }
 					cfg.Logger = slog.New(slog.NewTextHandler(&output, nil))
 				})
 				defer c.closeAll()

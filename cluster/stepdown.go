@@ -118,6 +118,8 @@ func (n *Node) logStepDown() {
 		reason = "it could not write its Raft log: " + writeErr.Error()
 	case transfer != nil && transfer.fault != "":
 		reason = transfer.fault
+	case transfer != nil && n.cfg.Room().Full && n.members.DiskFull() == nil: // membership.checkDiskSpace transfers in this state
+		reason = "its disk is full, so it transferred leadership"
 	case transfer != nil && !lacksQuorum:
 		n.logger.Info("no longer leading", "term", term, "reason", "it transferred leadership")
 		return
