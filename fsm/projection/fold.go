@@ -23,6 +23,7 @@ type Input struct {
 	dataErr    error
 	metaErr    error
 	parts
+	selective
 }
 
 // NewInput prepares an event for Key and Step. The event must not change while the Input is used.
@@ -42,9 +43,7 @@ func (in *Input) Type() string { return in.event.Type }
 
 // Reset sets in to what NewInputWithin returns, and reuses its memory.
 func (in *Input) Reset(e *event.Event, b *Budget) {
-	if in.event == nil {
-		in.value = expr.MapOf(expr.EventNames, in.members[:])
-	}
+	in.bind()
 	in.event = e
 	in.budget = b
 	in.members = expr.EventMembers(e)
@@ -55,6 +54,13 @@ func (in *Input) Reset(e *event.Event, b *Budget) {
 	in.parts = parts{}
 }
 
+// bind makes in.value refer to in.members.
+func (in *Input) bind() {
+	if in.value.Kind() == expr.Null {
+		in.value = expr.MapOf(expr.EventNames, in.members[:])
+	}
+}
+
 // run evaluates a program. The first of its variables is the event, in.value.
 func (in *Input) run(p *program, values ...expr.Value) (expr.Value, error) {
 	if err := in.parse(p.needData, p.ofMeta); err != nil {
@@ -62,7 +68,7 @@ func (in *Input) run(p *program, values ...expr.Value) (expr.Value, error) {
 	}
 	maxSteps := in.budget.most()
 	if p.ofPart {
-		values = append(values, in.part)
+		values = append(append(make([]expr.Value, 0, 3), values...), in.part) // stays on the stack
 		maxSteps = min(maxSteps, in.share)
 	}
 

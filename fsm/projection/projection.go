@@ -51,6 +51,8 @@ type code struct {
 	key    *program
 	rules  map[string]*rules // rules for each event type that the definition lists
 	others *rules            // rules for all other event types
+
+	numbered []*rules // all rules, by rules.number
 }
 
 // rules are the rules for the events of one type.
@@ -61,6 +63,11 @@ type rules struct {
 	guards []guard  // the event type's guards, followed by those of "*"
 
 	readsData bool // these rules or the key may read event.data
+
+	number   int   // identifies the rules within this process
+	needs    needs // what all expressions read, including the key
+	keyNeeds needs // what the key and parts read
+	rowNeeds needs // what when and ends read
 }
 
 // folds reports whether an event may change a row.
@@ -177,6 +184,15 @@ func compileExpressions(d *Definition, engine int) (p *code, err error) {
 		}
 		partIsData := isParted && r.parts == nil
 		r.readsData = partIsData || slices.ContainsFunc(p.programs(r), func(one *program) bool { return one.needData })
+		r.needs = needsOf(p.programs(r)...)
+		r.keyNeeds = needsOf(p.key, r.parts)
+		r.rowNeeds = needsOf(r.when, r.ends)
+		if partIsData {
+			r.needs.allData = true
+			r.keyNeeds.allData = true
+		}
+		r.number = len(p.numbered)
+		p.numbered = append(p.numbered, r)
 		return r
 	}
 	p.others = rulesOf("") // no event type is empty, so this selects only the "*" rules

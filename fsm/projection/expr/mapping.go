@@ -57,15 +57,15 @@ func fixedMap(source []string, values []compiled, at sourcePos) eval {
 		if err := f.spend(1 + len(values)); err != nil {
 			return Value{}, at.wrap(err)
 		}
-		out := make([]Value, len(values))
+		out := newNode(names, len(values))
 		for i, part := range values {
 			v, err := part.run(f)
 			if err != nil {
 				return Value{}, err
 			}
-			out[rank[i]] = v
+			out.values[rank[i]] = v
 		}
-		return MapOf(names, out), nil
+		return Value{kind: Map, node: out}, nil
 	}
 }
 

@@ -15,9 +15,12 @@ const MaxDepth = 128
 // Parse reads one JSON value (RFC 8259). Duplicate names, text that is not UTF-8, unpaired
 // surrogates, nesting over MaxDepth and anything after the value are errors. Numbers keep their
 // text until an expression calculates with them.
-func Parse(b []byte) (Value, error) {
+func Parse(b []byte) (Value, error) { return ParseText(string(b)) }
+
+// ParseText is like Parse. The result shares the memory of text.
+func ParseText(text string) (Value, error) {
 	r := readers.Get().(*reader)
-	r.text = string(b)
+	r.text = text
 	v, err := r.whole()
 	clear(r.names) // do not let the pool retain event data; popped entries are already cleared
 	clear(r.values)
@@ -121,7 +124,7 @@ func (r *reader) list(depth int) (Value, error) {
 			return Value{}, err
 		}
 	}
-	return Value{kind: List, node: &node{values: r.pop(first)}}, nil
+	return Value{kind: List, node: r.pop(first)}, nil
 }
 
 // object reads what follows '{'.
@@ -161,7 +164,7 @@ func (r *reader) object(depth int) (Value, error) {
 		}
 	}
 
-	n := &node{values: r.pop(firstValue)}
+	n := r.pop(firstValue)
 	n.names = append(make([]string, 0, len(r.names)-firstName), r.names[firstName:]...)
 	clear(r.names[firstName:])
 	r.names = r.names[:firstName]
@@ -199,12 +202,10 @@ func (r *reader) next(end byte) (more bool, err error) {
 	return false, fmt.Errorf("neither ',' nor '%c' stands behind a value", end)
 }
 
-// pop removes r.values[first:] from the stack and returns a copy of it.
-func (r *reader) pop(first int) []Value {
-	if len(r.values) == first {
-		return nil
-	}
-	out := append(make([]Value, 0, len(r.values)-first), r.values[first:]...)
+// pop removes r.values[first:] from the stack and returns a node with a copy of it.
+func (r *reader) pop(first int) *node {
+	out := newNode(nil, len(r.values)-first)
+	copy(out.values, r.values[first:])
 	clear(r.values[first:])
 	r.values = r.values[:first]
 	return out

@@ -46,6 +46,29 @@ type node struct {
 	values []Value
 }
 
+// newNode returns a node with count null values. A small node shares one allocation with them.
+func newNode(names []string, count int) *node {
+	switch {
+	case count == 0:
+		return &node{names: names}
+	case count <= 2:
+		both := new(struct {
+			node
+			array [2]Value
+		})
+		both.node = node{names, both.array[:count:count]}
+		return &both.node
+	case count <= 4:
+		both := new(struct {
+			node
+			array [4]Value
+		})
+		both.node = node{names, both.array[:count:count]}
+		return &both.node
+	}
+	return &node{names, make([]Value, count)}
+}
+
 // TextOf returns a string. s must be valid UTF-8.
 func TextOf(s string) Value { return Value{kind: String, text: s} }
 

@@ -39,14 +39,7 @@ func (w *writer) value(v Value, depth int) error {
 	case Bool:
 		w.out = strconv.AppendBool(w.out, v.bits == 1)
 	case Number:
-		switch {
-		case v.text != "":
-			w.out = append(w.out, v.text...)
-		case v.double:
-			w.out = appendDouble(w.out, math.Float64frombits(v.bits))
-		default:
-			w.out = appendSmall(w.out, smallDecimal{int64(v.bits), v.part})
-		}
+		w.out = v.appendNumber(w.out)
 	case String:
 		w.out = appendString(w.out, v.text)
 	case Timestamp, Duration:
@@ -57,6 +50,16 @@ func (w *writer) value(v Value, depth int) error {
 		return fmt.Errorf("a value of type %s has no JSON form", v.kind)
 	}
 	return nil
+}
+
+func (v Value) appendNumber(dst []byte) []byte {
+	switch {
+	case v.text != "":
+		return append(dst, v.text...)
+	case v.double:
+		return appendDouble(dst, math.Float64frombits(v.bits))
+	}
+	return appendSmall(dst, smallDecimal{int64(v.bits), v.part})
 }
 
 func (w *writer) elements(v Value, depth int) error {
@@ -89,7 +92,7 @@ func (w *writer) elements(v Value, depth int) error {
 // appendString appends s as a JSON string. Nearly all texts need no escapes.
 func appendString(dst []byte, s string) []byte {
 	for i := range len(s) {
-		if c := s[i]; c < 0x20 || c == '"' || c == '\\' {
+		if needsEscape(s[i]) {
 			quoted, _ := jsontext.AppendQuote(dst, s) // s is valid UTF-8
 			return quoted
 		}
@@ -98,6 +101,8 @@ func appendString(dst []byte, s string) []byte {
 	dst = append(dst, s...)
 	return append(dst, '"')
 }
+
+func needsEscape(c byte) bool { return c < 0x20 || c == '"' || c == '\\' }
 
 // stringSize returns the number of code points in s.
 func stringSize(s string) int { return utf8.RuneCountInString(s) }
