@@ -77,10 +77,15 @@ func isWritten(name string) bool {
 	return strings.HasPrefix(name, "temporary.") && strings.HasSuffix(name, ".dbtmp")
 }
 
+// temporaryPath returns an unused path that matches writtenName.
+func (s *store) temporaryPath() string {
+	return s.fs.PathJoin(s.dir, fmt.Sprintf(writtenName, s.temporaries.Add(1)))
+}
+
 // begin creates the next sstable.
 func (o *output) begin() error {
 	s := o.store
-	path := s.fs.PathJoin(s.dir, fmt.Sprintf(writtenName, len(o.paths)+1))
+	path := s.temporaryPath()
 	f, err := s.fs.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err

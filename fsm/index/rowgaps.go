@@ -112,6 +112,7 @@ type rowGaps struct {
 	gaps          gapList
 	scans         []*watchedScan
 	writes        []*[]Pair // writes that have begun, but may not be visible yet
+	isIngesting   bool      // any key may become live
 	evictionCount int
 }
 
@@ -119,6 +120,7 @@ type rowGaps struct {
 type watchedScan struct {
 	span            Span
 	isWritten       bool
+	missesIngestion bool // the scan records no gaps, because its snapshot may lack any key
 	lowest, highest []byte
 }
 
@@ -159,6 +161,23 @@ func (r *rowGaps) endWrite(pairs *[]Pair) {
 	}
 }
 
+// beginIngestion is like beginWrite for unknown keys. endIngestion must follow before the next call.
+func (r *rowGaps) beginIngestion() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isIngesting = true
+	r.gaps = nil
+}
+
+func (r *rowGaps) endIngestion() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isIngesting = false
+	for _, scan := range r.scans {
+		scan.missesIngestion = true
+	}
+}
+
 // beginScan calls takeSnapshot, which must not block, and returns the gaps that hold for that snapshot. The caller must pass
 // scan to endScan.
 func (r *rowGaps) beginScan(scan *watchedScan, takeSnapshot func()) gapList {
@@ -174,7 +193,7 @@ func (r *rowGaps) endScan(scan *watchedScan, found gapList) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.scans = slices.DeleteFunc(r.scans, func(other *watchedScan) bool { return other == scan })
-	if len(found) == 0 {
+	if len(found) == 0 || r.isIngesting || scan.missesIngestion {
 		return
 	}
 	for _, pairs := range r.writes {

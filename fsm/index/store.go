@@ -12,6 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/sleep"
 )
 
 // formatMajorVersion is Pebble's on-disk format version. Raising it requires a new cluster version, because older
@@ -64,6 +66,11 @@ type store struct {
 	// rowWritesBegun and rowWritesEnded count direct writes of rows, which invalidate pooled iterators.
 	rowWritesBegun, rowWritesEnded atomic.Uint64
 	cacheBytes                     int64
+
+	temporaries atomic.Uint64 // number of temporary files created since Open
+	// ingesting excludes IngestRows from a checkpoint. Pebble lists the sstables before it copies the WAL, so the checkpoint could
+	// otherwise lack ingested rows, but include the later writes that build on them.
+	ingesting sleep.Mutex
 
 	synced      syncedLogs
 	compactions compactions
@@ -177,6 +184,8 @@ func (s *store) open(opts *Options, memTable uint64) error {
 // checkpoint creates a Pebble checkpoint. Pebble copies only the MANIFEST data written since Open, so if it has written
 // none, checkpoint first forces a flush to avoid an empty MANIFEST.
 func (s *store) checkpoint(dir string) error {
+	s.ingesting.Lock()
+	defer s.ingesting.Unlock()
 	return s.guard(func() error {
 		if s.manifests.Load() == 0 {
 			if err := dbOf(s).Flush(); err != nil {
