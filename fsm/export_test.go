@@ -134,19 +134,27 @@ func (m *Machine) StartFolds() {
 	m.decider.folds, m.storage.folds = m.folds, m.folds
 }
 
-func (m *Machine) TakeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
-	return m.decider.takeOver(c, g)
+func (m *Machine) TakeOver(c *projection.Catalog, g *projection.Generation) error {
+	return m.decider.takeOver(c, []*projection.Generation{g})
 }
 
-func (f *Folds) Stop()                              { f.stop() }
-func (f *Folds) Fold() (bool, time.Duration, error) { return f.fold() }
-func (f *Folds) Sweep() error                       { return f.sweep() }
-func (f *Folds) Begin(generation uint64) bool       { return f.begin(generation) }
-func (f *Folds) End()                               { f.end() }
-func (f *Folds) TakeOver(generation uint64)         { f.takeOver(generation) }
-func (f *Folds) IsRead(generation uint64) bool      { return f.read(generation) }
-func (f *Folds) Turns() int                         { return f.schedule.taken }
-func (f *Folds) ResetTurns()                        { f.schedule.taken = 0 }
+// Fold takes one turn of the loop, and waits for a window that it starts.
+func (f *Folds) Fold() (bool, time.Duration, error) {
+	more, rest, err := f.fold()
+	for _, job := range f.jobs {
+		<-job.done
+	}
+	return more, rest, err
+}
+
+func (f *Folds) Stop()                         { f.stop() }
+func (f *Folds) Sweep() error                  { return f.sweep() }
+func (f *Folds) Begin(generation uint64) bool  { return f.begin(generation) }
+func (f *Folds) End()                          { f.end() }
+func (f *Folds) TakeOver(generation uint64)    { f.takeOver(generation) }
+func (f *Folds) IsRead(generation uint64) bool { return f.read(generation) }
+func (f *Folds) Turns() int                    { return f.schedule.taken }
+func (f *Folds) ResetTurns()                   { f.schedule.taken = 0 }
 
 func (f *Folds) Reached(generation uint64) uint64 { return f.reached(generation) }
 
@@ -182,12 +190,12 @@ func (m *Machine) StopFolds() (resume func() error) {
 	return func() (err error) {
 		defer empty.Close()
 		for _, g := range m.Catalog().Generations() {
-			if _, err := f.foldBatch(empty, g); err != nil {
+			if err := f.foldBatch(empty, g); err != nil {
 				return err
 			}
 		}
 		for more := true; more && err == nil; {
-			more, _, err = f.fold()
+			more, _, err = f.Fold()
 		}
 		return err
 	}

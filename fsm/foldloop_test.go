@@ -292,7 +292,7 @@ func TestTakeOver_StopsWhenMachineFails(t *testing.T) {
 	gone := errors.New("the disk is gone")
 	_ = m.Fail(gone)
 	g := generationOfDefinition(t, TotalDefinition)
-	if _, err := m.TakeOver(m.Catalog(), g); !errors.Is(err, gone) {
+	if err := m.TakeOver(m.Catalog(), g); !errors.Is(err, gone) {
 		t.Errorf("take over: %v", err)
 	}
 	if cursor, err := fold.StoredCursor(m.RawIndex(), g); cursor != 0 || err != nil {
@@ -307,12 +307,13 @@ func TestTakeOver_InterruptedByShutdown(t *testing.T) {
 	fs := vfs.NewMem()
 	sound := func(o *fsm.Options) {
 		o.SavepointEvents, o.OnFatal = 1000, func(err error) { t.Errorf("fatal: %v", err) }
+		o.Replay.FirstWindow = 100
 	}
 	m := OpenMachine(t, fs, sound)
 	m.Folds().Stop()
 	l := NewLedger(t)
 	Outcomes(t, m, l.Logs)
-	const deposits = 5000 // enough for many batches
+	const deposits = 5000 // enough for several windows
 	for range deposits / 100 {
 		var a event.Append
 		for range 100 {

@@ -35,8 +35,7 @@ func (f *Folds) refold(v *View, g *projection.Generation) error {
 		f.refolds[g.ID] = job
 	}
 
-	// Without the savepoint, a crash or a snapshot could combine the new rows with a state that lacks the erasure.
-	if v.Position() < g.ID || !f.saveThrough(g.ID) {
+	if !f.mayChangeShared(v, g) {
 		f.pausedUntil = time.Now().Add(refoldPause)
 		return nil
 	}
@@ -61,6 +60,18 @@ func (f *Folds) refold(v *View, g *projection.Generation) error {
 	return f.stepRefold(v, g, job)
 }
 
+// needsRefold reports whether the progress of g is up to refold.
+func (f *Folds) needsRefold(v *View, g *projection.Generation) bool {
+	_, known := f.foldedTo(v.image, g)
+	return g.SharesRecords() && (g.Live == 0 || !known)
+}
+
+// mayChangeShared reports whether a savepoint covers the definition of g, and requests one otherwise. Without it, a crash or a
+// snapshot could combine the new rows with a state that lacks the erasure.
+func (f *Folds) mayChangeShared(v *View, g *projection.Generation) bool {
+	return v.Position() >= g.ID && f.saveThrough(g.ID)
+}
+
 // prepareRefold recomputes the affected rows of a generation with guards in memory. The guards must see the change at the same
 // position on all nodes, so decider.takeOver stores it. The reported progress keeps the leader from activating the generation
 // until few events remain for Apply.
@@ -71,7 +82,7 @@ func (f *Folds) prepareRefold(v *View, g *projection.Generation) error {
 	defer f.end()
 
 	h := v.RowHistory(f.catalog, g, v.Position(), f.core.ended)
-	h.Missing = f.missing(g)
+	h.Missing = f.missing
 	refold := f.preparedRefold(v.image, g)
 	if refold == nil {
 		var err error
@@ -103,7 +114,7 @@ func (f *Folds) preparedRefold(img *image, g *projection.Generation) *fold.Refol
 func (f *Folds) foldShared(v *View, g *projection.Generation, job *refolding) error {
 	live, _ := f.catalog.Find(g.Name)
 	if live.ID != g.ID {
-		_, err := f.foldBatch(v, live)
+		err := f.foldBatch(v, live)
 		if position, known := f.foldedTo(v.image, live); known {
 			job.folded = position
 		}
@@ -139,7 +150,7 @@ func (f *Folds) stepRefold(v *View, g *projection.Generation, job *refolding) (e
 // methods. The view includes deleted events from then on.
 func (v *View) RowHistory(c *projection.Catalog, g *projection.Generation, through uint64, stop func() error) *fold.History {
 	return &fold.History{
-		Batch:   fold.Batch{Catalog: c, Generation: g, Removals: v.Removals, Extracts: v.image.index, Stop: stop},
+		Batch:   fold.Batch{Catalog: c, Generation: g, Resolver: v.Resolver(), Stop: stop},
 		Records: v.image.index, Through: through, Streams: v.WithDeleted().index, Read: v.image.log.ReadStored,
 	}
 }

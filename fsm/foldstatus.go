@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
@@ -13,6 +14,12 @@ import (
 type FoldStatus struct {
 	Position uint64 // position of the last event that the generation has processed
 	Head     uint64 // position of the last event in the log
+
+	// A replay stores its rows only at the end of a window, so Position advances in large steps. These fields describe the work in
+	// between, for display.
+	Estimated uint64        // position that is equivalent to the work so far; at least Position
+	Rate      float64       // positions per second since this node began the build; 0 if unknown
+	TimeLeft  time.Duration // until Estimated reaches the growing Head; 0 if unknown
 }
 
 // Progress returns the fraction of the log that has been processed, from 0 to 1.
@@ -20,14 +27,57 @@ func (s FoldStatus) Progress() float64 {
 	if s.Position >= s.Head {
 		return 1
 	}
-	return float64(s.Position) / float64(s.Head)
+	return float64(s.Estimated) / float64(s.Head)
 }
 
-// Folded returns how far the background goroutine has advanced a projection generation.
+// catchUp records the progress of a generation's replays.
+type catchUp struct {
+	begun      time.Time
+	from, head uint64 // the positions of the generation and of the log at that time
+	estimated  uint64
+}
+
+// beginCatchUpLocked is called at the start of each window. The measurement starts again if the previous window has stored nothing.
+func (f *Folds) beginCatchUpLocked(generation, from, head uint64) {
+	if c := f.catchUps[generation]; c == nil || c.estimated > from {
+		f.catchUps[generation] = &catchUp{begun: time.Now(), from: from, head: head, estimated: from}
+	}
+}
+
+// estimate implements fold.Replay.Progress.
+func (f *Folds) estimate(position uint64, all []*projection.Generation) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, g := range all {
+		if c := f.catchUps[g.ID]; c != nil {
+			c.estimated = max(c.estimated, position)
+		}
+	}
+}
+
+// Folded returns how far the background work has advanced a projection generation.
 func (f *Folds) Folded(generation uint64) FoldStatus {
-	head := f.core.published.get().position
-	position := f.reached(generation)
-	return FoldStatus{Position: min(position, head), Head: head} // the generation may have advanced since head was read
+	s := FoldStatus{Head: f.core.published.get().position}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s.Position = min(f.reachedLocked(generation), s.Head) // the generation may have advanced since Head was read
+	s.Estimated = s.Position
+	c := f.catchUps[generation]
+	if c == nil || s.Position == s.Head {
+		return s
+	}
+	s.Estimated = min(max(s.Position, c.estimated), s.Head)
+	elapsed := time.Since(c.begun)
+	done := float64(s.Estimated) - float64(c.from)
+	if done <= 0 || elapsed <= 0 {
+		return s
+	}
+	s.Rate = done / elapsed.Seconds()
+	if gained := done - (float64(s.Head) - float64(c.head)); gained > 0 {
+		const longest = 1000 * 24 * time.Hour // avoids an overflow
+		s.TimeLeft = time.Duration(min(float64(elapsed)*float64(s.Head-s.Estimated)/gained, float64(longest)))
+	}
+	return s
 }
 
 // ErrSuperseded is returned when a projection generation is no longer the live one.

@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"cairn/event"
+	"cairn/fsm/fold"
 	"cairn/fsm/group"
 	"cairn/fsm/streamcache"
 	"cairn/internal/sleep"
@@ -45,7 +46,9 @@ type Options struct {
 	OpenFiles int
 	// OpenSegments is the number of idle segment files that are kept open. 0 means 256.
 	OpenSegments int
-	Logger       *slog.Logger
+	// Replay limits the resources for building projections. Tests lower them.
+	Replay fold.ReplayLimits
+	Logger *slog.Logger
 	// OnFatal is called once, with the first unrecoverable error. The process should then exit, because the machine
 	// applies no more entries.
 	OnFatal func(error)

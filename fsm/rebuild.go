@@ -14,8 +14,10 @@ import (
 	"cairn/fsm/fold"
 	"cairn/fsm/group"
 	"cairn/fsm/index"
+	"cairn/fsm/projection"
 	"cairn/fsm/removed"
 	"cairn/internal/positions"
+	"cairn/internal/sleep"
 	eventlog "cairn/log"
 )
 
@@ -97,6 +99,8 @@ type stateFold struct {
 	missing []uint64       // positions of overwritten payloads that a projection with guards needed
 	ahead   bool           // Row has already loaded all of the log's extracts into the index
 	wiped   *positions.Set // events without a payload, collected for FoldOptions.Explained
+
+	replaying sleep.Mutex // serializes the calls from the workers of a fold.Replay
 }
 
 // run replays the log, checks the result if it must agree with other nodes, and takes the final savepoint.
@@ -112,7 +116,9 @@ func (f *stateFold) run(ctx context.Context) error {
 	return f.finish()
 }
 
-func (f *stateFold) noteMissing(position uint64) error {
+func (f *stateFold) noteMissing(_ *projection.Generation, position uint64) error {
+	f.replaying.Lock()
+	defer f.replaying.Unlock()
 	f.missing = append(f.missing, position)
 	return nil
 }
@@ -180,6 +186,8 @@ func (f *stateFold) loadState(saved index.Savepoint) (err error) {
 // Row looks up an extract (the retained fields of a deleted event). The first call loads all extracts from the rest of
 // the log, because the replay reaches an overwritten event before the later event that holds its extract.
 func (f *stateFold) Row(key []byte) (value []byte, position uint64, err error) {
+	f.replaying.Lock()
+	defer f.replaying.Unlock()
 	if !f.ahead {
 		f.ahead = true
 		err := f.log.EachOf([]string{event.StreamExtracts}, func(e *event.Event) error {
@@ -310,7 +318,7 @@ func (f *stateFold) foldGuarded(rows *fold.Append, st *state, e *event.Event) er
 			return err
 		}
 		if folded.Erased {
-			_ = f.noteMissing(e.Position) // always returns nil
+			_ = f.noteMissing(g, e.Position) // always returns nil
 			continue
 		}
 		if err := rows.FoldAccepted(g, folded); err != nil {
@@ -346,28 +354,26 @@ func (f *stateFold) addRows(pairs []index.Pair) error {
 
 // takeOver brings the generations with guards that e makes live up to the position before e.
 func (f *stateFold) takeOver(ctx context.Context, st *state, e *event.Event) error {
-	for _, g := range st.catalog.WentLive(e.Position) {
-		batch := fold.Batch{
-			Catalog:    st.catalog,
-			Generation: g,
-			Store:      f.index,
-			Log:        f.log,
-			Extracts:   f,
-			Removals:   st.Removals,
-			Stop:       ctx.Err,
-			Missing:    f.noteMissing,
+	all := st.catalog.WentLive(e.Position)
+	if len(all) == 0 {
+		return nil
+	}
+	resolver := fold.Resolver{Removals: st.Removals, Extracts: f, Missing: f.noteMissing}
+	var built []*projection.Generation
+	for _, g := range all {
+		if !g.SharesRecords() {
+			built = append(built, g)
+			continue
 		}
-		if g.SharesRecords() {
-			pairs, err := refoldGuarded(nil, batch, f.index, e.Position-1, f.log.ReadStored)
-			if err != nil {
-				return err
-			}
-			f.index.AddAppend(nil, pairs)
-		} else if err := batch.FoldUpTo(f.log, e.Position-1, func(uint64) {}); err != nil {
+		batch := fold.Batch{Catalog: st.catalog, Generation: g, Resolver: resolver, Stop: ctx.Err}
+		pairs, err := refoldGuarded(nil, batch, f.index, e.Position-1, f.log.ReadStored)
+		if err != nil {
 			return err
 		}
+		f.index.AddAppend(nil, pairs)
 	}
-	return nil
+	replay := fold.Replay{Catalog: st.catalog, Open: fold.ChunksOf(f.log, resolver), Stop: ctx.Err}
+	return replay.CatchUp(f.index, built, e.Position-1, func(uint64) {})
 }
 
 // foldFrames replays the events after st.position into st, and calls complete after each frame.

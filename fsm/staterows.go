@@ -76,9 +76,8 @@ func (s *StateCheck) CompareRows(
 			Generation: g,
 			Store:      rebuilt,
 			Stop:       ctx.Err,
-			Removals:   s.state.Removals,
+			Resolver:   fold.Resolver{Removals: s.state.Removals, Extracts: s.index},
 			Log:        log,
-			Extracts:   s.index,
 		}
 		if err := batch.FoldUpTo(log, foldedThrough, reportPosition); err != nil {
 			return nil, err

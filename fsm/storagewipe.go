@@ -185,8 +185,12 @@ func (s *Storage) RecordWiped(through, replacementCount uint64) error {
 }
 
 // ObsoleteRowsDropped reports whether the rows of all obsolete projection generations defined before a position have been deleted,
-// and the live generations have removed the erasures up to it from the rows that they inherited.
+// and the live generations have removed the erasures up to it from the rows that they inherited. It also waits for the
+// temporary files of builds.
 func (s *Storage) ObsoleteRowsDropped(before uint64) (bool, error) {
+	if !s.folds.replaysEndedBefore(before) {
+		return false, nil
+	}
 	img, err := s.core.acquireImage()
 	if err != nil {
 		return false, err

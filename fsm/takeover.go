@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"sync"
 
 	"cairn/event"
 	"cairn/fsm/fold"
@@ -21,8 +22,11 @@ const maxTakeOver = 10_000
 // store with that event. If any of them fails checkTakenOver, it returns a rejection and hands all of them
 // back to the background goroutine.
 func (d *decider) takeOverAll(activation *event.Event, c *projection.Catalog, all []*projection.Generation) (pairs []index.Pair, refusal string, err error) {
+	if err := d.takeOver(c, all); err != nil {
+		return nil, "", fmt.Errorf("take over projection %s: %w", all[0].Name, err)
+	}
 	for _, g := range all {
-		changes, err := d.takeOver(c, g)
+		changes, err := d.finishTakeOver(c, g)
 		if err != nil {
 			return nil, "", fmt.Errorf("take over projection %s: %w", g.Name, err)
 		}
@@ -39,24 +43,43 @@ func (d *decider) takeOverAll(activation *event.Event, c *projection.Catalog, al
 	return nil, refusal, nil
 }
 
-// takeOver moves a generation with guards from the background goroutine to Apply, and catches it up to just before the
-// event that makes it live.
-//
-// Row changes from earlier entries are written directly to the store, as during a build. Changes from the current entry
-// are returned, and must go into the index's in-memory overlay.
-func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
-	d.folds.takeOver(g.ID)
-	batch := fold.Batch{
-		Catalog:    c,
-		Generation: g,
-		Store:      d.core.image.index,
-		Large:      &d.core.largeRows,
-		Log:        d.core.image.log,
-		Extracts:   d.core.image.index,
-		Removals:   d.state.Removals,
-		Stop:       d.core.ended,
-		Missing:    func(position uint64) error { return errCannotFold(position, g) },
+// takeOver moves generations with guards from the background to Apply. Those that have records of their own are caught up to the
+// end of the previous entry, directly in the store, as during a build.
+func (d *decider) takeOver(c *projection.Catalog, all []*projection.Generation) error {
+	var built []*projection.Generation
+	for _, g := range all {
+		d.folds.takeOver(g.ID)
+		if !g.SharesRecords() {
+			built = append(built, g)
+		}
 	}
+	img, through := d.core.image, d.state.position
+	var logged sync.Once
+	replay := fold.Replay{
+		Catalog: c,
+		Open:    fold.ChunksOf(img.log, d.resolver()),
+		Limits:  d.core.opts.Replay,
+		Large:   &d.core.largeRows,
+		Stop:    d.core.ended,
+		Progress: func(position uint64) {
+			logged.Do(func() { d.logTakeOver(built, position) })
+			d.folds.estimate(position, built)
+		},
+	}
+	return replay.CatchUp(img.index, built, through, func(position uint64) {
+		d.logTakeOver(built, position)
+		d.folds.report(img, position, built...)
+	})
+}
+
+func (d *decider) resolver() fold.Resolver {
+	return fold.Resolver{Removals: d.state.Removals, Extracts: d.core.image.index, Missing: errCannotFold}
+}
+
+// finishTakeOver returns the changes that bring g to just before the event that makes it live. They must go into the index's
+// in-memory overlay.
+func (d *decider) finishTakeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
+	batch := fold.Batch{Catalog: c, Generation: g, Resolver: d.resolver(), Stop: d.core.ended}
 	if g.SharesRecords() {
 		d.folds.noteRefolding(g)
 		prepared := d.folds.preparedRefold(d.core.image, g)
@@ -64,13 +87,10 @@ func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]i
 			if position > d.state.position {
 				return d.frame.events[position-d.state.position-1], nil
 			}
-			return batch.Log.ReadStored(position)
+			return d.core.image.log.ReadStored(position)
 		})
 		d.core.image.refoldedKeys.note(g, pairs)
 		return pairs, err
-	}
-	if err := batch.FoldUpTo(d.core.image.log, d.state.position, d.takeOverProgress(g)); err != nil {
-		return nil, err
 	}
 
 	// The events of the current entry are not in the log yet.
@@ -86,7 +106,7 @@ func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]i
 				return nil, err
 			}
 		}
-		if g.Matches(e) && !g.Unseen.Has(e.Position) && !batch.Erasures.ErasedBefore(e.Position, g.ID) {
+		if batch.Includes(g, e) {
 			if err := rows.FoldAccepted(g, e); err != nil {
 				return nil, err
 			}
@@ -108,22 +128,14 @@ func refoldGuarded(prepared *fold.Refold, b fold.Batch, x *index.Index, through 
 	return prepared.Finish(&h)
 }
 
-// takeOverLog is the number of positions after which a node that is far behind logs its progress in
-// takeOver.
-const takeOverLog = 1_000_000
-
-// takeOverProgress returns the function that Batch.FoldUpTo calls before each batch. Apply waits meanwhile, and a node that is
-// behind may have to fold its whole log. So the function logs the progress.
-func (d *decider) takeOverProgress(g *projection.Generation) func(position uint64) {
-	through := d.state.position
-	var nextLogAt uint64
-	return func(position uint64) {
-		if through-position > maxTakeOver && position >= nextLogAt {
-			nextLogAt = position + takeOverLog
-			d.core.logger.Info("folding a projection that goes live, before anything more is applied",
-				"projection", g.Name, "generation", g.ID, "position", position, "through", through)
-		}
-		d.folds.report(d.core.image, position, g)
+// logTakeOver reports the progress of a node that is far behind, because Apply waits meanwhile.
+func (d *decider) logTakeOver(all []*projection.Generation, position uint64) {
+	if position+maxTakeOver >= d.state.position {
+		return
+	}
+	for _, g := range all {
+		d.core.logger.Info("folding a projection that goes live, before anything more is applied",
+			"projection", g.Name, "generation", g.ID, "position", position, "through", d.state.position)
 	}
 }
 
@@ -136,7 +148,7 @@ func errMissingPayload(position uint64, use string) error {
 	return fmt.Errorf("other nodes %s with the payload at position %d, but %w", use, position, ErrTooFarBehind)
 }
 
-func errCannotFold(position uint64, g *projection.Generation) error {
+func errCannotFold(g *projection.Generation, position uint64) error {
 	return errMissingPayload(position, fmt.Sprintf("folded generation %d of projection %s", g.ID, g.Name))
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"cairn/fsm/fold"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
 	"cairn/internal/positions"
@@ -94,6 +95,11 @@ func (v *View) WithDeleted() *View {
 func (v *View) SeenBy(g *projection.Generation) *View {
 	v.index.Hide(g.Unseen)
 	return v
+}
+
+// Resolver returns the fold.Resolver for the view's removals. It skips events whose payloads are missing.
+func (v *View) Resolver() fold.Resolver {
+	return fold.Resolver{Removals: v.Removals, Extracts: v.image.index}
 }
 
 // CountUnseen returns how many matching events g lacks because they were deleted before it was defined. If g's stream

@@ -88,6 +88,10 @@ func (r *generationReader) rowAt(
 		return row, 0, ErrDeletedPast
 	}
 
+	if computed, ok := r.past.find(key, at); ok && !stale {
+		return computed, 0, nil
+	}
+
 	row, from, err := r.nearest(key, checkpointLimit)
 	if err != nil {
 		return row, 0, err
@@ -112,6 +116,7 @@ func (r *generationReader) rowAt(
 		replayed++
 		return true
 	})
+	r.past.noteReplayed(key, replayed)
 	if stale {
 		r.stale.keep(readRow{key, at < now.Last}, row, replayed, err == nil)
 	}
@@ -146,13 +151,15 @@ func (r *generationReader) replay(
 		return nil
 	}
 
+	open := fold.Open(key, *row)
 	visited := 0
 	apply := func(e *event.Event) (bool, error) {
 		visited++
 		if visited%fsm.CheckEvery == 0 && ctx.Err() != nil {
 			return false, ctx.Err()
 		}
-		changed, err := r.fold(key, row, e)
+		changed, err := r.fold(&open, e)
+		*row = open.Row()
 		if row.Failed != nil || err != nil {
 			return false, err
 		}
@@ -196,7 +203,7 @@ func (r *generationReader) asFolded(e *event.Event) (*event.Event, error) {
 }
 
 // fold applies one event to a row, and reports whether the row changed.
-func (r *generationReader) fold(key string, row *projection.Row, e *event.Event) (changed bool, err error) {
+func (r *generationReader) fold(row *fold.OpenRow, e *event.Event) (changed bool, err error) {
 	e, err = r.asFolded(e)
 	if err != nil || e == nil {
 		return false, err
@@ -204,29 +211,10 @@ func (r *generationReader) fold(key string, row *projection.Row, e *event.Event)
 	if _, isExcluded := slices.BinarySearch(r.without, e.Position); isExcluded {
 		return false, nil
 	}
-
-	change := fold.ChangeOf(key, *row)
-	upcast, err := r.catalog.Upcast(r.gen, e)
-	if err != nil {
-		if row.Failed == nil && slices.Contains(r.catalog.Stranded(r.gen, e), key) {
-			change.Stop(e, err)
-			*row = change.Row
-		}
-		return false, nil
+	if r.input == nil {
+		r.input = new(projection.Input)
 	}
-
-	input := projection.NewInput(upcast)
-	for more := true; more; more = input.NextPart() {
-		if r.gen.Parted() {
-			partKey, ok, err := r.gen.Key(input)
-			if err != nil || !ok || partKey != key {
-				continue
-			}
-		}
-		_, _ = change.Fold(r.gen, input, e, false) // an error is recorded in the row as its failure
-	}
-	*row = change.Row
-	return change.Changed, nil
+	return row.FoldEvent(r.catalog, r.gen, e, r.input), nil
 }
 
 // positionsPage is the batch size for reading the positions of a row's events.

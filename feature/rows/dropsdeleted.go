@@ -104,13 +104,11 @@ func firstInsufficient(ctx context.Context, v *fsm.View, c *projection.Catalog, 
 		return 0, nil
 	}
 	generations := c.Generations()
-	liveStreams := live.Definition().Match
-	liveStreams.Types = nil
 	err = eachDeleted(ctx, v, next, through, func(e *event.Event, isStreamEnded bool) (bool, error) {
 		if !all && !slices.Contains(types, e.Type) {
 			return true, nil
 		}
-		if !liveStreams.Matches(e) || live.ByStream() && isStreamEnded { // what remains for other projections must not bring back a stream
+		if !retainsStream(live, e, isStreamEnded) {
 			position = e.Position
 			return false, nil
 		}
@@ -127,6 +125,36 @@ func firstInsufficient(ctx context.Context, v *fsm.View, c *projection.Catalog, 
 		return position == 0, nil
 	})
 	return position, err
+}
+
+// ResolveDeleted returns what a dry run of next applies for the deleted event e, or nil. That is what its build would apply, with
+// two exceptions that leave the resulting rows the same: the events of rows that were deleted with their streams are skipped, and
+// a payload that is still on the disk is reduced to its retained fields. A dry run therefore reveals no deleted field.
+func ResolveDeleted(v *fsm.View, c *projection.Catalog, next *projection.Generation, e *event.Event, isStreamEnded bool) (*event.Event, error) {
+	live, _ := c.Find(next.Name)
+	if live == nil || v.Erasures.Erased(e.Position) {
+		return nil, nil
+	}
+	if next.ByStream() && isStreamEnded || !retainsStream(live, e, isStreamEnded) {
+		return nil, nil
+	}
+	resolver := v.Resolver()
+	remains, err := resolver.Resolve(next, e)
+	if remains == e {
+		remains = afterWiping(c, c.Generations(), next, e, isStreamEnded)
+	}
+	if err != nil || remains == nil || remains.Erased {
+		return nil, err
+	}
+	return remains, nil
+}
+
+// retainsStream reports whether the rows of live may include deleted events of e's stream. If not, what remains of them for other
+// projections must not bring the stream back.
+func retainsStream(live *projection.Generation, e *event.Event, isStreamEnded bool) bool {
+	streams := live.Definition().Match
+	streams.Types = nil
+	return streams.Matches(e) && !(live.ByStream() && isStreamEnded)
 }
 
 // afterWiping returns the deleted event e as next would get it once its payload has been reduced to what the live generations need.
@@ -253,18 +281,19 @@ func (r *generationReader) dependsOnSkipped(ctx context.Context, key string, nex
 	if err != nil {
 		return false, err
 	}
-	with, without := projection.Row{Last: start}, projection.Row{Last: start}
+	with := projection.Row{Last: start}
+	without := fold.Open(key, with)
 	sawSkipped := false // stays false if this node has not folded the event yet
 	var foldErr error
 	err = r.replay(ctx, key, &with, start, r.view.Position(), func(e *event.Event) bool {
 		if next.Unseen.Has(e.Position) {
 			sawSkipped = true
 		} else {
-			_, foldErr = r.fold(key, &without, e)
+			_, foldErr = r.fold(&without, e)
 		}
-		return foldErr == nil && without.Failed == nil
+		return foldErr == nil && !without.HasFailed()
 	})
-	isSame := with.Failed == nil && without.Failed == nil && bytes.Equal(with.State, without.State)
+	isSame := with.Failed == nil && !without.HasFailed() && bytes.Equal(with.State, without.Row().State)
 	return !sawSkipped || !isSame, cmp.Or(err, foldErr)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
+	"cairn/fsm/fold"
 )
 
 // Effect is what an event did to a row.
@@ -157,7 +158,9 @@ func (r *generationReader) effect(ctx context.Context, key string, e *event.Even
 	}
 
 	before := slices.Clone(row.State)
-	changed, err := r.fold(key, &row, e)
+	open := fold.Open(key, row)
+	changed, err := r.fold(&open, e)
+	row = open.Row()
 	if err != nil || !changed && row.Failed == nil {
 		return effect, err
 	}

@@ -86,6 +86,10 @@ func (rd *Reader) list(ctx context.Context, r *generationReader, q Query) (page 
 		}
 	}
 
+	if r.past, err = rd.past.open(ctx, r, &q); err != nil {
+		return Page{}, err
+	}
+	defer r.past.close()
 	page, err = buildPage(ctx, rd, func() (Page, error) { return r.rows(ctx, &q) })
 	if err != nil {
 		return page, err

@@ -26,6 +26,7 @@ type Reader struct {
 	pages   *semaphore.Weighted // limits how many pages are built concurrently
 	cursors atomic.Pointer[cursors]
 	watches prefixWatches
+	past    pastTables
 }
 
 // NewReader returns a Reader. A Reader caches what it has computed, so a node should have only one.
@@ -137,6 +138,8 @@ type generationReader struct {
 	without []uint64   // positions of the events to skip in an erasure dry run, ascending
 
 	staleChanges staleChanges
+	past         pastRows
+	input        *projection.Input // scratch space; nil until an event is replayed
 }
 
 // close releases the view and unpins the generation.

@@ -7,7 +7,6 @@ import (
 	"cairn/event"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
-	"cairn/fsm/removed"
 	eventlog "cairn/log"
 )
 
@@ -48,7 +47,8 @@ type Store interface {
 	WriteRows(pairs []index.Pair) error
 }
 
-// Batch applies events that are already in the log to one projection generation, a batch at a time.
+// Batch applies events that are already in the log to one projection generation, a batch at a time. It keeps a
+// generation current once a Replay has brought it near the end of the log.
 //
 // To fold an event is to apply it to the rows that it affects, and a generation is one build of a projection. A batch
 // collects the changed rows in memory and writes them atomically with the generation's cursor, the last position that
@@ -61,27 +61,19 @@ type Batch struct {
 	OthersWait func() bool  // reports whether the batch should yield to waiting readers or Apply; may be nil
 	Stop       func() error // called before each event; an error aborts the batch; may be nil
 
-	removed.Removals               // must be at least as new as Catalog
-	Log              *eventlog.Log // used to read deletion events
-	Extracts         Source        // provides the retained fields of deleted events; may be nil
-	// Missing is called for an event that should be folded, but whose payload is overwritten. If it is nil, the event is skipped.
-	Missing func(uint64) error
+	Resolver
+	Log *eventlog.Log // used to read deletion events
+
+	isReference bool // see FoldUpTo
 }
 
-// asFolded returns the event to apply to the generation (e or its extract), or nil if the generation skips e. An event
-// erased before the generation was defined is skipped even if its payload is still in the log.
-func (b *Batch) asFolded(e *event.Event) (*event.Event, error) {
-	if !b.Generation.Matches(e) || b.Generation.Unseen.Has(e.Position) || b.Erasures.ErasedBefore(e.Position, b.Generation.ID) {
-		return nil, nil
+// progressRecords returns the records that advance a generation from one position to another.
+func progressRecords(g *projection.Generation, from, through uint64) []index.Pair {
+	pairs := []index.Pair{{Key: KeysOf(g).Cursor(), Value: encodeCursor(through)}}
+	if from == 0 && keepsBirths(g) {
+		pairs = append(pairs, index.Pair{Key: KeysOf(g).Births(), Value: []byte{}})
 	}
-	e, err := WithExtract(b.Extracts, b.Deletions, b.Generation, e)
-	switch {
-	case err != nil || !e.Erased:
-		return e, err
-	case b.Deletions.IsWipeable(e.Position) || b.Missing == nil: // a removed payload without an extract affects no row
-		return nil, nil
-	}
-	return nil, b.Missing(e.Position)
+	return pairs
 }
 
 // Fold applies the events after position from, up to position through or until the batch is full. It writes all changes
@@ -89,6 +81,7 @@ func (b *Batch) asFolded(e *event.Event) (*event.Event, error) {
 func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, err error) {
 	rows := NewAppend(b.Catalog, b.Store)
 	rows.batched = map[string]knownStates{}
+	rows.isSelective = !b.isReference
 	ended := from // stream deletions up to this position have been applied to the rows
 	for n := 0; events.Next(); {
 		if b.Stop != nil {
@@ -100,7 +93,7 @@ func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, 
 		if e.Position > through {
 			break
 		}
-		folded, err := b.asFolded(e)
+		folded, err := b.Resolve(b.Generation, e)
 		if err != nil {
 			return 0, err
 		}
@@ -130,10 +123,9 @@ func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, 
 	if through, err = b.endDeletedRows(rows, ended, through); err != nil {
 		return 0, err
 	}
-	if from == 0 && keepsBirths(b.Generation) {
-		rows.Changes.Pairs = append(rows.Changes.Pairs, index.Pair{Key: KeysOf(b.Generation).Births(), Value: []byte{}})
-	}
-	if len(rows.Changes.Pairs) == 0 && from/CursorEvery == through/CursorEvery {
+	progress := progressRecords(b.Generation, from, through)
+	changesOnlyCursor := len(rows.Changes.Pairs) == 0 && len(progress) == 1
+	if changesOnlyCursor && from/CursorEvery == through/CursorEvery {
 		return through, nil
 	}
 	pairs, err := BoundUnkeyed(b.Generation, rows.Changes.Pairs, b.Store)
@@ -145,7 +137,7 @@ func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, 
 		return 0, err
 	}
 	pairs = append(pairs, entries...)
-	pairs = append(pairs, index.Pair{Key: KeysOf(b.Generation).Cursor(), Value: encodeCursor(through)})
+	pairs = append(pairs, progress...)
 	slices.SortFunc(pairs, func(x, y index.Pair) int { return bytes.Compare(x.Key, y.Key) }) // sorted keys are written faster
 	if b.Large != nil {
 		b.Large.Note(pairs)
@@ -175,8 +167,10 @@ func BatchEnd(g *projection.Generation, e *event.Event) uint64 {
 	return e.Position + uint64(e.AppendSize-1-e.AppendPlace)
 }
 
-// FoldUpTo catches up a generation that is not yet live to position through. It calls reached before each batch.
+// FoldUpTo brings a generation to position through exactly as Apply would: in log order, and parsing each event and row in full.
+// It is the slow reference with which a check compares the results of Replay. It calls reached before each batch.
 func (b *Batch) FoldUpTo(log *eventlog.Log, through uint64, reached func(position uint64)) error {
+	b.isReference = true
 	from, err := StoredCursor(b.Store, b.Generation)
 	if err != nil || from >= through {
 		return err

@@ -47,7 +47,7 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 	case violation != nil || err != nil && guards:
 		return violation, err
 	case err != nil:
-		c.Stop(e, err)
+		c.stop(e.Position, err.Error())
 		return nil, nil
 	}
 
@@ -55,79 +55,84 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 	if !step.Changed {
 		return nil, nil
 	}
-	c.Changed = true
 	if len(g.Indexes()) > 0 {
 		c.states = c.states.then(knownStates{knownState{c.Row.State, step.Before}, knownState{step.Next, step.After}})
 	}
-	if step.Next == nil { // the event has deleted the row
-		c.Row = projection.Row{Last: e.Position}
-		return nil, nil
-	}
-	if g.Ends() && !Exists(&c.Row) {
-		c.Row.Begun = e.Position
-	}
-
+	c.count(g, e.Position, SizeOf(e), step.Next != nil)
 	c.Row.State = step.Next
-	if c.Row.Events == 0 || c.Row.Last != e.Position { // another part of the event may have counted it
-		c.Row.Events++
-		c.Row.Since += max(uint64(len(e.Data)), uint64(e.DataSize)) + eventOverhead
-	}
-	c.Row.Last = e.Position
 	return nil, nil
 }
 
-// Stop reverts the row to its state before e and marks it as failed, so that it ignores later events.
-func (c *Change) Stop(e *event.Event, cause error) {
+// SizeOf returns the size of the data with which an event was appended.
+func SizeOf(e *event.Event) uint64 { return max(uint64(len(e.Data)), uint64(e.DataSize)) }
+
+// count updates everything except the state for an event that changes the row. remains is false if it deletes the row.
+func (c *Change) count(g *projection.Generation, position, size uint64, remains bool) {
+	c.Changed = true
+	if !remains {
+		c.Row = projection.Row{Last: position}
+		return
+	}
+	if g.Ends() && !Exists(&c.Row) {
+		c.Row.Begun = position
+	}
+	if c.Row.Events == 0 || c.Row.Last != position { // another part of the event may have counted it
+		c.Row.Events++
+		c.Row.Since += size + eventOverhead
+	}
+	c.Row.Last = position
+}
+
+// stop reverts the row to its state before the event and marks it as failed, so that it ignores later events.
+func (c *Change) stop(position uint64, reason string) {
 	c.Row = c.before
 	c.Changed = false
-	c.Row.Failed = &projection.Failure{Position: e.Position, Reason: cause.Error()}
+	c.Row.Failed = &projection.Failure{Position: position, Reason: reason}
 }
 
 // records returns the records that the event changes.
 func (c *Change) records(g *projection.Generation, e *event.Event) []index.Pair {
+	pairs, changesRow := c.appendHistory(make([]index.Pair, 0, 4), g, e.Position)
+	if changesRow {
+		pairs = append(pairs, KeysOf(g).rowRecord(c.key, &c.Row))
+	}
+	return pairs
+}
+
+// appendHistory appends the records that the event changes, except that of the row itself, and reports whether that changes too.
+func (c *Change) appendHistory(pairs []index.Pair, g *projection.Generation, position uint64) (_ []index.Pair, changesRow bool) {
 	keys := KeysOf(g)
 	row := &c.Row
 	// An event that has no effect now may have one after an earlier event is erased. Keep it in the row's history if it
 	// could delete the row.
 	inHistory := c.Changed || c.folds && g.Ends()
-	if !inHistory && row.Failed == nil {
-		return nil
+	if c.before.Failed != nil || !inHistory && row.Failed == nil {
+		return pairs, false
 	}
 
 	// The event deleted the row if Begun has changed: it is 0 for a deleted row, and greater for a recreated one.
 	ended := Exists(&c.before) && row.Begun != c.before.Begun
-	pairs := make([]index.Pair, 0, 4)
 	born := Exists(row) && (ended || !Exists(&c.before))
 	if born && keepsBirths(g) {
-		pairs = append(pairs, index.Pair{Key: keys.Birth(e.Position, c.key), Value: []byte(c.key)})
+		pairs = append(pairs, index.Pair{Key: keys.Birth(position, c.key), Value: []byte(c.key)})
 	}
 	if row.Failed != nil {
-		if c.before.Failed != nil {
-			return nil
-		}
-		return append(pairs, index.Pair{Key: keys.Row(c.key), Value: row.Encode(nil)}, keys.failed(c.key, e.Position, row.Failed.Reason))
+		return append(pairs, keys.failed(c.key, position, row.Failed.Reason)), true
 	}
 
 	worthKeeping := row.Events-row.Kept >= KeepEvents && row.Since >= keepFactor*uint64(len(row.State))
 	if c.Changed && (!Exists(row) || worthKeeping) {
 		row.Kept = row.Events
 		row.Since = 0
-		pairs = append(pairs, index.Pair{Key: keys.Kept(c.key, e.Position), Value: row.Encode(nil)})
+		pairs = append(pairs, index.Pair{Key: keys.Kept(c.key, position), Value: row.Encode(nil)})
 	}
-	if inHistory && !g.ByStream() {
-		pairs = append(pairs, index.Pair{Key: keys.Event(c.key, e.Position), Value: []byte{}})
+	if !g.ByStream() {
+		pairs = append(pairs, index.Pair{Key: keys.Event(c.key, position), Value: []byte{}})
 	}
 	if ended {
-		pairs = append(pairs, keys.ended(c.key, e.Position, c.before.Begun))
+		pairs = append(pairs, keys.ended(c.key, position, c.before.Begun))
 	}
-
-	switch {
-	case !c.Changed || !Exists(row) && !Exists(&c.before):
-		return pairs
-	case !Exists(row):
-		return append(pairs, index.Pair{Key: keys.Row(c.key)}) // the record is deleted, so that lists need not skip it
-	}
-	return append(pairs, index.Pair{Key: keys.Row(c.key), Value: row.Encode(nil)})
+	return pairs, c.Changed && (Exists(row) || Exists(&c.before))
 }
 
 // keepsBirths reports whether a generation stores which event created each row.

@@ -2,8 +2,9 @@
 // (keys.go).
 //
 // Append applies the events of one append before it is accepted, so that guards (projection invariants) can reject it.
-// Batch applies events that are already in the log. Both produce the same records for the same events, on every node.
+// Replay applies a long range of the log, and Batch the latest events. All three produce the same records for the same events,
+// on every node. Append is the reference.
 //
-// The package starts no goroutines; package fsm schedules the work. No result depends on a clock. Append, Batch and
-// Cache are not safe for concurrent use.
+// Package fsm schedules the work. Only Replay starts goroutines, and it waits for them. No record depends on a clock or on their
+// order. Append, Batch and Cache are not safe for concurrent use.
 package fold

@@ -54,7 +54,11 @@ func (a *Append) EndRows(g *projection.Generation, body *event.StreamsDeleted, a
 		if err != nil {
 			return err
 		}
-		if err := a.noteRow(g, endedByDeletion(g, stream, &row, at), knownStates{}); err != nil {
+		pairs := deletionHistory(g, stream, &row, at)
+		if Exists(&row) {
+			pairs = append(pairs, index.Pair{Key: KeysOf(g).Row(stream)})
+		}
+		if err := a.noteRow(g, pairs, knownStates{}); err != nil {
 			return err
 		}
 	}
@@ -74,21 +78,18 @@ func EndedStreams(g *projection.Generation, body *event.StreamsDeleted) (names [
 	return names
 }
 
-// endedByDeletion returns the records of a row whose stream was deleted.
-func endedByDeletion(g *projection.Generation, key string, row *projection.Row, at uint64) []index.Pair {
+// deletionHistory returns the records that the deletion of a row's stream changes, except that of the row itself.
+func deletionHistory(g *projection.Generation, key string, row *projection.Row, at uint64) []index.Pair {
 	keys := KeysOf(g)
 	end := projection.Row{Last: at}
 	// Record the deletion even if the row does not exist, for two reasons. A node that rebuilds the projection may lack
 	// the payloads, and therefore the row. And a row that was deleted earlier may reappear once one of its events is
 	// erased.
 	pairs := []index.Pair{{Key: keys.Kept(key, at), Value: end.Encode(nil)}, keys.ended(key, at, row.Begun)}
-	if !Exists(row) {
-		return pairs
-	}
 	if row.Failed != nil {
 		pairs = append(pairs, index.Pair{Key: keys.Failure(row.Failed.Position, key)})
 	}
-	return append(pairs, index.Pair{Key: keys.Row(key)})
+	return pairs
 }
 
 // endedTogether limits the records that one batch writes for deleted rows. The batch's last deletion may exceed it.
@@ -100,23 +101,15 @@ func (b *Batch) endDeletedRows(rows *Append, after, through uint64) (reached uin
 	if !b.Generation.ByStream() {
 		return through, nil
 	}
-	for at, ok := b.Deletions.Next(after + 1); ok && at <= through; at, ok = b.Deletions.Next(at + 1) {
-		e, err := b.Log.Read(at)
-		if err != nil {
-			return 0, err
-		}
-		body, err := event.DecodeDeletion(&e)
-		if err != nil {
-			return 0, err
-		}
-		if err := rows.EndRows(b.Generation, body, at); err != nil {
-			return 0, err
-		}
+	reached = through
+	err = b.EachDeletion(b.Log, after, through, func(e *event.Event, body *event.StreamsDeleted) (bool, error) {
+		err := rows.EndRows(b.Generation, body, e.Position)
 		if len(rows.Changes.Pairs) >= endedTogether {
-			return at, nil
+			reached = e.Position
 		}
-	}
-	return through, nil
+		return e.Position < reached, err
+	})
+	return reached, err
 }
 
 // HasEndedRows reports whether the stored records of g include the deletion of a row.

@@ -83,11 +83,15 @@ func entryChanges(g *projection.Generation, old Source, pairs []index.Pair, stat
 				changes = append(changes, index.Pair{Key: before[i]})
 			}
 			if moved && after[i] != nil {
-				changes = append(changes, index.Pair{Key: after[i], Value: encodeCursor(uint64(len(key)))})
+				changes = append(changes, entryRecord(after[i], key))
 			}
 		}
 	}
 	return changes, nil
+}
+
+func entryRecord(entry []byte, rowKey string) index.Pair {
+	return index.Pair{Key: entry, Value: encodeCursor(uint64(len(rowKey)))}
 }
 
 // Entry is the place of a row in a secondary index.

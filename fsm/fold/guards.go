@@ -28,6 +28,8 @@ type Append struct {
 	touched eventRows          // rows that the current event touches in the current generation
 	only    string             // if set, FoldAccepted and EndRows change only the row with this key
 
+	isSelective bool // FoldAccepted decodes only the fields that the rules read
+
 	// batched is not nil if the caller adds the index entries at the end, which skips those of intermediate states. It has
 	// the known states of the changed rows of the caller's one generation, by key.
 	batched    map[string]knownStates
@@ -193,11 +195,7 @@ func (a *Append) lastBefore(g *projection.Generation, key string, last uint64) (
 	if last < a.first {
 		return last, nil
 	}
-	value, _, err := a.rows.Row(KeysOf(g).Row(key))
-	if err != nil || value == nil {
-		return 0, err
-	}
-	row, err := projection.DecodeRow(value)
+	row, err := storedRow(a.rows, g, key)
 	return row.Last, err
 }
 
@@ -212,7 +210,11 @@ func (a *Append) FoldAccepted(g *projection.Generation, e *event.Event) error {
 		return nil // an event without a rule changes no row, so its key is irrelevant
 	}
 
-	a.input.Reset(upcast, nil)
+	if a.isSelective {
+		a.input.Select(g.Projection, upcast)
+	} else {
+		a.input.Reset(upcast, nil)
+	}
 	a.touched.reset()
 	var keyErr error // first error from computing a row key
 	for more := true; more; more = a.input.NextPart() {
@@ -257,7 +259,7 @@ func (a *Append) stopRows(g *projection.Generation, e *event.Event, cause error)
 		}
 		if row.Failed == nil {
 			c := ChangeOf(key, row)
-			c.Stop(e, cause)
+			c.stop(e.Position, cause.Error())
 			if err := a.noteRow(g, c.records(g, e), knownStates{}); err != nil {
 				return err
 			}
@@ -330,7 +332,12 @@ func (a *Append) Row(key []byte) (value []byte, position uint64, err error) {
 
 // row returns a row, including the changes of this append.
 func (a *Append) row(g *projection.Generation, key string) (projection.Row, error) {
-	value, _, err := a.Row(KeysOf(g).Row(key))
+	return storedRow(a, g, key)
+}
+
+// storedRow returns a row, or the zero Row if there is none.
+func storedRow(rows Source, g *projection.Generation, key string) (projection.Row, error) {
+	value, _, err := rows.Row(KeysOf(g).Row(key))
 	if err != nil || value == nil {
 		return projection.Row{}, err
 	}

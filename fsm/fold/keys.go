@@ -63,6 +63,14 @@ func (k Keys) All() []byte { return binary.BigEndian.AppendUint64(nil, k.Generat
 // Row returns the index key of a row's current state.
 func (k Keys) Row(key string) []byte { return append(k.Prefix(rowPrefix), key...) }
 
+// rowRecord returns the record of a row. That of a deleted row is deleted, so that lists need not skip it.
+func (k Keys) rowRecord(key string, row *projection.Row) index.Pair {
+	if !Exists(row) {
+		return index.Pair{Key: k.Row(key)}
+	}
+	return index.Pair{Key: k.Row(key), Value: row.Encode(nil)}
+}
+
 func (k Keys) unkeyed() []byte { return k.Prefix(unkeyedPrefix) }
 
 // Cursor returns the index key of the last position that the generation has processed.

@@ -55,11 +55,7 @@ func (r Reader) Folded() (uint64, error) {
 
 // Row returns a row, or the zero Row if there is none.
 func (r Reader) Row(key string) (projection.Row, error) {
-	value, _, err := r.records.Row(r.keys.Row(key))
-	if err != nil || value == nil {
-		return projection.Row{}, err
-	}
-	return projection.DecodeRow(value)
+	return storedRow(r.records, r.gen, key)
 }
 
 // KeyedRow is a row with its key. If no row is stored under Key, Found is false and Row is zero.

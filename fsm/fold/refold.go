@@ -209,7 +209,7 @@ func (h *History) keysAt(position uint64) ([]string, error) {
 	case h.Generation.ByStream():
 		return []string{e.Stream}, nil
 	}
-	folded, err := h.asFolded(&e)
+	folded, err := h.Resolve(h.Generation, &e)
 	if err != nil || folded == nil {
 		return nil, err
 	}
@@ -291,6 +291,7 @@ func (r *refoldedRow) foldPage(h *History) (events int, err error) {
 	keys := KeysOf(h.Generation)
 	rows := NewAppend(h.Catalog, h.Records)
 	rows.only = key
+	rows.isSelective = true
 	rows.batched = map[string]knownStates{}
 	row := index.Pair{Key: keys.Row(key)}
 	row.Value, _ = r.changes.Get(row.Key) // nil on the first page, which hides the stored row
@@ -383,7 +384,7 @@ func (h *History) foldAt(rows *Append, position uint64) error {
 		}
 		return rows.EndRows(h.Generation, body, position)
 	}
-	folded, err := h.asFolded(&e)
+	folded, err := h.Resolve(h.Generation, &e)
 	if err != nil || folded == nil {
 		return err
 	}
@@ -441,7 +442,7 @@ func (h *History) streamPage(stream string, after uint64) (rowPage, error) {
 
 	keys := KeysOf(h.Generation)
 	kept, err := h.Records.RowsBefore(keys.OfRow(KeptPrefix, stream), keys.Kept(stream, page.through), keys.Kept(stream, after), math.MaxInt)
-	for _, pair := range kept { // each deletion has left a snapshot (endedByDeletion)
+	for _, pair := range kept { // each deletion has left a snapshot (deletionHistory)
 		p := ^positionAtEnd(pair.Key)
 		if h.Deletions.IsDeletion(p) {
 			page.positions = append(page.positions, p)

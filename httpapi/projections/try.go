@@ -60,7 +60,9 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	attempt, err := trial.Begin(s.Reads, definition, after.N, at)
+	name := trial.NameOf(definition)
+	mayRead := rows.MayRead(s.Reads.Catalog(), x.Caller, name)
+	attempt, err := trial.Begin(x.Request.Context(), s.Reads, definition, after.N, at, mayRead && x.Caller.MayDefine(name))
 	if err != nil {
 		return err
 	}
@@ -68,13 +70,13 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 		return err
 	}
 
-	tried, err := trial.Definition(x.Request.Context(), s.Reads, trial.NameOf(definition), definition) // also run the check that defining would run, which covers the newest events
+	tried, err := attempt.Check(x.Request.Context())
 	if err != nil {
 		return err
 	}
 	attempt.Unseen = tried.Unseen
 	attempt.Drops = tried.Drops
-	if !rows.MayRead(s.Reads.Catalog(), x.Caller, trial.NameOf(definition)) {
+	if !mayRead {
 		tried.RollbackFault, tried.RollbackWarnings = "", nil // they describe the live definition
 	}
 	return s.answerAttempt(x, attempt, &tried, prefix, limit)

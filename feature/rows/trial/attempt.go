@@ -11,6 +11,7 @@ import (
 
 	"cairn/feature/rows"
 	"cairn/fsm"
+	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 )
 
@@ -19,6 +20,7 @@ import (
 type Attempt struct {
 	*trial
 	m       fsm.Reader
+	body    []byte
 	at      uint64
 	Through uint64 // last position processed
 	midway  bool   // the range starts mid-log, so rows may lack earlier events
@@ -34,8 +36,9 @@ func NameOf(body []byte) string {
 }
 
 // Begin starts an Attempt over the positions in (after, at]. It returns a *projection.Error if the definition is
-// invalid.
-func Begin(m fsm.Reader, body []byte, after, at uint64) (*Attempt, error) {
+// invalid. If seesDeleted is true, the rows include the deleted events that a build would keep. Rules can reveal their retained
+// fields, so that is only for a caller who could also define and read the projection.
+func Begin(ctx context.Context, m fsm.Reader, body []byte, after, at uint64, seesDeleted bool) (*Attempt, error) {
 	catalog := m.Catalog()
 	definition, err := catalog.Parse(NameOf(body), body)
 	if err != nil {
@@ -45,15 +48,24 @@ func Begin(m fsm.Reader, body []byte, after, at uint64) (*Attempt, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Attempt{trial: newTrial(catalog, g), m: m, at: at, Through: min(after, at), midway: after > 0}
+	a := &Attempt{trial: newTrial(catalog, g), m: m, body: body, at: at, Through: min(after, at), midway: after > 0}
 	a.Guarding = g.Guarding()
 	a.Result.Examples = tryExamples(m, catalog, g)
-	return a, nil
+	a.seesDeleted = seesDeleted
+	return a, a.inherit(ctx, m)
+}
+
+// Check runs the dry run that defining the projection would run, which also covers the newest events.
+func (a *Attempt) Check(ctx context.Context) (Result, error) {
+	return tryDefinition(ctx, a.m, a.gen.Name, a.body, a.seesDeleted)
 }
 
 // Warnings returns the likely mistakes in the definition, and the number of rejected events if GuardRefusals omits some.
 func (a *Attempt) Warnings() []string {
 	warnings := append(a.catalog.Warnings(a.gen), a.indexWarnings()...)
+	if !a.seesDeleted && a.gen.Unseen.Len() < a.m.Deletions().Events().Len() {
+		warnings = append(warnings, "the rows omit any deleted events that a build would keep, because the token may not both define and read this projection")
+	}
 	if a.refusals > ShownFailures {
 		warnings = append(warnings, fmt.Sprintf("guards would reject %d of the tested events; only the newest %d are listed", a.refusals, ShownFailures))
 	}
@@ -76,15 +88,15 @@ func (a *Attempt) Complete() bool { return a.Through >= a.at }
 // approximate total size of their states.
 func (a *Attempt) Rows(prefix string, limit, bytes int) (page []rows.State, more bool) {
 	for _, key := range slices.Sorted(maps.Keys(a.rows)) {
-		row := a.rows[key]
-		if !strings.HasPrefix(key, prefix) || row.shown.Events == 0 && row.shown.Failed == nil {
+		row := a.rows[key].shown()
+		if !strings.HasPrefix(key, prefix) || !fold.Exists(&row) {
 			continue
 		}
-		bytes -= len(row.shown.State)
+		bytes -= len(row.State)
 		if len(page) == limit || len(page) > 0 && bytes < 0 {
 			return page, true
 		}
-		page = append(page, rows.State{Key: key, Row: row.shown, Init: a.gen.Definition().Init})
+		page = append(page, rows.State{Key: key, Row: row, Init: a.gen.Definition().Init})
 	}
 	return page, false
 }

@@ -70,7 +70,7 @@ func (t *trial) compare(e *event.Event, active, proposed folded) {
 		return
 	}
 	row := t.rows[proposed.key]
-	if row != nil && row.shown.Failed != nil {
+	if row != nil && row.stopped != nil {
 		return // the row failed earlier, so its state is not comparable
 	}
 
@@ -214,7 +214,7 @@ func (t *trial) beside(active *trial) {
 func (t *trial) hasFailed(f api.FailedRow) bool {
 	row := t.rows[f.Key]
 	if row != nil && !row.unknown {
-		return row.shown.Failed != nil
+		return row.stopped != nil
 	}
 	return slices.ContainsFunc(t.Stops, func(own api.FailedRow) bool {
 		return own.Key == f.Key && (f.Key != "" || own.Position == f.Position)

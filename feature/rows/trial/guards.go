@@ -101,8 +101,8 @@ func (t *trial) judge(e *event.Event) (result folded) {
 	}
 	row := t.rows[key]
 	if row != nil {
-		result.state = row.state
-		result.unsure = row.unknown || row.shown.Failed != nil
+		result.state = row.current.State
+		result.unsure = row.unknown || row.stopped != nil
 	}
 	_, _, result.violation, result.err = t.gen.Step(result.state, in, true)
 	return result

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"cairn/client/api"
@@ -70,46 +71,15 @@ type trial struct {
 	tried     uint64                 // position of the last event counted in Result.Tried
 	failed    uint64                 // position of the last event counted in Result.Failed
 	refusals  int                    // number of events that guards would reject, including those dropped from Result.Refused
-}
 
-type trialRow struct {
-	state    []byte
-	unknown  bool           // the row's earlier events were skipped
-	reported bool           // the row is already in Result.Stops
-	shown    projection.Row // the row as the projection would store it; frozen after a failure
-	before   projection.Row // the row before the current event, which is restored if that event fails
-	at       uint64         // position of the current event
-}
+	seesDeleted bool            // the run applies the deleted events that gen keeps
+	sawDeleted  bool            // it has read one
+	truncated   map[string]bool // streams that view does not show as deleted entirely after the current event
 
-// show records the row's state after an event, or after one part of it.
-func (r *trialRow) show(state []byte, e *event.Event) {
-	if r.shown.Failed != nil {
-		return
-	}
-	if r.at != e.Position {
-		r.before = r.shown
-		r.at = e.Position
-	}
-	if state == nil {
-		r.shown = projection.Row{} // the event removed the row
-		return
-	}
-	if r.shown.Events == 0 || r.shown.Last != e.Position {
-		r.shown.Events++
-	}
-	r.shown.State = state
-	r.shown.Last = e.Position
-}
-
-// stop marks the row as failed at e, and rolls back any parts of e that were already applied.
-func (r *trialRow) stop(e *event.Event, why error) {
-	if r.shown.Failed != nil {
-		return
-	}
-	if r.at == e.Position {
-		r.shown = r.before
-	}
-	r.shown.Failed = &projection.Failure{Position: e.Position, Reason: why.Error()}
+	opened    []*trialRow // the rows of the current event; this and the following fields are reused
+	firstOpen fold.OpenRow
+	input     projection.Input
+	parts     []folded
 }
 
 func newTrial(c *projection.Catalog, g *projection.Generation) *trial {
@@ -133,6 +103,10 @@ func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 	v := m.View(0)
 	defer v.Close()
 	reached, err := t.fold(ctx, v, 0, false /* past */, trialTime)
+	if err == nil && reached < v.Position() && t.sawDeleted { // deleted events must not use up the time for the others
+		t.forget()
+		reached, err = t.fold(ctx, v, reached, true /* past */, trialTime)
+	}
 	if err != nil || reached >= v.Position() {
 		return t.Result, err
 	}
@@ -159,8 +133,14 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	t.view = v
+	t.truncated = map[string]bool{}
 	if t.now != nil {
 		t.now.view = v
+	}
+
+	if t.seesDeleted && !past {
+		defer v.Index().Hide(v.Index().Hidden())
+		v.SeenBy(t.gen)
 	}
 
 	reached = after
@@ -170,12 +150,13 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 		if stopped {
 			return false, nil
 		}
-		if t.gen.Matches(e) && !e.Erased {
+		resolved, err := t.resolve(e)
+		if resolved != nil {
 			startsRow := t.gen.ByStream() && e.Version == 1
-			t.take(e, past && !startsRow)
+			t.take(resolved, past && !startsRow)
 		}
 		reached = e.Position
-		return true, nil
+		return true, err
 	})
 	if stopped || err != nil && errors.Is(err, ctx.Err()) {
 		return reached, nil
@@ -184,6 +165,25 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 		return reached, err
 	}
 	return v.Position(), nil
+}
+
+// resolve returns the event to apply for a stored one, or nil.
+func (t *trial) resolve(e *event.Event) (*event.Event, error) {
+	if !t.isDeleted(e) {
+		resolver := t.view.Resolver()
+		return resolver.Resolve(t.gen, e)
+	}
+	t.sawDeleted = true
+	if !t.truncated[e.Stream] {
+		isEnded, err := t.view.StreamEnded(e.Stream, e.Version)
+		if err != nil {
+			return nil, err
+		}
+		if !isEnded {
+			t.truncated[strings.Clone(e.Stream)] = true
+		}
+	}
+	return rows.ResolveDeleted(t.view, t.catalog, t.gen, e, !t.truncated[e.Stream])
 }
 
 // take tests one event, and compares the results with the baseline run, if any. unknown means that its rows may have skipped events.
@@ -216,91 +216,83 @@ func partAt(parts []folded, i int) folded {
 
 // step applies e, which the definition may split into several parts, each for one row. now holds the results under the active schema. A
 // guard error is ignored if the same part failed there too, because the new schema did not cause it.
-func (t *trial) step(e *event.Event, unknown bool, now []folded) (parts []folded) {
+// The result is valid until the next call.
+func (t *trial) step(e *event.Event, unknown bool, now []folded) []folded {
+	defer t.closeRows()
 	upcasted, err := t.catalog.Upcast(t.gen, e)
+	if err != nil && t.isDeleted(e) {
+		return nil // rows.RetainedCheck judges such an event, and knows the author's consent
+	}
 	if err != nil {
 		for _, key := range t.catalog.Stranded(t.gen, e) {
-			t.fail(key, e, err)
 			if key != "" {
-				t.rows[key].stop(e, err)
+				row := t.openRow(key, false /* unknown */)
+				row.open.Stop(e.Position, err.Error())
+				row.resume(key, true /* isCertain */)
 			}
+			t.fail(key, e, err)
 		}
 		return []folded{{err: err}}
 	}
-	in := projection.NewInput(upcasted)
-	for more := true; more; more = in.NextPart() {
-		failedBefore := partAt(now, len(parts)).err != nil
-		parts = append(parts, t.part(e, in, unknown, failedBefore))
+	t.parts = t.parts[:0]
+	t.input.Select(t.gen.Projection, upcasted)
+	for more := true; more; more = t.input.NextPart() {
+		failedBefore := partAt(now, len(t.parts)).err != nil
+		t.parts = append(t.parts, t.part(e, &t.input, unknown, failedBefore))
 	}
-	return parts
+	return t.parts
+}
+
+// isDeleted reports whether e only contributes to the rows. Guards do not see a deleted event, and it is not counted.
+func (t *trial) isDeleted(e *event.Event) bool {
+	return t.seesDeleted && t.view.Deletions.Deleted(e.Position)
 }
 
 // part applies e to one of the rows that it affects. If excused is true, errors from evaluating guards are not reported.
 func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool) folded {
 	key, ok, err := t.gen.Key(in)
-	folds, judged := t.gen.Concerns(in.Type())
-	if err != nil && (folds || judged) {
-		t.fail("", e, err)
+	if err != nil {
+		if folds, judged := t.gen.Concerns(in.Type()); folds || judged && !t.isDeleted(e) {
+			t.fail("", e, err)
+		}
 	}
-	if err != nil || !ok {
+	if !ok {
 		return folded{err: err}
 	}
 
-	row := t.rowFor(key, unknown)
-	// Run the step with and without guards, because a stored event changes its row even if a guard would reject it.
-	_, _, violation, guardErr := t.gen.Step(row.state, in, true)
-	next, changed, _, err := t.gen.Step(row.state, in, false)
-	result := folded{key: key, violation: violation, err: cmp.Or(err, guardErr), unsure: row.unknown && t.gen.ReadsState(in.Type())}
-	result.state = next
-	if !changed {
-		result.state = nil
-	} else if next == nil {
+	row := t.openRow(key, unknown)
+	result := folded{key: key, unsure: row.unknown && t.gen.ReadsState(in.Type())}
+	var guardErr error
+	if !t.isDeleted(e) {
+		result.violation, guardErr = t.gen.Violated(row.open.State(), in)
+	}
+	changed, err := row.open.Fold(t.gen, in, e.Position, fold.SizeOf(e)) // a stored event changes its row even if a guard would reject it
+	result.err = cmp.Or(err, guardErr)
+	switch {
+	case err != nil:
+		row.resume(key, !result.unsure)
+	case changed && row.open.State().Exists():
+		result.state = row.open.State().JSON()
+	case changed:
 		result.state = []byte("ended")
 	}
-	if err == nil {
-		if guardErr != nil && !excused {
-			err = guardErr
-		}
-		t.bytes += len(next) - len(row.state)
-		row.state = next
-		if changed {
-			row.show(next, e)
-		}
-	} else if !result.unsure {
-		row.stop(e, err)
+	if !excused {
+		err = result.err
 	}
 
 	switch {
 	case err != nil && result.unsure: // the error may be due to the unknown earlier state
 	case err != nil:
 		t.fail(key, e, err)
-	case changed || violation != nil:
+	case changed || result.violation != nil:
 		t.count(e)
 	}
 	return result
 }
 
-// rowFor returns the row with a key, and adds it on first use. If unknown is true, its earlier events were skipped.
-func (t *trial) rowFor(key string, unknown bool) *trialRow {
-	row := t.rows[key]
-	if row != nil {
-		return row
-	}
-
-	row = &trialRow{unknown: unknown}
-	if unknown && t.stored != nil {
-		earlier, err := fold.NewReader(t.view.State(), t.stored).Row(key)
-		t.unread = cmp.Or(t.unread, err)
-		row.state = earlier.State
-		t.bytes += len(row.state)
-	}
-	t.rows[key] = row
-	return row
-}
-
 // count adds an event to Result.Tried, only once even if it affects several rows.
 func (t *trial) count(e *event.Event) {
-	if t.tried != e.Position {
+	if t.tried != e.Position && !t.isDeleted(e) {
 		t.tried = e.Position
 		t.Tried++
 	}
@@ -309,16 +301,12 @@ func (t *trial) count(e *event.Event) {
 // fail records an event for which a rule or a guard fails, and its row.
 func (t *trial) fail(key string, e *event.Event, why error) {
 	t.count(e)
-	if t.failed != e.Position {
+	if t.failed != e.Position && !t.isDeleted(e) {
 		t.failed = e.Position
 		t.Failed++
 	}
 	if key != "" {
 		row := t.rows[key]
-		if row == nil {
-			row = &trialRow{}
-			t.rows[key] = row
-		}
 		if row.reported {
 			return
 		}
@@ -335,6 +323,10 @@ func (t *trial) fail(key string, e *event.Event, why error) {
 // Definition tests a definition with existing events. It does nothing if the projection already
 // has this definition. If the definition is not valid, the error is a *projection.Error.
 func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Result, error) {
+	return tryDefinition(ctx, m, name, body, true /* seesDeleted */)
+}
+
+func tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, seesDeleted bool) (Result, error) {
 	catalog := m.Catalog()
 	definition, err := catalog.Parse(name, body)
 	if err != nil || catalog.Defines(definition) {
@@ -346,6 +338,10 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 		return Result{}, err
 	}
 	run := newTrial(catalog, g)
+	run.seesDeleted = seesDeleted
+	if err := run.inherit(ctx, m); err != nil {
+		return Result{}, err
+	}
 	result, err := try(ctx, m, run)
 	if err != nil {
 		return result, err
@@ -365,28 +361,34 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 		return result, err
 	}
 	result.Warnings = append(result.Warnings, result.RollbackWarnings...)
+	return result, nil
+}
 
+// inherit decides which deleted events the definition keeps, as submitting it would, and sets Drops and Unseen.
+func (t *trial) inherit(ctx context.Context, m fsm.Reader) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*trialTime)
 	defer cancel()
-	proposal := event.ProjectionDefined{Name: name, Definition: definition.Canonical(), Engine: g.Engine, Schemas: g.Schemas, Version: g.Version}
+	g := *t.gen
+	proposal := event.ProjectionDefined{Name: g.Name, Definition: g.Definition().Canonical(), Engine: g.Engine, Schemas: g.Schemas, Version: g.Version}
 	isLossless, err := rows.KeepDeleted(ctx, m, &proposal, false /* mayDrop */)
 	if err != nil {
-		return result, err
+		return err
 	}
-	result.Drops = !isLossless
+	t.Drops = !isLossless
 
-	latest := m.View(0)
-	defer latest.Close()
-	m.Catalog().Inherit(g, proposal.KeepsDeleted) // includes the deletions during the dry run
-	result.Unseen, err = latest.CountUnseen(g)
-	return result, err
+	v := m.View(0)
+	defer v.Close()
+	m.Catalog().Inherit(&g, proposal.KeepsDeleted) // includes the deletions during the search
+	t.gen = &g
+	t.Unseen, err = v.CountUnseen(&g)
+	return err
 }
 
 // indexWarnings describes the index fields for which no row of the dry run has a usable value.
 func (t *trial) indexWarnings() (warnings []string) {
 	states := func(yield func(expr.Value) bool) {
 		for _, row := range t.rows {
-			state, err := expr.Parse(row.state)
+			state, err := expr.Parse(row.current.State)
 			if err == nil && !yield(state) {
 				return
 			}

@@ -1,0 +1,240 @@
+package fold
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cairn/fsm/index"
+	"cairn/fsm/projection"
+	"cairn/internal/extsort"
+	eventlog "cairn/log"
+)
+
+// Replay applies a long range of the log to several generations. It stores the same records as Append would, but in another order:
+// a row depends only on its own events, so it can receive all of them in succession.
+//
+// It works through the log in windows, each of which has three stages that use all cores:
+//
+//  1. Scan (replayscan.go). Workers read chunks of the log once for all generations. For each row of an event, they produce an
+//     item with the fields that the rules read. The items are sorted by row key and position.
+//  2. Fold (replayrows.go). Workers take one row at a time, apply its items, and produce its records, which are sorted too.
+//  3. Store (replaystore.go). The records and the generations' cursors are stored atomically.
+//
+// A window thus reads and writes each row and index entry at most once. Both sorts spill to temporary files, so memory does not
+// depend on the number of rows. An interrupted window stores nothing, and the next one starts at the cursors.
+//
+// The functions in its fields are called concurrently.
+type Replay struct {
+	Catalog *projection.Catalog
+	Targets []Target
+	// Open returns the events in the position range (after, through]. It may omit those that no target matches.
+	Open   func(after, through uint64) (*Chunk, error)
+	Limits ReplayLimits
+
+	Large    *LargeRows                 // is notified of changed rows; may be nil
+	Stop     func() error               // called before each event; an error aborts the window
+	Rest     func(worked time.Duration) // lets a worker sleep after about each restEvery of work; may be nil
+	Progress func(position uint64)      // receives the position that is equivalent to the work so far; may be nil
+}
+
+// Target is a generation in a Replay.
+type Target struct {
+	*projection.Generation
+	Folded uint64 // position up to which its rows are folded
+}
+
+// Chunk is a range of the log. Each has its own Resolver, because payloads may be wiped during a long window.
+type Chunk struct {
+	Resolver
+	Events eventSource // must return erased payloads that are still stored
+	Log    DeletionReader
+	Close  func()
+}
+
+// ChunksOf returns a Replay.Open that reads all events of a log whose removals do not change.
+func ChunksOf(log *eventlog.Log, r Resolver) func(after, through uint64) (*Chunk, error) {
+	return func(after, _ uint64) (*Chunk, error) {
+		events := log.ScanStored(after + 1)
+		return &Chunk{Resolver: r, Events: events, Log: log, Close: events.Close}, nil
+	}
+}
+
+// ReplayLimits bound the resources of a Replay. They do not affect its results. Zero selects the default.
+type ReplayLimits struct {
+	Workers        int    // default: the number of cores, up to 16
+	ChunkPositions uint64 // positions that a worker reads in succession; default: 16,384
+	FirstWindow    uint64 // positions in the first window; default: about a million
+	WindowBytes    int64  // size of the items at which a window ends early; default: 1 GiB
+	MemoryBytes    int64  // size of the items that stay in memory; other buffers total up to about as much again; default: 32 MiB
+}
+
+// WithDefaults replaces the limits that are zero.
+func (l ReplayLimits) WithDefaults() ReplayLimits {
+	return ReplayLimits{
+		Workers:        cmp.Or(l.Workers, min(runtime.NumCPU(), runtime.GOMAXPROCS(0), 16)),
+		ChunkPositions: cmp.Or(l.ChunkPositions, 1<<14),
+		FirstWindow:    cmp.Or(l.FirstWindow, 1<<20),
+		WindowBytes:    cmp.Or(l.WindowBytes, 1<<30),
+		MemoryBytes:    cmp.Or(l.MemoryBytes, 32<<20),
+	}
+}
+
+const (
+	// windowTime is how long a window should take. Longer windows write each row less often. Shorter ones lose less work in a
+	// restart, and delay the wipe of an erasure less.
+	windowTime = 20 * time.Second
+	// windowGrowth limits the size of a window as a multiple of the previous one, whose events may have been cheaper.
+	windowGrowth = 16
+	// diskShare is the free disk space divided by the size of the items that a window may spill.
+	diskShare = 16
+)
+
+// NextWindow returns the number of positions for the window after one of the given size and duration.
+func NextWindow(positions uint64, took time.Duration) uint64 {
+	factor := min(windowTime.Seconds()/took.Seconds(), windowGrowth)
+	return uint64(math.Ceil(float64(positions) * factor))
+}
+
+// Folded returns the position up to which all targets are folded.
+func (r *Replay) Folded() uint64 {
+	least := uint64(math.MaxUint64)
+	for _, t := range r.Targets {
+		least = min(least, t.Folded)
+	}
+	return least
+}
+
+// CatchUp brings generations that have no readers from their stored cursors to position through. It sets r.Targets, and calls
+// stored after each window.
+func (r *Replay) CatchUp(store *index.Index, all []*projection.Generation, through uint64, stored func(position uint64)) error {
+	r.Targets = nil
+	for _, g := range all {
+		cursor, err := StoredCursor(store, g)
+		if err != nil {
+			return err
+		}
+		r.Targets = append(r.Targets, Target{g, cursor})
+	}
+	size := r.Limits.WithDefaults().FirstWindow
+	for from := r.Folded(); from < through; from = r.Folded() {
+		begun := time.Now()
+		if err := r.Window(store, min(through, from+size)); err != nil {
+			return err
+		}
+		size = NextWindow(r.Folded()-from, time.Since(begun))
+		stored(r.Folded())
+	}
+	return nil
+}
+
+// Window folds the events up to position through, which must exceed r.Folded, and advances r.Targets. It may end earlier, at a
+// position that BatchEnd allows.
+func (r *Replay) Window(store *index.Index, through uint64) (err error) {
+	createFile := func() (extsort.File, error) {
+		file, err := store.CreateTemporary()
+		if err != nil {
+			return nil, err
+		}
+		return file, nil
+	}
+	w := r.newWindow(store, through, createFile)
+	w.limits.WindowBytes = min(w.limits.WindowBytes, max(store.FreeBytes()/diskShare, w.limits.MemoryBytes/4))
+	records := w.newSorter(len(r.Targets)*keyRanges, w.limits.MemoryBytes/2, createFile)
+	defer func() { err = errors.Join(err, w.items.Close(), records.Close()) }()
+
+	if err := w.scan(); err != nil {
+		return err
+	}
+	if err := w.foldInto(records); err != nil {
+		return err
+	}
+	if err := w.items.Close(); err != nil {
+		return err
+	}
+	if err := w.store(store, records); err != nil {
+		return err
+	}
+	w.advanceTargets()
+	return nil
+}
+
+// window is the state that the workers of one window share.
+type window struct {
+	*Replay
+	limits  ReplayLimits
+	rows    Source    // has the rows as of each target's Folded
+	table   *RowTable // if set, only its rows are computed, and no other records
+	from    uint64
+	through atomic.Uint64 // decreases if the window fills up; items after it are ignored
+
+	// items has one section for each worker and target. A row's key determines the worker.
+	items *extsort.Sorter
+
+	mu           sync.Mutex            // guards decoded, and changes of through, during the scan
+	decoded      []*projection.Decoded // the events that are too large for items
+	decodedBytes atomic.Int64
+
+	scannedPositions, scannedItems, foldedItems atomic.Uint64
+}
+
+func (r *Replay) newWindow(rows Source, through uint64, createFile func() (extsort.File, error)) *window {
+	w := &window{Replay: r, limits: r.Limits.WithDefaults(), rows: rows, from: r.Folded()}
+	w.through.Store(through)
+	w.items = w.newSorter(len(r.Targets)*w.limits.Workers, w.limits.MemoryBytes, createFile)
+	return w
+}
+
+func (w *window) newSorter(sections int, memoryBytes int64, createFile func() (extsort.File, error)) *extsort.Sorter {
+	bufferBytes := int(w.limits.MemoryBytes) / max(w.limits.Workers, 8)
+	return extsort.New(extsort.Options{Sections: sections, BufferBytes: bufferBytes, MemoryBytes: memoryBytes, CreateFile: createFile})
+}
+
+func (w *window) advanceTargets() {
+	for i := range w.Targets {
+		w.Targets[i].Folded = max(w.Targets[i].Folded, w.through.Load())
+	}
+}
+
+// These are the typical shares of the first two stages in the time of a window.
+const scanShare, foldShare = 0.5, 0.45
+
+func (w *window) reportProgress() {
+	if w.Progress == nil {
+		return
+	}
+	scanned := min(w.scannedPositions.Load(), w.through.Load()-w.from)
+	folded := float64(w.foldedItems.Load()) / float64(max(w.scannedItems.Load(), 1))
+	w.Progress(w.from + uint64(float64(scanned)*(scanShare+foldShare*folded)))
+}
+
+const (
+	restEvery = 250 * time.Microsecond
+	// clockEvery is the number of steps after which a worker reads the clock.
+	clockEvery = 32
+)
+
+// pacer calls Replay.Stop and Replay.Rest for one worker.
+type pacer struct {
+	replay *Replay
+	steps  int
+	since  time.Time // end of the last rest
+}
+
+func (r *Replay) newPacer() pacer { return pacer{replay: r, since: time.Now()} }
+
+// step must be called before each event, item or record.
+func (p *pacer) step() error {
+	p.steps++
+	if p.steps%clockEvery == 0 && p.replay.Rest != nil {
+		if worked := time.Since(p.since); worked >= restEvery {
+			p.replay.Rest(worked)
+			p.since = time.Now()
+		}
+	}
+	return p.replay.Stop()
+}

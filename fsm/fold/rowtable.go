@@ -1,0 +1,101 @@
+package fold
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"cairn/fsm/index"
+	"cairn/fsm/projection"
+	"cairn/internal/parallel"
+)
+
+// RowTable holds a range of the rows of a generation as of a past position, in memory. If they exceed its size limit, it gives up
+// those with the highest keys. It is immutable once Replay.Fill has returned.
+type RowTable struct {
+	prefix, after string
+	maxBytes      int
+
+	mu     sync.Mutex        // guards the fields below while a window folds rows
+	before string            // exclusive upper bound of the keys, or "" if there is none
+	rows   map[string][]byte // by row key
+	bytes  int
+}
+
+// errNoPayload stops a row of a RowTable that lacks one of its events, so that Find does not return it.
+var errNoPayload = errors.New("no payload")
+
+// NewRowTable returns an empty table for the rows whose keys have a prefix and are greater than after.
+func NewRowTable(prefix, after string, maxBytes int) *RowTable {
+	return &RowTable{prefix: prefix, after: after, maxBytes: maxBytes, rows: map[string][]byte{}}
+}
+
+// Covers reports whether a key is in the table's range.
+func (t *RowTable) Covers(key string) bool {
+	return key > t.after && strings.HasPrefix(key, t.prefix) && (t.before == "" || key < t.before)
+}
+
+// Find returns a row if it is in the table's range, existed, and has received all of its events.
+func (t *RowTable) Find(key string) (row projection.Row, ok bool) {
+	row, err := projection.DecodeRow(t.rows[key]) // fails if there is none
+	return row, err == nil && row.Failed == nil
+}
+
+// Row implements Source.
+func (t *RowTable) Row(key []byte) (value []byte, position uint64, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.rows[string(key[prefixSize:])], 0, nil
+}
+
+// set stores a record if it is a row.
+func (t *RowTable) set(p index.Pair) error {
+	if p.Key[kindOffset] != rowPrefix {
+		return nil
+	}
+	key := string(p.Key[prefixSize:])
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.deleteLocked(key)
+	if p.Value != nil && t.Covers(key) {
+		t.rows[key] = p.Value
+		t.bytes += len(key) + len(p.Value) + cacheOverhead
+	}
+	if t.bytes > t.maxBytes {
+		for _, key := range slices.Backward(slices.Sorted(maps.Keys(t.rows))) {
+			t.deleteLocked(key)
+			t.before = key
+			if t.bytes <= t.maxBytes/4*3 {
+				break
+			}
+		}
+	}
+	return nil
+}
+
+func (t *RowTable) deleteLocked(key string) {
+	if value, ok := t.rows[key]; ok {
+		t.bytes -= len(key) + len(value) + cacheOverhead
+		delete(t.rows, key)
+	}
+}
+
+// Fill computes the rows of the only target as of position through. It writes no files.
+func (r *Replay) Fill(table *RowTable, through uint64) error {
+	for r.Folded() < through {
+		w := r.newWindow(table, through, nil)
+		w.table = table
+		w.limits.WindowBytes = w.limits.MemoryBytes
+		if err := w.scan(); err != nil {
+			return err
+		}
+		workers := w.limits.Workers
+		if err := parallel.Each(workers, workers, func(_, section int) error { return w.foldSection(section, table.set) }); err != nil {
+			return err
+		}
+		w.advanceTargets()
+	}
+	return nil
+}
