@@ -213,7 +213,7 @@ func appendTime(dst []byte, ns int64) []byte {
 func put2(b []byte, n int) { b[0], b[1] = byte('0'+n/10), byte('0'+n%10) }
 
 // FormatTime formats a Unix time in nanoseconds in Cairn's timestamp format, such as 2026-01-31T09:30:00.000000000Z.
-func FormatTime(ns int64) string { return string(appendTime(nil, ns)) }
+func FormatTime(ns int64) string { return string(appendTime(make([]byte, 0, len(timeForm)), ns)) }
 
 // DecodeNew strictly decodes one event in the JSON format that appends use (see httpapi/openapi.json). It returns an
 // *InvalidError for unknown or duplicate fields, nesting deeper than MaxDepth, invalid UTF-8 and trailing data. It does

@@ -1,6 +1,9 @@
 package expr
 
-import "iter"
+import (
+	"encoding/json"
+	"iter"
+)
 
 // Members yields the members of a map in byte order of their names. For other kinds it yields nothing.
 func (v Value) Members() iter.Seq2[string, Value] {
@@ -24,4 +27,29 @@ func (v Value) Member(name string) (Value, bool) {
 		}
 	}
 	return Value{}, false
+}
+
+// Any returns a result of Parse in the form of encoding/json, with numbers as json.Number.
+func (v Value) Any() any {
+	switch v.kind {
+	case Bool:
+		return v.Truth()
+	case Number:
+		return json.Number(v.text)
+	case String:
+		return v.text
+	case List:
+		list := make([]any, v.Len())
+		for i, element := range v.node.values {
+			list[i] = element.Any()
+		}
+		return list
+	case Map:
+		members := make(map[string]any, v.Len())
+		for i, name := range v.node.names {
+			members[name] = v.node.values[i].Any()
+		}
+		return members
+	}
+	return nil
 }

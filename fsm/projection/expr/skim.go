@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"math/bits"
 	"strings"
+	"sync"
 	"unicode/utf8"
 )
 
@@ -281,4 +282,21 @@ func parseSkimmed(text string) Value {
 		panic("expr: a skimmed value is invalid")
 	}
 	return v
+}
+
+var skimmers = sync.Pool{New: func() any { return new(Skimmer) }}
+
+// ParseMembers is like Parse, but may omit the members of an object that are not in names, which must be sorted.
+func ParseMembers(b []byte, names []string) (Value, error) {
+	s := skimmers.Get().(*Skimmer)
+	defer func() {
+		s.text = nil // do not let the pool retain event data
+		skimmers.Put(s)
+	}()
+	if !s.Skim(b) {
+		return Parse(b)
+	}
+	selection := Selection{node{make([]string, 0, len(names)), make([]Value, 0, len(names))}}
+	v, _ := selection.Cut(string(s.AppendFields(make([]byte, 0, 256), names)), names)
+	return v, nil
 }

@@ -3,6 +3,7 @@ package expr
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -220,10 +221,15 @@ const timeForm = "2006-01-02T15:04:05.000000000Z"
 
 // timeText formats a timestamp with the time layout form, or a duration as seconds.
 func (v Value) timeText(form string) string {
-	if v.kind == Timestamp {
-		return v.time().Format(form)
+	if v.kind != Timestamp {
+		return v.durationText()
 	}
-	return v.durationText()
+	t := v.time()
+	fitsNanoseconds := magnitude(t.Unix()) < math.MaxInt64/uint64(time.Second)
+	if form == timeForm && fitsNanoseconds {
+		return event.FormatTime(t.UnixNano()) // several times faster
+	}
+	return t.Format(form)
 }
 
 // durationText returns the seconds with all digits of their fraction.

@@ -141,12 +141,16 @@ func decode(data []byte) (any, *measure, error) {
 	if err := event.CheckDepth(data); err != nil {
 		return nil, nil, err
 	}
-	v, err := jsonschema.UnmarshalJSON(bytes.NewReader(data))
+	parsed, err := expr.Parse(data)
+	v := parsed.Any()
+	if err != nil { // the library's much slower decoder accepts more, and its error texts are stored
+		v, err = jsonschema.UnmarshalJSON(bytes.NewReader(data))
+	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("is not valid JSON: %w", err)
 	}
 	m := new(measure)
-	m.visit(v, nil)
+	m.visit(v, make([]string, 0, 8))
 	return v, m, nil
 }
 
@@ -188,9 +192,14 @@ func (d *document) work(m *measure) float64 {
 // validate returns where data does not conform to the schema; nil = it conforms.
 func (d *document) validate(data []byte) []event.ViolationError {
 	v, measured, err := decode(data)
-	switch {
-	case err != nil:
+	if err != nil {
 		return []event.ViolationError{{Message: clip(err.Error())}}
+	}
+	return d.validateDecoded(v, measured)
+}
+
+func (d *document) validateDecoded(v any, measured *measure) []event.ViolationError {
+	switch {
 	case measured.number != "":
 		return []event.ViolationError{{Path: pointer(measured.path), Message: "the number " + clip(measured.number) + " has too many digits or too large an exponent to be checked"}}
 	case d.work(measured) > maxCost:

@@ -13,8 +13,10 @@ import (
 // upcast is a compiled expression that converts old data to new data.
 type upcast struct {
 	program         *expr.Program
-	ofEvent, ofMeta bool // whether the expression may read any event field, and event.meta in particular
-	memory          int  // approximate, in bytes
+	ofEvent, ofMeta bool     // whether the expression may read any event field, and event.meta in particular
+	fields          []string // the fields of the data that it reads, sorted
+	ofAllData       bool     // it may read any other field too
+	memory          int      // approximate, in bytes
 }
 
 func (u *upcast) size() int { return u.memory }
@@ -39,11 +41,15 @@ func compileUpcast(engine int, path, source string) (*upcast, error) {
 		return nil, err
 	}
 	reads := func(member string) bool { return p.Reads("event", member) }
+	fields, whole := p.MembersRead("data")
+	slices.Sort(fields)
 	return &upcast{
-		program: p,
-		ofEvent: slices.ContainsFunc(expr.EventNames, reads),
-		ofMeta:  reads("meta"),
-		memory:  len(source) * textMemory,
+		program:   p,
+		ofEvent:   slices.ContainsFunc(expr.EventNames, reads),
+		ofMeta:    reads("meta"),
+		fields:    fields,
+		ofAllData: whole || reads("data"),
+		memory:    len(source) * textMemory,
 	}, nil
 }
 
@@ -72,11 +78,18 @@ func kindsOf(s *jsonschema.Schema) []expr.Kind {
 	return kinds
 }
 
+func (u *upcast) parse(data []byte) (expr.Value, error) {
+	if u.ofAllData {
+		return expr.Parse(data)
+	}
+	return expr.ParseMembers(data, u.fields)
+}
+
 // run returns the converted data of e, and how many steps it took. These are the steps of the
 // evaluation, and one for each 16 bytes that are read or written. steps is the limit.
 func (u *upcast) run(e *event.Event, steps int) (converted []byte, took int, err error) {
 	took = 1 + len(e.Data)>>4
-	data, err := expr.Parse(e.Data)
+	data, err := u.parse(e.Data)
 	if err != nil {
 		return nil, took, err
 	}

@@ -78,13 +78,13 @@ func (s *step) fits(data []byte, steps int) (ok bool, took int) {
 	if err != nil {
 		return false, 1
 	}
-	_, m, err := decode(data)
+	v, m, err := decode(data)
 	took = 1 + len(data)>>4
 	if err != nil {
 		return false, took
 	}
 	took += int(min(d.work(m), maxCost))
-	return took <= steps && d.validate(data) == nil, took
+	return took <= steps && d.validateDecoded(v, m) == nil, took
 }
 
 func validate(by *lazy[*document], data []byte) []event.ViolationError {
