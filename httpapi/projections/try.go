@@ -62,7 +62,7 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	}
 	name := trial.NameOf(definition)
 	mayRead := rows.MayRead(s.Reads.Catalog(), x.Caller, name)
-	attempt, err := trial.Begin(x.Request.Context(), s.Reads, definition, after.N, at, mayRead && x.Caller.MayDefine(name))
+	attempt, err := s.DryRuns.Begin(x.Request.Context(), s.Reads, definition, after.N, at, mayRead && x.Caller.MayDefine(name))
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name s
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return none, err
 	}
-	dryRun, err := trial.Definition(ctx, s.Reads, name, body)
+	dryRun, err := s.DryRuns.Definition(ctx, s.Reads, name, body)
 	if err != nil {
 		return api.StepTrial{Warnings: dryRun.Warnings}, err
 	}

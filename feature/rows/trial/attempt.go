@@ -24,6 +24,8 @@ type Attempt struct {
 	at      uint64
 	Through uint64 // last position processed
 	midway  bool   // the range starts mid-log, so rows may lack earlier events
+	key     sampleKey
+	spent   time.Duration // in Fold
 }
 
 // NameOf returns the name in a definition, or a default if it has no valid one.
@@ -38,7 +40,7 @@ func NameOf(body []byte) string {
 // Begin starts an Attempt over the positions in (after, at]. It returns a *projection.Error if the definition is
 // invalid. If seesDeleted is true, the rows include the deleted events that a build would keep. Rules can reveal their retained
 // fields, so that is only for a caller who could also define and read the projection.
-func Begin(ctx context.Context, m fsm.Reader, body []byte, after, at uint64, seesDeleted bool) (*Attempt, error) {
+func (s *Samples) Begin(ctx context.Context, m fsm.Reader, body []byte, after, at uint64, seesDeleted bool) (*Attempt, error) {
 	catalog := m.Catalog()
 	definition, err := catalog.Parse(NameOf(body), body)
 	if err != nil {
@@ -52,12 +54,19 @@ func Begin(ctx context.Context, m fsm.Reader, body []byte, after, at uint64, see
 	a.Guarding = g.Guarding()
 	a.Result.Examples = tryExamples(m, catalog, g)
 	a.seesDeleted = seesDeleted
-	return a, a.inherit(ctx, m)
+	a.samples = s
+	if err := a.inherit(ctx, m); err != nil {
+		return nil, err
+	}
+	v := m.View(at)
+	defer v.Close()
+	a.key = a.sampleKey(v)
+	return a, nil
 }
 
 // Check runs the dry run that defining the projection would run, which also covers the newest events.
 func (a *Attempt) Check(ctx context.Context) (Result, error) {
-	return tryDefinition(ctx, a.m, a.gen.Name, a.body, a.seesDeleted)
+	return a.samples.tryDefinition(ctx, a.m, a.gen.Name, a.body, a.seesDeleted)
 }
 
 // Warnings returns the likely mistakes in the definition, and the number of rejected events if GuardRefusals omits some.
@@ -77,7 +86,13 @@ func (a *Attempt) Warnings() []string {
 func (a *Attempt) Fold(ctx context.Context, most time.Duration) (more bool, err error) {
 	v := a.m.View(a.at)
 	defer v.Close()
+	begun := time.Now()
 	a.Through, err = a.fold(ctx, v, a.Through, a.midway, most)
+	a.spent += time.Since(begun)
+	isSample := !a.midway && !a.Complete() && a.spent >= trialTime*9/10 // the caller's timeout includes the pauses between calls
+	if err == nil && isSample {
+		a.samples.remember(a.key, a.trial, a.Through)
+	}
 	return a.Through < a.at && !a.full(), err
 }
 

@@ -70,6 +70,9 @@ func (t *trial) closeRows() {
 	for _, row := range t.opened {
 		t.bytes -= len(row.current.State)
 		row.current = row.open.Row()
+		if !fold.Exists(&row.current) {
+			row.current.Last = 0 // a deleted row leaves no record
+		}
 		row.open = nil
 		t.bytes += len(row.current.State)
 	}

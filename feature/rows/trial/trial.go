@@ -72,6 +72,7 @@ type trial struct {
 	failed    uint64                 // position of the last event counted in Result.Failed
 	refusals  int                    // number of events that guards would reject, including those dropped from Result.Refused
 
+	samples     *Samples        // nil in the dry run of a schema
 	seesDeleted bool            // the run applies the deleted events that gen keeps
 	sawDeleted  bool            // it has read one
 	truncated   map[string]bool // streams that view does not show as deleted entirely after the current event
@@ -102,7 +103,7 @@ func (t *trial) full() bool { return t.bytes > trialBytes || t.now != nil && t.n
 func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 	v := m.View(0)
 	defer v.Close()
-	reached, err := t.fold(ctx, v, 0, false /* past */, trialTime)
+	reached, err := t.foldOldest(ctx, v)
 	if err == nil && reached < v.Position() && t.sawDeleted { // deleted events must not use up the time for the others
 		t.forget()
 		reached, err = t.fold(ctx, v, reached, true /* past */, trialTime)
@@ -125,6 +126,19 @@ func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 	t.forget()
 	_, err = t.fold(ctx, v, from-1, true /* past */, trialTime)
 	return t.Result, err
+}
+
+// foldOldest tests the oldest events, unless t.samples has their result.
+func (t *trial) foldOldest(ctx context.Context, v *fsm.View) (reached uint64, err error) {
+	key := t.sampleKey(v)
+	if reached, ok := t.samples.recall(key, t); ok {
+		return reached, nil
+	}
+	reached, err = t.fold(ctx, v, 0, false /* past */, trialTime)
+	if err == nil && ctx.Err() == nil && reached < v.Position() {
+		t.samples.remember(key, t, reached)
+	}
+	return reached, err
 }
 
 // fold tests the events after a position, with a time limit of most, and returns the position reached. If past is true,
@@ -220,9 +234,6 @@ func partAt(parts []folded, i int) folded {
 func (t *trial) step(e *event.Event, unknown bool, now []folded) []folded {
 	defer t.closeRows()
 	upcasted, err := t.catalog.Upcast(t.gen, e)
-	if err != nil && t.isDeleted(e) {
-		return nil // rows.RetainedCheck judges such an event, and knows the author's consent
-	}
 	if err != nil {
 		for _, key := range t.catalog.Stranded(t.gen, e) {
 			if key != "" {
@@ -230,7 +241,9 @@ func (t *trial) step(e *event.Event, unknown bool, now []folded) []folded {
 				row.open.Stop(e.Position, err.Error())
 				row.resume(key, true /* isCertain */)
 			}
-			t.fail(key, e, err)
+			if !t.isDeleted(e) { // rows.RetainedCheck judges a deleted event, and knows the author's consent
+				t.fail(key, e, err)
+			}
 		}
 		return []folded{{err: err}}
 	}
@@ -322,11 +335,11 @@ func (t *trial) fail(key string, e *event.Event, why error) {
 
 // Definition tests a definition with existing events. It does nothing if the projection already
 // has this definition. If the definition is not valid, the error is a *projection.Error.
-func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Result, error) {
-	return tryDefinition(ctx, m, name, body, true /* seesDeleted */)
+func (s *Samples) Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Result, error) {
+	return s.tryDefinition(ctx, m, name, body, true /* seesDeleted */)
 }
 
-func tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, seesDeleted bool) (Result, error) {
+func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, seesDeleted bool) (Result, error) {
 	catalog := m.Catalog()
 	definition, err := catalog.Parse(name, body)
 	if err != nil || catalog.Defines(definition) {
@@ -338,6 +351,7 @@ func tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, 
 		return Result{}, err
 	}
 	run := newTrial(catalog, g)
+	run.samples = s
 	run.seesDeleted = seesDeleted
 	if err := run.inherit(ctx, m); err != nil {
 		return Result{}, err
