@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -199,4 +200,16 @@ func (m *Machine) StopFolds() (resume func() error) {
 		}
 		return err
 	}
+}
+
+// ChunksOf returns the reader of a background replay.
+func (m *Machine) ChunksOf(all []*projection.Generation) func(after, through uint64) (*fold.Chunk, error) {
+	return m.chunksOf(m.image, all, nil)
+}
+
+// HasCancelledWindow reports whether a window has been told to stop, and is not collected yet.
+func (f *Folds) HasCancelledWindow() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(f.jobs, func(job *replayJob) bool { return job.isCancelled.Load() })
 }

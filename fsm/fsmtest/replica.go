@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cairn/fsm"
+	"cairn/fsm/fold"
 	"cairn/internal/testutil/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -23,11 +24,16 @@ type Replica struct {
 	Fs    *crashfs.MemFS
 	M     *Node
 	store *snapshot.Store
+
+	Limits fold.ReplayLimits
 }
 
 // Open opens the machine. It continues with the first entry after its savepoint.
 func (r *Replica) Open(t *rapid.T) {
-	r.M = OpenMachine(t, eventlog.Unpacked(r.Fs), func(o *fsm.Options) { o.SavepointEvents = 4 })
+	r.M = OpenMachine(t, eventlog.Unpacked(r.Fs), func(o *fsm.Options) {
+		o.SavepointEvents = 4
+		o.Replay = r.Limits
+	})
 	r.store = OpenStore(t, eventlog.Unpacked(r.Fs), r.M)
 	durable, _ := r.M.Durable()
 	r.next = slices.IndexFunc(r.Logs, func(e *raft.Log) bool { return e.Index > durable })
@@ -91,11 +97,11 @@ func (r *Replica) stop(t *rapid.T) {
 		if err := r.Fs.RemoveAll(g.StateDir()); err != nil {
 			t.Fatalf("%v", err)
 		}
-		fold := fsm.FoldOptions{
+		options := fsm.FoldOptions{
 			FS: eventlog.Unpacked(r.Fs), LogDir: g.LogDir(), StateDir: g.StateDir(), Index: index, Position: position,
 			SavepointBytes: 1 << 10, CacheBytes: 1 << 20,
 		}
-		if _, err := fsm.Fold(context.Background(), fold); err != nil {
+		if _, err := fsm.Fold(context.Background(), options); err != nil {
 			t.Fatalf("rebuild: %v", err)
 		}
 	}

@@ -1,0 +1,378 @@
+package fsm_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"pgregory.net/rapid"
+
+	"cairn/event"
+	"cairn/feature/rows"
+	"cairn/feature/rows/trial"
+	"cairn/fsm/fold"
+	. "cairn/fsm/fsmtest"
+	"cairn/fsm/index"
+	"cairn/fsm/projection"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
+)
+
+var replayStreams = []string{"a-1", "a-2", "a-10", "b-1"}
+
+func oneOf[T any](rng *rand.Rand, all ...T) T { return all[rng.IntN(len(all))] }
+
+// anyDefinition combines every kind of rule. Some fail for some events.
+func anyDefinition(rng *rand.Rand) string {
+	keys := []string{"event.stream", "event.stream", "event.type", "event.data.of", "'all'", "event.meta.?user.orValue(null)"}
+	members := []string{
+		"'sum': state.sum + event.data.amount", "'third': state.n / 3", "'at': event.time", "'kind': string(type(state.?at.orValue(0)) == string)",
+		"'of': event.data.?of.orValue(null)", "'by': {event.type: state.n}", "'meta': event.meta", "'tags': event.tags", "'id': event.id",
+		"'fields': size(event.data)", "'has': has(event.data.text)", "'length': size(event.data.?text.orValue(''))",
+		"'last': [event.version, event.time - event.time]", "'copy': [event]", "'text': event.data.?text.orValue('')",
+	}
+	d := map[string]any{"init": map[string]int{"n": 0, "sum": 0}}
+	if rng.IntN(3) == 0 {
+		d["parts"] = map[string]string{oneOf(rng, "*", "Deposited"): oneOf(rng, "event.data.lines", "event.data.lines.map(l, {'of': l.of, 'amount': l.amount * 2, 'e': event})")}
+		keys = append(keys, "part.of", "part.of", "part.of")
+		members = append(members, "'share': 12 / part.amount", "'part': [part]", "'parts': state.?parts.orValue(0) + part.amount")
+	}
+	rule := func() string {
+		rng.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+		patch := "{'n': state.n + 1, " + strings.Join(members[:1+rng.IntN(3)], ", ") + "}"
+		return oneOf(rng, patch, patch, "event.position % 3 == 0 ? null : "+patch)
+	}
+	d["key"] = oneOf(rng, keys...)
+	d["when"] = map[string]string{"Deposited": rule(), oneOf(rng, "*", "Paid"): rule()}
+	d["match"] = oneOf(rng, map[string]any{}, map[string]any{"category": "a"}, map[string]any{"tags": []string{"t"}})
+	if rng.IntN(3) == 0 {
+		d["ends"] = map[string]string{oneOf(rng, "*", "Closed"): oneOf(rng, "true", "state.n > 2", "event.data.amount > 2", "type(state.?at.orValue(0)) == string")}
+	}
+	if rng.IntN(2) == 0 {
+		d["indexes"] = map[string][]string{"n": {"n"}, "other": {"nocase(of)", "time(at)"}}
+	}
+	if rng.IntN(4) == 0 {
+		d["guards"] = map[string]any{"Closed": []any{map[string]string{"rule": "state.n >= 0"}}}
+	}
+	text, _ := json.Marshal(d)
+	return string(text)
+}
+
+func anyReplayedAppend(rng *rand.Rand) (a event.Append) {
+	count := oneOf(rng, 1, 2, 3, 5, 8, 13, 21, 300)
+	for range count {
+		of, amount := oneOf(rng, `"x"`, `"y"`, `"Xé\n"`, `"x\u0000"`), oneOf(rng, "1", "2.50", "3", "1e2")
+		lines := Line("x", 1) + "," + Line(oneOf(rng, "x", "y"), 2)
+		extra := oneOf(rng, "", `,"text":"t"`, `,"t\u0065xt":"escaped name"`)
+		if count < 100 { // long appends let rows reach a snapshot
+			switch rng.IntN(40) {
+			case 0:
+				of = oneOf(rng, "null", "7")
+			case 1:
+				amount = `"many"`
+			case 2, 3:
+				lines = oneOf(rng, "", lines+","+Line("x", 0), `{"amount":1},`+lines)
+			case 4:
+				extra = `,"text":"` + strings.Repeat("t", oneOf(rng, 40_000, 70_000)) + `"`
+			}
+		}
+		e := event.Event{
+			Stream: oneOf(rng, replayStreams...), Type: oneOf(rng, "Deposited", "Deposited", "Deposited", "Paid", "Closed"),
+			Data: fmt.Appendf(nil, `{"of":%s,"lines":[%s],"amount":%s%s}`, of, lines, amount, extra),
+			Meta: oneOf(rng, nil, []byte(`{"user":"u"}`)), Tags: oneOf(rng, nil, []string{"t"}),
+		}
+		if e.Type == "Closed" && count < 100 && rng.IntN(6) == 0 {
+			e.ContentType = "image/png"
+		}
+		a.Events = append(a.Events, e)
+	}
+	return a
+}
+
+// anyLimits are small enough that a short log needs several chunks, windows, runs and files.
+func anyLimits(rng *rand.Rand) fold.ReplayLimits {
+	return fold.ReplayLimits{
+		Workers: 1 + rng.IntN(3), ChunkPositions: oneOf[uint64](rng, 3, 50, 0), FirstWindow: oneOf[uint64](rng, 10, 0),
+		WindowBytes: oneOf[int64](rng, 8<<10, 0), MemoryBytes: oneOf[int64](rng, 1<<10, 8<<10, 0),
+	}
+}
+
+// anyReplayHistory returns a machine with random events, projections, schemas and removals.
+func anyReplayHistory(t *rapid.T, rng *rand.Rand, wipes bool) (*Node, *Ledger) {
+	l, m := NewLedger(t), OpenMachine(t, vfs.NewMem(), nil)
+	t.Cleanup(func() { _ = m.Close() })
+	Outcomes(t, m, l.Logs)
+	define := func(name string) {
+		c, err := rows.DefineCommand(m.Machine, name, []byte(anyDefinition(rng)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if Decided(t, m, l.Add(c)).Code == event.Accepted && rng.IntN(3) > 0 {
+			Decided(t, m, l.Add(Enforced(t, m, name))) // is rejected if guards lack a key
+		}
+	}
+	var appended []uint64
+	for step := range 24 {
+		switch action := rng.IntN(10); {
+		case step == 4 && action < 5: // the upcast fails for some of the earlier events
+			PutSchema(t, l, m, "Paid", 1, `{"schema":{"type":"object"}}`)
+			PutSchema(t, l, m, "Paid", 2, `{"schema":{"type":"object"},"upcast":"{'of': data.of, 'lines': data.lines, 'amount': 6 / (data.amount - 3)}",
+				"examples":[{"old":{"of":"x","lines":[],"amount":4},"new":{"of":"x","lines":[],"amount":6}}]}`)
+		case step > 4 && action < 2:
+			define(oneOf(rng, "p", "q", "r"))
+		case action == 2:
+			AnyDeletion(t, l, m, replayStreams...)
+		case action == 3 && len(appended) > 0:
+			Decided(t, m, l.Add(Erasing(t, m, appended[0])))
+			appended = appended[1:]
+		case action == 4 && wipes:
+			PermitDeletionWipes(t, l, m, func() {})
+		default:
+			if o := Decided(t, m, l.Add(Appended(anyReplayedAppend(rng)))); o.OK() {
+				appended = append(appended, o.First)
+			}
+		}
+	}
+	define("last")
+	return m, l
+}
+
+// records is a fold.Source in memory.
+type records map[string][]byte
+
+func (r records) Row(key []byte) ([]byte, uint64, error) { return r[string(key)], 0, nil }
+
+// referenceRecords applies one event at a time with the code of Apply.
+func referenceRecords(t Failer, m *Node, g *projection.Generation, through uint64) records {
+	v := m.View(0)
+	defer v.Close()
+	resolver := v.Resolver()
+	all := records{string(fold.KeysOf(g).Births()): {}}
+	must := func(err error) {
+		if err != nil {
+			t.Fatalf("reference: %v", err)
+		}
+	}
+	for position := uint64(1); position <= through; position++ {
+		stored, err := m.RawLog().ReadStored(position)
+		must(err)
+		step := fold.NewAppend(m.Catalog(), all)
+		if event.IsDeletion(&stored) {
+			body, err := event.DecodeDeletion(&stored)
+			must(err)
+			must(step.EndRows(g, body, position))
+		}
+		e, err := resolver.Resolve(g, &stored)
+		must(err)
+		if e != nil {
+			must(step.FoldAccepted(g, e))
+		}
+		pairs, err := fold.BoundUnkeyed(g, step.Changes.Pairs, all)
+		must(err)
+		for _, p := range pairs {
+			all[string(p.Key)] = p.Value
+			if p.Value == nil {
+				delete(all, string(p.Key))
+			}
+		}
+	}
+	return all
+}
+
+func expectRecords(t Failer, x *index.Index, g *projection.Generation, want records) {
+	t.Helper()
+	pairs, _, _, err := x.Rows(fold.KeysOf(g).All(), nil, math.MaxInt32, nil)
+	if err != nil {
+		t.Fatalf("%v", err)
+	}
+	missing := maps.Clone(want)
+	for _, p := range pairs {
+		value, ok := want[string(p.Key)]
+		if (!ok || !bytes.Equal(value, p.Value)) && !bytes.Equal(p.Key, fold.KeysOf(g).Cursor()) {
+			t.Fatalf("%s: record %q = %.300q, want %.300q (exists: %v)", g.Definition().Canonical(), p.Key, p.Value, value, ok)
+		}
+		delete(missing, string(p.Key))
+	}
+	if len(missing) > 0 {
+		t.Fatalf("%s: the records %q are missing", g.Definition().Canonical(), slices.Sorted(maps.Keys(missing)))
+	}
+}
+
+func temporaryFiles(t Failer, fs vfs.FS, dir string) []string {
+	names, err := fs.List(dir)
+	if err != nil {
+		t.Fatalf("%v", err)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "temporary.") })
+}
+
+// Wherever windows begin, end, are interrupted or lose power, each generation has exactly the records that Apply would have written
+// up to its cursor.
+func TestReplay_MatchesApply(t *testing.T) {
+	sample.Checks(t, 25)
+	rapid.Check(t, func(t *rapid.T) {
+		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
+		m, _ := anyReplayHistory(t, rng, true)
+		fs := crashfs.New()
+		open := func() *index.Index {
+			x, _, err := index.Open(index.Options{FS: fs, Dir: "state", CacheBytes: 1 << 20})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return x
+		}
+		x := open()
+		defer func() { _ = x.Close() }()
+
+		all := m.Catalog().Generations()
+		for round := range 4 {
+			some, through, stopAt := all, m.Position(), int64(-1)
+			if round < 3 {
+				some, through = all[rng.IntN(len(all)):], rng.Uint64N(through)
+				stopAt = rng.Int64N(int64(6*through + 1))
+			}
+			var steps atomic.Int64
+			var crashed *crashfs.MemFS
+			interrupted := errors.New("interrupted")
+			replay := fold.Replay{Catalog: m.Catalog(), Open: m.ChunksOf(some), Limits: anyLimits(rng), Stop: func() error {
+				if steps.Add(1) != stopAt {
+					return nil
+				}
+				crashed = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: oneOf(rng, 0, 50, 100), RNG: rand.New(rand.NewPCG(1, 2))})
+				return interrupted
+			}}
+			if err := replay.CatchUp(x, some, through, func(uint64) {}); err != nil && !errors.Is(err, interrupted) {
+				t.Fatal(err)
+			}
+			if crashed != nil && round != 1 {
+				_ = x.Close()
+				fs = crashed
+				x = open()
+			}
+			if left := temporaryFiles(t, fs, "state"); len(left) > 0 {
+				t.Fatalf("got the files %q, want none after a replay", left)
+			}
+		}
+		for _, g := range all {
+			expectRecords(t, x, g, referenceRecords(t, m, g, m.Position()))
+		}
+	})
+}
+
+// A table has every intact row of its range as Apply had it at that position, however early it reaches its size limit.
+func TestReplay_FillsPastRows(t *testing.T) {
+	sample.Checks(t, 15)
+	rapid.Check(t, func(t *rapid.T) {
+		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 2))
+		m, _ := anyReplayHistory(t, rng, false)
+		for _, g := range m.Catalog().Generations() {
+			at := 1 + rng.Uint64N(m.Position())
+			table := fold.NewRowTable(oneOf(rng, "", "", "a"), oneOf(rng, "", "a-1"), oneOf(rng, 300, 1<<20))
+			replay := fold.Replay{
+				Catalog: m.Catalog(), Targets: []fold.Target{{Generation: g}}, Open: m.ChunksOf([]*projection.Generation{g}),
+				Limits: anyLimits(rng), Stop: t.Context().Err,
+			}
+			if err := replay.Fill(table, at); err != nil {
+				t.Fatal(err)
+			}
+			reference := referenceRecords(t, m, g, at)
+			for _, key := range append([]string{"x", "y", "u", "all", "Paid"}, replayStreams...) {
+				want, err := projection.DecodeRow(reference[string(fold.KeysOf(g).Row(key))])
+				got, found := table.Find(key)
+				if found != (err == nil && want.Failed == nil && table.Covers(key)) || found && !bytes.Equal(got.Encode(nil), want.Encode(nil)) {
+					t.Fatalf("row %q at position %d = %+v (found: %v), want %+v", key, at, got, found, want)
+				}
+			}
+		}
+	})
+}
+
+// Background builds and take-overs reach the same records while nodes crash, rebuild their state and install snapshots.
+func TestReplay_OnReplicas(t *testing.T) {
+	sample.Checks(t, 10)
+	rapid.Check(t, func(t *rapid.T) {
+		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 3))
+		m, l := anyReplayHistory(t, rng, false)
+		var both [2]*Replica
+		for i := range both {
+			both[i] = &Replica{Logs: l.Logs, Fs: crashfs.New(), Limits: anyLimits(rng)}
+			both[i].Open(t)
+			defer func() { _ = both[i].M.Close() }()
+		}
+		for both[0].Behind() || both[1].Behind() {
+			if i := rng.IntN(2); both[i].Behind() {
+				both[i].AnyStep(t, both[1-i])
+			}
+		}
+		for _, g := range m.Catalog().Generations() {
+			want := referenceRecords(t, m, g, m.Position())
+			for _, node := range []*Node{m, both[0].M, both[1].M} {
+				if g.Live == 0 || !g.Guarding() {
+					if err := node.Folds().Await(t.Context(), g.ID, m.Position()); err != nil {
+						t.Fatal(err)
+					}
+				}
+				expectRecords(t, node.RawIndex(), g, want)
+			}
+		}
+	})
+}
+
+// A complete dry run shows the rows that the build then stores, also if it keeps deleted events of the live generation.
+func TestDryRun_MatchesBuild(t *testing.T) {
+	sample.Checks(t, 25)
+	rapid.Check(t, func(t *rapid.T) {
+		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 4))
+		m, l := anyReplayHistory(t, rng, true)
+		for _, name := range m.Catalog().Names() {
+			edited := bytes.ReplaceAll(m.Catalog().Newest(name).Definition().Canonical(), []byte("state.n + 1"), []byte("state.n + 2"))
+			attempt, err := new(trial.Samples).Begin(t.Context(), m.Machine, edited, 0, m.Position(), true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := attempt.Fold(t.Context(), time.Hour); err != nil || !attempt.Complete() {
+				t.Fatalf("the dry run ends at position %d: %v", attempt.Through, err)
+			}
+			body, err := rows.Definition(m.Machine, name, edited)
+			if err == nil {
+				_, err = rows.KeepDeleted(t.Context(), m.Machine, &body, true /* mayDrop */)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			Decided(t, m, l.Add(SystemCommand(t, event.StreamProjections, event.TypeProjectionDefined, body)))
+			g := m.Catalog().Newest(name)
+			if err := m.Folds().Await(t.Context(), g.ID, m.Position()); err != nil {
+				t.Fatal(err)
+			}
+			built, _, err := fold.NewReader(m.RawIndex(), g).List("", "", 100)
+			if err != nil {
+				t.Fatal(err)
+			}
+			describe := func(key string, row projection.Row) string {
+				return fmt.Sprintf("%s: %d events to %d, %v, %s", key, row.Events, row.Last, row.Failed, row.State)
+			}
+			var got, want []string
+			tried, _ := attempt.Rows("", 100, math.MaxInt)
+			for _, row := range tried {
+				got = append(got, describe(row.Key, row.Row))
+			}
+			for _, row := range built {
+				want = append(want, describe(row.Key, row.Row))
+			}
+			if !slices.Equal(got, want) {
+				t.Fatalf("%s:\ndry run: %.200q\nbuild: %.200q", edited, got, want)
+			}
+		}
+	})
+}

@@ -1,0 +1,142 @@
+package fsm_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/event"
+	"cairn/feature/rows"
+	"cairn/fsm"
+	"cairn/fsm/fold"
+	. "cairn/fsm/fsmtest"
+	"cairn/fsm/projection"
+	"cairn/internal/testutil/eventually"
+)
+
+// heldSpills pauses every replay once it has created its temporary file.
+type heldSpills struct {
+	vfs.FS
+	created, resumed chan struct{}
+	once             sync.Once
+}
+
+func (fs *heldSpills) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	file, err := fs.FS.OpenReadWrite(name, category, opts...)
+	if strings.Contains(name, "temporary.") {
+		fs.once.Do(func() { close(fs.created) })
+		<-fs.resumed
+	}
+	return file, err
+}
+
+func depositMany(t *testing.T, l *Ledger, m *Node, count int) {
+	var a event.Append
+	for i := range count {
+		a.Events = append(a.Events, Amount(fmt.Sprint("a-", i%10), "Deposited", "1").Events...)
+	}
+	if o := Decided(t, m, l.Add(Appended(a))); !o.OK() {
+		t.Fatalf("append: %+v", o)
+	}
+}
+
+func startBuild(t *testing.T, l *Ledger, m *Node, name, definition string) *projection.Generation {
+	c, err := rows.DefineCommand(m.Machine, name, []byte(definition))
+	if err != nil {
+		t.Fatal(err)
+	}
+	Decided(t, m, l.Add(c))
+	return m.Catalog().Newest(name)
+}
+
+// heldBuild returns a machine with the live projection "total", and a build that waits in the middle of its window.
+func heldBuild(t *testing.T) (m *Node, l *Ledger, g *projection.Generation, resume func()) {
+	fs := &heldSpills{FS: vfs.NewMem(), created: make(chan struct{}), resumed: make(chan struct{})}
+	l = NewLedger(t)
+	m = OpenMachine(t, fs, func(o *fsm.Options) {
+		o.Replay = fold.ReplayLimits{Workers: 1, ChunkPositions: 10, MemoryBytes: 1 << 10}
+	})
+	resume = sync.OnceFunc(func() { close(fs.resumed) })
+	t.Cleanup(func() {
+		resume()
+		_ = m.Close()
+	})
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "total", TotalDefinition)
+	depositMany(t, l, m, 500)
+	g = startBuild(t, l, m, "held", guardedTotal)
+	<-fs.created
+	return m, l, g, resume
+}
+
+func TestWindow_DelaysNoOtherProjection(t *testing.T) {
+	m, l, held, _ := heldBuild(t)
+	depositMany(t, l, m, 1)
+	ExpectState(t, m, "total", "Deposited", rows.Moment{}, `{"last":1,"n":501,"sum":501}`)
+	later := startBuild(t, l, m, "later", MergedDefinition)
+	if err := m.Folds().Await(t.Context(), later.ID, m.Position()); err != nil {
+		t.Fatal(err)
+	}
+	if s := m.Folds().Folded(held.ID); s.Position != 0 || s.Progress() <= 0 || s.Progress() >= 1 || s.Rate <= 0 || s.TimeLeft <= 0 {
+		t.Errorf("status = %+v, want no stored position, but a share, a rate and the time left", s)
+	}
+}
+
+// An erasure is not complete while a temporary file may hold its data.
+func TestWindow_HoldsUpWipe(t *testing.T) {
+	m, l, held, resume := heldBuild(t)
+	erasure := Decided(t, m, l.Add(Erasing(t, m, held.ID-500))).First
+	if done, err := m.Storage().ObsoleteRowsDropped(erasure); done || err != nil {
+		t.Errorf("ready to purge = %v, %v beside the files %q, want false", done, err, temporaryFiles(t, m.FS, StateOfFirst))
+	}
+	resume()
+	eventually.True(t, "the window has ended", func() bool {
+		done, err := m.Storage().ObsoleteRowsDropped(erasure)
+		return done && err == nil
+	})
+	if left := temporaryFiles(t, m.FS, StateOfFirst); len(left) > 0 {
+		t.Errorf("got the files %q, want none", left)
+	}
+}
+
+func TestWindow_YieldsToTakeOver(t *testing.T) {
+	m, l, held, resume := heldBuild(t)
+	depositMany(t, l, m, 5)
+	activation := l.Add(Enforced(t, m, "held"))
+	applied := make(chan any, 1)
+	go func() { applied <- m.Apply(activation) }()
+	eventually.True(t, "the window is cancelled", m.Folds().HasCancelledWindow)
+	resume()
+	<-applied
+	expectRecords(t, m.RawIndex(), held, referenceRecords(t, m, held, m.Position()))
+}
+
+// Pending builds share one window, and so do live projections that are far behind, as after a restore.
+func TestWindow_IsShared(t *testing.T) {
+	m, l, _ := stalled(t)
+	Define(t, l, m, "other", TotalDefinition)
+	for m.Position() <= fold.BatchWindow+100 {
+		depositMany(t, l, m, 1000)
+	}
+	for _, name := range []string{"p", "q", "r"} {
+		startBuild(t, l, m, name, TotalDefinition)
+	}
+	f := m.Folds()
+	f.ResetTurns()
+	for more := true; more; {
+		var err error
+		if more, _, err = f.Fold(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := f.Turns(); got != 2 {
+		t.Errorf("got %d turns, want one for the builds and one for the live projections", got)
+	}
+	for _, name := range []string{"total", "r"} {
+		g := m.Catalog().Newest(name)
+		expectRecords(t, m.RawIndex(), g, referenceRecords(t, m, g, m.Position()))
+	}
+}
