@@ -170,11 +170,13 @@ CALLER_IMPORTS = bench/measure/arrivals.go $(filter-out %_test.go,$(wildcard ben
 .PHONY: bench-programs
 bench-programs:
 	go build -ldflags '$(LDFLAGS)' -o bin/cairn-node ./cmd/node
+	go build -ldflags '$(LDFLAGS)' -o bin/cairn ./cmd/cairn
 	go build -o bin/bench-caller ./bench/caller
 	cd bench/peers && go build -o ../../bin/bench-peers .
 	cd bench/peers && go vet -tags engines ./engines && go build -tags engines -o ../../bin/bench-engines ./engines
 ifneq ($(BEFORE),)
 	cd '$(BEFORE)' && go build -ldflags "-s -X main.version=$$(git describe --tags --always --dirty)" -o '$(CURDIR)/bin/before/cairn-node' ./cmd/node
+	cd '$(BEFORE)' && go build -ldflags -s -o '$(CURDIR)/bin/before/cairn' ./cmd/cairn
 	printf '"%s": "%s"\n' $(foreach file,$(CALLER_IMPORTS),$(file) '$(CURDIR)/$(file)') | paste -sd, - | sed 's/.*/{"Replace": {&}}/' >bin/before/overlay.json
 	cd '$(BEFORE)' && go build -overlay '$(CURDIR)/bin/before/overlay.json' -o '$(CURDIR)/bin/before/bench-caller' \
 		$(abspath $(filter-out %_test.go,$(wildcard bench/caller/*.go)))

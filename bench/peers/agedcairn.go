@@ -28,6 +28,8 @@ import (
 	"cairn/fsm/access"
 )
 
+const cairnName = "Cairn"
+
 // agedCairn is three nodes of Cairn.
 type agedCairn struct {
 	*agedCluster

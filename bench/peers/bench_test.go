@@ -52,7 +52,7 @@ func TestRun_KeepsExistingDirectory(t *testing.T) {
 }
 
 func TestParse_Rejects(t *testing.T) {
-	for _, args := range []string{"-seconds 0", "-seconds NaN", "-warmup -1", "-repeat 0", "-events 10", "-events 1500", "-only kafka", "-jobs load", "-jobs load1 -only etcd", "-languages cobol", "-streams 99", "-tokens", "all"} {
+	for _, args := range []string{"-seconds 0", "-seconds NaN", "-warmup -1", "-repeat 0", "-events 10", "-events 1500", "-only kafka", "-jobs load", "-jobs load1 -only etcd", "-languages cobol", "-streams 99", "-tokens", "-replay-rows 0", "-replay-events 10", "-jobs replay -fsync 1ms", "all"} {
 		if _, err := parse(strings.Fields(args), io.Discard); err == nil {
 			t.Errorf("%s: accepted", args)
 		}

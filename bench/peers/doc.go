@@ -4,6 +4,7 @@
 //	make bench-peers PEERSFLAGS='-jobs aged -streams 100000 -secret -https -repeat 3'
 //	make bench-peers PEERSFLAGS='-jobs zones -streams 1000 -round-trip 2ms -fsync 2ms'
 //	make bench-peers PEERSFLAGS='-jobs application -streams 5000 -round-trip 2ms -secret -https -tokens'
+//	make bench-peers PEERSFLAGS='-jobs replay -repeat 3'
 //	make bench-peers BEFORE=../cairn-0.4
 //	make bench-languages bench-peers PEERSFLAGS='-jobs aged -languages python,asyncio,typescript'
 //	make bench-programs && bin/bench-peers -jobs load64 -only cairn -profile
@@ -60,6 +61,11 @@
 //
 // For Postgres, the command in ./engines runs the background jobs with River and the workflows with DBOS.
 //
+// # Replays
+//
+// The jobs "replay" build read models from a whole log, list past rows and scan the log. Each store has one server, without TLS or
+// tokens. bench/README.md describes the method.
+//
 // # Fresh stores, compared with etcd and NATS
 //
 // This is the job "fresh". With BEFORE it uses the earlier nodes with the current client.
@@ -87,5 +93,5 @@
 // With -profile, the last turn of each job leaves CPU profiles of Cairn's nodes and of the Go caller in -out, such as
 // cairn/page64-go-leader.pprof, -follower-1.pprof and -caller.pprof. A node's profile lasts whole seconds.
 //
-// All servers listen on loopback. At the end, even after Ctrl-C, they are stopped and their data is removed.
+// All servers listen on loopback. At the end, even after Ctrl-C, they are stopped and their data is removed, unless -keep is set.
 package main

@@ -118,16 +118,20 @@ func (j *job) onlyCairn() bool { return j.work == "follow" || j.hop }
 // Names for sets of jobs.
 const (
 	freshJob        = "fresh"       // the appends and the scan on new stores, beside etcd and NATS
-	agedJobs        = "aged"        // all others, except the application
+	agedJobs        = "aged"        // all others, except the application and the replays
 	zoneJobs        = "zones"       // the aged jobs that are meant for -round-trip, also beside etcd
 	applicationJobs = "application" // the jobs of package shop
+	replayJobs      = "replay"      // the jobs that read the whole log on one server
 )
 
 func jobNames() (names []string) {
 	for _, j := range allJobs {
 		names = append(names, j.name)
 	}
-	return append(names, agedJobs, zoneJobs, applicationJobs, freshJob)
+	for _, j := range allReplayJobs {
+		names = append(names, j.name)
+	}
+	return append(names, agedJobs, zoneJobs, applicationJobs, replayJobs, freshJob)
 }
 
 // chooseJobs takes the jobs that a list names; "" = all.
@@ -139,6 +143,11 @@ func (s *settings) chooseJobs(list string) error {
 	for _, name := range names {
 		if !slices.Contains(jobNames(), name) {
 			return fmt.Errorf("-jobs: %q is none of %s", name, strings.Join(jobNames(), ", "))
+		}
+	}
+	for _, j := range allReplayJobs {
+		if slices.Contains(names, replayJobs) || slices.Contains(names, j.name) {
+			s.replay.jobs = append(s.replay.jobs, j)
 		}
 	}
 	s.fresh = slices.Contains(names, freshJob)

@@ -49,6 +49,9 @@ type settings struct {
 	tokens        bool
 	profile       bool
 	source        string // Cairn's repository
+
+	replay replaySettings
+	keep   bool // the servers' data is not removed
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
@@ -65,9 +68,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err := os.Mkdir(s.data, 0o755); err != nil {
 		return fmt.Errorf("the directory for the servers' data must be a new one: %w", err)
 	}
-	defer os.RemoveAll(s.data)
+	if !s.keep {
+		defer os.RemoveAll(s.data)
+	}
 	if len(s.aged) > 0 {
 		err = s.measureAged(ctx, stdout, stderr)
+	}
+	if err == nil && len(s.replay.systems) > 0 {
+		err = s.measureReplay(ctx, stdout, stderr)
 	}
 	if err == nil && len(s.stores) > 0 {
 		err = s.measureFresh(ctx, stdout, stderr)
@@ -100,8 +108,11 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	flags.SetOutput(stderr)
 	flags.Float64Var(&s.seconds, "seconds", 3, "how long each figure is measured")
 	flags.Float64Var(&s.warmup, "warmup", 0.5, "seconds that each runs before it is measured")
-	flags.IntVar(&s.repeat, "repeat", 5, "rounds over all stores")
+	flags.IntVar(&s.repeat, "repeat", 5, "rounds over all stores; the replay jobs have one unless this is set")
 	flags.IntVar(&s.events, "events", 200_000, "events that the scan reads, in thousands")
+	flags.IntVar(&s.replay.log.events, "replay-events", 500_000, "events in the log of the replay jobs")
+	flags.IntVar(&s.replay.log.streams, "replay-rows", 25_000, "streams in that log, and so rows of a projection that is keyed by stream")
+	flags.BoolVar(&s.keep, "keep", false, "keep -data after the run, for example to profile a node with the log of the replay jobs")
 	only := flags.String("only", "", "measure only stores whose name contains one of these texts, in any case: always,cairn")
 	jobs := flags.String("jobs", "", "measure only these jobs: "+strings.Join(jobNames(), ","))
 	languages := flags.String("languages", "go", "of the programs that use the aged stores: "+strings.Join(languageNames(), ","))
@@ -117,13 +128,19 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	flags.BoolVar(&s.tokens, "tokens", false, "an aged Cairn store requires tokens, as Postgres always requires a password; needs -secret")
 	flags.BoolVar(&s.profile, "profile", false, "write profiles of the processor time of Cairn's nodes and of callers in Go to -out")
 	before := flags.String("before", "", "directory with an earlier version of Cairn to measure, too; make bench-programs BEFORE=… fills bin/before")
-	flags.StringVar(&s.bin, "bin", "bin", "directory with cairn-node, bench-caller, bench-engines, etcd and nats-server")
+	flags.StringVar(&s.bin, "bin", "bin", "directory with cairn-node, cairn, bench-caller, bench-engines, etcd and nats-server")
 	flags.StringVar(&s.source, "source", ".", "Cairn's repository, for the callers and clients in Python and TypeScript")
 	flags.StringVar(&s.data, "data", ".cairn-bench-peers", "new directory for the servers' data, not on a disk in memory; removed at the end")
 	flags.StringVar(&s.out, "out", ".cairn-bench-peers-report", "directory for the output of the servers")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
+	s.replay.rounds = 1
+	flags.Visit(func(f *flag.Flag) {
+		if f.Name == "repeat" {
+			s.replay.rounds = s.repeat
+		}
+	})
 	switch {
 	case flags.NArg() > 0:
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
@@ -139,6 +156,10 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 		return nil, errors.New("-rate must be from 1 to 100,000")
 	case s.tokens && !s.secret:
 		return nil, errors.New("-tokens needs -secret, because the secret creates the first token")
+	case s.replay.log.events > 100_000_000:
+		return nil, errors.New("-replay-events must be at most 100,000,000")
+	case s.replay.log.streams < 3 || s.replay.log.streams > s.replay.log.events:
+		return nil, errors.New("-replay-rows must be from 3 to -replay-events")
 	case s.streams < 100 || s.streams > 1_000_000:
 		return nil, errors.New("-streams must be from 100 to 1,000,000")
 	}
@@ -154,7 +175,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	if err := errors.Join(s.chooseJobs(*jobs), s.chooseLanguages(*languages)); err != nil {
 		return nil, err
 	}
-	if s.fresh && s.roundTrip+s.fsync > 0 {
+	if (s.fresh || len(s.replay.jobs) > 0) && s.roundTrip+s.fsync > 0 {
 		return nil, errors.New("-round-trip and -fsync apply only to aged stores: use -jobs zones")
 	}
 	return s, s.chooseStores(*only, *before)
@@ -171,7 +192,9 @@ func (s *settings) chooseStores(only, before string) error {
 	if s.zones && !s.secret && !s.https { // the benchmark has no TLS for etcd
 		s.aged = append(s.aged, agedStore{etcdName, s.bin, clients, nil, startEtcd})
 	}
+	s.replay.systems = []replaySystem{{name: postgresSQL}, {name: postgresFold}}
 	if before != "" {
+		s.replay.systems = append(s.replay.systems, replaySystem{name: "Cairn before", bin: before})
 		s.stores = append(s.stores, cairnBefore(before)...)
 		s.aged = append(s.aged, agedStore{"Cairn before", before, filepath.Join(before, "clients"), nil, startCairn})
 	}
@@ -182,10 +205,12 @@ func (s *settings) chooseStores(only, before string) error {
 	if s.cache > 0 {
 		flags = []string{"-stream-cache", fmt.Sprintf("%dMiB", s.cache)}
 	}
-	s.aged = append(s.aged, agedStore{"Cairn", s.bin, clients, flags, startCairn})
+	s.aged = append(s.aged, agedStore{cairnName, s.bin, clients, flags, startCairn})
 	s.stores = slices.DeleteFunc(s.stores, func(c *contender) bool { return !s.fresh || unwanted(c.name) })
 	s.aged = slices.DeleteFunc(s.aged, func(a agedStore) bool { return len(s.jobs) == 0 || unwanted(a.name) })
-	if len(s.stores)+len(s.aged) == 0 {
+	s.replay.systems = append(s.replay.systems, replaySystem{name: cairnName, bin: s.bin})
+	s.replay.systems = slices.DeleteFunc(s.replay.systems, func(r replaySystem) bool { return len(s.replay.jobs) == 0 || unwanted(r.name) })
+	if len(s.stores)+len(s.aged)+len(s.replay.systems) == 0 {
 		return fmt.Errorf("-only: no store of these jobs is named like %q", only)
 	}
 	return nil

@@ -45,6 +45,7 @@ type postgres struct {
 	programs string              // their directory
 	user     *syscall.Credential // nil = that of this program
 	password string
+	tables   int // MiB of buffers that the events need
 }
 
 // postgresPrograms returns the directory of Debian's Postgres, or else of the one in PATH.
@@ -75,27 +76,37 @@ func postgresUser() (*syscall.Credential, error) {
 	return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, errors.Join(err, err2)
 }
 
-func startPostgres(ctx context.Context, s *settings, c *agedCluster) (err error) {
-	p := &postgres{agedCluster: c, settings: s, password: rand.Text()}
-	c.server = p
-	c.orders.store = p
+func newPostgres(s *settings, c *agedCluster, tables int) *postgres {
+	return &postgres{agedCluster: c, settings: s, password: rand.Text(), tables: tables}
+}
+
+// startPrimary creates and starts the first server, and returns a connection to it.
+func (p *postgres) startPrimary(ctx context.Context, tls bool) (_ *pgx.Conn, err error) {
 	if p.programs, err = postgresPrograms(); err != nil {
-		return err
+		return nil, err
 	}
 	if p.user, err = postgresUser(); err != nil {
-		return err
+		return nil, err
 	}
 	if err := p.initialize(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	if err := p.startServer(p.nodes[0]); err != nil {
-		return err
+		return nil, err
 	}
 	var conn *pgx.Conn
 	err = local.Await(ctx, startLimit, p.nodes[:1], func(ctx context.Context) (err error) {
-		conn, err = pgx.Connect(ctx, p.url(s.https, false))
+		conn, err = pgx.Connect(ctx, p.url(tls, false))
 		return err
 	})
+	return conn, err
+}
+
+func startPostgres(ctx context.Context, s *settings, c *agedCluster) error {
+	p := newPostgres(s, c, s.streams*cartEvents*500>>20)
+	c.server = p
+	c.orders.store = p
+	conn, err := p.startPrimary(ctx, s.https)
 	if err != nil {
 		return err
 	}
@@ -179,7 +190,7 @@ func (p *postgres) startServer(n *local.Node) error {
 	if err != nil {
 		return err
 	}
-	buffers := cmp.Or(p.settings.cache, 128+p.settings.streams*cartEvents*500>>20)
+	buffers := cmp.Or(p.settings.cache, 128+p.tables)
 	return n.Start(filepath.Join(p.programs, "postgres"), "-D", n.Dir, "-h", host, "-p", port, "-k", "",
 		fmt.Sprintf("--shared_buffers=%dMB", buffers), "--max_wal_size=16GB", "--checkpoint_timeout=1d", "--random_page_cost=1.1",
 		"--wal_retrieve_retry_interval=100ms", "--ssl=on", "--ssl_cert_file=server.pem", "--ssl_key_file=server.pem")

@@ -140,3 +140,11 @@ func diskOf(dir string) (sum int64, err error) {
 func (c cpu) since(before cpu) cpu {
 	return cpu{c.leader - before.leader, c.followers - before.followers, c.clients - before.clients}
 }
+
+// residentBytes returns the resident memory of one process. Unlike memoryOf, it is cheap enough to call during a measurement.
+func residentBytes(id int) int64 {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", id)) // without the file, the result is zero
+	var size, resident int64
+	_, _ = fmt.Sscan(string(text), &size, &resident)
+	return resident * int64(os.Getpagesize())
+}
