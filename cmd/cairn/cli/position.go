@@ -60,7 +60,7 @@ func (p Position) String() string {
 	if p.Log == "" {
 		return strconv.FormatUint(p.Position, 10)
 	}
-	return fmt.Sprintf("%d@%s", p.Position, p.Log)
+	return strconv.FormatUint(p.Position, 10) + "@" + p.Log
 }
 
 // Set and Type make Position a flag's value.

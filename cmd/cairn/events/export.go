@@ -357,7 +357,11 @@ func (x *exporter) encode(buf []byte, e *event.Event, origin cli.Position) ([]by
 	w.B = w.B[:len(w.B)-1] // reopen the object
 	w.Member("origin", origin.String())
 	if x.full {
-		w.B = fmt.Appendf(w.B, `,"position":%d,"version":%d,"time":%q`, e.Position, e.Version, event.FormatTime(e.Time))
+		w.Raw(`,"position":`)
+		w.Number(e.Position)
+		w.Raw(`,"version":`)
+		w.Number(e.Version)
+		w.Member("time", event.FormatTime(e.Time))
 		w.Member("by", e.By)
 	}
 	return append(w.B, "}\n"...), w.Err
