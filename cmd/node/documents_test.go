@@ -33,6 +33,7 @@ var elsewhere = []struct{ command, by string }{
 	{"cairn group push ", "TestGroupPush of cmd/cairn, because it speaks to another system"},
 	{"psql ", "TestMigrationGuides of cmd/cairn, from the lines that the command writes"},
 	{"while sleep 5", "TestMigrationGuides of cmd/cairn"},
+	{"duckdb ", "scripts/duckdb.sh"},
 	{"kcat ", "TestMigrationGuides of cmd/cairn"},
 	{`cairn mirror "postgres:`, "the tests of cmd/cairn/mirror, because it needs Postgres"},
 	{"cairn restore /backup/archive --data ./before", "TestUndoDeletion, because it needs an archive and a moment"},
