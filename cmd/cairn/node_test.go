@@ -102,8 +102,12 @@ func runAt(t *testing.T, url, stdin string, args ...string) (code int, stdout, s
 
 var stallNotice = regexp.MustCompile(`(?m)^cairn: no response yet from .* sent nothing for .*; trying for up to .*\n`)
 
-// withoutStalls removes the progress line that a command prints when a busy machine delays its first request.
-func withoutStalls(stderr string) string { return stallNotice.ReplaceAllString(stderr, "") }
+var slowQueryNotice = regexp.MustCompile(`(?m)^([█░].* %  )?(cairn: a query is slow |updating the table |indexing the events |running the query).*\n`)
+
+// withoutStalls removes the progress lines that a command prints when a busy machine delays its first request or its SQL query.
+func withoutStalls(stderr string) string {
+	return slowQueryNotice.ReplaceAllString(stallNotice.ReplaceAllString(stderr, ""), "")
+}
 
 // unusedNode is the note that offline commands print about the --node flag that runAt adds.
 var unusedNode = regexp.MustCompile(`cairn: --node had no effect on .*\n`)

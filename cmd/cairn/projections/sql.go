@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
@@ -42,7 +41,8 @@ and by (the token name).
 
 All tables are consistent as of one position, and include every append acknowledged before
 the query. They are cached to speed up later queries. With --at, they are built for this query
-only.
+only. A slow query shows its progress on stderr. For large logs, DuckDB is faster; see
+docs/projections.md#query-large-logs-with-duckdb.
 
 Division keeps the fraction, unless both operands are integers that come from neither a row
 field nor event data. So total/2 is 40.5 for a total of 81, but count(*)/2 is 3 for 7 rows, as
@@ -89,12 +89,16 @@ func sql(a *cli.App, cmd *cobra.Command, args []string, f *sqlFlags) error {
 	if query == "" {
 		return cli.Usagef(cmd, "the query is empty")
 	}
+	bar := cli.NewProgress(a.Stderr)
+	report, stopProgress := showSlowQuery(bar)
+	defer stopProgress()
 	q := sqlcache.Question{
-		Query:   query,
-		Events:  event.Filter{Category: f.category},
-		Explain: cli.ExplainProjection,
+		Query:    query,
+		Events:   event.Filter{Category: f.category},
+		Explain:  cli.ExplainProjection,
+		Progress: report,
 		Warn: func(format string, args ...any) {
-			fmt.Fprintf(a.Stderr, "cairn: %s\n", words.OneLine(fmt.Sprintf(format, args...)))
+			bar.Printf("%s", words.OneLine(fmt.Sprintf(format, args...)))
 		},
 	}
 	if f.since != "" {
@@ -110,7 +114,10 @@ func sql(a *cli.App, cmd *cobra.Command, args []string, f *sqlFlags) error {
 	}
 	q.At, q.AtPosition = asOf.AtTime, asOf.AtPosition
 	ctx := cmd.Context()
-	err = ask(ctx, a, &q, f.moment.position, func(answer *sqlcache.Answer) error { return printAnswer(ctx, a, answer) })
+	err = ask(ctx, a, &q, f.moment.position, func(answer *sqlcache.Answer) error {
+		stopProgress()
+		return printAnswer(ctx, a, answer)
+	})
 	if queryErr, ok := errors.AsType[*sqlcache.QueryError](err); ok {
 		return cli.Usagef(cmd, "%s", queryErr)
 	}
@@ -134,13 +141,7 @@ func ask(ctx context.Context, a *cli.App, q *sqlcache.Question, at cli.Position,
 	if q.Token, err = lastingName(ctx, q.Client, a.Resolved.Token); err != nil {
 		return err
 	}
-	slow := time.AfterFunc(2*time.Second, func() {
-		if cli.IsTerminal(a.Stderr) {
-			fmt.Fprintln(a.Stderr, "cairn: bringing the tables up to date: this takes longer the first time")
-		}
-	})
 	answer, err := sqlcache.Ask(ctx, *q)
-	slow.Stop()
 	if err != nil {
 		return err
 	}

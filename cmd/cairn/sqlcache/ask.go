@@ -40,7 +40,27 @@ type Question struct {
 	Warn func(format string, args ...any)
 	// Explain rewrites an error about a projection for the user.
 	Explain func(projection string, err error) error
+	// Progress, if not nil, receives reports on the goroutine that calls Ask.
+	Progress func(Progress)
 }
+
+// Progress describes what Ask is doing.
+type Progress struct {
+	Stage    string
+	Events   uint64  // events that the stage has loaded
+	Fraction float64 // completed part of the stage, from 0 to 1; zero if unknown
+}
+
+func (q *Question) report(p Progress) {
+	if q.Progress != nil {
+		q.Progress(p)
+	}
+}
+
+func updatingStage(table string) string { return "updating the table " + table }
+
+// LargeLogsGuide is the section of the manual for queries that are too large for the cache.
+const LargeLogsGuide = "docs/projections.md#query-large-logs-with-duckdb"
 
 // Answer is the result of a query. It holds a snapshot of the tables until it is closed.
 type Answer struct {
@@ -166,6 +186,7 @@ func (q *Question) ask(ctx context.Context, path string, once bool) (answer *Ans
 		f.unlock()
 		f.unlock = func() {}
 	}
+	q.report(Progress{Stage: "running the query"})
 	rows, columns, err := t.run(ctx, conn)
 	if spelling, ok := errors.AsType[*sqlplan.SpellingError](err); ok {
 		return nil, &QueryError{spelling.Advice}

@@ -1,14 +1,15 @@
 package sqlcache
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"database/sql"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"iter"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cairn/client"
+	"cairn/cmd/cairn/mirror"
 	"cairn/event"
 )
 
@@ -167,8 +169,7 @@ func (t *tables) loadEvents(ctx context.Context) (err error) {
 		}
 	}
 
-	o := client.ReadOptions{After: after, AtPosition: t.at.Position, Log: t.at.Log}
-	if err = insertEvents(ctx, tx, t.events, t.Client.AllEvents(ctx, t.filter(), o)); err != nil {
+	if err = t.insertEvents(ctx, tx, after); err != nil {
 		return err
 	}
 	types, err := t.activeTypes(ctx)
@@ -179,10 +180,8 @@ func (t *tables) loadEvents(ctx context.Context) (err error) {
 		return errSchemasChanged
 	}
 
-	if isNew { // creating indexes after the bulk load is much faster
-		if err := indexEvents(ctx, tx, t.events); err != nil {
-			return err
-		}
+	if err := t.indexEvents(ctx, tx); err != nil { // creating indexes after the bulk load is much faster
+		return err
 	}
 	_, err = tx.ExecContext(ctx, "INSERT OR REPLACE INTO "+eventsKept+" VALUES (?, ?, ?, ?)", t.events, t.at.Position, string(forms), time.Now().Unix())
 	if err != nil {
@@ -191,10 +190,24 @@ func (t *tables) loadEvents(ctx context.Context) (err error) {
 	return tx.Commit()
 }
 
-func indexEvents(ctx context.Context, tx *sql.Tx, table string) error {
+var queryWord = regexp.MustCompile(`\w+`)
+
+// indexEvents creates the missing indexes whose first column the query mentions. The others wait for a query that may use them, because
+// creating all of them takes about as long as loading the events.
+func (t *tables) indexEvents(ctx context.Context, tx *sql.Tx) error {
+	existing, err := mirror.QueryTexts(ctx, tx, "SELECT name FROM pragma_index_list(?)", t.events)
+	if err != nil {
+		return err
+	}
+	mentioned := queryWord.FindAllString(strings.ToLower(t.Query), -1)
 	for i, columns := range []string{"stream, version", "type, time", "time", "correlation_id", "id"} {
-		statement := fmt.Sprintf("CREATE INDEX %s_%d ON %s (%s)", table, i, table, columns)
-		if _, err := tx.ExecContext(ctx, statement); err != nil {
+		name := fmt.Sprintf("%s_%d", t.events, i)
+		first, _, _ := strings.Cut(columns, ",")
+		if slices.Contains(existing, name) || !slices.Contains(mentioned, first) {
+			continue
+		}
+		t.report(Progress{Stage: "indexing the events by " + first})
+		if _, err := tx.ExecContext(ctx, fmt.Sprintf("CREATE INDEX %s ON %s (%s)", name, t.events, columns)); err != nil {
 			return err
 		}
 	}
@@ -211,20 +224,26 @@ func (t *tables) checkAmount(ctx context.Context) error {
 		return err
 	}
 	if n > mostEvents {
-		return &QueryError{fmt.Sprintf("there are %d events: choose some with --category or --since", n)}
+		return &QueryError{fmt.Sprintf("there are %d events: choose some with --category or --since, or use DuckDB: %s", n, LargeLogsGuide)}
 	}
 	return nil
 }
 
-func insertEvents(ctx context.Context, tx *sql.Tx, table string, events iter.Seq2[event.Event, error]) error {
+const eventsPerReport = 500
+
+// insertEvents adds the events after a position to the table.
+func (t *tables) insertEvents(ctx context.Context, tx *sql.Tx, after uint64) error {
 	const columnCount = 16 // as in eventsDefinition
-	insert, err := tx.PrepareContext(ctx, "INSERT INTO "+table+" VALUES (?"+strings.Repeat(", ?", columnCount-1)+")")
+	insert, err := tx.PrepareContext(ctx, "INSERT INTO "+t.events+" VALUES (?"+strings.Repeat(", ?", columnCount-1)+")")
 	if err != nil {
 		return err
 	}
 	defer insert.Close()
 
-	for e, err := range events {
+	// The driver would watch a cancellable context anew for each row. Cancelling ctx still ends the transaction and the read.
+	unwatched := context.WithoutCancel(ctx)
+	progress := Progress{Stage: updatingStage(eventsTable)}
+	for e, err := range t.Client.AllEvents(ctx, t.filter(), client.ReadOptions{After: after, AtPosition: t.at.Position, Log: t.at.Log}) {
 		if err != nil {
 			return err
 		}
@@ -244,10 +263,15 @@ func insertEvents(ctx context.Context, tx *sql.Tx, table string, events iter.Seq
 			data = nil
 		}
 
-		_, err = insert.ExecContext(ctx, e.Position, event.FormatTime(e.Time), e.Stream, event.Category(e.Stream), e.Type, e.Version, e.ID, data, textOf(string(e.Meta)),
+		_, err = insert.ExecContext(unwatched, e.Position, event.FormatTime(e.Time), e.Stream, event.Category(e.Stream), e.Type, e.Version, e.ID, data, textOf(string(e.Meta)),
 			textOf(tags), textOf(e.CorrelationID), textOf(e.CausationID), textOf(e.Compensates), textOf(e.ContentType), e.Erased, textOf(e.By))
 		if err != nil {
-			return err
+			return cmp.Or(ctx.Err(), err)
+		}
+		progress.Events++
+		if progress.Events%eventsPerReport == 0 {
+			progress.Fraction = float64(e.Position-after) / float64(t.at.Position-after)
+			t.report(progress)
 		}
 	}
 	return nil

@@ -58,6 +58,7 @@ func (t *tables) prepare(ctx context.Context) error {
 			return t.explain(ctx, empty, err)
 		}
 		last = table
+		t.report(Progress{Stage: updatingStage(table)})
 		create := eventsColumns
 		if table == eventsTable {
 			err = t.fillEvents(ctx)
