@@ -16,6 +16,10 @@ import (
 // caller would gain nothing, and its open request would hold memory on the node.
 const fastPage = 100 * time.Millisecond
 
+// longScan is the number of events from which a read across streams requests a stream of large pages, which take less CPU
+// time per event. Shorter reads use small pages, so that decoding overlaps more of the transfer.
+const longScan = 10 * largePage
+
 // pageStream is an open response with several binary pages. Each page has its own next link, so a read continues with an
 // ordinary request wherever the response ends or breaks. Cancelling the request's context closes it.
 type pageStream struct {
@@ -50,7 +54,13 @@ func (s *pageStream) finish() {
 // nextPages is like next, but requests a stream of as many whole pages as fit in wanted events, or of all pages if
 // wanted is not positive.
 func (p *Page) nextPages(wanted int, buffer []byte) *call {
-	r := p.nextLarge(pageLimit(wanted, pageSize), buffer)
-	r.pages = max(pageLimit(wanted, math.MaxInt32)/pageSize, 1)
+	wanted = pageLimit(wanted, math.MaxInt32)
+	size := pageSize
+	isAcrossStreams := p.Version == 0
+	if isAcrossStreams && wanted >= longScan {
+		size = largePage
+	}
+	r := p.nextLarge(min(wanted, size), buffer)
+	r.pages = max(wanted/size, 1)
 	return r
 }
