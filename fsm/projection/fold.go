@@ -22,6 +22,7 @@ type Input struct {
 	data, meta bool           // whether the event's data and metadata have been parsed
 	dataErr    error
 	metaErr    error
+	steps      int // of all evaluations since Reset
 	parts
 	selective
 }
@@ -51,6 +52,7 @@ func (in *Input) Reset(e *event.Event, b *Budget) {
 	in.meta = false
 	in.dataErr = nil
 	in.metaErr = nil
+	in.steps = 0
 	in.parts = parts{}
 }
 
@@ -69,15 +71,16 @@ func (in *Input) run(p *program, values ...expr.Value) (expr.Value, error) {
 	maxSteps := in.budget.most()
 	if p.ofPart {
 		values = append(append(make([]expr.Value, 0, 3), values...), in.part) // stays on the stack
-		maxSteps = min(maxSteps, in.share)
+		maxSteps = min(maxSteps, in.share())
 	}
 
 	v, steps, err := p.EvalWithin(maxSteps, values...)
+	in.steps += steps
 	if budgetErr := in.budget.spend(steps); budgetErr != nil {
 		return expr.Value{}, budgetErr
 	}
-	if err != nil && p.ofPart && steps > in.share {
-		err = fmt.Errorf("the evaluation takes more than %d steps, the share of one of %d parts", in.share, in.all.Len())
+	if err != nil && p.ofPart && steps > in.share() {
+		err = fmt.Errorf("the evaluation takes more than %d steps, the share of one of %d parts", in.share(), in.count)
 	}
 	if err != nil {
 		return expr.Value{}, fmt.Errorf("%s: %w", p.path, err)

@@ -21,8 +21,11 @@ type parts struct {
 	all   expr.Value  // list of all parts
 	at    int         // index of part in all
 	part  expr.Value
-	share int // step limit per part: partsSteps divided by the number of parts
+	count int // number of parts
 }
+
+// share returns the step limit for one part.
+func (p *parts) share() int { return partsSteps / max(p.count, 1) }
 
 // Parted reports whether an event may have several parts, and so belong to several rows.
 func (p *Projection) Parted() bool { return len(p.def.Parts) > 0 }
@@ -65,7 +68,7 @@ func (in *Input) divide(p *Projection) (ok bool, err error) {
 		err = fmt.Errorf("%s: it has %d elements, the limit is %d", typeRules.parts.path, count, maxParts)
 	default:
 		in.part = in.all.Element(0)
-		in.share = partsSteps / count
+		in.count = count
 		return true, nil
 	}
 	in.all = expr.Value{}

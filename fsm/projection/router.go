@@ -18,7 +18,7 @@ type Router struct {
 	in      *Input
 	payload Payload
 	parts   []expr.Value // by index in Keys; empty if the projection has no parts
-	share   int          // see parts.share
+	count   int          // of all parts, including those without a row
 	packed  []byte       // what all parts have in common, followed by each part
 	ends    []int        // the offsets at which those pieces end
 }
@@ -46,7 +46,7 @@ func (r *Router) Route(g *Generation, e *event.Event) (keyErr error) {
 		r.Keys = append(r.Keys, key)
 		if g.Parted() {
 			r.parts = append(r.parts, r.in.part)
-			r.share = r.in.share
+			r.count = r.in.count
 		}
 	}
 	return keyErr
@@ -57,6 +57,8 @@ const (
 	maxPacked = 64 << 10
 	// maxCopies limits the size of all packed inputs of a large event, as a multiple of its data.
 	maxCopies = 8
+	// stepBytes is about the most memory that one step of an evaluation adds to its result.
+	stepBytes = 64
 )
 
 // Pack prepares AppendPacked for the routed event. If the inputs would be too large, for example because each of many parts reads
@@ -69,7 +71,7 @@ func (r *Router) Pack(p *Projection) *Decoded {
 	fits := common <= maxPacked
 	for i := 0; i < len(r.parts) && fits; i++ {
 		maxEnd := min(limit, len(r.packed)+maxPacked-common)
-		r.packed = binary.AppendUvarint(r.packed, uint64(r.share))
+		r.packed = binary.AppendUvarint(r.packed, uint64(r.count))
 		r.packed = r.parts[i].AppendPacked(r.packed, maxEnd)
 		r.ends = append(r.ends, len(r.packed))
 		fits = len(r.packed) <= maxEnd
@@ -77,9 +79,9 @@ func (r *Router) Pack(p *Projection) *Decoded {
 	if fits {
 		return nil
 	}
-	d := &Decoded{parts: slices.Clone(r.parts), Size: maxPacked + maxCopies*r.in.size}
+	d := &Decoded{parts: slices.Clone(r.parts), Size: maxPacked + maxCopies*r.in.size + stepBytes*r.in.steps}
 	d.in.Unpack(p, string(r.packed[:common]))
-	d.in.share = r.share
+	d.in.count = r.count
 	r.in = nil // a part may contain the event, whose memory belongs to the Input
 	return d
 }

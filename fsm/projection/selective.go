@@ -96,7 +96,7 @@ func (in *Input) Folds() bool { return in.rules.folds() }
 
 // A packed input has what the rules "when" and "ends" read, and never leaves the process:
 //
-//	number of the rules │ members │ form of the data │ (fields or data) │ (meta) │ (steps of the part, part)
+//	number of the rules │ members │ form of the data │ (fields or data) │ (meta) │ (number of parts, part)
 const (
 	packedNoData = iota
 	packedFields
@@ -153,8 +153,8 @@ func (in *Input) Unpack(p *Projection, packed string) {
 		in.members[expr.EventMeta], in.metaErr = expr.ParseMeta([]byte(text))
 	}
 	if rest != "" {
-		share, part := expr.CutNumber(rest)
-		in.share = int(share)
+		count, part := expr.CutNumber(rest)
+		in.count = int(count)
 		in.part, _ = expr.CutPacked(part)
 	}
 }
