@@ -127,6 +127,12 @@ func (v *View) CountUnseen(g *projection.Generation) (uint64, error) {
 
 // StreamEnded reports whether a stream was deleted entirely, not just truncated, at or after version, which must be a deleted version.
 func (v *View) StreamEnded(stream string, version uint64) (bool, error) {
+	end, err := v.StreamEnd(stream, version)
+	return end > 0, err
+}
+
+// StreamEnd is like StreamEnded, but returns the position of the last event that this deletion covers, or 0.
+func (v *View) StreamEnd(stream string, version uint64) (uint64, error) {
 	// Show deleted events until this method returns, and search them for the last event of a fully deleted stream.
 	hidden := v.Index().Hidden()
 	v.Index().Hide(nil)
@@ -135,8 +141,8 @@ func (v *View) StreamEnded(stream string, version uint64) (bool, error) {
 	defer it.Close()
 	for position, ok := it.Next(); ok && v.Deletions.Deleted(position); position, ok = it.Next() {
 		if v.Deletions.EndsStream(position) {
-			return true, nil
+			return position, nil
 		}
 	}
-	return false, it.Err()
+	return 0, it.Err()
 }

@@ -75,6 +75,9 @@ func (a *Attempt) Warnings() []string {
 	if !a.seesDeleted && a.gen.Unseen.Len() < a.m.Deletions().Events().Len() {
 		warnings = append(warnings, "the rows omit any deleted events that a build would keep, because the token may not both define and read this projection")
 	}
+	if a.hasGivenUp() {
+		warnings = append(warnings, "the rows of truncated streams may omit deleted events that a build would keep, because the log has too many deleted streams to search")
+	}
 	if a.refusals > ShownFailures {
 		warnings = append(warnings, fmt.Sprintf("guards would reject %d of the tested events; only the newest %d are listed", a.refusals, ShownFailures))
 	}

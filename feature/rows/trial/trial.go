@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"cairn/client/api"
@@ -72,10 +71,8 @@ type trial struct {
 	failed    uint64                 // position of the last event counted in Result.Failed
 	refusals  int                    // number of events that guards would reject, including those dropped from Result.Refused
 
-	samples     *Samples        // nil in the dry run of a schema
-	seesDeleted bool            // the run applies the deleted events that gen keeps
-	sawDeleted  bool            // it has read one
-	truncated   map[string]bool // streams that view does not show as deleted entirely after the current event
+	samples *Samples // nil in the dry run of a schema
+	deletedEvents
 
 	opened    []*trialRow // the rows of the current event; this and the following fields are reused
 	firstOpen fold.OpenRow
@@ -147,12 +144,28 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	t.view = v
-	t.truncated = map[string]bool{}
+	t.streamEnds = map[string]uint64{}
 	if t.now != nil {
 		t.now.view = v
 	}
 
-	if t.seesDeleted && !past {
+	if t.seesDeleted && !past && !t.hasGivenUp() {
+		reached, err = t.scan(ctx, after, false /* past */, true /* withDeleted */)
+		if err != nil || !t.hasGivenUp() {
+			return reached, err
+		}
+		after = reached
+		for _, row := range t.rows {
+			row.unknown = true
+		}
+	}
+	return t.scan(ctx, after, past || t.hasGivenUp(), false /* withDeleted */)
+}
+
+// scan is the loop of fold.
+func (t *trial) scan(ctx context.Context, after uint64, past, withDeleted bool) (reached uint64, err error) {
+	v := t.view
+	if withDeleted {
 		defer v.Index().Hide(v.Index().Hidden())
 		v.SeenBy(t.gen)
 	}
@@ -160,7 +173,7 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 	reached = after
 	stopped := false
 	err = v.Sample(ctx, fsm.Selection{Filter: t.gen.Filter(), After: after}, func(e *event.Event) (bool, error) {
-		stopped = t.full()
+		stopped = t.full() || withDeleted && t.hasGivenUp()
 		if stopped {
 			return false, nil
 		}
@@ -179,25 +192,6 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 		return reached, err
 	}
 	return v.Position(), nil
-}
-
-// resolve returns the event to apply for a stored one, or nil.
-func (t *trial) resolve(e *event.Event) (*event.Event, error) {
-	if !t.isDeleted(e) {
-		resolver := t.view.Resolver()
-		return resolver.Resolve(t.gen, e)
-	}
-	t.sawDeleted = true
-	if !t.truncated[e.Stream] {
-		isEnded, err := t.view.StreamEnded(e.Stream, e.Version)
-		if err != nil {
-			return nil, err
-		}
-		if !isEnded {
-			t.truncated[strings.Clone(e.Stream)] = true
-		}
-	}
-	return rows.ResolveDeleted(t.view, t.catalog, t.gen, e, !t.truncated[e.Stream])
 }
 
 // take tests one event, and compares the results with the baseline run, if any. unknown means that its rows may have skipped events.
@@ -254,11 +248,6 @@ func (t *trial) step(e *event.Event, unknown bool, now []folded) []folded {
 		t.parts = append(t.parts, t.part(e, &t.input, unknown, failedBefore))
 	}
 	return t.parts
-}
-
-// isDeleted reports whether e only contributes to the rows. Guards do not see a deleted event, and it is not counted.
-func (t *trial) isDeleted(e *event.Event) bool {
-	return t.seesDeleted && t.view.Deletions.Deleted(e.Position)
 }
 
 // part applies e to one of the rows that it affects. If excused is true, errors from evaluating guards are not reported.
@@ -376,26 +365,6 @@ func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, 
 	}
 	result.Warnings = append(result.Warnings, result.RollbackWarnings...)
 	return result, nil
-}
-
-// inherit decides which deleted events the definition keeps, as submitting it would, and sets Drops and Unseen.
-func (t *trial) inherit(ctx context.Context, m fsm.Reader) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*trialTime)
-	defer cancel()
-	g := *t.gen
-	proposal := event.ProjectionDefined{Name: g.Name, Definition: g.Definition().Canonical(), Engine: g.Engine, Schemas: g.Schemas, Version: g.Version}
-	isLossless, err := rows.KeepDeleted(ctx, m, &proposal, false /* mayDrop */)
-	if err != nil {
-		return err
-	}
-	t.Drops = !isLossless
-
-	v := m.View(0)
-	defer v.Close()
-	m.Catalog().Inherit(&g, proposal.KeepsDeleted) // includes the deletions during the search
-	t.gen = &g
-	t.Unseen, err = v.CountUnseen(&g)
-	return err
 }
 
 // indexWarnings describes the index fields for which no row of the dry run has a usable value.
