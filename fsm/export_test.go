@@ -213,3 +213,10 @@ func (f *Folds) HasCancelledWindow() bool {
 	defer f.mu.Unlock()
 	return slices.ContainsFunc(f.jobs, func(job *replayJob) bool { return job.isCancelled.Load() })
 }
+
+// InterruptWindow collects a window of g that was cancelled.
+func (f *Folds) InterruptWindow(g *projection.Generation) error {
+	v := f.core.View(0)
+	defer v.Close()
+	return f.collect(v, &replayJob{to: v.Position(), reached: []fold.Target{{Generation: g}}, err: errInterrupted})
+}

@@ -84,7 +84,7 @@ func isLive(g *projection.Generation) bool { return g.Live > 0 }
 
 // needsReplay reports whether the next events of g are a case for a window, and returns the position after which they begin.
 func (f *Folds) needsReplay(v *View, g *projection.Generation) (from uint64, needed bool, err error) {
-	if f.batchNext[g.ID] || f.stalled[g.ID] || g.SharesRecords() && !isLive(g) {
+	if f.batchNext[g.Origin()] || f.stalled[g.ID] || g.SharesRecords() && !isLive(g) {
 		return 0, false, nil
 	}
 	from, err = f.resumePosition(v, g)
@@ -115,8 +115,14 @@ func (f *Folds) startReplay(v *View, lead *projection.Generation) (started bool,
 		if err != nil {
 			return false, err
 		}
-		if needed && isLive(g) == isLive(lead) && from <= folded && folded < job.to {
-			targets = append(targets, fold.Target{Generation: g, Folded: folded})
+		isNearby := from <= folded+fold.BatchWindow && folded < job.to
+		if !needed || !isNearby || isLive(g) != isLive(lead) {
+			continue
+		}
+		targets = append(targets, fold.Target{Generation: g, Folded: folded})
+		job.from = min(job.from, folded)
+		if !f.needsRefold(v, g) {
+			f.report(v.image, folded, g) // after a restart, readers need not wait for what is stored already
 		}
 	}
 
@@ -142,7 +148,7 @@ func (f *Folds) startReplay(v *View, lead *projection.Generation) (started bool,
 }
 
 func (f *Folds) windowSize(g *projection.Generation) uint64 {
-	if size, ok := f.windows[g.ID]; ok {
+	if size, ok := f.windows[g.Origin()]; ok {
 		return size
 	}
 	return f.core.opts.Replay.WithDefaults().FirstWindow
@@ -167,9 +173,11 @@ func (f *Folds) runReplay(job *replayJob, c *projection.Catalog, targets []fold.
 			throttle.noteProgress(position)
 			f.estimate(position, job.generations)
 		},
-	}
-	if !isLive(job.generations[0]) {
-		replay.Rest = throttle.rest
+		Rest: func(worked time.Duration) {
+			if !f.isUrgent(job) {
+				throttle.rest(worked)
+			}
+		},
 	}
 	begun := time.Now()
 	job.err = replay.Window(job.image.index, job.to)
@@ -186,6 +194,13 @@ func (f *Folds) runReplay(job *replayJob, c *projection.Catalog, targets []fold.
 	}
 }
 
+// isUrgent reports whether readers may be waiting for a window. On a node that is behind, a build can go live during its window.
+func (f *Folds) isUrgent(job *replayJob) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(job.generations, func(g *projection.Generation) bool { return isLive(g) || f.waits[g.ID] != nil })
+}
+
 // collectReplays records the results of the windows that have ended, and cancels those of a replaced image.
 func (f *Folds) collectReplays(v *View) error {
 	for _, job := range slices.Clone(f.jobs) {
@@ -198,7 +213,7 @@ func (f *Folds) collectReplays(v *View) error {
 		f.mu.Lock()
 		f.jobs = slices.DeleteFunc(f.jobs, func(other *replayJob) bool { return other == job })
 		f.mu.Unlock()
-		if job.image != v.image || errors.Is(job.err, errInterrupted) {
+		if job.image != v.image {
 			continue
 		}
 		if err := f.collect(v, job); err != nil {
@@ -209,19 +224,20 @@ func (f *Folds) collectReplays(v *View) error {
 }
 
 func (f *Folds) collect(v *View, job *replayJob) error {
-	isCorrupt := errors.As(job.err, new(*eventlog.CorruptError))
-	if job.err != nil && !isCorrupt {
+	mayRetry := errors.Is(job.err, errInterrupted) || errors.As(job.err, new(*eventlog.CorruptError))
+	if job.err != nil && !mayRetry {
 		g := job.generations[0]
 		return fmt.Errorf("replay for projection %s, generation %d: %w", g.Name, g.ID, job.err)
 	}
 	for _, t := range job.reached {
-		if isCorrupt {
-			// Ever smaller windows approach the damage. A batch then finds out whether this generation needs the damaged events.
-			f.windows[t.ID] = max((job.to-job.from)/4, fold.BatchWindow)
-			f.batchNext[t.ID] = true
+		if job.err != nil {
+			// Ever smaller windows fit between two interruptions, or before a damaged event. The batch makes progress in any case,
+			// unless this very generation needs that event.
+			f.windows[t.Origin()] = max((job.to-job.from)/4, fold.BatchWindow)
+			f.batchNext[t.Origin()] = true
 			continue
 		}
-		f.windows[t.ID] = fold.NextWindow(t.Folded-job.from, job.took)
+		f.windows[t.Origin()] = fold.NextWindow(t.Folded-job.from, job.took)
 		if !f.needsRefold(v, t.Generation) {
 			f.report(v.image, t.Folded, t.Generation)
 		}

@@ -18,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cairn/event"
+	"cairn/feature/removal"
 	"cairn/feature/rows"
 	"cairn/feature/rows/trial"
 	"cairn/fsm/fold"
@@ -45,7 +46,8 @@ func anyDefinition(rng *rand.Rand) string {
 	if rng.IntN(3) == 0 {
 		d["parts"] = map[string]string{oneOf(rng, "*", "Deposited"): oneOf(rng, "event.data.lines", "event.data.lines.map(l, {'of': l.of, 'amount': l.amount * 2, 'e': event})")}
 		keys = append(keys, "part.of", "part.of", "part.of")
-		members = append(members, "'share': 12 / part.amount", "'part': [part]", "'parts': state.?parts.orValue(0) + part.amount")
+		members = append(members, "'share': 12 / part.amount", "'part': [part]", "'parts': state.?parts.orValue(0) + part.amount",
+			"'slow': event.data.lines.all(a, event.data.lines.all(b, true))") // exceeds its share of steps if there are many lines
 	}
 	rule := func() string {
 		rng.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
@@ -82,6 +84,8 @@ func anyReplayedAppend(rng *rand.Rand) (a event.Append) {
 				amount = `"many"`
 			case 2, 3:
 				lines = oneOf(rng, "", lines+","+Line("x", 0), `{"amount":1},`+lines)
+			case 5:
+				lines += strings.Repeat(","+Line("y", 1), oneOf(rng, 10, 150))
 			case 4:
 				extra = `,"text":"` + strings.Repeat("t", oneOf(rng, 40_000, 70_000)) + `"`
 			}
@@ -375,4 +379,29 @@ func TestDryRun_MatchesBuild(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The events of expired streams belong to no row, so a dry run reads only a limited number of them.
+func TestDryRun_PassesExpiredStreams(t *testing.T) {
+	m, l, _ := stalled(t)
+	Define(t, l, m, "merged", `{"match":{"category":"a"}}`)
+	for range 12 {
+		depositMany(t, l, m, 1000)
+	}
+	for i := range 9 {
+		Deleted(t, l, m, removal.DeleteTarget{Stream: fmt.Sprint("a-", i)})
+	}
+	attempt, err := new(trial.Samples).Begin(t.Context(), m.Machine, m.Catalog().Newest("merged").Definition().Canonical(), 0, m.Position(), true)
+	if err == nil {
+		_, err = attempt.Fold(t.Context(), time.Hour)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := attempt.Rows("", 10, math.MaxInt); len(got) != 1 || got[0].Row.Events != 1200 {
+		t.Errorf("got the rows %+v, want one with 1200 events", got)
+	}
+	if got := fmt.Sprint(attempt.Warnings()); !strings.Contains(got, "truncated streams") {
+		t.Errorf("got the warnings %s, want one about the skipped events", got)
+	}
 }

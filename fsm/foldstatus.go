@@ -46,12 +46,15 @@ func (f *Folds) beginCatchUpLocked(generation, from, head uint64) {
 
 // estimate implements fold.Replay.Progress.
 func (f *Folds) estimate(position uint64, all []*projection.Generation) {
+	_, head := f.core.Applied()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, g := range all {
-		if c := f.catchUps[g.ID]; c != nil {
-			c.estimated = max(c.estimated, position)
+		if f.catchUps[g.ID] == nil { // Apply has taken g over before its first window
+			f.beginCatchUpLocked(g.ID, position, head)
 		}
+		c := f.catchUps[g.ID]
+		c.estimated = max(c.estimated, position)
 	}
 }
 

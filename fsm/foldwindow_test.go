@@ -13,6 +13,7 @@ import (
 	"cairn/fsm"
 	"cairn/fsm/fold"
 	. "cairn/fsm/fsmtest"
+	"cairn/fsm/index"
 	"cairn/fsm/projection"
 	"cairn/internal/testutil/eventually"
 )
@@ -139,4 +140,47 @@ func TestWindow_IsShared(t *testing.T) {
 		g := m.Catalog().Newest(name)
 		expectRecords(t, m.RawIndex(), g, referenceRecords(t, m, g, m.Position()))
 	}
+}
+
+// Repeated interruptions, such as steady erasures, must not keep the other generations of a window from advancing.
+func TestWindow_AdvancesAfterInterruption(t *testing.T) {
+	m, l, _ := stalled(t)
+	for m.Position() <= 2*fold.BatchWindow {
+		depositMany(t, l, m, 1000)
+	}
+	f, g := m.Folds(), m.Catalog().Newest("total")
+	before := f.Reached(g.ID)
+	if err := f.InterruptWindow(g); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := f.Fold(); err != nil || f.Reached(g.ID) != before+2000 {
+		t.Errorf("reached position %d, %v; want a batch of two appends after %d", f.Reached(g.ID), err, before)
+	}
+}
+
+// nearlyFull reports that a disk has little space.
+type nearlyFull struct{ vfs.FS }
+
+func (nearlyFull) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: 4 << 20}, nil
+}
+
+// Small events can produce large rows, which a window notices only after its scan.
+func TestWindow_ShrinksToFitDisk(t *testing.T) {
+	m, l, _ := stalled(t)
+	depositMany(t, l, m, 1000)
+	depositMany(t, l, m, 1000)
+	g := startBuild(t, l, m, "wide", `{"key":"string(event.position)","init":{"text":"`+strings.Repeat("x", 500)+`"},"when":{"*":"{}"}}`)
+	x, _, err := index.Open(index.Options{FS: nearlyFull{vfs.NewMem()}, Dir: "state", CacheBytes: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer x.Close()
+	all := []*projection.Generation{g}
+	replay := fold.Replay{Catalog: m.Catalog(), Open: m.ChunksOf(all), Limits: fold.ReplayLimits{MemoryBytes: 64 << 10}, Stop: t.Context().Err}
+	windows := 0
+	if err := replay.CatchUp(x, all, m.Position(), func(uint64) { windows++ }); err != nil || windows < 2 {
+		t.Errorf("got %d windows, %v; want several", windows, err)
+	}
+	expectRecords(t, x, g, referenceRecords(t, m, g, m.Position()))
 }

@@ -25,8 +25,8 @@ import (
 //  2. Fold (replayrows.go). Workers take one row at a time, apply its items, and produce its records, which are sorted too.
 //  3. Store (replaystore.go). The records and the generations' cursors are stored atomically.
 //
-// A window thus reads and writes each row and index entry at most once. Both sorts spill to temporary files, so memory does not
-// depend on the number of rows. An interrupted window stores nothing, and the next one starts at the cursors.
+// A window thus reads and writes each row and index entry at most once. Both sorts spill to temporary files, so the rows need not
+// fit into memory. An interrupted window stores nothing, and the next one starts at the cursors.
 //
 // The functions in its fields are called concurrently.
 type Replay struct {
@@ -90,7 +90,7 @@ const (
 	windowTime = 20 * time.Second
 	// windowGrowth limits the size of a window as a multiple of the previous one, whose events may have been cheaper.
 	windowGrowth = 16
-	// diskShare is the free disk space divided by the size of the items that a window may spill.
+	// diskShare is the free disk space divided by the size of the items, or of the records, that a window may spill.
 	diskShare = 16
 )
 
@@ -134,7 +134,20 @@ func (r *Replay) CatchUp(store *index.Index, all []*projection.Generation, throu
 
 // Window folds the events up to position through, which must exceed r.Folded, and advances r.Targets. It may end earlier, at a
 // position that BatchEnd allows.
-func (r *Replay) Window(store *index.Index, through uint64) (err error) {
+func (r *Replay) Window(store *index.Index, through uint64) error {
+	for maxPositions := through - r.Folded(); ; maxPositions /= shrinkFactor {
+		if err := r.tryWindow(store, through, maxPositions); !errors.Is(err, errOversized) {
+			return err
+		}
+	}
+}
+
+// errOversized aborts a window whose rules turn out to need too much time or disk space. The scan cannot foresee that.
+var errOversized = errors.New("the window is too large")
+
+const shrinkFactor = 8
+
+func (r *Replay) tryWindow(store *index.Index, through, maxPositions uint64) (err error) {
 	createFile := func() (extsort.File, error) {
 		file, err := store.CreateTemporary()
 		if err != nil {
@@ -143,20 +156,22 @@ func (r *Replay) Window(store *index.Index, through uint64) (err error) {
 		return file, nil
 	}
 	w := r.newWindow(store, through, createFile)
-	w.limits.WindowBytes = min(w.limits.WindowBytes, max(store.FreeBytes()/diskShare, w.limits.MemoryBytes/4))
-	records := w.newSorter(len(r.Targets)*keyRanges, w.limits.MemoryBytes/2, createFile)
-	defer func() { err = errors.Join(err, w.items.Close(), records.Close()) }()
+	w.maxPositions = maxPositions
+	w.maxSpill = max(store.FreeBytes()/diskShare, w.limits.MemoryBytes/4)
+	w.limits.WindowBytes = min(w.limits.WindowBytes, w.maxSpill)
+	w.records = w.newSorter(len(r.Targets)*keyRanges, w.limits.MemoryBytes/2, createFile)
+	defer func() { err = errors.Join(err, w.items.Close(), w.records.Close()) }()
 
 	if err := w.scan(); err != nil {
 		return err
 	}
-	if err := w.foldInto(records); err != nil {
+	if err := w.foldRecords(); err != nil {
 		return err
 	}
 	if err := w.items.Close(); err != nil {
 		return err
 	}
-	if err := w.store(store, records); err != nil {
+	if err := w.store(store); err != nil {
 		return err
 	}
 	w.advanceTargets()
@@ -172,8 +187,13 @@ type window struct {
 	from    uint64
 	through atomic.Uint64 // decreases if the window fills up; items after it are ignored
 
+	begun        time.Time
+	maxPositions uint64 // the window is full after this many
+	maxSpill     int64  // limit for the size of its records
+
 	// items has one section for each worker and target. A row's key determines the worker.
-	items *extsort.Sorter
+	items   *extsort.Sorter
+	records *extsort.Sorter // see keyRanges; nil if table is set
 
 	mu           sync.Mutex            // guards decoded, and changes of through, during the scan
 	decoded      []*projection.Decoded // the events that are too large for items
@@ -183,7 +203,7 @@ type window struct {
 }
 
 func (r *Replay) newWindow(rows Source, through uint64, createFile func() (extsort.File, error)) *window {
-	w := &window{Replay: r, limits: r.Limits.WithDefaults(), rows: rows, from: r.Folded()}
+	w := &window{Replay: r, limits: r.Limits.WithDefaults(), rows: rows, from: r.Folded(), begun: time.Now(), maxPositions: through}
 	w.through.Store(through)
 	w.items = w.newSorter(len(r.Targets)*w.limits.Workers, w.limits.MemoryBytes, createFile)
 	return w
@@ -192,6 +212,16 @@ func (r *Replay) newWindow(rows Source, through uint64, createFile func() (extso
 func (w *window) newSorter(sections int, memoryBytes int64, createFile func() (extsort.File, error)) *extsort.Sorter {
 	bufferBytes := int(w.limits.MemoryBytes) / max(w.limits.Workers, 8)
 	return extsort.New(extsort.Options{Sections: sections, BufferBytes: bufferBytes, MemoryBytes: memoryBytes, CreateFile: createFile})
+}
+
+// isOversized reports whether the second stage should give up.
+func (w *window) isOversized() bool {
+	if w.table != nil || w.maxPositions <= BatchEvents {
+		return false
+	}
+	isFarFromDone := w.foldedItems.Load() < w.scannedItems.Load()/2
+	isTooSlow := isFarFromDone && time.Since(w.begun) > 3*windowTime
+	return isTooSlow || w.records.Size() > w.maxSpill
 }
 
 func (w *window) advanceTargets() {

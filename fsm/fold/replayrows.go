@@ -55,6 +55,9 @@ func (f *rowFolder) apply(item *extsort.Record) error {
 	if err := f.step(); err != nil || position > f.through.Load() {
 		return err
 	}
+	if f.steps%clockEvery == 0 && f.isOversized() {
+		return errOversized
+	}
 	if f.steps%progressEvery == 0 {
 		f.foldedItems.Add(progressEvery)
 		f.reportProgress()

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"slices"
+	"time"
 
 	"cairn/event"
 	"cairn/fsm/projection"
@@ -101,8 +102,11 @@ func (s *scanner) scanChunk(after, through uint64) error {
 }
 
 // endIfFull ends a window that has reached a limit as soon after e as possible. The worker with the earliest chunk decides.
-func (w *window) endIfFull(e *event.Event) {
-	if w.items.Size() < w.limits.WindowBytes && w.decodedBytes.Load() < w.limits.MemoryBytes {
+func (s *scanner) endIfFull(e *event.Event) {
+	w := s.window
+	hasSpace := w.items.Size() < w.limits.WindowBytes && w.decodedBytes.Load() < w.limits.MemoryBytes
+	hasTime := s.steps%clockEvery != 0 || time.Since(w.begun) < windowTime
+	if hasSpace && hasTime && e.Position-w.from < w.maxPositions {
 		return
 	}
 	var end uint64

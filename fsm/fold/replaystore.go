@@ -38,12 +38,12 @@ func (w *recordWriter) add(target int, p index.Pair) error {
 	return w.Add(target*keyRanges+keyRange, p.Key, 0, w.value)
 }
 
-// foldInto runs the second stage, and adds the cursors to its records.
-func (w *window) foldInto(records *extsort.Sorter) error {
+// foldRecords runs the second stage, and adds the cursors to its records.
+func (w *window) foldRecords() error {
 	workers := w.limits.Workers
 	writers := make([]*recordWriter, workers)
 	for i := range writers {
-		writers[i] = &recordWriter{Writer: records.NewWriter()}
+		writers[i] = &recordWriter{Writer: w.records.NewWriter()}
 	}
 	for target, t := range w.Targets {
 		for _, p := range progressRecords(t.Generation, t.Folded, max(t.Folded, w.through.Load())) {
@@ -65,16 +65,16 @@ func (w *window) foldInto(records *extsort.Sorter) error {
 const smallShare = 64
 
 // store is the third stage of a window.
-func (w *window) store(store *index.Index, records *extsort.Sorter) error {
+func (w *window) store(store *index.Index) error {
 	sections := len(w.Targets) * keyRanges
-	if records.Size() > w.limits.MemoryBytes/smallShare {
+	if w.records.Size() > w.limits.MemoryBytes/smallShare {
 		return store.IngestRows(sections, w.limits.Workers, func(section int, add func(index.Pair) error) error {
-			return w.eachRecord(records, section, add)
+			return w.eachRecord(section, add)
 		})
 	}
 	var pairs []index.Pair
 	for section := range sections {
-		err := w.eachRecord(records, section, func(p index.Pair) error {
+		err := w.eachRecord(section, func(p index.Pair) error {
 			pairs = append(pairs, index.Pair{Key: bytes.Clone(p.Key), Value: bytes.Clone(p.Value)})
 			return nil
 		})
@@ -86,7 +86,7 @@ func (w *window) store(store *index.Index, records *extsort.Sorter) error {
 }
 
 // eachRecord visits the last record of each key in a section.
-func (w *window) eachRecord(records *extsort.Sorter, section int, visit func(index.Pair) error) error {
+func (w *window) eachRecord(section int, visit func(index.Pair) error) error {
 	var key, value []byte
 	visitPrevious := func() error {
 		switch {
@@ -98,7 +98,7 @@ func (w *window) eachRecord(records *extsort.Sorter, section int, visit func(ind
 		return visit(index.Pair{Key: key, Value: value[1:]})
 	}
 	pacer := w.newPacer()
-	err := records.Each(section, func(r *extsort.Record) error {
+	err := w.records.Each(section, func(r *extsort.Record) error {
 		if !bytes.Equal(r.Key, key) {
 			if err := visitPrevious(); err != nil {
 				return err
