@@ -42,12 +42,15 @@ func (b *bench) build(ctx context.Context) (rate float64, err error) {
 		return 0, err
 	}
 	for {
-		var projection struct{ Position int }
+		var projection struct {
+			Position, Head int
+			Progress       float64
+		}
 		if err := getJSON(ctx, b.c.leader, path+"?failures=false", &projection); err != nil {
 			return 0, err
 		}
 		if took := time.Since(begun); projection.Position >= end || b.s.buildTime > 0 && took > b.s.buildTime {
-			return float64(projection.Position) / took.Seconds(), nil
+			return projection.Progress * float64(projection.Head) / took.Seconds(), nil // Position advances only in large steps
 		}
 		if err := measure.Sleep(ctx, buildPoll); err != nil {
 			return 0, err
