@@ -225,7 +225,7 @@ var (
 	logPosition = regexp.MustCompile(`((?:position|as_of|after|before|head|basis|checkpoint|through)(?:":"?|=| ))(\d+)`)
 	indexCursor = regexp.MustCompile(`cairn-index\.[\w-]+`)
 	// ofTheNode matches times, log IDs, the progress of builds, and the position up to which a page has checked for removals.
-	ofTheNode = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z|[0-9a-f]{8}-[0-9a-f-]{27}|"position":\d+,"head":\d+,"progress":[\d.]+|"replayed":\d+|&basis=\d+(%40)?`)
+	ofTheNode = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z|[0-9a-f]{8}-[0-9a-f-]{27}|"position":\d+,"head":\d+,"progress":[\d.]+|,"(rate|seconds_left)":\d+|"replayed":\d+|&basis=\d+(%40)?`)
 )
 
 // normal replaces each position with the number of acme's events up to it, and each encrypted cursor with its length.

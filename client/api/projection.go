@@ -51,9 +51,9 @@ type Projection struct {
 	State      string      `json:"state" api:"enum=building|live"` // `live`: rows can be read and guards are enforced.
 	Guarding   bool        `json:"guarding"`                       // The projection has guards (invariants enforced at append time).
 	Since      uint64      `json:"since" api:"min=1 optional"`     // Position at which this generation went live. Omitted until then.
-	Position   uint64      `json:"position"`                       // Position up to which the projection has processed events on this node.
+	Position   uint64      `json:"position"`                       // Position up to which this node has stored the rows. A build advances it in large steps.
 	Head       uint64      `json:"head"`                           // Position up to which this node has applied the log.
-	Progress   float64     `json:"progress"`                       // Build progress, from 0 to 1.
+	Progress   float64     `json:"progress"`                       // Estimated build progress on this node, from 0 to 1. It includes work beyond `position`.
 	Rows       RowCounts   `json:"rows" api:"inline optional"`
 	Failures   []FailedRow `json:"failures" api:"max=10 optional"` // Some of the failed rows.
 	// Version of the expression engine: 1 calculates in doubles, 2 in decimals, and 3 also treats optional access to a
@@ -79,6 +79,21 @@ type Projection struct {
 	// One warning for each name in the definition that can never match or that looks like a pattern. Omitted if there
 	// are none.
 	Warnings []string `json:"warnings,omitempty"`
+	// Log positions per second since this node began the build. Omitted if unknown, and once the node has finished.
+	Rate uint64 `json:"rate,omitzero"`
+	// Estimated time until this node finishes the build. Omitted like `rate`, and if the log grows faster than the build advances.
+	SecondsLeft  uint64         `json:"seconds_left,omitzero"`
+	SlowestVoter *BuildProgress `json:"slowest_voter,omitzero"`
+	// The voters that `slowest_voter` does not consider, because they are down or did not respond.
+	UnreachableVoters []string `json:"unreachable_voters,omitempty"`
+}
+
+// BuildProgress is one node's progress in building a projection.
+type BuildProgress struct {
+	Node        string  `json:"node"`
+	Progress    float64 `json:"progress"`              // Estimated share of the work that is done, from 0 to 1.
+	Rate        uint64  `json:"rate,omitzero"`         // Log positions per second. Omitted if unknown.
+	SecondsLeft uint64  `json:"seconds_left,omitzero"` // Estimated time until the node finishes. Omitted if unknown.
 }
 
 // FullDefinition returns Definition together with Schemas, as a definition file states them.

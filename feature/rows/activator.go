@@ -5,22 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"slices"
 	"time"
 
-	"cairn/cluster/membership"
 	"cairn/event"
 	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/fsm/access"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
+	"cairn/internal/sleep"
 )
 
 const (
 	// liveEvery is the interval of the Activator's loop.
 	liveEvery = 100 * time.Millisecond
+	// builtEvery is the interval at which the leader checks, between iterations, whether it has finished a build.
+	builtEvery = 5 * time.Millisecond
 	// liveLag is the maximum lag, in events, at which a projection generation is activated. Apply then processes the
 	// remaining events synchronously on every node. The state machine rejects more than twice this lag.
 	liveLag = 5000
@@ -48,12 +49,13 @@ type Activator struct {
 	machine   *fsm.Machine
 	cluster   Cluster
 	id        string
-	peers     *task.PeerClient
+	voters    *Voters
 	logger    *slog.Logger
 	delays    delays        // accessed only by the loop goroutine
 	unchanged unchanged     // accessed only by the loop goroutine
 	release   ReleaseCheck  // accessed only by the loop goroutine
 	retained  RetainedCheck // accessed only by the loop goroutine
+	unbuilt   []uint64      // generations that this node was building when the last step began; accessed only by the loop goroutine
 	*task.Loop
 }
 
@@ -96,20 +98,42 @@ var errNotBuilt = task.Waiting("it is being built here")
 
 // StartActivator starts an Activator. id is this server's ID.
 func StartActivator(tasks *task.Runner, machine *fsm.Machine, c Cluster, id string, peers *task.PeerClient, logger *slog.Logger) *Activator {
-	l := &Activator{machine: machine, cluster: c, id: id, peers: peers, logger: logger, delays: delays{}}
+	l := &Activator{machine: machine, cluster: c, id: id, voters: NewVoters(machine, c, id, peers), logger: logger, delays: delays{}}
 	idle := func() bool { return machine.Catalog().Complete() }
 	l.Loop = tasks.Start(task.Task{
 		Name:       "activation",
 		Step:       l.putInForce,
 		Wait:       task.WhileIdle(machine.SystemChanged, idle),
 		Every:      liveEvery,
+		Pause:      func(ctx context.Context, d time.Duration) { pauseUntilBuilt(ctx, d, l.unbuilt, l.isBuilt) },
 		MaxBackoff: time.Second,
 	})
 	return l
 }
 
+// pauseUntilBuilt sleeps for d, or until one of the generations is built. It polls, because the state machine would give a
+// generation that has a waiter priority over the live projections.
+func pauseUntilBuilt(ctx context.Context, d time.Duration, generations []uint64, isBuilt func(uint64) bool) {
+	if len(generations) == 0 {
+		_ = sleep.For(ctx, d)
+		return
+	}
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		if sleep.For(ctx, builtEvery) != nil || slices.ContainsFunc(generations, isBuilt) {
+			return
+		}
+	}
+}
+
+// isBuilt reports whether this node has built a generation far enough to activate it.
+func (l *Activator) isBuilt(generation uint64) bool {
+	s := l.machine.Folds().Folded(generation)
+	return s.Head-s.Position <= liveLag
+}
+
 // putInForce activates all generations and schemas that are ready. The next iteration retries any failures.
 func (l *Activator) putInForce(ctx context.Context) error {
+	l.unbuilt = nil
 	leader, _ := l.cluster.Leader()
 	if leader != l.id {
 		clear(l.delays)
@@ -117,6 +141,12 @@ func (l *Activator) putInForce(ctx context.Context) error {
 	}
 
 	catalog := l.machine.Catalog()
+	for _, g := range catalog.Generations() {
+		if g.Live == 0 && !l.isBuilt(g.ID) {
+			l.unbuilt = append(l.unbuilt, g.ID)
+		}
+	}
+
 	var ids []uint64
 	var errs []error
 	try := func(what string, id uint64, put func(context.Context) error) {
@@ -442,33 +472,15 @@ func (l *Activator) holdsUpTeams(c *projection.Catalog, blocked *projection.Gene
 
 // least returns the lowest position to which a responding voter has built g.
 func (l *Activator) least(ctx context.Context, g *projection.Generation) (uint64, error) {
-	built := l.machine.Folds().Folded(g.ID)
-	if built.Head-min(built.Position, built.Head) > liveLag {
+	if !l.isBuilt(g.ID) {
 		return 0, errNotBuilt // no need to query the other voters yet
 	}
 
+	own := l.machine.Folds().Folded(g.ID).Position
 	ctx, cancel := context.WithTimeout(ctx, task.AskTimeout)
 	defer cancel()
-	others := task.AskOthers(ctx, l.cluster, l.id, func(m membership.Member, url string) *voter {
-		v := &voter{id: m.ID, alive: url != ""}
-		if m.Role == membership.RoleNonVoter {
-			return nil
-		}
-		if v.alive {
-			v.built, v.err = l.ask(ctx, url, g)
-		}
-		return v
-	})
-	voters := slices.DeleteFunc(others, func(v *voter) bool { return v == nil })
-	return leastOf(built.Position, voters)
-}
-
-// voter is another voter's progress in building a generation.
-type voter struct {
-	id    string
-	alive bool // only live voters are queried
-	built uint64
-	err   error // set if the query failed
+	others := slices.DeleteFunc(l.voters.askAll(ctx, g), func(v *voter) bool { return v.id == l.id })
+	return leastOf(own, others)
 }
 
 // leastOf returns the lowest position among this node and the responding voters. It returns an error if a live voter
@@ -493,24 +505,4 @@ func leastOf(own uint64, others []*voter) (uint64, error) {
 		return 0, errors.Join(errs...)
 	}
 	return least, nil
-}
-
-// peerStatus is the subset of api.Projection that the Activator decodes.
-type peerStatus struct {
-	Generation uint64      `json:"generation"`
-	Position   uint64      `json:"position"`
-	Next       *peerStatus `json:"next"`
-}
-
-// ask returns the position to which another node has built g, or 0 if that node does not know g yet.
-func (l *Activator) ask(ctx context.Context, node string, g *projection.Generation) (uint64, error) {
-	var s peerStatus
-	err := l.peers.Get(ctx, node+"/v1/projections/"+url.PathEscape(g.Name)+"?consistency=local&failures=false", &s)
-	if s.Next != nil {
-		s = *s.Next
-	}
-	if err != nil || s.Generation != g.ID {
-		return 0, err
-	}
-	return s.Position, nil
 }

@@ -3,6 +3,7 @@ package rows
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -64,4 +65,20 @@ func TestDelays_ReportsStallOnce(t *testing.T) {
 	if h.keep([]uint64{4}); len(h) != 1 || h[4] == nil {
 		t.Errorf("kept %v", h)
 	}
+}
+
+func TestPauseUntilBuilt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, tt := range []struct {
+			generations []uint64
+			want        time.Duration
+		}{{nil, liveEvery}, {[]uint64{1}, liveEvery}, {[]uint64{1, 2}, 3 * builtEvery}} {
+			start := time.Now()
+			isBuilt := func(generation uint64) bool { return generation == 2 && time.Since(start) >= 3*builtEvery }
+			pauseUntilBuilt(t.Context(), liveEvery, tt.generations, isBuilt)
+			if got := time.Since(start); got != tt.want {
+				t.Errorf("pause for generations %v = %s of virtual time, want %s", tt.generations, got, tt.want)
+			}
+		}
+	})
 }

@@ -11,7 +11,7 @@ import (
 // Collector returns the metrics of projections, to be registered by the caller.
 func Collector(m *fsm.Machine) prometheus.Collector { return projectionCollector{m} }
 
-// projectionCollector reports the lag and the stopped rows of each generation of a projection, and
+// projectionCollector reports the lag, the build progress and the stopped rows of each generation of a projection, and
 // whether the newest one is blocked.
 type projectionCollector struct{ m *fsm.Machine }
 
@@ -22,6 +22,9 @@ func (c projectionCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- projectionLarge
 	out <- projectionBlocked
 	out <- projectionSeconds
+	out <- buildProgress
+	out <- buildRate
+	out <- buildRemaining
 }
 
 // Collect implements prometheus.Collector.
@@ -49,6 +52,8 @@ func (c projectionCollector) Collect(out chan<- prometheus.Metric) {
 		lag := uint64(0)
 		if g.Live > 0 {
 			state = "live"
+		} else {
+			collectBuild(out, c.m.Folds().Folded(g.ID), g.Name, strconv.FormatUint(g.ID, 10))
 		}
 		if g.Live == 0 || !g.Guarding() {
 			s := c.m.Folds().Folded(g.ID)
@@ -62,6 +67,27 @@ func (c projectionCollector) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 }
+
+// collectBuild omits unknown figures, because zero would suggest a stalled or a finished build.
+func collectBuild(out chan<- prometheus.Metric, s fsm.FoldStatus, labels ...string) {
+	out <- prometheus.MustNewConstMetric(buildProgress, prometheus.GaugeValue, s.Progress(), labels...)
+	if s.Rate > 0 {
+		out <- prometheus.MustNewConstMetric(buildRate, prometheus.GaugeValue, s.Rate, labels...)
+	}
+	if s.TimeLeft > 0 {
+		out <- prometheus.MustNewConstMetric(buildRemaining, prometheus.GaugeValue, s.TimeLeft.Seconds(), labels...)
+	}
+}
+
+var buildProgress = prometheus.NewDesc("cairn_projection_build_progress_ratio",
+	"Estimated share of a projection build that this node has done, from 0 to 1; absent once the generation is live.",
+	[]string{"projection", "generation"}, nil)
+
+var buildRate = prometheus.NewDesc("cairn_projection_build_events_per_second",
+	"Average rate of a projection build on this node, in log positions; absent if unknown or finished.", []string{"projection", "generation"}, nil)
+
+var buildRemaining = prometheus.NewDesc("cairn_projection_build_remaining_seconds",
+	"Estimated time until this node finishes a projection build; absent if unknown or finished.", []string{"projection", "generation"}, nil)
 
 var projectionLag = prometheus.NewDesc("cairn_projection_lag_events",
 	"Number of positions by which a projection lags behind this node's applied position.", []string{"projection", "generation", "state"}, nil)

@@ -34,6 +34,8 @@ type Task struct {
 	// Wait, if not nil, runs after each step and blocks until there may be more work or its context is done.
 	Wait  func(context.Context)
 	Every time.Duration // minimum pause between steps
+	// Pause, if not nil, replaces the sleep between steps, so that the task can end it early.
+	Pause func(context.Context, time.Duration)
 	// MaxBackoff limits the pause of a failing task. It should be short or zero if a step handles independent items,
 	// because one failing item would otherwise delay the others.
 	MaxBackoff time.Duration
@@ -96,7 +98,7 @@ func (l *Loop) run(ctx context.Context) {
 		failingFor := l.record(err)
 		backoff := min(failingFor/backoffShare, l.task.MaxBackoff)
 		l.wait(ctx, err)
-		_ = sleep.For(ctx, max(l.task.Every, backoff))
+		l.pause(ctx, max(l.task.Every, backoff))
 	}
 	if l.task.Stop != nil {
 		l.task.Stop()
@@ -104,6 +106,14 @@ func (l *Loop) run(ctx context.Context) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.clearLocked()
+}
+
+func (l *Loop) pause(ctx context.Context, d time.Duration) {
+	if l.task.Pause != nil {
+		l.task.Pause(ctx, d)
+		return
+	}
+	_ = sleep.For(ctx, d)
 }
 
 // wait calls Task.Wait. After a failed step it waits at most a second, so that a retry soon clears a failure whose cause is gone.

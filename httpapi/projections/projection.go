@@ -1,6 +1,7 @@
 package projections
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -231,6 +232,7 @@ func (s *Service) listProjections(x *request.Exchange) error {
 func (s *Service) projection(x *request.Exchange, name string) error {
 	p := x.Params()
 	isYAML := wantsYAML(x, p)
+	withVoters := p.Flag("voters")
 	failureLimits := map[string]int{"true": trial.ShownFailures, "false": 0, "all": request.MaxRows}
 	failures := failureLimits[p.Choice("failures", "true", "false", "all")]
 	if isYAML {
@@ -239,12 +241,18 @@ func (s *Service) projection(x *request.Exchange, name string) error {
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
-	status, err := s.statusFor(x, s.Reads.Catalog(), name, failures)
+	catalog := s.Reads.Catalog()
+	status, err := s.statusFor(x, catalog, name, failures)
 	if err != nil {
 		return s.projectionError(err, name)
 	}
 	if isYAML {
 		return s.answerDefinition(x, &status)
+	}
+	_, next := catalog.Find(name)
+	if withVoters && next != nil && s.Voters != nil {
+		build := cmp.Or(status.Next, &status)
+		build.SlowestVoter, build.UnreachableVoters = s.Voters.Slowest(x.Request.Context(), next)
 	}
 	return x.AnswerJSON(http.StatusOK, &status)
 }
@@ -278,6 +286,12 @@ type ProjectionStatus struct {
 	Definition jsontext.Value    `json:"definition"`
 	Schemas    map[string]uint32 `json:"schemas,omitempty"`
 
+	// These fields are set only while the generation is being built.
+	Rate              uint64             `json:"rate,omitzero"`
+	SecondsLeft       uint64             `json:"seconds_left,omitzero"`
+	SlowestVoter      *api.BuildProgress `json:"slowest_voter,omitzero"`
+	UnreachableVoters []string           `json:"unreachable_voters,omitempty"`
+
 	Next    *ProjectionStatus  `json:"next,omitzero"`    // the build in progress that will replace this one
 	Blocked *api.BlockingEvent `json:"blocked,omitzero"` // the event that prevents this build from going live
 
@@ -308,11 +322,12 @@ func (s *Service) statusOf(c *projection.Catalog, name string, failures int) (Pr
 // skips the slow search for them.
 func (s *Service) generationStatus(g *projection.Generation, failures int) (ProjectionStatus, error) {
 	folded := s.Reads.Folds().Folded(g.ID)
+	estimate := rows.Estimate(folded)
 	rules := *g.Definition()
 	rules.Schemas = nil // the CLI of release 0.8 rejects a definition with this member
 	status := ProjectionStatus{
 		Name: g.Name, Generation: g.ID, State: api.StateBuilding, Guarding: g.Guarding(), Since: g.Live,
-		Position: folded.Position, Head: folded.Head, Progress: math.Floor(folded.Progress()*10_000) / 10_000,
+		Position: folded.Position, Head: folded.Head, Progress: estimate.Progress,
 		Engine: g.Engine, Definition: jsontext.Value(rules.Canonical()), Schemas: g.Definition().Schemas, Warnings: s.Reads.Catalog().Warnings(g),
 	}
 	if g.Defined != g.ID {
@@ -332,6 +347,9 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	}
 	if g.Live > 0 {
 		status.State = api.StateLive
+	} else {
+		status.Rate = estimate.Rate
+		status.SecondsLeft = estimate.SecondsLeft
 	}
 	if g.Live > 0 && g.Guarding() { // a live projection with guards is updated synchronously in Apply, so it never lags
 		status.Position = status.Head

@@ -7,12 +7,14 @@ package projections
 import (
 	"golang.org/x/sync/semaphore"
 
+	"cairn/feature/rows"
 	"cairn/httpapi/request"
 )
 
 // Service handles projection and schema requests.
 type Service struct {
 	*request.Node
+	Voters   *rows.Voters        // nil if the node is not part of a cluster; set before the first request
 	attempts *semaphore.Weighted // limits concurrent dry runs of projection definitions
 	definers request.Definers
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"cairn/feature/agents"
+	"cairn/feature/rows"
 	"cairn/feature/task"
 	"cairn/httpapi"
 )
@@ -29,6 +30,7 @@ func (n *Node) newServer() (*httpapi.Server, error) {
 	o.Signer = n.heads
 	o.Eraser = n.eraser
 	o.Peers = task.NewOthers(n.cluster, n.peerClient, n.dir.Server())
+	o.Voters = rows.NewVoters(n.machine, n.cluster, n.dir.Server(), n.peerClient)
 	o.LeaseQueue = n.leases
 	o.Operator = n.operator
 	o.Logger = n.options.Logger

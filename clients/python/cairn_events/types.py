@@ -1343,6 +1343,20 @@ class ProjectionAbandoned(TypedDict):
     """The cause and the remedy."""
 
 
+class _BuildProgress(TypedDict):
+    node: str
+    progress: float
+    """Estimated share of the work that is done, from 0 to 1."""
+
+
+class BuildProgress(_BuildProgress, total=False):
+    """One node's progress in building a projection."""
+    rate: int
+    """Log positions per second. Omitted if unknown."""
+    seconds_left: int
+    """Estimated time until the node finishes. Omitted if unknown."""
+
+
 class _Projection(TypedDict):
     name: str
     generation: int
@@ -1351,11 +1365,11 @@ class _Projection(TypedDict):
     guarding: bool
     """The projection has guards (invariants enforced at append time)."""
     position: int
-    """Position up to which the projection has processed events on this node."""
+    """Position up to which this node has stored the rows. A build advances it in large steps."""
     head: int
     """Position up to which this node has applied the log."""
     progress: float
-    """Build progress, from 0 to 1."""
+    """Estimated build progress on this node, from 0 to 1. It includes work beyond `position`."""
     definition: Definition
 
 
@@ -1390,6 +1404,15 @@ class Projection(_Projection, total=False):
     warnings: list[str]
     """One warning for each name in the definition that can never match or that looks like a pattern. Omitted
     if there are none."""
+    rate: int
+    """Log positions per second since this node began the build. Omitted if unknown, and once the node has
+    finished."""
+    seconds_left: int
+    """Estimated time until this node finishes the build. Omitted like `rate`, and if the log grows faster
+    than the build advances."""
+    slowest_voter: BuildProgress
+    unreachable_voters: list[str]
+    """The voters that `slowest_voter` does not consider, because they are down or did not respond."""
 
 
 class _Registered(TypedDict):

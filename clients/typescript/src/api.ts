@@ -1490,11 +1490,11 @@ export type Projection = {
   guarding: boolean;
   /** Position at which this generation went live. Omitted until then. */
   since?: number;
-  /** Position up to which the projection has processed events on this node. */
+  /** Position up to which this node has stored the rows. A build advances it in large steps. */
   position: number;
   /** Position up to which this node has applied the log. */
   head: number;
-  /** Build progress, from 0 to 1. */
+  /** Estimated build progress on this node, from 0 to 1. It includes work beyond `position`. */
   progress: number;
   rows?: {
     /** Number of failed rows plus events that could not be assigned to a row. Capped at 1,000. */
@@ -1550,6 +1550,19 @@ export type Projection = {
    * if there are none.
    */
   warnings?: string[];
+  /**
+   * Log positions per second since this node began the build. Omitted if unknown, and once the node has
+   * finished.
+   */
+  rate?: number;
+  /**
+   * Estimated time until this node finishes the build. Omitted like `rate`, and if the log grows faster than
+   * the build advances.
+   */
+  seconds_left?: number;
+  slowest_voter?: BuildProgress;
+  /** The voters that `slowest_voter` does not consider, because they are down or did not respond. */
+  unreachable_voters?: string[];
 };
 
 export type Projections = {
@@ -2429,6 +2442,17 @@ export type ProcessRow = {
   key: string;
   /** An expression over `key` and `state`, such as `state.left > 0`. */
   where: string;
+};
+
+/** One node's progress in building a projection. */
+export type BuildProgress = {
+  node: string;
+  /** Estimated share of the work that is done, from 0 to 1. */
+  progress: number;
+  /** Log positions per second. Omitted if unknown. */
+  rate?: number;
+  /** Estimated time until the node finishes. Omitted if unknown. */
+  seconds_left?: number;
 };
 
 /** The log position that the response reflects. */
