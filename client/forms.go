@@ -43,6 +43,8 @@ type (
 
 	// Projection is the status of a projection.
 	Projection = api.Projection
+	// BuildProgress is one node's progress in building a projection.
+	BuildProgress = api.BuildProgress
 
 	// BlockingEvent is the event that prevents a new generation (build) of a projection from going live.
 	BlockingEvent = api.BlockingEvent

@@ -111,10 +111,27 @@ func (c *Client) Projection(ctx context.Context, name string) (Projection, error
 	return fetch[Projection](ctx, c, c.read(projectionPath(name), &ReadOptions{}, nil))
 }
 
-const (
-	waitLiveMin = 50 * time.Millisecond
-	waitLiveMax = time.Second
-)
+// ProjectionProgress is like [Client.Projection], but also sets SlowestVoter and UnreachableVoters for a generation that
+// is being built. The node queries the other voters, which takes up to two seconds if one hangs. Nodes before release 0.10
+// report only their own progress.
+func (c *Client) ProjectionProgress(ctx context.Context, name string) (Projection, error) {
+	r := c.read(projectionPath(name), &ReadOptions{}, url.Values{"voters": {"true"}})
+	r.limit = votersTime + c.cfg.AttemptTimeout
+	p, err := fetch[Projection](ctx, c, r)
+	if codeOf(err) == CodeInvalidRequest { // an older node rejects the parameter
+		return c.Projection(ctx, name)
+	}
+	return p, err
+}
+
+// votersTime is how long a node may wait for the progress of the other voters.
+const votersTime = 2 * time.Second
+
+// buildPause returns the pause before the next poll of a build. It is 3 % of the time waited, within limits, so that polling
+// adds little to a build of any length.
+func buildPause(waited time.Duration) time.Duration {
+	return min(max(waited/100*3, 20*time.Millisecond), time.Second)
+}
 
 // WaitLive blocks until a generation of a projection is live, meaning that its rows can be read and its guards are
 // enforced. A generation is one build of the projection; [Client.DefineProjection] returns its number. WaitLive polls
@@ -122,7 +139,8 @@ const (
 // redefined, or if an event prevents it from going live (Projection.Blocked). A rebuild of the same definition, as
 // after an erasure, counts as the same generation. If nodes discard the definition, the error is [ErrReleaseAbandoned].
 func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, each func(*Projection)) error {
-	for wait := waitLiveMin; ; wait = min(2*wait, waitLiveMax) {
+	start := time.Now()
+	for {
 		p, err := c.Projection(ctx, name)
 		if err != nil {
 			return err
@@ -151,7 +169,7 @@ func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, e
 			return fmt.Errorf("projection %q does not go live: the event at position %d may belong to any row, so the guards would refuse every append: %s; "+
 				"change the definition so that the event has a key, or null if it belongs to no row", name, b.Position, b.Reason)
 		}
-		if sleep(ctx, wait) != nil {
+		if sleep(ctx, buildPause(time.Since(start))) != nil {
 			return fmt.Errorf("projection %q is built to %.0f %%: %w", name, 100*found.Progress, ctx.Err())
 		}
 	}

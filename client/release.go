@@ -42,8 +42,9 @@ var ErrReleaseAbandoned = errors.New("the release was abandoned")
 
 // WaitRelease polls until a release is active, and returns its final status. The error may be [ErrReleaseAbandoned].
 func (c *Client) WaitRelease(ctx context.Context, status api.ReleaseStatus) (api.ReleaseStatus, error) {
-	for wait := waitLiveMin; status.State == api.StateBuilding; wait = min(2*wait, waitLiveMax) {
-		if sleep(ctx, wait) != nil {
+	start := time.Now()
+	for status.State == api.StateBuilding {
+		if sleep(ctx, buildPause(time.Since(start))) != nil {
 			return status, fmt.Errorf("release %d is still being built: %w", status.ID, ctx.Err())
 		}
 		now, err := fetch[api.ReleaseStatus](ctx, c, c.read(releasePath(status.ID), &ReadOptions{}, nil))

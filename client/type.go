@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -101,7 +102,8 @@ func (c *Client) waitSchema(ctx context.Context, typ string, number uint32, rele
 		}
 		return err
 	}
-	for wait := waitLiveMin; ; wait = min(2*wait, waitLiveMax) {
+	start := time.Now()
+	for {
 		types, err := c.Types(ctx)
 		if err != nil {
 			return &SchemaPendingError{typ, number, err}
@@ -112,7 +114,7 @@ func (c *Client) waitSchema(ctx context.Context, typ string, number uint32, rele
 		if !slices.ContainsFunc(types, func(t TypeSchemas) bool { return t.Type == typ && t.Pending >= number }) {
 			return fmt.Errorf("schema %d of type %q is not registered, because %w: stream $types has the reason", number, typ, ErrReleaseAbandoned)
 		}
-		if sleep(ctx, wait) != nil {
+		if sleep(ctx, buildPause(time.Since(start))) != nil {
 			return &SchemaPendingError{typ, number, ctx.Err()}
 		}
 	}

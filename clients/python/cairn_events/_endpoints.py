@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any, TypeVar
 
@@ -43,10 +44,10 @@ class Endpoints(Reads):
         except InvalidRequest:
             return [item async for item in self._list(target, member)]
 
-    async def _poll(self, read: Callable[[], Awaitable[T]], done: Callable[[T], bool]) -> T:
-        """Call read at growing intervals until its result satisfies done, and return that result."""
-        pause = 0.02
+    async def _poll(self, read: Callable[[], Awaitable[T]], done: Callable[[T], bool], *, share: float = 0.03) -> T:
+        """Call read until its result satisfies done, and return that result. Each pause is a share of the time waited, from 20 ms to 1 s."""
+        start = time.monotonic()
         while not done(result := await read()):
-            await self._caller.io.sleep(pause)
-            pause = min(2 * pause, 1)
+            waited = time.monotonic() - start
+            await self._caller.io.sleep(min(max(share * waited, 0.02), 1))
         return result

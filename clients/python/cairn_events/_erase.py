@@ -61,7 +61,11 @@ class Erases(Endpoints):
         erasure: Erasure = await self._send_erasure(request)
         if not wait:
             return erasure
-        final: Erasure = await self._poll(lambda: self.erasure(erasure["id"]), lambda status: bool(status.get("gone") or _locked_until(status)))
+        final: Erasure = await self._poll(
+            lambda: self.erasure(erasure["id"]),
+            lambda status: bool(status.get("gone") or _locked_until(status)),
+            share=1,  # poll rarely, because each request queries all nodes
+        )
         erasure = cast(Erasure, {**erasure, **final})  # only the first response lists what the erasure leaves behind
         await self._verify_erasure(selection, erasure)
         return erasure

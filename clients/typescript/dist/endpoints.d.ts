@@ -21,5 +21,8 @@ export declare function send<T>(cluster: Cluster, call: Call): Promise<T>;
 export declare function list<T>(cluster: Cluster, member: string, first: Call): Found<T>;
 /** Returns the items of all pages. Nodes up to release 0.5 reject the paging parameters, and send the list in one response. */
 export declare function wholeList<T>(cluster: Cluster, member: string, call: Call): Promise<T[]>;
-/** Calls `read` at growing intervals until its result satisfies `done`, and returns that result. */
-export declare function poll<T>(read: () => Promise<T>, done: (result: T) => boolean, signal: AbortSignal | undefined): Promise<T>;
+/**
+ * Calls `read` until its result satisfies `done`, and returns that result. Each pause is a `share` of the time waited,
+ * from 20 ms to 1 s.
+ */
+export declare function poll<T>(read: () => Promise<T>, done: (result: T) => boolean, signal: AbortSignal | undefined, share?: number): Promise<T>;

@@ -54,12 +54,17 @@ export async function wholeList(cluster, member, call) {
         return list(cluster, member, call).toArray();
     }
 }
-/** Calls `read` at growing intervals until its result satisfies `done`, and returns that result. */
-export async function poll(read, done, signal) {
-    for (let wait = 20;; wait = Math.min(2 * wait, 1_000)) {
+/**
+ * Calls `read` until its result satisfies `done`, and returns that result. Each pause is a `share` of the time waited,
+ * from 20 ms to 1 s.
+ */
+export async function poll(read, done, signal, share = 0.03) {
+    const start = performance.now();
+    for (;;) {
         const result = await read();
         if (done(result))
             return result;
-        await pause(wait, signal);
+        const waited = performance.now() - start;
+        await pause(Math.min(Math.max(share * waited, 20), 1_000), signal);
     }
 }

@@ -6,7 +6,7 @@ const maxStreams = 100;
 const maxWhole = 1000;
 /** Waits until the payloads are gone from all files, and plans the request again to verify that nothing remains. */
 export async function awaitErasure(client, request, first, signal) {
-    const last = await poll(() => client.erasure(first.id, { signal }), (now) => now.gone === true || lockedUntil(now) !== undefined, signal);
+    const last = await poll(() => client.erasure(first.id, { signal }), (now) => now.gone === true || lockedUntil(now) !== undefined, signal, 1);
     const erasure = { ...first, ...last }; // only the first response lists what the erasure leaves behind
     const selections = [request];
     let running = 0;

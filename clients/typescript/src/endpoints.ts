@@ -69,15 +69,21 @@ export async function wholeList<T>(cluster: Cluster, member: string, call: Call)
   }
 }
 
-/** Calls `read` at growing intervals until its result satisfies `done`, and returns that result. */
+/**
+ * Calls `read` until its result satisfies `done`, and returns that result. Each pause is a `share` of the time waited,
+ * from 20 ms to 1 s.
+ */
 export async function poll<T>(
   read: () => Promise<T>,
   done: (result: T) => boolean,
   signal: AbortSignal | undefined,
+  share = 0.03,
 ): Promise<T> {
-  for (let wait = 20; ; wait = Math.min(2 * wait, 1_000)) {
+  const start = performance.now();
+  for (;;) {
     const result = await read();
     if (done(result)) return result;
-    await pause(wait, signal);
+    const waited = performance.now() - start;
+    await pause(Math.min(Math.max(share * waited, 20), 1_000), signal);
   }
 }

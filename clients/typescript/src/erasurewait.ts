@@ -24,6 +24,7 @@ export async function awaitErasure(
     () => client.erasure(first.id, { signal }),
     (now) => now.gone === true || lockedUntil(now) !== undefined,
     signal,
+    1, // poll rarely, because each request queries all nodes
   );
   const erasure = { ...first, ...last }; // only the first response lists what the erasure leaves behind
   const selections = [request];
