@@ -201,7 +201,7 @@ func TestProjection_Show(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	slowProjection(f)
-	if got := f.ok(t, "", "projection", "status", "slow", "-otext"); !strings.HasPrefix(got, "slow, generation 2: building 43 %, not guarding appends yet; applied up to 9 of 12\n") {
+	if got := f.ok(t, "", "projection", "status", "slow", "-otext"); !strings.HasPrefix(got, "slow, generation 2: building 43 %, not guarding appends yet\nbuilding slow: 43 %\n") {
 		t.Errorf("got %s", got)
 	}
 	if got := f.ok(t, "", "projection", "delete", "account", "-o", "text"); !strings.HasPrefix(got, "deleted account with its rows; its guards no longer apply\n") {

@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -167,7 +166,7 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 	total := plan.Pending()
 	stopProgress := func() {}
 	showProgress := func() {
-		stopProgress = cli.NewProgress(a.Stderr).Poll(time.Second, func() cli.ProgressState { return slowestBuild(ctx, c) })
+		stopProgress = watchAllBuilds(ctx, a.Stderr, c)
 	}
 	before := func(s *release.Step, unseen bool) error {
 		stopProgress()

@@ -102,7 +102,7 @@ func stateText(p *client.Projection) string {
 	case p.Blocked != nil:
 		return fmt.Sprintf("blocked by the event at position %d", p.Blocked.Position)
 	}
-	return fmt.Sprintf("%s %.0f %%", p.State, 100*p.Progress)
+	return fmt.Sprintf("%s %d %%", p.State, percent(p.Progress))
 }
 
 func stateStyle(p *client.Projection) string {
@@ -125,12 +125,13 @@ func newProjectionStatus(a *cli.App) *cobra.Command {
 		Short: "Show a projection's progress, stopped rows and definition",
 		Long: `Show a projection as seen by the node that responds: the position at which it went live or
 began guarding appends, the last position applied, the rows that stopped and why, its
-definition, and any new generation (build) that will replace it.`,
+definition, and any new generation (build) that will replace it. During a build, it also
+shows the share done, the rate and the time left on the slowest voter.`,
 		Example: `  cairn projection status account
   cairn projection status account --output json | jq .definition`,
 		Args: oneProjection,
 		RunE: a.Request(func(ctx context.Context, c *client.Client, args []string) error {
-			p, err := c.Projection(ctx, args[0])
+			p, err := c.ProjectionProgress(ctx, args[0])
 			if err != nil {
 				return cli.ExplainProjection(args[0], err)
 			}
@@ -149,6 +150,9 @@ func showProjection(a *cli.App, p *client.Projection) error {
 	fmt.Fprintf(a.Stdout, "%s, %s\n", words.Printable(p.Name), generationText(p))
 	if p.Next != nil {
 		fmt.Fprintf(a.Stdout, "to be replaced by %s\n", generationText(p.Next))
+	}
+	if build := runningBuild(p); build != nil {
+		fmt.Fprintln(a.Stdout, buildLine(build))
 	}
 	showBlocked(a, p)
 	if p.Engine == inDoubles && p.Next == nil {
@@ -218,6 +222,9 @@ func generationText(p *client.Projection) string {
 		s += ", guarding appends since then"
 	} else if p.Guarding {
 		s += ", not guarding appends yet"
+	}
+	if p.State != client.StateLive && p.Blocked == nil {
+		return s // during a build, the position trails the share done
 	}
 	return s + fmt.Sprintf("; applied up to %d of %d", p.Position, p.Head)
 }

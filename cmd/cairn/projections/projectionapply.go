@@ -154,11 +154,9 @@ func printTrial(w io.Writer, name string, t *client.Trial) {
 
 // waitLive waits until a definition is live and shows the progress.
 func waitLive(ctx context.Context, a *cli.App, c *client.Client, d *definition) error {
-	bar := cli.NewProgress(a.Stderr)
-	defer bar.Clear()
-	return c.WaitLive(ctx, d.Name, d.defined.Generation, func(p *client.Projection) {
-		bar.Events("building "+words.Printable(d.Name), p.Position, p.Head)
-	})
+	stop := watchBuild(ctx, a.Stderr, func(ctx context.Context) *client.Projection { return fetchBuild(ctx, c, d.Name) })
+	defer stop()
+	return c.WaitLive(ctx, d.Name, d.defined.Generation, nil)
 }
 
 func printApplied(a *cli.App, d *definition) error {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
@@ -15,7 +14,6 @@ import (
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
-	"cairn/feature/offline"
 	"cairn/fsm/projection/schema"
 )
 
@@ -146,7 +144,7 @@ func readRegistration(a *cli.App, cmd *cobra.Command, file string) ([]byte, erro
 }
 
 func schemaPut(ctx context.Context, a *cli.App, c *client.Client, typ string, number uint32, body []byte, options client.SchemaOptions, found *client.SchemaTrial) error {
-	stop := cli.NewProgress(a.Stderr).Poll(time.Second, func() cli.ProgressState { return slowestBuild(ctx, c) })
+	stop := watchAllBuilds(ctx, a.Stderr, c)
 	created, err := c.RegisterSchemaWith(ctx, typ, number, body, options)
 	stop()
 	if err != nil {
@@ -163,22 +161,6 @@ func schemaPut(ctx context.Context, a *cli.App, c *client.Client, typ string, nu
 
 		Trial *client.SchemaTrial `json:"trial,omitzero"` // set only if the trial run found problems
 	}{typ, number, created, found}, "schema %d of %s %s\n", number, words.Printable(typ), what)
-}
-
-// slowestBuild returns the progress of the rebuilding projection that is furthest behind.
-func slowestBuild(ctx context.Context, c *client.Client) (w cli.ProgressState) {
-	list, _ := c.Projections(ctx)
-	for _, p := range list {
-		if p.Next != nil && (w.Stage == "" || p.Next.Position < w.Done) {
-			w = cli.ProgressState{Progress: offline.Progress{
-				Stage: "building " + words.Printable(p.Name),
-				Done:  p.Next.Position,
-				Total: p.Next.Head,
-				Unit:  "events",
-			}}
-		}
-	}
-	return w
 }
 
 func newSchemaList(a *cli.App) *cobra.Command {
