@@ -4,6 +4,7 @@ import { changed, links, to } from "./address.js";
 import { ask, path } from "./api.js";
 import { AsOf, timeIn, today } from "./asof.js";
 import { warnings } from "./badge.js";
+import { buildText } from "./buildprogress.js";
 import { definition } from "./definition.js";
 import { h, heading, show } from "./dom.js";
 import { firstSteps } from "./firststeps.js";
@@ -60,9 +61,19 @@ export function projection(frame) {
       () => {}, // the rows are shown without the guide
     );
   const list = isDefinition ? null : rowList(frame, name, then);
-  if (name) every(2000, signal, async () => tell(await ask(path`/v1/projections/${name}`, { query, signal })));
+  if (name) every(2000, signal, async () => tell(await read()));
   if (list) show(content, list.elements);
   else definition(frame, content, name);
+
+  /** Reads the status, with the slowest voter during a build. @returns {Promise<Status>} */
+  async function read() {
+    const address = path`/v1/projections/${name}`;
+    const status = await ask(address, { query, signal });
+    const newest = status.next ?? status;
+    if (newest.state !== "building" || newest.blocked) return status;
+    // `cairn ui` may be connected to a node before release 0.10, which rejects the parameter.
+    return ask(address, { query: { ...query, voters: "true" }, signal }).catch(() => status);
+  }
 
   /** @param {Status} status */
   function tell(status) {
@@ -85,14 +96,14 @@ export function projection(frame) {
  * @param {Status} status
  * @param {string} all the address with all failures
  */
-function standingOf({ name, state, progress, next, blocked, withdrawn, rows, failures = [], warnings: said }, all) {
-  const built = (/** @type {number} */ part) => `${Math.floor(100 * part)} %`;
+function standingOf(status, all) {
+  const { name, state, next, blocked, withdrawn, rows, failures = [], warnings: said } = status;
   const stop = next?.blocked ?? blocked;
   const more = (rows?.failed ?? 0) - failures.length;
   return [
     warnings([
-      state === "building" && `It is being built: ${built(progress)}.`,
-      next && `A newer definition is being built: ${built(next.progress)}. The rows still use the old one.`,
+      state === "building" && `It is being built: ${buildText(status)}.`,
+      next && `A newer definition is being built: ${buildText(next)}. The rows still use the old one.`,
       ...(next?.warnings ?? said ?? []),
     ]),
     stop &&

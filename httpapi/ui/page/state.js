@@ -3,6 +3,7 @@
 import { changed, go, links, to } from "./address.js";
 import { ask, each, isLeft, path } from "./api.js";
 import { badge } from "./badge.js";
+import { percent } from "./buildprogress.js";
 import { h, show } from "./dom.js";
 import { complaint, later, latest } from "./later.js";
 import { categoryOf } from "./named.js";
@@ -121,7 +122,7 @@ function streamRow({ stream, version }) {
   );
 }
 
-/** @typedef {{ name: string, state: string, guarding: boolean, progress?: number, rows?: import("./parked.js").Failed, warnings?: string[] }} Projection */
+/** @typedef {{ name: string, state: string, guarding: boolean, progress?: number, next?: { progress: number, blocked?: object }, rows?: import("./parked.js").Failed, warnings?: string[] }} Projection */
 
 /** @param {import("./main.js").Identity} who @param {Promise<string[]>} workflows @param {AbortSignal} signal */
 async function projections(who, workflows, signal) {
@@ -169,10 +170,11 @@ async function projections(who, workflows, signal) {
 }
 
 /** @param {Projection} projection */
-function item({ name, state, guarding, progress, rows, warnings = [] }) {
+function item({ name, state, guarding, progress, next, rows, warnings = [] }) {
   const marks = [
     guarding && badge("guards appends"),
-    state === "building" && badge(`being built, ${Math.floor(100 * (progress ?? 0))} %`, "going"),
+    state === "building" && badge(`being built, ${percent(progress ?? 0)}`, "going"),
+    next && !next.blocked && badge(`being rebuilt, ${percent(next.progress)}`, "going"),
     rows && rows.failed > 0 && badge(failedText(rows), "bad"),
     warnings.length > 0 && badge("has a warning", "warn"),
   ];

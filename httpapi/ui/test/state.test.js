@@ -255,3 +255,25 @@ test("the Load menu selects and sorts rows with an index, also after a reload", 
     assert.deepEqual(keys, ["crate-100", "crate-10", "crate-9"]);
   }
 });
+
+test("a build shows its slowest voter, or the node's own progress if the node is older", async () => {
+  await ui.ask("/v1/projections/rebuilt", { match: { category: "rebuilt" } }, "PUT");
+  const status = await ui.ask("/v1/projections/rebuilt");
+  const next = { ...status, state: "building", position: 0, progress: 0.58 };
+  const voters = {
+    slowest_voter: { node: "n2", progress: 0.29, rate: 250_000, seconds_left: 40 },
+    unreachable_voters: ["n3"],
+  };
+  let isOlder = false;
+  const page = await ui.open("#/projection/rebuilt");
+  await page.route("**/v1/projections/rebuilt?*", (route) => {
+    if (!route.request().url().includes("voters=true")) return route.fulfill({ json: { ...status, next } });
+    if (isOlder) return route.fulfill({ status: 400, json: { type: "urn:cairn:error:invalid-request" } });
+    return route.fulfill({ json: { ...status, next: { ...next, ...voters } } });
+  });
+  await page
+    .getByText("29 %, 250,000 events per second, about 40 s left (slowest voter: n2); no response from n3.")
+    .waitFor();
+  isOlder = true;
+  await page.getByText("A newer definition is being built: 58 %.").waitFor();
+});
