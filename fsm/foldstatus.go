@@ -18,7 +18,7 @@ type FoldStatus struct {
 	// A replay stores its rows only at the end of a window, so Position advances in large steps. These fields describe the work in
 	// between, for display.
 	Estimated uint64        // position that is equivalent to the work so far; at least Position
-	Rate      float64       // positions per second since this node began the build; 0 if unknown
+	Rate      float64       // recent positions per second; 0 if unknown
 	TimeLeft  time.Duration // until Estimated reaches the growing Head; 0 if unknown
 }
 
@@ -32,15 +32,24 @@ func (s FoldStatus) Progress() float64 {
 
 // catchUp records the progress of a generation's replays.
 type catchUp struct {
-	begun      time.Time
-	from, head uint64 // the positions of the generation and of the log at that time
-	estimated  uint64
+	begun     time.Time
+	estimated uint64
+	// The rate is measured from older, which newer replaces once it has a quarter of the build's age. An average over the whole
+	// build would mislead if the rules are slow, because a window's scan then ends almost at once.
+	older, newer milestone
+}
+
+// milestone has the positions of a generation and of the log at one time.
+type milestone struct {
+	at             time.Time
+	position, head uint64
 }
 
 // beginCatchUpLocked is called at the start of each window. The measurement starts again if the previous window has stored nothing.
 func (f *Folds) beginCatchUpLocked(generation, from, head uint64) {
 	if c := f.catchUps[generation]; c == nil || c.estimated > from {
-		f.catchUps[generation] = &catchUp{begun: time.Now(), from: from, head: head, estimated: from}
+		now := milestone{time.Now(), from, head}
+		f.catchUps[generation] = &catchUp{begun: now.at, estimated: from, older: now, newer: now}
 	}
 }
 
@@ -55,6 +64,10 @@ func (f *Folds) estimate(position uint64, all []*projection.Generation) {
 		}
 		c := f.catchUps[g.ID]
 		c.estimated = max(c.estimated, position)
+		if time.Since(c.newer.at) > max(time.Second, time.Since(c.begun)/4) {
+			c.older = c.newer
+			c.newer = milestone{time.Now(), c.estimated, head}
+		}
 	}
 }
 
@@ -70,13 +83,13 @@ func (f *Folds) Folded(generation uint64) FoldStatus {
 		return s
 	}
 	s.Estimated = min(max(s.Position, c.estimated), s.Head)
-	elapsed := time.Since(c.begun)
-	done := float64(s.Estimated) - float64(c.from)
+	elapsed := time.Since(c.older.at)
+	done := float64(s.Estimated) - float64(c.older.position)
 	if done <= 0 || elapsed <= 0 {
 		return s
 	}
 	s.Rate = done / elapsed.Seconds()
-	if gained := done - (float64(s.Head) - float64(c.head)); gained > 0 {
+	if gained := done - (float64(s.Head) - float64(c.older.head)); gained > 0 {
 		const longest = 1000 * 24 * time.Hour // avoids an overflow
 		s.TimeLeft = time.Duration(min(float64(elapsed)*float64(s.Head-s.Estimated)/gained, float64(longest)))
 	}

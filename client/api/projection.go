@@ -79,7 +79,7 @@ type Projection struct {
 	// One warning for each name in the definition that can never match or that looks like a pattern. Omitted if there
 	// are none.
 	Warnings []string `json:"warnings,omitempty"`
-	// Log positions per second since this node began the build. Omitted if unknown, and once the node has finished.
+	// Recent rate of the build on this node, in log positions per second. Omitted if unknown, and once the node has finished.
 	Rate uint64 `json:"rate,omitzero"`
 	// Estimated time until this node finishes the build. Omitted like `rate`, and if the log grows faster than the build advances.
 	SecondsLeft  uint64         `json:"seconds_left,omitzero"`

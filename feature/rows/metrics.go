@@ -84,7 +84,7 @@ var buildProgress = prometheus.NewDesc("cairn_projection_build_progress_ratio",
 	[]string{"projection", "generation"}, nil)
 
 var buildRate = prometheus.NewDesc("cairn_projection_build_events_per_second",
-	"Average rate of a projection build on this node, in log positions; absent if unknown or finished.", []string{"projection", "generation"}, nil)
+	"Recent rate of a projection build on this node, in log positions; absent if unknown or finished.", []string{"projection", "generation"}, nil)
 
 var buildRemaining = prometheus.NewDesc("cairn_projection_build_remaining_seconds",
 	"Estimated time until this node finishes a projection build; absent if unknown or finished.", []string{"projection", "generation"}, nil)

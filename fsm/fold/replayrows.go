@@ -32,7 +32,7 @@ type rowFolder struct {
 }
 
 // progressEvery is the number of items after which a worker reports progress.
-const progressEvery = 1 << 12
+const progressEvery = 1 << 10
 
 // foldSection passes the records that result from a section of w.items to emit.
 func (w *window) foldSection(section int, emit func(index.Pair) error) error {

@@ -1405,8 +1405,8 @@ class Projection(_Projection, total=False):
     """One warning for each name in the definition that can never match or that looks like a pattern. Omitted
     if there are none."""
     rate: int
-    """Log positions per second since this node began the build. Omitted if unknown, and once the node has
-    finished."""
+    """Recent rate of the build on this node, in log positions per second. Omitted if unknown, and once the
+    node has finished."""
     seconds_left: int
     """Estimated time until this node finishes the build. Omitted like `rate`, and if the log grows faster
     than the build advances."""

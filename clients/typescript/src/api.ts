@@ -1551,8 +1551,8 @@ export type Projection = {
    */
   warnings?: string[];
   /**
-   * Log positions per second since this node began the build. Omitted if unknown, and once the node has
-   * finished.
+   * Recent rate of the build on this node, in log positions per second. Omitted if unknown, and once the
+   * node has finished.
    */
   rate?: number;
   /**
