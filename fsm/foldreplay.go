@@ -17,7 +17,7 @@ import (
 // records until the loop has collected it, or Apply has cancelled it.
 
 // These limit the concurrent windows, and so their memory. Live generations never share a window with builds, whose rules may be
-// slow, and which rest for appends.
+// slow, and which rest for appends. A build that finds no window free continues in batches as long as it matches few events.
 const (
 	maxBuildWindows = 2
 	maxLiveWindows  = 1
@@ -237,7 +237,7 @@ func (f *Folds) collect(v *View, job *replayJob) error {
 			f.batchNext[t.Origin()] = true
 			continue
 		}
-		f.windows[t.Origin()] = fold.NextWindow(t.Folded-job.from, job.took)
+		f.windows[t.Origin()] = f.core.opts.Replay.NextWindow(t.Folded-job.from, job.took)
 		if !f.needsRefold(v, t.Generation) {
 			f.report(v.image, t.Folded, t.Generation)
 		}

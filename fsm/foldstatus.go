@@ -63,8 +63,8 @@ func (f *Folds) estimate(position uint64, all []*projection.Generation) {
 			f.beginCatchUpLocked(g.ID, position, head)
 		}
 		c := f.catchUps[g.ID]
-		c.estimated = max(c.estimated, position)
-		if time.Since(c.newer.at) > max(time.Second, time.Since(c.begun)/4) {
+		c.estimated = position // decreases if a window starts again with fewer events
+		if position < c.older.position || time.Since(c.newer.at) > max(time.Second, time.Since(c.begun)/4) {
 			c.older = c.newer
 			c.newer = milestone{time.Now(), c.estimated, head}
 		}

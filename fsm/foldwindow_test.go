@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -74,13 +76,18 @@ func heldBuild(t *testing.T) (m *Node, l *Ledger, g *projection.Generation, resu
 }
 
 func TestWindow_DelaysNoOtherProjection(t *testing.T) {
-	m, l, held, _ := heldBuild(t)
-	depositMany(t, l, m, 1)
-	ExpectState(t, m, "total", "Deposited", rows.Moment{}, `{"last":1,"n":501,"sum":501}`)
-	later := startBuild(t, l, m, "later", MergedDefinition)
-	if err := m.Folds().Await(t.Context(), later.ID, m.Position()); err != nil {
-		t.Fatal(err)
+	m, l, _, _ := heldBuild(t)
+	startBuild(t, l, m, "second", TotalDefinition)
+	for n := 1500; n < fold.BatchWindow+1000; n += 1000 {
+		depositMany(t, l, m, 1000)
+		ExpectState(t, m, "total", "Deposited", rows.Moment{}, fmt.Sprintf(`{"last":1,"n":%d,"sum":%[1]d}`, n))
 	}
+	later := startBuild(t, l, m, "later", MergedDefinition)
+	eventually.True(t, "a build with few events has finished", func() bool { return m.Folds().Reached(later.ID) == m.Position() })
+}
+
+func TestWindow_ReportsProgress(t *testing.T) {
+	m, _, held, _ := heldBuild(t)
 	if s := m.Folds().Folded(held.ID); s.Position != 0 || s.Progress() <= 0 || s.Progress() >= 1 || s.Rate <= 0 || s.TimeLeft <= 0 {
 		t.Errorf("status = %+v, want no stored position, but a share, a rate and the time left", s)
 	}
@@ -183,4 +190,38 @@ func TestWindow_ShrinksToFitDisk(t *testing.T) {
 		t.Errorf("got %d windows, %v; want several", windows, err)
 	}
 	expectRecords(t, x, g, referenceRecords(t, m, g, m.Position()))
+}
+
+// Slow rules show only after the scan. A build must still store its rows regularly, so that a restart loses little.
+func TestWindow_ShrinksForSlowRules(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, l, _ := stalled(t)
+		for range 4 {
+			depositMany(t, l, m, 1000)
+		}
+		all := []*projection.Generation{startBuild(t, l, m, "slow", TotalDefinition)}
+		isScanning := false
+		replay := fold.Replay{Catalog: m.Catalog(), Limits: fold.ReplayLimits{Workers: 1}}
+		replay.Open = func(after, through uint64) (*fold.Chunk, error) {
+			isScanning = true
+			return m.ChunksOf(all)(after, through)
+		}
+		replay.Progress = func(uint64) { isScanning = false } // the log is one chunk
+		replay.Stop = func() error {
+			if !isScanning {
+				time.Sleep(20 * time.Millisecond)
+			}
+			return nil
+		}
+		lastStored := time.Now()
+		err := replay.CatchUp(m.RawIndex(), all, m.Position(), func(uint64) {
+			if gap := time.Since(lastStored); gap > 30*time.Second {
+				t.Errorf("no rows were stored for %v of virtual time, want about 20 s", gap)
+			}
+			lastStored = time.Now()
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
 }

@@ -71,6 +71,10 @@ type ReplayLimits struct {
 	FirstWindow    uint64 // positions in the first window; default: about a million
 	WindowBytes    int64  // size of the items at which a window ends early; default: 1 GiB
 	MemoryBytes    int64  // size of the items that stay in memory; other buffers total up to about as much again; default: 32 MiB
+
+	// WindowTime is how long a window should take. Longer windows write each row less often. Shorter ones lose less work in a
+	// restart, and delay the wipe of an erasure less. The default is 20 seconds.
+	WindowTime time.Duration
 }
 
 // WithDefaults replaces the limits that are zero.
@@ -81,13 +85,11 @@ func (l ReplayLimits) WithDefaults() ReplayLimits {
 		FirstWindow:    cmp.Or(l.FirstWindow, 1<<20),
 		WindowBytes:    cmp.Or(l.WindowBytes, 1<<30),
 		MemoryBytes:    cmp.Or(l.MemoryBytes, 32<<20),
+		WindowTime:     cmp.Or(l.WindowTime, 20*time.Second),
 	}
 }
 
 const (
-	// windowTime is how long a window should take. Longer windows write each row less often. Shorter ones lose less work in a
-	// restart, and delay the wipe of an erasure less.
-	windowTime = 20 * time.Second
 	// windowGrowth limits the size of a window as a multiple of the previous one, whose events may have been cheaper.
 	windowGrowth = 16
 	// diskShare is the free disk space divided by the size of the items, or of the records, that a window may spill.
@@ -95,8 +97,8 @@ const (
 )
 
 // NextWindow returns the number of positions for the window after one of the given size and duration.
-func NextWindow(positions uint64, took time.Duration) uint64 {
-	factor := min(windowTime.Seconds()/took.Seconds(), windowGrowth)
+func (l ReplayLimits) NextWindow(positions uint64, took time.Duration) uint64 {
+	factor := min(l.WithDefaults().WindowTime.Seconds()/took.Seconds(), windowGrowth)
 	return uint64(math.Ceil(float64(positions) * factor))
 }
 
@@ -126,7 +128,7 @@ func (r *Replay) CatchUp(store *index.Index, all []*projection.Generation, throu
 		if err := r.Window(store, min(through, from+size)); err != nil {
 			return err
 		}
-		size = NextWindow(r.Folded()-from, time.Since(begun))
+		size = r.Limits.NextWindow(r.Folded()-from, time.Since(begun))
 		stored(r.Folded())
 	}
 	return nil
@@ -165,6 +167,7 @@ func (r *Replay) tryWindow(store *index.Index, through, maxPositions uint64) (er
 	if err := w.scan(); err != nil {
 		return err
 	}
+	w.scanEnded = time.Now()
 	if err := w.foldRecords(); err != nil {
 		return err
 	}
@@ -188,6 +191,7 @@ type window struct {
 	through atomic.Uint64 // decreases if the window fills up; items after it are ignored
 
 	begun        time.Time
+	scanEnded    time.Time
 	maxPositions uint64 // the window is full after this many
 	maxSpill     int64  // limit for the size of its records
 
@@ -219,8 +223,10 @@ func (w *window) isOversized() bool {
 	if w.table != nil || w.maxPositions <= BatchEvents {
 		return false
 	}
-	isFarFromDone := w.foldedItems.Load() < w.scannedItems.Load()/2
-	isTooSlow := isFarFromDone && time.Since(w.begun) > 3*windowTime
+	elapsed := time.Since(w.scanEnded).Seconds()
+	secondsLeft := elapsed/w.foldedShare() - elapsed
+	limit := w.limits.WindowTime.Seconds()
+	isTooSlow := elapsed > limit/20 && secondsLeft > limit*1.5
 	return isTooSlow || w.records.Size() > w.maxSpill
 }
 
@@ -233,13 +239,16 @@ func (w *window) advanceTargets() {
 // These are the typical shares of the first two stages in the time of a window.
 const scanShare, foldShare = 0.5, 0.45
 
+func (w *window) foldedShare() float64 {
+	return float64(w.foldedItems.Load()) / float64(max(w.scannedItems.Load(), 1))
+}
+
 func (w *window) reportProgress() {
 	if w.Progress == nil {
 		return
 	}
 	scanned := min(w.scannedPositions.Load(), w.through.Load()-w.from)
-	folded := float64(w.foldedItems.Load()) / float64(max(w.scannedItems.Load(), 1))
-	w.Progress(w.from + uint64(float64(scanned)*(scanShare+foldShare*folded)))
+	w.Progress(w.from + uint64(float64(scanned)*(scanShare+foldShare*w.foldedShare())))
 }
 
 const (

@@ -52,15 +52,8 @@ func (w *window) foldSection(section int, emit func(index.Pair) error) error {
 
 func (f *rowFolder) apply(item *extsort.Record) error {
 	position := item.Sequence
-	if err := f.step(); err != nil || position > f.through.Load() {
+	if err := f.countItem(); err != nil || position > f.through.Load() {
 		return err
-	}
-	if f.steps%clockEvery == 0 && f.isOversized() {
-		return errOversized
-	}
-	if f.steps%progressEvery == 0 {
-		f.foldedItems.Add(progressEvery)
-		f.reportProgress()
 	}
 	kind, content := item.Value[0], string(item.Value[1:])
 	if len(item.Key) == 0 {
@@ -82,6 +75,20 @@ func (f *rowFolder) apply(item *extsort.Record) error {
 	default:
 		size, rest := expr.CutNumber(content)
 		_, _ = f.row.Fold(f.Generation, f.inputOf(kind, rest), position, size) // an error is recorded in the row as its failure
+	}
+	return nil
+}
+
+func (f *rowFolder) countItem() error {
+	if err := f.step(); err != nil || f.steps%clockEvery != 0 {
+		return err
+	}
+	f.foldedItems.Add(clockEvery)
+	if f.steps%progressEvery == 0 {
+		f.reportProgress()
+	}
+	if f.isOversized() {
+		return errOversized
 	}
 	return nil
 }

@@ -105,7 +105,7 @@ func (s *scanner) scanChunk(after, through uint64) error {
 func (s *scanner) endIfFull(e *event.Event) {
 	w := s.window
 	hasSpace := w.items.Size() < w.limits.WindowBytes && w.decodedBytes.Load() < w.limits.MemoryBytes
-	hasTime := s.steps%clockEvery != 0 || time.Since(w.begun) < windowTime
+	hasTime := s.steps%clockEvery != 0 || time.Since(w.begun) < w.limits.WindowTime
 	if hasSpace && hasTime && e.Position-w.from < w.maxPositions {
 		return
 	}
