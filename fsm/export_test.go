@@ -52,9 +52,10 @@ func (v *View) VersionSince(stream string, last uint64, time int64) (uint64, err
 // TreeNodes returns the number of Merkle tree nodes that the view keeps in memory.
 func (v *View) TreeNodes() int { return len(v.tree) }
 
-// KeysToPurge returns the keys that PurgeRows would compact for the removals after a position, or nil for all rows.
-func (m *Machine) KeysToPurge(after uint64) [][]byte {
-	return m.image.refoldedKeys.keysToPurge(m.published.get().Removals, after, m.decider.state.position)
+// RangesToPurge returns the key ranges that PurgeRows would compact for all removals after a position.
+func (m *Machine) RangesToPurge(ctx context.Context, after uint64) ([]index.KeyRange, error) {
+	m.image.refoldedKeys.notePurged(after)
+	return m.Storage().rangesToPurge(ctx, m.image, m.decider.state.position)
 }
 
 // TreeRoot returns the root of the tree that Apply has built.

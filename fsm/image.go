@@ -70,6 +70,7 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 		FS: fs, Dir: m.opts.Images.StateDir(), CacheBytes: m.opts.CacheBytes, Logger: m.logger,
 		LoadVersions: true,
 		OpenFiles:    m.opts.OpenFiles,
+		SeparateRows: m.projectionRanges,
 		OnError:      func(err error) { _ = m.fail(fmt.Errorf("index: %w", err)) },
 	})
 	if err != nil {

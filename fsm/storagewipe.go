@@ -9,6 +9,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/fold"
+	"cairn/fsm/projection"
 	"cairn/fsm/removed"
 	"cairn/internal/positions"
 	"cairn/internal/watchdog"
@@ -198,7 +199,6 @@ func (s *Storage) ObsoleteRowsDropped(before uint64) (bool, error) {
 	defer img.release()
 
 	catalog := s.core.Catalog()
-	groups := s.core.Groups()
 	// A generation that inherits its predecessor's rows recomputes (refolds) only those that an erasure affects. Each live
 	// generation must have finished that. g.Live is 0 while a generation is being built.
 	for _, g := range catalog.Generations() {
@@ -211,23 +211,27 @@ func (s *Storage) ObsoleteRowsDropped(before uint64) (bool, error) {
 		}
 	}
 
+	obsolete, err := s.obsoleteGenerations(img, catalog, before)
+	return err == nil && len(obsolete) == 0, err
+}
+
+// obsoleteGenerations returns the IDs of the generations defined before a position that still have rows, but are not in catalog.
+func (s *Storage) obsoleteGenerations(img *image, catalog *projection.Catalog, before uint64) (ids []uint64, err error) {
+	groups := s.core.Groups()
 	// Rows are ordered by generation ID, so reading one row for each ID finds all generations that still have any. They are
 	// obsolete unless a current generation or a consumer group stores its rows under that ID.
 	for nextID := uint64(0); nextID < before; {
 		pairs, _, _, err := img.index.Rows(nil, fold.Keys{Generation: nextID}.All(), 1, nil)
-		if err != nil {
-			return false, err
-		}
-		if len(pairs) == 0 {
-			return true, nil
+		if err != nil || len(pairs) == 0 {
+			return ids, err
 		}
 		id := fold.GenerationOf(pairs[0].Key)
 		if id < before && !catalog.HasOrigin(id) && !groups.Has(id) {
-			return false, nil
+			ids = append(ids, id)
 		}
 		nextID = id + 1
 	}
-	return true, nil
+	return ids, nil
 }
 
 // PurgeRows removes the records that the removals up to position through have deleted or overwritten from the files of the
@@ -245,10 +249,11 @@ func (s *Storage) PurgeRows(ctx context.Context, through, replacementCount uint6
 	sweptPosition := img.sweptPosition()
 	stop := img.index.HurryWhile(func() bool { return s.core.Erasures().NewestPosition() > sweptPosition })
 	defer stop()
-	// If the keys that the erasures have changed are known, compact only their tables. Otherwise changedKeys is nil, and
-	// the rows of all earlier generations are compacted.
-	changedKeys := img.refoldedKeys.keysToPurge(s.core.published.get().Removals, sweptPosition, through)
-	if err := img.index.Purge(ctx, fold.Keys{}.All(), fold.Keys{Generation: through}.All(), changedKeys); err != nil {
+	ranges, err := s.rangesToPurge(ctx, img, through)
+	if err != nil {
+		return err
+	}
+	if err := img.index.Purge(ctx, ranges); err != nil {
 		return err
 	}
 	img.refoldedKeys.notePurged(through)

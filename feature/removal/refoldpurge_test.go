@@ -2,11 +2,13 @@ package removal_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"testing"
+	"time"
 
 	"cairn/event"
 	"cairn/feature/removal"
@@ -38,8 +40,22 @@ func (w *twins) stateHas(text string) bool {
 	return false
 }
 
+// awaitFolded waits until the live projections have caught up. It scans no rows, because many reads make Pebble compact them.
+func (w *twins) awaitFolded() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	for _, g := range w.m.Catalog().Generations() {
+		if g.Live == 0 {
+			continue
+		}
+		if err := w.m.Folds().WaitFolded(ctx, g, w.m.Position()); err != nil {
+			w.t.Fatalf("wait for projection %s: %v", g.Name, err)
+		}
+	}
+}
+
 func (w *twins) save() {
-	liveRecords(w.t, w.m)
+	w.awaitFolded()
 	w.m.AwaitSavepoint()
 	Take(w.t, w.m, OpenStore(w.t, w.m.FS, w.m))
 }
@@ -53,8 +69,8 @@ func (w *twins) purge(t *testing.T) {
 	}
 }
 
-// After PurgeRows, no file contains erased data. It compacts the records that the erasure has changed, or all records if it
-// cannot identify them.
+// After PurgeRows, no file contains erased data. It compacts the records that the erasure has changed, or the whole
+// projection if it cannot identify them.
 func TestRefold_LeavesNoBytes(t *testing.T) {
 	const (
 		secret = "Zq8#Wv3!Kx"

@@ -104,7 +104,7 @@ type posted struct {
 // because appends are more latency-sensitive than commits.
 const batchSize = 64
 
-// fill writes all records, in key order within each sstable. Projection rows get their own sstable: WriteRows may have
+// fill writes all records, in key order within each sstable. Projection rows get their own sstables: WriteRows may have
 // left rows in the memtable, and an ingested sstable that overlaps them must wait for a flush, which the other sstables
 // should avoid.
 func (c *committer) fill(o *overlay, sp *Savepoint) error {
@@ -183,8 +183,15 @@ func (c *committer) ids(o *overlay, sorted []sortable) error {
 }
 
 func (c *committer) rows(o *overlay) error {
+	var tableEnd []byte
 	for _, key := range sortedKeys(o.rows) {
 		c.key = append(append(c.key[:0], prefixRow), key...)
+		if bytes.Compare(c.key, tableEnd) >= 0 {
+			if err := c.out.end(); err != nil {
+				return err
+			}
+			tableEnd = c.index.store.tableEnd(c.key)
+		}
 		value := o.rows[key].value
 		write := func() error { return c.out.set(c.key, value) }
 		if value == nil {

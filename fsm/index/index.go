@@ -54,6 +54,9 @@ type Options struct {
 	// OpenFiles limits the number of open sstables. Zero means 500.
 	OpenFiles int
 	Logger    *slog.Logger // nil disables logging
+	// SeparateRows returns the key ranges that must not share new sstables with other rows, so that Purge can rewrite each of
+	// them alone. It may be nil. Any goroutine may call it, and it must not call the index.
+	SeparateRows func() []KeyRange
 	// OnError is called once, on the first storage failure. It may run on any goroutine while Pebble holds locks, so it
 	// must not call the index. Afterwards no write is durable and the process must exit, because some of Pebble's
 	// goroutines are blocked permanently.

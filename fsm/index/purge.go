@@ -22,39 +22,39 @@ const (
 	purgeWaitTimeout  = 10 * time.Minute
 )
 
-// Purge physically removes deleted and overwritten rows with keys between from and to, which otherwise stay on disk
-// until Pebble compacts them. Live rows are unchanged. A Commit must have run since the deletion, because the previous
+// Purge physically removes the deleted and overwritten rows in the ranges, and all rows that DropRows has deleted. They
+// otherwise stay on disk until Pebble compacts them. A Commit must have run since the deletion, because the previous
 // commit's Pebble snapshot still pins the rows.
 //
 // Purge waits until all views opened before that Commit are closed. When it returns nil, no file contains the old rows.
 //
-// from and to must not be keys of rows. If onlyKeys is not nil, the guarantee covers just the rows with these keys and those
-// that DropRows has deleted. Purge then leaves the other tables of the last level unchanged if it can.
-func (x *Index) Purge(ctx context.Context, from, to []byte, onlyKeys [][]byte) error {
+// Live rows are unchanged. Purge rewrites the tables that overlap the ranges, and those that overlap these tables in turn,
+// which Options.SeparateRows limits.
+func (x *Index) Purge(ctx context.Context, ranges []KeyRange) error {
 	x.open.RLock()
 	defer x.open.RUnlock()
 	if x.isClosed() {
 		return ErrClosed
 	}
 	x.writes() // compactions are disabled until the first write
-	if err := x.store.purge(ctx, rowKey(nil, from), rowKey(nil, to), onlyKeys); err != nil {
+	if err := x.store.purge(ctx, ranges); err != nil {
 		return fmt.Errorf("index: purge rows: %w", err)
 	}
 	return nil
 }
 
-// purge is Purge for encoded keys. dbOf(s) is the Pebble database. s.guard runs a call that may write, and returns early if
+// purge implements Purge. dbOf(s) is the Pebble database. s.guard runs a call that may write, and returns early if
 // the store fails.
-func (s *store) purge(ctx context.Context, from, to []byte, onlyKeys [][]byte) error {
+func (s *store) purge(ctx context.Context, ranges []KeyRange) error {
 	// Step 1: wait for older Pebble snapshots to close, because compactions keep the rows that are visible to them. The
 	// latest commit's snapshot stays open.
 	err := pollUntil(ctx, func() (bool, error) { return dbOf(s).Metrics().Snapshots.Count <= 1, s.failed() })
 	if err != nil {
 		return fmt.Errorf("an older view of the index is still open: %w", err)
 	}
-	// Step 2: compact the key range, which writes new sstables without the old rows.
-	p := tablePurge{store: s, from: from, to: to}
-	if err := s.guard(func() error { return p.run(ctx, onlyKeys) }); err != nil {
+	// Step 2: compact the key ranges, which writes new sstables without the old rows.
+	p := tablePurge{store: s, ranges: slices.Clone(ranges)}
+	if err := s.guard(func() error { return p.run(ctx) }); err != nil {
 		return err
 	}
 	// Step 3: replace the WAL and MANIFEST files, which may contain the rows or their keys too.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -90,7 +91,7 @@ func TestPurge_NoFileHasTheKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	commit()
-	if err := x.Purge(t.Context(), []byte("new/"), []byte("old0"), nil); err != nil {
+	if err := x.Purge(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
 	if found := filesWith(t, fs, "state", "Secretia"); len(found) > 0 {
@@ -114,11 +115,11 @@ func TestPurge_WaitsForReaders(t *testing.T) {
 	commit()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if err := x.Purge(ctx, []byte("new/"), []byte("old0"), nil); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "older view of the index is still open") {
+	if err := x.Purge(ctx, nil); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "older view of the index is still open") {
 		t.Errorf("with a reader: %v", err)
 	}
 	v.Close()
-	if err := x.Purge(t.Context(), []byte("new/"), []byte("old0"), nil); err != nil {
+	if err := x.Purge(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
 	if found := filesWith(t, fs, "state", "Secretia"); len(found) > 0 {
@@ -141,7 +142,7 @@ func TestPurge_ConcurrentCompactions(t *testing.T) {
 		}
 		v.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		err := x.Purge(ctx, []byte("new/"), []byte("old0"), nil)
+		err := x.Purge(ctx, nil)
 		cancel()
 		if err = errors.Join(err, x.Close()); err != nil {
 			t.Fatal(err)
@@ -155,7 +156,7 @@ func TestPurge_TablesDoNotAccumulate(t *testing.T) {
 	defer x.Close()
 	var most int64
 	for range 30 {
-		if err := x.Purge(t.Context(), []byte("new/"), []byte("old0"), nil); err != nil {
+		if err := x.Purge(t.Context(), []KeyRange{KeysWithPrefix(nil)}); err != nil {
 			t.Fatal(err)
 		}
 		var tables int64
@@ -191,7 +192,7 @@ func TestPurge_IgnoresHiddenFiles(t *testing.T) {
 func TestPurge_OverwrittenInLastLevel(t *testing.T) {
 	const secret = "Zq8#Wv3!Kx"
 	key := []byte("new/1")
-	for _, only := range [][][]byte{nil, {key}} {
+	for _, only := range []KeyRange{KeysWithPrefix([]byte("new/")), SingleKey(key)} {
 		for _, next := range [][]byte{nil, []byte("refolded")} {
 			fs := vfs.NewMem()
 			x, commit := purged(t, fs)
@@ -203,7 +204,7 @@ func TestPurge_OverwrittenInLastLevel(t *testing.T) {
 			if len(filesWith(t, fs, "state", secret)) == 0 {
 				t.Fatal("no file has the value before the purge")
 			}
-			err := x.Purge(t.Context(), []byte("new/"), []byte("new0"), only)
+			err := x.Purge(t.Context(), []KeyRange{only})
 			if found := filesWith(t, fs, "state", secret); err != nil || len(found) > 0 {
 				t.Errorf("only %q, replaced by %q: the value remains in %v, %v", only, next, found, err)
 			}
@@ -232,7 +233,7 @@ func TestPurge_OnlySomeKeys(t *testing.T) {
 	purge := func(text string, changing error) (others []string) {
 		t.Helper()
 		commit()
-		err := errors.Join(changing, x.Purge(t.Context(), []byte("a"), []byte("z"), [][]byte{key}))
+		err := errors.Join(changing, x.Purge(t.Context(), []KeyRange{SingleKey(key)}))
 		if found := filesWith(t, fs, "state", text); err != nil || len(found) > 0 {
 			t.Fatalf("%s remains in %v, %v", text, found, err)
 		}
@@ -251,10 +252,101 @@ func TestPurge_ReportsProgress(t *testing.T) {
 	commit()
 	var notes atomic.Int64
 	ctx := watchdog.With(t.Context(), func() { notes.Add(1) })
-	if err := errors.Join(x.Purge(ctx, []byte("new/"), []byte("old0"), nil), x.Close()); err != nil {
+	if err := errors.Join(x.Purge(ctx, []KeyRange{KeysWithPrefix(nil)}), x.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if notes.Load() == 0 {
 		t.Error("the purge reported no progress, want some for each write")
+	}
+}
+
+// Whichever tables flushes, commits and compactions have left, a purge removes the keys of deleted rows and keeps all others.
+// Half of the runs let projections share tables, as earlier releases did.
+func TestPurge_AnyLayout(t *testing.T) {
+	const owners = 3
+	ownerPrefix := func(owner int) []byte { return []byte{0, 0, 0, 0, 0, 0, 0, byte(owner)} }
+	for seed := range uint64(20) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(seed, 0))
+			check := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			o := Options{FS: vfs.NewMem(), Dir: "state", CacheBytes: 1 << 20}
+			if seed%2 == 0 {
+				o.SeparateRows = func() []KeyRange { return []KeyRange{KeysWithPrefix(ownerPrefix(1))} }
+			}
+			x, _, err := Open(o)
+			check(err)
+			defer x.Close()
+			defer x.HurryWhile(func() bool { return true })()
+
+			var live, deleted [][]byte
+			var ranges []KeyRange
+			for range 150 {
+				prefix := ownerPrefix(rng.IntN(owners))
+				switch step := rng.IntN(20); {
+				case step < 7:
+					key := fmt.Appendf(prefix, "%c%016x", "er"[rng.IntN(2)], rng.Uint64())
+					live = append(live, key)
+					check(x.WriteRows([]Pair{{key, []byte("row")}}))
+				case step < 11 && len(live) > 0:
+					i := rng.IntN(len(live))
+					check(x.WriteRows([]Pair{{Key: live[i]}}))
+					deleted = append(deleted, live[i])
+					ranges = append(ranges, SingleKey(live[i]))
+					live = slices.Delete(live, i, i+1)
+				case step < 12:
+					check(x.DropRows(prefix))
+					live = slices.DeleteFunc(live, func(key []byte) bool {
+						if bytes.HasPrefix(key, prefix) {
+							deleted = append(deleted, key)
+						}
+						return bytes.HasPrefix(key, prefix)
+					})
+				case step < 14:
+					check(dbOf(&x.store).Flush())
+				case step < 16:
+					check(x.Commit(Savepoint{}))
+				case step < 19:
+					check(dbOf(&x.store).Compact(t.Context(), rowKey(nil, prefix), rowsEnd(prefix), false))
+				default:
+					check(errors.Join(x.Commit(Savepoint{}), x.Purge(t.Context(), ranges)))
+					for _, key := range deleted {
+						if found := filesWith(t, o.FS, "state", string(key[len(key)-12:])); len(found) > 0 {
+							t.Fatalf("the deleted key %q remains in %v", key, found)
+						}
+					}
+					deleted = nil
+					ranges = nil
+				}
+			}
+			if rows, _, _, err := x.Rows(nil, nil, 1000, nil); err != nil || len(rows) != len(live) {
+				t.Errorf("got %d rows and error %v, want %d rows", len(rows), err, len(live))
+			}
+		})
+	}
+}
+
+// The rows that Open recovers from the WAL do not share a table across projections, although those are not known yet.
+func TestPurge_RecoveredRowsAreSeparate(t *testing.T) {
+	o := Options{FS: vfs.NewMem(), Dir: "state"}
+	x, _, err := Open(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := []Pair{{[]byte("00000001r"), []byte("row")}, {[]byte("00000003r"), []byte("row")}}
+	if err := errors.Join(x.WriteRows(rows), x.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if x, _, err = Open(o); err != nil {
+		t.Fatal(err)
+	}
+	defer x.Close()
+	levels, err := dbOf(&x.store).SSTables()
+	if got := len(slices.Concat(levels...)); got != len(rows) || err != nil {
+		t.Errorf("got %d tables and error %v, want one for each of %d projections", got, err, len(rows))
 	}
 }

@@ -3,7 +3,6 @@ package index
 import (
 	"bytes"
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -11,60 +10,48 @@ import (
 	"cairn/internal/watchdog"
 )
 
-// purgeSlackBytes is the number of bytes by which the compactions of single keys may exceed the size of the whole range.
-const purgeSlackBytes = 64 << 20
+const (
+	// maxCompactionsPerOwner is the number of compactions in one projection after which its remaining ranges are compacted
+	// together. Each compaction also merges the rows that were written since the previous one, which may overlap many tables.
+	maxCompactionsPerOwner = 4
+	// fenceFillBytes exceeds the length of every name in a row's key, so no row has the key of a fence.
+	fenceFillBytes = 1024
+)
 
-// tablePurge removes old rows from Pebble's files (sstables) in a key range. Pebble arranges those tables in levels, and
+// tablePurge removes old rows from Pebble's files (sstables) in some key ranges. Pebble arranges those tables in levels, and
 // keeps the old versions of a deleted or overwritten row until a compaction merges them with the new one.
 //
-// A manual compaction brings all versions of a key into one table. It drops the old versions only if it rewrites that
-// table, which it does not do if the table is already in the last level, or can simply be moved there.
+// A manual compaction brings all versions of a key into one table of the last level. It drops the old versions only if it
+// rewrites that table, which it does not do if the table is already there, or can simply be moved there. A second pass
+// therefore rewrites those tables.
 type tablePurge struct {
-	store    *store
-	from, to []byte
+	store  *store
+	ranges []KeyRange // recordTables sorts them
 	// The remaining fields describe the tables that existed when the purge began.
-	maxSeqNum         uint64          // their highest sequence number
-	hasOldVersions    map[uint64]bool // by file number: the table has tombstones, or old values that a snapshot has kept
-	hasRangeTombstone bool            // one of them has a range tombstone, whose rows cannot be listed by key
+	maxSeqNum uint64          // their highest sequence number
+	existed   map[uint64]bool // by file number
 }
 
-// run removes the old versions of the rows in onlyKeys, or of all rows if it is nil. No snapshot may see them any more.
-func (p *tablePurge) run(ctx context.Context, onlyKeys [][]byte) error {
-	// One call of Compact may rewrite all rows, so its writes are the only sign of progress.
+// run removes the old versions of the rows in p.ranges, and all dropped rows. No snapshot may see them any more.
+func (p *tablePurge) run(ctx context.Context) error {
+	// One call of Compact may rewrite a whole projection, so its writes are the only sign of progress.
 	p.store.onCompactionWrite.Store(new(func() { watchdog.NoteProgress(ctx) }))
 	defer p.store.onCompactionWrite.Store(nil)
 	if err := p.recordTables(ctx); err != nil {
 		return err
 	}
-	// Try the cheap way first, and fall back to compacting the whole range.
-	if onlyKeys != nil && !p.hasRangeTombstone {
-		purged, err := p.compactKeys(ctx, onlyKeys)
-		if purged || err != nil {
-			return err
-		}
+	if err := p.compactToLastLevel(ctx); err != nil {
+		return err
 	}
-
-	// Tombstones at both ends make the compaction rewrite all tables between them. It must be repeated if an automatic
-	// compaction has taken one of them first.
-	db := dbOf(p.store)
-	for ctx.Err() == nil {
-		err := errors.Join(
-			db.Delete(p.from, pebble.NoSync),
-			db.Delete(p.to, pebble.NoSync),
-			db.Compact(ctx, p.from, p.to, false /* parallelize */),
-		)
-		if err != nil {
-			return err
-		}
-		_, hasOldVersions, err := p.inspect(p.from, p.to)
-		if !hasOldVersions || err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
+	return p.rewriteLastLevel(ctx)
 }
 
-// recordTables records the tables that may contain old rows.
+// tables returns the tables that overlap r, by level.
+func (p *tablePurge) tables(r KeyRange, options ...pebble.SSTablesOption) ([][]pebble.SSTableInfo, error) {
+	return dbOf(p.store).SSTables(append(options, pebble.WithKeyRangeFilter(r.first, r.end))...)
+}
+
+// recordTables records the tables that may contain old rows, and adds the ranges that DropRows has deleted.
 func (p *tablePurge) recordTables(ctx context.Context) error {
 	db := dbOf(p.store)
 	if err := db.Flush(); err != nil {
@@ -82,55 +69,116 @@ func (p *tablePurge) recordTables(ctx context.Context) error {
 		return err
 	}
 
-	levels, err := db.SSTables(pebble.WithKeyRangeFilter(p.from, p.to), pebble.WithProperties())
-	p.hasOldVersions = make(map[uint64]bool)
+	levels, err := p.tables(KeysWithPrefix(nil), pebble.WithProperties())
+	p.existed = make(map[uint64]bool)
 	for _, t := range slices.Concat(levels...) {
 		p.maxSeqNum = max(p.maxSeqNum, uint64(t.LargestSeqNum))
-		p.hasOldVersions[uint64(t.FileNum)] = t.Properties.NumDeletions > 0 || t.Properties.SnapshotPinnedKeys > 0
-		p.hasRangeTombstone = p.hasRangeTombstone || t.Properties.NumRangeDeletions > 0
+		p.existed[uint64(t.FileNum)] = true
+		if t.Properties.NumRangeDeletions > 0 {
+			p.ranges = append(p.ranges, rowsOfTable(&t))
+		}
 	}
+	slices.SortFunc(p.ranges, func(a, b KeyRange) int { return bytes.Compare(a.first, b.first) })
 	return err
 }
 
-// compactKeys compacts the tables that contain the given rows, and reports whether that has removed their old versions.
-// It gives up when it has written more than a compaction of the whole range would.
-func (p *tablePurge) compactKeys(ctx context.Context, keys [][]byte) (purged bool, err error) {
-	db := dbOf(p.store)
-	rangeBytes, err := db.EstimateDiskUsage(p.from, p.to)
-	if err != nil {
-		return false, err
-	}
+// compactToLastLevel compacts the ranges until only the last level has their records from before the purge.
+func (p *tablePurge) compactToLastLevel(ctx context.Context) error {
+	compactions := map[string]int{} // by owner
+	remaining := p.ranges
+	for ctx.Err() == nil {
+		upper, err := p.upperTables()
+		if err != nil {
+			return err
+		}
+		next := slices.IndexFunc(remaining, func(r KeyRange) bool { return slices.ContainsFunc(upper, r.overlaps) })
+		if next < 0 {
+			return nil
+		}
+		remaining = remaining[next:]
 
-	bytesCompacted := func() uint64 { return db.Metrics().Total().TableBytesCompacted }
-	byteLimit := bytesCompacted() + rangeBytes + purgeSlackBytes
-	for _, key := range slices.SortedFunc(slices.Values(keys), bytes.Compare) {
-		first := rowKey(nil, key)
-		end := append(rowKey(nil, key), 0) // the smallest key after first
-		aboveLastLevel, hasOldVersions, err := p.inspect(first, end)
-		if aboveLastLevel {
-			if err := db.Compact(ctx, first, end, false /* parallelize */); err != nil || bytesCompacted() > byteLimit {
-				return false, err
+		r := remaining[0]
+		compactions[r.owner()]++
+		if compactions[r.owner()] > maxCompactionsPerOwner {
+			for i := 1; i < len(remaining) && remaining[i].owner() == r.owner(); i++ {
+				r.end = maxKey(r.end, remaining[i].end)
 			}
-			_, hasOldVersions, err = p.inspect(first, end)
 		}
-		if hasOldVersions || err != nil {
-			return false, err
+		if err := dbOf(p.store).Compact(ctx, r.first, r.end, false /* parallelize */); err != nil {
+			return err
 		}
 	}
-	return true, nil
+	return ctx.Err()
 }
 
-// inspect examines the tables in the key range [first, end). aboveLastLevel is true if one above the last level may have
-// records from before the purge, so that a compaction would move them. hasOldVersions is true if one of the tables that had
-// old versions still exists.
-func (p *tablePurge) inspect(first, end []byte) (aboveLastLevel, hasOldVersions bool, err error) {
-	levels, err := dbOf(p.store).SSTables(pebble.WithKeyRangeFilter(first, end))
-	for i, level := range levels {
-		isUpperLevel := i < len(levels)-1
-		for _, t := range level {
-			aboveLastLevel = aboveLastLevel || isUpperLevel && uint64(t.SmallestSeqNum) <= p.maxSeqNum
-			hasOldVersions = hasOldVersions || p.hasOldVersions[uint64(t.FileNum)]
+// upperTables returns the key ranges of the tables above the last level that may have rows from before the purge.
+func (p *tablePurge) upperTables() (ranges []KeyRange, err error) {
+	levels, err := p.tables(KeysWithPrefix(nil))
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range slices.Concat(levels[:len(levels)-1]...) {
+		if uint64(t.SmallestSeqNum) <= p.maxSeqNum {
+			ranges = append(ranges, rowsOfTable(&t))
 		}
 	}
-	return aboveLastLevel, hasOldVersions, err
+	return ranges, nil
+}
+
+// rewriteLastLevel rewrites the tables of the last level that may still have old versions in the ranges.
+func (p *tablePurge) rewriteLastLevel(ctx context.Context) error {
+	levels, err := p.tables(KeysWithPrefix(nil), pebble.WithProperties())
+	if err != nil {
+		return err
+	}
+	for _, t := range levels[len(levels)-1] {
+		hasOldVersions := t.Properties.NumDeletions > 0 || t.Properties.SnapshotPinnedKeys > 0
+		// A compaction into the last level resets sequence numbers. A new table without that sign may have been moved there.
+		wasRewritten := !p.existed[uint64(t.FileNum)] && t.SmallestSeqNum == 0
+		if !hasOldVersions || wasRewritten || !slices.ContainsFunc(p.ranges, rowsOfTable(&t).overlaps) {
+			continue
+		}
+		if err := p.rewrite(ctx, &t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rewrite makes Pebble replace a table of the last level, by compacting tombstones (fences) into it. That must be repeated
+// if an automatic compaction has taken one of them first.
+func (p *tablePurge) rewrite(ctx context.Context, t *pebble.SSTableInfo) error {
+	db := dbOf(p.store)
+	fences := fencesFor(rowsOfTable(t))
+	for ctx.Err() == nil {
+		levels, err := p.tables(rowsOfTable(t))
+		exists := slices.ContainsFunc(slices.Concat(levels...), func(other pebble.SSTableInfo) bool { return other.FileNum == t.FileNum })
+		if err != nil || !exists {
+			return err
+		}
+		for _, fence := range fences {
+			if err := db.Delete(fence, pebble.NoSync); err != nil {
+				return err
+			}
+		}
+		if err := db.Compact(ctx, fences[0], keyAfter(fences[len(fences)-1]), false /* parallelize */); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// fencesFor returns one unused key within r, or else two that enclose r, in order. Each lies at the end of one kind of records. A
+// closer key would have to repeat a part of r's bounds, which may be the very data that is being removed.
+func fencesFor(r KeyRange) [][]byte {
+	fill := bytes.Repeat([]byte{0xff}, fenceFillBytes)
+	kindPrefix := make([]byte, ownerSize+1)
+	copy(kindPrefix, r.first)
+	after := slices.Concat(kindPrefix, fill)
+	if bytes.Compare(after, r.end) < 0 {
+		return [][]byte{after}
+	}
+	previousKind := bytes.TrimRight(kindPrefix, "\x00")
+	previousKind[len(previousKind)-1]--
+	return [][]byte{slices.Concat(previousKind, fill), after}
 }

@@ -57,6 +57,9 @@ type store struct {
 	above   atomic.Int64    // number of L0 sublevels at the last commit
 	waiting atomic.Int64    // number of writers waiting for a compaction
 	stop    <-chan struct{} // closed when Index.Close begins shutting down
+	// separateRows is Options.SeparateRows.
+	separateRows func() []KeyRange
+	isOpen       atomic.Bool // pebble.Open has returned
 	// onCompactionWrite is called for each write of a compaction while Purge runs, and is nil otherwise.
 	onCompactionWrite atomic.Pointer[func()]
 	// urgent is the function passed to HurryWhile, or nil.
@@ -166,6 +169,10 @@ func (s *store) open(opts *Options, memTable uint64) error {
 		},
 	}
 	o.Experimental.CompactionScheduler = &s.compactions
+	s.separateRows = opts.SeparateRows
+	o.Experimental.SpanPolicyFunc = func(first []byte) (pebble.SpanPolicy, []byte, error) {
+		return pebble.SpanPolicy{}, s.tableEnd(first), nil
+	}
 	for i := range o.Levels {
 		o.Levels[i].BlockSize = blockBytes
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
@@ -177,6 +184,7 @@ func (s *store) open(opts *Options, memTable uint64) error {
 	s.options = o
 	return s.guard(func() (err error) {
 		s.db, err = pebble.Open(opts.Dir, o)
+		s.isOpen.Store(true)
 		return err
 	})
 }
