@@ -160,6 +160,17 @@ func (s *Storage) ReplaceSegment(name, path string) error {
 	return img.log.Replace(name, path)
 }
 
+// ImageName returns the name of the directory with the open log and state, or "" if the machine is closed. It differs from
+// the newest snapshot's image until that snapshot is installed.
+func (s *Storage) ImageName() string {
+	img, err := s.core.acquireImage()
+	if err != nil {
+		return ""
+	}
+	defer img.release()
+	return img.fs.PathBase(img.dir)
+}
+
 // ReplacementCount returns a counter that increases whenever a segment is replaced or a snapshot is installed. The new files
 // may contain payloads that were already overwritten in the old ones.
 func (s *Storage) ReplacementCount() uint64 {

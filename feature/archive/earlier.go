@@ -106,9 +106,9 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 		return listed.last, err
 	}
 	inUse := hold != nil
-	s := &sweep{Removal{Events: r.Events, Through: allRows}, a.Store, other.dir, map[string]part{}}
+	s := newSweep(a.Store, other.dir, r.Events, allRows)
 	if inUse { // keep the other log's state while its segments still have the payloads, which wipe reports
-		s.Through = 0
+		s.rows.through = 0
 	}
 	for _, p := range slices.Concat(listed.finished, listed.damaged) { // damaged files may have payloads, too
 		s.finished[p.name()] = p
@@ -122,7 +122,8 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 		}
 		// If the other cluster deleted the events, rows derived from them may long outlive the payloads. Drop them;
 		// that cluster uploads its state again.
-		err = dropRows(ctx, a.Store, other.dir, allRows)
+		s.rows.through = allRows
+		err = s.rows.drop(ctx, a.Store)
 	}
 	if err != nil || inUse {
 		return listed.last, err

@@ -25,6 +25,9 @@ type Removal struct {
 	// Erased marks an erasure, which must also purge noncurrent versions of files. After a deletion, they remain until
 	// the store expires them.
 	Erased bool
+	// Clean lists the files of a snapshot that the node took after wiping the payloads, which need not be removed. Only its
+	// fields Wiped and Files are used. It may be nil.
+	Clean *State
 }
 
 // Remove replaces every archived file that may contain the payloads. They must already have been removed from the local
@@ -53,13 +56,16 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 	if err != nil {
 		return err
 	}
-	s := &sweep{Removal: r, store: a.Store, dir: a.dir(), finished: map[string]part{}}
+	s := newSweep(a.Store, a.dir(), r.Events, r.Through)
 	for _, segment := range segments {
 		s.finished[finishedDir+segment.Name] = finishedPart(segment)
 	}
 
 	begun := time.Now() // the sweep may miss uploads that take effect after this
 	err = a.aside(func() error {
+		if err := a.exemptCleanRows(ctx, &s.rows, r.Clean); err != nil {
+			return err
+		}
 		return s.replace(ctx, func(f File, p part) error { return a.storeAgain(ctx, f, p, r.Erased) })
 	})
 	if err != nil || !r.Erased {
@@ -114,10 +120,15 @@ func (a *Archiver) LastCutOff() time.Time {
 
 // sweep applies a Removal to one log's directory.
 type sweep struct {
-	Removal
+	events   *positions.Set
+	rows     rowFilter
 	store    Store
 	dir      string
 	finished map[string]part // the log's sealed segments, by file name
+}
+
+func newSweep(store Store, dir string, events *positions.Set, through uint64) *sweep {
+	return &sweep{events: events, rows: rowFilter{dir: dir, through: through}, store: store, dir: dir, finished: map[string]part{}}
 }
 
 // affected returns the range of events in the named file, and whether it includes a payload to remove. It uses only the
@@ -127,19 +138,19 @@ func (s *sweep) affected(name string) (p part, affected bool) {
 	if p.finished {
 		p, known = s.finished[p.name()]
 	}
-	next, hasNext := s.Events.Next(p.first)
+	next, hasNext := s.events.Next(p.first)
 	return p, known && hasNext && next <= p.last
 }
 
 // mayHave reports whether a file may contain a payload to remove, or projection rows derived from one.
 func (s *sweep) mayHave(name string) bool {
 	_, affected := s.affected(name)
-	return affected || hasOldRows(s.dir, name, s.Through)
+	return affected || s.rows.matches(name)
 }
 
 // replace removes the rows of older states, and calls visit with each segment that may have the payloads.
 func (s *sweep) replace(ctx context.Context, visit func(File, part) error) error {
-	if err := dropRows(ctx, s.store, s.dir, s.Through); err != nil {
+	if err := s.rows.drop(ctx, s.store); err != nil {
 		return err
 	}
 	for _, dir := range []string{finishedDir, recentDir} {

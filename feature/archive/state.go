@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
+	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -29,12 +29,15 @@ import (
 //	LOG/state/MANIFEST                 one line with State as JSON, and one with the SHA-256 of that line; written last
 //	LOG/state/index-<hash>.sst         a table without projection rows; it has no payload data, so it is kept while a state uses it
 //	LOG/state/rows-<wiped>-<hash>.sst  any other file, with its own extension
+//	LOG/state/CLEAN                    like MANIFEST, but only Wiped and Files matter: the files that a removal keeps (stateclean.go)
 //
-// Rows are derived from payloads. <wiped> is State.Wiped, so any node can determine from the name which files an
-// erasure must remove, regardless of which node uploaded them and whether a MANIFEST lists them.
+// Rows are derived from payloads. <wiped> is State.Wiped of the state that first needed the file, so any node can determine
+// from the name which files predate an erasure, regardless of which node uploaded them and whether a MANIFEST lists them.
+// Later states share the file, and find it by its hash. Releases up to 0.9 consider it missing, and replay the log.
 const (
 	stateDir      = "state/"
 	stateManifest = stateDir + "MANIFEST"
+	stateClean    = stateDir + "CLEAN"
 	indexPrefix   = stateDir + "index-"
 	rowsPrefix    = stateDir + "rows-"
 	stateFormat   = 1
@@ -61,14 +64,42 @@ type State struct {
 type StateFile struct {
 	snapshot.File
 	Rows bool `json:"rows,omitempty"` // the file may contain projection rows
+
+	object string // name in the log's directory; set by State.locate. Empty files are not stored
 }
 
-// object returns the name under which a file is stored. Empty files are not stored.
-func (s *State) object(f StateFile) string {
-	if f.Rows {
-		return fmt.Sprintf("%s%d-%s%s", rowsPrefix, s.Wiped, f.Hash, path.Ext(f.Name))
+// contentName returns the end of the file's name in the archive.
+func (f StateFile) contentName() string { return f.Hash + path.Ext(f.Name) }
+
+// parseRowsName splits the name of a row file, which follows prefix.
+func parseRowsName(prefix, name string) (wiped uint64, contentName string, ok bool) {
+	rest, isRows := strings.CutPrefix(name, prefix+rowsPrefix)
+	digits, contentName, _ := strings.Cut(rest, "-")
+	wiped, err := strconv.ParseUint(digits, 10, 64)
+	return wiped, contentName, isRows && err == nil
+}
+
+// locate sets the name under which each file is stored, or must be uploaded. sizes is the result of stateSizes.
+func (s *State) locate(sizes map[string]int64) {
+	stored := map[string]string{} // by content name
+	for _, name := range slices.Sorted(maps.Keys(sizes)) {
+		if _, contentName, ok := parseRowsName("", name); ok && sizes[name] > 0 {
+			stored[contentName] = name
+		}
 	}
-	return indexPrefix + f.Hash + path.Ext(f.Name)
+	for i := range s.Files {
+		f := &s.Files[i]
+		ownName := fmt.Sprintf("%s%d-%s", rowsPrefix, s.Wiped, f.contentName())
+		sharedName, isShared := stored[f.contentName()]
+		switch {
+		case !f.Rows:
+			f.object = indexPrefix + f.contentName()
+		case isShared && sizes[ownName] != f.Size:
+			f.object = sharedName
+		default:
+			f.object = ownName
+		}
+	}
 }
 
 // Size returns the total size of the state's files in bytes.
@@ -97,9 +128,9 @@ var ErrState = errors.New("the archive's state can't be used")
 // ErrStateDamaged wraps ErrState when the cause is corruption, rather than an erasure or a newer format.
 var ErrStateDamaged = fmt.Errorf("%w", ErrState)
 
-// readState returns the state in a directory, nil if there is none.
-func readState(ctx context.Context, store Store, dir string) (*State, error) {
-	b, err := store.Get(ctx, dir+"/"+stateManifest, 0, snapshot.MaxManifest)
+// readStateList decodes the file stateManifest or stateClean of a directory. It returns nil if there is none.
+func readStateList(ctx context.Context, store Store, dir, name string) (*State, error) {
+	b, err := store.Get(ctx, dir+"/"+name, 0, snapshot.MaxManifest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -108,27 +139,37 @@ func readState(ctx context.Context, store Store, dir string) (*State, error) {
 	}
 	b, sum, _ := bytes.Cut(b, []byte("\n"))
 	if string(sum) != fmt.Sprintf("%x\n", sha256.Sum256(b)) {
-		return nil, fmt.Errorf("%w: %s is damaged", ErrStateDamaged, stateManifest)
+		return nil, fmt.Errorf("%w: %s is damaged", ErrStateDamaged, name)
 	}
 	s := new(State)
 	if err := json.Unmarshal(b, s); err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrState, stateManifest, err)
+		return nil, fmt.Errorf("%w: %s: %w", ErrState, name, err)
 	}
 	if s.Format != stateFormat {
 		return nil, fmt.Errorf("%w: it has format %d, but this release supports only %d", ErrState, s.Format, stateFormat)
+	}
+	return s, nil
+}
+
+// readState returns the state in a directory, nil if there is none.
+func readState(ctx context.Context, store Store, dir string) (*State, error) {
+	s, err := readStateList(ctx, store, dir, stateManifest)
+	if s == nil {
+		return nil, err
 	}
 	sizes, err := stateSizes(ctx, store, dir)
 	if err != nil {
 		return nil, err
 	}
+	s.locate(sizes)
 	for _, f := range s.Files {
 		if err := f.Check(); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrState, err)
 		}
-		size := sizes[s.object(f)]
-		mayBeErased := f.Rows && size <= 0 // dropRows deletes or empties such files
+		size := sizes[f.object]
+		mayBeErased := f.Rows && size <= 0 // a removal deletes or empties such files
 		if size != f.Size && !mayBeErased {
-			return nil, fmt.Errorf("%w: its file %s is missing or cut off", ErrStateDamaged, s.object(f))
+			return nil, fmt.Errorf("%w: its file %s is missing or cut off", ErrStateDamaged, f.object)
 		}
 		if size != f.Size {
 			return nil, fmt.Errorf("%w: its file %s is missing, for example after an erasure", ErrState, f.Name)
@@ -150,9 +191,9 @@ func stateSizes(ctx context.Context, store Store, dir string) (map[string]int64,
 // State returns the archived state, or nil if there is none.
 func (d *Dir) State() (*State, error) { return readState(d.ctx, d.store, d.dir) }
 
-// ReadState returns the contents of a file of a state. The caller compares them with the file's hash.
-func (d *Dir) ReadState(s *State, f StateFile) *io.SectionReader {
-	return io.NewSectionReader(newReader(d.ctx, d.store, File{Name: d.dir + "/" + s.object(f), Size: f.Size}), 0, f.Size)
+// ReadState returns the contents of a file that State has returned. The caller compares them with the file's hash.
+func (d *Dir) ReadState(f StateFile) *io.SectionReader {
+	return io.NewSectionReader(newReader(d.ctx, d.store, File{Name: d.dir + "/" + f.object, Size: f.Size}), 0, f.Size)
 }
 
 // StoredState returns the archived state, or nil if there is no usable one.
@@ -164,6 +205,38 @@ func (a *Archiver) StoredState(ctx context.Context) (*State, error) {
 		return nil, nil
 	}
 	return s, err
+}
+
+// PrepareState deletes the files that abandoned uploads have left and s does not need. It returns the number of bytes that
+// StoreState must upload.
+func (a *Archiver) PrepareState(ctx context.Context, s *State) (missingBytes int64, err error) {
+	defer a.lockSlow()()
+	if a.log != s.Log {
+		return 0, ErrNotRead
+	}
+	sizes, err := stateSizes(ctx, a.Store, a.dir())
+	if err != nil {
+		return 0, err
+	}
+	s.locate(sizes)
+	for _, f := range s.Files {
+		if sizes[f.object] != f.Size {
+			missingBytes += f.Size
+		}
+	}
+
+	current, err := readStateList(ctx, a.Store, a.dir(), stateManifest)
+	switch {
+	case errors.Is(err, ErrState), errors.Is(err, ErrCold): // its files are unknown, so all stay until s replaces it
+	case err != nil:
+		return 0, err
+	case current == nil:
+		a.discardUnused(ctx, sizes, s.Files)
+	default:
+		current.locate(sizes)
+		a.discardUnused(ctx, sizes, slices.Concat(s.Files, current.Files))
+	}
+	return missingBytes, nil
 }
 
 // StoreState uploads the files of s that the store lacks: at least one, and more until the deadline. Call it repeatedly
@@ -179,11 +252,10 @@ func (a *Archiver) StoreState(ctx context.Context, s *State, open func(name stri
 		return false, err
 	}
 
-	needed := map[string]bool{stateManifest: true}
+	s.locate(sizes)
 	sent := false
 	for _, f := range s.Files {
-		name := s.object(f)
-		needed[name] = true
+		name := f.object
 		if sizes[name] == f.Size {
 			continue
 		}
@@ -214,12 +286,21 @@ func (a *Archiver) StoreState(ctx context.Context, s *State, open func(name stri
 	if err := a.send(ctx, stateManifest, bytes.NewReader(manifest), false); err != nil {
 		return false, err
 	}
+	a.discardUnused(ctx, sizes, s.Files)
+	return true, nil
+}
+
+// discardUnused deletes the state files in sizes, except the two lists and the located files in used.
+func (a *Archiver) discardUnused(ctx context.Context, sizes map[string]int64, used []StateFile) {
+	needed := map[string]bool{stateManifest: true, stateClean: true}
+	for _, f := range used {
+		needed[f.object] = true
+	}
 	for name := range sizes {
 		if !needed[name] {
 			a.discard(ctx, name)
 		}
 	}
-	return true, nil
 }
 
 // hashedFile adapts a state file to Contents and verifies its hash.
@@ -236,36 +317,4 @@ func (f hashedFile) WriteTo(w io.Writer) (int64, error) {
 		err = fmt.Errorf("file %s of this node's snapshot is damaged", f.want.Name)
 	}
 	return n, err
-}
-
-// allRows is a sentinel position that selects the rows of every archived state for removal.
-const allRows = math.MaxUint64
-
-// hasOldRows reports whether the named file may contain rows derived from payloads that were removed up to position
-// through.
-func hasOldRows(dir, name string, through uint64) bool {
-	rest, rows := strings.CutPrefix(name, dir+"/"+rowsPrefix)
-	digits, _, _ := strings.Cut(rest, "-")
-	wiped, err := strconv.ParseUint(digits, 10, 64)
-	return rows && err == nil && wiped < through
-}
-
-// dropRows deletes the state files in dir for which hasOldRows is true. If the store forbids deletes, it overwrites
-// them with empty files.
-func dropRows(ctx context.Context, store Store, dir string, through uint64) error {
-	files, err := store.List(ctx, dir+"/"+stateDir)
-	if err != nil {
-		return err
-	}
-	files = slices.DeleteFunc(files, func(f File) bool { return f.Size == 0 || !hasOldRows(dir, f.Name, through) })
-	for _, f := range files {
-		err := store.Delete(ctx, f.Name)
-		if errors.Is(err, ErrReadOnly) {
-			err = store.Put(ctx, f.Name, bytes.NewReader(nil), false)
-		}
-		if err != nil {
-			return fmt.Errorf("remove %s: %w", store.String(f.Name), err)
-		}
-	}
-	return nil
 }

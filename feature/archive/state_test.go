@@ -46,7 +46,7 @@ func stateTexts(t *testing.T, store archive.Store) (texts []string) {
 	for _, f := range files {
 		b, err := store.Get(t.Context(), f.Name, 0, 1<<20)
 		must(t, err)
-		if len(b) > 0 && !strings.HasSuffix(f.Name, "MANIFEST") {
+		if len(b) > 0 && strings.HasSuffix(f.Name, ".sst") {
 			texts = append(texts, string(b))
 		}
 	}
@@ -62,7 +62,7 @@ func readState(t *testing.T, store archive.Store) (texts []string, err error) {
 		return nil, err
 	}
 	for _, f := range s.Files {
-		b, err := io.ReadAll(d.ReadState(s, f))
+		b, err := io.ReadAll(d.ReadState(f))
 		must(t, err)
 		texts = append(texts, string(b))
 	}
@@ -183,5 +183,81 @@ func TestArchiver_RemovesRows(t *testing.T) {
 				t.Errorf("a state from afterwards is %q: %v", got, err)
 			}
 		})
+	}
+}
+
+// An erasure keeps the row files that the uploader still has after its own wipe. Another node keeps them too, but only if the
+// uploader's list is intact and covers the erasure.
+func TestArchiver_KeepsCleanRows(t *testing.T) {
+	for name, test := range map[string]struct {
+		cleanThrough, otherThrough uint64
+		damagesList, keeps         bool
+	}{
+		"the same erasure":                {cleanThrough: 8, otherThrough: 8, keeps: true},
+		"an earlier erasure":              {cleanThrough: 8, otherThrough: 6, keeps: true},
+		"a later erasure":                 {cleanThrough: 8, otherThrough: 9},
+		"a snapshot from before the wipe": {cleanThrough: 7, otherThrough: 8},
+		"a damaged list":                  {cleanThrough: 8, otherThrough: 8, damagesList: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, store := archivetest.New(t), newRemote(t)
+			a, other := newArchiver(n, store), newArchiver(n, store)
+			n.Add(10, 1, "a")
+			upload(t, a)
+			storeState(t, a, 5, "index", "row of others", "row with a secret")
+			expectWait := func(want bool) {
+				t.Helper()
+				if got, err := other.LacksCleanList(t.Context(), 8); got != want || err != nil {
+					t.Errorf("LacksCleanList = %t, %v, want %t", got, err, want)
+				}
+			}
+			expectWait(true)
+			purged := []string{"index", "row of others", "row without it"}
+			erasure := archivetest.Erasure([]uint64{3}, 8)
+			erasure.Clean, _ = stateOf(t, 10, test.cleanThrough, purged...)
+			must(t, a.Remove(t.Context(), erasure))
+			expectWait(false)
+			if test.damagesList {
+				must(t, store.Put(t.Context(), archivetest.ID+"/state/CLEAN", strings.NewReader("{"), false))
+			}
+			must(t, other.Remove(t.Context(), archivetest.Erasure([]uint64{3}, test.otherThrough)))
+
+			kept := purged[:1]
+			if test.keeps {
+				kept = purged[:2]
+			}
+			if got := stateTexts(t, store); !slices.Equal(got, kept) {
+				t.Errorf("the archive has %q, want %q", got, kept)
+			}
+			store.puts()
+			storeState(t, a, 9, purged...)
+			if stored := store.puts(); len(stored) != len(purged)-len(kept)+1 {
+				t.Errorf("uploaded %q, want only the missing files and the manifest", stored)
+			}
+			must(t, other.Remove(t.Context(), archivetest.Erasure([]uint64{3}, 9)))
+			if got, err := readState(t, store); !slices.Equal(got, purged) {
+				t.Errorf("the next state is %q, %v, want %q", got, err, purged)
+			}
+		})
+	}
+}
+
+// An upload continues with the files of an abandoned one, and deletes those that neither it nor the archived state needs.
+func TestArchiver_PrepareState(t *testing.T) {
+	n, store := archivetest.New(t), newRemote(t)
+	a := newArchiver(n, store)
+	n.Add(10, 1, "a")
+	upload(t, a)
+	storeState(t, a, 1, "row archived")
+	abandoned, open := stateOf(t, 11, 2, "index changed", "row changed", "row unchanged")
+	if done, err := a.StoreState(t.Context(), abandoned, open, time.Now().Add(time.Hour)); done || err != nil {
+		t.Fatalf("done = %t, %v, want an unfinished upload", done, err)
+	}
+	next, _ := stateOf(t, 11, 3, "row new", "row unchanged")
+	if missing, err := a.PrepareState(t.Context(), next); missing != int64(len("row new")) || err != nil {
+		t.Errorf("%d bytes are missing, %v, want only those of the new file", missing, err)
+	}
+	if got, want := stateTexts(t, store), []string{"row archived", "row unchanged"}; !slices.Equal(got, want) {
+		t.Errorf("the archive has %q, want %q", got, want)
 	}
 }

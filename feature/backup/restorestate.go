@@ -154,7 +154,7 @@ func (r *restore) fetchStateFile(f archive.StateFile, to string) error {
 		}
 	}
 
-	if err := r.fetch(r.FromFS.(*archive.Dir).ReadState(r.state, f), path); err != nil {
+	if err := r.fetch(r.FromFS.(*archive.Dir).ReadState(f), path); err != nil {
 		return err
 	}
 	if err := f.Verify(r.FS, path); err != nil {

@@ -97,18 +97,20 @@ type Archiver struct {
 	removedAt uint64             // value of fsm.Storage.WipedPosition when removed was set
 	nextSweep time.Time          // earliest time for the next removal of deleted data from the archive
 
-	unsigned   error // error from the last attempt to sign a tree head
-	unreadable error // error from the last audit
-	sharing    sharing
-	heartbeats heartbeats
-	record     recordWait
-	lockedFor  uint64 // erasures up to this position are blocked by the store's Object Lock
+	unsigned          error // error from the last attempt to sign a tree head
+	unreadable        error // error from the last audit
+	sharing           sharing
+	heartbeats        heartbeats
+	record            recordWait
+	cleanListDeadline time.Time // until when an erasure waits for the active uploader; zero if none has begun to wait
+	lockedFor         uint64    // erasures up to this position are blocked by the store's Object Lock
 
 	backlog     archive.Backlog // progress in uploading inherited segments; rechecked after each upload
 	unfinished  bool            // the last StoreOld left inherited segments to upload
 	stored      *archive.State  // the state in the archive; nil = none
 	storedKnown bool            // stored is up to date
 	sending     *stateUpload    // nil = no state is being stored
+	attempts    stateAttempts
 
 	storing, storingOld, storingState, erasing, relatedRetries, removing retries
 	*task.Loop
@@ -283,7 +285,7 @@ func (a *Archiver) step(ctx context.Context) {
 	}
 	a.ready.Store(true)
 
-	if a.stateOutdated() {
+	if a.mustDropState() {
 		a.dropState()
 	}
 	if !a.own.Reached && !a.copies.observe(a.cluster.Status(ctx).Members) {
@@ -336,6 +338,7 @@ func (a *Archiver) standDown() {
 	a.backlog = archive.Backlog{}
 	a.storedKnown = false
 	a.storingOld = retries{}
+	a.attempts = stateAttempts{}
 	a.dropState()
 	a.publish()
 }

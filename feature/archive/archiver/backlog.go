@@ -20,6 +20,8 @@ const (
 	backlogShare = 4
 	// stateGrowth triggers a state upload ahead of the daily one when the log has grown by 1/stateGrowth, a quarter.
 	stateGrowth = 4
+	// maxFutileAttempts is the number of attempts without progress after which deletions wait for the upload of the state.
+	maxFutileAttempts = 3
 )
 
 // deadline returns the time after which no further file of the backlog is begun.
@@ -78,7 +80,23 @@ func (a *Archiver) storeOld(ctx context.Context) {
 // stateUpload is an upload of snapshot state in progress.
 type stateUpload struct {
 	archive.State
-	snapshot *snapshot.Pin
+	snapshot         *snapshot.Pin
+	replacementCount uint64 // value of fsm.Storage.ReplacementCount when the upload began
+}
+
+// stateAttempts tracks the attempts since the last complete upload of the state. Each removal ends an attempt, and the next
+// one continues with the files that the removal has not changed.
+type stateAttempts struct {
+	leastMissingBytes int64 // the fewest bytes that any attempt had left to upload when it began
+	futile            int   // number of attempts since that one
+}
+
+func (s *stateAttempts) begin(missingBytes int64) {
+	if s.leastMissingBytes == 0 || missingBytes < s.leastMissingBytes {
+		*s = stateAttempts{leastMissingBytes: missingBytes}
+		return
+	}
+	s.futile++
 }
 
 // storeState starts or continues uploading the newest snapshot's state, if that is due. A failure only slows down a
@@ -105,10 +123,11 @@ func (a *Archiver) storeState(ctx context.Context, upToDate bool) {
 		a.logger.Warn("cannot archive the snapshot state, so a restore will take longer; retrying", "error", err)
 	}
 	a.storingState.failed()
+	a.attempts = stateAttempts{} // deletions must not wait because the store has failed
 }
 
 func (a *Archiver) sendState(ctx context.Context) (err error) {
-	if a.stateOutdated() {
+	if a.mustDropState() {
 		a.dropState()
 	}
 	if a.sending == nil {
@@ -118,6 +137,13 @@ func (a *Archiver) sendState(ctx context.Context) (err error) {
 		if err := a.beginState(); err != nil || a.sending == nil {
 			return err
 		}
+		var missingBytes int64
+		state := &a.sending.State
+		a.runWhileUploading(ctx, func() { missingBytes, err = a.archive.PrepareState(ctx, state) })
+		if err != nil {
+			return err
+		}
+		a.attempts.begin(missingBytes)
 	}
 
 	upload := a.sending
@@ -128,6 +154,7 @@ func (a *Archiver) sendState(ctx context.Context) (err error) {
 		a.stored = &upload.State
 		a.storedKnown = true
 		a.storingState = retries{}
+		a.attempts = stateAttempts{}
 		a.logger.Info("the archive has the state", "position", upload.Position, "bytes", upload.Size())
 	}
 	return err
@@ -158,6 +185,7 @@ func (a *Archiver) stateDue(ctx context.Context) (due bool, err error) {
 // beginState pins the newest snapshot for upload, unless it may contain rows derived from payloads that are being
 // removed.
 func (a *Archiver) beginState() error {
+	replacementCount := a.machine.Storage().ReplacementCount()
 	wiped := a.locallyWipedPosition()
 	pin := a.snapshots.Pin()
 	if pin == nil {
@@ -166,7 +194,11 @@ func (a *Archiver) beginState() error {
 
 	manifest := pin.Manifest
 	applied, reach := a.machine.Applied()
-	a.sending = &stateUpload{archive.State{Log: manifest.LogID, Index: manifest.Index, Position: manifest.Position, Reach: reach, Wiped: wiped}, pin}
+	a.sending = &stateUpload{
+		State:            archive.State{Log: manifest.LogID, Index: manifest.Index, Position: manifest.Position, Reach: reach, Wiped: wiped},
+		snapshot:         pin,
+		replacementCount: replacementCount,
+	}
 	installing := applied < manifest.Index // the snapshot came from another node and is not yet installed
 	if installing || a.stateOutdated() {
 		a.dropState()
@@ -193,10 +225,22 @@ func (a *Archiver) beginState() error {
 }
 
 // stateOutdated reports whether the state being uploaded may contain data that is being removed, or has been removed
-// since the upload started. The upload must then be dropped, because the eraser waits for the snapshot to be unpinned.
+// since the upload started.
 func (a *Archiver) stateOutdated() bool {
 	through, _ := a.machine.Storage().WipeTarget()
 	return a.sending != nil && (a.sending.Wiped < through || a.sending.Wiped != a.locallyWipedPosition())
+}
+
+// mustDropState reports whether the upload must end because the eraser waits for its snapshot to be unpinned. If deletions
+// change the files faster than they are uploaded, no attempt would ever finish, so they wait for one. Erasures never wait.
+func (a *Archiver) mustDropState() bool {
+	if !a.stateOutdated() {
+		return false
+	}
+	hasSameFiles := a.sending.replacementCount == a.machine.Storage().ReplacementCount()
+	onlyDeletionsWait := hasSameFiles && a.machine.Erasures().NewestPosition() <= a.sending.Wiped
+	hasPriority := a.attempts.futile >= maxFutileAttempts && a.backlog.Restorable
+	return !onlyDeletionsWait || !hasPriority
 }
 
 // dropState discards the current state upload, if any, and unpins its snapshot.

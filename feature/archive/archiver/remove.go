@@ -3,14 +3,16 @@ package archiver
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"cairn/cluster/membership"
 	"cairn/event"
 	"cairn/feature/archive"
 )
 
 // archiveSweeps is the number of upload intervals between removals of deleted data: a day by default. A removal is
-// expensive, because it uploads whole files and the state's rows again. A file that has shrunk substantially is
+// expensive, because it uploads whole segments and the changed rows again. A file that has shrunk substantially is
 // replaced sooner, by the next upload.
 const archiveSweeps = 8640
 
@@ -24,7 +26,7 @@ func (a *Archiver) remove(ctx context.Context, stream string, after, through uin
 			a.dropState()
 		}
 		a.storedKnown = false
-		r := archive.Removal{Events: removed, Through: through, Erased: stream == event.StreamErasures}
+		r := archive.Removal{Events: removed, Through: through, Erased: stream == event.StreamErasures, Clean: a.cleanFiles()}
 		a.runWhileUploading(ctx, func() { err = a.archive.Remove(ctx, r) })
 	}
 	switch {
@@ -36,6 +38,49 @@ func (a *Archiver) remove(ctx context.Context, stream string, after, through uin
 	}
 	*tries = retries{}
 	return removed.Len(), true, nil
+}
+
+// cleanFiles returns the state files of the newest snapshot, with the position up to which they are free of removed data. It
+// returns nil if the snapshot may have come from another node, whose progress is unknown.
+func (a *Archiver) cleanFiles() *archive.State {
+	imageName := a.machine.Storage().ImageName() // read first, so that an installation at any later time is noticed
+	clean := &archive.State{Wiped: a.locallyWipedPosition()}
+	_, newest, err := a.snapshots.Newest()
+	if err != nil || newest == nil || newest.Image != imageName {
+		return nil
+	}
+	for _, f := range newest.StateFiles {
+		clean.Files = append(clean.Files, archive.StateFile{File: f})
+	}
+	return clean
+}
+
+// awaitsUploader reports whether the removal of the erasures up to position through should wait for the active uploader, which
+// alone knows the row files that can stay. It does not wait for one that is down or failing, and never for long.
+func (a *Archiver) awaitsUploader(ctx context.Context, through uint64) bool {
+	const (
+		waitIntervals = 12 // upload intervals: two minutes by default
+		minWait       = 20 * time.Second
+	)
+	if through <= a.machine.Storage().WipedPosition() { // the request is only for deletions
+		return false
+	}
+	members := a.cluster.Status(ctx).Members
+	uploader := archivist(members)
+	isWorking := slices.ContainsFunc(members, func(m membership.Member) bool {
+		return m.ID == uploader && m.Archive != nil && m.Archive.Failure == ""
+	})
+	if uploader == a.id || !isWorking {
+		return false
+	}
+	if a.cleanListDeadline.IsZero() {
+		a.cleanListDeadline = time.Now().Add(max(minWait, waitIntervals*a.every))
+	}
+	if time.Now().After(a.cleanListDeadline) {
+		return false
+	}
+	lacksList, err := a.archive.LacksCleanList(ctx, through)
+	return err == nil && lacksList // the removal itself reports a failing store
 }
 
 // recordWait delays the removal of erased payloads until the archive has the erasure's own event, without which a restore
@@ -88,7 +133,7 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 		a.lockedFor = 0
 		a.erasing = retries{}
 	}
-	if through > allowed || !a.erasing.due() {
+	if through > allowed || !a.erasing.due() || a.awaitsUploader(ctx, through) {
 		return
 	}
 
@@ -96,6 +141,7 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 	until := archive.KeptUntil(err)
 	if !until.IsZero() { // back off for longer, because each attempt reads all affected files again
 		a.lockedFor = through
+		a.cleanListDeadline = time.Time{}
 		a.erasing.next = time.Now().Add(min(time.Until(until), archiveChecks*a.every))
 	}
 	if err != nil {
@@ -108,6 +154,7 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 		return
 	}
 
+	a.cleanListDeadline = time.Time{}
 	a.wipeErr.Store(nil)
 	request.done.Store(true)
 	a.logger.Info("erased payloads are gone from the archive", "through", wanted)
