@@ -33,11 +33,14 @@ func (e *trial) awaitRemoved(ctx context.Context, c *client.Client) (released ui
 		if sleep.For(ctx, looking) != nil {
 			return 0, fmt.Errorf("the data of deleted events are still there: %w", errors.Join(lastErr, context.Cause(ctx)))
 		}
-		releases, held, err := final.FetchWipeable(ctx, c)
+		releases, err := final.FetchWipeable(ctx, c)
 		if err == nil {
 			err = e.removed(releases.Last)
 		}
-		if err == nil && releases.Last == released && (held || releases.Pending == 0) {
+		if err == nil && releases.Pending > 0 { // no rule of the workloads reads whole events, so none may keep a payload
+			err = fmt.Errorf("%d deleted streams have no wipe permit", releases.Pending)
+		}
+		if err == nil && releases.Last == released {
 			e.logger.Info("no node has the data of deleted streams any more", "streams", len(releases.Gone), "waited", time.Since(begun).Round(time.Millisecond))
 			return released, nil
 		}

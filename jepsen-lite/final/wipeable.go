@@ -60,17 +60,11 @@ func ReadWipeable(log []history.Event, through uint64) (released Wipeable, err e
 	return released, nil
 }
 
-// FetchWipeable computes Wipeable from a running cluster. held reports whether projections still need the data of other deletions.
-func FetchWipeable(ctx context.Context, c *client.Client) (r Wipeable, held bool, err error) {
-	rules, err := c.Expiry(ctx)
-	if err != nil {
-		return r, false, err
-	}
+// FetchWipeable computes Wipeable from a running cluster.
+func FetchWipeable(ctx context.Context, c *client.Client) (Wipeable, error) {
 	log, _, err := workload.ReadEvents(ctx, c, event.Filter{Stream: event.StreamDeletions}, client.ReadOptions{})
-	held = len(rules.Space) > 0
 	if err != nil {
-		return r, held, err
+		return Wipeable{}, err
 	}
-	r, err = ReadWipeable(log.Events, math.MaxUint64)
-	return r, held, err
+	return ReadWipeable(log.Events, math.MaxUint64)
 }

@@ -239,10 +239,12 @@ func Seen(e *event.Event) history.Event {
 	return seen
 }
 
-// folded reports whether the checkers need the data of a stream's events.
+// folded reports whether the checkers need the data of a stream's events. That includes every category that a projection
+// reads, because the model of its rows would otherwise stop at the first event.
 func folded(stream string) bool {
 	category, _, _ := strings.Cut(stream, "-")
-	return event.IsSystem(stream) || history.IsLedger(stream) || slices.Contains([]string{bankCategory, rowCategory, schemaCategory, personCategory, visitCategory, orderGroup}, category)
+	categories := []string{bankCategory, rowCategory, schemaCategory, personCategory, visitCategory, PassingCategory, orderGroup}
+	return event.IsSystem(stream) || history.IsLedger(stream) || slices.Contains(categories, category)
 }
 
 // amount reads the amount from data that Actor.Event has made.

@@ -9,16 +9,23 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// PassingCategory has streams that feed none of the workload's projections. Each has a unique marker, and most are deleted soon, so their
-// markers must be absent from all files at the end.
+// PassingCategory has streams of small events, which only a total counts. Each has a unique marker in a field that no rule reads, and most
+// are deleted soon, so their markers must be absent from all files at the end.
 const PassingCategory = "passing"
+
+const passingTotal = `{
+	"match": {"category": "passing"},
+	"key": "'all'",
+	"init": {"n": 0, "sum": 0},
+	"when": {"Seen": "{'n': state.n + 1, 'sum': state.sum + event.data.amount}"}
+}`
 
 // passBy writes to a new stream, and deletes it.
 func (a *Actor) passBy(ctx context.Context) {
 	stream := fmt.Sprintf("%s-%d-%d", PassingCategory, a.number, a.made)
 	for range 1 + a.rng.IntN(3) {
 		e := a.Event(stream, "Seen", 0, 0)
-		e.Data = fmt.Appendf(nil, `{"n":%d,"amount":0,"name":"%s"}`, a.made, Text(stream))
+		e.Data = fmt.Appendf(nil, `{"n":%d,"amount":%d,"name":"%s"}`, a.made, 1+a.made%9, Text(stream))
 		if _, outcome := a.Append(ctx, a.AnyNode(), event.Append{Events: []event.Event{e}}); outcome != history.OK {
 			return // the append may commit later and recreate the stream
 		}

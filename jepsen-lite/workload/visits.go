@@ -47,7 +47,7 @@ func visitLater(round int) string {
 	}`, round)
 }
 
-var visitProjections = projections{{"visit-rows", visitRows}, {"visit-total", visitTotal}, {visitLaterName, visitLater(0)}}
+var visitProjections = projections{{"visit-rows", visitRows}, {"visit-total", visitTotal}, {visitLaterName, visitLater(0)}, {"passing-total", passingTotal}}
 
 // stepDeletion appends to a stream, reads it, or deletes it.
 func (a *Actor) stepDeletion(ctx context.Context) {
