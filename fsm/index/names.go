@@ -3,6 +3,7 @@ package index
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -14,11 +15,18 @@ import (
 // Streams returns up to limit streams whose names have the prefix and are
 // greater than after, in byte order of names.
 func (v *View) Streams(prefix, after string, limit int) ([]event.StreamVersion, error) {
-	var found []event.StreamVersion
+	found, _, err := v.StreamPage(prefix, after, limit, math.MaxInt)
+	return found, err
+}
+
+// StreamPage is like Streams, but stops early once it has skipped about maxSkipped hidden streams. It then returns the name
+// after which the list continues, and otherwise "".
+func (v *View) StreamPage(prefix, after string, limit, maxSkipped int) (found []event.StreamVersion, resumeAfter string, err error) {
 	if limit <= 0 {
-		return nil, v.err
+		return nil, "", v.err
 	}
 
+	visited := 0
 	for size := limit; ; size = max(limit, hiddenStreams) {
 		seen := 0 // streams visited, including hidden ones
 		err := v.eachName(kindStream, prefix, after, size, func(name string, stored *head) (bool, error) {
@@ -34,7 +42,11 @@ func (v *View) Streams(prefix, after string, limit int) ([]event.StreamVersion, 
 			return true, err
 		})
 		if err != nil || len(found) == limit || seen < size {
-			return found, err
+			return found, "", err
+		}
+		visited += seen
+		if visited-len(found) >= maxSkipped {
+			return found, after, nil
 		}
 	}
 }

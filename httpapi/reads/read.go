@@ -135,18 +135,17 @@ func (s *Service) listStreams(x *request.Exchange) error {
 	if err := x.CheckLiteral(event.Query{StreamPrefix: prefix}, nil); err != nil {
 		return err
 	}
-	streams, err := func() ([]event.StreamVersion, error) {
+	streams, next, err := func() ([]event.StreamVersion, string, error) {
 		v := s.Reads.View(at)
 		defer v.Close()
-		return v.Streams(prefix, after, limit+1)
+		return v.StreamPage(prefix, after, limit)
 	}()
 	if err != nil {
 		return err
 	}
 	var page StreamPage
-	if len(streams) > limit {
-		streams = streams[:limit]
-		page.Next = nextURL(x, p, at, at, parameter{"after", streams[limit-1].Stream})
+	if next != "" {
+		page.Next = nextURL(x, p, at, at, parameter{"after", next})
 	}
 	for _, stream := range streams {
 		page.Streams = append(page.Streams, ListedStream{apischema.StreamName(stream.Stream), apischema.Version(stream.Version)})

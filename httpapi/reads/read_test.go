@@ -232,6 +232,36 @@ func TestRead_Streams(t *testing.T) {
 	ts.Get("/v1/streams?prefix=none").Check(t, 200, `{"streams":[]}`)
 }
 
+// A page does not step over all deleted streams, but the pages together list every remaining stream once.
+func TestRead_StreamsBehindDeletedOnes(t *testing.T) {
+	store := apitest.Filled(0)
+	for i := range 11_000 {
+		store.AddEvents(event.Event{Stream: fmt.Sprintf("s-old-%05d", i), Type: "T"})
+	}
+	ts := apitest.Serve(t, store)
+	ts.Do("DELETE", "/v1/streams?prefix=s-old-", "").Check(t, 200, `"streams":11000`)
+	want := []string{"s-first", "s-old-10999", "s-recent-1", "s-recent-2"}
+	for _, stream := range want {
+		store.AddEvents(event.Event{Stream: stream, Type: "T"})
+	}
+
+	var got []string
+	var sizes []int
+	for url := "/v1/streams?prefix=s-&limit=2"; url != ""; {
+		answer := ts.Get(url)
+		answer.Check(t, 200, `"streams":[`) // clients iterate over the member of an empty page too
+		p := pageOf(t, answer)
+		for _, s := range p.Streams {
+			got = append(got, s.Stream)
+		}
+		sizes = append(sizes, len(p.Streams))
+		url = p.Next
+	}
+	if wantSizes := []int{1, 0, 2, 1}; !slices.Equal(got, want) || !slices.Equal(sizes, wantSizes) {
+		t.Errorf("got %q in pages of %v, want %q in pages of %v", got, sizes, want, wantSizes)
+	}
+}
+
 func TestRead_Consistency(t *testing.T) {
 	store := apitest.Filled(10)
 	ts := apitest.Serve(t, store)

@@ -200,7 +200,7 @@ func (s *Service) Routes() []request.Route {
 				request.ParamLimit,
 				request.ParamAtPosition,
 			),
-			Responses: []request.Response{{Status: 200, Form: "StreamPage", Text: "Streams."}},
+			Responses: []request.Response{{Status: 200, Form: "StreamPage", Text: "Streams. After many deleted streams, a page can be short or empty and still have next."}},
 		},
 	}
 }

@@ -9,7 +9,7 @@ const page = 50;
  * @param {string} kind stream, category, type or tag
  * @param {{ prefix?: string, after?: string }} range
  * @param {AbortSignal} [signal]
- * @returns {Promise<{ names: string[], more: boolean } | null>}
+ * @returns {Promise<{ names: string[], more: boolean, after: string } | null>}
  */
 async function listed(kind, range, signal) {
   const isStream = kind === "stream";
@@ -17,7 +17,8 @@ async function listed(kind, range, signal) {
   const found = await ask(isStream ? "/v1/streams" : "/v1/names", { query, signal }).catch(noneIfRefused);
   if (!found) return null;
   const names = (found.streams ?? found.names).map((/** @type {any} */ one) => one.stream ?? one.name);
-  return { names, more: found.next !== undefined };
+  const after = new URLSearchParams(found.next?.split("?")[1]).get("after") ?? "";
+  return { names, more: found.next !== undefined, after };
 }
 
 /**
@@ -30,11 +31,16 @@ async function listed(kind, range, signal) {
  * @returns {Promise<string[]>} at most a page for each spelling
  */
 export async function inAnyCase(kind, text, signal, fixed = "") {
-  const found = await listed(kind, { prefix: fixed }, signal);
+  let found = await listed(kind, { prefix: fixed }, signal);
   if (!found) {
     // The token may allow the full prefix, as typed or in lower case.
     const whole = text === "" ? [] : [...new Set([text, text.toLowerCase()])];
     return (await Promise.all(whole.map((one) => inAnyCase(kind, "", signal, fixed + one)))).flat();
+  }
+  // Deleted streams can leave pages empty.
+  while (text === "" && found.more && found.names.length === 0) {
+    found = await listed(kind, { prefix: fixed, after: found.after }, signal);
+    if (!found) return [];
   }
   if (!found.more || text === "")
     return found.names.filter((name) => name.slice(fixed.length).toLowerCase().startsWith(text.toLowerCase()));

@@ -72,7 +72,8 @@ export function state({ root, place, signal, who, title }) {
       const collapsed = (await workflows).filter((name) => !prefix.startsWith(name));
       const visible = all.filter(({ stream }) => prefix.startsWith("$") || !stream.startsWith("$"));
       const rows = streamRows(visible, collapsed);
-      const last = all.at(-1)?.stream ?? "";
+      // The page may have ended at a deleted stream, which only the link names.
+      const last = new URLSearchParams(found.next?.split("?")[1]).get("after") ?? "";
       const skipped = collapsed.find((name) => last.startsWith(`${name}-`));
       const next = skipped ? `${skipped}-\u{10ffff}` : last;
       if (after) streams.append(...rows);
