@@ -48,7 +48,7 @@ RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/
 	./jepsen-lite/disk ./jepsen-lite/workload
 
 .DEFAULT_GOAL := help
-.PHONY: help build install dist site image run test stress soak modules race generate lint lint-source lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage sim torture kubernetes check clean
+.PHONY: help build install dist site image run test stress soak modules race generate lint lint-source lint-tools lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage sim torture kubernetes check clean
 
 help: ## show this list
 	@echo 'make TARGET'
@@ -96,7 +96,7 @@ PRODUCT = $$(go list -e -find $(LONGEST) ./... | awk '!/^cairn\/(bench|jepsen-li
 TESTED = $(if $(filter all,$(TEST_PART)),$(LONGEST) ./...,$(PRODUCT))
 
 # The compiler, the linters and the tests use little memory, and run faster with fewer garbage collections.
-test stress race modules consistency test-programs lint-analysis fuzz generate: export GOGC := 400
+test stress race modules consistency test-programs lint-tools lint-analysis fuzz generate: export GOGC := 400
 
 # Reuses the test binaries whose code has not changed. 'make test LINK_CACHE=' links all of them, and stores none.
 LINK_CACHE ?= $(shell go env GOCACHE)/cairn-tests
@@ -148,6 +148,9 @@ lint: lint-source lint-analysis ## run gofmt, go vet and staticcheck, and check 
 
 lint-source:
 	@scripts/lint.sh source
+
+lint-tools:
+	@scripts/lint.sh tools '$(STATICCHECK)'
 
 lint-analysis:
 	@scripts/lint.sh analysis '$(STATICCHECK)'

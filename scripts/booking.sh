@@ -3,6 +3,7 @@
 # when the leader of three nodes is killed. CAIRN_BIN may name a folder with cairn-node and cairn.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source scripts/tools.bash
 source scripts/three-nodes.bash
 CAIRN_BIN=$(cd "$CAIRN_BIN" && pwd)
 PATH=$CAIRN_BIN:$PATH
@@ -10,7 +11,7 @@ start_nodes 74
 
 cd examples/booking
 rm -rf build
-npm ci --prefer-offline --no-audit --no-fund
+retry npm ci --prefer-offline --no-audit --no-fund
 npm run lint
 npm test
 cairn projection test definitions

@@ -9,6 +9,8 @@
 # images golang and busybox are made of what this machine has.
 set -euo pipefail
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
+# shellcheck source=scripts/tools.bash
+source "$repo/scripts/tools.bash"
 limit=900 # seconds for all of it
 patience=240 # for what must come about
 
@@ -22,8 +24,8 @@ say() { printf 'containers: %s (%d s)\n' "$*" "$SECONDS"; }
 install() { # COMMAND PACKAGE
   command -v "$1" >/dev/null && return
   command -v apt-get >/dev/null || skip "$1 is missing, and there is no apt-get to install $2"
-  DEBIAN_FRONTEND=noninteractive apt-get update -qq || skip "apt-get update fails"
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$2" >/dev/null || skip "$2 can't be installed"
+  DEBIAN_FRONTEND=noninteractive retry apt-get update -qq || skip "apt-get update fails"
+  DEBIAN_FRONTEND=noninteractive retry apt-get install -y -qq --no-install-recommends "$2" >/dev/null || skip "$2 can't be installed"
 }
 
 if [ "${1-}" != inside ]; then
@@ -32,7 +34,7 @@ if [ "${1-}" != inside ]; then
   install docker-compose docker-compose
   install curl curl
   refused=$(unshare --net --mount --pid --fork true 2>&1) || skip "no namespaces: $refused"
-  (cd "$repo" && go mod download)
+  (cd "$repo" && retry go mod download)
   folder=$(mktemp -d)
   trap 'rm -rf "$folder"' EXIT
   status=0
@@ -109,13 +111,13 @@ downloaded() {
 
 # The commands that Dockerfile and compose.yaml use, with their libraries, and Go with the modules and its cache.
 # Go unpacks the modules into a volume, so that Docker does not store them in a layer.
-mapfile -t tools < <(echo /bin/sh && type -P mkdir mv head base64 chown chmod)
-mapfile -t libraries < <(ldd "${tools[@]}" | grep -o '/[^ :]*\.so[^ :]*' | sort -u)
+mapfile -t programs < <(echo /bin/sh && type -P mkdir mv head base64 chown chmod)
+mapfile -t libraries < <(ldd "${programs[@]}" | grep -o '/[^ :]*\.so[^ :]*' | sort -u)
 goroot=$(go env GOROOT) modules=$(go env GOMODCACHE)/cache/download cache=$(go env GOCACHE)
 mapfile -t cached < <(compiled && downloaded)
 tar -C / -ch --exclude="${goroot#/}"/{test,api,src/cmd,'*/testdata','*_test.go'} \
   --transform "s|^${goroot#/}|usr/local/go|;s|^${modules#/}|modules|;s|^${cache#/}|cache|" \
-  "${tools[@]#/}" "${libraries[@]#/}" "${goroot#/}" "${cached[@]#/}" |
+  "${programs[@]#/}" "${libraries[@]#/}" "${goroot#/}" "${cached[@]#/}" |
   docker import --change 'ENV PATH=/usr/local/go/bin:/usr/bin:/bin GOPROXY=file:///modules GOTOOLCHAIN=local GOCACHE=/cache GOGC=400' \
     --change 'VOLUME /scratch' --change 'ENV TMPDIR=/scratch GOMODCACHE=/scratch/modules' \
     - "$(sed -n 's/^FROM \(golang.*\) AS.*/\1/p' "$repo/Dockerfile")" >/dev/null

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# Checks how the code reads and hangs together. Usage: scripts/lint.sh source | analysis STATICCHECK
+# Checks how the code reads and hangs together. Usage: scripts/lint.sh source | tools STATICCHECK | analysis STATICCHECK
 # The source checks take seconds, and the analysis minutes. STATICCHECK is package@version; `make lint` gives it.
 # All checks run; the exit status says whether one of them complained.
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
+source scripts/tools.bash
+staticcheck=$PWD/bin/staticcheck/bin/staticcheck
 failed=0
 
 step() { # NAME COMMAND…
@@ -45,10 +47,10 @@ crashable() {
   fi
 }
 
-modules() { # STATICCHECK
+modules() {
   local file bad=0
   for file in examples/*/go.mod internal/promises/go.mod feature/archive/*/go.mod bench/peers/go.mod deploy/go.mod deploy/*/go.mod; do
-    (cd "$(dirname "$file")" && go run "$1" ./...) || bad=1
+    (cd "$(dirname "$file")" && "$staticcheck" ./...) || bad=1
   done
   return $bad
 }
@@ -61,13 +63,17 @@ case ${1:-} in
     step client-deps scripts/client-deps.sh
     step scripts scripts_parse
     ;;
+  tools)
+    step install go_install bin/staticcheck "$2"
+    ;;
   analysis)
+    step install go_install bin/staticcheck "$2"
     step vet go vet ./...
-    step staticcheck go run "$2" ./...
-    step modules modules "$2"
+    step staticcheck "$staticcheck" ./...
+    step modules modules
     ;;
   *)
-    echo "usage: scripts/lint.sh source | analysis STATICCHECK" >&2
+    echo "usage: scripts/lint.sh source | tools STATICCHECK | analysis STATICCHECK" >&2
     exit 2
     ;;
 esac

@@ -12,12 +12,15 @@ go build -ldflags=-s -o "$test/cases-proxy" ./clients/cases/proxy
 export CASES_PROXY=$test/cases-proxy
 export CAIRN_BIN=$test/cairn # ProcessTest starts it
 
+npm_install "$test/pyright" pyright@1.1.414
+pyright=$test/pyright/node_modules/.bin/pyright
+
 python=/usr/bin/python3 # Debian's
 cd clients/python
 unset PYTHONDONTWRITEBYTECODE # or each process would compile the frameworks again
 mypy --cache-dir "$tools/mypy" cairn_events tests make_types.py
 MYPYPATH=. mypy --cache-dir "$tools/mypy" --strict ../../bench/faults ../../jepsen-lite/apps/app.py ../../jepsen-lite/releases/app/bank.py
-npx --yes pyright@1.1.414
+"$pyright"
 "$python" -m unittest
 
 # asyncio and reference counts change from version to version. So their tests also run on the oldest Python that the client names, and on the newest.
@@ -46,7 +49,7 @@ adapter() {
 	cat > "$test/pyright-$name.json" <<-END
 		{"include": ["../../clients/python/cairn_events/*$name*"], "typeCheckingMode": "strict", "pythonVersion": "3.10"}
 	END
-	npx --yes pyright@1.1.414 --pythonpath "$environment/bin/python" --project "$test/pyright-$name.json"
+	"$pyright" --pythonpath "$environment/bin/python" --project "$test/pyright-$name.json"
 	PYTHONPATH=. "$environment/bin/python" -m unittest discover --start-directory tests/agents --pattern "test_$name*.py"
 }
 adapter langgraph langgraph=1.1.3 langgraph-checkpoint=4.0.1

@@ -2,6 +2,17 @@
 # Installs test tools into a cache that all clones share, like Go's build cache. It can be deleted between runs.
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tools
 
+# retry COMMAND… runs a command that downloads something, up to four times, so that a brief network failure fails no check.
+retry() {
+  local pause
+  for pause in 2 10 30; do
+    "$@" && return
+    echo "retrying in $pause s: $*" >&2
+    sleep "$pause"
+  done
+  "$@"
+}
+
 # install_once KEY COMMAND… sets $installed to a directory that COMMAND has created, and calls COMMAND only for a new KEY.
 # The directory is its last argument. The link appears last, so interrupted and concurrent runs never see a partial one.
 install_once() {
@@ -10,7 +21,7 @@ install_once() {
   if [ ! -d "$link" ]; then
     mkdir -p "$tools"
     fresh=$(mktemp -d "$tools/files.XXXXXX")
-    if ! "${@:2}" "$fresh/root"; then
+    if ! retry install_into "$fresh/root" "${@:2}"; then
       rm -rf "$fresh"
       return 1
     fi
@@ -19,6 +30,9 @@ install_once() {
   installed=$(readlink "$link")
 }
 
+# install_into DIRECTORY COMMAND… first deletes what a failed attempt has left.
+install_into() { rm -rf "$1" && "${@:2}" "$1"; }
+
 # make_environment PATH PACKAGE… makes PATH a link to an environment with these packages from conda-forge.
 # Python compiles the modules that it imports, which are far fewer than those installed.
 make_environment() {
@@ -26,14 +40,21 @@ make_environment() {
   link_installed "$1"
 }
 
-# go_install PATH PACKAGE@VERSION makes PATH a link to a directory that has this Go program in bin/.
+# go_install PATH PACKAGE@VERSION makes PATH a link to a directory that has this Go program in bin/. Unlike
+# `go run PACKAGE@VERSION`, it needs the network only once for each version of Go.
 go_install() {
-  install_once "$2" go_install_into "$2"
+  install_once "$(go env GOVERSION) $2" go_install_into "$2" || return
   link_installed "$1"
 }
 
 # These are the Makefile's settings, so the standard library is not compiled again.
 go_install_into() { CGO_ENABLED=0 GOBIN=$2/bin go install -trimpath -ldflags=-s "$1"; }
+
+# npm_install PATH PACKAGE@VERSION makes PATH a link to a directory that has this npm package in node_modules/.
+npm_install() {
+  install_once "npm $2" npm install --no-audit --no-fund "$2" --prefix
+  link_installed "$1"
+}
 
 link_installed() {
   mkdir -p "$(dirname "$1")"

@@ -9,7 +9,7 @@ export CGO_ENABLED=0 GOFLAGS=-trimpath # as in the Makefile, so that nothing is 
 bin=$PWD/bin/test
 make --no-print-directory test-programs
 go build -ldflags=-s -o "$bin/cases-proxy" ./clients/cases/proxy
-npm install --prefix "$bin/runtimes" --no-audit --no-fund deno@2 bun@1 jest@30 typescript@5.9
+retry npm install --prefix "$bin/runtimes" --no-audit --no-fund deno@2 bun@1 jest@30 typescript@5.9
 
 cd clients/typescript
 npm_ci
@@ -26,5 +26,5 @@ changed=$(git status --porcelain dist)
 }
 
 cd ../../examples/emmett
-npm ci --prefer-offline --no-audit --no-fund
+retry npm ci --prefer-offline --no-audit --no-fund
 "$bin/cairn" dev --single -- npm test

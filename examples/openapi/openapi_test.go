@@ -71,6 +71,18 @@ func tryGo(t *testing.T, node string, document []byte) {
 	run(t, ".", "go", "run", "-overlay", file, "./testdata/go", node)
 }
 
+// installPackages runs npm up to three times, because a download can fail briefly.
+func installPackages(t *testing.T, dir string) (out []byte, err error) {
+	for range 3 {
+		install := exec.CommandContext(t.Context(), "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
+		install.Dir = dir
+		if out, err = install.CombinedOutput(); err == nil {
+			break
+		}
+	}
+	return out, err
+}
+
 // tryTypeScript also lints the document, because the linter comes from npm.
 func tryTypeScript(t *testing.T, node string, document []byte) {
 	dir := t.TempDir()
@@ -78,9 +90,7 @@ func tryTypeScript(t *testing.T, node string, document []byte) {
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(dir, "openapi.json"), document)
-	install := exec.CommandContext(t.Context(), "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
-	install.Dir = dir
-	if out, err := install.CombinedOutput(); err != nil {
+	if out, err := installPackages(t, dir); err != nil {
 		if os.Getenv("CI") != "" {
 			t.Fatalf("npm ci: %v\n%s", err, out)
 		}
