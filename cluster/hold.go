@@ -59,6 +59,9 @@ func (n *Node) checkHold() error {
 	return nil
 }
 
+// OldestEntry returns the lowest index that a file of the Raft log may still have.
+func (n *Node) OldestEntry() uint64 { return n.log.Oldest() }
+
 // ResumeCompaction performs a compaction that was suspended because of Config.DamagedSince, or returns why it still is.
 // Call it periodically, because a node whose disk is full takes no further snapshot.
 func (n *Node) ResumeCompaction(context.Context) error {

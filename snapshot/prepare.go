@@ -164,7 +164,10 @@ func (p *preparation) packedSize(ctx context.Context, missing int64) int64 {
 func (p *preparation) linkSegments(ctx context.Context) (missing []part, err error) {
 	fs := p.store.fs
 	files, parts := make(map[string]bool), map[string]bool{logName: true}
-	own := p.store.ownSegments()
+	own, err := p.linkableSegments(ctx)
+	if err != nil {
+		return nil, err
+	}
 	earlier := p.store.earlierDirs()
 	for _, f := range p.manifest.files(fs, p.path(logName), "")[:p.manifest.logFiles()] {
 		if err := ctx.Err(); err != nil {
@@ -193,6 +196,26 @@ func (p *preparation) linkSegments(ctx context.Context) (missing []part, err err
 		}
 	}
 	return missing, errors.Join(keepOnly(fs, p.path(logName), files), keepOnly(fs, p.dir, parts))
+}
+
+// linkableSegments is ownSegments without those that are damaged.
+func (p *preparation) linkableSegments(ctx context.Context) (map[string]string, error) {
+	own := p.store.ownSegments()
+	if p.store.o.Damaged == nil {
+		return own, nil
+	}
+	damaged, err := p.store.o.Damaged(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range damaged {
+		delete(own, name)
+		// An earlier Prepare may have linked the segment, and a merge must not write through that link.
+		if err := p.store.fs.RemoveAll(p.path(logName, name)); err != nil {
+			return nil, fmt.Errorf("remove %s: %w", name, err)
+		}
+	}
+	return own, nil
 }
 
 // reuse takes a segment from one of dirs, if possible. It links a sealed segment, and copies the active one, which will be

@@ -31,6 +31,8 @@ type StoreOptions struct {
 	CheckStaged func(m *Manifest) error
 	// Sealed, if not nil, returns this node's sealed and durable segments, which need not be downloaded.
 	Sealed func() []Segment
+	// Damaged, if not nil, returns the names of those that Prepare must download anyway. It may read segments.
+	Damaged func(ctx context.Context) ([]string, error)
 	// Earlier, if not nil, returns directories with the segments that this node had before it rejoined. Those that match a
 	// snapshot's manifest are not downloaded.
 	Earlier func() []string

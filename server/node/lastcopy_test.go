@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,7 +12,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/cluster/storage"
+	"cairn/feature/task"
 	"cairn/fsm/fsmtest"
+	"cairn/internal/testutil/eventually"
 	eventlog "cairn/log"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
@@ -83,4 +86,43 @@ func TestStart_KeepsEntriesOfDamagedSegment(t *testing.T) {
 	invert(t, segment, middle, 0xff)
 	w.Start()
 	w.Expect("dropping damaged entries that a snapshot covers", 1)
+}
+
+// An install empties the Raft log, so it waits for an intact copy of a damaged segment whose events that log has.
+func TestInstall_ReplacesRecentDamagedSegment(t *testing.T) {
+	t.Parallel()
+	withoutTasks := func(o *node.Options) { // no repair replaces the segment, and no compression rewrites it
+		o.InterceptTask = func(k *task.Task) { k.Step = func(context.Context) error { return task.ErrDone } }
+	}
+	leader := nodetest.Start(t, "n1", withoutTasks)
+	follower := nodetest.Start(t, "n2", func(o *node.Options) {
+		withoutTasks(o)
+		nodetest.OnFiles(o)
+		o.Cluster.Standby = true
+	}, leader.Gossip)
+	follower.Await(leader)
+	for len(leader.Machine().Storage().SegmentsSince(1)) < 4 {
+		leader.Append(20)
+	}
+	follower.Await(leader)
+	follower.Stop()
+	leader.Append(100)
+	leader.Compact()
+	name := leader.Machine().Storage().SegmentsSince(1)[1]
+	intact := leader.Read(name)
+	invert(t, leader.Path(name), 8000, 0xff)
+	invert(t, follower.Path(name), 8000, 0xff)
+
+	follower.Log.Clear()
+	follower.Start()
+	eventually.True(t, "the end of a download", func() bool {
+		return follower.Log.Count("snapshot not fetched")+follower.Log.Count("snapshot fetched") > 0
+	})
+	follower.Expect("snapshot fetched", 0)
+
+	leader.Overwrite(name, intact)
+	follower.Await(leader)
+	if !bytes.Equal(follower.Read(name), intact) {
+		t.Errorf("%s is still damaged after the install", name)
+	}
 }

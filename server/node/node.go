@@ -215,6 +215,7 @@ func (n *Node) openMachine(context.Context) error {
 		CheckStaged:   n.checkStaged,
 		Suspect:       func(name string) error { return n.machine.Storage().VerifySegment(o.FS, name) },
 		Sealed:        func() []snapshot.Segment { return n.machine.Storage().DurableSegments() },
+		Damaged:       n.damagedRecentSegments,
 		Earlier:       n.earlierLogs,
 		MayReuse:      n.mayReuse,
 		MakeRoom:      n.makeRoom,

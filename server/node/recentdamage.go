@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/feature/task"
 	"cairn/fsm"
 	eventlog "cairn/log"
 )
@@ -47,6 +49,26 @@ func (d *recentDamage) since(index uint64) error {
 		}
 	}
 	return nil
+}
+
+// damagedRecentSegments verifies the durable segments whose events the Raft log still has, and returns those that fail. A snapshot
+// install empties that log, so it needs intact copies of them.
+func (n *Node) damagedRecentSegments(ctx context.Context) (names []string, err error) {
+	c := n.started.Load()
+	if c == nil {
+		return nil, task.ErrNoPeers
+	}
+	storage := n.machine.Storage()
+	recent := storage.SegmentsSince(c.OldestEntry())
+	for _, segment := range storage.DurableSegments() {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if slices.Contains(recent, segment.Name) && storage.VerifySegment(n.options.FS, segment.Name) != nil {
+			names = append(names, segment.Name)
+		}
+	}
+	return names, nil
 }
 
 // suspectError is the name of a damaged segment. It wraps an *eventlog.CorruptError, so that a start that it ends is followed by a repair.
