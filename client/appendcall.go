@@ -132,13 +132,13 @@ const maxAppendBody = 3 << 20
 // standaloneRequest encodes an append. If the copies of the trace context in its events make the request too large, it
 // sends the traceparent only once, as a header that the node copies to the events.
 func (c *Client) standaloneRequest(ctx context.Context, a *appendCall) (*call, error) {
-	encode := func(a *appendCall) (*call, error) {
+	encode := func(a *appendCall, isTraced bool) (*call, error) {
 		if a.changesTimers() {
-			return c.timersRequest(ctx, a)
+			return c.timersRequest(ctx, a, isTraced)
 		}
 		return a.request()
 	}
-	r, err := encode(a)
+	r, err := encode(a, true)
 	if err != nil || len(r.body) <= maxAppendBody {
 		return r, err
 	}
@@ -149,7 +149,7 @@ func (c *Client) standaloneRequest(ctx context.Context, a *appendCall) (*call, e
 
 	untraced := *a
 	untraced.Events = withoutTrace(a.Events, trace)
-	if r, err = encode(&untraced); err != nil {
+	if r, err = encode(&untraced, false); err != nil {
 		return nil, err
 	}
 	if r.header == nil {

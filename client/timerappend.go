@@ -126,7 +126,8 @@ func (a *appendCall) changeTimers(set []NewTimer, cancel []string) {
 
 func (a *appendCall) changesTimers() bool { return len(a.timers) > 0 || len(a.cancelTimers) > 0 }
 
-func (c *Client) timersRequest(ctx context.Context, a *appendCall) (*call, error) {
+// timersRequest encodes an append that changes timers. If isTraced is true, their events get the trace context of ctx.
+func (c *Client) timersRequest(ctx context.Context, a *appendCall, isTraced bool) (*call, error) {
 	r := change(http.MethodPost, withQuery("/v1/append", c.cfg.readAs(nil, false)), nil)
 	if a.Key != "" {
 		r.header = map[string]string{headerIdempotencyKey: a.Key}
@@ -141,7 +142,10 @@ func (c *Client) timersRequest(ctx context.Context, a *appendCall) (*call, error
 			c.noteWarning(ctx, http.Header{headerWarning: {ambiguousWatch}})
 		}
 		events := c.underWay.tagged(&event.Append{Events: t.Events, Settles: a.Settles})
-		scheduled := event.Append{Events: c.cfg.Tracing.traced(ctx, events), Conditions: t.AllConditions()}
+		if isTraced {
+			events = c.cfg.Tracing.traced(ctx, events)
+		}
+		scheduled := event.Append{Events: events, Conditions: t.AllConditions()}
 		write.Timers = append(write.Timers, appendjson.Timer{Append: scheduled, At: t.At, In: max(t.In, 0), Key: t.Key})
 	}
 	var w appendjson.Encoder

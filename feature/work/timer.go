@@ -17,7 +17,7 @@ import (
 const maxTimer = 64 << 10
 
 // TimerCommand returns the command that schedules a. The caller must have pinned its schema versions with
-// fsm.Machine.Check. If id is empty, an ID is generated.
+// fsm.Machine.Check. If id is empty, an ID is generated. It omits trace context that does not fit, because tracing must not fail an append.
 func TimerCommand(a *event.Append, id string, body event.TimerSet) (event.Command, error) {
 	scheduled := event.Command{Kind: event.KindAppend, Seed: event.NewSeed(), Append: *a}
 	scheduled.Append.Events = slices.Clone(a.Events)
@@ -30,6 +30,9 @@ func TimerCommand(a *event.Append, id string, body event.TimerSet) (event.Comman
 		}
 	}
 	data := event.EncodeCommand(nil, &scheduled)
+	for len(data) > maxTimer && shortenTraces(scheduled.Append.Events) {
+		data = event.EncodeCommand(nil, &scheduled)
+	}
 	if len(data) > maxTimer {
 		return event.Command{}, &event.TooLargeError{Field: "timer", Size: len(data), Limit: maxTimer}
 	}
@@ -46,6 +49,24 @@ func TimerCommand(a *event.Append, id string, body event.TimerSet) (event.Comman
 		Stream: event.StreamTimers, Type: event.TypeTimerAppend, ContentType: event.AppendContent, Data: data,
 	})
 	return c, nil
+}
+
+// shortenTraces removes the tracestate of all events or, if none has one, their traceparent. It reports whether it changed any.
+func shortenTraces(events []event.Event) (changed bool) {
+	hasState := slices.ContainsFunc(events, func(e event.Event) bool {
+		_, state := e.TraceContext()
+		return state != ""
+	})
+	for i := range events {
+		e := &events[i]
+		shorter := ""
+		if hasState {
+			shorter, _ = e.TraceContext()
+		}
+		changed = changed || shorter != e.Trace
+		e.Trace = shorter
+	}
+	return changed
 }
 
 // Timer is a scheduled append, either pending or finished.

@@ -3,6 +3,7 @@ package timers
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -163,7 +164,7 @@ func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Appe
 			return err
 		}
 	}
-	return s.Confirmed(ctx, func() error {
+	attach := func() error {
 		v := s.Reads.View(0)
 		ids, err := v.Reused(a, s.Reads.ClusterVersion())
 		v.Close()
@@ -187,7 +188,21 @@ func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Appe
 			return err
 		}
 		return a.AttachTimers(append(events, ends...))
-	})
+	}
+	err := s.Confirmed(ctx, attach)
+	if errors.As(err, new(*event.TooLargeError)) { // the trace context of timers counts towards the size, but must not fail the append
+		dropTraces(timers)
+		return s.Confirmed(ctx, attach)
+	}
+	return err
+}
+
+func dropTraces(timers []Scheduled) {
+	for _, t := range timers {
+		for i := range t.Append.Events {
+			t.Append.Events[i].Trace = ""
+		}
+	}
 }
 
 // SiblingWarning returns a warning if one of the timers of an append would stop a later one that watches a whole stream, and

@@ -2,9 +2,11 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"cairn/client"
 	"cairn/client/internal/clienttest"
@@ -75,6 +77,55 @@ func TestAppend_TraceNeverFailsIt(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := streamOf(n, "a")[test.events-1].Trace; got != test.want {
+				t.Errorf("got trace %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestTimer_TraceNeverFailsIt(t *testing.T) {
+	const parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-1111111111111111-01"
+	state := "a=" + strings.Repeat(`"`, event.MaxTraceState-2) // JSON doubles its size
+	inject := func(_ context.Context, m map[string]string) {
+		m["traceparent"] = parent
+		m["tracestate"] = state
+	}
+	for name, test := range map[string]struct {
+		timers, events int // without timers in an append, one is set on its own
+		payload        int // the size of each of the append's two events
+		want           string
+	}{
+		"all of it fits":           {events: 2, want: parent + " " + state},
+		"only the parent fits":     {events: 200, want: parent},
+		"nothing fits":             {events: 1000},
+		"too large for a request":  {timers: 16, events: 200, want: parent},
+		"too large for the append": {timers: 1, events: 100, payload: 1<<20 - 10_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx := clienttest.Context(t)
+			c := newClient(t, func(c *client.Config) { c.Tracing.Inject = inject }, newNode(t).URL)
+			due := slices.Repeat([]event.Event{{Stream: "a", Type: "A"}}, test.events)
+			set := make([]client.TimerSet, 1)
+			var err error
+			if test.timers == 0 {
+				set[0], err = c.AppendIn(ctx, time.Hour, event.Append{Events: due})
+			} else {
+				now := event.Event{Stream: "a", Type: "B", Data: []byte(`"` + strings.Repeat("x", test.payload) + `"`)}
+				timers := slices.Repeat([]client.NewTimer{{In: time.Hour, Events: due}}, test.timers)
+				_, set, err = c.AppendWithTimers(ctx, event.Append{Events: []event.Event{now, now}}, timers...)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			timer, err := c.Timer(ctx, set[0].Timer)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var last struct{ Traceparent, Tracestate string }
+			if err := json.Unmarshal(timer.Events[test.events-1], &last); err != nil {
+				t.Fatal(err)
+			}
+			if got := event.JoinTrace(last.Traceparent, last.Tracestate); got != test.want {
 				t.Errorf("got trace %q, want %q", got, test.want)
 			}
 		})

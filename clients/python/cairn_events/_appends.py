@@ -136,20 +136,17 @@ class Appends(Reads):
             writes = writes if key else answers(settles, writes)
             events = writes.events
             own = _own_streams([*streams, stream or ""], conditions) if writes.timers else ()
-            timers = [timer_form(timer, stream, self._traced_form, own) for timer in writes.timers]
+            timers = [timer_form(timer, stream, self._form, own) for timer in writes.timers]
             if held and held.tags:
                 events = [replace(event, tags=[*dict.fromkeys([*texts(event.tags), *held.tags])]) for event in events]
                 for form in (form for timer in timers for form in timer["events"]):
                     form["tags"] = [*dict.fromkeys([*form.get("tags", ()), *held.tags])]
             ids = [event.id or (f"{key}/{i}" if key else new_id()) for i, event in enumerate(events)]  # as the cluster would make them
-            timer_members = b',"timers":' + encode(timers).encode() if timers else b""
-            if writes.cancel_timers:
-                timer_members += b',"cancel_timers":' + encode(writes.cancel_timers).encode()
             trace = current_trace()
-            members = self._members(streams, events, ids, conditions, settles, trace) + timer_members
+            members = self._members(streams, events, ids, conditions, settles, trace) + _timer_members(timers, writes.cancel_timers, trace)
             trace_is_too_large = bool(trace) and len(members) + len("{}") > _MAX_BODY
             if trace_is_too_large:
-                members = self._members(streams, events, ids, conditions, settles, {}) + timer_members
+                members = self._members(streams, events, ids, conditions, settles, {}) + _timer_members(timers, writes.cancel_timers, {})
             request = self._request(members, [*conditions, *(c for timer in timers for c in timer["conditions"])], settles, log, position)
             if trace_is_too_large:  # the node copies the header to the events
                 request.header["traceparent"] = trace["traceparent"]
@@ -236,8 +233,18 @@ class Appends(Reads):
     def _form(self, event: Event, stream: str) -> dict[str, Any]:
         return form_of(event, stream, self._caller.options.schemas)
 
-    def _traced_form(self, event: Event, stream: str) -> dict[str, Any]:
-        return ({} if event.traceparent else current_trace()) | self._form(event, stream)
+
+def traced_timer(timer: dict[str, Any], trace: dict[str, str]) -> dict[str, Any]:
+    """Return a result of timer_form with the trace context in each event that has none."""
+    return timer | {"events": [event if event.get("traceparent") else trace | event for event in timer["events"]]}
+
+
+def _timer_members(timers: Sequence[dict[str, Any]], cancelled: Sequence[str], trace: dict[str, str]) -> bytes:
+    """Return the JSON members with which an append sets and cancels timers, each after a comma."""
+    members = b',"timers":' + encode([traced_timer(timer, trace) for timer in timers]).encode() if timers else b""
+    if cancelled:
+        members += b',"cancel_timers":' + encode(cancelled).encode()
+    return members
 
 
 def conditions_of(stream: str | None, version: int | None, exists: bool | None, more: Iterable[Condition]) -> list[Condition]:

@@ -7,11 +7,12 @@ from collections.abc import AsyncGenerator, Iterable
 from dataclasses import replace
 from datetime import datetime, timedelta
 
-from ._appends import Appends, as_list, conditions_of, highest, stream_for, timer_form
+from ._appends import Appends, as_list, conditions_of, highest, stream_for, timer_form, traced_timer
 from ._event import Event, datetime_of, new_id, reaction_id
 from ._json import encode
 from ._requests import Request, path, with_query
 from ._times import When, parse_time, seconds
+from ._trace import current_trace
 from ._writes import NewTimer
 from .errors import AlreadySettled, IdReused, InvalidRequest, NotFound
 from .types import Condition, Timer, TimerSet
@@ -66,7 +67,7 @@ class Timers(Appends):
         return await self._set_timer(timer, key)
 
     async def _set_timer(self, new: NewTimer, key: str, replaces: str | None = None) -> TimerSet:
-        form = timer_form(new, None, self._traced_form)
+        form = traced_timer(timer_form(new, None, self._form), current_trace())
         if replaces is not None:
             form["replaces"] = replaces
         request = Request("/v1/append", "POST", encode(form).encode(), {"Idempotency-Key": key or new_id()}, position=highest(new.conditions),

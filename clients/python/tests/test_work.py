@@ -11,7 +11,7 @@ from collections.abc import AsyncGenerator, Callable, Generator
 from datetime import timedelta
 from typing import Any
 
-from cairn_events import AsyncCairn, Cairn, Delivery, Event, Park, RetryIn
+from cairn_events import AsyncCairn, Cairn, Delivery, Event, NewTimer, Park, RetryIn
 from cairn_events.errors import CairnError
 from tests import telemetry
 from tests.proxy import Proxy
@@ -157,6 +157,14 @@ class Work(unittest.TestCase):
             with broken, self.assertLogs("cairn_events", "WARNING") as logs:
                 client.append("b", Event("B"))
             self.assertIn("no propagator", logs.output[0])
+
+    def test_a_trace_never_fails_a_timer(self) -> None:
+        trace = {"traceparent": "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01", "tracestate": "a=" + '"' * 510}
+        with Cairn(**self.proxy.begin()) as client, unittest.mock.patch.dict(sys.modules, telemetry.modules()):
+            self.addCleanup(telemetry.current.reset, telemetry.current.set(trace))
+            client.append("a", Event("B"), timers=[NewTimer("1h", [Event("A")] * 200)] * 16)
+            client.append_at("1h", "a", [Event("A")] * 1000)
+            self.assertEqual(17, len(list(client.timers())))
 
     def test_what_was_not_handled_goes_back(self) -> None:
         with Cairn(**self.proxy.begin()) as client:

@@ -34,8 +34,10 @@ function encodeTraced(append) {
     const fits = () => 3 * body.length <= largestBody || new TextEncoder().encode(body).length <= largestBody;
     if (traceparent === undefined || fits())
         return { body, trace };
-    const events = append.events.map((event) => event.traceparent === traceparent ? { ...event, traceparent: undefined, tracestate: undefined } : event);
-    return { body: stringifyEvents({ ...append, events }), trace: { traceparent } };
+    const untraced = (event) => event.traceparent === traceparent ? { ...event, traceparent: undefined, tracestate: undefined } : event;
+    const events = append.events.map(untraced);
+    const timers = append.timers?.map((timer) => ({ ...timer, events: timer.events.map(untraced) }));
+    return { body: stringifyEvents({ ...append, events, ...(timers && { timers }) }), trace: { traceparent } };
 }
 /** Sends appends, either as separate requests or over a shared connection. */
 export class Appends {

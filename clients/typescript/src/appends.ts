@@ -62,10 +62,11 @@ function encodeTraced(append: Append): { body: string; trace: Trace } {
   // A UTF-16 code unit takes at most three bytes.
   const fits = () => 3 * body.length <= largestBody || new TextEncoder().encode(body).length <= largestBody;
   if (traceparent === undefined || fits()) return { body, trace };
-  const events = append.events.map((event) =>
-    event.traceparent === traceparent ? { ...event, traceparent: undefined, tracestate: undefined } : event,
-  );
-  return { body: stringifyEvents({ ...append, events }), trace: { traceparent } };
+  const untraced = (event: api.NewStreamEvent) =>
+    event.traceparent === traceparent ? { ...event, traceparent: undefined, tracestate: undefined } : event;
+  const events = append.events.map(untraced);
+  const timers = append.timers?.map((timer) => ({ ...timer, events: timer.events.map(untraced) }));
+  return { body: stringifyEvents({ ...append, events, ...(timers && { timers }) }), trace: { traceparent } };
 }
 
 /** Sends appends, either as separate requests or over a shared connection. */

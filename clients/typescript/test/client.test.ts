@@ -435,6 +435,9 @@ test("trace context never fails an append", { timeout: 120_000 }, async () => {
       const last = (await cairn.read(`a-${i}`).toArray()).at(-1);
       assert.deepEqual([last?.traceparent, last?.tracestate], want, `case ${i}`);
     }
+    const events = Array.from({ length: 400 }, () => ({ type: "A" }));
+    await cairn.append("b", { type: "B" }, { timers: Array.from({ length: 16 }, () => ({ when: "1h", events })) });
+    assert.equal((await cairn.timers().toArray()).length, 16);
   } finally {
     context.disable();
     propagation.disable();
