@@ -84,6 +84,9 @@ func (s *settings) fromProfile(ctx context.Context) (aws.Credentials, error) {
 	if err != nil {
 		return aws.Credentials{}, err
 	}
+	if s.profile.isRejected && s.profile.signOn != nil {
+		return s.fromSignOn(ctx, client)
+	}
 	forRoles, err := s.stsOptions(false /* sendsToken */)
 	if err != nil {
 		return aws.Credentials{}, err
@@ -111,6 +114,9 @@ func (s *settings) fromProfile(ctx context.Context) (aws.Credentials, error) {
 		config.WithSSOProviderOptions(s.directSSO),
 		config.WithSSOTokenProviderOptions(s.directSSORefresh),
 	)
+	if err != nil && s.profile.signOn != nil { // the SDK validates more settings here, including variables
+		return s.fromSignOn(ctx, client)
+	}
 	if err != nil {
 		return aws.Credentials{}, err
 	}
@@ -267,7 +273,7 @@ func (s *settings) fromInstance(ctx context.Context) (aws.Credentials, error) {
 // the requests to the store. The SDK accepts a CA bundle only with a client of this type.
 func (s *settings) httpClient() (*awshttp.BuildableClient, error) {
 	roots, err := s.roots()
-	if err != nil {
+	if err != nil && s.requiresBundle() {
 		return nil, err
 	}
 	usual, err := newTransport(true /* secure */, roots)

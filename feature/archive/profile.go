@@ -23,8 +23,10 @@ type profile struct {
 	name                        string
 	configPath, credentialsPath string
 	endpoints                   map[string]string // by service
+	signOn                      *signOn           // nil unless the profile only signs in
 
 	isMissing      bool  // AWS_PROFILE names a profile that neither file has
+	isRejected     bool  // the SDK cannot read the profile
 	anyHasEndpoint bool  // some section of the configuration file sets an endpoint
 	err            error // why the profile cannot determine the credentials
 	servicesErr    error // why it cannot determine the endpoints
@@ -62,14 +64,16 @@ func loadProfile(ctx context.Context) (profile, error) {
 		add(configFile, p.name)
 	}
 
+	p.signOn = readSignOn(configFile, sections)
 	p.SharedConfig, err = p.loadShared(ctx)
+	p.isRejected = err != nil
 	switch {
 	case err == nil, len(sections) == 0 && p.name == "default":
 	case len(sections) == 0:
 		p.isMissing = true
 		missing := fmt.Errorf("the profile %s is in neither %s nor %s: add it, or correct AWS_PROFILE", p.name, p.configPath, p.credentialsPath)
 		p.err = cmp.Or(p.err, p.unreadable, missing)
-	case !p.takeSimpleCredentials(sections):
+	case p.signOn == nil && !p.takeSimpleCredentials(sections):
 		p.err = cmp.Or(p.err, fmt.Errorf("the profile %s: %w", p.name, err))
 	}
 	p.takeLocation(configFile)
@@ -169,7 +173,7 @@ func nestedEndpoint(section *ini.Section, service string) string {
 
 // usesSSO reports whether the profile signs in through IAM Identity Center.
 func (p *profile) usesSSO() bool {
-	return cmp.Or(p.SSOSessionName, p.SSOStartURL, p.SSOAccountID, p.SSORoleName, p.SSORegion) != ""
+	return p.signOn != nil || cmp.Or(p.SSOSessionName, p.SSOStartURL, p.SSOAccountID, p.SSORoleName, p.SSORegion) != ""
 }
 
 // program returns the credential_process at the start of the profile's chain of roles, or "".

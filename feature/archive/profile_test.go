@@ -39,6 +39,21 @@ func script(t *testing.T, name, body string) string {
 // printKeys is a script whose access key includes its first argument.
 const printKeys = `printf '{"Version":1,"AccessKeyId":"of-program%s","SecretAccessKey":"hidden"}' "$1"`
 
+// signedInHome returns a home directory with a cached sign-on token for the session or start URL "s".
+func signedInHome(t *testing.T) string {
+	t.Helper()
+	home := t.TempDir()
+	cache := filepath.Join(home, ".aws", "sso", "cache")
+	if err := os.MkdirAll(cache, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	session := []byte(`{"accessToken":"hidden","region":"eu-west-1","expiresAt":"2999-01-01T00:00:00Z"}`)
+	if err := os.WriteFile(filepath.Join(cache, fmt.Sprintf("%x.json", sha1.Sum([]byte("s")))), session, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return home
+}
+
 // A profile has the meaning that it has in the AWS CLI.
 func TestBucket_Profiles(t *testing.T) {
 	m := newAWSMock(t, false)
@@ -51,15 +66,7 @@ func TestBucket_Profiles(t *testing.T) {
 	token := fileWith(t, "hidden")
 	const fromBase = "role_arn = r\nsource_profile = base\n[profile base]\n"
 
-	home := t.TempDir()
-	cache := filepath.Join(home, ".aws", "sso", "cache")
-	if err := os.MkdirAll(cache, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	session := []byte(`{"accessToken":"hidden","expiresAt":"2999-01-01T00:00:00Z"}`)
-	if err := os.WriteFile(filepath.Join(cache, fmt.Sprintf("%x.json", sha1.Sum([]byte("s")))), session, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	home := signedInHome(t)
 	sso := profile("sso_session = s\nsso_account_id = 1\nsso_role_name = r\n[sso-session s]\nsso_region = us-east-1\nsso_start_url = " + m.URL)
 
 	m.check(t, env{"AWS_PROFILE": "p", "AWS_ENDPOINT_URL_STS": m.URL + "/sts", "AWS_ENDPOINT_URL_SSO": m.URL + "/sso"}, map[string]awsCase{
@@ -108,22 +115,43 @@ func TestBucket_SettingsOfEarlierReleases(t *testing.T) {
 	}
 	token := fileWith(t, "hidden")
 	m.check(t, env{"AWS_ENDPOINT_URL_STS": m.URL + "/sts"}, map[string]awsCase{
-		"stored keys precede a token":     {variables: env{credentialsVariable: byDefault(keysOf("k")), tokenVariable: token, "AWS_ROLE_ARN": "r"}, key: "k"},
-		"a token precedes a role":         {variables: env{configVariable: byDefault("role_arn = r\nsource_profile = b\n[profile b]\n" + keysOf("k")), tokenVariable: token}, key: "of-sts"},
-		"keys need no profile":            {variables: withKeys(env{"AWS_PROFILE": "absent"}), key: "k"},
-		"keys ignore a malformed file":    {variables: withKeys(env{credentialsVariable: byDefault("hidden")}), key: "k"},
-		"no default profile":              {variables: env{"AWS_PROFILE": "default", agentVariable: agent}, key: "of-agent"},
-		"AWS_DEFAULT_PROFILE is ignored":  {variables: env{"AWS_DEFAULT_PROFILE": "b", credentialsVariable: byDefault(keysOf("k") + "[b]\n" + keysOf("b"))}, key: "k"},
-		"half a key and an agent":         {variables: env{"AWS_ACCESS_KEY_ID": "k", agentVariable: agent}, key: "of-agent"},
-		"an unreadable file and an agent": {variables: env{credentialsVariable: t.TempDir(), agentVariable: agent}, key: "of-agent"},
-		"legacy retries with keys":        {variables: withKeys(env{"AWS_RETRY_MODE": "legacy"}), key: "k"},
-		"legacy retries with a token":     {variables: env{"AWS_RETRY_MODE": "legacy", tokenVariable: token}, key: "of-sts"},
-		"legacy retries with an agent":    {variables: env{"AWS_RETRY_MODE": "legacy", configVariable: byDefault("retry_mode = legacy"), agentVariable: agent}, key: "of-agent"},
-		"legacy retries with stored keys": {variables: env{configVariable: byDefault("retry_mode = legacy"), credentialsVariable: byDefault(keysOf("k"))}, key: "k"},
-		"a lone quote":                    {variables: env{credentialsVariable: byDefault(keysOf("k") + "note = '")}, key: "k"},
-		"a byte order mark":               {variables: env{credentialsVariable: fileWith(t, "\ufeff[default]\n"+keysOf("k"))}, key: "k"},
-		"a program without a version":     {variables: env{configVariable: byDefault(`credential_process = echo {"AccessKeyId":"k","SecretAccessKey":"s"}`)}, key: "k"},
-		"no shell expands an argument":    {variables: env{configVariable: byDefault("credential_process = " + script(t, "keys", printKeys) + " $HOME")}, key: "of-program$HOME"},
+		"stored keys precede a token":      {variables: env{credentialsVariable: byDefault(keysOf("k")), tokenVariable: token, "AWS_ROLE_ARN": "r"}, key: "k"},
+		"a token precedes a role":          {variables: env{configVariable: byDefault("role_arn = r\nsource_profile = b\n[profile b]\n" + keysOf("k")), tokenVariable: token}, key: "of-sts"},
+		"keys need no profile":             {variables: withKeys(env{"AWS_PROFILE": "absent"}), key: "k"},
+		"keys ignore a malformed file":     {variables: withKeys(env{credentialsVariable: byDefault("hidden")}), key: "k"},
+		"no default profile":               {variables: env{"AWS_PROFILE": "default", agentVariable: agent}, key: "of-agent"},
+		"AWS_DEFAULT_PROFILE is ignored":   {variables: env{"AWS_DEFAULT_PROFILE": "b", credentialsVariable: byDefault(keysOf("k") + "[b]\n" + keysOf("b"))}, key: "k"},
+		"half a key and an agent":          {variables: env{"AWS_ACCESS_KEY_ID": "k", agentVariable: agent}, key: "of-agent"},
+		"an unreadable file and an agent":  {variables: env{credentialsVariable: t.TempDir(), agentVariable: agent}, key: "of-agent"},
+		"legacy retries with keys":         {variables: withKeys(env{"AWS_RETRY_MODE": "legacy"}), key: "k"},
+		"legacy retries with a token":      {variables: env{"AWS_RETRY_MODE": "legacy", tokenVariable: token}, key: "of-sts"},
+		"legacy retries with an agent":     {variables: env{"AWS_RETRY_MODE": "legacy", configVariable: byDefault("retry_mode = legacy"), agentVariable: agent}, key: "of-agent"},
+		"legacy retries with stored keys":  {variables: env{configVariable: byDefault("retry_mode = legacy"), credentialsVariable: byDefault(keysOf("k"))}, key: "k"},
+		"a missing CA bundle and an agent": {variables: env{"AWS_CA_BUNDLE": "/absent/ca.pem", agentVariable: agent}, key: "of-agent"},
+		"a lone quote":                     {variables: env{credentialsVariable: byDefault(keysOf("k") + "note = '")}, key: "k"},
+		"a byte order mark":                {variables: env{credentialsVariable: fileWith(t, "\ufeff[default]\n"+keysOf("k"))}, key: "k"},
+		"a program without a version":      {variables: env{configVariable: byDefault(`credential_process = echo {"AccessKeyId":"k","SecretAccessKey":"s"}`)}, key: "k"},
+		"no shell expands an argument":     {variables: env{configVariable: byDefault("credential_process = " + script(t, "keys", printKeys) + " $HOME")}, key: "of-program$HOME"},
+	})
+}
+
+// Release 0.9 signs in with these profiles, although the SDK rejects them.
+func TestBucket_SignOnOfEarlierReleases(t *testing.T) {
+	m := newAWSMock(t, false)
+	type env = map[string]string
+	profile := func(text string) string {
+		return fileWith(t, "[default]\nsso_account_id = 1\nsso_role_name = r\n"+text+"\n")
+	}
+	const session = "sso_session = s\n[sso-session s]\nsso_region = us-east-1\nsso_start_url = u"
+	m.check(t, env{"HOME": signedInHome(t), "AWS_ENDPOINT_URL_SSO": m.URL + "/sso", agentVariable: m.URL + "/agent"}, map[string]awsCase{
+		"legacy retries":         {variables: env{configVariable: profile("retry_mode = legacy\n" + session)}, key: "of-sso"},
+		"the same in a variable": {variables: env{configVariable: profile(session), "AWS_RETRY_MODE": "legacy"}, key: "of-sso"},
+		"no session section":     {variables: env{configVariable: profile("sso_session = s\nsso_region = us-east-1")}, key: "of-sso"},
+		"the token's region":     {variables: env{configVariable: profile("sso_start_url = s")}, key: "of-sso"},
+		"a missing CA bundle":    {variables: env{configVariable: profile(session), "AWS_CA_BUNDLE": "/absent/ca.pem"}, key: "of-sso"},
+		"no token":               {variables: env{configVariable: profile("sso_session = other")}, failure: "aws sso login"},
+		"conflicting regions":    {variables: env{configVariable: profile("sso_region = eu-west-1\n" + session)}, failure: "must match"},
+		"a role is not skipped":  {variables: env{configVariable: profile("retry_mode = legacy\nrole_arn = r\n" + session)}, failure: "the profile default"},
 	})
 }
 

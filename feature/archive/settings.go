@@ -166,6 +166,14 @@ func (s *settings) roots() (*x509.CertPool, error) {
 	return roots, nil
 }
 
+// requiresBundle reports whether an unusable CA bundle is an error. Earlier releases read it only for a store with TLS or for
+// the token service, and otherwise trust the system's certificate authorities.
+func (s *settings) requiresBundle() bool {
+	address, _, _ := s.endpoint("s3") // the address is empty after an error
+	isPlain := strings.HasPrefix(strings.ToLower(address), "http://")
+	return !isPlain || s.env.WebIdentityTokenFilePath != "" || s.profile.RoleARN != ""
+}
+
 // credentialsFile returns the file with the credentials of AWS's tools, "" if there is none.
 func credentialsFile() string {
 	path := awsFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")
