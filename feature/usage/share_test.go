@@ -18,7 +18,7 @@ func TestPool_EachHolderLeavesRoomForTheNext(t *testing.T) {
 			t.Errorf("holder %d took %d, want %d", i+1, got, want)
 		}
 	}
-	if got, most := p.Load(), int64(Ceiling(limit)); got > most {
+	if got, most := p.Load(), int64(limit+Reserve(limit)); got > most {
 		t.Errorf("total = %d, want at most %d", got, most)
 	}
 }
@@ -39,10 +39,11 @@ func TestPool_BusyHoldersConverge(t *testing.T) {
 	}
 }
 
-func TestLimitWithin(t *testing.T) {
-	for ceiling := range 100 {
-		if limit := LimitWithin(ceiling); Ceiling(limit) > ceiling || Ceiling(limit+1) <= ceiling {
-			t.Errorf("LimitWithin(%d) = %d, want the largest limit that fits", ceiling, limit)
+func TestPool_SmallReserve(t *testing.T) {
+	p := NewPoolWithReserve(Connections, 3072, 128)
+	for i, want := range []int64{3072, 113, 13, 1} {
+		if got := fill(p, new(Holder)); got != want {
+			t.Errorf("holder %d took %d, want %d", i+1, got, want)
 		}
 	}
 }

@@ -105,6 +105,8 @@ type Options struct {
 	MaxStreams     int   // concurrent subscriptions, NDJSON appends and downloads; 0 = 12,288
 	MaxHeldBytes   int64 // memory budget for request and response buffers; 0 = 256 MiB
 
+	ReservedConnections int // the reserve beyond MaxConnections; 0 = an eighth
+
 	// Now is the clock for scheduled appends and defaults to the system clock. LogTime returns the timestamp that a new
 	// event would get, is the clock for consumer group leases, and defaults to Now. Both return Unix nanoseconds.
 	Now, LogTime func() int64
@@ -133,6 +135,7 @@ func (o *Options) setDefaults() {
 	o.Heartbeat = cmp.Or(o.Heartbeat, DefaultHeartbeat)
 	o.SlowAfter = cmp.Or(o.SlowAfter, DefaultSlowAfter)
 	o.MaxConnections = cmp.Or(o.MaxConnections, DefaultMaxConnections)
+	o.ReservedConnections = cmp.Or(o.ReservedConnections, usage.Reserve(o.MaxConnections))
 	o.MaxRequests = cmp.Or(o.MaxRequests, 8<<10)
 	o.MaxStreams = cmp.Or(o.MaxStreams, 12<<10)
 	o.MaxHeldBytes = cmp.Or(o.MaxHeldBytes, 256<<20)
@@ -195,7 +198,7 @@ func NewNode(o Options) *Node {
 		Options: o, id: []string{o.NodeID}, Metrics: NewMetrics(o.Registerer),
 		Streams:     usage.NewPool(usage.Streams, int64(o.MaxStreams)),
 		calls:       usage.NewPool(usage.Calls, int64(o.MaxRequests)),
-		connections: usage.NewPool(usage.Connections, int64(o.MaxConnections)),
+		connections: usage.NewPoolWithReserve(usage.Connections, int64(o.MaxConnections), int64(o.ReservedConnections)),
 		memory:      usage.NewPool(usage.Memory, o.MaxHeldBytes),
 		watched:     watched{ends: map[*Exchange]func(error){}, came: make(chan struct{}, 1)},
 	}

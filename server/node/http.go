@@ -38,6 +38,7 @@ func (n *Node) newServer() (*httpapi.Server, error) {
 	o.Metrics, o.Registerer = promhttp.HandlerFor(n.registry, promhttp.HandlerOpts{}), n.registry
 	o.OnCorrupt = func(err error) { time.AfterFunc(corruptGrace, func() { n.options.OnFatal(err) }) }
 	o.MaxConnections, o.MaxStreams = connections(openFiles())
+	o.ReservedConnections, _ = reservedConnections(openFiles())
 	o.Patience = n.filePatience
 	o.Now, o.LogTime = n.clock, n.cluster.LogTime
 	o.Agents = func(api http.Handler) http.Handler { return agents.Handler(api, n.options.Version) }
