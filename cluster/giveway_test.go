@@ -235,6 +235,18 @@ func TestGiveWay_WinnerIsBehind(t *testing.T) {
 	})
 }
 
+// The former leader's apply queue fills, but that delays no append while the other voters form a quorum.
+func TestGiveWay_FullQueueOutsideQuorum(t *testing.T) {
+	forEachFaultyCluster(t, 3, nil, func(t *testing.T, c *faultyCluster) {
+		old := c.leader()
+		c.hangApply(old)
+		c.serviceResumes((old+1)%3, c.timeout+giveWaySlack)
+		for range 300 { // the queue holds 128 batches
+			c.serviceResumes((old+1)%3, giveWaySlack)
+		}
+	})
+}
+
 // A leader whose apply queue is full cannot step down, because Raft's main goroutine is blocked. It must neither keep its clients nor
 // depose its successor.
 func TestGiveWay_RaftIsBlocked(t *testing.T) {
