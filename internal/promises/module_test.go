@@ -36,6 +36,7 @@ func TestFirstProgram(t *testing.T) {
 		// Redirect the example URL to the local repository.
 		cmd.Env = append(os.Environ(), "GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+repository+".insteadOf",
 			"GIT_CONFIG_VALUE_0=https://git.example.com/team/cairn", "GIT_TERMINAL_PROMPT=0", "PATH="+dir+":"+os.Getenv("PATH"))
+		cmd.Env = append(cmd.Env, "GONOSUMDB=*") // the repository's go.sum has verified the same modules, so the test needs no network
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", name, err, out)
