@@ -141,7 +141,7 @@ func (c *Cursor) read(position uint64) bool {
 	case c.backward:
 		c.scan = c.points.Log.ScanBack(position)
 	case c.points.Stored:
-		c.scan = c.points.Log.ScanStored(position)
+		c.scan = c.points.Log.ScanStored(position).Serial() // only projections read these events, and they must not delay appends
 	default:
 		c.scan = c.points.Log.Scan(position)
 	}

@@ -15,18 +15,21 @@ const (
 	chunkSize  = 256 << 10
 	firstChunk = 16 << 10
 	chunkShare = 4
+	// serialChunk is small enough that one goroutine decompresses it, even if it begins inside a block.
+	serialChunk = runSize - quickBlock
 )
 
 var chunks = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 
 // window is a sliding read buffer over a file.
 type window struct {
-	file   io.ReaderAt
-	buf    []byte // file contents starting at off
-	off    int64
-	walked int64 // bytes read since the last release
-	pooled *[chunkSize]byte
-	ahead  readAhead
+	file     io.ReaderAt
+	buf      []byte // file contents starting at off
+	off      int64
+	walked   int64 // bytes read since the last release
+	pooled   *[chunkSize]byte
+	ahead    readAhead
+	isSerial bool // see Scanner.Serial
 }
 
 // at returns the n bytes at file offset off, which must not extend past limit. They are valid until the next call. It
@@ -42,7 +45,9 @@ func (w *window) at(off int64, n int, limit int64) ([]byte, error) {
 				return nil, err
 			}
 		}
-		w.readAhead(limit)
+		if !w.isSerial {
+			w.readAhead(limit)
+		}
 	}
 	from := off - w.off
 	return w.buf[from : from+int64(n) : from+int64(n)], nil
@@ -68,6 +73,9 @@ func (w *window) before(floor, off int64, n int) ([]byte, error) {
 func (w *window) chunk(n int) int {
 	if w.walked < 2*chunkSize { // one step of a response ends before larger reads would pay off
 		return max(n, firstChunk)
+	}
+	if w.isSerial {
+		return max(n, serialChunk)
 	}
 	return max(n, firstChunk, int(min(w.walked/chunkShare, chunkSize)))
 }

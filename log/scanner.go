@@ -19,6 +19,7 @@ type Scanner struct {
 	back   bool
 	frames bool   // the scan must start on a frame boundary
 	stored bool   // include erased payloads that are not yet overwritten
+	serial bool   // see Serial
 	next   uint64 // position of the event that Next reads next
 
 	base     uint64      // first position of the current segment; 0 before the first read
@@ -46,6 +47,13 @@ func (l *Log) Scan(from uint64) *Scanner {
 // higher.
 func (l *Log) ScanBack(from uint64) *Scanner {
 	return &Scanner{log: l, back: true, next: min(from, l.Last()), decoder: decoder{block: textBlock}}
+}
+
+// Serial makes a new forward scan work only on its caller's goroutine, instead of decompressing ahead on all cores. It is for
+// callers that run several scans, or that must leave cores free. It returns s.
+func (s *Scanner) Serial() *Scanner {
+	s.serial = true
+	return s
 }
 
 // Next advances to the next event and reports whether there is one. A forward scan returns false at the end of the log,
@@ -171,7 +179,7 @@ func (s *Scanner) extend() (ok bool, err error) {
 	}
 	s.reader.release()
 	s.base = base
-	s.reader = frameReader{window: window{file: segmentReader{l.handles, base}}, path: l.path(base), limit: limit, erased: l.isErased}
+	s.reader = frameReader{window: window{file: segmentReader{l.handles, base}, isSerial: s.serial}, path: l.path(base), limit: limit, erased: l.isErased}
 	_, s.packed = packedIn(s.reader.file)
 	if s.next == base {
 		s.reader.seek(segmentHeaderSize)

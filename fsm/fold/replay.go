@@ -59,7 +59,7 @@ type Chunk struct {
 // ChunksOf returns a Replay.Open that reads all events of a log whose removals do not change.
 func ChunksOf(log *eventlog.Log, r Resolver) func(after, through uint64) (*Chunk, error) {
 	return func(after, _ uint64) (*Chunk, error) {
-		events := log.ScanStored(after + 1)
+		events := log.ScanStored(after + 1).Serial()
 		return &Chunk{Resolver: r, Events: events, Log: log, Close: events.Close}, nil
 	}
 }
