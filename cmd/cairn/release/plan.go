@@ -53,6 +53,7 @@ type Step struct {
 	Done        bool `json:"done,omitzero"`        // Apply has completed the step
 
 	request     api.ReleaseStep         // the step as a node simulates it
+	sample      *api.Attempt            // the trial of a projection, if it covered only the oldest events
 	converts    bool                    // the step adds a schema with an upcast
 	ofProcess   bool                    // the step adjusts a group that an earlier step creates
 	mayDrop     bool                    // the user accepts that the rows lose the effects of deleted events
@@ -143,6 +144,9 @@ type target struct {
 type planner struct {
 	target
 	simulates bool // a node will simulate the steps, so provisional ones need no trial
+	// sample replaces the trial when one step is planned again. The oldest events are still the same, and the node tests the
+	// newest ones when it receives the definition.
+	sample *api.Attempt
 
 	registered, coming *schema.Registry // schemas before and after the planned steps; nil until needed
 	converts           bool             // a planned schema changes how stored events are read

@@ -118,9 +118,16 @@ func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Pro
 	if awaitsSchema || s.Provisional && p.simulates {
 		return nil
 	}
-	_, trial, err := p.c.TryProjection(ctx, d.JSON, client.TryOptions{Limit: 1})
-	if err != nil {
-		return err
+	trial := p.sample
+	if trial == nil {
+		_, attempt, err := p.c.TryProjection(ctx, d.JSON, client.TryOptions{Limit: 1})
+		if err != nil {
+			return err
+		}
+		trial = &attempt
+	}
+	if !trial.Complete && !s.Provisional && p.hasReleases() {
+		s.sample = trial
 	}
 	s.noteNew(trial.Warnings)
 	if p.version < event.ClusterVersionIndexes && s.Action == Change && trial.Deleted > 0 {
