@@ -29,6 +29,7 @@ const (
 	headerSystemVersions = "Cairn-System-Versions"
 	headerLeader         = "Cairn-Leader"
 	headerSession        = "Cairn-Session"
+	headerShortPages     = "Cairn-Short-Pages"
 
 	typeJSON   = "application/json"
 	typeLines  = "application/x-ndjson"

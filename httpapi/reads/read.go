@@ -123,6 +123,10 @@ func headOf(v *fsm.View, stream string) (index.Head, error) {
 	return head, err
 }
 
+// headerShortPages declares that the client follows next after a short or empty page of streams. It is a header because nodes up
+// to release 0.9 reject unknown query parameters.
+const headerShortPages = "Cairn-Short-Pages"
+
 // listStreams handles GET /v1/streams.
 func (s *Service) listStreams(x *request.Exchange) error {
 	p := x.Params()
@@ -135,10 +139,11 @@ func (s *Service) listStreams(x *request.Exchange) error {
 	if err := x.CheckLiteral(event.Query{StreamPrefix: prefix}, nil); err != nil {
 		return err
 	}
+	allowShort := x.Request.Header.Get(headerShortPages) == "true"
 	streams, next, err := func() ([]event.StreamVersion, string, error) {
 		v := s.Reads.View(at)
 		defer v.Close()
-		return v.StreamPage(prefix, after, limit)
+		return v.StreamPage(prefix, after, limit, allowShort)
 	}()
 	if err != nil {
 		return err

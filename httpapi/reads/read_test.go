@@ -232,7 +232,7 @@ func TestRead_Streams(t *testing.T) {
 	ts.Get("/v1/streams?prefix=none").Check(t, 200, `{"streams":[]}`)
 }
 
-// A page does not step over all deleted streams, but the pages together list every remaining stream once.
+// On request, a page does not step over all deleted streams, but the pages together list every remaining stream once.
 func TestRead_StreamsBehindDeletedOnes(t *testing.T) {
 	store := apitest.Filled(0)
 	for i := range 11_000 {
@@ -245,10 +245,12 @@ func TestRead_StreamsBehindDeletedOnes(t *testing.T) {
 		store.AddEvents(event.Event{Stream: stream, Type: "T"})
 	}
 
+	ts.Get("/v1/streams?prefix=s-old-&limit=1").Check(t, 200, `"stream":"s-old-10999"`)
+
 	var got []string
 	var sizes []int
 	for url := "/v1/streams?prefix=s-&limit=2"; url != ""; {
-		answer := ts.Get(url)
+		answer := ts.Get(url, "Cairn-Short-Pages: true")
 		answer.Check(t, 200, `"streams":[`) // clients iterate over the member of an empty page too
 		p := pageOf(t, answer)
 		for _, s := range p.Streams {

@@ -200,7 +200,8 @@ func (s *Service) Routes() []request.Route {
 				request.ParamLimit,
 				request.ParamAtPosition,
 			),
-			Responses: []request.Response{{Status: 200, Form: "StreamPage", Text: "Streams. After many deleted streams, a page can be short or empty and still have next."}},
+			Responses: []request.Response{{Status: 200, Form: "StreamPage", Text: "Streams. With the request header `Cairn-Short-Pages: true`, a page ends after " +
+				"about 5,000 deleted streams, so it can be short or empty and still have next."}},
 		},
 	}
 }

@@ -70,6 +70,7 @@ async function attempt(
   /** @type {Record<string, string>} */
   const headers = {};
   if (token.value) headers["Authorization"] = `Bearer ${token.value}`;
+  if (path === "/v1/streams") headers["Cairn-Short-Pages"] = "true"; // a page may then be empty, and still have `next`
   if (age) headers["Cache-Control"] = `max-age=${age}`;
   if (body !== undefined) headers["Content-Type"] = media;
   const late = AbortSignal.timeout(within * 1000);
