@@ -12,6 +12,9 @@ var ErrSuperseded = errors.New("snapshot superseded by a newer one")
 // restarts.
 var ErrFailed = errors.New("snapshot store stopped after a failed sync")
 
+// ErrNoIntactCopy is returned by Prepare if one of StoreOptions.Damaged could be neither downloaded nor merged.
+var ErrNoIntactCopy = errors.New("no reachable node has supplied an intact copy")
+
 // CorruptError reports that a file or stream has invalid contents. This package never silently skips or repairs
 // corruption.
 type CorruptError struct {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -100,6 +101,7 @@ type preparation struct {
 	progress *Progress
 	manifest *Manifest
 	dir      string
+	damaged  []string // result of StoreOptions.Damaged; set by linkSegments
 }
 
 func (p *preparation) path(parts ...string) string {
@@ -121,10 +123,20 @@ func (p *preparation) run(ctx context.Context) error {
 	if err := p.checkSpace(ctx, missing); err != nil {
 		return err
 	}
+	var absent, replacements []part
 	for _, f := range missing {
 		p.progress.Total.Add(f.size)
+		if p.isDamagedLocally(f) {
+			replacements = append(replacements, f)
+		} else {
+			absent = append(absent, f)
+		}
 	}
-	if err := p.fetchAll(ctx, missing); err != nil {
+	// Replacements come last, so that a source that serves no files at all does not cause ErrNoIntactCopy.
+	if err := p.fetchAll(ctx, absent); err != nil {
+		return err
+	}
+	if err := p.fetchAll(ctx, replacements); err != nil {
 		return err
 	}
 	return p.makeState(ctx)
@@ -164,9 +176,11 @@ func (p *preparation) packedSize(ctx context.Context, missing int64) int64 {
 func (p *preparation) linkSegments(ctx context.Context) (missing []part, err error) {
 	fs := p.store.fs
 	files, parts := make(map[string]bool), map[string]bool{logName: true}
-	own, err := p.linkableSegments(ctx)
-	if err != nil {
-		return nil, err
+	own := p.store.ownSegments()
+	if p.store.o.Damaged != nil {
+		if p.damaged, err = p.store.o.Damaged(ctx); err != nil {
+			return nil, err
+		}
 	}
 	earlier := p.store.earlierDirs()
 	for _, f := range p.manifest.files(fs, p.path(logName), "")[:p.manifest.logFiles()] {
@@ -176,7 +190,7 @@ func (p *preparation) linkSegments(ctx context.Context) (missing []part, err err
 		name := fs.PathBase(f.path)
 		files[name] = true
 		switch {
-		case f.kind == segmentPart && own[name] == f.hash: // tried first, because it avoids reading the segment
+		case f.kind == segmentPart && own[name] == f.hash && !p.isDamagedLocally(f): // tried first, because it avoids reading the segment
 			if err := fs.RemoveAll(f.path); err != nil {
 				return nil, fmt.Errorf("remove %s: %w", f.path, err)
 			}
@@ -185,6 +199,11 @@ func (p *preparation) linkSegments(ctx context.Context) (missing []part, err err
 			}
 		case p.store.verify(f) == nil: // an earlier Prepare already fetched this file
 		default:
+			if p.isDamagedLocally(f) { // an earlier Prepare may have linked it, and a merge must not write through that link
+				if err := fs.RemoveAll(f.path); err != nil {
+					return nil, fmt.Errorf("remove %s: %w", f.path, err)
+				}
+			}
 			reused, err := p.reuse(f, earlier)
 			if err != nil {
 				return nil, err
@@ -198,24 +217,9 @@ func (p *preparation) linkSegments(ctx context.Context) (missing []part, err err
 	return missing, errors.Join(keepOnly(fs, p.path(logName), files), keepOnly(fs, p.dir, parts))
 }
 
-// linkableSegments is ownSegments without those that are damaged.
-func (p *preparation) linkableSegments(ctx context.Context) (map[string]string, error) {
-	own := p.store.ownSegments()
-	if p.store.o.Damaged == nil {
-		return own, nil
-	}
-	damaged, err := p.store.o.Damaged(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range damaged {
-		delete(own, name)
-		// An earlier Prepare may have linked the segment, and a merge must not write through that link.
-		if err := p.store.fs.RemoveAll(p.path(logName, name)); err != nil {
-			return nil, fmt.Errorf("remove %s: %w", name, err)
-		}
-	}
-	return own, nil
+// isDamagedLocally reports whether this node's own copy of a segment is damaged.
+func (p *preparation) isDamagedLocally(f part) bool {
+	return slices.Contains(p.damaged, p.store.fs.PathBase(f.path))
 }
 
 // reuse takes a segment from one of dirs, if possible. It links a sealed segment, and copies the active one, which will be
@@ -310,6 +314,9 @@ func (p *preparation) fetch(ctx context.Context, f part) error {
 		return err
 	}
 	if unmerged := p.store.o.Merge(ctx, f.path, p.manifest.LogID); unmerged != nil {
+		if p.isDamagedLocally(f) {
+			err = fmt.Errorf("%s is damaged, and %w: %w", name, ErrNoIntactCopy, err)
+		}
 		return errors.Join(err, unmerged)
 	}
 	p.progress.Fetched.Add(f.size)

@@ -57,6 +57,41 @@ func TestPrepare_FetchesWhatItLacks(t *testing.T) {
 	must(t, mustOpen(t, fs).check(t, "gen-000002", sent, true, sent))
 }
 
+// Prepare downloads a segment that is damaged locally, and keeps that replacement for later calls.
+func TestPrepare_ReplacesDamagedSegment(t *testing.T) {
+	own, sent, damaged := smallModel(10), bigModel(30), segmentName(1)
+	broken := errors.New("broken")
+	n := newNode(t, vfs.NewMem(), own)
+	n.checkpoint(t, own)
+	must(t, n.snapshot(own))
+	n.store.o.Sealed = n.sealed
+	n.store.o.Damaged = func(context.Context) ([]string, error) { return []string{damaged}, nil }
+	n.store.o.Merge = func(context.Context, string, string) error { return broken }
+	prepareWithout := func(prefix string) error {
+		src := newSender(sent)
+		src.spoil = func(name string, _ int, b []byte) ([]byte, error) {
+			if strings.HasPrefix(name, prefix) {
+				return nil, broken
+			}
+			return b, nil
+		}
+		_, err := n.prepare(sent, src)
+		return err
+	}
+
+	if err := prepareWithout(""); err == nil || errors.Is(err, ErrNoIntactCopy) {
+		t.Errorf("Prepare from a source without files = %v, want an error other than ErrNoIntactCopy", err)
+	}
+	if err := prepareWithout(damaged); !errors.Is(err, ErrNoIntactCopy) {
+		t.Errorf("Prepare from a source without the segment = %v, want ErrNoIntactCopy", err)
+	}
+	_, err := n.prepare(sent, newSender(sent))
+	must(t, err)
+	if err := prepareWithout(damaged); err != nil {
+		t.Errorf("Prepare after the segment was downloaded = %v, want nil", err)
+	}
+}
+
 // Prepare fetches several files concurrently.
 func TestPrepare_Parallel(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), smallModel(10))

@@ -63,6 +63,10 @@ const (
 // second until the snapshot is ready.
 const offerEnd = time.Minute
 
+// noIntactCopyAdvice explains to the operator how to resolve snapshot.ErrNoIntactCopy.
+const noIntactCopyAdvice = "keep this node's data, because its Raft log may have the last copy of the events; " +
+	"make a node or an archive with the intact segment reachable, or see 'Damaged data' in docs/recovery.md"
+
 // fetchJob is the download of one offered snapshot.
 type fetchJob struct {
 	offer    cluster.Offer
@@ -132,8 +136,9 @@ func (c *catchUp) Offered(o cluster.Offer) cluster.Preparation {
 		c.beginLocked(o)
 		return cluster.Preparation{Known: true}
 	case j.err != nil:
-		// A full disk does not count towards the fallback, because a streamed snapshot would not fit either.
-		if c.full == nil {
+		// A full disk does not count towards the fallback, because a streamed snapshot would not fit either. Nor does a
+		// segment without an intact copy, because the stream would contain the leader's damaged one.
+		if c.full == nil && !errors.Is(j.err, snapshot.ErrNoIntactCopy) {
 			if c.failed == 0 {
 				c.failing = time.Now()
 			}
@@ -155,6 +160,9 @@ func (c *catchUp) beginLocked(o cluster.Offer) {
 		begun := time.Now()
 		c.logger.Info("fetching a snapshot", "leader", o.Leader, "snapshot", o.Snapshot)
 		j.err = c.store.Prepare(ctx, o.Manifest, &source{c, o}, &j.progress)
+		if errors.Is(j.err, snapshot.ErrNoIntactCopy) {
+			j.err = fmt.Errorf("%w; %s", j.err, noIntactCopyAdvice)
+		}
 		if j.err != nil && ctx.Err() == nil {
 			c.logger.Warn("snapshot not fetched", "leader", o.Leader, "snapshot", o.Snapshot, "error", j.err)
 		}

@@ -116,9 +116,12 @@ func TestInstall_ReplacesRecentDamagedSegment(t *testing.T) {
 	follower.Log.Clear()
 	follower.Start()
 	eventually.True(t, "the end of a download", func() bool {
-		return follower.Log.Count("snapshot not fetched")+follower.Log.Count("snapshot fetched") > 0
+		return follower.Log.Contains(name+" is damaged, and no reachable node") || follower.Log.Count("snapshot fetched") > 0
 	})
 	follower.Expect("snapshot fetched", 0)
+	if !follower.Log.Contains("keep this node's data") {
+		t.Error("the logged error has no advice for the operator")
+	}
 
 	leader.Overwrite(name, intact)
 	follower.Await(leader)

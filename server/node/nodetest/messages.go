@@ -12,14 +12,15 @@ import (
 // Messages is a slog.Handler that counts a node's log messages.
 type Messages struct {
 	slog.Handler
-	mu   sync.Mutex
-	seen map[string]int
+	mu    sync.Mutex
+	seen  map[string]int
+	lines *bytes.Buffer
 }
 
 // NewMessages returns a Messages that prints the captured log if the test fails.
 func NewMessages(t *testing.T, id string) *Messages {
 	var lines bytes.Buffer
-	m := &Messages{Handler: slog.NewTextHandler(&lines, nil), seen: map[string]int{}}
+	m := &Messages{Handler: slog.NewTextHandler(&lines, nil), seen: map[string]int{}, lines: &lines}
 	t.Cleanup(func() {
 		if t.Failed() {
 			m.mu.Lock()
@@ -48,6 +49,13 @@ func (m *Messages) Count(message string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.seen[message]
+}
+
+// Contains reports whether the log output contains text, including the output from before a Clear.
+func (m *Messages) Contains(text string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return bytes.Contains(m.lines.Bytes(), []byte(text))
 }
 
 // Clear resets the counts.
