@@ -197,9 +197,13 @@ func (w *outpacedNode) uploadOneFile() {
 	const wiped = "erased payloads are gone from this node"
 	wipesBefore := w.Log.Count(wiped)
 	w.store.isWaiting.Store(false)
-	w.store.steps <- struct{}{}
+	select {
+	case w.store.steps <- struct{}{}:
+	case <-time.After(time.Minute):
+		w.T.Fatal("no upload of a state file is waiting")
+	}
 	eventually.True(w.T, "the next upload", func() bool { return w.store.isWaiting.Load() || w.hasState() })
-	w.delaysWipe = w.Log.Count(wiped) == wipesBefore
+	w.delaysWipe = w.Log.Count(wiped) == wipesBefore && !w.hasState()
 }
 
 // The upload of the state finishes even if deletions change its files faster than they can be uploaded.
@@ -223,6 +227,10 @@ func TestErase_DoesNotWaitForStateUpload(t *testing.T) {
 	w := startOutpaced(t, dir)
 	for !w.delaysWipe {
 		w.deleteDuringUpload()
+		if w.hasState() {
+			close(w.store.steps)
+			t.Skip("the upload has finished before any deletion had to wait for it")
+		}
 	}
 	erasure := w.Erase("customer:9")
 	w.uploadOneFile()
