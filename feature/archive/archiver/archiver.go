@@ -289,10 +289,12 @@ func (a *Archiver) step(ctx context.Context) {
 		a.dropState()
 	}
 	if !a.own.Reached && !a.copies.observe(a.cluster.Status(ctx).Members) {
+		a.dropOutdatedState()
 		return
 	}
 	a.erase(ctx)
 	if !a.mayCompare(ctx) {
+		a.dropOutdatedState()
 		return
 	}
 

@@ -104,7 +104,9 @@ func (s *stateAttempts) begin(missingBytes int64) {
 // state, because older releases would leave erased data in it.
 func (a *Archiver) storeState(ctx context.Context, upToDate bool) {
 	allowed := upToDate && a.machine.ClusterVersion() >= event.ClusterVersionArchivedState
-	if !allowed || !a.backlog.Restorable || !a.storingState.due() {
+	due := a.storing.due() && a.storingState.due()
+	if !allowed || !a.backlog.Restorable || !due {
+		a.dropOutdatedState()
 		return
 	}
 	err := a.sendState(ctx)
@@ -241,6 +243,13 @@ func (a *Archiver) mustDropState() bool {
 	onlyDeletionsWait := hasSameFiles && a.machine.Erasures().NewestPosition() <= a.sending.Wiped
 	hasPriority := a.attempts.futile >= maxFutileAttempts && a.backlog.Restorable
 	return !onlyDeletionsWait || !hasPriority
+}
+
+// dropOutdatedState is called when the upload cannot continue for now. Deletions wait only for an upload that makes progress.
+func (a *Archiver) dropOutdatedState() {
+	if a.stateOutdated() {
+		a.dropState()
+	}
 }
 
 // dropState discards the current state upload, if any, and unpins its snapshot.

@@ -29,9 +29,7 @@ func (a *Archiver) update(ctx context.Context) error {
 		}
 		a.removeDeleted(ctx)
 	}
-	if a.storing.due() {
-		a.storeState(ctx, upToDate)
-	}
+	a.storeState(ctx, upToDate)
 	return nil
 }
 
