@@ -73,7 +73,7 @@ var all = []Mistake{
 		new: `(g, in, e, !WRONG)`,
 	}}},
 	{"lost-rows", "one record of a projection batch is not written", []patch{{
-		old: `if from == 0 && keepsBirths(`,
+		old: `progress := progressRecords(b.Generation, from, through)`,
 		new: `if n := len(rows.Changes.Pairs); WRONG && n > 2 { rows.Changes.Pairs = rows.Changes.Pairs[:n-1] }; OLD`,
 	}}},
 	{"stale-rows", "rows are read before the projection reaches the requested position", []patch{{
