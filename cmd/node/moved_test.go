@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -63,6 +64,17 @@ func (p *process) servers() []string {
 	return ids
 }
 
+// discoveryCounter is a transport that counts the cluster statuses which it has received.
+type discoveryCounter struct{ atomic.Int64 }
+
+func (d *discoveryCounter) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := http.DefaultTransport.RoundTrip(r)
+	if err == nil && r.URL.Path == "/v1/cluster" {
+		d.Add(1)
+	}
+	return response, err
+}
+
 // The nodes move to new addresses one at a time, with only the old addresses in -join. A Go client configured with one old
 // address keeps working.
 func TestProcess_AllMove(t *testing.T) {
@@ -74,7 +86,8 @@ func TestProcess_AllMove(t *testing.T) {
 	for _, p := range c.nodes {
 		first = append(first, p.gossip)
 	}
-	log, err := client.New(client.Config{Nodes: []string{c.nodes[0].http}})
+	var discoveries discoveryCounter
+	log, err := client.New(client.Config{Nodes: []string{c.nodes[0].http}, Transport: &discoveries})
 	must(t, err)
 	defer log.Close()
 	o := newOperator(t, "recovery.md", "Moved to new machines")
@@ -84,6 +97,14 @@ func TestProcess_AllMove(t *testing.T) {
 		must(t, err)
 		for _, peer := range c.nodes[:i] {
 			p.awaitMeeting(peer, 2)
+		}
+		if i == len(c.nodes)-1 { // the other moves may have taken less than the client's refresh interval
+			before := discoveries.Load()
+			eventually.True(t, "appends make the client refresh its member list", func() bool {
+				_, err := log.Append(within(t), "a-1", []event.Event{{Type: "T"}})
+				must(t, err)
+				return discoveries.Load() > before
+			})
 		}
 		p.stop()
 		p.moveTo(testnode.FreeAddress(t), testnode.FreeAddress(t), testnode.FreeAddress(t))
