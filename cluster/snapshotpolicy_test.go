@@ -98,6 +98,7 @@ func keepsWhatAFollowerLacks(t *testing.T, size int) {
 		l := c.leader()
 		behind := (l + 1) % 3
 		appends := 10 + 4<<20/size
+		c.book.lacked.Store(1) // the follower may lag even before it is cut off, because a quorum does not need it
 		for i := range appends {
 			if i == 10 {
 				last, _ := c.nodes[behind].log.LastIndex()
