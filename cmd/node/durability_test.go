@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/sample"
 )
 
@@ -52,8 +53,11 @@ func TestProcess_KillLeaderUnderLoad(t *testing.T) {
 		leader.start()
 		leader.waitReady()
 	}
-	l.progress(200)
-	seen.look(c.nodes)
+	eventually.True(t, "a node has taken a snapshot", func() bool { // quick failovers leave too few appends for one
+		l.progress(200)
+		seen.look(c.nodes)
+		return seen.sum["cairn_raft_snapshots_total"] > 0
+	})
 	for _, p := range c.nodes {
 		p.kill()
 		seen.ended(p)
