@@ -66,10 +66,15 @@ func (d *decider) takeOver(c *projection.Catalog, all []*projection.Generation) 
 			d.folds.estimate(position, built)
 		},
 	}
-	return replay.CatchUp(img.index, built, through, func(position uint64) {
+	err := replay.CatchUp(img.index, built, through, func(position uint64) {
 		d.logTakeOver(built, position)
 		d.folds.report(img, position, built...)
 	})
+	// After a crash, the stored rows may be ahead of Apply. If the activation is rejected, the build must resume after them.
+	for _, t := range replay.Targets {
+		d.folds.report(img, t.Folded, t.Generation)
+	}
+	return err
 }
 
 func (d *decider) resolver() fold.Resolver {

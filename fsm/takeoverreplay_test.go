@@ -43,4 +43,7 @@ func TestTakeOver_ReplayRepeatsRejection(t *testing.T) {
 	if got := Decided(t, replaying, activation); got.Code != event.Refused || got.Reason != want.Reason {
 		t.Errorf("replayed activation: got %+v, want the rejection %+v", got, want)
 	}
+	if got := replaying.Folds().Reached(id); got != m.Position() {
+		t.Errorf("the build resumes after position %d, want its stored cursor %d, so that no event is folded twice", got, m.Position())
+	}
 }
