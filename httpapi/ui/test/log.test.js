@@ -243,7 +243,9 @@ test("a line shows where somebody stopped reading, and how much is new since", a
   const list = page.getByRole("list", { name: "Events, newest first" });
   const position = Number(await list.getByRole("link").first().getAttribute("data-position"));
   const log = (await ui.ask("/v1/cluster")).log;
-  const time = Date.now() - 1000;
+  // The page counts by time, so this moment must be later than all earlier events, and earlier than the next two.
+  const time = Date.now() + 1;
+  while (Date.now() <= time) await page.waitForTimeout(1);
   await ui.append("new-1", "Came", { n: "first" });
   await ui.append("new-1", "Came", { n: "second" });
   await page.evaluate((seen) => localStorage.setItem("cairn-seen", seen), JSON.stringify({ log, position, time }));
