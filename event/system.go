@@ -277,10 +277,28 @@ const (
 	// ClusterVersionErasedTags applies guards that forbid tags to events that are imported already erased.
 	ClusterVersionErasedTags = 11
 
+	// ClusterVersionEditions adds projections and releases that follow the rules of an edition.
+	ClusterVersionEditions = 12
+
+	// ClusterVersionUpcastChanges lets a conversion change some fields and keep the others.
+	ClusterVersionUpcastChanges = 12
+
+	// ClusterVersionHistory adds events that are marked as history, for which consumer groups take no action.
+	ClusterVersionHistory = 12
+
+	// ClusterVersionAnswerKeys lets an append on a read store at most one answer per key.
+	ClusterVersionAnswerKeys = 12
+
+	// ClusterVersionWaitingRemedies lets an operator declare a change of code for a workflow that is still waiting.
+	ClusterVersionWaitingRemedies = 12
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
-	ClusterVersionNewest = 11
+	ClusterVersionNewest = 12
 )
+
+// Edition2027 is the first edition. A definitions folder names an edition to opt in to stricter rules for releases.
+const Edition2027 = 2027
 
 // LogCreated is the first event of a log, at position 1. A second one has no effect. Its encoding
 // never changes.

@@ -487,7 +487,7 @@ func TestCluster(t *testing.T) {
 		"cluster size 4":                 `{"size":4}` + "\n",
 		"cluster size 4 -o text":         "the cluster will have 4 voters; an even number survives no more failures than 3\n",
 		"cluster upgrade":                `{"cluster_version":11,"held":false}` + "\n",
-		"cluster upgrade --hold -o text": "cluster version 11 stays active until 'cairn cluster upgrade'\n",
+		"cluster upgrade --hold -o text": "cluster version 12 stays active until 'cairn cluster upgrade'\n",
 		"cluster transfer":               `{"leader":"node-1"}` + "\n",
 		"cluster transfer node-1 -otext": "node-1 is the leader\n",
 		"cluster remove node-2":          `{"removed":"node-2","server":"node-2~5f3a01bc"}` + "\n",
