@@ -25,6 +25,7 @@ import (
 
 // Set is a collection of definitions whose names are unique within each kind.
 type Set struct {
+	Edition     int      // 0 = none
 	Schemas     []Schema // in the order in which they must be registered
 	Projections []Projection
 	Groups      []Group
@@ -99,6 +100,12 @@ func (s *Set) addFolder(read Reader, dir string) error {
 	if err != nil {
 		return err
 	}
+	edition, err := readEdition(read, dir)
+	if err != nil {
+		return err
+	}
+	s.Edition = max(s.Edition, edition)
+	files = slices.DeleteFunc(files, func(file string) bool { return file == filepath.Join(dir, EditionFile) })
 	for _, file := range files {
 		if isMisnamed(dir, file) {
 			s.Ignored = append(s.Ignored, file)
