@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"cairn/cmd/cairn/cli"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 	"cairn/fsm/projection"
+	"cairn/internal/jsondiff"
 )
 
 const definitionYAML = `# Accounts and what may be withdrawn.

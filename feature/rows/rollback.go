@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cairn/event"
+	"cairn/feature/rows/intent"
 	"cairn/fsm"
 	"cairn/fsm/projection"
 )
@@ -15,7 +16,7 @@ import (
 // concern the events that it has not seen.
 func RollbackFault(ctx context.Context, v *fsm.View, c *projection.Catalog, next *projection.Generation) (why string, warnings []string, err error) {
 	live, _ := c.Find(next.Name)
-	rollback := c.RollbackTo(next)
+	rollback := intent.RollbackTo(c, next)
 	defer v.Index().Hide(v.Index().Hidden())
 
 	// If a type occurred before the earlier rules were replaced, they have ignored it before, and the rollback restores that.

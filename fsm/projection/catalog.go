@@ -51,7 +51,7 @@ type named struct {
 	live, next *Generation
 	erased     uint64          // position of the latest erasure that may affect the projection's rows
 	redefined  uint64          // position at which the live rules took effect
-	retired    *[]retiredRules // the definitions that were live before, newest first; Apply does not depend on them
+	retired    *[]RetiredRules // the definitions that were live before, newest first; Apply does not depend on them
 }
 
 // newest returns the generation that was defined last, or nil.

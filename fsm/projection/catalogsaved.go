@@ -129,7 +129,7 @@ func (s *catalogSaver) name(name string, n named) savedName {
 	saved := savedName{Name: name, Live: s.generation(n.live), Next: s.generation(n.next), Erased: n.erased, Redefined: n.redefined}
 	if n.retired != nil {
 		for _, r := range *n.retired {
-			saved.Retired = append(saved.Retired, savedRetired{r.digest[:], r.pins, r.latest, r.replacedPosition})
+			saved.Retired = append(saved.Retired, savedRetired{r.Digest[:], r.Pins, r.Latest, r.ReplacedPosition})
 		}
 	}
 	return saved
@@ -271,9 +271,9 @@ func (r *catalogRestorer) restoreRegistries(all []savedSchema) error {
 
 func (r *catalogRestorer) name(saved *savedName) (n named, err error) {
 	n = named{erased: saved.Erased, redefined: saved.Redefined}
-	var retired []retiredRules
+	var retired []RetiredRules
 	for _, rules := range saved.Retired {
-		retired = append(retired, retiredRules{[sha256.Size]byte(rules.Digest), rules.Pins, rules.Latest, rules.Replaced})
+		retired = append(retired, RetiredRules{[sha256.Size]byte(rules.Digest), rules.Pins, rules.Latest, rules.Replaced})
 	}
 	if len(retired) > 0 {
 		n.retired = &retired

@@ -44,8 +44,8 @@ func (p *Projection) readsBy(programs []*program, rules *rules) *Reads {
 	return r
 }
 
-// fieldsRead returns the data fields on which the rules and guards for a type depend.
-func (p *Projection) fieldsRead(typ string) schema.Fields {
+// FieldsRead returns the data fields on which the rules and guards for a type depend.
+func (p *Projection) FieldsRead(typ string) schema.Fields {
 	if folds, guarded := p.Concerns(typ); !folds && !guarded {
 		return schema.Fields{}
 	}

@@ -20,12 +20,13 @@ func (d *Definition) decodeSchemas(dec *event.Decoder) error {
 	return object(dec, func(typ string, dec *event.Decoder) error {
 		var number uint32
 		err := dec.Uint32(&number)
-		d.setPin(schema.Version{Type: typ, Number: number})
+		d.SetPin(schema.Version{Type: typ, Number: number})
 		return err
 	})
 }
 
-func (d *Definition) setPin(v schema.Version) {
+// SetPin records a version in d.Schemas.
+func (d *Definition) SetPin(v schema.Version) {
 	if d.Schemas == nil {
 		d.Schemas = map[string]uint32{}
 	}
@@ -121,7 +122,7 @@ func (c *Catalog) downcast(g *Generation, e *event.Event, b *Budget) (*event.Eve
 	}
 	converted := *e
 	converted.Type, converted.Schema = pin.Type, pin.Number
-	fields := g.fieldsRead(pin.Type)
+	fields := g.FieldsRead(pin.Type)
 	if e.ContentType != "" || fields.IsEmpty() {
 		return &converted, nil
 	}
@@ -138,23 +139,23 @@ func (c *Catalog) downcast(g *Generation, e *event.Event, b *Budget) (*event.Eve
 	return &converted, nil
 }
 
-// checkPins returns an *Error if d pins a version that types lacks, or that its rules can never receive.
-func (d *Definition) checkPins(types *schema.Registry) error {
+// CheckPins returns an *Error if d pins a version that types lacks, or that its rules can never receive.
+func (d *Definition) CheckPins(types *schema.Registry) error {
 	for _, typ := range slices.Sorted(maps.Keys(d.Schemas)) {
 		path := "schemas." + typ
 		if err := types.CheckPin(schema.Version{Type: typ, Number: d.Schemas[typ]}); err != nil {
 			return wrong(path, "%v", err)
 		}
 		pin, _ := types.PinOf(d.Schemas, typ)
-		if name := d.unreachableName(types, pin); name != "" {
+		if name := d.UnreachableName(types, pin); name != "" {
 			return wrong(path, "in this version the type is not yet named %s, so its rules would never run: state a later version", name)
 		}
 	}
 	return nil
 }
 
-// unreachableName returns a name for which d has rules, but which the type gets only after version pin, or "".
-func (d *Definition) unreachableName(types *schema.Registry, pin schema.Version) string {
+// UnreachableName returns a name for which d has rules, but which the type gets only after version pin, or "".
+func (d *Definition) UnreachableName(types *schema.Registry, pin schema.Version) string {
 	for _, name := range types.Names(pin.Type) {
 		if d.Rules(name) && types.Precedes(pin, schema.Version{Type: name}) {
 			return name
@@ -166,10 +167,10 @@ func (d *Definition) unreachableName(types *schema.Registry, pin schema.Version)
 // checkPinsOf validates the pins of a new definition. Only a member of the staged release may pin its schemas, because
 // they are discarded if it is abandoned. A definition that pins a pending single schema shares its outcome instead; see Borrowed.
 func (c *Catalog) checkPinsOf(d *Definition, isMember bool) error {
-	if err := d.checkPins(c.coming); err != nil {
+	if err := d.CheckPins(c.coming); err != nil {
 		return event.Refuse("projection %s: %v", d.Name, err)
 	}
-	if !isMember && !c.Tolerance().Single && d.checkPins(c.types) != nil {
+	if !isMember && !c.Tolerance().Single && d.CheckPins(c.types) != nil {
 		return event.RefuseForNow("projection %s is written for %s, which is not active yet", d.Name, c.pending)
 	}
 	return nil
@@ -178,12 +179,12 @@ func (c *Catalog) checkPinsOf(d *Definition, isMember bool) error {
 // idleVersions returns a warning for each entry of d.Schemas and d.Readers that has no effect.
 func (d *Definition) idleVersions(types *schema.Registry) (warnings []string) {
 	for _, typ := range slices.Sorted(maps.Keys(d.Schemas)) {
-		if !d.dependsOn(types.Names(typ)) {
+		if !d.DependsOn(types.Names(typ)) {
 			warnings = append(warnings, fmt.Sprintf("schemas.%s: has no effect, because no rule or guard receives that type.", typ))
 		}
 	}
 	for _, typ := range slices.Sorted(maps.Keys(d.Readers)) {
-		if !d.dependsOn(types.Names(typ)) {
+		if !d.DependsOn(types.Names(typ)) {
 			warnings = append(warnings, fmt.Sprintf("readers.%s: has no effect, because no rule or guard receives that type.", typ))
 			continue
 		}
@@ -202,7 +203,7 @@ func (p *Projection) MissingDowncast(types *schema.Registry) string {
 	for _, typ := range slices.Sorted(maps.Keys(p.def.Schemas)) {
 		pin, isPinned := pins[typ]
 		latest := types.Latest(typ)
-		fields := p.fieldsUnder(types.Names(typ))
+		fields := p.FieldsUnder(types.Names(typ))
 		if !isPinned || !types.Precedes(pin, latest) || fields.IsEmpty() {
 			continue
 		}

@@ -95,7 +95,7 @@ func (c *Catalog) Borrowed() (all []*Generation) {
 	release := c.release()
 	_, _, waiting := c.Pending()
 	for _, g := range waiting {
-		needsPending := c.readsConverted(g) || g.def.checkPins(c.types) != nil
+		needsPending := c.readsConverted(g) || g.def.CheckPins(c.types) != nil
 		if release.Defines(g.Name) {
 			g = release.members[g.Name]
 		} else if c.Tolerance().Single && g.Defined > c.pending.ID && needsPending {

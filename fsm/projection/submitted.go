@@ -30,18 +30,6 @@ func (c *Catalog) Parse(name string, body []byte) (*Definition, error) {
 	return d, nil
 }
 
-// Pin returns a submitted definition with the pins that it does not state; see pinchoice.go. The error is an *Error.
-func (c *Catalog) Pin(name string, body []byte, clientPins map[string]uint32) ([]byte, error) {
-	d, err := ParseDefinition(name, body)
-	if err != nil {
-		return nil, err
-	}
-	if d, err = c.completePins(d, clientPins); err != nil {
-		return nil, err
-	}
-	return d.Canonical(), nil
-}
-
 // reformats reports whether d differs from old only in its indexes and in the formatting of expressions.
 func (d *Definition) reformats(old *Definition) bool {
 	rest := *d

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"cairn/event"
+	"cairn/feature/rows/intent"
 	"cairn/fsm/projection"
 	"cairn/httpapi/request"
 )
@@ -29,7 +30,7 @@ func pinnedIn(c *projection.Catalog, x *request.Exchange, name string, body []by
 	if err != nil || x.Node.Reads.ClusterVersion() < event.ClusterVersionPinnedProjections {
 		return body, err
 	}
-	return c.Pin(name, body, pins)
+	return intent.Pin(c, name, body, pins)
 }
 
 // checkDecider rejects the row read of a decision, which declares its client's pins, if the rows have another unit.

@@ -14,9 +14,9 @@ import (
 	"cairn/client/api"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/definitions"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/cmd/cairn/release"
 	"cairn/cmd/cairn/words"
+	"cairn/internal/jsondiff"
 )
 
 // ExitChanges is the exit code of `cairn apply --exit-code` if the cluster differs from the folder.

@@ -8,9 +8,9 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/cmd/cairn/words"
 	"cairn/internal/day"
+	"cairn/internal/jsondiff"
 )
 
 func NewDiff(a *cli.App) *cobra.Command {

@@ -14,9 +14,9 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/cmd/cairn/words"
 	"cairn/event"
+	"cairn/internal/jsondiff"
 )
 
 func NewWhy(a *cli.App) *cobra.Command {

@@ -15,9 +15,9 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 	"cairn/httpapi/memserver"
+	"cairn/internal/jsondiff"
 )
 
 // anyMembers draws the members of a merge patch, nested to a depth.

@@ -14,9 +14,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/cmd/cairn/definitions"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 	"cairn/fsm/projection/expr"
+	"cairn/internal/jsondiff"
 )
 
 // Case is one validated test case. It installs the definitions in a new state machine, appends the given events one by

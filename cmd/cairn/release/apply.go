@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cairn/cmd/cairn/jsondiff"
+	"cairn/internal/jsondiff"
 )
 
 // Progress receives the reports of Apply.

@@ -7,8 +7,8 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/fsm/projection/expr"
+	"cairn/internal/jsondiff"
 )
 
 var (

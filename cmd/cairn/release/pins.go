@@ -8,9 +8,10 @@ import (
 	"strings"
 
 	"cairn/cmd/cairn/definitions"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
+	"cairn/feature/rows/intent"
 	"cairn/fsm/projection"
+	"cairn/internal/jsondiff"
 )
 
 // latestVersions returns the latest schema version of each type in a set.
@@ -40,7 +41,7 @@ func (p *planner) pin(ctx context.Context, s *Step, d definitions.Projection, cu
 		return d, err
 	}
 
-	sources := projection.PinSources{Types: p.coming, Offered: folder, FromFolder: true, Current: current, CurrentTypes: p.registered}
+	sources := intent.PinSources{Types: p.coming, Offered: folder, FromFolder: true, Current: current, CurrentTypes: p.registered}
 	completed, err := sources.Complete(d.Definition)
 	if err != nil {
 		return d, refusal{err}

@@ -15,9 +15,9 @@ import (
 	"cairn/client"
 	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 	"cairn/fsm/projection/schema"
+	"cairn/internal/jsondiff"
 )
 
 // Action is what a plan does with one definition.

@@ -9,10 +9,10 @@ import (
 	"cairn/client"
 	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
-	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm/projection"
+	"cairn/internal/jsondiff"
 )
 
 // planProjection plans to create a projection, to change it, or to wait for it. A change creates a new generation: a

@@ -14,6 +14,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
+	"cairn/feature/rows/intent"
 	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
@@ -354,7 +355,7 @@ func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, 
 		result.MissingDowncast = g.MissingDowncast(catalog.Coming())
 	}
 	result.Guarding = g.Guarding()
-	result.KeepsRules = catalog.KeepsRules(definition) && catalog.Newest(name).Engine == g.Engine
+	result.KeepsRules = intent.KeepsRules(catalog, definition) && catalog.Newest(name).Engine == g.Engine
 	result.Examples = tryExamples(m, catalog, g)
 	result.Warnings = append(catalog.Warnings(g), run.indexWarnings()...)
 

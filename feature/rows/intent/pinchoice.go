@@ -1,9 +1,11 @@
-package projection
+package intent
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
+	"cairn/fsm/projection"
 	"cairn/fsm/projection/expr"
 	"cairn/fsm/projection/schema"
 )
@@ -19,10 +21,10 @@ type PinSources struct {
 	Offered    map[string]uint32
 	FromFolder bool
 
-	Current      *Definition      // the definition that is replaced, or nil
-	CurrentTypes *schema.Registry // the schemas whose latest versions Current receives for the types that it does not pin
+	Current      *projection.Definition // the definition that is replaced, or nil
+	CurrentTypes *schema.Registry       // the schemas whose latest versions Current receives for the types that it does not pin
 
-	retired []retiredRules // the earlier definitions of the projection that had the submitted rules, newest first
+	retired []projection.RetiredRules // the earlier definitions of the projection that had the submitted rules, newest first
 }
 
 // typeChoice is the input for choosing the pin of one event type.
@@ -42,8 +44,8 @@ type typeChoice struct {
 	readsNoMore   bool // it reads all of fields too
 }
 
-// Complete returns d with the pins that follow from s. The error is an *Error.
-func (s *PinSources) Complete(d *Definition) (*Definition, error) {
+// Complete returns d with the pins that follow from s. The error is an *projection.Error.
+func (s *PinSources) Complete(d *projection.Definition) (*projection.Definition, error) {
 	choices, err := s.choices(d)
 	if err != nil || len(choices) == 0 {
 		return d, err
@@ -59,7 +61,7 @@ func (s *PinSources) Complete(d *Definition) (*Definition, error) {
 		case !c.replaces || c.offered == c.current:
 		case s.Types.Precedes(c.offered, c.current):
 			pin, ok, err = s.pinForRollback(c)
-		case d.unreachableName(s.Types, c.current) != "" && s.Types.SameUnits(c.fields, c.offered, c.current):
+		case d.UnreachableName(s.Types, c.current) != "" && s.Types.SameUnits(c.fields, c.offered, c.current):
 			// The rules have moved to the type's new name.
 		default:
 			pin, err = s.pinForUpgrade(c, isRewritten)
@@ -67,39 +69,39 @@ func (s *PinSources) Complete(d *Definition) (*Definition, error) {
 		if err != nil {
 			return nil, err
 		}
-		if ok && d.unreachableName(s.Types, pin) == "" {
-			completed.setPin(s.Types.AsPin(pin))
+		if ok && d.UnreachableName(s.Types, pin) == "" {
+			completed.SetPin(s.Types.AsPin(pin))
 		}
 	}
-	return ParseDefinition(d.Name, completed.Canonical()) // checks the size again
+	return projection.ParseDefinition(d.Name, completed.Canonical()) // checks the size again
 }
 
 // choices returns an entry for each type that d depends on without stating a version.
-func (s *PinSources) choices(d *Definition) (all []typeChoice, err error) {
+func (s *PinSources) choices(d *projection.Definition) (all []typeChoice, err error) {
 	if len(s.Offered) == 0 && (s.Current == nil || s.Current.Schemas == nil) {
 		return nil, nil
 	}
-	submitted, err := Compile(d, expr.Newest)
+	submitted, err := projection.Compile(d, expr.Newest)
 	if err != nil {
 		return nil, err
 	}
-	var replaced *Projection
+	var replaced *projection.Projection
 	if s.Current != nil {
-		replaced, _ = Compile(s.Current, expr.Newest) // rules that need an older engine must have been rewritten
+		replaced, _ = projection.Compile(s.Current, expr.Newest) // rules that need an older engine must have been rewritten
 	}
 
-	for _, typ := range submitted.unstatedTypes(s.Types) {
+	for _, typ := range submitted.UnstatedTypes(s.Types) {
 		names := s.Types.Names(typ)
-		rules := submitted.rulesOf(d.ruleName(names))
-		c := typeChoice{fields: submitted.fieldsUnder(names), guarded: submitted.guardedFields(rules)}
+		ruleName := d.RuleName(names)
+		c := typeChoice{fields: submitted.FieldsUnder(names), guarded: submitted.GuardedFields(ruleName)}
 		c.offered, c.isOffered = s.Types.PinOf(s.Offered, typ)
-		c.replaces = replaced != nil && s.Current.dependsOn(names)
+		c.replaces = replaced != nil && s.Current.DependsOn(names)
 		if c.replaces {
-			old := replaced.rulesOf(s.Current.ruleName(names))
-			c.sameRules = slices.EqualFunc(d.expressionsFor(names), s.Current.expressionsFor(names), isSameExpression)
-			c.sameGuards = slices.EqualFunc(rules.guards, old.guards, func(a, b guard) bool { return isSameExpression(a.Rule, b.Rule) })
-			c.currentFields = replaced.fieldsUnder(names)
-			c.readsNoMore = replaced.reads(old).covers(submitted.reads(rules))
+			old := replaced.ExpressionsOf(s.Current.RuleName(names))
+			c.sameRules = slices.EqualFunc(d.ExpressionsFor(names), s.Current.ExpressionsFor(names), isSameExpression)
+			c.sameGuards = slices.EqualFunc(submitted.ExpressionsOf(ruleName).GuardRules, old.GuardRules, isSameExpression)
+			c.currentFields = replaced.FieldsUnder(names)
+			c.readsNoMore = replaced.ReadsAllOf(submitted, names)
 			c.current, c.wasPinned = s.Types.PinOf(s.Current.Schemas, typ)
 			if !c.wasPinned {
 				c.current = s.CurrentTypes.Latest(typ)
@@ -116,15 +118,6 @@ func (s *PinSources) choices(d *Definition) (all []typeChoice, err error) {
 		all = append(all, c)
 	}
 	return all, nil
-}
-
-// guardedFields returns the data fields on which the guards of r depend, apart from the key.
-func (p *Projection) guardedFields(r *rules) schema.Fields {
-	if len(r.guards) == 0 {
-		return schema.Fields{}
-	}
-	guarding := &rules{guards: r.guards, parts: r.parts}
-	return p.readsBy(guarding.programs(), guarding).fields()
 }
 
 // isRewritten reports whether the author has edited the expressions whose values the offered versions change. If some of
@@ -196,13 +189,13 @@ func (s *PinSources) pinForRollback(c typeChoice) (pin schema.Version, ok bool, 
 func (s *PinSources) hadOffered(c typeChoice) bool {
 	typ := s.Types.Identity(c.offered.Type).Original()
 	for _, r := range s.retired {
-		if !c.wasPinned && r.digest == s.Current.rulesDigest() {
+		if !c.wasPinned && r.Digest == s.Current.RulesDigest() {
 			return false
 		}
-		if s.Types.Between(r.version(s.Types, typ), c.offered).Keeps(c.fields) {
+		if s.Types.Between(versionOf(&r, s.Types, typ), c.offered).Keeps(c.fields) {
 			return true
 		}
-		if _, isPinned := s.Types.PinOf(r.pins, typ); !isPinned {
+		if _, isPinned := s.Types.PinOf(r.Pins, typ); !isPinned {
 			return false
 		}
 	}
@@ -237,57 +230,8 @@ func askForVersion(types *schema.Registry, earlier, later schema.Version, reason
 		later.Type, reason, types.AsPin(earlier), types.AsPin(later))
 }
 
-// unstatedTypes returns the first name of each type with schemas whose version matters to p, and that p does not pin.
-func (p *Projection) unstatedTypes(types *schema.Registry) (all []string) {
-	for _, typ := range types.Types() {
-		names := types.Names(typ)
-		_, isStated := types.PinOf(p.def.Schemas, typ)
-		if names[0] != typ || isStated || !p.def.dependsOn(names) {
-			continue
-		}
-		readsName := len(p.typeReaders(p.code().others)) > 0
-		if readsName || slices.ContainsFunc(names, p.def.Rules) || !p.fieldsUnder(names).IsEmpty() {
-			all = append(all, typ)
-		}
-	}
-	return all
-}
-
-// fieldsUnder returns the data fields that p reads from the type with the given names.
-func (p *Projection) fieldsUnder(names []string) schema.Fields {
-	return p.fieldsRead(p.def.ruleName(names))
-}
-
-// ruleName returns the latest of a type's names for which d has rules, or "*".
-func (d *Definition) ruleName(names []string) string {
-	for _, name := range slices.Backward(names) {
-		if d.Rules(name) {
-			return name
-		}
-	}
-	return "*"
-}
-
-// dependsOn reports whether d has a rule or a guard that applies to the type with the given names.
-func (d *Definition) dependsOn(names []string) bool {
-	return slices.ContainsFunc(names, d.Match.mayMatchType) && len(d.expressionsFor(names)) > 1
-}
-
-// expressionsFor returns the key, followed by the rules and guards for the type with the given names.
-func (d *Definition) expressionsFor(names []string) []string {
-	name := d.ruleName(names)
-	all := []string{d.Key}
-	for _, rules := range d.byType() {
-		if source, ok := rules[name]; ok {
-			all = append(all, source)
-		} else if source, ok := rules["*"]; ok {
-			all = append(all, source)
-		}
-	}
-	for _, guard := range slices.Concat(d.Guards[name], d.Guards["*"]) {
-		all = append(all, guard.Rule)
-	}
-	return all
-}
-
 func isSameExpression(a, b string) bool { return a == b || expr.Equivalent(a, b) }
+
+func wrong(path, format string, args ...any) error {
+	return &schema.Error{Path: path, Message: fmt.Sprintf(format, args...)}
+}

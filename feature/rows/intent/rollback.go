@@ -1,4 +1,4 @@
-package projection
+package intent
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
+	"cairn/fsm/projection"
 	"cairn/fsm/projection/expr"
 	"cairn/fsm/projection/schema"
 )
@@ -22,34 +23,34 @@ type Rollback struct {
 	Forgotten        []string // types that only the live rules apply
 	Reverted         []string // types for which other rules, written for an earlier schema version, replace the live ones
 
-	catalog     *Catalog
-	next        *Generation
+	catalog     *projection.Catalog
+	next        *projection.Generation
 	guardedData map[string][]string // for the earlier name of each reverted type, the data fields on which the guards depend
 }
 
 // RollbackTo returns the zero value unless next restores earlier rules.
-func (c *Catalog) RollbackTo(next *Generation) (r Rollback) {
-	entry := c.names[next.Name]
-	live := entry.live
-	retired := entry.retiredAs(next.def)
+func RollbackTo(c *projection.Catalog, next *projection.Generation) (r Rollback) {
+	live, _ := c.Find(next.Name)
+	retired := c.Retired(next.Definition(), false /* withNewest */)
 	if live == nil || len(retired) == 0 {
 		return r
 	}
-	r.ReplacedPosition = retired[0].replacedPosition
+	r.ReplacedPosition = retired[0].ReplacedPosition
 	r.catalog, r.next = c, next
 	r.guardedData = map[string][]string{}
-	guarded := next.guardedState()
-	for _, typ := range slices.Sorted(maps.Keys(live.code().rules)) {
-		if !live.MayMatchType(typ) || !guarded.isChangedBy(live.code().rules[typ], live.def.When[typ]) {
+	guarded := guardedState(next.Projection)
+	for _, typ := range live.RuleTypes() {
+		if !live.MayMatchType(typ) || !guarded.isChangedBy(live.ExpressionsOf(typ), live.Definition().When[typ]) {
 			continue
 		}
-		isEdited := !isSameExpression(live.def.When[typ], next.def.When[next.Listed(typ)])
+		isEdited := !isSameExpression(live.Definition().When[typ], next.Definition().When[next.Listed(typ)])
+		folds, _ := next.Concerns(typ)
 		switch {
-		case !next.MayMatchType(typ) || !next.rulesOf(typ).folds():
+		case !next.MayMatchType(typ) || !folds:
 			r.Forgotten = append(r.Forgotten, typ)
-		case isEdited && c.coming.Precedes(next.Receives(typ), live.Receives(typ)):
+		case isEdited && c.Coming().Precedes(next.Receives(typ), live.Receives(typ)):
 			r.Reverted = append(r.Reverted, typ)
-			r.guardedData[next.Receives(typ).Type] = guarded.dataInputs(next.rulesOf(typ))
+			r.guardedData[next.Receives(typ).Type] = guarded.dataInputs(next.ExpressionsOf(typ))
 		}
 	}
 	return r
@@ -58,7 +59,7 @@ func (c *Catalog) RollbackTo(next *Generation) (r Rollback) {
 // UnknownText returns a field of the stored event e on which a guard depends, and that holds a text which the restored schema
 // version forbids, or "". Numbers do not count, because rules compute with them instead of listing them.
 func (r *Rollback) UnknownText(e *event.Event) (field string) {
-	types := r.catalog.coming
+	types := r.catalog.Coming()
 	pin := r.next.Receives(e.Type)
 	isLater := types.Precedes(pin, schema.Version{Type: e.Type, Number: e.Schema})
 	if !isLater || pin.Number == 0 || e.Erased || e.ContentType != "" {
@@ -114,31 +115,33 @@ func (f *stateFields) add(names []string, all bool) (grew bool) {
 	return grew
 }
 
-// isChangedBy reports whether rules may change one of the fields. patch is the source of r.when.
-func (f *stateFields) isChangedBy(r *rules, patch string) bool {
+// isChangedBy reports whether rules may change one of the fields. patch is the source of r.When.
+func (f *stateFields) isChangedBy(r projection.Expressions, patch string) bool {
 	switch {
 	case f.isEmpty():
 		return false
-	case r.ends != nil:
+	case r.Ends != nil:
 		return true
-	case r.when == nil || isSameExpression(patch, "{}"):
+	case r.When == nil || isSameExpression(patch, "{}"):
 		return false
 	}
-	for _, entry := range r.when.Fields() {
+	for _, entry := range r.When.Fields() {
 		if f.has(entry.Name) {
 			return true
 		}
 	}
-	return r.when.Fields() == nil
+	return r.When.Fields() == nil
 }
 
 // guardedState returns the fields of a row that the guards read, and those from which the rules compute them.
-func (p *Projection) guardedState() *stateFields {
+func guardedState(p *projection.Projection) *stateFields {
 	fields := &stateFields{names: map[string]bool{}}
-	all := append(slices.Collect(maps.Values(p.code().rules)), p.code().others)
-	for _, r := range all {
-		for _, g := range r.guards {
-			fields.add(g.holds.MembersRead("state"))
+	var all []projection.Expressions
+	for _, typ := range append(p.RuleTypes(), "*") {
+		r := p.ExpressionsOf(typ)
+		all = append(all, r)
+		for _, guard := range r.Guards {
+			fields.add(guard.MembersRead("state"))
 		}
 	}
 	for grew := !fields.isEmpty(); grew; {
@@ -151,17 +154,17 @@ func (p *Projection) guardedState() *stateFields {
 }
 
 // addInputsOf adds the fields that rules read to change one of f, and reports whether one of them is new.
-func (f *stateFields) addInputsOf(r *rules) (grew bool) {
-	if r.ends != nil {
-		grew = f.add(r.ends.MembersRead("state"))
+func (f *stateFields) addInputsOf(r projection.Expressions) (grew bool) {
+	if r.Ends != nil {
+		grew = f.add(r.Ends.MembersRead("state"))
 	}
-	if r.when == nil {
+	if r.When == nil {
 		return grew
 	}
-	if r.when.Fields() == nil {
-		return f.add(r.when.MembersRead("state")) || grew
+	if r.When.Fields() == nil {
+		return f.add(r.When.MembersRead("state")) || grew
 	}
-	for _, entry := range r.when.Fields() {
+	for _, entry := range r.When.Fields() {
 		if f.has(entry.Name) {
 			grew = f.add(entry.MembersRead("state")) || grew
 		}
@@ -170,15 +173,15 @@ func (f *stateFields) addInputsOf(r *rules) (grew bool) {
 }
 
 // dataInputs returns the fields of event data that rules name in order to change one of f.
-func (f *stateFields) dataInputs(r *rules) []string {
+func (f *stateFields) dataInputs(r projection.Expressions) []string {
 	names := map[string]bool{}
-	if r.ends != nil {
-		r.ends.AddReads(names, "event", "data")
+	if r.Ends != nil {
+		r.Ends.AddReads(names, "event", "data")
 	}
-	if r.when != nil && r.when.Fields() == nil {
-		r.when.AddReads(names, "event", "data")
-	} else if r.when != nil {
-		for _, entry := range r.when.Fields() {
+	if r.When != nil && r.When.Fields() == nil {
+		r.When.AddReads(names, "event", "data")
+	} else if r.When != nil {
+		for _, entry := range r.When.Fields() {
 			if f.has(entry.Name) {
 				entry.AddReads(names, "event", "data")
 			}
