@@ -25,6 +25,15 @@ func (c *Client) TryRelease(ctx context.Context, release api.Release) (api.Relea
 	return fetch[api.ReleaseTrial](ctx, c, r)
 }
 
+// CompareRelease reports how a release of schemas and projections would change the live rows, and stores nothing. The node
+// replays the whole log, so the call can take longer than a build. It requires release 0.10.
+func (c *Client) CompareRelease(ctx context.Context, release api.Release) (api.ReleaseComparison, error) {
+	r := change(http.MethodPost, "/v1/releases/compare", release)
+	r.write = false
+	r.limit = 24 * time.Hour
+	return fetch[api.ReleaseComparison](ctx, c, r)
+}
+
 // StageRelease submits schemas and projections that take effect together, at one position. The call is idempotent, and
 // returns once the release is committed. Pass the result to [Client.WaitRelease], because nodes abandon a release whose
 // build finds a fault. It requires cluster version 10.

@@ -35,6 +35,11 @@ type ReleaseStaged struct {
 	// Protected lists other teams' projections whose rows must not stop, despite StopRows and Single.
 	Protected []string `json:"protected,omitempty"`
 
+	// Edition makes the leader compare the built rows with the live ones. It and Accept require ClusterVersionEditions.
+	Edition int `json:"edition,omitempty"`
+	// Accept lists the projections that are exempt from that comparison.
+	Accept []string `json:"accept,omitempty"`
+
 	// Only the proposed command has the definitions. The log stores each as an event of its own.
 	Schemas     []SchemaRegistered  `json:"schemas,omitempty"`
 	Projections []ProjectionDefined `json:"projections,omitempty"`

@@ -74,6 +74,7 @@ func TestMemory_NestedLists(t *testing.T) {
 		{"POST /v1/processes/fulfil/rerun", "json", `{"undoes":{"Released":` + listOf(`""`, many) + `}}`},
 		{"POST /v1/releases", "json", `{"steps":[{"definition":{"init":` + listOf("{}", many) + `}}]}`},
 		{"POST /v1/processes/fulfil/report", "json", `{"did":{"also":` + listOf("{}", many) + `}}`},
+		{"POST /v1/releases/compare", "json", `{"steps":` + listOf("{}", many) + `}`},
 		{"POST /v1/releases/try", "json", `{"steps":` + listOf("{}", many) + `}`},
 		{"PUT /v1/types/T/schemas/1", "json", `{"schema":{"allOf":` + listOf("{}", many) + `}}`},
 		{"POST /v1/erasures", "json", `{"positions":` + listOf("1", many) + `}`},

@@ -115,6 +115,7 @@ func checkProjections(check func(method, path, target, body string, headers ...s
 	check("PUT", name, "/v1/projections/counts", apitest.Counting, apitest.IsJSON)
 	check("PUT", name, "/v1/projections/counts", apitest.Counting, apitest.IsJSON)
 	check("PUT", name, "/v1/projections/counts", `{"key":"sum"}`, apitest.IsJSON)
+	check("POST", "/v1/releases/compare", "/v1/releases/compare", `{"steps":[{"kind":"projection","name":"counts","definition":{}}]}`, apitest.IsJSON)
 	check("GET", "/v1/projections", "/v1/projections", "")
 	check("GET", name, "/v1/projections/counts", "")
 	check("GET", name, "/v1/projections/counts?failures=false", "")

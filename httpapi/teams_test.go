@@ -82,7 +82,7 @@ var verdicts = map[int]string{
 		GET /v1/tree/consistency, GET /v1/tree/checkpoint, GET /v1/tree/tile/{level}/{tile}, GET /v1/keys, POST /mcp, POST /v1/reads,
 		GET /v1/usage, GET /v1/sign-in, POST /v1/sign-in`,
 	forAllButMetrics: `GET /v1/types, GET /v1/types/{type}/schemas/{number}`,
-	forDefiners: `GET /v1/projections, GET /v1/groups, POST /v1/projections/try, POST /v1/releases/try,
+	forDefiners: `GET /v1/projections, GET /v1/groups, POST /v1/projections/try, POST /v1/releases/try, POST /v1/releases/compare,
 		POST /v1/releases, GET /v1/releases/{release}, DELETE /v1/releases/{release}`,
 	forOwn: `PUT /v1/projections/{name}, GET /v1/projections/{name}, DELETE /v1/projections/{name}, GET /v1/projections/{name}/rows,
 		GET /v1/projections/{name}/rows/{key}, GET /v1/projections/{name}/rows/{key}/history, GET /v1/projections/{name}/changes,

@@ -32,7 +32,8 @@ allowed() {
     feature/archive) echo event internal log snapshot ;; # it stores files of the log
     feature/signin | feature/usage) echo event internal client/api fsm/access ;;
     feature/task) echo "$core" cluster ;;
-    feature/rows | feature/work | feature/subscription) echo "$core" cluster feature/task ;;
+    feature/rows) echo "$core" cluster feature/task feature/process ;; # a comparison finds the rows that workflows wait for
+    feature/work | feature/subscription) echo "$core" cluster feature/task ;;
     feature/removal) echo "$core" cluster feature/task feature/process feature/rows feature/work ;; # a plan says what becomes of each
     feature/process/nodelog | feature/process/waker) echo "$core" feature/{task,rows,work,removal,process,process/nodelog} ;;
     feature/decision) echo "$core" feature/rows ;;

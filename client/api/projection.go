@@ -63,6 +63,8 @@ type Projection struct {
 	// The schema version in which the rules receive each event type. `definition` omits this member, so that programs which
 	// predate it can still read that. Omitted if the projection follows the latest versions.
 	Schemas map[string]uint32 `json:"schemas,omitempty"`
+	// The edition of the definition, if it has one. `definition` omits this member too.
+	Edition uint32 `json:"edition,omitzero"`
 	// The first generation with this definition, if a rebuild has replaced that generation. If another definition was
 	// abandoned before the rebuild, it is the position of that abandonment.
 	Defined uint64      `json:"defined,omitzero"`
@@ -96,9 +98,9 @@ type BuildProgress struct {
 	SecondsLeft uint64  `json:"seconds_left,omitzero"` // Estimated time until the node finishes. Omitted if unknown.
 }
 
-// FullDefinition returns Definition together with Schemas, as a definition file states them.
+// FullDefinition returns Definition together with Schemas and Edition, as a definition file states them.
 func (p *Projection) FullDefinition() (jsontext.Value, error) {
-	if len(p.Schemas) == 0 {
+	if len(p.Schemas) == 0 && p.Edition == 0 {
 		return p.Definition.Clone(), nil
 	}
 	var members map[string]jsontext.Value
@@ -109,7 +111,12 @@ func (p *Projection) FullDefinition() (jsontext.Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	members["schemas"] = schemas
+	if len(p.Schemas) > 0 {
+		members["schemas"] = schemas
+	}
+	if p.Edition > 0 {
+		members["edition"] = fmt.Append(nil, p.Edition)
+	}
 	return json.Marshal(members, json.Deterministic(true))
 }
 

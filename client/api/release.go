@@ -12,6 +12,11 @@ type Release struct {
 	DropDeleted []string `json:"drop_deleted,omitempty"`
 	// Accept definitions that stop rows, and schemas that change the verdicts of guards or cannot convert some events.
 	StopRows bool `json:"stop_rows,omitzero"`
+	// The edition whose rules apply: 2027. The leader then abandons the release if it would stop a row, or change a value that a
+	// guard or a waiting workflow reads, even with `stop_rows`. Requires cluster version 12.
+	Edition int `json:"edition,omitzero"`
+	// Projections whose rows may stop or change in these ways.
+	Accept []string `json:"accept,omitempty"`
 }
 
 // StateAbandoned is the state of a release that was discarded before it changed anything.
@@ -48,6 +53,8 @@ type StepTrial struct {
 	SchemaTrial *SchemaTrial   `json:"schema_trial,omitzero"`           // The effect of a schema.
 	// The schema renames its type to a name that is already in use, so filters keep selecting by stored name.
 	Merges bool `json:"merges,omitzero"`
+	// The waiting events that a consumer group would no longer deliver, counted up to 10,000.
+	Abandoned int `json:"abandoned,omitzero"`
 	// Likely mistakes in a projection, such as an index that matches no row.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -29,16 +29,19 @@ type ReleaseCheck struct {
 
 	compared map[string]uint64 // see event.CheckedRows
 	searched map[uint64]bool   // the generations in which missedUpcast has found nothing
+
+	reader      *Reader
+	comparisons map[uint64]*rowComparison // by generation
 }
 
 // Run continues the check of the staged release of c, all of whose generations must be defined. It returns the reason to
 // abandon the release, or "" if it may be activated. An error means that the check is not finished.
-func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Catalog) (why string, err error) {
+func (k *ReleaseCheck) Run(ctx context.Context, m *fsm.Machine, c *projection.Catalog) (why string, err error) {
 	pending, _, generations := c.Pending()
 	v := m.View(0)
 	defer v.Close()
 	if k.release != pending.ID {
-		*k = ReleaseCheck{release: pending.ID, searched: map[uint64]bool{}}
+		*k = ReleaseCheck{release: pending.ID, searched: map[uint64]bool{}, reader: NewReader(m), comparisons: map[uint64]*rowComparison{}}
 	}
 
 	if !k.keeps {
@@ -131,7 +134,7 @@ func droppedWithoutConsent(ctx context.Context, v *fsm.View, c *projection.Catal
 }
 
 // faultOfBuild returns why the rows of g must not replace the live ones, or "".
-func (k *ReleaseCheck) faultOfBuild(ctx context.Context, m fsm.Reader, v *fsm.View, c *projection.Catalog, g *projection.Generation) (string, error) {
+func (k *ReleaseCheck) faultOfBuild(ctx context.Context, m *fsm.Machine, v *fsm.View, c *projection.Catalog, g *projection.Generation) (string, error) {
 	pending := c.Staged()
 	live, _ := c.Find(g.Name)
 	if live == nil && !pending.Release.Defines(g.Name) {
@@ -144,6 +147,12 @@ func (k *ReleaseCheck) faultOfBuild(ctx context.Context, m fsm.Reader, v *fsm.Vi
 	}
 	if blocked != nil {
 		return blockedText(g, blocked), nil
+	}
+
+	// Another client's redefinition that waits for the release has changes of its own, which the release cannot accept.
+	isCausedByRelease := live != nil && (pending.Release.Defines(g.Name) || live.Defined == g.Defined)
+	if pending.Release.Edition > 0 && isCausedByRelease {
+		return k.faultOfRows(ctx, m, v, pending.Release, live, g)
 	}
 
 	isProtected := slices.Contains(pending.Release.Protected, g.Name)

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
@@ -67,7 +68,7 @@ func (r *releaseModel) pay() {
 func (r *releaseModel) stage() {
 	base, err := trial.NewSandbox(r.m.Machine)
 	r.must(err)
-	draft, err := trial.NewDraft(base, false, nil)
+	draft, err := trial.NewDraft(base, &api.Release{})
 	r.must(err)
 	r.staged = r.active
 	for range rapid.IntRange(1, 3).Draw(r.t, "schemas") {

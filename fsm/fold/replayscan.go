@@ -144,7 +144,8 @@ func (s *scanner) addEvent(chunk *Chunk, target int, stored *event.Event) error 
 		return err
 	}
 	if e == nil {
-		if s.table != nil && g.ByStream() && chunk.Includes(g, stored) && !ChangesNoRow(g, stored.Type) {
+		needsAllEvents := s.table != nil && !s.table.isBuild
+		if needsAllEvents && g.ByStream() && chunk.Includes(g, stored) && !ChangesNoRow(g, stored.Type) {
 			return s.addFailure(target, stored, errNoPayload, stored.Stream)
 		}
 		return nil

@@ -15,8 +15,9 @@ import (
 // RowTable holds a range of the rows of a generation as of a past position, in memory. If they exceed its size limit, it gives up
 // those with the highest keys. It is immutable once Replay.Fill has returned.
 type RowTable struct {
-	prefix, after string
-	maxBytes      int
+	prefix, from string
+	maxBytes     int
+	isBuild      bool // the rows are those that a build would store, which skips the events without a payload
 
 	mu     sync.Mutex        // guards the fields below while a window folds rows
 	before string            // exclusive upper bound of the keys, or "" if there is none
@@ -29,15 +30,25 @@ var errNoPayload = errors.New("no payload")
 
 // NewRowTable returns an empty table for the rows whose keys have a prefix and are greater than after.
 func NewRowTable(prefix, after string, maxBytes int) *RowTable {
-	return &RowTable{prefix: prefix, after: after, maxBytes: maxBytes, rows: map[string][]byte{}}
+	return &RowTable{prefix: prefix, from: after + "\x00", maxBytes: maxBytes, rows: map[string][]byte{}}
+}
+
+// NewBuildTable returns an empty table for the rows that a build would store, from a key on.
+func NewBuildTable(from string, maxBytes int) *RowTable {
+	return &RowTable{from: max(from, "\x00"), maxBytes: maxBytes, isBuild: true, rows: map[string][]byte{}}
+}
+
+// Keys returns the sorted keys of the rows, and the exclusive upper bound of the table's range, or "" if it has none.
+func (t *RowTable) Keys() (keys []string, before string) {
+	return slices.Sorted(maps.Keys(t.rows)), t.before
 }
 
 // Covers reports whether a key is in the table's range.
 func (t *RowTable) Covers(key string) bool {
-	return key > t.after && strings.HasPrefix(key, t.prefix) && (t.before == "" || key < t.before)
+	return key >= t.from && strings.HasPrefix(key, t.prefix) && (t.before == "" || key < t.before)
 }
 
-// Find returns a row if it is in the table's range, existed, and has received all of its events.
+// Find returns a row, or the zero Row if the table lacks it. ok is true if the row exists and has received all of its events.
 func (t *RowTable) Find(key string) (row projection.Row, ok bool) {
 	row, err := projection.DecodeRow(t.rows[key]) // fails if there is none
 	return row, err == nil && row.Failed == nil

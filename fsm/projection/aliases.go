@@ -95,6 +95,7 @@ func (c *Catalog) WithAliases(p *Projection) *Projection {
 	}
 
 	next.shown = next.shownNames(c.coming)
+	next.showPinnedNames()
 	next.former = map[string]bool{}
 	next.wasOther = map[string]bool{}
 	for alias, name := range listed {

@@ -35,6 +35,9 @@ func CompileFilter(source string, params expr.Value) (*Condition, error) {
 	return &Condition{&program{Program: p, path: "where"}, []expr.Value{params}}, nil
 }
 
+// StateFields returns the top-level fields of a row that the condition reads. all is true if it may read any.
+func (c *Condition) StateFields() (names []string, all bool) { return c.holds.MembersRead("state") }
+
 // Holds reports whether the condition is true for a row.
 func (c *Condition) Holds(key string, state []byte) (bool, error) {
 	row, err := expr.Parse(state)

@@ -34,6 +34,7 @@ const (
 // fills in the defaults. The fields must stay sorted by JSON name, because their order determines the canonical
 // encoding that is stored in the log.
 type Definition struct {
+	Edition uint32              `json:"edition,omitzero"` // see edition.go; 0 = none
 	Ends    map[string]string   `json:"ends,omitzero"`    // CEL condition that deletes the row, by event type; "*" is the fallback
 	Guards  map[string][]Guard  `json:"guards"`           // invariants by event type; those of "*" apply to all types and run last
 	Indexes map[string][]string `json:"indexes,omitzero"` // fields of each secondary index, by its name
@@ -90,6 +91,8 @@ func (d *Definition) member(name string, dec *event.Decoder) error {
 	switch name {
 	case "name":
 		return dec.Text(&d.Name)
+	case "edition":
+		return dec.Uint32(&d.Edition)
 	case "match":
 		return object(dec, d.Match.member)
 	case "key":
@@ -188,7 +191,7 @@ func (d *Definition) normalize(name string) error {
 	if d.Name != name {
 		return wrong("name", "is %q, but the name of the projection is %q", d.Name, name)
 	}
-	if err := d.Match.normalize(); err != nil {
+	if err := cmp.Or(d.checkEdition(), d.Match.normalize()); err != nil {
 		return err
 	}
 	d.Key = cmp.Or(d.Key, "event.stream")
@@ -290,6 +293,9 @@ func (d *Definition) CheckVersion(clusterVersion uint32) error {
 	}
 	if d.Readers != nil && clusterVersion < event.ClusterVersionPinnedProjections {
 		return wrong("readers", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionPinnedProjections, clusterVersion)
+	}
+	if d.Edition != 0 && clusterVersion < event.ClusterVersionEditions {
+		return wrong("edition", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionEditions, clusterVersion)
 	}
 	if d.Parts != nil && clusterVersion < event.ClusterVersionParts {
 		return wrong("parts", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionParts, clusterVersion)

@@ -69,7 +69,7 @@ func (d *Definition) SameRows(other *Definition) bool {
 }
 
 // SameFold reports whether two definitions compute the same rows if they receive the same data. Unlike SameRows, on which
-// stored events depend, it ignores guards and schema versions.
+// stored events depend, it ignores guards, schema versions and the edition.
 func (d *Definition) SameFold(other *Definition) bool {
 	if d == other {
 		return true
@@ -78,6 +78,7 @@ func (d *Definition) SameFold(other *Definition) bool {
 	rest.Guards = other.Guards
 	rest.Schemas = other.Schemas
 	rest.Readers = other.Readers
+	rest.Edition = other.Edition
 	return rest.SameRows(other)
 }
 

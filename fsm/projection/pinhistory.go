@@ -18,16 +18,17 @@ type RetiredRules struct {
 	ReplacedPosition uint64            // the position at which its successor was submitted
 }
 
-// RulesDigest identifies a definition regardless of its pins, readers and indexes.
+// RulesDigest identifies a definition regardless of its edition, pins, readers and indexes.
 func (d *Definition) RulesDigest() [sha256.Size]byte {
 	rules := *d
+	rules.Edition = 0
 	rules.Schemas = nil
 	rules.Readers = nil
 	rules.Indexes = nil
 	return sha256.Sum256(rules.Canonical())
 }
 
-// SameExceptPins reports whether two definitions differ at most in their pins, readers and indexes.
+// SameExceptPins reports whether two definitions differ at most in their edition, pins, readers and indexes.
 func (d *Definition) SameExceptPins(other *Definition) bool {
 	return d.RulesDigest() == other.RulesDigest()
 }

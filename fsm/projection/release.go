@@ -20,6 +20,8 @@ type Release struct {
 	Protected   []string // see event.ReleaseStaged
 	StopRows    bool     // see event.ReleaseStaged
 	DropDeleted []string // see event.ReleaseStaged
+	Edition     int      // see event.ReleaseStaged
+	Accept      []string // see event.ReleaseStaged
 	// members holds the projections that the release defines, each with the unfinished build that it replaced, or nil.
 	members map[string]*Generation
 }
@@ -143,6 +145,8 @@ func (c *Catalog) stage(body *event.ReleaseStaged, position uint64) (*Catalog, e
 		Protected:   body.Protected,
 		StopRows:    body.StopRows,
 		DropDeleted: body.DropDeleted,
+		Edition:     body.Edition,
+		Accept:      body.Accept,
 		members:     map[string]*Generation{},
 	}
 	next.pending = &Pending{ID: position, Release: release}

@@ -18,6 +18,8 @@ import (
 //  3. The name that match.types lists, or else the name that the type had when the rules were first defined, but none
 //     that is later than the pinned version.
 //
+// Under an edition, a pinned type instead has the name of its pinned version (edition.go).
+//
 // A definition whose expressions would never see the name that they mention is refused.
 
 // shownNames returns the value of event.type for each name of a renamed type where it differs from p.Listed.

@@ -60,6 +60,9 @@ type Definition struct {
 	// The schema version that the rules are written for, by event type. They receive all events of that type in this version.
 	// Defaults to the client's pins; other types follow their latest version. Requires cluster version 11.
 	Schemas map[string]uint32 `json:"schemas,omitzero"`
+	// The edition of the definition's folder, which `cairn apply` fills in: 2027. Nodes then add nothing to `schemas`, and
+	// `event.type` has the name of the stated version. Requires cluster version 12.
+	Edition uint32 `json:"edition,omitzero"`
 	// Further schema versions whose clients may decide on the rows, by event type, although an upcast changes the values
 	// that the rules read. Requires cluster version 11.
 	Readers map[string][]uint32 `json:"readers,omitzero"`

@@ -21,6 +21,8 @@ type Draft struct {
 	x       *request.Exchange
 	release *api.Release
 	schemas []draftSchema
+
+	hasDryRuns bool
 }
 
 // draftSchema is a schema that the release adds.
@@ -35,7 +37,10 @@ func NewDraft(x *request.Exchange, base *trial.Sandbox, release *api.Release) (*
 		return nil, request.Problemf(api.CodeInvalidRequest, "releases need cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'",
 			event.ClusterVersionReleases, version)
 	}
-	draft, err := trial.NewDraft(base, release.StopRows, release.DropDeleted)
+	if err := checkEdition(x, base, release); err != nil {
+		return nil, err
+	}
+	draft, err := trial.NewDraft(base, release)
 	if err != nil {
 		return nil, err
 	}
@@ -44,8 +49,26 @@ func NewDraft(x *request.Exchange, base *trial.Sandbox, release *api.Release) (*
 	return &Draft{Draft: draft, Trials: make([]api.StepTrial, len(release.Steps)), service: New(n), x: x, release: release}, nil
 }
 
-// Check adds the steps to the draft, and returns an error if the release must be refused.
-func (d *Draft) Check() error {
+func checkEdition(x *request.Exchange, base *trial.Sandbox, release *api.Release) error {
+	switch version := base.ClusterVersion(); {
+	case release.Edition == 0 && len(release.Accept) == 0:
+		return nil
+	case release.Edition != event.Edition2027:
+		return request.Problemf(api.CodeInvalidRequest, "edition: must be %d, or be omitted together with accept", event.Edition2027)
+	case version < event.ClusterVersionEditions:
+		return request.Problemf(api.CodeInvalidRequest, "editions need cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'",
+			event.ClusterVersionEditions, version)
+	}
+	for _, name := range release.Accept {
+		if !owns(x, base.Catalog(), name) {
+			return x.Access.Beyond("admin", "projection", name)
+		}
+	}
+	return nil
+}
+
+// Assemble adds the steps to the draft. It checks their permissions and validity, but not their effect on stored events.
+func (d *Draft) Assemble() error {
 	if err := d.addAll("schema", d.addSchema); err != nil {
 		return err
 	}
@@ -55,7 +78,19 @@ func (d *Draft) Check() error {
 	if len(d.schemas) > 0 {
 		d.Failed = d.schemas[len(d.schemas)-1].step
 	}
-	previews, err := d.preview()
+	if err := d.dropUnconvertible(); err != nil {
+		return err
+	}
+	return checkSize(d.Draft)
+}
+
+// Check is Assemble with dry runs. It returns an error if the release must be refused.
+func (d *Draft) Check() error {
+	d.hasDryRuns = true
+	if err := d.Assemble(); err != nil {
+		return err
+	}
+	previews, err := d.Preview(d.x.Request.Context())
 	if err != nil {
 		return err
 	}
@@ -124,30 +159,26 @@ func (d *Draft) addProjection(i int, step *api.ReleaseStep) (err error) {
 	if err != nil {
 		return err
 	}
-	d.Trials[i], err = d.service.tryDefinition(ctx, d.x, step.Name, definition, accepts)
-	if err != nil {
-		return err
+	if d.hasDryRuns {
+		if d.Trials[i], err = d.service.tryDefinition(ctx, d.x, step.Name, definition, accepts); err != nil {
+			return err
+		}
 	}
 	return d.AddProjection(d.x.Request.Context(), step.Name, definition)
 }
 
-// preview dry-runs the whole release. A projection that may drop its deleted events does so only if they cannot be
-// converted.
-func (d *Draft) preview() ([]trial.SchemaPreview, error) {
-	ctx := d.x.Request.Context()
+// dropUnconvertible lets the projections that may drop their deleted events do so, if those cannot be converted.
+func (d *Draft) dropUnconvertible() error {
 	for _, name := range d.release.DropDeleted {
 		if d.Catalog().Newest(name) == nil {
 			continue
 		}
 		if !owns(d.x, d.Catalog(), name) {
-			return nil, d.x.Access.Beyond("admin", "projection", name)
+			return d.x.Access.Beyond("admin", "projection", name)
 		}
-		if err := d.DropUnconvertible(ctx, name); err != nil {
-			return nil, err
+		if err := d.DropUnconvertible(d.x.Request.Context(), name); err != nil {
+			return err
 		}
 	}
-	if err := checkSize(d.Draft); err != nil {
-		return nil, err
-	}
-	return d.Preview(ctx)
+	return nil
 }

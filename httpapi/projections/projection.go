@@ -285,6 +285,7 @@ type ProjectionStatus struct {
 	Engine     int               `json:"engine,omitzero"`
 	Definition jsontext.Value    `json:"definition"`
 	Schemas    map[string]uint32 `json:"schemas,omitempty"`
+	Edition    uint32            `json:"edition,omitzero"`
 
 	// These fields are set only while the generation is being built.
 	Rate              uint64             `json:"rate,omitzero"`
@@ -325,10 +326,12 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	estimate := rows.Estimate(folded)
 	rules := *g.Definition()
 	rules.Schemas = nil // the CLI of release 0.8 rejects a definition with this member
+	rules.Edition = 0   // likewise for 0.9
 	status := ProjectionStatus{
 		Name: g.Name, Generation: g.ID, State: api.StateBuilding, Guarding: g.Guarding(), Since: g.Live,
 		Position: folded.Position, Head: folded.Head, Progress: estimate.Progress,
-		Engine: g.Engine, Definition: jsontext.Value(rules.Canonical()), Schemas: g.Definition().Schemas, Warnings: s.Reads.Catalog().Warnings(g),
+		Edition: g.Definition().Edition,
+		Engine:  g.Engine, Definition: jsontext.Value(rules.Canonical()), Schemas: g.Definition().Schemas, Warnings: s.Reads.Catalog().Warnings(g),
 	}
 	if g.Defined != g.ID {
 		status.Defined = g.Defined

@@ -12,16 +12,11 @@ import (
 
 // stage handles POST /v1/releases.
 func (s *Service) stage(x *request.Exchange) error {
-	release, err := readRelease(x)
+	release, err := readAtomicRelease(x)
 	if err != nil {
 		return err
 	}
-	for i, step := range release.Steps {
-		if !isAtomic(step) {
-			return request.Problemf(api.CodeInvalidRequest, "steps[%d].kind: must be schema or projection; store other definitions after the release", i)
-		}
-	}
-	done, err := s.takeTurn(x)
+	done, err := s.trials.take(x)
 	if err != nil {
 		return err
 	}
@@ -36,6 +31,20 @@ func (s *Service) stage(x *request.Exchange) error {
 		return x.AnswerJSON(http.StatusOK, &api.ReleaseStatus{State: api.StateLive})
 	}
 	return x.AnswerJSON(http.StatusAccepted, statusOf(s.Reads.Catalog(), id))
+}
+
+// readAtomicRelease reads a release that has only schemas and projections.
+func readAtomicRelease(x *request.Exchange) (*api.Release, error) {
+	release, err := readRelease(x)
+	if err != nil {
+		return nil, err
+	}
+	for i, step := range release.Steps {
+		if !isAtomic(step) {
+			return nil, request.Problemf(api.CodeInvalidRequest, "steps[%d].kind: must be schema or projection; store other definitions after the release", i)
+		}
+	}
+	return release, nil
 }
 
 // isAtomic reports whether a step is of a kind that a release activates at one position.

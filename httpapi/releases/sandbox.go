@@ -71,7 +71,12 @@ func (s *sandbox) perform(x *request.Exchange, step *api.ReleaseStep) (none api.
 	case "projection":
 		return s.projections.ReleaseProjection(ctx, x, step)
 	case "group":
-		return none, s.putGroup(ctx, x, step)
+		before := s.state.Groups().Find(step.Name)
+		if err := s.putGroup(ctx, x, step); err != nil {
+			return none, err
+		}
+		abandoned, err := s.groups.Abandoned(x.Request.Context(), before)
+		return api.StepTrial{Abandoned: abandoned}, err
 	case "process":
 		var d api.ProcessDefinition
 		if err := cmp.Or(event.CheckName(step.Name), json.Unmarshal(step.Definition, &d, json.RejectUnknownMembers(true))); err != nil {

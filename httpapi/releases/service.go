@@ -27,13 +27,19 @@ const (
 // Service handles releases and their dry runs.
 type Service struct {
 	*request.Node
-	trials  *semaphore.Weighted
-	callers sync.Map // set of the users and tokens that hold or await one of the trials
+	trials      turns
+	comparisons turns // separate, because they can take long, and must not delay releases
+}
+
+// turns limits concurrent dry runs, in total and to one for each caller.
+type turns struct {
+	slots   *semaphore.Weighted
+	callers sync.Map // set of the users and tokens that hold or await a slot
 }
 
 // New returns a Service for n.
 func New(n *request.Node) *Service {
-	return &Service{Node: n, trials: semaphore.NewWeighted(maxTrials)}
+	return &Service{Node: n, trials: turns{slots: semaphore.NewWeighted(maxTrials)}, comparisons: turns{slots: semaphore.NewWeighted(maxTrials)}}
 }
 
 // Routes returns the routes of this package.
@@ -44,6 +50,12 @@ func (s *Service) Routes() []request.Route {
 		Description: "Checks up to 2,000 steps with the caller's permissions, each as if the earlier ones were active. No step starts after one minute.",
 		Body:        "Release",
 		Responses:   []request.Response{{Status: 200, Form: "ReleaseTrial", Text: "The predicted results. Nothing is stored."}},
+	}, {
+		Method: "POST", Path: "/v1/releases/compare", Handle: s.compare, Authorize: mayRelease,
+		ID: "compareRelease", Summary: "Preview how schemas and projections would change the live rows",
+		Description: "Replays the whole log once for each 64 MiB of a rebuilt projection's rows, and compares them with the live ones. It has no time limit.",
+		Body:        "Release",
+		Responses:   []request.Response{{Status: 200, Form: "ReleaseComparison", Text: "The differences. Nothing is stored."}},
 	}, {
 		Method: "POST", Path: "/v1/releases", Handle: s.stage, Authorize: mayRelease, Traits: request.Writes,
 		ID: "stageRelease", Summary: "Release schemas and projections together",
@@ -74,20 +86,20 @@ func mayRelease(x *request.Exchange) error {
 	return request.MayAdminister(x)
 }
 
-// takeTurn waits until the caller may run the dry run of a release. The caller must then call done.
-func (s *Service) takeTurn(x *request.Exchange) (done func(), err error) {
+// take waits until the caller may run the dry run of a release. The caller must then call done.
+func (s *turns) take(x *request.Exchange) (done func(), err error) {
 	caller := cmp.Or(x.Caller.User, x.Caller.Number)
 	if caller != 0 {
 		if _, busy := s.callers.LoadOrStore(caller, nil); busy {
 			return nil, request.Problemf(api.CodeOverloaded, "this token is already running a release dry run: try again when it has finished")
 		}
 	}
-	if s.trials.Acquire(x.Within(request.DefaultTimeout), 1) != nil {
+	if s.slots.Acquire(x.Within(request.DefaultTimeout), 1) != nil {
 		s.callers.Delete(caller)
 		return nil, request.Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent release dry runs")
 	}
 	return func() {
-		s.trials.Release(1)
+		s.slots.Release(1)
 		s.callers.Delete(caller)
 	}, nil
 }
@@ -112,6 +124,13 @@ func readRelease(x *request.Exchange) (*api.Release, error) {
 			return d.Bool(&release.Atomic)
 		case "stop_rows":
 			return d.Bool(&release.StopRows)
+		case "edition":
+			var edition uint32
+			err := d.Uint32(&edition)
+			release.Edition = int(edition)
+			return err
+		case "accept":
+			return d.Texts(&release.Accept, maxSteps)
 		case "drop_deleted":
 			return d.Texts(&release.DropDeleted, maxSteps)
 		}

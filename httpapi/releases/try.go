@@ -16,12 +16,12 @@ func (s *Service) try(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	if !release.Atomic && (release.StopRows || len(release.DropDeleted) > 0) {
-		return request.Problemf(api.CodeInvalidRequest, "atomic: must be true if stop_rows or drop_deleted is set")
+	if !release.Atomic && (release.StopRows || len(release.DropDeleted) > 0 || release.Edition > 0) {
+		return request.Problemf(api.CodeInvalidRequest, "atomic: must be true if stop_rows, drop_deleted or edition is set")
 	}
 
 	deadline := time.Now().Add(maxTime)
-	endTurn, err := s.takeTurn(x)
+	endTurn, err := s.trials.take(x)
 	if err != nil {
 		return err
 	}

@@ -1,14 +1,15 @@
-// Package jsondiff compares JSON values field by field. Scalars are compared as written, so 1.0 differs from 1. All
-// functions are pure.
+// Package jsondiff compares JSON values field by field. All functions are pure.
 package jsondiff
 
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"cairn/event"
 	"cairn/internal/jsonparts"
 )
 
@@ -20,9 +21,18 @@ type Change struct {
 }
 
 // Of returns the differences of two values: members of objects in the order of the old value,
-// then new members; elements of arrays by index. nil is a missing value.
+// then new members; elements of arrays by index. nil is a missing value. Scalars are compared as written,
+// so 1.0 differs from 1.
 func Of(old, new jsontext.Value) ([]Change, error) {
 	return appendChanges(nil, "", old, new)
+}
+
+// OfValues is like Of, but compares numbers and strings by value.
+func OfValues(old, new jsontext.Value) ([]Change, error) {
+	changes, err := Of(old, new)
+	return slices.DeleteFunc(changes, func(c Change) bool {
+		return c.Old != nil && c.New != nil && event.SameContent(&event.Event{Data: c.Old}, &event.Event{Data: c.New})
+	}), err
 }
 
 func appendChanges(list []Change, path string, old, new jsontext.Value) ([]Change, error) {
@@ -84,4 +94,27 @@ func Text(list []Change) string {
 		}
 	}
 	return b.String()
+}
+
+// Excerpt is like Text, but shows at most ten changes, and of long values only the part where they begin to differ.
+func Excerpt(list []Change) string {
+	const maxChanges, maxBytes, leadBytes = 10, 60, 20
+	list = slices.Clone(list[:min(len(list), maxChanges)])
+	for i, c := range list {
+		same := 0
+		for same < min(len(c.Old), len(c.New)) && c.Old[same] == c.New[same] {
+			same++
+		}
+		clip := func(value []byte) []byte {
+			if len(value) > maxBytes && same > leadBytes {
+				value = append([]byte("…"), value[same-leadBytes:]...)
+			}
+			if len(value) > maxBytes {
+				value = append(value[:maxBytes:maxBytes], "…"...)
+			}
+			return value
+		}
+		list[i] = Change{c.Path, clip(c.Old), clip(c.New)}
+	}
+	return strings.ToValidUTF8(Text(list), "")
 }

@@ -1316,6 +1316,9 @@ class Definition(TypedDict, total=False):
     """The schema version that the rules are written for, by event type. They receive all events of that type
     in this version. Defaults to the client's pins; other types follow their latest version. Requires cluster
     version 11."""
+    edition: int
+    """The edition of the definition's folder, which `cairn apply` fills in: 2027. Nodes then add nothing to
+    `schemas`, and `event.type` has the name of the stated version. Requires cluster version 12."""
     readers: dict[str, list[int]]
     """Further schema versions whose clients may decide on the rows, by event type, although an upcast changes
     the values that the rules read. Requires cluster version 11."""
@@ -1388,6 +1391,8 @@ class Projection(_Projection, total=False):
     schemas: dict[str, int]
     """The schema version in which the rules receive each event type. `definition` omits this member, so that
     programs which predate it can still read that. Omitted if the projection follows the latest versions."""
+    edition: int
+    """The edition of the definition, if it has one. `definition` omits this member too."""
     defined: int
     """The first generation with this definition, if a rebuild has replaced that generation. If another
     definition was abandoned before the rebuild, it is the position of that abandonment."""

@@ -275,6 +275,11 @@ export type Definition = {
    */
   schemas?: Record<string, number>;
   /**
+   * The edition of the definition's folder, which `cairn apply` fills in: 2027. Nodes then add nothing to
+   * `schemas`, and `event.type` has the name of the stated version. Requires cluster version 12.
+   */
+  edition?: number;
+  /**
    * Further schema versions whose clients may decide on the rows, by event type, although an upcast changes
    * the values that the rules read. Requires cluster version 11.
    */
@@ -1516,6 +1521,8 @@ export type Projection = {
    * programs which predate it can still read that. Omitted if the projection follows the latest versions.
    */
   schemas?: Record<string, number>;
+  /** The edition of the definition, if it has one. `definition` omits this member too. */
+  edition?: number;
   /**
    * The first generation with this definition, if a rebuild has replaced that generation. If another
    * definition was abandoned before the rebuild, it is the position of that abandonment.

@@ -17,6 +17,9 @@ func Pin(c *projection.Catalog, name string, body []byte, clientPins map[string]
 	if d, err = completePins(c, d, clientPins); err != nil {
 		return nil, err
 	}
+	if current := c.Newest(name); current != nil && d.LacksOnlyEdition(current.Definition()) {
+		d = current.Definition()
+	}
 	return d.Canonical(), nil
 }
 
@@ -39,8 +42,8 @@ func KeepsRules(c *projection.Catalog, d *projection.Definition) bool {
 
 // completePins returns d with the pins that follow from those of its client and from the projection's history.
 func completePins(c *projection.Catalog, d *projection.Definition, clientPins map[string]uint32) (*projection.Definition, error) {
-	if err := d.CheckPins(c.Coming()); err != nil {
-		return nil, err
+	if err := d.CheckPins(c.Coming()); err != nil || d.Edition > 0 {
+		return d, err
 	}
 	sources := PinSources{Types: c.Coming(), Offered: clientPins, CurrentTypes: c.Types()}
 	current := c.Newest(d.Name)

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"slices"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm"
+	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
 )
 
@@ -22,10 +24,10 @@ type Draft struct {
 	release event.ReleaseStaged
 }
 
-// NewDraft returns an empty release on top of the definitions in s, which only Activate changes.
-func NewDraft(s *Sandbox, stopRows bool, dropDeleted []string) (*Draft, error) {
+// NewDraft returns an empty release with the options of r, on top of the definitions in s, which only Activate changes.
+func NewDraft(s *Sandbox, r *api.Release) (*Draft, error) {
 	d := &Draft{Sandbox: new(*s), before: s}
-	d.release = event.ReleaseStaged{Checked: s.catalog.Edited(), StopRows: stopRows, DropDeleted: dropDeleted}
+	d.release = event.ReleaseStaged{Checked: s.catalog.Edited(), StopRows: r.StopRows, DropDeleted: r.DropDeleted, Edition: r.Edition, Accept: r.Accept}
 	d.release.AllowsNarrowing = s.ClusterVersion() >= event.ClusterVersionSingleReleases
 	return d, d.add(event.StreamTypes, event.TypeReleaseStaged, d.release)
 }
@@ -110,6 +112,23 @@ func (d *Draft) define(body event.ProjectionDefined) error {
 	body.Schemas = nil
 	d.release.Projections = append(d.release.Projections, body)
 	return err
+}
+
+// Rebuilds returns the generations that would replace live ones: those that the release defines, and those that its schemas affect.
+func (d *Draft) Rebuilds() (all []*projection.Generation) {
+	for _, name := range d.catalog.Names() {
+		live, next := d.catalog.Find(name)
+		switch {
+		case live == nil:
+		case next != nil:
+			all = append(all, next)
+		case len(d.catalog.AffectedTypes(live)) > 0 || d.catalog.LacksAliases(name):
+			next = successor(d, d.catalog, name)
+			next.ID = simulated // so that it skips all erased events
+			all = append(all, next)
+		}
+	}
+	return all
 }
 
 // Protect names the projections whose rows the release must not stop, even with consent.

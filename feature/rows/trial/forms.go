@@ -14,6 +14,7 @@ import (
 	"cairn/fsm"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
+	"cairn/internal/jsondiff"
 )
 
 // A new schema version changes events that projections have already applied. To preview its effect, each projection is
@@ -76,7 +77,14 @@ func (t *trial) compare(e *event.Event, active, proposed folded) {
 
 	reason := fmt.Sprintf("%s now; %s", active.told("is"), proposed.told("would be"))
 	if active.key == proposed.key && active.state != nil && proposed.state != nil {
+		changes, err := jsondiff.OfValues(active.state, proposed.state)
+		if err == nil && len(changes) == 0 {
+			return
+		}
 		reason = fmt.Sprintf("%s now, and would be %s", active.told("is"), clipData(proposed.state))
+		if err == nil && max(len(active.state), len(proposed.state)) > clippedBytes {
+			reason = fmt.Sprintf("row %q would change: %s", active.key, jsondiff.Excerpt(changes))
+		}
 	}
 	t.Changed = &api.ChangedValues{Projection: t.gen.Name, Position: e.Position, Reason: reason}
 }
@@ -150,6 +158,11 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 		proposed := successor(m, next, name)
 		wanted := all || g.Guarding()
 		if !wanted || !pending.Reaches(proposed) {
+			continue
+		}
+
+		if isCompared(next, proposed.Definition()) {
+			tried[name] = Result{} // findHazards still checks its downcasts
 			continue
 		}
 

@@ -248,12 +248,14 @@ func sent(types *schema.Registry, e *event.Event) (event.Event, error) {
 	return resent, err
 }
 
+// clippedBytes limits the data that a message quotes.
+const clippedBytes = 80
+
 func clipData(data []byte) string {
-	const maxBytes = 80
-	if len(data) <= maxBytes {
+	if len(data) <= clippedBytes {
 		return string(data)
 	}
-	return strings.ToValidUTF8(string(data[:maxBytes]), "") + "…"
+	return strings.ToValidUTF8(string(data[:clippedBytes]), "") + "…"
 }
 
 // failedExamples returns the projections that would fail on one of the schema's examples, or whose guards would reject

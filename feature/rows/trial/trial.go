@@ -340,6 +340,9 @@ func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, 
 	if err != nil {
 		return Result{}, err
 	}
+	if err := checkStated(ctx, m, catalog, g.Projection); err != nil {
+		return Result{}, err
+	}
 	run := newTrial(catalog, g)
 	run.samples = s
 	run.seesDeleted = seesDeleted
@@ -358,6 +361,9 @@ func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, 
 	result.KeepsRules = intent.KeepsRules(catalog, definition) && catalog.Newest(name).Engine == g.Engine
 	result.Examples = tryExamples(m, catalog, g)
 	result.Warnings = append(catalog.Warnings(g), run.indexWarnings()...)
+	if isCompared(catalog, definition) {
+		return result, nil
+	}
 
 	v := m.View(0)
 	defer v.Close()

@@ -1,0 +1,43 @@
+package trial
+
+import (
+	"context"
+
+	"cairn/event"
+	"cairn/fsm"
+	"cairn/fsm/projection"
+)
+
+// isCompared reports whether the staged release of c judges a definition by its rows, so that no analysis needs to.
+func isCompared(c *projection.Catalog, d *projection.Definition) bool {
+	return d.Edition > 0 && c.Staged() != nil && c.Staged().Release.Edition > 0
+}
+
+// checkStated refuses a definition with an edition if the cluster would have to choose a schema version for it. A type that only
+// a "*" rule reaches counts if the projection matches one of its events, because it may belong to another application.
+func checkStated(ctx context.Context, m fsm.Reader, c *projection.Catalog, p *projection.Projection) error {
+	if p.Definition().Edition == 0 {
+		return nil
+	}
+	types := c.Coming()
+	listed, others := p.AmbiguousTypes(types)
+	if len(listed) > 0 {
+		return projection.UnstatedVersionError(types, listed[0], "the cluster")
+	}
+	v := m.View(0)
+	defer v.Close()
+	for _, typ := range others {
+		filter := p.Filter()
+		filter.Query.Items = []event.QueryItem{{Types: types.Names(typ), Tags: p.Definition().Match.Tags}}
+		err := v.Each(ctx, fsm.Selection{Filter: filter}, func(e *event.Event) (bool, error) {
+			if p.Matches(e) {
+				return false, projection.UnstatedVersionError(types, typ, "the cluster")
+			}
+			return true, nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,74 @@
+package releases
+
+import (
+	"context"
+	"net/http"
+
+	"cairn/client/api"
+	"cairn/feature/rows"
+	"cairn/feature/rows/trial"
+	"cairn/httpapi/projections"
+	"cairn/httpapi/request"
+)
+
+// compare handles POST /v1/releases/compare.
+func (s *Service) compare(x *request.Exchange) error {
+	release, err := readAtomicRelease(x)
+	if err != nil {
+		return err
+	}
+	done, err := s.comparisons.take(x)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if err := s.AwaitCurrent(x.Within(request.DefaultTimeout)); err != nil {
+		return err
+	}
+	x.LiftDeadline()
+
+	base, err := trial.NewSandbox(s.Reads)
+	if err != nil {
+		return err
+	}
+	draft, err := projections.NewDraft(x, base, release)
+	if err != nil {
+		return err
+	}
+	if err := draft.Assemble(); err != nil {
+		return err
+	}
+	result, err := s.compareDraft(x, draft.Draft)
+	if err != nil {
+		return err
+	}
+	x.SetPosition(s.Applied())
+	return x.AnswerJSON(http.StatusOK, &result)
+}
+
+func (s *Service) compareDraft(x *request.Exchange, draft *trial.Draft) (result api.ReleaseComparison, err error) {
+	ctx, cancel := context.WithCancel(x.Request.Context())
+	defer cancel()
+	defer context.AfterFunc(s.Ending, cancel)()
+	for _, next := range draft.Rebuilds() {
+		current := s.Reads.Catalog()
+		live, _ := current.Find(next.Name)
+		if live == nil || !rows.MayRead(current, x.Caller, next.Name) {
+			continue
+		}
+		// This keeps new rules from revealing deleted fields that are still on the disk.
+		fault, err := new(rows.RetainedCheck).Fault(ctx, s.Reads, draft.Catalog(), next)
+		if err != nil {
+			return result, err
+		}
+		if fault != "" {
+			return result, request.Problemf(api.CodeDropsDeleted, "%s", fault)
+		}
+		comparison, err := s.Rows.Compare(ctx, draft.Catalog(), next, rows.PreviewBytes)
+		if err != nil {
+			return result, err
+		}
+		result.Projections = append(result.Projections, comparison)
+	}
+	return result, nil
+}
