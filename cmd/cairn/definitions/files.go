@@ -16,6 +16,7 @@ type Reader func(file string) ([][]byte, error)
 
 // Document is one definition as it appears in a file.
 type Document struct {
+	File   string
 	Source string // file name and place within the file, for messages
 	Name   string
 	JSON   []byte
@@ -38,7 +39,7 @@ func Named(file string, documents [][]byte) ([]Document, error) {
 		if err := json.Unmarshal(doc, &form); err != nil || form.Name == "" {
 			return nil, fmt.Errorf("%s: must be an object with a \"name\"", source)
 		}
-		list[i] = Document{Source: source + ", " + form.Name, Name: form.Name, JSON: doc}
+		list[i] = Document{File: file, Source: source + ", " + form.Name, Name: form.Name, JSON: doc}
 	}
 	return list, nil
 }

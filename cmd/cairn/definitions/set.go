@@ -74,6 +74,11 @@ func Load(read Reader, paths ...string) (*Set, error) {
 		return nil, err
 	}
 	s.sortSchemas()
+	if s.Edition > 0 {
+		if err := s.Adopt(s.Edition); err != nil {
+			return nil, err
+		}
+	}
 	return s, nil
 }
 
@@ -168,7 +173,7 @@ func (s *Set) addSchema(read Reader, file, typ string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	d := Document{Source: file, Name: fmt.Sprintf("%s/%d", typ, number), JSON: documents[0]}
+	d := Document{File: file, Source: file, Name: fmt.Sprintf("%s/%d", typ, number), JSON: documents[0]}
 	s.Schemas = append(s.Schemas, Schema{d, *r})
 	return s.claim("schema", d)
 }

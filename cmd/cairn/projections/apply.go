@@ -38,16 +38,22 @@ func NewApply(a *cli.App) *cobra.Command {
 		Long: `Compare a folder of YAML or JSON definitions with the cluster, print a plan, and apply it
 after confirmation. Hidden files and *.test.yaml are ignored.
 
+  cairn.yaml                "edition: 2027", which selects the rules below
   schemas/TYPE/NUMBER.yaml  as for 'cairn schema put'
   projections/*.yaml        as for 'cairn projection apply'
-  groups/*.yaml             as for 'cairn group put'; omitted settings keep their values
+  groups/*.yaml             as for 'cairn group put'
   processes/*.yaml          name, key, begins and hears, as for 'cairn workflow define'
 
 All schemas and projections take effect at one position. Workflows and groups follow. The
 command waits until all are active, indefinitely unless you set --timeout.
 
-A projection receives the latest schema versions in the folder, unless its file states others,
-as in "schemas: {Paid: 1}". To roll back, apply the previous folder.
+If a type has several versions, each projection states its own, as in "schemas: {Paid: 1}".
+Omitted group settings take their defaults. The plan shows how the rows change. Stopping a row,
+changing a value that a guard or a waiting workflow reads, or abandoning a group's waiting
+events needs --accept. To roll back, apply the previous folder.
+
+Without an edition, the cluster infers omitted versions and keeps omitted settings, and these
+findings are only warnings.
 
 A node simulates the release, and nothing is written if it rejects a step. If the build finds
 a fault later, the nodes abandon the release, which then has changed nothing. After Ctrl-C the
@@ -65,10 +71,12 @@ edit that a release does not apply, such as an existing group's start, is listed
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing")
 	flags.BoolVar(&f.exitCode, "exit-code", false, "with --dry-run, exit with 4 if there are changes")
 	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
+	flags.StringSliceVar(&f.consent.Accept, "accept", nil, "accept how the rows or waiting events of the projection or group with this `name` change; repeatable")
 	flags.StringSliceVar(&f.consent.DropDeleted, "drop-deleted", nil, "let a change drop deleted events from the totals of this `projection`; repeatable")
-	flags.BoolVar(&f.consent.StopRows, "stop-rows", false, "accept definitions that stop rows, and schemas that change the verdicts of guards or cannot convert some events")
+	flags.BoolVar(&f.consent.StopRows, "stop-rows", false, "accept schemas that cannot convert some events; without an edition, also stopped rows and changed verdicts of guards")
 	flags.BoolVar(&f.abandon, "abandon", false, "discard the release that is being built, instead of applying a folder")
 	cli.RequireValues(flags, "file")
+	cmd.AddCommand(newApplyEdition(a))
 	return cmd
 }
 
@@ -101,6 +109,9 @@ func applyFolder(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
 	defer c.Close()
 	plan, err := release.NewPlan(ctx, c, cluster.ClusterVersion, set, f.consent)
 	if err != nil {
+		return err
+	}
+	if err := compareRows(ctx, a, plan, f.dryRun && set.Edition > 0); err != nil {
 		return err
 	}
 	if f.dryRun || plan.Err() != nil || plan.Pending() == 0 {
@@ -235,6 +246,9 @@ func releaseDetails(plan *release.Plan, s *release.Step, types typeLookup) strin
 	}
 	if s.Trial != nil {
 		printTrial(&b, s.Name, s.Trial)
+	}
+	if s.Rows != nil {
+		printComparison(&b, s.Rows)
 	}
 	if s.ChangesRules() {
 		for _, changed := range changedValues(plan, s.Name) {

@@ -12,8 +12,9 @@ import (
 )
 
 type tryFlags struct {
-	file  string
-	after cli.Position
+	file    string
+	after   cli.Position
+	compare bool
 	client.TryOptions
 }
 
@@ -26,15 +27,20 @@ func newProjectionTry(a *cli.App) *cobra.Command {
 events that fail, and the events that its guards would reject. The dry run starts at the oldest
 event and runs for at most the time given by --for.
 
-The exit code is 1 if 'cairn projection apply' would reject the definition.`,
+The exit code is 1 if 'cairn projection apply' would reject the definition.
+
+With --compare, the command instead replays the whole log, and shows how many live rows would
+change, appear, vanish or stop, with the changed fields of a few.`,
 		Example: `  cairn projection try -f account.yaml
   cairn projection try -f account.yaml --for 5s --prefix account-4
-  cairn projection try -f account.yaml --after 48000`,
+  cairn projection try -f account.yaml --after 48000
+  cairn projection try -f account.yaml --compare`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return projectionTry(a, cmd, &f) },
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.file, "file", "f", "", "file with one definition, '-' is stdin")
+	flags.BoolVar(&f.compare, "compare", false, "compare the result with the live rows, over the whole log")
 	flags.Var(&f.after, "after", "start after this position; rows then omit earlier events")
 	cli.DurationVar(flags, &f.For, "for", 500*time.Millisecond, "time limit for the dry run, up to 10s")
 	flags.StringVar(&f.Prefix, "prefix", "", "only rows whose keys have this prefix")
@@ -46,6 +52,9 @@ The exit code is 1 if 'cairn projection apply' would reject the definition.`,
 func projectionTry(a *cli.App, cmd *cobra.Command, f *tryFlags) error {
 	if f.file == "" {
 		return cli.Usagef(cmd, "name a file with --file")
+	}
+	if f.compare && cli.CountChanged(cmd, "after", "for", "prefix", "limit") > 0 {
+		return cli.Usagef(cmd, "--compare covers all events and rows: omit --after, --for, --prefix and --limit")
 	}
 	list, err := a.ReadDefinitions(f.file)
 	if err != nil {
@@ -59,6 +68,9 @@ func projectionTry(a *cli.App, cmd *cobra.Command, f *tryFlags) error {
 		return err
 	}
 	defer c.Close()
+	if f.compare {
+		return compareProjection(cmd.Context(), a, c, &list[0])
+	}
 	if err := f.after.CheckWithin(&cluster); err != nil {
 		return err
 	}

@@ -58,6 +58,7 @@ func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) er
 	}
 
 	unseen := replanned.hasFindings() && (s.Provisional || !s.hasFindings())
+	replanned.Rows = s.Rows
 	*s = *replanned
 	if err := before(s, unseen); err != nil {
 		return err

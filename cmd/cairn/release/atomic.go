@@ -22,10 +22,11 @@ func (t *target) hasReleases() bool { return t.version >= event.ClusterVersionRe
 func (s *Step) isSchemaOrProjection() bool { return s.Kind == "schema" || s.Kind == "projection" }
 
 // atomicSteps returns the pending steps that must be submitted as one release. A lone projection needs none, because it
-// takes effect at one position anyway, and so it does not wait for other releases. Only a release can carry StopRows.
+// takes effect at one position anyway, and so it does not wait for other releases. Only a release can carry StopRows
+// or an edition.
 func (p *Plan) atomicSteps() []*Step {
 	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool { return !s.Pending() || !s.isSchemaOrProjection() })
-	isLoneProjection := len(steps) == 1 && steps[0].Kind == "projection" && !p.StopRows
+	isLoneProjection := len(steps) == 1 && steps[0].Kind == "projection" && !p.StopRows && p.edition == 0
 	if !p.atomic || isLoneProjection {
 		return nil
 	}
@@ -37,6 +38,9 @@ func (p *Plan) request(steps []*Step) api.Release {
 	var release api.Release
 	if p.atomic {
 		release = api.Release{Atomic: true, StopRows: p.StopRows, DropDeleted: p.DropDeleted}
+	}
+	if p.edition > 0 {
+		release.Edition, release.Accept = p.edition, p.Accept
 	}
 	for _, s := range steps {
 		release.Steps = append(release.Steps, s.request)

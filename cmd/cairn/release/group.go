@@ -1,7 +1,9 @@
 package release
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +13,9 @@ import (
 	"cairn/client"
 	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/words"
+	"cairn/feature/process"
+	"cairn/feature/work/dispatch"
 	"cairn/fsm/group"
 	"cairn/internal/jsonparts"
 )
@@ -72,9 +77,16 @@ func planGroup(d definitions.Group, ofProcess bool) planFunc {
 		if err != nil {
 			return err
 		}
-		next, start, err := group.Parse(d.Name, d.JSON, old)
+		omitted := old
+		if p.edition > 0 && old != nil {
+			omitted = defaultsFor(d.Name, old)
+		}
+		next, start, err := group.Parse(d.Name, d.JSON, omitted)
 		if err != nil {
 			return refusal{err}
+		}
+		if omitted != old && !ofProcess { // the simulation must see a filter that returns to its default
+			s.request.Definition = next.Canonical()
 		}
 		form := client.GroupDefinition{
 			Match:     next.MatchForm(),
@@ -96,7 +108,10 @@ func planGroup(d definitions.Group, ofProcess bool) planFunc {
 			if slices.Contains(d.Fields, "start") {
 				noteStart(s, start, &status)
 			}
-			return noteOmitted(s, &d, old)
+			if p.edition == 0 {
+				return noteOmitted(s, &d, old)
+			}
+			return p.recheckAbandoned(ctx, s)
 		case ofProcess:
 			s.Provisional, s.ofProcess = true, true
 		case start.After != nil:
@@ -132,5 +147,73 @@ func noteOmitted(s *Step, d *definitions.Group, old *group.Definition) error {
 	if len(kept) > 0 {
 		s.notef("keeps omitted settings: %s", strings.Join(kept, ", "))
 	}
+	inherited, inheritedErr := inheritedSettings(d, old)
+	for _, setting := range inherited {
+		s.notef("warning: a new cluster would get the default instead of %s %s; state the setting in the file", setting.Name, setting.Value)
+	}
+	return errors.Join(err, inheritedErr)
+}
+
+// defaultsFor returns the settings that an existing group would have on a new cluster if its file stated none.
+func defaultsFor(name string, old *group.Definition) *group.Definition {
+	defaults, _, _ := group.Parse(name, []byte("{}"), nil) // the name of an existing group is valid
+	if process.GroupOf(name, old.Key, old.Match.Types) != nil {
+		defaults.Key, defaults.Match = old.Key, old.Match // the workflow determines them
+	}
+	return defaults
+}
+
+// inheritedSettings returns the settings of an existing group that its file omits, and that differ from their defaults.
+func inheritedSettings(d *definitions.Group, old *group.Definition) ([]jsonparts.Part, error) {
+	settings, err := jsonparts.Of(old.Canonical())
+	defaults, defaultsErr := jsonparts.Of(defaultsFor(d.Name, old).Canonical())
+	return slices.DeleteFunc(settings, func(setting jsonparts.Part) bool {
+		isDefault := func(p jsonparts.Part) bool { return p.Name == setting.Name && bytes.Equal(p.Value, setting.Value) }
+		return slices.Contains(d.Fields, setting.Name) || slices.ContainsFunc(defaults, isDefault)
+	}), errors.Join(err, defaultsErr)
+}
+
+// recheckAbandoned repeats the count of the simulation just before a group changes, because a long build may lie in between.
+func (p *planner) recheckAbandoned(ctx context.Context, s *Step) error {
+	if p.simulates || s.Action != Change {
+		return nil
+	}
+	result, err := p.c.TryRelease(ctx, api.Release{Steps: []api.ReleaseStep{s.request}})
+	for _, trial := range result.Steps {
+		p.noteAbandoned(s, trial.Abandoned)
+	}
 	return err
+}
+
+// noteAbandoned reports the waiting events that a narrower group would never deliver.
+func (t *target) noteAbandoned(s *Step, events int) {
+	if events > 0 {
+		t.requireConsent(s, abandonedText(events))
+	}
+}
+
+// NarrowingWarnings describes the waiting events that a group would lose if it were redefined outside of a release.
+func NarrowingWarnings(ctx context.Context, c *client.Client, current *client.Group, next client.GroupDefinition) (warnings []string) {
+	body, err := json.Marshal(next)
+	if err != nil || bytes.Equal(current.Match, next.Match) {
+		return nil // storing the definition reports the error
+	}
+	result, err := c.TryRelease(ctx, api.Release{Steps: []api.ReleaseStep{{Kind: "group", Name: current.Name, Definition: body}}})
+	if err != nil {
+		return []string{fmt.Sprintf("it abandons any waiting events that the group no longer matches, and they could not be counted: %v", err)}
+	}
+	for _, trial := range result.Steps {
+		if trial.Abandoned > 0 {
+			warnings = append(warnings, abandonedText(trial.Abandoned))
+		}
+	}
+	return warnings
+}
+
+func abandonedText(events int) string {
+	count := words.Counted(events, "waiting event")
+	if events >= dispatch.MaxCounted {
+		count = "at least " + count
+	}
+	return "it abandons " + count + " that the group no longer matches"
 }

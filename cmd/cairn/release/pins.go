@@ -31,6 +31,8 @@ func latestVersions(set *definitions.Set) map[string]uint32 {
 func (p *planner) pin(ctx context.Context, s *Step, d definitions.Projection, current *projection.Definition, folder map[string]uint32) (definitions.Projection, error) {
 	isPinned := current != nil && current.Schemas != nil
 	switch {
+	case d.Definition.Edition > 0:
+		return d, p.checkStated(ctx, d.Definition)
 	case p.version < event.ClusterVersionPinnedProjections || len(folder) == 0 && !isPinned:
 		return d, nil
 	case s.pinned != nil:
@@ -50,6 +52,22 @@ func (p *planner) pin(ctx context.Context, s *Step, d definitions.Projection, cu
 	d.JSON = completed.Canonical()
 	s.pinned = &d
 	return d, p.checkDowncasts(completed)
+}
+
+// checkStated refuses a definition with an edition for which the cluster would choose a version, because the folder lacks the
+// type's schemas. A node checks that too, but not for an unchanged definition.
+func (p *planner) checkStated(ctx context.Context, d *projection.Definition) error {
+	if err := p.loadSchemas(ctx); err != nil {
+		return err
+	}
+	compiled, err := projection.Compile(d, projection.EngineAt(p.version))
+	if err != nil {
+		return refusal{err}
+	}
+	if listed, _ := compiled.AmbiguousTypes(p.coming); len(listed) > 0 {
+		return refusal{projection.UnstatedVersionError(p.coming, listed[0], "the cluster")}
+	}
+	return p.checkDowncasts(d)
 }
 
 // checkDowncasts refuses a definition that cannot receive the planned schemas. It runs before the node's own check, which

@@ -45,6 +45,8 @@ type Step struct {
 	Reason  string            `json:"reason,omitzero"`  // why the step is refused
 	Notes   []string          `json:"notes,omitempty"`
 
+	Rows *api.RowComparison `json:"rows,omitzero"` // set by Plan.Compare
+
 	// The trials are set only if they found problems.
 	Trial       *client.Trial       `json:"trial,omitzero"`
 	SchemaTrial *client.SchemaTrial `json:"schema_trial,omitzero"`
@@ -131,12 +133,14 @@ func (s *Step) reasonError() error {
 type Consent struct {
 	DropDeleted []string // projections whose rows may lose the effects of deleted events
 	StopRows    bool     // see api.Release
+	Accept      []string // projections and groups whose changes an edition would otherwise refuse
 }
 
 // target is the cluster that a plan changes.
 type target struct {
 	c       *client.Client
 	version uint32 // cluster version
+	edition int    // of the folder
 	Consent
 }
 
@@ -188,7 +192,11 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 	if err := set.CheckProcessNames(func(name string) bool { return contains(existing, "process", name) }); err != nil {
 		return nil, fmt.Errorf("nothing was changed, because a file conflicts with a workflow in the cluster: %w", err)
 	}
-	plan := &Plan{target: target{c, version, consent}}
+	if set.Edition > 0 && version < event.ClusterVersionEditions {
+		return nil, fmt.Errorf("edition %d needs cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'",
+			set.Edition, event.ClusterVersionEditions, version)
+	}
+	plan := &Plan{target: target{c, version, set.Edition, consent}}
 	plan.hasProjections = slices.ContainsFunc(existing, func(s *Step) bool { return s.Kind == "projection" })
 	plan.atomic = plan.hasReleases()
 	if err := plan.fill(ctx, stepsOf(set)); err != nil {
@@ -211,7 +219,8 @@ func (p *Plan) fill(ctx context.Context, steps []*Step) error {
 		p.refuseUnordered(why)
 		err := p.simulate(ctx)
 		problem, ok := errors.AsType[*client.Problem](err)
-		if !ok || problem.Code != client.CodeForbidden && problem.Code != client.CodeTooLarge {
+		needsSingleSteps := ok && (problem.Code == client.CodeForbidden || problem.Code == client.CodeTooLarge)
+		if !needsSingleSteps || p.edition > 0 { // only a release gets the checks of an edition
 			return err
 		}
 		p.simulated, p.atomic = false, false
@@ -292,7 +301,7 @@ func (p *Plan) Pending() (n int) {
 func (p *Plan) Err() error {
 	for _, s := range p.Steps {
 		if s.Action == Refused {
-			return fmt.Errorf("nothing was changed, because %s is rejected (%s): %w", s, s.Source, s.reasonError())
+			return fmt.Errorf("nothing was changed, because %s is rejected (%s): %w", s, cmp.Or(s.Source, "affected by a schema"), s.reasonError())
 		}
 	}
 	return nil

@@ -27,6 +27,9 @@ func planProjection(file definitions.Projection, folderVersions map[string]uint3
 		if err != nil {
 			return err
 		}
+		if d.Definition.LacksOnlyEdition(old) {
+			d.Definition, d.JSON = old, old.Canonical()
+		}
 		s.request = api.ReleaseStep{Kind: s.Kind, Name: d.Name, Definition: d.JSON}
 		s.mayDrop = slices.Contains(p.DropDeleted, d.Name)
 		s.run = func(ctx context.Context) error {
@@ -77,6 +80,7 @@ func (p *planner) currentProjection(ctx context.Context, name string) (client.Pr
 		return current, nil, fmt.Errorf("this release of cairn can't read the cluster's definition: %w", err)
 	}
 	d.Schemas = current.Schemas
+	d.Edition = current.Edition
 	return current, d, nil
 }
 
@@ -114,7 +118,7 @@ func (p *planner) awaitProjection(s *Step, current *client.Projection) error {
 func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Projection) error {
 	s.Notes = append(s.Notes, d.Definition.Warnings()...)
 	awaitsSchema := p.pinsUnregistered(d.Definition)
-	s.Provisional = p.converts || awaitsSchema
+	s.Provisional = p.converts || awaitsSchema || p.edition > 0 // an edition applies only within a release
 	if awaitsSchema || s.Provisional && p.simulates {
 		return nil
 	}

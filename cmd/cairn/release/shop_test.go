@@ -102,6 +102,12 @@ func (s shop) applyFolder(schemas []string, projections ...string) error {
 }
 
 func (s shop) plan(schemas []string, projections ...string) *Plan {
+	plan, err := NewPlan(s.t.Context(), s.client(0), s.Store.Machine.ClusterVersion(), s.load(schemas, projections...), Consent{})
+	s.must(err)
+	return plan
+}
+
+func (s shop) load(schemas []string, projections ...string) *definitions.Set {
 	dir := s.t.TempDir()
 	for folder, files := range map[string][]string{"schemas/Paid": schemas, "projections": projections} {
 		s.must(os.MkdirAll(filepath.Join(dir, folder), 0o700))
@@ -114,9 +120,7 @@ func (s shop) plan(schemas []string, projections ...string) *Plan {
 		return [][]byte{content}, err
 	}, dir)
 	s.must(err)
-	plan, err := NewPlan(s.t.Context(), s.client(0), s.Store.Machine.ClusterVersion(), set, Consent{})
-	s.must(err)
-	return plan
+	return set
 }
 
 // define submits a definition as an application does at startup.

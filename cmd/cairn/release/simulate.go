@@ -21,6 +21,7 @@ func (p *Plan) simulate(ctx context.Context) error {
 	for i, s := range steps {
 		if i < len(result.Steps) {
 			s.record(&result.Steps[i])
+			p.noteAbandoned(s, result.Steps[i].Abandoned)
 			isLaterSchema := s.Kind == "schema" && i > 0
 			if p.atomic && isLaterSchema && s.Action == Refused {
 				s.Reason = "this or an earlier schema of the release has a fault: " + s.Reason

@@ -12,6 +12,7 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/release"
 	"cairn/cmd/cairn/words"
 )
 
@@ -109,7 +110,10 @@ func defineGroup(ctx context.Context, c *client.Client, name string, d client.Gr
 	d.Lease = cmp.Or(d.Lease, current.Lease)
 	d.OnFailure = cmp.Or(d.OnFailure, current.OnFailure)
 	d.Attempts = cmp.Or(d.Attempts, current.Attempts)
-	return c.DefineGroup(ctx, name, d)
+	warnings := release.NarrowingWarnings(ctx, c, &current, d)
+	g, err := c.DefineGroup(ctx, name, d)
+	g.Warnings = append(g.Warnings, warnings...)
+	return g, err
 }
 
 // groupDocument is a consumer group definition in a file. Start is raw JSON because it can be a number (a position) or

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const (
+	editionLine = "edition: 2027\n"
+	accountHead = "name: account\nmatch: {category: account}\ninit: {balance: 0}\nguards: {Withdrawn: [{rule: state.balance >= event.data.amount}]}\n" +
+		"when:\n  '*': \"{'last': event.type}\"\n  Deposited: \"{'balance': state.balance + event.data.amount}\"\n"
+	accountWithFees = accountHead + "  FeeCharged: \"{'balance': state.balance - event.data.amount}\"\n"
+)
+
+func wantParts(t *testing.T, got string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(got, part) {
+			t.Errorf("got %s, want it to contain %q", got, part)
+		}
+	}
+}
+
+func TestEdition_RollbackNeedsConsent(t *testing.T) {
+	t.Parallel()
+	n, dir := newTestNode(t), t.TempDir()
+	putFiles(t, dir, "projections/account.yaml", accountWithFees)
+	n.apply(t, dir, "--yes", 0)
+	n.ok(t, "", "append", "account-1", "--type", "Deposited", "--data", `{"amount":100}`)
+	n.ok(t, "", "append", "account-1", "--type", "FeeCharged", "--data", `{"amount":100}`)
+	before := len(n.events())
+
+	wantParts(t, n.ok(t, accountHead, "projection", "try", "-f", "-", "--compare", "-o", "text"), "1 changed", "/balance 0 -> 100")
+	wantParts(t, n.ok(t, accountWithFees, "projection", "try", "-f", "-", "--compare", "-o", "text"), "already has this definition")
+	putFiles(t, dir, "projections/account.yaml", accountHead)
+	n.apply(t, dir, "--dry-run", 0, "warning: it changes values that guards read")
+	putFiles(t, dir, "cairn.yaml", editionLine)
+	n.apply(t, dir, "--yes --stop-rows --accept other", 1, "/balance 0 -> 100", "--accept account")
+	if added := len(n.events()) - before; added > 0 {
+		t.Errorf("comparisons added %d events, want none", added)
+	}
+	n.apply(t, dir, "--yes --accept account", 0, "accepted: it changes values that guards read")
+	n.apply(t, dir, "--dry-run --exit-code", 0)
+}
+
+func TestEdition_FolderDecidesVersionsAndNames(t *testing.T) {
+	t.Parallel()
+	const kinds = "name: kinds\nmatch: {category: till}\nkey: event.type\nwhen: {'*': \"{'seen': true}\"}\n"
+	n, dir := newTestNode(t), t.TempDir()
+	putFiles(t, dir, "cairn.yaml", editionLine, "schemas/Paid/1.yaml", "schema: {type: object}", "projections/kinds.yaml", kinds)
+	n.apply(t, dir, "--yes", 0)
+	putFiles(t, dir, "schemas/Paid/2.yaml", "schema: {type: object}\nrenamed: Charged\nupcast: data\nexamples: [{old: {}, new: {}}]")
+	n.apply(t, dir, "--yes", 1, "the folder has several versions of type Paid", "schemas: {Paid: 2}")
+
+	for _, c := range [][2]string{{"2", "Charged"}, {"1", "Paid"}} {
+		putFiles(t, dir, "projections/kinds.yaml", kinds+"schemas: {Paid: "+c[0]+"}")
+		for _, cluster := range []*testNode{n, newTestNode(t)} {
+			cluster.apply(t, dir, "--yes", 0)
+			cluster.ok(t, "", "append", "till-1", "--type", "Paid", "--schema", "Paid:1", "--data", "{}")
+			wantParts(t, cluster.ok(t, "", "projection", "rows", "kinds"), `"key":"`+c[1]+`"`)
+		}
+	}
+
+	// A folder without the schemas must state the version too, unless the type never reaches its rules.
+	other := t.TempDir()
+	for _, match := range []string{"{types: [Paid]}", "{category: till}"} {
+		putFiles(t, other, "cairn.yaml", editionLine, "projections/last.yaml", "name: last\nmatch: "+match)
+		n.apply(t, other, "--yes", 1, "the cluster has several versions of type Paid")
+	}
+	putFiles(t, other, "projections/last.yaml", "name: last\nmatch: {category: shelf}")
+	n.apply(t, other, "--yes", 0)
+}
+
+func TestEdition_Groups(t *testing.T) {
+	t.Parallel()
+	n, dir := newTestNode(t), t.TempDir()
+	putFiles(t, dir, "groups/payouts.yaml", "name: payouts\non_failure: skip\nmatch: {types: [Sold, Refunded, Voided]}")
+	n.apply(t, dir, "--yes", 0)
+	for _, typ := range []string{"Sold", "Refunded", "Refunded"} {
+		n.ok(t, "", "append", "order-1", "--type", typ, "--data", "{}")
+	}
+	putFiles(t, dir, "groups/payouts.yaml", "name: payouts\nmatch: {types: [Sold]}")
+	n.apply(t, dir, "--dry-run", 0, "warning: it abandons 2 waiting events", `the default instead of on_failure "skip"`)
+	putFiles(t, dir, "cairn.yaml", editionLine)
+	n.apply(t, dir, "--yes", 1, "it abandons 2 waiting events", "--accept payouts")
+
+	putFiles(t, dir, "groups/payouts.yaml", "name: payouts\nmatch: {types: [Sold, Refunded]}")
+	n.apply(t, dir, "--yes", 0, `/on_failure "skip" -> "hold"`)
+	putFiles(t, dir, "groups/payouts.yaml", "name: payouts\nmatch: {types: [Sold]}")
+	n.apply(t, dir, "--yes --accept payouts", 0)
+	_, _, warnings := n.run(t, "", "group", "put", "payouts", "--type", "Voided")
+	wantParts(t, warnings, "it abandons 1 waiting event ")
+}
+
+func TestEdition_MovesFolder(t *testing.T) {
+	t.Parallel()
+	n, dir := newTestNode(t), shopFolder(t)
+	n.apply(t, dir, "--yes", 0)
+	n.ok(t, "", "append", "till-1", "--type", "Paid", "--data", `{"amount":2}`)
+	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents+"\ndowncast: \"{'amount': data.cents / 100}\"", "groups/mail.json", `{"name":"mail"}`)
+	n.apply(t, dir, "edition", 1, "run 'cairn apply' first")
+	n.apply(t, dir, "--yes", 0)
+
+	n.apply(t, dir, "edition", 0, "added schemas.Paid: 1", `added lease: "2m"`)
+	text, err := os.ReadFile(filepath.Join(dir, "projections/till.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantParts(t, string(text), "name: till\nschemas: {Paid: 1}\nmatch:")
+	n.apply(t, dir, "--yes", 0, "no row changes (1 compared)", "applied 1 step;")
+	n.apply(t, dir, "edition", 0, "already has edition 2027")
+	newTestNode(t).apply(t, dir, "--yes", 0)
+}

@@ -1,0 +1,168 @@
+package projections
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/release"
+	"cairn/cmd/cairn/words"
+	"cairn/event"
+)
+
+// newApplyEdition returns the command `cairn apply edition`.
+func newApplyEdition(a *cli.App) *cobra.Command {
+	var dir string
+	cmd := &cobra.Command{
+		Use:   "edition -f DIR",
+		Short: "Move a definitions folder to the latest edition",
+		Long: `Add cairn.yaml to a folder that is applied to the cluster, and write into its files what the
+cluster has recorded for their omissions: schema versions and group settings. The folder then
+means the same on every cluster. Comments and formatting are kept.
+
+The command first verifies over the whole log that no row would change. It edits only the
+folder, so run 'cairn apply' afterwards. See docs/releases.md.`,
+		Example: `  cairn apply edition -f definitions --context prod`,
+		Args:    cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if info, err := os.Stat(dir); dir == "" || err == nil && !info.IsDir() {
+				return cli.Usagef(cmd, "name a folder with --file")
+			}
+			return moveToEdition(cmd.Context(), a, dir)
+		},
+	}
+	cmd.Flags().StringVarP(&dir, "file", "f", "", "folder with the definitions")
+	return cmd
+}
+
+// editionForm is the JSON output of `cairn apply edition`.
+type editionForm struct {
+	Edition int                 `json:"edition"`
+	Added   []release.Statement `json:"added"`
+}
+
+func moveToEdition(ctx context.Context, a *cli.App, dir string) error {
+	set, err := definitions.Load(a.ReadDocuments, dir)
+	if err != nil {
+		return err
+	}
+	if set.Edition > 0 {
+		return a.PrintDone(editionForm{Edition: set.Edition}, "%s already has edition %d\n", words.Printable(dir), set.Edition)
+	}
+	c, cluster, err := a.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	plan, err := release.NewPlan(ctx, c, cluster.ClusterVersion, set, release.Consent{})
+	if err != nil {
+		return err
+	}
+	if plan.Err() != nil || plan.Pending() > 0 {
+		return fmt.Errorf("%s differs from the cluster, so the cluster's records may not fit it: run 'cairn apply' first", dir)
+	}
+
+	statements, err := release.Statements(ctx, c, set)
+	if err != nil {
+		return err
+	}
+	files, err := withStatements(statements)
+	if err != nil {
+		return err
+	}
+	if err := checkMoved(ctx, a, c, cluster.ClusterVersion, dir, files); err != nil {
+		return err
+	}
+
+	// The edition comes last, so that an interrupted command leaves a valid folder, and can be repeated.
+	for file, text := range files {
+		if err := replaceFile(file, text); err != nil {
+			return err
+		}
+	}
+	if err := os.WriteFile(filepath.Join(dir, definitions.EditionFile), fmt.Appendf(nil, "edition: %d\n", event.Edition2027), 0o644); err != nil {
+		return err
+	}
+	var added strings.Builder
+	for _, s := range statements {
+		fmt.Fprintln(&added, words.Printable(fmt.Sprintf("%s, %s: added %s: %s", s.File, s.Name, strings.Join(s.Path, "."), s.Value)))
+	}
+	return a.PrintDone(editionForm{event.Edition2027, statements}, "%s%s has edition %d, which changes no row; release it with 'cairn apply'\n",
+		&added, words.Printable(dir), event.Edition2027)
+}
+
+// withStatements returns the new text of each file that changes.
+func withStatements(statements []release.Statement) (files map[string][]byte, err error) {
+	files = map[string][]byte{}
+	for _, s := range slices.Backward(statements) { // each is inserted before the existing members
+		if files[s.File] == nil {
+			if files[s.File], err = os.ReadFile(s.File); err != nil {
+				return nil, err
+			}
+		}
+		if files[s.File], err = definitions.AddMember(files[s.File], s.Name, s.Path, s.Value); err != nil {
+			return nil, fmt.Errorf("%s can't be edited (%w): set %s to %s in %s yourself, and run the command again",
+				s.File, err, strings.Join(s.Path, "."), s.Value, s.Name)
+		}
+	}
+	return files, nil
+}
+
+// checkMoved returns an error unless the folder with the edited files keeps all rows and settings under the edition.
+func checkMoved(ctx context.Context, a *cli.App, c *client.Client, version uint32, dir string, files map[string][]byte) error {
+	set, err := definitions.Load(func(file string) ([][]byte, error) {
+		if text, isEdited := files[file]; isEdited {
+			return cli.SplitDocuments(bytes.TrimPrefix(text, []byte("\ufeff")))
+		}
+		return a.ReadDocuments(file)
+	}, dir)
+	if err != nil {
+		return err
+	}
+	if err := set.Adopt(event.Edition2027); err != nil {
+		return err
+	}
+	plan, err := release.NewPlan(ctx, c, version, set, release.Consent{})
+	if err != nil {
+		return err
+	}
+	if err := whileComparing(a, func() error { return plan.Compare(ctx) }); err != nil {
+		return err
+	}
+	for _, s := range plan.Steps {
+		changesRows := s.Rows != nil && s.Rows.Differences() > 0
+		changesSettings := s.Pending() && s.Kind != "projection"
+		if changesRows || changesSettings || s.Action == release.Refused {
+			fmt.Fprint(a.Stderr, releaseText(a.Resolved.Label(), plan, typesOf(ctx, c)))
+			return fmt.Errorf("no file was changed, because %s would not stay as it is: add %s and \"schemas\" yourself, and review the plan of 'cairn apply'",
+				s, definitions.EditionFile)
+		}
+	}
+	return nil
+}
+
+// replaceFile replaces the contents of a file atomically. It keeps symbolic links and permissions.
+func replaceFile(file string, text []byte) error {
+	target, err := filepath.EvalSymlinks(file)
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(target)
+	if err != nil {
+		return err
+	}
+	temporary := filepath.Join(filepath.Dir(target), "."+filepath.Base(target)+".new") // a folder's hidden files are ignored
+	if err := os.WriteFile(temporary, text, info.Mode().Perm()); err != nil {
+		return err
+	}
+	return os.Rename(temporary, target)
+}
