@@ -43,6 +43,7 @@ type settings struct {
 	scenarios       []string
 	edits           []shop.Edit
 	routes          []route
+	editions        []string
 	removals        []removal
 	differences     []refund.Difference
 	skipDecisions   bool
@@ -71,6 +72,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 		scenarios:     []string{scenarioSchemas, scenarioRollbacks, scenarioWorkflows},
 		edits:         shop.Edits,
 		routes:        routes,
+		editions:      []string{edition2027, noEdition},
 		removals:      removals,
 		differences:   refund.Differences,
 	}
@@ -94,6 +96,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	subset(f, &s.interruptions, "interruptions", "in schemas, what happens during a release")
 	subset(f, &s.edits, "edits", "in rollbacks, what releases change")
 	subset(f, &s.routes, "routes", "in rollbacks, how definitions are released")
+	subset(f, &s.editions, "editions", "in rollbacks, the editions that the seeds use in turn")
 	subset(f, &s.removals, "removals", "in rollbacks, how events are removed")
 	subset(f, &s.differences, "differences", "in workflows, how the versions differ")
 	if err := f.Parse(args); err != nil {

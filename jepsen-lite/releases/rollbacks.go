@@ -43,9 +43,10 @@ var removals = []removal{keepAll, deleteStream, truncateStream, expireStream, er
 // result, and any refusal is a violation.
 type rollbacks struct {
 	*journal
-	route     route
-	model     shop.Model
-	instances []instance // running code, oldest first
+	route      route
+	hasEdition bool
+	model      shop.Model
+	instances  []instance // running code, oldest first
 }
 
 // instance is the running code of one version.
@@ -57,6 +58,11 @@ type instance struct {
 func newRollbacks(b *batch, seed int) *rollbacks {
 	r := &rollbacks{journal: b.newJournal("shop", seed, 3)}
 	r.route = bank.Pick(r.random, b.routes...)
+	byFolders := slices.DeleteFunc(slices.Clone(b.routes), func(r route) bool { return r == atStartup })
+	r.hasEdition = b.editions[seed%len(b.editions)] == edition2027 && b.upgradeFrom == "" && len(byFolders) > 0
+	if r.hasEdition {
+		r.route = bank.Pick(r.random, byFolders...)
+	}
 	return r
 }
 
@@ -66,7 +72,7 @@ func (r *rollbacks) payment(stream string, kind bank.Kind, euros int) shop.Payme
 }
 
 func (r *rollbacks) begin(ctx context.Context) {
-	r.release(ctx, "the first version", shop.New(r.prefix))
+	r.release(ctx, "the first version", shop.New(r.prefix, r.hasEdition))
 	if r.failed() {
 		return
 	}
@@ -165,11 +171,11 @@ func (r *rollbacks) cycle(ctx context.Context, edit shop.Edit) {
 		r.rollOut(ctx, "the correction again", next.Corrected())
 		return
 	}
-	if edit == shop.Stated && r.route != atStartup {
+	if edit == shop.Stated && r.route != atStartup && (!r.hasEdition || old.Schema() == 1) { // under an edition, later versions have a statement
 		r.omitStatement(ctx, old, next)
 	}
 	r.rollOut(ctx, string(edit), next)
-	if edit == shop.Rule {
+	if edit == shop.Rule && !r.hasEdition {
 		r.forgetRefunds(ctx, old)
 	}
 	r.rollOut(ctx, "the rollback", old)
@@ -206,6 +212,9 @@ func (r *rollbacks) rollOut(ctx context.Context, summary string, v shop.Version)
 	}
 	r.release(ctx, summary, v)
 	r.audit(ctx)
+	if r.hasEdition {
+		r.compareWithNewCluster(ctx)
+	}
 	r.keepNewest(ctx)
 }
 
@@ -233,6 +242,10 @@ func (r *rollbacks) activate(ctx context.Context, in instance) error {
 	v := in.version
 	var commands [][]string
 	switch {
+	case r.hasEdition:
+		if err := r.applyEdition(ctx, v); err != nil {
+			return err
+		}
 	case r.route != atStartup:
 		commands = [][]string{{"apply", "--yes", "-f", "."}}
 	case v.Schema() > r.model.Newest.Schema():
@@ -299,15 +312,15 @@ func (r *rollbacks) audit(ctx context.Context) {
 		}
 	}
 	for _, name := range shop.Projections {
-		rows, err := r.rows(ctx, name)
+		rows, err := r.rows(ctx, r.subject, name)
 		r.must("read "+name, err)
 		r.expect("rows of "+name, fmt.Sprint(rows), fmt.Sprint(r.model.Rows(name)))
 	}
 }
 
-func (r *rollbacks) rows(ctx context.Context, projection string) (map[string]shop.Row, error) {
+func (r *rollbacks) rows(ctx context.Context, c *cluster, projection string) (map[string]shop.Row, error) {
 	rows := map[string]shop.Row{}
-	for row, err := range r.subject.client.Rows(ctx, r.prefix+projection, client.RowsOptions{}) {
+	for row, err := range c.client.Rows(ctx, r.prefix+projection, client.RowsOptions{}) {
 		if err != nil {
 			return nil, err
 		}
@@ -343,10 +356,10 @@ func (r *rollbacks) predict(p shop.Payment, accepted string) (allowed []string) 
 	return []string{accepted}
 }
 
-// pay appends a payment without reading anything.
-func (r *rollbacks) pay(ctx context.Context, in instance, p shop.Payment) {
+// pay appends a payment without reading anything, and returns the result.
+func (r *rollbacks) pay(ctx context.Context, in instance, p shop.Payment) string {
 	if r.failed() {
-		return
+		return ""
 	}
 	c := paymentCommand(app.Append, p)
 	c.Key = r.fresh("payment")
@@ -355,6 +368,7 @@ func (r *rollbacks) pay(ctx context.Context, in instance, p shop.Payment) {
 		got = app.SchemaViolation // the model does not predict the explanation
 	}
 	r.expect(fmt.Sprintf("append %+v by %s", p, in.ID), got, r.predict(p, app.OK)...)
+	return got
 }
 
 // spend decides on a withdrawal from the wallet's row. Only code that is pinned to another unit may be turned away.

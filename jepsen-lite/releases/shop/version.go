@@ -53,11 +53,12 @@ type Version struct {
 	statedSchema   int // the schema version that the projections state; zero means that they are written for the latest
 	edits          []Edit
 	ignoresRefunds bool
+	hasEdition     bool
 }
 
 // New returns the first version.
-func New(prefix string) Version {
-	return Version{Prefix: prefix, SingleLimit: 500, TotalLimit: 1000, schemas: []schema{{field: "amount", scale: 1}}}
+func New(prefix string, hasEdition bool) Version {
+	return Version{Prefix: prefix, hasEdition: hasEdition, SingleLimit: 500, TotalLimit: 1000, schemas: []schema{{field: "amount", scale: 1}}}
 }
 
 // Has reports whether an edit has been made.
@@ -111,6 +112,9 @@ const correction Edit = "correction"
 // Corrected returns the version that corrects the factor of the edit [Upcast], which must be the last one.
 func (v Version) Corrected() Version { return v.Edit(correction) }
 
+// HasWrongUpcast reports whether the edit [Upcast] still awaits its correction.
+func (v Version) HasWrongUpcast() bool { return v.Has(Upcast) && !v.Has(correction) }
+
 // IgnoringRefunds returns v with a rule that ignores refunds explicitly, which must precede a rollback of the edit [Rule].
 func (v Version) IgnoringRefunds() Version {
 	v.ignoresRefunds = true
@@ -162,6 +166,9 @@ func (v Version) SchemaFile(kind bank.Kind, number int) string {
 // Files returns the content of the definitions folder.
 func (v Version) Files() bank.Files {
 	files := bank.Files{}
+	if v.hasEdition {
+		files["cairn.yaml"] = object{"edition": 2027}
+	}
 	for _, kind := range Kinds {
 		for number := 1; number <= v.Schema(); number++ {
 			files[v.SchemaFile(kind, number)] = v.registration(number)
@@ -218,6 +225,9 @@ func (v Version) Projection(name string) map[string]any {
 	}
 	if v.statedSchema > 0 {
 		p["schemas"], p["readers"] = v.statements(when)
+	} else if v.hasEdition && v.Schema() > 1 {
+		v.statedSchema = v.Schema()
+		p["schemas"], _ = v.statements(when)
 	}
 	return p
 }
