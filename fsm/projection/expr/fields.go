@@ -86,7 +86,8 @@ func computes(e ast.Expr) bool {
 	case ast.CallKind:
 		call := e.AsCall()
 		isDefault := call.FunctionName() == "orValue" && call.IsMemberFunction()
-		return !isDefault || computes(call.Target()) || slices.ContainsFunc(call.Args(), computes)
+		arranges := isDefault || isEdit(e)
+		return !arranges || computes(call.Target()) || slices.ContainsFunc(call.Args(), computes)
 	}
 	return true
 }
@@ -105,23 +106,35 @@ func selection(e ast.Expr) (operand ast.Expr, member string, ok bool) {
 	return args[0], string(name), ok
 }
 
-// Fields splits an expression that is a map literal with constant keys into its entries. It returns nil for any other
-// expression, and for an empty map.
+// Tree returns the syntax tree of the expression, in which macros are calls. The caller must not modify it.
+func (p *Program) Tree() ast.Expr {
+	tree, _ := parse(p.source) // it has been parsed before
+	return tree.Expr()
+}
+
+// Fields splits an expression that is a map literal with constant keys, or an edit of the first variable, into its entries. The
+// result of an edit also has the members that it Passes. Fields returns nil for any other expression, and for an empty map.
 func (p *Program) Fields() []Field { return p.fields() }
 
-func (p *Program) splitFields(variables []string) []Field {
+func (p *Program) splitFields(fs *functions, variables []string) []Field {
 	tree, err := parse(p.source)
-	if err != nil || tree.Expr().Kind() != ast.MapKind {
+	if err != nil {
 		return nil
 	}
 	var fields []Field
-	for _, entry := range tree.Expr().AsMap().Entries() {
+	edited, entries := splitEdits(tree.Expr(), variables)
+	if edited != nil {
+		fields = []Field{} // an edit may have no entries
+	} else if tree.Expr().Kind() == ast.MapKind {
+		entries = tree.Expr().AsMap().Entries()
+	}
+	for _, entry := range entries {
 		name, isConstant := entry.AsMapEntry().Key().AsLiteral().(types.String)
 		if !isConstant {
 			return nil
 		}
 		alone := ast.NewExprFactory().NewMap(tree.Expr().ID(), []ast.EntryExpr{entry})
-		program, err := compileTree(p.engine, functionsOf(p.engine), p.source, ast.NewAST(alone, tree.SourceInfo()), variables)
+		program, err := compileTree(p.engine, fs, p.source, ast.NewAST(alone, tree.SourceInfo()), variables)
 		if err != nil {
 			return nil
 		}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"cel.dev/cel-go/common/ast"
+
+	"cairn/event"
 )
 
 // function is a function that expressions can call.
@@ -23,6 +25,7 @@ type functions struct {
 	free    map[string]*function // called as name(…)
 	methods map[string]*function // called as x.name(…)
 	over    map[string]loopForm  // comprehensions, called as x.name(variable, …)
+	edits   bool                 // with() and without() exist
 }
 
 var byEngine = [...]*functions{Doubles: newFunctions(Doubles), Decimals: newFunctions(Decimals), Nulls: newFunctions(Nulls)}
@@ -58,7 +61,7 @@ func newFunctions(engine int) *functions {
 	addTextFunctions(methods, text, number, list)
 	addTimeFunctions(methods, text, number)
 	addListFunctions(methods, list, number)
-	fs := &functions{free, methods, maps.Clone(loops)}
+	fs := &functions{free: free, methods: methods, over: maps.Clone(loops)}
 	if engine >= Decimals {
 		fs.addSecond()
 	}
@@ -107,6 +110,9 @@ func (c *compiler) call(e ast.Expr, at sourcePos) (compiled, error) {
 	}
 	if _, ok := c.over[name]; ok {
 		return c.comprehension(name, target, args, at)
+	}
+	if c.edits && isEdit(e) {
+		return c.edit(call, at)
 	}
 	if name == "orValue" || name == "or" {
 		return c.orValue(name, target, args, at)
@@ -214,6 +220,8 @@ func (c *compiler) hint(name string) string {
 		return "; write x.matches('pattern')"
 	case name == "nocase":
 		return " here: use it in an index, or in the where of a row listing"
+	case name == "with" || name == "without":
+		return fmt.Sprintf(" here: upcasts and downcasts have data.%s(…) from cluster version %d on", name, event.ClusterVersionUpcastChanges)
 	case name == "now":
 		return ": there is no clock; event.time is when the event was accepted"
 	case name == "uint":

@@ -50,6 +50,7 @@ type Program struct {
 	reads     map[string]*reads
 	nodes     int
 	patterns  int
+	edited    []string // see Edited
 	frames    sync.Pool
 	fields    func() []Field // computed on first use, like constants
 	constants func() []any
@@ -129,7 +130,8 @@ func compileTree(engine int, fs *functions, source string, tree *ast.AST, variab
 		reads: c.reads, nodes: c.nodes, patterns: c.patterns,
 	}
 	p.frames.New = func() any { return &frame{program: p, slots: make([]Value, p.slots), args: make([]Value, 0, 8)} }
-	p.fields = sync.OnceValue(func() []Field { return p.splitFields(variables) })
+	p.edited, _ = splitEdits(tree.Expr(), variables)
+	p.fields = sync.OnceValue(func() []Field { return p.splitFields(fs, variables) })
 	p.constants = sync.OnceValue(p.findConstants)
 	return p, nil
 }

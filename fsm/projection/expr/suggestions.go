@@ -29,6 +29,9 @@ func suggestForCall(name string, arg compiled, want kinds) string {
 
 // suggestForOperator suggests a conversion for operands of incompatible types, or returns "".
 func suggestForOperator(sign string, left, right compiled) string {
+	if sign == "+" && left.path == "data" && right.kinds == setOf(Map) {
+		return "; write data.with({…}) to set some fields and keep the others"
+	}
 	isComparison := strings.ContainsAny(sign, "<>")
 	switch left.kinds | right.kinds {
 	case setOf(Duration, Number):

@@ -75,7 +75,7 @@ func (g *Registry) CorrectionOf(from, to Version) Correction {
 func (g *Registry) replacesConversion(c correction, from, to Version) bool {
 	isAlike := func(v Version) bool { return v.Type == c.Type && c.firstAlike <= v.Number && v.Number < c.Number }
 	if g.Precedes(to, from) {
-		oldest := Version{c.Type, c.downTo()}
+		oldest := Version{c.Type, c.DownTo()}
 		return isAlike(from) && c.Downcast != "" && g.Precedes(oldest, from) && !g.Precedes(oldest, to)
 	}
 	if !isAlike(to) {
@@ -116,7 +116,7 @@ func (g *Registry) Corrected(from, to Version) Conversion {
 // for an example, converting back and forth changes one of the fields. It returns nil otherwise.
 func (g *Registry) UncorrectedDowncast(fields Fields, to Version) *Registration {
 	for _, c := range slices.Backward(g.corrections) {
-		if g.Identity(c.Type) != g.Identity(to.Type) || g.Precedes(Version{c.Type, c.downTo()}, to) {
+		if g.Identity(c.Type) != g.Identity(to.Type) || g.Precedes(Version{c.Type, c.DownTo()}, to) {
 			continue
 		}
 		own := g.VersionOf(c.Type, c.Number)
@@ -141,15 +141,15 @@ func (g *Registry) UncorrectedDowncast(fields Fields, to Version) *Registration 
 // correctionWarnings reports a correction whose downcast is missing, or does not undo the upcast in "from". The downcast's target
 // is easily mistaken for the previous version.
 func (r *Registration) correctionWarnings() []string {
-	oldest := r.downTo()
+	oldest := r.DownTo()
 	if !r.Corrects() || r.From[oldest] == "" {
 		return nil
 	}
 	if r.Downcast == "" {
 		return []string{fmt.Sprintf("it corrects the upcast from schema %d but has no downcast, so clients of that schema keep the earlier one", oldest)}
 	}
-	downcast, downErr := compileUpcast(r.Engine, "downcast", r.Downcast)
-	upcast, upErr := compileUpcast(r.Engine, "from", r.From[oldest])
+	downcast, downErr := r.compileUpcast("downcast", r.Downcast)
+	upcast, upErr := r.compileUpcast("from", r.From[oldest])
 	if downErr != nil || upErr != nil {
 		return nil // With rejects the schema
 	}

@@ -42,7 +42,7 @@ func (g *Registry) down(e *event.Event, typ string, number uint32) bool {
 func (g *Registry) stepDown(e *event.Event, least uint32) bool {
 	versions := g.types[e.Type]
 	current := versions.steps[e.Schema-1]
-	if current.downTo() < least && current.Corrects() && versions.steps[e.Schema-2].plain(e.Data) == nil {
+	if current.DownTo() < least && current.Corrects() && versions.steps[e.Schema-2].plain(e.Data) == nil {
 		// The downcast would lead past the target, and back through the upcast that this version replaces.
 		direct := *e
 		direct.Schema--
@@ -57,7 +57,7 @@ func (g *Registry) stepDown(e *event.Event, least uint32) bool {
 			return false
 		}
 		data, _, err := downcast.run(e, math.MaxInt)
-		older := current.downTo()
+		older := current.DownTo()
 		if err != nil || older > 0 && versions.steps[older-1].plain(data) != nil {
 			return false
 		}

@@ -7,7 +7,7 @@ import (
 )
 
 // This file derives from the syntax of upcasts and downcasts what they do to the fields that a projection reads. It looks at
-// no events. An expression that is not a map literal may do anything to any field.
+// no events. An expression that is neither a map literal nor an edit, such as data.with({…}), may do anything to any field.
 
 // Fields is a set of top-level fields of event data.
 type Fields struct {
@@ -28,13 +28,28 @@ func (f Fields) Intersect(other Fields) Fields {
 	return Fields{Names: slices.DeleteFunc(slices.Clone(f.Names), func(name string) bool { return !other.has(name) })}
 }
 
-// entries returns the entries of the step's expression, or nil unless that is a map literal.
+// entries returns the entries of the step's expression, or nil unless that is a map literal or an edit.
 func (s conversionStep) entries() []expr.Field {
 	u, err := s.expression.get()
 	if err != nil {
 		return nil
 	}
 	return u.program.Fields()
+}
+
+// passed returns those of the fields that an edit leaves as they are, without having entries for them. If fields.All is true, the
+// result is a superset.
+func (s conversionStep) passed(fields Fields) Fields {
+	u, err := s.expression.get()
+	if err != nil || u.program.Edited() == nil {
+		return Fields{}
+	}
+	fields.Names = slices.DeleteFunc(slices.Clone(fields.Names), func(name string) bool { return !u.program.Passes(name) })
+	return fields
+}
+
+func (s conversionStep) passes(name string) bool {
+	return !s.passed(Fields{Names: []string{name}}).IsEmpty()
 }
 
 // inputsOf returns the fields from which an entry is derived.
@@ -51,7 +66,7 @@ func (c Conversion) Keeps(fields Fields) bool {
 		}
 		for _, name := range fields.Names {
 			copies := func(entry expr.Field) bool { return entry.Name == name && entry.CopyOf("data") == name }
-			if !slices.ContainsFunc(s.entries(), copies) {
+			if !s.passes(name) && !slices.ContainsFunc(s.entries(), copies) {
 				return false
 			}
 		}
@@ -64,16 +79,17 @@ func (c Conversion) Lacks(fields Fields) bool {
 	if len(c.steps) == 0 {
 		return false
 	}
-	entries := c.steps[len(c.steps)-1].entries()
+	last := c.steps[len(c.steps)-1]
+	entries := last.entries()
 	return entries != nil && slices.ContainsFunc(fields.Names, func(name string) bool {
-		return !slices.ContainsFunc(entries, func(entry expr.Field) bool { return entry.Name == name })
+		return !last.passes(name) && !slices.ContainsFunc(entries, func(entry expr.Field) bool { return entry.Name == name })
 	})
 }
 
 // Moves reports whether a sequence of upcasts reads a field by its name and omits it from the result, as a rename does.
 func (c Conversion) Moves(name string) bool {
 	names := func(entry expr.Field) bool { return slices.Contains(inputsOf(entry).Names, name) }
-	isRead := slices.ContainsFunc(c.steps, func(s conversionStep) bool { return slices.ContainsFunc(s.entries(), names) })
+	isRead := slices.ContainsFunc(c.steps, func(s conversionStep) bool { return s.passes(name) || slices.ContainsFunc(s.entries(), names) })
 	return isRead && c.Lacks(Fields{Names: []string{name}})
 }
 
@@ -115,6 +131,7 @@ func (g *Registry) SameUnits(fields Fields, v, other Version) bool {
 
 // sources returns the fields from which an upcast takes the given ones. ok is false if it computes one of them from data.
 func (s conversionStep) sources(fields Fields) (sources Fields, ok bool) {
+	sources = s.passed(fields)
 	for _, entry := range s.entries() {
 		inputs := inputsOf(entry)
 		if !fields.has(entry.Name) || inputs.IsEmpty() {
@@ -132,6 +149,7 @@ func (s conversionStep) sources(fields Fields) (sources Fields, ok bool) {
 // destinations returns the fields to which an upcast moves the given ones. ok is false if it replaces one of them with a
 // computed value.
 func (s conversionStep) destinations(fields Fields) (destinations Fields, ok bool) {
+	destinations = s.passed(fields)
 	for _, entry := range s.entries() {
 		inputs := inputsOf(entry).Intersect(fields)
 		switch {

@@ -74,7 +74,7 @@ func (g *Registry) checkDowncast(s *step, ex *Example, at string) error {
 	if err != nil {
 		return refusef(at+".new", "the downcast fails: %v", err)
 	}
-	if older := s.downTo(); older > 0 {
+	if older := s.DownTo(); older > 0 {
 		if found := g.types[s.Type].steps[older-1].plain(got); found != nil {
 			return refusef("downcast", "produces %s from %s.new, which is %v", clip(string(got)), at, &Violation{s.Type, older, found})
 		}
@@ -82,9 +82,9 @@ func (g *Registry) checkDowncast(s *step, ex *Example, at string) error {
 	return nil
 }
 
-// downTo returns the schema version that the downcast produces. That is the oldest nonzero version in From, because the
+// DownTo returns the schema version that the downcast produces. That is the oldest nonzero version in From, because the
 // versions in between may be faulty, and otherwise the previous version. 0 means the format before the first schema.
-func (r *Registration) downTo() uint32 {
+func (r *Registration) DownTo() uint32 {
 	for _, older := range slices.Sorted(maps.Keys(r.From)) {
 		if older > 0 {
 			return older

@@ -25,6 +25,11 @@ func (u *upcast) size() int { return u.memory }
 // variables. The error is an *Error.
 func CompileExpression(engine int, path, source string, variables ...string) (*expr.Program, error) {
 	p, err := expr.Compile(engine, source, variables...)
+	return checkExpression(path, p, err)
+}
+
+// checkExpression completes the compilation that returned p and err.
+func checkExpression(path string, p *expr.Program, err error) (*expr.Program, error) {
 	if err == nil {
 		err = p.CheckMembers("event", expr.EventNames)
 	}
@@ -35,8 +40,13 @@ func CompileExpression(engine int, path, source string, variables ...string) (*e
 }
 
 // compileUpcast compiles the expression of a member at path. The error is an *Error.
-func compileUpcast(engine int, path, source string) (*upcast, error) {
-	p, err := CompileExpression(engine, path, source, "data", "event")
+func (r *Registration) compileUpcast(path, source string) (*upcast, error) {
+	compile := expr.Compile
+	if r.Version >= event.ClusterVersionUpcastChanges {
+		compile = expr.CompileWithEdits
+	}
+	p, err := compile(r.Engine, source, "data", "event")
+	p, err = checkExpression(path, p, err)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"maps"
 	"slices"
 
 	"cairn/event"
@@ -13,6 +14,9 @@ import (
 func (g *Registry) Origins(e *event.Event, to Version, fields Fields, retained Partial) []string {
 	stored := Version{e.Type, e.Schema}
 	for _, s := range slices.Backward(g.Corrected(stored, to).steps) {
+		if s.passed(fields).All { // an edit does not list the fields of its result
+			fields.Names = slices.Collect(maps.Keys(maps.Collect(retained.value.Members())))
+		}
 		fields = Fields{Names: s.inputs(fields)}
 	}
 	whole := Whole(e.Data)
@@ -25,6 +29,7 @@ func (g *Registry) Origins(e *event.Event, to Version, fields Fields, retained P
 
 // inputs returns the named fields from which a step derives the given ones.
 func (s conversionStep) inputs(fields Fields) (names []string) {
+	names = s.passed(fields).Names
 	if s.reversed || s.entries() == nil {
 		names = slices.Clone(fields.Names)
 	}

@@ -246,12 +246,26 @@ func (r *partialRun) upcast(p *expr.Program) Partial {
 	}
 	values := map[string]expr.Value{}
 	known := map[string]bool{}
+	rest := true
+	if p.Edited() != nil {
+		if kind := r.data.value.Kind(); kind != expr.Map && kind != expr.Null {
+			return Partial{}
+		}
+		maps.Insert(values, r.data.value.Members())
+		maps.Copy(known, r.data.known)
+		rest = r.data.rest
+		for _, name := range p.Edited() {
+			delete(values, name)
+			known[name] = true
+		}
+		r.took += len(values)
+	}
 	for _, field := range p.Fields() {
 		result := r.eval(field.Program)
 		known[field.Name] = result.rest
 		maps.Insert(values, result.value.Members())
 	}
-	return Partial{value: mapOf(values), known: known, rest: true}
+	return Partial{value: mapOf(values), known: known, rest: rest}
 }
 
 // reverse undoes the upcast p. A field that p copies is restored from its copy. Any other field that p reads is known only if
@@ -259,6 +273,9 @@ func (r *partialRun) upcast(p *expr.Program) Partial {
 func (r *partialRun) reverse(p *expr.Program) Partial {
 	again := r.upcast(p)
 	_, readsAll := p.MembersRead("data")
+	if p.Edited() != nil {
+		readsAll = slices.ContainsFunc(p.Fields(), func(entry expr.Field) bool { return inputsOf(entry).All })
+	}
 	isOpaque := p.Fields() == nil || readsAll || p.Reads("event", "data")
 	if isOpaque || r.data.value.Kind() != expr.Map {
 		if again.Agrees(r.data, nil, true /* all */) {
@@ -276,14 +293,15 @@ func (r *partialRun) reverse(p *expr.Program) Partial {
 		} else if again.Agrees(r.data, []string{field.Name}, false /* all */) {
 			continue
 		}
-		for _, name := range inputsOf(field).Names {
+		for _, name := range slices.DeleteFunc(inputsOf(field).Names, p.Passes) {
 			known[name] = false
 			delete(values, name)
 		}
 	}
 	for _, field := range p.Fields() {
 		source := field.CopyOf("data")
-		if source == "" || known[source] && field.Name != source { // of several copies, the one with the same name counts
+		hasBetterCopy := p.Passes(source) || known[source] && field.Name != source // the one with the same name counts
+		if source == "" || hasBetterCopy {
 			continue
 		}
 		known[source] = r.data.knows([]string{field.Name}, false /* all */)
@@ -361,6 +379,9 @@ func (g *Registry) Misreads(e *event.Event) bool {
 func (c Conversion) reads(field string) bool {
 	return slices.ContainsFunc(c.steps, func(s conversionStep) bool {
 		u, err := s.expression.get()
+		if err == nil && u.program.Edited() != nil {
+			return s.passes(field) || slices.ContainsFunc(s.entries(), func(entry expr.Field) bool { return entry.Reads("data", field) })
+		}
 		return err != nil || u.program.Reads("data", field)
 	})
 }

@@ -90,11 +90,11 @@ func BenchmarkMatching(b *testing.B) {
 }
 
 func TestUpcast_Members(t *testing.T) {
-	_, err := compileUpcast(expr.Newest, "upcast", "{'at': event.tiem}")
+	_, err := (&Registration{Engine: expr.Newest}).compileUpcast("upcast", "{'at': event.tiem}")
 	if err == nil || !strings.HasPrefix(err.Error(), `upcast, line 1, column 13: event has no member "tiem"; it has causation_id, `) {
 		t.Error(err)
 	}
-	if _, err := compileUpcast(expr.Newest, "upcast", "{'at': event.time, 'more': has(event.meta.x)}"); err != nil {
+	if _, err := (&Registration{Engine: expr.Newest}).compileUpcast("upcast", "{'at': event.time, 'more': has(event.meta.x)}"); err != nil {
 		t.Error(err)
 	}
 }

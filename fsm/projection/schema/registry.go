@@ -57,7 +57,7 @@ type step struct {
 
 func newStep(r *Registration, on *cache) *step {
 	expression := func(path, source string) *lazy[*upcast] {
-		return &lazy[*upcast]{cache: on, make: func() (*upcast, error) { return compileUpcast(r.Engine, path, source) }}
+		return &lazy[*upcast]{cache: on, make: func() (*upcast, error) { return r.compileUpcast(path, source) }}
 	}
 	s := &step{
 		Registration: r,

@@ -98,7 +98,10 @@ func sameResults(a, b []conversionStep, fields Fields) bool {
 	if !isKnown || !isOtherKnown || !maps.EqualFunc(entries, others, expr.Field.Equivalent) {
 		return false
 	}
-	var inputs Fields
+	inputs, otherInputs := a[lastA].passed(fields), b[lastB].passed(fields)
+	if inputs.All || otherInputs.All || !slices.Equal(inputs.Names, otherInputs.Names) {
+		return false
+	}
 	for _, entry := range entries {
 		read := inputsOf(entry)
 		inputs = Fields{Names: append(inputs.Names, read.Names...), All: inputs.All || read.All}
@@ -106,7 +109,7 @@ func sameResults(a, b []conversionStep, fields Fields) bool {
 	return sameResults(a[:lastA], b[:lastB], inputs)
 }
 
-// entriesOf returns the entries that yield the fields, by name. ok is false unless the step evaluates a map literal.
+// entriesOf returns the entries that yield the fields, by name. ok is false unless the step evaluates a map literal or an edit.
 func (s conversionStep) entriesOf(fields Fields) (entries map[string]expr.Field, ok bool) {
 	entries = map[string]expr.Field{}
 	for _, entry := range s.entries() {

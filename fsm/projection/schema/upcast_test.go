@@ -142,7 +142,7 @@ func TestUpcast_StepsCompose(t *testing.T) {
 		for i := range rapid.IntRange(1, 6).Draw(t, "steps") {
 			number++
 			probe := stored(typ, number-1, data)
-			up, err := compileUpcast(expr.Newest, "upcast", rapid.SampledFrom(upcasts).Draw(t, "upcast"))
+			up, err := (&Registration{Engine: expr.Newest}).compileUpcast("upcast", rapid.SampledFrom(upcasts).Draw(t, "upcast"))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -114,15 +114,15 @@ func (g *Registry) addStepDown(c *Conversion, to Version) {
 	}
 
 	older := at.Number - 1
-	isDetour := current.downTo() < earliest && isSameData(older)
+	isDetour := current.DownTo() < earliest && isSameData(older)
 	switch {
 	case current.downcast != nil && !isDetour:
-		older = current.downTo()
+		older = current.DownTo()
 		if strings.TrimSpace(current.Downcast) != "data" {
 			c.steps = append(c.steps, conversionStep{expression: current.downcast})
 		}
-	case isSameData(current.downTo()):
-		older = current.downTo()
+	case isSameData(current.DownTo()):
+		older = current.DownTo()
 	case current.upcasts[older] != nil && !isSameData(older):
 		c.steps = append(c.steps, conversionStep{expression: current.upcasts[older], reversed: true})
 	}
