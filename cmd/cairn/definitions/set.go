@@ -31,6 +31,7 @@ type Set struct {
 	Groups      []Group
 	Processes   []Process
 	Ignored     []string // files that may be definitions with a wrong extension
+	Intended    []string // the findings of CheckNames that the author accepts
 
 	sources map[string]string // Document.Source by kind and name
 }
@@ -105,11 +106,9 @@ func (s *Set) addFolder(read Reader, dir string) error {
 	if err != nil {
 		return err
 	}
-	edition, err := readEdition(read, dir)
-	if err != nil {
+	if err := s.readEdition(read, dir); err != nil {
 		return err
 	}
-	s.Edition = max(s.Edition, edition)
 	files = slices.DeleteFunc(files, func(file string) bool { return file == filepath.Join(dir, EditionFile) })
 	for _, file := range files {
 		if isMisnamed(dir, file) {

@@ -101,6 +101,9 @@ func applyFolder(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
 	for _, file := range set.Ignored {
 		a.PrintWarnings(file, []string{"ignored, because its name does not end with .yaml, .yml or .json"})
 	}
+	if err := set.CheckNames(a.Stderr, a.PrintWarnings); err != nil {
+		return err
+	}
 	ctx := cmd.Context()
 	c, cluster, err := a.Connect(ctx)
 	if err != nil {
