@@ -1,6 +1,7 @@
 package projections
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -29,7 +30,11 @@ lists all rows with their complete states. If there are several projections, "pr
 selects one. A stopped row fails the case, unless "stopped" maps its key to part of the
 reason. The clock is fixed at 2026-01-01T00:00:00Z until an event specifies a "time".
 
-The exit code is 1 if a case fails or there are no tests. See docs/projections.md.`,
+The command first checks the definitions for misspelled fields and event types, and for
+conversions that lose a field. Findings are errors in a folder with an edition (cairn.yaml),
+which then needs no tests, and warnings elsewhere. See docs/testing.md.
+
+The exit code is 1 if a check or a case fails, or if there is nothing to test.`,
 		Example: `  cairn projection test definitions
   cairn projection test account.test.yaml`,
 		RunE: func(cmd *cobra.Command, paths []string) error { return runProjectionTests(a, cmd, paths) },
@@ -41,8 +46,12 @@ func runProjectionTests(a *cli.App, cmd *cobra.Command, paths []string) error {
 		paths = []string{"."}
 	}
 	cases, err := projectiontest.Load(a.ReadDocuments, paths)
-	if err != nil {
+	namesErr := projectiontest.CheckNames(a.ReadDocuments, paths, cases, a.Stderr, a.PrintWarnings)
+	if err := cmp.Or(err, namesErr); err != nil {
 		return err
+	}
+	if len(cases) == 0 {
+		return a.PrintText("the definitions passed their checks; there are no *.test.yaml files")
 	}
 	failed := 0
 	for _, c := range cases {

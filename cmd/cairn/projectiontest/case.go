@@ -25,6 +25,7 @@ import (
 type Case struct {
 	file, name  string
 	set         *definitions.Set
+	paths       []string // from which set was loaded
 	given, when []event.Event
 
 	refused    string                    // part of the expected reason for rejecting when; empty if it must be accepted

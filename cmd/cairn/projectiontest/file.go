@@ -39,7 +39,8 @@ type caseForm struct {
 	} `json:"then"`
 }
 
-// Load reads the cases of test files, and of the test files below folders. Each path must have at least one case.
+// Load reads the cases of test files, and of the test files below folders. Each path must have at least one case, or
+// contain a folder with an edition, whose names CheckNames checks.
 func Load(read definitions.Reader, paths []string) (cases []*Case, err error) {
 	for _, path := range paths {
 		files, err := testFiles(path)
@@ -76,7 +77,7 @@ func testFiles(path string) ([]string, error) {
 	}
 	files, err := definitions.Files(path)
 	files = slices.DeleteFunc(files, func(file string) bool { return !definitions.IsTest(file) })
-	if err == nil && len(files) == 0 {
+	if err == nil && len(files) == 0 && editionFoldersBelow(path) == nil {
 		err = fmt.Errorf("%s: contains no *.test.yaml files; %s", path, seeHelp)
 	}
 	return files, err
@@ -100,7 +101,7 @@ func parse(read definitions.Reader, file string, doc []byte) ([]*Case, error) {
 	}
 	cases := make([]*Case, len(f.Tests))
 	for i, t := range f.Tests {
-		c := &Case{file: file, name: cmp.Or(t.Name, fmt.Sprintf("test %d", i+1)), set: set, projection: cmp.Or(t.Projection, f.Projection)}
+		c := &Case{file: file, name: cmp.Or(t.Name, fmt.Sprintf("test %d", i+1)), set: set, paths: paths, projection: cmp.Or(t.Projection, f.Projection)}
 		if err := cmp.Or(c.setEvents(&t), c.setExpectations(&t), c.chooseProjection()); err != nil {
 			return nil, fmt.Errorf("%s: %w", c.name, err)
 		}
