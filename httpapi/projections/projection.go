@@ -80,6 +80,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	if newest != nil && newest.ID == outcome.First && len(warnings) == 0 {
 		warnings = s.Reads.Catalog().Warnings(newest)
 	}
+	warnings = append(warnings, s.nameWarnings(x, name, definition)...)
 	return x.AnswerJSON(status, struct {
 		Name       string     `json:"name"`
 		Generation uint64     `json:"generation"`

@@ -3,6 +3,7 @@ package projections
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"cairn/client/api"
@@ -79,10 +80,10 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	if !mayRead {
 		tried.RollbackFault, tried.RollbackWarnings = "", nil // they describe the live definition
 	}
-	return s.answerAttempt(x, attempt, &tried, prefix, limit)
+	return s.answerAttempt(x, attempt, &tried, s.nameWarnings(x, name, definition), prefix, limit)
 }
 
-func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, tried *trial.Result, prefix string, limit int) error {
+func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, tried *trial.Result, nameWarnings []string, prefix string, limit int) error {
 	_, refusal := tried.Refusal()
 	rows, more := a.Rows(prefix, limit, request.PageBytes)
 	if len(rows) == 0 {
@@ -93,7 +94,7 @@ func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, tried *tr
 		api.Attempt
 	}{rowsOf(rows), api.Attempt{
 		Trial: a.Summary(), More: more, Refusal: refusal, Refusals: a.GuardRefusals(), Through: a.Through, Complete: a.Complete(),
-		Warnings: append(a.Warnings(), tried.RollbackWarnings...),
+		Warnings: slices.Concat(a.Warnings(), tried.RollbackWarnings, nameWarnings),
 	}})
 }
 

@@ -7,16 +7,21 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 
 	"github.com/spf13/cobra"
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/release"
 	"cairn/cmd/cairn/words"
 	"cairn/event"
 	"cairn/feature/rows"
+	"cairn/feature/rows/namecheck"
+	"cairn/fsm/projection"
 	"cairn/fsm/projection/expr"
+	"cairn/fsm/projection/schema"
 )
 
 type applyFlags struct {
@@ -78,6 +83,7 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 		return err
 	}
 	defer c.Close()
+	registered := sync.OnceValues(func() (*schema.Registry, error) { return release.RegisteredSchemas(ctx, c) })
 	for i := range all {
 		d := &all[i]
 		before := newestOf(ctx, c, d.Name).Engine
@@ -87,6 +93,7 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 		printTrial(a.Stderr, d.Name, &d.trial)
 		now := newestOf(ctx, c, d.Name)
 		a.PrintWarnings(d.Name, now.Warnings)
+		a.PrintWarnings(d.Name, d.nameWarnings(registered))
 		if d.defined.Changed && before == inDoubles && now.Engine > before {
 			fmt.Fprintf(a.Stderr, "%s: switches from floating-point numbers to decimals; all rows are rebuilt in a new generation\n", words.Printable(d.Name))
 		}
@@ -118,6 +125,19 @@ func (d *definition) define(ctx context.Context, c *client.Client, version uint3
 	}
 	d.defined, d.trial, err = c.DefineProjectionWith(ctx, d.Name, d.JSON, client.DefineOptions{Force: f.force, DropDeleted: mayDrop && nodeAsks})
 	return err
+}
+
+// nameWarnings returns the likely misspellings in a new or changed definition.
+func (d *definition) nameWarnings(registered func() (*schema.Registry, error)) []string {
+	parsed, err := projection.ParseDefinition(d.Name, d.JSON)
+	if err != nil || !d.defined.Changed {
+		return nil
+	}
+	types, err := registered()
+	if err != nil {
+		types = schema.Empty() // the state fields can be checked without schemas
+	}
+	return namecheck.Warnings(*parsed, types, nil)
 }
 
 // inDoubles is the expression engine up to cluster version 2, which calculates with floating-point
