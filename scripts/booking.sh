@@ -12,6 +12,12 @@ start_nodes 74
 cd examples/booking
 rm -rf build
 retry npm ci --prefer-offline --no-audit --no-fund
+committed_types=$(<src/events.ts)
+npm run types
+diff -u - src/events.ts <<<"$committed_types" || {
+  echo "src/events.ts did not match the schemas; commit the regenerated file" >&2
+  exit 1
+}
 npm run lint
 npm test
 cairn projection test definitions

@@ -1,12 +1,13 @@
 // The business rules. They do no I/O, so their tests need no cluster.
 import { isDeepStrictEqual } from "node:util";
 import type { DecisionModel, Erasable, NewEvent, TimerChange } from "cairn-events";
+import type { EventData } from "./events.js";
 import { Refusal } from "./refusal.js";
 
-export type Details = { patient: string; name: string; slot: string };
+export type Details = EventData["AppointmentBooked"];
 export type Booked = { type: "AppointmentBooked"; data: Details };
-export type Moved = { type: "AppointmentMoved"; data: { slot: string } };
-export type ReminderDue = { type: "ReminderDue"; data: { slot: string } };
+export type Moved = { type: "AppointmentMoved"; data: EventData["AppointmentMoved"] };
+export type ReminderDue = { type: "ReminderDue"; data: EventData["ReminderDue"] };
 export type BookingEvent = Erasable<Booked | Moved | ReminderDue>;
 type Writes = (NewEvent<BookingEvent> | TimerChange)[];
 

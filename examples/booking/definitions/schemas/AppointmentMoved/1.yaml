@@ -1,0 +1,5 @@
+schema:
+  type: object
+  required: [slot]
+  properties:
+    slot: {type: string}
