@@ -233,6 +233,7 @@ func TestSchema_Docs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	rest = bytes.Replace(rest, []byte("```yaml\n# definitions/cairn.yaml\nedition: 2027\n```"), nil, 1)
 	types := schema.Empty()
 	for typ, body := range map[string]string{"Paid": `{"schema":{"properties":{"amount":{"type":"number"}}}}`, "ParcelPickedUp": `{"schema":{"type":"object"}}`, "Charged": `{"schema":{}}`} {
 		first, err := schema.Parse(typ, 1, []byte(body))
