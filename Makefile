@@ -123,7 +123,7 @@ modules: test-programs ## test the separate Go modules, including the examples a
 CONSISTENCY := ^Test(OpenAPI_Made|Reference.*|Documents_.*|Walk|Version|EarlierWheels|Picture_Matches.*|Overlay_AllPatchesFit)$$
 consistency: test-programs ## check generated files, references in the documents, versions and released interfaces
 	@status=0; \
-	go test -vet=off -ldflags=-s -run '$(CONSISTENCY)' ./clients ./bench/picture ./jepsen-lite/mistakes ./httpapi ./cmd/cairn ./cmd/node || status=1; \
+	go test -vet=off -ldflags=-s -run '$(CONSISTENCY)' ./clients ./bench/picture ./jepsen-lite/mistakes ./httpapi ./cmd/cairn ./cmd/cairn/fileschemas ./cmd/node || status=1; \
 	go test -C internal/promises -vet=off -ldflags=-s -count=1 -skip '^TestFirstProgram$$' || status=1; \
 	(cd clients/python && python3 make_types.py ../../httpapi/openapi.json | diff -u cairn_events/types.py -) || status=1; \
 	exit $$status
@@ -139,6 +139,7 @@ race: test-programs ## run the core packages under the race detector
 # read the output of earlier ones.
 generate: ## regenerate openapi.json, docs/reference.md, docs/watch.md, docs/speed.svg, and the clients' types and dist
 	go test -vet=off -ldflags=-s ./httpapi -run '^TestOpenAPI_Made$$' -write-openapi
+	go test -vet=off -ldflags=-s ./cmd/cairn/fileschemas -run '^TestReference' -write-reference
 	go test -vet=off -ldflags=-s ./cmd/cairn -run '^TestReference' -write-reference
 	go run ./bench/picture <bench/README.md >docs/speed.new && mv docs/speed.new docs/speed.svg
 	cd clients/python && python3 make_types.py ../../httpapi/openapi.json >types.new && mv types.new cairn_events/types.py

@@ -31,7 +31,7 @@ stored events never change.`,
   cairn schema put ItemAdded 2 -f item-2.yaml
   cairn schema list`,
 	}
-	return cli.AsParent(cmd, newSchemaPut(a), newSchemaList(a), newSchemaGet(a), newSchemaCheck(a))
+	return cli.AsParent(cmd, newSchemaPut(a), newSchemaList(a), newSchemaGet(a), newSchemaCheck(a), newSchemaEditor(a))
 }
 
 func newSchemaPut(a *cli.App) *cobra.Command {

@@ -1,0 +1,47 @@
+// Package fileschemas holds JSON Schemas for the files of a definition folder, for 'cairn schema editor'. They describe the
+// structure of a file, but not its expressions, and Cairn itself does not validate with them. 'make generate' derives them from
+// the OpenAPI document. The package is safe for concurrent use.
+package fileschemas
+
+import (
+	"embed"
+	"os"
+	"path"
+	"path/filepath"
+)
+
+//go:embed json
+var files embed.FS
+
+// Folder is where Write stores the schemas. It is hidden, so that 'cairn apply' ignores it.
+const Folder = ".editor"
+
+// patterns holds the files that each schema describes, as globs for yaml-language-server.
+var patterns = map[string]string{
+	"cairn.json":      "cairn.yaml",
+	"schema.json":     "schemas/**/+([0-9]).{yaml,yml}",
+	"projection.json": "projections/**/!(*.test).{yaml,yml}",
+	"group.json":      "groups/**/!(*.test).{yaml,yml}",
+	"workflow.json":   "processes/**/!(*.test).{yaml,yml}",
+	"test.json":       "**/*.test.{yaml,yml}",
+}
+
+// Write stores the schemas below the definition folder dir. It returns a glob for the described files by the path of each schema.
+func Write(dir string) (map[string]string, error) {
+	if err := os.MkdirAll(filepath.Join(dir, Folder), 0o755); err != nil {
+		return nil, err
+	}
+	globs := map[string]string{}
+	for name, pattern := range patterns {
+		content, err := files.ReadFile("json/" + name)
+		if err != nil {
+			return nil, err
+		}
+		file := filepath.Join(dir, Folder, name)
+		if err := os.WriteFile(file, content, 0o644); err != nil {
+			return nil, err
+		}
+		globs[filepath.ToSlash(file)] = path.Join(filepath.ToSlash(dir), pattern)
+	}
+	return globs, nil
+}
