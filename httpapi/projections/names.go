@@ -3,8 +3,6 @@ package projections
 import (
 	"slices"
 
-	"github.com/go-json-experiment/json"
-
 	"cairn/feature/rows/namecheck"
 	"cairn/httpapi/request"
 )
@@ -20,10 +18,7 @@ func (s *Service) nameWarnings(x *request.Exchange, name string, body []byte) []
 		return nil // the dry run has reported it
 	}
 	warnings := namecheck.Warnings(*d, catalog.Coming(), s.storedTypes(x))
-	var form struct {
-		Edition int `json:"edition"`
-	}
-	if json.Unmarshal(body, &form) != nil || form.Edition == 0 {
+	if d.Edition == 0 {
 		return warnings
 	}
 	// The author has marked the folder's findings as intended, so only those that depend on the log are new.

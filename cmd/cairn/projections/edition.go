@@ -92,9 +92,18 @@ func moveToEdition(ctx context.Context, a *cli.App, dir string) error {
 	if err := os.WriteFile(filepath.Join(dir, definitions.EditionFile), fmt.Appendf(nil, "edition: %d\n", event.Edition2027), 0o644); err != nil {
 		return err
 	}
+	moved, err := definitions.Load(a.ReadDocuments, dir)
+	if err != nil {
+		return err
+	}
+	namesErr := moved.CheckNames(a.Stderr, a.PrintWarnings)
 	var added strings.Builder
 	for _, s := range statements {
 		fmt.Fprintln(&added, words.Printable(fmt.Sprintf("%s, %s: added %s: %s", s.File, s.Name, strings.Join(s.Path, "."), s.Value)))
+	}
+	if namesErr != nil {
+		fmt.Fprint(a.Stderr, &added)
+		return fmt.Errorf("%s now has edition %d, but can't be applied yet: %w", dir, event.Edition2027, namesErr)
 	}
 	return a.PrintDone(editionForm{event.Edition2027, statements}, "%s%s has edition %d, which changes no row; release it with 'cairn apply'\n",
 		&added, words.Printable(dir), event.Edition2027)
