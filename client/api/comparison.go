@@ -16,10 +16,12 @@ type RowComparison struct {
 	Changed    int    `json:"changed"` // Rows with other values, and stopped rows that would resume.
 	Appeared   int    `json:"appeared"`
 	Vanished   int    `json:"vanished"`
-	Stopped    int    `json:"stopped"` // Rows that would stop, and have not stopped yet.
-	// Rows in which a field changes that a live or a new guard reads. A missing row has the values of `init`.
+	Stopped    int    `json:"stopped"` // Rows that would newly stop, and events for which the key would newly fail.
+	// Rows that were not compared, because some of their events were erased meanwhile.
+	Skipped int `json:"skipped,omitzero"`
+	// Rows in which a field changes that a live or a new guard depends on. A changed value in `init` counts as one row.
 	Guarded int `json:"guarded"`
-	// Rows in which a field changes that a waiting workflow reads.
+	// Rows in which a field changes that a waiting workflow depends on.
 	Awaited int `json:"awaited"`
 	// Up to five differences. Those that need consent come first.
 	Examples []RowDifference `json:"examples,omitempty"`

@@ -113,3 +113,48 @@ func TestEdition_MovesFolder(t *testing.T) {
 	n.apply(t, dir, "edition", 0, "already has edition 2027")
 	newTestNode(t).apply(t, dir, "--yes", 0)
 }
+
+func TestEdition_FindsIndirectChanges(t *testing.T) {
+	t.Parallel()
+	const account = `name: account
+init: {balance: 0, fees: 0}
+guards: {Withdrawn: [{rule: state.balance > 0}]}
+when:
+  Opened: "{'balance': 100}"
+  Charged: "{'fees': state.fees + 100}"
+  Settled: "{'balance': state.balance - state.fees}"
+`
+	const owners = "name: owners\nmatch: {category: account}\nkey: event.data.?owner.orValue(null)\n"
+	n, dir := newTestNode(t), t.TempDir()
+	putFiles(t, dir, "cairn.yaml", editionLine, "projections/all.yaml", account+"---\n"+owners)
+	n.apply(t, dir, "--yes", 0)
+	n.ok(t, "", "append", "account-1", "--type", "Opened", "--data", `{"owner":"ann"}`)
+	n.ok(t, "", "append", "account-1", "--type", "Charged", "--data", "{}")
+	for _, c := range [][3]string{
+		{"state.fees + 100", "state.fees", "--accept account"},
+		{"balance: 0", "balance: 1000", "--accept account"},
+		{"?owner.orValue(null)", "owner", "--accept owners"},
+	} {
+		putFiles(t, dir, "projections/all.yaml", strings.Replace(account+"---\n"+owners, c[0], c[1], 1))
+		n.apply(t, dir, "--dry-run", 1, c[2])
+	}
+}
+
+func TestEdition_NewUnitNeverReachesGuardSilently(t *testing.T) {
+	t.Parallel()
+	const (
+		limit   = "name: limit\nwhen: {Paid: '{}'}\nguards: {Paid: [{rule: event.data.n <= 500}]}"
+		inEuros = "schema: {type: object}\nunnamed: 1\nupcast: \"{'n': data.n / 100}\"\nexamples: [{old: {n: 100}, new: {n: 1}}]"
+	)
+	n, rules, types := newTestNode(t), t.TempDir(), t.TempDir()
+	putFiles(t, rules, "cairn.yaml", editionLine, "projections/limit.yaml", limit)
+	putFiles(t, types, "cairn.yaml", editionLine, "schemas/Paid/1.yaml", "schema: {type: object}")
+	n.apply(t, types, "--yes", 0)
+	n.apply(t, rules, "--yes", 0)
+	n.ok(t, "", "append", "till-1", "--type", "Paid", "--data", `{"n":400}`)
+	putFiles(t, types, "schemas/Paid/2.yaml", inEuros)
+	n.apply(t, types, "--yes", 1, "would decide differently")
+
+	putFiles(t, rules, "schemas/Paid/1.yaml", inEuros) // it converts the events that precede it
+	newTestNode(t).apply(t, rules, "--yes", 1, "the folder has several versions of type Paid")
+}

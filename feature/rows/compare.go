@@ -7,9 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"cairn/client/api"
-	"cairn/event"
-	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 )
@@ -18,14 +15,10 @@ import (
 // are read as of one position and with the same erasures, so concurrent appends and removals cause no difference.
 //
 // The leader takes the new rows from their build, before it activates a release. A preview stores nothing, so it replays the log
-// into memory, once for each range of keys that fits.
+// into memory, once for each range of keys that fits (preview.go).
 
-const (
-	// comparedTogether is the size of a batch, in rows.
-	comparedTogether = 128
-	// PreviewBytes is the usual limit for the rows that a preview holds in memory.
-	PreviewBytes = 64 << 20
-)
+// comparedTogether is the size of a batch, in rows.
+const comparedTogether = 128
 
 // comparedRows is one side of a comparison.
 type comparedRows interface {
@@ -54,6 +47,9 @@ func readBatch(ctx context.Context, live, proposed comparedRows, from, before st
 
 	oldRows, oldErr := live.rowsOf(ctx, keys)
 	newRows, newErr := proposed.rowsOf(ctx, keys)
+	if errors.Is(newErr, errHidden) {
+		return nil, "", errOvertaken // readRows would reopen only the live side
+	}
 	if err := cmp.Or(oldErr, newErr); err != nil {
 		return nil, "", err
 	}
@@ -119,24 +115,25 @@ type rowComparison struct {
 // errOvertaken means that the two sides of a batch may not include the same events, so the batch must be repeated.
 var errOvertaken = errors.New("an erasure or a snapshot has overtaken the comparison")
 
-// step counts one batch as of a position. isCurrent runs after the reads, and reports whether proposed still has the live erasures.
-func (c *rowComparison) step(ctx context.Context, rd *Reader, proposed comparedRows, position uint64, before string, isCurrent func() (bool, error)) error {
+// step counts one batch as of a position. erasedKeys runs after the reads, and returns the rows for which proposed lacks
+// an erasure, or errOvertaken.
+func (c *rowComparison) step(ctx context.Context, rd *Reader, proposed comparedRows, position uint64, before string, erasedKeys func() (map[string]bool, error)) error {
 	var next string
 	pairs, err := readRows(ctx, rd, c.Projection, rowScope{}, Moment{Position: position}, position, func(live *generationReader) (pairs []rowPair, err error) {
 		pairs, next, err = readBatch(ctx, live, proposed, c.from, before)
-		if errors.Is(err, errHidden) {
-			err = errOvertaken // readRows would reopen only the live side
-		}
 		return pairs, err
 	})
 	if err != nil {
 		return err
 	}
-	if current, err := isCurrent(); !current || err != nil {
-		return cmp.Or(err, errOvertaken)
+	isErased, err := erasedKeys()
+	if err != nil {
+		return err
 	}
 	for i := range pairs {
-		if err := c.add(&pairs[i]); err != nil {
+		if isErased[pairs[i].key] {
+			c.Skipped++
+		} else if err := c.add(&pairs[i]); err != nil {
 			return err
 		}
 	}
@@ -163,97 +160,14 @@ func (c *rowComparison) stepBuilt(ctx context.Context, rd *Reader, g *projection
 	if built.stale, err = rd.stale.forReader(built); err != nil {
 		return err
 	}
-	err = c.step(ctx, rd, built, position, "", func() (bool, error) {
-		return m.Erasures().NewestPosition() == built.view.Erasures.NewestPosition(), nil
+	err = c.step(ctx, rd, built, position, "", func() (map[string]bool, error) {
+		if m.Erasures().NewestPosition() != built.view.Erasures.NewestPosition() {
+			return nil, errOvertaken
+		}
+		return nil, nil
 	})
 	if errors.Is(err, errOvertaken) {
 		return errNotBuilt
 	}
 	return err
-}
-
-// Compare previews how the generation next of catalog c, neither of which need be in the log, would change the live rows. It covers
-// the whole log, so only ctx limits its time. It holds about maxBytes of rows in memory.
-func (rd *Reader) Compare(ctx context.Context, c *projection.Catalog, next *projection.Generation, maxBytes int) (none api.RowComparison, err error) {
-	live, _ := rd.m.Catalog().Find(next.Name)
-	if live == nil {
-		return none, ErrNoProjection
-	}
-	var comparison rowComparison
-	if comparison.differences, err = newDifferences(ctx, rd.m, live, next); err != nil {
-		return none, err
-	}
-	for !comparison.isDone {
-		erased := rd.m.Erasures().NewestPosition()
-		err := comparison.replayRange(ctx, rd, c, live, next, maxBytes)
-		if errors.Is(err, errOvertaken) {
-			if rd.m.Erasures().NewestPosition() != erased { // the examples may quote erased values
-				comparison.Examples, comparison.urgentExamples = nil, 0
-			}
-			err = cmp.Or(ctx.Err(), rd.m.Err())
-		}
-		if err != nil {
-			return none, asMachineError(err)
-		}
-	}
-	return comparison.RowComparison, nil
-}
-
-// replayRange computes and counts as many of the remaining rows as fit into memory.
-func (c *rowComparison) replayRange(ctx context.Context, rd *Reader, catalog *projection.Catalog, live, next *projection.Generation, maxBytes int) error {
-	erased := rd.m.Erasures().NewestPosition()
-	_, position := rd.m.Applied()
-	filling := rd.m.Folds().StartPastRows(catalog, next, position, fold.NewBuildTable(c.from, maxBytes))
-	defer filling.Cancel()
-	table, err := filling.Await(ctx)
-	if table == nil {
-		return cmp.Or(err, errOvertaken)
-	}
-
-	isCurrent := func() (bool, error) {
-		v := rd.m.View(0)
-		defer v.Close()
-		isAffected, err := hasErased(v, erased, func(e *event.Event) bool { return live.Matches(e) || next.Matches(e) })
-		erased = v.Erasures.NewestPosition()
-		return !isAffected, err
-	}
-	keys, before := table.Keys()
-	for {
-		if err := c.step(ctx, rd, tableRows{table, keys}, position, before, isCurrent); err != nil || c.from == before {
-			return err
-		}
-	}
-}
-
-// hasErased reports whether an erasure after a position includes a matching event.
-func hasErased(v *fsm.View, after uint64, matches func(*event.Event) bool) (bool, error) {
-	if v.Erasures.NewestPosition() == after {
-		return false, nil
-	}
-	for _, position := range v.Erasures.PositionsBetween(after, v.Erasures.NewestPosition()) {
-		e, err := v.Stored(position)
-		if err != nil || matches(&e) {
-			return true, err
-		}
-	}
-	return false, nil
-}
-
-// tableRows implements comparedRows for a preview.
-type tableRows struct {
-	table *fold.RowTable
-	keys  []string // sorted
-}
-
-func (t tableRows) keysFrom(from string) ([]string, error) {
-	first, _ := slices.BinarySearch(t.keys, from)
-	return t.keys[first:min(first+comparedTogether, len(t.keys))], nil
-}
-
-func (t tableRows) rowsOf(_ context.Context, keys []string) (rows []*projection.Row, err error) {
-	for _, key := range keys {
-		row, _ := t.table.Find(key) // the zero Row does not exist
-		rows = append(rows, &row)
-	}
-	return rows, nil
 }

@@ -15,7 +15,13 @@ import (
 
 // A preview that needs several replays counts each row once, and concurrent changes of other rows cause no difference.
 func TestCompare_InRangesDuringChanges(t *testing.T) {
-	const definition = `{"init":{"sum":0},"when":{"Paid":"{'sum': state.sum + %s}"}}`
+	for _, key := range []string{"event.stream", "event.stream + ''"} { // only the first ties a row to its stream
+		t.Run(key, func(t *testing.T) { compareDuringChanges(t, key) })
+	}
+}
+
+func compareDuringChanges(t *testing.T, key string) {
+	definition := `{"key":"` + key + `","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + %s}"}}`
 	const streams = 600
 	l := fsmtest.NewLedger(t)
 	m := fsmtest.OpenMachine(t, vfs.NewMem(), nil)

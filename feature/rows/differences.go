@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -26,53 +27,51 @@ const (
 type differences struct {
 	api.RowComparison
 	oldInit, newInit []byte
-	guarded          stateFields
-	awaited          map[string]stateFields // by row key
-	urgentExamples   int                    // the number of leading examples that need consent
+	guarded          projection.StateFields
+	awaited          map[string]*projection.StateFields // by row key
+	urgentExamples   int                                // the number of leading examples that need consent
 }
 
-// stateFields is a set of top-level fields of a row.
-type stateFields struct {
-	names []string
-	all   bool
-}
-
-func (f *stateFields) add(names []string, all bool) {
-	f.names = append(f.names, names...)
-	slices.Sort(f.names)
-	f.names = slices.Compact(f.names)
-	f.all = f.all || all
-}
-
-func (f *stateFields) includes(c jsondiff.Change) bool {
-	path := slices.Collect(jsontext.Pointer(c.Path).Tokens())
-	return f.all || len(path) == 0 || slices.Contains(f.names, path[0])
+// changesAny reports whether one of the changes of a row concerns one of the fields.
+func changesAny(changes []jsondiff.Change, fields *projection.StateFields) bool {
+	return slices.ContainsFunc(changes, func(c jsondiff.Change) bool {
+		path := slices.Collect(jsontext.Pointer(c.Path).Tokens())
+		return len(path) == 0 || fields.Has(path[0])
+	})
 }
 
 func newDifferences(ctx context.Context, m fsm.Reader, live, next *projection.Generation) (d *differences, err error) {
 	d = &differences{oldInit: live.Definition().Init, newInit: next.Definition().Init}
 	d.Projection = live.Name
+	if d.awaited, err = awaitedFields(ctx, m, live.Name); err != nil {
+		return nil, err
+	}
 	for _, g := range []*projection.Generation{live, next} {
-		for _, typ := range append(g.RuleTypes(), "*") {
-			for _, guard := range g.ExpressionsOf(typ).Guards {
-				d.guarded.add(guard.MembersRead("state"))
-			}
+		d.guarded.AddGuarded(g.Projection)
+		for _, fields := range d.awaited {
+			fields.AddInputs(g.Projection)
 		}
 	}
-	d.awaited, err = awaitedFields(ctx, m, live.Name)
+
+	// Guards read the initial state for every row that does not exist yet.
+	changes, err := jsondiff.OfValues(d.oldInit, d.newInit)
+	changes = slices.DeleteFunc(changes, func(c jsondiff.Change) bool { return c.Old == nil || c.New == nil })
+	if changesAny(changes, &d.guarded) {
+		d.Guarded++
+	}
 	return d, err
 }
 
 // hasDependents reports whether a guard or a waiting workflow reads any value.
 func (d *differences) hasDependents() bool {
-	return d.guarded.all || len(d.guarded.names) > 0 || len(d.awaited) > 0
+	return !d.guarded.IsEmpty() || len(d.awaited) > 0
 }
 
 // awaitedFields returns the fields that waiting workflows read in a projection, by row key.
-func awaitedFields(ctx context.Context, m fsm.Reader, name string) (map[string]stateFields, error) {
+func awaitedFields(ctx context.Context, m fsm.Reader, name string) (map[string]*projection.StateFields, error) {
 	v := m.View(0)
 	defer v.Close()
-	awaited := map[string]stateFields{}
+	awaited := map[string]*projection.StateFields{}
 	tagged := event.Filter{Query: event.Query{Items: []event.QueryItem{{Tags: []string{process.RowTag}}}}}
 	err := v.Each(ctx, fsm.Selection{Filter: tagged}, func(e *event.Event) (bool, error) {
 		row := awaitedRow(m, e)
@@ -84,8 +83,8 @@ func awaitedFields(ctx context.Context, m fsm.Reader, name string) (map[string]s
 			return true, err
 		}
 		if condition, err := projection.CompileCondition(row.Where); err == nil { // no value satisfies an invalid condition
-			fields := awaited[row.Key]
-			fields.add(condition.StateFields())
+			fields := cmp.Or(awaited[row.Key], new(projection.StateFields))
+			fields.Add(condition.StateFields())
 			awaited[row.Key] = fields
 		}
 		return true, nil
@@ -119,9 +118,7 @@ func (d *differences) add(p *rowPair) error {
 		return nil
 	}
 	if p.new.Failed != nil && p.old.Failed == nil {
-		d.Stopped++
-		reason := fmt.Sprintf("at position %d: %s", p.new.Failed.Position, p.new.Failed.Reason)
-		d.addExample(api.RowDifference{Key: p.key, Kind: api.RowStopped, Reason: reason}, true /* needsConsent */)
+		d.addStopped(p.key, p.new.Failed)
 		return nil
 	}
 
@@ -146,12 +143,12 @@ func (d *differences) add(p *rowPair) error {
 		return nil
 	}
 
-	isGuarded := slices.ContainsFunc(changes, d.guarded.includes)
+	isGuarded := changesAny(changes, &d.guarded)
 	if isGuarded {
 		d.Guarded++
 	}
 	awaited, hasWaiter := d.awaited[p.key]
-	isAwaited := hasWaiter && (existed != exists || slices.ContainsFunc(changes, awaited.includes))
+	isAwaited := hasWaiter && (existed != exists || changesAny(changes, awaited))
 	if isAwaited {
 		d.Awaited++
 	}
@@ -160,6 +157,13 @@ func (d *differences) add(p *rowPair) error {
 	}
 	d.addExample(example, isGuarded || isAwaited)
 	return nil
+}
+
+// addStopped counts a failure. key is empty if it could not be computed.
+func (d *differences) addStopped(key string, f *projection.Failure) {
+	d.Stopped++
+	reason := fmt.Sprintf("at position %d: %s", f.Position, f.Reason)
+	d.addExample(api.RowDifference{Key: key, Kind: api.RowStopped, Reason: reason}, true /* needsConsent */)
 }
 
 func stateOr(row *projection.Row, init []byte) []byte {
@@ -172,8 +176,8 @@ func stateOr(row *projection.Row, init []byte) []byte {
 func (d *differences) addExample(example api.RowDifference, needsConsent bool) {
 	at := len(d.Examples)
 	if needsConsent {
-		at = d.urgentExamples
-		d.urgentExamples++
+		at = min(at, d.urgentExamples)
+		d.urgentExamples = at + 1
 	}
 	if at < maxExamples {
 		d.Examples = slices.Insert(d.Examples[:min(len(d.Examples), maxExamples-1)], at, example)

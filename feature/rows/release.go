@@ -32,6 +32,7 @@ type ReleaseCheck struct {
 
 	reader      *Reader
 	comparisons map[uint64]*rowComparison // by generation
+	passed      time.Time                 // when those had first all passed, or zero
 }
 
 // Run continues the check of the staged release of c, all of whose generations must be defined. It returns the reason to
@@ -79,11 +80,18 @@ func (k *ReleaseCheck) Run(ctx context.Context, m *fsm.Machine, c *projection.Ca
 		k.timers = v.Position()
 	}
 
+	if !k.passed.IsZero() && time.Since(k.passed) > comparisonLife {
+		clear(k.comparisons)
+		k.passed = time.Time{}
+	}
 	k.compared = map[string]uint64{}
 	for _, g := range generations {
 		if why, err := k.faultOfBuild(ctx, m, v, c, g); why != "" || err != nil {
 			return why, err
 		}
+	}
+	if k.passed.IsZero() {
+		k.passed = time.Now()
 	}
 	return "", nil
 }
@@ -151,11 +159,13 @@ func (k *ReleaseCheck) faultOfBuild(ctx context.Context, m *fsm.Machine, v *fsm.
 
 	// Another client's redefinition that waits for the release has changes of its own, which the release cannot accept.
 	isCausedByRelease := live != nil && (pending.Release.Defines(g.Name) || live.Defined == g.Defined)
-	if pending.Release.Edition > 0 && isCausedByRelease {
+	// A team cannot accept for another one, whose projection must not block its schemas unless it has guards.
+	isProtected := slices.Contains(pending.Release.Protected, g.Name)
+	isOverridden := pending.Release.StopRows && !pending.Release.Defines(g.Name) && !isProtected
+	if pending.Release.Edition > 0 && isCausedByRelease && (g.Guarding() || !isOverridden) {
 		return k.faultOfRows(ctx, m, v, pending.Release, live, g)
 	}
 
-	isProtected := slices.Contains(pending.Release.Protected, g.Name)
 	if live == nil || pending.Release.StopRows && !isProtected {
 		return "", nil
 	}

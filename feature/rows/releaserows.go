@@ -13,6 +13,9 @@ import (
 // batchTimeout limits how long one batch of a comparison keeps the leader from its other activations.
 const batchTimeout = 10 * time.Second
 
+// comparisonLife is the time after which finished comparisons are repeated, if the activation still waits for a slow voter.
+const comparisonLife = 30 * time.Second
+
 // faultOfRows is the check of a build under an edition. Without consent for its projection, the build must neither stop a row nor
 // change a value on which a guard or a waiting workflow depends. The reason stays in the log for good, so it quotes no row.
 func (k *ReleaseCheck) faultOfRows(ctx context.Context, m *fsm.Machine, v *fsm.View, release *projection.Release, live, g *projection.Generation) (string, error) {

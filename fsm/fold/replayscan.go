@@ -199,6 +199,9 @@ func (w *window) keep(d *projection.Decoded) uint64 {
 func (s *scanner) addFailure(target int, e *event.Event, cause error, keys ...string) error {
 	s.item = append(append(s.item[:0], itemFailure), cause.Error()...)
 	for _, key := range keys {
+		if key == "" && s.table != nil && s.table.isBuild {
+			s.table.addUnkeyed(e.Position, cause)
+		}
 		if err := s.add(target, key, e.Position, s.item); err != nil {
 			return err
 		}

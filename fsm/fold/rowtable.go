@@ -1,6 +1,7 @@
 package fold
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -23,6 +24,8 @@ type RowTable struct {
 	before string            // exclusive upper bound of the keys, or "" if there is none
 	rows   map[string][]byte // by row key
 	bytes  int
+
+	unkeyed []projection.Failure // see Unkeyed
 }
 
 // errNoPayload stops a row of a RowTable that lacks one of its events, so that Find does not return it.
@@ -41,6 +44,18 @@ func NewBuildTable(from string, maxBytes int) *RowTable {
 // Keys returns the sorted keys of the rows, and the exclusive upper bound of the table's range, or "" if it has none.
 func (t *RowTable) Keys() (keys []string, before string) {
 	return slices.Sorted(maps.Keys(t.rows)), t.before
+}
+
+// Unkeyed returns the failures without a row that a build would store, in log order.
+func (t *RowTable) Unkeyed() []projection.Failure { return t.unkeyed }
+
+func (t *RowTable) addUnkeyed(position uint64, cause error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at, isKnown := slices.BinarySearchFunc(t.unkeyed, position, func(f projection.Failure, p uint64) int { return cmp.Compare(f.Position, p) })
+	if !isKnown && at < maxUnkeyed {
+		t.unkeyed = slices.Insert(t.unkeyed[:min(len(t.unkeyed), maxUnkeyed-1)], at, projection.Failure{Position: position, Reason: cause.Error()})
+	}
 }
 
 // Covers reports whether a key is in the table's range.

@@ -42,15 +42,19 @@ func (p *Projection) showPinnedNames() {
 	}
 }
 
+// HasOneVersion reports whether a type has one schema, one name, and no upcast from the events before that schema.
+func HasOneVersion(types *schema.Registry, typ string) bool {
+	return types.Newest(typ) == 1 && len(types.Names(typ)) == 1 && !types.NeedsUpcast(typ, 0)
+}
+
 // AmbiguousTypes returns those of UnstatedTypes whose events have several versions. The definition names the types in listed, and
 // reaches the others only through "*".
 func (p *Projection) AmbiguousTypes(types *schema.Registry) (listed, others []string) {
 	isListed := func(name string) bool { return p.def.Rules(name) || slices.Contains(p.def.Match.Types, name) }
 	for _, typ := range p.UnstatedTypes(types) {
-		names := types.Names(typ)
 		switch {
-		case types.Newest(typ) == 1 && len(names) == 1 && !types.NeedsUpcast(typ, 0):
-		case slices.ContainsFunc(names, isListed):
+		case HasOneVersion(types, typ):
+		case slices.ContainsFunc(types.Names(typ), isListed):
 			listed = append(listed, typ)
 		default:
 			others = append(others, typ)

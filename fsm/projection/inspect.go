@@ -13,8 +13,7 @@ import (
 // Expressions are the rules and guards that run for one event type.
 type Expressions struct {
 	When, Ends *expr.Program // nil if there is no such rule
-	Guards     []*expr.Program
-	GuardRules []string // the source of each guard
+	GuardRules []string      // the source of each guard
 }
 
 // RuleTypes returns the types that have rules or guards of their own, sorted.
@@ -30,7 +29,6 @@ func (p *Projection) ExpressionsOf(typ string) (x Expressions) {
 		x.Ends = r.ends.Program
 	}
 	for _, g := range r.guards {
-		x.Guards = append(x.Guards, g.holds.Program)
 		x.GuardRules = append(x.GuardRules, g.Rule)
 	}
 	return x

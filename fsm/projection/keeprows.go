@@ -80,8 +80,7 @@ func (c *Catalog) convertsAlike(a, b *Generation) bool {
 			if isPending || a.lastUnskipped(c.types, typ, a.Schemas[typ]) != b.lastUnskipped(c.types, typ, b.Schemas[typ]) {
 				return false
 			}
-			hasOneForm := c.types.Newest(typ) == 1 && len(c.types.Names(typ)) == 1 && !c.types.NeedsUpcast(typ, 0)
-			if hasOneForm {
+			if HasOneVersion(c.types, typ) {
 				continue
 			}
 			readsOfA := ReadsOf(typ, []*Generation{a})

@@ -53,8 +53,8 @@ func (p *Projection) PinSoleVersions(types *schema.Registry) (*projection.Projec
 		return nil, fmt.Errorf("%s: %w", p.Source, err)
 	}
 	for _, typ := range compiled.UnstatedTypes(types) {
-		if first := (schema.Version{Type: typ, Number: 1}); types.Latest(typ) == first {
-			p.Definition.SetPin(first) // the compiled expressions do not depend on pins
+		if projection.HasOneVersion(types, typ) {
+			p.Definition.SetPin(types.Latest(typ)) // the compiled expressions do not depend on pins
 		}
 	}
 	return compiled, nil

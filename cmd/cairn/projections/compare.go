@@ -13,7 +13,9 @@ import (
 	"cairn/cmd/cairn/definitions"
 	"cairn/cmd/cairn/release"
 	"cairn/cmd/cairn/words"
+	"cairn/fsm/projection"
 	"cairn/fsm/projection/expr"
+	"cairn/fsm/projection/schema"
 	"cairn/internal/jsondiff"
 )
 
@@ -67,9 +69,13 @@ func compareProjection(ctx context.Context, a *cli.App, c *client.Client, d *def
 	if err != nil {
 		return err
 	}
+	definition, err := asReleased(d, &live)
+	if err != nil {
+		return fmt.Errorf("%s: %w", d.Source, err)
+	}
 	var result api.ReleaseComparison
 	err = whileComparing(a, func() (err error) {
-		steps := []api.ReleaseStep{{Kind: "projection", Name: d.Name, Definition: d.JSON}}
+		steps := []api.ReleaseStep{{Kind: "projection", Name: d.Name, Definition: definition}}
 		result, err = c.CompareRelease(ctx, api.Release{Steps: steps, DropDeleted: []string{d.Name}})
 		return err
 	})
@@ -84,7 +90,25 @@ func compareProjection(ctx context.Context, a *cli.App, c *client.Client, d *def
 	return a.Print(result, "%s", &text)
 }
 
+// asReleased adds to a single file what its folder would supply, assuming that the live definition comes from that folder.
+func asReleased(file *definitions.Document, live *client.Projection) ([]byte, error) {
+	d, err := projection.ParseDefinition(file.Name, file.JSON)
+	if err != nil || live.Edition == 0 {
+		return file.JSON, err
+	}
+	d.Edition = live.Edition
+	for typ, number := range live.Schemas {
+		if _, isStated := d.Schemas[typ]; !isStated {
+			d.SetPin(schema.Version{Type: typ, Number: number})
+		}
+	}
+	return d.Canonical(), nil
+}
+
 func printComparison(w io.Writer, c *api.RowComparison) {
+	if c.Skipped > 0 {
+		fmt.Fprintf(w, "the comparison omits %s that an erasure changed meanwhile\n", words.Counted(c.Skipped, "row"))
+	}
 	if c.Differences() == 0 {
 		fmt.Fprintf(w, "no row changes (%s compared)\n", words.Thousands(c.Unchanged))
 		return

@@ -32,7 +32,7 @@ func (p *Plan) Compare(ctx context.Context) error {
 			}
 			s.Rows = &rows
 			switch {
-			case rows.Stopped > 0:
+			case rows.Stopped > 0 && !(s.Action == Unmanaged && p.StopRows): // the leader decides whether that flag suffices
 				p.requireConsent(s, "it stops rows")
 			case rows.Guarded > 0:
 				p.requireConsent(s, "it changes values that guards read")

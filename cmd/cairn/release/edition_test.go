@@ -190,7 +190,11 @@ func TestEdition_LeaderJudgesChangesDuringTheBuild(t *testing.T) {
 func TestEdition_ClientKeepsIt(t *testing.T) {
 	withShop(t, newest, func(t *testing.T, s shop) {
 		s.must(s.editionPlan(orders(1)).Apply(t.Context(), quiet))
+		withoutSchemas := s.load(nil, total("other", "event.stream", 1, 500))
+		s.must(withoutSchemas.Adopt(event.Edition2027))
+		s.must(s.define(0, "other", string(withoutSchemas.Projections[0].JSON)))
 		before := s.Store.Last()
+		s.must(s.define(1, "other", total("other", "event.stream", 1, 500)))
 		s.must(s.define(1, "orders", orders(1)))
 		s.must(s.define(0, "orders", orders(1)))
 		s.must(s.apply(1, orders(1)))

@@ -51,7 +51,8 @@ func noteLaterSchemas(unmanaged []*Step, folder map[string]uint32) {
 	for typ, number := range folder {
 		for _, s := range unmanaged {
 			if s.Kind == "schema" && s.Name == fmt.Sprintf("%s/%d", typ, number+1) {
-				s.notef("later versions stay in force: an append in version %d is rejected if its upcast violates the latest one", number)
+				s.notef("later versions stay in force: an append in version %d is rejected if its upcast violates the latest one, "+
+					"and corrected upcasts stay corrected", number)
 			}
 		}
 	}

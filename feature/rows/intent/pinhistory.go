@@ -17,8 +17,12 @@ func Pin(c *projection.Catalog, name string, body []byte, clientPins map[string]
 	if d, err = completePins(c, d, clientPins); err != nil {
 		return nil, err
 	}
-	if current := c.Newest(name); current != nil && d.LacksOnlyEdition(current.Definition()) {
-		d = current.Definition()
+	if current := c.Newest(name); current != nil && current.Definition().Edition > 0 && KeepsRules(c, d) {
+		repinned := *d
+		repinned.Schemas = current.Definition().Schemas // they select the same versions
+		if repinned.LacksOnlyEdition(current.Definition()) {
+			d = current.Definition()
+		}
 	}
 	return d.Canonical(), nil
 }

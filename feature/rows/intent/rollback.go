@@ -38,9 +38,10 @@ func RollbackTo(c *projection.Catalog, next *projection.Generation) (r Rollback)
 	r.ReplacedPosition = retired[0].ReplacedPosition
 	r.catalog, r.next = c, next
 	r.guardedData = map[string][]string{}
-	guarded := guardedState(next.Projection)
+	var guarded projection.StateFields
+	guarded.AddGuarded(next.Projection)
 	for _, typ := range live.RuleTypes() {
-		if !live.MayMatchType(typ) || !guarded.isChangedBy(live.ExpressionsOf(typ), live.Definition().When[typ]) {
+		if !live.MayMatchType(typ) || !isChangedBy(&guarded, live.ExpressionsOf(typ), live.Definition().When[typ]) {
 			continue
 		}
 		isEdited := !isSameExpression(live.Definition().When[typ], next.Definition().When[next.Listed(typ)])
@@ -50,7 +51,7 @@ func RollbackTo(c *projection.Catalog, next *projection.Generation) (r Rollback)
 			r.Forgotten = append(r.Forgotten, typ)
 		case isEdited && c.Coming().Precedes(next.Receives(typ), live.Receives(typ)):
 			r.Reverted = append(r.Reverted, typ)
-			r.guardedData[next.Receives(typ).Type] = guarded.dataInputs(next.ExpressionsOf(typ))
+			r.guardedData[next.Receives(typ).Type] = dataInputs(&guarded, next.ExpressionsOf(typ))
 		}
 	}
 	return r
@@ -95,30 +96,10 @@ func isText(value expr.Value, path []string) bool {
 	return value.Kind() == expr.String
 }
 
-// stateFields is a set of top-level fields of a row.
-type stateFields struct {
-	names map[string]bool
-	all   bool
-}
-
-func (f *stateFields) has(name string) bool { return f.all || f.names[name] }
-
-func (f *stateFields) isEmpty() bool { return !f.all && len(f.names) == 0 }
-
-// add adds the fields that an expression reads, and reports whether one of them is new.
-func (f *stateFields) add(names []string, all bool) (grew bool) {
-	grew = all && !f.all || slices.ContainsFunc(names, func(name string) bool { return !f.has(name) })
-	f.all = f.all || all
-	for _, name := range names {
-		f.names[name] = true
-	}
-	return grew
-}
-
 // isChangedBy reports whether rules may change one of the fields. patch is the source of r.When.
-func (f *stateFields) isChangedBy(r projection.Expressions, patch string) bool {
+func isChangedBy(f *projection.StateFields, r projection.Expressions, patch string) bool {
 	switch {
-	case f.isEmpty():
+	case f.IsEmpty():
 		return false
 	case r.Ends != nil:
 		return true
@@ -126,54 +107,15 @@ func (f *stateFields) isChangedBy(r projection.Expressions, patch string) bool {
 		return false
 	}
 	for _, entry := range r.When.Fields() {
-		if f.has(entry.Name) {
+		if f.Has(entry.Name) {
 			return true
 		}
 	}
 	return r.When.Fields() == nil
 }
 
-// guardedState returns the fields of a row that the guards read, and those from which the rules compute them.
-func guardedState(p *projection.Projection) *stateFields {
-	fields := &stateFields{names: map[string]bool{}}
-	var all []projection.Expressions
-	for _, typ := range append(p.RuleTypes(), "*") {
-		r := p.ExpressionsOf(typ)
-		all = append(all, r)
-		for _, guard := range r.Guards {
-			fields.add(guard.MembersRead("state"))
-		}
-	}
-	for grew := !fields.isEmpty(); grew; {
-		grew = false
-		for _, r := range all {
-			grew = fields.addInputsOf(r) || grew
-		}
-	}
-	return fields
-}
-
-// addInputsOf adds the fields that rules read to change one of f, and reports whether one of them is new.
-func (f *stateFields) addInputsOf(r projection.Expressions) (grew bool) {
-	if r.Ends != nil {
-		grew = f.add(r.Ends.MembersRead("state"))
-	}
-	if r.When == nil {
-		return grew
-	}
-	if r.When.Fields() == nil {
-		return f.add(r.When.MembersRead("state")) || grew
-	}
-	for _, entry := range r.When.Fields() {
-		if f.has(entry.Name) {
-			grew = f.add(entry.MembersRead("state")) || grew
-		}
-	}
-	return grew
-}
-
 // dataInputs returns the fields of event data that rules name in order to change one of f.
-func (f *stateFields) dataInputs(r projection.Expressions) []string {
+func dataInputs(f *projection.StateFields, r projection.Expressions) []string {
 	names := map[string]bool{}
 	if r.Ends != nil {
 		r.Ends.AddReads(names, "event", "data")
@@ -182,7 +124,7 @@ func (f *stateFields) dataInputs(r projection.Expressions) []string {
 		r.When.AddReads(names, "event", "data")
 	} else if r.When != nil {
 		for _, entry := range r.When.Fields() {
-			if f.has(entry.Name) {
+			if f.Has(entry.Name) {
 				entry.AddReads(names, "event", "data")
 			}
 		}

@@ -2,6 +2,7 @@ package trial
 
 import (
 	"context"
+	"slices"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -11,6 +12,13 @@ import (
 // isCompared reports whether the staged release of c judges a definition by its rows, so that no analysis needs to.
 func isCompared(c *projection.Catalog, d *projection.Definition) bool {
 	return d.Edition > 0 && c.Staged() != nil && c.Staged().Release.Edition > 0
+}
+
+// statesConverted reports whether g states its version of each type that the pending schemas convert. Otherwise another folder has
+// those schemas, and they can change the verdicts of guards without changing a row.
+func statesConverted(c *projection.Catalog, g *projection.Generation) bool {
+	converted := c.ConvertedTypes()
+	return !slices.ContainsFunc(g.UnstatedTypes(c.Coming()), func(typ string) bool { return slices.Contains(converted, typ) })
 }
 
 // checkStated refuses a definition with an edition if the cluster would have to choose a schema version for it. A type that only

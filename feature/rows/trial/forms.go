@@ -161,7 +161,7 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 			continue
 		}
 
-		if isCompared(next, proposed.Definition()) {
+		if isCompared(next, proposed.Definition()) && statesConverted(next, proposed) {
 			tried[name] = Result{} // findHazards still checks its downcasts
 			continue
 		}
