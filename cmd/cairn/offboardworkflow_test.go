@@ -68,7 +68,7 @@ func TestExport_UnprefixedWorkflows(t *testing.T) {
 		n.expect(exported, part)
 	}
 	n.expectNo(exported, "globex")
-	n.expectNo(exported, "-888")
+	n.expectNo(exported, `-888"`) // the quote excludes random IDs
 
 	// In a copy, the histories refer to the positions of other events.
 	copied := newProcessNode(t)
