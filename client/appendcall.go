@@ -81,7 +81,8 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 
 	var first *failedAttempt
 	conn := c.shared()
-	if conn != nil && conn.log == log && !a.changesTimers() && a.mayShare() {
+	needsOwnRequest := a.changesTimers() || appendjson.AnswerOf(ctx) != ""
+	if conn != nil && conn.log == log && !needsOwnRequest && a.mayShare() {
 		begun := time.Now()
 		result, err := conn.append(ctx, a.toStreams())
 		if err == nil {
@@ -105,6 +106,9 @@ func (c *Client) appendStandalone(ctx context.Context, a *appendCall, log string
 	}
 	r.log = log
 	r.final = a.final
+	if answer := appendjson.AnswerOf(ctx); answer != "" {
+		r.setHeader(appendjson.AnswerHeader, answer)
+	}
 
 	response, err := c.try(ctx, r, first)
 	if err != nil {
@@ -152,11 +156,15 @@ func (c *Client) standaloneRequest(ctx context.Context, a *appendCall) (*call, e
 	if r, err = encode(&untraced, false); err != nil {
 		return nil, err
 	}
+	r.setHeader("traceparent", traceCarrier(trace)["traceparent"])
+	return r, nil
+}
+
+func (r *call) setHeader(name, value string) {
 	if r.header == nil {
 		r.header = map[string]string{}
 	}
-	r.header["traceparent"] = traceCarrier(trace)["traceparent"]
-	return r, nil
+	r.header[name] = value
 }
 
 // encodingError reports that an event cannot be encoded as JSON.

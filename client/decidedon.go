@@ -39,7 +39,8 @@ func LoadRead[S any](ctx context.Context, c *Client, d Decider[S]) (state S, rea
 // stream go to the first selected stream. It requires cluster version 9.
 //
 // The options are [IdempotencyKey] and [Settles]. A repeated append with the same key or event IDs returns
-// Result.Duplicate, although the first one has changed the selection.
+// Result.Duplicate, although the first one has changed the selection. From cluster version 12, a key stores only one
+// answer for a selection: other events fail with [CodeIDReused], even in other streams.
 //
 // If the selection has changed, the error has [CodeConditionFailed], and [Client.Missed] returns the new events. If a
 // restore has lost the read's position, it satisfies [IsLogChanged]. The other errors are those of [Client.Append].
@@ -90,6 +91,9 @@ func (c *Client) AppendOn(ctx context.Context, read string, w Writes, options ..
 	}
 	a.Events, a.ids = withIDs(w.Events)
 	a.changeTimers(w.Timers, w.CancelTimers)
+	if o.hasKey {
+		ctx = appendjson.Answering(ctx, o.key, "")
+	}
 	return c.append(ctx, a)
 }
 

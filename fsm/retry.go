@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cairn/event"
+	"cairn/fsm/index"
 	"cairn/internal/idempotency"
 	eventlog "cairn/log"
 )
@@ -24,13 +25,16 @@ type repetition struct {
 	certain bool
 }
 
-// repetition deduplicates an append by its event IDs. It returns nil if none of the IDs is in use. Otherwise it looks
+// repetition deduplicates an append by its event IDs. It returns nil if neither they nor its answer key are in use. It looks
 // for an earlier append with the same IDs and content in the same order. If both appends have keys (event.Append.Key)
 // and the keys differ, they are separate requests and not retries of one.
 func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 	first, known, err := s.firstOf(a, version)
-	if err != nil || !known {
+	if err != nil {
 		return nil, err
+	}
+	if !known {
+		return s.otherAnswer(a)
 	}
 
 	events, attached := a.SplitTimers()
@@ -53,13 +57,28 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 
 	o := s.duplicateOutcome(first, earlier, version)
 
-	key := earlier[0].AppendKey
-	sameKey := key == "" || a.Key == "" || key == a.Key
+	storedKey, _ := idempotency.SplitAnswer(earlier[0].AppendKey)
+	sentKey, _ := idempotency.SplitAnswer(a.Key)
+	sameKey := storedKey == "" || sentKey == "" || storedKey == sentKey
 	if replacesRemoved(a, &o, sameKey, version) {
 		o, err := s.reused(a, version)
 		return &repetition{outcome: o}, err
 	}
 	return &repetition{outcome: o, certain: sameKey}, nil
+}
+
+// otherAnswer returns the rejection of an append with new event IDs whose answer key is in use, or nil. The outcome has the
+// position of the earlier answer, but not its ID or stream, which the caller may not be allowed to read.
+func (s ids) otherAnswer(a *event.Append) (*repetition, error) {
+	_, answer := idempotency.SplitAnswer(a.Key)
+	if answer == "" {
+		return nil, nil
+	}
+	position, known, err := s.index.Lookup(answer, index.Answers)
+	if err != nil || !known {
+		return nil, err
+	}
+	return &repetition{outcome: event.Outcome{Code: event.IDReused, Reused: []event.IDAt{{Position: position}}}, certain: true}, nil
 }
 
 // duplicateOutcome returns the outcome for a retry of the stored append earlier, which starts at position first.

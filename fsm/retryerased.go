@@ -77,17 +77,22 @@ func (v *View) stripAppend(c *event.Command, clusterVersion uint32) (stripped bo
 	if err != nil {
 		return false, err
 	}
+	answered, err := v.ids().otherAnswer(&c.Append)
+	if err != nil {
+		return false, err
+	}
+	isSecondAnswer := answered != nil && !idInUse
 	events, attached := c.Append.SplitTimers()
 	if attached != nil {
-		stripped, err = v.stripAttached(&c.Append.Events[len(events)], originalStart, idInUse)
+		stripped, err = v.stripAttached(&c.Append.Events[len(events)], originalStart, idInUse || isSecondAnswer)
 		if err != nil {
 			return false, err
 		}
 	}
 
-	// Apply ignores all payloads of new events whose timer's ID is taken, and of an erased timer that fires.
+	// Apply ignores all payloads of new events whose timer's ID is taken, of a second answer, and of an erased timer that fires.
 	timerIDTaken := stripped && !idInUse
-	rejected := timerIDTaken || v.firesErasedTimer(c)
+	rejected := timerIDTaken || isSecondAnswer || v.firesErasedTimer(c)
 	if !idInUse && !rejected {
 		return stripped, nil
 	}

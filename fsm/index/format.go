@@ -15,6 +15,7 @@ import (
 //	head       'h' │ term
 //	id         'i' │ uvarint len(id) │ id │ stream
 //	id (UUID)  'u' │ 16 bytes of the id │ stream
+//	answer key 'i' │ uvarint len(digest) │ digest. Its value is that of an id
 //	savepoint  's'
 //	extra      'x' │ key of the state machine
 //	row        'p' │ key of a projection's record

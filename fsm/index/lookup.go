@@ -9,6 +9,9 @@ import (
 // nearKey is the size of the stack buffer for event ID keys. Longer keys are allocated on the heap.
 const nearKey = 128
 
+// Answers takes the place of the stream in a Lookup of an answer key's digest, which is unique in the whole log.
+const Answers = ""
+
 // Lookup returns the position of the event in stream with the given client-supplied ID. Apply calls it to deduplicate
 // every such ID, so nearly all lookups miss. Only the Apply goroutine may call it.
 func (x *Index) Lookup(id, stream string) (position uint64, ok bool, err error) {
@@ -34,7 +37,7 @@ func (x *Index) Lookup(id, stream string) (position uint64, ok bool, err error) 
 	stored.refs.Add(1) // safe because the index still holds its own reference
 	x.mu.RUnlock()
 	version, known := x.knownVersion(stream)
-	if !known || version > 0 { // a stream without events has no IDs
+	if !known || version > 0 || stream == Answers { // a stream without events has no IDs
 		position, err = stored.findID(key)
 	}
 	releaseErr := stored.release()

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"cairn/event"
+	"cairn/internal/idempotency"
 )
 
 // overlay is the in-memory index of everything added since a savepoint. Index.mu guards it: Apply modifies the active
@@ -114,10 +115,17 @@ func (o *overlay) gather(e *event.Event) {
 		}
 	}
 	if e.IDChosen { // the ID is new to its stream, because the state machine has filtered out duplicates
-		from := len(o.gathered)
-		o.gathered = idKey(o.gathered, e.ID, e.Stream)
-		o.newIDs = append(o.newIDs, posting{tag: o.ids.tag(o.gathered[from:]), from: uint32(from), to: uint32(len(o.gathered)), off: off})
+		o.gatherID(e.ID, e.Stream, off)
 	}
+	if _, answer := idempotency.SplitAnswer(e.AppendKey); answer != "" {
+		o.gatherID(answer, Answers, off)
+	}
+}
+
+func (o *overlay) gatherID(id, stream string, off uint32) {
+	from := len(o.gathered)
+	o.gathered = idKey(o.gathered, id, stream)
+	o.newIDs = append(o.newIDs, posting{tag: o.ids.tag(o.gathered[from:]), from: uint32(from), to: uint32(len(o.gathered)), off: off})
 }
 
 // post inserts the postings buffered by gather. A tag that an event repeats yields only one posting.

@@ -148,6 +148,9 @@ func (s *Service) appendToStreams(x *request.Exchange) error {
 		return err
 	}
 	if t.due.Given {
+		if err := refuseAnswerKey(x); err != nil {
+			return err
+		}
 		return s.appendLater(x, t, key)
 	}
 	return s.appendOne(x, &t.Write, key, http.StatusConflict)
@@ -192,6 +195,9 @@ func (s *Service) appendPrepared(ctx context.Context, x *request.Exchange, a *ev
 func (s *Service) appendOne(x *request.Exchange, w *appendjson.Write, key string, conflictStatus int) error {
 	a := &w.Append
 	if err := prepare(x, a, key); err != nil {
+		return err
+	}
+	if err := addAnswerKey(x, a); err != nil {
 		return err
 	}
 	if len(a.Settles) > 0 {
@@ -361,6 +367,9 @@ func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *eve
 	case timers.Obstacle(o) > 0:
 		p = request.Problemf(api.CodeIDReused, "timer %s already exists, so nothing was written. "+
 			"If this repeats a request, there is nothing to do; another timer needs another key", o.Reused[0].ID)
+	case isSecondAnswer(o):
+		p = request.Problemf(api.CodeIDReused, "this key has already stored an answer, at position %d, so nothing was written. "+
+			"If this repeats a job, there is nothing to do; another job needs another key", o.AsOf()).IDs(nil)
 	case o.Code == event.IDReused && s.reusesRemoved(o):
 		p = request.Problemf(api.CodeIDReused, "%s belongs to an append that was since deleted or erased, so nothing was written. "+
 			"If this repeats a message, acknowledge it, because another ID would store it twice; only a new event needs another ID", o.ReusedID()).IDs(o.Reused)

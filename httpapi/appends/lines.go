@@ -51,6 +51,9 @@ func (s *Service) appendLines(x *request.Exchange) error {
 	if err := readPins(x, p); err != nil {
 		return err
 	}
+	if err := refuseAnswerKey(x); err != nil {
+		return err
+	}
 	if len(x.Request.Header["Idempotency-Key"]) > 0 {
 		return request.Problemf(api.CodeInvalidRequest, "Idempotency-Key: would be the same for every line; give each line its own %q", keyMember)
 	}

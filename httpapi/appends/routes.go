@@ -50,6 +50,7 @@ func (s *Service) Routes() []request.Route {
 				request.ParamReceipt,
 				request.ParamSchemas,
 				paramPins,
+				paramAnswerKey,
 			},
 			Body: "AppendRequest application/x-ndjson=AppendLine",
 			BodyText: "One append, or NDJSON with one append per line. Over HTTP/1.1, at most 10,000 lines are allowed and the responses follow the " +

@@ -8,6 +8,7 @@ import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
+from urllib.parse import quote
 
 from ._event import Delivery, Event, new_id
 from ._json import encode
@@ -99,7 +100,8 @@ class Appends(Reads):
 
         decided_on is the read of an earlier load or missed. The append then commits only if no event that it selects has been appended,
         erased, deleted or upcast since, and the new events record the selection in their meta. After ConditionFailed, missed returns
-        the new events. It requires cluster version 9.
+        the new events. It requires cluster version 9. From version 12, a key stores only one answer for a selection: other events
+        raise IdReused, even in other streams.
 
         timers are set if and only if the append commits, and are listed in ["timers"] of the result. They require cluster version 9.
         cancel_timers are the IDs of timers to cancel in the same step. Finished and unknown ones are skipped, and ["cancelled_timers"]
@@ -117,11 +119,12 @@ class Appends(Reads):
             is_final = None if required else model.is_final  # other conditions may hold again after they have failed
             required += model.conditions()  # they name their log, so the request need not
         return await self._append(streams, Writes(batch, list(timers), texts(cancel_timers)), stream,
-                                  required, key, settles, last.log, last.position, is_final)
+                                  required, key, settles, last.log, last.position, is_final, is_answer=decided_on is not _NO_READ)
 
     async def _append(
         self, streams: Sequence[str], writes: Writes, stream: str | None, conditions: Sequence[Condition], key: str = "",
         settles: Delivery | None = None, log: str = "", position: int = 0, is_final: Callable[[Problem], bool] | None = None,
+        is_answer: bool = False,
     ) -> Appended:
         """Append each event to its stream; stream is the default for timers. The versions in the conditions were read in log, up to position.
 
@@ -154,6 +157,8 @@ class Appends(Reads):
             request.alone = bool(timers or writes.cancel_timers or may_warn)
             if key and all(event.id for event in events):  # then it tells a repeated append from that of another program
                 request.header["Idempotency-Key"] = key
+            if key and is_answer:
+                request.header["Cairn-Answer-Key"] = quote(f"{key}", safe="")  # as in the IDs, a key may be a UUID or a number
             request.is_final = is_final
             return await self._repeat(request, members, any("query" in c for c in conditions), ids, held)
         except Exception as error:
