@@ -12,6 +12,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/fsm/access"
 )
 
@@ -33,6 +34,7 @@ type appendArguments struct {
 	As      string      `json:"as"`
 	Events  []newEvent  `json:"events"`
 	Because logPosition `json:"because"`
+	Key     string      `json:"key"`
 }
 
 // appendEvents implements the append_events tool, with optimistic concurrency control. The agent passes looked_at, the
@@ -65,6 +67,9 @@ func (b *toolset) appendEvents(ctx context.Context, args appendArguments) (*answ
 		return nil, err
 	}
 
+	if args.Key != "" { // the selection cannot be its scope, because that includes the streams of the answer
+		ctx = appendjson.Answering(ctx, args.Key, appendjson.TokenScope)
+	}
 	result, err := b.append(ctx, args.As, event.Append{Events: events, Conditions: read.conditions()})
 	if isConflict(err) {
 		return b.answerConflict(ctx, read)

@@ -7,6 +7,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"cairn/client"
+	"cairn/fsm/access"
 )
 
 // Handler serves the tools over MCP's Streamable HTTP transport. It is stateless, so any node can serve any request.
@@ -30,6 +31,8 @@ func Handler(api http.Handler, version string) http.Handler {
 		defer c.Close()
 		b := newToolset(c, &Options{Append: r.URL.Query()["append"]})
 		b.remote = true
+		b.finder, _ = api.(leaseFinder)
+		b.token = access.Of(r.Context()).Number
 		server := b.server(version)
 		// Disable the SDK's localhost protection: the API has already checked Host and Origin, and allows names that
 		// the SDK does not know.

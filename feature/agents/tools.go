@@ -81,6 +81,8 @@ type toolset struct {
 	// remote is true if agents connect over HTTP. Nothing can then renew a lease while the model thinks, or detect that
 	// the client has exited, so leases are granted for maxLease up front.
 	remote bool
+	finder leaseFinder // nil over stdio, which loses no responses
+	token  uint64      // number of a remote agent's token
 }
 
 func newToolset(c *client.Client, o *Options) *toolset {

@@ -16,9 +16,10 @@ import (
 )
 
 type takeArguments struct {
-	As    string `json:"as"`
-	Group string `json:"group"`
-	Wait  int    `json:"wait"`
+	As      string `json:"as"`
+	Group   string `json:"group"`
+	Wait    int    `json:"wait"`
+	Another bool   `json:"another"`
 }
 
 func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error) {
@@ -29,7 +30,7 @@ func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error
 	if err := b.checkGroup(ctx, a.Group); err != nil {
 		return nil, err
 	}
-	all, err := b.c.Lease(ctx, a.Group, client.LeaseOptions{Worker: a.As, Wait: wait})
+	all, wasHeld, err := b.lease(ctx, &a, wait)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +42,9 @@ func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error
 	}
 	d := all[0]
 	out.printf("This is yours, at attempt %d:", d.Attempt)
-	if d.Redelivered {
+	if wasHeld {
+		out.printf("You already hold it. Check what was already done, so that nothing happens twice. For further work, settle it or pass another=true.")
+	} else if d.Redelivered {
 		out.printf("Another worker may have started it. Check what was already done, so that nothing happens twice.")
 	}
 	if left := out.quoteText(head(&d.Event), whole(&d.Event), 0, maxAnswer/2); left > 0 {
