@@ -47,6 +47,16 @@ func TestTenantToken_Create(t *testing.T) {
 	old.Post("/v1/tokens", `{"name":"t","tenants":["acme."]}`, old.Operator()).Check(t, 400, "cluster version 11")
 }
 
+func TestTenantToken_Overlap(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	createToken(t, ts, "acme", `"tenants":["acme."]`)
+	createToken(t, ts, "globex", `"tenants":["eu.globex."]`)
+	for _, tenant := range []string{"acme.eu.", "acme.eu/", "eu."} {
+		ts.Post("/v1/tokens", fmt.Sprintf(`{"name":"t","tenants":["other.",%q]}`, tenant), ts.Operator()).Check(t, 400, "overlaps")
+	}
+	createToken(t, ts, "siblings", `"tenants":["acme.","acme2.","eu.initech."]`)
+}
+
 // Each way of writing an event rejects foreign tags and import fields, and accepts the tenant's own tags.
 func TestTenantToken_EveryWrite(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())

@@ -44,6 +44,20 @@ func (c *Caller) TenantOf(stream string) string {
 	return ""
 }
 
+// NestedTenant returns a tenant of r that lies strictly within the prefix outer, or "". It returns "" if r also covers all of
+// outer, because the longer prefix then is no separate tenant.
+func NestedTenant(r *event.Rights, outer string) (nested string) {
+	for _, tenant := range r.Tenants {
+		if strings.HasPrefix(outer, tenant) {
+			return ""
+		}
+		if strings.HasPrefix(tenant, outer) {
+			nested = tenant
+		}
+	}
+	return nested
+}
+
 // GrantTenants adds to a new token's permissions those that its tenants imply.
 func GrantTenants(r *event.Rights) {
 	var implied event.Rights

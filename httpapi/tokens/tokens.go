@@ -45,6 +45,9 @@ func (s *Service) createToken(x *request.Exchange) error {
 	if err := s.Confirmed(ctx, func() error { return s.checkVersion(&t) }); err != nil {
 		return err
 	}
+	if err := s.checkOverlap(ctx, t.Tenants); err != nil {
+		return err
+	}
 	if t, err = s.makeToken(ctx, t); err != nil {
 		return s.ChangeError(err)
 	}

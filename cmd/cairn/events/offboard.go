@@ -147,6 +147,10 @@ func (o *offboarding) plan(ctx context.Context, c *client.Client) (p offboardPla
 	}
 
 	for _, t := range tokens {
+		if nested := access.NestedTenant(&t.Rights, prefix); nested != "" {
+			return p, fmt.Errorf("%q includes the tenant %q of token %q, which would be erased too: if that is intended, offboard that tenant "+
+				"or revoke its token first; otherwise use 'cairn erase --prefix' and 'cairn delete --prefix' with longer prefixes", prefix, nested, t.Name)
+		}
 		some, all := rightsWithin(&t.Rights, prefix)
 		switch {
 		case all:
