@@ -235,6 +235,13 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 		return builder.ErasePlan, &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be erased"}
 	}
 
+	if target.IsTenant {
+		var err error
+		if builder.formerDefinitions, err = formerDefinitions(ctx, planner.machine, v); err != nil {
+			return builder.ErasePlan, err
+		}
+	}
+
 	// Step 1: select the events that the target names by row, tag, stream, prefix or position.
 	if target.Projection != "" {
 		row, err := planner.rows.EventsOf(ctx, target.Projection, target.Row, v.Position())
@@ -401,6 +408,7 @@ type erasePlanBuilder struct {
 	extractErr      error // first error from reading extractSource
 
 	workflowDefinitions []*process.Group
+	formerDefinitions   []*formerDefinition        // only for a tenant
 	candidateWorkflows  map[string]StartedWorkflow // by stream: workflows that a selected event may have started
 
 	tenantStreams map[string]bool // for a tenant: streams of its workflows, which end regardless of which event starts them

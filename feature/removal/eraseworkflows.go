@@ -24,6 +24,7 @@ type StartedWorkflow struct {
 	startPosition uint64 // position of the earliest event that started it
 	streamVersion uint64 // version of its stream, or 0 if that is empty
 	aliasPosition uint64 // position of the Begun event if Tag is one of its process.Aliases, otherwise 0
+	isUndefined   bool   // its definition was deleted, so nothing can run or end it
 }
 
 // aliases returns the workflow under each tag that it may have had before its definition got another key. The results
@@ -76,7 +77,7 @@ func (planner *Planner) EndWorkflows(
 		visitedBefore := len(visited)
 		for _, workflow := range plan.StartedWorkflows { // includes ended ones, because an interrupted attempt may have left parked events
 			stream := workflow.Definition.Stream(workflow.Tag)
-			if visited[stream] {
+			if visited[stream] || workflow.isUndefined {
 				continue
 			}
 			visited[stream] = true
@@ -100,6 +101,7 @@ func (planner *Planner) EndWorkflows(
 
 // noteCandidateWorkflows records the workflows that the selected event e may have started.
 func (builder *erasePlanBuilder) noteCandidateWorkflows(e *event.Event) {
+	builder.noteFormerCandidates(e)
 	for _, g := range builder.workflowDefinitions {
 		var tags []string
 		if slices.Contains(g.Types, e.Type) { // the definition receives events of this type
@@ -129,6 +131,9 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 	// Selecting a workflow's steps can add new candidates, because a step's event may start another workflow.
 	for mayFindMore := true; mayFindMore; {
 		mayFindMore = false
+		if err := builder.confirmFormerCandidates(ctx, v, withDeleted); err != nil {
+			return err
+		}
 		candidates := builder.candidateWorkflows
 		builder.candidateWorkflows = map[string]StartedWorkflow{}
 		for _, stream := range slices.Sorted(maps.Keys(candidates)) {
@@ -143,13 +148,16 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 			if err != nil {
 				return err
 			}
+			if workflow.startPosition > 0 { // it has started under a former definition
+				origins = append(origins, workflow.startPosition)
+			}
 			// The workflow is affected if it belongs to the erased tenant, or if one of its origins (start events) is
 			// selected.
 			belongsToTenant := builder.tenantStreams[stream] && len(origins) > 0
 			if !belongsToTenant && !slices.ContainsFunc(origins, builder.isSelected) {
 				continue
 			}
-			workflow.Ended = ended
+			workflow.Ended = ended || workflow.isUndefined
 			workflow.startPosition = slices.Min(origins)
 			if workflow.streamVersion, err = v.Version(stream); err != nil {
 				return err
