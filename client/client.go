@@ -136,7 +136,8 @@ type Config struct {
 
 	// Logger receives warnings about outages of subscriptions and workers that have no Interrupted callback: after 10 s
 	// (for workers and FollowRows, after RetryFor), then every minute, and on recovery. It also receives a warning if a
-	// worker changes a workflow definition, and the warnings of nodes (see [WithWarnings]). Nil means slog.Default().
+	// worker changes a workflow definition, and the warnings of nodes (see [WithWarnings]). Workers without a Failed
+	// callback log their errors to it. Nil means slog.Default().
 	Logger *slog.Logger
 
 	// Tracing propagates trace context from appends to the handlers of their events.

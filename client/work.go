@@ -28,7 +28,8 @@ type WorkOptions struct {
 	// receive its own output.
 	InheritTags bool
 	// Failed, if set, is called when an event was not handled successfully. It receives the handler's error, or an
-	// error that satisfies [IsLeaseLost] if the handler finished too late.
+	// error that satisfies [IsLeaseLost] if the handler finished too late. If it is nil, errors other than [RetryIn]
+	// and [Park] are logged to Config.Logger.
 	Failed func(d *Delivery, err error)
 	// Interrupted, if set, is called when no node has responded for Config.RetryFor, before Work tries
 	// again. If it is nil, outages are logged to Config.Logger.

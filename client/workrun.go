@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -135,7 +136,15 @@ func (w *work) finish(h handled) {
 func (w *work) notHandled(d *Delivery, err error) {
 	if w.o.Failed != nil {
 		w.o.Failed(d, err)
+		return
 	}
+	isDeliberate := errors.As(err, new(*verdict))
+	isShutdown := w.handlers.Err() != nil && errors.Is(err, context.Canceled)
+	if isDeliberate || isShutdown || errors.Is(err, errErased) {
+		return
+	}
+	// %+v includes the stack of an error that has recorded one.
+	w.c.Logger().Error("cairn handler failed", "group", w.group, "position", d.Event.Position, "attempt", d.Attempt, "error", fmt.Sprintf("%+v", err))
 }
 
 // next advances a run to its next event after the first one has been acknowledged.

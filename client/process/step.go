@@ -141,6 +141,10 @@ func (p *Process) attempt(form api.ProcessStep, key string, do func(context.Cont
 		var v verdict
 		report.Error = text(err)
 		report.Again = errors.As(err, &v) && !parks(v)
+		if v == nil && p.w.logsErrors { // the node parks the instance, so client.Work never sees this error
+			p.w.client.Logger().Error("cairn step failed", "process", p.w.def.Name, "step", form.Type, "position", p.delivery.Event.Position,
+				"error", fmt.Sprintf("%+v", err))
+		}
 		p.tell(api.ProcessReport{Did: &report})
 		p.leave(err)
 	case err != nil:

@@ -20,6 +20,7 @@ type worker struct {
 	report        reporter
 	id            string // random ID that lets nodes distinguish a deployment from a nondeterministic function
 	callSequences *callSequences
+	logsErrors    bool // the worker has a client, but no Failed callback
 
 	// Deciding steps read from one of these.
 	client    *client.Client
@@ -48,6 +49,7 @@ func (d Definition) Work(ctx context.Context, c *client.Client, o client.WorkOpt
 	o.Erased = true // the node decides how to handle erased events
 	w := newWorker(&d, c.ReportProcess)
 	w.client = c
+	w.logsErrors = o.Failed == nil
 	return c.Work(ctx, d.Name, w.handle, o)
 }
 

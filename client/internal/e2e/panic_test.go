@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"cairn/client"
 	"cairn/client/internal/clienttest"
@@ -45,6 +47,28 @@ func TestWork_Panic(t *testing.T) {
 			t.Errorf("the reason is %q, want one with %q", parked.Reason, want[0])
 		}
 		want = want[1:]
+	}
+}
+
+func TestWork_LogsErrors(t *testing.T) {
+	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Attempts: 1, Lease: "1h"})
+	addOrders(s, 2, 1)
+	lines := make(chan string, 100)
+	c := newClient(t, func(c *client.Config) { c.Logger = warnings(func(line string) { lines <- line }).logger() }, s.URL)
+	w := startWork(t, c, func(_ context.Context, d *client.Delivery) error {
+		if d.Event.Stream == "order-0" {
+			return client.RetryIn(time.Hour, "no stock")
+		}
+		return errors.New("no address")
+	}, client.WorkOptions{})
+	waitGroup(t, c, "both are handled", func(g *client.Group) bool { return g.Parked == 1 && g.Delayed == 1 })
+	w.end(t)
+	logged := ""
+	for range len(lines) {
+		logged += <-lines
+	}
+	if !strings.Contains(logged, `attempt=1 error="no address"`) || strings.Contains(logged, "no stock") {
+		t.Errorf("logged %q, want the error but not the requested retry", logged)
 	}
 }
 

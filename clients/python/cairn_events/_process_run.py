@@ -15,7 +15,7 @@ from ._event import Delivery, Event, datetime_of, new_id, reaction_id
 from ._io import IO
 from ._payload import payload
 from ._process_decide import Decider, Deciding, Evaluate
-from ._process_failure import Failure, restored, stored
+from ._process_failure import Failure, log, restored, stored
 from ._process_way import Ways
 from ._reads import read_event
 from ._times import seconds
@@ -264,6 +264,8 @@ class Run:
         except Failure as failure:
             return await self._tell({"did": which | {"failure": stored(failure)}})
         except Exception as error:
+            if once and not isinstance(error, (Park, RetryIn)):  # the node parks the workflow, so the worker never sees the error
+                log.error("the step %s failed for the event at position %d", type, self._delivery.position, exc_info=error)
             if once:
                 await self._tell({"did": which | {"error": reason_of(error), "again": isinstance(error, RetryIn)}})
             if isinstance(error, RetryIn):

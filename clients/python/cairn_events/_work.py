@@ -275,7 +275,8 @@ class _Work:
             log.warning("the event at position %d will be redelivered: %s", event.position, refused)
         elif isinstance(refused, _WRONG):
             reason = reason_of(error, not isinstance(error, CairnError))
-            log.error("the event at position %d is parked, because the handler's append was rejected permanently: %s", event.position, reason)
+            log.error("the event at position %d is parked, because the handler's append was rejected permanently: %s", event.position, reason,
+                      exc_info=error)
             await self._settle([event], "park", {"reason": reason})
         else:
             log.error("the handler failed for the event at position %d, attempt %d", event.position, event.attempt, exc_info=error)

@@ -32,6 +32,18 @@ class Receipt:
 
 
 class Steps(unittest.TestCase):
+    def test_the_error_of_a_step_that_runs_once_is_logged(self) -> None:
+        def broken_step(_: object) -> None:
+            raise TypeError("no card")
+
+        def charge(p: Process) -> None:
+            p.do_once("Charged", broken_step)
+
+        kit = ProcessTest("charge", charge, key="hold", begins="Placed")
+        with self.assertLogs("cairn_events", "ERROR") as logs, self.assertRaisesRegex(Exception, "no card"):
+            kit.append(PLACED)
+        self.assertIn("in broken_step", logs.output[0])
+
     def test_the_test_kit_decides(self) -> None:
         def by_stream(p: Process) -> None:
             p.decide("Checked", "hold-7", begin="", fold=last_type, decide=expire)

@@ -356,7 +356,13 @@ export class Run implements Process {
       data = (await effect(step, conditions)) ?? null;
     } catch (error) {
       if (error instanceof Failure) return this.#report({ did: { ...which, failure: stored(error) } });
-      if (once) await this.#report({ did: { ...which, error: reasonOf(error), again: error instanceof RetryIn } });
+      if (once)
+        await this.#report({ did: { ...which, error: reasonOf(error), again: error instanceof RetryIn } }).catch(
+          (verdict: unknown) => {
+            if (verdict instanceof Park) verdict.cause = error; // the node's reason has no stack
+            throw verdict;
+          },
+        );
       if (error instanceof Park) throw new Park(`${type}: ${error.message}`, { cause: error });
       if (error instanceof RetryIn) throw error;
       throw new Error(`${type}: ${reasonOf(error)}`, { cause: error });

@@ -55,7 +55,10 @@ export interface WorkOptions<E extends AnyEvent> {
    * then match them too, so a group that selects only by tag receives its own output.
    */
   inheritTags?: boolean | undefined;
-  /** Called when a handler throws or its result is rejected. If this callback throws, `work` throws that exception. */
+  /**
+   * Called when a handler throws or its result is rejected. If this callback throws, `work` throws that exception. Without
+   * it, errors other than `RetryIn` go to `console.error`.
+   */
   failed?: ((event: Recorded<E>, error: unknown) => void) | undefined;
   /** Called before a retry if no node responds. */
   interrupted?: ((error: unknown) => void) | undefined;
@@ -313,6 +316,7 @@ export class Work<E extends AnyEvent> {
       this.#failed(event, handled.error);
       const result = outcomeOf(handled.error);
       const isInterrupted = this.#asks.signal.aborted && delivery.signal.aborted;
+      if (!isInterrupted && result.in === undefined) this.#log(delivery, handled.error);
       if (isInterrupted && result.result === "retry") result.in ??= "0s"; // does not count as a failed attempt
       await this.#notDone(run, delivery, result);
       return false;
@@ -337,6 +341,7 @@ export class Work<E extends AnyEvent> {
       return true;
     }
     this.#failed(event, refusal);
+    this.#log(delivery, refusal);
     if (refusal instanceof LeaseLost || refusal instanceof AlreadySettled) this.#lose(run, refusal);
     else if (handled.length > 0) await this.#notDone(run, delivery, outcomeOf(refusal));
     return false;
@@ -377,6 +382,17 @@ export class Work<E extends AnyEvent> {
     } catch (thrown) {
       this.#asks.abort(thrown);
       this.#wake();
+    }
+  }
+
+  /** Logs an error with its stack and causes, unless `failed` receives it. */
+  #log({ position, attempt }: Delivery, error: unknown): void {
+    if (this.#options.failed) return;
+    const subject = `cairn: event ${position} of group ${this.#group} failed at attempt ${attempt}:`;
+    try {
+      console.error(subject, error);
+    } catch {
+      console.error(subject, reasonOf(error)); // a getter of the thrown value has thrown
     }
   }
 
