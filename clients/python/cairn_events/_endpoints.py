@@ -27,10 +27,11 @@ def write_request(method: str, target: str, body: object = None, *, dry_run: boo
 class Endpoints(Reads):
     """The base of these classes."""
 
-    async def _list(self, target: str, member: str) -> AsyncGenerator[Any, None]:
+    async def _list(self, target: str, member: str, header: dict[str, str] | None = None) -> AsyncGenerator[Any, None]:
         """Iterate over the list member of pages that are linked by "next"."""
         request = Request(target)
         while request.target:
+            request.header.update(header or {})
             response = await self._caller.do(request)
             page = self._caller.decode(response.body)
             for item in page[member]:

@@ -65,7 +65,7 @@ class Lookups(Endpoints):
 
     async def streams(self, *, prefix: str = "") -> AsyncGenerator[StreamPageStreams, None]:
         """Iterate over streams and their versions, ordered by name."""
-        async for item in self._list(with_query("/v1/streams", {"prefix": prefix, "limit": _PAGE}), "streams"):
+        async for item in self._list(with_query("/v1/streams", {"prefix": prefix, "limit": _PAGE}), "streams", {"Cairn-Short-Pages": "true"}):
             yield item
 
     async def names(self, kind: Literal["type", "tag", "category"], *, prefix: str = "") -> AsyncGenerator[NamesNames, None]:

@@ -71,7 +71,8 @@ export async function streamVersion(cluster: Cluster, stream: string, options?: 
 export function listStreams(cluster: Cluster, options: ListOptions): Found<api.StreamPage["streams"][number]> {
   checkOptions("streams", options, ["prefix", "signal"]);
   const { prefix, signal } = options;
-  return list(cluster, "streams", { path: withQuery("/v1/streams", { prefix, limit: pageSize }), signal });
+  const headers = { "cairn-short-pages": "true" }; // `list` continues after an empty page
+  return list(cluster, "streams", { path: withQuery("/v1/streams", { prefix, limit: pageSize }), headers, signal });
 }
 
 /** Implements `Client.names`. */
