@@ -194,6 +194,7 @@ class Cairn:
     query = _iterating(Client.query)
     rows = _iterating(Client.rows)
     follow = _iterating(Client.follow)
+    follow_page = _iterating(Client.follow_page)
     follow_rows = _iterating(Client.follow_rows)
     row_history = _iterating(Client.row_history)
     streams = _iterating(Client.streams)

@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Mapping
 from contextlib import aclosing
+from copy import deepcopy
 from dataclasses import dataclass
 
 from ._calls import Caller
@@ -16,11 +17,13 @@ from ._reads import place
 from ._requests import Request, path, with_query
 from ._rows import ROWS_PER_PAGE, Rows
 from .errors import LogChanged, ProjectionBuilding, Unavailable
-from .types import Row, RowChanges
+from .types import Row, RowChanges, RowPage
 
 # In seconds. A loop notices that the client was closed only when its long poll returns.
 _LONG_POLL = 5
 _RETRY_PAUSE = 0.25
+# Limits how often a live page of a busy projection is read.
+_PAGE_PAUSE = 0.1
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +41,7 @@ class RowBatch:
 
 
 class FollowsRows(Rows):
-    """The method that subscribes to rows."""
+    """The methods that subscribe to rows."""
 
     async def follow_rows(
         self, projection: str, *, after: str | None = None, checkpoint: str | os.PathLike[str] | Checkpoint | AsyncCheckpoint | None = None,
@@ -71,6 +74,42 @@ class FollowsRows(Rows):
             if isinstance(store, CheckpointFile):
                 store.close()
 
+    async def follow_page(
+        self, projection: str, *, prefix: str = "", after: str | None = None, where: str = "", limit: int | None = None,
+        params: Mapping[str, object] | None = None, index: str = "", match: Mapping[str, object] | None = None,
+        range: Mapping[str, Mapping[str, object]] | None = None, descending: bool = False, count: bool = False,
+        interrupted: Callable[[Exception], object] | None = None,
+    ) -> AsyncGenerator[RowPage, None]:
+        """Yield the result of rows_page now, and again whenever it has changed, without downloading the other rows.
+
+        interrupted is called before a retry, as in follow_rows."""
+        io = self._caller.io
+        outage = Outage(io, f"the subscription to projection {projection}", interrupted)
+        feed = _RowFeed(self, self._caller, projection, prefix, 1, None)
+        shown: dict[str, object] | None = None
+        while True:
+            started = time.monotonic()
+            position = None
+            try:
+                changes = await feed.changes()
+                position = f"{changes['as_of']}@{place(changes['checkpoint'])[1]}"
+                if any(changes.get(name) for name in ("compare", "more", "rows", "ended")):
+                    page = await self.rows_page(projection, prefix=prefix, after=after, where=where, limit=limit, params=params, index=index,
+                                                match=match, range=range, descending=descending, count=count, min_position=position)
+                    content: dict[str, object] = {**page, "as_of": 0}
+                    if content != shown:
+                        shown = deepcopy(content)  # the application may modify the page
+                        yield page
+                feed.after = position
+                outage.recovered()
+                await io.sleep(_PAGE_PAUSE)
+            except LogChanged:
+                if position is None:  # otherwise the log was restored between the two requests
+                    raise
+            except (Unavailable, ProjectionBuilding) as error:
+                await outage.failed(error, time.monotonic() - started)
+                await io.sleep(_RETRY_PAUSE)
+
 
 @dataclass(slots=True)
 class _RowFeed:
@@ -91,7 +130,7 @@ class _RowFeed:
         while True:
             started = time.monotonic()
             try:
-                changes = await self._changes()
+                changes = await self.changes()
                 outage.recovered()
                 if "compare" in changes:
                     async with aclosing(self._full_copy(changes)) as pages:
@@ -108,7 +147,8 @@ class _RowFeed:
                 await outage.failed(error, time.monotonic() - started)
                 await self.caller.io.sleep(_RETRY_PAUSE)
 
-    async def _changes(self) -> RowChanges:
+    async def changes(self) -> RowChanges:
+        """Request the next changes, and wait for some unless a series is incomplete."""
         if self.after is None:
             self.target = None  # an interrupted full copy starts over
         parameters = {"after": self.after, "limit": self.batch_size, "at_position": self.target, "wait": "" if self.target else f"{_LONG_POLL}s"}
