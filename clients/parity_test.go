@@ -129,7 +129,7 @@ func TestParity_Operations(t *testing.T) {
 func TestParity_Methods(t *testing.T) {
 	for i, c := range []struct{ files, class, method string }{
 		{"../client/*.go", `(?m)^func \(c \*Client\) .*`, `Client\) (\w+)`},
-		{"typescript/dist/*.d.ts", `(?s)class Client .*?\n}`, `(?m)^    (\w+)[(<]`},
+		{"typescript/dist/*.d.ts", `(?s)class Client[ <].*?\n}`, `(?m)^    (\w+)[(<]`},
 		{"python/cairn_events/_client.py", `(?s)\nclass Cairn:.*?\n\n\n`, `(?m)^    (?:def )?(\w+)(?:\(| = _)`},
 	} {
 		files, err := filepath.Glob(c.files)

@@ -140,6 +140,9 @@ func addParts(exports, everything, api declarations) {
 // base returns what a class or an interface extends.
 func (d declaration) base() string {
 	_, of, _ := strings.Cut(d.head, " extends ")
+	if _, afterParameters, ok := strings.Cut(d.head, "> extends "); ok {
+		of = afterParameters
+	}
 	if d.kind == "class" || !strings.Contains(d.head, "<") {
 		return word.FindString(of)
 	}

@@ -87,6 +87,13 @@ func slowDecisionCases() (cases []object) {
 	ownID := appendingOnRead(object{"events": []object{added("a-1", 4).with(object{"id": "own"})}})
 	isDuplicate := object{"duplicate": true}
 	add("can be repeated with a key", nil, load, keyed, toOther, keyed.sees(isDuplicate), loading(byStreams, 7), keyed.sees(isDuplicate))
+	job := object{"key": "job 1/a+b;%"}
+	answer := appendingOnRead(intoSelection.with(job))
+	otherAnswer := appendingOnRead(job.with(object{"events": []object{decided, added("a-1", 4)}}))
+	add("stores one answer for a key", nil,
+		load, answer, toOther, otherAnswer.fails("id-reused"), loading(byStreams, 7), otherAnswer.fails("id-reused"), outIsEmpty, answer.sees(isDuplicate))
+	add("can reuse a key for another selection", nil, load, answer, loading(object{"streams": []string{"a-2"}}, 0), appendingOnRead(job), committedOnce)
+	add("shares no key with plain appends", nil, load, answer, object{"append": job.with(object{"events": []object{decided}})}, committedOnce)
 	add("can be repeated with an event ID", nil, load, ownID, toOther, ownID.sees(isDuplicate), loading(byStreams, 7))
 	add("commits only once without a key", nil, load, appendingOnRead(intoSelection), appendingOnRead(intoSelection).fails("condition-failed"))
 	add("learns that it has committed", nil, load, inject(once("append", "cut"), refusal("guard-failed", 409)), commit, committedOnce)

@@ -51,6 +51,7 @@ stop = new AbortController();
 try {
   const { signal } = stop;
   signal.throwIfAborted();
+${code.includes("expireHold") ? "stop.abort(end); // no stub ends this worker" : ""}
 ${code.replace(/^(type|import) .*\n/gm, "")}} catch (error) {
   if (error !== end) throw error;
 }`,

@@ -25,6 +25,8 @@ export interface Append {
 /** The parameters of an append that are not part of its body. */
 export interface AppendContext {
   readonly key?: string | undefined;
+  /** The append is on a read, so its key stores only one answer. */
+  readonly isAnswer?: boolean;
   readonly place?: Parted;
   readonly signal?: AbortSignal | undefined;
   /** The deliveries that the append acknowledges. */
@@ -110,12 +112,17 @@ export class Appends {
     }
   }
 
-  async #append(append: Append, { key, place, signal, isConclusive }: AppendContext): Promise<api.Appended> {
+  async #append(append: Append, context: AppendContext): Promise<api.Appended> {
+    const { key, isAnswer, place, signal, isConclusive } = context;
     signal?.throwIfAborted();
     const { body, trace } = encodeTraced(append);
     const ids = append.events.flatMap((event) => event.id ?? []);
     // Also send the trace context as a header, because events omit it until the cluster is known to support that field.
-    const headers = { ...trace, ...(key !== undefined && { "idempotency-key": key }) };
+    const headers = {
+      ...trace,
+      ...(key !== undefined && { "idempotency-key": key }),
+      ...(isAnswer && key !== undefined && { "cairn-answer-key": encodeURIComponent(key) }),
+    };
     const call = {
       method: "POST",
       path: "/v1/append",

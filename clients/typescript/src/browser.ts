@@ -1,5 +1,6 @@
 // The client for browsers.
 import { Client, type Options, type Platform } from "./cairn.js";
+import type { AnyEvent } from "./events.js";
 import { FetchTransport } from "./fetch.js";
 
 export * from "./exports.js";
@@ -14,7 +15,7 @@ const platform: Platform = {
 };
 
 /** A client of one cluster. By default, it connects to the page's origin. */
-export class Cairn extends Client {
+export class Cairn<Events extends AnyEvent = AnyEvent> extends Client<Events> {
   constructor(options?: string | Options) {
     super(platform, options);
   }

@@ -38,6 +38,7 @@ import {
   streamPath,
 } from "./events.js";
 import { type FollowOptions, follow } from "./follow.js";
+import { type FollowPageOptions, followPage } from "./followpage.js";
 import { type FollowRowsOptions, followRows, type RowBatch } from "./followrows.js";
 import { resolveParked } from "./groups.js";
 import { highest, type Place, part } from "./history.js";
@@ -174,6 +175,7 @@ export interface AppendOptions {
    * The `read` of an earlier `load` or `missed`. The append then commits only if no event that it selects has been
    * appended, erased, deleted or upcast since, and the new events record the selection in their `meta`. After
    * `ConditionFailed`, `missed` returns the new events. Requires cluster version 9, and is not valid in `appendAt`.
+   * From version 12, a `key` stores only one answer for a selection: other events throw `IdReused`, even in other streams.
    */
   decidedOn?: string;
   /**
@@ -203,7 +205,7 @@ export interface TimerOptions extends AppendOptions {
 }
 
 /** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
-export abstract class Client {
+export abstract class Client<Events extends AnyEvent = AnyEvent> {
   readonly #cluster: Cluster;
   readonly #appends: Appends;
   readonly #platform: Platform;
@@ -247,20 +249,20 @@ export abstract class Client {
    * Events that were read are copied to `stream`. A new event that names another stream is stored there, with a
    * warning.
    */
-  append<E extends AnyEvent>(
+  append<E extends Events>(
     stream: string,
     events: NewEvent<E> | readonly NewEvent<E>[],
     options?: AppendOptions,
   ): Promise<api.Appended>;
   /** Appends events atomically, each to the stream that it names. */
-  append<E extends AnyEvent>(
+  append<E extends Events>(
     events: NewEvent<E> | readonly NewEvent<E>[],
     options?: AppendOptions,
   ): Promise<api.Appended>;
   async append(...given: unknown[]): Promise<api.Appended> {
     const { append, decided, ...context } = this.#appendOf(given);
     if (!decided) return this.#appends.append(append, context);
-    return this.#appends.untilKnown(append, context, decided.conflictIsFinal);
+    return this.#appends.untilKnown(append, { ...context, isAnswer: true }, decided.conflictIsFinal);
   }
 
   #appendOf(given: unknown[], defaultKey?: string) {
@@ -317,13 +319,13 @@ export abstract class Client {
    * an exception: if the new date is not earlier, and the delay is within one minute of the first call's, the result is
    * the existing timer with its original date.
    */
-  appendAt<E extends AnyEvent>(
+  appendAt<E extends Events>(
     when: Date | string,
     stream: string,
     events: NewEvent<E> | readonly NewEvent<E>[],
     options?: TimerOptions,
   ): Promise<api.TimerSet>;
-  appendAt<E extends AnyEvent>(
+  appendAt<E extends Events>(
     when: Date | string,
     events: NewEvent<E> | readonly NewEvent<E>[],
     options?: TimerOptions,
@@ -340,14 +342,14 @@ export abstract class Client {
    * The replacement is atomic, and the call is safe to repeat. Below cluster version 9 it takes several requests, so
    * both timers may be pending until an interrupted call is repeated.
    */
-  rescheduleTimer<E extends AnyEvent>(
+  rescheduleTimer<E extends Events>(
     id: string,
     when: Date | string,
     stream: string,
     events: NewEvent<E> | readonly NewEvent<E>[],
     options?: Omit<TimerOptions, "key">,
   ): Promise<api.TimerSet>;
-  rescheduleTimer<E extends AnyEvent>(
+  rescheduleTimer<E extends Events>(
     id: string,
     when: Date | string,
     events: NewEvent<E> | readonly NewEvent<E>[],
@@ -530,6 +532,17 @@ export abstract class Client {
     return followRows<S>(this.#cluster, projection, options, this.#store(options.checkpoint));
   }
 
+  /**
+   * Yields the result of `rowsPage` now, and again whenever it has changed, without downloading the other rows. The loop
+   * ends only by `break` or an exception.
+   */
+  followPage<S = unknown>(
+    projection: string,
+    options: FollowPageOptions = {},
+  ): AsyncGenerator<RowsPage<S>, never, void> {
+    return followPage<S>(this.#cluster, projection, options);
+  }
+
   #store(checkpoint: string | CheckpointStore | undefined): CheckpointStore | undefined {
     return typeof checkpoint === "string" ? this.#platform.checkpoint(checkpoint) : checkpoint;
   }
@@ -603,9 +616,9 @@ export abstract class Client {
    *
    * A {@link Failure} ends the process, and any other exception causes a retry. Like `work`, the call never returns.
    */
-  process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>(
+  process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent, A extends AnyEvent = AnyEvent>(
     name: string,
-    run: (p: Process<B, H>) => Promise<unknown>,
+    run: (p: Process<B, H, A>) => Promise<unknown>,
     options: ProcessOptions<B, H>,
   ): Promise<never> {
     return work(this, this.#cluster, name, run, options);

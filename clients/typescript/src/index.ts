@@ -5,6 +5,7 @@ import { open, readFile, realpath, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 import { Client, type Options, type Platform } from "./cairn.js";
 import type { CheckpointStore } from "./checkpoint.js";
+import type { AnyEvent } from "./events.js";
 import { NodeTransport } from "./node.js";
 
 export * from "./exports.js";
@@ -25,9 +26,9 @@ const platform: Platform = {
 
 /**
  * A client of one cluster, such as `new Cairn("http://127.0.0.1:7010")`. Options default to CAIRN_NODE, CAIRN_TOKEN and
- * CAIRN_CA.
+ * CAIRN_CA. `Events` is the type of the events that appends accept.
  */
-export class Cairn extends Client {
+export class Cairn<Events extends AnyEvent = AnyEvent> extends Client<Events> {
   constructor(options?: string | Options) {
     super(platform, options);
   }

@@ -78,11 +78,11 @@ export async function define<B extends AnyEvent, H extends AnyEvent>(
     );
 }
 
-export async function work<B extends AnyEvent, H extends AnyEvent>(
+export async function work<B extends AnyEvent, H extends AnyEvent, A extends AnyEvent>(
   cairn: Client,
   cluster: Cluster,
   name: string,
-  run: (p: Process<B, H>) => unknown,
+  run: (p: Process<B, H, A>) => unknown,
   options: ProcessOptions<B, H>,
 ): Promise<never> {
   const worker = workerOf(name, run, options);
@@ -105,9 +105,9 @@ export async function work<B extends AnyEvent, H extends AnyEvent>(
   return cairn.work<B | H>(name, handle, { ...workOptions, erased: true });
 }
 
-export function workerOf<B extends AnyEvent, H extends AnyEvent>(
+export function workerOf<B extends AnyEvent, H extends AnyEvent, A extends AnyEvent>(
   name: string,
-  run: (p: Process<B, H>) => unknown,
+  run: (p: Process<B, H, A>) => unknown,
   options: ProcessOptions<B, H>,
 ): Worker {
   const definition = definitionOf(name, options);

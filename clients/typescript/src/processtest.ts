@@ -29,7 +29,7 @@ const forgotten = new FinalizationRegistry<Program>((program) => program.close()
  * It simulates a crash after each of a process's first steps and waits, so it detects a function that depends on the
  * clock or on random values outside steps.
  */
-export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> {
+export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent, A extends AnyEvent = AnyEvent> {
   readonly #program = new Program();
   readonly #streams = new Map<string, Recorded[]>();
   /** The last error of each unfinished delivery, by position. */
@@ -41,7 +41,7 @@ export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
   #handling = false;
 
   /** The arguments are those of `process`. */
-  constructor(name: string, run: (p: Process<B, H>) => Promise<unknown>, options: ProcessOptions<B, H>) {
+  constructor(name: string, run: (p: Process<B, H, A>) => Promise<unknown>, options: ProcessOptions<B, H>) {
     this.#worker = workerOf(name, run, options);
     forgotten.register(this, this.#program);
   }
@@ -66,8 +66,8 @@ export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
    * Simulates a deployment of a new function, which sleeping processes use when they wake. By default, the options are
    * unchanged.
    */
-  async deploy<B2 extends AnyEvent = B, H2 extends AnyEvent = H>(
-    run: (p: Process<B2, H2>) => Promise<unknown>,
+  async deploy<B2 extends AnyEvent = B, H2 extends AnyEvent = H, A2 extends AnyEvent = A>(
+    run: (p: Process<B2, H2, A2>) => Promise<unknown>,
     options?: ProcessOptions<B2, H2>,
   ): Promise<void> {
     const { name, definition, absoluteDates, strict, removed } = this.#worker;

@@ -1,5 +1,6 @@
-// Test helpers: import { given, startCairn } from "cairn-events/testing".
+// Test helpers: import { given, ProcessTest, startCairn } from "cairn-events/testing".
 
 export type { DecisionModel as TestedDecider } from "./decider.js";
+export { ProcessTest } from "./processtest.js";
 export { erased, type Given, given, type Scenario } from "./scenario.js";
 export { startCairn, type TestCairn } from "./testnode.js";
