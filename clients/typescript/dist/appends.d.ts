@@ -14,6 +14,8 @@ export interface Append {
 /** The parameters of an append that are not part of its body. */
 export interface AppendContext {
     readonly key?: string | undefined;
+    /** The append is on a read, so its key stores only one answer. */
+    readonly isAnswer?: boolean;
     readonly place?: Parted;
     readonly signal?: AbortSignal | undefined;
     /** The deliveries that the append acknowledges. */

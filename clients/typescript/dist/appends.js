@@ -83,12 +83,17 @@ export class Appends {
             await pause(wait * (1 + Math.random()), signal);
         }
     }
-    async #append(append, { key, place, signal, isConclusive }) {
+    async #append(append, context) {
+        const { key, isAnswer, place, signal, isConclusive } = context;
         signal?.throwIfAborted();
         const { body, trace } = encodeTraced(append);
         const ids = append.events.flatMap((event) => event.id ?? []);
         // Also send the trace context as a header, because events omit it until the cluster is known to support that field.
-        const headers = { ...trace, ...(key !== undefined && { "idempotency-key": key }) };
+        const headers = {
+            ...trace,
+            ...(key !== undefined && { "idempotency-key": key }),
+            ...(isAnswer && key !== undefined && { "cairn-answer-key": encodeURIComponent(key) }),
+        };
         const call = {
             method: "POST",
             path: "/v1/append",

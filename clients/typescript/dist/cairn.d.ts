@@ -5,6 +5,7 @@ import type { AnyDecider, Decision, Loaded, LoadOptions, Missed } from "./decide
 import { type CallOptions } from "./endpoints.js";
 import { type AnyEvent, type Filter, type NewEvent, type OfRow, type ReadOptions, type Recorded } from "./events.js";
 import { type FollowOptions } from "./follow.js";
+import { type FollowPageOptions } from "./followpage.js";
 import { type FollowRowsOptions, type RowBatch } from "./followrows.js";
 import { type Place } from "./history.js";
 import { type CountOptions, type ListOptions, type LookupOptions } from "./lookups.js";
@@ -83,6 +84,7 @@ export interface AppendOptions {
      * The `read` of an earlier `load` or `missed`. The append then commits only if no event that it selects has been
      * appended, erased, deleted or upcast since, and the new events record the selection in their `meta`. After
      * `ConditionFailed`, `missed` returns the new events. Requires cluster version 9, and is not valid in `appendAt`.
+     * From version 12, a `key` stores only one answer for a selection: other events throw `IdReused`, even in other streams.
      */
     decidedOn?: string;
     /**
@@ -110,7 +112,7 @@ export interface TimerOptions extends AppendOptions {
     noLaterEvents?: boolean | undefined;
 }
 /** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
-export declare abstract class Client {
+export declare abstract class Client<Events extends AnyEvent = AnyEvent> {
     #private;
     protected constructor(platform: Platform, given?: string | Options);
     /**
@@ -120,9 +122,9 @@ export declare abstract class Client {
      * Events that were read are copied to `stream`. A new event that names another stream is stored there, with a
      * warning.
      */
-    append<E extends AnyEvent>(stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.Appended>;
+    append<E extends Events>(stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.Appended>;
     /** Appends events atomically, each to the stream that it names. */
-    append<E extends AnyEvent>(events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.Appended>;
+    append<E extends Events>(events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.Appended>;
     /**
      * Schedules an append (a timer) for a date, or after a duration such as `15m` or `2d`. The cluster appends the events
      * once, if the conditions hold at that time, even if the application has exited.
@@ -132,8 +134,8 @@ export declare abstract class Client {
      * an exception: if the new date is not earlier, and the delay is within one minute of the first call's, the result is
      * the existing timer with its original date.
      */
-    appendAt<E extends AnyEvent>(when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: TimerOptions): Promise<api.TimerSet>;
-    appendAt<E extends AnyEvent>(when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: TimerOptions): Promise<api.TimerSet>;
+    appendAt<E extends Events>(when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: TimerOptions): Promise<api.TimerSet>;
+    appendAt<E extends Events>(when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: TimerOptions): Promise<api.TimerSet>;
     /**
      * Replaces the timer `id` with a new one, and returns it for the next change. The arguments are those of `appendAt`, except
      * that the key is derived from `id`, so a timer has at most one replacement, even with concurrent calls. It throws
@@ -142,8 +144,8 @@ export declare abstract class Client {
      * The replacement is atomic, and the call is safe to repeat. Below cluster version 9 it takes several requests, so
      * both timers may be pending until an interrupted call is repeated.
      */
-    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<TimerOptions, "key">): Promise<api.TimerSet>;
-    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<TimerOptions, "key">): Promise<api.TimerSet>;
+    rescheduleTimer<E extends Events>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<TimerOptions, "key">): Promise<api.TimerSet>;
+    rescheduleTimer<E extends Events>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<TimerOptions, "key">): Promise<api.TimerSet>;
     /** Lists the pending timers, earliest first. */
     timers(signal?: AbortSignal): Found<api.Timer>;
     /** Lists the timers whose append was rejected, newest first. `unexpected` omits those whose own condition failed. */
@@ -209,6 +211,11 @@ export declare abstract class Client {
      */
     followRows<S = unknown>(projection: string, options?: FollowRowsOptions): AsyncGenerator<RowBatch<S>, never, void>;
     /**
+     * Yields the result of `rowsPage` now, and again whenever it has changed, without downloading the other rows. The loop
+     * ends only by `break` or an exception.
+     */
+    followPage<S = unknown>(projection: string, options?: FollowPageOptions): AsyncGenerator<RowsPage<S>, never, void>;
+    /**
      * Handles a command: folds the selected events into a state, calls `decide`, and appends its events if the selection
      * is unchanged. After a conflict, it reads and decides again.
      *
@@ -252,7 +259,7 @@ export declare abstract class Client {
      *
      * A {@link Failure} ends the process, and any other exception causes a retry. Like `work`, the call never returns.
      */
-    process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>(name: string, run: (p: Process<B, H>) => Promise<unknown>, options: ProcessOptions<B, H>): Promise<never>;
+    process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent, A extends AnyEvent = AnyEvent>(name: string, run: (p: Process<B, H, A>) => Promise<unknown>, options: ProcessOptions<B, H>): Promise<never>;
     /** Returns the event at a position of the log, or throws `NotFound`. */
     event<E extends AnyEvent = AnyEvent>(position: number, options?: LookupOptions): Promise<Recorded<E>>;
     /** Returns the event with a version of a stream, or throws `NotFound`. */

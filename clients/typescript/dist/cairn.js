@@ -6,6 +6,7 @@ import { apiPath, list, poll, send, signalOf, slowWriteCall, wholeList, writeCal
 import { awaitErasure } from "./erasurewait.js";
 import { addressedTo, eventsOf, filterNames, filterOf, queryOf, readCall, readOptionNames, rowOf, schemasOf, streamPath, } from "./events.js";
 import { follow } from "./follow.js";
+import { followPage } from "./followpage.js";
 import { followRows } from "./followrows.js";
 import { resolveParked } from "./groups.js";
 import { highest, part } from "./history.js";
@@ -68,7 +69,7 @@ export class Client {
         const { append, decided, ...context } = this.#appendOf(given);
         if (!decided)
             return this.#appends.append(append, context);
-        return this.#appends.untilKnown(append, context, decided.conflictIsFinal);
+        return this.#appends.untilKnown(append, { ...context, isAnswer: true }, decided.conflictIsFinal);
     }
     #appendOf(given, defaultKey) {
         const stream = typeof given[0] === "string" ? given.shift() : undefined;
@@ -245,6 +246,13 @@ export class Client {
      */
     followRows(projection, options = {}) {
         return followRows(this.#cluster, projection, options, this.#store(options.checkpoint));
+    }
+    /**
+     * Yields the result of `rowsPage` now, and again whenever it has changed, without downloading the other rows. The loop
+     * ends only by `break` or an exception.
+     */
+    followPage(projection, options = {}) {
+        return followPage(this.#cluster, projection, options);
     }
     #store(checkpoint) {
         return typeof checkpoint === "string" ? this.#platform.checkpoint(checkpoint) : checkpoint;

@@ -8,6 +8,7 @@ export type { CallOptions } from "./endpoints.js";
 export * from "./errors.js";
 export type { AnyEvent, Erasable, Filter, NewEvent, OfRow, ReadOptions, Recorded } from "./events.js";
 export type { FollowOptions } from "./follow.js";
+export type { FollowPageOptions } from "./followpage.js";
 export type { FollowRowsOptions, RowBatch } from "./followrows.js";
 export type { Place } from "./history.js";
 export { reactionId } from "./ids.js";

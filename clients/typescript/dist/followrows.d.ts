@@ -1,3 +1,4 @@
+import type * as api from "./api.js";
 import type { CheckpointStore } from "./checkpoint.js";
 import type { Cluster } from "./cluster.js";
 import { type RowOf } from "./rows.js";
@@ -26,5 +27,13 @@ export interface RowBatch<S> {
     /** Set if the copy is consistent as of one position after this batch. Otherwise more batches follow immediately. */
     checkpoint: string | undefined;
 }
+export declare const retryPause = 250;
 /** Yields the batches that keep a copy of a projection up to date, and retries through outages. */
 export declare function followRows<S>(cluster: Cluster, projection: string, options: FollowRowsOptions, store: CheckpointStore | undefined): AsyncGenerator<RowBatch<S>, never, void>;
+interface ChangesOptions extends Pick<FollowRowsOptions, "after" | "prefix" | "signal"> {
+    limit: number | undefined;
+    target?: string | undefined;
+}
+/** Requests the changes up to the position `target`. Without a target, it waits for a change. */
+export declare function rowChanges(cluster: Cluster, projection: string, options: ChangesOptions): Promise<api.RowChanges>;
+export {};

@@ -9,7 +9,7 @@ import { withQuery } from "./reading.js";
 import { rowPages } from "./rows.js";
 /** How long a node waits for row changes before it responds, in milliseconds. */
 const longPoll = 10_000;
-const retryPause = 250;
+export const retryPause = 250;
 /** Yields the batches that keep a copy of a projection up to date, and retries through outages. */
 export async function* followRows(cluster, projection, options, store) {
     checkOptions("followRows", options, ["prefix", "after", "checkpoint", "batchSize", "interrupted", "signal"]);
@@ -37,6 +37,16 @@ export async function* followRows(cluster, projection, options, store) {
             await pause(retryPause, options.signal);
         }
     }
+}
+/** Requests the changes up to the position `target`. Without a target, it waits for a change. */
+export async function rowChanges(cluster, projection, options) {
+    const { after, target, limit, prefix, signal } = options;
+    const parameters = { after, limit, ...(target ? { at_position: target } : { wait: `${longPoll}ms` }), prefix };
+    const path = withQuery(apiPath("projections", projection, "changes"), parameters);
+    // Skip the client's own check of the position (`place`), which would reject a checkpoint from before a restore. The node accepts any
+    // checkpoint, and sets `compare` if the client must fetch all rows again.
+    const { text } = await cluster.request({ path, signal, limit: longPoll + cluster.settings.attemptTimeout });
+    return parse(text);
 }
 /** Tracks how much of a projection the application has received. */
 class RowFeed {
@@ -67,16 +77,13 @@ class RowFeed {
         if (this.#after === undefined)
             this.#target = undefined; // an interrupted full copy starts over
         const target = this.#target;
-        const parameters = { after: this.#after, limit, ...(target ? { at_position: target } : { wait: `${longPoll}ms` }) };
-        const path = withQuery(apiPath("projections", this.#projection, "changes"), { ...parameters, prefix });
-        // Skip the client's own check of the position (`place`), which would reject a checkpoint from before a restore. The node accepts any
-        // checkpoint, and sets `compare` if the client must fetch all rows again.
-        const { text } = await this.#cluster.request({
-            path,
+        const changes = await rowChanges(this.#cluster, this.#projection, {
+            after: this.#after,
+            target,
+            limit,
+            prefix,
             signal,
-            limit: longPoll + this.#cluster.settings.attemptTimeout,
         });
-        const changes = parse(text);
         const { rows = [], ended = [], more, checkpoint } = changes;
         if (changes.compare)
             return yield* this.#fullCopy(changes);

@@ -20,7 +20,7 @@ const platform = {
 };
 /**
  * A client of one cluster, such as `new Cairn("http://127.0.0.1:7010")`. Options default to CAIRN_NODE, CAIRN_TOKEN and
- * CAIRN_CA.
+ * CAIRN_CA. `Events` is the type of the events that appends accept.
  */
 export class Cairn extends Client {
     constructor(options) {

@@ -39,7 +39,8 @@ export async function streamVersion(cluster, stream, options) {
 export function listStreams(cluster, options) {
     checkOptions("streams", options, ["prefix", "signal"]);
     const { prefix, signal } = options;
-    return list(cluster, "streams", { path: withQuery("/v1/streams", { prefix, limit: pageSize }), signal });
+    const headers = { "cairn-short-pages": "true" }; // `list` continues after an empty page
+    return list(cluster, "streams", { path: withQuery("/v1/streams", { prefix, limit: pageSize }), headers, signal });
 }
 /** Implements `Client.names`. */
 export function listNames(cluster, kind, options) {

@@ -2,13 +2,13 @@ import type { AnyDecider } from "./decider.js";
 import type { AnyEvent, NewEvent, Recorded } from "./events.js";
 import type { IfJsonChanges, Json } from "./json.js";
 /** One attempt of a step. */
-export interface Step {
+export interface Step<A extends AnyEvent = AnyEvent> {
     /** An idempotency key for external services, which is the same in every attempt. It is the ID of the step's event. */
     readonly key: string;
     /** The attempt number, starting at 1. */
     readonly attempt: number;
     /** Add events for other streams here to append them atomically with the result. */
-    readonly also: NewEvent[];
+    readonly also: NewEvent<A>[];
     /** Includes everything that the process has appended or received so far. Pass it as `minPosition` to read those events. */
     readonly position: number;
     /** Aborted when the worker stops or loses its lease. */
@@ -18,12 +18,12 @@ export interface Step {
 type OfType<E extends AnyEvent, T> = E extends AnyEvent ? [T & E["type"]] extends [never] ? never : Recorded<E> : never;
 /**
  * The operations of a durable workflow (process). `B` is the type of its start event, and `H` that of the events it can
- * wait for. Await each call before making the next.
+ * wait for. `A` is the type of the events in `step.also`. Await each call before making the next.
  *
  * To suspend the process for a wait or a retry, a call throws an exception other than {@link Failure}, so `finally`
  * blocks run. Catching it has no effect, because all later calls of this run also throw.
  */
-export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> {
+export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent, A extends AnyEvent = AnyEvent> {
     /** The event that started the process. After `restart`, its data is the state passed to that call. */
     readonly begun: Recorded<B>;
     /**
@@ -33,19 +33,19 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
      * If the step throws a {@link Failure}, so does `do`, also in replays. The same happens if the step returns nothing
      * and a guard rejects its `also`. Any other exception causes a retry with backoff.
      */
-    do<T>(type: IfJsonChanges<T, string>, step: (step: Step) => T | Promise<T>): Promise<Json<T>>;
+    do<T>(type: IfJsonChanges<T, string>, step: (step: Step<A>) => T | Promise<T>): Promise<Json<T>>;
     /**
      * Runs a step and stores its result, or returns the stored result in a replay. A crash or an error can repeat the
      * step.
      */
-    do<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
+    do<T>(type: string, step: (step: Step<A>) => T | Promise<T>): Promise<T>;
     /**
      * Like `do`, but runs the step at most once. After a crash or an exception, the process is parked until an operator
      * records the outcome. Throw {@link RetryIn} to declare that the step had no effect.
      */
-    doOnce<T>(type: IfJsonChanges<T, string>, step: (step: Step) => T | Promise<T>): Promise<Json<T>>;
+    doOnce<T>(type: IfJsonChanges<T, string>, step: (step: Step<A>) => T | Promise<T>): Promise<Json<T>>;
     /** Like `do`, but runs the step at most once. If its outcome is unknown, the process is parked. */
-    doOnce<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
+    doOnce<T>(type: string, step: (step: Step<A>) => T | Promise<T>): Promise<T>;
     /**
      * Runs a step that handles a command, as the client's `decide` does. The decided events are appended atomically with the
      * step's result, and only if the state is unchanged. After a conflict, the step reads and decides again. It returns
@@ -60,7 +60,7 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
      * Registers a compensation. If the function throws a {@link Failure}, compensations run in reverse order. Calling this
      * inside a step parks the process, because a replay skips completed steps and would lose the registration.
      */
-    onFailure(type: string, step: (step: Step) => unknown): void;
+    onFailure(type: string, step: (step: Step<A>) => unknown): void;
     /**
      * Names the next wait or sleep, as in `await p.named("trial").sleep("14d")`, so that it keeps its identity across
      * deployments even if its limit changes. All iterations of a loop use the same name. It requires nodes of release 0.5

@@ -321,7 +321,11 @@ export class Run {
             if (error instanceof Failure)
                 return this.#report({ did: { ...which, failure: stored(error) } });
             if (once)
-                await this.#report({ did: { ...which, error: reasonOf(error), again: error instanceof RetryIn } });
+                await this.#report({ did: { ...which, error: reasonOf(error), again: error instanceof RetryIn } }).catch((verdict) => {
+                    if (verdict instanceof Park)
+                        verdict.cause = error; // the node's reason has no stack
+                    throw verdict;
+                });
             if (error instanceof Park)
                 throw new Park(`${type}: ${error.message}`, { cause: error });
             if (error instanceof RetryIn)

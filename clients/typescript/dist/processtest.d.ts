@@ -8,10 +8,10 @@ import type { Process } from "./processapi.js";
  * It simulates a crash after each of a process's first steps and waits, so it detects a function that depends on the
  * clock or on random values outside steps.
  */
-export declare class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> {
+export declare class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent, A extends AnyEvent = AnyEvent> {
     #private;
     /** The arguments are those of `process`. */
-    constructor(name: string, run: (p: Process<B, H>) => Promise<unknown>, options: ProcessOptions<B, H>);
+    constructor(name: string, run: (p: Process<B, H, A>) => Promise<unknown>, options: ProcessOptions<B, H>);
     /**
      * Appends events, and runs the processes until all are waiting or finished. It throws the error of a process that is
      * parked or awaits a retry.
@@ -23,7 +23,7 @@ export declare class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEve
      * Simulates a deployment of a new function, which sleeping processes use when they wake. By default, the options are
      * unchanged.
      */
-    deploy<B2 extends AnyEvent = B, H2 extends AnyEvent = H>(run: (p: Process<B2, H2>) => Promise<unknown>, options?: ProcessOptions<B2, H2>): Promise<void>;
+    deploy<B2 extends AnyEvent = B, H2 extends AnyEvent = H, A2 extends AnyEvent = A>(run: (p: Process<B2, H2, A2>) => Promise<unknown>, options?: ProcessOptions<B2, H2>): Promise<void>;
     /** Makes a row satisfy all current and future waits for it. It runs the processes and throws like `append`. */
     setRow(projection: string, key: string, state: unknown): Promise<void>;
     /** Retries parked processes, as `cairn process retry` does. It throws like `append`. */

@@ -1,3 +1,4 @@
-// Test helpers: import { given, startCairn } from "cairn-events/testing".
+// Test helpers: import { given, ProcessTest, startCairn } from "cairn-events/testing".
+export { ProcessTest } from "./processtest.js";
 export { erased, given } from "./scenario.js";
 export { startCairn } from "./testnode.js";

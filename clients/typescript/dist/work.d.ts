@@ -28,7 +28,10 @@ export interface WorkOptions<E extends AnyEvent> {
      * then match them too, so a group that selects only by tag receives its own output.
      */
     inheritTags?: boolean | undefined;
-    /** Called when a handler throws or its result is rejected. If this callback throws, `work` throws that exception. */
+    /**
+     * Called when a handler throws or its result is rejected. If this callback throws, `work` throws that exception. Without
+     * it, errors other than `RetryIn` go to `console.error`.
+     */
     failed?: ((event: Recorded<E>, error: unknown) => void) | undefined;
     /** Called before a retry if no node responds. */
     interrupted?: ((error: unknown) => void) | undefined;

@@ -238,6 +238,8 @@ export class Work {
             this.#failed(event, handled.error);
             const result = outcomeOf(handled.error);
             const isInterrupted = this.#asks.signal.aborted && delivery.signal.aborted;
+            if (!isInterrupted && result.in === undefined)
+                this.#log(delivery, handled.error);
             if (isInterrupted && result.result === "retry")
                 result.in ??= "0s"; // does not count as a failed attempt
             await this.#notDone(run, delivery, result);
@@ -259,6 +261,7 @@ export class Work {
             return true;
         }
         this.#failed(event, refusal);
+        this.#log(delivery, refusal);
         if (refusal instanceof LeaseLost || refusal instanceof AlreadySettled)
             this.#lose(run, refusal);
         else if (handled.length > 0)
@@ -296,6 +299,18 @@ export class Work {
         catch (thrown) {
             this.#asks.abort(thrown);
             this.#wake();
+        }
+    }
+    /** Logs an error with its stack and causes, unless `failed` receives it. */
+    #log({ position, attempt }, error) {
+        if (this.#options.failed)
+            return;
+        const subject = `cairn: event ${position} of group ${this.#group} failed at attempt ${attempt}:`;
+        try {
+            console.error(subject, error);
+        }
+        catch {
+            console.error(subject, reasonOf(error)); // a getter of the thrown value has thrown
         }
     }
     /** Reports a problem with an acknowledged event to `failed`, or else as a warning. */
