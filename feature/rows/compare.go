@@ -148,7 +148,7 @@ func (c *rowComparison) step(ctx context.Context, rd *Reader, proposed comparedR
 func (c *rowComparison) stepBuilt(ctx context.Context, rd *Reader, g *projection.Generation, least uint64) (err error) {
 	m := rd.m
 	m.Folds().Pin(g)
-	built := &generationReader{m: m, view: m.View(0), gen: g, catalog: m.Catalog()}
+	built := &generationReader{m: m, view: m.View(0), catalog: m.Catalog(), gen: g}
 	defer built.close()
 	position := min(m.Folds().FoldedIn(built.view, g), built.view.Position())
 	if !built.catalog.Has(g.ID) || position < least {
