@@ -179,7 +179,7 @@ func advice(err error, c *Config) string {
 	case errors.As(err, new(*eventlog.CorruptError)):
 		return fmt.Sprintf("nothing was changed. 'cairn check --data %s' lists all damage; 'cairn repair --data %s --from URL' gets damaged segments from another node. %s", c.Dir, c.Dir, withoutMajority)
 	case errors.As(err, new(*snapshot.CorruptError)), errors.Is(err, storage.ErrCheck), errors.Is(err, syscall.EIO):
-		return fmt.Sprintf("nothing was changed. If the other nodes have a leader, move the contents of %s into a new subdirectory .old-N (such as .old-1) and start this node with -join: it rejoins under its ID. %s", c.Dir, withoutMajority)
+		return fmt.Sprintf("nothing was changed. If the other nodes have a leader, move the contents of %s into a new subdirectory .old-N (such as .old-1; on Kubernetes, follow docs/kubernetes.md#lost-a-volume instead) and start this node with -join: it rejoins under its ID. %s", c.Dir, withoutMajority)
 	case errors.Is(err, eventlog.ErrFormat):
 		return "start that version"
 	case space.IsFull(err):

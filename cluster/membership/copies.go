@@ -21,7 +21,7 @@ import (
 // network delay could skew the uptimes that they compare, and both might exit.
 
 // ErrCopied is the fatal error of a node whose data directory is a clone of a running node's.
-var ErrCopied = errors.New("another node runs with a copy of this data directory, and started earlier: keep that one running, move the contents of this directory into a new subdirectory .old-N (such as .old-1), and start this node again")
+var ErrCopied = errors.New("another node runs with a copy of this data directory, and started earlier: keep that one running, move the contents of this directory into a new subdirectory .old-N (such as .old-1; on Kubernetes, follow docs/kubernetes.md#lost-a-volume instead), and start this node again")
 
 // otherRun detects whether the sender of h is a clone. If the previously recorded run of that server is still alive,
 // it returns that run's address. Otherwise it returns "".
@@ -118,7 +118,7 @@ type outdatedCopyError struct{ why, original string }
 
 func (e *outdatedCopyError) Error() string {
 	return fmt.Sprintf("this data directory is an outdated copy of the node at %s: %s. To run a separate copy, list only the other copies in -join. "+
-		"To replace that node, move the contents of this directory into a new subdirectory .old-N (such as .old-1), and start this node again", e.original, e.why)
+		"To replace that node, move the contents of this directory into a new subdirectory .old-N (such as .old-1; on Kubernetes, follow docs/kubernetes.md#lost-a-volume instead), and start this node again", e.original, e.why)
 }
 
 func (e *outdatedCopyError) Unwrap() error { return ErrCopied }

@@ -46,7 +46,7 @@ func (m *Membership) noteSuccession(seen poll) {
 
 // rejoinAdvice tells the operator how a node of a superseded log joins the successor without losing events.
 const rejoinAdvice = "This node may have acknowledged events that the recovered log lacks: stop it, save them with 'cairn export --data', " +
-	"move the contents of its data directory into a new subdirectory .old-N (such as .old-1), and start it to join that log"
+	"move the contents of its data directory into a new subdirectory .old-N (such as .old-1; on Kubernetes, follow docs/kubernetes.md#lost-a-volume instead), and start it to join that log"
 
 // Superseded returns an error if this node knows that a standby of its cluster was recovered as a new log. It does not
 // block.

@@ -24,7 +24,7 @@ func (e *StartError) Error() string { return e.Reason + ": " + e.Remedy }
 func (e *StartError) Rejoin() bool { return e.Remedy == remedyRejoin }
 
 const (
-	remedyRejoin = "if the other nodes have a leader, move the contents of its data directory into a new subdirectory .old-N (such as .old-1) " +
+	remedyRejoin = "if the other nodes have a leader, move the contents of its data directory into a new subdirectory .old-N (such as .old-1; on Kubernetes, follow docs/kubernetes.md#lost-a-volume instead) " +
 		"and start it with -join: it then downloads what it lacks from the other nodes. Otherwise run 'cairn recover': see docs/recovery.md#no-healthy-majority"
 )
 

@@ -25,7 +25,7 @@ func (e *SurvivorsError) Error() string {
 				"keep the old directory, because it may have events which that log lacks", s.ID, s.Address, s.Successor))
 		case s.Doubt == "":
 			all = append(all, fmt.Sprintf("%s is alive at %s: if more than half of the nodes still have intact data, start them; "+
-				"if not, stop it, recover the directory with the highest term and index, and move the contents of each other one into a new subdirectory .old-N (such as .old-1)", s.ID, s.Address))
+				"if not, stop it, recover the directory with the highest term and index, and move the contents of each other one into a new subdirectory .old-N (such as .old-1; on Kubernetes, follow docs/kubernetes.md#lost-the-quorum instead)", s.ID, s.Address))
 		default:
 			all = append(all, fmt.Sprintf("%s may be alive, because something responds at %s (%s): stop it, or if it is lost and something else uses its address, give --lost %s",
 				s.ID, s.Address, s.Doubt, s.ID))

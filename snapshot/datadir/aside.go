@@ -27,8 +27,8 @@ func RejoinSuffixes() []string {
 var asideSuffix = regexp.MustCompile(`^\.(diverged|old\b|\d\d\d\d-\d\d-\d\d)`)
 
 // MoveAside tells an operator how to empty a data directory so that MovedAside finds the data. It also works for a mount
-// point or a symbolic link.
-const MoveAside = "move the contents of the data directory into a new subdirectory .old-N (such as .old-1)"
+// point or a symbolic link. The container image has no shell, so a pod gets a new volume instead.
+const MoveAside = "move the contents of the data directory into a new subdirectory .old-N (such as .old-1; on Kubernetes, follow docs/kubernetes.md#lost-a-volume instead)"
 
 // MovedAside returns the directories with earlier data of this node. An unreadable directory counts, but an empty one
 // does not.
