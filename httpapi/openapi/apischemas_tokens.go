@@ -29,7 +29,7 @@ type NewToken struct {
 	Condition bool `json:"condition,omitzero"`
 	Backup    bool `json:"backup,omitzero"` // Allows copying the whole log, including system streams. Requires cluster version 4.
 	Admin     bool `json:"admin,omitzero"`  // Grants every permission.
-	// Names of the projections, consumer groups, workflows and schemas that the token may define, such as `billing-*`.
+	// Names of the projections, consumer groups, workflows and schemas that the token may define, such as `billing*`.
 	// Requires cluster version 7.
 	Define  []Text512 `json:"define,omitzero" api:"max=64"`
 	Metrics bool      `json:"metrics,omitzero"` // Allows reading the metrics. Requires cluster version 7.

@@ -140,7 +140,7 @@ permissions to all users who sign in through that provider with these claims.`,
 	flags.StringArrayVar(&t.Projections, "projection", nil, "allow reading all rows of this projection or, with 'tasks:acme.*', those with a key prefix; repeatable")
 	flags.StringArrayVar(&t.Work, "work", nil, "allow receiving and acknowledging this consumer group's events; appending results also needs --append; repeatable")
 	flags.StringArrayVar(&t.Delete, "delete", nil, "allow deleting these streams, such as 'thread-*'; repeatable")
-	flags.StringArrayVar(&t.Define, "define", nil, "allow defining projections, groups, workflows and schemas with these names, such as 'billing-*'; repeatable")
+	flags.StringArrayVar(&t.Define, "define", nil, "allow defining projections, groups, workflows and schemas with these names, such as 'billing*'; repeatable")
 	flags.BoolVar(&t.Metrics, "metrics", false, "allow reading metrics, for a token that needs no other permission")
 	flags.Uint32Var(&t.Rate, "rate", 0, rateHelp)
 	flags.BoolVar(&t.Condition, "condition", false, "allow any query as an append condition, which reveals only whether it matches")

@@ -88,7 +88,9 @@ is listed twice, and its ID selects the dead server. You can also specify a serv
 
 Repeating a removal that has succeeded is safe: if the node has rejoined and is running,
 the command fails and changes nothing. To remove that node again, add --live or specify its
-server ID.`,
+server ID. A rejoined node that is stopped counts as dead and is removed, so a script should
+pass the server ID. After a failure, retry with the server ID that the message names, because
+the leader may have dropped the dead server by itself.`,
 		Example: `  cairn cluster remove node-3
   cairn cluster remove node-3~5f3a01bc`,
 		Args: cli.ExactArgs(1, "the id of one member; 'cairn cluster status' lists them"),
