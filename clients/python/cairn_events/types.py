@@ -1120,7 +1120,7 @@ class Identity(_Identity, total=False):
     admin: bool
     """The token has all permissions."""
     define: list[str]
-    """Name patterns, such as `billing-*`, under which the token may define projections, consumer groups,
+    """Name patterns, such as `billing*`, under which the token may define projections, consumer groups,
     workflows and schemas. Requires cluster version 7."""
     metrics: bool
     """The token may read metrics. Requires cluster version 7."""

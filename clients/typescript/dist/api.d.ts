@@ -838,7 +838,7 @@ export type Identity = {
     /** The token has all permissions. */
     admin?: boolean;
     /**
-     * Name patterns, such as `billing-*`, under which the token may define projections, consumer groups,
+     * Name patterns, such as `billing*`, under which the token may define projections, consumer groups,
      * workflows and schemas. Requires cluster version 7.
      */
     define?: string[];
