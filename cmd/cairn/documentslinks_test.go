@@ -137,13 +137,13 @@ func TestDocuments_NameExistingTests(t *testing.T) {
 			tests.WriteString(readText(t, file))
 		}
 	}
-	names := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(readText(t, "../../docs/verification.md"), -1)
+	names := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(readText(t, "../../cluster/PROCEDURES.md"), -1)
 	if len(names) == 0 {
-		t.Error("docs/verification.md names no test")
+		t.Error("cluster/PROCEDURES.md names no test")
 	}
 	for _, name := range names {
 		if !strings.Contains(tests.String(), "\nfunc "+name[1]+"(") {
-			t.Errorf("docs/verification.md names %s, which does not exist", name[1])
+			t.Errorf("cluster/PROCEDURES.md names %s, which does not exist", name[1])
 		}
 	}
 }

@@ -230,7 +230,7 @@ func (c *restoredCluster) during(request func(ctx context.Context)) {
 }
 
 // TestProcedures runs the operator's procedures from bad states. Once the state is over, the cluster must have three ready voters
-// with every acknowledged event. docs/verification.md names the tests of the cells that are missing here.
+// with every acknowledged event. cluster/PROCEDURES.md names the tests of the cells that are missing here.
 func TestProcedures(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
