@@ -8,6 +8,7 @@ type rowPageForm struct {
 	Next    string      `json:"next"`
 	Count   int         `json:"count"`
 	Capped  bool        `json:"count_capped"`
+	Stopped bool        `json:"has_stopped_rows"`
 	Failed  FailedRows  `json:"failed"`
 	Deleted DeletedRows `json:"deleted"`
 	AsOf    uint64      `json:"as_of"`

@@ -39,6 +39,8 @@ type RowsOptions struct {
 	Deleted *DeletedRows
 	// AsOf, if non-nil, receives the log position at which the rows were read, even if there are none.
 	AsOf *uint64
+	// HasStoppedRows, if non-nil, is set to true if any page has RowPage.HasStoppedRows.
+	HasStoppedRows *bool
 	StateOptions
 }
 
@@ -87,6 +89,9 @@ type RowPage struct {
 	// more, because the node stops counting at 10,000 rows or after one second.
 	Count       int
 	CountCapped bool
+	// HasStoppedRows reports that a row with RowsOptions.Prefix has stopped, so rows may be outdated, or missing from the page
+	// and from Count. Nodes up to release 0.9 never set it.
+	HasStoppedRows bool
 
 	rulesID string // see pageSource
 }
@@ -172,9 +177,12 @@ func (c *Client) fetchRows(ctx context.Context, projection string, o *RowsOption
 	if o.AsOf != nil {
 		*o.AsOf = form.AsOf
 	}
+	if o.HasStoppedRows != nil && form.Stopped {
+		*o.HasStoppedRows = true
+	}
 	return RowPage{
 		Rows: rows, Next: form.Next, AsOf: form.AsOf, Log: resp.header.Get(headerLog), Generation: form.Generation,
-		Count: form.Count, CountCapped: form.Capped, rulesID: form.RulesID,
+		Count: form.Count, CountCapped: form.Capped, HasStoppedRows: form.Stopped, rulesID: form.RulesID,
 	}, nil
 }
 

@@ -39,6 +39,7 @@ type Page struct {
 	RulesID    string      // see projection.Catalog.RulesID; empty with Query.Index
 	Count      Count       // set if Query.Count is true
 
+	HasStoppedRows   bool // a row with Query.Prefix has stopped, even if the query does not select it
 	UnmatchedPattern bool // Query.Prefix resembles a pattern, and no key begins with it
 	ExceedsBytes     bool // the page has ended because the next row would exceed Query.Bytes
 
@@ -54,10 +55,14 @@ func (rd *Reader) Rows(ctx context.Context, name string, q Query, least uint64) 
 			return Page{}, err
 		}
 		page, err := rd.list(ctx, r, q)
+		if err != nil {
+			return page, err
+		}
 		page.UnmatchedPattern = unmatched
 		if q.Index.Name == "" {
 			page.RulesID = r.catalog.RulesID(r.gen)
 		}
+		page.HasStoppedRows, err = rd.hasStoppedRows(ctx, r, &page)
 		if err != nil || !q.Count {
 			return page, err
 		}

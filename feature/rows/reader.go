@@ -27,6 +27,7 @@ type Reader struct {
 	cursors atomic.Pointer[cursors]
 	watches prefixWatches
 	past    pastTables
+	healthy healthyScopes
 }
 
 // NewReader returns a Reader. A Reader caches what it has computed, so a node should have only one.

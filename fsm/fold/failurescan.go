@@ -12,8 +12,9 @@ import (
 // it is not limited to MaxFailures.
 func FindFailure(rows Lister, g *projection.Generation, after uint64, matches func(Failure) (bool, error)) (uint64, error) {
 	keys := KeysOf(g)
-	for from := keys.Failure(after+1, ""); ; {
-		pairs, _, _, err := rows.Rows(keys.Prefix(failurePrefix), from, MaxFailures, nil)
+	batchSize := 1 // the first failure often matches
+	for from := keys.Failure(after+1, ""); ; batchSize = min(8*batchSize, MaxFailures) {
+		pairs, _, _, err := rows.Rows(keys.Prefix(failurePrefix), from, batchSize, nil)
 		if err != nil || len(pairs) == 0 {
 			return 0, err
 		}

@@ -126,6 +126,9 @@ type RowPage struct {
 	Count *uint64 `json:"count,omitzero"`
 	// There may be more rows than `count`, because counting stopped at 10,000 rows or at its time limit.
 	CountCapped bool `json:"count_capped,omitzero"`
+	// A row with the requested `prefix` has stopped, so rows may be outdated, or missing from the page and from `count`. Without a
+	// prefix, an event whose key could not be computed also sets it. The projection's status lists the causes.
+	HasStoppedRows bool `json:"has_stopped_rows,omitzero"`
 	// Streams that were deleted after the requested point in time, whose rows are therefore missing from the list.
 	// Reported on the first page only.
 	Deleted struct {

@@ -108,6 +108,7 @@ func (s *Service) readRows(x *request.Exchange, name string) error {
 	}
 	x.SetPosition(page.AsOf)
 	answer := RowPage{AsOf: AsOf(page.AsOf), Generation: Generation(page.Generation), RulesID: RulesID(page.RulesID)}
+	answer.HasStoppedRows = page.HasStoppedRows
 	if page.More {
 		answer.Next = page.Next
 	}

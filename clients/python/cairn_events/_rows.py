@@ -88,7 +88,9 @@ class Rows(Endpoints):
         "failed" describes the rows for which it failed.
 
         count adds "count", the number of selected rows on all pages. If "count_capped" is set, there may be more, because the node
-        stops counting at 10,000 rows or after one second."""
+        stops counting at 10,000 rows or after one second.
+
+        "has_stopped_rows" is set if a row with the prefix has stopped, so that rows may be outdated, or missing from the page and the count."""
         selection = _selection(index, descending, params=params, match=match, range=range)
         request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,
                                  prefix=prefix, after=after, where=where, limit=limit, count=count, **selection)

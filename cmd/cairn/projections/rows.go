@@ -71,6 +71,7 @@ func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) e
 	var failed client.FailedRows
 	var deleted client.DeletedRows
 	options := client.RowsOptions{Prefix: f.prefix, After: f.after, Limit: f.limit, Where: f.where, Failed: &failed, Deleted: &deleted}
+	options.HasStoppedRows = new(false)
 	options.Index = f.index
 	options.Descending = f.descending
 
@@ -101,6 +102,9 @@ func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) e
 		show = printCount
 	}
 	err = show(cmd.Context(), a, c, name, options)
+	if *options.HasStoppedRows {
+		fmt.Fprintf(a.Stderr, "cairn: warning: the projection has stopped rows, so this result may be outdated or incomplete; see 'cairn projection status %s'\n", words.Printable(name))
+	}
 	if failed.Rows > 0 {
 		fmt.Fprintf(a.Stderr, "cairn: --where fails for %s, such as %s: %s\n", words.Counted(failed.Rows, "row"), words.Printable(failed.Key), words.Printable(failed.Reason))
 	}
@@ -136,9 +140,10 @@ func printCount(ctx context.Context, a *cli.App, c *client.Client, name string, 
 		more = "+"
 	}
 	return a.Print(struct {
-		Count  int  `json:"count"`
-		Capped bool `json:"count_capped"`
-	}{page.Count, page.CountCapped}, "%d%s\n", page.Count, more)
+		Count   int  `json:"count"`
+		Capped  bool `json:"count_capped"`
+		Stopped bool `json:"has_stopped_rows,omitzero"`
+	}{page.Count, page.CountCapped, page.HasStoppedRows}, "%d%s\n", page.Count, more)
 }
 
 // objectFlag decodes the JSON object in a flag, if the flag is set. Values stay encoded, so numbers keep their digits.

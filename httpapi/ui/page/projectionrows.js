@@ -20,8 +20,8 @@ import { at, count, number } from "./words.js";
 
 /**
  * @typedef {{ key: string, state: any, events: number, position: number, failed?: { position: number, reason: string } }} Row
- * @typedef {{ rows: Row[], isPart: boolean, untested: number, why: string, deleted: number, asOf: number, total?: string }} Found untested: rows for which
- *   the expression failed; deleted: streams whose rows are missing in the past
+ * @typedef {{ rows: Row[], isPart: boolean, untested: number, why: string, deleted: number, hasStopped: boolean, asOf: number, total?: string }} Found
+ *   untested: rows for which the expression failed; deleted: streams whose rows are missing in the past
  */
 
 const few = 3000; // tables up to this many rows refresh automatically
@@ -158,7 +158,8 @@ async function totalOf(name, which, signal) {
 const tooWide = `The table shows only the first ${columns} fields. Select a row to see all of it.`;
 
 /** Returns warnings about rows that are missing from the table. @param {Found} found */
-const gaps = ({ rows, isPart, untested, why, deleted }) => [
+const gaps = ({ rows, isPart, untested, why, deleted, hasStopped }) => [
+  hasStopped && "The projection has stopped rows, so this table may be outdated or incomplete.",
   isPart &&
     `Only ${number(rows.length)} rows are loaded. Counts, sums and CSV exclude the rest. Search, or set a filter under Load.`,
   untested > 0 && `${count(untested, "row")} could not be evaluated: ${why}`,
@@ -178,16 +179,18 @@ async function read(name, which, signal, tell) {
   /** By key, because a row may move to a later page of an index. @type {Map<string, Row>} */
   const rows = new Map();
   let [untested, why, deleted, asOf] = [0, "", 0, 0];
+  let hasStopped = false;
   for (let rest = {}; ; tell?.(rows.size)) {
     const query = { ...which, ...rest, limit: 1000, consistency: "local" };
     const page = await ask(path`/v1/projections/${name}/rows`, { query, signal });
     for (const row of page.rows) rows.set(row.key, row);
     asOf ||= page.as_of;
+    hasStopped ||= Boolean(page.has_stopped_rows);
     untested += page.failed?.rows ?? 0;
     deleted += page.deleted?.streams ?? 0;
     why ||= page.failed ? `${page.failed.key}: ${page.failed.reason}` : "";
     if (!page.next || rows.size >= most)
-      return { rows: [...rows.values()], isPart: Boolean(page.next), untested, why, deleted, asOf };
+      return { rows: [...rows.values()], isPart: Boolean(page.next), untested, why, deleted, hasStopped, asOf };
     rest = { after: page.next, at_position: which.index ? null : asOf, at_time: null };
   }
 }
