@@ -31,6 +31,9 @@ func (b *toolset) listRows(ctx context.Context, args *stateArguments, at client.
 	} else {
 		out.printf("Matching rows: %d.", page.Count)
 	}
+	if page.HasStoppedRows {
+		out.printf("The projection has stopped rows, so this result may be outdated or incomplete.")
+	}
 	if failed.Rows > 0 {
 		out.printf("Rows that were skipped because where failed for them: %d. The first error:", failed.Rows)
 		out.quote(cut(plain(failed.Reason), maxListed))

@@ -69,6 +69,8 @@ export interface RowsPage<S> {
   count?: number;
   /** There may be more rows than `count`, because the node stops counting at 10,000 rows or after one second. */
   countCapped?: boolean;
+  /** A row with the prefix has stopped, so rows may be outdated, or missing from the page and from `count`. */
+  hasStoppedRows?: boolean;
 }
 
 const stateOptionNames = ["atVersion", "atPosition", "atTime", "minPosition", "local", "signal"] as const;
@@ -135,13 +137,12 @@ export async function rowsPage<S>(
   options: RowsPageOptions,
 ): Promise<RowsPage<S>> {
   checkOptions("rowsPage", options, [...rowsOptionNames, "count"]);
-  const { rows, next, as_of, generation, failed, deleted, count, count_capped } = await send<api.RowPage>(
-    cluster,
-    rowsCall(cluster, projection, options),
-  );
+  const page = await send<api.RowPage>(cluster, rowsCall(cluster, projection, options));
+  const { rows, next, as_of, generation, failed, deleted, count, count_capped } = page;
   if (failed && rows.length === 0) console.warn(`cairn: ${describeFailures(projection, failed)}`);
   const counted = count === undefined ? {} : { count, countCapped: count_capped ?? false };
-  return { rows: rows as RowOf<S>[], next, asOf: as_of, generation, failed, deleted, ...counted };
+  const stopped = page.has_stopped_rows ? { hasStoppedRows: true } : {};
+  return { rows: rows as RowOf<S>[], next, asOf: as_of, generation, failed, deleted, ...counted, ...stopped };
 }
 
 /** Implements `Client.rowHistory`. */
