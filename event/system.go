@@ -289,8 +289,8 @@ const (
 	// ClusterVersionAnswerKeys lets an append on a read store at most one answer per key.
 	ClusterVersionAnswerKeys = 12
 
-	// ClusterVersionWaitingRemedies lets an operator declare a change of code for a workflow that is still waiting.
-	ClusterVersionWaitingRemedies = 12
+	// ClusterVersionRowWaitUnits wakes a workflow whose awaited row changes its unit. Older nodes would suspend it again.
+	ClusterVersionRowWaitUnits = 12
 
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.

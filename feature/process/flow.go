@@ -42,7 +42,7 @@ type Reader interface {
 	Hold(bytes int) error
 	// Row returns the first state of a row between two positions that satisfies the wait's condition, or nil. Position
 	// 0 means the current position. It returns a *Refusal if no state matches and the condition cannot be evaluated for
-	// the last state.
+	// the last state, or if the row has another unit than the worker's schema versions.
 	Row(ctx context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error)
 }
 
@@ -115,6 +115,7 @@ type Refusal struct {
 	Guard  bool // a guard rejected the event at index Event of the append
 	Event  int
 	Stale  bool  // a condition failed, other than the first one, which is on the workflow's own stream
+	Unit   bool  // the awaited row has another unit, so only a worker with other schema versions can continue
 	Cause  error // underlying error, to be passed to the client; may be nil
 }
 
@@ -136,6 +137,8 @@ type Group struct {
 	// Within restricts the subscription to streams that match these patterns. Nil means all streams.
 	Within  []string
 	renames Renames // set by FollowRenames; may be nil
+	// Pins holds the schema versions of the reporting worker.
+	Pins map[string]uint32
 	// IgnoredStart, if set, is called for a start event that starts nothing because its tag already has an instance.
 	IgnoredStart func(position uint64)
 	// Ended, if set, is called after the end of an instance has been stored, with an outcome such as api.ProcessFailed.

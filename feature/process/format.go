@@ -105,6 +105,8 @@ type notes struct {
 	Limit string          `json:"limit,omitempty"`
 	Row   *api.ProcessRow `json:"row,omitempty"`
 	Name  string          `json:"name,omitempty"`
+	// Pins is set on the Waiting event of a row wait. It holds the schema versions for which the condition was written.
+	Pins map[string]uint32 `json:"pins,omitempty"`
 	// Offset is the duration d if the workflow appears to have computed the deadline in Limit as its current time plus d.
 	Offset time.Duration `json:"offset,omitempty"`
 	// Passes is set on a sleep that a deploy inserted. The workflow was already suspended at a longer sleep, and the new code puts this

@@ -246,6 +246,9 @@ func (t *turn) fulfilling(c *current, through uint64) ([]byte, error) {
 		from = c.slept.since
 	}
 	state, err := t.log.Row(t.ctx, c.Row, from, through)
+	if refusal := refusalOf(err); refusal != nil && refusal.Unit {
+		return nil, t.otherVersion("the function waits for a row in another unit: %v", err)
+	}
 	// The condition could not be evaluated for the row as of the deadline. That past state never changes, so every retry would park the
 	// workflow again. If the condition can be evaluated for the current row, let the wait time out instead.
 	if refusalOf(err) != nil && through > 0 {
@@ -323,6 +326,9 @@ func (t *turn) sleep(c *current) error {
 	if c.passes {
 		meta.Name = c.slept.Name
 	}
+	if c.Row != nil {
+		meta.Pins = t.Pins
+	}
 
 	with := extras{settles: true}
 	switch {
@@ -372,6 +378,9 @@ func (t *turn) needsNews(w *waiting, c *current) bool {
 const RowTag = "waits-for:row"
 
 func rowWokenID(w *event.Event) string { return w.ID + "/row" }
+
+// RowWaitPins returns the schema versions of the worker that stored the Waiting event e of a row wait.
+func RowWaitPins(e *event.Event) map[string]uint32 { return notesOf(e).Pins }
 
 // RowWait returns the row that the Waiting event e waits for, and the event that wakes the workflow once the row
 // satisfies the condition. row is nil if e is not a row wait.

@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -52,6 +53,7 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 	if !l.x.Caller.MayReadProjection(row.Projection) && !l.x.Caller.MayDefine(row.Projection) {
 		return nil, &process.Refusal{Reason: l.x.Access.Missing("projection " + row.Projection).Detail}
 	}
+	mismatch := l.CheckRowUnits(row.Projection, l.x.Schemas)
 	err = l.Confirmed(ctx, func() (err error) { // the projection may have been defined after the delivery
 		unchecked := l.workflows.Checked.Skip(l.Reads.LogID(), nodelog.RowSince{Row: *row, From: from}, through)
 		state, _, err = l.workflows.Fulfilling(ctx, row, unchecked, through)
@@ -60,6 +62,10 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 	exists := state != nil || l.Reads.Catalog().Newest(row.Projection) != nil
 	if exists && !l.MayReadProjection(l.x.Caller, row.Projection) { // check after reading, because the definition may have changed in the meantime
 		return nil, &process.Refusal{Reason: l.x.Access.Beyond("projection "+row.Projection, "projection", row.Projection).Detail}
+	}
+	mismatch = cmp.Or(mismatch, l.CheckRowUnits(row.Projection, l.x.Schemas)) // a new definition may go live during the read
+	if exists && mismatch != nil {
+		return nil, &process.Refusal{Reason: mismatch.Error(), Unit: true}
 	}
 	if errors.As(err, new(*rows.BuildingError)) && through == 0 { // the workflow sleeps and is woken once the row has been built
 		return nil, nil

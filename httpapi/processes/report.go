@@ -79,6 +79,7 @@ func (s *Service) report(x *request.Exchange, name string) error {
 		s.initOutcomes(name)
 	}
 	s.countOutcomes(workflow)
+	workflow.Pins = x.Schemas
 	ignored := false
 	workflow.IgnoredStart = func(uint64) { ignored = true }
 	reply, err := process.Report(ctx, log, workflow, &r, cache)

@@ -37,6 +37,7 @@ type rowWait struct {
 	version uint64 // version of the Waiting event; the wait is over once the stream's version differs
 	by      uint64 // number of the token that appended the Waiting event
 	woken   event.Event
+	pins    map[string]uint32 // schema versions for which the condition was written
 }
 
 // rowWatch finds the workflows that wait for rows. Reading a row waits until its projection has caught up with the log,
@@ -183,6 +184,9 @@ func (w *projectionWatch) checkDue(ctx context.Context) (lastErr error) {
 			result = w.judge(ctx, wait.RowSince)
 			verdicts[wait.RowSince] = result
 		}
+		if w.hasOtherUnit(wait) { // the verdict is meaningless, so a worker must restate the condition or be refused
+			result = verdict{wakes: true}
+		}
 		wait.From = max(wait.From, result.checked)
 		w.Checked.Note(nodelog.RowSince{Row: wait.Row, From: wait.since}, wait.From)
 		if result.wakes {
@@ -196,6 +200,11 @@ func (w *projectionWatch) checkDue(ctx context.Context) (lastErr error) {
 		}
 	}
 	return lastErr
+}
+
+// hasOtherUnit reports whether the awaited row now has another unit than the one for which the condition was written.
+func (w *projectionWatch) hasOtherUnit(wait *rowWait) bool {
+	return w.Reads.ClusterVersion() >= event.ClusterVersionRowWaitUnits && w.Reads.Catalog().CheckUnits(w.name, wait.pins) != nil
 }
 
 // tidy forgets the waits that have finished, at most once per tidyEvery.
@@ -283,6 +292,7 @@ func (w *rowWatch) find(ctx context.Context) error {
 					version:  e.Version,
 					by:       e.ByNumber,
 					woken:    woken,
+					pins:     process.RowWaitPins(e),
 				}
 				w.add(wait)
 			}
