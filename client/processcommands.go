@@ -60,8 +60,8 @@ func (c *Client) ProcessCancellations(ctx context.Context, name string) ([]api.P
 }
 
 // TellProcess sends a command to a workflow instance. The argument to is [api.CommandCancel], [api.CommandEnd],
-// [api.CommandWake], [api.CommandRetry] or [api.CommandRerun]. A command that is not valid in the instance's current
-// state is rejected with [CodeConditionFailed]. Servers up to release 0.4 return [CodeNotFound].
+// [api.CommandWake], [api.CommandRetry], [api.CommandRerun] or [api.CommandStart]. A command that is not valid in the
+// instance's current state is rejected with [CodeConditionFailed]. Servers up to release 0.4 return [CodeNotFound].
 func (c *Client) TellProcess(ctx context.Context, name, to string, command api.ProcessCommand) (api.ProcessAnswer, error) {
 	command.ID = cmp.Or(command.ID, event.NewID())
 	answer, err := fetch[api.ProcessAnswer](ctx, c, change(http.MethodPost, processesPath(name)+"/"+to, command))

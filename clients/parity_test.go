@@ -80,6 +80,7 @@ var omitted = []struct{ reason, operations string }{
 	{"cairn apply releases a folder of definitions", "tryRelease stageRelease readRelease abandonRelease"},
 	{"a known gap: TypeScript and Python manage access only through request()", "listTokens createToken revokeToken limitToken admitUser listProviders setProvider removeProvider"},
 	{"operators list finished workflows with the CLI or the web UI", "listFinishedProcesses"},
+	{"operators start skipped workflows with the CLI; applications append a start event", "startProcess"},
 	{"people and agents review decisions with the web UI, the CLI or MCP", "readEventDecision"},
 	{"only the CLI and the web UI sign users in", "howToSignIn signIn"},
 	{"only backup and repair tools transfer files", "logFiles readSegment readSegmentHead takeSnapshot noteBackup readState readStateHead"},

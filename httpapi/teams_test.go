@@ -91,7 +91,7 @@ var verdicts = map[int]string{
 		POST /v1/groups/{name}/seek, GET /v1/groups/{name}/delayed, GET /v1/groups/{name}/parked, POST /v1/groups/{name}/parked/retry,
 		POST /v1/groups/{name}/parked/drop, PUT /v1/processes/{name}, POST /v1/processes/{name}/report, POST /v1/processes/{name}/cancel,
 		POST /v1/processes/{name}/end, POST /v1/processes/{name}/wake, POST /v1/processes/{name}/retry, POST /v1/processes/{name}/rerun,
-		GET /v1/processes/{name}/cancellations, GET /v1/processes/{name}/finished`,
+		POST /v1/processes/{name}/start, GET /v1/processes/{name}/cancellations, GET /v1/processes/{name}/finished`,
 }
 
 // Every route must be classified, so adding a route requires a decision about team access.

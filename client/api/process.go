@@ -171,6 +171,7 @@ const (
 	CommandWake   = "wake"
 	CommandRetry  = "retry"
 	CommandRerun  = "rerun"
+	CommandStart  = "start"
 )
 
 // These are the states of a workflow instance.

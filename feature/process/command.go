@@ -21,7 +21,8 @@ type rule func(*command) error
 // rules maps a workflow state and a command to its rule. Missing combinations are rejected. DESIGN.md documents the
 // same table.
 var rules = map[string]map[string]rule{
-	api.ProcessNotBegun:    {api.CommandCancel: cancelUnbegun, api.CommandEnd: endNow},
+	"":                     {api.CommandStart: startSkipped},
+	api.ProcessNotBegun:    {api.CommandCancel: cancelUnbegun, api.CommandEnd: endNow, api.CommandStart: startSkipped},
 	api.ProcessRunning:     {api.CommandCancel: cancelRunning, api.CommandEnd: endNow, api.CommandRetry: retryIdle},
 	api.ProcessRetrying:    {api.CommandCancel: cancelIdle, api.CommandEnd: endNow, api.CommandRetry: retryHeld},
 	api.ProcessSleeping:    {api.CommandCancel: cancelIdle, api.CommandEnd: endNow, api.CommandWake: wakeNow},
@@ -153,8 +154,14 @@ func (c *command) unfit() error {
 	switch {
 	case c.to == api.CommandRetry && c.failed && c.cancelled == nil:
 		return c.refuse("has failed, so it cannot be resumed; 'cairn workflow rerun %s %s' runs it again", c.Name, Quote(c.tag))
+	case c.to == api.CommandStart && c.ended:
+		return c.refuse("has already run; 'cairn read %s' shows what it did", Quote(c.Stream(c.tag)))
+	case c.to == api.CommandStart:
+		return c.refuse("cannot be started: %s", c.now())
 	case c.to == api.CommandRerun && c.state == "":
-		return c.refuse("has no workflow to rerun: it never started, or its stream was deleted")
+		return c.refuse("has no workflow to rerun: it never started, or its stream was deleted. %s", c.startAdvice())
+	case c.state == "" && (c.to == api.CommandRetry || c.to == api.CommandWake):
+		return c.refuse("has no workflow that has not ended. %s", c.startAdvice())
 	case c.to == api.CommandRerun:
 		return c.refuse("cannot be rerun, because it has not ended: %s", c.now())
 	case c.state == "" || c.ended:
@@ -163,6 +170,10 @@ func (c *command) unfit() error {
 		return c.refuse("doesn't sleep: %s", c.now())
 	}
 	return c.refuse("has nothing to be tried again: %s", c.now())
+}
+
+func (c *command) startAdvice() string {
+	return fmt.Sprintf("If its start event was skipped, run 'cairn workflow start %s %s'", c.Name, Quote(c.tag))
 }
 
 func (c *command) refuse(format string, args ...any) error {
@@ -260,7 +271,7 @@ func (c *command) store() (position uint64, err error) {
 		e.IDChosen = true
 		e.Tags = c.tags()
 		e.CausationID = cmp.Or(e.CausationID, c.endID) // only a rerun appends to a workflow that has ended
-		e.CorrelationID = c.endCorrelationID
+		e.CorrelationID = cmp.Or(e.CorrelationID, c.endCorrelationID)
 	}
 
 	last := &a.Events[len(a.Events)-1]

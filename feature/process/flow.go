@@ -38,6 +38,8 @@ type Reader interface {
 	// Heard visits the consumer group's events with the given tag after a position, in log order. Deleted Woken events
 	// are included, and marked as erased. An event is valid only until visit returns.
 	Heard(ctx context.Context, tag string, after uint64, visit func(*event.Event) (more bool, err error)) error
+	// LastDeleted returns the position of the last event that an empty stream had before its deletion, or 0.
+	LastDeleted(ctx context.Context, name string) (uint64, error)
 	// Hold reserves memory until the request ends. It returns an error if too little is available.
 	Hold(bytes int) error
 	// Row returns the first state of a row between two positions that satisfies the wait's condition, or nil. Position

@@ -27,6 +27,8 @@ func (s *Service) Routes() []request.Route {
 		s.commandRoute(api.CommandRerun, groups.MayControl, "Run a failed workflow again",
 			"Completed steps keep their results, except for those that `undoes` and `repeat` name, which run again with new idempotency keys. "+
 				"Requires cluster version 11."),
+		s.commandRoute(api.CommandStart, groups.MayControl, "Start a workflow whose start event was skipped",
+			"The workflow begins with the oldest start event that has its tag, and receives the events since then. A workflow that has run does not start again."),
 		{
 			Method: "GET", Path: "/v1/processes/{name}/cancellations", Handle: request.WithName(s.listCancellations), Authorize: groups.MayWork, Traits: request.TakesParams,
 			ID: "listProcessCancellations", Summary: "List cancelled workflows that have not finished yet",

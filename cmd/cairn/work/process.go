@@ -24,13 +24,13 @@ func NewProcess(a *cli.App) *cobra.Command {
 		Use:     "workflow",
 		Aliases: []string{"process"},
 		Short:   "Manage durable workflows",
-		Long: `List durable workflows, and wake, cancel, terminate, retry or rerun them. A workflow is an
+		Long: `List durable workflows, and start, wake, cancel, terminate, retry or rerun them. A workflow is an
 application function that resumes after a crash, like a saga or process manager. Write one
 with package process of the Go client, or 'process' in the TypeScript and Python clients.`,
 		Example: `  cairn workflow list fulfil
   cairn workflow retry fulfil order:71`,
 	}
-	return cli.AsParent(cmd, newProcessList(a), newProcessWake(a), newProcessCancel(a), newProcessEnd(a), newProcessRetry(a), newProcessRerun(a), newProcessDefine(a), newProcessTest())
+	return cli.AsParent(cmd, newProcessList(a), newProcessStart(a), newProcessWake(a), newProcessCancel(a), newProcessEnd(a), newProcessRetry(a), newProcessRerun(a), newProcessDefine(a), newProcessTest())
 }
 
 func newProcessDefine(a *cli.App) *cobra.Command {

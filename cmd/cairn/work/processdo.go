@@ -21,7 +21,7 @@ import (
 // fill in command.
 func onProcess(a *cli.App, cmd *cobra.Command, command *api.ProcessCommand) *cobra.Command {
 	matching := ""
-	if cmd.Name() != api.CommandWake {
+	if cmd.Name() != api.CommandWake && cmd.Name() != api.CommandStart {
 		cmd.Flags().StringVar(&matching, "matching", "", "instead of one workflow, select all that are parked or retried for a reason that contains this text")
 		cli.RequireValues(cmd.Flags(), "matching")
 	}
@@ -103,6 +103,20 @@ func tellProcess(ctx context.Context, a *cli.App, c *client.Client, name, to str
 		done["state"] = answer.State
 	}
 	return a.PrintDone(done, "%s %s\n", words.Printable(answer.Process), words.OneLine(answer.Done))
+}
+
+func newProcessStart(a *cli.App) *cobra.Command {
+	return onProcess(a, &cobra.Command{
+		Use:   "start NAME WORKFLOW",
+		Short: "Start a workflow whose start event was skipped",
+		Long: `Start a workflow whose start event no worker has handled, for example because it predates the
+definition, was dropped, or was skipped by a seek. The workflow begins with the oldest start
+event that has its tag, runs all its steps, and receives the events since then. A timeout that
+is a duration counts from when the workflow reaches the wait.
+
+A workflow that has run does not start again, even if its history was deleted.`,
+		Example: `  cairn workflow start fulfil order:71`,
+	}, &api.ProcessCommand{})
 }
 
 func newProcessWake(a *cli.App) *cobra.Command {

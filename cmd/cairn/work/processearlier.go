@@ -27,6 +27,9 @@ func tellEarlier(ctx context.Context, c *client.Client, name, action string, com
 	if action == api.CommandRerun {
 		return "", errors.New("these nodes cannot rerun workflows: upgrade them to release 0.9")
 	}
+	if action == api.CommandStart {
+		return "", errors.New("these nodes cannot start skipped workflows: upgrade them to release 0.10")
+	}
 	instance, err := p.find(ctx, command.Process)
 	if err != nil {
 		return "", err

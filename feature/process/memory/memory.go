@@ -342,3 +342,6 @@ func (c *Cluster) fire() error {
 	}
 	return nil
 }
+
+// LastDeleted returns 0, because this log deletes no streams.
+func (c *Cluster) LastDeleted(context.Context, string) (uint64, error) { return 0, nil }

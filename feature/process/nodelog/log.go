@@ -130,6 +130,18 @@ func (l *Log) Earlier(ctx context.Context, name string, before uint64, visit fun
 	})
 }
 
+func (l *Log) LastDeleted(ctx context.Context, name string) (position uint64, err error) {
+	v := l.all.Reads.View(0).WithDeleted()
+	defer v.Close()
+	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: name}, Backward: true}, func(e *event.Event) (bool, error) {
+		if v.Deletions.Deleted(e.Position) {
+			position = e.Position
+		}
+		return position == 0, nil
+	})
+	return position, err
+}
+
 func (l *Log) Heard(ctx context.Context, tag string, after uint64, visit func(*event.Event) (bool, error)) error {
 	v := l.all.Reads.View(0).WithDeleted()
 	defer v.Close()
