@@ -164,6 +164,13 @@ func (d *Draft) addProjection(i int, step *api.ReleaseStep) (err error) {
 			return err
 		}
 	}
+	if accepts.dropDeleted && len(d.schemas) == 0 { // a new schema may still drop them; see preview
+		warnings, err := d.service.keptDeletedWarnings(ctx, step.Name, definition, d.Trials[i].Trial)
+		if err != nil {
+			return err
+		}
+		d.Trials[i].Warnings = slices.Concat(d.Trials[i].Warnings, warnings)
+	}
 	return d.AddProjection(d.x.Request.Context(), step.Name, definition)
 }
 

@@ -59,6 +59,12 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
+	var keptDeleted []string
+	if p.Flag("drop_deleted") {
+		if keptDeleted, err = s.keptDeletedWarnings(ctx, name, definition, tried.Trial); err != nil {
+			return err
+		}
+	}
 
 	outcome, err := s.defineFor(ctx, x, name, definition, accepts)
 	if err != nil {
@@ -75,6 +81,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	}
 	x.Header()["Location"] = []string{x.Prefixed("/v1/projections/" + name)}
 	x.SetPosition(max(s.Applied(), outcome.First))
+	warn(x, append(keptDeleted, impliedPinWarnings(s.Reads.Catalog(), name, body.B)...))
 	warnings := tried.Warnings
 	newest := s.Reads.Catalog().Newest(name)
 	if newest != nil && newest.ID == outcome.First && len(warnings) == 0 {

@@ -250,6 +250,9 @@ func (s *Service) registerSchema(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
+	if result.created {
+		warn(x, keptValueWarnings(x, s.Reads.Catalog(), typ))
+	}
 	status := http.StatusOK
 	switch {
 	case result.pending:
