@@ -170,7 +170,7 @@ func printReleasePlan(a *cli.App, plan *release.Plan, types typeLookup, exitCode
 	if err := errors.Join(plan.Err(), a.Print(releaseForm{plan.Steps}, "%s", releaseText(a.Resolved.Label(), plan, types))); err != nil {
 		return err
 	}
-	if exitCode && plan.Pending() > 0 {
+	if exitCode && plan.Differs() {
 		return &cli.ReportedError{Err: cli.ExitCodeError(ExitChanges)}
 	}
 	return nil

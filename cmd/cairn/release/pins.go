@@ -45,6 +45,12 @@ func (p *planner) pin(ctx context.Context, s *Step, d definitions.Projection, cu
 
 	sources := intent.PinSources{Types: p.coming, Offered: folder, FromFolder: true, Current: current, CurrentTypes: p.registered}
 	completed, err := sources.Complete(d.Definition)
+	if question := err; question != nil && matchesFile(current, d.Definition) {
+		sources.Offered = p.withoutOutdated(folder, current)
+		if completed, err = sources.Complete(d.Definition); err == nil {
+			s.notef("warning: it still follows the latest version. %v", question)
+		}
+	}
 	if err != nil {
 		return d, refusal{err}
 	}

@@ -251,7 +251,7 @@ func TestPins_FolderLacksVersion(t *testing.T) {
 		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
 		s.upgrade()
 
-		s.wantError(s.apply(2, orders(3)), "which version")
+		s.wantOpenQuestion(s.plan(schemasThrough(2), orders(3)))
 		s.wantError(s.apply(2, total("orders", "event.stream", 3, 600)), "which version")
 		s.must(s.apply(2, with(orders(3), `"schemas":{"Paid":3}`)))
 		s.wantSum("orders", "order-1", 7000)
@@ -267,7 +267,7 @@ func TestPins_FolderLacksField(t *testing.T) {
 		s.must(s.apply(4))
 		s.must(s.apply(3, orders(4)))
 		s.upgrade()
-		s.wantError(s.apply(3, orders(4)), "which version")
+		s.wantOpenQuestion(s.plan(schemasThrough(3), orders(4)))
 	})
 }
 
@@ -293,12 +293,12 @@ func TestPins_FolderLacksConversion(t *testing.T) {
 				s.pay(2, "order-1", "ann", 70, `,"gift":2`).Check(t, 201)
 				s.upgrade()
 
-				err := s.apply(1, orders(1))
+				definition := orders(1)
 				if test.asks {
-					s.wantError(err, "which version")
-					err = s.apply(1, with(orders(1), `"schemas":{"Paid":2}`))
+					s.wantOpenQuestion(s.plan(schemasThrough(1), definition))
+					definition = with(definition, `"schemas":{"Paid":2}`)
 				}
-				s.must(err)
+				s.must(s.apply(1, definition))
 				s.Get("/v1/projections/orders/rows/order-1").Check(t, 200, `{"gifts":2,"sum":70}`)
 			})
 		})
@@ -321,7 +321,7 @@ func TestPins_FolderLacksCorrection(t *testing.T) {
 		s.upgrade()
 		s.wantSum("orders", "order-1", 7000)
 
-		s.wantError(s.applyFolder(schemas[:2], sum), "which version")
+		s.wantOpenQuestion(s.plan(schemas[:2], sum))
 		s.wantError(s.define(2, "orders", strings.Replace(sum, "{'sum'", "{'x': 1, 'sum'", 1)), "which version")
 		s.must(s.applyFolder(schemas[:2], with(sum, `"schemas":{"Paid":3}`)))
 		s.wantSum("orders", "order-1", 7000)
@@ -383,9 +383,8 @@ func TestPins_FolderLacksRepair(t *testing.T) {
 				s.pay(1, "order-2", "ann", 70, `,"gift":1`).Check(t, 201) // the dry run rejects rules that fail for every event
 				s.upgrade()
 
-				err := s.applyFolder(schemas[:2], sum)
+				s.wantOpenQuestion(s.plan(schemas[:2], sum))
 				s.wantSum("orders", "order-1", 70)
-				s.wantError(err, "which version")
 			})
 		})
 	}
@@ -454,11 +453,10 @@ func TestPins_FolderLacksCorrectionOfTwoUpcasts(t *testing.T) {
 				s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
 				s.upgrade()
 
-				err := s.applyFolder(schemas[:3], sum)
 				if test.isRepair {
-					s.wantError(err, "which version")
+					s.wantOpenQuestion(s.plan(schemas[:3], sum))
 				} else {
-					s.must(err)
+					s.must(s.applyFolder(schemas[:3], sum))
 				}
 				s.wantSum("orders", "order-1", 70)
 			})
@@ -484,9 +482,8 @@ func TestPins_FolderLacksRepairOfDroppedField(t *testing.T) {
 		s.Post("/v1/streams/order-2/events?schema=Paid:3", `{"type":"Paid","data":{"amount":70,"gift":1}}`).Check(t, 201)
 		s.upgrade()
 
-		err := s.applyFolder(schemas[:3], sum)
+		s.wantOpenQuestion(s.plan(schemas[:3], sum))
 		s.wantSum("orders", "order-1", 70)
-		s.wantError(err, "which version")
 	})
 }
 
@@ -555,7 +552,7 @@ func TestPins_FolderLacksDefaultBesideAbsentField(t *testing.T) {
 		s.pay(1, "order-1", "ann", 70, "").Check(t, 201)
 		s.upgrade()
 
-		s.wantError(s.apply(1, sum), "which version")
+		s.wantOpenQuestion(s.plan(schemasThrough(1), sum))
 		s.wantSum("orders", "order-1", 1)
 	})
 }

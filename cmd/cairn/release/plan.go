@@ -60,6 +60,7 @@ type Step struct {
 	ofProcess   bool                    // the step adjusts a group that an earlier step creates
 	mayDrop     bool                    // the user accepts that the rows lose the effects of deleted events
 	byNode      bool                    // Reason is a node's rejection of the definition
+	onlyRecords bool                    // see Plan.Differs
 	keepsEngine bool                    // the projection keeps an outdated expression engine
 	pinned      *definitions.Projection // the result of planner.pin, or nil
 	plan        planFunc

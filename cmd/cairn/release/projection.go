@@ -53,6 +53,7 @@ func planProjection(file definitions.Projection, folderVersions map[string]uint3
 		}
 
 		s.Action = Change
+		s.onlyRecords = len(old.Schemas) == 0 && s.changesOnlyPins() && matchesFile(old, file.Definition)
 		changesRows := func(c jsondiff.Change) bool { return !strings.HasPrefix(c.Path, "/guards") }
 		if slices.ContainsFunc(s.Changes, changesRows) {
 			s.notef("all rows are rebuilt")

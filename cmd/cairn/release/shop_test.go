@@ -90,15 +90,22 @@ func (s shop) client(version int) *client.Client {
 
 // apply releases a folder with the schemas up to a version.
 func (s shop) apply(version int, projections ...string) error {
-	var schemas []string
+	return s.applyFolder(schemasThrough(version), projections...)
+}
+
+func schemasThrough(version int) (schemas []string) {
 	for n := 1; n <= version; n++ {
 		schemas = append(schemas, formats[n].schema)
 	}
-	return s.applyFolder(schemas, projections...)
+	return schemas
 }
 
 func (s shop) applyFolder(schemas []string, projections ...string) error {
-	return s.plan(schemas, projections...).Apply(s.t.Context(), Progress{Before: func(*Step, bool) error { return nil }, Waiting: func(string) {}})
+	plan := s.plan(schemas, projections...)
+	if hasOpenQuestion(plan) {
+		s.t.Error("the plan warns of an unknown version, want it to choose one or to refuse")
+	}
+	return plan.Apply(s.t.Context(), Progress{Before: func(*Step, bool) error { return nil }, Waiting: func(string) {}})
 }
 
 func (s shop) plan(schemas []string, projections ...string) *Plan {
