@@ -25,7 +25,7 @@ var rules = map[string]map[string]rule{
 	api.ProcessNotBegun:    {api.CommandCancel: cancelUnbegun, api.CommandEnd: endNow, api.CommandStart: startSkipped},
 	api.ProcessRunning:     {api.CommandCancel: cancelRunning, api.CommandEnd: endNow, api.CommandRetry: retryIdle},
 	api.ProcessRetrying:    {api.CommandCancel: cancelIdle, api.CommandEnd: endNow, api.CommandRetry: retryHeld},
-	api.ProcessSleeping:    {api.CommandCancel: cancelIdle, api.CommandEnd: endNow, api.CommandWake: wakeNow},
+	api.ProcessSleeping:    {api.CommandCancel: cancelIdle, api.CommandEnd: endNow, api.CommandWake: wakeNow, api.CommandRetry: declareChange},
 	api.ProcessNeedsPerson: {api.CommandCancel: cancelParked, api.CommandEnd: endNow, api.CommandRetry: retryHeld},
 	api.ProcessUndoing:     {api.CommandCancel: cancelUndoing, api.CommandEnd: endNow, api.CommandRetry: retryIdle},
 	api.ProcessEnded:       {api.CommandEnd: endAgain, api.CommandRerun: rerunFailed},
@@ -60,7 +60,7 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 	var refusal *Refusal
 	lastProgress := ""
 	for {
-		s := &standing{Group: g, tag: form.Process, to: to, id: form.ID, unmatched: slices.Clone(form.Removed)}
+		s := &standing{Group: g, tag: form.Process, to: to, id: form.ID}
 		if s.Backlog, err = log.Backlog(ctx, s.tag); err != nil {
 			return none, err
 		}
@@ -138,12 +138,18 @@ func (c *command) decide() error {
 	if apply == nil {
 		return c.unfit()
 	}
-	if err := apply(c); err != nil || len(c.unmatched) == 0 {
+	if err := apply(c); err != nil || len(c.Removed) == 0 {
+		return err
+	}
+
+	search := NameSearch{Group: c.Group, Missing: slices.Clone(c.Removed)}
+	err := c.log.Earlier(c.ctx, c.Stream(c.tag), c.last+1, func(e *event.Event) (bool, error) { return search.Visit(e), nil })
+	if err != nil || len(search.Missing) == 0 {
 		return err
 	}
 	// One declaration may serve workflows that have recorded different parts of it.
-	problem := "has recorded nothing named " + strings.Join(c.unmatched, " or ")
-	if len(c.unmatched) == len(c.Removed) && len(c.Inserted) == 0 {
+	problem := "has recorded nothing named " + strings.Join(search.Missing, " or ")
+	if len(search.Missing) == len(c.Removed) && len(c.Inserted) == 0 {
 		return c.refuse("%s: use the names that 'cairn workflow list %s' shows", problem, c.Name)
 	}
 	c.done += ", but " + problem
@@ -443,10 +449,24 @@ func retryHeld(c *command) error {
 
 // retryIdle wakes a workflow that has stalled because another consumer acknowledged its event.
 func retryIdle(c *command) error {
-	if c.next > 0 || len(c.Result) > 0 || c.NotDone {
+	if c.next > 0 {
+		return declareChange(c)
+	}
+	if len(c.Result) > 0 || c.NotDone {
 		return c.unfit()
 	}
 	c.addWoken("", []byte("null"))
 	c.done = "goes on"
+	return nil
+}
+
+// declareChange stores the declarations of a retry for a workflow that has not been refused yet. The Woken event ends no wait. It has
+// the function replayed, so an incomplete declaration for a strict workflow is refused now rather than when its wait ends.
+func declareChange(c *command) error {
+	if !declaresChange(c.ProcessCommand) || len(c.Result) > 0 || c.NotDone || c.version == 0 {
+		return c.unfit()
+	}
+	c.addWoken("", []byte("null"))
+	c.done = "is replayed with the declared change"
 	return nil
 }

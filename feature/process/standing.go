@@ -1,7 +1,6 @@
 package process
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -19,9 +18,8 @@ type standing struct {
 	tag   string
 	state string // empty if no workflow has this tag
 
-	to, id    string   // the command being evaluated, if any, and its idempotency ID
-	told      *told    // the stored response to an earlier attempt of that command
-	unmatched []string // the names that the command declares as removed, and that the stream has not recorded
+	to, id string // the command being evaluated, if any, and its idempotency ID
+	told   *told  // the stored response to an earlier attempt of that command
 
 	// These fields summarize the workflow's stream since its last start or restart. Before the workflow has started, began, last and
 	// lastTags describe its pending start event (hasStart is then true) or, failing that, its first pending event.
@@ -137,10 +135,6 @@ func (s *standing) take(e *event.Event) error {
 	s.noteTold(e)
 
 	meta := notesOf(e)
-	if len(s.unmatched) > 0 {
-		recorded := s.recordedNames(e, meta)
-		s.unmatched = slices.DeleteFunc(s.unmatched, func(name string) bool { return s.isAmong(name, recorded...) })
-	}
 	s.undoing = s.undoing || meta.Undoes
 	s.sleeps = nil
 	if earlier, known := s.byEarlierWorker(e); known {
@@ -165,25 +159,6 @@ func (s *standing) take(e *event.Event) error {
 		s.open = append(s.open, openStep{step.ID, step.Step, meta})
 	}
 	return nil
-}
-
-// recordedNames returns the names by which the parts of the history that e records can be declared as removed.
-func (g *Group) recordedNames(e *event.Event, meta notes) []string {
-	var data struct {
-		Step, Name string
-		For        []string
-	}
-	if !strings.HasPrefix(e.Type, g.Own("")) || json.Unmarshal(e.Data, &data) != nil {
-		return append(meta.Compensations, e.Type)
-	}
-	switch {
-	case e.Type == g.Own(TypeWaited) && len(e.Meta) == 0: // workers before release 0.4 do not record the awaited types
-		return slices.Concat(g.Types, []string{waitName(&meta)})
-	case e.Type == g.Own(TypeWaited), e.Type == g.Own(TypeWaiting):
-		meta.For = append(meta.For, data.For...)
-		data.Name = waitName(&meta)
-	}
-	return slices.Concat(meta.Compensations, meta.For, []string{cmp.Or(data.Step, data.Name, e.Type)})
 }
 
 // doing returns the step that may or may not have had its effect, which an operator must resolve, or nil. If two application versions have

@@ -12,7 +12,7 @@ func (p *Projection) PinsWithOtherValues(types *schema.Registry) (all []schema.V
 	pins := p.def.pinsByName(types)
 	for _, typ := range slices.Sorted(maps.Keys(p.def.Schemas)) {
 		pin, isPinned := pins[typ]
-		if isPinned && !types.SameUnits(p.fieldsUnder(types.Names(typ)), pin, types.Latest(typ)) {
+		if isPinned && !types.SameUnits(p.FieldsUnder(types.Names(typ)), pin, types.Latest(typ)) {
 			all = append(all, types.AsPin(pin))
 		}
 	}

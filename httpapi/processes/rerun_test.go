@@ -144,3 +144,12 @@ func TestOutcomeMetric(t *testing.T) {
 	}
 	want(map[string]float64{"completed": 1, "failed": 2, "cancelled": 1, "terminated": 1})
 }
+
+// A declaration may name the steps that a rerun has kept, but not those that it has discarded.
+func TestRerun_DeclaresKeptStep(t *testing.T) {
+	s := serveShop(t)
+	s.fails(1)
+	s.tell("rerun", undoesReserved).Check(t, 200, "It keeps Charged")
+	s.tell("retry", `,"removed":["Reserved"]`).Check(t, 409, "nothing named Reserved")
+	s.tell("retry", `,"removed":["Charged"]`).Check(t, 200)
+}

@@ -23,7 +23,7 @@ func (s *Service) Routes() []request.Route {
 		s.commandRoute(api.CommandEnd, groups.MayWork, "Terminate a workflow permanently, without compensation", "Requires the same permissions as a worker."),
 		s.commandRoute(api.CommandWake, groups.MayWork, "Wake a sleeping workflow", "If the wait has a timeout, it times out now. Requires the same permissions as a worker."),
 		s.commandRoute(api.CommandRetry, groups.MayControl, "Retry a workflow that is parked or backing off after a failure",
-			"If a step's outcome is unknown, resolve it with `result` or `not_done`."),
+			"If a step's outcome is unknown, resolve it with `result` or `not_done`. With `removed` or `inserted`, it also applies to a workflow that is waiting or running."),
 		s.commandRoute(api.CommandRerun, groups.MayControl, "Run a failed workflow again",
 			"Completed steps keep their results, except for those that `undoes` and `repeat` name, which run again with new idempotency keys. "+
 				"Requires cluster version 11."),

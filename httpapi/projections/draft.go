@@ -164,7 +164,7 @@ func (d *Draft) addProjection(i int, step *api.ReleaseStep) (err error) {
 			return err
 		}
 	}
-	if accepts.dropDeleted && len(d.schemas) == 0 { // a new schema may still drop them; see preview
+	if d.hasDryRuns && accepts.dropDeleted && len(d.schemas) == 0 { // a new schema may still drop them; see dropUnconvertible
 		warnings, err := d.service.keptDeletedWarnings(ctx, step.Name, definition, d.Trials[i].Trial)
 		if err != nil {
 			return err

@@ -17,16 +17,26 @@ import (
 	rules "cairn/feature/process"
 )
 
-// onProcess sets Args and RunE so that cmd sends command to one workflow instance, or to all that --matching selects. The flags of cmd
-// fill in command.
+// onProcess sets Args and RunE so that cmd sends command to one workflow instance, or to all that --matching or --recorded selects.
+// The flags of cmd fill in command.
 func onProcess(a *cli.App, cmd *cobra.Command, command *api.ProcessCommand) *cobra.Command {
-	matching := ""
+	var matching, recorded string
 	if cmd.Name() != api.CommandWake && cmd.Name() != api.CommandStart {
 		cmd.Flags().StringVar(&matching, "matching", "", "instead of one workflow, select all that are parked or retried for a reason that contains this text")
 		cli.RequireValues(cmd.Flags(), "matching")
 	}
+	if cmd.Name() == api.CommandRetry {
+		cmd.Flags().StringVar(&recorded, "recorded", "", "instead of one workflow, select all unfinished ones that have recorded this marker, step, wait or compensation")
+		cli.RequireValues(cmd.Flags(), "recorded")
+	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if matching != "" {
+		onlyDeclares := len(command.Removed)+len(command.Inserted) > 0 && !command.NotDone && !cmd.Flags().Changed("result")
+		switch {
+		case recorded != "" && (matching != "" || !onlyDeclares):
+			return cli.Usagef(cmd, "--recorded requires --removed or --inserted, and excludes --matching, --result and --not-done")
+		case recorded != "":
+			return cli.ExactArgs(1, "only a workflow name, because --recorded selects the instances")(cmd, args)
+		case matching != "":
 			return cli.ExactArgs(1, "only a workflow name, because --matching selects the instances")(cmd, args)
 		}
 		return cli.ExactArgs(2, "a workflow name and an instance tag, such as fulfil order:71; 'cairn workflow list' lists them")(cmd, args)
@@ -36,14 +46,18 @@ func onProcess(a *cli.App, cmd *cobra.Command, command *api.ProcessCommand) *cob
 		return tellProcess(ctx, a, c, args[0], cmd.Name(), command)
 	})
 	tellMatching := a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
-		tags, err := matchingProcesses(ctx, c, args[0], matching)
+		find := matchingProcesses
+		if recorded != "" {
+			find = recordingProcesses
+		}
+		tags, err := find(ctx, c, args[0], cmp.Or(recorded, matching))
 		if err != nil {
 			return err
 		}
 		return tellProcesses(ctx, a, c, args[0], cmd.Name(), command, tags)
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if matching != "" {
+		if matching != "" || recorded != "" {
 			return tellMatching(cmd, args)
 		}
 		return tellOne(cmd, args)
@@ -184,13 +198,15 @@ mistake, --not-done runs the step and --result skips it.
 If the code does not match a workflow's history, start a worker with matching code before you
 retry, or declare the change with the names in the reason. --removed lets the code skip a
 recorded step, wait, marker, event or compensation, even if that discards a rejection. --inserted
-lets a new step or wait run first. Both apply only to the history recorded so far.
+lets a new step or wait run first. Both apply only to the history recorded so far. They are
+also accepted for a workflow that still waits: it is replayed now, and its wait keeps its deadline.
 
 A workflow that has failed cannot be resumed. 'cairn workflow rerun' runs it again.`,
 		Example: `  cairn workflow retry fulfil order:71
   cairn workflow retry book flight:7 --result '"14A"'
   cairn workflow retry book flight:7 --not-done
-  cairn workflow retry refund --matching 'answered by Approved' --removed approval`,
+  cairn workflow retry refund --matching 'answered by Approved' --removed approval
+  cairn workflow retry fulfil --recorded bonus --removed bonus --removed BonusPaid`,
 		PreRunE: func(*cobra.Command, []string) error {
 			switch command.Result = []byte(result); {
 			case result == "":

@@ -24,6 +24,7 @@ import (
 
 func newProcessList(a *cli.App) *cobra.Command {
 	onlyParked := false
+	recorded := ""
 	var finished finishedFlags
 	cmd := &cobra.Command{
 		Use:   "list [NAME]",
@@ -35,18 +36,27 @@ after it has finished: for the fulfil workflow of order:71, run 'cairn read fulf
 
 Without a name, list the workflows that require manual intervention, across all definitions. A
 note names each definition whose workflows are being retried or await a worker.
-With --finished, --outcome, --since or --until, list finished workflows instead.`,
+With --finished, --outcome, --since or --until, list finished workflows instead.
+
+Before or after a rollback, --recorded finds the workflows that the old code will not match:
+name a marker, step, wait or compensation that only the new code has.`,
 		Example: `  cairn workflow list
   cairn workflow list fulfil
   cairn workflow list fulfil --parked
+  cairn workflow list fulfil --recorded bonus
   cairn workflow list fulfil --outcome failed --since 2026-01-31
   cairn workflow list fulfil --output json | jq -r 'select(.waiting.until < "2026-02") | .process'`,
 		Args: cli.RangeArgs(0, 1, "at most one workflow name"),
 	}
 	cmd.Flags().BoolVar(&onlyParked, "parked", false, "only workflows that require manual intervention")
+	cmd.Flags().StringVar(&recorded, "recorded", "", "only workflows that have recorded this marker, step, wait or compensation")
+	cli.RequireValues(cmd.Flags(), "recorded")
 	finished.register(cmd)
 	a.FullFlag(cmd)
 	cmd.RunE = a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+		if recorded != "" && (len(args) == 0 || finished != (finishedFlags{})) {
+			return cli.Usagef(cmd, "--recorded requires a workflow name, and applies only to unfinished workflows")
+		}
 		if finished != (finishedFlags{}) {
 			if onlyParked || len(args) == 0 {
 				return cli.Usagef(cmd, "to list finished workflows, give a workflow name and omit --parked")
@@ -70,6 +80,9 @@ With --finished, --outcome, --since or --until, list finished workflows instead.
 		all, err := l.named(ctx, args[0])
 		if err != nil {
 			return err
+		}
+		if recorded != "" {
+			all = withRecorded(ctx, c, all, recorded)
 		}
 		t := a.NewTable(namedProcessTitles()[1:]...)
 		return cli.AddAll(t, all, func(f *processForm) { t.Add(f, f.cells()...) })
