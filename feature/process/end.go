@@ -111,7 +111,7 @@ func (t *turn) restart(r *api.ProcessRestart) error {
 		}
 	}
 	id := t.id(t.Own(TypeBegun), 0) // later idempotency keys derive from this ID, so it must be the same after a restore
-	return t.finish(t.event(TypeBegun, id, b, notes{}), t.Woken(t.tag, ""))
+	return t.finish(t.event(TypeBegun, id, b, notes{Skipped: t.skippedThrough > 0}), t.Woken(t.tag, ""))
 }
 
 // finish stores the events that end or restart the workflow, and cancels the timer of any pending wait.

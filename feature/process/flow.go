@@ -20,7 +20,7 @@ import (
 )
 
 // Reader reads a log that includes the delivered event and everything the worker has seen. Returned events use the
-// worker's schema versions and may be retained, except for those of Heard.
+// worker's schema versions and may be retained, except for those of Heard and Matching.
 type Reader interface {
 	// Time returns the timestamp of the latest event and the cluster's clock. Subsequent reads include all events up to
 	// that timestamp.
@@ -38,6 +38,8 @@ type Reader interface {
 	// Heard visits the consumer group's events with the given tag after a position, in log order. Deleted Woken events
 	// are included, and marked as erased. An event is valid only until visit returns.
 	Heard(ctx context.Context, tag string, after uint64, visit func(*event.Event) (more bool, err error)) error
+	// Matching is like Heard, but includes the matching events that the group never delivers, and no deleted ones.
+	Matching(ctx context.Context, tag string, after uint64, visit func(*event.Event) (more bool, err error)) error
 	// LastDeleted returns the position of the last event that an empty stream had before its deletion, or 0.
 	LastDeleted(ctx context.Context, name string) (uint64, error)
 	// Hold reserves memory until the request ends. It returns an error if too little is available.

@@ -123,6 +123,9 @@ type notes struct {
 	From   uint64 `json:"from,omitempty"`
 	Undoes bool   `json:"undoes,omitempty"`
 
+	// Skipped is set on the Begun events of a workflow that the start command has started.
+	Skipped bool `json:"skipped,omitempty"`
+
 	// Strict records that the workflow requires strict replay from now on.
 	Strict bool `json:"strict,omitempty"`
 	// Compensations lists the registered compensation types that no earlier event lists.

@@ -64,6 +64,8 @@ type history struct {
 	taken   map[uint64]bool // positions of the events that waits have consumed
 	lost    uint64          // position of the latest event that records a worker's expired lease
 
+	skippedThrough uint64 // position up to which heard includes events that the group never delivers, or 0
+
 	dryRuns  []*dryRunNote     // in log order
 	inserted map[string]uint64 // position of the latest event that lists a call in notes.Inserted
 	removed  map[string]uint64 // the same for notes.Removed
@@ -203,7 +205,11 @@ func (h *history) begin(ctx context.Context, log Reader, first *event.Event, beg
 	if len(begun.Early) > 0 {
 		h.through = begun.Early[0] - 1
 	}
+	if notesOf(first).Skipped {
+		h.skippedThrough = first.Position
+	}
 	if begun.State != nil { // the workflow has restarted
+		h.skippedThrough = min(h.skippedThrough, begun.After)
 		h.begun = *first
 		h.begun.Data = begun.State
 		return h.checkRestart(ctx, log, first)

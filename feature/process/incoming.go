@@ -26,7 +26,7 @@ const incomingSize = 80
 // hear adds the new incoming events to h.
 func (h *history) hear(ctx context.Context, log Reader) error {
 	afterStart := false // an event of the start type precedes e
-	return log.Heard(ctx, h.tag, h.through, func(e *event.Event) (bool, error) {
+	return h.eachIncoming(ctx, log, func(e *event.Event) (bool, error) {
 		if e.Position < h.after && h.last == 0 && !afterStart && h.cancelsAhead(e) {
 			h.cancelled = h.cancellationOf(e)
 		}

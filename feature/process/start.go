@@ -2,6 +2,7 @@ package process
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ func startSkipped(c *command) error {
 	c.state = api.ProcessNotBegun
 	c.lastTags = start.Tags
 	c.add(c.Own(TypeBegun), "", encode(begunData{After: start.Position}))
+	c.appends[0].Meta = encode(notes{Skipped: true})
 	c.addWoken("", []byte("null"))
 	for i := range c.appends {
 		c.appends[i].CausationID = start.ID
@@ -44,7 +46,7 @@ func (c *command) findStart() (start *event.Event, err error) {
 		return nil, err
 	}
 	isCancelled := false
-	err = c.log.Heard(c.ctx, c.tag, deleted, func(e *event.Event) (bool, error) {
+	err = c.log.Matching(c.ctx, c.tag, deleted, func(e *event.Event) (bool, error) {
 		isCancelled = isCancelled || c.IsCancellation(e)
 		isStart := c.isAmong(e.Type, c.StartType) && len(c.Tags(e)) == 1 && !e.Erased
 		if isStart && (start == nil || e.Position == c.began) {
@@ -63,4 +65,22 @@ func (c *command) findStart() (start *event.Event, err error) {
 		return nil, c.refuse("cannot be started, because it was cancelled")
 	}
 	return start, nil
+}
+
+// eachIncoming visits the incoming events after h.through. A workflow that an operator has started also receives the events that the
+// group skipped until then. Otherwise an order would time out although its payment was skipped along with it.
+func (h *history) eachIncoming(ctx context.Context, log Reader, visit func(*event.Event) (bool, error)) error {
+	if h.through < h.skippedThrough {
+		err := log.Matching(ctx, h.tag, h.through, func(e *event.Event) (bool, error) {
+			if e.Position > h.skippedThrough {
+				return false, nil
+			}
+			return visit(e)
+		})
+		if err != nil {
+			return err
+		}
+		h.through = h.skippedThrough
+	}
+	return log.Heard(ctx, h.tag, h.through, visit)
 }

@@ -1,6 +1,7 @@
 package processes_test
 
 import (
+	"fmt"
 	"testing"
 
 	"cairn/event"
@@ -36,9 +37,10 @@ func TestStart(t *testing.T) {
 	s.tell("start", "").Check(t, 409, "its history was deleted")
 
 	s.Post("/v1/streams/order-1/events", `{"type":"Placed","id":"again","tags":["order:1"]}`).Check(t, 201)
-	s.lease().park("unwanted")
+	r = s.lease()
+	r.park("unwanted")
 	s.tell("start", "").Check(t, 409, "unwanted")
-	s.Post("/v1/groups/fulfil/parked/drop", `{"all":true}`).Check(t, 200)
+	s.Post("/v1/groups/fulfil/parked/drop", fmt.Sprintf(`{"positions":[%d]}`, r.Event.Position)).Check(t, 200)
 	s.tell("start", "").Check(t, 200)
 	s.lease().report(`"opens":true`).Check(t, 200, `"id":"again"`)
 }

@@ -345,3 +345,8 @@ func (c *Cluster) fire() error {
 
 // LastDeleted returns 0, because this log deletes no streams.
 func (c *Cluster) LastDeleted(context.Context, string) (uint64, error) { return 0, nil }
+
+// Matching equals Heard, because workflow tests have no command that starts a skipped workflow.
+func (c *Cluster) Matching(ctx context.Context, tag string, after uint64, visit func(*event.Event) (bool, error)) error {
+	return c.Heard(ctx, tag, after, visit)
+}

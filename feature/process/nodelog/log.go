@@ -130,6 +130,21 @@ func (l *Log) Earlier(ctx context.Context, name string, before uint64, visit fun
 	})
 }
 
+func (l *Log) Matching(ctx context.Context, tag string, after uint64, visit func(*event.Event) (bool, error)) error {
+	v := l.all.Reads.View(0)
+	defer v.Close()
+	return v.Each(ctx, fsm.Selection{Filter: event.Filter{Query: l.query(tag)}, After: after}, func(stored *event.Event) (bool, error) {
+		if !l.hearsIn(stored.Stream) {
+			return true, nil
+		}
+		e, err := l.schemas.Converted(stored)
+		if err != nil {
+			return false, err
+		}
+		return visit(e)
+	})
+}
+
 func (l *Log) LastDeleted(ctx context.Context, name string) (position uint64, err error) {
 	v := l.all.Reads.View(0).WithDeleted()
 	defer v.Close()
