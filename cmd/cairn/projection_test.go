@@ -269,7 +269,9 @@ func accounts(t *testing.T) *testNode {
 func TestProjection_Rows(t *testing.T) {
 	t.Parallel()
 	f := accounts(t)
+	const warning = "cairn: warning: the projection has stopped rows, so this result may be outdated or incomplete; see 'cairn projection status account'\n"
 	for args, want := range map[string]string{
+		"projection rows account --where false --count": `{"count":0,"count_capped":false,"has_stopped_rows":true}` + "\n",
 		"projection rows account -o text": "ROW         EVENTS  POSITION  STATE\n" +
 			"account-42       5         8  {\"balance\":70,\"open\":true}\n" +
 			"account-9        1         7  stopped at 9 (REASON): {\"balance\":1.5,\"open\":true}\n",
@@ -280,12 +282,17 @@ func TestProjection_Rows(t *testing.T) {
 		"projection rows account --at-position 1 -ojson":              "",
 		"projection rows account --at-position 1 -ocsv":               "row,events,position,state\n",
 	} {
-		if got := strings.ReplaceAll(f.ok(t, "", strings.Fields(args)...), stopped, "REASON"); got != want {
-			t.Errorf("%s\ngot\n%s\nwant\n%s", args, got, want)
+		wantErrs := warning
+		if strings.Contains(args, "--at") { // the row stopped later
+			wantErrs = ""
+		}
+		out, errs := f.succeeds(t, "", strings.Fields(args)...)
+		if got := strings.ReplaceAll(out, stopped, "REASON"); got != want || errs != wantErrs {
+			t.Errorf("%s\ngot\n%s\nwant\n%s", args, errs+got, wantErrs+want)
 		}
 	}
 	misspelled := `cairn: --where fails for 2 rows, such as account-42: column 6: state has no member "balanc"` + "\n"
-	if code, out, errs := f.run(t, "", "projection", "rows", "account", "--where", "state.balanc > 1"); code != 0 || out != "" || errs != misspelled {
+	if code, out, errs := f.run(t, "", "projection", "rows", "account", "--where", "state.balanc > 1"); code != 0 || out != "" || errs != warning+misspelled {
 		t.Errorf("exit %d, %s%s", code, out, errs)
 	}
 	slowProjection(f)

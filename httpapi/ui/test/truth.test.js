@@ -120,6 +120,7 @@ test("a stopped row is the first that one sees", async () => {
   await page.getByRole("link", { name: /^carts/ }).click();
   await page.getByRole("link", { name: "cart-99" }).first().waitFor();
   await page.getByText(/ at event /).waitFor();
+  await page.getByText("this table may be outdated or incomplete").waitFor();
 });
 
 test("a row made from several streams says which, and one that has ended keeps its history", async () => {
