@@ -1610,6 +1610,10 @@ class RowPage(_RowPage, total=False):
     """With `count=true`, the number of selected rows on all pages, regardless of `after` and `limit`."""
     count_capped: bool
     """There may be more rows than `count`, because counting stopped at 10,000 rows or at its time limit."""
+    has_stopped_rows: bool
+    """A row with the requested `prefix` has stopped, so rows may be outdated, or missing from the page and
+    from `count`. Without a prefix, an event whose key could not be computed also sets it. The projection's
+    status lists the causes."""
     deleted: RowPageDeleted
     """Streams that were deleted after the requested point in time, whose rows are therefore missing from the
     list. Reported on the first page only."""

@@ -61,6 +61,8 @@ export interface RowsPage<S> {
     count?: number;
     /** There may be more rows than `count`, because the node stops counting at 10,000 rows or after one second. */
     countCapped?: boolean;
+    /** A row with the prefix has stopped, so rows may be outdated, or missing from the page and from `count`. */
+    hasStoppedRows?: boolean;
 }
 /** Implements `Client.row`. */
 export declare function readRow<S>(cluster: Cluster, projection: string, key: string, options: StateOptions & {

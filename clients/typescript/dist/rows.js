@@ -56,11 +56,13 @@ export function listRows(cluster, projection, options) {
 /** Implements `Client.rowsPage`. */
 export async function rowsPage(cluster, projection, options) {
     checkOptions("rowsPage", options, [...rowsOptionNames, "count"]);
-    const { rows, next, as_of, generation, failed, deleted, count, count_capped } = await send(cluster, rowsCall(cluster, projection, options));
+    const page = await send(cluster, rowsCall(cluster, projection, options));
+    const { rows, next, as_of, generation, failed, deleted, count, count_capped } = page;
     if (failed && rows.length === 0)
         console.warn(`cairn: ${describeFailures(projection, failed)}`);
     const counted = count === undefined ? {} : { count, countCapped: count_capped ?? false };
-    return { rows: rows, next, asOf: as_of, generation, failed, deleted, ...counted };
+    const stopped = page.has_stopped_rows ? { hasStoppedRows: true } : {};
+    return { rows: rows, next, asOf: as_of, generation, failed, deleted, ...counted, ...stopped };
 }
 /** Implements `Client.rowHistory`. */
 export function rowHistory(cluster, projection, key, options) {

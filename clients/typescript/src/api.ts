@@ -1748,6 +1748,12 @@ export type RowPage = {
   /** There may be more rows than `count`, because counting stopped at 10,000 rows or at its time limit. */
   count_capped?: boolean;
   /**
+   * A row with the requested `prefix` has stopped, so rows may be outdated, or missing from the page and
+   * from `count`. Without a prefix, an event whose key could not be computed also sets it. The projection's
+   * status lists the causes.
+   */
+  has_stopped_rows?: boolean;
+  /**
    * Streams that were deleted after the requested point in time, whose rows are therefore missing from the
    * list. Reported on the first page only.
    */
