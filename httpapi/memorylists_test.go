@@ -71,6 +71,7 @@ func TestMemory_NestedLists(t *testing.T) {
 		{"POST /v1/processes/fulfil/cancel", "json", `{"removed":` + listOf(`""`, many) + `}`},
 		{"POST /v1/processes/fulfil/end", "json", `{"removed":` + listOf(`""`, many) + `}`},
 		{"POST /v1/processes/fulfil/wake", "json", `{"removed":` + listOf(`""`, many) + `}`},
+		{"POST /v1/processes/fulfil/start", "json", `{"removed":` + listOf(`""`, many) + `}`},
 		{"POST /v1/processes/fulfil/rerun", "json", `{"undoes":{"Released":` + listOf(`""`, many) + `}}`},
 		{"POST /v1/releases", "json", `{"steps":[{"definition":{"init":` + listOf("{}", many) + `}}]}`},
 		{"POST /v1/processes/fulfil/report", "json", `{"did":{"also":` + listOf("{}", many) + `}}`},

@@ -100,7 +100,7 @@ func checkProcesses(t *testing.T, ts *apitest.Server, check func(method, path, t
 		}
 		check("POST", path+"/report", at+"/report", body, apitest.IsJSON)
 	}
-	for _, command := range [][2]string{{"wake", ""}, {"retry", ""}, {"rerun", ""}, {"cancel", ""}, {"cancel", `,"reason":"late"`}, {"end", ""}, {"end", ""}} {
+	for _, command := range [][2]string{{"wake", ""}, {"retry", ""}, {"rerun", ""}, {"start", ""}, {"cancel", ""}, {"cancel", `,"reason":"late"`}, {"end", ""}, {"end", ""}} {
 		check("POST", path+"/"+command[0], at+"/"+command[0], `{"process":"order:1"`+command[1]+`}`, apitest.IsJSON)
 		check("GET", path+"/cancellations", at+"/cancellations", "")
 		check("GET", path+"/finished", at+"/finished", "")

@@ -70,5 +70,5 @@ func TestProcessStart_AfterSeek(t *testing.T) {
 	n.says("group seek fulfil --after", fmt.Sprint(last))
 	n.expect(n.says("workflow start fulfil order:7"), "order:7 starts with the OrderPlaced")
 	n.work(n.fulfil())
-	n.soon("workflow list fulfil --finished", "order:7", "completed")
+	n.soon("read fulfil-7", "Shipped")
 }

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from cairn_events import Event, Failure, Process, ProcessTest, Step
+
 from tests.proxy import CASES, need_cairn
 
 
@@ -40,11 +41,11 @@ class WorkflowGuide(unittest.TestCase):
 
     def test_outcomes(self) -> None:
         need_cairn()
-        with ProcessTest("fulfil", fulfil, key="order", begins="OrderPlaced", hears=["PaymentReceived", "OrderCancelled"], strict=True) as shop:
-            for order in (1, 2, 3):
-                shop.append(Event("OrderPlaced", {"total": 90}, tags=[f"order:{order}"]))
-            shop.append(Event("PaymentReceived", tags=["order:1"]), Event("OrderCancelled", tags=["order:2"]))
-            shop.advance("15m")
-            for order, last in ((1, "ship 1"), (2, "refund charge 9 9"), (3, "refund charge 9 9")):
-                self.assertEqual(["charge 9", last], [event.data for event in shop.events(f"fulfil-{order}") if isinstance(event.data, str)])
-            self.assertEqual(["ItemTaken"] * 3 + ["ItemReturned"] * 2, [event.type for event in shop.events("stock")])
+        shop = ProcessTest("fulfil", fulfil, key="order", begins="OrderPlaced", hears=["PaymentReceived", "OrderCancelled"], strict=True)
+        for order in (1, 2, 3):
+            shop.append(Event("OrderPlaced", {"total": 90}, tags=[f"order:{order}"]))
+        shop.append(Event("PaymentReceived", tags=["order:1"]), Event("OrderCancelled", tags=["order:2"]))
+        shop.advance("15m")
+        for order, last in ((1, "ship 1"), (2, "refund charge 9 9"), (3, "refund charge 9 9")):
+            self.assertEqual(["charge 9", last], [event.data for event in shop.read(f"fulfil-{order}") if isinstance(event.data, str)])
+        self.assertEqual(["ItemTaken"] * 3 + ["ItemReturned"] * 2, [event.type for event in shop.read("stock")])
