@@ -88,6 +88,7 @@ func (p *eventParser) event(e *event.Event) {
 		e.By = p.name(&p.by)
 	}
 	e.Erased = p.optional(`,"erased":true`)
+	e.History = p.optional(`,"history":true`)
 	p.literal(`}`)
 }
 

@@ -37,6 +37,7 @@ import (
 //   - bit 1: the event is a copy of an erased event (since ClusterVersionErasedCopies).
 //   - bit 2: a trace context follows: the traceparent as encoded by AppendTrace, then the tracestate (since
 //     ClusterVersionTraces).
+//   - bit 3: the event is history (since ClusterVersionHistory).
 //
 // Since ClusterVersionAtomicTimers, a client's append may end with an event in StreamTimers that has no type. That event
 // is not stored. Its data is an encoded system command, which sets and cancels timers if the append is accepted.
@@ -251,6 +252,7 @@ const (
 	flagIDChosen   = 1
 	flagErasedCopy = 2
 	flagTraced     = 4
+	flagHistory    = 8
 )
 
 func appendEvent(dst []byte, e *Event) []byte {
@@ -261,6 +263,9 @@ func appendEvent(dst []byte, e *Event) []byte {
 	}
 	if e.Erased {
 		dst[flagsOffset] |= flagErasedCopy
+	}
+	if e.History {
+		dst[flagsOffset] |= flagHistory
 	}
 
 	dst = appendText(dst, e.Stream)
@@ -286,11 +291,11 @@ func appendEvent(dst []byte, e *Event) []byte {
 
 func (r *reader) event() Event {
 	flags := r.byte()
-	if flags&^(flagIDChosen|flagErasedCopy|flagTraced) != 0 {
+	if flags&^(flagIDChosen|flagErasedCopy|flagTraced|flagHistory) != 0 {
 		r.bad = true
 	}
 	copied := flags&flagErasedCopy != 0
-	e := Event{IDChosen: flags&flagIDChosen != 0, Erased: copied, ErasedCopy: copied}
+	e := Event{IDChosen: flags&flagIDChosen != 0, Erased: copied, ErasedCopy: copied, History: flags&flagHistory != 0}
 
 	e.Stream = r.text()
 	e.Type = r.text()

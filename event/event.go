@@ -62,6 +62,11 @@ type Event struct {
 	// ErasedCopy is set on reads if the event was imported already erased, so this log never contained its payload.
 	ErasedCopy bool
 
+	// History marks an event that records the past, such as one from a migration. Reads, subscriptions, conditions and
+	// projections treat it like any other. Workflows never receive it, and consumer groups only if they ask for history.
+	// Deduplication ignores the mark. It requires ClusterVersionHistory.
+	History bool
+
 	Schema uint32 // schema version that the data was validated against; zero for none, or BeforeSchemas
 	Tags   []string
 
@@ -190,6 +195,11 @@ type Append struct {
 	// append is applied, the server chooses again. Both require ClusterVersionForms.
 	Unnamed []int
 	Schemas uint32
+}
+
+// HasHistory reports whether any of the events is marked as history.
+func (a *Append) HasHistory() bool {
+	return slices.ContainsFunc(a.Events, func(e Event) bool { return e.History })
 }
 
 // BeforeSchemas is a special value of Event.Schema for appending data in the shape that its type had before its first

@@ -90,6 +90,9 @@ func appendSent(dst []byte, e *Event) []byte {
 	if e.Erased {
 		dst = append(dst, `,"erased":true`...)
 	}
+	if e.History {
+		dst = append(dst, `,"history":true`...)
+	}
 	dst = appendMember(dst, "upcast_error", e.UpcastError)
 	if len(e.Settles) > 0 {
 		dst = appendSettles(dst, e.Settles)
@@ -317,6 +320,8 @@ func (e *Event) member(name string, d *Decoder, maxTags int) (known bool, err er
 		return true, d.Base64(&e.Data)
 	case "meta":
 		return true, d.Object(&e.Meta)
+	case "history":
+		return true, d.Bool(&e.History)
 	}
 	for i, at := range e.Attributes() {
 		if Attributes[i].Name == name {

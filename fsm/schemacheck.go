@@ -74,6 +74,9 @@ func (m *Machine) checkAppend(a *event.Append, checksUpcasts bool) (*event.Outco
 	if refusal := unsupported(a.Conditions, version); refusal != nil {
 		return refusal, nil
 	}
+	if version < event.ClusterVersionHistory && a.HasHistory() { // without the mark, workers would act on the events
+		return new(refused(versionNeeded("events that are marked as history need", event.ClusterVersionHistory, version))), nil
+	}
 
 	for _, i := range a.Unnamed { // clear the schema versions that an earlier Check selected
 		a.Events[i].Schema = 0

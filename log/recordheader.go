@@ -35,6 +35,7 @@ import (
 //	24      bytes   consumer group settlements    empty, or not the append's first event
 //	25      bytes   traceparent in binary form    no trace context
 //	26      bytes   tracestate                    empty
+//	27      varint  1: the event is history       not history
 //
 // The encoding is canonical, so all nodes write the same bytes: fields are in ascending order, varints are minimal, and
 // optional fields are omitted whenever possible. The decoder skips fields with higher numbers, but they remain part of
@@ -66,8 +67,9 @@ const (
 	fieldSettles
 	fieldTraceParent
 	fieldTraceState
+	fieldHistory
 
-	lastField = fieldTraceState
+	lastField = fieldHistory
 )
 
 const (
@@ -104,7 +106,7 @@ var formOf = [lastField + 1]form{
 	fieldCorrelationUUID: formUUID, fieldCorrelation: formOtherID, fieldCausationUUID: formUUID, fieldCausation: formOtherID,
 	fieldCompensatesUUID: formUUID, fieldCompensates: formOtherID,
 	fieldSchema: formSmall, fieldContentType: formSomeText, fieldBy: formNumber, fieldAppendKey: formSomeText, fieldErasedCopy: formFlag, fieldSettles: formSomeText,
-	fieldTraceParent: formSomeText, fieldTraceState: formSomeText,
+	fieldTraceParent: formSomeText, fieldTraceState: formSomeText, fieldHistory: formFlag,
 }
 
 // uuidFields is the set of fields that hold UUIDs.
@@ -200,6 +202,9 @@ func appendHeader(dst []byte, e *event.Event) (header []byte, digest int) {
 			dst = appendText(dst, fieldTraceState, state)
 		}
 	}
+	if e.History {
+		dst = appendVarint(dst, fieldHistory, 1)
+	}
 	return dst, digest
 }
 
@@ -240,6 +245,7 @@ func (d *decoder) event(header []byte, e *event.Event) error {
 	e.ByNumber = d.number[fieldBy]
 	e.AppendKey = str(fieldAppendKey)
 	e.ErasedCopy = d.number[fieldErasedCopy] == 1
+	e.History = d.number[fieldHistory] == 1
 	e.Trace = ""
 	if d.seen&(1<<fieldTraceParent) != 0 {
 		e.Trace = event.JoinTrace(event.DecodeTrace(str(fieldTraceParent)), str(fieldTraceState))

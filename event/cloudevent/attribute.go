@@ -49,7 +49,7 @@ type attributes []attribute
 
 // elsewhere lists the attributes that are not stored in metadata, because they map to Event fields or are generated on
 // reads.
-var elsewhere = []string{"specversion", "type", "correlationid", "causationid", "cairnposition", "cairnversion", "cairnby", upcastError, erased}
+var elsewhere = []string{"specversion", "type", "correlationid", "causationid", "cairnposition", "cairnversion", "cairnby", upcastError, erased, history}
 
 // attributeRules holds the validation rules for standard attributes, all of which must be non-empty strings.
 var attributeRules = map[string]struct {

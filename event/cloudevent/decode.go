@@ -192,6 +192,7 @@ func (c *cloudEvent) event() (event.Event, error) {
 		return event.Event{}, err
 	}
 	e.Erased = attrs.isTrue(erased)
+	e.History = attrs.isTrue(history)
 	e.Meta = attrs.appendMeta(nil, c.data.present)
 	if len(e.Meta) > event.MaxMeta {
 		return event.Event{}, &event.TooLargeError{Field: "attributes", Size: len(e.Meta), Limit: event.MaxMeta}

@@ -64,10 +64,11 @@ func originalOf(e *event.Event) (o original, ok bool) {
 	return o, !hasJSONData || isJSONMedia(o.attributes.text("datacontenttype"))
 }
 
-// These extension attributes carry Event.UpcastError and Event.Erased.
+// These extension attributes carry Event.UpcastError, Event.Erased and Event.History.
 const (
 	upcastError = "cairnupcasterror"
 	erased      = "cairnerased"
+	history     = "cairnhistory"
 )
 
 // Append appends e to dst as a CloudEvent in structured mode. converted indicates that e's data has been converted to
@@ -108,6 +109,9 @@ func Append(dst []byte, e *event.Event, converted bool) []byte {
 	dst = appendTextMember(dst, "cairnversion", strconv.FormatUint(e.Version, 10))
 	dst = appendTextMember(dst, "cairnby", e.By)
 	dst = appendTextMember(dst, upcastError, e.UpcastError)
+	if e.History {
+		dst = append(dst, `,"`+history+`":true`...)
+	}
 	switch {
 	case e.Erased:
 		dst = append(dst, `,"`+erased+`":true`...)

@@ -15,7 +15,7 @@ type Part int
 // These are the classes of event fields.
 const (
 	Content Part = iota // sent by clients and compared for deduplication
-	Naming              // sent by clients but not compared: ID, schema version and trace context
+	Naming              // sent by clients but not compared: ID, schema version, trace context and history mark
 	Placing             // assigned by the cluster when it accepts the event
 	Noting              // set when the event is read, and not stored
 )
@@ -23,7 +23,7 @@ const (
 // parts classifies the fields of event.Event that are not Content. A new field is therefore tested as Content until it
 // is listed here.
 var parts = map[string]Part{
-	"ID": Naming, "IDChosen": Naming, "Schema": Naming, "Trace": Naming,
+	"ID": Naming, "IDChosen": Naming, "Schema": Naming, "Trace": Naming, "History": Naming,
 	"Position": Placing, "Version": Placing, "Time": Placing, "AppendSize": Placing, "AppendPlace": Placing, "AppendKey": Placing, "Settles": Placing, "ByNumber": Placing,
 	"By": Noting, "Erased": Noting, "ErasedCopy": Noting, "UpcastError": Noting, "DataSize": Noting, "MetaSize": Noting,
 }

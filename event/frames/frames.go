@@ -32,7 +32,7 @@ var errMalformed = errors.New("the frame is malformed")
 
 // needsJSON reports whether e has a field that a binary frame lacks.
 func needsJSON(e *event.Event) bool {
-	return e.DataSize > 0 || e.MetaSize > 0 || e.UpcastError != "" || len(e.Settles) > 0
+	return e.DataSize > 0 || e.MetaSize > 0 || e.UpcastError != "" || len(e.Settles) > 0 || e.History
 }
 
 // Append appends the frame of e, which is no larger than e.JSONSize.

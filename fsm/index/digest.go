@@ -44,7 +44,7 @@ const (
 // tallyNames holds the name of each kind of record for use in messages.
 var tallyNames = func() [tallies]string {
 	names := [tallies]string{
-		kindStream: "streams", kindCategory: "categories", kindType: "types", kindTag: "tags", kindSystem: "system events",
+		kindStream: "streams", kindCategory: "categories", kindType: "types", kindTag: "tags", kindSystem: "system events", kindHistory: "history events",
 		tallyVersions: "stream versions", tallyIDs: "client-supplied ids", tallyRecords: "state machine records",
 	}
 	for _, a := range event.Attributes {

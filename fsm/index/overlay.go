@@ -109,6 +109,9 @@ func (o *overlay) gather(e *event.Event) {
 			term(kindTag, tag)
 		}
 	}
+	if e.History {
+		term(kindHistory, "")
+	}
 	for i, text := range e.Attributes() {
 		if *text != "" {
 			term(kind(event.Attributes[i].Term), *text)

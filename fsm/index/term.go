@@ -13,10 +13,12 @@ const (
 	// kindSystem has a single term, the empty string, which lists all events of system ('$') streams. These are few and
 	// positions have no gaps, so the set of all other events needs no postings of its own.
 	kindSystem kind = 8
-	// Kinds 5 to 7 and 9 to 15 are reserved for event.Attributes.
+	// kindHistory also has only the empty term, which lists the events that are marked as history.
+	kindHistory kind = 15
+	// Kinds 5 to 7 and 9 to 14 are reserved for event.Attributes.
 )
 
-func (k kind) isAttribute() bool { return k > kindTag && k != kindSystem && k < tallyVersions }
+func (k kind) isAttribute() bool { return k > kindTag && k != kindSystem && k < kindHistory }
 
 // packedUUID is a flag in a term's kind byte. It indicates that the value is a canonical lower-case UUID, stored as 16
 // bytes instead of 36 characters.

@@ -227,6 +227,15 @@ func (v *View) Select(f *event.Filter, after, before uint64, backward bool) (it 
 	return p.iter(candidates.source, bound), exact, true
 }
 
+// History returns the ascending positions of the events after a position that are marked as history.
+func (v *View) History(after uint64) Iter {
+	if v.err != nil {
+		return failedIter(v.err)
+	}
+	p := &plan{v: v, low: after}
+	return p.iter(p.term(kindHistory, "").source, after)
+}
+
 // GetAll returns the values most recently stored by Index.Put, or nil, for one or more ascending keys. It scans the range
 // that they span. The values may be newer than the view's position.
 func (v *View) GetAll(keys [][]byte) (values [][]byte, err error) {

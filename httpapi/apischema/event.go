@@ -34,6 +34,9 @@ type NewEvent struct {
 	// Marks a copy of an erased event, without data or metadata. It is stored as erased, and projections skip it. Below
 	// cluster version 4 it is stored as an ordinary event.
 	Erased bool `json:"erased,omitzero"`
+	// Marks an event that records the past. Workflows never receive it, and consumer groups only if they set `history`.
+	// It is ignored when detecting duplicates. Requires cluster version 12.
+	History bool `json:"history,omitzero"`
 }
 
 // An event to append, with the name of its stream.
@@ -68,6 +71,8 @@ type Event struct {
 	Schema      uint64         `json:"schema,omitzero"`                    // The schema version of the data. It is 0 or omitted if the event has none.
 	// If `true`, the payload has been erased: `data` is `null` or `data_base64` is empty, and `meta` is omitted.
 	Erased bool `json:"erased,omitzero"`
+	// If `true`, the event was appended as history, so it should cause no side effects.
+	History bool `json:"history,omitzero"`
 	// The consumer group deliveries that the append acknowledged, or the timer that triggered it. Set only on the first
 	// event of an append.
 	Settles []SettledBy `json:"settles,omitzero"`
@@ -113,10 +118,11 @@ type CloudEvent struct {
 	// Version of the event in its stream, in decimal. Ignored on append.
 	Cairnversion string `json:"cairnversion,omitzero"`
 	// If `true`, the payload and the original attributes have been erased. On append, the event is stored as erased.
-	Cairnerased bool   `json:"cairnerased,omitzero"`
-	Cairnby     string `json:"cairnby,omitzero"`     // Name of the token that appended the event.
-	Data        any    `json:"data,omitzero"`        // The data: any JSON value, or a string for other media types.
-	DataBase64  []byte `json:"data_base64,omitzero"` // The data in base64, instead of `data`.
+	Cairnerased  bool   `json:"cairnerased,omitzero"`
+	Cairnhistory bool   `json:"cairnhistory,omitzero"` // The event's `history`.
+	Cairnby      string `json:"cairnby,omitzero"`      // Name of the token that appended the event.
+	Data         any    `json:"data,omitzero"`         // The data: any JSON value, or a string for other media types.
+	DataBase64   []byte `json:"data_base64,omitzero"`  // The data in base64, instead of `data`.
 }
 
 // CloudEvents in batched mode.
