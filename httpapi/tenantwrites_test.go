@@ -88,7 +88,7 @@ func TestTenantToken_EveryWrite(t *testing.T) {
 			a := ts.Do("POST", w.path, strings.Replace(w.body, "FIELD", field, 1), w.media, acme)
 			return a.Body, ts.Store.Last() > before
 		}
-		for _, field := range []string{`"tags":["job:acme.1","job:globex.1"]`, `"tags":["urgent"]`, `"tags":["acme.job:1"]`, `"erased":true`, `"before_schemas":true`} {
+		for _, field := range []string{`"tags":["job:acme.1","job:globex.1"]`, `"tags":["urgent"]`, `"tags":["acme.job:1"]`, `"erased":true`, `"before_schemas":true`, `"history":true`} {
 			if body, wrote := send(field); wrote || !strings.Contains(body, `"status":403`) {
 				t.Errorf("%s with %s: got %s, want 403", w.name, field, body)
 			}

@@ -107,6 +107,9 @@ func (s *Service) prepareTimer(ctx context.Context, x *request.Exchange, t *time
 	if err := prepare(x, &t.Append, t.Key); err != nil {
 		return err
 	}
+	if t.Append.HasHistory() {
+		return request.Problemf(api.CodeInvalidRequest, "history: a scheduled event has not happened yet, so it cannot be history: append it now, or omit the mark")
+	}
 	if err := s.timers.CheckConditions(ctx, t.Append.Conditions); err != nil {
 		return err
 	}

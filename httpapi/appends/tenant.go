@@ -26,7 +26,7 @@ func checkTenant(c *access.Caller, a *event.Append) error {
 			continue // restoreOriginals has replaced a duplicate by the stored event
 		}
 		if field := importField(e); field != "" {
-			return request.Problemf(api.CodeForbidden, "%s%s: token %q belongs to a tenant, and cannot use this import field, which skips schemas or guards; "+
+			return request.Problemf(api.CodeForbidden, "%s%s: token %q belongs to a tenant, and cannot use this import field, which skips schemas, guards or workers; "+
 				"import with a token that has no tenant", eventPrefix(len(a.Events), i), field, c.Name)
 		}
 		if err := checkTags(c, tenant, e.Tags); err != nil {
@@ -43,6 +43,8 @@ func importField(e *event.Event) string {
 		return "erased"
 	case e.Schema == event.BeforeSchemas:
 		return "before_schemas"
+	case e.History:
+		return "history"
 	}
 	return ""
 }
