@@ -285,6 +285,11 @@ func (d *Definition) CheckVersion(clusterVersion uint32) error {
 	if d.Match.Within != nil && clusterVersion < event.ClusterVersionWithin {
 		return wrong("match.within", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionWithin, clusterVersion)
 	}
+	if clusterVersion < event.ClusterVersionHistory {
+		if path := d.historyReader(); path != "" {
+			return wrong(path, "event.history needs cluster version %d, and this cluster has version %d", event.ClusterVersionHistory, clusterVersion)
+		}
+	}
 	if d.Indexes != nil && clusterVersion < event.ClusterVersionIndexes {
 		return wrong("indexes", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionIndexes, clusterVersion)
 	}

@@ -44,7 +44,7 @@ func (in *Input) Type() string { return in.event.Type }
 
 // Reset sets in to what NewInputWithin returns, and reuses its memory.
 func (in *Input) Reset(e *event.Event, b *Budget) {
-	in.bind()
+	in.bind(e.History)
 	in.event = e
 	in.budget = b
 	in.members = expr.EventMembers(e)
@@ -56,11 +56,12 @@ func (in *Input) Reset(e *event.Event, b *Budget) {
 	in.parts = parts{}
 }
 
-// bind makes in.value refer to in.members.
-func (in *Input) bind() {
+// bind makes in.value refer to in.members, and sets event.history.
+func (in *Input) bind(isHistory bool) {
 	if in.value.Kind() == expr.Null {
 		in.value = expr.MapOf(expr.EventNames, in.members[:])
 	}
+	in.value = in.value.WithHistory(isHistory)
 }
 
 // run evaluates a program. The first of its variables is the event, in.value.

@@ -96,7 +96,7 @@ func (in *Input) Folds() bool { return in.rules.folds() }
 
 // A packed input has what the rules "when" and "ends" read, and never leaves the process:
 //
-//	number of the rules │ members │ form of the data │ (fields or data) │ (meta) │ (number of parts, part)
+//	2 × number of the rules + history mark │ members │ form of the data │ (fields or data) │ (meta) │ (number of parts, part)
 const (
 	packedNoData = iota
 	packedFields
@@ -106,7 +106,11 @@ const (
 // appendPacked appends all of a packed input except for its part.
 func (in *Input) appendPacked(dst []byte, payload *Payload) []byte {
 	e, n := in.event, &in.rules.rowNeeds
-	dst = binary.AppendUvarint(dst, uint64(in.rules.number))
+	head := 2 * uint64(in.rules.number)
+	if e.History {
+		head++
+	}
+	dst = binary.AppendUvarint(dst, head)
 	for _, i := range n.members {
 		dst = in.members[i].AppendPacked(dst, math.MaxInt)
 	}
@@ -126,10 +130,10 @@ func (in *Input) appendPacked(dst []byte, payload *Payload) []byte {
 
 // Unpack sets in to the result of Router.AppendPacked. The Input is then usable only for Advance.
 func (in *Input) Unpack(p *Projection, packed string) {
-	in.bind()
 	in.size = len(packed)
-	number, rest := expr.CutNumber(packed)
-	in.rules = p.code().numbered[number]
+	head, rest := expr.CutNumber(packed)
+	in.bind(head%2 == 1)
+	in.rules = p.code().numbered[head/2]
 	n := &in.rules.rowNeeds
 	for _, i := range n.members {
 		in.members[i], rest = expr.CutPacked(rest)

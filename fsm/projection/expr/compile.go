@@ -232,6 +232,9 @@ func (c *compiler) operand(e ast.Expr, name string, at sourcePos) (compiled, err
 
 // member compiles operand.name, or operand.?name, which yields an optional.
 func (c *compiler) member(operand ast.Expr, name string, at sourcePos, optional bool) (compiled, error) {
+	if name == "history" && !optional && c.isEvent(operand) {
+		return c.historyMark(), nil
+	}
 	receiver, err := c.operand(operand, name, at)
 	if err != nil {
 		return compiled{}, err

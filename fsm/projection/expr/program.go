@@ -60,6 +60,7 @@ type Program struct {
 type reads struct {
 	members map[string]sourcePos       // source position of the first reference to each field
 	inner   map[string]map[string]bool // subfields read of each field; "" means any subfield
+	history bool                       // event.history is read
 	whole   bool                       // the variable is used as a whole, so any field may be read
 }
 

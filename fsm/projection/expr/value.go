@@ -35,7 +35,7 @@ type Value struct {
 	double bool   // a Number computed by engine 1: bits are an IEEE 754 double
 	part   int32  // computed Number: exponent of a smallDecimal; Timestamp or Duration: nanoseconds
 	text   string // String: its text; Number: its JSON text, or "" if it was computed
-	bits   uint64 // Bool: 0 or 1; computed Number: units of a smallDecimal; Timestamp or Duration: seconds; Type: its Kind
+	bits   uint64 // Bool: 0 or 1; computed Number: units of a smallDecimal; Timestamp or Duration: seconds; Type: its Kind; Map: see WithHistory
 	node   *node  // List, Map or Optional
 }
 

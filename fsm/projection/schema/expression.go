@@ -50,6 +50,9 @@ func (r *Registration) compileUpcast(path, source string) (*upcast, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.ReadsHistory() {
+		return nil, &Error{Path: path, Message: "only projections can read event.history: convert all events of a version alike"}
+	}
 	reads := func(member string) bool { return p.Reads("event", member) }
 	fields, whole := p.MembersRead("data")
 	slices.Sort(fields)
