@@ -3,6 +3,7 @@ package group
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +35,7 @@ const (
 // because their order determines the canonical encoding that is stored in the log.
 type Definition struct {
 	Attempts  uint32           `json:"attempts"`
+	History   bool             `json:"history,omitzero"` // events that are marked as history are delivered too
 	Key       string           `json:"key"`
 	Lease     string           `json:"lease"`
 	Match     projection.Match `json:"match"`
@@ -45,6 +47,9 @@ type Definition struct {
 // Needs returns the minimum cluster version that supports the definition, and the prefix of the error message for older
 // clusters.
 func (d *Definition) Needs() (what string, version uint32) {
+	if d.History {
+		return "history needs", event.ClusterVersionHistory
+	}
 	if d.Match.Within != nil {
 		return "match.within needs", event.ClusterVersionWithin
 	}
@@ -65,10 +70,15 @@ func wrong(path, format string, args ...any) error {
 	return &Error{Path: path, Message: fmt.Sprintf(format, args...)}
 }
 
+// Defaults returns the settings of a definition that states none.
+func Defaults() *Definition {
+	return &Definition{Attempts: 20, Key: KeyStream, Lease: "30s", OnFailure: OnFailureHold}
+}
+
 // Parse decodes and validates a consumer group definition. Omitted fields are taken from old, or from the defaults if
 // old is nil. Any error is an *Error.
 func Parse(name string, b []byte, old *Definition) (*Definition, Start, error) {
-	d := &Definition{Attempts: 20, Key: KeyStream, Lease: "30s", OnFailure: OnFailureHold}
+	d := Defaults()
 	if old != nil {
 		*d = *old
 	}
@@ -105,6 +115,8 @@ func Parse(name string, b []byte, old *Definition) (*Definition, Start, error) {
 			return nil
 		case "attempts":
 			return dec.Uint32(&d.Attempts)
+		case "history":
+			return dec.Bool(&d.History)
 		case "on_failure":
 			return dec.Text(&d.OnFailure)
 		}
@@ -118,6 +130,10 @@ func Parse(name string, b []byte, old *Definition) (*Definition, Start, error) {
 		if err != nil {
 			return nil, start, err
 		}
+	}
+	drivesWorkflows := strings.HasPrefix(d.Key, keyTag) && slices.Contains(d.Match.Types, name+".Woken")
+	if d.History && drivesWorkflows {
+		return nil, start, wrong("history", "cannot be set for a workflow, which would repeat its steps for past events: use a separate group")
 	}
 	return d, start, d.normalize()
 }
@@ -226,6 +242,11 @@ func (d *Definition) Canonical() []byte {
 
 // LeaseTime returns how long a worker may hold delivered events before they are redelivered.
 func (d *Definition) LeaseTime() time.Duration { return d.lease }
+
+// Delivers reports whether e is one of the group's events.
+func (d *Definition) Delivers(e *event.Event) bool {
+	return (d.History || !e.History) && d.Match.Matches(e)
+}
 
 // IDOf returns the ordering key of e. An event without a key gets an ID of its own and is delivered independently.
 func (d *Definition) IDOf(e *event.Event) ID {

@@ -263,6 +263,9 @@ func (g *Group) redefine(body *event.GroupDefined, definition *Definition, posit
 	case g.Key != definition.Key || !bytes.Equal(g.MatchForm(), definition.MatchForm()):
 		return event.Refuse("match and key of group %s can't change: define a group with another name, and give it a start", body.Name)
 	}
+	if g.History != definition.History {
+		g.Matched = position
+	}
 	g.Definition = definition
 	g.Defined = position
 	g.StartType = startType

@@ -104,8 +104,13 @@ func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name str
 	if err := checkOwn(x, current); err != nil {
 		return true, err
 	}
-	if current != nil && start.Replaces != nil { // with "replaces", omitted fields keep their current values
-		if def, start, err = group.Parse(name, definition, current.Definition); err != nil {
+	if current != nil {
+		omitted := current.Definition // with "replaces", omitted fields keep their current values
+		if start.Replaces == nil {
+			omitted = group.Defaults()
+			omitted.History = current.History // a worker that predates the setting must not drop waiting events
+		}
+		if def, start, err = group.Parse(name, definition, omitted); err != nil {
 			return true, err
 		}
 	}

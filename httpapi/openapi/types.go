@@ -9,6 +9,7 @@
 //	StreamName          a named schema to use instead of the less specific Go type
 //	inline              embed the schema instead of referring to it
 //	required, optional  override what omitzero implies
+//	?name               on an embedded struct, keeps that member optional
 //	oneOf, anyOf        the struct's fields are the alternatives
 //	open, open=true     omit additionalProperties, or set it to true
 //	small               a number without a format
@@ -277,7 +278,7 @@ func (all Types) members(t *ast.StructType) (members Object, required []string) 
 					continue
 				}
 				members = append(members, m)
-				if r.requires(slices.Contains(always, m.Name)) {
+				if r.requires(slices.Contains(always, m.Name)) && !r.has("?"+m.Name) {
 					required = append(required, m.Name)
 				}
 			}

@@ -116,8 +116,10 @@ func readySince(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group, 
 	}
 	scanned := 0
 	err = v.Each(ctx, fsm.Selection{Filter: def.Filter(), After: max(cursor, m.Idle(g).Through)}, func(e *event.Event) (bool, error) {
-		scanned++
-		if !def.Match.Matches(e) {
+		if !e.History || def.History { // a large import must not hide the live events behind it
+			scanned++
+		}
+		if !def.Delivers(e) {
 			return scanned < lookedAt, nil
 		}
 		row, err := group.RowOf(rows, g, def.IDOf(e))

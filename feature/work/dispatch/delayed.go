@@ -53,7 +53,7 @@ func firstOpen(ctx context.Context, v *fsm.View, def *group.Definition, id group
 		return first, err
 	}
 	err = v.Each(ctx, fsm.Selection{Filter: def.FilterOf(id.Key), After: done}, func(e *event.Event) (bool, error) {
-		if !def.Match.Matches(e) || def.IDOf(e) != id {
+		if !def.Delivers(e) || def.IDOf(e) != id {
 			return true, nil
 		}
 		first = *e

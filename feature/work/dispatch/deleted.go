@@ -44,7 +44,7 @@ func (s *search) gone(position uint64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return !s.def.Match.Matches(&e), nil
+	return !s.def.Delivers(&e), nil
 }
 
 // drop makes the next proposal skip an ordering key's deleted event at position, or all its deleted events if position is the cursor.

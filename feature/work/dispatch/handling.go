@@ -34,7 +34,7 @@ func HandlingOf(ctx context.Context, m fsm.Reader, position uint64, now int64, b
 	eras := sync.OnceValues(func() (map[string][]era, error) { return erasOf(ctx, v, groups, position) })
 	for _, g := range groups.All() {
 		def := withAllNames(m, g)
-		if !may(g.Name) || !def.Match.Matches(&e) {
+		if !may(g.Name) || !def.Delivers(&e) {
 			continue
 		}
 		if due() {

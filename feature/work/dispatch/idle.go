@@ -80,7 +80,7 @@ func SkipIdle(ctx context.Context, m *fsm.Machine, groups []*group.Group, after,
 		}
 		name, isGroupStream := strings.CutPrefix(e.Stream, event.StreamGroupPrefix)
 		idle = slices.DeleteFunc(idle, func(g *group.Group) bool {
-			return isGroupStream && g.Name == name || settles(e, g.Name) || defs[g].Match.Matches(e)
+			return isGroupStream && g.Name == name || settles(e, g.Name) || defs[g].Delivers(e)
 		})
 		return true, nil
 	})

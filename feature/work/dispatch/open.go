@@ -77,7 +77,7 @@ type openGroup struct {
 
 // has reports whether e is leased, pending or parked in the group.
 func (g *openGroup) has(v *fsm.View, e *event.Event) (bool, error) {
-	if e.Position <= g.After || !g.def.Match.Matches(e) {
+	if e.Position <= g.After || !g.def.Delivers(e) {
 		return false, nil
 	}
 	if e.Position > g.cursor {

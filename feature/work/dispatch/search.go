@@ -266,7 +266,7 @@ func (s *search) findOfKey(k *event.KeyLeased, after uint64) error {
 		Before: s.from + 1,
 	}
 	return s.view.Each(s.ctx, selection, func(e *event.Event) (bool, error) {
-		if !s.def.Match.Matches(e) || s.def.IDOf(e).Key != k.Key {
+		if !s.def.Delivers(e) || s.def.IDOf(e).Key != k.Key {
 			return true, nil
 		}
 		if len(k.Positions) == limit {
@@ -283,7 +283,7 @@ func (s *search) findNew(seen uint64) error {
 	busy := map[string]bool{}
 	stopped := false
 	err := s.view.Each(s.ctx, fsm.Selection{Filter: s.def.Filter(), After: seen, Before: s.end + 1}, func(e *event.Event) (bool, error) {
-		if !s.def.Match.Matches(e) {
+		if !s.def.Delivers(e) {
 			return true, nil
 		}
 		s.visited++

@@ -1,11 +1,13 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/group"
+	"cairn/fsm/index"
 )
 
 // MaxCounted caps the counts of waiting and parked events.
@@ -199,15 +201,34 @@ func (c *groupCount) each(s fsm.Selection, key string, visit func(position uint6
 		if indexed {
 			defer positions.Close()
 		}
-		for exact {
-			p, ok := positions.Next()
-			if !ok || p >= s.Before || !visit(p) {
-				return positions.Err()
-			}
+		if exact {
+			return c.eachIndexed(positions, s, visit)
 		}
 	}
 	return c.view.Each(c.ctx, s, func(e *event.Event) (bool, error) {
-		skip := !c.def.Match.Matches(e) || key != "" && c.def.IDOf(e).Key != key
+		skip := !c.def.Delivers(e) || key != "" && c.def.IDOf(e).Key != key
 		return skip || visit(e.Position), nil
 	})
+}
+
+// eachIndexed visits the positions that the index has found for s, except for history that the group skips.
+func (c *groupCount) eachIndexed(positions index.Iter, s fsm.Selection, visit func(position uint64) (more bool)) error {
+	history := c.view.Index().History(s.After)
+	defer history.Close()
+	var skipped uint64 // the next position of history
+	maySkip := !c.def.History
+	for {
+		p, ok := positions.Next()
+		if !ok || p >= s.Before {
+			break
+		}
+		if maySkip && skipped < p {
+			history.Seek(p)
+			skipped, maySkip = history.Next()
+		}
+		if p != skipped && !visit(p) {
+			break
+		}
+	}
+	return cmp.Or(positions.Err(), history.Err())
 }

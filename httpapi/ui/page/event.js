@@ -163,6 +163,7 @@ function details(event) {
         h("a", { href: to(["log"], { correlation_id: event.correlation_id }) }, event.correlation_id),
     ],
     ["Compensates", event.compensates],
+    ["History", event.history ? "Yes: workflows and most consumer groups skip it" : undefined],
     ["Schema", event.schema],
     ["Trace", event.traceparent],
     ["ID", event.id],

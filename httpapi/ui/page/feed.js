@@ -7,7 +7,7 @@ import { parse } from "./json.js";
  * @typedef {{ position: number, stream: string, version: number, time: string, type: string, id: string, data?: any,
  *   data_preview?: string, data_size?: number, content_type?: string, data_base64?: string, tags?: string[],
  *   correlation_id?: string, causation_id?: string, compensates?: string, traceparent?: string, meta?: any, meta_size?: number,
- *   schema?: number, erased?: boolean, by?: string, upcast_error?: string,
+ *   schema?: number, erased?: boolean, history?: boolean, by?: string, upcast_error?: string,
  *   settles?: { group: string, position: number, fence: number, due?: string }[] }} Event
  */
 

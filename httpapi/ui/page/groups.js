@@ -11,7 +11,7 @@ import { pretty } from "./value.js";
 import { count, distance, number } from "./words.js";
 
 /**
- * @typedef {{ name: string, match: any, key?: string, lease?: string, attempts?: number, on_failure?: string,
+ * @typedef {{ name: string, match: any, key?: string, lease?: string, attempts?: number, on_failure?: string, history?: boolean,
  *   after: number, cursor: number, paused?: boolean, held?: boolean, under_way: number, waiting: number, parked: number,
  *   oldest?: string, unattended?: boolean, last_worker?: { name: string, time: string }, warnings?: string[],
  *   instances?: string }} Group instances: the count of its unfinished processes
@@ -62,7 +62,7 @@ export const groupHead = () =>
 
 /** Renders the side panel for the selected group. @param {Group} group @param {boolean} mayAct @param {() => void} changed */
 export function groupDetails(group, mayAct, changed) {
-  const { name, parked, paused, match, key, lease, attempts, on_failure, cursor } = group;
+  const { name, parked, paused, match, key, lease, attempts, on_failure, history, cursor } = group;
   const post = (/** @type {string} */ what) => () =>
     ask(`${path`/v1/groups/${name}`}/${what}`, { method: "POST", body: {} }).then(changed);
   const all = (/** @type {"retry" | "drop"} */ what) => () => decide(name, what).then(changed);
@@ -103,7 +103,7 @@ export function groupDetails(group, mayAct, changed) {
       "details",
       null,
       h("summary", null, "Definition"),
-      pretty({ match, key, lease, attempts, on_failure }, "Definition"),
+      pretty({ match, key, lease, attempts, on_failure, history }, "Definition"),
     ),
   );
 }
