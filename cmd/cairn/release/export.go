@@ -63,6 +63,9 @@ func export(ctx context.Context, c *client.Client, dir string, s *Step) error {
 		return err // nil if the group has been deleted since
 	}
 	settings := map[string]any{"name": s.Name, "lease": g.Lease, "attempts": g.Attempts, "on_failure": g.OnFailure}
+	if g.History {
+		settings["history"] = true
+	}
 	if p := process.GroupOf(s.Name, g.Key, g.Match.Types); p != nil {
 		types := p.Types
 		if len(types) > 1 {

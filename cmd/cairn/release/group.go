@@ -96,6 +96,9 @@ func planGroup(d definitions.Group, ofProcess bool) planFunc {
 			OnFailure: next.OnFailure,
 			Replaces:  &status.Defined,
 		}
+		if next.History || old != nil && old.History { // older nodes reject the field
+			form.History = &next.History
+		}
 		s.run = func(ctx context.Context) error {
 			_, err := p.c.DefineGroup(ctx, d.Name, form)
 			return err

@@ -26,7 +26,8 @@ type putFlags struct {
 		Streams      []string `json:"streams,omitempty"`
 		Within       []string `json:"within,omitempty"`
 	}
-	def client.GroupDefinition
+	def     client.GroupDefinition
+	history bool
 }
 
 func newGroupPut(a *cli.App) *cobra.Command {
@@ -63,6 +64,7 @@ tags that begin with customer:). It cannot be changed: define a new group with -
 	flags.StringVar(&f.def.Lease, "lease", "", "time a worker has to handle an event unless it extends the lease (default 30s)")
 	flags.Uint32Var(&f.def.Attempts, "attempts", 0, "number of delivery attempts before an event is parked (default 20)")
 	flags.StringVar(&f.def.OnFailure, "on-failure", "", "whether an event that is parked from now on blocks later events with its key: hold or skip (default hold)")
+	flags.BoolVar(&f.history, "history", false, "also deliver events that were imported as history; --history=false stops that")
 	cli.RequireValues(flags, "file", "type", "tag", "category", "prefix", "stream", "within", "key", "start", "lease", "on-failure")
 	cli.MarkSettings(flags, "lease", "on-failure")
 	return cmd
@@ -70,8 +72,16 @@ tags that begin with customer:). It cannot be changed: define a new group with -
 
 // optionsText returns a human-readable description of a consumer group's options.
 func optionsText(d *client.GroupDefinition) string {
-	return fmt.Sprintf("ordered by %s; lease %s; an event is parked after %s, and later events with its key %s\n", words.Printable(d.Key), d.Lease,
-		words.Counted(uint64(d.Attempts), "attempt"), map[string]string{"hold": "wait", "skip": "continue"}[d.OnFailure])
+	return fmt.Sprintf("ordered by %s; lease %s; an event is parked after %s, and later events with its key %s%s\n", words.Printable(d.Key), d.Lease,
+		words.Counted(uint64(d.Attempts), "attempt"), map[string]string{"hold": "wait", "skip": "continue"}[d.OnFailure], ifHistory(d, "; also delivers history"))
+}
+
+// ifHistory returns text if the group delivers history, and "" otherwise.
+func ifHistory(d *client.GroupDefinition, text string) string {
+	if d.History != nil && *d.History {
+		return text
+	}
+	return ""
 }
 
 // undoDeleteGroup returns the command line that recreates a deleted consumer group, starting at its first
@@ -90,7 +100,7 @@ func undoDeleteGroup(g *client.Group) string {
 		words.Flag("type", m.Types...) + words.Flag("tag", m.Tags...) + words.Flag("category", m.Category) +
 		words.Flag("prefix", m.StreamPrefix) + words.Flag("stream", m.Streams...) + words.Flag("within", m.Within...) +
 		words.Flag("key", g.Key) + words.Flag("lease", g.Lease) + words.Flag("attempts", fmt.Sprint(g.Attempts)) +
-		words.Flag("on-failure", g.OnFailure) + words.Flag("start", fmt.Sprint(after))
+		words.Flag("on-failure", g.OnFailure) + ifHistory(&g.GroupDefinition, " --history") + words.Flag("start", fmt.Sprint(after))
 }
 
 // defineGroup creates a consumer group or, if it exists, updates the fields that are set in d.
@@ -125,7 +135,7 @@ type groupDocument struct {
 }
 
 func groupPut(a *cli.App, cmd *cobra.Command, args []string, f *putFlags) error {
-	byFlags := cli.CountChanged(cmd, "type", "tag", "category", "prefix", "stream", "within", "key", "start", "lease", "attempts", "on-failure") > 0
+	byFlags := cli.CountChanged(cmd, "type", "tag", "category", "prefix", "stream", "within", "key", "start", "lease", "attempts", "on-failure", "history") > 0
 	var all []groupDocument
 	switch {
 	case len(f.files) > 0 && (len(args) > 0 || byFlags):
@@ -139,6 +149,9 @@ func groupPut(a *cli.App, cmd *cobra.Command, args []string, f *putFlags) error 
 				return err
 			}
 			f.def.Match = match
+		}
+		if cmd.Flags().Changed("history") {
+			f.def.History = &f.history
 		}
 		all = append(all, groupDocument{Name: args[0], GroupDefinition: f.def})
 	}
