@@ -185,6 +185,9 @@ var errImported = park("the workflow cannot continue, because " + importedReason
 
 // begin initializes h from first, the workflow's Begun event.
 func (h *history) begin(ctx context.Context, log Reader, first *event.Event, begins string) error {
+	if first.History {
+		return errImported
+	}
 	if first.Erased {
 		return h.beginErased(ctx, log, first)
 	}

@@ -148,7 +148,7 @@ func (n *Needs) Data(ctx context.Context, g *Group, e *event.Event) ([]string, e
 		}
 	}
 	heard := g.isAmong(e.Type, g.Types...) && g.HearsIn(e.Stream)
-	if !heard {
+	if !heard || e.History {
 		return nil, nil
 	}
 	onlyWakes := e.Type == g.Own(TypeWoken) && g.cancellationOf(e) == nil
@@ -160,7 +160,7 @@ func (n *Needs) Data(ctx context.Context, g *Group, e *event.Event) ([]string, e
 
 // Delivery returns the tags of the workflows that could stall if the Woken event e were never delivered.
 func (n *Needs) Delivery(ctx context.Context, g *Group, e *event.Event) ([]string, error) {
-	if e.Type != g.Own(TypeWoken) || !g.HearsIn(e.Stream) {
+	if e.Type != g.Own(TypeWoken) || !g.HearsIn(e.Stream) || e.History {
 		return nil, nil
 	}
 	return n.choose(ctx, g, g.Tags(e), func(r *run) bool {
@@ -220,7 +220,7 @@ func (n *Needs) Waking(ctx context.Context, g *Group, tag string, begun uint64) 
 	}
 
 	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
-		if !g.HearsIn(e.Stream) {
+		if e.History || !g.HearsIn(e.Stream) {
 			return true
 		}
 		isNew := e.ID != suspension.cause && r.hears(e.Position)

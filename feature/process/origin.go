@@ -156,7 +156,7 @@ func (n *Needs) PendingStarts(ctx context.Context, g *Group, tag string, pending
 	known = g.StartType != ""
 	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
 		switch {
-		case !g.canStart(e) || !pending(e):
+		case e.History || !g.canStart(e) || !pending(e):
 		case !known:
 			positions = append(positions, e.Position)
 		case g.isAmong(e.Type, g.StartType):

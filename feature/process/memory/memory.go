@@ -265,6 +265,9 @@ func (c *Cluster) storeEvent(e event.Event) {
 	c.Log = append(c.Log, e)
 	c.streams[e.Stream] = append(c.streams[e.Stream], e.Position)
 	c.ids[[2]string{e.Stream, e.ID}] = true
+	if e.History {
+		return
+	}
 
 	key := ""
 	for _, tag := range c.group.Tags(&e) {

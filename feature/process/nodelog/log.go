@@ -161,7 +161,7 @@ func (l *Log) Heard(ctx context.Context, tag string, after uint64, visit func(*e
 	v := l.all.Reads.View(0).WithDeleted()
 	defer v.Close()
 	return v.Each(ctx, fsm.Selection{Filter: event.Filter{Query: l.query(tag)}, After: after}, func(e *event.Event) (bool, error) {
-		if !l.hearsIn(e.Stream) {
+		if e.History || !l.hearsIn(e.Stream) {
 			return true, nil
 		}
 		if v.Deletions.Deleted(e.Position) {

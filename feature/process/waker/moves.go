@@ -127,7 +127,7 @@ func (w *moveWatch) next(ctx context.Context, g *group.Group, workflow *process.
 			row, err = group.RowOf(v.State(), g, group.ID{Key: tag})
 			wakes = row == nil
 		}
-		if own && wakes {
+		if own && wakes && !e.History {
 			found = append(found, passed{tag, e.Position})
 		}
 		left--

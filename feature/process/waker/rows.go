@@ -278,7 +278,7 @@ func (w *rowWatch) find(ctx context.Context) error {
 	return v.Each(ctx, fsm.Selection{Filter: tagged, After: w.through}, func(e *event.Event) (bool, error) {
 		consumers := w.Reads.Groups().Find(event.Category(e.Stream))
 		workflow := w.Of(consumers)
-		if workflow != nil {
+		if workflow != nil && !e.History {
 			version, err := v.Version(e.Stream)
 			if err != nil {
 				return false, err
