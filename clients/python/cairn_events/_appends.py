@@ -25,7 +25,7 @@ from ._writes import NewTimer, Writes
 from .errors import CairnError, DiskFull, LogChanged, OutcomeUnknown, Problem, ProjectionBuilding, Unavailable
 from .types import Appended, Condition
 
-_OPTIONAL = ("id", "correlation_id", "causation_id", "traceparent", "tracestate", "compensates", "meta", "schema")
+_OPTIONAL = ("id", "correlation_id", "causation_id", "traceparent", "tracestate", "compensates", "meta", "schema", "history")
 _MAX_BODY = 3 << 20
 
 

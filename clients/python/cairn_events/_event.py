@@ -62,6 +62,8 @@ class Event(_Stated):
     """Number of the type's schema; 0 = none, or the one that the client was made with."""
     content_type: str = field(default="", kw_only=True)
     """Media type of data that is not JSON."""
+    history: bool = field(default=False, kw_only=True)
+    """It records the past. Workflows never receive it, and consumer groups only if they ask for history."""
 
     position: int = field(default=0, kw_only=True)
     """Place in the whole log, from 1."""

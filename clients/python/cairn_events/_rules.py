@@ -58,7 +58,7 @@ def check_timers(writes: Writes, stream: str) -> None:
 def _repeats(events: Sequence[Event], stored: Sequence[Event]) -> bool:
     """Report whether a node would acknowledge events as a duplicate of stored."""
     def content(event: Event, erased: bool) -> Any:
-        ignored = ("schema", "traceparent", "tracestate", *(("data", "data_base64", "meta") if erased else ()))
+        ignored = ("schema", "history", "traceparent", "tracestate", *(("data", "data_base64", "meta") if erased else ()))
         form = form_of(event, event.stream, {})
         form["tags"] = sorted(form.get("tags", ()))
         return comparable(decoder(True)(encode({name: value for name, value in form.items() if name not in ignored})))

@@ -8,6 +8,10 @@ const members = new Set([
   ...["traceparent", "tracestate", "compensates", "meta", "schema"],
 ]);
 
+/** Other results often have a list named `history`, so only a boolean is the event's mark. */
+const isMember = ([name, value]: [string, unknown]) =>
+  members.has(name) || (name === "history" && typeof value === "boolean");
+
 export interface Returned {
   readonly writes: readonly Write[];
   /** The first returned value that is neither an event nor a timer change, if any. */
@@ -18,7 +22,7 @@ export interface Returned {
 export async function writesIn(value: unknown): Promise<Returned> {
   if (!Array.isArray(value) && !isGenerator(value)) {
     // Reject unknown fields, because a handler may accidentally return another call's result that also has a `type`.
-    const alone = isEvent(value) && Object.keys(value).every((name) => members.has(name));
+    const alone = isEvent(value) && Object.entries(value).every(isMember);
     return alone || isTimerChange(value)
       ? { writes: [value], other: undefined }
       : { writes: [], other: value ?? undefined };

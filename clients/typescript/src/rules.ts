@@ -12,6 +12,7 @@ const texts = [...shortTexts, "stream", "type", "data_base64", "traceparent", "t
 const fieldTypes = new Map([
   ...texts.map((field) => [field, "string"] as const),
   ...Object.entries({ tags: "array", meta: "object", schema: "number", erased: "boolean", before_schemas: "boolean" }),
+  ["history", "boolean"],
 ]);
 
 const maxDepth = 128;

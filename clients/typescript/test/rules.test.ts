@@ -29,6 +29,7 @@ const values: Record<string, unknown[]> = {
   schema: [0, -1, 1.5, "1", 2 ** 32 - 1],
   erased: [true, false, 1],
   before_schemas: [true, false],
+  history: [true, false, 1],
   position: [1],
   metadata: [{}],
 };
