@@ -8,6 +8,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 )
@@ -60,6 +61,9 @@ func (r *generationReader) tryRows(ctx context.Context, findings *Without) error
 			break
 		}
 		e, err := r.view.Event(position)
+		if errors.Is(err, fsm.ErrDeleted) { // the generation was defined after the deletion, and has never applied the event
+			continue
+		}
 		if err != nil {
 			return err
 		}
