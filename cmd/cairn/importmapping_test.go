@@ -181,3 +181,28 @@ func TestImport_RowParsedDifferentlyByOlderRelease(t *testing.T) {
 		t.Errorf("exit %d, %s%s", code, out, errs)
 	}
 }
+
+func TestImport_ThousandsInStreamName(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	for number, want := range map[string]bool{"1 001": true, "1\u00a0001": true, "12,001": true, "1.001.000": true, "1001": false, "10.0.0.100": false, "2024 001": false} {
+		said := n.says("import --print --type T --map stream=order-{No}", writeFile(t, "a.csv", "No;Who\n"+number+";a\n"))
+		if got := strings.Contains(said, "thousands separator"); got != want {
+			t.Errorf("%q gets a warning: %t, want %t", number, got, want)
+		}
+	}
+}
+
+func TestImport_MisspeltColumnAndOptionalTag(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	file := writeFile(t, "parcels.csv", "Report;May\nParcel;Size;Recipient\n1;S;ann\n2;M;\n")
+	const command = "import --print --type T --map stream=parcel-{Parcel} --map"
+	n.expect(n.refuses(command, "data.to={Recipent}", file), `no column "Recipent": line 2 has`)
+	n.expect(n.refuses(command, "tag=to:{Recipient}", file), "Recipient is empty here", "tag?=")
+	said := n.says(command, "tag?=to:{Recipient}", file)
+	n.expect(said, "parcel-1", `"tags":["to:ann"]`)
+	if !strings.Contains(said, "parcel-2") || strings.Count(said, `"tags"`) != 1 {
+		t.Errorf("got %s, want the second parcel without a tag", said)
+	}
+}

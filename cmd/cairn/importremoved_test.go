@@ -8,8 +8,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"cairn/client"
 	"cairn/cmd/cairn/importer"
 	"cairn/event"
+	"cairn/internal/testutil/eventually"
 )
 
 // expectReferences compares the ID, correlation ID, causation ID and compensated ID of the visible events.
@@ -164,5 +166,63 @@ func TestImport_ReturningTenantWorkflows(t *testing.T) {
 			n.expect(exported, part)
 		}
 		n.says("workflow end bill order:acme.open")
+	}
+}
+
+// awaitState waits until a row has a state, because a projection may be rebuilding.
+func (n *processNode) awaitState(projection, key, want string) {
+	n.t.Helper()
+	var row client.Row
+	var err error
+	eventually.TrueOr(n.t, func() bool {
+		row, err = n.client.Row(n.t.Context(), projection, key, client.StateOptions{})
+		return err == nil && string(row.State) == want
+	}, func() string {
+		return fmt.Sprintf("row %s of %s = %s, %v, want %s", key, projection, row.State, err, want)
+	})
+}
+
+func TestImport_RemovedAnewKeepsTotals(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	const rules = `"match":{"types":["Sold"]},"init":{"sum":0},"when":{"Sold":"{'sum': state.sum + event.data}"}`
+	n.defineLive("sale", "{"+rules+"}")
+	n.says("append acme.sale-1 --type Sold --id a --data 100")
+	file := writeFile(t, "acme.ndjson", n.ok(t, "", "export"))
+	n.says("delete acme.sale-1 --yes")
+	n.defineLive("revenue", `{"key":"'all'",`+rules+"}")
+	n.says("import --removed-anew", file) // one row was deleted with the stream, and the other has never counted the event
+
+	// The second file has the position of the deleted event, and the first has that of an earlier copy.
+	for _, file := range []string{writeFile(t, "newer.ndjson", n.ok(t, "", "export")), file} {
+		n.says("delete acme.sale-1 --yes")
+		n.expect(n.refuses("import --removed-anew --dry-run", file), "projection revenue still counts")
+		_, advice, _ := strings.Cut(n.refuses("import --removed-anew", file), "with 'cairn ")
+		command, _, _ := strings.Cut(advice, "'")
+		n.says(command, "--yes")
+		n.expect(n.says("import --removed-anew", file), "1 appended")
+		n.awaitState("revenue", "all", `{"sum":100}`)
+	}
+	file = writeFile(t, "tenant.ndjson", n.ok(t, "", "export", "--tenant", "acme."))
+	n.says("offboard acme. --reason r --yes")
+	n.expect(n.says("import --removed-anew", file), "begins after version 1")
+	n.awaitState("revenue", "all", `{"sum":100}`)
+}
+
+func TestImport_RemovedAnewKeepsOrder(t *testing.T) {
+	t.Parallel()
+	for removal, flag := range map[string]string{"delete account-1 --before 2": "--removed-anew", "erase --tag first --reason r": "--erased-anew"} {
+		n := newProcessNode(t)
+		n.defineLive("account", `{"match":{"category":"account"},"when":{"Opened":"{'open': true}","Closed":"{'open': false}"}}`)
+		n.add("account-1", "Opened", "first")
+		n.add("account-1", "Closed")
+		file := writeFile(t, "account.ndjson", n.ok(t, "", "export"))
+		n.says(removal, "--yes")
+		n.expect(n.refuses("import --dry-run", flag, file), "still has later events")
+		n.expect(n.refuses("import", flag, file), "still has later events", "cairn erase --stream account-1")
+
+		n.says("erase --stream account-1 --reason r --yes")
+		n.expect(n.says("import --removed-anew --history", file), "2 appended")
+		n.awaitState("account", "account-1", `{"open":false}`)
 	}
 }

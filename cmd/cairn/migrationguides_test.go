@@ -41,8 +41,9 @@ func TestMigrationGuides(t *testing.T) {
 			t.Errorf("%s: exit %d, %s%s", test.tool, code, out, errs)
 		}
 		got := regexp.MustCompile(`,"origin":"[^"]*"`).ReplaceAllString(f.ok(t, "", "export"), "")
-		if strings.TrimSpace(got) != test.want {
-			t.Errorf("%s: got\n%s\nwant\n%s", test.tool, got, test.want)
+		want := regexp.MustCompile(`(?m)}$`).ReplaceAllString(test.want, `,"history":true}`)
+		if strings.TrimSpace(got) != want {
+			t.Errorf("%s: got\n%s\nwant\n%s", test.tool, got, want)
 		}
 	}
 }

@@ -66,7 +66,7 @@ the events of those appends; review them before you import them.`,
   cairn export account-42 > account-42.ndjson
   cairn export --prefix account- | gzip > accounts.ndjson.gz
   cairn export --tenant acme. > acme.ndjson
-  cairn export --follow --node 10.0.0.1:7070 | cairn import --node 10.0.1.1:7070
+  cairn export --follow --node 10.0.0.1:7070 | cairn import --history --node 10.0.1.1:7070
   cairn export --data /var/lib/cairn/node-1 > all.ndjson`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			stream, err := streamOrAll(cmd, args, false, &event.Filter{})

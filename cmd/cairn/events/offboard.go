@@ -72,7 +72,7 @@ streams and to others is erased as a whole, so the others never get its events. 
 those timers too.
 
 This cannot be undone, so run 'cairn export --tenant' first if the tenant needs its data.
-'cairn import --removed-anew' can import that file into this cluster again.
+'cairn import --removed-anew --history' can import that file into this cluster again.
 After the erasure, the command waits up to a minute for workers that have leased the tenant's
 events. It exits with 1 if such a lease remains, or if another client wrote to the tenant's
 streams in the meantime. Run it again in that case, or if it is interrupted. It requires the

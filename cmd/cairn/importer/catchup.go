@@ -100,7 +100,7 @@ func (u *catchUp) load() error {
 		return err
 	}
 
-	err = eachDeletion(u.ctx, u.c, func(d event.DeletedStream) {
+	err = eachDeletion(u.ctx, u.c, func(d event.DeletedStream, _ uint64) {
 		u.hasEvents = true
 		u.index.set(keyOf("deleted", d.Stream), 1)
 		if d.Whole {

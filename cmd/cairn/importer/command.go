@@ -21,7 +21,7 @@ those fields, and all other columns become the data.
 
 --map builds events from arbitrary tables and JSON objects. Fields in braces, such as
 {Order No} or {customer.name}, fill in the stream, type, ID, time, tags and data. Unless you
-map 'data' or 'data.NAME', all fields become the data.
+map 'data' or 'data.NAME', all fields become the data. 'tag?=…' omits its tag where a field is empty.
 
 --from reads the events of Message DB, Marten, Emmett or KurrentDB in their own layout,
 oldest first. When repeated, it sends only the missing events, and reports those that the
@@ -50,9 +50,9 @@ Other rows that resemble an earlier event are appended with a warning.
 --alike skip or --alike append applies one choice to all of them. A row with different text
 values is never skipped, even if its date and numbers match.
 
-If the input has workflow histories, pause the workflows' consumer groups until the import is
-complete. Otherwise it is refused, because workers would run the recorded steps again. Prefer a
-file: a pipe is checked only ten seconds ahead of the first event that may start a workflow.
+Add --history if the events record the past, as in a migration. Reads and projections see
+them, but workflows do not, nor do consumer groups that have not asked for history. Without
+it, workers act on the events as if they had just happened. --dry-run names those groups.
 
 An import cannot be rolled back. If you tag its events, 'cairn erase --tag' can erase their
 data. Use the same tag on every run. --erased-anew then appends the rows again, with new IDs.
@@ -60,6 +60,7 @@ data. Use the same tag on every run. --erased-anew then appends the rows again, 
 An import skips events that the log has deleted. --removed-anew appends both erased and deleted
 events again, such as the export of a tenant after 'cairn offboard'. It gives them new IDs, and
 updates the causation, correlation and compensation references to them. You can rerun it.
+It refuses if a row still counts a deleted original, or if a stream still has later events.
 
 --data instead creates the data directory of a new node whose log starts with these events.
 They keep their original times, from {"time":…} or --map 'time={Date}', so point-in-time
@@ -71,6 +72,7 @@ into such files.
 The import stops at the first line that fails. With --continue-on-error it reports such
 lines and continues. The exit code is 1 if any line failed.`,
 		Example: `  cairn import events.ndjson
+  cairn import last-year.ndjson --history
   zcat events.ndjson.gz | cairn import
   cairn import orders.csv --type OrderPlaced --map 'stream=order-{Order No}' \
     --map 'id=placed-{Order No}' --map tag=import:orders --number Total --dry-run
@@ -81,7 +83,7 @@ lines and continues. The exit code is 1 if any line failed.`,
   cairn import --data /var/lib/cairn/node-1 orders.ndjson lines.ndjson
   cairn import prices.csv --type PriceSet --stream prices --number price
   cairn import --stream account-42 --continue-on-error history.ndjson
-  cairn export --node 10.0.0.1:7070 | cairn import --node 10.0.1.1:7070`,
+  cairn export --node 10.0.0.1:7070 | cairn import --history --node 10.0.1.1:7070`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				args = []string{"-"}
@@ -106,7 +108,8 @@ lines and continues. The exit code is 1 if any line failed.`,
 	flags.StringVar(&f.Encoding, "encoding", "", "encoding of the file if it is not Unicode, such as windows-1252")
 	flags.StringVar(&f.Data, "data", "", "create the data directory of a new node whose log starts with these events")
 	flags.StringVar(&f.NodeID, "id", "", "with --data: name of the new node (default: generated)")
-	flags.BoolVar(&f.DryRun, "dry-run", false, "only validate the file, print its first events, and count those already in the log")
+	flags.BoolVar(&f.DryRun, "dry-run", false, "only check the file against the log, schemas and guards, and name the groups that would act")
+	flags.BoolVar(&f.History, "history", false, "mark the events as history, so that consumer groups, webhooks and workflows take no action")
 	flags.BoolVar(&f.Print, "print", false, "print the events as NDJSON for 'cairn import' instead of appending them")
 	flags.BoolVar(&f.ErasedAnew, "erased-anew", false, "reimport events whose data was erased, with new IDs")
 	flags.BoolVar(&f.RemovedAnew, "removed-anew", false, "reimport events that were erased or deleted, with new IDs, and update the references to them")

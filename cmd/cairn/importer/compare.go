@@ -20,7 +20,8 @@ import (
 // in batches to bound its memory. It is not safe for concurrent use.
 type comparison struct {
 	flags  *Options
-	rows   []*comparedEvent
+	all    []*comparedEvent // the batch, in the order of the file
+	rows   []*comparedEvent // those that have an ID
 	byKey  map[eventKey]*comparedEvent
 	prefix string // common prefix of the batch's stream names
 	bytes  int    // total payload size of the batch
@@ -30,10 +31,12 @@ type comparison struct {
 	uncertain                    int                       // deleted events that the cluster may reject instead of skipping them
 	failed                       func(line int, err error) // called for each event that would be refused
 	ids                          *newIDs                   // nil unless removed events are imported again; the caller closes it
+
+	compared func(context.Context, []*comparedEvent) error // receives each batch with its results
 }
 
-func newComparison(f *Options, failed func(line int, err error)) *comparison {
-	s := &comparison{flags: f, failed: failed}
+func newComparison(f *Options, failed func(line int, err error), compared func(context.Context, []*comparedEvent) error) *comparison {
+	s := &comparison{flags: f, failed: failed, compared: compared}
 	if f.ErasedAnew {
 		s.ids = &newIDs{updatesReferences: f.RemovedAnew}
 	}
@@ -58,24 +61,27 @@ type comparedEvent struct {
 	line       int
 	event      event.Event
 	rowID      bool
-	isExported bool // the line has an origin
-	followsIDs bool // --removed-anew is set, so even a copy under the original ID may refer to new IDs
+	origin     cli.Position // zero unless the line was exported
+	isNew      bool         // the import appends it
+	followsIDs bool         // --removed-anew is set, so even a copy under the original ID may refer to new IDs
 	logState
 }
 
 // logState describes the stored event with the highest variant of an ID.
 type logState struct {
-	attempt    int   // the variant: 1 for ID, 2 for ID~2, and so on; 0 if the log has none
-	erased     bool  // it is erased, unlike the file's event
-	deleted    bool  // it is deleted, so its content is unknown
-	references []int // the variant in each of its attributes; nil if an import cannot have changed them
-	refused    error // set if it is a different event
+	attempt    int    // the variant: 1 for ID, 2 for ID~2, and so on; 0 if the log has none
+	position   uint64 // 0 if it is deleted
+	erased     bool   // it is erased, unlike the file's event
+	deleted    bool   // it is deleted, so its content is unknown
+	references []int  // the variant in each of its attributes; nil if an import cannot have changed them
+	refused    error  // set if it is a different event
 }
 
 // add queues an event for comparison. Several events of the file may share an ID.
 func (s *comparison) add(p *parsed) {
 	if p.newID {
 		s.news++
+		s.queue(&comparedEvent{line: p.line, event: p.event, isNew: true})
 		return
 	}
 	erasedSince := p.found.Erased && !p.event.Erased
@@ -93,7 +99,7 @@ func (s *comparison) add(p *parsed) {
 	twin := s.byKey[key]
 	switch {
 	case twin == nil:
-		r := &comparedEvent{line: p.line, event: p.event, rowID: p.rowID, isExported: p.origin.Position > 0, followsIDs: s.flags.RemovedAnew}
+		r := &comparedEvent{line: p.line, event: p.event, rowID: p.rowID, origin: p.origin, followsIDs: s.flags.RemovedAnew}
 		if s.byKey == nil {
 			s.byKey = make(map[eventKey]*comparedEvent)
 			s.prefix = key.stream
@@ -101,12 +107,17 @@ func (s *comparison) add(p *parsed) {
 		s.prefix = commonPrefix(s.prefix, key.stream)
 		s.byKey[key] = r
 		s.rows = append(s.rows, r)
-		s.bytes += len(p.event.Data) + len(p.event.Meta)
+		s.queue(r)
 	case event.SameContent(&twin.event, &p.event):
 		s.known++
 	default:
 		s.failed(p.line, fmt.Errorf("conflict: stream %q gets another event with this id from line %d", key.stream, twin.line))
 	}
+}
+
+func (s *comparison) queue(r *comparedEvent) {
+	s.all = append(s.all, r)
+	s.bytes += len(r.event.Data) + len(r.event.Meta)
 }
 
 func commonPrefix(a, b string) string {
@@ -119,12 +130,13 @@ func commonPrefix(a, b string) string {
 
 // forget drops the events that were added since the last finish.
 func (s *comparison) forget() {
+	s.all = nil
 	s.rows = nil
 	s.byKey = nil
 	s.bytes = 0
 }
 
-func (s *comparison) full() bool { return len(s.rows) >= maxCompared || s.bytes >= maxComparedBytes }
+func (s *comparison) full() bool { return len(s.all) >= maxCompared || s.bytes >= maxComparedBytes }
 
 // finish compares the current batch with the log, updates the counters, and clears the batch.
 func (s *comparison) finish(ctx context.Context, c *client.Client) error {
@@ -138,7 +150,7 @@ func (s *comparison) finish(ctx context.Context, c *client.Client) error {
 			return err
 		}
 	}
-	if err := lookUpEach(ctx, c, rows); err != nil {
+	if err := concurrently(len(rows), func(i int) error { return rows[i].lookUp(ctx, c) }); err != nil {
 		return err
 	}
 
@@ -155,18 +167,22 @@ func (s *comparison) finish(ctx context.Context, c *client.Client) error {
 		switch {
 		case r.attempt == 0 || reimport:
 			s.news++
+			r.isNew = true
 		case r.refused != nil:
 			s.failed(r.line, r.refused)
 		case r.erased:
 			s.erased++
 		case r.deleted:
 			s.deleted++
-			if !r.isExported {
+			if r.origin.Position == 0 {
 				s.uncertain++
 			}
 		default:
 			s.known++
 		}
+	}
+	if err := s.compared(ctx, s.all); err != nil {
+		return err
 	}
 	s.forget()
 	if s.ids != nil {
@@ -187,7 +203,7 @@ func (s *comparison) unresolved(ctx context.Context, c *client.Client) ([]*compa
 	}
 	var err error
 	if len(hasDeletions) > 0 && (s.flags.DryRun || s.flags.RemovedAnew) { // other imports leave deleted events to the cluster
-		err = eachDeletion(ctx, c, func(d event.DeletedStream) {
+		err = eachDeletion(ctx, c, func(d event.DeletedStream, _ uint64) {
 			if _, isInBatch := hasDeletions[d.Stream]; isInBatch {
 				hasDeletions[d.Stream] = true
 			}
@@ -229,7 +245,7 @@ func (r *comparedEvent) noteExisting(e *event.Event, attempt int) {
 	if attempt <= r.attempt {
 		return
 	}
-	r.logState = logState{attempt: attempt, erased: e.Erased && !r.event.Erased}
+	r.logState = logState{attempt: attempt, position: e.Position, erased: e.Erased && !r.event.Erased}
 	imported := r.event
 	hasReferences := imported.CorrelationID != "" || imported.CausationID != "" || imported.Compensates != ""
 	if hasReferences && (attempt > 1 || r.followsIDs) {
@@ -281,14 +297,14 @@ func (s *comparison) match(e *event.Event) {
 	}
 }
 
-// lookUpEach fetches each event by its ID.
-func lookUpEach(ctx context.Context, c *client.Client, rows []*comparedEvent) error {
+// concurrently calls lookUp with 0 to n-1, and returns one of its errors.
+func concurrently(n int, lookUp func(int) error) error {
 	var group sync.WaitGroup
-	errs := make([]error, concurrentLookups)
+	errs := make([]error, min(n, concurrentLookups))
 	for i := range errs {
 		group.Go(func() {
-			for at := i; at < len(rows) && errs[i] == nil; at += concurrentLookups {
-				errs[i] = rows[at].lookUp(ctx, c)
+			for at := i; at < n && errs[i] == nil; at += concurrentLookups {
+				errs[i] = lookUp(at)
 			}
 		})
 	}

@@ -15,7 +15,7 @@ func wasDeleted(err error) bool {
 	return ok && client.IsNotFound(err) && strings.HasSuffix(p.Detail, ": it was deleted")
 }
 
-func eachDeletion(ctx context.Context, c *client.Client, visit func(event.DeletedStream)) error {
+func eachDeletion(ctx context.Context, c *client.Client, visit func(d event.DeletedStream, position uint64)) error {
 	for e, err := range c.AllOfStream(ctx, event.StreamDeletions, client.ReadOptions{Raw: true}) {
 		if err != nil {
 			return err
@@ -28,7 +28,7 @@ func eachDeletion(ctx context.Context, c *client.Client, visit func(event.Delete
 			return err
 		}
 		for _, s := range body.Streams {
-			visit(s)
+			visit(s, e.Position)
 		}
 	}
 	return nil

@@ -1,13 +1,17 @@
 package importer
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"cairn/client"
+	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
 )
 
@@ -21,10 +25,13 @@ type dryRun struct {
 	comparison *comparison
 	c          *client.Client // nil until connected, or if no node responds
 	askErr     error          // error that prevented the comparison with the log
+	rehearsal  *rehearsal     // nil until an event is new
+	rulesErr   error          // error that ended the rehearsal
 
 	events    int // valid events read
 	last      int // line of the last valid event
-	conflicts int // events that the log would reject
+	conflicts int // events whose ID another event has
+	rejected  int // new events that the cluster would reject
 	withoutID int // events whose ID the importer generated
 }
 
@@ -32,7 +39,7 @@ type dryRun struct {
 // only the events that it prints. If a node responds, it also counts the events that are already in the log.
 func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, stdin bool) error {
 	t := &dryRun{importer: im}
-	t.comparison = newComparison(im.flags, t.conflict)
+	t.comparison = newComparison(im.flags, t.conflict, t.rehearse)
 	defer func() {
 		_ = t.comparison.ids.close() // a failure only leaves temporary files behind
 		if t.c != nil {
@@ -60,12 +67,61 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 		t.ask(ctx)
 	}
 	t.summary()
-	if t.c != nil && t.askErr == nil && regular != nil {
-		if err := im.checkWorkflows(ctx, regular, t.comparison.ids); err != nil {
+	if t.c != nil && t.askErr == nil {
+		if err := t.refusal(ctx, regular); err != nil {
 			return err
 		}
 	}
-	return linesFailed(t.failed + t.conflicts)
+	return linesFailed(t.failed + t.conflicts + t.rejected)
+}
+
+// refusal returns the error with which the import would stop before its first append.
+func (t *dryRun) refusal(ctx context.Context, regular *os.File) error {
+	if err := t.checkHistoryVersion(); err != nil || regular == nil {
+		return err
+	}
+	ids, err := t.chooseNewIDs(ctx, regular)
+	if err != nil {
+		return err
+	}
+	return errors.Join(t.checkWorkflows(ctx, regular, ids), ids.close())
+}
+
+// rehearse reports the new events of a batch that the cluster would reject, and counts the effects of the others.
+func (t *dryRun) rehearse(ctx context.Context, batch []*comparedEvent) error {
+	batch = slices.DeleteFunc(slices.Clone(batch), func(r *comparedEvent) bool { return !r.isNew })
+	if len(batch) > 0 && t.rulesErr == nil {
+		t.rulesErr = t.prepareRehearsal(ctx, batch)
+	}
+	for _, r := range batch {
+		e := r.event
+		e.ID = nextID(e.ID, r.attempt)
+		err := t.existing.checkNotRunning(ctx, &e)
+		if err == nil && t.rulesErr == nil {
+			err = t.rehearsal.try(ctx, e)
+		}
+		if !cli.Is[rejection](err) {
+			t.rulesErr = cmp.Or(t.rulesErr, err)
+			t.effects.add(&e)
+			continue
+		}
+		t.rejected++
+		if t.rejected <= maxNamed {
+			t.flags.printf("line %d: %s", r.line, words.OneLine(err.Error()))
+		}
+	}
+	return ctx.Err()
+}
+
+func (t *dryRun) prepareRehearsal(ctx context.Context, batch []*comparedEvent) error {
+	if t.rehearsal == nil {
+		all, err := loadRules(ctx, t.c, t.existing.cluster.ClusterVersion)
+		if err != nil {
+			return err
+		}
+		t.rehearsal = newRehearsal(t.c, *all)
+	}
+	return t.rehearsal.prefetch(ctx, batch)
 }
 
 func (t *dryRun) read(ctx context.Context, stdin bool) error {
@@ -109,6 +165,9 @@ func (t *dryRun) connect(ctx context.Context) bool {
 	if t.c == nil && t.askErr == nil {
 		t.c, t.existing.cluster, t.askErr = t.app.Connect(ctx)
 		t.existing.c = t.c
+		if t.askErr == nil {
+			t.effects, t.askErr = listEffects(ctx, t.c)
+		}
 	}
 	return t.askErr == nil
 }
@@ -142,7 +201,7 @@ func (t *dryRun) summary() {
 	case t.askErr != nil:
 		say("%s; nothing was appended. They could not be compared with the log: %s", extent, explain(t.askErr))
 	default:
-		parts := []string{words.Thousands(compared.news) + " new", words.Thousands(compared.known) + " in the log already"}
+		parts := []string{words.Thousands(compared.news-t.rejected) + " new", words.Thousands(compared.known) + " in the log already"}
 		if compared.erased > 0 {
 			parts = append(parts, words.Thousands(compared.erased)+" erased ("+anewFlagFor(compared.deleted)+" appends them again)")
 		}
@@ -152,7 +211,14 @@ func (t *dryRun) summary() {
 		if t.conflicts > 0 {
 			parts = append(parts, words.Thousands(t.conflicts)+" rejected, because another event has the id")
 		}
+		if t.rejected > 0 {
+			parts = append(parts, words.Thousands(t.rejected)+" rejected by the cluster's rules")
+		}
 		say("%s: %s; nothing was appended", extent, strings.Join(parts, ", "))
+		if t.rulesErr != nil {
+			say("warning: not all events were checked against the schemas and guards: %s", explain(t.rulesErr))
+		}
+		t.effects.print(t.flags)
 		if compared.renamed > 0 && t.flags.RemovedAnew {
 			say("%s, because the log has erased or deleted the originals", words.Plural(compared.renamed, "event gets a new id", "events get new ids"))
 		}

@@ -148,6 +148,9 @@ func (i *importFile) checkVersion(p *parsed) error {
 	}
 
 	countInFile := seen.add(keyOf(e.Stream), 1) + 1
+	if countInFile == 1 && p.version > 1 && i.flags.RemovedAnew {
+		p.note("warning: a stream begins after version 1 in %s: %s. If it was truncated before the export, its rows will lack the earlier events")
+	}
 	if p.version > countInFile {
 		p.isDangling = e.Compensates != "" && seen.get(keyOf(e.Stream, e.Compensates)) == 0
 		seen.set(keyOf(e.Stream, e.ID), 1)

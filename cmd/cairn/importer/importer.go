@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/event"
 )
 
 type importer struct {
@@ -31,6 +32,7 @@ type importer struct {
 	erased     atomic.Int64   // number of erased events that were skipped
 	existing   existingEvents // owned by the goroutine that runs appends; only its lookups by ID may be called elsewhere
 	alike      alikeNotes
+	effects    *effects       // nil until connected; the goroutine that handles outcomes owns its counts
 	pipeCheck  *workflowCheck // nil unless piped events may reach a workflow; owned by the goroutine that runs parse
 
 	askedForStreams, newStreams bool // cached result of hasNewStreams; same owner as existing
@@ -107,6 +109,12 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 	}
 	defer c.Close()
 	im.existing = existingEvents{c: c, cluster: cluster}
+	if err := im.checkHistoryVersion(); err != nil {
+		return err
+	}
+	if im.effects, err = listEffects(ctx, c); err != nil {
+		return err
+	}
 	anew, err := im.chooseNewIDs(ctx, regular)
 	if err != nil {
 		return err
@@ -114,7 +122,7 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 	if regular != nil {
 		err = im.checkWorkflows(ctx, regular, anew)
 	} else {
-		im.pipeCheck, err = im.newWorkflowCheck(ctx)
+		im.pipeCheck = im.newWorkflowCheck()
 	}
 	if err != nil {
 		return errors.Join(err, anew.close())
@@ -126,6 +134,15 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 	}
 	file.anew = anew
 	return im.end(im.run(ctx, c, file))
+}
+
+// checkHistoryVersion returns an error if the cluster cannot store the mark of --history.
+func (im *importer) checkHistoryVersion() error {
+	version := im.existing.cluster.ClusterVersion
+	if im.flags.History && version < event.ClusterVersionHistory {
+		return fmt.Errorf("--history needs cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'", event.ClusterVersionHistory, version)
+	}
+	return nil
 }
 
 // several creates a new log from several files.

@@ -20,10 +20,11 @@ type mapping struct {
 	stream, typ, id, time    template
 	correlationID, causation template
 	tags                     []template
-	data                     template // source of the whole payload; if empty, members or else all fields are used
-	meta                     template // source of the metadata
-	store                    *store   // nil without --from
-	tenantPrefix             bool     // value of --tenant-prefix
+	optionalTags             []template // omitted where one of their fields is empty
+	data                     template   // source of the whole payload; if empty, members or else all fields are used
+	meta                     template   // source of the metadata
+	store                    *store     // nil without --from
+	tenantPrefix             bool       // value of --tenant-prefix
 	members                  []dataMember
 	values                   *sheet.Values
 }
@@ -65,6 +66,8 @@ func parseMapping(flags []string, typ string) (*mapping, error) {
 			*target = t
 		case name == "tag":
 			m.tags = append(m.tags, t)
+		case name == "tag?":
+			m.optionalTags = append(m.optionalTags, t)
 		case isMember && memberName != "":
 			m.members = append(m.members, dataMember{memberName, t})
 		default:
@@ -130,7 +133,7 @@ func (m *mapping) commonTag() string {
 
 // fields returns the names of all fields that are used.
 func (m *mapping) fields() (names []string) {
-	all := slices.Concat([]template{m.stream, m.typ, m.id, m.time, m.correlationID, m.causation, m.data}, m.tags)
+	all := slices.Concat([]template{m.stream, m.typ, m.id, m.time, m.correlationID, m.causation, m.data}, m.tags, m.optionalTags)
 	if m.store == nil { // a store may lack its metadata column
 		all = append(all, m.meta)
 	}
@@ -190,12 +193,8 @@ func (m *mapping) timeless(r record) (e event.Event, err error) {
 	}
 	e.IDChosen = m.id != nil
 
-	for _, t := range m.tags {
-		tag, err := t.name(r, "tag")
-		if err != nil {
-			return e, err
-		}
-		e.Tags = append(e.Tags, tag)
+	if e.Tags, err = m.tagsOf(r); err != nil {
+		return e, err
 	}
 
 	if name := m.meta.single(); name != "" {
@@ -208,6 +207,24 @@ func (m *mapping) timeless(r record) (e event.Event, err error) {
 	}
 	e.Data, err = m.payload(r)
 	return e, err
+}
+
+// errEmpty follows the name of a field that has no value.
+var errEmpty = errors.New("is empty here")
+
+func (m *mapping) tagsOf(r record) (tags []string, _ error) {
+	for i, t := range slices.Concat(m.tags, m.optionalTags) {
+		tag, err := t.name(r, "tag")
+		switch {
+		case err == nil:
+			tags = append(tags, tag)
+		case !errors.Is(err, errEmpty):
+			return nil, err
+		case i < len(m.tags):
+			return nil, fmt.Errorf("%w; with --map 'tag?=…', such rows get no tag", err)
+		}
+	}
+	return tags, nil
 }
 
 // unmapped returns the non-empty fields of a record that the mapping omits. It returns nil if the ID is mapped, because
@@ -279,7 +296,7 @@ func (t template) name(r record, what string) (string, error) {
 		case value.Kind() == '{' || value.Kind() == '[':
 			return "", fmt.Errorf("%s is not a string or number, but is needed for the %s", p.text, what)
 		case text == "":
-			return "", fmt.Errorf("%s is empty here, but is needed for the %s", p.text, what)
+			return "", fmt.Errorf("%s %w, but is needed for the %s", p.text, errEmpty, what)
 		}
 		if err := checkName(p.text, text); err != nil {
 			return "", err

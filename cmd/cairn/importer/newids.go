@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"io"
 	"os"
 	"strconv"
 	"strings"
@@ -125,11 +126,18 @@ func (n *newIDs) close() error {
 	return n.attempts.close()
 }
 
-// chooseNewIDs compares a file with the log. It returns nil unless the flags ask to import removed events again.
+// chooseNewIDs compares a file with the log, and fails if the copies would corrupt rows.
+// It returns nil unless the flags ask to import removed events again.
 func (im *importer) chooseNewIDs(ctx context.Context, regular *os.File) (*newIDs, error) {
-	s := newComparison(im.flags, func(int, error) {}) // the final pass reports conflicts
+	check := im.newReimportCheck()
+	defer func() { _ = check.seen.close() }() // a failure only leaves temporary files behind
+
+	s := newComparison(im.flags, func(int, error) {}, check.add) // the final pass reports conflicts
 	if s.ids == nil {
 		return nil, nil
+	}
+	if _, err := regular.Seek(0, io.SeekStart); err != nil {
+		return nil, err
 	}
 	err := im.preview(ctx, regular, func(p *parsed) error {
 		if p.err == nil {
@@ -140,6 +148,9 @@ func (im *importer) chooseNewIDs(ctx context.Context, regular *os.File) (*newIDs
 		}
 		return nil
 	})
+	if err == nil {
+		err = check.finish(ctx)
+	}
 	if err != nil {
 		return nil, errors.Join(err, s.ids.close())
 	}

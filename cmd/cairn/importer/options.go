@@ -15,6 +15,7 @@ type Options struct {
 	ContinueOnError bool
 	DryRun          bool
 	Print           bool
+	History         bool
 	ErasedAnew      bool
 	RemovedAnew     bool   // check sets ErasedAnew too
 	WorkflowsPaused bool   // the user states that no workflow receives events during the import

@@ -43,6 +43,7 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 		im.duplicateLocked(&line, out.Result)
 	default:
 		im.appended++
+		im.effects.add(&line.event)
 		if line.newID {
 			im.newIDs++
 			im.lastNewID = line.number

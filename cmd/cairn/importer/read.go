@@ -259,6 +259,7 @@ func (i *importFile) complete(p *parsed) (err error) {
 	if e.Erased { // an event marked as erased has no payload, even if the file contains one
 		e.Data, e.Meta = nil, nil
 	}
+	e.History = e.History || i.flags.History
 	e.Stream = cmp.Or(e.Stream, i.flags.Stream)
 	if e.Stream == "" {
 		return errors.New(`it has no stream; add "stream" to it, or give --stream`)
@@ -279,6 +280,7 @@ func (i *importFile) complete(p *parsed) (err error) {
 	if former := p.former; former != nil {
 		former.Stream = cmp.Or(former.Stream, i.flags.Stream)
 		former.ID = cmp.Or(former.ID, e.ID)
+		former.History = e.History
 	}
 	if i.anew != nil {
 		if err := i.anew.apply(e); err != nil {

@@ -158,6 +158,9 @@ func (im *importer) lookUp(ctx context.Context, p *parsed) (*event.Event, error)
 // compareWithLog sets p.found if lookUp finds the same event, and p.err if it finds a different one or fails.
 func (im *importer) compareWithLog(ctx context.Context, p *parsed) {
 	stored, err := im.lookUp(ctx, p)
+	if err == nil && stored == nil {
+		err = im.existing.checkNotRunning(ctx, &p.event)
+	}
 	switch {
 	case err != nil:
 		*p = parsed{err: err, fatal: true}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -158,7 +159,7 @@ func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 		return func() parsed { return ended(line, err) }
 	}
 
-	warnedOfInteger := false // an integer written as 7.0 has been reported
+	warnedOfInteger := false // an integer written as 7.0 or 1,001 has been reported
 	warnedOfJSON := false    // JSON in the "data" column has been reported
 	dataColumn := sheet.Find(t.Columns, "data")
 	return func() parsed {
@@ -181,9 +182,8 @@ func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 			result.row = tableRow{t.RawColumns, row.Cells}.digest()
 			result.unmapped = f.mapping.unmapped(record)
 			result.err = f.mapping.fill(&result, record)
-			if !warnedOfInteger && strings.HasSuffix(result.event.Stream, ".0") && f.Note != nil {
-				warnedOfInteger = true
-				f.Note(fmt.Sprintf("line %d: the stream is called %s: some tools export 7 as 7.0 if the column has empty cells. If so, export the column as integers", row.Line, result.event.Stream))
+			if !warnedOfInteger && f.Note != nil {
+				warnedOfInteger = f.warnOfFormattedNumber(row.Line, result.event.Stream)
 			}
 		default:
 			result.event, result.err = f.event(record)
@@ -200,6 +200,24 @@ func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 		}
 		return result
 	}
+}
+
+// groupedNumber matches an integer with thousands separators, such as 1 001 or 1,001, within a name.
+var groupedNumber = regexp.MustCompile(`(?:^|[^\d.,])[1-9]\d{0,2}(?:[\p{Zs},.'’]\d{3})+(?:$|[^\d.,])`)
+
+// warnOfFormattedNumber reports whether a stream's name seems to contain a formatted integer, and prints a note if so.
+func (f *TableOptions) warnOfFormattedNumber(line int, stream string) bool {
+	var cause string
+	switch {
+	case strings.HasSuffix(stream, ".0"):
+		cause = "some tools export 7 as 7.0 if the column has empty cells"
+	case strings.ContainsAny(stream, " ,.'’\u00a0\u2009\u202f") && groupedNumber.MatchString(stream):
+		cause = "some tools export 1001 with a thousands separator"
+	default:
+		return false
+	}
+	f.Note(fmt.Sprintf("line %d: the stream is called %s: %s. If so, export the column as integers", line, stream, cause))
+	return true
 }
 
 // keepsDataAsText reports whether a cell in the "data" column holds a JSON object that no flag maps. It is imported as a string, so that

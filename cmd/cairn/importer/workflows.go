@@ -3,7 +3,6 @@ package importer
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -16,20 +15,18 @@ import (
 	"cairn/cmd/cairn/words"
 	"cairn/event"
 	"cairn/feature/process"
-	"cairn/fsm/access"
-	"cairn/fsm/projection"
 )
 
 // An export lists a workflow's start event before its history. If a worker receives the imported start event first, it runs
-// the recorded steps again. The workflow's consumer group must therefore deliver nothing until the import is complete. It then
-// finds that the workflow has ended, and acknowledges its events.
+// the recorded steps again. Unless the events are marked as history, the workflow's consumer group must therefore deliver nothing
+// until the import is complete. It then finds that the workflow has ended, and acknowledges its events.
 
 // workflowCheck finds the histories in the input that would reach the cluster too late. It is not safe for concurrent use.
 type workflowCheck struct {
 	existing *existingEvents // only byIDOrDeleted is called
 
-	active  []*process.Group // workflow definitions whose consumer groups deliver events
-	isBlind bool             // the token may not list all groups, so there may be more
+	active  []*consumer // workflow definitions whose consumer groups deliver events
+	isBlind bool        // the token may not list all groups, so there may be more
 
 	woken     counts          // events so far that a workflow may receive: by tag, and by tag and history stream
 	workflows map[string]bool // the names of the definitions whose streams are histories
@@ -38,85 +35,27 @@ type workflowCheck struct {
 }
 
 // newWorkflowCheck returns nil if no workflow can receive an imported event, if --workflows-paused says so, or if --map builds the events.
-func (im *importer) newWorkflowCheck(ctx context.Context) (*workflowCheck, error) {
-	if im.flags.WorkflowsPaused || im.flags.Table.mapping != nil {
-		return nil, nil
-	}
-	w := &workflowCheck{existing: &im.existing, workflows: map[string]bool{}, safe: map[string]bool{}, refused: map[string]bool{}}
-	if err := w.listGroups(ctx); err != nil {
-		return nil, fmt.Errorf("list the workflows: %w", err)
-	}
-	if len(w.active) == 0 && !w.isBlind {
-		return nil, nil
-	}
-	return w, nil
-}
-
-func (w *workflowCheck) listGroups(ctx context.Context) error {
-	c := w.existing.c
-	for g, err := range c.Groups(ctx) {
-		switch {
-		case cli.IsForbidden(err):
-			w.isBlind = true
-			return nil
-		case client.IsNotFound(err): // the node predates consumer groups
-			return nil
-		case err != nil:
-			return err
-		}
-		workflow, err := activeWorkflow(&g)
-		if err != nil {
-			return err
-		}
-		if workflow != nil {
-			w.active = append(w.active, workflow)
-			w.workflows[g.Name] = true
-		}
-	}
-
-	identity, err := c.WhoAmI(ctx) // a team's token lists only its own groups
-	if err != nil {
-		return err
-	}
-	caller := access.Caller{Rights: identity.Rights}
-	w.isBlind = identity.Required && !caller.MayReadAll() && !caller.MayWork("*")
-	if len(w.active) == 0 {
+func (im *importer) newWorkflowCheck() *workflowCheck {
+	if im.flags.History || im.flags.WorkflowsPaused || im.flags.Table.mapping != nil {
 		return nil
 	}
-
-	types, err := c.Types(ctx)
-	for _, workflow := range w.active {
-		for _, t := range types {
-			if slices.Contains(workflow.Types, t.Type) { // a group matches all names of a renamed type
-				workflow.Types = append(workflow.Types, t.Names...)
-			}
+	w := &workflowCheck{existing: &im.existing, isBlind: im.effects.isBlind, workflows: map[string]bool{}, safe: map[string]bool{}, refused: map[string]bool{}}
+	for _, c := range im.effects.consumers {
+		if c.runsWorkflows() {
+			w.active = append(w.active, c)
+			w.workflows[c.Group] = true
 		}
 	}
-	return err
-}
-
-// activeWorkflow returns the workflow definition that g delivers events to, or nil if g is paused or an ordinary group.
-func activeWorkflow(g *client.Group) (*process.Group, error) {
-	if g.Paused || g.Held {
-		return nil, nil
+	if len(w.active) == 0 && !w.isBlind {
+		return nil
 	}
-	var match projection.Match
-	if err := json.Unmarshal(g.Match, &match); err != nil {
-		return nil, fmt.Errorf("definition of group %s: %w", g.Name, err)
-	}
-	workflow := process.GroupOf(g.Name, g.Key, match.Types)
-	if workflow != nil {
-		workflow.Within = match.Within
-	}
-	return workflow, nil
+	return w
 }
 
 // mayWake reports whether the cluster may deliver e to a workflow as soon as it is appended.
 func (w *workflowCheck) mayWake(e *event.Event) bool {
-	receives := func(g *process.Group) bool {
-		return slices.Contains(g.Types, e.Type) && g.HearsIn(e.Stream) && len(g.Tags(e)) > 0
-	}
-	return len(e.Tags) > 0 && (w.isBlind || slices.ContainsFunc(w.active, receives))
+	receives := func(c *consumer) bool { return c.definition.Delivers(e) && len(c.workflow.Tags(e)) > 0 }
+	return !e.History && len(e.Tags) > 0 && (w.isBlind || slices.ContainsFunc(w.active, receives))
 }
 
 // isNew reports whether the import would append p.
@@ -177,8 +116,8 @@ func (w *workflowCheck) checkGroup(ctx context.Context, name string) error {
 	case err != nil:
 		return err
 	}
-	workflow, err := activeWorkflow(&g)
-	if workflow == nil {
+	c, err := newConsumer(&g)
+	if err != nil || !c.runsWorkflows() {
 		w.safe[name] = true
 	} else {
 		w.refused[name] = true
@@ -217,23 +156,24 @@ func (e *lateHistoryError) Error() string {
 			"run %s now, look for repeated steps with %s and correct their effects, repeat the import%s, and run %s only when it is complete",
 			strings.Join(names, " and "), strings.Join(pause, " and "), strings.Join(list, " and "), token, strings.Join(resume, " and "))
 	}
-	return fmt.Sprintf("the input has histories of the workflow %s, whose workers would run the recorded steps again: run %s, repeat the import%s, and run %s only when it is complete",
+	return fmt.Sprintf("the input has histories of the workflow %s, whose workers would run the recorded steps again: add --history. "+
+		"Before cluster version 12, run %s, repeat the import%s, and run %s only when it is complete",
 		strings.Join(names, " and "), strings.Join(pause, " and "), token, strings.Join(resume, " and "))
 }
 
 // checkWorkflows reads a file from its beginning, and returns an error if importing it could run workflow steps again.
 // ids is the result of comparing the file with the log, or nil.
 func (im *importer) checkWorkflows(ctx context.Context, regular *os.File, ids *newIDs) error {
-	w, err := im.newWorkflowCheck(ctx)
+	w := im.newWorkflowCheck()
 	if w == nil {
-		return err
+		return nil
 	}
 	defer func() { _ = w.woken.close() }() // a failure only leaves temporary files behind
 	if _, err := regular.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
 	from := im.flags.From
-	err = im.preview(ctx, regular, func(p *parsed) (err error) {
+	err := im.preview(ctx, regular, func(p *parsed) (err error) {
 		if p.err != nil { // the final pass reports it
 			return nil
 		}
@@ -253,6 +193,34 @@ func (im *importer) checkWorkflows(ctx context.Context, regular *os.File, ids *n
 func isWorkflowEvent(e *event.Event, typ string) bool {
 	name, hasSuffix := strings.CutSuffix(e.Type, "."+typ)
 	return hasSuffix && strings.HasPrefix(e.Stream, name+"-")
+}
+
+// isWorkflowSignal reports whether e is in the stream that all workflows of a definition share.
+func isWorkflowSignal(e *event.Event) bool {
+	return e.Type == e.Stream+"."+process.TypeWoken || e.Type == e.Stream+"."+process.TypeIgnored
+}
+
+// checkNotRunning returns a rejection if e begins the history of a past workflow in the stream of one that is running in this
+// log. The imported events would end that workflow without its remaining steps.
+func (s *existingEvents) checkNotRunning(ctx context.Context, e *event.Event) error {
+	if !e.History || !isWorkflowEvent(e, process.TypeBegun) {
+		return nil
+	}
+	page, err := s.c.ReadStream(ctx, e.Stream, client.ReadOptions{Descending: true, Limit: 1, Raw: true})
+	if client.IsNotFound(err) || cli.IsForbidden(err) {
+		return nil
+	}
+	if err != nil || len(page.Events) == 0 {
+		return err
+	}
+	if last := &page.Events[0]; last.History || isWorkflowEvent(last, process.TypeEnded) {
+		return nil
+	}
+	stored, isDeleted, err := s.byIDOrDeleted(ctx, e)
+	if err != nil || stored != nil || isDeleted {
+		return err
+	}
+	return rejection{fmt.Errorf("stream %q belongs to a running workflow, which the imported history would replace: leave that stream out, or let the workflow finish", e.Stream)}
 }
 
 // unfinishedWorkflows holds the streams of the workflows that have begun in the input, and have not ended there.

@@ -58,6 +58,22 @@ func (o *Options) missing(names []string) string {
 	return ""
 }
 
+// likelyHeader returns the row with the most required columns. Of equal rows, it prefers the first with several values.
+func (o *Options) likelyHeader(rows []sourceRow) sourceRow {
+	countFound := func(r sourceRow) int {
+		required := slices.Concat(o.Wanted, o.Numbers, o.Dates)
+		return len(slices.DeleteFunc(required, func(name string) bool { return Find(r.cells, name) < 0 }))
+	}
+	firstWide := slices.IndexFunc(rows, func(r sourceRow) bool { return countFilled(r.cells) > 1 })
+	best := rows[max(0, firstWide)]
+	for _, r := range rows {
+		if countFound(r) > countFound(best) {
+			best = r
+		}
+	}
+	return best
+}
+
 // findHeader returns the index of the row that contains all columns named in the options. If they name none, it chooses
 // the first row, unless that is clearly a title.
 func findHeader(rows []sourceRow, o *Options) (int, error) {
@@ -72,9 +88,9 @@ func findHeader(rows []sourceRow, o *Options) (int, error) {
 		return last, nil
 	}
 
-	if name := o.missing(rows[last].cells); name != "" {
-		firstWide := slices.IndexFunc(rows, func(r sourceRow) bool { return countFilled(r.cells) > 1 })
-		likelyHeader := rows[max(0, firstWide)]
+	if o.missing(rows[last].cells) != "" {
+		likelyHeader := o.likelyHeader(rows)
+		name := o.missing(likelyHeader.cells)
 		return 0, fmt.Errorf("there is no column %q: line %d has %s", name, likelyHeader.line, strings.Join(likelyHeader.cells, ", "))
 	}
 	if last == 0 || o.names() {
