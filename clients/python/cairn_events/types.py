@@ -986,6 +986,9 @@ class _Group(TypedDict):
 
 class Group(_Group, total=False):
     """A consumer group and its status."""
+    history: bool
+    """Also delivers events that are marked as history, for example to fill a database. If it is omitted, a
+    new group skips them, and an existing group keeps its setting. Requires cluster version 12."""
     paused: bool
     """The group delivers no events until it is resumed."""
     held: bool
@@ -1047,6 +1050,9 @@ class GroupDefinition(TypedDict, total=False):
     on_failure: Literal["hold", "skip"]
     """Whether a parked event blocks later events with the same key (`hold`) or lets them proceed (`skip`).
     Defaults to `hold`."""
+    history: bool
+    """Also delivers events that are marked as history, for example to fill a database. If it is omitted, a
+    new group skips them, and an existing group keeps its setting. Requires cluster version 12."""
     replaces: int
     """Makes the update conditional. Set it to the `defined` value that you read from the group, or to 0 if
     the group did not exist. Omitted settings then keep their values. If the group has since been redefined or
@@ -1127,7 +1133,7 @@ class Identity(_Identity, total=False):
     tenants: list[str]
     """Tenant prefixes, such as `acme.`. The token may read and append to the streams with such a prefix and,
     unless `projections` is set, read the rows with it. The values of the tags that it writes or uses in
-    conditions must have the prefix, its timer keys get the prefix, and it cannot use `erased` or
+    conditions must have the prefix, its timer keys get the prefix, and it cannot use `erased`, `history` or
     `before_schemas`. Requires cluster version 11."""
     rate: int
     """Maximum requests per second on each node; 0 means no limit. An append counts as one request per event.
@@ -1526,6 +1532,8 @@ class Event(_Event, total=False):
     erased: bool
     """If `true`, the payload has been erased: `data` is `null` or `data_base64` is empty, and `meta` is
     omitted."""
+    history: bool
+    """If `true`, the event was appended as history, so it should cause no side effects."""
     settles: list[SettledBy]
     """The consumer group deliveries that the append acknowledged, or the timer that triggered it. Set only on
     the first event of an append."""

@@ -5,11 +5,13 @@ const members = new Set([
     ...["stream", "type", "data", "content_type", "data_base64", "id", "tags", "correlation_id", "causation_id"],
     ...["traceparent", "tracestate", "compensates", "meta", "schema"],
 ]);
+/** Other results often have a list named `history`, so only a boolean is the event's mark. */
+const isMember = ([name, value]) => members.has(name) || (name === "history" && typeof value === "boolean");
 /** Extracts the events and timer changes from a handler's result. If the result is a generator, this runs it. */
 export async function writesIn(value) {
     if (!Array.isArray(value) && !isGenerator(value)) {
         // Reject unknown fields, because a handler may accidentally return another call's result that also has a `type`.
-        const alone = isEvent(value) && Object.keys(value).every((name) => members.has(name));
+        const alone = isEvent(value) && Object.entries(value).every(isMember);
         return alone || isTimerChange(value)
             ? { writes: [value], other: undefined }
             : { writes: [], other: value ?? undefined };

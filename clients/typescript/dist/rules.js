@@ -10,6 +10,7 @@ const texts = [...shortTexts, "stream", "type", "data_base64", "traceparent", "t
 const fieldTypes = new Map([
     ...texts.map((field) => [field, "string"]),
     ...Object.entries({ tags: "array", meta: "object", schema: "number", erased: "boolean", before_schemas: "boolean" }),
+    ["history", "boolean"],
 ]);
 const maxDepth = 128;
 const bytes = (text = "") => Buffer.byteLength(text);

@@ -618,6 +618,8 @@ export type Event = {
    * omitted.
    */
   erased?: boolean;
+  /** If `true`, the event was appended as history, so it should cause no side effects. */
+  history?: boolean;
   /**
    * The consumer group deliveries that the append acknowledged, or the timer that triggered it. Set only on
    * the first event of an append.
@@ -707,6 +709,11 @@ export type Group = {
    * Defaults to `hold`.
    */
   on_failure: "hold" | "skip";
+  /**
+   * Also delivers events that are marked as history, for example to fill a database. If it is omitted, a new
+   * group skips them, and an existing group keeps its setting. Requires cluster version 12.
+   */
+  history?: boolean;
   /** Position of the group's current definition, for use as `replaces`. */
   defined: number;
   /** Position after which the group started. */
@@ -796,6 +803,11 @@ export type GroupDefinition = {
    */
   on_failure?: "hold" | "skip";
   /**
+   * Also delivers events that are marked as history, for example to fill a database. If it is omitted, a new
+   * group skips them, and an existing group keeps its setting. Requires cluster version 12.
+   */
+  history?: boolean;
+  /**
    * Makes the update conditional. Set it to the `defined` value that you read from the group, or to 0 if the
    * group did not exist. Omitted settings then keep their values. If the group has since been redefined or
    * deleted, the response is 409 `condition-failed`.
@@ -870,7 +882,7 @@ export type Identity = {
   /**
    * Tenant prefixes, such as `acme.`. The token may read and append to the streams with such a prefix and,
    * unless `projections` is set, read the rows with it. The values of the tags that it writes or uses in
-   * conditions must have the prefix, its timer keys get the prefix, and it cannot use `erased` or
+   * conditions must have the prefix, its timer keys get the prefix, and it cannot use `erased`, `history` or
    * `before_schemas`. Requires cluster version 11.
    */
   tenants?: string[];
@@ -1062,6 +1074,11 @@ export type NewStreamEvent = {
    * it. Below cluster version 4 it is stored as an ordinary event.
    */
   erased?: boolean;
+  /**
+   * Marks an event that records the past. Workflows never receive it, and consumer groups only if they set
+   * `history`. It is ignored when detecting duplicates. Requires cluster version 12.
+   */
+  history?: boolean;
 };
 
 /** A timer that is set atomically with an append. It requires either `at` or `in`. */
