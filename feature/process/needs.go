@@ -71,6 +71,8 @@ type run struct {
 	begunData
 	begun  uint64 // position of the Begun event
 	sleeps *sleeper
+
+	skipped bool // the run may have received history; see notes.Skipped
 }
 
 // sleeper describes the Waiting event at the end of a suspended workflow's stream.
@@ -106,6 +108,7 @@ func (n *Needs) run(ctx context.Context, g *Group, tag string) (r *run, err erro
 			if json.Unmarshal(e.Data, &r.begunData) != nil { // the data was erased, so assume that any event may matter
 				r.begunData = begunData{}
 			}
+			r.skipped = notesOf(e).Skipped
 		}
 		return false
 	})
@@ -148,14 +151,17 @@ func (n *Needs) Data(ctx context.Context, g *Group, e *event.Event) ([]string, e
 		}
 	}
 	heard := g.isAmong(e.Type, g.Types...) && g.HearsIn(e.Stream)
-	if !heard || e.History {
+	if !heard {
 		return nil, nil
 	}
 	onlyWakes := e.Type == g.Own(TypeWoken) && g.cancellationOf(e) == nil
 	if onlyWakes {
 		return nil, nil
 	}
-	return n.choose(ctx, g, g.Tags(e), func(r *run) bool { return r.hears(e.Position) })
+	return n.choose(ctx, g, g.Tags(e), func(r *run) bool {
+		isReceived := !e.History || r.skipped && e.Position < r.begun
+		return isReceived && r.hears(e.Position)
+	})
 }
 
 // Delivery returns the tags of the workflows that could stall if the Woken event e were never delivered.

@@ -51,8 +51,8 @@ func rerunFailed(c *command) error {
 	c.add(c.Own(TypeBegun), "", encode(struct {
 		Rerun *rerunData `json:"rerun"`
 	}{&p.next}))
-	if failed.strictSince > 0 || len(failed.declined) > 0 {
-		c.appends[0].Meta = encode(notes{Strict: failed.strictSince > 0, Declined: slices.Sorted(maps.Keys(failed.declined))})
+	if failed.strictSince > 0 || len(failed.declined) > 0 || failed.skippedThrough > 0 {
+		c.appends[0].Meta = encode(notes{Strict: failed.strictSince > 0, Skipped: failed.skippedThrough > 0, Declined: slices.Sorted(maps.Keys(failed.declined))})
 	}
 	c.addWoken("", []byte("null"))
 	c.done = p.describe()

@@ -63,3 +63,27 @@ func TestStart_Refusals(t *testing.T) {
 	s.Require()
 	s.Post(fulfil+"/start", `{"process":"order:1"}`, worker).Check(t, 403)
 }
+
+// A started workflow receives and needs the history that precedes the command, also after a restart, but no later history.
+func TestStart_History(t *testing.T) {
+	s := serveShop(t)
+	add := func(typ, id string) {
+		s.Post("/v1/streams/"+id+"/events", fmt.Sprintf(`{"type":%q,"id":%q,"tags":["order:1"],"history":true}`, typ, id)).Check(t, 201)
+	}
+	add("Placed", "placed")
+	add("Paid", "first")
+	add("Paid", "second")
+	s.tell("start", "").Check(t, 200)
+	add("Paid", "late")
+	s.Post(dryRun, `{"stream":"first","reason":"test"}`).Check(t, 200, `"processes":{"count":1`)
+
+	const wait = `"waits":{"for":["Paid"]}`
+	r := s.lease()
+	r.report(`"opens":true`).Check(t, 200, `"id":"placed"`)
+	r.report(wait).Check(t, 200, `"id":"first"`)
+	r.report(`"restarts":{"state":1}`).Check(t, 200, `"how":"settled"`)
+	r = s.lease()
+	r.report(`"opens":true`).Check(t, 200)
+	r.report(wait).Check(t, 200, `"id":"second"`)
+	r.report(wait).Check(t, 200, `"how":"settled"`)
+}
