@@ -158,3 +158,15 @@ func TestEdition_NewUnitNeverReachesGuardSilently(t *testing.T) {
 	putFiles(t, rules, "schemas/Paid/1.yaml", inEuros) // it converts the events that precede it
 	newTestNode(t).apply(t, rules, "--yes", 1, "the folder has several versions of type Paid")
 }
+
+func TestEdition_GroupLosesHistory(t *testing.T) {
+	t.Parallel()
+	n, dir := newTestNode(t), t.TempDir()
+	putFiles(t, dir, "cairn.yaml", editionLine, "groups/search.yaml", "name: search\nhistory: true",
+		"projections/past.yaml", `{"name":"past","when":{"Sold":"{'past': event.history}"}}`)
+	n.apply(t, dir, "--yes", 0)
+	n.ok(t, `{"stream":"order-1","type":"Sold","id":"1","data":{}}`, "import", "--history", "-")
+	putFiles(t, dir, "groups/search.yaml", "name: search")
+	n.apply(t, dir, "--yes", 1, "it abandons 1 waiting event ")
+	n.apply(t, dir, "--yes --accept search", 0)
+}

@@ -168,7 +168,11 @@ func (s *Service) Abandoned(ctx context.Context, before *group.Group) (int, erro
 		return 0, nil
 	}
 	after := s.Reads.Groups().Find(before.Name)
-	if after == nil || !narrows(s.Reads.Catalog().Types(), &before.Match, &after.Match) {
+	if after == nil {
+		return 0, nil
+	}
+	dropsHistory := before.History && !after.History
+	if !dropsHistory && !narrows(s.Reads.Catalog().Types(), &before.Match, &after.Match) {
 		return 0, nil
 	}
 	return dispatch.Abandoned(ctx, s.Reads, before, after)

@@ -85,9 +85,6 @@ func planGroup(d definitions.Group, ofProcess bool) planFunc {
 		if err != nil {
 			return refusal{err}
 		}
-		if omitted != old && !ofProcess { // the simulation must see a filter that returns to its default
-			s.request.Definition = next.Canonical()
-		}
 		form := client.GroupDefinition{
 			Match:     next.MatchForm(),
 			Key:       next.Key,
@@ -98,6 +95,11 @@ func planGroup(d definitions.Group, ofProcess bool) planFunc {
 		}
 		if next.History || old != nil && old.History { // older nodes reject the field
 			form.History = &next.History
+		}
+		if omitted != old && !ofProcess { // the simulation must see the settings that return to their defaults
+			if s.request.Definition, err = json.Marshal(form); err != nil {
+				return err
+			}
 		}
 		s.run = func(ctx context.Context) error {
 			_, err := p.c.DefineGroup(ctx, d.Name, form)
@@ -159,7 +161,7 @@ func noteOmitted(s *Step, d *definitions.Group, old *group.Definition) error {
 
 // defaultsFor returns the settings that an existing group would have on a new cluster if its file stated none.
 func defaultsFor(name string, old *group.Definition) *group.Definition {
-	defaults, _, _ := group.Parse(name, []byte("{}"), nil) // the name of an existing group is valid
+	defaults := group.Defaults()
 	if process.GroupOf(name, old.Key, old.Match.Types) != nil {
 		defaults.Key, defaults.Match = old.Key, old.Match // the workflow determines them
 	}
@@ -198,7 +200,7 @@ func (t *target) noteAbandoned(s *Step, events int) {
 // NarrowingWarnings describes the waiting events that a group would lose if it were redefined outside of a release.
 func NarrowingWarnings(ctx context.Context, c *client.Client, current *client.Group, next client.GroupDefinition) (warnings []string) {
 	body, err := json.Marshal(next)
-	if err != nil || bytes.Equal(current.Match, next.Match) {
+	if err != nil || bytes.Equal(current.Match, next.Match) && next.History == nil {
 		return nil // storing the definition reports the error
 	}
 	result, err := c.TryRelease(ctx, api.Release{Steps: []api.ReleaseStep{{Kind: "group", Name: current.Name, Definition: body}}})

@@ -25,7 +25,7 @@ func Abandoned(ctx context.Context, m fsm.Reader, g, next *group.Group) (count i
 		}
 		return v.Each(ctx, s, func(e *event.Event) (bool, error) {
 			hasKey := key == "" || before.IDOf(e).Key == key
-			if hasKey && before.Match.Matches(e) && !after.Match.Matches(e) {
+			if hasKey && before.Delivers(e) && !after.Delivers(e) {
 				count++
 			}
 			return count < MaxCounted, nil
