@@ -165,7 +165,8 @@ func TestEdition_GroupLosesHistory(t *testing.T) {
 	putFiles(t, dir, "cairn.yaml", editionLine, "groups/search.yaml", "name: search\nhistory: true",
 		"projections/past.yaml", `{"name":"past","when":{"Sold":"{'past': event.history}"}}`)
 	n.apply(t, dir, "--yes", 0)
-	n.ok(t, `{"stream":"order-1","type":"Sold","id":"1","data":{}}`, "import", "--history", "-")
+	_, _, effects := n.run(t, `{"stream":"order-1","type":"Sold","id":"1","data":{}}`, "import", "--history", "-")
+	wantParts(t, effects, "search receives 1 event")
 	putFiles(t, dir, "groups/search.yaml", "name: search")
 	n.apply(t, dir, "--yes", 1, "it abandons 1 waiting event ")
 	n.apply(t, dir, "--yes --accept search", 0)
