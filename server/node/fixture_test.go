@@ -88,6 +88,8 @@ func TestFixture_New(t *testing.T) {
 				t.Fatal(err)
 			}
 			n = startFixture(t, dir)
+		case 21:
+			version12InFixture(t, n, "early_")
 		case 22:
 			keepRowsInFixture(t, n)
 			correctInFixture(t, n)
@@ -124,6 +126,7 @@ func TestFixture_New(t *testing.T) {
 			timeOutInFixture(t, n)
 			rerunInFixture(t, n)
 		case 39:
+			version12InFixture(t, n, "late_")
 			retryInFixture(t, n)
 		case 30:
 			if err := n.Cluster().Snapshot(t.Context()); err != nil {
@@ -651,6 +654,7 @@ func openFixture(t *testing.T, dir string, golden, rows []byte) {
 		wantTenants(t, n, golden)
 	}
 	wantVersion11(t, n, golden)
+	wantVersion12(t, n, golden)
 	v := n.Machine().View(0)
 	head, err := v.Head("account-3")
 	v.Close()
