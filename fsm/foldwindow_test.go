@@ -225,3 +225,46 @@ func TestWindow_ShrinksForSlowRules(t *testing.T) {
 		}
 	})
 }
+
+// The targets of a window are folded in turn, so the speed of one says nothing about the others.
+func TestWindow_JudgesEachTargetsSpeed(t *testing.T) {
+	const events, targets = 2000, 8
+	for name, test := range map[string]struct {
+		slowFrom, slowTo int           // the range of slow targets
+		each             time.Duration // the time that each of them needs
+		wantScans        int
+	}{
+		"the first is slow, but fits":    {0, 1, 10 * time.Second, 1},
+		"the last is too slow":           {targets - 1, targets, 50 * time.Second, 2},
+		"each fits, but not all of them": {0, targets, 20 * time.Second, 2},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, l, _ := stalled(t)
+			depositMany(t, l, m, events/2)
+			depositMany(t, l, m, events/2)
+			replay := fold.Replay{Limits: fold.ReplayLimits{Workers: 1}}
+			var all []*projection.Generation
+			for i := range targets {
+				all = append(all, startBuild(t, l, m, fmt.Sprint("p", i), TotalDefinition))
+				replay.Targets = append(replay.Targets, fold.Target{Generation: all[i]})
+			}
+			replay.Catalog = m.Catalog()
+			scans, steps := 0, 0
+			replay.Open = func(after, through uint64) (*fold.Chunk, error) {
+				scans++ // the log is one chunk
+				return m.ChunksOf(all)(after, through)
+			}
+			replay.Stop = func() error {
+				steps++
+				target := steps/events - 1 // the scan comes first
+				if test.slowFrom <= target && target < test.slowTo {
+					time.Sleep(test.each / events)
+				}
+				return nil
+			}
+			if err := replay.Window(m.RawIndex(), m.Position()); err != nil || scans != test.wantScans {
+				t.Errorf("%s: got %d scans, %v; want %d", name, scans, err, test.wantScans)
+			}
+		})
+	}
+}

@@ -137,10 +137,13 @@ func (r *Replay) CatchUp(store *index.Index, all []*projection.Generation, throu
 // Window folds the events up to position through, which must exceed r.Folded, and advances r.Targets. It may end earlier, at a
 // position that BatchEnd allows.
 func (r *Replay) Window(store *index.Index, through uint64) error {
-	for maxPositions := through - r.Folded(); ; maxPositions /= shrinkFactor {
-		if err := r.tryWindow(store, through, maxPositions); !errors.Is(err, errOversized) {
+	maxPositions := through - r.Folded()
+	for {
+		w := r.newStoredWindow(store, through, maxPositions)
+		if err := w.run(store); !errors.Is(err, errOversized) {
 			return err
 		}
+		maxPositions = w.positions() / shrinkFactor
 	}
 }
 
@@ -149,7 +152,8 @@ var errOversized = errors.New("the window is too large")
 
 const shrinkFactor = 8
 
-func (r *Replay) tryWindow(store *index.Index, through, maxPositions uint64) (err error) {
+// newStoredWindow returns a window that spills to the disk of store.
+func (r *Replay) newStoredWindow(store *index.Index, through, maxPositions uint64) *window {
 	createFile := func() (extsort.File, error) {
 		file, err := store.CreateTemporary()
 		if err != nil {
@@ -162,6 +166,11 @@ func (r *Replay) tryWindow(store *index.Index, through, maxPositions uint64) (er
 	w.maxSpill = max(store.FreeBytes()/diskShare, w.limits.MemoryBytes/4)
 	w.limits.WindowBytes = min(w.limits.WindowBytes, w.maxSpill)
 	w.records = w.newSorter(len(r.Targets)*keyRanges, w.limits.MemoryBytes/2, createFile)
+	return w
+}
+
+// run performs the three stages, and deletes the temporary files.
+func (w *window) run(store *index.Index) (err error) {
 	defer func() { err = errors.Join(err, w.items.Close(), w.records.Close()) }()
 
 	if err := w.scan(); err != nil {
@@ -204,6 +213,7 @@ type window struct {
 	decodedBytes atomic.Int64
 
 	scannedPositions, scannedItems, foldedItems atomic.Uint64
+	sectionItems                                []uint64 // number of items in each section; set by the scan
 }
 
 func (r *Replay) newWindow(rows Source, through uint64, createFile func() (extsort.File, error)) *window {
@@ -218,16 +228,22 @@ func (w *window) newSorter(sections int, memoryBytes int64, createFile func() (e
 	return extsort.New(extsort.Options{Sections: sections, BufferBytes: bufferBytes, MemoryBytes: memoryBytes, CreateFile: createFile})
 }
 
-// isOversized reports whether the second stage should give up.
-func (w *window) isOversized() bool {
-	if w.table != nil || w.maxPositions <= BatchEvents {
+// positions returns the size of the window after its scan, which may have ended it early. The result never exceeds maxPositions, so
+// that retries end even if a single append is too large.
+func (w *window) positions() uint64 { return min(w.through.Load()-w.from, w.maxPositions) }
+
+// isOversized reports whether the second stage should give up, given that a worker has folded a share of its section since begun.
+// It extrapolates only within that section, because the rules of the other targets may be much cheaper or much slower.
+func (w *window) isOversized(begun time.Time, share float64) bool {
+	if w.table != nil || w.positions() <= BatchEvents {
 		return false
 	}
-	elapsed := time.Since(w.scanEnded).Seconds()
-	secondsLeft := elapsed/w.foldedShare() - elapsed
+	elapsed := time.Since(begun).Seconds()
+	secondsLeft := elapsed/share - elapsed
 	limit := w.limits.WindowTime.Seconds()
 	isTooSlow := elapsed > limit/20 && secondsLeft > limit*1.5
-	return isTooSlow || w.records.Size() > w.maxSpill
+	isOverdue := time.Since(w.scanEnded).Seconds() > limit*3
+	return isTooSlow || isOverdue || w.records.Size() > w.maxSpill
 }
 
 func (w *window) advanceTargets() {

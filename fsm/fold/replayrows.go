@@ -3,6 +3,7 @@ package fold
 import (
 	"bytes"
 	"fmt"
+	"time"
 
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
@@ -16,6 +17,9 @@ type rowFolder struct {
 	pacer
 	Target
 	emit func(index.Pair) error // receives the records; a later one replaces an earlier one with the same key
+
+	section      int
+	sectionBegun time.Time
 
 	key       string // of the open row; empty before the first one
 	row       OpenRow
@@ -36,7 +40,7 @@ const progressEvery = 1 << 10
 
 // foldSection passes the records that result from a section of w.items to emit.
 func (w *window) foldSection(section int, emit func(index.Pair) error) error {
-	f := rowFolder{window: w, pacer: w.newPacer(), Target: w.Targets[section/w.limits.Workers], emit: emit}
+	f := rowFolder{window: w, pacer: w.newPacer(), Target: w.Targets[section/w.limits.Workers], emit: emit, section: section, sectionBegun: time.Now()}
 	if err := w.items.Each(section, f.apply); err != nil {
 		return err
 	}
@@ -87,7 +91,7 @@ func (f *rowFolder) countItem() error {
 	if f.steps%progressEvery == 0 {
 		f.reportProgress()
 	}
-	if f.isOversized() {
+	if f.isOversized(f.sectionBegun, float64(f.steps)/float64(f.sectionItems[f.section])) {
 		return errOversized
 	}
 	return nil

@@ -25,11 +25,11 @@ const (
 type scanner struct {
 	*window
 	pacer
-	out       *extsort.Writer
-	seed      maphash.Seed
-	router    projection.Router
-	itemCount uint64
-	key, item []byte // scratch space
+	out        *extsort.Writer
+	seed       maphash.Seed
+	router     projection.Router
+	itemCounts []uint64 // by section
+	key, item  []byte   // scratch space
 }
 
 // scan fills w.items.
@@ -37,9 +37,10 @@ func (w *window) scan() error {
 	seed := maphash.MakeSeed()
 	size := w.limits.ChunkPositions
 	chunks := int((w.through.Load() - w.from + size - 1) / size)
+	w.sectionItems = make([]uint64, len(w.Targets)*w.limits.Workers)
 	scanners := make([]*scanner, min(chunks, w.limits.Workers))
 	for i := range scanners {
-		scanners[i] = &scanner{window: w, pacer: w.newPacer(), out: w.items.NewWriter(), seed: seed}
+		scanners[i] = &scanner{window: w, pacer: w.newPacer(), out: w.items.NewWriter(), seed: seed, itemCounts: make([]uint64, len(w.sectionItems))}
 	}
 	err := parallel.Each(chunks, len(scanners), func(worker, chunk int) error {
 		after := w.from + uint64(chunk)*size
@@ -57,10 +58,13 @@ func (w *window) scan() error {
 	if err != nil {
 		return err
 	}
-	return parallel.Each(len(scanners), len(scanners), func(_, i int) error {
-		w.scannedItems.Add(scanners[i].itemCount)
-		return scanners[i].out.Flush()
-	})
+	for _, s := range scanners {
+		for section, count := range s.itemCounts {
+			w.sectionItems[section] += count
+			w.scannedItems.Add(count)
+		}
+	}
+	return parallel.Each(len(scanners), len(scanners), func(_, i int) error { return scanners[i].out.Flush() })
 }
 
 // scanChunk adds the items for the position range (after, through], in log order.
@@ -213,10 +217,11 @@ func (s *scanner) add(target int, key string, position uint64, item []byte) erro
 	if !s.wants(key) {
 		return nil
 	}
-	s.itemCount++
 	s.key = append(s.key[:0], key...)
 	worker := uint32(maphash.String(s.seed, key)) % uint32(s.limits.Workers)
-	return s.out.Add(target*s.limits.Workers+int(worker), s.key, position, item)
+	section := target*s.limits.Workers + int(worker)
+	s.itemCounts[section]++
+	return s.out.Add(section, s.key, position, item)
 }
 
 // wants reports whether the window computes a row. A table's range changes only after the scan, so no lock is needed.
