@@ -345,31 +345,14 @@ func expects(g *projection.Generation, typ string) bool {
 
 // foldsAlone applies e to a new row. It returns a guard violation in refused, not as an error.
 func foldsAlone(c *projection.Catalog, g *projection.Generation, e *event.Event) (refused *projection.Violation, err error) {
-	upcasted, err := c.Upcast(g, e)
-	if err != nil {
-		return nil, err
-	}
-
-	in := projection.NewInput(upcasted)
-	folds, judged := g.Concerns(upcasted.Type)
-	for more := true; more && refused == nil; more = in.NextPart() {
-		_, ok, err := g.Key(in)
-		if err != nil && (folds || judged) {
-			return nil, err
-		}
-		if err != nil || !ok {
-			continue
-		}
-		_, _, refused, err = g.Step(nil, in, true)
-		if err != nil {
-			return refused, err
-		}
-		_, _, _, err = g.Step(nil, in, false)
-		if err != nil {
-			return refused, err
+	run := newTrial(c, g)
+	for _, part := range run.step(e, false /* unknown */, nil) {
+		isIrrelevant := part.key == "" && run.Failed == 0 // no rule or guard needs the event
+		if !isIrrelevant && (part.violation != nil || part.err != nil) {
+			return part.violation, part.err
 		}
 	}
-	return refused, nil
+	return nil, nil
 }
 
 // tryExamples applies the examples of each type's latest schema to g, and returns the failures by type. It ignores

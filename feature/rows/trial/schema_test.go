@@ -260,3 +260,17 @@ func TestPreviewSchema_IgnoresImpossibleAppends(t *testing.T) {
 		t.Errorf("got %d events, the change %+v and the error %v, want 1 event and no change", got.Tried, got.Unnamed, err)
 	}
 }
+
+// As in an append, each part of an example sees the changes of the parts before it.
+func TestPreviewSchema_PartsOfExampleShareRow(t *testing.T) {
+	m := newNode(t)
+	m.register("Paid", 1, `{"schema":{}}`)
+	m.define("pay", `{"parts":{"Paid":"event.data.lines"},"key":"'all'","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + part}"},
+		"guards":{"Paid":[{"rule":"state.sum + part <= 100","message":"too much"}]}}`)
+	e, r := schemaEvent(t, m, "Paid", 2, `{"schema":{},"upcast":"{'lines': data.lines.map(l, l * 100)}",
+		"examples":[{"old":{"lines":[1,1]},"new":{"lines":[100,100]}}]}`)
+	got, err := PreviewSchema(t.Context(), m.Machine, e, r)
+	if err != nil || len(got.Examples) != 1 || !strings.HasSuffix(got.Examples[0].Reason, "too much") {
+		t.Errorf("failed examples = %+v, %v; want the rejection of the second part", got.Examples, err)
+	}
+}

@@ -270,7 +270,7 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 		result.violation, guardErr = t.gen.Violated(row.open.State(), in)
 	}
 	changed, err := row.open.Fold(t.gen, in, e.Position, fold.SizeOf(e)) // a stored event changes its row even if a guard would reject it
-	result.err = cmp.Or(err, guardErr)
+	result.err = cmp.Or(guardErr, err)                                   // in the order in which an append encounters them
 	switch {
 	case err != nil:
 		row.resume(key, !result.unsure)
@@ -280,7 +280,7 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 		result.state = []byte("ended")
 	}
 	if !excused {
-		err = result.err
+		err = cmp.Or(err, guardErr)
 	}
 
 	switch {
