@@ -50,7 +50,7 @@ func (f *Folds) fillPastRows(ctx context.Context, c *projection.Catalog, g *proj
 		Open:    f.core.chunksOf(img, []*projection.Generation{g}, giveUp),
 		Limits:  f.core.opts.Replay,
 		Stop:    func() error { return cmp.Or(ctx.Err(), f.core.ended()) },
-		Rest:    f.newThrottle(0).rest,
+		Rest:    f.NewRest(),
 	}
 	return replay.Fill(table, position)
 }

@@ -33,6 +33,10 @@ func (f *Folds) newThrottle(from uint64) *replayThrottle {
 	return t
 }
 
+// NewRest returns the function with which work on a fixed range of the log yields to appends. The caller passes the time that it
+// has worked since the previous call, and the function sleeps if appends are arriving.
+func (f *Folds) NewRest() func(worked time.Duration) { return f.newThrottle(0).rest }
+
 // noteProgress implements fold.Replay.Progress.
 func (t *replayThrottle) noteProgress(position uint64) {
 	_, head := t.core.Applied()

@@ -68,3 +68,21 @@ func (t *trial) resolve(e *event.Event) (_ *event.Event, err error) {
 	}
 	return rows.ResolveDeleted(t.view, t.catalog, t.gen, e, end > 0)
 }
+
+// compareDeleted applies a deleted event in the dry run of a schema. proposed is its result from resolve. The baseline resolves it
+// separately, because the retained fields are converted for each generation.
+func (t *trial) compareDeleted(stored, proposed *event.Event, unknown bool) error {
+	if _, err := t.catalog.Upcast(t.gen, proposed); err != nil {
+		return nil // findHazards reports the event; both runs skip it, so that their rows remain comparable
+	}
+	resolved, err := t.now.resolve(stored)
+	if err != nil {
+		return err
+	}
+	var active []folded
+	if resolved != nil {
+		active = t.now.step(resolved, unknown, nil)
+	}
+	t.compareParts(proposed, active, t.step(proposed, unknown, active))
+	return nil
+}

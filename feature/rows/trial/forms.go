@@ -141,8 +141,7 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 		return nil, nil // no projection is affected
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, 2*trialTime) // for all projections together
-	defer cancel()
+	shared := schemaBudget()
 	tried := map[string]Result{}
 	names := c.Names()
 	rank := func(name string) int {
@@ -167,7 +166,7 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 		}
 
 		active := newTrial(c, g)
-		result, err := tryForm(ctx, m, newTrial(next, proposed), active)
+		result, err := tryForm(ctx, m, newTrial(next, proposed), active, shared)
 		if err != nil {
 			return nil, err
 		}
@@ -204,7 +203,9 @@ func onlyCorrects(pending *projection.Pending, g *projection.Generation) bool {
 }
 
 // tryForm dry-runs a projection with the proposed schema and the active schema side by side.
-func tryForm(ctx context.Context, m fsm.Reader, proposed, active *trial) (Result, error) {
+func tryForm(ctx context.Context, m fsm.Reader, proposed, active *trial, b *budget) (Result, error) {
+	proposed.budget = b
+	proposed.seesDeleted = b.forDeleted > 0
 	proposed.beside(active)
 	proposed.probeExamples()
 	tried, err := try(ctx, m, proposed)
@@ -215,6 +216,7 @@ func tryForm(ctx context.Context, m fsm.Reader, proposed, active *trial) (Result
 // both start from the currently stored rows, as if the latest events were appended again.
 func (t *trial) beside(active *trial) {
 	t.now = active
+	active.seesDeleted = t.seesDeleted
 	t.stored = active.gen
 	active.stored = active.gen
 	if t.gen.Guarding() && active.gen.Guarding() {

@@ -72,6 +72,7 @@ type trial struct {
 	failed    uint64                 // position of the last event counted in Result.Failed
 	refusals  int                    // number of events that guards would reject, including those dropped from Result.Refused
 
+	budget  *budget
 	samples *Samples // nil in the dry run of a schema
 	deletedEvents
 
@@ -82,7 +83,7 @@ type trial struct {
 }
 
 func newTrial(c *projection.Catalog, g *projection.Generation) *trial {
-	return &trial{catalog: c, gen: g, rows: map[string]*trialRow{}}
+	return &trial{catalog: c, gen: g, rows: map[string]*trialRow{}, budget: &budget{left: unlimited}}
 }
 
 // forget discards the rows of this run and of its baseline, but keeps the findings.
@@ -101,29 +102,45 @@ func (t *trial) full() bool { return t.bytes > trialBytes || t.now != nil && t.n
 func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 	v := m.View(0)
 	defer v.Close()
+	leftBefore := t.budget.left
 	reached, err := t.foldOldest(ctx, v)
+	if t.sawDeleted {
+		t.budget.refund(leftBefore - t.budget.left)
+	}
 	if err == nil && reached < v.Position() && t.sawDeleted { // deleted events must not use up the time for the others
 		t.forget()
-		reached, err = t.fold(ctx, v, reached, true /* past */, trialTime)
+		reached, err = t.foldSample(ctx, v, reached, true /* past */)
 	}
 	if err != nil || reached >= v.Position() {
 		return t.Result, err
 	}
 
 	// The time or memory ran out, so skip ahead to the newest events.
+	from, err := t.findNewest(ctx, v, reached)
+	if err != nil {
+		return t.Result, err
+	}
+	t.forget()
+	_, err = t.foldSample(ctx, v, from-1, true /* past */)
+	return t.Result, err
+}
+
+// findNewest returns the position of the first of the trialNewest newest events after a position.
+func (t *trial) findNewest(ctx context.Context, v *fsm.View, after uint64) (from uint64, err error) {
+	defer t.budget.spendSince(t.budget.now())
+	ctx, cancel := context.WithTimeout(ctx, t.budget.left)
+	defer cancel()
 	newest := 0
-	from := v.Position()
-	err = v.Sample(ctx, fsm.Selection{Filter: t.gen.Filter(), After: reached, Backward: true}, func(e *event.Event) (bool, error) {
+	from = v.Position()
+	err = v.Sample(ctx, fsm.Selection{Filter: t.gen.Filter(), After: after, Backward: true}, func(e *event.Event) (bool, error) {
 		newest++
 		from = e.Position
 		return newest < trialNewest, nil
 	})
-	if err != nil && !errors.Is(err, ctx.Err()) {
-		return t.Result, err
+	if errors.Is(err, ctx.Err()) {
+		return from, nil
 	}
-	t.forget()
-	_, err = t.fold(ctx, v, from-1, true /* past */, trialTime)
-	return t.Result, err
+	return from, err
 }
 
 // foldOldest tests the oldest events, unless t.samples has their result.
@@ -132,11 +149,26 @@ func (t *trial) foldOldest(ctx context.Context, v *fsm.View) (reached uint64, er
 	if reached, ok := t.samples.recall(key, t); ok {
 		return reached, nil
 	}
-	reached, err = t.fold(ctx, v, 0, false /* past */, trialTime)
+	reached, err = t.foldSample(ctx, v, 0, false /* past */)
 	if err == nil && ctx.Err() == nil && reached < v.Position() {
 		t.samples.remember(key, t, reached)
 	}
 	return reached, err
+}
+
+// foldSample calls fold until it has worked for trialTime, or has used up the budget.
+func (t *trial) foldSample(ctx context.Context, v *fsm.View, after uint64, past bool) (reached uint64, err error) {
+	begun := t.budget.now()
+	defer t.budget.spendSince(begun)
+	end := begun.Add(min(trialTime, t.budget.left))
+	for {
+		after, err = t.fold(ctx, v, after, past, end.Sub(t.budget.now()))
+		hasTime := ctx.Err() == nil && t.budget.now().Before(end)
+		canContinue := err == nil && after < v.Position() && !t.full()
+		if !hasTime || !canContinue {
+			return after, err
+		}
+	}
 }
 
 // fold tests the events after a position, with a time limit of most, and returns the position reached. If past is true,
@@ -148,6 +180,7 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 	t.streamEnds = map[string]uint64{}
 	if t.now != nil {
 		t.now.view = v
+		t.now.streamEnds = t.streamEnds
 	}
 
 	if t.seesDeleted && !past && !t.hasGivenUp() {
@@ -156,8 +189,10 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 			return reached, err
 		}
 		after = reached
-		for _, row := range t.rows {
-			row.unknown = true
+		for run := t; run != nil; run = run.now {
+			for _, row := range run.rows {
+				row.unknown = true
+			}
 		}
 	}
 	return t.scan(ctx, after, past || t.hasGivenUp(), false /* withDeleted */)
@@ -173,17 +208,16 @@ func (t *trial) scan(ctx context.Context, after uint64, past, withDeleted bool) 
 
 	reached = after
 	stopped := false
+	t.budget.resume()
 	err = v.Sample(ctx, fsm.Selection{Filter: t.gen.Filter(), After: after}, func(e *event.Event) (bool, error) {
 		stopped = t.full() || withDeleted && t.hasGivenUp()
 		if stopped {
 			return false, nil
 		}
-		resolved, err := t.resolve(e)
-		if resolved != nil {
-			startsRow := t.gen.ByStream() && e.Version == 1
-			t.take(resolved, past && !startsRow)
-		}
+		startsRow := t.gen.ByStream() && e.Version == 1
+		err := t.takeStored(e, past && !startsRow)
 		reached = e.Position
+		t.budget.pace()
 		return true, err
 	})
 	if stopped || err != nil && errors.Is(err, ctx.Err()) {
@@ -193,6 +227,19 @@ func (t *trial) scan(ctx context.Context, after uint64, past, withDeleted bool) 
 		return reached, err
 	}
 	return v.Position(), nil
+}
+
+// takeStored is take for an event that may be erased or deleted.
+func (t *trial) takeStored(e *event.Event, unknown bool) error {
+	resolved, err := t.resolve(e)
+	if resolved == nil || err != nil {
+		return err
+	}
+	if t.now != nil && t.isDeleted(e) {
+		return t.compareDeleted(e, resolved, unknown)
+	}
+	t.take(resolved, unknown)
+	return nil
 }
 
 // take tests one event, and compares the results with the baseline run, if any. unknown means that its rows may have skipped events.
@@ -209,7 +256,10 @@ func (t *trial) take(e *event.Event, unknown bool) {
 		t.probeGuards(e)
 	}
 	active := t.now.step(e, unknown, nil)
-	proposed := t.step(e, unknown, active)
+	t.compareParts(e, active, t.step(e, unknown, active))
+}
+
+func (t *trial) compareParts(e *event.Event, active, proposed []folded) {
 	for i := range max(len(active), len(proposed)) {
 		t.compare(e, partAt(active, i), partAt(proposed, i))
 	}
@@ -326,10 +376,10 @@ func (t *trial) fail(key string, e *event.Event, why error) {
 // Definition tests a definition with existing events. It does nothing if the projection already
 // has this definition. If the definition is not valid, the error is a *projection.Error.
 func (s *Samples) Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Result, error) {
-	return s.tryDefinition(ctx, m, name, body, true /* seesDeleted */)
+	return s.tryDefinition(ctx, m, name, body, true /* seesDeleted */, definitionBudget(m))
 }
 
-func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, seesDeleted bool) (Result, error) {
+func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, seesDeleted bool, b *budget) (Result, error) {
 	catalog := m.Catalog()
 	definition, err := catalog.Parse(name, body)
 	if err != nil || catalog.Defines(definition) {
@@ -345,6 +395,7 @@ func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, 
 	}
 	run := newTrial(catalog, g)
 	run.samples = s
+	run.budget = b
 	run.seesDeleted = seesDeleted
 	if err := run.inherit(ctx, m); err != nil {
 		return Result{}, err
