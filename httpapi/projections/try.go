@@ -100,9 +100,9 @@ func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, tried *tr
 
 // foldAttempt advances a dry run for about the given duration, sharing CPU time with other large reads.
 func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, duration time.Duration) error {
-	deadline := time.Now().Add(duration)
+	deadline := a.Now().Add(duration)
 	for more := true; more; {
-		left := time.Until(deadline)
+		left := deadline.Sub(a.Now())
 		if left <= 0 {
 			return nil
 		}
