@@ -15,13 +15,14 @@ import (
 // transferred, and a slow link needs most of this time to drain it.
 const idleTime = time.Minute
 
-var errIdle = fmt.Errorf("no data has moved for %s", idleTime)
+// ErrIdle means that a request was abandoned because the store stopped responding.
+var ErrIdle = fmt.Errorf("no data has moved for %s", idleTime)
 
 // withIdleTimeout returns a context that is cancelled if moved is not called for idleTime. moved also reports progress to
 // the observer of ctx.
 func withIdleTimeout(ctx context.Context) (_ context.Context, moved onProgress, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(idleTime, func() { cancel(errIdle) })
+	timer := time.AfterFunc(idleTime, func() { cancel(ErrIdle) })
 	moved = func() {
 		timer.Reset(idleTime)
 		watchdog.NoteProgress(ctx)

@@ -96,7 +96,7 @@ func TestBucket_SlowLink(t *testing.T) {
 	})
 }
 
-// A request that stops making progress fails with errIdle. For a PUT, the outcome is unknown.
+// A request that stops making progress fails with ErrIdle. For a PUT, the outcome is unknown.
 func TestBucket_StalledLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		line := &slowLine{file: make([]byte, 100*piece), stops: 50}
@@ -109,7 +109,7 @@ func TestBucket_StalledLink(t *testing.T) {
 			"put": func() error { return store.Put(t.Context(), "a", bytes.NewReader(make([]byte, 100*piece)), true) },
 		} {
 			begun := time.Now()
-			if err := call(); !errors.Is(err, errIdle) || errors.Is(err, ErrUnknown) != (name == "put") {
+			if err := call(); !errors.Is(err, ErrIdle) || errors.Is(err, ErrUnknown) != (name == "put") {
 				t.Errorf("%s: %v", name, err)
 			}
 			if took := time.Since(begun); took < idleTime || took > idleTime+time.Minute {

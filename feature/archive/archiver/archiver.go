@@ -378,8 +378,8 @@ func (a *Archiver) reached(ctx context.Context) {
 	a.publish()
 }
 
-// failed records a store error. It reports repeated failures or a divergent history to the other nodes, so that one of
-// them takes over.
+// failed records a store error. It reports repeated failures, a hung request or a divergent history to the other nodes, so
+// that one of them takes over.
 func (a *Archiver) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
@@ -393,7 +393,13 @@ func (a *Archiver) failed(ctx context.Context, err error) {
 	if errors.Is(err, archive.ErrHistory) {
 		a.retract()
 	}
-	if a.storing.failures >= archiveTries || errors.Is(err, archive.ErrHistory) || errors.Is(err, archive.ErrNotAdopted) {
+	hasHung := errors.Is(err, archive.ErrIdle)
+	if hasHung { // force an upload that writes even without new events, so that its result shows whether the store has recovered
+		a.archive.Forget()
+		a.through = 0
+	}
+	isLasting := hasHung || errors.Is(err, archive.ErrHistory) || errors.Is(err, archive.ErrNotAdopted)
+	if isLasting || a.storing.failures >= archiveTries {
 		a.own.Reached = false
 		a.report(err)
 	}

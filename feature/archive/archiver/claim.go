@@ -97,7 +97,9 @@ func (a *Archiver) renewClaim(ctx context.Context) {
 	if err == nil {
 		err = a.archive.StoreClaim(ctx, archive.Claim{Serial: note.Claim, Host: host, Path: a.dir.Path(), Instance: a.dir.Instance()})
 	}
-	if err != nil && ctx.Err() == nil {
+	if errors.Is(err, archive.ErrIdle) { // uploads have waited for this request
+		a.failed(ctx, err)
+	} else if err != nil && ctx.Err() == nil {
 		a.logger.Info("cannot renew the claim on the archive", "error", err)
 	}
 }

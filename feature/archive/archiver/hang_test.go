@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -61,4 +62,47 @@ func TestArchiver_ReportsHang(t *testing.T) {
 	thaw()
 	w.AwaitArchive()
 	eventually.True(t, "cairn_archive_failing to be 0", func() bool { return !isFailing() })
+}
+
+// silentBucket lets the first upload of a matching file time out. All later uploads wait until thawed is closed.
+type silentBucket struct {
+	hungMount
+	match       string
+	hasTimedOut atomic.Bool
+}
+
+func (s *silentBucket) Put(ctx context.Context, name string, data archive.Contents, fresh bool) error {
+	if s.hasTimedOut.Load() {
+		return s.hungMount.Put(ctx, name, data, fresh)
+	}
+	if strings.Contains(name, s.match) {
+		s.hasTimedOut.Store(true)
+		return archive.ErrIdle
+	}
+	return s.Store.Put(ctx, name, data, fresh)
+}
+
+// A request that timed out has already taken a minute, so it is reported without a second attempt.
+func TestArchiver_ReportsFirstTimeout(t *testing.T) {
+	t.Parallel()
+	for name, match := range map[string]string{"upload": "/", "claim": "/claim-"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			store := &silentBucket{hungMount: hungMount{archive.NewFolder(nil, dir), make(chan struct{})}, match: match}
+			thaw := sync.OnceFunc(func() { close(store.thawed) })
+			defer thaw()
+			w := nodetest.Start(t, "n1", func(o *node.Options) {
+				nodetest.Archiving(dir)(o)
+				o.ArchiveStore = store
+			})
+			w.Propose("a", "T", 1)
+			archiver := w.Parts().Archiver
+			eventually.True(t, "the timeout to be reported", func() bool {
+				return archiver.Failing() == 1 && strings.Contains(archiver.Tell().Failure, archive.ErrIdle.Error())
+			})
+			thaw()
+			eventually.True(t, "the failure to end without new events", func() bool { return archiver.Failing() == 0 })
+		})
+	}
 }
