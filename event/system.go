@@ -292,6 +292,12 @@ const (
 	// ClusterVersionRowWaitUnits wakes a workflow whose awaited row changes its unit. Older nodes would suspend it again.
 	ClusterVersionRowWaitUnits = 12
 
+	// ClusterVersionResumedRefolds guarantees that nodes recompute a row from its last snapshot before the erased events.
+	ClusterVersionResumedRefolds = 12
+
+	// ClusterVersionListedDeletions lets an erasure list the deleted events that it selects, so that it waits for no others.
+	ClusterVersionListedDeletions = 12
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 12
