@@ -43,7 +43,7 @@ func (r *rowFilter) addClean(s *State) bool {
 // readClean exempts the files that the archive lists as clean. It reports whether there is a sufficiently recent list.
 func (r *rowFilter) readClean(ctx context.Context, store Store) (found bool) {
 	for _, name := range []string{stateClean, stateManifest} {
-		s, _ := readStateList(ctx, store, r.dir, name) // an unreadable list exempts nothing, and must not block an erasure
+		s, _ := readStateList(ctx, Retrying(store), r.dir, name) // an unreadable list exempts nothing, and must not block an erasure
 		if r.addClean(s) {
 			found = true
 		}
