@@ -219,19 +219,31 @@ func TestArchive_StateFinishesDuringDeletions(t *testing.T) {
 	w.AwaitRemoved()
 }
 
+// startDelayingWipe returns a node whose deletions wait for the upload of its state, and its archive. If compactions happen to
+// let the upload finish first, it starts over with a new node.
+func startDelayingWipe(t *testing.T) (w *outpacedNode, dir string) {
+	const maxNodes = 20
+	for range maxNodes {
+		dir = t.TempDir()
+		w = startOutpaced(t, dir)
+		for !w.delaysWipe && !w.hasState() {
+			w.deleteDuringUpload()
+		}
+		if w.delaysWipe {
+			return w, dir
+		}
+		close(w.store.steps)
+		w.Stop()
+	}
+	t.Fatalf("no deletion has waited for an upload on %d nodes", maxNodes)
+	return nil, ""
+}
+
 // An erasure ends even an upload for which deletions are waiting.
 func TestErase_DoesNotWaitForStateUpload(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
-	dir := t.TempDir()
-	w := startOutpaced(t, dir)
-	for !w.delaysWipe {
-		w.deleteDuringUpload()
-		if w.hasState() {
-			close(w.store.steps)
-			t.Skip("the upload has finished before any deletion had to wait for it")
-		}
-	}
+	w, dir := startDelayingWipe(t)
 	erasure := w.Erase("customer:9")
 	w.uploadOneFile()
 	if w.delaysWipe {
