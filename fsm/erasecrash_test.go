@@ -113,7 +113,7 @@ func TestErase_WipingDoesNotChangeOutcomes(t *testing.T) {
 			through, since := other.Storage().WipeTarget()
 			if _, durable := other.Durable(); since > 0 && durable >= since && other.Storage().WipedPosition() < through {
 				wiped++
-				if err := other.Storage().WipeSegments(context.Background(), through, nil, nil); err != nil {
+				if err := WipeSegments(other.Storage(), through); err != nil {
 					t.Fatalf("wipe: %v", err)
 				}
 				dropped, err := other.Storage().DropDeletedRowHistory(context.Background(), through)

@@ -36,7 +36,11 @@ type image struct {
 	replacementCount atomic.Uint64 // value of Storage.ReplacementCount while this image is current
 	// Replacing a segment resets the log's WipedPosition. Until the node restarts, these two limit what must be checked again.
 	repairedSegments  []string // segments replaced since the last RecordWiped; guarded by replacing
-	wipedBeforeRepair uint64   // highest value of WipedPosition before a replacement; guarded by replacing
+	wipedBeforeRepair uint64   // highest value of SweptPosition before a replacement; guarded by replacing
+
+	// The log's WipedPosition stores the progress that these two have in common. They are written under replacing.
+	swept     atomic.Uint64 // the last value passed to RecordWiped, or 0 after a replacement
+	reclaimed atomic.Uint64 // no segment, except repairedSegments, has payloads of the deletions permitted up to this position
 
 	refoldedKeys  refoldedKeys
 	timerIndexing sleep.Mutex // held while a timerIndex is updated

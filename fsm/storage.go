@@ -156,7 +156,9 @@ func (s *Storage) ReplaceSegment(name, path string) error {
 	defer img.replacing.Unlock()
 	defer s.noteReplaced(img)
 	img.repairedSegments = append(img.repairedSegments, name)
-	img.wipedBeforeRepair = max(img.wipedBeforeRepair, img.log.WipedPosition())
+	img.wipedBeforeRepair = max(img.wipedBeforeRepair, img.recordedPosition())
+	img.reclaimed.Store(img.reclaimedPosition())
+	img.swept.Store(0)
 	return img.log.Replace(name, path)
 }
 

@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 
@@ -20,7 +22,8 @@ import (
 // wipe permit. Each node then wipes the payloads: it removes them from its own files, in these steps:
 //
 //  1. WipeTarget tells which removals are permitted.
-//  2. WipeSegments overwrites their payloads in the event log.
+//  2. WipeSegments overwrites the erased payloads in the event log. It leaves most deleted ones to ReclaimSegments
+//     (storagereclaim.go), which may then run concurrently with the remaining steps, and with those of later removals.
 //  3. ObsoleteRowsDropped and DropDeletedRowHistory ensure that the rows derived from them are deleted.
 //  4. PurgeRows compacts the state files, which removes the bytes of those rows.
 //  5. RecordWiped stores the progress.
@@ -58,13 +61,10 @@ func (s *Storage) WipeTarget() (permittedPosition, minSavepointPosition uint64) 
 	return max(permittedPosition, deletionPermitPosition), minSavepointPosition
 }
 
-// WipeSegments overwrites erased and deleted payloads in the segments, up to the position through that WipeTarget returned.
-// It skips removals that RecordWiped has already recorded. It continues past corrupt segments, and then returns their
-// *eventlog.CorruptError.
-//
-// It wipes deleted payloads at the given pace, and compresses their segments. While isUrgent returns true, it wipes them
-// like erased payloads instead: at full speed, and without compressing. pace and isUrgent may be nil.
-func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlog.Pace, isUrgent func() bool) error {
+// WipeSegments overwrites the erased payloads in the segments, up to the position through that WipeTarget returned, and the
+// deleted ones that cannot wait for ReclaimSegments. It skips removals that RecordWiped has already recorded. It continues past
+// corrupt segments, and then returns their *eventlog.CorruptError.
+func (s *Storage) WipeSegments(ctx context.Context, through uint64) error {
 	img, err := s.core.acquireImage()
 	if err != nil {
 		return err
@@ -78,57 +78,61 @@ func (s *Storage) WipeSegments(ctx context.Context, through uint64, pace eventlo
 	if err != nil {
 		return err
 	}
-	var errs error
-	// mustStop collects an error in errs, and reports whether it ends the wipe. A failed write poisons the log, and stops
-	// the node.
-	mustStop := func(err error) bool {
+	urgent, readErr := s.urgentDeletedPayloads(ctx, img, through)
+	if readErr != nil && !errors.As(readErr, new(*eventlog.CorruptError)) {
+		return readErr
+	}
+	payloads := urgent.With(erased.Members()).With(reappeared)
+	return cmp.Or(s.wipeEachSegment(ctx, img, through, payloads, img.log.Wipe), readErr)
+}
+
+// segmentRanges yields the first and last position of each segment that ends before through, and then of the rest of the log.
+func (img *image) segmentRanges(through uint64) iter.Seq2[uint64, uint64] {
+	return func(yield func(first, last uint64) bool) {
+		first := uint64(1)
+		for _, segment := range img.log.Sealed(through) {
+			if !yield(first, segment.Last) {
+				return
+			}
+			first = segment.Last + 1
+		}
+		yield(first, math.MaxUint64)
+	}
+}
+
+// wipeEachSegment passes the payloads to wipe, one segment at a time. It continues past a corrupt segment, which is repaired
+// in the background and wiped afterwards. A failed write poisons the log, and stops the node.
+func (s *Storage) wipeEachSegment(
+	ctx context.Context, img *image, through uint64, payloads *positions.Set, wipe func([]uint64) error,
+) (errs error) {
+	for first, last := range img.segmentRanges(through) {
+		inSegment := payloads.Within(first, last)
+		err := watchdog.Check(ctx)
+		if err == nil && len(inSegment) > 0 {
+			err = wipe(inSegment)
+		}
 		if err == nil {
-			return false
+			continue
 		}
 		errs = errors.Join(errs, fmt.Errorf("overwrite erased payloads: %w", err))
 		if img.log.Poisoned() {
-			errs = s.core.fail(errs)
-			return true
+			return s.core.fail(errs)
 		}
-		return !errors.As(err, new(*eventlog.CorruptError)) // a corrupt segment is repaired in the background, and wiped afterwards
-	}
-	// Erased payloads are urgent, so wipe them first and at full speed, followed by those that a repair has brought back.
-	for batch := range slices.Chunk(erased.Members(), event.MaxErased) {
-		if mustStop(watchdog.Check(ctx)) || mustStop(img.log.Wipe(batch)) {
-			return errs
+		if !errors.As(err, new(*eventlog.CorruptError)) {
+			return err // without the corruption, which would let the caller assume that all other segments are wiped
 		}
 	}
-	if len(reappeared) > 0 && mustStop(img.log.Wipe(reappeared)) {
-		return errs
-	}
-
-	deleted, err := s.RemovedPayloads(ctx, event.StreamDeletions, img.sweptPosition(), through)
-	if err != nil {
-		return errors.Join(errs, err)
-	}
-	wipeDeleted := func(first, last uint64) error {
-		payloads := deleted.Within(first, last)
-		if len(payloads) > 0 && isUrgent != nil && isUrgent() {
-			return img.log.Wipe(payloads)
-		}
-		return img.log.WipeSlowly(ctx, payloads, pace)
-	}
-	firstPosition := uint64(1)
-	for _, segment := range img.log.Sealed(through) { // one segment at a time, because there may be very many positions
-		if mustStop(watchdog.Check(ctx)) || mustStop(wipeDeleted(firstPosition, segment.Last)) {
-			return errs
-		}
-		firstPosition = segment.Last + 1
-	}
-	mustStop(wipeDeleted(firstPosition, math.MaxUint64)) // the segment that is not sealed yet
 	return errs
 }
 
-// sweptPosition returns the position up to which removals are wiped from all files except img.repairedSegments.
+// recordedPosition implements Storage.SweptPosition.
+func (img *image) recordedPosition() uint64 { return max(img.log.WipedPosition(), img.swept.Load()) }
+
+// sweptPosition is like recordedPosition, but disregards img.repairedSegments.
 func (img *image) sweptPosition() uint64 {
 	img.replacing.Lock()
 	defer img.replacing.Unlock()
-	return max(img.log.WipedPosition(), img.wipedBeforeRepair)
+	return max(img.recordedPosition(), img.wipedBeforeRepair)
 }
 
 // payloadsInRepairedSegments lists the removed payloads that may have come back with a replaced segment, ascending.
@@ -153,8 +157,8 @@ func (s *Storage) payloadsInRepairedSegments(img *image, through uint64) (payloa
 	return payloads, nil
 }
 
-// WipedPosition returns the position up to which erasures and deletions have been wiped on this node, as recorded by
-// RecordWiped. It resets to 0 when a snapshot is installed or a segment is replaced.
+// WipedPosition returns the position up to which erasures and deletions have been wiped on this node, by both
+// RecordWiped and ReclaimSegments. It resets to 0 when a snapshot is installed or a segment is replaced.
 func (s *Storage) WipedPosition() uint64 {
 	img, err := s.core.acquireImage()
 	if err != nil {
@@ -164,9 +168,20 @@ func (s *Storage) WipedPosition() uint64 {
 	return img.log.WipedPosition()
 }
 
-// RecordWiped durably records that this node's files contain no payloads of the erasures and permitted deletions up to
-// position through. replacementCount is the value of ReplacementCount before WipeSegments was called. If it has changed,
-// RecordWiped returns ErrFilesReplaced.
+// SweptPosition is like WipedPosition, but does not wait for ReclaimSegments. Erasures up to it are therefore complete, whereas
+// segments may still have deleted payloads. A restart sets it back to WipedPosition, so that the later removals are checked again.
+func (s *Storage) SweptPosition() uint64 {
+	img, err := s.core.acquireImage()
+	if err != nil {
+		return 0
+	}
+	defer img.release()
+	return img.recordedPosition()
+}
+
+// RecordWiped records that this node's files contain no payloads of the erasures and permitted deletions up to position
+// through, except those that are left to ReclaimSegments. replacementCount is the value of ReplacementCount before
+// WipeSegments was called. If it has changed, RecordWiped returns ErrFilesReplaced.
 func (s *Storage) RecordWiped(through, replacementCount uint64) error {
 	img, err := s.core.acquireImage()
 	if err != nil {
@@ -178,10 +193,24 @@ func (s *Storage) RecordWiped(through, replacementCount uint64) error {
 	if img.replacementCount.Load() != replacementCount {
 		return ErrFilesReplaced
 	}
-	if err := img.log.RecordWiped(through); err != nil {
+	if err := s.storeWipedLocked(img, through); err != nil {
+		return err
+	}
+	img.swept.Store(through)
+	img.repairedSegments = nil
+	return nil
+}
+
+// storeWipedLocked durably advances WipedPosition towards sweptPosition, as far as the deleted payloads are gone too. The
+// caller must hold img.replacing.
+func (s *Storage) storeWipedLocked(img *image, sweptPosition uint64) error {
+	position := s.reclaimedThrough(img, sweptPosition)
+	if position <= img.log.WipedPosition() {
+		return nil
+	}
+	if err := img.log.RecordWiped(position); err != nil {
 		return s.core.fail(fmt.Errorf("record that erased payloads are overwritten: %w", err))
 	}
-	img.repairedSegments = nil
 	return nil
 }
 
@@ -312,8 +341,8 @@ func (s *Storage) NextErasureToPermit() (lastPart removed.ErasedPart, minSnapsho
 }
 
 // RemovedPayloads returns the events whose payloads were removed by the events of stream in the position range (after,
-// through]. stream is event.StreamErasures or event.StreamDeletions. Once WipedPosition reaches through, these payloads are no
-// longer in this node's files.
+// through]. stream is event.StreamErasures or event.StreamDeletions. The result for erasures includes the deleted events
+// that they list. Once WipedPosition reaches through, these payloads are no longer in this node's files.
 func (s *Storage) RemovedPayloads(ctx context.Context, stream string, after, through uint64) (events *positions.Set, err error) {
 	img, err := s.core.acquireImage()
 	if err != nil {
@@ -324,8 +353,17 @@ func (s *Storage) RemovedPayloads(ctx context.Context, stream string, after, thr
 	defer v.Close()
 	selected := Selection{Filter: event.Filter{Stream: stream}, After: after, Before: through + 1}
 	err = v.Each(ctx, selected, func(e *event.Event) (_ bool, err error) {
-		events, err = removed.AddRemovedPositions(events, img.log, e)
-		return true, err
+		if !event.IsErasure(e) {
+			events, err = removed.AddRemovedPositions(events, img.log, e)
+			return true, err
+		}
+		erasure, err := event.DecodeErasure(e)
+		if err != nil {
+			return false, err
+		}
+		isNeeded := func(position uint64) bool { return !v.Deletions.IsWipeable(position) } // Apply does not validate the list
+		events = events.With(erasure.Positions).With(slices.DeleteFunc(erasure.Deleted, isNeeded))
+		return true, nil
 	})
 	return events, err
 }

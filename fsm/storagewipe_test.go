@@ -68,7 +68,7 @@ func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 
 				through, _ := m.Storage().WipeTarget()
 				replaced := m.Storage().ReplacementCount()
-				if err := m.Storage().WipeSegments(t.Context(), through, nil, nil); err != nil || hasSecret() {
+				if err := WipeSegments(m.Storage(), through); err != nil || hasSecret() {
 					t.Fatalf("the first wipe: %v, payload left: %t", err, hasSecret())
 				}
 				arrive(t, other, m)

@@ -56,8 +56,17 @@ func (e *trial) removed(released uint64) error {
 			return err
 		}
 		through := uint64(0)
+		isReclaiming := false
 		for _, found := range removedLine.FindAllSubmatch(text, -1) {
 			through, _ = strconv.ParseUint(string(found[1]), 10, 64) // the pattern matches only digits
+			isReclaiming = len(found[2]) > 0
+		}
+		if isReclaiming {
+			reclaimed := uint64(0)
+			for _, found := range reclaimedLine.FindAllSubmatch(text, -1) {
+				reclaimed, _ = strconv.ParseUint(string(found[1]), 10, 64)
+			}
+			through = min(through, reclaimed)
 		}
 		if through < released {
 			return fmt.Errorf("%s has removed data up to position %d of %d", n.Name(), through, released)
@@ -66,5 +75,9 @@ func (e *trial) removed(released uint64) error {
 	return nil
 }
 
-// removedLine matches the line in which a node logs up to which position it has removed data.
-var removedLine = regexp.MustCompile(`erased payloads are gone from this node.*through=(\d+)`)
+var (
+	// removedLine matches the line in which a node logs up to which position it has removed data, and whether segments are left.
+	removedLine = regexp.MustCompile(`erased payloads are gone from this node.*through=(\d+)( reclaiming=true)?`)
+	// reclaimedLine matches the line that it logs after those segments.
+	reclaimedLine = regexp.MustCompile(`deleted payloads are gone from the segments.*through=(\d+)`)
+)

@@ -198,6 +198,7 @@ func (e *trial) open() (err error) {
 	for _, n := range e.lab.Nodes() {
 		n.Change(func(c *lab.Command) {
 			c.Env = append(c.Env, mistakes.Variable+"="+e.bug)
+			c.Env = append(c.Env, "CAIRN_WIPE_DEADLINE=0") // faults should meet as many removals as possible
 			if e.archiveDir() != "" {
 				c.Env = append(c.Env, "CAIRN_KEEP_DELETED=0") // deleted data must be gone at the end
 			}

@@ -53,6 +53,7 @@ func defaultConfig() Config {
 	c.Dir = "./data"
 	c.DiskReserve = space.DefaultReserve
 	c.KeepDeleted = 24 * time.Hour
+	c.WipeDeadline = node.DefaultWipeDeadline
 	c.Cluster.Raft.Bind = "127.0.0.1:7071"
 	c.Cluster.Gossip.Bind = "127.0.0.1:7072"
 	c.Cluster.Expect = 1
@@ -173,6 +174,9 @@ func (c *Config) Validate() error {
 	}
 	if c.KeepDeleted < 0 {
 		fault("keep-deleted", "%s is negative", c.KeepDeleted)
+	}
+	if c.WipeDeadline < 0 {
+		fault("wipe-deadline", "%s is negative", c.WipeDeadline)
 	}
 
 	if scheme, bucket, ok := strings.Cut(c.Archive, "://"); ok && (scheme != "s3" || bucket == "" || bucket[0] == '/') {

@@ -68,7 +68,7 @@ func TestConfig_EverySettingFromEverySource(t *testing.T) {
 		"data": "/d", "http": "127.0.0.1:9001", "raft": "127.0.0.1:9002", "gossip": "127.0.0.1:9003", "expect": "3", "join": "h:1", "id": "n1",
 		"advertise-http": "h:1", "advertise-raft": "h:2", "advertise-gossip": "h:3", "secret-file": "/s", "witness-file": "/w", "archive": "s3://b/c", "node-cert": "/c", "node-key": "/k", "node-ca": "/a", "segment-size": "8192",
 		"savepoint-bytes": "8193", "snapshot-bytes": "8194", "trailing-bytes": "8195", "file-rate": "8196", "scrub-rate": "8197", "stream-cache": "8198", "log-level": "error", "log-format": "json",
-		"upgrade-after": "0s", "keep-deleted": "2h", "heartbeat-timeout": "3s", "replace-after": "90s", "leaderless-after": "2s", "leaderless-tokens": "5m", "slow-after": "3s", "drain": "7s", "hosts": "events.example,other", "disk-reserve": "128MiB", "auth": "false",
+		"upgrade-after": "0s", "keep-deleted": "2h", "wipe-deadline": "10m", "heartbeat-timeout": "3s", "replace-after": "90s", "leaderless-after": "2s", "leaderless-tokens": "5m", "slow-after": "3s", "drain": "7s", "hosts": "events.example,other", "disk-reserve": "128MiB", "auth": "false",
 		"tls-cert": "/c", "tls-key": "/k", "allow-origin": "https://app.example", "advertise": "cairn-1",
 		"standby": "true", "maintenance": "true", "zone": "eu-west-1a", "leader-zone": "eu-west-1b",
 	}

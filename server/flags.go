@@ -66,6 +66,8 @@ func (c *Config) settings() []setting {
 		{"archive", "LOCATION", "continuously back up the log to a mounted directory or to s3://BUCKET/PREFIX", text(&c.Archive)},
 		{"keep-deleted", "TIME", "with -archive, keep deleted data for this long, so that a restore can undo a deletion (default 1d, 0 = off)",
 			duration(&c.KeepDeleted, 0)},
+		{"wipe-deadline", "TIME", "remove deleted data from disk within this time after -keep-deleted; less causes more writes (default 1h, 0 = no waiting)",
+			duration(&c.WipeDeadline, 0)},
 		{"witness-file", "FILE", "C2SP policy file with witnesses that also sign tree heads", text(&c.WitnessFile)},
 		{"node-cert", "FILE", "TLS certificate presented to other nodes (PEM; default: derived from the secret)",
 			text(&c.Cluster.Certificates.Cert)},

@@ -43,7 +43,8 @@ func TestRestore_ErasedWhileBackedUp(t *testing.T) {
 		}))
 		apply(event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: n.last()}))
 		through, _ := n.machine.Storage().WipeTarget()
-		must(t, n.machine.Storage().WipeSegments(t.Context(), through, nil, nil))
+		must(t, n.machine.Storage().WipeSegments(t.Context(), through))
+		must(t, n.machine.Storage().ReclaimSegments(t.Context(), through, n.machine.Storage().ReplacementCount(), nil))
 	}
 	_, err = runBackup(mem, n)
 	must(t, err)

@@ -181,7 +181,8 @@ func (s *site) revoke(number uint64) {
 func (s *site) remove(stream string) archive.Removal {
 	t := s.w.t
 	through, _ := s.machine.Storage().WipeTarget()
-	must(t, s.machine.Storage().WipeSegments(t.Context(), through, nil, nil))
+	must(t, s.machine.Storage().WipeSegments(t.Context(), through))
+	must(t, s.machine.Storage().ReclaimSegments(t.Context(), through, s.machine.Storage().ReplacementCount(), nil))
 	gone, err := s.machine.Storage().RemovedPayloads(t.Context(), stream, 0, through)
 	must(t, err)
 	r := archive.Removal{Events: gone, Through: through, Erased: stream == event.StreamErasures}

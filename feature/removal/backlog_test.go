@@ -6,12 +6,9 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"cairn/client/api"
 	"cairn/cluster"
 	"cairn/event"
 	"cairn/feature/removal"
@@ -47,80 +44,49 @@ func TestReleaser_ReleasesWholeBacklog(t *testing.T) {
 	}
 }
 
-// The removal of deleted data is throttled, and compresses each segment. It must do neither while an erasure waits for it.
-func TestErase_HurriesRemovalOfDeletedData(t *testing.T) {
+// While deletions keep arriving, a round waits for enough garbage or for the deadline. Otherwise it begins within minutes.
+func TestBacklog_IsDue(t *testing.T) {
 	t.Parallel()
-	for _, arrival := range []string{"never", "before", "during"} {
-		t.Run(arrival, func(t *testing.T) {
-			t.Parallel()
-			w := startWithPermittedDeletion(t)
-			storage := w.Machine().Storage()
-			_, uncompressed := storage.Packed()
-			eraser := w.Parts().Eraser.ByHand()
-
-			var erasure api.Erasure
-			wantCompressed := uncompressed
-			switch arrival {
-			case "before":
-				wantCompressed = 0
-				erasure = w.Erase("customer:9")
-			case "during":
-				wantCompressed = 1 // the segment that is being rewritten
-				eraser.OnPace(sync.OnceFunc(func() {
-					wasUrgent := eraser.NeedsSegments()
-					erasure = w.Erase("customer:9")
-					if wasUrgent || !eraser.NeedsSegments() {
-						t.Errorf("NeedsSegments() = %t before the erasure and %t after it", wasUrgent, eraser.NeedsSegments())
-					}
-					if got := eraser.LocalProgress(erasure.Position).Waiting; !strings.Contains(got, "deleted") {
-						t.Errorf("the erasure waits because %q, want the removal of deleted data", got)
-					}
-				}))
-			}
-
-			eventually.Succeeds(t, func() error {
-				err := eraser.Step(t.Context())
-				if storage.WipedPosition() < max(erasure.Position, w.Machine().Deletions().LastPermitPosition()) {
-					return errors.Join(errors.New("the removal is incomplete"), err)
-				}
-				return nil
-			})
-			if _, left := storage.Packed(); uncompressed < 3 || uncompressed-left != wantCompressed {
-				t.Errorf("the removal compressed %d of %d segments, want %d of at least 3", uncompressed-left, uncompressed, wantCompressed)
-			}
-			nodetest.ExpectNowhere(t, w.Options.Dir, "Deleta")
-			if arrival != "never" {
-				nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
-			}
-		})
-	}
-}
-
-// startWithPermittedDeletion starts a node without an eraser or compression. Each of its segments has deleted payloads that may be wiped.
-func startWithPermittedDeletion(t *testing.T) *nodetest.Node {
-	t.Helper()
-	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); o.Cluster.SegmentSize = 64 << 10 })
+	w := nodetest.Start(t, "n1", func(o *node.Options) { o.Cluster.SegmentSize, o.SavepointBytes = 64<<20, 40<<20 })
 	w.Parts().Eraser.Close()
-	w.Parts().Packer.Close()
-	w.Name("Secretia", "customer:9", 1)
-	for range 27 {
-		appendTo(t, w.Node, 10, func(int) string { return "s-1" }, fmt.Appendf(nil, `{"name":"Deleta","more":"%01000d"}`, 0))
+	appendTo(t, w.Node, 50, func(i int) string { return fmt.Sprint("s-", i) }, []byte("{}"))
+	var backlog removal.Backlog
+	now := time.Unix(1e9, 0)
+	expect := func(what string, after time.Duration, want bool) {
+		t.Helper()
+		now = now.Add(after)
+		if got, err := backlog.IsDue(t.Context(), w.Machine(), now); got != want || err != nil {
+			t.Fatalf("%s: due = %t, %v; want %t", what, got, err, want)
+		}
 	}
-	w.Delete("s-1")
+	deleted := 0
+	deleteOne := func() {
+		w.Delete(fmt.Sprint("s-", deleted))
+		deleted++
+	}
 
-	found, err := removal.FindPermitCandidates(t.Context(), w.Machine(), 0, w.Machine().Deletions().NewestPosition(), time.Minute)
-	if err != nil {
-		t.Fatal(err)
+	deleteOne()
+	expect("the first deletion of a leader", 0, true)
+	deleteOne()
+	expect("a deletion in a small segment", time.Second, true)
+
+	for range 10 {
+		appendTo(t, w.Node, 50, func(int) string { return "large-1" }, fmt.Appendf(nil, `"%010000d"`, 0))
 	}
-	permit, err := found.PermitCommand()
-	if err == nil {
-		err = w.Parts().Eraser.Propose(t.Context(), permit)
+	for minute := 1; minute <= 30; minute++ {
+		deleteOne()
+		expect(fmt.Sprintf("minute %d of a trickle", minute), time.Minute, minute == 30)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.Compact()
-	return w
+	deleteOne()
+	expect("the last deletion of the trickle", time.Second, false)
+	expect("a quiet period after it", removal.QuietTime, true)
+	expect("no deletion", time.Second, false)
+	deleteOne()
+	expect("a deletion after a quiet period", time.Second, true)
+	deleteOne()
+	expect("the next deletion", time.Second, false)
+	w.Delete("large-1")
+	expect("the deletion of most of the segment", time.Second, true)
 }
 
 func appendTo(t testing.TB, w *node.Node, events int, stream func(int) string, data []byte) {

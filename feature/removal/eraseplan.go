@@ -91,6 +91,7 @@ type ErasePlan struct {
 	lostTimers      api.LostTimers               // pending timers that are erased although they also have unselected events
 	userAddedEvents []event.Event                // the selected events that added users
 	rowPositions    []uint64                     // positions of the selected row's events that are not yet erased
+	wipedByDeletion []uint64                     // selected events that a deletion permits wiping; timers and failure reasons may still have copies
 	rowGeneration   *projection.Generation       // the build of the projection that has the selected row, or nil
 	catalog         *projection.Catalog          // the definitions of all projections
 
@@ -397,15 +398,14 @@ func readErasableEvent(m fsm.Reader, v *fsm.View, position uint64) (e event.Even
 // tenants and whole streams.
 type erasePlanBuilder struct {
 	ErasePlan
-	touchedStreams  map[string]bool // for WholeStreams: all streams of the selected events
-	wipedByDeletion []uint64        // selected events whose payloads a deletion has removed; timers and failure reasons may still have copies
-	visitedTimers   map[uint64]bool // the timers whose predecessors addTimerChain has added
-	erasures        *removed.Erasures
-	deletions       *removed.Deletions
-	generations     []*projection.Generation // the current builds of all projections
-	extractSource   fold.Source              // stores extracts, which are the fields of deleted events that projections still read
-	maxEvents       int
-	extractErr      error // first error from reading extractSource
+	touchedStreams map[string]bool // for WholeStreams: all streams of the selected events
+	visitedTimers  map[uint64]bool // the timers whose predecessors addTimerChain has added
+	erasures       *removed.Erasures
+	deletions      *removed.Deletions
+	generations    []*projection.Generation // the current builds of all projections
+	extractSource  fold.Source              // stores extracts, which are the fields of deleted events that projections still read
+	maxEvents      int
+	extractErr     error // first error from reading extractSource
 
 	workflowDefinitions []*process.Group
 	formerDefinitions   []*formerDefinition        // only for a tenant

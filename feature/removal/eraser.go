@@ -36,10 +36,11 @@ const (
 // of its own, because its progress can be derived from the log and the files. See ERASURE.md and DELETION.md.
 //
 // Reads hide a payload as soon as its erasure or deletion is applied, but a node may still need it to replay projections
-// after a crash. The Eraser therefore has two jobs:
+// after a crash. The Eraser therefore has three jobs:
 //
 //   - On the leader, it appends a wipe permit once no node can need the payloads any more (permitter.go).
 //   - On every node, it wipes the permitted payloads in a sweep, which is one pass over all kinds of files (sweep.go).
+//   - On every node, a second goroutine rewrites the sealed segments that have deleted payloads (reclaimer.go).
 //
 // A savepoint is the durable state to which a node returns after a crash, and a snapshot is a savepoint that other nodes
 // can install.
@@ -53,8 +54,12 @@ type Eraser struct {
 	peers            *task.PeerClient
 	logger           *slog.Logger
 
-	archive     Archive
-	keepDeleted time.Duration // minimum age of a deletion before its payloads may be removed
+	archive      Archive
+	keepDeleted  time.Duration // minimum age of a deletion before its payloads may be removed
+	wipeDeadline time.Duration // see EraserOptions
+	reclaimer    *reclaimer
+
+	firstUnpermitted atomic.Uint64 // all deletions before this position have a wipe permit; a cache for DeletedDataAge
 
 	sweep     atomic.Pointer[sweep] // never nil; only the loop goroutine replaces it
 	permitErr atomic.Pointer[error] // why the last step proposed no wipe permit; points to nil if nothing prevented one
@@ -85,6 +90,9 @@ type EraserOptions struct {
 
 	Archive     Archive       // nil if archiving is not configured
 	KeepDeleted time.Duration // minimum age of a deletion before its payloads may be removed
+	// WipeDeadline is the time after KeepDeleted within which deleted payloads should leave the disk. Zero means that the
+	// leader does not wait for more deletions.
+	WipeDeadline time.Duration
 }
 
 func newEraser(o EraserOptions) *Eraser {
@@ -98,6 +106,8 @@ func newEraser(o EraserOptions) *Eraser {
 		logger:           o.Logger,
 		archive:          cmp.Or[Archive](o.Archive, noArchive{}),
 		keepDeleted:      o.KeepDeleted,
+		wipeDeadline:     o.WipeDeadline,
+		reclaimer:        newReclaimer(o),
 		dir:              o.Dir,
 	}
 	eraser.sweep.Store(new(sweep))
@@ -115,8 +125,19 @@ func StartEraser(o EraserOptions) *Eraser {
 		StallAfter: 15 * time.Minute, // a purge of the index waits up to ten minutes for old views, and then names them itself
 		Name:       "erasure", Step: eraser.step, Wait: task.WhileIdle(eraser.machine.SystemChanged, idle), Every: eraserInterval, MaxBackoff: 5 * time.Second,
 	})
+	eraser.reclaimer.start(o.Tasks)
 	return eraser
 }
+
+// Close stops the eraser's goroutines and waits for them.
+func (eraser *Eraser) Close() {
+	eraser.Loop.Close()
+	eraser.reclaimer.loop.Close()
+}
+
+// IsOverdue reports whether deleted payloads have waited too long for their segments to be rewritten. Only one segment is
+// rewritten at a time, so a running compression must not pause meanwhile.
+func (eraser *Eraser) IsOverdue() bool { return eraser.reclaimer.isOverdue() }
 
 // step does the work that is currently possible: the leader permits wiping payloads, and every node wipes the permitted ones.
 func (eraser *Eraser) step(ctx context.Context) error {
@@ -133,7 +154,7 @@ func (eraser *Eraser) step(ctx context.Context) error {
 	permittedPosition, minSavepointPosition := eraser.machine.Storage().WipeTarget()
 	err := eraser.permitWipes(ctx, permittedPosition)
 	eraser.permitErr.Store(&err)
-	if eraser.machine.Storage().WipedPosition() < permittedPosition {
+	if eraser.machine.Storage().SweptPosition() < permittedPosition {
 		raftIndex, _ := eraser.machine.Applied()
 		target := sweepTarget{
 			permittedPosition:    permittedPosition,
@@ -173,7 +194,7 @@ func (eraser *Eraser) LocalProgress(erasurePosition uint64) api.ErasureNode {
 	_, appliedPosition := eraser.machine.Applied()
 	permittedPosition, _ := eraser.machine.Erasures().LastPermit()
 	currentSweep := eraser.sweep.Load()
-	wipeRecorded := eraser.machine.Storage().WipedPosition() >= erasurePosition
+	wipeRecorded := eraser.machine.Storage().SweptPosition() >= erasurePosition
 	movedAsideErr := eraser.CheckMovedAside(context.Background())
 
 	node := api.ErasureNode{

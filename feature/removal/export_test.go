@@ -2,10 +2,12 @@ package removal
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"cairn/event"
 	"cairn/feature/task"
+	"cairn/fsm"
 )
 
 const PauseFactor = pauseFactor
@@ -32,7 +34,7 @@ func (c pacedCluster) Writes() (time.Duration, int64) {
 }
 
 // OnPace makes the eraser call f at each throttled step of a wipe.
-func (eraser *Eraser) OnPace(f func()) { eraser.cluster = pacedCluster{eraser.cluster, f} }
+func (eraser *Eraser) OnPace(f func()) { eraser.reclaimer.cluster = pacedCluster{eraser.cluster, f} }
 
 // lockedArchive is an archive from which nothing can be removed.
 type lockedArchive struct{ noArchive }
@@ -45,7 +47,28 @@ func (eraser *Eraser) RemovedLocally() uint64 { return eraser.locallyWipedPositi
 // WillPause reports whether the eraser will wait before it overwrites the next batch of deleted payloads.
 func (eraser *Eraser) WillPause() bool { return eraser.deletionRound.isTimingWipe() }
 
-func (eraser *Eraser) Step(ctx context.Context) error { return eraser.step(ctx) }
+// Step runs a step of both goroutines.
+func (eraser *Eraser) Step(ctx context.Context) error {
+	return errors.Join(eraser.Sweep(ctx), eraser.Reclaim(ctx))
+}
+
+// Backlog is the leader's schedule of rounds.
+type Backlog = backlog
+
+const QuietTime = quietTime
+
+// IsDue does what a step of the leader does at the given time, and reports whether it begins a round.
+func (b *backlog) IsDue(ctx context.Context, m *fsm.Machine, now time.Time) (bool, error) {
+	through := m.Deletions().NewestPosition()
+	b.observe(m.Deletions(), through, now)
+	if through == b.countedPosition && b.segmentBytes == 0 {
+		return false, nil
+	}
+	return b.takeIfDue(ctx, m, through, now, DefaultWipeDeadline)
+}
+
+func (eraser *Eraser) Sweep(ctx context.Context) error   { return eraser.step(ctx) }
+func (eraser *Eraser) Reclaim(ctx context.Context) error { return eraser.reclaimer.step(ctx) }
 func (eraser *Eraser) SearchPermitCandidates(ctx context.Context) error {
 	return eraser.searchPermitCandidates(ctx)
 }

@@ -21,11 +21,11 @@ import (
 //
 // Deletions are not urgent, and each wipe rewrites whole files, so the leader permits them in rounds:
 //
-//  1. It searches for deletions that are too old to be undone.
+//  1. Once a round is due (backlog.go), it searches for deletions that are too old to be undone.
 //  2. It copies the fields that projections read from the deleted events (their extracts) to the log.
 //  3. It waits until every live node has a snapshot, so that no crash can revert a node to a state that needs the payloads.
-//  4. It proposes the permits, and waits for its own node's wipe.
-//  5. It pauses, so that more deletions accumulate for the next round.
+//  4. It proposes the permits, and waits for its own node's sweep, but not for its reclaimer.
+//  5. It pauses, which limits the share of time that even cheap rounds take.
 
 // pauseFactor is the length of the pause between rounds, as a multiple of the duration of the preceding search or wipe.
 const pauseFactor = 20
@@ -40,6 +40,8 @@ const (
 
 // deletionRound is the leader's progress through one round. Only the Eraser's loop uses it.
 type deletionRound struct {
+	backlog backlog // the deletions that wait for the next round
+
 	pendingPermits      []event.Command // proposed once the search has ended and all live nodes have a snapshot
 	searchDuration      time.Duration   // time spent on the search in progress
 	minSnapshotPosition uint64          // position that every live node's snapshot must include
@@ -78,6 +80,7 @@ func (round *deletionRound) discardSearch() {
 	round.pendingPermits = nil
 	round.resumePosition = 0
 	round.searchedDeletions = nil
+	round.backlog = backlog{}
 }
 
 // permitWipes proposes wipe permits on the leader. On other nodes it takes the snapshots that the leader waits for. The log
@@ -105,7 +108,7 @@ func (eraser *Eraser) permitDeletionWipes(ctx context.Context, permittedPosition
 	}
 
 	// Wait for the previous round's wipe, but only in the local files, because the archive may take much longer.
-	localPosition := max(eraser.machine.Storage().WipedPosition(), eraser.locallyWipedPosition())
+	localPosition := max(eraser.machine.Storage().SweptPosition(), eraser.locallyWipedPosition())
 	round.wipedPosition = max(round.wipedPosition, localPosition)
 	if localPosition < permittedPosition {
 		// Erasures are not throttled, so a wipe is followed by a pause only if it covers deletions.
@@ -199,6 +202,7 @@ func (eraser *Eraser) searchPermitCandidates(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	round.backlog.observe(deletions, undoLimit, time.Now())
 	unchanged := deletions == round.searchedDeletions && catalog == round.searchedCatalog && undoLimit == round.searchedUndoLimit
 	nothingNew := !round.isSearching() && unchanged
 	if nothingNew || time.Now().Before(round.nextSearchTime) {
@@ -206,6 +210,10 @@ func (eraser *Eraser) searchPermitCandidates(ctx context.Context) error {
 	}
 
 	if !round.isSearching() {
+		isDue, err := round.backlog.takeIfDue(ctx, eraser.machine, min(deletions.NewestPosition(), undoLimit), time.Now(), eraser.wipeDeadline)
+		if !isDue {
+			return err
+		}
 		round.searchedDeletions = deletions
 		round.searchedCatalog = catalog
 		round.searchedUndoLimit = undoLimit

@@ -19,7 +19,7 @@ const (
 
 	// Each node then wipes its own files in these phases, for all erasures and deletions that the leader has permitted so far.
 	phaseSavepoint // a crash cannot revert this node to a state that needs the payloads
-	phaseSegments  // no intact segment has the payloads
+	phaseSegments  // no intact segment has the payloads, except for deleted ones that are left to the reclaimer
 	phaseRows      // no current state file has values derived from the payloads
 	phaseRaftLog   // no Raft log file has the payloads
 	phaseSnapshot  // the newest snapshot contains no file from before the wipe
@@ -123,7 +123,7 @@ type erasureFacts struct {
 	isHidden              bool // the node has applied the erasure
 	projectionsRecomputed bool // all projections have been recomputed without the erased events
 	isPermitted           bool // the node has applied a wipe permit for the erasure
-	wipeRecorded          bool // the node has durably recorded that its current files are wiped
+	wipeRecorded          bool // the node has recorded that its current files are wiped
 	fileSet               fileSetID
 	hasDownloads          bool // the node has files from other nodes that are not installed yet
 	archiveWiped          bool // no archive has the payloads

@@ -440,7 +440,7 @@ func TestRefold_WithoutPayloads(t *testing.T) {
 	liveRecords(t, w.m)
 	w.apply(Erasing(t, w.m, first, first+3))
 	Take(t, w.m, OpenStore(t, w.m.FS, w.m))
-	if err := w.m.Storage().WipeSegments(t.Context(), w.m.Position(), nil, nil); err != nil || w.redefine() != 1 {
+	if err := WipeSegments(w.m.Storage(), w.m.Position()); err != nil || w.redefine() != 1 {
 		t.Fatalf("no refold after the wipe: %v", err)
 	}
 	w.activate()
@@ -460,7 +460,7 @@ func TestRefold_StateRebuiltAfterWipe(t *testing.T) {
 	w.activate()
 	Take(t, w.m, OpenStore(t, w.m.FS, w.m))
 	fs, position := w.m.FS, w.m.Position()
-	if err := errors.Join(w.m.Storage().WipeSegments(t.Context(), position, nil, nil), w.m.Close(), fs.RemoveAll(StateOfFirst)); err != nil {
+	if err := errors.Join(WipeSegments(w.m.Storage(), position), w.m.Close(), fs.RemoveAll(StateOfFirst)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := FoldInto(fs, StateOfFirst, w.l.Index, position); err != nil {

@@ -25,7 +25,8 @@ func (eraser *Eraser) runSweep(ctx context.Context, target sweepTarget) error {
 	s = eraser.attemptPhase(ctx, s)
 	for s.waitReason == nil && s.phase != phaseComplete {
 		if s.phase == phaseArchive {
-			eraser.logger.Info("erased payloads are gone from this node", "through", s.permittedPosition)
+			isReclaiming := eraser.machine.Storage().ReclaimedThrough(s.permittedPosition) < s.permittedPosition
+			eraser.logger.Info("erased payloads are gone from this node", "through", s.permittedPosition, "reclaiming", isReclaiming)
 		}
 		s = eraser.attemptPhase(ctx, s)
 	}
@@ -45,6 +46,9 @@ func (eraser *Eraser) attemptPhase(ctx context.Context, s sweep) sweep {
 	}
 	s = s.afterAttempt(err, isCorruption)
 	eraser.sweep.Store(&s)
+	if s.phase > phaseSegments {
+		eraser.reclaimer.target.Store(&s.sweepTarget)
+	}
 	return s
 }
 
@@ -90,26 +94,13 @@ func (eraser *Eraser) runPhase(ctx context.Context, s sweep) error {
 	return nil
 }
 
-// wipeSegments overwrites the payloads in the files of the event log. It yields to appends, unless an erasure is waiting.
+// wipeSegments overwrites the payloads in the files of the event log, except for those that it leaves to the reclaimer.
 func (eraser *Eraser) wipeSegments(ctx context.Context, permittedPosition uint64) error {
-	pace := task.YieldToAppends(eraser.cluster.Writes, eraser.hasUnwipedErasure)
-	err := eraser.machine.Storage().WipeSegments(ctx, permittedPosition, pace, eraser.hasUnwipedErasure)
+	err := eraser.machine.Storage().WipeSegments(ctx, permittedPosition)
 	if errors.Is(err, eventlog.ErrInterrupted) {
 		return task.Waiting("%w", err)
 	}
 	return err
-}
-
-// hasUnwipedErasure reports whether the local files may still have erased payloads. Their erasure cannot complete before the
-// running sweep, whether or not that sweep covers it.
-func (eraser *Eraser) hasUnwipedErasure() bool {
-	return eraser.machine.Erasures().NewestPosition() > max(eraser.machine.Storage().WipedPosition(), eraser.locallyWipedPosition())
-}
-
-// NeedsSegments reports whether an erasure is waiting for segments to be rewritten. Only one is rewritten at a time, so a
-// running compression must not pause meanwhile.
-func (eraser *Eraser) NeedsSegments() bool {
-	return eraser.sweep.Load().phase == phaseSegments && eraser.hasUnwipedErasure()
 }
 
 var errDeletedRowsRemain = task.Waiting("rows of deleted streams have not been removed yet")

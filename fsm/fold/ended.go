@@ -122,7 +122,12 @@ func HasEndedRows(x *index.Index, g *projection.Generation) (bool, error) {
 // mark when the rows were deleted.
 func DropRowHistory(x *index.Index, deletions *removed.Deletions, g *projection.Generation, body *event.StreamsDeleted) error {
 	keys := KeysOf(g)
+	filter := g.Filter()
+	filter.Query = event.Query{}
 	for i := range body.Streams {
+		if !filter.Matches(&event.Event{Stream: body.Streams[i].Stream}) {
+			continue
+		}
 		prefix := keys.OfRow(KeptPrefix, body.Streams[i].Stream)
 		if err := dropKeptOfRow(x, deletions, prefix); err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"cairn/event"
 	"cairn/feature/removal"
+	"cairn/fsm"
 	"cairn/fsm/removed"
 )
 
@@ -152,7 +153,7 @@ func Wipe(t Failer, m *Node) bool {
 	if _, durable := m.Durable(); since == 0 || durable < since || m.Storage().WipedPosition() >= through {
 		return false
 	}
-	err := m.Storage().WipeSegments(context.Background(), through, nil, nil)
+	err := WipeSegments(m.Storage(), through)
 	dropped := false
 	if err == nil {
 		dropped, err = m.Storage().DropDeletedRowHistory(context.Background(), through)
@@ -164,4 +165,12 @@ func Wipe(t Failer, m *Node) bool {
 		t.Fatalf("wipe: %v", err)
 	}
 	return dropped
+}
+
+// WipeSegments removes both the erased and the deleted payloads up to position through from the segments.
+func WipeSegments(storage *fsm.Storage, through uint64) error {
+	if err := storage.WipeSegments(context.Background(), through); err != nil {
+		return err
+	}
+	return storage.ReclaimSegments(context.Background(), through, storage.ReplacementCount(), nil)
 }

@@ -97,6 +97,14 @@ func (s *Deletions) Next(from uint64) (position uint64, ok bool) {
 	return s.deletionEvents.Next(from)
 }
 
+// NextPermit returns the position of the first wipe permit at or after from.
+func (s *Deletions) NextPermit(from uint64) (position uint64, ok bool) {
+	if s == nil {
+		return 0, false
+	}
+	return s.permitEvents.Next(from)
+}
+
 // IsDeletion reports whether the event at a position deletes streams.
 func (s *Deletions) IsDeletion(position uint64) bool {
 	return s != nil && s.deletionEvents.Has(position)
@@ -264,7 +272,7 @@ func (s *Deletions) FinishReplay(log eventReader) (*Deletions, error) {
 		if err != nil {
 			return nil, err
 		}
-		events, err := payloadPositionsOf(body)
+		events, err := PayloadPositionsOf(body)
 		if err != nil {
 			return nil, err
 		}
@@ -273,8 +281,8 @@ func (s *Deletions) FinishReplay(log eventReader) (*Deletions, error) {
 	return &next, nil
 }
 
-// payloadPositionsOf returns the positions of the events that a deletion deletes and of their copies, in no particular order.
-func payloadPositionsOf(deletion *event.StreamsDeleted) (events []uint64, err error) {
+// PayloadPositionsOf returns the positions of the events that a deletion deletes and of their copies, in no particular order.
+func PayloadPositionsOf(deletion *event.StreamsDeleted) (events []uint64, err error) {
 	events = deletion.TimerPayloads()
 	for i := range deletion.Streams {
 		all, err := deletion.Streams[i].Events()

@@ -75,7 +75,7 @@ func AddRemovedPositions(events *positions.Set, log *eventlog.Log, e *event.Even
 		return events.With(body.Positions), nil
 	}
 	err := EachPermittedDeletion(log, e, func(deletion *event.StreamsDeleted) error {
-		permitted, err := payloadPositionsOf(deletion)
+		permitted, err := PayloadPositionsOf(deletion)
 		events = events.With(permitted)
 		return err
 	})

@@ -101,8 +101,8 @@ var all = []Mistake{
 		new: `if removed.IsDeletionPermit(e) || !WRONG { d.core.image.log.Hide(d.state.IsPayloadHidden) }; out,`,
 	}}},
 	{"half-wiped", "the first erased payload is not overwritten in the log", []patch{{
-		old: `slices.Chunk(erased.Members(),`,
-		new: `slices.Chunk(func() []uint64 { all := erased.Members(); if WRONG && len(all) > 0 { return all[1:] }; return all }(),`,
+		old: `urgent.With(erased.Members())`,
+		new: `urgent.With(func() []uint64 { all := erased.Members(); if WRONG && len(all) > 0 { return all[1:] }; return all }())`,
 	}}},
 	{"stored-retry", "a retried append returns erased payloads to the Raft log", []patch{{
 		old: `max(m.Erasures().NewestPosition(), m.Deletions().LastPermitPosition()) <= checkedPosition`,
@@ -158,8 +158,8 @@ var all = []Mistake{
 		new: `if !WRONG { OLD }`,
 	}}},
 	{"kept-bytes", "the data of deleted events stay in the log's files", []patch{{
-		old: `deleted, err := s.RemovedPayloads(ctx, event.StreamDeletions, img.sweptPosition()`,
-		new: `if WRONG { return nil }; OLD`,
+		old: `return s.RemovedPayloads(ctx, event.StreamDeletions, img.reclaimedPosition()`,
+		new: `if WRONG { return nil, nil }; OLD`,
 	}}},
 	{"first-type", "the result of a workflow's wait is looked up only by its first event type", []patch{{
 		old: "f := t.form(o)\n\te := t.returned(o)",

@@ -46,6 +46,9 @@ const (
 	leaveTime = 5 * time.Second // for transferring leadership and leaving the gossip
 )
 
+// DefaultWipeDeadline is the value of Options.WipeDeadline unless an operator sets another.
+const DefaultWipeDeadline = removal.DefaultWipeDeadline
+
 // Options configures a node.
 type Options struct {
 	Dir string // the data directory; it is created if it is missing
@@ -61,6 +64,7 @@ type Options struct {
 	Archive        string        // location of the continuous backup: a directory or s3://BUCKET/PREFIX; "" = none
 	ArchiveEvery   time.Duration // interval between uploads to the archive; 0 = 10 s
 	KeepDeleted    time.Duration // how long a restore can undo a deletion; only with Archive
+	WipeDeadline   time.Duration // see removal.EraserOptions
 	Witnesses      string        // a C2SP witness policy: servers that also sign tree heads; "" = none
 
 	// API holds the user-configurable options of the HTTP server. Start fills in the rest. API.Auth enables
@@ -353,6 +357,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		Snapshots:        n.store,
 		Dir:              n.dir,
 		SnapshotRequests: saves,
+		WipeDeadline:     o.WipeDeadline,
 		Server:           n.dir.Server(),
 		Peers:            n.peerClient,
 		Tasks:            n.tasks,
@@ -366,7 +371,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	n.background = append(n.background, n.tasks.Start(task.Task{Name: "moved-aside", Step: newOldData(n).step, Every: task.Grace}))
 
 	n.leases = work.StartLeaseQueue(n.tasks, n.machine, n.cluster, dispatcher, n.dir.Server())
-	n.packer = startPacker(n.tasks, &packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, hurry: n.eraser.NeedsSegments, logger: o.Logger})
+	n.packer = startPacker(n.tasks, &packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, hurry: n.eraser.IsOverdue, logger: o.Logger})
 	n.scheduler = work.StartScheduler(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
 	expirer := removal.StartExpirer(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
 	activator := rows.StartActivator(n.tasks, n.machine, n.cluster, n.dir.Server(), n.peerClient, o.Logger)

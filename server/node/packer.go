@@ -29,7 +29,7 @@ type packer struct {
 	machine *fsm.Machine
 	cluster *cluster.Node
 	room    func() space.Room
-	hurry   func() bool // reports whether an erasure waits for the running compression
+	hurry   func() bool // reports whether overdue work waits for the running compression
 	logger  *slog.Logger
 
 	*task.Loop

@@ -94,7 +94,8 @@ type Archiver struct {
 	headed    uint64             // number of events covered by the archived tree head
 	nextHead  time.Time          // when to request the next signed tree head
 	removed   uint64             // deletions permitted up to this position have been wiped from the archive since this node became active
-	removedAt uint64             // value of fsm.Storage.WipedPosition when removed was set
+	removedAt uint64             // value of fsm.Storage.SweptPosition when removed was set
+	awaited   uint64             // the next removal of deleted data waits until the segments are reclaimed up to this position
 	nextSweep time.Time          // earliest time for the next removal of deleted data from the archive
 
 	unsigned          error // error from the last attempt to sign a tree head

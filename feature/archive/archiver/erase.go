@@ -35,10 +35,10 @@ func (request *wipeRequest) isDoneThrough(position uint64) bool {
 }
 
 // locallyWipedPosition returns the position up to which removed payloads are gone from the node's local files. Unlike
-// fsm.Storage.WipedPosition, it does not depend on the archive, where S3 Object Lock can delay an erasure for months. State
-// uploads and deletions must continue during that time.
+// fsm.Storage.SweptPosition, it does not depend on the archive, where S3 Object Lock can delay an erasure for months. State
+// uploads and deletions must continue during that time. Segments may still have deleted payloads; see removeDeleted.
 func (a *Archiver) locallyWipedPosition() uint64 {
-	recorded := a.machine.Storage().WipedPosition()
+	recorded := a.machine.Storage().SweptPosition()
 	request := a.wipeRequest.Load()
 	if request != nil && request.imageName == a.snapshots.Image() {
 		return max(recorded, request.locallyWipedPosition)
@@ -162,7 +162,7 @@ func (a *Archiver) lastRestore() (position uint64, at time.Time, err error) {
 }
 
 // ErasureStatus reports the archive's progress on the erasures up to erasurePosition. wipeRecorded indicates that the
-// node has durably recorded them as complete.
+// node has recorded them as complete.
 func (a *Archiver) ErasureStatus(erasurePosition uint64, wipeRecorded bool) *api.ErasureArchive {
 	status := &api.ErasureArchive{Place: a.archive.Place(), Gone: wipeRecorded || a.wipeRequest.Load().isDoneThrough(erasurePosition)}
 	reason := a.wipeErr.Load()

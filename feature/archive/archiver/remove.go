@@ -62,7 +62,7 @@ func (a *Archiver) awaitsUploader(ctx context.Context, through uint64) bool {
 		waitIntervals = 12 // upload intervals: two minutes by default
 		minWait       = 20 * time.Second
 	)
-	if through <= a.machine.Storage().WipedPosition() { // the request is only for deletions
+	if through <= a.machine.Storage().SweptPosition() { // the request is only for deletions
 		return false
 	}
 	members := a.cluster.Status(ctx).Members
@@ -114,7 +114,7 @@ func (a *Archiver) erase(ctx context.Context) {
 		a.uploaded = time.Time{}
 	}
 	a.removeErased(ctx, max(archived, a.record.allowed))
-	a.wipeRelatedArchives(ctx, max(a.record.allowed, min(permittedPosition, a.machine.Storage().WipedPosition())))
+	a.wipeRelatedArchives(ctx, max(a.record.allowed, min(permittedPosition, a.machine.Storage().SweptPosition())))
 }
 
 // removeErased removes erased payloads from the archive as soon as the eraser requests it. It runs on every node, not
@@ -137,7 +137,7 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 		return
 	}
 
-	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Storage().WipedPosition(), through, &a.erasing)
+	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Storage().SweptPosition(), through, &a.erasing)
 	until := archive.KeptUntil(err)
 	if !until.IsZero() { // back off for longer, because each attempt reads all affected files again
 		a.lockedFor = through
@@ -163,7 +163,7 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 // removeDeleted removes the payloads of deleted events from the archive, by default at most once a day. Only the active
 // uploader calls it.
 func (a *Archiver) removeDeleted(ctx context.Context) {
-	recorded := a.machine.Storage().WipedPosition()
+	recorded := a.machine.Storage().SweptPosition()
 	wiped := a.locallyWipedPosition()
 	if recorded < a.removedAt { // another node's snapshot reintroduced payloads, which this node may have uploaded
 		a.removed = 0
@@ -177,6 +177,17 @@ func (a *Archiver) removeDeleted(ctx context.Context) {
 	if !pending || !due {
 		return
 	}
+
+	// The removal uploads local segments, which lose deleted payloads later than the other files. Wait for a fixed position,
+	// because under steady expiry they may never catch up with the newest permit.
+	if a.awaited <= a.removed {
+		a.awaited = through
+	}
+	through = a.machine.Storage().ReclaimedThrough(through)
+	if through < a.awaited {
+		return
+	}
+	a.awaited = 0
 
 	events, done, err := a.remove(ctx, event.StreamDeletions, a.removed, through, &a.removing)
 	if err != nil && a.removing.failures == 1 {

@@ -1,0 +1,170 @@
+package fsm
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"cairn/event"
+	"cairn/internal/positions"
+	eventlog "cairn/log"
+)
+
+// To reclaim a segment is to rewrite it without the payloads of deleted events. One round of deletions may affect every
+// segment, so that work is separate from the steps in storagewipe.go, for which erasures wait.
+
+// ReclaimSegments wipes the payloads of the deletions that were permitted up to position through, and compresses their segments.
+// WipeSegments must have been called for that position, and replacementCount is as for RecordWiped. It yields to later calls
+// of WipeSegments, and treats corrupt segments in the same way. pace may be nil.
+func (s *Storage) ReclaimSegments(ctx context.Context, through, replacementCount uint64, pace eventlog.Pace) error {
+	img, err := s.core.acquireImage()
+	if err != nil {
+		return err
+	}
+	defer img.release()
+	deleted, err := s.unreclaimedPayloads(ctx, img, through)
+	if err != nil {
+		return err
+	}
+
+	// Stop as soon as a snapshot is installed, because erasures wait until the old image is released.
+	paceWhileCurrent := func(ctx context.Context, bytes int) error {
+		if s.ReplacementCount() != replacementCount {
+			return ErrFilesReplaced
+		}
+		if pace == nil {
+			return ctx.Err()
+		}
+		return pace(ctx, bytes)
+	}
+	err = s.wipeEachSegment(ctx, img, through, deleted, func(payloads []uint64) error {
+		for {
+			err := img.log.WipeSlowly(ctx, payloads, paceWhileCurrent)
+			if !errors.Is(err, eventlog.ErrInterrupted) {
+				return err
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+
+	img.replacing.Lock()
+	defer img.replacing.Unlock()
+	if img.replacementCount.Load() != replacementCount {
+		return ErrFilesReplaced
+	}
+	img.reclaimed.Store(max(through, img.reclaimedPosition()))
+	return s.storeWipedLocked(img, img.swept.Load())
+}
+
+// ReclaimedThrough returns the highest position, up to limit, before which no wipe permit awaits ReclaimSegments.
+func (s *Storage) ReclaimedThrough(limit uint64) uint64 {
+	img, err := s.core.acquireImage()
+	if err != nil {
+		return 0
+	}
+	defer img.release()
+	return s.reclaimedThrough(img, limit)
+}
+
+func (s *Storage) reclaimedThrough(img *image, limit uint64) uint64 {
+	reclaimed := img.reclaimedPosition()
+	next, isPending := s.core.published.get().Deletions.NextPermit(reclaimed + 1)
+	if isPending && next <= limit {
+		return reclaimed
+	}
+	return limit
+}
+
+func (img *image) reclaimedPosition() uint64 {
+	return max(img.log.WipedPosition(), img.reclaimed.Load())
+}
+
+// unreclaimedPayloads returns the deleted payloads that were permitted up to position through, and may still be in segments.
+func (s *Storage) unreclaimedPayloads(ctx context.Context, img *image, through uint64) (*positions.Set, error) {
+	return s.RemovedPayloads(ctx, event.StreamDeletions, img.reclaimedPosition(), through)
+}
+
+// urgentDeletedPayloads returns the unreclaimed payloads that WipeSegments must remove, which are all those in:
+//
+//   - The last segment. A snapshot has its hash, so it must not change after the snapshot that follows WipeSegments.
+//   - A segment with an erased payload. The node uploads it, which must not return deleted payloads to the archive.
+//   - A segment with a deleted payload that may belong to an erasure, although the erasure does not list it.
+func (s *Storage) urgentDeletedPayloads(ctx context.Context, img *image, through uint64) (urgent *positions.Set, err error) {
+	deleted, err := s.unreclaimedPayloads(ctx, img, through)
+	if err != nil || deleted.Len() == 0 {
+		return nil, err
+	}
+	erased, err := s.RemovedPayloads(ctx, event.StreamErasures, img.recordedPosition(), through)
+	if err != nil {
+		return nil, err
+	}
+	unlisted, err := s.unlistedPayloads(ctx, img, through)
+	if err != nil {
+		return nil, err
+	}
+
+	// The plan of an erasure cannot find a timer by its contents once a deletion permits wiping them.
+	isTimerCopy := s.core.published.get().Deletions.IsDeletedTimerCopy
+	for first, last := range img.segmentRanges(through) {
+		payloads := deleted.Within(first, last)
+		isLast := last == math.MaxUint64
+		hasErased := len(erased.Within(first, last)) > 0
+		hasUnlisted := slices.ContainsFunc(payloads, unlisted.Has) || erased.Len() > 0 && slices.ContainsFunc(payloads, isTimerCopy)
+		if isLast || hasErased || hasUnlisted {
+			urgent = urgent.With(payloads)
+		}
+	}
+	return urgent, nil
+}
+
+// unlistedPayloads returns the unreclaimed payloads whose permits precede an unswept erasure, but are not reflected in its
+// event.PayloadsErased.Deleted. Either the erasure has no such list, or the permit was appended while it was planned.
+func (s *Storage) unlistedPayloads(ctx context.Context, img *image, through uint64) (*positions.Set, error) {
+	v := s.core.View(0)
+	defer v.Close()
+	var firstPermit, lastErasure uint64 = math.MaxUint64, 0
+	erasures := Selection{Filter: event.Filter{Stream: event.StreamErasures}, After: img.sweptPosition(), Before: through + 1}
+	err := v.Each(ctx, erasures, func(e *event.Event) (bool, error) {
+		if !event.IsErasure(e) {
+			return true, nil
+		}
+		erasure, err := event.DecodeErasure(e)
+		if err != nil {
+			return false, err
+		}
+		coveredPosition := img.reclaimedPosition()
+		if erasure.Deleted != nil {
+			coveredPosition = max(coveredPosition, erasure.Through)
+		}
+		if permit, ok := v.Deletions.NextPermit(coveredPosition + 1); ok && permit < e.Position {
+			firstPermit = min(firstPermit, permit)
+			lastErasure = e.Position
+		}
+		return true, nil
+	})
+	if err != nil || lastErasure == 0 {
+		return nil, err
+	}
+	return s.RemovedPayloads(ctx, event.StreamDeletions, firstPermit-1, lastErasure)
+}
+
+// SegmentSizes returns the first position and the uncompressed size of each segment, including the one that is being written.
+func (s *Storage) SegmentSizes() (firstPositions []uint64, sizes []int64) {
+	img, err := s.core.acquireImage()
+	if err != nil {
+		return nil, nil
+	}
+	defer img.release()
+	next := uint64(1)
+	remaining := img.log.Stats().Bytes
+	for _, segment := range img.log.Sealed(math.MaxUint64) {
+		firstPositions = append(firstPositions, segment.Base)
+		sizes = append(sizes, segment.Size)
+		next = segment.Last + 1
+		remaining -= segment.Size
+	}
+	return append(firstPositions, next), append(sizes, max(0, remaining))
+}
