@@ -262,6 +262,39 @@ func TestRefold_LongRows(t *testing.T) {
 	w.expectRebuilt()
 }
 
+// A total is recomputed from its last snapshot before the erased event, wherever that event lies in relation to the snapshots.
+func TestRefold_StartsAtSnapshot(t *testing.T) {
+	const total = `{"match":{"category":"a"},"key":"'all'","init":{"sum":0},"when":{"Deposited":"{'sum': state.sum + event.data.amount}"}`
+	w := newTwins(t, event.ClusterVersionNewest)
+	defer w.m.Close()
+	Define(t, w.l, w.m, "plain", total+`,"indexes":{"sum":["sum"]}}`)
+	Define(t, w.l, w.m, "guarded", total+`,"guards":{"Deposited":[{"rule":"state.sum >= 0"}]}}`)
+	lastSnapshot := w.deposits("a-1", 3*fold.KeepEvents+10) + 3*fold.KeepEvents - 1
+	for _, position := range []uint64{lastSnapshot + 1, lastSnapshot, lastSnapshot - 1} {
+		liveRecords(t, w.m)
+		w.apply(Erasing(t, w.m, position))
+		if got := w.redefine(); got != 2 {
+			t.Fatalf("%d generations refold, want 2", got)
+		}
+
+		v := w.m.View(0)
+		history := v.RowHistory(w.m.Catalog(), w.m.Catalog().Newest("guarded"), v.Position(), t.Context().Err)
+		read := history.Read
+		reads := 0
+		history.Read = func(position uint64) (event.Event, error) {
+			reads++
+			return read(position)
+		}
+		_, err := history.RefoldAll()
+		v.Close()
+		if limit := fold.KeepEvents + 20; err != nil || reads == 0 || reads > limit {
+			t.Errorf("the refold for position %d read %d events, %v; want 1 to %d", position, reads, err, limit)
+		}
+		w.activate()
+	}
+	w.expectRebuilt()
+}
+
 func TestRefold_OrRebuild(t *testing.T) {
 	for name, test := range map[string]struct {
 		version         uint32

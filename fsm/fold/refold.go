@@ -38,10 +38,11 @@ type Refold struct {
 
 // refoldedRow is the progress of a Refold in one row.
 type refoldedRow struct {
-	key     string
-	at      uint64        // position up to which the row has been folded again
-	changes index.Changes // differences between the row's new and stored records
-	entries []index.Pair  // changes of the row's index entries
+	key         string
+	firstErased uint64        // no earlier erased event affects the row
+	at          uint64        // position up to which the row has been folded again
+	changes     index.Changes // differences between the row's new and stored records
+	entries     []index.Pair  // changes of the row's index entries
 
 	// obsolete deletes event records of erased events. No reader needs those, so the deletions may be stored before the other
 	// changes. After a crash, a Refold finds the row and its other records through the event records, so changes holds the
@@ -283,6 +284,16 @@ func (r *refoldedRow) foldPage(h *History) (events int, err error) {
 		return 0, nil
 	}
 	key := r.key
+	if r.at == 0 {
+		start, err := r.lastIntactSnapshot(h)
+		if err != nil {
+			return 0, err
+		}
+		if Exists(&start) {
+			r.changes.Set(KeysOf(h.Generation).rowRecord(key, &start))
+			r.at = start.Last
+		}
+	}
 	page, err := h.page(key, r.at)
 	if err != nil {
 		return 0, err
@@ -294,7 +305,7 @@ func (r *refoldedRow) foldPage(h *History) (events int, err error) {
 	rows.isSelective = true
 	rows.batched = map[string]knownStates{}
 	row := index.Pair{Key: keys.Row(key)}
-	row.Value, _ = r.changes.Get(row.Key) // nil on the first page, which hides the stored row
+	row.Value, _ = r.changes.Get(row.Key) // nil before the first event, which hides the stored row
 	r.changes.Set(row)
 	rows.Changes.Set(row)
 	var erased []uint64 // the erased events that have an event record
@@ -326,6 +337,20 @@ func (r *refoldedRow) foldPage(h *History) (events int, err error) {
 	row.Value, _ = r.changes.Get(row.Key)
 	r.entries, err = entryChanges(h.Generation, h.Records, []index.Pair{row}, nil)
 	return len(page.positions), err
+}
+
+// lastIntactSnapshot returns the newest snapshot of the row that precedes the erased events, or the zero Row if the row must be
+// folded from its first event. That includes rows keyed by stream, whose snapshots DropRowHistory may delete at any time.
+func (r *refoldedRow) lastIntactSnapshot(h *History) (projection.Row, error) {
+	before := min(r.firstErased, h.Through)
+	if h.Generation.ByStream() || before == 0 {
+		return projection.Row{}, nil
+	}
+	snapshot, err := NewReader(h.Records, h.Generation).Checkpoint(r.key, before-1)
+	if err != nil || !Exists(&snapshot) {
+		return projection.Row{}, err
+	}
+	return snapshot, nil
 }
 
 // deletionsAt returns the deletions of all records that an event may have written for a row, except its event record.

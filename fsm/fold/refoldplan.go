@@ -59,6 +59,7 @@ func (h *History) refoldThrough(through uint64) (*Refold, error) {
 type rowSearch struct {
 	unread      []uint64 // erased events that are left to read, ascending
 	keys        []string // rows of the events that were read, with duplicates
+	firstMatch  uint64   // position of the first erased event that the generation selects
 	unknownKeys []uint64 // events whose keys cannot be computed any more
 }
 
@@ -82,6 +83,7 @@ func (r *Refold) findRows(h *History, limit int) error {
 		if !g.Matches(&e) || g.Unseen.Has(position) {
 			continue
 		}
+		search.firstMatch = cmp.Or(search.firstMatch, position)
 		failure, err := NewReader(h.Records, g).FailureAt(position)
 		if err != nil {
 			return err
@@ -124,6 +126,7 @@ func (r *Refold) findRows(h *History, limit int) error {
 	r.rows = make([]refoldedRow, len(keys))
 	for i, key := range keys {
 		r.rows[i].key = key
+		r.rows[i].firstErased = search.firstMatch
 	}
 	r.search, r.unkeyed = rowSearch{}, unkeyed
 	return nil
@@ -179,7 +182,13 @@ func (h *History) WorthRefolding(through uint64, clusterVersion uint32) (bool, e
 		if !isGuarded {
 			left.bytes = maxRefoldBytes
 		}
-		if err := h.charge(row.key, &left, isGuarded || !isPrepared); err != nil || left.isSpent() {
+		var start projection.Row
+		if clusterVersion >= event.ClusterVersionResumedRefolds {
+			if start, err = row.lastIntactSnapshot(h); err != nil {
+				return false, err
+			}
+		}
+		if err := h.charge(row.key, start.Last, &left, isGuarded || !isPrepared); err != nil || left.isSpent() {
 			return false, err
 		}
 	}
@@ -191,10 +200,10 @@ type refoldCost struct{ events, bytes int }
 
 func (c *refoldCost) isSpent() bool { return c.events < 0 || c.bytes < 0 }
 
-// charge subtracts the estimated cost of a row from left, and stops once that is spent. An event that remains usually
+// charge subtracts the estimated cost of a row after a position from left, and stops once that is spent. An event that remains usually
 // changes none of its records, but an erased one loses them, and it shifts all later snapshots. holdsDeletions is
 // false if every node stores refoldedRow.obsolete early, as Step does. event.ClusterVersionPreparedRefolds guarantees that.
-func (h *History) charge(key string, left *refoldCost, holdsDeletions bool) error {
+func (h *History) charge(key string, after uint64, left *refoldCost, holdsDeletions bool) error {
 	changeBytes := changeOverhead + 2*len(key)
 	row, err := NewReader(h.Records, h.Generation).Row(key)
 	if err != nil {
@@ -205,7 +214,7 @@ func (h *History) charge(key string, left *refoldCost, holdsDeletions bool) erro
 	left.bytes -= changesPerIndex * len(h.Generation.Indexes()) * entryBytes
 	isAfterErasure := false
 	remains := false // the row has an event that is not erased, and therefore a new state
-	for page := (rowPage{}); page.through < h.Through && !left.isSpent(); {
+	for page := (rowPage{through: after}); page.through < h.Through && !left.isSpent(); {
 		page, err = h.page(key, page.through)
 		if err = cmp.Or(err, h.Stop()); err != nil {
 			return err
@@ -234,6 +243,9 @@ func (h *History) charge(key string, left *refoldCost, holdsDeletions bool) erro
 	for from := []byte(nil); !left.isSpent(); {
 		snapshots, _, _, err := h.Records.Rows(KeysOf(h.Generation).OfRow(KeptPrefix, key), from, pageSize, nil)
 		for _, p := range snapshots {
+			if ^positionAtEnd(p.Key) <= after { // the newest comes first
+				return err
+			}
 			left.bytes -= changesPerSnapshot*changeBytes + len(p.Value)
 		}
 		if err != nil || len(snapshots) < pageSize {
