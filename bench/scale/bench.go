@@ -33,7 +33,7 @@ type figure struct {
 type line struct{ name, text string }
 
 // figures are listed in execution order. Memory and restarts must directly follow the load. The erasure is last, because
-// it can wait a long time for the removal of the data that expired during the load.
+// in release 0.9 it waits for the removal of the data that expired during the load.
 var figures = []figure{
 	{"appends", (*bench).measureAppends},
 	{"memory", (*bench).measureMemory},

@@ -47,5 +47,16 @@
 // phase. It is therefore switched off, except for one row: the average of the first minute after a start, which all nodes
 // spend idling at the same time.
 //
+// The subcommand daily measures what removing data costs in a store in daily use, at two sizes that are ten times apart. Each
+// store is one node with an archive directory, and has as many orders, open sessions and expired visits. An order has a row
+// of 1 KB, and counts towards the totals of its customer and its day. It uses only requests that release 0.9 accepts.
+//
+//	go run ./bench/scale daily -bin OLD/cairn-node,bin/cairn-node
+//
+// All nodes run at once, because the figures are bytes and CPU time. A removal is measured from its request until the data is
+// gone and the archive has not changed for -settle. Bytes read and written are those of system calls, including the network.
+// During the trickle, a visit expires and the oldest session is deleted every two seconds. The trickle stands for an hour, so
+// the node's -wipe-deadline is set to its length. The daily removal of deleted data from the archive is not included.
+//
 // Measurements that read /proc or the CPU time, or drop the page cache, work on Linux only.
 package main
