@@ -32,7 +32,7 @@ type image struct {
 	commits sync.Mutex // held while the index commits or creates a checkpoint
 	upper   upper      // cached upper levels of the Merkle tree
 
-	replacing        sync.Mutex    // serializes segment replacement with RecordWiped's check and write
+	replacing        sleep.Mutex   // serializes segment replacement with RecordWiped's check and write
 	replacementCount atomic.Uint64 // value of Storage.ReplacementCount while this image is current
 	// Replacing a segment resets the log's WipedPosition. Until the node restarts, these two limit what must be checked again.
 	repairedSegments  []string // segments replaced since the last RecordWiped; guarded by replacing
