@@ -17,7 +17,7 @@ var NewEraser = newEraser
 
 // ByHand returns an eraser for the same node as r, without a background loop.
 func (eraser *Eraser) ByHand() *Eraser {
-	manual := newEraser(EraserOptions{Machine: eraser.machine, Cluster: eraser.cluster, Snapshots: eraser.snapshots, Dir: eraser.dir, SnapshotRequests: eraser.snapshotRequests, Server: eraser.serverID, Peers: eraser.peers, Logger: eraser.logger})
+	manual := newEraser(EraserOptions{Machine: eraser.machine, Cluster: eraser.cluster, Snapshots: eraser.snapshots, Dir: eraser.dir, SnapshotRequests: eraser.snapshotRequests, Server: eraser.serverID, Peers: eraser.peers, Logger: eraser.logger, WipeDeadline: eraser.wipeDeadline})
 	manual.Loop = eraser.Loop // for progress reports
 	return manual
 }

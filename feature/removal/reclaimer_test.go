@@ -28,7 +28,11 @@ type unreclaimedNode struct {
 
 func startUnreclaimed(t *testing.T) *unreclaimedNode {
 	t.Helper()
-	w := &unreclaimedNode{Node: nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); o.Cluster.SegmentSize = 64 << 10 })}
+	w := &unreclaimedNode{Node: nodetest.Start(t, "n1", func(o *node.Options) {
+		nodetest.OnFiles(o)
+		o.Cluster.SegmentSize = 64 << 10
+		o.WipeDeadline = time.Nanosecond // the reclaimer is not throttled
+	})}
 	w.Parts().Eraser.Close()
 	w.Parts().Packer.Close()
 	w.eraser = w.Parts().Eraser.ByHand()
