@@ -45,9 +45,16 @@ func (s schema) example() object {
 }
 
 // conversion returns an upcast or a downcast. It copies fields that no projection reads, and that wiping therefore removes.
-func conversion(from, to schema) string {
+func (v Version) conversion(from, to schema) string {
 	if from.field == to.field && from.scale == to.scale {
 		return "data"
+	}
+	if v.hasEdition { // its name checks reject the list below, which loses the coupon
+		edited := fmt.Sprintf("data.with({'%s': %s})", to.field, bank.Scaled("data."+from.field, from.scale, to.scale))
+		if from.field != to.field {
+			edited += fmt.Sprintf(".without('%s')", from.field)
+		}
+		return edited
 	}
 	const copied = "'customer': data.customer, 'method': data.method, 'currency': data.currency, 'note': data.note"
 	return fmt.Sprintf("{'%s': %s, %s}", to.field, bank.Scaled("data."+from.field, from.scale, to.scale), copied)
@@ -66,14 +73,14 @@ func (v Version) registration(number int) object {
 	}
 	examples := []object{{"old": previous.example(), "new": s.example()}}
 	r["unnamed"] = 1
-	r["upcast"] = conversion(previous, s)
+	r["upcast"] = v.conversion(previous, s)
 	if r["upcast"] != "data" {
-		r["downcast"] = conversion(s, previous)
+		r["downcast"] = v.conversion(s, previous)
 	}
 	if s.edit == correction {
 		euros := v.schemas[number-3]
-		r["from"] = object{fmt.Sprint(number - 2): conversion(euros, s)}
-		r["downcast"] = conversion(s, euros)
+		r["from"] = object{fmt.Sprint(number - 2): v.conversion(euros, s)}
+		r["downcast"] = v.conversion(s, euros)
 		examples = append(examples, object{"schema": number - 2, "old": euros.example(), "new": s.example()})
 	}
 	r["examples"] = examples
