@@ -27,14 +27,21 @@ const (
 type replayJob struct {
 	generations []*projection.Generation
 	image       *image
-	head        uint64 // last position of the log when the window began
-	from, to    uint64 // the positions that it is meant to cover
+	head        uint64  // last position of the log when the window began
+	from, to    uint64  // the positions that it is meant to cover
+	scanShare   float64 // see fold.Replay.ScanShare; the window replaces it before it closes done
 	isCancelled atomic.Bool
 
 	done    chan struct{} // closed when the window has deleted its files, and the fields below are set
 	reached []fold.Target
 	took    time.Duration
 	err     error
+}
+
+// windowPlan is what the previous window of a generation has shown about its next one.
+type windowPlan struct {
+	positions uint64
+	scanShare float64
 }
 
 // errInterrupted aborts a window or batch that has been overtaken by a change of the node's state. It may be repeated.
@@ -105,8 +112,9 @@ func (f *Folds) startReplay(v *View, lead *projection.Generation) (started bool,
 	if !needed || err != nil {
 		return false, err
 	}
-	job := &replayJob{image: v.image, head: v.Position(), from: from, done: make(chan struct{})}
-	if job.to, err = batchEnd(v, lead, from+f.windowSize(lead)); err != nil {
+	plan := f.nextWindow(lead)
+	job := &replayJob{image: v.image, head: v.Position(), from: from, scanShare: plan.scanShare, done: make(chan struct{})}
+	if job.to, err = batchEnd(v, lead, from+plan.positions); err != nil {
 		return false, err
 	}
 	var targets []fold.Target
@@ -147,22 +155,23 @@ func (f *Folds) startReplay(v *View, lead *projection.Generation) (started bool,
 	return true, nil
 }
 
-func (f *Folds) windowSize(g *projection.Generation) uint64 {
-	if size, ok := f.windows[g.Origin()]; ok {
-		return size
+func (f *Folds) nextWindow(g *projection.Generation) windowPlan {
+	if plan, ok := f.windows[g.Origin()]; ok {
+		return plan
 	}
-	return f.core.opts.Replay.WithDefaults().FirstWindow
+	return windowPlan{positions: f.core.opts.Replay.WithDefaults().FirstWindow}
 }
 
 // runReplay is the goroutine of a window.
 func (f *Folds) runReplay(job *replayJob, c *projection.Catalog, targets []fold.Target) {
 	throttle := f.newThrottle(job.from)
 	replay := fold.Replay{
-		Catalog: c,
-		Targets: targets,
-		Open:    f.core.chunksOf(job.image, job.generations, f.missing),
-		Limits:  f.core.opts.Replay,
-		Large:   &f.core.largeRows,
+		Catalog:   c,
+		Targets:   targets,
+		Open:      f.core.chunksOf(job.image, job.generations, f.missing),
+		Limits:    f.core.opts.Replay,
+		Large:     &f.core.largeRows,
+		ScanShare: job.scanShare,
 		Stop: func() error {
 			if job.isCancelled.Load() {
 				return errInterrupted
@@ -182,6 +191,7 @@ func (f *Folds) runReplay(job *replayJob, c *projection.Catalog, targets []fold.
 	begun := time.Now()
 	job.err = replay.Window(job.image.index, job.to)
 	job.reached = replay.Targets
+	job.scanShare = replay.ScanShare
 	job.took = time.Since(begun)
 	for _, g := range job.generations {
 		f.core.stats.folding.Add(g.Name, time.Now().Add(-job.took/time.Duration(len(job.generations))))
@@ -233,11 +243,11 @@ func (f *Folds) collect(v *View, job *replayJob) error {
 		if job.err != nil {
 			// Ever smaller windows fit between two interruptions, or before a damaged event. The batch makes progress in any case,
 			// unless this very generation needs that event.
-			f.windows[t.Origin()] = max((job.to-job.from)/4, fold.BatchWindow)
+			f.windows[t.Origin()] = windowPlan{max((job.to-job.from)/4, fold.BatchWindow), job.scanShare}
 			f.batchNext[t.Origin()] = true
 			continue
 		}
-		f.windows[t.Origin()] = f.core.opts.Replay.NextWindow(t.Folded-job.from, job.took)
+		f.windows[t.Origin()] = windowPlan{f.core.opts.Replay.NextWindow(t.Folded-job.from, job.took), job.scanShare}
 		if !f.needsRefold(v, t.Generation) {
 			f.report(v.image, t.Folded, t.Generation)
 		}

@@ -72,7 +72,7 @@ func (f *Folds) forget(ended func(generation uint64) bool) {
 	maps.DeleteFunc(f.progress, func(id, _ uint64) bool { return ended(id) })
 	maps.DeleteFunc(f.taken, func(id uint64, _ bool) bool { return ended(id) })
 	maps.DeleteFunc(f.erased, func(id, _ uint64) bool { return ended(id) && f.readers[id] == 0 })
-	maps.DeleteFunc(f.windows, func(id, _ uint64) bool { return ended(id) })
+	maps.DeleteFunc(f.windows, func(id uint64, _ windowPlan) bool { return ended(id) })
 	maps.DeleteFunc(f.batchNext, func(id uint64, _ bool) bool { return ended(id) })
 	maps.DeleteFunc(f.dense, func(id uint64, _ bool) bool { return ended(id) })
 	maps.DeleteFunc(f.catchUps, func(id uint64, _ *catchUp) bool { return ended(id) })

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -222,6 +223,42 @@ func TestWindow_ShrinksForSlowRules(t *testing.T) {
 		})
 		if err != nil {
 			t.Fatal(err)
+		}
+	})
+}
+
+// With slow rules, the scan takes almost none of a window's time, so it must not count as half of the work.
+func TestWindow_ProgressFollowsTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const windows, events, scanTime, ruleTime = 3, 1000, 10 * time.Microsecond, time.Millisecond
+		m, l, _ := stalled(t)
+		from := m.Position()
+		for range windows {
+			depositMany(t, l, m, events)
+		}
+		all := []*projection.Generation{startBuild(t, l, m, "slow", TotalDefinition)}
+		replay := fold.Replay{Catalog: m.Catalog(), Targets: []fold.Target{{Generation: all[0], Folded: from}}, Limits: fold.ReplayLimits{Workers: 1}}
+		var stepTime time.Duration
+		replay.Open = func(after, through uint64) (*fold.Chunk, error) {
+			stepTime = scanTime
+			return m.ChunksOf(all)(after, through)
+		}
+		replay.Stop = func() error {
+			time.Sleep(stepTime)
+			return nil
+		}
+		var shares []float64 // of each window, when its scan has ended
+		replay.Progress = func(position uint64) {
+			stepTime = ruleTime // a window is one chunk
+			shares = append(shares, float64(position-replay.Folded())/events)
+		}
+		for range windows {
+			if err := replay.Window(m.RawIndex(), replay.Folded()+events); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if len(shares) != windows || shares[0] > 0.1 || slices.Max(shares[1:]) > 0.02 {
+			t.Errorf("the scans counted as %v of their windows, want at most 0.1 for the first, and about 0.01 from then on", shares)
 		}
 	})
 }

@@ -35,6 +35,9 @@ type Replay struct {
 	// Open returns the events in the position range (after, through]. It may omit those that no target matches.
 	Open   func(after, through uint64) (*Chunk, error)
 	Limits ReplayLimits
+	// ScanShare is the share of the scan in the time of a window, by which Progress weighs the stages. Each stored window sets it
+	// for the next one. Zero means that it is unknown.
+	ScanShare float64
 
 	Large    *LargeRows                 // is notified of changed rows; may be nil
 	Stop     func() error               // called before each event; an error aborts the window
@@ -187,6 +190,9 @@ func (w *window) run(store *index.Index) (err error) {
 		return err
 	}
 	w.advanceTargets()
+	if took := time.Since(w.begun); took > 0 {
+		w.ScanShare = w.scanEnded.Sub(w.begun).Seconds() / took.Seconds()
+	}
 	return nil
 }
 
@@ -252,8 +258,13 @@ func (w *window) advanceTargets() {
 	}
 }
 
-// These are the typical shares of the first two stages in the time of a window.
-const scanShare, foldShare = 0.5, 0.45
+const (
+	// unknownScanShare is low, because the scan takes almost no part of a window whose rules are slow. With cheap rules it takes
+	// about half, so the first estimate errs towards more time.
+	unknownScanShare = 0.1
+	// foldShare is the typical share of the second stage in the time after the scan.
+	foldShare = 0.9
+)
 
 func (w *window) foldedShare() float64 {
 	return float64(w.foldedItems.Load()) / float64(max(w.scannedItems.Load(), 1))
@@ -264,7 +275,9 @@ func (w *window) reportProgress() {
 		return
 	}
 	scanned := min(w.scannedPositions.Load(), w.through.Load()-w.from)
-	w.Progress(w.from + uint64(float64(scanned)*(scanShare+foldShare*w.foldedShare())))
+	scanShare := cmp.Or(w.ScanShare, unknownScanShare)
+	share := scanShare + (1-scanShare)*foldShare*w.foldedShare()
+	w.Progress(w.from + uint64(float64(scanned)*share))
 }
 
 const (
