@@ -113,6 +113,8 @@ func TestCheck_Schemas(t *testing.T) {
 		"properties: {b: {}}, additionalProperties: true":       "",
 		"properties: {b: {}}, patternProperties: {'^a': {}}":    "",
 		"properties: {b: {}}, then: {properties: {a: {}}}":      "",
+		"properties: {b: {}}, dependentRequired: {b: [a]}":      "",
+		"properties: {b: {}}, $dynamicRef: '#'":                 "",
 		"oneOf: [{properties: {b: {}}}, {properties: {a: {}}}]": "",
 	} {
 		d := withSchemas(t, "A schema: {"+keywords+"}")

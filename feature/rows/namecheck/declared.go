@@ -80,11 +80,12 @@ func (r *schemaReader) collect(d *declaration, subschema any) {
 			}
 			r.left -= len(byName)
 		case "required":
-			for _, item := range list {
-				name, _ := item.(string)
-				d.members[name] = append(d.members[name], true)
+			r.require(d, list)
+		case "dependentRequired":
+			for name, dependents := range byName {
+				names, _ := dependents.([]any)
+				r.require(d, slices.Concat(names, []any{name}))
 			}
-			r.left -= len(list)
 		case "items":
 			d.members[elements] = append(d.members[elements], value)
 		case "prefixItems":
@@ -102,9 +103,20 @@ func (r *schemaReader) collect(d *declaration, subschema any) {
 			target := r.resolve(value)
 			d.isIncomplete = d.isIncomplete || target == nil
 			r.collect(d, target)
+		case "$dynamicRef":
+			d.isIncomplete = true
 		}
 	}
 	d.isIncomplete = d.isIncomplete || r.left < 0
+}
+
+// require declares members of which only the names are known.
+func (r *schemaReader) require(d *declaration, names []any) {
+	for _, item := range names {
+		name, _ := item.(string)
+		d.members[name] = append(d.members[name], true)
+	}
+	r.left -= len(names)
 }
 
 // resolve returns the target of a reference such as #/$defs/line, or nil for any other kind.
