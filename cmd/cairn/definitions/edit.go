@@ -24,18 +24,19 @@ func AddMember(text []byte, name string, path []string, value string) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	isFlow := mapping.Style&yaml.FlowStyle != 0
+	// A file that begins with a brace and a double quote is parsed as JSON, so a flow mapping in YAML must not get such a name.
+	isJSON := mapping.Style&yaml.FlowStyle != 0 && mapping.Content[0].Style&yaml.DoubleQuotedStyle != 0
 	if len(path) > 1 {
 		if parent := memberOf(mapping, path[0]); parent != nil {
 			mapping, path = parent, path[1:]
 		} else {
-			value = "{" + memberText(path[1], value, isFlow) + "}"
+			value = "{" + memberText(path[1], value, isJSON) + "}"
 		}
 	}
 	if mapping.Kind != yaml.MappingNode || mapping.Anchor != "" {
 		return nil, errors.New("its place is not a plain mapping")
 	}
-	member := memberText(path[0], value, isFlow)
+	member := memberText(path[0], value, isJSON)
 	if len(mapping.Content) == 0 {
 		return insert(text, offsetOf(text, mapping.Line, mapping.Column+1), member), nil
 	}

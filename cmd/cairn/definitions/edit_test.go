@@ -12,6 +12,7 @@ func TestAddMember_KeepsTheText(t *testing.T) {
 		"name: p\nschemas:\n  U: 1":                  "name: p\nschemas:\n  T: 2\n  U: 1",
 		"{\n\t\"name\": \"p\"\n}":                    "{\n\t\"schemas\": {\"T\": 2},\n\t\"name\": \"p\"\n}",
 		`{"key":"'ü'","name":"p","schemas":{"U":1}}`: `{"key":"'ü'","name":"p","schemas":{"T": 2, "U":1}}`,
+		"{name: p, key: x} # a":                      "{schemas: {T: 2}, name: p, key: x} # a",
 		"name: p\nschemas: &shared {U: 1}":           "", // other definitions may share it
 		"\xff\xfen\x00":                              "",
 	} {

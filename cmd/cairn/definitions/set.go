@@ -60,7 +60,7 @@ type Process struct {
 	Definition api.ProcessDefinition
 }
 
-const layout = "a definition folder has schemas/TYPE/NUMBER.yaml, projections/, groups/ and processes/"
+const layout = "a definition folder has " + EditionFile + ", schemas/TYPE/NUMBER.yaml, projections/, groups/ and processes/"
 
 // Load reads definition folders and single files. A single file contains projections, unless its path ends with
 // schemas/TYPE/NUMBER.yaml.

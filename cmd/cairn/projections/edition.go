@@ -129,10 +129,15 @@ func withStatements(statements []release.Statement) (files map[string][]byte, er
 // checkMoved returns an error unless the folder with the edited files keeps all rows and settings under the edition.
 func checkMoved(ctx context.Context, a *cli.App, c *client.Client, version uint32, dir string, files map[string][]byte) error {
 	set, err := definitions.Load(func(file string) ([][]byte, error) {
-		if text, isEdited := files[file]; isEdited {
-			return cli.SplitDocuments(bytes.TrimPrefix(text, []byte("\ufeff")))
+		text, isEdited := files[file]
+		if !isEdited {
+			return a.ReadDocuments(file)
 		}
-		return a.ReadDocuments(file)
+		documents, err := cli.SplitDocuments(bytes.TrimPrefix(text, []byte("\ufeff")))
+		if err != nil {
+			return nil, fmt.Errorf("no file was changed, because %s would be invalid after the edit: %w", file, err)
+		}
+		return documents, nil
 	}, dir)
 	if err != nil {
 		return err
