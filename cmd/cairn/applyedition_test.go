@@ -33,7 +33,9 @@ func TestEdition_RollbackNeedsConsent(t *testing.T) {
 	before := len(n.events())
 
 	wantParts(t, n.ok(t, accountHead, "projection", "try", "-f", "-", "--compare", "-o", "text"), "1 changed", "/balance 0 -> 100")
-	wantParts(t, n.ok(t, accountWithFees, "projection", "try", "-f", "-", "--compare", "-o", "text"), "already has this definition")
+	wantParts(t, n.ok(t, accountWithFees, "projection", "try", "-f", "-", "--compare", "-o", "text"), "would not be rebuilt")
+	otherGuard := strings.Replace(accountWithFees, ">=", ">", 1)
+	wantParts(t, n.ok(t, otherGuard, "projection", "try", "-f", "-", "--compare", "-o", "text"), "would not be rebuilt")
 	putFiles(t, dir, "projections/account.yaml", accountHead)
 	n.apply(t, dir, "--dry-run", 0, "warning: it changes values that guards read")
 	putFiles(t, dir, "cairn.yaml", editionLine)
@@ -170,4 +172,16 @@ func TestEdition_GroupLosesHistory(t *testing.T) {
 	putFiles(t, dir, "groups/search.yaml", "name: search")
 	n.apply(t, dir, "--yes", 1, "it abandons 1 waiting event ")
 	n.apply(t, dir, "--yes --accept search", 0)
+}
+
+func TestEdition_InitialStateOfGuards(t *testing.T) {
+	t.Parallel()
+	const doors = "name: doors\nwhen: {Entered: '{}'}\ninit: {allowed: [ann]}\nguards: {Entered: [{rule: event.data.who in state.allowed}]}"
+	n, dir := newTestNode(t), t.TempDir()
+	putFiles(t, dir, "cairn.yaml", editionLine, "projections/doors.yaml", doors)
+	n.apply(t, dir, "--yes", 0)
+	putFiles(t, dir, "projections/doors.yaml", strings.Replace(doors, "[ann]", "[ann, ben]", 1))
+	n.apply(t, dir, "--dry-run", 1, "guards read changed values in init", "--accept doors")
+	putFiles(t, dir, "projections/doors.yaml", strings.NewReplacer("[ann]", "[ann], open: true", "rule: ", "rule: state.open && ").Replace(doors))
+	n.apply(t, dir, "--yes", 0)
 }

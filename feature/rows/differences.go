@@ -53,10 +53,11 @@ func newDifferences(ctx context.Context, m fsm.Reader, live, next *projection.Ge
 		}
 	}
 
-	// Guards read the initial state for every row that does not exist yet.
+	// Guards read the initial state for every row that does not exist yet. A field that arrives with its first guard changes no verdict.
+	var guardedBefore projection.StateFields
+	guardedBefore.AddGuarded(live.Projection)
 	changes, err := jsondiff.OfValues(d.oldInit, d.newInit)
-	changes = slices.DeleteFunc(changes, func(c jsondiff.Change) bool { return c.Old == nil || c.New == nil })
-	if changesAny(changes, &d.guarded) {
+	if changesAny(changes, &guardedBefore) {
 		d.Guarded++
 	}
 	return d, err

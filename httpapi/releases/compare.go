@@ -56,6 +56,9 @@ func (s *Service) compareDraft(x *request.Exchange, draft *trial.Draft) (result 
 		if live == nil || !rows.MayRead(current, x.Caller, next.Name) {
 			continue
 		}
+		if next.Origin() == live.Origin() { // it keeps the live rows, so a change of guards need not wait for a replay
+			continue
+		}
 		// This keeps new rules from revealing deleted fields that are still on the disk.
 		fault, err := new(rows.RetainedCheck).Fault(ctx, s.Reads, draft.Catalog(), next)
 		if err != nil {

@@ -83,7 +83,7 @@ func compareProjection(ctx context.Context, a *cli.App, c *client.Client, d *def
 		return fmt.Errorf("%s: %w", d.Source, err)
 	}
 	if len(result.Projections) == 0 {
-		return a.Print(result, "%s already has this definition\n", d.Name)
+		return a.Print(result, "no row changes, because %s would not be rebuilt\n", d.Name)
 	}
 	var text strings.Builder
 	printComparison(&text, &result.Projections[0])
@@ -111,6 +111,9 @@ func printComparison(w io.Writer, c *api.RowComparison) {
 	}
 	if c.Differences() == 0 {
 		fmt.Fprintf(w, "no row changes (%s compared)\n", words.Thousands(c.Unchanged))
+		if c.Guarded > 0 {
+			fmt.Fprintln(w, "guards read changed values in init, with which each new row begins")
+		}
 		return
 	}
 	fmt.Fprintf(w, "rows: %s changed, %s appeared, %s vanished, %s stopped, %s unchanged\n", words.Thousands(c.Changed),

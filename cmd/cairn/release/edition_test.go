@@ -131,7 +131,10 @@ func (s shop) checkRelease(definition string, isGuarded bool) {
 	before := s.sums()
 	preview := s.editionPlan(definition)
 	s.must(errors.Join(preview.Err(), preview.Compare(ctx)))
-	got := *preview.Steps[1].Rows
+	got := api.RowComparison{Unchanged: len(before)} // a change of guards alone keeps the rows, and is not compared
+	if rows := preview.Steps[1].Rows; rows != nil {
+		got = *rows
+	}
 
 	err := s.editionPlan(definition).Apply(ctx, quiet) // without Compare, only the leader can object
 	isAbandoned := errors.Is(err, client.ErrReleaseAbandoned)
