@@ -185,3 +185,20 @@ func TestEdition_InitialStateOfGuards(t *testing.T) {
 	putFiles(t, dir, "projections/doors.yaml", strings.NewReplacer("[ann]", "[ann], open: true", "rule: ", "rule: state.open && ").Replace(doors))
 	n.apply(t, dir, "--yes", 0)
 }
+
+func TestEdition_WorkflowWithoutGroupFile(t *testing.T) {
+	t.Parallel()
+	n, old, adjusted := newTestNode(t), t.TempDir(), t.TempDir()
+	const workflow = "name: fulfil\nkey: order\nbegins: Placed"
+	putFiles(t, old, "processes/fulfil.yaml", workflow)
+	putFiles(t, adjusted, "processes/fulfil.yaml", workflow+"\nhears: [Paid]", "groups/fulfil.yaml", "name: fulfil\non_failure: skip")
+	n.apply(t, adjusted, "--yes", 0)
+	n.apply(t, old, "--dry-run --exit-code", 0) // without an edition, the setting stays
+	n.apply(t, old, "edition", 1, "create groups/fulfil.yaml")
+
+	putFiles(t, old, "cairn.yaml", editionLine, "processes/fulfil.yaml", workflow+"\nhears: [Shipped]")
+	n.apply(t, old, "--yes", 0, `/on_failure "skip" -> "hold"`, "applied 2 steps")
+	wantParts(t, n.ok(t, "", "group", "show", "fulfil"), `"on_failure":"hold"`, "Shipped")
+	n.apply(t, old, "--dry-run --exit-code", 0)
+	newTestNode(t).apply(t, old, "--yes", 0, "applied 1 step;")
+}

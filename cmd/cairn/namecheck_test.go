@@ -53,10 +53,24 @@ func TestNameCheck_Edition(t *testing.T) {
 	n.ok(t, "", "schema", "editor", dir) // its files must not count as definitions
 	stale := []string{`"type Gone" matches no finding`}
 	n.wantFindingsOnce(t, 0, stale, "projection", "test", dir, tests)
-	n.wantFindingsOnce(t, 0, stale, "apply", "-f", dir, "--yes")
+	if errs := n.wantFindingsOnce(t, 0, stale, "apply", "-f", dir, "--yes"); strings.Contains(errs, "did you mean") {
+		t.Errorf("got %s, want none of the intended findings", errs)
+	}
 
 	putFiles(t, dir, "projections/broken.yaml", "name: broken\nkey: event.id +")
 	n.wantFindingsOnce(t, 1, []string{"the expression is incomplete"}, "projection", "test", dir)
+}
+
+// A folder cannot know the cluster's events and the schemas of other folders, so the plan warns about those.
+func TestNameCheck_AgainstCluster(t *testing.T) {
+	t.Parallel()
+	n, dir := newTestNode(t), folderWithTypos(t)
+	n.ok(t, "", "schema", "put", "ParcelDeposited", "1", "-f", dir+"/schemas/ParcelDeposited/1.yaml", "--yes")
+	n.ok(t, "", "append", "shelf-1", "--type", "ParcelCollected")
+	other := t.TempDir()
+	locker := strings.Replace(lockerWithTypos, "parcle", "parcel", 1) + "ends: {ParcelColected: true}"
+	putFiles(t, other, "cairn.yaml", "edition: 2027", "projections/locker.yaml", locker)
+	n.wantFindingsOnce(t, 0, []string{"did you mean carrier?", "almost like ParcelCollected"}, "apply", "-f", other, "--yes")
 }
 
 func TestNameCheck_Warnings(t *testing.T) {

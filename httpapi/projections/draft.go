@@ -163,6 +163,7 @@ func (d *Draft) addProjection(i int, step *api.ReleaseStep) (err error) {
 		if d.Trials[i], err = d.service.tryDefinition(ctx, d.x, step.Name, definition, accepts); err != nil {
 			return err
 		}
+		d.Trials[i].Warnings = slices.Concat(d.Trials[i].Warnings, d.service.nameWarnings(d.x, step.Name, definition))
 	}
 	if d.hasDryRuns && accepts.dropDeleted && len(d.schemas) == 0 { // a new schema may still drop them; see dropUnconvertible
 		warnings, err := d.service.keptDeletedWarnings(ctx, step.Name, definition, d.Trials[i].Trial)

@@ -1,8 +1,6 @@
 package projections
 
 import (
-	"slices"
-
 	"cairn/feature/rows/namecheck"
 	"cairn/httpapi/request"
 )
@@ -17,13 +15,7 @@ func (s *Service) nameWarnings(x *request.Exchange, name string, body []byte) []
 	if err != nil {
 		return nil // the dry run has reported it
 	}
-	warnings := namecheck.Warnings(*d, catalog.Coming(), s.storedTypes(x))
-	if d.Edition == 0 {
-		return warnings
-	}
-	// The author has marked the folder's findings as intended, so only those that depend on the log are new.
-	known := namecheck.Warnings(*d, catalog.Coming(), nil)
-	return slices.DeleteFunc(warnings, func(warning string) bool { return slices.Contains(known, warning) })
+	return namecheck.Warnings(*d, catalog.Coming(), s.storedTypes(x))
 }
 
 // storedTypes returns the event types in the log, if the caller may know all of them.

@@ -15,7 +15,7 @@ import (
 // CheckNames looks for misspelled and lost names. Under an edition, it prints the findings that are not marked as intended
 // to report, and fails if there are any. Otherwise it passes them to warn.
 func (s *Set) CheckNames(report io.Writer, warn func(source string, warnings []string)) error {
-	findings := namecheck.Check(s.names())
+	findings := s.Findings()
 	for _, id := range s.Intended {
 		if !slices.ContainsFunc(findings, func(f namecheck.Finding) bool { return f.ID == id }) {
 			warn(EditionFile, []string{fmt.Sprintf("intended: %q matches no finding; remove it", id)})
@@ -38,8 +38,8 @@ func (s *Set) CheckNames(report io.Writer, warn func(source string, warnings []s
 	return fmt.Errorf("the definitions have %s; correct each one, or mark it as intended", words.Counted(len(marks), "likely mistake"))
 }
 
-// names returns the definitions in the form that namecheck needs.
-func (s *Set) names() namecheck.Definitions {
+// Findings returns the likely mistakes in the set's names, including those that are marked as intended.
+func (s *Set) Findings() []namecheck.Finding {
 	all := namecheck.Definitions{Types: schema.Empty()}
 	for _, d := range s.Schemas {
 		r := d.Registration
@@ -64,5 +64,5 @@ func (s *Set) names() namecheck.Definitions {
 		types := append([]string{d.Definition.Begins}, d.Definition.Hears...)
 		all.Listeners = append(all.Listeners, namecheck.TypeList{Source: d.Source, Place: "begins or hears", Types: types})
 	}
-	return all
+	return namecheck.Check(all)
 }

@@ -159,6 +159,16 @@ func noteOmitted(s *Step, d *definitions.Group, old *group.Definition) error {
 	return errors.Join(err, inheritedErr)
 }
 
+// impliedGroups returns a definition that omits all settings for each workflow whose group has no file.
+func impliedGroups(set *definitions.Set) (groups []definitions.Group) {
+	for _, p := range set.Processes {
+		if !slices.ContainsFunc(set.Groups, func(g definitions.Group) bool { return g.Name == p.Name }) {
+			groups = append(groups, definitions.Group{Document: definitions.Document{Source: p.Source, Name: p.Name, JSON: []byte("{}")}})
+		}
+	}
+	return groups
+}
+
 // defaultsFor returns the settings that an existing group would have on a new cluster if its file stated none.
 func defaultsFor(name string, old *group.Definition) *group.Definition {
 	defaults := group.Defaults()

@@ -37,7 +37,7 @@ func Statements(ctx context.Context, c *client.Client, set *definitions.Set) (al
 			all = append(all, Statement{d.File, d.Name, []string{"schemas", v.Type}, fmt.Sprint(v.Number)})
 		}
 	}
-	for _, d := range set.Groups {
+	for _, d := range slices.Concat(set.Groups, impliedGroups(set)) {
 		current, _, err := p.currentGroup(ctx, d.Name)
 		if err != nil {
 			return nil, err
@@ -48,6 +48,10 @@ func Statements(ctx context.Context, c *client.Client, set *definitions.Set) (al
 		settings, err := inheritedSettings(&d, current)
 		if err != nil {
 			return nil, err
+		}
+		if d.File == "" && len(settings) > 0 {
+			return nil, fmt.Errorf("no file was changed, because the settings of workflow %s need a file: "+
+				"create groups/%[1]s.yaml with the line 'name: %[1]s', and run the command again", d.Name)
 		}
 		for _, setting := range settings {
 			all = append(all, Statement{d.File, d.Name, []string{setting.Name}, string(setting.Value)})

@@ -16,6 +16,7 @@ import (
 	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
 	"cairn/event"
+	"cairn/feature/rows/namecheck"
 	"cairn/fsm/projection/schema"
 	"cairn/internal/jsondiff"
 )
@@ -58,6 +59,7 @@ type Step struct {
 	sample      *api.Attempt            // the trial of a projection, if it covered only the oldest events
 	converts    bool                    // the step adds a schema with an upcast
 	ofProcess   bool                    // the step adjusts a group that an earlier step creates
+	isImplied   bool                    // see impliedGroups
 	mayDrop     bool                    // the user accepts that the rows lose the effects of deleted events
 	byNode      bool                    // Reason is a node's rejection of the definition
 	onlyRecords bool                    // see Plan.Differs
@@ -160,6 +162,7 @@ type planner struct {
 // step plans the definition that base identifies.
 func (p *planner) step(ctx context.Context, base *Step) (*Step, error) {
 	s := &Step{Kind: base.Kind, Name: base.Name, Source: base.Source, Action: Unchanged, plan: base.plan, keepsEngine: base.keepsEngine, pinned: base.pinned}
+	s.isImplied = base.isImplied
 	err := s.plan(ctx, p, s)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && (client.IsBadDefinition(err) || client.IsSchemaConflict(err)) {
 		s.byNode = client.IsBadDefinition(err)
@@ -200,13 +203,25 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 	plan := &Plan{target: target{c, version, set.Edition, consent}}
 	plan.hasProjections = slices.ContainsFunc(existing, func(s *Step) bool { return s.Kind == "projection" })
 	plan.atomic = plan.hasReleases()
-	if err := plan.fill(ctx, stepsOf(set)); err != nil {
+	if err := plan.fill(ctx, slices.Concat(stepsOf(set), impliedSteps(set, existing))); err != nil {
 		return nil, err
 	}
+	plan.Steps = slices.DeleteFunc(plan.Steps, func(s *Step) bool { return s.isImplied && s.Action == Unchanged })
+	plan.dropFindings(set.Findings())
 	others := unmanaged(existing, plan.Steps)
 	noteLaterSchemas(others, latestVersions(set))
 	plan.Steps = append(plan.Steps, others...)
 	return plan, nil
+}
+
+// dropFindings removes a node's warnings about names if the folder's own check has found the same, because the user has then seen
+// them or marked them as intended. The remaining ones depend on the cluster's schemas and events.
+func (p *Plan) dropFindings(findings []namecheck.Finding) {
+	for _, s := range p.Steps {
+		s.Notes = slices.DeleteFunc(s.Notes, func(note string) bool {
+			return slices.ContainsFunc(findings, func(f namecheck.Finding) bool { return f.Source == s.Source && f.Message == note })
+		})
+	}
 }
 
 // fill plans the given steps, and simulates them if the cluster, the token and their size allow it.
@@ -284,6 +299,16 @@ func stepsOf(set *definitions.Set) (steps []*Step) {
 	}
 	for _, d := range set.Groups {
 		add("group", d.Document, planGroup(d, set.HasProcess(d.Name)))
+	}
+	return steps
+}
+
+// impliedSteps returns the unplanned steps that restore the default settings of existing workflows, under an edition.
+func impliedSteps(set *definitions.Set, existing []*Step) (steps []*Step) {
+	for _, d := range impliedGroups(set) {
+		if set.Edition > 0 && contains(existing, "process", d.Name) {
+			steps = append(steps, &Step{Kind: "group", Name: d.Name, Source: d.Source, isImplied: true, plan: planGroup(d, true /* ofProcess */)})
+		}
 	}
 	return steps
 }
