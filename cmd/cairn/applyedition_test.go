@@ -103,7 +103,7 @@ func TestEdition_MovesFolder(t *testing.T) {
 	n.ok(t, "", "append", "till-1", "--type", "Paid", "--data", `{"amount":2}`)
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents+"\ndowncast: \"{'amount': data.cents / 100}\"", "groups/mail.json", `{"name":"mail"}`)
 	n.apply(t, dir, "edition", 1, "run 'cairn apply' first")
-	n.apply(t, dir, "--yes", 0)
+	n.apply(t, dir, "--yes", 0, "a new cluster would get schema {Paid: 2} instead of {Paid: 1}")
 
 	n.apply(t, dir, "edition", 0, "added schemas.Paid: 1", `added lease: "2m"`)
 	text, err := os.ReadFile(filepath.Join(dir, "projections/till.yaml"))

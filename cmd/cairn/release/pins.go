@@ -54,10 +54,23 @@ func (p *planner) pin(ctx context.Context, s *Step, d definitions.Projection, cu
 	if err != nil {
 		return d, refusal{err}
 	}
+	p.noteInherited(s, d.Definition.Schemas, completed.Schemas, folder)
 	d.Definition = completed
 	d.JSON = completed.Canonical()
 	s.pinned = &d
 	return d, p.checkDowncasts(completed)
+}
+
+// noteInherited warns of the versions that a projection keeps from the cluster's history, although its folder has later ones.
+func (p *planner) noteInherited(s *Step, stated, chosen, folder map[string]uint32) {
+	for _, typ := range slices.Sorted(maps.Keys(chosen)) {
+		_, isStated := p.coming.PinOf(stated, typ)
+		kept, _ := p.coming.PinOf(chosen, typ)
+		latest, isInFolder := p.coming.PinOf(folder, typ)
+		if !isStated && isInFolder && p.coming.Precedes(kept, latest) {
+			s.notef("warning: a new cluster would get schema {%s} instead of {%s}; state the version in \"schemas\"", p.coming.AsPin(latest), p.coming.AsPin(kept))
+		}
+	}
 }
 
 // checkStated refuses a definition with an edition for which the cluster would choose a version, because the folder lacks the
