@@ -66,7 +66,7 @@ allowed() {
     bench) echo client client/process event internal fsm/access ;; # how nodes are started, and how the first token is made
     clients) ;;
     clients/cases) echo event httpapi feature/process/waker feature/task ;; # it serves a node in memory
-    examples) echo event client client/process internal ;; # internal: addresses for the node that their tests start
+    examples) echo event client client/api client/process internal ;; # internal: addresses for the node that their tests start
   esac
 }
 

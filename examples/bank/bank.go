@@ -12,7 +12,7 @@ import (
 	"cairn/examples/internal/define"
 )
 
-//go:embed account.yaml
+//go:embed definitions/projections/account.yaml
 var accountYAML []byte
 
 // bank moves money between accounts. It appends without reading first, because the guards of the account projection

@@ -40,7 +40,7 @@ func TestCart(t *testing.T) {
 	defer c.Close()
 	// This projection validates every append (a guard), so each new schema becomes active only after the projection is rebuilt
 	// for it.
-	guard := []byte(`{"name":"watch","guards":{"*":[{"rule":"event.stream != 'forbidden'"}]}}`)
+	guard := []byte("name: watch\nguards: {'*': [{rule: event.stream != 'forbidden'}]}")
 	if err := define.Apply(ctx, c, guard); err != nil {
 		t.Fatal(err)
 	}

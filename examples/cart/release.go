@@ -10,13 +10,13 @@ import (
 )
 
 var (
-	//go:embed item-1.yaml
+	//go:embed definitions/schemas/ItemAdded/1.yaml
 	item1 []byte
-	//go:embed item-2.yaml
+	//go:embed definitions/schemas/ItemAdded/2.yaml
 	item2 []byte
-	//go:embed item-3.yaml
+	//go:embed definitions/schemas/ItemAdded/3.yaml
 	item3 []byte
-	//go:embed cart.yaml
+	//go:embed definitions/projections/cart.yaml
 	cartYAML []byte
 )
 

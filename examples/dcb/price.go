@@ -11,7 +11,7 @@ import (
 	"cairn/examples/internal/define"
 )
 
-//go:embed price.yaml
+//go:embed definitions/projections/price.yaml
 var priceYAML []byte
 
 // DefinePrices defines the projection whose guard validates orders, and waits until the guard is enforced.

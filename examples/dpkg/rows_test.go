@@ -124,7 +124,7 @@ func TestRows_AgreeWithDpkg(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	definition, err := os.ReadFile("packages.yaml")
+	definition, err := os.ReadFile("definitions/projections/package.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"cairn/examples/internal/define"
 )
 
-//go:embed task.yaml
+//go:embed definitions/projections/task.yaml
 var taskYAML []byte
 
 // board is the tasks and the budget of one tenant.

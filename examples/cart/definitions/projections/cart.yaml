@@ -1,6 +1,7 @@
 # The content of every cart, and its price in each currency. It uses only schema version 3 of ItemAdded,
 # to which Cairn upcasts older events.
 name: cart
+schemas: {ItemAdded: 3}
 match: {category: cart, types: [ItemAdded, ItemRemoved]}
 init: {items: {}}
 when:
