@@ -41,11 +41,18 @@ drilled() {
   sed -n 's/^BROKEN  *//p' "$out/$1.txt"
 }
 
+# imported NAME -import: the same for the test that imports history beside live traffic.
+imported() {
+  TEST_NODE=$JEPSEN_LITE_BINARY CAIRN_FAULT_BUG=$1 go test -vet=off -ldflags=-s -count=1 -run '^TestHistory_BesideLiveTraffic$' ./cmd/cairn >"$out/$1.txt" 2>&1 || true
+  sed -n 's|^ *--- FAIL: TestHistory_BesideLiveTraffic/\([a-z]*\) .*|\1|p' "$out/$1.txt" | sort
+}
+
 # try NAME FLAGS…: a run that must be invalid.
 try() {
   local run=real begun=$SECONDS found
   [ "$2" != -seeds ] || run=simulated
   [ "$2" != -drill ] || run=drilled
+  [ "$2" != -import ] || run=imported
   # What found it, but for "meaning": so short a run may not mean much.
   found=$($run "$@" | sed /meaning/d | paste -sd, -)
   printf '%-16s %-42s %3d s  %s\n' "$1" "${*:2}" $((SECONDS - begun)) "${found:-NOT FOUND, see $out/$1.txt}"
@@ -102,6 +109,9 @@ revived-basis -nodes 3 -workload decisions -nemesis none -time 15s
 upcast-basis -nodes 3 -workload decisions -nemesis none -time 15s
 naive-timeouts -nodes 3 -workload decisions -nemesis none -time 15s -bug= -naive-timeouts
 torn-reads -nodes 3 -workload decisions -nemesis none -time 15s
+history-as-news -import
+history-answers -import
+double-retry -import
 no-conditions -drill --time 10s
 double-retry -drill --time 10s
 stale-reads -drill --time 20s --rate 500

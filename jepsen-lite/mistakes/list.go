@@ -169,6 +169,14 @@ var all = []Mistake{
 		old: `return t.finish(t.event(TypeBegun, id,`,
 		new: `if WRONG { id = event.NewID() }; OLD`,
 	}}},
+	{"history-as-news", "consumer groups deliver history that they have not asked for", []patch{{
+		old: `(d.History || !e.History)`,
+		new: `(OLD || WRONG)`,
+	}}},
+	{"history-answers", "history answers the wait of a workflow", []patch{{
+		old: `e.History || !l.hearsIn(`,
+		new: `!WRONG && OLD`,
+	}}},
 	{"no-read-round", "a leader answers linearizable reads without confirming its leadership", []patch{{
 		old: `return index, n.confirmTerm(ctx, term)`,
 		new: `if WRONG { return index, nil }; OLD`,
