@@ -192,6 +192,9 @@ func readPage(t *testing.T, name, text string) *page {
 		p.lines.WriteString(strings.ReplaceAll(block, "bin/cairn", "cairn"))
 		p.refused += strings.Count(block, saysRefuse)
 	}
+	if first, _, applies := strings.Cut(p.lines.String(), "\ncairn apply -f "); applies && !strings.Contains(first, "edition: 2027") {
+		t.Errorf("%s applies a folder without the edition", name)
+	}
 	return p
 }
 

@@ -46,7 +46,12 @@ func TestFirstProgram(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(program, "definitions", "projections"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"main.go": block(section, "go", 0), "definitions/projections/account.yaml": block(rule, "yaml", 0)} {
+	files := map[string]string{
+		"main.go":                              block(section, "go", 0),
+		"definitions/cairn.yaml":               "edition: 2027\n",
+		"definitions/projections/account.yaml": block(rule, "yaml", 0),
+	}
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(program, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -40,6 +40,8 @@ class Readme(unittest.TestCase):
             return "sent"
 
         with Cairn(node) as cairn:
+            for name in ("FundsDeposited", "FundsWithdrawn"):  # the guides' client pins the tutorial's schemas
+                cairn.register_schema(name, 1, {"schema": {"type": "object", "required": ["amount"]}})
             cairn.append("order-1", [Event("Placed"), Event("Paid"), Event("Sent")])
             cairn.define_group("fulfil", {"match": {"types": ["OrderPlaced", "fulfil.Woken", "PaymentReceived"]}, "key": "tag:order", "start": "beginning"})
             cairn.define_group("mailer", {"match": {"category": "order"}, "start": "beginning"})

@@ -7,7 +7,7 @@ import type { ReminderDue } from "./booking.js";
 import { sendReminder } from "./reminders.js";
 import { errorReply, route } from "./routes.js";
 
-const cairn = new Cairn();
+const cairn = new Cairn({ schemas: { AppointmentBooked: 1, AppointmentMoved: 1, ReminderDue: 1 } });
 const shutdown = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => shutdown.abort());
 

@@ -27,6 +27,8 @@ export async function route(cairn: Cairn, request: IncomingMessage): Promise<Rep
       return postMove(cairn, parseId(id, "the booking ID"), request);
     case "GET /bookings/:id":
       return getBooking(cairn, parseId(id, "the booking ID"));
+    case "GET /days/:id":
+      return getDay(cairn, parseId(id, "the day"));
     case "DELETE /patients/:id":
       return deletePatient(cairn, parseId(id, "the patient ID"));
     default:
@@ -57,6 +59,12 @@ async function getBooking(cairn: Cairn, id: string): Promise<Reply> {
   const row = await cairn.row<BookingRow>("bookings", streamOf(id));
   if (row.failed) throw new Error(`the row of booking ${id} is out of date: ${row.failed.reason}`);
   return { status: 200, body: row.state };
+}
+
+async function getDay(cairn: Cairn, day: string): Promise<Reply> {
+  const selection = { index: "by_slot", range: { slot: { prefix: `${day}T` } } };
+  const rows = await cairn.rows<BookingRow>("bookings", selection).toArray();
+  return { status: 200, body: rows.map((row) => row.state) };
 }
 
 async function deletePatient(cairn: Cairn, id: string): Promise<Reply> {
