@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the recipe in docs/projections.md#query-large-logs-with-duckdb, and checks its results.
+# Runs the recipe in docs/sql.md#query-large-logs-with-duckdb, and checks its results.
 # DuckDB is taken from the PATH, or else installed into bin/ from conda-forge. CAIRN_BIN may name a folder with cairn-node and cairn.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -14,7 +14,7 @@ if ! command -v duckdb >/dev/null; then
   make_environment bin/duckdb duckdb-cli=1.5.1
 fi
 
-recipe=$(awk '/^## / { inSection = /with DuckDB$/ } /^```/ { inBlock = /sh$/; next } inSection && inBlock' docs/projections.md)
+recipe=$(awk '/^## / { inSection = /with DuckDB$/ } /^```/ { inBlock = /sh$/; next } inSection && inBlock' docs/sql.md)
 source scripts/three-nodes.bash
 start_nodes 75
 await_leader

@@ -16,7 +16,7 @@ import (
 
 // documentedSource returns the manual's query for a store, without the select list.
 func documentedSource(t *testing.T, store string) string {
-	found := regexp.MustCompile(`-c 'select row_to_json\(e\)(.*)' \|\n +cairn import --from ` + store).FindStringSubmatch(readText(t, "../../docs/import.md"))
+	found := regexp.MustCompile(`-c 'select row_to_json\(e\)(.*)' \|\n +cairn import --from ` + store).FindStringSubmatch(readText(t, "../../docs/migration.md"))
 	if found == nil {
 		t.Fatalf("the manual has no command for %s", store)
 	}
@@ -98,7 +98,7 @@ func (m *tableModel) step() string {
 func checkRandomTables(t *testing.T, psql func(string) string) {
 	psql(storeLayouts)
 	r := rand.New(rand.NewPCG(sample.Seed(t), 1))
-	tagTables := regexp.MustCompile("(?s)```sql\n(.*?)```").FindStringSubmatch(readText(t, "../../docs/import.md"))[1]
+	tagTables := regexp.MustCompile("(?s)```sql\n(.*?)```").FindStringSubmatch(readText(t, "../../docs/migration.md"))[1]
 	for _, store := range slices.Repeat([]string{"message-db", "emmett", "marten"}, sample.Size(1, 20)) {
 		m := &tableModel{r: r, store: store, versions: map[string]int{}, reused: map[string]bool{}}
 		var queries []string

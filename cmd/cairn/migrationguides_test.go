@@ -21,7 +21,7 @@ var movedLines = []struct{ tool, lines, want string }{
 // The migration guides give the correct import flags for each tool's output.
 func TestMigrationGuides(t *testing.T) {
 	t.Parallel()
-	page := readText(t, "../../docs/import.md") + readText(t, "../../examples/kurrentdb/README.md")
+	page := readText(t, "../../docs/migration.md") + readText(t, "../../examples/kurrentdb/README.md")
 	command := regexp.MustCompile(`(?s)\n\x60\x60\x60sh\n(\w+)[^\x60]*?\| ?\n? *cairn import ([^\n]*)\n`)
 	flags := map[string][]string{}
 	for _, m := range command.FindAllStringSubmatch(page, -1) {

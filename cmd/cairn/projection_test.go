@@ -99,9 +99,13 @@ func TestProjection_ApplyReportsEngineChange(t *testing.T) {
 // The definitions of the documentation are valid.
 func TestProjection_Docs(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/projections.md")
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, page := range []string{"projections.md", "lists.md", "sql.md"} {
+		content, err := os.ReadFile("../../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, content...)
 	}
 	var names []string
 	for _, part := range bytes.Split(text, []byte("```yaml\n"))[1:] {
@@ -126,7 +130,7 @@ func TestProjection_Docs(t *testing.T) {
 		}
 		names = append(names, named.Name)
 	}
-	if got := strings.Join(names, " "); got != "account parcels rooms email invoices" {
+	if got := strings.Join(names, " "); got != "account rooms email parcels invoices" {
 		t.Errorf("got %s", got)
 	}
 }

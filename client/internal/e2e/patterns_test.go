@@ -22,7 +22,7 @@ import (
 // This is the code in the pages of the manual that patternPages lists. TestPatterns checks that each piece of code on those
 // pages is in this file, where it is compiled.
 
-var patternPages = []string{"decisions.md", "subscriptions.md", "consumer-groups.md", "timers.md", "corrections.md", "alternatives.md"}
+var patternPages = []string{"decisions.md", "subscriptions.md", "consumer-groups.md", "timers.md", "corrections.md", "unpinned.md"}
 
 type account struct{ Balance int }
 

@@ -10,7 +10,7 @@ from typing import Any
 from cairn_events import Cairn, Event, Step
 from tests.proxy import CASES, Proxy, need_cairn
 
-GUIDES = ("decisions.md", "subscriptions.md", "consumer-groups.md", "timers.md", "corrections.md", "alternatives.md")
+GUIDES = ("decisions.md", "subscriptions.md", "consumer-groups.md", "timers.md", "corrections.md", "unpinned.md")
 
 
 class Enough(BaseException):

@@ -42,14 +42,13 @@ class Recorded(unittest.TestCase):
 
     def test_recipe_for_agents(self) -> None:
         need_cairn()
-        page = (CASES.parents[1] / "docs/agents.md").read_text()
-        example = page[page.index("from cairn_events import Aggregate"):].partition("```")[0]
+        page = (CASES.parents[1] / "docs/decisions.md").read_text()
+        example = page[page.index("from cairn_events import Aggregate, Event"):].partition("```")[0]
         with start_node() as url, Cairn(url, token="") as cairn:
             cairn.append("acme.ticket-7", Event("RefundRequested"))
-            before, marker, after = example.replace("http://127.0.0.1:7010", url).partition("while True:")
-            names: dict[str, Any] = {}
+            before, marker, after = example.partition("while True:")
+            names: dict[str, Any] = {"cairn": cairn}
             exec(before, names)  # noqa: S102 - the manual's code
-            self.addCleanup(names["cairn"].close)
             cairn.append("acme.ticket-7", Event("RequestWithdrawn"))
             exec(marker + after, names)  # noqa: S102
             *_, closed = cairn.read("acme.ticket-7")
@@ -66,15 +65,14 @@ class Recorded(unittest.TestCase):
 
     def test_recipe_after_new_schema_and_repeated_job(self) -> None:
         need_cairn()
-        page = (CASES.parents[1] / "docs/agents.md").read_text()
-        example = page[page.index("from cairn_events import Aggregate"):].partition("```")[0]
+        page = (CASES.parents[1] / "docs/decisions.md").read_text()
+        example = page[page.index("from cairn_events import Aggregate, Event"):].partition("```")[0]
         with start_node() as url, Cairn(url, token="") as cairn:
             cairn.register_schema("RefundRequested", 1, {"schema": {}})
             cairn.append("acme.ticket-7", Event("RefundRequested", {"amount": 5}))
-            before, marker, after = example.replace("http://127.0.0.1:7010", url).partition("while True:")
-            names: dict[str, Any] = {}
+            before, marker, after = example.partition("while True:")
+            names: dict[str, Any] = {"cairn": cairn}
             exec(before, names)  # noqa: S102 - the manual's code
-            self.addCleanup(names["cairn"].close)
             cents = {"schema": {}, "upcast": "{'amount': data.amount * 100}", "examples": [{"old": {"amount": 1}, "new": {"amount": 100}}]}
             cairn.register_schema("RefundRequested", 2, cents)
             exec(marker + after, names)  # noqa: S102

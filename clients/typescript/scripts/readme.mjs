@@ -3,7 +3,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 
 const text = await readFile(new URL("../README.md", import.meta.url), "utf8");
-const guides = ["decisions", "subscriptions", "consumer-groups", "timers", "corrections", "alternatives"];
+const guides = ["decisions", "subscriptions", "consumer-groups", "timers", "corrections", "unpinned"];
 const readGuide = (name) => readFile(new URL(`../../../docs/${name}.md`, import.meta.url), "utf8");
 const patterns = (await Promise.all(guides.map(readGuide))).join("");
 const elsewhere = await readFile(new URL("../test/patterns.test.ts", import.meta.url), "utf8");

@@ -221,7 +221,7 @@ func (i *importFile) noteChanges() {
 	i.notes.print(i.flags)
 	i.unfinished.print(i.flags)
 	if i.flags.store() == marten && !i.hasTags {
-		i.flags.Table.Note("no row has tags. If the database has mt_event_tag_* tables, add them to the query; see docs/import.md")
+		i.flags.Table.Note("no row has tags. If the database has mt_event_tag_* tables, add them to the query; see docs/migration.md")
 	}
 	if l := i.steppedBack; l.n > 0 {
 		i.flags.Table.Note(fmt.Sprintf("warning: the time steps back by up to %s in %s: %s. These events keep their order and get the time of their predecessor; meta.%s has their own",

@@ -42,7 +42,7 @@ and by (the token name).
 All tables are consistent as of one position, and include every append acknowledged before
 the query. They are cached to speed up later queries. With --at, they are built for this query
 only. A slow query shows its progress on stderr. For large logs, DuckDB is faster; see
-docs/projections.md#query-large-logs-with-duckdb.
+docs/sql.md#query-large-logs-with-duckdb.
 
 Division keeps the fraction, unless both operands are integers that come from neither a row
 field nor event data. So total/2 is 40.5 for a total of 81, but count(*)/2 is 3 for 7 rows, as

@@ -60,7 +60,7 @@ func (q *Question) report(p Progress) {
 func updatingStage(table string) string { return "updating the table " + table }
 
 // LargeLogsGuide is the section of the manual for queries that are too large for the cache.
-const LargeLogsGuide = "docs/projections.md#query-large-logs-with-duckdb"
+const LargeLogsGuide = "docs/sql.md#query-large-logs-with-duckdb"
 
 // Answer is the result of a query. It holds a snapshot of the tables until it is closed.
 type Answer struct {
