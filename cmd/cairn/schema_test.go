@@ -235,7 +235,7 @@ func TestSchema_Docs(t *testing.T) {
 	}
 	rest = bytes.Replace(rest, []byte("```yaml\n# definitions/cairn.yaml\nedition: 2027\n```"), nil, 1)
 	types := schema.Empty()
-	for typ, body := range map[string]string{"Paid": `{"schema":{"properties":{"amount":{"type":"number"}}}}`, "ParcelPickedUp": `{"schema":{"type":"object"}}`, "Charged": `{"schema":{}}`} {
+	for typ, body := range map[string]string{"Paid": `{"schema":{"properties":{"amount":{"type":"number"}}}}`, "Charged": `{"schema":{}}`} {
 		first, err := schema.Parse(typ, 1, []byte(body))
 		if err == nil {
 			types, err = types.With(first)
@@ -247,7 +247,7 @@ func TestSchema_Docs(t *testing.T) {
 	for i, document := range []struct {
 		typ    string
 		number uint32
-	}{{"ProductAdded", 1}, {"ProductAdded", 2}, {"Paid", 2}, {"Charged", 2}, {"Paid", 3}, {"ParcelPickedUp", 2}, {"ProductAdded", 3}} {
+	}{{"ProductAdded", 1}, {"ProductAdded", 2}, {"Paid", 2}, {"Charged", 2}, {"Paid", 3}, {"ParcelPickedUp", 1}, {"ParcelPickedUp", 2}, {"ProductAdded", 3}} {
 		_, after, begun := bytes.Cut(rest, []byte("```yaml\n"))
 		text, after, ended := bytes.Cut(after, []byte("```"))
 		rest = after
