@@ -31,16 +31,28 @@ func Abandoned(ctx context.Context, m fsm.Reader, g, next *group.Group) (count i
 			return count < MaxCounted, nil
 		})
 	}
+	addOne := func(position uint64) error {
+		return add(fsm.Selection{Filter: before.Filter(), After: position - 1, Before: position + 1}, "")
+	}
 
 	err = group.EachRow(v.State(), g, func(id group.ID, row *group.Row) (bool, error) {
 		if id.Alone != 0 {
-			return true, nil // its record names the event, so the group delivers it under any definition
+			return true, addOne(id.Alone)
 		}
 		settled := row.Done
 		if len(row.Open) > 0 {
 			settled = row.Open[0] - 1
 		}
 		return true, add(fsm.Selection{Filter: before.FilterOf(id.Key), After: settled, Before: cursor + 1}, id.Key)
+	})
+	if err != nil {
+		return 0, err
+	}
+	err = group.EachParked(v.State(), g, 0, func(p group.Parked) (bool, error) {
+		if p.Blocks { // it was counted with its row
+			return true, nil
+		}
+		return count < MaxCounted, addOne(p.Position) // a retry would drop it
 	})
 	if err != nil {
 		return 0, err
