@@ -181,10 +181,7 @@ func TestImport_DryRunFindsRejections(t *testing.T) {
 	}
 	n.defineLive("balance", `{"match":{"category":"account"},"init":{"cents":0},"when":{"Booked":"{'cents': state.cents + event.data.cents}"},
 		"guards":{"Booked":[{"rule":"state.cents + event.data.cents >= 0"}],"Opened":[{"rule":"event.version == 1 || event.history"}]}}`)
-	lines := []struct {
-		fields     string
-		isRejected bool
-	}{
+	lines := []checkedLine{
 		{`"type":"Booked","id":"known","schema":2,"data":{"cents":500}`, false},
 		{`"type":"Booked","schema":1,"data":{"euros":-3}`, false},
 		{`"type":"Booked","id":"overdrawn","schema":1,"data":{"euros":-3}`, true},
@@ -196,12 +193,75 @@ func TestImport_DryRunFindsRejections(t *testing.T) {
 		{`"type":"Opened"`, true},
 		{`"type":"Opened","history":true`, false},
 	}
+	file := writeLines(t, "account-1", lines)
+	n.says("import --to-line 1", file)
+	n.expectRejections(file, lines)
+}
+
+func TestImport_DryRunFindsMissingCompensated(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.defineLive("accounts", `{"match":{"category":"account"},"guards":{"Forbidden":[{"rule":"false"}]}}`)
+	n.append(event.Event{Stream: "account-1", Type: "Booked", ID: "deleted", Data: []byte("{}")})
+	n.append(event.Event{Stream: "account-1", Type: "Booked", ID: "stored", Data: []byte("{}")})
+	n.says("delete account-1 --before 2 --yes")
+	lines := []checkedLine{
+		{`"type":"Booked","id":"earlier"`, false},
+		{`"type":"Forbidden","id":"rejected"`, true},
+		{`"type":"Undone","compensates":"stored"`, false},
+		{`"type":"Undone","compensates":"earlier"`, false},
+		{`"type":"Undone","compensates":"deleted"`, true},
+		{`"type":"Undone","compensates":"rejected"`, true},
+		{`"type":"Undone","compensates":"later"`, true},
+		{`"type":"Booked","id":"later"`, false},
+	}
+	n.expectRejections(writeLines(t, "account-1", lines), lines)
+}
+
+func TestImport_DryRunContinuesDeletedVersions(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.defineLive("accounts", `{"match":{"category":"account"},"guards":{"Opened":[{"rule":"event.version == 1"}]}}`)
+	n.add("account-1", "Opened")
+	n.says("delete account-1 --yes")
+	lines := []checkedLine{{`"type":"Opened"`, true}}
+	n.expectRejections(writeLines(t, "account-1", lines), lines)
+}
+
+func TestImport_DryRunWarnsOfLiveEvents(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	file := writeFile(t, "past.ndjson", pastOrders)
+	n.says("import --to-line 2", file)
+	n.expectNo(n.says("import --dry-run --history", file), "live events")
+
+	n.add("order-2", "Collected")
+	n.expect(n.says("import --dry-run --history", file), "1 stream already has live events", "these lines: 3")
+	n.expectNo(n.says("import --dry-run", file), "live events")
+
+	n.says("import --history", file)
+	n.expect(n.says("read order-2"), "Paid (history)")
+	n.expectNo(n.says("read order-1"), "history")
+}
+
+// checkedLine is a line of an import without its stream and braces, with the expected verdict.
+type checkedLine struct {
+	fields     string
+	isRejected bool
+}
+
+func writeLines(t *testing.T, stream string, lines []checkedLine) (file string) {
 	var text strings.Builder
 	for _, line := range lines {
-		fmt.Fprintf(&text, `{"stream":"account-1",%s}`+"\n", line.fields)
+		fmt.Fprintf(&text, `{"stream":%q,%s}`+"\n", stream, line.fields)
 	}
-	file := writeFile(t, "bookings.ndjson", text.String())
-	n.says("import --to-line 1", file)
+	return writeFile(t, "lines.ndjson", text.String())
+}
+
+// expectRejections checks the lines that a dry run rejects, and then those that the import rejects.
+func (n *processNode) expectRejections(file string, lines []checkedLine) {
+	t := n.t
+	t.Helper()
 	for _, flag := range []string{"--dry-run", "--continue-on-error"} {
 		said := n.refuses("import", file, flag)
 		for i, line := range lines {

@@ -101,10 +101,13 @@ func word(s string) string {
 // maxTags is how many bytes of an event's tags are shown.
 const maxTags = 400
 
-// head formats an event's position, time, stream, version, type and tags.
+// head formats an event's position, time, stream, version, type, history mark and tags.
 func head(e *event.Event) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d %s %s@%d %s ", e.Position, time.Unix(0, e.Time).UTC().Format(time.RFC3339), word(e.Stream), e.Version, word(e.Type))
+	if e.History {
+		b.WriteString("(history) ")
+	}
 	if len(e.Tags) > 0 {
 		tags := make([]string, len(e.Tags))
 		for i, tag := range e.Tags {

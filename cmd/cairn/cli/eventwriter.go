@@ -40,7 +40,11 @@ func (w *EventWriter) EventRow(e *event.Event, last any) {
 	if !w.oneStream {
 		values = []any{position, Cell{e.Stream, Cyan}, e.Version}
 	}
-	w.Row(append(values, Cell{event.FormatTime(e.Time), Dim}, Cell{e.Type, Bold}, last)...)
+	typ := e.Type
+	if e.History {
+		typ += " (history)"
+	}
+	w.Row(append(values, Cell{event.FormatTime(e.Time), Dim}, Cell{typ, Bold}, last)...)
 }
 
 // EventText returns the message text of an AI agent conversation event, or the data and tags of any other event.

@@ -26,6 +26,8 @@ type comparison struct {
 	prefix string // common prefix of the batch's stream names
 	bytes  int    // total payload size of the batch
 
+	emptyStreams map[string]bool // streams of the batch that a complete scan has found to have no events
+
 	news, known, erased, deleted int
 	renamed                      int                       // new events that get another ID
 	uncertain                    int                       // deleted events that the cluster may reject instead of skipping them
@@ -140,15 +142,19 @@ func (s *comparison) full() bool { return len(s.all) >= maxCompared || s.bytes >
 
 // finish compares the current batch with the log, updates the counters, and clears the batch.
 func (s *comparison) finish(ctx context.Context, c *client.Client) error {
+	s.emptyStreams = map[string]bool{}
+	for _, r := range s.rows {
+		s.emptyStreams[r.event.Stream] = true
+	}
 	isComplete, err := s.scan(ctx, c)
 	if err != nil {
 		return err
 	}
 	rows := s.rows
-	if isComplete {
-		if rows, err = s.unresolved(ctx, c); err != nil {
-			return err
-		}
+	if !isComplete {
+		s.emptyStreams = nil
+	} else if rows, err = s.unresolved(ctx, c); err != nil {
+		return err
 	}
 	if err := concurrently(len(rows), func(i int) error { return rows[i].lookUp(ctx, c) }); err != nil {
 		return err
@@ -286,6 +292,7 @@ func (s *comparison) scan(ctx context.Context, c *client.Client) (all bool, err 
 
 // match records a stored event in the rows that have its ID, or an ID of which it is a variant.
 func (s *comparison) match(e *event.Event) {
+	delete(s.emptyStreams, e.Stream)
 	if r := s.byKey[eventKey{e.Stream, e.ID}]; r != nil {
 		r.noteExisting(e, 1)
 	}

@@ -13,6 +13,7 @@ import (
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
+	"cairn/event"
 )
 
 // shownEvents is how many events --dry-run prints.
@@ -27,6 +28,13 @@ type dryRun struct {
 	askErr     error          // error that prevented the comparison with the log
 	rehearsal  *rehearsal     // nil until an event is new
 	rulesErr   error          // error that ended the rehearsal
+	overtaken  lineList       // the first line of each stream whose history would follow live events
+
+	// seen has these keys:
+	//
+	//	event, STREAM, ID  see hasLine
+	//	stream, STREAM     noteOvertaken has examined that stream
+	seen counts
 
 	events    int // valid events read
 	last      int // line of the last valid event
@@ -42,6 +50,7 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 	t.comparison = newComparison(im.flags, t.conflict, t.rehearse)
 	defer func() {
 		_ = t.comparison.ids.close() // a failure only leaves temporary files behind
+		_ = t.seen.close()
 		if t.c != nil {
 			t.c.Close()
 		}
@@ -89,28 +98,59 @@ func (t *dryRun) refusal(ctx context.Context, regular *os.File) error {
 
 // rehearse reports the new events of a batch that the cluster would reject, and counts the effects of the others.
 func (t *dryRun) rehearse(ctx context.Context, batch []*comparedEvent) error {
-	batch = slices.DeleteFunc(slices.Clone(batch), func(r *comparedEvent) bool { return !r.isNew })
-	if len(batch) > 0 && t.rulesErr == nil {
-		t.rulesErr = t.prepareRehearsal(ctx, batch)
+	news := slices.DeleteFunc(slices.Clone(batch), func(r *comparedEvent) bool { return !r.isNew })
+	if len(news) > 0 && t.rulesErr == nil {
+		t.rulesErr = t.prepareRehearsal(ctx, news)
 	}
 	for _, r := range batch {
-		e := r.event
-		e.ID = nextID(e.ID, r.attempt)
-		err := t.existing.checkNotRunning(ctx, &e)
-		if err == nil && t.rulesErr == nil {
-			err = t.rehearsal.try(ctx, e)
+		isPresent := !r.deleted
+		if r.isNew {
+			isPresent = t.accepts(ctx, r)
 		}
-		if !cli.Is[rejection](err) {
-			t.rulesErr = cmp.Or(t.rulesErr, err)
-			t.effects.add(&e)
-			continue
-		}
-		t.rejected++
-		if t.rejected <= maxNamed {
-			t.flags.printf("line %d: %s", r.line, words.OneLine(err.Error()))
+		if isPresent {
+			t.seen.set(keyOf("event", r.event.Stream, r.event.ID), 1)
 		}
 	}
-	return ctx.Err()
+	return cmp.Or(ctx.Err(), t.noteOvertaken(ctx, batch), t.seen.err)
+}
+
+// accepts reports whether the cluster would append a new event, and counts its effects or its rejection.
+func (t *dryRun) accepts(ctx context.Context, r *comparedEvent) bool {
+	e := r.event
+	e.ID = nextID(e.ID, r.attempt)
+	err := t.existing.checkNotRunning(ctx, &e)
+	if err == nil {
+		err = t.checkCompensated(ctx, &e)
+	}
+	if err == nil && t.rulesErr == nil {
+		err = t.rehearsal.try(ctx, e)
+	}
+	if !cli.Is[rejection](err) {
+		t.rulesErr = cmp.Or(t.rulesErr, err)
+		t.effects.add(&e)
+		return true
+	}
+	t.rejected++
+	if t.rejected <= maxNamed {
+		t.flags.printf("line %d: %s", r.line, words.OneLine(err.Error()))
+	}
+	return false
+}
+
+// hasLine reports whether a line so far has an ID, and the log has or would have its event.
+func (t *dryRun) hasLine(stream, id string) bool { return t.seen.get(keyOf("event", stream, id)) > 0 }
+
+// checkCompensated returns a rejection if e compensates an event that its stream would lack.
+func (t *dryRun) checkCompensated(ctx context.Context, e *event.Event) error {
+	if e.Compensates == "" || t.hasLine(e.Stream, e.Compensates) {
+		return nil
+	}
+	target, isDeleted, err := t.existing.byIDOrDeleted(ctx, &event.Event{Stream: e.Stream, ID: e.Compensates})
+	mayHaveCopy := isDeleted && t.flags.RemovedAnew // from a line before --from-line
+	if err != nil || target != nil || mayHaveCopy {
+		return err
+	}
+	return rejection{fmt.Errorf("it compensates %q, but stream %q would have no event with that id", e.Compensates, e.Stream)}
 }
 
 func (t *dryRun) prepareRehearsal(ctx context.Context, batch []*comparedEvent) error {
@@ -219,6 +259,7 @@ func (t *dryRun) summary() {
 			say("warning: not all events were checked against the schemas and guards: %s", explain(t.rulesErr))
 		}
 		t.effects.print(t.flags)
+		t.warnOfOvertaken()
 		if compared.renamed > 0 && t.flags.RemovedAnew {
 			say("%s, because the log has erased or deleted the originals", words.Plural(compared.renamed, "event gets a new id", "events get new ids"))
 		}

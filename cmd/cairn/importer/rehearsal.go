@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 	"cairn/fsm/projection"
 )
@@ -22,6 +23,7 @@ type rehearsal struct {
 	c            *client.Client
 	rows         map[rowName]copiedRow
 	versions     map[string]uint64 // by stream; empty unless readsVersion is set
+	deleted      map[string]uint64 // the last deleted version of each stream; nil until it is needed
 	readsVersion bool              // a rule may read event.version
 	size         int               // estimated memory of rows and versions, in bytes
 }
@@ -129,7 +131,7 @@ func (r *rehearsal) try(ctx context.Context, e event.Event) error {
 func (r *rehearsal) place(ctx context.Context, e *event.Event) (err error) {
 	version, isKnown := r.versions[e.Stream]
 	if r.readsVersion && !isKnown {
-		version, err = r.c.Head(ctx, e.Stream)
+		version, err = r.lastVersion(ctx, e.Stream)
 		r.size += mapEntryBytes + len(e.Stream)
 	}
 	e.Position = r.head + 1
@@ -140,6 +142,25 @@ func (r *rehearsal) place(ctx context.Context, e *event.Event) (err error) {
 		e.Data = []byte("null")
 	}
 	return err
+}
+
+// lastVersion returns the version that a stream's next event follows. A deleted stream has no head, but continues its versions.
+func (r *rehearsal) lastVersion(ctx context.Context, stream string) (uint64, error) {
+	version, err := r.c.Head(ctx, stream)
+	if err != nil || version > 0 {
+		return version, err
+	}
+	if r.deleted == nil {
+		r.deleted = map[string]uint64{}
+		err = eachDeletion(ctx, r.c, func(d event.DeletedStream, _ uint64) {
+			r.deleted[d.Stream] = d.Through
+			r.size += mapEntryBytes + len(d.Stream)
+		})
+	}
+	if client.IsNotFound(err) || cli.IsForbidden(err) { // most streams are new, so the other checks remain useful
+		err = nil
+	}
+	return r.deleted[stream], err
 }
 
 // fold evaluates the guards of g, and adds the new states of its rows to changes.
