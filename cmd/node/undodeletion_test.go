@@ -39,7 +39,7 @@ func TestUndoDeletion(t *testing.T) {
 		"session-7.ndjson", filepath.Join(work, "session-7.ndjson"), "2026-05-04T12:00:00Z", moment)
 	o.does(p, o.next("cairn restore"), "", "of the new log")
 	o.does(p, o.next("cairn export"), "", "")
-	if screen, ok := o.run(p, o.next("cairn import"), ""); !ok || !strings.Contains(screen, "2 new, 0 in the log already") || strings.Contains(screen, "deleted") {
+	if screen, ok := o.run(p, o.next("cairn import"), ""); !ok || !strings.Contains(screen, "2 new, 0 in the log already; nothing") {
 		t.Errorf("the dry run: %s", screen)
 	}
 	line := o.next("cairn import")
