@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -330,6 +331,82 @@ func TestReplay_OnReplicas(t *testing.T) {
 			}
 		}
 	})
+}
+
+// stoppingEvents returns the positions of the events that stop the rows of g.
+func stoppingEvents(t Failer, m *Node, g *projection.Generation) (positions []uint64) {
+	for key, value := range referenceRecords(t, m, g, m.Position()) {
+		if !strings.HasPrefix(key, string(fold.KeysOf(g).Row(""))) {
+			continue
+		}
+		row, err := projection.DecodeRow(value)
+		if err != nil {
+			t.Fatalf("row %q: %v", key, err)
+		}
+		if row.Failed != nil {
+			positions = append(positions, row.Failed.Position)
+		}
+	}
+	return positions
+}
+
+// A refold leaves the records that Apply would have written without the erased events.
+func TestRefold_MatchesApply(t *testing.T) {
+	sample.Checks(t, 15)
+	resumed := 0 // refolds that must search the log, because a stopped row has no record of its later events
+	check := func(t *rapid.T) {
+		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 5))
+		m, l := anyReplayHistory(t, rng, false)
+		stopping := map[string][]uint64{} // by projection
+		isStopping := map[uint64]bool{}
+		for _, name := range m.Catalog().Names() {
+			stopping[name] = stoppingEvents(t, m, m.Catalog().Newest(name))
+			for _, position := range stopping[name] {
+				isStopping[position] = true
+			}
+		}
+		var erased []uint64
+		oneIn := oneOf(rng, 3, 30, 300)
+		for position := uint64(1); position <= m.Position(); position++ {
+			e, err := m.RawLog().Read(position)
+			if err != nil {
+				t.Fatal(err)
+			}
+			isChosen := rng.IntN(oneIn) == 0 || isStopping[position] && rng.IntN(4) > 0
+			if isChosen && !e.Erased && !event.IsSystem(e.Stream) {
+				erased = append(erased, position)
+			}
+		}
+		if len(erased) > 0 {
+			Decided(t, m, l.Add(Erasing(t, m, erased...)))
+		}
+
+		for _, old := range m.Catalog().Erasing() {
+			c, err := rows.EraseCommand(t.Context(), m.Machine, m.Catalog(), old)
+			if err != nil {
+				t.Fatal(err)
+			}
+			Decided(t, m, l.Add(c))
+			if m.Catalog().Newest(old.Name).Refolds == 0 || Decided(t, m, l.Add(Enforced(t, m, old.Name))).Code != event.Accepted {
+				continue
+			}
+			g := m.Catalog().Newest(old.Name)
+			if err := m.Folds().WaitFolded(t.Context(), g, m.Position()); err != nil {
+				t.Fatal(err)
+			}
+			want := referenceRecords(t, m, g, m.Position())
+			want[string(fold.KeysOf(g).Prefix('g'))] = binary.AppendUvarint(nil, g.ID) // the record of the refold's completion
+			expectRecords(t, m.RawIndex(), g, want)
+			wasErased := func(position uint64) bool { return slices.Contains(erased, position) }
+			if !g.ByStream() && !g.Parted() && slices.ContainsFunc(stopping[g.Name], wasErased) {
+				resumed++
+			}
+		}
+	}
+	sample.CheckUntil(t, check, func() bool { return resumed >= 3 })
+	if resumed < 3 {
+		t.Errorf("%d refolds have resumed a stopped row, want at least 3", resumed)
+	}
 }
 
 // A complete dry run shows the rows that the build then stores, also if it keeps deleted events of the live generation.

@@ -47,9 +47,6 @@ func (a *Append) EndRows(g *projection.Generation, body *event.StreamsDeleted, a
 		return nil
 	}
 	for _, stream := range EndedStreams(g, body) {
-		if a.skips(stream) {
-			continue
-		}
 		row, err := a.row(g, stream)
 		if err != nil {
 			return err

@@ -26,7 +26,6 @@ type Append struct {
 	input   projection.Input   // the event that is being folded
 	unkeyed map[uint64]bool    // cached results of hasUnkeyed, by live generation
 	touched eventRows          // rows that the current event touches in the current generation
-	only    string             // if set, FoldAccepted and EndRows change only the row with this key
 
 	isSelective bool // FoldAccepted decodes only the fields that the rules read
 
@@ -223,7 +222,7 @@ func (a *Append) FoldAccepted(g *projection.Generation, e *event.Event) error {
 			keyErr = cmp.Or(keyErr, err)
 			continue
 		}
-		if !ok || a.skips(key) {
+		if !ok {
 			continue
 		}
 		c, err := a.touch(g, key)
@@ -235,20 +234,15 @@ func (a *Append) FoldAccepted(g *projection.Generation, e *event.Event) error {
 	if err := a.noteTouched(g, e); err != nil {
 		return err
 	}
-	if keyErr != nil && !a.skips("") {
+	if keyErr != nil {
 		a.note([]index.Pair{KeysOf(g).failed("", e.Position, keyErr.Error())})
 	}
 	return nil
 }
 
-func (a *Append) skips(key string) bool { return a.only != "" && key != a.only }
-
 // stopRows marks the rows of an event as failed because the event could not be upcast.
 func (a *Append) stopRows(g *projection.Generation, e *event.Event, cause error) error {
 	for _, key := range a.catalog.Stranded(g, e) {
-		if a.skips(key) {
-			continue
-		}
 		if key == "" {
 			a.note([]index.Pair{KeysOf(g).failed("", e.Position, cause.Error())})
 			continue

@@ -300,43 +300,54 @@ func (r *refoldedRow) foldPage(h *History) (events int, err error) {
 	}
 
 	keys := KeysOf(h.Generation)
-	rows := NewAppend(h.Catalog, h.Records)
-	rows.only = key
-	rows.isSelective = true
-	rows.batched = map[string]knownStates{}
-	row := index.Pair{Key: keys.Row(key)}
-	row.Value, _ = r.changes.Get(row.Key) // nil before the first event, which hides the stored row
-	r.changes.Set(row)
-	rows.Changes.Set(row)
+	row, err := r.open(keys)
+	if err != nil {
+		return 0, err
+	}
+	var history index.Changes
 	var erased []uint64 // the erased events that have an event record
+	var input projection.Input
 	for _, p := range page.positions {
 		if page.recorded { // delete every record that the event may have written, unless it writes it again
-			rows.note(keys.deletionsAt(key, p))
+			setAll(&history, keys.deletionsAt(key, p))
 		}
 		switch {
 		case !page.recorded || h.Generation.ByStream():
 		case h.Erasures.ErasedBefore(p, h.Generation.ID):
 			erased = append(erased, p)
 		default:
-			rows.Changes.Set(index.Pair{Key: keys.Event(key, p)})
+			history.Set(index.Pair{Key: keys.Event(key, p)})
 		}
-		if err := h.foldAt(rows, p); err != nil {
+		pairs, err := h.foldAt(&row, p, page.recorded, &input)
+		if err != nil {
 			return 0, err
 		}
+		setAll(&history, pairs)
 		if h.Generation.ByStream() && h.Deletions.IsDeletion(p) {
 			r.deletedAt = p
 		}
 	}
 	r.at = page.through
-	if err := r.addDifferent(h.Records, rows.Changes.Pairs); err != nil {
+	record := keys.rowRecord(key, new(row.Row()))
+	r.changes.Set(record)
+	if err := r.addDifferent(h.Records, history.Pairs); err != nil {
 		return 0, err
 	}
 	r.deleteEventRecords(keys, erased)
 
 	// If newer events have changed the stored row, their page will compute the entries again.
-	row.Value, _ = r.changes.Get(row.Key)
-	r.entries, err = entryChanges(h.Generation, h.Records, []index.Pair{row}, nil)
+	r.entries, err = entryChanges(h.Generation, h.Records, []index.Pair{record}, nil)
 	return len(page.positions), err
+}
+
+// open returns the row as of r.at. It never reads the stored row, which includes the erased events.
+func (r *refoldedRow) open(keys Keys) (OpenRow, error) {
+	value, _ := r.changes.Get(keys.Row(r.key))
+	if value == nil {
+		return Open(r.key, projection.Row{}), nil
+	}
+	row, err := projection.DecodeRow(value)
+	return Open(r.key, row), err
 }
 
 // lastIntactSnapshot returns the newest snapshot of the row that precedes the erased events, or the zero Row if the row must be
@@ -395,25 +406,41 @@ func (r *refoldedRow) addDifferent(records Records, pairs []index.Pair) error {
 	return err
 }
 
-// foldAt applies the event or the stream deletion at a position to rows.
-func (h *History) foldAt(rows *Append, position uint64) error {
+// foldAt applies the event or the stream deletion at a position to a row, and returns the changes of the row's history. If
+// isRecorded is false, the event may belong to other rows. in is scratch space.
+func (h *History) foldAt(row *OpenRow, position uint64, isRecorded bool, in *projection.Input) ([]index.Pair, error) {
+	g, key := h.Generation, row.change.key
 	e, err := h.Read(position)
 	err = cmp.Or(err, h.Stop())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if event.IsDeletion(&e) {
+	if g.ByStream() && event.IsDeletion(&e) {
 		body, err := event.DecodeDeletion(&e)
-		if err != nil {
-			return err
+		if err != nil || !slices.Contains(EndedStreams(g, body), key) {
+			return nil, err
 		}
-		return rows.EndRows(h.Generation, body, position)
+		history := deletionHistory(g, key, &row.change.Row, position)
+		*row = Open(key, projection.Row{})
+		return history, nil
 	}
-	folded, err := h.Resolve(h.Generation, &e)
+
+	folded, err := h.Resolve(g, &e)
 	if err != nil || folded == nil {
-		return err
+		return nil, err
 	}
-	return rows.FoldAccepted(h.Generation, folded)
+	if !isRecorded && !slices.Contains(h.Catalog.KeysOf(g, folded), key) {
+		return nil, nil
+	}
+	row.FoldEvent(h.Catalog, g, folded, in)
+	history, _ := row.appendHistory(nil, g)
+	return history, nil
+}
+
+func setAll(changes *index.Changes, pairs []index.Pair) {
+	for _, p := range pairs {
+		changes.Set(p)
+	}
 }
 
 // rowPage lists the events that may affect a row, in a range of the log.
