@@ -116,6 +116,10 @@ func (f *stateFold) run(ctx context.Context) error {
 	return f.finish()
 }
 
+func (f *stateFold) resolver(st *state) fold.Resolver {
+	return fold.Resolver{Removals: st.Removals, Extracts: f, Missing: f.noteMissing}
+}
+
 func (f *stateFold) noteMissing(_ *projection.Generation, position uint64) error {
 	f.replaying.Lock()
 	defer f.replaying.Unlock()
@@ -309,16 +313,13 @@ func (f *stateFold) foldGuarded(rows *fold.Append, st *state, e *event.Event) er
 		return nil
 	}
 	rows.Reset(st.catalog, f.index, e.Position)
+	resolver := f.resolver(st)
 	for _, g := range st.catalog.Guarding() {
-		if !g.Matches(e) {
-			continue
-		}
-		folded, err := fold.WithExtract(f, st.Deletions, g, e)
+		folded, err := resolver.Resolve(g, e)
 		if err != nil {
 			return err
 		}
-		if folded.Erased {
-			_ = f.noteMissing(g, e.Position) // always returns nil
+		if folded == nil {
 			continue
 		}
 		if err := rows.FoldAccepted(g, folded); err != nil {
@@ -358,7 +359,7 @@ func (f *stateFold) takeOver(ctx context.Context, st *state, e *event.Event) err
 	if len(all) == 0 {
 		return nil
 	}
-	resolver := fold.Resolver{Removals: st.Removals, Extracts: f, Missing: f.noteMissing}
+	resolver := f.resolver(st)
 	var built []*projection.Generation
 	for _, g := range all {
 		if !g.SharesRecords() {

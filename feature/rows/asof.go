@@ -174,32 +174,19 @@ func (r *generationReader) replay(
 	filter.Stream = key
 	filter.StreamPrefix = ""
 	filter.Category = ""
-	return r.view.Each(ctx, fsm.Selection{Filter: filter, After: after, Before: through + 1}, func(e *event.Event) (bool, error) {
-		if !r.gen.Matches(e) {
-			return true, nil
-		}
-		return apply(e)
-	})
+	return r.view.Each(ctx, fsm.Selection{Filter: filter, After: after, Before: through + 1}, apply)
 }
 
 // asFolded returns e as the projection sees it, substituting the retained fields for a deleted payload. It returns nil
-// if e was erased or has no effect.
+// if e was erased, has no effect, or is not one of the projection's events.
 func (r *generationReader) asFolded(e *event.Event) (*event.Event, error) {
-	if !r.view.Erasures.Erased(e.Position) {
-		var err error
-		e, err = fold.WithExtract(r.view.State(), r.view.Deletions, r.gen, e)
-		if err != nil {
-			return nil, err
-		}
-	}
-	if e.Erased && r.view.Deletions.IsWipeable(e.Position) && fold.ChangesNoRow(r.gen, e.Type) {
+	if r.view.Erasures.Erased(e.Position) { // the stored rows may still include it
 		return nil, nil
 	}
-	hasData, err := hasPayload(r.view, e)
-	if err != nil || !hasData {
-		return nil, err
-	}
-	return e, nil
+	resolver := r.view.Resolver()
+	resolver.Wiped = ErrDeletedPast
+	resolver.Missing = func(*projection.Generation, uint64) error { return errHidden }
+	return resolver.Resolve(r.gen, e)
 }
 
 // fold applies one event to a row, and reports whether the row changed.
@@ -243,9 +230,6 @@ func (r *generationReader) eachOfRow(
 	// longer fail, so scan the log for the rest.
 	rest := fsm.Selection{Filter: r.gen.Filter(), After: max(after, recorded), Before: through + 1}
 	return r.view.Each(ctx, rest, func(e *event.Event) (bool, error) {
-		if !r.gen.Matches(e) {
-			return true, nil
-		}
 		folded, err := r.asFolded(e)
 		if err != nil {
 			return true, err

@@ -6,13 +6,16 @@ import (
 	"cairn/fsm/removed"
 )
 
-// Resolver decides which stored events a generation applies, and with which payloads. Builds, live updates, refolds and dry runs
-// all use it, so that they agree about erased and deleted events.
+// Resolver decides which stored events a generation applies, and with which payloads. Builds, live updates, state rebuilds,
+// refolds, reads of past rows and dry runs all use it, so that they agree about erased and deleted events.
 type Resolver struct {
 	removed.Removals        // must be at least as new as the generation
 	Extracts         Source // provides the retained fields of deleted events; may be nil
 	// Missing is called for an event that should be folded, but whose payload is overwritten. If it is nil, the event is skipped.
 	Missing func(g *projection.Generation, position uint64) error
+	// Wiped is the error for a deleted event that has no extract, but may have changed a row. If it is nil, the event is skipped,
+	// because no current row depends on it.
+	Wiped error
 }
 
 // Includes reports whether e is part of the history of g. An event erased before g was defined is not, even if its payload is
@@ -30,7 +33,9 @@ func (r *Resolver) Resolve(g *projection.Generation, e *event.Event) (*event.Eve
 	switch {
 	case err != nil || !e.Erased:
 		return e, err
-	case r.Deletions.IsWipeable(e.Position) || r.Missing == nil: // a removed payload without an extract affects no row
+	case r.Deletions.IsWipeable(e.Position) && !ChangesNoRow(g, e.Type):
+		return nil, r.Wiped
+	case r.Deletions.IsWipeable(e.Position) || r.Missing == nil:
 		return nil, nil
 	}
 	return nil, r.Missing(g, e.Position)
