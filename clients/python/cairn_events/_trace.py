@@ -41,19 +41,18 @@ def current_trace() -> dict[str, str]:
 
 @functools.lru_cache(maxsize=16)
 def _warn_once(error: str) -> None:
-    logging.getLogger("cairn_events").warning("events are appended without trace context; check the OpenTelemetry propagators: %s", error)
+    logging.getLogger("cairn_events").warning("events are appended and handled without trace context; check the OpenTelemetry propagators: %s", error)
 
 
 @contextlib.contextmanager
 def in_trace_of(event: Event) -> Generator[None, None, None]:
-    """Be in the trace of an event while it is handled."""
-    found = _telemetry()
-    if not found or not event.traceparent:
+    """Be in the trace of an event while it is handled. Tracing must not make a handler fail, so an error only loses the trace."""
+    with contextlib.ExitStack() as cleanup:
+        try:
+            if event.traceparent and (found := _telemetry()):
+                context, propagate = found
+                token = context.attach(propagate.extract({"traceparent": event.traceparent, "tracestate": event.tracestate}))
+                cleanup.callback(context.detach, token)
+        except Exception as error:  # as in current_trace
+            _warn_once(repr(error))
         yield
-        return
-    context, propagate = found
-    token = context.attach(propagate.extract({"traceparent": event.traceparent, "tracestate": event.tracestate}))
-    try:
-        yield
-    finally:
-        context.detach(token)
