@@ -89,7 +89,7 @@ func moveToEdition(ctx context.Context, a *cli.App, dir string) error {
 			return err
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, definitions.EditionFile), fmt.Appendf(nil, "edition: %d\n", event.Edition2027), 0o644); err != nil {
+	if err := writeEdition(dir); err != nil {
 		return err
 	}
 	moved, err := definitions.Load(a.ReadDocuments, dir)
@@ -174,9 +174,28 @@ func replaceFile(file string, text []byte) error {
 	if err != nil {
 		return err
 	}
-	temporary := filepath.Join(filepath.Dir(target), "."+filepath.Base(target)+".new") // a folder's hidden files are ignored
-	if err := os.WriteFile(temporary, text, info.Mode().Perm()); err != nil {
+	return writeFile(target, text, info.Mode().Perm())
+}
+
+// writeEdition adds the edition to a folder. Every user who can read the folder can read the new file.
+func writeEdition(dir string) error {
+	info, err := os.Stat(dir)
+	if err != nil {
 		return err
 	}
-	return os.Rename(temporary, target)
+	text := fmt.Appendf(nil, "edition: %d\n", event.Edition2027)
+	return writeFile(filepath.Join(dir, definitions.EditionFile), text, info.Mode().Perm()&0o664)
+}
+
+// writeFile writes a file atomically, with exactly the given permissions.
+func writeFile(file string, text []byte, perm os.FileMode) error {
+	temporary := filepath.Join(filepath.Dir(file), "."+filepath.Base(file)+".new") // a folder's hidden files are ignored
+	if err := os.WriteFile(temporary, text, perm); err != nil {
+		return err
+	}
+	// The program's umask makes new files private, which would hide the definitions from other users, such as a container's.
+	if err := os.Chmod(temporary, perm); err != nil {
+		return err
+	}
+	return os.Rename(temporary, file)
 }
