@@ -77,7 +77,7 @@ var methods = map[string][3]string{
 // omitted lists the operations that clients need not provide, with the reason. The Go client has many of them for the CLI.
 var omitted = []struct{ reason, operations string }{
 	{"cluster administration is done with the CLI", "transfer resumeWork upgradeCluster resizeCluster removeMember"},
-	{"cairn apply releases a folder of definitions", "tryRelease stageRelease readRelease abandonRelease"},
+	{"cairn apply releases a folder of definitions", "tryRelease compareRelease stageRelease readRelease abandonRelease"},
 	{"a known gap: TypeScript and Python manage access only through request()", "listTokens createToken revokeToken limitToken admitUser listProviders setProvider removeProvider"},
 	{"operators list finished workflows with the CLI or the web UI", "listFinishedProcesses"},
 	{"operators start skipped workflows with the CLI; applications append a start event", "startProcess"},
