@@ -34,6 +34,12 @@ func (c cost) without(other cost, times float64) cost {
 	return cost{c.allocations - times*other.allocations, c.allocated - times*other.allocated, c.written - times*other.written}
 }
 
+// connection accepts deadlines as a real one does. A bare recorder would allocate an error for each.
+type connection struct{ *httptest.ResponseRecorder }
+
+func (connection) SetReadDeadline(time.Time) error  { return nil }
+func (connection) SetWriteDeadline(time.Time) error { return nil }
+
 func TestAppend_Cost(t *testing.T) {
 	o := options(t, filepath.Join(t.TempDir(), "data"))
 	var err error
@@ -61,13 +67,13 @@ func TestAppend_Cost(t *testing.T) {
 		for i := range requests {
 			body := fmt.Sprintf(`{"type":"Moved","data":{"text":%q}}`, strings.Repeat("x", 245))
 			requests[i] = httptest.NewRequestWithContext(t.Context(), http.MethodPost, fmt.Sprintf("/v1/streams/account-%d/events", i%50), bytes.NewBufferString(body))
-			requests[i].Host = "127.0.0.1"
+			requests[i].Host = "127.0.0.1:7010"
 			requests[i].Header.Set("Content-Type", "application/json")
 			answers[i] = httptest.NewRecorder()
 		}
 		begun, before := time.Now(), spent(t)
 		for i, r := range requests {
-			n.Parts().Server.ServeHTTP(answers[i], r)
+			n.Parts().Server.ServeHTTP(connection{answers[i]}, r)
 		}
 		all := spent(t).without(before, 1).without(idle, time.Since(begun).Seconds()/watched.Seconds())
 		for _, a := range answers {
