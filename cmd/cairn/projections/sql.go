@@ -36,8 +36,8 @@ func NewSQL(a *cli.App) *cobra.Command {
 		Long: `Run a read-only query in SQLite's dialect; '-' reads it from stdin. Each projection is a table,
 with '-' and '.' in its name replaced by '_'. Its columns are "key" and the row fields. The
 table "events" contains all events, with the columns position, time, stream, category, type,
-version, id, data, meta, tags, correlation_id, causation_id, compensates, content_type, erased
-and by (the token name).
+version, id, data, meta, tags, correlation_id, causation_id, compensates, content_type, erased,
+by (the token name) and is_history.
 
 All tables are consistent as of one position, and include every append acknowledged before
 the query. They are cached to speed up later queries. With --at, they are built for this query

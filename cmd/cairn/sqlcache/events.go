@@ -29,7 +29,7 @@ const (
 	eventsColumns = "CREATE TABLE " + eventsTable + eventsDefinition
 	// Times are stored as text that SQLite's date functions accept, and JSON as text for the -> and ->> operators.
 	eventsDefinition = ` (position INTEGER PRIMARY KEY, time TEXT, stream TEXT, category TEXT, type TEXT, version INTEGER, id TEXT, data, meta TEXT,
-	tags TEXT, correlation_id TEXT, causation_id TEXT, compensates TEXT, content_type TEXT, erased INTEGER, by TEXT)`
+	tags TEXT, correlation_id TEXT, causation_id TEXT, compensates TEXT, content_type TEXT, erased INTEGER, by TEXT, is_history INTEGER)`
 )
 
 // eventsKept is the catalog of a file's event tables, of which there is one per filter. Its forms column records the
@@ -233,7 +233,7 @@ const eventsPerReport = 500
 
 // insertEvents adds the events after a position to the table.
 func (t *tables) insertEvents(ctx context.Context, tx *sql.Tx, after uint64) error {
-	const columnCount = 16 // as in eventsDefinition
+	const columnCount = 17 // as in eventsDefinition
 	insert, err := tx.PrepareContext(ctx, "INSERT INTO "+t.events+" VALUES (?"+strings.Repeat(", ?", columnCount-1)+")")
 	if err != nil {
 		return err
@@ -264,7 +264,7 @@ func (t *tables) insertEvents(ctx context.Context, tx *sql.Tx, after uint64) err
 		}
 
 		_, err = insert.ExecContext(unwatched, e.Position, event.FormatTime(e.Time), e.Stream, event.Category(e.Stream), e.Type, e.Version, e.ID, data, textOf(string(e.Meta)),
-			textOf(tags), textOf(e.CorrelationID), textOf(e.CausationID), textOf(e.Compensates), textOf(e.ContentType), e.Erased, textOf(e.By))
+			textOf(tags), textOf(e.CorrelationID), textOf(e.CausationID), textOf(e.Compensates), textOf(e.ContentType), e.Erased, textOf(e.By), e.History)
 		if err != nil {
 			return cmp.Or(ctx.Err(), err)
 		}

@@ -46,3 +46,10 @@ func TestAsk_ProgressOfEvents(t *testing.T) {
 		t.Errorf("got %v, want it to contain %v", got, want)
 	}
 }
+
+func TestAsk_History(t *testing.T) {
+	s := openShop(t)
+	s.add("order-1", "Placed", "{}")
+	s.Add(event.Event{Stream: "order-2", Type: "Placed", Data: []byte("{}"), History: true})
+	s.expectOf(Question{Query: "select stream from events where is_history"}, "order-2;")
+}
