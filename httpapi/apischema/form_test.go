@@ -35,7 +35,7 @@ func TestEvent_MatchesEncoder(t *testing.T) {
 	for _, e := range []event.Event{
 		{
 			Data: []byte("1"), Meta: []byte("{}"), Tags: []string{"t"}, CorrelationID: "c", CausationID: "c", Compensates: "c", Schema: 1,
-			Trace: event.JoinTrace("parent", "state"), Settles: []event.Settlement{{}}, By: "b", UpcastError: "u", Erased: true,
+			Trace: event.JoinTrace("parent", "state"), Settles: []event.Settlement{{}}, By: "b", UpcastError: "u", Erased: true, History: true,
 		},
 		{Type: "T", ID: "1", ContentType: "image/png", Data: []byte{0}},
 		{Data: []byte("1"), DataSize: 9, MetaSize: 9},
