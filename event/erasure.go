@@ -36,10 +36,6 @@ type PayloadsErased struct {
 	Wiped bool `json:"wiped,omitempty"`
 	// StreamPrefix records the request's stream prefix. It requires ClusterVersionTenants.
 	StreamPrefix string `json:"stream_prefix,omitempty"`
-	// Deleted lists the selected events that are not in Positions because, as of Through, a deletion already permitted wiping
-	// them. Nodes wipe them before they report the erasure as complete. If it is nil, as opposed to empty, they wipe all such
-	// events first. It requires ClusterVersionListedDeletions.
-	Deleted []uint64 `json:"deleted,omitzero"`
 }
 
 // Check validates the erasure without consulting the log, and returns the first error.

@@ -295,8 +295,8 @@ const (
 	// ClusterVersionResumedRefolds guarantees that nodes recompute a row from its last snapshot before the erased events.
 	ClusterVersionResumedRefolds = 12
 
-	// ClusterVersionListedDeletions lets an erasure list the deleted events that it selects, so that it waits for no others.
-	ClusterVersionListedDeletions = 12
+	// ClusterVersionErasedDeletions guarantees that an erasure includes the selected events that a deletion already permits wiping.
+	ClusterVersionErasedDeletions = 12
 
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.

@@ -101,54 +101,22 @@ func (s *Storage) urgentDeletedPayloads(ctx context.Context, img *image, through
 	if err != nil {
 		return nil, err
 	}
-	unlisted, err := s.unlistedPayloads(ctx, img, through)
-	if err != nil {
-		return nil, err
-	}
 
-	// The plan of an erasure cannot find a timer by its contents once a deletion permits wiping them.
-	isTimerCopy := s.core.published.get().Deletions.IsDeletedTimerCopy
+	// The plans of earlier releases omit the events that a deletion permits wiping. No plan can find such a timer by its contents.
+	current := s.core.published.get()
+	mayBeUnlisted := func(position uint64) bool {
+		return current.member.version < event.ClusterVersionErasedDeletions || current.Deletions.IsDeletedTimerCopy(position)
+	}
 	for first, last := range img.segmentRanges(through) {
 		payloads := deleted.Within(first, last)
 		isLast := last == math.MaxUint64
 		hasErased := len(erased.Within(first, last)) > 0
-		hasUnlisted := slices.ContainsFunc(payloads, unlisted.Has) || erased.Len() > 0 && slices.ContainsFunc(payloads, isTimerCopy)
+		hasUnlisted := erased.Len() > 0 && slices.ContainsFunc(payloads, mayBeUnlisted)
 		if isLast || hasErased || hasUnlisted {
 			urgent = urgent.With(payloads)
 		}
 	}
 	return urgent, nil
-}
-
-// unlistedPayloads returns the unreclaimed payloads whose permits precede an unswept erasure, but are not reflected in its
-// event.PayloadsErased.Deleted. Either the erasure has no such list, or the permit was appended while it was planned.
-func (s *Storage) unlistedPayloads(ctx context.Context, img *image, through uint64) (*positions.Set, error) {
-	v := s.core.View(0)
-	defer v.Close()
-	var firstPermit, lastErasure uint64 = math.MaxUint64, 0
-	erasures := Selection{Filter: event.Filter{Stream: event.StreamErasures}, After: img.sweptPosition(), Before: through + 1}
-	err := v.Each(ctx, erasures, func(e *event.Event) (bool, error) {
-		if !event.IsErasure(e) {
-			return true, nil
-		}
-		erasure, err := event.DecodeErasure(e)
-		if err != nil {
-			return false, err
-		}
-		coveredPosition := img.reclaimedPosition()
-		if erasure.Deleted != nil {
-			coveredPosition = max(coveredPosition, erasure.Through)
-		}
-		if permit, ok := v.Deletions.NextPermit(coveredPosition + 1); ok && permit < e.Position {
-			firstPermit = min(firstPermit, permit)
-			lastErasure = e.Position
-		}
-		return true, nil
-	})
-	if err != nil || lastErasure == 0 {
-		return nil, err
-	}
-	return s.RemovedPayloads(ctx, event.StreamDeletions, firstPermit-1, lastErasure)
 }
 
 // SegmentSizes returns the first position and the uncompressed size of each segment, including the one that is being written.

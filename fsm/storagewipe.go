@@ -341,8 +341,8 @@ func (s *Storage) NextErasureToPermit() (lastPart removed.ErasedPart, minSnapsho
 }
 
 // RemovedPayloads returns the events whose payloads were removed by the events of stream in the position range (after,
-// through]. stream is event.StreamErasures or event.StreamDeletions. The result for erasures includes the deleted events
-// that they list. Once WipedPosition reaches through, these payloads are no longer in this node's files.
+// through]. stream is event.StreamErasures or event.StreamDeletions. Once WipedPosition reaches through, these payloads
+// are no longer in this node's files.
 func (s *Storage) RemovedPayloads(ctx context.Context, stream string, after, through uint64) (events *positions.Set, err error) {
 	img, err := s.core.acquireImage()
 	if err != nil {
@@ -353,17 +353,8 @@ func (s *Storage) RemovedPayloads(ctx context.Context, stream string, after, thr
 	defer v.Close()
 	selected := Selection{Filter: event.Filter{Stream: stream}, After: after, Before: through + 1}
 	err = v.Each(ctx, selected, func(e *event.Event) (_ bool, err error) {
-		if !event.IsErasure(e) {
-			events, err = removed.AddRemovedPositions(events, img.log, e)
-			return true, err
-		}
-		erasure, err := event.DecodeErasure(e)
-		if err != nil {
-			return false, err
-		}
-		isNeeded := func(position uint64) bool { return !v.Deletions.IsWipeable(position) } // Apply does not validate the list
-		events = events.With(erasure.Positions).With(slices.DeleteFunc(erasure.Deleted, isNeeded))
-		return true, nil
+		events, err = removed.AddRemovedPositions(events, img.log, e)
+		return true, err
 	})
 	return events, err
 }

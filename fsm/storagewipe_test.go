@@ -93,3 +93,31 @@ func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 		}
 	}
 }
+
+// An erasure that release 0.9 has planned omits the selected events that had a wipe permit, so it must wait for all of them.
+func TestWipeSegments_DeletedPayloadsBeforeErasure(t *testing.T) {
+	const secret = "Secretia"
+	for version, wantLeft := range map[uint32]bool{event.ClusterVersionErasedDeletions - 1: false, event.ClusterVersionErasedDeletions: true} {
+		m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedgerAt(t, version)
+		defer m.Close()
+		Outcomes(t, m, l.Logs)
+		Decided(t, m, l.Add(Appended(One("account-1", "Named", func(e *event.Event) { e.Data = []byte(`"` + secret + `"`) }))))
+		for i := 0; len(m.RawLog().Sealed(m.Position())) < 2; i++ {
+			Decided(t, m, l.Add(Appended(Paid("account-2", fmt.Sprint(i)))))
+		}
+		erased := m.Position()
+		Decided(t, m, l.Add(Deleting(t, m, removal.DeleteTarget{Stream: "account-1"})...))
+		PermitDeletionWipes(t, l, m, func() {})
+		Decided(t, m, l.Add(Erasing(t, m, erased)))
+		Outcomes(t, m, PermitErasureWipes(t, l, m, NextErasureToPermit(m)))
+		m.AwaitSavepoint()
+		Take(t, m, OpenStore(t, m.FS, m))
+
+		through, _ := m.Storage().WipeTarget()
+		err := m.Storage().WipeSegments(t.Context(), through)
+		isLeft := strings.Contains(logBytes(t, m.FS, m), hex.EncodeToString([]byte(secret)))
+		if err != nil || isLeft != wantLeft {
+			t.Errorf("version %d: the deleted payload is left: %t, %v; want %t", version, isLeft, err, wantLeft)
+		}
+	}
+}

@@ -229,14 +229,11 @@ func (remover *Remover) reportAlreadyErased(
 func (remover *Remover) commitErasure(
 	ctx context.Context, request *api.ErasureRequest, plan *ErasePlan, id string,
 ) (lastPosition uint64, err error) {
-	unlisted := plan.wipedByDeletion
 	for _, positions := range plan.Parts() {
 		body, err := remover.buildErasurePart(request, plan, id, positions)
 		if err != nil {
 			return 0, err
 		}
-		body.Deleted = listDeleted(remover.Reads, unlisted)
-		unlisted = nil // the first part suffices
 		if err := remover.preserveBans(ctx, plan); err != nil {
 			return 0, err
 		}
@@ -247,17 +244,6 @@ func (remover *Remover) commitErasure(
 		lastPosition = outcome.Last
 	}
 	return lastPosition, nil
-}
-
-// listDeleted returns event.PayloadsErased.Deleted for an erasure that selects the given deleted events.
-func listDeleted(m fsm.Reader, selected []uint64) []uint64 {
-	v := m.View(0)
-	defer v.Close()
-	canList := m.ClusterVersion() >= event.ClusterVersionListedDeletions && len(selected) <= event.MaxErased
-	if !canList || !v.Deletions.AnyWipeable() {
-		return nil
-	}
-	return append([]uint64{}, selected...)
 }
 
 // buildErasurePart builds and validates the system event that erases positions.

@@ -91,7 +91,6 @@ type ErasePlan struct {
 	lostTimers      api.LostTimers               // pending timers that are erased although they also have unselected events
 	userAddedEvents []event.Event                // the selected events that added users
 	rowPositions    []uint64                     // positions of the selected row's events that are not yet erased
-	wipedByDeletion []uint64                     // selected events that a deletion permits wiping; timers and failure reasons may still have copies
 	rowGeneration   *projection.Generation       // the build of the projection that has the selected row, or nil
 	catalog         *projection.Catalog          // the definitions of all projections
 
@@ -225,7 +224,7 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 		visitedTimers:       map[uint64]bool{},
 		maxEvents:           planner.maxEvents,
 		erasures:            planner.machine.Erasures(),
-		deletions:           planner.machine.Deletions(),
+		deletions:           v.Deletions,
 		generations:         planner.machine.Catalog().Generations(),
 		extractSource:       v.State(),
 		workflowDefinitions: workflowDefinitions(planner.machine),
@@ -331,7 +330,7 @@ func (builder *erasePlanBuilder) addSelection(ctx context.Context, v *fsm.View, 
 // addWithinLimit adds an event, and returns an error if the plan then has too many.
 func (builder *erasePlanBuilder) addWithinLimit(e *event.Event) (more bool, err error) {
 	builder.addEvent(e)
-	if len(builder.Positions) > builder.maxEvents {
+	if len(builder.Positions)-builder.wipeableCount > builder.maxEvents {
 		return false, &event.InvalidError{Field: "erasure", Reason: fmt.Sprintf(
 			"selects more than %d events: split it into several requests, by stream, prefix, tag or position", builder.maxEvents)}
 	}
@@ -344,7 +343,7 @@ func (builder *erasePlanBuilder) addFailureReasons(ctx context.Context, v *fsm.V
 	if err != nil || len(groups) == 0 {
 		return err
 	}
-	for _, position := range slices.Concat(builder.Positions, builder.wipedByDeletion) {
+	for _, position := range builder.Positions {
 		selected, err := v.Event(position)
 		if err != nil {
 			return err
@@ -405,6 +404,7 @@ type erasePlanBuilder struct {
 	generations    []*projection.Generation // the current builds of all projections
 	extractSource  fold.Source              // stores extracts, which are the fields of deleted events that projections still read
 	maxEvents      int
+	wipeableCount  int   // events in Positions that only await their removal from files; maxEvents does not count them
 	extractErr     error // first error from reading extractSource
 
 	workflowDefinitions []*process.Group
@@ -421,8 +421,8 @@ func (builder *erasePlanBuilder) extractSizeAt(position uint64) int {
 	return size
 }
 
-// addEvent selects an event, unless it is already selected. It lists the event in Positions only if some of its data is
-// left to erase.
+// addEvent selects an event, unless it is already selected. It lists the event in Positions unless it is already erased.
+// That includes an event that a deletion permits wiping, because segments, archives and backups may still have its payload.
 func (builder *erasePlanBuilder) addEvent(e *event.Event) {
 	if builder.isSelected(e.Position) {
 		return
@@ -446,30 +446,34 @@ func (builder *erasePlanBuilder) addEvent(e *event.Event) {
 		builder.selectedTags = addName(builder.selectedTags, tag)
 	}
 
-	// e.Erased only means that reads omit the payload. The cause is either an erasure, which leaves nothing to do, or a
-	// deletion, which may have left an extract.
+	// e.Erased only means that reads omit the payload, which a deletion may have caused too.
 	erasurePosition, erased := builder.erasures.FirstErasure(e.Position)
-	extractSize := 0
-	if e.Erased && !erased {
-		extractSize = builder.extractSizeAt(e.Position)
-	}
-	// A deletion hides a timer's copy at once, but the copy stays on disk until the leader permits wiping it.
-	isOnDisk := !e.Erased || e.Stream == event.StreamTimers && !builder.deletions.IsWipeable(e.Position)
-	if erased || !isOnDisk && extractSize == 0 {
+	if erased || e.ErasedCopy {
 		builder.AlreadyErasedCount++
-		if !erased {
-			builder.wipedByDeletion = append(builder.wipedByDeletion, e.Position)
-		}
 		builder.LastErasurePosition = max(builder.LastErasurePosition, erasurePosition)
 		return
 	}
-
 	builder.Positions = append(builder.Positions, e.Position)
-	builder.PayloadBytes += int64(len(e.Data) + len(e.Meta) + extractSize)
 	builder.addNames(e)
+
+	extractSize := 0
+	if e.Erased {
+		extractSize = builder.extractSizeAt(e.Position)
+	}
+	// Extracts precede the wipe permit, so no row depends on an event that has the permit but no extract.
+	if extractSize == 0 && builder.deletions.IsWipeable(e.Position) {
+		builder.wipeableCount++
+		return
+	}
+	builder.PayloadBytes += int64(len(e.Data) + len(e.Meta) + extractSize)
+	for _, g := range builder.generations {
+		if g.Matches(e) && !slices.Contains(builder.Projections, g.Name) {
+			builder.Projections = append(builder.Projections, g.Name)
+		}
+	}
 }
 
-// addNames lists the stream, tags, IDs and projections of an event that the plan erases.
+// addNames lists the stream, tags and IDs of an event that the plan erases.
 func (builder *erasePlanBuilder) addNames(e *event.Event) {
 	builder.Streams = addName(builder.Streams, e.Stream)
 	for _, tag := range e.Tags {
@@ -478,11 +482,6 @@ func (builder *erasePlanBuilder) addNames(e *event.Event) {
 	for _, id := range []string{e.ID, e.CorrelationID, e.CausationID} {
 		if id != "" {
 			builder.IDs = addName(builder.IDs, id)
-		}
-	}
-	for _, g := range builder.generations {
-		if g.Matches(e) && !slices.Contains(builder.Projections, g.Name) {
-			builder.Projections = append(builder.Projections, g.Name)
 		}
 	}
 }

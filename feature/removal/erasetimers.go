@@ -39,7 +39,7 @@ func (builder *erasePlanBuilder) addTimers(ctx context.Context, v *fsm.View, pla
 
 	// Follow each selected event to further copies. An application's event may have come from a timer. A selected timer may
 	// have replaced others, or have been rejected with a reason that quotes it.
-	for _, position := range slices.Concat(builder.Positions, builder.wipedByDeletion) {
+	for _, position := range builder.Positions {
 		e, err := v.Event(position)
 		if err != nil {
 			return err

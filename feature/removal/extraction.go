@@ -264,7 +264,7 @@ func rewriteExtracts(
 	}
 	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{
 		Erasure: erasureID, Reason: "what projections have read of the events", Positions: oldBatchPositions, Through: v.Position(),
-		History: v.History(), Deleted: listDeleted(m, nil),
+		History: v.History(),
 	})
 	return append(commands, c), err
 }

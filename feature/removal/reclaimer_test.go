@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/task"
 	"cairn/internal/testutil/eventually"
@@ -117,32 +116,6 @@ func TestErase_DoesNotWaitForDeletedData(t *testing.T) {
 	}
 }
 
-// An erasure may select any deleted event if its list is missing, as in earlier releases, or predates the wipe permit.
-func TestErase_WipesUnlistedDeletedData(t *testing.T) {
-	t.Parallel()
-	for _, list := range []string{"missing", "outdated"} {
-		t.Run(list, func(t *testing.T) {
-			t.Parallel()
-			w := startUnreclaimed(t)
-			body := event.PayloadsErased{
-				Erasure: event.NewID(), Reason: "test", Positions: []uint64{w.secret},
-				Through: w.Machine().Deletions().LastPermitPosition(), History: event.History{Log: w.Machine().LogID()},
-			}
-			if list == "outdated" {
-				body.Deleted = []uint64{}
-				body.Through--
-			}
-			erasure, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, body)
-			if err := errors.Join(err, w.eraser.Propose(t.Context(), erasure)); err != nil {
-				t.Fatal(err)
-			}
-			w.sweep()
-			nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
-			nodetest.ExpectNowhere(t, w.Options.Dir, "Expira")
-		})
-	}
-}
-
 // A complete erasure does not make a restarted node skip the deleted data that it has overtaken.
 func TestDelete_ResumesBehindErasure(t *testing.T) {
 	t.Parallel()
@@ -156,7 +129,8 @@ func TestDelete_ResumesBehindErasure(t *testing.T) {
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Deleta")
 }
 
-// The archive loses deleted data only once a day, but an erasure that selects it must not leave it there.
+// The archive loses deleted data only once a day, but an erasure that selects it must not leave it there, even if it selects
+// nothing else, as for customer 8.
 func TestErase_RemovesDeletedEventsFromArchive(t *testing.T) {
 	t.Parallel()
 	w := startUnreclaimed(t)
@@ -170,6 +144,9 @@ func TestErase_RemovesDeletedEventsFromArchive(t *testing.T) {
 	}
 	w.Start()
 	w.AwaitArchive()
+	w.AwaitGone(w.Erase("customer:8").ID, 1)
+	nodetest.ExpectNowhere(t, dir, "Vicina")
+	nodetest.ExpectNowhere(t, w.Options.Dir, "Vicina")
 	w.AwaitGone(w.Erase("customer:9").ID, 1)
 	nodetest.ExpectNowhere(t, dir, "Secretia")
 	nodetest.ExpectNowhere(t, dir, "Expira")

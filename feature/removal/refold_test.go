@@ -518,3 +518,17 @@ func TestPlanErasure_Limit(t *testing.T) {
 		t.Errorf("got %d events, %d erased, %v; want 199 and 1", len(plan.Positions), plan.AlreadyErasedCount, err)
 	}
 }
+
+// A tenant's expired streams may have any number of events, which must not make its erasure fail.
+func TestPlanErasure_LimitIgnoresWipeableEvents(t *testing.T) {
+	w := newTwins(t, event.ClusterVersionNewest)
+	defer w.m.Close()
+	w.m.SetMaxEvents(1)
+	w.deposits("a-1", 3)
+	Deleted(t, w.l, w.m, removal.DeleteTarget{Stream: "a-1"})
+	PermitDeletionWipes(t, w.l, w.m, func() {})
+	plan, err := w.m.PlanErasure(t.Context(), removal.EraseTarget{Streams: []string{"a-1"}})
+	if err != nil || len(plan.Positions) != 3 {
+		t.Errorf("got %d events, %v; want 3", len(plan.Positions), err)
+	}
+}

@@ -70,6 +70,27 @@ func TestErase_DryRunAfterDeletion(t *testing.T) {
 	}
 }
 
+// Archives and backups keep deleted events after their wipe permit, so an erasure must still record them. No row depends on them.
+func TestErase_AfterWipePermit(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	ts.Do("PUT", "/v1/projections/count", `{"match":{"types":["T"]},"init":{"n":0},"when":{"T":"{'n':state.n+1}"}}`, apitest.IsJSON).Check(t, 202)
+	ts.Store.Enforce()
+	e := event.Event{Stream: "a-1", Type: "T", Tags: []string{"u"}, Data: []byte(`"secret"`)}
+	ts.Store.AddEvents(e, e)
+	position := ts.Store.Last()
+	ts.Do("DELETE", "/v1/streams/a-1", "").Check(t, 200)
+	releaseDeleted(t, ts)
+
+	ts.Post("/v1/erasures", `{"tag":"u","reason":"r"}`).Check(t, 202, `"events":2`)
+	if !ts.Store.Machine.Erasures().Erased(position) {
+		t.Errorf("the event at position %d is not erased", position)
+	}
+	if got := ts.Store.Machine.Catalog().Erased("count"); got != 0 {
+		t.Errorf("the projection is recomputed for the erasure at position %d, want no recomputation", got)
+	}
+	ts.Post("/v1/erasures?dry_run=true", `{"tag":"u"}`).Check(t, 200, `"events":0`)
+}
+
 // After a stream has been deleted and erased, no timer has a copy of its events.
 func TestErase_TimersOfDeletedStream(t *testing.T) {
 	for _, target := range []string{`"stream":"a-1"`, `"tag":"u"`} {

@@ -132,8 +132,11 @@ func (v *evidence) unerased(op *history.Op) string {
 	for _, p := range op.Erase.Positions {
 		places = append(places, int(p)-1)
 	}
+	upgradedAt, _ := v.upgraded(event.ClusterVersionErasedDeletions)
+	mayOmitDeleted := upgradedAt > knownBefore
 	for _, place := range places {
-		if uint64(place) < knownBefore && !happened(v.erased[place], erasedAt) && !v.nothingLeft(place, erasedAt) {
+		isMissed := uint64(place) < knownBefore && !happened(v.erased[place], erasedAt)
+		if isMissed && (!mayOmitDeleted || !v.nothingLeft(place, erasedAt)) {
 			return fmt.Sprintf("%s at position %d is not erased as of position %d", eventName(&v.log[place]), place+1, erasedAt)
 		}
 	}
@@ -141,7 +144,7 @@ func (v *evidence) unerased(op *history.Op) string {
 }
 
 // nothingLeft reports whether, before a position, a deleted event's payload had a wipe permit and no extract of it
-// was kept. An erasure need not list such an event, because the node may already have overwritten it.
+// was kept. Releases up to 0.9 omit such an event from an erasure.
 func (v *evidence) nothingLeft(place int, before uint64) bool {
 	for _, i := range v.byStream[event.StreamExtracts] {
 		e := stored(&v.log[i])
