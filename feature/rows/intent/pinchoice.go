@@ -148,8 +148,8 @@ func (s *PinSources) pinForUpgrade(c typeChoice, isRewritten bool) (schema.Versi
 	isUnaffected := s.isEquivalent(c) && !types.ReplacesUpcast(c.current, c.offered, 0)
 	// The rules still read a field that only the current version has. Without a downcast, that version is no option for
 	// rules that also handle the offered one.
-	needsOffered := (isRewritten || forward.Adds(c.fields)) && !types.CanDowncast(c.fields, c.offered, c.current)
-	needsCurrent := forward.Lacks(c.fields) && c.readsNoMore && !needsOffered
+	needsOffered := (isRewritten || adds(forward, c.fields)) && !types.CanDowncast(c.fields, c.offered, c.current)
+	needsCurrent := lacks(forward, c.fields) && c.readsNoMore && !needsOffered
 	switch {
 	case c.sameRules && c.wasPinned && isUnaffected:
 		return c.current, nil // this avoids a rebuild
@@ -157,7 +157,7 @@ func (s *PinSources) pinForUpgrade(c typeChoice, isRewritten bool) (schema.Versi
 		return c.current, nil
 	case needsCurrent:
 		return c.current, askForVersion(types, c.current, c.offered, "the edited rules read a field that the new version does not have")
-	case forward.Keeps(c.fields), isRewritten, sameUnits && !c.sameRules, forward.Lacks(c.fields) && needsOffered:
+	case forward.Keeps(c.fields), isRewritten, sameUnits && !c.sameRules, lacks(forward, c.fields) && needsOffered:
 		return c.offered, nil
 	}
 	return c.current, askForVersion(types, c.current, c.offered, "the new version changes values that unchanged rules or guards read")
@@ -206,7 +206,7 @@ func (s *PinSources) hadOffered(c typeChoice) bool {
 // them, such as a new field, another unit, a default or the result of a corrected upcast.
 func (s *PinSources) mayNeedCurrent(c typeChoice) bool {
 	forward := s.Types.Between(c.offered, c.current)
-	if forward.Adds(c.fields) || !s.Types.SameUnits(c.fields, c.current, c.offered) {
+	if adds(forward, c.fields) || !s.Types.SameUnits(c.fields, c.current, c.offered) {
 		return true
 	}
 
@@ -214,14 +214,14 @@ func (s *PinSources) mayNeedCurrent(c typeChoice) bool {
 	// in use, events that were appended in the current version may still have it.
 	backward := s.Types.Between(c.current, c.offered)
 	isInUse := func(name string) bool { return c.currentFields.All || slices.Contains(c.currentFields.Names, name) }
-	returnsToOldName := slices.ContainsFunc(c.fields.Names, func(name string) bool { return forward.Moves(name) && !isInUse(name) })
+	returnsToOldName := slices.ContainsFunc(c.fields.Names, func(name string) bool { return moves(forward, name) && !isInUse(name) })
 	c.fields.Names = slices.DeleteFunc(slices.Clone(c.fields.Names), func(name string) bool {
-		wouldBeLost := isInUse(name) && !forward.Moves(name) && backward.Overrides(name)
-		return forward.Lacks(schema.Fields{Names: []string{name}}) && !wouldBeLost
+		wouldBeLost := isInUse(name) && !moves(forward, name) && overrides(backward, name)
+		return lacks(forward, schema.Fields{Names: []string{name}}) && !wouldBeLost
 	})
 
 	// A repaired upcast matters even if no field is left, because its failure stops rules that read no data too.
-	return !returnsToOldName && !s.isEquivalent(c) || s.Types.ReplacesUpcastOf(c.fields, c.offered, c.current)
+	return !returnsToOldName && !s.isEquivalent(c) || replacesUpcastOf(s.Types, c.fields, c.offered, c.current)
 }
 
 func askForVersion(types *schema.Registry, earlier, later schema.Version, reason string) error {

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cairn/event"
+	"cairn/internal/testutil/upcasts"
 )
 
 // withUpcasts returns a registry in which type T has a first version, and one version for each list of JSON members.
@@ -81,34 +81,15 @@ func TestEdit_NeedsClusterVersion(t *testing.T) {
 	}
 }
 
-// asEdit returns the edit that equals l for data with only literalFields.
-func (l literal) asEdit() string {
-	changes := maps.Clone(l)
-	source := "data.without('unused')"
-	for _, name := range literalFields {
-		switch l[name] {
-		case "":
-			source += fmt.Sprintf(".without('%s')", name)
-		case fmt.Sprintf("?'%s': data.?%[1]s", name):
-			delete(changes, name)
-		}
-	}
-	if len(changes) > 0 {
-		source += ".with(" + changes.String() + ")"
-	}
-	return source
-}
-
 // analyses describes everything that g derives about some fields from the upcasts of T.
 func analyses(g *Registry, fields Fields) (lines []string) {
 	add := func(values ...any) { lines = append(lines, fmt.Sprintln(values...)) }
 	first, last := Version{"T", 1}, g.Latest("T")
 	up, down := g.Between(first, last), g.Between(last, first)
 	name := fields.Names[0]
-	add("effects", up.Keeps(fields), down.Keeps(fields), up.Lacks(fields), up.Adds(fields), up.Overrides(name), up.reads(name))
+	add("effects", up.Keeps(fields), down.Keeps(fields), up.reads(name))
 	add("units", g.SameUnits(fields, first, last), g.SameUnits(fields, last, first))
-	add("moves", name, up.Moves(name))
-	for _, payload := range everyPayload() {
+	for _, payload := range upcasts.Payloads() {
 		e := stored("T", 1, payload)
 		for _, data := range []Partial{Whole(e.Data), Retained(e.Data, map[string]bool{"a": true})} {
 			converted, _ := up.Apply(&e, data)
@@ -124,14 +105,14 @@ func analyses(g *Registry, fields Fields) (lines []string) {
 }
 
 func TestEdit_AnalysedLikeLiteral(t *testing.T) {
-	nonEmpty := rapid.Custom(drawLiteral).Filter(func(l literal) bool { return len(l) > 0 })
+	nonEmpty := rapid.Custom(upcasts.Draw).Filter(func(l upcasts.Literal) bool { return len(l) > 0 })
 	rapid.Check(t, func(t *rapid.T) {
-		upcasts := rapid.SliceOfN(nonEmpty, 1, 3).Draw(t, "upcasts")
-		fields := Fields{Names: rapid.SliceOfNDistinct(rapid.SampledFrom(literalFields), 1, 3, rapid.ID).Draw(t, "fields")}
+		chain := rapid.SliceOfN(nonEmpty, 1, 3).Draw(t, "upcasts")
+		fields := Fields{Names: rapid.SliceOfNDistinct(rapid.SampledFrom(upcasts.Fields), 1, 3, rapid.ID).Draw(t, "fields")}
 		var literals, edits []string
-		for _, l := range upcasts {
+		for _, l := range chain {
 			literals = append(literals, upcastMember(l))
-			edits = append(edits, upcastMember(l.asEdit()))
+			edits = append(edits, upcastMember(l.AsEdit()))
 		}
 		got, want := analyses(withUpcasts(t, edits...), fields), analyses(withUpcasts(t, literals...), fields)
 		for i := range min(len(got), len(want)) {
@@ -143,26 +124,4 @@ func TestEdit_AnalysedLikeLiteral(t *testing.T) {
 			t.Fatalf("%s: got %d results, want %d", edits, len(got), len(want))
 		}
 	})
-}
-
-func TestEdit_SameResults(t *testing.T) {
-	steps := func(upcast string) []conversionStep {
-		return withUpcasts(t, upcastMember(upcast)).Between(Version{"T", 1}, Version{"T", 2}).steps
-	}
-	both := Fields{Names: []string{"a", "b"}}
-	for _, c := range []struct {
-		replacement string
-		fields      Fields
-		want        bool
-	}{
-		{"data.with({'a': 1, 'c': 2})", both, true},
-		{"data.with({'a': 2})", both, false},
-		{"data.with({'a': 1}).without('b')", both, false},
-		{"{'a': 1}", both, false},
-		{"data.with({'a': 1}).without('c')", Fields{All: true}, false},
-	} {
-		if got := sameResults(steps("data.with({'a': 1})"), steps(c.replacement), c.fields); got != c.want {
-			t.Errorf("%s has the same results for %v: got %t, want %t", c.replacement, c.fields, got, c.want)
-		}
-	}
 }

@@ -3,6 +3,7 @@ package schema
 import (
 	"slices"
 
+	"cairn/event"
 	"cairn/fsm/projection/expr"
 )
 
@@ -18,18 +19,19 @@ type Fields struct {
 // IsEmpty reports whether the set has no field.
 func (f Fields) IsEmpty() bool { return !f.All && len(f.Names) == 0 }
 
-func (f Fields) has(name string) bool { return f.All || slices.Contains(f.Names, name) }
+// Has reports whether the set includes a field.
+func (f Fields) Has(name string) bool { return f.All || slices.Contains(f.Names, name) }
 
 // Intersect returns the fields that are in both sets.
 func (f Fields) Intersect(other Fields) Fields {
 	if f.All {
 		return other
 	}
-	return Fields{Names: slices.DeleteFunc(slices.Clone(f.Names), func(name string) bool { return !other.has(name) })}
+	return Fields{Names: slices.DeleteFunc(slices.Clone(f.Names), func(name string) bool { return !other.Has(name) })}
 }
 
-// entries returns the entries of the step's expression, or nil unless that is a map literal or an edit.
-func (s conversionStep) entries() []expr.Field {
+// Entries returns the entries of the step's expression, or nil unless that is a map literal or an edit.
+func (s Step) Entries() []expr.Field {
 	u, err := s.expression.get()
 	if err != nil {
 		return nil
@@ -37,9 +39,9 @@ func (s conversionStep) entries() []expr.Field {
 	return u.program.Fields()
 }
 
-// passed returns those of the fields that an edit leaves as they are, without having entries for them. If fields.All is true, the
+// Passed returns those of the fields that an edit leaves as they are, without having entries for them. If fields.All is true, the
 // result is a superset.
-func (s conversionStep) passed(fields Fields) Fields {
+func (s Step) Passed(fields Fields) Fields {
 	u, err := s.expression.get()
 	if err != nil || u.program.Edited() == nil {
 		return Fields{}
@@ -48,14 +50,20 @@ func (s conversionStep) passed(fields Fields) Fields {
 	return fields
 }
 
-func (s conversionStep) passes(name string) bool {
-	return !s.passed(Fields{Names: []string{name}}).IsEmpty()
+func (s Step) passes(name string) bool {
+	return !s.Passed(Fields{Names: []string{name}}).IsEmpty()
 }
 
-// inputsOf returns the fields from which an entry is derived.
-func inputsOf(entry expr.Field) Fields {
+// InputsOf returns the fields from which an entry is derived.
+func InputsOf(entry expr.Field) Fields {
 	names, all := entry.MembersRead("data")
 	return Fields{Names: names, All: all || entry.Reads("event", "data")}
+}
+
+// NeedsData reports whether an entry may yield no result for data without any fields.
+func NeedsData(entry expr.Field) bool {
+	withoutFields := partialRun{event: &event.Event{}, data: Whole([]byte("{}"))}
+	return !withoutFields.eval(entry.Program).knows(nil, true /* all */)
 }
 
 // Keeps reports whether the conversion leaves the names and values of the fields unchanged.
@@ -66,7 +74,7 @@ func (c Conversion) Keeps(fields Fields) bool {
 		}
 		for _, name := range fields.Names {
 			copies := func(entry expr.Field) bool { return entry.Name == name && entry.CopyOf("data") == name }
-			if !s.passes(name) && !slices.ContainsFunc(s.entries(), copies) {
+			if !s.passes(name) && !slices.ContainsFunc(s.Entries(), copies) {
 				return false
 			}
 		}
@@ -74,39 +82,9 @@ func (c Conversion) Keeps(fields Fields) bool {
 	return !c.impossible
 }
 
-// Lacks reports whether the result of a sequence of upcasts never has one of the named fields.
-func (c Conversion) Lacks(fields Fields) bool {
-	if len(c.steps) == 0 {
-		return false
-	}
-	last := c.steps[len(c.steps)-1]
-	entries := last.entries()
-	return entries != nil && slices.ContainsFunc(fields.Names, func(name string) bool {
-		return !last.passes(name) && !slices.ContainsFunc(entries, func(entry expr.Field) bool { return entry.Name == name })
-	})
-}
-
-// Moves reports whether a sequence of upcasts reads a field by its name and omits it from the result, as a rename does.
-func (c Conversion) Moves(name string) bool {
-	names := func(entry expr.Field) bool { return slices.Contains(inputsOf(entry).Names, name) }
-	isRead := slices.ContainsFunc(c.steps, func(s conversionStep) bool { return s.passes(name) || slices.ContainsFunc(s.entries(), names) })
-	return isRead && c.Lacks(Fields{Names: []string{name}})
-}
-
-// Overrides reports whether one of a sequence of downcasts drops or changes a field. Upcasts that stand in for missing
-// downcasts do not count.
-func (c Conversion) Overrides(name string) bool {
-	return slices.ContainsFunc(c.steps, func(s conversionStep) bool { return !s.reversed && !s.keeps(Fields{Names: []string{name}}) })
-}
-
-func (s conversionStep) keeps(fields Fields) bool {
-	return Conversion{steps: []conversionStep{s}}.Keeps(fields)
-}
-
-// Adds reports whether one of a sequence of upcasts introduces one of the fields.
-func (c Conversion) Adds(fields Fields) bool {
-	isNew := func(entry expr.Field) bool { return fields.has(entry.Name) && !inputsOf(entry).has(entry.Name) }
-	return slices.ContainsFunc(c.steps, func(s conversionStep) bool { return slices.ContainsFunc(s.entries(), isNew) })
+// Keeps is like Conversion.Keeps, for one step.
+func (s Step) Keeps(fields Fields) bool {
+	return Conversion{steps: []Step{s}}.Keeps(fields)
 }
 
 // SameUnits reports whether the given fields of version v have the same values in version other, possibly under other
@@ -130,11 +108,11 @@ func (g *Registry) SameUnits(fields Fields, v, other Version) bool {
 }
 
 // sources returns the fields from which an upcast takes the given ones. ok is false if it computes one of them from data.
-func (s conversionStep) sources(fields Fields) (sources Fields, ok bool) {
-	sources = s.passed(fields)
-	for _, entry := range s.entries() {
-		inputs := inputsOf(entry)
-		if !fields.has(entry.Name) || inputs.IsEmpty() {
+func (s Step) sources(fields Fields) (sources Fields, ok bool) {
+	sources = s.Passed(fields)
+	for _, entry := range s.Entries() {
+		inputs := InputsOf(entry)
+		if !fields.Has(entry.Name) || inputs.IsEmpty() {
 			continue
 		}
 		if entry.Computes() {
@@ -143,24 +121,24 @@ func (s conversionStep) sources(fields Fields) (sources Fields, ok bool) {
 		sources.Names = append(sources.Names, inputs.Names...)
 		sources.All = sources.All || inputs.All
 	}
-	return sources, s.entries() != nil
+	return sources, s.Entries() != nil
 }
 
 // destinations returns the fields to which an upcast moves the given ones. ok is false if it replaces one of them with a
 // computed value.
-func (s conversionStep) destinations(fields Fields) (destinations Fields, ok bool) {
-	destinations = s.passed(fields)
-	for _, entry := range s.entries() {
-		inputs := inputsOf(entry).Intersect(fields)
+func (s Step) destinations(fields Fields) (destinations Fields, ok bool) {
+	destinations = s.Passed(fields)
+	for _, entry := range s.Entries() {
+		inputs := InputsOf(entry).Intersect(fields)
 		switch {
 		case inputs.IsEmpty():
 		case !entry.Computes():
 			destinations.Names = append(destinations.Names, entry.Name)
-		case !s.keeps(inputs):
+		case !s.Keeps(inputs):
 			return destinations, false
 		}
 	}
-	return destinations, s.entries() != nil
+	return destinations, s.Entries() != nil
 }
 
 // CanDowncast reports whether the given fields of version to can be derived from the examples of the later version from.

@@ -14,7 +14,7 @@ import (
 func (g *Registry) Origins(e *event.Event, to Version, fields Fields, retained Partial) []string {
 	stored := Version{e.Type, e.Schema}
 	for _, s := range slices.Backward(g.Corrected(stored, to).steps) {
-		if s.passed(fields).All { // an edit does not list the fields of its result
+		if s.Passed(fields).All { // an edit does not list the fields of its result
 			fields.Names = slices.Collect(maps.Keys(maps.Collect(retained.value.Members())))
 		}
 		fields = Fields{Names: s.inputs(fields)}
@@ -28,17 +28,17 @@ func (g *Registry) Origins(e *event.Event, to Version, fields Fields, retained P
 }
 
 // inputs returns the named fields from which a step derives the given ones.
-func (s conversionStep) inputs(fields Fields) (names []string) {
-	names = s.passed(fields).Names
-	if s.reversed || s.entries() == nil {
+func (s Step) inputs(fields Fields) (names []string) {
+	names = s.Passed(fields).Names
+	if s.Reversed || s.Entries() == nil {
 		names = slices.Clone(fields.Names)
 	}
-	for _, entry := range s.entries() {
+	for _, entry := range s.Entries() {
 		switch {
-		case s.reversed && fields.has(entry.CopyOf("data")):
+		case s.Reversed && fields.Has(entry.CopyOf("data")):
 			names = append(names, entry.Name)
-		case !s.reversed && fields.has(entry.Name):
-			names = append(names, inputsOf(entry).Names...)
+		case !s.Reversed && fields.Has(entry.Name):
+			names = append(names, InputsOf(entry).Names...)
 		}
 	}
 	slices.Sort(names)

@@ -27,15 +27,18 @@ type Conversion struct {
 	End  Version // version of the data after the conversion
 	// OnlyRenames is true if no upcast changes the data, except possibly the one that gives the type its next name.
 	OnlyRenames bool
-	steps       []conversionStep // omits those that return their input
-	impossible  bool             // one of the versions is unknown
+	steps       []Step // omits those that return their input
+	impossible  bool   // one of the versions is unknown
 }
 
-// conversionStep is one upcast or downcast of a Conversion.
-type conversionStep struct {
+// Step is one upcast or downcast of a Conversion. Conversions that share one have equal Steps.
+type Step struct {
 	expression *lazy[*upcast]
-	reversed   bool // the expression is an upcast that stands in for a missing downcast; see partialRun.reverse
+	Reversed   bool // the expression is an upcast that stands in for a missing downcast; see partialRun.reverse
 }
+
+// Steps returns the steps in order, except those that return their input. The caller must not change the result.
+func (c Conversion) Steps() []Step { return c.steps }
 
 // KeepsData reports whether every step of the conversion returns its input.
 func (c Conversion) KeepsData() bool { return len(c.steps) == 0 && !c.impossible }
@@ -72,7 +75,7 @@ func (g *Registry) conversion(typ string, version uint32, conforms bool, goal fu
 		for next := versions.next(version, last); next != nil; next = versions.next(version, last) {
 			_, source := next.upcastFrom(version)
 			if strings.TrimSpace(source) != "data" {
-				result.steps = append(result.steps, conversionStep{expression: next.upcasts[version]})
+				result.steps = append(result.steps, Step{expression: next.upcasts[version]})
 				result.OnlyRenames = result.OnlyRenames && name == typ && next.Renamed != ""
 			}
 			version = next.Number
@@ -199,7 +202,7 @@ func (c Conversion) Apply(e *event.Event, data Partial) (_ Partial, took int) {
 			return Partial{}, took
 		}
 		run := partialRun{event: e, data: data}
-		if s.reversed {
+		if s.Reversed {
 			data = run.reverse(u.program)
 		} else {
 			data = run.upcast(u.program)
@@ -213,7 +216,7 @@ func (c Conversion) Apply(e *event.Event, data Partial) (_ Partial, took int) {
 // is unknown.
 func (c Conversion) Convert(e *event.Event, fields Fields) (data []byte, took int) {
 	current := *e
-	for len(c.steps) > 0 && !c.steps[0].reversed {
+	for len(c.steps) > 0 && !c.steps[0].Reversed {
 		u, err := c.steps[0].expression.get()
 		if err != nil {
 			return nil, took
@@ -274,7 +277,7 @@ func (r *partialRun) reverse(p *expr.Program) Partial {
 	again := r.upcast(p)
 	_, readsAll := p.MembersRead("data")
 	if p.Edited() != nil {
-		readsAll = slices.ContainsFunc(p.Fields(), func(entry expr.Field) bool { return inputsOf(entry).All })
+		readsAll = slices.ContainsFunc(p.Fields(), func(entry expr.Field) bool { return InputsOf(entry).All })
 	}
 	isOpaque := p.Fields() == nil || readsAll || p.Reads("event", "data")
 	if isOpaque || r.data.value.Kind() != expr.Map {
@@ -293,7 +296,7 @@ func (r *partialRun) reverse(p *expr.Program) Partial {
 		} else if again.Agrees(r.data, []string{field.Name}, false /* all */) {
 			continue
 		}
-		for _, name := range slices.DeleteFunc(inputsOf(field).Names, p.Passes) {
+		for _, name := range slices.DeleteFunc(InputsOf(field).Names, p.Passes) {
 			known[name] = false
 			delete(values, name)
 		}
@@ -377,10 +380,10 @@ func (g *Registry) Misreads(e *event.Event) bool {
 
 // reads reports whether one of the upcasts may read a field.
 func (c Conversion) reads(field string) bool {
-	return slices.ContainsFunc(c.steps, func(s conversionStep) bool {
+	return slices.ContainsFunc(c.steps, func(s Step) bool {
 		u, err := s.expression.get()
 		if err == nil && u.program.Edited() != nil {
-			return s.passes(field) || slices.ContainsFunc(s.entries(), func(entry expr.Field) bool { return entry.Reads("data", field) })
+			return s.passes(field) || slices.ContainsFunc(s.Entries(), func(entry expr.Field) bool { return entry.Reads("data", field) })
 		}
 		return err != nil || u.program.Reads("data", field)
 	})

@@ -119,12 +119,12 @@ func (g *Registry) addStepDown(c *Conversion, to Version) {
 	case current.downcast != nil && !isDetour:
 		older = current.DownTo()
 		if strings.TrimSpace(current.Downcast) != "data" {
-			c.steps = append(c.steps, conversionStep{expression: current.downcast})
+			c.steps = append(c.steps, Step{expression: current.downcast})
 		}
 	case isSameData(current.DownTo()):
 		older = current.DownTo()
 	case current.upcasts[older] != nil && !isSameData(older):
-		c.steps = append(c.steps, conversionStep{expression: current.upcasts[older], reversed: true})
+		c.steps = append(c.steps, Step{expression: current.upcasts[older], Reversed: true})
 	}
 	c.Type = at.Type
 	c.End = Version{at.Type, older}

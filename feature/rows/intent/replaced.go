@@ -1,24 +1,24 @@
-package schema
+package intent
 
 import (
 	"maps"
 	"slices"
 
-	"cairn/event"
 	"cairn/fsm/projection/expr"
+	"cairn/fsm/projection/schema"
 )
 
 // This file compares the upcasts that a version replaces in "from" with their replacements. Like effect.go, it looks at no events.
 
-// ReplacesUpcastOf is like ReplacesUpcast, but ignores replacements that leave the given fields with the same values in both
+// replacesUpcastOf is like g.ReplacesUpcast, but ignores replacements that leave the given fields with the same values in both
 // versions, and that repair no upcast which could fail.
-func (g *Registry) ReplacesUpcastOf(fields Fields, earlier, later Version) bool {
+func replacesUpcastOf(g *schema.Registry, fields schema.Fields, earlier, later schema.Version) bool {
 	if !g.ReplacesUpcast(earlier, later, 0) {
 		return false
 	}
 	for _, name := range g.Names(later.Type) {
-		for stored := (Version{Type: name}); stored.Number <= g.Newest(name) && g.Precedes(stored, later); stored.Number++ {
-			old, replacement := g.Corrected(stored, earlier).steps, g.Corrected(stored, later).steps
+		for stored := (schema.Version{Type: name}); stored.Number <= g.Newest(name) && g.Precedes(stored, later); stored.Number++ {
+			old, replacement := g.Corrected(stored, earlier).Steps(), g.Corrected(stored, later).Steps()
 			if !sameResults(old, replacement, fields) || g.Precedes(stored, earlier) && mayFailAlone(old, replacement) {
 				return true
 			}
@@ -26,12 +26,12 @@ func (g *Registry) ReplacesUpcastOf(fields Fields, earlier, later Version) bool 
 	}
 
 	// Events that predate the first schema and do not conform to it have their own upcast.
-	first := Version{Type: g.Names(later.Type)[0]}
-	nonconforming := func(to Version) []conversionStep {
+	first := schema.Version{Type: g.Names(later.Type)[0]}
+	nonconforming := func(to schema.Version) []schema.Step {
 		if correction := g.CorrectionOf(first, to); correction.Ordinal > 0 {
 			to = correction.Version
 		}
-		return g.FullConversion(first, false /* conforms */, g.Goal(to)).steps
+		return g.FullConversion(first, false /* conforms */, g.Goal(to)).Steps()
 	}
 	old, replacement := nonconforming(earlier), nonconforming(later)
 	return !sameResults(old, replacement, fields) || mayFailAlone(old, replacement)
@@ -39,7 +39,7 @@ func (g *Registry) ReplacesUpcastOf(fields Fields, earlier, later Version) bool 
 
 // mayFailAlone reports whether the upcasts in old may fail for data that those in replacement accept. An upcast fails if any
 // of its entries does.
-func mayFailAlone(old, replacement []conversionStep) bool {
+func mayFailAlone(old, replacement []schema.Step) bool {
 	for i, s := range old {
 		if slices.Contains(replacement, s) {
 			continue
@@ -47,7 +47,7 @@ func mayFailAlone(old, replacement []conversionStep) bool {
 		isRepaired := func(entry expr.Field) bool {
 			return mayFail(entry, old[:i]) && !failsToo(entry, old[:i], replacement)
 		}
-		if s.entries() == nil || slices.ContainsFunc(s.entries(), isRepaired) {
+		if s.Entries() == nil || slices.ContainsFunc(s.Entries(), isRepaired) {
 			return true
 		}
 	}
@@ -55,23 +55,22 @@ func mayFailAlone(old, replacement []conversionStep) bool {
 }
 
 // mayFail reports whether an upcast's entry may fail for the result of the upcasts before it.
-func mayFail(entry expr.Field, before []conversionStep) bool {
+func mayFail(entry expr.Field, before []schema.Step) bool {
 	if source := entry.CopyOf("data"); source != "" && len(before) > 0 {
 		yieldsSource := func(earlier expr.Field) bool { return earlier.Name == source && !earlier.IsOptional }
-		if slices.ContainsFunc(before[len(before)-1].entries(), yieldsSource) {
+		if slices.ContainsFunc(before[len(before)-1].Entries(), yieldsSource) {
 			return false
 		}
 	}
-	withoutFields := partialRun{event: &event.Event{}, data: Whole([]byte("{}"))}
-	return entry.Computes() || !withoutFields.eval(entry.Program).knows(nil, true /* all */)
+	return entry.Computes() || schema.NeedsData(entry)
 }
 
 // failsToo reports whether replacement fails whenever an entry does. One of its upcasts must have a corresponding entry, with the
 // same input that the upcasts in before yield.
-func failsToo(entry expr.Field, before, replacement []conversionStep) bool {
+func failsToo(entry expr.Field, before, replacement []schema.Step) bool {
 	corresponds := func(other expr.Field) bool { return entry.FailsOnlyWith(other, "data") }
 	for i, s := range replacement {
-		if slices.ContainsFunc(s.entries(), corresponds) && sameResults(before, replacement[:i], inputsOf(entry)) {
+		if slices.ContainsFunc(s.Entries(), corresponds) && sameResults(before, replacement[:i], schema.InputsOf(entry)) {
 			return true
 		}
 	}
@@ -80,42 +79,42 @@ func failsToo(entry expr.Field, before, replacement []conversionStep) bool {
 
 // sameResults reports whether two conversions of the same data derive the fields with the same expressions. It follows the
 // fields backwards to their inputs.
-func sameResults(a, b []conversionStep, fields Fields) bool {
+func sameResults(a, b []schema.Step, fields schema.Fields) bool {
 	lastA, lastB := len(a)-1, len(b)-1
 	switch {
 	case slices.Equal(a, b):
 		return true
-	case len(a) > 0 && a[lastA].keeps(fields):
+	case len(a) > 0 && a[lastA].Keeps(fields):
 		return sameResults(a[:lastA], b, fields)
-	case len(b) > 0 && b[lastB].keeps(fields):
+	case len(b) > 0 && b[lastB].Keeps(fields):
 		return sameResults(a, b[:lastB], fields)
 	case len(a) == 0 || len(b) == 0:
 		return false
 	}
 
-	entries, isKnown := a[lastA].entriesOf(fields)
-	others, isOtherKnown := b[lastB].entriesOf(fields)
+	entries, isKnown := entriesOf(a[lastA], fields)
+	others, isOtherKnown := entriesOf(b[lastB], fields)
 	if !isKnown || !isOtherKnown || !maps.EqualFunc(entries, others, expr.Field.Equivalent) {
 		return false
 	}
-	inputs, otherInputs := a[lastA].passed(fields), b[lastB].passed(fields)
+	inputs, otherInputs := a[lastA].Passed(fields), b[lastB].Passed(fields)
 	if inputs.All || otherInputs.All || !slices.Equal(inputs.Names, otherInputs.Names) {
 		return false
 	}
 	for _, entry := range entries {
-		read := inputsOf(entry)
-		inputs = Fields{Names: append(inputs.Names, read.Names...), All: inputs.All || read.All}
+		read := schema.InputsOf(entry)
+		inputs = schema.Fields{Names: append(inputs.Names, read.Names...), All: inputs.All || read.All}
 	}
 	return sameResults(a[:lastA], b[:lastB], inputs)
 }
 
 // entriesOf returns the entries that yield the fields, by name. ok is false unless the step evaluates a map literal or an edit.
-func (s conversionStep) entriesOf(fields Fields) (entries map[string]expr.Field, ok bool) {
+func entriesOf(s schema.Step, fields schema.Fields) (entries map[string]expr.Field, ok bool) {
 	entries = map[string]expr.Field{}
-	for _, entry := range s.entries() {
-		if fields.has(entry.Name) {
+	for _, entry := range s.Entries() {
+		if fields.Has(entry.Name) {
 			entries[entry.Name] = entry
 		}
 	}
-	return entries, !s.reversed && s.entries() != nil
+	return entries, !s.Reversed && s.Entries() != nil
 }
