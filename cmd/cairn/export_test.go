@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -195,6 +196,51 @@ func TestExport_Definitions(t *testing.T) {
 			t.Errorf("got exit %d, %s; want %q", code, errs, want)
 		}
 	}
+}
+
+func TestExport_Edition(t *testing.T) {
+	t.Parallel()
+	from, to, original := newTestNode(t), newTestNode(t), t.TempDir()
+	export := func(wantEditionFile bool) (folder, warnings string) {
+		t.Helper()
+		folder = filepath.Join(t.TempDir(), "exported")
+		_, warnings = from.succeeds(t, "", "export", "--definitions", folder)
+		if _, err := os.Stat(filepath.Join(folder, "cairn.yaml")); (err == nil) != wantEditionFile {
+			t.Fatalf("cairn.yaml exists = %t (%v), want %t; warnings: %s", err == nil, err, wantEditionFile, warnings)
+		}
+		return folder, warnings
+	}
+	putFiles(t, original, "projections/account.yaml", accountWithFees)
+	from.apply(t, original, "--yes", 0)
+	if _, warnings := export(false); strings.Contains(warnings, "edition") {
+		t.Errorf("got %s without an edition, want no warning about it", warnings)
+	}
+
+	putFiles(t, original, "cairn.yaml", editionLine)
+	from.apply(t, original, "--yes", 0)
+	folder, _ := export(true)
+	from.apply(t, folder, "--dry-run --exit-code", 0)
+	to.apply(t, folder, "--yes", 0)
+	to.apply(t, original, "--dry-run --exit-code", 0)
+
+	// The schema lacks the field that the rule reads. A cluster accepts that from a single definition.
+	from.succeeds(t, `{"schema":{"type":"object","properties":{"cents":{}}}}`, "schema", "put", "Tipped", "1", "-f", "-")
+	const tips = "name: tips\nmatch: {category: till}\nschemas: {Tipped: 1}\nwhen: {Tipped: \"{'last': event.data.cent}\"}\n"
+	from.succeeds(t, tips+editionLine, "projection", "apply", "-f", "-")
+	folder, warnings := export(true)
+	wantParts(t, warnings, "marks this finding as intended", "tips")
+	to.apply(t, folder, "--yes", 0)
+
+	from.succeeds(t, "name: plain\nmatch: {category: till}\nwhen: {Opened: \"{'open': true}\"}", "projection", "apply", "-f", "-")
+	folder, warnings = export(false)
+	wantParts(t, warnings, "has no cairn.yaml", "(plain)")
+	from.apply(t, folder, "--dry-run --exit-code", 0)
+	from.ok(t, "", "projection", "delete", "plain")
+
+	// The "*" rule of account states no version of this type.
+	from.succeeds(t, `{"schema":{"type":"object"},"upcast":"data","examples":[{"old":{},"new":{}}]}`, "schema", "put", "Tipped", "2", "-f", "-")
+	_, warnings = export(false)
+	wantParts(t, warnings, "has no cairn.yaml", "several versions of type Tipped")
 }
 
 func TestExport_Author(t *testing.T) {

@@ -126,9 +126,11 @@ func (x *exporter) fromCluster(ctx context.Context) error {
 	}
 	defer c.Close()
 	if x.definitions != "" {
-		if err := release.Export(ctx, c, x.definitions); err != nil {
+		warnings, err := release.Export(ctx, c, x.a.ReadDocuments, x.definitions)
+		if err != nil {
 			return err
 		}
+		x.a.PrintWarnings(x.definitions, warnings)
 	}
 
 	options := client.ReadOptions{Raw: true} // export events as they were appended

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -20,24 +21,63 @@ import (
 	"cairn/feature/process"
 )
 
-// Export writes the definitions that the token can see to a new folder, in the layout that definitions.Load reads.
-func Export(ctx context.Context, c *client.Client, dir string) error {
+// Export writes the definitions that the token can see to a new folder, in the layout that definitions.Load reads. The warnings
+// concern the folder's edition.
+func Export(ctx context.Context, c *client.Client, read definitions.Reader, dir string) (warnings []string, err error) {
 	all, err := inventory(ctx, c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil { // an existing folder could hold outdated definitions
-		return err
+		return nil, err
 	}
+	editions := map[string]uint32{}
 	for _, s := range unmanaged(all, nil) {
-		if err := export(ctx, c, dir, s); err != nil {
-			return fmt.Errorf("export %s: %w", s, err)
+		if err := export(ctx, c, dir, s, editions); err != nil {
+			return nil, fmt.Errorf("export %s: %w", s, err)
 		}
 	}
-	return nil
+	return exportEdition(read, dir, editions)
 }
 
-func export(ctx context.Context, c *client.Client, dir string, s *Step) error {
+// exportEdition gives the folder the edition of its projections, which editions lists by name. It does so only if they all have
+// the same one, because an edition can change the rows of a projection that was released without it.
+func exportEdition(read definitions.Reader, dir string, editions map[string]uint32) (warnings []string, err error) {
+	var edition uint32
+	for _, e := range editions {
+		edition = max(edition, e)
+	}
+	if edition == 0 {
+		return nil, nil
+	}
+	omitted := fmt.Sprintf("the folder has no %s, so its releases lack the checks of edition %d", definitions.EditionFile, edition)
+	maps.DeleteFunc(editions, func(_ string, e uint32) bool { return e == edition })
+	if len(editions) > 0 {
+		others := strings.Join(slices.Sorted(maps.Keys(editions)), ", ")
+		return []string{fmt.Sprintf("%s: not every projection has that edition (%s); see 'cairn apply edition'", omitted, others)}, nil
+	}
+	set, err := definitions.Load(read, dir)
+	if err == nil {
+		err = set.Adopt(int(edition))
+	}
+	if err != nil { // a "*" rule may reach a type of another folder, without stating its version
+		return []string{fmt.Sprintf("%s: %v", omitted, err)}, nil
+	}
+
+	// A cluster does not record which findings were marked as intended. Without the marks, the folder could not be applied.
+	text := fmt.Appendf(nil, "edition: %d\n", edition)
+	for i, f := range set.Findings() {
+		if i == 0 {
+			text = append(text, "intended:\n"...)
+		}
+		text = fmt.Appendf(text, "- %q\n", f.ID)
+		warnings = append(warnings, fmt.Sprintf("%s marks this finding as intended: %s: %s", definitions.EditionFile, f.Source, f.Message))
+	}
+	return warnings, os.WriteFile(filepath.Join(dir, definitions.EditionFile), text, 0o644)
+}
+
+// export writes the files of one definition. If that is a projection, it adds its edition to editions.
+func export(ctx context.Context, c *client.Client, dir string, s *Step, editions map[string]uint32) error {
 	switch s.Kind {
 	case "schema":
 		typ, version := path.Split(s.Name)
@@ -52,7 +92,9 @@ func export(ctx context.Context, c *client.Client, dir string, s *Step) error {
 		if err != nil {
 			return err
 		}
-		definition, err := cmp.Or(p.Next, &p).FullDefinition()
+		newest := cmp.Or(p.Next, &p)
+		editions[s.Name] = newest.Edition
+		definition, err := newest.FullDefinition()
 		if err != nil {
 			return err
 		}
