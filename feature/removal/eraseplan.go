@@ -460,14 +460,16 @@ func (builder *erasePlanBuilder) addEvent(e *event.Event) {
 	if e.Erased {
 		extractSize = builder.extractSizeAt(e.Position)
 	}
-	// Extracts precede the wipe permit, so no row depends on an event that has the permit but no extract.
-	if extractSize == 0 && builder.deletions.IsWipeable(e.Position) {
+	// Extracts precede the wipe permit, so an event that has the permit but no extract has no data left for any row.
+	isBare := extractSize == 0 && builder.deletions.IsWipeable(e.Position)
+	if isBare {
 		builder.wipeableCount++
-		return
+	} else {
+		builder.PayloadBytes += int64(len(e.Data) + len(e.Meta) + extractSize)
 	}
-	builder.PayloadBytes += int64(len(e.Data) + len(e.Meta) + extractSize)
 	for _, g := range builder.generations {
-		if g.Matches(e) && !slices.Contains(builder.Projections, g.Name) {
+		mayCount := !isBare || !g.Unseen.Has(e.Position) && fold.AppliesWithoutExtract(g, e.Type)
+		if mayCount && g.Matches(e) && !slices.Contains(builder.Projections, g.Name) {
 			builder.Projections = append(builder.Projections, g.Name)
 		}
 	}

@@ -139,7 +139,7 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 	if err != nil {
 		return nil, err
 	}
-	if value == nil && deletions.IsWipeable(e.Position) && !ChangesNoRow(g, e.Type) && g.NeedsNoExtract(e.Type) {
+	if value == nil && deletions.IsWipeable(e.Position) && AppliesWithoutExtract(g, e.Type) {
 		return g.FromExtract(e, &event.Extract{Described: true, Schema: e.Schema}), nil
 	}
 	if value == nil {
@@ -236,6 +236,11 @@ func cutPart(b []byte) (part, rest []byte, ok bool) {
 func ChangesNoRow(g *projection.Generation, typ string) bool {
 	folds, _ := g.Concerns(typ)
 	return !folds && g.Version >= event.ClusterVersionStranded
+}
+
+// AppliesWithoutExtract reports whether a wiped event of a type changes the rows of g even if it has no extract.
+func AppliesWithoutExtract(g *projection.Generation, typ string) bool {
+	return !ChangesNoRow(g, typ) && g.NeedsNoExtract(typ)
 }
 
 // DroppedExtracts returns the index changes that delete the extracts of erased events, if e permits wiping those

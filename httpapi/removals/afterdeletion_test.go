@@ -91,6 +91,25 @@ func TestErase_AfterWipePermit(t *testing.T) {
 	ts.Post("/v1/erasures?dry_run=true", `{"tag":"u"}`).Check(t, 200, `"events":0`)
 }
 
+// A rule that is added later and reads no payload counts deleted events that have no extract.
+func TestErase_AfterWipePermitOfCountedEvent(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	const definition = `{"match":{"category":"a"},"key":"'all'","init":{"n":0},"when":{%s"T":"{'n':state.n+1}"}}`
+	ts.Do("PUT", "/v1/projections/count", fmt.Sprintf(definition, ""), apitest.IsJSON).Check(t, 202)
+	ts.Store.Enforce()
+	ts.Store.AddEvents(event.Event{Stream: "a-1", Type: "Viewed", Data: []byte("{}")}, event.Event{Stream: "a-2", Type: "T", Data: []byte("{}")})
+	ts.Do("DELETE", "/v1/streams/a-1", "").Check(t, 200)
+	releaseDeleted(t, ts)
+	ts.Do("PUT", "/v1/projections/count", fmt.Sprintf(definition, `"Viewed":"{'n':state.n+10}",`), apitest.IsJSON).Check(t, 202)
+	ts.Store.Enforce()
+	ts.Do("GET", "/v1/projections/count/rows/all", "").Check(t, 200, `"n":11`)
+
+	ts.Post("/v1/erasures", `{"stream":"a-1","reason":"r"}`).Check(t, 202, `"events":1`)
+	if ts.Store.Machine.Catalog().Erased("count") == 0 {
+		t.Error("the projection is not recomputed, although it counts the erased event")
+	}
+}
+
 // After a stream has been deleted and erased, no timer has a copy of its events.
 func TestErase_TimersOfDeletedStream(t *testing.T) {
 	for _, target := range []string{`"stream":"a-1"`, `"tag":"u"`} {
