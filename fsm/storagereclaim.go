@@ -103,10 +103,13 @@ func (s *Storage) urgentDeletedPayloads(ctx context.Context, img *image, through
 	}
 
 	// The plans of earlier releases omit the events that a deletion permits wiping. No plan can find such a timer by its contents.
-	current := s.core.published.get()
-	mayBeUnlisted := func(position uint64) bool {
-		return current.member.version < event.ClusterVersionErasedDeletions || current.Deletions.IsDeletedTimerCopy(position)
+	v := s.core.View(0)
+	defer v.Close()
+	mayOmitAny, err := v.mayHaveOlderErasure(ctx, img.sweptPosition())
+	if err != nil {
+		return nil, err
 	}
+	mayBeUnlisted := func(position uint64) bool { return mayOmitAny || v.Deletions.IsDeletedTimerCopy(position) }
 	for first, last := range img.segmentRanges(through) {
 		payloads := deleted.Within(first, last)
 		isLast := last == math.MaxUint64
@@ -117,6 +120,28 @@ func (s *Storage) urgentDeletedPayloads(ctx context.Context, img *image, through
 		}
 	}
 	return urgent, nil
+}
+
+// mayHaveOlderErasure reports whether an erasure after a position may precede event.ClusterVersionErasedDeletions.
+func (v *View) mayHaveOlderErasure(ctx context.Context, after uint64) (bool, error) {
+	if v.version < event.ClusterVersionErasedDeletions {
+		return true, nil
+	}
+	first := func(stream string, after uint64, matches func(*event.Event) bool) (position uint64, err error) {
+		err = v.Each(ctx, Selection{Filter: event.Filter{Stream: stream}, After: after}, func(e *event.Event) (bool, error) {
+			if matches(e) {
+				position = e.Position
+			}
+			return position == 0, nil
+		})
+		return position, err
+	}
+	erasure, err := first(event.StreamErasures, after, event.IsErasure)
+	if err != nil || erasure == 0 {
+		return false, err
+	}
+	upgrade, err := first(event.StreamLog, erasure, func(e *event.Event) bool { return e.Type == event.TypeClusterVersion })
+	return upgrade > 0, err
 }
 
 // SegmentSizes returns the first position and the uncompressed size of each segment, including the one that is being written.

@@ -97,8 +97,10 @@ func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 // An erasure that release 0.9 has planned omits the selected events that had a wipe permit, so it must wait for all of them.
 func TestWipeSegments_DeletedPayloadsBeforeErasure(t *testing.T) {
 	const secret = "Secretia"
-	for version, wantLeft := range map[uint32]bool{event.ClusterVersionErasedDeletions - 1: false, event.ClusterVersionErasedDeletions: true} {
-		m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedgerAt(t, version)
+	const older, newer = event.ClusterVersionErasedDeletions - 1, event.ClusterVersionErasedDeletions
+	type versions struct{ atErasure, atWipe uint32 }
+	for version, wantLeft := range map[versions]bool{{older, older}: false, {older, newer}: false, {newer, newer}: true} {
+		m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedgerAt(t, version.atErasure)
 		defer m.Close()
 		Outcomes(t, m, l.Logs)
 		Decided(t, m, l.Add(Appended(One("account-1", "Named", func(e *event.Event) { e.Data = []byte(`"` + secret + `"`) }))))
@@ -109,6 +111,9 @@ func TestWipeSegments_DeletedPayloadsBeforeErasure(t *testing.T) {
 		Decided(t, m, l.Add(Deleting(t, m, removal.DeleteTarget{Stream: "account-1"})...))
 		PermitDeletionWipes(t, l, m, func() {})
 		Decided(t, m, l.Add(Erasing(t, m, erased)))
+		if version.atWipe != version.atErasure {
+			Decided(t, m, l.Add(SystemCommand(t, event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: version.atWipe})))
+		}
 		Outcomes(t, m, PermitErasureWipes(t, l, m, NextErasureToPermit(m)))
 		m.AwaitSavepoint()
 		Take(t, m, OpenStore(t, m.FS, m))
@@ -117,7 +122,7 @@ func TestWipeSegments_DeletedPayloadsBeforeErasure(t *testing.T) {
 		err := m.Storage().WipeSegments(t.Context(), through)
 		isLeft := strings.Contains(logBytes(t, m.FS, m), hex.EncodeToString([]byte(secret)))
 		if err != nil || isLeft != wantLeft {
-			t.Errorf("version %d: the deleted payload is left: %t, %v; want %t", version, isLeft, err, wantLeft)
+			t.Errorf("versions %+v: the deleted payload is left: %t, %v; want %t", version, isLeft, err, wantLeft)
 		}
 	}
 }
