@@ -170,8 +170,13 @@ func meant(r *history.Erase, e *history.Event, position uint64) bool {
 	return matchesStream || matchesTag || slices.Contains(r.Positions, position)
 }
 
-// checkAsked finds events that are erased without a request.
+// checkAsked finds events that are erased without a request. The leader may continue a requested erasure with the batches of
+// extracts, which have copies of fields of deleted events.
 func (v *evidence) checkAsked(requests map[string]*history.Op, verdict *Verdict) {
+	requested := map[string]bool{} // by erasure ID
+	isOtherThanExtracts := func(p uint64) bool {
+		return p == 0 || p > uint64(len(v.log)) || v.log[p-1].Stream != event.StreamExtracts
+	}
 	for i := range v.log {
 		e := stored(&v.log[i])
 		if !event.IsErasure(&e) {
@@ -182,11 +187,15 @@ func (v *evidence) checkAsked(requests map[string]*history.Op, verdict *Verdict)
 			verdict.problem("position %d is not a valid erasure: %v", i+1, err)
 			continue
 		}
+		if requested[body.Erasure] && !slices.ContainsFunc(body.Positions, isOtherThanExtracts) {
+			continue
+		}
 		op := requests[body.Reason]
 		if op == nil || op.Start > v.seen[i] {
 			verdict.problem("no client requested the erasure at position %d (%s)", i+1, body.Reason)
 			continue
 		}
+		requested[body.Erasure] = true
 		for _, p := range body.Positions {
 			if p == 0 || p > uint64(i) || !meant(op.Erase, &v.log[p-1], p) {
 				verdict.problem("the erasure at position %d erases position %d, which %s did not request", i+1, p, opName(op))

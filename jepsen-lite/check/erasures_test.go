@@ -120,6 +120,28 @@ func TestErasures(t *testing.T) {
 	}
 }
 
+// The leader may erase extracts without a request of their own, but nothing else, and only as part of a requested erasure.
+func TestErasures_OfExtracts(t *testing.T) {
+	const requested = `{"erasure":"e","reason":"r","positions":[1],"through":2}`
+	for second, wantValid := range map[string]bool{
+		`{"erasure":"e","reason":"extracts","positions":[2],"through":3}`:     true,
+		`{"erasure":"e","reason":"extracts","positions":[1,2],"through":3}`:   false,
+		`{"erasure":"other","reason":"extracts","positions":[2],"through":3}`: false,
+	} {
+		v := &evidence{seen: make([]time.Duration, 4), log: []history.Event{
+			{Position: 1, Stream: "person-a"},
+			{Position: 2, Stream: event.StreamExtracts},
+			{Position: 3, Stream: event.StreamErasures, Type: event.TypePayloadsErased, Data: []byte(requested)},
+			{Position: 4, Stream: event.StreamErasures, Type: event.TypePayloadsErased, Data: []byte(second)},
+		}}
+		verdict := Verdict{Counts: map[string]int64{}}
+		v.checkAsked(map[string]*history.Op{"r": {Erase: &history.Erase{Stream: "person-a"}}}, &verdict)
+		if isValid := len(verdict.Problems) == 0; isValid != wantValid {
+			t.Errorf("%s: got the problems %q, want valid = %t", second, verdict.Problems, wantValid)
+		}
+	}
+}
+
 // An erasure may omit an event only if an earlier release has removed its payload, and left no extract.
 func TestErasures_NothingLeft(t *testing.T) {
 	v := &evidence{log: make([]history.Event, 8), byStream: map[string][]int{event.StreamExtracts: {6}, event.StreamDeletions: {7}}}
