@@ -10,17 +10,16 @@ import (
 )
 
 // span is a byte range within a record header.
-type span struct{ from, to int }
+type span struct{ from, to uint32 }
 
 // decoder reads record headers. It reuses its buffers, so that most headers need no allocation.
 //
 // A header is a sequence of numbered fields in the protocol buffers wire format; recordheader.go lists them. parse
-// copies no bytes: it records each field's number value, or the span of its bytes, in arrays indexed by field number.
+// copies no bytes: it records each field's number value, or the span of its bytes, in an array indexed by field number.
 type decoder struct {
 	header []byte // the most recently parsed header; owned by the caller
 	tags   []span
-	fields [lastField + 1]span
-	number [lastField + 1]uint64 // values of the varint and fixed64 fields
+	number [lastField + 1]uint64 // values of the varint and fixed64 fields; for the others, see span
 	seen   uint64                // bitmask of the known fields present in the header
 
 	// texts is an append-only arena that backs the strings of decoded events. Retaining one string keeps its whole
@@ -31,10 +30,17 @@ type decoder struct {
 	onWiped func(position uint64) // optional; verify calls it for each event whose payload was zeroed
 }
 
-func (d *decoder) digest() []byte {
-	s := d.fields[fieldDigest]
+// span returns the range of a length-delimited field, which is empty if the field is absent.
+func (d *decoder) span(field int) span {
+	return span{uint32(d.number[field] >> 32), uint32(d.number[field])}
+}
+
+func (d *decoder) bytes(field int) []byte {
+	s := d.span(field)
 	return d.header[s.from:s.to]
 }
+
+func (d *decoder) digest() []byte { return d.bytes(fieldDigest) }
 
 // text returns one string that holds the most recently parsed header followed by its UUIDs in text form, in field
 // order. The event's string fields are sliced from it.
@@ -48,9 +54,8 @@ func (d *decoder) text() string {
 	start := d.texts.Len()
 	d.texts.Write(d.header)
 	for rest := d.seen & uuidFields; rest != 0; rest &= rest - 1 { // visits the set bits, lowest first
-		s := d.fields[bits.TrailingZeros64(rest)]
 		var u [uuidtext.Size]byte
-		d.texts.Write(uuidtext.Append(u[:0], d.header[s.from:s.to]))
+		d.texts.Write(uuidtext.Append(u[:0], d.bytes(bits.TrailingZeros64(rest))))
 	}
 	return d.texts.String()[start:]
 }
@@ -59,38 +64,61 @@ func (d *decoder) text() string {
 func (d *decoder) parse(header []byte) error {
 	d.header = header
 	d.tags = d.tags[:0]
-	d.fields = [lastField + 1]span{}
 	d.number = [lastField + 1]uint64{}
 	d.seen = 0
 	previousField := uint64(0)
 	for off := 0; off < len(header); {
 		key, n := uint64(header[off]), 1
 		if key >= 0x80 { // the varint has more than one byte
-			key, n = uvarint(header[off:])
-		}
-		if n == 0 {
-			return formatError("header: field number is truncated")
+			if key, n = uvarint(header[off:]); n == 0 {
+				return formatError("header: field number is truncated")
+			}
 		}
 		off += n
 		field, wire := key>>3, key&7
-		illegalRepeat := field == previousField && field <= lastField && field != fieldTag
-		if field == 0 || field < previousField || illegalRepeat {
+		mayRepeat := field == fieldTag || field > lastField
+		if field < previousField || field == previousField && !mayRepeat {
 			return formatError("header: fields are not in ascending order")
 		}
 		previousField = field
 		if field <= lastField && wire != wireOf[formOf[field]] {
 			return formatError("header: field has the wrong wire type")
 		}
-		n, number, content := value(header, off, wire)
-		if n == 0 {
-			return formatError("header: value is truncated")
+
+		var number uint64 // for wireBytes, the length of the content
+		switch {
+		case wire == wireFixed64 && len(header)-off >= 8:
+			number, n = binary.LittleEndian.Uint64(header[off:]), 8
+		case wire != wireVarint && wire != wireBytes || off == len(header):
+			n = 0
+		case header[off] < 0x80:
+			number, n = uint64(header[off]), 1
+		default:
+			number, n = uvarint(header[off:])
 		}
 		off += n
+		if n == 0 || wire == wireBytes && number > uint64(len(header)-off) {
+			return formatError("header: value is truncated")
+		}
+		value := number
+		if wire == wireBytes {
+			value = uint64(off)<<32 | (uint64(off) + number)
+			off += int(number)
+		}
 		if field > lastField {
 			continue
 		}
-		if err := d.set(int(field), number, content); err != nil {
-			return err
+
+		d.seen |= 1 << field
+		d.number[field] = value
+		rule := &formRules[formOf[field]]
+		if number < rule.least || number > rule.most {
+			return rule.violation
+		}
+		if field == fieldTag {
+			d.tags = append(d.tags, d.span(fieldTag))
+		} else if formOf[field] == formOtherID && !d.isOtherID(int(field)) {
+			return rule.violation
 		}
 	}
 
@@ -100,76 +128,24 @@ func (d *decoder) parse(header []byte) error {
 	return nil
 }
 
-// value decodes the field value at header[off:]. It returns the encoded length and either the numeric value or the span
-// of the bytes. n is 0 if the value is truncated or its wire type is unknown.
-func value(header []byte, off int, wire uint64) (n int, number uint64, s span) {
-	switch wire {
-	case wireVarint:
-		number, n = uvarint(header[off:])
-		return n, number, span{}
-	case wireFixed64:
-		if len(header)-off < 8 {
-			return 0, 0, span{}
-		}
-		return 8, binary.LittleEndian.Uint64(header[off:]), span{}
-	case wireBytes:
-		if off < len(header) && header[off] < 0x80 { // fast path: a one-byte length
-			n = 1
-			number = uint64(header[off])
-		} else {
-			number, n = uvarint(header[off:])
-		}
-		length := number
-		if n == 0 || length > uint64(len(header)-off-n) {
-			return 0, 0, span{}
-		}
-		from := off + n
-		return n + int(length), 0, span{from, from + int(length)}
-	}
-	return 0, 0, span{}
+// formRules has the bounds of each form, which apply to the value of a number, and to the length of anything else.
+var formRules = [...]struct {
+	least, most uint64
+	violation   error
+}{
+	formNumber:   {1, math.MaxUint64, formatError("header: position, version or caller number is zero")},
+	formSmall:    {1, math.MaxUint32, formatError("header: number is out of bounds")},
+	formFlag:     {1, 1, formatError("header: flag is not 1")},
+	formFixed:    {0, math.MaxUint64, nil},
+	formText:     {0, math.MaxUint64, nil},
+	formSomeText: {1, math.MaxUint64, formatError("header: text field is empty")},
+	formHash:     {digestSize, digestSize, formatError("header: digest has the wrong size")},
+	formUUID:     {16, 16, formatError("header: UUID has the wrong size")},
+	formOtherID:  {1, math.MaxUint64, formatError("header: id is not canonically encoded")},
 }
 
-// set stores and checks the value of a known field.
-func (d *decoder) set(field int, number uint64, content span) error {
-	d.seen |= 1 << field
-	d.number[field] = number
-	d.fields[field] = content
-	size := content.to - content.from
-	switch formOf[field] {
-	case formNumber:
-		if number == 0 {
-			return formatError("header: position, version or caller number is zero")
-		}
-	case formFlag:
-		if number != 1 {
-			return formatError("header: flag is not 1")
-		}
-	case formSmall:
-		if number == 0 || number > math.MaxUint32 {
-			return formatError("header: number is out of bounds")
-		}
-	case formHash:
-		if size != digestSize {
-			return formatError("header: digest has the wrong size")
-		}
-	case formText:
-		if field == fieldTag {
-			d.tags = append(d.tags, content)
-		}
-	case formUUID:
-		if size != 16 {
-			return formatError("header: UUID has the wrong size")
-		}
-	case formOtherID:
-		_, isUUID := uuidtext.Parse(d.header[content.from:content.to])
-		hasUUIDField := d.seen&(1<<(field-1)) != 0 // the preceding field holds the same ID if that is a UUID
-		if hasUUIDField || size == 0 || isUUID {
-			return formatError("header: id is not canonically encoded")
-		}
-	case formSomeText:
-		if size == 0 {
-			return formatError("header: text field is empty")
-		}
-	}
-	return nil
+// isOtherID reports whether a field of formOtherID is the canonical encoding of its ID. The preceding field is the one for UUIDs.
+func (d *decoder) isOtherID(field int) bool {
+	_, isUUID := uuidtext.Parse(d.bytes(field))
+	return !isUUID && d.seen&(1<<(field-1)) == 0
 }

@@ -215,7 +215,10 @@ func (d *decoder) event(header []byte, e *event.Event) error {
 		return err
 	}
 	text := d.text()
-	str := func(field int) string { return text[d.fields[field].from:d.fields[field].to] }
+	str := func(field int) string {
+		s := d.span(field)
+		return text[s.from:s.to]
+	}
 	uuids := len(header)
 	id := func(field int) string {
 		if d.seen&(1<<field) == 0 {
