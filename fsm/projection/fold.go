@@ -23,6 +23,8 @@ type Input struct {
 	dataErr    error
 	metaErr    error
 	steps      int // of all evaluations since Reset
+	runner     expr.Runner
+	isDeferred bool // the state of the current evaluation may have deferred members
 	parts
 	selective
 }
@@ -44,10 +46,15 @@ func (in *Input) Type() string { return in.event.Type }
 
 // Reset sets in to what NewInputWithin returns, and reuses its memory.
 func (in *Input) Reset(e *event.Event, b *Budget) {
+	in.members = expr.EventMembers(e)
+	in.begin(e, b)
+}
+
+// begin is Reset for a caller that sets the members of the event.
+func (in *Input) begin(e *event.Event, b *Budget) {
 	in.bind(e.History)
 	in.event = e
 	in.budget = b
-	in.members = expr.EventMembers(e)
 	in.data = false
 	in.meta = false
 	in.dataErr = nil
@@ -64,7 +71,7 @@ func (in *Input) bind(isHistory bool) {
 	in.value = in.value.WithHistory(isHistory)
 }
 
-// run evaluates a program. The first of its variables is the event, in.value.
+// run evaluates a program. The first of its variables is the event, in.value. A map that it returns is valid until the next call.
 func (in *Input) run(p *program, values ...expr.Value) (expr.Value, error) {
 	if err := in.parse(p.needData, p.ofMeta); err != nil {
 		return expr.Value{}, err
@@ -74,8 +81,11 @@ func (in *Input) run(p *program, values ...expr.Value) (expr.Value, error) {
 		values = append(append(make([]expr.Value, 0, 3), values...), in.part) // stays on the stack
 		maxSteps = min(maxSteps, in.share())
 	}
+	if in.isDeferred {
+		maxSteps = expr.DeferredSteps(maxSteps)
+	}
 
-	v, steps, err := p.EvalWithin(maxSteps, values...)
+	v, steps, err := in.runner.EvalWithin(p.Program, maxSteps, values...)
 	in.steps += steps
 	if budgetErr := in.budget.spend(steps); budgetErr != nil {
 		return expr.Value{}, budgetErr

@@ -53,6 +53,8 @@ type code struct {
 	others *rules            // rules for all other event types
 
 	numbered []*rules // all rules, by rules.number
+
+	readsState func(member string) bool // reports whether a rule "when" or "ends" may read a member of the state
 }
 
 // rules are the rules for the events of one type.
@@ -205,7 +207,19 @@ func compileExpressions(d *Definition, engine int) (p *code, err error) {
 		p.rules[typ] = rulesOf(typ)
 	}
 	delete(p.rules, "*") // "*" is not an event type; its rules are in p.others
+	p.readsState = stateReads(slices.Concat(slices.Collect(maps.Values(when)), slices.Collect(maps.Values(ends))))
 	return p, nil
+}
+
+// stateReads returns a function that reports whether one of the programs may read a member of the state.
+func stateReads(programs []*program) func(member string) bool {
+	members := map[string]bool{}
+	for _, p := range programs {
+		if readsAll := p.AddMembers(members, "state"); readsAll {
+			return func(string) bool { return true }
+		}
+	}
+	return func(member string) bool { return members[member] }
 }
 
 // compiler compiles the expressions of one definition.

@@ -80,7 +80,11 @@ func (in *Input) Select(p *Projection, e *event.Event) {
 }
 
 func (in *Input) selectFor(p *Projection, e *event.Event, r *rules, n *needs, payload *Payload) {
-	in.Reset(e, nil)
+	in.begin(e, nil)
+	for _, i := range r.needs.members {
+		in.members[i] = expr.EventMember(e, i)
+	}
+	in.members[expr.EventData] = expr.Value{}
 	in.nameFor(p)
 	in.rules = r
 	in.size = len(e.Data) + len(e.Meta)

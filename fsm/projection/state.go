@@ -10,11 +10,12 @@ import (
 // as a value instead, with identical results. The zero value represents a row that does not exist. A copy is independent of its
 // original.
 type State struct {
-	text     []byte // nil if it has not been written since the last change
-	value    expr.Value
-	isParsed bool
-	maxSize  int // upper bound on the size of the JSON
-	shared   int // bytes of the events whose memory value may share
+	text       []byte // nil if it has not been written since the last change
+	value      expr.Value
+	isParsed   bool
+	isDeferred bool // value may have deferred members; see expr.MergeReparsed
+	maxSize    int  // upper bound on the size of the JSON
+	shared     int  // bytes of the events whose memory value may share
 }
 
 // maxShared is the value of State.shared at which a state is parsed again, which releases the events.
@@ -54,6 +55,10 @@ func (p *Projection) ValueOf(s *State) (_ expr.Value, err error) {
 		}
 		s.isParsed = true
 	}
+	if s.isDeferred {
+		s.value = expr.Settled(s.value)
+		s.isDeferred = false
+	}
 	return s.value, nil
 }
 
@@ -71,14 +76,27 @@ func (p *Projection) Violated(s *State, in *Input) (*Violation, error) {
 
 // Advance is like Step without guards. in must come from Input.Select or Input.Unpack. An error leaves s unchanged.
 func (p *Projection) Advance(s *State, in *Input) (changed bool, err error) {
-	when, ends := in.rules.when, in.rules.ends
-	if when == nil && (ends == nil || !s.Exists()) {
+	if in.rules.when == nil && (in.rules.ends == nil || !s.Exists()) {
 		return false, nil
+	}
+	if s.isDeferred { // only an evaluation of the settled state defines errors
+		in.isDeferred = true
+		changed, err = p.advance(s, s.value, in)
+		in.isDeferred = false
+		if err == nil {
+			return changed, nil
+		}
 	}
 	before, err := p.ValueOf(s)
 	if err != nil {
 		return false, err
 	}
+	return p.advance(s, before, in)
+}
+
+// advance applies the rules to s, whose value is before.
+func (p *Projection) advance(s *State, before expr.Value, in *Input) (changed bool, err error) {
+	when, ends := in.rules.when, in.rules.ends
 	next := *s
 	var patch expr.Value
 	if when != nil {
@@ -89,7 +107,7 @@ func (p *Projection) Advance(s *State, in *Input) (changed bool, err error) {
 			next.maxSize = len(p.def.Init)
 		}
 		next.shared += in.size
-		if err := next.merge(before, patch); err != nil {
+		if err := next.merge(before, patch, p.code().readsState); err != nil {
 			return false, fmt.Errorf("%s: %w", when.path, err)
 		}
 	}
@@ -108,13 +126,13 @@ func (p *Projection) Advance(s *State, in *Input) (changed bool, err error) {
 }
 
 // merge applies a patch to s, whose value is before.
-func (s *State) merge(before, patch expr.Value) error {
+func (s *State) merge(before, patch expr.Value, isRead func(member string) bool) error {
 	after, growth, ok := before, 0, patch.Kind() == expr.Null
 	if patch.Kind() == expr.Map {
-		after, growth, ok = expr.MergeReparsed(before, patch, MaxState)
+		after, growth, ok = expr.MergeReparsed(before, patch, MaxState, isRead)
 	}
 	if ok && s.shared <= maxShared {
-		*s = State{value: after, isParsed: true, maxSize: s.maxSize + growth, shared: s.shared}
+		*s = State{value: after, isParsed: true, isDeferred: true, maxSize: s.maxSize + growth, shared: s.shared}
 		if s.maxSize <= MaxState || s.write() == nil {
 			return nil
 		}

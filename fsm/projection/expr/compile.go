@@ -3,6 +3,7 @@ package expr
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -47,6 +48,9 @@ type compiled struct {
 	kinds   kinds
 	path    string // field path for error messages, such as "event.data"; "" for other expressions
 	literal bool   // the value is constant, so run needs no frame and never fails
+
+	fixedMap *fixedMap // set if the expression is a map literal with constant names
+	slot     int       // one more than the slot if the expression is a variable; otherwise 0
 }
 
 // sourcePos is a 1-based line and column in the expression's source.
@@ -187,7 +191,7 @@ func (c *compiler) ident(name string, at sourcePos) (compiled, error) {
 
 func variableOf(v variable) compiled {
 	slot := v.slot
-	return compiled{run: func(f *frame) (Value, error) { return f.slots[slot], nil }, kinds: anything, path: v.name}
+	return compiled{run: func(f *frame) (Value, error) { return f.slots[slot], nil }, kinds: anything, path: v.name, slot: slot + 1}
 }
 
 // outer returns the record of what the expression reads of a variable of the program. It returns
@@ -268,7 +272,28 @@ func (c *compiler) member(operand ast.Expr, name string, at sourcePos, optional 
 		}
 		return Value{}, at.fail("%s has no member %s", orPart(receiver.path), quote(name))
 	}
+	if receiver.slot > 0 && !optional {
+		out.run = variableMember(receiver.slot-1, name, out.run)
+	}
 	return out, nil
+}
+
+// variableMember returns a shortcut for variable.name, the most frequent expression. It calls general unless the member exists.
+func variableMember(slot int, name string, general eval) eval {
+	likely := max(slices.Index(EventNames, name), 0)
+	return func(f *frame) (Value, error) {
+		v := &f.slots[slot]
+		if v.kind != Map {
+			return general(f)
+		}
+		if n := v.node; likely < len(n.names) && n.names[likely] == name {
+			return n.values[likely], nil
+		}
+		if i := v.node.find(name); i >= 0 {
+			return v.node.values[i], nil
+		}
+		return general(f)
+	}
 }
 
 // eventKinds holds the static types of the fields that every event has.

@@ -33,15 +33,15 @@ const longSteps = 32
 
 // long converts the Number v to the arbitrary-precision decimal d.
 func (decimals) long(v Value, d *apd.Decimal) error {
-	if v.text == "" {
+	if v.text() == "" {
 		d.SetFinite(int64(v.bits), v.part)
 		return nil
 	}
-	if len(v.text) > maxNumber {
-		return fmt.Errorf("the number %s has more than %d digits", clip(v.text), maxNumber)
+	if len(v.text()) > maxNumber {
+		return fmt.Errorf("the number %s has more than %d digits", clip(v.text()), maxNumber)
 	}
 
-	text := v.text
+	text := v.text()
 	exponent := 0
 	if e := strings.IndexAny(text, "eE"); e >= 0 {
 		exponent, _ = strconv.Atoi(text[e+1:]) // if it is out of range, Atoi returns the nearest int
@@ -62,10 +62,10 @@ func (decimals) long(v Value, d *apd.Decimal) error {
 		return err
 	}
 	if lost.Inexact() && d.Exponent > 0 {
-		return fmt.Errorf("the number %s has more than %d digits before its decimal point", clip(v.text), precision)
+		return fmt.Errorf("the number %s has more than %d digits before its decimal point", clip(v.text()), precision)
 	}
 	if leading(d) > maxExponent {
-		return fmt.Errorf("the number %s is out of range", clip(v.text))
+		return fmt.Errorf("the number %s is out of range", clip(v.text()))
 	}
 	if leading(d) < -maxExponent {
 		d.SetInt64(0)
@@ -100,7 +100,7 @@ func valueOf(d *apd.Decimal, lost apd.Condition) (Value, error) {
 	}
 	digits := d.Coeff.Append(nil, 10)
 	text := appendDigits(nil, d.Negative, digits, int(d.Exponent))
-	return Value{kind: Number, text: string(text)}, nil
+	return numberText(string(text)), nil
 }
 
 // appendSmall appends the canonical text of s to dst.
@@ -152,13 +152,15 @@ func appendDigits(dst []byte, negative bool, digits []byte, exp int) []byte {
 }
 
 // read charges the evaluation's step budget for parsing two numbers.
-func (decimals) read(f *frame, a, b Value) error { return f.spend((len(a.text) + len(b.text)) >> 4) }
+func (decimals) read(f *frame, a, b Value) error {
+	return f.spend((len(a.text()) + len(b.text())) >> 4)
+}
 
 func (d decimals) literal(text string, near float64) (Value, error) {
 	if !isInteger(text) && math.Signbit(near) {
 		text = "-" + text
 	}
-	return d.change(&frame{work: maxWork}, same, Value{kind: Number, text: text})
+	return d.change(&frame{work: maxWork}, same, numberText(text))
 }
 
 func (d decimals) calculate(f *frame, sign byte, a, b Value) (Value, error) {
@@ -359,12 +361,12 @@ func (d decimals) integer(f *frame, v Value) (int64, error) {
 }
 
 func (d decimals) text(f *frame, v Value) (string, error) {
-	if v.text != "" && isInteger(v.text) && v.text != "-0" {
-		return v.text, nil
+	if v.text() != "" && isInteger(v.text()) && v.text() != "-0" {
+		return v.text(), nil
 	}
 	n, err := d.change(f, same, v)
-	if err != nil || n.text != "" {
-		return n.text, err
+	if err != nil || n.text() != "" {
+		return n.text(), err
 	}
 	s, _ := n.small()
 	return string(appendSmall(nil, s)), nil

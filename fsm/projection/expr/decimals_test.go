@@ -20,7 +20,7 @@ func anyDecimal() *rapid.Generator[string] {
 	)
 }
 
-func number(text string) Value { return Value{kind: Number, text: text} }
+func number(text string) Value { return numberText(text) }
 
 func textOf(t *rapid.T, v Value) string {
 	b, err := v.AppendJSON(nil, 1<<20)
@@ -55,10 +55,10 @@ func TestDecimals_Exact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := &frame{program: p, work: maxWork}
 		a, b := read(t, p, f, anyDecimal().Draw(t, "a")), read(t, p, f, anyDecimal().Draw(t, "b"))
-		x, _ := new(big.Rat).SetString(a.text)
-		y, _ := new(big.Rat).SetString(b.text)
+		x, _ := new(big.Rat).SetString(a.text())
+		y, _ := new(big.Rat).SetString(b.text())
 		if order, err := p.compare(f, a, b); err == nil && order != x.Cmp(y) {
-			t.Fatalf("%s is compared with %s as %d", a.text, b.text, order)
+			t.Fatalf("%s is compared with %s as %d", a.text(), b.text(), order)
 		}
 		for sign, op := range map[byte]func(z, x, y *big.Rat) *big.Rat{'+': (*big.Rat).Add, '-': (*big.Rat).Sub, '*': (*big.Rat).Mul, '/': (*big.Rat).Quo} {
 			if sign == '/' && y.Sign() == 0 {
@@ -67,7 +67,7 @@ func TestDecimals_Exact(t *testing.T) {
 			got, err := p.calculate(f, sign, a, b)
 			long, longErr := decimals{}.calculateLong(sign, a, b)
 			if fmt.Sprint(err) != fmt.Sprint(longErr) || err == nil && textOf(t, got) != textOf(t, long) {
-				t.Fatalf("%s %c %s: %v, %v, but %v, %v with more digits", a.text, sign, b.text, got, err, long, longErr)
+				t.Fatalf("%s %c %s: %v, %v, but %v, %v with more digits", a.text(), sign, b.text(), got, err, long, longErr)
 			}
 			if err != nil {
 				continue // too many digits before the point, or out of range
@@ -80,7 +80,7 @@ func TestDecimals_Exact(t *testing.T) {
 			most.Quo(most, new(big.Rat).SetInt(new(big.Int).Exp(big.NewInt(10), big.NewInt(33), nil)))
 			tiny, _ := new(big.Rat).SetString("1e-6143")
 			if off.Abs(off).Cmp(most) > 0 && off.Cmp(tiny) > 0 || off.Cmp(big.NewRat(1, 1)) >= 0 {
-				t.Fatalf("%s %c %s = %s, off by %s", a.text, sign, b.text, text, off.FloatString(60))
+				t.Fatalf("%s %c %s = %s, off by %s", a.text(), sign, b.text(), text, off.FloatString(60))
 			}
 			if again, err := p.change(f, same, number(text)); err != nil || textOf(t, again) != text {
 				t.Fatalf("%s is written again as %v, %v", text, again, err)
@@ -94,7 +94,7 @@ func TestDecimals_Integers(t *testing.T) {
 	p := &Program{engine: Decimals, arithmetic: decimals{}}
 	rapid.Check(t, func(t *rapid.T) {
 		a := number(anyDecimal().Filter(func(s string) bool { return !strings.Contains(s, "6144") }).Draw(t, "a"))
-		x, _ := new(big.Rat).SetString(a.text)
+		x, _ := new(big.Rat).SetString(a.text())
 		floor := new(big.Int).Div(x.Num(), x.Denom()) // the denominator is positive
 		ceil := new(big.Int).Neg(new(big.Int).Div(new(big.Int).Neg(x.Num()), x.Denom()))
 		trunc := floor
@@ -112,8 +112,8 @@ func TestDecimals_Integers(t *testing.T) {
 				continue
 			}
 			// Operands with more than 34 digits are rounded first.
-			if is, _ := new(big.Rat).SetString(textOf(t, got)); is.Cmp(new(big.Rat).SetInt(want)) != 0 && len(strings.Trim(a.text, "-0.")) < 34 {
-				t.Fatalf("function %d of %s is %s, not %s", how, a.text, textOf(t, got), want)
+			if is, _ := new(big.Rat).SetString(textOf(t, got)); is.Cmp(new(big.Rat).SetInt(want)) != 0 && len(strings.Trim(a.text(), "-0.")) < 34 {
+				t.Fatalf("function %d of %s is %s, not %s", how, a.text(), textOf(t, got), want)
 			}
 		}
 	})

@@ -17,7 +17,9 @@ const maxInteger = 1 << 53
 // maxDigits limits the length in bytes of a number used in arithmetic. A double needs far fewer digits.
 const maxDigits = 40
 
-func doubleOf(f float64) Value { return Value{kind: Number, double: true, bits: math.Float64bits(f)} }
+func doubleOf(f float64) Value {
+	return Value{head: head{kind: Number, double: true}, bits: math.Float64bits(f)}
+}
 
 var errNotFinite = fmt.Errorf("the result is out of the range of numbers")
 
@@ -32,11 +34,11 @@ func finite(f float64) (Value, error) {
 // written, and for numbers that are out of range.
 func (doubles) number(f *frame, v Value) (float64, error) {
 	switch {
-	case v.text != "":
-		if err := f.spend(doubleSteps(v.text)); err != nil {
+	case v.text() != "":
+		if err := f.spend(doubleSteps(v.text())); err != nil {
 			return 0, err
 		}
-		return parseDouble(v.text)
+		return parseDouble(v.text())
 	case v.double:
 		return math.Float64frombits(v.bits), nil
 	}
@@ -269,8 +271,8 @@ func (d doubles) integer(f *frame, v Value) (int64, error) {
 }
 
 func (d doubles) text(f *frame, v Value) (string, error) {
-	if v.text != "" && isInteger(v.text) && v.text != "-0" {
-		return v.text, nil
+	if v.text() != "" && isInteger(v.text()) && v.text() != "-0" {
+		return v.text(), nil
 	}
 	n, err := d.number(f, v)
 	if err != nil {

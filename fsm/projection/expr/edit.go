@@ -110,7 +110,7 @@ func (f *frame) replaceMembers(old Value, names []string, added *node) (Value, e
 	}
 	out.names = append(out.names, added.names[next:]...)
 	out.values = append(out.values, added.values[next:]...)
-	return Value{kind: Map, node: out}, nil
+	return Value{head: head{kind: Map}, node: out}, nil
 }
 
 // splitEdits returns the sorted names and the entries of a chain of edits of the first variable. names is nil for any other

@@ -8,28 +8,67 @@ var EventNames = []string{
 	"causation_id", "compensates", "correlation_id", "data", "id", "meta", "position", "stream", "tags", "time", "type", "version",
 }
 
-// Indexes of "data", "meta" and "type" in EventNames.
+// Indexes in EventNames.
 const (
-	EventData = 3
-	EventMeta = 5
-	EventType = 10
+	eventCausationID = iota
+	eventCompensates
+	eventCorrelationID
+	EventData
+	eventID
+	EventMeta
+	eventPosition
+	eventStream
+	eventTags
+	eventTime
+	EventType
+	eventVersion
 )
 
 // EventMembers returns the values of EventNames for an event. Data and meta are null: the caller
 // parses them if an expression reads them.
-func EventMembers(e *event.Event) [12]Value {
-	tags := noTags
-	if len(e.Tags) > 0 {
-		list := make([]Value, len(e.Tags))
-		for i, tag := range e.Tags {
-			list[i] = TextOf(tag)
-		}
-		tags = ListOf(list...)
+func EventMembers(e *event.Event) (members [12]Value) {
+	for i := range members {
+		members[i] = EventMember(e, i)
 	}
-	return [12]Value{
-		TextOf(e.CausationID), TextOf(e.Compensates), TextOf(e.CorrelationID), {}, TextOf(e.ID), {},
-		NumberOf(int64(e.Position)), TextOf(e.Stream), tags, TimeOf(e.Time), TextOf(e.Type), NumberOf(int64(e.Version)),
+	return members
+}
+
+// EventMember returns one element of EventMembers.
+func EventMember(e *event.Event, i int) Value {
+	switch i {
+	case eventCausationID:
+		return TextOf(e.CausationID)
+	case eventCompensates:
+		return TextOf(e.Compensates)
+	case eventCorrelationID:
+		return TextOf(e.CorrelationID)
+	case eventID:
+		return TextOf(e.ID)
+	case eventPosition:
+		return NumberOf(int64(e.Position))
+	case eventStream:
+		return TextOf(e.Stream)
+	case eventTags:
+		return tagList(e.Tags)
+	case eventTime:
+		return TimeOf(e.Time)
+	case EventType:
+		return TextOf(e.Type)
+	case eventVersion:
+		return NumberOf(int64(e.Version))
 	}
+	return Value{}
+}
+
+func tagList(tags []string) Value {
+	if len(tags) == 0 {
+		return noTags
+	}
+	list := make([]Value, len(tags))
+	for i, tag := range tags {
+		list[i] = TextOf(tag)
+	}
+	return ListOf(list...)
 }
 
 var noTags = ListOf()

@@ -16,6 +16,6 @@ func CompileFilter(source string, variables ...string) (*Program, error) {
 }
 
 func noCase(f *frame, a []Value) (Value, error) {
-	folded := sortkey.FoldCase(a[0].text)
+	folded := sortkey.FoldCase(a[0].text())
 	return f.madeText(len(folded), func() string { return folded })
 }

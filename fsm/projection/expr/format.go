@@ -19,7 +19,7 @@ const maxPlaces = 100
 func format(f *frame, a []Value) (Value, error) {
 	w := formatter{frame: f}
 	args := a[1].node.values
-	err := eachClause(a[0].text, w.append, func(c clause) error {
+	err := eachClause(a[0].text(), w.append, func(c clause) error {
 		if len(args) == 0 {
 			return fmt.Errorf("there are more clauses than the %d elements of the list", a[1].Len())
 		}
@@ -105,7 +105,7 @@ func (c *compiler) checkFormat(target ast.Expr, args []ast.Expr) error {
 	}
 
 	clauses := 0
-	err = eachClause(text.text, func(string) error { return nil }, func(clause) error {
+	err = eachClause(text.text(), func(string) error { return nil }, func(clause) error {
 		clauses++
 		return nil
 	})
@@ -143,10 +143,10 @@ func (w *formatter) clause(c clause, v Value) error {
 	case c.verb == 'b' && v.kind == Bool:
 		return w.append(strconv.FormatUint(v.bits, 2))
 	case (c.verb == 'x' || c.verb == 'X') && v.kind == String:
-		if err := w.spend(textSteps(2 * len(v.text))); err != nil {
+		if err := w.spend(textSteps(2 * len(v.text()))); err != nil {
 			return err
 		}
-		return w.append(fmt.Sprintf("%"+string(c.verb), v.text))
+		return w.append(fmt.Sprintf("%"+string(c.verb), v.text()))
 	case v.kind != Number:
 		return fmt.Errorf("%%%c does not take a %s", c.verb, v.kind)
 	}
@@ -175,7 +175,7 @@ func (w *formatter) value(v Value) error {
 		if err != nil {
 			return err
 		}
-		return w.append(text.text)
+		return w.append(text.text())
 	case Optional:
 		return errors.New("%s does not take an optional")
 	}
@@ -212,7 +212,7 @@ func (w *formatter) number(c clause, v Value) error {
 	if v.kind != Number {
 		return fmt.Errorf("%%%c does not take a %s", c.verb, v.kind)
 	}
-	if err := w.spend(longSteps + len(v.text)>>4); err != nil {
+	if err := w.spend(longSteps + len(v.text())>>4); err != nil {
 		return err
 	}
 

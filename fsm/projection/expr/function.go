@@ -250,7 +250,7 @@ func (c *compiler) matches(target ast.Expr, args []ast.Expr, at sourcePos) (comp
 	if err != nil || pattern.kind != String {
 		return compiled{}, at.fail("matches() takes one pattern, which must be a literal string")
 	}
-	re, err := CompilePattern(pattern.text, maxPattern)
+	re, err := CompilePattern(pattern.text(), maxPattern)
 	if err != nil {
 		return compiled{}, at.fail("matches(): %v", err)
 	}
@@ -274,10 +274,10 @@ func (c *compiler) matches(target ast.Expr, args []ast.Expr, at sourcePos) (comp
 		if v.kind != String {
 			return Value{}, at.fail("matches() does not take a %s, but string%s", v.kind, blame(receiver, v, compiled{}, v))
 		}
-		if err := f.spend(re.Steps(len(v.text))); err != nil {
+		if err := f.spend(re.Steps(len(v.text()))); err != nil {
 			return Value{}, at.wrap(err)
 		}
-		return BoolOf(re.MatchString(v.text)), nil
+		return BoolOf(re.MatchString(v.text())), nil
 	}}, nil
 }
 
@@ -286,7 +286,7 @@ func reading(run func(*frame, []Value) (Value, error)) func(*frame, []Value) (Va
 	return func(f *frame, a []Value) (Value, error) {
 		steps := 4
 		for _, v := range a {
-			steps += textSteps(len(v.text))
+			steps += textSteps(len(v.text()))
 		}
 		if err := f.spend(steps); err != nil {
 			return Value{}, err
@@ -297,7 +297,7 @@ func reading(run func(*frame, []Value) (Value, error)) func(*frame, []Value) (Va
 
 func sizeOf(f *frame, a []Value) (Value, error) {
 	if a[0].kind == String {
-		return NumberOf(int64(stringSize(a[0].text))), f.spend(textSteps(len(a[0].text)))
+		return NumberOf(int64(stringSize(a[0].text()))), f.spend(textSteps(len(a[0].text())))
 	}
 	return NumberOf(int64(a[0].Len())), nil
 }
@@ -306,12 +306,12 @@ func toBool(_ *frame, a []Value) (Value, error) {
 	switch {
 	case a[0].kind == Bool:
 		return a[0], nil
-	case a[0].text == "true":
+	case a[0].text() == "true":
 		return BoolOf(true), nil
-	case a[0].text == "false":
+	case a[0].text() == "false":
 		return BoolOf(false), nil
 	}
-	return Value{}, fmt.Errorf("%s is neither true nor false", quoted(a[0].text))
+	return Value{}, fmt.Errorf("%s is neither true nor false", quoted(a[0].text()))
 }
 
 func toDouble(f *frame, a []Value) (Value, error) {
@@ -321,9 +321,9 @@ func toDouble(f *frame, a []Value) (Value, error) {
 // toNumber applies a function to a number, or to a string with a number in the syntax of JSON.
 func toNumber(f *frame, how change, v Value) (Value, error) {
 	if v.kind == String {
-		r := reader{text: v.text}
+		r := reader{text: v.text()}
 		var err error
-		if v.text == "" || v.text[0] != '-' && ('0' > v.text[0] || v.text[0] > '9') {
+		if v.text() == "" || v.text()[0] != '-' && ('0' > v.text()[0] || v.text()[0] > '9') {
 			err = errEnd
 		} else {
 			v, err = r.number()

@@ -35,7 +35,7 @@ func (c *compiler) constantCall(call *calling) (compiled, error) {
 		return out, nil
 	case err != nil:
 		return compiled{}, err
-	case v.text == "" && v.node == nil: // fold only scalars, so that the program does not retain large strings or lists
+	case v.text() == "" && v.node == nil: // fold only scalars, so that the program does not retain large strings or lists
 		known := constant(v)
 		known.kinds = out.kinds // keep the declared result type, so that dyn(1) stays comparable with any value
 		return known, nil

@@ -401,5 +401,5 @@ func (l *loop) transformMap(f *frame) (Value, error) {
 		}
 		return false, err
 	})
-	return Value{kind: Map, node: out}, err
+	return Value{head: head{kind: Map}, node: out}, err
 }

@@ -34,39 +34,52 @@ func (c *compiler) mapping(m ast.MapExpr, at sourcePos) (compiled, error) {
 		}
 		if entry.Key().Kind() == ast.LiteralKind && !isOptional[i] {
 			v, _ := c.literal(entry.Key())
-			if slices.Contains(names, v.text) {
-				return compiled{}, c.pos(entry.Key().ID()).fail("the key %s is there twice", quote(v.text))
+			if slices.Contains(names, v.text()) {
+				return compiled{}, c.pos(entry.Key().ID()).fail("the key %s is there twice", quote(v.text()))
 			}
-			names = append(names, v.text)
+			names = append(names, v.text())
 		}
 	}
 	if len(names) == len(entries) {
-		return compiled{run: fixedMap(names, values, at), kinds: setOf(Map)}, nil
+		literal := newFixedMap(names, values, at)
+		return compiled{run: literal.run, kinds: setOf(Map), fixedMap: literal}, nil
 	}
 	return compiled{run: computedMap(keys, values, isOptional, at), kinds: setOf(Map)}, nil
 }
 
 // fixedMap makes maps whose names are all literals. The results share the list of names.
-func fixedMap(source []string, values []compiled, at sourcePos) eval {
-	names := slices.Sorted(slices.Values(source))
-	rank := make([]int, len(source))
+type fixedMap struct {
+	names  []string // sorted
+	values []eval   // in the order of the source
+	ranks  []int    // for each of values, the index of its name
+	at     sourcePos
+}
+
+func newFixedMap(source []string, values []compiled, at sourcePos) *fixedMap {
+	m := &fixedMap{names: slices.Sorted(slices.Values(source)), at: at}
 	for i, name := range source {
-		rank[i], _ = slices.BinarySearch(names, name)
+		rank, _ := slices.BinarySearch(m.names, name)
+		m.ranks = append(m.ranks, rank)
+		m.values = append(m.values, values[i].run)
 	}
-	return func(f *frame) (Value, error) {
-		if err := f.spend(1 + len(values)); err != nil {
-			return Value{}, at.wrap(err)
-		}
-		out := newNode(names, len(values))
-		for i, part := range values {
-			v, err := part.run(f)
-			if err != nil {
-				return Value{}, err
-			}
-			out.values[rank[i]] = v
-		}
-		return Value{kind: Map, node: out}, nil
+	return m
+}
+
+func (m *fixedMap) run(f *frame) (Value, error) { return m.fill(f, newNode(m.names, len(m.names))) }
+
+// fill sets the values of a node that has m.names.
+func (m *fixedMap) fill(f *frame, out *node) (Value, error) {
+	if err := f.spend(1 + len(m.values)); err != nil {
+		return Value{}, m.at.wrap(err)
 	}
+	for i, run := range m.values {
+		v, err := run(f)
+		if err != nil {
+			return Value{}, err
+		}
+		out.values[m.ranks[i]] = v
+	}
+	return Value{head: head{kind: Map}, node: out}, nil
 }
 
 // computedMap makes maps with computed keys or optional members, which must be sorted in each evaluation.
@@ -97,11 +110,11 @@ func computedMap(keys, values []compiled, isOptional []bool, at sourcePos) eval 
 				}
 				v = v.node.values[0]
 			}
-			sortSteps := textSteps(len(key.text)) * bits.Len(uint(len(keys)))
+			sortSteps := textSteps(len(key.text())) * bits.Len(uint(len(keys)))
 			if err := f.spend(sortSteps); err != nil {
 				return Value{}, at.wrap(err)
 			}
-			out.add(key.text, v)
+			out.add(key.text(), v)
 		}
 		return out.asMap(at)
 	}
@@ -112,14 +125,14 @@ func (n *node) asMap(at sourcePos) (Value, error) {
 	if duplicate, ok := n.order(); !ok {
 		return Value{}, at.fail("the key %s is there twice", quote(duplicate))
 	}
-	return Value{kind: Map, node: n}, nil
+	return Value{head: head{kind: Map}, node: n}, nil
 }
 
 // index compiles operand[key], or operand[?key], which yields an optional.
 func (c *compiler) index(operand, key ast.Expr, at sourcePos, optional bool) (compiled, error) {
 	if key.Kind() == ast.LiteralKind {
 		if v, err := c.literal(key); err == nil && v.kind == String {
-			return c.member(operand, v.text, at, optional)
+			return c.member(operand, v.text(), at, optional)
 		}
 	}
 
@@ -179,13 +192,13 @@ func (c *compiler) index(operand, key ast.Expr, at sourcePos, optional bool) (co
 func (f *frame) element(v, key Value, path string) (found Value, whyAbsent string, err error) {
 	switch {
 	case v.kind == Map && key.kind == String:
-		if err := f.spend(textSteps(len(key.text))); err != nil {
+		if err := f.spend(textSteps(len(key.text()))); err != nil {
 			return Value{}, "", err
 		}
-		if i := v.node.find(key.text); i >= 0 {
+		if i := v.node.find(key.text()); i >= 0 {
 			return v.node.values[i], "", nil
 		}
-		return Value{}, orPart(path) + " has no member " + quoted(key.text), nil
+		return Value{}, orPart(path) + " has no member " + quoted(key.text()), nil
 	case v.kind == List && key.kind == Number:
 		i, err := f.program.integer(f, key)
 		if err != nil {

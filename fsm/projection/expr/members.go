@@ -35,9 +35,9 @@ func (v Value) Any() any {
 	case Bool:
 		return v.Truth()
 	case Number:
-		return json.Number(v.text)
+		return json.Number(v.text())
 	case String:
-		return v.text
+		return v.text()
 	case List:
 		list := make([]any, v.Len())
 		for i, element := range v.node.values {

@@ -55,7 +55,7 @@ func (m *merger) maps(state, patch Value) Value {
 	for ; i < len(old.names); i++ {
 		out.add(old.names[i], old.values[i])
 	}
-	return Value{kind: Map, node: out}
+	return Value{head: head{kind: Map}, node: out}
 }
 
 func (n *node) add(name string, v Value) {

@@ -35,7 +35,7 @@ func (c *compiler) operator(call ast.CallExpr, at sourcePos) (out compiled, ok b
 		if literalErr != nil || name.kind != String {
 			return compiled{}, true, at.fail("this syntax is not supported")
 		}
-		out, err = c.member(args[0], name.text, at, true /* optional */)
+		out, err = c.member(args[0], name.text(), at, true /* optional */)
 	default:
 		op, known := binaries[name]
 		if !known {
@@ -197,10 +197,10 @@ func (c *compiler) membership(args []ast.Expr, at sourcePos) (compiled, error) {
 		}
 		switch b.kind {
 		case Map:
-			if err := f.spend(textSteps(len(a.text))); err != nil {
+			if err := f.spend(textSteps(len(a.text()))); err != nil {
 				return Value{}, at.wrap(err)
 			}
-			return BoolOf(a.kind == String && b.node.find(a.text) >= 0), nil
+			return BoolOf(a.kind == String && b.node.find(a.text()) >= 0), nil
 		case List:
 			for _, element := range b.node.values {
 				same, err := f.equal(a, element)
@@ -324,7 +324,7 @@ func (f *frame) add(a, b Value) (Value, error) {
 	case Number:
 		return f.program.calculate(f, '+', a, b)
 	case String:
-		return f.madeText(len(a.text)+len(b.text), func() string { return a.text + b.text })
+		return f.madeText(len(a.text())+len(b.text()), func() string { return a.text() + b.text() })
 	case List:
 		if err := f.spend(len(a.node.values) + len(b.node.values)); err != nil {
 			return Value{}, err

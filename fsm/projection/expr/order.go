@@ -7,7 +7,7 @@ import (
 
 // equal reports whether two values of any kinds are equal. Values of different kinds never are.
 func (f *frame) equal(a, b Value) (bool, error) {
-	if err := f.spend(textSteps(min(len(a.text), len(b.text)))); err != nil {
+	if err := f.spend(textSteps(min(len(a.text()), len(b.text())))); err != nil {
 		return false, err
 	}
 	if a.kind != b.kind {
@@ -17,7 +17,7 @@ func (f *frame) equal(a, b Value) (bool, error) {
 	case Null:
 		return true, nil
 	case String:
-		return a.text == b.text, nil
+		return a.text() == b.text(), nil
 	case Number:
 		order, err := f.program.arithmetic.compare(f, a, b)
 		return err == nil && order == 0, err
@@ -49,7 +49,7 @@ func (f *frame) compare(a, b Value) (int, error) {
 	case Number:
 		return f.program.arithmetic.compare(f, a, b)
 	case String:
-		return strings.Compare(a.text, b.text), f.spend(textSteps(min(len(a.text), len(b.text))))
+		return strings.Compare(a.text(), b.text()), f.spend(textSteps(min(len(a.text()), len(b.text()))))
 	case Bool:
 		return cmp.Compare(a.bits, b.bits), nil
 	}

@@ -5,7 +5,7 @@ import "encoding/binary"
 // A packed value is a Value as bytes. Unlike JSON, it preserves every kind and the representation of numbers, on which the steps
 // of an evaluation depend. Only the process that wrote it reads it, so the format has no version and is not validated.
 //
-//	kind and flags │ (length, text) │ (bits, part) │ (count, and that many values, in a map each after its name)
+//	kind and flags │ (length, text; or bits, part) │ (count, and that many values, in a map each after its name)
 const (
 	packedKind   = 0x0f
 	packedDouble = 0x10
@@ -17,24 +17,23 @@ const (
 // AppendPacked appends v for CutPacked. It stops early once the result is longer than limit, because a computed value may
 // contain the same part very many times.
 func (v Value) AppendPacked(dst []byte, limit int) []byte {
-	head := len(dst)
+	flags := len(dst)
 	dst = append(dst, byte(v.kind))
 	if v.double {
-		dst[head] |= packedDouble
+		dst[flags] |= packedDouble
 	}
-	if v.text != "" {
-		dst[head] |= packedText
-		dst = AppendText(dst, v.text)
-	}
-	if v.bits != 0 || v.part != 0 {
-		dst[head] |= packedBits
+	if v.text() != "" {
+		dst[flags] |= packedText
+		dst = AppendText(dst, v.text())
+	} else if v.bits != 0 || v.part != 0 {
+		dst[flags] |= packedBits
 		dst = binary.AppendUvarint(dst, v.bits)
 		dst = binary.AppendUvarint(dst, uint64(uint32(v.part)))
 	}
 	if v.node == nil {
 		return dst
 	}
-	dst[head] |= packedNode
+	dst[flags] |= packedNode
 	dst = binary.AppendUvarint(dst, uint64(len(v.node.values)))
 	for i := 0; i < len(v.node.values) && len(dst) <= limit; i++ {
 		if v.kind == Map {
@@ -47,19 +46,21 @@ func (v Value) AppendPacked(dst []byte, limit int) []byte {
 
 // CutPacked decodes the value at the beginning of packed, whose memory it shares.
 func CutPacked(packed string) (v Value, rest string) {
-	head, rest := packed[0], packed[1:]
-	v.kind = Kind(head & packedKind)
-	v.double = head&packedDouble != 0
-	if head&packedText != 0 {
-		v.text, rest = CutText(rest)
+	flags, rest := packed[0], packed[1:]
+	v.kind = Kind(flags & packedKind)
+	v.double = flags&packedDouble != 0
+	if flags&packedText != 0 {
+		var text string
+		text, rest = CutText(rest)
+		v = withText(v.kind, text)
 	}
-	if head&packedBits != 0 {
+	if flags&packedBits != 0 {
 		var part uint64
 		v.bits, rest = CutNumber(rest)
 		part, rest = CutNumber(rest)
 		v.part = int32(part)
 	}
-	if head&packedNode == 0 {
+	if flags&packedNode == 0 {
 		return v, rest
 	}
 	count, rest := CutNumber(rest)

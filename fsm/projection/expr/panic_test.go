@@ -13,16 +13,15 @@ func TestEval_Panics(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole := p.root.run
-	var dirty *frame
+	var runner Runner
 	p.root.run = func(f *frame) (Value, error) {
 		if _, err := whole(f); err != nil {
 			return Value{}, err
 		}
-		dirty = f
 		f.args = append(f.args, state)
 		panic("a fault")
 	}
-	_, took, err := p.EvalWithin(maxWork, state)
+	_, took, err := runner.EvalWithin(p, maxWork, state)
 	const text = "column 1: the expression can't be evaluated, because of a fault in Cairn"
 	if err == nil || err.Error() != text {
 		t.Errorf("got %v, want %s", err, text)
@@ -31,12 +30,12 @@ func TestEval_Panics(t *testing.T) {
 		t.Errorf("it took %d steps", took)
 	}
 	p.root.run = func(f *frame) (Value, error) {
-		if f == dirty || len(f.args) > 0 {
-			t.Error("the frame of a panic is used again")
+		if len(f.args) > 0 {
+			t.Error("the arguments of the interrupted evaluation remain")
 		}
 		return whole(f)
 	}
-	if v, _, err := p.EvalWithin(maxWork, state); err != nil || v.Kind() != List {
+	if v, _, err := runner.EvalWithin(p, maxWork, state); err != nil || v.Kind() != List {
 		t.Errorf("then got %v, %v", v.Kind(), err)
 	}
 }

@@ -1,7 +1,6 @@
 package expr
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,8 +49,7 @@ type Program struct {
 	reads     map[string]*reads
 	nodes     int
 	patterns  int
-	edited    []string // see Edited
-	frames    sync.Pool
+	edited    []string       // see Edited
 	fields    func() []Field // computed on first use, like constants
 	constants func() []any
 }
@@ -130,7 +128,6 @@ func compileTree(engine int, fs *functions, source string, tree *ast.AST, variab
 		engine: engine, arithmetic: c.arithmetic, source: source, variables: len(variables), slots: c.slots, root: root,
 		reads: c.reads, nodes: c.nodes, patterns: c.patterns,
 	}
-	p.frames.New = func() any { return &frame{program: p, slots: make([]Value, p.slots), args: make([]Value, 0, 8)} }
 	p.edited, _ = splitEdits(tree.Expr(), variables)
 	p.fields = sync.OnceValue(func() []Field { return p.splitFields(fs, variables) })
 	p.constants = sync.OnceValue(p.findConstants)
@@ -170,46 +167,6 @@ func parseUncached(source string) (*ast.AST, error) {
 	return tree, nil
 }
 
-// EvalWithin evaluates the expression. values holds the variables in the order given to Compile. The step budget is the
-// smaller of steps and maxWork. took is the number of steps used, and exceeds the budget if the evaluation failed for
-// that reason. Any error is an *Error.
-func (p *Program) EvalWithin(steps int, values ...Value) (v Value, took int, err error) {
-	if len(values) != p.variables {
-		panic(fmt.Sprintf("expr: %d values for %d variables", len(values), p.variables))
-	}
-	f := p.frames.Get().(*frame)
-	copy(f.slots, values)
-	steps = min(steps, maxWork)
-	f.work = steps
-	v, err = p.eval(f)
-	took = steps - f.work
-	if err == errPanic {
-		return Value{}, took, sourcePos{1, 1}.wrap(errPanic) // the frame may be in any state, and is not used again
-	}
-	clear(f.slots) // so that the pool does not keep an event's memory
-	p.frames.Put(f)
-	return v, took, err
-}
-
-// errPanic replaces any panic during evaluation. Its text becomes part of the replicated state, so it contains nothing
-// that could differ between nodes or releases.
-var errPanic = errors.New("the expression can't be evaluated, because of a fault in Cairn")
-
-// eval evaluates the expression and converts a panic to errPanic. A bug in this package would otherwise crash every
-// node, and again on each replay. Recovering is deterministic, because an evaluation depends only on its input and
-// panics at the same step on every node.
-func (p *Program) eval(f *frame) (v Value, err error) {
-	defer func() {
-		if recover() != nil {
-			v, err = Value{}, errPanic
-		}
-	}()
-	if err := f.spend(p.nodes); err != nil {
-		return Value{}, sourcePos{1, 1}.wrap(err)
-	}
-	return p.root.run(f)
-}
-
 // Reads reports whether the expression may read a member of a variable.
 func (p *Program) Reads(variable, member string) bool {
 	r := p.reads[variable]
@@ -218,6 +175,18 @@ func (p *Program) Reads(variable, member string) bool {
 	}
 	_, named := r.members[member]
 	return r.whole || named
+}
+
+// AddMembers adds to names the members of a variable that the expression names. It returns true if the expression may read any member.
+func (p *Program) AddMembers(names map[string]bool, variable string) (any bool) {
+	r := p.reads[variable]
+	if r == nil {
+		return false
+	}
+	for name := range r.members {
+		names[name] = true
+	}
+	return r.whole
 }
 
 // AddReads adds to names the subfields of variable.member that the expression may read. It returns true if the

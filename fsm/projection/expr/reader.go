@@ -79,7 +79,7 @@ func (r *reader) value(depth int) (Value, error) {
 	switch c := r.text[r.at]; {
 	case c == '"':
 		s, err := r.string()
-		return Value{kind: String, text: s}, err
+		return TextOf(s), err
 	case c == '-' || '0' <= c && c <= '9':
 		return r.number()
 	case c == '{' || c == '[':
@@ -124,7 +124,7 @@ func (r *reader) list(depth int) (Value, error) {
 			return Value{}, err
 		}
 	}
-	return Value{kind: List, node: r.pop(first)}, nil
+	return Value{head: head{kind: List}, node: r.pop(first)}, nil
 }
 
 // object reads what follows '{'.
@@ -171,7 +171,7 @@ func (r *reader) object(depth int) (Value, error) {
 	if duplicate, ok := n.order(); !ok {
 		return Value{}, fmt.Errorf("the name %s is there twice", quote(duplicate))
 	}
-	return Value{kind: Map, node: n}, nil
+	return Value{head: head{kind: Map}, node: n}, nil
 }
 
 // open reports whether a list or map has elements. If not, it skips the end of the list or map.
@@ -236,7 +236,7 @@ func (r *reader) number() (Value, error) {
 			return Value{}, errors.New("a number has no digits in its exponent")
 		}
 	}
-	return Value{kind: Number, text: r.text[start:r.at]}, nil
+	return numberText(r.text[start:r.at]), nil
 }
 
 // digits skips decimal digits, and reports whether there were any.

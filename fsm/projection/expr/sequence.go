@@ -55,7 +55,7 @@ func (f *frame) sortedBy(values, keys []Value) (Value, error) {
 				return Value{}, err
 			}
 		}
-		steps := textSteps(len(key.text)) * bits.Len(uint(len(keys)))
+		steps := textSteps(len(key.text())) * bits.Len(uint(len(keys)))
 		if err := f.spend(steps); err != nil {
 			return Value{}, err
 		}

@@ -266,14 +266,14 @@ func (s *Selection) Cut(text string, names []string) (v Value, rest string) {
 			s.node.add(name, parseSkimmed(field))
 		}
 	}
-	return Value{kind: Map, node: &s.node}, text
+	return Value{head: head{kind: Map}, node: &s.node}, text
 }
 
 // parseSkimmed parses a value that a Skimmer has accepted.
 func parseSkimmed(text string) Value {
 	switch first := text[0]; {
 	case first == '-' || first-'0' <= 9:
-		return Value{kind: Number, text: text}
+		return numberText(text)
 	case first == '"' && strings.IndexByte(text, '\\') < 0:
 		return TextOf(text[1 : len(text)-1])
 	}

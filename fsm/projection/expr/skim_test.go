@@ -100,7 +100,8 @@ func TestMergeReparsed_MatchesRoundTrip(t *testing.T) {
 				merged, _, _ := Merge(state, patch)
 				text, err := merged.AppendJSON(nil, 1000)
 				want, _ := Parse(text)
-				got, growth, ok := MergeReparsed(state, patch, 1000)
+				got, growth, ok := MergeReparsed(state, patch, 1000, func(string) bool { return false })
+				got = Settled(got)
 				if ok != (err == nil) || ok && (!identical(got, want) || len(stateText)+growth < len(text)) {
 					t.Errorf("engine %d, %s: got %v with a growth of %d (ok: %v), want %s, %v", engine, source, got.Any(), growth, ok, text, err)
 				}

@@ -31,12 +31,14 @@ var tens = func() (t [smallDigits + 1]int64) {
 	return t
 }()
 
-func (s smallDecimal) value() Value { return Value{kind: Number, bits: uint64(s.units), part: s.exp} }
+func (s smallDecimal) value() Value {
+	return Value{head: head{kind: Number, part: s.exp}, bits: uint64(s.units)}
+}
 
 // small returns the smallDecimal for a Number.
 func (v Value) small() (smallDecimal, bool) {
-	if v.text != "" {
-		return readSmall(v.text)
+	if v.text() != "" {
+		return readSmall(v.text())
 	}
 	return smallDecimal{int64(v.bits), v.part}, true
 }

@@ -13,7 +13,7 @@ func addTextFunctions(methods map[string]*function, text, number, list kinds) {
 		methods[name] = &function{in: append([]kinds{text}, more...), optional: optional, out: out, run: func(f *frame, a []Value) (Value, error) {
 			size := 0
 			for _, v := range a {
-				size += len(v.text)
+				size += len(v.text())
 			}
 			if err := f.spend(textSteps(size)); err != nil {
 				return Value{}, err
@@ -25,11 +25,11 @@ func addTextFunctions(methods map[string]*function, text, number, list kinds) {
 	for name, test := range map[string]func(s, part string) bool{
 		"contains": strings.Contains, "startsWith": strings.HasPrefix, "endsWith": strings.HasSuffix,
 	} {
-		declare(name, 0, truth, func(_ *frame, a []Value) (Value, error) { return BoolOf(test(a[0].text, a[1].text)), nil }, text)
+		declare(name, 0, truth, func(_ *frame, a []Value) (Value, error) { return BoolOf(test(a[0].text(), a[1].text())), nil }, text)
 	}
 	declare("lowerAscii", 0, text, mapText(func(c byte) bool { return 'A' <= c && c <= 'Z' }))
 	declare("upperAscii", 0, text, mapText(func(c byte) bool { return 'a' <= c && c <= 'z' }))
-	declare("trim", 0, text, func(_ *frame, a []Value) (Value, error) { return TextOf(strings.TrimFunc(a[0].text, isSpace)), nil })
+	declare("trim", 0, text, func(_ *frame, a []Value) (Value, error) { return TextOf(strings.TrimFunc(a[0].text(), isSpace)), nil })
 	declare("reverse", 0, text, reverseText)
 	declare("charAt", 0, text, charAt, number)
 	declare("substring", 1, text, substring, number, number)
@@ -43,7 +43,7 @@ func addTextFunctions(methods map[string]*function, text, number, list kinds) {
 // mapText changes the case of the letters for which in is true.
 func mapText(in func(byte) bool) func(*frame, []Value) (Value, error) {
 	return func(_ *frame, a []Value) (Value, error) {
-		b := []byte(a[0].text)
+		b := []byte(a[0].text())
 		for i, c := range b {
 			if in(c) {
 				b[i] = c ^ ('a' - 'A') // the two cases differ in this one bit
@@ -64,7 +64,7 @@ func isSpace(r rune) bool {
 }
 
 func reverseText(f *frame, a []Value) (Value, error) {
-	s := a[0].text
+	s := a[0].text()
 	if err := f.spend(textSteps(len(s))); err != nil {
 		return Value{}, err
 	}
@@ -100,16 +100,16 @@ func (f *frame) offset(s string, v Value) (int, error) {
 }
 
 func charAt(f *frame, a []Value) (Value, error) {
-	at, err := f.offset(a[0].text, a[1])
+	at, err := f.offset(a[0].text(), a[1])
 	if err != nil {
 		return Value{}, err
 	}
-	_, n := utf8.DecodeRuneInString(a[0].text[at:])
-	return TextOf(a[0].text[at : at+n]), nil
+	_, n := utf8.DecodeRuneInString(a[0].text()[at:])
+	return TextOf(a[0].text()[at : at+n]), nil
 }
 
 func substring(f *frame, a []Value) (Value, error) {
-	s := a[0].text
+	s := a[0].text()
 	from, err := f.offset(s, a[1])
 	if err != nil {
 		return Value{}, err
@@ -136,7 +136,7 @@ func codePoints(s string, at int) Value {
 }
 
 func indexOf(f *frame, a []Value) (Value, error) {
-	s := a[0].text
+	s := a[0].text()
 	from := 0
 	if len(a) == 3 {
 		var err error
@@ -145,7 +145,7 @@ func indexOf(f *frame, a []Value) (Value, error) {
 			return Value{}, err
 		}
 	}
-	at := strings.Index(s[from:], a[1].text)
+	at := strings.Index(s[from:], a[1].text())
 	if at >= 0 {
 		at += from
 	}
@@ -154,22 +154,22 @@ func indexOf(f *frame, a []Value) (Value, error) {
 
 // lastIndexOf finds the last occurrence that begins at the given index or before.
 func lastIndexOf(f *frame, a []Value) (Value, error) {
-	s := a[0].text
-	to := len(a[0].text)
+	s := a[0].text()
+	to := len(a[0].text())
 	if len(a) == 3 {
 		last, err := f.offset(s, a[2])
 		if err != nil {
 			return Value{}, err
 		}
-		to = min(to, last+len(a[1].text))
+		to = min(to, last+len(a[1].text()))
 	}
-	return codePoints(s, strings.LastIndex(s[:to], a[1].text)), nil
+	return codePoints(s, strings.LastIndex(s[:to], a[1].text())), nil
 }
 
 func replace(f *frame, a []Value) (Value, error) {
-	s := a[0].text
-	old := a[1].text
-	with := a[2].text
+	s := a[0].text()
+	old := a[1].text()
+	with := a[2].text()
 	count := strings.Count(s, old)
 	if len(a) == 4 {
 		most, err := f.program.integer(f, a[3])
@@ -195,10 +195,10 @@ func split(f *frame, a []Value) (Value, error) {
 			return Value{}, err
 		}
 	}
-	if err := f.spend(2 * strings.Count(a[0].text, a[1].text)); err != nil {
+	if err := f.spend(2 * strings.Count(a[0].text(), a[1].text())); err != nil {
 		return Value{}, err
 	}
-	parts := strings.SplitN(a[0].text, a[1].text, int(most))
+	parts := strings.SplitN(a[0].text(), a[1].text(), int(most))
 	out := make([]Value, len(parts))
 	for i, part := range parts {
 		out[i] = TextOf(part)
@@ -210,7 +210,7 @@ func join(f *frame, a []Value) (Value, error) {
 	parts := a[0].node.values
 	separator := ""
 	if len(a) == 2 {
-		separator = a[1].text
+		separator = a[1].text()
 	}
 	if err := f.spend(len(parts)); err != nil {
 		return Value{}, err
@@ -220,12 +220,12 @@ func join(f *frame, a []Value) (Value, error) {
 		if part.kind != String {
 			return Value{}, kindError("it", part)
 		}
-		size += len(part.text)
+		size += len(part.text())
 	}
 	return f.madeText(size, func() string {
 		texts := make([]string, len(parts))
 		for i, part := range parts {
-			texts[i] = part.text
+			texts[i] = part.text()
 		}
 		return strings.Join(texts, separator)
 	})

@@ -48,7 +48,7 @@ func timeValue(kind Kind, seconds, ns int64) Value {
 		seconds--
 		ns += 1e9
 	}
-	return Value{kind: kind, bits: uint64(seconds), part: int32(ns)}
+	return Value{head: head{kind: kind, part: int32(ns)}, bits: uint64(seconds)}
 }
 
 // shifted adds other to a timestamp or duration, or subtracts it if by is -1.
@@ -101,9 +101,9 @@ func toTimestamp(f *frame, a []Value) (Value, error) {
 		}
 		return f.inRange(timeValue(Timestamp, s, 0))
 	}
-	t, ok := parseTime(a[0].text, f.program.engine)
+	t, ok := parseTime(a[0].text(), f.program.engine)
 	if !ok {
-		return Value{}, fmt.Errorf("%s is not a time such as 2026-01-31T09:30:00Z (RFC 3339)", quoted(a[0].text))
+		return Value{}, fmt.Errorf("%s is not a time such as 2026-01-31T09:30:00Z (RFC 3339)", quoted(a[0].text()))
 	}
 	if _, err := f.inRange(timeValue(Timestamp, t.Unix(), 0)); err != nil {
 		return Value{}, err
@@ -130,7 +130,7 @@ func toDuration(f *frame, a []Value) (Value, error) {
 	if a[0].kind == Duration {
 		return a[0], nil
 	}
-	s := a[0].text
+	s := a[0].text()
 	if d, err := time.ParseDuration(s); err == nil {
 		return timeValue(Duration, 0, int64(d)), nil
 	}
@@ -180,7 +180,7 @@ func addTimeFunctions(methods map[string]*function, text, number kinds) {
 			}
 			t := a[0].time()
 			if len(a) == 2 {
-				zone, err := zoneOf(a[1].text)
+				zone, err := zoneOf(a[1].text())
 				if err != nil {
 					return Value{}, err
 				}
@@ -189,7 +189,7 @@ func addTimeFunctions(methods map[string]*function, text, number kinds) {
 			return NumberOf(int64(part(t))), nil
 		})
 		methods[name] = &function{in: []kinds{in, text}, optional: 1, out: number, run: run, literal: func(zone Value) error {
-			_, err := zoneOf(zone.text)
+			_, err := zoneOf(zone.text())
 			return err
 		}}
 	}

@@ -3,6 +3,7 @@ package expr
 import (
 	"slices"
 	"sort"
+	"unsafe"
 )
 
 // Kind is the type of a Value.
@@ -30,14 +31,39 @@ func (k Kind) String() string { return kindNames[k] }
 
 // Value is a value of an expression. The zero Value is null. Values from Parse share memory with
 // each other, but not with the parsed bytes.
+//
+// The compiler keeps a struct in registers only if it has at most four fields and 32 bytes. Evaluation is several times slower
+// otherwise, which is why a Value holds its text as a pointer and a length, and not as a string.
 type Value struct {
-	kind   Kind
-	double bool   // a Number computed by engine 1: bits are an IEEE 754 double
-	part   int32  // computed Number: exponent of a smallDecimal; Timestamp or Duration: nanoseconds
-	text   string // String: its text; Number: its JSON text, or "" if it was computed
-	bits   uint64 // Bool: 0 or 1; computed Number: units of a smallDecimal; Timestamp or Duration: seconds; Type: its Kind; Map: see WithHistory
-	node   *node  // List, Map or Optional
+	head
+	data *byte  // first byte of the text; nil if that is empty
+	bits uint64 // Bool: 0 or 1; computed Number: units of a smallDecimal; Timestamp or Duration: seconds; Type: its Kind; Map: see WithHistory
+	node *node  // List, Map or Optional
 }
+
+type head struct {
+	kind   Kind
+	double bool  // a Number computed by engine 1: bits are an IEEE 754 double
+	part   int32 // with a text: its length; computed Number: exponent of a smallDecimal; Timestamp or Duration: nanoseconds
+}
+
+// withText returns a String, or a Number with its JSON text. No text comes near the 2 GiB that head.part allows.
+func withText(kind Kind, text string) Value {
+	if text == "" {
+		return Value{head: head{kind: kind}}
+	}
+	return Value{head: head{kind: kind, part: int32(len(text))}, data: unsafe.StringData(text)}
+}
+
+// text returns the text of a String, and the JSON text of a Number that was not computed. Otherwise it returns "".
+func (v Value) text() string {
+	if v.data == nil {
+		return ""
+	}
+	return unsafe.String(v.data, v.part)
+}
+
+func numberText(text string) Value { return withText(Number, text) }
 
 // node holds the elements of a list, the members of a map in byte order of their names, or the
 // value of an optional, if it has one.
@@ -70,35 +96,35 @@ func newNode(names []string, count int) *node {
 }
 
 // TextOf returns a string. s must be valid UTF-8.
-func TextOf(s string) Value { return Value{kind: String, text: s} }
+func TextOf(s string) Value { return withText(String, s) }
 
 // BoolOf returns a bool.
 func BoolOf(b bool) Value {
 	if b {
-		return Value{kind: Bool, bits: 1}
+		return Value{head: head{kind: Bool}, bits: 1}
 	}
-	return Value{kind: Bool}
+	return Value{head: head{kind: Bool}}
 }
 
 // NumberOf returns an integer, which must not exceed 2^53.
-func NumberOf(n int64) Value { return Value{kind: Number, bits: uint64(n)} }
+func NumberOf(n int64) Value { return Value{head: head{kind: Number}, bits: uint64(n)} }
 
 // TimeOf returns the timestamp that is ns nanoseconds after 1970-01-01 UTC.
 func TimeOf(ns int64) Value { return timeValue(Timestamp, 0, ns) }
 
 // ListOf returns a list. It keeps the slice, which must not be changed.
-func ListOf(values ...Value) Value { return Value{kind: List, node: &node{values: values}} }
+func ListOf(values ...Value) Value { return Value{head: head{kind: List}, node: &node{values: values}} }
 
 // MapOf returns a map in which names[i] has values[i]. It keeps both slices, which must not be
 // changed. names must be distinct, valid UTF-8 and in byte order.
 func MapOf(names []string, values []Value) Value {
-	return Value{kind: Map, node: &node{names, values}}
+	return Value{head: head{kind: Map}, node: &node{names, values}}
 }
 
-func typeOf(k Kind) Value  { return Value{kind: Type, bits: uint64(k)} }
-func someOf(v Value) Value { return Value{kind: Optional, node: &node{values: []Value{v}}} }
+func typeOf(k Kind) Value  { return Value{head: head{kind: Type}, bits: uint64(k)} }
+func someOf(v Value) Value { return Value{head: head{kind: Optional}, node: &node{values: []Value{v}}} }
 
-var none = Value{kind: Optional, node: &node{}}
+var none = Value{head: head{kind: Optional}, node: &node{}}
 
 // Kind returns the type of v.
 func (v Value) Kind() Kind { return v.kind }
@@ -108,7 +134,7 @@ func (v Value) Text() string {
 	if v.kind != String {
 		return ""
 	}
-	return v.text
+	return v.text()
 }
 
 // Truth reports whether v is the bool true.

@@ -41,7 +41,7 @@ func (w *writer) value(v Value, depth int) error {
 	case Number:
 		w.out = v.appendNumber(w.out)
 	case String:
-		w.out = appendString(w.out, v.text)
+		w.out = appendString(w.out, v.text())
 	case Timestamp, Duration:
 		w.out = appendString(w.out, v.timeText(timeForm))
 	case List, Map:
@@ -54,8 +54,8 @@ func (w *writer) value(v Value, depth int) error {
 
 func (v Value) appendNumber(dst []byte) []byte {
 	switch {
-	case v.text != "":
-		return append(dst, v.text...)
+	case v.text() != "":
+		return append(dst, v.text()...)
 	case v.double:
 		return appendDouble(dst, math.Float64frombits(v.bits))
 	}
