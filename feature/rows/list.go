@@ -268,6 +268,9 @@ func (r *generationReader) bornBefore(q *Query) (keys []string, few bool, err er
 	if r.moment.position == math.MaxUint64 || q.counting && q.At == (Moment{}) {
 		return nil, false, nil
 	}
+	if r.past.table != nil && r.past.table.Len() >= fewRows { // each page would otherwise read that many creations in vain
+		return nil, false, nil
+	}
 	// Scanning is cheaper if few rows are newer than the Moment. The creation index also lists the rows that have ended before it,
 	// and every page would reread that index.
 	newerLimit := uint64(fewRows)

@@ -46,6 +46,9 @@ func (t *RowTable) Keys() (keys []string, before string) {
 	return slices.Sorted(maps.Keys(t.rows)), t.before
 }
 
+// Len returns the number of rows.
+func (t *RowTable) Len() int { return len(t.rows) }
+
 // Unkeyed returns the failures without a row that a build would store, in log order.
 func (t *RowTable) Unkeyed() []projection.Failure { return t.unkeyed }
 
