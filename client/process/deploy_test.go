@@ -139,6 +139,45 @@ func TestDeploy_MarkerInTwoPlaces(t *testing.T) {
 	}
 }
 
+// Both calls come from one line, which FromNowOn would take for a loop.
+func TestDeploy_MarkerWithIteration(t *testing.T) {
+	for rounds, want := range map[int]string{1: "C@0", 3: "C@0 C@60 C@90"} {
+		d := newDiary(t, every(30, "C"))
+		d.deploy(func(d *diary, p *Process) error {
+			for round := range rounds {
+				isLater := func() bool { return p.FromNowOnAt("later", round) }
+				if !isLater() {
+					d.do(p, "C")
+				}
+				p.Sleep(30 * day)
+				if isLater() {
+					d.do(p, "C")
+				}
+			}
+			return nil
+		})
+		clienttest.NoError(t, d.test.Advance(100*day))
+		d.want(t, want)
+	}
+}
+
+func TestDeploy_MarkerGainsIteration(t *testing.T) {
+	d := newDiary(t, every(30, "C"))
+	d.deploy(every(30, "C", "new Bonus"))
+	clienttest.NoError(t, d.test.Advance(40*day))
+	d.deploy(func(d *diary, p *Process) error {
+		for month := 0; ; month++ {
+			d.do(p, "C")
+			if p.FromNowOnAt("Bonus", month) {
+				d.do(p, "Bonus")
+			}
+			p.Sleep(30 * day)
+		}
+	})
+	clienttest.NoError(t, d.test.Advance(30*day))
+	d.want(t, "C@0 C@30 Bonus@30 C@60 Bonus@60")
+}
+
 // The worker first takes the old branch of a marker that was added too late, which must not count as nondeterminism.
 func TestDeploy_ForgottenMarker(t *testing.T) {
 	d := newDiary(t, every(30, "C", "Bonus"))

@@ -84,17 +84,31 @@ func (p *Process) Now() time.Time { return p.origins.mark(p.report.Now, p.lateAt
 // before the change was deployed, and true from then on. For example, a bonus added to a monthly loop is not paid for
 // past months. Use a unique name for each change.
 //
-// If a change calls it from several places, they agree: the result changes to true only when a loop returns to an earlier place.
-// A place is the line of the call, so a helper function that wraps FromNowOn counts as one place, like a loop.
+// If a change calls it from several places, it infers loops from the calling lines: the result can change to true when a call returns to
+// the previous line or an earlier one. A conditional call or a helper function can look like that, so use [Process.FromNowOnAt] for such changes.
 func (p *Process) FromNowOn(name string) bool {
+	_, file, line, _ := runtime.Caller(1)
+	return p.marker(name, func() bool { return p.beginsIteration(name, fmt.Sprint(file, ":", line)) })
+}
+
+// FromNowOnAt is like [Process.FromNowOn], but infers nothing. iteration is the counter of the loop that the change affects, or 0 outside of
+// loops. The result changes to true only when iteration differs from that of the previous call, so all places in one iteration agree.
+// Both methods record the same marker, so a deployment can replace one with the other.
+func (p *Process) FromNowOnAt(name string, iteration int) bool {
+	return p.marker(name, func() bool {
+		previous, wasCalled := p.iterations[name]
+		p.iterations[name] = iteration
+		return !wasCalled || iteration != previous
+	})
+}
+
+// marker counts a call to a version marker, and returns its result. Until the marker is stored, it asks the node if beginsIteration returns true.
+func (p *Process) marker(name string, beginsIteration func() bool) bool {
 	defer p.call("from now on: " + name)()
 	n := p.asked[name]
 	p.asked[name]++
-	if _, known := p.changes[name]; !known {
-		_, file, line, _ := runtime.Caller(1)
-		if p.beginsIteration(name, fmt.Sprint(file, ":", line)) {
-			p.changes = p.tell(api.ProcessReport{Reaches: &api.ProcessChange{Name: name, N: n}}).Changes
-		}
+	if _, known := p.changes[name]; !known && beginsIteration() {
+		p.changes = p.tell(api.ProcessReport{Reaches: &api.ProcessChange{Name: name, N: n}}).Changes
 	}
 	from, known := p.changes[name]
 	return known && n >= from

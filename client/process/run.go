@@ -41,11 +41,12 @@ type run struct {
 	clusterVersion uint32            // the highest in any reply; 0 if the nodes are older than release 0.8
 	position       uint64            // includes everything that the workflow has appended or received
 
-	counts  map[string]uint32      // number of steps reached so far, by event type
-	asked   map[string]uint32      // number of calls to FromNowOn, by name
-	sites   map[string]markerSites // by the marker's name
-	undo    []undoStep
-	undoing bool // the workflow has failed and is running its compensations
+	counts     map[string]uint32      // number of steps reached so far, by event type
+	asked      map[string]uint32      // number of calls to FromNowOn, by name
+	sites      map[string]markerSites // by the marker's name
+	iterations map[string]int         // of the latest call to FromNowOnAt, by name
+	undo       []undoStep
+	undoing    bool // the workflow has failed and is running its compensations
 	// unconfirmed is set while a decision on a local read is reported. A node rejects invalid events before it evaluates their
 	// conditions, so the step then decides again instead of parking.
 	unconfirmed bool
@@ -155,6 +156,7 @@ func (p *Process) open() {
 	p.counts = map[string]uint32{}
 	p.asked = map[string]uint32{}
 	p.sites = map[string]markerSites{}
+	p.iterations = map[string]int{}
 	for i := range p.past {
 		o := &p.past[i]
 		p.left[o.At] = true

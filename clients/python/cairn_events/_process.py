@@ -108,9 +108,9 @@ class AsyncProcess:
     def sleep_until(self, date: datetime) -> Coroutine[Any, Any, None]:
         return self._run.turn("a wait", lambda: self._run.sleep(rfc3339(date), date))
 
-    def from_now_on(self, name: str) -> Coroutine[Any, Any, bool]:
+    def from_now_on(self, name: str, *, iteration: int | None = None) -> Coroutine[Any, Any, bool]:
         site = _call_site()
-        return self._run.turn("from_now_on", lambda: self._run.from_now_on(name, site))
+        return self._run.turn("from_now_on", lambda: self._run.from_now_on(name, site, iteration))
 
     def restart(self, state: object) -> Coroutine[Any, Any, NoReturn]:
         return self._run.turn("a restart", lambda: self._run.restart(state))
@@ -220,13 +220,14 @@ class Process:
         """Wait until a date, which needs a time zone."""
         run(self._process.sleep_until(date))
 
-    def from_now_on(self, name: str) -> bool:
+    def from_now_on(self, name: str, *, iteration: int | None = None) -> bool:
         """Tell whether a change of the program is in force. It is not in the part of the function that the process had passed
         before the change. So a step that is added to a monthly loop under this condition isn't done for the months that are past.
 
-        If a change calls it from several places, they agree: the result changes to true only when a loop returns to an earlier place.
-        A place is the line of the call, so a helper function that wraps it counts as one place, like a loop."""
-        return run(self._process.from_now_on(name))
+        If a change calls it from several places, pass iteration: the counter of the affected loop, or 0 outside of loops. The result
+        then changes to true only when iteration differs from that of the previous call. Without it, loops are inferred from the calling
+        lines, and a conditional call or a helper function can look like the next iteration."""
+        return run(self._process.from_now_on(name, iteration=iteration))
 
     def restart(self, state: object) -> NoReturn:
         """Have the function begin anew, with a state as the data of begun, and without the steps that were done. Events that no

@@ -111,6 +111,8 @@ class Run:
         self._changes: dict[str, int] = {}
         self._sites: dict[str, tuple[list[str], int]] = {}
         """For each marker, the places that have called it in the order of their first calls, and the index of the latest call's place."""
+        self._iterations: dict[str, int] = {}
+        """For each marker, the iteration that a call has stated last."""
         self._counts: Counter[tuple[str, str]] = Counter()
         self._undo: list[tuple[str, Effect]] = []
         self._way: list[str] = []
@@ -324,17 +326,22 @@ class Run:
                 report["now_at"] = late_at
         return self._got((await self._tell(report))["outcome"])
 
-    def _begins_iteration(self, name: str, site: str) -> bool:
-        """Record a call to a marker. Return whether it is the first, or returns to the previous place or an earlier one."""
+    def _begins_iteration(self, name: str, site: str, iteration: int | None) -> bool:
+        """Record a call to a marker. Return whether it is the first or states another iteration. If it states none, return whether it
+        returns to the previous place or an earlier one."""
+        if iteration is not None:
+            previous = self._iterations.get(name)
+            self._iterations[name] = iteration
+            return iteration != previous
         sites, last = self._sites.get(name, ([], 0))
         if site not in sites:
             sites.append(site)
         self._sites[name] = sites, sites.index(site)
         return sites.index(site) <= last
 
-    async def from_now_on(self, name: str, site: str) -> bool:
+    async def from_now_on(self, name: str, site: str, iteration: int | None) -> bool:
         n = self._count("change", name)
-        if name not in self._changes and self._begins_iteration(name, site):
+        if name not in self._changes and self._begins_iteration(name, site, iteration):
             self._changes |= (await self._tell({"reaches": {"name": name, "n": n}})).get("changes", {})
         return name in self._changes and n >= self._changes[name]
 

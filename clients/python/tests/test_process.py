@@ -373,6 +373,28 @@ class Tests(unittest.TestCase):
         orders.advance(3 * DAY)
         self.assertEqual(["before", "after"], results(orders, "Charged"))
 
+    def test_marker_with_iteration_agrees_in_a_helper(self) -> None:
+        def original(p: Process) -> None:
+            p.do("Charged", lambda step: "before")
+            p.sleep(DAY)
+
+        def is_later(p: Process, day: int) -> bool:
+            return p.from_now_on("later", iteration=day)
+
+        def moved(p: Process) -> None:
+            for day in range(2):
+                if not is_later(p, day):
+                    p.do("Charged", lambda step: "before")
+                p.sleep(DAY)
+                if is_later(p, day):
+                    p.do("Charged", lambda step: "after")
+
+        orders = new_test(original)
+        orders.append(about("OrderPlaced"))
+        orders.deploy(moved)
+        orders.advance(3 * DAY)
+        self.assertEqual(["before", "after"], results(orders, "Charged"))
+
     def test_forgotten_marker_takes_the_recorded_branch(self) -> None:
         def version(bonus: Callable[[Process], bool]) -> Callable[[Process], None]:
             def function(p: Process) -> None:

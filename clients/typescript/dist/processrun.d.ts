@@ -39,7 +39,9 @@ export declare class Run implements Process {
     wait(types: string | readonly string[], time?: string | Date): Result;
     sleep(time: string | Date): Promise<void>;
     waitRow(projection: string, key: string, where: string, time?: string | Date): Result;
-    fromNowOn(name: string): Promise<boolean>;
+    fromNowOn(name: string, { iteration }?: {
+        iteration?: number;
+    }): Promise<boolean>;
     restart(state: unknown): Promise<never>;
 }
 export {};

@@ -60,6 +60,8 @@ export class Run {
     #markers = new Map();
     /** For each marker, the places that have called it in the order of their first calls, and the index of the latest call's place. */
     #sites = new Map();
+    /** For each marker, the iteration that a call has stated last. */
+    #iterations = new Map();
     #counts = new Map();
     #undo = [];
     /** The steps and waits that this workflow has called in this worker, to detect nondeterminism. This run has made `#came` of them. */
@@ -376,18 +378,26 @@ export class Run {
             throw new Error("the node ended a wait without an event, a row or a timeout");
         return outcome;
     }
-    fromNowOn(name) {
+    fromNowOn(name, { iteration } = {}) {
         const site = this.#changes.has(name) ? "" : callSite(new Error());
         return this.#call(`the change ${name}`, async () => {
             const n = this.#markers.get(name) ?? 0;
             this.#markers.set(name, n + 1);
-            if (!this.#changes.has(name) && this.#beginsIteration(name, site))
+            if (!this.#changes.has(name) && this.#beginsIteration(name, site, iteration))
                 await this.#report({ reaches: { name, n } });
             return n >= (this.#changes.get(name) ?? Number.POSITIVE_INFINITY);
         });
     }
-    /** Records a call to a marker. Returns whether it is the first, or returns to the previous place or an earlier one. */
-    #beginsIteration(name, site) {
+    /**
+     * Records a call to a marker. Returns whether it is the first or states another iteration. If it states none, returns
+     * whether it returns to the previous place or an earlier one.
+     */
+    #beginsIteration(name, site, iteration) {
+        if (iteration !== undefined) {
+            const previous = this.#iterations.get(name);
+            this.#iterations.set(name, iteration);
+            return iteration !== previous;
+        }
         const { all, last } = this.#sites.get(name) ?? { all: [], last: 0 };
         if (!all.includes(site))
             all.push(site);

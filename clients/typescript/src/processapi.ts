@@ -98,10 +98,11 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
    * Versions a code change. It returns false where the process had already passed before the deployment, and true
    * afterwards, so a step that is added to a loop does not run for past iterations.
    *
-   * If a change calls it from several places, they agree: the result changes to true only when a loop returns to an
-   * earlier place. A helper function that wraps the call counts as one place, like a loop.
+   * If a change calls it from several places, pass `iteration`: the counter of the affected loop, or 0 outside of loops.
+   * The result then changes to true only when `iteration` differs from that of the previous call. Without it, loops are
+   * inferred from the calling lines, and a conditional call or a helper function can look like the next iteration.
    */
-  fromNowOn(name: string): Promise<boolean>;
+  fromNowOn(name: string, options?: { iteration?: number }): Promise<boolean>;
   /**
    * Restarts the function with an empty history, and with `state` as the data of `begun`. Use it after a few thousand
    * steps, because every replay reads all of them.

@@ -91,6 +91,8 @@ export class Run implements Process {
   readonly #markers = new Map<string, number>();
   /** For each marker, the places that have called it in the order of their first calls, and the index of the latest call's place. */
   readonly #sites = new Map<string, { all: string[]; last: number }>();
+  /** For each marker, the iteration that a call has stated last. */
+  readonly #iterations = new Map<string, number>();
   readonly #counts = new Map<string, number>();
   readonly #undo: { type: string; effect: Effect }[] = [];
 
@@ -416,18 +418,27 @@ export class Run implements Process {
     return outcome;
   }
 
-  fromNowOn(name: string): Promise<boolean> {
+  fromNowOn(name: string, { iteration }: { iteration?: number } = {}): Promise<boolean> {
     const site = this.#changes.has(name) ? "" : callSite(new Error());
     return this.#call(`the change ${name}`, async () => {
       const n = this.#markers.get(name) ?? 0;
       this.#markers.set(name, n + 1);
-      if (!this.#changes.has(name) && this.#beginsIteration(name, site)) await this.#report({ reaches: { name, n } });
+      if (!this.#changes.has(name) && this.#beginsIteration(name, site, iteration))
+        await this.#report({ reaches: { name, n } });
       return n >= (this.#changes.get(name) ?? Number.POSITIVE_INFINITY);
     });
   }
 
-  /** Records a call to a marker. Returns whether it is the first, or returns to the previous place or an earlier one. */
-  #beginsIteration(name: string, site: string): boolean {
+  /**
+   * Records a call to a marker. Returns whether it is the first or states another iteration. If it states none, returns
+   * whether it returns to the previous place or an earlier one.
+   */
+  #beginsIteration(name: string, site: string, iteration: number | undefined): boolean {
+    if (iteration !== undefined) {
+      const previous = this.#iterations.get(name);
+      this.#iterations.set(name, iteration);
+      return iteration !== previous;
+    }
     const { all, last } = this.#sites.get(name) ?? { all: [] as string[], last: 0 };
     if (!all.includes(site)) all.push(site);
     this.#sites.set(name, { all, last: all.indexOf(site) });

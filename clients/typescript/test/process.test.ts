@@ -523,6 +523,26 @@ test("a marker in two places switches between iterations", async () => {
   assert.deepEqual(charges, ["before", "after"]);
 });
 
+test("a marker with an iteration agrees in a helper function", async () => {
+  const original = async (p: Process) => {
+    await p.do("Charged", () => "before");
+    await p.sleep("1d");
+  };
+  using orders = new ProcessTest("fulfil", original, order);
+  await orders.append(about("OrderPlaced"));
+  await orders.deploy(async (p: Process) => {
+    const isLater = (iteration: number) => p.fromNowOn("later", { iteration });
+    for (let round = 0; round < 2; round++) {
+      if (!(await isLater(round))) await p.do("Charged", () => "before");
+      await p.sleep("1d");
+      if (await isLater(round)) await p.do("Charged", () => "after");
+    }
+  });
+  await orders.advance("3d");
+  const charges = orders.events("fulfil-7").flatMap((e) => (e.type === "Charged" ? e.data : []));
+  assert.deepEqual(charges, ["before", "after"]);
+});
+
 test("a forgotten marker takes the recorded branch", async () => {
   const version = (marked: boolean) => async (p: Process) => {
     await p.do(!marked || (await p.fromNowOn("bonus")) ? "BonusPaid" : "Thanked", () => null);
