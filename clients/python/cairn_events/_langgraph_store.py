@@ -17,6 +17,7 @@ from ._erasures import SinceRead
 from ._event import Event, datetime_of
 from ._langgraph_filter import as_json, matches
 from ._langgraph_turn import ways
+from ._warnings import warn_once
 from .errors import CairnError, Forbidden, NotFound
 
 _STORED = "ItemStored"
@@ -26,7 +27,8 @@ _MOST_LABELS = 8
 
 class CairnStore(BaseStore):
     """Keeps the long-term memory of LangGraph in Cairn. Each item is a stream, whose name begins with category. Its newest event has
-    the value, as JSON. A search returns the items that were changed last first. It has no index of meanings, so it ignores query.
+    the value, as JSON. A search returns the items that were changed last first. Like any LangGraph store without a semantic index, it
+    ignores query. It logs a warning about that once.
 
     tags returns the tags of the items in a namespace, such as customer:4001. So an erasure by a person's tag finds them.
     threads is the category of the saver. The store looks there whether a person was erased.
@@ -117,6 +119,9 @@ class CairnStore(BaseStore):
                 await _delete(client, event.stream)
 
     async def _search(self, client: Client, op: SearchOp) -> list[SearchItem]:
+        if op.query:
+            warn_once("CairnStore has no semantic index, so a search ignores its query and returns the most recently updated items; "
+                      "select items by namespace and filter")
         found: list[SearchItem] = []
         async with contextlib.aclosing(self._items(client, op.namespace_prefix)) as events:
             async for event in events:

@@ -1,4 +1,4 @@
-"""Warnings that nodes send about a probable mistake in a request."""
+"""Warnings about a probable mistake in a request, most of which nodes send."""
 
 import functools
 import logging

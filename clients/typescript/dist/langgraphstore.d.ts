@@ -11,8 +11,9 @@ export interface CairnStoreOptions {
 /**
  * A LangGraph store for long-term memory. Each item is a stream whose latest event has the value as JSON.
  *
- * A search returns the most recently updated items first. It ignores `query`, because there is no semantic index. It
- * requires cluster version 5, and read, append and delete permissions for `store-*`.
+ * A search returns the most recently updated items first. Like any LangGraph store without a semantic index, it ignores
+ * `query`, and warns about that once. It requires cluster version 5, and read, append and delete permissions for
+ * `store-*`.
  */
 export declare class CairnStore extends BaseStore {
     #private;

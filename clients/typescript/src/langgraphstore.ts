@@ -14,6 +14,7 @@ import { CairnError, Forbidden, NotFound } from "./errors.js";
 import type { Recorded } from "./events.js";
 import { Cairn } from "./index.js";
 import { matches } from "./langgraphfilter.js";
+import { warnOnce } from "./options.js";
 import { requireLinearizable } from "./session.js";
 
 export interface CairnStoreOptions {
@@ -35,8 +36,9 @@ const mostLabels = 8;
 /**
  * A LangGraph store for long-term memory. Each item is a stream whose latest event has the value as JSON.
  *
- * A search returns the most recently updated items first. It ignores `query`, because there is no semantic index. It
- * requires cluster version 5, and read, append and delete permissions for `store-*`.
+ * A search returns the most recently updated items first. Like any LangGraph store without a semantic index, it ignores
+ * `query`, and warns about that once. It requires cluster version 5, and read, append and delete permissions for
+ * `store-*`.
  */
 export class CairnStore extends BaseStore {
   readonly #cairn: Cairn;
@@ -121,7 +123,11 @@ export class CairnStore extends BaseStore {
     await this.#cairn.delete(stream).catch(unlessMissing);
   }
 
-  async #search({ namespacePrefix, filter = {}, limit = 10, offset = 0 }: SearchOperation): Promise<Item[]> {
+  async #search({ namespacePrefix, filter = {}, limit = 10, offset = 0, query }: SearchOperation): Promise<Item[]> {
+    if (query)
+      warnOnce(
+        "CairnStore has no semantic index, so a search ignores its query and returns the most recently updated items; select items by namespace and filter",
+      );
     const found: Item[] = [];
     for await (const item of this.#items(namespacePrefix)) {
       if (matches(item.value, filter)) found.push(item);

@@ -29,6 +29,13 @@ const keys = (items: Item[]) => items.map(({ key }) => key).join("");
 const contents = (items: (Item | null)[]) =>
   items.flatMap((item) => (item ? [JSON.stringify([item.namespace, item.key, item.value])] : [])).sort();
 
+test("a query is ignored, with one warning", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  await store.put(ann, "a", { text: "window" });
+  for (const query of ["food", "drinks"]) assert.equal(keys(await store.search(ann, { query })), "a");
+  assert.equal(warn.mock.calls.filter((call) => /ignores its query/.test(String(call.arguments[0]))).length, 1);
+});
+
 test("filters compare strings and dates, and follow paths, as in LangGraph's SQLite store", async () => {
   await store.put(ann, "a", { day: "2026-01-31", at: new Date(1_000), name: "\uff21", address: { zip: "9" } });
   await store.put(ann, "b", { day: "2026-02-01", at: new Date(2_000), name: "😀", address: { zip: "10" } });

@@ -21,6 +21,7 @@ from langgraph.store.memory import InMemoryStore
 
 from cairn_events import Cairn, CairnError, Event
 from cairn_events._erasures import SinceRead
+from cairn_events._warnings import warn_once
 from cairn_events.langgraph import CairnSaver, CairnStore, thread
 from tests.proxy import Proxy
 
@@ -77,6 +78,16 @@ class Store(unittest.TestCase):
                              {"limit": 2, "offset": 1}, {"prefix": (*DEEP, "j")}]
         for wish in wishes:
             self.assertEqual(self.store.list_namespaces(**wish), model.list_namespaces(**wish), wish)
+
+    def test_query_is_ignored_with_one_warning(self) -> None:
+        model = InMemoryStore()
+        for store in (model, self.store):
+            store.put(ANN, "seat", {"text": "window"})
+        warn_once.cache_clear()
+        with self.assertLogs("cairn_events", "WARNING") as logs:
+            for query in ("food", "drinks"):
+                self.assertEqual(contents(self.store.search(ANN, query=query)), contents(model.search(ANN, query=query)))
+        self.assertEqual(1, sum("ignores its query" in line for line in logs.output), logs.output)
 
     def test_values_like_the_store_for_sqlite(self) -> None:
         """That store keeps what orjson makes of a value."""
