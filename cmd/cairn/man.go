@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra/doc"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/textfile"
 	"cairn/cmd/cairn/words"
 )
 
@@ -76,11 +77,8 @@ func (p manPages) write(dir string) error {
 			return fmt.Errorf("%s is not a manual page of Cairn: move it, or use another directory", words.Printable(path))
 		}
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
 	for name, text := range p {
-		if err := os.WriteFile(filepath.Join(dir, name), text, 0o644); err != nil {
+		if err := textfile.WritePublic(filepath.Join(dir, name), text); err != nil {
 			return err
 		}
 	}

@@ -5,9 +5,10 @@ package fileschemas
 
 import (
 	"embed"
-	"os"
 	"path"
 	"path/filepath"
+
+	"cairn/cmd/cairn/textfile"
 )
 
 //go:embed json
@@ -28,9 +29,6 @@ var patterns = map[string]string{
 
 // Write stores the schemas below the definition folder dir. It returns a glob for the described files by the path of each schema.
 func Write(dir string) (map[string]string, error) {
-	if err := os.MkdirAll(filepath.Join(dir, Folder), 0o755); err != nil {
-		return nil, err
-	}
 	globs := map[string]string{}
 	for name, pattern := range patterns {
 		content, err := files.ReadFile("json/" + name)
@@ -38,7 +36,7 @@ func Write(dir string) (map[string]string, error) {
 			return nil, err
 		}
 		file := filepath.Join(dir, Folder, name)
-		if err := os.WriteFile(file, content, 0o644); err != nil {
+		if err := textfile.WritePublic(file, content); err != nil {
 			return nil, err
 		}
 		globs[filepath.ToSlash(file)] = path.Join(filepath.ToSlash(dir), pattern)

@@ -1,7 +1,7 @@
 // Package textfile decodes the text files that users pass to cairn, in any common encoding. Its errors explain how to
 // convert a file that cannot be read. It has no state.
 //
-// It also writes files that contain secrets.
+// It also writes files that must be private, or public.
 package textfile
 
 import (

@@ -6,6 +6,32 @@ import (
 	"path/filepath"
 )
 
+// WritePublic writes a file, and creates its missing directories, so that all users can read them. The program's umask would
+// make them private.
+func WritePublic(file string, content []byte) error {
+	if err := makePublicDir(filepath.Dir(file)); err != nil {
+		return err
+	}
+	if err := os.WriteFile(file, content, 0o644); err != nil {
+		return err
+	}
+	return os.Chmod(file, 0o644)
+}
+
+// makePublicDir keeps the permissions of the directories that exist.
+func makePublicDir(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) || dir == filepath.Dir(dir) {
+		return err
+	}
+	if err := makePublicDir(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return os.Chmod(dir, 0o755)
+}
+
 // ReplacePrivate atomically writes a file with mode 0600.
 func ReplacePrivate(file string, content []byte) error {
 	made, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+"-*") // CreateTemp uses mode 0600
