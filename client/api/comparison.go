@@ -19,8 +19,10 @@ type RowComparison struct {
 	Stopped    int    `json:"stopped"` // Rows that would newly stop, and events for which the key would newly fail.
 	// Rows that were not compared, because some of their events were erased meanwhile.
 	Skipped int `json:"skipped,omitzero"`
-	// Rows in which a field changes that a live or a new guard depends on. A changed value in `init` counts as one row.
+	// Rows in which a field changes that a live or a new guard depends on.
 	Guarded int `json:"guarded"`
+	// A value in `init` changes that a live guard depends on, which affects every row that does not exist yet.
+	GuardedInit bool `json:"guarded_init,omitzero"`
 	// Rows in which a field changes that a waiting workflow depends on.
 	Awaited int `json:"awaited"`
 	// Up to five differences. Those that need consent come first.
@@ -31,7 +33,9 @@ type RowComparison struct {
 func (c *RowComparison) Differences() int { return c.Changed + c.Appeared + c.Vanished + c.Stopped }
 
 // NeedsConsent reports whether a release with an edition must list the projection in [Release.Accept].
-func (c *RowComparison) NeedsConsent() bool { return c.Stopped+c.Guarded+c.Awaited > 0 }
+func (c *RowComparison) NeedsConsent() bool {
+	return c.Stopped+c.Guarded+c.Awaited > 0 || c.GuardedInit
+}
 
 // These are the values of [RowDifference.Kind].
 const (

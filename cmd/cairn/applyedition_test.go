@@ -184,6 +184,10 @@ func TestEdition_InitialStateOfGuards(t *testing.T) {
 	n.apply(t, dir, "--dry-run", 1, "guards read changed values in init", "--accept doors")
 	putFiles(t, dir, "projections/doors.yaml", strings.NewReplacer("[ann]", "[ann], open: true", "rule: ", "rule: state.open && ").Replace(doors))
 	n.apply(t, dir, "--yes", 0)
+
+	n.ok(t, "", "append", "door-1", "--type", "Entered", "--data", `{"who":"ann"}`)
+	putFiles(t, dir, "projections/doors.yaml", strings.Replace(doors, "[ann]", "[ann, ben]", 1))
+	n.apply(t, dir, "--dry-run", 1, "guards read changed values in init", "guards read changed values in 1 row")
 }
 
 func TestEdition_WorkflowWithoutGroupFile(t *testing.T) {

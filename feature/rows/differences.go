@@ -57,9 +57,7 @@ func newDifferences(ctx context.Context, m fsm.Reader, live, next *projection.Ge
 	var guardedBefore projection.StateFields
 	guardedBefore.AddGuarded(live.Projection)
 	changes, err := jsondiff.OfValues(d.oldInit, d.newInit)
-	if changesAny(changes, &guardedBefore) {
-		d.Guarded++
-	}
+	d.GuardedInit = changesAny(changes, &guardedBefore)
 	return d, err
 }
 

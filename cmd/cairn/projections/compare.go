@@ -111,13 +111,13 @@ func printComparison(w io.Writer, c *api.RowComparison) {
 	}
 	if c.Differences() == 0 {
 		fmt.Fprintf(w, "no row changes (%s compared)\n", words.Thousands(c.Unchanged))
-		if c.Guarded > 0 {
-			fmt.Fprintln(w, "guards read changed values in init, with which each new row begins")
-		}
-		return
+	} else {
+		fmt.Fprintf(w, "rows: %s changed, %s appeared, %s vanished, %s stopped, %s unchanged\n", words.Thousands(c.Changed),
+			words.Thousands(c.Appeared), words.Thousands(c.Vanished), words.Thousands(c.Stopped), words.Thousands(c.Unchanged))
 	}
-	fmt.Fprintf(w, "rows: %s changed, %s appeared, %s vanished, %s stopped, %s unchanged\n", words.Thousands(c.Changed),
-		words.Thousands(c.Appeared), words.Thousands(c.Vanished), words.Thousands(c.Stopped), words.Thousands(c.Unchanged))
+	if c.GuardedInit {
+		fmt.Fprintln(w, "guards read changed values in init, with which each new row begins")
+	}
 	if c.Guarded > 0 {
 		fmt.Fprintf(w, "guards read changed values in %s\n", words.Counted(c.Guarded, "row"))
 	}

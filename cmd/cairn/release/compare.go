@@ -34,7 +34,7 @@ func (p *Plan) Compare(ctx context.Context) error {
 			switch {
 			case rows.Stopped > 0 && !(s.Action == Unmanaged && p.StopRows): // the leader decides whether that flag suffices
 				p.requireConsent(s, "it stops rows")
-			case rows.Guarded > 0:
+			case rows.Guarded > 0 || rows.GuardedInit:
 				p.requireConsent(s, "it changes values that guards read")
 			case rows.Awaited > 0:
 				p.requireConsent(s, "it changes values that waiting workflows read")
