@@ -46,7 +46,7 @@ type Reader interface {
 	Hold(bytes int) error
 	// Row returns the first state of a row between two positions that satisfies the wait's condition, or nil. Position
 	// 0 means the current position. It returns a *Refusal if no state matches and the condition cannot be evaluated for
-	// the last state, or if the row has another unit than the worker's schema versions.
+	// the last state, or if the condition depends on a value that has another unit in the worker's schema versions.
 	Row(ctx context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error)
 }
 

@@ -53,7 +53,7 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 	if !l.x.Caller.MayReadProjection(row.Projection) && !l.x.Caller.MayDefine(row.Projection) {
 		return nil, &process.Refusal{Reason: l.x.Access.Missing("projection " + row.Projection).Detail}
 	}
-	mismatch := l.CheckRowUnits(row.Projection, l.x.Schemas)
+	mismatch := l.checkUnits(row)
 	err = l.Confirmed(ctx, func() (err error) { // the projection may have been defined after the delivery
 		unchecked := l.workflows.Checked.Skip(l.Reads.LogID(), nodelog.RowSince{Row: *row, From: from}, through)
 		state, _, err = l.workflows.Fulfilling(ctx, row, unchecked, through)
@@ -63,7 +63,7 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 	if exists && !l.MayReadProjection(l.x.Caller, row.Projection) { // check after reading, because the definition may have changed in the meantime
 		return nil, &process.Refusal{Reason: l.x.Access.Beyond("projection "+row.Projection, "projection", row.Projection).Detail}
 	}
-	mismatch = cmp.Or(mismatch, l.CheckRowUnits(row.Projection, l.x.Schemas)) // a new definition may go live during the read
+	mismatch = cmp.Or(mismatch, l.checkUnits(row)) // a new definition may go live during the read
 	if exists && mismatch != nil {
 		return nil, &process.Refusal{Reason: mismatch.Error(), Unit: true}
 	}
@@ -71,6 +71,14 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 		return nil, nil
 	}
 	return state, err
+}
+
+// checkUnits returns an error if the worker must not wait for a row, because its condition reads a value in another unit.
+func (l *nodeLog) checkUnits(row *api.ProcessRow) error {
+	if l.Reads.ClusterVersion() < event.ClusterVersionPinnedProjections { // a definition cannot list its readers yet
+		return nil
+	}
+	return nodelog.CheckUnits(l.Reads.Catalog(), row, l.x.Schemas)
 }
 
 func (l *nodeLog) Append(ctx context.Context, a *event.Append, changes process.TimerChanges) (event.Outcome, error) {

@@ -204,7 +204,7 @@ func (w *projectionWatch) checkDue(ctx context.Context) (lastErr error) {
 
 // hasOtherUnit reports whether the awaited row now has another unit than the one for which the condition was written.
 func (w *projectionWatch) hasOtherUnit(wait *rowWait) bool {
-	return w.Reads.ClusterVersion() >= event.ClusterVersionRowWaitUnits && w.Reads.Catalog().CheckUnits(w.name, wait.pins) != nil
+	return w.Reads.ClusterVersion() >= event.ClusterVersionRowWaitUnits && nodelog.CheckUnits(w.Reads.Catalog(), &wait.Row, wait.pins) != nil
 }
 
 // tidy forgets the waits that have finished, at most once per tidyEvery.
