@@ -160,10 +160,24 @@ func TestHistory_KeepsRunningWorkflow(t *testing.T) {
 	n := newProcessNode(t)
 	n.append(event.Event{Stream: "bill-1", Type: "bill.Begun", ID: "live", Data: []byte("{}")})
 	file := writeFile(t, "past.ndjson", `{"stream":"bill-1","type":"bill.Begun","id":"a"}`+"\n"+`{"stream":"bill-1","type":"bill.Ended","id":"b"}`)
-	for _, flag := range []string{"--dry-run", "--continue-on-error"} {
-		n.expect(n.refuses("import --history", file, flag), "belongs to a running workflow")
+	for _, flag := range []string{"--dry-run --exit-code", "--continue-on-error"} {
+		n.expect(n.refuses("import --history "+flag, file), "belongs to a running workflow")
 	}
 	n.expectNo(n.says("export"), "bill.Ended")
+}
+
+// A script may check all its files before it imports the first, although a later one depends on it.
+func TestImport_DryRunWarnsOfRejections(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.defineLive("account", `{"match":{"category":"account"},"init":{"open":false},"when":{"Opened":"{'open': true}"},
+		"guards":{"Used":[{"rule":"state.open","message":"not open"}]}}`)
+	file := writeFile(t, "used.ndjson", `{"stream":"account-1","type":"Used","id":"a"}`)
+	n.expect(n.says("import --dry-run", file), "would now reject 1 line")
+	n.expect(n.refuses("import --dry-run --exit-code", file), "not open")
+
+	n.add("account-1", "Opened")
+	n.expectNo(n.says("import --dry-run --exit-code", file), "reject")
 }
 
 // The dry run must name exactly the lines that the import then rejects.
@@ -262,8 +276,8 @@ func writeLines(t *testing.T, stream string, lines []checkedLine) (file string) 
 func (n *processNode) expectRejections(file string, lines []checkedLine) {
 	t := n.t
 	t.Helper()
-	for _, flag := range []string{"--dry-run", "--continue-on-error"} {
-		said := n.refuses("import", file, flag)
+	for _, flag := range []string{"--dry-run --exit-code", "--continue-on-error"} {
+		said := n.refuses("import "+flag, file)
 		for i, line := range lines {
 			if got := strings.Contains(said, fmt.Sprintf("cairn: line %d: ", i+1)); got != line.isRejected {
 				t.Errorf("%s: line %d is rejected: %t, want %t:\n%s", flag, i+1, got, line.isRejected, said)

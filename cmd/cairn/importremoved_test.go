@@ -209,6 +209,34 @@ func TestImport_RemovedAnewKeepsTotals(t *testing.T) {
 	n.awaitState("revenue", "all", `{"sum":100}`)
 }
 
+// The import has placed and paid an order, and live events have followed each of those steps.
+func TestImport_ErasedAnewComparesRows(t *testing.T) {
+	t.Parallel()
+	const placed = `{"stream":"order-1","type":"Placed","id":"a","tags":["import"],"data":%d}`
+	const paid = `{"stream":"order-1","type":"Paid","id":"b","tags":["import"]}`
+	for _, c := range []struct{ between, want string }{
+		{"Noted", `{"notes":2,"status":"paid","total":100}`},
+		{"Reminded", ""}, // the copy of Placed would overwrite its fee
+	} {
+		n := newProcessNode(t)
+		n.defineLive("order", `{"match":{"category":"order"},"init":{"notes":0,"status":"","total":0},"when":{"Placed":"{'total': event.data}",
+			"Paid":"{'status': 'paid'}","Noted":"{'notes': state.notes + 1}","Reminded":"{'total': state.total + 5}"}}`)
+		n.says("import", writeFile(t, "placed.ndjson", fmt.Sprintf(placed, 1)))
+		n.add("order-1", c.between)
+		n.says("import", writeFile(t, "paid.ndjson", paid))
+		n.add("order-1", "Noted")
+		n.says("erase --tag import --reason r --yes")
+
+		file := writeFile(t, "corrected.ndjson", fmt.Sprintf(placed, 100)+"\n"+paid)
+		if c.want == "" {
+			n.expect(n.refuses("import --erased-anew", file), "still has later events")
+			continue
+		}
+		n.expect(n.says("import --erased-anew", file), "some copies follow events")
+		n.awaitState("order", "order-1", c.want)
+	}
+}
+
 func TestImport_RemovedAnewKeepsOrder(t *testing.T) {
 	t.Parallel()
 	for removal, flag := range map[string]string{"delete account-1 --before 2": "--removed-anew", "erase --tag first --reason r": "--erased-anew"} {

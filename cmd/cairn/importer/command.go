@@ -60,7 +60,8 @@ data. Use the same tag on every run. --erased-anew then appends the rows again, 
 An import skips events that the log has deleted. --removed-anew appends both erased and deleted
 events again, such as the export of a tenant after 'cairn offboard'. It gives them new IDs, and
 updates the causation, correlation and compensation references to them. You can rerun it.
-It refuses if a row still counts a deleted original, or if a stream still has later events.
+It refuses if a row still counts a deleted original, or if a stream still has events that followed
+one. Both flags refuse to move an erased event behind later ones if that order changes a row.
 
 --data instead creates the data directory of a new node whose log starts with these events.
 They keep their original times, from {"time":…} or --map 'time={Date}', so point-in-time
@@ -70,7 +71,8 @@ ties go to the earlier file. Use --print to convert tables that need different f
 into such files.
 
 The import stops at the first line that fails. With --continue-on-error it reports such
-lines and continues. The exit code is 1 if any line failed.`,
+lines and continues. The exit code is 1 if any line failed. A dry run only warns of lines that
+today's schemas, guards or streams would reject, unless you add --exit-code.`,
 		Example: `  cairn import events.ndjson
   cairn import last-year.ndjson --history
   zcat events.ndjson.gz | cairn import
@@ -109,6 +111,7 @@ lines and continues. The exit code is 1 if any line failed.`,
 	flags.StringVar(&f.Data, "data", "", "create the data directory of a new node whose log starts with these events")
 	flags.StringVar(&f.NodeID, "id", "", "with --data: name of the new node (default: generated)")
 	flags.BoolVar(&f.DryRun, "dry-run", false, "only check the file against the log, schemas and guards, and name the groups that would act")
+	flags.BoolVar(&f.ExitCode, "exit-code", false, "with --dry-run, exit with 1 if the cluster's rules would reject a line")
 	flags.BoolVar(&f.History, "history", false, "mark the events as history, so that consumer groups, webhooks and workflows take no action")
 	flags.BoolVar(&f.Print, "print", false, "print the events as NDJSON for 'cairn import' instead of appending them")
 	flags.BoolVar(&f.ErasedAnew, "erased-anew", false, "reimport events whose data was erased, with new IDs")

@@ -81,7 +81,13 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 			return err
 		}
 	}
-	return linesFailed(t.failed + t.conflicts + t.rejected)
+	if t.flags.ExitCode {
+		return linesFailed(t.failed + t.conflicts + t.rejected)
+	}
+	if t.rejected > 0 { // a script may apply definitions, or import another file, before this one
+		t.flags.printf("warning: the cluster would now reject %s. With --exit-code, that fails the dry run", words.Counted(t.rejected, "line"))
+	}
+	return linesFailed(t.failed + t.conflicts)
 }
 
 // refusal returns the error with which the import would stop before its first append.

@@ -14,6 +14,7 @@ type Options struct {
 	From            int    // number of the first line to import, from 1
 	ContinueOnError bool
 	DryRun          bool
+	ExitCode        bool // a dry run fails if the cluster's rules reject a line
 	Print           bool
 	History         bool
 	ErasedAnew      bool
@@ -38,6 +39,8 @@ func (f *Options) check(stdin bool) error {
 		return usagef("--alike must be skip or append")
 	case f.From < 1:
 		return usagef("--from-line must be 1 or more")
+	case f.ExitCode && !f.DryRun:
+		return usagef("--exit-code requires --dry-run")
 	}
 
 	if f.Table.Values == nil {

@@ -11,7 +11,6 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
-	"cairn/cmd/cairn/words"
 	"cairn/event"
 	"cairn/fsm/projection"
 )
@@ -33,8 +32,12 @@ type reimportCheck struct {
 	// seen has these keys:
 	//
 	//	kept, STREAM, ID       the log has that event of an earlier line
+	//	last, STREAM           the highest position of those events
 	//	checked, STREAM, TYPE  checkOrder has examined such an event
 	seen counts
+
+	reordered      map[string]*reordering // by stream
+	reorderedBytes int                    // estimated memory of their copies
 
 	originals map[uint64]bool // positions of deleted originals, which count unless they were erased too
 	counting  map[string]bool // the projections that would count them
@@ -54,7 +57,14 @@ type deletedEvents struct {
 const maxListedPositions = 200
 
 func (im *importer) newReimportCheck() *reimportCheck {
-	return &reimportCheck{existing: &im.existing, flags: im.flags, from: im.flags.From, originals: map[uint64]bool{}, counting: map[string]bool{}}
+	return &reimportCheck{
+		existing:  &im.existing,
+		flags:     im.flags,
+		from:      im.flags.From,
+		reordered: map[string]*reordering{},
+		originals: map[uint64]bool{},
+		counting:  map[string]bool{},
+	}
 }
 
 // add checks the next compared events of the file.
@@ -63,6 +73,8 @@ func (k *reimportCheck) add(ctx context.Context, batch []*comparedEvent) error {
 		e := &r.event
 		if !r.isNew {
 			k.seen.set(keyOf("kept", e.Stream, nextID(e.ID, r.attempt)), 1)
+			last := keyOf("last", e.Stream)
+			k.seen.set(last, max(k.seen.get(last), int(r.position)))
 		}
 		returnsData := r.isNew && (r.erased || r.deleted) && !e.Erased
 		if !returnsData || r.line < k.from {
@@ -89,7 +101,10 @@ func (k *reimportCheck) check(ctx context.Context, r *comparedEvent) (err error)
 	if err := k.checkOrder(ctx, r, folding); err != nil {
 		return err
 	}
-	if !r.deleted || len(folding) == 0 {
+	if !r.deleted {
+		return k.addCopy(r)
+	}
+	if len(folding) == 0 {
 		return nil
 	}
 	return k.unlessForbidden(k.addOriginal(ctx, r, folding))
@@ -104,7 +119,8 @@ func (k *reimportCheck) unlessForbidden(err error) error {
 	return nil
 }
 
-// checkOrder returns an error if the copy of r would follow events that followed the original.
+// checkOrder finds out whether the copy of r would follow events that followed the original. If r was deleted, that is an
+// error. If it was erased and a projection folds both, checkReordered decides.
 func (k *reimportCheck) checkOrder(ctx context.Context, r *comparedEvent, folding []*projection.Generation) error {
 	e := &r.event
 	isShared := isWorkflowSignal(e) // all workflows of a definition share one stream, in which order is irrelevant
@@ -123,10 +139,11 @@ func (k *reimportCheck) checkOrder(ctx context.Context, r *comparedEvent, foldin
 		}
 		isOvertaken = true
 		sharesProjection := slices.ContainsFunc(k.rules.folding(&later), func(g *projection.Generation) bool { return slices.Contains(folding, g) })
-		if r.deleted || sharesProjection {
-			return fmt.Errorf("line %d: stream %q still has later events, such as version %d, and the copy would follow them. Nothing was appended. "+
-				"Leave the stream out of the file, or rebuild it: stop its writers, add the events that the file lacks from 'cairn export', "+
-				"run 'cairn erase%s', and import the file with --removed-anew --history", r.line, e.Stream, later.Version, words.Flag("stream", e.Stream))
+		if r.deleted {
+			return orderError(r, &later)
+		}
+		if sharesProjection && k.reordered[e.Stream] == nil {
+			k.reordered[e.Stream] = &reordering{refusal: orderError(r, &later)}
 		}
 	}
 	if isOvertaken {
@@ -199,8 +216,11 @@ func (k *reimportCheck) loadCreations(ctx context.Context) error {
 	return nil
 }
 
-// finish returns an error if rows still count some originals, and otherwise prints the warnings.
+// finish returns an error if the order changes rows or they still count some originals, and otherwise prints the warnings.
 func (k *reimportCheck) finish(ctx context.Context) error {
+	if err := k.checkReordered(ctx); err != nil {
+		return err
+	}
 	if err := k.unlessForbidden(k.checkTotals(ctx)); err != nil {
 		return err
 	}
