@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-oldest=3bebbd0a # release 0.6, from which the round skip-releases upgrades; docs/upgrade.md names it
+oldest=3bebbd0a # release 0.6, from which the round skip-releases upgrades; CHANGELOG.md names it
 known=(damage sim upgrade skip-releases recover amnesia all zones decisions releases releases-upgrade salvage erasure overstay partial slow bug)
 rounds=("${@:3}")
 [ ${#rounds[@]} != 0 ] || rounds=("${known[@]}")

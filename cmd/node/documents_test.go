@@ -58,7 +58,7 @@ var before = map[string]string{
 var slowPages = []string{
 	"start.md",
 	"projections.md", "backup.md",
-	"personal-data.md", "testing.md",
+	"personal-data.md",
 	"security.md", "examples-account-README.md",
 }
 
