@@ -47,6 +47,11 @@ type Problem struct {
 	Stale    bool   `json:"stale"`
 	fallback fallbackHeaders
 
+	// For [CodeNotFound], if [Client.EventByID] has found a deleted event, these fields hold its position, and the ID of the erasure
+	// that has removed its data from this log, if any. Nodes before release 0.10 report neither.
+	DeletedPosition uint64 `json:"deleted_position"`
+	Erasure         string `json:"erasure"`
+
 	// FirstVersion is set for [CodeDeleted]. It is the oldest remaining version of Stream, or zero if no events remain.
 	FirstVersion uint64 `json:"first_version"`
 

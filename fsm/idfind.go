@@ -81,7 +81,7 @@ func (s ids) atPosition(id string) (e event.Event, ok bool, err error) {
 // maxSearched is the length of the longest stream that EventByID scans in full for a legacy ID.
 const maxSearched = 100_000
 
-// EventByID returns the event with an id in a stream, or eventlog.ErrNotFound.
+// EventByID returns the event with an id in a stream, or eventlog.ErrNotFound. With ErrDeleted, the event has only its Position.
 //
 // An id that a server created under an older cluster version contains only the time. Its event is
 // usually close to that time. If a clock was wrong, it may be anywhere in the stream, and is then
@@ -92,10 +92,16 @@ func (v *View) EventByID(stream, id string) (event.Event, error) {
 		return event.Event{}, err
 	}
 	if position > 0 {
-		return v.Event(position)
+		return v.eventOrPosition(position)
 	}
 
 	return v.eventByLegacyID(stream, id)
+}
+
+func (v *View) eventOrPosition(position uint64) (event.Event, error) {
+	e, err := v.Event(position)
+	e.Position = position
+	return e, err
 }
 
 // eventByLegacyID searches a stream for an ID that contains a time but no position. See EventByID.
@@ -127,7 +133,7 @@ func (v *View) eventByLegacyID(stream, id string) (event.Event, error) {
 	if err != nil || position == 0 {
 		return event.Event{}, cmp.Or(err, eventlog.ErrNotFound)
 	}
-	return v.Event(position)
+	return v.eventOrPosition(position)
 }
 
 // versionSince returns the first version of a stream that is not older than a time, or newest + 1.

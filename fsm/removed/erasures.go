@@ -48,6 +48,16 @@ func (s *Erasures) FirstErasure(position uint64) (erasurePosition uint64, erased
 	return 0, true
 }
 
+// FirstErasureID returns the ID of the erasure that FirstErasure finds, or "" if it finds no position.
+func (s *Erasures) FirstErasureID(position uint64) string {
+	if erasurePosition, _ := s.FirstErasure(position); erasurePosition > 0 {
+		for part := range s.PartsAfter(erasurePosition - 1) {
+			return part.ID
+		}
+	}
+	return ""
+}
+
 // Erased reports whether the payload at a position is erased.
 func (s *Erasures) Erased(position uint64) bool { return s != nil && s.erasedEvents.Has(position) }
 

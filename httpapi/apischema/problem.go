@@ -24,6 +24,10 @@ type Problem struct {
 	// For a failed condition with a basis: what has happened to its selection since the read.
 	Changed  string `json:"changed,omitzero" api:"enum=appended|erased|deleted|upcast|redefined|restored"`
 	Validity        // For `not-found`, if a stream or a row was read.
+	// For `not-found`, if a read by ID has found a deleted event: its position.
+	DeletedPosition uint64 `json:"deleted_position,omitzero"`
+	// With `deleted_position`: the ID of the erasure that has removed the event's data from this log, if any.
+	Erasure string `json:"erasure,omitzero"`
 	// For `id-reused`: the IDs that already exist. For `outcome-unknown`: the client-supplied IDs.
 	Ids []struct {
 		ID       string   `json:"id"`

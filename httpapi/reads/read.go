@@ -1,6 +1,7 @@
 package reads
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -48,7 +49,15 @@ func (s *Service) readID(x *request.Exchange, name string) error {
 	}
 	return s.respondEvent(x, request.Position{Log: x.Log}, func(v *fsm.View) (event.Event, error) {
 		e, err := v.EventByID(name, id)
-		return e, s.NotFound(err, fmt.Sprintf("stream %q has no event with the id %q", name, id))
+		isDeleted := errors.Is(err, fsm.ErrDeleted)
+		err = s.NotFound(err, fmt.Sprintf("stream %q has no event with the id %q", name, id))
+		if p, ok := errors.AsType[*request.Problem](err); ok && isDeleted {
+			p.Number("deleted_position", e.Position)
+			if erasure := v.Erasures.FirstErasureID(e.Position); erasure != "" {
+				p.Text("erasure", erasure)
+			}
+		}
+		return e, err
 	})
 }
 
