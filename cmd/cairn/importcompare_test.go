@@ -64,10 +64,10 @@ func TestImport_ReimportAfterErasure(t *testing.T) {
 		{file: first, out: `{"appended":0,"duplicate":2,`},
 		{file: second, code: 1, out: `{"appended":0,"duplicate":1,"failed":1`, says: "line 3: conflict"},
 		{erase: true, file: second, out: `{"appended":1,"duplicate":2,"erased":2,`, says: "2 lines were not appended, because the data of these events were erased since: 2, 3. --erased-anew"},
-		{file: second, flag: "--erased-anew", out: `{"appended":2,"duplicate":1,"failed":0`},
+		{file: second, flag: "--erased-anew", out: `{"appended":2,"duplicate":1,"failed":0`, says: "undoes erasure"},
 		{file: second, flag: "--erased-anew", out: `{"appended":0,"duplicate":3,"failed":0`},
 		{file: second, flag: "--dry-run", out: `{`, says: "3 events up to line 4: 0 new, 3 in the log already; nothing"},
-		{erase: true, file: second, flag: "--erased-anew", out: `{"appended":3,"duplicate":0,"failed":0`},
+		{erase: true, file: second, flag: "--erased-anew", out: `{"appended":3,"duplicate":0,"failed":0`, says: "undoes erasure"},
 	} {
 		if step.erase {
 			f.erase(t, "--tag", "import:2024")

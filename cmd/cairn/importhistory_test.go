@@ -242,7 +242,7 @@ func TestImport_DryRunContinuesDeletedVersions(t *testing.T) {
 	n.expectRejections(writeLines(t, "account-1", lines), lines)
 }
 
-func TestImport_DryRunWarnsOfLiveEvents(t *testing.T) {
+func TestImport_WarnsOfLiveEvents(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
 	file := writeFile(t, "past.ndjson", pastOrders)
@@ -253,7 +253,7 @@ func TestImport_DryRunWarnsOfLiveEvents(t *testing.T) {
 	n.expect(n.says("import --dry-run --history", file), "1 stream already has live events", "these lines: 3")
 	n.expectNo(n.says("import --dry-run", file), "live events")
 
-	n.says("import --history", file)
+	n.expect(n.says("import --history", file), "1 stream already had live events", "these lines: 3")
 	n.expect(n.says("read order-2"), "Paid (history)")
 	n.expectNo(n.says("read order-1"), "history")
 }

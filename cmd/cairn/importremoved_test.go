@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -252,5 +253,93 @@ func TestImport_RemovedAnewKeepsOrder(t *testing.T) {
 		n.says("erase --stream account-1 --reason r --yes")
 		n.expect(n.says("import --removed-anew --history", file), "2 appended")
 		n.awaitState("account", "account-1", `{"open":false}`)
+	}
+}
+
+var listedErasure = regexp.MustCompile(`undoes erasure (\S+) `)
+
+// undoneErasures returns the output of an import's dry run, and the IDs of the erasures that it lists.
+func (n *processNode) undoneErasures(flag, file string) (output string, ids []string) {
+	n.t.Helper()
+	output = n.says("import --dry-run", flag, file)
+	for _, match := range listedErasure.FindAllStringSubmatch(output, -1) {
+		ids = append(ids, match[1])
+	}
+	if len(ids) == 0 || !strings.Contains(output, "--undo-erasure") {
+		n.t.Fatalf("%s: got %s, want a list of erasures and the next step", flag, output)
+	}
+	return output, ids
+}
+
+// expectWithData compares the IDs of the visible events that are not erased.
+func (n *processNode) expectWithData(want string) {
+	n.t.Helper()
+	var ids []string
+	for _, e := range n.stored(n.t) {
+		if !e.Erased {
+			ids = append(ids, e.ID)
+		}
+	}
+	if got := strings.Join(ids, " "); got != want {
+		n.t.Errorf("events with data = %q, want %q", got, want)
+	}
+}
+
+// tenantWithTwoPeople returns a node with the events ann and bob in one stream, and the file of their export.
+func tenantWithTwoPeople(t *testing.T) (*processNode, string) {
+	n := newProcessNode(t)
+	n.says("append acme.orders --type T --id ann --tag customer:ann --data 1")
+	n.says("append acme.orders --type T --id bob --data 2")
+	return n, writeFile(t, "acme.ndjson", n.ok(t, "", "export"))
+}
+
+func TestImport_KeepsPersonErased(t *testing.T) {
+	t.Parallel()
+	for flag, removal := range map[string]string{
+		"--removed-anew": "offboard acme. --reason left --yes",
+		"--erased-anew":  "erase --stream acme.orders --reason wrong --yes",
+	} {
+		n, file := tenantWithTwoPeople(t)
+		n.says("erase --tag customer:ann --reason request-17 --by dpo --yes")
+		n.says(removal)
+		output, ids := n.undoneErasures(flag, file)
+		n.expect(output, ids[0], "by dpo", "--tag customer:ann", "request-17", "1 line: 1")
+
+		n.expect(n.says("import --undo-erasure misspelled", flag, file), "misspelled restores no line")
+		n.expectWithData("")
+		args := []string{flag, file, "--undo-erasure", strings.Join(ids[1:], ",")}
+		n.expect(n.says("import --dry-run", args...), "1 kept erased")
+		for range 2 {
+			n.says("import", args...)
+			n.expectWithData("bob~2")
+		}
+	}
+}
+
+// The file has only the positions of the originals, and a restricted token cannot read the erasures.
+func TestImport_ErasedPersonAmongCopies(t *testing.T) {
+	t.Parallel()
+	for _, isRestricted := range []bool{false, true} {
+		n, file := tenantWithTwoPeople(t)
+		if isRestricted {
+			n.Replace("GET /v1/streams/{stream}/events", func(w http.ResponseWriter, r *http.Request) {
+				if strings.Contains(r.URL.Path, event.StreamErasures) {
+					fail(w, 403, "forbidden", "no permission", "")
+					return
+				}
+				n.API.ServeHTTP(w, r)
+			})
+		}
+		n.says("offboard acme. --reason left --yes")
+		n.expect(n.says("import --removed-anew", file), "undoes erasure", "2 lines")
+
+		n.says("erase --tag customer:ann --reason request --yes")
+		n.says("offboard acme. --reason left --yes")
+		_, ids := n.undoneErasures("--removed-anew", file)
+		if len(ids) != 2 {
+			t.Fatalf("got the erasures %q, want the person's and the tenant's", ids)
+		}
+		n.says("import --removed-anew --undo-erasure", ids[1], file)
+		n.expectWithData("bob~3")
 	}
 }

@@ -63,6 +63,9 @@ updates the causation, correlation and compensation references to them. You can 
 It refuses if a row still counts a deleted original, or if a stream still has events that followed
 one. Both flags refuse to move an erased event behind later ones if that order changes a row.
 
+Both flags list the erasures that they undo, which may include that of a person. Find their IDs
+with --dry-run, and pass --undo-erasure for the intended ones. All others then remain.
+
 --data instead creates the data directory of a new node whose log starts with these events.
 They keep their original times, from {"time":…} or --map 'time={Date}', so point-in-time
 queries work. The order of a file wins: an event whose time steps back gets the time of its
@@ -116,6 +119,7 @@ today's schemas, guards or streams would reject, unless you add --exit-code.`,
 	flags.BoolVar(&f.Print, "print", false, "print the events as NDJSON for 'cairn import' instead of appending them")
 	flags.BoolVar(&f.ErasedAnew, "erased-anew", false, "reimport events whose data was erased, with new IDs")
 	flags.BoolVar(&f.RemovedAnew, "removed-anew", false, "reimport events that were erased or deleted, with new IDs, and update the references to them")
+	flags.StringSliceVar(&f.UndoErasures, "undo-erasure", nil, "undo only the erasure with this ID, and omit the events of others; repeatable")
 	flags.BoolVar(&f.WorkflowsPaused, "workflows-paused", false, "skip the check that the groups of imported workflows are paused or absent")
 	flags.StringVar(&f.Alike, "alike", "", "how to handle rows that may duplicate an earlier import: skip or append")
 	flags.IntVar(&f.From, "from-line", 1, "start at this line")

@@ -19,7 +19,10 @@ import (
 // streams, which is much faster than looking up each event unless those streams are far larger than the file. It works
 // in batches to bound its memory. It is not safe for concurrent use.
 type comparison struct {
-	flags  *Options
+	flags    *Options
+	existing *existingEvents
+	erasures *erasureIndex
+
 	all    []*comparedEvent // the batch, in the order of the file
 	rows   []*comparedEvent // those that have an ID
 	byKey  map[eventKey]*comparedEvent
@@ -29,6 +32,7 @@ type comparison struct {
 	emptyStreams map[string]bool // streams of the batch that a complete scan has found to have no events
 
 	news, known, erased, deleted int
+	kept                         int                       // events of erasures that --undo-erasure does not name
 	renamed                      int                       // new events that get another ID
 	uncertain                    int                       // deleted events that the cluster may reject instead of skipping them
 	failed                       func(line int, err error) // called for each event that would be refused
@@ -37,8 +41,9 @@ type comparison struct {
 	compared func(context.Context, []*comparedEvent) error // receives each batch with its results
 }
 
-func newComparison(f *Options, failed func(line int, err error), compared func(context.Context, []*comparedEvent) error) *comparison {
-	s := &comparison{flags: f, failed: failed, compared: compared}
+func (im *importer) newComparison(failed func(line int, err error), compared func(context.Context, []*comparedEvent) error) *comparison {
+	f := im.flags
+	s := &comparison{flags: f, existing: &im.existing, erasures: &im.erasures, failed: failed, compared: compared}
 	if f.ErasedAnew {
 		s.ids = &newIDs{updatesReferences: f.RemovedAnew}
 	}
@@ -66,15 +71,17 @@ type comparedEvent struct {
 	origin     cli.Position // zero unless the line was exported
 	isNew      bool         // the import appends it
 	followsIDs bool         // --removed-anew is set, so even a copy under the original ID may refer to new IDs
+	erasure    *erasure     // what has erased the data that the flags would append again; nil if nothing has
 	logState
 }
 
 // logState describes the stored event with the highest variant of an ID.
 type logState struct {
 	attempt    int    // the variant: 1 for ID, 2 for ID~2, and so on; 0 if the log has none
-	position   uint64 // 0 if it is deleted
+	position   uint64 // 0 if it is deleted, and the node is of release 0.9 or earlier
 	erased     bool   // it is erased, unlike the file's event
 	deleted    bool   // it is deleted, so its content is unknown
+	erasureID  string // set if it is deleted, and the node has reported an erasure of it
 	references []int  // the variant in each of its attributes; nil if an import cannot have changed them
 	refused    error  // set if it is a different event
 }
@@ -162,6 +169,13 @@ func (s *comparison) finish(ctx context.Context, c *client.Client) error {
 
 	for _, r := range s.rows {
 		reimport := s.flags.ErasedAnew && r.erased || s.flags.RemovedAnew && r.deleted
+		if reimport && !r.event.Erased {
+			if r.erasure, err = s.erasures.of(ctx, s.existing, r); err != nil {
+				return err
+			}
+		}
+		isKept := r.erasure != nil && !s.flags.undoes(r.erasure)
+		reimport = reimport && !isKept
 		if reimport {
 			r.attempt++
 			r.references = nil
@@ -176,6 +190,8 @@ func (s *comparison) finish(ctx context.Context, c *client.Client) error {
 			r.isNew = true
 		case r.refused != nil:
 			s.failed(r.line, r.refused)
+		case isKept:
+			s.kept++
 		case r.erased:
 			s.erased++
 		case r.deleted:
@@ -322,18 +338,26 @@ func concurrently(n int, lookUp func(int) error) error {
 // lookUp fetches the variants of r's ID up to the first that the log has not removed.
 func (r *comparedEvent) lookUp(ctx context.Context, c *client.Client) error {
 	for r.attempt == 0 || r.erased || r.deleted {
-		attempt := r.attempt + 1
-		e, err := c.EventByID(ctx, r.event.Stream, nextID(r.event.ID, attempt), client.ReadOptions{Raw: true})
-		switch {
-		case wasDeleted(err):
-			r.logState = logState{attempt: attempt, deleted: true}
-		case client.IsNotFound(err):
-			return nil
-		case err != nil:
+		if isFound, err := r.lookUpVariant(ctx, c, r.attempt+1); !isFound {
 			return err
-		default:
-			r.noteExisting(&e, attempt)
 		}
 	}
 	return nil
+}
+
+// lookUpVariant records the state of one variant of r's ID, and reports whether the log has or had it.
+func (r *comparedEvent) lookUpVariant(ctx context.Context, c *client.Client, attempt int) (bool, error) {
+	e, err := c.EventByID(ctx, r.event.Stream, nextID(r.event.ID, attempt), client.ReadOptions{Raw: true})
+	switch {
+	case wasDeleted(err):
+		p, _ := errors.AsType[*client.Problem](err)
+		r.logState = logState{attempt: attempt, deleted: true, position: p.DeletedPosition, erasureID: p.Erasure}
+	case client.IsNotFound(err):
+		return false, nil
+	case err != nil:
+		return false, err
+	default:
+		r.noteExisting(&e, attempt)
+	}
+	return true, nil
 }

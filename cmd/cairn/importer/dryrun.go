@@ -28,13 +28,7 @@ type dryRun struct {
 	askErr     error          // error that prevented the comparison with the log
 	rehearsal  *rehearsal     // nil until an event is new
 	rulesErr   error          // error that ended the rehearsal
-	overtaken  lineList       // the first line of each stream whose history would follow live events
-
-	// seen has these keys:
-	//
-	//	event, STREAM, ID  see hasLine
-	//	stream, STREAM     noteOvertaken has examined that stream
-	seen counts
+	seen       counts         // see hasLine
 
 	events    int // valid events read
 	last      int // line of the last valid event
@@ -47,7 +41,7 @@ type dryRun struct {
 // only the events that it prints. If a node responds, it also counts the events that are already in the log.
 func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, stdin bool) error {
 	t := &dryRun{importer: im}
-	t.comparison = newComparison(im.flags, t.conflict, t.rehearse)
+	t.comparison = im.newComparison(t.conflict, t.rehearse)
 	defer func() {
 		_ = t.comparison.ids.close() // a failure only leaves temporary files behind
 		_ = t.seen.close()
@@ -113,11 +107,17 @@ func (t *dryRun) rehearse(ctx context.Context, batch []*comparedEvent) error {
 		if r.isNew {
 			isPresent = t.accepts(ctx, r)
 		}
+		switch {
+		case !r.isNew:
+			t.overtaken.addExisting(&r.event)
+		case !t.comparison.emptyStreams[r.event.Stream]:
+			t.overtaken.addNew(r.line, &r.event, 0)
+		}
 		if isPresent {
 			t.seen.set(keyOf("event", r.event.Stream, r.event.ID), 1)
 		}
 	}
-	return cmp.Or(ctx.Err(), t.noteOvertaken(ctx, batch), t.seen.err)
+	return cmp.Or(ctx.Err(), t.overtaken.examine(ctx, t.c), t.seen.err)
 }
 
 // accepts reports whether the cluster would append a new event, and counts its effects or its rejection.
@@ -254,6 +254,9 @@ func (t *dryRun) summary() {
 		if compared.deleted > 0 {
 			parts = append(parts, words.Thousands(compared.deleted)+" deleted (--removed-anew appends them again)")
 		}
+		if compared.kept > 0 {
+			parts = append(parts, words.Thousands(compared.kept)+" kept erased by --undo-erasure")
+		}
 		if t.conflicts > 0 {
 			parts = append(parts, words.Thousands(t.conflicts)+" rejected, because another event has the id")
 		}
@@ -265,7 +268,7 @@ func (t *dryRun) summary() {
 			say("warning: not all events were checked against the schemas and guards: %s", explain(t.rulesErr))
 		}
 		t.effects.print(t.flags)
-		t.warnOfOvertaken()
+		t.overtaken.warn(t.flags)
 		if compared.renamed > 0 && t.flags.RemovedAnew {
 			say("%s, because the log has erased or deleted the originals", words.Plural(compared.renamed, "event gets a new id", "events get new ids"))
 		}

@@ -31,6 +31,8 @@ type importer struct {
 	withoutIDs atomic.Bool    // some line had no id
 	erased     atomic.Int64   // number of erased events that were skipped
 	existing   existingEvents // owned by the goroutine that runs appends; only its lookups by ID may be called elsewhere
+	erasures   erasureIndex   // used only before the first append
+	overtaken  overtakenCheck // guarded by mu, except in a dry run
 	alike      alikeNotes
 	effects    *effects       // nil until connected; the goroutine that handles outcomes owns its counts
 	pipeCheck  *workflowCheck // nil unless piped events may reach a workflow; owned by the goroutine that runs parse
@@ -60,6 +62,7 @@ func importFiles(ctx context.Context, a *cli.App, names []string, o *Options) er
 	}
 	im := &importer{app: a, flags: o, begin: time.Now(), bar: cli.NewProgress(a.Stderr)}
 	o.printf = im.bar.Printf
+	defer func() { _ = im.overtaken.seen.close() }() // a failure only leaves temporary files behind
 	if len(names) > 1 {
 		return im.several(ctx, names)
 	}
@@ -133,7 +136,9 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 		return errors.Join(err, anew.close())
 	}
 	file.anew = anew
-	return im.end(im.run(ctx, c, file))
+	err = im.run(ctx, c, file)
+	im.examineOvertaken(ctx)
+	return im.end(err)
 }
 
 // checkHistoryVersion returns an error if the cluster cannot store the mark of --history.

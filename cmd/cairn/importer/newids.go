@@ -126,13 +126,22 @@ func (n *newIDs) close() error {
 	return n.attempts.close()
 }
 
-// chooseNewIDs compares a file with the log, and fails if the copies would corrupt rows.
+// chooseNewIDs compares a file with the log, and fails if the copies would corrupt rows. It lists the erasures that they undo.
 // It returns nil unless the flags ask to import removed events again.
 func (im *importer) chooseNewIDs(ctx context.Context, regular *os.File) (*newIDs, error) {
 	check := im.newReimportCheck()
 	defer func() { _ = check.seen.close() }() // a failure only leaves temporary files behind
 
-	s := newComparison(im.flags, func(int, error) {}, check.add) // the final pass reports conflicts
+	undone := &undoneErasures{flags: im.flags, lines: map[*erasure]*lineList{}}
+	var checkErr error // reported after the erasures, because keeping one may resolve it
+	compared := func(ctx context.Context, batch []*comparedEvent) error {
+		if checkErr == nil {
+			checkErr = check.add(ctx, batch)
+		}
+		undone.add(batch)
+		return nil
+	}
+	s := im.newComparison(func(int, error) {}, compared) // the final pass reports conflicts
 	if s.ids == nil {
 		return nil, nil
 	}
@@ -148,6 +157,10 @@ func (im *importer) chooseNewIDs(ctx context.Context, regular *os.File) (*newIDs
 		}
 		return nil
 	})
+	if err == nil {
+		undone.print()
+		err = checkErr
+	}
 	if err == nil {
 		err = check.finish(ctx)
 	}

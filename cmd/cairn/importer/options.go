@@ -18,11 +18,12 @@ type Options struct {
 	Print           bool
 	History         bool
 	ErasedAnew      bool
-	RemovedAnew     bool   // check sets ErasedAnew too
-	WorkflowsPaused bool   // the user states that no workflow receives events during the import
-	Alike           string // "skip", "append", or empty to decide per row
-	Encoding        string // empty means Unicode
-	Window          int    // number of concurrent appends; zero preserves the total order
+	RemovedAnew     bool     // check sets ErasedAnew too
+	UndoErasures    []string // IDs of the erasures whose events are appended again; empty means all
+	WorkflowsPaused bool     // the user states that no workflow receives events during the import
+	Alike           string   // "skip", "append", or empty to decide per row
+	Encoding        string   // empty means Unicode
+	Window          int      // number of concurrent appends; zero preserves the total order
 
 	Data   string // data directory of a new node; empty to append to a cluster
 	NodeID string // ID of the new node; generated if empty
@@ -69,6 +70,8 @@ func (f *Options) check(stdin bool) error {
 		return usagef("--map: add id=…, because piped lines cannot be deduplicated without an id")
 	}
 	switch {
+	case len(f.UndoErasures) > 0 && !f.ErasedAnew:
+		return usagef("--undo-erasure requires --erased-anew or --removed-anew")
 	case f.Print && (f.Data != "" || f.DryRun || f.ErasedAnew):
 		return usagef("--print cannot be combined with --data, --dry-run or %s", anewFlag)
 	case m != nil && m.time != nil && m.store == nil && f.goesToCluster():

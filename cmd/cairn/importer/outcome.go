@@ -44,14 +44,19 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 	default:
 		im.appended++
 		im.effects.add(&line.event)
+		im.overtaken.addNew(line.number, &line.event, out.Result.Version)
 		if line.newID {
 			im.newIDs++
 			im.lastNewID = line.number
 		}
 	}
 	im.countExistingLocked()
+	mustExamine := len(im.overtaken.unexamined) >= maxUnexamined
 	im.mu.Unlock()
 
+	if mustExamine {
+		im.examineOvertaken(ctx)
+	}
 	if out.Err != nil {
 		im.report(line.number, out.Err)
 		if !im.flags.ContinueOnError {
@@ -79,6 +84,7 @@ func (im *importer) countExistingLocked() {
 // duplicateLocked counts a line whose event was appended before.
 func (im *importer) duplicateLocked(line *importLine, r client.Result) {
 	im.duplicate++
+	im.overtaken.addExisting(&line.event)
 	switch {
 	case r.Deleted:
 		im.deletedSince.add(line.number)

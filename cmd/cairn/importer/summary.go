@@ -44,14 +44,17 @@ func (im *importer) summary() error {
 			words.Plural(im.equalRows, "row is", "rows are"))
 	}
 	im.alike.say(im.bar.Printf)
+	advice := ". " + anewFlagFor(im.deletedSince.n) + " appends them again, with new ids, if that did not happen yet"
+	if len(im.flags.UndoErasures) > 0 {
+		advice = ""
+	}
 	if l := im.erasedSince; l.n > 0 {
-		im.bar.Printf("%s appended, because the data of these events were erased since: %s. %s appends them again, with new ids, if that did not happen yet",
-			words.Plural(l.n, "line was not", "lines were not"), l.names, anewFlagFor(im.deletedSince.n))
+		im.bar.Printf("%s appended, because the data of these events were erased since: %s%s", words.Plural(l.n, "line was not", "lines were not"), l.names, advice)
 	}
 	if l := im.deletedSince; l.n > 0 {
-		im.bar.Printf("%s appended, because these events were deleted since: %s. --removed-anew appends them again, with new ids, if that did not happen yet",
-			words.Plural(l.n, "line was not", "lines were not"), l.names)
+		im.bar.Printf("%s appended, because these events were deleted since: %s%s", words.Plural(l.n, "line was not", "lines were not"), l.names, advice)
 	}
+	im.overtaken.warn(im.flags)
 	im.effects.print(im.flags)
 	undoHint := ""
 	if tag := im.flags.Table.mapping.commonTag(); tag != "" && im.appended > 0 {
