@@ -328,7 +328,10 @@ stage_quorum() {
   await_archive
   kubectl delete pvc data-cairn-1 --wait=false
   rm -r "/lab/volumes/$(volume_of cairn-2)/node/raft/wal"
+  # Without the cordon, cairn-2 can restart and rejoin while cairn-1 is still draining, so that the quorum is never lost.
+  kubectl cordon --selector kubernetes.io/hostname
   kubectl delete pod cairn-1 cairn-2
+  kubectl uncordon --selector kubernetes.io/hostname
   kubectl wait pod/cairn-0 --for condition=Ready=false --timeout 5m
   refused CAIRN_MAINTENANCE kubectl exec cairn-0 -- /cairn recover
   NAMESPACE=staging refused 'the current namespace is production' page Restore 2
