@@ -1,7 +1,9 @@
 package schema
 
 import (
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
@@ -25,6 +27,7 @@ func (d *document) weigh() (parts int, err error) {
 	if d.cost[0] > maxCost {
 		return 0, refusef("schema", "applies itself too many times to the same value")
 	}
+	d.isSimple = !slices.ContainsFunc(slices.Collect(maps.Keys(w)), hasRareKeyword)
 	return len(w), nil
 }
 

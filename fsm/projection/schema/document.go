@@ -22,9 +22,11 @@ type document struct {
 	schema *jsonschema.Schema
 	// cost[n] is the maximum number of subschema evaluations on the path from the root of the data to a value at depth
 	// n.
-	cost    [event.MaxDepth + 1]float64
-	matches bool // whether the schema has patterns
-	memory  int  // approximate, in bytes
+	cost     [event.MaxDepth + 1]float64
+	matches  bool // whether the schema has patterns
+	weight   int  // of its heaviest pattern
+	isSimple bool // see accepts
+	memory   int  // approximate, in bytes
 }
 
 func (d *document) size() int { return d.memory }
@@ -96,6 +98,7 @@ func compile(engine int, source []byte, formats bool) (*document, error) {
 	d.memory = parts*partMemory + len(source)*textMemory
 	for _, re := range regexps.known {
 		d.memory += re.Weight() * patternMemory
+		d.weight = max(d.weight, re.Weight())
 	}
 	return d, nil
 }
@@ -191,6 +194,9 @@ func (d *document) work(m *measure) float64 {
 
 // validate returns where data does not conform to the schema; nil = it conforms.
 func (d *document) validate(data []byte) []event.ViolationError {
+	if _, ok := d.accepts(data); ok {
+		return nil
+	}
 	v, measured, err := decode(data)
 	if err != nil {
 		return []event.ViolationError{{Message: clip(err.Error())}}

@@ -78,8 +78,12 @@ func (s *step) fits(data []byte, steps int) (ok bool, took int) {
 	if err != nil {
 		return false, 1
 	}
-	v, m, err := decode(data)
 	took = 1 + len(data)>>4
+	if work, ok := d.accepts(data); ok {
+		took += int(work)
+		return took <= steps, took
+	}
+	v, m, err := decode(data)
 	if err != nil {
 		return false, took
 	}
