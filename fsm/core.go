@@ -15,6 +15,7 @@ type core struct {
 	opts   Options
 	logger *slog.Logger
 	stats  stats
+	folds  *Folds // set before Open returns
 
 	// imageMu guards image, the current log and index. Only Restore replaces image, so the Apply goroutine reads it
 	// without the lock.

@@ -88,7 +88,6 @@ type Machine struct {
 	streams    *streamcache.Cache
 	rowSums    rowSums
 	savepoint  *savepointer
-	folds      *Folds
 	idle       idleGroups
 	timerBound group.TimerBound
 	tailIndex  uint64 // result of TailIndex, set by Open

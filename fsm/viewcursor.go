@@ -22,6 +22,7 @@ type Cursor struct {
 	first, last uint64 // inclusive position bounds
 	backward    bool
 	filter      event.Filter
+	isSerial    bool // see eventlog.Scanner.Serial
 
 	candidates index.Iter     // positions that may match; nil means every position not in hidden
 	hidden     *positions.Set // positions of deleted events
@@ -142,6 +143,8 @@ func (c *Cursor) read(position uint64) bool {
 		c.scan = c.points.Log.ScanBack(position)
 	case c.points.Stored:
 		c.scan = c.points.Log.ScanStored(position).Serial() // only projections read these events, and they must not delay appends
+	case c.isSerial:
+		c.scan = c.points.Log.Scan(position).Serial()
 	default:
 		c.scan = c.points.Log.Scan(position)
 	}
