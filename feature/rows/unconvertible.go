@@ -24,23 +24,11 @@ func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog,
 		return "", v.Position(), nil
 	}
 
-	through = after
-	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types}}}}
-	err = v.Sample(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
-		if c.Tolerance().RejectsStored(c.Types(), c.Coming(), e) {
-			why = unconvertibleText(c.Coming(), e)
-			return false, nil
-		}
-		through = e.Position
-		return true, nil
-	})
-	if why != "" || err != nil && ctx.Err() != nil {
+	why, through, err = firstRejected(ctx, v, c.Types(), c, types, after)
+	if ctx.Err() != nil {
 		return why, through, nil
 	}
-	if err != nil {
-		return "", after, err
-	}
-	return "", v.Position(), nil
+	return why, through, err
 }
 
 // MisreadEvent describes an event that readers would receive in the wrong format, and without an error,
@@ -52,13 +40,7 @@ func MisreadEvent(ctx context.Context, v *fsm.View, before *schema.Registry, nex
 		if after.Newest(name) == before.Newest(name) || !after.NeedsUpcast(typ, 0) {
 			continue
 		}
-		filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}}
-		err := v.Sample(ctx, fsm.Selection{Filter: filter}, func(e *event.Event) (bool, error) {
-			if next.Tolerance().RejectsStored(before, after, e) {
-				why = unconvertibleText(after, e)
-			}
-			return why == "", nil
-		})
+		why, _, err := firstRejected(ctx, v, before, next, []string{typ}, 0)
 		if why != "" || err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return why, err
 		}
@@ -66,8 +48,28 @@ func MisreadEvent(ctx context.Context, v *fsm.View, before *schema.Registry, nex
 	return "", nil
 }
 
-func unconvertibleText(types *schema.Registry, e *event.Event) string {
-	return fmt.Sprintf("the event at position %d cannot be converted: %s", e.Position, remedy(types, e))
+// finding is the error with which a check ends the search at its event. It holds the description of that event, if there is one.
+type finding string
+
+func (f finding) Error() string { return string(f) }
+
+// firstRejected describes the first event of some types after a position because of which the schemas that next adds to before
+// must be refused, or returns "". All events up to position through are acceptable.
+func firstRejected(
+	ctx context.Context, v *fsm.View, before *schema.Registry, next *projection.Catalog, types []string, after uint64,
+) (why string, through uint64, err error) {
+	tolerance := next.Tolerance()
+	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types}}}}
+	through, err = v.CheckEach(ctx, filter, after, func(_ *fsm.View, e *event.Event) error {
+		if !tolerance.RejectsStored(before, next.Coming(), e) {
+			return nil
+		}
+		return finding(fmt.Sprintf("the event at position %d cannot be converted: %s", e.Position, remedy(next.Coming(), e)))
+	})
+	if found, ok := errors.AsType[finding](err); ok {
+		return string(found), through, nil
+	}
+	return "", through, err
 }
 
 // UnconvertibleTimer describes a pending timer with an event that only the schemas before can convert, or returns "".
@@ -127,39 +129,55 @@ func remedy(types *schema.Registry, e *event.Event) string {
 // upcast for its successor in catalog next. It searches the events that a dry run does not judge: deleted ones, and
 // those from before their type's first schema. It returns 0 if there is none, and an error if ctx is done first.
 func UnconvertibleFor(ctx context.Context, v *fsm.View, c, next *projection.Catalog, active, successor *projection.Generation) (position uint64, err error) {
-	err = eachFolded(ctx, v, successor, next.AffectedTypes(successor), 0, func(e *event.Event) (bool, error) {
-		deleted := v.Deletions.Deleted(e.Position)
-		if !deleted && e.Schema > 0 || v.Erasures.Erased(e.Position) {
-			return true, nil
+	types := next.AffectedTypes(successor)
+	if len(types) == 0 {
+		return 0, nil
+	}
+	defer v.Index().Hide(v.Index().Hidden())
+	through, err := v.SeenBy(successor).CheckEach(ctx, filterOfTypes(successor, types), 0, func(v *fsm.View, e *event.Event) error {
+		misses, err := missesUpcast(v, c, next, active, successor, e)
+		if misses {
+			return finding("")
 		}
-		folded, err := fold.WithExtract(v.State(), v.Deletions, successor, e)
-		if err != nil || folded.Erased {
-			return true, err
-		}
-
-		_, newErr := next.Upcast(successor, folded)
-		_, missed := newErr.(*projection.UnconvertedError)
-		if newErr == nil || !missed && !deleted {
-			return true, nil
-		}
-		current, err := fold.WithExtract(v.State(), v.Deletions, active, e)
-		if err != nil {
-			return false, err
-		}
-		_, currentErr := c.Upcast(active, current)
-		if currentErr != nil || len(next.Stranded(successor, folded)) == 0 {
-			return true, nil
-		}
-		if deleted && successor.ByStream() {
-			ended, err := v.StreamEnded(e.Stream, e.Version)
-			if ended || err != nil {
-				return true, err // the row was removed with its stream
-			}
-		}
-		position = e.Position
-		return false, nil
+		return err
 	})
-	return position, err
+	if errors.As(err, new(finding)) {
+		return through + 1, nil
+	}
+	return 0, err
+}
+
+// missesUpcast is the test of UnconvertibleFor for one event.
+func missesUpcast(v *fsm.View, c, next *projection.Catalog, active, successor *projection.Generation, e *event.Event) (bool, error) {
+	deleted := v.Deletions.Deleted(e.Position)
+	if !deleted && e.Schema > 0 || v.Erasures.Erased(e.Position) || !successor.Matches(e) {
+		return false, nil
+	}
+	folded, err := fold.WithExtract(v.State(), v.Deletions, successor, e)
+	if err != nil || folded.Erased {
+		return false, err
+	}
+
+	_, newErr := next.Upcast(successor, folded)
+	_, missed := newErr.(*projection.UnconvertedError)
+	if newErr == nil || !missed && !deleted {
+		return false, nil
+	}
+	current, err := fold.WithExtract(v.State(), v.Deletions, active, e)
+	if err != nil {
+		return false, err
+	}
+	_, currentErr := c.Upcast(active, current)
+	if currentErr != nil || len(next.Stranded(successor, folded)) == 0 {
+		return false, nil
+	}
+	if deleted && successor.ByStream() {
+		ended, err := v.StreamEnded(e.Stream, e.Version)
+		if ended || err != nil {
+			return false, err // the row was removed with its stream
+		}
+	}
+	return true, nil
 }
 
 // UnconvertibleDeletedText explains that a projection includes a deleted event that a new schema cannot convert.

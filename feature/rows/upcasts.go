@@ -50,12 +50,17 @@ func eachFolded(
 	if len(types) == 0 {
 		return nil
 	}
-	filter := g.Filter()
-	filter.Query.Items = []event.QueryItem{{Types: types, Tags: g.Definition().Match.Tags}}
-	return v.SeenBy(g).Sample(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
+	return v.SeenBy(g).Sample(ctx, fsm.Selection{Filter: filterOfTypes(g, types), After: after}, func(e *event.Event) (bool, error) {
 		if !g.Matches(e) {
 			return true, nil
 		}
 		return visit(e)
 	})
+}
+
+// filterOfTypes selects a superset of the events of some types that g matches.
+func filterOfTypes(g *projection.Generation, types []string) event.Filter {
+	filter := g.Filter()
+	filter.Query.Items = []event.QueryItem{{Types: types, Tags: g.Definition().Match.Tags}}
+	return filter
 }
