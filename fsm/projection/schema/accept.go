@@ -36,21 +36,22 @@ func hasRareKeyword(s *jsonschema.Schema) bool {
 	return false
 }
 
-// accepts reports whether data is certain to be valid and within all limits. If so, work is the result of document.work for it.
-func (d *document) accepts(data []byte) (work float64, ok bool) {
+// accepts reports whether data is certain to be valid and within all limits. If so, v is its parsed form, and work is the result of
+// document.work for it.
+func (d *document) accepts(data []byte) (v expr.Value, work float64, ok bool) {
 	if !d.isSimple {
-		return 0, false
+		return v, 0, false
 	}
 	v, err := expr.Parse(data)
 	if err != nil {
-		return 0, false
+		return v, 0, false
 	}
 	var m measure
 	m.visitParsed(v, 0)
 	work = d.work(&m)
 	mostMatching := work * float64(len(data)+1) * float64(d.weight) // each evaluation matches at most one pattern against one string
 	isAffordable := m.number == "" && work <= maxCost && mostMatching <= maxMatching
-	return work, isAffordable && conforms(d.schema, v)
+	return v, work, isAffordable && conforms(d.schema, v)
 }
 
 // visitParsed is like visit, but does not set m.path.

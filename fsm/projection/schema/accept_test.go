@@ -21,7 +21,7 @@ const (
 )
 
 func TestAccepts_TypicalSchema(t *testing.T) {
-	if _, ok := compiled(t, orderSchema).accepts([]byte(orderData)); !ok {
+	if _, _, ok := compiled(t, orderSchema).accepts([]byte(orderData)); !ok {
 		t.Error("a typical event is left to the library, want it accepted")
 	}
 }
@@ -114,7 +114,7 @@ func TestAccepts_AgreesWithLibrary(t *testing.T) {
 			}
 			for range 20 {
 				data := encode(anyData(t, 0))
-				work, ok := d.accepts(data)
+				_, work, ok := d.accepts(data)
 				v, measured, err := decode(data)
 				if err != nil {
 					t.Fatal(err)

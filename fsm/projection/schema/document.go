@@ -194,7 +194,7 @@ func (d *document) work(m *measure) float64 {
 
 // validate returns where data does not conform to the schema; nil = it conforms.
 func (d *document) validate(data []byte) []event.ViolationError {
-	if _, ok := d.accepts(data); ok {
+	if _, _, ok := d.accepts(data); ok {
 		return nil
 	}
 	v, measured, err := decode(data)

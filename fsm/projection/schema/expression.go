@@ -101,10 +101,19 @@ func (u *upcast) parse(data []byte) (expr.Value, error) {
 // run returns the converted data of e, and how many steps it took. These are the steps of the
 // evaluation, and one for each 16 bytes that are read or written. steps is the limit.
 func (u *upcast) run(e *event.Event, steps int) (converted []byte, took int, err error) {
+	return u.runParsed(e, expr.Value{}, steps)
+}
+
+// maxReserved limits the memory that run allocates for its result in advance, because a large event may have a small one.
+const maxReserved = 4 << 10
+
+// runParsed is run for a caller that may have parsed the data of e. Otherwise data is null.
+func (u *upcast) runParsed(e *event.Event, data expr.Value, steps int) (converted []byte, took int, err error) {
 	took = 1 + len(e.Data)>>4
-	data, err := u.parse(e.Data)
-	if err != nil {
-		return nil, took, err
+	if data.Kind() == expr.Null {
+		if data, err = u.parse(e.Data); err != nil {
+			return nil, took, err
+		}
 	}
 	var eventValue expr.Value
 	if u.ofEvent {
@@ -123,6 +132,7 @@ func (u *upcast) run(e *event.Event, steps int) (converted []byte, took int, err
 	if err != nil {
 		return nil, took, err
 	}
-	converted, err = v.AppendJSON(nil, event.MaxData)
+	expectedSize := min(len(e.Data)+len(e.Data)/8, maxReserved)
+	converted, err = v.AppendJSON(make([]byte, 0, expectedSize), event.MaxData)
 	return converted, took + 1 + len(converted)>>4, err
 }

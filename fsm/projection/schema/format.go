@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cairn/event"
+	"cairn/fsm/projection/expr"
 )
 
 // known are the formats that can be checked.
@@ -72,23 +73,23 @@ func (s *step) validate(data []byte) []event.ViolationError {
 func (s *step) plain(data []byte) []event.ViolationError { return validate(&s.document, data) }
 
 // fits reports whether data conforms to the schema, without its formats, and how many steps that takes
-// at most, as in expr.Program.EvalWithin. If there are not enough steps, it is false.
-func (s *step) fits(data []byte, steps int) (ok bool, took int) {
+// at most, as in expr.Program.EvalWithin. If there are not enough steps, it is false. parsed is the data, or null if the library had to validate it.
+func (s *step) fits(data []byte, steps int) (parsed expr.Value, ok bool, took int) {
 	d, err := s.document.get()
 	if err != nil {
-		return false, 1
+		return parsed, false, 1
 	}
 	took = 1 + len(data)>>4
-	if work, ok := d.accepts(data); ok {
+	if v, work, ok := d.accepts(data); ok {
 		took += int(work)
-		return took <= steps, took
+		return v, took <= steps, took
 	}
 	v, m, err := decode(data)
 	if err != nil {
-		return false, took
+		return parsed, false, took
 	}
 	took += int(min(d.work(m), maxCost))
-	return took <= steps && d.validateDecoded(v, m) == nil, took
+	return parsed, took <= steps && d.validateDecoded(v, m) == nil, took
 }
 
 func validate(by *lazy[*document], data []byte) []event.ViolationError {

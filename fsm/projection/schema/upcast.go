@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cairn/event"
+	"cairn/fsm/projection/expr"
 )
 
 // NeedsUpcast reports whether events stored with this type and schema version may need an upcast. It costs one map
@@ -63,6 +64,7 @@ func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string
 		return 0, nil
 	}
 	current := *e
+	var parsed expr.Value // current.Data, or null if it has not been parsed
 	for g.NeedsUpcast(current.Type, current.Schema) {
 		versions := g.types[current.Type]
 		target := goal(current.Type, versions.newest())
@@ -71,7 +73,8 @@ func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string
 		}
 		lacksFirstUpcast := current.Schema == 0 && versions.steps[0].upcasts[0] == nil
 		if lacksFirstUpcast && versions.steps[target-1].Version >= event.ClusterVersionForms {
-			fits, spent := versions.steps[0].fits(current.Data, steps-took)
+			value, fits, spent := versions.steps[0].fits(current.Data, steps-took)
+			parsed = value
 			took += spent
 			if took > steps {
 				return took, fmt.Errorf("schema %d of type %s takes too much work", 1, current.Type)
@@ -93,12 +96,13 @@ func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string
 		if err != nil {
 			return took, fmt.Errorf("upcast of type %s to schema %d: %w", next.Type, next.Number, err)
 		}
-		data, spent, err := converter.run(&current, steps-took)
+		data, spent, err := converter.runParsed(&current, parsed, steps-took)
 		took += spent
 		if err != nil {
 			return took, fmt.Errorf("upcast of type %s to schema %d: %s", next.Type, next.Number, clip(err.Error()))
 		}
 		current.Data = data
+		parsed = expr.Value{}
 		current.Schema = next.Number
 		if next.Renamed != "" {
 			current.Type, current.Schema = next.Renamed, versions.entry
