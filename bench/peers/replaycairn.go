@@ -63,10 +63,8 @@ func startReplayCairn(ctx context.Context, s *settings, c *agedCluster, stderr i
 			return nil, err
 		}
 	}
-	for i, schema := range saleSchemas {
-		if err := writeDefinition(filepath.Join(r.definitions("schemas"), "schemas", cartType), strconv.Itoa(i+1), []byte(schema)); err != nil {
-			return nil, err
-		}
+	if err := r.writeSchemas("schemas", saleSchemas); err != nil {
+		return nil, err
 	}
 
 	node := c.nodes[0]
@@ -100,6 +98,15 @@ func writeDefinition(dir, name string, content []byte) error {
 	return os.WriteFile(filepath.Join(dir, name+".json"), content, 0o644)
 }
 
+func (r *replayCairn) writeSchemas(folder string, versions []string) error {
+	for i, schema := range versions {
+		if err := writeDefinition(filepath.Join(r.definitions(folder), "schemas", cartType), strconv.Itoa(i+1), []byte(schema)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (r *replayCairn) writeProjections(j *replayJob) error {
 	for _, m := range j.models {
 		total := "state.total + " + m.amount.cel
@@ -120,7 +127,7 @@ func (r *replayCairn) writeProjections(j *replayJob) error {
 			guard := map[string]string{"rule": total + " <= " + totalLimit, "message": "over the credit limit"}
 			definition["guards"] = map[string][]any{cartType: {guard}}
 		}
-		if j.kind == upcastBuild {
+		if j.kind == releaseBuild || j.kind == upcastBuild {
 			definition["schemas"] = map[string]int{cartType: 2}
 		} else if r.hasSchemas {
 			definition["schemas"] = map[string]int{cartType: 1}
@@ -190,6 +197,8 @@ func (r *replayCairn) prepare(ctx context.Context, j *replayJob) error {
 	switch {
 	case j.kind == pastRows:
 		return r.build(ctx, j)
+	case j.kind == releaseBuild:
+		return r.prepareRelease(ctx, j)
 	case j.kind == upcastBuild && !r.hasSchemas:
 		r.hasSchemas = true
 		return r.apply(ctx, "schemas")
@@ -198,6 +207,38 @@ func (r *replayCairn) prepare(ctx context.Context, j *replayJob) error {
 		return r.expireGuests(ctx)
 	}
 	return nil
+}
+
+// prepareRelease leaves the node with the definitions of beforeRelease. A schema cannot be removed, so each turn starts from a copy
+// of the data directory that the first one has saved.
+func (r *replayCairn) prepareRelease(ctx context.Context, j *replayJob) (err error) {
+	node := r.nodes[0]
+	from, to := node.Dir+"-"+beforeRelease.name, node.Dir
+	if !r.hasSchemas {
+		r.hasSchemas = true
+		from, to = to, from
+		err := errors.Join(r.writeSchemas(j.name, saleSchemas), r.writeSchemas(beforeRelease.name, saleSchemas[:1]), r.writeProjections(&beforeRelease))
+		if err != nil {
+			return err
+		}
+		if err := r.apply(ctx, beforeRelease.name); err != nil {
+			return err
+		}
+	}
+
+	keptCairn{r.agedCairn}.stop()
+	r.client = nil
+	if err := os.RemoveAll(to); err != nil {
+		return err
+	}
+	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
+		return err
+	}
+	if err := node.StartAgain(); err != nil {
+		return err
+	}
+	r.client, _, err = dialCairn(ctx, r.nodes)
+	return err
 }
 
 // expireGuests returns when an expiry rule has deleted all streams of guestCategory.

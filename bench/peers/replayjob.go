@@ -15,6 +15,7 @@ const (
 	pastRows                // lists the rows at an earlier position
 	logScan                 // reads all events
 	busyBuild               // measures appends during the build
+	releaseBuild            // changes a read model together with the schema of its events
 	upcastBuild             // reads the events in a later schema version
 	expiredBuild            // follows the expiry of guestCategory
 )
@@ -63,9 +64,10 @@ var (
 	sumCents    = modelAmount{"event.data.cents", "(data->'cost')::int * 100", func(s *sale) int64 { return s.Cost * 100 }}
 
 	orderTotals = readModel{name: "totals", key: byStream, amount: sumCost}
+	centTotals  = readModel{name: "cents", key: byStream, amount: sumCents}
 )
 
-// allReplayJobs run in this order. The last three change the log permanently.
+// allReplayJobs run in this order. The last four change the log permanently.
 var allReplayJobs = []replayJob{
 	{"replay-scan", "a scan through the Go client", logScan, nil},
 	{"replay-one", "one projection", plainBuild, []readModel{orderTotals}},
@@ -82,9 +84,15 @@ var allReplayJobs = []replayJob{
 	{"replay-guard", "a guard", plainBuild, []readModel{{name: "guarded", key: byStream, amount: sumCost, isGuarded: true}}},
 	{"replay-unique", "nearly one row per event", plainBuild, []readModel{{name: "lines", key: byLine, amount: sumCost}}},
 	{"replay-appends", "one projection, during appends", busyBuild, []readModel{orderTotals}},
-	{"replay-upcast", "an upcast", upcastBuild, []readModel{{name: "cents", key: byStream, amount: sumCents}}},
+	{"replay-release", "a release with an upcast", releaseBuild, []readModel{centTotals}},
+	{"replay-upcast", "an upcast", upcastBuild, []readModel{centTotals}},
 	{"replay-expired", "a third of the streams expired", expiredBuild, []readModel{orderTotals}},
 }
+
+// beforeRelease is what the job replay-release changes: the same rows, computed from the first schema version.
+var beforeRelease = replayJob{name: "before-release", models: []readModel{
+	{name: centTotals.name, key: byStream, amount: modelAmount{cel: "event.data.cost * 100"}},
+}}
 
 // modelRow is a row of a read model.
 type modelRow struct {
