@@ -207,19 +207,14 @@ func compileExpressions(d *Definition, engine int) (p *code, err error) {
 		p.rules[typ] = rulesOf(typ)
 	}
 	delete(p.rules, "*") // "*" is not an event type; its rules are in p.others
-	p.readsState = stateReads(slices.Concat(slices.Collect(maps.Values(when)), slices.Collect(maps.Values(ends))))
-	return p, nil
-}
-
-// stateReads returns a function that reports whether one of the programs may read a member of the state.
-func stateReads(programs []*program) func(member string) bool {
-	members := map[string]bool{}
-	for _, p := range programs {
-		if readsAll := p.AddMembers(members, "state"); readsAll {
-			return func(string) bool { return true }
+	var read StateFields
+	for _, byType := range []map[string]*program{when, ends} {
+		for _, rule := range byType {
+			read.Add(rule.MembersRead("state"))
 		}
 	}
-	return func(member string) bool { return members[member] }
+	p.readsState = read.Has
+	return p, nil
 }
 
 // compiler compiles the expressions of one definition.

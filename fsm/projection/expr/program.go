@@ -177,18 +177,6 @@ func (p *Program) Reads(variable, member string) bool {
 	return r.whole || named
 }
 
-// AddMembers adds to names the members of a variable that the expression names. It returns true if the expression may read any member.
-func (p *Program) AddMembers(names map[string]bool, variable string) (any bool) {
-	r := p.reads[variable]
-	if r == nil {
-		return false
-	}
-	for name := range r.members {
-		names[name] = true
-	}
-	return r.whole
-}
-
 // AddReads adds to names the subfields of variable.member that the expression may read. It returns true if the
 // expression may read any subfield.
 func (p *Program) AddReads(names map[string]bool, variable, member string) (any bool) {
