@@ -1201,6 +1201,10 @@ export type Problem = {
    * parameter. Discard any state that you have derived from them, and read again from the start.
    */
   stale?: boolean;
+  /** For `not-found`, if a read by ID has found a deleted event: its position. */
+  deleted_position?: number;
+  /** With `deleted_position`: the ID of the erasure that has removed the event's data from this log, if any. */
+  erasure?: string;
   /** For `id-reused`: the IDs that already exist. For `outcome-unknown`: the client-supplied IDs. */
   ids?: Array<{
     id: string;
