@@ -280,16 +280,17 @@ func TestReplay_FillsPastRows(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 2))
 		m, _ := anyReplayHistory(t, rng, false)
+		at := 1 + rng.Uint64N(m.Position())
+		replay := fold.Replay{Catalog: m.Catalog(), Open: m.ChunksOf(m.Catalog().Generations()), Limits: anyLimits(rng), Stop: t.Context().Err}
 		for _, g := range m.Catalog().Generations() {
-			at := 1 + rng.Uint64N(m.Position())
 			table := fold.NewRowTable(oneOf(rng, "", "", "a"), oneOf(rng, "", "a-1"), oneOf(rng, 300, 1<<20))
-			replay := fold.Replay{
-				Catalog: m.Catalog(), Targets: []fold.Target{{Generation: g}}, Open: m.ChunksOf([]*projection.Generation{g}),
-				Limits: anyLimits(rng), Stop: t.Context().Err,
-			}
-			if err := replay.Fill(table, at); err != nil {
-				t.Fatal(err)
-			}
+			replay.Targets = append(replay.Targets, fold.Target{Generation: g, Table: table})
+		}
+		if err := replay.Fill(at); err != nil {
+			t.Fatal(err)
+		}
+		for _, target := range replay.Targets {
+			g, table := target.Generation, target.Table
 			reference := referenceRecords(t, m, g, at)
 			for _, key := range append([]string{"x", "y", "u", "all", "Paid"}, replayStreams...) {
 				want, err := projection.DecodeRow(reference[string(fold.KeysOf(g).Row(key))])

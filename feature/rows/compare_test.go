@@ -28,6 +28,7 @@ func compareDuringChanges(t *testing.T, key string) {
 	defer m.Close()
 	fsmtest.Outcomes(t, m, l.Logs)
 	fsmtest.Define(t, l, m, "sums", fmt.Sprintf(definition, "event.data.amount"))
+	fsmtest.Define(t, l, m, "totals", fmt.Sprintf(definition, "event.data.amount"))
 	pay := func(n, amount int) {
 		fsmtest.Decided(t, m, l.Add(fsmtest.Appended(fsmtest.Amount(fmt.Sprint("a-", n), "Paid", fmt.Sprint(amount)))))
 	}
@@ -42,6 +43,9 @@ func compareDuringChanges(t *testing.T, key string) {
 	if err == nil {
 		err = draft.AddProjection(t.Context(), "sums", fmt.Appendf(nil, definition, "math.least(event.data.amount, 1)"))
 	}
+	if err == nil {
+		err = draft.AddProjection(t.Context(), "totals", fmt.Appendf(nil, definition, "math.least(event.data.amount, 2)"))
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,9 +55,9 @@ func compareDuringChanges(t *testing.T, key string) {
 	go func() {
 		defer close(done)
 		for _, maxBytes := range []int{2 << 10, 30 << 10, rows.PreviewBytes} {
-			got, err := rows.NewReader(m.Machine).Compare(t.Context(), draft.Catalog(), draft.Rebuilds()[0], maxBytes)
-			if err != nil || got.Changed != streams/2 || got.Differences() != streams/2 {
-				t.Errorf("comparison within %d bytes = %+v, %v, want only %d changed rows", maxBytes, got, err, streams/2)
+			got, err := rows.NewReader(m.Machine).Compare(t.Context(), draft.Catalog(), draft.Rebuilds(), maxBytes)
+			if err != nil || len(got) != 2 || got[0].Changed != streams/2 || got[0].Differences() != streams/2 || got[1].Differences() != 0 {
+				t.Errorf("comparisons within %d bytes = %+v, %v, want only %d changed rows in the first", maxBytes, got, err, streams/2)
 			}
 		}
 	}()

@@ -46,6 +46,7 @@ type pastTables struct {
 
 type pastTable struct {
 	*fsm.PastRows
+	rows     *fold.RowTable // unusable until the replay is complete
 	of       pastListing
 	lastUsed time.Time   // guarded by pastTables.mu
 	expiry   *time.Timer // drops the table
@@ -75,8 +76,10 @@ func (t *pastTables) open(ctx context.Context, r *generationReader, q *Query) (p
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	var err error
-	rows.table, err = filling.Await(ctx)
+	isComplete, err := filling.Await(ctx)
+	if isComplete {
+		rows.table = filling.rows
+	}
 	if err != nil {
 		t.drop(filling)
 	}
@@ -96,7 +99,8 @@ func (t *pastTables) tableFor(listing pastListing, r *generationReader, after st
 	if paysOff && isReplaceable {
 		t.dropLocked()
 		rows := fold.NewRowTable(listing.prefix, after, pastTableBytes)
-		table := &pastTable{PastRows: r.m.Folds().StartPastRows(r.catalog, r.gen, listing.position, rows), of: listing}
+		filling := r.m.Folds().StartPastRows(r.catalog, listing.position, fold.Target{Generation: r.gen, Table: rows})
+		table := &pastTable{PastRows: filling, rows: rows, of: listing}
 		table.expiry = time.AfterFunc(pastTableIdle, func() { t.drop(table) })
 		t.current = table
 		delete(t.replayed, listing)

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// PreviewBytes is the usual limit for the rows that a preview holds in memory.
+	// PreviewBytes is the usual limit for the rows that the previews of a release hold in memory.
 	PreviewBytes = 64 << 20
 	// erasuresEvery is the interval at which a preview looks for erasures during its replay. It must usually find their payloads
 	// before those are wiped, because it has to repeat the replay otherwise.
@@ -32,40 +32,78 @@ type preview struct {
 	isErased      map[string]bool // the rows that erasures have changed since the current replay began
 }
 
-// Compare previews how the generation next of catalog c, neither of which need be in the log, would change the live rows. It covers
-// the whole log, so only ctx limits its time. It holds about maxBytes of rows in memory.
-func (rd *Reader) Compare(ctx context.Context, c *projection.Catalog, next *projection.Generation, maxBytes int) (none api.RowComparison, err error) {
-	live, _ := rd.m.Catalog().Find(next.Name)
-	if live == nil {
-		return none, ErrNoProjection
+// Compare previews how generations of catalog c, none of which need be in the log, would change the live rows. It covers the whole
+// log, so only ctx limits its time. The generations share each pass over the log, and about maxBytes of memory for rows.
+func (rd *Reader) Compare(ctx context.Context, c *projection.Catalog, generations []*projection.Generation, maxBytes int) (results []api.RowComparison, err error) {
+	var all []*preview
+	for _, next := range generations {
+		live, _ := rd.m.Catalog().Find(next.Name)
+		if live == nil {
+			return nil, ErrNoProjection
+		}
+		p := &preview{reader: rd, catalog: c, live: live, next: next, erasedThrough: rd.m.Erasures().NewestPosition()}
+		if p.differences, err = newDifferences(ctx, rd.m, live, next); err != nil {
+			return nil, err
+		}
+		all = append(all, p)
 	}
-	p := &preview{reader: rd, catalog: c, live: live, next: next, erasedThrough: rd.m.Erasures().NewestPosition()}
-	if p.differences, err = newDifferences(ctx, rd.m, live, next); err != nil {
-		return none, err
-	}
-	for !p.isDone {
-		err := p.compareRange(ctx, maxBytes)
+	for unfinished := slices.Clone(all); len(unfinished) > 0; {
+		err := rd.compareRanges(ctx, c, unfinished, maxBytes)
 		if errors.Is(err, errOvertaken) {
 			err = cmp.Or(ctx.Err(), rd.m.Err())
 		}
 		if err != nil {
-			return none, asMachineError(err)
+			return nil, asMachineError(err)
 		}
+		unfinished = slices.DeleteFunc(unfinished, func(p *preview) bool { return p.isDone })
 	}
-	return p.RowComparison, nil
+	for _, p := range all {
+		results = append(results, p.RowComparison)
+	}
+	return results, nil
 }
 
-// compareRange computes and counts as many of the remaining rows as fit into memory.
-func (p *preview) compareRange(ctx context.Context, maxBytes int) error {
-	p.isErased = map[string]bool{}
-	_, position := p.reader.m.Applied()
-	filling := p.reader.m.Folds().StartPastRows(p.catalog, p.next, position, fold.NewBuildTable(p.from, maxBytes))
+// compareRanges computes and counts as many of the remaining rows of each preview as fit into memory.
+func (rd *Reader) compareRanges(ctx context.Context, c *projection.Catalog, previews []*preview, maxBytes int) error {
+	var targets []fold.Target
+	for _, p := range previews {
+		p.isErased = map[string]bool{}
+		targets = append(targets, fold.Target{Generation: p.next, Table: fold.NewBuildTable(p.from, maxBytes/len(previews))})
+	}
+	_, position := rd.m.Applied()
+	filling := rd.m.Folds().StartPastRows(c, position, targets...)
 	defer filling.Cancel()
-	table, err := p.await(ctx, filling)
-	if table == nil {
+	if err := awaitTables(ctx, filling, previews); err != nil {
+		return err
+	}
+	for i, p := range previews {
+		if err := p.compareTable(ctx, targets[i].Table, position); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitTables returns errOvertaken if the replay was interrupted.
+func awaitTables(ctx context.Context, filling *fsm.PastRows, previews []*preview) error {
+	for !filling.IsDone() && ctx.Err() == nil {
+		for _, p := range previews {
+			if _, err := p.findErased(); err != nil {
+				return err
+			}
+		}
+		pause, cancel := context.WithTimeout(ctx, erasuresEvery)
+		_, _ = filling.Await(pause) // the call below returns the same result
+		cancel()
+	}
+	if isComplete, err := filling.Await(ctx); !isComplete {
 		return cmp.Or(err, errOvertaken)
 	}
+	return nil
+}
 
+// compareTable counts the rows of a table's range.
+func (p *preview) compareTable(ctx context.Context, table *fold.RowTable, position uint64) error {
 	keys, before := table.Keys()
 	for isFirst := true; isFirst || p.from != before; isFirst = false {
 		if err := p.step(ctx, p.reader, tableRows{table, keys}, position, before, p.findErased); err != nil {
@@ -76,19 +114,6 @@ func (p *preview) compareRange(ctx context.Context, maxBytes int) error {
 		return p.addUnkeyed(table.Unkeyed())
 	}
 	return nil
-}
-
-// await returns the table, or nil if the replay was interrupted.
-func (p *preview) await(ctx context.Context, filling *fsm.PastRows) (*fold.RowTable, error) {
-	for !filling.IsDone() && ctx.Err() == nil {
-		if _, err := p.findErased(); err != nil {
-			return nil, err
-		}
-		pause, cancel := context.WithTimeout(ctx, erasuresEvery)
-		_, _ = filling.Await(pause) // the call below returns the same result
-		cancel()
-	}
-	return filling.Await(ctx)
 }
 
 // findErased updates and returns p.isErased, and removes those rows from the examples.

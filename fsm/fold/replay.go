@@ -48,8 +48,12 @@ type Replay struct {
 // Target is a generation in a Replay.
 type Target struct {
 	*projection.Generation
-	Folded uint64 // position up to which its rows are folded
+	Folded uint64    // position up to which its rows are folded
+	Table  *RowTable // set only for Fill, which computes the rows of that table, and no other records
 }
+
+// wants reports whether a row is computed. A table's range changes only after the scan, so no lock is needed.
+func (t *Target) wants(key string) bool { return t.Table == nil || t.Table.Covers(key) }
 
 // Chunk is a range of the log. Each has its own Resolver, because payloads may be wiped during a long window.
 type Chunk struct {
@@ -123,7 +127,7 @@ func (r *Replay) CatchUp(store *index.Index, all []*projection.Generation, throu
 		if err != nil {
 			return err
 		}
-		r.Targets = append(r.Targets, Target{g, cursor})
+		r.Targets = append(r.Targets, Target{Generation: g, Folded: cursor})
 	}
 	size := r.Limits.WithDefaults().FirstWindow
 	for from := r.Folded(); from < through; from = r.Folded() {
@@ -164,7 +168,7 @@ func (r *Replay) newStoredWindow(store *index.Index, through, maxPositions uint6
 		}
 		return file, nil
 	}
-	w := r.newWindow(store, through, createFile)
+	w := r.newWindow(through, createFile)
 	w.maxPositions = maxPositions
 	w.maxSpill = max(store.FreeBytes()/diskShare, w.limits.MemoryBytes/4)
 	w.limits.WindowBytes = min(w.limits.WindowBytes, w.maxSpill)
@@ -180,7 +184,7 @@ func (w *window) run(store *index.Index) (err error) {
 		return err
 	}
 	w.scanEnded = time.Now()
-	if err := w.foldRecords(); err != nil {
+	if err := w.foldRecords(store); err != nil {
 		return err
 	}
 	if err := w.items.Close(); err != nil {
@@ -200,8 +204,6 @@ func (w *window) run(store *index.Index) (err error) {
 type window struct {
 	*Replay
 	limits  ReplayLimits
-	rows    Source    // has the rows as of each target's Folded
-	table   *RowTable // if set, only its rows are computed, and no other records
 	from    uint64
 	through atomic.Uint64 // decreases if the window fills up; items after it are ignored
 
@@ -212,7 +214,7 @@ type window struct {
 
 	// items has one section for each worker and target. A row's key determines the worker.
 	items   *extsort.Sorter
-	records *extsort.Sorter // see keyRanges; nil if table is set
+	records *extsort.Sorter // see keyRanges; nil if the targets have tables
 
 	mu           sync.Mutex            // guards decoded, and changes of through, during the scan
 	decoded      []*projection.Decoded // the events that are too large for items
@@ -222,8 +224,8 @@ type window struct {
 	sectionItems                                []uint64 // number of items in each section; set by the scan
 }
 
-func (r *Replay) newWindow(rows Source, through uint64, createFile func() (extsort.File, error)) *window {
-	w := &window{Replay: r, limits: r.Limits.WithDefaults(), rows: rows, from: r.Folded(), begun: time.Now(), maxPositions: through}
+func (r *Replay) newWindow(through uint64, createFile func() (extsort.File, error)) *window {
+	w := &window{Replay: r, limits: r.Limits.WithDefaults(), from: r.Folded(), begun: time.Now(), maxPositions: through}
 	w.through.Store(through)
 	w.items = w.newSorter(len(r.Targets)*w.limits.Workers, w.limits.MemoryBytes, createFile)
 	return w
@@ -241,7 +243,7 @@ func (w *window) positions() uint64 { return min(w.through.Load()-w.from, w.maxP
 // isOversized reports whether the second stage should give up, given that a worker has folded a share of its section since begun.
 // It extrapolates only within that section, because the rules of the other targets may be much cheaper or much slower.
 func (w *window) isOversized(begun time.Time, share float64) bool {
-	if w.table != nil || w.positions() <= BatchEvents {
+	if w.records == nil || w.positions() <= BatchEvents {
 		return false
 	}
 	elapsed := time.Since(begun).Seconds()

@@ -16,7 +16,8 @@ type rowFolder struct {
 	*window
 	pacer
 	Target
-	emit func(index.Pair) error // receives the records; a later one replaces an earlier one with the same key
+	stored Source                 // has the rows as of Folded
+	emit   func(index.Pair) error // receives the records; a later one replaces an earlier one with the same key
 
 	section      int
 	sectionBegun time.Time
@@ -39,15 +40,16 @@ type rowFolder struct {
 const progressEvery = 1 << 10
 
 // foldSection passes the records that result from a section of w.items to emit.
-func (w *window) foldSection(section int, emit func(index.Pair) error) error {
-	f := rowFolder{window: w, pacer: w.newPacer(), Target: w.Targets[section/w.limits.Workers], emit: emit, section: section, sectionBegun: time.Now()}
+func (w *window) foldSection(section int, stored Source, emit func(index.Pair) error) error {
+	target := w.Targets[section/w.limits.Workers]
+	f := rowFolder{window: w, pacer: w.newPacer(), Target: target, stored: stored, emit: emit, section: section, sectionBegun: time.Now()}
 	if err := w.items.Each(section, f.apply); err != nil {
 		return err
 	}
 	if err := f.closeRow(); err != nil {
 		return err
 	}
-	unkeyed, err := BoundUnkeyed(f.Generation, f.unkeyed, w.rows)
+	unkeyed, err := BoundUnkeyed(f.Generation, f.unkeyed, stored)
 	if err != nil {
 		return err
 	}
@@ -124,7 +126,7 @@ func (f *rowFolder) moveTo(key []byte, position uint64) error {
 func (f *rowFolder) openRow(key string) (err error) {
 	var row projection.Row
 	if f.Target.Folded > 0 {
-		if row, err = storedRow(f.rows, f.Generation, key); err != nil {
+		if row, err = storedRow(f.stored, f.Generation, key); err != nil {
 			return err
 		}
 	}
@@ -138,7 +140,7 @@ func (f *rowFolder) openRow(key string) (err error) {
 	return err
 }
 
-func (f *rowFolder) hasEntries() bool { return f.table == nil && len(f.Indexes()) > 0 }
+func (f *rowFolder) hasEntries() bool { return f.Table == nil && len(f.Indexes()) > 0 }
 
 func (f *rowFolder) completeEvent() error {
 	if !f.isInEvent {

@@ -139,8 +139,9 @@ func (s *scanner) addDeletion(e *event.Event, body *event.StreamsDeleted) (more 
 
 // addEvent adds the items of a stored event for one target. It corresponds to Append.FoldAccepted.
 func (s *scanner) addEvent(chunk *Chunk, target int, stored *event.Event) error {
-	g := s.Targets[target].Generation
-	if stored.Position <= s.Targets[target].Folded || g.ByStream() && !s.wants(stored.Stream) {
+	t := &s.Targets[target]
+	g := t.Generation
+	if stored.Position <= t.Folded || g.ByStream() && !t.wants(stored.Stream) {
 		return nil
 	}
 	e, err := chunk.Resolve(g, stored)
@@ -148,7 +149,7 @@ func (s *scanner) addEvent(chunk *Chunk, target int, stored *event.Event) error 
 		return err
 	}
 	if e == nil {
-		needsAllEvents := s.table != nil && !s.table.isBuild
+		needsAllEvents := t.Table != nil && !t.Table.isBuild
 		if needsAllEvents && g.ByStream() && chunk.Includes(g, stored) && !ChangesNoRow(g, stored.Type) {
 			return s.addFailure(target, stored, errNoPayload, stored.Stream)
 		}
@@ -203,8 +204,8 @@ func (w *window) keep(d *projection.Decoded) uint64 {
 func (s *scanner) addFailure(target int, e *event.Event, cause error, keys ...string) error {
 	s.item = append(append(s.item[:0], itemFailure), cause.Error()...)
 	for _, key := range keys {
-		if key == "" && s.table != nil && s.table.isBuild {
-			s.table.addUnkeyed(e.Position, cause)
+		if table := s.Targets[target].Table; key == "" && table != nil && table.isBuild {
+			table.addUnkeyed(e.Position, cause)
 		}
 		if err := s.add(target, key, e.Position, s.item); err != nil {
 			return err
@@ -214,7 +215,7 @@ func (s *scanner) addFailure(target int, e *event.Event, cause error, keys ...st
 }
 
 func (s *scanner) add(target int, key string, position uint64, item []byte) error {
-	if !s.wants(key) {
+	if !s.Targets[target].wants(key) {
 		return nil
 	}
 	s.key = append(s.key[:0], key...)
@@ -223,6 +224,3 @@ func (s *scanner) add(target int, key string, position uint64, item []byte) erro
 	s.itemCounts[section]++
 	return s.out.Add(section, s.key, position, item)
 }
-
-// wants reports whether the window computes a row. A table's range changes only after the scan, so no lock is needed.
-func (w *window) wants(key string) bool { return w.table == nil || w.table.Covers(key) }

@@ -39,7 +39,7 @@ func (w *recordWriter) add(target int, p index.Pair) error {
 }
 
 // foldRecords runs the second stage, and adds the cursors to its records.
-func (w *window) foldRecords() error {
+func (w *window) foldRecords(stored Source) error {
 	workers := w.limits.Workers
 	writers := make([]*recordWriter, workers)
 	for i := range writers {
@@ -53,7 +53,7 @@ func (w *window) foldRecords() error {
 		}
 	}
 	err := parallel.Each(len(w.Targets)*workers, workers, func(worker, section int) error {
-		return w.foldSection(section, func(p index.Pair) error { return writers[worker].add(section/workers, p) })
+		return w.foldSection(section, stored, func(p index.Pair) error { return writers[worker].add(section/workers, p) })
 	})
 	if err != nil {
 		return err

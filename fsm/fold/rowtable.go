@@ -111,17 +111,20 @@ func (t *RowTable) deleteLocked(key string) {
 	}
 }
 
-// Fill computes the rows of the only target as of position through. It writes no files.
-func (r *Replay) Fill(table *RowTable, through uint64) error {
+// Fill computes the tables of all targets as of position through. It writes no files.
+func (r *Replay) Fill(through uint64) error {
 	for r.Folded() < through {
-		w := r.newWindow(table, through, nil)
-		w.table = table
+		w := r.newWindow(through, nil)
 		w.limits.WindowBytes = w.limits.MemoryBytes
 		if err := w.scan(); err != nil {
 			return err
 		}
 		workers := w.limits.Workers
-		if err := parallel.Each(workers, workers, func(_, section int) error { return w.foldSection(section, table.set) }); err != nil {
+		err := parallel.Each(len(r.Targets)*workers, workers, func(_, section int) error {
+			table := r.Targets[section/workers].Table
+			return w.foldSection(section, table, table.set)
+		})
+		if err != nil {
 			return err
 		}
 		w.advanceTargets()

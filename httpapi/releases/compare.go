@@ -7,6 +7,7 @@ import (
 	"cairn/client/api"
 	"cairn/feature/rows"
 	"cairn/feature/rows/trial"
+	"cairn/fsm/projection"
 	"cairn/httpapi/projections"
 	"cairn/httpapi/request"
 )
@@ -50,6 +51,7 @@ func (s *Service) compareDraft(x *request.Exchange, draft *trial.Draft) (result 
 	ctx, cancel := context.WithCancel(x.Request.Context())
 	defer cancel()
 	defer context.AfterFunc(s.Ending, cancel)()
+	var changed []*projection.Generation
 	for _, next := range draft.Rebuilds() {
 		current := s.Reads.Catalog()
 		live, _ := current.Find(next.Name)
@@ -67,11 +69,8 @@ func (s *Service) compareDraft(x *request.Exchange, draft *trial.Draft) (result 
 		if fault != "" {
 			return result, request.Problemf(api.CodeDropsDeleted, "%s", fault)
 		}
-		comparison, err := s.Rows.Compare(ctx, draft.Catalog(), next, rows.PreviewBytes)
-		if err != nil {
-			return result, err
-		}
-		result.Projections = append(result.Projections, comparison)
+		changed = append(changed, next)
 	}
-	return result, nil
+	result.Projections, err = s.Rows.Compare(ctx, draft.Catalog(), changed, rows.PreviewBytes)
+	return result, err
 }
