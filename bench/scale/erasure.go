@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"cairn/bench/local"
@@ -27,17 +29,50 @@ func (b *bench) measureErasure(ctx context.Context) ([]line, error) {
 		ID     string
 		Events int
 		Gone   bool
+		Nodes  []struct{ Phase string }
 	}
 	if err := json.Unmarshal(r.Body, &erasure); err != nil {
 		return nil, err
 	}
 	events := erasure.Events
+	phases := phaseTimes{since: begun}
+	phases.add("request")
 	err = local.Await(ctx, settleLimit, b.c.nodes, func(ctx context.Context) error {
+		phase := erasure.Nodes[0].Phase // of the node that has responded
 		err := errors.Join(measure.Sleep(ctx, buildPoll), getJSON(ctx, b.c.leader, "/v1/erasures/"+erasure.ID, &erasure))
+		phases.add(phase)
 		if err == nil && !erasure.Gone {
 			err = errors.New("the payloads are still on disk")
 		}
 		return err
 	})
-	return []line{{"erasing one customer until the bytes are gone", fmt.Sprintf("%s for %d events", measure.Short(time.Since(begun)), events)}}, err
+	return []line{
+		{"erasing one customer until the bytes are gone", fmt.Sprintf("%s for %d events", measure.Short(time.Since(begun)), events)},
+		{"its phases on the leader", phases.String()},
+	}, err
+}
+
+// phaseTimes adds up the time that an erasure spends in each phase.
+type phaseTimes struct {
+	since time.Time
+	names []string // in the order of their first occurrence
+	took  []time.Duration
+}
+
+// add charges the time since the previous call to a phase.
+func (p *phaseTimes) add(name string) {
+	if !slices.Contains(p.names, name) {
+		p.names = append(p.names, name)
+		p.took = append(p.took, 0)
+	}
+	p.took[slices.Index(p.names, name)] += time.Since(p.since)
+	p.since = time.Now()
+}
+
+func (p *phaseTimes) String() string {
+	var parts []string
+	for i, name := range p.names {
+		parts = append(parts, name+" "+measure.Short(p.took[i]))
+	}
+	return strings.Join(parts, ", ")
 }
