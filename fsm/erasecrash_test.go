@@ -116,7 +116,7 @@ func TestErase_WipingDoesNotChangeOutcomes(t *testing.T) {
 				if err := WipeSegments(other.Storage(), through); err != nil {
 					t.Fatalf("wipe: %v", err)
 				}
-				dropped, err := other.Storage().DropDeletedRowHistory(context.Background(), through)
+				dropped, err := other.Storage().DropDeletedRowHistory(context.Background(), through, fsm.AllRows)
 				if err == nil && dropped {
 					err = other.Storage().RecordWiped(through, other.Storage().ReplacementCount())
 				}

@@ -55,7 +55,7 @@ func (v *View) TreeNodes() int { return len(v.tree) }
 // RangesToPurge returns the key ranges that PurgeRows would compact for all removals after a position.
 func (m *Machine) RangesToPurge(ctx context.Context, after uint64) ([]index.KeyRange, error) {
 	m.image.refoldedKeys.notePurged(after)
-	return m.Storage().rangesToPurge(ctx, m.image, m.decider.state.position)
+	return m.Storage().rangesToPurge(ctx, m.image, m.decider.state.position, AllRows)
 }
 
 // TreeRoot returns the root of the tree that Apply has built.

@@ -11,7 +11,6 @@ import (
 	"cairn/fsm/fold"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
-	"cairn/fsm/removed"
 	"cairn/internal/watchdog"
 	eventlog "cairn/log"
 )
@@ -56,14 +55,20 @@ func (r *refoldedKeys) notePurged(through uint64) {
 	maps.DeleteFunc(r.erasureByKey, func(_ string, erasure uint64) bool { return erasure <= through })
 }
 
-// pending returns the changed records that are not purged yet, with the values of purgedPosition and incompletePosition.
-func (r *refoldedKeys) pending() (ranges []index.KeyRange, purgedPosition, incompletePosition uint64) {
+func (r *refoldedKeys) purged() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.purgedPosition
+}
+
+// pending returns the changed records that are not purged yet, with the value of incompletePosition.
+func (r *refoldedKeys) pending() (ranges []index.KeyRange, incompletePosition uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for key := range r.erasureByKey {
 		ranges = append(ranges, index.SingleKey([]byte(key)))
 	}
-	return ranges, r.purgedPosition, r.incompletePosition
+	return ranges, r.incompletePosition
 }
 
 // projectionRanges returns the key range of each generation's records. It is index.Options.SeparateRows. Consumer groups share
@@ -81,12 +86,12 @@ func generationRange(origin uint64) index.KeyRange {
 
 // rangesToPurge returns the key ranges in which the unswept removals up to position through may have left old versions of
 // records. The index itself finds those of dropped generations.
-func (s *Storage) rangesToPurge(ctx context.Context, img *image, through uint64) ([]index.KeyRange, error) {
+func (s *Storage) rangesToPurge(ctx context.Context, img *image, through uint64, scope RowScope) ([]index.KeyRange, error) {
 	v := s.core.View(0)
 	defer v.Close()
 	catalog := s.core.Catalog()
-	refolded, purgedPosition, incompletePosition := img.refoldedKeys.pending()
-	after := max(img.sweptPosition(), purgedPosition)
+	refolded, incompletePosition := img.refoldedKeys.pending()
+	after := img.purgedPosition()
 	plan := purgePlan{
 		catalog: catalog, generations: catalog.Generations(), ranges: refolded,
 		hasDeletedRows: map[uint64]bool{}, isWhole: map[uint64]bool{},
@@ -115,14 +120,14 @@ func (s *Storage) rangesToPurge(ctx context.Context, img *image, through uint64)
 		}
 	}
 
-	permits := Selection{Filter: event.Filter{Stream: event.StreamDeletions}, After: after, Before: through + 1}
-	err = v.Each(ctx, permits, func(e *event.Event) (bool, error) {
-		return true, removed.EachPermittedDeletion(img.log, e, func(deletion *event.StreamsDeleted) error {
-			for i := range deletion.Streams {
-				plan.addDeletedStream(deletion.Streams[i].Stream)
-			}
-			return ctx.Err()
-		})
+	if scope == ErasedRows {
+		return plan.ranges, nil
+	}
+	err = img.eachUnpurgedDeletion(ctx, v, through, func(deletion *event.StreamsDeleted) error {
+		for i := range deletion.Streams {
+			plan.addDeletedStream(deletion.Streams[i].Stream)
+		}
+		return ctx.Err()
 	})
 	return plan.ranges, err
 }

@@ -42,6 +42,9 @@ type image struct {
 	swept     atomic.Uint64 // the last value passed to RecordWiped, or 0 after a replacement
 	reclaimed atomic.Uint64 // no segment, except repairedSegments, has payloads of the deletions permitted up to this position
 
+	postponedPermit atomic.Uint64                     // the first wipe permit whose rows PostponeDeletedRows has left in the state, or 0
+	unreclaimed     atomic.Pointer[permittedPayloads] // the last result of unreclaimedPayloads
+
 	refoldedKeys  refoldedKeys
 	timerIndexing sleep.Mutex // held while a timerIndex is updated
 	timerPruneKey []byte      // where timerIndex.pruneTypes continues; guarded by timerIndexing

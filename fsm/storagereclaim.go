@@ -82,9 +82,27 @@ func (img *image) reclaimedPosition() uint64 {
 	return max(img.log.WipedPosition(), img.reclaimed.Load())
 }
 
+// permittedPayloads are the payloads of the deletions that were permitted in the position range (after, through].
+type permittedPayloads struct {
+	after, through uint64
+	payloads       *positions.Set
+}
+
 // unreclaimedPayloads returns the deleted payloads that were permitted up to position through, and may still be in segments.
+// It caches them, so that an erasure need not read a round of deletions again.
 func (s *Storage) unreclaimedPayloads(ctx context.Context, img *image, through uint64) (*positions.Set, error) {
-	return s.RemovedPayloads(ctx, event.StreamDeletions, img.reclaimedPosition(), through)
+	after := img.reclaimedPosition()
+	if known := img.unreclaimed.Load(); known != nil && known.after == after && known.through <= through {
+		next, hasNext := s.core.published.get().Deletions.NextPermit(known.through + 1)
+		if !hasNext || next > through {
+			return known.payloads, nil
+		}
+	}
+	payloads, err := s.RemovedPayloads(ctx, event.StreamDeletions, after, through)
+	if err == nil {
+		img.unreclaimed.Store(&permittedPayloads{after, through, payloads})
+	}
+	return payloads, err
 }
 
 // urgentDeletedPayloads returns the unreclaimed payloads that WipeSegments must remove, which are all those in:

@@ -28,6 +28,8 @@ import (
 //  4. PurgeRows compacts the state files, which removes the bytes of those rows.
 //  5. RecordWiped stores the progress.
 //
+// For an erasure, steps 3 and 4 may leave the rows of deleted streams for later (storagepostpone.go).
+//
 // The files form an image, which each step acquires so that they stay open. A snapshot may be installed or a segment
 // replaced at any time in between. Then RecordWiped refuses, and all steps must be done again.
 //
@@ -168,8 +170,8 @@ func (s *Storage) WipedPosition() uint64 {
 	return img.log.WipedPosition()
 }
 
-// SweptPosition is like WipedPosition, but does not wait for ReclaimSegments. Erasures up to it are therefore complete, whereas
-// segments may still have deleted payloads. A restart sets it back to WipedPosition, so that the later removals are checked again.
+// SweptPosition is like WipedPosition, but does not wait for ReclaimSegments or postponed rows. Erasures up to it are therefore
+// complete, whereas deleted data may remain. A restart sets it back to WipedPosition, so that the later removals are checked again.
 func (s *Storage) SweptPosition() uint64 {
 	img, err := s.core.acquireImage()
 	if err != nil {
@@ -180,7 +182,7 @@ func (s *Storage) SweptPosition() uint64 {
 }
 
 // RecordWiped records that this node's files contain no payloads of the erasures and permitted deletions up to position
-// through, except those that are left to ReclaimSegments. replacementCount is the value of ReplacementCount before
+// through, except for postponed rows and what is left to ReclaimSegments. replacementCount is the value of ReplacementCount before
 // WipeSegments was called. If it has changed, RecordWiped returns ErrFilesReplaced.
 func (s *Storage) RecordWiped(through, replacementCount uint64) error {
 	img, err := s.core.acquireImage()
@@ -204,7 +206,7 @@ func (s *Storage) RecordWiped(through, replacementCount uint64) error {
 // storeWipedLocked durably advances WipedPosition towards sweptPosition, as far as the deleted payloads are gone too. The
 // caller must hold img.replacing.
 func (s *Storage) storeWipedLocked(img *image, sweptPosition uint64) error {
-	position := s.reclaimedThrough(img, sweptPosition)
+	position := s.reclaimedThrough(img, img.purgedThrough(sweptPosition))
 	if position <= img.log.WipedPosition() {
 		return nil
 	}
@@ -266,7 +268,7 @@ func (s *Storage) obsoleteGenerations(img *image, catalog *projection.Catalog, b
 // PurgeRows removes the records that the removals up to position through have deleted or overwritten from the files of the
 // state. A savepoint must have been taken since ObsoleteRowsDropped and DropDeletedRowHistory returned true.
 // replacementCount is as for RecordWiped. The work is throttled unless it includes an erasure, or one is waiting behind it.
-func (s *Storage) PurgeRows(ctx context.Context, through, replacementCount uint64) error {
+func (s *Storage) PurgeRows(ctx context.Context, through, replacementCount uint64, scope RowScope) error {
 	img, err := s.core.acquireImage()
 	if err != nil {
 		return err
@@ -275,10 +277,10 @@ func (s *Storage) PurgeRows(ctx context.Context, through, replacementCount uint6
 	if img.replacementCount.Load() != replacementCount {
 		return ErrFilesReplaced
 	}
-	sweptPosition := img.sweptPosition()
-	stop := img.index.HurryWhile(func() bool { return s.core.Erasures().NewestPosition() > sweptPosition })
+	purgedPosition := img.purgedPosition()
+	stop := img.index.HurryWhile(func() bool { return s.core.Erasures().NewestPosition() > purgedPosition })
 	defer stop()
-	ranges, err := s.rangesToPurge(ctx, img, through)
+	ranges, err := s.rangesToPurge(ctx, img, through, scope)
 	if err != nil {
 		return err
 	}
@@ -292,7 +294,7 @@ func (s *Storage) PurgeRows(ctx context.Context, through, replacementCount uint6
 // DropDeletedRowHistory deletes the historical states of projection rows whose streams were deleted, for the deletions
 // permitted up to position through. It returns false, and must be called again, if a projection has not reached that
 // position yet.
-func (s *Storage) DropDeletedRowHistory(ctx context.Context, through uint64) (done bool, err error) {
+func (s *Storage) DropDeletedRowHistory(ctx context.Context, through uint64, scope RowScope) (done bool, err error) {
 	img, err := s.core.acquireImage()
 	if err != nil {
 		return false, err
@@ -318,8 +320,12 @@ func (s *Storage) DropDeletedRowHistory(ctx context.Context, through uint64) (do
 		}
 		return ctx.Err()
 	}
-	selected := Selection{Filter: event.Filter{Stream: event.StreamDeletions}, After: img.sweptPosition(), Before: through + 1}
-	err = v.Each(ctx, selected, func(e *event.Event) (bool, error) { return true, removed.EachPermittedDeletion(img.log, e, drop) })
+	if scope == ErasedRows {
+		err = img.eachErasedDeletedStream(v, through, drop)
+	}
+	if scope == AllRows || errors.As(err, new(*eventlog.CorruptError)) { // an erasure must not wait for a repair
+		err = img.eachUnpurgedDeletion(ctx, v, through, drop)
+	}
 	return done && err == nil, err
 }
 

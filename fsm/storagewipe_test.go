@@ -76,7 +76,7 @@ func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 				if !inPlace && !hasSecret() {
 					t.Fatal("the payload has not come back")
 				}
-				if err := m.Storage().PurgeRows(t.Context(), through, replaced); !errors.Is(err, fsm.ErrFilesReplaced) {
+				if err := m.Storage().PurgeRows(t.Context(), through, replaced, fsm.AllRows); !errors.Is(err, fsm.ErrFilesReplaced) {
 					t.Errorf("purge for the files from before: %v, want %v", err, fsm.ErrFilesReplaced)
 				}
 				if err := m.Storage().RecordWiped(through, replaced); !errors.Is(err, fsm.ErrFilesReplaced) {

@@ -57,6 +57,7 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 		return err
 	}
 	s := newSweep(a.Store, a.dir(), r.Events, r.Through)
+	s.rows.ofDeletions = !r.Erased
 	for _, segment := range segments {
 		s.finished[finishedDir+segment.Name] = finishedPart(segment)
 	}

@@ -242,6 +242,26 @@ func TestArchiver_KeepsCleanRows(t *testing.T) {
 	}
 }
 
+// An erasure may list files as clean that still have the rows of an earlier deletion.
+func TestArchiver_DeletionIgnoresCleanList(t *testing.T) {
+	n, store := archivetest.New(t), newRemote(t)
+	a := newArchiver(n, store)
+	n.Add(10, 1, "a")
+	upload(t, a)
+	storeState(t, a, 5, "index", "row of others", "row of a deleted stream")
+	removal := archivetest.Erasure([]uint64{3}, 8)
+	removal.Clean, _ = stateOf(t, 10, 8, "index", "row of others", "row of a deleted stream")
+	must(t, a.Remove(t.Context(), removal))
+
+	want := []string{"index", "row of others"}
+	removal.Erased = false
+	removal.Clean, _ = stateOf(t, 10, 8, want...)
+	must(t, a.Remove(t.Context(), removal))
+	if got := stateTexts(t, store); !slices.Equal(got, want) {
+		t.Errorf("the archive has %q, want %q", got, want)
+	}
+}
+
 // An upload continues with the files of an abandoned one, and deletes those that neither it nor the archived state needs.
 func TestArchiver_PrepareState(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)

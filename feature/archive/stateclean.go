@@ -24,6 +24,9 @@ type rowFilter struct {
 	dir     string
 	through uint64
 	clean   map[string]bool // by StateFile.contentName
+	// ofDeletions means that the file CLEAN proves nothing, because an erasure may have written it before the node had removed
+	// the rows of earlier deletions.
+	ofDeletions bool
 }
 
 // addClean exempts the files of s, and returns true, if s is free of the payloads. s may be nil.
@@ -43,6 +46,9 @@ func (r *rowFilter) addClean(s *State) bool {
 // readClean exempts the files that the archive lists as clean. It reports whether there is a sufficiently recent list.
 func (r *rowFilter) readClean(ctx context.Context, store Store) (found bool) {
 	for _, name := range []string{stateClean, stateManifest} {
+		if name == stateClean && r.ofDeletions {
+			continue
+		}
 		s, _ := readStateList(ctx, Retrying(store), r.dir, name) // an unreadable list exempts nothing, and must not block an erasure
 		if r.addClean(s) {
 			found = true

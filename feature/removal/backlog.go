@@ -125,7 +125,7 @@ func (eraser *Eraser) DeletedDataAge() float64 {
 	if s := eraser.sweep.Load(); s.fileSet == eraser.currentFileSet() { // the sweep may be waiting only for the archive
 		sweptPosition = max(sweptPosition, s.locallyWipedPosition)
 	}
-	wipedPosition := storage.ReclaimedThrough(sweptPosition)
+	wipedPosition := storage.ReclaimedThrough(storage.PurgedThrough(sweptPosition))
 
 	v := eraser.machine.View(0)
 	defer v.Close()

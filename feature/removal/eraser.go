@@ -24,6 +24,8 @@ import (
 const (
 	// eraserInterval is the interval of the Eraser's loop.
 	eraserInterval = 250 * time.Millisecond
+	// erasurePollInterval is how often the purge of deleted rows checks whether an erasure is waiting.
+	erasurePollInterval = 50 * time.Millisecond
 	// eraserStepTimeout limits each step, except for overwriting segments and rewriting state tables.
 	eraserStepTimeout = time.Minute
 	// minSavepointInterval limits how often advanceSavepoint takes a savepoint.
@@ -67,6 +69,7 @@ type Eraser struct {
 	// Only the loop goroutine accesses the remaining fields.
 	hasCaughtUp       bool          // the node has caught up at least once since startup
 	lastSavepointTime time.Time     // when advanceSavepoint last took a savepoint
+	postponeTime      time.Time     // when an erasure first delayed the purge of deleted rows; zero after a complete purge
 	lastNoOpTime      time.Time     // when the last no-op entry was proposed
 	noOpBackoff       time.Duration // backoff before the next no-op entry
 
@@ -151,10 +154,11 @@ func (eraser *Eraser) step(ctx context.Context) error {
 	}
 
 	// Even if no new permit is possible, sweep for the permits that are already in the log.
-	permittedPosition, minSavepointPosition := eraser.machine.Storage().WipeTarget()
+	storage := eraser.machine.Storage()
+	permittedPosition, minSavepointPosition := storage.WipeTarget()
 	err := eraser.permitWipes(ctx, permittedPosition)
 	eraser.permitErr.Store(&err)
-	if eraser.machine.Storage().SweptPosition() < permittedPosition {
+	if storage.PurgedThrough(storage.SweptPosition()) < permittedPosition {
 		raftIndex, _ := eraser.machine.Applied()
 		target := sweepTarget{
 			permittedPosition:    permittedPosition,

@@ -36,6 +36,25 @@ func (c pacedCluster) Writes() (time.Duration, int64) {
 // OnPace makes the eraser call f at each throttled step of a wipe.
 func (eraser *Eraser) OnPace(f func()) { eraser.reclaimer.cluster = pacedCluster{eraser.cluster, f} }
 
+// PostponeSince pretends that erasures have delayed the rows of deleted streams since the given time.
+func (eraser *Eraser) PostponeSince(since time.Time) { eraser.postponeTime = since }
+
+// IsPurging reports whether the sweep is in phaseRows.
+func (eraser *Eraser) IsPurging() bool { return eraser.sweep.Load().phase == phaseRows }
+
+// observedArchive calls onWipe when a sweep reaches the archive.
+type observedArchive struct {
+	noArchive
+	onWipe func(through uint64)
+}
+
+func (a observedArchive) RequestWipe(through uint64, _ string) error {
+	a.onWipe(through)
+	return nil
+}
+
+func (eraser *Eraser) OnArchive(f func(through uint64)) { eraser.archive = observedArchive{onWipe: f} }
+
 // lockedArchive is an archive from which nothing can be removed.
 type lockedArchive struct{ noArchive }
 

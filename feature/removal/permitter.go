@@ -108,7 +108,8 @@ func (eraser *Eraser) permitDeletionWipes(ctx context.Context, permittedPosition
 	}
 
 	// Wait for the previous round's wipe, but only in the local files, because the archive may take much longer.
-	localPosition := max(eraser.machine.Storage().SweptPosition(), eraser.locallyWipedPosition())
+	storage := eraser.machine.Storage()
+	localPosition := storage.PurgedThrough(max(storage.SweptPosition(), eraser.locallyWipedPosition()))
 	round.wipedPosition = max(round.wipedPosition, localPosition)
 	if localPosition < permittedPosition {
 		// Erasures are not throttled, so a wipe is followed by a pause only if it covers deletions.

@@ -20,7 +20,7 @@ const (
 	// Each node then wipes its own files in these phases, for all erasures and deletions that the leader has permitted so far.
 	phaseSavepoint // a crash cannot revert this node to a state that needs the payloads
 	phaseSegments  // no intact segment has the payloads, except for deleted ones that are left to the reclaimer
-	phaseRows      // no current state file has values derived from the payloads
+	phaseRows      // no current state file has values derived from the payloads, except for postponed rows
 	phaseRaftLog   // no Raft log file has the payloads
 	phaseSnapshot  // the newest snapshot contains no file from before the wipe
 	phaseOldFiles  // no older snapshot, copy of the log or download exists
@@ -73,6 +73,8 @@ type sweep struct {
 	locallyWipedPosition uint64 // the local files are already free of the payloads that were erased or deleted up to this position
 	corruptionErr        error  // names the segments that phaseSegments skipped
 	waitReason           error  // why the last attempt did not end the phase
+	// postponesDeletedRows means that phaseRows covers only erasures. The sweep then returns to it once it has begun phaseArchive.
+	postponesDeletedRows bool
 }
 
 // isRewriting reports whether the sweep is in one of its long phases, during which the Eraser does nothing else.
@@ -101,6 +103,9 @@ func (s sweep) afterAttempt(err error, isCorruption bool) sweep {
 	case s.phase == phaseSegments && isCorruption: // skip the corrupt segment for now, so that it does not delay wiping the other files
 		s.phase = phaseRows
 		s.corruptionErr = err
+	case s.phase == phaseArchive && s.postponesDeletedRows: // the archive is wiped in the background, which may take months
+		s.phase = phaseRows
+		s.postponesDeletedRows = false
 	case err != nil:
 		s.waitReason = err
 	case s.phase == phaseRepair: // repeat the later phases, because the newest snapshot may still link to the unrepaired segment

@@ -12,6 +12,7 @@ import (
 
 	"cairn/feature/removal"
 	"cairn/feature/rows"
+	"cairn/fsm"
 	"cairn/fsm/fold"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/index"
@@ -130,7 +131,7 @@ func (c purgeCase) run(t *testing.T, unrelatedBytes int, crashes bool) int64 {
 	w.apply(Appended(One("c-1", "Other"))) // the next snapshot needs a new entry
 	w.awaitFolded()
 	through, _ := w.m.Storage().WipeTarget()
-	if done, err := w.m.Storage().DropDeletedRowHistory(t.Context(), through); !done || err != nil {
+	if done, err := w.m.Storage().DropDeletedRowHistory(t.Context(), through, fsm.AllRows); !done || err != nil {
 		t.Fatalf("drop the history of deleted rows: done = %t, error %v", done, err)
 	}
 	w.purge(t)

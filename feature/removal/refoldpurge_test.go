@@ -13,6 +13,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
+	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
 )
 
@@ -64,7 +65,7 @@ func (w *twins) save() {
 func (w *twins) purge(t *testing.T) {
 	w.save()
 	through, _ := w.m.Storage().WipeTarget()
-	if err := w.m.Storage().PurgeRows(t.Context(), through, w.m.Storage().ReplacementCount()); err != nil || through == 0 {
+	if err := w.m.Storage().PurgeRows(t.Context(), through, w.m.Storage().ReplacementCount(), fsm.AllRows); err != nil || through == 0 {
 		t.Fatalf("purge through %d: %v", through, err)
 	}
 }

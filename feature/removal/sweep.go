@@ -3,8 +3,13 @@ package removal
 import (
 	"context"
 	"errors"
+	"sync"
+	"time"
 
+	"cairn/event"
 	"cairn/feature/task"
+	"cairn/fsm"
+	"cairn/internal/sleep"
 	"cairn/internal/watchdog"
 	eventlog "cairn/log"
 )
@@ -14,8 +19,10 @@ import (
 // stopped, unless the target has changed.
 func (eraser *Eraser) runSweep(ctx context.Context, target sweepTarget) error {
 	s := *eraser.sweep.Load()
-	if s.phase == phaseArchive && s.fileSet == target.fileSet && s.permittedPosition < target.permittedPosition {
-		s = eraser.attemptPhase(ctx, s) // the previous wipe may just have finished in the archive, so record that before starting the next
+	awaitsArchive := s.phase != phaseComplete && s.locallyWipedPosition == s.permittedPosition
+	if awaitsArchive && s.fileSet == target.fileSet && s.permittedPosition < target.permittedPosition {
+		s.phase = phaseArchive // the previous wipe may just have finished there, so record that before starting the next
+		s = eraser.attemptPhase(ctx, s)
 	}
 	s = s.retarget(target)
 	if s.phase == phaseSavepoint { // the sweep is in its first phase, so the archive must be checked anew
@@ -25,7 +32,7 @@ func (eraser *Eraser) runSweep(ctx context.Context, target sweepTarget) error {
 	s = eraser.attemptPhase(ctx, s)
 	for s.waitReason == nil && s.phase != phaseComplete {
 		if s.phase == phaseArchive {
-			isReclaiming := eraser.machine.Storage().ReclaimedThrough(s.permittedPosition) < s.permittedPosition
+			isReclaiming := s.postponesDeletedRows || eraser.machine.Storage().ReclaimedThrough(s.permittedPosition) < s.permittedPosition
 			eraser.logger.Info("erased payloads are gone from this node", "through", s.permittedPosition, "reclaiming", isReclaiming)
 		}
 		s = eraser.attemptPhase(ctx, s)
@@ -39,7 +46,7 @@ func (eraser *Eraser) runSweep(ctx context.Context, target sweepTarget) error {
 
 // attemptPhase runs the current phase of s once, and stores the resulting state for progress reports.
 func (eraser *Eraser) attemptPhase(ctx context.Context, s sweep) sweep {
-	err := eraser.runPhase(ctx, s)
+	err := eraser.runPhase(ctx, &s)
 	isCorruption := errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, eventlog.ErrInterrupted)
 	if err == nil {
 		watchdog.NoteProgress(ctx)
@@ -54,7 +61,7 @@ func (eraser *Eraser) attemptPhase(ctx context.Context, s sweep) sweep {
 
 // runPhase performs the current phase of s, and returns nil once that phase is complete. A task.Waiting error means that it
 // must be tried again later. It is idempotent.
-func (eraser *Eraser) runPhase(ctx context.Context, s sweep) error {
+func (eraser *Eraser) runPhase(ctx context.Context, s *sweep) error {
 	if eraser.currentFileSet() != s.fileSet {
 		return task.Waiting("the node has received files from another node, and starts over")
 	}
@@ -82,8 +89,14 @@ func (eraser *Eraser) runPhase(ctx context.Context, s sweep) error {
 		if err != nil || len(leftovers) > 0 {
 			return errors.Join(task.Waiting("older files are still in use: %v", leftovers), err)
 		}
-		return eraser.snapshots.SyncRemovals()
+		if err := eraser.snapshots.SyncRemovals(); err != nil || s.postponesDeletedRows {
+			return err
+		}
+		return eraser.machine.Storage().RecordRowsPurged(s.permittedPosition)
 	case phaseArchive:
+		if eraser.machine.Storage().SweptPosition() >= s.permittedPosition { // the sweep has only purged postponed rows since
+			return nil
+		}
 		// The archive comes last, because this node may have uploaded payloads until its own files were wiped.
 		if err := eraser.archive.RequestWipe(s.permittedPosition, s.fileSet.imageName); err != nil {
 			return err
@@ -103,11 +116,76 @@ func (eraser *Eraser) wipeSegments(ctx context.Context, permittedPosition uint64
 	return err
 }
 
-var errDeletedRowsRemain = task.Waiting("rows of deleted streams have not been removed yet")
+var (
+	errDeletedRowsRemain = task.Waiting("rows of deleted streams have not been removed yet")
+	errErasureFirst      = task.Waiting("the rows of deleted streams are removed after an erasure")
+)
 
-// purgeRows removes the values that projections derived from the payloads from the state files. The rows that hold them
+// purgeRows performs phaseRows, and sets s.postponesDeletedRows. Erasures take precedence over the rows of deleted streams: a
+// sweep with an erasure postpones those, and a sweep without one stops as soon as an erasure can proceed.
+func (eraser *Eraser) purgeRows(ctx context.Context, s *sweep) (err error) {
+	storage := eraser.machine.Storage()
+	erasedPosition, _ := eraser.machine.Erasures().LastPermit()
+	hasErasure := min(erasedPosition, s.permittedPosition) > max(s.locallyWipedPosition, storage.SweptPosition())
+	// Uninterrupted erasures must not keep deleted rows on disk forever.
+	isOverdue := !eraser.postponeTime.IsZero() && time.Since(eraser.postponeTime) > max(eraser.wipeDeadline, DefaultWipeDeadline)
+	mayPostpone := !isOverdue && eraser.machine.ClusterVersion() >= event.ClusterVersionErasedDeletions
+
+	scope := fsm.AllRows
+	if mayPostpone && hasErasure {
+		if scope, err = storage.PostponeDeletedRows(ctx, s.permittedPosition); err != nil {
+			return err
+		}
+	}
+	s.postponesDeletedRows = scope == fsm.ErasedRows
+	if mayPostpone && !hasErasure {
+		err = eraser.untilErasure(ctx, s.permittedPosition, func(ctx context.Context) error { return eraser.purge(ctx, s, scope) })
+	} else {
+		err = eraser.purge(ctx, s, scope)
+	}
+
+	isPostponed := s.postponesDeletedRows || errors.Is(err, errErasureFirst)
+	switch {
+	case isPostponed && eraser.postponeTime.IsZero():
+		eraser.postponeTime = time.Now()
+	case !isPostponed && err == nil:
+		eraser.postponeTime = time.Time{}
+	}
+	return err
+}
+
+// untilErasure calls work, and cancels it with the result errErasureFirst once an erasure after a position needs the Eraser's loop.
+func (eraser *Eraser) untilErasure(ctx context.Context, after uint64, work func(context.Context) error) error {
+	erasureWaits := func() bool {
+		_, minSnapshotPosition := eraser.machine.Storage().NextErasureToPermit()
+		permittedPosition, _ := eraser.machine.Erasures().LastPermit()
+		return minSnapshotPosition > 0 || permittedPosition > after
+	}
+	if erasureWaits() {
+		return errErasureFirst
+	}
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for sleep.For(ctx, erasurePollInterval) == nil {
+			if erasureWaits() {
+				cancel(errErasureFirst)
+			}
+		}
+	})
+	err := work(ctx)
+	cancel(nil)
+	watcher.Wait()
+	if err != nil && errors.Is(context.Cause(ctx), errErasureFirst) {
+		return errErasureFirst
+	}
+	return err
+}
+
+// purge removes the values that projections derived from the payloads from the state files. The rows that hold them
 // must first be dropped, and a savepoint must include that. Only then can a compaction remove their bytes.
-func (eraser *Eraser) purgeRows(ctx context.Context, s sweep) error {
+func (eraser *Eraser) purge(ctx context.Context, s *sweep, scope fsm.RowScope) error {
 	storage := eraser.machine.Storage()
 	// The rows of the projection builds that an erasure has replaced are dropped in the background, after a later
 	// savepoint.
@@ -116,7 +194,7 @@ func (eraser *Eraser) purgeRows(ctx context.Context, s sweep) error {
 		return errors.Join(task.Waiting("rows of old generations are not dropped yet"), err, eraser.advanceSavepoint(ctx))
 	}
 
-	dropped, err = storage.DropDeletedRowHistory(ctx, s.permittedPosition)
+	dropped, err = storage.DropDeletedRowHistory(ctx, s.permittedPosition, scope)
 	if err != nil {
 		return err
 	}
@@ -132,7 +210,7 @@ func (eraser *Eraser) purgeRows(ctx context.Context, s sweep) error {
 	if !dropped {
 		return errDeletedRowsRemain
 	}
-	return storage.PurgeRows(ctx, s.permittedPosition, s.fileSet.replacementCount)
+	return storage.PurgeRows(ctx, s.permittedPosition, s.fileSet.replacementCount, scope)
 }
 
 // purgeRaftLog deletes the Raft log files with entries up to lastRaftIndex, because those entries contain the payloads too.

@@ -156,7 +156,7 @@ func Wipe(t Failer, m *Node) bool {
 	err := WipeSegments(m.Storage(), through)
 	dropped := false
 	if err == nil {
-		dropped, err = m.Storage().DropDeletedRowHistory(context.Background(), through)
+		dropped, err = m.Storage().DropDeletedRowHistory(context.Background(), through, fsm.AllRows)
 	}
 	if err == nil && dropped {
 		err = m.Storage().RecordWiped(through, m.Storage().ReplacementCount())

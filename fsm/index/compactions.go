@@ -2,6 +2,7 @@ package index
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -17,6 +18,8 @@ type compactions struct {
 	running bool
 	refused bool // a request was denied since the last successful reserve
 	closed  bool
+
+	cancelled atomic.Bool // the running compaction must fail at its next write; changed under mu
 
 	granting sync.Mutex // held while grant polls Pebble for waiting compactions; acquired before mu
 }
@@ -47,6 +50,7 @@ func (c *compactions) reserve() bool {
 		return false
 	}
 	c.running = true
+	c.cancelled.Store(false)
 	c.refused = false
 	return true
 }
@@ -60,6 +64,13 @@ func (c *compactions) start() {
 	c.started = true
 	c.mu.Unlock()
 	c.grant()
+}
+
+// cancelRunning makes the running compaction fail, if there is one.
+func (c *compactions) cancelRunning() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cancelled.Store(c.running)
 }
 
 // Done is called by Pebble when a compaction finishes.

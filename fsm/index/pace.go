@@ -67,6 +67,9 @@ func (f *pacedFile) Write(p []byte) (int, error) {
 		return 0, pebble.ErrCancelledCompaction
 	default:
 	}
+	if f.store.compactions.cancelled.Load() {
+		return 0, pebble.ErrCancelledCompaction
+	}
 	n, err := f.File.Write(p)
 	f.since = time.Now()
 	if onWrite := f.store.onCompactionWrite.Load(); onWrite != nil {

@@ -150,6 +150,55 @@ func TestPurge_ConcurrentCompactions(t *testing.T) {
 	}
 }
 
+// interruptingFS calls interrupt whenever a compaction creates a table.
+type interruptingFS struct {
+	vfs.FS
+	interrupt func()
+}
+
+func (fs *interruptingFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == compacting {
+		fs.interrupt()
+	}
+	return fs.FS.Create(name, category)
+}
+
+// A purge that is interrupted does not leave its compaction running, because the next purge would have to wait for it.
+func TestPurge_CancelsCompaction(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	returned := make(chan struct{})
+	fs := &interruptingFS{vfs.NewMem(), func() {
+		cancel()
+		<-returned
+	}}
+	x, commit := purged(t, fs)
+	defer x.Close()
+	if err := x.WriteRows([]Pair{{Key: []byte("old/Secretia 1 001")}}); err != nil {
+		t.Fatal(err)
+	}
+	commit()
+	all := []KeyRange{KeysWithPrefix(nil)}
+	err := x.Purge(ctx, all)
+	close(returned)
+	if !errors.Is(err, context.Canceled) {
+		t.Fatalf("purge = %v, want it to be canceled", err)
+	}
+	if err := pollUntil(t.Context(), func() (bool, error) { return dbOf(&x.store).Metrics().Compact.NumInProgress == 0, nil }); err != nil {
+		t.Fatal(err)
+	}
+	if got := dbOf(&x.store).Metrics().Compact.CancelledCount; got != 1 {
+		t.Errorf("%d compactions were canceled, want 1", got)
+	}
+
+	if err := x.Purge(t.Context(), all); err != nil {
+		t.Fatal(err)
+	}
+	if found := filesWith(t, fs, "state", "Secretia 1 001"); len(found) > 0 {
+		t.Errorf("after the next purge, the row is still in %v", found)
+	}
+}
+
 // The tables that Purge writes to force compactions do not accumulate.
 func TestPurge_TablesDoNotAccumulate(t *testing.T) {
 	x, _ := purged(t, vfs.NewMem())

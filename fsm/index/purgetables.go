@@ -104,11 +104,20 @@ func (p *tablePurge) compactToLastLevel(ctx context.Context) error {
 				r.end = maxKey(r.end, remaining[i].end)
 			}
 		}
-		if err := dbOf(p.store).Compact(ctx, r.first, r.end, false /* parallelize */); err != nil {
+		if err := p.compact(ctx, r); err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
+}
+
+// compact compacts a range. If ctx ends, it cancels the compaction, which Pebble would otherwise finish before any other.
+func (p *tablePurge) compact(ctx context.Context, r KeyRange) error {
+	err := dbOf(p.store).Compact(ctx, r.first, r.end, false /* parallelize */)
+	if err != nil && ctx.Err() != nil {
+		p.store.compactions.cancelRunning()
+	}
+	return err
 }
 
 // upperTables returns the key ranges of the tables above the last level that may have rows from before the purge.
@@ -161,7 +170,7 @@ func (p *tablePurge) rewrite(ctx context.Context, t *pebble.SSTableInfo) error {
 				return err
 			}
 		}
-		if err := db.Compact(ctx, fences[0], keyAfter(fences[len(fences)-1]), false /* parallelize */); err != nil {
+		if err := p.compact(ctx, KeyRange{fences[0], keyAfter(fences[len(fences)-1])}); err != nil {
 			return err
 		}
 	}

@@ -113,8 +113,8 @@ var all = []Mistake{
 		new: `OLD && !WRONG`,
 	}}},
 	{"unsynced-removal", "a power failure brings back files with erased payloads", []patch{{
-		old: `return eraser.snapshots.SyncRemovals()`,
-		new: `if WRONG { return nil }; OLD`,
+		old: `eraser.snapshots.SyncRemovals()`,
+		new: `func() error { if WRONG { return nil }; return OLD }()`,
 	}}},
 	{"hasty-compaction", "an erasure drops Raft entries that a follower needs", []patch{{
 		old: `lacked := cmp.Or(n.members.Slowest(), math.MaxUint64)`,

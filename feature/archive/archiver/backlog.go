@@ -188,7 +188,7 @@ func (a *Archiver) stateDue(ctx context.Context) (due bool, err error) {
 // removed.
 func (a *Archiver) beginState() error {
 	replacementCount := a.machine.Storage().ReplacementCount()
-	wiped := a.locallyWipedPosition()
+	wiped := a.purgedPosition()
 	pin := a.snapshots.Pin()
 	if pin == nil {
 		return nil
@@ -230,7 +230,7 @@ func (a *Archiver) beginState() error {
 // since the upload started.
 func (a *Archiver) stateOutdated() bool {
 	through, _ := a.machine.Storage().WipeTarget()
-	return a.sending != nil && (a.sending.Wiped < through || a.sending.Wiped != a.locallyWipedPosition())
+	return a.sending != nil && (a.sending.Wiped < through || a.sending.Wiped != a.purgedPosition())
 }
 
 // mustDropState reports whether the upload must end because the eraser waits for its snapshot to be unpinned. If deletions

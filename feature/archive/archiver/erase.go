@@ -46,6 +46,11 @@ func (a *Archiver) locallyWipedPosition() uint64 {
 	return recorded
 }
 
+// purgedPosition is like locallyWipedPosition, but also waits for the rows of deleted streams, which an erasure may overtake.
+func (a *Archiver) purgedPosition() uint64 {
+	return a.machine.Storage().PurgedThrough(a.locallyWipedPosition())
+}
+
 // lacksPayload reports whether the payload of an event was removed from this node. It is archive.Archiver.Removed.
 func (a *Archiver) lacksPayload(position uint64) bool {
 	if a.machine.Erasures().Erased(position) || a.machine.Deletions().IsWipeable(position) {

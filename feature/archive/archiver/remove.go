@@ -164,7 +164,7 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 // uploader calls it.
 func (a *Archiver) removeDeleted(ctx context.Context) {
 	recorded := a.machine.Storage().SweptPosition()
-	wiped := a.locallyWipedPosition()
+	wiped := a.purgedPosition()
 	if recorded < a.removedAt { // another node's snapshot reintroduced payloads, which this node may have uploaded
 		a.removed = 0
 		a.removedAt = 0
