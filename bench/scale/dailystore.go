@@ -61,7 +61,7 @@ func (s *dailyStore) String() string {
 // run builds the store, and measures all actions.
 func (s *dailyStore) run(ctx context.Context) error {
 	defer local.End(syscall.SIGKILL, s.node)
-	// The expired visits are kept at first, so that one round removes them all, without a pause.
+	// The expired visits are kept at first, so that one round removes them all.
 	start := func(ctx context.Context) error { return s.start(ctx, "1d") }
 	err := inSequence(ctx, start, s.load, s.setExpiry, s.awaitExpired, s.restart, s.awaitWiped, s.awaitPacked, s.settle, s.restart, s.settle)
 	if err != nil {

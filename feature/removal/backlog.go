@@ -27,6 +27,9 @@ const (
 	garbageShare = 4
 	// cheapRoundBytes is the size of the segments that any round may rewrite, however little it removes.
 	cheapRoundBytes = 4 << 20
+	// pauseFactor is the time between rounds that only their garbage justifies, as a multiple of the first one's duration. Even
+	// a round with small segments takes snapshots and compacts rows.
+	pauseFactor = 10
 	// quietTime is the time without deletions after which waiting for more is pointless.
 	quietTime = 2 * time.Minute
 )
@@ -40,6 +43,7 @@ type backlog struct {
 	garbageBytes    int64            // estimated size of those events
 
 	roundTime    time.Time // when the last round began
+	pauseEndTime time.Time // see pauseFactor; zero until that round has ended
 	arrivalTime  time.Time // when observe last saw a new deletion
 	seenPosition uint64    // observe has seen the deletions up to this position
 	wasQuiet     bool      // a quiet period has preceded or followed one of the deletions
@@ -55,6 +59,13 @@ func (b *backlog) observe(deletions *removed.Deletions, limit uint64, now time.T
 	}
 }
 
+// endRound records that no round is running.
+func (b *backlog) endRound(now time.Time) {
+	if b.pauseEndTime.IsZero() && !b.roundTime.IsZero() {
+		b.pauseEndTime = now.Add(pauseFactor * now.Sub(b.roundTime))
+	}
+}
+
 // isWorthwhile reports whether a round would remove enough for the bytes that it rewrites.
 func (b *backlog) isWorthwhile() bool {
 	return b.segmentBytes <= max(cheapRoundBytes, garbageShare*b.garbageBytes)
@@ -64,6 +75,9 @@ func (b *backlog) isWorthwhile() bool {
 func (b *backlog) takeIfDue(ctx context.Context, m *fsm.Machine, through uint64, now time.Time, deadline time.Duration) (bool, error) {
 	mayWait := !b.wasQuiet && now.Sub(b.roundTime) < deadline/delayShare
 	if mayWait {
+		if now.Before(b.pauseEndTime) {
+			return false, nil
+		}
 		if err := b.count(ctx, m, through); err != nil || !b.isWorthwhile() {
 			return false, err
 		}

@@ -69,6 +69,14 @@ func TestBacklog_IsDue(t *testing.T) {
 	expect("the first deletion of a leader", 0, true)
 	deleteOne()
 	expect("a deletion in a small segment", time.Second, true)
+	backlog.EndRound(now.Add(time.Second))
+	deleteOne()
+	expect("a deletion soon after a round of one second", 5*time.Second, false)
+	expect("the end of the pause", 6*time.Second, true)
+	backlog.EndRound(now.Add(time.Hour))
+	deleteOne()
+	expect("a deletion after a slow round", time.Second, false)
+	expect("a quiet period within the pause", removal.QuietTime, true)
 
 	for range 10 {
 		appendTo(t, w.Node, 50, func(int) string { return "large-1" }, fmt.Appendf(nil, `"%010000d"`, 0))

@@ -10,8 +10,6 @@ import (
 	"cairn/fsm"
 )
 
-const PauseFactor = pauseFactor
-
 // NewEraser returns an eraser without a background loop, so that a test can call Step.
 var NewEraser = newEraser
 
@@ -63,9 +61,6 @@ func (lockedArchive) RequestWipe(uint64, string) error { return task.Waiting("th
 func (eraser *Eraser) LockArchive()           { eraser.archive = lockedArchive{} }
 func (eraser *Eraser) RemovedLocally() uint64 { return eraser.locallyWipedPosition() }
 
-// WillPause reports whether the eraser will wait before it overwrites the next batch of deleted payloads.
-func (eraser *Eraser) WillPause() bool { return eraser.deletionRound.isTimingWipe() }
-
 // Step runs a step of both goroutines.
 func (eraser *Eraser) Step(ctx context.Context) error {
 	return errors.Join(eraser.Sweep(ctx), eraser.Reclaim(ctx))
@@ -75,6 +70,8 @@ func (eraser *Eraser) Step(ctx context.Context) error {
 type Backlog = backlog
 
 const QuietTime = quietTime
+
+func (b *backlog) EndRound(now time.Time) { b.endRound(now) }
 
 // IsDue does what a step of the leader does at the given time, and reports whether it begins a round.
 func (b *backlog) IsDue(ctx context.Context, m *fsm.Machine, now time.Time) (bool, error) {
@@ -88,15 +85,11 @@ func (b *backlog) IsDue(ctx context.Context, m *fsm.Machine, now time.Time) (boo
 
 func (eraser *Eraser) Sweep(ctx context.Context) error   { return eraser.step(ctx) }
 func (eraser *Eraser) Reclaim(ctx context.Context) error { return eraser.reclaimer.step(ctx) }
-func (eraser *Eraser) SearchPermitCandidates(ctx context.Context) error {
-	return eraser.searchPermitCandidates(ctx)
-}
 func (eraser *Eraser) Propose(ctx context.Context, c event.Command) error {
 	return eraser.propose(ctx, c)
 }
-func (eraser *Eraser) Passed() bool          { return eraser.sweep.Load().phase > phaseSnapshot }
-func (eraser *Eraser) Purged() bool          { return eraser.sweep.Load().phase > phaseRows }
-func (eraser *Eraser) NextSearch() time.Time { return eraser.deletionRound.nextSearchTime }
+func (eraser *Eraser) Passed() bool { return eraser.sweep.Load().phase > phaseSnapshot }
+func (eraser *Eraser) Purged() bool { return eraser.sweep.Load().phase > phaseRows }
 
 func (eraser *Eraser) RemoveOwn(ctx context.Context, released, since uint64) error {
 	return eraser.runSweep(ctx, sweepTarget{permittedPosition: released, minSavepointPosition: since, fileSet: eraser.currentFileSet()})

@@ -25,30 +25,17 @@ import (
 //  2. It copies the fields that projections read from the deleted events (their extracts) to the log.
 //  3. It waits until every live node has a snapshot, so that no crash can revert a node to a state that needs the payloads.
 //  4. It proposes the permits, and waits for its own node's sweep, but not for its reclaimer.
-//  5. It pauses, which limits the share of time that even cheap rounds take.
 
-// pauseFactor is the length of the pause between rounds, as a multiple of the duration of the preceding search or wipe.
-const pauseFactor = 20
-
-const (
-	// maxPause caps the pause between rounds, unless the wipe itself took longer. Each wipe handles all deletions that
-	// accumulated during the pause, so without a cap the pauses would keep growing while many streams expire.
-	maxPause = 5 * time.Minute
-	// searchStepTimeout limits one step of the search for deletions that can be wiped, and thereby the time that Apply needs for the result.
-	searchStepTimeout = time.Second
-)
+// searchStepTimeout limits one step of the search for deletions that can be wiped, and thereby the time that Apply needs for the result.
+const searchStepTimeout = time.Second
 
 // deletionRound is the leader's progress through one round. Only the Eraser's loop uses it.
 type deletionRound struct {
 	backlog backlog // the deletions that wait for the next round
 
 	pendingPermits      []event.Command // proposed once the search has ended and all live nodes have a snapshot
-	searchDuration      time.Duration   // time spent on the search in progress
 	minSnapshotPosition uint64          // position that every live node's snapshot must include
 	resumePosition      uint64          // position at which the search resumes; 0 if no search is in progress
-	nextSearchTime      time.Time       // earliest time of the next search
-	wipeStartTime       time.Time       // when the running wipe of deleted payloads began; zero if there is none
-	wipedPosition       uint64          // position up to which this node's files have been wiped; the archive may be behind
 
 	// These are the inputs of the last search, which is repeated only if one of them changes.
 	searchedDeletions *removed.Deletions
@@ -65,14 +52,6 @@ func (round *deletionRound) isSearching() bool { return round.resumePosition > 0
 // hasPermitsReady reports whether a search has ended and has found deletions to wipe.
 func (round *deletionRound) hasPermitsReady() bool {
 	return round.pendingPermits != nil && !round.isSearching()
-}
-
-// isTimingWipe reports whether a wipe of deleted payloads has begun, and its pause has not been scheduled yet.
-func (round *deletionRound) isTimingWipe() bool { return !round.wipeStartTime.IsZero() }
-
-// pauseAfter delays the next search in proportion to the duration of the last search or wipe.
-func (round *deletionRound) pauseAfter(work time.Duration) {
-	round.nextSearchTime = time.Now().Add(min(pauseFactor*work, max(maxPause, work)))
 }
 
 // discardSearch drops the results of the search, so that the next one examines all deletions again.
@@ -93,7 +72,7 @@ func (eraser *Eraser) permitWipes(ctx context.Context, permittedPosition uint64)
 	}
 
 	// A former leader abandons its work. The new leader derives its own from the log.
-	eraser.deletionRound = deletionRound{nextSearchTime: eraser.deletionRound.nextSearchTime}
+	eraser.deletionRound = deletionRound{}
 	eraser.awaitedErasure = pendingErasure{}
 	// Leaders that run an older version wait for the first of these snapshots without requesting it.
 	_, minSnapshotPosition := eraser.machine.Storage().NextErasureToPermit()
@@ -110,19 +89,12 @@ func (eraser *Eraser) permitDeletionWipes(ctx context.Context, permittedPosition
 	// Wait for the previous round's wipe, but only in the local files, because the archive may take much longer.
 	storage := eraser.machine.Storage()
 	localPosition := storage.PurgedThrough(max(storage.SweptPosition(), eraser.locallyWipedPosition()))
-	round.wipedPosition = max(round.wipedPosition, localPosition)
 	if localPosition < permittedPosition {
-		// Erasures are not throttled, so a wipe is followed by a pause only if it covers deletions.
-		coversDeletions := round.wipedPosition < eraser.machine.Deletions().LastPermitPosition()
-		if coversDeletions && !round.isTimingWipe() {
-			round.wipeStartTime = time.Now()
-		}
 		return nil
 	}
 
-	if round.isTimingWipe() { // the wipe has just ended
-		round.pauseAfter(time.Since(round.wipeStartTime))
-		round.wipeStartTime = time.Time{}
+	if !round.isSearching() && round.pendingPermits == nil {
+		round.backlog.endRound(time.Now())
 	}
 	if !round.hasPermitsReady() {
 		if err := eraser.searchPermitCandidates(ctx); err != nil {
@@ -206,7 +178,7 @@ func (eraser *Eraser) searchPermitCandidates(ctx context.Context) error {
 	round.backlog.observe(deletions, undoLimit, time.Now())
 	unchanged := deletions == round.searchedDeletions && catalog == round.searchedCatalog && undoLimit == round.searchedUndoLimit
 	nothingNew := !round.isSearching() && unchanged
-	if nothingNew || time.Now().Before(round.nextSearchTime) {
+	if nothingNew {
 		return nil
 	}
 
@@ -218,13 +190,10 @@ func (eraser *Eraser) searchPermitCandidates(ctx context.Context) error {
 		round.searchedDeletions = deletions
 		round.searchedCatalog = catalog
 		round.searchedUndoLimit = undoLimit
-		round.searchDuration = 0
 	}
 
-	startTime := time.Now()
 	endPosition := min(round.searchedDeletions.NewestPosition(), round.searchedUndoLimit)
 	found, err := FindPermitCandidates(ctx, eraser.machine, round.resumePosition, endPosition, searchStepTimeout)
-	round.searchDuration += time.Since(startTime) // the proposals below don't count as work, because they may only wait for a leader
 	if err == nil {
 		err = eraser.queuePermit(ctx, &found)
 	}
@@ -232,9 +201,6 @@ func (eraser *Eraser) searchPermitCandidates(ctx context.Context) error {
 	round.resumePosition = found.ResumePosition
 	if err != nil {
 		round.discardSearch()
-	}
-	if !round.isSearching() {
-		round.pauseAfter(round.searchDuration)
 	}
 	// Require snapshots from this position on, because an older one may contain a projection that needs the payloads.
 	_, round.minSnapshotPosition = eraser.machine.Applied()

@@ -2,12 +2,10 @@ package removal_test
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -16,12 +14,9 @@ import (
 	"cairn/event"
 	"cairn/feature/offline"
 	"cairn/feature/removal"
-	"cairn/feature/rows"
-	"cairn/httpapi/memnode"
 	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
-	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
 
@@ -202,49 +197,6 @@ func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 	})
 }
 
-// Without a leader, the search for deleted payloads to overwrite fails after a timeout. That wait must not count as work when the
-// pause before the next search is computed.
-func TestReleaser_WithoutLeader(t *testing.T) {
-	t.Parallel()
-	n, err := memnode.Open(vfs.NewMem())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
-	apply := func(c event.Command, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if out, err := n.Apply(1, c); err != nil || !out[0].OK() {
-			t.Fatal(out, err)
-		}
-	}
-	if err := n.GiveBirth("0190a5b6-7c00-7000-8000-000000000001"); err != nil {
-		t.Fatal(err)
-	}
-	apply(rows.DefineCommand(n.Machine, "names", []byte(strings.Replace(nodetest.Names, "event.stream", "event.type", 1))))
-	n.Enforce()
-	n.Add(event.Event{Stream: "person-1", Type: "Named", Data: fmt.Appendf(nil, `{"name":"Ann","note":"%0500d"}`, 0)})
-	plan, err := removal.PlanDeletion(t.Context(), n.Machine, removal.DeleteTarget{Stream: "person-1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	commands, err := plan.Commands(event.History{Log: n.Machine.LogID()}, "test", "")
-	apply(commands[0], err)
-	const wait = 2 * time.Second
-	ctx, cancel := context.WithTimeout(t.Context(), wait)
-	defer cancel()
-	alone := nodetest.Start(t, "n1", func(o *node.Options) { o.Cluster.Expect = 3 })
-	r := removal.NewEraser(removal.EraserOptions{Machine: n.Machine, Cluster: alone.Cluster()})
-	if err := r.SearchPermitCandidates(ctx); err == nil || ctx.Err() == nil {
-		t.Fatalf("without a leader: %v", err)
-	}
-	if rest := time.Until(r.NextSearch()); rest > removal.PauseFactor*wait/2 {
-		t.Errorf("the next look is in %s", rest)
-	}
-}
-
 // The follower's snapshot always lacks the latest erasure. The leader must permit removing the payloads of the earlier
 // erasures, and only those.
 func TestReleaser_FollowerLagsBehindErasures(t *testing.T) {
@@ -276,10 +228,8 @@ func TestReleaser_FollowerLagsBehindErasures(t *testing.T) {
 	})
 }
 
-// An archive that forbids removing files keeps a deletion incomplete for a long time. Erasures during that time must not delay
-// later deletions.
+// An archive that forbids removing files keeps an erasure incomplete for a long time. That must not delay later deletions.
 func TestReleaser_LockedArchive(t *testing.T) {
-	sample.Long(t)
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
 	w.Name("Deleta", "customer:8", 1)
@@ -287,24 +237,18 @@ func TestReleaser_LockedArchive(t *testing.T) {
 	w.Parts().Eraser.Close()
 	r := w.Parts().Eraser.ByHand()
 	r.LockArchive()
-	removeNext := func() (paused bool) {
+	removeNext := func() {
 		before := r.RemovedLocally()
 		eventually.Succeeds(t, func() error {
-			err := r.Step(t.Context())
-			paused = paused || r.WillPause()
-			if r.RemovedLocally() <= before || r.WillPause() {
+			if err := r.Step(t.Context()); r.RemovedLocally() <= before {
 				return errors.Join(errors.New("the local removal is incomplete"), err)
 			}
 			return nil
 		})
-		return paused
-	}
-	w.Delete("person-1")
-	if !removeNext() {
-		t.Error("a deletion did not pause later deletions")
 	}
 	w.Erase("customer:9")
-	if removeNext() {
-		t.Error("an erasure paused later deletions")
-	}
+	removeNext()
+	w.Delete("person-1")
+	removeNext()
+	nodetest.ExpectNowhere(t, w.Options.Dir, "Deleta")
 }
