@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 
 	"cairn/event"
 	"cairn/internal/positions"
@@ -109,7 +108,7 @@ func (s *Storage) unreclaimedPayloads(ctx context.Context, img *image, through u
 //
 //   - The last segment. A snapshot has its hash, so it must not change after the snapshot that follows WipeSegments.
 //   - A segment with an erased payload. The node uploads it, which must not return deleted payloads to the archive.
-//   - A segment with a deleted payload that may belong to an erasure, although the erasure does not list it.
+//   - Any segment, if an earlier release may have planned an erasure. Its plan omits the events that a deletion permits wiping.
 func (s *Storage) urgentDeletedPayloads(ctx context.Context, img *image, through uint64) (urgent *positions.Set, err error) {
 	deleted, err := s.unreclaimedPayloads(ctx, img, through)
 	if err != nil || deleted.Len() == 0 {
@@ -120,21 +119,20 @@ func (s *Storage) urgentDeletedPayloads(ctx context.Context, img *image, through
 		return nil, err
 	}
 
-	// The plans of earlier releases omit the events that a deletion permits wiping. No plan can find such a timer by its contents.
 	v := s.core.View(0)
 	defer v.Close()
 	mayOmitAny, err := v.mayHaveOlderErasure(ctx, img.sweptPosition())
 	if err != nil {
 		return nil, err
 	}
-	mayBeUnlisted := func(position uint64) bool { return mayOmitAny || v.Deletions.IsDeletedTimerCopy(position) }
+	if mayOmitAny && erased.Len() > 0 {
+		return deleted, nil
+	}
 	for first, last := range img.segmentRanges(through) {
-		payloads := deleted.Within(first, last)
 		isLast := last == math.MaxUint64
 		hasErased := len(erased.Within(first, last)) > 0
-		hasUnlisted := erased.Len() > 0 && slices.ContainsFunc(payloads, mayBeUnlisted)
-		if isLast || hasErased || hasUnlisted {
-			urgent = urgent.With(payloads)
+		if isLast || hasErased {
+			urgent = urgent.With(deleted.Within(first, last))
 		}
 	}
 	return urgent, nil

@@ -23,6 +23,7 @@ import (
 //
 //	cursor    'c'                        log ID │ format │ progress in '$timers' │ progress in '$deletions'
 //	stream    's' │ stream │ 0 │ timer   empty
+//	wiped     'w' │ stream │ 0 │ timer   empty: like the stream record, for a timer that has lost its copy; deletions skip these
 //	tag       't' │ tag │ 0 │ timer      empty
 //	type      'y' │ type │ 0 │ timer     empty; pruneTypes or a lookup deletes it after the timer has ended
 //	outlived  'l' │ timer                empty: one of the timer's streams was deleted while it was pending
@@ -37,6 +38,7 @@ const (
 
 	timerCursorKind   = 'c'
 	timerStreamKind   = 's'
+	timerWipedKind    = 'w'
 	timerTagKind      = 't'
 	timerTypeKind     = 'y'
 	timerOutlivedKind = 'l'
@@ -71,24 +73,38 @@ type TimerSelection struct {
 
 // Timers returns the positions of the selected timers in ascending order, whether or not they have ended. It omits those
 // whose appends were erased, or may have been overwritten after a deletion.
-func (v *View) Timers(ctx context.Context, s TimerSelection) (timers []uint64, err error) {
+func (v *View) Timers(ctx context.Context, s TimerSelection) ([]uint64, error) {
+	return v.selectTimers(ctx, s, []byte{timerStreamKind}, func(timer uint64) bool { return !v.isTimerGone(timer) })
+}
+
+// WipeableTimers is like Timers for the timers whose appends may have been overwritten after a deletion, but are not erased.
+// Archives and backups may still have those.
+func (v *View) WipeableTimers(ctx context.Context, s TimerSelection) ([]uint64, error) {
+	return v.selectTimers(ctx, s, []byte{timerStreamKind, timerWipedKind}, func(timer uint64) bool {
+		return v.Deletions.IsWipeable(timer+1) && !v.Erasures.Erased(timer+1)
+	})
+}
+
+func (v *View) selectTimers(ctx context.Context, s TimerSelection, streamKinds []byte, accept func(timer uint64) bool) (timers []uint64, err error) {
 	if err := v.IndexTimers(ctx); err != nil {
 		return nil, err
 	}
 	var prefixes [][]byte
-	for _, stream := range s.Streams {
-		prefixes = append(prefixes, timerNamePrefix(timerStreamKind, stream))
+	for _, kind := range streamKinds {
+		for _, stream := range s.Streams {
+			prefixes = append(prefixes, timerNamePrefix(kind, stream))
+		}
+		if s.StreamPrefix != "" {
+			prefixes = append(prefixes, append(timerKindPrefix(kind), s.StreamPrefix...))
+		}
 	}
 	for _, tag := range s.Tags {
 		prefixes = append(prefixes, timerNamePrefix(timerTagKind, tag))
 	}
-	if s.StreamPrefix != "" {
-		prefixes = append(prefixes, append(timerKindPrefix(timerStreamKind), s.StreamPrefix...))
-	}
 
 	for _, prefix := range prefixes {
 		err := v.eachIndexedTimer(ctx, prefix, func(timer uint64) (bool, error) {
-			if !v.isTimerGone(timer) {
+			if accept(timer) {
 				timers = append(timers, timer)
 			}
 			return true, nil
@@ -327,6 +343,8 @@ func (x *timerIndex) addTimers(ctx context.Context) (more bool, err error) {
 			err = x.addNames(e)
 		case event.TypeTimerEnded:
 			err = x.addEnd(e)
+		case event.TypeTimersOutlined:
+			err = x.addOutlines(e)
 		}
 		x.timersThrough = e.Position
 		events++
@@ -392,6 +410,27 @@ func (x *timerIndex) addNames(e *event.Event) error {
 	return nil
 }
 
+// addOutlines indexes the timers of a timers-outlined event, for which addNames may have come too late.
+func (x *timerIndex) addOutlines(e *event.Event) error {
+	body, err := bodyOf[event.TimersOutlined](e)
+	if err != nil {
+		return err
+	}
+	for _, t := range body.Timers {
+		outline, err := event.DecodeCommand(t.Outline)
+		if err != nil {
+			return err
+		}
+		for _, scheduled := range outline.Append.Events {
+			x.put(timerNamePrefix(timerWipedKind, scheduled.Stream), t.Position)
+			for _, tag := range scheduled.Tags {
+				x.put(timerNamePrefix(timerTagKind, tag), t.Position)
+			}
+		}
+	}
+	return nil
+}
+
 // addEnd makes a timer an orphan if it has outlived one of its streams, and the timer-ended event e ends it unfired.
 func (x *timerIndex) addEnd(e *event.Event) error {
 	end, err := bodyOf[event.TimerEnded](e)
@@ -452,6 +491,7 @@ func (x *timerIndex) addDeleted(ctx context.Context, d *event.DeletedStream, pos
 	return x.v.eachIndexedTimer(ctx, ofStream, func(timer uint64) (bool, error) {
 		if x.v.isTimerGone(timer) { // the stream's next deletion need not read this record again
 			x.changes.Set(index.Pair{Key: timerKey(ofStream, timer)})
+			x.put(timerNamePrefix(timerWipedKind, d.Stream), timer)
 		}
 		if timer > coveredThrough || x.v.IsPayloadHidden(timer+1) {
 			return true, nil

@@ -36,6 +36,9 @@ func (builder *erasePlanBuilder) addTimers(ctx context.Context, v *fsm.View, pla
 	if err = cmp.Or(err, noteErr); err != nil {
 		return err
 	}
+	if err := builder.addWipeableTimers(ctx, v); err != nil {
+		return err
+	}
 
 	// Follow each selected event to further copies. An application's event may have come from a timer. A selected timer may
 	// have replaced others, or have been rejected with a reason that quotes it.
@@ -45,7 +48,7 @@ func (builder *erasePlanBuilder) addTimers(ctx context.Context, v *fsm.View, pla
 			return err
 		}
 		if !event.IsSystem(e.Stream) {
-			err = builder.addProducingTimer(v, &e)
+			err = cmp.Or(builder.addProducingTimer(v, &e), builder.addDuplicatingTimers(v, &e))
 		} else if e.Type == event.TypeTimerAppend {
 			err = cmp.Or(builder.addRejectionReason(v, position-1), builder.addTimerChain(v, position-1))
 		}
@@ -54,6 +57,38 @@ func (builder *erasePlanBuilder) addTimers(ctx context.Context, v *fsm.View, pla
 		}
 	}
 	return nil
+}
+
+// addWipeableTimers adds the selected scheduled appends that a deletion permits wiping, because archives and backups may still have them.
+func (builder *erasePlanBuilder) addWipeableTimers(ctx context.Context, v *fsm.View) error {
+	if !v.Deletions.AnyWipeable() {
+		return nil
+	}
+	target := &builder.expandedTarget
+	timers, err := v.WipeableTimers(ctx, target.timers())
+	if err != nil {
+		return err
+	}
+	for _, timer := range timers {
+		if !target.isWithinBounds(timer + 1) {
+			continue
+		}
+		scheduled, err := v.Event(timer + 1)
+		if err != nil {
+			return err
+		}
+		builder.addEvent(&scheduled)
+	}
+	return nil
+}
+
+// timers returns the selection of the timers that have an event that t selects.
+func (t *EraseTarget) timers() fsm.TimerSelection {
+	return fsm.TimerSelection{Streams: t.Streams, Tags: t.Tags, StreamPrefix: t.StreamPrefix}
+}
+
+func (t *EraseTarget) isWithinBounds(position uint64) bool {
+	return position > t.AfterPosition && (t.BeforePosition == 0 || position < t.BeforePosition)
 }
 
 // noteLostTimer lists a selected timer in the plan if it is pending and also has events that the target does not select. An
@@ -99,14 +134,14 @@ func (planner *Planner) eachTimer(ctx context.Context, v *fsm.View, target *Eras
 	if !planner.machine.Groups().Timers() {
 		return nil
 	}
-	timers, err := v.Timers(ctx, fsm.TimerSelection{Streams: target.Streams, Tags: target.Tags, StreamPrefix: target.StreamPrefix})
+	timers, err := v.Timers(ctx, target.timers())
 	if err != nil {
 		return err
 	}
 
 	for _, timer := range timers {
 		position := timer + 1 // the timer-append event
-		if position <= target.AfterPosition || target.BeforePosition > 0 && position >= target.BeforePosition {
+		if !target.isWithinBounds(position) {
 			continue
 		}
 		e, err := v.Log().ReadStored(position) // returns a hidden payload too, until it is wiped
@@ -143,6 +178,23 @@ func (builder *erasePlanBuilder) addProducingTimer(v *fsm.View, e *event.Event) 
 			continue
 		}
 		if err := builder.addTimerChain(v, s.Position); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addDuplicatingTimers is like addProducingTimer for the timers that fired as duplicates of the append of e.
+func (builder *erasePlanBuilder) addDuplicatingTimers(v *fsm.View, e *event.Event) error {
+	copies, err := group.DuplicateCopies(v.State(), e.Stream, e.Position-uint64(e.AppendPlace), e.Position)
+	if err != nil {
+		return err
+	}
+	for _, c := range copies {
+		if c.Position > v.Position() {
+			continue
+		}
+		if err := builder.addTimerChain(v, c.Position-1); err != nil {
 			return err
 		}
 	}
@@ -190,16 +242,16 @@ func (builder *erasePlanBuilder) addRejectionReason(v *fsm.View, timerPosition u
 	if err != nil || endPosition == 0 || endPosition >= v.Position() {
 		return err
 	}
-	if v.Erasures.Erased(endPosition+1) || v.Deletions.IsWipeable(endPosition+1) { // its payload is being wiped already
+	if v.Erasures.Erased(endPosition + 1) {
 		return nil
 	}
 
-	e, err := v.Log().ReadStored(endPosition + 1) // a deletion may have hidden it
-	if err != nil {
+	e, err := v.Event(endPosition + 1)
+	if err != nil || e.Stream != event.StreamTimers || e.Type != event.TypeFailed {
 		return err
 	}
-	isReason := e.Stream == event.StreamTimers && e.Type == event.TypeFailed
-	if !isReason || e.Erased {
+	if e.Erased { // a deletion has hidden it, which Apply accepts only for the reason of this timer
+		builder.addEvent(&e)
 		return nil
 	}
 

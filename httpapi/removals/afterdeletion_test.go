@@ -10,6 +10,8 @@ import (
 
 	"cairn/event"
 	"cairn/feature/removal"
+	"cairn/fsm/fold"
+	"cairn/fsm/index"
 	"cairn/httpapi/apitest"
 )
 
@@ -108,6 +110,7 @@ func TestErase_AfterWipePermitOfCountedEvent(t *testing.T) {
 	if ts.Store.Machine.Catalog().Erased("count") == 0 {
 		t.Error("the projection is not recomputed, although it counts the erased event")
 	}
+	ts.Get("/v1/projections/count/rows/all").Check(t, 200, `"n":1}`)
 }
 
 // After a stream has been deleted and erased, no timer has a copy of its events.
@@ -131,6 +134,71 @@ func TestErase_TimersOfDeletedStream(t *testing.T) {
 				t.Errorf("%s: %s at position %d still has the payload", target, e.Type, e.Position)
 			}
 		}
+	}
+}
+
+// timerCopyPosition returns the position of the first timer's copy of its events.
+func timerCopyPosition(t *testing.T, w *apitest.WorkServer) uint64 {
+	for _, e := range w.Store.All() {
+		if e.Type == event.TypeTimerAppend {
+			return e.Position
+		}
+	}
+	t.Fatal("there is no timer")
+	return 0
+}
+
+// Archives and backups keep a deleted timer after its wipe permit, so an erasure must select it although its copy is unreadable.
+func TestErase_UnfiredTimerAfterWipePermit(t *testing.T) {
+	for _, target := range []string{`"stream":"a-1"`, `"tag":"u"`, `"stream_prefix":"a-"`} {
+		for _, losesIndex := range []bool{false, true} {
+			w := apitest.ServeWork(t, "")
+			w.Post("/v1/append", `{"in":"1m","events":[{"stream":"a-1","type":"T","tags":["u"],"data":"secret"}]}`, "Idempotency-Key: k").Check(t, 202)
+			scheduled := timerCopyPosition(t, w)
+			w.Do("DELETE", "/v1/timers/k%2F0", "").Check(t, 200, "secret")
+			for range 2 { // the second deletion changes the timer's records in the index
+				w.Store.AddEvents(event.Event{Stream: "a-1", Type: "T", Tags: []string{"u"}, Data: []byte("{}")})
+				w.Do("DELETE", "/v1/streams/a-1", "").Check(t, 200)
+				releaseDeleted(t, w.Server)
+				if _, err := removal.PlanTimerDeletion(t.Context(), w.Store.Machine); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if !w.Store.Machine.Deletions().IsWipeable(scheduled) {
+				t.Fatal("the timer's copy has no wipe permit")
+			}
+			if losesIndex { // as in a state rebuild
+				v := w.Store.Machine.View(0)
+				err := v.State().(*index.Index).DropRows(fold.Keys{}.Prefix('T'))
+				v.Close()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			w.Post("/v1/erasures", `{"reason":"r",`+target+`}`).Check(t, 202)
+			if !w.Store.Machine.Erasures().Erased(scheduled) {
+				t.Errorf("%s, rebuilt index %t: the timer's copy is not erased", target, losesIndex)
+			}
+		}
+	}
+}
+
+// A timer that fired as a duplicate has a copy of the event, although the event does not refer to it.
+func TestErase_DuplicatingTimer(t *testing.T) {
+	w := apitest.ServeWork(t, "")
+	const events = `"events":[{"stream":"a-1","type":"T","id":"0190a5b6-7c00-7000-8000-000000000007","data":"secret"}]`
+	w.Post("/v1/append", `{"in":"1m",`+events+`}`, "Idempotency-Key: k").Check(t, 202)
+	scheduled := timerCopyPosition(t, w)
+	w.Post("/v1/append", `{`+events+`}`).Check(t, 201)
+	original := w.Store.Last()
+	w.Now.Add(int64(time.Hour))
+	if err := w.Store.FireTimers(); err != nil {
+		t.Fatal(err)
+	}
+	w.Post("/v1/erasures", fmt.Sprintf(`{"positions":[%d],"reason":"r"}`, original)).Check(t, 202)
+	if !w.Store.Machine.Erasures().Erased(scheduled) {
+		t.Error("the timer's copy is not erased")
 	}
 }
 
